@@ -10,14 +10,15 @@ import (
 	"time"
 )
 
-// Incoming is how connections of a protocol are accepted. Each handshake uses what is in use at that moment.
+// Incoming returns the server-side configuration for a protocol. Each handshake uses the current certificates and settings.
 func (s *Store) Incoming(p Protocol) *tls.Config {
-	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: offers(p), GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: nextProtos(p), GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return s.current.Load().incoming(p)
 	}}
 }
 
-// IncomingUnauthenticated is how agents are accepted that ask for their first certificate: none is asked of them.
+// IncomingUnauthenticated returns the server-side configuration for agents that request their first certificate. It does not ask
+// for a client certificate.
 func (s *Store) IncomingUnauthenticated() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		c, err := s.current.Load().incoming(RPC)
@@ -28,8 +29,8 @@ func (s *Store) IncomingUnauthenticated() *tls.Config {
 	}}
 }
 
-// offers are the protocols inside TLS.
-func offers(p Protocol) []string {
+// nextProtos returns the ALPN protocols to offer.
+func nextProtos(p Protocol) []string {
 	if p == HTTPS {
 		return []string{"h2", "http/1.1"}
 	}
@@ -39,30 +40,30 @@ func offers(p Protocol) []string {
 var errNoCertificate = errors.New("no TLS certificate is configured")
 
 func (st *state) incoming(p Protocol) (*tls.Config, error) {
-	m, pair := &st.of[p], st.pair(p)
+	m, pair := &st.byProtocol[p], st.pair(p)
 	if pair == nil {
 		return nil, errNoCertificate
 	}
-	c := &tls.Config{MinVersion: m.version, CipherSuites: m.suites, NextProtos: offers(p), Certificates: []tls.Certificate{*pair},
-		// A resumed session would be that of certificates which may have been replaced since.
+	c := &tls.Config{MinVersion: m.version, CipherSuites: m.suites, NextProtos: nextProtos(p), Certificates: []tls.Certificate{*pair},
+		// A resumed session would rely on certificates that may have been replaced since.
 		SessionTicketsDisabled: true}
 	switch {
 	case m.VerifyIncoming:
 		c.ClientAuth = tls.RequireAndVerifyClientCert
-	case p == RPC && (len(m.roots) > 0 || len(st.trusted.Roots) > 0):
-		c.ClientAuth = tls.VerifyClientCertIfGiven // whoever shows that it is a server may act as one
+	case p == RPC && (len(m.roots) > 0 || len(st.meshCA.Roots) > 0):
+		c.ClientAuth = tls.VerifyClientCertIfGiven // lets a peer prove that it is a server
 	}
-	c.ClientCAs = pool(m.roots, st.trusted.Roots, st.granted.roots())
-	c.VerifyConnection = func(shown tls.ConnectionState) error { return st.admits(m, shown.VerifiedChains) }
+	c.ClientCAs = pool(m.roots, st.meshCA.Roots, st.autoCert.roots())
+	c.VerifyConnection = func(conn tls.ConnectionState) error { return st.verifyClient(m, conn.VerifiedChains) }
 	return c, nil
 }
 
-// ErrNotAgent tells that who connects has a certificate of the authority in the replicated state which is not an agent's.
+// ErrNotAgent means that the peer's certificate was signed by the mesh CA but does not identify an agent.
 var ErrNotAgent = errors.New("not an agent certificate")
 
-// admits judges who has shown a certificate, by the chains that lead from it to authorities: who has one of an authority of
-// the files passes, and of those for whom servers have signed only agents do. No chains are no certificate.
-func (st *state) admits(m *material, chains [][]*x509.Certificate) error {
+// verifyClient accepts any certificate that chains to ca_file or ca_path, but only agent certificates from the mesh CA. Empty
+// chains mean that the peer sent no certificate; ClientAuth decides whether that is allowed.
+func (st *state) verifyClient(m *loadedSettings, chains [][]*x509.Certificate) error {
 	if len(chains) == 0 {
 		return nil
 	}
@@ -72,13 +73,15 @@ func (st *state) admits(m *material, chains [][]*x509.Certificate) error {
 		}
 	}
 	leaf := chains[0][0]
-	if st.trusted.admits(leaf) || st.granted != nil && st.granted.admits(leaf) {
+	if st.meshCA.acceptsAgent(leaf) || st.autoCert != nil && st.autoCert.acceptsAgent(leaf) {
 		return nil
 	}
 	return fmt.Errorf("%w: issued for %q", ErrNotAgent, leaf.URIs)
 }
 
-func (a *Authority) admits(leaf *x509.Certificate) bool { return a.IsAgent != nil && a.IsAgent(leaf) }
+func (a *Authority) acceptsAgent(leaf *x509.Certificate) bool {
+	return a.IsAgent != nil && a.IsAgent(leaf)
+}
 
 func (g *Granted) roots() []*x509.Certificate {
 	if g == nil {
@@ -87,15 +90,15 @@ func (g *Granted) roots() []*x509.Certificate {
 	return g.Roots
 }
 
-// ErrNotServer tells that the other side of a connection has not proven to be a server of this datacenter.
+// ErrNotServer means that the peer has not proven to be a server of this datacenter.
 var ErrNotServer = errors.New("certificate does not identify a server in this datacenter")
 
-// VerifyServer tells why who has connected is not to be taken for a server. Only where both verify_incoming and
-// verify_server_hostname are set do certificates tell that; otherwise everybody passes. A nil state is a plaintext
-// connection. The chain must lead to an authority of the files: what the servers sign for clients makes nobody a server.
+// VerifyServer returns ErrNotServer unless the peer is a server of this datacenter. The check applies only if both verify_incoming
+// and verify_server_hostname are set; otherwise every peer passes. A nil state means a plaintext connection. The chain must lead to
+// ca_file or ca_path: a certificate from the mesh CA never identifies a server.
 func (s *Store) VerifyServer(state *tls.ConnectionState) error {
 	st := s.current.Load()
-	m := &st.of[RPC]
+	m := &st.byProtocol[RPC]
 	if !m.VerifyIncoming || !m.VerifyName {
 		return nil
 	}
@@ -112,12 +115,12 @@ func (s *Store) VerifyServer(state *tls.ConnectionState) error {
 	return nil
 }
 
-// Unfit tells why who verifies names, as this agent does, does not take its own certificate for that of a server. It is nil if this agent
-// does not, or has none.
+// CheckOwnServerName returns ErrNotServer if this agent's RPC certificate lacks the server name, so that peers with
+// verify_server_hostname would reject it. It returns nil if that setting is off here or there is no certificate.
 func (s *Store) Unfit() error {
 	st := s.current.Load()
 	pair := st.pair(RPC)
-	if pair == nil || !st.of[RPC].VerifyName {
+	if pair == nil || !st.byProtocol[RPC].VerifyName {
 		return nil
 	}
 	if err := pair.Leaf.VerifyHostname(ServerName(st.Datacenter, st.Domain)); err != nil {
@@ -126,7 +129,7 @@ func (s *Store) Unfit() error {
 	return nil
 }
 
-// verify checks that a chain, leaf first, leads to an authority.
+// verify checks that a chain, leaf first, leads to one of roots.
 func verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) error {
 	if len(chain) == 0 {
 		return errNoCertificate
@@ -135,10 +138,11 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUs
 	return err
 }
 
-// Outgoing is how this agent connects to servers of a datacenter; nil is in plaintext.
+// Outgoing returns the configuration for dialing a datacenter's servers, or nil for plaintext. An empty datacenter means the local
+// one.
 func (s *Store) Outgoing(datacenter string) *tls.Config {
 	st := s.current.Load()
-	m := &st.of[RPC]
+	m := &st.byProtocol[RPC]
 	if !m.VerifyOutgoing && !st.Auto {
 		return nil
 	}
@@ -146,40 +150,39 @@ func (s *Store) Outgoing(datacenter string) *tls.Config {
 	if m.VerifyName {
 		name = s.ServerName(datacenter)
 	}
-	return st.dial(m, name)
+	return st.clientConfig(m, name)
 }
 
-var errNoAuthority = errors.New("no CA is configured to verify certificates")
+var errNoCA = errors.New("no CA is configured to verify certificates")
 
-// OutgoingGossip is how this server connects to gossip with a server of a datacenter, "" being any. Both sides prove to be
-// servers, whatever verify_incoming, verify_outgoing and verify_server_hostname say: there is no gossip over TLS with others.
+// OutgoingGossip returns the configuration for gossip with a server of the datacenter, or of any datacenter if it is empty. Only
+// servers gossip over TLS, so both sides are verified regardless of verify_incoming, verify_outgoing and verify_server_hostname.
 func (s *Store) OutgoingGossip(datacenter string) (*tls.Config, error) {
 	st := s.current.Load()
-	m := &st.of[RPC]
+	m := &st.byProtocol[RPC]
 	if m.pair == nil {
 		return nil, errNoCertificate
 	}
 	if len(m.roots) == 0 {
-		return nil, errNoAuthority
+		return nil, errNoCA
 	}
-	c := st.dial(m, "")
+	c := st.clientConfig(m, "")
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		return st.verifyGossip(state.PeerCertificates, datacenter, x509.ExtKeyUsageServerAuth)
 	}
 	return c, nil
 }
 
-// VerifyGossip tells why who has connected is not to be taken for a server of any datacenter.
+// VerifyGossip returns ErrNotAnyServer unless the connecting peer is a server of some datacenter.
 func (s *Store) VerifyGossip(state *tls.ConnectionState) error {
 	return s.current.Load().verifyGossip(state.PeerCertificates, "", x509.ExtKeyUsageClientAuth)
 }
 
-// ErrNotAnyServer tells that the other side of a connection has not proven to be a server of the datacenter that is meant,
-// or of any.
+// ErrNotAnyServer means that a gossip peer has not proven to be a server, or belongs to the wrong datacenter.
 var ErrNotAnyServer = errors.New("certificate does not identify a server")
 
 func (st *state) verifyGossip(chain []*x509.Certificate, datacenter string, usage x509.ExtKeyUsage) error {
-	if err := verify(chain, pool(st.of[RPC].roots), usage); err != nil {
+	if err := verify(chain, pool(st.byProtocol[RPC].roots), usage); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotAnyServer, err)
 	}
 	if datacenter != "" {
@@ -189,37 +192,37 @@ func (st *state) verifyGossip(chain []*x509.Certificate, datacenter string, usag
 		return nil
 	}
 	for _, name := range chain[0].DNSNames {
-		if servesSomewhere(name, st.Domain) {
+		if isServerName(name, st.Domain) {
 			return nil
 		}
 	}
 	return fmt.Errorf("%w: its names %q do not include %s", ErrNotAnyServer, chain[0].DNSNames, ServerName("<datacenter>", st.Domain))
 }
 
-// servesSomewhere tells whether a name is that of the servers of some datacenter.
-func servesSomewhere(name, domain string) bool {
+// isServerName reports whether name has the form server.<datacenter>.<domain>.
+func isServerName(name, domain string) bool {
 	rest, ok := strings.CutPrefix(strings.ToLower(name), "server.")
-	datacenter, under := strings.CutSuffix(rest, "."+strings.ToLower(Domain(domain)))
-	return ok && under && datacenter != "" && !strings.ContainsAny(datacenter, ".*")
+	datacenter, inDomain := strings.CutSuffix(rest, "."+strings.ToLower(Domain(domain)))
+	return ok && inDomain && datacenter != "" && !strings.ContainsAny(datacenter, ".*")
 }
 
-// OutgoingUnauthenticated is how an agent without a certificate asks servers for one; they still prove who they are, as far as
-// this agent is told how to tell. Nil is in plaintext, where nothing is told.
+// OutgoingUnauthenticated returns the configuration with which an agent requests its first certificate. It is never nil. The server
+// is verified only if a CA is configured.
 func (s *Store) OutgoingUnauthenticated() *tls.Config {
 	st := s.current.Load()
-	m := &st.of[RPC]
+	m := &st.byProtocol[RPC]
 	name := ""
 	if m.VerifyName {
 		name = ServerName(st.Datacenter, st.Domain)
 	}
-	return st.dial(m, name)
+	return st.clientConfig(m, name)
 }
 
-// dial is how a connection is opened to who must have this name; "" is any.
-func (st *state) dial(m *material, name string) *tls.Config {
-	roots, trusted := pool(m.roots), len(m.roots) > 0
+// clientConfig requires the server's certificate to have name, unless that is empty. Without a CA it verifies nothing.
+func (st *state) clientConfig(m *loadedSettings, name string) *tls.Config {
+	roots, hasCA := pool(m.roots), len(m.roots) > 0
 	return &tls.Config{
-		// VerifyConnection verifies. Without a name of the server here, none is sent, which would be in plaintext.
+		// VerifyConnection does the verification. ServerName stays empty because SNI is sent in plaintext.
 		MinVersion: m.version, CipherSuites: m.suites, InsecureSkipVerify: true,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			if pair := st.pair(RPC); pair != nil {
@@ -228,7 +231,7 @@ func (st *state) dial(m *material, name string) *tls.Config {
 			return &tls.Certificate{}, nil
 		},
 		VerifyConnection: func(state tls.ConnectionState) error {
-			if !trusted {
+			if !hasCA {
 				return nil
 			}
 			if err := verify(state.PeerCertificates, roots, x509.ExtKeyUsageServerAuth); err != nil || name == "" {
@@ -239,19 +242,19 @@ func (st *state) dial(m *material, name string) *tls.Config {
 	}
 }
 
-// Checks is how health checks connect with the agent's own certificate; it is for one connection after the other, as it
-// holds what is in use now.
+// Checks returns the configuration for health checks that use the agent's certificate. It captures the current CAs and settings, so
+// call it for each connection.
 func (s *Store) Checks() *tls.Config {
 	st := s.current.Load()
-	m := &st.of[RPC]
+	m := &st.byProtocol[RPC]
 	c := &tls.Config{MinVersion: m.version, CipherSuites: m.suites, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		if pair := s.current.Load().pair(RPC); pair != nil {
 			return pair, nil
 		}
 		return &tls.Certificate{}, nil
 	}}
-	if len(m.roots) > 0 || st.granted != nil {
-		c.RootCAs = pool(m.roots, st.granted.roots())
+	if len(m.roots) > 0 || st.autoCert != nil {
+		c.RootCAs = pool(m.roots, st.autoCert.roots())
 	}
 	return c
 }

@@ -15,18 +15,18 @@ import (
 	"lictor/internal/textfile"
 )
 
-// material is what the files of one protocol hold.
-type material struct {
+// loadedSettings is one protocol's Settings with its files loaded and its values parsed.
+type loadedSettings struct {
 	Settings
-	pair    *tls.Certificate    // nil is none
-	roots   []*x509.Certificate // nil is none
+	pair    *tls.Certificate    // nil if not configured
+	roots   []*x509.Certificate // nil if not configured
 	version uint16
-	suites  []uint16 // nil is the library's
+	suites  []uint16 // nil selects Go's defaults
 }
 
-// read reads the files of one protocol. An error begins with the key.
-func read(s *Settings) (*material, error) {
-	m := &material{Settings: *s}
+// loadSettings loads one protocol's files. Errors begin with the configuration key.
+func loadSettings(s *Settings) (*loadedSettings, error) {
+	m := &loadedSettings{Settings: *s}
 	var err error
 	if m.roots, err = readRoots(s); err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func read(s *Settings) (*material, error) {
 		}
 		m.pair = &pair
 	}
-	if m.version, err = version(s.MinVersion); err != nil {
+	if m.version, err = parseVersion(s.MinVersion); err != nil {
 		return nil, fmt.Errorf("tls_min_version: %w", err)
 	}
 	if m.suites, err = Suites(s.CipherSuites); err != nil {
@@ -65,11 +65,11 @@ func LoadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
-// readRoots reads the authorities: those of ca_file, or else those of all files of ca_path.
+// readRoots reads the CA certificates from ca_file or, if it is unset, from all files in ca_path.
 func readRoots(s *Settings) ([]*x509.Certificate, error) {
 	switch {
 	case s.CAFile != "":
-		roots, err := rootsOf(s.CAFile)
+		roots, err := readCertificates(s.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("ca_file: %w", err)
 		}
@@ -79,7 +79,7 @@ func readRoots(s *Settings) ([]*x509.Certificate, error) {
 		files, err := FilesBelow(s.CAPath)
 		for i := 0; err == nil && i < len(files); i++ {
 			var roots []*x509.Certificate
-			roots, err = rootsOf(files[i])
+			roots, err = readCertificates(files[i])
 			all = append(all, roots...)
 		}
 		if err == nil && len(all) == 0 {
@@ -93,16 +93,15 @@ func readRoots(s *Settings) ([]*x509.Certificate, error) {
 	return nil, nil
 }
 
-// FilesBelow are the files in a directory and in those below it, symbolic links followed. Each directory counts once, however many
-// links lead to it.
-func FilesBelow(dir string) ([]string, error) { return filesBelow(dir, map[string]bool{}) }
+// ListFiles lists the files under dir recursively, following symbolic links. It visits each directory once.
+func FilesBelow(dir string) ([]string, error) { return listFiles(dir, map[string]bool{}) }
 
-func filesBelow(dir string, seen map[string]bool) ([]string, error) {
-	where, err := filepath.EvalSymlinks(dir)
-	if err != nil || seen[where] {
+func listFiles(dir string, seen map[string]bool) ([]string, error) {
+	resolved, err := filepath.EvalSymlinks(dir)
+	if err != nil || seen[resolved] {
 		return nil, err
 	}
-	seen[where] = true
+	seen[resolved] = true
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -118,16 +117,16 @@ func filesBelow(dir string, seen map[string]bool) ([]string, error) {
 			files = append(files, path)
 			continue
 		}
-		more, err := filesBelow(path, seen)
+		nested, err := listFiles(path, seen)
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, more...)
+		files = append(files, nested...)
 	}
 	return files, nil
 }
 
-func rootsOf(path string) ([]*x509.Certificate, error) {
+func readCertificates(path string) ([]*x509.Certificate, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
@@ -139,7 +138,7 @@ func rootsOf(path string) ([]*x509.Certificate, error) {
 	return roots, nil
 }
 
-// Parse reads the certificates of a PEM text, of which there must be one at least.
+// Parse returns the certificates in PEM text. It fails if there are none.
 func Parse(text []byte) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -158,7 +157,8 @@ func Parse(text []byte) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-// pool makes a pool of authorities; nil of none, which verifies nobody.
+// pool returns a pool of the given certificates. With none, the pool is empty and trusts nothing. It is never nil, because nil
+// would select the system roots.
 func pool(sets ...[]*x509.Certificate) *x509.CertPool {
 	p := x509.NewCertPool()
 	for _, set := range sets {
@@ -169,7 +169,7 @@ func pool(sets ...[]*x509.Certificate) *x509.CertPool {
 	return p
 }
 
-func version(name string) (uint16, error) {
+func parseVersion(name string) (uint16, error) {
 	switch name {
 	case "TLSv1_0":
 		return tls.VersionTLS10, nil
@@ -183,31 +183,31 @@ func version(name string) (uint16, error) {
 	return 0, fmt.Errorf("is %q, but must be one of: TLSv1_0, TLSv1_1, TLSv1_2, TLSv1_3", name)
 }
 
-// Suites reads the names of cipher suites. Those of TLS 1.3 are not for choosing, and broken ones are refused.
+// ParseCipherSuites parses comma-separated names. It rejects insecure suites, and those of TLS 1.3, which are not configurable.
 func Suites(names string) ([]uint16, error) {
 	if strings.TrimSpace(names) == "" {
 		return nil, nil
 	}
 	var ids []uint16
-	var known []string
+	var supported []string
 	byName := map[string]uint16{}
 	for _, c := range tls.CipherSuites() {
 		if slices.Contains(c.SupportedVersions, tls.VersionTLS12) {
 			byName[c.Name] = c.ID
-			known = append(known, c.Name)
+			supported = append(supported, c.Name)
 		}
 	}
 	for _, name := range strings.Split(names, ",") {
 		id, ok := byName[strings.TrimSpace(name)]
 		if !ok {
-			return nil, fmt.Errorf("contains %q, but must be one of: %s", strings.TrimSpace(name), strings.Join(known, ", "))
+			return nil, fmt.Errorf("contains %q, but must be one of: %s", strings.TrimSpace(name), strings.Join(supported, ", "))
 		}
 		ids = append(ids, id)
 	}
 	return ids, nil
 }
 
-// files are all that the configuration names, directories with what they hold.
+// files returns all configured paths, including the files under each ca_path.
 func (c *Config) files() []string {
 	var all []string
 	for i := range c.Protocols {
@@ -216,17 +216,17 @@ func (c *Config) files() []string {
 		if s.CAPath == "" {
 			continue
 		}
-		below, _ := FilesBelow(s.CAPath) // what cannot be read is told by who reads it
-		all = append(append(all, s.CAPath), below...)
+		files, _ := FilesBelow(s.CAPath) // readRoots reports the error
+		all = append(append(all, s.CAPath), files...)
 	}
 	return all
 }
 
-// stamps tell files from what they were: by path, what a symbolic link leads to.
-type stamps map[string]fs.FileInfo
+// fileStats holds file metadata by path, with symbolic links followed, to detect changes.
+type fileStats map[string]fs.FileInfo
 
-func stamp(files []string) stamps {
-	out := stamps{}
+func statFiles(files []string) fileStats {
+	out := fileStats{}
 	for _, f := range files {
 		if info, err := os.Stat(f); f != "" && err == nil {
 			out[f] = info
@@ -235,7 +235,7 @@ func stamp(files []string) stamps {
 	return out
 }
 
-func (s stamps) equal(other stamps) bool {
+func (s fileStats) equal(other fileStats) bool {
 	if len(s) != len(other) {
 		return false
 	}

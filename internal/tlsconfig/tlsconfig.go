@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// A Protocol is one of those that TLS is configured for.
+// A Protocol identifies a group of TLS settings.
 type Protocol int
 
 // The protocols.
@@ -21,89 +21,89 @@ const (
 	RPC   Protocol = iota // between agents
 	HTTPS                 // the HTTP API
 	GRPC
-	protocols int = iota
+	numProtocols int = iota
 )
 
-// String is the protocol's key below tls.
-func (p Protocol) String() string { return [protocols]string{"internal_rpc", "https", "grpc"}[p] }
+// String returns the protocol's key in the tls configuration block.
+func (p Protocol) String() string { return [numProtocols]string{"internal_rpc", "https", "grpc"}[p] }
 
-// Settings are what is configured for a protocol. Files are PEM; "" is none.
+// Settings is one protocol's TLS configuration. Files are PEM-encoded, and an empty path means none.
 type Settings struct {
-	CAFile, CAPath    string // authorities: a file, or a directory of such
+	CAFile, CAPath    string // a CA file, or a directory of them
 	CertFile, KeyFile string
 	MinVersion        string // TLSv1_0 to TLSv1_3, or TLS_AUTO
-	CipherSuites      string // names, separated by commas; of TLS 1.2 and before
+	CipherSuites      string // comma-separated names; TLS 1.2 and earlier only
 	VerifyIncoming    bool
 	VerifyOutgoing    bool
-	VerifyName        bool // of servers: server.<datacenter>.<domain>
-	UseAutoCert       bool // present what Grant has given
+	VerifyName        bool // require servers to have the name server.<datacenter>.<domain>
+	UseAutoCert       bool // prefer the certificate passed to SetAutoCert
 }
 
-// A Config is what a Store is made of.
+// A Config configures a Store.
 type Config struct {
-	Protocols  [protocols]Settings // by Protocol
+	Protocols  [numProtocols]Settings // by Protocol
 	Datacenter string
 	Domain     string
-	// Auto tells that the servers give this agent its certificate: see Grant.
+	// Auto means that the servers issue this agent's certificate. See SetAutoCert.
 	Auto bool
 }
 
-// A Store holds what is in use. It may be used by several goroutines.
+// A Store holds the current certificates and TLS settings. It is safe for concurrent use.
 type Store struct {
-	mu      sync.Mutex // one change at a time
+	mu      sync.Mutex // serializes updates
 	current atomic.Pointer[state]
-	watched stamps // guarded by mu
+	watched fileStats // guarded by mu
 }
 
-// A state never changes.
+// A state is an immutable snapshot of a Store.
 type state struct {
 	Config
-	of      [protocols]material
-	granted *Granted
-	trusted Authority // that in the replicated state, on servers that sign for clients
+	byProtocol [numProtocols]loadedSettings
+	autoCert   *Granted
+	meshCA     Authority // set on servers that issue client agent certificates
 }
 
-// An Authority signs for client agents, and for others whom this package does not know.
+// A MeshCA is the service mesh CA, which signs certificates for client agents as well as for services.
 type Authority struct {
 	Roots []*x509.Certificate
-	// IsAgent tells whether a certificate that it has signed is an agent's. Nobody else is accepted with one.
+	// IsAgent reports whether a certificate signed by this CA identifies an agent. All others are rejected.
 	IsAgent func(*x509.Certificate) bool
 }
 
-// Granted is what the servers have given to a client agent.
+// AutoCert is a certificate that the servers issued to a client agent.
 type Granted struct {
 	Pair      *tls.Certificate
-	Authority // whose agents are accepted besides those who have certificates of the files' authorities
+	Authority // its agent certificates are trusted in addition to ca_file and ca_path
 }
 
-// Open reads all files. Errors name the key of the configuration.
+// Open loads the configured files. Errors name the configuration key.
 func Open(c Config) (*Store, error) {
 	s := &Store{}
 	return s, s.Load(c)
 }
 
-// Load reads all files again, as c names them. If they cannot be used, it returns why, and all stays as it was.
+// Load replaces the configuration and reloads all files. On error the previous certificates and settings stay in use.
 func (s *Store) Load(c Config) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.load(c)
 }
 
-// load is Load for who has locked mu.
+// load implements Load. The caller must hold mu.
 func (s *Store) load(c Config) error {
 	next := &state{Config: c}
-	s.watched = stamp(c.files()) // before they are read: a change meanwhile is seen as one
-	if was := s.current.Load(); was != nil {
-		next.granted, next.trusted = was.granted, was.trusted
+	s.watched = statFiles(c.files()) // before reading, so that Refresh detects a concurrent change
+	if prev := s.current.Load(); prev != nil {
+		next.autoCert, next.meshCA = prev.autoCert, prev.meshCA
 	}
 	var errs []error
-	for p := range protocols {
-		m, err := read(&c.Protocols[p])
+	for p := range numProtocols {
+		m, err := loadSettings(&c.Protocols[p])
 		if err != nil {
 			errs = append(errs, fmt.Errorf("tls.%s.%w", Protocol(p), err))
 			continue
 		}
-		next.of[p] = *m
+		next.byProtocol[p] = *m
 	}
 	if err := errors.Join(errs...); err != nil {
 		return err
@@ -112,42 +112,41 @@ func (s *Store) load(c Config) error {
 	return nil
 }
 
-// Refresh reads the files again if any has changed since they were read last. It tells whether there was a change.
+// Refresh reloads the files if any changed since the last attempt, and reports whether one did.
 func (s *Store) Refresh() (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.current.Load().Config
-	if stamp(c.files()).equal(s.watched) {
+	if statFiles(c.files()).equal(s.watched) {
 		return false, nil
 	}
 	return true, s.load(c)
 }
 
-// Grant puts a certificate in use that the servers have given.
-func (s *Store) Grant(g *Granted) { s.change(func(next *state) { next.granted = g }) }
+// SetAutoCert installs a certificate issued by the servers.
+func (s *Store) Grant(g *Granted) { s.update(func(next *state) { next.autoCert = g }) }
 
-// Trust accepts agents that connect with certificates of a further authority: clients that servers have signed for.
-// They never make anybody a server.
-func (s *Store) Trust(a Authority) { s.change(func(next *state) { next.trusted = a }) }
+// TrustMeshCA accepts the mesh CA's agent certificates on incoming connections. They never identify a server.
+func (s *Store) Trust(a Authority) { s.update(func(next *state) { next.meshCA = a }) }
 
-func (s *Store) change(do func(next *state)) {
+func (s *Store) update(modify func(next *state)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := *s.current.Load()
-	do(&next)
+	modify(&next)
 	s.current.Store(&next)
 }
 
-// Granted is what was granted last, nil if nothing was.
-func (s *Store) Granted() *Granted { return s.current.Load().granted }
+// AutoCert returns the last value passed to SetAutoCert, or nil.
+func (s *Store) Granted() *Granted { return s.current.Load().autoCert }
 
 // A Leaf is a certificate that the agent presents.
 type Leaf struct {
-	Key         string // of the configuration
+	Key         string // configuration key
 	Certificate *x509.Certificate
 }
 
-// Leaves are the certificates in use, each once.
+// Leaves returns the distinct certificates in use.
 func (s *Store) Leaves() []Leaf {
 	st := s.current.Load()
 	var all []Leaf
@@ -158,48 +157,48 @@ func (s *Store) Leaves() []Leaf {
 			all = append(all, Leaf{key, pair.Leaf})
 		}
 	}
-	for p := range protocols {
-		add("tls."+Protocol(p).String()+".cert_file", st.of[p].pair)
+	for p := range numProtocols {
+		add("tls."+Protocol(p).String()+".cert_file", st.byProtocol[p].pair)
 	}
-	if st.granted != nil {
-		add("auto_encrypt", st.granted.Pair)
+	if st.autoCert != nil {
+		add("auto_encrypt", st.autoCert.Pair)
 	}
 	return all
 }
 
-// Expires is when the first of the certificates in use expires; false if there is none.
+// Expires returns the earliest expiry time of the certificates in use, or false if there are none.
 func (s *Store) Expires() (time.Time, bool) {
-	var first time.Time
+	var earliest time.Time
 	for _, l := range s.Leaves() {
-		if first.IsZero() || l.Certificate.NotAfter.Before(first) {
-			first = l.Certificate.NotAfter
+		if earliest.IsZero() || l.Certificate.NotAfter.Before(earliest) {
+			earliest = l.Certificate.NotAfter
 		}
 	}
-	return first, !first.IsZero()
+	return earliest, !earliest.IsZero()
 }
 
-// Serves tells whether there is a certificate to present on connections of a protocol that come in.
+// HasCertificate reports whether there is a certificate to present for the protocol.
 func (s *Store) Serves(p Protocol) bool { return s.current.Load().pair(p) != nil }
 
-// Requires tells whether connections of a protocol must be encrypted and come with a certificate.
-func (s *Store) Requires(p Protocol) bool { return s.current.Load().of[p].VerifyIncoming }
+// VerifiesIncoming reports whether incoming connections must use TLS with a client certificate.
+func (s *Store) Requires(p Protocol) bool { return s.current.Load().byProtocol[p].VerifyIncoming }
 
-// Waits tells that this agent has to be given a certificate before it can connect to servers.
+// NeedsAutoCert reports whether this agent must obtain a certificate before it can connect to servers.
 func (s *Store) Waits() bool {
 	st := s.current.Load()
 	return st.Auto && st.pair(RPC) == nil
 }
 
-// pair is the certificate to present; nil if there is none.
+// pair returns the certificate to present, or nil.
 func (st *state) pair(p Protocol) *tls.Certificate {
-	m := &st.of[p]
-	if st.granted != nil && (m.pair == nil || m.UseAutoCert) {
-		return st.granted.Pair
+	m := &st.byProtocol[p]
+	if st.autoCert != nil && (m.pair == nil || m.UseAutoCert) {
+		return st.autoCert.Pair
 	}
 	return m.pair
 }
 
-// ServerName is the name that certificates of a datacenter's servers have.
+// ServerName returns the name in the certificates of a datacenter's servers. An empty datacenter means the local one.
 func (s *Store) ServerName(datacenter string) string {
 	st := s.current.Load()
 	if datacenter == "" {
@@ -208,10 +207,10 @@ func (s *Store) ServerName(datacenter string) string {
 	return ServerName(datacenter, st.Domain)
 }
 
-// ServerName is the name that certificates of servers have.
+// ServerName returns server.<datacenter>.<domain>, the name in server certificates.
 func ServerName(datacenter, domain string) string {
 	return "server." + datacenter + "." + Domain(domain)
 }
 
-// Domain is a domain as certificates write it, without a dot at its end.
+// Domain returns domain without a trailing dot, as it appears in certificates.
 func Domain(domain string) string { return strings.TrimSuffix(domain, ".") }

@@ -20,16 +20,16 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func issue(authority Pair, kind, dc string) Pair {
+func issue(ca Pair, kind, dc string) Pair {
 	l := AgentLeaf(kind, dc, "consul")
 	l.Valid = time.Hour
-	return must(Issue(authority, l))
+	return must(Issue(ca, l))
 }
 
-func authority() Pair { return must(NewAuthority(AuthorityOptions{Valid: time.Hour})) }
+func newTestCA() Pair { return must(NewAuthority(AuthorityOptions{Valid: time.Hour})) }
 
-// place writes files into a directory and returns settings of them.
-func place(t *testing.T, dir string, ca, pair Pair) Settings {
+// writeFiles writes the CA certificate and key pair to dir and returns Settings that name them.
+func writeFiles(t *testing.T, dir string, ca, pair Pair) Settings {
 	t.Helper()
 	s := Settings{CAFile: filepath.Join(dir, "ca.pem"), CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem")}
 	for name, text := range map[string][]byte{s.CAFile: ca.Cert, s.CertFile: pair.Cert, s.KeyFile: pair.Key} {
@@ -40,12 +40,12 @@ func place(t *testing.T, dir string, ca, pair Pair) Settings {
 	return s
 }
 
-func conf(s Settings) Config {
-	return Config{Protocols: [protocols]Settings{s, s, s}, Datacenter: "dc1", Domain: "consul"}
+func testConfig(s Settings) Config {
+	return Config{Protocols: [numProtocols]Settings{s, s, s}, Datacenter: "dc1", Domain: "consul"}
 }
 
-// meet makes a handshake of two sides and returns what each of them says.
-func meet(server, client *tls.Config) (state tls.ConnectionState, serverErr, clientErr error) {
+// handshake connects the two configurations and returns the server's connection state and each side's error.
+func handshake(server, client *tls.Config) (state tls.ConnectionState, serverErr, clientErr error) {
 	a, b := net.Pipe()
 	defer a.Close()
 	defer b.Close()
@@ -71,120 +71,122 @@ func meet(server, client *tls.Config) (state tls.ConnectionState, serverErr, cli
 	return s.ConnectionState(), serverErr, clientErr
 }
 
-func TestWhoMeetsWhom(t *testing.T) {
-	ca, stranger := authority(), authority()
+func TestPeerVerification(t *testing.T) {
+	ca, otherCA := newTestCA(), newTestCA()
 	verified := func(s Settings) Settings {
 		s.VerifyIncoming, s.VerifyOutgoing, s.VerifyName = true, true, true
 		return s
 	}
-	open := func(pair, ca Pair) *Store { return must(Open(conf(verified(place(t, t.TempDir(), ca, pair))))) }
+	open := func(pair, ca Pair) *Store {
+		return must(Open(testConfig(verified(writeFiles(t, t.TempDir(), ca, pair)))))
+	}
 	server := open(issue(ca, "server", "dc1"), ca)
 	for name, c := range map[string]struct {
-		dials         *Store
-		met, isServer bool
+		dialer             *Store
+		connects, isServer bool
 	}{
-		"a server":                      {dials: open(issue(ca, "server", "dc1"), ca), met: true, isServer: true},
-		"a client":                      {dials: open(issue(ca, "client", "dc1"), ca), met: true},
-		"a server of elsewhere":         {dials: open(issue(ca, "server", "dc2"), ca), met: true},
-		"a server of another authority": {dials: open(issue(stranger, "server", "dc1"), ca)},
-		"who trusts another authority":  {dials: open(issue(ca, "server", "dc1"), stranger)},
+		"a server":                        {dialer: open(issue(ca, "server", "dc1"), ca), connects: true, isServer: true},
+		"a client":                        {dialer: open(issue(ca, "client", "dc1"), ca), connects: true},
+		"a server in another datacenter":  {dialer: open(issue(ca, "server", "dc2"), ca), connects: true},
+		"a server signed by another CA":   {dialer: open(issue(otherCA, "server", "dc1"), ca)},
+		"a server that trusts another CA": {dialer: open(issue(ca, "server", "dc1"), otherCA)},
 	} {
-		state, serverErr, clientErr := meet(server.Incoming(RPC), c.dials.Outgoing(""))
-		if met := serverErr == nil && clientErr == nil; met != c.met {
+		state, serverErr, clientErr := handshake(server.Incoming(RPC), c.dialer.Outgoing(""))
+		if connected := serverErr == nil && clientErr == nil; connected != c.connects {
 			t.Errorf("%s: %v, %v", name, serverErr, clientErr)
 			continue
 		}
-		if err := server.VerifyServer(&state); c.met && (err == nil) != c.isServer {
-			t.Errorf("%s: taken for a server: %v", name, err)
+		if err := server.VerifyServer(&state); c.connects && (err == nil) != c.isServer {
+			t.Errorf("%s: unexpected VerifyServer result: %v", name, err)
 		}
 	}
 	client := open(issue(ca, "client", "dc1"), ca)
-	if _, _, err := meet(client.Incoming(RPC), server.Outgoing("")); err == nil {
-		t.Error("a client's certificate was taken for a server's by who dials")
+	if _, _, err := handshake(client.Incoming(RPC), server.Outgoing("")); err == nil {
+		t.Error("dialer accepted a client certificate as a server certificate")
 	}
 	if err := server.VerifyServer(nil); !errors.Is(err, ErrNotServer) {
 		t.Errorf("plaintext: %v", err)
 	}
-	if _, err, _ := meet(server.Incoming(HTTPS), &tls.Config{InsecureSkipVerify: true}); err == nil {
-		t.Error("HTTPS took who has no certificate")
+	if _, err, _ := handshake(server.Incoming(HTTPS), &tls.Config{InsecureSkipVerify: true}); err == nil {
+		t.Error("HTTPS accepted a client without a certificate")
 	}
 }
 
-// Who dials sends no name of a server, although one is verified: it would be readable on the wire.
-func TestNoNameInPlaintext(t *testing.T) {
-	ca := authority()
-	s := place(t, t.TempDir(), ca, issue(ca, "server", "dc1"))
+// The dialer verifies the server name but does not send it, because SNI is not encrypted.
+func TestSNIIsNotSent(t *testing.T) {
+	ca := newTestCA()
+	s := writeFiles(t, t.TempDir(), ca, issue(ca, "server", "dc1"))
 	s.VerifyIncoming, s.VerifyOutgoing, s.VerifyName = true, true, true
-	store := must(Open(conf(s)))
-	state, a, b := meet(store.Incoming(RPC), store.Outgoing("dc1"))
+	store := must(Open(testConfig(s)))
+	state, a, b := handshake(store.Incoming(RPC), store.Outgoing("dc1"))
 	if a != nil || b != nil || state.ServerName != "" {
 		t.Errorf("%q was sent: %v, %v", state.ServerName, a, b)
 	}
 }
 
-// Gossip over TLS is among servers, whatever else is verified or not.
-func TestWhoGossips(t *testing.T) {
-	ca, stranger := authority(), authority()
-	open := func(pair, ca Pair) *Store { return must(Open(conf(place(t, t.TempDir(), ca, pair)))) }
+// Only servers may gossip over TLS, regardless of the verify settings.
+func TestGossipRequiresServerCertificates(t *testing.T) {
+	ca, otherCA := newTestCA(), newTestCA()
+	open := func(pair, ca Pair) *Store { return must(Open(testConfig(writeFiles(t, t.TempDir(), ca, pair)))) }
 	server := open(issue(ca, "server", "dc1"), ca)
 	wildcard := AgentLeaf("server", "dc1", "consul")
 	wildcard.Valid, wildcard.Names = time.Hour, []string{"server.*.consul", "server.consul", "server.a.b.consul", "xserver.dc1.consul", "server.dc1.consulx"}
 	for name, c := range map[string]struct {
 		pair     Pair
-		of       Pair
-		accepts  bool // who is dialled
-		anywhere bool // who dials any server
-		there    bool // who dials a server of dc2
+		ca       Pair
+		incoming bool // accepted as a connecting peer
+		dialAny  bool // accepted when dialed as a server of any datacenter
+		dialDC2  bool // accepted when dialed as a server of dc2
 	}{
-		"a server":                      {issue(ca, "server", "dc1"), ca, true, true, false},
-		"a server of elsewhere":         {issue(ca, "server", "dc2"), ca, true, true, true},
-		"a client":                      {issue(ca, "client", "dc2"), ca, false, false, false},
-		"a server of another authority": {issue(stranger, "server", "dc2"), ca, false, false, false},
-		"names that are nearly right":   {must(Issue(ca, wildcard)), ca, false, false, false},
+		"a server":                       {issue(ca, "server", "dc1"), ca, true, true, false},
+		"a server in another datacenter": {issue(ca, "server", "dc2"), ca, true, true, true},
+		"a client":                       {issue(ca, "client", "dc2"), ca, false, false, false},
+		"a server signed by another CA":  {issue(otherCA, "server", "dc2"), ca, false, false, false},
+		"names that are nearly right":    {must(Issue(ca, wildcard)), ca, false, false, false},
 	} {
-		other := open(c.pair, c.of)
-		state, serverErr, clientErr := meet(server.Incoming(RPC), must(other.OutgoingGossip("dc1")))
-		accepts := serverErr == nil && clientErr == nil && server.VerifyGossip(&state) == nil
-		if accepts != c.accepts {
-			t.Errorf("%s is accepted: %v (%v, %v)", name, accepts, serverErr, clientErr)
+		other := open(c.pair, c.ca)
+		state, serverErr, clientErr := handshake(server.Incoming(RPC), must(other.OutgoingGossip("dc1")))
+		accepted := serverErr == nil && clientErr == nil && server.VerifyGossip(&state) == nil
+		if accepted != c.incoming {
+			t.Errorf("%s is accepted: %v (%v, %v)", name, accepted, serverErr, clientErr)
 		}
-		for dc, want := range map[string]bool{"": c.anywhere, "dc2": c.there} {
-			if _, _, err := meet(other.Incoming(RPC), must(server.OutgoingGossip(dc))); (err == nil) != want {
+		for dc, want := range map[string]bool{"": c.dialAny, "dc2": c.dialDC2} {
+			if _, _, err := handshake(other.Incoming(RPC), must(server.OutgoingGossip(dc))); (err == nil) != want {
 				t.Errorf("%s is dialled as a server of %q: %v", name, dc, err)
 			}
 		}
 	}
-	if _, _, err := meet(server.Incoming(RPC), &tls.Config{InsecureSkipVerify: true}); err != nil {
-		t.Errorf("TLS, which calls need without a certificate: %v", err)
+	if _, _, err := handshake(server.Incoming(RPC), &tls.Config{InsecureSkipVerify: true}); err != nil {
+		t.Errorf("RPC handshake without a client certificate: %v", err)
 	}
 	if err := server.VerifyGossip(&tls.ConnectionState{}); !errors.Is(err, ErrNotAnyServer) {
 		t.Errorf("without a certificate: %v", err)
 	}
-	bare := must(Open(conf(Settings{})))
+	bare := must(Open(testConfig(Settings{})))
 	if _, err := bare.OutgoingGossip(""); err == nil {
 		t.Error("an agent without a certificate gossips over TLS")
 	}
 }
 
-// A chain through an intermediate makes a server as well as a direct one.
+// A server certificate may chain through an intermediate CA.
 func TestIntermediates(t *testing.T) {
-	root := authority()
-	between := must(between(root))
-	leaf := issue(between, "server", "dc1")
-	leaf.Cert = append(leaf.Cert, between.Cert...)
+	root := newTestCA()
+	intermediate := must(newIntermediate(root))
+	leaf := issue(intermediate, "server", "dc1")
+	leaf.Cert = append(leaf.Cert, intermediate.Cert...)
 	dir := t.TempDir()
-	s := place(t, dir, root, leaf)
+	s := writeFiles(t, dir, root, leaf)
 	s.VerifyIncoming, s.VerifyOutgoing, s.VerifyName = true, true, true
-	store := must(Open(conf(s)))
-	state, a, b := meet(store.Incoming(RPC), store.Outgoing(""))
+	store := must(Open(testConfig(s)))
+	state, a, b := handshake(store.Incoming(RPC), store.Outgoing(""))
 	if err := errors.Join(a, b, store.VerifyServer(&state)); err != nil {
 		t.Error(err)
 	}
 }
 
-// between makes an authority that another one has signed.
-func between(root Pair) (Pair, error) {
-	key, serial, err := fresh()
+// newIntermediate returns an intermediate CA signed by root.
+func newIntermediate(root Pair) (Pair, error) {
+	key, serial, err := newKeyAndSerial()
 	if err != nil {
 		return Pair{}, err
 	}
@@ -192,76 +194,75 @@ func between(root Pair) (Pair, error) {
 	signer := must(tls.X509KeyPair(root.Cert, root.Key))
 	t := &x509.Certificate{SerialNumber: serial, NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour), IsCA: true,
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign, SubjectKeyId: must(keyID(key.Public()))}
-	t.Subject.CommonName = "between"
+	t.Subject.CommonName = "intermediate"
 	return sign(t, parent, key, signer.PrivateKey.(crypto.Signer))
 }
 
-// What the servers sign for clients makes nobody a server, whatever names it has.
+// A certificate from the mesh CA never identifies a server, whatever names it has.
 func TestSignedForClientsIsNoServer(t *testing.T) {
-	ca, mesh := authority(), authority()
-	s := place(t, t.TempDir(), ca, issue(ca, "server", "dc1"))
+	ca, mesh := newTestCA(), newTestCA()
+	s := writeFiles(t, t.TempDir(), ca, issue(ca, "server", "dc1"))
 	s.VerifyIncoming, s.VerifyOutgoing, s.VerifyName = true, true, true
-	server := must(Open(conf(s)))
+	server := must(Open(testConfig(s)))
 	server.Trust(Authority{Roots: must(Parse(mesh.Cert)), IsAgent: func(*x509.Certificate) bool { return true }})
-	forged := place(t, t.TempDir(), ca, issue(mesh, "server", "dc1"))
+	forged := writeFiles(t, t.TempDir(), ca, issue(mesh, "server", "dc1"))
 	forged.VerifyOutgoing = true
-	state, a, b := meet(server.Incoming(RPC), must(Open(conf(forged))).Outgoing(""))
+	state, a, b := handshake(server.Incoming(RPC), must(Open(testConfig(forged))).Outgoing(""))
 	if err := errors.Join(a, b); err != nil {
 		t.Fatal(err)
 	}
 	if err := server.VerifyServer(&state); !errors.Is(err, ErrNotServer) {
-		t.Errorf("taken for a server: %v", err)
+		t.Errorf("VerifyServer = %v, want ErrNotServer", err)
 	}
 }
 
-// Of those for whom the servers sign only agents are accepted, whether this agent is one of those servers or has been given
-// its own certificate by them. Whoever has a certificate of the files' authority is.
-func TestOnlyAgentsOfTheServersAuthority(t *testing.T) {
-	files, mesh := authority(), authority()
+// Servers and auto-encrypt clients accept only agent certificates from the mesh CA, but any certificate from ca_file.
+func TestMeshCAIsTrustedOnlyForAgents(t *testing.T) {
+	fileCA, mesh := newTestCA(), newTestCA()
 	trusted := Authority{Roots: must(Parse(mesh.Cert)), IsAgent: func(c *x509.Certificate) bool { return c.Subject.CommonName == "client.dc1.consul" }}
-	s := place(t, t.TempDir(), files, issue(files, "server", "dc1"))
+	s := writeFiles(t, t.TempDir(), fileCA, issue(fileCA, "server", "dc1"))
 	s.VerifyIncoming = true
-	server, client := must(Open(conf(s))), must(Open(conf(s)))
+	server, client := must(Open(testConfig(s))), must(Open(testConfig(s)))
 	server.Trust(trusted)
 	client.Grant(&Granted{Pair: server.current.Load().pair(RPC), Authority: trusted})
 	s.VerifyIncoming = false
-	lenient := must(Open(conf(s)))
+	lenient := must(Open(testConfig(s)))
 	lenient.Trust(trusted)
 	for name, c := range map[string]struct {
-		pair Pair
-		met  bool
+		pair     Pair
+		connects bool
 	}{
-		"an agent":                   {issue(mesh, "client", "dc1"), true},
-		"a service":                  {issue(mesh, "cli", "dc1"), false},
-		"a service's, but of a file": {issue(files, "cli", "dc1"), true},
+		"an agent":                    {issue(mesh, "client", "dc1"), true},
+		"a service":                   {issue(mesh, "cli", "dc1"), false},
+		"a service signed by ca_file": {issue(fileCA, "cli", "dc1"), true},
 	} {
 		pair := must(tls.X509KeyPair(c.pair.Cert, c.pair.Key))
-		// It is shown whatever authorities are asked for.
+		// Send the certificate regardless of which CAs the server lists.
 		dial := &tls.Config{InsecureSkipVerify: true, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }}
-		for accepts, config := range map[string]*tls.Config{
+		for listener, config := range map[string]*tls.Config{
 			"a server's HTTPS": server.Incoming(HTTPS), "a server's RPC": server.Incoming(RPC), "a client's HTTPS": client.Incoming(HTTPS),
-			"the RPC of a server that verifies only what it is shown": lenient.Incoming(RPC),
+			"RPC without verify_incoming": lenient.Incoming(RPC),
 		} {
-			_, serverErr, clientErr := meet(config, dial)
-			if met := serverErr == nil && clientErr == nil; met != c.met || !met && !errors.Is(serverErr, ErrNotAgent) {
-				t.Errorf("%s meets %s: %v, %v", name, accepts, serverErr, clientErr)
+			_, serverErr, clientErr := handshake(config, dial)
+			if connected := serverErr == nil && clientErr == nil; connected != c.connects || !connected && !errors.Is(serverErr, ErrNotAgent) {
+				t.Errorf("%s connecting to %s: %v, %v", name, listener, serverErr, clientErr)
 			}
 		}
-		if _, err, _ := meet(server.IncomingUnauthenticated(), dial); err != nil {
-			t.Errorf("%s asks for a certificate: %v", name, err)
+		if _, err, _ := handshake(server.IncomingUnauthenticated(), dial); err != nil {
+			t.Errorf("%s on the unauthenticated listener: %v", name, err)
 		}
 	}
 }
 
-func TestChangedFilesAreUsedAndBadOnesAreNot(t *testing.T) {
-	ca, dir := authority(), t.TempDir()
-	s := place(t, dir, ca, issue(ca, "server", "dc1"))
+func TestRefreshLoadsOnlyValidFiles(t *testing.T) {
+	ca, dir := newTestCA(), t.TempDir()
+	s := writeFiles(t, dir, ca, issue(ca, "server", "dc1"))
 	s.VerifyOutgoing = true
-	store := must(Open(conf(s)))
+	store := must(Open(testConfig(s)))
 	in, out := store.Incoming(HTTPS), store.Incoming(RPC)
 	serial := func(c *tls.Config) string {
 		var seen string
-		meet(c, &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
+		handshake(c, &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
 			seen = s.PeerCertificates[0].SerialNumber.String()
 			return nil
 		}})
@@ -275,15 +276,15 @@ func TestChangedFilesAreUsedAndBadOnesAreNot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if changed, err := store.Refresh(); !changed || err == nil || !strings.Contains(err.Error(), "tls.internal_rpc.cert_file") {
-		t.Errorf("a file that is none: %v, %v", changed, err)
+		t.Errorf("invalid certificate file: %v, %v", changed, err)
 	}
 	if serial(in) != before || serial(out) != before {
-		t.Error("the certificate from before is not in use any more")
+		t.Error("the previous certificate is no longer in use")
 	}
 	if changed, _ := store.Refresh(); changed {
-		t.Error("the same fault is told twice")
+		t.Error("Refresh reported the same change twice")
 	}
-	place(t, dir, ca, issue(ca, "server", "dc1"))
+	writeFiles(t, dir, ca, issue(ca, "server", "dc1"))
 	if changed, err := store.Refresh(); !changed || err != nil {
 		t.Errorf("new files: %v, %v", changed, err)
 	}
@@ -292,35 +293,35 @@ func TestChangedFilesAreUsedAndBadOnesAreNot(t *testing.T) {
 	}
 }
 
-// Kubernetes mounts files behind a symbolic link to a directory beside them, and replaces that link when they change.
-func TestDirectoryOfAuthoritiesWithLinks(t *testing.T) {
-	dir, ca, next := t.TempDir(), authority(), authority()
-	s := place(t, t.TempDir(), ca, issue(ca, "server", "dc1"))
+// Kubernetes mounts files through a symbolic link to a sibling directory, and replaces the link on updates.
+func TestCAPathWithSymlinks(t *testing.T) {
+	dir, ca, next := t.TempDir(), newTestCA(), newTestCA()
+	s := writeFiles(t, t.TempDir(), ca, issue(ca, "server", "dc1"))
 	s.CAFile, s.CAPath, s.VerifyOutgoing = "", dir, true
-	below := func(name string) string { return filepath.Join(dir, name) }
-	for version, authority := range map[string]Pair{"..1": ca, "..2": next} {
-		if err := errors.Join(os.Mkdir(below(version), 0o755), os.WriteFile(below(version+"/ca.pem"), authority.Cert, 0o600)); err != nil {
+	inDir := func(name string) string { return filepath.Join(dir, name) }
+	for version, pair := range map[string]Pair{"..1": ca, "..2": next} {
+		if err := errors.Join(os.Mkdir(inDir(version), 0o755), os.WriteFile(inDir(version+"/ca.pem"), pair.Cert, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := errors.Join(os.Symlink("..1", below("..data")), os.Symlink("..data/ca.pem", below("ca.pem"))); err != nil {
+	if err := errors.Join(os.Symlink("..1", inDir("..data")), os.Symlink("..data/ca.pem", inDir("ca.pem"))); err != nil {
 		t.Fatal(err)
 	}
-	store, err := Open(conf(s))
+	store, err := Open(testConfig(s))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(below("..2/ca.pem"), ca.Cert, 0o600); err != nil { // of another length or time, in place
+	if err := os.WriteFile(inDir("..2/ca.pem"), ca.Cert, 0o600); err != nil { // in place, changing the size or modification time
 		t.Fatal(err)
 	}
 	if changed, err := store.Refresh(); !changed || err != nil {
-		t.Errorf("a file further below has changed: %v, %v", changed, err)
+		t.Errorf("after changing a nested file: %v, %v", changed, err)
 	}
 }
 
-func TestUnusableSettingsNameTheirKey(t *testing.T) {
-	ca := authority()
-	good := place(t, t.TempDir(), ca, issue(ca, "server", "dc1"))
+func TestErrorsNameTheConfigKey(t *testing.T) {
+	ca := newTestCA()
+	good := writeFiles(t, t.TempDir(), ca, issue(ca, "server", "dc1"))
 	for want, change := range map[string]func(*Settings){
 		"tls.https.ca_file":           func(s *Settings) { s.CAFile = "/does/not/exist" },
 		"tls.https.ca_path":           func(s *Settings) { s.CAFile, s.CAPath = "", t.TempDir() },
@@ -328,7 +329,7 @@ func TestUnusableSettingsNameTheirKey(t *testing.T) {
 		"tls.https.tls_min_version":   func(s *Settings) { s.MinVersion = "TLSv1_9" },
 		"tls.https.tls_cipher_suites": func(s *Settings) { s.CipherSuites = "TLS_RSA_WITH_RC4_128_SHA" },
 	} {
-		c := conf(good)
+		c := testConfig(good)
 		change(&c.Protocols[HTTPS])
 		if _, err := Open(c); err == nil || !strings.HasPrefix(err.Error(), want+":") {
 			t.Errorf("%s: %v", want, err)
@@ -337,26 +338,26 @@ func TestUnusableSettingsNameTheirKey(t *testing.T) {
 }
 
 func TestVersionsAndSuites(t *testing.T) {
-	ca := authority()
-	s := place(t, t.TempDir(), ca, issue(ca, "server", "dc1"))
+	ca := newTestCA()
+	s := writeFiles(t, t.TempDir(), ca, issue(ca, "server", "dc1"))
 	s.MinVersion, s.CipherSuites = "TLSv1_2", "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"
-	store := must(Open(conf(s)))
-	state, a, b := meet(store.Incoming(HTTPS), &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12})
+	store := must(Open(testConfig(s)))
+	state, a, b := handshake(store.Incoming(HTTPS), &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12})
 	if a != nil || b != nil || state.CipherSuite != tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384 {
 		t.Errorf("suite %x, %v, %v", state.CipherSuite, a, b)
 	}
 	s.MinVersion = "TLSv1_3"
-	if _, err, _ := meet(must(Open(conf(s))).Incoming(HTTPS), &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}); err == nil {
+	if _, err, _ := handshake(must(Open(testConfig(s))).Incoming(HTTPS), &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}); err == nil {
 		t.Error("an older version was accepted")
 	}
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add(authority().Cert)
+	f.Add(newTestCA().Cert)
 	f.Add([]byte("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if all, err := Parse(text); err == nil && len(all) == 0 {
-			t.Error("nothing was read, and no error")
+			t.Error("Parse returned neither certificates nor an error")
 		}
 	})
 }

@@ -18,21 +18,21 @@ import (
 	"time"
 )
 
-// A Pair is a certificate and its key, both PEM.
+// A Pair is a PEM-encoded certificate and private key.
 type Pair struct{ Cert, Key []byte }
 
-// AuthorityOptions say what authority to make.
+// CAOptions configures NewCA.
 type AuthorityOptions struct {
 	CommonName string        // "" means "Consul Agent CA" and the serial number
-	Valid      time.Duration // from now
-	URI        *url.URL      // nil is none
-	// Names are the only domains that certificates of the authority may be for; none means all.
+	Valid      time.Duration // validity period, from now
+	URI        *url.URL      // optional URI SAN
+	// Names are the permitted DNS domains (a name constraint). Empty permits all.
 	Names []string
 }
 
-// NewAuthority makes an authority that signs itself.
+// NewCA generates a self-signed CA certificate and its key.
 func NewAuthority(o AuthorityOptions) (Pair, error) {
-	key, serial, err := fresh()
+	key, serial, err := newKeyAndSerial()
 	if err != nil {
 		return Pair{}, err
 	}
@@ -44,7 +44,7 @@ func NewAuthority(o AuthorityOptions) (Pair, error) {
 		o.CommonName = fmt.Sprintf("Consul Agent CA %d", serial)
 	}
 	t := &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: o.CommonName}, NotBefore: time.Now().Add(-backdated), NotAfter: time.Now().Add(o.Valid),
+		SerialNumber: serial, Subject: pkix.Name{CommonName: o.CommonName}, NotBefore: time.Now().Add(-backdate), NotAfter: time.Now().Add(o.Valid),
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign | x509.KeyUsageDigitalSignature, BasicConstraintsValid: true, IsCA: true,
 		SubjectKeyId: id, AuthorityKeyId: id,
 	}
@@ -57,25 +57,25 @@ func NewAuthority(o AuthorityOptions) (Pair, error) {
 	return sign(t, t, key, key)
 }
 
-// backdated is how long ago a certificate's time begins, for clocks that are behind.
-const backdated = time.Minute
+// backdate is subtracted from NotBefore to allow for clock skew.
+const backdate = time.Minute
 
-// LeafOptions say what certificate to make.
+// LeafOptions configures Issue.
 type LeafOptions struct {
 	CommonName string
 	Names      []string
 	Addresses  []net.IP
-	Usages     []x509.ExtKeyUsage // none leaves it open
-	Valid      time.Duration      // from now
+	Usages     []x509.ExtKeyUsage // empty permits any usage
+	Valid      time.Duration      // validity period, from now
 }
 
-// Issue makes a certificate, with a key of its own, that an authority signs.
-func Issue(authority Pair, o LeafOptions) (Pair, error) {
-	parents, err := Parse(authority.Cert)
+// Issue generates a key and a leaf certificate signed by ca. It fails if the certificate would not verify.
+func Issue(ca Pair, o LeafOptions) (Pair, error) {
+	parents, err := Parse(ca.Cert)
 	if err != nil {
 		return Pair{}, fmt.Errorf("CA certificate: %w", err)
 	}
-	signer, err := tls.X509KeyPair(authority.Cert, authority.Key)
+	caPair, err := tls.X509KeyPair(ca.Cert, ca.Key)
 	if err != nil {
 		return Pair{}, fmt.Errorf("CA private key: %w", err)
 	}
@@ -83,11 +83,11 @@ func Issue(authority Pair, o LeafOptions) (Pair, error) {
 	if !parent.IsCA {
 		return Pair{}, errors.New("signing certificate is not a CA certificate")
 	}
-	with, ok := signer.PrivateKey.(crypto.Signer)
+	caKey, ok := caPair.PrivateKey.(crypto.Signer)
 	if !ok {
 		return Pair{}, errors.New("CA private key does not support signing")
 	}
-	key, serial, err := fresh()
+	key, serial, err := newKeyAndSerial()
 	if err != nil {
 		return Pair{}, err
 	}
@@ -97,11 +97,11 @@ func Issue(authority Pair, o LeafOptions) (Pair, error) {
 	}
 	t := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: o.CommonName}, DNSNames: o.Names, IPAddresses: o.Addresses,
-		NotBefore: time.Now().Add(-backdated), NotAfter: time.Now().Add(o.Valid), BasicConstraintsValid: true,
+		NotBefore: time.Now().Add(-backdate), NotAfter: time.Now().Add(o.Valid), BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment, ExtKeyUsage: o.Usages,
 		SubjectKeyId: id, AuthorityKeyId: parent.SubjectKeyId,
 	}
-	pair, err := sign(t, parent, key, with)
+	pair, err := sign(t, parent, key, caKey)
 	if err != nil {
 		return Pair{}, err
 	}
@@ -115,8 +115,7 @@ func Issue(authority Pair, o LeafOptions) (Pair, error) {
 	return pair, nil
 }
 
-// fresh makes a key and a serial number.
-func fresh() (*ecdsa.PrivateKey, *big.Int, error) {
+func newKeyAndSerial() (*ecdsa.PrivateKey, *big.Int, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, fmt.Errorf("generate a key: %w", err)
@@ -128,7 +127,7 @@ func fresh() (*ecdsa.PrivateKey, *big.Int, error) {
 	return key, serial, nil
 }
 
-// keyID names a key.
+// keyID returns the subject key identifier: the SHA-256 hash of the public key.
 func keyID(key crypto.PublicKey) ([]byte, error) {
 	der, err := x509.MarshalPKIXPublicKey(key)
 	if err != nil {
@@ -138,23 +137,22 @@ func keyID(key crypto.PublicKey) ([]byte, error) {
 	return sum[:], nil
 }
 
-func sign(t, parent *x509.Certificate, key *ecdsa.PrivateKey, with crypto.Signer) (Pair, error) {
-	der, err := x509.CreateCertificate(rand.Reader, t, parent, key.Public(), with)
+func sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey, signer crypto.Signer) (Pair, error) {
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
 	if err != nil {
 		return Pair{}, fmt.Errorf("sign a certificate: %w", err)
 	}
-	secret, err := x509.MarshalECPrivateKey(key)
+	keyDER, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
 		return Pair{}, fmt.Errorf("encode a key: %w", err)
 	}
 	var p Pair
 	p.Cert = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	p.Key = pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: secret})
+	p.Key = pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER})
 	return p, nil
 }
 
-// AgentLeaf is the certificate of one kind of holder in a datacenter: "server", whose name makes it one, "client" or
-// "cli". How long it is valid is for the caller to say.
+// AgentLeaf returns the certificate options for a "server", "client" or "cli" in a datacenter. The caller must set Valid.
 func AgentLeaf(kind, datacenter, domain string) LeafOptions {
 	name := kind + "." + datacenter + "." + domain
 	l := LeafOptions{CommonName: name, Names: []string{name, "localhost"}}
