@@ -10,7 +10,7 @@ const httpTimer = "api.http"
 
 // aliasLabels returns the labels of a series' alias, if it has one. statsd and statsite make label values part of the name, and
 // dashboards written for Lictor use these shorter names, so they are sent along with Consul's.
-func aliasLabels(id identity) ([]Label, bool) {
+func aliasLabels(id seriesID) ([]Label, bool) {
 	var omit string
 	switch name := id.name; {
 	case name == httpTimer:

@@ -31,7 +31,7 @@ func TestPrometheusPathLabels(t *testing.T) {
 		timers.With("v1_kv_")
 		timers.With("v1_query").Observe(1)
 		timers.With("v1_query_").Observe(1)
-		got := text(t, r)
+		got := scrape(t, r)
 		wantLines(t, got, want...)
 		if n := strings.Count(got, "consul_api_http_count"); n != len(want) {
 			t.Errorf("retention %s: %d series", retention, n)
@@ -49,10 +49,10 @@ func TestLeaderGaugesExpire(t *testing.T) {
 		armon.SetGauge([]string{"raft", "peers"}, 3)
 		for range 2 {
 			armon.SetGauge([]string{"raft", "leader", "dispatchNumLogs"}, 1)
-			wantLines(t, text(t, r), "consul_raft_leader_dispatchNumLogs 1", "consul_raft_peers 3")
+			wantLines(t, scrape(t, r), "consul_raft_leader_dispatchNumLogs 1", "consul_raft_peers 3")
 			time.Sleep(61 * time.Second)
-			if strings.Contains(text(t, r), "dispatchNumLogs") {
-				t.Error("the gauge outlives the retention time")
+			if strings.Contains(scrape(t, r), "dispatchNumLogs") {
+				t.Error("gauge is still exported after the retention time")
 			}
 		}
 	})

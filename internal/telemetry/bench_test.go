@@ -77,8 +77,8 @@ func BenchmarkLibrarySample(b *testing.B) {
 	}
 }
 
-// filled returns a registry of the size that a busy agent has.
-func filled(b *testing.B) *telemetry.Registry {
+// busyRegistry returns a registry with as many series as a busy agent has.
+func busyRegistry(b *testing.B) *telemetry.Registry {
 	b.Helper()
 	r := benchRegistry(b)
 	for i := range 100 {
@@ -93,7 +93,7 @@ func filled(b *testing.B) *telemetry.Registry {
 }
 
 func BenchmarkScrape(b *testing.B) {
-	r := filled(b)
+	r := busyRegistry(b)
 	for b.Loop() {
 		if err := r.WritePrometheus(io.Discard); err != nil {
 			b.Fatal(err)
@@ -102,7 +102,7 @@ func BenchmarkScrape(b *testing.B) {
 }
 
 func BenchmarkSummary(b *testing.B) {
-	r := filled(b)
+	r := busyRegistry(b)
 	for b.Loop() {
 		r.Summary()
 	}

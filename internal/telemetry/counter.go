@@ -6,37 +6,38 @@ import (
 	"sync/atomic"
 )
 
-// Counter counts events. Its methods may be called by many goroutines at once, and on nil, which does nothing.
+// Counter counts events. It is safe for concurrent use, and a nil Counter does nothing.
 type Counter struct {
-	identity
+	seriesID
+	// Increments of one are counted separately, so that they need no lock.
 	ones atomic.Uint64
 	bulk bulk
 
-	// Guarded by Registry.intervalMu: what was counted when the interval began, and the last finished interval.
-	at   tally
-	last tally
+	// Guarded by Registry.intervalMu: the totals at the start of the current interval, and the last finished interval.
+	baseline totals
+	last     totals
 }
 
-// bulk takes amounts other than one.
+// bulk accumulates increments other than one.
 type bulk struct {
 	mu sync.Mutex
-	tally
+	totals
 }
 
-// tally is a count of events, the sum of their amounts, and the sum of their squares.
-type tally struct {
+// totals holds the count, sum, sum of squares and range of a counter's increments.
+type totals struct {
 	count    uint64
 	sum      float64
 	squares  float64
 	min, max float64
 }
 
-// Counter returns the counter of a name (dotted, without prefix) and labels, always the same one.
+// Counter returns the counter with the given dotted name (without prefix) and labels, creating it on first use.
 func (r *Registry) Counter(name string, labels ...Label) *Counter {
 	if r == nil {
 		return nil
 	}
-	return r.counters.get(identity{name, labels})
+	return r.counters.get(seriesID{name, labels})
 }
 
 // Inc counts one event.
@@ -46,7 +47,7 @@ func (c *Counter) Inc() {
 	}
 }
 
-// Add counts one event of the given amount. Amounts that are not above zero are ignored, as counters never fall.
+// Add counts one event of the given amount. It ignores amounts that are not positive and finite, as counters never decrease.
 func (c *Counter) Add(amount float64) {
 	if c == nil || !(amount > 0) || math.IsInf(amount, 1) {
 		return
@@ -67,10 +68,10 @@ func (c *Counter) Add(amount float64) {
 	b.squares += amount * amount
 }
 
-// read returns all that was counted so far; its least and greatest amounts are those since the last reset.
-func (c *Counter) read(reset bool) tally {
+// read returns the cumulative totals. min and max cover only the increments other than one since the last reset.
+func (c *Counter) read(reset bool) totals {
 	c.bulk.mu.Lock()
-	t := c.bulk.tally
+	t := c.bulk.totals
 	if reset {
 		c.bulk.min, c.bulk.max = 0, 0
 	}
@@ -82,22 +83,22 @@ func (c *Counter) read(reset bool) tally {
 	return t
 }
 
-// since returns what t counted beyond an earlier reading of the same counter.
-func (t tally) since(earlier tally) tally {
-	d := tally{
+// since returns the difference between t and an earlier reading of the same counter.
+func (t totals) since(earlier totals) totals {
+	d := totals{
 		count:   t.count - earlier.count,
 		sum:     t.sum - earlier.sum,
 		squares: t.squares - earlier.squares,
 		min:     t.min,
 		max:     t.max,
 	}
-	if t.max == 0 { // nothing but ones
+	if t.max == 0 { // all increments were one
 		d.min, d.max = 1, 1
 	}
 	return d
 }
 
-func (c *Counter) roll() {
+func (c *Counter) endInterval() {
 	now := c.read(true)
-	c.last, c.at = now.since(c.at), now
+	c.last, c.baseline = now.since(c.baseline), now
 }

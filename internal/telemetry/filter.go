@@ -5,44 +5,44 @@ import (
 	"strings"
 )
 
-// quietUnlessAsked is hidden although filter_default is true: it has a label set per method and was made for debugging.
-const quietUnlessAsked = "rpc.server.call"
+// deniedByDefault is blocked even if filter_default is true, because it is a debugging metric with a series per RPC method.
+const deniedByDefault = "rpc.server.call"
 
-// filter says which names are shown. It never changes.
+// filter is an immutable prefix filter for metric names.
 type filter struct {
 	byDefault bool
-	rules     []rule // those that hide come last, as they win over equal ones that show
+	rules     []rule // deny rules come last, so they win over equal allow rules
 }
 
 type rule struct {
 	prefix string
-	show   bool
+	allow  bool
 }
 
 func newFilter(byDefault bool, rules []string, prefix string) (*filter, error) {
-	f := &filter{byDefault: byDefault, rules: []rule{{prefix: prefix + "." + quietUnlessAsked}}}
-	var hidden []rule
-	for _, text := range rules { // "-" alone has the prefix of all names
+	f := &filter{byDefault: byDefault, rules: []rule{{prefix: prefix + "." + deniedByDefault}}}
+	var deny []rule
+	for _, text := range rules { // a bare "-" matches every name
 		switch {
 		case strings.HasPrefix(text, "+"):
-			f.rules = append(f.rules, rule{prefix: text[1:], show: true})
+			f.rules = append(f.rules, rule{prefix: text[1:], allow: true})
 		case strings.HasPrefix(text, "-"):
-			hidden = append(hidden, rule{prefix: text[1:]})
+			deny = append(deny, rule{prefix: text[1:]})
 		default:
 			return nil, fmt.Errorf("prefix_filter: rule %q must be a '+' (show) or a '-' (hide) and then a prefix", text)
 		}
 	}
-	f.rules = append(f.rules, hidden...)
+	f.rules = append(f.rules, deny...)
 	return f, nil
 }
 
-// shows reports whether a name passes. The longest rule decides, and of equal ones the later.
-func (f *filter) shows(name string) bool {
-	show, longest := f.byDefault, -1
+// allows reports whether a name passes. The longest matching prefix decides, and the later rule wins a tie.
+func (f *filter) allows(name string) bool {
+	allow, longest := f.byDefault, -1
 	for _, r := range f.rules {
 		if len(r.prefix) >= longest && strings.HasPrefix(name, r.prefix) {
-			show, longest = r.show, len(r.prefix)
+			allow, longest = r.allow, len(r.prefix)
 		}
 	}
-	return show
+	return allow
 }

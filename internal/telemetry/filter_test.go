@@ -11,7 +11,7 @@ func TestFilter(t *testing.T) {
 		{nil, "consul.raft.apply", true},
 		{[]string{"-consul.raft", "+consul.raft.apply"}, "consul.raft.apply", true},
 		{[]string{"+consul.raft.apply", "-consul.raft"}, "consul.raft.commitTime", false},
-		{[]string{"-consul.raft", "+consul.raft"}, "consul.raft.apply", false}, // hiding wins, in either order
+		{[]string{"-consul.raft", "+consul.raft"}, "consul.raft.apply", false}, // deny wins in either order
 		{[]string{"+consul.raft", "-consul.raft"}, "consul.raft.apply", false},
 		{nil, "consul.rpc.server.call", false},
 		{[]string{"+consul.rpc.server.call"}, "consul.rpc.server.call", true},
@@ -20,7 +20,7 @@ func TestFilter(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f.shows(row.name) != row.want {
+		if f.allows(row.name) != row.want {
 			t.Errorf("%v: %s is shown: %v", row.rules, row.name, !row.want)
 		}
 	}

@@ -6,30 +6,29 @@ import (
 	"time"
 )
 
-// Gauge is a value that goes up and down. Its methods may be called by many goroutines at once, and on nil, which does
-// nothing.
+// Gauge is a value that goes up and down. It is safe for concurrent use, and a nil Gauge does nothing.
 type Gauge struct {
-	identity
+	seriesID
 	bits    atomic.Uint64
-	expires atomic.Int64 // nanoseconds after the start of the Registry; 0 is never
+	expires atomic.Int64 // nanoseconds since Registry.started; 0 means never
 }
 
-// Gauge returns the gauge of a name (dotted, without prefix) and labels, always the same one.
+// Gauge returns the gauge with the given dotted name (without prefix) and labels, creating it on first use.
 func (r *Registry) Gauge(name string, labels ...Label) *Gauge {
 	if r == nil {
 		return nil
 	}
-	return r.gauges.get(identity{name, labels})
+	return r.gauges.get(seriesID{name, labels})
 }
 
-// Set makes value the value.
+// Set sets the gauge.
 func (g *Gauge) Set(value float64) {
 	if g != nil {
 		g.bits.Store(math.Float64bits(value))
 	}
 }
 
-// Add moves the value by delta, which may be negative.
+// Add adds delta, which may be negative.
 func (g *Gauge) Add(delta float64) {
 	if g != nil {
 		addFloat(&g.bits, delta)
@@ -38,7 +37,7 @@ func (g *Gauge) Add(delta float64) {
 
 func (g *Gauge) value() float64 { return math.Float64frombits(g.bits.Load()) }
 
-// addFloat adds to a number that is kept as its bits.
+// addFloat atomically adds to a float64 stored as its bits.
 func addFloat(bits *atomic.Uint64, delta float64) {
 	for {
 		old := bits.Load()
@@ -48,11 +47,11 @@ func addFloat(bits *atomic.Uint64, delta float64) {
 	}
 }
 
-// Emit takes one value of a gauge that is computed when somebody looks.
+// Emit reports one value of a computed gauge.
 type Emit func(name string, value float64, labels ...Label)
 
-// Collect adds a function that emits gauges each time somebody looks: on a scrape, a look at the JSON form, and every ten
-// seconds while something is pushed. It may be called by several goroutines at once, and must be quick. Names that are emitted need no handle.
+// Collect registers a function that emits gauges on demand: on each scrape or JSON request, and every ten seconds if a sink is
+// configured. It must be fast and safe for concurrent use. Emitted names need no Gauge handle.
 func (r *Registry) Collect(gauges func(Emit)) {
 	if r == nil {
 		return
@@ -62,54 +61,54 @@ func (r *Registry) Collect(gauges func(Emit)) {
 	r.collectors = append(r.collectors, gauges)
 }
 
-// GaugeFunc adds one gauge whose value is computed when somebody looks.
+// GaugeFunc registers a gauge that is computed on demand, as in Collect.
 func (r *Registry) GaugeFunc(name string, value func() float64, labels ...Label) {
 	r.Collect(func(emit Emit) { emit(name, value(), labels...) })
 }
 
-// eachGauge hands all gauges that the filter shows to visit, first those with handles.
-func (r *Registry) eachGauge(visit func(id identity, value float64)) {
-	r.eachHeldGauge(visit)
+// eachGauge visits the gauges that the filter allows: stored ones first, then computed ones.
+func (r *Registry) eachGauge(visit func(id seriesID, value float64)) {
+	r.eachStoredGauge(visit)
 	r.eachComputedGauge(visit)
 }
 
-func (r *Registry) eachHeldGauge(visit func(id identity, value float64)) {
+func (r *Registry) eachStoredGauge(visit func(id seriesID, value float64)) {
 	for _, g := range r.gauges.list() {
 		expires := time.Duration(g.expires.Load())
-		if r.shows(g.identity, true) && (expires == 0 || time.Since(r.started) < expires) {
-			visit(g.identity, g.value())
+		if r.allows(g.seriesID, true) && (expires == 0 || time.Since(r.started) < expires) {
+			visit(g.seriesID, g.value())
 		}
 	}
 }
 
-func (r *Registry) eachComputedGauge(visit func(id identity, value float64)) {
+func (r *Registry) eachComputedGauge(visit func(id seriesID, value float64)) {
 	r.collectMu.Lock()
 	collectors := r.collectors[:len(r.collectors):len(r.collectors)]
 	r.collectMu.Unlock()
 	for _, collect := range collectors {
 		collect(func(name string, value float64, labels ...Label) {
-			id := identity{name, labels}
-			if r.shows(id, true) {
+			id := seriesID{name, labels}
+			if r.allows(id, true) {
 				visit(id, value)
 			}
 		})
 	}
 }
 
-// shows asks the filter about a name as it is displayed.
-func (r *Registry) shows(id identity, gauge bool) bool {
+// allows reports whether the filter allows a series. A gauge must pass both with and without the hostname.
+func (r *Registry) allows(id seriesID, gauge bool) bool {
 	f := r.filter.Load()
-	if gauge && !r.cfg.DisableHostname && !f.shows(r.hostName(id.name)) {
+	if gauge && !r.cfg.DisableHostname && !f.allows(r.nameWithHost(id.name)) {
 		return false
 	}
-	return f.shows(r.fullName(id.name))
+	return f.allows(r.fullName(id.name))
 }
 
-// fullName returns a name with the prefix, as counters and samples are displayed.
+// fullName returns the exported name of a counter or sample, which includes the prefix.
 func (r *Registry) fullName(name string) string { return r.cfg.Prefix + "." + name }
 
-// hostName returns a name with the prefix and, unless that is disabled, the host's name, as gauges are displayed.
-func (r *Registry) hostName(name string) string {
+// nameWithHost returns the exported name of a gauge, which includes the prefix and, unless disabled, the hostname.
+func (r *Registry) nameWithHost(name string) string {
 	if r.cfg.DisableHostname {
 		return r.fullName(name)
 	}

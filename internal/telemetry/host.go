@@ -11,18 +11,18 @@ import (
 	"github.com/shirou/gopsutil/v4/mem"
 )
 
-// hostFreshness is how long what was learned of the host is good for: pushes and scrapes share one look.
-const hostFreshness = 5 * time.Second
+// hostCacheTTL is how long host statistics are cached, so that pushes and scrapes share one reading.
+const hostCacheTTL = 5 * time.Second
 
-// hostStats computes the consul.host gauges. What the system does not tell is left out.
+// hostStats computes the consul.host gauges. It omits statistics that the OS does not provide.
 type hostStats struct {
 	disk string
 
 	// mu guards the rest.
-	mu     sync.Mutex
-	looked time.Time
-	values []hostValue
-	before []cpu.TimesStat
+	mu      sync.Mutex
+	readAt  time.Time
+	values  []hostValue
+	prevCPU []cpu.TimesStat
 }
 
 type hostValue struct {
@@ -36,11 +36,11 @@ func newHostStats(path string) *hostStats { return &hostStats{disk: path} }
 func (h *hostStats) collect(emit Emit) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if time.Since(h.looked) >= hostFreshness {
-		h.looked, h.values = time.Now(), h.values[:0]
-		h.memory()
-		h.processors()
-		h.fileSystem()
+	if time.Since(h.readAt) >= hostCacheTTL {
+		h.readAt, h.values = time.Now(), h.values[:0]
+		h.addMemory()
+		h.addCPU()
+		h.addDisk()
 		if seconds, err := host.Uptime(); err == nil {
 			h.add("host.uptime", float64(seconds))
 		}
@@ -54,7 +54,7 @@ func (h *hostStats) add(name string, value float64, labels ...Label) {
 	h.values = append(h.values, hostValue{name, value, labels})
 }
 
-func (h *hostStats) memory() {
+func (h *hostStats) addMemory() {
 	m, err := mem.VirtualMemory()
 	if err != nil {
 		return
@@ -66,36 +66,36 @@ func (h *hostStats) memory() {
 	h.add("host.memory.used_percent", m.UsedPercent)
 }
 
-// processors adds what share of its time each processor spent how since the last look, in percent.
-func (h *hostStats) processors() {
+// addCPU adds each CPU's time per mode since the last reading, in percent.
+func (h *hostStats) addCPU() {
 	now, err := cpu.Times(true)
 	if err != nil {
 		return
 	}
 	for i, t := range now {
-		var was cpu.TimesStat
-		if i < len(h.before) {
-			was = h.before[i]
+		var prev cpu.TimesStat
+		if i < len(h.prevCPU) {
+			prev = h.prevCPU[i]
 		}
-		all := busy(t) + idle(t) - busy(was) - idle(was)
-		if all <= 0 {
+		total := busy(t) + idle(t) - busy(prev) - idle(prev)
+		if total <= 0 {
 			continue
 		}
 		label := Label{"cpu", "cpu" + strconv.Itoa(i)}
-		h.add("host.cpu.total", 100*(busy(t)-busy(was))/all, label)
-		h.add("host.cpu.user", 100*(t.User-was.User)/all, label)
-		h.add("host.cpu.idle", 100*(t.Idle-was.Idle)/all, label)
-		h.add("host.cpu.iowait", 100*(t.Iowait-was.Iowait)/all, label)
-		h.add("host.cpu.system", 100*(t.System-was.System)/all, label)
+		h.add("host.cpu.total", 100*(busy(t)-busy(prev))/total, label)
+		h.add("host.cpu.user", 100*(t.User-prev.User)/total, label)
+		h.add("host.cpu.idle", 100*(t.Idle-prev.Idle)/total, label)
+		h.add("host.cpu.iowait", 100*(t.Iowait-prev.Iowait)/total, label)
+		h.add("host.cpu.system", 100*(t.System-prev.System)/total, label)
 	}
-	h.before = now
+	h.prevCPU = now
 }
 
 func busy(t cpu.TimesStat) float64 { return t.User + t.System + t.Nice + t.Irq + t.Softirq + t.Steal }
 
 func idle(t cpu.TimesStat) float64 { return t.Idle + t.Iowait }
 
-func (h *hostStats) fileSystem() {
+func (h *hostStats) addDisk() {
 	u, err := disk.Usage(h.disk)
 	if err != nil {
 		return

@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// turnIntervals ends an interval at each multiple of Interval, until ctx ends.
-func (r *Registry) turnIntervals(ctx context.Context) {
+// runIntervals ends an interval at each multiple of Interval, until ctx is canceled.
+func (r *Registry) runIntervals(ctx context.Context) {
 	for {
 		now := time.Now()
 		end := now.Truncate(Interval).Add(Interval)
 		timer := time.NewTimer(end.Sub(now))
 		select {
 		case <-timer.C:
-			r.turn(end)
+			r.endInterval(end)
 		case <-ctx.Done():
 			timer.Stop()
 			return
@@ -21,29 +21,29 @@ func (r *Registry) turnIntervals(ctx context.Context) {
 	}
 }
 
-// turn ends the running interval.
-func (r *Registry) turn(end time.Time) {
+// endInterval finishes the current interval of every series and wakes Stream callers.
+func (r *Registry) endInterval(end time.Time) {
 	r.intervalMu.Lock()
 	defer r.intervalMu.Unlock()
 	for _, c := range r.counters.list() {
-		c.roll()
+		c.endInterval()
 	}
 	for _, s := range r.samples.list() {
-		s.roll()
+		s.endInterval()
 	}
-	r.rolled = end
-	close(r.turned)
-	r.turned = make(chan struct{})
+	r.lastEnd = end
+	close(r.intervalDone)
+	r.intervalDone = make(chan struct{})
 }
 
-// Stream hands encode the summary of each interval that ends, until ctx ends, which is no error, or encode fails.
+// Stream calls encode with the summary of each finished interval. It returns encode's first error, or nil once ctx is done.
 func (r *Registry) Stream(ctx context.Context, encode func(Summary) error) error {
 	for {
 		r.intervalMu.Lock()
-		turned := r.turned
+		done := r.intervalDone
 		r.intervalMu.Unlock()
 		select {
-		case <-turned:
+		case <-done:
 			if err := encode(r.Summary()); err != nil {
 				return err
 			}

@@ -10,7 +10,7 @@ import (
 //go:embed known.tsv
 var knownTable string
 
-// helpTexts returns, by name, the line that explains a series in the Prometheus form.
+// helpTexts returns the Prometheus HELP text for each metric name.
 func helpTexts() map[string]string {
 	texts := map[string]string{}
 	for line := range strings.Lines(knownTable) {

@@ -12,12 +12,12 @@ import (
 	"testing"
 )
 
-// reporting are the methods whose first argument is a name.
-func reporting() []string {
+// metricMethods returns the Registry methods whose first argument is a metric name.
+func metricMethods() []string {
 	return []string{"Counter", "Counters", "Gauge", "GaugeFunc", "Sample", "Samples"}
 }
 
-// TestAllNamesAreKnown looks through the code of the project for names that are reported and not in the table.
+// TestAllNamesAreKnown checks that every metric name in the source code is listed in known.tsv.
 func TestAllNamesAreKnown(t *testing.T) {
 	known := helpTexts()
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
@@ -28,11 +28,11 @@ func TestAllNamesAreKnown(t *testing.T) {
 			return err
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-		if err != nil || !reports(file) {
-			return nil // what does not parse fails elsewhere
+		if err != nil || !usesTelemetry(file) {
+			return nil // the compiler reports syntax errors
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
-			if name, ok := reported(n); ok && known[name] == "" {
+			if name, ok := metricName(n); ok && known[name] == "" {
 				t.Errorf("%s reports %q, which is not in known.tsv", path, name)
 			}
 			return true
@@ -44,13 +44,13 @@ func TestAllNamesAreKnown(t *testing.T) {
 	}
 }
 
-func reports(file *ast.File) bool {
+func usesTelemetry(file *ast.File) bool {
 	return file.Name.Name == "telemetry" || slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool {
 		return i.Path.Value == `"lictor/internal/telemetry"`
 	})
 }
 
-func reported(n ast.Node) (string, bool) {
+func metricName(n ast.Node) (string, bool) {
 	call, ok := n.(*ast.CallExpr)
 	if !ok || len(call.Args) == 0 {
 		return "", false
@@ -63,7 +63,7 @@ func reported(n ast.Node) (string, bool) {
 		method = f.Name
 	}
 	name, ok := call.Args[0].(*ast.BasicLit)
-	if !ok || name.Kind != token.STRING || !slices.Contains(append(reporting(), "emit"), method) {
+	if !ok || name.Kind != token.STRING || !slices.Contains(append(metricMethods(), "emit"), method) {
 		return "", false
 	}
 	text, err := strconv.Unquote(name.Value)

@@ -13,31 +13,31 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-// exposition hands all series to the Prometheus library when it scrapes. It keeps none of its own.
-type exposition struct {
-	r    *Registry
-	from *prometheus.Registry
-	help func() map[string]string
+// exporter is a prometheus.Collector that reads the Registry on each scrape and stores no series itself.
+type exporter struct {
+	r        *Registry
+	registry *prometheus.Registry
+	help     func() map[string]string
 }
 
-func newExposition(r *Registry) *exposition {
-	e := &exposition{r: r, from: prometheus.NewRegistry(), help: sync.OnceValue(helpTexts)}
-	e.from.MustRegister(e, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+func newExporter(r *Registry) *exporter {
+	e := &exporter{r: r, registry: prometheus.NewRegistry(), help: sync.OnceValue(helpTexts)}
+	e.registry.MustRegister(e, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return e
 }
 
-// Prometheus answers scrapes: all series and those of the Go runtime and the process. What cannot be shown (two names
-// that become one) is left out and does not harm the rest.
+// Prometheus returns the scrape handler, which also exports Go runtime and process metrics. A series that cannot be exported, for
+// example because two names collide after sanitizing, is skipped without failing the scrape.
 func (r *Registry) Prometheus() http.Handler {
-	return promhttp.HandlerFor(r.exposition.from, promhttp.HandlerOpts{
+	return promhttp.HandlerFor(r.exporter.registry, promhttp.HandlerOpts{
 		ErrorHandling:      promhttp.ContinueOnError,
 		DisableCompression: true,
 	})
 }
 
-// WritePrometheus writes what Prometheus answers.
+// WritePrometheus writes the metrics in the Prometheus text format.
 func (r *Registry) WritePrometheus(w io.Writer) error {
-	families, err := r.exposition.from.Gather()
+	families, err := r.exporter.registry.Gather()
 	if len(families) == 0 && err != nil {
 		return fmt.Errorf("gather metrics: %w", err)
 	}
@@ -49,46 +49,46 @@ func (r *Registry) WritePrometheus(w io.Writer) error {
 	return nil
 }
 
-// Describe says nothing: names are not known beforehand.
-func (e *exposition) Describe(chan<- *prometheus.Desc) {}
+// Describe sends nothing, because metric names are not known in advance.
+func (e *exporter) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends all series that the filter shows.
-func (e *exposition) Collect(to chan<- prometheus.Metric) {
+// Collect sends all series that the filter allows.
+func (e *exporter) Collect(ch chan<- prometheus.Metric) {
 	r := e.r
-	r.eachGauge(func(id identity, value float64) {
+	r.eachGauge(func(id seriesID, value float64) {
 		desc, values := e.describe(id, e.gaugeName(id.name))
-		send(to, desc)(prometheus.NewConstMetric(desc, prometheus.GaugeValue, value, values...))
+		send(ch, desc)(prometheus.NewConstMetric(desc, prometheus.GaugeValue, value, values...))
 	})
 	for _, c := range r.counters.list() {
-		if r.shows(c.identity, false) {
-			desc, values := e.describe(c.identity, r.fullName(c.name))
-			send(to, desc)(prometheus.NewConstMetric(desc, prometheus.CounterValue, c.read(false).sum, values...))
+		if r.allows(c.seriesID, false) {
+			desc, values := e.describe(c.seriesID, r.fullName(c.name))
+			send(ch, desc)(prometheus.NewConstMetric(desc, prometheus.CounterValue, c.read(false).sum, values...))
 		}
 	}
 	for _, s := range e.summaries() {
-		e.summary(to, s)
+		e.summary(ch, s)
 	}
 }
 
-// A summarySeries is a sample as it is scraped. Its quantiles cover the running interval and the one before.
+// A summarySeries is a Sample prepared for a scrape. Its quantiles cover the current and the previous interval.
 type summarySeries struct {
-	identity
-	total, recent reading
+	seriesID
+	total, recent histogram
 }
 
-// summaries reads the samples that the filter shows.
+// summaries reads the samples that the filter allows.
 //
-// With prometheus_retention_time, which Consul requires for this format, HTTP timers have Consul's path labels and appear once
-// they are used. Without it they have the short path labels. Showing both would count each request twice in a sum.
-func (e *exposition) summaries() map[string]summarySeries {
+// With prometheus_retention_time, which Consul requires for this format, HTTP timers have Consul's path labels and appear once they
+// are used. Without it they have the short path labels. Exporting both would count each request twice in a sum.
+func (e *exporter) summaries() map[string]summarySeries {
 	e.r.intervalMu.Lock()
 	defer e.r.intervalMu.Unlock()
 	all := map[string]summarySeries{}
 	for _, s := range e.r.samples.list() {
-		if !e.r.shows(s.identity, false) {
+		if !e.r.allows(s.seriesID, false) {
 			continue
 		}
-		id, now := s.identity, s.read()
+		id, now := s.seriesID, s.read()
 		if id.name == httpTimer {
 			if e.r.cfg.PrometheusRetention == 0 {
 				id.labels = shortPath(id.labels)
@@ -96,34 +96,34 @@ func (e *exposition) summaries() map[string]summarySeries {
 				continue
 			}
 		}
-		key, recent := id.key(), s.last.spread.with(now.since(s.at))
+		key, recent := id.key(), s.last.hist.merge(now.since(s.baseline))
 		if same, ok := all[key]; ok {
-			now, recent = now.with(same.total), recent.with(same.recent)
+			now, recent = now.merge(same.total), recent.merge(same.recent)
 		}
 		all[key] = summarySeries{id, now, recent}
 	}
 	return all
 }
 
-func (e *exposition) summary(to chan<- prometheus.Metric, s summarySeries) {
+func (e *exporter) summary(ch chan<- prometheus.Metric, s summarySeries) {
 	quantiles := map[float64]float64{}
 	for _, q := range []float64{0.5, 0.9, 0.99} {
 		quantiles[q] = s.recent.quantile(q)
 	}
-	desc, values := e.describe(s.identity, e.r.fullName(s.name))
-	send(to, desc)(prometheus.NewConstSummary(desc, s.total.count, s.total.sum, quantiles, values...))
+	desc, values := e.describe(s.seriesID, e.r.fullName(s.name))
+	send(ch, desc)(prometheus.NewConstSummary(desc, s.total.count, s.total.sum, quantiles, values...))
 }
 
-// gaugeName leaves the host's name out unless the configuration was made for Consul's Prometheus form: a scraper knows
-// whom it scrapes, and no dashboard is written for names that differ from host to host.
-func (e *exposition) gaugeName(name string) string {
+// gaugeName includes the hostname only if prometheus_retention_time is set, for compatibility with Consul. Otherwise it is omitted:
+// Prometheus labels each target itself, and per-host metric names break dashboards.
+func (e *exporter) gaugeName(name string) string {
 	if e.r.cfg.PrometheusRetention > 0 {
-		return e.r.hostName(name)
+		return e.r.nameWithHost(name)
 	}
 	return e.r.fullName(name)
 }
 
-func (e *exposition) describe(id identity, shown string) (desc *prometheus.Desc, values []string) {
+func (e *exporter) describe(id seriesID, name string) (desc *prometheus.Desc, values []string) {
 	names := make([]string, len(id.labels))
 	values = make([]string, len(id.labels))
 	for i, l := range id.labels {
@@ -133,19 +133,19 @@ func (e *exposition) describe(id identity, shown string) (desc *prometheus.Desc,
 	if help == "" {
 		help = id.name
 	}
-	return prometheus.NewDesc(prometheusName(shown), help, names, nil), values
+	return prometheus.NewDesc(prometheusName(name), help, names, nil), values
 }
 
-func send(to chan<- prometheus.Metric, desc *prometheus.Desc) func(prometheus.Metric, error) {
+func send(ch chan<- prometheus.Metric, desc *prometheus.Desc) func(prometheus.Metric, error) {
 	return func(m prometheus.Metric, err error) {
 		if err != nil {
 			m = prometheus.NewInvalidMetric(desc, err)
 		}
-		to <- m
+		ch <- m
 	}
 }
 
-// prometheusName replaces what a name may not hold, as dots and dashes, by underscores.
+// prometheusName replaces invalid characters, such as dots and dashes, with underscores.
 func prometheusName(name string) string {
 	return strings.Map(func(c rune) rune {
 		switch {

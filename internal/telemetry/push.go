@@ -9,63 +9,63 @@ import (
 )
 
 const (
-	// pushPeriod is how often what has changed is pushed.
+	// pushPeriod is how often changed metrics are pushed.
 	pushPeriod = time.Second
-	// gaugeEvery is after how many pushes all gauges are sent, be they changed or not.
+	// gaugeEvery is the number of pushes after which all gauges are sent, even unchanged ones.
 	gaugeEvery = 10
 )
 
-// pusher sends what has changed to statsd, statsite and dogstatsd. Its run goroutine owns all fields.
+// pusher sends changed metrics to statsd, statsite and DogStatsD. Its run goroutine owns all fields.
 type pusher struct {
 	r        *Registry
-	links    []*link
-	counters map[*Counter]tally
-	samples  map[*Sample]reading
+	sinks    []*sink
+	counters map[*Counter]totals
+	samples  map[*Sample]histogram
 	gauges   map[string]float64
-	rounds   int
+	pushes   int
 }
 
 // newPusher returns nil if no collector is configured.
 func newPusher(ctx context.Context, r *Registry) (*pusher, error) {
 	p := &pusher{
 		r:        r,
-		counters: map[*Counter]tally{},
-		samples:  map[*Sample]reading{},
+		counters: map[*Counter]totals{},
+		samples:  map[*Sample]histogram{},
 		gauges:   map[string]float64{},
 	}
 	p.add(statsd, r.cfg.StatsdAddress)
 	p.add(statsite, r.cfg.StatsiteAddress)
 	p.add(dogstatsd, r.cfg.DogstatsdAddr)
-	if len(p.links) == 0 {
+	if len(p.sinks) == 0 {
 		return nil, nil
 	}
 	if r.cfg.RetryFailedConnection {
 		return p, nil
 	}
-	for _, l := range p.links {
-		if err := l.connect(ctx); err != nil {
+	for _, s := range p.sinks {
+		if err := s.connect(ctx); err != nil {
 			p.close()
-			return nil, fmt.Errorf("connect to %s: %w (retry_failed_connection is off)", l.dialect.name, err)
+			return nil, fmt.Errorf("connect to %s: %w (retry_failed_connection is off)", s.protocol.name, err)
 		}
 	}
 	return p, nil
 }
 
-func (p *pusher) add(d dialect, address string) {
+func (p *pusher) add(proto protocol, address string) {
 	if address == "" {
 		return
 	}
 	if path, ok := strings.CutPrefix(address, "unix://"); ok {
-		d.network, address = "unixgram", path
+		proto.network, address = "unixgram", path
 	}
-	l := &link{dialect: d, address: address, log: p.r.log}
-	if d.tags {
-		l.tags = strings.Join(p.r.cfg.DogstatsdTags, ",")
+	s := &sink{protocol: proto, address: address, log: p.r.log}
+	if proto.tags {
+		s.tags = strings.Join(p.r.cfg.DogstatsdTags, ",")
 	}
-	p.links = append(p.links, l)
+	p.sinks = append(p.sinks, s)
 }
 
-// run pushes until ctx ends, and then once more.
+// run pushes until ctx is canceled, then pushes one final time.
 func (p *pusher) run(ctx context.Context) {
 	defer p.close()
 	ticker := time.NewTicker(pushPeriod)
@@ -84,8 +84,8 @@ func (p *pusher) run(ctx context.Context) {
 }
 
 func (p *pusher) close() {
-	for _, l := range p.links {
-		l.close()
+	for _, s := range p.sinks {
+		s.close()
 	}
 }
 
@@ -93,26 +93,26 @@ func (p *pusher) push(ctx context.Context) {
 	p.pushGauges()
 	for _, c := range p.r.counters.list() {
 		now := c.read(false)
-		if grown := now.sum - p.counters[c].sum; grown > 0 && p.r.shows(c.identity, false) {
-			p.line(c.identity, p.r.fullName(c.name), point{value: grown, kind: "c"})
+		if delta := now.sum - p.counters[c].sum; delta > 0 && p.r.allows(c.seriesID, false) {
+			p.write(c.seriesID, p.r.fullName(c.name), point{value: delta, kind: "c"})
 		}
 		p.counters[c] = now
 	}
 	for _, s := range p.r.samples.list() {
 		p.pushSample(s)
 	}
-	for _, l := range p.links {
-		l.flush(ctx)
+	for _, s := range p.sinks {
+		s.flush(ctx)
 	}
-	p.rounds++
+	p.pushes++
 }
 
-// pushGauges sends what has changed of the gauges with handles, and in each tenth round all gauges.
+// pushGauges sends the stored gauges that changed or, on every tenth push, all gauges.
 func (p *pusher) pushGauges() {
-	all := p.rounds%gaugeEvery == 0
-	p.r.eachHeldGauge(func(id identity, value float64) {
+	all := p.pushes%gaugeEvery == 0
+	p.r.eachStoredGauge(func(id seriesID, value float64) {
 		key := id.key()
-		if before, known := p.gauges[key]; all || !known || before != value {
+		if prev, ok := p.gauges[key]; all || !ok || prev != value {
 			p.gauges[key] = value
 			p.pushGauge(id, value)
 		}
@@ -122,50 +122,50 @@ func (p *pusher) pushGauges() {
 	}
 }
 
-func (p *pusher) pushGauge(id identity, value float64) {
-	p.line(id, p.r.hostName(id.name), point{value: value, kind: "g"})
+func (p *pusher) pushGauge(id seriesID, value float64) {
+	p.write(id, p.r.nameWithHost(id.name), point{value: value, kind: "g"})
 }
 
-// pushSample sends one line for each cell that has grown. The middles of the cells are scaled so that the sum of what
-// is sent is the sum of what was observed.
+// pushSample sends one line per bucket with new values. It scales the bucket midpoints, by at most 10%, so that the sum sent
+// matches the sum observed.
 func (p *pusher) pushSample(s *Sample) {
 	now := s.read()
-	grown := now.since(p.samples[s])
+	delta := now.since(p.samples[s])
 	p.samples[s] = now
-	if grown.count == 0 || !p.r.shows(s.identity, false) {
+	if delta.count == 0 || !p.r.allows(s.seriesID, false) {
 		return
 	}
 	scale := 1.0
-	if rough := grown.roughSum(); rough > 0 && grown.sum > 0 {
-		scale = min(max(grown.sum/rough, 0.9), 1.1)
+	if estimate := delta.estimatedSum(); estimate > 0 && delta.sum > 0 {
+		scale = min(max(delta.sum/estimate, 0.9), 1.1)
 	}
 	name := p.r.fullName(s.name)
-	for _, c := range grown.cells {
-		p.line(s.identity, name, point{value: grown.value(c) * scale, kind: "ms", times: c.count})
+	for _, b := range delta.buckets {
+		p.write(s.seriesID, name, point{value: delta.value(b) * scale, kind: "ms", count: b.count})
 	}
 }
 
-// roughSum returns the sum of the values as far as the cells tell.
-func (r reading) roughSum() float64 {
+// estimatedSum returns the sum of the values as estimated from the buckets.
+func (r histogram) estimatedSum() float64 {
 	sum := 0.0
-	for _, c := range r.cells {
-		sum += r.value(c) * float64(c.count)
+	for _, b := range r.buckets {
+		sum += r.value(b) * float64(b.count)
 	}
 	return sum
 }
 
-func (p *pusher) line(id identity, name string, pt point) {
+func (p *pusher) write(id seriesID, name string, pt point) {
 	if math.IsNaN(pt.value) || math.IsInf(pt.value, 0) {
 		return
 	}
-	for _, l := range p.links {
-		shown := name
-		if l.dialect.tags {
-			shown = p.r.fullName(id.name) // the receiver knows the host
+	for _, s := range p.sinks {
+		sinkName := name
+		if s.protocol.tags {
+			sinkName = p.r.fullName(id.name) // DogStatsD identifies the host itself
 		}
-		l.write(shown, id.labels, pt)
-		if alias, ok := aliasLabels(id); ok && !l.dialect.tags {
-			l.write(shown, alias, pt)
+		s.write(sinkName, id.labels, pt)
+		if alias, ok := aliasLabels(id); ok && !s.protocol.tags {
+			s.write(sinkName, alias, pt)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"lictor/internal/test/testport"
 )
 
-// receive reads until all wanted lines have come.
+// receive reads until all wanted lines have arrived.
 func receive(t *testing.T, next func() (string, error), want ...string) {
 	t.Helper()
 	want = slices.Clone(want)
@@ -32,11 +32,11 @@ func receive(t *testing.T, next func() (string, error), want ...string) {
 	}
 }
 
-// lines splits what arrives as datagrams.
+// lines returns a function that reads the next line from conn's datagrams.
 func lines(conn net.PacketConn) func() (string, error) {
-	var waiting []string
+	var pending []string
 	return func() (string, error) {
-		for len(waiting) == 0 {
+		for len(pending) == 0 {
 			buf := make([]byte, 65536)
 			n, _, err := conn.ReadFrom(buf)
 			if err != nil {
@@ -45,10 +45,10 @@ func lines(conn net.PacketConn) func() (string, error) {
 			if n > 1400 {
 				return "", errors.New("datagram too large")
 			}
-			waiting = strings.Split(string(buf[:n]), "\n")
+			pending = strings.Split(string(buf[:n]), "\n")
 		}
-		first := waiting[0]
-		waiting = waiting[1:]
+		first := pending[0]
+		pending = pending[1:]
 		return first, nil
 	}
 }
@@ -140,19 +140,19 @@ func TestStatsite(t *testing.T) {
 	go r.Stop()
 	rest, err := io.ReadAll(in)
 	if err != nil || !strings.Contains(string(rest), "consul.last.words:1.000000|c\n") {
-		t.Errorf("at the end: %q, %v", rest, err)
+		t.Errorf("final push: %q, %v", rest, err)
 	}
 	r.Stop()
 }
 
-func TestCollectorThatIsNotThere(t *testing.T) {
-	gone := testport.Addr(t)
-	r := newRegistry(t, func(c *telemetry.Config) { c.StatsiteAddress, c.RetryFailedConnection = gone, false })
+func TestUnreachableCollector(t *testing.T) {
+	closedPort := testport.Addr(t)
+	r := newRegistry(t, func(c *telemetry.Config) { c.StatsiteAddress, c.RetryFailedConnection = closedPort, false })
 	if err := r.Start(); !errors.Is(err, syscall.ECONNREFUSED) || !strings.HasPrefix(err.Error(), "connect to statsite: ") {
 		t.Errorf("got %v", err)
 	}
 	r.Stop()
-	start(t, func(c *telemetry.Config) { c.StatsiteAddress = gone }).Stop()
+	start(t, func(c *telemetry.Config) { c.StatsiteAddress = closedPort }).Stop()
 	missing := "unix://" + filepath.Join(t.TempDir(), "none")
 	r = newRegistry(t, func(c *telemetry.Config) { c.DogstatsdAddr, c.RetryFailedConnection = missing, false })
 	if err := r.Start(); !errors.Is(err, os.ErrNotExist) {

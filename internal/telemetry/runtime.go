@@ -11,14 +11,14 @@ import (
 type runtimeStats struct {
 	pauses *Sample
 
-	// mu guards the rest, which is kept to spare allocations.
+	// mu guards the fields below, which are reused to avoid allocations.
 	mu       sync.Mutex
 	readings []metrics.Sample
 	gc       debug.GCStats
 	seen     int64 // collections whose pause was sampled
 }
 
-// runtimeSources are what runtimeStats reads, in the order in which collect takes them.
+// runtimeSources returns the runtime metrics to read. collect depends on their order.
 func runtimeSources() []metrics.Sample {
 	return []metrics.Sample{
 		{Name: "/sched/goroutines:goroutines"},
@@ -51,7 +51,7 @@ func (s *runtimeStats) collect(emit Emit) {
 	emit("runtime.total_gc_runs", float64(s.gc.NumGC))
 }
 
-// samplePauses takes the pauses of the collections since the last look, as far back as the runtime remembers.
+// samplePauses records the GC pauses since the last call, as far as the runtime retains them.
 func (s *runtimeStats) samplePauses() {
 	debug.ReadGCStats(&s.gc)
 	recent := min(s.gc.NumGC-s.seen, int64(len(s.gc.Pause)))

@@ -12,15 +12,15 @@ type Label struct {
 	Value string
 }
 
-// identity is what a series is called: a dotted name without the prefix, and labels.
-type identity struct {
+// seriesID identifies a series by its dotted name, without the prefix, and its labels.
+type seriesID struct {
 	name   string
 	labels []Label
 }
 
 // store holds the series of one kind.
 type store[T any] struct {
-	make func(identity) *T
+	newSeries func(seriesID) *T
 
 	// mu guards the rest.
 	mu      sync.RWMutex
@@ -29,15 +29,15 @@ type store[T any] struct {
 	all     []*T
 }
 
-// find returns the series of a key (see appendKey), or nil.
+// find returns the series for a key (see seriesID.key), or nil.
 func (s *store[T]) find(key []byte) *T {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.byKey[string(key)]
 }
 
-// get returns the series of an identity and makes it if need be, within the bounds.
-func (s *store[T]) get(id identity) *T {
+// get returns the series for id, creating it if needed. Beyond the cardinality limits it returns an overflow series.
+func (s *store[T]) get(id seriesID) *T {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byKey == nil {
@@ -46,41 +46,41 @@ func (s *store[T]) get(id identity) *T {
 	if found := s.byKey[id.key()]; found != nil {
 		return found
 	}
-	id = s.bounded(id)
+	id = s.applyLimits(id)
 	key := id.key()
 	if found := s.byKey[key]; found != nil {
 		return found
 	}
-	made := s.make(identity{name: strings.Clone(id.name), labels: slices.Clone(id.labels)})
-	s.byKey[key] = made
+	series := s.newSeries(seriesID{name: strings.Clone(id.name), labels: slices.Clone(id.labels)})
+	s.byKey[key] = series
 	s.perName[id.name]++
-	s.all = append(s.all, made)
-	return made
+	s.all = append(s.all, series)
+	return series
 }
 
-// bounded returns the identity that counts for a new one: itself, or that of what overflows.
-func (s *store[T]) bounded(id identity) identity {
-	if len(s.all) >= seriesInAll && s.perName[id.name] == 0 {
-		return identity{name: Overflow}
+// applyLimits returns id, or the ID of an overflow series if a cardinality limit is reached. The caller must hold mu.
+func (s *store[T]) applyLimits(id seriesID) seriesID {
+	if len(s.all) >= maxSeries && s.perName[id.name] == 0 {
+		return seriesID{name: Overflow}
 	}
-	if len(id.labels) == 0 || s.perName[id.name] < seriesPerName {
+	if len(id.labels) == 0 || s.perName[id.name] < maxSeriesPerName {
 		return id
 	}
 	labels := slices.Clone(id.labels)
 	for i := range labels {
 		labels[i].Value = Overflow
 	}
-	return identity{name: id.name, labels: labels}
+	return seriesID{name: id.name, labels: labels}
 }
 
-// list returns all series in the order of their creation. The caller must not change the slice.
+// list returns all series in creation order. The caller must not modify the slice.
 func (s *store[T]) list() []*T {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.all[:len(s.all):len(s.all)]
 }
 
-func (id identity) key() string {
+func (id seriesID) key() string {
 	key := append([]byte(nil), id.name...)
 	for _, l := range id.labels {
 		key = appendLabel(key, l.Name, l.Value)
@@ -88,7 +88,7 @@ func (id identity) key() string {
 	return string(key)
 }
 
-// appendLabel adds a label to a key. Its separators are bytes that no valid UTF-8 text has.
+// appendLabel appends a label to a key. The separator bytes never occur in valid UTF-8.
 func appendLabel(key []byte, name, value string) []byte {
 	key = append(append(key, 0xff), name...)
 	return append(append(key, 0xfe), value...)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Summary is the JSON form of one interval, as /v1/agent/metrics answers it.
+// Summary holds one interval's metrics in the JSON format of /v1/agent/metrics.
 type Summary struct {
 	Timestamp string
 	Gauges    []GaugeValue
@@ -23,13 +23,13 @@ type GaugeValue struct {
 	Labels map[string]string
 }
 
-// PointValue is a list of points of one name. Nothing here reports any; the form has a place for them.
+// PointValue is part of Consul's format. The agent never reports any.
 type PointValue struct {
 	Name   string
 	Points []float32
 }
 
-// SampledValue is what a counter or sample took in one interval. Rate is the sum per second.
+// SampledValue holds the statistics of a counter or sample for one interval. Rate is the sum per second.
 type SampledValue struct {
 	Name   string
 	Count  int
@@ -42,59 +42,59 @@ type SampledValue struct {
 	Labels map[string]string
 }
 
-// Summary returns the last finished interval, or the running one while none has finished. Series to which nothing
-// happened are left out, except gauges, which show their values of now.
+// Summary returns the last finished interval, or the current one if none has finished. Counters and samples without events are
+// omitted. Gauges have their current values.
 func (r *Registry) Summary() Summary {
 	s := Summary{Gauges: []GaugeValue{}, Points: []PointValue{}, Counters: []SampledValue{}, Samples: []SampledValue{}}
-	r.eachGauge(func(id identity, value float64) {
-		s.Gauges = append(s.Gauges, GaugeValue{r.hostName(id.name), single(value), labelMap(id.labels)})
+	r.eachGauge(func(id seriesID, value float64) {
+		s.Gauges = append(s.Gauges, GaugeValue{r.nameWithHost(id.name), toFloat32(value), labelMap(id.labels)})
 	})
 	r.intervalMu.Lock()
-	begin := r.started.Truncate(Interval)
-	if !r.rolled.IsZero() {
-		begin = r.rolled.Add(-Interval)
+	start := r.started.Truncate(Interval)
+	if !r.lastEnd.IsZero() {
+		start = r.lastEnd.Add(-Interval)
 	}
 	r.summarizeCounters(&s)
 	r.summarizeSamples(&s)
 	r.intervalMu.Unlock()
-	s.Timestamp = begin.Round(time.Second).UTC().String()
+	s.Timestamp = start.Round(time.Second).UTC().String()
 	slices.SortStableFunc(s.Gauges, func(a, b GaugeValue) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortStableFunc(s.Counters, byName)
 	slices.SortStableFunc(s.Samples, byName)
 	return s
 }
 
-func (r *Registry) summarizeCounters(into *Summary) {
+func (r *Registry) summarizeCounters(out *Summary) {
 	for _, c := range r.counters.list() {
 		t := c.last
-		if r.rolled.IsZero() {
-			t = c.read(false).since(c.at)
+		if r.lastEnd.IsZero() {
+			t = c.read(false).since(c.baseline)
 		}
-		if t.count == 0 || !r.shows(c.identity, false) {
+		if t.count == 0 || !r.allows(c.seriesID, false) {
 			continue
 		}
-		v := r.sampled(c.identity, t.count, t.sum)
-		v.Min, v.Max, v.Stddev = t.min, t.max, t.deviation()
-		into.Counters = append(into.Counters, v)
+		v := r.sampled(c.seriesID, t.count, t.sum)
+		v.Min, v.Max, v.Stddev = t.min, t.max, t.stddev()
+		out.Counters = append(out.Counters, v)
 	}
 }
 
-func (r *Registry) summarizeSamples(into *Summary) {
+func (r *Registry) summarizeSamples(out *Summary) {
 	for _, s := range r.samples.list() {
-		f := s.last
-		if r.rolled.IsZero() {
-			f = s.current()
+		stats := s.last
+		if r.lastEnd.IsZero() {
+			stats = s.current()
 		}
-		if f.spread.count == 0 || !r.shows(s.identity, false) {
+		if stats.hist.count == 0 || !r.allows(s.seriesID, false) {
 			continue
 		}
-		v := r.sampled(s.identity, f.spread.count, f.spread.sum)
-		v.Min, v.Max, v.Stddev = finite(f.min), finite(f.max), f.spread.deviation()
-		into.Samples = append(into.Samples, v)
+		v := r.sampled(s.seriesID, stats.hist.count, stats.hist.sum)
+		v.Min, v.Max, v.Stddev = finite(stats.min), finite(stats.max), stats.hist.stddev()
+		out.Samples = append(out.Samples, v)
 	}
 }
 
-func (r *Registry) sampled(id identity, count uint64, sum float64) SampledValue {
+func (r *Registry) sampled(id seriesID, count uint64, sum float64) SampledValue {
 	return SampledValue{
 		Name:   r.fullName(id.name),
 		Count:  int(count),
@@ -105,7 +105,7 @@ func (r *Registry) sampled(id identity, count uint64, sum float64) SampledValue 
 	}
 }
 
-func (t tally) deviation() float64 {
+func (t totals) stddev() float64 {
 	if t.count < 2 {
 		return 0
 	}
@@ -123,8 +123,8 @@ func labelMap(labels []Label) map[string]string {
 	return m
 }
 
-// single returns a value in the precision of the JSON form, which cannot hold infinities.
-func single(value float64) float32 {
+// toFloat32 clamps value to the float32 range and maps NaN to 0, because JSON has no infinities or NaN.
+func toFloat32(value float64) float32 {
 	return float32(finite(min(max(value, -math.MaxFloat32), math.MaxFloat32)))
 }
 

@@ -16,62 +16,61 @@ import (
 )
 
 const (
-	// Interval is the length of the intervals of the JSON form.
+	// Interval is the aggregation interval of the JSON format.
 	Interval = 10 * time.Second
 
-	// seriesPerName bounds the label sets of one name: those that come later share one series, whose label values
-	// are all Overflow.
-	seriesPerName = 256
+	// maxSeriesPerName limits the label sets of one name. Further ones share a series whose label values are all Overflow.
+	maxSeriesPerName = 256
 
-	// seriesInAll bounds all series of one kind together, as libraries may form names from what they meet.
-	seriesInAll = 4096
+	// maxSeries is the number of series of one kind after which new names share a series named Overflow, because libraries can
+	// build metric names from their input.
+	maxSeries = 4096
 )
 
-// Overflow is the label value of the series that counts what came after the bound on label sets was reached.
+// Overflow is the label value or name of the series that absorbs updates beyond a cardinality limit.
 const Overflow = "other"
 
-// Config says what a Registry does. DefaultConfig has the values for keys that are absent from a configuration file.
+// Config configures a Registry. See DefaultConfig for the defaults.
 type Config struct {
 	// Prefix (metrics_prefix) is the first part of each name. Empty means "consul".
 	Prefix string
-	// DisableHostname (disable_hostname) leaves the host's name out of the names of gauges.
+	// DisableHostname (disable_hostname) omits the hostname from gauge names.
 	DisableHostname bool
-	// Hostname is the host's name; empty means what the operating system says.
+	// Hostname overrides the hostname reported by the OS.
 	Hostname string
-	// FilterDefault (filter_default) is whether names that no rule of PrefixFilter matches are shown.
+	// FilterDefault (filter_default) allows names that match no PrefixFilter rule.
 	FilterDefault bool
-	// PrefixFilter (prefix_filter) holds prefixes of whole names after a + (show) or a - (hide); the longest wins.
+	// PrefixFilter (prefix_filter) lists prefixes of full names, each after + (allow) or - (deny). The longest match wins.
 	PrefixFilter []string
 
-	// StatsdAddress, StatsiteAddress and DogstatsdAddr are host:port of collectors that numbers are pushed to, over
-	// UDP, TCP and UDP; DogstatsdAddr may also be unix:///path. Empty means none.
+	// StatsdAddress (UDP), StatsiteAddress (TCP) and DogstatsdAddr (UDP or unix:///path) are the host:port addresses that metrics
+	// are pushed to. Empty disables the sink.
 	StatsdAddress   string
 	StatsiteAddress string
 	DogstatsdAddr   string
 	// DogstatsdTags (dogstatsd_tags) are sent with each line to DogstatsdAddr, as "key:value".
 	DogstatsdTags []string
-	// RetryFailedConnection (retry_failed_connection) lets Start succeed while a collector cannot be reached.
+	// RetryFailedConnection (retry_failed_connection) lets Start succeed while a collector is unreachable.
 	RetryFailedConnection bool
 
-	// PrometheusRetention (prometheus_retention_time) is how long a gauge of the Raft leader is shown after its last update; 0 is
+	// PrometheusRetention (prometheus_retention_time) is how long a Raft leader gauge is exported after its last update; 0 is
 	// forever. The Prometheus format is always on. When this is set, it has Consul's gauge names and HTTP path labels.
 	PrometheusRetention time.Duration
 	// EnableHostMetrics (enable_host_metrics) adds gauges of the host's memory, CPU, disk and uptime.
 	EnableHostMetrics bool
-	// HostDisk is the path whose file system EnableHostMetrics looks at. Empty means "/".
+	// HostDisk is a path on the file system that the disk gauges describe. Empty means "/".
 	HostDisk string
 
-	// Log takes complaints about collectors. Nil means none.
+	// Log receives warnings about collectors. It may be nil.
 	Log *slog.Logger
 }
 
-// DefaultConfig returns the values that hold where a configuration says nothing.
+// DefaultConfig returns the defaults of the telemetry configuration block.
 func DefaultConfig() Config {
 	return Config{Prefix: "consul", FilterDefault: true, RetryFailedConnection: true}
 }
 
-// Registry holds all series of one agent. A nil Registry gives nil handles, whose methods do nothing, so that a package
-// may be used without telemetry.
+// Registry holds an agent's metrics. A nil Registry returns nil handles, whose methods do nothing, so telemetry is optional.
 type Registry struct {
 	cfg     Config
 	log     *slog.Logger
@@ -86,20 +85,19 @@ type Registry struct {
 	collectMu  sync.Mutex
 	collectors []func(Emit)
 
-	exposition *exposition
-	installed  *installation
+	exporter  *exporter
+	installed *installation
 
-	// intervalMu guards what the turn of an interval changes: rolled, turned and the finished intervals of each series.
-	intervalMu sync.Mutex
-	rolled     time.Time
-	turned     chan struct{}
+	// intervalMu guards lastEnd, intervalDone and the interval state of each series.
+	intervalMu   sync.Mutex
+	lastEnd      time.Time
+	intervalDone chan struct{}
 
 	stop context.CancelFunc
 	done sync.WaitGroup
 }
 
-// New returns a Registry with the gauges of the runtime (and of the host, if configured) in it. It fails on a rule of
-// PrefixFilter that has no sign. Start makes intervals turn and pushes flow.
+// New returns a Registry with the runtime gauges and, if enabled, the host gauges. It fails on a PrefixFilter rule without a sign.
 func New(cfg Config) (*Registry, error) {
 	if cfg.Prefix == "" {
 		cfg.Prefix = "consul"
@@ -110,17 +108,17 @@ func New(cfg Config) (*Registry, error) {
 	if err := fillHostname(&cfg); err != nil {
 		return nil, err
 	}
-	r := &Registry{cfg: cfg, log: cfg.Log, started: time.Now(), turned: make(chan struct{})}
+	r := &Registry{cfg: cfg, log: cfg.Log, started: time.Now(), intervalDone: make(chan struct{})}
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)
 	}
-	r.counters.make = func(id identity) *Counter { return &Counter{identity: id} }
-	r.gauges.make = func(id identity) *Gauge { return &Gauge{identity: id} }
-	r.samples.make = newSample
+	r.counters.newSeries = func(id seriesID) *Counter { return &Counter{seriesID: id} }
+	r.gauges.newSeries = func(id seriesID) *Gauge { return &Gauge{seriesID: id} }
+	r.samples.newSeries = newSample
 	if err := r.SetFilter(cfg.FilterDefault, cfg.PrefixFilter); err != nil {
 		return nil, err
 	}
-	r.exposition = newExposition(r)
+	r.exporter = newExporter(r)
 	r.Collect(newRuntimeStats(r.Sample("runtime.gc_pause_ns")).collect)
 	if cfg.EnableHostMetrics {
 		r.Collect(newHostStats(cfg.HostDisk).collect)
@@ -140,8 +138,8 @@ func fillHostname(cfg *Config) error {
 	return nil
 }
 
-// Start begins to turn intervals and to push to the configured collectors. It fails only if a collector cannot be
-// reached and RetryFailedConnection is off.
+// Start starts the goroutines that end intervals and push metrics. It fails only if a collector is unreachable and
+// RetryFailedConnection is off.
 func (r *Registry) Start() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	p, err := newPusher(ctx, r)
@@ -150,15 +148,14 @@ func (r *Registry) Start() error {
 		return err
 	}
 	r.stop = cancel
-	r.done.Go(func() { r.turnIntervals(ctx) })
+	r.done.Go(func() { r.runIntervals(ctx) })
 	if p != nil {
 		r.done.Go(func() { p.run(ctx) })
 	}
 	return nil
 }
 
-// Stop ends what Start began, waits for it, and withdraws what Install installed. Handles stay usable. It may be called
-// twice, and without Start.
+// Stop waits for the goroutines to exit and undoes Install. Handles stay usable. Stop is idempotent and does not require Start.
 func (r *Registry) Stop() {
 	if r.stop != nil {
 		r.stop()
@@ -167,7 +164,7 @@ func (r *Registry) Stop() {
 	r.uninstall()
 }
 
-// SetFilter replaces the rules for what is shown, as a reload of the configuration does.
+// SetFilter replaces the prefix filter, for example on a configuration reload.
 func (r *Registry) SetFilter(byDefault bool, rules []string) error {
 	f, err := newFilter(byDefault, rules, r.cfg.Prefix)
 	if err != nil {

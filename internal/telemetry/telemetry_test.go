@@ -38,7 +38,7 @@ func newRegistry(t *testing.T, change func(*telemetry.Config)) *telemetry.Regist
 	return r
 }
 
-func text(t *testing.T, r *telemetry.Registry) string {
+func scrape(t *testing.T, r *telemetry.Registry) string {
 	t.Helper()
 	var out bytes.Buffer
 	if err := r.WritePrometheus(&out); err != nil {
@@ -82,7 +82,7 @@ func TestPrometheusText(t *testing.T) {
 	for range 100 {
 		timer.Duration(2 * time.Millisecond)
 	}
-	wantLines(t, text(t, r),
+	wantLines(t, scrape(t, r),
 		"# HELP consul_raft_apply raft.apply, a counter of raft transactions / interval",
 		"# TYPE consul_raft_apply counter",
 		"consul_raft_apply 5",
@@ -101,7 +101,7 @@ func TestPrometheusText(t *testing.T) {
 	)
 }
 
-func TestHostnameInPrometheusOnlyAsConsulHasIt(t *testing.T) {
+func TestPrometheusHostnameRequiresRetention(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		retention time.Duration
@@ -117,18 +117,18 @@ func TestHostnameInPrometheusOnlyAsConsulHasIt(t *testing.T) {
 				cfg.PrometheusRetention, cfg.DisableHostname = c.retention, c.disabled
 			})
 			r.Gauge("peers").Set(1)
-			wantLines(t, text(t, r), c.want)
+			wantLines(t, scrape(t, r), c.want)
 		})
 	}
 }
 
-func TestConflictingNamesHarmOnlyThemselves(t *testing.T) {
+func TestNameCollisionDoesNotFailScrape(t *testing.T) {
 	r := newRegistry(t, nil)
 	r.Counter("a.b").Inc()
 	r.Gauge("a-b").Set(1)
 	r.Counter("fine").Inc()
 	r.Gauge("odd", telemetry.Label{Name: "x", Value: "\xff"}).Set(1)
-	wantLines(t, text(t, r), "consul_fine 1", `consul_odd{x="�"} 1`)
+	wantLines(t, scrape(t, r), "consul_fine 1", `consul_odd{x="�"} 1`)
 }
 
 func TestSummaryOfIntervals(t *testing.T) {
@@ -138,11 +138,11 @@ func TestSummaryOfIntervals(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer r.Stop()
-		begin := time.Now()
+		startedAt := time.Now()
 		r.Counter("raft.apply").Add(3)
 		r.Counter("raft.apply").Add(5)
 		running := r.Summary()
-		if running.Timestamp != begin.Truncate(telemetry.Interval).UTC().String() {
+		if running.Timestamp != startedAt.Truncate(telemetry.Interval).UTC().String() {
 			t.Errorf("timestamp %q", running.Timestamp)
 		}
 		if got := counter(running, "consul.raft.apply"); got.Sum != 8 {
@@ -186,7 +186,7 @@ func equal(a, b telemetry.SampledValue) bool {
 	return bytes.Equal(x, y)
 }
 
-func TestSummaryJSONIsWhatTheClientReads(t *testing.T) {
+func TestSummaryDecodesInAPIClient(t *testing.T) {
 	r := newRegistry(t, func(c *telemetry.Config) { c.Hostname = "" })
 	r.Counter("rpc.query", telemetry.Label{Name: "dc", Value: "dc1"}).Inc()
 	r.Sample("fsm.kvs").Observe(1)
@@ -222,14 +222,14 @@ func TestStream(t *testing.T) {
 		defer r.Stop()
 		ctx, cancel := context.WithCancel(t.Context())
 		var got []telemetry.Summary
-		var wait sync.WaitGroup
-		wait.Go(func() {
+		var wg sync.WaitGroup
+		wg.Go(func() {
 			if err := r.Stream(ctx, func(s telemetry.Summary) error { got = append(got, s); return nil }); err != nil {
 				t.Error(err)
 			}
 		})
 		failed := errors.New("gone")
-		wait.Go(func() {
+		wg.Go(func() {
 			if err := r.Stream(ctx, func(telemetry.Summary) error { return failed }); !errors.Is(err, failed) {
 				t.Errorf("got %v", err)
 			}
@@ -237,7 +237,7 @@ func TestStream(t *testing.T) {
 		r.Counter("rpc.query").Inc()
 		time.Sleep(3*telemetry.Interval + time.Second)
 		cancel()
-		wait.Wait()
+		wg.Wait()
 		if len(got) != 3 || counter(got[0], "consul.rpc.query").Sum != 1 || len(got[1].Counters) != 0 {
 			t.Errorf("got %+v", got)
 		}
@@ -262,7 +262,7 @@ func TestFilter(t *testing.T) {
 	if got := names(); got != "kvs.apply raft.apply" {
 		t.Errorf("shown: %s", got)
 	}
-	if strings.Contains(text(t, r), "members_servers") {
+	if strings.Contains(scrape(t, r), "members_servers") {
 		t.Error("a hidden gauge is shown")
 	}
 	if err := r.SetFilter(false, []string{"+consul.rpc.server.call"}); err != nil {
@@ -275,7 +275,7 @@ func TestFilter(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := names(); got != "kvs.apply" {
-		t.Errorf("shown where an empty prefix hides all: %s", got)
+		t.Errorf("shown with a deny-all rule: %s", got)
 	}
 	const want = `prefix_filter: rule "consul.raft" must be a '+' (show) or a '-' (hide) and then a prefix`
 	if err := r.SetFilter(true, []string{"consul.raft"}); err == nil || err.Error() != want {
@@ -289,13 +289,13 @@ func TestLabelSetsAreBounded(t *testing.T) {
 	for i := range 10_000 {
 		requests.With(strings.Repeat("x", i)).Inc()
 	}
-	shown := r.Summary().Counters
-	if len(shown) > 260 {
-		t.Fatalf("%d series", len(shown))
+	counters := r.Summary().Counters
+	if len(counters) > 260 {
+		t.Fatalf("%d series", len(counters))
 	}
-	rest := find(shown, func(v telemetry.SampledValue) bool { return v.Labels["path"] == telemetry.Overflow })
-	if rest.Count != 10_000-256 {
-		t.Errorf("overflow: %+v", rest)
+	overflow := find(counters, func(v telemetry.SampledValue) bool { return v.Labels["path"] == telemetry.Overflow })
+	if overflow.Count != 10_000-256 {
+		t.Errorf("overflow: %+v", overflow)
 	}
 }
 
@@ -309,7 +309,7 @@ func TestNamesAreBounded(t *testing.T) {
 	}
 }
 
-func TestLibrariesArrive(t *testing.T) {
+func TestInstallCapturesLibraryMetrics(t *testing.T) {
 	r := newRegistry(t, nil)
 	if err := r.Install(); err != nil {
 		t.Fatal(err)
@@ -320,7 +320,7 @@ func TestLibrariesArrive(t *testing.T) {
 	hashicorp.IncrCounter([]string{"raft", "apply"}, 1)
 	hashicorp.AddSample([]string{"serf", "queue", "An Event"}, 7)
 	hashicorp.SetPrecisionGauge([]string{"raft", "peers"}, 3)
-	got := text(t, r)
+	got := scrape(t, r)
 	wantLines(t, got, "consul_raft_apply 3", `consul_memberlist_health_score{network="lan"} 1`,
 		"consul_raft_commitTime_count 1", "consul_serf_queue_An_Event_sum 7", "consul_raft_peers 3")
 	if ms := sample(r.Summary(), "consul.raft.commitTime").Sum; ms < 1000 || ms > 2000 {
@@ -328,7 +328,7 @@ func TestLibrariesArrive(t *testing.T) {
 	}
 	r.Stop()
 	armon.IncrCounter([]string{"raft", "apply"}, 1)
-	wantLines(t, text(t, r), "consul_raft_apply 3")
+	wantLines(t, scrape(t, r), "consul_raft_apply 3")
 }
 
 func TestStopLeavesAnotherInstallation(t *testing.T) {
@@ -340,11 +340,11 @@ func TestStopLeavesAnotherInstallation(t *testing.T) {
 	}
 	first.Stop()
 	armon.IncrCounter([]string{"raft", "apply"}, 1)
-	wantLines(t, text(t, second), "consul_raft_apply 1")
+	wantLines(t, scrape(t, second), "consul_raft_apply 1")
 	second.Stop()
 }
 
-func TestNothingOfNil(t *testing.T) {
+func TestNilRegistry(t *testing.T) {
 	var r *telemetry.Registry
 	r.Counter("a").Inc()
 	r.Gauge("a").Add(1)
@@ -365,9 +365,9 @@ func TestHostMetrics(t *testing.T) {
 func TestConcurrentUse(t *testing.T) {
 	r := newRegistry(t, nil)
 	paths := r.Samples("api.http", "method", "path")
-	var wait sync.WaitGroup
+	var wg sync.WaitGroup
 	for range 4 {
-		wait.Go(func() {
+		wg.Go(func() {
 			for i := range 5000 {
 				paths.With("GET", "v1_status_leader").Observe(float64(i))
 				r.Counter("rpc.query").Inc()
@@ -375,12 +375,12 @@ func TestConcurrentUse(t *testing.T) {
 			}
 		})
 	}
-	wait.Wait()
-	wantLines(t, text(t, r), `consul_api_http_count{method="GET",path="v1_status_leader"} 20000`,
+	wg.Wait()
+	wantLines(t, scrape(t, r), `consul_api_http_count{method="GET",path="v1_status_leader"} 20000`,
 		"consul_rpc_query 20000", "consul_rpc_queries_blocking 20000")
 }
 
-func TestHandlesAllocateNothing(t *testing.T) {
+func TestHandlesDoNotAllocate(t *testing.T) {
 	r := newRegistry(t, nil)
 	c, g, s := r.Counter("rpc.query"), r.Gauge("rpc.queries_blocking"), r.Sample("fsm.kvs")
 	paths := r.Samples("api.http", "method", "path")

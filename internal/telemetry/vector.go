@@ -2,29 +2,29 @@ package telemetry
 
 import "sync"
 
-// maxDimensions bounds the labels of a vector.
-const maxDimensions = 5
+// maxLabels is the maximum number of labels in a vector.
+const maxLabels = 5
 
-type values [maxDimensions]string
+type vectorKey [maxLabels]string
 
-// vector is a set of series of one name whose label values are known only when something happens.
+// vector is a set of series with one name whose label values are known only at run time.
 type vector[T any] struct {
-	from   *store[T]
+	store  *store[T]
 	name   string
 	labels []string
 
-	// mu guards known, which holds at most seriesPerName series.
+	// mu guards cache, which holds at most maxSeriesPerName series plus the overflow series.
 	mu    sync.RWMutex
-	known map[values]*T
+	cache map[vectorKey]*T
 }
 
-// Counters is a set of counters of one name that differ in the values of their labels.
+// Counters is a set of counters with one name and different label values.
 type Counters struct{ vector[Counter] }
 
-// Samples is a set of samples of one name that differ in the values of their labels.
+// Samples is a set of samples with one name and different label values.
 type Samples struct{ vector[Sample] }
 
-// Counters returns the counters of a name with the given label names, of which there may be five.
+// Counters returns a counter vector with the given label names. It panics if there are more than five.
 func (r *Registry) Counters(name string, labels ...string) *Counters {
 	if r == nil {
 		return nil
@@ -32,7 +32,7 @@ func (r *Registry) Counters(name string, labels ...string) *Counters {
 	return &Counters{newVector(&r.counters, name, labels)}
 }
 
-// Samples returns the samples of a name with the given label names, of which there may be five.
+// Samples returns a sample vector with the given label names. It panics if there are more than five.
 func (r *Registry) Samples(name string, labels ...string) *Samples {
 	if r == nil {
 		return nil
@@ -40,8 +40,7 @@ func (r *Registry) Samples(name string, labels ...string) *Samples {
 	return &Samples{newVector(&r.samples, name, labels)}
 }
 
-// With returns the counter for label values, one for each label name. After 256 different sets all further ones share
-// the counter whose values are Overflow.
+// With returns the counter for the label values, given in label order. Beyond 256 label sets it returns the Overflow counter.
 func (c *Counters) With(labelValues ...string) *Counter {
 	if c == nil {
 		return nil
@@ -49,8 +48,7 @@ func (c *Counters) With(labelValues ...string) *Counter {
 	return c.with(labelValues)
 }
 
-// With returns the sample for label values, one for each label name. After 256 different sets all further ones share
-// the sample whose values are Overflow.
+// With returns the sample for the label values, given in label order. Beyond 256 label sets it returns the Overflow sample.
 func (s *Samples) With(labelValues ...string) *Sample {
 	if s == nil {
 		return nil
@@ -58,18 +56,18 @@ func (s *Samples) With(labelValues ...string) *Sample {
 	return s.with(labelValues)
 }
 
-func newVector[T any](from *store[T], name string, labels []string) vector[T] {
-	if len(labels) > maxDimensions {
+func newVector[T any](series *store[T], name string, labels []string) vector[T] {
+	if len(labels) > maxLabels {
 		panic("telemetry: " + name + " has more labels than a vector takes")
 	}
-	return vector[T]{from: from, name: name, labels: labels, known: map[values]*T{}}
+	return vector[T]{store: series, name: name, labels: labels, cache: map[vectorKey]*T{}}
 }
 
 func (v *vector[T]) with(labelValues []string) *T {
-	var key values
+	var key vectorKey
 	copy(key[:len(v.labels)], labelValues)
 	v.mu.RLock()
-	found, full := v.known[key], len(v.known) >= seriesPerName
+	found, full := v.cache[key], len(v.cache) >= maxSeriesPerName
 	v.mu.RUnlock()
 	switch {
 	case found != nil:
@@ -82,17 +80,17 @@ func (v *vector[T]) with(labelValues []string) *T {
 	return v.resolve(key)
 }
 
-func (v *vector[T]) resolve(key values) *T {
+func (v *vector[T]) resolve(key vectorKey) *T {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if found := v.known[key]; found != nil {
+	if found := v.cache[key]; found != nil {
 		return found
 	}
 	labels := make([]Label, len(v.labels))
 	for i, name := range v.labels {
 		labels[i] = Label{name, key[i]}
 	}
-	made := v.from.get(identity{v.name, labels})
-	v.known[key] = made
-	return made
+	series := v.store.get(seriesID{v.name, labels})
+	v.cache[key] = series
+	return series
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// BenchmarkTurn is what an idle agent spends every ten seconds.
-func BenchmarkTurn(b *testing.B) {
+// BenchmarkEndInterval measures the work that an idle agent does every ten seconds.
+func BenchmarkEndInterval(b *testing.B) {
 	r, err := New(DefaultConfig())
 	if err != nil {
 		b.Fatal(err)
@@ -21,6 +21,6 @@ func BenchmarkTurn(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		r.turn(time.Now())
+		r.endInterval(time.Now())
 	}
 }
