@@ -24,8 +24,8 @@ import (
 const KeySize = chacha20poly1305.KeySize
 
 const (
-	maxFile = 64 << 10 // maximum size of a key file, in bytes
-	maxKeys = 64
+	maxFileSize = 64 << 10 // maximum size of a key file, in bytes
+	maxKeys     = 64
 )
 
 // An ID identifies a key. It is derived from the key and does not reveal it.
@@ -53,13 +53,13 @@ func newKey(secret []byte) (*key, error) {
 	copy(k.id[:], id)
 	for _, p := range []struct {
 		purpose string
-		into    *cipher.AEAD
+		aead    *cipher.AEAD
 	}{{"records", &k.records}, {"streams", &k.streams}} {
 		derived, err := derive(p.purpose, KeySize)
 		if err != nil {
 			return nil, err
 		}
-		if *p.into, err = chacha20poly1305.NewX(derived); err != nil {
+		if *p.aead, err = chacha20poly1305.NewX(derived); err != nil {
 			return nil, err
 		}
 	}
@@ -68,20 +68,20 @@ func newKey(secret []byte) (*key, error) {
 
 // Keys is the immutable content of a key file. The first key encrypts, and all keys decrypt.
 type Keys struct {
-	path  string
-	list  []*key
-	plain bool
+	path        string
+	keys        []*key
+	decryptOnly bool
 }
 
-// Load reads a key file: one base64 key per line, as lictor keygen prints them. Blank lines and # comments are ignored. If plain is
-// set, the keys only decrypt, and new data is written as plaintext.
-func Load(path string, plain bool) (*Keys, error) {
+// Load reads a key file: one base64 key per line, as lictor keygen prints them. Blank lines and # comments are ignored. If
+// decryptOnly is set, new data is written as plaintext.
+func Load(path string, decryptOnly bool) (*Keys, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, maxFile+1))
+	text, err := io.ReadAll(io.LimitReader(file, maxFileSize+1))
 	if err != nil {
 		return nil, err
 	}
@@ -89,13 +89,13 @@ func Load(path string, plain bool) (*Keys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return &Keys{path: path, list: list, plain: plain}, nil
+	return &Keys{path: path, keys: list, decryptOnly: decryptOnly}, nil
 }
 
 // parse parses a key file. Its errors never include key material.
 func parse(text []byte) ([]*key, error) {
-	if len(text) > maxFile {
-		return nil, fmt.Errorf("has more than %d bytes", maxFile)
+	if len(text) > maxFileSize {
+		return nil, fmt.Errorf("has more than %d bytes", maxFileSize)
 	}
 	text, err := textfile.Decode(text)
 	if err != nil {
@@ -136,16 +136,16 @@ func (k *Keys) IDs() []ID {
 		return nil
 	}
 	var ids []ID
-	for _, one := range k.list {
-		ids = append(ids, one.id)
+	for _, entry := range k.keys {
+		ids = append(ids, entry.id)
 	}
 	return ids
 }
 
-// Writes returns the ID of the encryption key; ok is false if data is written as plaintext.
+// PrimaryID returns the ID of the encryption key; ok is false if data is written as plaintext.
 func (k *Keys) Writes() (id ID, ok bool) {
-	if w := k.writer(); w != nil {
-		return w.id, true
+	if primary := k.primary(); primary != nil {
+		return primary.id, true
 	}
 	return ID{}, false
 }
@@ -158,24 +158,24 @@ func (k *Keys) Path() string {
 	return k.path
 }
 
-// Has returns a *MissingKey error unless the key is present.
+// Require returns a *MissingKey error unless the key is present.
 func (k *Keys) Has(id ID) error {
 	_, err := k.find(id)
 	return err
 }
 
-func (k *Keys) writer() *key {
-	if k == nil || k.plain {
+func (k *Keys) primary() *key {
+	if k == nil || k.decryptOnly {
 		return nil
 	}
-	return k.list[0]
+	return k.keys[0]
 }
 
 func (k *Keys) find(id ID) (*key, error) {
 	if k != nil {
-		for _, one := range k.list {
-			if one.id == id {
-				return one, nil
+		for _, entry := range k.keys {
+			if entry.id == id {
+				return entry, nil
 			}
 		}
 	}
@@ -196,13 +196,13 @@ func (e *MissingKey) Error() string {
 	return fmt.Sprintf("data is encrypted with the key %s, which is missing from %s (encryption_at_rest.key_file): restore the key to that file", e.ID, e.File)
 }
 
-// ErrDamaged means that authentication failed: the data is corrupt or was moved.
+// ErrCorrupt means that authentication failed: the data was modified or moved.
 var ErrDamaged = errors.New("decryption failed: data is damaged or was moved from another location")
 
-// A Ring is a keyring that holds the current Keys. It is safe for concurrent use. A nil or zero Ring has no keys.
+// A Keyring holds the current Keys. It is safe for concurrent use. A nil or zero Keyring has no keys.
 type Ring struct{ keys atomic.Pointer[Keys] }
 
-// Use replaces the current keys; nil removes them.
+// SetKeys replaces the current keys; nil removes them.
 func (r *Ring) Use(k *Keys) { r.keys.Store(k) }
 
 // Keys returns the current keys, or nil.

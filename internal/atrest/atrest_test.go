@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// fresh makes keys that differ from all others.
-func fresh(t testing.TB, n int) *Keys {
+// randomKeys returns n random keys.
+func randomKeys(t testing.TB, n int) *Keys {
 	t.Helper()
 	var text []byte
 	for range n {
@@ -32,7 +32,7 @@ func fresh(t testing.TB, n int) *Keys {
 	return keys
 }
 
-func TestFileOfKeys(t *testing.T) {
+func TestParseKeyFile(t *testing.T) {
 	good := base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{7}, KeySize))
 	other := base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{8}, KeySize))
 	for _, c := range []struct{ text, err string }{
@@ -43,54 +43,54 @@ func TestFileOfKeys(t *testing.T) {
 		{good + "\n" + good, "line 2 duplicates key"},
 		{"\nsecret", "line 2 is not a key of 32 bytes in base64"},
 		{base64.StdEncoding.EncodeToString(make([]byte, 16)), "line 1 is not a key of 32 bytes in base64"},
-		{strings.Repeat("#", maxFile+1), "has more than"},
+		{strings.Repeat("#", maxFileSize+1), "has more than"},
 	} {
 		list, err := parse([]byte(c.text))
 		if c.err == "" && err != nil || c.err != "" && (err == nil || !strings.Contains(err.Error(), c.err)) {
 			t.Errorf("%.20q: %d keys, %v", c.text, len(list), err)
 		}
 		if err != nil && strings.Contains(err.Error(), "secret") {
-			t.Errorf("the error tells the key: %v", err)
+			t.Errorf("error leaks the key: %v", err)
 		}
 	}
 }
 
 func TestRecords(t *testing.T) {
-	old, both := fresh(t, 1), fresh(t, 1)
-	both.list = append(both.list, old.list...)
+	old, both := randomKeys(t, 1), randomKeys(t, 1)
+	both.keys = append(both.keys, old.keys...)
 	for _, text := range []string{"", "a", strings.Repeat("long", 10000)} {
-		sealed := old.Seal(nil, []byte(text), []byte("here"))
-		if len(text) > 8 && bytes.Contains(sealed, []byte(text)) || len(sealed) != len(text)+Overhead {
-			t.Fatal("it is not sealed")
+		encrypted := old.Seal(nil, []byte(text), []byte("here"))
+		if len(text) > 8 && bytes.Contains(encrypted, []byte(text)) || len(encrypted) != len(text)+Overhead {
+			t.Fatal("record is not encrypted")
 		}
-		if id, ok := KeyOf(sealed); !ok || id != old.IDs()[0] {
-			t.Error("the key is not told")
+		if id, ok := KeyOf(encrypted); !ok || id != old.IDs()[0] {
+			t.Error("KeyOf did not return the key ID")
 		}
 		for _, keys := range []*Keys{old, both} {
-			if got, err := keys.Open(sealed, []byte("here")); err != nil || string(got) != text {
+			if got, err := keys.Open(encrypted, []byte("here")); err != nil || string(got) != text {
 				t.Errorf("%q, %v", got, err)
 			}
 		}
-		if _, err := old.Open(sealed, []byte("there")); !errors.Is(err, ErrDamaged) {
-			t.Errorf("it opens elsewhere: %v", err)
+		if _, err := old.Open(encrypted, []byte("there")); !errors.Is(err, ErrDamaged) {
+			t.Errorf("wrong location: got %v, want ErrCorrupt", err)
 		}
-		for _, keys := range []*Keys{nil, fresh(t, 2)} {
+		for _, keys := range []*Keys{nil, randomKeys(t, 2)} {
 			var missing *MissingKey
-			if _, err := keys.Open(sealed, []byte("here")); !errors.As(err, &missing) || missing.ID != old.IDs()[0] || missing.File != keys.Path() {
+			if _, err := keys.Open(encrypted, []byte("here")); !errors.As(err, &missing) || missing.ID != old.IDs()[0] || missing.File != keys.Path() {
 				t.Errorf("without the key: %v", err)
 			}
 		}
-		for i := range min(len(sealed), 200) {
-			broken := bytes.Clone(sealed)
-			broken[i] ^= 1
-			if got, err := old.Open(broken, []byte("here")); i > 2 && err == nil {
-				t.Fatalf("byte %d is another one, and it opens: %q", i, got)
+		for i := range min(len(encrypted), 200) {
+			corrupt := bytes.Clone(encrypted)
+			corrupt[i] ^= 1
+			if got, err := old.Open(corrupt, []byte("here")); i > 2 && err == nil {
+				t.Fatalf("record decrypted with byte %d modified: %q", i, got)
 			}
-			if _, err := old.Open(sealed[:i], []byte("here")); i > 2 && err == nil {
-				t.Fatalf("%d bytes of it open", i)
+			if _, err := old.Open(encrypted[:i], []byte("here")); i > 2 && err == nil {
+				t.Fatalf("record decrypted when truncated to %d bytes", i)
 			}
 		}
-		if again := old.Seal(nil, []byte(text), []byte("here")); bytes.Equal(again, sealed) {
+		if again := old.Seal(nil, []byte(text), []byte("here")); bytes.Equal(again, encrypted) {
 			t.Error("a nonce repeats")
 		}
 	}
@@ -99,7 +99,7 @@ func TestRecords(t *testing.T) {
 	}
 }
 
-func seal(t testing.TB, keys *Keys, text []byte) []byte {
+func encryptStream(t testing.TB, keys *Keys, text []byte) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w, err := keys.NewWriter(&b, []byte("here"))
@@ -119,8 +119,8 @@ func seal(t testing.TB, keys *Keys, text []byte) []byte {
 	return b.Bytes()
 }
 
-func unseal(keys *Keys, sealed []byte, place string) ([]byte, error) {
-	r, err := keys.NewReader(bytes.NewReader(sealed), []byte(place))
+func decryptStream(keys *Keys, encrypted []byte, location string) ([]byte, error) {
+	r, err := keys.NewReader(bytes.NewReader(encrypted), []byte(location))
 	if err != nil {
 		return nil, err
 	}
@@ -128,66 +128,66 @@ func unseal(keys *Keys, sealed []byte, place string) ([]byte, error) {
 }
 
 func TestStreams(t *testing.T) {
-	keys := fresh(t, 2)
+	keys := randomKeys(t, 2)
 	for _, size := range []int{0, 1, chunkSize - 1, chunkSize, chunkSize + 1, 2 * chunkSize, 3*chunkSize + 5} {
 		text := bytes.Repeat([]byte("abcdefg"), size/7+1)[:size]
-		sealed := seal(t, keys, text)
-		if got := PlainSize(int64(len(sealed))); got != int64(size) {
-			t.Errorf("%d bytes, told as %d", size, got)
+		encrypted := encryptStream(t, keys, text)
+		if got := PlainSize(int64(len(encrypted))); got != int64(size) {
+			t.Errorf("plaintext has %d bytes, but PlainSize = %d", size, got)
 		}
-		if got, err := unseal(keys, sealed, "here"); err != nil || !bytes.Equal(got, text) {
+		if got, err := decryptStream(keys, encrypted, "here"); err != nil || !bytes.Equal(got, text) {
 			t.Errorf("%d bytes: %d, %v", size, len(got), err)
 		}
-		if _, err := unseal(keys, sealed, "there"); !errors.Is(err, ErrDamaged) {
-			t.Errorf("it opens elsewhere: %v", err)
+		if _, err := decryptStream(keys, encrypted, "there"); !errors.Is(err, ErrDamaged) {
+			t.Errorf("wrong location: got %v, want ErrCorrupt", err)
 		}
 		var missing *MissingKey
-		if _, err := unseal(fresh(t, 1), sealed, "here"); !errors.As(err, &missing) {
+		if _, err := decryptStream(randomKeys(t, 1), encrypted, "here"); !errors.As(err, &missing) {
 			t.Errorf("without the key: %v", err)
 		}
-		for _, end := range []int{1, 10, streamHead, streamHead + 20, streamHead + sealedSize, streamHead + 2*sealedSize, len(sealed) - 1} {
-			if end >= len(sealed) {
+		for _, end := range []int{1, 10, streamHeaderSize, streamHeaderSize + 20, streamHeaderSize + encryptedChunkSize, streamHeaderSize + 2*encryptedChunkSize, len(encrypted) - 1} {
+			if end >= len(encrypted) {
 				continue
 			}
-			if _, err := unseal(keys, sealed[:end], "here"); !errors.Is(err, ErrDamaged) {
-				t.Errorf("%d bytes of %d: %v", end, len(sealed), err)
+			if _, err := decryptStream(keys, encrypted[:end], "here"); !errors.Is(err, ErrDamaged) {
+				t.Errorf("%d bytes of %d: %v", end, len(encrypted), err)
 			}
 		}
-		if _, err := unseal(keys, append(bytes.Clone(sealed), 0), "here"); !errors.Is(err, ErrDamaged) {
-			t.Errorf("with a byte behind it: %v", err)
+		if _, err := decryptStream(keys, append(bytes.Clone(encrypted), 0), "here"); !errors.Is(err, ErrDamaged) {
+			t.Errorf("with a trailing byte: %v", err)
 		}
 	}
-	sealed := seal(t, keys, make([]byte, 3*chunkSize))
-	swapped := bytes.Clone(sealed)
-	copy(swapped[streamHead:], sealed[streamHead+sealedSize:][:sealedSize])
-	copy(swapped[streamHead+sealedSize:], sealed[streamHead:][:sealedSize])
-	if _, err := unseal(keys, swapped, "here"); !errors.Is(err, ErrDamaged) {
-		t.Errorf("with two chunks exchanged: %v", err)
+	encrypted := encryptStream(t, keys, make([]byte, 3*chunkSize))
+	swapped := bytes.Clone(encrypted)
+	copy(swapped[streamHeaderSize:], encrypted[streamHeaderSize+encryptedChunkSize:][:encryptedChunkSize])
+	copy(swapped[streamHeaderSize+encryptedChunkSize:], encrypted[streamHeaderSize:][:encryptedChunkSize])
+	if _, err := decryptStream(keys, swapped, "here"); !errors.Is(err, ErrDamaged) {
+		t.Errorf("with two chunks swapped: %v", err)
 	}
-	if got, err := unseal(nil, []byte("plain"), "here"); err != nil || string(got) != "plain" {
+	if got, err := decryptStream(nil, []byte("plain"), "here"); err != nil || string(got) != "plain" {
 		t.Errorf("%q, %v", got, err)
 	}
 }
 
 func FuzzOpen(f *testing.F) {
-	keys := fresh(f, 1)
+	keys := randomKeys(f, 1)
 	f.Add(keys.Seal(nil, []byte("text"), []byte("here")))
-	f.Add(seal(f, keys, []byte("text")))
-	f.Add([]byte(mark))
-	f.Add([]byte(magic))
+	f.Add(encryptStream(f, keys, []byte("text")))
+	f.Add([]byte(recordMagic))
+	f.Add([]byte(streamMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if text, err := keys.Open(b, []byte("there")); err == nil && Sealed(b) {
-			t.Errorf("%q opens where it does not belong: %q", b, text)
+			t.Errorf("%q decrypted at the wrong location: %q", b, text)
 		}
-		if text, err := unseal(keys, b, "there"); err == nil && len(b) > 0 && b[0] == magic[0] {
-			t.Errorf("%q opens where it does not belong: %q", b, text)
+		if text, err := decryptStream(keys, b, "there"); err == nil && len(b) > 0 && b[0] == streamMagic[0] {
+			t.Errorf("%q decrypted at the wrong location: %q", b, text)
 		}
 		_, _ = parse(b)
 	})
 }
 
-func BenchmarkSeal(b *testing.B) {
-	keys, text := fresh(b, 1), make([]byte, 256)
+func BenchmarkEncrypt(b *testing.B) {
+	keys, text := randomKeys(b, 1), make([]byte, 256)
 	for b.Loop() {
 		keys.Seal(nil, text, text[:16])
 	}

@@ -12,36 +12,36 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// A stream is sealed chunk by chunk, so that it needs no memory for the whole:
+// A stream is encrypted in chunks, so it needs constant memory. Sizes are in bytes:
 //
-//	| 0xc1 "LICTOR" 1 | key id, 8 | random, 16 | chunk | chunk | ... | last chunk |
-//	chunk: | ciphertext of 64 KiB, the last one of what is left | tag, 16 |
-//	nonce of a chunk: | random, 16 | number of the chunk, 7 | 1 for the last one, else 0 |
+//	| 0xc1 "LICTOR" | version (1) | key ID (8) | random nonce prefix (16) | chunk | chunk | ... | last chunk |
+//	chunk: | ciphertext (64 KiB; the last may be shorter) | tag (16) |
+//	chunk nonce: | nonce prefix (16) | chunk number (7) | last-chunk flag (1) |
 //
-// A chunk that is missing, doubled or moved, and an end that is not the end, do not open.
+// Decryption fails if a chunk is missing, duplicated or reordered, or if the stream is truncated.
 const (
-	magic      = "\xc1LICTOR\x01"
-	streamHead = len(magic) + 8 + 16
-	chunkSize  = 64 << 10
-	sealedSize = chunkSize + chacha20poly1305.Overhead
-	maxChunks  = 1 << 56
+	streamMagic        = "\xc1LICTOR\x01"
+	streamHeaderSize   = len(streamMagic) + 8 + 16
+	chunkSize          = 64 << 10
+	encryptedChunkSize = chunkSize + chacha20poly1305.Overhead
+	maxChunks          = 1 << 56
 )
 
 // StreamKey returns the ID of a stream's encryption key from its first 16 bytes; ok is false for plaintext.
-func StreamKey(head []byte) (id ID, ok bool) {
-	if len(head) < len(magic)+len(id) || string(head[:len(magic)]) != magic {
+func StreamKey(header []byte) (id ID, ok bool) {
+	if len(header) < len(streamMagic)+len(id) || string(header[:len(streamMagic)]) != streamMagic {
 		return id, false
 	}
-	return ID(head[len(magic):]), true
+	return ID(header[len(streamMagic):]), true
 }
 
 // PlainSize returns the plaintext size of an encrypted stream of the given size.
-func PlainSize(sealed int64) int64 {
-	body := sealed - int64(streamHead)
-	return max(0, body-(body+sealedSize-1)/sealedSize*chacha20poly1305.Overhead)
+func PlainSize(size int64) int64 {
+	body := size - int64(streamHeaderSize)
+	return max(0, body-(body+encryptedChunkSize-1)/encryptedChunkSize*chacha20poly1305.Overhead)
 }
 
-// A chunker counts the chunks of a stream.
+// A chunker holds a stream's cipher state and generates its chunk nonces.
 type chunker struct {
 	aead  cipher.AEAD
 	nonce [chacha20poly1305.NonceSizeX]byte
@@ -49,8 +49,7 @@ type chunker struct {
 	count uint64
 }
 
-// next is the nonce of the next chunk.
-func (c *chunker) next(last bool) ([]byte, error) {
+func (c *chunker) nextNonce(last bool) ([]byte, error) {
 	if c.count >= maxChunks {
 		return nil, errors.New("the stream is too long")
 	}
@@ -65,23 +64,23 @@ func (c *chunker) next(last bool) ([]byte, error) {
 // A Writer encrypts a stream, which is incomplete until Close.
 type Writer struct {
 	chunker
-	to     io.Writer
-	chunk  []byte // what is not written yet
-	sealed []byte
-	err    error
+	dst        io.Writer
+	chunk      []byte // buffered plaintext
+	ciphertext []byte
+	err        error
 }
 
 // NewWriter starts an encrypted stream bound to location. It returns nil if encryption is off.
-func (k *Keys) NewWriter(to io.Writer, location []byte) (*Writer, error) {
-	key := k.writer()
+func (k *Keys) NewWriter(dst io.Writer, location []byte) (*Writer, error) {
+	key := k.primary()
 	if key == nil {
 		return nil, nil
 	}
-	w := &Writer{to: to, chunk: make([]byte, 0, chunkSize), sealed: make([]byte, 0, sealedSize)}
+	w := &Writer{dst: dst, chunk: make([]byte, 0, chunkSize), ciphertext: make([]byte, 0, encryptedChunkSize)}
 	rand.Read(w.nonce[:16])
-	head := append(append([]byte(magic), key.id[:]...), w.nonce[:16]...)
-	w.aead, w.aad = key.streams, additionalData(head[:len(magic)], location)
-	_, err := to.Write(head)
+	header := append(append([]byte(streamMagic), key.id[:]...), w.nonce[:16]...)
+	w.aead, w.aad = key.streams, additionalData(header[:len(streamMagic)], location)
+	_, err := dst.Write(header)
 	return w, err
 }
 
@@ -91,9 +90,9 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 		if len(w.chunk) == chunkSize {
 			w.flush(false)
 		}
-		took := min(len(p), chunkSize-len(w.chunk))
-		w.chunk = append(w.chunk, p[:took]...)
-		p, n = p[took:], n+took
+		count := min(len(p), chunkSize-len(w.chunk))
+		w.chunk = append(w.chunk, p[:count]...)
+		p, n = p[count:], n+count
 	}
 	return n, w.err
 }
@@ -112,15 +111,15 @@ func (w *Writer) Close() error {
 var errClosed = errors.New("the stream has ended")
 
 func (w *Writer) flush(last bool) {
-	nonce, err := w.next(last)
+	nonce, err := w.nextNonce(last)
 	if err != nil {
 		w.err = err
 		return
 	}
-	w.sealed = w.aead.Seal(w.sealed[:0], nonce, w.chunk, w.aad)
+	w.ciphertext = w.aead.Seal(w.ciphertext[:0], nonce, w.chunk, w.aad)
 	clear(w.chunk)
 	w.chunk = w.chunk[:0]
-	_, w.err = w.to.Write(w.sealed)
+	_, w.err = w.dst.Write(w.ciphertext)
 	if last && w.err == nil {
 		w.err = errClosed
 	}
@@ -129,37 +128,37 @@ func (w *Writer) flush(last bool) {
 // A reader decrypts a stream.
 type reader struct {
 	chunker
-	from   io.Reader
-	sealed []byte // read ahead: one chunk and a byte of the next one
-	held   int    // bytes in sealed
-	chunk  []byte // what is not read yet
-	err    error  // for when chunk is empty
+	src        io.Reader
+	ciphertext []byte // one chunk plus one byte of read-ahead, which detects the last chunk
+	buffered   int    // valid bytes in ciphertext
+	chunk      []byte // unread plaintext
+	err        error  // returned once chunk is drained
 }
 
-// NewReader decrypts a stream, and passes plaintext through. A truncated or modified stream fails with ErrDamaged.
-func (k *Keys) NewReader(from io.Reader, location []byte) (io.Reader, error) {
-	head := make([]byte, streamHead)
-	n, err := io.ReadFull(from, head)
+// NewReader decrypts a stream, and passes plaintext through. A truncated or modified stream fails with ErrCorrupt.
+func (k *Keys) NewReader(src io.Reader, location []byte) (io.Reader, error) {
+	header := make([]byte, streamHeaderSize)
+	n, err := io.ReadFull(src, header)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, err
 	}
-	id, ok := StreamKey(head[:n])
+	id, ok := StreamKey(header[:n])
 	if !ok {
-		if n > 0 && head[0] == magic[0] {
+		if n > 0 && header[0] == streamMagic[0] {
 			return nil, ErrDamaged
 		}
-		return io.MultiReader(bytes.NewReader(head[:n]), from), nil
+		return io.MultiReader(bytes.NewReader(header[:n]), src), nil
 	}
-	if n < streamHead {
+	if n < streamHeaderSize {
 		return nil, ErrDamaged
 	}
 	key, err := k.find(id)
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{from: from, sealed: make([]byte, sealedSize+1), chunk: nil}
-	copy(r.nonce[:16], head[len(magic)+8:])
-	r.aead, r.aad = key.streams, additionalData(head[:len(magic)], location)
+	r := &reader{src: src, ciphertext: make([]byte, encryptedChunkSize+1), chunk: nil}
+	copy(r.nonce[:16], header[len(streamMagic)+8:])
+	r.aead, r.aad = key.streams, additionalData(header[:len(streamMagic)], location)
 	return r, nil
 }
 
@@ -169,7 +168,7 @@ func (r *reader) Read(p []byte) (int, error) {
 		if r.err != nil {
 			return 0, r.err
 		}
-		if err := r.open(); err != nil {
+		if err := r.readChunk(); err != nil {
 			r.err = err
 		}
 	}
@@ -178,27 +177,27 @@ func (r *reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// open decrypts the next chunk. It returns io.EOF together with the last one.
-func (r *reader) open() error {
-	n, err := io.ReadFull(r.from, r.sealed[r.held:])
-	r.held += n
+// readChunk decrypts the next chunk. It returns io.EOF together with the last one.
+func (r *reader) readChunk() error {
+	n, err := io.ReadFull(r.src, r.ciphertext[r.buffered:])
+	r.buffered += n
 	last := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 	if err != nil && !last {
 		return fmt.Errorf("read an encrypted stream: %w", err)
 	}
-	size := min(r.held, sealedSize)
-	nonce, err := r.next(last)
+	size := min(r.buffered, encryptedChunkSize)
+	nonce, err := r.nextNonce(last)
 	if err != nil {
 		return err
 	}
-	if r.chunk, err = r.aead.Open(make([]byte, 0, chunkSize), nonce, r.sealed[:size], r.aad); err != nil {
+	if r.chunk, err = r.aead.Open(make([]byte, 0, chunkSize), nonce, r.ciphertext[:size], r.aad); err != nil {
 		r.chunk = nil
 		return ErrDamaged
 	}
 	if last {
 		return io.EOF
 	}
-	r.sealed[0] = r.sealed[sealedSize]
-	r.held = 1
+	r.ciphertext[0] = r.ciphertext[encryptedChunkSize]
+	r.buffered = 1
 	return nil
 }
