@@ -17,86 +17,86 @@ const (
 	ServerRoom = 24 << 20 // minimum headroom of a server, in bytes
 	ClientRoom = 10 << 20 // minimum headroom of a client agent, which runs on every host
 
-	smallShare, smallRoom   = 150, 56 << 20 // percent of the live heap, up to this many bytes
-	mediumShare, mediumRoom = 50, 112 << 20
-	largeShare              = 25 // memory limits the size of the state, so a large server trades CPU for it
-	spareShare              = 12 // replaces all tiers while a restore holds two states
+	smallPercent, smallHeadroom   = 150, 56 << 20 // percent of the live heap, up to this many bytes
+	mediumPercent, mediumHeadroom = 50, 112 << 20
+	largePercent                  = 25 // memory limits the size of the state, so a large server trades CPU for it
+	conservePercent               = 12 // replaces all tiers while a restore holds two states
 )
 
-// pace is the process's. It is off until Pace is called.
-var pace pacer
+// global is the process-wide tuner. It is inactive until Enable is called.
+var global tuner
 
-// Pace sets the pace of the garbage collector, now and after each of its runs: the heap has room for so many bytes at
-// least. It does nothing where the environment variable GOGC sets another one.
-func Pace(room uint64) {
+// Enable tunes the garbage collector now and after each collection, leaving at least minHeadroom bytes for the heap to grow. It
+// does nothing if GOGC is set.
+func Pace(minHeadroom uint64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	pace.Lock()
-	first := pace.room == 0
-	pace.room = room
-	pace.Unlock()
-	pace.adjust()
+	global.Lock()
+	first := global.minHeadroom == 0
+	global.minHeadroom = minHeadroom
+	global.Unlock()
+	global.adjust()
 	if first {
-		pace.rearm()
+		global.rearm()
 	}
 }
 
-// Spare keeps the heap close to its live size until done is called, at the cost of CPU. Call it before making a second copy
-// of something large. Both collect garbage, and done also returns free memory to the OS. Otherwise the discarded copy
-// would stay resident and count towards the next heap goal.
+// ConserveMemory keeps the heap close to its live size until done is called, at the cost of CPU. Call it before making a second
+// copy of something large. Both collect garbage, and done also returns free memory to the OS. Otherwise the discarded copy would
+// stay resident and count towards the next heap goal.
 func Spare() (done func()) {
-	pace.Lock()
-	pace.sparing++
-	pace.Unlock()
+	global.Lock()
+	global.conserving++
+	global.Unlock()
 	runtime.GC()
-	pace.adjust()
+	global.adjust()
 	return sync.OnceFunc(func() {
 		debug.FreeOSMemory()
-		pace.Lock()
-		pace.sparing--
-		pace.Unlock()
-		pace.adjust()
+		global.Lock()
+		global.conserving--
+		global.Unlock()
+		global.adjust()
 	})
 }
 
-// A pacer adjusts the GC percentage after each collection, from a finalizer.
-type pacer struct {
+// A tuner adjusts the GC percentage after each collection, from a finalizer. Its mutex guards all fields.
+type tuner struct {
 	sync.Mutex
-	percent int // 0: what the runtime has begun with
-	room    uint64
-	sparing int // how many want the heap small
+	percent     int // last value set; 0 before the first adjustment
+	minHeadroom uint64
+	conserving  int // number of active ConserveMemory calls
 }
 
-type canary struct{ _ *int }
+type sentinel struct{ _ *int }
 
-func (p *pacer) rearm() {
-	runtime.SetFinalizer(&canary{}, func(*canary) {
-		p.adjust()
-		p.rearm()
+func (t *tuner) rearm() {
+	runtime.SetFinalizer(&sentinel{}, func(*sentinel) {
+		t.adjust()
+		t.rearm()
 	})
 }
 
-// adjust changes the pace if it is off by more than a tenth: each change stops the world for a moment.
-func (p *pacer) adjust() {
-	p.Lock()
-	defer p.Unlock()
-	if p.room == 0 {
+// adjust updates the GC percentage only if it is off by more than a tenth, because each update briefly stops the world.
+func (t *tuner) adjust() {
+	t.Lock()
+	defer t.Unlock()
+	if t.minHeadroom == 0 {
 		return
 	}
-	want := percentFor(inUse(), p.room, p.sparing > 0)
-	if off := want - p.percent; off*10 > p.percent || off*10 < -p.percent {
-		p.percent = want
+	want := percentFor(liveBytes(), t.minHeadroom, t.conserving > 0)
+	if diff := want - t.percent; diff*10 > t.percent || diff*10 < -t.percent {
+		t.percent = want
 		debug.SetGCPercent(want)
 	}
 }
 
-// inUse returns the live bytes found by the last collection.
-func inUse() uint64 {
-	used := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"}}
-	metrics.Read(used)
+// liveBytes returns the size of the live heap, stacks and globals at the last collection.
+func liveBytes() uint64 {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"}}
+	metrics.Read(samples)
 	var sum uint64
-	for _, s := range used {
+	for _, s := range samples {
 		if s.Value.Kind() == metrics.KindUint64 {
 			sum += s.Value.Uint64()
 		}
@@ -104,16 +104,16 @@ func inUse() uint64 {
 	return sum
 }
 
-// goLeast is the runtime's minimum heap goal at GOGC=100; it scales with GOGC. Assuming a smaller live heap at startup would delay
-// the first collection until 100 MiB.
-const goLeast = 4 << 20
+// minHeapGoal is the runtime's minimum heap goal at GOGC=100; it scales with GOGC. Assuming a smaller live heap at startup would
+// delay the first collection until 100 MiB.
+const minHeapGoal = 4 << 20
 
-// percentFor returns the GC percentage for used live bytes, with at least least bytes of headroom.
-func percentFor(used, least uint64, sparing bool) int {
-	used = max(used, goLeast)
-	room := max(min(smallRoom, used*smallShare/100), min(mediumRoom, used*mediumShare/100), used*largeShare/100)
-	if sparing {
-		room = used * spareShare / 100
+// percentFor returns the GC percentage for the given live bytes, with at least minHeadroom bytes of headroom.
+func percentFor(live, minHeadroom uint64, conserve bool) int {
+	live = max(live, minHeapGoal)
+	headroom := max(min(smallHeadroom, live*smallPercent/100), min(mediumHeadroom, live*mediumPercent/100), live*largePercent/100)
+	if conserve {
+		headroom = live * conservePercent / 100
 	}
-	return int(max(room, least) * 100 / used)
+	return int(max(headroom, minHeadroom) * 100 / live)
 }

@@ -5,17 +5,17 @@ import (
 	"testing"
 )
 
-func TestRoomOfTheHeap(t *testing.T) {
+func TestPercentFor(t *testing.T) {
 	for _, c := range []struct {
-		used         uint64
-		want, sparse int
+		live                 uint64
+		want, wantConserving int
 	}{{0, 600, 600}, {1 << 20, 600, 600}, {6 << 20, 400, 400}, {24 << 20, 150, 100}, {56 << 20, 100, 42},
 		{200 << 20, 50, 12}, {280 << 20, 40, 11}, {1000 << 20, 25, 12}} {
-		if got := percentFor(c.used, ServerRoom, false); got != c.want {
-			t.Errorf("%d bytes: %d%%, not %d%%", c.used, got, c.want)
+		if got := percentFor(c.live, ServerRoom, false); got != c.want {
+			t.Errorf("%d bytes: %d%%, want %d%%", c.live, got, c.want)
 		}
-		if got := percentFor(c.used, ServerRoom, true); got != c.sparse {
-			t.Errorf("%d bytes, sparing: %d%%, not %d%%", c.used, got, c.sparse)
+		if got := percentFor(c.live, ServerRoom, true); got != c.wantConserving {
+			t.Errorf("%d bytes, conserving memory: %d%%, want %d%%", c.live, got, c.wantConserving)
 		}
 	}
 	if got := percentFor(6<<20, ClientRoom, false); got != 166 {
@@ -23,7 +23,7 @@ func TestRoomOfTheHeap(t *testing.T) {
 	}
 }
 
-func TestSpareReleasesTheDiscardedCopy(t *testing.T) {
+func TestConserveMemoryReleasesTheDiscardedCopy(t *testing.T) {
 	const size = 64 << 20
 	discarded := make([]byte, size)
 	done := Spare()
@@ -36,15 +36,15 @@ func TestSpareReleasesTheDiscardedCopy(t *testing.T) {
 	}
 }
 
-func TestSpareUntilAllAreDone(t *testing.T) {
+func TestConserveMemoryCountsCallers(t *testing.T) {
 	first, second := Spare(), Spare()
 	first()
 	first() // counts once
-	if pace.sparing != 1 {
-		t.Errorf("%d sparing, with one of two done", pace.sparing)
+	if global.conserving != 1 {
+		t.Errorf("%d active calls with one of two done, want 1", global.conserving)
 	}
 	second()
-	if pace.sparing != 0 {
-		t.Errorf("%d sparing, with both done", pace.sparing)
+	if global.conserving != 0 {
+		t.Errorf("%d active calls with both done, want 0", global.conserving)
 	}
 }
