@@ -27,6 +27,7 @@ type bulk struct {
 // totals holds the count, sum, sum of squares and range of a counter's increments.
 type totals struct {
 	count    uint64
+	ones     uint64 // the part of count that is increments of one
 	sum      float64
 	squares  float64
 	min, max float64
@@ -76,10 +77,10 @@ func (c *Counter) read(reset bool) totals {
 		c.bulk.min, c.bulk.max = 0, 0
 	}
 	c.bulk.mu.Unlock()
-	ones := c.ones.Load()
-	t.count += ones
-	t.sum += float64(ones)
-	t.squares += float64(ones)
+	t.ones = c.ones.Load()
+	t.count += t.ones
+	t.sum += float64(t.ones)
+	t.squares += float64(t.ones)
 	return t
 }
 
@@ -87,6 +88,7 @@ func (c *Counter) read(reset bool) totals {
 func (t totals) since(earlier totals) totals {
 	d := totals{
 		count:   t.count - earlier.count,
+		ones:    t.ones - earlier.ones,
 		sum:     t.sum - earlier.sum,
 		squares: t.squares - earlier.squares,
 		min:     t.min,
@@ -94,6 +96,8 @@ func (t totals) since(earlier totals) totals {
 	}
 	if t.max == 0 { // all increments were one
 		d.min, d.max = 1, 1
+	} else if d.ones > 0 {
+		d.min, d.max = min(d.min, 1), max(d.max, 1)
 	}
 	return d
 }

@@ -396,3 +396,14 @@ func TestHandlesDoNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations", got)
 	}
 }
+
+func TestCounterRangeIncludesIncrementsOfOne(t *testing.T) {
+	for _, amount := range []float64{0.5, 5} {
+		r := newRegistry(t, nil)
+		r.Counter("raft.apply").Inc()
+		r.Counter("raft.apply").Add(amount)
+		if got := counter(r.Summary(), "consul.raft.apply"); got.Min != min(1, amount) || got.Max != max(1, amount) {
+			t.Errorf("increments 1 and %v: min %v, max %v", amount, got.Min, got.Max)
+		}
+	}
+}
