@@ -1,10 +1,9 @@
-// Package crash holds a test (of the build tag crash, `make crash`) that kills a real server with SIGKILL under load and
-// damages the end of its log, over and over, and looks for every write that was acknowledged. It knows the server only
-// from outside: its API, its process and its files. There is nothing in it to be used.
+// Package crash contains black-box durability tests (build tag crash, `make crash`). They kill real servers with SIGKILL under
+// load, corrupt the write-ahead log (WAL) or fill the disk, and verify that every acknowledged write survives. They use only a
+// server's API, process and files. The package exports nothing.
 //
-// What may be damaged: a loss of power can tear the write that is under way, which is never one that was acknowledged,
-// as a write is acknowledged after its fsync. So the test cuts and garbles behind the last acknowledged write only, and
-// then every one of them has to be there. On a copy of the data it goes further and cuts and garbles anywhere, as a
-// failing disk would. What is cut off at the end leaves no trace, so there the server has to come up with everything
-// before the cut; where bytes are wrong in front of whole ones, it can tell, and has to refuse to start.
+// A power loss can tear only the write in flight, and that write is never acknowledged, because acknowledgment follows fsync. The
+// tests therefore truncate and corrupt the live WAL only after the last acknowledged write. On a copy of the data directory they
+// damage any offset, as a failing disk would. Truncation leaves no trace, so the server must start with all data before that
+// offset. Corruption followed by an intact batch is detectable, so the server must refuse to start.
 package crash

@@ -14,124 +14,124 @@ import (
 	"time"
 )
 
-// firstWrite is how long a server may take from its start to the first write that it accepts, in the median.
-const firstWrite = 800 * time.Millisecond
+// maxTimeToFirstWrite limits the median time from process start to the first accepted write.
+const maxTimeToFirstWrite = 800 * time.Millisecond
 
-func number(t *testing.T, variable string, otherwise uint64) uint64 {
+func envUint(t *testing.T, name string, fallback uint64) uint64 {
 	t.Helper()
-	text := os.Getenv(variable)
+	text := os.Getenv(name)
 	if text == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		t.Fatalf("%s: %v", variable, err)
+		t.Fatalf("%s: %v", name, err)
 	}
 	return n
 }
 
-// TestNoAcknowledgedWriteIsLost runs CRASH_ROUNDS rounds (50) from CRASH_SEED (random), encrypted with the file of keys
-// CRASH_KEYS if there is one.
+// TestNoAcknowledgedWriteIsLost kills and restarts a single server CRASH_ROUNDS times (default 50), with the seed CRASH_SEED
+// (default random). If CRASH_KEYS names a key file, the data is encrypted at rest.
 func TestNoAcknowledgedWriteIsLost(t *testing.T) {
-	if _, err := os.Stat(lictor()); err != nil {
+	if _, err := os.Stat(binaryPath()); err != nil {
 		t.Fatalf("build the server first: %v", err)
 	}
-	seed := number(t, "CRASH_SEED", rand.Uint64())
+	seed := envUint(t, "CRASH_SEED", rand.Uint64())
 	t.Logf("CRASH_SEED=%d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	s, clients := newServer(t), newClients()
-	s.keys = os.Getenv("CRASH_KEYS")
-	data := filepath.Join(s.dir, "data")
+	s.keyFile = os.Getenv("CRASH_KEYS")
+	dataDir := filepath.Join(s.dir, "data")
 	var times []time.Duration
 	writes := 0
-	for round := range int(number(t, "CRASH_ROUNDS", 50)) {
-		begin := time.Now()
+	for round := range int(envUint(t, "CRASH_ROUNDS", 50)) {
+		start := time.Now()
 		s.start(t)
 		t.Cleanup(s.kill)
-		took, err := s.ready(begin)
+		elapsed, err := s.waitReady(start)
 		if err != nil {
 			t.Fatalf("round %d: %v", round, err)
 		}
-		times = append(times, took)
-		check(t, held(t, s), clients)
+		times = append(times, elapsed)
+		checkSeqs(t, readSeqs(t, s), clients)
 		if t.Failed() {
 			t.Fatalf("round %d has failed with CRASH_SEED=%d", round, seed)
 		}
-		writes += run(t, random, s, clients)
-		what := "left alone"
+		writes += loadUntilKilled(t, random, s, clients)
+		damage := "unchanged"
 		if random.IntN(2) == 0 {
-			what = tear(t, random, data, clients)
+			damage = tearTail(t, random, dataDir, clients)
 		}
-		t.Logf("round %d: first write after %s, log %s", round, took.Round(time.Millisecond), what)
+		t.Logf("round %d: first write after %s, log %s", round, elapsed.Round(time.Millisecond), damage)
 		if round%5 == 4 {
-			onCopy(t, random, s)
+			checkDamagedCopy(t, random, s)
 		}
 	}
 	slices.Sort(times)
 	median := times[len(times)/2]
 	t.Logf("%d rounds, %d writes; start to first write: median %s, longest %s", len(times), writes,
 		median.Round(time.Millisecond), times[len(times)-1].Round(time.Millisecond))
-	if median > firstWrite {
-		t.Errorf("the first write takes %s, more than %s", median, firstWrite)
+	if median > maxTimeToFirstWrite {
+		t.Errorf("median time to first write is %s, want at most %s", median, maxTimeToFirstWrite)
 	}
 }
 
-// run loads the server, kills it at a random moment, and returns how many writes were sent.
-func run(t *testing.T, random *rand.Rand, s *server, clients []*client) int {
+// loadUntilKilled writes to the server, kills it after a random delay and returns the number of writes sent.
+func loadUntilKilled(t *testing.T, random *rand.Rand, s *server, clients []*client) int {
 	t.Helper()
-	before := sum(clients)
+	before := totalWrites(clients)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	kill := time.AfterFunc(time.Duration(20+random.IntN(1200))*time.Millisecond, s.kill)
 	defer kill.Stop()
 	load(ctx, t, s, clients)
 	<-s.exited
-	return sum(clients) - before
+	return totalWrites(clients) - before
 }
 
-func sum(clients []*client) int {
+func totalWrites(clients []*client) int {
 	n := 0
 	for _, c := range clients {
 		for _, i := range c.items {
-			n += i.last
+			n += i.lastSeq
 		}
 	}
 	return n
 }
 
-// onCopy damages a copy of the data anywhere, starts a server on it, and checks that it refuses what it can tell and
-// otherwise has all that was before the damage.
-func onCopy(t *testing.T, random *rand.Rand, s *server) {
+// checkDamagedCopy starts a server on a copy of the data directory that is damaged at a random offset. The server must refuse to
+// start if the damage is detectable, and otherwise must have all data that precedes the damage.
+func checkDamagedCopy(t *testing.T, random *rand.Rand, s *server) {
 	t.Helper()
 	other := newServer(t)
-	other.keys = s.keys
-	data := filepath.Join(other.dir, "data")
-	if err := os.CopyFS(data, os.DirFS(filepath.Join(s.dir, "data"))); err != nil {
+	other.keyFile = s.keyFile
+	dataDir := filepath.Join(other.dir, "data")
+	if err := os.CopyFS(dataDir, os.DirFS(filepath.Join(s.dir, "data"))); err != nil {
 		t.Fatal(err)
 	}
-	other.ports = s.ports // the address is part of the state
-	damage, ok := smash(t, random, data)
+	other.ports = s.ports // the Raft configuration contains the address
+	damage, ok := corruptSegment(t, random, dataDir)
 	if !ok {
 		return
 	}
 	other.start(t)
 	defer other.kill()
-	_, err := other.ready(time.Now())
+	_, err := other.waitReady(time.Now())
 	switch {
-	case damage.detected && err == nil:
-		t.Errorf("a copy, %s: it starts all the same", damage.what)
-	case damage.detected && !strings.Contains(err.Error(), "is damaged at byte"):
-		t.Errorf("a copy, %s: it does not say why it does not start: %v", damage.what, err)
-	case err != nil && strings.Contains(err.Error(), "is damaged: it ends at entry"): // cut to before a snapshot
-	case !damage.detected && err != nil:
-		t.Errorf("a copy, %s: %v", damage.what, err)
-	case !damage.detected:
-		found := held(t, other)
-		for i, n := range damage.least {
-			if !strings.HasPrefix(i, "del/") && found[i] < n {
-				t.Errorf("a copy, %s: %s is at %d, and at least %d was before the damage", damage.what, i, found[i], n)
+	case damage.detectable && err == nil:
+		t.Errorf("copy %s: server started despite the corruption", damage.description)
+	case damage.detectable && !strings.Contains(err.Error(), "is damaged at byte"):
+		t.Errorf("copy %s: startup error does not report the corruption: %v", damage.description, err)
+	case err != nil && strings.Contains(err.Error(), "is damaged: it ends at entry"): // truncated to before the latest snapshot
+	case !damage.detectable && err != nil:
+		t.Errorf("copy %s: %v", damage.description, err)
+	case !damage.detectable:
+		found := readSeqs(t, other)
+		for name, n := range damage.minSeqs {
+			if !strings.HasPrefix(name, "del/") && found[name] < n {
+				t.Errorf("copy %s: %s is at %d, want at least %d, which precedes the damage", damage.description, name, found[name], n)
 			}
 		}
 	}
-	t.Logf("a copy, %s: as it should be: %t", damage.what, !t.Failed())
+	t.Logf("copy %s: passed: %t", damage.description, !t.Failed())
 }

@@ -10,129 +10,128 @@ import (
 	"time"
 )
 
-// again starts a server if its process has ended.
-func (s *server) again(t *testing.T) {
+// restartIfExited starts the server again if its process has exited.
+func (s *server) restartIfExited(t *testing.T) {
 	t.Helper()
 	select {
 	case <-s.exited:
-		t.Logf("%s has ended: %s", s.name, s.log)
+		t.Logf("%s exited: %s", s.name, s.log)
 		s.start(t)
 	default:
 	}
 }
 
-// TestLeaderWithFullDisk fills the disk of the leader under load: another server has to take over, the one with the full
-// disk has to say what is wrong, and to catch up when there is room again.
+// TestLeaderWithFullDisk fills the leader's disk under load. Another server must take over, and the old leader must log the cause
+// and catch up once space is freed.
 func TestLeaderWithFullDisk(t *testing.T) {
-	all := newTrio(t, smallDisk(t, "24m"), smallDisk(t, "24m"), smallDisk(t, "24m"))
-	l := depose(t, all, func(s *server) string { return s.dir }, func(s *server) { s.again(t) })
-	t.Logf("%d writes in %d keys", l.sent, len(l.pages))
+	servers := newCluster(t, smallDisk(t, "24m"), smallDisk(t, "24m"), smallDisk(t, "24m"))
+	w := runLeaderDiskFailure(t, servers, func(s *server) string { return s.dir }, func(s *server) { s.restartIfExited(t) })
+	t.Logf("%d writes in %d keys", w.sent, len(w.counters))
 }
 
-// depose runs a trio under load, fills a directory that belongs to the leader, sees another server take over, makes room and
-// repairs, and then looks for all that was acknowledged.
-func depose(t *testing.T, all trio, where func(*server) string, repair func(*server)) *ledger {
+// runLeaderDiskFailure fills the leader's fillDir under load and waits for another server to take over. It then frees the space,
+// calls repair and verifies every acknowledged write.
+func runLeaderDiskFailure(t *testing.T, servers cluster, fillDir func(*server) string, repair func(*server)) *workload {
 	t.Helper()
-	all.start(t)
-	l := &ledger{all: all}
+	servers.start(t)
+	w := &workload{servers: servers}
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() { l.write(ctx); close(ended) }() // ends with ctx
+	done := make(chan struct{})
+	go func() { w.run(ctx); close(done) }() // stops when ctx is canceled
 	time.Sleep(time.Second)
 
-	victim := all.leader(t)
-	filling, stop := context.WithCancel(ctx)
-	filled := make(chan struct{})
-	go func() { fillUp(filling, t, where(victim)); close(filled) }() // ends with filling
-	others := all.without(victim)
-	begin := time.Now()
-	for !others[0].leads() && !others[1].leads() {
-		if time.Since(begin) > 30*time.Second {
-			t.Fatalf("nobody takes over from a leader whose disk fails: %s", victim.log)
+	victim := servers.leader(t)
+	fillCtx, stop := context.WithCancel(ctx)
+	fillDone := make(chan struct{})
+	go func() { fillDisk(fillCtx, t, fillDir(victim)); close(fillDone) }() // stops when fillCtx is canceled
+	others := servers.without(victim)
+	start := time.Now()
+	for !others[0].isLeader() && !others[1].isLeader() {
+		if time.Since(start) > 30*time.Second {
+			t.Fatalf("no failover after the leader's disk failed: %s", victim.log)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	took := time.Since(begin)
-	a := <-l.next()
-	t.Logf("another server leads %s after the disk of %s began to fail, and takes a write after %s", took.Round(time.Millisecond), victim.name,
-		a.end.Sub(begin).Round(time.Millisecond))
+	elapsed := time.Since(start)
+	a := <-w.nextAck()
+	t.Logf("new leader elected %s after the disk of %s began to fail; first write accepted after %s", elapsed.Round(time.Millisecond), victim.name,
+		a.end.Sub(start).Round(time.Millisecond))
 	time.Sleep(3 * time.Second)
-	l.verify(t, others)
+	w.verify(t, others)
 	stop()
-	<-filled
-	makeRoom(t, where(victim))
+	<-fillDone
+	freeSpace(t, fillDir(victim))
 	repair(victim)
 	time.Sleep(time.Second)
 	cancel()
-	<-ended
-	l.verify(t, all)
+	<-done
+	w.verify(t, servers)
 	victim.kill()
-	reports(t, victim)
-	return l
+	checkDiskErrorLogged(t, victim)
+	return w
 }
 
 const (
 	noSpace  = "no space left on device"
-	readOnly = "read-only file system" // what the kernel makes of one whose own writes fail, too
+	readOnly = "read-only file system" // the kernel remounts a file system read-only when its metadata writes fail
 )
 
-// reports checks that a server that has ended has told its administrator what was wrong.
-func reports(t *testing.T, s *server) {
+// checkDiskErrorLogged checks that a stopped server logged the disk error.
+func checkDiskErrorLogged(t *testing.T, s *server) {
 	t.Helper()
-	if said := s.said(); !strings.Contains(said, noSpace) && !strings.Contains(said, readOnly) {
-		t.Errorf("the log of %s does not say what is wrong: %s", s.name, s.said())
+	if logs := s.allLogs(); !strings.Contains(logs, noSpace) && !strings.Contains(logs, readOnly) {
+		t.Errorf("%s did not log the disk error: %s", s.name, s.allLogs())
 	}
 }
 
-// TestAllDisksFull fills all disks: no write may be acknowledged that is not there afterwards, and when there is room again,
-// writes are.
+// TestAllDisksFull fills the disk of every server. No acknowledged write may be lost, and writes must resume once space is freed.
 func TestAllDisksFull(t *testing.T) {
-	all := newTrio(t, smallDisk(t, "24m"), smallDisk(t, "24m"), smallDisk(t, "24m"))
-	all.start(t)
-	l := &ledger{all: all}
+	servers := newCluster(t, smallDisk(t, "24m"), smallDisk(t, "24m"), smallDisk(t, "24m"))
+	servers.start(t)
+	w := &workload{servers: servers}
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() { l.write(ctx); close(ended) }() // ends with ctx
+	done := make(chan struct{})
+	go func() { w.run(ctx); close(done) }() // stops when ctx is canceled
 	time.Sleep(time.Second)
 
-	filling, stop := context.WithCancel(ctx)
-	filled := make(chan struct{}, len(all))
-	for _, s := range all {
-		go func() { fillUp(filling, t, s.dir); filled <- struct{}{} }() // ends with filling
+	fillCtx, stop := context.WithCancel(ctx)
+	fillDone := make(chan struct{}, len(servers))
+	for _, s := range servers {
+		go func() { fillDisk(fillCtx, t, s.dir); fillDone <- struct{}{} }() // stops when fillCtx is canceled
 	}
 	time.Sleep(6 * time.Second)
-	if status, body, err := all[0].call("PUT", "/v1/kv/large", strings.Repeat("x", 500<<10)); err == nil && status == http.StatusOK {
-		t.Errorf("a write of 500 kB on full disks is acknowledged: %s", body)
+	if status, body, err := servers[0].request("PUT", "/v1/kv/large", strings.Repeat("x", 500<<10)); err == nil && status == http.StatusOK {
+		t.Errorf("a write of 500 kB was acknowledged although all disks are full: %s", body)
 	}
 	stop()
-	for range all {
-		<-filled
+	for range servers {
+		<-fillDone
 	}
-	for _, s := range all {
-		makeRoom(t, s.dir)
-		s.again(t)
+	for _, s := range servers {
+		freeSpace(t, s.dir)
+		s.restartIfExited(t)
 	}
-	begin := time.Now()
+	start := time.Now()
 	select {
-	case <-l.next():
-		t.Logf("a write is accepted %s after there is room again", time.Since(begin).Round(time.Millisecond))
+	case <-w.nextAck():
+		t.Logf("a write is accepted %s after space was freed", time.Since(start).Round(time.Millisecond))
 	case <-time.After(30 * time.Second):
-		for _, s := range all {
+		for _, s := range servers {
 			t.Logf("%s: %s", s.name, s.log)
 		}
-		t.Error("no write is accepted within 30 s, though there is room again")
+		t.Error("no write was accepted within 30 s after space was freed")
 	}
 	cancel()
-	<-ended
-	l.verify(t, all)
+	<-done
+	w.verify(t, servers)
 	reported := 0
-	for _, s := range all {
+	for _, s := range servers {
 		s.kill()
-		if strings.Contains(s.said(), noSpace) {
+		if strings.Contains(s.allLogs(), noSpace) {
 			reported++
 		}
 	}
 	if reported == 0 {
-		t.Error("no log says what is wrong")
+		t.Error("no server logged the disk error")
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// system runs a program that lays out or mounts file systems.
-func system(t *testing.T, command ...string) string {
+// runCommand runs a command and returns its trimmed output. It fails the test on error.
+func runCommand(t *testing.T, command ...string) string {
 	t.Helper()
 	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
 	if err != nil {
@@ -28,52 +28,52 @@ func system(t *testing.T, command ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// smallDisk mounts a file system of this size until the test ends.
+// smallDisk mounts a tmpfs of the given size until the test ends, and returns the mount point.
 func smallDisk(t *testing.T, size string) string {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("to mount needs root")
+		t.Skip("mounting requires root")
 	}
 	dir := t.TempDir()
-	system(t, "mount", "-t", "tmpfs", "-o", "mode=0700,size="+size, "lictor-crash", dir)
-	t.Cleanup(func() { system(t, "umount", dir) })
+	runCommand(t, "mount", "-t", "tmpfs", "-o", "mode=0700,size="+size, "lictor-crash", dir)
+	t.Cleanup(func() { runCommand(t, "umount", dir) })
 	return dir
 }
 
-// A brokenDisk is a file system on a loop device on a small one. When the small one is full, write still succeeds, and fsync
-// fails, as the pages of a disk that breaks are lost behind the writer's back.
-type brokenDisk struct{ below, dir, device string }
+// A faultyDisk is an ext4 file system on a loop device whose sparse image is on a small tmpfs. When the tmpfs is full, write still
+// succeeds but fsync fails and the dirty pages are lost, as on a failing disk.
+type faultyDisk struct{ backingDir, dir, device string }
 
-func newBrokenDisk(t *testing.T) brokenDisk {
+func newFaultyDisk(t *testing.T) faultyDisk {
 	t.Helper()
-	b := brokenDisk{below: smallDisk(t, "24m"), dir: t.TempDir()}
-	image := filepath.Join(b.below, "image")
-	system(t, "truncate", "-s", "200m", image)
-	system(t, "mkfs.ext4", "-q", "-F", "-b", "4096", "-N", "512", "-J", "size=4", image)
-	keepRecords(t, image)
-	b.device = system(t, "losetup", "--find", "--show", image)
-	t.Cleanup(func() { system(t, "losetup", "--detach", b.device) })
-	// The kernel takes a write to the small one that is cut short for a success. One page at a time is not cut.
+	b := faultyDisk{backingDir: smallDisk(t, "24m"), dir: t.TempDir()}
+	image := filepath.Join(b.backingDir, "image")
+	runCommand(t, "truncate", "-s", "200m", image)
+	runCommand(t, "mkfs.ext4", "-q", "-F", "-b", "4096", "-N", "512", "-J", "size=4", image)
+	allocateMetadata(t, image)
+	b.device = runCommand(t, "losetup", "--find", "--show", image)
+	t.Cleanup(func() { runCommand(t, "losetup", "--detach", b.device) })
+	// The loop driver treats a short write to the tmpfs as a success. Single-page writes are never short.
 	limit := filepath.Join("/sys/block", filepath.Base(b.device), "queue/max_sectors_kb")
 	if err := os.WriteFile(limit, []byte("4"), 0o600); err != nil {
 		t.Skip(err)
 	}
 	b.mount(t)
-	t.Cleanup(func() { system(t, "umount", b.dir) })
+	t.Cleanup(func() { runCommand(t, "umount", b.dir) })
 	return b
 }
 
-// keepRecords takes the room for all that a file system keeps of its own, such as its journal, so that what is lost are the
-// pages of files alone. One that loses its own records may give one block to two files: nobody could keep anything on it.
-func keepRecords(t *testing.T, image string) {
+// allocateMetadata allocates the image's metadata blocks, including the journal, so that only file data can be lost. A file system
+// that loses metadata may give one block to two files, which no application can survive.
+func allocateMetadata(t *testing.T, image string) {
 	t.Helper()
 	f, err := os.OpenFile(image, os.O_RDWR, 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	free := map[int]bool{} // blocks
-	for line := range strings.Lines(system(t, "dumpe2fs", image)) {
+	free := map[int]bool{} // by block number
+	for line := range strings.Lines(runCommand(t, "dumpe2fs", image)) {
 		ranges, ok := strings.CutPrefix(strings.TrimSpace(line), "Free blocks: ")
 		for r := range strings.SplitSeq(ranges, ", ") {
 			var first, last int
@@ -86,7 +86,7 @@ func keepRecords(t *testing.T, image string) {
 		}
 	}
 	if len(free) == 0 {
-		t.Fatal("dumpe2fs names no free block")
+		t.Fatal("dumpe2fs lists no free blocks")
 	}
 	block := make([]byte, 4096)
 	for b := 0; ; b++ {
@@ -103,13 +103,13 @@ func keepRecords(t *testing.T, image string) {
 	}
 }
 
-func (b brokenDisk) mount(t *testing.T) {
+func (b faultyDisk) mount(t *testing.T) {
 	t.Helper()
-	system(t, "mount", "-o", "errors=continue", b.device, b.dir)
+	runCommand(t, "mount", "-o", "errors=continue", b.device, b.dir)
 }
 
-// fillUp takes all room that is left in a directory, again and again until ctx ends.
-func fillUp(ctx context.Context, t *testing.T, dir string) {
+// fillDisk keeps consuming all free space in dir until ctx is canceled.
+func fillDisk(ctx context.Context, t *testing.T, dir string) {
 	f, err := os.OpenFile(filepath.Join(dir, "filler"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		t.Error(err)
@@ -127,41 +127,41 @@ func fillUp(ctx context.Context, t *testing.T, dir string) {
 	}
 }
 
-func makeRoom(t *testing.T, dir string) {
+func freeSpace(t *testing.T, dir string) {
 	t.Helper()
 	if err := os.Remove(filepath.Join(dir, "filler")); err != nil {
 		t.Error(err)
 	}
 }
 
-// newBrokenTrio makes three servers on disks that may break, which are found by the servers' directories.
-func newBrokenTrio(t *testing.T) (all trio, disks map[string]brokenDisk) {
+// newFaultyCluster returns three servers on faulty disks, and the disks by server directory.
+func newFaultyCluster(t *testing.T) (servers cluster, disks map[string]faultyDisk) {
 	t.Helper()
-	disks = map[string]brokenDisk{}
+	disks = map[string]faultyDisk{}
 	var dirs []string
 	for range 3 {
-		b := newBrokenDisk(t)
+		b := newFaultyDisk(t)
 		disks[b.dir] = b
 		dirs = append(dirs, b.dir)
 	}
-	return newTrio(t, dirs...), disks
+	return newCluster(t, dirs...), disks
 }
 
-// TestFollowerWhoseFsyncFails lets the fsync of a follower fail for some seconds, while the leader takes a write now and then. The follower
-// has to catch up by itself.
-func TestFollowerWhoseFsyncFails(t *testing.T) {
-	all, disks := newBrokenTrio(t)
-	all.start(t)
-	leader := all.leader(t)
-	follower := all.without(leader)[0]
-	l := &ledger{all: all}
-	p := l.turn(0)
+// TestFollowerWithFsyncFailure makes a follower's fsync fail for a few seconds under light load. The follower must catch up without
+// a restart.
+func TestFollowerWithFsyncFailure(t *testing.T) {
+	servers, disks := newFaultyCluster(t)
+	servers.start(t)
+	leader := servers.leader(t)
+	follower := servers.without(leader)[0]
+	w := &workload{servers: servers}
+	c := w.newCounter(0)
 	write := func(d time.Duration) {
-		for begun := time.Now(); time.Since(begun) < d; time.Sleep(20 * time.Millisecond) {
-			p.tried++
-			status, _, err := leader.call("PUT", "/v1/kv/"+p.key, fmt.Sprintf("%d %s", p.tried, strings.Repeat("x", 5000)))
+		for start := time.Now(); time.Since(start) < d; time.Sleep(20 * time.Millisecond) {
+			c.sent++
+			status, _, err := leader.request("PUT", "/v1/kv/"+c.key, fmt.Sprintf("%d %s", c.sent, strings.Repeat("x", 5000)))
 			if err == nil && status == http.StatusOK {
-				p.acked = p.tried
+				c.acked = c.sent
 			}
 		}
 	}
@@ -169,25 +169,25 @@ func TestFollowerWhoseFsyncFails(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var filling sync.WaitGroup
-	filling.Go(func() { fillUp(ctx, t, disks[follower.dir].below) })
-	write(4 * time.Second) // of failures
+	filling.Go(func() { fillDisk(ctx, t, disks[follower.dir].backingDir) })
+	write(4 * time.Second) // fsync fails throughout
 	cancel()
 	filling.Wait()
-	makeRoom(t, disks[follower.dir].below)
+	freeSpace(t, disks[follower.dir].backingDir)
 	write(time.Second)
-	l.verify(t, trio{follower})
-	t.Logf("%d writes", p.tried)
+	w.verify(t, cluster{follower})
+	t.Logf("%d writes", c.sent)
 }
 
-// TestLeaderWhoseFsyncFails lets the leader's fsync fail under load. Afterwards the pages that the kernel took for written are
-// thrown away, and the server has to be started with what really is on its disk.
-func TestLeaderWhoseFsyncFails(t *testing.T) {
-	all, disks := newBrokenTrio(t)
-	l := depose(t, all, func(s *server) string { return disks[s.dir].below }, func(s *server) {
+// TestLeaderWithFsyncFailure makes the leader's fsync fail under load. It then remounts the disk to drop the cached pages that were
+// never written, so the server restarts from the data that is really on disk.
+func TestLeaderWithFsyncFailure(t *testing.T) {
+	servers, disks := newFaultyCluster(t)
+	w := runLeaderDiskFailure(t, servers, func(s *server) string { return disks[s.dir].backingDir }, func(s *server) {
 		s.kill()
-		system(t, "umount", s.dir)
+		runCommand(t, "umount", s.dir)
 		disks[s.dir].mount(t)
 		s.start(t)
 	})
-	t.Logf("%d writes in %d keys", l.sent, len(l.pages))
+	t.Logf("%d writes in %d keys", w.sent, len(w.counters))
 }

@@ -22,20 +22,20 @@ import (
 	"lictor/internal/test/testport"
 )
 
-// A server is the binary with a data directory that outlives its processes.
+// A server runs the binary under test. Its data directory persists across restarts.
 type server struct {
-	name   string
-	dir    string
-	ports  []int
-	debug  bool           // whether profiles can be asked for
-	keys   string         // file of keys for what is on disk; "" encrypts nothing
-	join   []string       // where the others are; none for a server that is alone
-	secure map[string]any // settings of encryption on the wire
-	client *http.Client
-	cmd    *exec.Cmd
-	log    *record // of the last process
-	logged string  // by the processes before
-	exited chan struct{}
+	name        string
+	dir         string
+	ports       []int
+	debug       bool           // enables the pprof endpoints
+	keyFile     string         // at-rest key file; empty disables encryption at rest
+	join        []string       // gossip addresses to join; empty for a single server
+	extraConfig map[string]any // TLS and gossip encryption settings
+	client      *http.Client
+	cmd         *exec.Cmd
+	log         *logBuffer // output of the latest process
+	earlierLogs string     // output of earlier processes
+	exited      chan struct{}
 }
 
 func newServer(t *testing.T) *server {
@@ -46,20 +46,21 @@ func newServer(t *testing.T) *server {
 	}
 }
 
-// lictor is what is tested: $LICTOR or bin/lictor.
-func lictor() string {
+// binaryPath returns the binary under test: $LICTOR or bin/lictor.
+func binaryPath() string {
 	if path := os.Getenv("LICTOR"); path != "" {
 		return path
 	}
 	return filepath.Join("..", "..", "..", "bin", "lictor")
 }
 
-// start starts a process. Small files and frequent snapshots bring all that happens to a log into a short run.
+// start starts a server process. Small WAL segments and frequent snapshots make a short run cover segment rotation and log
+// compaction.
 func (s *server) start(t *testing.T) {
 	t.Helper()
 	atRest := map[string]any{}
-	if s.keys != "" {
-		atRest["key_file"] = s.keys
+	if s.keyFile != "" {
+		atRest["key_file"] = s.keyFile
 	}
 	settings := map[string]any{
 		"encryption_at_rest": atRest, "node_name": s.name, "server": true, "bootstrap_expect": max(1, len(s.join)), "data_dir": filepath.Join(s.dir, "data"),
@@ -70,7 +71,7 @@ func (s *server) start(t *testing.T) {
 		"ports": map[string]any{"http": s.ports[0], "dns": s.ports[1], "serf_lan": s.ports[2], "serf_wan": s.ports[3],
 			"server": s.ports[4], "grpc": -1, "grpc_tls": -1},
 	}
-	maps.Copy(settings, s.secure)
+	maps.Copy(settings, s.extraConfig)
 	conf, err := json.Marshal(settings)
 	if err != nil {
 		t.Fatal(err)
@@ -79,44 +80,44 @@ func (s *server) start(t *testing.T) {
 	if err := os.WriteFile(file, conf, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.logged = s.said()
-	s.log, s.exited = new(record), make(chan struct{})
-	s.cmd = exec.Command(lictor(), "agent", "-config-file="+file)
+	s.earlierLogs = s.allLogs()
+	s.log, s.exited = new(logBuffer), make(chan struct{})
+	s.cmd = exec.Command(binaryPath(), "agent", "-config-file="+file)
 	s.cmd.Stdout, s.cmd.Stderr = s.log, s.log
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := s.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	go func(cmd *exec.Cmd, exited chan struct{}) { // ends with the process
+	go func(cmd *exec.Cmd, exited chan struct{}) { // returns when the process exits
 		_ = cmd.Wait()
 		close(exited)
 	}(s.cmd, s.exited)
 }
 
-// A record is what a process has written so far.
-type record struct {
+// A logBuffer collects the output of a process. It is safe for concurrent use.
+type logBuffer struct {
 	mu   sync.Mutex // guards text
 	text bytes.Buffer
 }
 
-func (r *record) Write(p []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.text.Write(p)
+func (b *logBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
 }
 
-func (r *record) String() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.text.String()
+func (b *logBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
 }
 
-// said is all that the processes have logged.
-func (s *server) said() string {
+// allLogs returns the output of all of the server's processes.
+func (s *server) allLogs() string {
 	if s.log == nil {
-		return s.logged
+		return s.earlierLogs
 	}
-	return s.logged + s.log.String()
+	return s.earlierLogs + s.log.String()
 }
 
 func (s *server) kill() {
@@ -125,40 +126,41 @@ func (s *server) kill() {
 	s.client.CloseIdleConnections()
 }
 
-// ready waits until a write is accepted and tells how long it took since begin; an error tells how the process ended.
-func (s *server) ready(begin time.Time) (time.Duration, error) {
-	for time.Since(begin) < 30*time.Second {
-		if status, _, err := s.call("PUT", "/v1/kv/ready", "1"); err == nil && status == http.StatusOK {
-			return time.Since(begin), nil
+// waitReady waits until the server accepts a write and returns the time since start. It kills the server after 30 seconds. An error
+// includes the server's log.
+func (s *server) waitReady(start time.Time) (time.Duration, error) {
+	for time.Since(start) < 30*time.Second {
+		if status, _, err := s.request("PUT", "/v1/kv/ready", "1"); err == nil && status == http.StatusOK {
+			return time.Since(start), nil
 		}
 		select {
 		case <-s.exited:
-			return 0, fmt.Errorf("the server has ended: %s", s.log)
+			return 0, fmt.Errorf("server exited: %s", s.log)
 		case <-time.After(2 * time.Millisecond):
 		}
 	}
 	s.kill()
-	return 0, fmt.Errorf("the server takes no write: %s", s.log)
+	return 0, fmt.Errorf("server accepted no write within 30 s: %s", s.log)
 }
 
-func (s *server) call(method, path, body string) (int, []byte, error) {
+func (s *server) request(method, path, body string) (int, []byte, error) {
 	r, err := http.NewRequest(method, fmt.Sprintf("http://127.0.0.1:%d%s", s.ports[0], path), strings.NewReader(body))
 	if err != nil {
 		return 0, nil, err
 	}
-	answer, err := s.client.Do(r)
+	resp, err := s.client.Do(r)
 	if err != nil {
 		return 0, nil, err
 	}
-	defer answer.Body.Close()
-	b, err := io.ReadAll(answer.Body)
-	return answer.StatusCode, b, err
+	defer resp.Body.Close()
+	b, err := io.ReadAll(resp.Body)
+	return resp.StatusCode, b, err
 }
 
-// get reads JSON from a running server.
-func (s *server) get(t *testing.T, path string, into any) {
+// get decodes the JSON response for path into out. A 404 leaves out unchanged.
+func (s *server) get(t *testing.T, path string, out any) {
 	t.Helper()
-	status, body, err := s.call("GET", path, "")
+	status, body, err := s.request("GET", path, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,10 +170,10 @@ func (s *server) get(t *testing.T, path string, into any) {
 	if status != http.StatusOK {
 		t.Fatalf("GET %s: %d %s", path, status, body)
 	}
-	if err := json.Unmarshal(body, into); err != nil {
+	if err := json.Unmarshal(body, out); err != nil {
 		t.Fatalf("GET %s: %v", path, err)
 	}
 }
 
-// logLevel is CRASH_LOG, or WARN.
+// logLevel returns $CRASH_LOG, or WARN if it is unset.
 func logLevel() string { return cmp.Or(os.Getenv("CRASH_LOG"), "WARN") }

@@ -24,23 +24,23 @@ import (
 const (
 	million   = 1_000_000
 	valueSize = 100 // bytes
-	// mostMemory is how much memory a server may have while it saves or restores, in multiples of its live data.
-	mostMemory = 2.5
+	// maxMemoryRatio limits resident memory during a snapshot save or restore, as a multiple of the live heap.
+	maxMemoryRatio = 2.5
 )
 
-// TestMillionKeys restores a million keys from an archive as Consul saves them, saves them, and restores what was saved, and then
-// Consul's archive, over them; it looks at the server's memory meanwhile.
+// TestMillionKeys checks peak memory during snapshot operations. It imports a Consul snapshot of a million keys, saves a snapshot,
+// and then restores both snapshots over the existing data.
 func TestMillionKeys(t *testing.T) {
 	s := newServer(t)
 	s.debug = true
 	s.client.Timeout = 5 * time.Minute
 	s.start(t)
 	t.Cleanup(s.kill)
-	if _, err := s.ready(time.Now()); err != nil {
+	if _, err := s.waitReady(time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	saved := filepath.Join(t.TempDir(), "consul.snap")
-	consulArchive(t, saved)
+	consulPath := filepath.Join(t.TempDir(), "consul.snap")
+	writeConsulSnapshot(t, consulPath)
 	restore := func(name string) func() {
 		return func() {
 			file, err := os.Open(name)
@@ -48,45 +48,45 @@ func TestMillionKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer file.Close()
-			s.transfer(t, http.MethodPut, file, io.Discard)
+			s.snapshotRequest(t, http.MethodPut, file, io.Discard)
 		}
 	}
-	s.measured(t, "import", restore(saved))
-	live := s.live(t)
-	ours := filepath.Join(t.TempDir(), "ours.snap")
+	s.peakRSS(t, "import", restore(consulPath))
+	live := s.liveHeap(t)
+	lictorPath := filepath.Join(t.TempDir(), "ours.snap")
 	for _, step := range []struct {
 		name string
 		do   func()
 	}{{"save", func() {
-		file, err := os.Create(ours)
+		file, err := os.Create(lictorPath)
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.transfer(t, http.MethodGet, nil, file)
+		s.snapshotRequest(t, http.MethodGet, nil, file)
 		if err := file.Close(); err != nil {
 			t.Fatal(err)
 		}
-	}}, {"restore", restore(ours)}, {"import over them", restore(saved)}} {
-		peak := s.measured(t, step.name, step.do)
+	}}, {"restore", restore(lictorPath)}, {"import over existing data", restore(consulPath)}} {
+		peak := s.peakRSS(t, step.name, step.do)
 		t.Logf("%s: at most %d MiB resident, %d MiB live: %.2f", step.name, peak>>20, live>>20, float64(peak)/float64(live))
-		if float64(peak) > mostMemory*float64(live) {
-			t.Errorf("%s takes more than %.1f times the live data", step.name, mostMemory)
+		if float64(peak) > maxMemoryRatio*float64(live) {
+			t.Errorf("%s used more than %.1f times the live heap", step.name, maxMemoryRatio)
 		}
 	}
-	if again := s.live(t); float64(again) > 1.2*float64(live) {
-		t.Errorf("%d bytes are live after the restore, %d before", again, live)
+	if after := s.liveHeap(t); float64(after) > 1.2*float64(live) {
+		t.Errorf("%d bytes are live after the restore, %d before", after, live)
 	}
 }
 
-// measured does something and gives the most memory that was resident meanwhile, in bytes.
-func (s *server) measured(t *testing.T, name string, do func()) int64 {
+// peakRSS calls fn and returns the server's peak resident memory during the call, in bytes.
+func (s *server) peakRSS(t *testing.T, name string, fn func()) int64 {
 	t.Helper()
 	proc := fmt.Sprintf("/proc/%d/", s.cmd.Process.Pid)
-	if err := os.WriteFile(proc+"clear_refs", []byte("5"), 0); err != nil { // the peak counts from here
+	if err := os.WriteFile(proc+"clear_refs", []byte("5"), 0); err != nil { // resets VmHWM
 		t.Fatal(err)
 	}
-	begun := time.Now()
-	do()
+	start := time.Now()
+	fn()
 	status, err := os.ReadFile(proc + "status")
 	if err != nil {
 		t.Fatal(err)
@@ -99,12 +99,12 @@ func (s *server) measured(t *testing.T, name string, do func()) int64 {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%s: %v, at most %d MiB resident", name, time.Since(begun).Round(time.Millisecond), peak>>10)
+	t.Logf("%s: %v, at most %d MiB resident", name, time.Since(start).Round(time.Millisecond), peak>>10)
 	return peak << 10
 }
 
-// live is how much the heap holds after a collection, in bytes.
-func (s *server) live(t *testing.T) int64 {
+// liveHeap returns the server's heap size after a garbage collection, in bytes.
+func (s *server) liveHeap(t *testing.T) int64 {
 	t.Helper()
 	res, err := s.client.Get(fmt.Sprintf("http://127.0.0.1:%d/debug/pprof/heap?gc=1&debug=1", s.ports[0]))
 	if err != nil {
@@ -117,7 +117,7 @@ func (s *server) live(t *testing.T) int64 {
 	}
 	found := regexp.MustCompile(`# HeapAlloc = (\d+)`).FindSubmatch(text)
 	if found == nil {
-		t.Fatalf("no figures: %.200s", text)
+		t.Fatalf("no HeapAlloc in the heap profile: %.200s", text)
 	}
 	n, err := strconv.ParseInt(string(found[1]), 10, 64)
 	if err != nil {
@@ -126,7 +126,7 @@ func (s *server) live(t *testing.T) int64 {
 	return n
 }
 
-func (s *server) transfer(t *testing.T, method string, body io.Reader, to io.Writer) {
+func (s *server) snapshotRequest(t *testing.T, method string, body io.Reader, dst io.Writer) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, fmt.Sprintf("http://127.0.0.1:%d/v1/snapshot", s.ports[0]), body)
 	if err != nil {
@@ -141,13 +141,13 @@ func (s *server) transfer(t *testing.T, method string, body io.Reader, to io.Wri
 		text, _ := io.ReadAll(res.Body)
 		t.Fatalf("%s: %s %s", method, res.Status, text)
 	}
-	if _, err := io.Copy(to, res.Body); err != nil {
+	if _, err := io.Copy(dst, res.Body); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// consulArchive writes an archive of keys in the form that Consul gives it.
-func consulArchive(t *testing.T, name string) {
+// writeConsulSnapshot writes a snapshot of a million keys in Consul's format.
+func writeConsulSnapshot(t *testing.T, name string) {
 	t.Helper()
 	state, err := os.Create(filepath.Join(t.TempDir(), "state.bin"))
 	if err != nil {
@@ -191,12 +191,12 @@ func consulArchive(t *testing.T, name string) {
 	}
 	w := tar.NewWriter(z)
 	sums := ""
-	add := func(name string, size int64, from io.Reader) {
+	add := func(name string, size int64, src io.Reader) {
 		sum := sha256.New()
 		if err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: size}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := io.Copy(io.MultiWriter(w, sum), from); err != nil {
+		if _, err := io.Copy(io.MultiWriter(w, sum), src); err != nil {
 			t.Fatal(err)
 		}
 		sums += fmt.Sprintf("%x  %s\n", sum.Sum(nil), name)
@@ -204,8 +204,8 @@ func consulArchive(t *testing.T, name string) {
 	meta := fmt.Sprintf(`{"Version":1,"ID":"2-%[1]d-1","Index":%[1]d,"Term":2,"Size":%[2]d}`, million+9, size)
 	add("meta.json", int64(len(meta)), bytes.NewReader([]byte(meta)))
 	add("state.bin", size, state)
-	listed := sums
-	add("SHA256SUMS", int64(len(listed)), bytes.NewReader([]byte(listed)))
+	checksums := sums
+	add("SHA256SUMS", int64(len(checksums)), bytes.NewReader([]byte(checksums)))
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
