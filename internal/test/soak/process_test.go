@@ -22,29 +22,29 @@ import (
 	"lictor/internal/test/testport"
 )
 
-// lictor is what is tested: $LICTOR or bin/lictor.
-func lictor() string {
+// binaryPath returns the binary under test: $LICTOR or bin/lictor.
+func binaryPath() string {
 	return cmp.Or(os.Getenv("LICTOR"), filepath.Join("..", "..", "..", "bin", "lictor"))
 }
 
-// An agent is the binary with a data directory that outlives its processes.
+// An agent runs the binary under test. Its data directory persists across restarts.
 type agent struct {
-	name, file, log string
-	http, serf      int // ports
-	server          bool
-	client          *api.Client
+	name, configFile, logFile string
+	http, serf                int // ports
+	server                    bool
+	client                    *api.Client
 
-	mu      sync.Mutex // guards what follows
-	cmd     *exec.Cmd
-	started time.Time
-	exited  chan struct{} // of the last process
-	killed  bool          // the last process was, by us
-	cpu     float64       // seconds of the processes before
-	used    float64       // at the last sample
+	mu         sync.Mutex // guards the fields below
+	cmd        *exec.Cmd
+	started    time.Time
+	exited     chan struct{} // closed when the latest process exits
+	killed     bool          // whether the test killed the latest process
+	exitedCPU  float64       // CPU seconds used by processes that have exited
+	sampledCPU float64       // total CPU seconds at the last sample
 }
 
-// newAgents lays out three servers and a client agent, which comes last.
-func newAgents(t *testing.T, dir string) (all []*agent) {
+// newAgents configures three servers followed by a client agent, and does not start them.
+func newAgents(t *testing.T, dir string) (agents []*agent) {
 	t.Helper()
 	free := testport.ReserveN(t, 12)
 	var join []string
@@ -53,7 +53,7 @@ func newAgents(t *testing.T, dir string) (all []*agent) {
 	}
 	for i, name := range []string{"s1", "s2", "s3", "c1"} {
 		a := &agent{name: name, http: free[3*i], serf: free[3*i+1], server: i < 3,
-			file: filepath.Join(dir, name+".json"), log: filepath.Join(dir, name+".log")}
+			configFile: filepath.Join(dir, name+".json"), logFile: filepath.Join(dir, name+".log")}
 		conf := map[string]any{
 			"node_name": name, "data_dir": filepath.Join(dir, name), "bind_addr": "127.0.0.1", "client_addr": "127.0.0.1",
 			"retry_join": join, "retry_interval": "500ms", "log_level": cmp.Or(os.Getenv("SOAK_LOG"), "INFO"),
@@ -68,7 +68,7 @@ func newAgents(t *testing.T, dir string) (all []*agent) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(a.file, text, 0o600); err != nil {
+		if err := os.WriteFile(a.configFile, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		a.client, err = api.NewClient(&api.Config{Address: fmt.Sprintf("127.0.0.1:%d", a.http), HttpClient: &http.Client{
@@ -76,19 +76,19 @@ func newAgents(t *testing.T, dir string) (all []*agent) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, a)
+		agents = append(agents, a)
 	}
-	return all
+	return agents
 }
 
-// start starts a process.
+// start starts an agent process.
 func (a *agent) start() error {
-	log, err := os.OpenFile(a.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := os.OpenFile(a.logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(lictor(), "agent", "-config-file="+a.file)
+	cmd := exec.Command(binaryPath(), "agent", "-config-file="+a.configFile)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
@@ -98,17 +98,17 @@ func (a *agent) start() error {
 	defer a.mu.Unlock()
 	exited := make(chan struct{})
 	a.cmd, a.started, a.exited, a.killed = cmd, time.Now(), exited, false
-	go func() { // ends with the process
+	go func() { // returns when the process exits
 		_ = cmd.Wait()
 		a.mu.Lock()
-		a.cpu += (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
+		a.exitedCPU += (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
 		a.mu.Unlock()
 		close(exited)
 	}()
 	return nil
 }
 
-// kill ends the process with SIGKILL, and returns when it has ended. It does nothing if there is none.
+// kill sends SIGKILL and waits for the process to exit. It does nothing if the agent was never started.
 func (a *agent) kill() {
 	a.mu.Lock()
 	cmd, exited := a.cmd, a.exited
@@ -120,8 +120,8 @@ func (a *agent) kill() {
 	}
 }
 
-// lost tells whether the process has ended by itself.
-func (a *agent) lost() bool {
+// crashed reports whether the process exited without being killed by the test.
+func (a *agent) crashed() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	select {
@@ -132,30 +132,31 @@ func (a *agent) lost() bool {
 	}
 }
 
-// leads tells whether an agent is the leader.
-func (a *agent) leads() bool { return a.server && a.stat("consul", "leader") == "true" }
+// isLeader reports whether the agent is the leader.
+func (a *agent) isLeader() bool { return a.server && a.stat("consul", "leader") == "true" }
 
-// term is the newest term that a server knows of; 0 if it does not answer.
+// term returns the server's current Raft term, or 0 if the request fails.
 func (a *agent) term() uint64 {
 	term, _ := strconv.ParseUint(a.stat("raft", "term"), 10, 64)
 	return term
 }
 
-// stat is a figure that an agent tells of itself.
+// stat returns one statistic from /v1/agent/self, or "" if it is unavailable.
 func (a *agent) stat(group, name string) string {
 	self, err := a.client.Agent().Self()
 	if err != nil {
 		return ""
 	}
-	all, _ := self["Stats"][group].(map[string]any)
-	text, _ := all[name].(string)
+	stats, _ := self["Stats"][group].(map[string]any)
+	text, _ := stats[name].(string)
 	return text
 }
 
-// usage measures what the process takes. Part is the part of a core that it used since the last time.
-func (a *agent) usage(since time.Duration) (values map[string]float64, part float64, age time.Duration) {
+// usage returns the process's resource usage by metric name, the average number of cores used since the previous call, which was
+// elapsed ago, and the age of the process.
+func (a *agent) usage(elapsed time.Duration) (values map[string]float64, cores float64, age time.Duration) {
 	a.mu.Lock()
-	pid, before, started := a.cmd.Process.Pid, a.cpu, a.started
+	pid, before, started := a.cmd.Process.Pid, a.exitedCPU, a.started
 	a.mu.Unlock()
 	values, age = map[string]float64{}, time.Since(started)
 	proc := filepath.Join("/proc", strconv.Itoa(pid))
@@ -177,14 +178,14 @@ func (a *agent) usage(since time.Duration) (values map[string]float64, part floa
 			}
 		}
 	}
-	used := before + ticks(proc)
-	part = (used - a.used) / since.Seconds()
-	a.used = used
-	return values, part, age
+	used := before + procCPUSeconds(proc)
+	cores = (used - a.sampledCPU) / elapsed.Seconds()
+	a.sampledCPU = used
+	return values, cores, age
 }
 
-// ticks is the time of the processor that a process has used, in seconds.
-func ticks(proc string) float64 {
+// procCPUSeconds returns the CPU time of the process with the given /proc directory, or 0 on error.
+func procCPUSeconds(proc string) float64 {
 	text, err := os.ReadFile(filepath.Join(proc, "stat"))
 	if err != nil {
 		return 0

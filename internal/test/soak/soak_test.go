@@ -18,66 +18,66 @@ import (
 	"github.com/hashicorp/consul/api"
 )
 
-// A run is everything that happens in one test.
+// A run holds the state of one soak test.
 type run struct {
 	t      *testing.T
 	dir    string
-	begin  time.Time
-	agents []*agent // the client agent is the last
+	start  time.Time
+	agents []*agent // the last one is the client agent
 
-	mu      sync.Mutex // guards what follows
-	counts  map[string]int
-	writes  []write
-	samples []sample
-	faults  []string
-	leading time.Duration // when the newest leader was seen
-	term    uint64        // the newest that a server knew of
-	events  *os.File
+	mu         sync.Mutex // guards the fields below
+	counts     map[string]int
+	writes     []write
+	samples    []sample
+	violations []string
+	leaderSeen time.Duration // when the latest leader was first seen; negative during a failover
+	term       uint64        // highest term reported by any server
+	events     *os.File
 }
 
-func (r *run) since() time.Duration { return time.Since(r.begin) }
+func (r *run) elapsed() time.Duration { return time.Since(r.start) }
 
-func (r *run) count(what string) {
+func (r *run) count(name string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.counts[what]++
+	r.counts[name]++
 }
 
-func (r *run) wrote(w write) {
+func (r *run) recordWrite(w write) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.writes = append(r.writes, w)
 }
 
-// led is when the newest leader was seen. While there is none, it is now.
-func (r *run) led() time.Duration {
+// leaderSince returns when the latest leader was first seen, or the current offset during a failover.
+func (r *run) leaderSince() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.leading < 0 {
-		return r.since()
+	if r.leaderSeen < 0 {
+		return r.elapsed()
 	}
-	return r.leading
+	return r.leaderSeen
 }
 
-func (r *run) lead(at time.Duration) {
+func (r *run) setLeaderSince(at time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.leading = at
+	r.leaderSeen = at
 }
 
-// elections looks for leaders that come without a kill, as on a machine that has stood still for a moment.
-func (r *run) elections(ctx context.Context) {
+// watchElections detects elections that no kill caused, such as after the machine stalls.
+func (r *run) watchElections(ctx context.Context) {
 	for ; ctx.Err() == nil; sleep(ctx, 500*time.Millisecond) {
 		for _, a := range r.agents {
-			if term := a.term(); a.server && r.newer(term) {
-				r.note(fmt.Sprintf("term %d, of which %s knows", term, a.name))
+			if term := a.term(); a.server && r.observeTerm(term) {
+				r.logEvent(fmt.Sprintf("term %d reported by %s", term, a.name))
 			}
 		}
 	}
 }
 
-// newer takes note of a term. Its leader may have come as late as now.
-func (r *run) newer(term uint64) bool {
+// observeTerm records term and reports whether it is new. The leader of a new term is assumed to start now.
+func (r *run) observeTerm(term uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if term <= r.term {
@@ -85,42 +85,42 @@ func (r *run) newer(term uint64) bool {
 	}
 	r.term = term
 	r.counts["terms"]++
-	if r.leading >= 0 {
-		r.leading = r.since()
+	if r.leaderSeen >= 0 {
+		r.leaderSeen = r.elapsed()
 	}
 	return true
 }
 
-// note leaves a line in events.log.
-func (r *run) note(text string) {
+// logEvent appends a line to events.log.
+func (r *run) logEvent(text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	fmt.Fprintf(r.events, "%s %9s %s\n", time.Now().Format("15:04:05.000"), r.since().Round(time.Millisecond), text)
+	fmt.Fprintf(r.events, "%s %9s %s\n", time.Now().Format("15:04:05.000"), r.elapsed().Round(time.Millisecond), text)
 }
 
-// fault notes a violation, which ends the run at the next minute.
-func (r *run) fault(text string) {
-	r.note("FAULT " + text)
+// reportViolation records a violation, which ends the run at the next once-a-minute check.
+func (r *run) reportViolation(text string) {
+	r.logEvent("VIOLATION " + text)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.faults = append(r.faults, text)
+	r.violations = append(r.violations, text)
 }
 
-// duration is a time that a variable of the environment gives.
-func duration(t *testing.T, variable string, otherwise time.Duration) time.Duration {
+// envDuration parses the environment variable name, or returns fallback if it is unset.
+func envDuration(t *testing.T, name string, fallback time.Duration) time.Duration {
 	t.Helper()
-	text := os.Getenv(variable)
+	text := os.Getenv(name)
 	if text == "" {
-		return otherwise
+		return fallback
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil {
-		t.Fatalf("%s: %v", variable, err)
+		t.Fatalf("%s: %v", name, err)
 	}
 	return d
 }
 
-// newRun makes a run whose directory, below SOAK_DIR, is kept if the test fails.
+// newRun creates a run with a directory under SOAK_DIR. The directory is kept if the test fails.
 func newRun(t *testing.T) *run {
 	t.Helper()
 	dir, err := os.MkdirTemp(os.Getenv("SOAK_DIR"), "lictor-soak-")
@@ -140,12 +140,12 @@ func newRun(t *testing.T) *run {
 			t.Error(err)
 		}
 	})
-	return &run{t: t, dir: dir, begin: time.Now(), counts: map[string]int{}, events: events, agents: newAgents(t, dir)}
+	return &run{t: t, dir: dir, start: time.Now(), counts: map[string]int{}, events: events, agents: newAgents(t, dir)}
 }
 
-// TestSoak runs for SOAK_TIME (1h), and kills a leader every SOAK_KILL (1m).
+// TestSoak runs for SOAK_TIME (default 1h) and kills the leader every SOAK_KILL (default 1m).
 func TestSoak(t *testing.T) {
-	length, pace := duration(t, "SOAK_TIME", time.Hour), duration(t, "SOAK_KILL", time.Minute)
+	length, killInterval := envDuration(t, "SOAK_TIME", time.Hour), envDuration(t, "SOAK_KILL", time.Minute)
 	r := newRun(t)
 	for _, a := range r.agents {
 		if err := a.start(); err != nil {
@@ -153,33 +153,33 @@ func TestSoak(t *testing.T) {
 		}
 		t.Cleanup(a.kill)
 	}
-	if r.settle(t.Context(), time.Minute) < 0 {
-		t.Fatal("the cluster takes no write")
+	if r.waitForWrite(t.Context(), time.Minute) < 0 {
+		t.Fatal("cluster accepted no write within a minute")
 	}
-	r.begin = time.Now()
+	r.start = time.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), length)
 	defer cancel()
-	var busy sync.WaitGroup
-	r.load(ctx, &busy)
-	busy.Go(func() { r.harm(ctx, pace) })
-	busy.Go(func() { r.elections(ctx) })
-	r.watch(ctx)
+	var wg sync.WaitGroup
+	r.startLoad(ctx, &wg)
+	wg.Go(func() { r.killLeaders(ctx, killInterval) })
+	wg.Go(func() { r.watchElections(ctx) })
+	r.monitor(ctx)
 	cancel()
-	r.finish(&busy)
+	r.finish(&wg)
 }
 
-// load starts all clients. They end with ctx.
-func (r *run) load(ctx context.Context, busy *sync.WaitGroup) {
-	for i := range kept {
-		busy.Go(func() { r.keep(ctx, rand.New(rand.NewPCG(1, uint64(i)))) })
+// startLoad starts all clients. They stop when ctx is canceled.
+func (r *run) startLoad(ctx context.Context, wg *sync.WaitGroup) {
+	for i := range renewedSessions {
+		wg.Go(func() { r.renewSession(ctx, rand.New(rand.NewPCG(1, uint64(i)))) })
 	}
-	for range left {
-		busy.Go(func() { r.leave(ctx) })
+	for range abandonedSessions {
+		wg.Go(func() { r.abandonSessions(ctx) })
 	}
 	for i := range mutexes + semaphores {
 		n, c := contenders, contender{run: r, lock: fmt.Sprintf("locks/%02d", i)}
 		if i >= mutexes {
-			n, c.limit = contenders+1, limit
+			n, c.limit = contenders+1, semaphoreLimit
 		}
 		for j := range n {
 			c := c
@@ -188,97 +188,97 @@ func (r *run) load(ctx context.Context, busy *sync.WaitGroup) {
 				c.agent = r.agents[i%len(r.agents)]
 			}
 			c.random = rand.New(rand.NewPCG(uint64(i), uint64(j)))
-			busy.Go(func() {
-				sleep(ctx, c.about(3*time.Second))
+			wg.Go(func() {
+				sleep(ctx, c.jitter(3*time.Second))
 				c.contend(ctx)
 			})
 		}
 	}
 }
 
-// settle waits until the client agent's writes are taken, and tells how long that took; -1 if it took too long.
-func (r *run) settle(ctx context.Context, most time.Duration) time.Duration {
+// waitForWrite waits until a write through the client agent succeeds and returns the time taken, or -1 on timeout or cancellation.
+func (r *run) waitForWrite(ctx context.Context, timeout time.Duration) time.Duration {
 	client := r.agents[len(r.agents)-1].client
-	for begin := time.Now(); time.Since(begin) < most && ctx.Err() == nil; sleep(ctx, 20*time.Millisecond) {
+	for start := time.Now(); time.Since(start) < timeout && ctx.Err() == nil; sleep(ctx, 20*time.Millisecond) {
 		if _, err := client.KV().Put(&api.KVPair{Key: "settled"}, nil); err == nil {
-			return time.Since(begin)
+			return time.Since(start)
 		}
 	}
 	return -1
 }
 
-// harm kills the leader and starts it again, over and over until ctx ends. A run that ends meanwhile is not blamed for it.
-func (r *run) harm(ctx context.Context, pace time.Duration) {
-	for sleep(ctx, pace/2); ctx.Err() == nil; sleep(ctx, pace) {
+// killLeaders kills and restarts the leader until ctx is canceled. A failover cut short by the end of the run is not a violation.
+func (r *run) killLeaders(ctx context.Context, interval time.Duration) {
+	for sleep(ctx, interval/2); ctx.Err() == nil; sleep(ctx, interval) {
 		for _, a := range r.agents {
-			if !a.leads() {
+			if !a.isLeader() {
 				continue
 			}
-			r.lead(-1)
+			r.setLeaderSince(-1)
 			a.kill()
-			gap := r.settle(ctx, 30*time.Second)
-			r.lead(r.since())
-			r.note(fmt.Sprintf("killed %s, writes were taken again after %s", a.name, gap.Round(time.Millisecond)))
+			gap := r.waitForWrite(ctx, 30*time.Second)
+			r.setLeaderSince(r.elapsed())
+			r.logEvent(fmt.Sprintf("killed %s, writes resumed after %s", a.name, gap.Round(time.Millisecond)))
 			if gap < 0 && ctx.Err() == nil {
-				r.fault("no write is taken half a minute after the leader was killed")
+				r.reportViolation("no write was accepted within 30 s after the leader was killed")
 			}
 			r.count("leaders killed")
 			r.mu.Lock()
-			r.counts["longest gap of writes, ms"] = max(r.counts["longest gap of writes, ms"], int(gap.Milliseconds()))
+			r.counts["longest write outage (ms)"] = max(r.counts["longest write outage (ms)"], int(gap.Milliseconds()))
 			r.mu.Unlock()
 			sleep(ctx, 5*time.Second)
 			if err := a.start(); err != nil {
-				r.fault(err.Error())
+				r.reportViolation(err.Error())
 			}
 			break
 		}
 	}
 }
 
-// watch judges and reports every minute until ctx ends or something is wrong.
-func (r *run) watch(ctx context.Context) {
-	own := cpu()
-	for last := r.since(); ctx.Err() == nil; {
+// monitor logs resource usage and checks the history every minute, until ctx is canceled or it finds a violation.
+func (r *run) monitor(ctx context.Context) {
+	prevCPU := selfCPUSeconds()
+	for last := r.elapsed(); ctx.Err() == nil; {
 		if sleep(ctx, time.Minute); ctx.Err() != nil {
-			return // clients are going
+			return // the clients are stopping, so a sample would be misleading
 		}
-		now := r.since()
-		report := r.measure(now - last)
-		used := cpu()
-		report = append(report, fmt.Sprintf("harness: %.2f of a core", (used-own)/(now-last).Seconds()))
-		own, last = used, now
+		now := r.elapsed()
+		report := r.sampleUsage(now - last)
+		used := selfCPUSeconds()
+		report = append(report, fmt.Sprintf("harness: %.2f of a core", (used-prevCPU)/(now-last).Seconds()))
+		prevCPU, last = used, now
 		r.t.Logf("%s\n%s", now.Round(time.Second), strings.Join(append(report, r.summary()), "\n"))
-		if r.wrong() {
+		if r.hasViolations() {
 			return
 		}
 	}
 }
 
-// measure samples all processes.
-func (r *run) measure(passed time.Duration) (report []string) {
+// sampleUsage records a sample of each agent and returns one report line for each.
+func (r *run) sampleUsage(elapsed time.Duration) (report []string) {
 	for _, a := range r.agents {
-		values, part, age := a.usage(passed)
-		if a.lost() {
-			r.fault(a.name + " has ended by itself: see its log")
+		values, cores, age := a.usage(elapsed)
+		if a.crashed() {
+			r.reportViolation(a.name + " exited unexpectedly: see its log")
 		}
 		name := a.name
-		if a.leads() {
-			name += " leading" // which takes more, and is compared with its like
+		if a.isLeader() {
+			name += " (leader)" // a leader uses more, so its samples form a separate series
 		}
-		text := fmt.Sprintf("%s: %.2f of a core", name, part)
-		for _, m := range measures {
+		text := fmt.Sprintf("%s: %.2f of a core", name, cores)
+		for _, m := range metrics {
 			text += fmt.Sprintf(", %.0f %s", values[m.name], m.name)
 		}
 		report = append(report, text+fmt.Sprintf(", age %s", age.Round(time.Second)))
 		r.mu.Lock()
-		r.samples = append(r.samples, sample{Process: name, At: r.since(), Age: age, Values: values})
+		r.samples = append(r.samples, sample{Process: name, At: r.elapsed(), Age: age, Values: values})
 		r.mu.Unlock()
 	}
 	return report
 }
 
-// cpu is the time of the processor that this process has used, in seconds.
-func cpu() float64 {
+// selfCPUSeconds returns the CPU time used by the test process.
+func selfCPUSeconds() float64 {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		return 0
@@ -290,45 +290,45 @@ func (r *run) summary() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var parts []string
-	for _, what := range sorted(r.counts) {
-		parts = append(parts, fmt.Sprintf("%s %d", what, r.counts[what]))
+	for _, name := range sortedKeys(r.counts) {
+		parts = append(parts, fmt.Sprintf("%s %d", name, r.counts[name]))
 	}
 	return strings.Join(parts, ", ")
 }
 
-// wrong tells whether there are faults so far.
-func (r *run) wrong() bool {
+// hasViolations reports whether any invariant has been violated so far.
+func (r *run) hasViolations() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.faults) > 0 || len(judge(r.writes)) > 0
+	return len(r.violations) > 0 || len(checkHistory(r.writes)) > 0
 }
 
-// finish ends everything and judges it.
-func (r *run) finish(busy *sync.WaitGroup) {
+// finish stops the agents and clients, reports all violations and saves the history.
+func (r *run) finish(wg *sync.WaitGroup) {
 	for _, a := range r.agents {
-		if a.lost() {
-			r.fault(a.name + " has ended by itself: see its log")
+		if a.crashed() {
+			r.reportViolation(a.name + " exited unexpectedly: see its log")
 		}
-		a.kill() // what still waits ends with it
+		a.kill() // also unblocks pending requests
 	}
-	busy.Wait()
+	wg.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	trends, grown := growth(r.samples, min(20*time.Minute, r.since()/3))
-	r.t.Logf("figures after warming up:\n%s", strings.Join(trends, "\n"))
-	r.t.Logf("%s: %d sessions kept, %d writes judged, %d faults", r.since().Round(time.Second), kept, len(r.writes), len(r.faults))
-	faults := append(append(r.faults, judge(r.writes)...), grown...)
-	for _, text := range faults[:min(20, len(faults))] {
+	trends, leaks := checkGrowth(r.samples, min(20*time.Minute, r.elapsed()/3))
+	r.t.Logf("resource trends after warm-up:\n%s", strings.Join(trends, "\n"))
+	r.t.Logf("%s: %d sessions renewed, %d writes checked, %d violations", r.elapsed().Round(time.Second), renewedSessions, len(r.writes), len(r.violations))
+	violations := append(append(r.violations, checkHistory(r.writes)...), leaks...)
+	for _, text := range violations[:min(20, len(violations))] {
 		r.t.Error(text)
 	}
-	if len(faults) > 20 {
-		r.t.Errorf("and %d more: see events.log", len(faults)-20)
+	if len(violations) > 20 {
+		r.t.Errorf("and %d more: see events.log", len(violations)-20)
 	}
 	if r.counts["writes"] < 100 {
-		r.t.Errorf("%d writes prove nothing", r.counts["writes"])
+		r.t.Errorf("only %d writes succeeded, want at least 100", r.counts["writes"])
 	}
-	for name, what := range map[string]any{"writes.json": r.writes, "samples.json": r.samples} {
-		text, err := json.Marshal(what)
+	for name, value := range map[string]any{"writes.json": r.writes, "samples.json": r.samples} {
+		text, err := json.Marshal(value)
 		if err != nil {
 			r.t.Error(err)
 		}
