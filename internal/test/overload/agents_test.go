@@ -21,19 +21,19 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
-// lictor is what is besieged: $LICTOR or bin/lictor.
-func lictor() string {
+// binaryPath returns the binary under test: $LICTOR or bin/lictor.
+func binaryPath() string {
 	return cmp.Or(os.Getenv("LICTOR"), filepath.Join("..", "..", "..", "bin", "lictor"))
 }
 
-// An agent is a running process.
+// An agent is a running agent process.
 type agent struct {
-	cmd   *exec.Cmd
-	ports map[string]int
-	log   string
+	cmd     *exec.Cmd
+	ports   map[string]int
+	logFile string
 }
 
-// address is that of a port on loopback.
+// address returns the loopback address of the named port.
 func (a *agent) address(port string) string { return fmt.Sprintf("127.0.0.1:%d", a.ports[port]) }
 
 // freePorts reserves a port for each name.
@@ -46,11 +46,11 @@ func freePorts(t *testing.T, names ...string) map[string]int {
 	return ports
 }
 
-// start starts an agent with TLS for calls among agents, and waits until it answers requests.
-func start(t *testing.T, name string, conf map[string]any) *agent {
+// startAgent adds common settings to conf, starts an agent and waits until it accepts a write.
+func startAgent(t *testing.T, name string, conf map[string]any) *agent {
 	t.Helper()
 	dir := t.TempDir()
-	a := &agent{ports: freePorts(t, "http", "https", "dns", "serf_lan", "serf_wan", "server"), log: filepath.Join(dir, "log")}
+	a := &agent{ports: freePorts(t, "http", "https", "dns", "serf_lan", "serf_wan", "server"), logFile: filepath.Join(dir, "log")}
 	ports := map[string]any{"grpc": -1, "grpc_tls": -1}
 	for name, port := range a.ports {
 		ports[name] = port
@@ -69,12 +69,12 @@ func start(t *testing.T, name string, conf map[string]any) *agent {
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	log, err := os.Create(a.log)
+	log, err := os.Create(a.logFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	a.cmd = exec.Command(lictor(), "agent", "-config-file="+file)
+	a.cmd = exec.Command(binaryPath(), "agent", "-config-file="+file)
 	a.cmd.Stdout, a.cmd.Stderr = log, log
 	a.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := a.cmd.Start(); err != nil {
@@ -84,34 +84,34 @@ func start(t *testing.T, name string, conf map[string]any) *agent {
 		_ = a.cmd.Process.Kill()
 		_ = a.cmd.Wait()
 	})
-	for end := time.Now().Add(time.Minute); !a.holds(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			text, _ := os.ReadFile(a.log)
-			t.Fatalf("%s takes no write: %s", name, text)
+	for deadline := time.Now().Add(time.Minute); !a.writeProbeKey(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			text, _ := os.ReadFile(a.logFile)
+			t.Fatalf("%s accepted no write within a minute: %s", name, text)
 		}
 	}
 	return a
 }
 
-// holds writes what the users read.
-func (a *agent) holds() bool {
+// writeProbeKey writes the key that the probes read, and reports whether the write succeeded.
+func (a *agent) writeProbeKey() bool {
 	r, _ := http.NewRequest("PUT", "http://"+a.address("http")+"/v1/kv/well", strings.NewReader("yes"))
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return false
 	}
-	defer answer.Body.Close()
-	return answer.StatusCode == http.StatusOK
+	defer resp.Body.Close()
+	return resp.StatusCode == http.StatusOK
 }
 
-// A use is what a process has in use.
-type use struct {
-	memory float64       // MiB
-	files  int           // open
-	cpu    time.Duration // since the start
+// A resourceUsage is a sample of the resources that a process uses.
+type resourceUsage struct {
+	memory float64       // resident, in MiB
+	files  int           // open file descriptors
+	cpu    time.Duration // since the process started
 }
 
-func (a *agent) use() (u use) {
+func (a *agent) usage() (u resourceUsage) {
 	proc := fmt.Sprintf("/proc/%d/", a.cmd.Process.Pid)
 	status, _ := os.ReadFile(proc + "status")
 	if _, rest, ok := strings.Cut(string(status), "VmRSS:"); ok {
@@ -129,11 +129,11 @@ func (a *agent) use() (u use) {
 	return u
 }
 
-// secured makes certificates and gives the settings of a server and of a client agent that have them.
-func secured(t *testing.T) (server, client map[string]any) {
+// tlsConfigs issues certificates and returns the TLS settings of a server and of a client agent.
+func tlsConfigs(t *testing.T) (server, client map[string]any) {
 	t.Helper()
 	dir := t.TempDir()
-	authority, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour})
+	ca, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,18 +144,18 @@ func secured(t *testing.T) (server, client map[string]any) {
 		}
 		return path
 	}
-	ca := write("ca.pem", authority.Cert)
-	of := func(kind string) map[string]any {
+	caFile := write("ca.pem", ca.Cert)
+	configFor := func(kind string) map[string]any {
 		leaf := tlsconfig.AgentLeaf(kind, "dc1", "consul")
 		leaf.Valid = time.Hour
-		pair, err := tlsconfig.Issue(authority, leaf)
+		pair, err := tlsconfig.Issue(ca, leaf)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return map[string]any{"tls": map[string]any{
-			"defaults":     map[string]any{"ca_file": ca, "cert_file": write(kind+".pem", pair.Cert), "key_file": write(kind+"-key.pem", pair.Key)},
+			"defaults":     map[string]any{"ca_file": caFile, "cert_file": write(kind+".pem", pair.Cert), "key_file": write(kind+"-key.pem", pair.Key)},
 			"internal_rpc": map[string]any{"verify_incoming": true, "verify_outgoing": true, "verify_server_hostname": true},
 		}}
 	}
-	return of("server"), of("client")
+	return configFor("server"), configFor("client")
 }
