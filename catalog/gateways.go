@@ -9,10 +9,10 @@ import (
 
 // Gateways maps gateways to services. Each method watches what it reads and returns the index for blocking queries.
 type Gateways interface {
-	// Behind lists the services of a gateway, sorted by name and port.
-	Behind(tx *state.Tx, gateway string) (services []*GatewayService, index uint64)
-	// Before lists the gateways of a kind, IngressGateway or TerminatingGateway, that route to a service.
-	Before(tx *state.Tx, kind, service string) (gateways []string, index uint64)
+	// ServicesOf lists the services of a gateway, sorted by name and port.
+	ServicesOf(tx *state.Tx, gateway string) (services []*GatewayService, index uint64)
+	// GatewaysFor lists the gateways of a kind, IngressGateway or TerminatingGateway, that route to a service.
+	GatewaysFor(tx *state.Tx, kind, service string) (gateways []string, index uint64)
 	// Linked lists the services that a terminating gateway names explicitly.
 	Linked(tx *state.Tx, gateway string) (services []string, index uint64)
 }

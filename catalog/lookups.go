@@ -161,7 +161,7 @@ func (s *Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewaySer
 	if s.Gateways == nil {
 		return l, index, nil
 	}
-	behind, at := s.Gateways.Behind(tx, q.Gateway)
+	behind, at := s.Gateways.ServicesOf(tx, q.Gateway)
 	for _, g := range behind {
 		if g.Readable(tx, az) {
 			l.Rows = append(l.Rows, g)

@@ -39,6 +39,7 @@ func peerInstances[T rowset.Value](peer string, q *selection, readable func(T, a
 	prefix := foldKey(peer, q.service)
 	source := peerSource(readable, func(tx *state.Tx, span list.Span, yield list.Yield[T]) {
 		for e := range peerEntries.Prefix(tx, "id", prefix+span.Prefix) {
+			// Unreadable rows bypass the filters, so that "filtered by ACLs" reveals nothing about them. See visibility.go.
 			if !q.connect && !q.ingress && (q.matches(e.Node, e.Service) || !e.Readable(q.az)) {
 				row, excluded := convert(e)
 				yield(e.key(), row, excluded)

@@ -14,7 +14,7 @@ import (
 // an ingress query has only its ingress gateways.
 type selection struct {
 	catalog  *Service
-	az       acl.Authorizer // instances hidden from it are selected whatever their tags and node metadata
+	az       acl.Authorizer // instances that az cannot read bypass the tag and node metadata filters; see visibility.go
 	service  string
 	tags     []string
 	meta     Pairs
@@ -47,7 +47,7 @@ func (q *selection) gateways(tx *state.Tx) (kind string, names []string, index u
 	if q.ingress {
 		kind = IngressGateway
 	}
-	names, index = q.catalog.Gateways.Before(tx, kind, q.service)
+	names, index = q.catalog.Gateways.GatewaysFor(tx, kind, q.service)
 	return kind, names, index
 }
 
@@ -104,10 +104,11 @@ func (q *selection) changed(c *list.Changes) {
 	}
 }
 
-// markWithin marks the changed rows of a table that have, or had, one key in a secondary index.
-func markWithin(c *list.Changes, table list.Table, index, key string) {
+// markWithin schedules for evaluation the changed rows whose key in index starts, or started, with prefix. The rest of that key is
+// the row's key in the list.
+func markWithin(c *list.Changes, table list.Table, index, prefix string) {
 	c.Each(table, index, func(changed string) {
-		if primary, ok := strings.CutPrefix(changed, key); ok {
+		if primary, ok := strings.CutPrefix(changed, prefix); ok {
 			c.MarkPrefix(primary)
 		}
 	})

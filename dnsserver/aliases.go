@@ -30,7 +30,8 @@ func (t *resolution) addAlias(target string, ttl uint32) {
 	t.reply.dependOn(r)
 	t.reply.groups = append(t.reply.groups, r.groups...)
 	t.reply.cnames += r.cnames
-	t.reply.sorted = r.sorted || r.verbatim
+	// Keep the order of the target's records, but do not inherit its exemption from record limits.
+	t.reply.keepOrder = r.keepOrder || r.verbatim
 }
 
 // chase resolves a host name in the catalog or through the recursors. It does not modify t.

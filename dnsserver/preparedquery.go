@@ -41,7 +41,7 @@ func (t *resolution) addQueryResult(result *QueryResult) {
 	for i := range result.Instances {
 		l.add(&result.Instances[i])
 	}
-	t.reply.sorted = result.Sorted
+	t.reply.keepOrder = result.Sorted
 	l.finish()
 }
 

@@ -24,7 +24,7 @@ type reply struct {
 	external   bool // the server is not authoritative for the name
 	groups     []recordGroup
 	cnames     int  // number of leading groups that form a CNAME chain; they are never shuffled
-	sorted     bool // do not shuffle the groups
+	keepOrder  bool // do not shuffle the groups
 	verbatim   bool // neither shuffle the groups nor apply record limits
 	ns         []dns.RR
 	extra      []dns.RR // additional records, sent if they fit
@@ -138,7 +138,7 @@ func (r *reply) selectGroups(q *query, s *Settings) ([]recordGroup, bool) {
 		return r.groups, false
 	}
 	groups := slices.Clone(r.groups)
-	if !r.sorted {
+	if !r.keepOrder {
 		rest := groups[r.cnames:]
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	}
@@ -268,7 +268,7 @@ func (c *truncator) addFirstRecord(m *dns.Msg, g *recordGroup, index int) {
 	bare.Answer = g.answer[:1]
 	if n := c.size - uncompressedLen(m) + bare.Len(); n <= c.limit {
 		m.Answer = bare.Answer
-		c.size = c.limit
+		c.size = c.limit // the message is full
 	}
 }
 

@@ -58,7 +58,7 @@ func (l *instanceList) finish() {
 		l.addTargetAddresses()
 		l.reply.groups = l.groups
 	case len(hosts) > 0:
-		if !l.reply.sorted {
+		if !l.reply.keepOrder {
 			hosts = hosts[rand.IntN(len(hosts)):]
 		}
 		l.addAlias(hosts[0], l.ttl)

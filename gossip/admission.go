@@ -220,6 +220,7 @@ func (a *admission) admit(n *memberlist.Node) (peer, error) {
 	if !claim.addr.Addr().IsValid() {
 		return claim, fmt.Errorf("member %q has an invalid address length of %d bytes", n.Name, len(n.Addr))
 	}
+	// The remaining checks skip this agent, and members that are neither Consul nor Lictor agents.
 	if !recognized || n.Name == a.name {
 		return claim, nil
 	}

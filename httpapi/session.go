@@ -72,6 +72,7 @@ func decodeSession(r *http.Request, into *session.Session) error {
 		return badRequest("Request decode failed: " + err.Error())
 	}
 	into.Checks = fields.Checks
+	// Reconcile the legacy Checks field with NodeChecks, which defaults to serfHealth. An empty Checks clears that default.
 	switch {
 	case present.Checks == nil:
 		into.NullNodeChecks = into.NodeChecks == nil

@@ -108,7 +108,7 @@ type ReapTombstones struct {
 	UpTo uint64
 }
 
-// Apply returns no result.
+// Apply deletes the tombstones.
 func (r *ReapTombstones) Apply(tx *state.Tx) (any, error) {
 	var reaped []*Tombstone
 	for t := range Tombstones.All(tx) {

@@ -113,7 +113,7 @@ func (g *cloneGuard) verify(id raft.ServerID, address string, term uint64) error
 
 var errAddressChanged = errors.New("server address changed during the request")
 
-// sendTo fails if a request may have gone to another address: the transport looks the address up again.
+// sendTo calls send. It fails if the server's address changed meanwhile, because the transport resolves it again.
 func (g *cloneGuard) sendTo(id raft.ServerID, address string, send func() error) error {
 	err := send()
 	if err == nil && g.node.peers.address(id, address) != address {

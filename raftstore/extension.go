@@ -23,6 +23,7 @@ const (
 	flagUnconfirmed = "unconfirmed" // the candidate may be a clone
 )
 
+// extension encodes words in the format described at extensionPrefix.
 func extension(words ...string) []byte {
 	field := []byte(extensionPrefix)
 	for _, word := range words {

@@ -58,7 +58,7 @@ func (f *failover) suspect() {
 	}
 }
 
-// run handles hints until Stop.
+// run starts an election whenever it confirms that the leader's process has exited, until Stop.
 func (f *failover) run() {
 	defer f.node.workers.Done()
 	for {

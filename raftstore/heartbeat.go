@@ -24,7 +24,7 @@ type heartbeats struct {
 // SetHeartbeatHandler implements raft.Transport. It discards Raft's fast path.
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// startHeartbeats handles heartbeats until Stop. Those that arrive earlier are queued for serve.
+// startHeartbeats installs the heartbeat handler until Stop. Before that, transport.serve handles heartbeats like other RPCs.
 func (t *transport) startHeartbeats() {
 	t.NetworkTransport.SetHeartbeatHandler(t.untilStop(t.heartbeat))
 	t.node.workers.Go(func() {

@@ -103,8 +103,8 @@ func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *str
 	return s.status()
 }
 
-// Establish finalizes a new cluster, unless it has an older server. A new leader calls it before it gives the cluster an ID.
-func (s *UpgradeService) Establish(ctx context.Context) error {
+// FinalizeNewCluster finalizes a new cluster, unless it has an older server. A new leader calls it before it gives the cluster an ID.
+func (s *UpgradeService) FinalizeNewCluster(ctx context.Context) error {
 	tx, log := s.Gate.Node.DB().Read().Unwatched(), s.Gate.Node.Log
 	if ClusterID(tx) != "" {
 		if !s.finalized(tx) {
@@ -124,6 +124,7 @@ func (s *UpgradeService) finalized(tx *state.Tx) bool {
 	return FinalizedReleases.Get(tx, s.Gate.Releases.current().Version) != nil
 }
 
+// finalize requires that every server has this release. Except in a new cluster, which has no ID yet, all must also be running.
 func (s *UpgradeService) finalize(ctx context.Context) error {
 	tx, current := s.Gate.Node.DB().Read().Unwatched(), s.Gate.Releases.current()
 	if s.finalized(tx) {

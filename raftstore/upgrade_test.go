@@ -93,7 +93,7 @@ func (u *upgradeTest) expectStatus(want string) {
 
 func TestAutomaticFeaturesWaitForFinalization(t *testing.T) {
 	runUpgrade(t, true, func(u *upgradeTest) {
-		u.expectError(u.Establish(u.t.Context()), "")
+		u.expectError(u.FinalizeNewCluster(u.t.Context()), "")
 		u.expectRequire("auto2", "until the upgrade is finalized")
 		u.expectStatus("finalized=false oldest=1 used=[] pending=[auto2 auto3]")
 		u.expectRequire("manual", "")
@@ -155,10 +155,10 @@ func TestFinalizationNeedsEveryServer(t *testing.T) {
 func TestNewClusterIsFinalizedWithoutOlderServers(t *testing.T) {
 	runUpgrade(t, false, func(u *upgradeTest) {
 		u.release["c"] = 2
-		u.expectError(u.Establish(u.t.Context()), "")
+		u.expectError(u.FinalizeNewCluster(u.t.Context()), "")
 		u.expectStatus("finalized=false oldest=1 used=[] pending=[auto2 auto3]")
 		u.release["c"] = 3
-		u.expectError(u.Establish(u.t.Context()), "")
+		u.expectError(u.FinalizeNewCluster(u.t.Context()), "")
 		u.expectStatus("finalized=true oldest=3 used=[] pending=[]")
 	})
 }

@@ -98,7 +98,7 @@ func (l *leaderLoop) establish(ctx context.Context) error {
 		l.log.Error("failed to initialize the CA root", "error", err)
 		return err
 	}
-	if err := l.services.upgrade.Establish(ctx); err != nil {
+	if err := l.services.upgrade.FinalizeNewCluster(ctx); err != nil {
 		l.log.Error("failed to finalize the new cluster", "error", err)
 		return err
 	}

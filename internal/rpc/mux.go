@@ -117,6 +117,7 @@ func (m *Mux) route(conn net.Conn) {
 	}
 	conn.SetDeadline(time.Time{})
 	conn = a.conn
+	// The per-client limit covers RPCs, transfers and Consul's protocols, which are numbered last, but not Raft or WAN gossip.
 	if a.protocol == ProtocolCalls || a.protocol == ProtocolBulk || a.protocol >= ProtocolConsulRPC {
 		admitted := m.clients.admit(conn)
 		if admitted == nil {

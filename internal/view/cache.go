@@ -35,7 +35,7 @@ func sizeOf(args reflect.Value) int64 {
 
 // An evictable is a localEntry or a remoteEntry.
 type evictable interface {
-	unused() bool
+	takeUnused() bool
 	watchedUntil() time.Duration
 	evict() bool      // removes the entry unless it is locked or in use, and reports whether it did
 	footprint() int64 // its share of the cache size
@@ -72,8 +72,8 @@ func (s *slot) markUsed() {
 	}
 }
 
-// unused reports whether the entry has not been looked up since the last call.
-func (s *slot) unused() bool { return !s.used.Swap(false) }
+// takeUnused reports whether the entry has not been looked up since the last call.
+func (s *slot) takeUnused() bool { return !s.used.Swap(false) }
 
 // watchedUntil is forever while there are waiters, and then the end of the grace period by Views.clock.
 func (s *slot) watchedUntil() time.Duration { return time.Duration(s.watched.Load()) }
@@ -178,7 +178,7 @@ func (v *Views) trim() {
 	candidates := v.pinWatched()
 	for range 2 { // the first round may only find that all were used
 		for _, item := range candidates {
-			if v.exceeds(75) && item.unused() {
+			if v.exceeds(75) && item.takeUnused() {
 				item.evict()
 			}
 		}
@@ -194,8 +194,8 @@ func (v *Views) trim() {
 	}
 }
 
-// pinWatched exempts the watched results from the limits and returns the others. It evicts a result that exceeds MaxBytes
-// by itself at once, so that it does not push out all others.
+// pinWatched exempts from the cache limits the entries with waiters and, within a budget, those in their grace period. It returns
+// the rest as eviction candidates, but evicts one above MaxBytes at once, so that it does not push out all others.
 func (v *Views) pinWatched() (candidates []evictable) {
 	var count, bytes, graceCount, graceBytes int64
 	now := v.clock()

@@ -8,7 +8,8 @@ type freshness struct {
 	tokenExpiry time.Duration // 0 if the token never expires
 }
 
-// confirm records a response that carried or confirmed the cached result.
+// confirm records a response that carried or confirmed the cached result. A strict response, in default or consistent mode, is
+// current now. A stale one was current LastContact ago.
 func (f *freshness) confirm(now time.Duration, resp *Response, strict bool) {
 	f.tokenExpiry = 0
 	if resp.TokenTTL != 0 {
@@ -34,7 +35,7 @@ func (e *remoteEntry) fallback(maxAge time.Duration) (r *Result, age time.Durati
 	return e.snapshot.Load().result, age
 }
 
-// tokenTTL returns the time until the token expires, which is at least 1, or 0 if it never does.
+// tokenTTL returns the time until the token expires, which is at least 1 ns, or 0 if it never does.
 func (e *remoteEntry) tokenTTL() time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()

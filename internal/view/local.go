@@ -31,7 +31,8 @@ func (e *localEntry) fresh() (*Result, error) {
 	defer e.mu.Unlock()
 	r, err := e.refresh()
 	if err == nil && r.watch == nil {
-		// An uncached lookup defers to an entry that appeared meanwhile. Later reads get that entry's index, which may be lower.
+		// A result without a watch is a one-off read outside the cache. If the query was cached meanwhile, use that entry: its
+		// index may be lower, and the client's next read must not see the index go back.
 		if other, ok := e.views.entries.Load(e.key); ok {
 			return other.(*localEntry).fresh()
 		}

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxStaleWait is how long a stale read waits for a strict one, such as a stream's first message. A server without a
-	// leader holds those.
+	// maxStaleWait is how long a stale read waits for a strict one, such as a stream's first message. A server without a leader
+	// delays strict reads.
 	maxStaleWait = 250 * time.Millisecond
 	// remoteHoldTimeout is how long a server tolerates an unreachable datacenter. It is short because detecting that took
 	// seconds already, but covers the restart of that datacenter's only server.

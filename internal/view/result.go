@@ -71,9 +71,9 @@ func (r *Result) continueIndex(old *Result, hasWaiters bool) {
 	r.index, r.changed = old.index, old.changed
 }
 
-// continueRemoteIndex is continueIndex for a result from a server. If the server's index is not above old's, as after a
-// restore or on a lagging server, the index rises only if the content differs. With waiters the content is compared even
-// at an equal server index, because the token's permissions may have changed.
+// continueRemoteIndex is continueIndex for a result from a server. If the server's index is not above old's, as after a restore or
+// on a lagging server, the index rises only if the content differs. With waiters the content always decides: permissions may have
+// changed at an equal server index, and equal content at a higher one must wake no blocking query.
 func (r *Result) continueRemoteIndex(old *Result, hasWaiters bool) {
 	switch {
 	case !hasWaiters && r.serverIndex == old.serverIndex, (hasWaiters || r.serverIndex <= old.index) && r.same(old):

@@ -379,7 +379,7 @@ func TestCheckAndSet(t *testing.T) {
 func TestGateways(t *testing.T) {
 	s := newService(t)
 	tx := s.Log.DB().Read()
-	if names, _ := (Gateways{}).Before(tx, IngressGateway, "web"); len(names) != 0 {
+	if names, _ := (Gateways{}).GatewaysFor(tx, IngressGateway, "web"); len(names) != 0 {
 		t.Error(names)
 	}
 	if err := s.write(t, `{"Kind":"ingress-gateway","Name":"g","Listeners":[{"Port":1,"Protocol":"tcp","Services":[{"Name":"Web","RequestHeaders":{}}]}]}`); err != "" {
@@ -389,10 +389,10 @@ func TestGateways(t *testing.T) {
 		t.Error("the blocking query was not woken")
 	}
 	tx = s.Log.DB().Read()
-	if names, at := (Gateways{}).Before(tx, IngressGateway, "web"); len(names) != 1 || names[0] != "g" || at == 0 {
+	if names, at := (Gateways{}).GatewaysFor(tx, IngressGateway, "web"); len(names) != 1 || names[0] != "g" || at == 0 {
 		t.Error(names, at)
 	}
-	if rows, _ := (Gateways{}).Behind(tx, "g"); len(rows) != 1 || rows[0].Service.Name != "Web" || rows[0].Port != 1 {
+	if rows, _ := (Gateways{}).ServicesOf(tx, "g"); len(rows) != 1 || rows[0].Service.Name != "Web" || rows[0].Port != 1 {
 		t.Errorf("%+v", rows)
 	}
 }
@@ -417,7 +417,7 @@ func TestGatewayWildcards(t *testing.T) {
 	}
 	tx := s.Log.DB().Read()
 	list := func(gateway string) (names []string) {
-		rows, _ := (Gateways{}).Behind(tx, gateway)
+		rows, _ := (Gateways{}).ServicesOf(tx, gateway)
 		for _, r := range rows {
 			names = append(names, fmt.Sprint(r.Service.Name, r.FromWildcard, r.SNI))
 		}

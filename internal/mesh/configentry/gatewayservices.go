@@ -12,8 +12,8 @@ import (
 // Gateways implements catalog.Gateways from the ingress-gateway and terminating-gateway entries.
 type Gateways struct{}
 
-// Behind implements catalog.Gateways.
-func (Gateways) Behind(tx *state.Tx, gateway string) ([]*catalog.GatewayService, uint64) {
+// ServicesOf implements catalog.Gateways.
+func (Gateways) ServicesOf(tx *state.Tx, gateway string) ([]*catalog.GatewayService, uint64) {
 	q := newGatewayQuery(tx, IngressGateway, TerminatingGateway)
 	rows := append(q.ingressServices(gateway), q.terminatingServices(gateway)...)
 	slices.SortStableFunc(rows, func(a, b *catalog.GatewayService) int {
@@ -22,8 +22,8 @@ func (Gateways) Behind(tx *state.Tx, gateway string) ([]*catalog.GatewayService,
 	return rows, q.index
 }
 
-// Before implements catalog.Gateways.
-func (Gateways) Before(tx *state.Tx, kind, service string) ([]string, uint64) {
+// GatewaysFor implements catalog.Gateways.
+func (Gateways) GatewaysFor(tx *state.Tx, kind, service string) ([]string, uint64) {
 	q := newGatewayQuery(tx, kind)
 	names := gatewaysNaming(q.tx, kind, service)
 	for _, gateway := range gatewaysNaming(q.tx, kind, wildcard) {

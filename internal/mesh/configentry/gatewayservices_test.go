@@ -102,7 +102,7 @@ func TestGatewayServices(t *testing.T) {
 	tx := s.Log.DB().Read()
 	for gateway, want := range map[string]string{"in": "api:2:false: web:1:true: web:2:false:", "out": "ext:0:true:destination plain:0:true:service"} {
 		var got []string
-		rows, _ := Gateways{}.Behind(tx, gateway)
+		rows, _ := Gateways{}.ServicesOf(tx, gateway)
 		for _, r := range rows {
 			got = append(got, fmt.Sprintf("%s:%d:%v:%s", r.Service.Name, r.Port, r.FromWildcard, r.ServiceKind))
 		}

@@ -101,7 +101,7 @@ func (g *graph) ingressUpstreams() (found sources, protocol string) {
 }
 
 func (g *graph) ingressLinks(gateway string) []*catalog.GatewayService {
-	links, index := configentry.Gateways{}.Behind(g.tx, gateway)
+	links, index := configentry.Gateways{}.ServicesOf(g.tx, gateway)
 	g.index = max(g.index, index)
 	return slices.DeleteFunc(links, func(link *catalog.GatewayService) bool { return link.GatewayKind != catalog.IngressGateway })
 }

@@ -76,7 +76,7 @@ func (Service) GatewayIntentions(tx *state.Tx, az acl.Authorizer, q *summary.Gat
 	if err := acl.Require(az, acl.Service, q.Gateway, acl.Read); err != nil {
 		return result, 0, err
 	}
-	links, index := configentry.Gateways{}.Behind(tx, q.Gateway)
+	links, index := configentry.Gateways{}.ServicesOf(tx, q.Gateway)
 	type pair struct{ peer, source, destination string }
 	intentions, seen := []*configentry.Intention{}, map[pair]bool{}
 	for _, link := range links {
