@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// lictor is what is tested: $LICTOR or bin/lictor.
+// lictor returns the path of the binary under test: $LICTOR or bin/lictor.
 func lictor() string {
 	if path := os.Getenv("LICTOR"); path != "" {
 		return path
@@ -21,25 +21,25 @@ func lictor() string {
 	return filepath.Join("..", "..", "..", "bin", "lictor")
 }
 
-// An agent is the binary on one host, with a data directory that outlives its processes.
+// An agent runs the binary on one host. Its data directory persists across restarts.
 type agent struct {
 	*host
-	port      int // of HTTP
-	file, log string
-	clock     *clock // nil is the machine's
-	proxy     *proxy // in front of the RPC port; may be nil
+	port            int // HTTP port
+	configFile, log string
+	clock           *clock // nil means the system clock
+	proxy           *proxy // in front of the RPC port; may be nil
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	cmd    *exec.Cmd
-	count  int           // of processes so far
-	exited chan struct{} // of the last one
-	killed bool          // the last one was, by us
-	lost   []string      // processes that have ended by themselves
+	starts int           // number of processes started
+	exited chan struct{} // closed when the latest process exits
+	killed bool          // whether the test killed the latest process
+	exits  []string      // one message per unexpected exit
 }
 
-// newAgent writes the configuration of an agent. Small files and frequent snapshots bring all that happens to a log into
-// a short run.
-func newAgent(t *testing.T, h *host, dir string, more map[string]any) *agent {
+// newAgent writes an agent's configuration file. Small WAL segments and frequent snapshots make a short run exercise segment
+// rotation and log compaction.
+func newAgent(t *testing.T, h *host, dir string, overrides map[string]any) *agent {
 	t.Helper()
 	conf := map[string]any{
 		"node_name": h.name, "data_dir": filepath.Join(dir, h.name), "bind_addr": h.address, "client_addr": "0.0.0.0",
@@ -49,15 +49,15 @@ func newAgent(t *testing.T, h *host, dir string, more map[string]any) *agent {
 		"raft_snapshot_interval": "1s", "raft_trailing_logs": 500,
 		"ports": map[string]any{"dns": -1, "serf_wan": -1, "grpc": -1, "grpc_tls": -1},
 	}
-	for k, v := range more {
+	for k, v := range overrides {
 		conf[k] = v
 	}
 	text, err := json.MarshalIndent(conf, "", "  ")
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &agent{host: h, port: 8500, file: filepath.Join(dir, h.name+".json"), log: filepath.Join(dir, h.name+".log")}
-	if err := os.WriteFile(a.file, text, 0o600); err != nil {
+	a := &agent{host: h, port: 8500, configFile: filepath.Join(dir, h.name+".json"), log: filepath.Join(dir, h.name+".log")}
+	if err := os.WriteFile(a.configFile, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return a
@@ -65,7 +65,7 @@ func newAgent(t *testing.T, h *host, dir string, more map[string]any) *agent {
 
 func (a *agent) url() string { return fmt.Sprintf("http://%s:%d", a.address, a.port) }
 
-// start starts a process.
+// start starts a new agent process.
 func (a *agent) start() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -74,12 +74,12 @@ func (a *agent) start() error {
 		return err
 	}
 	defer log.Close()
-	program, environment := lictor(), os.Environ()
+	program, env := lictor(), os.Environ()
 	if a.clock != nil {
-		program, environment = a.clock.program, append(environment, a.clock.env())
+		program, env = a.clock.program, append(env, a.clock.env())
 	}
-	cmd := exec.Command("ip", "netns", "exec", a.namespace, program, "agent", "-config-file="+a.file)
-	cmd.Env = environment
+	cmd := exec.Command("ip", "netns", "exec", a.namespace, program, "agent", "-config-file="+a.configFile)
+	cmd.Env = env
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
@@ -87,20 +87,20 @@ func (a *agent) start() error {
 	}
 	exited := make(chan struct{})
 	a.cmd, a.exited, a.killed = cmd, exited, false
-	a.count++
-	go func(process int) { // ends with the process
+	a.starts++
+	go func(process int) { // exits with the process
 		err := cmd.Wait()
 		a.mu.Lock()
 		if !a.killed {
-			a.lost = append(a.lost, fmt.Sprintf("process %d of %s has ended: %v", process, a.name, err))
+			a.exits = append(a.exits, fmt.Sprintf("process %d of %s exited unexpectedly: %v", process, a.name, err))
 		}
 		a.mu.Unlock()
 		close(exited)
-	}(a.count)
+	}(a.starts)
 	return nil
 }
 
-// kill ends the process with SIGKILL, and returns when it has ended. It does nothing if there is none.
+// kill sends SIGKILL and waits for the process to exit. It does nothing if the agent was never started.
 func (a *agent) kill() {
 	a.mu.Lock()
 	cmd, exited := a.cmd, a.exited
@@ -112,7 +112,7 @@ func (a *agent) kill() {
 	}
 }
 
-// signal sends a signal, such as SIGSTOP, to a process that runs.
+// signal sends s to the agent's process, which must have been started.
 func (a *agent) signal(s syscall.Signal) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -125,16 +125,16 @@ func (a *agent) pid() int {
 	return a.cmd.Process.Pid
 }
 
-// process counts the processes of the agent so far.
-func (a *agent) process() int {
+// generation returns the number of the current process, counting from 1.
+func (a *agent) generation() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.count
+	return a.starts
 }
 
-// ended lists the processes that have ended by themselves.
-func (a *agent) ended() []string {
+// unexpectedExits describes each process that exited without being killed by the test.
+func (a *agent) unexpectedExits() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.lost
+	return a.exits
 }

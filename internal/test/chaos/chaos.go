@@ -1,24 +1,23 @@
-// Package chaos holds tests (of the build tag chaos, `make chaos`) that run a cluster of real processes, each in a network
-// namespace of its own, cut, pause, kill and depose its servers, reset their TCP connections and restart their proxies
-// at random while clients read and write, and then ask
-// whether the history of what the clients saw can be true. It knows the cluster only from outside: its API, its processes
-// and its network. There is nothing in it to be used.
+// Package chaos contains black-box fault injection tests (build tag chaos, `make chaos`) and exports nothing. The tests run
+// each agent as a real process in its own network namespace. While clients read and write, they partition, pause and kill
+// servers, transfer leadership, reset TCP connections and restart proxies at random, then check the clients' history.
 //
-// What has to hold of a history:
+// A KV history must satisfy these properties:
 //
-//   - put, cas and delete together with the reads that asked for consistency are linearizable;
-//   - so are they together with the default reads, except that a leader that was stopped in the middle of an answer may
-//     give one that was true when its lease was;
-//   - a stale read never shows a value that nobody wrote, or that was refused, and one process never goes back in it.
+//   - Put, cas, delete and consistent reads are linearizable.
+//   - They are also linearizable with default reads, except that a leader paused during a request may return a value that
+//     was current while it held its lease.
+//   - A stale read never returns a value that was never written or whose write was refused, and one process's stale reads
+//     are monotonic.
 //
-// A write whose answer did not come may have been carried out at any later time, or never. Only what the cluster says
-// with certainty, as "No cluster leader", is taken for not done.
+// A write without a response is indeterminate: it may be applied at any later time, or never. Only a definite rejection,
+// such as "No cluster leader", counts as not applied.
 //
-// Beside them others contend for locks, by the API and by `lictor lock`, which is stopped in the middle now and then. Each holder
-// writes to a register, in a transaction that checks its session and shows the lock. What has to hold: whoever has lost a lock
-// never writes under it again, and CreateIndex and LockIndex of a lock, which fence its holders, only grow, in the time of the
-// clients as in the order of the log.
+// Other clients contend for locks through the API and through `lictor lock`, which is sometimes paused. Each holder writes
+// to a register in a transaction that checks its session and reads the lock. A session that has lost a lock must never
+// write under it again, and the lock's fencing token (CreateIndex, LockIndex) must never decrease, either in real time or in
+// Raft log order.
 //
-// Datacenters are joined by a wan of TUN devices, whose links this process makes late, lossy or dead; what has to hold there is said
-// by the tests themselves.
+// The federation tests connect datacenters through TUN devices, so that this process can delay or drop packets and cut
+// links. Each of those tests documents what it checks.
 package chaos

@@ -19,12 +19,12 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// duration is a time that a variable of the environment gives.
-func duration(t *testing.T, variable string, otherwise time.Duration) time.Duration {
+// envDuration parses an environment variable as a duration. It returns fallback if the variable is unset.
+func envDuration(t *testing.T, variable string, fallback time.Duration) time.Duration {
 	t.Helper()
 	text := os.Getenv(variable)
 	if text == "" {
-		return otherwise
+		return fallback
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil {
@@ -33,7 +33,7 @@ func duration(t *testing.T, variable string, otherwise time.Duration) time.Durat
 	return d
 }
 
-func seedOf(t *testing.T) uint64 {
+func envSeed(t *testing.T) uint64 {
 	t.Helper()
 	text := os.Getenv("CHAOS_SEED")
 	if text == "" {
@@ -46,7 +46,7 @@ func seedOf(t *testing.T) uint64 {
 	return seed
 }
 
-// workDir is a directory below $CHAOS_DIR, or for temporary files, that is kept if the test fails.
+// workDir creates a directory under $CHAOS_DIR or the system's temporary directory. It is removed unless the test fails.
 func workDir(t *testing.T, name string) string {
 	t.Helper()
 	dir, err := os.MkdirTemp(os.Getenv("CHAOS_DIR"), "lictor-"+name+"-")
@@ -63,64 +63,65 @@ func workDir(t *testing.T, name string) string {
 	return dir
 }
 
-// TestChaos lets eight clients read and write for CHAOS_TIME (5m) while servers are harmed, as CHAOS_SEED (random) wills,
-// and examines what they saw.
+// TestChaos runs KV and lock clients for CHAOS_TIME (default 5m) while injecting faults chosen by CHAOS_SEED (default random), then
+// checks the clients' histories.
 func TestChaos(t *testing.T) {
-	seed := seedOf(t)
+	seed := envSeed(t)
 	t.Logf("CHAOS_SEED=%d", seed)
 	dir := workDir(t, fmt.Sprintf("chaos-%d", seed))
 	c := startCluster(t, dir, clusterOptions{multiplier: 1, proxied: 2})
-	ctx, cancel := context.WithTimeout(t.Context(), duration(t, "CHAOS_TIME", 5*time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), envDuration(t, "CHAOS_TIME", 5*time.Minute))
 	defer cancel()
-	l := &load{c: c, begin: time.Now()}
-	deeds := make(chan []deed, 1)
-	go func() { deeds <- harm(ctx, c, rand.New(rand.NewPCG(seed, 0)), l.since) }() // ends with ctx
-	locks := &siege{load: l, t: t}
-	besieged := make(chan struct{})
-	go func() { locks.run(ctx, seed); close(besieged) }() // ends with ctx
+	l := &workload{c: c, start: time.Now()}
+	injected := make(chan []injectedFault, 1)
+	go func() { injected <- injectFaults(ctx, c, rand.New(rand.NewPCG(seed, 0)), l.elapsed) }() // exits when ctx is done
+	locks := &lockWorkload{workload: l, t: t}
+	locksDone := make(chan struct{})
+	go func() { locks.run(ctx, seed); close(locksDone) }() // exits when ctx is done
 	h := l.run(ctx, seed)
-	done := <-deeds
+	faults := <-injected
 	healed := time.Now()
 	if err := c.ready(20 * time.Second); err != nil {
-		t.Errorf("all harm is undone, and yet %v", err)
+		t.Errorf("cluster did not recover after all faults were undone: %v", err)
 	}
-	t.Logf("writes at every agent %s after the last harm was undone", time.Since(healed).Round(time.Millisecond))
-	<-besieged
-	h = append(h, l.last(h)...).sorted()
-	report(t, dir, h, done)
+	t.Logf("every agent accepted a write %s after the last fault was undone", time.Since(healed).Round(time.Millisecond))
+	<-locksDone
+	h = append(h, l.finalReads(h)...).sorted()
+	report(t, dir, h, faults)
 	reportLocks(t, dir, locks)
-	for _, d := range done {
+	for _, d := range faults {
 		if d.Error != "" {
-			t.Errorf("%s: %s", d.What, d.Error)
+			t.Errorf("%s: %s", d.Description, d.Error)
 		}
 	}
-	for _, text := range append(c.ended(), c.suspicious()...) {
+	for _, text := range append(c.unexpectedExits(), c.crashLogLines()...) {
 		t.Error(text)
 	}
 }
 
-// report examines a history and leaves what is needed to understand a fault.
-func report(t *testing.T, dir string, h history, deeds []deed) {
+// report checks a history and saves it in dir, along with the injected faults and a visualization of each linearizability
+// violation.
+func report(t *testing.T, dir string, h history, injected []injectedFault) {
 	t.Helper()
-	begin := time.Now()
-	faults, excused := examine(h, pausesOf(deeds))
-	t.Logf("%d keys, checked in %s; default reads of %d of them were true only before a pause of the leader", len(h.byKey()),
-		time.Since(begin).Round(time.Millisecond), excused)
-	t.Log(summary(h, deeds))
-	for i, f := range faults {
-		t.Error(f)
-		if f.info == nil {
+	start := time.Now()
+	violations, excused := checkHistory(h, pausesOf(injected))
+	t.Logf("%d keys, checked in %s; %d of them had stale default reads excused by a leader pause", len(h.byKey()),
+		time.Since(start).Round(time.Millisecond), excused)
+	t.Log(summary(h, injected))
+	for i, v := range violations {
+		t.Error(v)
+		if v.info == nil {
 			continue
 		}
-		if err := porcupine.VisualizePath(model, *f.info, filepath.Join(dir, fmt.Sprintf("fault-%d.html", i))); err != nil {
+		if err := porcupine.VisualizePath(model, *v.info, filepath.Join(dir, fmt.Sprintf("violation-%d.html", i))); err != nil {
 			t.Error(err)
 		}
 	}
-	done, open := count(h, done), count(h, open)
-	if done < 10*(open+1) {
-		t.Errorf("of %d operations %d were done: too few to prove anything", len(h), done)
+	known, unknown := countOutcome(h, completed), countOutcome(h, indeterminate)
+	if known < 10*(unknown+1) {
+		t.Errorf("too few operations completed for a meaningful check: %d total, %d completed", len(h), known)
 	}
-	text, err := json.MarshalIndent(deeds, "", "  ")
+	text, err := json.MarshalIndent(injected, "", "  ")
 	if err != nil {
 		t.Error(err)
 	}
@@ -132,35 +133,35 @@ func report(t *testing.T, dir string, h history, deeds []deed) {
 	}
 }
 
-// reportLocks examines what became of locks.
-func reportLocks(t *testing.T, dir string, s *siege) {
+// reportLocks is like report for the lock history.
+func reportLocks(t *testing.T, dir string, s *lockWorkload) {
 	t.Helper()
-	begin := time.Now()
-	faults := examineLocks(s.ops)
-	numbers := map[string]int{}
+	start := time.Now()
+	violations := checkLocks(s.ops)
+	counts := map[string]int{}
 	for _, o := range s.ops {
-		numbers[fmt.Sprintf("%s %t", o.Kind, o.Granted)]++
+		counts[fmt.Sprintf("%s %t", o.Kind, o.Granted)]++
 	}
-	t.Logf("locks: %v, checked in %s; lictor lock was stopped %d times and has lost its lock %d times", numbers,
-		time.Since(begin).Round(time.Millisecond), s.stops, s.lost)
-	for i, f := range faults {
-		t.Error(f)
-		if f.info == nil {
+	t.Logf("locks: %v, checked in %s; lictor lock was paused %d times and lost its lock %d times", counts,
+		time.Since(start).Round(time.Millisecond), s.pauses, s.lost)
+	for i, v := range violations {
+		t.Error(v)
+		if v.info == nil {
 			continue
 		}
-		if err := porcupine.VisualizePath(lockModel, *f.info, filepath.Join(dir, fmt.Sprintf("lock-fault-%d.html", i))); err != nil {
+		if err := porcupine.VisualizePath(lockModel, *v.info, filepath.Join(dir, fmt.Sprintf("lock-violation-%d.html", i))); err != nil {
 			t.Error(err)
 		}
 	}
-	if numbers["put true"] < 50 {
-		t.Error("too few writes under locks to prove anything")
+	if counts["put true"] < 50 {
+		t.Error("too few writes under locks for a meaningful check")
 	}
 	if err := saveLocks(filepath.Join(dir, "locks.json"), s.ops); err != nil {
 		t.Error(err)
 	}
 }
 
-func count(h history, outcome string) (n int) {
+func countOutcome(h history, outcome string) (n int) {
 	for _, o := range h {
 		if o.Outcome == outcome {
 			n++
@@ -169,30 +170,30 @@ func count(h history, outcome string) (n int) {
 	return n
 }
 
-var particulars = regexp.MustCompile(`"http[^"]*"|\[?[0-9a-f]*[.:][0-9a-f.:]+\]?:\d+`)
+var addressPattern = regexp.MustCompile(`"http[^"]*"|\[?[0-9a-f]*[.:][0-9a-f.:]+\]?:\d+`)
 
-// generalized is an error without what differs from one to the next.
-func generalized(note string) string {
-	return particulars.ReplaceAllString(strings.TrimSpace(note), "…")
+// normalizeError replaces URLs and addresses in an error message so that similar errors can be grouped.
+func normalizeError(note string) string {
+	return addressPattern.ReplaceAllString(strings.TrimSpace(note), "…")
 }
 
-// summary is what happened, in numbers.
-func summary(h history, deeds []deed) string {
-	numbers := map[string]int{}
+// summary counts operations by kind and outcome, and injected faults by kind.
+func summary(h history, injected []injectedFault) string {
+	counts := map[string]int{}
 	for _, o := range h {
 		name := strings.TrimSpace(o.Kind+" "+o.Mode) + " " + o.Outcome
-		numbers[name]++
-		if o.Outcome != done {
-			numbers[name+": "+generalized(o.Note)]++
+		counts[name]++
+		if o.Outcome != completed {
+			counts[name+": "+normalizeError(o.Note)]++
 		}
 	}
-	for _, d := range deeds {
-		numbers["harm: "+strings.Fields(d.What)[0]]++
+	for _, d := range injected {
+		counts["fault: "+strings.Fields(d.Description)[0]]++
 	}
 	var lines []string
-	for name, n := range numbers {
+	for name, n := range counts {
 		lines = append(lines, fmt.Sprintf("%6d %s", n, name))
 	}
 	slices.SortFunc(lines, func(a, b string) int { return strings.Compare(a[7:], b[7:]) })
-	return fmt.Sprintf("%d operations, %d times harm:\n%s", len(h), len(deeds), strings.Join(lines, "\n"))
+	return fmt.Sprintf("%d operations, %d faults:\n%s", len(h), len(injected), strings.Join(lines, "\n"))
 }

@@ -16,12 +16,12 @@ import (
 	"time"
 )
 
-// A clock is the wall clock of one host, which may be wrong and may be set while processes run. The kernel has one for all
-// namespaces, and a static program asks no library; so a program is built whose time.Now is wrong by what is in a file:
+// A clock is one host's wall clock, which can be skewed while processes run. The kernel shares its wall clock among namespaces and
+// a static binary cannot be intercepted through libc, so the test builds a binary whose time.Now adds an offset:
 //
-//	time.Now -> right() + seconds at the start of the file that LICTOR_CLOCK names, which the process maps
+//	time.Now = real time + seconds stored at the start of the memory-mapped file $LICTOR_CLOCK
 //
-// Only the moment is wrong: the monotonic clock that time.Now adds to it, and all timers, go on as if nothing were.
+// Only the wall clock is skewed. The monotonic clock and timers are unaffected.
 type clock struct {
 	program string
 	file    string
@@ -29,8 +29,8 @@ type clock struct {
 
 const clockEnv = "LICTOR_CLOCK"
 
-// wrongClock is added to package time.
-const wrongClock = `package time
+// skewSource is the source file that the build overlay adds to package time.
+const skewSource = `package time
 
 import (
 	"sync/atomic"
@@ -38,7 +38,7 @@ import (
 	"unsafe"
 )
 
-var wrong = func() *atomic.Int64 {
+var clockSkew = func() *atomic.Int64 {
 	name, ok := syscall.Getenv("` + clockEnv + `")
 	if !ok {
 		return new(atomic.Int64)
@@ -54,25 +54,25 @@ var wrong = func() *atomic.Int64 {
 	return (*atomic.Int64)(unsafe.Pointer(&b[0]))
 }()
 
-// Now is the moment that the wrong clock shows.
+// Now returns the skewed time.
 func Now() Time {
-	t := right()
-	t.addSec(wrong.Load())
+	t := realNow()
+	t.addSec(clockSkew.Load())
 	return t
 }
 `
 
-// buildWrong builds the program whose clocks may be wrong.
-func buildWrong(t *testing.T) string {
+// buildSkewable builds a lictor binary whose clock can be skewed, and returns its path.
+func buildSkewable(t *testing.T) string {
 	t.Helper()
-	program, err := buildWrongIn(t.TempDir())
+	program, err := buildSkewableIn(t.TempDir())
 	if err != nil {
-		t.Fatalf("build a program with a wrong clock: %v", err)
+		t.Fatalf("build binary with skewable clock: %v", err)
 	}
 	return program
 }
 
-func buildWrongIn(dir string) (program string, err error) {
+func buildSkewableIn(dir string) (program string, err error) {
 	out, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
 		return "", err
@@ -84,9 +84,9 @@ func buildWrongIn(dir string) (program string, err error) {
 	}
 	const now = "\nfunc Now() Time {\n"
 	if strings.Count(string(text), now) != 1 {
-		return "", fmt.Errorf("%s: time.Now does not begin as it is expected to", source)
+		return "", fmt.Errorf("%s: expected exactly one declaration of time.Now", source)
 	}
-	files := map[string]string{"time.go": strings.Replace(string(text), now, "\nfunc right() Time {\n", 1), "wrong.go": wrongClock}
+	files := map[string]string{"time.go": strings.Replace(string(text), now, "\nfunc realNow() Time {\n", 1), "skew.go": skewSource}
 	var overlay struct{ Replace map[string]string }
 	overlay.Replace = map[string]string{}
 	for name, text := range files {
@@ -112,22 +112,22 @@ func buildWrongIn(dir string) (program string, err error) {
 	return program, nil
 }
 
-// newClock makes a clock that is wrong by some whole seconds. It is in a file, and can be seen by the program that buildWrong has built.
-func newClock(t *testing.T, program, file string, wrong time.Duration) *clock {
+// newClock stores a skew in file and returns a clock for program, which must come from buildSkewable.
+func newClock(t *testing.T, program, file string, skew time.Duration) *clock {
 	t.Helper()
 	c := &clock{program, file}
-	c.set(t, wrong)
+	c.set(t, skew)
 	return c
 }
 
-// set sets the clock to be wrong by some whole seconds.
-func (c *clock) set(t *testing.T, wrong time.Duration) {
+// set sets the clock's skew, truncated to whole seconds.
+func (c *clock) set(t *testing.T, skew time.Duration) {
 	t.Helper()
-	f, err := os.OpenFile(c.file, os.O_CREATE|os.O_WRONLY, 0o600) // not cut off: a process may have mapped it
+	f, err := os.OpenFile(c.file, os.O_CREATE|os.O_WRONLY, 0o600) // no O_TRUNC: a process may have mapped the file
 	if err == nil {
-		_, err = f.WriteAt(binary.NativeEndian.AppendUint64(nil, uint64(int64(wrong/time.Second))), 0)
-		if closed := f.Close(); err == nil {
-			err = closed
+		_, err = f.WriteAt(binary.NativeEndian.AppendUint64(nil, uint64(int64(skew/time.Second))), 0)
+		if closeErr := f.Close(); err == nil {
+			err = closeErr
 		}
 	}
 	if err != nil {
@@ -135,7 +135,7 @@ func (c *clock) set(t *testing.T, wrong time.Duration) {
 	}
 }
 
-// command is the program with this clock.
+// command returns a command that runs the binary with this clock.
 func (c *clock) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(c.program, args...)
 	cmd.Env = append(os.Environ(), c.env())
@@ -144,20 +144,20 @@ func (c *clock) command(args ...string) *exec.Cmd {
 
 func (c *clock) env() string { return clockEnv + "=" + c.file }
 
-// A program with a wrong clock shows the moment that it is told, and another one when the clock is set.
+// TestNetworkClock checks that the skewable binary applies the clock's current skew.
 func TestNetworkClock(t *testing.T) {
-	c := newClock(t, buildWrong(t), filepath.Join(t.TempDir(), "clock"), 0)
-	for _, wrong := range []time.Duration{0, 30 * time.Hour, -30 * time.Hour} {
-		c.set(t, wrong)
+	c := newClock(t, buildSkewable(t), filepath.Join(t.TempDir(), "clock"), 0)
+	for _, skew := range []time.Duration{0, 30 * time.Hour, -30 * time.Hour} {
+		c.set(t, skew)
 		dir := t.TempDir()
 		cmd := c.command("tls", "ca", "create")
 		cmd.Dir = dir
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		begin := readCert(t, filepath.Join(dir, "consul-agent-ca.pem")).NotBefore
-		if off := time.Until(begin) - wrong; off > 0 || off < -3*time.Minute {
-			t.Errorf("a certificate that is made now begins at %s, wrong by %s more than %s", begin, off, wrong)
+		notBefore := readCert(t, filepath.Join(dir, "consul-agent-ca.pem")).NotBefore
+		if off := time.Until(notBefore) - skew; off > 0 || off < -3*time.Minute {
+			t.Errorf("new certificate has NotBefore %s, which is %s off the skew of %s", notBefore, off, skew)
 		}
 	}
 }

@@ -17,13 +17,13 @@ import (
 // A cluster is three servers and a client agent.
 type cluster struct {
 	network *network
-	dir     string // of data, configuration and logs
+	dir     string // holds data, configuration and logs
 	servers []*agent
 	client  *agent
-	http    *http.Client // of the test itself
+	http    *http.Client // for the test's own requests
 }
 
-// newCluster starts a cluster and waits until it takes writes through each of its agents.
+// newCluster starts a cluster and waits until every agent accepts a write.
 func newCluster(t *testing.T, dir string) *cluster {
 	t.Helper()
 	return startCluster(t, dir, clusterOptions{multiplier: 1})
@@ -37,7 +37,7 @@ type clusterOptions struct {
 func startCluster(t *testing.T, dir string, options clusterOptions) *cluster {
 	t.Helper()
 	if _, err := os.Stat(lictor()); err != nil {
-		t.Fatalf("build it first: %v", err)
+		t.Fatalf("run make build first: %v", err)
 	}
 	n := newNetwork(t)
 	c := &cluster{network: n, dir: dir, http: n.http(2 * time.Second)}
@@ -73,9 +73,9 @@ func startCluster(t *testing.T, dir string, options clusterOptions) *cluster {
 
 func (c *cluster) all() []*agent { return append(c.servers[:len(c.servers):len(c.servers)], c.client) }
 
-// ready waits until each agent takes a write.
-func (c *cluster) ready(patience time.Duration) error {
-	end := time.Now().Add(patience)
+// ready waits until every agent accepts a write.
+func (c *cluster) ready(timeout time.Duration) error {
+	end := time.Now().Add(timeout)
 	for _, a := range c.all() {
 		for {
 			status, body, err := c.call("PUT", a.url()+"/v1/kv/ready", "1")
@@ -83,7 +83,7 @@ func (c *cluster) ready(patience time.Duration) error {
 				break
 			}
 			if time.Now().After(end) {
-				return fmt.Errorf("%s takes no write within %s: %d %s %w", a.name, patience, status, body, err)
+				return fmt.Errorf("%s accepted no write within %s: %d %s %w", a.name, timeout, status, body, err)
 			}
 			time.Sleep(20 * time.Millisecond)
 		}
@@ -96,29 +96,29 @@ func (c *cluster) call(method, url, body string) (int, []byte, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	answer, err := c.http.Do(r)
+	resp, err := c.http.Do(r)
 	if err != nil {
 		return 0, nil, err
 	}
-	defer answer.Body.Close()
-	b, err := io.ReadAll(answer.Body)
-	return answer.StatusCode, b, err
+	defer resp.Body.Close()
+	b, err := io.ReadAll(resp.Body)
+	return resp.StatusCode, b, err
 }
 
-// leader is the server that takes itself for the leader; nil if there is none, or it is not known.
+// leader returns the first server that reports itself as the leader, or nil if none does.
 func (c *cluster) leader() *agent {
 	quick := *c.http
 	quick.Timeout = 200 * time.Millisecond
 	for _, a := range c.servers {
-		answer, err := quick.Get(a.url() + "/v1/agent/self")
+		resp, err := quick.Get(a.url() + "/v1/agent/self")
 		if err != nil {
 			continue
 		}
 		var self struct {
 			Stats struct{ Consul map[string]string }
 		}
-		err = json.NewDecoder(answer.Body).Decode(&self)
-		_ = answer.Body.Close()
+		err = json.NewDecoder(resp.Body).Decode(&self)
+		_ = resp.Body.Close()
 		if err == nil && self.Stats.Consul["leader"] == "true" {
 			return a
 		}
@@ -126,16 +126,16 @@ func (c *cluster) leader() *agent {
 	return nil
 }
 
-// ended lists the processes that have ended by themselves.
-func (c *cluster) ended() (all []string) {
+// unexpectedExits describes each agent process that exited without being killed by the test.
+func (c *cluster) unexpectedExits() (all []string) {
 	for _, a := range c.all() {
-		all = append(all, a.ended()...)
+		all = append(all, a.unexpectedExits()...)
 	}
 	return all
 }
 
-// suspicious lists lines of the logs that no agent should write.
-func (c *cluster) suspicious() (all []string) {
+// crashLogLines returns the log lines that indicate a panic, a data race or a stack dump.
+func (c *cluster) crashLogLines() (all []string) {
 	for _, a := range c.all() {
 		content, err := os.ReadFile(a.log)
 		if err != nil {

@@ -19,12 +19,12 @@ import (
 	"time"
 )
 
-// A federation is some datacenters, each a server and a client agent, whose servers meet over a wan.
+// A federation is a set of datacenters joined by a simulated WAN. Each has one server and one client agent.
 type federation struct {
 	*cluster // all agents
 	*wan
-	sites []site
-	begun time.Time // when the last agent was started
+	sites     []site
+	startedAt time.Time // when the last agent was started
 }
 
 // A site is a datacenter.
@@ -33,33 +33,33 @@ type site struct {
 	server, client *agent
 }
 
-// federate starts so many datacenters, which are joined by equal links, and waits until each agent takes writes for its own.
-func federate(t *testing.T, number int, l link) *federation {
+// newFederation starts count datacenters joined by identical links, and waits until every agent accepts a local write.
+func newFederation(t *testing.T, count int, l link) *federation {
 	t.Helper()
 	if _, err := os.Stat(lictor()); err != nil {
-		t.Fatalf("build it first: %v", err)
+		t.Fatalf("run make build first: %v", err)
 	}
 	n, dir := newNetwork(t), workDir(t, "federation")
 	f := &federation{cluster: &cluster{network: n, dir: dir, http: n.http(30 * time.Second)}}
 	var hosts [][]*host
-	for i := range number {
+	for i := range count {
 		hosts = append(hosts, []*host{n.addHost(t, fmt.Sprintf("s%d", i+1)), n.addHost(t, fmt.Sprintf("c%d", i+1))})
 	}
 	f.wan = newWAN(t, hosts...)
-	var hubs []string
+	var wanAddrs []string
 	for i, h := range hosts {
 		for j := range i {
-			f.join(i+1, j+1, l)
+			f.setLink(i+1, j+1, l)
 		}
 		s := site{name: fmt.Sprintf("dc%d", i+1)}
 		ports := func(wan int) map[string]any {
 			return map[string]any{"dns": 8600, "serf_wan": wan, "grpc": -1, "grpc_tls": -1}
 		}
-		server := map[string]any{"datacenter": s.name, "server": true, "bootstrap": true, "retry_join_wan": hubs,
+		server := map[string]any{"datacenter": s.name, "server": true, "bootstrap": true, "retry_join_wan": wanAddrs,
 			"retry_interval_wan": "500ms", "ports": ports(8302)}
 		client := map[string]any{"datacenter": s.name, "retry_join": []string{h[0].address}, "ports": ports(-1)}
 		s.server, s.client = newAgent(t, h[0], dir, server), newAgent(t, h[1], dir, client)
-		hubs = append(hubs, h[0].address)
+		wanAddrs = append(wanAddrs, h[0].address)
 		f.sites, f.servers = append(f.sites, s), append(f.servers, s.server, s.client)
 	}
 	f.cluster.client, f.servers = f.servers[len(f.servers)-1], f.servers[:len(f.servers)-1]
@@ -69,35 +69,35 @@ func federate(t *testing.T, number int, l link) *federation {
 		}
 		t.Cleanup(a.kill)
 	}
-	f.begun = time.Now()
+	f.startedAt = time.Now()
 	if err := f.ready(60 * time.Second); err != nil {
 		t.Fatal(err)
 	}
 	return f
 }
 
-// The wan pool converges, and requests are brought to other datacenters, over links that are slow and lose packets; datacenters are
-// lost, hang and come back, and links are cut and mended, while what needs none of that goes on.
+// TestFederation checks WAN pool convergence and cross-datacenter forwarding over slow, lossy links. Datacenters fail, hang and
+// recover, and links are cut and restored; requests that do not depend on them must keep working.
 func TestFederation(t *testing.T) {
-	for number := 2; number <= 3; number++ {
-		t.Run(fmt.Sprintf("%d datacenters", number), func(t *testing.T) {
-			f := federate(t, number, link{delay: 40 * time.Millisecond, loss: 0.02})
+	for count := 2; count <= 3; count++ {
+		t.Run(fmt.Sprintf("%d datacenters", count), func(t *testing.T) {
+			f := newFederation(t, count, link{delay: 40 * time.Millisecond, loss: 0.02})
 			f.converge(t)
-			f.latency(t)
-			f.failover(t)
-			f.linkCut(t)
-			f.hang(t)
-			if number > 2 {
-				f.archives(t)
+			f.checkLatency(t)
+			f.checkFailover(t)
+			f.checkLinkCut(t)
+			f.checkHang(t)
+			if count > 2 {
+				f.checkSnapshots(t)
 			}
-			for _, text := range append(f.ended(), f.suspicious()...) {
+			for _, text := range append(f.unexpectedExits(), f.crashLogLines()...) {
 				t.Error(text)
 			}
 		})
 	}
 }
 
-// converge waits until each server knows all others and each agent reaches all datacenters.
+// converge waits until every server sees all others in the WAN pool and every agent reaches every datacenter.
 func (f *federation) converge(t *testing.T) {
 	t.Helper()
 	f.await(t, "the servers know each other", time.Minute, func() error {
@@ -113,7 +113,7 @@ func (f *federation) converge(t *testing.T) {
 		}
 		return nil
 	})
-	t.Logf("%d datacenters: each server knows all others %s after the last start", len(f.sites), time.Since(f.begun).Round(time.Millisecond))
+	t.Logf("%d datacenters: each server knows all others %s after the last start", len(f.sites), time.Since(f.startedAt).Round(time.Millisecond))
 	f.await(t, "each agent reaches each datacenter", time.Minute, func() error {
 		for _, a := range f.all() {
 			for _, s := range f.sites {
@@ -124,14 +124,15 @@ func (f *federation) converge(t *testing.T) {
 		}
 		return nil
 	})
-	t.Logf("each agent reaches each datacenter %s after it", time.Since(f.begun).Round(time.Millisecond))
+	t.Logf("each agent reaches each datacenter %s after the last start", time.Since(f.startedAt).Round(time.Millisecond))
 }
 
-// quiet is the part of the requests that is compared: what is slower may be so because this machine was busy, or a packet was lost.
-const quiet = 0.1
+// comparedQuantile is the latency quantile that the tests compare. It is low because slower requests may reflect machine load or
+// packet loss.
+const comparedQuantile = 0.1
 
-// latency compares forwarded requests with the round-trip time of the link.
-func (f *federation) latency(t *testing.T) {
+// checkLatency compares the latency of forwarded requests with the link's round-trip time.
+func (f *federation) checkLatency(t *testing.T) {
 	t.Helper()
 	f.put(t, f.sites[0].server, "near")
 	for _, s := range f.sites[1:] {
@@ -140,39 +141,40 @@ func (f *federation) latency(t *testing.T) {
 	link := f.roundTrips(t, f.sites[0].server.host, f.sites[1].server.host, 100)
 	t.Logf("%-34s %s", "round trip of the link", percentiles(link))
 	for _, a := range []*agent{f.sites[0].server, f.sites[0].client} {
-		all := f.times(t, a, "/v1/kv/far?dc=dc2", 100)
-		t.Logf("%-34s %s", "read of another datacenter at "+a.name, percentiles(all))
-		if over := quantile(all, quiet) - quantile(link, quiet); over > 5*time.Millisecond {
+		samples := f.latencies(t, a, "/v1/kv/far?dc=dc2", 100)
+		t.Logf("%-34s %s", "read of another datacenter at "+a.name, percentiles(samples))
+		if over := quantile(samples, comparedQuantile) - quantile(link, comparedQuantile); over > 5*time.Millisecond {
 			t.Errorf("a forwarded read at %s costs %s more than the round trip", a.name, over)
 		}
 	}
 }
 
-// probe is how often a member of the WAN pool probes another one, by default.
-const probe = 5 * time.Second
+// probeInterval is the default probe interval of the WAN gossip pool.
+const probeInterval = 5 * time.Second
 
-// failover loses the datacenter that a prepared query fails over to, whose processes end or whose links fall silent, and gets it back.
-func (f *federation) failover(t *testing.T) {
+// checkFailover takes down a prepared query's failover datacenter and restores it, first by killing its agents and then by cutting
+// its links.
+func (f *federation) checkFailover(t *testing.T) {
 	t.Helper()
 	for _, s := range f.sites[1:] {
 		body := `{"Name": "web", "Port": 80}`
-		if status, answer, err := f.call("PUT", s.client.url()+"/v1/agent/service/register", body); err != nil || status != http.StatusOK {
-			t.Fatal(status, string(answer), err)
+		if status, resp, err := f.call("PUT", s.client.url()+"/v1/agent/service/register", body); err != nil || status != http.StatusOK {
+			t.Fatal(status, string(resp), err)
 		}
 	}
 	body := `{"Name": "near", "Service": {"Service": "web", "Failover": {"Datacenters": ["dc2", "dc3"]}}}`
-	if status, answer, err := f.call("POST", f.sites[0].server.url()+"/v1/query", body); err != nil || status != http.StatusOK {
-		t.Fatal(status, string(answer), err)
+	if status, resp, err := f.call("POST", f.sites[0].server.url()+"/v1/query", body); err != nil || status != http.StatusOK {
+		t.Fatal(status, string(resp), err)
 	}
 	lost := f.sites[1]
-	f.answers(t, "a prepared query fails over", time.Minute, lost.client)
+	f.awaitQueryResult(t, "a prepared query fails over", time.Minute, lost.client)
 	lost.server.kill()
 	lost.client.kill()
 	var next *agent
 	if len(f.sites) > 2 {
 		next = f.sites[2].client
 	}
-	f.answers(t, "it has left the lost datacenter", 2*probe, next)
+	f.awaitQueryResult(t, "the query stops using the failed datacenter", 2*probeInterval, next)
 	for _, a := range []*agent{lost.server, lost.client} {
 		if err := a.start(); err != nil {
 			t.Fatal(err)
@@ -185,28 +187,29 @@ func (f *federation) failover(t *testing.T) {
 		}
 		return nil
 	})
-	f.answers(t, "it is there again", 2*probe, lost.client)
-	silent := func(is bool) {
+	f.awaitQueryResult(t, "the query uses the datacenter again", 2*probeInterval, lost.client)
+	isolateDC2 := func(cut bool) {
 		for i := range f.sites {
 			if i != 1 {
-				f.part(i+1, 2, is)
+				f.setCut(i+1, 2, cut)
 			}
 		}
 	}
-	silent(true)
-	f.answers(t, "it has left a datacenter that fell silent", 2*probe, next)
-	silent(false)
-	f.answers(t, "it is there again", 2*probe, lost.client)
+	isolateDC2(true)
+	f.awaitQueryResult(t, "the query stops using the partitioned datacenter", 2*probeInterval, next)
+	isolateDC2(false)
+	f.awaitQueryResult(t, "the query uses the datacenter again", 2*probeInterval, lost.client)
 }
 
-// answers waits until the prepared query near gives the instance of an agent, or none, at each agent of dc1, over HTTP and DNS.
-func (f *federation) answers(t *testing.T, what string, patience time.Duration, want *agent) {
+// awaitQueryResult waits until the prepared query "near" returns the instance on want, or nothing if want is nil, over HTTP and DNS
+// at both agents of dc1.
+func (f *federation) awaitQueryResult(t *testing.T, desc string, timeout time.Duration, want *agent) {
 	t.Helper()
 	var addresses []string
 	if want != nil {
 		addresses = []string{want.address}
 	}
-	f.await(t, what, patience, func() error {
+	f.await(t, desc, timeout, func() error {
 		for _, a := range []*agent{f.sites[0].server, f.sites[0].client} {
 			var got struct {
 				Nodes []struct{ Node struct{ Address string } }
@@ -214,78 +217,78 @@ func (f *federation) answers(t *testing.T, what string, patience time.Duration, 
 			if err := f.get(a, "/v1/query/near/execute", &got); err != nil {
 				return err
 			}
-			var over []string
+			var httpAddrs []string
 			for _, n := range got.Nodes {
-				over = append(over, n.Node.Address)
+				httpAddrs = append(httpAddrs, n.Node.Address)
 			}
-			names, err := f.lookup(a, "near.query.consul.")
-			if err != nil || !slices.Equal(over, addresses) || !slices.Equal(names, addresses) {
-				return fmt.Errorf("%s answers %v over HTTP, and %v over DNS (%w)", a.name, over, names, err)
+			dnsAddrs, err := f.lookup(a, "near.query.consul.")
+			if err != nil || !slices.Equal(httpAddrs, addresses) || !slices.Equal(dnsAddrs, addresses) {
+				return fmt.Errorf("%s returned %v over HTTP, and %v over DNS (%w)", a.name, httpAddrs, dnsAddrs, err)
 			}
 		}
 		return nil
 	})
 }
 
-// lookup asks an agent for the addresses of a name; none are no error.
+// lookup resolves a name through an agent's DNS server. A name that is not found is not an error.
 func (f *federation) lookup(a *agent, name string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, kind, _ string) (net.Conn, error) {
-		return f.network.dial(ctx, kind, a.address+":8600")
+	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, proto, _ string) (net.Conn, error) {
+		return f.network.dial(ctx, proto, a.address+":8600")
 	}}
-	all, err := resolver.LookupHost(ctx, name)
-	var none *net.DNSError
-	if errors.As(err, &none) && none.IsNotFound {
+	addrs, err := resolver.LookupHost(ctx, name)
+	var dnsErr *net.DNSError
+	if errors.As(err, &dnsErr) && dnsErr.IsNotFound {
 		err = nil
 	}
-	return all, err
+	return addrs, err
 }
 
-// linkCut cuts the link to another datacenter and mends it.
-func (f *federation) linkCut(t *testing.T) {
+// checkLinkCut cuts and restores the link between dc1 and dc2.
+func (f *federation) checkLinkCut(t *testing.T) {
 	t.Helper()
-	here := f.sites[0]
-	f.part(1, 2, true)
+	local := f.sites[0]
+	f.setCut(1, 2, true)
 	if len(f.sites) == 2 {
-		f.await(t, "a cut link is noticed", 2*probe, func() error {
-			begun := time.Now()
-			status, body, err := f.call("GET", here.client.url()+"/v1/kv/far?dc=dc2", "")
+		f.await(t, "a cut link is noticed", 2*probeInterval, func() error {
+			start := time.Now()
+			status, body, err := f.call("GET", local.client.url()+"/v1/kv/far?dc=dc2", "")
 			if err != nil || status != http.StatusInternalServerError || !strings.HasPrefix(string(body), "Remote DC has no server currently reachable") {
 				return fmt.Errorf("%d %s %w", status, body, err)
 			}
-			if took := time.Since(begun); took > time.Second {
+			if took := time.Since(start); took > time.Second {
 				return fmt.Errorf("an error after %s", took)
 			}
 			return nil
 		})
 	} else {
-		f.await(t, "a request goes round a cut link", 2*probe, func() error { return f.get(here.client, "/v1/kv/far?dc=dc2", new([]any)) })
-		direct, round := f.roundTrips(t, here.server.host, f.sites[2].server.host, 50), f.times(t, here.client, "/v1/kv/far?dc=dc2", 50)
-		t.Logf("%-34s %s", "read that goes round", percentiles(round))
-		if over := quantile(round, quiet) - 2*quantile(direct, quiet); over > 5*time.Millisecond {
-			t.Errorf("a read that goes round costs %s more than two round trips", over)
+		f.await(t, "a request is relayed around the cut link", 2*probeInterval, func() error { return f.get(local.client, "/v1/kv/far?dc=dc2", new([]any)) })
+		direct, relayed := f.roundTrips(t, local.server.host, f.sites[2].server.host, 50), f.latencies(t, local.client, "/v1/kv/far?dc=dc2", 50)
+		t.Logf("%-34s %s", "relayed read", percentiles(relayed))
+		if over := quantile(relayed, comparedQuantile) - 2*quantile(direct, comparedQuantile); over > 5*time.Millisecond {
+			t.Errorf("a relayed read costs %s more than two round trips", over)
 		}
 	}
-	near := f.times(t, here.client, "/v1/kv/near", 50)
-	t.Logf("%-34s %s", "local read meanwhile", percentiles(near))
-	f.part(1, 2, false)
-	f.await(t, "the link is used again", 2*probe, func() error {
-		begun := time.Now()
-		if err := f.get(here.client, "/v1/kv/far?dc=dc2", new([]any)); err != nil {
+	localTimes := f.latencies(t, local.client, "/v1/kv/near", 50)
+	t.Logf("%-34s %s", "local read during the cut", percentiles(localTimes))
+	f.setCut(1, 2, false)
+	f.await(t, "the link is used again", 2*probeInterval, func() error {
+		start := time.Now()
+		if err := f.get(local.client, "/v1/kv/far?dc=dc2", new([]any)); err != nil {
 			return err
 		}
-		if took := time.Since(begun); took > 120*time.Millisecond {
+		if took := time.Since(start); took > 120*time.Millisecond {
 			return fmt.Errorf("a read took %s", took)
 		}
 		return nil
 	})
 }
 
-// hang stops the processes of a datacenter and lets them go on.
-func (f *federation) hang(t *testing.T) {
+// checkHang pauses and resumes the agents of dc2.
+func (f *federation) checkHang(t *testing.T) {
 	t.Helper()
-	here, stopped := f.sites[0], f.sites[1]
+	local, stopped := f.sites[0], f.sites[1]
 	signal := func(s syscall.Signal) {
 		for _, a := range []*agent{stopped.server, stopped.client} {
 			if err := a.signal(s); err != nil {
@@ -295,100 +298,101 @@ func (f *federation) hang(t *testing.T) {
 	}
 	signal(syscall.SIGSTOP)
 	defer signal(syscall.SIGCONT)
-	done := make(chan error, 100) // who is held up by the datacenter
+	done := make(chan error, 100) // results of requests blocked on the paused datacenter
 	for i := range cap(done) {
 		go func() {
-			_, _, err := f.call("GET", fmt.Sprintf("%s/v1/kv/far%d?dc=dc2", here.client.url(), i), "")
+			_, _, err := f.call("GET", fmt.Sprintf("%s/v1/kv/far%d?dc=dc2", local.client.url(), i), "")
 			done <- err
 		}()
 	}
-	near := f.times(t, here.client, "/v1/kv/near", 50)
-	t.Logf("%-34s %s", "local read beside a hung one", percentiles(near))
+	localTimes := f.latencies(t, local.client, "/v1/kv/near", 50)
+	t.Logf("%-34s %s", "local read while dc2 hangs", percentiles(localTimes))
 	if len(f.sites) > 2 {
-		link := f.roundTrips(t, here.server.host, f.sites[2].server.host, 50)
-		third := f.times(t, here.client, "/v1/kv/far?dc=dc3", 50)
+		link := f.roundTrips(t, local.server.host, f.sites[2].server.host, 50)
+		third := f.latencies(t, local.client, "/v1/kv/far?dc=dc3", 50)
 		t.Logf("%-34s %s", "read of a third datacenter", percentiles(third))
-		if over := quantile(third, quiet) - quantile(link, quiet); over > 5*time.Millisecond {
+		if over := quantile(third, comparedQuantile) - quantile(link, comparedQuantile); over > 5*time.Millisecond {
 			t.Errorf("a read of a third datacenter costs %s more than the round trip", over)
 		}
 	}
-	begun := time.Now()
+	start := time.Now()
 	for range cap(done) {
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	}
-	t.Logf("%d requests to a datacenter that hangs were answered after %s", cap(done), time.Since(begun).Round(time.Millisecond))
-	begun = time.Now()
-	status, body, err := f.call("GET", here.client.url()+"/v1/kv/far?dc=dc2", "")
-	if took := time.Since(begun); err != nil || status != http.StatusInternalServerError || took > time.Second {
+	t.Logf("%d requests to a hung datacenter returned after %s", cap(done), time.Since(start).Round(time.Millisecond))
+	start = time.Now()
+	status, body, err := f.call("GET", local.client.url()+"/v1/kv/far?dc=dc2", "")
+	if took := time.Since(start); err != nil || status != http.StatusInternalServerError || took > time.Second {
 		t.Errorf("%d %s %v after %s", status, body, err, took)
 	}
 	signal(syscall.SIGCONT)
-	f.await(t, "it is reached again", 2*probe, func() error { return f.get(here.client, "/v1/kv/far?dc=dc2", new([]any)) })
+	f.await(t, "dc2 is reachable again", 2*probeInterval, func() error { return f.get(local.client, "/v1/kv/far?dc=dc2", new([]any)) })
 }
 
-// archives saves and restores a datacenter that is reached only through a third one, and cuts that way in the middle.
-func (f *federation) archives(t *testing.T) {
+// checkSnapshots saves and restores a snapshot of a datacenter that is reachable only through a third one, and cuts that route
+// during a transfer.
+func (f *federation) checkSnapshots(t *testing.T) {
 	t.Helper()
-	here, there := f.sites[0], f.sites[1]
+	local, remote := f.sites[0], f.sites[1]
 	for i := range 20 {
 		value := make([]byte, 500<<10)
 		_, _ = rand.Read(value)
-		if status, body, err := f.call("PUT", fmt.Sprintf("%s/v1/kv/big%d", there.server.url(), i), string(value)); err != nil || status != http.StatusOK {
+		if status, body, err := f.call("PUT", fmt.Sprintf("%s/v1/kv/big%d", remote.server.url(), i), string(value)); err != nil || status != http.StatusOK {
 			t.Fatal(status, string(body), err)
 		}
 	}
-	f.part(1, 2, true)
-	defer f.part(1, 2, false)
-	whole, half := filepath.Join(f.dir, "whole.snap"), filepath.Join(f.dir, "half.snap")
-	f.await(t, "an archive comes round a cut link", time.Minute, func() error { return f.cli(here.client, "snapshot", "save", "-datacenter=dc2", whole) })
-	f.put(t, there.server, "since")
-	for _, args := range [][]string{{"save", "-datacenter=dc2", half}, {"restore", "-datacenter=dc2", whole}} {
-		f.await(t, "dc2 is reached", time.Minute, func() error { return f.get(here.client, "/v1/kv/since?dc=dc2", new([]any)) })
-		cut := time.AfterFunc(1500*time.Millisecond, func() { f.part(2, 3, true) }) // ten megabytes take far longer over such links
-		begun := time.Now()
-		err := f.cli(here.client, append([]string{"snapshot"}, args...)...)
-		if took := time.Since(begun); cut.Stop() {
-			t.Errorf("snapshot %s was done before a link was cut: %v after %s", args[0], err, took)
+	f.setCut(1, 2, true)
+	defer f.setCut(1, 2, false)
+	complete, partial := filepath.Join(f.dir, "whole.snap"), filepath.Join(f.dir, "half.snap")
+	f.await(t, "a snapshot is saved around the cut link", time.Minute, func() error { return f.cli(local.client, "snapshot", "save", "-datacenter=dc2", complete) })
+	f.put(t, remote.server, "since")
+	for _, args := range [][]string{{"save", "-datacenter=dc2", partial}, {"restore", "-datacenter=dc2", complete}} {
+		f.await(t, "dc2 is reachable", time.Minute, func() error { return f.get(local.client, "/v1/kv/since?dc=dc2", new([]any)) })
+		cut := time.AfterFunc(1500*time.Millisecond, func() { f.setCut(2, 3, true) }) // 10 MB takes much longer over these links
+		start := time.Now()
+		err := f.cli(local.client, append([]string{"snapshot"}, args...)...)
+		if took := time.Since(start); cut.Stop() {
+			t.Errorf("snapshot %s finished before the link was cut: %v after %s", args[0], err, took)
 		} else if err == nil || took > 30*time.Second {
-			t.Errorf("a link was cut under snapshot %s: %v after %s", args[0], err, took)
+			t.Errorf("snapshot %s should fail within 30s when the link is cut: got %v after %s", args[0], err, took)
 		}
-		t.Logf("a link is cut under snapshot %s: after %s: %v", args[0], time.Since(begun).Round(time.Millisecond), err)
-		f.part(2, 3, false)
+		t.Logf("link cut during snapshot %s: after %s: %v", args[0], time.Since(start).Round(time.Millisecond), err)
+		f.setCut(2, 3, false)
 	}
-	if left, err := filepath.Glob(half + "*"); err != nil || len(left) > 0 {
-		t.Errorf("left: %v %v", left, err)
+	if left, err := filepath.Glob(partial + "*"); err != nil || len(left) > 0 {
+		t.Errorf("partial snapshot files remain: %v %v", left, err)
 	}
-	if err := f.get(there.server, "/v1/kv/since", new([]any)); err != nil {
-		t.Errorf("half an archive was restored: %v", err)
+	if err := f.get(remote.server, "/v1/kv/since", new([]any)); err != nil {
+		t.Errorf("a partial snapshot was restored: %v", err)
 	}
-	f.await(t, "an archive goes round a cut link", time.Minute, func() error { return f.cli(here.client, "snapshot", "restore", "-datacenter=dc2", whole) })
-	if err := f.get(there.server, "/v1/kv/since", new([]any)); err == nil {
-		t.Error("an archive was not restored")
+	f.await(t, "a snapshot is restored around the cut link", time.Minute, func() error { return f.cli(local.client, "snapshot", "restore", "-datacenter=dc2", complete) })
+	if err := f.get(remote.server, "/v1/kv/since", new([]any)); err == nil {
+		t.Error("the snapshot was not restored")
 	}
 }
 
-// cli runs a command of the command line against an agent.
+// cli runs a CLI command against an agent.
 func (f *federation) cli(a *agent, args ...string) error {
-	return try("ip", append([]string{"netns", "exec", f.network.prefix + "net", "env", "CONSUL_HTTP_ADDR=" + a.url(), lictor()}, args...)...)
+	return runCommand("ip", append([]string{"netns", "exec", f.network.prefix + "net", "env", "CONSUL_HTTP_ADDR=" + a.url(), lictor()}, args...)...)
 }
 
-// await waits until try finds nothing wrong, and prints how long that took.
-func (f *federation) await(t *testing.T, what string, patience time.Duration, try func() error) {
+// await polls try until it returns nil and logs the time taken. It fails the test after timeout.
+func (f *federation) await(t *testing.T, desc string, timeout time.Duration, try func() error) {
 	t.Helper()
-	begun := time.Now()
+	start := time.Now()
 	var last error
 	for err := try(); err != nil; err = try() {
-		if last = err; time.Since(begun) > patience {
-			t.Fatalf("not within %s: %s: %v", patience, what, err)
+		if last = err; time.Since(start) > timeout {
+			t.Fatalf("timed out after %s waiting until %s: %v", timeout, desc, err)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	t.Logf("%s: after %s (before: %v)", what, time.Since(begun).Round(time.Millisecond), last)
+	t.Logf("%s: after %s (last error: %v)", desc, time.Since(start).Round(time.Millisecond), last)
 }
 
-// get reads something at an agent.
+// get sends a GET request to an agent and decodes the JSON response.
 func (f *federation) get(a *agent, path string, into any) error {
 	body, err := f.fetch(a, path)
 	if err != nil {
@@ -397,7 +401,8 @@ func (f *federation) get(a *agent, path string, into any) error {
 	return json.Unmarshal(body, into)
 }
 
-// fetch is get without a look at the answer, which takes a process that has slept a while.
+// fetch is like get but does not decode the response, which is slow enough in a process that has just woken to distort latency
+// measurements.
 func (f *federation) fetch(a *agent, path string) ([]byte, error) {
 	status, body, err := f.call("GET", a.url()+path, "")
 	if err == nil && status != http.StatusOK {
@@ -413,29 +418,29 @@ func (f *federation) put(t *testing.T, a *agent, key string) {
 	}
 }
 
-// times measures some requests one after the other.
-func (f *federation) times(t *testing.T, a *agent, path string, number int) (all []time.Duration) {
+// latencies times count sequential GET requests.
+func (f *federation) latencies(t *testing.T, a *agent, path string, count int) (samples []time.Duration) {
 	t.Helper()
-	for range number {
-		begun := time.Now()
+	for range count {
+		start := time.Now()
 		if _, err := f.fetch(a, path); err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, time.Since(begun))
+		samples = append(samples, time.Since(start))
 	}
-	return all
+	return samples
 }
 
-// quantile is the time that a part of all does not exceed.
-func quantile(all []time.Duration, part float64) time.Duration {
-	all = slices.Sorted(slices.Values(all))
-	return all[int(part*float64(len(all)-1))]
+// quantile returns the q-quantile of samples, for q between 0 and 1.
+func quantile(samples []time.Duration, q float64) time.Duration {
+	samples = slices.Sorted(slices.Values(samples))
+	return samples[int(q*float64(len(samples)-1))]
 }
 
-func percentiles(all []time.Duration) string {
+func percentiles(samples []time.Duration) string {
 	text := "ms:"
-	for _, part := range []float64{0, 0.1, 0.5, 0.99} {
-		text += fmt.Sprintf("  p%02.0f %8.2f", part*100, quantile(all, part).Seconds()*1000)
+	for _, q := range []float64{0, 0.1, 0.5, 0.99} {
+		text += fmt.Sprintf("  p%02.0f %8.2f", q*100, quantile(samples, q).Seconds()*1000)
 	}
 	return text
 }

@@ -15,22 +15,23 @@ import (
 	"time"
 )
 
-// reaches tells whether packets of one host come to another one and back: a port that nobody listens at is refused at once.
+// reaches reports whether packets travel between two hosts in both directions. If they do, a connection to a closed port is refused
+// at once.
 func reaches(from, to *host) bool {
 	const timedOut = 124
-	var ended *exec.ExitError
-	err := from.do("timeout", "0.5", "bash", "-c", "true >/dev/tcp/"+to.address+"/9")
-	return errors.As(err, &ended) && ended.ExitCode() != timedOut
+	var exitErr *exec.ExitError
+	err := from.run("timeout", "0.5", "bash", "-c", "true >/dev/tcp/"+to.address+"/9")
+	return errors.As(err, &exitErr) && exitErr.ExitCode() != timedOut
 }
 
-// The network does what the nemeses ask of it, and is gone when the test is.
+// TestNetwork checks that network faults take effect and that the namespaces are removed when a test ends.
 func TestNetwork(t *testing.T) {
 	prefix := fmt.Sprintf("lictor-%d-", os.Getpid())
-	before := interfaces(t)
+	before := interfaceAddrs(t)
 	t.Run("hosts", func(t *testing.T) {
 		n := newNetwork(t)
 		a, b, c := n.addHost(t, "a"), n.addHost(t, "b"), n.addHost(t, "c")
-		if now := interfaces(t); !slices.Equal(now, before) {
+		if now := interfaceAddrs(t); !slices.Equal(now, before) {
 			t.Errorf("this namespace has the addresses %v, and had %v", now, before)
 		}
 		for _, pair := range [][2]*host{{a, b}, {b, c}, {c, a}} {
@@ -38,31 +39,31 @@ func TestNetwork(t *testing.T) {
 				t.Fatalf("%s does not reach %s", pair[0].name, pair[1].name)
 			}
 		}
-		if err := a.deafen(b); err != nil {
+		if err := a.dropFrom(b); err != nil {
 			t.Fatal(err)
 		}
 		if reaches(a, b) || !reaches(a, c) || !reaches(b, c) {
-			t.Error("a is deaf to b, and to b only")
+			t.Error("want only the traffic between a and b blocked")
 		}
 		if err := a.heal(); err != nil || !reaches(a, b) {
-			t.Error("a is healed", err)
+			t.Error("a cannot reach b after heal:", err)
 		}
-		for _, err := range []error{a.lose(b, 0.999), a.heal(), a.slow(), a.heal()} {
+		for _, err := range []error{a.dropFractionFrom(b, 0.999), a.heal(), a.slow(), a.heal()} {
 			if err != nil {
 				t.Error(err)
 			}
 		}
 		if _, err := n.dial(t.Context(), "tcp", a.address+":9"); !errors.Is(err, syscall.ECONNREFUSED) {
-			t.Errorf("from here to a: %v", err)
+			t.Errorf("dial a: got %v, want connection refused", err)
 		}
 	})
 	if left, _ := filepath.Glob("/run/netns/" + prefix + "*"); len(left) != 0 {
-		t.Errorf("left: %v", left)
+		t.Errorf("namespaces remain: %v", left)
 	}
 }
 
-// interfaces are the addresses of this process's own namespace.
-func interfaces(t *testing.T) (all []string) {
+// interfaceAddrs returns the addresses in this process's own network namespace.
+func interfaceAddrs(t *testing.T) (all []string) {
 	t.Helper()
 	addresses, err := net.InterfaceAddrs()
 	if err != nil {
@@ -74,7 +75,7 @@ func interfaces(t *testing.T) (all []string) {
 	return all
 }
 
-// What a run leaves that is killed together with its janitor is swept by the next one.
+// TestSweep checks that a run removes the namespaces and processes of an earlier run that was killed along with its janitor.
 func TestSweep(t *testing.T) {
 	dead := exec.Command("true")
 	if err := dead.Run(); err != nil {
@@ -82,22 +83,22 @@ func TestSweep(t *testing.T) {
 	}
 	prefix := fmt.Sprintf("lictor-%d-", dead.Process.Pid)
 	for _, name := range []string{"net", "s1"} {
-		command(t, "ip", "netns", "add", prefix+name)
+		mustRun(t, "ip", "netns", "add", prefix+name)
 	}
 	sleeper := exec.Command("ip", "netns", "exec", prefix+"s1", "sleep", "600")
 	if err := sleeper.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for begin := time.Now(); try("sh", "-c", "ip netns pids $1 | grep -q .", "pids", prefix+"s1") != nil; {
+	for begin := time.Now(); runCommand("sh", "-c", "ip netns pids $1 | grep -q .", "pids", prefix+"s1") != nil; {
 		if time.Since(begin) > 10*time.Second {
 			t.Fatal("no process in the namespace")
 		}
 	}
 	newNetwork(t)
 	if left, _ := filepath.Glob("/run/netns/" + prefix + "*"); len(left) != 0 {
-		t.Errorf("left: %v", left)
+		t.Errorf("namespaces remain: %v", left)
 	}
 	if err := sleeper.Wait(); err == nil {
-		t.Error("the process ends by itself")
+		t.Error("sweep did not kill the leftover process")
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// The kinds of operations.
+// Operation kinds.
 const (
 	put    = "put"
 	cas    = "cas"
@@ -17,42 +17,42 @@ const (
 	get    = "get"
 )
 
-// The modes of reads.
+// Read consistency modes.
 const (
-	consistent = "consistent"
-	byDefault  = "default"
-	stale      = "stale"
+	consistent  = "consistent"
+	defaultMode = "default"
+	stale       = "stale"
 )
 
-// The outcomes of operations.
+// Operation outcomes, as saved in history.json.
 const (
-	done    = "done"
-	open    = "open"    // it may have been carried out, or may be yet
-	refused = "refused" // it was not carried out and never will be
+	completed     = "done"
+	indeterminate = "open"    // may have been applied, or may be applied later
+	refused       = "refused" // was not applied and never will be
 )
 
-// An op is one operation as its client saw it.
+// An op is one operation as observed by its client.
 type op struct {
 	Client  int
 	Agent   string `json:",omitempty"`
-	Process int    `json:",omitempty"` // which process of the agent it was, counted from 1; 0 is not known
+	Process int    `json:",omitempty"` // the agent's process number, counting from 1; 0 if unknown
 	Kind    string
-	Mode    string `json:",omitempty"` // of a read
+	Mode    string `json:",omitempty"` // consistency mode of a read
 	Key     string
-	Value   string `json:",omitempty"` // what a put or cas writes, which no other does; what a get found, "" for nothing
-	Expect  uint64 `json:",omitempty"` // the index that a cas is for, 0 for a key that is not there
-	Call    int64  // when it began, in nanoseconds since the begin of the history
-	Return  int64  // when the answer was there
+	Value   string `json:",omitempty"` // the unique value that a put or cas writes, or the value that a get read ("" if absent)
+	Expect  uint64 `json:",omitempty"` // the index that a cas expects; 0 for an absent key
+	Call    int64  // start time, in nanoseconds since the start of the history
+	Return  int64  // response time, on the same scale
 	Outcome string
-	Swapped bool   `json:",omitempty"` // what a cas said
-	Modify  uint64 `json:",omitempty"` // ModifyIndex of what a get found
+	Swapped bool   `json:",omitempty"` // result of a cas
+	Modify  uint64 `json:",omitempty"` // ModifyIndex that a get read
 	Index   uint64 `json:",omitempty"` // X-Consul-Index of a get
-	Note    string `json:",omitempty"` // status or error of what was not done
+	Note    string `json:",omitempty"` // status or error of an operation that did not complete
 }
 
 func (o *op) writes() bool { return o.Kind != get }
 
-// A history is what all clients saw, in the order of the calls.
+// A history is the operations of all clients, ordered by call time.
 type history []op
 
 func (h history) sorted() history {
@@ -60,7 +60,7 @@ func (h history) sorted() history {
 	return h
 }
 
-// byKey takes a history apart.
+// byKey splits a history by key.
 func (h history) byKey() map[string]history {
 	all := map[string]history{}
 	for _, o := range h {
@@ -69,7 +69,7 @@ func (h history) byKey() map[string]history {
 	return all
 }
 
-// save writes a history, one operation a line.
+// save writes a history to file, one JSON operation per line.
 func (h history) save(file string) error {
 	f, err := os.Create(file)
 	if err != nil {
@@ -85,7 +85,7 @@ func (h history) save(file string) error {
 	return f.Close()
 }
 
-// loadHistory reads a history that was saved.
+// loadHistory reads a file written by save.
 func loadHistory(file string) (h history, err error) {
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -101,17 +101,17 @@ func loadHistory(file string) (h history, err error) {
 	return h, nil
 }
 
-// A deed is what a nemesis has done, from when to when, in nanoseconds since the begin of the history.
-type deed struct {
-	Begin, End int64
-	What       string
-	Error      string `json:",omitempty"`
+// An injectedFault records one fault injected by a nemesis. Times are in nanoseconds since the start of the history.
+type injectedFault struct {
+	Begin, End  int64
+	Description string `json:"What"`
+	Error       string `json:",omitempty"`
 }
 
-// pausesOf are the pauses among all deeds.
-func pausesOf(deeds []deed) (all []pause) {
-	for _, d := range deeds {
-		if strings.HasPrefix(d.What, "pause ") {
+// pausesOf returns the intervals of the pause faults.
+func pausesOf(injected []injectedFault) (all []pause) {
+	for _, d := range injected {
+		if strings.HasPrefix(d.Description, "pause ") {
 			all = append(all, pause{d.Begin, d.End})
 		}
 	}

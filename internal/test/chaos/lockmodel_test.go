@@ -11,39 +11,39 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// The kinds of operations on locks, besides put, which writes under a lock to a register beside it.
+// Lock operation kinds. In a lock history, put writes to the lock's register.
 const (
 	acquire = "acquire"
 	release = "release"
 )
 
-// A lockOp is one operation on a lock as its client saw it, whose outcome is known. Those that got no answer are left out:
-// their sessions are never used again, so nobody can tell whether they were carried out.
+// A lockOp is a lock operation with a known outcome, as observed by its client. Operations without a response are omitted: their
+// sessions are never used again, so their effect cannot be observed.
 type lockOp struct {
 	Client  int
 	Kind    string
 	Key     string
 	Session string
-	Call    int64 // in nanoseconds since the begin of the history
+	Call    int64 // nanoseconds since the start of the history
 	Return  int64
-	Granted bool   // the lock was got or given up, the register was written
-	Create  uint64 `json:",omitempty"` // CreateIndex of the lock as a put found it
-	Locks   uint64 `json:",omitempty"` // LockIndex of it
+	Granted bool   // whether the acquire, release or write succeeded
+	Create  uint64 `json:",omitempty"` // CreateIndex of the lock, as read by a put
+	Locks   uint64 `json:",omitempty"` // LockIndex of the lock, as read by a put
 	Modify  uint64 `json:",omitempty"` // ModifyIndex of the register
 }
 
-// fence is what orders the holders of a lock.
+// fence returns the fencing token, which orders the holders of a lock.
 func (o *lockOp) fence() [2]uint64 { return [2]uint64{o.Create, o.Locks} }
 
-// A lockState is a lock between two steps.
+// A lockState is the model's state of one lock.
 type lockState struct {
 	holder string    // "" if there is none
-	fence  [2]uint64 // of the last holder that has written
-	writer string    // who that was
+	fence  [2]uint64 // fencing token of the last holder that wrote
+	writer string    // session of that holder
 }
 
-// lockModel is what a lock does. Sessions may end at any time, so whoever asks may get the lock; but who has lost it has lost
-// it for good.
+// lockModel is the Porcupine model of a lock. A session can be invalidated at any time, so any acquire may succeed, but a session
+// that has lost the lock cannot use it again.
 var lockModel = porcupine.Model{
 	Init: func() any { return lockState{} },
 	Step: func(state, input, _ any) (bool, any) {
@@ -51,9 +51,9 @@ var lockModel = porcupine.Model{
 		switch {
 		case o.Kind == acquire && o.Granted:
 			s.holder = o.Session
-		case o.Kind == acquire: // somebody has it, or a lock delay is not over
+		case o.Kind == acquire: // the lock is held, or a lock delay is in effect
 		case !o.Granted && s.holder == o.Session:
-			s.holder = "" // its session has ended
+			s.holder = "" // the session was invalidated
 		case !o.Granted:
 		case s.holder != o.Session:
 			return false, s
@@ -75,8 +75,8 @@ var lockModel = porcupine.Model{
 	DescribeState: func(state any) string { return fmt.Sprintf("%+v", state.(lockState)) },
 }
 
-// examineLocks checks that each lock has one holder at a time, in the time of the clients and in the order of the log.
-func examineLocks(all []lockOp) (faults []fault) {
+// checkLocks checks that each lock has at most one holder at a time, both in real time and in Raft log order.
+func checkLocks(all []lockOp) (violations []violation) {
 	keys := map[string][]lockOp{}
 	for _, o := range all {
 		keys[o.Key] = append(keys[o.Key], o)
@@ -87,20 +87,21 @@ func examineLocks(all []lockOp) (faults []fault) {
 			o := &keys[key][i]
 			ops = append(ops, porcupine.Operation{ClientId: o.Client, Input: o, Call: o.Call, Return: o.Return})
 		}
-		result, info := porcupine.CheckOperationsVerbose(lockModel, ops, patience)
+		result, info := porcupine.CheckOperationsVerbose(lockModel, ops, checkTimeout)
 		switch result {
 		case porcupine.Illegal:
-			faults = append(faults, fault{Key: key, Text: "more than one holder", info: &info})
+			violations = append(violations, violation{Key: key, Text: "more than one holder", info: &info})
 		case porcupine.Unknown:
-			faults = append(faults, fault{Key: key, Text: fmt.Sprintf("not decided within %s", patience), info: &info})
+			violations = append(violations, violation{Key: key, Text: fmt.Sprintf("check timed out after %s", checkTimeout), info: &info})
 		}
-		faults = append(faults, logged(key, keys[key])...)
+		violations = append(violations, checkLogOrder(key, keys[key])...)
 	}
-	return faults
+	return violations
 }
 
-// logged: in the order of the log, which the register's ModifyIndex tells, a lock passes on and never back.
-func logged(key string, all []lockOp) (faults []fault) {
+// checkLogOrder checks that in Raft log order, given by the register's ModifyIndex, the fencing token increases when the holder
+// changes and is constant otherwise.
+func checkLogOrder(key string, all []lockOp) (violations []violation) {
 	all = slices.DeleteFunc(slices.Clone(all), func(o lockOp) bool { return o.Kind != put || !o.Granted })
 	slices.SortFunc(all, func(a, b lockOp) int { return cmp.Compare(a.Modify, b.Modify) })
 	for i := range all {
@@ -109,41 +110,41 @@ func logged(key string, all []lockOp) (faults []fault) {
 		}
 		last, next := all[i-1].fence(), all[i].fence()
 		if order := slices.Compare(next[:], last[:]); order < 0 || (order == 0) != (all[i].Session == all[i-1].Session) {
-			faults = append(faults, fault{Key: key, Text: fmt.Sprintf("%s wrote at %d with fence %v after %s at %d with %v",
+			violations = append(violations, violation{Key: key, Text: fmt.Sprintf("%s wrote at %d with fence %v after %s at %d with %v",
 				all[i].Session, all[i].Modify, next, all[i-1].Session, all[i-1].Modify, last)})
 		}
 	}
-	return faults
+	return violations
 }
 
-// What can be true of locks passes, and what cannot does not.
+// TestLockModel checks that valid lock histories pass and invalid ones fail.
 func TestLockModel(t *testing.T) {
 	at := func(time int64, kind, session string, granted bool, locks uint64) lockOp {
 		return lockOp{Client: int(session[0]), Kind: kind, Key: "k", Session: session, Call: 10 * time, Return: 10*time + 15,
 			Granted: granted, Create: 1, Locks: locks, Modify: uint64(time)}
 	}
-	for _, x := range []struct {
+	for _, tc := range []struct {
 		name string
 		all  []lockOp
 		want string
 	}{
-		{"passed on", []lockOp{at(1, acquire, "a", true, 0), at(3, put, "a", true, 1), at(5, release, "a", true, 0),
+		{"released and reacquired", []lockOp{at(1, acquire, "a", true, 0), at(3, put, "a", true, 1), at(5, release, "a", true, 0),
 			at(7, acquire, "b", true, 0), at(9, put, "b", true, 2), at(11, put, "a", false, 0)}, ""},
 		{"lost", []lockOp{at(1, acquire, "a", true, 0), at(3, put, "a", true, 1), at(5, acquire, "b", true, 0),
 			at(7, put, "b", true, 2), at(9, put, "a", false, 0), at(11, release, "a", false, 0)}, ""},
-		{"just in time", []lockOp{at(1, acquire, "a", true, 0), at(4, acquire, "b", true, 0), at(5, put, "a", true, 1), at(7, put, "b", true, 2)}, ""},
+		{"write concurrent with the next acquire", []lockOp{at(1, acquire, "a", true, 0), at(4, acquire, "b", true, 0), at(5, put, "a", true, 1), at(7, put, "b", true, 2)}, ""},
 		{"two holders", []lockOp{at(1, acquire, "a", true, 0), at(3, acquire, "b", true, 0), at(5, put, "b", true, 2), at(7, put, "a", true, 2)}, "more than one holder"},
-		{"back from the dead", []lockOp{at(1, acquire, "a", true, 0), at(3, put, "a", false, 0), at(5, put, "a", true, 1)}, "more than one holder"},
-		{"the same fence", []lockOp{at(1, acquire, "a", true, 0), at(3, put, "a", true, 1), at(5, acquire, "b", true, 0), at(7, put, "b", true, 1)}, "more than one holder"},
-		{"back in the log", []lockOp{at(1, acquire, "a", true, 0), at(3, put, "a", true, 2), at(4, acquire, "b", true, 0), at(2, put, "b", true, 3)}, "after b at 2"},
+		{"write after losing the lock", []lockOp{at(1, acquire, "a", true, 0), at(3, put, "a", false, 0), at(5, put, "a", true, 1)}, "more than one holder"},
+		{"reused fencing token", []lockOp{at(1, acquire, "a", true, 0), at(3, put, "a", true, 1), at(5, acquire, "b", true, 0), at(7, put, "b", true, 1)}, "more than one holder"},
+		{"fencing token decreases in log order", []lockOp{at(1, acquire, "a", true, 0), at(3, put, "a", true, 2), at(4, acquire, "b", true, 0), at(2, put, "b", true, 3)}, "after b at 2"},
 	} {
-		t.Run(x.name, func(t *testing.T) {
+		t.Run(tc.name, func(t *testing.T) {
 			var texts []string
-			for _, f := range examineLocks(x.all) {
+			for _, f := range checkLocks(tc.all) {
 				texts = append(texts, f.Text)
 			}
-			if got := strings.Join(texts, "; "); x.want == "" && got != "" || !strings.Contains(got, x.want) {
-				t.Errorf("got %q, want %q", got, x.want)
+			if got := strings.Join(texts, "; "); tc.want == "" && got != "" || !strings.Contains(got, tc.want) {
+				t.Errorf("got %q, want %q", got, tc.want)
 			}
 		})
 	}

@@ -6,29 +6,29 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// The model is one key. Each value is written by one operation only, so it stands for its ModifyIndex, too, as far as a
-// read has shown which one it had.
+// A step is an operation in the Porcupine model of one key. Each value is written by exactly one operation, so a value identifies
+// its ModifyIndex once a read has observed it.
 //
-// An open write that a read has shown took effect before that read ended. One that none has shown can matter in one way
-// only: it explains, once, why a cas failed or a key is not there. To leave those out, and let the steps that need an
-// explanation use them up, keeps Porcupine's search short: with them it would try each at every point to the end.
+// An indeterminate write that a read observed took effect before that read returned. An unobserved one matters in only one way: it
+// can explain, once, a failed cas or an absent key. Unobserved writes are therefore left out of the history and consumed by the
+// steps that need them. Otherwise Porcupine would try each one at every point up to the end of the history.
 type step struct {
 	*op
-	expect  string // the value that a cas is for
-	index   uint64 // ModifyIndex of what it wrote; 0 if no read has shown it
-	puts    int    // open puts that no read has shown and that began before this ended
-	deletes int    // the same of deletes
-	swapped bool   // there is such a cas with the same expectation
+	expect  string // the value that a cas expects
+	index   uint64 // ModifyIndex of the value written; 0 if no read observed it
+	puts    int    // number of unobserved indeterminate puts that started before this step returned
+	deletes int    // likewise for deletes
+	swapped bool   // whether there is such a cas with the same expected index
 }
 
-// A register is the state of a key.
+// A register is the model's state of a key.
 type register struct {
-	value         string // "" is a key that is not there, unshown some value
-	index         uint64 // no later write has a lower one
-	puts, deletes int    // open writes that were used up
+	value         string // "" if the key is absent; unobserved if the value is unknown
+	index         uint64 // lower bound for the index of later writes
+	puts, deletes int    // number of indeterminate writes consumed
 }
 
-const unshown = "?"
+const unobserved = "?"
 
 func (r register) write(s *step, value string) []any {
 	if s.index != 0 {
@@ -41,16 +41,16 @@ func (r register) write(s *step, value string) []any {
 	return []any{r}
 }
 
-// deleted is the register after an open delete.
+// deleted returns the register after consuming an indeterminate delete, and reports whether that is possible.
 func (r register) deleted(s *step) (register, bool) {
 	ok := r.value != "" && r.deletes < s.deletes
 	r.value, r.deletes = "", r.deletes+1
 	return r, ok
 }
 
-// apply is what the key may be after a step; nothing if the step cannot have happened.
+// apply returns the possible states after a step, or nil if the step is impossible.
 func (r register) apply(s *step) []any {
-	hits := r.value == s.expect
+	matches := r.value == s.expect
 	switch {
 	case s.Kind == put:
 		return r.write(s, s.Value)
@@ -63,9 +63,9 @@ func (r register) apply(s *step) []any {
 			return []any{d}
 		}
 		return nil
-	case s.Outcome == done && !s.Swapped:
-		return r.fail(s, hits)
-	case hits:
+	case s.Outcome == completed && !s.Swapped:
+		return r.failCAS(s, matches)
+	case matches:
 		return r.write(s, s.Value)
 	}
 	if d, ok := r.deleted(s); ok && s.expect == "" {
@@ -74,16 +74,16 @@ func (r register) apply(s *step) []any {
 	return nil
 }
 
-// fail is a cas that found something else than it was for.
-func (r register) fail(s *step, hits bool) (next []any) {
-	if !hits {
+// failCAS returns the possible states after a cas that reported a mismatch.
+func (r register) failCAS(s *step, matches bool) (next []any) {
+	if !matches {
 		return []any{r}
 	}
 	if d, ok := r.deleted(s); ok {
 		next = append(next, d)
 	}
 	other := r
-	other.value = unshown
+	other.value = unobserved
 	if s.swapped {
 		next = append(next, other)
 	}
@@ -108,46 +108,46 @@ func (s *step) String() string {
 	case get:
 		text = fmt.Sprintf("get = %q @%d", s.Value, s.Modify)
 	}
-	if s.Outcome == open {
+	if s.Outcome == indeterminate {
 		text += " open"
 	}
 	return text + " at " + s.Agent
 }
 
-// operations brings the writes to one key, and the reads of one mode, into Porcupine's form, which has the whole step as
-// its input and no output.
+// operations converts one key's writes, and its reads in the given mode, to Porcupine operations. The input is the whole step and
+// there is no output.
 func operations(h history, mode string) []porcupine.Operation {
-	reads := shown(h)
+	reads := observe(h)
 	var all []porcupine.Operation
-	var hidden history // open writes that no read has shown
+	var hidden history // indeterminate writes that no read observed
 	for i := range h {
 		o := &h[i]
-		if o.Outcome == refused || !o.writes() && (o.Mode != mode || o.Outcome != done) {
+		if o.Outcome == refused || !o.writes() && (o.Mode != mode || o.Outcome != completed) {
 			continue
 		}
 		s, end := &step{op: o}, o.Return
 		if o.Kind == cas && o.Expect != 0 {
 			s.expect = reads.value[o.Expect]
 		}
-		if by, ok := reads.by[o.Value]; ok && o.writes() && o.Value != "" {
-			s.index = by.Modify
-			if o.Outcome == open {
-				end = by.Return
+		if read, ok := reads.firstRead[o.Value]; ok && o.writes() && o.Value != "" {
+			s.index = read.Modify
+			if o.Outcome == indeterminate {
+				end = read.Return
 			}
-		} else if o.Outcome == open {
+		} else if o.Outcome == indeterminate {
 			hidden = append(hidden, *o)
 			continue
 		}
 		all = append(all, porcupine.Operation{ClientId: o.Client, Input: s, Call: o.Call, Return: end})
 	}
 	for _, o := range all {
-		explain(o.Input.(*step), o.Return, hidden)
+		countHiddenWrites(o.Input.(*step), o.Return, hidden)
 	}
 	return all
 }
 
-// explain notes which open writes may have come before the end of a step.
-func explain(s *step, end int64, hidden history) {
+// countHiddenWrites records in s the hidden writes that started before end.
+func countHiddenWrites(s *step, end int64, hidden history) {
 	for i := range hidden {
 		o := &hidden[i]
 		switch {
@@ -162,21 +162,21 @@ func explain(s *step, end int64, hidden history) {
 	}
 }
 
-// A showing is what the reads of a key found.
-type showing struct {
-	value map[uint64]string // of each index
-	by    map[string]op     // the read that was the first to have shown a value
+// observations holds the results of the reads of one key.
+type observations struct {
+	value     map[uint64]string // value at each ModifyIndex
+	firstRead map[string]op     // the first read to return each value
 }
 
-func shown(h history) showing {
-	s := showing{map[uint64]string{}, map[string]op{}}
+func observe(h history) observations {
+	s := observations{map[uint64]string{}, map[string]op{}}
 	for _, o := range h {
-		if o.Kind != get || o.Outcome != done || o.Value == "" {
+		if o.Kind != get || o.Outcome != completed || o.Value == "" {
 			continue
 		}
 		s.value[o.Modify] = o.Value
-		if first, ok := s.by[o.Value]; !ok || o.Return < first.Return {
-			s.by[o.Value] = o
+		if first, ok := s.firstRead[o.Value]; !ok || o.Return < first.Return {
+			s.firstRead[o.Value] = o
 		}
 	}
 	return s

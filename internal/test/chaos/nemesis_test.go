@@ -12,31 +12,29 @@ import (
 	"time"
 )
 
-// A nemesis is one kind of harm: begin does it to a server and returns what it has done and how to undo it. The leader is
-// the victim of every second.
+// A nemesis injects one kind of fault. begin applies it to the victim and returns a description and a function that undoes it.
 type nemesis struct {
 	name   string
 	weight int
-	begin  func(c *cluster, victim *agent, random *rand.Rand) (what string, undo func() error, err error)
+	begin  func(c *cluster, victim *agent, random *rand.Rand) (desc string, undo func() error, err error)
 }
 
-// nemeses is the list of all.
 var nemeses = []nemesis{
 	{"isolate", 3, isolate},
-	{"deafen", 2, deafen},
-	{"mute", 2, mute},
-	{"part two", 2, partTwo},
-	{"pause", 4, stop},
+	{"drop inbound", 2, dropInbound},
+	{"drop outbound", 2, dropOutbound},
+	{"partition pair", 2, partitionPair},
+	{"pause", 4, pauseServer},
 	{"kill", 4, kill},
 	{"kill all", 1, killAll},
 	{"transfer", 3, transfer},
-	{"lose", 2, lose},
+	{"packet loss", 2, packetLoss},
 	{"slow", 1, slow},
 	{"reset", 3, reset},
 	{"proxy", 2, restartProxy},
 }
 
-// others are all agents but one.
+// others returns all agents except victim.
 func (c *cluster) others(victim *agent) (all []*agent) {
 	for _, a := range c.all() {
 		if a != victim {
@@ -46,9 +44,9 @@ func (c *cluster) others(victim *agent) (all []*agent) {
 	return all
 }
 
-// cut deafens agents to each other and returns how to heal all.
-func (c *cluster) cut(pairs func(yield func(listener, speaker *agent))) (undo func() error, err error) {
-	pairs(func(listener, speaker *agent) { err = errors.Join(err, listener.deafen(speaker.host)) })
+// cut drops the packets from src to dst for each pair, and returns a function that heals the network.
+func (c *cluster) cut(pairs func(yield func(dst, src *agent))) (undo func() error, err error) {
+	pairs(func(dst, src *agent) { err = errors.Join(err, dst.dropFrom(src.host)) })
 	return c.heal, err
 }
 
@@ -59,7 +57,7 @@ func (c *cluster) heal() (err error) {
 	return err
 }
 
-// isolate cuts a server from all other agents, and not from the clients.
+// isolate partitions a server from all other agents. The test's clients can still reach it.
 func isolate(c *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
 	undo, err := c.cut(func(yield func(a, b *agent)) {
 		for _, o := range c.others(victim) {
@@ -70,43 +68,43 @@ func isolate(c *cluster, victim *agent, _ *rand.Rand) (string, func() error, err
 	return "isolate " + victim.name, undo, err
 }
 
-// deafen lets a server hear nothing of the others, which hear it.
-func deafen(c *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
+// dropInbound drops the packets that other agents send to a server.
+func dropInbound(c *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
 	undo, err := c.cut(func(yield func(a, b *agent)) {
 		for _, o := range c.others(victim) {
 			yield(victim, o)
 		}
 	})
-	return "deafen " + victim.name, undo, err
+	return "drop-inbound " + victim.name, undo, err
 }
 
-// mute lets the others hear nothing of a server, which hears them.
-func mute(c *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
+// dropOutbound drops the packets that a server sends to other agents.
+func dropOutbound(c *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
 	undo, err := c.cut(func(yield func(a, b *agent)) {
 		for _, o := range c.others(victim) {
 			yield(o, victim)
 		}
 	})
-	return "mute " + victim.name, undo, err
+	return "drop-outbound " + victim.name, undo, err
 }
 
-// partTwo cuts a server from one other, so that the third hears both; the client agent may be with either.
-func partTwo(c *cluster, victim *agent, random *rand.Rand) (string, func() error, error) {
+// partitionPair partitions a server from one other agent, which may be the client agent. The remaining agents still reach both.
+func partitionPair(c *cluster, victim *agent, random *rand.Rand) (string, func() error, error) {
 	others := c.others(victim)
 	other := others[random.IntN(len(others))]
 	undo, err := c.cut(func(yield func(a, b *agent)) {
 		yield(victim, other)
 		yield(other, victim)
 	})
-	return fmt.Sprintf("part %s and %s", victim.name, other.name), undo, err
+	return fmt.Sprintf("partition %s and %s", victim.name, other.name), undo, err
 }
 
-// stop stops a server in the middle of whatever it does.
-func stop(_ *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
+// pauseServer stops a server with SIGSTOP.
+func pauseServer(_ *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
 	return "pause " + victim.name, func() error { return victim.signal(syscall.SIGCONT) }, victim.signal(syscall.SIGSTOP)
 }
 
-// kill kills a server, or now and then the client agent.
+// kill kills a server or, one time in eight, the client agent.
 func kill(c *cluster, victim *agent, random *rand.Rand) (string, func() error, error) {
 	if random.IntN(8) == 0 {
 		victim = c.client
@@ -128,28 +126,28 @@ func killAll(c *cluster, _ *agent, _ *rand.Rand) (string, func() error, error) {
 	}, nil
 }
 
-// transfer asks the leader to hand over.
+// transfer requests a leadership transfer.
 func transfer(c *cluster, _ *agent, _ *rand.Rand) (string, func() error, error) {
-	nothing := func() error { return nil }
+	noop := func() error { return nil }
 	l := c.leader()
 	if l == nil {
-		return "transfer: nobody leads", nothing, nil
+		return "transfer: no leader", noop, nil
 	}
 	status, body, err := c.call("POST", l.url()+"/v1/operator/raft/transfer-leader", "")
-	return fmt.Sprintf("transfer from %s: %d %s %v", l.name, status, body, err), nothing, nil
+	return fmt.Sprintf("transfer from %s: %d %s %v", l.name, status, body, err), noop, nil
 }
 
-// lose lets a server and the others lose a part of what they send each other.
-func lose(c *cluster, victim *agent, random *rand.Rand) (string, func() error, error) {
-	part := 0.05 + random.Float64()/2
+// packetLoss drops a random fraction of the packets between a server and the other agents.
+func packetLoss(c *cluster, victim *agent, random *rand.Rand) (string, func() error, error) {
+	fraction := 0.05 + random.Float64()/2
 	var err error
 	for _, o := range c.others(victim) {
-		err = errors.Join(err, victim.lose(o.host, part), o.lose(victim.host, part))
+		err = errors.Join(err, victim.dropFractionFrom(o.host, fraction), o.dropFractionFrom(victim.host, fraction))
 	}
-	return fmt.Sprintf("%s loses %.0f%%", victim.name, 100*part), c.heal, err
+	return fmt.Sprintf("%s loses %.0f%%", victim.name, 100*fraction), c.heal, err
 }
 
-// slow makes what a server sends late.
+// slow delays a server's outgoing packets.
 func slow(c *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
 	return "slow " + victim.name, c.heal, victim.slow()
 }
@@ -160,7 +158,7 @@ func reset(c *cluster, victim *agent, _ *rand.Rand) (string, func() error, error
 	for _, o := range c.others(victim) {
 		sources = append(sources, o.address)
 	}
-	err := victim.do("iptables", "-w", "-A", "INPUT", "-s", strings.Join(sources, ","), "-p", "tcp", "-j", "REJECT", "--reject-with", "tcp-reset")
+	err := victim.run("iptables", "-w", "-A", "INPUT", "-s", strings.Join(sources, ","), "-p", "tcp", "-j", "REJECT", "--reject-with", "tcp-reset")
 	return "reset " + victim.name, c.heal, err
 }
 
@@ -196,32 +194,33 @@ func pick(random *rand.Rand) nemesis {
 	panic("weights do not add up")
 }
 
-// harm does harm until ctx ends, and calms down in between. It returns what it has done, when all of it is undone. since
-// gives the time of the history.
-func harm(ctx context.Context, c *cluster, random *rand.Rand, since func() int64) (deeds []deed) {
-	between := func(least, most time.Duration) {
+// injectFaults injects random faults, with quiet intervals between them, until ctx is done. At least half of the time it targets
+// the leader, if there is one. It returns the faults after undoing the last one. elapsed returns the time since the start of the
+// history.
+func injectFaults(ctx context.Context, c *cluster, random *rand.Rand, elapsed func() int64) (injected []injectedFault) {
+	sleepBetween := func(lo, hi time.Duration) {
 		select {
 		case <-ctx.Done():
-		case <-time.After(least + time.Duration(random.Int64N(int64(most-least)))):
+		case <-time.After(lo + time.Duration(random.Int64N(int64(hi-lo)))):
 		}
 	}
-	for between(500*time.Millisecond, 3*time.Second); ctx.Err() == nil; between(500*time.Millisecond, 4*time.Second) {
+	for sleepBetween(500*time.Millisecond, 3*time.Second); ctx.Err() == nil; sleepBetween(500*time.Millisecond, 4*time.Second) {
 		victim := c.servers[random.IntN(len(c.servers))]
 		if l := c.leader(); random.IntN(2) == 0 && l != nil {
 			victim = l
 		}
 		n := pick(random)
-		d := deed{Begin: since()}
-		what, undo, err := n.begin(c, victim, random)
+		d := injectedFault{Begin: elapsed()}
+		desc, undo, err := n.begin(c, victim, random)
 		if err == nil {
-			between(500*time.Millisecond, 6*time.Second)
+			sleepBetween(500*time.Millisecond, 6*time.Second)
 		}
 		err = errors.Join(err, undo())
-		d.What, d.End = what, since()
+		d.Description, d.End = desc, elapsed()
 		if err != nil {
 			d.Error = err.Error()
 		}
-		deeds = append(deeds, d)
+		injected = append(injected, d)
 	}
-	return deeds
+	return injected
 }

@@ -16,14 +16,14 @@ type proxy struct {
 	namespace   *os.File
 	front, back string
 	cancel      context.CancelFunc
-	running     sync.WaitGroup // ended by stop
+	running     sync.WaitGroup // stop waits for these goroutines
 }
 
 // newProxy starts a proxy on a host and changes the agent's configuration to listen behind it.
 func newProxy(t *testing.T, h *host, config map[string]any) *proxy {
 	t.Helper()
 	config["bind_addr"], config["serf_lan"], config["advertise_addr"] = "127.0.0.1", h.address, h.address
-	p := &proxy{namespace: namespace(t, h.namespace), front: h.address + ":8300", back: "127.0.0.1:8300"}
+	p := &proxy{namespace: openNamespace(t, h.namespace), front: h.address + ":8300", back: "127.0.0.1:8300"}
 	if err := p.start(); err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func newProxy(t *testing.T, h *host, config map[string]any) *proxy {
 
 func (p *proxy) start() error {
 	var listener net.Listener
-	err := within(p.namespace, func() (err error) {
+	err := inNamespace(p.namespace, func() (err error) {
 		listener, err = net.Listen("tcp", p.front)
 		return err
 	})

@@ -17,51 +17,51 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A wan carries packets between the sites of a network, late and not all of them. Not every kernel has netem, so this process does it:
-// a host has a TUN device to which the addresses of hosts at other sites are routed.
+// A wan forwards packets between sites with simulated delay and loss. Not every kernel has netem, so this process does the
+// forwarding: each host has a TUN device to which the addresses of other sites are routed.
 //
 //	s1: wan0 ---- \                       / ---- wan0: s2
-//	               this process: late, lost
+//	               this process: delay, loss
 //	s1: eth0 ---- \                       / ---- eth0: s2
 //	               br0: to the test, and between hosts of one site
 type wan struct {
 	ports map[netip.Addr]*port
 
-	mu    sync.Mutex      // guards what follows
-	links map[[2]int]link // by the sites, the lower first
+	mu    sync.Mutex      // guards links
+	links map[[2]int]link // keyed by site numbers, the lower first
 }
 
-// A link is how two sites are joined.
+// A link describes the connection between two sites.
 type link struct {
 	delay time.Duration // one way
-	loss  float64       // the part of packets that is lost
+	loss  float64       // fraction of packets dropped
 	cut   bool
 }
 
-// A port is where a host meets the wan.
+// A port attaches a host to the WAN.
 type port struct {
 	host   *host
 	site   int
 	device *os.File
-	queues map[netip.Addr]chan parcel // of what it has sent, by whom it is for
+	queues map[netip.Addr]chan delayedPacket // outgoing packets by destination
 }
 
-// A parcel is a packet under way.
-type parcel struct {
+// A delayedPacket is a packet in flight.
+type delayedPacket struct {
 	due    time.Time
 	packet []byte
 }
 
-// underWay bounds the packets under way from one host to another.
-const underWay = 4096
+// maxInFlight limits the packets in flight from one host to another.
+const maxInFlight = 4096
 
-// newWAN joins hosts at sites by links without delay.
+// newWAN connects the sites, numbered from 1, with links that have no delay or loss.
 func newWAN(t *testing.T, sites ...[]*host) *wan {
 	t.Helper()
 	w := &wan{ports: map[netip.Addr]*port{}, links: map[[2]int]link{}}
 	for i, hosts := range sites {
 		for _, h := range hosts {
-			w.ports[netip.MustParseAddr(h.address)] = &port{host: h, site: i + 1, device: tunnel(t, h), queues: map[netip.Addr]chan parcel{}}
+			w.ports[netip.MustParseAddr(h.address)] = &port{host: h, site: i + 1, device: newTUN(t, h), queues: map[netip.Addr]chan delayedPacket{}}
 		}
 	}
 	var running sync.WaitGroup
@@ -71,24 +71,24 @@ func newWAN(t *testing.T, sites ...[]*host) *wan {
 			if from.site == to.site {
 				continue
 			}
-			inside(t, from.host.namespace, "ip", "route", "add", address.String(), "dev", "wan0", "src", from.host.address)
-			queue := make(chan parcel, underWay)
+			mustRunIn(t, from.host.namespace, "ip", "route", "add", address.String(), "dev", "wan0", "src", from.host.address)
+			queue := make(chan delayedPacket, maxInFlight)
 			from.queues[address] = queue
 			running.Go(func() { deliver(to.device, queue) })
 		}
 	}
 	for _, p := range w.ports {
-		running.Go(func() { w.carry(p) })
+		running.Go(func() { w.route(p) })
 		t.Cleanup(func() { _ = p.device.Close() })
 	}
 	return w
 }
 
-// tunnel makes the device wan0 at a host.
-func tunnel(t *testing.T, h *host) *os.File {
+// newTUN creates the device wan0 on a host.
+func newTUN(t *testing.T, h *host) *os.File {
 	t.Helper()
 	var fd int
-	err := within(namespace(t, h.namespace), func() (err error) {
+	err := inNamespace(openNamespace(t, h.namespace), func() (err error) {
 		if fd, err = unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0); err != nil {
 			return err
 		}
@@ -102,12 +102,12 @@ func tunnel(t *testing.T, h *host) *os.File {
 	if err != nil {
 		t.Fatalf("make a TUN device at %s: %v", h.name, err)
 	}
-	inside(t, h.namespace, "ip", "link", "set", "wan0", "up", "mtu", "1500")
+	mustRunIn(t, h.namespace, "ip", "link", "set", "wan0", "up", "mtu", "1500")
 	return os.NewFile(uintptr(fd), "wan0")
 }
 
-// carry takes what a host sends until its device is closed.
-func (w *wan) carry(from *port) {
+// route queues a host's outgoing packets for delivery until its device is closed.
+func (w *wan) route(from *port) {
 	defer func() {
 		for _, queue := range from.queues {
 			close(queue)
@@ -121,7 +121,7 @@ func (w *wan) carry(from *port) {
 		}
 		packet := buf[:n]
 		if n < 20 || packet[0]>>4 != 4 {
-			continue // IPv6, which nobody asked for
+			continue // not IPv4
 		}
 		address := netip.AddrFrom4([4]byte(packet[16:20]))
 		queue := from.queues[address]
@@ -133,15 +133,15 @@ func (w *wan) carry(from *port) {
 			continue
 		}
 		select {
-		case queue <- parcel{time.Now().Add(l.delay), append([]byte(nil), packet...)}:
-		default: // as a full queue does
+		case queue <- delayedPacket{time.Now().Add(l.delay), append([]byte(nil), packet...)}:
+		default: // the queue is full, so drop the packet
 		}
 	}
 }
 
-// deliver gives packets to a host when they are due, until there are no more. It sleeps in the kernel, whose clocks are finer than
-// those of the runtime.
-func deliver(to io.Writer, queue <-chan parcel) {
+// deliver writes each packet when it is due, until queue is closed. It uses nanosleep, which is more precise than the runtime's
+// timers.
+func deliver(to io.Writer, queue <-chan delayedPacket) {
 	for p := range queue {
 		for left := time.Until(p.due); left > 0; left = time.Until(p.due) {
 			pause := unix.NsecToTimespec(int64(left))
@@ -149,7 +149,7 @@ func deliver(to io.Writer, queue <-chan parcel) {
 				panic(err)
 			}
 		}
-		_, _ = to.Write(p.packet) // a device that is gone loses it
+		_, _ = to.Write(p.packet) // the packet is dropped if the device is closed
 	}
 }
 
@@ -161,15 +161,15 @@ func (w *wan) link(a, b int) link {
 	return w.links[pair(a, b)]
 }
 
-// join sets the link between two sites.
-func (w *wan) join(a, b int, l link) {
+// setLink configures the link between two sites.
+func (w *wan) setLink(a, b int, l link) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.links[pair(a, b)] = l
 }
 
-// part cuts the link between two sites, or mends it.
-func (w *wan) part(a, b int, cut bool) {
+// setCut cuts or restores the link between two sites.
+func (w *wan) setCut(a, b int, cut bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l := w.links[pair(a, b)]
@@ -177,11 +177,11 @@ func (w *wan) part(a, b int, cut bool) {
 	w.links[pair(a, b)] = l
 }
 
-// roundTrips measures some round trips of a byte over TCP between two hosts.
-func (w *wan) roundTrips(t *testing.T, from, to *host, number int) (all []time.Duration) {
+// roundTrips times count one-byte TCP round trips between two hosts.
+func (w *wan) roundTrips(t *testing.T, from, to *host, count int) (all []time.Duration) {
 	t.Helper()
 	var l net.Listener
-	err := within(namespace(t, to.namespace), func() (err error) {
+	err := inNamespace(openNamespace(t, to.namespace), func() (err error) {
 		l, err = net.Listen("tcp", to.address+":0")
 		return err
 	})
@@ -200,50 +200,50 @@ func (w *wan) roundTrips(t *testing.T, from, to *host, number int) (all []time.D
 		_, _ = io.Copy(c, struct{ io.Reader }{c})
 	})
 	var conn net.Conn
-	if err := within(namespace(t, from.namespace), func() (err error) {
+	if err := inNamespace(openNamespace(t, from.namespace), func() (err error) {
 		conn, err = net.DialTimeout("tcp", l.Addr().String(), 10*time.Second)
 		return err
 	}); err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	for range number {
-		begun := time.Now()
+	for range count {
+		start := time.Now()
 		if _, err := conn.Write([]byte{1}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := io.ReadFull(conn, make([]byte, 1)); err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, time.Since(begun))
+		all = append(all, time.Since(start))
 	}
 	return all
 }
 
-// The wan is as late as it is told, loses what it is told, and can be cut.
+// TestNetworkWAN checks that the simulated WAN applies delay, loss and link cuts.
 func TestNetworkWAN(t *testing.T) {
 	n := newNetwork(t)
 	a, b, c := n.addHost(t, "a"), n.addHost(t, "b"), n.addHost(t, "c")
 	w := newWAN(t, []*host{a}, []*host{b}, []*host{c})
 	const delay = 20 * time.Millisecond
-	w.join(1, 2, link{delay: delay})
+	w.setLink(1, 2, link{delay: delay})
 	if times := w.roundTrips(t, a, b, 20); slices.Min(times) < 2*delay {
 		t.Errorf("round trips over a delay of %s each way: %v", delay, times)
 	}
 	if times := w.roundTrips(t, a, c, 20); slices.Min(times) >= delay {
 		t.Errorf("round trips without a delay: %v", times)
 	}
-	w.join(1, 2, link{loss: 0.1})
+	w.setLink(1, 2, link{loss: 0.1})
 	times := w.roundTrips(t, a, b, 40)
 	if slices.Max(times) < 100*time.Millisecond {
-		t.Errorf("nothing is sent again where a tenth is lost: %v", times)
+		t.Errorf("no retransmission at 10%% packet loss: %v", times)
 	}
-	w.part(1, 2, true)
+	w.setCut(1, 2, true)
 	if reaches(a, b) || !reaches(a, c) || !reaches(b, c) {
-		t.Error("a and b are apart, and they alone")
+		t.Error("want only the link between a and b cut")
 	}
-	w.join(1, 2, link{})
+	w.setLink(1, 2, link{})
 	if !reaches(a, b) {
-		t.Error("a and b are joined again")
+		t.Error("a cannot reach b after the link was restored")
 	}
 }

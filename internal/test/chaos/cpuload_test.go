@@ -17,47 +17,47 @@ import (
 	"time"
 )
 
-// TestBusyCores keeps every core busy for CHAOS_BUSY, such as 10m, while clients write, and counts the changes of the leader.
-// There may be none.
+// TestBusyCores saturates every core for CHAOS_BUSY (for example 10m) while clients write. The leader must not change and no write
+// may fail.
 func TestBusyCores(t *testing.T) {
 	if os.Getenv("CHAOS_BUSY") == "" {
 		t.Skip("CHAOS_BUSY is not set")
 	}
 	c := newCluster(t, workDir(t, "busy"))
-	ctx, cancel := context.WithTimeout(t.Context(), duration(t, "CHAOS_BUSY", 0))
+	ctx, cancel := context.WithTimeout(t.Context(), envDuration(t, "CHAOS_BUSY", 0))
 	defer cancel()
 	for range runtime.NumCPU() {
 		spin(t)
 	}
 	leader, term := c.leader(), c.term(t)
 	if leader == nil {
-		t.Fatal("nobody leads")
+		t.Fatal("no leader")
 	}
-	written, failed, longest := c.write(ctx)
-	now, later := c.leader(), c.term(t)
-	t.Logf("%d writes, %d failed, the longest took %s; elections: %d", written, failed, longest.Round(time.Millisecond), later-term)
-	if now != leader || later != term || failed > 0 {
-		t.Errorf("%s led in term %d, the term is %d now, and %d writes failed", leader.name, term, later, failed)
+	written, failed, longest := c.writeLoad(ctx)
+	finalLeader, finalTerm := c.leader(), c.term(t)
+	t.Logf("%d writes, %d failed, the longest took %s; elections: %d", written, failed, longest.Round(time.Millisecond), finalTerm-term)
+	if finalLeader != leader || finalTerm != term || failed > 0 {
+		t.Errorf("want a stable leader and no failed writes: %s led term %d, the term is now %d, %d writes failed", leader.name, term, finalTerm, failed)
 	}
-	for _, text := range append(c.ended(), c.suspicious()...) {
+	for _, text := range append(c.unexpectedExits(), c.crashLogLines()...) {
 		t.Error(text)
 	}
 }
 
-// write lets eight clients write through all agents in turn until ctx ends.
-func (c *cluster) write(ctx context.Context) (written, failed int, longest time.Duration) {
+// writeLoad runs concurrent clients that write through the agents in round-robin order until ctx is done.
+func (c *cluster) writeLoad(ctx context.Context) (written, failed int, longest time.Duration) {
 	var mu sync.Mutex // guards the results
-	var writing sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range clients {
-		writing.Go(func() {
-			by, agents := c.network.http(10*time.Second), c.all()
+		wg.Go(func() {
+			httpClient, agents := c.network.http(10*time.Second), c.all()
 			for n := 0; ctx.Err() == nil; n++ {
 				o := op{Kind: put, Key: fmt.Sprintf("busy/%d", i), Value: strconv.Itoa(n)}
-				begin := time.Now()
-				answer, _, err := ask(by, agents[n%len(agents)], &o)
+				start := time.Now()
+				resp, _, err := sendOp(httpClient, agents[n%len(agents)], &o)
 				mu.Lock()
-				longest = max(longest, time.Since(begin))
-				if err == nil && answer.StatusCode == http.StatusOK {
+				longest = max(longest, time.Since(start))
+				if err == nil && resp.StatusCode == http.StatusOK {
 					written++
 				} else {
 					failed++
@@ -67,7 +67,7 @@ func (c *cluster) write(ctx context.Context) (written, failed int, longest time.
 			}
 		})
 	}
-	writing.Wait()
+	wg.Wait()
 	return written, failed, longest
 }
 
@@ -85,7 +85,7 @@ func spin(t *testing.T) {
 	})
 }
 
-// term is the term that the first server is in.
+// term returns the first server's Raft term.
 func (c *cluster) term(t *testing.T) int {
 	t.Helper()
 	var self struct {
