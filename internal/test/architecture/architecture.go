@@ -1,3 +1,3 @@
-// Package architecture holds the rules of the house as tests: which package may import which, and who alone may import
-// a library. There is nothing in it to be used.
+// Package architecture contains tests that enforce repository-wide rules: import layers, library ownership, folder layout, use of
+// the wall clock, decoding of untrusted input, and links in the documentation. The package exports nothing.
 package architecture

@@ -5,33 +5,33 @@ import (
 	"testing"
 )
 
-// dated are the files that make numbers of moments or moments of numbers, with the reason why they may.
-var dated = map[string]string{
+// unixTimeAllowed lists the files that may convert to or from Unix time, each with its reason.
+var unixTimeAllowed = map[string]string{
 	"kv/history/service.go":                   "the age of a revision must survive restarts and leader changes",
-	"kv/revision/retention.go":                "it formats the time in a log entry",
+	"kv/revision/retention.go":                "converts the timestamp stored in a log entry",
 	"raftstore/node.go":                       "a KV revision shows the wall-clock time of its write",
-	"raftstore/storage/store.go":              "it is hashed to identify a log entry",
-	"internal/acl/timestamp.go":               "the end of a token is a moment by contract",
-	"internal/acl/store/types.go":             "the end of a token is a moment by contract",
+	"raftstore/storage/store.go":              "the timestamp is hashed to identify a log entry",
+	"internal/acl/timestamp.go":               "the API defines token expiration as wall-clock time",
+	"internal/acl/store/types.go":             "the API defines token expiration as wall-clock time",
 	"internal/consulwire/autoconfig_proto.go": "certificate validity is wall-clock time",
-	"httpapi/listener/tls.go":                 "a deadline that is over for good",
-	"agent/info.go":                           "it is shown",
-	"agent/local/format.go":                   "it outlives the process, and counts for a TTL at most",
-	"agent/local/ttl.go":                      "it outlives the process",
-	"internal/logging/rotated.go":             "it is a name",
-	"internal/snapshot/backup/backup.go":      "it outlives the process, and the future counts as now",
-	"internal/auth/jwt/mapping.go":            "a login's claims are moments by contract",
-	"cmd/lictor/command/snapshot/snapshot.go": "it is a name",
-	"dnsserver/nodes.go":                      "it is the serial number of a zone",
-	"health/h2ping.go":                        "a deadline that is over for good",
-	"health/udp.go":                           "a deadline that is over for good",
-	"httpapi/ui/directory.go":                 "it is a name",
+	"httpapi/listener/tls.go":                 "sets a deadline in the past to interrupt I/O",
+	"agent/info.go":                           "the timestamp is only displayed",
+	"agent/local/format.go":                   "the expiry is persisted across restarts, and capped at one TTL",
+	"agent/local/ttl.go":                      "the expiry is persisted across restarts",
+	"internal/logging/rotated.go":             "the timestamp is part of a name",
+	"internal/snapshot/backup/backup.go":      "the timestamp is persisted across restarts; a future one counts as now",
+	"internal/auth/jwt/mapping.go":            "JWT claims are wall-clock times",
+	"cmd/lictor/command/snapshot/snapshot.go": "the timestamp is part of a name",
+	"dnsserver/nodes.go":                      "the timestamp is the SOA serial number",
+	"health/h2ping.go":                        "sets a deadline in the past to interrupt I/O",
+	"health/udp.go":                           "sets a deadline in the past to interrupt I/O",
+	"httpapi/ui/directory.go":                 "the timestamp is part of a name",
 }
 
-var dating = regexp.MustCompile(`\.Unix(Nano|Milli|Micro)?\(\)|\btime\.Unix(Milli|Micro)?\(`)
+var unixTimeConversion = regexp.MustCompile(`\.Unix(Nano|Milli|Micro)?\(\)|\btime\.Unix(Milli|Micro)?\(`)
 
-// A moment that is a number has lost the monotonic clock: what is measured with it is wrong when the machine's clock is set. So
-// what is measured within a process is kept as a time.Time, or as the time since one.
-func TestClocksAreNotBelieved(t *testing.T) {
-	checkFiles(t, dating.MatchString, dated, "makes a number of a moment, or a moment of a number, and so believes the machine's clock: keep a time.Time, or the time since one")
+// A Unix timestamp has no monotonic clock reading, so a duration computed from it is wrong if the system clock is stepped. Code
+// that measures time within a process must keep a time.Time, or a duration since one.
+func TestUnixTimeIsRestricted(t *testing.T) {
+	checkFiles(t, unixTimeConversion.MatchString, unixTimeAllowed, "converts to or from Unix time, which drops the monotonic clock: keep a time.Time, or a duration since one")
 }

@@ -46,7 +46,7 @@ func layerOf(name string) int {
 	})
 }
 
-// owners says which packages alone may import a library.
+// owners lists, by library, the only packages that may import it.
 var owners = map[string]struct {
 	packages []string
 	reason   string
@@ -65,14 +65,14 @@ var owners = map[string]struct {
 	"github.com/hashicorp/consul":      {[]string{"docs/examples/go"}, "its modules are for tests and examples only"},
 }
 
-type listed struct {
+type listedPackage struct {
 	ImportPath string
 	Imports    []string
 }
 
 const module = "lictor/"
 
-func packages(t *testing.T) []listed {
+func packages(t *testing.T) []listedPackage {
 	t.Helper()
 	cmd := exec.Command("go", "list", "-json=ImportPath,Imports", "./...")
 	cmd.Dir = "../../.."
@@ -80,9 +80,9 @@ func packages(t *testing.T) []listed {
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
-	var all []listed
+	var all []listedPackage
 	for d := json.NewDecoder(strings.NewReader(string(out))); ; {
-		var p listed
+		var p listedPackage
 		if err := d.Decode(&p); errors.Is(err, io.EOF) {
 			return all
 		} else if err != nil {
@@ -103,35 +103,35 @@ func TestImportsFollowLayers(t *testing.T) {
 			t.Errorf("%s is missing from layers", name)
 		}
 		for _, imported := range p.Imports {
-			below, ours := strings.CutPrefix(imported, module)
-			if ours && !strings.HasPrefix(below, "internal/test/") && layerOf(below) >= level {
-				t.Errorf("%s (layer %d) imports %s (layer %d): declare what it needs as an interface of its own", name, level, below, layerOf(below))
+			dep, inModule := strings.CutPrefix(imported, module)
+			if inModule && !strings.HasPrefix(dep, "internal/test/") && layerOf(dep) >= level {
+				t.Errorf("%s (layer %d) imports %s (layer %d): declare what it needs as an interface of its own", name, level, dep, layerOf(dep))
 			}
-			if below == "agent/local" && name != "agent" {
+			if dep == "agent/local" && name != "agent" {
 				t.Errorf("%s imports agent/local, which is for agent alone: declare the few methods it needs", name)
 			}
 		}
 	}
 }
 
-// What is under internal/test/ is for tests. The fake network knows nothing of what is said over it, so that the tests of any
-// package may use it.
-func TestTestingStaysOutOfTheProgram(t *testing.T) {
+// Only tests may import packages under internal/test. Package fakenet must import nothing from this module, so that the tests of
+// any package can use it without an import cycle.
+func TestProductionCodeImportsNoTestPackages(t *testing.T) {
 	for _, p := range packages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module)
 		for _, imported := range p.Imports {
-			below, ours := strings.CutPrefix(imported, module)
-			if strings.HasPrefix(below, "internal/test/") && ours && !strings.HasPrefix(name, "internal/test/") {
-				t.Errorf("%s imports %s, which is for tests", name, below)
+			dep, inModule := strings.CutPrefix(imported, module)
+			if strings.HasPrefix(dep, "internal/test/") && inModule && !strings.HasPrefix(name, "internal/test/") {
+				t.Errorf("%s imports %s, which is for tests", name, dep)
 			}
-			if ours && name == "internal/test/fakenet" {
-				t.Errorf("internal/test/fakenet imports %s: it must import nothing of ours", below)
+			if inModule && name == "internal/test/fakenet" {
+				t.Errorf("internal/test/fakenet imports %s: it must import nothing from this module", dep)
 			}
 		}
 	}
 }
 
-func TestLibrariesHaveOneHome(t *testing.T) {
+func TestOnlyOwnersImportLibraries(t *testing.T) {
 	for _, p := range packages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module)
 		for _, imported := range p.Imports {
@@ -144,22 +144,22 @@ func TestLibrariesHaveOneHome(t *testing.T) {
 					allowed = allowed || name == owner
 				}
 				if !allowed {
-					t.Errorf("%s imports %s, which only %v may: %s", name, imported, rule.packages, rule.reason)
+					t.Errorf("%s imports %s, which only %v may import: %s", name, imported, rule.packages, rule.reason)
 				}
 			}
 		}
 	}
 }
 
-// Names that say nothing of what a package is for.
-var empty = []string{"util", "utils", "common", "helpers", "helper", "lib", "base", "misc", "types", "models", "structs"}
+// genericNames are package names that do not describe a purpose.
+var genericNames = []string{"util", "utils", "common", "helpers", "helper", "lib", "base", "misc", "types", "models", "structs"}
 
-func TestNamesSayWhatPackagesAreFor(t *testing.T) {
+func TestNoGenericPackageNames(t *testing.T) {
 	for _, p := range packages(t) {
 		last := p.ImportPath[strings.LastIndexByte(p.ImportPath, '/')+1:]
-		for _, name := range empty {
+		for _, name := range genericNames {
 			if last == name {
-				t.Errorf("%s: the name says nothing of what is in it", p.ImportPath)
+				t.Errorf("%s: package name is too generic", p.ImportPath)
 			}
 		}
 	}

@@ -9,28 +9,28 @@ import (
 	"testing"
 )
 
-// trusting are the files that decode without a look at the lengths that a message claims, with the reason why they may.
-var trusting = map[string]string{
-	"internal/rpc/codec.go":         "it looks at them first",
-	"internal/acl/listing.go":       "package rpc calls it, which has looked",
-	"catalog/listing.go":            "package rpc calls it, which has looked",
-	"gossip/userevent/userevent.go": "an event has no lists",
-	"internal/state/snapshot.go":    "all of a row has arrived, element by element",
-	"raftstore/codec.go":            "entries of the log come from servers, which have encoded them",
+// unmarshalMsgAllowed lists the files that may call or define UnmarshalMsg directly, each with the reason why that is safe.
+var unmarshalMsgAllowed = map[string]string{
+	"internal/rpc/codec.go":         "validates the lengths first",
+	"internal/acl/listing.go":       "called by package rpc after validation",
+	"catalog/listing.go":            "called by package rpc after validation",
+	"gossip/userevent/userevent.go": "an event contains no lists",
+	"internal/state/snapshot.go":    "the whole row has already been read, element by element",
+	"raftstore/codec.go":            "Raft log entries are encoded by servers",
 }
 
-// Generated code makes room for as many elements as a message claims to have. So whatever comes from others is decoded by
-// rpc.Decode, which looks at that first.
-func TestLengthsAreNotBelieved(t *testing.T) {
+// Generated decoders allocate as many elements as a message declares. Untrusted input must therefore go through rpc.Decode, which
+// validates the declared lengths first.
+func TestUnmarshalMsgIsRestricted(t *testing.T) {
 	decodes := func(text string) bool {
 		return strings.Contains(text, ".UnmarshalMsg(") || strings.Contains(text, ") UnmarshalMsg(")
 	}
-	checkFiles(t, decodes, trusting, "decodes with UnmarshalMsg, which believes lengths: use rpc.Decode")
+	checkFiles(t, decodes, unmarshalMsgAllowed, "decodes with UnmarshalMsg, which trusts declared lengths: use rpc.Decode")
 }
 
-// checkFiles tells of files of the program, other than generated ones, that do something without being on a list, and of those on
-// the list that do not.
-func checkFiles(t *testing.T, does func(text string) bool, listed map[string]string, what string) {
+// checkFiles reports each Go file that matches but is not in allowed, with the message problem, and each entry of allowed that does
+// not match. It skips generated files and tests.
+func checkFiles(t *testing.T, matches func(text string) bool, allowed map[string]string, problem string) {
 	t.Helper()
 	root := filepath.Join("..", "..", "..")
 	var found []string
@@ -42,7 +42,7 @@ func checkFiles(t *testing.T, does func(text string) bool, listed map[string]str
 			return err
 		}
 		text, err := os.ReadFile(path)
-		if does(string(text)) {
+		if matches(string(text)) {
 			name, _ := filepath.Rel(root, path)
 			found = append(found, filepath.ToSlash(name))
 		}
@@ -52,13 +52,13 @@ func checkFiles(t *testing.T, does func(text string) bool, listed map[string]str
 		t.Fatal(err)
 	}
 	for _, name := range found {
-		if listed[name] == "" {
-			t.Errorf("%s %s", name, what)
+		if allowed[name] == "" {
+			t.Errorf("%s %s", name, problem)
 		}
 	}
-	for name := range listed {
+	for name := range allowed {
 		if !slices.Contains(found, name) {
-			t.Errorf("%s is on the list without need: take it off", name)
+			t.Errorf("%s no longer needs its exception: remove it from the list", name)
 		}
 	}
 }
