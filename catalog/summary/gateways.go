@@ -16,7 +16,7 @@ func (s Service) GatewayDump(tx *state.Tx, az acl.Authorizer, q *GatewayRequest)
 	if err := acl.Require(az, acl.Service, q.Gateway, acl.Read); err != nil {
 		return result, 0, err
 	}
-	links, index := s.Gateways.Behind(tx, q.Gateway)
+	links, index := s.Gateways.ServicesOf(tx, q.Gateway)
 	for _, link := range links {
 		if !link.Readable(tx, az) {
 			result.Filtered = true

@@ -67,7 +67,7 @@ func (s Service) ServiceDump(tx *state.Tx, az acl.Authorizer, q *DumpRequest) (d
 	gateways, at := s.Gateways.Names(tx)
 	index = max(index, at)
 	for _, gateway := range gateways {
-		links, at := s.Gateways.Behind(tx, gateway)
+		links, at := s.Gateways.ServicesOf(tx, gateway)
 		index = max(index, at)
 		for _, link := range links {
 			if az.Allow(acl.Service, link.Gateway.Name, acl.Read) && link.Readable(tx, az) {

@@ -11,8 +11,8 @@ import (
 type Gateways interface {
 	// Names lists the gateways that have a config entry.
 	Names(tx *state.Tx) ([]string, uint64)
-	// Behind lists the services of a gateway, sorted by name and port.
-	Behind(tx *state.Tx, gateway string) ([]*catalog.GatewayService, uint64)
+	// ServicesOf lists the services of a gateway, sorted by name and port.
+	ServicesOf(tx *state.Tx, gateway string) ([]*catalog.GatewayService, uint64)
 }
 
 // Service evaluates the package's queries on a server.
