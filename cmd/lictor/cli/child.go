@@ -35,16 +35,16 @@ type Child struct {
 const childGrace = 5 * time.Second
 
 // Start starts a child process that writes to the console.
-func (c *Console) Start(what ChildCommand) (*Child, error) {
-	args := what.Args
-	if what.Shell {
+func (c *Console) Start(command ChildCommand) (*Child, error) {
+	args := command.Args
+	if command.Shell {
 		args = subprocess.ShellFrom(c.Getenv, strings.Join(args, " "))
 	}
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = what.Stdin, c.Out, c.Err
-	cmd.Env = append(os.Environ(), what.Env...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = command.Stdin, c.Out, c.Err
+	cmd.Env = append(os.Environ(), command.Env...)
 	cmd.WaitDelay = childGrace
-	ch := &Child{group: &subprocess.Group{Cmd: cmd, Foreground: what.Foreground}, done: make(chan error, 1), forwarded: make(chan os.Signal, 8)}
+	ch := &Child{group: &subprocess.Group{Cmd: cmd, Foreground: command.Foreground}, done: make(chan error, 1), forwarded: make(chan os.Signal, 8)}
 	notifyUserSignals(ch.forwarded)
 	if err := ch.group.Start(); err != nil {
 		signal.Stop(ch.forwarded)

@@ -108,9 +108,9 @@ func (c *Console) reportError(err error, help func(io.Writer)) int {
 	if text := err.Error(); text != "" {
 		c.Warnf("%s\n", text)
 	}
-	var away *client.Unreachable
-	if errors.As(err, &away) && away.Hint != "" {
-		c.Warnf("%s\n", away.Hint)
+	var unreachable *client.Unreachable
+	if errors.As(err, &unreachable) && unreachable.Hint != "" {
+		c.Warnf("%s\n", unreachable.Hint)
 	}
 	if f != nil && f.usage {
 		if f.Err != nil {

@@ -11,12 +11,12 @@ import (
 
 func TestFlagForms(t *testing.T) {
 	type flags struct {
-		text Optional[string]
-		yes  Optional[bool]
-		span Optional[time.Duration]
-		n    Optional[uint64]
-		tags List
-		meta Pairs
+		text    Optional[string]
+		boolean Optional[bool]
+		span    Optional[time.Duration]
+		n       Optional[uint64]
+		tags    List
+		meta    Pairs
 	}
 	for _, c := range []struct {
 		line string
@@ -27,8 +27,8 @@ func TestFlagForms(t *testing.T) {
 		{"--text a b", flags{text: Optional[string]{"a", true}}, "b"},
 		{"-text= b", flags{text: Optional[string]{"", true}}, "b"},
 		{"b -text=a", flags{}, "b -text=a"},
-		{"-yes b", flags{yes: Optional[bool]{true, true}}, "b"},
-		{"-yes=false b", flags{yes: Optional[bool]{false, true}}, "b"},
+		{"-yes b", flags{boolean: Optional[bool]{true, true}}, "b"},
+		{"-yes=false b", flags{boolean: Optional[bool]{false, true}}, "b"},
 		{"-span=10s -n=3", flags{span: Optional[time.Duration]{10 * time.Second, true}, n: Optional[uint64]{3, true}}, ""},
 		{"-tag=a -tag b -meta=k=v=w", flags{tags: List{"a", "b"}, meta: Pairs{"k": "v=w"}}, ""},
 		{"-- -text=a", flags{}, "-text=a"},
@@ -37,15 +37,15 @@ func TestFlagForms(t *testing.T) {
 		got.meta = Pairs{}
 		fs := flag.NewFlagSet("", flag.ContinueOnError)
 		fs.Var(StringValue(&got.text), "text", "")
-		fs.Var(BoolValue(&got.yes), "yes", "")
+		fs.Var(BoolValue(&got.boolean), "yes", "")
 		fs.Var(DurationValue(&got.span), "span", "")
 		fs.Var(Uint64Value(&got.n), "n", "")
 		fs.Var(&got.tags, "tag", "")
 		fs.Var(got.meta, "meta", "")
 		rest, err := Parse(fs, strings.Fields(c.line))
-		same := got.text == c.want.text && got.yes == c.want.yes && got.span == c.want.span && got.n == c.want.n &&
+		equal := got.text == c.want.text && got.boolean == c.want.boolean && got.span == c.want.span && got.n == c.want.n &&
 			slices.Equal(got.tags, c.want.tags) && len(got.meta) == len(c.want.meta) && got.meta["k"] == c.want.meta["k"]
-		if err != nil || !same || strings.Join(rest, " ") != c.rest {
+		if err != nil || !equal || strings.Join(rest, " ") != c.rest {
 			t.Errorf("%s: %+v, %q, %v", c.line, got, rest, err)
 		}
 	}

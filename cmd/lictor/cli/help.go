@@ -49,8 +49,8 @@ func writeHelp(w io.Writer, program string, cmd Command, children []*cobra.Comma
 
 // writeFlags prints a command's own flags, then the shared client flags.
 func writeFlags(w io.Writer, cmd Command) {
-	own, client := splitFlags(cmd.Flags())
-	writeSection(w, "Flags", own)
+	commandFlags, client := splitFlags(cmd.Flags())
+	writeSection(w, "Flags", commandFlags)
 	writeSection(w, "Client flags", client)
 }
 
@@ -61,16 +61,16 @@ func clientFlagSet() *flag.FlagSet {
 }
 
 // splitFlags separates a command's own flags from the shared client flags.
-func splitFlags(fs *flag.FlagSet) (own, client []*flag.Flag) {
+func splitFlags(fs *flag.FlagSet) (commandFlags, client []*flag.Flag) {
 	shared := clientFlagSet()
 	fs.VisitAll(func(f *flag.Flag) {
 		if g := shared.Lookup(f.Name); g != nil && g.Usage == f.Usage {
 			client = append(client, f)
 		} else {
-			own = append(own, f)
+			commandFlags = append(commandFlags, f)
 		}
 	})
-	return own, client
+	return commandFlags, client
 }
 
 func writeSection(w io.Writer, title string, flags []*flag.Flag) {

@@ -12,12 +12,12 @@ import (
 const maxSummaryBytes = 1 << 20
 
 // PrintImport prints the import summary of a Consul snapshot. Restoring a Lictor snapshot returns no summary.
-func PrintImport(c *Console, answer io.Reader) error {
+func PrintImport(c *Console, response io.Reader) error {
 	var done struct {
 		TakenOver, NotSupported map[string]int
 		Warnings                []string
 	}
-	err := json.NewDecoder(io.LimitReader(answer, maxSummaryBytes)).Decode(&done)
+	err := json.NewDecoder(io.LimitReader(response, maxSummaryBytes)).Decode(&done)
 	if errors.Is(err, io.EOF) {
 		return nil
 	}

@@ -45,8 +45,8 @@ func writeManBody(w io.Writer, table []Command, cmd Command) {
 			}
 		}
 	} else {
-		own, client := splitFlags(cmd.Flags())
-		writeManFlags(w, "OPTIONS", own)
+		commandFlags, client := splitFlags(cmd.Flags())
+		writeManFlags(w, "OPTIONS", commandFlags)
 		writeManFlags(w, "CLIENT OPTIONS", client)
 		fmt.Fprintf(w, ".SH EXAMPLES\n.nf\n%s\n.fi\n", roff(cmd.Example))
 	}

@@ -36,13 +36,13 @@ func writeCommandSection(w io.Writer, cmd Command) {
 	if cmd.New == nil {
 		return
 	}
-	own, shared := splitFlags(cmd.Flags())
+	commandFlags, shared := splitFlags(cmd.Flags())
 	fmt.Fprintf(w, "\nUsage: `lictor %s`", strings.TrimSpace(cmd.Name+" "+cmd.Args))
 	if len(shared) > 0 {
 		fmt.Fprint(w, " (accepts the [client flags](#client-flags))")
 	}
 	fmt.Fprintf(w, "\n\n```sh\n%s\n```\n", cmd.Example)
-	writeFlagTable(w, own)
+	writeFlagTable(w, commandFlags)
 }
 
 func writeFlagTable(w io.Writer, flags []*flag.Flag) {
