@@ -33,7 +33,7 @@ var advisories = []struct {
 	{8, "a revocation in the primary datacenter reaches the others within the TTL", []string{"../internal/test/testcluster/replication_test.go TestRevocationReachesTheSecondary", "../internal/test/testcluster/replication_test.go TestGlobalTokensWithoutTokenReplication"}},
 	{9, "a local token is valid only in its own datacenter", []string{"../internal/test/testcluster/replication_test.go TestWritesInSecondary", "../internal/test/testcluster/replication_test.go TestGlobalTokensWithoutTokenReplication"}},
 	{10, "lookups of missing names do not exhaust memory", []string{"hardening_test.go TestMissingNamesUseBoundedMemory"}},
-	{11, "replication does not rewrite unchanged rows", []string{"../internal/acl/store/replicate_test.go TestCopies", "../internal/test/testcluster/replication_test.go TestSecondaryReplicatesPrimary"}},
+	{11, "replication does not rewrite unchanged rows", []string{"../internal/acl/store/replicate_test.go TestReplicationConverges", "../internal/test/testcluster/replication_test.go TestSecondaryReplicatesPrimary"}},
 	{12, "a raw value is not served as HTML", []string{"advisories_test.go TestAdvisories"}},
 	{13, "responses contain no keys or tokens", []string{"advisories_test.go TestAdvisories"}},
 	{14, "every request is audited", []string{"auditing_test.go TestAdvisory14EveryPathHasARecord"}},

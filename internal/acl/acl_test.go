@@ -14,7 +14,7 @@ func (named) Accessor() string { return "11111111-2222-4333-8444-555555555555" }
 
 // Clients match on these texts, which are Consul's.
 func TestDenialTextsMatchConsul(t *testing.T) {
-	anonymous, known := acl.DenyAll(), named{acl.DenyAll()}
+	anonymous, authenticated := acl.DenyAll(), named{acl.DenyAll()}
 	for _, c := range []struct {
 		az       acl.Authorizer
 		resource acl.Resource
@@ -22,8 +22,8 @@ func TestDenialTextsMatchConsul(t *testing.T) {
 		access   acl.Access
 		want     string
 	}{
-		{known, acl.Key, "a/b", acl.Write, `Permission denied: token with AccessorID '11111111-2222-4333-8444-555555555555' lacks permission 'key:write' on "a/b"`},
-		{known, acl.Key, "a/", acl.WritePrefix, `Permission denied: token with AccessorID '11111111-2222-4333-8444-555555555555' lacks permission 'key:write' on "a/"`},
+		{authenticated, acl.Key, "a/b", acl.Write, `Permission denied: token with AccessorID '11111111-2222-4333-8444-555555555555' lacks permission 'key:write' on "a/b"`},
+		{authenticated, acl.Key, "a/", acl.WritePrefix, `Permission denied: token with AccessorID '11111111-2222-4333-8444-555555555555' lacks permission 'key:write' on "a/"`},
 		{anonymous, acl.ACL, "", acl.Read, `Permission denied: anonymous token lacks permission 'acl:read'. The anonymous token is used implicitly when a request does not specify a token.`},
 	} {
 		err := acl.Require(c.az, c.resource, c.name, c.access)
@@ -32,7 +32,7 @@ func TestDenialTextsMatchConsul(t *testing.T) {
 		}
 		var denial *acl.Denial
 		if !errors.As(err, &denial) || denial.ErrorCode() != "permission_denied" {
-			t.Errorf("%v does not carry its code", err)
+			t.Errorf("%v lacks the error code permission_denied", err)
 		}
 	}
 }
@@ -42,6 +42,6 @@ func TestAllowAll(t *testing.T) {
 		t.Error(err)
 	}
 	if acl.AllowAll().ID() == acl.DenyAll().ID() {
-		t.Error("two that differ share an id, and so would share results")
+		t.Error("different authorizers share an ID, and so would share results")
 	}
 }

@@ -74,8 +74,8 @@ func PolicySetID(policies []PolicySource, d Defaults) string {
 	slices.Sort(texts)
 	h := sha256.New()
 	for _, text := range slices.Compact(texts) {
-		one := sha256.Sum256([]byte(text))
-		h.Write(one[:])
+		digest := sha256.Sum256([]byte(text))
+		h.Write(digest[:])
 	}
 	id := "deny-"
 	if d.AllowAll {

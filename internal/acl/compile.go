@@ -97,8 +97,8 @@ func (c *compiled) level(resource Resource, name string) Level {
 	return l
 }
 
-// allow reports whether the rules grant an access. If no rule matches, otherwise applies.
-func (c *compiled) allow(resource Resource, name string, access Access, otherwise bool) bool {
+// allow reports whether the rules grant an access. If no rule matches, it returns fallback.
+func (c *compiled) allow(resource Resource, name string, access Access, fallback bool) bool {
 	if access == WritePrefix && !unnamed[resource] {
 		s := c.named[resource]
 		if !s.allUnder(name, Write) {
@@ -109,10 +109,10 @@ func (c *compiled) allow(resource Resource, name string, access Access, otherwis
 				return l.grants(Write)
 			}
 		}
-		return otherwise
+		return fallback
 	}
 	if l := c.level(resource, name); l != unset {
 		return l.grants(access)
 	}
-	return otherwise && resource != ACL // default_policy = "allow" never grants access to ACLs
+	return fallback && resource != ACL // default_policy = "allow" never grants access to ACLs
 }

@@ -46,9 +46,9 @@ func Explain(policies []PolicySource, defaults Defaults, q *Permission) *Decisio
 	if e.Allowed {
 		return e
 	}
-	more := rulesFor(q)
-	if NewPolicySet(append(slices.Clip(policies), PolicySource{Rules: more}), defaults).Allow(q.Resource, q.Name, q.Access) {
-		e.Needed = more
+	needed := rulesFor(q)
+	if NewPolicySet(append(slices.Clip(policies), PolicySource{Rules: needed}), defaults).Allow(q.Resource, q.Name, q.Access) {
+		e.Needed = needed
 	}
 	return e
 }
@@ -108,10 +108,10 @@ func (r *Rule) overrides(o *Rule, q *Permission) bool {
 	if q.Access == WritePrefix { // any rule that denies writing decides
 		return !r.Level.grants(Write) && o.Level.grants(Write)
 	}
-	own, others := r.Resource == q.Resource, o.Resource == q.Resource
+	rMatches, oMatches := r.Resource == q.Resource, o.Resource == q.Resource
 	switch {
-	case own != others:
-		return own
+	case rMatches != oMatches:
+		return rMatches
 	case r.Prefix != o.Prefix:
 		return !r.Prefix
 	case len(r.Name) != len(o.Name):

@@ -17,7 +17,7 @@ func policySet(t testing.TB, d Defaults, texts ...string) *PolicySet {
 }
 
 // Exact rules override prefixes, longer prefixes override shorter ones, and deny wins among rules for the same name.
-func TestWhichRuleDecides(t *testing.T) {
+func TestRulePrecedence(t *testing.T) {
 	const app = `key_prefix "app/" { policy = "write" } key "app/secret" { policy = "deny" } key_prefix "app/ro/" { policy = "read" } key_prefix "app/ls/" { policy = "list" }`
 	for _, c := range []struct {
 		rules    []string
@@ -72,14 +72,14 @@ func TestDefaults(t *testing.T) {
 	}
 	strict := policySet(t, Defaults{KeyList: true}, `key_prefix "a" { policy = "read" } key_prefix "b" { policy = "list" }`)
 	if strict.Allow(Key, "a", List) || !strict.Allow(Key, "b", List) || !strict.Allow(Key, "b", Read) || strict.Allow(Key, "b", Write) {
-		t.Error("enable_key_list_policy does not ask for list")
+		t.Error("enable_key_list_policy does not require list access")
 	}
 	if open.id == strict.id || policySet(t, Defaults{}, `acl = "read"`, `mesh = "read"`).id != policySet(t, Defaults{}, `mesh = "read"`, `acl = "read"`, `acl = "read"`).id {
-		t.Error("what is the same does not share an id, or what is not does")
+		t.Error("policy sets must share an ID if and only if they are equivalent")
 	}
 }
 
-func TestRulesThatAreRefused(t *testing.T) {
+func TestInvalidRulesAreRejected(t *testing.T) {
 	for _, c := range []struct{ rules, text string }{
 		{`key "a" { policy`, "Failed to parse ACL rules: At 1:18: key 'policy' expected start of object ('{') or assignment ('=')"},
 		{`key "a" { policy = "list-all" }`, `Invalid key policy: &acl.KeyRule{Prefix:"a", Policy:"list-all", EnterpriseRule:acl.EnterpriseRule{}}`},
@@ -97,9 +97,9 @@ func TestRulesThatAreRefused(t *testing.T) {
 			t.Errorf("%.60q: %v, want %s", c.rules, err, c.text)
 		}
 	}
-	for _, fine := range []string{`nonsense "a" { policy = "read" }`, `key "a" { policy = "write" sentinel { code = "x" } }`, " \n"} {
-		if _, err := ParseRules(fine); err != nil {
-			t.Errorf("%q: %v", fine, err)
+	for _, valid := range []string{`nonsense "a" { policy = "read" }`, `key "a" { policy = "write" sentinel { code = "x" } }`, " \n"} {
+		if _, err := ParseRules(valid); err != nil {
+			t.Errorf("%q: %v", valid, err)
 		}
 	}
 }
@@ -122,15 +122,15 @@ func TestCompiledRulesMatchLinearSearch(t *testing.T) {
 		c, name := compile(rules), word()+word()
 		best, rank := unset, -1
 		for _, r := range rules {
-			own := -1
+			ruleRank := -1
 			switch {
 			case !r.Prefix && r.Name == name:
-				own = 1 << 20
+				ruleRank = 1 << 20
 			case r.Prefix && strings.HasPrefix(name, r.Name):
-				own = len(r.Name)
+				ruleRank = len(r.Name)
 			}
-			if own > rank || own == rank && own >= 0 && r.Level > best {
-				best, rank = r.Level, own
+			if ruleRank > rank || ruleRank == rank && ruleRank >= 0 && r.Level > best {
+				best, rank = r.Level, ruleRank
 			}
 		}
 		for _, access := range []Access{Read, List, Write} {
@@ -139,7 +139,7 @@ func TestCompiledRulesMatchLinearSearch(t *testing.T) {
 			}
 		}
 		if c.allow(Key, name, WritePrefix, false) && slices.ContainsFunc(rules, func(r Rule) bool { return strings.HasPrefix(r.Name, name) && r.Level == LevelDeny }) {
-			t.Fatalf("%v: the tree %q may be written", rules, name)
+			t.Fatalf("%v: write access to prefix %q was allowed", rules, name)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func FuzzRules(f *testing.F) {
 		c := compile(rules)
 		for _, r := range rules {
 			if _, err := ParseRules(r.String()); err != nil && !strings.ContainsAny(r.Name, "\"\\$\n\x00") && r.Name == strings.ToValidUTF8(r.Name, "") && r.Resource != Intention {
-				t.Errorf("%s is no rule: %v", r, err)
+				t.Errorf("failed to parse formatted rule %s: %v", r, err)
 			}
 			c.allow(r.Resource, r.Name, WritePrefix, true)
 		}

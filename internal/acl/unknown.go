@@ -60,11 +60,11 @@ func impliedDenies(path []string) []Rule {
 	case resource == "":
 		resources = []Resource{Agent, Event, Intention, Key, Node, Query, Service, Session}
 	}
-	certain := resource != "" && len(path) >= 3
+	unambiguous := resource != "" && len(path) >= 3
 	var rules []Rule
 	for _, r := range resources {
 		rules = append(rules, Rule{r, prefix, name, LevelDeny})
-		if !certain && !unnamed[r] {
+		if !unambiguous && !unnamed[r] {
 			rules = append(rules, Rule{r, !prefix, name, LevelDeny})
 		}
 	}

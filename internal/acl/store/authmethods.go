@@ -54,11 +54,11 @@ func (s *Service) SetAuthMethod(ctx context.Context, az acl.Authorizer, c *AuthM
 	if err := auth.CheckDiscovery(ctx, m.Type, m.Config); err != nil {
 		return nil, errInvalidMethod(err)
 	}
-	made, err := apply[*AuthMethod](ctx, s, &SetAuthMethod{m})
+	stored, err := apply[*AuthMethod](ctx, s, &SetAuthMethod{m})
 	if err != nil {
 		return nil, err
 	}
-	return made.redacted(), nil
+	return stored.redacted(), nil
 }
 
 func (s *Service) checkMethod(tx *state.Tx, m *AuthMethod) error {

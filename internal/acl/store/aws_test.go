@@ -26,31 +26,31 @@ func TestLoginByAWS(t *testing.T) {
 		t.Fatal(err)
 	}
 	for method, service := range map[string]string{"plain": "web", "detailed": "shop"} {
-		made, err := h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: method, BearerToken: bearer})
+		token, err := h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: method, BearerToken: bearer})
 		if err != nil {
 			t.Errorf("%s: %v", method, err)
-		} else if len(made.ServiceIdentities) != 1 || made.ServiceIdentities[0].ServiceName != service {
-			t.Errorf("%s: %+v", method, made)
+		} else if len(token.ServiceIdentities) != 1 || token.ServiceIdentities[0].ServiceName != service {
+			t.Errorf("%s: %+v", method, token)
 		}
 	}
 	if _, err := h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: "plain", BearerToken: "{}"}); err == nil {
-		t.Error("an empty token is good")
+		t.Error("an empty token was accepted")
 	}
-	for says, rule := range map[string]BindingRule{
+	for wantErr, rule := range map[string]BindingRule{
 		"entity_path":  {AuthMethod: "plain", BindType: "service", BindName: "${entity_path}"},
 		"entity_tags":  {AuthMethod: "detailed", BindType: "service", BindName: "${entity_tags.unlisted}"},
 		"Selector is ": {AuthMethod: "plain", Selector: "value.name == x", BindType: "service", BindName: "x"},
 	} {
-		if _, err := h.SetBindingRule(t.Context(), h.root, &BindingRuleChange{rule}); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%s: %v", says, err)
+		if _, err := h.SetBindingRule(t.Context(), h.root, &BindingRuleChange{rule}); err == nil || !strings.Contains(err.Error(), wantErr) {
+			t.Errorf("%s: %v", wantErr, err)
 		}
 	}
-	for says, wrong := range map[string]map[string]any{
+	for wantErr, wrong := range map[string]map[string]any{
 		"Invalid Auth Method: BoundIAMPrincipalARNs must": {},
 		"unknown field": {"Nonsense": 1},
 	} {
-		if _, err := h.SetAuthMethod(t.Context(), h.root, methodChange("wrong", "aws-iam", wrong)); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%s: %v", says, err)
+		if _, err := h.SetAuthMethod(t.Context(), h.root, methodChange("wrong", "aws-iam", wrong)); err == nil || !strings.Contains(err.Error(), wantErr) {
+			t.Errorf("%s: %v", wantErr, err)
 		}
 	}
 }

@@ -16,8 +16,8 @@ func errNoMethod(name string) error {
 	return rpc.Errorf(rpc.PermissionDenied, "ACL not found: auth method %q not found", name)
 }
 
-func errLookup(what string) error {
-	return errorf("failed acl %s lookup: index error: UUID must be 36 characters", what)
+func errLookup(kind string) error {
+	return errorf("failed acl %s lookup: index error: UUID must be 36 characters", kind)
 }
 
 // errorf returns an error that the HTTP API reports with status 500, as Consul does.

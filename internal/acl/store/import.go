@@ -116,8 +116,8 @@ func ImportBindingRule(tx *state.Tx, f consulsnap.Fields) error {
 
 // checkImport rejects invalid IDs and missing or duplicate names. The error omits the name, which for a token is its
 // secret.
-func checkImport(kind, id, name string, taken bool) error {
-	if !uuidPattern.MatchString(id) || name == "" || taken {
+func checkImport(kind, id, name string, exists bool) error {
+	if !uuidPattern.MatchString(id) || name == "" || exists {
 		return fmt.Errorf("%w: %s %q has an invalid ID or a missing or duplicate name", consulsnap.ErrDamaged, kind, id)
 	}
 	return nil

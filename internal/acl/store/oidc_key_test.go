@@ -16,16 +16,16 @@ func TestLoginKeys(t *testing.T) {
 		t.Helper()
 		return AuthMethods.Get(h.Log.DB().Read(), name).LoginKey
 	}
-	mine := bytes.Repeat([]byte{1}, loginKeySize)
+	supplied := bytes.Repeat([]byte{1}, loginKeySize)
 	change := methodChange("sso", "oidc", oidc(p))
-	change.Method.LoginKey = mine
-	made, err := h.SetAuthMethod(t.Context(), h.root, change)
+	change.Method.LoginKey = supplied
+	created, err := h.SetAuthMethod(t.Context(), h.root, change)
 	if err != nil {
 		t.Fatal(err)
 	}
 	key := stored("sso")
-	if len(key) != loginKeySize || bytes.Equal(key, mine) || made.LoginKey != nil {
-		t.Errorf("made with the key %x, and told %x", key, made.LoginKey)
+	if len(key) != loginKeySize || bytes.Equal(key, supplied) || created.LoginKey != nil {
+		t.Errorf("stored login key %x, returned %x; want a generated key that is not returned", key, created.LoginKey)
 	}
 	read, _, err := h.Queries().AuthMethod(h.Log.DB().Read(), h.root, &Named{Name: "SSO"})
 	if err != nil || read.LoginKey != nil || read.Name != "sso" {
@@ -37,22 +37,22 @@ func TestLoginKeys(t *testing.T) {
 	change.Method.Type = "" // unchanged
 	change.Method.Description = "new"
 	if _, err := h.SetAuthMethod(t.Context(), h.root, change); err != nil || !bytes.Equal(stored("sso"), key) {
-		t.Errorf("an update makes the key %x of %x: %v", stored("sso"), key, err)
+		t.Errorf("login key after an update is %x, want %x: %v", stored("sso"), key, err)
 	}
 	h.method("other", "oidc", oidc(p))
 	if bytes.Equal(stored("other"), key) {
-		t.Error("two methods have one key")
+		t.Error("two auth methods share a login key")
 	}
 	h.method("signed", "jwt", map[string]any{"OIDCDiscoveryURL": p.URL})
 	if stored("signed") != nil {
-		t.Error("a method without browsers has a key")
+		t.Error("a JWT auth method has a login key")
 	}
 	if _, err := h.DeleteAuthMethod(t.Context(), h.root, &ByName{"sso"}); err != nil {
 		t.Fatal(err)
 	}
 	h.method("sso", "oidc", oidc(p))
 	if bytes.Equal(stored("sso"), key) {
-		t.Error("a new method of the same name has the old key")
+		t.Error("a recreated auth method reuses the old login key")
 	}
 }
 
@@ -64,12 +64,12 @@ func TestMethodWithoutLoginKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.rule("sso", "", "service", "web")
-	const says = "lictor acl auth-method update -name=sso"
-	if at, err := h.StartOIDC(t.Context(), nil, &OIDCStart{"sso", backTo, "mine", nil}); err == nil || !strings.Contains(err.Error(), says) {
+	const wantErr = "lictor acl auth-method update -name=sso"
+	if at, err := h.StartOIDC(t.Context(), nil, &OIDCStart{"sso", redirectURI, "mine", nil}); err == nil || !strings.Contains(err.Error(), wantErr) {
 		t.Errorf("%v, %v", at, err)
 	}
-	if made, err := h.FinishOIDC(t.Context(), nil, &OIDCCallback{"sso", "x", "x", "mine", nil}); err == nil || !strings.Contains(err.Error(), says) {
-		t.Errorf("%v, %v", made, err)
+	if token, err := h.FinishOIDC(t.Context(), nil, &OIDCCallback{"sso", "x", "x", "mine", nil}); err == nil || !strings.Contains(err.Error(), wantErr) {
+		t.Errorf("%v, %v", token, err)
 	}
 	read, _, err := h.Queries().AuthMethod(h.Log.DB().Read(), h.root, &Named{Name: "sso"})
 	if err != nil {

@@ -106,7 +106,7 @@ func TestBuiltInPolicies(t *testing.T) {
 }
 
 // Template formatting matches the sample in Consul's documentation.
-func TestLayoutOfTemplates(t *testing.T) {
+func TestTemplateFormatting(t *testing.T) {
 	const schema = "{\n\t\"type\": \"object\",\n\t\"properties\": {\n\t\t\"name\": { \"type\": \"string\", \"$ref\": \"#/definitions/min-length-one\" }\n\t},\n" +
 		"\t\"required\": [\"name\"],\n\t\"definitions\": {\n\t\t\"min-length-one\": {\n\t\t\t\t\"type\": \"string\",\n\t\t\t\t\"minLength\": 1\n\t\t}\n\t}\n}"
 	const text = "\nservice \"{{.Name}}\" {\n\tpolicy = \"write\"\n}\nservice \"{{.Name}}-sidecar-proxy\" {\n\tpolicy = \"write\"\n}\n" +

@@ -42,12 +42,12 @@ func (f *failure) authorizer(ttl time.Duration) acl.Authorizer {
 	if f == nil || time.Since(f.at) >= ttl {
 		return nil
 	}
-	switch was := f.reply.(type) {
+	switch reply := f.reply.(type) {
 	case *acl.DownAuthorizer:
-		return acl.NewDownAuthorizer(was.Authorizer, was.Cause)
+		return acl.NewDownAuthorizer(reply.Authorizer, reply.Cause)
 	case *remoteToken:
-		if was.unexpired() {
-			return was.extend()
+		if reply.unexpired() {
+			return reply.extend()
 		}
 	}
 	return nil
@@ -93,8 +93,8 @@ type pendingFetch struct {
 
 // Resolve returns the Authorizer for a secret; "" is the anonymous token. Server errors are returned unchanged.
 func (r *RemoteResolver) Resolve(ctx context.Context, secret string) (acl.Authorizer, error) {
-	if known, ok := r.Cached(secret); ok {
-		return known, nil
+	if cached, ok := r.Cached(secret); ok {
+		return cached, nil
 	}
 	r.mu.Lock()
 	h, fallback := r.cache[secret], r.failed[secret].authorizer(r.TTL)

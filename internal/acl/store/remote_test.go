@@ -11,7 +11,7 @@ import (
 	"lictor/internal/state"
 )
 
-func TestRemoteResolverDoesNotGoBack(t *testing.T) {
+func TestRemoteResolverIgnoresStaleResponses(t *testing.T) {
 	grant := func(rules string, applied uint64) *Resolution {
 		return &Resolution{AccessorID: someID, Policies: []*Policy{{ID: someID, Rules: rules, ModifyIndex: applied}}, Applied: applied}
 	}

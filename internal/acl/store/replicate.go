@@ -20,11 +20,15 @@ func (s *Service) Replicated(tokens bool) []replicator.Kind[acl.Authorizer] {
 		&replicator.Table[acl.Authorizer, Policy]{Name: "acl-policies", Rows: Policies, Key: func(p *Policy) string { return p.ID },
 			Normalize: func(p Policy) Policy { p.CreateIndex, p.ModifyIndex = 0, 0; return p },
 			Authorize: func(az acl.Authorizer, _ *Policy, _ bool) error { return readers(az) },
-			Command:   func(rows []*Policy, gone []string) (state.Command, error) { return &ReplicatePolicies{rows, gone}, nil }},
+			Command: func(rows []*Policy, deleted []string) (state.Command, error) {
+				return &ReplicatePolicies{rows, deleted}, nil
+			}},
 		&replicator.Table[acl.Authorizer, Role]{Name: "acl-roles", Rows: Roles, Key: func(r *Role) string { return r.ID },
 			Normalize: func(r Role) Role { r.CreateIndex, r.ModifyIndex = 0, 0; return r },
 			Authorize: func(az acl.Authorizer, _ *Role, _ bool) error { return readers(az) },
-			Command:   func(rows []*Role, gone []string) (state.Command, error) { return &ReplicateRoles{rows, gone}, nil }},
+			Command: func(rows []*Role, deleted []string) (state.Command, error) {
+				return &ReplicateRoles{rows, deleted}, nil
+			}},
 	}
 	if !tokens {
 		return kinds
@@ -33,8 +37,8 @@ func (s *Service) Replicated(tokens bool) []replicator.Kind[acl.Authorizer] {
 		Replicates: func(t *Token) bool { return !t.Local },
 		Expired:    func(t *Token) bool { return t.Expired(time.Now()) }, // each datacenter reaps expired tokens itself
 		Normalize:  func(t Token) Token { t.CreateIndex, t.ModifyIndex = 0, 0; return t },
-		Authorize: func(az acl.Authorizer, _ *Token, whole bool) error {
-			if whole { // the full row includes the secret
+		Authorize: func(az acl.Authorizer, _ *Token, full bool) error {
+			if full { // the full row includes the secret
 				return s.require(az, acl.Write)
 			}
 			return readers(az)
@@ -58,13 +62,13 @@ func isBuiltin(policy string) bool {
 }
 
 // newReplicateTokens rejects redacted tokens: storing one would make the public placeholder a valid secret.
-func newReplicateTokens(rows []*Token, gone []string) (state.Command, error) {
+func newReplicateTokens(rows []*Token, deleted []string) (state.Command, error) {
 	for _, t := range rows {
 		if t.SecretID == "" || t.SecretID == redactedSecret {
 			return nil, errorf("the primary datacenter redacted the secret of token %q: acl.tokens.replication needs acl:write", t.AccessorID)
 		}
 	}
-	return &ReplicateTokens{rows, gone}, nil
+	return &ReplicateTokens{rows, deleted}, nil
 }
 
 // ReplicatePolicies applies policy updates and deletions from the primary datacenter.
@@ -150,9 +154,9 @@ func (d *DeleteLocalMethod) Apply(tx *state.Tx) (any, error) {
 	return deleteMethod(tx, d.Name, func(t *Token) bool { return t.Local }), nil
 }
 
-// deleteMethod deletes an auth method, its binding rules and the tokens selected by ours. It reports whether the method
+// deleteMethod deletes an auth method, its binding rules and the tokens selected by match. It reports whether the method
 // existed.
-func deleteMethod(tx *state.Tx, name string, ours func(*Token) bool) bool {
+func deleteMethod(tx *state.Tx, name string, match func(*Token) bool) bool {
 	old := AuthMethods.Get(tx, strings.ToLower(name))
 	if old == nil {
 		return false
@@ -162,7 +166,7 @@ func deleteMethod(tx *state.Tx, name string, ours func(*Token) bool) bool {
 		BindingRules.Delete(tx, r)
 	}
 	for _, t := range slices.Collect(Tokens.Each(tx, "method", state.Key(old.Name))) {
-		if ours(t) {
+		if match(t) {
 			Tokens.Delete(tx, t)
 		}
 	}

@@ -28,14 +28,14 @@ import (
 // A replica is a secondary datacenter with a fake RPC connection to its primary.
 type replica struct {
 	*fixture
-	primary *fixture
-	known   rpc.Registry[acl.Authorizer] // of the primary datacenter
-	writes  atomic.Int64
-	token   string
-	before  func(method string) // runs before each RPC
-	newer   bool                // the primary runs a newer version with additional fields
-	body    []byte              // if not nil, replaces every row that the primary returns
-	ahead   atomic.Int64        // clock skew ahead of the primary, in nanoseconds
+	primary  *fixture
+	registry rpc.Registry[acl.Authorizer] // of the primary datacenter
+	writes   atomic.Int64
+	token    string
+	before   func(method string) // runs before each RPC
+	newer    bool                // the primary runs a newer version with additional fields
+	body     []byte              // if not nil, replaces every row that the primary returns
+	skew     atomic.Int64        // clock skew ahead of the primary, in nanoseconds
 }
 
 // Apply implements state.Log and counts writes.
@@ -63,11 +63,11 @@ func (w *replica) Call(ctx context.Context, h rpc.Header, method string, args, r
 	if err != nil {
 		return err
 	}
-	answer, err := w.known.DispatchEncoded(ctx, az, method, body)
+	response, err := w.registry.DispatchEncoded(ctx, az, method, body)
 	if err != nil {
 		return err
 	}
-	if err := rpc.Decode(answer, reply); err != nil {
+	if err := rpc.Decode(response, reply); err != nil {
 		return err
 	}
 	if rows, ok := reply.(**replicator.Rows); ok && w.body != nil {
@@ -99,9 +99,9 @@ func (w *replica) Call(ctx context.Context, h rpc.Header, method string, args, r
 func newReplica(t *testing.T) *replica {
 	t.Helper()
 	w := &replica{fixture: newSecondary(t), primary: newFixture(t), token: rootSecret}
-	owner := &replicator.Primary[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), CheckAuthorizer: acl.Current}
-	rpc.Handle(&w.known, replicator.ListMethod, owner.List)
-	rpc.Handle(&w.known, replicator.FetchMethod, owner.Fetch)
+	primary := &replicator.Primary[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), CheckAuthorizer: acl.Current}
+	rpc.Handle(&w.registry, replicator.ListMethod, primary.List)
+	rpc.Handle(&w.registry, replicator.FetchMethod, primary.Fetch)
 	return w
 }
 
@@ -120,15 +120,15 @@ func newSecondary(t *testing.T) *fixture {
 	return h
 }
 
-// during runs the replicator while do runs and returns its status.
-func (w *replica) during(do func()) replicator.Status {
+// replicate runs the replicator while do runs and returns its status.
+func (w *replica) replicate(do func()) replicator.Status {
 	w.Helper()
 	metrics, err := telemetry.New(telemetry.Config{Prefix: "consul"})
 	if err != nil {
 		w.Fatal(err)
 	}
 	kinds := w.Replicated(true)
-	kinds[len(kinds)-1].(*replicator.Table[acl.Authorizer, Token]).Expired = func(t *Token) bool { return t.Expired(time.Now().Add(time.Duration(w.ahead.Load()))) }
+	kinds[len(kinds)-1].(*replicator.Table[acl.Authorizer, Token]).Expired = func(t *Token) bool { return t.Expired(time.Now().Add(time.Duration(w.skew.Load()))) }
 	c := &replicator.Replicator[acl.Authorizer]{Log: w, Kinds: kinds, Caller: w, Logger: slog.New(slog.DiscardHandler), Metrics: metrics,
 		Header: func() rpc.Header { return rpc.Header{Token: w.token} }}
 	ctx, cancel := context.WithCancel(w.Context())
@@ -163,28 +163,28 @@ func dump(h *fixture) string {
 }
 
 // Replication batches writes, skips unchanged rows and converges after any change.
-func TestCopies(t *testing.T) {
+func TestReplicationConverges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplica(t)
 		p := w.primary
 		for i := range 300 {
-			one := p.policy(fmt.Sprintf("p%03d", i), fmt.Sprintf("key \"%d\" { policy = \"write\" }", i))
-			p.token(Token{Grants: Grants{Policies: []Link{{ID: one.ID}}}})
+			policy := p.policy(fmt.Sprintf("p%03d", i), fmt.Sprintf("key \"%d\" { policy = \"write\" }", i))
+			p.token(Token{Grants: Grants{Policies: []Link{{ID: policy.ID}}}})
 		}
 		p.token(Token{Local: true})
 		p.token(Token{AccessorID: "0000AAAA-0000-4000-8000-00000000000B"}) // letter case changes the sort order
-		w.during(func() {
+		w.replicate(func() {
 			time.Sleep(20 * time.Second)
 			if got := w.writes.Load(); got > 8 {
 				t.Errorf("%d writes for 600 rows", got)
 			}
 		})
 		if dump(w.fixture) != dump(p) {
-			t.Fatalf("here: %s\nthere: %s", dump(w.fixture), dump(p))
+			t.Fatalf("secondary: %s\nprimary: %s", dump(w.fixture), dump(p))
 		}
 		before := w.writes.Load()
 		for range 3 { // three successive leaders
-			if s := w.during(func() { time.Sleep(time.Hour) }); s.LastErrorMessage != "" || s.LastSuccess.IsZero() || slices.Contains(s.Indexes, 0) {
+			if s := w.replicate(func() { time.Sleep(time.Hour) }); s.LastErrorMessage != "" || s.LastSuccess.IsZero() || slices.Contains(s.Indexes, 0) {
 				t.Errorf("%+v", s)
 			}
 		}
@@ -192,7 +192,7 @@ func TestCopies(t *testing.T) {
 			t.Errorf("%d writes without a change", after-before)
 		}
 		a, b := policyByName(p.Log.DB().Read(), "p000"), policyByName(p.Log.DB().Read(), "p001")
-		w.during(func() {
+		w.replicate(func() {
 			time.Sleep(time.Minute)
 			for _, c := range []PolicyChange{{Policy{ID: a.ID, Name: "x", Rules: a.Rules}}, {Policy{ID: b.ID, Name: "p000", Rules: b.Rules}}, {Policy{ID: a.ID, Name: "p001", Rules: a.Rules}}} {
 				if _, err := p.SetPolicy(t.Context(), p.root, &c); err != nil {
@@ -201,7 +201,7 @@ func TestCopies(t *testing.T) {
 			}
 			time.Sleep(10 * time.Second)
 			if dump(w.fixture) != dump(p) {
-				t.Error("two policies that have changed names are not what they are in the primary datacenter")
+				t.Error("policies that swapped names differ from the primary datacenter")
 			}
 		})
 	})
@@ -212,7 +212,7 @@ func TestBuiltinPoliciesAreRenamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplica(t)
 		p := w.primary
-		w.during(func() {
+		w.replicate(func() {
 			time.Sleep(time.Minute)
 			for i, name := range []string{"all", "read-all"} {
 				b := builtin()[i]
@@ -234,13 +234,13 @@ func TestBuiltinPoliciesAreRenamed(t *testing.T) {
 			time.Sleep(time.Minute)
 		})
 		if got := Policies.Get(p.Log.DB().Read(), globalManagementID).Name; got != "all" {
-			t.Errorf("it is %q again", got)
+			t.Errorf("policy name reverted to %q", got)
 		}
 		if dump(w.fixture) != dump(p) {
-			t.Errorf("here: %s\nthere: %s", dump(w.fixture), dump(p))
+			t.Errorf("secondary: %s\nprimary: %s", dump(w.fixture), dump(p))
 		}
 		if !w.resolve(rootSecret).Allow(acl.ACL, "", acl.Write) {
-			t.Error("the token of all rights has lost them in the other datacenter")
+			t.Error("the management token lost acl:write in the secondary datacenter")
 		}
 	})
 }
@@ -250,26 +250,26 @@ func TestBuiltinPoliciesAreRenamed(t *testing.T) {
 func TestReplicationOfExpiredTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplica(t)
-		w.ahead.Store(int64(9 * time.Hour))
+		w.skew.Store(int64(9 * time.Hour))
 		short, long := w.primary.token(Token{ExpirationTTL: 8 * time.Hour}), w.primary.token(Token{ExpirationTTL: 20 * time.Hour})
 		has := func(token *Token) bool { return Tokens.Get(w.DB().Read(), token.AccessorID) != nil }
-		w.during(func() {
+		w.replicate(func() {
 			time.Sleep(time.Minute)
 			if has(short) || !has(long) {
-				t.Errorf("a token that is over is here: %v; another one: %v", has(short), has(long))
+				t.Errorf("expired token replicated: %v, want false; valid token replicated: %v, want true", has(short), has(long))
 			}
 			before := w.writes.Load()
 			time.Sleep(2 * time.Hour)
 			if after := w.writes.Load(); after != before {
 				t.Errorf("%d writes without a change", after-before)
 			}
-			w.ahead.Store(0)
+			w.skew.Store(0)
 			time.Sleep(2 * time.Hour)
 			if dump(w.fixture) != dump(w.primary) {
-				t.Errorf("here: %s\nthere: %s", dump(w.fixture), dump(w.primary))
+				t.Errorf("secondary: %s\nprimary: %s", dump(w.fixture), dump(w.primary))
 			}
 		})
-		if s := w.during(func() { time.Sleep(time.Minute) }); s.LastErrorMessage != "" {
+		if s := w.replicate(func() { time.Sleep(time.Minute) }); s.LastErrorMessage != "" {
 			t.Errorf("%+v", s)
 		}
 	})
@@ -281,12 +281,12 @@ func TestReplicationFromNewerVersion(t *testing.T) {
 		w := newReplica(t)
 		w.newer = true
 		w.primary.policy("p", "")
-		w.during(func() { time.Sleep(time.Minute) })
+		w.replicate(func() { time.Sleep(time.Minute) })
 		if dump(w.fixture) != dump(w.primary) {
-			t.Fatalf("here: %s\nthere: %s", dump(w.fixture), dump(w.primary))
+			t.Fatalf("secondary: %s\nprimary: %s", dump(w.fixture), dump(w.primary))
 		}
 		before := w.writes.Load()
-		if s := w.during(func() { time.Sleep(time.Hour) }); s.LastErrorMessage != "" {
+		if s := w.replicate(func() { time.Sleep(time.Hour) }); s.LastErrorMessage != "" {
 			t.Errorf("%+v", s)
 		}
 		if after := w.writes.Load(); after != before {
@@ -303,11 +303,11 @@ func TestReplicationRejectsBadLengths(t *testing.T) {
 		w.body = append(msgp.AppendString([]byte{0x81}, "Datacenters"), 0xdd, 1, 0, 0, 0)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		if s := w.during(func() { time.Sleep(time.Minute) }); !strings.Contains(s.LastErrorMessage, "failed to decode replicated row") {
+		if s := w.replicate(func() { time.Sleep(time.Minute) }); !strings.Contains(s.LastErrorMessage, "failed to decode replicated row") {
 			t.Errorf("%+v", s)
 		}
 		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 64<<20 {
-			t.Errorf("%d MiB were made room for", (after.TotalAlloc-before.TotalAlloc)>>20)
+			t.Errorf("allocated %d MiB", (after.TotalAlloc-before.TotalAlloc)>>20)
 		}
 	})
 }
@@ -317,51 +317,51 @@ func TestPoliciesReplicateBeforeTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplica(t)
 		p := w.primary
-		w.during(func() { time.Sleep(time.Minute) })
+		w.replicate(func() { time.Sleep(time.Minute) })
 		allow, deny := p.policy("allow", `key_prefix "" { policy = "write" }`), p.policy("deny", `key "secret" { policy = "deny" }`)
 		secret := p.token(Token{Grants: Grants{Policies: []Link{{ID: allow.ID}, {ID: deny.ID}}}}).SecretID
-		left := 5
+		remaining := 5
 		w.before = func(method string) {
 			if az, err := w.resolver.Resolve(secret); err == nil && az.Allow(acl.Key, "secret", acl.Write) {
-				t.Error("the token may do what it may not in the primary datacenter")
+				t.Error("the token was usable before its deny policy was replicated")
 			}
-			if method != replicator.FetchMethod.Name || left == 0 {
+			if method != replicator.FetchMethod.Name || remaining == 0 {
 				return
 			}
-			left--
-			if _, err := p.SetPolicy(t.Context(), p.root, &PolicyChange{Policy{ID: deny.ID, Name: "deny", Description: fmt.Sprint(left), Rules: deny.Rules}}); err != nil {
+			remaining--
+			if _, err := p.SetPolicy(t.Context(), p.root, &PolicyChange{Policy{ID: deny.ID, Name: "deny", Description: fmt.Sprint(remaining), Rules: deny.Rules}}); err != nil {
 				t.Error(err)
 			}
 		}
-		w.during(func() { time.Sleep(time.Minute) })
-		if dump(w.fixture) != dump(p) || left > 0 {
-			t.Errorf("%d left; here: %s\nthere: %s", left, dump(w.fixture), dump(p))
+		w.replicate(func() { time.Sleep(time.Minute) })
+		if dump(w.fixture) != dump(p) || remaining > 0 {
+			t.Errorf("%d updates remaining; secondary: %s\nprimary: %s", remaining, dump(w.fixture), dump(p))
 		}
 	})
 }
 
 // A local token survives an accessor or secret collision, and the status names the skipped global token.
-func TestLocalTokensStay(t *testing.T) {
+func TestLocalTokenSurvivesCollision(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplica(t)
-		w.during(func() { time.Sleep(time.Minute) })
+		w.replicate(func() { time.Sleep(time.Minute) })
 		w.root = w.resolve(rootSecret)
-		mine := w.fixture.token(Token{Local: true, Description: "mine"})
-		theirs := w.primary.token(Token{AccessorID: mine.AccessorID, Description: "theirs"})
+		local := w.fixture.token(Token{Local: true, Description: "mine"})
+		global := w.primary.token(Token{AccessorID: local.AccessorID, Description: "theirs"})
 		other := w.primary.token(Token{Description: "other"})
-		s := w.during(func() { time.Sleep(time.Minute) })
-		if !strings.Contains(s.LastErrorMessage, theirs.AccessorID) {
+		s := w.replicate(func() { time.Sleep(time.Minute) })
+		if !strings.Contains(s.LastErrorMessage, global.AccessorID) {
 			t.Errorf("%+v", s)
 		}
 		tx := w.Log.DB().Read()
-		if got := Tokens.Get(tx, mine.AccessorID); got.Description != "mine" || got.SecretID != mine.SecretID {
+		if got := Tokens.Get(tx, local.AccessorID); got.Description != "mine" || got.SecretID != local.SecretID {
 			t.Errorf("%+v", got)
 		}
 		if Tokens.Get(tx, other.AccessorID) == nil {
-			t.Error("another token was not copied")
+			t.Error("the token without a collision was not replicated")
 		}
-		if _, err := w.resolver.Resolve(theirs.SecretID); err == nil {
-			t.Error("the token of the primary datacenter is good")
+		if _, err := w.resolver.Resolve(global.SecretID); err == nil {
+			t.Error("the colliding global token was accepted")
 		}
 	})
 }
@@ -378,41 +378,41 @@ func TestWithheldSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := w.resolver.Resolve(redactedSecret); err == nil {
-		t.Error("a token is good that everybody knows")
+		t.Error("the redaction placeholder was accepted as a secret")
 	}
 	reader := w.primary.policy("reader", `acl = "read"`)
-	whose := w.primary.token(Token{Grants: Grants{Policies: []Link{{ID: reader.ID}}}})
-	w.token = whose.SecretID
+	readerToken := w.primary.token(Token{Grants: Grants{Policies: []Link{{ID: reader.ID}}}})
+	w.token = readerToken.SecretID
 	_, err := replicator.FetchMethod.Call(t.Context(), w, rpc.Header{Token: w.token}, &replicator.FetchRequest{Kind: "acl-tokens", Keys: []string{AnonymousID}})
 	if rpc.CodeOf(err) != rpc.PermissionDenied {
-		t.Errorf("whole tokens for who may read: %v", err)
+		t.Errorf("fetching tokens with only acl:read: %v", err)
 	}
-	owner := &replicator.Primary[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), CheckAuthorizer: acl.Current}
-	list, err := owner.List(t.Context(), acl.AllowAll(), &replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-policies"}}})
+	primary := &replicator.Primary[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), CheckAuthorizer: acl.Current}
+	list, err := primary.List(t.Context(), acl.AllowAll(), &replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-policies"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := owner.List(t.Context(), acl.DenyAll(), &replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-policies", Index: list.Kinds[0].Index}}}); rpc.CodeOf(err) != rpc.PermissionDenied {
-		t.Errorf("who has guessed an index: %v", err)
+	if _, err := primary.List(t.Context(), acl.DenyAll(), &replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-policies", Index: list.Kinds[0].Index}}}); rpc.CodeOf(err) != rpc.PermissionDenied {
+		t.Errorf("list with the current index and no permissions: %v", err)
 	}
-	gone, err := w.primary.resolver.Resolve(w.token)
+	revoked, err := w.primary.resolver.Resolve(w.token)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.primary.DeleteToken(t.Context(), acl.AllowAll(), &ByID{whose.AccessorID}); err != nil {
+	if _, err := w.primary.DeleteToken(t.Context(), acl.AllowAll(), &ByID{readerToken.AccessorID}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := owner.List(t.Context(), gone, &replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-policies"}}}); !errors.Is(err, acl.ErrOutdated) {
-		t.Errorf("whose token ended meanwhile lists policies: %v", err)
+	if _, err := primary.List(t.Context(), revoked, &replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-policies"}}}); !errors.Is(err, acl.ErrOutdated) {
+		t.Errorf("list with a deleted token: got %v, want ErrOutdated", err)
 	}
-	if _, err := owner.Fetch(t.Context(), gone, &replicator.FetchRequest{Kind: "acl-policies", Keys: []string{reader.ID}}); !errors.Is(err, acl.ErrOutdated) {
-		t.Errorf("whose token ended meanwhile has a policy: %v", err)
+	if _, err := primary.Fetch(t.Context(), revoked, &replicator.FetchRequest{Kind: "acl-policies", Keys: []string{reader.ID}}); !errors.Is(err, acl.ErrOutdated) {
+		t.Errorf("fetch with a deleted token: got %v, want ErrOutdated", err)
 	}
 }
 
 // A secondary creates only local tokens, and only with token replication. Deleting its auth method keeps the tokens of the
 // primary's method of the same name.
-func TestTokensOfASecondary(t *testing.T) {
+func TestSecondaryCreatesOnlyLocalTokens(t *testing.T) {
 	h := newSecondary(t)
 	root := acl.AllowAll()
 	if _, err := h.SetToken(t.Context(), root, &TokenChange{Create: true}); err == nil || !strings.Contains(err.Error(), "primary datacenter") {
@@ -432,25 +432,25 @@ func TestTokensOfASecondary(t *testing.T) {
 		t.Errorf("a login: %v", err)
 	}
 	h.TokenReplication = true
-	mine, theirs := Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), AuthMethod: "m", Local: true}, &Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), AuthMethod: "m"}
-	for _, cmd := range []state.Command{&SetAuthMethod{AuthMethod{Name: "m", Type: "jwt"}}, &SetToken{Token: mine, Create: true}, &ReplicateTokens{Set: []*Token{theirs}}} {
+	local, global := Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), AuthMethod: "m", Local: true}, &Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), AuthMethod: "m"}
+	for _, cmd := range []state.Command{&SetAuthMethod{AuthMethod{Name: "m", Type: "jwt"}}, &SetToken{Token: local, Create: true}, &ReplicateTokens{Set: []*Token{global}}} {
 		if _, err := h.Log.Apply(t.Context(), cmd); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if was, err := h.DeleteAuthMethod(t.Context(), root, &ByName{"m"}); err != nil || !was {
-		t.Fatal(was, err)
+	if existed, err := h.DeleteAuthMethod(t.Context(), root, &ByName{"m"}); err != nil || !existed {
+		t.Fatal(existed, err)
 	}
 	tx := h.Log.DB().Read()
-	if Tokens.Get(tx, mine.AccessorID) != nil || Tokens.Get(tx, theirs.AccessorID) == nil {
-		t.Error("an auth method has taken with it what another one has made, or left what it has made itself")
+	if Tokens.Get(tx, local.AccessorID) != nil || Tokens.Get(tx, global.AccessorID) == nil {
+		t.Error("deleting the auth method must delete its local token and retain the replicated global token")
 	}
 }
 
 // A laggingLog is behind the leader until a read barrier is requested.
 type laggingLog struct {
 	state.Log
-	behind    *state.DB
+	stale     *state.DB
 	refreshed bool
 	failing   bool // there is no leader
 }
@@ -468,7 +468,7 @@ func (l *laggingLog) DB() *state.DB {
 	if l.refreshed {
 		return l.Log.DB()
 	}
-	return l.behind
+	return l.stale
 }
 
 // Every server recognizes a newly created local token, so neither its secret nor its updates are forwarded to the primary.
@@ -476,13 +476,13 @@ func TestNewLocalTokenOnFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newSecondary(t)
 		h.root = acl.AllowAll()
-		behind, err := state.NewLocal(1000, Tables()...)
+		stale, err := state.NewLocal(1000, Tables()...)
 		if err != nil {
 			t.Fatal(err)
 		}
-		mine := h.token(Token{Local: true})
+		local := h.token(Token{Local: true})
 		follower := func() (*laggingLog, *Service, *rpc.Registry[acl.Authorizer]) {
-			log := &laggingLog{Log: h.Log, behind: behind.DB()}
+			log := &laggingLog{Log: h.Log, stale: stale.DB()}
 			s, r := &Service{Log: log, Datacenter: "dc2", Primary: "dc1", TokenReplication: true, Enabled: true}, new(rpc.Registry[acl.Authorizer])
 			rpc.Handle(r, SetTokenMethod, s.SetToken)
 			rpc.Handle(r, CloneTokenMethod, s.CloneToken)
@@ -495,25 +495,25 @@ func TestNewLocalTokenOnFollower(t *testing.T) {
 			s.Own(r)
 			return log, s, r
 		}
-		calls := map[string]any{SetTokenMethod.Name: &TokenChange{Token: Token{AccessorID: mine.AccessorID}}, CloneTokenMethod.Name: &Clone{AccessorID: mine.AccessorID},
-			DeleteTokenMethod.Name: &ByID{ID: strings.ToUpper(mine.AccessorID)}, LogoutMethod.Name: &struct{}{}}
+		calls := map[string]any{SetTokenMethod.Name: &TokenChange{Token: Token{AccessorID: local.AccessorID}}, CloneTokenMethod.Name: &Clone{AccessorID: local.AccessorID},
+			DeleteTokenMethod.Name: &ByID{ID: strings.ToUpper(local.AccessorID)}, LogoutMethod.Name: &struct{}{}}
 		for method, args := range calls {
 			_, _, r := follower()
-			if owned, err := r.RoutesToPrimary(t.Context(), rpc.Header{Token: mine.SecretID}, method, args); owned || err != nil {
-				t.Errorf("%s goes to the primary datacenter: %v", method, err)
+			if toPrimary, err := r.RoutesToPrimary(t.Context(), rpc.Header{Token: local.SecretID}, method, args); toPrimary || err != nil {
+				t.Errorf("%s is forwarded to the primary datacenter: %v", method, err)
 			}
 		}
-		if _, s, _ := follower(); !s.LocalSecret(t.Context(), mine.SecretID) {
-			t.Error("the token travels")
+		if _, s, _ := follower(); !s.LocalSecret(t.Context(), local.SecretID) {
+			t.Error("the secret of a local token was not recognized as local")
 		}
 		log, s, _ := follower()
 		log.failing = true
 		if begin := time.Now(); s.LocalSecret(t.Context(), uuid.NewString()) || time.Since(begin) > barrierTimeout {
-			t.Errorf("without a leader it took %v to find out", time.Since(begin))
+			t.Errorf("LocalSecret without a leader returned true or was too slow (%v)", time.Since(begin))
 		}
 		s.TokenReplication = false
 		if begin := time.Now(); s.LocalSecret(t.Context(), uuid.NewString()) || time.Since(begin) > 0 {
-			t.Error("a leader is asked where there are no local tokens")
+			t.Error("LocalSecret must return false immediately when local tokens are disabled")
 		}
 	})
 }
@@ -523,16 +523,16 @@ func TestTokenWaitsForReplicatedLinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplica(t)
 		w.root = acl.AllowAll()
-		w.during(func() {
+		w.replicate(func() {
 			time.Sleep(time.Minute)
 			p := w.primary.policy("new", `key "a" { policy = "read" }`)
 			role, err := w.primary.SetRole(t.Context(), w.primary.root, &RoleChange{Role{Name: "fresh", Grants: Grants{Policies: []Link{{ID: p.ID}}}}})
 			if err != nil {
 				t.Fatal(err)
 			}
-			made := w.fixture.token(Token{Local: true, Grants: Grants{Policies: []Link{{Name: "new"}}, Roles: []Link{{Name: "fresh"}}}})
-			if made.Policies[0].ID != p.ID || made.Roles[0].ID != role.ID {
-				t.Errorf("%+v", made)
+			token := w.fixture.token(Token{Local: true, Grants: Grants{Policies: []Link{{Name: "new"}}, Roles: []Link{{Name: "fresh"}}}})
+			if token.Policies[0].ID != p.ID || token.Roles[0].ID != role.ID {
+				t.Errorf("%+v", token)
 			}
 			for name, g := range map[string]Grants{"No such ACL policy with name \"none\"": {Policies: []Link{{Name: "none"}}}, "missing the node name": {NodeIdentities: []NodeIdentity{{}}}} {
 				begin := time.Now()

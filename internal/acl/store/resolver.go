@@ -88,11 +88,11 @@ func (r *watchedToken) Left() time.Duration {
 // acl.ErrNotBootstrapped.
 func (r *Resolver) Resolve(secret string) (acl.Authorizer, error) {
 	if found, ok := r.cache.Load(secret); ok {
-		if known := found.(*watchedToken); known.Fresh() {
+		if cached := found.(*watchedToken); cached.Fresh() {
 			if r.Hit != nil {
 				r.Hit()
 			}
-			return known, nil
+			return cached, nil
 		}
 	}
 	if r.Miss != nil {
@@ -166,8 +166,8 @@ func (r *Resolver) token(tx *state.Tx, secret string) (*Token, error) {
 // policySet compiles policies, with caching.
 func (r *Resolver) policySet(policies []acl.PolicySource) *acl.PolicySet {
 	id := acl.PolicySetID(policies, r.Defaults)
-	if known, ok := r.policySets.Load(id); ok {
-		return known.(*acl.PolicySet)
+	if cached, ok := r.policySets.Load(id); ok {
+		return cached.(*acl.PolicySet)
 	}
 	fresh := acl.NewPolicySet(policies, r.Defaults)
 	if r.policySetCount.Add(1) > maxCacheEntries {
@@ -181,7 +181,7 @@ func (r *Resolver) policySet(policies []acl.PolicySource) *acl.PolicySet {
 // cacheToken stores a resolved token. A full cache evicts all others except valid, watched ones: their streams would
 // resolve them again at once. The token table limits their number.
 func (r *Resolver) cacheToken(secret string, fresh *watchedToken) {
-	if old, was := r.cache.Swap(secret, fresh); was {
+	if old, loaded := r.cache.Swap(secret, fresh); loaded {
 		old.(*watchedToken).cancel()
 		return
 	}
@@ -231,10 +231,10 @@ func effectivePolicies(tx *state.Tx, g *Grants, datacenter string) []*Policy {
 	return all
 }
 
-// appliesIn reports whether a datacenter list includes here. An empty list means all datacenters.
-func appliesIn(datacenters []string, here string) bool {
+// appliesIn reports whether datacenters includes datacenter. An empty list means all datacenters.
+func appliesIn(datacenters []string, datacenter string) bool {
 	for _, dc := range datacenters {
-		if dc == here {
+		if dc == datacenter {
 			return true
 		}
 	}

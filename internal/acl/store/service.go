@@ -123,11 +123,11 @@ func (s *Service) read(ctx context.Context) (*state.Tx, error) {
 // apply commits a command and returns its typed result.
 func apply[R any](ctx context.Context, s *Service, cmd state.Command) (R, error) {
 	var none R
-	answer, err := s.Log.Apply(ctx, cmd)
+	result, err := s.Log.Apply(ctx, cmd)
 	if err != nil {
 		return none, err
 	}
-	return answer.(R), nil
+	return result.(R), nil
 }
 
 // Initialize runs on the leader and creates the built-in policies and the anonymous token. In the primary datacenter, a
@@ -138,14 +138,14 @@ func (s *Service) Initialize(ctx context.Context, secret string) error {
 	if s.Primary != "" {
 		secret = ""
 	}
-	there := Tokens.Get(tx, AnonymousID) != nil && len(cmd.Policies) == 0
+	initialized := Tokens.Get(tx, AnonymousID) != nil && len(cmd.Policies) == 0
 	if secret != "" {
 		if Tokens.First(tx, "secret", state.Key(secret)) == nil || BootstrapIndex(tx) == 0 {
-			there = false
+			initialized = false
 			cmd.Token = managementToken(secret, initialText)
 		}
 	}
-	if there {
+	if initialized {
 		return nil
 	}
 	_, err := s.Log.Apply(ctx, cmd)
@@ -371,11 +371,11 @@ func (s *Service) SetRole(ctx context.Context, az acl.Authorizer, c *RoleChange)
 		return nil, err
 	}
 	r.setHash()
-	made, err := apply[*Role](ctx, s, &SetRole{r})
+	stored, err := apply[*Role](ctx, s, &SetRole{r})
 	if err != nil {
 		return nil, err
 	}
-	return roleResponse(s.Log.DB().Read().Unwatched(), made), nil
+	return roleResponse(s.Log.DB().Read().Unwatched(), stored), nil
 }
 
 func roleResponse(tx *state.Tx, r *Role) *Role {

@@ -73,15 +73,15 @@ func (h *fixture) policy(name, rules string) *Policy {
 
 func (h *fixture) token(t Token) *Token {
 	h.Helper()
-	made, err := h.SetToken(h.Context(), h.root, &TokenChange{t, true})
+	created, err := h.SetToken(h.Context(), h.root, &TokenChange{t, true})
 	if err != nil {
 		h.Fatal(err)
 	}
-	return made
+	return created
 }
 
 // Changes to a token, its policies or its roles apply to the next request.
-func TestChangesHoldAtOnce(t *testing.T) {
+func TestChangesApplyImmediately(t *testing.T) {
 	h := newFixture(t)
 	p := h.policy("p", `key "a" { policy = "read" }`)
 	role, err := h.SetRole(t.Context(), h.root, &RoleChange{Role{Name: "r", Grants: Grants{Policies: []Link{{Name: "p"}}}}})
@@ -91,7 +91,7 @@ func TestChangesHoldAtOnce(t *testing.T) {
 	tok := h.token(Token{Grants: Grants{Roles: []Link{{ID: role.ID}}}})
 	before := h.resolve(tok.SecretID)
 	if !before.Allow(acl.Key, "a", acl.Read) || before.Allow(acl.Key, "a", acl.Write) || before != h.resolve(tok.SecretID) {
-		t.Error("the role's policy is not satisfied, or what was found was not kept")
+		t.Error("the role's policy does not apply, or the authorizer was not cached")
 	}
 	ended := acl.Ended(before)
 	if _, err := h.SetPolicy(t.Context(), h.root, &PolicyChange{Policy{ID: p.ID, Name: "p", Rules: `key "a" { policy = "write" }`}}); err != nil {
@@ -99,24 +99,24 @@ func TestChangesHoldAtOnce(t *testing.T) {
 	}
 	<-ended // blocking queries wake up
 	if after := h.resolve(tok.SecretID); !after.Allow(acl.Key, "a", acl.Write) || after.ID() == before.ID() {
-		t.Error("the new policy is not satisfied")
+		t.Error("the updated policy does not apply")
 	}
 	if _, err := h.DeleteRole(t.Context(), h.root, &ByID{role.ID}); err != nil {
 		t.Fatal(err)
 	}
 	if h.resolve(tok.SecretID).Allow(acl.Key, "a", acl.Read) {
-		t.Error("a role that is gone holds")
+		t.Error("a deleted role still grants access")
 	}
 	ended = acl.Ended(h.resolve(tok.SecretID))
-	if was, err := h.DeleteToken(t.Context(), h.root, &ByID{tok.AccessorID}); !was || err != nil {
-		t.Fatal(was, err)
+	if existed, err := h.DeleteToken(t.Context(), h.root, &ByID{tok.AccessorID}); !existed || err != nil {
+		t.Fatal(existed, err)
 	}
 	<-ended
 	if _, err := h.resolver.Resolve(tok.SecretID); !errors.Is(err, acl.ErrNotFound) {
-		t.Errorf("a token that is gone: %v", err)
+		t.Errorf("deleted token: got %v, want ErrNotFound", err)
 	}
 	if none := h.resolve(""); none.Accessor() != "" || none.Allow(acl.Key, "a", acl.Read) {
-		t.Error("the anonymous token has rights")
+		t.Error("the anonymous token has permissions")
 	}
 }
 
@@ -140,7 +140,7 @@ func TestExpiry(t *testing.T) {
 		}
 		synctest.Wait()
 		if Tokens.Get(h.Log.DB().Read(), tok.AccessorID) != nil {
-			t.Error("an expired token is still there")
+			t.Error("the expired token was not reaped")
 		}
 		stop()
 		<-done
@@ -148,65 +148,65 @@ func TestExpiry(t *testing.T) {
 	})
 }
 
-func TestBootstrapIsOnce(t *testing.T) {
+func TestBootstrapSucceedsOnlyOnce(t *testing.T) {
 	h := newFixture(t)
 	_, err := h.Bootstrap(t.Context(), acl.DenyAll(), &Bootstrap{})
 	if err == nil || !strings.HasPrefix(err.Error(), "Permission denied: ACL bootstrap no longer allowed (reset index: ") {
 		t.Fatal(err)
 	}
-	at, forgotten := BootstrapIndex(h.Log.DB().Read()), false
-	h.ResetIndex, h.ClearResetIndex = func() uint64 { return at }, func() { forgotten = true }
+	at, cleared := BootstrapIndex(h.Log.DB().Read()), false
+	h.ResetIndex, h.ClearResetIndex = func() uint64 { return at }, func() { cleared = true }
 	tok, err := h.Bootstrap(t.Context(), acl.DenyAll(), &Bootstrap{})
-	if err != nil || !forgotten || !h.resolve(tok.SecretID).Allow(acl.ACL, "", acl.Write) {
+	if err != nil || !cleared || !h.resolve(tok.SecretID).Allow(acl.ACL, "", acl.Write) {
 		t.Errorf("%v, %v", tok, err)
 	}
 	if _, err := h.Bootstrap(t.Context(), acl.DenyAll(), &Bootstrap{}); err == nil {
-		t.Error("a reset index is good twice")
+		t.Error("the reset index was accepted twice")
 	}
 }
 
 func TestSecretsRequireACLWrite(t *testing.T) {
 	h := newFixture(t)
 	h.policy("look", `acl = "read"`)
-	looker := h.resolve(h.token(Token{Grants: Grants{Policies: []Link{{Name: "look"}}}}).SecretID)
-	all, _, err := h.Queries().Tokens(h.Log.DB().Read(), looker, &ListTokens{})
+	reader := h.resolve(h.token(Token{Grants: Grants{Policies: []Link{{Name: "look"}}}}).SecretID)
+	all, _, err := h.Queries().Tokens(h.Log.DB().Read(), reader, &ListTokens{})
 	text, _ := json.Marshal(all)
 	if err != nil || strings.Contains(string(text), rootSecret) || !strings.Contains(string(text), "hidden") {
 		t.Errorf("%s, %v", text, err)
 	}
-	one, _, err := h.Queries().Token(h.Log.DB().Read(), looker, &OneToken{AccessorID: h.root.Accessor(), Expanded: true})
-	if err != nil || one.SecretID != redactedSecret || len(one.ExpandedPolicies) != 1 {
-		t.Errorf("%v, %v", one, err)
+	got, _, err := h.Queries().Token(h.Log.DB().Read(), reader, &OneToken{AccessorID: h.root.Accessor(), Expanded: true})
+	if err != nil || got.SecretID != redactedSecret || len(got.ExpandedPolicies) != 1 {
+		t.Errorf("%v, %v", got, err)
 	}
 }
 
 // Token IDs keep their letter case, accessor lookup ignores case, and reserved IDs are rejected.
-func TestIdentifiersOfTokens(t *testing.T) {
+func TestTokenIDs(t *testing.T) {
 	h := newFixture(t)
-	const given, secret = "00000000-DEAD-BEEF-0000-000000000000", "DEADBEEF-0000-0000-0000-000000000000"
-	h.token(Token{AccessorID: given, SecretID: secret})
-	if az := h.resolve(secret); az.Accessor() != given {
-		t.Errorf("the secret is that of %s", az.Accessor())
+	const accessor, secret = "00000000-DEAD-BEEF-0000-000000000000", "DEADBEEF-0000-0000-0000-000000000000"
+	h.token(Token{AccessorID: accessor, SecretID: secret})
+	if az := h.resolve(secret); az.Accessor() != accessor {
+		t.Errorf("the secret resolves to accessor %s", az.Accessor())
 	}
-	for _, id := range []string{given, strings.ToLower(given)} {
-		one, _, err := h.Queries().Token(h.Log.DB().Read(), h.root, &OneToken{AccessorID: id})
-		if err != nil || one.AccessorID != given || one.SecretID != secret {
-			t.Errorf("%s: %v, %v", id, one, err)
+	for _, id := range []string{accessor, strings.ToLower(accessor)} {
+		got, _, err := h.Queries().Token(h.Log.DB().Read(), h.root, &OneToken{AccessorID: id})
+		if err != nil || got.AccessorID != accessor || got.SecretID != secret {
+			t.Errorf("%s: %v, %v", id, got, err)
 		}
-		if e, err := h.Explain(t.Context(), h.root, &ExplainRequest{id, "key", "x", "read"}); err != nil || e.AccessorID != given {
+		if e, err := h.Explain(t.Context(), h.root, &ExplainRequest{id, "key", "x", "read"}); err != nil || e.AccessorID != accessor {
 			t.Errorf("%s: %v, %v", id, e, err)
 		}
 		if _, err := h.SetToken(t.Context(), h.root, &TokenChange{Token: Token{AccessorID: id, Description: id}}); err != nil {
 			t.Errorf("%s: %v", id, err)
 		}
 	}
-	for _, again := range []Token{{AccessorID: strings.ToLower(given)}, {SecretID: secret}, {AccessorID: AnonymousID}, {SecretID: AnonymousID}} {
-		if made, err := h.SetToken(t.Context(), h.root, &TokenChange{Token: again, Create: true}); err == nil {
-			t.Errorf("made %v", made)
+	for _, duplicate := range []Token{{AccessorID: strings.ToLower(accessor)}, {SecretID: secret}, {AccessorID: AnonymousID}, {SecretID: AnonymousID}} {
+		if created, err := h.SetToken(t.Context(), h.root, &TokenChange{Token: duplicate, Create: true}); err == nil {
+			t.Errorf("created a token with a duplicate or reserved ID: %v", created)
 		}
 	}
-	if gone, err := h.DeleteToken(t.Context(), h.root, &ByID{strings.ToLower(given)}); err != nil || !gone {
-		t.Errorf("%v, %v", gone, err)
+	if deleted, err := h.DeleteToken(t.Context(), h.root, &ByID{strings.ToLower(accessor)}); err != nil || !deleted {
+		t.Errorf("%v, %v", deleted, err)
 	}
 }
 
@@ -238,20 +238,20 @@ func TestExplain(t *testing.T) {
 	}
 	h.Defaults.AllowAll = true
 	if e, err := h.Explain(t.Context(), h.root, &ExplainRequest{tok.AccessorID, "acl", "", "read"}); err != nil || e.Allowed || e.Default != "deny" {
-		t.Errorf("a default policy of allow gives no access to ACLs: %+v, %v", e, err)
+		t.Errorf("default policy allow must not grant acl:read: %+v, %v", e, err)
 	}
 	var denial *acl.Denial
 	if _, err := h.Explain(t.Context(), h.resolve(tok.SecretID), &ExplainRequest{"", "key", "x", "read"}); !errors.As(err, &denial) {
-		t.Errorf("who may not read ACLs gets %v", err)
+		t.Errorf("without acl:read: got %v, want a denial", err)
 	}
 }
 
 // An issuer signs tokens, and publishes its key.
 type issuer struct {
-	key    *ecdsa.PrivateKey
-	server *httptest.Server
-	id     string
-	asked  int
+	key     *ecdsa.PrivateKey
+	server  *httptest.Server
+	id      string
+	fetches int
 }
 
 func newIssuer(t *testing.T) *issuer {
@@ -265,7 +265,7 @@ func newIssuer(t *testing.T) *issuer {
 			fmt.Fprintf(w, `{"issuer": %q, "jwks_uri": %q}`, i.server.URL, i.server.URL+"/keys")
 			return
 		}
-		i.asked++
+		i.fetches++
 		b, _ := i.key.PublicKey.Bytes()
 		e := base64.RawURLEncoding.EncodeToString
 		fmt.Fprintf(w, `{"keys": [{"kty": "oct", "k": "AAAA"}, {"kty": "EC", "crv": "P-256", "kid": %q, "x": %q, "y": %q}]}`, i.id, e(b[1:33]), e(b[33:]))
@@ -308,27 +308,27 @@ func (h *fixture) rule(method, selector, kind, name string) {
 func TestLoginByJWT(t *testing.T) {
 	h, i, other := newFixture(t), newIssuer(t), newIssuer(t)
 	common := map[string]any{"BoundAudiences": []string{"lic"}, "ClaimMappings": map[string]string{"sub": "sub", "/org/team": "team"}, "ListClaimMappings": map[string]string{"groups": "groups"}}
-	with := func(more map[string]any) map[string]any {
+	withCommon := func(config map[string]any) map[string]any {
 		for k, v := range common {
-			more[k] = v
+			config[k] = v
 		}
-		return more
+		return config
 	}
-	h.method("keys", "jwt", with(map[string]any{"JWTValidationPubKeys": []string{other.pem(), i.pem()}, "BoundIssuer": "i"}))
-	h.method("jwks", "jwt", with(map[string]any{"JWKSURL": i.server.URL + "/keys"}))
-	h.method("oidc", "jwt", with(map[string]any{"OIDCDiscoveryURL": i.server.URL}))
+	h.method("keys", "jwt", withCommon(map[string]any{"JWTValidationPubKeys": []string{other.pem(), i.pem()}, "BoundIssuer": "i"}))
+	h.method("jwks", "jwt", withCommon(map[string]any{"JWKSURL": i.server.URL + "/keys"}))
+	h.method("oidc", "jwt", withCommon(map[string]any{"OIDCDiscoveryURL": i.server.URL}))
 	for _, m := range []string{"keys", "jwks", "oidc"} {
 		h.rule(m, `value.team == ops and dev in list.groups`, "service", "svc-${value.sub}")
 	}
 	now := time.Now().Unix()
-	good := func() gojwt.MapClaims {
+	validClaims := func() gojwt.MapClaims {
 		return gojwt.MapClaims{"iss": "i", "aud": "lic", "sub": "alice", "exp": now + 60, "org": map[string]any{"team": "ops"}, "groups": []string{"dev"}}
 	}
 	login := func(method, bearer string) (*Token, error) {
 		return h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: method, BearerToken: bearer})
 	}
 	for _, m := range []string{"keys", "jwks", "oidc"} {
-		c := good()
+		c := validClaims()
 		if m == "oidc" {
 			c["iss"] = i.server.URL
 		}
@@ -337,71 +337,71 @@ func TestLoginByJWT(t *testing.T) {
 			t.Fatalf("%s: %v, %v", m, tok, err)
 		}
 	}
-	if i.asked > 2 {
-		t.Errorf("the keys were fetched %d times", i.asked)
+	if i.fetches > 2 {
+		t.Errorf("the keys were fetched %d times", i.fetches)
 	}
-	none := gojwt.NewWithClaims(gojwt.SigningMethodNone, good())
+	none := gojwt.NewWithClaims(gojwt.SigningMethodNone, validClaims())
 	unsigned, _ := none.SignedString(gojwt.UnsafeAllowNoneSignatureType)
-	shared, _ := gojwt.NewWithClaims(gojwt.SigningMethodHS256, good()).SignedString([]byte(i.pem()))
+	shared, _ := gojwt.NewWithClaims(gojwt.SigningMethodHS256, validClaims()).SignedString([]byte(i.pem()))
 	changed := func(name string, value any) string {
-		c := good()
+		c := validClaims()
 		c[name] = value
 		return i.sign(c)
 	}
-	for what, bearer := range map[string]string{
+	for desc, bearer := range map[string]string{
 		"nonsense": "nonsense", "unsigned": unsigned, "signed with the public key": shared,
-		"expired": changed("exp", now-600), "of the future": changed("nbf", now+600), "for others": changed("aud", []string{"x"}), "of another issuer": changed("iss", "x"),
-		"without times": func() string { c := good(); delete(c, "exp"); return i.sign(c) }(),
+		"expired": changed("exp", now-600), "not yet valid": changed("nbf", now+600), "wrong audience": changed("aud", []string{"x"}), "wrong issuer": changed("iss", "x"),
+		"without times": func() string { c := validClaims(); delete(c, "exp"); return i.sign(c) }(),
 		"long":          strings.Repeat("a", jwt.MaxToken+1),
 	} {
 		if tok, err := login("keys", bearer); err == nil || rpc.CodeOf(err) != rpc.Internal {
-			t.Errorf("a token that is %s: %v, %v", what, tok, err)
+			t.Errorf("invalid bearer token (%s): %v, %v", desc, tok, err)
 		}
 	}
-	for what, bearer := range map[string]string{"another team": changed("org", map[string]any{"team": "ops or value.team != x"}), "no group": changed("groups", []string{"x"})} {
+	for desc, bearer := range map[string]string{"another team": changed("org", map[string]any{"team": "ops or value.team != x"}), "no group": changed("groups", []string{"x"})} {
 		if _, err := login("keys", bearer); err == nil || err.Error() != "Permission denied" {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: %v", desc, err)
 		}
 	}
 	if _, err := login("keys", changed("sub", "Bad Name")); err == nil {
-		t.Error("a name that is no service's is taken")
+		t.Error("login with an invalid service name succeeded")
 	}
 }
 
-func TestLogoutAndTheEndOfAMethod(t *testing.T) {
+func TestLogoutAndAuthMethodDeletion(t *testing.T) {
 	h, i := newFixture(t), newIssuer(t)
 	h.method("m", "jwt", map[string]any{"JWTValidationPubKeys": []string{i.pem()}})
 	h.rule("m", "", "node", "n1")
 	bearer := i.sign(gojwt.MapClaims{"exp": time.Now().Unix() + 60})
-	var made []*Token
+	var tokens []*Token
 	for range 2 {
 		tok, err := h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: "m", BearerToken: bearer, Meta: map[string]string{"a": "b"}})
 		if err != nil || tok.Description != `token created via login: {"a":"b"}` || tok.NodeIdentities[0].Datacenter != "dc1" {
 			t.Fatal(tok, err)
 		}
-		made = append(made, tok)
+		tokens = append(tokens, tok)
 	}
-	if ok, err := h.Logout(t.Context(), h.resolve(made[0].SecretID), &struct{}{}); !ok || err != nil {
+	if ok, err := h.Logout(t.Context(), h.resolve(tokens[0].SecretID), &struct{}{}); !ok || err != nil {
 		t.Error(ok, err)
 	}
 	if _, err := h.Logout(t.Context(), h.root, &struct{}{}); err == nil {
-		t.Error("a token that no login has made is logged out")
+		t.Error("logout succeeded for a token that was not created by a login")
 	}
 	if ok, err := h.DeleteAuthMethod(t.Context(), h.root, &ByName{"M"}); !ok || err != nil {
 		t.Error(ok, err)
 	}
-	for _, tok := range made {
+	for _, tok := range tokens {
 		if _, err := h.resolver.Resolve(tok.SecretID); !errors.Is(err, acl.ErrNotFound) {
 			t.Errorf("%v", err)
 		}
 	}
 	if rules, _, _ := h.Queries().BindingRules(h.Log.DB().Read(), h.root, &ListBindingRules{}); len(rules) > 0 {
-		t.Error("the rules of a method that is gone are there")
+		t.Error("binding rules remain after their auth method was deleted")
 	}
 }
 
 func TestLoginByKubernetes(t *testing.T) {
-	var asked struct{ Spec struct{ Token string } }
+	var review struct{ Spec struct{ Token string } }
 	k := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer a.reviewer's.token" {
 			w.WriteHeader(http.StatusForbidden)
@@ -409,8 +409,8 @@ func TestLoginByKubernetes(t *testing.T) {
 		}
 		switch r.URL.Path {
 		case "/apis/authentication.k8s.io/v1/tokenreviews":
-			_ = json.NewDecoder(r.Body).Decode(&asked)
-			ok := asked.Spec.Token == "good"
+			_ = json.NewDecoder(r.Body).Decode(&review)
+			ok := review.Spec.Token == "good"
 			fmt.Fprintf(w, `{"status": {"authenticated": %v, "user": {"username": "system:serviceaccount:prod:web", "uid": "u"}}}`, ok)
 		case "/api/v1/namespaces/prod/serviceaccounts/web":
 			fmt.Fprint(w, `{"metadata": {"annotations": {"consul.hashicorp.com/service-name": "website"}}}`)
@@ -422,7 +422,7 @@ func TestLoginByKubernetes(t *testing.T) {
 	h.method("k", "kubernetes", map[string]string{"Host": k.URL, "CACert": cert, "ServiceAccountJWT": "a.reviewer's.token"})
 	wrong := methodChange("wrong", "kubernetes", map[string]string{"Host": k.URL, "CACert": cert, "ServiceAccountJWT": "@file"})
 	if _, err := h.SetAuthMethod(t.Context(), h.root, wrong); err == nil || !strings.Contains(err.Error(), "Config.ServiceAccountJWT is not a valid JWT") {
-		t.Errorf("a name of a file was taken for a token: %v", err)
+		t.Errorf("file name as ServiceAccountJWT: got %v, want an invalid JWT error", err)
 	}
 	h.rule("k", "serviceaccount.namespace == prod", "service", "${serviceaccount.name}")
 	tok, err := h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: "k", BearerToken: "good"})
@@ -430,7 +430,7 @@ func TestLoginByKubernetes(t *testing.T) {
 		t.Fatal(tok, err)
 	}
 	if _, err := h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: "k", BearerToken: "bad"}); err == nil {
-		t.Error("a token that Kubernetes does not know is good")
+		t.Error("login succeeded with a token that Kubernetes rejects")
 	}
 	// The address may be a host alone, or with a port.
 	h.method("short", "kubernetes", map[string]string{"Host": strings.TrimPrefix(k.URL, "https://"), "CACert": cert, "ServiceAccountJWT": "a.reviewer's.token"})
@@ -444,14 +444,14 @@ func TestLoginByKubernetes(t *testing.T) {
 func TestRemote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFixture(t)
-		asked, down := 0, false
+		calls, down := 0, false
 		for _, c := range []struct {
-			policy      string
-			known, open bool // access during an outage, for a cached and an uncached token
+			policy                     string
+			allowCached, allowUncached bool // access during an outage, for a cached and an uncached token
 		}{{acl.DownExtend, true, false}, {acl.DownAsync, true, false}, {acl.DownDeny, false, false}, {acl.DownAllow, true, true}} {
-			asked, down = 0, false
+			calls, down = 0, false
 			r := &RemoteResolver{TTL: 30 * time.Second, Down: c.policy, Context: t.Context(), Fetch: func(ctx context.Context, secret string) (*Resolution, error) {
-				asked++
+				calls++
 				if down {
 					return nil, state.ErrNoLeader
 				}
@@ -466,26 +466,26 @@ func TestRemote(t *testing.T) {
 					t.Fatal(az, err)
 				}
 			}
-			if asked != 1 {
-				t.Errorf("%s: asked %d times", c.policy, asked)
+			if calls != 1 {
+				t.Errorf("%s: got %d RPCs, want 1", c.policy, calls)
 			}
 			if _, err := r.Resolve(t.Context(), someID); !errors.Is(err, acl.ErrNotFound) {
 				t.Errorf("%v", err)
 			}
 			time.Sleep(time.Minute)
 			down = true
-			known, err := r.Resolve(t.Context(), rootSecret)
-			if err != nil || known.Allow(acl.Key, "a", acl.Read) != c.known {
-				t.Errorf("%s: a token that is known may %v", c.policy, known.Allow(acl.Key, "a", acl.Read))
+			cached, err := r.Resolve(t.Context(), rootSecret)
+			if err != nil || cached.Allow(acl.Key, "a", acl.Read) != c.allowCached {
+				t.Errorf("%s: cached token: allowed = %v", c.policy, cached.Allow(acl.Key, "a", acl.Read))
 			}
 			synctest.Wait() // async-cache refreshes in the background
 			other, err := r.Resolve(t.Context(), someID)
-			if c.known && !c.open {
+			if c.allowCached && !c.allowUncached {
 				if !errors.Is(err, state.ErrNoLeader) {
-					t.Errorf("%s: another gets %v", c.policy, err)
+					t.Errorf("%s: uncached token: got %v, want ErrNoLeader", c.policy, err)
 				}
-			} else if err != nil || other.Allow(acl.Key, "a", acl.Read) != c.open {
-				t.Errorf("%s: another may %v", c.policy, other.Allow(acl.Key, "a", acl.Read))
+			} else if err != nil || other.Allow(acl.Key, "a", acl.Read) != c.allowUncached {
+				t.Errorf("%s: uncached token: allowed = %v", c.policy, other.Allow(acl.Key, "a", acl.Read))
 			}
 			synctest.Wait()
 		}
@@ -493,37 +493,37 @@ func TestRemote(t *testing.T) {
 }
 
 // Token expiry uses the servers' clocks, so clock skew on the agent does not affect caching.
-func TestRemoteWithAWrongClock(t *testing.T) {
+func TestRemoteResolverWithClockSkew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		asked, down := 0, false
+		calls, down := 0, false
 		end := time.Now().Add(-time.Hour).Add(time.Minute) // the servers' clocks are an hour behind this one's
 		r := &RemoteResolver{TTL: 30 * time.Second, Down: acl.DownExtend, Context: t.Context(), Fetch: func(context.Context, string) (*Resolution, error) {
-			if asked++; down {
+			if calls++; down {
 				return nil, state.ErrNoLeader
 			}
-			left := end.Sub(time.Now().Add(-time.Hour))
-			if left <= 0 {
+			remaining := end.Sub(time.Now().Add(-time.Hour))
+			if remaining <= 0 {
 				return nil, acl.ErrNotFound
 			}
-			return &Resolution{AccessorID: someID, Left: left}, nil
+			return &Resolution{AccessorID: someID, Left: remaining}, nil
 		}}
 		for range 3 {
-			if _, err := r.Resolve(t.Context(), "x"); err != nil || asked != 1 {
-				t.Fatalf("%v, asked %d times", err, asked)
+			if _, err := r.Resolve(t.Context(), "x"); err != nil || calls != 1 {
+				t.Fatalf("error %v after %d RPCs, want no error and 1 RPC", err, calls)
 			}
 		}
 		time.Sleep(31 * time.Second)
 		down = true
 		if _, err := r.Resolve(t.Context(), "x"); err != nil {
-			t.Errorf("while the servers are away: %v", err)
+			t.Errorf("valid token during an outage: %v", err)
 		}
 		time.Sleep(30 * time.Second)
 		if _, err := r.Resolve(t.Context(), "x"); !errors.Is(err, state.ErrNoLeader) {
-			t.Errorf("after its end, while the servers are away: %v", err)
+			t.Errorf("expired token during an outage: got %v, want ErrNoLeader", err)
 		}
 		down = false
 		if _, err := r.Resolve(t.Context(), "x"); !errors.Is(err, acl.ErrNotFound) {
-			t.Errorf("after its end: %v", err)
+			t.Errorf("expired token: got %v, want ErrNotFound", err)
 		}
 	})
 }
@@ -551,15 +551,15 @@ func BenchmarkResolve(b *testing.B) {
 // After recovery, the servers' result applies within one TTL.
 func TestOnlyFirstRequestWaitsDuringOutage(t *testing.T) {
 	const ttl, hold = 30 * time.Second, 7 * time.Second
-	for policy, may := range map[string]bool{acl.DownExtend: true, acl.DownAsync: true, acl.DownAllow: true, acl.DownDeny: false} {
+	for policy, wantAllowed := range map[string]bool{acl.DownExtend: true, acl.DownAsync: true, acl.DownAllow: true, acl.DownDeny: false} {
 		t.Run(policy, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var away, revoked atomic.Bool
-				var asked atomic.Int64
+				var down, revoked atomic.Bool
+				var calls atomic.Int64
 				r := &RemoteResolver{TTL: ttl, Down: policy, Context: t.Context(), Fetch: func(ctx context.Context, _ string) (*Resolution, error) {
-					asked.Add(1)
+					calls.Add(1)
 					switch {
-					case away.Load():
+					case down.Load():
 						time.Sleep(hold)
 						return nil, rpc.Errorf(rpc.Unreachable, "no server answers")
 					case revoked.Load():
@@ -567,45 +567,45 @@ func TestOnlyFirstRequestWaitsDuringOutage(t *testing.T) {
 					}
 					return &Resolution{AccessorID: someID, Policies: []*Policy{{ID: someID, Rules: `key "a" { policy = "write" }`}}}, nil
 				}}
-				resolve := func(most time.Duration) (acl.Authorizer, error) {
+				resolve := func(limit time.Duration) (acl.Authorizer, error) {
 					t.Helper()
-					begin := time.Now()
+					start := time.Now()
 					az, err := r.Resolve(t.Context(), "secret")
-					if took := time.Since(begin); took > most {
-						t.Errorf("a request waits for %v", took)
+					if elapsed := time.Since(start); elapsed > limit {
+						t.Errorf("request blocked for %v", elapsed)
 					}
 					return az, err
 				}
 				if az, err := resolve(0); err != nil || !az.Allow(acl.Key, "a", acl.Write) {
 					t.Fatal(err)
 				}
-				away.Store(true)
+				down.Store(true)
 				time.Sleep(ttl)
 				resolve(hold)
-				asked.Store(0)
+				calls.Store(0)
 				for range 1000 {
 					time.Sleep(100 * time.Millisecond)
 					az, err := resolve(0)
-					if err != nil || az.Allow(acl.Key, "a", acl.Write) != may || !acl.Fresh(az) {
+					if err != nil || az.Allow(acl.Key, "a", acl.Write) != wantAllowed || !acl.Fresh(az) {
 						t.Fatalf("%v, fresh %t", err, acl.Fresh(az))
 					}
 				}
-				if n := asked.Load(); n > 100*int64(time.Second)/int64(hold)+2 {
-					t.Errorf("the servers were asked %d times in 100 s", n)
+				if n := calls.Load(); n > 100*int64(time.Second)/int64(hold)+2 {
+					t.Errorf("%d RPCs in 100 s", n)
 				}
 				revoked.Store(true)
-				away.Store(false)
+				down.Store(false)
 				time.Sleep(hold)
 				resolve(0)
 				synctest.Wait()
 				if _, err := resolve(0); !errors.Is(err, acl.ErrNotFound) {
-					t.Errorf("a token that is gone: %v", err)
+					t.Errorf("deleted token: got %v, want ErrNotFound", err)
 				}
 				revoked.Store(false)
-				away.Store(true)
+				down.Store(true)
 				time.Sleep(ttl)
 				if az, err := resolve(hold); policy != acl.DownAllow && err == nil && az.Allow(acl.Key, "a", acl.Write) {
-					t.Error("what was heard before the token was gone holds again")
+					t.Error("a revoked token regained access during an outage")
 				}
 			})
 		})
@@ -628,8 +628,8 @@ func FuzzSelector(f *testing.F) {
 			"value.team == ops": claim == "ops", `value.sub == x and value.team != "ops"`: claim != "ops",
 			"ops in list.groups": claim == "ops", `value.team == ""`: claim == "",
 		} {
-			if kept, err := matches(expression); err != nil || kept != want {
-				t.Errorf("%s with %q: %v, %v", expression, claim, kept, err)
+			if got, err := matches(expression); err != nil || got != want {
+				t.Errorf("%s with %q: %v, %v", expression, claim, got, err)
 			}
 		}
 		values := map[string]string{"value.sub": "x", "value.team": claim}
@@ -646,7 +646,7 @@ func FuzzSelector(f *testing.F) {
 	})
 }
 
-func TestTokensOfAService(t *testing.T) {
+func TestListTokensByServiceName(t *testing.T) {
 	web := &TemplateVariables{Name: "web"}
 	for _, c := range []struct {
 		grants Grants

@@ -149,11 +149,11 @@ func (t *Template) check(v *TemplateVariables) error {
 		name = v.Name
 	}
 	if t.named && !identityName.MatchString(name) {
-		what := "service"
+		kind := "service"
 		if t.TemplateName == "builtin/node" {
-			what = "node"
+			kind = "node"
 		}
-		return fmt.Errorf("%s identity %q has an invalid name. Only lowercase alphanumeric characters, '-' and '_' are allowed", what, name)
+		return fmt.Errorf("%s identity %q has an invalid name. Only lowercase alphanumeric characters, '-' and '_' are allowed", kind, name)
 	}
 	return nil
 }

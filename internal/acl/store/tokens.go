@@ -54,11 +54,11 @@ func (s *Service) putToken(ctx context.Context, cmd *SetToken) (*Token, error) {
 		return nil, errNoLocal
 	}
 	cmd.Token.setHash()
-	made, err := apply[*Token](ctx, s, cmd)
+	stored, err := apply[*Token](ctx, s, cmd)
 	if err != nil {
 		return nil, err
 	}
-	return tokenResponse(s.Log.DB().Read().Unwatched(), made), nil
+	return tokenResponse(s.Log.DB().Read().Unwatched(), stored), nil
 }
 
 // prepareNewToken validates a new token and fills in its IDs and timestamps.
@@ -97,13 +97,13 @@ func (t *Token) setExpiration() error {
 	if t.ExpirationTime == 0 {
 		return nil
 	}
-	switch left := t.ExpirationTime.Time().Sub(t.CreateTime.Time()); {
-	case left < 0:
+	switch ttl := t.ExpirationTime.Time().Sub(t.CreateTime.Time()); {
+	case ttl < 0:
 		return errorf("ExpirationTime cannot be before CreateTime")
-	case left < minTTL:
-		return errorf("ExpirationTime cannot be less than %s in the future (was %s)", minTTL, left.Round(time.Second))
-	case left > maxTTL:
-		return errorf("ExpirationTime cannot be more than %s in the future (was %s)", maxTTL, left.Round(time.Second))
+	case ttl < minTTL:
+		return errorf("ExpirationTime cannot be less than %s in the future (was %s)", minTTL, ttl.Round(time.Second))
+	case ttl > maxTTL:
+		return errorf("ExpirationTime cannot be more than %s in the future (was %s)", maxTTL, ttl.Round(time.Second))
 	}
 	return nil
 }
@@ -222,13 +222,13 @@ func (r *Resolution) Authorizer(defaults acl.Defaults) acl.Authorizer {
 
 // Resolve returns the resolution of the caller's token.
 func (s *Service) Resolve(_ context.Context, az acl.Authorizer, _ *struct{}) (*Resolution, error) {
-	switch known := az.(type) {
+	switch caller := az.(type) {
 	case *remoteToken:
-		resolution := *known.resolution
-		resolution.Age = time.Since(known.at)
+		resolution := *caller.resolution
+		resolution.Age = time.Since(caller.at)
 		return &resolution, nil
 	case *acl.DownAuthorizer: // the calling agent applies its own down policy
-		return nil, known.Cause
+		return nil, caller.Cause
 	}
 	return s.resolution(az, s.Datacenter)
 }
