@@ -113,9 +113,9 @@ func NewSetAgentToken(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 // named identifies an ACL object by ID, ID prefix or name.
 type objectRef struct{ id, name string }
 
-func (n *objectRef) flags(fs *flag.FlagSet, what string) {
-	fs.StringVar(&n.id, "id", "", "The `ID` of the "+what+", or a unique prefix of it.")
-	fs.StringVar(&n.name, "name", "", "The `name` of the "+what+".")
+func (n *objectRef) flags(fs *flag.FlagSet, noun string) {
+	fs.StringVar(&n.id, "id", "", "The `ID` of the "+noun+", or a unique prefix of it.")
+	fs.StringVar(&n.name, "name", "", "The `name` of the "+noun+".")
 }
 
 func (n *objectRef) check() error {

@@ -73,15 +73,15 @@ func NewRuleRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := a.connect(nil); err != nil {
 			return err
 		}
-		whole, err := ruleResource.resolve(ctx, a.client, objectRef{id: *id})
+		fullID, err := ruleResource.resolve(ctx, a.client, objectRef{id: *id})
 		if err != nil {
 			return err
 		}
 		var r aclstore.BindingRule
-		if err := a.client.Get(ctx, "/v1/acl/binding-rule/"+whole, nil, &r); client.NotFound(err) {
-			return cli.Failf("Binding rule not found with ID %q", whole)
+		if err := a.client.Get(ctx, "/v1/acl/binding-rule/"+fullID, nil, &r); client.NotFound(err) {
+			return cli.Failf("Binding rule not found with ID %q", fullID)
 		} else if err != nil {
-			return cli.Failf("Error reading binding rule %q: %w", whole, err)
+			return cli.Failf("Error reading binding rule %q: %w", fullID, err)
 		}
 		return ruleResource.print(a, &r)
 	}
@@ -112,13 +112,13 @@ func NewRuleUpdate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := a.connect(args); err != nil {
 			return err
 		}
-		whole, err := ruleResource.resolve(ctx, a.client, objectRef{id: *id})
+		fullID, err := ruleResource.resolve(ctx, a.client, objectRef{id: *id})
 		if err != nil {
 			return err
 		}
 		var r aclstore.BindingRule
-		if err := a.client.Get(ctx, "/v1/acl/binding-rule/"+whole, nil, &r); client.NotFound(err) {
-			return cli.Failf("Binding rule not found with ID %q", whole)
+		if err := a.client.Get(ctx, "/v1/acl/binding-rule/"+fullID, nil, &r); client.NotFound(err) {
+			return cli.Failf("Binding rule not found with ID %q", fullID)
 		} else if err != nil {
 			return cli.Failf("Error when retrieving current binding rule: %w", err)
 		}
@@ -128,7 +128,7 @@ func NewRuleUpdate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := f.apply(&r); err != nil {
 			return err
 		}
-		return ruleResource.update(ctx, a, whole, &r)
+		return ruleResource.update(ctx, a, fullID, &r)
 	}
 }
 

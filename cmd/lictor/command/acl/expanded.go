@@ -72,8 +72,8 @@ func (e *expansion) grants(g *aclstore.Grants) {
 // template prints the policy rendered from a template.
 func (e *expansion) template(name string, v *aclstore.TemplateVariables) {
 	if t := aclstore.FindTemplate(name, ""); t != nil {
-		if made, err := t.Preview(v, nil); err == nil {
-			e.policy(made.ID, false)
+		if preview, err := t.Preview(v, nil); err == nil {
+			e.policy(preview.ID, false)
 		}
 	}
 }

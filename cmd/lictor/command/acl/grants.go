@@ -38,19 +38,19 @@ func (g *grantFlags) add(fs *flag.FlagSet, prefix string, roles bool) {
 
 // mergeFlags declares the legacy -merge-* flags. The returned function moves the affected values from the replacing flags
 // to the appending flags.
-func mergeFlags(fs *flag.FlagSet, instead, more *grantFlags) func() {
+func mergeFlags(fs *flag.FlagSet, replacing, appending *grantFlags) func() {
 	kinds := []struct {
-		name, what string
+		name, noun string
 		from, to   []*cli.List
 	}{
-		{"merge-policies", "policies", []*cli.List{&instead.policyIDs, &instead.policyNames}, []*cli.List{&more.policyIDs, &more.policyNames}},
-		{"merge-roles", "roles", []*cli.List{&instead.roleIDs, &instead.roleNames}, []*cli.List{&more.roleIDs, &more.roleNames}},
-		{"merge-service-identities", "service identities", []*cli.List{&instead.services}, []*cli.List{&more.services}},
-		{"merge-node-identities", "node identities", []*cli.List{&instead.nodes}, []*cli.List{&more.nodes}},
+		{"merge-policies", "policies", []*cli.List{&replacing.policyIDs, &replacing.policyNames}, []*cli.List{&appending.policyIDs, &appending.policyNames}},
+		{"merge-roles", "roles", []*cli.List{&replacing.roleIDs, &replacing.roleNames}, []*cli.List{&appending.roleIDs, &appending.roleNames}},
+		{"merge-service-identities", "service identities", []*cli.List{&replacing.services}, []*cli.List{&appending.services}},
+		{"merge-node-identities", "node identities", []*cli.List{&replacing.nodes}, []*cli.List{&appending.nodes}},
 	}
 	merge := make([]bool, len(kinds))
 	for i, k := range kinds {
-		fs.BoolVar(&merge[i], k.name, false, "Add the "+k.what+" to the existing ones instead of replacing them. Prefer the -append-* flags.")
+		fs.BoolVar(&merge[i], k.name, false, "Add the "+k.noun+" to the existing ones instead of replacing them. Prefer the -append-* flags.")
 	}
 	return func() {
 		for i, k := range kinds {
@@ -121,8 +121,8 @@ func (g *grantFlags) templates(out *aclstore.Grants) error {
 	case g.template != "" && g.templateFile != "":
 		return fmt.Errorf("Cannot combine the use of -templated-policy flag with -templated-policy-file.")
 	case g.templateFile != "":
-		more, err := readTemplates(g.templateFile)
-		out.TemplatedPolicies = more
+		templates, err := readTemplates(g.templateFile)
+		out.TemplatedPolicies = templates
 		return err
 	case g.template != "":
 		v, err := templateVariables(g.variables)
@@ -140,10 +140,10 @@ func templateVariables(all cli.List) (*aclstore.TemplateVariables, error) {
 		return nil, nil
 	}
 	var v aclstore.TemplateVariables
-	for _, one := range all {
-		name, value, ok := strings.Cut(one, ":")
+	for _, variable := range all {
+		name, value, ok := strings.Cut(variable, ":")
 		if !ok || !strings.EqualFold(name, "name") {
-			return nil, fmt.Errorf("-var %q is not of the form name:VALUE", one)
+			return nil, fmt.Errorf("-var %q is not of the form name:VALUE", variable)
 		}
 		v.Name = value
 	}
@@ -190,59 +190,59 @@ func readTemplates(file string) ([]aclstore.TemplatedPolicy, error) {
 	return out, nil
 }
 
-// mergeGrants appends more to to, skipping duplicate links.
-func mergeGrants(to *aclstore.Grants, more aclstore.Grants) {
-	to.Policies = mergeLinks(to.Policies, more.Policies)
-	to.Roles = mergeLinks(to.Roles, more.Roles)
-	to.ServiceIdentities = append(to.ServiceIdentities, more.ServiceIdentities...)
-	to.NodeIdentities = append(to.NodeIdentities, more.NodeIdentities...)
-	to.TemplatedPolicies = append(to.TemplatedPolicies, more.TemplatedPolicies...)
+// mergeGrants appends the added grants to the existing ones, skipping duplicate links.
+func mergeGrants(to *aclstore.Grants, added aclstore.Grants) {
+	to.Policies = mergeLinks(to.Policies, added.Policies)
+	to.Roles = mergeLinks(to.Roles, added.Roles)
+	to.ServiceIdentities = append(to.ServiceIdentities, added.ServiceIdentities...)
+	to.NodeIdentities = append(to.NodeIdentities, added.NodeIdentities...)
+	to.TemplatedPolicies = append(to.TemplatedPolicies, added.TemplatedPolicies...)
 }
 
-func mergeLinks(to, more []aclstore.Link) []aclstore.Link {
-	for _, l := range more {
-		known := false
+func mergeLinks(to, added []aclstore.Link) []aclstore.Link {
+	for _, l := range added {
+		exists := false
 		for _, o := range to {
-			known = known || l.ID != "" && o.ID == l.ID || l.ID == "" && o.Name == l.Name
+			exists = exists || l.ID != "" && o.ID == l.ID || l.ID == "" && o.Name == l.Name
 		}
-		if !known {
+		if !exists {
 			to = append(to, l)
 		}
 	}
 	return to
 }
 
-// replaceGrants replaces each kind of grant that is present in more.
-func replaceGrants(to *aclstore.Grants, more aclstore.Grants) {
-	if len(more.Policies) > 0 {
-		to.Policies = more.Policies
+// replaceGrants replaces each kind of grant that is present in replacement.
+func replaceGrants(to *aclstore.Grants, replacement aclstore.Grants) {
+	if len(replacement.Policies) > 0 {
+		to.Policies = replacement.Policies
 	}
-	if len(more.Roles) > 0 {
-		to.Roles = more.Roles
+	if len(replacement.Roles) > 0 {
+		to.Roles = replacement.Roles
 	}
-	if len(more.ServiceIdentities) > 0 {
-		to.ServiceIdentities = more.ServiceIdentities
+	if len(replacement.ServiceIdentities) > 0 {
+		to.ServiceIdentities = replacement.ServiceIdentities
 	}
-	if len(more.NodeIdentities) > 0 {
-		to.NodeIdentities = more.NodeIdentities
+	if len(replacement.NodeIdentities) > 0 {
+		to.NodeIdentities = replacement.NodeIdentities
 	}
-	if len(more.TemplatedPolicies) > 0 {
-		to.TemplatedPolicies = more.TemplatedPolicies
+	if len(replacement.TemplatedPolicies) > 0 {
+		to.TemplatedPolicies = replacement.TemplatedPolicies
 	}
 }
 
 // changeGrants applies the replacing flags, then the appending flags.
-func changeGrants(to *aclstore.Grants, more, instead *grantFlags, variables cli.List) error {
-	if more.template != "" {
-		more.variables = variables
+func changeGrants(to *aclstore.Grants, appending, replacing *grantFlags, variables cli.List) error {
+	if appending.template != "" {
+		appending.variables = variables
 	} else {
-		instead.variables = variables
+		replacing.variables = variables
 	}
-	added, err := more.grants()
+	added, err := appending.grants()
 	if err != nil {
 		return cli.Failf("%w", err)
 	}
-	replaced, err := instead.grants()
+	replaced, err := replacing.grants()
 	if err != nil {
 		return cli.Failf("%w", err)
 	}

@@ -55,11 +55,11 @@ func NewLogin(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 func (f *loginFlags) login(ctx context.Context, cn *cli.Connection) error {
-	proof, err := textfile.Read(f.bearerFile)
+	bearerToken, err := textfile.Read(f.bearerFile)
 	if err != nil {
 		return cli.Failf("Error reading bearer token: %w", err)
 	}
-	bearer := strings.TrimSpace(string(proof))
+	bearer := strings.TrimSpace(string(bearerToken))
 	if bearer == "" {
 		return cli.Failf("No bearer token found in %s", f.bearerFile)
 	}
@@ -76,13 +76,13 @@ func (f *loginFlags) exchange(ctx context.Context, cn *cli.Connection, bearer st
 }
 
 // saveToken requests an ACL token and writes it to the sink file.
-func (f *loginFlags) saveToken(ctx context.Context, cn *cli.Connection, cl *client.Client, path string, proof any) error {
-	var made aclstore.Token
-	if err := cli.Send(ctx, cl, http.MethodPost, path, proof, &made); err != nil {
+func (f *loginFlags) saveToken(ctx context.Context, cn *cli.Connection, cl *client.Client, path string, credentials any) error {
+	var token aclstore.Token
+	if err := cli.Send(ctx, cl, http.MethodPost, path, credentials, &token); err != nil {
 		return cli.Failf("Error logging in: %w", err)
 	}
-	if err := atomicfile.ReplaceOrOverwrite(f.sink, []byte(made.SecretID), 0o600); err != nil {
-		return errors.Join(cli.Failf("Error writing token to file sink: %w", err), logout(ctx, cn, made.SecretID))
+	if err := atomicfile.ReplaceOrOverwrite(f.sink, []byte(token.SecretID), 0o600); err != nil {
+		return errors.Join(cli.Failf("Error writing token to file sink: %w", err), logout(ctx, cn, token.SecretID))
 	}
 	return nil
 }

@@ -70,26 +70,26 @@ func (f *loginFlags) loginOIDC(ctx context.Context, c *cli.Console, cn *cli.Conn
 	}
 	nonce := rand.Text()
 	start := aclstore.OIDCStart{AuthMethod: f.method, RedirectURI: "http://" + net.JoinHostPort(host, port) + "/oidc/callback", ClientNonce: nonce, Meta: f.meta}
-	var there aclstore.OIDCAddress
-	if err := cli.Send(ctx, cl, http.MethodPost, "/v1/acl/oidc/auth-url", start, &there); err != nil {
+	var authResp aclstore.OIDCAddress
+	if err := cli.Send(ctx, cl, http.MethodPost, "/v1/acl/oidc/auth-url", start, &authResp); err != nil {
 		return errors.Join(cli.Failf("Error logging in: %w", err), listener.Close())
 	}
-	u, err := url.Parse(there.AuthURL)
+	u, err := url.Parse(authResp.AuthURL)
 	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || u.Query().Get("state") == "" {
-		return errors.Join(cli.Failf("Error logging in: invalid authorization URL %q", there.AuthURL), listener.Close())
+		return errors.Join(cli.Failf("Error logging in: invalid authorization URL %q", authResp.AuthURL), listener.Close())
 	}
-	home := &callbackHandler{state: u.Query().Get("state"), results: make(chan callbackResult, 1)}
-	server := &http.Server{Handler: home, ReadHeaderTimeout: 10 * time.Second}
+	handler := &callbackHandler{state: u.Query().Get("state"), results: make(chan callbackResult, 1)}
+	server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
 	served := make(chan struct{})
 	go func() { // Exits and closes the listener when the server is closed.
 		defer close(served)
 		_ = server.Serve(listener)
 	}()
-	c.Printf("Log in with a browser at\n\n    %s\n\nWaiting for the callback on %s\n", there.AuthURL, start.RedirectURI)
-	openBrowser(c, there.AuthURL)
+	c.Printf("Log in with a browser at\n\n    %s\n\nWaiting for the callback on %s\n", authResp.AuthURL, start.RedirectURI)
+	openBrowser(c, authResp.AuthURL)
 	var v callbackResult
 	select {
-	case v = <-home.results:
+	case v = <-handler.results:
 	case <-ctx.Done():
 		err := server.Close()
 		<-served
@@ -104,8 +104,8 @@ func (f *loginFlags) loginOIDC(ctx context.Context, c *cli.Console, cn *cli.Conn
 	if v.err != nil {
 		return cli.Failf("Error logging in: %w", v.err)
 	}
-	back := aclstore.OIDCCallback{AuthMethod: f.method, State: home.state, Code: v.code, ClientNonce: nonce, Iss: &v.iss}
-	return f.saveToken(ctx, cn, cl, "/v1/acl/oidc/callback", back)
+	callback := aclstore.OIDCCallback{AuthMethod: f.method, State: handler.state, Code: v.code, ClientNonce: nonce, Iss: &v.iss}
+	return f.saveToken(ctx, cn, cl, "/v1/acl/oidc/callback", callback)
 }
 
 // ServeHTTP handles the callback. The state check rejects requests from other processes and other sites.
@@ -119,14 +119,14 @@ func (h *callbackHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "This callback does not match the pending login.", http.StatusBadRequest)
 		return
 	}
-	v, says := callbackResult{code: q.Get("code"), iss: q.Get("iss")}, "You may close this window and return to the terminal."
+	v, message := callbackResult{code: q.Get("code"), iss: q.Get("iss")}, "You may close this window and return to the terminal."
 	if v.code == "" {
-		why := q.Get("error_description")
-		if why == "" {
-			why = q.Get("error")
+		description := q.Get("error_description")
+		if description == "" {
+			description = q.Get("error")
 		}
-		v.err = fmt.Errorf("the OIDC provider rejected the login: %q", why)
-		says = "You are not logged in: the OIDC provider rejected the login."
+		v.err = fmt.Errorf("the OIDC provider rejected the login: %q", description)
+		message = "You are not logged in: the OIDC provider rejected the login."
 	}
 	select {
 	case h.results <- v:
@@ -135,5 +135,5 @@ func (h *callbackHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Content-Security-Policy", "default-src 'none'")
 	w.Header().Set("Referrer-Policy", "no-referrer")
-	fmt.Fprintf(w, "<!DOCTYPE html><title>Lictor</title><p>%s</p>\n", html.EscapeString(says))
+	fmt.Fprintf(w, "<!DOCTYPE html><title>Lictor</title><p>%s</p>\n", html.EscapeString(message))
 }

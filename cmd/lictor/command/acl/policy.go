@@ -73,18 +73,18 @@ func NewPolicyRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		path, what := "/v1/acl/policy/name/"+n.name, n.name
+		path, ref := "/v1/acl/policy/name/"+n.name, n.name
 		if n.id != "" {
-			if what, err = policyResource.resolve(ctx, a.client, n); err != nil {
+			if ref, err = policyResource.resolve(ctx, a.client, n); err != nil {
 				return err
 			}
-			path = "/v1/acl/policy/" + what
+			path = "/v1/acl/policy/" + ref
 		}
 		var p aclstore.Policy
 		if err := a.client.Get(ctx, path, nil, &p); n.id == "" && client.NotFound(err) {
-			return cli.Failf("Error policy not found: %s", what)
+			return cli.Failf("Error policy not found: %s", ref)
 		} else if err != nil {
-			return cli.Failf("Error reading policy %q: %w", what, err)
+			return cli.Failf("Error reading policy %q: %w", ref, err)
 		}
 		return a.printPolicy(&p)
 	}

@@ -52,19 +52,19 @@ func NewRoleRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := a.connect(nil); err != nil {
 			return err
 		}
-		path, what, missing := "/v1/acl/role/name/"+n.name, n.name, cli.Failf("Role not found with name %q", n.name)
+		path, ref, missing := "/v1/acl/role/name/"+n.name, n.name, cli.Failf("Role not found with name %q", n.name)
 		if n.id != "" {
 			id, err := roleResource.resolve(ctx, a.client, n)
 			if err != nil {
 				return err
 			}
-			path, what, missing = "/v1/acl/role/"+id, id, cli.Failf("Role not found with ID %q", id)
+			path, ref, missing = "/v1/acl/role/"+id, id, cli.Failf("Role not found with ID %q", id)
 		}
 		var r aclstore.Role
 		if err := a.client.Get(ctx, path, nil, &r); client.NotFound(err) {
 			return missing
 		} else if err != nil {
-			return cli.Failf("Error reading role %q: %w", what, err)
+			return cli.Failf("Error reading role %q: %w", ref, err)
 		}
 		return roleResource.print(a, &r)
 	}
@@ -84,13 +84,13 @@ func NewRoleList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 func NewRoleUpdate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	a := objectFlags(c, fs)
 	var n objectRef
-	var more, instead grantFlags
+	var appending, replacing grantFlags
 	var description cli.Optional[string]
 	n.flags(fs, "role")
 	fs.Var(cli.StringValue(&description), "description", "Description `text`.")
-	more.add(fs, "", false)
-	more.templateFlags(fs, "append-templated-policy", "append-templated-policy-file")
-	instead.templateFlags(fs, "replace-templated-policy", "replace-templated-policy-file")
+	appending.add(fs, "", false)
+	appending.templateFlags(fs, "append-templated-policy", "append-templated-policy-file")
+	replacing.templateFlags(fs, "replace-templated-policy", "replace-templated-policy-file")
 	var variables cli.List
 	fs.Var(&variables, "var", "Templated policy variable, as `name:VALUE`.")
 	noMerge := noMergeFlag(fs)
@@ -118,10 +118,10 @@ func NewRoleUpdate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			r.Name = n.name
 		}
 		r.Description = description.Or(r.Description)
-		if err := more.resolve(ctx, a.client); err != nil {
+		if err := appending.resolve(ctx, a.client); err != nil {
 			return err
 		}
-		if err := changeGrants(&r.Grants, &more, &instead, variables); err != nil {
+		if err := changeGrants(&r.Grants, &appending, &replacing, variables); err != nil {
 			return err
 		}
 		return roleResource.update(ctx, a, id, &r)

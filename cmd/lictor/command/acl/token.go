@@ -86,11 +86,11 @@ func NewTokenRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		path, query := "/v1/acl/token/self", queryParam("expanded", "")
 		if !*self {
-			whole, err := tokenResource.resolve(ctx, a.client, objectRef{id: *id})
+			fullID, err := tokenResource.resolve(ctx, a.client, objectRef{id: *id})
 			if err != nil {
 				return err
 			}
-			*id, path = whole, "/v1/acl/token/"+whole
+			*id, path = fullID, "/v1/acl/token/"+fullID
 		}
 		if *expanded {
 			query = queryParam("expanded", "true")
@@ -108,33 +108,33 @@ func NewTokenRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 // printToken prints a token response, including any expanded policies and roles.
 func (a *command) printToken(raw json.RawMessage) error {
 	var t aclstore.Token
-	var more struct {
+	var expanded struct {
 		ExpandedPolicies                                           []*aclstore.Policy
 		ExpandedRoles                                              []*aclstore.Role
 		AgentACLDefaultPolicy, AgentACLDownPolicy, ResolvedByAgent string
 	}
 	var shown map[string]any
-	for _, into := range []any{&t, &more, &shown} {
-		if err := json.Unmarshal(raw, into); err != nil {
+	for _, dst := range []any{&t, &expanded, &shown} {
+		if err := json.Unmarshal(raw, dst); err != nil {
 			return cli.Failf("Error reading token: %w", err)
 		}
 	}
 	if len(t.TemplatedPolicies) > 0 {
 		shown["TemplatedPolicies"] = templatedPolicies(t.TemplatedPolicies)
 	}
-	if more.ExpandedRoles != nil {
-		shown["ExpandedRoles"] = convertAll(more.ExpandedRoles, roleToJSON)
+	if expanded.ExpandedRoles != nil {
+		shown["ExpandedRoles"] = convertAll(expanded.ExpandedRoles, roleToJSON)
 	}
 	return a.print(shown, func(s *formatter) {
-		if more.ResolvedByAgent == "" {
+		if expanded.ResolvedByAgent == "" {
 			s.token(&t)
 			return
 		}
 		s.tokenBody(&t)
-		e := &expansion{formatter: s, policies: more.ExpandedPolicies, roles: more.ExpandedRoles}
+		e := &expansion{formatter: s, policies: expanded.ExpandedPolicies, roles: expanded.ExpandedRoles}
 		e.grants(&t.Grants)
 		s.line("=== End of Authorizer Layer 0: Token ===")
-		e.agentDefaults(more.ResolvedByAgent, more.AgentACLDefaultPolicy, more.AgentACLDownPolicy)
+		e.agentDefaults(expanded.ResolvedByAgent, expanded.AgentACLDefaultPolicy, expanded.AgentACLDownPolicy)
 	})
 }
 
@@ -173,14 +173,14 @@ func NewTokenClone(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 func NewTokenUpdate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	a := objectFlags(c, fs)
 	id := accessorFlag(fs)
-	var more, instead grantFlags
+	var appending, replacing grantFlags
 	var description cli.Optional[string]
 	fs.Var(cli.StringValue(&description), "description", "Description `text`.")
-	instead.add(fs, "", true)
-	more.add(fs, "append-", true)
-	more.templateFlags(fs, "append-templated-policy", "append-templated-policy-file")
-	instead.templateFlags(fs, "replace-templated-policy", "replace-templated-policy-file")
-	merge := mergeFlags(fs, &instead, &more)
+	replacing.add(fs, "", true)
+	appending.add(fs, "append-", true)
+	appending.templateFlags(fs, "append-templated-policy", "append-templated-policy-file")
+	replacing.templateFlags(fs, "replace-templated-policy", "replace-templated-policy-file")
+	merge := mergeFlags(fs, &replacing, &appending)
 	var variables cli.List
 	fs.Var(&variables, "var", "Templated policy variable, as `name:VALUE`.")
 	return func(ctx context.Context, args []string) error {
@@ -190,23 +190,23 @@ func NewTokenUpdate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := a.connect(args); err != nil {
 			return err
 		}
-		whole, err := tokenResource.resolve(ctx, a.client, objectRef{id: *id})
+		fullID, err := tokenResource.resolve(ctx, a.client, objectRef{id: *id})
 		if err != nil {
 			return err
 		}
 		var t aclstore.Token
-		if err := a.client.Get(ctx, "/v1/acl/token/"+whole, nil, &t); err != nil {
+		if err := a.client.Get(ctx, "/v1/acl/token/"+fullID, nil, &t); err != nil {
 			return cli.Failf("Error when retrieving current token: %w", err)
 		}
 		t.Description = description.Or(t.Description)
 		merge()
-		if err := errors.Join(more.resolve(ctx, a.client), instead.resolve(ctx, a.client)); err != nil {
+		if err := errors.Join(appending.resolve(ctx, a.client), replacing.resolve(ctx, a.client)); err != nil {
 			return err
 		}
-		if err := changeGrants(&t.Grants, &more, &instead, variables); err != nil {
+		if err := changeGrants(&t.Grants, &appending, &replacing, variables); err != nil {
 			return err
 		}
-		return tokenResource.put(ctx, a, "/"+whole, &t, "Failed to update token "+whole)
+		return tokenResource.put(ctx, a, "/"+fullID, &t, "Failed to update token "+fullID)
 	}
 }
 

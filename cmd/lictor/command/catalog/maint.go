@@ -86,17 +86,17 @@ func setMaintenance(ctx context.Context, cl *client.Client, m maintenance) error
 	if m.enable {
 		q.Set("reason", m.reason)
 	}
-	path, subject, whose := "/v1/agent/maintenance", "Node", ""
+	path, subject, suffix := "/v1/agent/maintenance", "Node", ""
 	if m.service != "" {
-		path, subject, whose = "/v1/agent/service/maintenance/"+m.service, "Service", fmt.Sprintf(" for %q", m.service)
+		path, subject, suffix = "/v1/agent/service/maintenance/"+m.service, "Service", fmt.Sprintf(" for %q", m.service)
 	}
-	now, doing := "disabled", "disabling"
+	state, verb := "disabled", "disabling"
 	if m.enable {
-		now, doing = "enabled", "enabling"
+		state, verb = "enabled", "enabling"
 	}
 	if err := cl.Put(ctx, path, q, nil); err != nil {
-		return cli.Failf("Error %s %s maintenance: %w", doing, strings.ToLower(subject), err)
+		return cli.Failf("Error %s %s maintenance: %w", verb, strings.ToLower(subject), err)
 	}
-	m.console.Printf("%s maintenance is now %s%s\n", subject, now, whose)
+	m.console.Printf("%s maintenance is now %s%s\n", subject, state, suffix)
 	return nil
 }

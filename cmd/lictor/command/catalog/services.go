@@ -61,9 +61,9 @@ func NewServicesRegister(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-func namedPorts(given []string) ([]catalog.NamedPort, error) {
+func namedPorts(values []string) ([]catalog.NamedPort, error) {
 	var ports []catalog.NamedPort
-	for i, text := range given {
+	for i, text := range values {
 		name, port, _ := strings.Cut(text, "=")
 		number, err := strconv.Atoi(port)
 		if err != nil {
@@ -74,9 +74,9 @@ func namedPorts(given []string) ([]catalog.NamedPort, error) {
 	return ports, nil
 }
 
-func taggedAddresses(given cli.Pairs) (map[string]catalog.ServiceAddress, error) {
+func taggedAddresses(values cli.Pairs) (map[string]catalog.ServiceAddress, error) {
 	addresses := map[string]catalog.ServiceAddress{}
-	for tag, text := range given {
+	for tag, text := range values {
 		host, port, err := net.SplitHostPort(text)
 		if err != nil {
 			addresses[tag] = catalog.ServiceAddress{Address: text}

@@ -124,14 +124,14 @@ func (x *execution) run(ctx context.Context) (err error) {
 			err = cli.Failf("Failed to clean up: %w", failed)
 		}
 	}()
-	ctx, lost := context.WithCancelCause(ctx)
-	defer lost(nil)
-	kept := make(chan struct{})
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	renewDone := make(chan struct{})
 	go func() {
-		defer close(kept)
-		x.renewSession(ctx, lost)
+		defer close(renewDone)
+		x.renewSession(ctx, abort)
 	}()
-	defer func() { lost(nil); <-kept }()
+	defer func() { abort(nil); <-renewDone }()
 	if err := x.publish(ctx); err != nil {
 		return err
 	}
@@ -161,15 +161,15 @@ func (x *execution) createSession(ctx context.Context) error {
 	return nil
 }
 
-// renewSession renews the session until ctx is canceled. It calls lost if the session is invalidated.
-func (x *execution) renewSession(ctx context.Context, lost func(error)) {
+// renewSession renews the session until ctx is canceled. It calls abort if the session is invalidated.
+func (x *execution) renewSession(ctx context.Context, abort func(error)) {
 	tick := time.NewTicker(execTTL / 3)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
 			if err := x.client.Put(ctx, "/v1/session/renew/"+x.session, nil, nil); client.NotFound(err) {
-				lost(cli.Failf("The job was canceled because its session was invalidated"))
+				abort(cli.Failf("The job was canceled because its session was invalidated"))
 				return
 			}
 		case <-ctx.Done():
@@ -210,7 +210,7 @@ func (x *execution) publish(ctx context.Context) error {
 }
 
 // stepError returns the error for a failed step, preferring the cause of the job's cancellation.
-func (x *execution) stepError(ctx context.Context, what string, err error) error {
+func (x *execution) stepError(ctx context.Context, step string, err error) error {
 	if cause := context.Cause(ctx); ctx.Err() != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}
@@ -218,9 +218,9 @@ func (x *execution) stepError(ctx context.Context, what string, err error) error
 		return cli.Failf("Interrupted: canceling the job on all nodes")
 	}
 	if err == nil {
-		return cli.Failf("%s: the session was invalidated", what)
+		return cli.Failf("%s: the session was invalidated", step)
 	}
-	return cli.Failf("%s: %w", what, err)
+	return cli.Failf("%s: %w", step, err)
 }
 
 // clean destroys the session and deletes the job's keys.

@@ -30,8 +30,8 @@ type jobResults struct {
 func (x *execution) collect(ctx context.Context) error {
 	job := &jobResults{seen: map[string]bool{}, done: map[string]bool{}, partial: map[string]string{}}
 	var index uint64
-	begun := time.Now()
-	for quiet := begun; ; {
+	start := time.Now()
+	for quiet := start; ; {
 		entries, next, err := x.pollResults(ctx, index, time.Until(quiet.Add(x.options.wait)))
 		if err != nil {
 			return x.stepError(ctx, "Failed to list results", err)
@@ -56,7 +56,7 @@ func (x *execution) collect(ctx context.Context) error {
 	if len(job.acked) == 0 {
 		x.console.Printf("No agent acknowledged the job. Remote execution requires disable_remote_exec = false in the agent configuration.\n")
 	}
-	x.verbosef("Completed in %0.2f seconds", time.Since(begun).Seconds())
+	x.verbosef("Completed in %0.2f seconds", time.Since(start).Seconds())
 	if job.failed || len(job.done) < len(job.acked) {
 		return &cli.ExitError{Code: exitJob}
 	}
@@ -80,26 +80,26 @@ func (x *execution) pollResults(ctx context.Context, index uint64, wait time.Dur
 }
 
 // read prints new results and reports whether there were any. A node's output precedes its exit code.
-func (x *execution) read(job *jobResults, entries []kv.Entry) (news bool) {
+func (x *execution) read(job *jobResults, entries []kv.Entry) (updated bool) {
 	slices.SortStableFunc(entries, func(a, b kv.Entry) int { return strings.Compare(order(a.Key), order(b.Key)) })
 	for _, e := range entries {
-		rest, ours := strings.CutPrefix(e.Key, x.base())
-		if !ours || rest == "job" || job.seen[e.Key] {
+		rest, inJob := strings.CutPrefix(e.Key, x.base())
+		if !inJob || rest == "job" || job.seen[e.Key] {
 			continue
 		}
-		job.seen[e.Key], news = true, true
-		node, what, _ := strings.Cut(rest, "/")
+		job.seen[e.Key], updated = true, true
+		node, suffix, _ := strings.Cut(rest, "/")
 		switch {
-		case what == "ack":
+		case suffix == "ack":
 			job.acked = append(job.acked, node)
 			x.verbosef("==> %s: acknowledged", node)
-		case strings.HasPrefix(what, "out/"):
+		case strings.HasPrefix(suffix, "out/"):
 			x.output(job, node, string(e.Value))
-		case what == "exit":
+		case suffix == "exit":
 			x.exit(job, node, string(e.Value))
 		}
 	}
-	return news
+	return updated
 }
 
 // order sorts keys such that exit codes come last.
@@ -114,8 +114,8 @@ func order(key string) string {
 func (x *execution) output(job *jobResults, node, text string) {
 	text = job.partial[node] + text
 	for {
-		line, rest, whole := strings.Cut(text, "\n")
-		if !whole {
+		line, rest, complete := strings.Cut(text, "\n")
+		if !complete {
 			break
 		}
 		x.console.Printf("    %s: %s\n", node, line)

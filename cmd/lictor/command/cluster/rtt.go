@@ -48,25 +48,25 @@ func NewRTT(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		known, kind := lanCoordinates, "LAN"
+		fetch, kind := lanCoordinates, "LAN"
 		if *wan {
-			known, kind = wanCoordinates, "WAN"
+			fetch, kind = wanCoordinates, "WAN"
 			if slices.ContainsFunc(args, func(name string) bool { return !strings.Contains(name, ".") }) {
 				return cli.Failf("Node names must be specified as <node name>.<datacenter> with -wan")
 			}
 		}
 		if len(args) == 1 {
-			own, err := localName(ctx, cl, *wan)
+			local, err := localName(ctx, cl, *wan)
 			if err != nil {
 				return err
 			}
-			args = append(args, own)
+			args = append(args, local)
 		}
-		places, err := known(ctx, cl)
+		coordinates, err := fetch(ctx, cl)
 		if err != nil {
 			return cli.Failf("Error getting coordinates: %w", err)
 		}
-		a, b := places[args[0]], places[args[1]]
+		a, b := coordinates[args[0]], coordinates[args[1]]
 		if a == nil || b == nil && *wan { // With -wan, Consul names the first node whichever is missing.
 			return cli.Failf("Could not find a coordinate for node %q", args[0])
 		}
@@ -98,11 +98,11 @@ func localName(ctx context.Context, cl *client.Client, wan bool) (string, error)
 func lanCoordinates(ctx context.Context, cl *client.Client) (map[string]*coordinate, error) {
 	var nodes []nodeCoordinate
 	err := cl.Get(ctx, "/v1/coordinate/nodes", nil, &nodes)
-	places := map[string]*coordinate{}
+	coordinates := map[string]*coordinate{}
 	for _, p := range nodes {
-		places[p.Node] = p.Coord
+		coordinates[p.Node] = p.Coord
 	}
-	return places, err
+	return coordinates, err
 }
 
 // wanCoordinates returns the WAN coordinates by node.datacenter.
@@ -112,11 +112,11 @@ func wanCoordinates(ctx context.Context, cl *client.Client) (map[string]*coordin
 		Coordinates []nodeCoordinate
 	}
 	err := cl.Get(ctx, "/v1/coordinate/datacenters", nil, &datacenters)
-	places := map[string]*coordinate{}
+	coordinates := map[string]*coordinate{}
 	for _, dc := range datacenters {
 		for _, p := range dc.Coordinates {
-			places[p.Node+"."+dc.Datacenter] = p.Coord
+			coordinates[p.Node+"."+dc.Datacenter] = p.Coord
 		}
 	}
-	return places, err
+	return coordinates, err
 }

@@ -122,10 +122,10 @@ type watchPlan struct {
 }
 
 // runHandler runs the handler with the result on standard input.
-func runHandler(ctx context.Context, c *cli.Console, what cli.ChildCommand, change watch.Change) error {
-	what.Stdin = bytes.NewReader(append(change.JSON[:len(change.JSON):len(change.JSON)], '\n'))
-	what.Env = []string{"CONSUL_INDEX=" + strconv.FormatUint(change.Index, 10)}
-	handler, err := c.Start(what)
+func runHandler(ctx context.Context, c *cli.Console, command cli.ChildCommand, change watch.Change) error {
+	command.Stdin = bytes.NewReader(append(change.JSON[:len(change.JSON):len(change.JSON)], '\n'))
+	command.Env = []string{"CONSUL_INDEX=" + strconv.FormatUint(change.Index, 10)}
+	handler, err := c.Start(command)
 	if err != nil {
 		return cli.Failf("Error starting handler: %w", err)
 	}

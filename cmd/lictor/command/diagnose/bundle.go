@@ -215,14 +215,14 @@ func (b *bundle) write(name string, content []byte) error {
 }
 
 // failed records a failed target without stopping the others. It ignores timeouts and cancellation.
-func (b *bundle) failed(what string, err error) {
+func (b *bundle) failed(target string, err error) {
 	if err == nil || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.errors = append(b.errors, fmt.Sprintf("%s: %s", what, err))
-	b.progress.Fprintf(b.console.Err, "Could not capture %s: %s\n", what, err)
+	b.errors = append(b.errors, fmt.Sprintf("%s: %s", target, err))
+	b.progress.Fprintf(b.console.Err, "Could not capture %s: %s\n", target, err)
 }
 
 // index writes the capture's metadata.

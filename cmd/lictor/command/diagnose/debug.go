@@ -58,17 +58,17 @@ func NewDebug(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 
 // complete applies defaults and validates the options.
 func (o *debugOptions) complete() error {
-	known := strings.Fields(debugTargets)
+	targets := strings.Fields(debugTargets)
 	if len(o.capture) == 0 {
-		o.capture = known
+		o.capture = targets
 	}
 	for i, target := range o.capture {
 		if target == "cluster" { // legacy name
 			o.capture[i] = "members"
 			continue
 		}
-		if !slices.Contains(known, target) {
-			return cli.Failf("Unknown capture target %q: valid targets are %s", target, strings.Join(known, ", "))
+		if !slices.Contains(targets, target) {
+			return cli.Failf("Unknown capture target %q: valid targets are %s", target, strings.Join(targets, ", "))
 		}
 	}
 	switch {

@@ -22,13 +22,13 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// cue is a writer that closes seen on the first write.
-type cue struct {
+// notifyWriter is a writer that closes seen on the first write.
+type notifyWriter struct {
 	text bytes.Buffer
 	seen chan struct{}
 }
 
-func (c *cue) Write(p []byte) (int, error) {
+func (c *notifyWriter) Write(p []byte) (int, error) {
 	first := c.text.Len() == 0
 	n, err := c.text.Write(p)
 	if first { // Signal after writing, so that the waiter sees the text.
@@ -72,7 +72,7 @@ func streamingAgent(t *testing.T) *httptest.Server {
 func TestMonitorEndsWithSignal(t *testing.T) {
 	agent := streamingAgent(t)
 	signals := make(chan os.Signal, 1)
-	out := &cue{seen: make(chan struct{})}
+	out := &notifyWriter{seen: make(chan struct{})}
 	var stderr bytes.Buffer
 	c := &cli.Console{Out: out, Err: &stderr, Getenv: func(string) string { return "" }, Signals: signals}
 	code := make(chan int)
@@ -97,7 +97,7 @@ func TestMonitorRefused(t *testing.T) {
 }
 
 func TestDebugRefuses(t *testing.T) {
-	for _, c := range []struct{ line, says string }{
+	for _, c := range []struct{ line, want string }{
 		{"-duration=1s -interval=1s -capture=agent", "-duration is 1s: it must be at least 10s"},
 		{"-interval=1s", "-interval is 1s: it must be at least 5s"},
 		{"-interval=1m -duration=30s", "must not be longer than -duration"},
@@ -105,7 +105,7 @@ func TestDebugRefuses(t *testing.T) {
 		{"-since=yesterday", "-since"},
 	} {
 		code, _, stderr := invoke(append([]string{"debug"}, strings.Fields(c.line)...)...)
-		if code != 1 || !strings.Contains(stderr, c.says) {
+		if code != 1 || !strings.Contains(stderr, c.want) {
 			t.Errorf("%s: exit %d, %s", c.line, code, stderr)
 		}
 	}
@@ -130,11 +130,11 @@ func recordFrom(ctx context.Context, t *testing.T, agent string, o debugOptions)
 
 // A denied pprof request is not repeated.
 func TestDebugWithoutProfiles(t *testing.T) {
-	asked := 0
+	requests := 0
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasPrefix(r.URL.Path, "/debug/"):
-			asked++
+			requests++
 			http.Error(w, "Permission denied", http.StatusForbidden)
 		case r.URL.Path == "/v1/agent/members":
 			io.WriteString(w, "[]")
@@ -145,8 +145,8 @@ func TestDebugWithoutProfiles(t *testing.T) {
 	defer server.Close()
 	at := filepath.Join(t.TempDir(), "bundle")
 	_, warnings := recordFrom(t.Context(), t, server.URL, debugOptions{capture: strings.Fields(debugTargets), duration: 100 * time.Millisecond, interval: 10 * time.Millisecond, output: at, archive: true})
-	if asked != 1 || strings.Count(warnings, "Could not capture") != 1 || !strings.Contains(warnings, "Could not capture pprof: Unexpected response code: 403 (Permission denied)\nTo capture profiles, set enable_debug") {
-		t.Errorf("asked %d times:\n%s", asked, warnings)
+	if requests != 1 || strings.Count(warnings, "Could not capture") != 1 || !strings.Contains(warnings, "Could not capture pprof: Unexpected response code: 403 (Permission denied)\nTo capture profiles, set enable_debug") {
+		t.Errorf("%d requests:\n%s", requests, warnings)
 	}
 	if files := unpack(t, at+".tar.gz"); files["bundle/metrics.json"] == "" || !strings.Contains(files["bundle/index.json"], "pprof: Unexpected response code: 403") {
 		t.Errorf("%v", files)
@@ -175,10 +175,10 @@ func TestDebugArchive(t *testing.T) {
 	if got := files["bundle/members.json"]; got != `["wan ","wan 1"]` {
 		t.Errorf("members are %s", got)
 	}
-	left, _ := filepath.Glob(filepath.Join(filepath.Dir(at), "*"))
+	leftovers, _ := filepath.Glob(filepath.Join(filepath.Dir(at), "*"))
 	hidden, _ := filepath.Glob(filepath.Join(filepath.Dir(at), ".*"))
-	if !slices.Equal(append(left, hidden...), []string{at + ".tar.gz"}) {
-		t.Errorf("left behind: %v %v", left, hidden)
+	if !slices.Equal(append(leftovers, hidden...), []string{at + ".tar.gz"}) {
+		t.Errorf("left behind: %v %v", leftovers, hidden)
 	}
 }
 
@@ -190,7 +190,7 @@ func TestDebugInterrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, interrupt := context.WithCancel(t.Context())
-	out := &cue{seen: make(chan struct{})} // the trace is refused, which is printed
+	out := &notifyWriter{seen: make(chan struct{})} // the trace is refused, which is printed
 	b := &bundle{options: debugOptions{capture: []string{"pprof"}, duration: time.Hour, interval: time.Hour, output: at},
 		client: cl, console: &cli.Console{Out: io.Discard, Err: out}}
 	done := make(chan error)

@@ -93,27 +93,27 @@ func (d *diagnosis) self(ctx context.Context) (agentSelf, error) {
 
 // checks returns the agent's checks by ID, which are more current than the catalog's. It is empty for a remote datacenter.
 func (d *diagnosis) checks(ctx context.Context) (map[string]healthCheck, error) {
-	own := map[string]healthCheck{}
+	agentChecks := map[string]healthCheck{}
 	if d.datacenter != "" {
-		return own, nil
+		return agentChecks, nil
 	}
-	if err := d.client.Get(ctx, "/v1/agent/checks", nil, &own); err != nil {
+	if err := d.client.Get(ctx, "/v1/agent/checks", nil, &agentChecks); err != nil {
 		return nil, cli.Failf("Error querying the agent's checks: %w", err)
 	}
-	return own, nil
+	return agentChecks, nil
 }
 
 // catalogFailed reports a failed catalog query.
 func (d *diagnosis) catalogFailed(err error) {
-	look := "lictor troubleshoot leader"
+	command := "lictor troubleshoot leader"
 	if d.datacenter != "" {
-		look += " -datacenter=" + d.datacenter
+		command += " -datacenter=" + d.datacenter
 	}
-	d.report(finding{fmt.Sprintf("the catalog query failed: %s", err), "Check for a leader: " + look})
+	d.report(finding{fmt.Sprintf("the catalog query failed: %s", err), "Check for a leader: " + command})
 }
 
 // diagnose builds a troubleshoot command. The name describes its single argument, or is empty if it takes none.
-func diagnose(name string, look func(d *diagnosis, ctx context.Context, subject string) error) func(*flag.FlagSet, *cli.Console) cli.RunFunc {
+func diagnose(name string, run func(d *diagnosis, ctx context.Context, subject string) error) func(*flag.FlagSet, *cli.Console) cli.RunFunc {
 	return func(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		cn := c.ClientFlags(fs)
 		return func(ctx context.Context, args []string) error {
@@ -131,7 +131,7 @@ func diagnose(name string, look func(d *diagnosis, ctx context.Context, subject 
 				return err
 			}
 			d := &diagnosis{console: c, client: cl, datacenter: cn.Datacenter}
-			if err := look(d, ctx, subject); err != nil {
+			if err := run(d, ctx, subject); err != nil {
 				return err
 			}
 			return d.result()

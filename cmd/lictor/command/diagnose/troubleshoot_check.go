@@ -31,7 +31,7 @@ func (d *diagnosis) check(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	own, err := d.checks(ctx)
+	agentChecks, err := d.checks(ctx)
 	if err != nil {
 		return err
 	}
@@ -39,29 +39,29 @@ func (d *diagnosis) check(ctx context.Context, id string) error {
 	if err := d.client.Get(ctx, "/v1/health/state/any", nil, &all); err != nil {
 		d.catalogFailed(err)
 	}
-	known := map[string]bool{}
+	candidates := map[string]bool{}
 	var matching []healthCheck
-	if c, ok := own[id]; ok {
+	if c, ok := agentChecks[id]; ok {
 		matching = append(matching, c)
 	}
 	for _, c := range all {
-		known[c.CheckID] = true
+		candidates[c.CheckID] = true
 		if c.CheckID == id && c.Node != self.Config.NodeName {
 			matching = append(matching, c)
 		}
-		if c.CheckID == id && c.Node == self.Config.NodeName && own[id].CheckID == "" {
+		if c.CheckID == id && c.Node == self.Config.NodeName && agentChecks[id].CheckID == "" {
 			matching = append(matching, c)
 		}
-		if o, ok := own[id]; ok && c.CheckID == id && c.Node == self.Config.NodeName && o.Status != c.Status {
+		if o, ok := agentChecks[id]; ok && c.CheckID == id && c.Node == self.Config.NodeName && o.Status != c.Status {
 			d.report(finding{fmt.Sprintf("the agent reports %s for %s, but the catalog reports %s", o.Status, o.title(), c.Status), "If this persists, check the agent log for anti-entropy errors: lictor monitor"})
 		}
 	}
-	if _, local := own[id]; local {
+	if _, local := agentChecks[id]; local {
 		d.syncFailures(self)
 	}
 	if len(matching) == 0 {
 		do := "lictor troubleshoot service NAME shows the checks of a service."
-		if near := similar(id, known); near != "" {
+		if near := similar(id, candidates); near != "" {
 			do = "Did you mean: " + near + "?\n" + do
 		}
 		d.report(finding{fmt.Sprintf("no check has the ID %q", id), do})
@@ -113,18 +113,18 @@ func advice(c healthCheck) string {
 		return "The check has not run yet, has no output, or its output is not yet synced to the catalog (check_update_interval).\n" +
 			"Query the agent on its node: lictor troubleshoot check -http-addr=ADDRESS " + c.CheckID
 	}
-	for _, known := range adviceByOutput() {
-		if strings.Contains(c.Output, known[0]) {
-			return strings.ReplaceAll(known[1], "%ID%", url.PathEscape(c.CheckID))
+	for _, entry := range adviceByOutput() {
+		if strings.Contains(c.Output, entry[0]) {
+			return strings.ReplaceAll(entry[1], "%ID%", url.PathEscape(c.CheckID))
 		}
 	}
 	return "Run the check manually on that node. For its full output: lictor watch -type=checks '-filter=CheckID == \"" + c.CheckID + "\"'"
 }
 
-// similar returns up to five known names that are spelled like name.
-func similar(name string, known map[string]bool) string {
+// similar returns up to five candidates that are spelled like name.
+func similar(name string, candidates map[string]bool) string {
 	var near []string
-	for k := range known {
+	for k := range candidates {
 		if distance(strings.ToLower(k), strings.ToLower(name)) <= 1+len(name)/4 {
 			near = append(near, k)
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 // diagnoseAgent runs a diagnosis against an agent with fixed responses. Other paths fail for lack of a leader.
-func diagnoseAgent(t *testing.T, look func(*diagnosis, context.Context, string) error, responses map[string]string) string {
+func diagnoseAgent(t *testing.T, run func(*diagnosis, context.Context, string) error, responses map[string]string) string {
 	t.Helper()
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if body, ok := responses[r.URL.Path]; ok {
@@ -30,7 +30,7 @@ func diagnoseAgent(t *testing.T, look func(*diagnosis, context.Context, string) 
 	}
 	var out bytes.Buffer
 	d := &diagnosis{console: &cli.Console{Out: &out, Err: &out}, client: cl}
-	if err := look(d, t.Context(), "shop"); err != nil || d.result() == nil {
+	if err := run(d, t.Context(), "shop"); err != nil || d.result() == nil {
 		t.Errorf("want findings and no error, got error %v and:\n%s", err, &out)
 	}
 	return out.String()

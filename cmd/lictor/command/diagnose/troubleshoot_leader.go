@@ -121,7 +121,7 @@ func (d *diagnosis) noServers(self agentSelf, servers []client.Member) bool {
 		}
 	}
 	// Only a server knows whether the cluster has bootstrapped. A client agent assumes so once enough servers have joined.
-	begun := strings.HasPrefix(self.Stats.Consul.NoLeader, "voters:") || !self.DebugConfig.ServerMode && len(servers) >= expect
+	bootstrapped := strings.HasPrefix(self.Stats.Consul.NoLeader, "voters:") || !self.DebugConfig.ServerMode && len(servers) >= expect
 	switch {
 	case len(servers) == 0:
 		d.report(finding{"no leader: this agent has no known servers",
@@ -130,11 +130,11 @@ func (d *diagnosis) noServers(self agentSelf, servers []client.Member) bool {
 	case alive == 0:
 		d.report(finding{fmt.Sprintf("no leader: none of the %d known servers is alive", len(servers)),
 			"Start the servers, or check this node's network connection to them: " + formatMembers(servers)})
-	case !begun && expect > 1 && alive < expect:
+	case !bootstrapped && expect > 1 && alive < expect:
 		d.report(finding{fmt.Sprintf("no leader: bootstrap_expect is %d, but only %d joined: %s", expect, alive, formatMembers(servers)),
 			fmt.Sprintf("The cluster bootstraps when %d servers have joined. Start the others with retry_join = [\"%s\"], or join them: lictor join %s",
 				expect, address, address)})
-	case !begun && expect == 0 && self.DebugConfig.ServerMode && alive == 1:
+	case !bootstrapped && expect == 0 && self.DebugConfig.ServerMode && alive == 1:
 		d.report(finding{"no leader: this server has not joined a cluster and is not configured to bootstrap one",
 			"For a new cluster, set bootstrap_expect to the number of servers. For an existing cluster, set retry_join to a server address."})
 	default:

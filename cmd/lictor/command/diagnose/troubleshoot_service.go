@@ -40,7 +40,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 		d.syncFailures(self)
 		return nil
 	}
-	own, err := d.checks(ctx)
+	agentChecks, err := d.checks(ctx)
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	d.compareChecks(self, instances, own)
+	d.compareChecks(self, instances, agentChecks)
 	d.syncFailures(self)
 	if len(instances) == 0 {
 		if registered {
@@ -59,7 +59,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	served := 0
 	for _, i := range instances {
 		for n, c := range i.Checks {
-			if o, ok := own[c.CheckID]; ok && i.Node.Node == self.Config.NodeName && o.Status == c.Status {
+			if o, ok := agentChecks[c.CheckID]; ok && i.Node.Node == self.Config.NodeName && o.Status == c.Status {
 				i.Checks[n].Output = o.Output // The catalog's output may be stale.
 			}
 		}
@@ -78,40 +78,40 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 
 // unregistered explains why a service is not in the catalog.
 func (d *diagnosis) unregistered(ctx context.Context, self agentSelf, name string) error {
-	where := "this datacenter"
+	scope := "this datacenter"
 	if d.datacenter != "" {
-		where = "datacenter " + d.datacenter
+		scope = "datacenter " + d.datacenter
 	}
 	var services map[string][]string
 	if err := d.client.Get(ctx, "/v1/catalog/services", nil, &services); err != nil {
 		return cli.Failf("Error listing services: %w", err)
 	}
-	known := map[string]bool{}
+	candidates := map[string]bool{}
 	for k := range services {
-		known[k] = true
+		candidates[k] = true
 	}
 	do := "Register it with the agent on its node: lictor services register -name=" + name
-	if near := similar(name, known); near != "" {
+	if near := similar(name, candidates); near != "" {
 		do = "Did you mean: " + near + "?\n" + do
 	}
-	what := fmt.Sprintf("no service %q is registered in %s", name, where)
+	problem := fmt.Sprintf("no service %q is registered in %s", name, scope)
 	if self.DebugConfig.ACLsEnabled {
-		what += ", or the ACL token cannot read it"
+		problem += ", or the ACL token cannot read it"
 		do += "\nTo see an instance, the token needs service:read on the service and node:read on its node."
 	}
-	d.report(finding{what, do})
+	d.report(finding{problem, do})
 	return nil
 }
 
 // instance diagnoses one instance and reports whether DNS includes it.
 func (d *diagnosis) instance(i serviceInstance, onlyPassing bool) bool {
-	able := true
+	inDNS := true
 	for _, c := range i.Checks {
 		c.Node = i.Node.Node
-		hides := c.Status == "critical" || onlyPassing && c.Status == "warning"
+		excluded := c.Status == "critical" || onlyPassing && c.Status == "warning"
 		switch {
-		case hides:
-			able = false
+		case excluded:
+			inDNS = false
 			d.reportCheck(c)
 		case c.Status == "warning":
 			d.ok("%s has status warning, which does not exclude the instance from DNS: %s", c.title(), firstLine(c.Output))
@@ -121,7 +121,7 @@ func (d *diagnosis) instance(i serviceInstance, onlyPassing bool) bool {
 		d.report(finding{fmt.Sprintf("instance %s on node %s has the unroutable address %s", i.Service.ID, i.Node.Node, i.address()),
 			"Register it with a reachable address, or omit the address to use the node's."})
 	}
-	return able
+	return inDNS
 }
 
 // dnsTimeout is the timeout for a DNS query.
@@ -153,21 +153,21 @@ func (d *diagnosis) dns(ctx context.Context, self agentSelf, name string, served
 	}}
 	ctx, cancel := context.WithTimeout(ctx, dnsTimeout)
 	defer cancel()
-	question := name + ".service."
+	dnsName := name + ".service."
 	if d.datacenter != "" {
-		question += d.datacenter + "."
+		dnsName += d.datacenter + "."
 	}
-	question += strings.TrimSuffix(self.DebugConfig.DNSDomain, ".")
-	addresses, err := resolver.LookupHost(ctx, question+".")
+	dnsName += strings.TrimSuffix(self.DebugConfig.DNSDomain, ".")
+	addresses, err := resolver.LookupHost(ctx, dnsName+".")
 	var failed *net.DNSError
 	switch {
 	case err == nil:
 		slices.Sort(addresses)
-		d.ok("DNS at %s resolves %s to %s", at, question, strings.Join(addresses, ", "))
+		d.ok("DNS at %s resolves %s to %s", at, dnsName, strings.Join(addresses, ", "))
 	case served == 0: // No records are expected.
 	case errors.As(err, &failed) && failed.IsNotFound:
-		d.report(finding{fmt.Sprintf("DNS at %s has no address for %s", at, question),
-			"If the instances are registered with host names instead of IP addresses, set recursors. To see the SRV records: dig @" + host + " -p " + port + " " + question + " SRV"})
+		d.report(finding{fmt.Sprintf("DNS at %s has no address for %s", at, dnsName),
+			"If the instances are registered with host names instead of IP addresses, set recursors. To see the SRV records: dig @" + host + " -p " + port + " " + dnsName + " SRV"})
 	default:
 		d.report(finding{fmt.Sprintf("DNS query to %s failed: %s", at, err), "Check that this address is reachable from the host where you ran this command."})
 	}

@@ -30,12 +30,12 @@ func (d *diagnosis) compareWithAgent(ctx context.Context, self agentSelf, name s
 	if d.datacenter != "" {
 		return false, nil
 	}
-	var own map[string]struct{ Service string }
-	if err := d.client.Get(ctx, "/v1/agent/services", nil, &own); err != nil {
+	var agentServices map[string]struct{ Service string }
+	if err := d.client.Get(ctx, "/v1/agent/services", nil, &agentServices); err != nil {
 		return false, cli.Failf("Error querying the agent's services: %w", err)
 	}
-	for _, id := range slices.Sorted(maps.Keys(own)) {
-		if own[id].Service != name {
+	for _, id := range slices.Sorted(maps.Keys(agentServices)) {
+		if agentServices[id].Service != name {
 			continue
 		}
 		registered = true
@@ -47,9 +47,9 @@ func (d *diagnosis) compareWithAgent(ctx context.Context, self agentSelf, name s
 }
 
 // compareChecks reports the agent's checks of the instances that the catalog lacks, or has with another status.
-func (d *diagnosis) compareChecks(self agentSelf, instances []serviceInstance, own map[string]healthCheck) {
-	for _, id := range slices.Sorted(maps.Keys(own)) {
-		c := own[id]
+func (d *diagnosis) compareChecks(self agentSelf, instances []serviceInstance, agentChecks map[string]healthCheck) {
+	for _, id := range slices.Sorted(maps.Keys(agentChecks)) {
+		c := agentChecks[id]
 		at := slices.IndexFunc(instances, func(i serviceInstance) bool {
 			return i.Node.Node == self.Config.NodeName && (c.ServiceID == "" || c.ServiceID == i.Service.ID)
 		})

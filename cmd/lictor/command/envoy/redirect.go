@@ -138,8 +138,8 @@ func exposedCheckPorts(ctx context.Context, cl *client.Client, serviceID string)
 }
 
 func (r *redirection) validate() error {
-	own := []string{strconv.Itoa(r.inboundPort), strconv.Itoa(r.outboundPort), strconv.Itoa(cmp.Or(r.dnsPort, 53))}
-	for _, ports := range slices.Concat(own, []string(r.excludeInbound), []string(r.excludeOutbound)) {
+	proxyPorts := []string{strconv.Itoa(r.inboundPort), strconv.Itoa(r.outboundPort), strconv.Itoa(cmp.Or(r.dnsPort, 53))}
+	for _, ports := range slices.Concat(proxyPorts, []string(r.excludeInbound), []string(r.excludeOutbound)) {
 		for _, port := range strings.SplitN(ports, ":", 2) {
 			if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 				return fmt.Errorf("invalid port %q: expected 1 to 65535", ports)

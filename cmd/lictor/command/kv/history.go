@@ -142,11 +142,11 @@ func listDeleted(ctx context.Context, cl *client.Client, report *cli.Report, arg
 func printRevisions(report *cli.Report, revisions []*revision.Revision) error {
 	rows := [][]string{{"Key", "Revision", "Operation", "Time", "Bytes", "Flags", "Accessor"}}
 	for _, r := range revisions {
-		when := "-"
+		timestamp := "-"
 		if t, err := time.Parse(time.RFC3339, r.Time); err == nil {
-			when = t.Format(time.RFC3339)
+			timestamp = t.Format(time.RFC3339)
 		}
-		rows = append(rows, []string{r.Key, fmt.Sprint(r.Index), r.Op, when, fmt.Sprint(len(r.Value)), fmt.Sprint(r.Flags), cmp.Or(r.AccessorID, "-")})
+		rows = append(rows, []string{r.Key, fmt.Sprint(r.Index), r.Op, timestamp, fmt.Sprint(len(r.Value)), fmt.Sprint(r.Flags), cmp.Or(r.AccessorID, "-")})
 	}
 	return report.Print(revisions, func() { report.Console.Columns(rows) })
 }

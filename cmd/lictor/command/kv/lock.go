@@ -67,11 +67,11 @@ func sessionNode(ctx context.Context, cl *client.Client, datacenter string) (str
 	if datacenter == "" {
 		return "", nil
 	}
-	var known []string // The local datacenter comes first.
-	if err := cl.Get(ctx, "/v1/catalog/datacenters", nil, &known); err != nil {
+	var datacenters []string // The local datacenter comes first.
+	if err := cl.Get(ctx, "/v1/catalog/datacenters", nil, &datacenters); err != nil {
 		return "", err
 	}
-	if len(known) > 0 && known[0] == datacenter {
+	if len(datacenters) > 0 && datacenters[0] == datacenter {
 		return "", nil
 	}
 	return cli.ServerNode(ctx, cl, datacenter)
@@ -188,10 +188,10 @@ func (l *lockRunner) timeoutReason(ctx context.Context, err error) string {
 	ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)
 	defer cancel()
 	var leader string
-	asked := l.client.Get(ctx, "/v1/status/leader", url.Values{"stale": {""}}, &leader)
+	probeErr := l.client.Get(ctx, "/v1/status/leader", url.Values{"stale": {""}}, &leader)
 	switch {
-	case asked != nil:
-		return fmt.Sprintf("The agent or the servers did not respond within %s: %v", l.options.try, asked)
+	case probeErr != nil:
+		return fmt.Sprintf("The agent or the servers did not respond within %s: %v", l.options.try, probeErr)
 	case leader == "":
 		return fmt.Sprintf("The cluster has no leader, and none was elected within %s", l.options.try)
 	}
@@ -200,11 +200,11 @@ func (l *lockRunner) timeoutReason(ctx context.Context, err error) string {
 
 // runChild runs the command. Losing the lock is always an error; a failed command is one only with -child-exit-code.
 func (l *lockRunner) runChild(held *lock.Held) error {
-	what := cli.ChildCommand{Args: l.child, Shell: l.options.shell, Env: []string{"CONSUL_LOCK_HELD=true"}}
+	command := cli.ChildCommand{Args: l.child, Shell: l.options.shell, Env: []string{"CONSUL_LOCK_HELD=true"}}
 	if l.options.passStdin {
-		what.Stdin, what.Foreground = l.console.In, true
+		command.Stdin, command.Foreground = l.console.In, true
 	}
-	process, failed := l.console.Start(what)
+	process, failed := l.console.Start(command)
 	if failed != nil {
 		l.console.Warnf("Error starting handler: %s\n", failed)
 	} else if failed = process.Wait(held.Lost(), l.console.Signals); failed != nil {

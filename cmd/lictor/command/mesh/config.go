@@ -198,12 +198,12 @@ func NewConfigDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var answer any
-		err = cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: e.path(), Query: f.query()}, &answer)
+		var response any
+		err = cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: e.path(), Query: f.query()}, &response)
 		switch {
 		case err != nil:
 			return cli.Failf("Error deleting config entry %s/%s: %w", e.kind, e.name, err)
-		case answer == false:
+		case response == false:
 			return cli.Failf("Config entry not deleted: %s/%s", e.kind, e.name)
 		}
 		c.Printf("Config entry deleted: %s/%s\n", e.kind, e.name)

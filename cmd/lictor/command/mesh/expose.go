@@ -111,11 +111,11 @@ func (x *exposure) allow(ctx context.Context, cl *client.Client) error {
 		return replaceIntention(ctx, cl, i.ID, i)
 	}
 	i = &configentry.Intention{SourceName: x.gateway, DestinationName: x.service, Action: configentry.Allow}
-	others, err := matchIntentions(ctx, cl, "destination", x.service)
+	matches, err := matchIntentions(ctx, cl, "destination", x.service)
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(others, func(o *configentry.Intention) bool { return o.DestinationName == x.service && o.ID != "" }) {
+	if slices.ContainsFunc(matches, func(o *configentry.Intention) bool { return o.DestinationName == x.service && o.ID != "" }) {
 		return cli.Send(ctx, cl, http.MethodPost, "/v1/connect/intentions", i, nil)
 	}
 	return replaceIntention(ctx, cl, "", i)

@@ -30,13 +30,13 @@ func trimTenancy(name string) string {
 
 // intentionSummary formats an intention on one line.
 func intentionSummary(i *configentry.Intention) string {
-	what := i.Action
+	action := i.Action
 	if n := len(i.Permissions); n == 1 {
-		what = "1 permission"
+		action = "1 permission"
 	} else if n > 1 {
-		what = fmt.Sprintf("%d permissions", n)
+		action = fmt.Sprintf("%d permissions", n)
 	}
-	return fmt.Sprintf("%s => %s (%s)", i.SourceName, i.DestinationName, what)
+	return fmt.Sprintf("%s => %s (%s)", i.SourceName, i.DestinationName, action)
 }
 
 // exactIntention reads the intention between two services; nil if there is none.
@@ -103,7 +103,7 @@ func NewIntentionCreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 func createIntention(ctx context.Context, c *cli.Console, cl *client.Client, i *configentry.Intention, replace bool) error {
-	what := intentionSummary(i)
+	summary := intentionSummary(i)
 	if replace {
 		old, err := exactIntention(ctx, cl, i.SourceName, i.DestinationName)
 		if err != nil {
@@ -111,15 +111,15 @@ func createIntention(ctx context.Context, c *cli.Console, cl *client.Client, i *
 		}
 		if old != nil {
 			if err := replaceIntention(ctx, cl, old.ID, i); err != nil {
-				return cli.Failf("Error replacing intention %q: %w", what, err)
+				return cli.Failf("Error replacing intention %q: %w", summary, err)
 			}
 			return nil
 		}
 	}
 	if err := cli.Send(ctx, cl, http.MethodPost, "/v1/connect/intentions", i, nil); err != nil {
-		return cli.Failf("Error creating intention %q: %w", what, err)
+		return cli.Failf("Error creating intention %q: %w", summary, err)
 	}
-	c.Printf("Created: %s\n", what)
+	c.Printf("Created: %s\n", summary)
 	return nil
 }
 
@@ -143,11 +143,11 @@ func NewIntentionCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var answer struct{ Allowed bool }
-		if err := cl.Get(ctx, "/v1/connect/intentions/check", intentionQuery(args[0], args[1]), &answer); err != nil {
+		var response struct{ Allowed bool }
+		if err := cl.Get(ctx, "/v1/connect/intentions/check", intentionQuery(args[0], args[1]), &response); err != nil {
 			return &cli.ExitError{Code: cli.ExitNoMatch, Err: fmt.Errorf("Error checking the connection: %w", err)}
 		}
-		if !answer.Allowed {
+		if !response.Allowed {
 			c.Printf("Denied\n")
 			return &cli.ExitError{Code: cli.ExitFailure}
 		}
@@ -281,7 +281,7 @@ func NewIntentionMatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 
 // matchIntentions returns the intentions that match a service as source or destination.
 func matchIntentions(ctx context.Context, cl *client.Client, by, service string) ([]*configentry.Intention, error) {
-	answer := map[string][]*configentry.Intention{}
-	err := cl.Get(ctx, "/v1/connect/intentions/match", url.Values{"by": {by}, "name": {service}}, &answer)
-	return slices.Concat(slices.Collect(maps.Values(answer))...), err
+	response := map[string][]*configentry.Intention{}
+	err := cl.Get(ctx, "/v1/connect/intentions/match", url.Values{"by": {by}, "name": {service}}, &response)
+	return slices.Concat(slices.Collect(maps.Values(response))...), err
 }

@@ -115,13 +115,13 @@ func printPeering(c *cli.Console, p *peering.Peering) {
 	}
 	status := &p.StreamStatus
 	c.Printf("\nImported Services: %d\nExported Services: %d\n\n", len(status.ImportedServices), len(status.ExportedServices))
-	when := func(t *time.Time) string {
+	formatTime := func(t *time.Time) string {
 		if t == nil {
 			return "never"
 		}
 		return t.String()
 	}
-	c.Columns([][]string{{"Last Heartbeat:", when(status.LastHeartbeat)}, {"Last Send:", when(status.LastSend)}, {"Last Receive:", when(status.LastReceive)}})
+	c.Columns([][]string{{"Last Heartbeat:", formatTime(status.LastHeartbeat)}, {"Last Send:", formatTime(status.LastSend)}, {"Last Receive:", formatTime(status.LastReceive)}})
 	c.Printf("\nCreate Index: %d\nModify Index: %d\n", p.CreateIndex, p.ModifyIndex)
 }
 
@@ -175,13 +175,13 @@ func NewPeeringToken(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if *addresses != "" {
 			form["ServerExternalAddresses"] = strings.Split(*addresses, ",")
 		}
-		var answer struct{ PeeringToken string }
+		var response struct{ PeeringToken string }
 		warn := c.WatchRollback(ctx, cl)
-		if err := cli.Send(ctx, cl, http.MethodPost, "/v1/peering/token", form, &answer); err != nil {
+		if err := cli.Send(ctx, cl, http.MethodPost, "/v1/peering/token", form, &response); err != nil {
 			return cli.Failf("Error generating peering token for %s: %w", *name, err)
 		}
 		warn()
-		return r.Print(answer, func() { c.Printf("%s\n", answer.PeeringToken) })
+		return r.Print(response, func() { c.Printf("%s\n", response.PeeringToken) })
 	}
 }
 

@@ -67,8 +67,8 @@ func (r *checkReport) checkDifferences(d behaviorDifferences) {
 	}
 }
 
-func (r *checkReport) warnOfFastDeregistration(where string, checks []string) {
-	reportNames(r.warn, checks, "Checks "+where+" have a deregister_critical_service_after below one minute",
+func (r *checkReport) warnOfFastDeregistration(location string, checks []string) {
+	reportNames(r.warn, checks, "Checks "+location+" have a deregister_critical_service_after below one minute",
 		"Consul waits at least a minute, but a Lictor agent deregisters the service on time. Raise the value to 1m to keep Consul's timing.")
 }
 

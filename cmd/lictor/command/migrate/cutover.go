@@ -17,7 +17,7 @@ import (
 // cutover holds the flags and the state of one run of "lictor migrate cutover".
 type cutover struct {
 	console *cli.Console
-	answers *bufio.Reader
+	input   *bufio.Reader
 	started time.Time
 
 	stopCommand, startCommand string
@@ -67,7 +67,7 @@ func NewCutover(fs *flag.FlagSet, console *cli.Console) cli.RunFunc {
 		if c.to, err = connectServers(cn, to); err != nil {
 			return err
 		}
-		c.started, c.answers = time.Now(), bufio.NewReader(console.In)
+		c.started, c.input = time.Now(), bufio.NewReader(console.In)
 		if err := c.run(ctx); err != nil {
 			return cli.Failf("Error: %w\n%s", err, c.journal.advice())
 		}
@@ -111,21 +111,21 @@ func (c *cutover) progress(format string, args ...any) {
 type permanentError struct{ error }
 
 // wait polls until try succeeds, fails permanently or -timeout has passed. Every five seconds it prints the last error.
-func (c *cutover) wait(ctx context.Context, what string, try func() error) error {
+func (c *cutover) wait(ctx context.Context, description string, try func() error) error {
 	for start, printed := time.Now(), time.Now(); ; {
 		err := try()
 		if err == nil || errors.As(err, new(permanentError)) {
 			return err
 		}
 		if time.Since(start) > c.timeout {
-			return fmt.Errorf("timed out waiting for %s: %w", what, err)
+			return fmt.Errorf("timed out waiting for %s: %w", description, err)
 		}
 		if time.Since(printed) > 5*time.Second {
 			printed = time.Now()
-			c.progress("Waiting for %s: %v", what, err)
+			c.progress("Waiting for %s: %v", description, err)
 		}
 		if retry.Sleep(ctx, 50*time.Millisecond) != nil {
-			return fmt.Errorf("interrupted while waiting for %s", what)
+			return fmt.Errorf("interrupted while waiting for %s", description)
 		}
 	}
 }

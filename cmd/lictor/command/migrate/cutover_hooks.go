@@ -39,13 +39,13 @@ func runHook(ctx context.Context, c *cutover, program, prompt string, s *oldServ
 
 func promptOperator(ctx context.Context, c *cutover, prompt string) error {
 	c.console.Printf("%s, then press Enter.\n", prompt)
-	answered := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() { // after an interrupt, it ends with the process
-		_, err := c.answers.ReadString('\n')
-		answered <- err
+		_, err := c.input.ReadString('\n')
+		done <- err
 	}()
 	select {
-	case err := <-answered:
+	case err := <-done:
 		if err != nil {
 			return fmt.Errorf("no answer on standard input; for unattended runs, set -stop-command and -start-command: %w", err)
 		}

@@ -112,7 +112,7 @@ func (c comparison) compare(id objectID) (result, reason string) {
 func (c comparison) explainMissing(id objectID) (result, reason string) {
 	const notDeleted = "missing, and was not deleted after the restore"
 	want := c.consul.objects[id]
-	unmoved := func(scope string) bool {
+	unchanged := func(scope string) bool {
 		index, exists := c.lictor.indexes[scope]
 		return exists && !c.afterRestore(index)
 	}
@@ -121,7 +121,7 @@ func (c comparison) explainMissing(id objectID) (result, reason string) {
 		return resultLater, ""
 	case id.table == "kvs" && c.afterRestore(c.lictor.reaped):
 		return resultUnconfirmed, "missing; the tombstones that would confirm its deletion have expired"
-	case id.table == "kvs", !c.afterRestore(c.lictor.indexes[id.table]), slices.ContainsFunc(want.scopes, unmoved):
+	case id.table == "kvs", !c.afterRestore(c.lictor.indexes[id.table]), slices.ContainsFunc(want.scopes, unchanged):
 		return resultLost, notDeleted
 	case id.table == "sessions" && c.lictor.lockHolders[id.key]:
 		return resultLost, "missing, but still holds a lock"

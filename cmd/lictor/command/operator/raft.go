@@ -47,17 +47,17 @@ func peerTable(servers []raftServer) [][]string {
 	}
 	table := [][]string{{"Node", "ID", "Address", "State", "Voter", "RaftProtocol", "Commit Index", "Trails Leader By"}}
 	for _, s := range servers {
-		protocol, state, trails := s.ProtocolVersion, "follower", "-"
+		protocol, state, lag := s.ProtocolVersion, "follower", "-"
 		if protocol == "" {
 			protocol = "<=1"
 		}
 		if s.Leader {
 			state = "leader"
 		} else if last > 0 {
-			trails = fmt.Sprintf("%d commits", last-min(last, s.LastIndex))
+			lag = fmt.Sprintf("%d commits", last-min(last, s.LastIndex))
 		}
 		table = append(table, []string{s.Node, s.ID, s.Address, state, strconv.FormatBool(s.Voter), protocol,
-			strconv.FormatUint(s.LastIndex, 10), trails})
+			strconv.FormatUint(s.LastIndex, 10), lag})
 	}
 	return table
 }
@@ -81,15 +81,15 @@ func NewRaftRemovePeer(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		q, what := url.Values{"id": {*id}}, fmt.Sprintf("id %q", *id)
+		q, peer := url.Values{"id": {*id}}, fmt.Sprintf("id %q", *id)
 		if *address != "" {
-			q, what = url.Values{"address": {*address}}, fmt.Sprintf("address %q", *address)
+			q, peer = url.Values{"address": {*address}}, fmt.Sprintf("address %q", *address)
 		}
 		r := client.Request{Method: http.MethodDelete, Path: "/v1/operator/raft/peer", Query: q}
 		if err := cl.Call(ctx, r, nil); err != nil {
 			return cli.Failf("Error removing peer: %w", err)
 		}
-		c.Printf("Removed peer with %s\n", what)
+		c.Printf("Removed peer with %s\n", peer)
 		return nil
 	}
 }

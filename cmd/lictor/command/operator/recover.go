@@ -76,12 +76,12 @@ func NewRaftRecover(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Nothing was changed.")
 		}
 		err = plan.Apply()
-		noted := auditRecovery(*dir, plan, err)
+		auditErr := auditRecovery(*dir, plan, err)
 		if err != nil {
 			return cli.Failf("Error recovering: %w", err)
 		}
-		if noted != nil {
-			c.Printf("Warning: failed to record the recovery for the audit log: %s\n", noted)
+		if auditErr != nil {
+			c.Printf("Warning: failed to record the recovery for the audit log: %s\n", auditErr)
 		}
 		c.Printf("Recovered. Repeat this with the same server list on every other surviving server, then start them all.\n")
 		return nil
@@ -141,10 +141,10 @@ func (l *serverList) String() string { return "" }
 // Set implements flag.Value.
 func (l *serverList) Set(text string) error {
 	id, address, ok := strings.Cut(text, "=")
-	address, suffix, more := strings.Cut(address, ",")
-	if !ok || id == "" || address == "" || more && suffix != "non-voter" {
+	address, suffix, hasSuffix := strings.Cut(address, ",")
+	if !ok || id == "" || address == "" || hasSuffix && suffix != "non-voter" {
 		return fmt.Errorf("must be ID=ADDRESS:PORT or ID=ADDRESS:PORT,non-voter")
 	}
-	*l = append(*l, raftstore.Server{ID: id, Address: address, Voter: !more})
+	*l = append(*l, raftstore.Server{ID: id, Address: address, Voter: !hasSuffix})
 	return nil
 }

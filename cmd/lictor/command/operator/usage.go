@@ -41,29 +41,29 @@ func NewUsageInstances(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if o.all {
 			q.Set("global", "")
 		}
-		var answer struct {
+		var response struct {
 			Usage             map[string]usage
 			FailedDatacenters map[string]string
 		}
-		if err := cl.Get(ctx, "/v1/operator/usage", q, &answer); err != nil {
+		if err := cl.Get(ctx, "/v1/operator/usage", q, &response); err != nil {
 			return cli.Failf("Error fetching usage information: %w", err)
 		}
-		o.print(c, answer.Usage)
-		for _, name := range slices.Sorted(maps.Keys(answer.FailedDatacenters)) {
-			c.Warnf("Warning: the totals exclude datacenter %q: %s\n", name, answer.FailedDatacenters[name])
+		o.print(c, response.Usage)
+		for _, name := range slices.Sorted(maps.Keys(response.FailedDatacenters)) {
+			c.Warnf("Warning: the totals exclude datacenter %q: %s\n", name, response.FailedDatacenters[name])
 		}
 		return nil
 	}
 }
 
 func (o usageOptions) print(c *cli.Console, by map[string]usage) {
-	both := o.billable == o.connect
+	showAll := o.billable == o.connect
 	names := slices.Sorted(maps.Keys(by))
-	if both || o.billable {
+	if showAll || o.billable {
 		o.printBillable(c, names, by)
 		printNodes(c, names, by)
 	}
-	if both || o.connect {
+	if showAll || o.connect {
 		o.printConnect(c, names, by)
 	}
 }

@@ -30,7 +30,7 @@ type initOptions struct {
 	addresses          cli.List // of the servers
 	days               int
 	configDir, dataDir string // on the hosts
-	beside             string // init directory of the primary datacenter
+	primaryDir         string // init directory of the primary datacenter
 	primary            primary
 }
 
@@ -54,13 +54,13 @@ func NewInit(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.IntVar(&o.days, "days", 365, "Validity of the agent certificates in `days`. The CA is valid for ten years.")
 	fs.StringVar(&o.configDir, "config-dir", "/etc/lictor.d", "Configuration `directory` on each host.")
 	fs.StringVar(&o.dataDir, "data-dir", "/var/lib/lictor", "The data `directory` on each host.")
-	fs.StringVar(&o.beside, "beside", "", "Generate a secondary datacenter from the primary's init `directory`, which must have the CA key in ca/. "+
+	fs.StringVar(&o.primaryDir, "beside", "", "Generate a secondary datacenter from the primary's init `directory`, which must have the CA key in ca/. "+
 		"Both share the domain, CA, gossip key and ACL tokens.")
 	return func(_ context.Context, args []string) error {
 		if err := cli.NoArguments(args); err != nil {
 			return err
 		}
-		if o.beside != "" {
+		if o.primaryDir != "" {
 			if err := o.loadPrimary(); err != nil {
 				return err
 			}
@@ -74,11 +74,11 @@ func NewInit(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 
 // loadPrimary loads the primary datacenter's settings and CA.
 func (o *initOptions) loadPrimary() error {
-	dir, err := filepath.Abs(o.beside)
+	dir, err := filepath.Abs(o.primaryDir)
 	if err != nil {
 		return cli.Failf("-beside: %w", err)
 	}
-	o.beside = dir
+	o.primaryDir = dir
 	file := filepath.Join(dir, "server-1", "lictor.hcl")
 	loaded, err := config.Load(config.Options{Paths: []string{file}})
 	if err != nil {
@@ -160,7 +160,7 @@ func (m *agentPlan) Datacenter() string { return m.datacenter }
 func (m *agentPlan) Domain() string     { return m.domain }
 func (m *agentPlan) Servers() int       { return m.servers }
 func (m *agentPlan) Primary() string    { return m.primary.name }
-func (m *agentPlan) CA() string         { return filepath.Join(m.beside, "ca") }
+func (m *agentPlan) CA() string         { return filepath.Join(m.primaryDir, "ca") }
 func (m *agentPlan) JoinWAN() string    { return quoted(m.primary.servers) }
 func (m *agentPlan) Guessed() bool      { return len(m.addresses) == 0 }
 func (m *agentPlan) Join() string {
@@ -196,7 +196,7 @@ func (o *initOptions) write(c *cli.Console) error {
 	}
 	w := &clusterFiles{initOptions: o, ca: o.primary.ca, valid: valid, gossipKey: o.primary.gossipKey}
 	w.directory("")
-	if o.beside == "" {
+	if o.primaryDir == "" {
 		if err := w.generateSecrets(); err != nil {
 			return err
 		}
@@ -216,11 +216,11 @@ func (o *initOptions) write(c *cli.Console) error {
 	if w.err != nil {
 		return w.err
 	}
-	made := "a CA, a gossip key, and "
-	if o.beside != "" {
-		made = ""
+	generated := "a CA, a gossip key, and "
+	if o.primaryDir != "" {
+		generated = ""
 	}
-	c.Printf("==> Wrote %sfiles for %d servers and %d clients to %s\n", made, o.servers, o.clients, o.dir)
+	c.Printf("==> Wrote %sfiles for %d servers and %d clients to %s\n", generated, o.servers, o.clients, o.dir)
 	c.Printf("==> See %s for the next steps\n", filepath.Join(o.dir, "NEXT-STEPS.txt"))
 	return nil
 }
@@ -236,16 +236,16 @@ type clusterFiles struct {
 
 // generateSecrets generates the CA and gossip key, which secondary datacenters share.
 func (w *clusterFiles) generateSecrets() error {
-	authority, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: 3650 * day})
+	ca, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: 3650 * day})
 	if err != nil {
 		return cli.Failf("%w", err)
 	}
 	secret := make([]byte, 32)
 	rand.Read(secret)
-	w.ca, w.gossipKey = authority, base64.StdEncoding.EncodeToString(secret)
+	w.ca, w.gossipKey = ca, base64.StdEncoding.EncodeToString(secret)
 	w.directory("ca")
-	w.file("ca/ca.pem", authority.Cert, publicMode)
-	w.file("ca/ca-key.pem", authority.Key, secretMode)
+	w.file("ca/ca.pem", ca.Cert, publicMode)
+	w.file("ca/ca-key.pem", ca.Key, secretMode)
 	return nil
 }
 

@@ -115,11 +115,11 @@ func NewTLSCACreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if o.cluster != "" {
 			options.URI = &url.URL{Scheme: "spiffe", Host: strings.ToLower(o.cluster) + "." + o.domain}
 		}
-		authority, err := tlsconfig.NewAuthority(options)
+		ca, err := tlsconfig.NewAuthority(options)
 		if err != nil {
 			return cli.Failf("%w", err)
 		}
-		return writePair(c, o.domain+"-agent-ca.pem", o.domain+"-agent-ca-key.pem", authority)
+		return writePair(c, o.domain+"-agent-ca.pem", o.domain+"-agent-ca-key.pem", ca)
 	}
 }
 
@@ -199,7 +199,7 @@ func (o *certOptions) create(c *cli.Console) error {
 		return err
 	}
 	cert, key := o.freeName()
-	authority, err := readPair(o.caFile, o.keyFile)
+	ca, err := readPair(o.caFile, o.keyFile)
 	if err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func (o *certOptions) create(c *cli.Console) error {
 			"    and all ACL tokens. Do not distribute them to production hosts\n    that are not server nodes. Store them as securely as CA keys.\n")
 	}
 	c.Printf("==> Using %s and %s\n", o.caFile, o.keyFile)
-	pair, err := tlsconfig.Issue(authority, leaf)
+	pair, err := tlsconfig.Issue(ca, leaf)
 	if err != nil {
 		return cli.Failf("%w", err)
 	}

@@ -41,8 +41,8 @@ func printOmitted(c *cli.Console, header http.Header) error {
 	if len(omitted) > 0 {
 		c.Printf("Data left out because Consul does not support it:\n")
 	}
-	for _, what := range slices.Sorted(maps.Keys(omitted)) {
-		c.Printf("  %s: %d\n", what, omitted[what])
+	for _, kind := range slices.Sorted(maps.Keys(omitted)) {
+		c.Printf("  %s: %d\n", kind, omitted[kind])
 	}
 	return nil
 }

@@ -100,16 +100,16 @@ func extendName(ctx context.Context, cl *client.Client, name string, parts []str
 	if self.Stats["consul"]["leader"] == "true" {
 		role = "leader"
 	}
-	facts := map[string]string{"version": self.Config.Version, "dc": self.Config.Datacenter, "status": role,
+	values := map[string]string{"version": self.Config.Version, "dc": self.Config.Datacenter, "status": role,
 		"node": self.Config.NodeName, "node_name": self.Config.NodeName}
 	end := filepath.Ext(name)
 	stem := strings.TrimSuffix(name, end)
 	for _, part := range parts {
-		fact, ok := facts[part]
+		value, ok := values[part]
 		if !ok {
 			return "", cli.Failf("Invalid -append-filename value %q: use version, dc, node or status", part)
 		}
-		stem += "-" + fact
+		stem += "-" + value
 	}
 	return stem + end, nil
 }
