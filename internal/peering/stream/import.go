@@ -152,15 +152,15 @@ func (in *importer) obsolete(u *update) (keys []string) {
 	return keys
 }
 
-// untrack returns the keys that were known.
-func (in *importer) untrack(keys []string) (known []string) {
+// untrack stops tracking keys and returns those that were tracked.
+func (in *importer) untrack(keys []string) (removed []string) {
 	for _, key := range keys {
 		if row, ok := in.rows[key]; ok {
 			delete(in.rows, key)
-			in.bytes, known = in.bytes-row.size, append(known, key)
+			in.bytes, removed = in.bytes-row.size, append(removed, key)
 		}
 	}
-	return known
+	return removed
 }
 
 func (in *importer) unchanged(i *peering.Instance) bool {
