@@ -52,9 +52,9 @@ func TestInvalidLeafRequestsAreRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own, other := ca.ServiceID(cluster+".consul", "dc1", "web"), ca.ServiceID(cluster+".consul", "dc1", "db")
+	webID, dbID := ca.ServiceID(cluster+".consul", "dc1", "web"), ca.ServiceID(cluster+".consul", "dc1", "db")
 	request := func(change func(*x509.CertificateRequest)) *ca.LeafRequest {
-		c := &x509.CertificateRequest{URIs: []*url.URL{own}}
+		c := &x509.CertificateRequest{URIs: []*url.URL{webID}}
 		change(c)
 		der, err := x509.CreateCertificateRequest(rand.Reader, c, key)
 		if err != nil {
@@ -70,7 +70,7 @@ func TestInvalidLeafRequestsAreRejected(t *testing.T) {
 		t.Errorf("without service:write: %v", err)
 	}
 	for name, uris := range map[string][]*url.URL{
-		"no URI": nil, "two": {own, other}, "twice the same": {own, own}, "another service": {other},
+		"no URI": nil, "two": {webID, dbID}, "twice the same": {webID, webID}, "another service": {dbID},
 		"an agent":             {ca.AgentID(cluster+".consul", "dc1", "web")},
 		"another datacenter":   {ca.ServiceID(cluster+".consul", "dc2", "web")},
 		"another trust domain": {ca.ServiceID("x.consul", "dc1", "web")},
@@ -98,7 +98,7 @@ func TestServiceOf(t *testing.T) {
 		"nonsense": "", "": "", "spiffe://x.consul": "", "%": "",
 	} {
 		if got := ca.ServiceOf(id); got != want {
-			t.Errorf("%q is of %q, want %q", id, got, want)
+			t.Errorf("ServiceOf(%q) = %q, want %q", id, got, want)
 		}
 	}
 }

@@ -183,9 +183,9 @@ func TestIntermediateRenewal(t *testing.T) {
 func TestSecondaryBecomesPrimary(t *testing.T) {
 	for _, hasSecondary := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			lost, secondary := newPrimary(t, map[string]any{"leaf_cert_ttl": "1h", "intermediate_cert_ttl": "3h"}), newDatacenter(t, "dc1")
-			secondary.follow(lost)
-			lost.down.Store(true)
+			oldPrimary, secondary := newPrimary(t, map[string]any{"leaf_cert_ttl": "1h", "intermediate_cert_ttl": "3h"}), newDatacenter(t, "dc1")
+			secondary.follow(oldPrimary)
+			oldPrimary.down.Store(true)
 			promoted := newDatacenter(t, "")
 			promoted.ca.Log = secondary.ca.Log
 			promoted.follow(nil)
@@ -197,22 +197,22 @@ func TestSecondaryBecomesPrimary(t *testing.T) {
 				time.Sleep(4 * time.Hour)
 			}
 			noError(t, verifyLeaf(signer.leaf(), promoted.roots()))
-			noError(t, verifyLeaf(lost.leaf(), signer.roots()))
+			noError(t, verifyLeaf(oldPrimary.leaf(), signer.roots()))
 		})
 	}
 }
 
 func TestBootstrap(t *testing.T) {
-	own, err := ca.Generate(cluster, time.Now())
+	generated, err := ca.Generate(cluster, time.Now())
 	noError(t, err)
-	d := newPrimary(t, map[string]any{"private_key": own.Authority.PrivateKey, "root_cert": own.Root.RootCert, "token": "secret", "private_key_bits": 384})
+	d := newPrimary(t, map[string]any{"private_key": generated.Authority.PrivateKey, "root_cert": generated.Root.RootCert, "token": "secret", "private_key_bits": 384})
 	const shown = `{"IntermediateCertTTL":"8760h","LeafCertTTL":"72h","PrivateKeyBits":384,"RootCertTTL":"87600h"}`
 	expectConfig(t, d.ca, shown)
 	noError(t, d.configure(shown))
-	if roots := d.roots(); roots.ActiveRootID != own.Root.ID || roots.TrustDomain != ca.TrustDomain(cluster) {
+	if roots := d.roots(); roots.ActiveRootID != generated.Root.ID || roots.TrustDomain != ca.TrustDomain(cluster) {
 		t.Errorf("the supplied root is not active: %+v", roots)
 	}
-	if root := newPrimary(t, map[string]any{"private_key": own.Authority.PrivateKey}).roots().Roots[0]; root.SigningKeyID != own.Root.SigningKeyID {
+	if root := newPrimary(t, map[string]any{"private_key": generated.Authority.PrivateKey}).roots().Roots[0]; root.SigningKeyID != generated.Root.SigningKeyID {
 		t.Error("the supplied key was not used")
 	}
 	for key, want := range map[string]string{"leaf_cert_ttl": "LeafCertTTL", "private_key": "PrivateKey", "root_cert": "RootCert"} {

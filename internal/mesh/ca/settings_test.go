@@ -129,7 +129,7 @@ func TestRotation(t *testing.T) {
 	text, _ := json.Marshal(shown)
 	roots, _ := json.Marshal(after)
 	if strings.Contains(string(text)+string(roots), "PRIVATE") {
-		t.Error("a key is shown")
+		t.Error("the response contains a private key")
 	}
 	other, _ := ca.Generate("22222222-2222-4333-8444-555555555555", time.Now())
 	config, _ = json.Marshal(map[string]string{"PrivateKey": other.Authority.PrivateKey, "RootCert": other.Root.RootCert})

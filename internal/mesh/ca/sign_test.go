@@ -62,7 +62,7 @@ func TestSign(t *testing.T) {
 		t.Errorf("URIs %v", got)
 	}
 	if leaf.IsCA || time.Until(leaf.NotAfter) > 73*time.Hour || !leaf.NotAfter.Equal(signed.ValidBefore) {
-		t.Errorf("CA %v, until %s, told %s", leaf.IsCA, leaf.NotAfter, signed.ValidBefore)
+		t.Errorf("IsCA %v, NotAfter %s, reported expiry %s", leaf.IsCA, leaf.NotAfter, signed.ValidBefore)
 	}
 	if _, err := s.Sign(t.Context(), acl.DenyAll(), &ca.SignRequest{Node: "n1", CSR: string(csr)}); rpc.CodeOf(err) != rpc.PermissionDenied {
 		t.Errorf("without node:write: %v", err)
@@ -109,7 +109,7 @@ func TestIsAgent(t *testing.T) {
 // A CSR is rejected unless it identifies only the node and cannot be mistaken for a server.
 func TestInvalidAgentCSRsAreRejected(t *testing.T) {
 	s := newSigner(t)
-	own, other := ca.AgentID("x", "dc1", "n1"), ca.AgentID("x", "dc1", "n2")
+	agentID, otherID := ca.AgentID("x", "dc1", "n1"), ca.AgentID("x", "dc1", "n2")
 	service := &url.URL{Scheme: "spiffe", Host: cluster + ".consul", Path: "/ns/default/dc/dc1/svc/web"}
 	encode := func(c *x509.CertificateRequest, key any) string {
 		der, err := x509.CreateCertificateRequest(rand.Reader, c, key)
@@ -130,12 +130,14 @@ func TestInvalidAgentCSRsAreRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	with := func(change func(*x509.CertificateRequest)) string {
-		c := &x509.CertificateRequest{URIs: []*url.URL{own}}
+	modifiedCSR := func(change func(*x509.CertificateRequest)) string {
+		c := &x509.CertificateRequest{URIs: []*url.URL{agentID}}
 		change(c)
 		return encode(c, key)
 	}
-	names := func(names ...string) string { return with(func(c *x509.CertificateRequest) { c.DNSNames = names }) }
+	names := func(names ...string) string {
+		return modifiedCSR(func(c *x509.CertificateRequest) { c.DNSNames = names })
+	}
 	if _, err := s.SignFor(&ca.SignRequest{Node: "n1", CSR: names("a.consul")}); err != nil {
 		t.Fatal(err)
 	}
@@ -143,15 +145,15 @@ func TestInvalidAgentCSRsAreRejected(t *testing.T) {
 	block, _ := pem.Decode(forged)
 	block.Bytes[len(block.Bytes)-1] ^= 1
 	for name, csr := range map[string]string{
-		"no URI":                 with(func(c *x509.CertificateRequest) { c.URIs = nil }),
-		"two URIs":               with(func(c *x509.CertificateRequest) { c.URIs = append(c.URIs, service) }),
-		"twice the same URI":     with(func(c *x509.CertificateRequest) { c.URIs = append(c.URIs, own) }),
-		"a service":              with(func(c *x509.CertificateRequest) { c.URIs = []*url.URL{service} }),
-		"another node":           with(func(c *x509.CertificateRequest) { c.URIs = []*url.URL{other} }),
-		"another datacenter":     with(func(c *x509.CertificateRequest) { c.URIs = []*url.URL{ca.AgentID("x", "dc2", "n1")} }),
-		"a query in the URI":     with(func(c *x509.CertificateRequest) { u := *own; u.RawQuery = "a=b"; c.URIs = []*url.URL{&u} }),
-		"a mail address":         with(func(c *x509.CertificateRequest) { c.EmailAddresses = []string{"a@b"} }),
-		"many names":             with(func(c *x509.CertificateRequest) { c.DNSNames = make([]string, 65) }),
+		"no URI":                 modifiedCSR(func(c *x509.CertificateRequest) { c.URIs = nil }),
+		"two URIs":               modifiedCSR(func(c *x509.CertificateRequest) { c.URIs = append(c.URIs, service) }),
+		"twice the same URI":     modifiedCSR(func(c *x509.CertificateRequest) { c.URIs = append(c.URIs, agentID) }),
+		"a service":              modifiedCSR(func(c *x509.CertificateRequest) { c.URIs = []*url.URL{service} }),
+		"another node":           modifiedCSR(func(c *x509.CertificateRequest) { c.URIs = []*url.URL{otherID} }),
+		"another datacenter":     modifiedCSR(func(c *x509.CertificateRequest) { c.URIs = []*url.URL{ca.AgentID("x", "dc2", "n1")} }),
+		"a query in the URI":     modifiedCSR(func(c *x509.CertificateRequest) { u := *agentID; u.RawQuery = "a=b"; c.URIs = []*url.URL{&u} }),
+		"a mail address":         modifiedCSR(func(c *x509.CertificateRequest) { c.EmailAddresses = []string{"a@b"} }),
+		"many names":             modifiedCSR(func(c *x509.CertificateRequest) { c.DNSNames = make([]string, 65) }),
 		"a server's name":        names("server.dc1.consul"),
 		"in capitals":            names("SERVER.dc1.Consul"),
 		"in the other domain":    names("server.dc1.alt.example"),
@@ -159,8 +161,8 @@ func TestInvalidAgentCSRsAreRejected(t *testing.T) {
 		"the name of one server": names("n1.server.dc1.consul"),
 		"a wildcard":             names("*.dc1.consul"),
 		"the domain":             names("consul"),
-		"a weak key":             encode(&x509.CertificateRequest{URIs: []*url.URL{own}}, weak),
-		"a short key":            encode(&x509.CertificateRequest{URIs: []*url.URL{own}}, short),
+		"a weak key":             encode(&x509.CertificateRequest{URIs: []*url.URL{agentID}}, weak),
+		"a short key":            encode(&x509.CertificateRequest{URIs: []*url.URL{agentID}}, short),
 		"a forged signature":     string(pem.EncodeToMemory(block)),
 		"nothing":                "",
 		"too much":               strings.Repeat("x", 20<<10),
@@ -204,13 +206,13 @@ func FuzzNames(f *testing.F) {
 		}
 		return der
 	}
-	own, other := ca.AgentID("x", "dc1", "n1"), ca.AgentID("x", "dc1", "n2")
+	agentID, otherID := ca.AgentID("x", "dc1", "n1"), ca.AgentID("x", "dc1", "n2")
 	for _, c := range []*x509.CertificateRequest{
-		{URIs: []*url.URL{own}},
-		{URIs: []*url.URL{own}, DNSNames: []string{"localhost", "client.dc1.consul", "web.example.com."}, IPAddresses: []net.IP{net.IPv4(10, 0, 0, 1), net.IPv6loopback}},
-		{URIs: []*url.URL{own}, DNSNames: []string{"server.dc1.consul"}}, {URIs: []*url.URL{own}, DNSNames: []string{"n1.server.dc1.alt.example."}},
-		{URIs: []*url.URL{own}, DNSNames: []string{"*.dc1.consul", "consul"}}, {URIs: []*url.URL{own, other}}, {URIs: []*url.URL{other}}, {DNSNames: []string{"a"}},
-		{URIs: []*url.URL{own}, EmailAddresses: []string{"a@b"}},
+		{URIs: []*url.URL{agentID}},
+		{URIs: []*url.URL{agentID}, DNSNames: []string{"localhost", "client.dc1.consul", "web.example.com."}, IPAddresses: []net.IP{net.IPv4(10, 0, 0, 1), net.IPv6loopback}},
+		{URIs: []*url.URL{agentID}, DNSNames: []string{"server.dc1.consul"}}, {URIs: []*url.URL{agentID}, DNSNames: []string{"n1.server.dc1.alt.example."}},
+		{URIs: []*url.URL{agentID}, DNSNames: []string{"*.dc1.consul", "consul"}}, {URIs: []*url.URL{agentID, otherID}}, {URIs: []*url.URL{otherID}}, {DNSNames: []string{"a"}},
+		{URIs: []*url.URL{agentID}, EmailAddresses: []string{"a@b"}},
 	} {
 		csr, err := x509.ParseCertificateRequest(request(c))
 		if err != nil {
@@ -225,7 +227,7 @@ func FuzzNames(f *testing.F) {
 			return
 		}
 		leaf := leafOf(t, signed)
-		if len(leaf.URIs) != 1 || leaf.URIs[0].Path != own.Path || len(leaf.EmailAddresses) > 0 || leaf.IsCA {
+		if len(leaf.URIs) != 1 || leaf.URIs[0].Path != agentID.Path || len(leaf.EmailAddresses) > 0 || leaf.IsCA {
 			t.Errorf("signed for %v %v", leaf.URIs, leaf.EmailAddresses)
 		}
 		for _, name := range []string{"server.dc1.consul", "server.dc2.consul", "n1.server.dc1.consul", "server.dc1.alt.example"} {

@@ -178,7 +178,7 @@ func TestInvalidEntriesAreRejected(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", in, got, want)
 		}
 		if s.Log.DB().Read().Changed(Entries.Name()) != before {
-			t.Errorf("%s: refused, yet something has changed", in)
+			t.Errorf("%s: a rejected write changed the table", in)
 		}
 	}
 }
@@ -221,7 +221,7 @@ func TestNegativeTimeouts(t *testing.T) {
 		}
 	}
 	if got := s.write(t, `{"Kind":"service-resolver","Name":"web","ConnectTimeout":"-1s"}`); !strings.Contains(got, "Bad ConnectTimeout") {
-		t.Errorf("without a time to connect: %q", got)
+		t.Errorf("negative ConnectTimeout: got %q", got)
 	}
 }
 
@@ -361,17 +361,17 @@ func TestCheckAndSet(t *testing.T) {
 	}
 	at := func() uint64 { return Find(s.Log.DB().Read(), ServiceDefaults, "web").ModifyIndex }
 	if !put("http", true, 0) || put("grpc", true, 0) || put("grpc", true, at()+1) {
-		t.Error("wrong index")
+		t.Error("check-and-set must succeed only with the current index")
 	}
 	first := at()
 	if !put("http", false, 0) || !put("http", true, 77) || at() != first {
 		t.Error("an unchanged entry was rewritten")
 	}
 	if !put("grpc", true, first) || at() == first {
-		t.Error("right index")
+		t.Error("check-and-set with the current index did not update the entry")
 	}
 	if done, _ := s.Delete(t.Context(), acl.AllowAll(), &Delete{Kind: ServiceDefaults, Name: "web", CAS: true, Index: first}); done {
-		t.Error("deleted by an old index")
+		t.Error("check-and-set delete succeeded with a stale index")
 	}
 }
 
@@ -454,7 +454,7 @@ func TestExported(t *testing.T) {
 	}
 	got, tx := list("")
 	if got != "[]" {
-		t.Errorf("nothing is exported, but %s", got)
+		t.Errorf("got %s, want no exported services", got)
 	}
 	if err := s.write(t, `{"Kind":"exported-services","Name":"default","Services":[{"Name":"web","Consumers":[{"Peer":"west"},{"Peer":"east"}]},{"Name":"*","Consumers":[{"Peer":"north"},{"Peer":"north"}]}]}`); err != "" {
 		t.Fatal(err)
@@ -524,15 +524,15 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var again Form
-		if err := json.Unmarshal(shown, &again); err != nil {
+		var decoded Form
+		if err := json.Unmarshal(shown, &decoded); err != nil {
 			t.Fatal(err)
 		}
-		back, err := Parse(again)
+		reparsed, err := Parse(decoded)
 		if err != nil {
 			t.Fatalf("%s: %v", shown, err)
 		}
-		if err := Check(back); err != nil {
+		if err := Check(reparsed); err != nil {
 			t.Fatalf("%s: %v", shown, err)
 		}
 	})

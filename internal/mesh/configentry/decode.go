@@ -18,9 +18,9 @@ import (
 // decode copies a raw entry into a struct as leniently as Consul does: keys ignore case and underscores, numbers and strings
 // convert to each other, a single value counts as a list of one, and null leaves a field unset. With strict, unknown keys are
 // errors.
-func decode(from map[string]any, into any, strict bool) error {
+func decode(src map[string]any, dst any, strict bool) error {
 	d := &decoder{}
-	d.fields(from, reflect.ValueOf(into).Elem(), "")
+	d.fields(src, reflect.ValueOf(dst).Elem(), "")
 	slices.Sort(d.typeErrors)
 	slices.Sort(d.unknown)
 	switch {
@@ -70,19 +70,19 @@ func field(s reflect.Value, name string) reflect.Value {
 	return reflect.Value{}
 }
 
-func (d *decoder) fields(from map[string]any, into reflect.Value, at string) {
-	for name, v := range from {
+func (d *decoder) fields(src map[string]any, dst reflect.Value, at string) {
+	for name, v := range src {
 		path := pathPart(name)
 		if at != "" {
 			path = at + "." + path
 		}
-		f := field(into, name)
+		f := field(dst, name)
 		switch {
 		case f.IsValid():
 			d.value(v, f, path)
 		case fold(name) == "namespace" || fold(name) == "partition": // only the default one exists
-		case newerField(into.Type(), name) != nil:
-			if isUnset := newerField(into.Type(), name); !isUnset(v) {
+		case newerField(dst.Type(), name) != nil:
+			if isUnset := newerField(dst.Type(), name); !isUnset(v) {
 				d.unknown.addf("invalid config key %q: this setting of newer Consul versions is not supported", path)
 			}
 		default:
@@ -97,13 +97,13 @@ var (
 	timeType     = reflect.TypeFor[time.Time]()
 )
 
-func (d *decoder) value(v any, into reflect.Value, at string) {
+func (d *decoder) value(v any, dst reflect.Value, at string) {
 	if v == nil || d.typeErrors.full() {
 		return
 	}
-	switch into.Type() {
+	switch dst.Type() {
 	case durationType, numberType:
-		d.duration(v, into, at)
+		d.duration(v, dst, at)
 		return
 	case timeType:
 		t, err := time.Parse(time.RFC3339Nano, fmt.Sprint(v))
@@ -111,28 +111,28 @@ func (d *decoder) value(v any, into reflect.Value, at string) {
 			d.typeErrors.addf("error decoding '%s': %v", at, err)
 			return
 		}
-		into.Set(reflect.ValueOf(t))
+		dst.Set(reflect.ValueOf(t))
 		return
 	}
-	switch into.Kind() {
+	switch dst.Kind() {
 	case reflect.Pointer:
-		ptr := reflect.New(into.Type().Elem())
+		ptr := reflect.New(dst.Type().Elem())
 		d.value(v, ptr.Elem(), at)
-		into.Set(ptr)
+		dst.Set(ptr)
 	case reflect.Struct:
 		if m, ok := asMap(v); ok {
-			d.fields(m, into, at)
+			d.fields(m, dst, at)
 		} else {
 			d.mismatch(at, "a map", v)
 		}
 	case reflect.Slice:
-		d.list(v, into, at)
+		d.list(v, dst, at)
 	case reflect.Map:
-		d.entries(v, into, at)
+		d.entries(v, dst, at)
 	case reflect.Interface:
-		into.Set(reflect.ValueOf(unwrapBlocks(v)))
+		dst.Set(reflect.ValueOf(unwrapBlocks(v)))
 	default:
-		d.scalar(v, into, at)
+		d.scalar(v, dst, at)
 	}
 }
 
@@ -147,8 +147,8 @@ func asMap(v any) (map[string]any, bool) {
 		}
 	case []any:
 		if len(m) == 1 {
-			one, ok := m[0].(map[string]any)
-			return one, ok
+			block, ok := m[0].(map[string]any)
+			return block, ok
 		}
 	}
 	return nil, false
@@ -199,41 +199,41 @@ func unwrapBlocks(v any) any {
 	return v
 }
 
-func (d *decoder) list(v any, into reflect.Value, at string) {
+func (d *decoder) list(v any, dst reflect.Value, at string) {
 	from := reflect.ValueOf(v)
 	if from.Kind() != reflect.Slice {
-		if into.Type().Elem().Kind() == reflect.Uint8 {
-			into.SetBytes([]byte(fmt.Sprint(v)))
+		if dst.Type().Elem().Kind() == reflect.Uint8 {
+			dst.SetBytes([]byte(fmt.Sprint(v)))
 			return
 		}
 		from = reflect.ValueOf([]any{v})
 	}
-	list := reflect.MakeSlice(into.Type(), from.Len(), from.Len())
+	list := reflect.MakeSlice(dst.Type(), from.Len(), from.Len())
 	for i := 0; i < from.Len() && !d.typeErrors.full(); i++ {
 		d.value(from.Index(i).Interface(), list.Index(i), fmt.Sprintf("%s[%d]", at, i))
 	}
-	into.Set(list)
+	dst.Set(list)
 }
 
-func (d *decoder) entries(v any, into reflect.Value, at string) {
+func (d *decoder) entries(v any, dst reflect.Value, at string) {
 	from, ok := mergeBlocks(v)
 	if !ok {
 		d.mismatch(at, "a map", v)
 		return
 	}
-	m := reflect.MakeMap(into.Type())
+	m := reflect.MakeMap(dst.Type())
 	for k, item := range from {
-		e := reflect.New(into.Type().Elem()).Elem()
+		e := reflect.New(dst.Type().Elem()).Elem()
 		d.value(item, e, fmt.Sprintf("%s[%s]", at, pathPart(k)))
 		if e.Kind() == reflect.Interface && e.IsNil() {
 			e.SetZero()
 		}
 		m.SetMapIndex(reflect.ValueOf(k), e)
 	}
-	into.Set(m)
+	dst.Set(m)
 }
 
-func (d *decoder) duration(v any, into reflect.Value, at string) {
+func (d *decoder) duration(v any, dst reflect.Value, at string) {
 	switch v := v.(type) {
 	case string:
 		var t catalog.Duration
@@ -241,23 +241,23 @@ func (d *decoder) duration(v any, into reflect.Value, at string) {
 			d.typeErrors.addf("error decoding '%s': %v", at, err)
 			return
 		}
-		into.SetInt(int64(t))
+		dst.SetInt(int64(t))
 	case float64, int, int64, uint64, json.Number:
-		d.scalar(v, into, at)
+		d.scalar(v, dst, at)
 	default:
 		d.mismatch(at, "a duration", v)
 	}
 }
 
 // scalar decodes a string, number or boolean, converting between them as needed.
-func (d *decoder) scalar(v any, into reflect.Value, at string) {
+func (d *decoder) scalar(v any, dst reflect.Value, at string) {
 	text, ok := "", true
 	switch v := v.(type) {
 	case string:
 		text = v
 	case bool:
 		text = strconv.FormatBool(v)
-		if into.Kind() != reflect.Bool {
+		if dst.Kind() != reflect.Bool {
 			text = map[bool]string{false: "0", true: "1"}[v]
 		}
 	case float64:
@@ -268,13 +268,13 @@ func (d *decoder) scalar(v any, into reflect.Value, at string) {
 		ok = false
 	}
 	if !ok {
-		d.mismatch(at, "type '"+into.Type().String()+"'", v)
+		d.mismatch(at, "type '"+dst.Type().String()+"'", v)
 		return
 	}
 	var err error
-	switch into.Kind() {
+	switch dst.Kind() {
 	case reflect.String:
-		into.SetString(text)
+		dst.SetString(text)
 	case reflect.Bool:
 		var b bool
 		if n, parseErr := strconv.ParseFloat(text, 64); parseErr == nil {
@@ -282,25 +282,25 @@ func (d *decoder) scalar(v any, into reflect.Value, at string) {
 		} else if text != "" {
 			b, err = strconv.ParseBool(text)
 		}
-		into.SetBool(b)
+		dst.SetBool(b)
 	case reflect.Int, reflect.Int64:
 		var n int64
 		if n, err = strconv.ParseInt(truncateFraction(text), 10, 64); err == nil {
-			into.SetInt(n)
+			dst.SetInt(n)
 		}
 	case reflect.Uint32, reflect.Uint64:
 		var n uint64
-		if n, err = strconv.ParseUint(truncateFraction(text), 10, into.Type().Bits()); err == nil {
-			into.SetUint(n)
+		if n, err = strconv.ParseUint(truncateFraction(text), 10, dst.Type().Bits()); err == nil {
+			dst.SetUint(n)
 		}
 	case reflect.Float32, reflect.Float64:
 		var f float64
-		if f, err = strconv.ParseFloat(text, into.Type().Bits()); err == nil {
-			into.SetFloat(f)
+		if f, err = strconv.ParseFloat(text, dst.Type().Bits()); err == nil {
+			dst.SetFloat(f)
 		}
 	}
 	if err != nil {
-		d.typeErrors.addf("cannot parse '%s' as %s: %v", at, into.Kind(), err)
+		d.typeErrors.addf("cannot parse '%s' as %s: %v", at, dst.Kind(), err)
 	}
 }
 
@@ -316,4 +316,4 @@ func truncateFraction(text string) string {
 }
 
 // DecodeForm decodes f into a struct with the lenient key and type matching of config entries. It ignores unknown keys.
-func DecodeForm(f Form, into any) error { return decode(f, into, false) }
+func DecodeForm(f Form, dst any) error { return decode(f, dst, false) }

@@ -8,7 +8,7 @@ import (
 )
 
 // newFilter compiles a filter expression for entries of a kind. The empty expression keeps all entries.
-func newFilter(kind, expression string) (keep func(*Entry) (bool, error), err error) {
+func newFilter(kind, expression string) (match func(*Entry) (bool, error), err error) {
 	if expression == "" {
 		return func(*Entry) (bool, error) { return true, nil }, nil
 	}
@@ -34,10 +34,10 @@ func newFilter(kind, expression string) (keep func(*Entry) (bool, error), err er
 // filterRow builds the struct that selectors refer to: Kind, Name and the fields of the kind, or only Meta for a list of
 // all kinds. Embedding would not work, because go-bexpr does not promote embedded fields.
 func filterRow(kind string) reflect.Type {
-	own := reflect.TypeFor[struct{ Meta map[string]string }]()
+	contentType := reflect.TypeFor[struct{ Meta map[string]string }]()
 	if c := newContent(kind); c != nil {
-		own = reflect.TypeOf(c).Elem()
+		contentType = reflect.TypeOf(c).Elem()
 	}
 	common := reflect.TypeFor[struct{ Kind, Name string }]()
-	return reflect.StructOf(append(reflect.VisibleFields(common), reflect.VisibleFields(own)...))
+	return reflect.StructOf(append(reflect.VisibleFields(common), reflect.VisibleFields(contentType)...))
 }

@@ -119,10 +119,10 @@ func TestGatewayServices(t *testing.T) {
 
 func TestTerminatingGatewayVirtualIPs(t *testing.T) {
 	s := newService(t)
-	expect := func(when string, want bool) {
+	expect := func(step string, want bool) {
 		t.Helper()
 		if v, _ := catalog.FindVirtualIP(s.Log.DB().Read(), "web"); (v != nil) != want {
-			t.Errorf("%s: virtual IP %v, want one: %v", when, v, want)
+			t.Errorf("%s: virtual IP %v, want one: %v", step, v, want)
 		}
 	}
 	s.ClusterVersion = func() int { return 0 }

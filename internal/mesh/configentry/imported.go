@@ -88,7 +88,7 @@ func (im *IntentionImporter) Add(_ *state.Tx, f consulsnap.Fields) error {
 		return err
 	}
 	name := fmt.Sprintf("intention %q => %q", i.SourceNS+"/"+i.SourceName, i.DestinationNS+"/"+i.DestinationName)
-	if known := []string{"", defaultName, wildcard}; !slices.Contains(known, i.SourceNS) || !slices.Contains(known, i.DestinationNS) {
+	if supported := []string{"", defaultName, wildcard}; !slices.Contains(supported, i.SourceNS) || !slices.Contains(supported, i.DestinationNS) {
 		return fmt.Errorf("%w %s: namespaces are not supported", consulsnap.ErrNotSupported, name)
 	}
 	if im.byDestination == nil {

@@ -119,8 +119,8 @@ func matchSource(tx *state.Tx, service string) ([]*Intention, error) {
 	})
 }
 
-// collect lists the intentions that keep accepts, in evaluation order.
-func collect(tx *state.Tx, keep func(*Intention) bool) ([]*Intention, error) {
+// collect lists the intentions that match accepts, in evaluation order.
+func collect(tx *state.Tx, match func(*Intention) bool) ([]*Intention, error) {
 	var all []*Intention
 	for e := range Entries.Prefix(tx, "id", state.Key(ServiceIntentions)) {
 		intentions, err := intentionsOf(e)
@@ -128,7 +128,7 @@ func collect(tx *state.Tx, keep func(*Intention) bool) ([]*Intention, error) {
 			return nil, err
 		}
 		for _, i := range intentions {
-			if keep(i) {
+			if match(i) {
 				all = append(all, i)
 			}
 		}

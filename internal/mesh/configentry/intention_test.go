@@ -137,7 +137,7 @@ func TestInvalidIntentionsAreRejected(t *testing.T) {
 		t.Error(err)
 	}
 	if v := s.verdict(t, "a", "x"); v.Allowed {
-		t.Errorf("permissions are about requests: %+v", v)
+		t.Errorf("an L7 intention allowed an L4 check: %+v", v)
 	}
 	if err := s.write(t, `{"Kind":"service-defaults","Name":"x","Protocol":"tcp"}`); !strings.Contains(err, "incompatible with L7 intentions") {
 		t.Error(err)
@@ -170,7 +170,7 @@ func TestIntentionACLs(t *testing.T) {
 		t.Errorf("%s %v", d.Text, err)
 	}
 	if _, _, err := s.Match(s.Log.DB().Read(), az, &Match{Names: catalog.ListOf("a", "d")}); err == nil {
-		t.Error("it matches those of another service")
+		t.Error("Match succeeded for a service that the token cannot read")
 	}
 	for destination, allowed := range map[string]bool{"a": true, "d": false, "*": false} {
 		c, err := Exact(&Intention{SourceName: "x", DestinationName: destination, Action: Deny}, UpsertIntention)
@@ -256,17 +256,17 @@ func TestAddingDenyNeverAllowsMore(t *testing.T) {
 		for call, allowed := range before {
 			after := s.verdict(t, call[0], call[1])
 			if after.Allowed && !allowed {
-				t.Errorf("seed %d: %s may call %s once this is there: %s", seed, call[0], call[1], &denial)
+				t.Errorf("seed %d: %s may call %s after adding %s", seed, call[0], call[1], &denial)
 			}
 			if allowed && !after.Allowed {
 				denied++
 			}
 			if after.Allowed && denial.SourcePeer == "" && denial.SourceName == call[0] && denial.DestinationName == call[1] {
-				t.Errorf("seed %d: %s may call %s all the same", seed, call[0], call[1])
+				t.Errorf("seed %d: %s may call %s despite an exact deny intention", seed, call[0], call[1])
 			}
 		}
 	}
 	if denied < 50 {
-		t.Errorf("only %d calls were denied by one denial more", denied)
+		t.Errorf("the added deny intentions denied only %d connections", denied)
 	}
 }

@@ -224,11 +224,11 @@ func (s *Service) ListIntentions(tx *state.Tx, az acl.Authorizer, q *ListIntenti
 			filtered = true
 			return false
 		}
-		keep, err := filter.Keep(i)
+		matched, err := filter.Keep(i)
 		if err != nil {
 			filterErr = err
 		}
-		return keep
+		return matched
 	})
 	if err = cmp.Or(err, filterErr); err != nil {
 		return Document{}, 0, err

@@ -63,20 +63,20 @@ func TestEntriesThatWouldMakeLargeChains(t *testing.T) {
 				t.Fatalf("%s: %.200s: %s", name, e, err)
 			}
 		}
-		others, err := configentry.Parse(configentry.Form{"Kind": configentry.ProxyDefaults, "Name": "global", "Config": map[string]any{"protocol": "grpc"}})
+		proxyDefaults, err := configentry.Parse(configentry.Form{"Kind": configentry.ProxyDefaults, "Name": "global", "Config": map[string]any{"protocol": "grpc"}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		var read int
-		if took := allocated(func() { read, err = s.ValidateChange(others) }); err != nil || read > 2*total || took > uint64(20*total+1<<20) {
-			t.Errorf("%s: with %d bytes of entries, a proxy-defaults change reads %d and allocates %d: %v", name, total, read, took, err)
+		if allocBytes := allocated(func() { read, err = s.ValidateChange(proxyDefaults) }); err != nil || read > 2*total || allocBytes > uint64(20*total+1<<20) {
+			t.Errorf("%s: with %d bytes of entries, a proxy-defaults change reads %d and allocates %d: %v", name, total, read, allocBytes, err)
 		}
 		lookup := configentry.NewLookup(s.Log.DB().Read())
-		took := allocated(func() {
+		allocBytes := allocated(func() {
 			_, err = discoverychain.Compile(lookup, discoverychain.Request{Service: "s0", Datacenter: "dc1"}, "")
 		})
-		if err == nil || !strings.Contains(err.Error(), "is too large") || took > 20*discoverychain.MaxSize {
-			t.Errorf("%s: the chain allocates %d: %v", name, took, err)
+		if err == nil || !strings.Contains(err.Error(), "is too large") || allocBytes > 20*discoverychain.MaxSize {
+			t.Errorf("%s: the chain allocates %d: %v", name, allocBytes, err)
 		}
 	}
 }

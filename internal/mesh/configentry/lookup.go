@@ -57,8 +57,8 @@ func (l *Lookup) EnvoyExtensions(service string) (all []Extension) {
 	if global := l.ProxyDefaults(); global != nil {
 		all = append(all, global.EnvoyExtensions...)
 	}
-	if own := l.ServiceDefaults(service); own != nil {
-		all = append(all, own.EnvoyExtensions...)
+	if defaults := l.ServiceDefaults(service); defaults != nil {
+		all = append(all, defaults.EnvoyExtensions...)
 	}
 	return all
 }

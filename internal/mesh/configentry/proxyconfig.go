@@ -84,15 +84,15 @@ func (e KeyError) IsAny(names ...string) bool {
 // reported. Among several spellings of a key, the lower-case one wins.
 func DecodeConfig[T any](raw map[string]any) (config T, keyErrs []KeyError) {
 	for _, key := range sortedKeys(raw) {
-		into := field(reflect.ValueOf(&config).Elem(), key)
-		if key == "" || raw[key] == nil || !into.IsValid() {
+		dst := field(reflect.ValueOf(&config).Elem(), key)
+		if key == "" || raw[key] == nil || !dst.IsValid() {
 			continue
 		}
-		d, value := &decoder{}, reflect.New(into.Type()).Elem()
+		d, value := &decoder{}, reflect.New(dst.Type()).Elem()
 		if d.value(raw[key], value, key); len(d.typeErrors) > 0 {
 			keyErrs = append(keyErrs, KeyError{key, slices.Min(d.typeErrors)})
 		} else {
-			into.Set(value)
+			dst.Set(value)
 		}
 	}
 	return config, keyErrs

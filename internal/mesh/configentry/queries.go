@@ -49,7 +49,7 @@ func (s *Service) Get(tx *state.Tx, az acl.Authorizer, q *Get) (Listing, uint64,
 // List serves ListQuery.
 func (s *Service) List(tx *state.Tx, az acl.Authorizer, q *List) (Listing, uint64, error) {
 	var l Listing
-	keep, err := newFilter(q.Kind, q.Filter)
+	match, err := newFilter(q.Kind, q.Filter)
 	if err != nil {
 		return l, 0, err
 	}
@@ -70,7 +70,7 @@ func (s *Service) List(tx *state.Tx, az acl.Authorizer, q *List) (Listing, uint6
 			l.Filtered = true
 			continue
 		}
-		ok, err := keep(e)
+		ok, err := match(e)
 		if err != nil {
 			return l, 0, err
 		}

@@ -22,8 +22,8 @@ func (s *Service) ReplicatedTables() []replicator.Kind[acl.Authorizer] {
 			}
 			return authorize(az, e.Kind, e.Name, acl.Read)
 		},
-		Command: func(rows []*Entry, gone []string) (state.Command, error) {
-			return &Copy{rows, gone, s.commandVersion()}, nil
+		Command: func(rows []*Entry, deleted []string) (state.Command, error) {
+			return &Copy{rows, deleted, s.commandVersion()}, nil
 		}}}
 }
 

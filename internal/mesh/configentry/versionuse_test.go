@@ -4,10 +4,10 @@ import "testing"
 
 func TestUsesVersion1(t *testing.T) {
 	s := newService(t)
-	expect := func(when string, want bool) {
+	expect := func(step string, want bool) {
 		t.Helper()
 		if got := UsesVersion1(s.Log.DB().Read()); got != want {
-			t.Errorf("%s: got %t, want %t", when, got, want)
+			t.Errorf("%s: got %t, want %t", step, got, want)
 		}
 	}
 	s.ClusterVersion = func() int { return 0 }

@@ -161,13 +161,13 @@ func (c *compiler) splitter(service, subset string) *configentry.Splitter {
 // flatten expands nested splitters into splits that point at resolvers. path lists the enclosing splitters, for cycle
 // errors.
 func (c *compiler) flatten(service string, splitter *configentry.Splitter, path []string) ([]*Split, error) {
-	here := strings.ToLower(service)
-	path = append(path, here)
-	if c.flattening[here] {
+	key := strings.ToLower(service)
+	path = append(path, key)
+	if c.flattening[key] {
 		return nil, errorf("detected circular splits: [%s]", strings.Join(path, " -> "))
 	}
-	c.flattening[here] = true
-	defer delete(c.flattening, here)
+	c.flattening[key] = true
+	defer delete(c.flattening, key)
 	c.chain.Default = false
 	var all []*Split
 	for _, split := range splitter.Splits {
@@ -310,20 +310,20 @@ func (c *compiler) failover(at targetKey, r *configentry.Resolver) (*Failover, e
 	return &Failover{Targets: targets, Policy: f.Policy}, nil
 }
 
-// mergeHeaders combines two header modifiers. The later one takes precedence.
-func mergeHeaders(h, later *configentry.HeaderChanges) *configentry.HeaderChanges {
-	if h == nil || later == nil {
-		return cmp.Or(h, later)
+// mergeHeaders combines two header modifiers. The override takes precedence.
+func mergeHeaders(h, override *configentry.HeaderChanges) *configentry.HeaderChanges {
+	if h == nil || override == nil {
+		return cmp.Or(h, override)
 	}
-	return &configentry.HeaderChanges{Add: merged(h.Add, later.Add), Set: merged(h.Set, later.Set), Remove: slices.Concat(h.Remove, later.Remove)}
+	return &configentry.HeaderChanges{Add: merged(h.Add, override.Add), Set: merged(h.Set, override.Set), Remove: slices.Concat(h.Remove, override.Remove)}
 }
 
-func merged(headers, later map[string]string) map[string]string {
+func merged(headers, override map[string]string) map[string]string {
 	all := maps.Clone(headers)
 	if all == nil {
-		return later
+		return override
 	}
-	maps.Copy(all, later)
+	maps.Copy(all, override)
 	return all
 }
 

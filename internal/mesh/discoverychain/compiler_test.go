@@ -70,7 +70,7 @@ const (
 
 func TestCompile(t *testing.T) {
 	for _, c := range []struct {
-		about   string
+		name    string
 		entries []string
 		req     Request
 		want    string
@@ -175,7 +175,7 @@ tcp resolver:web.dc1 default
 		s := newFixture(t)
 		for _, e := range c.entries {
 			if err := s.write(t, e); err != "" {
-				t.Fatalf("%s: %s: %s", c.about, e, err)
+				t.Fatalf("%s: %s: %s", c.name, e, err)
 			}
 		}
 		if c.req.Datacenter == "" {
@@ -183,17 +183,17 @@ tcp resolver:web.dc1 default
 		}
 		chain, err := Compile(configentry.NewLookup(s.Log.DB().Read()), c.req, "x.consul")
 		if err != nil {
-			t.Errorf("%s: %v", c.about, err)
+			t.Errorf("%s: %v", c.name, err)
 			continue
 		}
 		if d := cmp.Diff(strings.TrimSpace(c.want), summarize(chain)); d != "" {
-			t.Errorf("%s: -want +got\n%s", c.about, d)
+			t.Errorf("%s: -want +got\n%s", c.name, d)
 		}
 	}
 }
 
 // Header modifiers of nested splitters apply in the order that a request or response passes through them.
-func TestHeadersOfSplits(t *testing.T) {
+func TestNestedSplitHeaderOrder(t *testing.T) {
 	s := newFixture(t)
 	for _, e := range []string{allHTTP,
 		`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":100,"RequestHeaders":{"Set":{"x":"b"},"Remove":["r"]},"ResponseHeaders":{"Set":{"x":"b"}}}]}`,
@@ -213,9 +213,9 @@ func TestHeadersOfSplits(t *testing.T) {
 }
 
 // Inconsistent stored entries produce a compile error.
-func TestNoChain(t *testing.T) {
+func TestInconsistentEntriesFailToCompile(t *testing.T) {
 	s := newFixture(t)
-	for _, fine := range []string{allHTTP,
+	for _, valid := range []string{allHTTP,
 		`{"Kind":"service-defaults","Name":"tcp","Protocol":"tcp"}`,
 		`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":100,"Service":"c"}]}`,
 		`{"Kind":"service-splitter","Name":"c","Splits":[{"Weight":100,"Service":"d"}]}`,
@@ -226,8 +226,8 @@ func TestNoChain(t *testing.T) {
 		`{"Kind":"service-resolver","Name":"x","Redirect":{"Service":"tcp","Datacenter":"dc2"}}`,
 		`{"Kind":"service-resolver","Name":"y","Failover":{"*":{"Targets":[{"Service":"b","ServiceSubset":"v1"}]}}}`,
 	} {
-		if err := s.replay(t, fine); err != nil {
-			t.Fatal(fine, err)
+		if err := s.replay(t, valid); err != nil {
+			t.Fatal(valid, err)
 		}
 	}
 	s.mustWrite(t, `{"Kind":"proxy-defaults","Name":"global","Config":{"protocol":"http2"}}`, allHTTP) // broken chains block no other change
@@ -252,7 +252,7 @@ func TestChainIsWatched(t *testing.T) {
 	}
 	s, chains := &fixture{configentry.Service{Log: log}}, Service{Datacenter: "dc1"}
 	if _, _, err := chains.Get(log.DB().Read(), acl.AllowAll(), &Request{Service: "web"}); !errors.Is(err, ca.ErrDisabled) {
-		t.Errorf("without an authority: %v", err)
+		t.Errorf("without a CA: %v", err)
 	}
 	if _, err := log.Apply(t.Context(), &ca.Initialize{Authority: ca.Authority{ClusterID: "id"}}); err != nil {
 		t.Fatal(err)

@@ -64,7 +64,7 @@ func (p targetKey) sni(trustDomain string) string {
 // follow follows redirects and returns the final target with its resolver entry, which may be nil.
 func (c *compiler) follow(at targetKey) (targetKey, *configentry.Resolver, error) {
 	var path []string
-	passed := map[targetKey]bool{}
+	visited := map[targetKey]bool{}
 	for {
 		if err := c.step(at.service, at.subset, at.datacenter, at.peer); err != nil || at.peer != "" {
 			return at, nil, err
@@ -77,15 +77,15 @@ func (c *compiler) follow(at targetKey) (targetKey, *configentry.Resolver, error
 		if r.Redirect == nil {
 			return c.finalize(at, r)
 		}
-		d, here := r.Redirect, at.normalized()
+		d, current := r.Redirect, at.normalized()
 		next := at.redirect(d.Service, d.ServiceSubset, d.Datacenter, d.Peer)
-		if next.normalized() == here && d.Datacenter != "" { // already in that datacenter
+		if next.normalized() == current && d.Datacenter != "" { // already in that datacenter
 			return c.finalize(at, r)
 		}
-		path = append(path, here.service)
-		passed[here] = true
-		if there := next.normalized(); passed[there] {
-			return at, nil, errorf("detected circular resolver redirect: [%s]", strings.Join(append(path, there.service), " -> "))
+		path = append(path, current.service)
+		visited[current] = true
+		if destination := next.normalized(); visited[destination] {
+			return at, nil, errorf("detected circular resolver redirect: [%s]", strings.Join(append(path, destination.service), " -> "))
 		}
 		at = next
 	}

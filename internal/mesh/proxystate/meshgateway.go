@@ -52,9 +52,9 @@ func buildMeshGateway(b *builder) {
 			b.MeshGateway.Remotes = append(b.MeshGateway.Remotes, key)
 		}
 	}
-	own := entry[configentry.ServiceSettings](b, configentry.ServiceDefaults, b.Service.Service).optional()
-	if own != nil && own.UpstreamConfig != nil && own.UpstreamConfig.Defaults != nil {
-		b.MeshGateway.Limits = own.UpstreamConfig.Defaults.Limits
+	defaults := entry[configentry.ServiceSettings](b, configentry.ServiceDefaults, b.Service.Service).optional()
+	if defaults != nil && defaults.UpstreamConfig != nil && defaults.UpstreamConfig.Defaults != nil {
+		b.MeshGateway.Limits = defaults.UpstreamConfig.Defaults.Limits
 	}
 }
 

@@ -81,7 +81,7 @@ func (b *builder) passthroughAddresses() {
 					continue
 				}
 				ip, err := netip.ParseAddr(cmp.Or(e.Service.Address, e.Node.Address))
-				if old, taken := owners[ip.String()]; err == nil && (!taken || old.index < e.Service.ModifyIndex) {
+				if old, exists := owners[ip.String()]; err == nil && (!exists || old.index < e.Service.ModifyIndex) {
 					owners[ip.String()] = owner{u, id, e.Service.ModifyIndex}
 				}
 			}
@@ -101,8 +101,8 @@ func (b *builder) passthroughAddresses() {
 }
 
 func (b *builder) dialedDirectly(u *Upstream, targetID string, i *catalog.Instance) bool {
-	t, own := u.Chain.Targets[targetID], i.Proxy.TransparentProxy
-	return t.Datacenter == b.Datacenter && i.Kind != catalog.TerminatingGateway && (t.TransparentProxy.DialedDirectly || own != nil && own.DialedDirectly)
+	t, instanceConfig := u.Chain.Targets[targetID], i.Proxy.TransparentProxy
+	return t.Datacenter == b.Datacenter && i.Kind != catalog.TerminatingGateway && (t.TransparentProxy.DialedDirectly || instanceConfig != nil && instanceConfig.DialedDirectly)
 }
 
 func (b *builder) destinations() {

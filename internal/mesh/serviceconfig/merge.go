@@ -24,8 +24,8 @@ func (r *Resolved) Merge(p catalog.Proxy) catalog.Proxy {
 		p.AccessLogs = &logs
 	}
 	if r.TransparentProxy != (configentry.TransparentProxy{}) {
-		own := configentry.TransparentProxy(orZero(p.TransparentProxy))
-		p.TransparentProxy = new(catalog.TransparentProxy(mergeTransparentProxy(r.TransparentProxy, own)))
+		registered := configentry.TransparentProxy(orZero(p.TransparentProxy))
+		p.TransparentProxy = new(catalog.TransparentProxy(mergeTransparentProxy(r.TransparentProxy, registered)))
 	}
 	p.Expose.Checks = p.Expose.Checks || r.Expose.Checks
 	if len(p.Expose.Paths) == 0 {
@@ -40,12 +40,12 @@ func (r *Resolved) Merge(p catalog.Proxy) catalog.Proxy {
 }
 
 // mergeExtensions puts the central extensions first. A registration cannot remove them.
-func (r *Resolved) mergeExtensions(own []catalog.EnvoyExtension) (all []catalog.EnvoyExtension) {
+func (r *Resolved) mergeExtensions(registered []catalog.EnvoyExtension) (all []catalog.EnvoyExtension) {
 	for _, x := range r.EnvoyExtensions {
 		all = append(all, catalog.EnvoyExtension(x))
 	}
 	central := all
-	for _, x := range own {
+	for _, x := range registered {
 		if !slices.ContainsFunc(central, func(c catalog.EnvoyExtension) bool { return reflect.DeepEqual(c, x) }) {
 			all = append(all, x)
 		}
@@ -91,13 +91,13 @@ func meshGatewayMode(config map[string]any) string {
 	return mode
 }
 
-// mergeConfig overlays own on defaults, descending into nested objects.
-func mergeConfig(defaults, own map[string]any) map[string]any {
+// mergeConfig overlays registered on defaults, descending into nested objects.
+func mergeConfig(defaults, registered map[string]any) map[string]any {
 	if len(defaults) == 0 {
-		return own
+		return registered
 	}
 	merged := maps.Clone(defaults)
-	for key, value := range own {
+	for key, value := range registered {
 		if object, ok := value.(map[string]any); ok {
 			nested, _ := defaults[key].(map[string]any)
 			value = mergeConfig(nested, object)
@@ -107,9 +107,9 @@ func mergeConfig(defaults, own map[string]any) map[string]any {
 	return merged
 }
 
-func mergeTransparentProxy(defaults, own configentry.TransparentProxy) configentry.TransparentProxy {
+func mergeTransparentProxy(defaults, registered configentry.TransparentProxy) configentry.TransparentProxy {
 	return configentry.TransparentProxy{
-		OutboundListenerPort: cmp.Or(own.OutboundListenerPort, defaults.OutboundListenerPort),
-		DialedDirectly:       own.DialedDirectly || defaults.DialedDirectly,
+		OutboundListenerPort: cmp.Or(registered.OutboundListenerPort, defaults.OutboundListenerPort),
+		DialedDirectly:       registered.DialedDirectly || defaults.DialedDirectly,
 	}
 }

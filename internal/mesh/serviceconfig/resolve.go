@@ -79,24 +79,24 @@ func isService(u *catalog.Upstream) bool {
 
 // Resolve combines proxy-defaults with service-defaults, which take precedence. The result must not be modified.
 func Resolve(entries *configentry.Lookup, req Request) *Resolved {
-	global, own := orZero(entries.ProxyDefaults()), orZero(entries.ServiceDefaults(req.Service))
+	global, service := orZero(entries.ProxyDefaults()), orZero(entries.ServiceDefaults(req.Service))
 	config := map[string]any{}
 	maps.Copy(config, global.Config)
-	set(config, "protocol", own.Protocol)
-	set(config, "max_inbound_connections", own.MaxInboundConnections)
-	set(config, "local_connect_timeout_ms", own.LocalConnectTimeoutMs)
-	set(config, "local_request_timeout_ms", own.LocalRequestTimeoutMs)
-	set(config, "balance_inbound_connections", own.BalanceInboundConnections)
+	set(config, "protocol", service.Protocol)
+	set(config, "max_inbound_connections", service.MaxInboundConnections)
+	set(config, "local_connect_timeout_ms", service.LocalConnectTimeoutMs)
+	set(config, "local_request_timeout_ms", service.LocalRequestTimeoutMs)
+	set(config, "balance_inbound_connections", service.BalanceInboundConnections)
 	r := &Resolved{
-		MeshGateway:      cmp.Or(own.MeshGateway, global.MeshGateway),
-		Expose:           configentry.Expose{Checks: own.Expose.Checks || global.Expose.Checks, Paths: own.Expose.Paths},
-		TransparentProxy: mergeTransparentProxy(global.TransparentProxy, own.TransparentProxy),
-		Mode:             cmp.Or(own.Mode, global.Mode),
-		MutualTLSMode:    cmp.Or(own.MutualTLSMode, global.MutualTLSMode),
-		Destination:      orZero(own.Destination),
+		MeshGateway:      cmp.Or(service.MeshGateway, global.MeshGateway),
+		Expose:           configentry.Expose{Checks: service.Expose.Checks || global.Expose.Checks, Paths: service.Expose.Paths},
+		TransparentProxy: mergeTransparentProxy(global.TransparentProxy, service.TransparentProxy),
+		Mode:             cmp.Or(service.Mode, global.Mode),
+		MutualTLSMode:    cmp.Or(service.MutualTLSMode, global.MutualTLSMode),
+		Destination:      orZero(service.Destination),
 		AccessLogs:       global.AccessLogs,
-		RateLimits:       orZero(own.RateLimits),
-		Meta:             own.Meta,
+		RateLimits:       orZero(service.RateLimits),
+		Meta:             service.Meta,
 		EnvoyExtensions:  entries.EnvoyExtensions(req.Service),
 	}
 	if len(config) > 0 {
@@ -106,7 +106,7 @@ func Resolve(entries *configentry.Lookup, req Request) *Resolved {
 		r.Expose.Paths = global.Expose.Paths
 	}
 	if req.Upstreams != "" || cmp.Or(req.Mode, r.Mode) == transparentMode {
-		r.resolveUpstreams(entries, req, orZero(own.UpstreamConfig))
+		r.resolveUpstreams(entries, req, orZero(service.UpstreamConfig))
 	}
 	return r
 }

@@ -174,8 +174,8 @@ func (g *graph) upstreamSource(upstream string) string {
 
 // reaches reports whether an upstream is the graph's service, or has it as a discovery chain target.
 func (g *graph) reaches(upstream string) bool {
-	reaches, known := g.routed[upstream]
-	if !known {
+	reaches, cached := g.routed[upstream]
+	if !cached {
 		reaches = strings.EqualFold(upstream, g.name) || g.hasRoutingConfig(upstream) && g.chainReaches(upstream)
 		g.routed[upstream] = reaches
 	}

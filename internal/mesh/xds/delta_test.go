@@ -48,11 +48,11 @@ func describe(r *response) string {
 
 func (x *exchange) expect(err error, want string) {
 	x.t.Helper()
-	var words []string
+	var parts []string
 	for _, r := range x.responses(x.now) {
-		words = append(words, describe(r))
+		parts = append(parts, describe(r))
 	}
-	if got := strings.Join(words, " "); err != nil || got != want {
+	if got := strings.Join(parts, " "); err != nil || got != want {
 		x.t.Fatalf("got %q, %v; want %q", got, err, want)
 	}
 }

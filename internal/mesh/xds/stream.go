@@ -200,18 +200,18 @@ func (s *stream) generate() error {
 func (s *stream) generateEndpoints(previous *proxystate.Snapshot) error {
 	partial := *s.snapshot
 	if partial.Service.Kind == catalog.ConnectProxy {
-		same := func(key proxystate.EndpointKey) bool {
-			old, had := previous.Endpoints[key]
+		unchanged := func(key proxystate.EndpointKey) bool {
+			old, existed := previous.Endpoints[key]
 			current, has := partial.Endpoints[key]
-			return had == has && slices.Equal(old, current)
+			return existed == has && slices.Equal(old, current)
 		}
 		partial.Upstreams = slices.DeleteFunc(slices.Clone(partial.Upstreams), func(u *proxystate.Upstream) bool {
 			for _, t := range u.Targets {
-				if !same(t.Instances) || !same(t.Gateways) {
+				if !unchanged(t.Instances) || !unchanged(t.Gateways) {
 					return false
 				}
 			}
-			return same(u.Query)
+			return unchanged(u.Query)
 		})
 	}
 	endpoints, err := resources.Endpoints(&partial)

@@ -51,17 +51,17 @@ func (e *fakeEnvoy) register(config map[string]any) {
 
 // exchange accepts clusters, rejects listeners if asked to, and returns the responses that arrive without time passing.
 func (e *fakeEnvoy) exchange(rejectListeners bool) string {
-	var words []string
+	var parts []string
 	for synctest.Wait(); len(e.responses) > 0; synctest.Wait() {
 		r := <-e.responses
-		words = append(words, describe(r))
+		parts = append(parts, describe(r))
 		reply := &request{TypeUrl: r.TypeUrl, ResponseNonce: r.Nonce}
 		if rejectListeners && r.TypeUrl == listenerType {
 			reply.ErrorDetail = status.New(codes.Internal, "Address already in use").Proto()
 		}
 		e.requests <- reply
 	}
-	return strings.Join(words, " ")
+	return strings.Join(parts, " ")
 }
 
 func connectEnvoy(t *testing.T, config map[string]any) *fakeEnvoy {

@@ -42,26 +42,26 @@ func providerNames(intentions ...*configentry.Intention) []string {
 // tokens for the RBAC filter.
 func (p Policy) jwtAuthentication() *jwtv3.JwtAuthentication {
 	providers := map[string]*jwtv3.JwtProvider{}
-	var each []*jwtv3.JwtRequirement
+	var requirements []*jwtv3.JwtRequirement
 	for _, name := range providerNames(p.Intentions...) {
 		provider, err := jwtProvider(name, p.Providers[name])
 		if err != nil {
 			continue // The intentions that need it deny; see enforceable.
 		}
 		providers[name] = provider
-		each = append(each, &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_RequiresAny{
+		requirements = append(requirements, &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_RequiresAny{
 			RequiresAny: &jwtv3.JwtRequirementOrList{Requirements: []*jwtv3.JwtRequirement{
 				{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: name}},
 				{RequiresType: &jwtv3.JwtRequirement_AllowMissingOrFailed{AllowMissingOrFailed: &emptypb.Empty{}}},
 			}},
 		}})
 	}
-	if len(each) == 0 {
+	if len(requirements) == 0 {
 		return nil
 	}
-	requires := each[0]
-	if len(each) > 1 {
-		requires = &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_RequiresAll{RequiresAll: &jwtv3.JwtRequirementAndList{Requirements: each}}}
+	requires := requirements[0]
+	if len(requirements) > 1 {
+		requires = &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_RequiresAll{RequiresAll: &jwtv3.JwtRequirementAndList{Requirements: requirements}}}
 	}
 	return &jwtv3.JwtAuthentication{Providers: providers, Rules: []*jwtv3.RequirementRule{{
 		Match:           &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{Prefix: "/"}},

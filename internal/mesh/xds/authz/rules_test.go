@@ -53,18 +53,18 @@ func modelAllows(p Policy, http bool, c call) bool {
 }
 
 func modelDecides(i *configentry.Intention, c call, defaultAllow bool) bool {
-	known := func(r *configentry.JWTRequirement) bool { return r == nil || r.Providers[0].Name != "missing" }
-	met := func(r *configentry.JWTRequirement) bool {
+	providerExists := func(r *configentry.JWTRequirement) bool { return r == nil || r.Providers[0].Name != "missing" }
+	satisfied := func(r *configentry.JWTRequirement) bool {
 		return r == nil || slices.ContainsFunc(r.Providers, func(need *configentry.JWTProviderRef) bool {
 			return need.Name == c.provider && (need.VerifyClaims == nil || c.role == "admin")
 		})
 	}
-	if !met(i.JWT) || !every(i.Permissions, func(p *configentry.Permission) bool { return known(p.JWT) && meaning(p.HTTP) != nil }) {
+	if !satisfied(i.JWT) || !every(i.Permissions, func(p *configentry.Permission) bool { return providerExists(p.JWT) && meaning(p.HTTP) != nil }) {
 		return false
 	}
 	for _, p := range i.Permissions {
 		if meaning(p.HTTP)(c) {
-			return p.Action == "allow" && met(p.JWT)
+			return p.Action == "allow" && satisfied(p.JWT)
 		}
 	}
 	return i.Action == "allow" || i.Action == "" && defaultAllow

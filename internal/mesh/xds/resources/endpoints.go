@@ -105,11 +105,11 @@ func isHealthy(e *endpointv3.LbEndpoint) bool { return e.HealthStatus != corev3.
 // addTargetCluster adds a cluster with the endpoints of a target. Until they are known it adds no assignment, so that a
 // reconnecting Envoy retains the endpoints it has.
 func (g *generator) addTargetCluster(c *clusterv3.Cluster, target proxystate.Target, onlyPassing bool) {
-	entries, known := g.snap.Endpoints[target.Instances]
+	entries, loaded := g.snap.Endpoints[target.Instances]
 	endpoints := lbEndpoints(entries, onlyPassing, isRemote(g.snap, target.Instances.Datacenter))
-	if known && target.Gateways != (proxystate.EndpointKey{}) {
+	if loaded && target.Gateways != (proxystate.EndpointKey{}) {
 		available := slices.ContainsFunc(endpoints, isHealthy)
-		entries, known = g.snap.Endpoints[target.Gateways]
+		entries, loaded = g.snap.Endpoints[target.Gateways]
 		endpoints = lbEndpoints(entries, false, isRemote(g.snap, target.Gateways.Datacenter))
 		if !available { // healthy gateways must not prevent failover
 			for _, e := range endpoints {
@@ -117,7 +117,7 @@ func (g *generator) addTargetCluster(c *clusterv3.Cluster, target proxystate.Tar
 			}
 		}
 	}
-	if !known {
+	if !loaded {
 		g.set.Clusters = append(g.set.Clusters, c)
 		return
 	}

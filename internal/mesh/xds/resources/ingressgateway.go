@@ -43,8 +43,8 @@ func (g ingressGateway) build() {
 
 // ingressLimits overrides the gateway's defaults with the fields that a service sets.
 func ingressLimits(defaults configentry.IngressDefaults, s *configentry.IngressService) upstreamConfig {
-	limit := func(own, fallback uint32) *int {
-		if n := int(min(cmp.Or(own, fallback), math.MaxInt32)); n > 0 {
+	limit := func(value, fallback uint32) *int {
+		if n := int(min(cmp.Or(value, fallback), math.MaxInt32)); n > 0 {
 			return &n
 		}
 		return nil
@@ -132,24 +132,24 @@ func (g ingressGateway) hostRouter(l *proxystate.IngressListener, name string, s
 
 // listenerTLS merges the TLS settings of the gateway, a listener and a service. It returns nil for plaintext.
 func (g ingressGateway) listenerTLS(l *proxystate.IngressListener, service *configentry.SDS) (*corev3.TransportSocket, error) {
-	own, base := orZero(l.TLS), g.snap.Ingress.TLS
+	listener, base := orZero(l.TLS), g.snap.Ingress.TLS
 	params := &configentry.TLSRange{
-		TLSMinVersion: cmp.Or(own.TLSMinVersion, base.TLSMinVersion),
-		TLSMaxVersion: cmp.Or(own.TLSMaxVersion, base.TLSMaxVersion),
-		CipherSuites:  own.CipherSuites,
+		TLSMinVersion: cmp.Or(listener.TLSMinVersion, base.TLSMinVersion),
+		TLSMaxVersion: cmp.Or(listener.TLSMaxVersion, base.TLSMaxVersion),
+		CipherSuites:  listener.CipherSuites,
 	}
 	if len(params.CipherSuites) == 0 && params.TLSMinVersion != "TLSv1_3" { // TLS 1.3 has fixed cipher suites
 		params.CipherSuites = base.CipherSuites
 	}
-	cluster := cmp.Or(orZero(service).ClusterName, orZero(own.SDS).ClusterName, orZero(base.SDS).ClusterName)
-	resource := cmp.Or(orZero(service).CertResource, orZero(own.SDS).CertResource, orZero(base.SDS).CertResource)
+	cluster := cmp.Or(orZero(service).ClusterName, orZero(listener.SDS).ClusterName, orZero(base.SDS).ClusterName)
+	resource := cmp.Or(orZero(service).CertResource, orZero(listener.SDS).CertResource, orZero(base.SDS).CertResource)
 	var common *tlsv3.CommonTlsContext
 	switch {
 	case cluster != "" && resource != "":
 		common = &tlsv3.CommonTlsContext{TlsParams: g.tlsParams(params), TlsCertificateSdsSecretConfigs: []*tlsv3.SdsSecretConfig{sdsSecret(cluster, resource)}}
-	case resource != "" || service != nil || orZero(own.SDS).ClusterName != "":
+	case resource != "" || service != nil || orZero(listener.SDS).ClusterName != "":
 		return nil, errors.New("TLS.SDS needs both ClusterName and CertResource")
-	case own.Enabled || base.Enabled:
+	case listener.Enabled || base.Enabled:
 		common = g.commonTLS(g.snap.Leaf, params)
 	default:
 		return nil, nil

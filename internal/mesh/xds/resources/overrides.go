@@ -14,9 +14,9 @@ import (
 	"lictor/internal/mesh/xds/validation"
 )
 
-// parseOverride replaces into with the value of an envoy_*_json setting. The top-level "@type" is optional. Nested types
+// parseOverride replaces dst with the value of an envoy_*_json setting. The top-level "@type" is optional. Nested types
 // must be linked into this binary, because xDS carries them in binary form.
-func parseOverride(key, text string, into proto.Message) error {
+func parseOverride(key, text string, dst proto.Message) error {
 	var header struct {
 		Type string `json:"@type"`
 	}
@@ -25,19 +25,19 @@ func parseOverride(key, text string, into proto.Message) error {
 	}
 	var err error
 	if packed := (&anypb.Any{TypeUrl: header.Type}); header.Type == "" {
-		err = protojson.Unmarshal([]byte(text), into)
-	} else if !packed.MessageIs(into) {
-		return fmt.Errorf("%s has @type %q, expected type.googleapis.com/%s", key, header.Type, proto.MessageName(into))
+		err = protojson.Unmarshal([]byte(text), dst)
+	} else if !packed.MessageIs(dst) {
+		return fmt.Errorf("%s has @type %q, expected type.googleapis.com/%s", key, header.Type, proto.MessageName(dst))
 	} else if err = protojson.Unmarshal([]byte(text), packed); err == nil {
-		err = packed.UnmarshalTo(into)
+		err = packed.UnmarshalTo(dst)
 	}
 	if err != nil {
 		return fmt.Errorf("invalid %s: %w (wrap an extension type that Lictor does not include in xds.type.v3.TypedStruct)", key, err)
 	}
-	if named, ok := into.(interface{ GetName() string }); ok && named.GetName() == "" {
+	if named, ok := dst.(interface{ GetName() string }); ok && named.GetName() == "" {
 		return fmt.Errorf("invalid %s: name is required", key)
 	}
-	if err := validation.Check(into); err != nil {
+	if err := validation.Check(dst); err != nil {
 		return fmt.Errorf("invalid %s: %w", key, err)
 	}
 	return nil

@@ -31,13 +31,13 @@ func (g terminatingGateway) build() {
 		if g.unsupported(s.Central.Merge(catalog.Proxy{}).EnvoyExtensions) {
 			continue
 		}
-		var own []*listenerv3.FilterChain
+		var serviceChains []*listenerv3.FilterChain
 		add := func() (err error) {
-			own, err = g.filterChains(&s, claimed.claim(g.addClusters(&s)))
+			serviceChains, err = g.filterChains(&s, claimed.claim(g.addClusters(&s)))
 			return err
 		}
 		if g.addPart(fmt.Sprintf("linked service %q", s.Name), add) {
-			chains = append(chains, own...)
+			chains = append(chains, serviceChains...)
 		}
 	}
 	for _, a := range g.bindAddresses() {

@@ -16,7 +16,7 @@ import (
 
 func TestCheck(t *testing.T) {
 	type resource struct {
-		into proto.Message
+		dst  proto.Message
 		json string
 	}
 	cluster := func(fields string) resource { return resource{&clusterv3.Cluster{}, `{"name":"c",` + fields + `}`} }
@@ -61,10 +61,10 @@ func TestCheck(t *testing.T) {
 		{route(`"response_headers_to_remove":[""]`), "response_headers_to_remove: item 0: is empty"},
 		{route(`"metadata":{"typed_filter_metadata":{"":{}}}`), `key "": is empty`},
 	} {
-		if err := protojson.Unmarshal([]byte(c.json), c.into); err != nil {
+		if err := protojson.Unmarshal([]byte(c.json), c.dst); err != nil {
 			t.Fatal(err)
 		}
-		if err := Check(c.into); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+		if err := Check(c.dst); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %q", c.json, err, c.want)
 		}
 	}
