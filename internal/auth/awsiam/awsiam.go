@@ -1,6 +1,5 @@
-// Package awsiam knows who somebody is at AWS. Who wants to prove that signs a question to AWS, "who am I?", and gives it to
-// somebody else, who sends it on and is told. The package makes such proofs, checks what of them may be sent where, and reads the
-// answers. It knows nothing of tokens or rights.
+// Package awsiam authenticates AWS IAM principals. A client signs an STS GetCallerIdentity request and presents it as a bearer
+// token. The server validates the request, forwards it to STS and reads the client's identity from the response.
 package awsiam
 
 import (
@@ -13,43 +12,43 @@ import (
 	"strings"
 )
 
-// A Config says whom a Checker lets in, and how AWS is asked.
+// Config is the configuration of an aws-iam auth method.
 type Config struct {
-	BoundIAMPrincipalARNs  []string // who may come; with details their last character may be a *, for whatever follows
-	EnableIAMEntityDetails bool     // ask for path and tags, too, which the proof must have a signed request for
-	IAMEntityTags          []string // names of the tags to tell
-	ServerIDHeaderValue    string   // what must be signed in the header X-Consul-IAM-ServerID; "" is anything, or nothing
-	MaxRetries             int      // of a request, after failures that may pass
-	IAMEndpoint            string   // URLs; "" are AWS's own
+	BoundIAMPrincipalARNs  []string // principals that may log in; with entity details, a trailing * is a wildcard
+	EnableIAMEntityDetails bool     // fetch path and tags; the bearer token must embed a signed IAM request
+	IAMEntityTags          []string // tags to include in the Identity
+	ServerIDHeaderValue    string   // required value of the signed X-Consul-IAM-ServerID header; "" disables the check
+	MaxRetries             int      // per request, after transient failures
+	IAMEndpoint            string   // URL; "" means AWS, as for STSEndpoint
 	STSEndpoint            string
-	AllowedSTSHeaderValues []string // names of headers that may be signed, besides those of AWS's libraries
+	AllowedSTSHeaderValues []string // header names that may be signed in addition to the defaults
 }
 
-// An Identity is who has signed a proof.
+// An Identity is the verified signer of a bearer token.
 type Identity struct {
-	Name    string // of the role or user
-	ID      string // which no other has had or will have
+	Name    string // role or user name
+	ID      string // unique ID, which AWS never reuses
 	Account string
-	Path    string            // with details only, such as "/" or "/teams/web/"
-	Tags    map[string]string // those of IAMEntityTags; "" where there is none
+	Path    string            // such as "/teams/web/"; set only with entity details
+	Tags    map[string]string // one per IAMEntityTags entry; "" if the entity lacks the tag
 }
 
-// A Checker tells whose a proof is. It may be used by several goroutines.
+// A Checker verifies bearer tokens. It is safe for concurrent use.
 type Checker struct {
 	config   Config
-	allowed  []string // canonical names of headers
+	allowed  []string // canonical header names
 	sts, iam endpoint
 	client   *client
 }
 
-// New makes a Checker. It connects to nothing. Its errors name the field that cannot be used.
+// New returns a Checker without contacting AWS. Its errors name the invalid field.
 func New(c Config) (*Checker, error) {
 	k := &Checker{config: c, allowed: slices.Clone(allowedHeaders), client: newClient(c.MaxRetries)}
 	if len(c.BoundIAMPrincipalARNs) == 0 {
 		return nil, errors.New("BoundIAMPrincipalARNs must list at least one role or user")
 	}
 	for i, bound := range c.BoundIAMPrincipalARNs {
-		if err := checkBound(bound, c.EnableIAMEntityDetails); err != nil {
+		if err := validateBoundARN(bound, c.EnableIAMEntityDetails); err != nil {
 			return nil, fmt.Errorf("BoundIAMPrincipalARNs[%d]: %w", i, err)
 		}
 	}
@@ -72,69 +71,69 @@ func New(c Config) (*Checker, error) {
 	return k, nil
 }
 
-// Check tells whose a proof is, if it is of somebody who may come. It waits for AWS until ctx ends. Its errors tell nothing of the
-// proof's signatures.
+// Check verifies a bearer token and returns its signer, who must match BoundIAMPrincipalARNs. It blocks until AWS responds or ctx
+// ends. Its errors never contain signatures.
 func (k *Checker) Check(ctx context.Context, bearer string) (*Identity, error) {
-	asked, err := parseProof(bearer)
+	stsReq, err := parseBearerToken(bearer)
 	if err != nil {
 		return nil, err
 	}
-	if err := k.check(asked, k.sts, "GetCallerIdentity"); err != nil {
+	if err := k.validate(stsReq, k.sts, "GetCallerIdentity"); err != nil {
 		return nil, fmt.Errorf("invalid STS request: %w", err)
 	}
-	caller, err := k.client.caller(ctx, k.sts, asked)
+	caller, err := k.client.callerIdentity(ctx, k.sts, stsReq)
 	if err != nil {
 		return nil, err
 	}
-	who := &Identity{Name: caller.name, ID: caller.id, Account: caller.account}
+	identity := &Identity{Name: caller.name, ID: caller.id, Account: caller.account}
 	if !k.config.EnableIAMEntityDetails {
-		return who, k.admit(caller.arn())
+		return identity, k.authorize(caller.arn())
 	}
-	about, err := asked.embedded()
+	iamReq, err := stsReq.embedded()
 	if err != nil {
 		return nil, err
 	}
-	if err := k.check(about, k.iam, "GetRole", "GetUser"); err != nil {
+	if err := k.validate(iamReq, k.iam, "GetRole", "GetUser"); err != nil {
 		return nil, fmt.Errorf("invalid IAM request: %w", err)
 	}
-	details, err := k.client.details(ctx, k.iam, about)
+	details, err := k.client.details(ctx, k.iam, iamReq)
 	if err != nil {
 		return nil, err
 	}
-	// Anybody may ask for anybody's details: what the caller is has been told by STS.
+	// A client can request the details of any entity, so they must match the identity that STS verified.
 	if details.id != caller.id || details.account != caller.account || details.partition != caller.partition {
 		return nil, errors.New("the IAM request names a principal other than the signer")
 	}
-	who.Path, who.Tags = details.path, map[string]string{}
+	identity.Path, identity.Tags = details.path, map[string]string{}
 	for _, name := range k.config.IAMEntityTags {
-		who.Tags[name] = details.tags[name]
+		identity.Tags[name] = details.tags[name]
 	}
-	return who, k.admit(details.arn)
+	return identity, k.authorize(details.arn)
 }
 
-// admit refuses who is not bound.
-func (k *Checker) admit(arn string) error {
+// authorize returns an error unless arn matches BoundIAMPrincipalARNs.
+func (k *Checker) authorize(arn string) error {
 	for _, bound := range k.config.BoundIAMPrincipalARNs {
-		start, open := strings.CutSuffix(bound, "*")
-		if bound == arn || open && strings.HasPrefix(arn, start) {
+		prefix, wildcard := strings.CutSuffix(bound, "*")
+		if bound == arn || wildcard && strings.HasPrefix(arn, prefix) {
 			return nil
 		}
 	}
 	return fmt.Errorf("%s is not listed in BoundIAMPrincipalARNs", arn)
 }
 
-// serverIDHeader says for which servers a proof is.
+// serverIDHeader binds a bearer token to the servers with that ServerIDHeaderValue.
 const serverIDHeader = "X-Consul-Iam-Serverid"
 
-// check tells why a request may not be sent on: it must ask for one of some actions, and for nothing else.
-func (k *Checker) check(r *request, to endpoint, actions ...string) error {
+// validate returns an error unless r is safe to forward and requests exactly one of actions. It removes unsigned headers from r.
+func (k *Checker) validate(r *request, to endpoint, actions ...string) error {
 	if r.method != http.MethodPost {
 		return errors.New("method must be POST")
 	}
 	if _, err := to.route(r.address); err != nil {
 		return err
 	}
-	if err := r.keepSigned(to.service, k.allowed); err != nil {
+	if err := r.stripUnsigned(to.service, k.allowed); err != nil {
 		return err
 	}
 	if want := k.config.ServerIDHeaderValue; want != "" && r.header.Get(serverIDHeader) != want {

@@ -22,34 +22,34 @@ type client struct {
 }
 
 const (
-	answerTime = 10 * time.Second
-	maxAnswer  = 256 << 10 // bytes; details of a role are some 30 KiB at most
-	firstPause = 200 * time.Millisecond
+	requestTimeout  = 10 * time.Second
+	maxResponseSize = 256 << 10 // bytes; a GetRole response is at most about 30 KiB
+	minRetryDelay   = 200 * time.Millisecond
 )
 
 func newClient(retries int) *client {
 	return &client{retries: retries, http: &http.Client{
-		Timeout:   answerTime,
+		Timeout:   requestTimeout,
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12}, Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, DisableCompression: true},
-		// Who answers for an endpoint is settled by its address, and by nothing that is answered.
+		// Never follow redirects: only the validated endpoint may vouch for an identity.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }
 
-// A passing failure is one that may pass.
-type passing struct{ error }
+// A retryableError is a transient failure.
+type retryableError struct{ error }
 
-func (p passing) Unwrap() error { return p.error }
+func (e retryableError) Unwrap() error { return e.error }
 
-// ask sends a request to an endpoint, more than once if it must and may, and reads the answer into a value.
-func (c *client) ask(ctx context.Context, to endpoint, r *request, into any) error {
+// call sends r to an endpoint and decodes the XML response into result. It retries transient failures up to c.retries times.
+func (c *client) call(ctx context.Context, to endpoint, r *request, result any) error {
 	address, err := to.route(r.address)
 	if err != nil {
 		return err
 	}
-	for pause, left := firstPause, c.retries; ; pause, left = 2*pause, left-1 {
-		err := c.send(ctx, address, r, into)
-		if left <= 0 || !errors.As(err, &passing{}) {
+	for pause, left := minRetryDelay, c.retries; ; pause, left = 2*pause, left-1 {
+		err := c.send(ctx, address, r, result)
+		if left <= 0 || !errors.As(err, &retryableError{}) {
 			return err
 		}
 		select {
@@ -60,78 +60,79 @@ func (c *client) ask(ctx context.Context, to endpoint, r *request, into any) err
 	}
 }
 
-func (c *client) send(ctx context.Context, address string, r *request, into any) error {
-	out, err := http.NewRequestWithContext(ctx, r.method, address, strings.NewReader(r.body))
+func (c *client) send(ctx context.Context, address string, r *request, result any) error {
+	req, err := http.NewRequestWithContext(ctx, r.method, address, strings.NewReader(r.body))
 	if err != nil {
 		return err
 	}
-	out.Header, out.Host = r.header.Clone(), r.address.Host
-	answer, err := c.http.Do(out)
+	req.Header, req.Host = r.header.Clone(), r.address.Host
+	resp, err := c.http.Do(req)
 	if err != nil {
-		return passing{err}
+		return retryableError{err}
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer+1))
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize+1))
 	if err != nil {
-		return passing{err}
+		return retryableError{err}
 	}
-	if answer.StatusCode != http.StatusOK {
-		code, refused := refusal(out.URL.Host, answer.Status, body)
-		if answer.StatusCode >= 500 || answer.StatusCode == http.StatusTooManyRequests || slices.Contains(throttled, code) {
-			return passing{refused}
+	if resp.StatusCode != http.StatusOK {
+		code, awsErr := parseError(req.URL.Host, resp.Status, body)
+		if resp.StatusCode >= 500 || resp.StatusCode == http.StatusTooManyRequests || slices.Contains(throttlingCodes, code) {
+			return retryableError{awsErr}
 		}
-		return refused
+		return awsErr
 	}
-	kind, _, err := mime.ParseMediaType(answer.Header.Get("Content-Type"))
-	if err != nil || kind != "text/xml" || len(body) > maxAnswer {
-		return fmt.Errorf("%s returned unexpected XML", out.URL.Host)
+	mediaType, _, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
+	if err != nil || mediaType != "text/xml" || len(body) > maxResponseSize {
+		return fmt.Errorf("%s returned unexpected XML", req.URL.Host)
 	}
-	if err := readXML(body, into); err != nil {
-		return fmt.Errorf("%s returned unexpected XML: %w", out.URL.Host, err)
+	if err := readXML(body, result); err != nil {
+		return fmt.Errorf("%s returned unexpected XML: %w", req.URL.Host, err)
 	}
 	return nil
 }
 
-// maxReason bounds what is told of why AWS refuses, in bytes.
+// maxReason limits the length of AWS error text that is quoted in errors.
 const maxReason = 200
 
-// throttled are the codes of who asks too often, which come with status 400.
-var throttled = []string{"Throttling", "ThrottlingException", "RequestLimitExceeded"}
+// throttlingCodes are the rate limit errors that AWS returns with status 400.
+var throttlingCodes = []string{"Throttling", "ThrottlingException", "RequestLimitExceeded"}
 
-// refusal tells why AWS refuses: the code, and an error with the first line of the message. In further lines is what was signed.
-func refusal(host, status string, body []byte) (code string, err error) {
-	var told struct {
-		XMLName xml.Name `xml:"ErrorResponse"`
-		Code    single   `xml:"Error>Code"`
-		Message single   `xml:"Error>Message"`
+// parseError returns the code of an AWS error response and an error with the first line of its message. Later lines echo the signed
+// request, so they are dropped.
+func parseError(host, status string, body []byte) (code string, err error) {
+	var resp struct {
+		XMLName xml.Name   `xml:"ErrorResponse"`
+		Code    uniqueText `xml:"Error>Code"`
+		Message uniqueText `xml:"Error>Message"`
 	}
-	if readXML(body, &told) != nil || told.Code.text == "" {
+	if readXML(body, &resp) != nil || resp.Code.text == "" {
 		return "", fmt.Errorf("%s returned %s", host, status)
 	}
-	reason, _, _ := strings.Cut(strings.TrimSpace(told.Message.text), "\n")
-	return told.Code.text, fmt.Errorf("%s rejected the request: %.*q: %.*q", host, maxReason, told.Code.text, maxReason, reason)
+	reason, _, _ := strings.Cut(strings.TrimSpace(resp.Message.text), "\n")
+	return resp.Code.text, fmt.Errorf("%s rejected the request: %.*q: %.*q", host, maxReason, resp.Code.text, maxReason, reason)
 }
 
-// readXML reads a document that is one element and has no declarations of types.
-func readXML(text []byte, into any) error {
+// readXML decodes a document that has exactly one root element and no directives, such as DOCTYPE.
+func readXML(text []byte, result any) error {
 	d := xml.NewDecoder(bytes.NewReader(text))
-	read := false
+	haveRoot := false
 	for {
 		t, err := d.Token()
-		if errors.Is(err, io.EOF) && read {
+		if errors.Is(err, io.EOF) && haveRoot {
 			return nil
 		} else if err != nil {
 			return err
 		}
 		switch t := t.(type) {
 		case xml.StartElement:
-			if read {
+			if haveRoot {
 				return errors.New("found more than one document")
 			}
-			if err := d.DecodeElement(into, &t); err != nil {
+			if err := d.DecodeElement(result, &t); err != nil {
 				return err
 			}
-			read = true
+			haveRoot = true
 		case xml.Directive:
 			return errors.New("XML directives are not allowed")
 		case xml.CharData:
@@ -142,74 +143,74 @@ func readXML(text []byte, into any) error {
 	}
 }
 
-// A single is the text of an element that comes once at most.
-type single struct {
+// A uniqueText is the text of an XML element that may occur at most once.
+type uniqueText struct {
 	text string
-	read bool
+	seen bool
 }
 
-// UnmarshalXML reads it.
-func (s *single) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
-	if s.read {
+// UnmarshalXML implements xml.Unmarshaler.
+func (s *uniqueText) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
+	if s.seen {
 		return fmt.Errorf("found more than one %s", start.Name.Local)
 	}
-	s.read = true
+	s.seen = true
 	return d.DecodeElement(&s.text, &start)
 }
 
-// caller asks STS who has signed a request.
-func (c *client) caller(ctx context.Context, sts endpoint, r *request) (*principal, error) {
-	var told struct {
-		XMLName xml.Name `xml:"GetCallerIdentityResponse"`
-		ARN     single   `xml:"GetCallerIdentityResult>Arn"`
-		ID      single   `xml:"GetCallerIdentityResult>UserId"`
-		Account single   `xml:"GetCallerIdentityResult>Account"`
+// callerIdentity sends a GetCallerIdentity request and returns the principal that signed it.
+func (c *client) callerIdentity(ctx context.Context, sts endpoint, r *request) (*principal, error) {
+	var resp struct {
+		XMLName xml.Name   `xml:"GetCallerIdentityResponse"`
+		ARN     uniqueText `xml:"GetCallerIdentityResult>Arn"`
+		ID      uniqueText `xml:"GetCallerIdentityResult>UserId"`
+		Account uniqueText `xml:"GetCallerIdentityResult>Account"`
 	}
-	if err := c.ask(ctx, sts, r, &told); err != nil {
+	if err := c.call(ctx, sts, r, &resp); err != nil {
 		return nil, err
 	}
-	p, err := parseARN(told.ARN.text)
+	p, err := parseARN(resp.ARN.text)
 	if err != nil {
 		return nil, err
 	}
-	p.id, _, _ = strings.Cut(told.ID.text, ":") // what follows is the name of a role's session
-	if p.id == "" || told.Account.text != p.account {
+	p.id, _, _ = strings.Cut(resp.ID.text, ":") // a role session name follows the colon
+	if p.id == "" || resp.Account.text != p.account {
 		return nil, errors.New("STS response has no caller identity")
 	}
 	return p, nil
 }
 
-// details are what IAM tells of a role or a user.
-type details struct {
+// entityDetails are the IAM attributes of a role or user.
+type entityDetails struct {
 	principal
 	path string
 	tags map[string]string
-	arn  string // with the path
+	arn  string // includes the path
 }
 
-// An entity is a role or a user in an answer of IAM.
+// An entity is a role or user in an IAM response.
 type entity struct {
-	ARN    single `xml:"Arn"`
-	Path   single `xml:"Path"`
-	RoleID single `xml:"RoleId"`
-	UserID single `xml:"UserId"`
+	ARN    uniqueText `xml:"Arn"`
+	Path   uniqueText `xml:"Path"`
+	RoleID uniqueText `xml:"RoleId"`
+	UserID uniqueText `xml:"UserId"`
 	Tags   []struct {
-		Key   single `xml:"Key"`
-		Value single `xml:"Value"`
+		Key   uniqueText `xml:"Key"`
+		Value uniqueText `xml:"Value"`
 	} `xml:"Tags>member"`
 }
 
-// details asks IAM for what a request asks for.
-func (c *client) details(ctx context.Context, iam endpoint, r *request) (*details, error) {
-	var told struct {
+// details sends a GetRole or GetUser request.
+func (c *client) details(ctx context.Context, iam endpoint, r *request) (*entityDetails, error) {
+	var resp struct {
 		XMLName xml.Name
 		Role    []entity `xml:"GetRoleResult>Role"`
 		User    []entity `xml:"GetUserResult>User"`
 	}
-	if err := c.ask(ctx, iam, r, &told); err != nil {
+	if err := c.call(ctx, iam, r, &resp); err != nil {
 		return nil, err
 	}
-	found := append(told.Role, told.User...)
+	found := append(resp.Role, resp.User...)
 	if len(found) != 1 {
 		return nil, errors.New("IAM response must contain exactly one role or user")
 	}
@@ -221,7 +222,7 @@ func (c *client) details(ctx context.Context, iam endpoint, r *request) (*detail
 	if p.id = e.RoleID.text + e.UserID.text; p.id == "" {
 		return nil, errors.New("IAM response has no role or user ID")
 	}
-	d := &details{*p, e.Path.text, map[string]string{}, e.ARN.text}
+	d := &entityDetails{*p, e.Path.text, map[string]string{}, e.ARN.text}
 	for _, t := range e.Tags {
 		d.tags[t.Key.text] = t.Value.text
 	}

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// An endpoint is where requests for a service of AWS go.
+// An endpoint is the destination of requests to one AWS service.
 type endpoint struct {
 	service string   // sts or iam
-	fixed   *url.URL // nil if they go to AWS's own hosts
+	custom  *url.URL // nil means AWS's own hosts
 }
 
 func newEndpoint(service, address string) (endpoint, error) {
@@ -24,21 +24,21 @@ func newEndpoint(service, address string) (endpoint, error) {
 	return endpoint{service, u}, nil
 }
 
-// own are AWS's hosts for requests to STS and IAM. What stands for the region must look like one: sts.s3.amazonaws.com is a bucket,
-// which is somebody's.
-var own = regexp.MustCompile(`^(sts|iam)(-fips)?(\.([a-z]{2,4}(-[a-z]+)+-[0-9]{1,2}|us-gov))?\.amazonaws\.com(\.cn)?$`)
+// awsHost matches the STS and IAM hosts of AWS. The region label must have the form of a region, because sts.s3.amazonaws.com is an
+// S3 bucket that anyone could own.
+var awsHost = regexp.MustCompile(`^(sts|iam)(-fips)?(\.([a-z]{2,4}(-[a-z]+)+-[0-9]{1,2}|us-gov))?\.amazonaws\.com(\.cn)?$`)
 
-// route gives the address that a request is sent to which was signed for another one. The host that it was signed for goes with it
-// in the header Host, which a proxy may go by: so that must be AWS's own or the endpoint's, too.
+// route returns the URL to which a request signed for the given URL is sent. The signed host must belong to AWS or to the
+// configured endpoint even if the request goes elsewhere, because it is sent in the Host header, on which a proxy may route.
 func (e endpoint) route(signed *url.URL) (string, error) {
 	path := strings.Trim(signed.Path, "/")
-	if m := own.FindStringSubmatch(signed.Host); m != nil && m[1] == e.service && signed.Scheme == "https" && path == "" {
-		if e.fixed == nil {
+	if m := awsHost.FindStringSubmatch(signed.Host); m != nil && m[1] == e.service && signed.Scheme == "https" && path == "" {
+		if e.custom == nil {
 			return "https://" + signed.Host + "/", nil
 		}
-		return e.fixed.JoinPath("/").String(), nil
+		return e.custom.JoinPath("/").String(), nil
 	}
-	if e.fixed != nil && strings.EqualFold(signed.Host, e.fixed.Host) && signed.Scheme == e.fixed.Scheme && path == strings.Trim(e.fixed.Path, "/") {
+	if e.custom != nil && strings.EqualFold(signed.Host, e.custom.Host) && signed.Scheme == e.custom.Scheme && path == strings.Trim(e.custom.Path, "/") {
 		return signed.String(), nil
 	}
 	return "", errors.New("signed URL is neither an AWS endpoint nor the auth method's endpoint")

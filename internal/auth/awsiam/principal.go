@@ -8,24 +8,24 @@ import (
 
 // A principal is a role or a user.
 type principal struct {
-	partition string // of AWS: aws, aws-cn, ...
+	partition string // aws, aws-cn, ...
 	account   string
 	kind      string // role or user
 	name      string
 	id        string
 }
 
-// arn is the name that a principal has without details: its path is left out.
+// arn returns the principal's ARN without its path.
 func (p *principal) arn() string {
 	return "arn:" + p.partition + ":iam::" + p.account + ":" + p.kind + "/" + p.name
 }
 
-// parseARN reads the name of a role, a user, or a session of a role. The path is in none of the fields.
+// parseARN parses the ARN of a role, user or assumed-role session. It discards the path.
 func parseARN(arn string) (*principal, error) {
-	unknown := fmt.Errorf("%q is not a role or user ARN", arn)
+	errInvalid := fmt.Errorf("%q is not a role or user ARN", arn)
 	parts := strings.Split(arn, ":")
 	if len(parts) != 6 || parts[0] != "arn" || parts[1] == "" || parts[3] != "" || parts[4] == "" {
-		return nil, unknown
+		return nil, errInvalid
 	}
 	p := &principal{partition: parts[1], account: parts[4]}
 	path := strings.Split(parts[5], "/")
@@ -37,21 +37,21 @@ func parseARN(arn string) (*principal, error) {
 		p.kind, p.name = path[0], path[last]
 	}
 	if p.name == "" {
-		return nil, unknown
+		return nil, errInvalid
 	}
 	return p, nil
 }
 
-// checkBound tells what is wrong with the name of who may come.
-func checkBound(arn string, details bool) error {
+// validateBoundARN validates an entry of BoundIAMPrincipalARNs. details is EnableIAMEntityDetails.
+func validateBoundARN(arn string, details bool) error {
 	parts := strings.Split(arn, ":")
-	start, open := strings.CutSuffix(arn, "*")
+	prefix, wildcard := strings.CutSuffix(arn, "*")
 	switch {
 	case len(parts) != 6 || parts[0] != "arn" || parts[2] != "iam":
 		return errors.New("must be a role or user ARN, such as arn:aws:iam::123456789012:role/web")
-	case strings.Contains(start, "*"):
+	case strings.Contains(prefix, "*"):
 		return errors.New("may contain only one *, at the end")
-	case open && !details:
+	case wildcard && !details:
 		return errors.New("may end in * only with EnableIAMEntityDetails")
 	case details:
 		return nil
