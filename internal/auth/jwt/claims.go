@@ -1,5 +1,5 @@
-// Package jwt checks JSON Web Tokens: their signature, their times, whom they are from and for, and what they assert. It
-// knows keys, as texts or at an address, and expressions over claims; it knows nothing of who is let in by a token.
+// Package jwt validates JSON Web Tokens (signature, validity period, issuer, audience and claim assertions) and implements the OIDC
+// authorization code flow. Keys come from the configuration, a JWKS URL or OIDC discovery.
 package jwt
 
 import (
@@ -16,29 +16,30 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// Config says which tokens are accepted. Its JSON is that of auth methods. Exactly one of JWTValidationPubKeys, JWKSURL and
-// OIDCDiscoveryURL is needed.
+// Config determines which tokens are accepted. Its JSON matches the Config of an auth method. Exactly one of JWTValidationPubKeys,
+// JWKSURL and OIDCDiscoveryURL must be set. The CACert fields are PEM bundles; "" means the system roots.
 type Config struct {
-	JWTValidationPubKeys []string // public keys or certificates, PEM
-	JWKSURL              string   // where the keys are, and the authority of that place, PEM; "" are those of the system
+	JWTValidationPubKeys []string // PEM public keys or certificates
+	JWKSURL              string
 	JWKSCACert           string
-	OIDCDiscoveryURL     string // the issuer, who tells where its keys are, and the authority of that place
+	OIDCDiscoveryURL     string // the issuer's URL
 	OIDCDiscoveryCACert  string
-	BoundIssuer          string            // "" is the issuer at OIDCDiscoveryURL, or else any
-	BoundAudiences       []string          // one of which the token must be for; see ErrUnboundAudience
-	JWTSupportedAlgs     []string          // of signatures; none means all that need a public key
-	ExpirationLeeway     Duration          // how long a token is good that does not say until when; 0 is 150 s
-	NotBeforeLeeway      Duration          // how long before its end a token is good that does not say from when; 0 is 150 s
-	ClockSkewLeeway      Duration          // how far clocks may differ; 0 is 60 s
-	ClaimMappings        map[string]string // names of claims, or JSON pointers to them, for names in expressions
-	ListClaimMappings    map[string]string // the same for claims with several values
-	Assertions           []string          `json:"-"` // that must all hold, such as value.node == "${node}"
+	BoundIssuer          string            // "" means OIDCDiscoveryURL if that is set, or else any issuer
+	BoundAudiences       []string          // the token must name one of these; see ErrUnboundAudience
+	JWTSupportedAlgs     []string          // empty means all asymmetric algorithms
+	ExpirationLeeway     Duration          // lifetime of a token without exp; default 150 s
+	NotBeforeLeeway      Duration          // how long before exp a token without nbf and iat is valid; default 150 s
+	ClockSkewLeeway      Duration          // tolerated clock skew; default 60 s
+	ClaimMappings        map[string]string // claim name or JSON pointer to name in expressions
+	ListClaimMappings    map[string]string // the same for list claims
+	Assertions           []string          `json:"-"` // all must hold, such as value.node == "${node}"
 }
 
-// A Duration is a text or a number of nanoseconds in JSON. Of leeways, 0 means the default, and less than 0 none at all.
+// A Duration is a duration string or a number of nanoseconds in JSON. As a leeway, 0 selects the default and a negative value
+// disables it.
 type Duration time.Duration
 
-// UnmarshalJSON reads it.
+// UnmarshalJSON implements json.Unmarshaler.
 func (l *Duration) UnmarshalJSON(b []byte) error {
 	var text string
 	if json.Unmarshal(b, &text) != nil {
@@ -52,56 +53,56 @@ func (l *Duration) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-func (l Duration) or(otherwise time.Duration) time.Duration {
+func (l Duration) orDefault(fallback time.Duration) time.Duration {
 	switch {
 	case l < 0:
 		return 0
 	case l == 0:
-		return otherwise
+		return fallback
 	}
 	return time.Duration(l)
 }
 
-// A ConfigError tells which field of a Config cannot be used, and why.
+// A ConfigError names an invalid field of a Config.
 type ConfigError struct{ Field, Reason string }
 
 func (e *ConfigError) Error() string { return e.Reason }
 
-func wrong(field, format string, args ...any) error {
+func configErrorf(field, format string, args ...any) error {
 	return &ConfigError{field, fmt.Sprintf(format, args...)}
 }
 
-// ErrSources refuses a Config that names no place of keys, or several.
+// ErrSources rejects a Config that does not have exactly one key source.
 var ErrSources error = &ConfigError{"JWTValidationPubKeys", "exactly one of 'JWTValidationPubKeys', 'JWKSURL', or 'OIDCDiscoveryURL' must be set"}
 
 // ErrUnboundAudience rejects a token that names an audience when BoundAudiences is empty (RFC 7519, section 4.1.3). As in
 // Consul, the check does not apply with OIDCDiscoveryURL.
 var ErrUnboundAudience = errors.New("audience claim found in JWT but no audiences are bound")
 
-// Claims are what a token says, under the names that the mappings give: what has one value, and what has several.
+// Claims are the scalar and list claims of a token under their mapped names.
 type Claims struct {
 	Value map[string]string   `bexpr:"value"`
 	List  map[string][]string `bexpr:"list"`
 }
 
-// A Checker checks tokens. It may be used by several goroutines.
+// A Checker validates tokens. It is safe for concurrent use.
 type Checker struct {
 	config     Config
-	fixed      []crypto.PublicKey // of JWTValidationPubKeys
-	remote     *remote            // of all others
+	staticKeys []crypto.PublicKey // from JWTValidationPubKeys
+	remote     *remote            // nil with static keys
 	assertions []*assertion
 	parser     *jwt.Parser
 	log        *slog.Logger
 }
 
-// MaxToken bounds a token, in bytes.
+// MaxToken is the size limit of a token in bytes.
 const MaxToken = 64 << 10
 
-// algorithms are those of signatures that need a public key.
+// algorithms lists the supported signing algorithms, which are all asymmetric.
 var algorithms = []string{"RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "PS256", "PS384", "PS512", "EdDSA"}
 
-// New makes a Checker. It connects to nothing; the keys at addresses are fetched through keys when a token needs them. Its
-// errors are ConfigErrors.
+// New returns a Checker without contacting the issuer: remote keys are fetched through keys on first use. Its errors are
+// ConfigErrors.
 func New(c Config, keys Keys) (*Checker, error) {
 	k := &Checker{config: c, log: keys.logger()}
 	allowed := c.JWTSupportedAlgs
@@ -110,7 +111,7 @@ func New(c Config, keys Keys) (*Checker, error) {
 	}
 	for _, a := range allowed {
 		if !slices.Contains(algorithms, a) {
-			return nil, wrong("JWTSupportedAlgs", "unsupported signing algorithm %q in 'JWTSupportedAlgs': allowed are %s", a, strings.Join(algorithms, ", "))
+			return nil, configErrorf("JWTSupportedAlgs", "unsupported signing algorithm %q in 'JWTSupportedAlgs': allowed are %s", a, strings.Join(algorithms, ", "))
 		}
 	}
 	k.parser = jwt.NewParser(jwt.WithValidMethods(allowed), jwt.WithJSONNumber(), jwt.WithoutClaimsValidation())
@@ -122,15 +123,15 @@ func New(c Config, keys Keys) (*Checker, error) {
 	for i, text := range c.Assertions {
 		a, err := parseAssertion(text)
 		if err != nil {
-			return nil, wrong("Assertions", "assertion %d: %s", i+1, err)
+			return nil, configErrorf("Assertions", "assertion %d: %s", i+1, err)
 		}
 		k.assertions = append(k.assertions, a)
 	}
-	return k, k.findKeys(keys)
+	return k, k.initKeys(keys)
 }
 
-// findKeys settles where the keys are.
-func (k *Checker) findKeys(keys Keys) error {
+// initKeys parses the static keys or selects the JWKS source.
+func (k *Checker) initKeys(keys Keys) error {
 	c := &k.config
 	if (len(c.JWTValidationPubKeys) > 0) == (c.JWKSURL != "" || c.OIDCDiscoveryURL != "") || c.JWKSURL != "" && c.OIDCDiscoveryURL != "" {
 		return ErrSources
@@ -138,79 +139,79 @@ func (k *Checker) findKeys(keys Keys) error {
 	for i, text := range c.JWTValidationPubKeys {
 		key, err := parseKey(text)
 		if err != nil {
-			return wrong("JWTValidationPubKeys", "error parsing public key JWTValidationPubKeys[%d]: %s", i, err)
+			return configErrorf("JWTValidationPubKeys", "error parsing public key JWTValidationPubKeys[%d]: %s", i, err)
 		}
-		k.fixed = append(k.fixed, key)
+		k.staticKeys = append(k.staticKeys, key)
 	}
-	if len(k.fixed) > 0 {
+	if len(k.staticKeys) > 0 {
 		return nil
 	}
-	p, err := newPlace(c)
+	source, err := newKeySource(c)
 	if err == nil {
-		k.remote = keys.at(p)
+		k.remote = keys.remoteFor(source)
 	}
 	return err
 }
 
-// Check returns what a token claims if it is valid and all assertions hold of it, with these values for their parameters.
-// It may block while keys are fetched.
+// Check validates a token, evaluates the assertions with the given parameter values and returns the mapped claims. It may block
+// while keys are fetched.
 func (k *Checker) Check(ctx context.Context, token string, parameters map[string]string) (*Claims, error) {
-	all, err := k.verify(ctx, token)
+	claims, err := k.verify(ctx, token)
 	if err != nil {
 		return nil, err
 	}
-	return k.conclude(all, parameters)
+	return k.mapAndAssert(claims, parameters)
 }
 
-// verify returns all that a valid token claims.
+// verify checks a token's signature, validity period, issuer and audience, and returns all its claims.
 func (k *Checker) verify(ctx context.Context, token string) (map[string]any, error) {
 	if len(token) > MaxToken {
 		return nil, fmt.Errorf("the token is longer than %d bytes", MaxToken)
 	}
 	token = strings.TrimSpace(token)
-	all, unknownKey, err := k.checkSignature(token)
+	claims, unknownKey, err := k.checkSignature(token)
 	if unknownKey && k.remote != nil { // the issuer may have rotated its keys, even under the same key ID
 		if err := k.remote.refresh(ctx); err != nil {
 			return nil, err
 		}
-		all, _, err = k.checkSignature(token)
+		claims, _, err = k.checkSignature(token)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := k.checkTimes(all, time.Now()); err != nil {
+	if err := k.checkTimes(claims, time.Now()); err != nil {
 		return nil, err
 	}
-	return all, k.checkParties(all)
+	return claims, k.checkIssuerAndAudience(claims)
 }
 
-// conclude chooses what the mappings name, and returns it if all assertions hold.
-func (k *Checker) conclude(all map[string]any, parameters map[string]string) (*Claims, error) {
-	chosen, err := k.choose(all)
+// mapAndAssert returns the mapped claims if they satisfy all assertions.
+func (k *Checker) mapAndAssert(claims map[string]any, parameters map[string]string) (*Claims, error) {
+	mapped, err := k.mapClaims(claims)
 	if err != nil {
 		return nil, err
 	}
 	for i, a := range k.assertions {
-		if err := a.holds(chosen, parameters); err != nil {
+		if err := a.check(mapped, parameters); err != nil {
 			return nil, fmt.Errorf("claim assertion %d: %w", i+1, err)
 		}
 	}
-	return chosen, nil
+	return mapped, nil
 }
 
 // checkSignature verifies a token with the configured or cached keys. If it is well-formed and none of them signed it,
 // unknownKey is true.
-func (k *Checker) checkSignature(token string) (all jwt.MapClaims, unknownKey bool, err error) {
-	all = jwt.MapClaims{}
+func (k *Checker) checkSignature(token string) (claims jwt.MapClaims, unknownKey bool, err error) {
+	claims = jwt.MapClaims{}
 	var wellFormed, weakKey bool
-	_, err = k.parser.ParseWithClaims(token, all, func(t *jwt.Token) (any, error) {
-		if _, critical := t.Header["crit"]; critical { // what it names has to be understood: RFC 7515, section 4.1.11
+	_, err = k.parser.ParseWithClaims(token, claims, func(t *jwt.Token) (any, error) {
+		if _, critical := t.Header["crit"]; critical { // listed extensions must be understood: RFC 7515, section 4.1.11
 			return nil, errors.New("the token has unsupported critical extensions (crit)")
 		}
 		wellFormed = true
 		var set jwt.VerificationKeySet
 		for _, key := range k.keysFor(t) {
-			if fits(t.Method.Alg(), key) {
+			if supportsAlgorithm(t.Method.Alg(), key) {
 				set.Keys, weakKey = append(set.Keys, key), weakKey || weak(key)
 			}
 		}
@@ -220,56 +221,57 @@ func (k *Checker) checkSignature(token string) (all jwt.MapClaims, unknownKey bo
 		return set, nil
 	})
 	if err == nil && weakKey {
-		k.log.Warn("JWT validation key has fewer than 2048 bits: rotate it", "issuer", all["iss"])
+		k.log.Warn("JWT validation key has fewer than 2048 bits: rotate it", "issuer", claims["iss"])
 	}
-	return all, wellFormed && err != nil, err
+	return claims, wellFormed && err != nil, err
 }
 
 // keysFor returns the keys that may have signed a token.
 func (k *Checker) keysFor(t *jwt.Token) []crypto.PublicKey {
 	if k.remote == nil {
-		return k.fixed
+		return k.staticKeys
 	}
 	id, _ := t.Header["kid"].(string)
 	return k.remote.cached().matching(id)
 }
 
-// The defaults of leeways.
+// Default leeways.
 const (
 	defaultLeeway = 150 * time.Second
 	defaultSkew   = time.Minute
 )
 
-// checkTimes tells why a token that is signed well is not good now.
-func (k *Checker) checkTimes(all map[string]any, now time.Time) error {
+// checkTimes returns an error unless the token is valid at now. It derives a missing exp or nbf from the other claims and the
+// leeways.
+func (k *Checker) checkTimes(claims map[string]any, now time.Time) error {
 	var times [3]time.Time
 	for i, name := range []string{"iat", "nbf", "exp"} {
 		var err error
-		if times[i], err = moment(all[name]); err != nil {
+		if times[i], err = claimTime(claims[name]); err != nil {
 			return fmt.Errorf("claim %q: %w", name, err)
 		}
 	}
-	issued, begin, end := times[0], times[1], times[2]
-	if issued.IsZero() && begin.IsZero() && end.IsZero() {
+	issued, notBefore, expiry := times[0], times[1], times[2]
+	if issued.IsZero() && notBefore.IsZero() && expiry.IsZero() {
 		return errors.New("no issue time, notBefore, or expiration time encoded in token")
 	}
-	if end.IsZero() {
-		end = issued
-		if begin.After(issued) {
-			end = begin
+	if expiry.IsZero() {
+		expiry = issued
+		if notBefore.After(issued) {
+			expiry = notBefore
 		}
-		end = end.Add(k.config.ExpirationLeeway.or(defaultLeeway))
+		expiry = expiry.Add(k.config.ExpirationLeeway.orDefault(defaultLeeway))
 	}
-	if begin.IsZero() {
-		if begin = issued; begin.IsZero() {
-			begin = end.Add(-k.config.NotBeforeLeeway.or(defaultLeeway))
+	if notBefore.IsZero() {
+		if notBefore = issued; notBefore.IsZero() {
+			notBefore = expiry.Add(-k.config.NotBeforeLeeway.orDefault(defaultLeeway))
 		}
 	}
-	skew := k.config.ClockSkewLeeway.or(defaultSkew)
+	skew := k.config.ClockSkewLeeway.orDefault(defaultSkew)
 	switch {
-	case now.After(end.Add(skew)):
+	case now.After(expiry.Add(skew)):
 		return errors.New("token is expired")
-	case now.Add(skew).Before(begin):
+	case now.Add(skew).Before(notBefore):
 		return errors.New("token is not yet valid (notBefore)")
 	case now.Add(skew).Before(issued):
 		return errors.New("token was issued in the future")
@@ -277,24 +279,24 @@ func (k *Checker) checkTimes(all map[string]any, now time.Time) error {
 	return nil
 }
 
-// checkParties tells whether a token is by whom it has to be, and for whom.
-func (k *Checker) checkParties(all map[string]any) error {
+// checkIssuerAndAudience validates the iss and aud claims.
+func (k *Checker) checkIssuerAndAudience(claims map[string]any) error {
 	c := &k.config
 	want := c.BoundIssuer
 	if want == "" {
 		want = c.OIDCDiscoveryURL
 	}
-	if issuer, _ := all["iss"].(string); want != "" && issuer != want {
+	if issuer, _ := claims["iss"].(string); want != "" && issuer != want {
 		return errors.New("invalid issuer (iss) claim")
 	}
 	if len(c.BoundAudiences) == 0 {
-		list, isList := all["aud"].([]any)
-		if c.OIDCDiscoveryURL == "" && all["aud"] != nil && (!isList || len(list) > 0) {
+		list, isList := claims["aud"].([]any)
+		if c.OIDCDiscoveryURL == "" && claims["aud"] != nil && (!isList || len(list) > 0) {
 			return ErrUnboundAudience
 		}
 		return nil
 	}
-	for _, audience := range texts(all["aud"]) {
+	for _, audience := range claimStrings(claims["aud"]) {
 		if slices.Contains(c.BoundAudiences, audience) {
 			return nil
 		}

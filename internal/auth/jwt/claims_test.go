@@ -34,12 +34,12 @@ func newKey(t testing.TB) (*ecdsa.PrivateKey, string) {
 	return key, string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
 }
 
-// standard are claims that are accepted by config.
-func standard() jwt.MapClaims {
+// validClaims returns claims that testConfig accepts.
+func validClaims() jwt.MapClaims {
 	return jwt.MapClaims{"iss": "me", "aud": []string{"other", "cluster"}, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(), "sub": "n1", "groups": []string{"agents", "n1"}, "deep": map[string]any{"a/b": "x"}}
 }
 
-func config(keys ...string) Config {
+func testConfig(keys ...string) Config {
 	return Config{JWTValidationPubKeys: keys, BoundIssuer: "me", BoundAudiences: []string{"cluster"}, JWTSupportedAlgs: []string{"ES256"},
 		ClaimMappings: map[string]string{"sub": "node", "/deep/a~1b": "deep"}, ListClaimMappings: map[string]string{"groups": "groups"},
 		Assertions: []string{`value.node == "${node}"`, `"agents" in list.groups and "${node}" in list.groups`, `value.deep == x`}}
@@ -57,18 +57,18 @@ func signed(t testing.TB, method jwt.SigningMethod, key any, c jwt.MapClaims) st
 func TestCheck(t *testing.T) {
 	key, public := newKey(t)
 	other, _ := newKey(t)
-	k, err := New(config(public), Keys{})
+	k, err := New(testConfig(public), Keys{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	with := func(change func(jwt.MapClaims)) string {
-		c := standard()
+		c := validClaims()
 		change(c)
 		return signed(t, jwt.SigningMethodES256, key, c)
 	}
 	good := with(func(jwt.MapClaims) {})
 	node := map[string]string{"node": "n1"}
-	extended := jwt.NewWithClaims(jwt.SigningMethodES256, standard())
+	extended := jwt.NewWithClaims(jwt.SigningMethodES256, validClaims())
 	extended.Header["crit"] = []string{"b64"}
 	critical, err := extended.SignedString(key)
 	if err != nil {
@@ -78,25 +78,25 @@ func TestCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, token := range map[string]string{
-		"another key":         signed(t, jwt.SigningMethodES256, other, standard()),
-		"no signature":        signed(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, standard()),
-		"the key as a secret": signed(t, jwt.SigningMethodHS256, []byte(public), standard()),
+		"another key":         signed(t, jwt.SigningMethodES256, other, validClaims()),
+		"no signature":        signed(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, validClaims()),
+		"the key as a secret": signed(t, jwt.SigningMethodHS256, []byte(public), validClaims()),
 		"expired":             with(func(c jwt.MapClaims) { c["exp"] = time.Now().Add(-2 * time.Minute).Unix() }),
 		"without times":       with(func(c jwt.MapClaims) { delete(c, "exp"); delete(c, "iat") }),
-		"not yet":             with(func(c jwt.MapClaims) { c["nbf"] = time.Now().Add(time.Hour).Unix() }),
-		"of the future":       with(func(c jwt.MapClaims) { c["iat"] = time.Now().Add(time.Hour).Unix() }),
+		"future nbf":          with(func(c jwt.MapClaims) { c["nbf"] = time.Now().Add(time.Hour).Unix() }),
+		"future iat":          with(func(c jwt.MapClaims) { c["iat"] = time.Now().Add(time.Hour).Unix() }),
 		"another issuer":      with(func(c jwt.MapClaims) { c["iss"] = "you" }),
-		"for another":         with(func(c jwt.MapClaims) { c["aud"] = "elsewhere" }),
+		"another audience":    with(func(c jwt.MapClaims) { c["aud"] = "elsewhere" }),
 		"no group":            with(func(c jwt.MapClaims) { delete(c, "groups") }),
 		"critical extensions": critical,
-		"a time that is none": with(func(c jwt.MapClaims) { c["exp"] = "tomorrow" }),
-		"a time before all":   with(func(c jwt.MapClaims) { c["nbf"] = -1 }),
+		"non-numeric time":    with(func(c jwt.MapClaims) { c["exp"] = "tomorrow" }),
+		"negative time":       with(func(c jwt.MapClaims) { c["nbf"] = -1 }),
 		"another group":       with(func(c jwt.MapClaims) { c["groups"] = []string{"n1"} }),
 		"no node":             with(func(c jwt.MapClaims) { delete(c, "sub") }),
-		"an odd node":         with(func(c jwt.MapClaims) { c["sub"] = map[string]any{"a": "b"} }),
-		"changed":             good[:len(good)-2] + "xx",
-		"cut":                 good[:20],
-		"nothing":             "",
+		"non-scalar node":     with(func(c jwt.MapClaims) { c["sub"] = map[string]any{"a": "b"} }),
+		"tampered":            good[:len(good)-2] + "xx",
+		"truncated":           good[:20],
+		"empty":               "",
 		"too long":            strings.Repeat("x", MaxToken+1),
 	} {
 		if _, err := k.Check(t.Context(), token, node); err == nil {
@@ -104,14 +104,14 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	if _, err := k.Check(t.Context(), good, map[string]string{"node": "n2"}); err == nil {
-		t.Error("a token for n1 is taken for n2")
+		t.Error("a token for n1 is accepted for n2")
 	}
 }
 
-// What a parameter or a claim holds is never read as part of an expression.
+// Parameter and claim values are never interpreted as expression syntax.
 func FuzzParameters(f *testing.F) {
 	key, public := newKey(f)
-	k, err := New(config(public), Keys{})
+	k, err := New(testConfig(public), Keys{})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -119,28 +119,28 @@ func FuzzParameters(f *testing.F) {
 		f.Add(text, text)
 	}
 	f.Fuzz(func(t *testing.T, claim, node string) {
-		c := standard()
+		c := validClaims()
 		c["sub"], c["groups"] = claim, []string{"agents", claim}
 		text, err := json.Marshal(claim)
 		if err != nil {
 			return
 		}
-		var travelled string
-		if json.Unmarshal(text, &travelled) != nil {
+		var roundTripped string
+		if json.Unmarshal(text, &roundTripped) != nil {
 			return
 		}
 		_, err = k.Check(t.Context(), signed(t, jwt.SigningMethodES256, key, c), map[string]string{"node": node})
-		if (err == nil) != (travelled == node) {
+		if (err == nil) != (roundTripped == node) {
 			t.Errorf("claim %q, node %q: %v", claim, node, err)
 		}
 	})
 }
 
-func TestUnusableConfigurations(t *testing.T) {
+func TestInvalidConfig(t *testing.T) {
 	_, public := newKey(t)
 	small := &rsa.PublicKey{N: new(big.Int).Lsh(big.NewInt(1), 511), E: 65537}
 	weak := string(pem.EncodeToMemory(&pem.Block{Type: "RSA PUBLIC KEY", Bytes: x509.MarshalPKCS1PublicKey(small)}))
-	for _, one := range []struct {
+	for _, tc := range []struct {
 		field, reason string
 		change        func(*Config)
 	}{
@@ -162,55 +162,55 @@ func TestUnusableConfigurations(t *testing.T) {
 		{"ClaimMappings", `"a"`, func(c *Config) { c.ClaimMappings = map[string]string{"x": "a", "y": "a"} }},
 		{"ListClaimMappings", `""`, func(c *Config) { c.ListClaimMappings = map[string]string{"x": ""} }},
 	} {
-		c := config(public)
-		one.change(&c)
+		c := testConfig(public)
+		tc.change(&c)
 		_, err := New(c, Keys{})
-		var wrong *ConfigError
-		if !errors.As(err, &wrong) || wrong.Field != one.field || !strings.Contains(wrong.Reason, one.reason) {
-			t.Errorf("%s, %s: %v", one.field, one.reason, err)
+		var configErr *ConfigError
+		if !errors.As(err, &configErr) || configErr.Field != tc.field || !strings.Contains(configErr.Reason, tc.reason) {
+			t.Errorf("%s, %s: %v", tc.field, tc.reason, err)
 		}
 	}
 }
 
-// How times are taken that a token states, or does not.
+// Leeways apply to the time claims that are present and stand in for those that are missing.
 func TestLeeways(t *testing.T) {
 	const none = Duration(-1)
 	now := time.Unix(1_700_000_000, 0)
 	at := func(offset int) json.Number { return json.Number(fmt.Sprint(now.Unix() + int64(offset))) }
 	for _, c := range []struct {
-		what                    string
-		expiration, begin, skew Duration
-		claims                  map[string]any
-		good                    bool
+		name                        string
+		expiration, notBefore, skew Duration
+		claims                      map[string]any
+		valid                       bool
 	}{
-		{"nothing is stated", 0, 0, 0, map[string]any{}, false},
-		{"no times but zero", 0, 0, 0, map[string]any{"exp": json.Number("0")}, false},
-		{"over, within the skew", 0, 0, 0, map[string]any{"exp": at(-59)}, true},
-		{"over, beyond the skew", 0, 0, 0, map[string]any{"exp": at(-61)}, false},
-		{"over, within a skew that is set", 0, 0, Duration(5 * time.Minute), map[string]any{"exp": at(-299)}, true},
-		{"just over, without skew", 0, 0, none, map[string]any{"exp": at(-1)}, false},
-		{"soon, within the skew", 0, 0, 0, map[string]any{"nbf": at(59), "exp": at(600)}, true},
-		{"later", 0, 0, 0, map[string]any{"nbf": at(61), "exp": at(600)}, false},
-		{"issued later", 0, 0, 0, map[string]any{"iat": at(61), "nbf": at(-5), "exp": at(600)}, false},
-		{"no end, issued lately", 0, 0, none, map[string]any{"iat": at(-149)}, true},
-		{"no end, issued long ago", 0, 0, none, map[string]any{"iat": at(-151)}, false},
-		{"no end, begun lately", 0, 0, none, map[string]any{"iat": at(-1000), "nbf": at(-149)}, true},
-		{"no end, with a leeway", Duration(10 * time.Minute), 0, none, map[string]any{"iat": at(-599)}, true},
-		{"no end, without leeway", none, 0, none, map[string]any{"iat": at(-1)}, false},
-		{"an end alone, near", 0, 0, none, map[string]any{"exp": at(149)}, true},
-		{"an end alone, far", 0, 0, none, map[string]any{"exp": at(151)}, false},
-		{"an end alone, with a leeway", 0, Duration(time.Hour), none, map[string]any{"exp": at(3599)}, true},
-		{"an end alone, without leeway", 0, none, none, map[string]any{"exp": at(1)}, false},
-		{"an end and no beginning, as some issuers write it", 0, 0, none, map[string]any{"exp": at(100), "nbf": json.Number("0")}, true},
+		{"no time claims", 0, 0, 0, map[string]any{}, false},
+		{"only a zero exp", 0, 0, 0, map[string]any{"exp": json.Number("0")}, false},
+		{"expired, within the skew", 0, 0, 0, map[string]any{"exp": at(-59)}, true},
+		{"expired, beyond the skew", 0, 0, 0, map[string]any{"exp": at(-61)}, false},
+		{"expired, within a custom skew", 0, 0, Duration(5 * time.Minute), map[string]any{"exp": at(-299)}, true},
+		{"just expired, without skew", 0, 0, none, map[string]any{"exp": at(-1)}, false},
+		{"future nbf, within the skew", 0, 0, 0, map[string]any{"nbf": at(59), "exp": at(600)}, true},
+		{"future nbf, beyond the skew", 0, 0, 0, map[string]any{"nbf": at(61), "exp": at(600)}, false},
+		{"future iat", 0, 0, 0, map[string]any{"iat": at(61), "nbf": at(-5), "exp": at(600)}, false},
+		{"no exp, recent iat", 0, 0, none, map[string]any{"iat": at(-149)}, true},
+		{"no exp, old iat", 0, 0, none, map[string]any{"iat": at(-151)}, false},
+		{"no exp, recent nbf", 0, 0, none, map[string]any{"iat": at(-1000), "nbf": at(-149)}, true},
+		{"no exp, with a leeway", Duration(10 * time.Minute), 0, none, map[string]any{"iat": at(-599)}, true},
+		{"no exp, without leeway", none, 0, none, map[string]any{"iat": at(-1)}, false},
+		{"only exp, near", 0, 0, none, map[string]any{"exp": at(149)}, true},
+		{"only exp, far", 0, 0, none, map[string]any{"exp": at(151)}, false},
+		{"only exp, with a leeway", 0, Duration(time.Hour), none, map[string]any{"exp": at(3599)}, true},
+		{"only exp, without leeway", 0, none, none, map[string]any{"exp": at(1)}, false},
+		{"nbf of zero means unset", 0, 0, none, map[string]any{"exp": at(100), "nbf": json.Number("0")}, true},
 	} {
-		k := &Checker{config: Config{ExpirationLeeway: c.expiration, NotBeforeLeeway: c.begin, ClockSkewLeeway: c.skew}}
-		if err := k.checkTimes(c.claims, now); (err == nil) != c.good {
-			t.Errorf("%s: %v", c.what, err)
+		k := &Checker{config: Config{ExpirationLeeway: c.expiration, NotBeforeLeeway: c.notBefore, ClockSkewLeeway: c.skew}}
+		if err := k.checkTimes(c.claims, now); (err == nil) != c.valid {
+			t.Errorf("%s: %v", c.name, err)
 		}
 	}
 }
 
-// Claims are found by names and by pointers, and become texts that differ where the claims do.
+// Claims are selected by name or JSON pointer, and converted to strings without loss.
 func TestMappings(t *testing.T) {
 	key, public := newKey(t)
 	k, err := New(Config{JWTValidationPubKeys: []string{public}, ClaimMappings: map[string]string{"id": "id", "/a/b~1c/1": "deep", "ok": "ok", "none": "none"},
@@ -227,15 +227,14 @@ func TestMappings(t *testing.T) {
 	}
 }
 
-// Whoever may send a token may send anything: nothing makes the checker panic, and only what is signed with the key, by a
-// method that is allowed, is accepted.
+// No input makes the checker panic, and only tokens signed with the key and an allowed algorithm are accepted.
 func FuzzJWT(f *testing.F) {
 	key, public := newKey(f)
-	k, err := New(config(public), Keys{})
+	k, err := New(testConfig(public), Keys{})
 	if err != nil {
 		f.Fatal(err)
 	}
-	good, err := json.Marshal(standard())
+	good, err := json.Marshal(validClaims())
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -254,19 +253,19 @@ func FuzzJWT(f *testing.F) {
 				t.Fatal(err)
 			}
 		}
-		said, err := k.Check(t.Context(), text+"."+encode(signature), map[string]string{"node": "n1"})
-		if err == nil && (jwt.SigningMethodES256.Verify(text, signature, key.Public()) != nil || said.Value["node"] != "n1") {
+		mapped, err := k.Check(t.Context(), text+"."+encode(signature), map[string]string{"node": "n1"})
+		if err == nil && (jwt.SigningMethodES256.Verify(text, signature, key.Public()) != nil || mapped.Value["node"] != "n1") {
 			t.Errorf("accepted: header %q, claims %q, signature %x", header, claims, signature)
 		}
 		if _, err := k.Check(t.Context(), string(header)+"."+string(claims)+"."+string(signature), nil); err == nil {
-			t.Errorf("accepted as it is: %q", header)
+			t.Errorf("accepted without base64 encoding: %q", header)
 		}
 	})
 }
 
-// Keys at an address are fetched, and again when a token names another one; kinds that are not known are passed over.
-func TestKeysElsewhere(t *testing.T) {
-	number := base64.RawURLEncoding.EncodeToString
+// A JWKS is fetched on first use and again for an unknown key. Unsupported key types are skipped.
+func TestRemoteJWKS(t *testing.T) {
+	encode := base64.RawURLEncoding.EncodeToString
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
@@ -285,11 +284,11 @@ func TestKeysElsewhere(t *testing.T) {
 		}
 		fetches++
 		fmt.Fprintf(w, `{"keys": [{"kty": "oct", "kid": "x"}, {"kty": "RSA", "kid": "r", "use": "sig", "n": %q, "e": "AQAB"}, {"kty": "EC", "kid": "e", "crv": "P-256", "x": %q, "y": %q}]}`,
-			number(rsaKey.N.Bytes()), number(point[1:33]), number(point[33:]))
+			encode(rsaKey.N.Bytes()), encode(point[1:33]), encode(point[33:]))
 	}))
 	defer server.Close()
 	for _, discover := range []bool{false, true} {
-		c := config()
+		c := testConfig()
 		c.JWTSupportedAlgs, c.Assertions = []string{"RS256", "ES256"}, nil
 		if c.JWKSURL = server.URL + "/keys"; discover {
 			c.JWKSURL, c.OIDCDiscoveryURL, c.BoundIssuer = "", server.URL, "me"
@@ -300,7 +299,7 @@ func TestKeysElsewhere(t *testing.T) {
 		}
 		for _, id := range []string{"r", "", "e", "unknown"} {
 			ok := id == "r" || id == ""
-			token := jwt.NewWithClaims(jwt.SigningMethodRS256, standard())
+			token := jwt.NewWithClaims(jwt.SigningMethodRS256, validClaims())
 			if id != "" {
 				token.Header["kid"] = id
 			}
@@ -312,7 +311,7 @@ func TestKeysElsewhere(t *testing.T) {
 				t.Errorf("kid %q: %v", id, err)
 			}
 		}
-		if _, err := k.Check(t.Context(), signed(t, jwt.SigningMethodES256, ecKey, standard()), nil); err != nil {
+		if _, err := k.Check(t.Context(), signed(t, jwt.SigningMethodES256, ecKey, validClaims()), nil); err != nil {
 			t.Error(err)
 		}
 	}

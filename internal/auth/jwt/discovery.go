@@ -26,13 +26,13 @@ func (c *Config) CheckDiscovery(ctx context.Context) error {
 	return err
 }
 
-func discover(ctx context.Context, c *Client, issuer string) (*description, error) {
+func discover(ctx context.Context, c *Client, issuer string) (*discoveryDocument, error) {
 	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, &http.Client{Transport: jsonTransport{c}}), issuer)
 	if err != nil {
 		return nil, err
 	}
-	about := &description{}
-	return about, provider.Claims(about)
+	doc := &discoveryDocument{}
+	return doc, provider.Claims(doc)
 }
 
 // jsonTransport sends go-oidc's requests through a Client. The library alone reads bodies of any size and copies error pages
@@ -48,45 +48,45 @@ func (t jsonTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(bytes.NewReader(body))}, nil
 }
 
-// describe returns the discovery document of an issuer that supports browser logins.
-func (r *remote) describe(ctx context.Context) (*description, error) {
-	if about := r.cached().about; about.loginable() {
-		return about, about.checkTLS()
+// loginDiscovery returns the discovery document of an issuer that supports browser logins.
+func (r *remote) loginDiscovery(ctx context.Context) (*discoveryDocument, error) {
+	if doc := r.cached().discovery; doc.supportsBrowserLogin() {
+		return doc, doc.checkTLS()
 	}
 	if err := r.refresh(ctx); err != nil {
 		return nil, err
 	}
-	about := r.cached().about
-	if !about.loginable() {
+	doc := r.cached().discovery
+	if !doc.supportsBrowserLogin() {
 		return nil, errors.New("the OIDC discovery document needs a valid authorization_endpoint and token_endpoint")
 	}
-	return about, about.checkTLS()
+	return doc, doc.checkTLS()
 }
 
-// A description is what an issuer says of itself: OpenID Connect Discovery 1.0, section 3.
-type description struct {
+// A discoveryDocument is an issuer's metadata: OpenID Connect Discovery 1.0, section 3.
+type discoveryDocument struct {
 	Issuer        string   `json:"issuer"`
 	JWKSURI       string   `json:"jwks_uri"`
 	Authorization string   `json:"authorization_endpoint"`
 	Token         string   `json:"token_endpoint"`
 	UserInfo      string   `json:"userinfo_endpoint"`
-	SecretBy      []string `json:"token_endpoint_auth_methods_supported"` // none: client_secret_basic
-	NamesItself   bool     `json:"authorization_response_iss_parameter_supported"`
+	AuthMethods   []string `json:"token_endpoint_auth_methods_supported"` // empty means client_secret_basic
+	SendsIssuer   bool     `json:"authorization_response_iss_parameter_supported"`
 }
 
-// loginable tells whether people can log in with a browser there.
-func (d *description) loginable() bool {
+// supportsBrowserLogin reports whether d has valid authorization and token endpoints. d may be nil.
+func (d *discoveryDocument) supportsBrowserLogin() bool {
 	return d != nil && IsAddress(d.Authorization) && IsAddress(d.Token)
 }
 
-// IsAddress tells whether a text is an address that a browser can be sent to.
+// IsHTTPURL reports whether text is an HTTP or HTTPS URL with a host.
 func IsAddress(text string) bool {
 	u, err := url.Parse(text)
 	return err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
 }
 
-// checkTLS refuses an issuer that is asked over TLS, and wants people, codes or secrets to come without.
-func (d *description) checkTLS() error {
+// checkTLS rejects an HTTPS issuer that advertises a plaintext endpoint, which would expose logins, codes or secrets.
+func (d *discoveryDocument) checkTLS() error {
 	for _, address := range []string{d.Authorization, d.Token, d.UserInfo} {
 		if strings.HasPrefix(d.Issuer, "https:") && address != "" && !strings.HasPrefix(address, "https:") {
 			return fmt.Errorf("the HTTPS issuer advertises the insecure endpoint %q", address)

@@ -11,19 +11,19 @@ import (
 )
 
 // fetch downloads the issuer's keys. While discovery fails, it uses the previous discovery document, if there is one.
-func (p place) fetch(ctx context.Context, previous *description) (*keySet, error) {
+func (p keySource) fetch(ctx context.Context, previous *discoveryDocument) (*keySet, error) {
 	c, err := NewClient(p.ca)
 	if err != nil {
 		return nil, err
 	}
-	set, address := &keySet{about: previous, fetched: time.Now()}, p.jwks
+	set, address := &keySet{discovery: previous, fetched: time.Now()}, p.jwks
 	if p.discovery != "" {
-		if about, err := discover(ctx, c, p.discovery); err == nil {
-			set.about = about
+		if doc, err := discover(ctx, c, p.discovery); err == nil {
+			set.discovery = doc
 		} else if previous == nil {
 			return nil, err
 		}
-		address = set.about.JWKSURI
+		address = set.discovery.JWKSURI
 	}
 	var jwks struct {
 		Keys []map[string]any `json:"keys"`

@@ -12,15 +12,15 @@ import (
 	"sync"
 )
 
-// Keys are the keys that issuers publish, kept for all Checkers that are made with them. The zero value keeps none for
-// another Checker. It may be used by several goroutines, and a copy of a Keys that Remembering made shares what that keeps.
+// Keys gives Checkers access to the keys that issuers publish. With the zero value, each Checker has a cache of its own. Keys is
+// safe for concurrent use, and copies of a SharedKeys result share its cache.
 type Keys struct {
-	kept *keyCache
-	log  *slog.Logger
+	cache *keyCache
+	log   *slog.Logger
 }
 
 // WithLog returns Keys that log failed background refreshes and the use of weak keys.
-func (k Keys) WithLog(log *slog.Logger) Keys { return Keys{k.kept, log} }
+func (k Keys) WithLog(log *slog.Logger) Keys { return Keys{k.cache, log} }
 
 func (k Keys) logger() *slog.Logger {
 	if k.log == nil {
@@ -29,59 +29,59 @@ func (k Keys) logger() *slog.Logger {
 	return k.log
 }
 
-// Remembering makes Keys that remember.
-func Remembering() Keys { return Keys{kept: &keyCache{all: map[place]*remote{}}} }
+// SharedKeys returns Keys whose Checkers share one JWKS cache.
+func Remembering() Keys { return Keys{cache: &keyCache{sources: map[keySource]*remote{}}} }
 
 type keyCache struct {
-	mu  sync.Mutex // guards all
-	all map[place]*remote
+	mu      sync.Mutex // guards sources
+	sources map[keySource]*remote
 }
 
-// at gives what is known of the keys at a place.
-func (k Keys) at(p place) *remote {
-	if k.kept == nil {
-		return newRemote(p, k.logger())
+// remoteFor returns the cache of a JWKS source, and creates it if needed. At maxSources, all entries are evicted first.
+func (k Keys) remoteFor(source keySource) *remote {
+	if k.cache == nil {
+		return newRemote(source, k.logger())
 	}
-	k.kept.mu.Lock()
-	defer k.kept.mu.Unlock()
-	known := k.kept.all[p]
-	if known == nil {
-		if len(k.kept.all) >= maxPlaces {
-			clear(k.kept.all)
+	k.cache.mu.Lock()
+	defer k.cache.mu.Unlock()
+	r := k.cache.sources[source]
+	if r == nil {
+		if len(k.cache.sources) >= maxSources {
+			clear(k.cache.sources)
 		}
-		known = newRemote(p, k.logger())
-		k.kept.all[p] = known
+		r = newRemote(source, k.logger())
+		k.cache.sources[source] = r
 	}
-	return known
+	return r
 }
 
 const (
-	maxKeys   = 100 // of one issuer
-	maxPlaces = 256
+	maxKeys    = 100 // per issuer
+	maxSources = 256
 )
 
-// A place is where an issuer publishes its keys.
-type place struct {
-	jwks, discovery string // one of them
-	ca              string // certificates to trust, in PEM; "" are those of the system
+// A keySource is the location of an issuer's JWKS.
+type keySource struct {
+	jwks, discovery string // URLs; exactly one is set
+	ca              string // PEM CA bundle; "" means the system roots
 }
 
-func newPlace(c *Config) (place, error) {
-	p, address, name, caName := place{c.JWKSURL, "", c.JWKSCACert}, c.JWKSURL, "JWKSURL", "JWKSCACert"
+func newKeySource(c *Config) (keySource, error) {
+	source, address, name, caName := keySource{c.JWKSURL, "", c.JWKSCACert}, c.JWKSURL, "JWKSURL", "JWKSCACert"
 	if c.OIDCDiscoveryURL != "" {
-		p, address, name, caName = place{"", c.OIDCDiscoveryURL, c.OIDCDiscoveryCACert}, c.OIDCDiscoveryURL, "OIDCDiscoveryURL", "OIDCDiscoveryCACert"
+		source, address, name, caName = keySource{"", c.OIDCDiscoveryURL, c.OIDCDiscoveryCACert}, c.OIDCDiscoveryURL, "OIDCDiscoveryURL", "OIDCDiscoveryCACert"
 	}
 	if !IsAddress(address) {
-		return p, wrong(name, "%s must be a URL that begins with https:// or http://", name)
+		return source, configErrorf(name, "%s must be a URL that begins with https:// or http://", name)
 	}
-	if _, err := NewClient(p.ca); err != nil {
-		return p, wrong(caName, "%s: %s", caName, err)
+	if _, err := NewClient(source.ca); err != nil {
+		return source, configErrorf(caName, "%s: %s", caName, err)
 	}
-	return p, nil
+	return source, nil
 }
 
-// fits tells whether a key is one for an algorithm.
-func fits(algorithm string, key crypto.PublicKey) bool {
+// supportsAlgorithm reports whether the type of key matches the signing algorithm.
+func supportsAlgorithm(algorithm string, key crypto.PublicKey) bool {
 	switch key.(type) {
 	case *rsa.PublicKey:
 		return algorithm[:2] == "RS" || algorithm[:2] == "PS"
@@ -113,7 +113,7 @@ var (
 	errWeak   = errors.New("an RSA key must have 1024 to 16384 bits")
 )
 
-// parseKey reads a key, or that of a certificate, in PEM.
+// parseKey parses a PEM public key, or the public key of a PEM certificate.
 func parseKey(text string) (crypto.PublicKey, error) {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil {

@@ -11,46 +11,46 @@ import (
 	"time"
 )
 
-// uniqueTargets refuses two claims under one name.
+// uniqueTargets rejects a mapping that has an empty name or maps two claims to one name.
 func uniqueTargets(field string, mapping map[string]string) error {
 	seen := map[string]bool{}
 	for claim, name := range mapping {
 		if claim == "" || name == "" || seen[name] {
-			return wrong(field, "%s contains multiple mappings for key %q, or an empty one", field, name)
+			return configErrorf(field, "%s contains multiple mappings for key %q, or an empty one", field, name)
 		}
 		seen[name] = true
 	}
 	return nil
 }
 
-// choose gives the claims that the mappings name the names that they have in expressions.
-func (k *Checker) choose(all map[string]any) (*Claims, error) {
-	chosen := &Claims{map[string]string{}, map[string][]string{}}
+// mapClaims applies ClaimMappings and ListClaimMappings. It skips absent claims.
+func (k *Checker) mapClaims(claims map[string]any) (*Claims, error) {
+	mapped := &Claims{map[string]string{}, map[string][]string{}}
 	for claim, name := range k.config.ClaimMappings {
-		found := claimAt(all, claim)
-		if found == nil {
+		value := claimAt(claims, claim)
+		if value == nil {
 			continue
 		}
-		text, ok := textOf(found)
+		text, ok := claimString(value)
 		if !ok {
-			return nil, fmt.Errorf("error converting claim '%s' to string from unknown type %T", claim, found)
+			return nil, fmt.Errorf("error converting claim '%s' to string from unknown type %T", claim, value)
 		}
-		chosen.Value[name] = text
+		mapped.Value[name] = text
 	}
 	for claim, name := range k.config.ListClaimMappings {
-		if found := claimAt(all, claim); found != nil {
-			chosen.List[name] = texts(found)
+		if value := claimAt(claims, claim); value != nil {
+			mapped.List[name] = claimStrings(value)
 		}
 	}
-	return chosen, nil
+	return mapped, nil
 }
 
-// missing lists the claims that the mappings name and that are not there.
-func (k *Checker) missing(all map[string]any) []string {
+// missingClaims returns the sorted names of the mapped claims that are absent.
+func (k *Checker) missingClaims(claims map[string]any) []string {
 	var names []string
 	for _, mapping := range []map[string]string{k.config.ClaimMappings, k.config.ListClaimMappings} {
 		for claim := range mapping {
-			if claimAt(all, claim) == nil && !slices.Contains(names, claim) {
+			if claimAt(claims, claim) == nil && !slices.Contains(names, claim) {
 				names = append(names, claim)
 			}
 		}
@@ -59,47 +59,47 @@ func (k *Checker) missing(all map[string]any) []string {
 	return names
 }
 
-// claimAt finds a claim by its name, or by a JSON pointer, "/a/b"; nil if there is none.
-func claimAt(all map[string]any, name string) any {
+// claimAt returns the claim with a name or at a JSON pointer such as "/a/b", or nil.
+func claimAt(claims map[string]any, name string) any {
 	path, ok := strings.CutPrefix(name, "/")
 	if !ok {
-		return all[name]
+		return claims[name]
 	}
-	var at any = all
+	var current any = claims
 	for _, part := range strings.Split(path, "/") {
-		switch here := at.(type) {
+		switch node := current.(type) {
 		case map[string]any:
-			at = here[strings.NewReplacer("~1", "/", "~0", "~").Replace(part)]
+			current = node[strings.NewReplacer("~1", "/", "~0", "~").Replace(part)]
 		case []any:
 			i, err := strconv.Atoi(part)
-			if err != nil || i < 0 || i >= len(here) {
+			if err != nil || i < 0 || i >= len(node) {
 				return nil
 			}
-			at = here[i]
+			current = node[i]
 		default:
 			return nil
 		}
 	}
-	return at
+	return current
 }
 
-// texts is a claim that is a text or a list of such.
-func texts(claim any) []string {
+// claimStrings converts a scalar or list claim to strings. It skips elements that are not scalars.
+func claimStrings(claim any) []string {
 	list, ok := claim.([]any)
 	if !ok {
 		list = []any{claim}
 	}
-	var all []string
-	for _, one := range list {
-		if t, ok := textOf(one); ok {
-			all = append(all, t)
+	var values []string
+	for _, element := range list {
+		if t, ok := claimString(element); ok {
+			values = append(values, t)
 		}
 	}
-	return all
+	return values
 }
 
-// textOf is a claim that is one value, as a text. Whole numbers keep all their digits, so that no two are taken for one.
-func textOf(claim any) (string, bool) {
+// claimString converts a scalar claim to a string. Integers keep all their digits, so that distinct IDs stay distinct.
+func claimString(claim any) (string, bool) {
 	switch c := claim.(type) {
 	case string:
 		return c, true
@@ -114,8 +114,9 @@ func textOf(claim any) (string, bool) {
 	return "", false
 }
 
-// moment is a time of a claim in seconds; the zero Time if there is none, or 0, as some issuers write that.
-func moment(claim any) (time.Time, error) {
+// claimTime parses a claim in Unix seconds. It returns the zero Time for an absent claim and for 0, which some issuers use to mean
+// unset.
+func claimTime(claim any) (time.Time, error) {
 	if claim == nil {
 		return time.Time{}, nil
 	}
@@ -127,6 +128,6 @@ func moment(claim any) (time.Time, error) {
 	if seconds == 0 {
 		return time.Time{}, nil
 	}
-	whole, part := math.Modf(seconds)
-	return time.Unix(int64(whole), int64(part*1e9)), nil
+	whole, fraction := math.Modf(seconds)
+	return time.Unix(int64(whole), int64(fraction*1e9)), nil
 }

@@ -15,39 +15,39 @@ import (
 	"golang.org/x/oauth2"
 )
 
-// ProviderConfig is how a provider of OpenID knows us, and what it is asked for. All but the scopes and ACRValues is needed.
+// ProviderConfig is the client configuration for an OIDC provider. ClientID and ClientSecret are required.
 type ProviderConfig struct {
 	ClientID, ClientSecret string
-	Scopes                 []string // besides openid
-	ACRValues              []string // how people have to authenticate, the best way first; none is any. The claim acr tells how they did
+	Scopes                 []string // in addition to openid
+	ACRValues              []string // accepted values of the acr claim, in order of preference; empty accepts any
 }
 
-// A Provider is an issuer at which people log in with a browser: the authorization code flow of OpenID Connect Core 1.0,
-// section 3.1, with the proof keys of RFC 7636. It may be used by several goroutines.
+// A Provider performs browser logins with the authorization code flow of OpenID Connect Core 1.0, section 3.1, and PKCE (RFC 7636).
+// It is safe for concurrent use.
 type Provider struct {
 	config  ProviderConfig
 	checker *Checker
 }
 
-// A Visit is one login at a provider: where the browser is sent from there, and what only that login has. Nonce comes back
-// inside the token, and Verifier, which nobody sees but the provider, proves that who began redeems.
+// An AuthRequest holds the parameters of one login. The provider echoes Nonce in the ID token. Verifier is the PKCE secret, which
+// only the provider sees. It proves that the party that redeems the code also started the login.
 type Visit struct{ RedirectURI, State, Nonce, Verifier string }
 
-// A Return is what the browser comes back with: a code, and the name of who sends it (iss, RFC 9207), "" if there was none.
-// Issuer is nil where whoever has met the browser does not pass that on.
+// A Callback holds the parameters with which the provider redirects the browser back. Issuer is the iss parameter of RFC 9207: ""
+// if the provider sent none, and nil if the client that received the redirect does not forward it.
 type Return struct {
 	Code   string
 	Issuer *string
 }
 
-// NewProvider makes a Provider of the issuer at OIDCDiscoveryURL, which must be set. It connects to nothing. Its errors are
-// ConfigErrors.
+// NewProvider returns a Provider for the issuer at OIDCDiscoveryURL, which must be set. It does not contact the issuer. Its errors
+// are ConfigErrors.
 func NewProvider(c Config, p ProviderConfig, keys Keys) (*Provider, error) {
-	for _, needed := range []struct{ field, value string }{
+	for _, required := range []struct{ field, value string }{
 		{"OIDCDiscoveryURL", c.OIDCDiscoveryURL}, {"OIDCClientID", p.ClientID}, {"OIDCClientSecret", p.ClientSecret},
 	} {
-		if needed.value == "" {
-			return nil, wrong(needed.field, "'%s' must be set", needed.field)
+		if required.value == "" {
+			return nil, configErrorf(required.field, "'%s' must be set", required.field)
 		}
 	}
 	checker, err := New(c, keys)
@@ -57,20 +57,20 @@ func NewProvider(c Config, p ProviderConfig, keys Keys) (*Provider, error) {
 	return &Provider{p, checker}, nil
 }
 
-// AuthURL is where the browser is to go. It may block while the provider is asked where that is.
-func (p *Provider) AuthURL(ctx context.Context, v Visit) (string, error) {
-	about, err := p.checker.remote.describe(ctx)
+// AuthURL returns the URL at which the user logs in. It may block on OIDC discovery.
+func (p *Provider) AuthURL(ctx context.Context, login Visit) (string, error) {
+	doc, err := p.checker.remote.loginDiscovery(ctx)
 	if err != nil {
 		return "", err
 	}
-	options := []oauth2.AuthCodeOption{oauth2.SetAuthURLParam("nonce", v.Nonce), oauth2.S256ChallengeOption(v.Verifier)}
+	options := []oauth2.AuthCodeOption{oauth2.SetAuthURLParam("nonce", login.Nonce), oauth2.S256ChallengeOption(login.Verifier)}
 	if len(p.config.ACRValues) > 0 {
 		options = append(options, oauth2.SetAuthURLParam("acr_values", strings.Join(p.config.ACRValues, " ")))
 	}
-	return p.client(about, v).AuthCodeURL(v.State, options...), nil
+	return p.oauthConfig(doc, login).AuthCodeURL(login.State, options...), nil
 }
 
-func (p *Provider) client(about *description, v Visit) *oauth2.Config {
+func (p *Provider) oauthConfig(doc *discoveryDocument, login Visit) *oauth2.Config {
 	scopes := []string{"openid"}
 	for _, s := range p.config.Scopes {
 		if !slices.Contains(scopes, s) {
@@ -78,133 +78,133 @@ func (p *Provider) client(about *description, v Visit) *oauth2.Config {
 		}
 	}
 	style := oauth2.AuthStyleInHeader
-	if len(about.SecretBy) > 0 && !slices.Contains(about.SecretBy, "client_secret_basic") {
+	if len(doc.AuthMethods) > 0 && !slices.Contains(doc.AuthMethods, "client_secret_basic") {
 		style = oauth2.AuthStyleInParams
 	}
 	return &oauth2.Config{
-		ClientID: p.config.ClientID, ClientSecret: p.config.ClientSecret, RedirectURL: v.RedirectURI, Scopes: scopes,
-		Endpoint: oauth2.Endpoint{AuthURL: about.Authorization, TokenURL: about.Token, AuthStyle: style},
+		ClientID: p.config.ClientID, ClientSecret: p.config.ClientSecret, RedirectURL: login.RedirectURI, Scopes: scopes,
+		Endpoint: oauth2.Endpoint{AuthURL: doc.Authorization, TokenURL: doc.Token, AuthStyle: style},
 	}
 }
 
-// Redeem returns what the provider asserts of who has come back from there with a code. It blocks while the provider is asked.
-func (p *Provider) Redeem(ctx context.Context, v Visit, back Return) (*Claims, error) {
-	about, err := p.checker.remote.describe(ctx)
+// Redeem exchanges an authorization code for an ID token, validates the token and returns the mapped claims. It blocks on requests
+// to the provider.
+func (p *Provider) Redeem(ctx context.Context, login Visit, callback Return) (*Claims, error) {
+	doc, err := p.checker.remote.loginDiscovery(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := about.sent(back.Issuer); err != nil { // before anybody is told the code
+	if err := doc.checkCallbackIssuer(callback.Issuer); err != nil { // before the code is sent anywhere
 		return nil, err
 	}
 	c, err := NewClient(p.checker.config.OIDCDiscoveryCACert)
 	if err != nil {
 		return nil, err
 	}
-	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // secrets go nowhere else
-	granted, err := p.client(about, v).Exchange(context.WithValue(ctx, oauth2.HTTPClient, c.http), back.Code, oauth2.VerifierOption(v.Verifier))
-	var refused *oauth2.RetrieveError
-	if errors.As(err, &refused) { // whose text has the whole answer
-		why := cmp.Or(refused.ErrorDescription, refused.ErrorCode, refused.Response.Status)
-		return nil, fmt.Errorf("the provider rejected the authorization code: %.200q", why)
+	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // never send secrets to a redirect target
+	tokens, err := p.oauthConfig(doc, login).Exchange(context.WithValue(ctx, oauth2.HTTPClient, c.http), callback.Code, oauth2.VerifierOption(login.Verifier))
+	var rejected *oauth2.RetrieveError
+	if errors.As(err, &rejected) { // its own text includes the whole response body
+		reason := cmp.Or(rejected.ErrorDescription, rejected.ErrorCode, rejected.Response.Status)
+		return nil, fmt.Errorf("the provider rejected the authorization code: %.200q", reason)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("exchange authorization code: %w", err)
 	}
-	token, _ := granted.Extra("id_token").(string)
+	token, _ := tokens.Extra("id_token").(string)
 	if token == "" {
 		return nil, errors.New("the provider returned no ID token")
 	}
-	all, err := p.checker.verify(ctx, token)
+	claims, err := p.checker.verify(ctx, token)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.belongs(all, v); err != nil {
+	if err := p.checkIDToken(claims, login); err != nil {
 		return nil, err
 	}
-	// What is not known of somebody is never taken for what is not so: a selector may want a claim to be missing.
-	if missing := p.checker.missing(all); about.UserInfo != "" && len(missing) > 0 {
-		if err := p.addUserInfo(ctx, c, about.UserInfo, granted.AccessToken, all); err != nil {
+	// If user info is unavailable, fail instead of treating the claims as absent: a selector may match on a missing claim.
+	if missing := p.checker.missingClaims(claims); doc.UserInfo != "" && len(missing) > 0 {
+		if err := p.addUserInfo(ctx, c, doc.UserInfo, tokens.AccessToken, claims); err != nil {
 			return nil, fmt.Errorf("the ID token lacks mapped claims (%s), and the provider's user info cannot be used: %w", strings.Join(missing, ", "), err)
 		}
 	}
-	return p.checker.conclude(all, nil)
+	return p.checker.mapAndAssert(claims, nil)
 }
 
-// sent tells whether a browser that comes back can have been sent by this issuer. Another one that shares our address with it may
-// want to be told its code: RFC 9207.
-func (d *description) sent(issuer *string) error {
+// checkCallbackIssuer returns an error if the callback came from another issuer. This prevents mix-up attacks, in which a code is
+// sent to the wrong one of two issuers that share a redirect URI: RFC 9207.
+func (d *discoveryDocument) checkCallbackIssuer(issuer *string) error {
 	switch {
 	case issuer == nil || *issuer == d.Issuer:
 		return nil
 	case *issuer != "":
 		return fmt.Errorf("the callback names a different issuer (iss): %.200q", *issuer)
-	case d.NamesItself:
+	case d.SendsIssuer:
 		return errors.New("the callback lacks the issuer parameter (iss) that the provider advertises")
 	}
 	return nil
 }
 
-// belongs tells whether an ID token is one, and was made for us and for this login: OpenID Connect Core 1.0, sections 2 and 3.1.3.7.
-func (p *Provider) belongs(all map[string]any, v Visit) error {
+// checkIDToken verifies that the claims form an ID token for this client and this login: OpenID Connect Core 1.0, sections 2 and
+// 3.1.3.7.
+func (p *Provider) checkIDToken(claims map[string]any, login Visit) error {
 	for _, name := range []string{"exp", "iat"} {
-		if at, err := moment(all[name]); err != nil || at.IsZero() {
+		if at, err := claimTime(claims[name]); err != nil || at.IsZero() {
 			return fmt.Errorf("the ID token has no claim %q", name)
 		}
 	}
-	if subject, _ := all["sub"].(string); subject == "" {
+	if subject, _ := claims["sub"].(string); subject == "" {
 		return errors.New(`the ID token has no claim "sub"`)
 	}
-	if !slices.Contains(texts(all["aud"]), p.config.ClientID) {
+	if !slices.Contains(claimStrings(claims["aud"]), p.config.ClientID) {
 		return errors.New("invalid audience (aud) claim")
 	}
-	if party, ok := all["azp"]; ok && party != p.config.ClientID {
+	if party, ok := claims["azp"]; ok && party != p.config.ClientID {
 		return errors.New("invalid authorized party (azp) claim")
 	}
-	nonce, _ := all["nonce"].(string)
-	if subtle.ConstantTimeCompare([]byte(nonce), []byte(v.Nonce)) != 1 {
+	nonce, _ := claims["nonce"].(string)
+	if subtle.ConstantTimeCompare([]byte(nonce), []byte(login.Nonce)) != 1 {
 		return errors.New("invalid nonce claim")
 	}
-	return p.checkWay(all)
+	return p.checkACR(claims)
 }
 
-// checkWay tells whether somebody has authenticated as is wanted. Providers are only asked for that, by an address that the
-// browser's user can change.
-func (p *Provider) checkWay(all map[string]any) error {
-	way, _ := all["acr"].(string)
+// checkACR enforces ACRValues. Requesting them is not enough, because the user can edit the authorization URL.
+func (p *Provider) checkACR(claims map[string]any) error {
+	acr, _ := claims["acr"].(string)
 	switch {
-	case len(p.config.ACRValues) == 0 || slices.Contains(p.config.ACRValues, way):
+	case len(p.config.ACRValues) == 0 || slices.Contains(p.config.ACRValues, acr):
 		return nil
-	case way == "":
+	case acr == "":
 		return errors.New("the ID token has no authentication context (acr), which OIDCACRValues requires")
 	}
-	return fmt.Errorf("authentication context %.200q (acr) is not listed in OIDCACRValues", way)
+	return fmt.Errorf("authentication context %.200q (acr) is not listed in OIDCACRValues", acr)
 }
 
-// addUserInfo adds the claims that the provider's endpoint of that name has beyond those of the ID token: OpenID Connect
-// Core 1.0, section 5.3.
-func (p *Provider) addUserInfo(ctx context.Context, c *Client, address, accessToken string, all map[string]any) error {
+// addUserInfo adds the claims from the UserInfo endpoint that the ID token lacks: OpenID Connect Core 1.0, section 5.3.
+func (p *Provider) addUserInfo(ctx context.Context, c *Client, address, accessToken string, claims map[string]any) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return err
 	}
 	r.Header.Set("Authorization", "Bearer "+accessToken)
 	var text json.RawMessage
-	more := map[string]any{}
+	userInfo := map[string]any{}
 	err = c.Do(r, &text)
 	if err == nil {
 		d := json.NewDecoder(bytes.NewReader(text))
-		d.UseNumber() // as the claims of tokens are read: numbers keep all their digits
-		err = d.Decode(&more)
+		d.UseNumber() // keep all digits, as for token claims
+		err = d.Decode(&userInfo)
 	}
 	if err != nil {
 		return err
 	}
-	if more["sub"] != all["sub"] {
+	if userInfo["sub"] != claims["sub"] {
 		return errors.New("subject (sub) does not match the ID token")
 	}
-	for name, claim := range more {
-		if all[name] == nil {
-			all[name] = claim
+	for name, claim := range userInfo {
+		if claims[name] == nil {
+			claims[name] = claim
 		}
 	}
 	return nil

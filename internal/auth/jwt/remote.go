@@ -20,9 +20,9 @@ const (
 
 // A keySet is the immutable result of a successful fetch.
 type keySet struct {
-	about   *description // nil without OIDC discovery
-	keys    []namedKey
-	fetched time.Time
+	discovery *discoveryDocument // nil without OIDC discovery
+	keys      []namedKey
+	fetched   time.Time
 }
 
 type namedKey struct {
@@ -44,7 +44,7 @@ func (s *keySet) matching(id string) []crypto.PublicKey {
 // A remote caches the keys of one issuer. A failed fetch leaves the cache as it is. It stands in for oidc.RemoteKeySet, which
 // has no rate limit and does not refresh by age, and so would trust a withdrawn key indefinitely.
 type remote struct {
-	fetch      func(ctx context.Context, previous *description) (*keySet, error)
+	fetch      func(ctx context.Context, previous *discoveryDocument) (*keySet, error)
 	log        *slog.Logger
 	limiter    *rate.Limiter
 	current    atomic.Pointer[keySet]
@@ -56,19 +56,19 @@ type remote struct {
 	err      error         // its result
 }
 
-func newRemote(p place, log *slog.Logger) *remote {
-	r := &remote{fetch: p.fetch, log: log, limiter: rate.NewLimiter(rate.Every(fetchInterval), fetchBurst), lock: make(chan struct{}, 1)}
+func newRemote(source keySource, log *slog.Logger) *remote {
+	r := &remote{fetch: source.fetch, log: log, limiter: rate.NewLimiter(rate.Every(fetchInterval), fetchBurst), lock: make(chan struct{}, 1)}
 	r.current.Store(&keySet{})
 	return r
 }
 
-// cached returns the last good keys without blocking. If they are old, it starts a refresh that ends within answerTime.
+// cached returns the last good keys without blocking. If they are old, it starts a refresh that ends within requestTimeout.
 func (r *remote) cached() *keySet {
 	set := r.current.Load()
 	if !set.fetched.IsZero() && time.Since(set.fetched) > refreshAfter && r.refreshing.CompareAndSwap(false, true) {
 		go func() {
 			defer r.refreshing.Store(false)
-			ctx, cancel := context.WithTimeout(context.Background(), answerTime)
+			ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 			defer cancel()
 			if err := r.refresh(ctx); err != nil {
 				r.log.Warn("failed to refresh JWKS: using cached keys", "error", err)
@@ -94,7 +94,7 @@ func (r *remote) refresh(ctx context.Context) error {
 		return err
 	}
 	number := r.started.Add(1)
-	set, err := r.fetch(ctx, r.current.Load().about)
+	set, err := r.fetch(ctx, r.current.Load().discovery)
 	if err == nil {
 		r.current.Store(set)
 	} else {

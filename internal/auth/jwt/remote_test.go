@@ -25,7 +25,7 @@ func TestKeyRotationAndIssuerOutage(t *testing.T) {
 			t.Fatal(err)
 		}
 		var published atomic.Pointer[namedKey]
-		k.remote.fetch = func(context.Context, *description) (*keySet, error) {
+		k.remote.fetch = func(context.Context, *discoveryDocument) (*keySet, error) {
 			time.Sleep(time.Second)
 			if key := published.Load(); key != nil {
 				return &keySet{keys: []namedKey{*key}, fetched: time.Now()}, nil
@@ -35,7 +35,7 @@ func TestKeyRotationAndIssuerOutage(t *testing.T) {
 		check := func(step string, key any, accept, waits bool) {
 			t.Helper()
 			start := time.Now()
-			_, err := k.Check(t.Context(), signed(t, jwt.SigningMethodES256, key, standard()), nil)
+			_, err := k.Check(t.Context(), signed(t, jwt.SigningMethodES256, key, validClaims()), nil)
 			if (err == nil) != accept || (time.Since(start) > 0) != waits {
 				t.Errorf("%s: %v after %s", step, err, time.Since(start))
 			}
@@ -60,8 +60,8 @@ func TestKeyRotationAndIssuerOutage(t *testing.T) {
 func TestFetchesAreSharedAndRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down, fetches := errors.New("issuer is down"), 0
-		r := newRemote(place{}, Keys{}.logger())
-		r.fetch = func(context.Context, *description) (*keySet, error) {
+		r := newRemote(keySource{}, Keys{}.logger())
+		r.fetch = func(context.Context, *discoveryDocument) (*keySet, error) {
 			fetches++
 			return nil, down
 		}

@@ -9,10 +9,10 @@ import (
 
 const maxRetries = 10
 
-// send sends a request, and repeats it after a 429 or 5xx response with Retry-After. It waits at most answerTime in total,
+// send sends a request, and repeats it after a 429 or 5xx response with Retry-After. It waits at most requestTimeout in total,
 // and returns the last response if the next attempt would be too late.
 func (c *Client) send(r *http.Request) (*http.Response, error) {
-	ctx, deadline := r.Context(), time.Now().Add(answerTime)
+	ctx, deadline := r.Context(), time.Now().Add(requestTimeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
 		deadline = d
 	}
