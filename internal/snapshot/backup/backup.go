@@ -18,27 +18,27 @@ import (
 //msgp:ignore Job Archive
 //go:generate go tool msgp -o backup_gen.go -tests=false -io=false
 
-// A Last is the newest archive that was found good when it was read back, and what has failed since.
+// A Last records the most recent verified snapshot and the failures since.
 type Last struct {
-	Name     string // at the destination; "" before there is one
-	Place    string // the destination, as Job.Place has told it
-	Time     int64  // when it was begun, ns since 1970
-	Index    uint64 // of the state in it
+	Name     string // name at the destination; "" until the first snapshot
+	Place    string // the destination, from Job.Place
+	Time     int64  // start time in Unix nanoseconds
+	Index    uint64 // Raft index of the snapshot
 	Size     int64  // bytes
-	Failures int    // attempts in a row that have failed since, or with it
-	Error    string // of the last one of these
+	Failures int    // consecutive attempts that reported an error
+	Error    string // error of the latest attempt
 }
 
-// When tells when the archive was begun.
+// When returns the time at which the snapshot was started.
 func (l *Last) When() time.Time { return time.Unix(0, l.Time) }
 
-// lastTable has one row, once there was an attempt.
+// lastTable has one row after the first attempt.
 var lastTable = state.NewTable("backup", func(*Last) string { return state.Key("last") })
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable { return []state.AnyTable{lastTable} }
 
-// Known is what the cluster knows of its backups. Without a good archive it has no name.
+// Status returns the cluster's backup status. Its Name is "" if there is no verified snapshot.
 func Known(tx *state.Tx) Last {
 	if l := lastTable.Get(tx, state.Key("last")); l != nil {
 		return *l
@@ -46,7 +46,7 @@ func Known(tx *state.Tx) Last {
 	return Last{}
 }
 
-// Newest is the newest good archive that the cluster has made, or nil.
+// Newest returns the most recent verified snapshot, or nil.
 func Newest(tx *state.Tx) *Last {
 	if l := Known(tx); l.Name != "" {
 		return &l
@@ -54,30 +54,30 @@ func Newest(tx *state.Tx) *Last {
 	return nil
 }
 
-// A Note remembers what an attempt came to, so that the next leader knows when the next one is due, and whether the last one
-// has failed.
+// A Note is the command that records the result of a backup attempt, so that a new leader knows when the next backup is due and
+// whether the last one failed.
 type Note struct {
-	Last  Last   // the archive that was made; without a name there is none
-	Error string // what went wrong, also with an archive that is good
+	Last  Last   // the new snapshot; Name is "" if there is none
+	Error string // may be set along with a verified snapshot
 }
 
-// Apply answers nothing. An archive that is older than the last one is not noted.
+// Apply updates the status and returns no result. It ignores a snapshot that is not newer than the recorded one.
 func (n *Note) Apply(tx *state.Tx) (any, error) {
-	now := Known(tx)
-	failures := now.Failures
-	if n.Last.Name != "" && n.Last.Time > now.Time {
-		now = n.Last
+	status := Known(tx)
+	failures := status.Failures
+	if n.Last.Name != "" && n.Last.Time > status.Time {
+		status = n.Last
 	}
-	now.Failures, now.Error = 0, n.Error
+	status.Failures, status.Error = 0, n.Error
 	if n.Error != "" {
-		now.Failures = failures + 1
+		status.Failures = failures + 1
 	}
-	lastTable.Insert(tx, &now)
+	lastTable.Insert(tx, &status)
 	return nil, nil
 }
 
-// Due is when the next archive is due. A last one that comes from the future, as the clock of another leader may have
-// had it, counts as of now.
+// Due returns the time of the next backup. A last snapshot in the future, which another leader's clock can cause, counts as taken
+// now.
 func Due(last *Last, interval time.Duration, now time.Time) time.Time {
 	switch {
 	case last == nil:
@@ -88,75 +88,75 @@ func Due(last *Last, interval time.Duration, now time.Time) time.Time {
 	return last.When().Add(interval)
 }
 
-// A Store is where archives are kept. Names have no slash.
+// A Store is a backup destination. Snapshot names contain no slash.
 type Store interface {
-	// Put writes an archive under a name, whole or not at all, and returns its size. write streams it.
+	// Put atomically stores the data that write produces and returns its size.
 	Put(ctx context.Context, name string, write func(io.Writer) error) (int64, error)
-	// Open reads an archive. The caller closes it.
+	// Open opens a snapshot for reading. The caller must close it.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
-	// List names what begins with a prefix.
+	// List returns the names that begin with prefix.
 	List(ctx context.Context, prefix string) ([]string, error)
-	// Rename gives an archive another name, in place of the archive that has had it. If that fails, the archive keeps its name,
-	// and the other one is there as it was or replaced as a whole.
+	// Rename renames a snapshot, replacing any that has the new name. On failure, the source remains and the target is either
+	// unchanged or completely replaced.
 	Rename(ctx context.Context, from, to string) error
-	// Remove deletes an archive.
+	// Remove deletes a snapshot.
 	Remove(ctx context.Context, name string) error
 }
 
-// A tidier is a Store that may keep parts of what was never written to its end.
-type tidier interface {
-	// Tidy removes such parts, where they are old, of what isName says is an archive's name. It does what it can.
-	Tidy(ctx context.Context, isName func(string) bool)
+// An uploadCleaner is a Store in which interrupted uploads can leave parts behind.
+type uploadCleaner interface {
+	// AbortStaleUploads deletes, on a best-effort basis, the parts of old uploads whose names satisfy isName.
+	AbortStaleUploads(ctx context.Context, isName func(string) bool)
 }
 
-// A Job makes one archive.
+// A Job takes one backup.
 type Job struct {
 	Store   Store
-	Place   string // where that is, for people and without secrets
-	Cluster string // id, which is part of the names
-	Static  string // the name of every archive once it is known to be good; "" gives each its own
-	Retain  int    // archives of this cluster to keep, at least 1
-	// Save streams an archive and returns the index of its state.
+	Place   string // description of the destination, without secrets
+	Cluster string // cluster ID, used in snapshot names
+	Static  string // fixed name that each snapshot gets once verified; "" keeps timestamped names
+	Retain  int    // number of this cluster's snapshots to retain, at least 1
+	// Save writes a snapshot and returns its Raft index.
 	Save func(ctx context.Context, w io.Writer) (uint64, error)
-	// Verify reads an archive to its end, and returns the index of its state if nothing is wrong with it.
+	// Verify reads a whole snapshot, checks its integrity and returns its Raft index.
 	Verify func(r io.Reader) (uint64, error)
 }
 
 const (
-	namePrefix = "consul-"
-	nameSuffix = ".snap"
-	nameTime   = "20060102T150405.000Z"
-	staticMark = ".new." // between the static name and when the archive was begun, until it is known to be good
+	namePrefix   = "consul-"
+	nameSuffix   = ".snap"
+	timeLayout   = "20060102T150405.000Z"
+	pendingInfix = ".new." // separates the static name from the timestamp until the snapshot is verified
 )
 
-// prefix is what the names of a cluster's archives begin with.
-func prefix(cluster string) string { return namePrefix + cluster + "-" }
+// clusterPrefix returns the name prefix of a cluster's snapshots.
+func clusterPrefix(cluster string) string { return namePrefix + cluster + "-" }
 
-// nameOf names an archive such that names sort by time.
-func nameOf(before string, at time.Time) string {
-	return before + at.UTC().Format(nameTime) + nameSuffix
+// snapshotName returns a name that sorts by time.
+func snapshotName(prefix string, at time.Time) string {
+	return prefix + at.UTC().Format(timeLayout) + nameSuffix
 }
 
-// isNameOf tells whether nameOf has made a name.
-func isNameOf(before, name string) bool {
-	rest, ok := strings.CutPrefix(name, before)
-	stamp, whole := strings.CutSuffix(rest, nameSuffix)
-	_, err := time.Parse(nameTime, stamp)
-	return ok && whole && err == nil
+// isSnapshotName reports whether snapshotName could have produced name with this prefix.
+func isSnapshotName(prefix, name string) bool {
+	rest, ok := strings.CutPrefix(name, prefix)
+	stamp, hasSuffix := strings.CutSuffix(rest, nameSuffix)
+	_, err := time.Parse(timeLayout, stamp)
+	return ok && hasSuffix && err == nil
 }
 
-// Run makes an archive, reads it back whole, and then removes the oldest ones. If it fails, older archives are untouched
-// and what was written of this one is removed. A failure to remove old ones is told with an archive that is good.
+// Run saves a snapshot, verifies it by reading it back and then prunes old ones. If saving or verifying fails, the new snapshot is
+// removed and older ones are untouched. If only pruning fails, Run returns both the snapshot and the error.
 //
-// With a static name the archive takes that name after it was read back, and so never the place of a good one before. Good
-// under its first name it stays there if it cannot be renamed.
+// With a static name, the snapshot is renamed only after verification, so a bad one never replaces a good one. If the rename fails,
+// it stays under its temporary name.
 func (j *Job) Run(ctx context.Context) (*Last, error) {
-	begun := time.Now()
-	before, retain := prefix(j.Cluster), max(j.Retain, 1)
+	start := time.Now()
+	prefix, retain := clusterPrefix(j.Cluster), max(j.Retain, 1)
 	if j.Static != "" {
-		before, retain = j.Static+staticMark, 1
+		prefix, retain = j.Static+pendingInfix, 1
 	}
-	last := &Last{Name: nameOf(before, begun), Place: j.Place, Time: begun.UnixNano()}
+	last := &Last{Name: snapshotName(prefix, start), Place: j.Place, Time: start.UnixNano()}
 	size, err := j.Store.Put(ctx, last.Name, func(w io.Writer) (err error) {
 		last.Index, err = j.Save(ctx, w)
 		return err
@@ -164,27 +164,27 @@ func (j *Job) Run(ctx context.Context) (*Last, error) {
 	if err != nil {
 		return nil, fmt.Errorf("write %s: %w", last.Name, err)
 	}
-	if last.Size, err = j.check(ctx, last); err == nil && last.Size != size {
+	if last.Size, err = j.readBack(ctx, last); err == nil && last.Size != size {
 		err = fmt.Errorf("size mismatch: wrote %d bytes, read back %d", size, last.Size)
 	}
 	if err != nil {
 		j.discard(ctx, last.Name)
 		return nil, fmt.Errorf("read %s back: %w", last.Name, err)
 	}
-	old := j.forget(ctx, before, last.Name, retain)
-	if t, ok := j.Store.(tidier); ok {
-		t.Tidy(ctx, func(name string) bool { return isNameOf(before, name) })
+	pruneErr := j.prune(ctx, prefix, last.Name, retain)
+	if cleaner, ok := j.Store.(uploadCleaner); ok {
+		cleaner.AbortStaleUploads(ctx, func(name string) bool { return isSnapshotName(prefix, name) })
 	}
 	if j.Static != "" {
 		if err := j.Store.Rename(ctx, last.Name, j.Static); err != nil {
-			return nil, errors.Join(fmt.Errorf("rename %s to %s: %w", last.Name, j.Static, err), old)
+			return nil, errors.Join(fmt.Errorf("rename %s to %s: %w", last.Name, j.Static, err), pruneErr)
 		}
 		last.Name = j.Static
 	}
-	return last, old
+	return last, pruneErr
 }
 
-// Has tells why an archive cannot be seen where archives are kept now, or nil.
+// CheckExists returns an error unless the snapshot is listed at the current destination.
 func (j *Job) Has(ctx context.Context, l *Last) error {
 	names, err := j.Store.List(ctx, l.Name)
 	if err == nil && !slices.Contains(names, l.Name) {
@@ -193,21 +193,21 @@ func (j *Job) Has(ctx context.Context, l *Last) error {
 	return err
 }
 
-// discard removes an archive that is not known to be good.
+// discard removes a snapshot that failed verification, even if ctx has ended.
 func (j *Job) discard(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	_ = j.Store.Remove(ctx, name) // what is wrong is told already
+	_ = j.Store.Remove(ctx, name) // the caller reports the original error
 }
 
-// check reads an archive back from where it is kept.
-func (j *Job) check(ctx context.Context, l *Last) (int64, error) {
+// readBack verifies the stored snapshot and returns its size.
+func (j *Job) readBack(ctx context.Context, l *Last) (int64, error) {
 	r, err := j.Store.Open(ctx, l.Name)
 	if err != nil {
 		return 0, err
 	}
 	defer r.Close()
-	counted := &counter{from: r}
+	counted := &countingReader{r: r}
 	index, err := j.Verify(counted)
 	if err != nil {
 		return 0, err
@@ -219,27 +219,26 @@ func (j *Job) check(ctx context.Context, l *Last) (int64, error) {
 	return counted.n, err
 }
 
-// A counter counts what is read.
-type counter struct {
-	from io.Reader
-	n    int64
+type countingReader struct {
+	r io.Reader
+	n int64
 }
 
 // Read implements io.Reader.
-func (c *counter) Read(p []byte) (int, error) {
-	n, err := c.from.Read(p)
+func (c *countingReader) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
 	c.n += int64(n)
 	return n, err
 }
 
-// forget removes the oldest archives whose names begin alike beyond those to keep. The one that was just found good stays,
-// even if a clock that was wrong has given others later names.
-func (j *Job) forget(ctx context.Context, before, good string, retain int) error {
-	all, err := j.Store.List(ctx, before)
+// prune removes the oldest snapshots with the prefix until retain are left. It never removes current, even if a wrong clock gave
+// others later names.
+func (j *Job) prune(ctx context.Context, prefix, current string, retain int) error {
+	all, err := j.Store.List(ctx, prefix)
 	if err != nil {
 		return fmt.Errorf("list old snapshots: %w", err)
 	}
-	names := slices.DeleteFunc(all, func(name string) bool { return name == good || !isNameOf(before, name) })
+	names := slices.DeleteFunc(all, func(name string) bool { return name == current || !isSnapshotName(prefix, name) })
 	slices.Sort(names)
 	for len(names) > retain-1 {
 		if err := j.Store.Remove(ctx, names[0]); err != nil {

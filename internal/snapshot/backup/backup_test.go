@@ -15,8 +15,8 @@ import (
 	"lictor/internal/state"
 )
 
-// both runs a test with each kind of store.
-func both(t *testing.T, test func(t *testing.T, store backup.Store)) {
+// forEachStore runs a test against a directory and a bucket.
+func forEachStore(t *testing.T, test func(t *testing.T, store backup.Store)) {
 	t.Run("directory", func(t *testing.T) { test(t, backup.Directory(t.TempDir())) })
 	t.Run("bucket", func(t *testing.T) {
 		_, s := startS3(t)
@@ -38,7 +38,7 @@ func newJob(store backup.Store) *backup.Job {
 		}}
 }
 
-func names(t *testing.T, store backup.Store) string {
+func listNames(t *testing.T, store backup.Store) string {
 	t.Helper()
 	all, err := store.List(t.Context(), "")
 	if err != nil {
@@ -54,36 +54,35 @@ func put(t *testing.T, store backup.Store, name string) {
 	}
 }
 
-// Only this cluster's archives go, the oldest first, and never the one that was just made, even if others claim to be
-// of the future.
+// Retention removes only this cluster's snapshots, oldest first, and never the new one, even if others have future timestamps.
 func TestRetention(t *testing.T) {
-	both(t, func(t *testing.T, store backup.Store) {
-		strangers := []string{"consul-c2-20200101T000000.000Z.snap", "consul-c1-notes.snap", "consul-c1-20200101T000000.000Z.txt", "mine"}
+	forEachStore(t, func(t *testing.T, store backup.Store) {
+		unrelated := []string{"consul-c2-20200101T000000.000Z.snap", "consul-c1-notes.snap", "consul-c1-20200101T000000.000Z.txt", "mine"}
 		own := []string{"consul-c1-20200101T000000.000Z.snap", "consul-c1-20210101T000000.000Z.snap", "consul-c1-29990101T000000.000Z.snap"}
-		for _, name := range append(strangers, own...) {
+		for _, name := range append(unrelated, own...) {
 			put(t, store, name)
 		}
 		last, err := newJob(store).Run(t.Context())
 		if err != nil || last.Index != 7 || last.Size != 4 {
 			t.Fatalf("%+v, %v", last, err)
 		}
-		have := names(t, store)
-		for _, name := range append(strangers, last.Name, own[2]) {
-			if !strings.Contains(have, name) {
-				t.Errorf("%s is gone: %s", name, have)
+		got := listNames(t, store)
+		for _, name := range append(unrelated, last.Name, own[2]) {
+			if !strings.Contains(got, name) {
+				t.Errorf("%s is gone: %s", name, got)
 			}
 		}
 		for _, name := range own[:2] {
-			if strings.Contains(have, name) {
+			if strings.Contains(got, name) {
 				t.Errorf("%s is still there", name)
 			}
 		}
 	})
 }
 
-// What comes back damaged is no archive, is removed, and costs no older one.
-func TestDamageIsFound(t *testing.T) {
-	both(t, func(t *testing.T, store backup.Store) {
+// A snapshot that fails verification is removed, and older ones remain.
+func TestCorruptSnapshotIsDiscarded(t *testing.T) {
+	forEachStore(t, func(t *testing.T, store backup.Store) {
 		old := "consul-c1-20200101T000000.000Z.snap"
 		put(t, store, old)
 		job := newJob(store)
@@ -102,20 +101,20 @@ func TestDamageIsFound(t *testing.T) {
 		if last, err := job.Run(t.Context()); err == nil || last != nil {
 			t.Errorf("another index: %+v, %v", last, err)
 		}
-		if have := names(t, store); have != old {
-			t.Errorf("there is %q", have)
+		if got := listNames(t, store); got != old {
+			t.Errorf("the store has %q", got)
 		}
 	})
 }
 
-// An archive takes the static name when it is known to be good, and not before.
+// A snapshot gets the static name only after verification.
 func TestStaticName(t *testing.T) {
-	both(t, func(t *testing.T, store backup.Store) {
+	forEachStore(t, func(t *testing.T, store backup.Store) {
 		job := newJob(store)
 		job.Static = "latest.snap"
-		mine := []string{"latest.snap.new.txt", "latest.snap.old"}
-		left := "latest.snap.new.20200101T000000.000Z.snap" // by an end in the middle
-		for _, name := range append(mine, left) {
+		unrelated := []string{"latest.snap.new.txt", "latest.snap.old"}
+		leftover := "latest.snap.new.20200101T000000.000Z.snap" // left by a crash
+		for _, name := range append(unrelated, leftover) {
 			put(t, store, name)
 		}
 		for range 2 {
@@ -130,8 +129,8 @@ func TestStaticName(t *testing.T) {
 		if last, err := job.Run(t.Context()); err == nil || last != nil {
 			t.Errorf("damaged: %+v, %v", last, err)
 		}
-		if have := names(t, store); have != "latest.snap "+strings.Join(mine, " ") {
-			t.Errorf("there is %q", have)
+		if got := listNames(t, store); got != "latest.snap "+strings.Join(unrelated, " ") {
+			t.Errorf("the store has %q", got)
 		}
 		r, err := store.Open(t.Context(), "latest.snap")
 		if err != nil {
@@ -139,37 +138,39 @@ func TestStaticName(t *testing.T) {
 		}
 		defer r.Close()
 		if b, err := io.ReadAll(r); err != nil || string(b) != "good" {
-			t.Errorf("the archive is %q, %v", b, err)
+			t.Errorf("the snapshot is %q, %v", b, err)
 		}
 	})
 }
 
-// A stiff store renames nothing.
-type stiff struct{ backup.Store }
+// A noRenameStore fails every Rename.
+type noRenameStore struct{ backup.Store }
 
-func (stiff) Rename(context.Context, string, string) error { return errors.New("no copies today") }
+func (noRenameStore) Rename(context.Context, string, string) error {
+	return errors.New("rename failed")
+}
 
-// What is good and cannot take the static name stays under its first one, and the one before stays, too.
-func TestStaticNameThatCannotBeTaken(t *testing.T) {
-	both(t, func(t *testing.T, store backup.Store) {
+// If the rename fails, the new snapshot keeps its temporary name and the previous one remains.
+func TestStaticNameRenameFailure(t *testing.T) {
+	forEachStore(t, func(t *testing.T, store backup.Store) {
 		put(t, store, "latest.snap")
-		job := newJob(stiff{store})
+		job := newJob(noRenameStore{store})
 		job.Static = "latest.snap"
 		for range 2 {
 			if last, err := job.Run(t.Context()); err == nil || last != nil {
 				t.Fatalf("%+v, %v", last, err)
 			}
 		}
-		if have := strings.Fields(names(t, store)); len(have) != 2 || have[0] != "latest.snap" || !strings.HasPrefix(have[1], "latest.snap.new.2") {
-			t.Errorf("there is %q", have)
+		if got := strings.Fields(listNames(t, store)); len(got) != 2 || got[0] != "latest.snap" || !strings.HasPrefix(got[1], "latest.snap.new.2") {
+			t.Errorf("the store has %q", got)
 		}
 	})
 }
 
-func TestDirectoryIsPrivateAndTidy(t *testing.T) {
+func TestDirectoryFileModeAndTempCleanup(t *testing.T) {
 	dir := t.TempDir()
-	left := filepath.Join(dir, "consul-c1-20200101T000000.000Z.snap.tmp-1")
-	for _, name := range []string{left, filepath.Join(dir, "other.snap.tmp-1")} {
+	leftover := filepath.Join(dir, "consul-c1-20200101T000000.000Z.snap.tmp-1")
+	for _, name := range []string{leftover, filepath.Join(dir, "other.snap.tmp-1")} {
 		if err := os.WriteFile(name, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -181,8 +182,8 @@ func TestDirectoryIsPrivateAndTidy(t *testing.T) {
 	if info, err := os.Stat(filepath.Join(dir, last.Name)); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
 	}
-	if have := names(t, backup.Directory(dir)); have != last.Name+" other.snap.tmp-1" {
-		t.Errorf("there is %q", have)
+	if got := listNames(t, backup.Directory(dir)); got != last.Name+" other.snap.tmp-1" {
+		t.Errorf("the store has %q", got)
 	}
 }
 
@@ -201,7 +202,7 @@ func TestDue(t *testing.T) {
 	})
 }
 
-func TestNotesDoNotGoBack(t *testing.T) {
+func TestNoteIgnoresOlderSnapshot(t *testing.T) {
 	log, err := state.NewLocal(1, backup.Tables()...)
 	if err != nil {
 		t.Fatal(err)
@@ -212,12 +213,12 @@ func TestNotesDoNotGoBack(t *testing.T) {
 		}
 	}
 	if last := backup.Newest(log.DB().Read()); last.Time != 9 {
-		t.Errorf("the last one is of %d", last.Time)
+		t.Errorf("newest snapshot has time %d, want 9", last.Time)
 	}
 }
 
-// Failures add up until all goes well, whoever leads, and cost no record of the last good archive.
-func TestNotesTellOfFailures(t *testing.T) {
+// Failures are counted until an attempt succeeds, and do not erase the last verified snapshot.
+func TestNoteCountsFailures(t *testing.T) {
 	log, err := state.NewLocal(1, backup.Tables()...)
 	if err != nil {
 		t.Fatal(err)
@@ -247,9 +248,8 @@ func TestNotesTellOfFailures(t *testing.T) {
 	}
 }
 
-// An archive that is not where archives are kept is missed.
-func TestHas(t *testing.T) {
-	both(t, func(t *testing.T, store backup.Store) {
+func TestCheckExists(t *testing.T) {
+	forEachStore(t, func(t *testing.T, store backup.Store) {
 		job := newJob(store)
 		last, err := job.Run(t.Context())
 		if err != nil {
@@ -262,7 +262,7 @@ func TestHas(t *testing.T) {
 			t.Fatal(err)
 		}
 		if job.Has(t.Context(), last) == nil {
-			t.Error("it is there after it was removed")
+			t.Error("a removed snapshot is reported to exist")
 		}
 	})
 }

@@ -21,33 +21,32 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
-// BucketConfig says which bucket, and how it is reached. Texts that are "" have the defaults of S3.
+// BucketConfig configures an S3 destination. Empty strings select the S3 defaults.
 type BucketConfig struct {
 	Bucket, Prefix, Region string
-	Endpoint               string // a host with or without port, or a URL of it
-	CAFile                 string // authorities of the endpoint's certificate, in PEM; "" is those of the system
-	AccessKey, SecretKey   string // "" takes those of the environment, of ~/.aws/credentials or of the machine
-	PathStyle              bool   // name the bucket in the path, not in the host's name
+	Endpoint               string // host, host:port or URL
+	CAFile                 string // PEM CA bundle for the endpoint; "" means the system roots
+	AccessKey, SecretKey   string // "" uses the environment, ~/.aws/credentials or instance metadata
+	PathStyle              bool   // put the bucket in the URL path
 	HostStyle              bool   // put the bucket in the host name; with neither style, only AWS, Google and Aliyun get that
-	Encrypt                bool   // with keys of the bucket's keeper
-	KMS                    bool   // with keys of its key service
+	Encrypt                bool   // server-side encryption with S3-managed keys
+	KMS                    bool   // server-side encryption with KMS
 	KMSKey                 string
 }
 
-// copySize is how much of an object a bucket copies in one request: 5 GiB.
-const copySize = 5 << 30
+// maxCopySize is the largest object that S3 copies in one request.
+const maxCopySize = 5 << 30
 
-// defaultEndpoint is S3's own.
 const defaultEndpoint = "s3.amazonaws.com"
 
-// A Bucket keeps archives in a bucket of S3 or of what speaks its API.
+// A Bucket is a Store in S3 or an S3-compatible service.
 type Bucket struct {
 	client    *minio.Client
 	conf      BucketConfig
 	transport *http.Transport
 }
 
-// SplitEndpoint takes an endpoint apart into host and port, and whether it is reached with TLS.
+// SplitEndpoint returns an endpoint's host, with its port if any, and whether it uses TLS.
 func SplitEndpoint(text string) (host string, secure bool, err error) {
 	if text == "" {
 		return defaultEndpoint, true, nil
@@ -67,7 +66,7 @@ func SplitEndpoint(text string) (host string, secure bool, err error) {
 	return u.Host, u.Scheme == "https", nil
 }
 
-// OpenBucket makes a Bucket. Nothing is asked of it yet.
+// OpenBucket returns a Bucket without sending a request.
 func OpenBucket(c BucketConfig) (*Bucket, error) {
 	host, secure, err := SplitEndpoint(c.Endpoint)
 	if err != nil {
@@ -79,7 +78,7 @@ func OpenBucket(c BucketConfig) (*Bucket, error) {
 	}
 	transport.ResponseHeaderTimeout = time.Minute
 	if c.CAFile != "" {
-		if transport.TLSClientConfig, err = trusting(c.CAFile); err != nil {
+		if transport.TLSClientConfig, err = loadTLSConfig(c.CAFile); err != nil {
 			return nil, fmt.Errorf("s3_ca_file: %w", err)
 		}
 	}
@@ -101,25 +100,25 @@ func OpenBucket(c BucketConfig) (*Bucket, error) {
 	return &Bucket{client: client, conf: c, transport: transport}, nil
 }
 
-// trusting is how the certificate of an endpoint is verified that authorities of a file vouch for.
-func trusting(file string) (*tls.Config, error) {
+// loadTLSConfig returns a client configuration that trusts the CAs in a PEM file.
+func loadTLSConfig(file string) (*tls.Config, error) {
 	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, err
 	}
-	authorities, err := tlsconfig.Parse(text)
+	certs, err := tlsconfig.Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	pool := x509.NewCertPool()
-	for _, a := range authorities {
-		pool.AddCert(a)
+	for _, cert := range certs {
+		pool.AddCert(cert)
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: pool}, nil
 }
 
-// blamed names the keys of the section aws_storage to look at when a service refuses with a code.
-var blamed = map[string]string{
+// errorHints maps S3 error codes to the likely cause, usually a key of the aws_storage block.
+var errorHints = map[string]string{
 	"NoSuchBucket": "s3_bucket", "InvalidBucketName": "s3_bucket",
 	"InvalidAccessKeyId": "access_key_id", "XAdminUserNotFound": "access_key_id", "SignatureDoesNotMatch": "secret_access_key",
 	"AccessDenied":                 "access_key_id, which needs put, get, list and delete permissions",
@@ -127,12 +126,12 @@ var blamed = map[string]string{
 	"NoSuchKey": "whether another process deletes objects in the bucket", "RequestTimeTooSkewed": "the system clock",
 }
 
-// blame names the keys to look at for any refusal.
-func blame(refused minio.ErrorResponse) string {
-	if keys := blamed[refused.Code]; keys != "" {
-		return keys
+// errorHint returns the settings that the operator should check after an S3 error.
+func errorHint(resp minio.ErrorResponse) string {
+	if hint := errorHints[resp.Code]; hint != "" {
+		return hint
 	}
-	switch status := refused.StatusCode; {
+	switch status := resp.StatusCode; {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return "access_key_id and secret_access_key"
 	case status >= http.StatusInternalServerError:
@@ -141,25 +140,25 @@ func blame(refused minio.ErrorResponse) string {
 	return "s3_endpoint and s3_bucket"
 }
 
-// explained adds to an error what to look at.
-func (b *Bucket) explained(err error) error {
-	var refused minio.ErrorResponse
-	var stranger x509.UnknownAuthorityError
-	var failed *url.Error
+// withHint adds troubleshooting advice to err, which may be nil.
+func (b *Bucket) withHint(err error) error {
+	var s3Err minio.ErrorResponse
+	var unknownCA x509.UnknownAuthorityError
+	var urlErr *url.Error
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):
 		return err
-	case errors.As(err, &refused):
-		return fmt.Errorf("bucket %q: %w (%s: check %s)", b.conf.Bucket, err, refused.Code, blame(refused))
-	case errors.As(err, &stranger):
+	case errors.As(err, &s3Err):
+		return fmt.Errorf("bucket %q: %w (%s: check %s)", b.conf.Bucket, err, s3Err.Code, errorHint(s3Err))
+	case errors.As(err, &unknownCA):
 		return fmt.Errorf("%w (check s3_ca_file)", err)
-	case errors.As(err, &failed):
+	case errors.As(err, &urlErr):
 		return fmt.Errorf("%w (check s3_endpoint)", err)
 	}
 	return err
 }
 
-// Close gives up idle connections.
+// Close closes idle connections.
 func (b *Bucket) Close() { b.transport.CloseIdleConnections() }
 
 func (b *Bucket) key(name string) string {
@@ -169,8 +168,8 @@ func (b *Bucket) key(name string) string {
 	return name
 }
 
-// sealed is how the keeper of the bucket encrypts.
-func (b *Bucket) sealed() (encrypt.ServerSide, error) {
+// encryption returns the configured server-side encryption, or nil.
+func (b *Bucket) encryption() (encrypt.ServerSide, error) {
 	switch {
 	case b.conf.KMS:
 		return encrypt.NewSSEKMS(b.conf.KMSKey, nil)
@@ -180,38 +179,38 @@ func (b *Bucket) sealed() (encrypt.ServerSide, error) {
 	return nil, nil
 }
 
-// Put implements Store: the archive is sent as it is made, and becomes an object when it is whole.
+// Put implements Store. It streams the snapshot, and the object appears only when the upload is complete.
 func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) error) (int64, error) {
-	sealed, err := b.sealed()
+	sse, err := b.encryption()
 	if err != nil {
 		return 0, err
 	}
 	r, w := io.Pipe()
 	done := make(chan struct{})
-	go func() { // ends when write does, which the closed pipe ends
+	go func() { // closing r makes write fail, which ends the goroutine
 		defer close(done)
 		err := write(w)
 		if err != nil {
-			err = fmt.Errorf("create snapshot: %w", err) // a bare end of file would be the end of the archive
+			err = fmt.Errorf("create snapshot: %w", err) // a bare EOF would look like the end of the snapshot
 		}
 		w.CloseWithError(err)
 	}()
-	size, err := upload{core: minio.Core{Client: b.client}, bucket: b.conf.Bucket, key: b.key(name), sealed: sealed}.send(ctx, r)
+	size, err := upload{core: minio.Core{Client: b.client}, bucket: b.conf.Bucket, key: b.key(name), sse: sse}.send(ctx, r)
 	r.CloseWithError(errors.New("the upload has ended"))
 	<-done
-	return size, b.explained(err)
+	return size, b.withHint(err)
 }
 
 // Open implements Store.
 func (b *Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	o, err := b.client.GetObject(ctx, b.conf.Bucket, b.key(name), minio.GetObjectOptions{})
 	if err != nil {
-		return nil, b.explained(err)
+		return nil, b.withHint(err)
 	}
 	return &object{o, b}, nil
 }
 
-// An object is asked for when it is first read.
+// An object adds hints to read errors, because minio-go sends the request on the first Read.
 type object struct {
 	*minio.Object
 	bucket *Bucket
@@ -221,7 +220,7 @@ type object struct {
 func (o *object) Read(p []byte) (int, error) {
 	n, err := o.Object.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = o.bucket.explained(err)
+		err = o.bucket.withHint(err)
 	}
 	return n, err
 }
@@ -229,11 +228,11 @@ func (o *object) Read(p []byte) (int, error) {
 // List implements Store.
 func (b *Bucket) List(ctx context.Context, prefix string) ([]string, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends the listing if it is left early
+	defer cancel() // stops the listing on an early return
 	var names []string
 	for o := range b.client.ListObjects(ctx, b.conf.Bucket, minio.ListObjectsOptions{Prefix: b.key(prefix)}) {
 		if o.Err != nil {
-			return nil, b.explained(o.Err)
+			return nil, b.withHint(o.Err)
 		}
 		if name := strings.TrimPrefix(o.Key, b.key("")); !strings.Contains(name, "/") {
 			names = append(names, name)
@@ -242,38 +241,38 @@ func (b *Bucket) List(ctx context.Context, prefix string) ([]string, error) {
 	return names, nil
 }
 
-// Rename implements Store: the bucket copies the object, and the first one goes when the copy is there whole.
+// Rename implements Store. It copies the object, and deletes the source once the copy's size and ETag are confirmed.
 func (b *Bucket) Rename(ctx context.Context, from, to string) error {
-	sealed, err := b.sealed()
+	sse, err := b.encryption()
 	if err != nil {
 		return err
 	}
-	first, err := b.client.StatObject(ctx, b.conf.Bucket, b.key(from), minio.StatObjectOptions{})
+	sourceInfo, err := b.client.StatObject(ctx, b.conf.Bucket, b.key(from), minio.StatObjectOptions{})
 	if err != nil {
-		return b.explained(err)
+		return b.withHint(err)
 	}
-	source := minio.CopySrcOptions{Bucket: b.conf.Bucket, Object: b.key(from), MatchETag: first.ETag}
-	target := minio.CopyDestOptions{Bucket: b.conf.Bucket, Object: b.key(to), Encryption: sealed}
+	source := minio.CopySrcOptions{Bucket: b.conf.Bucket, Object: b.key(from), MatchETag: sourceInfo.ETag}
+	target := minio.CopyDestOptions{Bucket: b.conf.Bucket, Object: b.key(to), Encryption: sse}
 	copied := minio.UploadInfo{}
-	if first.Size > copySize {
+	if sourceInfo.Size > maxCopySize {
 		copied, err = b.client.ComposeObject(ctx, target, source)
 	} else {
 		copied, err = b.client.CopyObject(ctx, target, source)
 	}
 	if err != nil {
-		return b.explained(err)
+		return b.withHint(err)
 	}
-	second, err := b.client.StatObject(ctx, b.conf.Bucket, b.key(to), minio.StatObjectOptions{})
+	targetInfo, err := b.client.StatObject(ctx, b.conf.Bucket, b.key(to), minio.StatObjectOptions{})
 	if err != nil {
-		return b.explained(err)
+		return b.withHint(err)
 	}
-	if second.Size != first.Size || second.ETag != copied.ETag {
-		return fmt.Errorf("copied object has %d bytes and ETag %q, expected %d and %q", second.Size, second.ETag, first.Size, copied.ETag)
+	if targetInfo.Size != sourceInfo.Size || targetInfo.ETag != copied.ETag {
+		return fmt.Errorf("copied object has %d bytes and ETag %q, expected %d and %q", targetInfo.Size, targetInfo.ETag, sourceInfo.Size, copied.ETag)
 	}
 	return b.Remove(ctx, from)
 }
 
 // Remove implements Store.
 func (b *Bucket) Remove(ctx context.Context, name string) error {
-	return b.explained(b.client.RemoveObject(ctx, b.conf.Bucket, b.key(name), minio.RemoveObjectOptions{}))
+	return b.withHint(b.client.RemoveObject(ctx, b.conf.Bucket, b.key(name), minio.RemoveObjectOptions{}))
 }

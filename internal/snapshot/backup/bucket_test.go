@@ -35,16 +35,16 @@ const (
 	region    = "eu-west-1"
 )
 
-// A fakeS3 keeps objects in memory, and refuses requests whose signature is not that of secretKey.
+// A fakeS3 stores objects in memory and rejects requests that are not signed with secretKey.
 type fakeS3 struct {
-	mu      sync.Mutex // guards what follows
-	objects map[string][]byte
-	parts   map[string]map[int][]byte // by upload
-	largest int                       // body
-	taken   int                       // parts
-	refused string                    // code of the refusal of requests that are signed well
-	wrong   int                       // signatures
-	began   time.Time                 // all uploads
+	mu            sync.Mutex // guards the fields below
+	objects       map[string][]byte
+	parts         map[string]map[int][]byte // by upload
+	largest       int                       // size of the largest request body
+	partCount     int                       // number of parts received
+	errorCode     string                    // if set, the error code for all correctly signed requests
+	badSignatures int                       // number of requests with a bad signature
+	uploadStart   time.Time                 // reported start time of every upload
 }
 
 func startS3(t *testing.T) (*fakeS3, *httptest.Server) {
@@ -60,8 +60,8 @@ func mac(key []byte, text string) []byte {
 	return h.Sum(nil)
 }
 
-// signed checks a request's signature of version 4.
-func signed(r *http.Request) bool {
+// validSignature reports whether r has a valid AWS Signature Version 4.
+func validSignature(r *http.Request) bool {
 	fields := map[string]string{}
 	for _, f := range strings.Split(strings.TrimPrefix(r.Header.Get("Authorization"), "AWS4-HMAC-SHA256 "), ",") {
 		k, v, _ := strings.Cut(strings.TrimSpace(f), "=")
@@ -87,9 +87,9 @@ func signed(r *http.Request) bool {
 	return hmac.Equal([]byte(hex.EncodeToString(mac(key, text))), []byte(fields["Signature"]))
 }
 
-// content reads a body whose digests a request names. Like some services it knows no bodies in chunks that are signed one by
-// one, and no checksums beside the digests.
-func content(r *http.Request) (b []byte, refusal string) {
+// readBody reads a request body and checks its digests. Like some S3-compatible services, it supports neither chunked signatures
+// nor checksum headers.
+func readBody(r *http.Request) (b []byte, errorCode string) {
 	for name := range r.Header {
 		if strings.HasPrefix(name, "X-Amz-Checksum") || name == "X-Amz-Trailer" || name == "X-Amz-Sdk-Checksum-Algorithm" {
 			return nil, "NotImplemented"
@@ -119,13 +119,13 @@ func fail(w http.ResponseWriter, status int, code string) {
 func (f *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !signed(r) {
-		f.wrong++
+	if !validSignature(r) {
+		f.badSignatures++
 		fail(w, http.StatusForbidden, "SignatureDoesNotMatch")
 		return
 	}
-	if f.refused != "" {
-		fail(w, http.StatusForbidden, f.refused)
+	if f.errorCode != "" {
+		fail(w, http.StatusForbidden, f.errorCode)
 		return
 	}
 	q, key := r.URL.Query(), strings.TrimPrefix(r.URL.Path, "/")
@@ -146,15 +146,15 @@ func (f *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.objects[key] = b
 		fmt.Fprintf(w, "<CopyObjectResult><ETag>%s</ETag></CopyObjectResult>", etag(b))
 	case r.Method == http.MethodPut:
-		b, refusal := content(r)
-		if refusal != "" {
-			fail(w, http.StatusBadRequest, refusal)
+		b, errorCode := readBody(r)
+		if errorCode != "" {
+			fail(w, http.StatusBadRequest, errorCode)
 			return
 		}
 		f.largest = max(f.largest, len(b))
 		if n, err := strconv.Atoi(q.Get("partNumber")); err == nil {
 			f.parts[key][n] = b
-			f.taken++
+			f.partCount++
 		} else {
 			f.objects[key] = b
 		}
@@ -190,7 +190,7 @@ func (f *fakeS3) uploads(w http.ResponseWriter, bucket string) {
 	fmt.Fprint(w, "<ListMultipartUploadsResult>")
 	for k := range f.parts {
 		key := strings.TrimPrefix(k, bucket+"/")
-		fmt.Fprintf(w, "<Upload><Key>%s</Key><UploadId>%s</UploadId><Initiated>%s</Initiated></Upload>", key, url.PathEscape(k), f.began.UTC().Format(time.RFC3339))
+		fmt.Fprintf(w, "<Upload><Key>%s</Key><UploadId>%s</UploadId><Initiated>%s</Initiated></Upload>", key, url.PathEscape(k), f.uploadStart.UTC().Format(time.RFC3339))
 	}
 	fmt.Fprint(w, "</ListMultipartUploadsResult>")
 }
@@ -224,8 +224,8 @@ func openBucket(t *testing.T, url, secret string) *backup.Bucket {
 	return b
 }
 
-// What is larger than a part goes in several, and comes back as it was.
-func TestBucketTakesPartsOneByOne(t *testing.T) {
+// A snapshot of at least one part is sent as a multipart upload and can be read back.
+func TestBucketMultipartUpload(t *testing.T) {
 	const part = 16 << 20
 	for size, parts := range map[int64]int{0: 0, 1: 0, part - 1: 0, part: 1, part + 1: 2, 2 * part: 2} {
 		f, s := startS3(t)
@@ -245,8 +245,8 @@ func TestBucketTakesPartsOneByOne(t *testing.T) {
 			t.Errorf("read %d bytes of %d: %v", back, size, err)
 		}
 		r.Close()
-		if f.largest > part || f.taken != parts {
-			t.Errorf("%d bytes went in %d parts, not %d, of at most %d bytes", size, f.taken, parts, f.largest)
+		if f.largest > part || f.partCount != parts {
+			t.Errorf("%d bytes: got %d parts, want %d; largest body %d bytes", size, f.partCount, parts, f.largest)
 		}
 	}
 }
@@ -255,56 +255,55 @@ type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
-func TestBucketRefusesAWrongKeyAndDoesNotTellIt(t *testing.T) {
+func TestBucketErrorOmitsCredentials(t *testing.T) {
 	f, s := startS3(t)
 	const wrong = "wrong-secret-key"
 	_, err := openBucket(t, s.URL, wrong).Put(t.Context(), "a", func(w io.Writer) error { _, err := w.Write([]byte("x")); return err })
 	if err == nil || strings.Contains(err.Error(), wrong) || strings.Contains(err.Error(), accessKey) {
 		t.Errorf("error is %v", err)
 	}
-	if f.wrong == 0 || len(f.objects) > 0 {
-		t.Errorf("%d requests were refused, %d objects are there", f.wrong, len(f.objects))
+	if f.badSignatures == 0 || len(f.objects) > 0 {
+		t.Errorf("%d requests were refused, %d objects exist", f.badSignatures, len(f.objects))
 	}
 }
 
-// An error names the key of the configuration to look at.
-func TestBucketErrorsNameTheKeyToLookAt(t *testing.T) {
-	one := func(w io.Writer) error { _, err := w.Write([]byte("x")); return err }
+func TestBucketErrorsNameConfigKey(t *testing.T) {
+	writeByte := func(w io.Writer) error { _, err := w.Write([]byte("x")); return err }
 	f, s := startS3(t)
-	said := func(store *backup.Bucket) string {
-		_, err := store.Put(t.Context(), "a", one)
+	putError := func(store *backup.Bucket) string {
+		_, err := store.Put(t.Context(), "a", writeByte)
 		return fmt.Sprint(err)
 	}
 	for code, key := range map[string]string{"NoSuchBucket": "s3_bucket", "InvalidAccessKeyId": "access_key_id", "AccessDenied": "access_key_id",
 		"AuthorizationHeaderMalformed": "s3_region", "XAdminUserNotFound": "access_key_id", "NeverHeardOf": "access_key_id and secret_access_key"} {
-		f.refused = code
-		if got := said(openBucket(t, s.URL, secretKey)); !strings.Contains(got, `bucket "vault": `) || !strings.Contains(got, code+": check "+key) {
+		f.errorCode = code
+		if got := putError(openBucket(t, s.URL, secretKey)); !strings.Contains(got, `bucket "vault": `) || !strings.Contains(got, code+": check "+key) {
 			t.Errorf("%s: %s", code, got)
 		}
 		if _, err := openBucket(t, s.URL, secretKey).List(t.Context(), "a"); err == nil || !strings.Contains(err.Error(), key) {
-			t.Errorf("%s: a listing says %v", code, err)
+			t.Errorf("%s: List returned %v", code, err)
 		}
 		r, err := openBucket(t, s.URL, secretKey).Open(t.Context(), "a")
 		if err == nil {
 			_, err = io.ReadAll(r)
 		}
 		if err == nil || !strings.Contains(err.Error(), code+": check "+key) {
-			t.Errorf("%s: a reader says %v", code, err)
+			t.Errorf("%s: Read returned %v", code, err)
 		}
 	}
-	f.refused = ""
-	if got := said(openBucket(t, s.URL, "wrong")); !strings.Contains(got, "SignatureDoesNotMatch: check secret_access_key") {
+	f.errorCode = ""
+	if got := putError(openBucket(t, s.URL, "wrong")); !strings.Contains(got, "SignatureDoesNotMatch: check secret_access_key") {
 		t.Errorf("wrong key: %s", got)
 	}
 	s.Close()
-	if got := said(openBucket(t, s.URL, secretKey)); !strings.Contains(got, "check s3_endpoint") {
-		t.Errorf("nobody there: %s", got)
+	if got := putError(openBucket(t, s.URL, secretKey)); !strings.Contains(got, "check s3_endpoint") {
+		t.Errorf("server down: %s", got)
 	}
 }
 
-// Where no key is found nothing is asked of the bucket: it might take what is not signed.
-func TestBucketWithoutAKeyIsNotAsked(t *testing.T) {
-	asked := func() (where string, err error) {
+// Without credentials no request is sent, because the bucket might accept unsigned ones.
+func TestBucketCredentialChain(t *testing.T) {
+	tryPut := func() (counts string, err error) {
 		f, s := startS3(t)
 		conf := backup.BucketConfig{Bucket: "vault", Region: region, Endpoint: s.URL, PathStyle: true}
 		b, err := backup.OpenBucket(conf)
@@ -313,34 +312,33 @@ func TestBucketWithoutAKeyIsNotAsked(t *testing.T) {
 		}
 		t.Cleanup(b.Close)
 		_, err = b.Put(t.Context(), "a", func(w io.Writer) error { _, err := w.Write([]byte("x")); return err })
-		return fmt.Sprintf("%d objects, %d refusals", len(f.objects), f.wrong), err
+		return fmt.Sprintf("%d objects, %d rejections", len(f.objects), f.badSignatures), err
 	}
-	machine := httptest.NewServer(http.NotFoundHandler()) // that would have told a key to programs on it
-	t.Cleanup(machine.Close)
+	metadata := httptest.NewServer(http.NotFoundHandler()) // a metadata service without credentials
+	t.Cleanup(metadata.Close)
 	file := filepath.Join(t.TempDir(), "credentials")
-	for name, value := range map[string]string{"AWS_CONTAINER_CREDENTIALS_FULL_URI": machine.URL, "AWS_SHARED_CREDENTIALS_FILE": file,
+	for name, value := range map[string]string{"AWS_CONTAINER_CREDENTIALS_FULL_URI": metadata.URL, "AWS_SHARED_CREDENTIALS_FILE": file,
 		"AWS_ACCESS_KEY_ID": "", "AWS_ACCESS_KEY": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_SECRET_KEY": ""} {
 		t.Setenv(name, value)
 	}
-	if got, err := asked(); got != "0 objects, 0 refusals" || err == nil || !strings.Contains(err.Error(), "no AWS credentials found: access_key_id is not set and no other source has any (the environment: nothing; the credentials file: open ") {
+	if got, err := tryPut(); got != "0 objects, 0 rejections" || err == nil || !strings.Contains(err.Error(), "no AWS credentials found: access_key_id is not set and no other source has any (the environment: nothing; the credentials file: open ") {
 		t.Errorf("without a key: %s, %v", got, err)
 	}
 	text := fmt.Sprintf("[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", accessKey, secretKey)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := asked(); got != "1 objects, 0 refusals" || err != nil {
+	if got, err := tryPut(); got != "1 objects, 0 rejections" || err != nil {
 		t.Errorf("with a file: %s, %v", got, err)
 	}
 	t.Setenv("AWS_ACCESS_KEY_ID", accessKey)
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "wrong")
-	if got, err := asked(); got != "0 objects, 1 refusals" || err == nil {
+	if got, err := tryPut(); got != "0 objects, 1 rejections" || err == nil {
 		t.Errorf("the environment comes first: %s, %v", got, err)
 	}
 }
 
-// A service of one's own may have a certificate from an authority of one's own.
-func TestBucketTrustsAnAuthorityOfItsOwn(t *testing.T) {
+func TestBucketCustomCA(t *testing.T) {
 	f := &fakeS3{objects: map[string][]byte{}, parts: map[string]map[int][]byte{}}
 	s := httptest.NewTLSServer(f)
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -371,49 +369,49 @@ func TestBucketTrustsAnAuthorityOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestFailedArchiveLeavesNothingInTheBucket(t *testing.T) {
+func TestFailedSnapshotLeavesNothingInTheBucket(t *testing.T) {
 	f, s := startS3(t)
 	_, err := openBucket(t, s.URL, secretKey).Put(t.Context(), "a", func(w io.Writer) error {
 		w.Write(make([]byte, 17<<20))
 		return io.ErrUnexpectedEOF
 	})
 	if err == nil || len(f.objects) > 0 || len(f.parts) > 0 {
-		t.Errorf("%v; %d objects, %d uploads are there", err, len(f.objects), len(f.parts))
+		t.Errorf("%v; %d objects, %d uploads remain", err, len(f.objects), len(f.parts))
 	}
 }
 
-// Parts of an upload that was given up cost their owner for ever: nobody lists them.
-func TestUploadThatIsGivenUpLeavesNothingInTheBucket(t *testing.T) {
+// The parts of a canceled upload would be billed indefinitely without showing in listings.
+func TestCanceledUploadLeavesNothingInTheBucket(t *testing.T) {
 	f, s := startS3(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	_, err := openBucket(t, s.URL, secretKey).Put(ctx, "a", func(w io.Writer) error {
-		w.Write(make([]byte, 33<<20)) // two parts are there, and a third one has begun
+		w.Write(make([]byte, 33<<20)) // uploads two parts and starts a third
 		cancel()
 		_, err := w.Write(make([]byte, 33<<20))
 		return err
 	})
-	if f.mu.Lock(); !errors.Is(err, context.Canceled) || f.taken == 0 || len(f.objects) > 0 || len(f.parts) > 0 {
-		t.Errorf("%v; %d parts were taken, %d objects, %d uploads are there", err, f.taken, len(f.objects), len(f.parts))
+	if f.mu.Lock(); !errors.Is(err, context.Canceled) || f.partCount == 0 || len(f.objects) > 0 || len(f.parts) > 0 {
+		t.Errorf("%v; %d parts were received, %d objects, %d uploads remain", err, f.partCount, len(f.objects), len(f.parts))
 	}
 	f.mu.Unlock()
 }
 
-// What a server was uploading when it died is given up by a later one, unless it may be under way still, or is not ours.
-func TestUploadsOfTheDeadAreGivenUp(t *testing.T) {
+// A later backup aborts the uploads of a crashed server, unless they are recent or belong to another cluster.
+func TestStaleUploadsAreAborted(t *testing.T) {
 	f, s := startS3(t)
 	store := openBucket(t, s.URL, secretKey)
 	const ours, others = "vault/consul-snapshot/consul-c1-20200101T000000.000Z.snap", "vault/consul-snapshot/consul-c2-20200101T000000.000Z.snap"
 	for key, parts := range map[string]map[int][]byte{ours: {1: nil}, others: {1: nil}} {
 		f.parts[key] = parts
 	}
-	for began, want := range map[time.Duration]string{time.Hour: ours + " " + others, 25 * time.Hour: others} {
-		f.began = time.Now().Add(-began)
+	for age, want := range map[time.Duration]string{time.Hour: ours + " " + others, 25 * time.Hour: others} {
+		f.uploadStart = time.Now().Add(-age)
 		f.parts[ours] = map[int][]byte{1: nil}
 		if _, err := newJob(store).Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got := strings.Join(slices.Sorted(maps.Keys(f.parts)), " "); got != want {
-			t.Errorf("begun %s ago: there is %q, not %q", began, got, want)
+			t.Errorf("started %s ago: uploads are %q, want %q", age, got, want)
 		}
 	}
 }

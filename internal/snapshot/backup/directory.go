@@ -12,12 +12,12 @@ import (
 	"lictor/internal/sys/atomicfile"
 )
 
-// A Directory keeps archives as files, which nobody but their owner may read. It must exist.
+// A Directory is a Store in an existing local directory. Only the owner can read its files.
 type Directory string
 
-// Put implements Store: the archive is written beside, synced and renamed.
+// Put implements Store. It writes a temporary file, syncs it and renames it.
 func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) error) (size int64, err error) {
-	d.tidy(name)
+	d.removeTempFiles(name)
 	file, err := os.CreateTemp(string(d), name+".tmp-")
 	if err != nil {
 		return 0, err
@@ -39,13 +39,13 @@ func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) e
 	return size, d.Rename(ctx, filepath.Base(file.Name()), name)
 }
 
-// tidy removes what an end in the middle of Put has left of the same cluster's archives.
-func (d Directory) tidy(name string) {
+// removeTempFiles removes the files that an interrupted Put left behind for the same cluster.
+func (d Directory) removeTempFiles(name string) {
 	stem := name
 	if i := strings.LastIndexByte(name, '-'); i > 0 {
 		stem = name[:i+1]
 	}
-	entries, _ := os.ReadDir(string(d)) // who cannot read it cannot write it, and Put tells
+	entries, _ := os.ReadDir(string(d)) // Put reports an unusable directory
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), stem) && strings.Contains(e.Name(), nameSuffix+".tmp-") {
 			_ = os.Remove(d.path(e.Name()))

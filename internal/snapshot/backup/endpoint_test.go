@@ -41,7 +41,7 @@ func TestRequestAddress(t *testing.T) {
 			if got := r.Host + r.URL.Path; got != tc.want {
 				t.Errorf("%+v: got %s", tc, got)
 			}
-			if tc.region == region && !signed(r) {
+			if tc.region == region && !validSignature(r) {
 				t.Errorf("%+v: bad signature", tc)
 			}
 			w.WriteHeader(http.StatusNoContent)

@@ -16,34 +16,32 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 )
 
-// partSize is how much of an archive is in memory at once. A multipart upload has ten thousand parts at most: 160 GB.
+// partSize is the amount of a snapshot that is buffered in memory. With maxParts, it limits a snapshot to about 160 GB.
 const partSize = 16 << 20
 
-// maxParts is how many parts an upload may have.
+// maxParts is the S3 limit for a multipart upload.
 const maxParts = 10_000
 
-// An upload sends one object. What fits in one part is one request; more is a multipart upload, which becomes an object at
-// its end.
+// An upload sends one object, in one request if it is smaller than a part and as a multipart upload otherwise.
 //
-// Each request carries the digests of its whole body, and the body as it is. The library would rather sign a body chunk by
-// chunk over plain HTTP, and checksum it in headers of Amazon's own over TLS; services exist that do not know these, and some
-// of them keep the signatures of the chunks as a part of the object.
+// Each request has a plain body with MD5 and SHA-256 digests. By default minio-go uses chunked signatures over HTTP and AWS
+// checksum headers over TLS. Some S3-compatible services support neither, and some store the chunk signatures in the object.
 type upload struct {
 	core        minio.Core
 	bucket, key string
-	sealed      encrypt.ServerSide
+	sse         encrypt.ServerSide
 }
 
-// send reads to the end and returns how much that was. If it fails, there is no object, and no parts of one are left.
+// send uploads all of r and returns its size. On failure it aborts the multipart upload, so that no parts remain.
 func (u upload) send(ctx context.Context, r io.Reader) (int64, error) {
 	buf := make([]byte, partSize)
 	n, last, err := fill(r, buf)
 	if err != nil {
 		return 0, err
 	}
-	opts := minio.PutObjectOptions{ContentType: "application/gzip", ServerSideEncryption: u.sealed, DisableContentSha256: true}
+	opts := minio.PutObjectOptions{ContentType: "application/gzip", ServerSideEncryption: u.sse, DisableContentSha256: true}
 	if last {
-		body, sums := buf[:n], sumsOf(buf[:n])
+		body, sums := buf[:n], digestOptions(buf[:n])
 		_, err := u.core.PutObject(ctx, u.bucket, u.key, bytes.NewReader(body), int64(n), sums.Md5Base64, sums.Sha256Hex, opts)
 		return int64(n), err
 	}
@@ -55,12 +53,12 @@ func (u upload) send(ctx context.Context, r io.Reader) (int64, error) {
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer cancel()
-		_ = u.core.AbortMultipartUpload(ctx, u.bucket, u.key, id) // what went wrong is told already
+		_ = u.core.AbortMultipartUpload(ctx, u.bucket, u.key, id) // the original error is returned
 	}
 	return size, err
 }
 
-// sendParts sends a first part, which is full, and those that follow.
+// sendParts uploads buf, which holds a full first part, and then the rest of r.
 func (u upload) sendParts(ctx context.Context, id string, buf []byte, r io.Reader) (size int64, err error) {
 	var parts []minio.CompletePart
 	n, last := len(buf), false
@@ -68,7 +66,7 @@ func (u upload) sendParts(ctx context.Context, id string, buf []byte, r io.Reade
 		if len(parts) == maxParts {
 			return 0, fmt.Errorf("snapshot is larger than %d parts of %d MiB", maxParts, partSize>>20)
 		}
-		part, err := u.core.PutObjectPart(ctx, u.bucket, u.key, id, len(parts)+1, bytes.NewReader(buf[:n]), int64(n), sumsOf(buf[:n]))
+		part, err := u.core.PutObjectPart(ctx, u.bucket, u.key, id, len(parts)+1, bytes.NewReader(buf[:n]), int64(n), digestOptions(buf[:n]))
 		if err != nil {
 			return 0, err
 		}
@@ -83,11 +81,11 @@ func (u upload) sendParts(ctx context.Context, id string, buf []byte, r io.Reade
 			break
 		}
 	}
-	_, err = u.core.CompleteMultipartUpload(ctx, u.bucket, u.key, id, parts, minio.PutObjectOptions{ServerSideEncryption: u.sealed})
+	_, err = u.core.CompleteMultipartUpload(ctx, u.bucket, u.key, id, parts, minio.PutObjectOptions{ServerSideEncryption: u.sse})
 	return size, err
 }
 
-// fill reads until buf is full or the end is reached, which last tells.
+// fill reads until buf is full or r ends. last reports whether r ended.
 func fill(r io.Reader, buf []byte) (n int, last bool, err error) {
 	n, err = io.ReadFull(r, buf)
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
@@ -96,26 +94,26 @@ func fill(r io.Reader, buf []byte) (n int, last bool, err error) {
 	return n, false, err
 }
 
-// sumsOf makes the digests of a body, and asks for no other ones.
-func sumsOf(body []byte) minio.PutObjectPartOptions {
+// digestOptions returns options that carry the digests of body and disable chunked signing.
+func digestOptions(body []byte) minio.PutObjectPartOptions {
 	m, s := md5.Sum(body), sha256.Sum256(body)
 	return minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(m[:]), Sha256Hex: hex.EncodeToString(s[:]),
 		DisableContentSha256: true}
 }
 
-// forgotten is the age at which an upload counts as one that nobody ends: a server has died that was at it.
-const forgotten = 24 * time.Hour
+// staleUploadAge is the age at which an upload is assumed to belong to a server that crashed.
+const staleUploadAge = 24 * time.Hour
 
-// Tidy gives up old uploads of objects whose names are those of archives: their parts are seen by nobody, and paid for. Keys
-// without the rights to do so, and services that cannot, keep them.
-func (b *Bucket) Tidy(ctx context.Context, isName func(string) bool) {
+// AbortStaleUploads implements uploadCleaner. Orphaned parts are billed but do not appear in object listings. They remain if the
+// credentials lack permission or the service does not support the calls.
+func (b *Bucket) AbortStaleUploads(ctx context.Context, isName func(string) bool) {
 	core := minio.Core{Client: b.client}
-	begun, err := core.ListMultipartUploads(ctx, b.conf.Bucket, b.key(""), "", "", "", 1000)
+	pending, err := core.ListMultipartUploads(ctx, b.conf.Bucket, b.key(""), "", "", "", 1000)
 	if err != nil {
 		return
 	}
-	for _, u := range begun.Uploads {
-		if isName(strings.TrimPrefix(u.Key, b.key(""))) && time.Since(u.Initiated) > forgotten {
+	for _, u := range pending.Uploads {
+		if isName(strings.TrimPrefix(u.Key, b.key(""))) && time.Since(u.Initiated) > staleUploadAge {
 			_ = core.AbortMultipartUpload(ctx, b.conf.Bucket, u.Key, u.UploadID)
 		}
 	}
