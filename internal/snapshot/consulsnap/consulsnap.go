@@ -17,12 +17,12 @@ import (
 //	| {"LastIndex": uint}      | ... | kind (1) | row (any) | ... | EOF |
 //	+--------------------------+     +----------+-----------+     +-----+
 //
-// It is written by an encoder that knows no byte strings: bytes travel as text, and so do times, in 15 bytes.
+// Consul does not use the bin type: byte slices and 15-byte binary timestamps are encoded as strings.
 
 // A Kind is the first byte of a row.
 type Kind byte
 
-// The kinds of rows that something is made of.
+// The row kinds that Lictor handles.
 const (
 	Register        Kind = 0
 	KVS             Kind = 2
@@ -51,8 +51,8 @@ const (
 	Peering         Kind = 35
 )
 
-// names are what Consul's own tools call the kinds.
-var names = map[Kind]string{
+// kindNames are the names that Consul's tools print.
+var kindNames = map[Kind]string{
 	Register: "Register", 1: "Deregister", KVS: "KVS", Session: "Session", 4: "ACL (Deprecated)", Tombstone: "Tombstone",
 	Coordinates: "CoordinateBatchUpdate", PreparedQuery: "PreparedQuery", 8: "Txn", Autopilot: "Autopilot", 10: "Area",
 	11: "ACLBootstrap", Intention: "Intention", ConnectCA: "ConnectCA", CAProviderState: "ConnectCAProviderState", CAConfig: "ConnectCAConfig",
@@ -64,15 +64,15 @@ var names = map[Kind]string{
 	39: "PeeringTrustBundleDelete", 40: "PeeringSecretsWrite",
 }
 
-// String is the kind's name, or its number if it has none.
+// String returns the kind's name, or its number if it is unknown.
 func (k Kind) String() string {
-	if n, ok := names[k]; ok {
+	if n, ok := kindNames[k]; ok {
 		return n
 	}
 	return fmt.Sprintf("Unknown(%d)", byte(k))
 }
 
-// ErrDamaged tells that a state is not one that Consul has saved, or is not whole.
+// ErrDamaged reports a truncated or malformed snapshot.
 var ErrDamaged = errors.New("the snapshot is damaged")
 
 // Importers wrap these errors with the name of the record and the reason. Neither aborts the import. The text is logged, so it
@@ -83,8 +83,8 @@ var (
 )
 
 const (
-	maxRow   = 32 << 20 // bytes of a row
-	maxParts = 1 << 20  // values in a row
+	maxRowSize = 32 << 20 // bytes per row
+	maxValues  = 1 << 20  // values per row
 	// maxDepth limits nested lists and maps. It admits a row around the 10,000 levels that encoding/json accepts, which was
 	// the only limit on opaque configuration in Lictor 0.2.0.
 	maxDepth = 10_000 + 16
@@ -92,7 +92,7 @@ const (
 	maxPrealloc = 32
 )
 
-// A Row is one row as it was saved.
+// A Row is one undecoded snapshot record.
 type Row struct {
 	Kind Kind
 	Raw  []byte // valid until the next row is read
@@ -100,19 +100,19 @@ type Row struct {
 
 // A Reader reads rows in the order in which they were saved.
 type Reader struct {
-	// LastIndex is the log index of the state.
+	// LastIndex is the Raft index of the snapshot.
 	LastIndex uint64
 	in        *msgp.Reader
 	raw       bytes.Buffer
 }
 
-// Begins tells whether this is how a state that Consul has saved begins. It wants 16 bytes if there are as many.
+// HasHeader reports whether head is the start of a Consul state stream. Pass the first 16 bytes, or all if there are fewer.
 func Begins(head []byte) bool { return bytes.HasPrefix(head, []byte("\x81\xa9LastIndex")) }
 
-// NewReader reads the header.
-func NewReader(from io.Reader) (*Reader, error) {
-	r := &Reader{in: msgp.NewReader(bufio.NewReaderSize(from, 64<<10))}
-	raw, err := r.next()
+// NewReader reads the header and returns a Reader positioned at the first row.
+func NewReader(src io.Reader) (*Reader, error) {
+	r := &Reader{in: msgp.NewReader(bufio.NewReaderSize(src, 64<<10))}
+	raw, err := r.readValue()
 	if err != nil {
 		return nil, fmt.Errorf("%w: header: %w", ErrDamaged, err)
 	}
@@ -124,7 +124,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 	return r, nil
 }
 
-// Next reads a row; its error is io.EOF after the last one.
+// Next returns the next row, or io.EOF after the last.
 func (r *Reader) Next() (*Row, error) {
 	var kind [1]byte
 	if _, err := io.ReadFull(r.in, kind[:]); err != nil {
@@ -133,29 +133,29 @@ func (r *Reader) Next() (*Row, error) {
 		}
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
-	raw, err := r.next()
+	raw, err := r.readValue()
 	if err != nil {
 		return nil, fmt.Errorf("%w: a row of kind %s: %w", ErrDamaged, Kind(kind[0]), err)
 	}
 	return &Row{Kind: Kind(kind[0]), Raw: raw}, nil
 }
 
-// next reads one value. What it takes of memory grows with what has arrived, not with the lengths that the stream claims.
-func (r *Reader) next() ([]byte, error) {
+// readValue reads one encoded value. Memory use depends on the bytes received, not on the lengths that the stream declares.
+func (r *Reader) readValue() ([]byte, error) {
 	r.raw.Reset()
-	_, err := r.in.CopyNext(&bounded{&r.raw})
+	_, err := r.in.CopyNext(&limitedBuffer{&r.raw})
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
 	return r.raw.Bytes(), err
 }
 
-// A bounded buffer refuses to grow beyond maxRow.
-type bounded struct{ to *bytes.Buffer }
+// A limitedBuffer fails writes that would grow it beyond maxRowSize.
+type limitedBuffer struct{ buf *bytes.Buffer }
 
-func (b *bounded) Write(p []byte) (int, error) {
-	if b.to.Len()+len(p) > maxRow {
-		return 0, fmt.Errorf("longer than %d bytes", maxRow)
+func (b *limitedBuffer) Write(p []byte) (int, error) {
+	if b.buf.Len()+len(p) > maxRowSize {
+		return 0, fmt.Errorf("longer than %d bytes", maxRowSize)
 	}
-	return b.to.Write(p)
+	return b.buf.Write(p)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-func state(rows ...[]byte) []byte {
+func encodeState(rows ...[]byte) []byte {
 	out := msgp.AppendUint64(msgp.AppendString(msgp.AppendMapHeader(nil, 1), "LastIndex"), 9)
 	return append(out, bytes.Join(rows, nil)...)
 }
@@ -25,7 +25,7 @@ func TestRows(t *testing.T) {
 	row = msgp.AppendString(msgp.AppendString(row, "Value"), "\xff\x00")
 	row = msgp.AppendString(msgp.AppendString(row, "At"), string(at))
 	row = msgp.AppendInt64(msgp.AppendString(row, "N"), -7)
-	in, err := NewReader(bytes.NewReader(state(row, []byte{99, 0xc0})))
+	in, err := NewReader(bytes.NewReader(encodeState(row, []byte{99, 0xc0})))
 	if err != nil || in.LastIndex != 9 {
 		t.Fatal(in, err)
 	}
@@ -51,8 +51,8 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// Rows that claim more than they hold, or hold more than a row may, cost nothing but an error.
-func TestBounds(t *testing.T) {
+// Rows that declare more data than they contain, or exceed a limit, fail with ErrDamaged.
+func TestLimits(t *testing.T) {
 	for name, row := range map[string][]byte{
 		"list":   {2, 0xdd, 0xff, 0xff, 0xff, 0xff},
 		"map":    {2, 0xdf, 0xff, 0xff, 0xff, 0xff},
@@ -62,7 +62,7 @@ func TestBounds(t *testing.T) {
 		"long":   append([]byte{2, 0xc6, 3, 0, 0, 0}, make([]byte, 3<<24)...),
 		"key":    {2, 0x81, 0x07, 0x07},
 	} {
-		in, err := NewReader(bytes.NewReader(state(row)))
+		in, err := NewReader(bytes.NewReader(encodeState(row)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -77,7 +77,7 @@ func TestBounds(t *testing.T) {
 }
 
 func FuzzReader(f *testing.F) {
-	f.Add(state([]byte{2, 0x81, 0xa3, 'K', 'e', 'y', 0xa1, 'k'}, []byte{22, 0xa2, 0xa1, 'k'}))
+	f.Add(encodeState([]byte{2, 0x81, 0xa3, 'K', 'e', 'y', 0xa1, 'k'}, []byte{22, 0xa2, 0xa1, 'k'}))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		in, err := NewReader(bytes.NewReader(content))
 		for err == nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// Fields are those of a row, or of a struct in it, by Consul's names for them: nil, bool, int64, uint64, float64, string,
-// []any or map[string]any.
+// Fields is a decoded struct, keyed by Consul's field names. Each value is nil, bool, int64, uint64, float64, string, []any or
+// map[string]any.
 type Fields map[string]any
 
 // Fields decodes the row, which must be a struct.
@@ -29,7 +29,7 @@ func (r *Row) Fields() (Fields, error) {
 	return all[0], nil
 }
 
-// Structs decodes the row, which must be a struct or a list of them, as the one of all coordinates is.
+// Structs decodes the row, which must be a struct or, like the Coordinates row, a list of structs.
 func (r *Row) Structs() ([]Fields, error) {
 	v, err := r.Value()
 	if err != nil {
@@ -52,10 +52,10 @@ func (r *Row) Structs() ([]Fields, error) {
 
 // Value decodes the row.
 func (r *Row) Value() (any, error) {
-	d := decoder{left: maxParts}
+	d := decoder{remaining: maxValues}
 	v, rest, err := d.value(r.Raw, maxDepth)
 	if err == nil && r.Kind == ConfigEntry {
-		if s, ok := v.(string); ok { // which packs itself: its kind, and then the request that would write it
+		if s, ok := v.(string); ok { // a config entry is a string that holds more MessagePack
 			v, rest, err = d.entry([]byte(s))
 		}
 	}
@@ -68,8 +68,8 @@ func (r *Row) Value() (any, error) {
 	return v, nil
 }
 
-// A decoder decodes one row.
-type decoder struct{ left int }
+// A decoder decodes one row. remaining is the number of values that it may still decode.
+type decoder struct{ remaining int }
 
 // entry decodes a config entry: its kind, followed by a request that contains the entry.
 func (d *decoder) entry(b []byte) (any, []byte, error) {
@@ -97,7 +97,7 @@ func (d *decoder) entry(b []byte) (any, []byte, error) {
 }
 
 func (d *decoder) value(b []byte, depth int) (v any, rest []byte, err error) {
-	if d.left--; d.left < 0 || depth == 0 {
+	if d.remaining--; d.remaining < 0 || depth == 0 {
 		return nil, b, errors.New("too many values, or too deep")
 	}
 	switch msgp.NextType(b) {
@@ -175,13 +175,13 @@ func (d *decoder) fields(b []byte, depth int) (any, []byte, error) {
 	return fields, b, nil
 }
 
-// String is a field of text, or of bytes; "" if there is none.
+// String returns a string or byte slice field, or "" if it is absent.
 func (f Fields) String(name string) string {
 	s, _ := f[name].(string)
 	return s
 }
 
-// Uint is a number; 0 if there is none.
+// Uint returns an integer field, or 0 if it is absent or negative.
 func (f Fields) Uint(name string) uint64 {
 	switch n := f[name].(type) {
 	case uint64:
@@ -192,13 +192,13 @@ func (f Fields) Uint(name string) uint64 {
 	return 0
 }
 
-// Bool is a truth value; false if there is none.
+// Bool returns a boolean field, or false if it is absent.
 func (f Fields) Bool(name string) bool {
 	b, _ := f[name].(bool)
 	return b
 }
 
-// Struct is a struct within; nil if there is none.
+// Struct returns a nested struct, or nil if it is absent.
 func (f Fields) Struct(name string) Fields {
 	m, _ := f[name].(map[string]any)
 	return m
@@ -216,23 +216,23 @@ func (f Fields) Structs(name string) []Fields {
 	return all
 }
 
-// packedTime is how many bytes a time has, or one more if its offset from UTC has seconds.
-const packedTime = 15
+// binaryTimeSize is the length of a binary timestamp. It is a byte longer if the UTC offset has seconds.
+const binaryTimeSize = 15
 
-// Time reads a field as a point in time; a zero one is none.
+// Time returns a timestamp field in UTC, or the zero Time if it is absent.
 func (f Fields) Time(name string) (time.Time, error) {
 	s := f.String(name)
 	if s == "" {
 		return time.Time{}, nil
 	}
 	var t time.Time
-	if len(s) < packedTime || t.UnmarshalBinary([]byte(s)) != nil {
+	if len(s) < binaryTimeSize || t.UnmarshalBinary([]byte(s)) != nil {
 		return t, fmt.Errorf("%w: %s is not a timestamp", ErrDamaged, name)
 	}
 	return t.UTC(), nil
 }
 
-// Times makes of fields that are times what JSON has for them, and takes those away that are empty.
+// Times converts the named timestamp fields to RFC 3339 strings in place, and deletes those that are zero.
 func (f Fields) Times(names ...string) error {
 	for _, name := range names {
 		t, err := f.Time(name)
@@ -246,7 +246,7 @@ func (f Fields) Times(names ...string) error {
 	return nil
 }
 
-// Bytes makes of fields that are bytes what JSON has for them.
+// Bytes converts the named byte slice fields to base64 in place, as encoding/json expects.
 func (f Fields) Bytes(names ...string) {
 	for _, name := range names {
 		if s, ok := f[name].(string); ok {
@@ -255,7 +255,7 @@ func (f Fields) Bytes(names ...string) {
 	}
 }
 
-// Into copies the fields into a struct of ours, whose JSON has Consul's names. Fields that it does not have are left out.
+// Into decodes the fields into v through JSON. It ignores fields that v does not have.
 func (f Fields) Into(v any) error {
 	text, err := json.Marshal(f)
 	if err == nil {
@@ -267,8 +267,7 @@ func (f Fields) Into(v any) error {
 	return nil
 }
 
-// JSON decodes the row into what JSON can show: text that is none, such as times and hashes, is shown as a time or in
-// base64.
+// JSON decodes the row for display as JSON. Binary strings become timestamps, IP addresses or base64.
 func (r *Row) JSON() (any, error) {
 	v, err := r.Value()
 	if err != nil {
@@ -277,17 +276,17 @@ func (r *Row) JSON() (any, error) {
 	if e, ok := v.(map[string]any); ok && r.Kind == KVS {
 		Fields(e).Bytes("Value")
 	}
-	return shown(v), nil
+	return printable(v), nil
 }
 
-func shown(v any) any {
+func printable(v any) any {
 	switch v := v.(type) {
 	case string:
 		if utf8.ValidString(v) && !strings.ContainsRune(v, 0) {
 			return v
 		}
 		var t time.Time
-		if (len(v) == packedTime || len(v) == packedTime+1) && t.UnmarshalBinary([]byte(v)) == nil {
+		if (len(v) == binaryTimeSize || len(v) == binaryTimeSize+1) && t.UnmarshalBinary([]byte(v)) == nil {
 			return t.UTC().Format(time.RFC3339Nano)
 		}
 		if ip, ok := netip.AddrFromSlice([]byte(v)); ok {
@@ -296,11 +295,11 @@ func shown(v any) any {
 		return base64.StdEncoding.EncodeToString([]byte(v))
 	case []any:
 		for i := range v {
-			v[i] = shown(v[i])
+			v[i] = printable(v[i])
 		}
 	case map[string]any:
 		for k := range v {
-			v[k] = shown(v[k])
+			v[k] = printable(v[k])
 		}
 	}
 	return v
