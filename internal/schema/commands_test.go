@@ -121,7 +121,7 @@ func checkGolden(t *testing.T, prefix string, cmd state.Command) {
 	}
 }
 
-// fill sets every field to something, maps and slices to one element.
+// fill sets every field to a nonzero value, and gives maps and slices one element.
 func fill(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:
@@ -175,11 +175,11 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, entry []byte) { c.Decode(entry) })
 }
 
-// No command can be taken for something that is sealed.
-func TestCommandsAreNotTakenForSealed(t *testing.T) {
+// Encrypted log entries begin with the byte 0xc1, so no command may have that ID.
+func TestCommandIDsAvoidEncryptionMarker(t *testing.T) {
 	for _, c := range commands {
 		if c.ID == 0xc1 {
-			t.Errorf("%s has an id that begins what is sealed", c.Name)
+			t.Errorf("the ID of %s is the first byte of an encrypted entry", c.Name)
 		}
 	}
 }
