@@ -8,11 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"mime"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
+
+	"lictor/internal/retry"
 )
 
 // A client sends signed requests.
@@ -47,14 +50,11 @@ func (c *client) call(ctx context.Context, to endpoint, r *request, result any) 
 	if err != nil {
 		return err
 	}
-	for pause, left := minRetryDelay, c.retries; ; pause, left = 2*pause, left-1 {
+	// The delay doubles without a practical limit: c.retries and ctx end the loop.
+	backoff := retry.Backoff{Min: minRetryDelay, Max: math.MaxInt64 / 2}
+	for retries := 0; ; retries++ {
 		err := c.send(ctx, address, r, result)
-		if left <= 0 || !errors.As(err, &retryableError{}) {
-			return err
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if retries >= c.retries || !errors.As(err, &retryableError{}) || backoff.Sleep(ctx) != nil {
 			return err
 		}
 	}
