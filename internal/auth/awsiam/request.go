@@ -32,8 +32,7 @@ const (
 // embeddedHeader is the prefix of the STS request headers that carry an IAM request.
 const embeddedHeader = "X-Consul-Iam-Getentity-"
 
-// maxTokenSize is the size limit of a bearer token in bytes.
-const maxTokenSize = 64 << 10
+const maxTokenSize = 64 << 10 // bytes
 
 // parseBearerToken decodes the request in a bearer token. It checks only the syntax.
 func parseBearerToken(bearer string) (*request, error) {
@@ -170,7 +169,6 @@ func signedHeaders(signature, service string) ([]string, error) {
 	return names, nil
 }
 
-// formType is the content type of STS and IAM requests.
 const formType = "application/x-www-form-urlencoded"
 
 // checkForm returns an error unless the body requests one of actions and has only the parameters of that action.

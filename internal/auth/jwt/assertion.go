@@ -28,7 +28,6 @@ type assertion struct {
 	comparisons []comparison
 }
 
-// A comparison compares a claim with a parameter.
 type comparison struct {
 	claim     string
 	list      bool

@@ -235,7 +235,6 @@ func (k *Checker) keysFor(t *jwt.Token) []crypto.PublicKey {
 	return k.remote.cached().matching(id)
 }
 
-// Default leeways.
 const (
 	defaultLeeway = 150 * time.Second
 	defaultSkew   = time.Minute
@@ -279,7 +278,6 @@ func (k *Checker) checkTimes(claims map[string]any, now time.Time) error {
 	return nil
 }
 
-// checkIssuerAndAudience validates the iss and aud claims.
 func (k *Checker) checkIssuerAndAudience(claims map[string]any) error {
 	c := &k.config
 	want := c.BoundIssuer

@@ -80,7 +80,6 @@ func newKeySource(c *Config) (keySource, error) {
 	return source, nil
 }
 
-// supportsAlgorithm reports whether the type of key matches the signing algorithm.
 func supportsAlgorithm(algorithm string, key crypto.PublicKey) bool {
 	switch key.(type) {
 	case *rsa.PublicKey:
