@@ -23,7 +23,7 @@ import (
 // keyRotator reports and rotates the keys that encrypt the data directory.
 type keyRotator struct {
 	dataDir string // "" in dev mode
-	keyring *atrest.Ring
+	keyring *atrest.Keyring
 	tokens  *token.Store
 	local   *local.State
 	auto    *autoconfig.Client
@@ -54,7 +54,7 @@ func (d *dataDirectory) openKeys() error {
 	if err != nil {
 		return err
 	}
-	d.keyring.Use(keys)
+	d.keyring.SetKeys(keys)
 	return nil
 }
 
@@ -78,7 +78,7 @@ func (k *keyRotator) newKeys(c *config.Config) (*atrest.Keys, error) {
 	if err != nil {
 		return nil, err
 	}
-	missing := slices.DeleteFunc(k.keyring.Keys().IDs(), func(id atrest.ID) bool { return keys.Has(id) == nil })
+	missing := slices.DeleteFunc(k.keyring.Keys().IDs(), func(id atrest.ID) bool { return keys.Require(id) == nil })
 	if len(missing) == 0 {
 		return keys, nil
 	}
@@ -111,7 +111,7 @@ func (k *keyRotator) encryptedFiles() ([]string, error) {
 func (k *keyRotator) keyUsage() (*atRestReport, error) {
 	keys := k.keyring.Keys()
 	r := &atRestReport{File: keys.Path(), Done: true, Unused: []string{}, Under: []atRestUse{}}
-	if id, ok := keys.Writes(); ok {
+	if id, ok := keys.PrimaryID(); ok {
 		r.Writes = id.String()
 	}
 	use := map[string]*atRestUse{}
@@ -198,7 +198,7 @@ func (p process) RotateAtRest(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.keyring.Use(keys)
+	p.keyring.SetKeys(keys)
 	ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
 	defer cancel()
 	if err := p.keyRotator().reencrypt(ctx); err != nil {
@@ -213,7 +213,7 @@ func (p process) RotateAtRest(ctx context.Context) (any, error) {
 
 // reencrypt rewrites all stored data with the active key.
 func (k *keyRotator) reencrypt(ctx context.Context) error {
-	if err := k.local.Reseal(); err != nil {
+	if err := k.local.Reencrypt(); err != nil {
 		return err
 	}
 	if err := k.tokens.Reencrypt(); err != nil {

@@ -54,7 +54,7 @@ func auditSinks(c *config.Config) []audit.Sink {
 	for _, name := range c.Paid.Audit.Names() {
 		s := c.Paid.Audit.Sink[name]
 		all = append(all, audit.Sink{Name: name, Type: s.Type, Facility: s.Facility, File: logging.FileConfig{Path: filepath.Clean(s.Path),
-			Mode: s.Permissions(), MaxBytes: int64(s.RotateBytes), MaxAge: s.RotateDuration, Keep: s.RotateMaxFiles}})
+			Mode: s.Permissions(), MaxBytes: int64(s.RotateBytes), MaxAge: s.RotateDuration, MaxFiles: s.RotateMaxFiles}})
 	}
 	return all
 }

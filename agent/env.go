@@ -54,5 +54,5 @@ type env struct {
 	NodeID  string
 	Metrics *telemetry.Registry
 	Tokens  *token.Store
-	keyring atrest.Ring // keys for encryption at rest
+	keyring atrest.Keyring // keys for encryption at rest
 }

@@ -36,7 +36,7 @@ func (a *Agent) startHTTP() error {
 	a.conns = listener.NewConnLimiter(a.Cfg.Limits.HTTPMaxConns)
 	server.ConnState = a.conns.ConnState
 	server.TLSConfig = a.transport.certs.Incoming(tlsconfig.HTTPS) // enables HTTP/2
-	if len(a.Cfg.Network.Endpoints.HTTPS) > 0 && !a.transport.certs.Serves(tlsconfig.HTTPS) && !a.Cfg.AutoCert() {
+	if len(a.Cfg.Network.Endpoints.HTTPS) > 0 && !a.transport.certs.HasCertificate(tlsconfig.HTTPS) && !a.Cfg.AutoCert() {
 		a.Log.Warn("ports.https is enabled without a certificate: set cert_file and key_file in tls.https or tls.defaults")
 	}
 	served, err := a.listenHTTP(server.TLSConfig)

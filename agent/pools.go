@@ -118,7 +118,7 @@ func (gp *gossipPools) tags() gossip.Tags {
 		t.Features = []string{"fs", "si"}
 		t.ConfigEntryVersion = configentry.CommandVersion
 		t.ServerFeatures = server.Features()
-		t.TLS = gp.transport.certs.Serves(tlsconfig.RPC)
+		t.TLS = gp.transport.certs.HasCertificate(tlsconfig.RPC)
 		if gp.Cfg.Server.BootstrapExpect > 1 {
 			t.Expect = gp.Cfg.Server.BootstrapExpect
 		}

@@ -56,7 +56,7 @@ func (a *Agent) applyReload() error {
 		return fmt.Errorf("certificates: %w", err)
 	}
 	a.enforceTLS(before)
-	a.keyring.Use(keys)
+	a.keyring.SetKeys(keys)
 	a.transport.logCertProblems()
 	a.Tokens.Configure(&fresh.ACL.Tokens) // before the services, which may need the new tokens
 	if err := a.local.Reload(definitionsOf(fresh), localSettings(fresh)); err != nil {

@@ -32,7 +32,7 @@ type testCerts struct {
 }
 
 func newTestCerts(t testing.TB) *testCerts {
-	ca, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour})
+	ca, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}

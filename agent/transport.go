@@ -89,7 +89,7 @@ func (tr *transport) watchCerts() {
 // the server name.
 func (tr *transport) logCertProblems() {
 	if tr.Cfg.Server.Server {
-		if err := tr.certs.Unfit(); err != nil {
+		if err := tr.certs.CheckOwnServerName(); err != nil {
 			tr.Log.Error("certificate is not valid for a server; other servers will reject it", "key", "tls.internal_rpc.cert_file", "error", err)
 		}
 	}
@@ -113,7 +113,7 @@ func (tr *transport) logCertProblems() {
 func (tr *transport) rpcSecurity() rpc.Security {
 	s := rpc.Security{
 		Incoming: tr.certs.Incoming(tlsconfig.RPC),
-		Required: func() bool { return tr.certs.Requires(tlsconfig.RPC) },
+		Required: func() bool { return tr.certs.VerifiesIncoming(tlsconfig.RPC) },
 		Server:   tr.certs.VerifyServer,
 		Gossip:   tr.certs.VerifyGossip,
 	}
@@ -130,7 +130,7 @@ type tlsRequirements struct {
 }
 
 func (tr *transport) tlsRequirements() tlsRequirements {
-	return tlsRequirements{tr.certs.Outgoing("") != nil, tr.certs.Requires(tlsconfig.RPC)}
+	return tlsRequirements{tr.certs.Outgoing("") != nil, tr.certs.VerifiesIncoming(tlsconfig.RPC)}
 }
 
 // enforceTLS replaces plaintext connections that the new TLS settings forbid.
@@ -149,7 +149,7 @@ var errNoCertificateYet = errors.New("this agent has no certificate yet: waiting
 
 // dialServer connects to a server, over TLS if configured. An empty datacenter means the local one.
 func (tr *transport) dialServer(ctx context.Context, datacenter, address string) (net.Conn, error) {
-	if tr.certs.Waits() {
+	if tr.certs.NeedsAutoCert() {
 		return nil, errNoCertificateYet
 	}
 	network := tr.lan()

@@ -86,7 +86,7 @@ func TestXDSWithACLs(t *testing.T) {
 func TestXDSOverTLSReloadsCertificate(t *testing.T) {
 	dir, port := t.TempDir(), freePort(t)
 	issue := func() *tls.Config {
-		authority, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour})
+		authority, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -29,17 +29,17 @@ func newKeyLine() string {
 }
 
 // newKeyring returns a keyring with the given key file lines.
-func newKeyring(t testing.TB, plain bool, lines ...string) *atrest.Ring {
+func newKeyring(t testing.TB, plain bool, lines ...string) *atrest.Keyring {
 	t.Helper()
-	ring := new(atrest.Ring)
+	ring := new(atrest.Keyring)
 	loadKeys(t, ring, plain, lines...)
 	return ring
 }
 
-func loadKeys(t testing.TB, ring *atrest.Ring, plain bool, lines ...string) {
+func loadKeys(t testing.TB, ring *atrest.Keyring, plain bool, lines ...string) {
 	t.Helper()
 	if len(lines) == 0 {
-		ring.Use(nil)
+		ring.SetKeys(nil)
 		return
 	}
 	path := filepath.Join(t.TempDir(), "keys")
@@ -50,7 +50,7 @@ func loadKeys(t testing.TB, ring *atrest.Ring, plain bool, lines ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ring.Use(keys)
+	ring.SetKeys(keys)
 }
 
 // filesWith lists the files under dir that contain text.
@@ -138,7 +138,7 @@ func reencryptAndRestart(t *testing.T, n *Node, change func(*Config)) *Node {
 		t.Fatal(err)
 	}
 	key := ""
-	if id, ok := n.AtRest.Keys().Writes(); ok {
+	if id, ok := n.AtRest.Keys().PrimaryID(); ok {
 		key = id.String()
 	}
 	if u.Stale(key) {
@@ -158,7 +158,7 @@ func reencryptAndRestart(t *testing.T, n *Node, change func(*Config)) *Node {
 func TestEnableRotateAndDisableEncryption(t *testing.T) {
 	for _, backend := range []string{storage.BackendWAL, storage.BackendBolt} {
 		t.Run(backend, func(t *testing.T) {
-			dir, ring := t.TempDir(), new(atrest.Ring)
+			dir, ring := t.TempDir(), new(atrest.Keyring)
 			change := func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, backend, ring }
 			n := open(t, change)
 			for i := range 300 {
@@ -210,7 +210,7 @@ func TestStartWithoutTheKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			id := good.Keys().IDs()[0].String()
-			for _, ring := range []*atrest.Ring{nil, new(atrest.Ring), newKeyring(t, false, newKeyLine()), newKeyring(t, true, newKeyLine())} {
+			for _, ring := range []*atrest.Keyring{nil, new(atrest.Keyring), newKeyring(t, false, newKeyLine()), newKeyring(t, true, newKeyLine())} {
 				for _, b := range []string{storage.BackendWAL, storage.BackendBolt} {
 					c := testConfig(dir)
 					c.Backend, c.AtRest = b, ring
@@ -235,7 +235,7 @@ func TestStartWithoutTheKey(t *testing.T) {
 
 // Each server has its own key. A joining server gets a snapshot and then the log.
 func TestServersWithDifferentKeys(t *testing.T) {
-	ring := new(atrest.Ring)
+	ring := new(atrest.Keyring)
 	a := open(t, func(c *Config) { c.AtRest = ring })
 	defer a.Stop()
 	for i := range 100 {

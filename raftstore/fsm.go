@@ -193,7 +193,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	f.restores.Add(1)
 	if !f.db.IsEmpty() {
-		done := gctune.Spare()
+		done := gctune.ConserveMemory()
 		defer func() { go done() }() // writes need not wait until the old state is freed
 	}
 	checksum := crc32.NewIEEE()

@@ -51,7 +51,7 @@ type Config struct {
 	NoFreelistSync    bool
 	DisableLogCache   bool // read recent log entries from disk too
 	PreVoteDisabled   bool
-	AtRest            *atrest.Ring // encrypts the data in Dir; nil or empty disables encryption
+	AtRest            *atrest.Keyring // encrypts the data in Dir; nil or empty disables encryption
 
 	Log     *slog.Logger
 	RaftLog hclog.Logger

@@ -120,8 +120,8 @@ func (s *Service) prepare(staged *snapshot.Staged, visit func(state.Row)) (*Impo
 	}
 	var imported *Imported
 	current := s.Node.DB().Read().Unwatched()
-	if consulsnap.Begins(head[:n]) {
-		done := gctune.Spare()
+	if consulsnap.HasHeader(head[:n]) {
+		done := gctune.ConserveMemory()
 		imported, err = s.convert(staged, current, visit)
 		done()
 	} else {

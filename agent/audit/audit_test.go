@@ -115,7 +115,7 @@ func TestRotation(t *testing.T) {
 	dir := t.TempDir()
 	l := New(Config{Log: slog.New(slog.DiscardHandler)})
 	s := file(filepath.Join(dir, "audit.json"))
-	s.File.MaxBytes, s.File.Keep = 2000, 2
+	s.File.MaxBytes, s.File.MaxFiles = 2000, 2
 	if err := l.Reload([]Sink{s}); err != nil {
 		t.Fatal(err)
 	}

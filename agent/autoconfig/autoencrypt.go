@@ -28,14 +28,14 @@ const (
 
 // authorityOf trusts the built-in CA for agent certificates only, because it also signs service certificates.
 // Besides domain, it accepts the trust domains of the roots, so certificates survive the move to the primary datacenter's root.
-func authorityOf(domain string, roots []*x509.Certificate) tlsconfig.Authority {
+func authorityOf(domain string, roots []*x509.Certificate) tlsconfig.MeshCA {
 	domains := []string{domain}
 	for _, root := range roots {
 		for _, id := range root.URIs {
 			domains = append(domains, id.Host)
 		}
 	}
-	return tlsconfig.Authority{Roots: roots, IsAgent: func(c *x509.Certificate) bool {
+	return tlsconfig.MeshCA{Roots: roots, IsAgent: func(c *x509.Certificate) bool {
 		return slices.ContainsFunc(domains, func(d string) bool { return ca.IsAgent(c, d) })
 	}}
 }
@@ -66,7 +66,7 @@ func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.R
 			continue
 		}
 		backoff.Reset()
-		ac.cfg.Certs.Grant(granted)
+		ac.cfg.Certs.SetAutoCert(granted)
 		leaf := granted.Pair.Leaf
 		ac.cfg.Log.Info("auto_encrypt: received certificate", "id", leaf.URIs[0].String(), "not_after", leaf.NotAfter.Format(time.RFC3339))
 		retry.Wait(ctx, nil, renewalDelay(leaf, leaf.NotBefore))
@@ -86,7 +86,7 @@ func renewalDelay(leaf *x509.Certificate, now time.Time) time.Duration {
 }
 
 // requestCert requests a certificate from the preferred server.
-func (ac *Client) requestCert(ctx context.Context, pool *rpc.Pool, route *router.Router) (*tlsconfig.Granted, error) {
+func (ac *Client) requestCert(ctx context.Context, pool *rpc.Pool, route *router.Router) (*tlsconfig.AutoCert, error) {
 	t, ok := route.Servers.Best()
 	if !ok {
 		return nil, router.ErrNoServers
@@ -123,7 +123,7 @@ func (ac *Client) certRequest(names, addresses []string) (csr, key []byte, err e
 	return ca.NewRequest(dc, ac.cfg.NodeName, append([]string{"localhost", "client." + dc + "." + tlsconfig.Domain(ac.cfg.Domain)}, names...), ips)
 }
 
-func parseGrant(signed *ca.Signed, key []byte) (*tlsconfig.Granted, error) {
+func parseGrant(signed *ca.Signed, key []byte) (*tlsconfig.AutoCert, error) {
 	pair, err := tls.X509KeyPair([]byte(signed.Cert), key)
 	if err != nil {
 		return nil, fmt.Errorf("parse certificate: %w", err)
@@ -140,5 +140,5 @@ func parseGrant(signed *ca.Signed, key []byte) (*tlsconfig.Granted, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parse CA roots: %w", err)
 	}
-	return &tlsconfig.Granted{Pair: &pair, Authority: authorityOf(pair.Leaf.URIs[0].Host, roots)}, nil
+	return &tlsconfig.AutoCert{Pair: &pair, MeshCA: authorityOf(pair.Leaf.URIs[0].Host, roots)}, nil
 }

@@ -37,7 +37,7 @@ type ClientConfig struct {
 	Timeout    time.Duration // limits an auto_encrypt request
 	AgentToken func() string // authorizes an auto_encrypt request
 	DataDir    string        // "" if nothing is persisted
-	Keyring    *atrest.Ring
+	Keyring    *atrest.Keyring
 	Certs      *tlsconfig.Store // receives the certificate
 	Log        *slog.Logger
 
@@ -73,7 +73,7 @@ func (ac *Client) Load(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("auto_config: %w", err)
 	}
-	ac.cfg.Certs.Grant(grant)
+	ac.cfg.Certs.SetAutoCert(grant)
 	return string(resp.Settings), nil
 }
 
@@ -102,7 +102,7 @@ type response struct {
 // startupTimeout limits the wait for auto_config at startup.
 const startupTimeout = time.Minute
 
-func (resp *response) granted() (*tlsconfig.Granted, error) {
+func (resp *response) granted() (*tlsconfig.AutoCert, error) {
 	return parseGrant(&ca.Signed{Cert: resp.Cert, Roots: resp.Roots}, []byte(resp.Key))
 }
 
@@ -222,14 +222,14 @@ func (ac *Client) persist(resp *response) error {
 	path := Path(ac.cfg.DataDir)
 	ac.fileMu.Lock()
 	defer ac.fileMu.Unlock()
-	return atomicfile.Replace(path, ac.cfg.Keyring.Seal(path, text), 0o600)
+	return atomicfile.Replace(path, ac.cfg.Keyring.Encrypt(path, text), 0o600)
 }
 
 // renewConfig repeats the request before each certificate expires, until ctx is done. Only reloadable settings take effect.
 func (ac *Client) renewConfig(ctx context.Context, pool *rpc.Pool, apply func(settings string)) {
-	for wait := renewalDelay(ac.cfg.Certs.Granted().Pair.Leaf, time.Now()); retry.Wait(ctx, nil, wait); {
+	for wait := renewalDelay(ac.cfg.Certs.AutoCert().Pair.Leaf, time.Now()); retry.Wait(ctx, nil, wait); {
 		resp, err := ac.request(ctx, pool)
-		var next *tlsconfig.Granted
+		var next *tlsconfig.AutoCert
 		if err == nil {
 			next, err = resp.granted()
 		}
@@ -239,7 +239,7 @@ func (ac *Client) renewConfig(ctx context.Context, pool *rpc.Pool, apply func(se
 			continue
 		}
 		wait = renewalDelay(next.Pair.Leaf, next.Pair.Leaf.NotBefore)
-		ac.cfg.Certs.Grant(next)
+		ac.cfg.Certs.SetAutoCert(next)
 		apply(string(resp.Settings))
 	}
 }
@@ -253,7 +253,7 @@ func (ac *Client) unauthenticatedPool() *rpc.Pool {
 func (ac *Client) Reencrypt() error {
 	ac.fileMu.Lock()
 	defer ac.fileMu.Unlock()
-	err := ac.cfg.Keyring.Reseal(Path(ac.cfg.DataDir))
+	err := ac.cfg.Keyring.Reencrypt(Path(ac.cfg.DataDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -166,7 +166,7 @@ func WatchRoots(ctx context.Context, views *view.Views, certs *tlsconfig.Store, 
 		if roots, err := parseAll(texts); err != nil {
 			log.Error("failed to parse CA roots", "error", err)
 		} else if len(roots) > 0 {
-			certs.Trust(authorityOf(result.Value().TrustDomain, roots))
+			certs.TrustMeshCA(authorityOf(result.Value().TrustDomain, roots))
 		}
 	}
 	for ctx.Err() == nil {

@@ -104,7 +104,7 @@ func (p *TLSProtocol) check(r *report, key string) {
 	}
 	p.dropInsecureSuites(r, key+".tls_cipher_suites")
 	set := r.isSet(key + ".tls_cipher_suites")
-	if _, err := tlsconfig.Suites(p.CipherSuites); set && err != nil {
+	if _, err := tlsconfig.ParseCipherSuites(p.CipherSuites); set && err != nil {
 		r.reject(key+".tls_cipher_suites", "%s", err)
 	}
 	if p.MinVersion == "TLSv1_3" && p.CipherSuites != "" && (set || r.isSet(key+".tls_min_version")) {

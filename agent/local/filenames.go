@@ -49,7 +49,7 @@ func (s *store) rename(from, to string) error {
 		if err != nil {
 			return err
 		}
-		if err := atomicfile.Replace(to, s.atRest.Seal(to, content), 0o600); err != nil {
+		if err := atomicfile.Replace(to, s.atRest.Encrypt(to, content), 0o600); err != nil {
 			return err
 		}
 	}

@@ -19,10 +19,10 @@ import (
 
 // Config configures a State. Node, Catalog and Log are required.
 type Config struct {
-	Node    *catalog.Node // this agent's node
-	Server  bool          // the agent is a server, so anti-entropy must not remove the consul service
-	DataDir string        // directory for registrations; "" disables persistence
-	AtRest  *atrest.Ring  // encrypts persisted registrations; nil disables encryption
+	Node    *catalog.Node   // this agent's node
+	Server  bool            // the agent is a server, so anti-entropy must not remove the consul service
+	DataDir string          // directory for registrations; "" disables persistence
+	AtRest  *atrest.Keyring // encrypts persisted registrations; nil disables encryption
 	Catalog Catalog
 	Central CentralConfig // nil leaves proxies as registered
 	// Health configures the check scheduler. Alias is used only for other nodes, and Reap is overridden.
@@ -138,8 +138,8 @@ func (s *State) newScheduler() *health.Scheduler {
 	return health.New(c)
 }
 
-// Reseal re-encrypts all registration files with the active key.
-func (s *State) Reseal() error {
+// Reencrypt rewrites all registration files with the active key.
+func (s *State) Reencrypt() error {
 	if s.DataDir == "" {
 		return nil
 	}
@@ -147,7 +147,7 @@ func (s *State) Reseal() error {
 	defer s.registerMu.Unlock()
 	files, err := s.disk.files()
 	for _, path := range files {
-		err = errors.Join(err, s.AtRest.Reseal(path))
+		err = errors.Join(err, s.AtRest.Reencrypt(path))
 	}
 	return err
 }

@@ -25,7 +25,7 @@ import (
 type store struct {
 	dir    string
 	log    *slog.Logger
-	atRest *atrest.Ring // encrypts the files
+	atRest *atrest.Keyring // encrypts the files
 
 	md5Names bool // the hash is MD5 instead of SHA-256
 }
@@ -60,7 +60,7 @@ func (s *store) write(path string, value any, durable bool) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", path, err)
 	}
-	content = s.atRest.Seal(path, content)
+	content = s.atRest.Encrypt(path, content)
 	if durable {
 		return atomicfile.Replace(path, content, 0o600)
 	}
@@ -147,7 +147,7 @@ func (s *store) files() ([]string, error) {
 
 var errIncomplete = errors.New("registration file is missing required fields")
 
-func load[T record](ring *atrest.Ring, path string) (*T, error) {
+func load[T record](ring *atrest.Keyring, path string) (*T, error) {
 	content, err := ring.ReadFile(path)
 	if err != nil {
 		return nil, err

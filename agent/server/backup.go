@@ -123,7 +123,7 @@ func (k *backupScheduler) next(now time.Time) time.Time {
 }
 
 func (k *backupScheduler) lastBackup() backup.Last {
-	return backup.Known(k.node.DB().Read().Unwatched())
+	return backup.Status(k.node.DB().Read().Unwatched())
 }
 
 // upToDate reports whether no backup is needed, provided that the last snapshot still exists.
@@ -144,7 +144,7 @@ const backupLookupTimeout = 15 * time.Second
 func backupExists(ctx context.Context, job *backup.Job, last *backup.Last) bool {
 	ctx, cancel := context.WithTimeout(ctx, backupLookupTimeout)
 	defer cancel()
-	return job.Has(ctx, last) == nil
+	return job.CheckExists(ctx, last) == nil
 }
 
 // begin starts an attempt in the background. It skips the snapshot if the last one is up to date and still exists.

@@ -69,7 +69,7 @@ type Config struct {
 	Log      *slog.Logger
 	Metrics  *telemetry.Registry
 
-	Keyring   *atrest.Ring            // keys for encryption at rest
+	Keyring   *atrest.Keyring         // keys for encryption at rest
 	DiskFault func(step string) error // nil outside tests; see agent.Config
 
 	LAN, WAN *gossip.Pool // WAN is nil if WAN gossip is disabled

@@ -18,7 +18,7 @@ func TestLegacyRecoveryToken(t *testing.T) {
 	}
 	var c config.Config
 	c.ACL.Persistence = true
-	s, err := Open(&c, dir, new(atrest.Ring), slog.New(slog.DiscardHandler))
+	s, err := Open(&c, dir, new(atrest.Keyring), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

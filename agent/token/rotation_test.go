@@ -12,7 +12,7 @@ func TestRotationInConfigurationAfterAPI(t *testing.T) {
 	for persistence, want := range map[bool]string{false: "rotated", true: "api"} {
 		var c config.Config
 		c.ACL.Persistence, c.ACL.Tokens.ConfigFile = persistence, "first"
-		s, err := Open(&c, t.TempDir(), new(atrest.Ring), slog.New(slog.DiscardHandler))
+		s, err := Open(&c, t.TempDir(), new(atrest.Keyring), slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -24,7 +24,7 @@ import (
 type Store struct {
 	current atomic.Pointer[map[string]string]
 	path    string // file for tokens set through the API; "" disables persistence
-	atRest  *atrest.Ring
+	atRest  *atrest.Keyring
 	log     *slog.Logger
 	legacy  bool // the file has legacyRecovery, which is kept up to date for a rollback
 
@@ -56,7 +56,7 @@ var aliases = map[string]string{
 }
 
 // Open loads the configured tokens and, if persistence is enabled, those stored in dir.
-func Open(c *config.Config, dir string, keyring *atrest.Ring, log *slog.Logger) (*Store, error) {
+func Open(c *config.Config, dir string, keyring *atrest.Keyring, log *slog.Logger) (*Store, error) {
 	s := &Store{atRest: keyring, log: log}
 	if dir != "" && c.ACL.Persistence {
 		s.path = filepath.Join(dir, "acl-tokens.json")
@@ -153,7 +153,7 @@ func (s *Store) Set(name, value string) error {
 	if s.path != "" {
 		text, err := json.Marshal(fromAPI)
 		if err == nil {
-			err = atomicfile.Replace(s.path, s.atRest.Seal(s.path, text), 0o600)
+			err = atomicfile.Replace(s.path, s.atRest.Encrypt(s.path, text), 0o600)
 		}
 		if err != nil {
 			return fmt.Errorf("persist agent token: %w", err)
@@ -171,7 +171,7 @@ func (s *Store) Reencrypt() error {
 	if s.path == "" {
 		return nil
 	}
-	if err := s.atRest.Reseal(s.path); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := s.atRest.Reencrypt(s.path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 // A token set through the API overrides the configured one, with a warning, until it is cleared.
 func TestAPITokenOverridesConfiguredToken(t *testing.T) {
 	var text bytes.Buffer
-	s := Store{atRest: &atrest.Ring{}, path: filepath.Join(t.TempDir(), "acl-tokens.json"), log: slog.New(slog.NewTextHandler(&text, nil))}
+	s := Store{atRest: &atrest.Keyring{}, path: filepath.Join(t.TempDir(), "acl-tokens.json"), log: slog.New(slog.NewTextHandler(&text, nil))}
 	set := func(value string) {
 		t.Helper()
 		if err := s.Set(Agent, value); err != nil {
@@ -51,7 +51,7 @@ func TestCorruptFileIsIgnored(t *testing.T) {
 		}
 		var text bytes.Buffer
 		for _, want := range []string{"configured", "posted"} {
-			s, err := Open(c, dir, &atrest.Ring{}, slog.New(slog.NewTextHandler(&text, nil)))
+			s, err := Open(c, dir, &atrest.Keyring{}, slog.New(slog.NewTextHandler(&text, nil)))
 			if err != nil {
 				t.Fatalf("%q: %v", content, err)
 			}

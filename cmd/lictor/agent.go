@@ -60,11 +60,11 @@ func runAgent(c *cli.Console, load func() (*config.Loaded, error)) error {
 	if err != nil {
 		return explainConfig(err)
 	}
-	room := uint64(gctune.ServerRoom)
+	room := uint64(gctune.ServerHeadroom)
 	if !a.IsServer() {
-		room = gctune.ClientRoom
+		room = gctune.ClientHeadroom
 	}
-	gctune.Pace(room)
+	gctune.Enable(room)
 	container.LimitMemory(os.Getenv)
 	if err := a.Start(); err != nil {
 		return fmt.Errorf("failed to start the agent: %w", err)

@@ -143,7 +143,7 @@ func (k *Keys) IDs() []ID {
 }
 
 // PrimaryID returns the ID of the encryption key; ok is false if data is written as plaintext.
-func (k *Keys) Writes() (id ID, ok bool) {
+func (k *Keys) PrimaryID() (id ID, ok bool) {
 	if primary := k.primary(); primary != nil {
 		return primary.id, true
 	}
@@ -159,7 +159,7 @@ func (k *Keys) Path() string {
 }
 
 // Require returns a *MissingKey error unless the key is present.
-func (k *Keys) Has(id ID) error {
+func (k *Keys) Require(id ID) error {
 	_, err := k.find(id)
 	return err
 }
@@ -197,16 +197,16 @@ func (e *MissingKey) Error() string {
 }
 
 // ErrCorrupt means that authentication failed: the data was modified or moved.
-var ErrDamaged = errors.New("decryption failed: data is damaged or was moved from another location")
+var ErrCorrupt = errors.New("decryption failed: data is damaged or was moved from another location")
 
 // A Keyring holds the current Keys. It is safe for concurrent use. A nil or zero Keyring has no keys.
-type Ring struct{ keys atomic.Pointer[Keys] }
+type Keyring struct{ keys atomic.Pointer[Keys] }
 
 // SetKeys replaces the current keys; nil removes them.
-func (r *Ring) Use(k *Keys) { r.keys.Store(k) }
+func (r *Keyring) SetKeys(k *Keys) { r.keys.Store(k) }
 
 // Keys returns the current keys, or nil.
-func (r *Ring) Keys() *Keys {
+func (r *Keyring) Keys() *Keys {
 	if r == nil {
 		return nil
 	}

@@ -59,7 +59,7 @@ func TestRecords(t *testing.T) {
 	old, both := randomKeys(t, 1), randomKeys(t, 1)
 	both.keys = append(both.keys, old.keys...)
 	for _, text := range []string{"", "a", strings.Repeat("long", 10000)} {
-		encrypted := old.Seal(nil, []byte(text), []byte("here"))
+		encrypted := old.Encrypt(nil, []byte(text), []byte("here"))
 		if len(text) > 8 && bytes.Contains(encrypted, []byte(text)) || len(encrypted) != len(text)+Overhead {
 			t.Fatal("record is not encrypted")
 		}
@@ -67,34 +67,34 @@ func TestRecords(t *testing.T) {
 			t.Error("KeyOf did not return the key ID")
 		}
 		for _, keys := range []*Keys{old, both} {
-			if got, err := keys.Open(encrypted, []byte("here")); err != nil || string(got) != text {
+			if got, err := keys.Decrypt(encrypted, []byte("here")); err != nil || string(got) != text {
 				t.Errorf("%q, %v", got, err)
 			}
 		}
-		if _, err := old.Open(encrypted, []byte("there")); !errors.Is(err, ErrDamaged) {
+		if _, err := old.Decrypt(encrypted, []byte("there")); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("wrong location: got %v, want ErrCorrupt", err)
 		}
 		for _, keys := range []*Keys{nil, randomKeys(t, 2)} {
 			var missing *MissingKey
-			if _, err := keys.Open(encrypted, []byte("here")); !errors.As(err, &missing) || missing.ID != old.IDs()[0] || missing.File != keys.Path() {
+			if _, err := keys.Decrypt(encrypted, []byte("here")); !errors.As(err, &missing) || missing.ID != old.IDs()[0] || missing.File != keys.Path() {
 				t.Errorf("without the key: %v", err)
 			}
 		}
 		for i := range min(len(encrypted), 200) {
 			corrupt := bytes.Clone(encrypted)
 			corrupt[i] ^= 1
-			if got, err := old.Open(corrupt, []byte("here")); i > 2 && err == nil {
+			if got, err := old.Decrypt(corrupt, []byte("here")); i > 2 && err == nil {
 				t.Fatalf("record decrypted with byte %d modified: %q", i, got)
 			}
-			if _, err := old.Open(encrypted[:i], []byte("here")); i > 2 && err == nil {
+			if _, err := old.Decrypt(encrypted[:i], []byte("here")); i > 2 && err == nil {
 				t.Fatalf("record decrypted when truncated to %d bytes", i)
 			}
 		}
-		if again := old.Seal(nil, []byte(text), []byte("here")); bytes.Equal(again, encrypted) {
+		if again := old.Encrypt(nil, []byte(text), []byte("here")); bytes.Equal(again, encrypted) {
 			t.Error("a nonce repeats")
 		}
 	}
-	if got := (*Keys)(nil).Seal(nil, []byte("text"), nil); string(got) != "text" {
+	if got := (*Keys)(nil).Encrypt(nil, []byte("text"), nil); string(got) != "text" {
 		t.Errorf("%q", got)
 	}
 }
@@ -138,7 +138,7 @@ func TestStreams(t *testing.T) {
 		if got, err := decryptStream(keys, encrypted, "here"); err != nil || !bytes.Equal(got, text) {
 			t.Errorf("%d bytes: %d, %v", size, len(got), err)
 		}
-		if _, err := decryptStream(keys, encrypted, "there"); !errors.Is(err, ErrDamaged) {
+		if _, err := decryptStream(keys, encrypted, "there"); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("wrong location: got %v, want ErrCorrupt", err)
 		}
 		var missing *MissingKey
@@ -149,11 +149,11 @@ func TestStreams(t *testing.T) {
 			if end >= len(encrypted) {
 				continue
 			}
-			if _, err := decryptStream(keys, encrypted[:end], "here"); !errors.Is(err, ErrDamaged) {
+			if _, err := decryptStream(keys, encrypted[:end], "here"); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("%d bytes of %d: %v", end, len(encrypted), err)
 			}
 		}
-		if _, err := decryptStream(keys, append(bytes.Clone(encrypted), 0), "here"); !errors.Is(err, ErrDamaged) {
+		if _, err := decryptStream(keys, append(bytes.Clone(encrypted), 0), "here"); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("with a trailing byte: %v", err)
 		}
 	}
@@ -161,7 +161,7 @@ func TestStreams(t *testing.T) {
 	swapped := bytes.Clone(encrypted)
 	copy(swapped[streamHeaderSize:], encrypted[streamHeaderSize+encryptedChunkSize:][:encryptedChunkSize])
 	copy(swapped[streamHeaderSize+encryptedChunkSize:], encrypted[streamHeaderSize:][:encryptedChunkSize])
-	if _, err := decryptStream(keys, swapped, "here"); !errors.Is(err, ErrDamaged) {
+	if _, err := decryptStream(keys, swapped, "here"); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("with two chunks swapped: %v", err)
 	}
 	if got, err := decryptStream(nil, []byte("plain"), "here"); err != nil || string(got) != "plain" {
@@ -171,12 +171,12 @@ func TestStreams(t *testing.T) {
 
 func FuzzOpen(f *testing.F) {
 	keys := randomKeys(f, 1)
-	f.Add(keys.Seal(nil, []byte("text"), []byte("here")))
+	f.Add(keys.Encrypt(nil, []byte("text"), []byte("here")))
 	f.Add(encryptStream(f, keys, []byte("text")))
 	f.Add([]byte(recordMagic))
 	f.Add([]byte(streamMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if text, err := keys.Open(b, []byte("there")); err == nil && Sealed(b) {
+		if text, err := keys.Decrypt(b, []byte("there")); err == nil && IsEncrypted(b) {
 			t.Errorf("%q decrypted at the wrong location: %q", b, text)
 		}
 		if text, err := decryptStream(keys, b, "there"); err == nil && len(b) > 0 && b[0] == streamMagic[0] {
@@ -189,6 +189,6 @@ func FuzzOpen(f *testing.F) {
 func BenchmarkEncrypt(b *testing.B) {
 	keys, text := randomKeys(b, 1), make([]byte, 256)
 	for b.Loop() {
-		keys.Seal(nil, text, text[:16])
+		keys.Encrypt(nil, text, text[:16])
 	}
 }

@@ -16,17 +16,17 @@ func fileLocation(path string) []byte {
 }
 
 // Encrypt returns the content to store at path, which is plaintext itself if encryption is off.
-func (r *Ring) Seal(path string, plaintext []byte) []byte {
-	return r.Keys().Seal(nil, plaintext, fileLocation(path))
+func (r *Keyring) Encrypt(path string, plaintext []byte) []byte {
+	return r.Keys().Encrypt(nil, plaintext, fileLocation(path))
 }
 
 // ReadFile reads a file and decrypts it if it is encrypted.
-func (r *Ring) ReadFile(path string) ([]byte, error) {
+func (r *Keyring) ReadFile(path string) ([]byte, error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	plaintext, err := r.Keys().Open(content, fileLocation(path))
+	plaintext, err := r.Keys().Decrypt(content, fileLocation(path))
 	if err != nil {
 		return nil, fmt.Errorf("%s cannot be read: %w", path, err)
 	}
@@ -51,17 +51,17 @@ func KeyOfFile(path string) (id ID, ok bool, err error) {
 
 // Reencrypt rewrites a file unless it already matches the current encryption setting and key. The caller must exclude other
 // writers.
-func (r *Ring) Reseal(path string) error {
+func (r *Keyring) Reencrypt(path string) error {
 	id, encrypted, err := KeyOfFile(path)
 	if err != nil {
 		return err
 	}
-	if primary, enabled := r.Keys().Writes(); encrypted == enabled && id == primary {
+	if primary, enabled := r.Keys().PrimaryID(); encrypted == enabled && id == primary {
 		return nil
 	}
 	plaintext, err := r.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	return atomicfile.Replace(path, r.Seal(path, plaintext), 0o600)
+	return atomicfile.Replace(path, r.Encrypt(path, plaintext), 0o600)
 }

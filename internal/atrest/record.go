@@ -23,20 +23,20 @@ const (
 )
 
 // IsEncrypted reports whether b is an encrypted record.
-func Sealed(b []byte) bool {
+func IsEncrypted(b []byte) bool {
 	return len(b) >= len(recordMagic) && string(b[:len(recordMagic)]) == recordMagic
 }
 
 // KeyOf returns the ID of a record's encryption key; ok is false for plaintext.
 func KeyOf(b []byte) (id ID, ok bool) {
-	if len(b) < recordHeaderSize || !Sealed(b) {
+	if len(b) < recordHeaderSize || !IsEncrypted(b) {
 		return id, false
 	}
 	return ID(b[len(recordMagic)+1:]), true
 }
 
 // Encrypt appends an encrypted record to dst, or plaintext itself if encryption is off. Decrypt requires the same location.
-func (k *Keys) Seal(dst, plaintext, location []byte) []byte {
+func (k *Keys) Encrypt(dst, plaintext, location []byte) []byte {
 	primary := k.primary()
 	if primary == nil {
 		return append(dst, plaintext...)
@@ -51,12 +51,12 @@ func (k *Keys) Seal(dst, plaintext, location []byte) []byte {
 }
 
 // Decrypt decrypts a record, and returns plaintext input unchanged. Its error is ErrCorrupt or a *MissingKey.
-func (k *Keys) Open(b, location []byte) ([]byte, error) {
-	if !Sealed(b) {
+func (k *Keys) Decrypt(b, location []byte) ([]byte, error) {
+	if !IsEncrypted(b) {
 		return b, nil
 	}
 	if len(b) < Overhead || b[len(recordMagic)] != version {
-		return nil, ErrDamaged
+		return nil, ErrCorrupt
 	}
 	key, err := k.find(ID(b[len(recordMagic)+1:]))
 	if err != nil {
@@ -64,7 +64,7 @@ func (k *Keys) Open(b, location []byte) ([]byte, error) {
 	}
 	plaintext, err := key.records.Open(nil, b[nonceOffset:recordHeaderSize], b[recordHeaderSize:], additionalData(b[:nonceOffset], location))
 	if err != nil {
-		return nil, ErrDamaged
+		return nil, ErrCorrupt
 	}
 	return plaintext, nil
 }

@@ -145,12 +145,12 @@ func (k *Keys) NewReader(src io.Reader, location []byte) (io.Reader, error) {
 	id, ok := StreamKey(header[:n])
 	if !ok {
 		if n > 0 && header[0] == streamMagic[0] {
-			return nil, ErrDamaged
+			return nil, ErrCorrupt
 		}
 		return io.MultiReader(bytes.NewReader(header[:n]), src), nil
 	}
 	if n < streamHeaderSize {
-		return nil, ErrDamaged
+		return nil, ErrCorrupt
 	}
 	key, err := k.find(id)
 	if err != nil {
@@ -192,7 +192,7 @@ func (r *reader) readChunk() error {
 	}
 	if r.chunk, err = r.aead.Open(make([]byte, 0, chunkSize), nonce, r.ciphertext[:size], r.aad); err != nil {
 		r.chunk = nil
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	if last {
 		return io.EOF

@@ -63,7 +63,7 @@ func NewKubernetes(text []byte) (Verifier, error) {
 	if !strings.Contains(c.Host, "/") {
 		v.api = "https://" + c.Host
 	}
-	if !jwt.IsAddress(v.api) {
+	if !jwt.IsHTTPURL(v.api) {
 		return nil, fmt.Errorf("host must be a URL or a host:port pair: %q", c.Host)
 	}
 	var err error

@@ -22,7 +22,7 @@ func must[T any](value T, err error) T {
 }
 
 func TestHandoffConnectionsNeverReachGRPC(t *testing.T) {
-	authority := must(tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour}))
+	authority := must(tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour}))
 	pair := must(tlsconfig.Issue(authority, tlsconfig.LeafOptions{Names: []string{"peer.test", "other.test"}, Valid: time.Hour}))
 	cert, roots := must(tls.X509KeyPair(pair.Cert, pair.Key)), x509.NewCertPool()
 	roots.AppendCertsFromPEM(authority.Cert)
@@ -59,7 +59,7 @@ func TestHandoffConnectionsNeverReachGRPC(t *testing.T) {
 }
 
 func TestTLSWithAndWithoutALPN(t *testing.T) {
-	authority := must(tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour}))
+	authority := must(tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour}))
 	pair := must(tlsconfig.Issue(authority, tlsconfig.LeafOptions{Names: []string{"agent.test"}, Valid: time.Hour}))
 	cert, roots := must(tls.X509KeyPair(pair.Cert, pair.Key)), x509.NewCertPool()
 	roots.AppendCertsFromPEM(authority.Cert)

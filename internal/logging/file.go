@@ -12,7 +12,7 @@ type FileConfig struct {
 	Mode     fs.FileMode   // permissions of new files
 	MaxBytes int64         // size that triggers rotation; 0 means no limit
 	MaxAge   time.Duration // age that triggers rotation; 0 means 24 hours
-	Keep     int           // number of rotated files to retain; 0 means all
+	MaxFiles int           // number of rotated files to retain; 0 means all
 }
 
 // A File is a rotating file for a separate log, such as the audit log. It is not safe for concurrent use.
@@ -20,7 +20,7 @@ type File struct{ out *rotatingFile }
 
 // OpenFile opens a file for appending, creating it and its directory if needed. The caller must close it.
 func OpenFile(c FileConfig) (*File, error) {
-	r := &rotatingFile{path: c.Path, mode: c.Mode, maxBytes: c.MaxBytes, maxAge: c.MaxAge, maxFiles: c.Keep}
+	r := &rotatingFile{path: c.Path, mode: c.Mode, maxBytes: c.MaxBytes, maxAge: c.MaxAge, maxFiles: c.MaxFiles}
 	if err := r.init(0o700); err != nil {
 		return nil, err
 	}

@@ -79,11 +79,11 @@ func (st *state) verifyClient(m *loadedSettings, chains [][]*x509.Certificate) e
 	return fmt.Errorf("%w: issued for %q", ErrNotAgent, leaf.URIs)
 }
 
-func (a *Authority) acceptsAgent(leaf *x509.Certificate) bool {
+func (a *MeshCA) acceptsAgent(leaf *x509.Certificate) bool {
 	return a.IsAgent != nil && a.IsAgent(leaf)
 }
 
-func (g *Granted) roots() []*x509.Certificate {
+func (g *AutoCert) roots() []*x509.Certificate {
 	if g == nil {
 		return nil
 	}
@@ -117,7 +117,7 @@ func (s *Store) VerifyServer(state *tls.ConnectionState) error {
 
 // CheckOwnServerName returns ErrNotServer if this agent's RPC certificate lacks the server name, so that peers with
 // verify_server_hostname would reject it. It returns nil if that setting is off here or there is no certificate.
-func (s *Store) Unfit() error {
+func (s *Store) CheckOwnServerName() error {
 	st := s.current.Load()
 	pair := st.pair(RPC)
 	if pair == nil || !st.byProtocol[RPC].VerifyName {

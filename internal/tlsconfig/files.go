@@ -46,7 +46,7 @@ func loadSettings(s *Settings) (*loadedSettings, error) {
 	if m.version, err = parseVersion(s.MinVersion); err != nil {
 		return nil, fmt.Errorf("tls_min_version: %w", err)
 	}
-	if m.suites, err = Suites(s.CipherSuites); err != nil {
+	if m.suites, err = ParseCipherSuites(s.CipherSuites); err != nil {
 		return nil, fmt.Errorf("tls_cipher_suites: %w", err)
 	}
 	return m, nil
@@ -76,7 +76,7 @@ func readRoots(s *Settings) ([]*x509.Certificate, error) {
 		return roots, nil
 	case s.CAPath != "":
 		var all []*x509.Certificate
-		files, err := FilesBelow(s.CAPath)
+		files, err := ListFiles(s.CAPath)
 		for i := 0; err == nil && i < len(files); i++ {
 			var roots []*x509.Certificate
 			roots, err = readCertificates(files[i])
@@ -94,7 +94,7 @@ func readRoots(s *Settings) ([]*x509.Certificate, error) {
 }
 
 // ListFiles lists the files under dir recursively, following symbolic links. It visits each directory once.
-func FilesBelow(dir string) ([]string, error) { return listFiles(dir, map[string]bool{}) }
+func ListFiles(dir string) ([]string, error) { return listFiles(dir, map[string]bool{}) }
 
 func listFiles(dir string, seen map[string]bool) ([]string, error) {
 	resolved, err := filepath.EvalSymlinks(dir)
@@ -184,7 +184,7 @@ func parseVersion(name string) (uint16, error) {
 }
 
 // ParseCipherSuites parses comma-separated names. It rejects insecure suites, and those of TLS 1.3, which are not configurable.
-func Suites(names string) ([]uint16, error) {
+func ParseCipherSuites(names string) ([]uint16, error) {
 	if strings.TrimSpace(names) == "" {
 		return nil, nil
 	}
@@ -216,7 +216,7 @@ func (c *Config) files() []string {
 		if s.CAPath == "" {
 			continue
 		}
-		files, _ := FilesBelow(s.CAPath) // readRoots reports the error
+		files, _ := ListFiles(s.CAPath) // readRoots reports the error
 		all = append(append(all, s.CAPath), files...)
 	}
 	return all

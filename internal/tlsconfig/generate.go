@@ -22,7 +22,7 @@ import (
 type Pair struct{ Cert, Key []byte }
 
 // CAOptions configures NewCA.
-type AuthorityOptions struct {
+type CAOptions struct {
 	CommonName string        // "" means "Consul Agent CA" and the serial number
 	Valid      time.Duration // validity period, from now
 	URI        *url.URL      // optional URI SAN
@@ -31,7 +31,7 @@ type AuthorityOptions struct {
 }
 
 // NewCA generates a self-signed CA certificate and its key.
-func NewAuthority(o AuthorityOptions) (Pair, error) {
+func NewCA(o CAOptions) (Pair, error) {
 	key, serial, err := newKeyAndSerial()
 	if err != nil {
 		return Pair{}, err

@@ -59,21 +59,21 @@ type Store struct {
 type state struct {
 	Config
 	byProtocol [numProtocols]loadedSettings
-	autoCert   *Granted
-	meshCA     Authority // set on servers that issue client agent certificates
+	autoCert   *AutoCert
+	meshCA     MeshCA // set on servers that issue client agent certificates
 }
 
 // A MeshCA is the service mesh CA, which signs certificates for client agents as well as for services.
-type Authority struct {
+type MeshCA struct {
 	Roots []*x509.Certificate
 	// IsAgent reports whether a certificate signed by this CA identifies an agent. All others are rejected.
 	IsAgent func(*x509.Certificate) bool
 }
 
 // AutoCert is a certificate that the servers issued to a client agent.
-type Granted struct {
-	Pair      *tls.Certificate
-	Authority // its agent certificates are trusted in addition to ca_file and ca_path
+type AutoCert struct {
+	Pair   *tls.Certificate
+	MeshCA // its agent certificates are trusted in addition to ca_file and ca_path
 }
 
 // Open loads the configured files. Errors name the configuration key.
@@ -124,10 +124,10 @@ func (s *Store) Refresh() (changed bool, err error) {
 }
 
 // SetAutoCert installs a certificate issued by the servers.
-func (s *Store) Grant(g *Granted) { s.update(func(next *state) { next.autoCert = g }) }
+func (s *Store) SetAutoCert(g *AutoCert) { s.update(func(next *state) { next.autoCert = g }) }
 
 // TrustMeshCA accepts the mesh CA's agent certificates on incoming connections. They never identify a server.
-func (s *Store) Trust(a Authority) { s.update(func(next *state) { next.meshCA = a }) }
+func (s *Store) TrustMeshCA(a MeshCA) { s.update(func(next *state) { next.meshCA = a }) }
 
 func (s *Store) update(modify func(next *state)) {
 	s.mu.Lock()
@@ -138,7 +138,7 @@ func (s *Store) update(modify func(next *state)) {
 }
 
 // AutoCert returns the last value passed to SetAutoCert, or nil.
-func (s *Store) Granted() *Granted { return s.current.Load().autoCert }
+func (s *Store) AutoCert() *AutoCert { return s.current.Load().autoCert }
 
 // A Leaf is a certificate that the agent presents.
 type Leaf struct {
@@ -178,13 +178,15 @@ func (s *Store) Expires() (time.Time, bool) {
 }
 
 // HasCertificate reports whether there is a certificate to present for the protocol.
-func (s *Store) Serves(p Protocol) bool { return s.current.Load().pair(p) != nil }
+func (s *Store) HasCertificate(p Protocol) bool { return s.current.Load().pair(p) != nil }
 
 // VerifiesIncoming reports whether incoming connections must use TLS with a client certificate.
-func (s *Store) Requires(p Protocol) bool { return s.current.Load().byProtocol[p].VerifyIncoming }
+func (s *Store) VerifiesIncoming(p Protocol) bool {
+	return s.current.Load().byProtocol[p].VerifyIncoming
+}
 
 // NeedsAutoCert reports whether this agent must obtain a certificate before it can connect to servers.
-func (s *Store) Waits() bool {
+func (s *Store) NeedsAutoCert() bool {
 	st := s.current.Load()
 	return st.Auto && st.pair(RPC) == nil
 }

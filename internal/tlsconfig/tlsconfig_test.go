@@ -26,7 +26,7 @@ func issue(ca Pair, kind, dc string) Pair {
 	return must(Issue(ca, l))
 }
 
-func newTestCA() Pair { return must(NewAuthority(AuthorityOptions{Valid: time.Hour})) }
+func newTestCA() Pair { return must(NewCA(CAOptions{Valid: time.Hour})) }
 
 // writeFiles writes the CA certificate and key pair to dir and returns Settings that name them.
 func writeFiles(t *testing.T, dir string, ca, pair Pair) Settings {
@@ -204,7 +204,7 @@ func TestSignedForClientsIsNoServer(t *testing.T) {
 	s := writeFiles(t, t.TempDir(), ca, issue(ca, "server", "dc1"))
 	s.VerifyIncoming, s.VerifyOutgoing, s.VerifyName = true, true, true
 	server := must(Open(testConfig(s)))
-	server.Trust(Authority{Roots: must(Parse(mesh.Cert)), IsAgent: func(*x509.Certificate) bool { return true }})
+	server.TrustMeshCA(MeshCA{Roots: must(Parse(mesh.Cert)), IsAgent: func(*x509.Certificate) bool { return true }})
 	forged := writeFiles(t, t.TempDir(), ca, issue(mesh, "server", "dc1"))
 	forged.VerifyOutgoing = true
 	state, a, b := handshake(server.Incoming(RPC), must(Open(testConfig(forged))).Outgoing(""))
@@ -219,15 +219,15 @@ func TestSignedForClientsIsNoServer(t *testing.T) {
 // Servers and auto-encrypt clients accept only agent certificates from the mesh CA, but any certificate from ca_file.
 func TestMeshCAIsTrustedOnlyForAgents(t *testing.T) {
 	fileCA, mesh := newTestCA(), newTestCA()
-	trusted := Authority{Roots: must(Parse(mesh.Cert)), IsAgent: func(c *x509.Certificate) bool { return c.Subject.CommonName == "client.dc1.consul" }}
+	trusted := MeshCA{Roots: must(Parse(mesh.Cert)), IsAgent: func(c *x509.Certificate) bool { return c.Subject.CommonName == "client.dc1.consul" }}
 	s := writeFiles(t, t.TempDir(), fileCA, issue(fileCA, "server", "dc1"))
 	s.VerifyIncoming = true
 	server, client := must(Open(testConfig(s))), must(Open(testConfig(s)))
-	server.Trust(trusted)
-	client.Grant(&Granted{Pair: server.current.Load().pair(RPC), Authority: trusted})
+	server.TrustMeshCA(trusted)
+	client.SetAutoCert(&AutoCert{Pair: server.current.Load().pair(RPC), MeshCA: trusted})
 	s.VerifyIncoming = false
 	lenient := must(Open(testConfig(s)))
-	lenient.Trust(trusted)
+	lenient.TrustMeshCA(trusted)
 	for name, c := range map[string]struct {
 		pair     Pair
 		connects bool

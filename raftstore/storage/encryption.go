@@ -23,7 +23,7 @@ import (
 
 // encryption is the state shared by the log and the snapshots.
 type encryption struct {
-	ring   *atrest.Ring
+	ring   *atrest.Keyring
 	dir    string
 	stable *boltdb.BoltStore
 
@@ -83,14 +83,14 @@ func (s *encryption) check(log raft.LogStore, snapshots raft.SnapshotStore) erro
 		return nil
 	}
 	keys := s.ring.Keys()
-	current, encrypts := keys.Writes()
+	current, encrypts := keys.PrimaryID()
 	stale := false
 	err := s.scanKeys(log, snapshots, func(entry uint64, item string, id atrest.ID, encrypted bool) error {
 		stale = stale || entry != 0 && (encrypted != encrypts || encrypted && id != current)
 		if !encrypted {
 			return nil
 		}
-		if err := keys.Has(id); err != nil && entry == 0 {
+		if err := keys.Require(id); err != nil && entry == 0 {
 			return fmt.Errorf("%s in %s cannot be read: %w", item, s.dir, err)
 		} else if err != nil {
 			return fmt.Errorf("entry %d of %s in %s cannot be read: %w", entry, item, s.dir, err)
@@ -194,17 +194,17 @@ func (l *encryptedLog) GetLog(index uint64, into *raft.Log) error {
 	if err := l.LogStore.GetLog(index, into); err != nil {
 		return err
 	}
-	if !atrest.Sealed(into.Data) {
+	if !atrest.IsEncrypted(into.Data) {
 		unmask(into)
 		return nil
 	}
-	text, err := l.ring.Keys().Open(into.Data, entryAAD(into))
+	text, err := l.ring.Keys().Decrypt(into.Data, entryAAD(into))
 	if err != nil {
 		return fmt.Errorf("entry %d of the log in %s cannot be read: %w", index, l.dir, err)
 	}
 	size, n := binary.Uvarint(text)
 	if n <= 0 || size > uint64(len(text)-n) || into.Index != index {
-		return fmt.Errorf("entry %d of the log in %s cannot be read: %w", index, l.dir, atrest.ErrDamaged)
+		return fmt.Errorf("entry %d of the log in %s cannot be read: %w", index, l.dir, atrest.ErrCorrupt)
 	}
 	into.Data, into.Extensions = text[n:n+int(size):n+int(size)], text[n+int(size):]
 	if len(into.Data) == 0 {
@@ -234,7 +234,7 @@ func (l *encryptedLog) StoreLogs(entries []*raft.Log) error {
 	if err := l.trackKey(keys); err != nil {
 		return err
 	}
-	if _, ok := keys.Writes(); !ok {
+	if _, ok := keys.PrimaryID(); !ok {
 		return l.LogStore.StoreLogs(mask(entries))
 	}
 	if err := l.mark(); err != nil {
@@ -247,7 +247,7 @@ func (l *encryptedLog) StoreLogs(entries []*raft.Log) error {
 		l.text = binary.AppendUvarint(l.text[:0], uint64(len(e.Data)))
 		l.text = append(append(l.text, e.Data...), e.Extensions...)
 		from := len(l.buffer)
-		l.buffer = keys.Seal(l.buffer, l.text, entryAAD(e))
+		l.buffer = keys.Encrypt(l.buffer, l.text, entryAAD(e))
 		copies[i] = *e
 		copies[i].Data, copies[i].Extensions = l.buffer[from:len(l.buffer):len(l.buffer)], nil
 		encrypted[i] = &copies[i]
@@ -309,7 +309,7 @@ func snapshotAAD(index, term uint64) []byte {
 // Create begins a snapshot.
 func (s encryptedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	keys := s.ring.Keys()
-	if _, ok := keys.Writes(); ok {
+	if _, ok := keys.PrimaryID(); ok {
 		if err := s.mark(); err != nil {
 			return nil, err
 		}

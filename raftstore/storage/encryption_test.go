@@ -18,7 +18,7 @@ import (
 )
 
 // newKeyring returns a keyring with one key.
-func newKeyring(t testing.TB) *atrest.Ring {
+func newKeyring(t testing.TB) *atrest.Keyring {
 	t.Helper()
 	key, path := make([]byte, atrest.KeySize), filepath.Join(t.TempDir(), "keys")
 	rand.Read(key)
@@ -29,8 +29,8 @@ func newKeyring(t testing.TB) *atrest.Ring {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ring := new(atrest.Ring)
-	ring.Use(keys)
+	ring := new(atrest.Keyring)
+	ring.SetKeys(keys)
 	return ring
 }
 
@@ -71,7 +71,7 @@ func TestCiphertextIsBoundToItsEntry(t *testing.T) {
 		if err := s.encrypted.LogStore.StoreLogs([]*raft.Log{&moved}); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Logs.GetLog(moved.Index, new(raft.Log)); !errors.Is(err, atrest.ErrDamaged) {
+		if err := s.Logs.GetLog(moved.Index, new(raft.Log)); !errors.Is(err, atrest.ErrCorrupt) {
 			t.Errorf("case %d: %v", i, err)
 		}
 	}
@@ -136,7 +136,7 @@ func TestTamperedSnapshotIsRejected(t *testing.T) {
 			_, err = io.ReadAll(r)
 			r.Close()
 		}
-		if !errors.Is(err, atrest.ErrDamaged) {
+		if !errors.Is(err, atrest.ErrCorrupt) {
 			t.Errorf("case %d: %v", i, err)
 		}
 	}

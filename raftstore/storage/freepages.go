@@ -19,7 +19,7 @@ var writeKeyID = []byte("WriteKeyID")
 // trackKey schedules a compaction if the write key differs from the recorded one.
 func (s *encryption) trackKey(keys *atrest.Keys) error {
 	var current []byte
-	if id, ok := keys.Writes(); ok {
+	if id, ok := keys.PrimaryID(); ok {
 		current = id[:]
 	}
 	s.keyMu.Lock()

@@ -89,7 +89,7 @@ func (s *Store) Reencrypt(ctx context.Context, takeSnapshot func() (index uint64
 		return errors.New("cannot re-encrypt: this server has no data directory")
 	}
 	current := ""
-	if id, ok := log.ring.Keys().Writes(); ok {
+	if id, ok := log.ring.Keys().PrimaryID(); ok {
 		current = id.String()
 		if err := log.mark(); err != nil {
 			return err
@@ -135,7 +135,7 @@ func (s *Store) Reencrypt(ctx context.Context, takeSnapshot func() (index uint64
 // unmark clears encryptedKey once all data is plaintext.
 func (s *Store) unmark() error {
 	log := s.encrypted
-	if _, ok := log.ring.Keys().Writes(); ok {
+	if _, ok := log.ring.Keys().PrimaryID(); ok {
 		return nil
 	}
 	log.mu.Lock()

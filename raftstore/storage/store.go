@@ -38,9 +38,9 @@ type Config struct {
 	SegmentSize     int    // of the WAL, in bytes; 0 means 64 MiB
 	NoFreelistSync  bool
 	DisableLogCache bool
-	AtRest          *atrest.Ring // may be nil
-	PreserveLog     bool         // skips backend conversion and a scheduled resync
-	Memory          *Memory      // used without Dir; nil creates an empty one
+	AtRest          *atrest.Keyring // may be nil
+	PreserveLog     bool            // skips backend conversion and a scheduled resync
+	Memory          *Memory         // used without Dir; nil creates an empty one
 	Log             *slog.Logger
 	RaftLog         hclog.Logger
 

@@ -49,7 +49,7 @@ func (t TLS) roots() (*x509.CertPool, error) {
 			return nil, nil
 		}
 		var err error
-		if files, err = tlsconfig.FilesBelow(t.CAPath); err != nil {
+		if files, err = tlsconfig.ListFiles(t.CAPath); err != nil {
 			return nil, fmt.Errorf("read CA certificates in %s: %w", t.CAPath, err)
 		}
 	}

@@ -21,7 +21,7 @@ func TestLoginByAWS(t *testing.T) {
 	h.rule("detailed", `entity_tags["service-name"] != "shop"`, "service", "other")
 
 	s := awsiam.Signer{Keys: awsiam.Keys{ID: "AKIAWEB", Secret: "s"}, STSEndpoint: a.URL, ServerID: "here", Details: true}
-	bearer, err := s.Proof(t.Context())
+	bearer, err := s.BearerToken(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -71,7 +71,7 @@ func newOIDC(m *AuthMethod, keys jwt.Keys) (auth.Verifier, error) {
 		return nil, errors.New(`'AllowedRedirectURIs' must be set for type "oidc"`)
 	}
 	for i, uri := range c.AllowedRedirectURIs {
-		if !jwt.IsAddress(uri) {
+		if !jwt.IsHTTPURL(uri) {
 			return nil, fmt.Errorf("AllowedRedirectURIs[%d] must be a URL that begins with https:// or http://", i)
 		}
 	}
@@ -138,8 +138,8 @@ func newStateCipher(loginKey []byte, secret string) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-func (s *loginState) visit(sealed string) jwt.Visit {
-	return jwt.Visit{RedirectURI: s.Redirect, State: sealed, Nonce: s.Nonce, Verifier: s.Verifier}
+func (s *loginState) visit(sealed string) jwt.AuthRequest {
+	return jwt.AuthRequest{RedirectURI: s.Redirect, State: sealed, Nonce: s.Nonce, Verifier: s.Verifier}
 }
 
 // begin returns the provider's authorization URL.
@@ -183,7 +183,7 @@ func (v *oidcVerifier) finish(ctx context.Context, q *OIDCCallback) (*auth.Ident
 	if client := sha256.Sum256([]byte(q.ClientNonce)); subtle.ConstantTimeCompare(client[:], state.Client) != 1 {
 		return nil, nil, errors.New("the ClientNonce does not match the one that started the login")
 	}
-	claims, err := v.provider.Redeem(ctx, state.visit(q.State), jwt.Return{Code: q.Code, Issuer: q.Iss})
+	claims, err := v.provider.Redeem(ctx, state.visit(q.State), jwt.Callback{Code: q.Code, Issuer: q.Iss})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -111,12 +111,12 @@ func TestProviderOverTLS(t *testing.T) {
 	}
 	// An HTTPS request is never downgraded to HTTP.
 	bare := fakeoidc.New(t)
-	h.Keys = jwt.Remembering()
+	h.Keys = jwt.SharedKeys()
 	p.Overrides = map[string]http.HandlerFunc{"/keys": http.RedirectHandler(bare.URL+"/keys", http.StatusFound).ServeHTTP}
 	if err := start(); err == nil || !strings.Contains(err.Error(), "refused redirect from https:// to http://") {
 		t.Errorf("JWKS redirect to HTTP: %v", err)
 	}
-	h.Keys = jwt.Remembering()
+	h.Keys = jwt.SharedKeys()
 	p.Overrides = map[string]http.HandlerFunc{"/.well-known/openid-configuration": page("application/json", `{"issuer": "`+p.URL+`", "jwks_uri": "`+p.URL+
 		`/keys", "authorization_endpoint": "`+p.URL+`/authorize", "token_endpoint": "`+bare.URL+`/token"}`)}
 	p.Overrides["/keys"] = page("application/json", `{"keys": []}`)

@@ -40,7 +40,7 @@ func newChecker(t testing.TB, c Config) *Checker {
 
 func mustToken(t testing.TB, s Signer) string {
 	t.Helper()
-	text, err := s.Proof(t.Context())
+	text, err := s.BearerToken(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -356,7 +356,7 @@ func TestInvalidConfig(t *testing.T) {
 
 func FuzzBearerToken(f *testing.F) {
 	s := Signer{Keys: web, ServerID: "here"}
-	good, err := s.Proof(f.Context())
+	good, err := s.BearerToken(f.Context())
 	if err != nil {
 		f.Fatal(err)
 	}

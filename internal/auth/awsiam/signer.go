@@ -26,7 +26,7 @@ type Signer struct {
 
 // BearerToken returns a signed login token. With Details, it first asks STS for the caller's identity, and blocks until STS
 // responds or ctx ends.
-func (s *Signer) Proof(ctx context.Context) (string, error) {
+func (s *Signer) BearerToken(ctx context.Context) (string, error) {
 	host, region := "sts.amazonaws.com", "us-east-1"
 	if s.Region != "" {
 		host, region = "sts."+s.Region+".amazonaws.com"+domainSuffix(s.Region), s.Region

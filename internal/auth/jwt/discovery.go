@@ -76,11 +76,11 @@ type discoveryDocument struct {
 
 // supportsBrowserLogin reports whether d has valid authorization and token endpoints. d may be nil.
 func (d *discoveryDocument) supportsBrowserLogin() bool {
-	return d != nil && IsAddress(d.Authorization) && IsAddress(d.Token)
+	return d != nil && IsHTTPURL(d.Authorization) && IsHTTPURL(d.Token)
 }
 
 // IsHTTPURL reports whether text is an HTTP or HTTPS URL with a host.
-func IsAddress(text string) bool {
+func IsHTTPURL(text string) bool {
 	u, err := url.Parse(text)
 	return err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
 }

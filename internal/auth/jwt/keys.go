@@ -30,7 +30,7 @@ func (k Keys) logger() *slog.Logger {
 }
 
 // SharedKeys returns Keys whose Checkers share one JWKS cache.
-func Remembering() Keys { return Keys{cache: &keyCache{sources: map[keySource]*remote{}}} }
+func SharedKeys() Keys { return Keys{cache: &keyCache{sources: map[keySource]*remote{}}} }
 
 type keyCache struct {
 	mu      sync.Mutex // guards sources
@@ -71,7 +71,7 @@ func newKeySource(c *Config) (keySource, error) {
 	if c.OIDCDiscoveryURL != "" {
 		source, address, name, caName = keySource{"", c.OIDCDiscoveryURL, c.OIDCDiscoveryCACert}, c.OIDCDiscoveryURL, "OIDCDiscoveryURL", "OIDCDiscoveryCACert"
 	}
-	if !IsAddress(address) {
+	if !IsHTTPURL(address) {
 		return source, configErrorf(name, "%s must be a URL that begins with https:// or http://", name)
 	}
 	if _, err := NewClient(source.ca); err != nil {

@@ -31,11 +31,11 @@ type Provider struct {
 
 // An AuthRequest holds the parameters of one login. The provider echoes Nonce in the ID token. Verifier is the PKCE secret, which
 // only the provider sees. It proves that the party that redeems the code also started the login.
-type Visit struct{ RedirectURI, State, Nonce, Verifier string }
+type AuthRequest struct{ RedirectURI, State, Nonce, Verifier string }
 
 // A Callback holds the parameters with which the provider redirects the browser back. Issuer is the iss parameter of RFC 9207: ""
 // if the provider sent none, and nil if the client that received the redirect does not forward it.
-type Return struct {
+type Callback struct {
 	Code   string
 	Issuer *string
 }
@@ -58,7 +58,7 @@ func NewProvider(c Config, p ProviderConfig, keys Keys) (*Provider, error) {
 }
 
 // AuthURL returns the URL at which the user logs in. It may block on OIDC discovery.
-func (p *Provider) AuthURL(ctx context.Context, login Visit) (string, error) {
+func (p *Provider) AuthURL(ctx context.Context, login AuthRequest) (string, error) {
 	doc, err := p.checker.remote.loginDiscovery(ctx)
 	if err != nil {
 		return "", err
@@ -70,7 +70,7 @@ func (p *Provider) AuthURL(ctx context.Context, login Visit) (string, error) {
 	return p.oauthConfig(doc, login).AuthCodeURL(login.State, options...), nil
 }
 
-func (p *Provider) oauthConfig(doc *discoveryDocument, login Visit) *oauth2.Config {
+func (p *Provider) oauthConfig(doc *discoveryDocument, login AuthRequest) *oauth2.Config {
 	scopes := []string{"openid"}
 	for _, s := range p.config.Scopes {
 		if !slices.Contains(scopes, s) {
@@ -89,7 +89,7 @@ func (p *Provider) oauthConfig(doc *discoveryDocument, login Visit) *oauth2.Conf
 
 // Redeem exchanges an authorization code for an ID token, validates the token and returns the mapped claims. It blocks on requests
 // to the provider.
-func (p *Provider) Redeem(ctx context.Context, login Visit, callback Return) (*Claims, error) {
+func (p *Provider) Redeem(ctx context.Context, login AuthRequest, callback Callback) (*Claims, error) {
 	doc, err := p.checker.remote.loginDiscovery(ctx)
 	if err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func (d *discoveryDocument) checkCallbackIssuer(issuer *string) error {
 
 // checkIDToken verifies that the claims form an ID token for this client and this login: OpenID Connect Core 1.0, sections 2 and
 // 3.1.3.7.
-func (p *Provider) checkIDToken(claims map[string]any, login Visit) error {
+func (p *Provider) checkIDToken(claims map[string]any, login AuthRequest) error {
 	for _, name := range []string{"exp", "iat"} {
 		if at, err := claimTime(claims[name]); err != nil || at.IsZero() {
 			return fmt.Errorf("the ID token has no claim %q", name)

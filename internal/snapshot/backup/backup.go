@@ -39,7 +39,7 @@ var lastTable = state.NewTable("backup", func(*Last) string { return state.Key("
 func Tables() []state.AnyTable { return []state.AnyTable{lastTable} }
 
 // Status returns the cluster's backup status. Its Name is "" if there is no verified snapshot.
-func Known(tx *state.Tx) Last {
+func Status(tx *state.Tx) Last {
 	if l := lastTable.Get(tx, state.Key("last")); l != nil {
 		return *l
 	}
@@ -48,7 +48,7 @@ func Known(tx *state.Tx) Last {
 
 // Newest returns the most recent verified snapshot, or nil.
 func Newest(tx *state.Tx) *Last {
-	if l := Known(tx); l.Name != "" {
+	if l := Status(tx); l.Name != "" {
 		return &l
 	}
 	return nil
@@ -63,7 +63,7 @@ type Note struct {
 
 // Apply updates the status and returns no result. It ignores a snapshot that is not newer than the recorded one.
 func (n *Note) Apply(tx *state.Tx) (any, error) {
-	status := Known(tx)
+	status := Status(tx)
 	failures := status.Failures
 	if n.Last.Name != "" && n.Last.Time > status.Time {
 		status = n.Last
@@ -185,7 +185,7 @@ func (j *Job) Run(ctx context.Context) (*Last, error) {
 }
 
 // CheckExists returns an error unless the snapshot is listed at the current destination.
-func (j *Job) Has(ctx context.Context, l *Last) error {
+func (j *Job) CheckExists(ctx context.Context, l *Last) error {
 	names, err := j.Store.List(ctx, l.Name)
 	if err == nil && !slices.Contains(names, l.Name) {
 		err = fmt.Errorf("%s not found", l.Name)

@@ -239,7 +239,7 @@ func TestNoteCountsFailures(t *testing.T) {
 			t.Fatal(err)
 		}
 		tx := log.DB().Read()
-		if got := backup.Known(tx); got.Name != c.name || got.Failures != c.failures || got.Error != c.note.Error || got.Place != c.note.Last.Place && c.note.Last.Name != "" {
+		if got := backup.Status(tx); got.Name != c.name || got.Failures != c.failures || got.Error != c.note.Error || got.Place != c.note.Last.Place && c.note.Last.Name != "" {
 			t.Errorf("after note %d: %+v", i, got)
 		}
 		if (backup.Newest(tx) == nil) != (c.name == "") {
@@ -255,13 +255,13 @@ func TestCheckExists(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := job.Has(t.Context(), last); err != nil {
+		if err := job.CheckExists(t.Context(), last); err != nil {
 			t.Error(err)
 		}
 		if err := store.Remove(t.Context(), last.Name); err != nil {
 			t.Fatal(err)
 		}
-		if job.Has(t.Context(), last) == nil {
+		if job.CheckExists(t.Context(), last) == nil {
 			t.Error("a removed snapshot is reported to exist")
 		}
 	})

@@ -107,7 +107,7 @@ type Reader struct {
 }
 
 // HasHeader reports whether head is the start of a Consul state stream. Pass the first 16 bytes, or all if there are fewer.
-func Begins(head []byte) bool { return bytes.HasPrefix(head, []byte("\x81\xa9LastIndex")) }
+func HasHeader(head []byte) bool { return bytes.HasPrefix(head, []byte("\x81\xa9LastIndex")) }
 
 // NewReader reads the header and returns a Reader positioned at the first row.
 func NewReader(src io.Reader) (*Reader, error) {

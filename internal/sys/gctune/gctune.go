@@ -14,8 +14,8 @@ import (
 // memory of a large one. So the share falls as the heap grows: the headroom is the largest that any tier allows. Halving a
 // share doubles the collector's CPU time. Setting GOGC turns this tuning off.
 const (
-	ServerRoom = 24 << 20 // minimum headroom of a server, in bytes
-	ClientRoom = 10 << 20 // minimum headroom of a client agent, which runs on every host
+	ServerHeadroom = 24 << 20 // minimum headroom of a server, in bytes
+	ClientHeadroom = 10 << 20 // minimum headroom of a client agent, which runs on every host
 
 	smallPercent, smallHeadroom   = 150, 56 << 20 // percent of the live heap, up to this many bytes
 	mediumPercent, mediumHeadroom = 50, 112 << 20
@@ -28,7 +28,7 @@ var global tuner
 
 // Enable tunes the garbage collector now and after each collection, leaving at least minHeadroom bytes for the heap to grow. It
 // does nothing if GOGC is set.
-func Pace(minHeadroom uint64) {
+func Enable(minHeadroom uint64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -45,7 +45,7 @@ func Pace(minHeadroom uint64) {
 // ConserveMemory keeps the heap close to its live size until done is called, at the cost of CPU. Call it before making a second
 // copy of something large. Both collect garbage, and done also returns free memory to the OS. Otherwise the discarded copy would
 // stay resident and count towards the next heap goal.
-func Spare() (done func()) {
+func ConserveMemory() (done func()) {
 	global.Lock()
 	global.conserving++
 	global.Unlock()

@@ -11,14 +11,14 @@ func TestPercentFor(t *testing.T) {
 		want, wantConserving int
 	}{{0, 600, 600}, {1 << 20, 600, 600}, {6 << 20, 400, 400}, {24 << 20, 150, 100}, {56 << 20, 100, 42},
 		{200 << 20, 50, 12}, {280 << 20, 40, 11}, {1000 << 20, 25, 12}} {
-		if got := percentFor(c.live, ServerRoom, false); got != c.want {
+		if got := percentFor(c.live, ServerHeadroom, false); got != c.want {
 			t.Errorf("%d bytes: %d%%, want %d%%", c.live, got, c.want)
 		}
-		if got := percentFor(c.live, ServerRoom, true); got != c.wantConserving {
+		if got := percentFor(c.live, ServerHeadroom, true); got != c.wantConserving {
 			t.Errorf("%d bytes, conserving memory: %d%%, want %d%%", c.live, got, c.wantConserving)
 		}
 	}
-	if got := percentFor(6<<20, ClientRoom, false); got != 166 {
+	if got := percentFor(6<<20, ClientHeadroom, false); got != 166 {
 		t.Errorf("on a client agent: %d%%", got)
 	}
 }
@@ -26,7 +26,7 @@ func TestPercentFor(t *testing.T) {
 func TestConserveMemoryReleasesTheDiscardedCopy(t *testing.T) {
 	const size = 64 << 20
 	discarded := make([]byte, size)
-	done := Spare()
+	done := ConserveMemory()
 	runtime.KeepAlive(discarded)
 	done()
 	var m runtime.MemStats
@@ -37,7 +37,7 @@ func TestConserveMemoryReleasesTheDiscardedCopy(t *testing.T) {
 }
 
 func TestConserveMemoryCountsCallers(t *testing.T) {
-	first, second := Spare(), Spare()
+	first, second := ConserveMemory(), ConserveMemory()
 	first()
 	first() // counts once
 	if global.conserving != 1 {

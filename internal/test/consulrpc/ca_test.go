@@ -98,7 +98,7 @@ func TestCAPrivateKeyIsNeverReturned(t *testing.T) {
 }
 
 func newTestCA(t *testing.T, id *url.URL) tlsconfig.Pair {
-	root, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{URI: id, Valid: 10000 * time.Hour})
+	root, err := tlsconfig.NewCA(tlsconfig.CAOptions{URI: id, Valid: 10000 * time.Hour})
 	must(t, err)
 	return root
 }

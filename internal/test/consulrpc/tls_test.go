@@ -25,7 +25,7 @@ type transportCA struct {
 }
 
 func newTransportCA(t *testing.T) transportCA {
-	root, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour})
+	root, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour})
 	must(t, err)
 	return transportCA{t, root}
 }

@@ -133,7 +133,7 @@ func (a *agent) usage() (u resourceUsage) {
 func tlsConfigs(t *testing.T) (server, client map[string]any) {
 	t.Helper()
 	dir := t.TempDir()
-	ca, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour})
+	ca, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func newCertIssuer(c *Cluster) *certIssuer {
 
 // newCA replaces the CA that signs later certificates.
 func (o *certIssuer) newCA() {
-	ca, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: 1000 * time.Hour})
+	ca, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: 1000 * time.Hour})
 	if err != nil {
 		o.Fatal(err)
 	}

@@ -20,7 +20,7 @@ type authority struct {
 }
 
 func newAuthority(t *testing.T) authority {
-	pair, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: 24 * time.Hour})
+	pair, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: 24 * time.Hour})
 	check(t, err)
 	return authority{t, pair}
 }

@@ -22,7 +22,7 @@ func TestPeeringNeedsEveryServer(t *testing.T) {
 	old.start(first.binary())
 	leader.waitFor("/v1/operator/raft/configuration", `"old"`)
 
-	authority, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour})
+	authority, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -69,7 +69,7 @@ func (a *awsLogin) login(ctx context.Context, f *loginFlags, cn *cli.Connection)
 			return cli.Failf("Error finding AWS credentials: %w", err)
 		}
 	}
-	bearer, err := signer.Proof(ctx)
+	bearer, err := signer.BearerToken(ctx)
 	if err != nil {
 		return cli.Failf("Error signing the AWS login request: %w", err)
 	}

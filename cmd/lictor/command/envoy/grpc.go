@@ -83,7 +83,7 @@ func readCertificates(file, directory string) (string, error) {
 	files := []string{file}
 	if file == "" {
 		var err error
-		if files, err = tlsconfig.FilesBelow(directory); err != nil {
+		if files, err = tlsconfig.ListFiles(directory); err != nil {
 			return "", fmt.Errorf("read CA certificates: %w", err)
 		}
 	}

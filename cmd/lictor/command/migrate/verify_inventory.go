@@ -116,7 +116,7 @@ func readInventory(archive io.Reader) (*inventory, error) {
 	inv := newInventory()
 	_, err := snapshot.Read(archive, func(content io.Reader) error {
 		in := bufio.NewReader(content)
-		if head, _ := in.Peek(16); consulsnap.Begins(head) {
+		if head, _ := in.Peek(16); consulsnap.HasHeader(head) {
 			return inv.importConsul(in)
 		}
 		return inv.readState(in)

@@ -56,13 +56,13 @@ func NewRaftRecover(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if _, err := os.Stat(filepath.Join(*dir, "raft", "peers.json")); err != nil && len(servers) == 0 {
 			return cli.Failf("Error recovering: list the servers of the recovered cluster with -server, or in raft/peers.json in the data directory")
 		}
-		ring := new(atrest.Ring)
+		ring := new(atrest.Keyring)
 		if *keyFile != "" {
 			keys, err := atrest.Load(*keyFile, false)
 			if err != nil {
 				return cli.Failf("Error recovering: -key-file: %w", err)
 			}
-			ring.Use(keys)
+			ring.SetKeys(keys)
 		}
 		log := slog.New(slog.DiscardHandler)
 		plan, err := raftstore.PlanRecovery(raftstore.Config{Schema: schema.New(nil), ID: id, Dir: filepath.Join(*dir, "raft"),

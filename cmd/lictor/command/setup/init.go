@@ -236,7 +236,7 @@ type clusterFiles struct {
 
 // generateSecrets generates the CA and gossip key, which secondary datacenters share.
 func (w *clusterFiles) generateSecrets() error {
-	ca, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: 3650 * day})
+	ca, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: 3650 * day})
 	if err != nil {
 		return cli.Failf("%w", err)
 	}

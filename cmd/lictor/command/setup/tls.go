@@ -108,14 +108,14 @@ func NewTLSCACreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := checkNamePart("-domain", o.domain); err != nil {
 			return err
 		}
-		options := tlsconfig.AuthorityOptions{CommonName: o.name, Valid: valid}
+		options := tlsconfig.CAOptions{CommonName: o.name, Valid: valid}
 		if o.constrain {
 			options.Names = append(o.names, o.domain, "localhost")
 		}
 		if o.cluster != "" {
 			options.URI = &url.URL{Scheme: "spiffe", Host: strings.ToLower(o.cluster) + "." + o.domain}
 		}
-		ca, err := tlsconfig.NewAuthority(options)
+		ca, err := tlsconfig.NewCA(options)
 		if err != nil {
 			return cli.Failf("%w", err)
 		}

@@ -21,7 +21,7 @@ func verifyFormat(archive io.Reader, format string) (snapshot.Meta, error) {
 		head, err = io.ReadAll(io.LimitReader(state, 16))
 		return err
 	})
-	if err == nil && format == "consul" && !consulsnap.Begins(head) {
+	if err == nil && format == "consul" && !consulsnap.HasHeader(head) {
 		err = errors.New("the agent ignored -format=consul and sent a Lictor snapshot, which would crash Consul: " +
 			"set -http-addr to an up-to-date Lictor agent")
 	}

@@ -57,7 +57,7 @@ func readRecords(from io.Reader, visit func(record) error) error {
 	if _, sealed := atrest.StreamKey(head); sealed {
 		return errors.New("the snapshot is encrypted at rest: use lictor snapshot save to get a readable copy")
 	}
-	if consulsnap.Begins(head) {
+	if consulsnap.HasHeader(head) {
 		return readConsulRecords(buffered, visit)
 	}
 	return snapshot.ReadRows(buffered, func(table string, raw []byte) error {
