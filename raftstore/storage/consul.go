@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft-wal/metadb"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // WrittenByConsul reports whether a Raft directory belongs to a Consul server. It changes nothing, and fails if another
@@ -33,7 +34,7 @@ func stableKeys(path, bucket string) (keys []string, err error) {
 	existing := func(name string, _ int, _ fs.FileMode) (*os.File, error) { return os.Open(name) } // ReadOnly alone creates the file
 	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout, OpenFile: existing})
 	switch {
-	case errors.Is(err, bbolt.ErrTimeout):
+	case errors.Is(err, bolterrors.ErrTimeout):
 		return nil, fmt.Errorf("%s is locked by another process", path)
 	case errors.Is(err, fs.ErrPermission):
 		return nil, err
