@@ -44,7 +44,7 @@ proxy-bench: build ## compare the built-in proxy with HAProxy over mutual TLS: 4
 test: ## run the quick tests
 	$(GO) test -tags $(TAGS) -timeout 20m ./...
 # These tests change a follower's address, which triggers a data race inside hashicorp/raft (docs/internals/raft.md). `make test` runs them.
-RAFT_ADDRESS_TESTS := ServersComeBackElsewhere|AllAddressesChange|MovedServerCompletesQuorum|CloneGivesNoSecondLeader|CloneReplacesOriginal|WholeClusterIsCopiedToNewHosts
+RAFT_ADDRESS_TESTS := ServersRestartAtNewAddresses|AllAddressesChange|MovedServerCompletesQuorum|CloneGivesNoSecondLeader|CloneReplacesOriginal|WholeClusterIsCopiedToNewHosts
 race: ## run the quick tests under the race detector; needs a C compiler
 	GO='$(GO)' .ci/race -tags $(TAGS) -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$'
 check: ## gofmt, vet, staticcheck, errorlint
