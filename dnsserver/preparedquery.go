@@ -37,7 +37,7 @@ func (t *resolution) addQueryResult(result *QueryResult) {
 	if d, err := time.ParseDuration(result.TTL); err == nil {
 		ttl = seconds(d)
 	}
-	l := t.newInstanceList(ttl)
+	l := instanceList{resolution: t, ttl: ttl, seen: map[string]bool{}}
 	for i := range result.Instances {
 		l.add(&result.Instances[i])
 	}
