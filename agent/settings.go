@@ -18,7 +18,12 @@ import (
 // dnsSettings extracts the DNS server's settings.
 func dnsSettings(trail *auditTrail, c *config.Config) dnsserver.Settings {
 	d := &c.DNS.Config
+	var locality catalog.Locality
+	if d.PreferLocality && c.Node.Locality != nil {
+		locality = *c.Node.Locality
+	}
 	return dnsserver.Settings{
+		UseWeights: d.UseWeights, Locality: locality, LocalityMinInstances: d.LocalityMinInstances,
 		AllowStale: d.AllowStale, MaxStale: d.MaxStale, NodeTTL: d.NodeTTL, ServiceTTL: d.ServiceTTL, OnlyPassing: d.OnlyPassing,
 		ARecordLimit: d.ARecordLimit, UDPAnswerLimit: d.UDPAnswerLimit, EnableTruncate: d.EnableTruncate,
 		DisableCompression: d.DisableCompression, NodeMetaTXT: d.NodeMetaTXT, TranslateWANAddrs: c.Network.TranslateWAN,

@@ -31,6 +31,19 @@ func BenchmarkCached(b *testing.B) {
 	}
 }
 
+func BenchmarkCachedWithWeights(b *testing.B) {
+	s, packet := benchPacket(b, "A")
+	settings := Defaults()
+	settings.UseWeights = true
+	s.Reload(settings)
+	out := make([]byte, 0, 4096)
+	for b.Loop() {
+		if _, ok := s.respondCached(packet, false, out[:0]); !ok {
+			s.respond(context.Background(), packet, false)
+		}
+	}
+}
+
 func BenchmarkResolved(b *testing.B) {
 	for _, qtype := range []string{"A", "SRV"} {
 		b.Run(qtype, func(b *testing.B) {

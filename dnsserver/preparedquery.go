@@ -37,7 +37,7 @@ func (t *resolution) addQueryResult(result *QueryResult) {
 	if d, err := time.ParseDuration(result.TTL); err == nil {
 		ttl = seconds(d)
 	}
-	l := instanceList{resolution: t, ttl: ttl, seen: map[string]bool{}}
+	l := t.newInstanceList(ttl)
 	for i := range result.Instances {
 		l.add(&result.Instances[i])
 	}

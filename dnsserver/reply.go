@@ -23,15 +23,18 @@ type reply struct {
 	rcode      int
 	external   bool // the server is not authoritative for the name
 	groups     []recordGroup
-	cnames     int  // number of leading groups that form a CNAME chain; they are never shuffled
-	keepOrder  bool // do not shuffle the groups
-	verbatim   bool // neither shuffle the groups nor apply record limits
+	cnames     int     // number of leading groups that form a CNAME chain; they are never shuffled
+	keepOrder  bool    // do not shuffle the groups
+	verbatim   bool    // neither shuffle the groups nor apply record limits
+	first      lottery // picks the first group by weight; if set, each group is one A or AAAA record
 	ns         []dns.RR
 	extra      []dns.RR // additional records, sent if they fit
 	sources    []Freshness
 	authorizer acl.Authorizer // permissions of the token; nil if unknown
 	noCache    bool           // must not be cached
 	scoped     bool           // depends on the EDNS client subnet
+
+	localityFallback bool // the agent's zone, or its region if it has no zone, had too few instances
 }
 
 // fresh reports whether all lookup results behind the reply are still current.
@@ -140,6 +143,11 @@ func (r *reply) selectGroups(q *query, s *Settings) ([]recordGroup, bool) {
 	groups := slices.Clone(r.groups)
 	if !r.keepOrder {
 		rest := groups[r.cnames:]
+		if r.first != nil {
+			winner := r.first.draw()
+			groups[0], groups[winner] = groups[winner], groups[0]
+			rest = groups[1:]
+		}
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	}
 	if n := s.ARecordLimit; n > 0 && len(groups)-r.cnames > n && returnsAddresses(q.qtype) {

@@ -39,16 +39,18 @@ type Config struct {
 
 // Metrics holds the server's metrics. Nil fields are ignored.
 type Metrics struct {
-	DomainQuery *telemetry.Sample  // dns.domain_query: response time of forward lookups
-	PTRQuery    *telemetry.Sample  // dns.ptr_query: response time of reverse lookups
-	StaleQuery  *telemetry.Counter // dns.stale_queries: lookups served with a LastContact above staleAfter
-	Query       *telemetry.Sample  // dns.query: response time of any query
+	DomainQuery      *telemetry.Sample  // dns.domain_query: response time of forward lookups
+	PTRQuery         *telemetry.Sample  // dns.ptr_query: response time of reverse lookups
+	StaleQuery       *telemetry.Counter // dns.stale_queries: lookups served with a LastContact above staleAfter
+	Query            *telemetry.Sample  // dns.query: response time of any query
+	LocalityFallback *telemetry.Counter // dns.locality_fallbacks: responses not limited to the agent's own locality
 }
 
 // NewMetrics returns the DNS metrics of r, which may be nil.
 func NewMetrics(r *telemetry.Registry, nodeName string) Metrics {
 	node := telemetry.Label{Name: "node", Value: nodeName}
-	return Metrics{r.Sample("dns.domain_query", node), r.Sample("dns.ptr_query", node), r.Counter("dns.stale_queries"), r.Sample("dns.query", node)}
+	return Metrics{r.Sample("dns.domain_query", node), r.Sample("dns.ptr_query", node), r.Counter("dns.stale_queries"), r.Sample("dns.query", node),
+		r.Counter("dns.locality_fallbacks")}
 }
 
 // A Server serves DNS over UDP and TCP between Start and Stop.
@@ -181,7 +183,10 @@ func (s *Server) respondCached(packet []byte, tcp bool, out []byte) ([]byte, boo
 	offset := len(out)
 	out = append(out, p.next()...)
 	w.patch(out[offset:])
-	s.recordLatency(p.query.qtype, start)
+	if p.reply.first != nil {
+		p.reply.drawFirst(out[offset:], w.end)
+	}
+	s.recordMetrics(p.reply, p.query.qtype, start)
 	return out, true
 }
 
@@ -215,7 +220,7 @@ func (s *Server) respond(ctx context.Context, packet []byte, tcp bool) []byte {
 	if w.plain && out != nil && r.cacheable() && settings.cacheEnabled() {
 		s.cacheResponse(&w, tcp, &cacheEntry{reply: r, query: *q, settings: settings, token: token}, out)
 	}
-	s.recordLatency(q.qtype, start)
+	s.recordMetrics(r, q.qtype, start)
 	return out
 }
 
@@ -271,7 +276,10 @@ func readQuery(m *dns.Msg, tcp bool, settings *Settings) *query {
 	return q
 }
 
-func (s *Server) recordLatency(qtype uint16, start time.Time) {
+func (s *Server) recordMetrics(r *reply, qtype uint16, start time.Time) {
+	if r.localityFallback {
+		s.Metrics.LocalityFallback.Inc()
+	}
 	s.Metrics.Query.Since(start)
 	if qtype == dns.TypePTR {
 		s.Metrics.PTRQuery.Since(start)

@@ -16,17 +16,19 @@ func (t *resolution) resolveService(q ServiceRequest) {
 	if !ok {
 		return
 	}
-	healthy := 0
-	list := instanceList{resolution: t, ttl: t.settings.serviceTTL(q.Name), seen: map[string]bool{}}
+	healthy := make([]*Instance, 0, len(instances))
 	for i := range instances {
 		if t.healthy(&instances[i]) && t.hasPort(&instances[i]) {
-			healthy++
-			list.add(&instances[i])
+			healthy = append(healthy, &instances[i])
 		}
 	}
-	if healthy == 0 {
+	if len(healthy) == 0 {
 		t.nameError()
 		return
+	}
+	list := t.newInstanceList(t.settings.serviceTTL(q.Name))
+	for _, i := range t.preferLocality(healthy) {
+		list.add(i)
 	}
 	list.finish()
 }
@@ -47,8 +49,22 @@ type instanceList struct {
 	*resolution
 	ttl    uint32
 	groups []recordGroup
-	seen   map[string]bool
-	hosts  []string // instance addresses that are host names
+	seen   map[string]int // positions in groups, by address or SRV record
+	hosts  []string       // instance addresses that are host names
+
+	groupWeights, hostWeights []uint64 // by position in groups and hosts; unused for SRV queries
+}
+
+func (t *resolution) newInstanceList(ttl uint32) *instanceList {
+	return &instanceList{resolution: t, ttl: ttl, seen: map[string]int{}}
+}
+
+// lottery returns the lottery for the first answer, or nil if weights do not decide it.
+func (l *instanceList) lottery(weights []uint64) lottery {
+	if !l.settings.UseWeights || l.reply.keepOrder || l.qtype != dns.TypeA && l.qtype != dns.TypeAAAA {
+		return nil
+	}
+	return newLottery(weights)
 }
 
 // finish fills the reply. If all instances have host names it picks one, because a name can have only one CNAME record.
@@ -56,9 +72,11 @@ func (l *instanceList) finish() {
 	switch hosts := l.hosts; {
 	case len(l.groups) > 0:
 		l.addTargetAddresses()
-		l.reply.groups = l.groups
+		l.reply.groups, l.reply.first = l.groups, l.lottery(l.groupWeights)
 	case len(hosts) > 0:
-		if !l.reply.keepOrder {
+		if weighted := l.lottery(l.hostWeights); weighted != nil {
+			hosts = hosts[weighted.draw():]
+		} else if !l.reply.keepOrder {
 			hosts = hosts[rand.IntN(len(hosts)):]
 		}
 		l.addAlias(hosts[0], l.ttl)
@@ -75,13 +93,18 @@ func (l *instanceList) add(i *Instance) {
 	}
 	e := l.instanceEndpoint(i)
 	if e.host != "" {
-		l.hosts = append(l.hosts, e.host)
+		l.hosts, l.hostWeights = append(l.hosts, e.host), append(l.hostWeights, uint64(weight(i)))
 		return
 	}
-	if !e.ip.IsValid() || !matchesType(l.qtype, e.ip) || l.seen[e.ip.String()] {
+	if !e.ip.IsValid() || !matchesType(l.qtype, e.ip) {
 		return
 	}
-	l.seen[e.ip.String()] = true
+	address := e.ip.String()
+	if position, ok := l.seen[address]; ok {
+		l.groupWeights[position] += uint64(weight(i))
+		return
+	}
+	l.seen[address], l.groupWeights = len(l.groups), append(l.groupWeights, uint64(weight(i)))
 	l.groups = append(l.groups, recordGroup{answer: []dns.RR{addressRecord(l.owner, e.ip, l.ttl)}})
 }
 
@@ -104,10 +127,12 @@ func (l *instanceList) addTarget(i *Instance) {
 		target = node
 	}
 	srv := &dns.SRV{Hdr: header(l.owner, dns.TypeSRV, l.ttl), Priority: 1, Weight: weight(i), Port: uint16(e.port), Target: target}
-	if _, ok := dns.IsDomainName(target); !ok || l.seen[srv.String()] {
+	text := srv.String()
+	_, duplicate := l.seen[text]
+	if _, ok := dns.IsDomainName(target); !ok || duplicate {
 		return
 	}
-	l.seen[srv.String()] = true
+	l.seen[text] = len(l.groups)
 	g := recordGroup{answer: []dns.RR{srv}}
 	if e.host == "" {
 		g.extra = append(g.extra, addressRecord(target, e.ip, l.ttl))
@@ -120,7 +145,7 @@ func (l *instanceList) addTarget(i *Instance) {
 	l.groups = append(l.groups, g)
 }
 
-// weight returns an instance's SRV weight for its current health status.
+// weight returns an instance's weight for its current health status.
 func weight(i *Instance) uint16 {
 	w := i.Service.Weights
 	if w == nil {

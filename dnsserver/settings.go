@@ -3,6 +3,8 @@ package dnsserver
 import (
 	"strings"
 	"time"
+
+	"lictor/catalog"
 )
 
 // Settings are the reloadable options. Start from Defaults. Consul's use_cache and cache_max_age have no equivalent, because
@@ -14,6 +16,10 @@ type Settings struct {
 	NodeTTL     time.Duration
 	ServiceTTL  map[string]time.Duration // by name, "prefix*" or "*"
 	OnlyPassing bool                     // also omit instances with warning status
+
+	UseWeights           bool             // pick the first A or AAAA record by the instances' weights
+	Locality             catalog.Locality // prefer instances in this zone and region; the zero value prefers none
+	LocalityMinInstances int              // instances that a zone or region needs to be preferred
 
 	ARecordLimit       int  // maximum addresses per response; 0 is unlimited
 	UDPAnswerLimit     int  // maximum answers in a 512-byte response, capped at 8; 0 is unlimited

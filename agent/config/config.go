@@ -96,7 +96,7 @@ func (c *Config) check(r *report) {
 	c.Raft.check(r)
 	c.Autopilot.check(r)
 	c.Checks.check(r)
-	c.DNS.check(r)
+	c.DNS.check(r, &c.Node)
 	c.HTTP.check(r)
 	c.UI.check(r)
 	c.Queries.check(r)

@@ -18,22 +18,25 @@ type DNS struct {
 
 // DNSConfig configures DNS responses.
 type DNSConfig struct {
-	AllowStale         bool                     `config:"allow_stale" debug:"DNSAllowStale"`                      // allow stale reads from any server
-	ARecordLimit       int                      `config:"a_record_limit" debug:"DNSARecordLimit"`                 // maximum A or AAAA records per response; 0 means unlimited
-	DisableCompression bool                     `config:"disable_compression" debug:"DNSDisableCompression"`      // disable DNS name compression
-	EnableTruncate     bool                     `config:"enable_truncate" debug:"DNSEnableTruncate"`              // set the TC flag on truncated responses
-	MaxStale           time.Duration            `config:"max_stale" debug:"DNSMaxStale"`                          // maximum staleness before a query goes to the leader
-	NodeTTL            time.Duration            `config:"node_ttl" debug:"DNSNodeTTL"`                            // TTL for node lookups
-	OnlyPassing        bool                     `config:"only_passing" debug:"DNSOnlyPassing"`                    // also exclude instances in the warning state
-	RecursorStrategy   string                   `config:"recursor_strategy" debug:"DNSRecursorStrategy"`          // order in which recursors are queried: sequential or random
-	RecursorTimeout    time.Duration            `config:"recursor_timeout" debug:"DNSRecursorTimeout"`            // timeout for a recursor query
-	ServiceTTL         map[string]time.Duration `config:"service_ttl" debug:"DNSServiceTTL"`                      // TTL for service lookups, by service name; a name may end in *
-	UDPAnswerLimit     int                      `config:"udp_answer_limit" debug:"DNSUDPAnswerLimit"`             // maximum instances in a 512-byte response, up to 8
-	NodeMetaTXT        bool                     `config:"enable_additional_node_meta_txt" debug:"DNSNodeMetaTXT"` // add node_meta as TXT records
-	SOA                SOA                      `config:"soa" debug:"DNSSOA"`
-	UseCache           bool                     `config:"use_cache" debug:"DNSUseCache"`        // ignored; DNS results are always kept up to date, without a separate cache
-	CacheMaxAge        time.Duration            `config:"cache_max_age" debug:"DNSCacheMaxAge"` // ignored; max_stale limits the age of a result
-	PreferNamespace    bool                     `config:"prefer_namespace"`                     // ignored; there are no namespaces
+	AllowStale           bool                     `config:"allow_stale" debug:"DNSAllowStale"`                      // allow stale reads from any server
+	ARecordLimit         int                      `config:"a_record_limit" debug:"DNSARecordLimit"`                 // maximum A or AAAA records per response; 0 means unlimited
+	DisableCompression   bool                     `config:"disable_compression" debug:"DNSDisableCompression"`      // disable DNS name compression
+	EnableTruncate       bool                     `config:"enable_truncate" debug:"DNSEnableTruncate"`              // set the TC flag on truncated responses
+	MaxStale             time.Duration            `config:"max_stale" debug:"DNSMaxStale"`                          // maximum staleness before a query goes to the leader
+	NodeTTL              time.Duration            `config:"node_ttl" debug:"DNSNodeTTL"`                            // TTL for node lookups
+	OnlyPassing          bool                     `config:"only_passing" debug:"DNSOnlyPassing"`                    // also exclude instances in the warning state
+	RecursorStrategy     string                   `config:"recursor_strategy" debug:"DNSRecursorStrategy"`          // order in which recursors are queried: sequential or random
+	RecursorTimeout      time.Duration            `config:"recursor_timeout" debug:"DNSRecursorTimeout"`            // timeout for a recursor query
+	ServiceTTL           map[string]time.Duration `config:"service_ttl" debug:"DNSServiceTTL"`                      // TTL for service lookups, by service name; a name may end in *
+	UDPAnswerLimit       int                      `config:"udp_answer_limit" debug:"DNSUDPAnswerLimit"`             // maximum instances in a 512-byte response, up to 8
+	NodeMetaTXT          bool                     `config:"enable_additional_node_meta_txt" debug:"DNSNodeMetaTXT"` // add node_meta as TXT records
+	UseWeights           bool                     `config:"use_weights"`                                            // put an instance first in A and AAAA responses in proportion to its weight
+	PreferLocality       bool                     `config:"prefer_locality"`                                        // respond with the healthy instances in this agent's locality zone, else in its region, else with all
+	LocalityMinInstances int                      `config:"locality_min_instances"`                                 // healthy instances that a zone or region needs for prefer_locality to choose it
+	SOA                  SOA                      `config:"soa" debug:"DNSSOA"`
+	UseCache             bool                     `config:"use_cache" debug:"DNSUseCache"`        // ignored; DNS results are always kept up to date, without a separate cache
+	CacheMaxAge          time.Duration            `config:"cache_max_age" debug:"DNSCacheMaxAge"` // ignored; max_stale limits the age of a result
+	PreferNamespace      bool                     `config:"prefer_namespace"`                     // ignored; there are no namespaces
 }
 
 // SOA is the start-of-authority record, in seconds.
@@ -49,23 +52,27 @@ func defaultDNS() DNS {
 		Domain: "consul.",
 		Config: DNSConfig{
 			AllowStale: true, MaxStale: 10 * 365 * day, RecursorStrategy: "sequential", RecursorTimeout: 2 * time.Second,
-			UDPAnswerLimit: 3, NodeMetaTXT: true, SOA: SOA{Refresh: 3600, Retry: 600, Expire: 86400},
+			UDPAnswerLimit: 3, LocalityMinInstances: 1, NodeMetaTXT: true, SOA: SOA{Refresh: 3600, Retry: 600, Expire: 86400},
 		},
 	}
 }
 
-func (d *DNS) check(r *report) {
+func (d *DNS) check(r *report, node *Node) {
 	d.Domain = domain(r, "domain", d.Domain)
 	if d.AltDomain != "" {
 		d.AltDomain = domain(r, "alt_domain", d.AltDomain)
 	}
 	d.Recursors = recursors(r, d.Recursors)
 	d.Config.check(r)
+	if l := node.Locality; d.Config.PreferLocality && (l == nil || l.Region == "" && l.Zone == "") {
+		r.warn("dns_config.prefer_locality has no effect: set locality.region or locality.zone")
+	}
 }
 
 func (c *DNSConfig) check(r *report) {
 	atLeast(r, "dns_config.a_record_limit", c.ARecordLimit, 0)
 	atLeast(r, "dns_config.udp_answer_limit", c.UDPAnswerLimit, 0)
+	atLeast(r, "dns_config.locality_min_instances", c.LocalityMinInstances, 0)
 	r.oneOf("dns_config.recursor_strategy", c.RecursorStrategy, "sequential", "random")
 	for name, ttl := range c.ServiceTTL {
 		clampNegative(r, "dns_config.service_ttl."+name, &ttl)

@@ -29,6 +29,7 @@ var datacenters = []string{primary, "dc2"}
 func agentConfig(tokenReplication bool) string {
 	return fmt.Sprintf(`primary_datacenter = "dc1" log_level = "info"
 		raft_snapshot_threshold = 64 raft_snapshot_interval = "5s" raft_trailing_logs = 32
+		locality { region = "r" zone = "z" } dns_config { use_weights = true prefer_locality = true }
 		acl { enabled = true default_policy = "deny" enable_token_replication = %t
 			tokens { initial_management = %[2]q agent = %[2]q default = %[2]q replication = %[2]q } }`, tokenReplication, managementToken)
 }
