@@ -17,6 +17,7 @@ import (
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/summary"
+	"lictor/catalog/timeline"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	"lictor/httpapi"
@@ -516,6 +517,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(history.DisableMethod, history.Disable{Prefix: "secret/"}))
 	add(method(history.PurgeMethod, history.Purge{Key: "secret/key"}))
 	add(method(history.RollbackMethod, history.Rollback{Key: "secret/key", Revision: 1}))
+	add(query(timeline.ListQuery, timeline.Request{}))
 	add(query(history.GetQuery, history.Get{Key: "secret/key"}))
 	add(query(history.DeletedQuery, kv.List{}))
 	add(query(history.SettingsQuery, struct{}{}))

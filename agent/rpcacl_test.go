@@ -16,6 +16,7 @@ import (
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/summary"
+	"lictor/catalog/timeline"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	aclstore "lictor/internal/acl/store"
@@ -296,6 +297,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	gateway := summary.GatewayRequest{Gateway: "secret-gateway"}
 	behindGateway := shown(readGateway+onService("read")+onNode("read"), readGateway+onService("write"), "secret-node")
 	readService := requirement{rules: onService("read"), insufficient: onNode("write")}
+	addQuery(d, timeline.ListQuery, timeline.Request{}, shown(onNode("read")+onService("read"), onNode("write"), "secret-service"))
 	addQuery(d, summary.NodesQuery, summary.NodesRequest{}, shown(onNode("read")+onService("read"), onNode("write"), "secret-service"))
 	addQuery(d, summary.ServicesQuery, summary.ServicesRequest{}, shown(onNode("read")+onService("read"), onService("write"), "secret-service"))
 	addQuery(d, summary.ServiceDumpQuery, summary.DumpRequest{}, shown(onNode("read")+onService("read"), onService("write"), "secret-service"))

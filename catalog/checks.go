@@ -70,6 +70,7 @@ func PutCheck(tx *state.Tx, node string, c *Check) *Check {
 	} else if old != nil {
 		old.touchStatus(tx)
 	}
+	row.emitChanges(tx, old)
 	if row.Status == Critical && (old == nil || old.Status != Critical) {
 		tx.Emit(CheckCritical{Node: node, CheckID: row.CheckID})
 	}
@@ -86,6 +87,7 @@ func RemoveCheck(tx *state.Tx, node, id string) {
 func removeCheck(tx *state.Tx, c *Check) {
 	checks.Delete(tx, c)
 	c.touch(tx)
+	c.emitRemoval(tx)
 	tx.Emit(CheckRemoved{Node: c.Node, CheckID: c.CheckID})
 }
 

@@ -26,7 +26,11 @@ type eventRecorder struct {
 
 func (o eventRecorder) Apply(tx *state.Tx) (any, error) {
 	v, err := o.Command.Apply(tx)
-	*o.events = append(*o.events, tx.Events()...)
+	for _, event := range tx.Events() {
+		if _, ok := event.(*Change); !ok { // package timeline tests these
+			*o.events = append(*o.events, event)
+		}
+	}
 	return v, err
 }
 

@@ -67,6 +67,10 @@ func PutInstance(tx *state.Tx, node string, i *Instance) *Instance {
 	}
 	if old != nil && !strings.EqualFold(old.Service, row.Service) {
 		tx.Emit(ServiceRemoved{Node: old.Node, ServiceID: old.ID, Service: old.Service})
+		old.emitChange(tx, Deregistration)
+	}
+	if old == nil || !strings.EqualFold(old.Service, row.Service) {
+		row.emitChange(tx, Registration)
 	}
 	return &row
 }
@@ -113,5 +117,6 @@ func removeInstance(tx *state.Tx, i *Instance) {
 	instances.Delete(tx, i)
 	touch(tx, onNodeIndex, i.Node)
 	i.detach(tx)
+	i.emitChange(tx, Deregistration)
 	tx.Emit(ServiceRemoved{Node: i.Node, ServiceID: i.ID, Service: i.Service})
 }

@@ -77,6 +77,9 @@ func PutNode(tx *state.Tx, n *Node) (*Node, error) {
 	if old != nil {
 		row.CreateIndex = old.CreateIndex
 	}
+	if !HasNode(tx, row.Node) {
+		tx.Emit(&Change{Type: Registration, Node: row.Node})
+	}
 	nodes.Insert(tx, &row)
 	touch(tx, nodeIndex, row.Node)
 	touchServicesOn(tx, row.Node)
@@ -99,6 +102,7 @@ func RemoveNode(tx *state.Tx, name string) {
 	for _, kind := range []string{nodeIndex, onNodeIndex, nodeChecksIndex} {
 		tx.RemoveIndex(kind + strings.ToLower(name))
 	}
+	tx.Emit(&Change{Type: Deregistration, Node: n.Node})
 	tx.Emit(NodeRemoved{Node: n.Node})
 }
 

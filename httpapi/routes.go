@@ -84,6 +84,7 @@ func routeTable(s *Server) []route {
 		on("/v1/coordinate/update", put, coordinate.update),
 		on("/v1/health/checks/", get, health.checks),
 		on("/v1/health/connect/", get, health.connect),
+		on("/v1/health/history", get, health.history),
 		on("/v1/health/ingress/", get, health.ingress),
 		on("/v1/health/node/", get, health.node),
 		on("/v1/health/service/", get, health.service),

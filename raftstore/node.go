@@ -231,7 +231,7 @@ func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.Schema.NeedsOrigin != nil && n.Schema.NeedsOrigin(n.db) {
+	if n.Schema.NeedsOrigin != nil && n.Schema.NeedsOrigin(n.db, cmd) {
 		entry = appendOrigin(entry, state.Origin{Time: time.Now().UnixNano(), Accessor: state.AccessorOf(ctx)})
 	}
 	n.pendingWrites.Add(1) // Count this write before checking the flag, so a leadership transfer waits for it.

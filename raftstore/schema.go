@@ -15,8 +15,8 @@ type Schema struct {
 	Applied   func(*state.Tx)            // runs after Cascade, unless the command is rolled back
 	Operation func(state.Command) string // returns the op label of a command's metric, or ""
 
-	// NeedsOrigin reports whether new log entries must carry a state.Origin.
-	NeedsOrigin func(*state.DB) bool
+	// NeedsOrigin reports whether the log entry of a new command must carry a state.Origin.
+	NeedsOrigin func(*state.DB, state.Command) bool
 
 	// Import writes the rows of a Consul snapshot to tx. current is the state that the snapshot will replace.
 	Import func(tx, current *state.Tx, rows *consulsnap.Reader) (*Imported, error)

@@ -67,7 +67,7 @@ const (
 	finalizeProbeTimeout = 2 * time.Second
 )
 
-// An UpgradeService reports and finalizes upgrades. All fields are required.
+// An UpgradeService reports and finalizes upgrades. All fields but AfterFinalize are required.
 type UpgradeService struct {
 	Gate *FeatureGate
 	// Members lists the servers that gossip knows.
@@ -76,6 +76,8 @@ type UpgradeService struct {
 	Probe func(context.Context, rpc.Target) error
 	// Unrecorded finds data that an older release would apply differently, although no server feature records it.
 	Unrecorded func(*state.Tx) []UsedFeature
+	// AfterFinalize starts automatic features before Finalize responds.
+	AfterFinalize func(context.Context)
 }
 
 // Status serves UpgradeStatusMethod. It requires operator:read.
@@ -99,6 +101,9 @@ func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *str
 	}
 	if err := s.finalize(ctx); err != nil {
 		return UpgradeStatus{}, err
+	}
+	if s.AfterFinalize != nil {
+		s.AfterFinalize(ctx)
 	}
 	return s.status()
 }

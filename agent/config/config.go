@@ -33,6 +33,8 @@ type Config struct {
 	AtRest    AtRest    `config:"encryption_at_rest"`
 	Replicate Replicate `config:",inline"`
 	Paid      Paid      `config:",inline"`
+
+	HealthHistory HealthHistory `config:"health_history"`
 }
 
 // Default returns the default configuration, without derived values.
@@ -61,6 +63,8 @@ func Default() *Config {
 		Internal:  defaultInternal(),
 		Backup:    defaultBackup(),
 		AtRest:    AtRest{Enabled: true},
+
+		HealthHistory: defaultHealthHistory(),
 	}
 }
 
@@ -109,6 +113,7 @@ func (c *Config) check(r *report) {
 	c.Mesh.check(r)
 	c.Watches.check(r)
 	c.Backup.check(r)
+	c.HealthHistory.check(r)
 	r.ifUsed(c.Paid.Audit.Enabled, "audit.enabled is false", c.Paid.Audit.check)
 	c.AtRest.check(r, c.Node.DataDir)
 	c.Federate.check(r, c)

@@ -53,6 +53,9 @@ func (s *Server) Call(ctx context.Context, h rpc.Header, method string, args, re
 // dispatch executes an in-process RPC on this server.
 func (s *Server) dispatch(ctx context.Context, h rpc.Header, method string, args, reply any) (err error) {
 	defer s.observeCall(method, "internal", time.Now(), &err)
+	if err := s.awaitNewCluster(ctx, method); err != nil {
+		return err
+	}
 	if err := s.aclBarrier(ctx, method, h.Token); err != nil {
 		return err
 	}
@@ -120,6 +123,7 @@ func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report 
 	if err != nil {
 		return err
 	}
+	s.syncHealthHistory(ctx)
 	s.HandleLANEvent(gossip.Event{Type: gossip.EventsLost})
 	s.TriggerSync()
 	if imported == nil {

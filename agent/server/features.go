@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"lictor/catalog"
+	"lictor/catalog/timeline"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
@@ -19,7 +20,7 @@ func releases() raftstore.Releases {
 	return raftstore.Releases{
 		{Version: "0.1.0"},
 		{Version: "0.2.0", Explicit: []string{history.Feature, catalog.PortsFeature, peering.Feature}, Automatic: []string{ca.Feature}},
-		{Version: "0.3.0", Automatic: []string{catalog.SessionChecksFeature}, Finalizable: true},
+		{Version: "0.3.0", Automatic: []string{catalog.SessionChecksFeature, timeline.Feature}, Finalizable: true},
 	}
 }
 
@@ -32,7 +33,7 @@ func (s *Server) newUpgradeService(gate *raftstore.FeatureGate) *raftstore.Upgra
 		_, err := logStats(ctx, s.Router, t)
 		return err
 	}
-	return &raftstore.UpgradeService{Gate: gate, Members: s.servers, Probe: probe, Unrecorded: func(tx *state.Tx) []raftstore.UsedFeature {
+	return &raftstore.UpgradeService{Gate: gate, Members: s.servers, Probe: probe, AfterFinalize: s.syncHealthHistory, Unrecorded: func(tx *state.Tx) []raftstore.UsedFeature {
 		if configentry.UsesVersion1(tx) {
 			return []raftstore.UsedFeature{{Name: "config-entries-v1", Release: "0.2.0"}}
 		}

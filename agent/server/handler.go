@@ -105,6 +105,9 @@ var (
 
 // execute runs an encoded RPC on this server.
 func (rh *handler) execute(ctx context.Context, h rpc.Header, method string, args []byte) (reply []byte, err error) {
+	if err := rh.server.awaitNewCluster(ctx, method); err != nil {
+		return nil, err
+	}
 	if err := rh.server.aclBarrier(ctx, method, h.Token); err != nil {
 		return nil, err
 	}

@@ -61,6 +61,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.log) }},
 		{"expire keys", l.services.kv.Expiry.Run},
 		{"prune KV history", l.services.kvHistory.Run},
+		{"maintain the health history", l.services.timeline.Run},
 		{"take scheduled snapshots", l.gate.whenOpen(l.runBackups)},
 		{"renew the intermediate CA certificate", l.gate.whenOpen(l.renewCA)},
 		{"replicate ACLs", l.acls.Run},
@@ -100,6 +101,10 @@ func (l *leaderLoop) establish(ctx context.Context) error {
 	}
 	if err := l.services.upgrade.FinalizeNewCluster(ctx); err != nil {
 		l.log.Error("failed to finalize the new cluster", "error", err)
+		return err
+	}
+	if err := l.startHealthHistory(ctx); err != nil {
+		l.log.Error("failed to start the health history", "error", err)
 		return err
 	}
 	if _, err := l.services.raft.EnsureCluster(ctx, uuid.NewString); err != nil {

@@ -5,6 +5,7 @@ import (
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/summary"
+	"lictor/catalog/timeline"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	"lictor/internal/acl"
@@ -52,6 +53,7 @@ type services struct {
 	verify        *verify.Service
 	session       *session.Service
 	summary       summary.Service
+	timeline      *timeline.Service
 	topology      topology.Service
 	txn           *txn.Service
 	upgrade       *raftstore.UpgradeService
@@ -207,6 +209,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, summary.GatewayDumpQuery, s.summary.GatewayDump)
 	view.Handle(v, summary.OverviewQuery, s.summary.Overview)
 	view.Handle(v, summary.MeshGatewaysQuery, s.summary.MeshGateways)
+	view.HandleThrottled(v, timeline.ListQuery, timeline.List)
 	view.Handle(v, topology.DumpQuery, s.topology.Dump)
 	view.Handle(v, topology.SummaryQuery, s.topology.Summary)
 	view.Handle(v, topology.UpstreamsQuery, s.topology.Upstreams)

@@ -27,6 +27,7 @@ func (s *Server) startMetrics() {
 	view.Observe(s.Views, catalog.ServiceHealthQuery, lookups.CountHealth)
 	s.Metrics.Collect((&stateGauges{db: s.Raft.DB(), datacenter: s.Settings.Node.Datacenter}).collect)
 	s.Metrics.Collect(s.caExpiry)
+	s.Metrics.Collect(s.healthHistoryGauges)
 	s.Go(func() { s.leaderLoop.reportHealthAsFollower(s.Context) })
 }
 

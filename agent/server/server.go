@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"lictor/agent/autoconfig"
@@ -51,6 +52,7 @@ type Server struct {
 	leaderLoop   *leaderLoop
 	bootstrapper *bootstrapper
 	lockDelays   session.Delays
+	hasClusterID atomic.Bool // see awaitNewCluster
 }
 
 // ResolveFunc returns the authorizer for a token.

@@ -11,6 +11,7 @@ import (
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/summary"
+	"lictor/catalog/timeline"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	aclstore "lictor/internal/acl/store"
@@ -75,6 +76,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
 			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, RenewTime: s.Metrics.Sample("session.renew")},
 		summary:  summary.Service{Gateways: configentry.Gateways{}, Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain},
+		timeline: &timeline.Service{Log: node, Logger: s.Log.With("module", "agent.server"), Settings: s.Settings.HealthHistory.Settings(), RequireFeature: features.Require},
 		topology: topology.Service{Datacenter: s.Settings.Node.Datacenter, DefaultAllow: !s.defaultDeny()},
 		upgrade:  s.newUpgradeService(features),
 		txn:      &txn.Service{Log: log, Catalog: entries, Delays: &s.lockDelays, Keys: keys, Reads: s.Metrics.Sample("txn.read")},

@@ -4,6 +4,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
+	"lictor/catalog/timeline"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
@@ -80,6 +81,8 @@ var commands = []raftstore.Command{
 	command[history.Rollback](74, "kv-history"),
 	command[history.Prune](75, "kv-history"),
 	command[raftstore.FinalizeUpgrade](76, "cluster"),
+	command[timeline.Configure](80, "health-history"),
+	command[timeline.Prune](81, "health-history"),
 }
 
 func command[T any, P interface {

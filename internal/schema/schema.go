@@ -9,6 +9,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
+	"lictor/catalog/timeline"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
@@ -19,7 +20,6 @@ import (
 	"lictor/internal/state"
 	"lictor/kv"
 	"lictor/kv/replication"
-	"lictor/kv/revision"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
 )
@@ -34,10 +34,11 @@ func New(delays *session.Delays) *raftstore.Schema {
 		Cascade: func(tx *state.Tx) {
 			session.Cascade(tx)
 			preparedquery.Cascade(tx)
+			timeline.Cascade(tx)
 		},
 		Applied:     delays.Record,
 		Operation:   operationLabel,
-		NeedsOrigin: revision.Enabled,
+		NeedsOrigin: needsOrigin,
 		Import:      importConsul,
 		Streamed:    []state.AnyTable{kv.Entries, kv.Tombstones},
 	}
@@ -64,5 +65,6 @@ func Tables() []state.AnyTable {
 		[]state.AnyTable{raftstore.RequiredFeatures},
 		peering.Tables(),
 		[]state.AnyTable{raftstore.FinalizedReleases},
+		timeline.Tables(),
 	)
 }

@@ -7,10 +7,10 @@ import (
 )
 
 // Cascade invalidates the sessions whose node was removed or whose check was removed or became critical, and deletes the
-// coordinates of missing nodes. It consumes the transaction's events and leaves only the Invalidated ones, for Delays.Record. Call
-// it after each command, in the same transaction; repeated calls are safe.
+// coordinates of missing nodes. It consumes the transaction's events and leaves only Invalidated and catalog.Change, for later
+// handlers. Call it after each command, in the same transaction; repeated calls are safe.
 func Cascade(tx *state.Tx) {
-	var invalidated []Invalidated
+	var remaining []any
 	for events := tx.Events(); len(events) > 0; events = tx.Events() {
 		for _, e := range events {
 			switch e := e.(type) {
@@ -25,12 +25,12 @@ func Cascade(tx *state.Tx) {
 				invalidateAll(tx, "check", foldKey(e.Node, e.CheckID))
 			case catalog.CheckCritical:
 				invalidateAll(tx, "check", foldKey(e.Node, e.CheckID))
-			case Invalidated:
-				invalidated = append(invalidated, e)
+			case Invalidated, *catalog.Change:
+				remaining = append(remaining, e)
 			}
 		}
 	}
-	for _, e := range invalidated {
+	for _, e := range remaining {
 		tx.Emit(e)
 	}
 }

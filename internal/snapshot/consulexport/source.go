@@ -92,6 +92,11 @@ func (s *source) handlers(out *encoder) map[string]rowHandler {
 		"backup":               internal,
 		"cluster":              internal,
 		"index":                internal,
+
+		"health-history":        internal,
+		"health-history-status": internal,
+		"health-history-groups": internal,
+		"health-history-series": internal,
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 
 // unixTimeAllowed lists the files that may convert to or from Unix time, each with its reason.
 var unixTimeAllowed = map[string]string{
+	"catalog/timeline/list.go":                "converts the timestamp stored in a log entry",
+	"catalog/timeline/service.go":             "the age of an event must survive restarts and leader changes",
 	"kv/history/service.go":                   "the age of a revision must survive restarts and leader changes",
 	"kv/revision/retention.go":                "converts the timestamp stored in a log entry",
 	"raftstore/node.go":                       "a KV revision shows the wall-clock time of its write",

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"lictor/catalog/timeline"
 	"lictor/internal/test/testcluster"
 )
 
@@ -16,6 +17,10 @@ func TestInvariants(t *testing.T) {
 	onToken := func(e event) event { e.key = "token/t"; return e }
 	one, two := put("1", succeeded), put("2", succeeded)
 	saved, restored := event{action: save, outcome: succeeded}, event{action: restore, outcome: succeeded}
+	transitions := func(first, second string) []event {
+		const at = "2030-01-01T00:00:00Z"
+		return []event{{action: lookup, health: []timeline.Event{{Time: at, CheckID: "c", From: second}, {Time: at, CheckID: "c", To: first}}}}
+	}
 	for name, tc := range map[string]struct {
 		check  func([]event) error
 		events []event
@@ -35,6 +40,8 @@ func TestInvariants(t *testing.T) {
 		"rewind after a restore":  {noRewind, []event{one, saved, restored, two, get("stale", "2", 2), get("stale", "1", 1)}, false},
 		"token not yet known":     {revokedStaysRevoked, []event{onToken(get("stale", denied, 0)), onToken(get("stale", granted, 0))}, true},
 		"token accepted again":    {revokedStaysRevoked, []event{onToken(get("", granted, 0)), onToken(get("", denied, 0)), onToken(get("stale", granted, 0))}, false},
+		"chained health events":   {healthEventsChain, transitions("passing", "passing"), true},
+		"lost health event":       {healthEventsChain, transitions("passing", "critical"), false},
 		"service without a match": {neverEmpty, []event{{action: lookup, value: "0"}}, false},
 	} {
 		p, events := &process{node: &node{Node: &testcluster.Node{Name: "c1"}}}, slices.Clone(tc.events)

@@ -16,6 +16,7 @@ var convergence = []struct {
 	{"the cluster is healthy", (*simulation).healthy},
 	{"the catalog matches the agents", (*simulation).catalogMatchesAgents},
 	{"replicas are equal", (*simulation).replicasAreEqual},
+	{"the health history matches the catalog", (*simulation).healthHistoryMatchesCatalog},
 	{"every watcher has the final state", (*simulation).watchersAreCurrent},
 }
 
@@ -104,7 +105,7 @@ func (s *simulation) catalogMatchesAgents() error {
 
 func (s *simulation) replicasAreEqual() error {
 	for _, path := range []string{"/v1/kv/?recurse&", "/v1/session/list?", "/v1/catalog/nodes?", "/v1/health/state/any?", "/v1/health/service/api?",
-		"/v1/health/service/web?", "/v1/health/service/stable?", "/v1/acl/tokens?", "/v1/acl/policies?"} {
+		"/v1/health/service/web?", "/v1/health/service/stable?", "/v1/acl/tokens?", "/v1/acl/policies?", "/v1/health/history?limit=1000&"} {
 		for _, dc := range datacenters {
 			servers := s.servers(dc)
 			want := servers[0].request("GET", path+"consistent", "")

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"lictor/catalog/timeline"
 )
 
 // An action is what an event does to a register. A register is anything with one value: a key, a lock, a policy, a token or a
@@ -23,7 +25,7 @@ const (
 	release action = "release" // clears the register if it holds from
 	save    action = "save"    // takes a snapshot of the datacenter
 	restore action = "restore"
-	lookup  action = "lookup" // of a service that is always healthy; value is the number of instances
+	lookup  action = "lookup" // of a service that is always healthy, or of the health history; value is the size of the result
 	inject  action = "fault"
 )
 
@@ -45,6 +47,7 @@ type event struct {
 	mode        string // of a read; "" is the default mode
 	outcome     outcome
 	process     *process
+	health      []timeline.Event // of a lookup in the health history
 
 	call, done int64 // logical times, because many events share an instant of fake time
 	at, took   time.Duration

@@ -19,6 +19,7 @@ var invariants = []struct {
 	{"an agent's responses never go back without a restore", noRewind},
 	{"a revoked token stays revoked", revokedStaysRevoked},
 	{"a healthy service never gets an empty response", neverEmpty},
+	{"the health events of a check form a chain", healthEventsChain},
 }
 
 func (s *simulation) checkInvariants() {

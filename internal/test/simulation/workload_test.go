@@ -30,6 +30,7 @@ var operations = []struct {
 	{"register a service", 2, (*client).registerService},
 	{"deregister a service", 1, (*client).deregisterService},
 	{"update a check", 3, (*client).updateCheck},
+	{"read the health history", 2, (*client).readHealthHistory},
 	{"look up a service by HTTP", 5, (*client).lookUpHTTP},
 	{"look up a service by DNS", 5, (*client).lookUpDNS},
 	{"change a policy", 1, (*client).changePolicy},

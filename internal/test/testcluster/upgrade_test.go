@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"lictor/catalog/timeline"
 	"lictor/internal/schema"
 	"lictor/internal/state"
 	"lictor/raftstore"
@@ -33,7 +34,7 @@ func (n *Node) restartAsUpgraded(hcl string) {
 	old.Commands = slices.Clone(old.Commands)
 	for i, command := range old.Commands {
 		switch command.New().(type) {
-		case *raftstore.RequireFeature, *raftstore.FinalizeUpgrade:
+		case *raftstore.RequireFeature, *raftstore.FinalizeUpgrade, *timeline.Configure:
 			old.Commands[i].New = func() state.Command { return new(raftstore.Begin) }
 		}
 	}
@@ -70,8 +71,8 @@ func (n *Node) finalizeUpgrade() {
 }
 
 const (
-	untouchedUpgrade = "finalized=false oldest=0.1.0 used=[] pending=[shared-ca session-checks]"
-	finalizedUpgrade = "finalized=true oldest=0.3.0 used=[] pending=[]"
+	untouchedUpgrade = "finalized=false oldest=0.1.0 used=[] pending=[shared-ca session-checks timeline]"
+	finalizedUpgrade = "finalized=true oldest=0.3.0 used=[{timeline 0.3.0}] pending=[]"
 )
 
 func TestNewClusterStartsFinalized(t *testing.T) {
@@ -116,7 +117,7 @@ func TestSharedCAWaitsForBothDatacenters(t *testing.T) {
 			servers[1-first].finalizeUpgrade()
 			f.DC(2).Eventually("the CA moves", func() bool { return servers[1].leafVerifies("web", shared) })
 			for _, n := range servers {
-				n.expectUpgradeStatus("finalized=true oldest=0.3.0 used=[{shared-ca 0.2.0}] pending=[]")
+				n.expectUpgradeStatus("finalized=true oldest=0.3.0 used=[{shared-ca 0.2.0} {timeline 0.3.0}] pending=[]")
 			}
 		})
 	}
@@ -141,9 +142,9 @@ func TestOnlyExplicitActionsEndRollback(t *testing.T) {
 		n.expectUpgradeStatus(untouchedUpgrade)
 
 		put("/v1/config", `{"Kind": "terminating-gateway", "Name": "egress", "Services": [{"Name": "db"}]}`)
-		n.expectUpgradeStatus("finalized=false oldest=0.2.0 used=[{config-entries-v1 0.2.0}] pending=[shared-ca session-checks]")
+		n.expectUpgradeStatus("finalized=false oldest=0.2.0 used=[{config-entries-v1 0.2.0}] pending=[shared-ca session-checks timeline]")
 		put("/v1/kv-history/settings/", "")
-		n.expectUpgradeStatus("finalized=false oldest=0.2.0 used=[{kv-history 0.2.0} {config-entries-v1 0.2.0}] pending=[shared-ca session-checks]")
+		n.expectUpgradeStatus("finalized=false oldest=0.2.0 used=[{kv-history 0.2.0} {config-entries-v1 0.2.0}] pending=[shared-ca session-checks timeline]")
 		if !strings.Contains(n.log.String(), "rollback to older releases is no longer possible") {
 			c.Error("the end of rollback was not logged")
 		}

@@ -1,0 +1,31 @@
+package server
+
+import (
+	"context"
+
+	"lictor/catalog/timeline"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
+)
+
+// startHealthHistory is a step of establishing leadership. A Raft peer that lacks the feature must not leave the cluster without
+// a leader, so the leader task reports and retries that error.
+func (l *leaderLoop) startHealthHistory(ctx context.Context) error {
+	if err := l.services.timeline.Sync(ctx); err != nil && rpc.CodeOf(err) != rpc.Invalid {
+		return err
+	}
+	return nil
+}
+
+// syncHealthHistory starts the health history before the response to a finalization or a snapshot restore.
+func (s *Server) syncHealthHistory(ctx context.Context) {
+	_ = s.services.timeline.Sync(ctx) // the leader task reports and retries a failure
+}
+
+func (s *Server) healthHistoryGauges(emit telemetry.Emit) {
+	status := timeline.ReadStatus(s.Raft.DB().Read().Unwatched())
+	emit("health.history.events", float64(status.Events))
+	emit("health.history.bytes", float64(status.Bytes))
+	emit("health.history.recorded", float64(status.Recorded))
+	emit("health.history.evicted", float64(status.Evicted))
+}

@@ -1,0 +1,32 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"lictor/internal/state"
+	"lictor/raftstore"
+)
+
+// newClusterWait limits how long an RPC waits for the first leader to initialize the cluster.
+const newClusterWait = 2 * time.Second
+
+// awaitNewCluster holds a client's RPC until the leader has given the cluster an ID. By then the leader has finalized a new
+// cluster and started its health history, which thus misses no registration. state.ErrNoLeader makes the caller retry.
+func (s *Server) awaitNewCluster(ctx context.Context, method string) error {
+	if s.hasClusterID.Load() {
+		return nil
+	}
+	if traits, _ := s.Registry.Traits(method); traits.AnyServer || traits.ServersOnly || !s.Raft.IsLeader() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, newClusterWait)
+	defer cancel()
+	for tx := s.Raft.DB().Read(); raftstore.ClusterID(tx) == ""; tx = s.Raft.DB().Read() {
+		if tx.Watch().Wait(ctx) != nil {
+			return state.ErrNoLeader
+		}
+	}
+	s.hasClusterID.Store(true)
+	return nil
+}

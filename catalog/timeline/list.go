@@ -1,0 +1,228 @@
+package timeline
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+// The errors of a history that is off.
+var (
+	errNotFinalized = rpc.Errorf(rpc.Invalid, "health history is disabled until the upgrade is finalized: run lictor operator upgrade finalize")
+	errNotStarted   = rpc.Errorf(rpc.Invalid, "health history has not started yet: try again, and see the leader's log if this persists")
+	errDisabled     = rpc.Errorf(rpc.Invalid, "health history is disabled: set health_history.enabled to true on all servers")
+)
+
+// List serves ListQuery. An event needs the permissions of its check: node:read, and service:read if it has a service.
+func List(tx *state.Tx, az acl.Authorizer, q *Request) (Page, uint64, error) {
+	index := tx.Unwatched().Changed(records.Name(), settingsIndex)
+	if err := cmp.Or(q.validate(), checkEnabled(tx)); err != nil {
+		return Page{}, index, err
+	}
+	q.watch(tx)
+	limit := cmp.Or(q.Limit, DefaultLimit)
+	if q.Latest && q.Limit == 0 {
+		limit = math.MaxInt - 1
+	}
+	var page Page
+	var found []*record
+	readsAll := az.Allow(acl.Node, "", acl.ReadAll) && az.Allow(acl.Service, "", acl.ReadAll)
+	for _, from := range q.sources(tx.Unwatched(), az) {
+		if !readsAll { // ACLs come before the other parameters, so that neither the flag nor an error depends on a hidden event
+			page.Filtered = page.Filtered || from.hidesAny(az)
+			from = from.where(func(r *record) bool { return r.readable(az) })
+		}
+		matching, err := q.take(from, limit+1)
+		if err != nil {
+			return Page{}, index, err
+		}
+		found = append(found, matching...)
+	}
+	slices.SortFunc(found, newestFirst)
+	if len(found) > limit {
+		page.Next, page.NextTime = found[limit-1].Seq, found[limit].event().Time
+		found = found[:limit]
+	}
+	page.Events = make([]Event, len(found))
+	for i, r := range found {
+		page.Events[i] = r.event()
+	}
+	return page, index, nil
+}
+
+func checkEnabled(tx *state.Tx) error {
+	switch settings := ReadStatus(tx).Settings; {
+	case settings.Enabled:
+		return nil
+	case settings != Settings{}:
+		return errDisabled
+	case finalized(tx):
+		return errNotStarted
+	}
+	return errNotFinalized
+}
+
+func (q *Request) validate() error {
+	if !slices.Contains([]string{"", catalog.Transition, catalog.Registration, catalog.Deregistration}, q.Type) {
+		return rpc.Errorf(rpc.Invalid, "invalid type %q: use transition, register or deregister", q.Type)
+	}
+	if q.Limit < 0 || q.Limit > MaxLimit {
+		return rpc.Errorf(rpc.Invalid, "invalid limit %d: use 1 to %d", q.Limit, MaxLimit)
+	}
+	return nil
+}
+
+// watch watches the records that the request can select. That also covers its reads of the catalog, because each relevant change
+// of the catalog records an event.
+func (q *Request) watch(tx *state.Tx) {
+	switch {
+	case q.Service != "":
+		records.First(tx, byGroup, foldKey(q.Service))
+		records.First(tx, byGroup, foldKey(""))
+	case q.Node != "":
+		records.First(tx, bySeries, foldKey(q.Node))
+	default:
+		tx.Changed(records.Name())
+	}
+}
+
+// take returns the first count records of a source that match the request.
+func (q *Request) take(from source, count int) ([]*record, error) {
+	filter, err := catalog.NewFilter[Event](q.Filter)
+	if err != nil {
+		return nil, err
+	}
+	var found []*record
+	for r := range from(cmp.Or(q.Cursor, math.MaxUint64)) {
+		keep := q.matches(r)
+		if keep && q.Filter != "" {
+			if keep, err = filter.Keep(r.event()); err != nil {
+				return nil, err
+			}
+		}
+		if keep {
+			if found = append(found, r); len(found) == count {
+				break
+			}
+		}
+	}
+	return found, nil
+}
+
+func (q *Request) matches(r *record) bool {
+	match := func(want, got string) bool { return want == "" || strings.EqualFold(want, got) }
+	return match(q.Node, r.Node) && match(q.ServiceID, r.ServiceID) && match(q.CheckID, r.CheckID) && match(q.Type, r.Type)
+}
+
+// A source yields its records with a sequence number below a cursor, newest first.
+type source func(cursor uint64) iter.Seq[*record]
+
+// sources returns the records of the requested service, or else node. No record is in two sources.
+func (q *Request) sources(tx *state.Tx, az acl.Authorizer) []source {
+	switch {
+	case q.Latest:
+		var latest []*record
+		for _, c := range q.checks(tx, az) {
+			if r := latestOf(tx, c); r != nil {
+				latest = append(latest, r)
+			}
+		}
+		return []source{sorted(latest)}
+	case q.Service != "":
+		hosts := map[string]bool{}
+		entries, _ := catalog.ServiceEntries(tx, q.Service)
+		for _, e := range entries {
+			if revealsNode(az, e) {
+				hosts[strings.ToLower(e.Node.Node)] = true
+			}
+		}
+		nodeChecks := indexed(tx, byGroup, foldKey("")).where(func(r *record) bool { return r.CheckID != "" && hosts[strings.ToLower(r.Node)] })
+		return []source{indexed(tx, byGroup, foldKey(q.Service)), nodeChecks}
+	case q.Node != "":
+		return []source{sorted(slices.Collect(records.Prefix(tx, bySeries, foldKey(q.Node))))}
+	}
+	return []source{indexed(tx, bySeq, "")}
+}
+
+// revealsNode reports whether an instance may bring its node's checks into a result, which shows where the service runs.
+func revealsNode(az acl.Authorizer, e *catalog.Entry) bool {
+	return az.Allow(acl.Service, e.Service.Service, acl.Read)
+}
+
+// checks returns the existing checks of the requested service, or else node.
+func (q *Request) checks(tx *state.Tx, az acl.Authorizer) []*catalog.Check {
+	var all []*catalog.Check
+	switch {
+	case q.Service != "":
+		entries, _ := catalog.ServiceEntries(tx, q.Service)
+		seen := map[*catalog.Check]bool{} // instances on one node share its checks
+		for _, e := range entries {
+			for _, c := range e.Checks {
+				if !seen[c] && (strings.EqualFold(c.ServiceName, q.Service) || c.ServiceName == "" && revealsNode(az, e)) {
+					seen[c], all = true, append(all, c)
+				}
+			}
+		}
+	case q.Node != "":
+		all = slices.Collect(catalog.ChecksOn(tx, q.Node))
+	default:
+		for n := range catalog.AllNodes(tx) {
+			all = slices.AppendSeq(all, catalog.ChecksOn(tx, n.Node))
+		}
+	}
+	return all
+}
+
+// indexed returns the records with one key in an index.
+func indexed(tx *state.Tx, index, key string) source {
+	return func(cursor uint64) iter.Seq[*record] { return records.Backward(tx, index, key, sortable(cursor)) }
+}
+
+// sorted sorts records in place and returns them as a source.
+func sorted(all []*record) source {
+	slices.SortFunc(all, newestFirst)
+	return func(cursor uint64) iter.Seq[*record] {
+		start, _ := slices.BinarySearchFunc(all, &record{Seq: cursor - 1}, newestFirst)
+		return slices.Values(all[start:])
+	}
+}
+
+func newestFirst(a, b *record) int { return cmp.Compare(b.Seq, a.Seq) }
+
+func (s source) where(keep func(*record) bool) source {
+	return func(cursor uint64) iter.Seq[*record] {
+		return func(yield func(*record) bool) {
+			for r := range s(cursor) {
+				if keep(r) && !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (s source) hidesAny(az acl.Authorizer) bool {
+	for r := range s(math.MaxUint64) {
+		if !r.readable(az) {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *record) readable(az acl.Authorizer) bool {
+	return (&catalog.Check{Node: r.Node, ServiceName: r.ServiceName}).Readable(az)
+}
+
+func (r *record) event() Event {
+	return Event{Index: r.Index, Time: time.Unix(0, r.Time).UTC().Format(time.RFC3339Nano), Type: r.Type, Node: r.Node,
+		ServiceID: r.ServiceID, ServiceName: r.ServiceName, CheckID: r.CheckID, CheckName: r.CheckName, From: r.From, To: r.To, Output: r.Output}
+}

@@ -1,0 +1,134 @@
+package timeline
+
+import (
+	"strings"
+	"unicode/utf8"
+
+	"lictor/catalog"
+	"lictor/internal/state"
+)
+
+const (
+	// maxOutput is the length to which an event's output is shortened, in bytes.
+	maxOutput = 256
+	// guaranteedEvents is the length up to which a series may grow at the expense of others. It must never change.
+	guaranteedEvents = 20
+)
+
+// Cascade records the catalog changes of the current command, and emits all other events again. Call it after session.Cascade,
+// which can change checks.
+func Cascade(tx *state.Tx) {
+	var w *writer
+	for _, event := range tx.Events() {
+		change, ok := event.(*catalog.Change)
+		if !ok {
+			tx.Emit(event)
+			continue
+		}
+		if w == nil {
+			w = newWriter(tx)
+		}
+		if w.Settings.Enabled {
+			w.record(change)
+		}
+	}
+	if w != nil && w.Settings.Enabled {
+		w.save()
+	}
+}
+
+// A writer changes the history within one command. Its Status is stored by save.
+type writer struct {
+	tx *state.Tx
+	Status
+}
+
+func newWriter(tx *state.Tx) *writer { return &writer{tx, ReadStatus(tx)} }
+
+func (w *writer) save() {
+	status := w.Status
+	statuses.Insert(w.tx, &status)
+}
+
+func (w *writer) record(c *catalog.Change) {
+	// The time stands still if the leader's clock is behind, and for an entry without an origin, which was in flight while
+	// the history was being enabled.
+	w.Time = max(w.Time, w.tx.Origin().Time)
+	w.Recorded++
+	r := &record{Seq: w.Recorded, Index: w.tx.Index(), Time: w.Time, Type: c.Type, Node: c.Node, ServiceID: c.ServiceID,
+		ServiceName: c.ServiceName, CheckID: c.CheckID, CheckName: c.CheckName, From: c.From, To: c.To, Output: shorten(c.Output)}
+	series := r.series()
+	if previous := records.LastOf(w.tx, bySeries, series); previous != nil {
+		r.Ordinal = previous.Ordinal + 1
+	}
+	records.Insert(w.tx, r)
+	w.account(r, 1)
+	// A flapping check replaces its own events.
+	for w.Bytes > w.Settings.MaxBytes && longSeriesTable.Get(w.tx, series) != nil {
+		w.evict(records.First(w.tx, bySeries, series))
+	}
+	w.limitBytes()
+}
+
+// shorten cuts output to maxOutput bytes without splitting a character. The result does not retain a longer string.
+func shorten(output string) string {
+	if len(output) <= maxOutput {
+		return output
+	}
+	end := maxOutput
+	for end > maxOutput-utf8.UTFMax+1 && !utf8.RuneStart(output[end]) {
+		end--
+	}
+	return strings.Clone(output[:end])
+}
+
+// limitBytes evicts from the largest group until the history fits: first from its long series, then its oldest events.
+func (w *writer) limitBytes() {
+	for w.Bytes > w.Settings.MaxBytes {
+		largest := groups.Last(w.tx, bySize)
+		if longest := longSeriesTable.LastOf(w.tx, bySize, largest.Key); longest != nil {
+			w.evict(records.First(w.tx, bySeries, longest.Key))
+		} else {
+			w.evict(records.First(w.tx, byGroup, largest.Key))
+		}
+	}
+}
+
+func (w *writer) evict(r *record) {
+	w.remove(r)
+	w.Evicted++
+}
+
+// remove deletes a record, which must be the oldest of its series.
+func (w *writer) remove(r *record) {
+	records.Delete(w.tx, r)
+	w.account(r, -1)
+}
+
+// account updates the totals, the group and the series after a record was inserted (sign 1) or deleted (sign -1).
+func (w *writer) account(r *record, sign int64) {
+	w.Events += sign
+	w.Bytes += sign * r.size()
+	g := &group{Key: r.group(), Bytes: sign * r.size()}
+	if old := groups.Get(w.tx, g.Key); old != nil {
+		g.Bytes += old.Bytes
+	} else {
+		w.Bytes += g.size()
+	}
+	if g.Bytes > 0 {
+		groups.Insert(w.tx, g)
+	} else {
+		groups.Delete(w.tx, g)
+		w.Bytes -= g.size()
+	}
+
+	s := &longSeries{Key: r.series(), Group: g.Key}
+	if oldest := records.First(w.tx, bySeries, s.Key); oldest != nil {
+		s.Events = records.LastOf(w.tx, bySeries, s.Key).Ordinal - oldest.Ordinal + 1
+	}
+	if s.Events > guaranteedEvents {
+		longSeriesTable.Insert(w.tx, s)
+	} else {
+		longSeriesTable.Delete(w.tx, s)
+	}
+}
