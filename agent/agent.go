@@ -232,7 +232,7 @@ func (a *Agent) openLocal() error {
 	}
 	a.local, err = local.New(local.Config{
 		Node: a.node(), Server: a.Cfg.Server.Server, DataDir: a.Cfg.DataDir(), AtRest: &a.keyring,
-		Catalog: servers, Central: central,
+		Catalog: servers, Central: central, Maintenance: servers, SyncRequests: a.pools.lan.SyncRequests(),
 		Health: health.Config{Log: a.Log.With("module", "agent.checks"), OutputMaxSize: a.Cfg.Checks.OutputMaxSize, DeregisterMin: a.Cfg.Internal.DeregisterMin,
 			EnableScriptChecks: a.Cfg.Checks.Scripts, EnableLocalScriptChecks: a.Cfg.Checks.LocalScripts, Alias: &aliases{a}, AgentTLS: a.transport.checkTLS(), DockerHost: os.Getenv("DOCKER_HOST")},
 		Settings: localSettings(a.Cfg),

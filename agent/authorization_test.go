@@ -152,6 +152,7 @@ func validRequests(session, query string) map[string]struct{ path, body string }
 		"PUT /v1/agent/token/":                     {"default", `{"Token": "mine"}`},
 		"POST /v1/internal/acl/authorize":          {"", `[{"Resource": "key", "Segment": "mine", "Access": "read"}]`},
 		"PUT /v1/catalog/register":                 {"", `{"Node": "secret-node", "Address": "10.0.0.1"}`},
+		"PUT /v1/catalog/maintenance/":             {"secret-node?service=secret-id&enable=true", ""},
 		"PUT /v1/catalog/deregister":               {"", `{"Node": "secret-node"}`},
 		"PUT /v1/config":                           {"", `{"Kind": "service-defaults", "Name": "secret-service", "Protocol": "http"}`},
 		"GET /v1/config/":                          {"service-defaults/secret-service", ""},
@@ -365,6 +366,15 @@ func foreignServiceCSR() ca.CSRRequest {
 	return ca.CSRRequest{CSR: csr}
 }
 
+// addMaintenanceRequest stores a request that no agent adopts.
+func addMaintenanceRequest(t *testing.T, s *testAgent) *catalog.MaintenanceRequest {
+	t.Helper()
+	if _, err := s.server.Raft.Apply(t.Context(), &catalog.SetMaintenance{Node: "secret-left", AgentID: unknownID, Enable: true}); err != nil {
+		t.Fatal(err)
+	}
+	return catalog.MaintenanceRequestsOf(s.server.Raft.DB().Read().Unwatched(), "secret-left")[0]
+}
+
 // publicMethods need no permission.
 var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.ReadIndex",
 	"Raft.Digest", "Raft.PublishVerifyReport", // only servers can call them
@@ -418,6 +428,10 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(ca.SignLeafMethod, ca.LeafRequest{Service: "secret-service"}))
 	add(query(ca.TermsQuery, ca.ForService{Service: "secret-service"}))
 	add(method(catalog.RegisterMethod, catalog.Register{Node: "secret-node", Address: "10.0.0.1"}))
+	pending := addMaintenanceRequest(t, s)
+	add(method(catalog.SetMaintenanceMethod, catalog.SetMaintenance{Node: "secret-node", Enable: true}))
+	add(method(catalog.AckMaintenanceMethod, catalog.AckMaintenance{Node: pending.Node, Indexes: []uint64{pending.Index}}))
+	add(query(catalog.PendingMaintenanceQuery, pending.Node))
 	add(method(catalog.DeregisterMethod, catalog.Deregister{Node: "secret-node"}))
 	add(method(configentry.PutMethod, configentry.Put{Entry: configentry.Entry{Kind: configentry.ServiceDefaults, Name: "secret-service", Text: "{}"}}))
 	add(method(configentry.DeleteMethod, configentry.Delete{Kind: configentry.ServiceDefaults, Name: "secret-service"}))

@@ -100,6 +100,7 @@ func (gp *gossipPools) tags() gossip.Tags {
 	t := gossip.Tags{
 		Server: gp.Cfg.Server.Server, Datacenter: gp.Cfg.Node.Datacenter, ID: gp.NodeID, Lictor: true,
 		Build: gp.build.Version + ":" + gp.build.Revision, ACLs: "0", ReconnectTimeout: gp.Cfg.Join.AdvertiseTimeout,
+		AdoptsMaintenance: !gp.Cfg.Server.Server,
 	}
 	if gp.Cfg.ACL.Enabled {
 		t.ACLs = "1"

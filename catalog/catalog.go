@@ -151,7 +151,7 @@ var (
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable {
-	return []state.AnyTable{nodes, instances, checks, virtualIPs, freeVirtualIPs, peerEntries}
+	return []state.AnyTable{nodes, instances, checks, virtualIPs, freeVirtualIPs, peerEntries, maintenanceRequests}
 }
 
 // optionalKey returns the index key for a name, or "" for an empty name, which leaves the row out of the index.

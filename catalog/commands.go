@@ -47,7 +47,9 @@ func (r *Register) Apply(tx *state.Tx) (any, error) {
 		PutInstance(tx, node.Node, r.Service)
 	}
 	for _, c := range r.Checks {
-		PutCheck(tx, node.Node, c)
+		if !maintenancePending(tx, node.Node, c.CheckID) {
+			PutCheck(tx, node.Node, c)
+		}
 	}
 	return nil, nil
 }
@@ -86,7 +88,9 @@ func (d *Deregister) Apply(tx *state.Tx) (any, error) {
 	case d.ServiceID != "":
 		RemoveInstance(tx, d.Node, d.ServiceID)
 	case d.CheckID != "":
-		RemoveCheck(tx, d.Node, d.CheckID)
+		if !maintenancePending(tx, d.Node, d.CheckID) {
+			RemoveCheck(tx, d.Node, d.CheckID)
+		}
 	default:
 		RemoveNode(tx, d.Node)
 	}

@@ -64,6 +64,8 @@ func PutInstance(tx *state.Tx, node string, i *Instance) *Instance {
 	row.touch(tx)
 	if old != nil {
 		old.detach(tx)
+	} else if row.ID != "" {
+		restoreMaintenance(tx, node, row.ID)
 	}
 	if old != nil && !strings.EqualFold(old.Service, row.Service) {
 		tx.Emit(ServiceRemoved{Node: old.Node, ServiceID: old.ID, Service: old.Service})
@@ -107,6 +109,7 @@ func touchOrDrop(tx *state.Tx, kind, name string, exists bool) {
 func RemoveInstance(tx *state.Tx, node, id string) {
 	if i := FindInstance(tx, node, id); i != nil {
 		removeInstance(tx, i)
+		dropMaintenanceRequest(tx, node, id)
 	}
 }
 

@@ -83,6 +83,8 @@ func PutNode(tx *state.Tx, n *Node) (*Node, error) {
 	nodes.Insert(tx, &row)
 	touch(tx, nodeIndex, row.Node)
 	touchServicesOn(tx, row.Node)
+	dropForeignMaintenance(tx, &row)
+	restoreMaintenance(tx, row.Node, "")
 	return &row, nil
 }
 

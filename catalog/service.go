@@ -26,6 +26,7 @@ type Service struct {
 	Distance func(tx *state.Tx, a, b string) (rtt time.Duration, ok bool)
 	Gateways Gateways      // may be nil
 	Central  CentralConfig // may be nil
+	Agents   Agents        // nil means that there are none
 	// HasOldServers reports whether a Raft peer may run version 0.1.0. Nil means that none does.
 	HasOldServers func() bool
 	// RequireFeature fails unless every Raft peer supports a server feature. Nil means that all do.

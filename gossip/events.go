@@ -62,6 +62,7 @@ type eventPump struct {
 	stopped <-chan struct{}
 	members chan Event
 	users   chan UserEvent
+	syncs   chan struct{}
 	observe func(Event)
 	log     *slog.Logger
 
@@ -126,6 +127,8 @@ func (p *eventPump) enqueue(e serf.Event) {
 			}
 			p.enqueueMember(p.classify(Event{Type: eventTypeOf(e.Type), Member: memberOf(m)}))
 		}
+	case *serf.Query:
+		p.handleQuery(e)
 	case serf.UserEvent:
 		if len(p.userQueue) >= userBacklog {
 			p.log.Warn("dropped user event: consumer is too slow", "event", p.userQueue[0].Name)

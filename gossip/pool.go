@@ -31,6 +31,7 @@ type Pool struct {
 	rejoinList *rejoinList
 	events     chan Event
 	users      chan UserEvent
+	syncs      chan struct{}
 	done       chan struct{}
 	started    chan struct{} // closed once serf runs
 	// joining is a semaphore that is held during an outbound join.
@@ -79,6 +80,7 @@ func New(cfg Config) (*Pool, error) {
 		cfg: cfg, log: log, keys: k, admission: newAdmission(&cfg, log), rejoinList: newRejoinList(cfg.rejoinListPath()),
 		products: &serverProducts{probe: cfg.ProbeServer, log: log, confirmed: make(chan *candidate), candidates: map[string]*candidate{}},
 		events:   make(chan Event), users: make(chan UserEvent), done: make(chan struct{}), started: make(chan struct{}), joining: make(chan struct{}, 1),
+		syncs: make(chan struct{}, 1),
 	}, nil
 }
 
@@ -167,7 +169,7 @@ func (p *Pool) checkOwnAddress(t *netTransport) error {
 // runEventPump runs until Stop shuts serf down.
 func (p *Pool) runEventPump(ctx context.Context, in <-chan serf.Event, stopped <-chan struct{}) {
 	defer close(p.done)
-	q := &eventPump{in: in, stopped: stopped, members: p.events, users: p.users, observe: p.observe, log: p.log}
+	q := &eventPump{in: in, stopped: stopped, members: p.events, users: p.users, syncs: p.syncs, observe: p.observe, log: p.log}
 	q.confirmed, q.confirm = p.products.confirmed, p.products.confirm
 	q.classify = func(e Event) Event { return p.products.observe(ctx, e) }
 	q.run()

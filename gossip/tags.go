@@ -44,6 +44,7 @@ const (
 	tagConfigEntryVersion = "cev"
 	tagServerFeatures     = "sf"
 	tagLictor             = "lictor"
+	tagAdoptsMaintenance  = "dr"
 )
 
 // Protocol versions that every agent of this release speaks.
@@ -66,6 +67,8 @@ type Tags struct {
 	Segment string
 	// Lictor is the product tag. Consul and Lictor 0.1.0 do not send it.
 	Lictor bool
+	// AdoptsMaintenance marks a client agent that adopts maintenance requests from the catalog. Servers list a feature instead.
+	AdoptsMaintenance bool
 	// ClusterID is generated at bootstrap. Agents with different IDs reject each other. An empty ID matches every cluster.
 	ClusterID string
 	// ReconnectTimeout is how long other members retry this agent after it fails. Zero defers to their configuration.
@@ -110,6 +113,7 @@ func (t Tags) Encode() map[string]string {
 	putInt(m, tagVersionMin, orInt(t.Versions.Min, protocolVersionMin))
 	putInt(m, tagVersionMax, orInt(t.Versions.Max, protocolVersionMax))
 	putBool(m, tagLictor, t.Lictor)
+	putBool(m, tagAdoptsMaintenance, t.AdoptsMaintenance)
 	if t.ClusterID != "" {
 		m[tagClusterID] = t.ClusterID
 	}
@@ -178,6 +182,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 		TLS:         m[tagTLS] == tagYes,
 		Features:    features(m),
 	}
+	t.AdoptsMaintenance = m[tagAdoptsMaintenance] == tagYes
 	t.ConfigEntryVersion = getInt(m, tagConfigEntryVersion)
 	if names := m[tagServerFeatures]; names != "" {
 		t.ServerFeatures = strings.Split(names, ",")
@@ -193,7 +198,8 @@ func ParseTags(m map[string]string) (Tags, bool) {
 func publicTags(m map[string]string) map[string]string {
 	out := make(map[string]string, len(m))
 	for k, v := range m {
-		if k != tagLictor && k != tagClusterID && k != tagLegacyReconnect && k != tagTransport && k != tagConfigEntryVersion && k != tagServerFeatures {
+		if k != tagLictor && k != tagClusterID && k != tagLegacyReconnect && k != tagTransport && k != tagConfigEntryVersion && k != tagServerFeatures &&
+			k != tagAdoptsMaintenance {
 			out[k] = v
 		}
 	}

@@ -72,6 +72,7 @@ func routeTable(s *Server) []route {
 		on("/v1/catalog/datacenters", get, catalog.datacenters),
 		on("/v1/catalog/deregister", put, catalog.deregister),
 		on("/v1/catalog/gateway-services/", get, catalog.gatewayServices),
+		on("/v1/catalog/maintenance/", put, catalog.maintenance),
 		on("/v1/catalog/node-services/", get, catalog.nodeServices),
 		on("/v1/catalog/node/", get, catalog.node),
 		on("/v1/catalog/nodes", get, catalog.nodes),

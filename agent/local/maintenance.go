@@ -2,58 +2,100 @@ package local
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"strings"
 
 	"lictor/catalog"
+	"lictor/internal/rpc"
 )
 
-// Maintenance mode is a critical check that never runs.
-const (
-	maintenanceType          = "maintenance"
-	nodeMaintenance          = "_node_maintenance"
-	serviceMaintenancePrefix = "_service_maintenance:"
+const maintenanceType = catalog.TypeMaintenance
 
-	defaultNodeReason    = "Maintenance mode is enabled for this node, but no reason was provided. This is a default message."
-	defaultServiceReason = "Maintenance mode is enabled for this service, but no reason was provided. This is a default message."
-)
+// MaintenanceRequests is the servers' table of maintenance changes that were made through the catalog, and that this agent
+// has yet to adopt.
+type MaintenanceRequests interface {
+	// PendingMaintenance returns this node's requests that the token may adopt.
+	PendingMaintenance(ctx context.Context, token string) (catalog.PendingMaintenance, error)
+	// AckMaintenance deletes the requests with these indexes.
+	AckMaintenance(ctx context.Context, token string, indexes []uint64) error
+	// SetMaintenance makes a request, which replaces a pending one.
+	SetMaintenance(ctx context.Context, token string, m *catalog.SetMaintenance) error
+}
 
 // SetServiceMaintenance enables or disables maintenance mode for a service. An empty reason selects a default text. Enabling it
 // again does not change the reason.
 func (s *State) SetServiceMaintenance(ctx context.Context, id string, on bool, reason, token string) error {
-	defer s.waitForSync(ctx)
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
-	row, _ := s.Service(id)
-	if row == nil {
+	if row, _ := s.Service(id); row == nil {
 		return UnknownService(id)
 	}
-	return s.setMaintenance(on, token, &catalog.CheckDefinition{
-		ID: serviceMaintenancePrefix + id, Name: "Service Maintenance Mode", ServiceID: id,
-		Notes: firstOf(reason, defaultServiceReason), Status: catalog.Critical,
-	})
+	return s.changeMaintenance(ctx, &catalog.SetMaintenance{ServiceID: id, Enable: on, Reason: reason}, token)
 }
 
 // SetNodeMaintenance is SetServiceMaintenance for the whole node.
 func (s *State) SetNodeMaintenance(ctx context.Context, on bool, reason, token string) error {
+	return s.changeMaintenance(ctx, &catalog.SetMaintenance{Enable: on, Reason: reason}, token)
+}
+
+func (s *State) changeMaintenance(ctx context.Context, m *catalog.SetMaintenance, token string) error {
+	if err := s.replacePending(ctx, m, token); err != nil {
+		return err
+	}
 	defer s.waitForSync(ctx)
 	s.registerMu.Lock()
 	defer s.registerMu.Unlock()
-	return s.setMaintenance(on, token, &catalog.CheckDefinition{
-		ID: nodeMaintenance, Name: "Node Maintenance Mode",
-		Notes: firstOf(reason, defaultNodeReason), Status: catalog.Critical,
-	})
-}
-
-// setMaintenance adds or removes a maintenance check. The caller holds registerMu.
-func (s *State) setMaintenance(on bool, token string, d *catalog.CheckDefinition) error {
-	if exists := s.CheckRow(d.ID) != nil; exists == on {
+	s.maintenanceChanges.Add(1)
+	if row, _ := s.Service(m.ServiceID); row == nil && m.ServiceID != "" {
+		return UnknownService(m.ServiceID)
+	}
+	c := catalog.MaintenanceCheck(m.ServiceID, m.Reason)
+	if m.Enable && s.CheckRow(c.CheckID) != nil {
 		return nil
 	}
-	if !on {
-		return s.removeCheck(d.ID)
+	return s.setMaintenance(m.Enable, token, c)
+}
+
+// replacePending sends a local change to the servers if they hold an earlier request for the same target, which would
+// otherwise override it. Local changes must work without servers, so a failure to read the requests is not an error.
+func (s *State) replacePending(ctx context.Context, m *catalog.SetMaintenance, token string) error {
+	if s.Maintenance == nil {
+		return nil
 	}
+	token = firstOf(token, s.Tokens().Default)
+	readCtx, cancel := context.WithTimeout(ctx, syncWaitTimeout)
+	defer cancel()
+	pending, _ := s.Maintenance.PendingMaintenance(readCtx, token)
+	i := slices.IndexFunc(pending.Requests, func(r *catalog.MaintenanceRequest) bool { return r.ServiceID == m.ServiceID })
+	if i < 0 {
+		return nil
+	}
+	if r := pending.Requests[i]; r.Enable && m.Enable {
+		m.Reason = r.Reason
+		return nil
+	}
+	err := s.Maintenance.SetMaintenance(ctx, token, &catalog.SetMaintenance{Node: s.Node.Node, ServiceID: m.ServiceID, Enable: m.Enable, Reason: m.Reason})
+	if rpc.CodeOf(err) == rpc.NotFound {
+		return s.Maintenance.AckMaintenance(ctx, token, []uint64{pending.Requests[i].Index}) // the instance is not in the catalog
+	}
+	return err
+}
+
+// setMaintenance adds, replaces or removes a maintenance check. The caller holds registerMu.
+func (s *State) setMaintenance(on bool, token string, want *catalog.Check) error {
+	old := s.CheckRow(want.CheckID)
+	switch {
+	case !on && old != nil:
+		return s.removeCheck(want.CheckID)
+	case !on || old != nil && old.Notes == want.Notes:
+		return nil
+	}
+	d := &catalog.CheckDefinition{ID: want.CheckID, Name: want.Name, ServiceID: want.ServiceID, Notes: want.Notes, Status: want.Status}
 	c := s.newMaintenanceCheck(d, token)
 	if err := s.persistCheck(d, c.row, token); err != nil {
 		return err
+	}
+	if old != nil {
+		s.Runner.Remove(d.ID) // an ordinary check may have had the ID
 	}
 	return s.installCheck(c)
 }
@@ -64,4 +106,80 @@ func (s *State) newMaintenanceCheck(d *catalog.CheckDefinition, token string) *c
 	c.row.Type = maintenanceType
 	c.source, c.token = API, token
 	return c
+}
+
+// adoptMaintenance applies the servers' pending requests to the State and acknowledges them. It uses the agent token, and
+// the tokens of the services for requests that the agent token cannot read.
+func (s *syncer) adoptMaintenance(ctx context.Context) error {
+	if s.Maintenance == nil {
+		return nil
+	}
+	filtered, err := s.adoptWith(ctx, s.agentToken())
+	if rpc.CodeOf(err) == rpc.PermissionDenied { // the agent token is invalid
+		filtered, err = s.adoptWith(ctx, "")
+	}
+	if err != nil || !filtered {
+		return err
+	}
+	for _, token := range s.serviceTokens() {
+		filtered, err := s.adoptWith(ctx, token)
+		if rpc.CodeOf(err) != rpc.PermissionDenied && (err != nil || !filtered) {
+			return err
+		}
+	}
+	return nil
+}
+
+// errMaintenanceChanged means that a local change may have replaced the requests that were read.
+var errMaintenanceChanged = errors.New("maintenance mode was changed concurrently")
+
+// adoptWith adopts the requests that a token can read, and reports whether there are others.
+func (s *syncer) adoptWith(ctx context.Context, token string) (filtered bool, err error) {
+	for {
+		changes := s.maintenanceChanges.Load()
+		pending, err := s.Maintenance.PendingMaintenance(ctx, token)
+		if err != nil || len(pending.Requests) == 0 {
+			return pending.Filtered, err
+		}
+		indexes, err := s.applyRequests(pending.Requests, changes)
+		if err == nil {
+			err = s.Maintenance.AckMaintenance(ctx, token, indexes)
+		}
+		if !errors.Is(err, errMaintenanceChanged) {
+			return pending.Filtered, err
+		}
+	}
+}
+
+// applyRequests persists requests and returns their indexes. It skips those for a service that is not registered here, or
+// for an earlier agent with this name. changes is the value of maintenanceChanges before the requests were read.
+func (s *syncer) applyRequests(requests []*catalog.MaintenanceRequest, changes uint64) (indexes []uint64, err error) {
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
+	if s.maintenanceChanges.Load() != changes {
+		return nil, errMaintenanceChanged
+	}
+	for _, r := range requests {
+		indexes = append(indexes, r.Index)
+		if row, _ := s.Service(r.ServiceID); row == nil && r.ServiceID != "" || !strings.EqualFold(r.NodeID, s.Node.ID) {
+			continue
+		}
+		if err := s.setMaintenance(r.Enable, "", catalog.MaintenanceCheck(r.ServiceID, r.Reason)); err != nil {
+			return nil, err
+		}
+		s.Log.Info("adopted maintenance request from the catalog", "service", r.ServiceID, "enable", r.Enable, "reason", r.Reason)
+	}
+	return indexes, nil
+}
+
+// serviceTokens returns the distinct tokens that sync the services.
+func (s *syncer) serviceTokens() []string {
+	tokens := s.Tokens()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	distinct := map[string]bool{}
+	for _, e := range s.table.services {
+		distinct[firstOf(tokens.forEntry(&e.entry), tokens.Default)] = true
+	}
+	return sortedKeys(distinct)
 }

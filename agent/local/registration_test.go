@@ -258,7 +258,7 @@ func TestMaintenance(t *testing.T) {
 	if service.Notes != "why" || service.Type != "maintenance" || service.Status != catalog.Critical || service.ServiceName != "web" {
 		t.Errorf("service: %+v", service)
 	}
-	if node.Notes != defaultNodeReason || node.Type != "maintenance" || node.ServiceID != "" {
+	if node.Notes != catalog.MaintenanceCheck("", "").Notes || node.Type != "maintenance" || node.ServiceID != "" {
 		t.Errorf("node: %+v", node)
 	}
 	for range 2 {

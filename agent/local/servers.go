@@ -10,7 +10,7 @@ import (
 	"lictor/internal/view"
 )
 
-// Servers implements Catalog and CentralConfig. It writes through Caller and reads through Views.
+// Servers implements Catalog, MaintenanceRequests and CentralConfig. It writes through Caller and reads through Views.
 type Servers struct {
 	Caller rpc.Caller
 	Views  *view.Views
@@ -48,6 +48,27 @@ func (s *Servers) Registered(ctx context.Context, token string) (*Remote, error)
 	}
 	list := services.Value()
 	return &Remote{Node: list.Node, Services: list.Services, Checks: checks.Value().Rows}, nil
+}
+
+// PendingMaintenance implements MaintenanceRequests.
+func (s *Servers) PendingMaintenance(ctx context.Context, token string) (catalog.PendingMaintenance, error) {
+	result, err := view.Read(ctx, s.Views, catalog.PendingMaintenanceQuery, &view.Options{Header: rpc.Header{Token: token}}, s.Node)
+	if err != nil {
+		return catalog.PendingMaintenance{}, err
+	}
+	return result.Value(), nil
+}
+
+// AckMaintenance implements MaintenanceRequests.
+func (s *Servers) AckMaintenance(ctx context.Context, token string, indexes []uint64) error {
+	_, err := catalog.AckMaintenanceMethod.Call(ctx, s.Caller, rpc.Header{Token: token}, &catalog.AckMaintenance{Node: s.Node, Indexes: indexes})
+	return err
+}
+
+// SetMaintenance implements MaintenanceRequests.
+func (s *Servers) SetMaintenance(ctx context.Context, token string, m *catalog.SetMaintenance) error {
+	_, err := catalog.SetMaintenanceMethod.Call(ctx, s.Caller, rpc.Header{Token: token}, m)
+	return err
 }
 
 // Resolve implements CentralConfig.

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"lictor/catalog"
@@ -25,6 +26,10 @@ type Config struct {
 	AtRest  *atrest.Keyring // encrypts persisted registrations; nil disables encryption
 	Catalog Catalog
 	Central CentralConfig // nil leaves proxies as registered
+	// Maintenance holds the maintenance changes that were made through the catalog. Nil means that there are none.
+	Maintenance MaintenanceRequests
+	// SyncRequests starts a full sync without delay. It may be nil.
+	SyncRequests <-chan struct{}
 	// Health configures the check scheduler. Alias is used only for other nodes, and Reap is overridden.
 	Health   health.Config
 	Runner   Runner        // replaces the scheduler in tests
@@ -77,6 +82,8 @@ type State struct {
 	scheduler *health.Scheduler // nil if Config.Runner was set
 
 	registerMu sync.Mutex // serializes registrations, so that disk, runner and table agree; taken before mu
+
+	maintenanceChanges atomic.Uint64 // counts local changes of maintenance mode; incremented under registerMu
 
 	mu       sync.Mutex // guards the fields below and the table's entries
 	table    *table

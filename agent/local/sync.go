@@ -152,11 +152,17 @@ func (s *syncer) run(ctx context.Context, full bool) error {
 	}
 }
 
-// compareAll marks every difference from the catalog as dirty. If the catalog cannot be read, it marks the rejected entries
-// instead: they have their own tokens, so an invalid agent token must not keep them from being synced.
+// compareAll adopts pending maintenance requests, then marks every difference from the catalog as dirty. If the catalog cannot be
+// read, it marks the rejected entries instead: they have their own tokens, so an invalid agent token must not keep them from being
+// synced.
 func (s *syncer) compareAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
+	if err := s.adoptMaintenance(ctx); isTransient(err) {
+		return err
+	} else if err != nil && rpc.CodeOf(err) != rpc.NotImplemented { // old servers have no requests
+		s.Log.Warn("failed to adopt maintenance requests; they remain in effect in the catalog", "error", err)
+	}
 	remote, err := s.Catalog.Registered(ctx, s.agentToken())
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,6 +195,8 @@ func (s *syncer) waitForWork(ctx context.Context, d time.Duration, failure error
 	case <-wake:
 	case <-retry:
 	case <-timer.C:
+		return true
+	case <-s.SyncRequests:
 		return true
 	case <-s.resync:
 		if n := s.ClusterSize(); n > 1 {

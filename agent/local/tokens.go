@@ -1,6 +1,10 @@
 package local
 
-import "cmp"
+import (
+	"cmp"
+
+	"lictor/catalog"
+)
 
 // Tokens are the agent's own secrets. They can be rotated at any time, so they are looked up for each request and never
 // stored in a registration.
@@ -20,9 +24,12 @@ func (t Tokens) forEntry(e *entry) string {
 }
 
 // checkToken returns the token that syncs a check, or "" for the default token. A check without a token uses the current
-// token of its service.
+// token of its service. Node maintenance without a token, as adopted from the catalog, uses the agent token.
 func (t *table) checkToken(c *check, tokens Tokens) string {
 	token := tokens.forEntry(&c.entry)
+	if token == "" && c.row.CheckID == catalog.NodeMaintenanceID {
+		return tokens.Agent
+	}
 	if s := t.services[c.row.ServiceID]; s != nil && token == "" {
 		return tokens.forEntry(&s.entry)
 	}

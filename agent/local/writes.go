@@ -64,6 +64,8 @@ func (t *table) writes(tokens Tokens) [][]*write {
 		case k.kind != checkKind || batched[k] || c == nil:
 		case c.deleted:
 			removals = append(removals, t.checkRemoval(c, tokens))
+		case k.id == catalog.NodeMaintenanceID && !c.moved: // before the services, so that they never appear healthy
+			removals = append(removals, t.checkWrites([]*check{c}, tokens)...)
 		default:
 			unbatched = append(unbatched, c)
 		}
@@ -106,7 +108,8 @@ func (t *table) nodeWrite() *write {
 	return &write{byAgent: true, node: true, nodeRow: t.node, register: t.baseRequest()}
 }
 
-// serviceWrite returns the write for a service, including its dirty checks that use the same token.
+// serviceWrite returns the write for a service, including its dirty checks that use the same token. Its maintenance check is
+// included whatever its token, so that the instance never appears healthy.
 func (t *table) serviceWrite(s *service, tokens Tokens) *write {
 	w := &write{token: tokens.forEntry(&s.entry), byAgent: s.remoteOnly, entries: []entryRevision{{key{serviceKind, s.row.ID}, s.revision}}}
 	if s.deleted {
@@ -118,7 +121,7 @@ func (t *table) serviceWrite(s *service, tokens Tokens) *write {
 	for _, id := range sortedKeys(s.checks) {
 		c := s.checks[id]
 		k := key{checkKind, id}
-		if _, dirty := t.dirty[k]; dirty && t.checkToken(c, tokens) == w.token {
+		if _, dirty := t.dirty[k]; dirty && (t.checkToken(c, tokens) == w.token || c.row.Type == maintenanceType) {
 			w.register.Checks = append(w.register.Checks, copyCheck(c.row))
 			w.entries = append(w.entries, entryRevision{k, c.revision})
 		}

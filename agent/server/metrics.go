@@ -18,6 +18,7 @@ import (
 	"lictor/internal/telemetry"
 	"lictor/internal/view"
 	"lictor/kv"
+	"lictor/raftstore"
 )
 
 // startMetrics reports the metrics that every server derives from the replicated state and from its peers.
@@ -28,6 +29,11 @@ func (s *Server) startMetrics() {
 	s.Metrics.Collect((&stateGauges{db: s.Raft.DB(), datacenter: s.Settings.Node.Datacenter}).collect)
 	s.Metrics.Collect(s.caExpiry)
 	s.Metrics.Collect(s.healthHistoryGauges)
+	s.Metrics.Collect(func(emit telemetry.Emit) {
+		if tx := s.Raft.DB().Read().Unwatched(); raftstore.RequiredFeatures.Get(tx, catalog.MaintenanceFeature) != nil {
+			emit("catalog.maintenance.pending", float64(catalog.PendingMaintenanceCount(tx)))
+		}
+	})
 	s.Go(func() { s.leaderLoop.reportHealthAsFollower(s.Context) })
 }
 

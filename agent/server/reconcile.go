@@ -152,6 +152,7 @@ func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
 		return
 	}
 	defer rc.metrics.Sample("leader.reconcileMember").Since(time.Now())
+	rc.dropUnadoptable(ctx, m)
 	var err error
 	switch m.Status {
 	case gossip.StatusLeft:

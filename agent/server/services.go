@@ -38,6 +38,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	log := &holdingLog{node, s}
 	keys := kv.NewExpiry(node, s.Log.With("module", "agent.server"))
 	entries := &catalog.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{}}
+	entries.Agents = lanAgents{s.LAN, s.Log}
 	entries.Central = serviceconfig.Central{}
 	entries.HasOldServers = func() bool { return s.configEntryVersion(node) == 0 }
 	features := &raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures, Releases: releases()}

@@ -38,7 +38,7 @@ func commands() []cli.Command {
 		{Name: "leave", Args: "[flags]", About: "Gracefully leave the cluster and stop the agent.", Example: "lictor leave", New: cluster.NewLeave},
 		{Name: "reload", Args: "[flags]", About: "Reload the agent's configuration files.", Example: "lictor reload", New: cluster.NewReload},
 		{Name: "maint", Args: "[flags]", About: "Show, enable or disable maintenance mode for a node or service. Instances in maintenance are excluded from DNS results.",
-			Example: "lictor maint -enable -service=web1 -reason='new disk'", New: catalog.NewMaint},
+			Example: "lictor maint -enable -service=web1 -reason='new disk'\nlictor maint -node=n2 -disable", New: catalog.NewMaint},
 		{Name: "monitor", Args: "[flags]", About: "Stream the agent's log until interrupted.",
 			Example: "lictor monitor -log-level=debug", New: diagnose.NewMonitor},
 		{Name: "debug", Args: "[flags]", About: "Capture a debug archive of agent state, metrics, logs and profiles. " +

@@ -28,6 +28,8 @@ var commands = []raftstore.Command{
 	command[catalog.Register](4, "register"),
 	command[catalog.Deregister](5, "deregister"),
 	command[catalog.SetManual](64, "virtual_ips"),
+	command[catalog.SetMaintenance](77, "maintenance"),
+	command[catalog.AckMaintenance](78, "maintenance"),
 	command[coordinate.BatchUpdate](6, "coordinate.batch-update"),
 	command[session.Create](7, "session"),
 	command[session.Destroy](8, "session"),

@@ -45,6 +45,7 @@ type simulation struct {
 	policyToken  string // secret of a token with that policy
 	counter      atomic.Int64
 	workloadDone atomic.Bool
+	restored     atomic.Bool // a snapshot restore has been sent
 
 	watchers     []*watcher
 	watching     sync.WaitGroup

@@ -172,6 +172,7 @@ func (s *simulation) restoreSnapshot(n *node) {
 	}
 	s.history.end(saved, succeeded)
 	time.Sleep(between(s.rng, 0, 5*time.Second))
+	s.restored.Store(true)
 	s.change(p, event{action: restore, dc: n.dc}, "PUT /v1/snapshot", snapshot.body)
 }
 

@@ -31,6 +31,8 @@ var operations = []struct {
 	{"deregister a service", 1, (*client).deregisterService},
 	{"update a check", 3, (*client).updateCheck},
 	{"read the health history", 2, (*client).readHealthHistory},
+	{"drain an instance", 1, (*client).drain},
+	{"read an instance's maintenance mode", 3, (*client).readDrain},
 	{"look up a service by HTTP", 5, (*client).lookUpHTTP},
 	{"look up a service by DNS", 5, (*client).lookUpDNS},
 	{"change a policy", 1, (*client).changePolicy},

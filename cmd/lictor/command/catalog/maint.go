@@ -15,19 +15,14 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// IDs of the checks that represent maintenance mode.
-const (
-	nodeMaintenance    = "_node_maintenance"
-	serviceMaintenance = "_service_maintenance:"
-)
-
 // NewMaint implements "lictor maint".
 func NewMaint(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
 	enable := fs.Bool("enable", false, "Enable maintenance mode.")
 	disable := fs.Bool("disable", false, "Disable maintenance mode.")
 	reason := fs.String("reason", "", "With -enable: `text` that explains the maintenance.")
-	service := fs.String("service", "", "The `ID` of a service on this agent. Default: the whole node.")
+	service := fs.String("service", "", "The `ID` of a service on the node. Default: the whole node.")
+	node := fs.String("node", "", "The `name` of any node in the datacenter, whose agent may be down. Default: the node of this agent.")
 	return func(ctx context.Context, args []string) error {
 		if *enable || *disable {
 			if err := c.IgnoreNonFlags(args); err != nil {
@@ -35,6 +30,10 @@ func NewMaint(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			}
 		}
 		switch {
+		case *node == "" && isSet(fs, "node"):
+			return cli.Failf("-node requires a node name")
+		case *node != "" && *service == "" && isSet(fs, "service"):
+			return cli.Failf("-service requires a service ID: omit it to change the whole node")
 		case *enable && *disable:
 			return cli.Failf("Only one of -enable or -disable may be provided")
 		case !*enable && *reason != "":
@@ -46,10 +45,13 @@ func NewMaint(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		if !*enable && !*disable {
+		switch {
+		case !*enable && !*disable && *node != "":
+			return showNodeMaintenance(ctx, c, cl, *node)
+		case !*enable && !*disable:
 			return showMaintenance(ctx, c, cl)
 		}
-		return setMaintenance(ctx, cl, maintenance{console: c, service: *service, enable: *enable, reason: *reason})
+		return setMaintenance(ctx, cl, maintenance{console: c, node: *node, service: *service, enable: *enable, reason: *reason})
 	}
 }
 
@@ -63,19 +65,49 @@ func showMaintenance(ctx context.Context, c *cli.Console, cl *client.Client) err
 		return cli.Failf("Error getting checks: %w", err)
 	}
 	for _, id := range slices.Sorted(maps.Keys(checks)) {
-		check := checks[id]
-		switch {
-		case id == nodeMaintenance:
-			c.Printf("Node:\n  Name:   %s\n  Reason: %s\n\n", check.Node, check.Notes)
-		case strings.HasPrefix(id, serviceMaintenance):
-			c.Printf("Service:\n  ID:     %s\n  Reason: %s\n\n", check.ServiceID, check.Notes)
-		}
+		printMaintenance(c, id, checks[id])
 	}
 	return nil
 }
 
+// showNodeMaintenance lists the maintenance state of a node according to the catalog.
+func showNodeMaintenance(ctx context.Context, c *cli.Console, cl *client.Client, node string) error {
+	var entry *struct{ Node catalog.Node }
+	if err := cl.Get(ctx, "/v1/catalog/node/"+node, nil, &entry); err != nil {
+		return cli.Failf("Error getting node: %w", err)
+	}
+	if entry == nil {
+		return cli.Failf("Node %q is not in the catalog, or the token cannot read it", node)
+	}
+	var checks []catalog.Check
+	if err := cl.Get(ctx, "/v1/health/node/"+entry.Node.Node, nil, &checks); err != nil {
+		return cli.Failf("Error getting checks: %w", err)
+	}
+	for _, check := range checks {
+		printMaintenance(c, check.CheckID, check)
+	}
+	return nil
+}
+
+// printMaintenance prints a check if it represents maintenance mode.
+func printMaintenance(c *cli.Console, id string, check catalog.Check) {
+	switch {
+	case id == catalog.NodeMaintenanceID:
+		c.Printf("Node:\n  Name:   %s\n  Reason: %s\n\n", check.Node, check.Notes)
+	case strings.HasPrefix(id, catalog.ServiceMaintenancePrefix):
+		c.Printf("Service:\n  ID:     %s\n  Reason: %s\n\n", check.ServiceID, check.Notes)
+	}
+}
+
+// isSet reports whether a flag was given, even with an empty value.
+func isSet(fs *flag.FlagSet, name string) (set bool) {
+	fs.Visit(func(f *flag.Flag) { set = set || f.Name == name })
+	return set
+}
+
 type maintenance struct {
 	console *cli.Console
+	node    string // "" for the agent's own
 	service string
 	enable  bool
 	reason  string
@@ -89,6 +121,12 @@ func setMaintenance(ctx context.Context, cl *client.Client, m maintenance) error
 	path, subject, suffix := "/v1/agent/maintenance", "Node", ""
 	if m.service != "" {
 		path, subject, suffix = "/v1/agent/service/maintenance/"+m.service, "Service", fmt.Sprintf(" for %q", m.service)
+	}
+	if m.node != "" {
+		path, suffix = "/v1/catalog/maintenance/"+m.node, suffix+fmt.Sprintf(" on node %q", m.node)
+		if m.service != "" {
+			q.Set("service", m.service)
+		}
 	}
 	state, verb := "disabled", "disabling"
 	if m.enable {

@@ -1,0 +1,31 @@
+package httpapi
+
+import (
+	"net/http"
+	"strings"
+
+	"lictor/catalog"
+	"lictor/internal/rpc"
+)
+
+// maintenance handles PUT /v1/catalog/maintenance/NODE, with ?service, ?enable and ?reason.
+func (h catalogHandler) maintenance(_ http.ResponseWriter, r *http.Request) (any, error) {
+	q := parameters(r)
+	m := &catalog.SetMaintenance{Node: strings.TrimPrefix(r.URL.Path, "/v1/catalog/maintenance/"), ServiceID: q.Get("service"), Reason: q.Get("reason")}
+	switch {
+	case m.Node == "":
+		return nil, badRequest("Missing node name")
+	case m.ServiceID == "" && q.Has("service"): // such as an unset variable in a script
+		return nil, badRequest("Missing service ID: omit the service parameter to change the whole node")
+	}
+	var err error
+	if m.Enable, err = parseEnable(r); err != nil {
+		return nil, err
+	}
+	done, err := catalog.SetMaintenanceMethod.Call(r.Context(), h.Caller, rpcHeader(r), m)
+	if rpc.CodeOf(err) == rpc.NotImplemented {
+		return nil, rpc.Errorf(rpc.NotImplemented, "A server runs a release before 0.3.0, which cannot set maintenance mode through the catalog: "+
+			"upgrade all servers, or run the maint command on node %q", m.Node)
+	}
+	return done, err
+}
