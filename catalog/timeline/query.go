@@ -49,10 +49,10 @@ type Event struct {
 
 // A Page is the result of ListQuery.
 type Page struct {
-	Events   []Event
-	Next     uint64 // cursor of the next page, or 0 if there is none
-	NextTime string // Time of the first event on the next page
-	Filtered bool   // ACLs hide an event of the requested service or node, on any page
+	Events   []Event `msg:"Events,allownil"`
+	Next     uint64  // cursor of the next page, or 0 if there is none
+	NextTime string  // Time of the first event on the next page
+	Filtered bool    // ACLs hide an event of the requested service or node, on any page
 }
 
 // FilteredByACLs reports whether ACLs hid any events.

@@ -154,12 +154,16 @@ func (z *Page) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 4
 	// string "Events"
 	o = append(o, 0x84, 0xa6, 0x45, 0x76, 0x65, 0x6e, 0x74, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Events)))
-	for za0001 := range z.Events {
-		o, err = z.Events[za0001].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Events", za0001)
-			return
+	if z.Events == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Events)))
+		for za0001 := range z.Events {
+			o, err = z.Events[za0001].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Events", za0001)
+				return
+			}
 		}
 	}
 	// string "Next"
@@ -193,22 +197,27 @@ func (z *Page) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		switch msgp.UnsafeString(field) {
 		case "Events":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Events")
-				return
-			}
-			if cap(z.Events) >= int(zb0002) {
-				z.Events = (z.Events)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Events = nil
 			} else {
-				z.Events = make([]Event, zb0002)
-			}
-			for za0001 := range z.Events {
-				bts, err = z.Events[za0001].UnmarshalMsg(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Events", za0001)
+					err = msgp.WrapError(err, "Events")
 					return
+				}
+				if z.Events != nil && cap(z.Events) >= int(zb0002) {
+					z.Events = (z.Events)[:zb0002]
+				} else {
+					z.Events = make([]Event, zb0002)
+				}
+				for za0001 := range z.Events {
+					bts, err = z.Events[za0001].UnmarshalMsg(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Events", za0001)
+						return
+					}
 				}
 			}
 		case "Next":
