@@ -156,7 +156,7 @@ func (a *Agent) Start() error {
 		dir.openData, dir.checkRejoinAge, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
 		a.transport.openTLS, a.transport.openMux, a.openGRPC, a.pools.openPools, a.openMode,
 		a.openLocal, a.startPools, a.startRemoteExec, a.startEvents, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
-		func() error { return a.watches.startWatches(a.http, a.Cfg.Watches.Definitions()) }, dir.trackLastRun,
+		func() error { return a.watches.startWatches(a.http, a.Metrics, a.Cfg.Watches.Definitions()) }, dir.trackLastRun,
 	} {
 		if err := step(); err != nil {
 			return errors.Join(err, a.Stop())
@@ -181,6 +181,7 @@ func (a *Agent) Stop() error {
 	}
 	notify("STOPPING=1")
 	a.Log.Info("stopping agent")
+	a.watches.stopSingletons()
 	if a.server != nil {
 		a.server.TransferLeadership(context.Background())
 		a.server.Drain()

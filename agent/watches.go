@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/url"
@@ -17,6 +18,7 @@ import (
 
 	"lictor/agent/watch"
 	"lictor/internal/sys/subprocess"
+	"lictor/internal/telemetry"
 )
 
 // watches holds the running watches. A reload keeps unchanged ones, so that no result is delivered twice.
@@ -25,6 +27,7 @@ type watches struct {
 	api http.Handler
 
 	drainer subprocess.Drainer // for the background jobs of handlers
+	locks   singletonLocks
 
 	mu      sync.Mutex // guards the fields below
 	stopped bool
@@ -40,6 +43,8 @@ type runningWatch struct {
 	endQuery context.CancelFunc
 	kill     context.CancelFunc // ends the query and the handler
 	done     chan struct{}
+
+	singleton bool
 
 	mu      sync.Mutex // guards the fields below
 	busy    bool       // the handler is running
@@ -73,8 +78,9 @@ func (h *runningWatch) ended() bool {
 }
 
 // startWatches starts the configured watches.
-func (w *watches) startWatches(api http.Handler, definitions []watch.Definition) error {
+func (w *watches) startWatches(api http.Handler, metrics *telemetry.Registry, definitions []watch.Definition) error {
 	w.api = api
+	metrics.Collect(w.locks.collect)
 	w.active = map[string]*runningWatch{}
 	w.onStop(func() error { w.stopWatches(); return nil })
 	w.replaceWatches(definitions)
@@ -86,11 +92,16 @@ func (w *watches) stopWatches() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stopped = true
-	for _, h := range slices.AppendSeq(w.retired, maps.Values(w.active)) {
+	for _, h := range w.all() {
 		h.kill()
 		<-h.done
 	}
 	w.drainer.Close()
+}
+
+// all returns the retired and the active watches. The caller holds mu.
+func (w *watches) all() []*runningWatch {
+	return slices.AppendSeq(slices.Clone(w.retired), maps.Values(w.active))
 }
 
 // replaceWatches stops removed watches and starts new ones. It does not wait for the handlers of removed watches, because
@@ -151,39 +162,53 @@ func identity(d watch.Definition, taken map[string]watch.Definition) string {
 func (w *watches) start(d watch.Definition) *runningWatch {
 	ctx, cancel := context.WithCancel(w.ctx)
 	queryCtx, endQuery := context.WithCancel(ctx)
-	h := &runningWatch{endQuery: endQuery, kill: cancel, done: make(chan struct{})}
+	h := &runningWatch{endQuery: endQuery, kill: cancel, done: make(chan struct{}), singleton: d.Singleton}
 	if script, ok := d.Handler.(*watch.Script); ok {
 		d.Handler = &watch.Script{Args: script.Args, Line: script.Line, Drainer: &w.drainer}
 	}
 	log := w.Log.With("module", "agent.watch", "type", d.Type)
 	source := &localAPI{handler: w.api, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
+	handle := func(ctx context.Context, c watch.Change) error { return h.handle(ctx, d.Handler, c, log) }
 	w.tasks.Go(func() {
 		defer close(h.done)
 		defer cancel()
+		if d.Singleton {
+			w.runSingleton(queryCtx, d, &watch.Singleton{Source: source, Handle: func(held context.Context, c watch.Change) error {
+				run, kill := context.WithCancel(ctx)
+				defer kill()
+				defer context.AfterFunc(held, kill)()
+				return handle(run, c)
+			}}, log)
+			return
+		}
 		plan, err := watch.New(source, d.Query)
 		if err != nil {
 			log.Error("failed to start watch", "error", err)
 			return
 		}
-		_ = plan.Run(queryCtx, func(c watch.Change) error {
-			if !h.setBusy(true) {
-				return context.Canceled
-			}
-			defer h.setBusy(false)
-			output, err := d.Handler.Handle(ctx, c)
-			switch {
-			case ctx.Err() != nil:
-			case err != nil:
-				log.Error("watch handler failed", "error", err, "index", c.Index, "output", output)
-			default:
-				log.Debug("watch handler finished", "index", c.Index, "output", output)
-			}
-			return nil
-		}, func(err error, next time.Duration) {
+		_ = plan.Run(queryCtx, func(c watch.Change) error { return handle(ctx, c) }, func(err error, next time.Duration) {
 			log.Error("watch query failed", "error", err, "retry_in", next)
 		})
 	})
 	return h
+}
+
+// handle runs the handler and logs its failure. It returns context.Canceled if the watch has been stopped or the handler killed.
+func (h *runningWatch) handle(ctx context.Context, handler watch.Handler, c watch.Change, log *slog.Logger) error {
+	if !h.setBusy(true) {
+		return context.Canceled
+	}
+	defer h.setBusy(false)
+	output, err := handler.Handle(ctx, c)
+	switch {
+	case err == nil:
+		log.Debug("watch handler finished", "index", c.Index, "output", output)
+	case ctx.Err() != nil:
+		return context.Canceled
+	default:
+		log.Error("watch handler failed", "error", err, "index", c.Index, "output", output)
+	}
+	return nil
 }
 
 // localAPI calls the agent's HTTP API in process.
@@ -202,13 +227,7 @@ func (o *localAPI) Get(ctx context.Context, q watch.Request) (watch.Response, er
 	r.URL.Path = q.Path + q.Name
 	r.URL.RawPath = q.Path + strings.ReplaceAll(url.PathEscape(q.Name), ".", "%2E")
 	r.URL.RawQuery = o.parameters(q).Encode()
-	r.RequestURI = r.URL.RequestURI()
-	r.RemoteAddr = "127.0.0.1:0"
-	if o.token != "" {
-		r.Header.Set("X-Consul-Token", o.token)
-	}
-	got := &recorder{header: http.Header{}}
-	o.handler.ServeHTTP(got, r)
+	got := o.serve(r)
 	switch {
 	case ctx.Err() != nil:
 		return watch.Response{}, ctx.Err()
@@ -226,6 +245,17 @@ func (o *localAPI) Get(ctx context.Context, q watch.Request) (watch.Response, er
 		return watch.Response{}, fmt.Errorf("Unexpected response code: %d (%s)", got.status, bytes.TrimSpace(got.body.Bytes()))
 	}
 	return result, nil
+}
+
+func (o *localAPI) serve(r *http.Request) *recorder {
+	r.RequestURI = r.URL.RequestURI()
+	r.RemoteAddr = "127.0.0.1:0"
+	if o.token != "" {
+		r.Header.Set("X-Consul-Token", o.token)
+	}
+	got := &recorder{header: http.Header{}}
+	o.handler.ServeHTTP(got, r)
+	return got
 }
 
 func (o *localAPI) parameters(q watch.Request) url.Values {

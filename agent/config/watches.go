@@ -8,7 +8,7 @@ import (
 
 // Watches run a script or HTTP handler when the result of a query changes.
 type Watches struct {
-	List []map[string]any `config:"watches" debug:"Watches,secret"` // watch definitions: each has a type, its parameters, and args or http_handler_config
+	List []map[string]any `config:"watches" debug:"Watches,secret"` // watch definitions: each has a type, its parameters, args or http_handler_config, and optionally singleton and singleton_key
 }
 
 func (w *Watches) check(r *report) {

@@ -21,6 +21,9 @@ type Definition struct {
 	Stale      bool
 	Handler    Handler
 	Warnings   []string // mistakes that Parse tolerated
+
+	Singleton    bool   // run on only one of the agents that define the watch
+	SingletonKey string // "" derives the lock key from the definition
 }
 
 // DefaultTimeout is the default timeout of an HTTP handler.
@@ -43,12 +46,17 @@ func Parse(parameters map[string]any) (Definition, error) {
 	p.readString("datacenter", &d.Datacenter)
 	p.readString("token", &d.Token)
 	p.readBool("stale", &d.Stale)
+	p.readBool("singleton", &d.Singleton)
+	p.readString("singleton_key", &d.SingletonKey)
 	d.Handler = p.handler()
 	for name := range p.remaining {
 		p.fail("Invalid parameters: [%s]: a watch has no such parameter", name)
 	}
 	if p.err == nil {
 		_, p.err = d.kind()
+	}
+	if p.err == nil {
+		p.err = d.CheckSingleton()
 	}
 	if d.Type != "" && !slices.Contains(Types(), d.Type) {
 		p.err = fmt.Errorf("Unsupported watch type: %s; allowed are %s", d.Type, strings.Join(Types(), ", "))

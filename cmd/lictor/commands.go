@@ -133,6 +133,8 @@ func commands() []cli.Command {
 
 		{Name: "catalog", About: "Query the catalog of nodes and services."},
 		{Name: "catalog datacenters", Args: "[flags]", About: "List known datacenters.", Example: "lictor catalog datacenters", New: catalog.NewDatacenters},
+		{Name: "catalog instances", Args: "[flags] SERVICE", About: "List the instances of a service with their health, current DNS weight and locality.",
+			Example: "lictor catalog instances web", New: catalog.NewInstances},
 		{Name: "catalog nodes", Args: "[flags]", About: "List nodes.", Example: "lictor catalog nodes -service=web -near=_agent", New: catalog.NewNodes},
 		{Name: "catalog services", Args: "[flags]", About: "List services.", Example: "lictor catalog services -tags", New: catalog.NewServices},
 		{Name: "health", About: "Query the health of nodes and services."},

@@ -47,6 +47,8 @@ type simulation struct {
 	workloadDone atomic.Bool
 	restored     atomic.Bool // a snapshot restore has been sent
 
+	singleton    singletonRuns
+	finalValue   string // of keys[0], written after the last fault
 	watchers     []*watcher
 	watching     sync.WaitGroup
 	stopWatching context.CancelFunc

@@ -15,6 +15,7 @@ var convergence = []struct {
 }{
 	{"the cluster is healthy", (*simulation).healthy},
 	{"the catalog matches the agents", (*simulation).catalogMatchesAgents},
+	{"the singleton watch has handled the last change", (*simulation).singletonIsCurrent},
 	{"replicas are equal", (*simulation).replicasAreEqual},
 	{"the health history matches the catalog", (*simulation).healthHistoryMatchesCatalog},
 	{"every watcher has the final state", (*simulation).watchersAreCurrent},

@@ -41,6 +41,7 @@ func (w *watcher) get() map[string]string {
 func (s *simulation) startWatchers() {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.stopWatching = cancel
+	s.startSingletons(ctx)
 	for _, n := range append(s.nodesWhere(func(n *node) bool { return !n.Server }), s.nodes...) {
 		w := &watcher{node: n, dc: pick(s.rng, append([]string{n.dc}, datacenters...)), subject: pick(s.rng, []string{"keys", "api"}),
 			mode: pick(s.rng, []string{"", "stale", "consistent", "cached", "stream", "stream"})}

@@ -36,8 +36,15 @@ func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	stream := fs.Bool("stream", false, "Print a snapshot and then each changed row as a line of JSON, and resume after a lost connection. "+
 		"-type is optional, and -key, -prefix, -service and -state can be combined.")
 	fs.Var(&selectors, "select", "A `selector` of /v1/watch for -stream, such as prefix=app/ or nodes. May be repeated.")
+	singleton := fs.Bool("singleton", false, "Run the handler in only one of the commands with the same query and handler, by holding a KV lock.")
+	lockKey := fs.String("singleton-key", "", "The `key` of the lock for -singleton. Default: derived from the query and the handler.")
 	return func(ctx context.Context, args []string) error {
-		switch {
+		d := watch.Definition{Query: q, Stale: cn.Stale, Singleton: *singleton, SingletonKey: *lockKey}
+		switch err := d.CheckSingleton(); {
+		case err != nil:
+			return cli.Usagef("%s", err)
+		case *singleton && (len(args) == 0 || cn.Datacenter != ""):
+			return cli.Usagef("-singleton requires a handler, and cannot be combined with -datacenter")
 		case *stream && len(args) > 0:
 			return cli.Usagef("-stream does not run a handler: pipe its output to the command instead")
 		case !*stream && len(selectors) > 0:
@@ -70,6 +77,9 @@ func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		w, err := watch.New(apiSource{cl}, q)
 		if err != nil {
 			return cli.Failf("%w", err)
+		}
+		if d.Query = q; d.Singleton {
+			return runSingleton(ctx, c, cl, d, cli.ChildCommand{Args: args, Shell: *shell})
 		}
 		first, err := w.Next(ctx)
 		if ctx.Err() != nil {

@@ -1,0 +1,219 @@
+package watch
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"strings"
+	"time"
+
+	"lictor/internal/retry"
+)
+
+// A LockAPI sends the lock requests of a singleton watch to an agent, for the agent's own datacenter.
+type LockAPI interface {
+	Source
+	// Put sends a PUT request and returns the response body. Any status but 200 is an error that includes the body.
+	Put(ctx context.Context, path string, body []byte) ([]byte, error)
+}
+
+const (
+	sessionTTL    = 10 * time.Second // the shortest that servers accept by default
+	maxSessionTTL = 24 * time.Hour
+	lockDelay     = time.Second
+	retryPause    = 500 * time.Millisecond
+	// cleanupTimeout limits how long a stopping watch takes to record its last run, and to release the lock.
+	cleanupTimeout = 2 * time.Second
+)
+
+var errLockLost = errors.New("lost the lock")
+
+// A lock is a KV lock whose value survives its holders. It is not safe for concurrent use, except that renew and monitor may
+// run beside the other methods while it is held.
+type lock struct {
+	api     LockAPI
+	key     string
+	ttl     time.Duration
+	session string    // of the current or last attempt
+	created time.Time // when the session was requested
+}
+
+// read returns the key, which is zero if it is missing. With an index, it is a blocking query.
+func (l *lock) read(ctx context.Context, index uint64) (pair, uint64, error) {
+	q := Request{Path: "/v1/kv/", Name: l.key, Index: index}
+	if index == 0 {
+		q.Query = url.Values{"consistent": {""}}
+	}
+	resp, err := l.api.Get(ctx, q)
+	if err != nil {
+		return pair{}, 0, fmt.Errorf("read lock key: %w", err)
+	}
+	all, err := pairs(resp)
+	if resp.Index < index { // the cluster was rebuilt
+		resp.Index = 0
+	}
+	if err != nil || len(all) == 0 {
+		return pair{}, resp.Index, err
+	}
+	return all[0], resp.Index, nil
+}
+
+// awaitFree blocks until nobody holds the lock, and returns the key. After a release it waits for the lock delay and a random
+// time, so that few of the waiting agents create a session.
+func (l *lock) awaitFree(ctx context.Context) (pair, error) {
+	for index := uint64(0); ; {
+		p, next, err := l.read(ctx, index)
+		if err != nil || p.Session == "" && index == 0 {
+			return p, err
+		}
+		if index = next; p.Session == "" || next == 0 {
+			index = 0
+			if err := retry.Sleep(ctx, lockDelay+rand.N(time.Second)); err != nil {
+				return p, err
+			}
+		}
+	}
+}
+
+// acquire blocks until it holds the lock, and returns the key's value. Call release even if it fails.
+func (l *lock) acquire(ctx context.Context) ([]byte, error) {
+	for {
+		p, err := l.awaitFree(ctx)
+		if err == nil {
+			err = l.createSession(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+		unchanged := kvOp{Verb: "check-index", Index: p.ModifyIndex}
+		if p.ModifyIndex == 0 {
+			unchanged = kvOp{Verb: "check-not-exists"}
+		}
+		if err := l.write(ctx, unchanged, p.Value); !errors.Is(err, errLockLost) {
+			return p.Value, err
+		}
+		l.release(ctx)
+		if err := retry.Sleep(ctx, lockDelay+rand.N(time.Second)); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// createSession creates a session without checks, so that the holder can tell how long it lasts.
+func (l *lock) createSession(ctx context.Context) error {
+	for {
+		l.created = time.Now()
+		body, err := l.api.Put(ctx, "/v1/session/create",
+			fmt.Appendf(nil, `{"Name": "Singleton watch", "TTL": %q, "LockDelay": %q, "NodeChecks": []}`, l.ttl, lockDelay))
+		if err != nil && strings.Contains(err.Error(), "Invalid Session TTL") && l.ttl < maxSessionTTL { // session_ttl_min is higher
+			l.ttl = min(2*l.ttl, maxSessionTTL)
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("create session: %w", err)
+		}
+		var created struct{ ID string }
+		err = json.Unmarshal(body, &created)
+		l.session = created.ID
+		return err
+	}
+}
+
+// A kvOp is an operation of a transaction.
+type kvOp struct {
+	Verb, Key string
+	Value     []byte `json:",omitempty"`
+	Index     uint64 `json:",omitempty"`
+	Session   string `json:",omitempty"`
+}
+
+// write locks the key and sets its value if the condition holds. It returns errLockLost if the transaction is rolled back for
+// any reason but ACLs.
+func (l *lock) write(ctx context.Context, condition kvOp, value []byte) error {
+	condition.Key = l.key
+	body, err := json.Marshal([]struct{ KV kvOp }{{condition}, {kvOp{Verb: "lock", Key: l.key, Value: value, Session: l.session}}})
+	if err == nil {
+		_, err = l.api.Put(ctx, "/v1/txn", body)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case strings.Contains(err.Error(), `"OpIndex"`) && !isDenied(err):
+		return errLockLost
+	}
+	return fmt.Errorf("write lock key: %w", err)
+}
+
+func isDenied(err error) bool { return strings.Contains(err.Error(), "Permission denied") }
+
+// store replaces the value while the lock is held.
+func (l *lock) store(ctx context.Context, value []byte) error {
+	return persist(ctx, func() error { return l.write(ctx, kvOp{Verb: "check-session", Session: l.session}, value) })
+}
+
+// confirm verifies with the leader that the lock is still held.
+func (l *lock) confirm(ctx context.Context) error {
+	return persist(ctx, func() error {
+		p, _, err := l.read(ctx, 0)
+		if err == nil && p.Session != l.session {
+			return errLockLost
+		}
+		return err
+	})
+}
+
+// persist repeats a request until it succeeds, the lock is lost, ACLs deny it or ctx is done.
+func persist(ctx context.Context, request func() error) error {
+	for {
+		err := request()
+		if err == nil || errors.Is(err, errLockLost) || isDenied(err) || retry.Sleep(ctx, retryPause) != nil {
+			return err
+		}
+	}
+}
+
+// renew renews the session until ctx is done. It calls lost once a TTL has passed since it sent the last successful renewal,
+// which is before the servers can expire the session.
+func (l *lock) renew(ctx context.Context, lost func(error)) {
+	expiry := time.AfterFunc(time.Until(l.created.Add(l.ttl)), func() {
+		lost(fmt.Errorf("%w: the session was not renewed for %s", errLockLost, l.ttl))
+	})
+	defer expiry.Stop()
+	for pause := l.ttl / 4; retry.Sleep(ctx, pause) == nil; {
+		sent := time.Now()
+		attempt, cancel := context.WithTimeout(ctx, l.ttl/3)
+		_, err := l.api.Put(attempt, "/v1/session/renew/"+l.session, nil)
+		cancel()
+		if pause = retryPause; err == nil {
+			expiry.Reset(time.Until(sent.Add(l.ttl)))
+			pause = l.ttl / 4
+		}
+	}
+}
+
+// monitor calls lost if the lock is taken away, as by destroying the session. It returns when ctx is done.
+func (l *lock) monitor(ctx context.Context, lost func(error)) {
+	for index := uint64(0); ctx.Err() == nil; {
+		p, next, err := l.read(ctx, index)
+		if next != 0 && err == nil && p.Session != l.session {
+			lost(errLockLost)
+		}
+		if index = next; index == 0 {
+			_ = retry.Sleep(ctx, retryPause)
+		}
+	}
+}
+
+// release destroys the session, also if ctx is done. If that fails, the session expires.
+func (l *lock) release(ctx context.Context) {
+	if l.session == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	_, _ = l.api.Put(ctx, "/v1/session/destroy/"+l.session, nil)
+	l.session = ""
+}

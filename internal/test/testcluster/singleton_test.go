@@ -1,0 +1,146 @@
+//go:build unix
+
+package testcluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A singletonFixture gives every client agent the same watch, whose handler appends its input to a file.
+type singletonFixture struct {
+	*Cluster
+	file string
+}
+
+func startSingleton(c *Cluster, dir, query string) singletonFixture {
+	f := singletonFixture{c, filepath.Join(dir, "runs")}
+	for _, n := range c.Running() {
+		if !n.Server {
+			n.Settings = fmt.Sprintf(`watches = [{ %s singleton = true args = ["sh", "-c", "cat >> %s"] }]`, query, f.file)
+			n.putOK("/v1/agent/reload", "")
+		}
+	}
+	return f
+}
+
+// holder waits until an agent reports in its metrics that it holds the lock.
+func (f singletonFixture) holder() (holder *Node) {
+	f.Helper()
+	f.Eventually("an agent holds the lock", func() bool {
+		for _, n := range f.Running() {
+			var metrics struct {
+				Gauges []struct {
+					Name  string
+					Value float64
+				}
+			}
+			_ = json.Unmarshal([]byte(n.Get("/v1/agent/metrics")), &metrics)
+			for _, g := range metrics.Gauges {
+				if strings.HasSuffix(g.Name, "watch.singleton.held") && g.Value == 1 {
+					holder = n
+				}
+			}
+		}
+		return holder != nil
+	})
+	return holder
+}
+
+// expectRuns waits for a time, then compares the values or event payloads of all runs so far.
+func (f singletonFixture) expectRuns(after time.Duration, want ...string) {
+	f.Helper()
+	f.Sleep(after)
+	text, _ := os.ReadFile(f.file)
+	var got []string
+	for line := range strings.Lines(string(text)) {
+		var rows []struct{ Value, Payload []byte }
+		if err := json.Unmarshal([]byte(line), &rows); err != nil {
+			f.Fatal(err)
+		}
+		run := ""
+		for _, row := range rows {
+			run += string(row.Value) + string(row.Payload)
+		}
+		got = append(got, run)
+	}
+	if !slices.Equal(got, want) {
+		f.Fatalf("the handler ran for %q, want %q", got, want)
+	}
+}
+
+func TestSingletonWatchTakeover(t *testing.T) {
+	dir := t.TempDir()
+	Run(t, 1, 3, "", func(c *Cluster) {
+		server := c.Node("s1")
+		server.Put("k", "a")
+		f := startSingleton(c, dir, `type = "keyprefix" prefix = "/"`) // includes the lock key
+		f.expectRuns(15*time.Second, "a")
+
+		stopped := f.holder()
+		stopped.Shutdown()
+		f.expectRuns(3*time.Second, "a")
+		server.Put("k", "b")
+		f.expectRuns(time.Second, "a", "b")
+		stopped.Start()
+
+		f.Sleep(10 * time.Second)
+		killed := f.holder()
+		killed.Kill()
+		server.Put("k", "c") // during the handover
+		f.expectRuns(25*time.Second, "a", "b", "c")
+		killed.Start()
+
+		f.Sleep(10 * time.Second)
+		c.Cut(f.holder())
+		server.Put("k", "d")
+		f.expectRuns(25*time.Second, "a", "b", "c", "d")
+		c.Heal()
+		f.expectRuns(time.Minute, "a", "b", "c", "d")
+
+		reloaded := f.holder()
+		reloaded.Settings = ""
+		reloaded.putOK("/v1/agent/reload", "")
+		server.Put("k", "e")
+		f.expectRuns(3*time.Second, "a", "b", "c", "d", "e")
+	})
+}
+
+func TestSingletonEventWatch(t *testing.T) {
+	dir := t.TempDir()
+	Run(t, 1, 2, "", func(c *Cluster) {
+		f := startSingleton(c, dir, `type = "event"`)
+		f.expectRuns(15*time.Second, "")
+		c.Node("s1").putOK("/v1/event/fire/deploy", "a")
+		f.expectRuns(3*time.Second, "", "a")
+		f.holder().Kill()
+		c.Node("s1").putOK("/v1/event/fire/deploy", "b")
+		f.expectRuns(25*time.Second, "", "a", "b")
+	})
+}
+
+func TestSingletonWatchWithoutPermission(t *testing.T) {
+	const root = "00000000-aaaa-4aaa-8aaa-000000000001"
+	dir := t.TempDir()
+	Run(t, 1, 1, fmt.Sprintf(`session_ttl_min = "15s" acl { enabled = true default_policy = "deny" tokens { initial_management = %q default = %[1]q } }`, root), func(c *Cluster) {
+		server, rules := c.Node("s1"), `key_prefix "" { policy = "read" } session "c1" { policy = "write" }`
+		var policy struct{ ID string }
+		var token struct{ SecretID string }
+		_ = json.Unmarshal([]byte(server.putOK("/v1/acl/policy", fmt.Sprintf(`{"Name": "watch", "Rules": %q}`, rules))), &policy)
+		_ = json.Unmarshal([]byte(server.putOK("/v1/acl/token", `{"Policies": [{"Name": "watch"}]}`)), &token)
+		server.Put("k", "a")
+		f := startSingleton(c, dir, fmt.Sprintf(`type = "keyprefix" prefix = "k" singleton_key = "alerts/lock" token = %q`, token.SecretID))
+		f.expectRuns(5 * time.Second)
+		if log := c.Node("c1").log.String(); !strings.Contains(log, "singleton watch needs key:write on") {
+			c.Fatalf("the log does not name the missing rule:\n%s", log)
+		}
+		server.putOK("/v1/acl/policy/"+policy.ID, fmt.Sprintf(`{"Name": "watch", "Rules": %q}`, rules+` key "alerts/lock" { policy = "write" }`))
+		f.expectRuns(20*time.Second, "a")
+	})
+}
