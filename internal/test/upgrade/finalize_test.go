@@ -100,7 +100,7 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	late := newAgent(t, dir, "c-late", object{"server": true, "retry_join": []string{current.serfAddr()}})
 	late.start(previous.binary())
 	eventually(t, func() error {
-		if !strings.Contains(current.log()+old.log(), "does not support v0.3.0") {
+		if !strings.Contains(current.log()+old.log(), "which this cluster has used") {
 			return errors.New("the leader has not refused the old server")
 		}
 		return nil
