@@ -133,6 +133,9 @@ func setMaintenance(ctx context.Context, cl *client.Client, m maintenance) error
 		state, verb = "enabled", "enabling"
 	}
 	if err := cl.Put(ctx, path, q, nil); err != nil {
+		if m.node != "" && client.NotFound(err) && strings.Contains(err.Error(), "Invalid URL path") {
+			return cli.Failf("-node needs an agent of Lictor 0.3.0 or later: choose another with -http-addr, or omit -node on node %q", m.node)
+		}
 		return cli.Failf("Error %s %s maintenance: %w", verb, strings.ToLower(subject), err)
 	}
 	m.console.Printf("%s maintenance is now %s%s\n", subject, state, suffix)
