@@ -106,6 +106,11 @@ agent-bench: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects wo
 examples-test: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
 	$(GO) build -o bin/hello-go ./docs/examples/go
 	$(GO) test -v -count=1 -tags examples ./internal/test/examples
+.PHONY: loadbalancer-test heartbeat-bench
+loadbalancer-test: build ## register services through HAProxy while each of three servers is killed; needs Linux and haproxy in PATH
+	$(GO) test -v -count=1 -tags loadbalancer ./internal/test/loadbalancer
+heartbeat-bench: build ## measure the leader with 50,000 cluster registrations and a heartbeat every 10 s; Linux only
+	$(GO) test -run '^$$' -tags loadbalancer -bench . -benchtime 1x ./internal/test/loadbalancer
 .PHONY: xds-bench
 xds-bench: build ## time one endpoint change reaching 1,000 xDS streams; Linux only
 	$(GO) test -v -tags fleet,$(TAGS) -run '^$$' -bench XDS -benchtime 20x ./internal/test/fleet

@@ -47,6 +47,8 @@ type Config struct {
 	Network gossip.Network
 	// Disk is called before a server's Raft log operations, so that tests can delay or fail them. It may be nil.
 	Disk func(step string) error
+	// DialCheck opens the connections of the checks that a server runs; nil means the operating system's network.
+	DialCheck health.DialFunc
 }
 
 // Build is a version of the program.

@@ -11,15 +11,18 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"lictor/agent/server"
 	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/summary"
 	"lictor/catalog/timeline"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
+	"lictor/health/external"
 	"lictor/httpapi"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
@@ -377,7 +380,7 @@ func addMaintenanceRequest(t *testing.T, s *testAgent) *catalog.MaintenanceReque
 
 // publicMethods need no permission.
 var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.ReadIndex",
-	"Raft.Digest", "Raft.PublishVerifyReport", // only servers can call them
+	"Raft.Digest", "Raft.PublishVerifyReport", "ServerChecks.Renew", "ServerChecks.Report", // only servers can call them
 	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // the intro token authorizes them
 	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCMethodList", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.TokenLinks", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // bootstrap, login, or only the caller's own token
 
@@ -433,6 +436,18 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(catalog.AckMaintenanceMethod, catalog.AckMaintenance{Node: pending.Node, Indexes: []uint64{pending.Index}}))
 	add(query(catalog.PendingMaintenanceQuery, pending.Node))
 	add(method(catalog.DeregisterMethod, catalog.Deregister{Node: "secret-node"}))
+	clustered := &catalog.ServiceDefinition{Name: "secret-clustered", Address: "10.6.6.8", Check: &catalog.CheckDefinition{TTL: catalog.Duration(time.Hour)}}
+	if _, err := s.server.Raft.Apply(timeoutCtx(t), clusterreg.NewRegister(clustered, false)); err != nil {
+		t.Fatal(err)
+	}
+	add(method(clusterreg.RegisterMethod, *clusterreg.NewRegister(clustered, false)))
+	add(method(clusterreg.DeregisterMethod, clusterreg.Deregister{ServiceID: "secret-clustered"}))
+	add(method(clusterreg.HeartbeatMethod, clusterreg.Heartbeat{CheckID: "service:secret-clustered", Status: catalog.Passing}))
+	add(method(clusterreg.ListMethod, clusterreg.Selection{}))
+	add(query(clusterreg.InstanceQuery, clusterreg.ByID{ServiceID: "secret-clustered"}))
+	add(method(external.RenewMethod, external.Lease{}))
+	add(method(external.ReportMethod, external.Report{}))
+	add(method(external.StatusMethod, struct{}{}))
 	add(method(configentry.PutMethod, configentry.Put{Entry: configentry.Entry{Kind: configentry.ServiceDefaults, Name: "secret-service", Text: "{}"}}))
 	add(method(configentry.DeleteMethod, configentry.Delete{Kind: configentry.ServiceDefaults, Name: "secret-service"}))
 	add(query(configentry.GetQuery, configentry.Get{Kind: configentry.ServiceDefaults, Name: "secret-service"}))

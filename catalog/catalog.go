@@ -119,7 +119,10 @@ type CheckTarget struct {
 	AliasNode                      string   `json:",omitempty"`
 	AliasService                   string   `json:",omitempty"`
 	TTL                            Duration `json:",omitzero"`
-	SessionName                    string   `json:",omitempty" msg:"SessionName,omitempty"` // see SessionChecksFeature
+	SessionName                    string   `json:",omitempty" msg:"SessionName,omitempty"`          // see SessionChecksFeature
+	SuccessBeforePassing           int      `json:",omitempty" msg:"SuccessBeforePassing,omitempty"` // see ThresholdsFeature
+	FailuresBeforeWarning          int      `json:",omitempty" msg:"FailuresBeforeWarning,omitempty"`
+	FailuresBeforeCritical         int      `json:",omitempty" msg:"FailuresBeforeCritical,omitempty"`
 }
 
 // UnmarshalJSON ignores unknown fields, as Consul does, so that they do not fail a registration.

@@ -239,12 +239,24 @@ func (z *Check) Msgsize() (s int) {
 func (z *CheckTarget) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(25)
-	var zb0001Mask uint32 /* 25 bits */
+	zb0001Len := uint32(28)
+	var zb0001Mask uint32 /* 28 bits */
 	_ = zb0001Mask
 	if z.SessionName == "" {
 		zb0001Len--
 		zb0001Mask |= 0x1000000
+	}
+	if z.SuccessBeforePassing == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x2000000
+	}
+	if z.FailuresBeforeWarning == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x4000000
+	}
+	if z.FailuresBeforeCritical == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x8000000
 	}
 	// variable map header, size zb0001Len
 	o = msgp.AppendMapHeader(o, zb0001Len)
@@ -338,6 +350,21 @@ func (z *CheckTarget) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "SessionName"
 			o = append(o, 0xab, 0x53, 0x65, 0x73, 0x73, 0x69, 0x6f, 0x6e, 0x4e, 0x61, 0x6d, 0x65)
 			o = msgp.AppendString(o, z.SessionName)
+		}
+		if (zb0001Mask & 0x2000000) == 0 { // if not omitted
+			// string "SuccessBeforePassing"
+			o = append(o, 0xb4, 0x53, 0x75, 0x63, 0x63, 0x65, 0x73, 0x73, 0x42, 0x65, 0x66, 0x6f, 0x72, 0x65, 0x50, 0x61, 0x73, 0x73, 0x69, 0x6e, 0x67)
+			o = msgp.AppendInt(o, z.SuccessBeforePassing)
+		}
+		if (zb0001Mask & 0x4000000) == 0 { // if not omitted
+			// string "FailuresBeforeWarning"
+			o = append(o, 0xb5, 0x46, 0x61, 0x69, 0x6c, 0x75, 0x72, 0x65, 0x73, 0x42, 0x65, 0x66, 0x6f, 0x72, 0x65, 0x57, 0x61, 0x72, 0x6e, 0x69, 0x6e, 0x67)
+			o = msgp.AppendInt(o, z.FailuresBeforeWarning)
+		}
+		if (zb0001Mask & 0x8000000) == 0 { // if not omitted
+			// string "FailuresBeforeCritical"
+			o = append(o, 0xb6, 0x46, 0x61, 0x69, 0x6c, 0x75, 0x72, 0x65, 0x73, 0x42, 0x65, 0x66, 0x6f, 0x72, 0x65, 0x43, 0x72, 0x69, 0x74, 0x69, 0x63, 0x61, 0x6c)
+			o = msgp.AppendInt(o, z.FailuresBeforeCritical)
 		}
 	}
 	return
@@ -545,6 +572,24 @@ func (z *CheckTarget) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "SessionName")
 				return
 			}
+		case "SuccessBeforePassing":
+			z.SuccessBeforePassing, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "SuccessBeforePassing")
+				return
+			}
+		case "FailuresBeforeWarning":
+			z.FailuresBeforeWarning, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "FailuresBeforeWarning")
+				return
+			}
+		case "FailuresBeforeCritical":
+			z.FailuresBeforeCritical, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "FailuresBeforeCritical")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -563,7 +608,7 @@ func (z *CheckTarget) Msgsize() (s int) {
 	for za0001 := range z.ScriptArgs {
 		s += msgp.StringPrefixSize + len(z.ScriptArgs[za0001])
 	}
-	s += 18 + msgp.StringPrefixSize + len(z.DockerContainerID) + 6 + msgp.StringPrefixSize + len(z.Shell) + 5 + msgp.StringPrefixSize + len(z.GRPC) + 11 + msgp.BoolSize + 10 + msgp.StringPrefixSize + len(z.AliasNode) + 13 + msgp.StringPrefixSize + len(z.AliasService) + 4 + msgp.Int64Size + 12 + msgp.StringPrefixSize + len(z.SessionName)
+	s += 18 + msgp.StringPrefixSize + len(z.DockerContainerID) + 6 + msgp.StringPrefixSize + len(z.Shell) + 5 + msgp.StringPrefixSize + len(z.GRPC) + 11 + msgp.BoolSize + 10 + msgp.StringPrefixSize + len(z.AliasNode) + 13 + msgp.StringPrefixSize + len(z.AliasService) + 4 + msgp.Int64Size + 12 + msgp.StringPrefixSize + len(z.SessionName) + 21 + msgp.IntSize + 22 + msgp.IntSize + 23 + msgp.IntSize
 	return
 }
 

@@ -30,6 +30,11 @@ func ChecksOn(tx *state.Tx, node string) iter.Seq[*Check] {
 	return checks.Prefix(tx, "id", foldKey(node))
 }
 
+// ChecksOf iterates over the checks of one instance, in order of ID.
+func ChecksOf(tx *state.Tx, i *Instance) iter.Seq[*Check] {
+	return checks.Each(tx, "owner", foldKey(i.Node, i.ID))
+}
+
 // MeshInstances iterates over all sidecar proxies and mesh-native instances.
 func MeshInstances(tx *state.Tx) iter.Seq[*Instance] { return instances.Prefix(tx, "connect", "") }
 

@@ -49,7 +49,7 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) 
 		}
 	}
 	for _, c := range r.Checks {
-		if err := s.PrepareSessionCheck(ctx, c); err != nil {
+		if err := s.RequireCheckFeatures(ctx, c); err != nil {
 			return false, err
 		}
 	}
@@ -295,15 +295,9 @@ func (c *Check) Prepare(node string) error {
 		c.Status = Critical
 	}
 	if c.Type == "" {
-		c.Type = c.Definition.checkType()
+		c.Type = c.Definition.CheckDefinition().Type()
 	}
 	return rejectNUL(c.CheckID, c.ServiceID, c.Status)
-}
-
-func (t *CheckTarget) checkType() string {
-	d := CheckDefinition{HTTP: t.HTTP, TCP: t.TCP, UDP: t.UDP, H2PING: t.H2PING, OSService: t.OSService, ScriptArgs: t.ScriptArgs,
-		DockerContainerID: t.DockerContainerID, GRPC: t.GRPC, AliasNode: t.AliasNode, AliasService: t.AliasService, TTL: t.TTL}
-	return d.Type()
 }
 
 // rejectNUL returns an error if a name contains NUL, which separates the parts of table keys.

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"maps"
 	"net/netip"
 )
@@ -11,6 +12,37 @@ func (d *ServiceDefinition) Identity() string {
 		return d.ID
 	}
 	return d.Name
+}
+
+// Normalized returns a copy of d with its ID set and its checks in one list, each with an ID, a name and a token. The checks are
+// copies too.
+func (d *ServiceDefinition) Normalized() *ServiceDefinition {
+	n := *d
+	n.ID = d.Identity()
+	n.Check, n.Checks = nil, nil
+	for _, c := range d.AllChecks() {
+		copied := *c
+		n.Checks = append(n.Checks, &copied)
+	}
+	for i, c := range n.Checks {
+		c.ServiceID = n.ID
+		if c.ID == "" {
+			c.ID = c.CheckID
+		}
+		if c.ID == "" && len(n.Checks) == 1 {
+			c.ID = "service:" + n.ID
+		}
+		if c.ID == "" {
+			c.ID = fmt.Sprintf("service:%s:%d", n.ID, i+1)
+		}
+		if c.Name == "" {
+			c.Name = "Service '" + n.Name + "' check"
+		}
+		if c.Token == "" {
+			c.Token = n.Token
+		}
+	}
+	return &n
 }
 
 // Instance returns the catalog row for the definition on a node, with defaults applied.

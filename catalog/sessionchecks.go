@@ -1,11 +1,6 @@
 package catalog
 
-import (
-	"context"
-
-	"lictor/internal/rpc"
-	"lictor/internal/state"
-)
+import "lictor/internal/state"
 
 // TypeSession is the type of a catalog check that passes while its node has a session named Definition.SessionName.
 const TypeSession = "session"
@@ -38,18 +33,4 @@ func SessionChecks(tx *state.Tx, node, name string) []*Check {
 		}
 	}
 	return found
-}
-
-// PrepareSessionCheck must be called before writing a check. It requires SessionChecksFeature if the check has a
-// SessionName. While a Raft peer lacks the feature, it drops the field as that peer would, so that the registration succeeds.
-func (s *Service) PrepareSessionCheck(ctx context.Context, c *Check) error {
-	if c.Definition.SessionName == "" || s.RequireFeature == nil {
-		return nil
-	}
-	err := s.RequireFeature(ctx, SessionChecksFeature)
-	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
-		c.Definition.SessionName = ""
-		return nil
-	}
-	return err
 }

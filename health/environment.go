@@ -31,7 +31,10 @@ func (e environment) httpTransport(d *catalog.CheckDefinition) *http.Transport {
 	dialer := e.dialer(d, "h2", "http/1.1")
 	t := newTransport(dialer)
 	t.ForceAttemptHTTP2 = true
-	t.Proxy, t.TLSClientConfig = http.ProxyFromEnvironment, dialer.config()
+	t.DialContext, t.TLSClientConfig = e.dial(), dialer.config()
+	if e.conf.Dial == nil {
+		t.Proxy = http.ProxyFromEnvironment
+	}
 	return t
 }
 
@@ -50,6 +53,14 @@ func newTransport(d tlsDialer) *http.Transport {
 	return t
 }
 
+// dial returns the function that opens the connections of network checks.
+func (e environment) dial() DialFunc {
+	if e.conf.Dial != nil {
+		return e.conf.Dial
+	}
+	return new(net.Dialer).DialContext
+}
+
 // tlsConfig returns a new TLS configuration for a check.
 func (e environment) tlsConfig(d *catalog.CheckDefinition) *tls.Config {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
@@ -65,12 +76,13 @@ func (e environment) tlsConfig(d *catalog.CheckDefinition) *tls.Config {
 
 // A tlsDialer dials with a fresh TLS configuration each time, which picks up rotated certificates.
 type tlsDialer struct {
+	dial   DialFunc
 	config func() *tls.Config
 }
 
 // dialer returns a check's TLS dialer, which offers the given ALPN protocols.
 func (e environment) dialer(d *catalog.CheckDefinition, protocols ...string) tlsDialer {
-	return tlsDialer{func() *tls.Config {
+	return tlsDialer{e.dial(), func() *tls.Config {
 		c := e.tlsConfig(d)
 		c.NextProtos = protocols
 		return c
@@ -79,7 +91,20 @@ func (e environment) dialer(d *catalog.CheckDefinition, protocols ...string) tls
 
 // DialContext connects and completes the TLS handshake.
 func (d tlsDialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	return (&tls.Dialer{Config: d.config()}).DialContext(ctx, network, address)
+	raw, err := d.dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	config := d.config()
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(address) // valid, since the dial succeeded
+	}
+	conn := tls.Client(raw, config)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		raw.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // outputLimit returns the maximum size of a check's output in bytes.

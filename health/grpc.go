@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -23,10 +24,11 @@ type grpcProber struct {
 	target, address, service string                                  // target is address or address/service
 	newCredentials           func() credentials.TransportCredentials // called for each connection
 	timeout                  time.Duration
+	dial                     DialFunc // nil means gRPC's own dialer
 }
 
 func newGRPC(env environment, d *catalog.CheckDefinition) (prober, error) {
-	p := &grpcProber{target: d.GRPC, timeout: timeout(d, DefaultTimeout), newCredentials: insecure.NewCredentials}
+	p := &grpcProber{target: d.GRPC, timeout: timeout(d, DefaultTimeout), newCredentials: insecure.NewCredentials, dial: env.conf.Dial}
 	p.address, p.service, _ = strings.Cut(d.GRPC, "/")
 	if d.GRPCUseTLS {
 		// These credentials offer h2 but do not require ALPN, which TLS terminators may lack.
@@ -40,11 +42,17 @@ func newGRPC(env environment, d *catalog.CheckDefinition) (prober, error) {
 func (p *grpcProber) probe(ctx context.Context) result {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	conn, err := grpc.NewClient("passthrough:///"+p.address,
+	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(p.newCredentials()),
 		grpc.WithUserAgent(userAgent),
 		grpc.WithDisableServiceConfig(),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxGRPCResponse)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxGRPCResponse)),
+	}
+	if p.dial != nil {
+		options = append(options, grpc.WithNoProxy(),
+			grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return p.dial(ctx, "tcp", address) }))
+	}
+	conn, err := grpc.NewClient("passthrough:///"+p.address, options...)
 	if err != nil {
 		return failed(err)
 	}

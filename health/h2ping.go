@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -26,7 +25,7 @@ type h2pingProber struct {
 }
 
 func newH2Ping(env environment, d *catalog.CheckDefinition) (prober, error) {
-	p := &h2pingProber{address: d.H2PING, timeout: timeout(d, DefaultTimeout), dialer: &net.Dialer{}}
+	p := &h2pingProber{address: d.H2PING, timeout: timeout(d, DefaultTimeout), dialer: env.dial()}
 	if d.H2PingUseTLS == nil || *d.H2PingUseTLS {
 		p.dialer = env.dialer(d, http2.NextProtoTLS)
 	}

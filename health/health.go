@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"net"
 	"time"
 
 	"lictor/catalog"
@@ -39,6 +40,11 @@ type Config struct {
 	// AgentTLS returns the agent's current certificate and CAs, for enable_agent_tls_for_checks. The result is cloned for each
 	// connection. Nil means the system roots and no client certificate.
 	AgentTLS func() *tls.Config
+	// Dial opens every connection of a network check, including those of redirects. Setting it disables the proxy environment
+	// variables. Nil means a plain net.Dialer.
+	Dial DialFunc
+	// MaxFirstDelay limits the time until a check first runs. 0 means the check's interval.
+	MaxFirstDelay time.Duration
 	// EnableScriptChecks allows script checks from any source. EnableLocalScriptChecks allows only those that are not registered
 	// through the HTTP API.
 	EnableScriptChecks, EnableLocalScriptChecks bool
@@ -55,6 +61,14 @@ type Config struct {
 	// and again after each further period. It may call any Scheduler method except Stop. Nil disables
 	// deregistration.
 	Reap func(serviceID, checkID string)
+}
+
+// A DialFunc opens a connection like net.Dialer.DialContext.
+type DialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
+// DialContext calls f.
+func (f DialFunc) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return f(ctx, network, address)
 }
 
 // A Check describes a check to run.

@@ -157,7 +157,11 @@ func (s *Scheduler) Stop() {
 
 // scheduleFirst schedules an entry's first run. The caller holds mu.
 func (s *Scheduler) scheduleFirst(e *entry) {
-	e.timer = time.AfterFunc(rand.N(interval(e.Definition)), func() { s.runOrQueue(e) })
+	within := interval(e.Definition)
+	if s.conf.MaxFirstDelay > 0 {
+		within = min(within, s.conf.MaxFirstDelay)
+	}
+	e.timer = time.AfterFunc(rand.N(within), func() { s.runOrQueue(e) })
 }
 
 // reschedule resets an entry's timer, unless the check was removed.

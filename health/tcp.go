@@ -22,7 +22,7 @@ type tcpProber struct {
 }
 
 func newTCP(env environment, d *catalog.CheckDefinition) (prober, error) {
-	p := &tcpProber{address: d.TCP, timeout: timeout(d, DefaultTimeout), dialer: &net.Dialer{}}
+	p := &tcpProber{address: d.TCP, timeout: timeout(d, DefaultTimeout), dialer: env.dial()}
 	if d.TCPUseTLS {
 		p.dialer = env.dialer(d)
 	}

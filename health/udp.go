@@ -21,16 +21,17 @@ const udpPayload = "health"
 type udpProber struct {
 	address string
 	timeout time.Duration
+	dial    DialFunc
 }
 
-func newUDP(_ environment, d *catalog.CheckDefinition) (prober, error) {
-	return &udpProber{d.UDP, timeout(d, DefaultTimeout)}, nil
+func newUDP(env environment, d *catalog.CheckDefinition) (prober, error) {
+	return &udpProber{d.UDP, timeout(d, DefaultTimeout), env.dial()}, nil
 }
 
 func (p *udpProber) probe(ctx context.Context) result {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "udp", p.address)
+	conn, err := p.dial(ctx, "udp", p.address)
 	if err != nil {
 		return failed(err)
 	}

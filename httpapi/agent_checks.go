@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 )
@@ -37,9 +38,13 @@ func (h agentCheckHandler) list(w http.ResponseWriter, r *http.Request) (any, er
 	if err != nil {
 		return nil, err
 	}
+	all, err := h.registrations(w, r, clusterreg.Selection{SkipInstances: true})
+	if err != nil {
+		return nil, err
+	}
 	checks := map[string]*catalog.Check{}
-	for id, check := range h.Checks.Checks() {
-		if requireCheckAccess(az, h.Node, check.ServiceName, acl.Read) != nil {
+	for id, check := range all.checksByID() {
+		if requireCheckAccess(az, check.Node, check.ServiceName, acl.Read) != nil {
 			markFiltered(w, r)
 			continue
 		}
@@ -72,19 +77,30 @@ func (h agentCheckHandler) register(w http.ResponseWriter, r *http.Request) (any
 	if err != nil {
 		return nil, err
 	}
+	if h.isClusterService(d.ServiceID) {
+		return emptyResponse(w, clusterRegistrationHandler(h).registerCheck(r, d))
+	}
 	if err := h.authorizeRegister(az, d); err != nil {
 		return nil, err
 	}
-	switch {
-	case d.Name == "":
-		return nil, badRequest("Missing check name")
-	case !catalog.ValidStatus(d.Status):
-		return nil, badRequest("Bad check status")
-	}
-	if err := d.Validate(); err != nil {
-		return nil, badRequest("Invalid check: " + err.Error())
+	if err := validateCheck(d); err != nil {
+		return nil, err
 	}
 	return emptyResponse(w, h.Checks.RegisterCheck(r.Context(), d, requestToken(r)))
+}
+
+// validateCheck validates the body of /v1/agent/check/register.
+func validateCheck(d *catalog.CheckDefinition) error {
+	switch {
+	case d.Name == "":
+		return badRequest("Missing check name")
+	case !catalog.ValidStatus(d.Status):
+		return badRequest("Bad check status")
+	}
+	if err := d.Validate(); err != nil {
+		return badRequest("Invalid check: " + err.Error())
+	}
+	return nil
 }
 
 // authorizeRegister requires write access to the check's service or node, and to that of any check it replaces.
@@ -122,6 +138,9 @@ func (h agentCheckHandler) authorizeWrite(r *http.Request, id string) error {
 // deregister handles PUT /v1/agent/check/deregister/ID.
 func (h agentCheckHandler) deregister(w http.ResponseWriter, r *http.Request) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, "/v1/agent/check/deregister/")
+	if h.isClusterCheck(id) {
+		return emptyResponse(w, callCluster(h.Server, r, clusterreg.DeregisterMethod, &clusterreg.Deregister{CheckID: id}))
+	}
 	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err
 	}
@@ -144,11 +163,18 @@ func (h agentCheckHandler) markCritical(w http.ResponseWriter, r *http.Request) 
 }
 
 func (h agentCheckHandler) setStatus(w http.ResponseWriter, r *http.Request, path, status string) (any, error) {
-	id := strings.TrimPrefix(r.URL.Path, path)
-	if err := h.authorizeWrite(r, id); err != nil {
-		return nil, err
+	return emptyResponse(w, h.heartbeat(r, strings.TrimPrefix(r.URL.Path, path), status, parameters(r).Get("note")))
+}
+
+// heartbeat updates a TTL check of this agent or of the cluster.
+func (h agentCheckHandler) heartbeat(r *http.Request, id, status, output string) error {
+	if h.isClusterCheck(id) {
+		return callCluster(h.Server, r, clusterreg.HeartbeatMethod, &clusterreg.Heartbeat{CheckID: id, Status: status, Output: output})
 	}
-	return emptyResponse(w, h.Checks.UpdateCheck(r.Context(), id, status, parameters(r).Get("note")))
+	if err := h.authorizeWrite(r, id); err != nil {
+		return err
+	}
+	return h.Checks.UpdateCheck(r.Context(), id, status, output)
 }
 
 // update handles PUT /v1/agent/check/update/ID.
@@ -161,8 +187,5 @@ func (h agentCheckHandler) update(w http.ResponseWriter, r *http.Request) (any, 
 	if update.Status == "" || !catalog.ValidStatus(update.Status) {
 		return nil, badRequest("Invalid check status: '" + update.Status + "'")
 	}
-	if err := h.authorizeWrite(r, id); err != nil {
-		return nil, err
-	}
-	return emptyResponse(w, h.Checks.UpdateCheck(r.Context(), id, update.Status, update.Output))
+	return emptyResponse(w, h.heartbeat(r, id, update.Status, update.Output))
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/internal/acl"
 )
 
@@ -60,7 +61,13 @@ func (h agentServiceHandler) healthByID(w http.ResponseWriter, r *http.Request) 
 	if id == "" {
 		return nil, &statusError{http.StatusInternalServerError, "Missing serviceID"}
 	}
-	instance, _ := h.Services.Service(id)
+	all := h.localRegistrations()
+	if h.isClusterService(id) {
+		if all, err = h.registrations(w, r, clusterreg.Selection{ServiceID: id}); err != nil {
+			return nil, err
+		}
+	}
+	instance := all.services[id]
 	if instance == nil {
 		missing := &serviceHealth{AggregatedStatus: catalog.Critical}
 		return h.writeHealth(w, r, healthResponse{http.StatusNotFound, "ServiceId " + id + " not found", missing})
@@ -68,7 +75,7 @@ func (h agentServiceHandler) healthByID(w http.ResponseWriter, r *http.Request) 
 	if err := acl.Require(az, acl.Service, instance.Service, acl.Read); err != nil {
 		return nil, err
 	}
-	health := h.aggregateHealth(az, instance, h.Checks.Checks())
+	health := h.aggregateHealth(az, instance, all.checksOf(instance))
 	return h.writeHealth(w, r, healthResponse{healthStatusCodes[health.AggregatedStatus], health.AggregatedStatus, health})
 }
 
@@ -85,12 +92,15 @@ func (h agentServiceHandler) healthByName(w http.ResponseWriter, r *http.Request
 	if err := acl.Require(az, acl.Service, name, acl.Read); err != nil {
 		return nil, err
 	}
+	all, err := h.registrations(w, r, clusterreg.Selection{Service: name})
+	if err != nil {
+		return nil, err
+	}
 	instances := []*serviceHealth{}
 	status := catalog.Passing
-	checks := h.Checks.Checks()
-	for _, instance := range h.Services.Services() {
+	for _, instance := range all.services {
 		if instance.Service == name {
-			health := h.aggregateHealth(az, instance, checks)
+			health := h.aggregateHealth(az, instance, all.checksOf(instance))
 			status = worseStatus(status, health.AggregatedStatus)
 			instances = append(instances, health)
 		}
@@ -142,13 +152,10 @@ func (w *statusWriter) Write(b []byte) (int, error) {
 }
 
 // aggregateHealth aggregates the checks of a service and its node. Node checks always count, but are listed only with node:read.
-func (h agentServiceHandler) aggregateHealth(az acl.Authorizer, instance *catalog.Instance, checks map[string]*catalog.Check) *serviceHealth {
+func (h agentServiceHandler) aggregateHealth(az acl.Authorizer, instance *catalog.Instance, checks []*catalog.Check) *serviceHealth {
 	health := &serviceHealth{AggregatedStatus: catalog.Passing, Service: toAgentService(instance, h.Datacenter), Checks: []agentCheck{}}
 	for _, c := range checks {
-		if c.ServiceID != "" && c.ServiceID != instance.ID {
-			continue
-		}
-		if c.ServiceID != "" || az.Allow(acl.Node, h.Node, acl.Read) {
+		if c.ServiceID != "" || az.Allow(acl.Node, c.Node, acl.Read) {
 			health.Checks = append(health.Checks, toAgentCheck(c))
 		}
 		status := c.Status

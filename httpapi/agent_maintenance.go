@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/internal/acl"
 )
 
@@ -36,6 +38,10 @@ func (h agentServiceHandler) serviceMaintenance(w http.ResponseWriter, r *http.R
 	enable, err := parseEnable(r)
 	if err != nil {
 		return nil, err
+	}
+	if h.isClusterService(id) {
+		m := &catalog.SetMaintenance{Node: clusterreg.Node, ServiceID: id, Enable: enable, Reason: parameters(r).Get("reason")}
+		return emptyResponse(w, callCluster(h.Server, r, catalog.SetMaintenanceMethod, m))
 	}
 	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err

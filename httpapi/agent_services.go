@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
@@ -45,8 +46,12 @@ func (h agentServiceHandler) list(w http.ResponseWriter, r *http.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
+	all, err := h.registrations(w, r, clusterreg.Selection{SkipChecks: true})
+	if err != nil {
+		return nil, err
+	}
 	services := map[string]*AgentService{}
-	for id, instance := range h.Services.Services() {
+	for id, instance := range all.services {
 		if !az.Allow(acl.Service, instance.Service, acl.Read) {
 			markFiltered(w, r)
 			continue
@@ -69,6 +74,9 @@ func (h agentServiceHandler) read(w http.ResponseWriter, r *http.Request) (any, 
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
+	}
+	if h.isClusterService(id) {
+		return clusterRegistrationHandler(h).read(w, r, id, opts.Wait)
 	}
 	clientHash := ""
 	if r.URL.RawQuery != "" {
@@ -144,6 +152,9 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
+	if h.ClusterRegistration {
+		return emptyResponse(w, clusterRegistrationHandler(h).register(r, d))
+	}
 	if err := checkProxies(d); err != nil {
 		return nil, err
 	}
@@ -183,6 +194,9 @@ func parseReplaceChecks(q url.Values) bool {
 // deregister handles PUT /v1/agent/service/deregister/ID.
 func (h agentServiceHandler) deregister(w http.ResponseWriter, r *http.Request) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, "/v1/agent/service/deregister/")
+	if h.isClusterService(id) {
+		return emptyResponse(w, callCluster(h.Server, r, clusterreg.DeregisterMethod, &clusterreg.Deregister{ServiceID: id}))
+	}
 	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err
 	}

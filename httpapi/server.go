@@ -51,6 +51,11 @@ type Config struct {
 	Log                *slog.Logger
 	Shutdown           <-chan struct{} // closed when the agent stops, which ends streaming responses; may be nil
 
+	// ClusterRegistration stores services from the agent API in the cluster. It needs DefinedInFile, which reports whether a
+	// configuration file of this agent defines a service ID.
+	ClusterRegistration bool
+	DefinedInFile       func(id string) bool
+
 	MaxValueSize int64 // limit for a KV value, in bytes; 0 means 512 KiB
 	MaxTxnSize   int64 // limit for a transaction body, in bytes; 0 means 512 KiB
 

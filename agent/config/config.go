@@ -34,6 +34,7 @@ type Config struct {
 	Replicate Replicate `config:",inline"`
 	Paid      Paid      `config:",inline"`
 
+	ServerChecks  ServerChecks  `config:",inline"`
 	HealthHistory HealthHistory `config:"health_history"`
 }
 
@@ -100,6 +101,7 @@ func (c *Config) check(r *report) {
 	c.Raft.check(r)
 	c.Autopilot.check(r)
 	c.Checks.check(r)
+	c.ServerChecks.check(r, c.Server.Server)
 	c.DNS.check(r, &c.Node)
 	c.HTTP.check(r)
 	c.UI.check(r)

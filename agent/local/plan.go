@@ -35,7 +35,7 @@ func (p *plan) addService(def *catalog.ServiceDefinition) error {
 	if err := def.Validate(); err != nil {
 		return err
 	}
-	r := registration{def: normalizeService(def), source: File, replace: true}
+	r := registration{def: def.Normalized(), source: File, replace: true}
 	p.services = append(p.services, r)
 	if err := p.claim(key{serviceKind, r.def.ID}); err != nil {
 		return err

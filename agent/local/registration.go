@@ -30,7 +30,7 @@ func (s *State) RegisterService(ctx context.Context, d *catalog.ServiceDefinitio
 	defer s.waitForSync(ctx)
 	s.registerMu.Lock()
 	defer s.registerMu.Unlock()
-	all, err := s.expand(registration{def: normalizeService(d), token: token, source: API, replace: replaceChecks}, nil)
+	all, err := s.expand(registration{def: d.Normalized(), token: token, source: API, replace: replaceChecks}, nil)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (s *State) RegisterService(ctx context.Context, d *catalog.ServiceDefinitio
 // that has its own token), their proxy destinations, the services they replace, and those whose checks they take over. "" stands
 // for the node.
 func (s *State) AffectedServices(d *catalog.ServiceDefinition) ([]string, error) {
-	all, err := s.withSidecar(registration{def: normalizeService(d)}, nil)
+	all, err := s.withSidecar(registration{def: d.Normalized()}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -69,6 +69,14 @@ func (s *State) AffectedServices(d *catalog.ServiceDefinition) ([]string, error)
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
+}
+
+// DefinedInFile reports whether a configuration file defines the service with this ID.
+func (s *State) DefinedInFile(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.table.service(id)
+	return e != nil && e.source == File
 }
 
 func (s *State) withSidecar(r registration, used portSet) ([]registration, error) {

@@ -38,7 +38,7 @@ func (l loader) restoreChecks() error {
 }
 
 func (l loader) restoreService(f *serviceFile) error {
-	d := normalizeService(&f.Service.ServiceDefinition)
+	d := f.Service.Normalized()
 	if err := d.Validate(); err != nil {
 		l.Log.Warn("skipping invalid persisted service; register it again", "service", d.ID, "error", err)
 		return nil

@@ -35,7 +35,7 @@ func (s *State) sidecar(r registration, used portSet) (*registration, error) {
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
-	return &registration{def: normalizeService(d), token: r.token, source: r.source, parent: r.def.ID, replace: r.replace}, nil
+	return &registration{def: d.Normalized(), token: r.token, source: r.source, parent: r.def.ID, replace: r.replace}, nil
 }
 
 func sidecarID(serviceID string) string { return serviceID + "-sidecar-proxy" }

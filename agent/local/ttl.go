@@ -1,9 +1,8 @@
 package local
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"lictor/catalog"
@@ -18,7 +17,7 @@ func (s *State) UpdateCheck(ctx context.Context, id, status, output string) erro
 	if d == nil {
 		return UnknownCheck(id)
 	}
-	output = s.truncateOutput(output, d.OutputMaxSize)
+	output = catalog.TruncateOutput(output, cmp.Or(d.OutputMaxSize, s.MaxOutput))
 	if err := s.Runner.SetTTL(id, status, output); err != nil {
 		return err
 	}
@@ -35,15 +34,4 @@ func (s *State) definition(id string) *catalog.CheckDefinition {
 		return c.def
 	}
 	return nil
-}
-
-// truncateOutput cuts output to limit bytes, or to MaxOutput if limit is 0, and appends Consul's truncation notice.
-func (s *State) truncateOutput(output string, limit int) string {
-	if limit <= 0 {
-		limit = s.MaxOutput
-	}
-	if len(output) <= limit {
-		return output
-	}
-	return fmt.Sprintf("%s ... (captured %d of %d bytes)", strings.ToValidUTF8(output[:limit], ""), limit, len(output))
 }

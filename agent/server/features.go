@@ -20,7 +20,8 @@ func releases() raftstore.Releases {
 	return raftstore.Releases{
 		{Version: "0.1.0"},
 		{Version: "0.2.0", Explicit: []string{history.Feature, catalog.PortsFeature, peering.Feature}, Automatic: []string{ca.Feature}},
-		{Version: "0.3.0", Explicit: []string{catalog.MaintenanceFeature}, Automatic: []string{catalog.SessionChecksFeature, timeline.Feature}, Finalizable: true},
+		{Version: "0.3.0", Explicit: []string{catalog.MaintenanceFeature, catalog.ServerChecksFeature},
+			Automatic: []string{catalog.SessionChecksFeature, timeline.Feature, catalog.ThresholdsFeature}, Finalizable: true},
 	}
 }
 

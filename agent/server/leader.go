@@ -57,6 +57,8 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"reap tombstones", l.reapTombstones},
 		{"write network coordinates", l.services.coordinate.Batcher.Run},
 		{"expire sessions", l.services.session.Expiry.Run},
+		{"expire TTL checks of cluster registrations", l.services.clusterReg.TTLs.Run},
+		{"assign external checks", l.services.external.Run},
 		{"remove expired tokens", l.services.acl.Reap},
 		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.log) }},
 		{"expire keys", l.services.kv.Expiry.Run},

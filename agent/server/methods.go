@@ -2,12 +2,14 @@ package server
 
 import (
 	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/summary"
 	"lictor/catalog/timeline"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
+	"lictor/health/external"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
@@ -36,6 +38,8 @@ type services struct {
 	ca            *ca.Service
 	signer        *ca.Signer
 	catalog       *catalog.Service
+	clusterReg    *clusterreg.Service
+	external      *external.Coordinator
 	coordinate    *coordinate.Service
 	entry         *configentry.Service
 	routeBinder   *routebinding.Binder
@@ -96,6 +100,13 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, configentry.PutMethod, s.entry.Put)
 	rpc.Handle(r, configentry.DeleteMethod, s.entry.Delete)
 	rpc.Handle(r, configentry.ChangeIntentionMethod, s.entry.ChangeIntention)
+	rpc.Handle(r, clusterreg.RegisterMethod, s.clusterReg.Register)
+	rpc.Handle(r, clusterreg.DeregisterMethod, s.clusterReg.Deregister)
+	rpc.Handle(r, clusterreg.HeartbeatMethod, s.clusterReg.Heartbeat)
+	rpc.Handle(r, clusterreg.ListMethod, s.clusterReg.List)
+	rpc.Handle(r, external.RenewMethod, s.external.Renew)
+	rpc.Handle(r, external.ReportMethod, s.external.Report)
+	rpc.Handle(r, external.StatusMethod, s.external.Status)
 	rpc.Handle(r, coordinate.UpdateMethod, s.coordinate.Update)
 	rpc.Handle(r, coordinate.NamesMethod, s.coordinate.ListNames)
 	rpc.Handle(r, coordinate.DatacentersMethod, s.coordinate.ListDatacenters)
@@ -177,6 +188,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, catalog.PendingMaintenanceQuery, s.catalog.PendingMaintenance)
 	view.Handle(v, catalog.VirtualAddressQuery, s.catalog.VirtualAddress)
 	view.Handle(v, catalog.UsageQuery, s.catalog.Usage)
+	view.Handle(v, clusterreg.InstanceQuery, s.clusterReg.Instance)
 	view.Handle(v, configentry.GetQuery, s.entry.Get)
 	view.Handle(v, configentry.ListQuery, s.entry.List)
 	view.Handle(v, configentry.ExportedQuery, s.entry.Exported)

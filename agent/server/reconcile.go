@@ -132,7 +132,7 @@ func (rc *reconciler) reconcile(ctx context.Context, selected func(name string) 
 	}
 	for n := range catalog.AllNodes(tx) {
 		switch check := catalog.FindCheck(tx, n.Node, serfCheckID); {
-		case known[n.Node] || check == nil || !selected(n.Node) || rc.grace.waiting[n.Node]:
+		case known[n.Node] || check == nil || check.ServiceID != "" || !selected(n.Node) || rc.grace.waiting[n.Node]:
 		case !missing[n.Node]:
 			rc.deregister(ctx, n.Node)
 		case check.Status != catalog.Critical && time.Since(rc.started) >= reconcileEvery:

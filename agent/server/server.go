@@ -4,6 +4,7 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"net"
@@ -17,6 +18,7 @@ import (
 	"lictor/agent/router"
 	"lictor/catalog"
 	"lictor/gossip"
+	"lictor/health"
 	"lictor/internal/acl"
 	"lictor/internal/atrest"
 	"lictor/internal/consulwire/grpcapi"
@@ -81,6 +83,9 @@ type Config struct {
 	DialRaft func(ctx context.Context, id, address string) (net.Conn, error)
 	DialPeer func(ctx context.Context, address string) (net.Conn, error)
 
+	DialCheck health.DialFunc    // nil outside tests; see agent.Config
+	CheckTLS  func() *tls.Config // nil unless enable_agent_tls_for_checks is set
+
 	CatalogNode func() *catalog.Node // the agent's own node
 	Tags        func() gossip.Tags
 	NewResolver func(*raftstore.Node) ResolveFunc
@@ -134,6 +139,7 @@ func (s *Server) Open() error {
 	s.services = s.newServices(s.Raft)
 	s.services.verify = s.newVerifier()
 	s.openPeering()
+	s.openServerChecks()
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
 	s.Quorum = &quorumStatus{ctx: s.Context, nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, lan: s.LAN, node: s.Raft, route: s.Router,
 		nameOf: s.services.raft.NameOf, sem: make(chan struct{}, 1)}
@@ -159,6 +165,7 @@ func (s *Server) Open() error {
 	mux.Serve()
 	calls.Serve()
 	s.calls = calls
+	s.startExternalChecks()
 	return nil
 }
 

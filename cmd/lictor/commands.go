@@ -206,6 +206,8 @@ func commands() []cli.Command {
 			Example: "lictor operator raft remove-peer -address=10.0.0.3:8300", New: operator.NewRaftRemovePeer},
 		{Name: "operator raft transfer-leader", Args: "[flags]", About: "Transfer leadership to another server.",
 			Example: "lictor operator raft transfer-leader", New: operator.NewRaftTransferLeader},
+		{Name: "operator server-checks", Args: "[flags]", About: "Show which servers run the checks of external nodes and cluster registrations.",
+			Example: "lictor operator server-checks", New: operator.NewServerChecks},
 		{Name: "operator upgrade", About: "Inspect and finalize an upgrade of the servers."},
 		{Name: "operator upgrade finalize", Args: "[flags]", About: "Enable the features that wait for the end of an upgrade. " +
 			"This cannot be undone: older releases can no longer run as servers of the datacenter.", Example: "lictor operator upgrade finalize -datacenter=dc2", New: operator.NewUpgradeFinalize},

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
@@ -30,6 +31,8 @@ var commands = []raftstore.Command{
 	command[catalog.SetManual](64, "virtual_ips"),
 	command[catalog.SetMaintenance](77, "maintenance"),
 	command[catalog.AckMaintenance](78, "maintenance"),
+	command[catalog.UpdateChecks](84, "register"),
+	command[clusterreg.Register](85, "register"),
 	command[coordinate.BatchUpdate](6, "coordinate.batch-update"),
 	command[session.Create](7, "session"),
 	command[session.Destroy](8, "session"),

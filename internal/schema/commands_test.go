@@ -77,6 +77,10 @@ func TestEncodingOfCommands(t *testing.T) {
 		fill(reflect.ValueOf(original).Elem())
 		fill(reflect.ValueOf(extended).Elem())
 		if checksOf(extended) != nil {
+			checkGolden(t, fmt.Sprintf("testdata/thresholds-%03d-", kind.ID), extended)
+			for _, c := range append(checksOf(original), checksOf(extended)...) {
+				c.Definition.DropThresholds()
+			}
 			checkGolden(t, fmt.Sprintf("testdata/session-checks-%03d-", kind.ID), extended)
 			for _, c := range append(checksOf(original), checksOf(extended)...) {
 				c.Definition.SessionName = ""

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
@@ -32,6 +33,7 @@ func New(delays *session.Delays) *raftstore.Schema {
 		// Two clusters with one ID would accept each other's agents and delete each other's backups.
 		Preserved: slices.Concat(backup.Tables(), raftstore.Tables()),
 		Cascade: func(tx *state.Tx) {
+			clusterreg.Cascade(tx)
 			session.Cascade(tx)
 			preparedquery.Cascade(tx)
 			timeline.Cascade(tx)
@@ -66,5 +68,6 @@ func Tables() []state.AnyTable {
 		peering.Tables(),
 		[]state.AnyTable{raftstore.FinalizedReleases},
 		timeline.Tables(),
+		clusterreg.Tables(),
 	)
 }

@@ -63,7 +63,7 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 			}
 		}
 		if op.Check != nil && (op.Check.Verb == Set || op.Check.Verb == CAS) {
-			if err := s.Catalog.PrepareSessionCheck(ctx, &op.Check.Check); err != nil {
+			if err := s.Catalog.RequireCheckFeatures(ctx, &op.Check.Check); err != nil {
 				return Response{}, err
 			}
 		}

@@ -36,6 +36,7 @@ func TestEveryFieldOfCheckIsEncoded(t *testing.T) {
 	fieldcheck.Conversion[catalog.Check]{
 		Opaque:  true,
 		Convert: func(c *catalog.Check) any { return encodeCheck(c) },
-		Dropped: map[string]string{"Definition.SessionName": unrecorded, "PeerName": unrecorded},
+		Dropped: map[string]string{"Definition.SessionName": unrecorded, "PeerName": unrecorded,
+			"Definition.SuccessBeforePassing": "Lictor only", "Definition.FailuresBeforeWarning": "Lictor only", "Definition.FailuresBeforeCritical": "Lictor only"},
 	}.Run(t)
 }

@@ -43,12 +43,23 @@ func (s *source) writeCatalog(out *encoder) {
 	}
 	for _, check := range s.checks {
 		if check.ServiceID == "" || exported[key(check.Node, check.ServiceID)] {
-			register(check.Node, "Check", check)
+			register(check.Node, "Check", withoutThresholds(check, out))
 		}
 	}
 	for _, c := range s.coordinates {
 		out.row(consulsnap.Coordinates, []any{out.fields(c)})
 	}
+}
+
+// withoutThresholds drops the status thresholds of an external check, which Consul's catalog does not have.
+func withoutThresholds(c *catalog.Check, out *encoder) *catalog.Check {
+	if !c.Definition.HasThresholds() {
+		return c
+	}
+	out.omitted["Status thresholds of external checks"]++
+	row := *c
+	row.Definition.DropThresholds()
+	return &row
 }
 
 // linkedTag starts the tagged addresses in which a terminating gateway has the virtual IPs of its services. Consul stores them,

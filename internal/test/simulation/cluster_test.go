@@ -28,6 +28,7 @@ var datacenters = []string{primary, "dc2"}
 // agentConfig makes Raft snapshots frequent and logs short, so that servers restart from snapshots and install them.
 func agentConfig(tokenReplication bool) string {
 	return fmt.Sprintf(`primary_datacenter = "dc1" log_level = "info"
+		external_checks { enabled = true allowed_cidrs = ["192.0.2.0/24"] }
 		raft_snapshot_threshold = 64 raft_snapshot_interval = "5s" raft_trailing_logs = 32
 		locality { region = "r" zone = "z" } dns_config { use_weights = true prefer_locality = true }
 		acl { enabled = true default_policy = "deny" enable_token_replication = %t
@@ -37,9 +38,10 @@ func agentConfig(tokenReplication bool) string {
 // A simulation is the state of one seed. Only the test's goroutine uses Federation and rng.
 type simulation struct {
 	*testcluster.Federation
-	rng     *rand.Rand
-	history *history
-	nodes   []*node
+	rng       *rand.Rand
+	history   *history
+	nodes     []*node
+	registrar *node // the agent with cluster registration
 
 	policyID     string // of the policy that the workload changes
 	policyToken  string // secret of a token with that policy
@@ -85,12 +87,14 @@ func newSimulation(f *testcluster.Federation, h *history, rng *rand.Rand, logs s
 			s.nodes = append(s.nodes, n)
 		}
 	}
+	s.startServerChecks()
 	return s
 }
 
 func (s *simulation) stop() {
 	s.stopWatching()
 	s.watching.Wait()
+	s.registrar.process.Load().kill()
 	for _, n := range s.nodes {
 		n.process.Load().kill()
 		n.Disk.SetDelay(0)
@@ -214,9 +218,9 @@ func (s *simulation) setUp() {
 	}
 	s.policyID, s.policyToken = policy.ID, created.SecretID
 	for _, dc := range datacenters {
-		s.mustRequest(first, "PUT", "/v1/catalog/register", fmt.Sprintf(
-			`{"Datacenter": %q, "Node": "external", "Address": "192.0.2.1", "Service": {"Service": "stable", "Port": 80}}`, dc))
+		s.mustRequest(first, "PUT", "/v1/catalog/register", externalRegistration(dc, "stable", checkTarget))
 	}
+	s.setUpServerChecks()
 	for _, n := range s.nodes {
 		if _, ok := s.configureNewToken(n); !ok {
 			s.Fatalf("failed to create a token for %s", n.Name)

@@ -16,6 +16,7 @@ var convergence = []struct {
 	{"the cluster is healthy", (*simulation).healthy},
 	{"the catalog matches the agents", (*simulation).catalogMatchesAgents},
 	{"the singleton watch has handled the last change", (*simulation).singletonIsCurrent},
+	{"the servers run their checks", (*simulation).serverChecksFail},
 	{"replicas are equal", (*simulation).replicasAreEqual},
 	{"the health history matches the catalog", (*simulation).healthHistoryMatchesCatalog},
 	{"every watcher has the final state", (*simulation).watchersAreCurrent},
@@ -23,6 +24,7 @@ var convergence = []struct {
 
 func (s *simulation) awaitConvergence(seed uint64) {
 	s.await("the cluster is healthy", s.healthy)
+	s.mustRequest(s.nodes[0], "PUT", "/v1/catalog/register", externalRegistration(primary, "unreachable", "192.0.2.1:81"))
 	s.rotateToken(pick(s.rng, s.nodes)) // after the last restart, which would hide a stale token
 	for _, n := range s.nodes {         // a change that each agent must still be able to sync
 		s.mustRequest(n, "PUT", "/v1/agent/check/fail/web", "")

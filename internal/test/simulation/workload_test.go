@@ -35,6 +35,7 @@ var operations = []struct {
 	{"read an instance's maintenance mode", 3, (*client).readDrain},
 	{"look up a service by HTTP", 5, (*client).lookUpHTTP},
 	{"look up a service by DNS", 5, (*client).lookUpDNS},
+	{"send a heartbeat to the cluster", 2, (*client).heartbeat},
 	{"change a policy", 1, (*client).changePolicy},
 	{"use the policy", 4, (*client).usePolicy},
 	{"create, use and revoke a token", 1, (*client).revokeToken},

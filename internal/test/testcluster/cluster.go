@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -103,8 +104,10 @@ func (n *Node) Start() {
 
 // tryStart is like Start but returns the error.
 func (n *Node) tryStart() error {
-	a, err := agent.New(agent.Config{Output: n.log, Build: agent.Build{Version: "1.21.4", LictorVersion: "0"}, Network: n.cluster.Net.Host(n.Addr),
-		Disk: n.Disk.fault,
+	host := n.cluster.Net.Host(n.Addr)
+	a, err := agent.New(agent.Config{Output: n.log, Build: agent.Build{Version: "1.21.4", LictorVersion: "0"}, Network: host,
+		DialCheck: func(ctx context.Context, _, address string) (net.Conn, error) { return host.Dial(ctx, address) },
+		Disk:      n.Disk.fault,
 		Load: func() (*config.Loaded, error) {
 			return config.Load(config.Options{Fragments: slices.Concat([]string{n.baseConfig(), n.cluster.extra}, n.hcl, []string{n.Settings})})
 		}})

@@ -1,0 +1,39 @@
+package server
+
+import (
+	"lictor/catalog/clusterreg"
+	"lictor/health"
+	"lictor/health/external"
+)
+
+// openServerChecks builds the services of external checks and cluster registration. Every server has them, whatever its own
+// configuration, because it may become the leader.
+func (s *Server) openServerChecks() {
+	log, checks := s.Log.With("module", "agent.checks"), &s.Settings.Checks
+	require := s.services.catalog.RequireFeature
+	coordinator := &external.Coordinator{Log: s.Raft, Logger: log, RequireFeature: require}
+	s.services.external = coordinator
+	s.services.clusterReg = &clusterreg.Service{Log: s.Raft, Catalog: s.services.catalog, RequireFeature: require,
+		RunsNetworkChecks: func() bool { return s.Settings.ServerChecks.External.Enabled || len(coordinator.Leases()) > 0 },
+		TTLs: clusterreg.NewTTLs(clusterreg.TTLConfig{Log: s.Raft, Logger: log, Metrics: s.Metrics,
+			OutputMaxSize: checks.OutputMaxSize, UpdateInterval: checks.UpdateInterval, DiscardOutput: s.discardsCheckOutput,
+			DeregisterMin: max(s.Settings.Internal.DeregisterMin, health.MinReap)})}
+}
+
+// startExternalChecks runs this server's share of the external checks, if external_checks is enabled.
+func (s *Server) startExternalChecks() {
+	c, checks := &s.Settings.ServerChecks.External, &s.Settings.Checks
+	if !c.Enabled {
+		return
+	}
+	runner := external.NewRunner(external.Config{ServerID: s.NodeID, ServerName: s.Settings.Node.Name, DB: s.Raft.DB(), Caller: s,
+		Log: s.Log.With("module", "agent.checks"), Metrics: s.Metrics,
+		AllowedNetworks: c.AllowedNetworks, Dial: s.DialCheck, AgentTLS: s.CheckTLS,
+		Thresholds: health.Thresholds{SuccessBeforePassing: c.SuccessBeforePassing, FailuresBeforeWarning: c.FailuresBeforeWarning,
+			FailuresBeforeCritical: c.FailuresBeforeCritical},
+		OutputMaxSize: checks.OutputMaxSize, UpdateInterval: checks.UpdateInterval, DiscardOutput: s.discardsCheckOutput,
+		DeregisterMin: s.Settings.Internal.DeregisterMin})
+	s.Go(func() { runner.Run(s.Context) })
+}
+
+func (s *Server) discardsCheckOutput() bool { return s.Current().Checks.DiscardOutput }

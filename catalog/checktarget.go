@@ -1,0 +1,82 @@
+package catalog
+
+import (
+	"context"
+
+	"lictor/internal/rpc"
+)
+
+// ThresholdsFeature is the server feature that storing the status thresholds of a CheckTarget requires.
+const ThresholdsFeature = "thresholds"
+
+// CheckDefinition returns the definition that runs the check. It has no ID, name or status.
+func (t *CheckTarget) CheckDefinition() *CheckDefinition {
+	useTLS := t.H2PingUseTLS
+	return &CheckDefinition{
+		HTTP: t.HTTP, Header: t.Header, Method: t.Method, Body: t.Body, DisableRedirects: t.DisableRedirects,
+		TCP: t.TCP, TCPUseTLS: t.TCPUseTLS, UDP: t.UDP, GRPC: t.GRPC, GRPCUseTLS: t.GRPCUseTLS, H2PING: t.H2PING, H2PingUseTLS: &useTLS,
+		ScriptArgs: t.ScriptArgs, DockerContainerID: t.DockerContainerID, Shell: t.Shell, OSService: t.OSService,
+		AliasNode: t.AliasNode, AliasService: t.AliasService, TTL: t.TTL, TLSServerName: t.TLSServerName, TLSSkipVerify: t.TLSSkipVerify,
+		Interval: t.Interval, Timeout: t.Timeout, DeregisterCriticalServiceAfter: t.DeregisterCriticalServiceAfter,
+		SuccessBeforePassing: t.SuccessBeforePassing, FailuresBeforeWarning: t.FailuresBeforeWarning, FailuresBeforeCritical: t.FailuresBeforeCritical,
+	}
+}
+
+// Target returns the part of the definition that says what to check and when.
+func (d *CheckDefinition) Target() CheckTarget {
+	return CheckTarget{
+		HTTP: d.HTTP, Header: d.Header, Method: d.Method, Body: d.Body, DisableRedirects: d.DisableRedirects,
+		TCP: d.TCP, TCPUseTLS: d.TCPUseTLS, UDP: d.UDP, GRPC: d.GRPC, GRPCUseTLS: d.GRPCUseTLS,
+		H2PING: d.H2PING, H2PingUseTLS: d.H2PING != "" && (d.H2PingUseTLS == nil || *d.H2PingUseTLS),
+		ScriptArgs: d.ScriptArgs, DockerContainerID: d.DockerContainerID, Shell: d.Shell, OSService: d.OSService,
+		AliasNode: d.AliasNode, AliasService: d.AliasService, TTL: d.TTL, TLSServerName: d.TLSServerName, TLSSkipVerify: d.TLSSkipVerify,
+		Interval: d.Interval, Timeout: d.Timeout, DeregisterCriticalServiceAfter: d.DeregisterCriticalServiceAfter,
+		SuccessBeforePassing: d.SuccessBeforePassing, FailuresBeforeWarning: d.FailuresBeforeWarning, FailuresBeforeCritical: d.FailuresBeforeCritical,
+	}
+}
+
+// IsNetworkCheck reports whether the check only opens connections, so that any host can run it.
+func (t *CheckTarget) IsNetworkCheck() bool {
+	switch t.CheckDefinition().Type() {
+	case TypeHTTP, TypeTCP, TypeUDP, TypeGRPC, TypeH2PING:
+		return true
+	}
+	return false
+}
+
+// HasThresholds reports whether a field of ThresholdsFeature is set.
+func (t *CheckTarget) HasThresholds() bool {
+	return t.SuccessBeforePassing != 0 || t.FailuresBeforeWarning != 0 || t.FailuresBeforeCritical != 0
+}
+
+// DropThresholds clears the fields of ThresholdsFeature.
+func (t *CheckTarget) DropThresholds() {
+	t.SuccessBeforePassing, t.FailuresBeforeWarning, t.FailuresBeforeCritical = 0, 0, 0
+}
+
+// RequireCheckFeatures must be called before writing a check. It requires the server features of the fields that the check sets.
+// While a feature is unavailable, it drops those fields as an older server would, so that the registration succeeds.
+func (s *Service) RequireCheckFeatures(ctx context.Context, c *Check) error {
+	t := &c.Definition
+	if t.SessionName != "" {
+		if err := s.requireOrDrop(ctx, SessionChecksFeature, func() { t.SessionName = "" }); err != nil {
+			return err
+		}
+	}
+	if !t.HasThresholds() {
+		return nil
+	}
+	return s.requireOrDrop(ctx, ThresholdsFeature, t.DropThresholds)
+}
+
+func (s *Service) requireOrDrop(ctx context.Context, feature string, drop func()) error {
+	if s.RequireFeature == nil {
+		return nil
+	}
+	err := s.RequireFeature(ctx, feature)
+	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
+		drop()
+		return nil
+	}
+	return err
+}

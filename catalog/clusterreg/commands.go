@@ -1,0 +1,119 @@
+package clusterreg
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"lictor/catalog"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+//go:generate go tool msgp -o commands_gen.go -tests=false -io=false
+
+// Register is the command that stores an instance and checks on Node, which it creates if necessary.
+type Register struct {
+	Datacenter string
+	// Instance is the instance to store. With ChecksOnly, only its ID and service name are used.
+	Instance catalog.Instance
+	Checks   []Check
+	// ChecksOnly adds Checks to an instance that must exist.
+	ChecksOnly bool
+	// ReplaceChecks removes the instance's other checks. It does not end maintenance mode.
+	ReplaceChecks bool
+}
+
+// A Check is one check of a registration.
+type Check struct {
+	Row        catalog.Check
+	Definition Definition
+}
+
+// NewRegister converts a valid service definition of the agent API.
+func NewRegister(d *catalog.ServiceDefinition, replaceChecks bool) *Register {
+	d = d.Normalized()
+	r := &Register{Instance: *d.Instance(Node), ReplaceChecks: replaceChecks}
+	for _, c := range d.Checks {
+		r.Checks = append(r.Checks, newCheck(c, &r.Instance))
+	}
+	return r
+}
+
+// NewCheckRegister converts a valid definition of a further check for a registered instance.
+func NewCheckRegister(d *catalog.CheckDefinition, i *catalog.Instance) *Register {
+	return &Register{Instance: catalog.Instance{ID: i.ID, Service: i.Service}, Checks: []Check{newCheck(d, i)}, ChecksOnly: true}
+}
+
+func newCheck(d *catalog.CheckDefinition, i *catalog.Instance) Check {
+	row := d.Check(Node, i)
+	if d.Interval == 0 {
+		row.Interval = ""
+	}
+	if d.Timeout == 0 {
+		row.Timeout = ""
+	}
+	return Check{Row: *row, Definition: Definition{CheckID: row.CheckID, Target: d.Target(), OutputMaxSize: d.OutputMaxSize}}
+}
+
+// Apply returns no result. It fails without changes if another instance holds one of the IDs.
+func (r *Register) Apply(tx *state.Tx) (any, error) {
+	if err := r.checkConflicts(tx); err != nil {
+		return nil, err
+	}
+	if !catalog.HasNode(tx, Node) {
+		node := &catalog.Node{Node: Node, Datacenter: r.Datacenter, Meta: map[string]string{NodeMeta: "true"}}
+		if _, err := catalog.PutNode(tx, node); err != nil {
+			return nil, err
+		}
+	}
+	instance := catalog.FindInstance(tx, Node, r.Instance.ID)
+	if !r.ChecksOnly {
+		instance = catalog.PutInstance(tx, Node, &r.Instance)
+	}
+	for old := range catalog.ChecksOf(tx, instance) {
+		listed := slices.ContainsFunc(r.Checks, func(c Check) bool { return key(c.Row.CheckID) == key(old.CheckID) })
+		switch {
+		case listed:
+		case r.ReplaceChecks && definitions.Get(tx, key(old.CheckID)) != nil: // a maintenance check has no definition
+			catalog.RemoveCheck(tx, Node, old.CheckID)
+		default:
+			catalog.PutCheck(tx, Node, old) // copies the instance's new tags
+		}
+	}
+	for _, c := range r.Checks {
+		c.put(tx)
+	}
+	return nil, nil
+}
+
+func (r *Register) checkConflicts(tx *state.Tx) error {
+	i := &r.Instance
+	switch old := catalog.FindInstance(tx, Node, i.ID); {
+	case old == nil && r.ChecksOnly:
+		return rpc.Errorf(rpc.NotFound, "ServiceID %q does not exist", i.ID)
+	case old == nil:
+	case old.Service != i.Service:
+		return rpc.Errorf(rpc.Conflict, "Service ID %q is already registered with the cluster by another service: choose an ID that is unique in the datacenter", i.ID)
+	case old.Address != i.Address && !r.ChecksOnly:
+		return rpc.Errorf(rpc.Conflict, "Service ID %q is already registered with the cluster at address %s: choose an ID that is unique in the datacenter, or deregister that instance first", i.ID, old.Address)
+	}
+	for _, c := range r.Checks {
+		if old := catalog.FindCheck(tx, Node, c.Row.CheckID); old != nil && !strings.EqualFold(old.ServiceID, i.ID) {
+			return rpc.Errorf(rpc.Conflict, "Check ID %q is already registered with the cluster by another instance: choose an ID that is unique in the datacenter", c.Row.CheckID)
+		}
+	}
+	return nil
+}
+
+// put stores the check. As on an agent, it inherits the status and output of a replaced check of the same type.
+func (c Check) put(tx *state.Tx) {
+	if old := catalog.FindCheck(tx, Node, c.Row.CheckID); old != nil && old.Type == c.Row.Type {
+		c.Row.Status, c.Row.Output = old.Status, old.Output
+	}
+	catalog.PutCheck(tx, Node, &c.Row)
+	d := c.Definition // a copy, so that the table does not retain c.Row
+	if !reflect.DeepEqual(&d, definitions.Get(tx, key(d.CheckID))) {
+		definitions.Insert(tx, &d)
+	}
+}

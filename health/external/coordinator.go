@@ -1,0 +1,179 @@
+package external
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"lictor/catalog"
+	"lictor/catalog/clusterreg"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+//msgp:ignore Coordinator
+//go:generate go tool msgp -o coordinator_gen.go -tests=false -io=false
+
+// The Coordinator's RPCs. Like Raft's own, those between servers carry no ACL token.
+var (
+	RenewMethod  = rpc.Method[Lease, Assignment]{Name: "ServerChecks.Renew", Idempotent: true, ServersOnly: true}
+	ReportMethod = rpc.Method[Report, bool]{Name: "ServerChecks.Report", ServersOnly: true}
+	StatusMethod = rpc.Method[struct{}, Status]{Name: "ServerChecks.Status", Idempotent: true}
+)
+
+const (
+	// renewInterval is how often a Runner renews its lease.
+	renewInterval = time.Second
+	// leaseTime is how long a server keeps its checks without a renewal.
+	leaseTime = 5 * time.Second
+	// settleTime is how long a new leader collects leases before it assigns checks, so that the first server does not get all.
+	settleTime = 2 * renewInterval
+)
+
+// A Lease says that a server runs checks.
+type Lease struct {
+	ServerID string `json:"-"`
+	Name     string
+	Checks   int // how many it runs now
+}
+
+// An Assignment lists the IDs of the servers that share the checks, in order. It is empty until a new leader has settled.
+type Assignment struct{ Servers []string }
+
+// A Report holds results of one server's checks.
+type Report struct {
+	ServerID string
+	Results  []catalog.CheckResult
+}
+
+// Status is the response of /v1/operator/server-checks.
+type Status struct {
+	Servers    []Lease
+	Checks     int  // network checks that the servers are to run
+	Heartbeats int  // TTL checks of cluster registrations
+	ConsulESM  bool // consul-esm is registered
+}
+
+// A Coordinator tracks which servers run checks, and writes their results. It works on the leader.
+type Coordinator struct {
+	Log    state.Log
+	Logger *slog.Logger
+	// RequireFeature fails unless every Raft peer supports a server feature.
+	RequireFeature func(ctx context.Context, name string) error
+
+	mu      sync.Mutex // guards the fields below
+	leading time.Time  // when Run started; zero unless it is active
+	leases  map[string]heldLease
+}
+
+type heldLease struct {
+	Lease
+	renewed time.Time
+}
+
+// Run grants leases until ctx is done. Only the leader calls it.
+func (c *Coordinator) Run(ctx context.Context) {
+	c.reset(time.Now())
+	<-ctx.Done()
+	c.reset(time.Time{})
+}
+
+func (c *Coordinator) reset(leading time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.leading, c.leases = leading, map[string]heldLease{}
+}
+
+// Renew serves RenewMethod.
+func (c *Coordinator) Renew(ctx context.Context, _ acl.Authorizer, l *Lease) (Assignment, error) {
+	if _, err := c.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
+		return Assignment{}, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.leading.IsZero() {
+		c.leases[l.ServerID] = heldLease{*l, time.Now()}
+	}
+	return Assignment{c.servers()}, nil
+}
+
+// servers returns the IDs for an Assignment. The caller holds mu.
+func (c *Coordinator) servers() []string {
+	c.dropExpired()
+	if time.Since(c.leading) < settleTime {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(c.leases))
+}
+
+// dropExpired removes the leases that were not renewed. The caller holds mu.
+func (c *Coordinator) dropExpired() {
+	maps.DeleteFunc(c.leases, func(_ string, l heldLease) bool { return time.Since(l.renewed) > leaseTime })
+}
+
+// Leases returns the servers that hold a lease, by name.
+func (c *Coordinator) Leases() []Lease {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dropExpired()
+	leases := []Lease{}
+	for _, l := range c.leases {
+		leases = append(leases, l.Lease)
+	}
+	slices.SortFunc(leases, func(a, b Lease) int { return cmp.Compare(a.Name, b.Name) })
+	return leases
+}
+
+// Report serves ReportMethod. It ignores results for checks that the sender does not own.
+func (c *Coordinator) Report(ctx context.Context, _ acl.Authorizer, r *Report) (bool, error) {
+	c.mu.Lock()
+	servers := c.servers()
+	c.mu.Unlock()
+	owned := slices.DeleteFunc(slices.Clone(r.Results), func(result catalog.CheckResult) bool {
+		return len(servers) == 0 || owner(servers, checkKey(result.Node, result.CheckID)) != r.ServerID
+	})
+	if len(owned) == 0 {
+		return false, nil
+	}
+	// A leader that was just cut off still has its read lease. It must not log its own failures, which could commit later.
+	if _, err := c.Log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Consistent}); err != nil {
+		return false, err
+	}
+	if err := c.RequireFeature(ctx, catalog.ServerChecksFeature); err != nil {
+		return false, err
+	}
+	reply, err := c.Log.Apply(ctx, &catalog.UpdateChecks{Results: owned})
+	applied, _ := reply.([]catalog.CheckResult)
+	for _, result := range applied {
+		if result.Deregister {
+			c.Logger.Info("deregistered service: check exceeded deregister_critical_service_after", "node", result.Node, "check", result.CheckID)
+		}
+	}
+	return err == nil, err
+}
+
+// Status serves StatusMethod. It requires operator:read.
+func (c *Coordinator) Status(ctx context.Context, az acl.Authorizer, _ *struct{}) (Status, error) {
+	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
+		return Status{}, err
+	}
+	if _, err := c.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
+		return Status{}, err
+	}
+	tx := c.Log.DB().Read().Unwatched()
+	status := Status{Servers: c.Leases(), ConsulESM: hasESM(tx)}
+	for range checksToRun(tx) {
+		status.Checks++
+	}
+	for d := range clusterreg.Definitions(tx) {
+		if d.IsTTL() {
+			status.Heartbeats++
+		}
+	}
+	return status, nil
+}
