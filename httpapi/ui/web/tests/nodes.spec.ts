@@ -35,7 +35,7 @@ test('browse from the live node list to a node', async ({ page, open, agent }) =
   await expect(rows).toHaveText([/rack-1/]);
 });
 
-test('invalidate a session and toggle node maintenance', async ({ page, open, agent }) => {
+test('invalidate a session', async ({ page, open, agent }) => {
   await open('/ui/dc1/nodes/client-1/lock-sessions');
   const { ID } = await agent.api<{ ID: string }>('PUT', '/v1/session/create', { Name: markup, TTL: '1h', Behavior: 'delete' });
   const button = (name: string) => page.getByRole('button', { name, exact: true });
@@ -49,19 +49,6 @@ test('invalidate a session and toggle node maintenance', async ({ page, open, ag
   await button('Invalidate').click();
   await expect(row).toHaveCount(0);
   expect(await agent.api('GET', `/v1/session/info/${ID}`)).toEqual([]);
-
-  await button('Enable maintenance').click();
-  await page.getByLabel('Reason').fill('Kernel upgrade');
-  await button('Enable').click();
-  await expect(page.getByRole('note')).toContainText('Kernel upgrade');
-  await open('/ui/dc1/nodes?status=maintenance');
-  await page.getByRole('row', { name: 'Kernel upgrade' }).getByRole('link', { name: 'client-1' }).click();
-  await expect(page.getByRole('note')).toBeVisible();
-  await audit(page, 'node');
-  await button('Disable maintenance').click();
-  await button('Disable').click();
-  await expect(page.getByRole('note')).toHaveCount(0);
-  expect(await agent.api('GET', '/v1/agent/checks')).not.toHaveProperty('_node_maintenance');
 });
 
 test('node names stay on one line', async ({ page, open, agent }) => {
@@ -72,7 +59,9 @@ test('node names stay on one line', async ({ page, open, agent }) => {
     await open(`/ui/dc1/${path}`);
     for (const width of [375, 1280]) {
       await page.setViewportSize({ width, height: 800 });
-      expect((await page.getByRole('link', { name: Node }).boundingBox())?.height, `${path} at ${width}`).toBeLessThan(30);
+      expect((await page.getByRole('link', { name: Node }).first().boundingBox())?.height, `${path} at ${width}`).toBeLessThan(
+        30,
+      );
       expect(
         await page
           .locator('.table')

@@ -18,7 +18,7 @@ test('a token that can only read is offered no writes', async ({ page, open, age
   const query = await agent.api<{ ID: string }>('POST', '/v1/query', { Name: 'perm', Service: { Service: 'perm' } });
   const reader = await agent.tokenWith(readAll);
   const name =
-    /^(New |Create|Import|Copy$|Move|Delete|Upload|Review|Save|Edit|Roll back|Purge|Add prefix|Disable|Enable|Invalidate|Generate|Establish)/;
+    /^(New |Create|Import|Copy$|Move|Delete|Upload|Review|Save|Edit|Roll back|Purge|Add prefix|Disable|Enable|Drain|Invalidate|Generate|Establish)/;
   const main = page.getByRole('main');
   const writes = main.getByRole('button', { name }).or(main.getByRole('link', { name }));
   for (const [path, count] of Object.entries({

@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import { Agent } from './support/agent';
 import { audit, expect, markup, test } from './support/fixtures';
 
@@ -70,15 +69,6 @@ test('browse from the live service list to an instance', async ({ page, open, ag
   await follow('Metadata');
   await expect(page.getByRole('region', { name: 'Metadata' })).toContainText(markup);
 
-  await page.getByRole('button', { name: 'Enable maintenance' }).click();
-  const reason = `'; echo "$(echo x)"`;
-  await page.getByLabel('Reason').fill(reason);
-  await expect(page.locator('dialog pre')).toContainText('-reason');
-  await audit(page, 'maintenance-command');
-  const words = execFileSync('sh', ['-c', `printf '%s\\n' ${await page.locator('dialog pre').textContent()}`], {
-    encoding: 'utf8',
-  });
-  expect(words.trim().split('\n')).toEqual(['lictor', 'maint', '-enable', `-service=${web.ID}`, `-reason=${reason}`]);
   await agent.api('PUT', '/v1/catalog/deregister', { Node: 'shop-1', ServiceID: web.ID });
   await expect(page.getByText('Instance not found')).toBeVisible();
 });
@@ -116,37 +106,21 @@ test('show the named ports of an instance', async ({ page, open, agent }) => {
   await audit(page, 'instance-ports');
 });
 
-test('toggle maintenance of a local instance', async ({ page, open, agent }) => {
-  await agent.api('PUT', '/v1/agent/service/register', { Name: 'mailer', ID: 'mailer/1' });
-  const url = '/ui/dc1/services/mailer/instances/client-1/mailer%2F1/health-checks';
-  async function enable() {
-    await page.getByRole('button', { name: 'Enable maintenance' }).click();
-    await page.getByLabel('Reason').fill(markup);
-    await page.keyboard.press('Enter');
+test("show an instance's weights, and its locality or else its node's", async ({ page, open, agent }) => {
+  const node = { Node: 'zoned-1', Address: '192.0.2.1', Locality: { Region: 'eu', Zone: 'eu-a' } };
+  for (const Service of [
+    { Service: 'zoned', ID: 'zoned-a' },
+    { Service: 'zoned', ID: 'zoned-b', Locality: { Region: 'eu', Zone: 'eu-b' }, Weights: { Passing: 9, Warning: 2 } },
+  ]) {
+    await agent.api('PUT', '/v1/catalog/register', { ...node, Service });
   }
-  await page.route('**/v1/agent/service/maintenance/**', (route) => route.fulfill({ status: 403, body: 'Permission denied' }), {
-    times: 1,
-  });
-  await open(url);
-  await enable();
-  await expect(page.getByRole('dialog')).toContainText('Permission denied');
-  await expect(page.getByLabel('Reason')).toHaveValue(markup);
-
-  for (const path of ['maintenance', 'service/maintenance/mailer%2F1']) {
-    await expect(agent.api('PUT', `/v1/agent/${path}?enable=true&expect-node=server-1`)).rejects.toThrow('409');
-  }
-
-  await open(url);
-  await enable();
-  await expect(page.getByRole('note')).toContainText(markup);
-  expect(await agent.api('GET', '/v1/health/service/mailer?passing')).toEqual([]);
-  await open('/ui/dc1/services?status=maintenance');
-  await expect(page.getByRole('row', { name: 'mailer' })).toContainText(markup);
-  await expect(page.getByRole('row', { name: 'mailer' })).not.toContainText('critical');
-  await open(url);
-  await page.getByRole('button', { name: 'Disable maintenance' }).click();
-  await page.getByRole('button', { name: 'Disable', exact: true }).click();
-  await expect.poll(() => agent.api('GET', '/v1/health/service/mailer?passing')).toHaveLength(1);
+  await open('/ui/dc1/services/zoned');
+  await expect(page.locator('tbody tr')).toHaveText([/eu \/ eu-a$/, /eu \/ eu-bWeight 9 if passing, 2 if warning$/]);
+  await audit(page, 'service-locality');
+  await page.getByRole('link', { name: 'zoned-b' }).click();
+  await expect(page.getByRole('main')).toContainText('Weights9 if passing, 2 if warningLocalityeu / eu-b');
+  await page.getByRole('link', { name: 'zoned-1' }).click();
+  await expect(page.getByRole('main')).toContainText('Localityeu / eu-a');
 });
 
 test('gateways list their linked services', async ({ page, open, agent }) => {

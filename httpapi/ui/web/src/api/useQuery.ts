@@ -11,6 +11,8 @@ export interface Query<T> {
   error?: APIError;
   /** ACLs hid part of the result. */
   filtered?: boolean;
+  /** The `cursor` parameter for the next page, if there is one. */
+  nextCursor?: string;
   /** When the agent last confirmed `data`, in milliseconds since the epoch. */
   updated?: number;
 }
@@ -48,6 +50,7 @@ async function read(url: string, optional: boolean | undefined, signal: AbortSig
     text: response.ok ? text : '',
     index: Number(response.headers.get('X-Consul-Index')),
     filtered: response.headers.has('X-Consul-Results-Filtered-By-ACLs'),
+    nextCursor: response.headers.get('X-Lictor-Next-Cursor') || undefined,
   };
 }
 
@@ -71,7 +74,8 @@ export function useQuery<T>(
             ? holdForQuery(signal, (held) => read(url, optional, held, index))
             : read(url, optional, signal));
           if (!result || signal.aborted) continue;
-          setState({ url, data: parse(result.text || 'null'), filtered: result.filtered, updated: Date.now() });
+          const { filtered, nextCursor } = result;
+          setState({ url, data: parse(result.text || 'null'), filtered, nextCursor, updated: Date.now() });
           if (!blocking && !poll) return;
           index = blocking ? result.index : 0;
           await sleep(poll ?? minBlockingInterval, signal);

@@ -1,6 +1,8 @@
 import { href } from '../app/router';
 import { Empty } from '../components/States';
 import { checkStatus, isMaintenance, unhealthyFirst } from './health';
+import { CheckAge } from './history/Age';
+import type { History } from './history/events';
 import { SearchTable } from './SearchTable';
 import { StatusBadge } from './Status';
 import type { Check } from './types';
@@ -22,11 +24,12 @@ export function Cause({ checks }: { checks: Check[] }) {
   );
 }
 
-function CheckDetails({ check }: { check: Check }) {
+function CheckDetails({ check, history }: { check: Check; history?: History }) {
   return (
     <div class="stack catalog-check">
       <div class="row">
         <StatusBadge status={checkStatus(check)} />
+        <CheckAge history={history} check={check} />
         <strong>{check.Name}</strong>
         <small>{[check.CheckID, check.Type, check.Interval && `every ${check.Interval}`].filter(Boolean).join(' · ')}</small>
       </div>
@@ -37,7 +40,7 @@ function CheckDetails({ check }: { check: Check }) {
 }
 
 /** The checks of one node. */
-export function Checks({ checks }: { checks: Check[] }) {
+export function Checks({ checks, history }: { checks: Check[]; history?: History }) {
   return (
     <SearchTable
       label="Checks"
@@ -46,7 +49,7 @@ export function Checks({ checks }: { checks: Check[] }) {
       terms={(c) => [c.Name, c.CheckID, c.Type, c.Notes, c.Output, c.ServiceID, c.ServiceName]}
       health={(c) => [c.status]}
       columns={[
-        { title: 'Check', cell: (c) => <CheckDetails check={c} /> },
+        { title: 'Check', cell: (c) => <CheckDetails check={c} history={history} /> },
         {
           title: 'Applies to',
           class: 'end',

@@ -2,7 +2,8 @@ import { route } from '../app/router';
 import { settings } from '../app/settings';
 import { CopyButton } from '../components/CopyButton';
 import { Card, Facts } from '../components/Page';
-import type { Meta } from './types';
+import { formatWeights, instanceAddress, instanceLocality } from './names';
+import type { Entry, Meta } from './types';
 
 export function Copyable({ label, text }: { label: string; text: string }) {
   return (
@@ -10,6 +11,19 @@ export function Copyable({ label, text }: { label: string; text: string }) {
       <code>{text}</code>
       <CopyButton label={label} text={text} />
     </span>
+  );
+}
+
+/** An instance's address for a table, with its locality and any weights other than the default. */
+export function AddressCell({ entry }: { entry: Entry }) {
+  const { Passing = 1, Warning = 1 } = entry.Service.Weights ?? {};
+  const locality = instanceLocality(entry);
+  return (
+    <>
+      <code>{instanceAddress(entry)}</code>
+      {locality && <div class="catalog-excerpt">{locality}</div>}
+      {(Passing !== 1 || Warning !== 1) && <div class="catalog-excerpt">Weight {formatWeights(entry.Service)}</div>}
+    </>
   );
 }
 

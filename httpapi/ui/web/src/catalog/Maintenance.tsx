@@ -1,11 +1,8 @@
 import { useState } from 'preact/hooks';
 import { apiPath, send } from '../api/client';
 import { useAction } from '../api/useAction';
-import { route } from '../app/router';
-import { settings } from '../app/settings';
 import { IfAllowed } from '../auth/IfAllowed';
 import type { Permission } from '../auth/permissions';
-import { CopyButton } from '../components/CopyButton';
 import { Dialog } from '../components/Dialog';
 import { Form, TextField } from '../components/Form';
 import { ErrorNotice } from '../components/States';
@@ -20,53 +17,45 @@ interface Target {
   serviceID: string;
 }
 
-const shellQuote = (text: string) => (/^[\w.:/-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`);
-const flag = (name: string, value: string) => (value ? ` -${name}=${shellQuote(value)}` : '');
-const actionTitle = (enable: boolean) => (enable ? 'Enable maintenance' : 'Disable maintenance');
+const actionTitle = (enable: boolean) => (enable ? 'Drain' : 'End maintenance');
 
-/** Only a node's own agent can change maintenance mode, so for other nodes the dialog shows the command. */
 function MaintenanceDialog({ node, serviceID, enable, onClose }: Target & { enable: boolean; onClose: () => void }) {
   const [reason, setReason] = useState('');
   const action = useAction();
-  const local = route.value.dc === settings.Datacenter && sameName(node, settings.Node);
-  const command = `lictor maint ${enable ? '-enable' : '-disable'}${flag('service', serviceID)}${flag('reason', reason)}`;
   async function apply() {
-    const path = serviceID ? apiPath`/v1/agent/service/maintenance/${serviceID}` : '/v1/agent/maintenance';
-    await send(path, { method: 'PUT', params: { enable: String(enable), reason, 'expect-node': node } });
-    toast(enable ? 'Maintenance enabled' : 'Maintenance disabled');
+    await send(apiPath`/v1/catalog/maintenance/${node}`, {
+      method: 'PUT',
+      params: { service: serviceID || undefined, enable: String(enable), reason: reason || undefined },
+    });
+    toast(enable ? 'Maintenance started' : 'Maintenance ended');
     onClose();
   }
+  const title = `${enable ? 'Drain' : 'End maintenance of'} this ${serviceID ? 'instance' : 'node'}?`;
   return (
-    <Dialog scope="datacenter" title={actionTitle(enable)} onClose={onClose}>
-      <Form onSubmit={() => local && action.run(apply)}>
+    <Dialog scope="datacenter" title={title} onClose={onClose}>
+      <Form onSubmit={() => action.run(apply)}>
         <p>
-          {serviceID ? 'The instance' : 'Every instance on'} <strong>{serviceID || node}</strong>{' '}
+          {serviceID ? (
+            <>
+              The instance <strong>{serviceID}</strong>
+            </>
+          ) : (
+            'Every instance'
+          )}{' '}
+          on <strong>{node}</strong>{' '}
           {enable
-            ? 'will be excluded from DNS and from queries for healthy instances.'
-            : 'will be discoverable again if its checks pass.'}
+            ? 'will be excluded from DNS and from queries for healthy instances until you end the maintenance.'
+            : 'will be discoverable again if its other checks pass.'}
         </p>
         {enable && <TextField label="Reason" value={reason} onChange={setReason} />}
-        {!local && (
-          <>
-            <p>
-              Only a node’s own agent can change maintenance mode. Run this on <strong>{node}</strong>:
-            </p>
-            <pre>{command}</pre>
-            <div>
-              <CopyButton label="command" text={command} />
-            </div>
-          </>
-        )}
         <ErrorNotice error={action.error} />
         <div class="row end">
           <button type="button" onClick={onClose}>
-            {local ? 'Cancel' : 'Close'}
+            Cancel
           </button>
-          {local && (
-            <button class={enable ? 'danger' : 'primary'} disabled={action.busy}>
-              {enable ? 'Enable' : 'Disable'}
-            </button>
-          )}
+          <button class={enable ? 'danger' : 'primary'} disabled={action.busy}>
+            {actionTitle(enable)}
+          </button>
         </div>
       </Form>
     </Dialog>

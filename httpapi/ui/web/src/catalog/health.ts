@@ -6,10 +6,10 @@ export type Status = (typeof statuses)[number];
 export type Counts = Partial<Record<Status, number>>;
 
 const maintenanceCheckID = /^_(node_maintenance$|service_maintenance:)/;
-export const isMaintenance = (check: Check) => maintenanceCheckID.test(check.CheckID);
+export const isMaintenance = (check: Pick<Check, 'CheckID'>) => maintenanceCheckID.test(check.CheckID);
 export const isNodeCheck = (check: Check) => !check.ServiceID;
 
-export function checkStatus(check: Check): Status {
+export function checkStatus(check: Pick<Check, 'CheckID' | 'Status'>): Status {
   if (isMaintenance(check)) return 'maintenance';
   return check.Status === 'passing' || check.Status === 'warning' ? check.Status : 'critical';
 }

@@ -1,5 +1,5 @@
 import { href } from '../app/router';
-import type { Entry, Meta } from './types';
+import type { Entry, Instance, Locality, Meta } from './types';
 
 export const kindTitles: Record<string, string> = {
   'connect-proxy': 'Sidecar proxy',
@@ -16,6 +16,13 @@ export const hostPort = (host: string, port?: number) => (port ? `${host.include
 
 export const instanceAddress = ({ Node, Service }: Entry) =>
   Service.SocketPath || hostPort(Service.Address || Node.Address, Service.Port);
+
+export const formatLocality = (locality?: Locality | null) => [locality?.Region, locality?.Zone].filter(Boolean).join(' / ');
+
+/** An instance without a locality has that of its node. */
+export const instanceLocality = ({ Node, Service }: Entry) => formatLocality(Service.Locality) || formatLocality(Node.Locality);
+
+export const formatWeights = ({ Weights }: Instance) => Weights && `${Weights.Passing} if passing, ${Weights.Warning} if warning`;
 
 /** An imported service has its own page, because a local service can have the same name. */
 export const serviceHref = (name: string, peer?: string) =>

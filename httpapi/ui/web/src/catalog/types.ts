@@ -1,11 +1,19 @@
 export type Meta = Record<string, string> | null;
 
+export interface Locality {
+  Region?: string;
+  Zone?: string;
+}
+
 export interface Node {
   ID: string;
   Node: string;
+  /** Empty for the node that holds the cluster registrations. */
   Address: string;
   TaggedAddresses: Meta;
   Meta: Meta;
+  Locality?: Locality | null;
+  CreateIndex: number;
 }
 
 export interface Check {
@@ -19,6 +27,7 @@ export interface Check {
   Interval?: string;
   ServiceID: string;
   ServiceName: string;
+  ModifyIndex: number;
 }
 
 export interface Upstream {
@@ -43,6 +52,8 @@ export interface Instance {
   SocketPath?: string;
   TaggedAddresses?: Record<string, { Address: string; Port: number }> | null;
   Weights?: { Passing: number; Warning: number };
+  Locality?: Locality | null;
+  CreateIndex: number;
   Connect?: { Native?: boolean };
   Proxy?: {
     DestinationServiceName?: string;

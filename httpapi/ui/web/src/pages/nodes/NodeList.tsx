@@ -4,6 +4,7 @@ import { settings } from '../../app/settings';
 import { Cause } from '../../catalog/Checks';
 import { checkStatus, isNodeCheck, statusOf, tally, unhealthyFirst, type Status } from '../../catalog/health';
 import { metaTerms } from '../../catalog/names';
+import { origin, OriginBadge } from '../../catalog/Origin';
 import { SearchTable } from '../../catalog/SearchTable';
 import { StatusBadge, StatusCounts } from '../../catalog/Status';
 import type { Check, Node } from '../../catalog/types';
@@ -38,10 +39,17 @@ export function NodeList() {
             label="Nodes"
             rows={rows}
             rowKey={(n) => n.Node}
-            terms={(n) => [n.Node, n.Address, metaTerms(n.Meta)]}
+            terms={(n) => [n.Node, n.Address, origin(n), metaTerms(n.Meta)]}
             health={(n) => [n.status]}
             columns={[
-              { title: 'Node', cell: (n) => <NodeLink node={n.Node} /> },
+              {
+                title: 'Node',
+                cell: (n) => (
+                  <>
+                    <NodeLink node={n.Node} /> <OriginBadge node={n} />
+                  </>
+                ),
+              },
               {
                 title: 'Health',
                 cell: (n) => (

@@ -3,8 +3,15 @@ import { href } from '../../app/router';
 import { Checks } from '../../catalog/Checks';
 import { Copyable, DNSName, Pairs } from '../../catalog/Details';
 import { isNodeCheck, statusOf } from '../../catalog/health';
+import { HealthAge } from '../../catalog/history/Age';
+import type { History } from '../../catalog/history/events';
+import { HistoryList } from '../../catalog/history/HistoryList';
+import { StripDetails } from '../../catalog/history/Strip';
+import { useHistory } from '../../catalog/history/useHistory';
 import { Instances } from '../../catalog/Instances';
 import { MaintenanceButton, MaintenanceNotices } from '../../catalog/Maintenance';
+import { formatLocality } from '../../catalog/names';
+import { origin, OriginBadge } from '../../catalog/Origin';
 import { StatusBadge } from '../../catalog/Status';
 import { TabPanels } from '../../catalog/TabPanels';
 import type { Check, Entry, Instance, Node } from '../../catalog/types';
@@ -23,7 +30,7 @@ const serviceColumn = {
   cell: ({ Service }: Entry) => <a href={href('services', Service.Service)}>{Service.Service}</a>,
 };
 
-function panels({ Node, Services }: NodeServices, checks: Check[]) {
+function panels({ Node, Services }: NodeServices, checks: Check[], history?: History) {
   const byInstance = Map.groupBy(checks, (check) => check.ServiceID.toLowerCase());
   const entries = Object.values(Services ?? {}).map((Service) => ({
     Node,
@@ -31,8 +38,13 @@ function panels({ Node, Services }: NodeServices, checks: Check[]) {
     Checks: ['', Service.ID.toLowerCase()].flatMap((id) => byInstance.get(id) ?? []),
   }));
   return [
-    { name: 'health-checks', title: 'Health checks', content: <Checks checks={checks} /> },
-    { name: 'service-instances', title: 'Service instances', content: <Instances entries={entries} parent={serviceColumn} /> },
+    { name: 'health-checks', title: 'Health checks', content: <Checks checks={checks} history={history} /> },
+    {
+      name: 'service-instances',
+      title: 'Service instances',
+      content: <Instances entries={entries} parent={serviceColumn} history={history} />,
+    },
+    { name: 'history', title: 'History', content: <HistoryList node={Node.Node} /> },
     { name: 'lock-sessions', title: 'Sessions', content: <Sessions node={Node.Node} /> },
     { name: 'round-trip-time', title: 'Round-trip times', content: <RoundTripTimes node={Node.Node} /> },
     {
@@ -53,9 +65,11 @@ export function NodePage({ name, tab }: { name: string; tab?: string }) {
   const row = query.data?.node[0];
   const checks = query.data?.['node-checks'] ?? [];
   const nodeChecks = checks.filter(isNodeCheck);
+  const history = useHistory({ node: name });
   return (
     <Page
       title={name}
+      subtitle={row && origin(row.Node) && <OriginBadge node={row.Node} />}
       breadcrumbs={[{ title: 'Nodes', href: href('nodes') }]}
       actions={row && <MaintenanceButton node={name} serviceID="" checks={checks} needs={['node', 'write', row.Node.Node]} />}
     >
@@ -67,14 +81,22 @@ export function NodePage({ name, tab }: { name: string; tab?: string }) {
               <Card>
                 <Facts
                   facts={[
-                    ['Health', <StatusBadge status={statusOf(nodeChecks)} />],
-                    ['Address', <Copyable label="address" text={row.Node.Address} />],
-                    ['DNS name', <DNSName kind="node" name={row.Node.Node} />],
+                    [
+                      'Health',
+                      <>
+                        <StatusBadge status={statusOf(nodeChecks)} />{' '}
+                        <HealthAge history={history} subject={{ Node: row.Node, Checks: nodeChecks }} />
+                      </>,
+                    ],
+                    ['Address', row.Node.Address && <Copyable label="address" text={row.Node.Address} />],
+                    ['DNS name', row.Node.Address && <DNSName kind="node" name={row.Node.Node} />],
+                    ['Locality', formatLocality(row.Node.Locality)],
                     ['ID', row.Node.ID && <code>{row.Node.ID}</code>],
                   ]}
                 />
+                <StripDetails history={history} subject={{ Node: row.Node, Checks: nodeChecks }} />
               </Card>
-              <TabPanels base={href('nodes', name)} selected={tab} panels={panels(row, checks)} />
+              <TabPanels base={href('nodes', name)} selected={tab} panels={panels(row, checks, history)} />
             </>
           ) : (
             <Empty title="Node not found">It is not registered in this datacenter, or your token cannot read it.</Empty>

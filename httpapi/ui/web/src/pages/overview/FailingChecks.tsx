@@ -1,6 +1,8 @@
 import type { Query } from '../../api/useQuery';
 import { href, useQueryParam } from '../../app/router';
 import { settings } from '../../app/settings';
+import { CheckAge } from '../../catalog/history/Age';
+import type { History } from '../../catalog/history/events';
 import { Badge } from '../../components/Badge';
 import { matches, Search } from '../../components/Form';
 import { NodeLink } from '../../components/NodeLink';
@@ -12,7 +14,7 @@ import { QueryCard } from './QueryCard';
 /** Also the sort key: "critical" precedes "warning". */
 const key = (check: Check) => `${check.Status}\n${check.Node}\n${check.CheckID}`;
 
-export function FailingChecks({ query }: { query: Query<{ checks: Check[] }> }) {
+export function FailingChecks({ query, history }: { query: Query<{ checks: Check[] }>; history?: History }) {
   const [search, setSearch] = useQueryParam('search');
   return (
     <QueryCard title="Failing checks" query={query} needs="node:read">
@@ -34,7 +36,7 @@ export function FailingChecks({ query }: { query: Query<{ checks: Check[] }> }) 
                   title: 'Status',
                   cell: (c) => (
                     <>
-                      <Badge tone={c.Status}>{c.Status}</Badge>
+                      <Badge tone={c.Status}>{c.Status}</Badge> <CheckAge history={history} check={c} />
                       <div class="narrow-only">{c.Name}</div>
                     </>
                   ),

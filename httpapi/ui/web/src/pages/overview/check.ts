@@ -5,5 +5,6 @@ export interface Check {
   Status: 'passing' | 'warning' | 'critical';
   Output: string;
   Notes: string;
+  ServiceID: string;
   ServiceName: string;
 }

@@ -7,8 +7,10 @@ import { Charts } from './Charts';
 import type { Check } from './check';
 import { FailingChecks } from './FailingChecks';
 import './overview.css';
+import { RecentChanges, useRecentHistory } from './RecentChanges';
 import { Replicas } from './Replicas';
 import { Security } from './Security';
+import { ServerChecks } from './ServerChecks';
 import { Servers } from './Servers';
 import { Summary } from './Summary';
 
@@ -18,14 +20,17 @@ export default function Overview() {
     checks: ['critical', 'warning'],
     'service-checks': backupService,
   });
+  const history = useRecentHistory();
   return (
     <Page title="Overview">
       <div class="stack overview">
         <Replicas />
-        <FailingChecks query={checks} />
+        <FailingChecks query={checks} history={history} />
         <Summary autopilot={autopilot} />
+        <RecentChanges history={history} />
         <Charts autopilot={autopilot} />
         <Servers autopilot={autopilot} />
+        <ServerChecks />
         <div class="grid">
           <Backup query={checks} />
           <Security />

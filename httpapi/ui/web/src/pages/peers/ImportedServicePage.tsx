@@ -1,6 +1,7 @@
 import { apiPath } from '../../api/client';
 import { useQuery } from '../../api/useQuery';
 import { href } from '../../app/router';
+import { AddressCell } from '../../catalog/Details';
 import { statusOf, unhealthyFirst } from '../../catalog/health';
 import { instanceAddress, metaTerms } from '../../catalog/names';
 import { SearchTable } from '../../catalog/SearchTable';
@@ -44,7 +45,7 @@ export function ImportedServicePage({ peer, name }: { peer: string; name: string
                   </span>
                 ),
               },
-              { title: 'Address', cell: (e) => <code>{instanceAddress(e)}</code> },
+              { title: 'Address', cell: (e) => <AddressCell entry={e} /> },
               {
                 title: 'Tags and metadata',
                 class: 'wide-only',

@@ -2,8 +2,22 @@ import { href } from '../../app/router';
 import { Checks } from '../../catalog/Checks';
 import { Copyable, DNSName, Pairs } from '../../catalog/Details';
 import { statusOf } from '../../catalog/health';
+import { HealthAge } from '../../catalog/history/Age';
+import type { History } from '../../catalog/history/events';
+import { HistoryList } from '../../catalog/history/HistoryList';
+import { StripDetails } from '../../catalog/history/Strip';
+import { useHistory } from '../../catalog/history/useHistory';
 import { MaintenanceButton, MaintenanceNotices } from '../../catalog/Maintenance';
-import { hostPort, instanceAddress, instanceHref, kindTitles, sameName } from '../../catalog/names';
+import {
+  formatWeights,
+  hostPort,
+  instanceAddress,
+  instanceHref,
+  instanceLocality,
+  kindTitles,
+  sameName,
+} from '../../catalog/names';
+import { origin, OriginBadge } from '../../catalog/Origin';
 import { StatusBadge } from '../../catalog/Status';
 import { TabPanels } from '../../catalog/TabPanels';
 import { Tags } from '../../components/Badge';
@@ -13,17 +27,23 @@ import { DashboardLink } from './DashboardLink';
 import { Upstreams } from './Upstreams';
 import { useService, type MeshEntry } from './useService';
 
-function InstanceFacts({ entry }: { entry: MeshEntry }) {
+function InstanceFacts({ entry, history }: { entry: MeshEntry; history?: History }) {
   const { Node, Service, sidecars } = entry;
   const destination = Service.Proxy?.DestinationServiceName;
+  const address = instanceAddress(entry);
   const ports = Service.Ports?.map((p) => `${p.Name}: ${p.Port}${p.Default ? ' (default)' : ''}`);
   return (
     <Card>
       <Facts
         facts={[
-          ['Health', <StatusBadge status={statusOf(entry.Checks)} />],
+          [
+            'Health',
+            <>
+              <StatusBadge status={statusOf(entry.Checks)} /> <HealthAge history={history} subject={entry} />
+            </>,
+          ],
           ['Node', <a href={href('nodes', Node.Node)}>{Node.Node}</a>],
-          ['Address', <Copyable label="address" text={instanceAddress(entry)} />],
+          ['Address', address && <Copyable label="address" text={address} />],
           ['Ports', ports && <Tags tags={ports} />],
           ['Service DNS name', <DNSName kind="service" name={Service.Service} />],
           ['Type', Service.Connect?.Native ? 'Mesh-native' : kindTitles[Service.Kind ?? '']],
@@ -41,15 +61,28 @@ function InstanceFacts({ entry }: { entry: MeshEntry }) {
               </span>
             ),
           ],
-          ['Weights', Service.Weights && `${Service.Weights.Passing} if passing, ${Service.Weights.Warning} if warning`],
+          ['Weights', formatWeights(Service)],
+          ['Locality', instanceLocality(entry)],
           ['Tags', Boolean(Service.Tags?.length) && <Tags tags={Service.Tags} />],
         ]}
       />
+      <StripDetails history={history} subject={entry} />
     </Card>
   );
 }
 
-function panels(entry: MeshEntry) {
+function InstanceHistory({ entry: { Node, Service } }: { entry: MeshEntry }) {
+  return (
+    <>
+      <HistoryList node={Node.Node} serviceID={Service.ID} />
+      <p class="muted">
+        Node checks and node maintenance are in the <a href={href('nodes', Node.Node, 'history')}>node’s history</a>.
+      </p>
+    </>
+  );
+}
+
+function panels(entry: MeshEntry, history?: History) {
   const proxies = entry.Service.Kind === 'connect-proxy' ? [entry] : entry.sidecars;
   const addresses = Object.entries(entry.Service.TaggedAddresses ?? {}).map(
     ([tag, a]) => [tag, hostPort(a.Address, a.Port)] as const,
@@ -58,7 +91,8 @@ function panels(entry: MeshEntry) {
     .flatMap((proxy) => proxy.Service.Proxy?.Expose?.Paths ?? [])
     .map((p) => [`Port ${p.ListenerPort}`, `${p.Path} on local port ${p.LocalPathPort} (${p.Protocol || 'http'})`] as const);
   return [
-    { name: 'health-checks', title: 'Health checks', content: <Checks checks={entry.Checks} /> },
+    { name: 'health-checks', title: 'Health checks', content: <Checks checks={entry.Checks} history={history} /> },
+    { name: 'history', title: 'History', content: <InstanceHistory entry={entry} /> },
     { name: 'upstreams', title: 'Upstreams', hidden: !proxies.length, content: <Upstreams proxies={proxies} /> },
     {
       name: 'exposed-paths',
@@ -79,9 +113,11 @@ function panels(entry: MeshEntry) {
 export function InstancePage({ name, node, id, tab }: { name: string; node: string; id: string; tab?: string }) {
   const { query, instances } = useService(name);
   const entry = instances.find((e) => sameName(e.Node.Node, node) && sameName(e.Service.ID, id));
+  const history = useHistory({ service: name, node, sidecar: entry?.sidecars[0]?.Service.Service });
   return (
     <Page
       title={id}
+      subtitle={entry && origin(entry.Node) && <OriginBadge node={entry.Node} />}
       breadcrumbs={[
         { title: 'Services', href: href('services') },
         { title: name, href: href('services', name) },
@@ -105,8 +141,8 @@ export function InstancePage({ name, node, id, tab }: { name: string; node: stri
           entry ? (
             <>
               <MaintenanceNotices checks={entry.Checks} />
-              <InstanceFacts entry={entry} />
-              <TabPanels base={instanceHref(entry)} selected={tab} panels={panels(entry)} />
+              <InstanceFacts entry={entry} history={history} />
+              <TabPanels base={instanceHref(entry)} selected={tab} panels={panels(entry, history)} />
             </>
           ) : (
             <Empty title="Instance not found">It is not registered on {node}, or your token cannot read it.</Empty>

@@ -3,8 +3,11 @@ import { withParams } from '../../api/client';
 import { href, navigate } from '../../app/router';
 import { DNSName } from '../../catalog/Details';
 import { statusOf, tally } from '../../catalog/health';
+import { HistoryList } from '../../catalog/history/HistoryList';
+import { useHistory } from '../../catalog/history/useHistory';
 import { Instances } from '../../catalog/Instances';
 import { kindTitles } from '../../catalog/names';
+import { OriginBadge } from '../../catalog/Origin';
 import { StatusCounts } from '../../catalog/Status';
 import { TabPanels } from '../../catalog/TabPanels';
 import type { Entry } from '../../catalog/types';
@@ -17,9 +20,23 @@ import { Routing } from './routing/Routing';
 import { ServiceTags } from './ServiceTags';
 import { Topology } from './topology/Topology';
 import { Upstreams } from './Upstreams';
-import { useService } from './useService';
+import { useService, type MeshEntry } from './useService';
 
-const nodeColumn = { title: 'Node', cell: ({ Node }: Entry) => <NodeLink node={Node.Node} /> };
+const nodeColumn = {
+  title: 'Node',
+  cell: ({ Node }: Entry) => (
+    <>
+      <NodeLink node={Node.Node} /> <OriginBadge node={Node} />
+    </>
+  ),
+};
+
+/** Loads the history only while its tab is open. */
+function ServiceInstances({ entries }: { entries: (Entry & Partial<MeshEntry>)[] }) {
+  const sidecar = entries.find((entry) => entry.sidecars?.length)?.sidecars?.[0];
+  const history = useHistory({ service: entries[0]?.Service.Service, sidecar: sidecar?.Service.Service });
+  return <Instances entries={entries} parent={nodeColumn} history={history} />;
+}
 
 export function ServicePage({ name, tab }: { name: string; tab?: string }) {
   const { query, instances, proxies } = useService(name);
@@ -33,7 +50,7 @@ export function ServicePage({ name, tab }: { name: string; tab?: string }) {
   const health = tally(instances.map((entry) => statusOf(entry.Checks)));
   const linked = { title: 'Linked services', content: <LinkedServices gateway={name} /> };
   const panels = [
-    { name: 'instances', title: 'Instances', content: <Instances entries={instances} parent={nodeColumn} /> },
+    { name: 'instances', title: 'Instances', content: <ServiceInstances entries={instances} /> },
     {
       name: 'topology',
       title: 'Topology',
@@ -41,11 +58,12 @@ export function ServicePage({ name, tab }: { name: string; tab?: string }) {
       content: <Topology service={name} kind={kind} health={health} />,
     },
     { name: 'routing', title: 'Routing', hidden: kind !== '', content: <Routing service={name} /> },
-    { name: 'proxies', title: 'Proxies', hidden: !proxies.length, content: <Instances entries={proxies} parent={nodeColumn} /> },
+    { name: 'proxies', title: 'Proxies', hidden: !proxies.length, content: <ServiceInstances entries={proxies} /> },
     kind === 'ingress-gateway'
       ? { name: 'upstreams', ...linked }
       : { name: 'upstreams', title: 'Upstreams', hidden: !sidecars.length, content: <Upstreams proxies={sidecars} /> },
     { name: 'services', hidden: kind !== 'terminating-gateway', ...linked },
+    { name: 'history', title: 'History', content: <HistoryList service={name} /> },
     { name: 'tags', title: 'Tags and metadata', content: <ServiceTags instances={instances} /> },
   ];
   return (

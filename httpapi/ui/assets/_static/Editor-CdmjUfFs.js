@@ -1,2 +1,0 @@
-const __vite__mapDeps=(i,m=__vite__mapDeps,d=(m.f||(m.f=["./CodeMirror-BhXhgBbE.js","./index-C7Fc0fcR.js","./index-BsH-EgvQ.css"])))=>i.map(i=>d[i]);
-import{k as e,l as t,m as n,u as r}from"./index-C7Fc0fcR.js";var i=()=>t(()=>import(`./CodeMirror-BhXhgBbE.js`),__vite__mapDeps([0,1,2]),import.meta.url);function a(t){return e(n,{query:r(i),children:({CodeMirror:n})=>e(n,{...t})})}export{a as t};

@@ -1,1 +1,0 @@
-import{k as e}from"./index-C7Fc0fcR.js";function t({meta:t}){let n=t?.[`external-source`];return n?e(`p`,{class:`notice warning`,children:[`Managed by `,n,`, which may overwrite changes made here.`]}):null}export{t};

@@ -1,1 +1,0 @@
-import{U as e,k as t}from"./index-C7Fc0fcR.js";function n({node:n,tab:r}){return t(`a`,{class:`node-name`,title:n,href:r?e(`nodes`,n,r):e(`nodes`,n),children:n})}export{n as t};
