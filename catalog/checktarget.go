@@ -1,13 +1,18 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
+	"reflect"
 
 	"lictor/internal/rpc"
 )
 
 // ThresholdsFeature is the server feature that storing the status thresholds of a CheckTarget requires.
 const ThresholdsFeature = "thresholds"
+
+// IsExternal reports whether the node has consul-esm's marker for a node without an agent.
+func (n *Node) IsExternal() bool { return n.Meta["external-node"] == "true" }
 
 // CheckDefinition returns the definition that runs the check. It has no ID, name or status.
 func (t *CheckTarget) CheckDefinition() *CheckDefinition {
@@ -52,6 +57,23 @@ func (t *CheckTarget) HasThresholds() bool {
 // DropThresholds clears the fields of ThresholdsFeature.
 func (t *CheckTarget) DropThresholds() {
 	t.SuccessBeforePassing, t.FailuresBeforeWarning, t.FailuresBeforeCritical = 0, 0, 0
+}
+
+// keepExternalStatus gives each check that has no status the current one, if the servers run it and its definition is unchanged.
+// Otherwise registering a healthy external service again would make it critical until its next check.
+func (s *Service) keepExternalStatus(r *Register) {
+	tx := s.Log.DB().Read().Unwatched()
+	if n := FindNode(tx, r.Node); n == nil || !n.IsExternal() || s.RunsExternalChecks == nil || !s.RunsExternalChecks() {
+		return
+	}
+	for _, c := range append([]*Check{r.Check}, r.Checks...) {
+		if c == nil || c.Status != "" || !c.Definition.IsNetworkCheck() {
+			continue
+		}
+		if old := FindCheck(tx, r.Node, cmp.Or(c.CheckID, c.Name)); old != nil && reflect.DeepEqual(old.Definition, c.Definition) {
+			c.Status, c.Output = old.Status, old.Output
+		}
+	}
 }
 
 // RequireCheckFeatures must be called before writing a check. It requires the server features of the fields that the check sets.

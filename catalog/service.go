@@ -27,6 +27,8 @@ type Service struct {
 	Gateways Gateways      // may be nil
 	Central  CentralConfig // may be nil
 	Agents   Agents        // nil means that there are none
+	// RunsExternalChecks reports whether any server has external_checks enabled. Nil means that none has.
+	RunsExternalChecks func() bool
 	// HasOldServers reports whether a Raft peer may run version 0.1.0. Nil means that none does.
 	HasOldServers func() bool
 	// RequireFeature fails unless every Raft peer supports a server feature. Nil means that all do.
@@ -38,6 +40,7 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) 
 	if err := s.AuthorizeRegister(az, r); err != nil {
 		return false, err
 	}
+	s.keepExternalStatus(r)
 	if err := s.prepare(r); err != nil {
 		return false, err
 	}

@@ -59,7 +59,11 @@ func (h clusterRegistrationHandler) register(r *http.Request, d *catalog.Service
 	case local != nil && local.Service != d.Name:
 		return rpc.Errorf(rpc.Conflict, "Service ID %q is already registered with agent %s by another service: choose another ID", id, h.Node)
 	}
-	if err := h.send(r, clusterreg.NewRegister(d, parseReplaceChecks(parameters(r)))); err != nil || local == nil {
+	reg := clusterreg.NewRegister(d, parseReplaceChecks(parameters(r)))
+	if drained := h.Checks.CheckRow(catalog.ServiceMaintenancePrefix + id); drained != nil {
+		reg.MaintenanceReason = drained.Notes
+	}
+	if err := h.send(r, reg); err != nil || local == nil {
 		return err
 	}
 	return h.Services.DeregisterService(r.Context(), id)

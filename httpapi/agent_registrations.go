@@ -7,6 +7,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/clusterreg"
+	"lictor/internal/rpc"
 )
 
 // registrations holds the services and checks that the agent endpoints show: this agent's and, with cluster registration, the
@@ -37,8 +38,8 @@ func (s *Server) registrations(w http.ResponseWriter, r *http.Request, selection
 		return all, nil
 	}
 	listing, err := clusterreg.ListMethod.Call(r.Context(), s.Caller, localHeader(r), &selection)
-	if err != nil {
-		return registrations{}, explainOldServers(err)
+	if err != nil && rpc.CodeOf(err) != rpc.NotImplemented { // a cluster with an older server has no cluster registrations
+		return registrations{}, err
 	}
 	if listing.Filtered {
 		markFiltered(w, r)

@@ -126,6 +126,9 @@ func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report 
 	s.syncHealthHistory(ctx)
 	s.HandleLANEvent(gossip.Event{Type: gossip.EventsLost})
 	s.TriggerSync()
+	if err := s.LAN.RequestSync(); err != nil { // the restored catalog may differ from every agent's state
+		s.Log.Warn("failed to ask the agents to sync after a restore", "error", err)
+	}
 	if imported == nil {
 		return nil
 	}

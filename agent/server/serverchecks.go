@@ -13,8 +13,8 @@ func (s *Server) openServerChecks() {
 	require := s.services.catalog.RequireFeature
 	coordinator := &external.Coordinator{Log: s.Raft, Logger: log, RequireFeature: require}
 	s.services.external = coordinator
+	s.services.catalog.RunsExternalChecks = func() bool { return s.Settings.ServerChecks.External.Enabled || len(coordinator.Leases()) > 0 }
 	s.services.clusterReg = &clusterreg.Service{Log: s.Raft, Catalog: s.services.catalog, RequireFeature: require,
-		RunsNetworkChecks: func() bool { return s.Settings.ServerChecks.External.Enabled || len(coordinator.Leases()) > 0 },
 		TTLs: clusterreg.NewTTLs(clusterreg.TTLConfig{Log: s.Raft, Logger: log, Metrics: s.Metrics,
 			OutputMaxSize: checks.OutputMaxSize, UpdateInterval: checks.UpdateInterval, DiscardOutput: s.discardsCheckOutput,
 			DeregisterMin: max(s.Settings.Internal.DeregisterMin, health.MinReap)})}

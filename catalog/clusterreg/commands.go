@@ -22,6 +22,8 @@ type Register struct {
 	ChecksOnly bool
 	// ReplaceChecks removes the instance's other checks. It does not end maintenance mode.
 	ReplaceChecks bool
+	// MaintenanceReason, if set, puts the instance in maintenance mode, for one that moves from an agent while it is drained.
+	MaintenanceReason string
 }
 
 // A Check is one check of a registration.
@@ -83,6 +85,9 @@ func (r *Register) Apply(tx *state.Tx) (any, error) {
 	}
 	for _, c := range r.Checks {
 		c.put(tx)
+	}
+	if r.MaintenanceReason != "" {
+		catalog.PutCheck(tx, Node, catalog.MaintenanceCheck(instance.ID, r.MaintenanceReason))
 	}
 	return nil, nil
 }

@@ -78,9 +78,9 @@ func (z *Check) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Register) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 5
+	// map header, size 6
 	// string "Datacenter"
-	o = append(o, 0x85, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+	o = append(o, 0x86, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
 	o = msgp.AppendString(o, z.Datacenter)
 	// string "Instance"
 	o = append(o, 0xa8, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65)
@@ -115,6 +115,9 @@ func (z *Register) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "ReplaceChecks"
 	o = append(o, 0xad, 0x52, 0x65, 0x70, 0x6c, 0x61, 0x63, 0x65, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
 	o = msgp.AppendBool(o, z.ReplaceChecks)
+	// string "MaintenanceReason"
+	o = append(o, 0xb1, 0x4d, 0x61, 0x69, 0x6e, 0x74, 0x65, 0x6e, 0x61, 0x6e, 0x63, 0x65, 0x52, 0x65, 0x61, 0x73, 0x6f, 0x6e)
+	o = msgp.AppendString(o, z.MaintenanceReason)
 	return
 }
 
@@ -208,6 +211,12 @@ func (z *Register) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "ReplaceChecks")
 				return
 			}
+		case "MaintenanceReason":
+			z.MaintenanceReason, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "MaintenanceReason")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -226,6 +235,6 @@ func (z *Register) Msgsize() (s int) {
 	for za0001 := range z.Checks {
 		s += 1 + 4 + z.Checks[za0001].Row.Msgsize() + 11 + z.Checks[za0001].Definition.Msgsize()
 	}
-	s += 11 + msgp.BoolSize + 14 + msgp.BoolSize
+	s += 11 + msgp.BoolSize + 14 + msgp.BoolSize + 18 + msgp.StringPrefixSize + len(z.MaintenanceReason)
 	return
 }

@@ -33,8 +33,6 @@ type Service struct {
 	TTLs    *TTLs
 	// RequireFeature fails unless every Raft peer supports a server feature.
 	RequireFeature func(ctx context.Context, name string) error
-	// RunsNetworkChecks reports whether any server has external_checks enabled.
-	RunsNetworkChecks func() bool
 }
 
 // Register serves RegisterMethod. It restarts the TTLs of the checks that it lists.
@@ -101,7 +99,7 @@ func (s *Service) prepareCheck(c *Check, i *catalog.Instance) error {
 		return nil
 	case !c.Definition.Target.IsNetworkCheck():
 		return rpc.Errorf(rpc.Invalid, "Invalid check: check %q has type %s, which needs an agent: with cluster_registration, use a TTL, HTTP, TCP, UDP, gRPC or H2PING check", id, d.Type())
-	case !s.RunsNetworkChecks():
+	case !s.Catalog.RunsExternalChecks():
 		return rpc.Errorf(rpc.Invalid, "Invalid check: no server would run check %q: enable external_checks on the servers, or use a TTL check", id)
 	}
 	return nil

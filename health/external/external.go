@@ -17,12 +17,8 @@ import (
 	"lictor/internal/state"
 )
 
-const (
-	// NodeMeta is the metadata key that marks an external node when its value is "true". consul-esm uses the same.
-	NodeMeta = "external-node"
-	// esmService is the service under which consul-esm registers by default.
-	esmService = "consul-esm"
-)
+// esmService is the service under which consul-esm registers by default.
+const esmService = "consul-esm"
 
 // A check is a network check that the servers must run.
 type check struct {
@@ -39,7 +35,7 @@ func checkKey(node, id string) string { return strings.ToLower(node + "\x00" + i
 func checksToRun(tx *state.Tx) iter.Seq[check] {
 	return func(yield func(check) bool) {
 		for n := range catalog.AllNodes(tx) {
-			if n.Meta[NodeMeta] != "true" {
+			if !n.IsExternal() {
 				continue
 			}
 			for c := range catalog.ChecksOn(tx, n.Node) {

@@ -108,10 +108,11 @@ func TestLocalServiceMovesToTheCluster(t *testing.T) {
 		n.Settings = clusterRegistrationConfig
 		n.Start()
 		c.Leader().putOK("/v1/agent/check/pass/service:web-1", "")
+		n.putOK("/v1/agent/service/maintenance/web-1?enable=true&reason=deploy", "")
 		n.putOK("/v1/agent/service/register", webInstance(`"TTL": "1h"`))
-		c.Eventually("only the cluster has the instance", func() bool {
+		c.Eventually("only the cluster has the instance, still drained", func() bool {
 			checks := c.checksOf("web")
-			return len(checks) == 1 && checks[0].Node == "_cluster"
+			return len(checks) == 2 && checks[0].Notes == "deploy" && checks[0].Node == "_cluster" && checks[1].Node == "_cluster"
 		})
 	})
 }

@@ -219,3 +219,37 @@ func TestServiceCheckNamedSerfHealthDoesNotRemoveItsNode(t *testing.T) {
 		}
 	})
 }
+
+func TestRegisteringAnExternalServiceAgain(t *testing.T) {
+	Run(t, 1, 0, externalConfig, func(c *Cluster) {
+		target := c.startCheckTarget()
+		defer target.Close()
+		const service = `"Node": "ext", "Address": "192.0.2.7", "Service": {"Service": "db"}`
+		const full = `{` + service + `, "NodeMeta": {"external-node": "true"},
+			"Check": {"Name": "db", "ServiceID": "db", "Definition": {"TCP": "` + targetAddress + `"}}}`
+		n := c.Leader()
+		n.putOK("/v1/catalog/register", full)
+		c.Eventually("the check passes", func() bool { return c.allChecks("db", catalog.Passing, 1) })
+		n.putOK("/v1/catalog/register", full)
+		if !c.allChecks("db", catalog.Passing, 1) {
+			t.Error("an unchanged registration reset the status")
+		}
+		n.putOK("/v1/catalog/register", `{`+service+`}`)
+		c.Eventually("the server warns", func() bool { return strings.Contains(n.log.String(), "no longer has the metadata") })
+	})
+}
+
+func TestAgentsSyncAfterARestore(t *testing.T) {
+	Run(t, 1, 1, "", func(c *Cluster) {
+		n := c.Node("c1")
+		n.putOK("/v1/agent/service/register", `{"Name": "web"}`)
+		c.Sleep(5 * time.Second)
+		saved := c.Leader().Get("/v1/snapshot")
+		n.putOK("/v1/agent/service/maintenance/web?enable=true", "")
+		c.Leader().putOK("/v1/snapshot", saved)
+		c.Sleep(5 * time.Second)
+		if !c.allChecks("web", catalog.Critical, 1) {
+			t.Error("the instance is no longer drained")
+		}
+	})
+}
