@@ -155,6 +155,7 @@ func validRequests(session, query string) map[string]struct{ path, body string }
 		"PUT /v1/agent/token/":                     {"default", `{"Token": "mine"}`},
 		"POST /v1/internal/acl/authorize":          {"", `[{"Resource": "key", "Segment": "mine", "Access": "read"}]`},
 		"PUT /v1/catalog/register":                 {"", `{"Node": "secret-node", "Address": "10.0.0.1"}`},
+		"GET /v1/kv-search/":                       {"?q=secret", ""},
 		"PUT /v1/catalog/maintenance/":             {"secret-node?service=secret-id&enable=true", ""},
 		"PUT /v1/catalog/deregister":               {"", `{"Node": "secret-node"}`},
 		"PUT /v1/config":                           {"", `{"Kind": "service-defaults", "Name": "secret-service", "Protocol": "http"}`},
@@ -552,6 +553,8 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(query(history.SettingsQuery, struct{}{}))
 	add(query(kv.GetQuery, kv.Get{Key: "secret/key"}))
 	add(query(kv.ListQuery, kv.List{Prefix: ""}))
+	add(method(kv.SearchMethod, kv.Search{Text: "secret", Limit: 1}))
+	add(query(kv.DetailsQuery, kv.Keys{}))
 	add(query(kv.KeysQuery, kv.Keys{Prefix: ""}))
 	add(query(session.InfoQuery, session.Info{ID: id}))
 	add(query(session.ListQuery, session.List{}))

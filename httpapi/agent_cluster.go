@@ -30,7 +30,9 @@ func (s *Server) isClusterCheck(id string) bool {
 }
 
 // localHeader is rpcHeader for agent endpoints, which ignore ?dc.
-func localHeader(r *http.Request) rpc.Header { return rpc.Header{Token: requestToken(r)} }
+func localHeader(r *http.Request) rpc.Header {
+	return rpc.Header{Token: requestToken(r), Source: clientSource(r)}
+}
 
 // callCluster sends a write of cluster registration.
 func callCluster[A any](s *Server, r *http.Request, m rpc.Method[A, bool], args *A) error {

@@ -58,7 +58,7 @@ func (h catalogHandler) deregister(_ http.ResponseWriter, r *http.Request) (any,
 func countedCall[A, R any](s *Server, r *http.Request, m rpc.Method[A, R], datacenter string, args *A) (R, error) {
 	count := s.counters[m.Name]
 	count.countRequest()
-	result, err := m.Call(r.Context(), s.Caller, rpc.Header{Token: requestToken(r), Datacenter: datacenter}, args)
+	result, err := m.Call(r.Context(), s.Caller, rpc.Header{Token: requestToken(r), Datacenter: datacenter, Source: clientSource(r)}, args)
 	count.countResult(r, err)
 	return result, err
 }

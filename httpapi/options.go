@@ -2,13 +2,16 @@ package httpapi
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"lictor/internal/state"
 	"lictor/internal/view"
+	"lictor/kv/revision"
 )
 
 // parameters returns the query parameters, or nil if there are none. They are cached in r.Form and must not be modified.
@@ -32,6 +35,9 @@ func checkParameters(r *http.Request) error {
 		q.Set("dc", dc) // datacenter is an alias of dc
 	}
 	r.Form = q
+	if note := changeNote(r); len(note) > revision.MaxNote || !utf8.ValidString(note) {
+		return badRequest(fmt.Sprintf("Parameter note must be valid UTF-8 of at most %d bytes", revision.MaxNote))
+	}
 	if q.Get("ns") != "" {
 		return badRequest(`Invalid query parameter: "ns" - Namespaces are a Consul Enterprise feature`)
 	}
@@ -58,7 +64,7 @@ func readOptions(r *http.Request) (*view.Options, error) {
 		return nil, err
 	}
 	opts := &view.Options{}
-	opts.Token = requestToken(r)
+	opts.Token, opts.Source = requestToken(r), clientSource(r)
 	if r.URL.RawQuery == "" {
 		return opts, nil
 	}

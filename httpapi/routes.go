@@ -91,6 +91,8 @@ func routeTable(s *Server) []route {
 		on("/v1/health/service/", get, health.service),
 		on("/v1/health/state/", get, health.state),
 		on("/v1/kv/", get, kv.get, put, kv.put, del, kv.delete),
+		on("/v1/kv-list/", get, kv.details),
+		on("/v1/kv-search/", get, kv.search),
 		on("/v1/kv-history/deleted/", get, kvHistory.deleted),
 		on("/v1/kv-history/revisions/", del, kvHistory.purge),
 		on("/v1/kv-history/rollback/", put, kvHistory.rollback),

@@ -324,13 +324,29 @@ func call[A, R any](s *Server, r *http.Request, m rpc.Method[A, R], args *A) (R,
 	return m.Call(r.Context(), s.Caller, rpcHeader(r), args)
 }
 
-// rpcHeader returns the token and datacenter of a request.
+// rpcHeader returns the token, datacenter, source and change note of a request.
 func rpcHeader(r *http.Request) rpc.Header {
-	h := rpc.Header{Token: requestToken(r)}
+	h := rpc.Header{Token: requestToken(r), Source: clientSource(r)}
 	if r.URL.RawQuery != "" {
-		h.Datacenter = parameters(r).Get("dc")
+		h.Datacenter, h.Note = parameters(r).Get("dc"), changeNote(r)
 	}
 	return h
+}
+
+// clientSource returns the value of rpc.Header.Source. A client on a Unix socket counts as one on loopback.
+func clientSource(r *http.Request) string {
+	if host := clientHost(r); len(host) > 1 && host[0] != '/' {
+		return host
+	}
+	return "127.0.0.1"
+}
+
+// changeNote returns the ?note of a KV write.
+func changeNote(r *http.Request) string {
+	if r.Method == http.MethodGet || !strings.HasPrefix(r.URL.Path, "/v1/kv") && r.URL.Path != "/v1/txn" {
+		return ""
+	}
+	return parameters(r).Get("note")
 }
 
 // requestToken returns the request's ACL token. In Consul's order, it tries ?token, X-Consul-Token and a bearer token.

@@ -133,15 +133,20 @@ func (s *Service) Keys(tx *state.Tx, az acl.Authorizer, q *Keys) (KeyList, uint6
 			filtered = true
 			return
 		}
-		k := e.Key
-		if i := strings.Index(k[len(q.Prefix):], q.Separator); q.Separator != "" && i >= 0 {
-			k = k[:len(q.Prefix)+i+len(q.Separator)]
-		}
+		k, _ := q.folderOf(e.Key)
 		if n := len(keys); n == 0 || keys[n-1] != k {
 			keys = append(keys, k)
 		}
 	})
 	return KeyList{keys, filtered}, index, nil
+}
+
+// folderOf truncates a key after the first separator that follows the prefix, and reports whether there is one.
+func (q *Keys) folderOf(key string) (folder string, found bool) {
+	if i := strings.Index(key[len(q.Prefix):], q.Separator); q.Separator != "" && i >= 0 {
+		return key[:len(q.Prefix)+i+len(q.Separator)], true
+	}
+	return key, false
 }
 
 // walkPrefix calls visit for each entry under a prefix and returns the index of the last write or deletion there.

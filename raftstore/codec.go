@@ -9,13 +9,13 @@ import (
 	"lictor/internal/state"
 )
 
-// A Codec converts between commands and log entries. Everything after the ID is MessagePack. The time and accessor, a state.Origin,
-// are optional.
+// A Codec converts between commands and log entries. Everything after the ID is MessagePack. The fields after the command
+// are a state.Origin. It is optional, and so are its author and note.
 //
-//	+--------+---------+ - - - + - - - - -+
-//	| ID     | command | time  | accessor |
-//	| 1 byte | map     | int   | string   |
-//	+--------+---------+ - - - + - - - - -+
+//	+--------+---------+ - - - + - - - - -+ - - - -+ - - - -+
+//	| ID     | command | time  | accessor | author | note   |
+//	| 1 byte | map     | int   | string   | string | string |
+//	+--------+---------+ - - - + - - - - -+ - - - -+ - - - -+
 type Codec struct {
 	byID   [256]*Command
 	byType map[reflect.Type]byte
@@ -50,7 +50,25 @@ func (c *Codec) Decode(entry []byte) (*Command, state.Command, error) {
 }
 
 func appendOrigin(entry []byte, o state.Origin) []byte {
-	return msgp.AppendString(msgp.AppendInt64(entry, o.Time), o.Accessor)
+	entry = msgp.AppendString(msgp.AppendInt64(entry, o.Time), o.Accessor)
+	if o.Author == "" && o.Note == "" {
+		return entry
+	}
+	return msgp.AppendString(msgp.AppendString(entry, o.Author), o.Note)
+}
+
+func readOrigin(b []byte, o *state.Origin) (err error) {
+	if o.Time, b, err = msgp.ReadInt64Bytes(b); err != nil {
+		return err
+	}
+	if o.Accessor, b, err = msgp.ReadStringBytes(b); err != nil || len(b) == 0 {
+		return err
+	}
+	if o.Author, b, err = msgp.ReadStringBytes(b); err != nil {
+		return err
+	}
+	o.Note, _, err = msgp.ReadStringBytes(b)
+	return err
 }
 
 // decode is like Decode, and also fills in origin if the entry has one.
@@ -62,9 +80,7 @@ func (c *Codec) decode(entry []byte, origin *state.Origin) (*Command, state.Comm
 	cmd := kind.New()
 	rest, err := cmd.UnmarshalMsg(entry[1:])
 	if err == nil && len(rest) > 0 {
-		if origin.Time, rest, err = msgp.ReadInt64Bytes(rest); err == nil {
-			origin.Accessor, _, err = msgp.ReadStringBytes(rest)
-		}
+		err = readOrigin(rest, origin)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("decode %s from the log: %w", kind.Name, err)

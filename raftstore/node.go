@@ -232,7 +232,9 @@ func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
 		return nil, err
 	}
 	if n.Schema.NeedsOrigin != nil && n.Schema.NeedsOrigin(n.db, cmd) {
-		entry = appendOrigin(entry, state.Origin{Time: time.Now().UnixNano(), Accessor: state.AccessorOf(ctx)})
+		origin := state.OriginOf(ctx)
+		origin.Time = time.Now().UnixNano()
+		entry = appendOrigin(entry, origin)
 	}
 	n.pendingWrites.Add(1) // Count this write before checking the flag, so a leadership transfer waits for it.
 	defer n.pendingWrites.Add(-1)

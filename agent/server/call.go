@@ -17,6 +17,7 @@ import (
 
 // Call implements rpc.Caller. It executes the RPC locally if this server can, and otherwise forwards it.
 func (s *Server) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
+	h = withSource(ctx, h)
 	traits, _ := s.Registry.Traits(method)
 	if encoded, forwarded, err := s.forwardRemote(ctx, h, method, args, traits); err != nil {
 		return err
@@ -50,6 +51,14 @@ func (s *Server) Call(ctx context.Context, h rpc.Header, method string, args, re
 	})
 }
 
+// withSource completes the header of a request from a Consul agent, whose address is in ctx.
+func withSource(ctx context.Context, h rpc.Header) rpc.Header {
+	if h.Source == "" {
+		h.Source = rpc.SourceOf(ctx)
+	}
+	return h
+}
+
 // dispatch executes an in-process RPC on this server.
 func (s *Server) dispatch(ctx context.Context, h rpc.Header, method string, args, reply any) (err error) {
 	defer s.observeCall(method, "internal", time.Now(), &err)
@@ -60,7 +69,7 @@ func (s *Server) dispatch(ctx context.Context, h rpc.Header, method string, args
 		return err
 	}
 	return s.withAuthorizer(ctx, method, h.Token, func(az acl.Authorizer) error {
-		return s.Registry.Dispatch(s.attributed(ctx, az), az, method, args, reply)
+		return s.Registry.Dispatch(s.attributed(ctx, az, h), az, method, args, reply)
 	})
 }
 
@@ -108,6 +117,7 @@ func (s *Server) Save(ctx context.Context, h rpc.Header, opts state.ReadOptions,
 
 // Restore implements httpapi.Snapshots.
 func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report io.Writer) error {
+	h = withSource(ctx, h)
 	if s.Router.IsRemote(h) {
 		return s.Federation.RestoreSnapshot(ctx, h, r, report)
 	}
@@ -119,10 +129,12 @@ func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report 
 	if err != nil {
 		return err
 	}
+	before := s.Raft.DB().Read().Unwatched()
 	imported, err := s.services.raft.Restore(ctx, az, r)
 	if err != nil {
 		return err
 	}
+	s.services.destructive.recordRestore(caller{accessorName(az), h.Source}, before)
 	s.syncHealthHistory(ctx)
 	s.HandleLANEvent(gossip.Event{Type: gossip.EventsLost})
 	s.TriggerSync()

@@ -21,7 +21,7 @@ func releases() raftstore.Releases {
 		{Version: "0.1.0"},
 		{Version: "0.2.0", Explicit: []string{history.Feature, catalog.PortsFeature, peering.Feature}, Automatic: []string{ca.Feature}},
 		{Version: "0.3.0", Explicit: []string{catalog.MaintenanceFeature, catalog.ServerChecksFeature},
-			Automatic: []string{catalog.SessionChecksFeature, timeline.Feature, catalog.ThresholdsFeature}, Finalizable: true},
+			Automatic: []string{catalog.SessionChecksFeature, timeline.Feature, catalog.ThresholdsFeature, history.UndoFeature}, Finalizable: true},
 	}
 }
 
@@ -34,12 +34,18 @@ func (s *Server) newUpgradeService(gate *raftstore.FeatureGate) *raftstore.Upgra
 		_, err := logStats(ctx, s.Router, t)
 		return err
 	}
-	return &raftstore.UpgradeService{Gate: gate, Members: s.servers, Probe: probe, AfterFinalize: s.syncHealthHistory, Unrecorded: func(tx *state.Tx) []raftstore.UsedFeature {
+	return &raftstore.UpgradeService{Gate: gate, Members: s.servers, Probe: probe, AfterFinalize: s.startAutomaticFeatures, Unrecorded: func(tx *state.Tx) []raftstore.UsedFeature {
 		if configentry.UsesVersion1(tx) {
 			return []raftstore.UsedFeature{{Name: "config-entries-v1", Release: "0.2.0"}}
 		}
 		return nil
 	}}
+}
+
+// startAutomaticFeatures starts the features that waited for the upgrade to be finalized.
+func (s *Server) startAutomaticFeatures(ctx context.Context) {
+	s.syncHealthHistory(ctx)
+	s.services.kvHistory.Upgrade(ctx)
 }
 
 // advertisedFeatures returns the features of a server according to gossip.

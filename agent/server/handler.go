@@ -112,7 +112,7 @@ func (rh *handler) execute(ctx context.Context, h rpc.Header, method string, arg
 		return nil, err
 	}
 	err = rh.server.withAuthorizer(ctx, method, h.Token, func(az acl.Authorizer) (err error) {
-		reply, err = rh.server.Registry.DispatchEncoded(rh.server.attributed(ctx, az), az, method, args)
+		reply, err = rh.server.Registry.DispatchEncoded(rh.server.attributed(ctx, az, h), az, method, args)
 		return err
 	})
 	return reply, err

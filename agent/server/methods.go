@@ -47,6 +47,8 @@ type services struct {
 	event         *userevent.Service
 	gossip        *gossip.Service
 	kv            *kv.Service
+	kvSearch      *kv.Searcher
+	destructive   *destructiveLog
 	kvHistory     *history.Service
 	kvReplication *replication.Manager
 	peering       *peering.Service
@@ -93,7 +95,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, ca.SignLeafMethod, s.signer.SignLeaf)
 	rpc.Handle(r, ca.SignCSRMethod, s.signer.SignCSR)
 	rpc.Handle(r, catalog.RegisterMethod, s.catalog.Register)
-	rpc.Handle(r, catalog.DeregisterMethod, s.catalog.Deregister)
+	rpc.Handle(r, catalog.DeregisterMethod, s.destructive.deregister)
 	rpc.Handle(r, catalog.SetManualMethod, s.catalog.SetManual)
 	rpc.Handle(r, catalog.SetMaintenanceMethod, s.catalog.SetMaintenance)
 	rpc.Handle(r, catalog.AckMaintenanceMethod, s.catalog.AckMaintenance)
@@ -101,7 +103,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, configentry.DeleteMethod, s.entry.Delete)
 	rpc.Handle(r, configentry.ChangeIntentionMethod, s.entry.ChangeIntention)
 	rpc.Handle(r, clusterreg.RegisterMethod, s.clusterReg.Register)
-	rpc.Handle(r, clusterreg.DeregisterMethod, s.clusterReg.Deregister)
+	rpc.Handle(r, clusterreg.DeregisterMethod, s.destructive.deregisterFromCluster)
 	rpc.Handle(r, clusterreg.HeartbeatMethod, s.clusterReg.Heartbeat)
 	rpc.Handle(r, clusterreg.ListMethod, s.clusterReg.List)
 	rpc.Handle(r, external.RenewMethod, s.external.Renew)
@@ -113,7 +115,8 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, userevent.FireMethod, s.event.Fire)
 	rpc.Handle(r, gossip.KeyringMethod, s.gossip.Keyring)
 	rpc.Handle(r, kv.PutMethod, s.kv.Put)
-	rpc.Handle(r, kv.DeleteMethod, s.kv.Delete)
+	rpc.Handle(r, kv.DeleteMethod, s.destructive.deleteKeys)
+	rpc.Handle(r, kv.SearchMethod, s.kvSearch.Search)
 	rpc.Handle(r, history.EnableMethod, s.kvHistory.Enable)
 	rpc.Handle(r, history.DisableMethod, s.kvHistory.Disable)
 	rpc.Handle(r, history.PurgeMethod, s.kvHistory.Purge)
@@ -143,7 +146,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, session.DestroyMethod, s.session.Destroy)
 	rpc.Handle(r, session.RenewMethod, s.session.Renew)
 	rpc.Handle(r, session.LockMethod, s.session.Lock)
-	rpc.Handle(r, txn.WriteMethod, s.txn.Write)
+	rpc.Handle(r, txn.WriteMethod, s.destructive.transact)
 	rpc.Handle(r, txn.ReadMethod, s.txn.Read)
 	rpc.Handle(r, verify.RunMethod, s.verify.Run)
 	rpc.Handle(r, verify.LastMethod, s.verify.Last)
@@ -206,6 +209,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.HandleLookup(v, kv.GetQuery, s.kv.Get)
 	view.HandleList(v, kv.ListQuery, s.kv.List())
 	view.Handle(v, kv.KeysQuery, s.kv.Keys)
+	view.Handle(v, kv.DetailsQuery, s.kv.Details)
 	view.Handle(v, history.GetQuery, s.kvHistory.Get)
 	view.Handle(v, history.DeletedQuery, s.kvHistory.Deleted)
 	view.Handle(v, history.SettingsQuery, s.kvHistory.Settings)

@@ -138,6 +138,7 @@ func (s *Server) Open() error {
 	}
 	s.services = s.newServices(s.Raft)
 	s.services.verify = s.newVerifier()
+	s.services.destructive = newDestructiveLog(s.services, s.Raft.DB(), s.Log.With("module", "agent.server"))
 	s.openPeering()
 	s.openServerChecks()
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl

@@ -58,6 +58,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
 		gossip:        &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Settings.Node.Datacenter},
 		kv:            &kv.Service{Log: node, Expiry: keys},
+		kvSearch:      kv.NewSearcher(log),
 		kvHistory:     &history.Service{Log: node, Logger: s.Log.With("module", "agent.server"), RequireFeature: features.Require},
 		kvReplication: s.newKVReplication(node),
 		query: &preparedquery.Manager{Log: node, Catalog: entries, Datacenter: s.Settings.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,

@@ -61,7 +61,8 @@ func commands() []cli.Command {
 
 		{Name: "kv", About: "Read and write the key/value store."},
 		{Name: "kv delete", Args: "[flags] KEY-OR-PREFIX", About: "Delete a key, or all keys under a prefix.", Example: "lictor kv delete -recurse app/", New: kv.NewDelete},
-		{Name: "kv diff", Args: "[flags] KEY [FROM [TO]]", About: "Compare two revisions of a key. FROM defaults to the previous value and TO to the newest revision.",
+		{Name: "kv diff", Args: "[flags] KEY [FROM [TO]] | -recurse PREFIX [PREFIX]", About: "Compare two revisions of a key. FROM defaults to the previous value and TO to the newest revision. " +
+			"With -recurse, compare the keys under two prefixes, which may be in different datacenters.",
 			Example: "lictor kv diff app/config\nlictor kv diff app/config 42 57", New: kv.NewDiff},
 		{Name: "kv export", Args: "[flags] [PREFIX]", About: "Export the keys under a prefix as JSON for kv import.",
 			Example: "lictor kv export app/ > app.json", New: kv.NewExport},
@@ -78,12 +79,16 @@ func commands() []cli.Command {
 			Example: "lictor kv history-config list", New: kv.NewHistoryList},
 		{Name: "kv import", Args: "[flags] DATA", About: "Import keys from the output of kv export. DATA is JSON, @FILE, or - for standard input.",
 			Example: "lictor kv import -prefix=copy @app.json", New: kv.NewImport, Files: true},
+		{Name: "kv list", Args: "[flags] [PREFIX]", About: "List keys with their size, lock and TTL, and under KV history the time and author of their last change.",
+			Example: "lictor kv list -recurse -sort=size app/", New: kv.NewList},
 		{Name: "kv purge", Args: "[flags] KEY-OR-PREFIX", About: "Remove the history of a key or prefix. Current values stay.",
 			Example: "lictor kv purge app/password", New: kv.NewPurge},
 		{Name: "kv put", Args: "[flags] KEY [VALUE]", About: "Write a value to a key. VALUE is a literal value, @FILE, or - for standard input.",
 			Example: "lictor kv put app/color red\nlictor kv put -cas -modify-index=42 app/color blue", New: kv.NewPut, Files: true},
 		{Name: "kv rollback", Args: "[flags] KEY [REVISION]", About: "Restore an earlier value or a deleted key, with check-and-set. REVISION defaults to the previous value.",
 			Example: "lictor kv rollback app/config\nlictor kv rollback app/config 42", New: kv.NewRollback},
+		{Name: "kv search", Args: "[flags] TEXT [PREFIX]", About: "Find the keys whose name or value contains a text, ignoring letter case. The exit code is 2 if none does.",
+			Example: "lictor kv search db.example.com app/", New: kv.NewSearch},
 
 		{Name: "acl", About: "Manage ACL tokens, policies, roles and auth methods."},
 		{Name: "acl bootstrap", Args: "[flags] [FILE]", About: "Create the initial management token, once per cluster. FILE optionally supplies its secret ID; use - for standard input.",

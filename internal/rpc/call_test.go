@@ -22,7 +22,7 @@ func TestCallDeliversRequestAndResponse(t *testing.T) {
 		got.Args = bytes.Clone(r.Args)
 		return []byte("response"), nil
 	}}, setup{}, func(p *pair) {
-		header := rpc.Header{Token: strings.Repeat("t", 700), Datacenter: "dc2"}
+		header := rpc.Header{Token: strings.Repeat("t", 700), Datacenter: "dc2", Source: "192.0.2.9", Note: "why"}
 		reply, err := p.pool.Call(p.Context(), p.target, header, "KV.Get", []byte("arguments"))
 		if err != nil || string(reply) != "response" {
 			p.Errorf("%q, %v", reply, err)

@@ -72,6 +72,7 @@ func (c *clientConn) call(ctx context.Context, h *requestHeader, args []byte) ([
 	if err := h.setTimeout(ctx); err != nil {
 		return nil, err
 	}
+	h.version = c.link.frames.version
 	pending := c.pool.freeCalls.Get().(*pendingCall)
 	id, sequential, err := c.register(pending)
 	if err != nil {

@@ -51,6 +51,7 @@ func (c *clientTransfer) run(ctx context.Context) error {
 	if err != nil {
 		return &ConnError{Target: c.target, Err: err}
 	}
+	c.header.version = frames.version
 	c.bulk = newBulkConn(conn, frames, c.pool.config.Keepalive)
 	closeConn := func() { conn.Close() }
 	defer context.AfterFunc(ctx, closeConn)()

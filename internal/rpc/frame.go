@@ -79,6 +79,7 @@ type frameReader struct {
 	start, end int  // bounds of the unconsumed bytes in buffer
 	filled     bool // the last read filled the buffer
 	onRead     func()
+	version    uint16 // from the server's hello; set only on a client
 }
 
 func newFrameReader(src io.Reader) *frameReader {

@@ -10,7 +10,8 @@ import (
 
 // The range of supported protocol versions. Both sides send theirs and use the newest that they share.
 const (
-	versionNewest uint16 = 1
+	versionNewest uint16 = 2
+	versionCaller uint16 = 2 // the first whose request header has a source and a note
 	versionOldest uint16 = 1
 )
 
@@ -38,6 +39,9 @@ func checkHello(f frame) error {
 	return nil
 }
 
+// newestVersion returns the newest version that the sender of a valid hello frame supports.
+func newestVersion(hello frame) uint16 { return binary.BigEndian.Uint16(hello.payload) }
+
 // A requestHeader precedes the arguments of a call.
 //
 //	0              8        12      13       14                +1                +2
@@ -46,19 +50,21 @@ func checkHello(f frame) error {
 //	+--------------+--------+-------+--------+-- ... -+--------+--- ... ----+--------+-- ... -+
 //
 // A timeout of 0 means no deadline. The window is a stream's initial credit in bytes. Flag bit 0 is Header.Direct, bits 1 and 2 are
-// Header.Hops, and the other bits are 0.
+// Header.Hops. Bit 3 means that Header.Source and Header.Note follow, with lengths of one and two bytes. The other bits are 0.
 type requestHeader struct {
 	Header
 	method  string
 	timeout time.Duration
 	window  uint32
+	version uint16 // the newest that the receiver supports; not sent
 }
 
 const (
 	fixedHeaderSize = 8 + 4 + 1
 	flagDirect      = 1
 	shiftHops       = 1
-	knownFlags      = flagDirect | MaxHops<<shiftHops
+	flagCaller      = 8
+	knownFlags      = flagDirect | MaxHops<<shiftHops | flagCaller
 )
 
 // maxToken limits the length of a token, so that a header fits in one frame.
@@ -76,12 +82,23 @@ func (h *requestHeader) check() error {
 		return Errorf(Invalid, "RPC was forwarded too many times")
 	case len(h.Token) > maxToken:
 		return Errorf(Invalid, "ACL token is too long")
+	case len(h.Source) > math.MaxUint8 || len(h.Note) > maxToken:
+		return Errorf(Invalid, "source address or note is too long")
 	}
 	return nil
 }
 
+// hasCaller reports whether the source and the note are sent.
+func (h *requestHeader) hasCaller() bool {
+	return h.version >= versionCaller && (h.Source != "" || h.Note != "")
+}
+
 func (h *requestHeader) size() int {
-	return fixedHeaderSize + 1 + len(h.method) + 1 + len(h.Datacenter) + 2 + len(h.Token)
+	size := fixedHeaderSize + 1 + len(h.method) + 1 + len(h.Datacenter) + 2 + len(h.Token)
+	if h.hasCaller() {
+		size += 1 + len(h.Source) + 2 + len(h.Note)
+	}
+	return size
 }
 
 func (h *requestHeader) append(b []byte) []byte {
@@ -91,10 +108,18 @@ func (h *requestHeader) append(b []byte) []byte {
 	if h.Direct {
 		flags |= flagDirect
 	}
+	if h.hasCaller() {
+		flags |= flagCaller
+	}
 	b = append(append(b, flags, byte(len(h.method))), h.method...)
 	b = append(append(b, byte(len(h.Datacenter))), h.Datacenter...)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(h.Token)))
-	return append(b, h.Token...)
+	b = append(b, h.Token...)
+	if h.hasCaller() {
+		b = append(append(b, byte(len(h.Source))), h.Source...)
+		b = append(binary.BigEndian.AppendUint16(b, uint16(len(h.Note))), h.Note...)
+	}
+	return b
 }
 
 // parseRequestHeader returns the header and the arguments that follow it.
@@ -107,10 +132,11 @@ func parseRequestHeader(b []byte, n *interner) (h requestHeader, args []byte, er
 	if h.window = binary.BigEndian.Uint32(b[8:]); h.window > maxCredit {
 		return h, nil, errFrame
 	}
-	if b[12]&^knownFlags != 0 {
+	flags := b[12]
+	if flags&^knownFlags != 0 {
 		return h, nil, errFrame
 	}
-	h.Direct, h.Hops = b[12]&flagDirect != 0, b[12]>>shiftHops
+	h.Direct, h.Hops = flags&flagDirect != 0, flags>>shiftHops&MaxHops
 	b = b[fixedHeaderSize:]
 	if h.method, b, err = n.cutString(b, 1); err != nil {
 		return h, nil, err
@@ -118,7 +144,13 @@ func parseRequestHeader(b []byte, n *interner) (h requestHeader, args []byte, er
 	if h.Datacenter, b, err = n.cutString(b, 1); err != nil {
 		return h, nil, err
 	}
-	h.Token, b, err = n.cutString(b, 2)
+	if h.Token, b, err = n.cutString(b, 2); err != nil || flags&flagCaller == 0 {
+		return h, b, err
+	}
+	if h.Source, b, err = n.cutString(b, 1); err != nil {
+		return h, nil, err
+	}
+	h.Note, b, err = n.cutString(b, 2)
 	return h, b, err
 }
 

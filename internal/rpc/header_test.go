@@ -19,3 +19,23 @@ func TestHeaderFlagsRoundTripAndHopLimit(t *testing.T) {
 		t.Error("check accepted more than MaxHops")
 	}
 }
+
+func TestSourceAndNoteReachOnlyPeersThatKnowThem(t *testing.T) {
+	sent := Header{Token: "t", Hops: MaxHops, Source: "192.0.2.9", Note: "why"}
+	for version, want := range map[uint16]Header{1: {Token: "t", Hops: MaxHops}, 2: sent} {
+		h := requestHeader{Header: sent, method: "A.B", version: version}
+		encoded := h.append(nil)
+		got, args, err := parseRequestHeader(append(encoded, 7), new(interner))
+		if err != nil || got.Header != want || len(args) != 1 || len(encoded) != h.size() {
+			t.Errorf("version %d: got %+v, %v, %v", version, got, args, err)
+		}
+	}
+}
+
+func TestSourceDefaultsToThePeer(t *testing.T) {
+	for _, c := range [][3]string{{"", "10.0.0.1", "10.0.0.1"}, {"::1", "10.0.0.1", "10.0.0.1"}, {"10.0.0.2", "10.0.0.1", "10.0.0.2"}, {"127.0.0.5", "127.0.0.1", "127.0.0.5"}} {
+		if got := sourceOr(c[0], c[1]); got != c[2] {
+			t.Errorf("sourceOr(%q, %q) = %q", c[0], c[1], got)
+		}
+	}
+}

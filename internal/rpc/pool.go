@@ -271,6 +271,7 @@ func clientHandshake(ctx context.Context, conn net.Conn, protocol byte, id strin
 	if err := checkHello(f); err != nil {
 		return nil, err
 	}
+	frames.version = newestVersion(f)
 	return frames, conn.SetDeadline(time.Time{})
 }
 

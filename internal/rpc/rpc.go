@@ -18,6 +18,11 @@ type Header struct {
 	// Hops is 0 until a server forwards the request to another datacenter. It then limits further forwarding, and is at most
 	// MaxHops.
 	Hops uint8
+	// Source is the host of the client that caused the request, as the agent that it connected to reports it. It is for logs and
+	// statistics, never for authorization. In a received request it is never empty: the default is the sender's address.
+	Source string
+	// Note is a change note for KV history. Like Source, it is not sent to a peer that speaks only protocol version 1.
+	Note string
 }
 
 // MaxHops is the largest value of Header.Hops.

@@ -145,6 +145,7 @@ func (c *serverTransfer) handle(h *requestHeader, args []byte, body io.Reader) (
 			err = &Error{Internal, "internal error"}
 		}
 	}()
+	h.Source = sourceOr(h.Source, c.peer.Address)
 	return c.server.config.Handler.Transfer(ctx, &Request{Header: h.Header, Method: h.method, Args: args}, body, c.bulk)
 }
 

@@ -6,6 +6,8 @@ import "context"
 type Origin struct {
 	Time     int64  // Unix nanoseconds on the leader
 	Accessor string // token accessor ID, or ""
+	Author   string // the token's description, or ""
+	Note     string // the caller's change note, or ""
 }
 
 // Origin returns the origin of the current command. It is zero if the log entry has none.
@@ -14,15 +16,15 @@ func (tx *Tx) Origin() Origin { return tx.writing().origin }
 // SetOrigin sets the origin of the next command.
 func (tx *Tx) SetOrigin(o Origin) { tx.writing().origin = o }
 
-type accessorKey struct{}
+type originKey struct{}
 
-// WithAccessor attributes the commands submitted with the returned context to a token.
-func WithAccessor(ctx context.Context, accessor string) context.Context {
-	return context.WithValue(ctx, accessorKey{}, accessor)
+// WithOrigin attributes the commands submitted with the returned context. The log sets the time.
+func WithOrigin(ctx context.Context, o Origin) context.Context {
+	return context.WithValue(ctx, originKey{}, o)
 }
 
-// AccessorOf returns the accessor ID that WithAccessor set, or "".
-func AccessorOf(ctx context.Context) string {
-	accessor, _ := ctx.Value(accessorKey{}).(string)
-	return accessor
+// OriginOf returns the origin that WithOrigin set, if any.
+func OriginOf(ctx context.Context) Origin {
+	o, _ := ctx.Value(originKey{}).(Origin)
+	return o
 }

@@ -20,6 +20,9 @@ import (
 // Feature is the server feature that the commands and tables of KV history need.
 const Feature = "kv-history"
 
+// UndoFeature is the automatic server feature of the fields that release 0.3.0 added to KV history.
+const UndoFeature = "kv-undo"
+
 // The defaults of a setting.
 const (
 	DefaultMaxRevisions = 20
@@ -86,7 +89,28 @@ func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Se
 	if err := s.RequireFeature(ctx, Feature); err != nil {
 		return false, err
 	}
+	if err := s.requireUndo(ctx); err != nil {
+		return false, err
+	}
 	return s.apply(ctx, &Enable{setting, time.Now().UnixNano()})
+}
+
+// requireUndo starts UndoFeature if it is available. Until then, history works as in release 0.2.0.
+func (s *Service) requireUndo(ctx context.Context) error {
+	if err := s.RequireFeature(ctx, UndoFeature); rpc.CodeOf(err) != rpc.Invalid {
+		return err
+	}
+	return nil
+}
+
+// Upgrade starts UndoFeature for history that was enabled before the feature was available. Only the leader calls it.
+func (s *Service) Upgrade(ctx context.Context) {
+	if !revision.Enabled(s.Log.DB()) {
+		return
+	}
+	if err := s.requireUndo(ctx); err != nil && ctx.Err() == nil {
+		s.Logger.Warn("failed to upgrade KV history", "error", err)
+	}
 }
 
 // currentLimits returns the limits of a prefix's setting. A new prefix gets the defaults, raised to the limits of the enclosing
@@ -181,6 +205,7 @@ func (s *Service) apply(ctx context.Context, cmd state.Command) (bool, error) {
 // Run removes revisions that exceed their maximum age until ctx is done. The leader runs it.
 func (s *Service) Run(ctx context.Context) {
 	for retry.Sleep(ctx, pruneInterval) == nil {
+		s.Upgrade(ctx)
 		if err := s.prune(ctx, time.Now().UnixNano()); err != nil && ctx.Err() == nil {
 			s.Logger.Warn("failed to remove expired KV revisions", "error", err)
 		}

@@ -26,6 +26,7 @@ func (s *Setting) Record(tx *state.Tx, before *Revision, after Revision) {
 			put(tx, &record{replaced.Revision, s.Prefix, since})
 		}
 		after.Index, after.AccessorID = tx.Index(), origin.Accessor
+		after.Author, after.Note = origin.Author, origin.Note
 		after.Time = time.Unix(0, now).UTC().Format(time.RFC3339Nano)
 		put(tx, &record{after, s.Prefix, since})
 	}

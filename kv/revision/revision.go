@@ -31,6 +31,8 @@ type Revision struct {
 	Flags      uint64
 	Time       string `json:",omitempty"` // RFC 3339
 	AccessorID string `json:",omitempty"`
+	Author     string `json:",omitempty" msg:"Author,omitempty"` // the description that the token had
+	Note       string `json:",omitempty" msg:"Note,omitempty"`
 }
 
 // Deleted reports whether the revision removed the key.
@@ -39,7 +41,7 @@ func (r *Revision) Deleted() bool { return r.Op == OpDelete || r.Op == OpExpire 
 // Size is what the revision counts towards Setting.MaxBytes. Eviction depends on it, so it must never change.
 func (r *Revision) Size() int64 {
 	const overhead = 256
-	return int64(len(r.Key) + len(r.Value) + overhead)
+	return int64(len(r.Key) + len(r.Value) + len(r.Author) + len(r.Note) + overhead)
 }
 
 // A Setting enables history for the keys under a prefix. The longest matching prefix applies.

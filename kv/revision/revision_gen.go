@@ -9,32 +9,59 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Revision) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 7
-	// string "Key"
-	o = append(o, 0x87, 0xa3, 0x4b, 0x65, 0x79)
-	o = msgp.AppendString(o, z.Key)
-	// string "Index"
-	o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.Index)
-	// string "Op"
-	o = append(o, 0xa2, 0x4f, 0x70)
-	o = msgp.AppendString(o, z.Op)
-	// string "Value"
-	o = append(o, 0xa5, 0x56, 0x61, 0x6c, 0x75, 0x65)
-	if z.Value == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendBytes(o, z.Value)
+	// check for omitted fields
+	zb0001Len := uint32(9)
+	var zb0001Mask uint16 /* 9 bits */
+	_ = zb0001Mask
+	if z.Author == "" {
+		zb0001Len--
+		zb0001Mask |= 0x80
 	}
-	// string "Flags"
-	o = append(o, 0xa5, 0x46, 0x6c, 0x61, 0x67, 0x73)
-	o = msgp.AppendUint64(o, z.Flags)
-	// string "Time"
-	o = append(o, 0xa4, 0x54, 0x69, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.Time)
-	// string "AccessorID"
-	o = append(o, 0xaa, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x6f, 0x72, 0x49, 0x44)
-	o = msgp.AppendString(o, z.AccessorID)
+	if z.Note == "" {
+		zb0001Len--
+		zb0001Mask |= 0x100
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Key"
+		o = append(o, 0xa3, 0x4b, 0x65, 0x79)
+		o = msgp.AppendString(o, z.Key)
+		// string "Index"
+		o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.Index)
+		// string "Op"
+		o = append(o, 0xa2, 0x4f, 0x70)
+		o = msgp.AppendString(o, z.Op)
+		// string "Value"
+		o = append(o, 0xa5, 0x56, 0x61, 0x6c, 0x75, 0x65)
+		if z.Value == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendBytes(o, z.Value)
+		}
+		// string "Flags"
+		o = append(o, 0xa5, 0x46, 0x6c, 0x61, 0x67, 0x73)
+		o = msgp.AppendUint64(o, z.Flags)
+		// string "Time"
+		o = append(o, 0xa4, 0x54, 0x69, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.Time)
+		// string "AccessorID"
+		o = append(o, 0xaa, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x6f, 0x72, 0x49, 0x44)
+		o = msgp.AppendString(o, z.AccessorID)
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "Author"
+			o = append(o, 0xa6, 0x41, 0x75, 0x74, 0x68, 0x6f, 0x72)
+			o = msgp.AppendString(o, z.Author)
+		}
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "Note"
+			o = append(o, 0xa4, 0x4e, 0x6f, 0x74, 0x65)
+			o = msgp.AppendString(o, z.Note)
+		}
+	}
 	return
 }
 
@@ -106,6 +133,18 @@ func (z *Revision) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "AccessorID")
 				return
 			}
+		case "Author":
+			z.Author, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Author")
+				return
+			}
+		case "Note":
+			z.Note, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Note")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -120,7 +159,7 @@ func (z *Revision) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Revision) Msgsize() (s int) {
-	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 6 + msgp.Uint64Size + 3 + msgp.StringPrefixSize + len(z.Op) + 6 + msgp.BytesPrefixSize + len(z.Value) + 6 + msgp.Uint64Size + 5 + msgp.StringPrefixSize + len(z.Time) + 11 + msgp.StringPrefixSize + len(z.AccessorID)
+	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 6 + msgp.Uint64Size + 3 + msgp.StringPrefixSize + len(z.Op) + 6 + msgp.BytesPrefixSize + len(z.Value) + 6 + msgp.Uint64Size + 5 + msgp.StringPrefixSize + len(z.Time) + 11 + msgp.StringPrefixSize + len(z.AccessorID) + 7 + msgp.StringPrefixSize + len(z.Author) + 5 + msgp.StringPrefixSize + len(z.Note)
 	return
 }
 

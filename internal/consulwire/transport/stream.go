@@ -68,7 +68,7 @@ func (s *stream) serveCall() bool {
 	if s.Methods[h.ServiceMethod].Write {
 		parent = s.ctx
 	}
-	ctx, cancel := context.WithCancel(parent)
+	ctx, cancel := context.WithCancel(rpc.WithSource(parent, s.peer.Address))
 	var handler sync.WaitGroup
 	defer handler.Wait()
 	defer cancel()

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"lictor/catalog/timeline"
 	"lictor/cmd/lictor/cli"
@@ -98,19 +97,9 @@ func printEvents(c *cli.Console, events []timeline.Event) {
 		}
 		row := []string{e.Time, e.Type, e.Node, e.ServiceID, e.CheckID, e.From, e.To, e.Output}
 		for i := range row {
-			row[i] = cmp.Or(printable(row[i]), "-")
+			row[i] = cmp.Or(cli.Printable(strings.Join(strings.Fields(row[i]), " ")), "-")
 		}
 		rows = append(rows, row)
 	}
 	c.Columns(rows)
-}
-
-// printable puts text on one line, and replaces the characters that a terminal would interpret.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, strings.Join(strings.Fields(text), " "))
 }

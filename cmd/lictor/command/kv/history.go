@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/aymanbagabas/go-udiff"
@@ -140,13 +139,10 @@ func listDeleted(ctx context.Context, cl *client.Client, report *cli.Report, arg
 }
 
 func printRevisions(report *cli.Report, revisions []*revision.Revision) error {
-	rows := [][]string{{"Key", "Revision", "Operation", "Time", "Bytes", "Flags", "Accessor"}}
+	rows := [][]string{{"Key", "Revision", "Operation", "Time", "Bytes", "Flags", "Accessor", "Author", "Note"}}
 	for _, r := range revisions {
-		timestamp := "-"
-		if t, err := time.Parse(time.RFC3339, r.Time); err == nil {
-			timestamp = t.Format(time.RFC3339)
-		}
-		rows = append(rows, []string{r.Key, fmt.Sprint(r.Index), r.Op, timestamp, fmt.Sprint(len(r.Value)), fmt.Sprint(r.Flags), cmp.Or(r.AccessorID, "-")})
+		rows = append(rows, []string{r.Key, fmt.Sprint(r.Index), r.Op, shortTime(r.Time), fmt.Sprint(len(r.Value)), fmt.Sprint(r.Flags), cmp.Or(r.AccessorID, "-"),
+			author(r.Author, ""), cli.Printable(r.Note)})
 	}
 	return report.Print(revisions, func() { report.Console.Columns(rows) })
 }
@@ -154,10 +150,17 @@ func printRevisions(report *cli.Report, revisions []*revision.Revision) error {
 // NewDiff implements "lictor kv diff".
 func NewDiff(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
+	var trees treeDiff
+	trees.declare(fs)
 	return func(ctx context.Context, args []string) error {
 		cl, err := cn.Client()
-		if err != nil {
+		switch {
+		case err != nil:
 			return err
+		case trees.recurse:
+			return trees.run(ctx, cl, c, args)
+		case trees != treeDiff{}:
+			return cli.Failf("Error! -from-datacenter, -to-datacenter, -keys and -exit-code need -recurse")
 		}
 		h, err := readRevisions(ctx, cl, args, 3)
 		if err != nil {
@@ -171,13 +174,23 @@ func NewDiff(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		printDiff(c, from, to)
+		printDiff(c, versionOf(from), versionOf(to))
 		return nil
 	}
 }
 
-func printDiff(c *cli.Console, from, to *revision.Revision) {
-	label := func(r *revision.Revision) string { return fmt.Sprintf("%s@%d (%s)", r.Key, r.Index, r.Op) }
+// A version is one side of a diff.
+type version struct {
+	Label string
+	Flags uint64
+	Value []byte
+}
+
+func versionOf(r *revision.Revision) version {
+	return version{fmt.Sprintf("%s@%d (%s)", r.Key, r.Index, r.Op), r.Flags, r.Value}
+}
+
+func printDiff(c *cli.Console, from, to version) {
 	binary := func(b []byte) bool { return !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 }
 	if from.Flags != to.Flags {
 		c.Printf("Flags: %d -> %d\n", from.Flags, to.Flags)
@@ -185,9 +198,9 @@ func printDiff(c *cli.Console, from, to *revision.Revision) {
 	switch {
 	case bytes.Equal(from.Value, to.Value):
 	case binary(from.Value) || binary(to.Value):
-		c.Printf("Binary values %s and %s differ\n", label(from), label(to))
+		c.Printf("Binary values %s and %s differ\n", from.Label, to.Label)
 	default:
-		c.Printf("%s", udiff.Unified(label(from), label(to), string(from.Value), string(to.Value)))
+		c.Printf("%s", udiff.Unified(from.Label, to.Label, string(from.Value), string(to.Value)))
 	}
 }
 

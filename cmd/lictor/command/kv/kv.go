@@ -23,6 +23,8 @@ func widens(prefix string) bool {
 
 const missingKey = "Error! Missing KEY argument"
 
+const noteUsage = "A change note `text` for KV history."
+
 // NewGet implements "lictor kv get".
 func NewGet(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
@@ -153,7 +155,7 @@ func (v *entryView) detail(e kv.Entry) {
 type putOptions struct {
 	acquire, release, cas, base64 bool
 	flags, modifyIndex            uint64
-	session, ttl                  string
+	session, ttl, note            string
 }
 
 // NewPut implements "lictor kv put".
@@ -168,6 +170,7 @@ func NewPut(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.Uint64Var(&o.modifyIndex, "modify-index", 0, "The `index` for -cas; 0 means that the key must not exist.")
 	fs.StringVar(&o.session, "session", "", "Session `ID` for -acquire and -release.")
 	fs.StringVar(&o.ttl, "ttl", "", "Delete the key after this `duration`, from 1s to 24h, unless it is written again.")
+	fs.StringVar(&o.note, "note", "", noteUsage)
 	return func(ctx context.Context, args []string) error {
 		if len(args) == 0 {
 			return cli.Failf(missingKey)
@@ -228,6 +231,9 @@ func (o putOptions) put(ctx context.Context, cl *client.Client, key, value strin
 	if o.ttl != "" {
 		q.Set("ttl", o.ttl)
 	}
+	if o.note != "" {
+		q.Set("note", o.note)
+	}
 	refused := ""
 	switch {
 	case o.cas && o.modifyIndex == 0:
@@ -269,6 +275,7 @@ func NewDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cas := fs.Bool("cas", false, "Check-and-set: delete only if the key's ModifyIndex equals -modify-index.")
 	modifyIndex := fs.Uint64("modify-index", 0, "The `index` for -cas.")
 	recurse := fs.Bool("recurse", false, "Delete all keys under the prefix.")
+	note := fs.String("note", "", noteUsage)
 	return func(ctx context.Context, args []string) error {
 		if len(args) > 1 {
 			return cli.Failf("Too many arguments (expected 1, got %d)", len(args))
@@ -300,6 +307,9 @@ func NewDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		if *recurse {
 			q.Set("recurse", "")
+		}
+		if *note != "" {
+			q.Set("note", *note)
 		}
 		var done bool
 		err = cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + stored, Query: q}, &done)

@@ -1,0 +1,187 @@
+package server
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+	"sync"
+	"time"
+
+	"lictor/catalog"
+	"lictor/catalog/clusterreg"
+	"lictor/internal/acl"
+	"lictor/internal/retry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/txn"
+	"lictor/kv"
+)
+
+const (
+	// massCount is the number of removed keys or instances from which the log record is a warning.
+	massCount = 10
+	// burstWindow is how long single deregistrations by one caller are added up.
+	burstWindow = 5 * time.Second
+	// maxBurstCallers limits the callers that one window tells apart. The rest are added up as one.
+	maxBurstCallers = 1024
+)
+
+// A destructiveLog wraps the RPCs that can destroy much data at once, and logs who destroyed how much. It counts just before the
+// write, so a concurrent write can make a count differ.
+type destructiveLog struct {
+	services *services
+	db       *state.DB
+	log      *slog.Logger
+
+	wake   chan struct{}  // capacity 1; signals that bursts is not empty
+	mu     sync.Mutex     // guards bursts
+	bursts map[caller]int // instances deregistered in the current window
+}
+
+// A caller is the origin of a request.
+type caller struct{ accessor, source string }
+
+func callerOf(ctx context.Context, az acl.Authorizer) caller {
+	return caller{accessorName(az), rpc.SourceOf(ctx)}
+}
+
+func accessorName(az acl.Authorizer) string {
+	if az.Accessor() == "" {
+		return "anonymous"
+	}
+	return az.Accessor()
+}
+
+func newDestructiveLog(s *services, db *state.DB, log *slog.Logger) *destructiveLog {
+	return &destructiveLog{services: s, db: db, log: log, wake: make(chan struct{}, 1), bursts: map[caller]int{}}
+}
+
+// record logs an operation that affected count keys or instances, if any.
+func (d *destructiveLog) record(by caller, message string, count int, args ...any) {
+	level := slog.LevelInfo
+	if count >= massCount {
+		level = slog.LevelWarn
+	}
+	if count > 0 {
+		d.log.Log(context.Background(), level, message, append(args, "count", count, "accessor", by.accessor, "source", by.source)...)
+	}
+}
+
+func count[T any](rows iter.Seq[T]) (n int) {
+	for range rows {
+		n++
+	}
+	return n
+}
+
+// deleteKeys serves kv.DeleteMethod.
+func (d *destructiveLog) deleteKeys(ctx context.Context, az acl.Authorizer, del *kv.Delete) (bool, error) {
+	if !del.Recurse {
+		return d.services.kv.Delete(ctx, az, del)
+	}
+	before := d.db.Read().Unwatched()
+	done, err := d.services.kv.Delete(ctx, az, del)
+	if err == nil {
+		d.recordTree(callerOf(ctx, az), before, del.Key)
+	}
+	return done, err
+}
+
+// recordTree logs a recursive delete. The index lets an operator roll it back.
+func (d *destructiveLog) recordTree(by caller, before *state.Tx, prefix string) {
+	d.record(by, "deleted keys recursively", count(kv.Entries.Prefix(before, "id", prefix)), "prefix", prefix, "previous_index", before.Applied())
+}
+
+// deregister serves catalog.DeregisterMethod.
+func (d *destructiveLog) deregister(ctx context.Context, az acl.Authorizer, dereg *catalog.Deregister) (bool, error) {
+	before := d.db.Read().Unwatched()
+	done, err := d.services.catalog.Deregister(ctx, az, dereg)
+	switch {
+	case err != nil:
+	case dereg.ServiceID != "":
+		d.recordInstance(callerOf(ctx, az), before, dereg.Node, dereg.ServiceID)
+	case dereg.CheckID == "":
+		d.recordNode(callerOf(ctx, az), before, dereg.Node)
+	}
+	return done, err
+}
+
+// deregisterFromCluster serves clusterreg.DeregisterMethod.
+func (d *destructiveLog) deregisterFromCluster(ctx context.Context, az acl.Authorizer, dereg *clusterreg.Deregister) (bool, error) {
+	before := d.db.Read().Unwatched()
+	done, err := d.services.clusterReg.Deregister(ctx, az, dereg)
+	if err == nil {
+		d.recordInstance(callerOf(ctx, az), before, clusterreg.Node, dereg.ServiceID)
+	}
+	return done, err
+}
+
+// transact serves txn.WriteMethod.
+func (d *destructiveLog) transact(ctx context.Context, az acl.Authorizer, ops *txn.Ops) (txn.Response, error) {
+	before := d.db.Read().Unwatched()
+	response, err := d.services.txn.Write(ctx, az, ops)
+	if err != nil || len(response.Errors) > 0 {
+		return response, err
+	}
+	deletes := func(verb string) bool { return verb == txn.Delete || verb == txn.DeleteCAS }
+	for _, op := range *ops {
+		switch {
+		case op.KV != nil && op.KV.Verb == txn.DeleteTree:
+			d.recordTree(callerOf(ctx, az), before, op.KV.Key)
+		case op.Node != nil && deletes(op.Node.Verb):
+			d.recordNode(callerOf(ctx, az), before, op.Node.Node.Node)
+		case op.Service != nil && deletes(op.Service.Verb):
+			d.recordInstance(callerOf(ctx, az), before, op.Service.Node, op.Service.Service.ID)
+		}
+	}
+	return response, nil
+}
+
+func (d *destructiveLog) recordNode(by caller, before *state.Tx, node string) {
+	d.record(by, "deregistered a node with its service instances", count(catalog.InstancesOn(before, node)), "node", node)
+}
+
+// recordInstance adds the deregistration of one instance to its caller's burst.
+func (d *destructiveLog) recordInstance(by caller, before *state.Tx, node, id string) {
+	if catalog.FindInstance(before, node, id) == nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, known := d.bursts[by]; !known && len(d.bursts) >= maxBurstCallers {
+		by = caller{"others", "others"}
+	}
+	d.bursts[by]++
+	select {
+	case d.wake <- struct{}{}:
+	default:
+	}
+}
+
+// run logs the callers that deregister massCount instances within burstWindow, until ctx is done.
+func (d *destructiveLog) run(ctx context.Context) {
+	for {
+		select {
+		case <-d.wake:
+		case <-ctx.Done():
+			return
+		}
+		_ = retry.Sleep(ctx, burstWindow) // when leadership ends, log at once
+		d.mu.Lock()
+		bursts := d.bursts
+		d.bursts = map[caller]int{}
+		d.mu.Unlock()
+		for by, n := range bursts {
+			if n >= massCount {
+				d.record(by, "deregistered many service instances", n, "within", burstWindow.String())
+			}
+		}
+	}
+}
+
+// recordRestore logs a snapshot restore, with the size of the state before and after it.
+func (d *destructiveLog) recordRestore(by caller, before *state.Tx) {
+	after := d.db.Read().Unwatched()
+	d.log.Warn("restored a snapshot", "keys", count(kv.Entries.All(after)), "previous_keys", count(kv.Entries.All(before)),
+		"nodes", count(catalog.AllNodes(after)), "previous_nodes", count(catalog.AllNodes(before)), "accessor", by.accessor, "source", by.source)
+}

@@ -1,0 +1,128 @@
+package kv
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+	"lictor/kv"
+)
+
+// treeDiff holds the flags of "lictor kv diff -recurse".
+type treeDiff struct {
+	recurse, namesOnly, exitCode bool
+	fromDC, toDC                 string
+}
+
+func (d *treeDiff) declare(fs *flag.FlagSet) {
+	fs.BoolVar(&d.recurse, "recurse", false, "Compare the keys under two prefixes instead of the revisions of one key.")
+	fs.StringVar(&d.fromDC, "from-datacenter", "", "With -recurse: the datacenter `name` of the first prefix.")
+	fs.StringVar(&d.toDC, "to-datacenter", "", "With -recurse: the datacenter `name` of the second prefix.")
+	fs.BoolVar(&d.namesOnly, "keys", false, "With -recurse: name the keys that differ, without their values.")
+	fs.BoolVar(&d.exitCode, "exit-code", false, "With -recurse: exit with 2 if the prefixes differ.")
+}
+
+// A tree holds the entries under a prefix, by the rest of their key.
+type tree struct {
+	datacenter, prefix string
+	entries            map[string]kv.Entry
+}
+
+// label names a key of the tree in the output.
+func (t *tree) label(name string) string {
+	if t.datacenter == "" {
+		return cli.Printable(t.prefix + name)
+	}
+	return cli.Printable(t.datacenter + ":" + t.prefix + name)
+}
+
+// load reads the entries. It warns if ACLs hide some, which would otherwise look like missing keys.
+func (t *tree) load(ctx context.Context, cl *client.Client, c *cli.Console) error {
+	q := url.Values{"recurse": {""}}
+	if t.datacenter != "" {
+		q.Set("dc", t.datacenter)
+	}
+	t.entries = map[string]kv.Entry{}
+	res, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/kv/" + t.prefix, Query: q})
+	if client.NotFound(err) {
+		c.Warnf("Warning: %s has no keys that the token can read\n", t.label(""))
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.Header.Get("X-Consul-Results-Filtered-By-ACLs") != "" {
+		c.Warnf("Warning: ACLs hide some keys under %s, so the comparison is incomplete\n", t.label(""))
+	}
+	var entries []kv.Entry
+	if err := json.NewDecoder(res.Body).Decode(&entries); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		t.entries[strings.TrimPrefix(e.Key, t.prefix)] = e
+	}
+	return nil
+}
+
+// run compares the prefixes in args. One prefix is enough for two datacenters.
+func (d *treeDiff) run(ctx context.Context, cl *client.Client, c *cli.Console, args []string) error {
+	if len(args) == 1 && d.fromDC != d.toDC {
+		args = []string{args[0], args[0]}
+	}
+	if len(args) != 2 {
+		return cli.Failf("Error! -recurse needs two prefixes, or one prefix and -from-datacenter or -to-datacenter")
+	}
+	from, to := &tree{datacenter: d.fromDC, prefix: folder(args[0])}, &tree{datacenter: d.toDC, prefix: folder(args[1])}
+	for _, t := range []*tree{from, to} {
+		if err := t.load(ctx, cl, c); err != nil {
+			return cli.Failf("Error reading %s: %w", t.label(""), err)
+		}
+	}
+	if d.print(c, from, to) && d.exitCode {
+		return &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("the prefixes differ")}
+	}
+	return nil
+}
+
+// folder returns a prefix that ends with a slash, so that "prod" does not include "prod-old/". The root is "".
+func folder(prefix string) string {
+	if prefix = strings.TrimPrefix(prefix, "/"); prefix == "" || strings.HasSuffix(prefix, "/") {
+		return prefix
+	}
+	return prefix + "/"
+}
+
+// print prints the differences in values and flags, and reports whether there are any.
+func (d *treeDiff) print(c *cli.Console, from, to *tree) (differ bool) {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(from.entries)), maps.Keys(to.entries))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		a, inFrom := from.entries[name]
+		b, inTo := to.entries[name]
+		switch {
+		case !inTo:
+			c.Printf("Only in %s: %s\n", from.label(""), cli.Printable(name))
+		case !inFrom:
+			c.Printf("Only in %s: %s\n", to.label(""), cli.Printable(name))
+		case a.Flags == b.Flags && bytes.Equal(a.Value, b.Value):
+			continue
+		default:
+			c.Printf("Keys %s and %s differ\n", from.label(name), to.label(name))
+			if !d.namesOnly {
+				printDiff(c, version{from.label(name), a.Flags, a.Value}, version{to.label(name), b.Flags, b.Value})
+			}
+		}
+		differ = true
+	}
+	return differ
+}

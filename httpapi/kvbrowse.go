@@ -1,0 +1,58 @@
+package httpapi
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"lictor/internal/rpc"
+	"lictor/kv"
+)
+
+// search handles GET /v1/kv-search/PREFIX, with ?q, ?limit and ?after.
+func (h kvHandler) search(w http.ResponseWriter, r *http.Request) (any, error) {
+	opts, err := readOptions(r)
+	if err != nil {
+		return nil, err
+	}
+	q := parameters(r)
+	search := &kv.Search{Prefix: strings.TrimPrefix(r.URL.Path, "/v1/kv-search/"), Text: q.Get("q"), After: q.Get("after"),
+		Limit: kv.DefaultSearchLimit, ReadOptions: opts.ReadOptions}
+	if q.Has("limit") {
+		if search.Limit, err = strconv.Atoi(q.Get("limit")); err != nil {
+			return nil, badRequest("Invalid limit: " + strconv.Quote(q.Get("limit")))
+		}
+	}
+	result, err := call(h.Server, r, kv.SearchMethod, search)
+	if err != nil {
+		return nil, explainOldKVServer(err)
+	}
+	if result.Filtered {
+		markFiltered(w, r)
+	}
+	if result.Matches == nil {
+		result.Matches = []kv.Match{}
+	}
+	return result, nil
+}
+
+// details handles GET /v1/kv-list/PREFIX, with ?separator.
+func (h kvHandler) details(w http.ResponseWriter, r *http.Request) (any, error) {
+	args := kv.Keys{Prefix: strings.TrimPrefix(r.URL.Path, "/v1/kv-list/"), Separator: parameters(r).Get("separator")}
+	result, err := read(h.Server, w, r, kv.DetailsQuery, args)
+	if err != nil {
+		return nil, explainOldKVServer(err)
+	}
+	if result.Value().Filtered {
+		markFiltered(w, r)
+	}
+	return writeResult(h.Server, w, r, result)
+}
+
+// explainOldKVServer replaces the "unknown method" error of a server that can neither search nor describe keys.
+func explainOldKVServer(err error) error {
+	if rpc.CodeOf(err) == rpc.NotImplemented {
+		return rpc.Errorf(rpc.NotImplemented, "this request needs servers of release 0.3.0 or later: finish the upgrade first")
+	}
+	return err
+}

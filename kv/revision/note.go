@@ -1,0 +1,9 @@
+package revision
+
+import "strings"
+
+// MaxNote limits the author and the note of a revision, in bytes.
+const MaxNote = 256
+
+// Shorten cuts an author or note to MaxNote bytes of valid UTF-8.
+func Shorten(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxNote)], "") }
