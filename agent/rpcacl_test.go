@@ -9,16 +9,19 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"lictor/agent/router"
 	"lictor/agent/server"
 	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/summary"
 	"lictor/catalog/timeline"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
+	"lictor/health/external"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
@@ -256,6 +259,32 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	ofInstances := shown(onNode("read")+onService("read"), onService("write"), "secret-node")
 	addMethod(d, catalog.RegisterMethod, catalog.Register{Node: "secret-node", Address: "127.0.0.1"}, nodeWrite)
 	addMethod(d, catalog.DeregisterMethod, catalog.Deregister{Node: "secret-gone"}, requirement{rules: `node "secret-gone" { policy = "write" }`, insufficient: `node "secret-gone" { policy = "read" }`})
+	pending := addMaintenanceRequest(t, r.testAgent)
+	leftNode := requirement{rules: `node "secret-left" { policy = "write" }`, insufficient: `node "secret-left" { policy = "read" }`}
+	addMethod(d, catalog.SetMaintenanceMethod, catalog.SetMaintenance{Node: "secret-node"}, nodeWrite)
+	addMethod(d, catalog.AckMaintenanceMethod, catalog.AckMaintenance{Node: pending.Node, Indexes: []uint64{pending.Index}}, leftNode)
+	if _, err := r.server.Raft.Apply(t.Context(), &catalog.SetMaintenance{Node: "secret-away", AgentID: unknownID, Enable: true}); err != nil {
+		t.Fatal(err)
+	}
+	addQuery(d, catalog.PendingMaintenanceQuery, "secret-away", shown(`node "secret-away" { policy = "write" }`, `node "secret-away" { policy = "read" }`, "secret-away"))
+	clustered := func(id string) *clusterreg.Register {
+		return clusterreg.NewRegister(&catalog.ServiceDefinition{ID: id, Name: "clustered", Address: "10.6.6.8", Check: &catalog.CheckDefinition{TTL: catalog.Duration(time.Hour)}}, false)
+	}
+	for _, id := range []string{"kept", "gone"} {
+		if _, err := r.server.Raft.Apply(t.Context(), clustered(id)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const readClustered = `service "clustered" { policy = "read" }`
+	writeClustered := requirement{rules: `service "clustered" { policy = "write" }`, insufficient: readClustered}
+	addMethod(d, clusterreg.RegisterMethod, *clustered("kept"), writeClustered)
+	addMethod(d, clusterreg.DeregisterMethod, clusterreg.Deregister{ServiceID: "gone"}, writeClustered)
+	addMethod(d, clusterreg.HeartbeatMethod, clusterreg.Heartbeat{CheckID: "service:kept", Status: catalog.Passing}, writeClustered)
+	addMethod(d, clusterreg.ListMethod, clusterreg.Selection{}, shown(readClustered, onService("write"), "10.6.6.8"))
+	addQuery(d, clusterreg.InstanceQuery, clusterreg.ByID{ServiceID: "kept"}, requirement{rules: readClustered, insufficient: onService("write")})
+	addMethod(d, external.RenewMethod, external.Lease{}, serversOnly)
+	addMethod(d, external.ReportMethod, external.Report{}, serversOnly)
+	addMethod(d, external.StatusMethod, struct{}{}, operator("read", ""))
 	addMethod(d, catalog.SetManualMethod, catalog.SetManual{Service: "secret-service", Addresses: []string{"10.6.6.7"}}, requirement{rules: onService("write"), insufficient: onService("read") + onNode("write")})
 	addQuery(d, catalog.NodesQuery, catalog.Nodes{}, shown(onNode("read"), onService("write"), "secret-node"))
 	addQuery(d, catalog.NodeQuery, catalog.OnNode{Node: "secret-node"}, shown(onNode("read"), onService("write"), "secret-node"))
@@ -335,6 +364,8 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addQuery(d, kv.GetQuery, kv.Get{Key: "secret/key"}, requirement{rules: onKey("read"), insufficient: `key_prefix "secret/k" { policy = "read" } ` + onKey("deny")})
 	addQuery(d, kv.ListQuery, kv.List{Prefix: "secret/"}, shown(onKey("read"), `key "secret/" { policy = "write" }`, "secret/key"))
 	addQuery(d, kv.KeysQuery, kv.Keys{Prefix: "secret/"}, shown(onKey("read"), `key "secret/" { policy = "write" }`, "secret/key"))
+	addQuery(d, kv.DetailsQuery, kv.Keys{Prefix: "secret/"}, shown(onKey("read"), `key "secret/" { policy = "write" }`, "secret/key"))
+	addMethod(d, kv.SearchMethod, kv.Search{Prefix: "secret/", Text: "key", Limit: 9}, shown(onKey("read"), `key "secret/" { policy = "write" }`, "secret/key"))
 	addMethod(d, session.CreateMethod, session.Create{Session: session.Session{Node: "secret-node"}}, requirement{rules: onSession("write"), insufficient: onSession("read")})
 	addMethod(d, session.DestroyMethod, session.Destroy{IDs: []string{destroyedSession}}, requirement{rules: onSession("write"), insufficient: onSession("read")})
 	addMethod(d, session.RenewMethod, session.Renew{ID: liveSession}, requirement{rules: onSession("write"), insufficient: onSession("read")})

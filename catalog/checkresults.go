@@ -10,7 +10,7 @@ import (
 //go:generate go tool msgp -o checkresults_gen.go -tests=false -io=false
 
 // ServerChecksFeature is the server feature of external checks and cluster registration.
-const ServerChecksFeature = "server-checks"
+const ServerChecksFeature = "checks"
 
 // MaxCheckResults is the number of results that one UpdateChecks command should hold at most.
 const MaxCheckResults = 128

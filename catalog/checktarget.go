@@ -9,7 +9,7 @@ import (
 )
 
 // ThresholdsFeature is the server feature that storing the status thresholds of a CheckTarget requires.
-const ThresholdsFeature = "thresholds"
+const ThresholdsFeature = "thresh"
 
 // IsExternal reports whether the node has consul-esm's marker for a node without an agent.
 func (n *Node) IsExternal() bool { return n.Meta["external-node"] == "true" }

@@ -33,8 +33,8 @@ type Details struct {
 
 // A DetailList is the result of DetailsQuery.
 type DetailList struct {
-	Rows     []Details
-	Filtered bool // ACLs removed at least one key
+	Rows     []Details `msg:"Rows,allownil"`
+	Filtered bool      // ACLs removed at least one key
 }
 
 // MarshalJSON encodes only the rows.

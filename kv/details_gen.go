@@ -12,12 +12,16 @@ func (z *DetailList) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 2
 	// string "Rows"
 	o = append(o, 0x82, 0xa4, 0x52, 0x6f, 0x77, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Rows)))
-	for za0001 := range z.Rows {
-		o, err = z.Rows[za0001].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Rows", za0001)
-			return
+	if z.Rows == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Rows)))
+		for za0001 := range z.Rows {
+			o, err = z.Rows[za0001].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Rows", za0001)
+				return
+			}
 		}
 	}
 	// string "Filtered"
@@ -45,22 +49,27 @@ func (z *DetailList) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		switch msgp.UnsafeString(field) {
 		case "Rows":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Rows")
-				return
-			}
-			if cap(z.Rows) >= int(zb0002) {
-				z.Rows = (z.Rows)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Rows = nil
 			} else {
-				z.Rows = make([]Details, zb0002)
-			}
-			for za0001 := range z.Rows {
-				bts, err = z.Rows[za0001].UnmarshalMsg(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Rows", za0001)
+					err = msgp.WrapError(err, "Rows")
 					return
+				}
+				if z.Rows != nil && cap(z.Rows) >= int(zb0002) {
+					z.Rows = (z.Rows)[:zb0002]
+				} else {
+					z.Rows = make([]Details, zb0002)
+				}
+				for za0001 := range z.Rows {
+					bts, err = z.Rows[za0001].UnmarshalMsg(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Rows", za0001)
+						return
+					}
 				}
 			}
 		case "Filtered":

@@ -39,9 +39,9 @@ type Search struct {
 
 // A SearchResult is one page of matches, sorted by key.
 type SearchResult struct {
-	Matches  []Match
-	Next     string // if a limit ended the search, the After that continues it
-	Filtered bool   `json:"-"` // ACLs hid a key, whether it matches or not
+	Matches  []Match `msg:"Matches,allownil"`
+	Next     string  // if a limit ended the search, the After that continues it
+	Filtered bool    `json:"-"` // ACLs hid a key, whether it matches or not
 }
 
 // A Match is a key whose name or value contains the text.

@@ -183,12 +183,16 @@ func (z *SearchResult) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 3
 	// string "Matches"
 	o = append(o, 0x83, 0xa7, 0x4d, 0x61, 0x74, 0x63, 0x68, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Matches)))
-	for za0001 := range z.Matches {
-		o, err = z.Matches[za0001].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Matches", za0001)
-			return
+	if z.Matches == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Matches)))
+		for za0001 := range z.Matches {
+			o, err = z.Matches[za0001].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Matches", za0001)
+				return
+			}
 		}
 	}
 	// string "Next"
@@ -219,22 +223,27 @@ func (z *SearchResult) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		switch msgp.UnsafeString(field) {
 		case "Matches":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Matches")
-				return
-			}
-			if cap(z.Matches) >= int(zb0002) {
-				z.Matches = (z.Matches)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Matches = nil
 			} else {
-				z.Matches = make([]Match, zb0002)
-			}
-			for za0001 := range z.Matches {
-				bts, err = z.Matches[za0001].UnmarshalMsg(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Matches", za0001)
+					err = msgp.WrapError(err, "Matches")
 					return
+				}
+				if z.Matches != nil && cap(z.Matches) >= int(zb0002) {
+					z.Matches = (z.Matches)[:zb0002]
+				} else {
+					z.Matches = make([]Match, zb0002)
+				}
+				for za0001 := range z.Matches {
+					bts, err = z.Matches[za0001].UnmarshalMsg(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Matches", za0001)
+						return
+					}
 				}
 			}
 		case "Next":

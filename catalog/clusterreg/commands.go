@@ -17,7 +17,7 @@ type Register struct {
 	Datacenter string
 	// Instance is the instance to store. With ChecksOnly, only its ID and service name are used.
 	Instance catalog.Instance
-	Checks   []Check
+	Checks   []Check `msg:"Checks,allownil"`
 	// ChecksOnly adds Checks to an instance that must exist.
 	ChecksOnly bool
 	// ReplaceChecks removes the instance's other checks. It does not end maintenance mode.

@@ -91,22 +91,26 @@ func (z *Register) MarshalMsg(b []byte) (o []byte, err error) {
 	}
 	// string "Checks"
 	o = append(o, 0xa6, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Checks)))
-	for za0001 := range z.Checks {
-		// map header, size 2
-		// string "Row"
-		o = append(o, 0x82, 0xa3, 0x52, 0x6f, 0x77)
-		o, err = z.Checks[za0001].Row.MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Checks", za0001, "Row")
-			return
-		}
-		// string "Definition"
-		o = append(o, 0xaa, 0x44, 0x65, 0x66, 0x69, 0x6e, 0x69, 0x74, 0x69, 0x6f, 0x6e)
-		o, err = z.Checks[za0001].Definition.MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Checks", za0001, "Definition")
-			return
+	if z.Checks == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Checks)))
+		for za0001 := range z.Checks {
+			// map header, size 2
+			// string "Row"
+			o = append(o, 0x82, 0xa3, 0x52, 0x6f, 0x77)
+			o, err = z.Checks[za0001].Row.MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Checks", za0001, "Row")
+				return
+			}
+			// string "Definition"
+			o = append(o, 0xaa, 0x44, 0x65, 0x66, 0x69, 0x6e, 0x69, 0x74, 0x69, 0x6f, 0x6e)
+			o, err = z.Checks[za0001].Definition.MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Checks", za0001, "Definition")
+				return
+			}
 		}
 	}
 	// string "ChecksOnly"
@@ -152,49 +156,54 @@ func (z *Register) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Checks":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Checks")
-				return
-			}
-			if cap(z.Checks) >= int(zb0002) {
-				z.Checks = (z.Checks)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Checks = nil
 			} else {
-				z.Checks = make([]Check, zb0002)
-			}
-			for za0001 := range z.Checks {
-				var zb0003 uint32
-				zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Checks", za0001)
+					err = msgp.WrapError(err, "Checks")
 					return
 				}
-				for zb0003 > 0 {
-					zb0003--
-					field, bts, err = msgp.ReadMapKeyZC(bts)
+				if z.Checks != nil && cap(z.Checks) >= int(zb0002) {
+					z.Checks = (z.Checks)[:zb0002]
+				} else {
+					z.Checks = make([]Check, zb0002)
+				}
+				for za0001 := range z.Checks {
+					var zb0003 uint32
+					zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
 					if err != nil {
 						err = msgp.WrapError(err, "Checks", za0001)
 						return
 					}
-					switch msgp.UnsafeString(field) {
-					case "Row":
-						bts, err = z.Checks[za0001].Row.UnmarshalMsg(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Checks", za0001, "Row")
-							return
-						}
-					case "Definition":
-						bts, err = z.Checks[za0001].Definition.UnmarshalMsg(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Checks", za0001, "Definition")
-							return
-						}
-					default:
-						bts, err = msgp.Skip(bts)
+					for zb0003 > 0 {
+						zb0003--
+						field, bts, err = msgp.ReadMapKeyZC(bts)
 						if err != nil {
 							err = msgp.WrapError(err, "Checks", za0001)
 							return
+						}
+						switch msgp.UnsafeString(field) {
+						case "Row":
+							bts, err = z.Checks[za0001].Row.UnmarshalMsg(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Checks", za0001, "Row")
+								return
+							}
+						case "Definition":
+							bts, err = z.Checks[za0001].Definition.UnmarshalMsg(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Checks", za0001, "Definition")
+								return
+							}
+						default:
+							bts, err = msgp.Skip(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Checks", za0001)
+								return
+							}
 						}
 					}
 				}

@@ -29,9 +29,9 @@ type Selection struct {
 // A Listing holds the selected instances that the token may read, and their checks. It includes the checks of Node itself if any
 // instance is listed, because they affect the health of each.
 type Listing struct {
-	Instances []*catalog.Instance
-	Checks    []*catalog.Check
-	Filtered  bool // ACLs hid an instance
+	Instances []*catalog.Instance `msg:"Instances,allownil"`
+	Checks    []*catalog.Check    `msg:"Checks,allownil"`
+	Filtered  bool                // ACLs hid an instance
 }
 
 // ByID holds the arguments of InstanceQuery.

@@ -142,29 +142,37 @@ func (z *Listing) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 3
 	// string "Instances"
 	o = append(o, 0x83, 0xa9, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Instances)))
-	for za0001 := range z.Instances {
-		if z.Instances[za0001] == nil {
-			o = msgp.AppendNil(o)
-		} else {
-			o, err = z.Instances[za0001].MarshalMsg(o)
-			if err != nil {
-				err = msgp.WrapError(err, "Instances", za0001)
-				return
+	if z.Instances == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Instances)))
+		for za0001 := range z.Instances {
+			if z.Instances[za0001] == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Instances[za0001].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Instances", za0001)
+					return
+				}
 			}
 		}
 	}
 	// string "Checks"
 	o = append(o, 0xa6, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Checks)))
-	for za0002 := range z.Checks {
-		if z.Checks[za0002] == nil {
-			o = msgp.AppendNil(o)
-		} else {
-			o, err = z.Checks[za0002].MarshalMsg(o)
-			if err != nil {
-				err = msgp.WrapError(err, "Checks", za0002)
-				return
+	if z.Checks == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Checks)))
+		for za0002 := range z.Checks {
+			if z.Checks[za0002] == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Checks[za0002].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Checks", za0002)
+					return
+				}
 			}
 		}
 	}
@@ -193,62 +201,72 @@ func (z *Listing) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		switch msgp.UnsafeString(field) {
 		case "Instances":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Instances")
-				return
-			}
-			if cap(z.Instances) >= int(zb0002) {
-				z.Instances = (z.Instances)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Instances = nil
 			} else {
-				z.Instances = make([]*catalog.Instance, zb0002)
-			}
-			for za0001 := range z.Instances {
-				if msgp.IsNil(bts) {
-					bts, err = msgp.ReadNilBytes(bts)
-					if err != nil {
-						return
-					}
-					z.Instances[za0001] = nil
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Instances")
+					return
+				}
+				if z.Instances != nil && cap(z.Instances) >= int(zb0002) {
+					z.Instances = (z.Instances)[:zb0002]
 				} else {
-					if z.Instances[za0001] == nil {
-						z.Instances[za0001] = new(catalog.Instance)
-					}
-					bts, err = z.Instances[za0001].UnmarshalMsg(bts)
-					if err != nil {
-						err = msgp.WrapError(err, "Instances", za0001)
-						return
+					z.Instances = make([]*catalog.Instance, zb0002)
+				}
+				for za0001 := range z.Instances {
+					if msgp.IsNil(bts) {
+						bts, err = msgp.ReadNilBytes(bts)
+						if err != nil {
+							return
+						}
+						z.Instances[za0001] = nil
+					} else {
+						if z.Instances[za0001] == nil {
+							z.Instances[za0001] = new(catalog.Instance)
+						}
+						bts, err = z.Instances[za0001].UnmarshalMsg(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Instances", za0001)
+							return
+						}
 					}
 				}
 			}
 		case "Checks":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Checks")
-				return
-			}
-			if cap(z.Checks) >= int(zb0003) {
-				z.Checks = (z.Checks)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Checks = nil
 			} else {
-				z.Checks = make([]*catalog.Check, zb0003)
-			}
-			for za0002 := range z.Checks {
-				if msgp.IsNil(bts) {
-					bts, err = msgp.ReadNilBytes(bts)
-					if err != nil {
-						return
-					}
-					z.Checks[za0002] = nil
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Checks")
+					return
+				}
+				if z.Checks != nil && cap(z.Checks) >= int(zb0003) {
+					z.Checks = (z.Checks)[:zb0003]
 				} else {
-					if z.Checks[za0002] == nil {
-						z.Checks[za0002] = new(catalog.Check)
-					}
-					bts, err = z.Checks[za0002].UnmarshalMsg(bts)
-					if err != nil {
-						err = msgp.WrapError(err, "Checks", za0002)
-						return
+					z.Checks = make([]*catalog.Check, zb0003)
+				}
+				for za0002 := range z.Checks {
+					if msgp.IsNil(bts) {
+						bts, err = msgp.ReadNilBytes(bts)
+						if err != nil {
+							return
+						}
+						z.Checks[za0002] = nil
+					} else {
+						if z.Checks[za0002] == nil {
+							z.Checks[za0002] = new(catalog.Check)
+						}
+						bts, err = z.Checks[za0002].UnmarshalMsg(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Checks", za0002)
+							return
+						}
 					}
 				}
 			}

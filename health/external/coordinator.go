@@ -43,20 +43,22 @@ type Lease struct {
 }
 
 // An Assignment lists the IDs of the servers that share the checks, in order. It is empty until a new leader has settled.
-type Assignment struct{ Servers []string }
+type Assignment struct {
+	Servers []string `msg:"Servers,allownil"`
+}
 
 // A Report holds results of one server's checks.
 type Report struct {
 	ServerID string
-	Results  []catalog.CheckResult
+	Results  []catalog.CheckResult `msg:"Results,allownil"`
 }
 
 // Status is the response of /v1/operator/server-checks.
 type Status struct {
-	Servers    []Lease
-	Checks     int  // network checks that the servers are to run
-	Heartbeats int  // TTL checks of cluster registrations
-	ConsulESM  bool // consul-esm is registered
+	Servers    []Lease `msg:"Servers,allownil"`
+	Checks     int     // network checks that the servers are to run
+	Heartbeats int     // TTL checks of cluster registrations
+	ConsulESM  bool    // consul-esm is registered
 }
 
 // A Coordinator tracks which servers run checks, and writes their results. It works on the leader.

@@ -14,9 +14,13 @@ func (z *Assignment) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 1
 	// string "Servers"
 	o = append(o, 0x81, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
-	for za0001 := range z.Servers {
-		o = msgp.AppendString(o, z.Servers[za0001])
+	if z.Servers == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
+		for za0001 := range z.Servers {
+			o = msgp.AppendString(o, z.Servers[za0001])
+		}
 	}
 	return
 }
@@ -40,22 +44,27 @@ func (z *Assignment) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		switch msgp.UnsafeString(field) {
 		case "Servers":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Servers")
-				return
-			}
-			if cap(z.Servers) >= int(zb0002) {
-				z.Servers = (z.Servers)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Servers = nil
 			} else {
-				z.Servers = make([]string, zb0002)
-			}
-			for za0001 := range z.Servers {
-				z.Servers[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Servers", za0001)
+					err = msgp.WrapError(err, "Servers")
 					return
+				}
+				if z.Servers != nil && cap(z.Servers) >= int(zb0002) {
+					z.Servers = (z.Servers)[:zb0002]
+				} else {
+					z.Servers = make([]string, zb0002)
+				}
+				for za0001 := range z.Servers {
+					z.Servers[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Servers", za0001)
+						return
+					}
 				}
 			}
 		default:
@@ -158,12 +167,16 @@ func (z *Report) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.ServerID)
 	// string "Results"
 	o = append(o, 0xa7, 0x52, 0x65, 0x73, 0x75, 0x6c, 0x74, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Results)))
-	for za0001 := range z.Results {
-		o, err = z.Results[za0001].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Results", za0001)
-			return
+	if z.Results == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Results)))
+		for za0001 := range z.Results {
+			o, err = z.Results[za0001].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Results", za0001)
+				return
+			}
 		}
 	}
 	return
@@ -194,22 +207,27 @@ func (z *Report) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Results":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Results")
-				return
-			}
-			if cap(z.Results) >= int(zb0002) {
-				z.Results = (z.Results)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Results = nil
 			} else {
-				z.Results = make([]catalog.CheckResult, zb0002)
-			}
-			for za0001 := range z.Results {
-				bts, err = z.Results[za0001].UnmarshalMsg(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Results", za0001)
+					err = msgp.WrapError(err, "Results")
 					return
+				}
+				if z.Results != nil && cap(z.Results) >= int(zb0002) {
+					z.Results = (z.Results)[:zb0002]
+				} else {
+					z.Results = make([]catalog.CheckResult, zb0002)
+				}
+				for za0001 := range z.Results {
+					bts, err = z.Results[za0001].UnmarshalMsg(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Results", za0001)
+						return
+					}
 				}
 			}
 		default:
@@ -239,18 +257,22 @@ func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 4
 	// string "Servers"
 	o = append(o, 0x84, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
-	for za0001 := range z.Servers {
-		// map header, size 3
-		// string "ServerID"
-		o = append(o, 0x83, 0xa8, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x49, 0x44)
-		o = msgp.AppendString(o, z.Servers[za0001].ServerID)
-		// string "Name"
-		o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
-		o = msgp.AppendString(o, z.Servers[za0001].Name)
-		// string "Checks"
-		o = append(o, 0xa6, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
-		o = msgp.AppendInt(o, z.Servers[za0001].Checks)
+	if z.Servers == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
+		for za0001 := range z.Servers {
+			// map header, size 3
+			// string "ServerID"
+			o = append(o, 0x83, 0xa8, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x49, 0x44)
+			o = msgp.AppendString(o, z.Servers[za0001].ServerID)
+			// string "Name"
+			o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
+			o = msgp.AppendString(o, z.Servers[za0001].Name)
+			// string "Checks"
+			o = append(o, 0xa6, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
+			o = msgp.AppendInt(o, z.Servers[za0001].Checks)
+		}
 	}
 	// string "Checks"
 	o = append(o, 0xa6, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
@@ -283,55 +305,60 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		switch msgp.UnsafeString(field) {
 		case "Servers":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Servers")
-				return
-			}
-			if cap(z.Servers) >= int(zb0002) {
-				z.Servers = (z.Servers)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Servers = nil
 			} else {
-				z.Servers = make([]Lease, zb0002)
-			}
-			for za0001 := range z.Servers {
-				var zb0003 uint32
-				zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Servers", za0001)
+					err = msgp.WrapError(err, "Servers")
 					return
 				}
-				for zb0003 > 0 {
-					zb0003--
-					field, bts, err = msgp.ReadMapKeyZC(bts)
+				if z.Servers != nil && cap(z.Servers) >= int(zb0002) {
+					z.Servers = (z.Servers)[:zb0002]
+				} else {
+					z.Servers = make([]Lease, zb0002)
+				}
+				for za0001 := range z.Servers {
+					var zb0003 uint32
+					zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
 					if err != nil {
 						err = msgp.WrapError(err, "Servers", za0001)
 						return
 					}
-					switch msgp.UnsafeString(field) {
-					case "ServerID":
-						z.Servers[za0001].ServerID, bts, err = msgp.ReadStringBytes(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Servers", za0001, "ServerID")
-							return
-						}
-					case "Name":
-						z.Servers[za0001].Name, bts, err = msgp.ReadStringBytes(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Servers", za0001, "Name")
-							return
-						}
-					case "Checks":
-						z.Servers[za0001].Checks, bts, err = msgp.ReadIntBytes(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Servers", za0001, "Checks")
-							return
-						}
-					default:
-						bts, err = msgp.Skip(bts)
+					for zb0003 > 0 {
+						zb0003--
+						field, bts, err = msgp.ReadMapKeyZC(bts)
 						if err != nil {
 							err = msgp.WrapError(err, "Servers", za0001)
 							return
+						}
+						switch msgp.UnsafeString(field) {
+						case "ServerID":
+							z.Servers[za0001].ServerID, bts, err = msgp.ReadStringBytes(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Servers", za0001, "ServerID")
+								return
+							}
+						case "Name":
+							z.Servers[za0001].Name, bts, err = msgp.ReadStringBytes(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Servers", za0001, "Name")
+								return
+							}
+						case "Checks":
+							z.Servers[za0001].Checks, bts, err = msgp.ReadIntBytes(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Servers", za0001, "Checks")
+								return
+							}
+						default:
+							bts, err = msgp.Skip(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Servers", za0001)
+								return
+							}
 						}
 					}
 				}

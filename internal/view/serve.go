@@ -14,7 +14,7 @@ import (
 
 // Answer serves a fetch from another agent, in the request's consistency mode, from the result that local reads share.
 func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Request) (*Response, error) {
-	if v.isRemoteDatacenter(h) {
+	if v.isRemoteDatacenter(h.Datacenter) {
 		return v.relayOnce(ctx, h, q)
 	}
 	e, az, meta, err := v.entryForRequest(ctx, h, q, true)
@@ -34,7 +34,7 @@ func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Request) (*Response
 
 // entryForRequest runs prepareRead for another agent's request and returns its entry.
 func (v *Views) entryForRequest(ctx context.Context, h rpc.Header, q *Request, oneOff bool) (*localEntry, acl.Authorizer, state.ReadMeta, error) {
-	az, meta, err := v.prepareRead(ctx, h, q.ReadOptions)
+	az, meta, err := v.prepareRead(ctx, &h, q.ReadOptions)
 	if err != nil {
 		return nil, az, meta, err
 	}
@@ -53,7 +53,7 @@ const leaderCheckInterval = 5 * time.Second
 // Stream sends another agent the result of a query, and again whenever a blocking query for it would return. Changes while send
 // blocks are coalesced. It returns when ctx ends, send or the query fails, or this server has lost its leader.
 func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Request, send func(*Response) error) error {
-	if v.isRemoteDatacenter(h) {
+	if v.isRemoteDatacenter(h.Datacenter) {
 		return v.relay(ctx, h, q, send)
 	}
 	leaderCheck := time.NewTicker(leaderCheckInterval - rand.N(leaderCheckInterval/5))
@@ -142,7 +142,7 @@ func (v *Views) checkLeaderContact(ctx context.Context) (state.ReadMeta, error) 
 }
 
 // prepareRead resolves the token and waits until local state satisfies the consistency mode.
-func (v *Views) prepareRead(ctx context.Context, h rpc.Header, opts state.ReadOptions) (acl.Authorizer, state.ReadMeta, error) {
+func (v *Views) prepareRead(ctx context.Context, h *rpc.Header, opts state.ReadOptions) (acl.Authorizer, state.ReadMeta, error) {
 	if h.Datacenter != "" && h.Datacenter != v.Datacenter {
 		return nil, state.ReadMeta{}, rpc.ErrNoDatacenter
 	}

@@ -22,7 +22,7 @@ func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A
 		return err
 	}
 	typed := func(r *Result) { deliver(Answer[R]{Result: r}) }
-	if v.Log == nil || v.isRemoteDatacenter(opts.Header) {
+	if v.Log == nil || v.isRemoteDatacenter(opts.Datacenter) {
 		m, err := v.remoteEntryFor(def, opts.Header, args)
 		if err != nil {
 			return err
@@ -32,7 +32,7 @@ func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A
 	leaderCheck := time.NewTicker(leaderCheckInterval)
 	defer leaderCheck.Stop()
 	for {
-		az, _, err := v.prepareRead(ctx, opts.Header, opts.ReadOptions)
+		az, _, err := v.prepareRead(ctx, &opts.Header, opts.ReadOptions)
 		if err != nil {
 			return err
 		}

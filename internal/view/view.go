@@ -153,7 +153,7 @@ func (a Answer[R]) Value() R { return a.fullValue().(R) }
 
 // Read runs a query. A blocking query that times out returns the current result, not an error.
 func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R], opts *Options, args A) (Answer[R], error) {
-	if v.Log == nil || v.isRemoteDatacenter(opts.Header) {
+	if v.Log == nil || v.isRemoteDatacenter(opts.Datacenter) {
 		r, meta, err := v.readRemote(ctx, q.Name, opts, args)
 		return Answer[R]{r, meta}, err
 	}
@@ -162,7 +162,7 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 		return Answer[R]{}, err
 	}
 	for deadline := time.Duration(0); ; { // by v.clock; set by the first wait
-		az, meta, err := v.prepareRead(ctx, opts.Header, opts.ReadOptions)
+		az, meta, err := v.prepareRead(ctx, &opts.Header, opts.ReadOptions)
 		if err != nil {
 			return Answer[R]{}, err
 		}
@@ -193,8 +193,8 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 }
 
 // isRemoteDatacenter reports whether a request is for another datacenter and the Source can serve it.
-func (v *Views) isRemoteDatacenter(h rpc.Header) bool {
-	return v.Source != nil && h.Datacenter != "" && h.Datacenter != v.Datacenter
+func (v *Views) isRemoteDatacenter(datacenter string) bool {
+	return v.Source != nil && datacenter != "" && datacenter != v.Datacenter
 }
 
 // waitTimeout applies the default and maximum to wait, and adds jitter so that blocking queries do not all return at once.
