@@ -191,6 +191,8 @@ func validRequests(session, query string) map[string]struct{ path, body string }
 		"POST /v1/peering/establish":               {"", `{"PeerName": "far", "PeeringToken": "e30="}`},
 		"GET /v1/internal/ui/exported-services":    {"?peer=far", ""},
 		"GET /v1/watch":                            {"?key=secret/key&nodes", ""},
+		"GET /v1/kv-history/plan/":                 {"secret/?to=1", ""},
+		"PUT /v1/kv-history/apply":                 {"", `{"Changes": [{"Key": "secret/key", "Action": "delete"}]}`},
 		"PUT /v1/kv-history/rollback/":             {"secret/key?revision=1&cas=0", ""},
 		"PUT /v1/kv/":                              {"secret/key", "changed"},
 		"DELETE /v1/kv/":                           {"secret/key", ""},
@@ -548,6 +550,8 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(history.PurgeMethod, history.Purge{Key: "secret/key"}))
 	add(method(history.RollbackMethod, history.Rollback{Key: "secret/key", Revision: 1}))
 	add(query(timeline.ListQuery, timeline.Request{}))
+	add(method(history.PlanMethod, history.PlanRequest{Prefix: "secret/", Index: 1, Limit: 9}))
+	add(method(history.RestoreMethod, history.Restore{Changes: []history.Change{{Key: "secret/key", Action: history.ActionDelete}}}))
 	add(query(history.GetQuery, history.Get{Key: "secret/key"}))
 	add(query(history.DeletedQuery, kv.List{}))
 	add(query(history.SettingsQuery, struct{}{}))

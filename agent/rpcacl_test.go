@@ -358,6 +358,8 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, history.DisableMethod, history.Disable{Prefix: "old/"}, requirement{rules: onOld + `operator = "write"`, insufficient: `operator = "write"`})
 	addMethod(d, history.PurgeMethod, history.Purge{Key: "old/", Recurse: true}, requirement{rules: onOld, insufficient: onOld + `key "old/a" { policy = "read" }`})
 	addMethod(d, history.RollbackMethod, history.Rollback{Key: "secret/key", Revision: 1}, requirement{rules: onKey("write"), insufficient: onKey("read"), fails: "no revision"})
+	addMethod(d, history.PlanMethod, history.PlanRequest{Prefix: "secret/", Index: 1, Limit: 9}, shown(onKey("read"), `operator = "write"`, "secret/key"))
+	addMethod(d, history.RestoreMethod, history.Restore{Changes: []history.Change{{Key: "secret/key", Action: history.ActionDelete}}}, requirement{rules: onKey("write"), insufficient: onKey("read")})
 	addQuery(d, history.GetQuery, history.Get{Key: "secret/key"}, requirement{rules: onKey("read"), insufficient: `operator = "write"`})
 	addQuery(d, history.DeletedQuery, kv.List{Prefix: "secret/"}, shown(`key "secret/deleted" { policy = "read" }`, onKey("write"), "secret/deleted"))
 	addQuery(d, history.SettingsQuery, struct{}{}, shown(`operator = "read"`, onOld, "secret/"))

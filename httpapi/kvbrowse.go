@@ -49,7 +49,7 @@ func (h kvHandler) details(w http.ResponseWriter, r *http.Request) (any, error) 
 	return writeResult(h.Server, w, r, result)
 }
 
-// explainOldKVServer replaces the "unknown method" error of a server that can neither search nor describe keys.
+// explainOldKVServer replaces the "unknown method" error of a server that lacks the KV RPCs of release 0.3.0.
 func explainOldKVServer(err error) error {
 	if rpc.CodeOf(err) == rpc.NotImplemented {
 		return rpc.Errorf(rpc.NotImplemented, "this request needs servers of release 0.3.0 or later: finish the upgrade first")

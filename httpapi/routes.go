@@ -94,6 +94,8 @@ func routeTable(s *Server) []route {
 		on("/v1/kv-list/", get, kv.details),
 		on("/v1/kv-search/", get, kv.search),
 		on("/v1/kv-history/deleted/", get, kvHistory.deleted),
+		on("/v1/kv-history/plan/", get, kvHistory.plan),
+		on("/v1/kv-history/apply", put, kvHistory.apply),
 		on("/v1/kv-history/revisions/", del, kvHistory.purge),
 		on("/v1/kv-history/rollback/", put, kvHistory.rollback),
 		on("/v1/kv-history/settings", get, kvHistory.settings),

@@ -1,6 +1,9 @@
 package kv
 
-import "lictor/internal/state"
+import (
+	"lictor/internal/state"
+	"lictor/kv/revision"
+)
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 
@@ -92,15 +95,17 @@ func Remove(tx *state.Tx, key string) {
 	Tombstones.Insert(tx, &Tombstone{key, tx.Index()})
 }
 
-// RemoveTree deletes all keys that begin with prefix.
+// RemoveTree deletes all keys that begin with prefix. KV history holds their values, so that the deletion can be undone as a whole.
 func RemoveTree(tx *state.Tx, prefix string) {
 	var entries []*Entry
 	for e := range Entries.Prefix(tx, "id", prefix) {
 		entries = append(entries, e)
 	}
 	for _, e := range entries {
+		revision.Pin(tx, e.Key, e.InitialRevision())
 		Remove(tx, e.Key)
 	}
+	revision.LimitHeld(tx)
 }
 
 // ReapTombstones is the command that removes the tombstones up to a Raft index, once no blocking query needs them.

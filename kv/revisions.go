@@ -13,6 +13,15 @@ func (e *Entry) InitialRevision() *revision.Revision {
 	return &revision.Revision{Key: e.Key, Index: e.ModifyIndex, Op: revision.OpInitial, Value: e.Value, Flags: e.Flags}
 }
 
+// Overwrite sets the value, flags and TTL of a key for a rollback. Unlike Set, it leaves the lock and LockIndex alone.
+func Overwrite(tx *state.Tx, e *Entry) {
+	old := Entries.Get(tx, e.Key)
+	if old != nil {
+		e.Session, e.LockIndex = old.Session, old.LockIndex
+	}
+	store(tx, old, e)
+}
+
 // recordChange adds a revision if history is enabled for the key. old is nil for a new key, and e is nil for a deletion.
 func recordChange(tx *state.Tx, key string, old, e *Entry) {
 	setting := revision.SettingFor(tx, key)

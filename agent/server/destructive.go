@@ -15,6 +15,7 @@ import (
 	"lictor/internal/state"
 	"lictor/internal/txn"
 	"lictor/kv"
+	"lictor/kv/history"
 )
 
 const (
@@ -90,6 +91,15 @@ func (d *destructiveLog) deleteKeys(ctx context.Context, az acl.Authorizer, del 
 // recordTree logs a recursive delete. The index lets an operator roll it back.
 func (d *destructiveLog) recordTree(by caller, before *state.Tx, prefix string) {
 	d.record(by, "deleted keys recursively", count(kv.Entries.Prefix(before, "id", prefix)), "prefix", prefix, "previous_index", before.Applied())
+}
+
+// restoreKeys serves history.RestoreMethod.
+func (d *destructiveLog) restoreKeys(ctx context.Context, az acl.Authorizer, r *history.Restore) (history.Restored, error) {
+	result, err := d.services.kvHistory.Restore(ctx, az, r)
+	if result.Applied > 0 {
+		d.record(callerOf(ctx, az), "rolled back keys", result.Applied, "first_key", r.Changes[0].Key)
+	}
+	return result, err
 }
 
 // deregister serves catalog.DeregisterMethod.

@@ -6,6 +6,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/telemetry"
 	"lictor/kv/history"
 	"lictor/kv/revision"
 	"lictor/raftstore"
@@ -22,6 +23,17 @@ func (s *Server) attributed(ctx context.Context, az acl.Authorizer, h rpc.Header
 		origin.Author, origin.Note = revision.Shorten(acl.Describe(az).Description), revision.Shorten(h.Note)
 	}
 	return state.WithOrigin(ctx, origin)
+}
+
+// kvHistoryGauges emits the usage of each prefix with KV history.
+func (s *Server) kvHistoryGauges(emit telemetry.Emit) {
+	tx := s.Raft.DB().Read().Unwatched()
+	for _, setting := range revision.Settings(tx) {
+		usage, prefix := setting.WithUsage(tx).Usage, telemetry.Label{Name: "prefix", Value: "/" + setting.Prefix}
+		emit("kv_history.bytes", float64(usage.Bytes), prefix)
+		emit("kv_history.held_bytes", float64(usage.HeldBytes), prefix)
+		emit("kv_history.evicted", float64(usage.Evicted), prefix)
+	}
 }
 
 // enableDevHistory enables KV history for all keys when a -dev agent first becomes the leader.

@@ -121,6 +121,8 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, history.DisableMethod, s.kvHistory.Disable)
 	rpc.Handle(r, history.PurgeMethod, s.kvHistory.Purge)
 	rpc.Handle(r, history.RollbackMethod, s.kvHistory.Rollback)
+	rpc.Handle(r, history.PlanMethod, s.kvHistory.Plan)
+	rpc.Handle(r, history.RestoreMethod, s.destructive.restoreKeys)
 	rpc.Handle(r, replication.StatusMethod, s.kvReplication.Status)
 	rpc.Handle(r, peering.TokenMethod, s.peering.GenerateToken)
 	rpc.Handle(r, peering.EstablishMethod, s.peering.Establish)

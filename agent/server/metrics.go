@@ -29,6 +29,7 @@ func (s *Server) startMetrics() {
 	s.Metrics.Collect((&stateGauges{db: s.Raft.DB(), datacenter: s.Settings.Node.Datacenter}).collect)
 	s.Metrics.Collect(s.caExpiry)
 	s.Metrics.Collect(s.healthHistoryGauges)
+	s.Metrics.Collect(s.kvHistoryGauges)
 	s.Metrics.Collect(func(emit telemetry.Emit) {
 		if tx := s.Raft.DB().Read().Unwatched(); raftstore.RequiredFeatures.Get(tx, catalog.MaintenanceFeature) != nil {
 			emit("catalog.maintenance.pending", float64(catalog.PendingMaintenanceCount(tx)))

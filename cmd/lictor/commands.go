@@ -75,7 +75,7 @@ func commands() []cli.Command {
 			Example: "lictor kv history-config disable app/", New: kv.NewHistoryDisable},
 		{Name: "kv history-config enable", Args: "[flags] PREFIX", About: "Enable KV history for a prefix, or change the given limits. Use / for all keys.",
 			Example: "lictor kv history-config enable -max-revisions=50 app/", New: kv.NewHistoryEnable},
-		{Name: "kv history-config list", Args: "[flags]", About: "List the prefixes that have KV history and their limits.",
+		{Name: "kv history-config list", Args: "[flags]", About: "List the prefixes that have KV history, with their limits and usage.",
 			Example: "lictor kv history-config list", New: kv.NewHistoryList},
 		{Name: "kv import", Args: "[flags] DATA", About: "Import keys from the output of kv export. DATA is JSON, @FILE, or - for standard input.",
 			Example: "lictor kv import -prefix=copy @app.json", New: kv.NewImport, Files: true},
@@ -85,7 +85,8 @@ func commands() []cli.Command {
 			Example: "lictor kv purge app/password", New: kv.NewPurge},
 		{Name: "kv put", Args: "[flags] KEY [VALUE]", About: "Write a value to a key. VALUE is a literal value, @FILE, or - for standard input.",
 			Example: "lictor kv put app/color red\nlictor kv put -cas -modify-index=42 app/color blue", New: kv.NewPut, Files: true},
-		{Name: "kv rollback", Args: "[flags] KEY [REVISION]", About: "Restore an earlier value or a deleted key, with check-and-set. REVISION defaults to the previous value.",
+		{Name: "kv rollback", Args: "[flags] KEY [REVISION] | -recurse PREFIX", About: "Restore an earlier value or a deleted key, with check-and-set. REVISION defaults to the previous value. " +
+			"With -recurse, return a prefix to how it was at -to or in -from-snapshot; the exit code is 2 if some keys could not be rolled back.",
 			Example: "lictor kv rollback app/config\nlictor kv rollback app/config 42", New: kv.NewRollback},
 		{Name: "kv search", Args: "[flags] TEXT [PREFIX]", About: "Find the keys whose name or value contains a text, ignoring letter case. The exit code is 2 if none does.",
 			Example: "lictor kv search db.example.com app/", New: kv.NewSearch},

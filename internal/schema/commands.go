@@ -85,6 +85,8 @@ var commands = []raftstore.Command{
 	command[history.Purge](73, "kv-history"),
 	command[history.Rollback](74, "kv-history"),
 	command[history.Prune](75, "kv-history"),
+	command[history.StartUndo](99, "kv-history"),
+	command[history.Restore](100, "kv-history"),
 	command[raftstore.FinalizeUpgrade](76, "cluster"),
 	command[timeline.Configure](80, "health-history"),
 	command[timeline.Prune](81, "health-history"),

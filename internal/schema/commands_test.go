@@ -16,6 +16,7 @@ import (
 	"lictor/internal/session"
 	"lictor/internal/state"
 	"lictor/internal/txn"
+	"lictor/kv/history"
 	"lictor/raftstore"
 )
 
@@ -29,6 +30,10 @@ func clearAddedFields(cmd state.Command) bool {
 		c.Session.NullNodeChecks = false
 	case *txn.Apply:
 		c.Ops[0].Session.Session.NullNodeChecks = false
+	case *history.Enable:
+		c.Setting.Usage = nil
+	case *history.Rollback:
+		c.KeepLock = false
 	case *configentry.Put:
 		c.Version = 0
 	case *configentry.Delete:

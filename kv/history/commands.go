@@ -21,6 +21,17 @@ func (c *Enable) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
+// StartUndo makes all settings follow the retention rules of UndoFeature.
+type StartUndo struct {
+	Time int64 // Unix nanoseconds
+}
+
+// Apply returns true.
+func (c *StartUndo) Apply(tx *state.Tx) (any, error) {
+	revision.StartUndo(tx, c.Time)
+	return true, nil
+}
+
 // Disable removes the setting of a prefix and its revisions.
 type Disable struct{ Prefix string }
 
@@ -49,6 +60,7 @@ type Rollback struct {
 	Key      string
 	Revision uint64
 	CAS      uint64
+	KeepLock bool `msg:"KeepLock,omitempty"` // leave LockIndex alone; the leader sets it once UndoFeature is in use
 }
 
 // Apply returns whether the check-and-set succeeded.
@@ -60,13 +72,17 @@ func (c *Rollback) Apply(tx *state.Tx) (any, error) {
 	if r.Deleted() {
 		return false, rpc.Errorf(rpc.Invalid, "revision %d of key %q is a deletion: choose a revision that has a value", c.Revision, c.Key)
 	}
+	if c.KeepLock {
+		change := Change{Key: c.Key, Action: ActionRevert, Revision: c.Revision, ModifyIndex: c.CAS}
+		return change.apply(tx), nil
+	}
 	put := kv.Put{Key: c.Key, Flags: r.Flags, Value: r.Value, CAS: true, Index: c.CAS}
 	done, err := put.Apply(tx)
 	revision.SetOp(tx, c.Key, revision.OpRollback)
 	return done, err
 }
 
-// Prune removes up to Limit revisions that have exceeded their maximum age.
+// Prune removes up to Limit revisions that have exceeded their maximum age, or releases them at the end of their hold.
 type Prune struct {
 	Time  int64 // Unix nanoseconds
 	Limit int
@@ -78,6 +94,9 @@ func (c *Prune) Apply(tx *state.Tx) (any, error) {
 	for _, s := range revision.Settings(tx) {
 		for ; left > 0 && s.HasExpired(tx, c.Time); left-- {
 			s.EvictOldest(tx)
+		}
+		for ; left > 0 && s.HasEndedHold(tx, c.Time); left-- {
+			s.ReleaseOldest(tx)
 		}
 	}
 	return true, nil

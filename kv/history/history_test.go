@@ -154,7 +154,7 @@ func randomEntry(rng *rand.Rand, r *replica) []state.Command {
 		return []state.Command{put(key, "uncommitted"), &kv.Delete{Key: key}, write}[:2+rng.IntN(2)]
 	case 8, 9:
 		if h := read(r.DB().Read(), key); len(h.Revisions) > 0 {
-			return []state.Command{&Rollback{key, h.Revisions[len(h.Revisions)-1].Index, h.ModifyIndex}}
+			return []state.Command{&Rollback{Key: key, Revision: h.Revisions[len(h.Revisions)-1].Index, CAS: h.ModifyIndex}}
 		}
 	case 10, 11:
 		write.TTL = "1m"

@@ -93,8 +93,8 @@ func (*Service) Settings(tx *state.Tx, az acl.Authorizer, _ *struct{}) ([]*revis
 	visible := []*revision.Setting{}
 	for _, s := range revision.Settings(tx) {
 		if operator || az.Allow(acl.Key, s.Prefix, acl.Read) {
-			visible = append(visible, s)
+			visible = append(visible, s.WithUsage(tx))
 		}
 	}
-	return visible, revision.Changed(tx), nil
+	return visible, revision.UsageChanged(tx), nil
 }

@@ -20,7 +20,7 @@ import (
 // Feature is the server feature that the commands and tables of KV history need.
 const Feature = "kv-history"
 
-// UndoFeature is the automatic server feature of the fields that release 0.3.0 added to KV history.
+// UndoFeature is the automatic server feature of authors, notes, held revisions and the rollback of a prefix.
 const UndoFeature = "kv-undo"
 
 // The defaults of a setting.
@@ -89,26 +89,36 @@ func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Se
 	if err := s.RequireFeature(ctx, Feature); err != nil {
 		return false, err
 	}
-	if err := s.requireUndo(ctx); err != nil {
+	if _, err := s.apply(ctx, &Enable{setting, time.Now().UnixNano()}); err != nil {
 		return false, err
 	}
-	return s.apply(ctx, &Enable{setting, time.Now().UnixNano()})
+	return true, s.startUndo(ctx)
 }
 
-// requireUndo starts UndoFeature if it is available. Until then, history works as in release 0.2.0.
-func (s *Service) requireUndo(ctx context.Context) error {
-	if err := s.RequireFeature(ctx, UndoFeature); rpc.CodeOf(err) != rpc.Invalid {
-		return err
+// hasUndo requires UndoFeature and reports whether it is available. Until then, history works as in release 0.2.0.
+func (s *Service) hasUndo(ctx context.Context) (bool, error) {
+	err := s.RequireFeature(ctx, UndoFeature)
+	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
+		return false, nil
 	}
-	return nil
+	return err == nil, err
+}
+
+// startUndo applies StartUndo if a setting needs it and the feature is available.
+func (s *Service) startUndo(ctx context.Context) error {
+	if !revision.AwaitsUndo(s.Log.DB().Read().Unwatched()) {
+		return nil
+	}
+	available, err := s.hasUndo(ctx)
+	if available {
+		_, err = s.apply(ctx, &StartUndo{time.Now().UnixNano()})
+	}
+	return err
 }
 
 // Upgrade starts UndoFeature for history that was enabled before the feature was available. Only the leader calls it.
 func (s *Service) Upgrade(ctx context.Context) {
-	if !revision.Enabled(s.Log.DB()) {
-		return
-	}
-	if err := s.requireUndo(ctx); err != nil && ctx.Err() == nil {
+	if err := s.startUndo(ctx); err != nil && ctx.Err() == nil {
 		s.Logger.Warn("failed to upgrade KV history", "error", err)
 	}
 }
@@ -191,6 +201,10 @@ func (s *Service) Rollback(ctx context.Context, az acl.Authorizer, c *Rollback) 
 	if !revision.Enabled(s.Log.DB()) {
 		return false, ErrNoRevision(c.Key, c.Revision)
 	}
+	var err error
+	if c.KeepLock, err = s.hasUndo(ctx); err != nil {
+		return false, err
+	}
 	return s.apply(ctx, c)
 }
 
@@ -202,10 +216,12 @@ func (s *Service) apply(ctx context.Context, cmd state.Command) (bool, error) {
 	return done.(bool), nil
 }
 
-// Run removes revisions that exceed their maximum age until ctx is done. The leader runs it.
+// Run removes revisions that exceed their maximum age, and warns of evictions, until ctx is done. The leader runs it.
 func (s *Service) Run(ctx context.Context) {
+	evictions := newEvictionLog(s.Logger, s.Log.DB().Read().Unwatched())
 	for retry.Sleep(ctx, pruneInterval) == nil {
 		s.Upgrade(ctx)
+		evictions.check(s.Log.DB().Read().Unwatched())
 		if err := s.prune(ctx, time.Now().UnixNano()); err != nil && ctx.Err() == nil {
 			s.Logger.Warn("failed to remove expired KV revisions", "error", err)
 		}
@@ -215,7 +231,7 @@ func (s *Service) Run(ctx context.Context) {
 func (s *Service) prune(ctx context.Context, now int64) error {
 	for {
 		tx := s.Log.DB().Read().Unwatched()
-		if !slices.ContainsFunc(revision.Settings(tx), func(s *revision.Setting) bool { return s.HasExpired(tx, now) }) {
+		if !slices.ContainsFunc(revision.Settings(tx), func(s *revision.Setting) bool { return s.HasExpired(tx, now) || s.HasEndedHold(tx, now) }) {
 			return nil
 		}
 		if _, err := s.Log.Apply(ctx, &Prune{now, pruneBatch}); err != nil {

@@ -3,6 +3,7 @@ package revision
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"time"
 
 	"lictor/internal/state"
@@ -11,27 +12,55 @@ import (
 // Record stores a change of a key to which s applies. before is the previous value, or nil for a new key. after needs no index,
 // time or accessor. Of several changes in one transaction, the last one is retained.
 func (s *Setting) Record(tx *state.Tx, before *Revision, after Revision) {
-	origin := tx.Origin()
-	// A write that was in flight while history was being enabled has no origin.
-	now := cmp.Or(origin.Time, usages.Get(tx, exact(s.Prefix)).Enabled)
+	now := s.now(tx)
 	stored := recordsOf(tx, after.Key)
 	if len(stored) == 0 && before != nil {
-		put(tx, &record{*before, s.Prefix, now})
+		stored = append(stored, s.putInitial(tx, before))
 	}
 	if before == nil || after.Deleted() || before.Flags != after.Flags || !bytes.Equal(before.Value, after.Value) {
-		since := now
-		if len(stored) > 0 {
-			replaced := stored[len(stored)-1]
-			since = max(now, replaced.Since) // keeps a key's revisions in eviction order if the clock goes back
-			put(tx, &record{replaced.Revision, s.Prefix, since})
-		}
-		after.Index, after.AccessorID = tx.Index(), origin.Accessor
-		after.Author, after.Note = origin.Author, origin.Note
+		origin := tx.Origin()
+		after.Index, after.AccessorID, after.Author, after.Note = tx.Index(), origin.Accessor, origin.Author, origin.Note
 		after.Time = time.Unix(0, now).UTC().Format(time.RFC3339Nano)
-		put(tx, &record{after, s.Prefix, since})
+		s.append(tx, stored, &record{Revision: after, Prefix: s.Prefix, Since: now}, before == nil)
 	}
 	s.limitCount(tx, after.Key)
 	s.limitBytes(tx)
+}
+
+// now returns the time of the current command. A write that was in flight while history was being enabled has none.
+func (s *Setting) now(tx *state.Tx) int64 { return cmp.Or(tx.Origin().Time, s.usage(tx).Enabled) }
+
+func (s *Setting) usage(tx *state.Tx) *usage { return usages.Get(tx, exact(s.Prefix)) }
+
+func (s *Setting) putInitial(tx *state.Tx, initial *Revision) *record {
+	r := &record{Revision: *initial, Prefix: s.Prefix, Since: s.now(tx), Class: s.classOf(tx, initial)}
+	put(tx, r)
+	return r
+}
+
+// append stores next as the successor of a key's stored records. created says that the key does not exist now.
+func (s *Setting) append(tx *state.Tx, stored []*record, next *record, created bool) {
+	undo := s.usage(tx).Started != nil
+	next.Created, next.Class = undo && created, s.classOf(tx, &next.Revision)
+	// The newest record must outlive the held ones, because it stands for the key's current state.
+	if slices.ContainsFunc(stored, func(r *record) bool { return r.Pinned }) {
+		next.Class = held
+	}
+	if len(stored) > 0 {
+		last := *stored[len(stored)-1]
+		next.Since = max(next.Since, last.Since) // keeps a key's revisions in eviction order if the clock goes back
+		last.Since = next.Since
+		if undo && last.Revision.Index == next.Revision.Index { // next overwrites it
+			next.Created, next.Recreated = last.Created, last.Recreated || created && !last.Created
+		} else if undo {
+			last.Replaced = next.Revision.Index
+		}
+		if last.Class == held && !last.Pinned {
+			last.Class = s.classOf(tx, &last.Revision)
+		}
+		put(tx, &last)
+	}
+	put(tx, next)
 }
 
 // SetOp changes the Op of the revision that the current command recorded for a key, if any.
@@ -46,12 +75,19 @@ func SetOp(tx *state.Tx, key, op string) {
 // Enable stores a setting, takes over the revisions to which it now applies and enforces its count and size limits.
 func (s *Setting) Enable(tx *state.Tx, now int64) {
 	if SettingAt(tx, s.Prefix) == nil {
-		usages.Insert(tx, &usage{Prefix: s.Prefix, Enabled: now})
+		u := &usage{Prefix: s.Prefix, Enabled: now}
+		if parent := SettingFor(tx, s.Prefix); parent != nil {
+			inherited := parent.usage(tx)
+			u.Started, u.Horizon, u.Removed = inherited.Started, inherited.Horizon, inherited.Removed
+		}
+		usages.Insert(tx, u)
 	}
 	settings.Insert(tx, s)
 	for r := range records.Prefix(tx, "id", escape(s.Prefix)) {
 		if len(r.Prefix) < len(s.Prefix) {
-			put(tx, &record{r.Revision, s.Prefix, r.Since})
+			moved := *r
+			moved.Prefix = s.Prefix
+			put(tx, &moved)
 		}
 	}
 	for r := range Newest(tx, s.Prefix) {
@@ -67,6 +103,9 @@ func (s *Setting) Disable(tx *state.Tx) {
 	}
 	usages.Delete(tx, &usage{Prefix: s.Prefix})
 	settings.Delete(tx, s)
+	if parent := SettingFor(tx, s.Prefix); parent != nil && parent.usage(tx).Started != nil {
+		changeUsage(tx, parent.Prefix, func(u *usage) { u.Horizon = tx.Index() })
+	}
 }
 
 // Purge removes the revisions of a key, or of all keys under a prefix.
@@ -83,22 +122,60 @@ func Purge(tx *state.Tx, key string, recurse bool) {
 // HasExpired reports whether a revision is older than MaxAge at now, in Unix nanoseconds.
 func (s *Setting) HasExpired(tx *state.Tx, now int64) bool {
 	age, _ := time.ParseDuration(s.MaxAge) // validated before it was stored
-	r := s.oldest(tx)
+	r := s.oldest(tx, ordinary, large, held)
 	return r != nil && now-r.Since > int64(age)
 }
 
 // EvictOldest removes the oldest revision, which must exist.
 func (s *Setting) EvictOldest(tx *state.Tx) {
-	r := s.oldest(tx)
+	r := s.oldest(tx, ordinary, large, held)
 	remove(tx, r)
 	dropLeadingDeletions(tx, r.Revision.Key)
 }
 
-func (s *Setting) oldest(tx *state.Tx) *record { return records.First(tx, "age", exact(s.Prefix)) }
+// oldest returns the oldest record of the given classes, or nil.
+func (s *Setting) oldest(tx *state.Tx, classes ...class) (oldest *record) {
+	for _, c := range classes {
+		r := records.First(tx, "age", classKey(s.Prefix, c))
+		if r != nil && (oldest == nil || cmp.Or(cmp.Compare(r.Since, oldest.Since), cmp.Compare(r.Revision.Index, oldest.Revision.Index)) < 0) {
+			oldest = r
+		}
+	}
+	return oldest
+}
+
+// classOf returns the class of a record that is not held. A record is large if a few keys of its size could fill the history.
+func (s *Setting) classOf(tx *state.Tx, r *Revision) class {
+	const minLarge, keys = 1024, 32
+	if r.Size() > max(minLarge, s.MaxBytes/int64(s.MaxRevisions)/keys) && s.usage(tx).Started != nil {
+		return large
+	}
+	return ordinary
+}
 
 func (s *Setting) limitBytes(tx *state.Tx) {
-	for usages.Get(tx, exact(s.Prefix)).Bytes > s.MaxBytes {
-		s.EvictOldest(tx)
+	for u := s.usage(tx); u.Bytes-u.HeldBytes > s.MaxBytes; u = s.usage(tx) {
+		victim := s.oldest(tx, ordinary, large)
+		if u.LargeBytes > s.MaxBytes/2 {
+			victim = s.oldest(tx, large)
+		}
+		s.evict(tx, victim)
+	}
+}
+
+// evict removes a record for the byte limit, with the older ones of its key that are not held.
+func (s *Setting) evict(tx *state.Tx, victim *record) {
+	var count uint64
+	for _, r := range recordsOf(tx, victim.Revision.Key) {
+		if r == victim || r.Revision.Index < victim.Revision.Index && r.Class != held {
+			remove(tx, r)
+			count++
+		}
+	}
+	dropLeadingDeletions(tx, victim.Revision.Key)
+	if s.usage(tx).Started != nil {
+		now := s.now(tx)
+		changeUsage(tx, s.Prefix, func(u *usage) { u.Evicted, u.EvictedAt = u.Evicted+count, max(u.EvictedAt, now) })
 	}
 }
 
@@ -122,19 +199,42 @@ func dropLeadingDeletions(tx *state.Tx, key string) {
 
 func put(tx *state.Tx, r *record) {
 	if old := records.Get(tx, exact(r.Revision.Key)+sortable(r.Revision.Index)); old != nil {
-		addBytes(tx, old.Prefix, -old.Revision.Size())
+		changeUsage(tx, old.Prefix, func(u *usage) { u.add(old, -1) })
 	}
 	records.Insert(tx, r)
-	addBytes(tx, r.Prefix, r.Revision.Size())
+	changeUsage(tx, r.Prefix, func(u *usage) { u.add(r, 1) })
 }
 
 func remove(tx *state.Tx, r *record) {
 	records.Delete(tx, r)
-	addBytes(tx, r.Prefix, -r.Revision.Size())
+	changeUsage(tx, r.Prefix, func(u *usage) {
+		u.add(r, -1)
+		if u.Started == nil {
+			return
+		}
+		if r.Recreated || r.Revision.Deleted() && !r.Created {
+			u.Horizon = max(u.Horizon, r.Revision.Index)
+		}
+		if m := r.Revision.mark(); m != nil && (u.Removed == nil || m.Index > u.Removed.Index) {
+			u.Removed = m
+		}
+	})
 }
 
-func addBytes(tx *state.Tx, prefix string, n int64) {
+func changeUsage(tx *state.Tx, prefix string, change func(*usage)) {
 	u := *usages.Get(tx, exact(prefix))
-	u.Bytes += n
+	change(&u)
 	usages.Insert(tx, &u)
+}
+
+// add counts a record, or with a sign of -1 stops counting it.
+func (u *usage) add(r *record, sign int64) {
+	size := sign * r.Revision.Size()
+	u.Bytes += size
+	switch r.Class {
+	case large:
+		u.LargeBytes += size
+	case held:
+		u.HeldBytes += size
+	}
 }

@@ -49,7 +49,16 @@ type Setting struct {
 	Prefix       string
 	MaxRevisions int    // per key, including the current one
 	MaxAge       string // a duration, counted from when a revision was replaced
-	MaxBytes     int64  // for all keys to which the setting applies
+	MaxBytes     int64  // for all keys to which the setting applies, not counting held revisions
+	Usage        *Usage `json:",omitempty" msg:"Usage,omitempty"` // set in responses, never stored
+}
+
+// Usage says how much of a setting's limit is used.
+type Usage struct {
+	Bytes        int64  // counted against MaxBytes
+	HeldBytes    int64  // exempt from it
+	Evicted      uint64 // revisions that the byte limit has evicted
+	LastEviction string // RFC 3339, or ""
 }
 
 // A record is a stored revision.
@@ -57,13 +66,44 @@ type record struct {
 	Revision Revision
 	Prefix   string // of the setting that applies
 	Since    int64  // Unix nanoseconds at which it was replaced, or written if it is the newest
+
+	// The remaining fields are set only once the setting's undo has started.
+	Replaced  uint64 `msg:"Replaced,omitempty"`  // index of the next revision, which may be evicted first; 0 if unknown or none
+	Created   bool   `msg:"Created,omitempty"`   // the key did not exist before this revision's log entry
+	Recreated bool   `msg:"Recreated,omitempty"` // the log entry deleted the key and then wrote it
+	Class     class  `msg:"Class,omitempty"`
+	Pinned    bool   `msg:"Pinned,omitempty"` // the state before a recursive delete or a rollback; implies the class held
 }
+
+// A class decides when the byte limit evicts a record. Each class is in order of age.
+type class uint8
+
+const (
+	ordinary class = iota
+	large          // evicted first while such records take more than half of MaxBytes
+	held           // exempt from MaxBytes for HoldTime
+)
 
 // A usage is the bookkeeping of a setting. It has its own table so that writes do not wake all queries on the setting.
 type usage struct {
 	Prefix  string
 	Bytes   int64
 	Enabled int64 // Unix nanoseconds
+
+	// Started is set by StartUndo. Without it, the setting follows the rules of release 0.2.0 and the other fields stay zero.
+	Started    *mark  `msg:"Started,omitempty"`
+	Horizon    uint64 `msg:"Horizon,omitempty"` // every deletion after this index still has its revision
+	Removed    *mark  `msg:"Removed,omitempty"` // the newest revision that was removed
+	LargeBytes int64  `msg:"LargeBytes,omitempty"`
+	HeldBytes  int64  `msg:"HeldBytes,omitempty"`
+	Evicted    uint64 `msg:"Evicted,omitempty"`   // revisions that the byte limit evicted
+	EvictedAt  int64  `msg:"EvictedAt,omitempty"` // Unix nanoseconds
+}
+
+// A mark ties a log index to the leader's clock.
+type mark struct {
+	Index uint64
+	Time  int64 // Unix nanoseconds
 }
 
 var (
@@ -71,13 +111,15 @@ var (
 	usages   = state.NewTable("kv-history-usage", func(u *usage) string { return exact(u.Prefix) })
 	records  = state.NewTable("kv-history", func(r *record) string { return exact(r.Revision.Key) + sortable(r.Revision.Index) },
 		state.Index[record]{Name: "age", Keys: state.One(func(r *record) string {
-			return exact(r.Prefix) + sortable(uint64(r.Since)) + sortable(r.Revision.Index)
+			return classKey(r.Prefix, r.Class) + sortable(uint64(r.Since)) + sortable(r.Revision.Index)
 		})})
 )
 
 // escape and exact replace state.Key, because KV keys may contain NUL. Both preserve order.
 func escape(prefix string) string { return strings.ReplaceAll(prefix, "\x00", "\x00\x01") }
 func exact(key string) string     { return escape(key) + "\x00\x00" }
+
+func classKey(prefix string, c class) string { return exact(prefix) + string([]byte{byte(c)}) }
 
 func sortable(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
 

@@ -166,19 +166,45 @@ func (z *Revision) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Setting) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
-	// string "Prefix"
-	o = append(o, 0x84, 0xa6, 0x50, 0x72, 0x65, 0x66, 0x69, 0x78)
-	o = msgp.AppendString(o, z.Prefix)
-	// string "MaxRevisions"
-	o = append(o, 0xac, 0x4d, 0x61, 0x78, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e, 0x73)
-	o = msgp.AppendInt(o, z.MaxRevisions)
-	// string "MaxAge"
-	o = append(o, 0xa6, 0x4d, 0x61, 0x78, 0x41, 0x67, 0x65)
-	o = msgp.AppendString(o, z.MaxAge)
-	// string "MaxBytes"
-	o = append(o, 0xa8, 0x4d, 0x61, 0x78, 0x42, 0x79, 0x74, 0x65, 0x73)
-	o = msgp.AppendInt64(o, z.MaxBytes)
+	// check for omitted fields
+	zb0001Len := uint32(5)
+	var zb0001Mask uint8 /* 5 bits */
+	_ = zb0001Mask
+	if z.Usage == nil {
+		zb0001Len--
+		zb0001Mask |= 0x10
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Prefix"
+		o = append(o, 0xa6, 0x50, 0x72, 0x65, 0x66, 0x69, 0x78)
+		o = msgp.AppendString(o, z.Prefix)
+		// string "MaxRevisions"
+		o = append(o, 0xac, 0x4d, 0x61, 0x78, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e, 0x73)
+		o = msgp.AppendInt(o, z.MaxRevisions)
+		// string "MaxAge"
+		o = append(o, 0xa6, 0x4d, 0x61, 0x78, 0x41, 0x67, 0x65)
+		o = msgp.AppendString(o, z.MaxAge)
+		// string "MaxBytes"
+		o = append(o, 0xa8, 0x4d, 0x61, 0x78, 0x42, 0x79, 0x74, 0x65, 0x73)
+		o = msgp.AppendInt64(o, z.MaxBytes)
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "Usage"
+			o = append(o, 0xa5, 0x55, 0x73, 0x61, 0x67, 0x65)
+			if z.Usage == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Usage.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Usage")
+					return
+				}
+			}
+		}
+	}
 	return
 }
 
@@ -224,6 +250,23 @@ func (z *Setting) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "MaxBytes")
 				return
 			}
+		case "Usage":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Usage = nil
+			} else {
+				if z.Usage == nil {
+					z.Usage = new(Usage)
+				}
+				bts, err = z.Usage.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Usage")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -238,27 +281,254 @@ func (z *Setting) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Setting) Msgsize() (s int) {
-	s = 1 + 7 + msgp.StringPrefixSize + len(z.Prefix) + 13 + msgp.IntSize + 7 + msgp.StringPrefixSize + len(z.MaxAge) + 9 + msgp.Int64Size
+	s = 1 + 7 + msgp.StringPrefixSize + len(z.Prefix) + 13 + msgp.IntSize + 7 + msgp.StringPrefixSize + len(z.MaxAge) + 9 + msgp.Int64Size + 6
+	if z.Usage == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Usage.Msgsize()
+	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *Usage) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 4
+	// string "Bytes"
+	o = append(o, 0x84, 0xa5, 0x42, 0x79, 0x74, 0x65, 0x73)
+	o = msgp.AppendInt64(o, z.Bytes)
+	// string "HeldBytes"
+	o = append(o, 0xa9, 0x48, 0x65, 0x6c, 0x64, 0x42, 0x79, 0x74, 0x65, 0x73)
+	o = msgp.AppendInt64(o, z.HeldBytes)
+	// string "Evicted"
+	o = append(o, 0xa7, 0x45, 0x76, 0x69, 0x63, 0x74, 0x65, 0x64)
+	o = msgp.AppendUint64(o, z.Evicted)
+	// string "LastEviction"
+	o = append(o, 0xac, 0x4c, 0x61, 0x73, 0x74, 0x45, 0x76, 0x69, 0x63, 0x74, 0x69, 0x6f, 0x6e)
+	o = msgp.AppendString(o, z.LastEviction)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Usage) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Bytes":
+			z.Bytes, bts, err = msgp.ReadInt64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Bytes")
+				return
+			}
+		case "HeldBytes":
+			z.HeldBytes, bts, err = msgp.ReadInt64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "HeldBytes")
+				return
+			}
+		case "Evicted":
+			z.Evicted, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Evicted")
+				return
+			}
+		case "LastEviction":
+			z.LastEviction, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "LastEviction")
+				return
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Usage) Msgsize() (s int) {
+	s = 1 + 6 + msgp.Int64Size + 10 + msgp.Int64Size + 8 + msgp.Uint64Size + 13 + msgp.StringPrefixSize + len(z.LastEviction)
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z class) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	o = msgp.AppendUint8(o, uint8(z))
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *class) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	{
+		var zb0001 uint8
+		zb0001, bts, err = msgp.ReadUint8Bytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		(*z) = class(zb0001)
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z class) Msgsize() (s int) {
+	s = msgp.Uint8Size
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z mark) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 2
+	// string "Index"
+	o = append(o, 0x82, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
+	o = msgp.AppendUint64(o, z.Index)
+	// string "Time"
+	o = append(o, 0xa4, 0x54, 0x69, 0x6d, 0x65)
+	o = msgp.AppendInt64(o, z.Time)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *mark) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Index":
+			z.Index, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Index")
+				return
+			}
+		case "Time":
+			z.Time, bts, err = msgp.ReadInt64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Time")
+				return
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z mark) Msgsize() (s int) {
+	s = 1 + 6 + msgp.Uint64Size + 5 + msgp.Int64Size
 	return
 }
 
 // MarshalMsg implements msgp.Marshaler
 func (z *record) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
-	// string "Revision"
-	o = append(o, 0x83, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
-	o, err = z.Revision.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "Revision")
-		return
+	// check for omitted fields
+	zb0001Len := uint32(8)
+	var zb0001Mask uint8 /* 8 bits */
+	_ = zb0001Mask
+	if z.Replaced == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x8
 	}
-	// string "Prefix"
-	o = append(o, 0xa6, 0x50, 0x72, 0x65, 0x66, 0x69, 0x78)
-	o = msgp.AppendString(o, z.Prefix)
-	// string "Since"
-	o = append(o, 0xa5, 0x53, 0x69, 0x6e, 0x63, 0x65)
-	o = msgp.AppendInt64(o, z.Since)
+	if z.Created == false {
+		zb0001Len--
+		zb0001Mask |= 0x10
+	}
+	if z.Recreated == false {
+		zb0001Len--
+		zb0001Mask |= 0x20
+	}
+	if z.Class == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	if z.Pinned == false {
+		zb0001Len--
+		zb0001Mask |= 0x80
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Revision"
+		o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
+		o, err = z.Revision.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Revision")
+			return
+		}
+		// string "Prefix"
+		o = append(o, 0xa6, 0x50, 0x72, 0x65, 0x66, 0x69, 0x78)
+		o = msgp.AppendString(o, z.Prefix)
+		// string "Since"
+		o = append(o, 0xa5, 0x53, 0x69, 0x6e, 0x63, 0x65)
+		o = msgp.AppendInt64(o, z.Since)
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "Replaced"
+			o = append(o, 0xa8, 0x52, 0x65, 0x70, 0x6c, 0x61, 0x63, 0x65, 0x64)
+			o = msgp.AppendUint64(o, z.Replaced)
+		}
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "Created"
+			o = append(o, 0xa7, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.Created)
+		}
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
+			// string "Recreated"
+			o = append(o, 0xa9, 0x52, 0x65, 0x63, 0x72, 0x65, 0x61, 0x74, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.Recreated)
+		}
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "Class"
+			o = append(o, 0xa5, 0x43, 0x6c, 0x61, 0x73, 0x73)
+			o = msgp.AppendUint8(o, uint8(z.Class))
+		}
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "Pinned"
+			o = append(o, 0xa6, 0x50, 0x69, 0x6e, 0x6e, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.Pinned)
+		}
+	}
 	return
 }
 
@@ -298,6 +568,40 @@ func (z *record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Since")
 				return
 			}
+		case "Replaced":
+			z.Replaced, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Replaced")
+				return
+			}
+		case "Created":
+			z.Created, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Created")
+				return
+			}
+		case "Recreated":
+			z.Recreated, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Recreated")
+				return
+			}
+		case "Class":
+			{
+				var zb0002 uint8
+				zb0002, bts, err = msgp.ReadUint8Bytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Class")
+					return
+				}
+				z.Class = class(zb0002)
+			}
+		case "Pinned":
+			z.Pinned, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Pinned")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -312,23 +616,115 @@ func (z *record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *record) Msgsize() (s int) {
-	s = 1 + 9 + z.Revision.Msgsize() + 7 + msgp.StringPrefixSize + len(z.Prefix) + 6 + msgp.Int64Size
+	s = 1 + 9 + z.Revision.Msgsize() + 7 + msgp.StringPrefixSize + len(z.Prefix) + 6 + msgp.Int64Size + 9 + msgp.Uint64Size + 8 + msgp.BoolSize + 10 + msgp.BoolSize + 6 + msgp.Uint8Size + 7 + msgp.BoolSize
 	return
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z usage) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *usage) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
-	// string "Prefix"
-	o = append(o, 0x83, 0xa6, 0x50, 0x72, 0x65, 0x66, 0x69, 0x78)
-	o = msgp.AppendString(o, z.Prefix)
-	// string "Bytes"
-	o = append(o, 0xa5, 0x42, 0x79, 0x74, 0x65, 0x73)
-	o = msgp.AppendInt64(o, z.Bytes)
-	// string "Enabled"
-	o = append(o, 0xa7, 0x45, 0x6e, 0x61, 0x62, 0x6c, 0x65, 0x64)
-	o = msgp.AppendInt64(o, z.Enabled)
+	// check for omitted fields
+	zb0001Len := uint32(10)
+	var zb0001Mask uint16 /* 10 bits */
+	_ = zb0001Mask
+	if z.Started == nil {
+		zb0001Len--
+		zb0001Mask |= 0x8
+	}
+	if z.Horizon == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x10
+	}
+	if z.Removed == nil {
+		zb0001Len--
+		zb0001Mask |= 0x20
+	}
+	if z.LargeBytes == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	if z.HeldBytes == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x80
+	}
+	if z.Evicted == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x100
+	}
+	if z.EvictedAt == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x200
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Prefix"
+		o = append(o, 0xa6, 0x50, 0x72, 0x65, 0x66, 0x69, 0x78)
+		o = msgp.AppendString(o, z.Prefix)
+		// string "Bytes"
+		o = append(o, 0xa5, 0x42, 0x79, 0x74, 0x65, 0x73)
+		o = msgp.AppendInt64(o, z.Bytes)
+		// string "Enabled"
+		o = append(o, 0xa7, 0x45, 0x6e, 0x61, 0x62, 0x6c, 0x65, 0x64)
+		o = msgp.AppendInt64(o, z.Enabled)
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "Started"
+			o = append(o, 0xa7, 0x53, 0x74, 0x61, 0x72, 0x74, 0x65, 0x64)
+			if z.Started == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				// map header, size 2
+				// string "Index"
+				o = append(o, 0x82, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
+				o = msgp.AppendUint64(o, z.Started.Index)
+				// string "Time"
+				o = append(o, 0xa4, 0x54, 0x69, 0x6d, 0x65)
+				o = msgp.AppendInt64(o, z.Started.Time)
+			}
+		}
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "Horizon"
+			o = append(o, 0xa7, 0x48, 0x6f, 0x72, 0x69, 0x7a, 0x6f, 0x6e)
+			o = msgp.AppendUint64(o, z.Horizon)
+		}
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
+			// string "Removed"
+			o = append(o, 0xa7, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65, 0x64)
+			if z.Removed == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				// map header, size 2
+				// string "Index"
+				o = append(o, 0x82, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
+				o = msgp.AppendUint64(o, z.Removed.Index)
+				// string "Time"
+				o = append(o, 0xa4, 0x54, 0x69, 0x6d, 0x65)
+				o = msgp.AppendInt64(o, z.Removed.Time)
+			}
+		}
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "LargeBytes"
+			o = append(o, 0xaa, 0x4c, 0x61, 0x72, 0x67, 0x65, 0x42, 0x79, 0x74, 0x65, 0x73)
+			o = msgp.AppendInt64(o, z.LargeBytes)
+		}
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "HeldBytes"
+			o = append(o, 0xa9, 0x48, 0x65, 0x6c, 0x64, 0x42, 0x79, 0x74, 0x65, 0x73)
+			o = msgp.AppendInt64(o, z.HeldBytes)
+		}
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "Evicted"
+			o = append(o, 0xa7, 0x45, 0x76, 0x69, 0x63, 0x74, 0x65, 0x64)
+			o = msgp.AppendUint64(o, z.Evicted)
+		}
+		if (zb0001Mask & 0x200) == 0 { // if not omitted
+			// string "EvictedAt"
+			o = append(o, 0xa9, 0x45, 0x76, 0x69, 0x63, 0x74, 0x65, 0x64, 0x41, 0x74)
+			o = msgp.AppendInt64(o, z.EvictedAt)
+		}
+	}
 	return
 }
 
@@ -368,6 +764,128 @@ func (z *usage) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Enabled")
 				return
 			}
+		case "Started":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Started = nil
+			} else {
+				if z.Started == nil {
+					z.Started = new(mark)
+				}
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Started")
+					return
+				}
+				for zb0002 > 0 {
+					zb0002--
+					field, bts, err = msgp.ReadMapKeyZC(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Started")
+						return
+					}
+					switch msgp.UnsafeString(field) {
+					case "Index":
+						z.Started.Index, bts, err = msgp.ReadUint64Bytes(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Started", "Index")
+							return
+						}
+					case "Time":
+						z.Started.Time, bts, err = msgp.ReadInt64Bytes(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Started", "Time")
+							return
+						}
+					default:
+						bts, err = msgp.Skip(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Started")
+							return
+						}
+					}
+				}
+			}
+		case "Horizon":
+			z.Horizon, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Horizon")
+				return
+			}
+		case "Removed":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Removed = nil
+			} else {
+				if z.Removed == nil {
+					z.Removed = new(mark)
+				}
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Removed")
+					return
+				}
+				for zb0003 > 0 {
+					zb0003--
+					field, bts, err = msgp.ReadMapKeyZC(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Removed")
+						return
+					}
+					switch msgp.UnsafeString(field) {
+					case "Index":
+						z.Removed.Index, bts, err = msgp.ReadUint64Bytes(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Removed", "Index")
+							return
+						}
+					case "Time":
+						z.Removed.Time, bts, err = msgp.ReadInt64Bytes(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Removed", "Time")
+							return
+						}
+					default:
+						bts, err = msgp.Skip(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Removed")
+							return
+						}
+					}
+				}
+			}
+		case "LargeBytes":
+			z.LargeBytes, bts, err = msgp.ReadInt64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "LargeBytes")
+				return
+			}
+		case "HeldBytes":
+			z.HeldBytes, bts, err = msgp.ReadInt64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "HeldBytes")
+				return
+			}
+		case "Evicted":
+			z.Evicted, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Evicted")
+				return
+			}
+		case "EvictedAt":
+			z.EvictedAt, bts, err = msgp.ReadInt64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "EvictedAt")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -381,7 +899,19 @@ func (z *usage) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z usage) Msgsize() (s int) {
-	s = 1 + 7 + msgp.StringPrefixSize + len(z.Prefix) + 6 + msgp.Int64Size + 8 + msgp.Int64Size
+func (z *usage) Msgsize() (s int) {
+	s = 1 + 7 + msgp.StringPrefixSize + len(z.Prefix) + 6 + msgp.Int64Size + 8 + msgp.Int64Size + 8
+	if z.Started == nil {
+		s += msgp.NilSize
+	} else {
+		s += 1 + 6 + msgp.Uint64Size + 5 + msgp.Int64Size
+	}
+	s += 8 + msgp.Uint64Size + 8
+	if z.Removed == nil {
+		s += msgp.NilSize
+	} else {
+		s += 1 + 6 + msgp.Uint64Size + 5 + msgp.Int64Size
+	}
+	s += 11 + msgp.Int64Size + 10 + msgp.Int64Size + 8 + msgp.Uint64Size + 10 + msgp.Int64Size
 	return
 }

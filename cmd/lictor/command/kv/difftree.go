@@ -45,29 +45,36 @@ func (t *tree) label(name string) string {
 	return cli.Printable(t.datacenter + ":" + t.prefix + name)
 }
 
-// load reads the entries. It warns if ACLs hide some, which would otherwise look like missing keys.
-func (t *tree) load(ctx context.Context, cl *client.Client, c *cli.Console) error {
+// readEntries returns the entries under a prefix, and whether ACLs hid any. An empty datacenter means the client's.
+func readEntries(ctx context.Context, cl *client.Client, prefix, datacenter string) (entries []kv.Entry, filtered bool, err error) {
 	q := url.Values{"recurse": {""}}
-	if t.datacenter != "" {
-		q.Set("dc", t.datacenter)
+	if datacenter != "" {
+		q.Set("dc", datacenter)
 	}
-	t.entries = map[string]kv.Entry{}
-	res, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/kv/" + t.prefix, Query: q})
+	res, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/kv/" + prefix, Query: q})
 	if client.NotFound(err) {
-		c.Warnf("Warning: %s has no keys that the token can read\n", t.label(""))
-		return nil
+		return nil, false, nil
 	}
 	if err != nil {
-		return err
+		return nil, false, err
 	}
 	defer res.Body.Close()
-	if res.Header.Get("X-Consul-Results-Filtered-By-ACLs") != "" {
-		c.Warnf("Warning: ACLs hide some keys under %s, so the comparison is incomplete\n", t.label(""))
-	}
-	var entries []kv.Entry
-	if err := json.NewDecoder(res.Body).Decode(&entries); err != nil {
+	err = json.NewDecoder(res.Body).Decode(&entries)
+	return entries, res.Header.Get("X-Consul-Results-Filtered-By-ACLs") != "", err
+}
+
+// load reads the entries. It warns if ACLs hide some, which would otherwise look like missing keys.
+func (t *tree) load(ctx context.Context, cl *client.Client, c *cli.Console) error {
+	entries, filtered, err := readEntries(ctx, cl, t.prefix, t.datacenter)
+	switch {
+	case err != nil:
 		return err
+	case filtered:
+		c.Warnf("Warning: ACLs hide some keys under %s, so the comparison is incomplete\n", t.label(""))
+	case len(entries) == 0:
+		c.Warnf("Warning: %s has no keys that the token can read\n", t.label(""))
 	}
+	t.entries = map[string]kv.Entry{}
 	for _, e := range entries {
 		t.entries[strings.TrimPrefix(e.Key, t.prefix)] = e
 	}

@@ -209,10 +209,20 @@ func NewRollback(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
 	var expected cli.Optional[uint64]
 	fs.Var(cli.Uint64Value(&expected), "modify-index", "Fail unless the key's ModifyIndex is this `index`; 0 for a deleted key. Defaults to the index that the command reads first.")
+	note := fs.String("note", "", noteUsage)
+	var tree treeRollback
+	tree.declare(fs)
 	return func(ctx context.Context, args []string) error {
 		cl, err := cn.Client()
-		if err != nil {
+		switch {
+		case err != nil:
 			return err
+		case tree.recurse && expected != cli.Optional[uint64]{}:
+			return cli.Failf("Error! -modify-index does not apply to -recurse, which uses check-and-set for every key")
+		case tree.recurse:
+			return tree.run(ctx, &restorer{console: c, client: cl, note: *note}, args)
+		case tree != treeRollback{}:
+			return cli.Failf("Error! -to, -from-snapshot, -yes and -dry-run need -recurse")
 		}
 		h, err := readRevisions(ctx, cl, args, 2)
 		if err != nil {
@@ -223,6 +233,9 @@ func NewRollback(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		q := url.Values{"revision": {fmt.Sprint(r.Index)}, "cas": {fmt.Sprint(expected.Or(h.ModifyIndex))}}
+		if *note != "" {
+			q.Set("note", *note)
+		}
 		var done bool
 		if err := cl.Call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/kv-history/rollback/" + h.Key, Query: q}, &done); err != nil {
 			return cli.Failf("Error rolling back %s: %w", h.Key, err)

@@ -89,9 +89,16 @@ func NewHistoryList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, settingsPath, nil, &settings); err != nil {
 			return historyError("reading KV history settings", err)
 		}
-		rows := [][]string{{"Prefix", "MaxRevisions", "MaxAge", "MaxBytes"}}
+		rows := [][]string{{"Prefix", "MaxRevisions", "MaxAge", "MaxBytes", "Bytes", "Held", "Evicted"}}
 		for _, s := range settings {
-			rows = append(rows, []string{"/" + s.Prefix, fmt.Sprint(s.MaxRevisions), s.MaxAge, fmt.Sprint(s.MaxBytes)})
+			usage := []string{"-", "-", "-"} // an older server reports none
+			if u := s.Usage; u != nil {
+				usage = []string{fmt.Sprint(u.Bytes), fmt.Sprint(u.HeldBytes), fmt.Sprint(u.Evicted)}
+				if u.Evicted > 0 {
+					c.Warnf("Warning: the byte limit of prefix %q last evicted revisions at %s; raise -max-bytes to keep more\n", "/"+s.Prefix, shortTime(u.LastEviction))
+				}
+			}
+			rows = append(rows, append([]string{"/" + s.Prefix, fmt.Sprint(s.MaxRevisions), s.MaxAge, fmt.Sprint(s.MaxBytes)}, usage...))
 		}
 		return report.Print(settings, func() { c.Columns(rows) })
 	}
