@@ -22,6 +22,7 @@ func TestKVSearchListAndDiff(t *testing.T) {
 		{"search HOST prod/", 0, "prod/db:1: host=one\nprod/sub/only:1: \ufffd[2Jhost\n"},
 		{"search -limit=1 host", 0, `continue with -after="prod-old/db"`},
 		{"search -after=prod/sub/only host", 0, "stage/db"},
+		{"search host -limit=1", 1, "Flags must come before"},
 		{"search absent", 2, "no key matches"},
 		{"list prod/", 0, "prod/sub/  -"},
 		{"list -format=json prod/", 0, `"Note": "first-draft"`},

@@ -38,6 +38,9 @@ func NewSearch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if len(args) < 1 || len(args) > 2 {
 			return cli.Failf("Error! Expected TEXT and an optional PREFIX, got %d arguments", len(args))
 		}
+		if len(args) == 2 && strings.HasPrefix(args[1], "-") {
+			return cli.Failf("Error! Flags must come before TEXT; for a prefix that starts with a dash, write /%s", args[1])
+		}
 		if *limit < 1 {
 			return cli.Failf("Error! -limit must be at least 1")
 		}
