@@ -14,6 +14,7 @@ import (
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/top"
 	"lictor/internal/view"
 	"lictor/raftstore"
 )
@@ -22,8 +23,9 @@ import (
 type aclResolver struct {
 	*env
 	caller  rpc.Caller
-	views   func() *view.Views // a server creates its views after its resolver
-	resolve server.ResolveFunc // tests may set it before Start
+	views   func() *view.Views       // a server creates its views after its resolver
+	resolve server.ResolveFunc       // tests may set it before Start
+	primary *aclstore.RemoteResolver // set on the servers of a secondary datacenter
 }
 
 // resolver returns the token resolution function. node is nil on client agents.
@@ -37,6 +39,7 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 		r := ar.newResolver()
 		r.DB, r.Context, r.Hit, r.Miss = node.DB, ar.ctx, func() { hit.Add(1) }, func() { miss.Add(1) }
 		primary, replicationPending := ar.primaryResolver(func() { miss.Add(1) }), ar.awaitsReplication(node)
+		ar.primary = primary
 		return func(ctx context.Context, token string) (acl.Authorizer, error) {
 			defer took.Since(time.Now())
 			az, err := r.Resolve(token)
@@ -104,6 +107,21 @@ func (ar *aclResolver) forDNS() func(context.Context, string) (acl.Authorizer, e
 		return nil
 	}
 	return ar.resolve
+}
+
+// forTop returns the function that names tokens for lictor top, or nil if ACLs are disabled. Unlike resolve, it never waits.
+func (ar *aclResolver) forTop(db func() *state.DB) top.Identify {
+	if !ar.Cfg.ACL.Enabled {
+		return nil
+	}
+	return func(secret string) (accessor, description string) {
+		if accessor, description = top.StoredToken(db(), secret); accessor == "" && ar.primary != nil {
+			if az, ok := ar.primary.Cached(secret); ok {
+				return az.Accessor(), acl.Describe(az).Description
+			}
+		}
+		return accessor, description
+	}
 }
 
 // resolveLocal resolves the token of a request to this agent, and also accepts the agent's recovery token.

@@ -32,6 +32,7 @@ import (
 	"lictor/internal/rpc"
 	"lictor/internal/telemetry"
 	"lictor/internal/tlsconfig"
+	"lictor/internal/top"
 	"lictor/internal/view"
 )
 
@@ -86,6 +87,7 @@ type Agent struct {
 	remote    *remoteexec.Runner // nil if remote exec is disabled
 
 	dns       *dnsserver.Server
+	meter     *top.Meter // nil on client agents
 	http      *httpapi.Server
 	listeners []net.Listener // HTTP and HTTPS
 	secure    []net.Listener // HTTPS only
@@ -271,7 +273,7 @@ func (a *Agent) startDNS() error {
 
 		Lookup: dnsserver.FromViews(a.views, a.Cfg.Node.Name, a.caller), Datacenter: a.Cfg.Node.Datacenter,
 		Domain: a.Cfg.DNS.Domain, AltDomain: a.Cfg.DNS.AltDomain, Settings: dnsSettings(a.audit, a.Cfg),
-		Token: a.Tokens.DNS, Resolve: a.acls.forDNS(), Log: a.Log.With("module", "agent.dns"), Metrics: dnsserver.NewMetrics(a.Metrics, a.Cfg.Node.Name),
+		Meter: a.meter, Token: a.Tokens.DNS, Resolve: a.acls.forDNS(), Log: a.Log.With("module", "agent.dns"), Metrics: dnsserver.NewMetrics(a.Metrics, a.Cfg.Node.Name),
 	})
 	var addresses []string
 	for _, l := range a.Cfg.Network.Endpoints.DNS {

@@ -36,6 +36,7 @@ import (
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
+	"lictor/internal/top"
 	"lictor/internal/txn"
 	"lictor/internal/view"
 	"lictor/kv"
@@ -503,6 +504,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(raftstore.UpgradeStatusMethod, struct{}{}))
 	add(method(raftstore.FinalizeUpgradeMethod, struct{}{}))
 	add(method(gossip.KeyringMethod, gossip.KeyringRequest{Operation: gossip.ListKeys}))
+	add(method(top.Method, top.Query{}))
 	add(method(verify.RunMethod, struct{}{}))
 	add(method(verify.LastMethod, struct{}{}))
 	add(method(verify.DigestMethod, verify.DigestRequest{}))

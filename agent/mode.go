@@ -9,6 +9,8 @@ import (
 	"lictor/agent/token"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/top"
 	"lictor/internal/view"
 	"lictor/raftstore"
 )
@@ -19,6 +21,7 @@ func (a *Agent) openMode() error {
 	routing := router.Config{Context: a.ctx, NodeID: a.NodeID, Datacenter: a.Cfg.Node.Datacenter, LAN: a.pools.lan, Dial: a.transport.dialServer,
 		HoldTimeout: a.Cfg.Raft.Performance.RPCHoldTimeout, Limits: &a.Cfg.Limits, RateLimited: !a.Cfg.Server.Server, Log: a.Log, Metrics: a.Metrics}
 	if !a.Cfg.Server.Server {
+		routing.ClientName = a.Cfg.Node.Name
 		registry := new(rpc.Registry[acl.Authorizer])
 		server.DeclareMethods(registry)
 		c := client.New(client.Config{Routing: routing, Registry: registry, DefaultWait: a.Cfg.Queries.DefaultTime, MaxWait: a.Cfg.Queries.MaxTime, OnLeader: triggerSync})
@@ -29,11 +32,13 @@ func (a *Agent) openMode() error {
 		a.acls.open(c, func() *view.Views { return c.Views }, nil)
 		return nil
 	}
+	a.meter = top.NewMeter(a.Cfg.Node.Name, a.acls.forTop(func() *state.DB { return a.server.Raft.DB() }))
 	s := server.New(server.Config{
 		Context: a.ctx, Go: a.tasks.Go, Fail: a.fail, Settings: a.Cfg, Current: a.current.Load, NodeID: a.NodeID, Started: a.started, Build: a.Build.id(),
 		Log: a.Log, Metrics: a.Metrics, Keyring: &a.keyring, DiskFault: a.Disk, DialCheck: a.DialCheck, CheckTLS: a.transport.checkTLS(),
 		LAN: a.pools.lan, WAN: a.pools.wan, Mux: a.transport.mux, TLS: a.transport.certs, Routing: routing, DialRaft: a.transport.dialRaft, DialPeer: a.transport.wan().Dial,
 		CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
+		Meter:            a.meter,
 		ReplicationToken: func() string { return a.Tokens.Get(token.Replication) },
 		NewResolver: func(node *raftstore.Node) server.ResolveFunc {
 			return a.acls.open(a.caller, func() *view.Views { return a.server.Views }, node)

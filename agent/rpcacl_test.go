@@ -32,6 +32,7 @@ import (
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
+	"lictor/internal/top"
 	"lictor/internal/txn"
 	"lictor/internal/view"
 	"lictor/kv"
@@ -230,6 +231,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, ca.SignCSRMethod, foreignServiceCSR(), requirement{rules: onService("write"), insufficient: onService("read"), fails: "CSR must be"})
 	addQuery(d, aclstore.LinksQuery, aclstore.Self{}, requirement{open: "returns only the caller's token"})
 	addQuery(d, ca.RootsQuery, struct{}{}, requirement{open: "root certificates are public"})
+	addMethod(d, top.Method, top.Query{}, operator("read", ""))
 	addMethod(d, verify.RunMethod, struct{}{}, operator("write", ""))
 	addMethod(d, verify.LastMethod, struct{}{}, operator("read", ""))
 	addMethod(d, verify.DigestMethod, verify.DigestRequest{}, serversOnly)

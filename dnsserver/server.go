@@ -16,6 +16,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/telemetry"
+	"lictor/internal/top"
 )
 
 // Config configures a Server. Lookup is required.
@@ -33,6 +34,7 @@ type Config struct {
 	HasServers func() bool
 	Log        *slog.Logger
 	Metrics    Metrics
+	Meter      *top.Meter // counts queries for lictor top; nil on client agents
 	// MaxCacheEntries and MaxCacheBytes limit the response cache. They default to 16,384 and 32 MiB.
 	MaxCacheEntries, MaxCacheBytes int
 }

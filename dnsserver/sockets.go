@@ -98,6 +98,7 @@ func (s *Server) readUDP(c *net.UDPConn) {
 		if b, ok := s.respondCached(packet[:n], false, out[:0]); ok {
 			c.WriteToUDPAddrPort(b, from)
 			s.auditUDP(packet[:n], b, from)
+			s.count(packet[:n], b, from.Addr())
 			continue
 		}
 		s.respondAsync(packet[:n], from, func(b []byte) { c.WriteToUDPAddrPort(b, from) })
@@ -121,6 +122,7 @@ func (s *Server) readWildcardUDP(c *net.UDPConn) {
 		if b, ok := s.respondCached(packet[:n], false, out[:0]); ok {
 			c.WriteMsgUDPAddrPort(b, source, from)
 			s.auditUDP(packet[:n], b, from)
+			s.count(packet[:n], b, from.Addr())
 			continue
 		}
 		s.respondAsync(packet[:n], from, func(b []byte) { c.WriteMsgUDPAddrPort(b, source, from) })
@@ -158,6 +160,7 @@ func (s *Server) respondAsync(packet []byte, from netip.AddrPort, send func([]by
 		if b := s.respond(withClient(s.ctx, net.UDPAddrFromAddrPort(from)), packet, false); b != nil {
 			send(b)
 			s.auditUDP(packet, b, from)
+			s.count(packet, b, from.Addr())
 		}
 	}()
 }
@@ -238,6 +241,7 @@ func (s *Server) respondTCP(ctx context.Context, packet []byte) []byte {
 		}
 		out = append(out, b...)
 	}
+	s.count(packet, out[2:], clientAddr(ctx))
 	binary.BigEndian.PutUint16(out, uint16(len(out)-2))
 	return out
 }

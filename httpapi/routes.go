@@ -166,6 +166,7 @@ func routeTable(s *Server) []route {
 		on("/v1/internal/ui/service-topology/", get, summaries.topology),
 		on("/v1/internal/ui/services", get, summaries.services),
 		on("/v1/operator/usage", get, catalog.usage),
+		on("/v1/operator/top", get, operator.top),
 		on("/v1/operator/server-checks", get, operator.serverChecks),
 		on("/v1/operator/verify", get, operator.verifyReport, post, operator.verify),
 		on("/v1/operator/raft/configuration", get, operator.raftConfiguration),

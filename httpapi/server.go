@@ -16,6 +16,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/telemetry"
+	"lictor/internal/top"
 	"lictor/internal/view"
 )
 
@@ -38,6 +39,7 @@ type Config struct {
 	Security           func() any // returns the insecure settings and how to fix them
 	Pools              Pools
 	Metrics            *telemetry.Registry
+	Meter              *top.Meter // counts requests for lictor top; nil on client agents
 	Monitor            Monitor
 	Services           Services
 	Checks             Checks
@@ -126,6 +128,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			s.serveAudited(audit, w, r)
 			return
 		}
+	}
+	if s.Meter != nil {
+		traced := s.startTrace(w, r)
+		defer traced.end()
+		w, r = traced, traced.request
 	}
 	if s.reject(w, r) || s.redirect(w, r) {
 		return
@@ -221,38 +228,59 @@ var written any = &struct{}{}
 // wrap adds the common headers, validation, error handling, metrics and logging to a route. Thousands of blocking queries may wait
 // in a handler, so its stack frame must stay small.
 func (s *Server) wrap(rt *route) http.HandlerFunc {
-	allow := "OPTIONS," + strings.Join(rt.methods, ",")
-	setCommon := s.commonHeaders()
-	timers := s.timers(rt)
+	e := &boundRoute{s, rt, "OPTIONS," + strings.Join(rt.methods, ","), s.commonHeaders(), s.timers(rt)}
 	return func(w http.ResponseWriter, r *http.Request) {
 		start := time.Now()
-		if r.Method == http.MethodGet && strings.Contains(r.URL.RawQuery, "index=") {
-			w = &lazyHeaderWriter{ResponseWriter: w, setCommon: setCommon}
-		} else {
-			setCommon(w.Header())
+		if w, handle := e.begin(w, r, &start); handle != nil {
+			value, err := handle(w, r)
+			e.finish(w, r, &start, value, err)
 		}
-		if s.ACLs {
-			s.applyDefaultToken(r)
-		}
-		handle := rt.handlerOf(r.Method)
-		if handle == nil {
-			s.noHandler(w, r, rt, allow)
-			s.logRequest(r, start)
-			return
-		}
-		err := rt.validate(r)
-		if err == nil {
-			var value any
-			if value, err = handle(w, r); err == nil && value != written {
-				s.writeJSON(w, r, value)
-			}
-		}
-		if err != nil {
-			s.fail(w, r, err)
-		}
-		timers[r.Method].Since(start)
-		s.logRequest(r, start)
 	}
+}
+
+// A boundRoute is a route with the values that all its requests share.
+type boundRoute struct {
+	*Server
+	route     *route
+	allow     string // the Allow header
+	setCommon func(http.Header)
+	timers    map[string]*telemetry.Sample // by method
+}
+
+// begin returns the writer and the handler for a request, or no handler if it has responded itself.
+//
+//go:noinline // keeps the caller's stack frame small, which every blocking query holds
+func (e *boundRoute) begin(w http.ResponseWriter, r *http.Request, start *time.Time) (http.ResponseWriter, handler) {
+	if r.Method == http.MethodGet && strings.Contains(r.URL.RawQuery, "index=") {
+		w = &lazyHeaderWriter{ResponseWriter: w, setCommon: e.setCommon}
+	} else {
+		e.setCommon(w.Header())
+	}
+	if e.ACLs {
+		e.applyDefaultToken(r)
+	}
+	handle := e.route.handlerOf(r.Method)
+	if handle == nil {
+		e.noHandler(w, r, e.route, e.allow)
+		e.logRequest(r, *start)
+	} else if err := e.route.validate(r); err != nil {
+		e.finish(w, r, start, nil, err)
+		return w, nil
+	}
+	return w, handle
+}
+
+// finish writes a handler's result, and records the request.
+//
+//go:noinline // keeps the caller's stack frame small, which every blocking query holds
+func (e *boundRoute) finish(w http.ResponseWriter, r *http.Request, start *time.Time, value any, err error) {
+	if err != nil {
+		e.fail(w, r, err)
+	} else if value != written {
+		e.writeJSON(w, r, value)
+	}
+	e.timers[r.Method].Since(*start)
+	e.logRequest(r, *start)
 }
 
 // commonHeaders returns a function that sets the headers of every API response.

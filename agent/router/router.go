@@ -172,6 +172,7 @@ type DialFunc func(ctx context.Context, datacenter, address string) (net.Conn, e
 type Config struct {
 	Context     context.Context // ends background probes
 	NodeID      string
+	ClientName  string // the node name of a client agent; "" on servers
 	Datacenter  string
 	LAN         *gossip.Pool // provides round-trip estimates
 	Dial        DialFunc
@@ -192,7 +193,7 @@ func New(c Config, leader func() (rpc.Target, bool)) *Router {
 	if c.RateLimited {
 		r.limit = rate.NewLimiter(callRate(c.Limits), c.Limits.RPCMaxBurst)
 	}
-	r.Pool = rpc.NewPool(rpc.PoolConfig{Log: c.Log.With("module", "agent.rpc"), Sentinels: Sentinels,
+	r.Pool = rpc.NewPool(rpc.PoolConfig{Log: c.Log.With("module", "agent.rpc"), Sentinels: Sentinels, ClientName: c.ClientName,
 		Dial: func(ctx context.Context, t rpc.Target) (net.Conn, error) {
 			return c.Dial(ctx, t.Datacenter, t.Address)
 		}})

@@ -11,6 +11,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/top"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
 )
@@ -33,6 +34,8 @@ func (s *Server) aclBarrier(ctx context.Context, method, token string) error {
 		// An event runs handlers on other nodes, so the token must be confirmed by a leader.
 		_, err := (&holdingLog{s.Raft, s}).ReadBarrier(ctx, state.ReadOptions{})
 		return err
+	case top.Method.Name:
+		return s.topBarrier(ctx)
 	case gossip.KeyringMethod.Name, ca.SignMethod.Name:
 		return s.SyncACLs(ctx, true)
 	case aclstore.ResolveMethod.Name, aclstore.ResolveGlobalMethod.Name, aclstore.ExplainMethod.Name, autopilot.GetConfigMethod.Name:

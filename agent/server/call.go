@@ -17,6 +17,7 @@ import (
 
 // Call implements rpc.Caller. It executes the RPC locally if this server can, and otherwise forwards it.
 func (s *Server) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
+	ctx = s.traceCall(ctx, h.Token, method, args)
 	h = withSource(ctx, h)
 	traits, _ := s.Registry.Traits(method)
 	if encoded, forwarded, err := s.forwardRemote(ctx, h, method, args, traits); err != nil {
@@ -109,6 +110,7 @@ func (s *Server) leader() (rpc.Target, bool) {
 
 // Save implements httpapi.Snapshots.
 func (s *Server) Save(ctx context.Context, h rpc.Header, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
+	s.traceTransfer(ctx, h.Token, router.SaveMethod)
 	if s.Router.IsRemote(h) {
 		return s.Federation.SaveSnapshot(ctx, h, opts, w, before)
 	}
@@ -117,6 +119,7 @@ func (s *Server) Save(ctx context.Context, h rpc.Header, opts state.ReadOptions,
 
 // Restore implements httpapi.Snapshots.
 func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report io.Writer) error {
+	s.traceTransfer(ctx, h.Token, router.RestoreMethod)
 	h = withSource(ctx, h)
 	if s.Router.IsRemote(h) {
 		return s.Federation.RestoreSnapshot(ctx, h, r, report)

@@ -24,11 +24,11 @@ func (s *Server) serveConsul() {
 	adapter.MaxValueSize, adapter.MaxTxnSize = int64(limits.KVMaxValueSize), int64(limits.TxnMaxReqLen)
 	s.consul = transport.New(s.Mux, transport.Config{
 		Adapter: adapter, Methods: consulwire.Methods, Snapshots: s, Log: s.Log.With("module", "agent.rpc"),
-		RateLimit: s.rateLimitConsul, Observe: s.observeConsul,
+		RateLimit: s.rateLimitConsul, Observe: s.observeConsul, Meter: s.Meter,
 		Handshake: limits.RPCHandshake, MaxArgs: maxArgs(limits), MaxPending: max(rpc.DefaultMaxPending, maxArgs(limits)), MaxCalls: rpc.DefaultMaxCalls,
 	})
 	s.consulGRPC = grpcapi.Start(s.consul.Track(s.Mux.Protocol(rpc.ProtocolConsulGRPC)), grpcapi.Config{
-		Caller: adapter.Caller, Views: s.Views, RateLimit: s.rateLimitConsul, Handshake: limits.RPCHandshake, MaxStreams: rpc.DefaultMaxCalls,
+		Caller: adapter.Caller, Views: s.Views, Meter: s.Meter, RateLimit: s.rateLimitConsul, Handshake: limits.RPCHandshake, MaxStreams: rpc.DefaultMaxCalls,
 	})
 }
 

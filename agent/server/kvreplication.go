@@ -35,6 +35,8 @@ func (rh *handler) streamKV(ctx context.Context, r *rpc.Request, send func([]byt
 	if err := rpc.Decode(r.Args, q); err != nil {
 		return fmt.Errorf("decode KV replication request: %w", err)
 	}
+	rh.server.Views.Metrics.Blocking.Add(1)
+	defer rh.server.Views.Metrics.Blocking.Add(-1)
 	source := &replication.Source{Log: &holdingLog{rh.server.Raft, rh.server}, Cluster: raftstore.ClusterID}
 	authorize := func(ctx context.Context) (acl.Authorizer, error) { return rh.server.resolve(ctx, r.Token) }
 	return source.Follow(ctx, authorize, q, func(p *replication.Page) error {

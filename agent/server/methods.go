@@ -22,6 +22,7 @@ import (
 	"lictor/internal/peering/stream"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
+	"lictor/internal/top"
 	"lictor/internal/txn"
 	"lictor/internal/view"
 	"lictor/kv"
@@ -60,6 +61,7 @@ type services struct {
 	session       *session.Service
 	summary       summary.Service
 	timeline      *timeline.Service
+	top           *top.Service
 	topology      topology.Service
 	txn           *txn.Service
 	upgrade       *raftstore.UpgradeService
@@ -148,6 +150,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, session.DestroyMethod, s.session.Destroy)
 	rpc.Handle(r, session.RenewMethod, s.session.Renew)
 	rpc.Handle(r, session.LockMethod, s.session.Lock)
+	rpc.Handle(r, top.Method, s.top.Top)
 	rpc.Handle(r, txn.WriteMethod, s.destructive.transact)
 	rpc.Handle(r, txn.ReadMethod, s.txn.Read)
 	rpc.Handle(r, verify.RunMethod, s.verify.Run)

@@ -29,6 +29,7 @@ import (
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
 	"lictor/internal/tlsconfig"
+	"lictor/internal/top"
 	"lictor/internal/view"
 	"lictor/raftstore"
 )
@@ -72,6 +73,7 @@ type Config struct {
 	Build    string // see raftstore.Config
 	Log      *slog.Logger
 	Metrics  *telemetry.Registry
+	Meter    *top.Meter
 
 	Keyring   *atrest.Keyring         // keys for encryption at rest
 	DiskFault func(step string) error // nil outside tests; see agent.Config
@@ -119,7 +121,7 @@ func (s *Server) Open() error {
 	conf := s.raftConfig()
 	conf.Listener = CountAccepts(mux.Protocol(rpc.ProtocolRaft), s.Metrics.Counter("rpc.raft_handoff"))
 	conf.FetchReadIndex, conf.Build = s.readIndex, s.Build
-	calls := rpc.NewServer(rpc.ServerConfig{Calls: mux.Protocol(rpc.ProtocolCalls), Bulk: mux.Protocol(rpc.ProtocolBulk), Handler: &meteredHandler{s.Handler},
+	calls := rpc.NewServer(rpc.ServerConfig{Calls: mux.Protocol(rpc.ProtocolCalls), Bulk: mux.Protocol(rpc.ProtocolBulk), Handler: topHandler{&meteredHandler{s.Handler}, s},
 		Log: s.Log.With("module", "agent.rpc"), Handshake: l.RPCHandshake, MaxArgs: maxArgs(l)})
 	conf.Lead = func(ctx context.Context, ready func()) {
 		select {
@@ -137,6 +139,7 @@ func (s *Server) Open() error {
 		s.Log.Warn("await_restore is set: in a new cluster, requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
 	}
 	s.services = s.newServices(s.Raft)
+	s.services.top = s.newTop()
 	s.services.verify = s.newVerifier()
 	s.services.destructive = newDestructiveLog(s.services, s.Raft.DB(), s.Log.With("module", "agent.server"))
 	s.openPeering()
@@ -153,7 +156,7 @@ func (s *Server) Open() error {
 	rpc.Handle(&s.Registry, ca.AgentTokenMethod, autoConfig.AgentToken)
 	s.openReplication()
 	s.Views = view.New(view.Config{Log: &holdingLog{s.Raft, s}, Source: s.Federation, Metrics: view.NewMetrics(s.Metrics, true), Resolve: s.resolve, Datacenter: s.Settings.Node.Datacenter,
-		DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
+		Tracer: top.QueryTracer{}, DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
 	s.services.registerQueries(s.Views)
 	s.startMetrics()
 	s.startBackupMetrics(s.Metrics)

@@ -17,6 +17,15 @@ type request struct {
 
 func (r *request) header() rpc.Header { return rpc.Header{Token: r.Token, Datacenter: r.Datacenter} }
 
+// TokenOf returns the token in the encoded arguments of any method, or "".
+func TokenOf(args []byte) string {
+	var r request
+	if Decode(args, &r) != nil {
+		return ""
+	}
+	return r.Token
+}
+
 // queryRequest holds the arguments that all reads share.
 type queryRequest struct {
 	request

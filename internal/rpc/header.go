@@ -15,16 +15,27 @@ const (
 	versionOldest uint16 = 1
 )
 
-// hello returns the first frame of each side. Later versions may append to its payload.
+// hello returns the first frame of each side. A client agent adds its node name. Later versions may append to the payload.
 //
-//	0        2        4
-//	+--------+--------+-- ...
-//	| newest | oldest |
-//	+--------+--------+-- ...
-func hello() []byte {
-	b := appendFrameHeader(nil, kindHello, false, 0, 4)
-	b = binary.BigEndian.AppendUint16(b, versionNewest)
-	return binary.BigEndian.AppendUint16(b, versionOldest)
+//	0        2        4        5
+//	+--------+--------+--------+--- ... ---+-- ...
+//	| newest | oldest | length | node name |
+//	+--------+--------+--------+--- ... ---+-- ...
+func hello(clientName string) []byte {
+	payload := binary.BigEndian.AppendUint16(nil, versionNewest)
+	payload = binary.BigEndian.AppendUint16(payload, versionOldest)
+	if clientName != "" && len(clientName) <= math.MaxUint8 {
+		payload = append(append(payload, byte(len(clientName))), clientName...)
+	}
+	return append(appendFrameHeader(nil, kindHello, false, 0, len(payload)), payload...)
+}
+
+// clientNameOf returns the node name in a valid hello frame, or "".
+func clientNameOf(hello frame) string {
+	if rest := hello.payload[4:]; len(rest) > 0 && len(rest) > int(rest[0]) {
+		return string(rest[1:][:rest[0]])
+	}
+	return ""
 }
 
 // checkHello returns an error unless f is a hello frame with a compatible version.

@@ -24,6 +24,7 @@ type Target struct {
 type PoolConfig struct {
 	Dial        func(ctx context.Context, t Target) (net.Conn, error) // opens a connection; the pool writes the preamble
 	Log         *slog.Logger
+	ClientName  string        // the node name of a client agent; see Peer
 	Sentinels   []error       // a remote error with the same code and text matches these with errors.Is
 	DialTimeout time.Duration // includes the handshake; default 3 s
 	Keepalive   time.Duration // interval between pings on a silent connection with calls in flight; default 2 s
@@ -239,7 +240,7 @@ func (p *Pool) dial(ctx context.Context, t Target, protocol byte) (net.Conn, *fr
 		return nil, nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	frames, err := clientHandshake(ctx, conn, protocol, t.ID)
+	frames, err := clientHandshake(ctx, conn, protocol, t.ID, p.config.ClientName)
 	if !stop() {
 		err = ctx.Err()
 	}
@@ -251,7 +252,7 @@ func (p *Pool) dial(ctx context.Context, t Target, protocol byte) (net.Conn, *fr
 }
 
 // clientHandshake writes the preamble and exchanges hello frames.
-func clientHandshake(ctx context.Context, conn net.Conn, protocol byte, id string) (*frameReader, error) {
+func clientHandshake(ctx context.Context, conn net.Conn, protocol byte, id, clientName string) (*frameReader, error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		if err := conn.SetDeadline(deadline); err != nil {
 			return nil, err
@@ -260,7 +261,7 @@ func clientHandshake(ctx context.Context, conn net.Conn, protocol byte, id strin
 	if err := WritePreamble(conn, protocol, id); err != nil {
 		return nil, err
 	}
-	if _, err := conn.Write(hello()); err != nil {
+	if _, err := conn.Write(hello(clientName)); err != nil {
 		return nil, err
 	}
 	frames := newFrameReader(conn)

@@ -27,6 +27,7 @@ type serverCall struct {
 func newServerCall(c *serverConn, id uint64, h *requestHeader) *serverCall {
 	h.Source = sourceOr(h.Source, c.peer.Address)
 	call := &serverCall{conn: c, id: id, request: Request{Header: h.Header, Method: h.method, Peer: c.peer}}
+	call.request.Peer.ClientName = c.clientName
 	if h.timeout > 0 {
 		call.ctx, call.cancel = context.WithTimeout(context.Background(), h.timeout)
 	} else {

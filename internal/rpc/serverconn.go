@@ -18,11 +18,12 @@ const (
 
 // A serverConn is the server end of a multiplexed connection.
 type serverConn struct {
-	server   *Server
-	conn     net.Conn
-	peer     Peer
-	link     *link
-	interner interner // used by the reader only
+	server     *Server
+	conn       net.Conn
+	peer       Peer
+	link       *link
+	clientName string   // set by the handshake; apart from peer, which other goroutines read
+	interner   interner // used by the reader only
 
 	mu           sync.Mutex // guards the fields below
 	calls        map[uint64]*serverCall
@@ -43,7 +44,7 @@ func newServerConn(s *Server, conn net.Conn) *serverConn {
 
 // run serves the connection until it is closed and all its handlers have returned.
 func (c *serverConn) run() {
-	if err := serverHandshake(c.conn, c.link.frames, c.server.config.Handshake); err != nil {
+	if err := serverHandshake(c.conn, c.link.frames, c.server.config.Handshake, &c.clientName); err != nil {
 		c.link.fail(err)
 		return
 	}
@@ -51,8 +52,8 @@ func (c *serverConn) run() {
 	c.running.Wait()
 }
 
-// serverHandshake exchanges hello frames with the client.
-func serverHandshake(conn net.Conn, frames *frameReader, timeout time.Duration) error {
+// serverHandshake exchanges hello frames with the client, and stores the name that it reports.
+func serverHandshake(conn net.Conn, frames *frameReader, timeout time.Duration, clientName *string) error {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
@@ -60,12 +61,13 @@ func serverHandshake(conn net.Conn, frames *frameReader, timeout time.Duration) 
 	if err != nil {
 		return err
 	}
-	if _, err := conn.Write(hello()); err != nil { // Reply to an incompatible client too, so that it can report the versions.
+	if _, err := conn.Write(hello("")); err != nil { // Reply to an incompatible client too, so that it can report the versions.
 		return err
 	}
 	if err := checkHello(f); err != nil {
 		return err
 	}
+	*clientName = clientNameOf(f)
 	return conn.SetDeadline(time.Time{})
 }
 

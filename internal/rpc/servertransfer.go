@@ -11,12 +11,13 @@ import (
 
 // A serverTransfer is the server end of a bulk connection.
 type serverTransfer struct {
-	server    *Server
-	peer      Peer
-	bulk      *bulkConn
-	ctx       context.Context
-	cancelCtx context.CancelFunc
-	done      chan struct{} // closed when run has returned
+	server     *Server
+	peer       Peer
+	clientName string // see serverConn
+	bulk       *bulkConn
+	ctx        context.Context
+	cancelCtx  context.CancelFunc
+	done       chan struct{} // closed when run has returned
 }
 
 func newServerTransfer(s *Server, conn net.Conn) *serverTransfer {
@@ -53,7 +54,7 @@ func (c *serverTransfer) run() {
 
 func (c *serverTransfer) serve() error {
 	conn := c.bulk.conn
-	if err := serverHandshake(conn, c.bulk.frames, c.server.config.Handshake); err != nil {
+	if err := serverHandshake(conn, c.bulk.frames, c.server.config.Handshake, &c.clientName); err != nil {
 		return err
 	}
 	if err := conn.SetReadDeadline(time.Now().Add(c.server.config.Handshake)); err != nil {
@@ -146,7 +147,9 @@ func (c *serverTransfer) handle(h *requestHeader, args []byte, body io.Reader) (
 		}
 	}()
 	h.Source = sourceOr(h.Source, c.peer.Address)
-	return c.server.config.Handler.Transfer(ctx, &Request{Header: h.Header, Method: h.method, Args: args}, body, c.bulk)
+	r := &Request{Header: h.Header, Method: h.method, Args: args, Peer: c.peer}
+	r.Peer.ClientName = c.clientName
+	return c.server.config.Handler.Transfer(ctx, r, body, c.bulk)
 }
 
 // sendResult writes the end frame, or an error frame if err is not nil.

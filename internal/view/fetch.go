@@ -20,7 +20,7 @@ type outcome struct {
 // newRequest returns the request of a caller that holds cached, which may be nil.
 func (e *remoteEntry) newRequest(opts state.ReadOptions, cached *Result) *Request {
 	req := e.request
-	req.ReadOptions = opts
+	req.ReadOptions, req.Header.Source = opts, *e.source.Load()
 	req.Subscribed = e.snapshot.Load().state != inactive || e.watchedUntil() > e.views.clock()
 	if cached != nil {
 		req.CachedVersion, req.CachedRows = cached.version, cached.list != nil

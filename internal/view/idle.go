@@ -32,6 +32,7 @@ func (e *remoteEntry) join() error {
 		return err
 	}
 	e.addWaiters(1)
+	e.views.Metrics.Blocking.Add(1)
 	e.recountIdle()
 	return nil
 }
@@ -41,6 +42,7 @@ func (e *remoteEntry) leave() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.addWaiters(-1)
+	e.views.Metrics.Blocking.Add(-1)
 	if e.recountIdle(); !e.sub.countedIdle {
 		return
 	}

@@ -144,6 +144,9 @@ func (v *Views) find(name string) (*query, error) {
 	return nil, rpc.Errorf(rpc.NotImplemented, "unknown query %q", name)
 }
 
+// Has reports whether a query is registered.
+func (v *Views) Has(name string) bool { return v.queries[name] != nil }
+
 // Types returns the argument and result types of all queries by name, for protocol checks.
 func (v *Views) Types() map[string]rpc.Types {
 	all := map[string]rpc.Types{}

@@ -14,6 +14,7 @@ import (
 type remoteEntry struct {
 	slot
 	request Request                    // without ReadOptions and the cached version
+	source  atomic.Pointer[string]     // Header.Source of the latest reader, on whose behalf the next request is sent
 	fetches [3]coalesce.Group[outcome] // by consistency mode
 
 	snapshot  atomic.Pointer[snapshot] // never nil; replaced only by publish
@@ -64,6 +65,9 @@ func (v *Views) remoteEntryFor(def *query, h rpc.Header, args any) (*remoteEntry
 	if found, ok := v.entries.Load(k); ok {
 		e := found.(*remoteEntry)
 		e.markUsed()
+		if *e.source.Load() != h.Source {
+			e.source.Store(new(h.Source))
+		}
 		return e, nil
 	}
 	encoded, err := def.encodeArgs(args)
@@ -74,6 +78,7 @@ func (v *Views) remoteEntryFor(def *query, h rpc.Header, args any) (*remoteEntry
 		slot:    slot{views: v, key: k, query: def, keySize: k.size() + int64(len(k.reader)+len(k.datacenter)+len(encoded))},
 		request: Request{Header: h, Query: def.name, Args: encoded, Deltas: def.list != nil},
 	}
+	e.source.Store(&e.request.Header.Source)
 	spawn := v.spawn
 	for i := range e.fetches {
 		e.fetches[i].Overlap, e.fetches[i].Spawn = true, spawn

@@ -21,6 +21,9 @@ func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A
 	if err != nil {
 		return err
 	}
+	if v.Tracer != nil {
+		v.Tracer.Subscribe(ctx, q.Name, opts.Token, args)
+	}
 	typed := func(r *Result) { deliver(Answer[R]{Result: r}) }
 	if v.Log == nil || v.isRemoteDatacenter(opts.Datacenter) {
 		m, err := v.remoteEntryFor(def, opts.Header, args)

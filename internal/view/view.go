@@ -36,6 +36,7 @@ type Config struct {
 	MaxIdleStreams           int64
 	HoldTimeout, IdleTimeout time.Duration
 	Metrics                  Metrics
+	Tracer                   Tracer // may be nil
 	// DefaultWait and MaxWait bound blocking reads; 0 means 5 and 10 minutes, as Consul documents.
 	DefaultWait, MaxWait time.Duration
 }
@@ -44,7 +45,7 @@ type Config struct {
 type Metrics struct {
 	Query    *telemetry.Counter // rpc.query: reads served from local state
 	Local    *telemetry.Counter // client.rpc: reads by this server's own agent
-	Blocking *telemetry.Gauge   // rpc.queries_blocking: blocking queries and streams on local state
+	Blocking *telemetry.Gauge   // rpc.queries_blocking: open blocking queries and streams
 	Fetched  *telemetry.Counter // cache.fetch_success: successful fetches
 	Failed   *telemetry.Counter // cache.fetch_error: failed fetches
 	Evicted  *telemetry.Counter // cache.evict_expired: evicted remote entries
@@ -55,7 +56,8 @@ func NewMetrics(r *telemetry.Registry, server bool) Metrics {
 	if server {
 		return Metrics{Query: r.Counter("rpc.query"), Local: r.Counter("client.rpc"), Blocking: r.Gauge("rpc.queries_blocking")}
 	}
-	return Metrics{Fetched: r.Counter("cache.fetch_success"), Failed: r.Counter("cache.fetch_error"), Evicted: r.Counter("cache.evict_expired")}
+	return Metrics{Fetched: r.Counter("cache.fetch_success"), Failed: r.Counter("cache.fetch_error"), Evicted: r.Counter("cache.evict_expired"),
+		Blocking: r.Gauge("rpc.queries_blocking")}
 }
 
 // Views caches the query results of one agent. It is safe for concurrent use.
@@ -153,6 +155,7 @@ func (a Answer[R]) Value() R { return a.fullValue().(R) }
 
 // Read runs a query. A blocking query that times out returns the current result, not an error.
 func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R], opts *Options, args A) (Answer[R], error) {
+	traceRead(ctx, v, q.Name, opts, &args)
 	if v.Log == nil || v.isRemoteDatacenter(opts.Datacenter) {
 		r, meta, err := v.readRemote(ctx, q.Name, opts, args)
 		return Answer[R]{r, meta}, err

@@ -7,16 +7,19 @@ import (
 	"context"
 	"errors"
 	"net"
+	"path"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/top"
 	"lictor/internal/view"
 )
 
@@ -24,6 +27,7 @@ import (
 type Config struct {
 	Caller rpc.Caller
 	Views  *view.Views
+	Meter  *top.Meter // may be nil
 	// RateLimit admits or rejects each call. A subscription counts as one read.
 	RateLimit func(from rpc.Peer, method string, write bool) error
 	// Handshake limits the wait for a connection's HTTP/2 preface; 0 means 5 seconds.
@@ -106,6 +110,10 @@ func (s *Server) serve(stream grpc.ServerStream) error {
 	if p, ok := peer.FromContext(stream.Context()); ok {
 		from.Address, _, _ = net.SplitHostPort(p.Addr.String())
 	}
+	trace := s.config.Meter.Start(stream.Context(), from.Address, from.Address)
+	defer trace.End()
+	defer trace.Describe(path.Base(name), tokenOf(stream.Context()), m.write, top.Subject{}) // unless an RPC or query has
+	stream = tracedStream{stream, trace}
 	if err := s.config.RateLimit(from, name, m.write); err != nil {
 		return err
 	}
@@ -113,7 +121,31 @@ func (s *Server) serve(stream grpc.ServerStream) error {
 	if err := stream.RecvMsg(&request); err != nil {
 		return err
 	}
+	trace.AddBytes(len(request))
 	return m.serve(&s.config, stream, request)
+}
+
+// tokenOf returns the token in the metadata of a unary call.
+func tokenOf(ctx context.Context) string {
+	if tokens := metadata.ValueFromIncomingContext(ctx, "x-consul-token"); len(tokens) > 0 {
+		return tokens[0]
+	}
+	return ""
+}
+
+// A tracedStream counts a call for lictor top.
+type tracedStream struct {
+	grpc.ServerStream
+	trace *top.Trace
+}
+
+func (s tracedStream) Context() context.Context { return s.trace }
+
+func (s tracedStream) SendMsg(m any) error {
+	if encoded, ok := m.(message); ok {
+		s.trace.AddBytes(len(encoded))
+	}
+	return s.ServerStream.SendMsg(m)
 }
 
 // statusOf maps an error to a gRPC status. ACL errors stay Unknown, as in Consul: clients recognize their text.

@@ -15,6 +15,7 @@ import (
 	"lictor/internal/peering"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/top"
 	"lictor/internal/view"
 	"lictor/raftstore"
 )
@@ -96,7 +97,13 @@ func listTrustBundles(ctx context.Context, c *Config, opts *view.Options, body m
 		wait = c.Views.DefaultWait
 	}
 	timeout := time.After(min(wait, c.Views.MaxWait))
-	for blocking := opts.MinIndex >= index; ; {
+	blocking := opts.MinIndex >= index
+	if blocking {
+		c.Views.Metrics.Blocking.Add(1)
+		defer c.Views.Metrics.Blocking.Add(-1)
+		top.QueryTracer{}.Read(ctx, "TrustBundleListByService", opts.Token, nil, true)
+	}
+	for {
 		az, err := c.Views.Resolve(ctx, opts.Token)
 		if err != nil {
 			return nil, err

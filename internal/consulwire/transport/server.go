@@ -11,6 +11,7 @@ import (
 
 	"lictor/internal/consulwire"
 	"lictor/internal/rpc"
+	"lictor/internal/top"
 )
 
 // Config configures a Server. All fields are required.
@@ -19,6 +20,8 @@ type Config struct {
 	Methods   map[string]consulwire.Method
 	Snapshots Snapshots
 	Log       *slog.Logger
+
+	Meter *top.Meter // may be nil
 
 	// RateLimit returns an error if the RPC must be rejected.
 	RateLimit func(peer rpc.Peer, method string, write bool) error

@@ -12,6 +12,7 @@ import (
 	"lictor/internal/consulwire"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/top"
 )
 
 // Snapshots saves and restores snapshots, with authorization and forwarding.
@@ -48,6 +49,7 @@ type snapshotReply struct {
 type snapshotTransfer struct {
 	*connection
 	replied bool
+	trace   *top.Trace
 }
 
 func (c *connection) serveSnapshot() {
@@ -59,12 +61,15 @@ func (c *connection) serveSnapshot() {
 		_ = t.reply(snapshotReply{Error: "failed to read snapshot request: " + err.Error()})
 		return
 	}
+	t.trace = c.Meter.Start(c.ctx, c.peer.Address, c.peer.Address)
+	defer t.trace.End()
 	err := c.beginCall()
 	if err == nil {
 		defer c.endCall()
-		err = t.run(&request, io.MultiReader(io.LimitReader(reader, int64(reader.Buffered())), idleConn{c.conn}))
+		err = t.run(&request, io.TeeReader(io.MultiReader(io.LimitReader(reader, int64(reader.Buffered())), idleConn{c.conn}), t.trace))
 	}
 	write := request.Op != opSave
+	t.trace.Describe("Snapshot", request.Token, write, top.Subject{}) // unless the server has named the operation
 	c.Observe(c.ctx, "Snapshot", write, start, err)
 	switch {
 	case err == nil:
@@ -86,12 +91,12 @@ func (t *snapshotTransfer) run(r *snapshotRequest, archive io.Reader) (err error
 			opts.Consistency = state.Stale
 		}
 		var replyErr error
-		err := t.Snapshots.Save(t.ctx, r.header(), opts, idleConn{t.conn}, func(index uint64, meta state.ReadMeta) {
+		err := t.Snapshots.Save(t.trace, r.header(), opts, io.MultiWriter(idleConn{t.conn}, t.trace), func(index uint64, meta state.ReadMeta) {
 			replyErr = t.reply(snapshotReply{Index: index, KnownLeader: meta.KnownLeader, LastContact: meta.LastContact})
 		})
 		return errors.Join(err, replyErr)
 	case opRestore:
-		if err := t.Snapshots.Restore(t.ctx, r.header(), archive, io.Discard); err != nil { // the leader logs the import report
+		if err := t.Snapshots.Restore(t.trace, r.header(), archive, io.Discard); err != nil { // the leader logs the import report
 			return err
 		}
 		return t.reply(snapshotReply{})

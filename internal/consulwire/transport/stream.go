@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 
 	"lictor/internal/consulwire"
 	"lictor/internal/rpc"
+	"lictor/internal/top"
 )
 
 // bootstrapMethods may be called without a client certificate.
@@ -131,12 +133,19 @@ func (s *stream) respond(ctx context.Context, h header, args []byte) {
 	if !known {
 		name = ""
 	}
+	trace := s.Meter.Start(ctx, s.peer.Address, s.peer.Address)
+	trace.AddBytes(len(args))
 	var reply []byte
 	err := s.beginCall()
 	if err == nil {
 		defer s.endCall()
-		reply, err = s.execute(ctx, h, args)
+		reply, err = s.execute(trace, h, args)
 	}
+	if !trace.Described() { // it was refused, or needed no RPC or query
+		trace.Describe(cmp.Or(name, top.Unknown), consulwire.TokenOf(args), method.Write, top.Subject{})
+	}
+	trace.AddBytes(len(reply))
+	trace.End()
 	s.Observe(ctx, name, method.Write, start, err)
 	s.executing.Store(false)
 	switch {

@@ -1,0 +1,204 @@
+// Package top finds the heaviest callers of a datacenter, for lictor top.
+//
+// Each server has a Meter, which counts the requests that the server is the first to receive. An API layer starts a Trace for
+// each request and adds its bytes; the RPC or query that serves the request names the operation. The Service merges the meters
+// of all servers. Nothing here runs in the background.
+package top
+
+import (
+	"sync"
+	"time"
+
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/state"
+)
+
+// The dimensions by which requests are counted.
+const (
+	tokens = iota
+	sources
+	agents
+	operations
+	keyPrefixes
+	services
+	dimensions
+)
+
+// The window is a ring of slots. The newest is still filling, so the counts cover between 55 and 60 seconds.
+const (
+	window     = time.Minute
+	slots      = 12
+	slotLength = window / slots
+)
+
+// maxName limits the bytes of a name.
+const maxName = 128
+
+// Row names that stand for something other than themselves.
+const (
+	Hidden    = "(hidden)"    // the names that the caller may not read
+	Unknown   = "(unknown)"   // tokens that do not exist, and operations that the server does not have
+	Anonymous = "(anonymous)" // every token while ACLs are disabled
+	Refused   = "(refused)"   // HTTP requests that a rate limit or an access rule refused before routing
+	AllKeys   = "(all keys)"  // the empty key prefix
+	LongName  = "(long name)" // names over maxName bytes
+)
+
+// An Identify function returns the accessor ID and description of a token, or "" if it is unknown. It must not block.
+type Identify func(secret string) (accessor, description string)
+
+// StoredToken identifies a token that is stored in db.
+func StoredToken(db *state.DB, secret string) (accessor, description string) {
+	if secret == "" {
+		return aclstore.AnonymousID, "Anonymous Token"
+	}
+	if t := aclstore.Tokens.First(db.Read().Unwatched(), "secret", state.Key(secret)); t != nil {
+		return t.AccessorID, t.Description
+	}
+	return "", ""
+}
+
+// A Meter counts the requests of the last minute in bounded memory. It is safe for concurrent use. A nil Meter counts nothing.
+type Meter struct {
+	node     string
+	identify Identify
+	started  time.Time
+
+	mu      sync.Mutex // guards the fields below
+	ring    [slots]slot
+	waiting map[*Request]struct{} // open blocking queries and streams
+}
+
+type slot struct {
+	number   int64 // of slot lengths since the meter started
+	total    counts
+	sketches [dimensions]sketch
+}
+
+// A Request describes one request. Empty names are not counted.
+type Request struct {
+	Token     string // the secret, which the meter never stores in its counts
+	Source    string // the caller's address
+	Agent     string // the node name or address of the agent that the caller used; "" is this server
+	Operation string
+	Write     bool
+	Subject
+}
+
+// NewMeter returns the meter of the server with this node name. identify is nil if ACLs are disabled.
+func NewMeter(node string, identify Identify) *Meter {
+	if identify == nil {
+		identify = func(string) (string, string) { return Anonymous, "" }
+	}
+	return &Meter{node: node, identify: identify, started: time.Now(), waiting: map[*Request]struct{}{}}
+}
+
+// Count counts a finished request that transferred size bytes.
+func (m *Meter) Count(r *Request, size int) {
+	c := counts{requests: 1, bytes: uint64(size)}
+	if r.Write {
+		c[writes] = 1
+	}
+	m.add(r, &c)
+}
+
+func (m *Meter) add(r *Request, c *counts) {
+	if m == nil {
+		return
+	}
+	names, description := m.namesOf(r)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	number := m.slotNumber()
+	s := &m.ring[number%slots]
+	if s.number != number {
+		*s = slot{number: number}
+	}
+	for i, n := range c {
+		s.total[i] += n
+	}
+	for d, name := range names {
+		if name != "" {
+			s.sketches[d].add(name, description[d], c)
+		}
+	}
+}
+
+func (m *Meter) slotNumber() int64 { return int64(time.Since(m.started) / slotLength) }
+
+// namesOf returns the name and description of a request in each dimension.
+func (m *Meter) namesOf(r *Request) (names, descriptions [dimensions]string) {
+	names = [dimensions]string{sources: r.Source, agents: r.Agent, operations: r.Operation, keyPrefixes: r.KeyPrefix, services: r.Service}
+	if names[tokens], descriptions[tokens] = m.identify(r.Token); names[tokens] == "" {
+		names[tokens] = Unknown
+	}
+	if r.Agent == "" {
+		names[agents] = m.node
+	}
+	for d := range names {
+		if len(names[d]) > maxName { // a shortened name could escape the ACL rule that hides the whole one
+			names[d] = LongName
+		}
+	}
+	return names, descriptions
+}
+
+// setWaiting adds or removes an open blocking query or stream. r must not change once added.
+func (m *Meter) setWaiting(r *Request, waiting bool) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if waiting {
+		m.waiting[r] = struct{}{}
+	} else {
+		delete(m.waiting, r)
+	}
+}
+
+// read returns the counts of the window, with the blocking queries and streams that are open now.
+func (m *Meter) read() *sums {
+	all := new(sums)
+	for i := range m.ring {
+		m.readSlot(&m.ring[i], all)
+	}
+	for _, r := range m.openRequests() {
+		names, descriptions := m.namesOf(r)
+		all.total.Blocking++
+		for d, name := range names {
+			if name != "" {
+				all.add(d, Row{Name: name, Description: shorten(descriptions[d]), Blocking: 1})
+			}
+		}
+	}
+	return all
+}
+
+func (m *Meter) readSlot(s *slot, into *sums) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.slotNumber()-s.number >= slots {
+		return
+	}
+	into.total.add(rowOf("", "", s.total))
+	for d := range s.sketches {
+		for _, e := range s.sketches[d].entries {
+			into.add(d, rowOf(e.name, e.description, e.counts))
+		}
+	}
+}
+
+func (m *Meter) openRequests() []*Request {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	open := make([]*Request, 0, len(m.waiting))
+	for r := range m.waiting {
+		open = append(open, r)
+	}
+	return open
+}
+
+func rowOf(name, description string, c counts) Row {
+	return Row{Name: name, Description: description, Requests: c[requests], Writes: c[writes], Bytes: c[bytes]}
+}

@@ -1,0 +1,134 @@
+package top
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/kv"
+)
+
+func TestFloodOfNamesKeepsHeavyHitters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMeter("s1", nil)
+		const flood = 100_000
+		for i := range flood {
+			m.Count(&Request{Source: fmt.Sprint("source-", i), Subject: KeySubject(fmt.Sprint(i, strings.Repeat("k", i%200)))}, 100)
+			switch {
+			case i > flood/2 && i%20 == 0: // starts when the sketch is full
+				m.Count(&Request{Source: "reader"}, 1)
+			case i == 1:
+				m.Count(&Request{Source: "one large request"}, 1<<20)
+			case i%10_000 == 2:
+				m.Count(&Request{Source: "rare writer", Write: true}, 1)
+			}
+		}
+		for d, s := range m.ring[0].sketches {
+			if len(s.index) > sketchCapacity || cap(s.entries) > 2*sketchCapacity {
+				t.Errorf("dimension %d has %d names and room for %d", d, len(s.index), cap(s.entries))
+			}
+			for name := range s.index {
+				if len(name) > maxName {
+					t.Errorf("name of %d bytes", len(name))
+				}
+			}
+		}
+		for order, want := range map[string]Row{
+			"requests": {Name: "reader", Requests: 2499, Bytes: 2499},
+			"bytes":    {Name: "one large request", Requests: 1, Bytes: 1 << 20},
+			"writes":   {Name: "rare writer", Requests: 10, Writes: 10, Bytes: 10},
+		} {
+			report := m.read().report(sortOrders[order], 1)
+			if got := report.Sources[0]; got != want || report.Total.Requests != flood+2510 {
+				t.Errorf("by %s: %+v of %d requests, want %+v", order, got, report.Total.Requests, want)
+			}
+		}
+	})
+}
+
+func TestWindowSlides(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMeter("s1", nil)
+		for second := range 200 {
+			m.Count(&Request{}, 1)
+			if got := int(m.read().total.Requests); got < min(second+1, 56) || got > 60 {
+				t.Fatalf("%d requests after %d s", got, second)
+			}
+			time.Sleep(time.Second)
+		}
+		time.Sleep(window)
+		if got := m.read().total; got != (Row{}) {
+			t.Errorf("after an idle minute: %+v", got)
+		}
+	})
+}
+
+func TestKeyPrefix(t *testing.T) {
+	long := strings.Repeat("x", maxName)
+	for key, want := range map[string]string{
+		"": AllKeys, "flag": "flag", "a/": "a/", "a/b": "a/", "a/b/c/d/e": "a/b/c/", "/a": "/", "a/" + long + "/b": "a/",
+	} {
+		got := KeySubject(key)
+		encoded, _ := rpc.Append(nil, &kv.Put{Key: key})
+		if got.KeyPrefix != want || SubjectOfEncoded(kv.PutMethod.Name, encoded) != got {
+			t.Errorf("prefix of %q is %q, want %q", key, got.KeyPrefix, want)
+		}
+	}
+}
+
+func TestStreamOutlivesWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMeter("s1", nil)
+		trace := m.Start(t.Context(), "192.0.2.1", "")
+		QueryTracer{}.Subscribe(trace, kv.GetQuery.Name, "", kv.Get{Key: "a/b"})
+		time.Sleep(2 * window)
+		trace.AddBytes(7)
+		if got := *m.read().rows[keyPrefixes]["a/"]; got != (Row{Name: "a/", Bytes: 7, Blocking: 1}) {
+			t.Errorf("open stream: %+v", got)
+		}
+		trace.End()
+		QueryTracer{}.Subscribe(trace, kv.GetQuery.Name, "", kv.Get{Key: "late"})
+		if len(m.waiting) != 0 {
+			t.Errorf("%d streams are open after the request ended", len(m.waiting))
+		}
+	})
+}
+
+// BenchmarkAccounting measures what a KV read pays, including the lookup of its token.
+func BenchmarkAccounting(b *testing.B) {
+	local, err := state.NewLocal(1, aclstore.Tokens)
+	if err != nil {
+		b.Fatal(err)
+	}
+	tx := local.DB().Write(1)
+	var benchSecret string
+	for i := range 1000 {
+		benchSecret = fmt.Sprintf("%08x-5555-4444-8888-123456789abc", uint32(i)*2654435761)
+		aclstore.Tokens.Insert(tx, &aclstore.Token{AccessorID: "a" + benchSecret[1:], SecretID: benchSecret})
+	}
+	tx.Commit()
+	identify := func(secret string) (string, string) { return StoredToken(local.DB(), secret) }
+	for _, names := range []int{1, 100_000} {
+		keys := make([]string, names)
+		for i := range keys {
+			keys[i] = fmt.Sprintf("app/%d/key", i)
+		}
+		b.Run(fmt.Sprint("prefixes=", names), func(b *testing.B) {
+			m := NewMeter("s1", identify)
+			b.ReportAllocs()
+			for i := 0; b.Loop(); i++ {
+				trace := m.Start(context.Background(), "192.0.2.1", "")
+				trace.AddBytes(20)
+				QueryTracer{}.Read(trace, kv.GetQuery.Name, benchSecret, kv.Get{Key: keys[i%names]}, false)
+				trace.AddBytes(200)
+				trace.End()
+			}
+		})
+	}
+}
