@@ -6,11 +6,9 @@
 package top
 
 import (
+	"hash/maphash"
 	"sync"
 	"time"
-
-	aclstore "lictor/internal/acl/store"
-	"lictor/internal/state"
 )
 
 // The dimensions by which requests are counted.
@@ -44,25 +42,11 @@ const (
 	LongName  = "(long name)" // names over maxName bytes
 )
 
-// An Identify function returns the accessor ID and description of a token, or "" if it is unknown. It must not block.
-type Identify func(secret string) (accessor, description string)
-
-// StoredToken identifies a token that is stored in db.
-func StoredToken(db *state.DB, secret string) (accessor, description string) {
-	if secret == "" {
-		return aclstore.AnonymousID, "Anonymous Token"
-	}
-	if t := aclstore.Tokens.First(db.Read().Unwatched(), "secret", state.Key(secret)); t != nil {
-		return t.AccessorID, t.Description
-	}
-	return "", ""
-}
-
 // A Meter counts the requests of the last minute in bounded memory. It is safe for concurrent use. A nil Meter counts nothing.
 type Meter struct {
-	node     string
-	identify Identify
-	started  time.Time
+	node    string
+	tokens  tokenCache
+	started time.Time
 
 	mu      sync.Mutex // guards the fields below
 	ring    [slots]slot
@@ -87,10 +71,7 @@ type Request struct {
 
 // NewMeter returns the meter of the server with this node name. identify is nil if ACLs are disabled.
 func NewMeter(node string, identify Identify) *Meter {
-	if identify == nil {
-		identify = func(string) (string, string) { return Anonymous, "" }
-	}
-	return &Meter{node: node, identify: identify, started: time.Now(), waiting: map[*Request]struct{}{}}
+	return &Meter{node: node, tokens: tokenCache{identify: identify, seed: maphash.MakeSeed()}, started: time.Now(), waiting: map[*Request]struct{}{}}
 }
 
 // Count counts a finished request that transferred size bytes.
@@ -106,12 +87,12 @@ func (m *Meter) add(r *Request, c *counts) {
 	if m == nil {
 		return
 	}
-	names, description := m.namesOf(r)
+	number := m.slotNumber()
+	names, description := m.namesOf(r, number)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	number := m.slotNumber()
 	s := &m.ring[number%slots]
-	if s.number != number {
+	if s.number < number {
 		*s = slot{number: number}
 	}
 	for i, n := range c {
@@ -127,11 +108,9 @@ func (m *Meter) add(r *Request, c *counts) {
 func (m *Meter) slotNumber() int64 { return int64(time.Since(m.started) / slotLength) }
 
 // namesOf returns the name and description of a request in each dimension.
-func (m *Meter) namesOf(r *Request) (names, descriptions [dimensions]string) {
+func (m *Meter) namesOf(r *Request, slot int64) (names, descriptions [dimensions]string) {
 	names = [dimensions]string{sources: r.Source, agents: r.Agent, operations: r.Operation, keyPrefixes: r.KeyPrefix, services: r.Service}
-	if names[tokens], descriptions[tokens] = m.identify(r.Token); names[tokens] == "" {
-		names[tokens] = Unknown
-	}
+	names[tokens], descriptions[tokens] = m.tokens.name(r.Token, slot)
 	if r.Agent == "" {
 		names[agents] = m.node
 	}
@@ -163,12 +142,13 @@ func (m *Meter) read() *sums {
 	for i := range m.ring {
 		m.readSlot(&m.ring[i], all)
 	}
+	number := m.slotNumber()
 	for _, r := range m.openRequests() {
-		names, descriptions := m.namesOf(r)
+		names, descriptions := m.namesOf(r, number)
 		all.total.Blocking++
 		for d, name := range names {
 			if name != "" {
-				all.add(d, Row{Name: name, Description: shorten(descriptions[d]), Blocking: 1})
+				all.add(d, Row{Name: name, Description: descriptions[d], Blocking: 1})
 			}
 		}
 	}

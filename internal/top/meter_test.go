@@ -3,6 +3,7 @@ package top
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -69,6 +70,22 @@ func TestWindowSlides(t *testing.T) {
 	})
 }
 
+func TestTokenChangesShowWithinOneSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		accessor := ""
+		m := NewMeter("s1", func(string) (string, string) { return accessor, "" })
+		m.Count(&Request{Token: "secret"}, 0)
+		accessor = "created"
+		m.Count(&Request{Token: "secret"}, 0)
+		accessor = ""
+		time.Sleep(slotLength)
+		m.Count(&Request{Token: "secret"}, 0)
+		if rows := m.read().rows[tokens]; len(rows) != 2 || rows["created"].Requests != 1 || rows[Unknown].Requests != 2 {
+			t.Errorf("created: %+v, unknown: %+v", rows["created"], rows[Unknown])
+		}
+	})
+}
+
 func TestKeyPrefix(t *testing.T) {
 	long := strings.Repeat("x", maxName)
 	for key, want := range map[string]string{
@@ -100,7 +117,7 @@ func TestStreamOutlivesWindow(t *testing.T) {
 	})
 }
 
-// BenchmarkAccounting measures what a KV read pays, including the lookup of its token.
+// BenchmarkAccounting measures what a KV read pays, including the lookup of its token and the copy of its http.Request.
 func BenchmarkAccounting(b *testing.B) {
 	local, err := state.NewLocal(1, aclstore.Tokens)
 	if err != nil {
@@ -121,11 +138,13 @@ func BenchmarkAccounting(b *testing.B) {
 		}
 		b.Run(fmt.Sprint("prefixes=", names), func(b *testing.B) {
 			m := NewMeter("s1", identify)
+			r := new(http.Request)
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				trace := m.Start(context.Background(), "192.0.2.1", "")
 				trace.AddBytes(20)
-				QueryTracer{}.Read(trace, kv.GetQuery.Name, benchSecret, kv.Get{Key: keys[i%names]}, false)
+				r = r.WithContext(trace)
+				QueryTracer{}.Read(r.Context(), kv.GetQuery.Name, benchSecret, kv.Get{Key: keys[i%names]}, false)
 				trace.AddBytes(200)
 				trace.End()
 			}

@@ -47,7 +47,7 @@ func (s *sketch) add(name, description string, c *counts) {
 		}
 		i, name = len(s.entries), strings.Clone(name) // name may be a part of a long key
 		s.index[name] = i
-		s.entries = append(s.entries, sketchEntry{name: name, description: shorten(description)})
+		s.entries = append(s.entries, sketchEntry{name: name, description: description})
 	}
 	e := &s.entries[i]
 	for m, n := range c {
@@ -75,12 +75,4 @@ func (s *sketch) prune() {
 	for i := range s.entries {
 		s.index[s.entries[i].name] = i
 	}
-}
-
-// shorten cuts a token description to maxName bytes.
-func shorten(text string) string {
-	if len(text) <= maxName {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxName], "") + "..."
 }
