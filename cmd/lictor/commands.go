@@ -13,6 +13,7 @@ import (
 	"lictor/cmd/lictor/command/operator"
 	"lictor/cmd/lictor/command/setup"
 	"lictor/cmd/lictor/command/snapshot"
+	"lictor/cmd/lictor/command/top"
 )
 
 // commands returns the command table. Each group must precede its subcommands.
@@ -41,6 +42,9 @@ func commands() []cli.Command {
 			Example: "lictor maint -enable -service=web1 -reason='new disk'\nlictor maint -node=n2 -disable", New: catalog.NewMaint},
 		{Name: "monitor", Args: "[flags]", About: "Stream the agent's log until interrupted.",
 			Example: "lictor monitor -log-level=debug", New: diagnose.NewMonitor},
+		{Name: "top", Args: "[flags]", About: "Show the heaviest tokens, sources, agents, operations, key prefixes and services of the last minute. " +
+			"In a terminal the view is live: r, w, b and o sort by requests, writes, bytes and open blocking queries, and q quits.",
+			Example: "lictor top\nlictor top -once -sort=writes -limit=3", New: top.New},
 		{Name: "debug", Args: "[flags]", About: "Capture a debug archive of agent state, metrics, logs and profiles. " +
 			"Profiles require enable_debug on the agent or a token with operator:read.", Example: "lictor debug -duration=1m -capture=agent -capture=logs", New: diagnose.NewDebug},
 		{Name: "event", Args: "[flags] -name=NAME [PAYLOAD]", About: "Send a user event to the members of the datacenter.",

@@ -80,6 +80,7 @@ var subjectRules = rulesByName(
 	ofMethod(kv.DeleteMethod, func(a *kv.Delete) Subject { return KeySubject(a.Key) }),
 	ofMethod(kv.SearchMethod, func(a *kv.Search) Subject { return KeySubject(a.Prefix) }),
 	ofMethod(history.RollbackMethod, func(a *history.Rollback) Subject { return KeySubject(a.Key) }),
+	ofMethod(history.PlanMethod, func(a *history.PlanRequest) Subject { return KeySubject(a.Prefix) }),
 	ofMethod(session.LockMethod, func(a *session.Lock) Subject { return KeySubject(a.Key) }),
 	ofMethod(txn.WriteMethod, func(a *txn.Ops) Subject { return txnSubject(*a) }),
 	ofMethod(txn.ReadMethod, func(a *txn.Read) Subject { return txnSubject(a.Ops) }),

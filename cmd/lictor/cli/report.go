@@ -39,6 +39,9 @@ func (r *Report) Open(args []string) (*client.Client, error) {
 // Connection returns the client flags, for a command that also calls a second agent.
 func (r *Report) Connection() *Connection { return r.cn }
 
+// IsJSON reports whether -format is json.
+func (r *Report) IsJSON() bool { return r.format == "json" }
+
 // Print writes v as JSON, or calls pretty for text output.
 func (r *Report) Print(v any, pretty func()) error {
 	if r.format == "json" {

@@ -1,0 +1,130 @@
+package top
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/top"
+)
+
+const (
+	fetchTimeout = 15 * time.Second
+	// resizeInterval is how often the terminal's size is read. Windows has no signal for a change.
+	resizeInterval = 250 * time.Millisecond
+	keyHelp        = "Sort: r requests, w writes, b bytes, o open blocking queries. Quit: q"
+)
+
+// Keys of the live view. A raw terminal passes Ctrl-C and Ctrl-D as input.
+const (
+	sortKeys = "rwbo" // in the order of sortOrders
+	quitKeys = "qQ\x03\x04"
+)
+
+// A liveView is the state of the terminal view.
+type liveView struct {
+	fetch    fetchFunc
+	interval time.Duration
+	sort     string
+	report   *top.Report // the last one that was read
+	err      error       // of the last refresh
+}
+
+type refresh struct {
+	report *top.Report
+	err    error
+}
+
+// run redraws the screen until ctx ends, a quit key is pressed or keys is closed. A slow agent does not delay the keys.
+func (v *liveView) run(ctx context.Context, out io.Writer, keys <-chan byte, size func() (width, height int)) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	next, resize := time.NewTimer(v.interval), time.NewTicker(resizeInterval)
+	defer next.Stop()
+	defer resize.Stop()
+	var pending <-chan refresh
+	for shown := ""; ; {
+		if frame := v.frame(size()); frame != shown {
+			shown = frame
+			if _, err := io.WriteString(out, frame); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case key, ok := <-keys:
+			if !ok || strings.IndexByte(quitKeys, key) >= 0 {
+				return nil
+			}
+			if i := strings.IndexByte(sortKeys, key); i >= 0 && sortOrders[i] != v.sort {
+				v.sort = sortOrders[i]
+				next.Stop()
+				pending = v.startRefresh(ctx)
+			}
+		case <-next.C:
+			pending = v.startRefresh(ctx)
+		case r := <-pending:
+			if v.err = r.err; r.err == nil {
+				v.report = r.report
+			}
+			next.Reset(v.interval)
+		case <-resize.C:
+		}
+	}
+}
+
+func (v *liveView) startRefresh(ctx context.Context) <-chan refresh {
+	done, sort := make(chan refresh, 1), v.sort
+	go func() {
+		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+		defer cancel()
+		report, err := v.fetch(ctx, sort)
+		done <- refresh{report, err}
+	}()
+	return done
+}
+
+// frame returns the output that draws the whole screen.
+func (v *liveView) frame(width, height int) string {
+	lines := slices.Concat([]string{summary(v.report), keyHelp}, missingServers(v.report))
+	if v.err != nil {
+		lines = slices.Insert(lines, 0, cli.Printable("Not current: "+v.err.Error()))
+	}
+	for i := range lines {
+		lines[i] = cut(lines[i], width)
+	}
+	for _, t := range fit(tablesOf(v.report), height-len(lines)) {
+		lines = append(lines, reverseVideo+cut(t.heading(v.sort)+strings.Repeat(" ", width), width)+plainText)
+		for _, row := range t.rows {
+			lines = append(lines, cut(formatRow(row), width))
+		}
+	}
+	lines = append(lines, make([]string, max(0, height-len(lines)))...)[:height]
+	return cursorHome + clearLine + strings.Join(lines, "\r\n"+clearLine)
+}
+
+// fit shortens the longest tables until all fit in height lines with their headings, or each has one row.
+func fit(tables []table, height int) []table {
+	for _, t := range tables {
+		height -= 1 + len(t.rows)
+	}
+	for ; height < 0 && len(tables) > 0; height++ {
+		longest := &tables[0]
+		for i := range tables {
+			if len(tables[i].rows) >= len(longest.rows) {
+				longest = &tables[i]
+			}
+		}
+		longest.rows = longest.rows[:max(1, len(longest.rows)-1)]
+	}
+	return tables
+}
+
+func cut(line string, width int) string {
+	runes := []rune(line)
+	return string(runes[:min(len(runes), width)])
+}

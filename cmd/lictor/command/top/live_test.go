@@ -1,0 +1,79 @@
+package top
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/internal/top"
+)
+
+func TestFrameFitsTerminal(t *testing.T) {
+	var rows []top.Row
+	for i := range 30 {
+		rows = append(rows, top.Row{Name: fmt.Sprint("name-", i, "\x1b]0;title\a\n", strings.Repeat("é", 200))})
+	}
+	v := &liveView{sort: "bytes", report: &top.Report{Tokens: rows, Sources: rows[:1], Agents: rows, Operations: rows, KeyPrefixes: rows, Services: rows}}
+	plain := strings.NewReplacer(cursorHome, "", clearLine, "", reverseVideo, "", plainText, "")
+	for _, size := range [][2]int{{1, 1}, {40, 10}, {80, 24}, {200, 300}} {
+		frame := plain.Replace(v.frame(size[0], size[1]))
+		lines := strings.Split(frame, "\r\n")
+		if len(lines) != size[1] || size[1] >= 24 && strings.Count(frame, "name-0") != 6 {
+			t.Errorf("size %v:\n%s", size, frame)
+		}
+		for _, line := range lines {
+			if len([]rune(line)) > size[0] || strings.ContainsAny(line, "\x1b\a\n") {
+				t.Errorf("size %v: line %q", size, line)
+			}
+		}
+	}
+}
+
+// lastFrame is a terminal that shows the last write.
+type lastFrame chan string
+
+func (f lastFrame) Write(p []byte) (int, error) {
+	select {
+	case <-f:
+	default:
+	}
+	f <- string(p)
+	return len(p), nil
+}
+
+func TestLiveViewSortsSurvivesErrorsAndQuits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		screen, keys, results, done := make(lastFrame, 1), make(chan byte), make(chan error), make(chan error)
+		v := &liveView{sort: "requests", interval: time.Second, report: &top.Report{}}
+		v.fetch = func(ctx context.Context, sort string) (*top.Report, error) {
+			select {
+			case err := <-results:
+				return &top.Report{Sources: []top.Row{{Name: "by " + sort}}}, err
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+		go func() { done <- v.run(t.Context(), screen, keys, func() (int, int) { return 80, 24 }) }()
+		expect := func(first, second string) {
+			t.Helper()
+			synctest.Wait()
+			if frame := <-screen; !strings.Contains(frame, first) || !strings.Contains(frame, second) {
+				t.Errorf("want %q and %q in %q", first, second, frame)
+			}
+		}
+		keys <- 'w'
+		results <- nil
+		expect("*WRITES", "by writes")
+		results <- errors.New("connection refused")
+		expect("Not current: connection refused", "by writes")
+		time.Sleep(2 * time.Second) // a refresh now hangs
+		keys <- 'q'
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+}
