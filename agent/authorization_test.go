@@ -32,6 +32,8 @@ import (
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/mesh/topology"
 	"lictor/internal/peering"
+	"lictor/internal/quota"
+	"lictor/internal/quota/manager"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
@@ -224,6 +226,8 @@ func validRequests(session, query string) map[string]struct{ path, body string }
 		"GET /v1/operator/autopilot/state":         {"", ""},
 		"DELETE /v1/operator/raft/peer":            {"?id=x", ""},
 		"POST /v1/operator/keyring":                {"", `{"Key": "MDEyMzQ1Njc4OWFiY2RlZg=="}`},
+		"PUT /v1/operator/quota/":                  {"q", `{"MaxKeys": 1000000}`},
+		"DELETE /v1/operator/quota/":               {"q", ""},
 		"PUT /v1/operator/keyring":                 {"", `{"Key": "MDEyMzQ1Njc4OWFiY2RlZg=="}`},
 		"DELETE /v1/operator/keyring":              {"", `{"Key": "MDEyMzQ1Njc4OWFiY2RlZg=="}`},
 		"GET /v1/agent/metrics/stream":             {"", ""},
@@ -384,6 +388,7 @@ func addMaintenanceRequest(t *testing.T, s *testAgent) *catalog.MaintenanceReque
 
 // publicMethods need no permission.
 var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.ReadIndex",
+	"Quota.Local",
 	"Raft.Digest", "Raft.PublishVerifyReport", "ServerChecks.Renew", "ServerChecks.Report", // only servers can call them
 	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // the intro token authorizes them
 	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCMethodList", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.TokenLinks", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // bootstrap, login, or only the caller's own token
@@ -505,6 +510,10 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(raftstore.FinalizeUpgradeMethod, struct{}{}))
 	add(method(gossip.KeyringMethod, gossip.KeyringRequest{Operation: gossip.ListKeys}))
 	add(method(top.Method, top.Query{}))
+	add(method(manager.SetMethod, manager.Set{Quota: quota.Quota{Name: "q", MaxKeys: 1 << 20}}))
+	add(method(manager.DeleteMethod, manager.Delete{Name: "q"}))
+	add(method(manager.ListMethod, struct{}{}))
+	add(method(manager.LocalMethod, struct{}{}))
 	add(method(verify.RunMethod, struct{}{}))
 	add(method(verify.LastMethod, struct{}{}))
 	add(method(verify.DigestMethod, verify.DigestRequest{}))

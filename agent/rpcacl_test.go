@@ -28,6 +28,8 @@ import (
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/mesh/topology"
+	"lictor/internal/quota"
+	"lictor/internal/quota/manager"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
@@ -232,6 +234,10 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addQuery(d, aclstore.LinksQuery, aclstore.Self{}, requirement{open: "returns only the caller's token"})
 	addQuery(d, ca.RootsQuery, struct{}{}, requirement{open: "root certificates are public"})
 	addMethod(d, top.Method, top.Query{}, operator("read", ""))
+	addMethod(d, manager.SetMethod, manager.Set{Quota: quota.Quota{Name: "q", MaxKeys: 1 << 20}}, operator("write", ""))
+	addMethod(d, manager.DeleteMethod, manager.Delete{Name: "q"}, operator("write", ""))
+	addMethod(d, manager.ListMethod, struct{}{}, operator("read", ""))
+	addMethod(d, manager.LocalMethod, struct{}{}, serversOnly)
 	addMethod(d, verify.RunMethod, struct{}{}, operator("write", ""))
 	addMethod(d, verify.LastMethod, struct{}{}, operator("read", ""))
 	addMethod(d, verify.DigestMethod, verify.DigestRequest{}, serversOnly)

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"time"
 
 	"lictor/agent/config"
 	"lictor/agent/local"
@@ -11,6 +12,8 @@ import (
 	"lictor/dnsserver"
 	"lictor/health"
 	"lictor/httpapi"
+	"lictor/internal/quota"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
@@ -77,17 +80,21 @@ func (s *aliases) Aliased(ctx context.Context, q health.AliasQuery) (health.Alia
 	}
 	// Whichever changes first ends the wait for both.
 	ctx, cancel := context.WithCancel(ctx)
-	follow := func(index uint64, read func(*view.Options)) {
+	follow := func(index uint64, read func(*view.Options) error) {
 		s.agent.tasks.Go(func() {
 			defer cancel()
-			read(&view.Options{Header: opts.Header, MinIndex: index})
+			if err := read(&view.Options{Header: opts.Header, MinIndex: index}); quota.IsTokenRefusal(err) {
+				_ = retry.Sleep(ctx, time.Second) // poll instead; an error means that the wait has ended
+			}
 		})
 	}
-	follow(checks.Index(), func(o *view.Options) {
-		view.Read(ctx, s.agent.views, catalog.NodeChecksQuery, o, catalog.NodeChecks{Node: node})
+	follow(checks.Index(), func(o *view.Options) error {
+		_, err := view.Read(ctx, s.agent.views, catalog.NodeChecksQuery, o, catalog.NodeChecks{Node: node})
+		return err
 	})
-	follow(services.Index(), func(o *view.Options) {
-		view.Read(ctx, s.agent.views, catalog.NodeServicesQuery, o, catalog.OnNode{Node: node})
+	follow(services.Index(), func(o *view.Options) error {
+		_, err := view.Read(ctx, s.agent.views, catalog.NodeServicesQuery, o, catalog.OnNode{Node: node})
+		return err
 	})
 	return health.AliasState{Checks: checks.Value().Rows, Found: found, Changed: ctx.Done()}, nil
 }

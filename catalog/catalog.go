@@ -5,6 +5,7 @@ package catalog
 import (
 	"encoding/json"
 
+	"lictor/internal/quota"
 	"lictor/internal/state"
 )
 
@@ -154,7 +155,7 @@ var (
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable {
-	return []state.AnyTable{nodes, instances, checks, virtualIPs, freeVirtualIPs, peerEntries, maintenanceRequests}
+	return []state.AnyTable{nodes, instances, checks, virtualIPs, freeVirtualIPs, peerEntries, maintenanceRequests, quota.Instances.Accounts}
 }
 
 // optionalKey returns the index key for a name, or "" for an empty name, which leaves the row out of the index.

@@ -30,8 +30,8 @@ func (r *Register) node() *Node {
 		TaggedAddresses: r.TaggedAddresses, Meta: r.NodeMeta, PeerName: r.PeerName, Locality: r.Locality}
 }
 
-// Apply returns no result. It fails without changes if the node's name is taken, or if a check refers to an instance that is
-// neither stored nor in the command.
+// Apply returns no result. It fails without changes if the node's name is taken, a quota refuses the instance, or a check refers to
+// an instance that is neither stored nor in the command.
 func (r *Register) Apply(tx *state.Tx) (any, error) {
 	if err := r.checkPreconditions(tx); err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (r *Register) Apply(tx *state.Tx) (any, error) {
 		}
 	}
 	if r.Service != nil {
-		PutInstance(tx, node.Node, r.Service)
+		PutChecked(tx, node.Node, r.Service)
 	}
 	for _, c := range r.Checks {
 		if !maintenancePending(tx, node.Node, c.CheckID) {
@@ -69,7 +69,7 @@ func (r *Register) checkPreconditions(tx *state.Tx) error {
 			return err
 		}
 	}
-	return nil
+	return r.checkQuota(tx)
 }
 
 // Deregister is the command that removes an instance, a check or a whole node. It is also the body of /v1/catalog/deregister.

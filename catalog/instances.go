@@ -60,6 +60,7 @@ func PutInstance(tx *state.Tx, node string, i *Instance) *Instance {
 		row.CreateIndex = old.CreateIndex
 	}
 	instances.Insert(tx, &row)
+	recordUsage(tx, old, &row)
 	touch(tx, onNodeIndex, node)
 	row.touch(tx)
 	if old != nil {
@@ -118,6 +119,7 @@ func removeInstance(tx *state.Tx, i *Instance) {
 		removeCheck(tx, c)
 	}
 	instances.Delete(tx, i)
+	recordUsage(tx, i, nil)
 	touch(tx, onNodeIndex, i.Node)
 	i.detach(tx)
 	i.emitChange(tx, Deregistration)

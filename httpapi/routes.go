@@ -168,6 +168,8 @@ func routeTable(s *Server) []route {
 		on("/v1/operator/usage", get, catalog.usage),
 		on("/v1/operator/top", get, operator.top),
 		on("/v1/operator/server-checks", get, operator.serverChecks),
+		on("/v1/operator/quota", get, operator.quotaGet),
+		on("/v1/operator/quota/", get, operator.quotaGet, put, operator.quotaSet, del, operator.quotaDelete),
 		on("/v1/operator/verify", get, operator.verifyReport, post, operator.verify),
 		on("/v1/operator/raft/configuration", get, operator.raftConfiguration),
 		on("/v1/operator/raft/peer", del, operator.raftRemovePeer),

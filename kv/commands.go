@@ -18,12 +18,16 @@ type Put struct {
 	TTL   string `msg:"TTL,omitempty"` // the key expires this long after its last write; "" means never
 }
 
-// Apply returns a bool that reports whether the key was written.
+// Apply returns a bool that reports whether the key was written. It fails without changes if a quota refuses the write.
 func (p *Put) Apply(tx *state.Tx) (any, error) {
 	if p.CAS && !casMatches(Entries.Get(tx, p.Key), p.Index) {
 		return false, nil
 	}
-	Set(tx, &Entry{Key: p.Key, Flags: p.Flags, Value: p.Value, TTL: p.TTL})
+	e := &Entry{Key: p.Key, Flags: p.Flags, Value: p.Value, TTL: p.TTL}
+	if err := Admit(tx, e); err != nil {
+		return false, err
+	}
+	Set(tx, e)
 	return true, nil
 }
 
@@ -57,6 +61,7 @@ func store(tx *state.Tx, old, e *Entry) *Entry {
 		e.CreateIndex = old.CreateIndex
 	}
 	Entries.Insert(tx, e)
+	recordUsage(tx, old, e)
 	recordChange(tx, e.Key, old, e)
 	return e
 }
@@ -91,6 +96,7 @@ func Remove(tx *state.Tx, key string) {
 		return
 	}
 	Entries.Delete(tx, e)
+	recordUsage(tx, e, nil)
 	recordChange(tx, key, e, nil)
 	Tombstones.Insert(tx, &Tombstone{key, tx.Index()})
 }

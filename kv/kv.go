@@ -5,6 +5,7 @@ package kv
 import (
 	"bytes"
 
+	"lictor/internal/quota"
 	"lictor/internal/state"
 	"lictor/kv/revision"
 )
@@ -58,7 +59,7 @@ var (
 
 // Tables lists the tables that KV commands write.
 func Tables() []state.AnyTable {
-	return append([]state.AnyTable{Entries, Tombstones, reapMarks}, revision.Tables()...)
+	return append([]state.AnyTable{Entries, Tombstones, reapMarks, quota.Keys.Accounts}, revision.Tables()...)
 }
 
 // A ReapMark records the Raft index up to which tombstones have been reaped.

@@ -171,7 +171,7 @@ func WatchRoots(ctx context.Context, views *view.Views, certs *tlsconfig.Store, 
 	}
 	for ctx.Err() == nil {
 		delay := minBackoff
-		if err := view.Subscribe(ctx, views, ca.RootsQuery, view.Options{}, struct{}{}, trust); rpc.CodeOf(err) == rpc.NoLeader {
+		if err := view.Subscribe(ctx, views, ca.RootsQuery, view.Options{Internal: true}, struct{}{}, trust); rpc.CodeOf(err) == rpc.NoLeader {
 			delay /= 10 // auto_encrypt clients cannot connect until the roots are read
 		}
 		retry.Wait(ctx, nil, delay)

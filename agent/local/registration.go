@@ -25,21 +25,31 @@ type registration struct {
 
 // RegisterService adds or replaces a service and its checks from the HTTP API. Other checks of a replaced service remain unless
 // replaceChecks is set. The definition must be valid. token is the request's token, used if the definition has none. The service is
-// persisted before RegisterService returns.
+// persisted before RegisterService returns. It stays registered even if the error is the refusal of a service quota.
 func (s *State) RegisterService(ctx context.Context, d *catalog.ServiceDefinition, token string, replaceChecks bool) error {
-	defer s.waitForSync(ctx)
+	ids, err := s.registerService(d, token, replaceChecks)
+	s.waitForSync(ctx)
+	if err != nil {
+		return err
+	}
+	return s.quotaRefusal(ids)
+}
+
+// registerService returns the IDs of the service and its sidecar.
+func (s *State) registerService(d *catalog.ServiceDefinition, token string, replaceChecks bool) (ids []string, err error) {
 	s.registerMu.Lock()
 	defer s.registerMu.Unlock()
 	all, err := s.expand(registration{def: d.Normalized(), token: token, source: API, replace: replaceChecks}, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, r := range all {
 		if err := s.addService(r); err != nil {
-			return err
+			return nil, err
 		}
+		ids = append(ids, r.def.ID)
 	}
-	return nil
+	return ids, nil
 }
 
 // AffectedServices returns the names of the services that a registration needs permission for: the service and its sidecar (unless

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -280,14 +281,14 @@ func (s *syncer) applyAll(ctx context.Context, writes []*write) error {
 }
 
 // applyWrite sends one write. A write that fails with a non-transient error is marked as rejected, so that it does not block
-// others. It is retried at the next full sync, or sooner if ACLs denied it.
+// others. It is retried at the next full sync, or sooner if ACLs or a quota refused it.
 func (s *syncer) applyWrite(ctx context.Context, w *write) error {
 	token := s.tokenFor(w)
 	err := s.send(ctx, w, token)
 	if isTransient(err) || ctx.Err() != nil {
 		return err
 	}
-	if parts := s.table.splitChecks(w); err != nil && parts != nil {
+	if parts := s.table.splitChecks(w); err != nil && parts != nil && !quota.IsTokenRefusal(err) {
 		return s.applyAll(ctx, parts)
 	}
 	s.mu.Lock()
@@ -299,11 +300,11 @@ func (s *syncer) applyWrite(ctx context.Context, w *write) error {
 	}
 	s.table.markRejected(w, err)
 	level := slog.LevelWarn
-	if rpc.CodeOf(err) == rpc.PermissionDenied && !s.table.deny(w, token, time.Now()) {
+	if (rpc.CodeOf(err) == rpc.PermissionDenied || isQuotaRefusal(err)) && !s.table.deny(w, token, time.Now()) {
 		level = slog.LevelDebug
 	}
 	s.Log.Log(ctx, level, "catalog rejected a local registration", "registrations", w.names(), "error", err)
-	if isRejection(err) {
+	if isRejection(err) || isQuotaRefusal(err) {
 		return nil
 	}
 	return err
@@ -353,7 +354,7 @@ func isRejection(err error) bool {
 
 // isTransient reports whether an error is unrelated to the content of the write.
 func isTransient(err error) bool {
-	return err != nil && (isUnavailable(err) || rpc.CodeOf(err) == rpc.Limited ||
+	return err != nil && (isUnavailable(err) || rpc.CodeOf(err) == rpc.Limited && !isQuotaRefusal(err) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled))
 }
 

@@ -80,12 +80,16 @@ func (s *Server) withAuthorizer(ctx context.Context, method, token string, do fu
 	if !s.Raft.Replayed() && (method == raftstore.LeaderMethod.Name || method == raftstore.PeersMethod.Name) {
 		token = "" // these need no permission, and must work while the server cannot verify tokens
 	}
-	for {
+	for first := true; ; first = false {
 		az, err := s.gate.resolveFor(ctx, method, token)
+		if err == nil && first {
+			err = s.admitCall(az, method)
+		}
 		if err != nil {
 			return err
 		}
 		if err = do(az); !errors.Is(err, acl.ErrOutdated) {
+			s.services.quotas.CountRefusal(err)
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/kv/history"
@@ -20,7 +21,7 @@ func releases() raftstore.Releases {
 	return raftstore.Releases{
 		{Version: "0.1.0"},
 		{Version: "0.2.0", Explicit: []string{history.Feature, catalog.PortsFeature, peering.Feature}, Automatic: []string{ca.Feature}},
-		{Version: "0.3.0", Explicit: []string{catalog.MaintenanceFeature, catalog.ServerChecksFeature},
+		{Version: "0.3.0", Explicit: []string{catalog.MaintenanceFeature, catalog.ServerChecksFeature, quota.Feature},
 			Automatic: []string{catalog.SessionChecksFeature, timeline.Feature, catalog.ThresholdsFeature, history.UndoFeature}, Finalizable: true},
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"lictor/internal/mesh/topology"
 	"lictor/internal/peering"
 	"lictor/internal/peering/stream"
+	"lictor/internal/quota/manager"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/top"
@@ -55,6 +56,7 @@ type services struct {
 	peering       *peering.Service
 	peerStreams   *stream.Manager
 	query         *preparedquery.Manager
+	quotas        *manager.Manager
 	raft          *raftstore.Service
 	autopilot     *autopilot.Service
 	verify        *verify.Service
@@ -134,6 +136,10 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, preparedquery.DeleteMethod, s.query.Delete)
 	rpc.Handle(r, preparedquery.FailoverMethod, s.query.ExecuteFailover)
 	rpc.Handle(r, preparedquery.SearchMethod, s.query.Search)
+	rpc.Handle(r, manager.SetMethod, s.quotas.Set)
+	rpc.Handle(r, manager.DeleteMethod, s.quotas.Delete)
+	rpc.Handle(r, manager.ListMethod, s.quotas.List)
+	rpc.Handle(r, manager.LocalMethod, s.quotas.Local)
 	rpc.Handle(r, raftstore.LeaderMethod, s.raft.Leader)
 	rpc.Handle(r, raftstore.PeersMethod, s.raft.Peers)
 	rpc.Handle(r, raftstore.ConfigurationMethod, s.raft.Configuration)

@@ -144,6 +144,7 @@ func (s *Server) Open() error {
 	s.services.destructive = newDestructiveLog(s.services, s.Raft.DB(), s.Log.With("module", "agent.server"))
 	s.openPeering()
 	s.openServerChecks()
+	s.openQuotas()
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
 	s.Quorum = &quorumStatus{ctx: s.Context, nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, lan: s.LAN, node: s.Raft, route: s.Router,
 		nameOf: s.services.raft.NameOf, sem: make(chan struct{}, 1)}
@@ -157,6 +158,7 @@ func (s *Server) Open() error {
 	s.openReplication()
 	s.Views = view.New(view.Config{Log: &holdingLog{s.Raft, s}, Source: s.Federation, Metrics: view.NewMetrics(s.Metrics, true), Resolve: s.resolve, Datacenter: s.Settings.Node.Datacenter,
 		Tracer: top.QueryTracer{}, DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
+	s.Views.Limiter, s.Views.Unlimited = s.services.quotas.Limiter, unlimited
 	s.services.registerQueries(s.Views)
 	s.startMetrics()
 	s.startBackupMetrics(s.Metrics)

@@ -58,9 +58,12 @@ func newCheck(d *catalog.CheckDefinition, i *catalog.Instance) Check {
 	return Check{Row: *row, Definition: Definition{CheckID: row.CheckID, Target: d.Target(), OutputMaxSize: d.OutputMaxSize}}
 }
 
-// Apply returns no result. It fails without changes if another instance holds one of the IDs.
+// Apply returns no result. It fails without changes if another instance holds one of the IDs, or a quota refuses the instance.
 func (r *Register) Apply(tx *state.Tx) (any, error) {
 	if err := r.checkConflicts(tx); err != nil {
+		return nil, err
+	}
+	if err := catalog.CheckQuota(tx, Node, &r.Instance); err != nil {
 		return nil, err
 	}
 	if !catalog.HasNode(tx, Node) {
@@ -71,7 +74,7 @@ func (r *Register) Apply(tx *state.Tx) (any, error) {
 	}
 	instance := catalog.FindInstance(tx, Node, r.Instance.ID)
 	if !r.ChecksOnly {
-		instance = catalog.PutInstance(tx, Node, &r.Instance)
+		instance = catalog.PutChecked(tx, Node, &r.Instance)
 	}
 	for old := range catalog.ChecksOf(tx, instance) {
 		listed := slices.ContainsFunc(r.Checks, func(c Check) bool { return key(c.Row.CheckID) == key(old.CheckID) })

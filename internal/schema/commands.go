@@ -10,6 +10,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
+	"lictor/internal/quota/manager"
 	"lictor/internal/session"
 	"lictor/internal/snapshot/backup"
 	"lictor/internal/state"
@@ -90,6 +91,8 @@ var commands = []raftstore.Command{
 	command[raftstore.FinalizeUpgrade](76, "cluster"),
 	command[timeline.Configure](80, "health-history"),
 	command[timeline.Prune](81, "health-history"),
+	command[manager.Set](86, "quota"),
+	command[manager.Delete](87, "quota"),
 }
 
 func command[T any, P interface {

@@ -15,6 +15,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
+	"lictor/internal/quota"
 	"lictor/internal/session"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/backup"
@@ -69,5 +70,6 @@ func Tables() []state.AnyTable {
 		[]state.AnyTable{raftstore.FinalizedReleases},
 		timeline.Tables(),
 		clusterreg.Tables(),
+		[]state.AnyTable{quota.Table},
 	)
 }

@@ -58,11 +58,11 @@ type Lock struct {
 	Seen    uint64 // index at which the leader checked the lock delay; see Acquire
 }
 
-// Apply returns an Outcome. It fails without changes if Session is empty or, when acquiring, does not exist.
+// Apply returns an Outcome. It fails without changes if Session is empty or, when acquiring, if it does not exist or a quota refuses the write.
 func (l *Lock) Apply(tx *state.Tx) (any, error) {
 	e := &kv.Entry{Key: l.Key, Flags: l.Flags, Value: l.Value, Session: l.Session, TTL: l.TTL}
 	if !l.Release {
-		return Acquire(tx, e, l.Seen)
+		return acquire(tx, e, l.Seen, kv.Admit)
 	}
 	if l.Session == "" {
 		return Refused, ErrMissing
@@ -89,6 +89,11 @@ const (
 // seen. If the key is unlocked but has changed since then, a lock delay may have started, and Acquire returns Retry without
 // writing.
 func Acquire(tx *state.Tx, e *kv.Entry, seen uint64) (Outcome, error) {
+	return acquire(tx, e, seen, nil)
+}
+
+// acquire is Acquire with a last check, which may be nil, before a write that would succeed.
+func acquire(tx *state.Tx, e *kv.Entry, seen uint64, admit func(*state.Tx, *kv.Entry) error) (Outcome, error) {
 	if e.Session == "" {
 		return Refused, ErrMissing
 	}
@@ -97,6 +102,11 @@ func Acquire(tx *state.Tx, e *kv.Entry, seen uint64) (Outcome, error) {
 	}
 	if at := kv.ChangedAt(tx, e.Key); at > seen && at < tx.Index() && Holder(tx, e.Key) == "" {
 		return Retry, nil
+	}
+	if holder := Holder(tx, e.Key); admit != nil && (holder == "" || holder == e.Session) {
+		if err := admit(tx, e); err != nil {
+			return Refused, err
+		}
 	}
 	if kv.Acquire(tx, e) {
 		return Done, nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"lictor/internal/acl"
+	"lictor/internal/quota"
 	"lictor/internal/session"
 	"lictor/internal/state"
 )
@@ -22,13 +23,16 @@ func (*Apply) Isolated() {}
 // Apply runs the operations in order, each seeing the writes of earlier ones, and returns a []Result. If any operation fails, it
 // returns a *Failure that lists all failures.
 func (a *Apply) Apply(tx *state.Tx) (any, error) {
-	r := runner{tx: tx, seen: a.Seen, az: acl.AllowAll()}
+	r := runner{tx: tx, seen: a.Seen, az: acl.AllowAll(), keys: quota.Keys.Begin(tx), instances: quota.Instances.Begin(tx)}
 	r.applyAll(a.Ops)
 	if r.retry {
 		return nil, errRetry
 	}
 	if len(r.errors) > 0 {
-		return nil, &Failure{r.errors}
+		return nil, &Failure{Errors: r.errors}
+	}
+	if err := r.checkQuotas(a.Ops); err != nil {
+		return nil, err
 	}
 	return r.results, nil
 }
@@ -38,7 +42,8 @@ var errRetry = errors.New("key changed during lock acquisition")
 
 // A Failure lists the failed operations of a transaction that was rolled back.
 type Failure struct {
-	Errors []OpError
+	Errors  []OpError
+	refusal error // of a quota, if that is the cause
 }
 
 func (*Failure) Error() string { return "the transaction failed" }
@@ -53,6 +58,8 @@ type runner struct {
 	retry       bool
 	delayedKeys map[string]bool // keys whose lock delay starts in this transaction
 	filtered    bool            // ACLs removed at least one result
+
+	keys, instances quota.Budget
 }
 
 func (r *runner) applyAll(ops Ops) {

@@ -32,6 +32,7 @@ type Read struct {
 
 // A Service serves the transaction RPCs on a server.
 type Service struct {
+	Refused func(error) // receives the refusals of quotas; may be nil
 	Log     state.Log
 	Catalog *catalog.Service // authorizes and prepares catalog writes
 	Delays  *session.Delays
@@ -79,6 +80,9 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 		}
 		var failure *Failure
 		if errors.As(err, &failure) {
+			if failure.refusal != nil && s.Refused != nil {
+				s.Refused(failure.refusal)
+			}
 			return Response{Errors: failure.Errors}, nil
 		}
 		if err != nil {

@@ -176,6 +176,6 @@ func Barrier[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, 
 	if err != nil {
 		return err
 	}
-	_, err = v.Source.Fetch(ctx, &Request{Header: h, Query: q.Name, Args: encoded, Subscribed: true})
+	_, err = v.Source.Fetch(ctx, &Request{Header: h, Query: q.Name, Args: encoded, Subscribed: true, BarrierOnly: true})
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -63,6 +64,9 @@ func (e *remoteEntry) readCached(ctx context.Context, opts state.ReadOptions) ou
 			}
 			return e.fetch(ctx, opts)
 		case inactive:
+			if !first && quota.IsTokenRefusal(s.stateErr) { // a plain read needs no stream
+				return e.fetch(ctx, opts)
+			}
 			if !first && s.stateErr != nil {
 				return outcome{err: s.stateErr}
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -16,6 +17,13 @@ import (
 func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Request) (*Response, error) {
 	if v.isRemoteDatacenter(h.Datacenter) {
 		return v.relayOnce(ctx, h, q)
+	}
+	if q.BarrierOnly {
+		_, meta, err := v.prepareRead(ctx, &h, q.ReadOptions)
+		return &Response{LastContact: meta.LastContact, KnownLeader: meta.KnownLeader}, err
+	}
+	if _, err := v.admit(ctx, h.Token, q.Query, quota.Demand{Read: true}); err != nil {
+		return nil, err
 	}
 	e, az, meta, err := v.entryForRequest(ctx, h, q, true)
 	if err != nil {
@@ -56,6 +64,12 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Request, send func(
 	if v.isRemoteDatacenter(h.Datacenter) {
 		return v.relay(ctx, h, q, send)
 	}
+	// An agent with a cached result has been charged for the fetch.
+	permit, err := v.admit(ctx, h.Token, q.Query, quota.Demand{Read: q.CachedVersion == Version{}, Blocking: true})
+	if err != nil {
+		return err
+	}
+	defer permit.Release()
 	leaderCheck := time.NewTicker(leaderCheckInterval - rand.N(leaderCheckInterval/5))
 	defer leaderCheck.Stop()
 	for to := (&subscriber{recipientOf(q), q.CachedVersion, leaderCheck.C, send}); ; {

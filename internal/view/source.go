@@ -34,6 +34,8 @@ type Request struct {
 	Deltas     bool            `msg:"d,omitempty"` // the caller understands Response.Delta and Response.Resync
 	CachedRows bool            `msg:"r,omitempty"` // the caller can apply a delta to its cached result
 	Summary    *rowset.Summary `msg:"s,omitempty"` // of that result, after a Resync
+	// BarrierOnly says that the caller discards the result. The server need not evaluate the query, and token quotas do not apply.
+	BarrierOnly bool `msg:"b,omitempty"`
 	// Subscribed tells the Source that the result is streamed. It should send such requests to one server, which then recognizes
 	// the cached version, and spread its agents over all servers.
 	Subscribed bool `msg:"-"`

@@ -122,8 +122,8 @@ func (z *Delta) Msgsize() (s int) {
 func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(7)
-	var zb0001Mask uint8 /* 7 bits */
+	zb0001Len := uint32(8)
+	var zb0001Mask uint8 /* 8 bits */
 	_ = zb0001Mask
 	if z.Deltas == false {
 		zb0001Len--
@@ -136,6 +136,10 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.Summary == nil {
 		zb0001Len--
 		zb0001Mask |= 0x40
+	}
+	if z.BarrierOnly == false {
+		zb0001Len--
+		zb0001Mask |= 0x80
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -183,6 +187,11 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 					return
 				}
 			}
+		}
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "b"
+			o = append(o, 0xa1, 0x62)
+			o = msgp.AppendBool(o, z.BarrierOnly)
 		}
 	}
 	return
@@ -274,6 +283,12 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "b":
+			z.BarrierOnly, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "BarrierOnly")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -294,6 +309,7 @@ func (z *Request) Msgsize() (s int) {
 	} else {
 		s += z.Summary.Msgsize()
 	}
+	s += 2 + msgp.BoolSize
 	return
 }
 

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
 // Subscribe delivers a query's result, and again whenever the data or the token's permissions change it. Changes during a
-// call of deliver are coalesced, and a result may repeat. Only the header and the consistency mode of opts apply.
+// call of deliver are coalesced, and a result may repeat. Only the header, the consistency mode and Internal of opts apply.
 //
 // It always returns an error: ctx ended, the query failed, the token was refused, or the result can no longer be kept
 // current because the leader or the servers are unreachable.
@@ -31,6 +32,13 @@ func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A
 			return err
 		}
 		return m.subscribe(ctx, opts.ReadOptions, typed)
+	}
+	if !opts.Internal {
+		permit, err := v.admit(ctx, opts.Token, q.Name, quota.Demand{Read: true, Blocking: true})
+		if err != nil {
+			return err
+		}
+		defer permit.Release()
 	}
 	leaderCheck := time.NewTicker(leaderCheckInterval)
 	defer leaderCheck.Stop()

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"lictor/internal/quota"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -96,7 +97,11 @@ func (e *remoteEntry) runSubscription(ctx context.Context) {
 			backoff.Reset()
 		}
 		// Full jitter, because all streams of a server fail at once.
-		if err := retry.Sleep(ctx, rand.N(backoff.Next())); err != nil {
+		delay := rand.N(backoff.Next())
+		if quota.IsTokenRefusal(err) { // the server must first notice that the idle streams are closed
+			delay = minReconnectDelay
+		}
+		if err := retry.Sleep(ctx, delay); err != nil {
 			e.streamEnded(ctx, err)
 			return
 		}
@@ -161,6 +166,10 @@ func (e *remoteEntry) streamEnded(ctx context.Context, err error) bool {
 			e.unsubscribe(state.ErrStopped)
 		}
 		return false
+	case quota.IsTokenRefusal(err):
+		if !e.streamRefused(err) {
+			return false
+		}
 	case err != nil && (!isTransient(err) || s.result == nil && rpc.CodeOf(err) == rpc.NoDatacenter):
 		e.deny(err)
 		return false

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
@@ -26,6 +27,9 @@ type Config struct {
 	Source Source
 	// Resolve returns the permissions of a token; nil allows everything.
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
+	// Limiter applies token quotas to reads of local state, except to the queries named in Unlimited. It may be nil.
+	Limiter   *quota.Limiter
+	Unlimited map[string]bool
 	// Datacenter is this agent's own.
 	Datacenter string
 	// MaxBytes and MaxEntries limit the cached results that nobody watches; 0 means 32 MiB and 16,384.
@@ -142,6 +146,8 @@ type Options struct {
 	// Cached serves the read from the agent's cache without an RPC, and keeps the result subscribed. For a server's own datacenter
 	// it affects only Answer.Hit.
 	Cached bool
+	// Internal exempts a read of local state from token quotas, because the server makes it for itself.
+	Internal bool
 }
 
 // An Answer is a Result with the freshness of this read.
@@ -160,39 +166,15 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 		r, meta, err := v.readRemote(ctx, q.Name, opts, args)
 		return Answer[R]{r, meta}, err
 	}
-	def, err := v.find(q.Name)
-	if err != nil {
-		return Answer[R]{}, err
+	var read localRead
+	err := read.admit(ctx, v, q.Name, opts)
+	for err == nil && read.result == nil { // neither means that the token must be resolved again
+		if err = beginRead[A, R](ctx, v, &read, opts, &args); err == nil && opts.MinIndex > 0 {
+			read.result, err = read.entry.wait(ctx, opts.MinIndex, read.deadline-v.clock(), acl.Ended(read.az))
+		}
 	}
-	for deadline := time.Duration(0); ; { // by v.clock; set by the first wait
-		az, meta, err := v.prepareRead(ctx, &opts.Header, opts.ReadOptions)
-		if err != nil {
-			return Answer[R]{}, err
-		}
-		e := entryOf[A, R](v, def, az, &args, opts.MinIndex == 0)
-		var r, previous *Result
-		if opts.Cached {
-			previous = e.cachedResult()
-		}
-		if opts.MinIndex == 0 {
-			r, err = e.fresh()
-		} else {
-			if deadline == 0 {
-				deadline = v.clock() + v.waitTimeout(opts.Wait)
-			}
-			r, err = e.wait(ctx, opts.MinIndex, deadline-v.clock(), acl.Ended(az))
-			if r == nil && err == nil { // the token must be resolved again
-				continue
-			}
-		}
-		if err != nil {
-			err = acl.Reworded(err, az)
-		}
-		e.observe(r)
-		v.Metrics.Local.Inc()
-		meta.Hit = r != nil && r == previous
-		return Answer[R]{r, meta}, err
-	}
+	err = read.finish(err)
+	return Answer[R]{read.result, read.meta}, err
 }
 
 // isRemoteDatacenter reports whether a request is for another datacenter and the Source can serve it.

@@ -1,0 +1,80 @@
+package server
+
+import (
+	"context"
+	"sync"
+
+	"lictor/agent/router"
+	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/quota"
+	"lictor/internal/quota/manager"
+	"lictor/internal/replicator"
+	"lictor/internal/rpc"
+	"lictor/internal/session"
+	"lictor/raftstore"
+)
+
+// unlimited lists the RPC methods and queries that token quotas never refuse, besides those that only servers may call.
+var unlimited = map[string]bool{
+	// An operator must be able to find a caller and to change its quota.
+	manager.SetMethod.Name: true, manager.DeleteMethod.Name: true, manager.ListMethod.Name: true, "Operator.Top": true,
+	raftstore.LeaderMethod.Name: true, raftstore.PeersMethod.Name: true,
+	// Token resolution, by Lictor and Consul agents.
+	aclstore.ResolveMethod.Name: true, aclstore.ResolveGlobalMethod.Name: true, aclstore.SelfQuery.Name: true, aclstore.LinksQuery.Name: true,
+	// A refused renewal would release the session's locks.
+	session.RenewMethod.Name: true,
+	// Sent by the servers of secondary datacenters.
+	replicator.ListMethod.Name: true, replicator.FetchMethod.Name: true, ca.SignIntermediateMethod.Name: true,
+}
+
+// openQuotas builds the quota manager and starts its monitor.
+func (s *Server) openQuotas() {
+	m := manager.New(manager.Config{Log: s.Raft, Logger: s.Log.With("module", "agent.server"), Metrics: s.Metrics,
+		RequireFeature: s.services.catalog.RequireFeature, IsLeader: s.Raft.IsLeader, Peers: s.peerQuotas})
+	s.services.quotas, s.services.txn.Refused = m, m.CountRefusal
+	s.Metrics.Collect(m.Gauges)
+	s.Go(func() { m.Monitor(s.Context) })
+}
+
+// admitCall applies token quotas to an RPC that this server executes. Forwarding is not counted, so a write counts once, at the leader.
+func (s *Server) admitCall(az acl.Authorizer, method string) error {
+	if quota.Table.Empty(s.Raft.DB()) || unlimited[method] {
+		return nil
+	}
+	traits, _ := s.Registry.Traits(method)
+	if traits.ServersOnly {
+		return nil
+	}
+	read := traits.Idempotent || method == router.SaveMethod || method == ca.SettingsMethod.Name
+	_, err := s.services.quotas.Limiter.Admit(az.Accessor(), quota.Demand{Read: read, Write: !read})
+	return err
+}
+
+// peerQuotas implements manager.Config.Peers.
+func (s *Server) peerQuotas(ctx context.Context) (lists []manager.List) {
+	args, err := rpc.Append(nil, &struct{}{})
+	if err != nil {
+		return nil
+	}
+	var mu sync.Mutex // guards lists
+	var wg sync.WaitGroup
+	peers, _, _ := s.Raft.Servers() // an error leaves only this server's counts
+	for _, p := range peers {
+		if p.ID == s.NodeID {
+			continue
+		}
+		wg.Go(func() {
+			var list manager.List
+			body, err := s.Router.Pool.Call(ctx, rpc.Target{ID: p.ID, Address: p.Address}, rpc.Header{Direct: true}, manager.LocalMethod.Name, args)
+			if err == nil && rpc.Decode(body, &list) == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				lists = append(lists, list)
+			}
+		})
+	}
+	wg.Wait()
+	return lists
+}

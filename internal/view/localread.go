@@ -1,0 +1,71 @@
+package view
+
+import (
+	"context"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/quota"
+	"lictor/internal/state"
+)
+
+// A localRead is the state of one Read from local state. The steps before and after the wait are separate functions that are not
+// inlined, to keep the stack of a blocking query within 4 KiB.
+type localRead struct {
+	query    *query
+	permit   *quota.Permit
+	deadline time.Duration // by Views.clock; set before the first wait
+
+	az       acl.Authorizer
+	meta     state.ReadMeta
+	entry    *localEntry // nil unless the last attempt passed the read barrier
+	previous *Result     // the cached result before a cached read
+	result   *Result
+}
+
+// admit finds the query and applies token quotas.
+//
+//go:noinline
+func (r *localRead) admit(ctx context.Context, v *Views, name string, opts *Options) (err error) {
+	if r.query, err = v.find(name); err == nil && !opts.Internal {
+		r.permit, err = v.admit(ctx, opts.Token, name, quota.Demand{Read: true, Blocking: opts.MinIndex > 0})
+	}
+	return err
+}
+
+// beginRead resolves the token, passes the read barrier and finds the entry. It sets the result of a read that does not block.
+//
+//go:noinline
+func beginRead[A comparable, R any](ctx context.Context, v *Views, r *localRead, opts *Options, args *A) (err error) {
+	if r.az, r.meta, err = v.prepareRead(ctx, &opts.Header, opts.ReadOptions); err != nil {
+		r.entry, r.meta = nil, state.ReadMeta{}
+		return err
+	}
+	r.entry = entryOf[A, R](v, r.query, r.az, args, opts.MinIndex == 0)
+	if opts.Cached {
+		r.previous = r.entry.cachedResult()
+	}
+	if opts.MinIndex == 0 {
+		r.result, err = r.entry.fresh()
+	} else if r.deadline == 0 {
+		r.deadline = v.clock() + v.waitTimeout(opts.Wait)
+	}
+	return err
+}
+
+// finish releases the permit, counts the read and returns the error for the caller.
+//
+//go:noinline
+func (r *localRead) finish(err error) error {
+	r.permit.Release()
+	if r.entry == nil {
+		return err
+	}
+	if err != nil {
+		err = acl.Reworded(err, r.az)
+	}
+	r.entry.observe(r.result)
+	r.entry.views.Metrics.Local.Inc()
+	r.meta.Hit = r.result != nil && r.result == r.previous
+	return err
+}
