@@ -33,24 +33,16 @@ func (r *localRead) admit(ctx context.Context, v *Views, name string, opts *Opti
 	return err
 }
 
-// beginRead resolves the token, passes the read barrier and finds the entry. It sets the result of a read that does not block.
+// begin notes the cached result and the deadline.
 //
 //go:noinline
-func beginRead[A comparable, R any](ctx context.Context, v *Views, r *localRead, opts *Options, args *A) (err error) {
-	if r.az, r.meta, err = v.prepareRead(ctx, &opts.Header, opts.ReadOptions); err != nil {
-		r.entry, r.meta = nil, state.ReadMeta{}
-		return err
-	}
-	r.entry = entryOf[A, R](v, r.query, r.az, args, opts.MinIndex == 0)
+func (r *localRead) begin(opts *Options) {
 	if opts.Cached {
 		r.previous = r.entry.cachedResult()
 	}
-	if opts.MinIndex == 0 {
-		r.result, err = r.entry.fresh()
-	} else if r.deadline == 0 {
+	if v := r.entry.views; opts.MinIndex > 0 && r.deadline == 0 {
 		r.deadline = v.clock() + v.waitTimeout(opts.Wait)
 	}
-	return err
 }
 
 // finish releases the permit, counts the read and returns the error for the caller.
@@ -59,6 +51,7 @@ func beginRead[A comparable, R any](ctx context.Context, v *Views, r *localRead,
 func (r *localRead) finish(err error) error {
 	r.permit.Release()
 	if r.entry == nil {
+		r.meta = state.ReadMeta{}
 		return err
 	}
 	if err != nil {

@@ -87,13 +87,18 @@ func personalize[A any](args *A, az acl.Authorizer) {
 	*args = any(*args).(Personal[A]).By(az.Accessor())
 }
 
+// boxed returns *args as an interface. Inlined in entryOf, its temporary copy would stay on the stack during the cache lookup.
+//
+//go:noinline
+func boxed[A any](args *A) any { return *args }
+
 // entryOf returns the entry of a query, and creates it if needed. oneOff means that the caller will not wait. args is a pointer to
 // keep the stack of a blocking query within 4 KiB.
 func entryOf[A comparable, R any](v *Views, def *query, az acl.Authorizer, args *A, oneOff bool) *localEntry {
 	if def.isPersonal {
 		personalize(args, az)
 	}
-	k := key{def.name, az.ID(), "", *args}
+	k := key{def.name, az.ID(), "", boxed(args)}
 	if found, ok := v.entries.Load(k); ok {
 		e := found.(*localEntry)
 		e.markUsed()

@@ -169,7 +169,14 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 	var read localRead
 	err := read.admit(ctx, v, q.Name, opts)
 	for err == nil && read.result == nil { // neither means that the token must be resolved again
-		if err = beginRead[A, R](ctx, v, &read, opts, &args); err == nil && opts.MinIndex > 0 {
+		read.entry = nil
+		if read.az, read.meta, err = v.prepareRead(ctx, &opts.Header, opts.ReadOptions); err != nil {
+			break
+		}
+		read.entry = entryOf[A, R](v, read.query, read.az, &args, opts.MinIndex == 0)
+		if read.begin(opts); opts.MinIndex == 0 {
+			read.result, err = read.entry.fresh()
+		} else {
 			read.result, err = read.entry.wait(ctx, opts.MinIndex, read.deadline-v.clock(), acl.Ended(read.az))
 		}
 	}
