@@ -98,7 +98,8 @@ func (q *Search) validate() error {
 // run searches until the limit or the deadline. It stops only after a readable key, so that Next never names a hidden one.
 func (q *Search) run(tx *state.Tx, az acl.Authorizer, deadline time.Time) SearchResult {
 	var result SearchResult
-	text, last := strings.ToLower(q.Text), ""
+	text := strings.ToLower(q.Text)
+	var previous, last string // the previous readable key, and the last one that Next can carry
 	for e := range Entries.From(tx, max(q.Prefix, q.After+"\x00")) {
 		if !strings.HasPrefix(e.Key, q.Prefix) {
 			break
@@ -108,14 +109,16 @@ func (q *Search) run(tx *state.Tx, az acl.Authorizer, deadline time.Time) Search
 			continue
 		}
 		m, found := e.match(text)
-		if found && len(result.Matches) == q.Limit || last != "" && !time.Now().Before(deadline) {
+		if last == previous && last != "" && (found && len(result.Matches) >= q.Limit || !time.Now().Before(deadline)) {
 			result.Next = last
 			break
 		}
 		if found {
 			result.Matches = append(result.Matches, m)
 		}
-		last = e.Key
+		if previous = e.Key; utf8.ValidString(e.Key) { // JSON would change any other name, and the search would continue elsewhere
+			last = e.Key
+		}
 	}
 	return result
 }

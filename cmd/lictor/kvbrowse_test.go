@@ -32,6 +32,7 @@ func TestKVSearchListAndDiff(t *testing.T) {
 		{"diff -recurse -exit-code -keys stage prod", 2, "Keys stage/db and prod/db differ\nOnly"},
 		{"diff -recurse -exit-code -to-datacenter=dc1 prod", 0, ""},
 		{"diff -recurse -to-datacenter=dc9 prod", 1, "No path to datacenter"},
+		{"diff -recurse -exit-code none neither", 1, "Cannot tell"},
 		{"diff -recurse prod", 1, "needs two prefixes"},
 		{"diff -keys prod/db", 1, "need -recurse"},
 	} {

@@ -48,6 +48,10 @@ func TestKVRollbackOfAPrefix(t *testing.T) {
 	run(0, "Held", "kv history-config list")
 	run(1, "in the future", "kv rollback -recurse -to=99999 app/")
 	run(1, "must be an index", "kv rollback -recurse -to=yesterday app/")
+	run(1, "positive duration", "kv rollback -recurse -to=-5m app/")
+	run(1, "at least 1", "kv rollback -recurse -to=0 app/")
+	run(0, "Success", "kv put app/last 1")
+	run(0, "only deletes keys", "kv rollback -recurse -dry-run -to="+moment, "app/")
 	run(1, "either -to or -from-snapshot", "kv rollback -recurse app/")
 	run(1, "need -recurse", "kv rollback -to=1 app/changed")
 

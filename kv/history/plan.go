@@ -3,11 +3,14 @@ package history
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
@@ -74,7 +77,7 @@ func (q *PlanRequest) plan(tx *state.Tx, az acl.Authorizer) (Plan, error) {
 		case !az.Allow(acl.Key, key, acl.Read):
 			p.Incomplete = true
 		case examined == q.Limit:
-			p.Next = fmt.Sprintf("%d:%d:%s", to.low, to.high, key)
+			p.Next = fmt.Sprintf("%d:%d:%s", to.low, to.high, url.QueryEscape(key))
 			return p, nil
 		default:
 			examined++
@@ -91,15 +94,18 @@ func (q *PlanRequest) start(tx *state.Tx) (to target, from string, err error) {
 		parts := append(strings.SplitN(q.After, ":", 3), "", "")
 		low, lowErr := strconv.ParseUint(parts[0], 10, 64)
 		high, highErr := strconv.ParseUint(parts[1], 10, 64)
-		if lowErr != nil || highErr != nil || !strings.HasPrefix(parts[2], q.Prefix) {
+		key, keyErr := url.QueryUnescape(parts[2])
+		if errors.Join(lowErr, highErr, keyErr) != nil || !strings.HasPrefix(key, q.Prefix) {
 			return to, "", rpc.Errorf(rpc.Invalid, "Invalid after %q: use the Next of the previous page", q.After)
 		}
-		return target{low, high}, parts[2], nil
+		return target{low, high}, key, nil
 	case q.Time > time.Now().UnixNano():
 		return to, "", rpc.Errorf(rpc.Invalid, "the time %s is in the future", time.Unix(0, q.Time).UTC().Format(time.RFC3339))
 	case q.Time != 0:
 		to.low, to.high = revision.IndexesAt(tx, q.Time)
 		return to, q.Prefix, nil
+	case q.Index == 0:
+		return to, "", rpc.Errorf(rpc.Invalid, "the index must be at least 1")
 	case q.Index > tx.Applied():
 		return to, "", rpc.Errorf(rpc.Invalid, "the index %d is in the future: the current index is %d", q.Index, tx.Applied())
 	}
@@ -148,16 +154,23 @@ func (p *Plan) add(tx *state.Tx, key string, to target) {
 		later, alsoKnown := stateAt(tx, key, past, to.high)
 		known = known && alsoKnown && (was == nil) == (later == nil) && (was == nil || was.Index == later.Index)
 	}
+	change := Change{Key: key, Action: ActionDelete}
+	if e != nil {
+		change.ModifyIndex, change.Locked = e.ModifyIndex, e.Session != ""
+	}
 	switch {
 	case !known:
+	case was == nil && e == nil, was != nil && e != nil && e.Flags == was.Flags && bytes.Equal(e.Value, was.Value):
+		return
+	case was != nil && e == nil:
+		change.Action, change.Revision = ActionRestore, was.Index
+	case was != nil:
+		change.Action, change.Revision = ActionRevert, was.Index
+	}
+	if known && utf8.ValidString(key) { // JSON would turn any other name into that of a different key
+		p.Changes = append(p.Changes, change)
+	} else {
 		p.Unreachable = append(p.Unreachable, key)
-	case was == nil && e != nil:
-		p.Changes = append(p.Changes, Change{Key: key, Action: ActionDelete, ModifyIndex: e.ModifyIndex})
-	case was == nil:
-	case e == nil:
-		p.Changes = append(p.Changes, Change{Key: key, Action: ActionRestore, Revision: was.Index})
-	case e.Flags != was.Flags || !bytes.Equal(e.Value, was.Value):
-		p.Changes = append(p.Changes, Change{Key: key, Action: ActionRevert, Revision: was.Index, ModifyIndex: e.ModifyIndex})
 	}
 }
 

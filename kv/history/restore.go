@@ -33,6 +33,7 @@ type Change struct {
 	Action      string
 	Revision    uint64
 	ModifyIndex uint64
+	Locked      bool `json:",omitempty"` // a session holds the key's lock; only for information
 
 	Value []byte `json:",omitempty" msg:"Value,allownil"`
 	Flags uint64 `json:",omitempty"`

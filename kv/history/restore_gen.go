@@ -9,9 +9,9 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Change) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 7
+	// map header, size 8
 	// string "Key"
-	o = append(o, 0x87, 0xa3, 0x4b, 0x65, 0x79)
+	o = append(o, 0x88, 0xa3, 0x4b, 0x65, 0x79)
 	o = msgp.AppendString(o, z.Key)
 	// string "Action"
 	o = append(o, 0xa6, 0x41, 0x63, 0x74, 0x69, 0x6f, 0x6e)
@@ -22,6 +22,9 @@ func (z *Change) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "ModifyIndex"
 	o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
 	o = msgp.AppendUint64(o, z.ModifyIndex)
+	// string "Locked"
+	o = append(o, 0xa6, 0x4c, 0x6f, 0x63, 0x6b, 0x65, 0x64)
+	o = msgp.AppendBool(o, z.Locked)
 	// string "Value"
 	o = append(o, 0xa5, 0x56, 0x61, 0x6c, 0x75, 0x65)
 	if z.Value == nil { // allownil: if nil
@@ -80,6 +83,12 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "ModifyIndex")
 				return
 			}
+		case "Locked":
+			z.Locked, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Locked")
+				return
+			}
 		case "Value":
 			if msgp.IsNil(bts) {
 				bts = bts[1:]
@@ -120,7 +129,7 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Change) Msgsize() (s int) {
-	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 7 + msgp.StringPrefixSize + len(z.Action) + 9 + msgp.Uint64Size + 12 + msgp.Uint64Size + 6 + msgp.BytesPrefixSize + len(z.Value) + 6 + msgp.Uint64Size + 4 + msgp.StringPrefixSize + len(z.TTL)
+	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 7 + msgp.StringPrefixSize + len(z.Action) + 9 + msgp.Uint64Size + 12 + msgp.Uint64Size + 7 + msgp.BoolSize + 6 + msgp.BytesPrefixSize + len(z.Value) + 6 + msgp.Uint64Size + 4 + msgp.StringPrefixSize + len(z.TTL)
 	return
 }
 

@@ -137,6 +137,17 @@ func TestRollbackKeepsTheLock(t *testing.T) {
 	}
 }
 
+func TestKeysThatJSONCannotCarryAreOutOfReach(t *testing.T) {
+	r := newUndoReplica(t, 1<<20)
+	r.apply(put("a", "1"), put("b\xfe", "1"), put("b\xff", "1"))
+	r.apply(&kv.Delete{Recurse: true})
+	q := PlanRequest{Index: r.index - 1, Limit: 1}
+	first, _ := q.plan(r.DB().Read(), acl.AllowAll())
+	if plan := r.wholePlan(q); len(plan.Changes) != 1 || len(plan.Unreachable) != 2 || !strings.HasSuffix(first.Next, "b%FE") {
+		t.Errorf("got %+v after the cursor %q", plan, first.Next)
+	}
+}
+
 func TestRestoreReportsConflicts(t *testing.T) {
 	r := newUndoReplica(t, 1<<20)
 	r.apply(put("a", "1"), put("b", "1"))

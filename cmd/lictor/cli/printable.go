@@ -11,7 +11,7 @@ func Printable(text string) string {
 		switch {
 		case unicode.IsPrint(r):
 			return r
-		case unicode.IsSpace(r):
+		case r == '\t':
 			return ' '
 		}
 		return unicode.ReplacementChar

@@ -35,6 +35,7 @@ func (d *treeDiff) declare(fs *flag.FlagSet) {
 type tree struct {
 	datacenter, prefix string
 	entries            map[string]kv.Entry
+	filtered           bool // ACLs hid some
 }
 
 // label names a key of the tree in the output.
@@ -74,7 +75,7 @@ func (t *tree) load(ctx context.Context, cl *client.Client, c *cli.Console) erro
 	case len(entries) == 0:
 		c.Warnf("Warning: %s has no keys that the token can read\n", t.label(""))
 	}
-	t.entries = map[string]kv.Entry{}
+	t.entries, t.filtered = map[string]kv.Entry{}, filtered
 	for _, e := range entries {
 		t.entries[strings.TrimPrefix(e.Key, t.prefix)] = e
 	}
@@ -95,8 +96,12 @@ func (d *treeDiff) run(ctx context.Context, cl *client.Client, c *cli.Console, a
 			return cli.Failf("Error reading %s: %w", t.label(""), err)
 		}
 	}
-	if d.print(c, from, to) && d.exitCode {
+	switch differ := d.print(c, from, to); {
+	case !d.exitCode:
+	case differ:
 		return &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("the prefixes differ")}
+	case from.filtered || to.filtered || len(from.entries) == 0:
+		return cli.Failf("Error! Cannot tell whether the prefixes are equal: ACLs hide keys, or there are none")
 	}
 	return nil
 }

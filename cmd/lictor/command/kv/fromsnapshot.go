@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
@@ -39,14 +40,18 @@ func planFromSnapshot(ctx context.Context, cl *client.Client, prefix, path strin
 	for _, e := range current {
 		switch was := saved[e.Key]; {
 		case was == nil:
-			plan.Changes = append(plan.Changes, history.Change{Key: e.Key, Action: history.ActionDelete, ModifyIndex: e.ModifyIndex})
+			plan.Changes = append(plan.Changes, history.Change{Key: e.Key, Action: history.ActionDelete, ModifyIndex: e.ModifyIndex, Locked: e.Session != ""})
 		case was.Flags != e.Flags || was.TTL != e.TTL || !bytes.Equal(was.Value, e.Value):
 			set(was, e.ModifyIndex)
 		}
 		delete(saved, e.Key)
 	}
 	for _, was := range saved {
-		set(was, 0)
+		if utf8.ValidString(was.Key) { // JSON would turn any other name into that of a different key
+			set(was, 0)
+		} else {
+			plan.Unreachable = append(plan.Unreachable, was.Key)
+		}
 	}
 	slices.SortFunc(plan.Changes, func(a, b history.Change) int { return cmp.Compare(a.Key, b.Key) })
 	return plan, nil

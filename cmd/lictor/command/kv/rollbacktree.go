@@ -47,6 +47,9 @@ func (t *treeRollback) run(ctx context.Context, r *restorer, args []string) erro
 	if (t.to == "") == (t.snapshot == "") {
 		return cli.Failf("Error! -recurse needs either -to or -from-snapshot")
 	}
+	if err := t.fixTarget(); err != nil {
+		return err
+	}
 	c, prefix := r.console, strings.TrimPrefix(args[0], "/")
 	plan, err := t.plan(ctx, r, prefix)
 	if err != nil {
@@ -59,15 +62,38 @@ func (t *treeRollback) run(ctx context.Context, r *restorer, args []string) erro
 			return cli.Failf("Error! Nothing was changed: answer yes, or use -yes")
 		}
 		if conflicts, err = r.apply(ctx, plan.Changes); err != nil {
-			return err
+			return cli.Failf("%w; once that is resolved, %s", err, t.rerun())
 		}
-		printKeys(c, "These keys changed meanwhile or lost their revision, and were left alone; run the command again:", conflicts)
+		printKeys(c, "These keys changed meanwhile or lost their revision, and were left alone; "+t.rerun()+":", conflicts)
 		c.Printf("Rolled back %d of %d keys.\n", len(plan.Changes)-len(conflicts), len(plan.Changes))
 	}
 	if len(conflicts) > 0 || len(plan.Unreachable) > 0 || plan.Incomplete {
 		return &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("the prefix cannot be rolled back completely")}
 	}
 	return nil
+}
+
+// fixTarget validates -to and replaces a duration with a time, which means the same when the command is run again.
+func (t *treeRollback) fixTarget() error {
+	_, indexErr := strconv.ParseUint(t.to, 10, 64)
+	_, timeErr := time.Parse(time.RFC3339, t.to)
+	if t.to == "" || indexErr == nil || timeErr == nil {
+		return nil
+	}
+	ago, err := time.ParseDuration(t.to)
+	if err != nil || ago <= 0 {
+		return cli.Failf("Error! -to must be an index, a time such as 2026-03-01T12:00:00Z or a positive duration such as 15m or 48h, got %q", t.to)
+	}
+	t.to = time.Now().Add(-ago).UTC().Format(time.RFC3339Nano)
+	return nil
+}
+
+// rerun tells the operator how to continue.
+func (t *treeRollback) rerun() string {
+	if t.to == "" {
+		return "run the command again"
+	}
+	return "run the command again with -to=" + t.to
 }
 
 func (t *treeRollback) plan(ctx context.Context, r *restorer, prefix string) (*history.Plan, error) {
@@ -77,11 +103,6 @@ func (t *treeRollback) plan(ctx context.Context, r *restorer, prefix string) (*h
 		return planFromSnapshot(ctx, r.client, prefix, t.snapshot)
 	}
 	q := url.Values{"to": {t.to}}
-	if _, err := strconv.ParseUint(t.to, 10, 64); err != nil {
-		if ago, err := time.ParseDuration(t.to); err == nil {
-			q.Set("to", time.Now().Add(-ago.Abs()).UTC().Format(time.RFC3339Nano))
-		}
-	}
 	all := new(history.Plan)
 	for {
 		var page history.Plan
@@ -116,11 +137,17 @@ func printPlan(c *cli.Console, plan *history.Plan, all bool) {
 		if all || i < sampleSize {
 			c.Printf("%-8s %s\n", verb(change), cli.Printable(change.Key))
 		}
+		if change.Locked && change.Action == history.ActionDelete {
+			c.Warnf("Warning: deleting %s takes the lock from the session that holds it\n", cli.Printable(change.Key))
+		}
 	}
 	if hidden := len(plan.Changes) - sampleSize; hidden > 0 && !all {
 		c.Printf("... and %d more; -dry-run lists all\n", hidden)
 	}
-	printKeys(c, "History does not reach back far enough for these keys, which are left alone:", plan.Unreachable)
+	printKeys(c, "History does not reach back far enough for these keys, or their names are not UTF-8. They are left alone:", plan.Unreachable)
+	if n := counts[history.ActionDelete]; n > 0 && n == len(plan.Changes) {
+		c.Warnf("Warning: this plan only deletes keys; check that the target is not earlier than you meant\n")
+	}
 	if plan.Incomplete {
 		c.Warnf("Warning: further keys may differ, because their history is gone, a snapshot was restored or ACLs hide them; -from-snapshot needs no history\n")
 	}
@@ -177,7 +204,7 @@ func (r *restorer) apply(ctx context.Context, changes []history.Change) (conflic
 		}
 		var result history.Restored
 		if err := r.client.Call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/kv-history/apply", Query: q, Body: bytes.NewReader(body)}, &result); err != nil {
-			return nil, browseError("after "+strconv.Itoa(done)+" keys; running the command again continues the rollback", err)
+			return nil, browseError("after "+strconv.Itoa(done)+" keys", err)
 		}
 		conflicts = append(conflicts, result.Conflicts...)
 		done += len(batch)
