@@ -102,6 +102,9 @@ xds-conformance: build ## compare xDS resources with recordings of Consul; RUN=R
 	.ci/xds '$(value RUN)'
 agent-bench: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects workloads, VS=PATH adds a second binary; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '$(value RUN)' -vs '$(VS)'
+.PHONY: quota-bench
+quota-bench: build ## measure one token's p99 while another sends ten times its rate quota: one minute; Linux only
+	$(GO) run ./internal/test/bench -bin $(BIN) -run '^quota$$' -seconds 10
 .PHONY: examples-test
 examples-test: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
 	$(GO) build -o bin/hello-go ./docs/examples/go

@@ -239,6 +239,13 @@ func commands() []cli.Command {
 		{Name: "peering list", Args: "[flags]", About: "List peerings.", Example: "lictor peering list", New: mesh.NewPeeringList},
 		{Name: "peering read", Args: "[flags] -name=PEER", About: "Print a peering.", Example: "lictor peering read -name=east", New: mesh.NewPeeringRead},
 
+		{Name: "quota", About: "Limit the size of KV prefixes and services, and the requests of tokens."},
+		{Name: "quota delete", Args: "[flags] NAME", About: "Delete a quota.", Example: "lictor quota delete team-a", New: operator.NewQuotaDelete},
+		{Name: "quota list", Args: "[flags]", About: "List quotas with their usage, and mark those at 80% or more.", Example: "lictor quota list", New: operator.NewQuotaList},
+		{Name: "quota read", Args: "[flags] NAME", About: "Print a quota and its usage.", Example: "lictor quota read team-a", New: operator.NewQuotaRead},
+		{Name: "quota set", Args: "[flags] NAME", About: "Create or update a quota for keys, service instances or tokens. Omitted settings keep their values, and 0 removes a limit.",
+			Example: "lictor quota set -key-prefix=team-a/ -max-keys=10000 -max-bytes=64MiB team-a", New: operator.NewQuotaSet},
+
 		{Name: "troubleshoot", About: "Diagnose common problems and suggest fixes. The exit code is 1 if a problem is found."},
 		{Name: "troubleshoot check", Args: "[flags] CHECK-ID", About: "Diagnose a failing health check.",
 			Example: "lictor troubleshoot check service:web1", New: diagnose.NewTroubleshootCheck},

@@ -152,6 +152,13 @@ groups:
         annotations:
           summary: "A replicated command panicked on {{ $labels.instance }}"
           description: Search its log for "command panicked" and run lictor operator verify.
+      - alert: LictorQuotaNearlyFull
+        expr: max by (dc, quota) (consul_quota_utilization{job="lictor"}) >= 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Quota {{ $labels.quota }} in {{ $labels.dc }} is at least 80% used"
+          description: Run lictor quota list. Raise the limit or reduce the usage.
       - alert: LictorAuditRecordsLost
         expr: increase(consul_audit_lost{job="lictor"}[15m]) > 0
         labels: {severity: critical}

@@ -135,6 +135,21 @@ tests:
             exp_annotations:
               summary: a cannot sync services or checks to the catalog
               description: Failed services may still be reported as healthy. Run lictor troubleshoot service NAME on that node.
+  - name: QuotaNearlyFull
+    interval: 1m
+    input_series:
+      - {series: 'consul_quota_utilization{job="lictor", dc="bad", instance="a", quota="q"}', values: 0.8x60}
+      - {series: 'consul_quota_utilization{job="lictor", dc="bad", instance="b", quota="q"}', values: 0x60}
+      - {series: 'consul_quota_utilization{job="lictor", dc="good", instance="a", quota="q"}', values: 0.79x60}
+    alert_rule_test:
+      - {alertname: LictorQuotaNearlyFull, eval_time: 1m}
+      - alertname: LictorQuotaNearlyFull
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, quota: q}
+            exp_annotations:
+              summary: Quota q in bad is at least 80% used
+              description: Run lictor quota list. Raise the limit or reduce the usage.
   - name: RateLimited
     interval: 1m
     input_series:

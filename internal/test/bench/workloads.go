@@ -37,6 +37,7 @@ var workloads = []workload{
 	{"client", "reads, writes and DNS through a client agent in front of three servers", clientAgent},
 	{"churn", "one row changes in a result that four client agents watch: 200 and 2,000 instances, 10,000 keys", churnThroughClients},
 	{"fleet", "50,000 instances on 5,000 nodes: memory, spread reads with gzip, catalog-wide watches", fleet},
+	{"quota", "latency of one token on one server while another sends ten times its rate quota; Lictor only", quotaFlood},
 	{"million", "1,000,000 keys of 255 bytes: memory, random reads, a full listing, restart", millionKeys},
 }
 
