@@ -20,7 +20,7 @@ type Put struct {
 
 // Apply returns a bool that reports whether the key was written. It fails without changes if a quota refuses the write.
 func (p *Put) Apply(tx *state.Tx) (any, error) {
-	if p.CAS && !casMatches(Entries.Get(tx, p.Key), p.Index) {
+	if p.CAS && !CASMatches(Entries.Get(tx, p.Key), p.Index) {
 		return false, nil
 	}
 	e := &Entry{Key: p.Key, Flags: p.Flags, Value: p.Value, TTL: p.TTL}
@@ -31,7 +31,8 @@ func (p *Put) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
-func casMatches(old *Entry, index uint64) bool {
+// CASMatches reports whether a check-and-set with this index may replace old, which is nil for a new key.
+func CASMatches(old *Entry, index uint64) bool {
 	if old == nil {
 		return index == 0
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"lictor/agent/router"
+	"lictor/catalog/coordinate"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
@@ -13,18 +14,21 @@ import (
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
+	"lictor/internal/top"
 	"lictor/raftstore"
 )
 
 // unlimited lists the RPC methods and queries that token quotas never refuse, besides those that only servers may call.
 var unlimited = map[string]bool{
 	// An operator must be able to find a caller and to change its quota.
-	manager.SetMethod.Name: true, manager.DeleteMethod.Name: true, manager.ListMethod.Name: true, "Operator.Top": true,
+	manager.SetMethod.Name: true, manager.DeleteMethod.Name: true, manager.ListMethod.Name: true, top.Method.Name: true,
 	raftstore.LeaderMethod.Name: true, raftstore.PeersMethod.Name: true,
 	// Token resolution, by Lictor and Consul agents.
 	aclstore.ResolveMethod.Name: true, aclstore.ResolveGlobalMethod.Name: true, aclstore.SelfQuery.Name: true, aclstore.LinksQuery.Name: true,
 	// A refused renewal would release the session's locks.
 	session.RenewMethod.Name: true,
+	// The liveness probe between datacenters.
+	coordinate.NamesMethod.Name: true,
 	// Sent by the servers of secondary datacenters.
 	replicator.ListMethod.Name: true, replicator.FetchMethod.Name: true, ca.SignIntermediateMethod.Name: true,
 }

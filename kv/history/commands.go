@@ -76,10 +76,12 @@ func (c *Rollback) Apply(tx *state.Tx) (any, error) {
 		change := Change{Key: c.Key, Action: ActionRevert, Revision: c.Revision, ModifyIndex: c.CAS}
 		return change.apply(tx), nil
 	}
-	put := kv.Put{Key: c.Key, Flags: r.Flags, Value: r.Value, CAS: true, Index: c.CAS}
-	done, err := put.Apply(tx)
+	done := kv.CASMatches(kv.Entries.Get(tx, c.Key), c.CAS)
+	if done { // unlike kv.Put, no quota refuses this
+		kv.Set(tx, &kv.Entry{Key: c.Key, Flags: r.Flags, Value: r.Value})
+	}
 	revision.SetOp(tx, c.Key, revision.OpRollback)
-	return done, err
+	return done, nil
 }
 
 // Prune removes up to Limit revisions that have exceeded their maximum age, or releases them at the end of their hold.
