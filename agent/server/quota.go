@@ -58,10 +58,6 @@ func (s *Server) admitCall(az acl.Authorizer, method string) error {
 
 // peerQuotas implements manager.Config.Peers.
 func (s *Server) peerQuotas(ctx context.Context) (lists []manager.List) {
-	args, err := rpc.Append(nil, &struct{}{})
-	if err != nil {
-		return nil
-	}
 	var mu sync.Mutex // guards lists
 	var wg sync.WaitGroup
 	peers, _, _ := s.Raft.Servers() // an error leaves only this server's counts
@@ -71,8 +67,7 @@ func (s *Server) peerQuotas(ctx context.Context) (lists []manager.List) {
 		}
 		wg.Go(func() {
 			var list manager.List
-			body, err := s.Router.Pool.Call(ctx, rpc.Target{ID: p.ID, Address: p.Address}, rpc.Header{Direct: true}, manager.LocalMethod.Name, args)
-			if err == nil && rpc.Decode(body, &list) == nil {
+			if s.Router.CallServer(ctx, rpc.Target{ID: p.ID, Address: p.Address}, manager.LocalMethod.Name, &struct{}{}, &list) == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				lists = append(lists, list)
