@@ -89,6 +89,7 @@ func startMonitoredCluster(t *testing.T) []*testImage {
 	}
 	agents[0].await("PUT", "/v1/kv/app/a?token=secret", "1", "200 true")
 	agents[0].await("PUT", "/v1/kv/app/a", "2", "403 ")
+	agents[0].await("PUT", "/v1/operator/quota/app?token=secret", `{"KeyPrefix": "app/", "MaxKeys": 10}`, "200 true")
 
 	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
 	t.Cleanup(s3.Close)
