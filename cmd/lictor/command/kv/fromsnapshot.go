@@ -14,6 +14,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/rpc"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/kv"
@@ -80,7 +81,7 @@ func readSavedKeys(path, prefix string) (map[string]*kv.Entry, uint64, error) {
 				return nil
 			}
 			e := new(kv.Entry)
-			_, err := e.UnmarshalMsg(row)
+			err := rpc.Decode(row, e)
 			keep(e)
 			return err
 		})
