@@ -93,7 +93,7 @@ func TestSettingsAreEscaped(t *testing.T) {
 func TestFirstLoadBudget(t *testing.T) {
 	const budget = 150_000
 	shell := slices.Concat(submatches(`_static/([^"]+)"`, indexTemplate), assetNames(t, "*.css"))
-	for _, section := range []string{"overview", "services", "nodes", "kv", "intentions", "config", "queries", "acls"} {
+	for _, section := range []string{"overview", "services", "nodes", "kv", "intentions", "config", "queries", "top", "quotas", "acls"} {
 		size, seen := len(indexTemplate), map[string]bool{}
 		for queue := slices.Concat(shell, assetNames(t, section+"-*.js")); len(queue) > 0; queue = queue[1:] {
 			if name := queue[0]; !seen[name] {

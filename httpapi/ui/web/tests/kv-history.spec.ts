@@ -30,8 +30,10 @@ test('enable history, compare, roll back, restore a deleted key, purge and disab
   await expect(page.getByText('TTL 1h')).toBeVisible();
   await audit(page, 'kv-history');
   await button(page, `Roll back to revision ${first}`).click();
+  await expect(page.getByRole('dialog')).toContainText('1h → none');
   await confirm(page, 'Roll back');
-  expect(await stored(agent, key)).toMatchObject({ text: 'replicas: 1\n', Flags: maxFlags, TTL: '1h' });
+  expect(await stored(agent, key)).toMatchObject({ text: 'replicas: 1\n', Flags: maxFlags });
+  expect(await stored(agent, key)).not.toHaveProperty('TTL');
 
   await link(page, 'History settings').click();
   await agent.api('DELETE', `/v1/kv/${key}`);

@@ -141,7 +141,7 @@ test('without a leader, pages show stale data under a banner', async ({ page, op
 test("a proxy's HTML is never shown, nor taken for the agent's answer", async ({ page, open }) => {
   for (const status of [200, 403, 404, 504]) {
     const body = '<html><body><center>nginx</center></body></html>';
-    await page.route('**/v1/kv/**', (route) => route.fulfill({ status, contentType: 'text/html', body }));
+    await page.route('**/v1/kv-list/**', (route) => route.fulfill({ status, contentType: 'text/html', body }));
     await open('/ui/dc1/kv');
     await expect(page.getByRole('alert')).toContainText(`A proxy answered instead of the agent, with HTTP status ${status}`);
     await expect(page.getByRole('main')).not.toContainText(/nginx|html|No keys/);

@@ -22,8 +22,8 @@ test('a token that can only read is offered no writes', async ({ page, open, age
   const main = page.getByRole('main');
   const writes = main.getByRole('button', { name }).or(main.getByRole('link', { name }));
   for (const [path, count] of Object.entries({
-    'kv/perm/': 6,
-    'kv/perm/?history': 9,
+    'kv/perm/': 7,
+    'kv/perm/?history': 10,
     'kv/perm/key/edit': 5,
     'kv/perm/key/edit?history': 5,
     'nodes/perm-1/lock-sessions': 2,
@@ -35,6 +35,7 @@ test('a token that can only read is offered no writes', async ({ page, open, age
     'config/service-intentions/perm': 2,
     queries: 1,
     [`queries/${query.ID}`]: 2,
+    quotas: 1,
     'acls/roles': 1,
   })) {
     await open(`/ui/dc1/${path}`, rootToken);

@@ -47,7 +47,7 @@ test('every section loads from the agent alone', async ({ page, open, agent }) =
   page.on('request', (request) => origins.add(new URL(request.url()).origin));
   await open('/ui/');
   const links = page.getByRole('navigation', { name: 'Sections' }).getByRole('link');
-  await expect(links).toHaveCount(9);
+  await expect(links).toHaveCount(11);
   for (const link of await links.all()) {
     await link.click();
     await expect(page.getByRole('heading', { level: 1 })).toBeVisible();

@@ -13,6 +13,8 @@ export const sections = [
   { name: 'config', title: 'Config entries' },
   { name: 'queries', title: 'Prepared queries' },
   { name: 'peers', title: 'Peers' },
+  { name: 'top', title: 'Top' },
+  { name: 'quotas', title: 'Quotas' },
   { name: 'acls', title: 'Access control' },
 ] as const;
 

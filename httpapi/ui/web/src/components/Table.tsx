@@ -6,6 +6,8 @@ export interface Column<T> {
   cell: (row: T) => ComponentChildren;
   /** `end` aligns numbers and buttons to the right; `wide-only` hides the column on narrow screens. */
   class?: string;
+  /** Makes the header a button. The caller sorts the rows; `order` is set on the column that they are sorted by. */
+  sort?: { order?: 'ascending' | 'descending'; onClick: () => void };
 }
 
 interface TableProps<T> {
@@ -14,12 +16,11 @@ interface TableProps<T> {
   rowKey: (row: T) => string;
   columns: Column<T>[];
   empty: ComponentChildren;
+  pageSize?: number;
 }
 
-const pageSize = 100;
-
 /** A table that renders long lists a page at a time. */
-export function Table<T>({ label, rows, rowKey, columns, empty }: TableProps<T>) {
+export function Table<T>({ label, rows, rowKey, columns, empty, pageSize = 100 }: TableProps<T>) {
   const [limit, setLimit] = useState(pageSize);
   if (rows.length === 0) return <>{empty}</>;
   return (
@@ -28,8 +29,14 @@ export function Table<T>({ label, rows, rowKey, columns, empty }: TableProps<T>)
         <thead>
           <tr>
             {columns.map((column) => (
-              <th key={column.title} class={column.class}>
-                {column.title}
+              <th key={column.title} class={column.class} aria-sort={column.sort?.order}>
+                {column.sort ? (
+                  <button type="button" class="sort" onClick={column.sort.onClick}>
+                    {column.title}
+                  </button>
+                ) : (
+                  column.title
+                )}
               </th>
             ))}
           </tr>

@@ -11,5 +11,7 @@ export const pageLoaders: Record<SectionName, () => Promise<{ default: Component
   config: () => import('./config'),
   queries: () => import('./queries'),
   peers: () => import('./peers'),
+  top: () => import('./top'),
+  quotas: () => import('./quotas'),
   acls: () => import('./acls'),
 };

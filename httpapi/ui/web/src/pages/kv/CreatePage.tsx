@@ -7,6 +7,7 @@ import { Card, Page } from '../../components/Page';
 import { ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
 import { draftContent, type Draft } from './draft';
+import { NoteField } from './history/NoteField';
 import { asFolder, breadcrumbs, checkNewName, folderHref, keyHref } from './paths';
 import { contentOf, writeEntry } from './store';
 import { useSaveShortcut } from './useSaveShortcut';
@@ -16,6 +17,7 @@ export function CreatePage({ prefix }: { prefix: string }) {
   const [name, setName] = useState(prefix);
   const [draft, setDraft] = useState<Draft>(contentOf());
   const [problem, setProblem] = useState<string>();
+  const [note, setNote] = useState('');
   const { run, busy, error } = useAction();
   async function create() {
     if (!name) throw new Error('Enter a name for the key.');
@@ -23,7 +25,7 @@ export function CreatePage({ prefix }: { prefix: string }) {
     const content = draftContent(draft);
     if (problem && !(await confirmAction({ title: 'The value has a syntax error', detail: problem, action: 'Create anyway' })))
       return;
-    await writeEntry(name, content, null);
+    await writeEntry(name, content, null, note);
     toast(`Created ${name}`);
     navigate(name.endsWith('/') && !content.Value ? folderHref(name) : keyHref(name));
   }
@@ -42,6 +44,7 @@ export function CreatePage({ prefix }: { prefix: string }) {
             onChange={setName}
           />
           <ValueFields name={name} draft={draft} onChange={setDraft} onValidate={setProblem} />
+          <NoteField name={name} onChange={setNote} />
           <ErrorNotice error={error} />
           <div class="row">
             <button class="primary" disabled={busy}>

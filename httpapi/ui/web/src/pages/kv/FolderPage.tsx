@@ -1,20 +1,22 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
-import { navigate } from '../../app/router';
+import { navigate, route } from '../../app/router';
 import { IfAllowed } from '../../auth/IfAllowed';
 import { confirmAction } from '../../components/Dialog';
 import { count } from '../../components/format';
 import { Page, Tabs } from '../../components/Page';
 import { ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
+import { Compare } from './compare/Compare';
 import { CopyDialog, type CopyMode } from './CopyDialog';
 import { confirmDeleteFolder } from './deletion';
 import { formatExport } from './exportFormat';
 import { download } from './files';
 import { FolderHistory } from './history/FolderHistory';
+import { RollbackDialog } from './history/RollbackDialog';
 import { ImportDialog } from './ImportDialog';
 import { KeyTree } from './KeyTree';
-import { baseName, breadcrumbs, createHref, folderHref, historyHref, parentOf } from './paths';
+import { baseName, breadcrumbs, compareHref, createHref, folderHref, historyHref, parentOf } from './paths';
 import { readTree } from './store';
 
 async function exportFolder(folder: string) {
@@ -25,8 +27,8 @@ async function exportFolder(folder: string) {
   toast(`Exported ${count(entries.length, 'key')}`);
 }
 
-export function FolderPage({ folder, showHistory }: { folder: string; showHistory: boolean }) {
-  const [dialog, setDialog] = useState<CopyMode | 'Import'>();
+export function FolderPage({ folder, tab }: { folder: string; tab: 'keys' | 'history' | 'compare' }) {
+  const [dialog, setDialog] = useState<CopyMode | 'Import' | 'Roll back'>();
   const { run, error } = useAction();
   const close = () => setDialog(undefined);
   async function remove() {
@@ -56,6 +58,7 @@ export function FolderPage({ folder, showHistory }: { folder: string; showHistor
             </>
           )}
           <IfAllowed to={[['key', 'write-any', folder]]}>
+            <button onClick={() => setDialog('Roll back')}>Roll back this folder</button>
             <a class="button primary" href={createHref(folder)}>
               New key
             </a>
@@ -65,17 +68,18 @@ export function FolderPage({ folder, showHistory }: { folder: string; showHistor
     >
       <Tabs
         tabs={[
-          { title: 'Keys', href: folderHref(folder), current: !showHistory },
-          { title: 'History', href: historyHref(folderHref(folder)), current: showHistory },
+          { title: 'Keys', href: folderHref(folder), current: tab === 'keys' },
+          { title: 'History', href: historyHref(folderHref(folder)), current: tab === 'history' },
+          { title: 'Compare', href: compareHref({ dc: route.value.dc, folder }), current: tab === 'compare' },
         ]}
       />
       <ErrorNotice error={error} />
-      {showHistory ? <FolderHistory folder={folder} /> : <KeyTree folder={folder} />}
-      {dialog === 'Import' ? (
-        <ImportDialog onClose={close} />
-      ) : (
-        dialog && <CopyDialog recursive mode={dialog} source={folder} onClose={close} />
-      )}
+      {tab === 'keys' && <KeyTree folder={folder} />}
+      {tab === 'history' && <FolderHistory folder={folder} />}
+      {tab === 'compare' && <Compare folder={folder} />}
+      {dialog === 'Import' && <ImportDialog onClose={close} />}
+      {dialog === 'Roll back' && <RollbackDialog folder={folder} onClose={close} />}
+      {(dialog === 'Copy' || dialog === 'Move') && <CopyDialog recursive mode={dialog} source={folder} onClose={close} />}
     </Page>
   );
 }

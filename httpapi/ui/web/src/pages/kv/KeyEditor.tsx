@@ -40,10 +40,10 @@ export function KeyEditor({ name, entry, refresh }: { name: string; entry: Entry
     if (!merged) throw new Error('The two edits overlap. Copy what you need from the diff into your version, then save it.');
     setEdit({ base: entry, draft: merged });
   }
-  async function save(before: Entry | null, after: Content) {
+  async function save(before: Entry | null, after: Content, note: string) {
     try {
       // A TTL refresh or a lock changes the index but not the content that the user reviewed.
-      await writeEntry(name, after, sameContent(before, entry) ? entry : before);
+      await writeEntry(name, after, sameContent(before, entry) ? entry : before, note);
     } finally {
       await refresh().catch(() => undefined); // the page reports read errors
     }
@@ -96,9 +96,10 @@ export function KeyEditor({ name, entry, refresh }: { name: string; entry: Entry
       {review && (
         <ReviewDialog
           {...review}
+          name={name}
           title={`Save ${name}?`}
           action={overwrites ? 'Overwrite' : problem ? 'Save anyway' : 'Save'}
-          onConfirm={() => save(review.before, review.after)}
+          onConfirm={(note) => save(review.before, review.after, note)}
           onClose={() => setReview(undefined)}
         >
           {overwrites && <div class="notice warning">Saving replaces a change that was made while you were editing.</div>}

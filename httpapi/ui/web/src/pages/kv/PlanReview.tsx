@@ -1,4 +1,4 @@
-import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
 import { useUnsavedGuard } from '../../app/router';
 import { Badge } from '../../components/Badge';
@@ -8,9 +8,11 @@ import { Card } from '../../components/Page';
 import { Empty, ErrorNotice } from '../../components/States';
 import { Table } from '../../components/Table';
 import { toast } from '../../components/Toast';
+import { AtomicityNotice } from './AtomicityNotice';
 import { ContentDiff } from './ContentDiff';
 import { sizeOf } from './encoding';
-import { applyBatches, batchWrites, isAtomic, overwrites, type PlannedWrite } from './plan';
+import { applyBatches, batchWrites, overwrites, type PlannedWrite } from './plan';
+import { useCloseSignal } from './useCloseSignal';
 
 interface Props {
   action: string;
@@ -30,16 +32,14 @@ export function PlanReview({ action, plan, onBack, onDone }: Props) {
     [plan, overwrite],
   );
   const batches = useMemo(() => batchWrites(writes), [writes]);
-  // Leaving stops the remaining steps, which could otherwise reach another datacenter.
-  const [mounted] = useState(() => new AbortController());
-  useLayoutEffect(() => () => mounted.abort(new Error('the dialog was closed.')), [mounted]);
+  const closed = useCloseSignal();
   useUnsavedGuard(busy);
   async function apply() {
-    await applyBatches(batches, mounted.signal).catch((failure: Error) => {
-      if (mounted.signal.aborted) toast(failure.message);
+    await applyBatches(batches, closed).catch((failure: Error) => {
+      if (closed.aborted) toast(failure.message);
       throw failure;
     });
-    if (!mounted.signal.aborted) onDone(writes.length);
+    if (!closed.aborted) onDone(writes.length);
   }
   function outcome(write: PlannedWrite) {
     if (!write.current) return <Badge tone="passing">New</Badge>;
@@ -78,14 +78,7 @@ export function PlanReview({ action, plan, onBack, onDone }: Props) {
       {conflicts.length > 0 && (
         <Checkbox label={`Overwrite ${count(conflicts.length, 'existing key')}`} value={overwrite} onChange={setOverwrite} />
       )}
-      {isAtomic(batches) ? (
-        <p class="muted">This runs as one transaction. It writes nothing if a key has changed since this preview.</p>
-      ) : (
-        <div class="notice warning">
-          This is too large for one transaction, so it runs in steps and stops if a key has changed since this preview. Completed
-          steps are not rolled back.
-        </div>
-      )}
+      <AtomicityNotice batches={batches} />
       <ErrorNotice error={error} />
       <div class="row end">
         <button disabled={busy} onClick={onBack}>

@@ -11,5 +11,5 @@ export default function KV({ path }: { path: string[] }) {
   const showHistory = query.has('history');
   if (page === 'create') return <CreatePage key={name} prefix={name} />;
   if (page === 'key') return <KeyPage key={name} name={name} showHistory={showHistory} />;
-  return <FolderPage key={name} folder={name} showHistory={showHistory} />;
+  return <FolderPage key={name} folder={name} tab={showHistory ? 'history' : query.has('compare') ? 'compare' : 'keys'} />;
 }

@@ -1,5 +1,5 @@
 import { withParams } from '../../api/client';
-import { href } from '../../app/router';
+import { href, hrefIn, route } from '../../app/router';
 import type { Link } from '../../components/Page';
 
 export const parentOf = (key: string) => key.slice(0, key.slice(0, -1).lastIndexOf('/') + 1);
@@ -12,9 +12,9 @@ const fitsInPath = (name: string) => !/(^|\/)\.{0,2}(\/|$)/.test(name);
 export const keyHref = (key: string) =>
   fitsInPath(key) ? href('kv', ...key.split('/'), 'edit') : withParams(href('kv'), { key });
 
-export function folderHref(folder: string) {
-  if (!folder) return href('kv');
-  return fitsInPath(folder.slice(0, -1)) ? href('kv', ...folder.split('/')) : withParams(href('kv'), { folder });
+export function folderHref(folder: string, dc = route.peek().dc) {
+  if (!folder) return hrefIn(dc, 'kv');
+  return fitsInPath(folder.slice(0, -1)) ? hrefIn(dc, 'kv', ...folder.split('/')) : withParams(hrefIn(dc, 'kv'), { folder });
 }
 
 export function createHref(folder: string) {
@@ -23,6 +23,16 @@ export function createHref(folder: string) {
 }
 
 export const historyHref = (pageURL: string) => withParams(pageURL, { history: true });
+
+/** A folder in a datacenter. */
+export interface Location {
+  dc: string;
+  folder: string;
+}
+
+/** The Compare tab of `target`. Without a source, it asks for one. */
+export const compareHref = (target: Location, source?: Location) =>
+  withParams(folderHref(target.folder, target.dc), { compare: true, source: source?.folder, 'source-dc': source?.dc });
 
 export const breadcrumbs = (folder: string): Link[] => [
   ...(folder ? breadcrumbs(parentOf(folder)) : []),

@@ -12,13 +12,15 @@ import {
   type Operation,
 } from './store';
 
-/** One write of an import, copy or move. */
+/** One write of an import, copy, move or promotion. */
 export interface Write {
   key: string;
   content: Content;
   /** The entry that is copied. The write fails if it has changed. */
   source?: Entry;
   deleteSource?: boolean;
+  /** Delete the key instead of writing `content`. */
+  remove?: boolean;
 }
 
 export interface PlannedWrite extends Write {
@@ -45,6 +47,11 @@ function sourceOperations({ source, deleteSource }: Write): Operation[] {
   return deleteSource ? [check, { Verb: 'delete', Key: source.Key }] : [check];
 }
 
+function operationsOf(write: PlannedWrite): Operation[] {
+  if (write.remove) return [{ Verb: 'delete-cas', Key: write.key, Index: write.current?.ModifyIndex ?? 0 }];
+  return [...writeOperations(write.key, write.content, write.current), ...sourceOperations(write)];
+}
+
 export interface Batch {
   writes: PlannedWrite[];
   operations: Operation[];
@@ -55,7 +62,7 @@ export interface Batch {
 export function batchWrites(writes: PlannedWrite[]) {
   const batches: Batch[] = [];
   for (const write of writes) {
-    const operations = [...writeOperations(write.key, write.content, write.current), ...sourceOperations(write)];
+    const operations = operationsOf(write);
     const bytes = txnBody(operations).length;
     let batch = batches.at(-1);
     if (!batch || batch.operations.length + operations.length > maxTxnOperations || batch.bytes + bytes > maxTxnBytes)
@@ -70,19 +77,19 @@ export function batchWrites(writes: PlannedWrite[]) {
 export const isAtomic = (batches: Batch[]) => batches.length <= 1 && batches.every(({ bytes }) => bytes <= maxTxnBytes);
 
 /** Stops at the first failure, with an error that says how many keys were written. */
-export async function applyBatches(batches: Batch[], signal: AbortSignal) {
+export async function applyBatches(batches: Batch[], signal: AbortSignal, note?: string) {
   let written = 0;
   try {
     for (const { writes, operations, bytes } of batches) {
       signal.throwIfAborted();
       if (bytes <= maxTxnBytes) {
-        await transact(operations);
+        await transact(operations, note);
         written += writes.length;
         continue;
       }
       // In base64, a legal value can exceed the transaction limit. Write it before deleting its source.
       for (const write of writes) {
-        await writeEntry(write.key, write.content, write.current);
+        await writeEntry(write.key, write.content, write.current, note);
         written++;
         signal.throwIfAborted();
         if (write.source) await transact(sourceOperations(write));

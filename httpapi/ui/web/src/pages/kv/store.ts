@@ -57,8 +57,8 @@ export async function readList<T>(key: string, params?: Params, options?: Reques
   };
 }
 
-export async function readTree(folder: string) {
-  const { rows, filtered } = await readList<Entry>(folder, { recurse: true });
+export async function readTree(folder: string, params?: Params) {
+  const { rows, filtered } = await readList<Entry>(folder, { ...params, recurse: true });
   return { entries: rows.map(withDefaults), filtered };
 }
 
@@ -72,8 +72,14 @@ export async function readEntry(key: string, options?: RequestOptions) {
 export const txnBody = (operations: Operation[]) =>
   new TextEncoder().encode(stringifyWithFlags(operations.map((KV) => ({ KV }))));
 
-export async function transact(operations: Operation[]) {
-  const response = await send('/v1/txn', { method: 'PUT', body: txnBody(operations), accept: [409] });
+/** The query parameter for a write's change note. */
+export const noteParam = (note = '') => ({ note: note.trim() || undefined });
+
+export async function transact(operations: Operation[], note?: string) {
+  const response = await send('/v1/txn', { method: 'PUT', params: noteParam(note), body: txnBody(operations), accept: [409] });
+  // A failed operation gives a 409 with JSON. A quota can refuse the whole transaction with a 409 in plain text.
+  if (!response.ok && !response.headers.get('Content-Type')?.includes('json'))
+    throw new APIError(409, (await response.text()).trim());
   const result = parseWithFlags<{ Results?: { KV: Entry }[]; Errors?: { What: string }[] }>(await response.text());
   const failure = result.Errors?.[0]?.What;
   if (failure) throw new APIError(failure.startsWith('Permission denied') ? 403 : 409, failure);
@@ -90,19 +96,19 @@ export function writeOperations(Key: string, content: Content, current: Entry | 
 }
 
 /** Writes a key if it still equals `current`, where null means that it does not exist. */
-export async function writeEntry(key: string, content: Content, current: Entry | null) {
+export async function writeEntry(key: string, content: Content, current: Entry | null, note?: string) {
   const operations = writeOperations(key, content, current);
   if (isDotKey(key) || (current?.Session && txnBody(operations).length <= maxTxnBytes)) {
-    await transact(operations);
+    await transact(operations, note);
     return;
   }
-  const params = { cas: current?.ModifyIndex ?? 0, flags: content.Flags, ttl: content.TTL || undefined };
+  const params = { cas: current?.ModifyIndex ?? 0, flags: content.Flags, ttl: content.TTL || undefined, ...noteParam(note) };
   if (await request<boolean>(kvPath(key), { method: 'PUT', params, body: fromBase64(content.Value) })) return;
   throw new APIError(409, `Not saved: ${key} ${current ? 'was changed or deleted in the meantime' : 'already exists'}.`);
 }
 
-export async function deleteEntry({ Key, ModifyIndex }: Entry) {
-  if (isDotKey(Key)) await transact([{ Verb: 'delete-cas', Key, Index: ModifyIndex }]);
-  else if (!(await request<boolean>(kvPath(Key), { method: 'DELETE', params: { cas: ModifyIndex } })))
+export async function deleteEntry({ Key, ModifyIndex }: Entry, note?: string) {
+  if (isDotKey(Key)) await transact([{ Verb: 'delete-cas', Key, Index: ModifyIndex }], note);
+  else if (!(await request<boolean>(kvPath(Key), { method: 'DELETE', params: { cas: ModifyIndex, ...noteParam(note) } })))
     throw new APIError(409, `Not deleted: ${Key} was changed in the meantime.`);
 }

@@ -1,31 +1,46 @@
 import { useMemo } from 'preact/hooks';
 import { useQuery, type Query } from '../../api/useQuery';
 import { matches } from '../../components/Form';
+import { parseOrder, sortKeys, treeRows, type KeyDetails, type TreeRow } from './tree';
 import { kvPath } from './store';
-import { treeRows, type TreeRow } from './tree';
 
-// A prefix watch would download every value, and the tree needs only names.
-function useKeys(prefix: string | null, separator?: string) {
-  return useQuery<string[] | null>(prefix === null ? null : kvPath(prefix), {
-    params: { keys: true, separator },
+const parseNames = (text: string): KeyDetails[] => (JSON.parse(text) as string[] | null)?.map((Key) => ({ Key })) ?? [];
+
+// A prefix watch would download every value, which the tree does not need.
+function useKeys(prefix: string | null, namesOnly: boolean, separator?: string) {
+  return useQuery<KeyDetails[]>(prefix === null ? null : kvPath(prefix, namesOnly ? '/v1/kv/' : '/v1/kv-list/'), {
+    params: { keys: namesOnly, separator },
     blocking: true,
-    optional: true,
+    optional: namesOnly,
+    parse: namesOnly ? parseNames : undefined,
   });
 }
 
-/** Follows one level of a folder. Deeper names, which may be many, load only for a search or an expanded subfolder. */
-export function useTree(folder: string, search: string, expanded: string[]): Query<TreeRow[]> {
-  const subtree = (!search && expanded.find((outer) => expanded.every((path) => path.startsWith(outer)))) || folder;
-  const level = useKeys(folder, '/');
-  const deep = useKeys(search || expanded.length ? subtree : null);
+interface View {
+  /** Lists the keys of all subfolders whose names match. */
+  filter: string;
+  expanded: string[];
+  sort: string;
+  /** Use only the API that older servers have. */
+  namesOnly: boolean;
+}
+
+/** Follows one level of a folder. Deeper keys, which may be many, load only for a filter or an expanded subfolder. */
+export function useTree(folder: string, { filter, expanded, sort, namesOnly }: View): Query<TreeRow[]> {
+  const subtree = (!filter && expanded.find((outer) => expanded.every((path) => path.startsWith(outer)))) || folder;
+  const level = useKeys(folder, namesOnly, '/');
+  const deep = useKeys(filter || expanded.length ? subtree : null, namesOnly);
   const data = useMemo(() => {
+    const order = parseOrder(sort);
     if (level.data === undefined) return undefined;
-    if (deep.data === undefined) return search ? undefined : treeRows(folder, level.data ?? [], []);
-    const keys = (level.data ?? []).filter((key) => !key.startsWith(subtree)).concat(deep.data ?? []);
-    if (!search) return treeRows(folder, keys, expanded);
-    return keys
-      .map((path) => ({ path, label: path.slice(folder.length), depth: 0 }))
-      .filter(({ label }) => matches(search, label));
-  }, [level.data, deep.data, folder, subtree, search, expanded]);
+    if (deep.data === undefined) return filter ? undefined : treeRows(folder, level.data, [], order);
+    const keys = level.data.filter(({ Key }) => !Key.startsWith(subtree)).concat(deep.data);
+    if (!filter) return treeRows(folder, keys, expanded, order);
+    const rows = keys.map((key) => ({ ...key, label: key.Key.slice(folder.length), depth: 0 }));
+    return sortKeys(
+      rows.filter(({ label }) => matches(filter, label)),
+      order,
+    );
+  }, [level.data, deep.data, folder, subtree, filter, expanded, sort]);
   return { data, error: level.error ?? deep.error, filtered: level.filtered, updated: (level.error ? level : deep).updated };
 }

@@ -44,8 +44,8 @@ function Revisions({ name, entry, refresh, revisions }: Props & { revisions: Rev
     setSelection({ to: Index });
     comparison.current?.scrollIntoView({ block: 'nearest' });
   }
-  async function apply(revision: Revision, before: Entry | null) {
-    await rollBack(revision, sameContent(before, entry) ? entry : before);
+  async function apply(revision: Revision, before: Entry | null, note: string) {
+    await rollBack(revision, sameContent(before, entry) ? entry : before, note);
     setSelection({});
     toast(`Restored revision ${revision.Index} of ${name}`);
     await refresh();
@@ -122,11 +122,12 @@ function Revisions({ name, entry, refresh, revisions }: Props & { revisions: Rev
       </div>
       {rollback && (
         <ReviewDialog
+          name={name}
           title={`${action} ${name} to revision ${rollback.revision.Index}?`}
           action={action}
           before={rollback.before}
-          after={contentOf({ ...contentAt(rollback.revision), TTL: rollback.before?.TTL })}
-          onConfirm={() => apply(rollback.revision, rollback.before)}
+          after={contentOf(contentAt(rollback.revision))}
+          onConfirm={(note) => apply(rollback.revision, rollback.before, note)}
           onClose={() => setRollback(undefined)}
         />
       )}

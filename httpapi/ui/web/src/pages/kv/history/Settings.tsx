@@ -3,8 +3,9 @@ import { request } from '../../../api/client';
 import { useAction } from '../../../api/useAction';
 import { useQuery } from '../../../api/useQuery';
 import { IfAllowed } from '../../../auth/IfAllowed';
+import { Bar } from '../../../components/Bar';
 import { confirmAction } from '../../../components/Dialog';
-import { formatBytes } from '../../../components/format';
+import { count, formatBytes, formatTime } from '../../../components/format';
 import { Card } from '../../../components/Page';
 import { Empty, ErrorNotice, QueryState } from '../../../components/States';
 import { Table } from '../../../components/Table';
@@ -19,6 +20,27 @@ async function disable(setting: Setting) {
   if (!(await confirmAction({ title: `Disable history for ${nameOf(setting)}?`, detail, action: 'Disable' }))) return;
   await request(historyPath('settings', setting.Prefix), { method: 'DELETE' });
   toast(`Removed the history setting for ${nameOf(setting)}`);
+}
+
+function Size({ MaxBytes, Usage }: Setting) {
+  if (!Usage) return <>{formatBytes(MaxBytes)}</>;
+  return (
+    <>
+      {formatBytes(Usage.Bytes)} of {formatBytes(MaxBytes)}
+      <Bar share={Usage.Bytes / MaxBytes} tone={Usage.Evicted ? 'warning' : undefined} />
+    </>
+  );
+}
+
+function EvictionWarning(setting: Setting) {
+  const { Evicted, LastEviction } = setting.Usage ?? {};
+  if (!Evicted) return null;
+  return (
+    <div class="notice warning">
+      The size limit for {nameOf(setting)} has evicted {count(Evicted, 'revision')}
+      {LastEviction && `, most recently on ${formatTime(LastEviction)}`}. Raise the total size to be able to roll back further.
+    </div>
+  );
 }
 
 /** The history settings that apply to a folder or to part of it. */
@@ -66,6 +88,9 @@ export function Settings({ folder }: { folder: string }) {
       }
     >
       <ErrorNotice error={error} />
+      {rows.map((setting) => (
+        <EvictionWarning key={setting.Prefix} {...setting} />
+      ))}
       <QueryState query={query}>
         {() => (
           <Table
@@ -81,7 +106,7 @@ export function Settings({ folder }: { folder: string }) {
               { title: 'Prefix', cell: ({ Prefix }) => (Prefix ? <code class="kv-name">{Prefix}</code> : 'All keys') },
               { title: 'Revisions per key', cell: ({ MaxRevisions }) => MaxRevisions },
               { title: 'Maximum age', class: 'wide-only', cell: ({ MaxAge }) => MaxAge },
-              { title: 'Total size', class: 'wide-only', cell: ({ MaxBytes }) => formatBytes(MaxBytes) },
+              { title: 'Total size', class: 'wide-only', cell: (setting) => <Size {...setting} /> },
               { title: 'Actions', class: 'end', cell: buttons },
             ]}
           />

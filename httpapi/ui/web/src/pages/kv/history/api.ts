@@ -1,23 +1,32 @@
 import { APIError, request } from '../../../api/client';
 import { confirmAction } from '../../../components/Dialog';
 import { toast } from '../../../components/Toast';
-import { kvPath, writeEntry, type Entry } from '../store';
+import { kvPath, noteParam, type Entry } from '../store';
 
 export interface Setting {
   Prefix: string;
   MaxRevisions: number;
   MaxAge: string;
   MaxBytes: number;
+  /** Evicted counts the revisions that MaxBytes has removed. Older servers report no usage. */
+  Usage?: { Bytes: number; Evicted: number; LastEviction: string };
 }
 
-export interface Revision {
+/** When and by whom a key was changed. */
+export interface Attribution {
+  Time?: string;
+  AccessorID?: string;
+  /** The description of the writer's token. */
+  Author?: string;
+  Note?: string;
+}
+
+export interface Revision extends Attribution {
   Key: string;
   Index: number;
   Op: 'set' | 'rollback' | 'initial' | 'delete' | 'expire';
   Value: string | null;
   Flags: string;
-  Time?: string;
-  AccessorID?: string;
 }
 
 export interface History {
@@ -26,15 +35,13 @@ export interface History {
   Revisions: Revision[];
 }
 
-export const historyPath = (endpoint: 'deleted' | 'rollback' | 'revisions' | 'settings', key: string) =>
+export const historyPath = (endpoint: 'deleted' | 'plan' | 'rollback' | 'revisions' | 'settings', key: string) =>
   kvPath(key, `/v1/kv-history/${endpoint}/`);
 
 export const isDeletion = ({ Op }: Revision) => Op === 'delete' || Op === 'expire';
 
-export async function rollBack({ Key, Index, Value, Flags }: Revision, current: Entry | null) {
-  // The rollback endpoint is a plain write, which would remove the TTL and reset LockIndex.
-  if (current?.TTL || current?.Session) return writeEntry(Key, { Value: Value ?? '', Flags, TTL: current.TTL }, current);
-  const params = { revision: Index, cas: current?.ModifyIndex ?? 0 };
+export async function rollBack({ Key, Index }: Revision, current: Entry | null, note: string) {
+  const params = { revision: Index, cas: current?.ModifyIndex ?? 0, ...noteParam(note) };
   if (!(await request<boolean>(historyPath('rollback', Key), { method: 'PUT', params })))
     throw new APIError(409, `Not rolled back: ${Key} was changed in the meantime.`);
 }

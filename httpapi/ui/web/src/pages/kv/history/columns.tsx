@@ -2,7 +2,7 @@ import { href } from '../../../app/router';
 import { Badge, type Tone } from '../../../components/Badge';
 import { formatTime } from '../../../components/format';
 import type { Column } from '../../../components/Table';
-import type { Revision } from './api';
+import type { Attribution, Revision } from './api';
 
 const changes: Record<Revision['Op'], { title: string; tone: Tone }> = {
   set: { title: 'Written', tone: 'neutral' },
@@ -12,19 +12,19 @@ const changes: Record<Revision['Op'], { title: string; tone: Tone }> = {
   expire: { title: 'Expired', tone: 'warning' },
 };
 
+/** Names the writer by the description that its token had then, or else by the end of its accessor ID. */
+export function Author({ AccessorID, Author }: Attribution) {
+  if (!AccessorID) return <>{Author ?? '–'}</>;
+  return (
+    <a class="kv-name" href={href('acls', 'tokens', AccessorID)} title={AccessorID}>
+      {Author ?? <code>{AccessorID.slice(-8)}</code>}
+    </a>
+  );
+}
+
 export const revisionColumns: Column<Revision>[] = [
   { title: 'Change', cell: ({ Op }) => <Badge tone={changes[Op].tone}>{changes[Op].title}</Badge> },
   { title: 'Time', cell: ({ Time }) => (Time ? formatTime(Time) : '–') },
-  {
-    title: 'Token',
-    class: 'wide-only',
-    cell: ({ AccessorID }) =>
-      AccessorID ? (
-        <a href={href('acls', 'tokens', AccessorID)} title={AccessorID}>
-          <code>{AccessorID.slice(-8)}</code>
-        </a>
-      ) : (
-        '–'
-      ),
-  },
+  { title: 'Author', class: 'wide-only', cell: (revision) => <Author {...revision} /> },
+  { title: 'Note', class: 'wide-only kv-name', cell: ({ Note }) => Note ?? '–' },
 ];

@@ -1,2 +1,0 @@
-const __vite__mapDeps=(i,m=__vite__mapDeps,d=(m.f||(m.f=["./CodeMirror-B9iXvbFq.js","./index-BK2ZNo6a.js","./index-D1GxXVff.css"])))=>i.map(i=>d[i]);
-import{A as e,l as t,m as n,u as r}from"./index-BK2ZNo6a.js";var i=()=>t(()=>import(`./CodeMirror-B9iXvbFq.js`),__vite__mapDeps([0,1,2]),import.meta.url);function a(t){return e(n,{query:r(i),children:({CodeMirror:n})=>e(n,{...t})})}export{a as t};

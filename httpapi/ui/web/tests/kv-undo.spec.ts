@@ -1,0 +1,55 @@
+import { audit, expect, test } from './support/fixtures';
+import { button, confirm, listKeys, putKeys, stored } from './support/kv';
+
+test('roll back a deleted folder in batches, and rerun after a conflict', async ({ page, open, agent }) => {
+  const dialog = page.getByRole('dialog');
+  await agent.api('PUT', '/v1/kv-history/settings/undo/', {});
+  for (let batch = 0; batch < 11; batch++)
+    await putKeys(agent, Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`undo/bulk/${batch}-${i}`, 'v'])));
+  await putKeys(agent, { 'undo/a': 'good' });
+  const index = String((await stored(agent, 'undo/a'))?.ModifyIndex);
+  await agent.api('DELETE', '/v1/kv/undo/bulk/?recurse');
+  await putKeys(agent, { 'undo/a': 'bad', 'undo/added': '' });
+
+  await open('/ui/dc1/kv/undo/');
+  await button(page, 'Roll back this folder').click();
+  await page.getByLabel('Time or index').fill('2025-02-30 10:00');
+  await button(dialog, 'Preview').click();
+  await expect(dialog.getByRole('alert')).toContainText('Enter a time');
+  await page.getByLabel('Time or index').fill(index);
+  await button(dialog, 'Preview').click();
+  await expect(dialog).toContainText(/restore1,100.*revert1.*delete1/);
+  await expect(dialog.locator('tbody tr')).toHaveCount(100);
+  await page.getByLabel('Change note').fill('undo the import');
+  await audit(page, 'kv-undo-plan');
+  await putKeys(agent, { 'undo/a': 'worse' });
+  await button(dialog, 'Roll back 1,102 keys').click();
+  await expect(dialog.getByRole('status')).toHaveText('Rolled back 1,101 of 1,102 keys');
+  await expect(dialog.getByRole('table', { name: 'Conflicts' }).getByRole('cell')).toHaveText(['undo/a']);
+  await audit(page, 'kv-undo-conflicts');
+  await button(dialog, 'Preview again').click();
+  await button(dialog, 'Roll back 1 key').click();
+  await confirm(page, 'Close');
+  expect(await stored(agent, 'undo/a')).toMatchObject({ text: 'good' });
+  expect(await listKeys(agent, 'undo/')).toHaveLength(1101);
+  expect(await agent.api('GET', '/v1/kv-list/undo/bulk/0-0')).toMatchObject([{ Note: 'undo the import' }]);
+  await agent.api('DELETE', '/v1/kv-history/settings/undo/');
+  await agent.api('DELETE', '/v1/kv/undo/?recurse');
+});
+
+test('evictions show in the settings and in a plan to a time', async ({ page, open, agent }) => {
+  await agent.api('PUT', '/v1/kv-history/settings/evict/', { MaxBytes: 4096 });
+  await putKeys(agent, { 'evict/key': 'first' });
+  const time = new Date().toISOString();
+  for (let i = 0; i < 8; i++) await putKeys(agent, { 'evict/key': String(i).repeat(1000) });
+  await open('/ui/dc1/kv/evict/?history');
+  await expect(page.getByText(/size limit for evict\/ has evicted \d+ revision/)).toBeVisible();
+  await expect(page.getByRole('table', { name: 'Prefixes' })).toContainText('of 4.0 KiB');
+  await audit(page, 'kv-history-evicted');
+  await button(page, 'Roll back this folder').click();
+  await page.getByLabel('Time or index').fill(time);
+  await button(page, 'Preview').click();
+  await expect(page.getByRole('table', { name: 'Keys without enough history' })).toContainText('evict/key');
+  await expect(button(page, 'Roll back 0 keys')).toBeDisabled();
+  await agent.api('DELETE', '/v1/kv-history/settings/evict/');
+});
