@@ -40,7 +40,10 @@ func (t *resolution) answering(instances []*Instance) []*Instance {
 	if t.qtype == dns.TypeSRV {
 		return where(instances, func(i *Instance) bool { e := t.instanceEndpoint(i); return e.host != "" || e.ip.IsValid() })
 	}
-	withIP := where(instances, func(i *Instance) bool { ip := t.instanceEndpoint(i).ip; return ip.IsValid() && matchesType(t.qtype, ip) })
+	withIP := where(instances, func(i *Instance) bool {
+		ip := t.instanceEndpoint(i).ip
+		return ip.IsValid() && matchesType(t.qtype, ip)
+	})
 	if len(withIP) > 0 {
 		return withIP
 	}

@@ -5,8 +5,8 @@ import (
 	"lictor/internal/state"
 )
 
-// QuotaChange describes the replacement of old with e. Either may be nil.
-func QuotaChange(old, e *Entry) quota.Change {
+// quotaChange describes the replacement of old with e. Either may be nil.
+func quotaChange(old, e *Entry) quota.Change {
 	return quota.Change{Old: old.quotaItem(), New: e.quotaItem()}
 }
 
@@ -22,7 +22,7 @@ func Admit(tx *state.Tx, e *Entry) error {
 	if !quota.Keys.Active(tx) {
 		return nil
 	}
-	c := QuotaChange(Entries.Get(tx, e.Key), e)
+	c := quotaChange(Entries.Get(tx, e.Key), e)
 	if err := quota.Keys.Check(tx, c); err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func Admit(tx *state.Tx, e *Entry) error {
 // recordUsage updates the usage of quotas. old is nil for a new key, and e is nil for a deletion.
 func recordUsage(tx *state.Tx, old, e *Entry) {
 	if quota.Keys.Active(tx) {
-		quota.Keys.Record(tx, QuotaChange(old, e))
+		quota.Keys.Record(tx, quotaChange(old, e))
 	}
 }
 

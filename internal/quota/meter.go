@@ -106,7 +106,6 @@ func (m *Meter) judge(a *Account, used, growth Size) *Refusal {
 type Budget struct {
 	meter  *Meter
 	before []*Account
-	exempt []Size // the growth of each account that is not judged
 }
 
 // Begin starts a Budget.
@@ -114,21 +113,13 @@ func (m *Meter) Begin(tx *state.Tx) Budget {
 	if !m.Active(tx) {
 		return Budget{}
 	}
-	before := slices.Collect(m.Accounts.All(tx))
-	return Budget{m, before, make([]Size, len(before))}
-}
-
-// Exempt excludes a recorded change from the judgement, if it has added bytes.
-func (b Budget) Exempt(c Change) {
-	for i, a := range b.before {
-		b.exempt[i].Bytes += max(a.growth(c).Bytes, 0)
-	}
+	return Budget{m, slices.Collect(m.Accounts.All(tx))}
 }
 
 // End is Check and Report for everything recorded since Begin. With a refusal, it returns the prefix of the quota.
 func (b Budget) End(tx *state.Tx) (prefix string, err error) {
-	for i, before := range b.before {
-		now, used := b.meter.Accounts.Get(tx, before.Quota), before.Used.plus(b.exempt[i])
+	for _, before := range b.before {
+		now, used := b.meter.Accounts.Get(tx, before.Quota), before.Used
 		switch r := b.meter.judge(now, used, now.Used.minus(used)); {
 		case r == nil:
 		case now.ReportOnly:

@@ -80,8 +80,7 @@ func (w *quotaWorld) usage(snapshot []byte) map[string]*quota.Account {
 	return accounts
 }
 
-// randomQuotaCommand also reports whether the command may release a lock, which no quota refuses.
-func randomQuotaCommand(r *rand.Rand) (cmd state.Command, releases bool) {
+func randomQuotaCommand(r *rand.Rand) state.Command {
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
 	key := func() string { return pick("a/", "a/b/", "c") + pick("1", "2", "3") }
 	value := func() []byte { return make([]byte, r.IntN(20)) }
@@ -97,33 +96,32 @@ func randomQuotaCommand(r *rand.Rand) (cmd state.Command, releases bool) {
 		} else {
 			q.ServicePrefix, q.MaxInstances = pick("", "WEB", "web-"), 1+r.Int64N(3)
 		}
-		return &manager.Set{Quota: q}, false
+		return &manager.Set{Quota: q}
 	case 1:
-		return &kv.Delete{Key: pick(key(), "a/b/"), Recurse: r.IntN(2) == 0}, false
+		return &kv.Delete{Key: pick(key(), "a/b/"), Recurse: r.IntN(2) == 0}
 	case 2:
-		return &session.Create{Session: session.Session{ID: id, Node: node, Behavior: pick("delete", "release")}}, false
+		return &session.Create{Session: session.Session{ID: id, Node: node, Behavior: pick("delete", "release")}}
 	case 3, 4:
 		l := &session.Lock{Key: key(), Value: value(), Session: id, Release: r.IntN(3) == 0, Seen: 1 << 60}
-		return l, l.Release
+		return l
 	case 5, 6:
-		return &catalog.Register{Node: node, ID: pick("", "", "x", "y"), Address: "a", SkipNodeUpdate: r.IntN(3) == 0, Service: new(instance())}, false
+		return &catalog.Register{Node: node, ID: pick("", "", "x", "y"), Address: "a", SkipNodeUpdate: r.IntN(3) == 0, Service: new(instance())}
 	case 7:
-		return &catalog.Deregister{Node: pick(node, clusterreg.Node), ServiceID: pick("", "i", "j")}, false
+		return &catalog.Deregister{Node: pick(node, clusterreg.Node), ServiceID: pick("", "i", "j")}
 	case 8:
-		return &clusterreg.Register{Instance: instance()}, false
+		return &clusterreg.Register{Instance: instance()}
 	case 9, 10, 11:
 		a := &txn.Apply{Seen: 1 << 60}
 		for range 1 + r.IntN(4) {
 			op := txn.Op{Service: &txn.ServiceOp{Verb: pick(txn.Set, txn.Set, txn.Delete), Node: node, Service: instance()}}
 			if r.IntN(3) > 0 {
 				op = txn.Op{KV: &txn.KVOp{Verb: pick(txn.Set, txn.Set, txn.CAS, txn.Delete, txn.Lock, txn.Unlock), Key: key(), Value: value(), Session: id}}
-				releases = releases || op.KV.Verb == txn.Unlock
 			}
 			a.Ops = append(a.Ops, op)
 		}
-		return a, releases
+		return a
 	}
-	return &kv.Put{Key: key(), Value: value(), CAS: r.IntN(4) == 0}, false
+	return &kv.Put{Key: key(), Value: value(), CAS: r.IntN(4) == 0}
 }
 
 // exceeds reports whether usage has grown beyond the limit of the account.
@@ -138,7 +136,7 @@ func TestQuotaUsageMatchesRecount(t *testing.T) {
 		before := w.snapshot()
 		old := w.usage(before)
 		for step := range 400 {
-			cmd, releases := randomQuotaCommand(r)
+			cmd := randomQuotaCommand(r)
 			err := w.apply(cmd)
 			after := w.snapshot()
 			if err != nil && !bytes.Equal(before, after) {
@@ -148,7 +146,7 @@ func TestQuotaUsageMatchesRecount(t *testing.T) {
 				refusals[fmt.Sprintf("%T", cmd)]++
 			}
 			now := w.usage(after)
-			if _, set := cmd.(*manager.Set); !set && !releases {
+			if _, set := cmd.(*manager.Set); !set {
 				for name, a := range old {
 					if exceeds(a, now[name].Used) && now[name].Reported != a.Reported+1 {
 						t.Fatalf("seed %d, step %d: %+v took %+v to %+v", seed, step, cmd, a, now[name])
@@ -183,9 +181,9 @@ func TestFullQuotaAllowsWritesThatDoNotGrow(t *testing.T) {
 		&kv.Put{Key: "a", Value: big[:50]},
 		&kv.Put{Key: "a", Value: big, CAS: true}, // fails its check instead
 		&session.Lock{Key: "a", Value: big[:50], Session: "s", Seen: 99},
-		&session.Lock{Key: "a", Value: big[:60], Session: "s", Release: true},
+		&session.Lock{Key: "a", Value: big[:50], Session: "s", Release: true},
 		&txn.Apply{Seen: 99, Ops: txn.Ops{{KV: &txn.KVOp{Verb: txn.Lock, Key: "a", Session: "s"}}}},
-		&txn.Apply{Ops: txn.Ops{{KV: &txn.KVOp{Verb: txn.Unlock, Key: "a", Session: "s", Value: big}}}},
+		&txn.Apply{Ops: txn.Ops{{KV: &txn.KVOp{Verb: txn.Unlock, Key: "a", Session: "s"}}}},
 		&txn.Apply{Ops: txn.Ops{{KV: &txn.KVOp{Verb: txn.Set, Key: "c", Value: big}}, {KV: &txn.KVOp{Verb: txn.Delete, Key: "b"}}}},
 		&catalog.Register{Node: "n", ID: "id", Service: web, Checks: []*catalog.Check{{CheckID: "c", ServiceID: "web"}}},
 		&catalog.Register{Node: "renamed", ID: "id", Service: web},

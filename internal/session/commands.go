@@ -58,7 +58,8 @@ type Lock struct {
 	Seen    uint64 // index at which the leader checked the lock delay; see Acquire
 }
 
-// Apply returns an Outcome. It fails without changes if Session is empty or, when acquiring, if it does not exist or a quota refuses the write.
+// Apply returns an Outcome. It fails without changes if Session is empty, if a quota refuses the write or, when acquiring, if
+// the session does not exist.
 func (l *Lock) Apply(tx *state.Tx) (any, error) {
 	e := &kv.Entry{Key: l.Key, Flags: l.Flags, Value: l.Value, Session: l.Session, TTL: l.TTL}
 	if !l.Release {
@@ -67,10 +68,14 @@ func (l *Lock) Apply(tx *state.Tx) (any, error) {
 	if l.Session == "" {
 		return Refused, ErrMissing
 	}
-	if kv.Release(tx, e) {
-		return Done, nil
+	if Holder(tx, l.Key) != l.Session {
+		return Refused, nil
 	}
-	return Refused, nil
+	if err := kv.Admit(tx, e); err != nil { // a release also writes the value
+		return Refused, err
+	}
+	kv.Release(tx, e)
+	return Done, nil
 }
 
 // An Outcome is the result of acquiring or releasing a lock.

@@ -92,11 +92,9 @@ func (r *runner) unlock(op *KVOp) error {
 	}
 	e := op.entry()
 	e.Session = op.Session
-	old := kv.Entries.Get(r.tx, op.Key)
 	if !kv.Release(r.tx, e) {
 		return fmt.Errorf("failed to unlock key %q, lock isn't held, or is held by another session", op.Key)
 	}
-	r.keys.Exempt(kv.QuotaChange(old, e))
 	return r.addMetadata(e)
 }
 

@@ -9,7 +9,7 @@ import (
 func (r *runner) checkQuotas(ops Ops) error {
 	prefix, err := r.keys.End(r.tx)
 	writes := func(op *Op) bool {
-		return op.KV != nil && (op.KV.Verb == Set || op.KV.Verb == CAS || op.KV.Verb == Lock) && strings.HasPrefix(op.KV.Key, prefix)
+		return op.KV != nil && (op.KV.Verb == Set || op.KV.Verb == CAS || op.KV.Verb == Lock || op.KV.Verb == Unlock) && strings.HasPrefix(op.KV.Key, prefix)
 	}
 	if err == nil {
 		prefix, err = r.instances.End(r.tx)
