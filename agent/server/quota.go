@@ -14,14 +14,17 @@ import (
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
+	"lictor/internal/state"
 	"lictor/internal/top"
 	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
 )
 
 // unlimited lists the RPC methods and queries that token quotas never refuse, besides those that only servers may call.
 var unlimited = map[string]bool{
-	// An operator must be able to find a caller and to change its quota.
+	// An operator must be able to find a caller, change its quota, revoke its token and inspect the servers.
 	manager.SetMethod.Name: true, manager.DeleteMethod.Name: true, manager.ListMethod.Name: true, top.Method.Name: true,
+	aclstore.DeleteTokenMethod.Name: true, raftstore.ConfigurationMethod.Name: true, autopilot.StateMethod.Name: true,
 	raftstore.LeaderMethod.Name: true, raftstore.PeersMethod.Name: true,
 	// Token resolution, by Lictor and Consul agents.
 	aclstore.ResolveMethod.Name: true, aclstore.ResolveGlobalMethod.Name: true, aclstore.SelfQuery.Name: true, aclstore.LinksQuery.Name: true,
@@ -36,10 +39,15 @@ var unlimited = map[string]bool{
 // openQuotas builds the quota manager and starts its monitor.
 func (s *Server) openQuotas() {
 	m := manager.New(manager.Config{Log: s.Raft, Logger: s.Log.With("module", "agent.server"), Metrics: s.Metrics,
-		RequireFeature: s.services.catalog.RequireFeature, IsLeader: s.Raft.IsLeader, Peers: s.peerQuotas})
+		RequireFeature: s.services.catalog.RequireFeature, IsLeader: s.Raft.IsLeader, Peers: s.peerQuotas, IsSecret: s.isTokenSecret})
 	s.services.quotas, s.services.txn.Refused = m, m.CountRefusal
 	s.Metrics.Collect(m.Gauges)
 	s.Go(func() { m.Monitor(s.Context) })
+}
+
+// isTokenSecret reports whether this datacenter stores a token with this secret.
+func (s *Server) isTokenSecret(id string) bool {
+	return aclstore.Tokens.First(s.Raft.DB().Read().Unwatched(), "secret", state.Key(id)) != nil
 }
 
 // admitCall applies token quotas to an RPC that this server executes. Forwarding is not counted, so a write counts once, at the leader.

@@ -9,6 +9,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/gossip"
+	"lictor/internal/schema"
 	"lictor/internal/state"
 	"lictor/raftstore"
 )
@@ -52,7 +53,7 @@ func TestReconcilePreservesConcurrentAntiEntropySync(t *testing.T) {
 		"leader replaces stale fields": {stored: node(id, "::1", "old"), status: catalog.Passing, leader: "n1", noRace: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			local, err := state.NewLocal(10, catalog.Tables()...)
+			local, err := state.NewLocal(10, schema.Tables()...)
 			if err != nil {
 				t.Fatal(err)
 			}

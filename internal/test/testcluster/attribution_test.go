@@ -64,3 +64,18 @@ func TestDestructiveOperationsAreLogged(t *testing.T) {
 		}
 	})
 }
+
+func TestDefaultQuotaLeavesTheOperatorInControl(t *testing.T) {
+	runWithDeployToken(t, func(c *Cluster, accessor, withToken string) {
+		n := c.Node("c1")
+		secret := strings.TrimPrefix(withToken, "token=")
+		n.expectResponse("PUT /v1/operator/quota/q", `{"AccessorID": "`+secret+`", "MaxReadRate": 1}`, 400, "secret of a token")
+		n.putOK("/v1/operator/quota/q", `{"MaxWriteRate": 1, "MaxReadRate": 1}`)
+		n.Request("PUT", "/v1/kv/a", "")
+		n.expectResponse("PUT /v1/kv/a", "", 429, "quota")
+		for range 3 {
+			n.expectResponse("GET /v1/operator/raft/configuration", "", 200, "")
+		}
+		n.expectResponse("DELETE /v1/acl/token/"+accessor, "", 200, "")
+	})
+}

@@ -119,6 +119,11 @@ func NewQuotaSet(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := q.Validate(); err != nil {
 			return cli.Failf("%w", err)
 		}
+		if limitsTokens := !q.LimitsKeys() && !q.LimitsServices(); limitsTokens && old == nil && q.AccessorID == "" {
+			return cli.Failf("Quota %q does not exist: name a token with -accessor-id, or use -accessor-id='*' to limit every token", name)
+		} else if limitsTokens && cmp.Or(q.AccessorID, "*") == "*" && q.Mode == quota.Enforce {
+			c.Warnf("Warning: a default also limits the tokens of agents and DNS, unless they have their own quota\n")
+		}
 		defer c.WatchRollback(ctx, cl)()
 		if err := cli.Send(ctx, cl, http.MethodPut, quotaPath+name, q, nil); err != nil {
 			return quotaError("setting the quota", err)
