@@ -136,12 +136,12 @@ func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report 
 	if err != nil {
 		return err
 	}
-	before := s.Raft.DB().Read().Unwatched()
+	before := s.services.destructive.sizeFor(az)
 	imported, err := s.services.raft.Restore(ctx, az, r)
 	if err != nil {
 		return err
 	}
-	s.services.destructive.recordRestore(caller{accessorName(az), h.Source}, before)
+	s.services.destructive.recordRestore(az, h.Source, before)
 	s.syncHealthHistory(ctx)
 	s.HandleLANEvent(gossip.Event{Type: gossip.EventsLost})
 	s.TriggerSync()

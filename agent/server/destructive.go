@@ -189,9 +189,22 @@ func (d *destructiveLog) run(ctx context.Context) {
 	}
 }
 
+// A stateSize counts the rows that a snapshot restore replaces.
+type stateSize struct{ keys, nodes int }
+
+// sizeFor scans the state, unless the caller may not restore a snapshot. It retains nothing: a transaction that is held during
+// a restore would keep the replaced state in memory.
+func (d *destructiveLog) sizeFor(az acl.Authorizer) stateSize {
+	if !az.Allow(acl.ACL, "", acl.Write) {
+		return stateSize{}
+	}
+	tx := d.db.Read().Unwatched()
+	return stateSize{count(kv.Entries.All(tx)), count(catalog.AllNodes(tx))}
+}
+
 // recordRestore logs a snapshot restore, with the size of the state before and after it.
-func (d *destructiveLog) recordRestore(by caller, before *state.Tx) {
-	after := d.db.Read().Unwatched()
-	d.log.Warn("restored a snapshot", "keys", count(kv.Entries.All(after)), "previous_keys", count(kv.Entries.All(before)),
-		"nodes", count(catalog.AllNodes(after)), "previous_nodes", count(catalog.AllNodes(before)), "accessor", by.accessor, "source", by.source)
+func (d *destructiveLog) recordRestore(az acl.Authorizer, source string, before stateSize) {
+	after := d.sizeFor(az)
+	d.log.Warn("restored a snapshot", "keys", after.keys, "previous_keys", before.keys, "nodes", after.nodes, "previous_nodes", before.nodes,
+		"accessor", accessorName(az), "source", source)
 }
