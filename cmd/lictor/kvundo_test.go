@@ -34,7 +34,7 @@ func TestKVRollbackOfAPrefix(t *testing.T) {
 		run(0, "Success", "kv delete -recurse app/")
 		run(0, "Success", "kv put app/changed 2")
 		run(0, "Success", "kv put app/later 2")
-		run(0, "2 to restore, 1 to revert, 1 to delete, 0 out of reach", "kv rollback -recurse -dry-run", source, "app/")
+		run(0, "2 to restore, 1 to revert, 1 to delete, 0 unreachable", "kv rollback -recurse -dry-run", source, "app/")
 		run(1, "Nothing was changed", "kv rollback -recurse", source, "app/")
 		run(0, "Rolled back 4 of 4 keys", "kv rollback -recurse -yes -note=oops", source, "app/")
 		if now := run(0, "", "kv get -recurse app/"); now != good {

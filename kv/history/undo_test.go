@@ -137,7 +137,7 @@ func TestRollbackKeepsTheLock(t *testing.T) {
 	}
 }
 
-func TestKeysThatJSONCannotCarryAreOutOfReach(t *testing.T) {
+func TestKeysThatJSONCannotCarryAreUnreachable(t *testing.T) {
 	r := newUndoReplica(t, 1<<20)
 	r.apply(put("a", "1"), put("b\xfe", "1"), put("b\xff", "1"))
 	r.apply(&kv.Delete{Recurse: true})

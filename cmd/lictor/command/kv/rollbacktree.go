@@ -151,7 +151,7 @@ func printPlan(c *cli.Console, plan *history.Plan, all bool) {
 	if plan.Incomplete {
 		c.Warnf("Warning: further keys may differ, because their history is gone, a snapshot was restored or ACLs hide them; -from-snapshot needs no history\n")
 	}
-	c.Printf("Plan for index %d: %d to restore, %d to revert, %d to delete, %d out of reach.\n", plan.Index,
+	c.Printf("Plan for index %d: %d to restore, %d to revert, %d to delete, %d unreachable.\n", plan.Index,
 		counts[history.ActionRestore], counts[history.ActionRevert], counts[history.ActionDelete], len(plan.Unreachable))
 }
 
