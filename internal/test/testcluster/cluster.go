@@ -172,7 +172,7 @@ func (n *Node) stop() {
 	_ = n.Stop() // a graceful stop can fail without a network
 }
 
-// WaitStable waits until there is a leader and every running agent sees exactly the running agents as alive.
+// WaitStable waits until a leader has initialized the cluster and every running agent sees exactly the running agents as alive.
 func (c *Cluster) WaitStable() {
 	c.Helper()
 	c.Eventually("every agent sees the others and the leader", func() bool {
@@ -181,7 +181,8 @@ func (c *Cluster) WaitStable() {
 				return false
 			}
 		}
-		return c.leader() != nil
+		leader := c.leader()
+		return leader != nil && leader.Get("/v1/status/leader") != `""`
 	})
 }
 
