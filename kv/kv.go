@@ -52,7 +52,7 @@ var (
 			}
 			return hasTTLKey
 		})},
-	).Track("id")
+	).Track("id").Packed(entryPacking)
 	Tombstones = state.NewTable("tombstones", func(t *Tombstone) string { return t.Key })
 	reapMarks  = state.NewTable("forgotten-tombstones", func(*ReapMark) string { return state.Key("kv") })
 )

@@ -19,6 +19,7 @@ type edit struct {
 	touched    map[string]uint64
 	pending    []pendingKey      // for the journals
 	streamed   map[int]rowWriter // by table number: see Builder
+	scratch    []byte            // for packing one row
 }
 
 // A tree is one table index within an edit.

@@ -55,7 +55,7 @@ func (e *encoder) table(t AnyTable) rowWriter {
 // finish writes the rows of s and the end marker, and returns the total size in bytes.
 func (e *encoder) finish(s *Snapshot) (int64, error) {
 	for _, t := range s.db.tables {
-		s.roots[s.db.slots[t.tableID()]].walk(e.table(t))
+		t.walk(s.roots[s.db.slots[t.tableID()]], e.table(t))
 	}
 	if e.write(msgp.AppendString(nil, "")); e.err != nil {
 		return e.written, e.err

@@ -56,6 +56,6 @@ func (tx *Tx) Floor() uint64 {
 // flush writes each index that the batch has touched, once.
 func (tx *Tx) flush() {
 	for name, index := range tx.edit.touched {
-		indexes.put(tx, &indexRow{name, index})
+		indexes.put(tx, &indexRow{name, index}, indexes.replace)
 	}
 }

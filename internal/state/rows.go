@@ -88,12 +88,12 @@ func (t *Table[T]) From(tx *Tx, key string) iter.Seq[*T] {
 
 // Insert adds a row, or replaces the one with the same key, and touches the table's index.
 func (t *Table[T]) Insert(tx *Tx, row *T) {
-	t.put(tx, row)
+	t.put(tx, row, t.replace)
 	tx.Touch(t.name)
 }
 
-// put adds or replaces a row in all indexes.
-func (t *Table[T]) put(tx *Tx, row *T) {
+// put adds or replaces a row in all indexes. replace does so in the primary tree.
+func (t *Table[T]) put(tx *Tx, row *T, replace func(e *edit, slot int, key string, row *T) (old *T)) {
 	e, key, slot := tx.writing(), t.key(row), t.slot(tx)
 	if key == "" {
 		panic(fmt.Sprintf("state: table %s: row has no key", t.name))
@@ -102,8 +102,13 @@ func (t *Table[T]) put(tx *Tx, row *T) {
 		write(row)
 		return
 	}
-	old, _ := e.insert(slot, key, row).(*T)
-	t.reindex(tx, key, old, row)
+	t.reindex(tx, key, replace(e, slot, key, row), row)
+}
+
+// replace stores a row in the primary tree and returns the previous one, or nil.
+func (t *Table[T]) replace(e *edit, slot int, key string, row *T) (old *T) {
+	old, _ = e.insert(slot, key, row).(*T)
+	return old
 }
 
 // reindex updates the secondary indexes and journals for a row that changes from old to row. Either may be nil.

@@ -82,7 +82,7 @@ func Stamp(snapshot io.WriteSeeker, index uint64, current *Tx, preserved ...AnyT
 	}
 	for _, t := range preserved { // Restore keeps the last row with a given key.
 		row := t.newRow()
-		current.frozenRoot(current.db.slots[t.tableID()]).walk(func(r any) bool { row = r.(Row); return false })
+		t.walk(current.frozenRoot(current.db.slots[t.tableID()]), func(r any) bool { row = r.(Row); return false })
 		if rows, err = row.MarshalMsg(msgp.AppendString(rows, t.Name())); err != nil {
 			return 0, fmt.Errorf("encode the row of %s: %w", t.Name(), err)
 		}

@@ -23,6 +23,7 @@ type AnyTable interface {
 	newRow() Row
 	check(Row) error
 	load(*Tx, Row) error
+	walk(root *node, visit func(row any) bool)
 }
 
 // A Table is the schema for rows of type T; the rows themselves are accessed through a Tx. Inserted rows are immutable: to change
@@ -101,9 +102,12 @@ func (t *Table[T]) load(tx *Tx, row Row) error {
 	if err := t.check(row); err != nil {
 		return err
 	}
-	t.put(tx, any(row).(*T))
+	t.put(tx, any(row).(*T), t.replace)
 	return nil
 }
+
+// walk visits the rows of the table's primary tree in key order, until visit returns false.
+func (t *Table[T]) walk(root *node, visit func(row any) bool) { root.walk(visit) }
 
 func (t *Table[T]) tableID() int { return t.id }
 

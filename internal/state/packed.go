@@ -1,0 +1,181 @@
+package state
+
+import (
+	"iter"
+	"strings"
+)
+
+// A PackedTable is a Table for millions of rows. It stores them encoded, several to a bucket, which saves about 200 bytes a row and
+// leaves the garbage collector one pointer to follow. In exchange, each read allocates its row, and a watch also fires when another
+// row of the bucket changes.
+//
+// The primary tree maps prefixes to buckets (a burst trie: Heinz, Zobel and Williams, 2002). The bucket of a node without children
+// holds all keys that start with its prefix. The bucket of any other node holds only the key that equals its prefix.
+type PackedTable[T any] struct {
+	AnyTable
+	table   *Table[T]
+	packing Packing[T]
+}
+
+// A Packing converts rows to and from their form in memory. That form is never stored or sent, so it may change.
+type Packing[T any] struct {
+	// Pack appends all fields except the key and the payload to fields. The payload is retained without a copy.
+	Pack func(fields []byte, row *T) (_, payload []byte)
+	// Unpack reverses Pack. It must not retain fields.
+	Unpack func(key string, fields, payload []byte) *T
+}
+
+// Packed turns a table into a PackedTable. Call it in the table's declaration.
+func (t *Table[T]) Packed(p Packing[T]) *PackedTable[T] { return &PackedTable[T]{t, t, p} }
+
+// cover returns the leaf whose bucket holds key if the key exists, or nil. It also returns the deepest node on the path, and how many
+// bytes of key the path matches.
+func (n *node) cover(key string) (l *leaf, deepest *node, matched int) {
+	for matched < len(key) && len(n.edges) > 0 {
+		pos, found := n.edge(key[matched])
+		if !found {
+			return nil, n, matched
+		}
+		if n = n.edges[pos].node; !strings.HasPrefix(key[matched:], n.prefix) {
+			return nil, n, matched + commonPrefix(key[matched:], n.prefix)
+		}
+		matched += len(n.prefix)
+	}
+	return n.leaf, n, matched
+}
+
+// Get returns the row with the given primary key, or nil.
+func (p *PackedTable[T]) Get(tx *Tx, key string) *T {
+	l, deepest, _ := tx.root(p.table.slot(tx)).cover(key)
+	if b := watchRow[bucket](tx, l, deepest); b != nil {
+		if r, found := b.search(key); found {
+			return p.packing.Unpack(key, r.fields, r.payload)
+		}
+	}
+	return nil
+}
+
+// All iterates over the table in primary key order.
+func (p *PackedTable[T]) All(tx *Tx) iter.Seq[*T] { return p.Prefix(tx, "id", "") }
+
+// Each is Table.Each.
+func (p *PackedTable[T]) Each(tx *Tx, index, key string) iter.Seq[*T] {
+	return p.Prefix(tx, index, key)
+}
+
+// Prefix is Table.Prefix.
+func (p *PackedTable[T]) Prefix(tx *Tx, index, prefix string) iter.Seq[*T] {
+	if index != "id" {
+		return p.table.Prefix(tx, index, prefix)
+	}
+	root := tx.frozenRoot(p.table.slot(tx))
+	subtree, deepest := root.seek(prefix)
+	if l, n, _ := root.cover(prefix); l != nil { // the bucket may have a shorter prefix
+		subtree, deepest = n, n
+	}
+	if tx.watch != nil {
+		tx.watch.add(deepest.changed.channel())
+	}
+	return func(yield func(*T) bool) {
+		subtree.walk(p.rows(func(key string) bool { return strings.HasPrefix(key, prefix) }, yield))
+	}
+}
+
+// From iterates over the rows whose primary key is at least from. It is not watched.
+func (p *PackedTable[T]) From(tx *Tx, from string) iter.Seq[*T] {
+	root, start := tx.frozenRoot(p.table.slot(tx)), from
+	if l, _, matched := root.cover(from); l != nil {
+		start = from[:matched]
+	}
+	return func(yield func(*T) bool) {
+		root.walkFrom(start, p.rows(func(key string) bool { return key >= from }, yield))
+	}
+}
+
+// rows returns a visitor of buckets that yields the rows with matching keys.
+func (p *PackedTable[T]) rows(match func(key string) bool, yield func(*T) bool) func(any) bool {
+	return func(row any) bool {
+		b := row.(*bucket)
+		for r := range b.all() {
+			if key := b.prefix + string(r.suffix); match(key) && !yield(p.packing.Unpack(key, r.fields, r.payload)) {
+				return false
+			}
+		}
+		return true
+	}
+}
+
+func (p *PackedTable[T]) walk(root *node, visit func(row any) bool) {
+	root.walk(p.rows(func(string) bool { return true }, func(row *T) bool { return visit(row) }))
+}
+
+// Insert adds a row, or replaces the one with the same key, and touches the table's index.
+func (p *PackedTable[T]) Insert(tx *Tx, row *T) {
+	p.table.put(tx, row, p.replace)
+	tx.Touch(p.Name())
+}
+
+func (p *PackedTable[T]) load(tx *Tx, row Row) error {
+	err := p.check(row)
+	if err == nil {
+		p.table.put(tx, any(row).(*T), p.replace)
+	}
+	return err
+}
+
+// replace stores a row in the primary tree and returns the previous one, or nil.
+func (p *PackedTable[T]) replace(e *edit, slot int, key string, row *T) (old *T) {
+	l, _, matched := e.trees[slot].root.cover(key)
+	var b *bucket
+	if l != nil {
+		b = l.row.(*bucket)
+	} else { // take the shortest prefix that leads to no other bucket
+		b = &bucket{prefix: strings.Clone(key[:min(matched+1, len(key))])}
+	}
+	r, found := b.search(key)
+	if found {
+		old = p.packing.Unpack(key, r.fields, r.payload)
+	}
+	fields, payload := p.packing.Pack(e.scratch[:0], row)
+	e.scratch = appendRecord(fields, key[len(b.prefix):], fields)
+	e.insertBucket(slot, b.splice(r, e.scratch[len(fields):], payload))
+	return old
+}
+
+// insertBucket stores b, or the parts into which it bursts.
+func (e *edit) insertBucket(slot int, b *bucket) {
+	if !b.overfull() {
+		e.insert(slot, b.prefix, b)
+		return
+	}
+	e.delete(slot, b.prefix)
+	for _, part := range b.burst() {
+		e.insertBucket(slot, part)
+	}
+}
+
+// Delete removes the row with the same key as row, if any, and touches the table's index.
+func (p *PackedTable[T]) Delete(tx *Tx, row *T) {
+	e, key, slot := tx.writing(), p.table.key(row), p.table.slot(tx)
+	l, _, _ := tx.root(slot).cover(key)
+	if l == nil {
+		return
+	}
+	b := l.row.(*bucket)
+	r, found := b.search(key)
+	if !found {
+		return
+	}
+	p.table.reindex(tx, key, p.packing.Unpack(key, r.fields, r.payload), nil)
+	if len(b.payloads) == 1 {
+		e.delete(slot, b.prefix)
+	} else {
+		e.insert(slot, b.prefix, b.splice(r, nil))
+	}
+	tx.Touch(p.Name())
+}
+
+// Changes is Table.Changes.
+func (p *PackedTable[T]) Changes(tx *Tx, index string, since Version) (keys iter.Seq[string], complete bool) {
+	return p.table.Changes(tx, index, since)
+}
