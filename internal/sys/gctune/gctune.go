@@ -13,6 +13,9 @@ import (
 // with a small heap collect constantly (24 MiB of headroom saves a third of the CPU of a KV read or write), and doubles the
 // memory of a large one. So the share falls as the heap grows: the headroom is the largest that any tier allows. Halving a
 // share doubles the collector's CPU time. Setting GOGC turns this tuning off.
+//
+// The cost of a collection depends on the memory with pointers. A heap that is mostly KV values is cheap to collect, so the tiers
+// count at most 1.5 times that memory.
 const (
 	ServerHeadroom = 24 << 20 // minimum headroom of a server, in bytes
 	ClientHeadroom = 10 << 20 // minimum headroom of a client agent, which runs on every host
@@ -20,7 +23,8 @@ const (
 	smallPercent, smallHeadroom   = 150, 56 << 20 // percent of the live heap, up to this many bytes
 	mediumPercent, mediumHeadroom = 50, 112 << 20
 	largePercent                  = 25 // memory limits the size of the state, so a large server trades CPU for it
-	conservePercent               = 12 // replaces all tiers while a restore holds two states
+	minPercent                    = 10 // of the whole live heap, which every collection sweeps
+	conservePercent               = 12 // limits all tiers while a restore holds two states
 )
 
 // global is the process-wide tuner. It is inactive until Enable is called.
@@ -84,36 +88,44 @@ func (t *tuner) adjust() {
 	if t.minHeadroom == 0 {
 		return
 	}
-	want := percentFor(liveBytes(), t.minHeadroom, t.conserving > 0)
+	want := percentFor(readHeap(), t.minHeadroom, t.conserving > 0)
 	if diff := want - t.percent; diff*10 > t.percent || diff*10 < -t.percent {
 		t.percent = want
 		debug.SetGCPercent(want)
 	}
 }
 
-// liveBytes returns the size of the live heap, stacks and globals at the last collection.
-func liveBytes() uint64 {
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"}}
-	metrics.Read(samples)
-	var sum uint64
-	for _, s := range samples {
-		if s.Value.Kind() == metrics.KindUint64 {
-			sum += s.Value.Uint64()
-		}
+// A heap is the bytes in use at the last collection, including stacks and globals.
+type heap struct {
+	live    uint64
+	scanned uint64 // the part that may hold pointers
+}
+
+func readHeap() heap {
+	roots := readMetric("/gc/scan/stack:bytes") + readMetric("/gc/scan/globals:bytes")
+	return heap{live: roots + readMetric("/gc/heap/live:bytes"), scanned: roots + readMetric("/gc/scan/heap:bytes")}
+}
+
+func readMetric(name string) uint64 {
+	sample := []metrics.Sample{{Name: name}}
+	if metrics.Read(sample); sample[0].Value.Kind() != metrics.KindUint64 {
+		return 0
 	}
-	return sum
+	return sample[0].Value.Uint64()
 }
 
 // minHeapGoal is the runtime's minimum heap goal at GOGC=100; it scales with GOGC. Assuming a smaller live heap at startup would
 // delay the first collection until 100 MiB.
 const minHeapGoal = 4 << 20
 
-// percentFor returns the GC percentage for the given live bytes, with at least minHeadroom bytes of headroom.
-func percentFor(live, minHeadroom uint64, conserve bool) int {
-	live = max(live, minHeapGoal)
-	headroom := max(min(smallHeadroom, live*smallPercent/100), min(mediumHeadroom, live*mediumPercent/100), live*largePercent/100)
+// percentFor returns the GC percentage for a heap, with at least minHeadroom bytes of headroom.
+func percentFor(h heap, minHeadroom uint64, conserve bool) int {
+	live := max(h.live, minHeapGoal)
+	size := min(live, h.scanned*3/2)
+	headroom := max(min(smallHeadroom, size*smallPercent/100), min(mediumHeadroom, size*mediumPercent/100), size*largePercent/100,
+		live*minPercent/100)
 	if conserve {
-		headroom = live * conservePercent / 100
+		headroom = min(headroom, live*conservePercent/100)
 	}
 	return int(max(headroom, minHeadroom) * 100 / live)
 }

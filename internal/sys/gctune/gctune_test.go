@@ -11,15 +11,23 @@ func TestPercentFor(t *testing.T) {
 		want, wantConserving int
 	}{{0, 600, 600}, {1 << 20, 600, 600}, {6 << 20, 400, 400}, {24 << 20, 150, 100}, {56 << 20, 100, 42},
 		{200 << 20, 50, 12}, {280 << 20, 40, 11}, {1000 << 20, 25, 12}} {
-		if got := percentFor(c.live, ServerHeadroom, false); got != c.want {
+		if got := percentFor(heap{c.live, c.live * 3 / 4}, ServerHeadroom, false); got != c.want {
 			t.Errorf("%d bytes: %d%%, want %d%%", c.live, got, c.want)
 		}
-		if got := percentFor(c.live, ServerHeadroom, true); got != c.wantConserving {
+		if got := percentFor(heap{c.live, c.live / 2}, ServerHeadroom, true); got != c.wantConserving {
 			t.Errorf("%d bytes, conserving memory: %d%%, want %d%%", c.live, got, c.wantConserving)
 		}
 	}
-	if got := percentFor(6<<20, ClientHeadroom, false); got != 166 {
+	if got := percentFor(heap{6 << 20, 6 << 20}, ClientHeadroom, false); got != 166 {
 		t.Errorf("on a client agent: %d%%", got)
+	}
+}
+
+func TestHeapWithFewPointersGetsLessHeadroom(t *testing.T) {
+	for h, want := range map[heap]int{{200 << 20, 4 << 20}: 12, {200 << 20, 16 << 20}: 18, {400 << 20, 40 << 20}: 14, {8000 << 20, 10 << 20}: 10} {
+		if got := percentFor(h, ServerHeadroom, false); got != want {
+			t.Errorf("%+v: %d%%, want %d%%", h, got, want)
+		}
 	}
 }
 
