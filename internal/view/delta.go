@@ -15,7 +15,7 @@ import (
 //	caller                                         response
 //	has this version                               Unchanged
 //	does not set Request.Deltas (an older agent)   Body, the whole result
-//	has a version that the server remembers        Delta with the changed rows
+//	has a version that the server remembers        Delta with the changed rows, or their changed fields
 //	sends a Summary                                Delta with the key ranges that differ
 //	has another version of a large result          Resync: the caller repeats the request with a Summary
 //	any other                                      Delta with all rows
@@ -65,12 +65,13 @@ func (r *Result) historySize() (bytes int) {
 type recipient struct {
 	heldResult
 	deltas  bool // it understands Delta
+	fields  bool // it understands field diffs
 	hasRows bool // it holds its result as rows
 	summary *rowset.Summary
 }
 
 func recipientOf(q *Request) *recipient {
-	return &recipient{heldResult: heldResult{version: q.CachedVersion}, deltas: q.Deltas, hasRows: q.CachedRows, summary: q.Summary}
+	return &recipient{heldResult: heldResult{version: q.CachedVersion}, deltas: q.Deltas, fields: q.FieldDiffs, hasRows: q.CachedRows, summary: q.Summary}
 }
 
 // update returns the message that brings the recipient to r, and records that.
@@ -100,7 +101,7 @@ func (to *recipient) delta(r *Result) (d *Delta, err error) {
 	rows := r.list.rows()
 	switch base := to.base(r); {
 	case base != nil:
-		d.Patch, err = rows.PatchFrom(base.rows())
+		d.Patch, err = rows.PatchFrom(base.rows(), to.fields)
 	case to.summary != nil:
 		d.Patch, err = rows.PatchFor(to.summary)
 	case to.hasRows && rows.Size() >= resyncFrom:

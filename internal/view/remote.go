@@ -76,7 +76,7 @@ func (v *Views) remoteEntryFor(def *query, h rpc.Header, args any) (*remoteEntry
 	}
 	e := &remoteEntry{
 		slot:    slot{views: v, key: k, query: def, keySize: k.size() + int64(len(k.reader)+len(k.datacenter)+len(encoded))},
-		request: Request{Header: h, Query: def.name, Args: encoded, Deltas: def.list != nil},
+		request: Request{Header: h, Query: def.name, Args: encoded, Deltas: def.list != nil, FieldDiffs: def.list != nil},
 	}
 	e.source.Store(&e.request.Header.Source)
 	spawn := v.spawn

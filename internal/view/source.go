@@ -32,6 +32,7 @@ type Request struct {
 	CachedVersion     Version `msg:"h"` // of the result that the caller has cached; zero if none
 
 	Deltas     bool            `msg:"d,omitempty"` // the caller understands Response.Delta and Response.Resync
+	FieldDiffs bool            `msg:"f,omitempty"` // it also understands changes to single fields of a row
 	CachedRows bool            `msg:"r,omitempty"` // the caller can apply a delta to its cached result
 	Summary    *rowset.Summary `msg:"s,omitempty"` // of that result, after a Resync
 	// BarrierOnly says that the caller discards the result. The server need not evaluate the query, and token quotas do not apply.

@@ -122,24 +122,28 @@ func (z *Delta) Msgsize() (s int) {
 func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(8)
-	var zb0001Mask uint8 /* 8 bits */
+	zb0001Len := uint32(9)
+	var zb0001Mask uint16 /* 9 bits */
 	_ = zb0001Mask
 	if z.Deltas == false {
 		zb0001Len--
 		zb0001Mask |= 0x10
 	}
-	if z.CachedRows == false {
+	if z.FieldDiffs == false {
 		zb0001Len--
 		zb0001Mask |= 0x20
 	}
-	if z.Summary == nil {
+	if z.CachedRows == false {
 		zb0001Len--
 		zb0001Mask |= 0x40
 	}
-	if z.BarrierOnly == false {
+	if z.Summary == nil {
 		zb0001Len--
 		zb0001Mask |= 0x80
+	}
+	if z.BarrierOnly == false {
+		zb0001Len--
+		zb0001Mask |= 0x100
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -171,11 +175,16 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 			o = msgp.AppendBool(o, z.Deltas)
 		}
 		if (zb0001Mask & 0x20) == 0 { // if not omitted
+			// string "f"
+			o = append(o, 0xa1, 0x66)
+			o = msgp.AppendBool(o, z.FieldDiffs)
+		}
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
 			// string "r"
 			o = append(o, 0xa1, 0x72)
 			o = msgp.AppendBool(o, z.CachedRows)
 		}
-		if (zb0001Mask & 0x40) == 0 { // if not omitted
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
 			// string "s"
 			o = append(o, 0xa1, 0x73)
 			if z.Summary == nil {
@@ -188,7 +197,7 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 				}
 			}
 		}
-		if (zb0001Mask & 0x80) == 0 { // if not omitted
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
 			// string "b"
 			o = append(o, 0xa1, 0x62)
 			o = msgp.AppendBool(o, z.BarrierOnly)
@@ -260,6 +269,12 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Deltas")
 				return
 			}
+		case "f":
+			z.FieldDiffs, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "FieldDiffs")
+				return
+			}
 		case "r":
 			z.CachedRows, bts, err = msgp.ReadBoolBytes(bts)
 			if err != nil {
@@ -303,7 +318,7 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Request) Msgsize() (s int) {
-	s = 1 + 2 + msgp.StringPrefixSize + len(z.Query) + 2 + msgp.BytesPrefixSize + len(z.Args) + 2 + z.ReadOptions.Msgsize() + 2 + 1 + msgp.Uint64Size + msgp.Uint64Size + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2
+	s = 1 + 2 + msgp.StringPrefixSize + len(z.Query) + 2 + msgp.BytesPrefixSize + len(z.Args) + 2 + z.ReadOptions.Msgsize() + 2 + 1 + msgp.Uint64Size + msgp.Uint64Size + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2
 	if z.Summary == nil {
 		s += msgp.NilSize
 	} else {

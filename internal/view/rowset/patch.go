@@ -18,6 +18,8 @@ import (
 //	+----------+--------+
 //	| key str  | value bin |   adds a row to the current edit
 //	+----------+-----------+
+//	| key str  | diff map  |   changes some fields of an existing row (see fields.go); ends the current edit
+//	+----------+-----------+
 type Patch = [][]byte
 
 const (
@@ -34,6 +36,24 @@ type patchWriter struct {
 func (w *patchWriter) edit(keys Range) {
 	w.flush(blockSize)
 	w.block = msgp.AppendString(msgp.AppendString(w.block, keys.From), keys.To)
+}
+
+// change writes one changed row, as a field diff if that is allowed and smaller.
+func (w *patchWriter) change(c Change, fields bool) {
+	if c.New == nil {
+		w.edit(Exact(c.Key()))
+		return
+	}
+	packed, err := c.New.pack()
+	if fields && c.Old != nil && err == nil {
+		if diff := c.New.fieldsSince(c.Old, packed); msgp.NextType(diff) == msgp.MapType && len(diff) < len(packed) {
+			w.flush(blockSize)
+			w.block = append(msgp.AppendString(w.block, c.Key()), diff...)
+			return
+		}
+	}
+	w.edit(Exact(c.Key()))
+	w.row(c.Key(), packed, err)
 }
 
 func (w *patchWriter) row(key string, packed []byte, err error) {
@@ -90,21 +110,19 @@ func PatchSize(patch Patch) (bytes int) {
 	return bytes
 }
 
-// PatchFrom returns the patch that turns old into s. Each changed row is encoded once for all subscribers.
-func (s *Set) PatchFrom(old *Set) (Patch, error) {
-	if cached := s.delta.Load(); cached != nil && cached.from.Value() == old {
+// PatchFrom returns the patch that turns old into s. fields allows field diffs, which agents up to 0.2.0 cannot read. Each changed
+// row is encoded once for all subscribers.
+func (s *Set) PatchFrom(old *Set, fields bool) (Patch, error) {
+	if cached := s.delta.Load(); cached != nil && cached.from.Value() == old && cached.fields == fields {
 		return cached.patch, nil
 	}
 	var w patchWriter
 	for c := range s.Diff(old) {
-		if w.edit(Exact(c.Key())); c.New != nil {
-			packed, err := c.New.pack()
-			w.row(c.New.Key, packed, err)
-		}
+		w.change(c, fields)
 	}
 	patch, err := w.finish()
 	if err == nil && PatchSize(patch) <= maxCachedPatch {
-		s.delta.Store(&cachedPatch{weak.Make(old), patch})
+		s.delta.Store(&cachedPatch{weak.Make(old), fields, patch})
 	}
 	return patch, err
 }
@@ -114,8 +132,9 @@ const maxCachedPatch = 4 << 10
 
 // A cachedPatch serves the subscribers that hold the same version. It does not keep that version alive.
 type cachedPatch struct {
-	from  weak.Pointer[Set]
-	patch Patch
+	from   weak.Pointer[Set]
+	fields bool
+	patch  Patch
 }
 
 // pack encodes a changed row. Subscribers need the encoding at about the same time.
@@ -130,9 +149,18 @@ func (r *Row) pack() ([]byte, error) {
 	return packed, err
 }
 
+// fieldsSince returns the field diff from old to r, whose encoding is packed. It returns nil if there is none.
+func (r *Row) fieldsSince(old *Row, packed []byte) []byte {
+	before, err := old.pack()
+	if err != nil {
+		return nil
+	}
+	return diffFields(before, packed, 0)
+}
+
 // Apply returns s with a patch from another agent applied. A malformed patch is an error.
 func (s *Set) Apply(patch Patch) (*Set, error) {
-	r := patchReader{format: s.format}
+	r := patchReader{base: s}
 	for _, block := range patch {
 		if err := r.block(block); err != nil {
 			return nil, fmt.Errorf("decode result delta: %w", err)
@@ -144,8 +172,8 @@ func (s *Set) Apply(patch Patch) (*Set, error) {
 var errOrder = errors.New("keys are out of order")
 
 type patchReader struct {
-	format *Format
-	edits  []Edit
+	base  *Set
+	edits []Edit
 }
 
 func (r *patchReader) block(compressed []byte) error {
@@ -158,9 +186,12 @@ func (r *patchReader) block(compressed []byte) error {
 		if key, b, err = msgp.ReadStringBytes(b); err != nil {
 			break
 		}
-		if msgp.NextType(b) == msgp.BinType {
+		switch msgp.NextType(b) {
+		case msgp.BinType:
 			b, err = r.row(key, b)
-		} else {
+		case msgp.MapType:
+			b, err = r.fields(key, b)
+		default:
 			b, err = r.edit(key, b)
 		}
 	}
@@ -169,27 +200,60 @@ func (r *patchReader) block(compressed []byte) error {
 
 func (r *patchReader) edit(from string, b []byte) ([]byte, error) {
 	to, b, err := msgp.ReadStringBytes(b)
-	keys := Range{from, to}
-	if n := len(r.edits); !keys.contains(from) || n > 0 && (r.edits[n-1].To == "" || from < r.edits[n-1].To) {
-		return nil, errOrder
+	if err != nil {
+		return nil, err
+	}
+	return b, r.startEdit(Range{from, to})
+}
+
+func (r *patchReader) startEdit(keys Range) error {
+	if n := len(r.edits); !keys.contains(keys.From) || n > 0 && (r.edits[n-1].To == "" || keys.From < r.edits[n-1].To) {
+		return errOrder
 	}
 	r.edits = append(r.edits, Edit{Range: keys})
-	return b, err
+	return nil
 }
 
 func (r *patchReader) row(key string, b []byte) ([]byte, error) {
-	if len(r.edits) == 0 {
-		return nil, errOrder
-	}
-	e := &r.edits[len(r.edits)-1]
-	if n := len(e.Rows); !e.contains(key) || n > 0 && key <= e.Rows[n-1].Key {
-		return nil, errOrder
-	}
 	packed, b, err := msgp.ReadBytesZC(b)
 	if err != nil {
 		return nil, err
 	}
-	row := &Row{Key: key, Value: r.format.New()}
+	return b, r.addRow(key, packed)
+}
+
+func (r *patchReader) fields(key string, b []byte) ([]byte, error) {
+	rest, err := msgp.Skip(b)
+	if err != nil {
+		return nil, err
+	}
+	at := r.base.seek(key)
+	if !at.valid() || at.key() != key {
+		return nil, errFieldDiff
+	}
+	packed, err := at.next().Value.MarshalMsg(nil)
+	if err == nil {
+		packed, err = applyFields(nil, packed, b[:len(b)-len(rest)], 0)
+	}
+	if err == nil {
+		err = r.startEdit(Exact(key))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return rest, r.addRow(key, packed)
+}
+
+// addRow adds a row to the current edit.
+func (r *patchReader) addRow(key string, packed []byte) error {
+	if len(r.edits) == 0 {
+		return errOrder
+	}
+	e := &r.edits[len(r.edits)-1]
+	if n := len(e.Rows); !e.contains(key) || n > 0 && key <= e.Rows[n-1].Key {
+		return errOrder
+	}
+	row := &Row{Key: key, Value: r.base.format.New()}
 	e.Rows = append(e.Rows, row)
-	return b, rpc.Decode(packed, row.Value)
+	return rpc.Decode(packed, row.Value)
 }
