@@ -34,7 +34,7 @@ func (a *Agent) startHTTP() error {
 		ErrorLog: logging.Standard(a.Log.With(logging.Module, "agent.http"), slog.LevelDebug),
 	}
 	a.conns = listener.NewConnLimiter(a.Cfg.Limits.HTTPMaxConns)
-	server.ConnState = a.conns.ConnState
+	server.ConnState, server.ConnContext = a.conns.ConnState, listener.ConnContext
 	server.TLSConfig = a.transport.certs.Incoming(tlsconfig.HTTPS) // enables HTTP/2
 	if len(a.Cfg.Network.Endpoints.HTTPS) > 0 && !a.transport.certs.HasCertificate(tlsconfig.HTTPS) && !a.Cfg.AutoCert() {
 		a.Log.Warn("ports.https is enabled without a certificate: set cert_file and key_file in tls.https or tls.defaults")

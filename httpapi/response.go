@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"lictor/httpapi/listener"
 	"lictor/internal/inputlimit"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -70,7 +71,9 @@ func streamResult(w http.ResponseWriter, r *http.Request, result *view.Result) e
 		if !started {
 			started = true
 			w.Header()["Content-Type"] = jsonType
-			setBodyHeaders(w.Header(), part)
+			if setBodyHeaders(w.Header(), part); part.Last {
+				return listener.WriteBody(w, r, part.Data)
+			}
 		}
 		_, err := w.Write(part.Data)
 		return err
@@ -126,5 +129,5 @@ func sendBody(w http.ResponseWriter, r *http.Request, body []byte) {
 		part.Data = gzipchunk.Encode(body)
 	}
 	setBodyHeaders(w.Header(), part)
-	w.Write(part.Data)
+	_ = listener.WriteBody(w, r, part.Data) // the client has gone
 }

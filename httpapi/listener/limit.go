@@ -1,4 +1,4 @@
-// Package listener provides per-client connection limits and TLS handshakes for the HTTP API.
+// Package listener provides per-client connection limits, TLS handshakes and write coalescing for the HTTP API.
 package listener
 
 import (
@@ -30,6 +30,9 @@ const tooManyResponse = "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/pl
 func (l *limitListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
+		if tcp, ok := conn.(*net.TCPConn); ok {
+			conn = &coalescingConn{TCPConn: tcp}
+		}
 		if err != nil || l.limiter.acquire(conn) {
 			return conn, err
 		}
