@@ -100,8 +100,15 @@ conformance: build ## compare HTTP, DNS and CLI responses with recordings of Con
 	.ci/conformance '$(value RUN)'
 xds-conformance: build ## compare xDS resources with recordings of Consul; RUN=REGEXP selects scenarios; needs python3
 	.ci/xds '$(value RUN)'
-agent-bench: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects workloads, VS=PATH adds a second binary; Linux only
-	$(GO) run ./internal/test/bench -bin $(BIN) -run '$(value RUN)' -vs '$(VS)'
+agent-bench: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects workloads, VS=PATH adds a second binary, ROUNDS and SECONDS set the length; Linux only
+	$(GO) run ./internal/test/bench -bin $(BIN) -run '$(value RUN)' -vs '$(VS)' -rounds $(or $(ROUNDS),3) -seconds $(or $(SECONDS),4)
+.PHONY: peers-bench bench-chart
+peers-bench: build ## put one load on three servers of Lictor, and of CONSUL=PATH and ETCD=PATH if set: two minutes each; Linux only
+	$(GO) run -C internal/test/bench/peers . agent $(abspath $(BIN))
+	$(if $(CONSUL),$(GO) run -C internal/test/bench/peers . agent $(abspath $(CONSUL)))
+	$(if $(ETCD),$(GO) run -C internal/test/bench/peers . etcd $(abspath $(ETCD)))
+bench-chart: ## redraw the chart in docs/reference/performance.md from its tables
+	$(GO) run ./internal/test/bench/chart
 .PHONY: quota-bench
 quota-bench: build ## measure one token's p99 while another sends ten times its rate quota: one minute; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '^quota$$' -seconds 10

@@ -59,6 +59,9 @@ func start(bin, name string, overrides map[string]any, extra map[string]any) (*a
 			"http": p[0], "dns": p[1], "serf_lan": p[2], "serf_wan": p[3], "server": p[4], "grpc": -1, "grpc_tls": -1,
 		},
 	}
+	if version, _ := exec.Command(bin, "version").Output(); strings.HasPrefix(string(version), "Consul v1.7.") { // it has no such port
+		delete(conf["ports"].(map[string]any), "grpc_tls")
+	}
 	for _, m := range []map[string]any{overrides, extra} {
 		for k, v := range m {
 			conf[k] = v
