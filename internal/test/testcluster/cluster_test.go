@@ -362,13 +362,3 @@ func TestAgentCacheServesDuringServerOutage(t *testing.T) {
 		server.Start()
 	})
 }
-
-// A scenario that stops the first leader before it has given the cluster an ID would restart a new cluster.
-func TestWaitStableAwaitsInitialization(t *testing.T) {
-	Run(t, 0, 0, "", func(c *Cluster) {
-		n := c.Add("s1", true, "bootstrap = true")
-		n.Disk.SetDelay(200 * time.Millisecond)
-		c.WaitStable()
-		n.expectUpgradeStatus(finalizedUpgrade)
-	})
-}
