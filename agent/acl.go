@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/subtle"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,10 +23,11 @@ import (
 // aclResolver resolves ACL tokens to authorizers, in both modes.
 type aclResolver struct {
 	*env
-	caller  rpc.Caller
-	views   func() *view.Views       // a server creates its views after its resolver
-	resolve server.ResolveFunc       // tests may set it before Start
-	primary *aclstore.RemoteResolver // set on the servers of a secondary datacenter
+	caller      rpc.Caller
+	views       func() *view.Views       // a server creates its views after its resolver
+	resolve     server.ResolveFunc       // tests may set it before Start
+	datacenters func() []string          // lists the datacenters that a server knows
+	primary     *aclstore.RemoteResolver // set on the servers of a secondary datacenter
 }
 
 // resolver returns the token resolution function. node is nil on client agents.
@@ -51,6 +53,9 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 			}
 			if !unknownToken(err) {
 				return az, err
+			}
+			if primary != nil && ar.isCutoverToken(node, token) {
+				return acl.AllowAll(), nil
 			}
 			if primary != nil && !ar.Cfg.ACL.TokenReplication {
 				if cached, ok := primary.Cached(token); ok {
@@ -85,6 +90,16 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 		defer took.Since(time.Now())
 		return r.Resolve(ctx, token)
 	}
+}
+
+// isCutoverToken reports whether a secondary datacenter with await_restore must accept its initial_management token. Only the
+// primary can verify that token, and the cutover needs it to restore the snapshot and to join the primary.
+func (ar *aclResolver) isCutoverToken(node *raftstore.Node, secret string) bool {
+	initial := ar.Cfg.ACL.Tokens.InitialManagement
+	if !ar.Cfg.Server.AwaitRestore || initial == "" || subtle.ConstantTimeCompare([]byte(initial), []byte(secret)) != 1 {
+		return false
+	}
+	return !server.Populated(node) || !slices.Contains(ar.datacenters(), ar.Cfg.Primary())
 }
 
 // inTx returns a function that resolves a stored token within a query's transaction, or nil if ACLs are disabled.

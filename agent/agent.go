@@ -119,7 +119,7 @@ func New(c Config) (*Agent, error) {
 	e := &env{Cfg: loaded.Config, lifecycle: lifecycle{Log: logs.Slog(), failed: make(chan error, 1)}}
 	a := &Agent{Config: c, env: e, logs: logs, warned: map[string]bool{}, left: make(chan struct{})}
 	a.transport = &transport{env: e, network: c.Network, certs: new(tlsconfig.Store)}
-	a.pools = &gossipPools{env: e, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, awaiting: a.awaitingRestore, clusterIDSet: make(chan struct{})}
+	a.pools = &gossipPools{env: e, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, probeConsul: a.probeConsul, awaiting: a.awaitingRestore, clusterIDSet: make(chan struct{})}
 	a.acls = &aclResolver{env: e}
 	a.audit = &auditTrail{env: e, acls: a.acls}
 	a.readiness = &readiness{lifecycle: &e.lifecycle, pools: a.pools}

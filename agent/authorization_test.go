@@ -477,6 +477,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(query(catalog.PeerQuery(catalog.ChecksInStateQuery), catalog.ChecksInState{State: "any", Peer: "far"}))
 	add(query(catalog.PeerQuery(summary.NodesQuery), summary.NodesRequest{Peer: "far"}))
 	add(method(configentry.ChangeIntentionMethod, configentry.ChangeIntention{Verb: configentry.UpsertIntention, Destination: "secret-service", Source: `{"Name": "x", "Action": "allow"}`}))
+	add(method(configentry.CreateIntentionMethod, configentry.ChangeIntention{Verb: configentry.UpsertIntention, Destination: "secret-service", Source: `{"Name": "x", "Action": "allow"}`}))
 	add(query(configentry.ListIntentionsQuery, configentry.ListIntentions{}))
 	add(query(configentry.OneIntentionQuery, configentry.OneIntention{Source: "secret-caller", Destination: "secret-service"}))
 	add(query(configentry.MatchQuery, configentry.Match{Names: catalog.ListOf("secret-service")}))

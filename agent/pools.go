@@ -29,6 +29,7 @@ type gossipPools struct {
 	grpc         *grpcPorts
 	build        Build
 	probe        func(context.Context, gossip.Member) bool
+	probeConsul  func(context.Context, gossip.Member) bool
 	awaiting     func() bool            // reports whether await_restore still applies
 	lan, wan     *gossip.Pool           // wan is nil on client agents
 	cluster      atomic.Pointer[string] // cluster ID, nil until known
@@ -60,7 +61,8 @@ func (gp *gossipPools) openPools() error {
 func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPort) gossip.Config {
 	g := &gp.Cfg.Gossip
 	c := gossip.Config{
-		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tags(), Network: gp.transport.from(bind.Addr()), ProbeServer: gp.probe, AwaitingRestore: gp.awaiting,
+		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tags(), Network: gp.transport.from(bind.Addr()),
+		ProbeServer: gp.probe, ProbeConsul: gp.probeConsul, AwaitingRestore: gp.awaiting,
 		BindAddr: bind.Addr().String(), BindPort: int(bind.Port()),
 		AdvertiseAddr: advertise.Addr().String(), AdvertisePort: int(advertise.Port()),
 		AllowedCIDRs: prefixes(g.AllowedLAN), DataDir: gp.Cfg.DataDir(),
@@ -131,11 +133,20 @@ func (gp *gossipPools) tags() gossip.Tags {
 func (a *Agent) probeServer(ctx context.Context, m gossip.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, router.ProbeTimeout)
 	defer cancel()
+	return a.route.Pool.Ping(ctx, a.targetOf(m)) == nil
+}
+
+// probeConsul implements gossip.Config.ProbeConsul.
+func (a *Agent) probeConsul(ctx context.Context, m gossip.Member) bool {
+	return a.route.Pool.SpeaksConsul(ctx, a.targetOf(m))
+}
+
+func (a *Agent) targetOf(m gossip.Member) rpc.Target {
 	t := router.TargetOf(m)
 	if m.Meta.Datacenter != a.Cfg.Node.Datacenter {
 		t.Datacenter = m.Meta.Datacenter
 	}
-	return a.route.Pool.Ping(ctx, t) == nil
+	return t
 }
 
 // awaitingRestore implements gossip.Config.AwaitingRestore. The pools start after the server has opened.
@@ -323,7 +334,10 @@ func (gp *gossipPools) ForceLeave(ctx context.Context, node string, wan, prune b
 	return err
 }
 
-// AnnounceLeft implements httpapi.Pools.
+// AnnounceLeft implements httpapi.Pools. A server announces it in both pools.
 func (gp *gossipPools) AnnounceLeft(ctx context.Context, node string) error {
-	return gp.lan.AnnounceLeft(ctx, node)
+	if err := gp.lan.AnnounceLeft(ctx, node); err != nil || gp.wan == nil {
+		return err
+	}
+	return gp.wan.AnnounceLeft(ctx, node+"."+gp.Cfg.Node.Datacenter)
 }

@@ -44,6 +44,7 @@ func TestSecondaryRejectsDirectPrimaryWrites(t *testing.T) {
 		configentry.PutMethod.Name:             &configentry.Put{},
 		configentry.DeleteMethod.Name:          &configentry.Delete{Kind: "proxy-defaults", Name: "global"},
 		configentry.ChangeIntentionMethod.Name: &configentry.ChangeIntention{},
+		configentry.CreateIntentionMethod.Name: &configentry.ChangeIntention{},
 	} {
 		body, err := rpc.Append(nil, args)
 		if err != nil {

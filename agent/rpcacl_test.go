@@ -317,6 +317,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, configentry.PutMethod, configentry.Put{Entry: configentry.Entry{Kind: configentry.ServiceDefaults, Name: "secret-service", Text: "{}"}}, requirement{rules: onService("write"), insufficient: onService("read")})
 	addMethod(d, configentry.DeleteMethod, configentry.Delete{Kind: configentry.ServiceDefaults, Name: "secret-gone"}, requirement{rules: gone, insufficient: onService("write")})
 	addMethod(d, configentry.ChangeIntentionMethod, configentry.ChangeIntention{Verb: configentry.UpsertIntention, Destination: "secret-service", Source: `{"Name": "x", "Action": "allow"}`}, requirement{rules: intentions("write"), insufficient: intentions("read")})
+	addMethod(d, configentry.CreateIntentionMethod, configentry.ChangeIntention{Verb: configentry.UpsertIntention, Destination: "secret-service", Source: `{"Name": "x", "Action": "allow"}`}, requirement{rules: intentions("write"), insufficient: intentions("read")})
 	addQuery(d, configentry.GetQuery, configentry.Get{Kind: configentry.ServiceDefaults, Name: "secret-service"}, requirement{rules: onService("read"), insufficient: onNode("write")})
 	addQuery(d, configentry.ListQuery, configentry.List{}, shown(onService("read"), onNode("write"), "secret-service"))
 	addQuery(d, configentry.ExportedQuery, configentry.Exported{}, requirement{rules: `mesh = "read"`, insufficient: `mesh = "deny" operator = "write"`})

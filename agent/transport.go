@@ -152,11 +152,34 @@ func (tr *transport) dialServer(ctx context.Context, datacenter, address string)
 	if tr.certs.NeedsAutoCert() {
 		return nil, errNoCertificateYet
 	}
-	network := tr.lan()
+	return dialSecure(ctx, tr.networkTo(datacenter), address, tr.certs.Outgoing(datacenter), false)
+}
+
+func (tr *transport) networkTo(datacenter string) gossip.Network {
 	if datacenter != "" && datacenter != tr.Cfg.Node.Datacenter {
-		network = tr.wan()
+		return tr.wan()
 	}
-	return dialSecure(ctx, network, address, tr.certs.Outgoing(datacenter), false)
+	return tr.lan()
+}
+
+// dialConsul is dialServer for one of Consul's protocols.
+func (tr *transport) dialConsul(ctx context.Context, t rpc.Target, protocol byte) (net.Conn, error) {
+	c := tr.certs.Outgoing(t.Datacenter)
+	if protocol == rpc.ProtocolConsulBootstrap {
+		c = tr.certs.OutgoingUnauthenticated()
+	} else if tr.certs.NeedsAutoCert() {
+		return nil, errNoCertificateYet
+	}
+	conn, err := tr.networkTo(t.Datacenter).Dial(ctx, t.Address)
+	if err != nil {
+		return nil, err
+	}
+	opened, err := rpc.OpenConsul(ctx, conn, c, protocol)
+	if err != nil {
+		conn.Close()
+		return nil, explainTLSError(ctx, err)
+	}
+	return opened, nil
 }
 
 // dialGossip connects to a server for gossip over TLS. An empty datacenter accepts any.
@@ -181,13 +204,18 @@ func dialSecure(ctx context.Context, network gossip.Network, address string, c *
 	secure, err := rpc.Encrypt(ctx, conn, c, unauthenticated)
 	if err != nil {
 		conn.Close()
-		var netErr *net.OpError
-		if errors.As(err, &netErr) && netErr.Op != "remote error" || ctx.Err() != nil { // a TLS alert from the server
-			return nil, err
-		}
-		return nil, fmt.Errorf("%w (check tls.internal_rpc: the server may have no certificate or may have rejected this agent's)", err)
+		return nil, explainTLSError(ctx, err)
 	}
 	return secure, nil
+}
+
+// explainTLSError adds advice to a failed handshake, unless the network is at fault.
+func explainTLSError(ctx context.Context, err error) error {
+	var netErr *net.OpError
+	if errors.As(err, &netErr) && netErr.Op != "remote error" || ctx.Err() != nil { // a TLS alert from the server
+		return err
+	}
+	return fmt.Errorf("%w (check tls.internal_rpc: the server may have no certificate or may have rejected this agent's)", err)
 }
 
 // checkTLS returns the TLS configuration for enable_agent_tls_for_checks, or nil.

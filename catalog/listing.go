@@ -94,6 +94,18 @@ func PairsOf(m map[string]string) Pairs {
 	return Pairs{ListOf(items...)}
 }
 
+// Map is the inverse of PairsOf. It returns nil for no pairs.
+func (p Pairs) Map() map[string]string {
+	if p.empty() {
+		return nil
+	}
+	m := map[string]string{}
+	for items := p.list.Items(); len(items) >= 2; items = items[2:] {
+		m[items[0]] = items[1]
+	}
+	return m
+}
+
 // subsetOf reports whether m contains all of the pairs.
 func (p Pairs) subsetOf(m map[string]string) bool {
 	items := p.list.Items()

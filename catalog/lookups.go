@@ -41,14 +41,22 @@ func (s *Service) Nodes() ListQuery[Nodes, *Node] {
 // Node serves NodeQuery.
 func (s *Service) Node(tx *state.Tx, az acl.Authorizer, q *OnNode) (*NodeServices, uint64, error) {
 	list, index, err := s.NodeServices(tx, az, q)
-	if err != nil || list.Node == nil && !list.Filtered {
+	if err != nil {
 		return nil, index, err
 	}
-	result := &NodeServices{Node: list.Node, Services: map[string]*Instance{}, Filtered: list.Filtered}
-	for _, i := range list.Services {
+	return list.ByID(), index, nil
+}
+
+// ByID converts the result of NodeServicesQuery to that of NodeQuery.
+func (n *NodeServiceList) ByID() *NodeServices {
+	if n.Node == nil && !n.Filtered {
+		return nil
+	}
+	result := &NodeServices{Node: n.Node, Services: map[string]*Instance{}, Filtered: n.Filtered}
+	for _, i := range n.Services {
 		result.Services[i.ID] = i
 	}
-	return result, index, nil
+	return result
 }
 
 // MarshalJSON encodes null if the node is missing or hidden by ACLs.

@@ -75,7 +75,7 @@ func worstStatus(checks []*catalog.Check) string {
 
 func (v *viewLookup) Node(ctx context.Context, scope *Scope, name string) (Result[*catalog.Node], error) {
 	a, err := view.Read(ctx, v.views, catalog.ForPeer(catalog.NodeQuery, scope.Peer), scope.options(), catalog.OnNode{Node: name, Peer: scope.Peer})
-	if scope.Peer != "" && rpc.CodeOf(err) == rpc.NotImplemented { // a cluster with a 0.1.0 server has no peerings
+	if scope.Peer != "" && rpc.IsUnknown(err) { // a cluster with a 0.1.0 server has no peerings
 		return Result[*catalog.Node]{}, nil
 	}
 	return toResult(a, err, func(n *catalog.NodeServices) *catalog.Node {

@@ -93,6 +93,8 @@ type Config struct {
 	// ProbeServer reports whether a server responds to Lictor's RPC protocol. It must time out by itself. If it is nil, the pool
 	// does not check for Consul servers.
 	ProbeServer func(context.Context, Member) bool
+	// ProbeConsul is ProbeServer for Consul's protocol. It may be nil.
+	ProbeConsul func(context.Context, Member) bool
 	// AwaitingRestore reports whether this server must not admit client agents yet. It must not block or call the pool, and
 	// requires ProbeServer. It may be nil.
 	AwaitingRestore func() bool

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrConsulServer is returned when a Lictor server tries to join a pool in which a Consul server is running.
-var ErrConsulServer = errors.New("a Lictor server cannot join a gossip pool with running Consul servers; stop them first (see docs/operations/migrating.md)")
+var ErrConsulServer = errors.New("a Lictor server cannot join a gossip pool with running Consul servers of its own datacenter; stop them first (see docs/operations/migrating.md)")
 
 // ErrAwaitingRestore is returned when a server that awaits a restore would share a pool with a client agent.
 var ErrAwaitingRestore = errors.New("this server admits no client agents until a snapshot is restored, because await_restore is set (see docs/operations/migrating.md)")
@@ -28,8 +28,8 @@ var errListOnly = errors.New("only listing members")
 // listTimeout limits one member list request in the LAN pool. A Consul server that takes longer counts as stopped.
 const listTimeout = time.Second
 
-// joinCheck keeps a Lictor server out of pools with a running Consul server, and away from client agents while it awaits a
-// restore. A client that was admitted then could go on to join the Consul servers, which would merge both pools.
+// joinCheck keeps a Lictor server out of pools with a running Consul server of its datacenter, and away from client agents while
+// it awaits a restore. A client that was admitted then could go on to join the Consul servers, which would merge both pools.
 //
 // A Consul leader adds every server that it sees to its Raft configuration, and memberlist sends the local members before it
 // consults the merge delegate. So an outbound join first lists the remote members anonymously, and the response to an inbound
@@ -74,9 +74,16 @@ func (j *joinCheck) refusesClients() bool {
 
 func isClient(m Member) bool { return !m.Meta.Server }
 
-// hasLictorCluster reports whether another member is a server of a bootstrapped Lictor cluster.
+// hasLictorCluster reports whether another member is a server of a bootstrapped Lictor cluster in this datacenter.
 func (j *joinCheck) hasLictorCluster(members []Member) bool {
-	return slices.ContainsFunc(members, func(m Member) bool { return m.Meta.ClusterID != "" && m.Name != j.pool.cfg.memberName() })
+	return slices.ContainsFunc(members, func(m Member) bool {
+		return m.Meta.ClusterID != "" && m.Name != j.pool.cfg.memberName() && !j.isRemote(m)
+	})
+}
+
+// isRemote reports whether m is a WAN member of another datacenter, which may run either product.
+func (j *joinCheck) isRemote(m Member) bool {
+	return j.pool.cfg.Kind == WAN && m.Meta.Datacenter != j.pool.cfg.Tags.Datacenter
 }
 
 // filter returns the targets that may be joined and the reasons against the others. Unreachable targets pass, so that the join
@@ -133,7 +140,7 @@ func (j *joinCheck) check(members []Member) error {
 }
 
 func (j *joinCheck) checkConsulServers(members []Member) error {
-	members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.mayBeConsulServer() })
+	members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.mayBeConsulServer() || j.isRemote(m) })
 	running := make([]bool, len(members))
 	var checks sync.WaitGroup
 	for i, m := range members {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"lictor/catalog/coordinate"
 	"lictor/internal/rpc"
@@ -32,7 +33,8 @@ func BroadcastKeyring(ctx context.Context, c rpc.Caller, h rpc.Header, args *Key
 	}
 	origin, errs := h.Datacenter, []error(nil)
 	for _, h.Datacenter = range names {
-		if h.Datacenter == origin {
+		answered := func(r KeyringResponse) bool { return !r.WAN && r.Datacenter == h.Datacenter }
+		if h.Datacenter == origin || slices.ContainsFunc(all, answered) { // a Consul server asks the other datacenters itself
 			continue
 		}
 		other := *args

@@ -53,6 +53,9 @@ type MemberVersions struct {
 	DelegateMin, DelegateMax, DelegateCur uint8
 }
 
+// IsServer reports whether the member is a server of either product.
+func (m Member) IsServer() bool { return m.ConsulServer || m.Recognized && m.Meta.Server }
+
 // AddrPort returns the member's gossip address.
 func (m Member) AddrPort() netip.AddrPort { return netip.AddrPortFrom(m.Addr, m.Port) }
 

@@ -78,7 +78,7 @@ func New(cfg Config) (*Pool, error) {
 	}
 	return &Pool{
 		cfg: cfg, log: log, keys: k, admission: newAdmission(&cfg, log), rejoinList: newRejoinList(cfg.rejoinListPath()),
-		products: &serverProducts{probe: cfg.ProbeServer, log: log, confirmed: make(chan *candidate), candidates: map[string]*candidate{}},
+		products: &serverProducts{probe: cfg.ProbeServer, probeConsul: cfg.ProbeConsul, own: cfg.Tags, log: log, confirmed: make(chan *candidate), candidates: map[string]*candidate{}},
 		events:   make(chan Event), users: make(chan UserEvent), done: make(chan struct{}), started: make(chan struct{}), joining: make(chan struct{}, 1),
 		syncs: make(chan struct{}, 1),
 	}, nil

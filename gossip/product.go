@@ -40,10 +40,12 @@ func (m Member) mayBeConsulServer() bool {
 // serverProducts distinguishes Lictor servers from Consul servers. A server counts as Consul until its tags or a probe prove
 // otherwise.
 type serverProducts struct {
-	probe     func(context.Context, Member) bool // nil treats every server as Lictor
-	log       *slog.Logger
-	confirmed chan *candidate // read by the pump
-	probes    sync.WaitGroup
+	probe       func(context.Context, Member) bool // nil treats every server as Lictor
+	probeConsul func(context.Context, Member) bool // may be nil
+	own         Tags                               // of this agent
+	log         *slog.Logger
+	confirmed   chan *candidate // read by the pump
+	probes      sync.WaitGroup
 
 	mu         sync.Mutex            // guards candidates and their lictor fields
 	candidates map[string]*candidate // by member name
@@ -95,10 +97,17 @@ func (s *serverProducts) observe(ctx context.Context, e Event) Event {
 	return e
 }
 
-// identify probes c until it responds as a Lictor server or its context ends.
+// identify probes c until it responds in either protocol or its context ends.
 func (s *serverProducts) identify(c *candidate) {
 	backoff := retry.Backoff{Min: minIdentifyDelay, Max: maxIdentifyDelay}
-	for !s.probe(c.ctx, c.member) {
+	for {
+		if s.probeConsul != nil && s.probeConsul(c.ctx, c.member) { // first, because Consul logs an error for the other probe
+			s.logIgnored(c.member)
+			return
+		}
+		if s.probe(c.ctx, c.member) {
+			break
+		}
 		delay := backoff.Next()
 		if retry.Sleep(c.ctx, delay) != nil {
 			return
@@ -121,7 +130,11 @@ func (s *serverProducts) confirm(c *candidate) bool {
 	return c.lictor
 }
 
+// logIgnored warns a server of a Consul server in its own datacenter. Client agents and other datacenters use such a server.
 func (s *serverProducts) logIgnored(m Member) {
+	if !s.own.Server || s.own.Datacenter != m.Meta.Datacenter {
+		return
+	}
 	s.log.Warn("ignoring Consul server: Lictor does not use it for Raft or RPC; stop it if it is still running (see docs/operations/migrating.md)",
 		"server", m.Name, "address", m.AddrPort().String(), "build", m.Meta.Build)
 }

@@ -47,6 +47,14 @@ type KeyringResponse struct {
 	NumNodes    int
 }
 
+// PoolName names the pool in an error.
+func (r *KeyringResponse) PoolName() string {
+	if r.WAN {
+		return "WAN"
+	}
+	return r.Datacenter + " (LAN)"
+}
+
 // A Service handles KeyringMethod on a server.
 type Service struct {
 	LAN, WAN   *Pool // WAN may be nil
@@ -77,7 +85,7 @@ func (s *Service) Keyring(ctx context.Context, az acl.Authorizer, r *KeyringRequ
 			Keys: report.Keys, PrimaryKeys: report.PrimaryKeys, NumNodes: report.NumNodes})
 	}
 	if len(failures) > 0 {
-		return nil, rpc.Errorf(rpc.Internal, "%s", formatErrors(failures))
+		return nil, KeyringError(failures)
 	}
 	return responses, nil
 }
@@ -100,11 +108,8 @@ func (p *Pool) applyKeyring(ctx context.Context, r *KeyringRequest) (KeyringRepo
 
 // describeFailures returns the pool's error message, followed by one message per failed member.
 func (s *Service) describeFailures(p *Pool, report KeyringReport, err error) []string {
-	pool := "WAN"
-	if p.cfg.Kind == LAN {
-		pool = s.Datacenter + " (LAN)"
-	}
-	out := []string{fmt.Sprintf("%s error: %s", pool, err)}
+	pool := KeyringResponse{WAN: p.cfg.Kind == WAN, Datacenter: s.Datacenter}
+	out := []string{fmt.Sprintf("%s error: %s", pool.PoolName(), err)}
 	for _, name := range slices.Sorted(maps.Keys(report.Messages)) {
 		out = append(out, name+": "+report.Messages[name])
 	}
@@ -114,11 +119,11 @@ func (s *Service) describeFailures(p *Pool, report KeyringReport, err error) []s
 	return out
 }
 
-// formatErrors joins messages in Consul's multi-error format.
-func formatErrors(messages []string) string {
+// KeyringError joins the failures of a keyring operation in Consul's multi-error format.
+func KeyringError(messages []string) error {
 	title := "1 error occurred"
 	if len(messages) > 1 {
 		title = fmt.Sprintf("%d errors occurred", len(messages))
 	}
-	return title + ":\n\t* " + strings.Join(messages, "\n\t* ") + "\n\n"
+	return rpc.Errorf(rpc.Internal, "%s:\n\t* %s\n\n", title, strings.Join(messages, "\n\t* "))
 }

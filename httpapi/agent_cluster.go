@@ -42,10 +42,7 @@ func callCluster[A any](s *Server, r *http.Request, m rpc.Method[A, bool], args 
 
 // explainOldServers replaces the "unknown method" error of servers that lack external checks and cluster registration.
 func explainOldServers(err error) error {
-	if err != nil && rpc.CodeOf(err) == rpc.NotImplemented {
-		return rpc.Errorf(rpc.NotImplemented, "cluster_registration and external_checks need servers of release 0.3.0 or later: finish the upgrade first")
-	}
-	return err
+	return explainUnknown(err, "cluster_registration and external_checks need servers of release 0.3.0 or later: finish the upgrade first")
 }
 
 // register stores a valid service in the cluster. If this agent holds the service from before cluster registration was enabled,

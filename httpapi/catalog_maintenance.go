@@ -1,11 +1,11 @@
 package httpapi
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 
 	"lictor/catalog"
-	"lictor/internal/rpc"
 )
 
 // maintenance handles PUT /v1/catalog/maintenance/NODE, with ?service, ?enable and ?reason.
@@ -23,9 +23,6 @@ func (h catalogHandler) maintenance(_ http.ResponseWriter, r *http.Request) (any
 		return nil, err
 	}
 	done, err := catalog.SetMaintenanceMethod.Call(r.Context(), h.Caller, rpcHeader(r), m)
-	if rpc.CodeOf(err) == rpc.NotImplemented {
-		return nil, rpc.Errorf(rpc.NotImplemented, "A server runs a release before 0.3.0, which cannot set maintenance mode through the catalog: "+
-			"upgrade all servers, or run the maint command on node %q", m.Node)
-	}
-	return done, err
+	return done, explainUnknown(err, fmt.Sprintf("A server runs a release before 0.3.0, which cannot set maintenance mode through the catalog: "+
+		"upgrade all servers, or run the maint command on node %q", m.Node))
 }

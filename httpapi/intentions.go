@@ -35,12 +35,11 @@ func decodeIntention(r *http.Request) (*configentry.Intention, error) {
 // intentionHandler serves /v1/connect/intentions.
 type intentionHandler struct{ *Server }
 
-// apply writes an intention change. Like all config entries, it applies to every datacenter.
-func (h intentionHandler) apply(r *http.Request, c *configentry.ChangeIntention) error {
+// apply writes an intention change and returns its ID. Like all config entries, it applies to every datacenter.
+func (h intentionHandler) apply(r *http.Request, c *configentry.ChangeIntention) (string, error) {
 	hdr := rpcHeader(r)
 	hdr.Datacenter = ""
-	_, err := configentry.ChangeIntentionMethod.Call(r.Context(), h.Caller, hdr, c)
-	return err
+	return c.Send(r.Context(), h.Caller, hdr)
 }
 
 // create handles POST /v1/connect/intentions.
@@ -61,10 +60,11 @@ func (h intentionHandler) writeLegacy(r *http.Request, i *configentry.Intention,
 	if err != nil {
 		return nil, err
 	}
-	if err := h.apply(r, c); err != nil {
+	id, err := h.apply(r, c)
+	if err != nil {
 		return nil, err
 	}
-	return struct{ ID string }{i.ID}, nil
+	return struct{ ID string }{id}, nil
 }
 
 func intentionID(r *http.Request) string {
@@ -83,7 +83,7 @@ func (h intentionHandler) update(_ http.ResponseWriter, r *http.Request) (any, e
 
 // delete handles DELETE /v1/connect/intentions/ID.
 func (h intentionHandler) delete(_ http.ResponseWriter, r *http.Request) (any, error) {
-	err := h.apply(r, &configentry.ChangeIntention{Verb: configentry.DeleteIntention, ID: intentionID(r)})
+	_, err := h.apply(r, &configentry.ChangeIntention{Verb: configentry.DeleteIntention, ID: intentionID(r)})
 	return err == nil, err
 }
 
@@ -200,7 +200,7 @@ func (h intentionHandler) writeExact(r *http.Request, i *configentry.Intention, 
 	if err != nil {
 		return nil, err
 	}
-	err = h.apply(r, c)
+	_, err = h.apply(r, c)
 	return err == nil, err
 }
 

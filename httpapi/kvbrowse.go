@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"lictor/internal/rpc"
 	"lictor/kv"
 )
 
@@ -51,8 +50,5 @@ func (h kvHandler) details(w http.ResponseWriter, r *http.Request) (any, error) 
 
 // explainOldKVServer replaces the "unknown method" error of a server that lacks the KV RPCs of release 0.3.0.
 func explainOldKVServer(err error) error {
-	if rpc.CodeOf(err) == rpc.NotImplemented {
-		return rpc.Errorf(rpc.NotImplemented, "this request needs servers of release 0.3.0 or later: finish the upgrade first")
-	}
-	return err
+	return explainUnknown(err, "this request needs servers of release 0.3.0 or later: finish the upgrade first")
 }

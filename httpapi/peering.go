@@ -59,7 +59,7 @@ func (h peeringHandler) delete(w http.ResponseWriter, r *http.Request) (any, err
 	if err != nil {
 		return nil, err
 	}
-	if _, err = call(h.Server, r, peering.DeleteMethod, new(strings.ToLower(name))); rpc.CodeOf(err) == rpc.NotImplemented {
+	if _, err = call(h.Server, r, peering.DeleteMethod, new(strings.ToLower(name))); rpc.IsUnknown(err) {
 		err = h.require(r, acl.Peering, "", acl.Write) // a cluster with a 0.1.0 server has no peerings
 	}
 	return emptyResponse(w, err)

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"lictor/internal/rpc"
 	"lictor/internal/top"
 )
 
@@ -21,10 +20,7 @@ func (h operatorHandler) top(_ http.ResponseWriter, r *http.Request) (any, error
 		}
 	}
 	report, err := call(h.Server, r, top.Method, &q)
-	if err != nil && rpc.CodeOf(err) == rpc.NotImplemented {
-		return nil, rpc.Errorf(rpc.NotImplemented, "the server runs a release that does not count requests: send this request to an upgraded server")
-	}
-	return report, err
+	return report, explainUnknown(err, "the server runs a release that does not count requests: send this request to an upgraded server")
 }
 
 // A tracedRequest counts a request to a server's own HTTP API. It is the request's ResponseWriter.

@@ -21,7 +21,7 @@ func (h operatorHandler) upgradeFinalize(_ http.ResponseWriter, r *http.Request)
 func (h operatorHandler) callUpgrade(r *http.Request, method rpc.Method[struct{}, raftstore.UpgradeStatus], tooOld string) (any, error) {
 	status, err := call(h.Server, r, method, &struct{}{})
 	if err != nil {
-		if rpc.CodeOf(err) == rpc.NotImplemented {
+		if rpc.IsUnknown(err) {
 			err = rpc.Errorf(rpc.Invalid, "%s", tooOld)
 		}
 		return nil, err

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"net/http"
 
-	"lictor/internal/rpc"
 	"lictor/raftstore/verify"
 )
 
@@ -24,8 +23,5 @@ func (h operatorHandler) verify(_ http.ResponseWriter, r *http.Request) (any, er
 
 // explainOldLeader replaces the "unknown method" error of a rolling upgrade, in which the leader is upgraded last.
 func explainOldLeader(err error) error {
-	if err != nil && rpc.CodeOf(err) == rpc.NotImplemented {
-		return rpc.Errorf(rpc.NotImplemented, "the leader runs a release before 0.3.0, which cannot verify replicas: finish the upgrade first")
-	}
-	return err
+	return explainUnknown(err, "the leader runs a release before 0.3.0, which cannot verify replicas: finish the upgrade first")
 }

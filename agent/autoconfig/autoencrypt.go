@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"lictor/agent/router"
+	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/transport"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
@@ -101,7 +103,7 @@ func (ac *Client) requestCert(ctx context.Context, pool *rpc.Pool, route *router
 	}
 	ctx, cancel := context.WithTimeout(ctx, ac.cfg.Timeout)
 	defer cancel()
-	reply, err := pool.Call(ctx, t, rpc.Header{Token: ac.cfg.AgentToken()}, ca.SignMethod.Name, args)
+	reply, err := ac.callSign(ctx, pool, t, args)
 	if err != nil {
 		route.ShouldRetry(err, t, true)
 		return nil, err
@@ -111,6 +113,16 @@ func (ac *Client) requestCert(ctx context.Context, pool *rpc.Pool, route *router
 		return nil, fmt.Errorf("decode certificate response: %w", err)
 	}
 	return parseGrant(signed, key)
+}
+
+// callSign calls ca.SignMethod in the server's protocol.
+func (ac *Client) callSign(ctx context.Context, pool *rpc.Pool, t rpc.Target, args []byte) ([]byte, error) {
+	h := rpc.Header{Token: ac.cfg.AgentToken()}
+	if !t.IsConsul() {
+		return pool.Call(ctx, t, h, ca.SignMethod.Name, args)
+	}
+	client := consulwire.Client{Conn: transport.BootstrapConn{Dial: ac.cfg.DialConsul, Target: t}, Server: consulwire.Server{Datacenter: ac.cfg.Datacenter, Version: t.ConsulVersion}}
+	return client.Call(ctx, h, ca.SignMethod.Name, args)
 }
 
 // certRequest generates a private key and a CSR with additional SANs.

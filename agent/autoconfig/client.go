@@ -19,6 +19,7 @@ import (
 	"lictor/agent/config"
 	"lictor/agent/router"
 	"lictor/internal/atrest"
+	"lictor/internal/consulwire/transport"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
@@ -42,7 +43,8 @@ type ClientConfig struct {
 	Log        *slog.Logger
 
 	// Dial must connect without a client certificate.
-	Dial func(context.Context, rpc.Target) (net.Conn, error)
+	Dial       func(context.Context, rpc.Target) (net.Conn, error)
+	DialConsul transport.DialFunc
 }
 
 // Client requests and renews a client agent's settings and certificate.

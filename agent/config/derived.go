@@ -37,6 +37,14 @@ func (c *Config) ACLDefaults() acl.Defaults {
 	return acl.Defaults{AllowAll: c.ACL.DefaultPolicy == "allow", KeyList: c.ACL.KeyListPolicy}
 }
 
+// DeniesIntentions reports whether mesh traffic that matches no intention is denied. It falls back to the ACL default policy.
+func (c *Config) DeniesIntentions() bool {
+	if policy := c.Mesh.Intentions; policy != "" {
+		return policy == "deny"
+	}
+	return c.ACL.Enabled && c.ACL.DefaultPolicy == "deny"
+}
+
 // WANTransport returns the configured WAN gossip transport.
 func (c *Config) WANTransport() gossip.Transport {
 	return gossip.ParseTransport(c.Gossip.WAN.Transport)

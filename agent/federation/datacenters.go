@@ -19,7 +19,7 @@ func (f *Federation) Datacenters() []coordinate.Datacenter {
 		return nil
 	}
 	for _, m := range f.cfg.WAN.Members() {
-		if !m.Recognized || m.Status == gossip.StatusLeft {
+		if !m.IsServer() || m.Status == gossip.StatusLeft {
 			continue
 		}
 		dc := byName[m.Meta.Datacenter]
@@ -39,6 +39,19 @@ func (f *Federation) Datacenters() []coordinate.Datacenter {
 		all = append(all, *byName[name])
 	}
 	return all
+}
+
+// ConsulVersions lists the versions of the Consul servers in other datacenters, including failed ones.
+func (f *Federation) ConsulVersions() (versions []string) {
+	if f.cfg.WAN == nil {
+		return nil
+	}
+	for _, m := range f.cfg.WAN.Members() {
+		if m.ConsulServer && f.isRemoteServer(m) && m.Status != gossip.StatusLeft {
+			versions = append(versions, m.Meta.Build)
+		}
+	}
+	return versions
 }
 
 // DatacenterNames lists the local datacenter, then the others by median round-trip time and name.

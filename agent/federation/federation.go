@@ -124,7 +124,7 @@ func (f *Federation) updateServers(name string, eventType gossip.EventType, chan
 
 // isRemoteServer reports whether m is a server in another datacenter.
 func (f *Federation) isRemoteServer(m gossip.Member) bool {
-	return m.Recognized && m.Meta.Server && m.Meta.Datacenter != f.cfg.Datacenter
+	return m.IsServer() && m.Meta.Datacenter != f.cfg.Datacenter
 }
 
 // remote returns the state of a datacenter, creating it if needed.
@@ -158,7 +158,7 @@ func (f *Federation) find(ctx context.Context, h *rpc.Header) (*remoteDC, error)
 // left reports whether all servers of a datacenter have left. Failed servers may still return.
 func (f *Federation) left(name string) bool {
 	return !slices.ContainsFunc(f.cfg.WAN.Members(), func(m gossip.Member) bool {
-		return m.Recognized && m.Meta.Datacenter == name && m.Status != gossip.StatusLeft
+		return m.IsServer() && m.Meta.Datacenter == name && m.Status != gossip.StatusLeft
 	})
 }
 
@@ -217,14 +217,14 @@ func (f *Federation) viaRelay(ctx context.Context, to *remoteDC, direct error, t
 	return direct
 }
 
-// relayCandidates returns the local datacenter, for its other servers, and the nearest remote ones.
+// relayCandidates returns the local datacenter, for its other servers, and the nearest remote ones that run Lictor.
 func (f *Federation) relayCandidates(to *remoteDC) []*remoteDC {
 	var relays []*remoteDC
 	for _, name := range f.DatacenterNames() {
 		f.mu.Lock()
 		relay := f.remotes[name]
 		f.mu.Unlock()
-		if relay != nil && relay != to && !relay.circuitOpen.Load() && len(relays) < maxRelays {
+		if relay != nil && relay != to && !relay.circuitOpen.Load() && !relay.servers.RunsConsul() && len(relays) < maxRelays {
 			relays = append(relays, relay)
 		}
 	}

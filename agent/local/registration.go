@@ -25,14 +25,14 @@ type registration struct {
 
 // RegisterService adds or replaces a service and its checks from the HTTP API. Other checks of a replaced service remain unless
 // replaceChecks is set. The definition must be valid. token is the request's token, used if the definition has none. The service is
-// persisted before RegisterService returns. It stays registered even if the error is the refusal of a service quota.
+// persisted before RegisterService returns. It stays registered even if the error is a refusal by the servers.
 func (s *State) RegisterService(ctx context.Context, d *catalog.ServiceDefinition, token string, replaceChecks bool) error {
 	ids, err := s.registerService(d, token, replaceChecks)
 	s.waitForSync(ctx)
 	if err != nil {
 		return err
 	}
-	return s.quotaRefusal(ids)
+	return s.syncRefusal(ids)
 }
 
 // registerService returns the IDs of the service and its sidecar.

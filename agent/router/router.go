@@ -14,6 +14,8 @@ import (
 
 	"lictor/agent/config"
 	"lictor/gossip"
+	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/transport"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/telemetry"
@@ -24,7 +26,7 @@ import (
 type Router struct {
 	ctx        context.Context // canceled when the agent stops
 	Servers    *ServerList
-	Pool       *rpc.Pool
+	Pool       *Pool
 	leader     func() (rpc.Target, bool) // last known leader
 	hold       time.Duration             // rpc_hold_timeout
 	timeout    time.Duration             // per attempt
@@ -176,6 +178,8 @@ type Config struct {
 	Datacenter  string
 	LAN         *gossip.Pool // provides round-trip estimates
 	Dial        DialFunc
+	DialConsul  transport.DialFunc
+	Defaults    consulwire.Defaults
 	HoldTimeout time.Duration // rpc_hold_timeout
 	Limits      *config.Limits
 	RateLimited bool // limits.rpc_rate applies, which it does only on client agents
@@ -193,7 +197,9 @@ func New(c Config, leader func() (rpc.Target, bool)) *Router {
 	if c.RateLimited {
 		r.limit = rate.NewLimiter(callRate(c.Limits), c.Limits.RPCMaxBurst)
 	}
-	r.Pool = rpc.NewPool(rpc.PoolConfig{Log: c.Log.With("module", "agent.rpc"), Sentinels: Sentinels, ClientName: c.ClientName,
+	r.Servers.allowsConsul = c.ClientName != ""
+	r.Pool = &Pool{consul: transport.NewPool(c.DialConsul), datacenter: c.Datacenter, defaults: c.Defaults}
+	r.Pool.lictor = rpc.NewPool(rpc.PoolConfig{Log: c.Log.With("module", "agent.rpc"), Sentinels: Sentinels, ClientName: c.ClientName,
 		Dial: func(ctx context.Context, t rpc.Target) (net.Conn, error) {
 			return c.Dial(ctx, t.Datacenter, t.Address)
 		}})
@@ -213,22 +219,15 @@ func callRate(l *config.Limits) rate.Limit {
 
 // Stream passes each message from t to deliver until either side fails, the stream ends or ctx is done.
 func (r *Router) Stream(ctx context.Context, t rpc.Target, h rpc.Header, method string, args []byte, deliver func([]byte) error) error {
-	s, err := r.Pool.Stream(ctx, t, h, method, args)
-	if err != nil {
+	var deliverErr error
+	err := r.Pool.stream(ctx, t, h, method, args, func(body []byte) error {
+		deliverErr = deliver(body)
+		return deliverErr
+	})
+	if deliverErr == nil {
 		r.ShouldRetry(err, t, false)
-		return err
 	}
-	defer s.Close()
-	for {
-		body, err := s.Next(ctx)
-		if err != nil {
-			r.ShouldRetry(err, t, false)
-			return err
-		}
-		if err := deliver(body); err != nil {
-			return err
-		}
-	}
+	return err
 }
 
 // CallServer sends an RPC to one server, without forwarding or retries.
@@ -250,6 +249,7 @@ func (r *Router) ForDatacenter(name string, wan *gossip.Pool, probe func(rpc.Tar
 	remote := *r
 	remote.Servers = newServerList(r.Servers.self, Distance(wan))
 	remote.Servers.datacenter, remote.Servers.probeAlive, remote.Servers.probeLeader = name, probe, remote.KnowsLeader
+	remote.Servers.allowsConsul = name != r.datacenter
 	return &remote
 }
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,16 +21,20 @@ import (
 
 // ServerList holds a datacenter's live servers, nearest first. Rendezvous hashing breaks ties, so agents spread evenly and few
 // of them move when a server joins or leaves.
+//
+// Consul servers are listed only while the datacenter has no Lictor server, live or failed. After a cutover their data is outdated.
 type ServerList struct {
-	self        string // this agent's node ID
-	distance    func(name string) time.Duration
-	datacenter  string                // "" for the local datacenter
-	probeAlive  func(rpc.Target) bool // rechecks an unreachable server
-	probeLeader func(rpc.Target) bool // rechecks a leaderless server
-	probes      probeCache
+	self         string // this agent's node ID
+	distance     func(name string) time.Duration
+	datacenter   string                // "" for the local datacenter
+	allowsConsul bool                  // false in a server's lists of its own datacenter
+	probeAlive   func(rpc.Target) bool // rechecks an unreachable server
+	probeLeader  func(rpc.Target) bool // rechecks a leaderless server
+	probes       probeCache
 
 	mu          sync.Mutex               // guards the fields below and writes to list
 	alive       map[string]gossip.Member // by node name
+	lictor      map[string]bool          // names of the Lictor servers that have not left
 	unreachable map[string]*failure      // by node ID
 	leaderless  map[string]*failure      // by node ID; includes relays with no route to a datacenter
 	emptied     time.Time                // when the list became empty; zero otherwise
@@ -55,7 +60,8 @@ type failure struct {
 }
 
 func newServerList(self string, distance func(name string) time.Duration) *ServerList {
-	r := &ServerList{self: self, distance: distance, alive: map[string]gossip.Member{}, unreachable: map[string]*failure{}, leaderless: map[string]*failure{}, changed: make(chan struct{})}
+	r := &ServerList{self: self, distance: distance, alive: map[string]gossip.Member{}, lictor: map[string]bool{},
+		unreachable: map[string]*failure{}, leaderless: map[string]*failure{}, changed: make(chan struct{})}
 	r.probes.servers = map[string]*probe{}
 	r.list.Store(new([]rpc.Target))
 	return r
@@ -67,8 +73,10 @@ func (r *ServerList) Set(members []gossip.Member) (removed []rpc.Target) {
 	defer r.mu.Unlock()
 	before := maps.Clone(r.alive)
 	clear(r.alive)
+	clear(r.lictor)
 	for _, m := range members {
-		if _, listed := before[m.Name]; IsLiveServer(m) || listed && m.Status == gossip.StatusLeaving { // Update will get the leave event
+		r.noteProduct(m, false)
+		if _, listed := before[m.Name]; r.isUsable(m) || listed && m.Status == gossip.StatusLeaving { // Update will get the leave event
 			r.alive[m.Name] = m
 		}
 	}
@@ -80,14 +88,27 @@ func (r *ServerList) Update(e gossip.Event) (removed []rpc.Target) {
 	m, present := e.Member, e.Type == gossip.MemberJoin || e.Type == gossip.MemberUpdate
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, listed := r.alive[m.Name]; !listed && !IsLiveServer(m) {
+	if _, listed := r.alive[m.Name]; !listed && !r.lictor[m.Name] && !m.IsServer() {
 		return nil
 	}
+	r.noteProduct(m, e.Type == gossip.MemberLeave || e.Type == gossip.MemberReap)
 	delete(r.alive, m.Name)
-	if present && IsLiveServer(m) {
+	if present && r.isUsable(m) {
 		r.alive[m.Name] = m
 	}
 	return r.rank()
+}
+
+// noteProduct records whether m is a Lictor server that has not left. The caller holds mu.
+func (r *ServerList) noteProduct(m gossip.Member, gone bool) {
+	delete(r.lictor, m.Name)
+	if m.IsServer() && !m.ConsulServer && !gone && m.Status != gossip.StatusLeft {
+		r.lictor[m.Name] = true
+	}
+}
+
+func (r *ServerList) isUsable(m gossip.Member) bool {
+	return IsLiveServer(m) || r.allowsConsul && m.ConsulServer && m.Status == gossip.StatusAlive
 }
 
 // IsLiveServer reports whether m is a live Lictor server.
@@ -104,6 +125,9 @@ func (r *ServerList) rank() (removed []rpc.Target) {
 	}
 	var all []ranked
 	for name, m := range r.alive {
+		if m.ConsulServer && len(r.lictor) > 0 {
+			continue
+		}
 		order := sha256.Sum256([]byte(r.self + m.Meta.ID))
 		all = append(all, ranked{r.target(m), r.distance(name).Truncate(time.Millisecond), binary.BigEndian.Uint64(order[:])})
 	}
@@ -136,11 +160,14 @@ func (r *ServerList) rank() (removed []rpc.Target) {
 // target returns the RPC target of m in this list's datacenter.
 func (r *ServerList) target(m gossip.Member) rpc.Target {
 	t := TargetOf(m)
-	t.Datacenter = r.datacenter
+	if t.Datacenter = r.datacenter; m.ConsulServer {
+		version, _, _ := strings.Cut(m.Meta.Build, ":")
+		t.ConsulVersion = cmp.Or(version, "unknown")
+	}
 	return t
 }
 
-// TargetOf returns the RPC target of a server.
+// TargetOf returns the target of a server for Lictor's RPC protocol.
 func TargetOf(m gossip.Member) rpc.Target {
 	return rpc.Target{ID: m.Meta.ID, Address: net.JoinHostPort(m.Addr.String(), strconv.Itoa(m.Meta.Ports.Server))}
 }
@@ -247,6 +274,9 @@ func (r *ServerList) emptyFor() time.Duration {
 
 // All returns the servers in order of preference.
 func (r *ServerList) All() []rpc.Target { return *r.list.Load() }
+
+// RunsConsul reports whether the listed servers are Consul's.
+func (r *ServerList) RunsConsul() bool { return slices.ContainsFunc(r.All(), rpc.Target.IsConsul) }
 
 // Find looks up a server by node ID.
 func (r *ServerList) Find(id string) (rpc.Target, bool) {

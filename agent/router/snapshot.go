@@ -23,21 +23,25 @@ const SnapshotHeaderSize = 8 + 8 + 1
 
 // SaveSnapshot requests a snapshot from a server and writes it to w.
 func (r *Router) SaveSnapshot(ctx context.Context, choose func() (rpc.Target, bool), h rpc.Header, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
-	args, err := rpc.Append(nil, &opts)
-	if err != nil {
-		return err
-	}
 	t, ok := choose()
 	if !ok {
 		return ErrNoServers
 	}
-	out := &snapshotWriter{to: w, before: before}
-	err = r.Pool.Transfer(ctx, t, h, SaveMethod, args, nil, out)
+	err := r.Pool.saveSnapshot(ctx, t, h, opts, w, before)
 	var connErr *rpc.ConnError
 	if errors.As(err, &connErr) && connErr.Sent {
 		return rpc.Errorf(rpc.Internal, "lost connection to server %s before the snapshot was complete: %s", t.Address, connErr.Err)
 	}
+	return err
+}
+
+func (p *Pool) saveFromLictor(ctx context.Context, t rpc.Target, h rpc.Header, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
+	args, err := rpc.Append(nil, &opts)
 	if err != nil {
+		return err
+	}
+	out := &snapshotWriter{to: w, before: before}
+	if err := p.lictor.Transfer(ctx, t, h, SaveMethod, args, nil, out); err != nil {
 		return err
 	}
 	if out.have < SnapshotHeaderSize {
@@ -76,5 +80,5 @@ func (r *Router) RestoreSnapshot(ctx context.Context, choose func() (rpc.Target,
 	if !ok {
 		return ErrNoServers
 	}
-	return OutcomeUnknown(r.Pool.Transfer(ctx, t, h, RestoreMethod, nil, snapshot, report), false)
+	return OutcomeUnknown(r.Pool.restoreSnapshot(ctx, t, h, snapshot, report), false)
 }

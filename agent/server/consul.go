@@ -5,19 +5,22 @@ import (
 	"strconv"
 	"time"
 
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/consulwire"
 	"lictor/internal/consulwire/grpcapi"
 	"lictor/internal/consulwire/transport"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
 )
 
-// serveConsul serves Consul client agents on the RPC port. Call it before Mux.Serve.
+// serveConsul serves Consul agents on the RPC port. Call it before Mux.Serve.
 func (s *Server) serveConsul() {
 	adapter := &consulwire.Adapter{
 		Caller:     s,
 		ACL:        consulwire.ACLSettings{Node: s.Settings.Node.Name, Primary: s.Settings.Primary(), DefaultPolicy: s.Settings.ACL.DefaultPolicy, DownPolicy: s.Settings.ACL.DownPolicy},
 		TLS:        s.TLS,
 		Views:      s.Views,
+		Primary:    replicationSource{s},
 		Datacenter: s.Settings.Node.Datacenter,
 	}
 	limits := &s.Settings.Limits
@@ -31,6 +34,16 @@ func (s *Server) serveConsul() {
 		Caller: adapter.Caller, Views: s.Views, Meter: s.Meter, RateLimit: s.rateLimitConsul, Handshake: limits.RPCHandshake, MaxStreams: rpc.DefaultMaxCalls,
 	})
 }
+
+// replicationSource implements consulwire.Primary.
+type replicationSource struct{ server *Server }
+
+func (r replicationSource) IsEmpty() bool {
+	tx := r.server.Raft.DB().Read().Unwatched()
+	return tx.Changed(configentry.Entries.Name()) == 0 && !aclstore.HasOwnRows(tx) && !Populated(r.server.Raft)
+}
+
+func (r replicationSource) ConsulVersions() []string { return r.server.Federation.ConsulVersions() }
 
 // rateLimitConsul applies limits.request_limits to an RPC from a Consul agent.
 func (s *Server) rateLimitConsul(peer rpc.Peer, method string, write bool) error {

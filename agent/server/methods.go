@@ -106,6 +106,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, configentry.PutMethod, s.entry.Put)
 	rpc.Handle(r, configentry.DeleteMethod, s.entry.Delete)
 	rpc.Handle(r, configentry.ChangeIntentionMethod, s.entry.ChangeIntention)
+	rpc.Handle(r, configentry.CreateIntentionMethod, s.entry.CreateIntention)
 	rpc.Handle(r, clusterreg.RegisterMethod, s.clusterReg.Register)
 	rpc.Handle(r, clusterreg.DeregisterMethod, s.destructive.deregisterFromCluster)
 	rpc.Handle(r, clusterreg.HeartbeatMethod, s.clusterReg.Heartbeat)

@@ -72,25 +72,17 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 			return ""
 		}},
 		chain: discoverychain.Service{Datacenter: s.Settings.Node.Datacenter},
-		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DefaultDeny: s.defaultDeny(), AfterWrite: binder.EntryWritten,
+		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DefaultDeny: s.Settings.DeniesIntentions(), AfterWrite: binder.EntryWritten,
 			ClusterVersion: func() int { return s.configEntryVersion(node) }, Logger: s.Log.With("module", "agent.server")},
 		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
 			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, RenewTime: s.Metrics.Sample("session.renew")},
 		summary:  summary.Service{Gateways: configentry.Gateways{}, Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain},
 		timeline: &timeline.Service{Log: node, Logger: s.Log.With("module", "agent.server"), Settings: s.Settings.HealthHistory.Settings(), RequireFeature: features.Require},
-		topology: topology.Service{Datacenter: s.Settings.Node.Datacenter, DefaultAllow: !s.defaultDeny()},
+		topology: topology.Service{Datacenter: s.Settings.Node.Datacenter, DefaultAllow: !s.Settings.DeniesIntentions()},
 		upgrade:  s.newUpgradeService(features),
 		txn:      &txn.Service{Log: log, Catalog: entries, Delays: &s.lockDelays, Keys: keys, Reads: s.Metrics.Sample("txn.read")},
 	}
-}
-
-// defaultDeny reports whether mesh traffic that matches no intention is denied. It falls back to the ACL default policy.
-func (s *Server) defaultDeny() bool {
-	if policy := s.Settings.Mesh.Intentions; policy != "" {
-		return policy == "deny"
-	}
-	return s.Settings.ACL.Enabled && s.Settings.ACL.DefaultPolicy == "deny"
 }
 
 // newCoordinates builds the network coordinate service, which batches writes.

@@ -24,14 +24,19 @@ func (s Service) localServices(tx *state.Tx, az acl.Authorizer, q *ServicesReque
 	if err != nil {
 		return acl.Listing[*ListedService]{}, 0, err
 	}
+	return dump.Summarize(q.InstanceHealth), index, nil
+}
+
+// Summarize aggregates the instances by service. instanceHealth sets Summary.InstanceHealth.
+func (d Dump) Summarize(instanceHealth bool) acl.Listing[*ListedService] {
 	all := aggregates{}
-	for _, e := range dump.Entries {
+	for _, e := range d.Entries {
 		all.add(e)
 	}
-	if q.InstanceHealth {
-		setInstanceHealth(all, dump.Entries)
+	if instanceHealth {
+		setInstanceHealth(all, d.Entries)
 	}
-	for _, link := range dump.Gateways {
+	for _, link := range d.Gateways {
 		gateway := all[link.Gateway.Name]
 		if gateway == nil || gateway.InstanceCount == 0 {
 			continue
@@ -41,7 +46,7 @@ func (s Service) localServices(tx *state.Tx, az acl.Authorizer, q *ServicesReque
 			service.ConnectedWithGateway = true
 		}
 	}
-	return acl.Listing[*ListedService]{Rows: all.sorted(), Filtered: dump.Filtered}, index, nil
+	return acl.Listing[*ListedService]{Rows: all.sorted(), Filtered: d.Filtered}
 }
 
 // ServiceDump serves ServiceDumpQuery.

@@ -1,27 +1,29 @@
 package acl
 
-// ReadAll requests read access to every Node, or to every Service. The name is ignored.
+// ReadAll requests read access to every Node, Service or Intention. The name is ignored.
 const ReadAll Access = "read-all"
 
 // totals are the decisions that depend on all rules of a resource.
 type totals struct {
-	readsAllNodes, readsAllServices, writesAnyService, readsAnyIntention bool
+	readsAllNodes, readsAllServices, readsAllIntentions, writesAnyService, readsAnyIntention bool
 }
 
 func (r *PolicySet) totals() *totals {
 	r.cached.Do(func() {
 		r.cached.totals = totals{
-			readsAllNodes:     !r.decidesAny(Node, Read, false),
-			readsAllServices:  !r.decidesAny(Service, Read, false),
-			writesAnyService:  r.decidesAny(Service, Write, true),
-			readsAnyIntention: r.decidesAny(Intention, Read, true),
+			readsAllNodes:      !r.decidesAny(Node, Read, false),
+			readsAllServices:   !r.decidesAny(Service, Read, false),
+			readsAllIntentions: !r.decidesAny(Intention, Read, false),
+			writesAnyService:   r.decidesAny(Service, Write, true),
+			readsAnyIntention:  r.decidesAny(Intention, Read, true),
 		}
 	})
 	return &r.cached.totals
 }
 
 func (r *PolicySet) allowReadAll(resource Resource) bool {
-	return resource == Node && r.totals().readsAllNodes || resource == Service && r.totals().readsAllServices
+	t := r.totals()
+	return resource == Node && t.readsAllNodes || resource == Service && t.readsAllServices || resource == Intention && t.readsAllIntentions
 }
 
 // allowWildcardIntentions reports whether the token may read the intentions for "*". They apply to every service, so reading

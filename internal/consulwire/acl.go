@@ -77,6 +77,9 @@ type aclPolicyListReply struct {
 }
 
 func aclPolicyList(ctx context.Context, a *Adapter, args *queryRequest) (aclPolicyListReply, error) {
+	if args.AllowStale {
+		return replicatedPolicyList(ctx, a, args)
+	}
 	policies, meta, err := query(ctx, a, args, aclstore.PoliciesQuery, aclstore.ListPolicies{})
 	return aclPolicyListReply{policies, meta}, err
 }
@@ -116,6 +119,15 @@ func newACLRole(r *aclstore.Role) *aclRole {
 	return &aclRole{r.ID, r.Name, r.Description, r.Policies, r.ServiceIdentities, r.NodeIdentities, r.TemplatedPolicies, r.Hash, r.CreateIndex, r.ModifyIndex}
 }
 
+// stored is the inverse of newACLRole.
+func (r *aclRole) stored() *aclstore.Role {
+	if r == nil {
+		return nil
+	}
+	grants := aclstore.Grants{Policies: r.Policies, ServiceIdentities: r.ServiceIdentities, NodeIdentities: r.NodeIdentities, TemplatedPolicies: r.TemplatedPolicies}
+	return &aclstore.Role{ID: r.ID, Name: r.Name, Description: r.Description, Grants: grants, Hash: r.Hash, CreateIndex: r.CreateIndex, ModifyIndex: r.ModifyIndex}
+}
+
 func newACLRoles(roles []*aclstore.Role) (out []*aclRole) {
 	for _, r := range roles {
 		out = append(out, newACLRole(r))
@@ -149,6 +161,9 @@ type aclRolesReply struct {
 }
 
 func aclRoleList(ctx context.Context, a *Adapter, args *aclRoleListRequest) (aclRolesReply, error) {
+	if args.AllowStale && args.Policy == "" {
+		return replicatedRoleList(ctx, a, &args.queryRequest)
+	}
 	roles, meta, err := query(ctx, a, &args.queryRequest, aclstore.RolesQuery, aclstore.ListRoles{Policy: args.Policy})
 	return aclRolesReply{newACLRoles(roles), meta}, err
 }

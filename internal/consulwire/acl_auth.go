@@ -29,6 +29,18 @@ func newACLAuthMethod(m *aclstore.AuthMethod) (*aclAuthMethod, error) {
 	return out, nil
 }
 
+// stored is the inverse of newACLAuthMethod.
+func (m *aclAuthMethod) stored() (_ *aclstore.AuthMethod, err error) {
+	out := &aclstore.AuthMethod{Name: m.Name, Type: m.Type, DisplayName: m.DisplayName, Description: m.Description,
+		MaxTokenTTL: m.MaxTokenTTL, TokenLocality: m.TokenLocality, CreateIndex: m.CreateIndex, ModifyIndex: m.ModifyIndex}
+	if m.Config != nil {
+		if out.Config, err = json.Marshal(m.Config); err != nil {
+			return nil, rpc.Errorf(rpc.Invalid, "Invalid Auth Method: Config: %v", err)
+		}
+	}
+	return out, nil
+}
+
 type aclAuthMethodRequest struct {
 	queryRequest
 	AuthMethodName string
@@ -71,16 +83,12 @@ type aclAuthMethodSetRequest struct {
 	AuthMethod aclAuthMethod
 }
 
-func aclAuthMethodSet(ctx context.Context, a *Adapter, args *aclAuthMethodSetRequest) (_ *aclAuthMethod, err error) {
-	in := &args.AuthMethod
-	m := aclstore.AuthMethod{Name: in.Name, Type: in.Type, DisplayName: in.DisplayName, Description: in.Description,
-		MaxTokenTTL: in.MaxTokenTTL, TokenLocality: in.TokenLocality}
-	if in.Config != nil {
-		if m.Config, err = json.Marshal(in.Config); err != nil {
-			return nil, rpc.Errorf(rpc.Invalid, "Invalid Auth Method: Config: %v", err)
-		}
+func aclAuthMethodSet(ctx context.Context, a *Adapter, args *aclAuthMethodSetRequest) (*aclAuthMethod, error) {
+	m, err := args.AuthMethod.stored()
+	if err != nil {
+		return nil, err
 	}
-	stored, err := aclstore.SetAuthMethodMethod.Call(ctx, a.Caller, args.header(), &aclstore.AuthMethodChange{Method: m})
+	stored, err := aclstore.SetAuthMethodMethod.Call(ctx, a.Caller, args.header(), &aclstore.AuthMethodChange{Method: *m})
 	if err != nil {
 		return nil, err
 	}

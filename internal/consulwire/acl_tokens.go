@@ -21,6 +21,25 @@ type aclToken struct {
 	CreateTime               time.Time
 	Hash                     []byte
 	CreateIndex, ModifyIndex uint64
+
+	// Consul servers before 1.15 mark a token of their first ACL system with Legacy in lists, and elsewhere send its Rules.
+	Legacy bool   `codec:",omitempty"`
+	Rules  string `codec:",omitempty"`
+}
+
+func (t *aclToken) isLegacy() bool { return t.Legacy || t.Rules != "" }
+
+// stored is the inverse of newACLToken.
+func (t *aclToken) stored() *aclstore.Token {
+	if t == nil {
+		return nil
+	}
+	out := &aclstore.Token{AccessorID: t.AccessorID, SecretID: t.SecretID, Description: t.Description, Grants: t.Grants, Local: t.Local,
+		AuthMethod: t.AuthMethod, CreateTime: acl.TimestampOf(t.CreateTime), Hash: t.Hash, CreateIndex: t.CreateIndex, ModifyIndex: t.ModifyIndex}
+	if t.ExpirationTime != nil {
+		out.ExpirationTime = acl.TimestampOf(*t.ExpirationTime)
+	}
+	return out
 }
 
 func newACLToken(t *aclstore.Token) *aclToken {
@@ -89,6 +108,9 @@ type aclTokenListReply struct {
 }
 
 func aclTokenList(ctx context.Context, a *Adapter, args *aclTokenListRequest) (aclTokenListReply, error) {
+	if args.AllowStale && args.IncludeGlobal && !args.IncludeLocal && args.ListTokens == (aclstore.ListTokens{}) {
+		return replicatedTokenList(ctx, a, &args.queryRequest)
+	}
 	tokens, meta, err := query(ctx, a, &args.queryRequest, aclstore.TokensQuery, args.ListTokens)
 	reply := aclTokenListReply{[]*aclToken{}, meta}
 	for _, t := range tokens {

@@ -1,5 +1,6 @@
-// Package consulwire serves the RPC methods that Consul client agents call on port 8300. Like httpapi, it only translates:
-// the domain services authorize, validate and forward each request.
+// Package consulwire translates between Consul's RPC methods on port 8300 and Lictor's methods and queries. Adapter serves Consul
+// agents, and Client (client*.go) calls Consul servers. Both use the same wire types. Like httpapi, the package only translates:
+// the server that owns the data authorizes, validates and forwards each request.
 package consulwire
 
 import (
@@ -18,6 +19,7 @@ type Adapter struct {
 	Datacenter string
 	ACL        ACLSettings
 	TLS        *tlsconfig.Store
+	Primary    Primary
 
 	MaxValueSize int64 // limits.kv_max_value_size; 0 is unlimited
 	MaxTxnSize   int64 // limits.txn_max_req_len; 0 is unlimited
@@ -43,6 +45,7 @@ var Methods = mergeMethods(
 	summaryMethods,
 	topologyMethods,
 	federationMethods,
+	replicationMethods,
 	kvMethods,
 	configEntryMethods,
 	intentionMethods,

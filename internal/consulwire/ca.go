@@ -20,6 +20,7 @@ var caMethods = map[string]Method{
 	"ConnectCA.ConfigurationSet":      writeMethod(caConfigurationSet),
 	"ConnectCA.Roots":                 readMethod(caRoots),
 	"ConnectCA.Sign":                  writeMethod(caSign),
+	"ConnectCA.SignIntermediate":      writeMethod(caSignIntermediate),
 }
 
 type caRootsReply struct {
@@ -122,6 +123,14 @@ func caSign(ctx context.Context, a *Adapter, args *caSignRequest) (*caIssuedCert
 		return nil, err
 	}
 	return newCAIssuedCert(cert.Chain, cert.Index)
+}
+
+func caSignIntermediate(ctx context.Context, a *Adapter, args *caSignRequest) (string, error) {
+	signed, err := ca.SignIntermediateMethod.Call(ctx, a.Caller, args.header(), &ca.CSRRequest{CSR: args.CSR})
+	if err != nil {
+		return "", err
+	}
+	return signed.Cert, nil
 }
 
 // caAgentCert is a client agent's first certificate with the CAs that the agent must trust.

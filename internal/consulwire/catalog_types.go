@@ -116,14 +116,9 @@ func (s *catalogService) instance() (*catalog.Instance, error) {
 	if _, err := json.Marshal(s.Proxy); err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "invalid proxy configuration of service %q: %v", s.Service, err)
 	}
-	proxy := s.Proxy
-	proxy.TransparentProxy = omitZeroBlock(proxy.TransparentProxy)
-	return &catalog.Instance{
-		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: s.Tags, Address: s.Address, TaggedAddresses: s.TaggedAddresses,
-		Meta: s.Meta, Port: s.Port, Ports: s.Ports, SocketPath: s.SocketPath, Weights: s.Weights, EnableTagOverride: s.EnableTagOverride,
-		Proxy: proxy, Connect: catalog.Connect{Native: s.Connect.Native}, PeerName: s.PeerName, Locality: s.Locality,
-		ModifyIndex: s.ModifyIndex,
-	}, nil
+	i := fromCatalogService(s)
+	i.CreateIndex = 0
+	return i, nil
 }
 
 func omitZeroBlock[T comparable](block *T) *T {

@@ -17,14 +17,20 @@ const (
 
 // handle selects Consul's MessagePack dialect: structs are flat maps keyed by field name, bytes are strings, and times use
 // Time.MarshalBinary. JSON tags are ignored.
-var handle = func() *codec.MsgpackHandle {
+var handle = newHandle(false)
+
+// canonicalHandle also sorts the keys of maps, so that equal values have equal encodings.
+var canonicalHandle = newHandle(true)
+
+func newHandle(canonical bool) *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{}
+	h.Canonical = canonical
 	h.TypeInfos = codec.NewTypeInfos([]string{"codec"})
 	h.TimeNotBuiltin = true
 	h.RawToString = true
 	h.MapType = reflect.TypeFor[map[string]any]()
 	return h
-}()
+}
 
 // Encode returns the concatenated encodings of values.
 func Encode(values ...any) ([]byte, error) {
@@ -41,7 +47,28 @@ func Encode(values ...any) ([]byte, error) {
 // Decode reads consecutive values from data. It skips unknown fields. It first checks nesting and claimed lengths, so packed
 // values must be decoded with it too.
 func Decode(data []byte, values ...any) error {
-	if err := msgpackcheck.All(data, msgpackcheck.Limits{Depth: maxDepth, Elements: maxElements}); err != nil {
+	return decode(data, msgpackcheck.Limits{Depth: maxDepth, Elements: maxElements}, values)
+}
+
+// decodeReply is Decode for a server's reply, which may list a whole catalog.
+func decodeReply(data []byte, values ...any) error {
+	return decode(data, msgpackcheck.Limits{Depth: maxDepth}, values)
+}
+
+// splitValues returns the consecutive values in packed data.
+func splitValues(data []byte) (values []codec.Raw, err error) {
+	for len(data) > 0 {
+		rest, err := msgpackcheck.First(data)
+		if err != nil {
+			return nil, err
+		}
+		values, data = append(values, data[:len(data)-len(rest)]), rest
+	}
+	return values, nil
+}
+
+func decode(data []byte, limits msgpackcheck.Limits, values []any) error {
+	if err := msgpackcheck.All(data, limits); err != nil {
 		return err
 	}
 	decoder := codec.NewDecoderBytes(data, handle)

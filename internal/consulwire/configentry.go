@@ -99,7 +99,7 @@ func configEntryGet(ctx context.Context, a *Adapter, args *configEntryQuery) ([]
 	if len(found.Rows) == 0 {
 		return Encode("", meta)
 	}
-	entry, err := consulexport.ConfigEntry(found.Rows[0])
+	entry, _, err := consulexport.ConfigEntry(found.Rows[0])
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func configEntryList(ctx context.Context, a *Adapter, args *configEntryQuery) ([
 	}
 	entries := make([]any, len(found.Rows))
 	for i, row := range found.Rows {
-		if entries[i], err = consulexport.ConfigEntry(row); err != nil {
+		if entries[i], _, err = consulexport.ConfigEntry(row); err != nil {
 			return nil, err
 		}
 	}

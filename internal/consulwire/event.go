@@ -13,8 +13,9 @@ var eventMethods = map[string]Method{
 
 type eventFireRequest struct {
 	request
-	Name    string
-	Payload []byte // the encoded event, with the ID that the client reports to its caller
+	AllowStale bool // any server may broadcast
+	Name       string
+	Payload    []byte // the encoded event, with the ID that the client reports to its caller
 }
 
 func eventFire(ctx context.Context, a *Adapter, args *eventFireRequest) (queryMeta, error) {

@@ -14,12 +14,15 @@ import (
 )
 
 // Lictor does not replicate federation states. These methods read the mesh gateways from each datacenter's catalog.
-// FederationState.Apply is absent because only Consul servers call it.
 var federationMethods = map[string]Method{
+	"FederationState.Apply":            writeMethod(federationApply),
 	"FederationState.Get":              readMethod(federationGet),
 	"FederationState.List":             readMethod(federationList),
 	"FederationState.ListMeshGateways": readMethod(federationListMeshGateways),
 }
+
+// federationApply accepts a secondary's mesh gateways without storing them. An error would make it try again for ever.
+func federationApply(context.Context, *Adapter, *request) (bool, error) { return true, nil }
 
 // federationTimeout limits how long a list waits for other datacenters.
 const federationTimeout = 3 * time.Second

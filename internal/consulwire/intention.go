@@ -35,7 +35,7 @@ func (i *intentionArgs) validate() error {
 
 func checkIntentionTenancy(names ...string) error {
 	for _, name := range names {
-		if name != "" && name != "default" {
+		if name != "" && name != defaultTenancy {
 			return rpc.Errorf(rpc.Invalid, "%q: namespaces and partitions are a Consul Enterprise feature", name)
 		}
 	}
@@ -79,19 +79,22 @@ func intentionApply(ctx context.Context, a *Adapter, args *intentionWrite) (id s
 	if err != nil {
 		return "", err
 	}
-	_, err = configentry.ChangeIntentionMethod.Call(ctx, a.Caller, rpc.Header{Token: args.Token}, change)
-	return change.ID, err
+	return change.Send(ctx, a.Caller, rpc.Header{Token: args.Token})
 }
 
 type intentionQuery struct {
 	queryRequest
 	IntentionID  string
 	Exact, Check intentionArgs
-	Match        struct {
-		Type    string
-		Entries []struct{ Partition, Namespace, Name string }
-	}
+	Match        intentionMatchArgs
 }
+
+type intentionMatchArgs struct {
+	Type    string
+	Entries []intentionMatchEntry
+}
+
+type intentionMatchEntry struct{ Partition, Namespace, Name string }
 
 type intentionsReply struct {
 	Intentions []*configentry.Intention
@@ -110,7 +113,23 @@ func completeIntentions(all ...*configentry.Intention) []*configentry.Intention 
 	return all
 }
 
-func intentionList(ctx context.Context, a *Adapter, args *queryRequest) (intentionsReply, error) {
+type intentionListRequest struct {
+	queryRequest
+	Legacy *bool // asks for the intentions that are not config entries yet; absent before Consul 1.9
+}
+
+func intentionList(ctx context.Context, a *Adapter, args *intentionListRequest) (intentionsReply, error) {
+	if args.Legacy == nil {
+		return olderIntentionList(ctx, a, &args.queryRequest)
+	}
+	reply, err := currentIntentionList(ctx, a, &args.queryRequest)
+	if *args.Legacy {
+		reply.Intentions, reply.DataOrigin = nil, "legacy"
+	}
+	return reply, err
+}
+
+func currentIntentionList(ctx context.Context, a *Adapter, args *queryRequest) (intentionsReply, error) {
 	all, meta, err := queryMeshDocument[[]*configentry.Intention](ctx, a, args, configentry.ListIntentionsQuery, configentry.ListIntentions{Filter: args.Filter})
 	return intentionsReply{completeIntentions(all...), "config", meta}, err
 }

@@ -94,14 +94,37 @@ func operatorUsage(ctx context.Context, a *Adapter, args *usageRequest) (usageRe
 type keyringRequest struct {
 	request
 	gossip.KeyringRequest
+	Forwarded bool // another datacenter runs the operation, and this one covers only its LAN pool
 }
 
-type keyringReply struct{ Responses []gossip.KeyringResponse }
+type keyringPool struct {
+	gossip.KeyringResponse
+	Error string
+}
 
-// keyringOperation reports failures as one RPC error, which has the text that a client would build from per-pool errors.
+type keyringReply struct{ Responses []keyringPool }
+
+// keyringOperation reports failures to a client as one RPC error, which has the text that it would build from per-pool errors.
 func keyringOperation(ctx context.Context, a *Adapter, args *keyringRequest) (keyringReply, error) {
+	if args.Forwarded {
+		return forwardedKeyringOperation(ctx, a, args)
+	}
 	h := args.header()
 	h.Datacenter = cmp.Or(h.Datacenter, a.Datacenter)
 	pools, err := gossip.BroadcastKeyring(ctx, a.Caller, h, &args.KeyringRequest)
-	return keyringReply{pools}, err
+	return newKeyringReply(pools), err
+}
+
+// forwardedKeyringOperation reports the failures of members in its pool, so that the caller keeps the other datacenters' results.
+func forwardedKeyringOperation(ctx context.Context, a *Adapter, args *keyringRequest) (keyringReply, error) {
+	args.LocalOnly = true
+	pools, err := gossip.KeyringMethod.Call(ctx, a.Caller, rpc.Header{Token: args.Token}, &args.KeyringRequest)
+	if err != nil && rpc.CodeOf(err) == rpc.Internal {
+		return keyringReply{[]keyringPool{{gossip.KeyringResponse{Datacenter: a.Datacenter}, err.Error()}}}, nil
+	}
+	return newKeyringReply(pools), err
+}
+
+func newKeyringReply(pools []gossip.KeyringResponse) keyringReply {
+	return keyringReply{convertRows(pools, func(pool gossip.KeyringResponse) keyringPool { return keyringPool{KeyringResponse: pool} })}
 }

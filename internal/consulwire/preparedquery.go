@@ -1,6 +1,7 @@
 package consulwire
 
 import (
+	"cmp"
 	"context"
 
 	"lictor/catalog/preparedquery"
@@ -13,6 +14,8 @@ var preparedQueryMethods = map[string]Method{
 	"PreparedQuery.List":    readMethod(preparedQueryList),
 	"PreparedQuery.Explain": readMethod(preparedQueryExplain),
 	"PreparedQuery.Execute": readMethod(preparedQueryExecute),
+
+	"PreparedQuery.ExecuteRemote": readMethod(preparedQueryExecuteRemote),
 }
 
 type preparedQueryApplyRequest struct {
@@ -117,4 +120,24 @@ func preparedQueryExecute(ctx context.Context, a *Adapter, args *preparedQueryEx
 	meta.ResultsFilteredByACLs = found.Filtered && args.Token != ""
 	nodes := convertRows(found.Choose(args.Limit), toHealthEntry)
 	return preparedQueryExecuteReply{found.Service, nodes, found.DNS, found.Datacenter, found.PeerName, found.Failovers, meta}, nil
+}
+
+type preparedQueryRemoteRequest struct {
+	queryRequest
+	Query   preparedquery.Query // with its template rendered
+	Limit   int
+	Connect bool
+}
+
+// preparedQueryExecuteRemote serves another datacenter's failover.
+func preparedQueryExecuteRemote(ctx context.Context, a *Adapter, args *preparedQueryRemoteRequest) (preparedQueryExecuteReply, error) {
+	search := &preparedquery.Search{Service: args.Query.Service, DNS: args.Query.DNS, Limit: args.Limit}
+	search.Service.Connect, search.Service.Failover = search.Service.Connect || args.Connect, preparedquery.Failover{}
+	args.Token = cmp.Or(args.Query.Token, args.Token)
+	found, err := preparedquery.SearchMethod.Call(ctx, a.Caller, args.header(), search)
+	if err != nil {
+		return preparedQueryExecuteReply{}, err
+	}
+	meta := queryMeta{Index: 1, KnownLeader: true, ResultsFilteredByACLs: found.Filtered && args.Token != ""}
+	return preparedQueryExecuteReply{found.Service, convertRows(found.Nodes, toHealthEntry), found.DNS, found.Datacenter, found.PeerName, 0, meta}, nil
 }

@@ -53,6 +53,8 @@ type queryMeta struct {
 	KnownLeader           bool
 	LastContact           time.Duration
 	ResultsFilteredByACLs bool
+
+	volatile bool // not sent; see view.Response
 }
 
 // query runs a possibly blocking query. The result is shared and must not be modified.

@@ -20,21 +20,27 @@ type txnRequest struct {
 }
 
 type txnOp struct {
-	KV *struct {
-		Verb   string
-		DirEnt kvEntry
-	}
-	Node    *txn.NodeOp
-	Service *struct {
-		Verb, Node string
-		Service    catalogService
-	}
-	Check   *txn.CheckOp
-	Session *struct {
-		Verb    string
-		Session sessionRow
-	}
+	KV        *txnKVOp
+	Node      *txn.NodeOp
+	Service   *txnServiceOp
+	Check     *txn.CheckOp
+	Session   *txnSessionOp
 	Intention *struct{}
+}
+
+type txnKVOp struct {
+	Verb   string
+	DirEnt kvEntry
+}
+
+type txnServiceOp struct {
+	Verb, Node string
+	Service    catalogService
+}
+
+type txnSessionOp struct {
+	Verb    string
+	Session sessionRow
 }
 
 // convert rejects what would be skipped, because a skipped operation could be the guard for the others.

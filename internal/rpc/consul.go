@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -33,6 +34,27 @@ var (
 	errConsulDisabled  = fmt.Errorf("%w: rpc.enable_consul_protocol is false", errConsul)
 	errConsulBootstrap = fmt.Errorf("%w: neither auto_encrypt.allow_tls nor auto_config.authorization is enabled", errConsul)
 )
+
+// OpenConsul starts one of the ProtocolConsul protocols on a connection to a Consul server, inside TLS unless c is nil. It does not
+// close conn on error.
+func OpenConsul(ctx context.Context, conn net.Conn, c *tls.Config, protocol byte) (_ net.Conn, err error) {
+	inner := byte(consulYamux)
+	switch protocol {
+	case ProtocolConsulBootstrap:
+		return startTLS(ctx, conn, c, consulBootstrap)
+	case ProtocolConsulSnapshot:
+		inner = consulSnapshot
+	default:
+		discardOnClose(conn)
+	}
+	if c != nil {
+		if conn, err = startTLS(ctx, conn, c, consulTLS); err != nil {
+			return nil, err
+		}
+	}
+	_, err = conn.Write([]byte{inner})
+	return conn, err
+}
 
 // isConsul reports whether a connection uses Consul's protocol. Where both protocols use the first byte, the second decides.
 func isConsul(first byte, conn *peekedConn) (bool, error) {

@@ -18,7 +18,12 @@ type Target struct {
 	ID         string // "" matches any node at the address
 	Address    string // host:port
 	Datacenter string // "" is the caller's datacenter
+	// ConsulVersion is set for a server that speaks only Consul's protocol. A Pool cannot call it.
+	ConsulVersion string
 }
+
+// IsConsul reports whether the node is a Consul server.
+func (t Target) IsConsul() bool { return t.ConsulVersion != "" }
 
 // PoolConfig configures a Pool. Zero values select the defaults.
 type PoolConfig struct {

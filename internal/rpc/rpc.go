@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // A Header is sent with every request.
@@ -103,6 +104,12 @@ func CodeOf(err error) Code {
 		return Code(c.ErrorCode())
 	}
 	return Internal
+}
+
+// IsUnknown reports whether a server lacks the method or query, because it runs an older release.
+func IsUnknown(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code == NotImplemented && strings.HasPrefix(e.Text, "unknown ")
 }
 
 // ErrNoDatacenter means that a datacenter is unknown or that the server has no route to it.

@@ -135,6 +135,11 @@ func Encrypt(ctx context.Context, conn net.Conn, c *tls.Config, unauthenticated 
 	if unauthenticated {
 		first = protocolUnauthenticated
 	}
+	return startTLS(ctx, conn, c, first)
+}
+
+// startTLS writes the byte that announces TLS, and performs the client's handshake.
+func startTLS(ctx context.Context, conn net.Conn, c *tls.Config, first byte) (net.Conn, error) {
 	deadline, _ := ctx.Deadline()
 	if err := conn.SetWriteDeadline(deadline); err != nil {
 		return nil, err

@@ -76,7 +76,8 @@ func recipientOf(q *Request) *recipient {
 
 // update returns the message that brings the recipient to r, and records that.
 func (to *recipient) update(r *Result, meta state.ReadMeta, tokenTTL time.Duration) (p *Response, err error) {
-	p = &Response{Index: r.index, Applied: r.appliedIndex(), Version: r.version, LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, TokenTTL: tokenTTL}
+	p = &Response{Index: r.index, Applied: r.appliedIndex(), Version: r.version, LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, TokenTTL: tokenTTL,
+		Volatile: r.volatile}
 	switch {
 	case r.version == to.version:
 		p.Unchanged = true

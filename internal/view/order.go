@@ -56,7 +56,7 @@ func (b basis) judge(r *Result, now *snapshot) verdict {
 		return confirm
 	case r.version.Server == cached.version.Server && r.version.Seq < cached.version.Seq:
 		return ignore
-	case b.supersedes(cached) || !r.precedes(cached):
+	case r.volatile || b.supersedes(cached) || !r.precedes(cached):
 		return replace
 	case r.same(cached):
 		return relabel
@@ -128,7 +128,7 @@ func (e *remoteEntry) resultOf(resp *Response, rows *rowList, from basis) (r *Re
 		return cached, nil
 	}
 	index := max(resp.Index, 1)
-	r = &Result{meter: meter{views: e.views}, list: rows, index: index, serverIndex: index, version: resp.Version,
+	r = &Result{meter: meter{views: e.views}, list: rows, index: index, serverIndex: index, version: resp.Version, volatile: resp.Volatile,
 		changed: make(chan struct{}), query: e.query, remote: e}
 	r.applied.Store(resp.Applied)
 	if rows == nil {

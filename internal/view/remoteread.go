@@ -41,10 +41,11 @@ func (v *Views) readRemote(ctx context.Context, name string, opts *Options, args
 
 // read reads without waiting for a change.
 func (e *remoteEntry) read(ctx context.Context, opts *Options) outcome {
-	if !opts.Cached {
+	s := e.snapshot.Load()
+	if !opts.Cached || s.result != nil && s.result.volatile {
 		return e.fetch(ctx, opts.ReadOptions)
 	}
-	if s := e.snapshot.Load(); !s.recentlyRead && opts.MinIndex == 0 && s.state.established() {
+	if !s.recentlyRead && opts.MinIndex == 0 && s.state.established() {
 		e.markRead()
 	}
 	return e.readCached(ctx, opts.ReadOptions)

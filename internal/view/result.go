@@ -25,6 +25,7 @@ type Result struct {
 	watch       *state.WatchSet // set if this agent evaluated the result
 	remote      *remoteEntry    // set if it came from a server
 	serverIndex uint64          // the index that the server sent
+	volatile    bool            // see Response.Volatile
 
 	published bool // it is or was the cached result; guarded by remoteEntry.mu
 
@@ -42,7 +43,7 @@ func (r *Result) Index() uint64 { return r.index }
 // the next one arrives, even while the servers are unreachable.
 func (r *Result) Fresh() bool {
 	if r.remote != nil {
-		return r.remote.isCurrent(r)
+		return !r.volatile && r.remote.isCurrent(r)
 	}
 	return r.watch != nil && !r.watch.Fired()
 }

@@ -55,6 +55,7 @@ type Response struct {
 	Body        []byte        `msg:"b,omitempty"` // the result, as package rpc encodes it; shared, must not be changed
 	Delta       *Delta        `msg:"d,omitempty"` // replaces Body for a list
 	Resync      bool          `msg:"s,omitempty"` // there is no result: repeat the request with a Summary
+	Volatile    bool          `msg:"v,omitempty"` // the result can change without notice: streams poll it, and it must not be served from a cache
 }
 
 // A Delta carries the rows of a list result.

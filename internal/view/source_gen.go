@@ -332,8 +332,8 @@ func (z *Request) Msgsize() (s int) {
 func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(11)
-	var zb0001Mask uint16 /* 11 bits */
+	zb0001Len := uint32(12)
+	var zb0001Mask uint16 /* 12 bits */
 	_ = zb0001Mask
 	if z.Applied == 0 {
 		zb0001Len--
@@ -358,6 +358,10 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.Resync == false {
 		zb0001Len--
 		zb0001Mask |= 0x400
+	}
+	if z.Volatile == false {
+		zb0001Len--
+		zb0001Mask |= 0x800
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -419,6 +423,11 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "s"
 			o = append(o, 0xa1, 0x73)
 			o = msgp.AppendBool(o, z.Resync)
+		}
+		if (zb0001Mask & 0x800) == 0 { // if not omitted
+			// string "v"
+			o = append(o, 0xa1, 0x76)
+			o = msgp.AppendBool(o, z.Volatile)
 		}
 	}
 	return
@@ -534,6 +543,12 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Resync")
 				return
 			}
+		case "v":
+			z.Volatile, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Volatile")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -554,7 +569,7 @@ func (z *Response) Msgsize() (s int) {
 	} else {
 		s += z.Delta.Msgsize()
 	}
-	s += 2 + msgp.BoolSize
+	s += 2 + msgp.BoolSize + 2 + msgp.BoolSize
 	return
 }
 

@@ -16,18 +16,23 @@ func ImportPolicy(tx *state.Tx, f consulsnap.Fields) error {
 	if err := f.Into(p); err != nil {
 		return err
 	}
-	p.ID = strings.ToLower(p.ID)
-	for _, b := range builtin() { // built-in policies use Lictor's rules
-		if b.ID == p.ID {
-			p.Rules, p.Hash = b.Rules, hashOf(b)
-		}
-	}
+	p.Adopt()
 	if err := checkImport("policy", p.ID, p.Name, Policies.First(tx, "name", state.Key(strings.ToLower(p.Name))) != nil); err != nil {
 		return err
 	}
 	Policies.Insert(tx, p)
 	tx.Touch(rulesIndex)
 	return nil
+}
+
+// Adopt prepares a policy from another product for the table. A built-in policy gets Lictor's rules.
+func (p *Policy) Adopt() {
+	p.ID = strings.ToLower(p.ID)
+	for _, b := range builtin() {
+		if b.ID == p.ID {
+			p.Rules, p.Hash = b.Rules, hashOf(b)
+		}
+	}
 }
 
 // ImportRole imports a role from a Consul snapshot.

@@ -24,6 +24,12 @@ type TokenLinks struct {
 	Policies map[string]*Policy `msg:"Policies,allownil"`
 }
 
+// Resolution returns the token's permissions in a datacenter. The token must not have expired.
+func (l *TokenLinks) Resolution(datacenter string, now time.Time) *Resolution {
+	policies := l.Token.Grants.expand(datacenter, func(id string) *Policy { return l.Policies[id] }, func(id string) *Role { return l.Roles[id] })
+	return l.Token.resolution(policies, now)
+}
+
 // Links serves LinksQuery. It fails with acl.ErrNoToken if this datacenter has no current copy of the token.
 func (s Queries) Links(tx *state.Tx, _ acl.Authorizer, q *Self) (*TokenLinks, uint64, error) {
 	if !s.service.Enabled {

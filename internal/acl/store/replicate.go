@@ -57,7 +57,26 @@ func HasReplicatedTokens(tx *state.Tx) bool {
 	return false
 }
 
-func isBuiltin(policy string) bool {
+// HasOwnRows reports whether any role or policy was created, or any token besides the anonymous and the initial management token.
+func HasOwnRows(tx *state.Tx) bool {
+	for range Roles.All(tx) {
+		return true
+	}
+	for p := range Policies.All(tx) {
+		if !IsBuiltinPolicy(p.ID) {
+			return true
+		}
+	}
+	for t := range Tokens.All(tx) {
+		if t.AccessorID != AnonymousID && t.Description != initialText {
+			return true
+		}
+	}
+	return false
+}
+
+// IsBuiltinPolicy reports whether an ID is that of a built-in policy.
+func IsBuiltinPolicy(policy string) bool {
 	return policy == globalManagementID || policy == globalReadOnlyID
 }
 
@@ -80,7 +99,7 @@ type ReplicatePolicies struct {
 // Apply returns nil. A replicated policy replaces any other policy with its name.
 func (c *ReplicatePolicies) Apply(tx *state.Tx) (any, error) {
 	for _, id := range c.Gone {
-		if old := Policies.Get(tx, id); old != nil && !isBuiltin(id) {
+		if old := Policies.Get(tx, id); old != nil && !IsBuiltinPolicy(id) {
 			Policies.Delete(tx, old)
 		}
 	}

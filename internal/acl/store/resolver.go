@@ -200,6 +200,11 @@ func (r *Resolver) cacheToken(secret string, fresh *watchedToken) {
 
 // effectivePolicies expands grants into the policies that apply in a datacenter.
 func effectivePolicies(tx *state.Tx, g *Grants, datacenter string) []*Policy {
+	return g.expand(datacenter, func(id string) *Policy { return Policies.Get(tx, id) }, func(id string) *Role { return Roles.Get(tx, id) })
+}
+
+// expand implements effectivePolicies. The lookups return nil for a deleted row.
+func (g *Grants) expand(datacenter string, findPolicy func(id string) *Policy, findRole func(id string) *Role) []*Policy {
 	var all []*Policy
 	add := func(p *Policy) {
 		if p != nil && appliesIn(p.Datacenters, datacenter) {
@@ -208,7 +213,7 @@ func effectivePolicies(tx *state.Tx, g *Grants, datacenter string) []*Policy {
 	}
 	collect := func(g *Grants) {
 		for _, l := range g.Policies {
-			add(Policies.Get(tx, l.ID))
+			add(findPolicy(l.ID))
 		}
 		for _, s := range g.ServiceIdentities {
 			add(servicePolicy(s))
@@ -224,7 +229,7 @@ func effectivePolicies(tx *state.Tx, g *Grants, datacenter string) []*Policy {
 	}
 	collect(g)
 	for _, l := range g.Roles {
-		if role := Roles.Get(tx, l.ID); role != nil {
+		if role := findRole(l.ID); role != nil {
 			collect(&role.Grants)
 		}
 	}

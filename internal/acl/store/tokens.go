@@ -258,9 +258,18 @@ func (s *Service) resolution(az acl.Authorizer, datacenter string) (*Resolution,
 	case t == nil || t.Expired(now) || t.Local && datacenter != s.Datacenter:
 		return nil, acl.ErrNotFound
 	}
-	resolution := &Resolution{AccessorID: az.Accessor(), Policies: effectivePolicies(tx, &t.Grants, datacenter), Description: t.Description, CreateTime: t.CreateTime, Applied: tx.Applied()}
-	if t.ExpirationTime != 0 {
-		resolution.Left = t.ExpirationTime.Time().Sub(now)
-	}
+	resolution := t.resolution(effectivePolicies(tx, &t.Grants, datacenter), now)
+	resolution.Applied = tx.Applied()
 	return resolution, nil
+}
+
+func (t *Token) resolution(policies []*Policy, now time.Time) *Resolution {
+	resolution := &Resolution{Policies: policies, Description: t.Description, CreateTime: t.CreateTime}
+	if t.AccessorID != AnonymousID {
+		resolution.AccessorID = t.AccessorID
+	}
+	if t.ExpirationTime != 0 {
+		resolution.Left = max(1, t.ExpirationTime.Time().Sub(now))
+	}
+	return resolution
 }

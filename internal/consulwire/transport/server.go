@@ -1,5 +1,6 @@
-// Package transport serves connections from Consul client agents: yamux sessions of MessagePack RPCs, snapshot transfers, and
-// requests for a first certificate. rpc.Mux has already applied the TLS policy and the connection limit.
+// Package transport carries Consul's protocol: yamux sessions of MessagePack RPCs, snapshot transfers, and requests for a first
+// certificate. Server serves the connections that rpc.Mux has accepted under the TLS policy and the connection limit. Pool opens
+// connections to Consul servers.
 package transport
 
 import (

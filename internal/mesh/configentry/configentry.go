@@ -102,7 +102,7 @@ func lowerUnique(names []string) []string {
 }
 
 // Entries is the table of config entries. Names are case-insensitive.
-var Entries = state.NewTable("config-entries", func(e *Entry) string { return key(e.Kind, e.Name) },
+var Entries = state.NewTable("config-entries", (*Entry).Key,
 	state.Index[Entry]{Name: "mentions", Keys: func(e *Entry) []string {
 		keys := make([]string, len(e.Mentions))
 		for i, m := range e.Mentions {
@@ -110,6 +110,9 @@ var Entries = state.NewTable("config-entries", func(e *Entry) string { return ke
 		}
 		return keys
 	}})
+
+// Key returns the entry's key in the table.
+func (e *Entry) Key() string { return key(e.Kind, e.Name) }
 
 func key(kind, name string) string {
 	if kind == "" || name == "" {

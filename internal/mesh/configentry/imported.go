@@ -119,6 +119,23 @@ func (im *IntentionImporter) Finish(tx *state.Tx) error {
 	return nil
 }
 
+// MergeIntentions converts intentions that are stored one by one to an entry per destination.
+func MergeIntentions(all []*Intention) (entries []*Entry, err error) {
+	byDestination := map[string][]*Intention{}
+	for _, i := range all {
+		destination := strings.ToLower(i.DestinationName)
+		byDestination[destination] = append(byDestination[destination], i)
+	}
+	for _, destination := range slices.Sorted(maps.Keys(byDestination)) {
+		e, err := mergeIntentions(byDestination[destination])
+		if err != nil {
+			return nil, fmt.Errorf("intentions for %q: %w", destination, err)
+		}
+		entries = append(entries, e)
+	}
+	return entries, nil
+}
+
 // mergeIntentions builds the entry of one destination. Among intentions with the same source, the highest precedence wins.
 func mergeIntentions(all []*Intention) (*Entry, error) {
 	slices.SortFunc(all, comparePrecedence)

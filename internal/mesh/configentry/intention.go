@@ -168,13 +168,18 @@ func findExact(tx *state.Tx, source, peer, destination string) (*Intention, erro
 	return nil, nil
 }
 
-// rulesFor converts the intentions that match a destination to connection rules. L7 intentions deny, because there is no request to
-// evaluate.
+// rulesFor returns the connection rules of a destination.
 func rulesFor(tx *state.Tx, destination string, defaultAllow bool) (Rules, error) {
 	all, err := matchDestination(tx, destination)
 	if err != nil {
 		return nil, err
 	}
+	return RulesOf(all, defaultAllow), nil
+}
+
+// RulesOf converts the intentions that match a destination to connection rules. L7 intentions deny, because there is no request to
+// evaluate.
+func RulesOf(all []*Intention, defaultAllow bool) Rules {
 	var rules Rules
 	for _, i := range all {
 		switch {
@@ -185,7 +190,7 @@ func rulesFor(tx *state.Tx, destination string, defaultAllow bool) (Rules, error
 			rules = append(rules, Rule{i.SourceName, Verdict{i.Action == Allow, "Matched L4 intention: " + i.String()}})
 		}
 	}
-	return append(rules, Rule{wildcard, Verdict{defaultAllow, "Default behavior configured by ACLs"}}), nil
+	return append(rules, Rule{wildcard, Verdict{defaultAllow, "Default behavior configured by ACLs"}})
 }
 
 // Decide returns the verdict for a connection from source. Empty rules deny.

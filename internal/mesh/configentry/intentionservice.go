@@ -19,6 +19,8 @@ import (
 var (
 	// ChangeIntentionMethod writes or deletes an intention.
 	ChangeIntentionMethod = rpc.Method[ChangeIntention, bool]{Name: "Intention.Apply"}
+	// CreateIntentionMethod is ChangeIntentionMethod for a new intention. It returns the ID, which a server may choose itself.
+	CreateIntentionMethod = rpc.Method[ChangeIntention, string]{Name: "Intention.Create"}
 	ListIntentionsQuery   = rpc.Query[ListIntentions, Document]{Name: "Intention.List"}
 	OneIntentionQuery     = rpc.Query[OneIntention, Document]{Name: "Intention.Get"}
 	MatchQuery            = rpc.Query[Match, Document]{Name: "Intention.Match"}
@@ -139,6 +141,31 @@ func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *Cha
 	c.Now, c.Version = time.Now().UTC(), s.commandVersion()
 	_, err := s.Log.Apply(ctx, c)
 	return err == nil, err
+}
+
+// CreateIntention serves CreateIntentionMethod.
+func (s *Service) CreateIntention(ctx context.Context, az acl.Authorizer, c *ChangeIntention) (string, error) {
+	_, err := s.ChangeIntention(ctx, az, c)
+	return c.ID, err
+}
+
+// Send has the servers apply the change, and returns the intention's ID.
+func (c *ChangeIntention) Send(ctx context.Context, caller rpc.Caller, h rpc.Header) (string, error) {
+	if c.Verb == CreateIntention {
+		if id, err := CreateIntentionMethod.Call(ctx, caller, h, c); !rpc.IsUnknown(err) { // servers up to 0.2.0 lack it
+			return id, err
+		}
+	}
+	_, err := ChangeIntentionMethod.Call(ctx, caller, h, c)
+	return c.ID, err
+}
+
+// Intention is the inverse of Legacy and Exact.
+func (c *ChangeIntention) Intention() (*Intention, error) {
+	var s Source
+	err := json.Unmarshal([]byte(cmp.Or(c.Source, "{}")), &s)
+	return &Intention{ID: c.ID, SourceName: s.Name, SourcePeer: s.Peer, DestinationName: c.Destination, SourceType: s.Type,
+		Action: s.Action, Permissions: s.Permissions, Description: s.Description, Meta: s.LegacyMeta}, err
 }
 
 // Legacy validates an intention from the legacy API and returns the command that writes it.

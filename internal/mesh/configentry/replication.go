@@ -14,7 +14,7 @@ import (
 // ReplicatedTables returns the tables that secondary datacenters replicate from the primary.
 func (s *Service) ReplicatedTables() []replicator.Kind[acl.Authorizer] {
 	return []replicator.Kind[acl.Authorizer]{&replicator.Table[acl.Authorizer, Entry]{Name: "config-entries", Rows: Entries,
-		Key:       func(e *Entry) string { return key(e.Kind, e.Name) },
+		Key:       (*Entry).Key,
 		Normalize: func(e Entry) Entry { e.CreateIndex, e.ModifyIndex = 0, 0; return e },
 		Authorize: func(az acl.Authorizer, e *Entry, _ bool) error {
 			if e == nil {
@@ -53,4 +53,5 @@ func ForwardWritesToPrimary(r *rpc.Registry[acl.Authorizer]) {
 	rpc.RouteToPrimary(r, PutMethod, func(context.Context, rpc.Header, *Put) bool { return true })
 	rpc.RouteToPrimary(r, DeleteMethod, func(context.Context, rpc.Header, *Delete) bool { return true })
 	rpc.RouteToPrimary(r, ChangeIntentionMethod, func(context.Context, rpc.Header, *ChangeIntention) bool { return true })
+	rpc.RouteToPrimary(r, CreateIntentionMethod, func(context.Context, rpc.Header, *ChangeIntention) bool { return true })
 }

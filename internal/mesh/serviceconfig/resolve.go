@@ -54,6 +54,14 @@ func UpstreamList(ids []UpstreamID) catalog.List {
 	return catalog.ListOf(items...)
 }
 
+// UpstreamIDs is the inverse of UpstreamList.
+func UpstreamIDs(list catalog.List) (ids []UpstreamID) {
+	for items := list.Items(); len(items) >= 2; items = items[2:] {
+		ids = append(ids, upstreamID(items[0], items[1]))
+	}
+	return ids
+}
+
 // RequestFor returns the request for an instance, or false if it is neither a proxy nor a gateway.
 func RequestFor(i *catalog.Instance) (Request, bool) {
 	req := Request{Service: i.Service, Mode: i.Proxy.Mode, MeshGateway: i.Proxy.MeshGateway.Mode}

@@ -20,11 +20,12 @@ func (s *source) writeConfigEntries(out *encoder) {
 	}
 }
 
-// ConfigEntry converts an entry to the value that Consul encodes in snapshots and RPC replies.
-func ConfigEntry(entry *configentry.Entry) (any, error) {
+// ConfigEntry converts an entry to the value that Consul encodes in snapshots and RPCs. omitted counts the settings that Consul
+// lacks, as Export.Omitted does.
+func ConfigEntry(entry *configentry.Entry) (value any, omitted map[string]int, err error) {
 	e := newEncoder(io.Discard, map[string]int{})
-	value := e.configEntry(entry)
-	return value, e.err
+	value = e.configEntry(entry)
+	return value, e.omitted, e.err
 }
 
 func (e *encoder) configEntry(entry *configentry.Entry) any {

@@ -192,7 +192,7 @@ func TestMeshEntryEncoding(t *testing.T) {
 	convert := func(form configentry.Form, into any) *configentry.Entry {
 		entry, err := configentry.Parse(form)
 		must(t, err)
-		value, err := consulexport.ConfigEntry(entry)
+		value, _, err := consulexport.ConfigEntry(entry)
 		must(t, err)
 		encoded, err := consulwire.Encode(value)
 		must(t, err)

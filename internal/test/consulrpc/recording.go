@@ -19,10 +19,18 @@ import (
 
 // A Recording is one RPC between Consul agents. The raw fields hold the header and the body.
 type Recording struct {
-	Method     string `json:"method"`
-	Setup      string `json:"setup"` // "open", "acl", ...
-	RequestRaw []byte `json:"request_raw"`
-	ReplyRaw   []byte `json:"reply_raw"`
+	Method     string        `json:"method"`
+	Setup      string        `json:"setup"` // "open", "acl", ...
+	RequestRaw []byte        `json:"request_raw"`
+	ReplyRaw   []byte        `json:"reply_raw"`
+	HTTP       *HTTPExchange `json:"http"` // nil for an agent's own work
+}
+
+// An HTTPExchange is the request to a Consul client agent that caused an RPC, with its answer.
+type HTTPExchange struct {
+	Method, Path, Token string
+	Body, Answer        json.RawMessage // a string stands for its text
+	Status              int
 }
 
 // Load reads testdata/NAME.jsonl.gz.

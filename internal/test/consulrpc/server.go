@@ -51,10 +51,18 @@ func launch(t testing.TB, hcl ...string) *Server {
 // launchWith is launch with a choice of development mode, in which a server always bootstraps.
 func launchWith(t testing.TB, dev bool, hcl ...string) *Server {
 	t.Helper()
+	s := launchAgent(t, dev, hcl...)
+	s.Client = NewClient(t, Dial(t, s.Addr, 4))
+	return s
+}
+
+// launchAgent starts an agent of either mode, without a Client.
+func launchAgent(t testing.TB, dev bool, hcl ...string) *Server {
+	t.Helper()
 	ports := testport.ReserveN(t, 3)
 	base := fmt.Sprintf(`node_name = "s1" bind_addr = "127.0.0.1" log_level = "info"
 		ports { http = -1 dns = -1 grpc = -1 grpc_tls = -1 server = %d serf_lan = %d serf_wan = %d }`, ports[0], ports[1], ports[2])
-	s := &Server{Addr: fmt.Sprintf("127.0.0.1:%d", ports[0]), logPath: filepath.Join(t.TempDir(), "log")}
+	s := &Server{Client: &Client{t: t}, Addr: fmt.Sprintf("127.0.0.1:%d", ports[0]), logPath: filepath.Join(t.TempDir(), "log")}
 	log, err := os.Create(s.logPath)
 	must(t, err)
 	t.Cleanup(func() { log.Close() })
@@ -64,7 +72,6 @@ func launchWith(t testing.TB, dev bool, hcl ...string) *Server {
 	must(t, err)
 	must(t, s.Agent.Start())
 	t.Cleanup(func() { must(t, s.Agent.Stop()) })
-	s.Client = NewClient(t, Dial(t, s.Addr, 4))
 	return s
 }
 

@@ -1,0 +1,124 @@
+package consulwire
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+
+	"lictor/internal/mesh/ca"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+var caCalls = []namedTranslation{
+	forMethod(ca.SignMethod, signAgentCert),
+	forMethod(ca.SignLeafMethod, signLeaf),
+	forMethod(ca.SignCSRMethod, func(ctx context.Context, c *call, r *ca.CSRRequest) (*ca.Certificate, error) {
+		cert, err := invoke[caIssuedCert](ctx, c, "ConnectCA.Sign", caSignRequest{c.request, r.CSR})
+		return &ca.Certificate{Chain: cert.CertPEM, Index: cert.ModifyIndex}, err
+	}),
+	forMethod(ca.SignIntermediateMethod, signIntermediate),
+	forMethod(ca.SettingsMethod, readCASettings),
+	forMethod(ca.SetSettingsMethod, setCASettings),
+}
+
+var caReads = []namedTranslation{
+	forQuery(ca.RootsQuery, readRoots),
+	forQuery(ca.TermsQuery, readLeafTerms),
+}
+
+func readRoots(ctx context.Context, c *call, _ *struct{}) (*ca.Roots, queryMeta, error) {
+	reply, err := invoke[caRootsReply](ctx, c, "ConnectCA.Roots", c.queryRequest)
+	return &ca.Roots{ActiveRootID: reply.ActiveRootID, TrustDomain: reply.TrustDomain, Roots: reply.Roots}, reply.queryMeta, err
+}
+
+// readActiveRoots is readRoots, but fails until the CA is initialized.
+func readActiveRoots(ctx context.Context, c *call) (*ca.Roots, queryMeta, error) {
+	roots, meta, err := readRoots(ctx, c, nil)
+	if err == nil && (roots.ActiveRootID == "" || roots.TrustDomain == "") {
+		err = rpc.Errorf(rpc.NoLeader, "the CA is not initialized yet: try again later")
+	}
+	return roots, meta, err
+}
+
+// readLeafTerms checks the permission itself, because the agent serves cached private keys on the strength of this query.
+func readLeafTerms(ctx context.Context, c *call, q *ca.ForService) (*ca.Terms, queryMeta, error) {
+	roots, meta, err := readActiveRoots(ctx, c)
+	if err != nil {
+		return nil, meta, err
+	}
+	terms := &ca.Terms{URI: ca.ServiceID(roots.TrustDomain, c.Datacenter, q.Service).String(), Root: roots.ActiveRootID}
+	for _, root := range roots.Roots {
+		if !root.Active {
+			terms.Retired = append(terms.Retired, root.ID)
+		}
+	}
+	return terms, meta, c.requireServiceWrite(ctx, q.Service)
+}
+
+// signLeaf reads the roots first. If they rotate in between, the certificate is merely renewed early.
+func signLeaf(ctx context.Context, c *call, r *ca.LeafRequest) (*ca.Leaf, error) {
+	roots, _, err := readActiveRoots(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	cert, err := invoke[caIssuedCert](ctx, c, "ConnectCA.Sign", caSignRequest{c.request, r.CSR})
+	return &ca.Leaf{SerialNumber: cert.SerialNumber, CertPEM: cert.CertPEM, Service: cert.Service, ServiceURI: cert.ServiceURI,
+		ValidAfter: cert.ValidAfter.UTC(), ValidBefore: cert.ValidBefore.UTC(), CreateIndex: cert.CreateIndex, ModifyIndex: cert.ModifyIndex,
+		Root: roots.ActiveRootID}, err
+}
+
+func signAgentCert(ctx context.Context, c *call, r *ca.SignRequest) (*ca.Signed, error) {
+	reply, err := invoke[caAgentCert](ctx, c, "AutoEncrypt.Sign", caSignRequest{c.request, r.CSR})
+	if err != nil {
+		return nil, err
+	}
+	if reply.IssuedCert == nil || reply.ConnectCARoots == nil {
+		return nil, rpc.Errorf(rpc.Internal, "the reply to AutoEncrypt.Sign has no certificate")
+	}
+	roots := convertRows(reply.ConnectCARoots.Roots, func(root *ca.Root) string { return root.RootCert })
+	return &ca.Signed{Cert: reply.IssuedCert.CertPEM, ValidBefore: reply.IssuedCert.ValidBefore, Roots: roots}, nil
+}
+
+// signIntermediate reads the roots afterwards. If they rotate in between, the caller's signature check fails and it tries again.
+func signIntermediate(ctx context.Context, c *call, r *ca.CSRRequest) (*ca.Intermediate, error) {
+	cert, err := invoke[string](ctx, c, "ConnectCA.SignIntermediate", caSignRequest{c.request, r.CSR})
+	if err != nil {
+		return nil, err
+	}
+	roots, _, err := readActiveRoots(ctx, c.withOptions(state.ReadOptions{}))
+	if err != nil {
+		return nil, err
+	}
+	signed := &ca.Intermediate{Cert: cert}
+	for _, root := range roots.Roots {
+		if root.Active {
+			signed.Root = *root
+		} else {
+			signed.Retired = append(signed.Retired, *root)
+		}
+	}
+	return signed, nil
+}
+
+const builtinProvider = "consul"
+
+func readCASettings(ctx context.Context, c *call, _ *struct{}) (*ca.Settings, error) {
+	config, err := invoke[caConfiguration](ctx, c, "ConnectCA.ConfigurationGet", c.request)
+	if err != nil {
+		return nil, err
+	}
+	if config.Provider != builtinProvider {
+		return nil, rpc.Errorf(rpc.NotImplemented, "Lictor agents cannot show the configuration of CA provider %q: ask a Consul agent", config.Provider)
+	}
+	written, err := json.Marshal(config.Config)
+	return &ca.Settings{Written: string(written), State: config.State, CreateIndex: config.CreateIndex, ModifyIndex: config.ModifyIndex}, err
+}
+
+func setCASettings(ctx context.Context, c *call, change *ca.Change) (bool, error) {
+	config := caConfiguration{Provider: change.Provider}
+	if err := json.Unmarshal([]byte(cmp.Or(change.Config, "null")), &config.Config); err != nil {
+		return false, rpc.Errorf(rpc.Invalid, "invalid CA Config: %v", err)
+	}
+	return true, c.send(ctx, "ConnectCA.ConfigurationSet", caConfigurationRequest{c.request, config})
+}

@@ -1,0 +1,250 @@
+package consulwire
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/mesh/serviceconfig"
+	"lictor/internal/rpc"
+	"lictor/internal/snapshot/consulexport"
+	"lictor/internal/snapshot/consulsnap"
+)
+
+var meshWrites = []namedTranslation{
+	forMethod(configentry.PutMethod, putConfigEntry),
+	forMethod(configentry.DeleteMethod, deleteConfigEntry),
+	forMethod(configentry.ChangeIntentionMethod, changeIntention),
+	forMethod(configentry.CreateIntentionMethod, applyIntention),
+}
+
+var meshReads = []namedTranslation{
+	forQuery(configentry.GetQuery, getConfigEntry),
+	forQuery(configentry.ListQuery, listConfigEntries),
+	forQuery(serviceconfig.Query, readServiceConfig),
+	forQuery(discoverychain.Query, readDiscoveryChain),
+}
+
+// kindVersions has the minor version of Consul 1.x that introduced each kind. The other kinds are in 1.7.
+var kindVersions = map[string]int{
+	configentry.IngressGateway: 8, configentry.TerminatingGateway: 8, configentry.ServiceIntentions: 9, configentry.Mesh: 10,
+	configentry.ExportedServices: 11, configentry.APIGateway: 15, configentry.BoundAPIGateway: 15, configentry.HTTPRoute: 15,
+	configentry.TCPRoute: 15, configentry.InlineCertificate: 15, configentry.SamenessGroup: 16, configentry.JWTProvider: 16,
+	configentry.FileCertificate: 19,
+}
+
+func (c *call) knowsKind(kind string) bool { return !c.predates(kindVersions[kind]) }
+
+// writeConfigEntry sends a packed write.
+func writeConfigEntry[R any](ctx context.Context, c *call, method, op string, e configentry.Entry) (reply R, err error) {
+	if err := c.requireVersion(true, kindVersions[e.Kind], "a config entry of kind "+e.Kind); err != nil {
+		return reply, err
+	}
+	e.Hash, e.CreateIndex = 0, 0
+	entry, omitted, err := consulexport.ConfigEntry(&e)
+	if err != nil {
+		return reply, rpc.Errorf(rpc.Invalid, "%v", err)
+	}
+	if len(omitted) > 0 {
+		return reply, c.needsLictor(strings.Join(slices.Sorted(maps.Keys(omitted)), ", "))
+	}
+	packed, err := Encode(e.Kind, struct {
+		request
+		Op    string
+		Entry any
+	}{c.request, op, entry})
+	if err != nil {
+		return reply, err
+	}
+	return invoke[R](ctx, c, method, packed)
+}
+
+func putConfigEntry(ctx context.Context, c *call, p *configentry.Put) (bool, error) {
+	op := "upsert"
+	if p.Entry.ModifyIndex = p.Index; p.CAS {
+		op = "upsert-cas"
+	}
+	stored, err := writeConfigEntry[bool](ctx, c, "ConfigEntry.Apply", op, p.Entry)
+	return stored || !p.CAS, err
+}
+
+func deleteConfigEntry(ctx context.Context, c *call, d *configentry.Delete) (bool, error) {
+	if err := c.requireVersion(d.CAS, 11, "deleting a config entry with check-and-set"); err != nil {
+		return false, err
+	}
+	op := "delete"
+	if d.CAS {
+		op = "delete-cas"
+	}
+	reply, err := writeConfigEntry[struct{ Deleted bool }](ctx, c, "ConfigEntry.Delete", op, configentry.Entry{Kind: d.Kind, Name: d.Name, Text: "{}", ModifyIndex: d.Index})
+	return reply.Deleted || !d.CAS, err
+}
+
+// fromConfigEntry parses an entry in a reply.
+func fromConfigEntry(kind string, raw codec.Raw) (*configentry.Entry, error) {
+	if kind == configentry.ProxyDefaults { // it is packed once more
+		var inner []byte
+		if err := decodeReply(raw, &inner); err != nil {
+			return nil, err
+		}
+		raw = inner
+	}
+	fields, err := (&consulsnap.Row{Raw: raw}).Fields()
+	if err != nil {
+		return nil, err
+	}
+	fields["Kind"] = kind
+	hash, created, modified := fields.Uint("Hash"), fields.Uint("CreateIndex"), fields.Uint("ModifyIndex")
+	e, err := configentry.ParseConsul(fields)
+	if err != nil {
+		return nil, err
+	}
+	e.Hash, e.CreateIndex, e.ModifyIndex = cmp.Or(hash, e.Hash), created, modified
+	return e, nil
+}
+
+// readConfigEntries makes a read with a packed reply. unpack is given the reply's values.
+func readConfigEntries(ctx context.Context, c *call, method string, args any,
+	unpack func(values []codec.Raw) ([]*configentry.Entry, queryMeta, error)) (found configentry.Listing, meta queryMeta, err error) {
+	packed, err := invoke[[]byte](ctx, c, method, args)
+	if err != nil {
+		return found, meta, err
+	}
+	values, err := splitValues(packed)
+	if err == nil && len(values) < 2 {
+		err = errTooFewValues
+	}
+	if err == nil {
+		found.Rows, meta, err = unpack(values)
+	}
+	if err != nil {
+		return found, meta, undecodable(method, err)
+	}
+	found.Filtered = meta.ResultsFilteredByACLs
+	return found, meta, nil
+}
+
+var errTooFewValues = errors.New("too few values")
+
+// unpackKindsAndEntries reads pairs of a kind and an entry, followed by the metadata.
+func unpackKindsAndEntries(values []codec.Raw) (entries []*configentry.Entry, meta queryMeta, err error) {
+	for ; len(values) > 2; values = values[2:] {
+		var kind string
+		if err := decodeReply(values[0], &kind); err != nil {
+			return nil, meta, err
+		}
+		e, err := fromConfigEntry(kind, values[1])
+		if err != nil {
+			return nil, meta, err
+		}
+		entries = append(entries, e)
+	}
+	err = decodeReply(values[len(values)-1], &meta)
+	return entries, meta, err
+}
+
+func getConfigEntry(ctx context.Context, c *call, q *configentry.Get) (configentry.Listing, queryMeta, error) {
+	if !c.knowsKind(q.Kind) {
+		return configentry.Listing{}, volatileMeta, nil
+	}
+	return readConfigEntries(ctx, c, "ConfigEntry.Get", configEntryQuery{c.queryRequest, q.Kind, q.Name}, unpackKindsAndEntries)
+}
+
+func listConfigEntries(ctx context.Context, c *call, q *configentry.List) (configentry.Listing, queryMeta, error) {
+	if err := c.requireVersion(q.Filter != "", 16, "a filter on config entries"); err != nil || !c.knowsKind(q.Kind) {
+		return configentry.Listing{}, volatileMeta, err
+	}
+	if q.Kind == "" && q.Filter == "" {
+		return listAllConfigEntries(ctx, c)
+	}
+	return readConfigEntries(ctx, c, "ConfigEntry.List", configEntryQuery{queryRequest: c.filtered(q.Filter), Kind: q.Kind},
+		func(values []codec.Raw) (entries []*configentry.Entry, _ queryMeta, _ error) { // a count, the kind and the list
+			var list struct {
+				Entries []codec.Raw
+				queryMeta
+			}
+			if err := decodeReply(values[len(values)-1], &list); err != nil {
+				return nil, list.queryMeta, err
+			}
+			for _, raw := range list.Entries {
+				e, err := fromConfigEntry(q.Kind, raw)
+				if err != nil {
+					return nil, list.queryMeta, err
+				}
+				entries = append(entries, e)
+			}
+			return entries, list.queryMeta, nil
+		})
+}
+
+func listAllConfigEntries(ctx context.Context, c *call) (configentry.Listing, queryMeta, error) {
+	kinds := slices.DeleteFunc(configentry.Kinds(), func(kind string) bool { return !c.knowsKind(kind) })
+	return readConfigEntries(ctx, c, "ConfigEntry.ListAll", configEntryListAllRequest{c.queryRequest, kinds},
+		func(values []codec.Raw) ([]*configentry.Entry, queryMeta, error) {
+			return unpackKindsAndEntries(values[1:])
+		}) // after a count
+}
+
+// documentOf returns a query result that is JSON.
+func documentOf(value any, meta queryMeta) (configentry.Document, queryMeta, error) {
+	text, err := json.Marshal(value)
+	return configentry.Document{Text: string(text), Filtered: meta.ResultsFilteredByACLs}, meta, err
+}
+
+// olderUpstreamID names an upstream in ConfigEntry.ResolveServiceConfig before Consul had peering.
+type olderUpstreamID struct{ ID string }
+
+func readServiceConfig(ctx context.Context, c *call, q *serviceconfig.Request) (configentry.Document, queryMeta, error) {
+	const method = "ConfigEntry.ResolveServiceConfig"
+	upstreams := serviceconfig.UpstreamIDs(q.Upstreams)
+	packed, err := invoke[[]byte](ctx, c, method, struct {
+		serviceConfigRequest
+		UpstreamIDs []olderUpstreamID
+	}{
+		serviceConfigRequest{c.queryRequest, q.Service, q.Mode, configentry.MeshMode{Mode: q.MeshGateway}, upstreams},
+		convertRows(upstreams, func(id serviceconfig.UpstreamID) olderUpstreamID { return olderUpstreamID{id.ServiceName.Name} }),
+	})
+	if err != nil {
+		return configentry.Document{}, queryMeta{}, err
+	}
+	var reply struct {
+		serviceconfig.Resolved
+		UpstreamIDConfigs []struct {
+			Upstream olderUpstreamID
+			Config   map[string]any
+		}
+		queryMeta
+	}
+	if err := decodeReply(packed, &reply); err != nil {
+		return configentry.Document{}, queryMeta{}, undecodable(method, err)
+	}
+	for _, older := range reply.UpstreamIDConfigs {
+		upstream := serviceconfig.UpstreamConfig{Config: older.Config}
+		upstream.Upstream.ServiceName.Name = older.Upstream.ID
+		reply.UpstreamConfigs = append(reply.UpstreamConfigs, upstream)
+	}
+	slices.SortStableFunc(reply.UpstreamConfigs, func(a, b serviceconfig.UpstreamConfig) int { // Consul's order is random
+		return cmp.Or(cmp.Compare(a.Upstream.ServiceName.Name, b.Upstream.ServiceName.Name), cmp.Compare(a.Upstream.Peer, b.Upstream.Peer))
+	})
+	return documentOf(reply.Resolved, reply.queryMeta)
+}
+
+func readDiscoveryChain(ctx context.Context, c *call, q *discoverychain.Request) (configentry.Document, queryMeta, error) {
+	overrides := discoverychain.Overrides{OverrideMeshGateway: configentry.MeshMode{Mode: q.MeshGateway}, OverrideProtocol: q.Protocol, OverrideConnectTimeout: q.ConnectTimeout}
+	reply, err := invoke[discoveryChainReply](ctx, c, "DiscoveryChain.Get", struct {
+		discoveryChainRequest
+		EvaluateInNamespace, EvaluateInPartition string
+	}{discoveryChainRequest{c.queryRequest, overrides, q.Service, cmp.Or(q.Datacenter, c.Datacenter)}, defaultTenancy, defaultTenancy})
+	if err != nil {
+		return configentry.Document{}, queryMeta{}, err
+	}
+	return documentOf(struct{ Chain *discoverychain.Chain }{reply.Chain}, reply.queryMeta)
+}

@@ -1,0 +1,139 @@
+package consulwire
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"lictor/catalog/preparedquery"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+// A ServerError is the error text in a Consul server's reply.
+type ServerError string
+
+func (e ServerError) Error() string { return string(e) }
+
+// Consul's errors are only texts. These lists classify them by their start, or by their end for network errors, because the rest
+// may quote a user's key or name.
+var (
+	sentinels = []error{state.ErrNoLeader, acl.ErrNotFound, acl.ErrNoToken, acl.ErrNotBootstrapped, acl.ErrDisabled, rpc.ErrNoDatacenter, preparedquery.ErrNotFound}
+
+	// The request was not executed, and may succeed later or on another server.
+	notExecutedTexts = []string{"No cluster leader", "Not ready to serve consistent reads", "node is not the leader",
+		"leadership transfer in progress", "rpc error getting client", "timed out enqueuing operation"}
+	// The server lost its leadership or stopped while it executed the request.
+	interruptedTexts = []string{"leadership lost while committing log", "raft is already shutdown"}
+	// The server's connection to the next server broke.
+	brokenEndings = []string{"EOF", "stream closed", "stream reset", "session shutdown", "keepalive timeout", "i/o deadline reached",
+		"i/o timeout", "connection write timeout", "connection reset by peer", "broken pipe", "use of closed network connection"}
+	limitedTexts = []string{"Rate limit reached", "RPC rate limit exceeded", "rate limit exceeded"}
+)
+
+// forwardedPrefix is added to an error by each server that forwarded the request.
+const forwardedPrefix = "rpc error making call: "
+
+// TranslateError gives a ServerError the code that a Lictor server would have used. It returns other errors unchanged.
+func (c *Client) TranslateError(err error, write bool) error {
+	remote, ok := errors.AsType[ServerError](err)
+	if !ok {
+		return err
+	}
+	text := string(remote)
+	for strings.HasPrefix(text, forwardedPrefix) {
+		text = text[len(forwardedPrefix):]
+	}
+	if i := slices.IndexFunc(sentinels, func(s error) bool { return s.Error() == text }); i >= 0 {
+		return sentinels[i]
+	}
+	cause := strings.TrimPrefix(text, "raft apply failed: ")
+	startsWith := func(texts ...string) bool {
+		return slices.ContainsFunc(texts, func(start string) bool { return strings.HasPrefix(cause, start) })
+	}
+	broken := text != string(remote) && slices.ContainsFunc(brokenEndings, func(end string) bool { return strings.HasSuffix(text, end) })
+	code := rpc.Internal
+	switch {
+	case strings.Contains(text, "Permission denied"), strings.Contains(text, "ACL not found"), startsWith("ACL bootstrap no longer allowed"):
+		code = rpc.PermissionDenied
+	case startsWith(notExecutedTexts...):
+		code = rpc.NoLeader
+	case startsWith(interruptedTexts...), broken:
+		if code = rpc.NoLeader; write {
+			code, text = rpc.CodeOf(state.ErrOutcomeUnknown), "the request may or may not have been applied: "+text
+		}
+	case startsWith("Remote DC has no server currently reachable", rpc.ErrNoDatacenter.Error()):
+		code = rpc.NoDatacenter
+	case startsWith(limitedTexts...):
+		code = rpc.Limited
+	case startsWith("Intention not found"):
+		code = rpc.NotFound
+	case startsWith("rpc: can't find "):
+		return rpc.Errorf(rpc.NotImplemented, "this request needs newer Consul servers or Lictor servers: %s (%s)", c.describeServer(), text)
+	}
+	return rpc.Errorf(code, "%s", text)
+}
+
+func undecodable(method string, err error) error {
+	return rpc.Errorf(rpc.Internal, "failed to decode a Consul server's reply to %s: %v", method, err)
+}
+
+func (c *Client) describeServer() string {
+	return fmt.Sprintf("datacenter %q runs Consul %s", c.Server.Datacenter, c.Server.Version)
+}
+
+// needsLictor returns the error for a feature that Consul lacks.
+func (c *Client) needsLictor(feature string) error {
+	return rpc.Errorf(rpc.NotImplemented, "%s needs Lictor servers: %s", feature, c.describeServer())
+}
+
+// predates reports whether the server is older than Consul 1.minor.
+func (c *Client) predates(minor int) bool { return MinorVersion(c.Server.Version) < minor }
+
+// requireVersion fails if a feature is used and the server is older than Consul 1.minor. Such a server would ignore the argument,
+// and answer another question.
+func (c *Client) requireVersion(used bool, minor int, feature string) error {
+	if used && c.predates(minor) {
+		return rpc.Errorf(rpc.NotImplemented, "%s needs Consul 1.%d or Lictor servers: %s", feature, minor, c.describeServer())
+	}
+	return nil
+}
+
+// lictorFeatures describes the methods and queries that have no translation, by name or by the part before the dot.
+var lictorFeatures = map[string]string{
+	"ACL.Explain":             "explaining a token's permissions",
+	"ACL.OIDCAuthURL":         "OIDC login",
+	"ACL.OIDCCallback":        "OIDC login",
+	"ACL.OIDCMethodList":      "OIDC login",
+	"Catalog.SetMaintenance":  "maintenance mode through the catalog",
+	"ClusterRegistration":     "cluster registration",
+	"ConfigEntry.Exported":    "listing exported services through a Lictor agent",
+	"HealthHistory":           "health history",
+	"KV.Details":              "listing key details",
+	"KV.Search":               "KV search",
+	"KVHistory":               "KV history",
+	"KVReplication":           "KV replication",
+	"Operator.Top":            "lictor top",
+	"Operator.TransferLeader": "leadership transfer through a Lictor agent",
+	"Operator.Verify":         "verifying replicas",
+	"Peering":                 "managing peerings through a Lictor agent",
+	"Quota":                   "a quota",
+	"ServerChecks":            "running checks on servers",
+	"Summary.GatewayServices": "the summary of a gateway's services",
+	"Topology":                "the service topology",
+}
+
+func featureOf(name string) string {
+	group, _, _ := strings.Cut(name, ".")
+	for _, key := range []string{name, group} {
+		if feature, ok := lictorFeatures[key]; ok {
+			return feature
+		}
+	}
+	return name
+}
+
+// Unsupported returns the error for a method, query or stream that has no translation.
+func (c *Client) Unsupported(name string) error { return c.needsLictor(featureOf(name)) }

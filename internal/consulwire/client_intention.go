@@ -1,0 +1,174 @@
+package consulwire
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"lictor/catalog/summary"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/topology"
+	"lictor/internal/rpc"
+)
+
+var intentionReads = []namedTranslation{
+	forQuery(configentry.ListIntentionsQuery, func(ctx context.Context, c *call, q *configentry.ListIntentions) (configentry.Document, queryMeta, error) {
+		all, meta, err := listIntentions(ctx, c, q.Filter)
+		if err != nil {
+			return configentry.Document{}, meta, err
+		}
+		return documentOf(all, meta)
+	}),
+	forQuery(configentry.OneIntentionQuery, readIntention),
+	forQuery(configentry.MatchQuery, matchIntentions),
+	forQuery(topology.GatewayIntentionsQuery, listGatewayIntentions),
+	forQuery(configentry.CheckQuery, checkConnection),
+	forQuery(configentry.RulesQuery, readConnectionRules),
+}
+
+// defaultTenancy is the only namespace and partition.
+const defaultTenancy = "default"
+
+// configIntentionsVersion is the minor version of Consul 1.x from which intentions are config entries.
+const configIntentionsVersion = 9
+
+// fromIntentions is the inverse of completeIntentions. It never returns nil.
+func fromIntentions(all []*configentry.Intention) []*configentry.Intention {
+	omitZero := func(t *time.Time) *time.Time {
+		if t == nil || t.IsZero() {
+			return nil
+		}
+		return new(t.UTC())
+	}
+	for _, i := range all {
+		i.CreatedAt, i.UpdatedAt = omitZero(i.CreatedAt), omitZero(i.UpdatedAt)
+	}
+	return nonNil(all)
+}
+
+func changeIntention(ctx context.Context, c *call, change *configentry.ChangeIntention) (bool, error) {
+	if change.Verb == configentry.CreateIntention { // only releases without CreateIntentionMethod send this
+		return false, c.needsLictor("creating an intention through an agent of Lictor 0.2.0 or older")
+	}
+	_, err := applyIntention(ctx, c, change)
+	return true, err
+}
+
+// applyIntention returns the intention's ID, which Consul chooses for a new one.
+func applyIntention(ctx context.Context, c *call, change *configentry.ChangeIntention) (string, error) {
+	i, err := change.Intention()
+	if err != nil {
+		return "", rpc.Errorf(rpc.Invalid, "%v", err)
+	}
+	if err := cmp.Or(c.requireVersion(change.ID == "", configIntentionsVersion, "changing an intention by its names"), c.requirePeering(i.SourcePeer)); err != nil {
+		return "", err
+	}
+	if change.Verb == configentry.CreateIntention {
+		i.ID = ""
+	}
+	return invoke[string](ctx, c, "Intention.Apply", struct {
+		request
+		Op        string
+		Intention *configentry.Intention
+	}{c.request, change.Verb, i})
+}
+
+func listIntentions(ctx context.Context, c *call, filter string) ([]*configentry.Intention, queryMeta, error) {
+	reply, err := invoke[intentionsReply](ctx, c, "Intention.List", intentionListRequest{c.filtered(filter), new(false)})
+	return fromIntentions(reply.Intentions), reply.queryMeta, err
+}
+
+// intentionLookup is intentionQuery for sending. Consul requires the unused parts to be nil.
+type intentionLookup struct {
+	queryRequest
+	IntentionID  string
+	Exact, Check *configentry.Intention
+	Match        *intentionMatchArgs
+}
+
+func intentionBetween(source, destination string) *configentry.Intention {
+	return &configentry.Intention{SourceNS: defaultTenancy, SourceName: source, DestinationNS: defaultTenancy, DestinationName: destination, SourceType: "consul"}
+}
+
+func readIntention(ctx context.Context, c *call, q *configentry.OneIntention) (configentry.Document, queryMeta, error) {
+	if err := cmp.Or(c.requireVersion(q.ID == "", configIntentionsVersion, "reading an intention by its names"), c.requirePeering(q.Peer)); err != nil {
+		return configentry.Document{}, queryMeta{}, err
+	}
+	args := intentionLookup{queryRequest: c.queryRequest, IntentionID: q.ID}
+	if q.ID == "" {
+		args.Exact = intentionBetween(q.Source, q.Destination)
+		args.Exact.SourcePeer = q.Peer
+	}
+	reply, err := invoke[intentionsReply](ctx, c, "Intention.Get", args)
+	switch {
+	case rpc.CodeOf(err) == rpc.NotFound, err == nil && len(reply.Intentions) == 0:
+		return configentry.Document{}, volatileMeta, nil
+	case err != nil:
+		return configentry.Document{}, queryMeta{}, err
+	}
+	return documentOf(fromIntentions(reply.Intentions)[0], reply.queryMeta)
+}
+
+// findMatches returns the intentions that match each name, in evaluation order. side is "source" or "destination".
+func findMatches(ctx context.Context, c *call, side string, names ...string) (map[string][]*configentry.Intention, queryMeta, error) {
+	match := &intentionMatchArgs{Type: side}
+	for _, name := range names {
+		match.Entries = append(match.Entries, intentionMatchEntry{defaultTenancy, defaultTenancy, name})
+	}
+	reply, err := invoke[intentionMatchReply](ctx, c, "Intention.Match", intentionLookup{queryRequest: c.queryRequest, Match: match})
+	if err == nil && len(reply.Matches) != len(names) {
+		err = undecodable("Intention.Match", errTooFewValues)
+	}
+	if err != nil {
+		return nil, queryMeta{}, err
+	}
+	byName := map[string][]*configentry.Intention{}
+	for i, name := range names {
+		byName[name] = fromIntentions(reply.Matches[i])
+	}
+	return byName, reply.queryMeta, nil
+}
+
+func matchIntentions(ctx context.Context, c *call, q *configentry.Match) (configentry.Document, queryMeta, error) {
+	side := "destination"
+	if q.Source {
+		side = "source"
+	}
+	byName, meta, err := findMatches(ctx, c, side, q.Names.Items()...)
+	if err != nil {
+		return configentry.Document{}, meta, err
+	}
+	return documentOf(byName, meta)
+}
+
+func listGatewayIntentions(ctx context.Context, c *call, q *summary.GatewayRequest) (configentry.Document, queryMeta, error) {
+	match := &intentionMatchArgs{"destination", []intentionMatchEntry{{defaultTenancy, defaultTenancy, q.Gateway}}}
+	reply, err := invoke[intentionsReply](ctx, c, "Internal.GatewayIntentions", intentionLookup{queryRequest: c.queryRequest, Match: match})
+	if err != nil {
+		return configentry.Document{}, queryMeta{}, err
+	}
+	return documentOf(fromIntentions(reply.Intentions), reply.queryMeta)
+}
+
+func checkConnection(ctx context.Context, c *call, q *configentry.CheckCall) (configentry.Verdict, queryMeta, error) {
+	if q.Own {
+		if err := c.requireServiceWrite(ctx, q.Destination); err != nil {
+			return configentry.Verdict{}, queryMeta{}, err
+		}
+	}
+	reply, err := invoke[struct{ Allowed bool }](ctx, c, "Intention.Check", intentionLookup{queryRequest: c.queryRequest, Check: intentionBetween(q.Source, q.Destination)})
+	return configentry.Verdict{Allowed: reply.Allowed, Reason: "Decided by the Consul servers"}, volatileMeta, err
+}
+
+func readConnectionRules(ctx context.Context, c *call, q *configentry.RulesFor) (rules configentry.Rules, _ queryMeta, _ error) {
+	byName, meta, err := findMatches(ctx, c, "destination", q.Destination)
+	switch {
+	case isDenial(err): // without intentions:read, the caller checks each connection
+		meta = volatileMeta
+	case err != nil:
+		return nil, meta, err
+	default:
+		rules = configentry.RulesOf(byName[q.Destination], !c.Defaults.DenyIntentions)
+	}
+	return rules, meta, c.requireServiceWrite(ctx, q.Destination)
+}

@@ -1,0 +1,142 @@
+package consulwire
+
+import (
+	"cmp"
+	"context"
+
+	"lictor/internal/rpc"
+	"lictor/internal/session"
+	"lictor/internal/txn"
+	"lictor/kv"
+)
+
+var kvWrites = []namedTranslation{
+	forMethod(kv.PutMethod, putKey),
+	forMethod(kv.DeleteMethod, deleteKey),
+	forMethod(session.LockMethod, lockKey),
+	forMethod(session.CreateMethod, createSession),
+	forMethod(session.DestroyMethod, destroySessions),
+	forMethod(session.RenewMethod, renewSession),
+	forMethod(txn.WriteMethod, writeTxn),
+	forMethod(txn.ReadMethod, readTxn),
+}
+
+var kvReads = []namedTranslation{
+	forQuery(kv.GetQuery, getKey),
+	forQuery(kv.ListQuery, listEntries),
+	forQuery(kv.KeysQuery, listKeys),
+	forQuery(session.InfoQuery, func(ctx context.Context, c *call, q *session.Info) (session.Listing, queryMeta, error) {
+		return readSessions(ctx, c, "Session.Get", sessionRequest{c.queryRequest, q.ID, q.ID})
+	}),
+	forQuery(session.ListQuery, func(ctx context.Context, c *call, _ *session.List) (session.Listing, queryMeta, error) {
+		return readSessions(ctx, c, "Session.List", c.queryRequest)
+	}),
+	forQuery(session.NodeQuery, func(ctx context.Context, c *call, q *session.OnNode) (session.Listing, queryMeta, error) {
+		return readSessions(ctx, c, "Session.NodeSessions", catalogNodeRequest{catalogRequest: catalogRequest{queryRequest: c.queryRequest}, Node: q.Node})
+	}),
+}
+
+const keyTTLFeature = "a key with a TTL"
+
+func fromKVEntry(e *kvEntry) *kv.Entry {
+	if e == nil {
+		return nil
+	}
+	entry := &kv.Entry{Key: e.Key, Flags: e.Flags, Session: e.Session, LockIndex: e.LockIndex, CreateIndex: e.CreateIndex, ModifyIndex: e.ModifyIndex}
+	if len(e.Value) > 0 {
+		entry.Value = e.Value
+	}
+	return entry
+}
+
+// applyKV reports whether a write took effect. Consul answers false to an unconditional one.
+func applyKV(ctx context.Context, c *call, op string, e kvEntry) (bool, error) {
+	done, err := invoke[bool](ctx, c, "KVS.Apply", kvApplyRequest{c.request, op, e})
+	return done || op == txn.Set || op == txn.Delete || op == txn.DeleteTree, err
+}
+
+func putKey(ctx context.Context, c *call, p *kv.Put) (bool, error) {
+	if p.TTL != "" {
+		return false, c.needsLictor(keyTTLFeature)
+	}
+	op := txn.Set
+	if p.CAS {
+		op = txn.CAS
+	}
+	return applyKV(ctx, c, op, kvEntry{Key: p.Key, Value: p.Value, Flags: p.Flags, ModifyIndex: p.Index})
+}
+
+func deleteKey(ctx context.Context, c *call, d *kv.Delete) (bool, error) {
+	op := txn.Delete
+	switch {
+	case d.CAS && d.Recurse:
+		return false, c.needsLictor("a recursive delete with check-and-set")
+	case d.CAS:
+		op = txn.DeleteCAS
+	case d.Recurse:
+		op = txn.DeleteTree
+	}
+	return applyKV(ctx, c, op, kvEntry{Key: d.Key, ModifyIndex: d.Index})
+}
+
+func lockKey(ctx context.Context, c *call, l *session.Lock) (bool, error) {
+	if l.TTL != "" {
+		return false, c.needsLictor(keyTTLFeature)
+	}
+	op := txn.Lock
+	if l.Release {
+		op = txn.Unlock
+	}
+	return applyKV(ctx, c, op, kvEntry{Key: l.Key, Value: l.Value, Flags: l.Flags, Session: l.Session})
+}
+
+func getKey(ctx context.Context, c *call, q *kv.Get) ([]*kv.Entry, queryMeta, error) {
+	reply, err := invoke[entriesReply](ctx, c, "KVS.Get", keyRequest{c.queryRequest, q.Key})
+	return convertRows(reply.Entries, fromKVEntry), reply.queryMeta, err
+}
+
+func listEntries(ctx context.Context, c *call, q *kv.List) (kv.Tree, queryMeta, error) {
+	reply, err := invoke[entriesReply](ctx, c, "KVS.List", keyRequest{c.queryRequest, q.Prefix})
+	return kv.Tree{Entries: convertRows(reply.Entries, fromKVEntry), Filtered: reply.ResultsFilteredByACLs}, reply.queryMeta, err
+}
+
+func listKeys(ctx context.Context, c *call, q *kv.Keys) (kv.KeyList, queryMeta, error) {
+	reply, err := invoke[kvKeysReply](ctx, c, "KVS.ListKeys", kvKeysRequest{c.queryRequest, q.Prefix, q.Separator})
+	return kv.KeyList{Keys: reply.Keys, Filtered: reply.ResultsFilteredByACLs}, reply.queryMeta, err
+}
+
+func fromSessionRow(s sessionRow) *session.Session {
+	return &session.Session{ID: s.ID, Name: s.Name, Node: s.Node, NodeChecks: s.NodeChecks, NullNodeChecks: s.NodeChecks == nil,
+		ServiceChecks: s.ServiceChecks, Checks: s.Checks, LockDelay: s.LockDelay, Behavior: s.Behavior, TTL: s.TTL,
+		CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex}
+}
+
+func createSession(ctx context.Context, c *call, create *session.Create) (string, error) {
+	create.Session.Behavior = cmp.Or(create.Session.Behavior, "release")
+	return invoke[string](ctx, c, "Session.Apply", sessionApplyRequest{c.request, "create", toSessionRow(&create.Session)})
+}
+
+func destroySessions(ctx context.Context, c *call, d *session.Destroy) (bool, error) {
+	for _, id := range d.IDs {
+		if err := c.send(ctx, "Session.Apply", sessionApplyRequest{c.request, "destroy", sessionRow{ID: id}}); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func renewSession(ctx context.Context, c *call, r *session.Renew) (*session.Session, error) {
+	found, _, err := readSessions(ctx, c, "Session.Renew", sessionRequest{c.queryRequest, r.ID, r.ID})
+	switch {
+	case err != nil:
+		return nil, err
+	case len(found.Rows) == 0:
+		return nil, rpc.Errorf(rpc.NotFound, "Session id '%s' not found", r.ID)
+	}
+	return found.Rows[0], nil
+}
+
+func readSessions(ctx context.Context, c *call, method string, args any) (session.Listing, queryMeta, error) {
+	reply, err := invoke[sessionsReply](ctx, c, method, args)
+	return listingOf(reply.Sessions, fromSessionRow, reply.queryMeta), reply.queryMeta, err
+}

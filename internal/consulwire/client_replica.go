@@ -1,0 +1,241 @@
+package consulwire
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/replicator"
+	"lictor/internal/rpc"
+)
+
+// These translations let a Lictor secondary datacenter replicate from a Consul primary. All reads go to its leader, because the
+// secondary deletes what a list omits.
+var replicaCalls = []namedTranslation{
+	forMethod(replicator.ListMethod, listReplicated),
+	forMethod(replicator.FetchMethod, fetchReplicated),
+}
+
+// A replicatedList reads rows, and blocks if the call has an index.
+type replicatedList func(ctx context.Context, c *call) (rows []replicator.Row, index uint64, err error)
+
+// A replicatedKind says how to read one kind of rows.
+type replicatedKind struct {
+	lists []replicatedList
+	// fetch reads rows by key. It is nil if the lists return the bodies.
+	fetch func(ctx context.Context, c *call, keys []string) ([]replicator.Row, error)
+}
+
+func (c *call) replicatedKind(name string) (replicatedKind, error) {
+	switch name {
+	case aclstore.Policies.Name():
+		return replicatedKind{[]replicatedList{listPolicyStubs}, fetchPolicies}, nil
+	case aclstore.Roles.Name():
+		return replicatedKind{lists: []replicatedList{listRoleRows}}, nil
+	case aclstore.Tokens.Name():
+		return replicatedKind{[]replicatedList{listTokenStubs}, fetchTokens}, nil
+	case configentry.Entries.Name():
+		if c.predates(configIntentionsVersion) {
+			return replicatedKind{lists: []replicatedList{listEntryRows, listIntentionRows}}, nil
+		}
+		return replicatedKind{lists: []replicatedList{listEntryRows}}, nil
+	}
+	return replicatedKind{}, c.needsLictor("replication of " + name)
+}
+
+// list returns the rows of all lists, and their highest index.
+func (k replicatedKind) list(ctx context.Context, c *call) (all []replicator.Row, index uint64, err error) {
+	for _, list := range k.lists {
+		rows, at, err := list(ctx, c)
+		if err != nil {
+			return nil, 0, err
+		}
+		all, index = append(all, rows...), max(index, at, 1)
+	}
+	return all, index, nil
+}
+
+func listReplicated(ctx context.Context, c *call, q *replicator.ListRequest) (*replicator.Listing, error) {
+	kinds := make([]replicatedKind, len(q.Kinds))
+	for i, seen := range q.Kinds {
+		var err error
+		if kinds[i], err = c.replicatedKind(seen.Kind); err != nil {
+			return nil, err
+		}
+	}
+	changed, err := awaitReplicatedChange(ctx, c, kinds, q)
+	if err != nil {
+		return nil, err
+	}
+	// Consul cannot list the kinds from one state. In reverse order, every row that a listed row refers to is listed too.
+	listing := &replicator.Listing{Kinds: make([]replicator.Stubs, len(kinds))}
+	for i, kind := range slices.Backward(kinds) {
+		stubs := replicator.Stubs{Index: q.Kinds[i].Index}
+		var rows []replicator.Row
+		if changed {
+			if rows, stubs.Index, err = kind.list(ctx, c); err != nil {
+				return nil, err
+			}
+		}
+		if stubs.Same = stubs.Index == q.Kinds[i].Index; !stubs.Same {
+			stubs.Stubs = convertRows(rows, func(r replicator.Row) replicator.Stub { return replicator.Stub{Key: r.Key, Digest: r.Digest} })
+		}
+		listing.Kinds[i] = stubs
+	}
+	return listing, nil
+}
+
+// awaitReplicatedChange runs a blocking query on each list until the first returns. It reports false if that one timed out.
+func awaitReplicatedChange(ctx context.Context, c *call, kinds []replicatedKind, q *replicator.ListRequest) (bool, error) {
+	if len(kinds) == 0 || slices.ContainsFunc(q.Kinds, func(seen replicator.KindIndex) bool { return seen.Index == 0 }) {
+		return true, nil
+	}
+	type result struct {
+		changed bool
+		err     error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan result)
+	for i, kind := range kinds {
+		blocking := *c
+		blocking.MinQueryIndex, blocking.MaxQueryTime = q.Kinds[i].Index, min(max(q.Wait, time.Second), followWait)
+		for _, list := range kind.lists {
+			go func() { // ends with ctx
+				_, index, err := list(ctx, &blocking)
+				select {
+				case results <- result{index != blocking.MinQueryIndex, err}:
+				case <-ctx.Done():
+				}
+			}()
+		}
+	}
+	select {
+	case first := <-results:
+		return first.changed, first.err
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+}
+
+func fetchReplicated(ctx context.Context, c *call, q *replicator.FetchRequest) (*replicator.Rows, error) {
+	kind, err := c.replicatedKind(q.Kind)
+	if err != nil {
+		return nil, err
+	}
+	if kind.fetch != nil {
+		rows, err := kind.fetch(ctx, c, q.Keys)
+		return &replicator.Rows{Rows: rows}, err
+	}
+	rows, _, err := kind.list(ctx, c)
+	return &replicator.Rows{Rows: slices.DeleteFunc(rows, func(r replicator.Row) bool { return !slices.Contains(q.Keys, r.Key) })}, err
+}
+
+// aclStub returns a row without its body. The digest is made of what both Consul's lists and its rows have.
+func aclStub(id string, hash []byte, modifyIndex uint64) replicator.Row {
+	return replicator.Row{Key: strings.ToLower(id), Digest: binary.BigEndian.AppendUint64(slices.Clone(hash), modifyIndex)}
+}
+
+// appendRow appends a row with its body, which is a pointer.
+func appendRow(rows []replicator.Row, row replicator.Row, body any) (_ []replicator.Row, err error) {
+	row.Body, err = rpc.Append(nil, body)
+	return append(rows, row), err
+}
+
+func listPolicyStubs(ctx context.Context, c *call) ([]replicator.Row, uint64, error) {
+	stubs, meta, err := listPolicies(ctx, c, nil)
+	return convertRows(stubs, func(p *aclstore.PolicyStub) replicator.Row { return aclStub(p.ID, p.Hash, p.ModifyIndex) }), meta.Index, err
+}
+
+func fetchPolicies(ctx context.Context, c *call, ids []string) (rows []replicator.Row, err error) {
+	reply, err := invoke[aclPoliciesReply](ctx, c, "ACL.PolicyBatchRead", aclResolveRequest{queryRequest: c.queryRequest, PolicyIDs: ids})
+	for _, p := range reply.Policies {
+		stub := aclStub(p.ID, p.Hash, p.ModifyIndex)
+		p.Adopt()
+		if rows, err = appendRow(rows, stub, p); err != nil {
+			break
+		}
+	}
+	return rows, err
+}
+
+func listRoleRows(ctx context.Context, c *call) (rows []replicator.Row, _ uint64, _ error) {
+	roles, meta, err := listRoles(ctx, c, &aclstore.ListRoles{})
+	for _, r := range roles {
+		r.ID = strings.ToLower(r.ID)
+		if rows, err = appendRow(rows, aclStub(r.ID, r.Hash, r.ModifyIndex), r); err != nil {
+			break
+		}
+	}
+	return rows, meta.Index, err
+}
+
+// listTokenStubs omits legacy tokens. Without their rules, they could have more permissions than in the primary.
+func listTokenStubs(ctx context.Context, c *call) (rows []replicator.Row, _ uint64, _ error) {
+	reply, err := invoke[aclTokenListReply](ctx, c, "ACL.TokenList", aclTokenListRequest{queryRequest: c.queryRequest, IncludeGlobal: true})
+	for _, t := range reply.Tokens {
+		if !t.Local && !t.isLegacy() && !t.stored().Expired(time.Now()) {
+			rows = append(rows, aclStub(t.AccessorID, t.Hash, t.ModifyIndex))
+		}
+	}
+	return rows, reply.Index, err
+}
+
+func fetchTokens(ctx context.Context, c *call, ids []string) (rows []replicator.Row, err error) {
+	reply, err := invoke[aclTokenBatchReply](ctx, c, "ACL.TokenBatchRead", aclTokenBatchRequest{c.queryRequest, ids})
+	for _, t := range reply.Tokens {
+		if rows, err = appendRow(rows, aclStub(t.AccessorID, t.Hash, t.ModifyIndex), t.stored()); err != nil {
+			break
+		}
+	}
+	return rows, err
+}
+
+func listEntryRows(ctx context.Context, c *call) ([]replicator.Row, uint64, error) {
+	found, meta, err := listAllConfigEntries(ctx, c)
+	if err != nil {
+		return nil, 0, err
+	}
+	rows, err := entryRows(ctx, c, found.Rows, meta)
+	return rows, meta.Index, err
+}
+
+// listIntentionRows converts the intentions of a server that predates their config entries.
+func listIntentionRows(ctx context.Context, c *call) ([]replicator.Row, uint64, error) {
+	all, meta, err := listIntentions(ctx, c, "")
+	if err != nil {
+		return nil, 0, err
+	}
+	entries, err := configentry.MergeIntentions(all)
+	if err != nil {
+		return nil, 0, err
+	}
+	rows, err := entryRows(ctx, c, entries, meta)
+	return rows, meta.Index, err
+}
+
+// entryRows fails unless the token may read every entry. Consul filters the list instead, and before 1.11 does not say so.
+func entryRows(ctx context.Context, c *call, entries []*configentry.Entry, meta queryMeta) (rows []replicator.Row, err error) {
+	az, err := c.authorizer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if meta.ResultsFilteredByACLs || !az.Allow(acl.Mesh, "", acl.Read) || !az.Allow(acl.Service, "", acl.ReadAll) || !az.Allow(acl.Intention, "", acl.ReadAll) {
+		return nil, errPartialEntryList
+	}
+	for _, e := range entries {
+		if rows, err = appendRow(rows, replicator.Row{Key: e.Key()}, e); err != nil {
+			return nil, err
+		}
+		last := &rows[len(rows)-1]
+		sum := sha256.Sum256(last.Body)
+		last.Digest = sum[:]
+	}
+	return rows, nil
+}

@@ -1,0 +1,116 @@
+package consulwire
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"time"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"lictor/internal/retry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
+)
+
+const (
+	// followWait is the timeout of the blocking queries behind a stream. It limits how long a stream outlives its token or its
+	// server's leader, and how long a server works on a query that was canceled.
+	followWait = time.Minute
+	// minFollowInterval paces queries that return at once without a change, as some do for a token that may read nothing.
+	minFollowInterval = time.Second
+	// pollInterval paces the stream of a volatile result.
+	pollInterval = 10 * time.Second
+	// maxLastContact is how long a server may lack a leader before its streams move to another server.
+	maxLastContact = 5 * time.Second
+)
+
+// volatileMeta is the metadata of a result that comes without any.
+var volatileMeta = queryMeta{Index: 1, KnownLeader: true, volatile: true}
+
+// asVolatile marks a result whose changes do not end a blocking query.
+func (m queryMeta) asVolatile() queryMeta {
+	m.volatile = true
+	return m
+}
+
+// Fetch runs a query once, as view.Source does.
+func (c *Client) Fetch(ctx context.Context, h rpc.Header, q *view.Request) (*view.Response, error) {
+	call := c.newCall(h, q.ReadOptions)
+	response, err := call.read(ctx, q, q.CachedVersion)
+	if err != nil || !call.AllowStale || q.MaxStale == 0 || response.LastContact <= q.MaxStale {
+		return response, err
+	}
+	if response, err = call.withOptions(state.ReadOptions{}).read(ctx, q, q.CachedVersion); err == nil {
+		response.Refreshed = true
+	}
+	return response, err
+}
+
+// Follow delivers a query's result and its changes, as view.Source does. After the first read it uses stale blocking queries,
+// which spares the leader.
+func (c *Client) Follow(ctx context.Context, h rpc.Header, q *view.Request, deliver func(*view.Response) error) error {
+	last, err := c.Fetch(ctx, h, q)
+	if err != nil {
+		return err
+	}
+	if err := deliver(last); err != nil {
+		return err
+	}
+	call := c.newCall(h, state.ReadOptions{Consistency: state.Stale})
+	for pause := time.Duration(0); ; {
+		call.MinQueryIndex, call.MaxQueryTime = last.Index, followWait
+		if last.Volatile {
+			call.MinQueryIndex, pause = 0, pollInterval
+		}
+		if err := retry.Sleep(ctx, pause); err != nil {
+			return err
+		}
+		start := time.Now()
+		next, err := call.readWithin(ctx, 2*followWait, q, last.Version)
+		switch {
+		case err != nil:
+			return err
+		case !next.KnownLeader || next.LastContact > maxLastContact:
+			return state.ErrNoLeader
+		case !next.Unchanged:
+			if err := deliver(next); err != nil {
+				return err
+			}
+		}
+		if pause = 0; next.Index == last.Index {
+			pause = minFollowInterval - time.Since(start)
+		}
+		last = next
+	}
+}
+
+func (c *call) readWithin(ctx context.Context, timeout time.Duration, q *view.Request, held view.Version) (*view.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return c.read(ctx, q, held)
+}
+
+// read runs a query for a caller that holds a version of its result.
+func (c *call) read(ctx context.Context, q *view.Request, held view.Version) (*view.Response, error) {
+	translate, ok := queryTranslations[q.Query]
+	if !ok {
+		return nil, c.Unsupported(q.Query)
+	}
+	result, meta, err := translate(ctx, c, q.Args)
+	if err != nil {
+		return nil, err
+	}
+	r := &view.Response{Index: max(meta.Index, 1), KnownLeader: meta.KnownLeader, LastContact: meta.LastContact, Volatile: meta.volatile}
+	// Consul has no versions of results, and an ACL change alters one without moving its index. So the content names it.
+	sum := sha256.New()
+	if err := codec.NewEncoder(sum, canonicalHandle).Encode(result); err != nil {
+		return nil, err
+	}
+	r.Version = view.Version{Server: binary.BigEndian.Uint64(sum.Sum(nil)), Seq: r.Index}
+	if r.Unchanged = r.Version == held; !r.Unchanged {
+		r.Body, err = rpc.Append(nil, result)
+	}
+	return r, err
+}
