@@ -49,7 +49,7 @@ func TestMigrateCheckFindings(t *testing.T) {
 		{path: "namespaces", response: `[{"Name":"default"},{"Name":"team"}]`, blocker: `namespaces: ["team"]`},
 		{path: "operator/segment", response: `["","dmz"]`, blocker: `segments: ["dmz"]`},
 		{path: "peerings", response: `[{"Name":"east"}]`, blocker: `peerings: ["east"]`},
-		{path: "catalog/datacenters", response: `["dc1","dc2"]`, blocker: "WAN federated"},
+		{path: "agent/members", response: `[{"Name":"s1","Status":1,"Tags":{"role":"consul","build":"1.21.4","wanfed":"1"}}]`, blocker: "through mesh gateways"},
 		{path: "connect/ca/configuration", response: `{"Provider":"vault","Config":{"Token":"s3cret"}}`, blocker: `provider "vault"`},
 		{path: "operator/autopilot/health", response: 429, blocker: "unhealthy"},
 		{path: "agent/members", response: `[{"Name":"a","Status":1,"Tags":{"build":"1.6.2:"}}]`, blocker: "before 1.7"},

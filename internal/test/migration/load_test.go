@@ -25,6 +25,7 @@ type load struct {
 	stop    func()
 	workers sync.WaitGroup
 	locks   map[string]string // session by key
+	remotes []*agent          // clients whose requests go to another datacenter
 
 	mu           sync.Mutex // guards the fields below
 	acknowledged []string

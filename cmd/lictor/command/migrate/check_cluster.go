@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
+	"time"
 
 	"lictor/cmd/lictor/client"
 )
@@ -15,6 +17,8 @@ type clusterCheck struct {
 	*checkReport
 	client  *client.Client
 	members map[string]client.Member // by node name
+
+	federated bool
 }
 
 // run fails only if the agent cannot be queried at all. A check that cannot complete is a blocker.
@@ -46,7 +50,7 @@ func (k *clusterCheck) checkMembers(ctx context.Context) error {
 		return err
 	}
 	k.members = map[string]client.Member{}
-	var failed, old, newer, legacyACLs []string
+	var failed, old, newer, legacyACLs, gatewayFederation []string
 	for _, m := range members {
 		if m.State() == "left" {
 			continue
@@ -54,6 +58,9 @@ func (k *clusterCheck) checkMembers(ctx context.Context) error {
 		k.members[m.Name] = m
 		if m.State() == "failed" {
 			failed = append(failed, m.Name)
+		}
+		if m.IsServer() && m.Tags["wanfed"] == "1" {
+			gatewayFederation = append(gatewayFederation, m.Name)
 		}
 		if m.IsServer() && m.Tags["acls"] == "2" {
 			legacyACLs = append(legacyACLs, m.Name)
@@ -68,6 +75,7 @@ func (k *clusterCheck) checkMembers(ctx context.Context) error {
 	}
 	reportNames(k.block, old, "Agents run a Consul version before 1.7", "Upgrade them to a version from 1.7 to 1.21.")
 	reportNames(k.block, legacyACLs, "Servers are in legacy ACL mode", "Finish the upgrade to the ACL system of Consul 1.4.")
+	reportNames(k.block, gatewayFederation, "Servers federate through mesh gateways", "Federate them directly, or follow \"Migrate with an outage\" in docs/operations/migrating.md.")
 	reportNames(k.warn, newer, "Agents run an unknown Consul version or one after 1.21", "Rehearse the migration on a copy of the cluster.")
 	reportNames(k.warn, failed, "Agents have failed", "Restart or force-leave them. Nodes that do not rejoin after the cutover are deregistered.")
 	return nil
@@ -92,15 +100,30 @@ func (k *clusterCheck) checkRaft(ctx context.Context) error {
 	return nil
 }
 
+// checkFederation inspects the other datacenters, which keep running during the cutover.
 func (k *clusterCheck) checkFederation(ctx context.Context) error {
 	var datacenters []string
-	err := k.client.Get(ctx, "/v1/catalog/datacenters", nil, &datacenters)
-	if len(datacenters) > 1 {
-		reportNames(k.block, datacenters, "Datacenters are WAN federated",
-			"Lictor servers do not federate with Consul servers, so migrate cutover does not apply. "+
-				"Move all datacenters together, as \"Migrate with an outage\" in docs/operations/migrating.md describes.")
+	if err := k.client.Get(ctx, "/v1/catalog/datacenters", nil, &datacenters); err != nil || len(datacenters) < 2 {
+		return err
 	}
-	return err
+	k.federated = true
+	var unreachable []string
+	for _, name := range datacenters {
+		var nodes []any
+		query := url.Values{"dc": {name}, "filter": {`Node == ""`}}
+		if err := k.client.Get(ctx, "/v1/catalog/nodes", query, &nodes); err != nil {
+			unreachable = append(unreachable, name)
+		}
+	}
+	reportNames(k.warn, unreachable, "Federated datacenters do not answer", "Repair or force-leave them, and run the check with a global token.")
+	var replication struct {
+		Enabled                bool
+		LastSuccess, LastError time.Time
+	}
+	if k.client.Get(ctx, "/v1/acl/replication", nil, &replication) == nil && replication.Enabled && replication.LastError.After(replication.LastSuccess) {
+		k.warn("ACL replication from the primary datacenter is failing.", "Read /v1/acl/replication, and repair it before the cutover.")
+	}
+	return nil
 }
 
 // checkFeatures lists objects that Lictor does not support. Versions and editions without a feature have no route for it.
@@ -159,6 +182,10 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 			k.block("The import would drop "+record, "Delete or replace it in Consul.")
 		}
 		for _, warning := range changed {
+			if k.federated && strings.Contains(warning, "legacy token") {
+				k.block("Legacy tokens are not replicated between Consul and Lictor. The trial import "+warning, "Replace the token's rules with a policy in Consul.")
+				continue
+			}
 			k.warn("The trial import "+warning, "Review the record after the cutover, or update it in Consul first.")
 		}
 	}

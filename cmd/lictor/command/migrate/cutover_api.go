@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,15 +30,19 @@ type serverStatus struct {
 		NodeName, NodeID, Datacenter string
 		Server                       bool
 	}
-	DebugConfig struct{ LeaveOnTerm bool }
-	Member      struct{ Addr string }
-	Stats       struct {
+	DebugConfig struct {
+		LeaveOnTerm       bool
+		PrimaryDatacenter string
+	}
+	Member struct{ Addr string }
+	Stats  struct {
 		Build  struct{ Lictor *string }
 		Consul struct {
 			ACL             string
 			AwaitingRestore string `json:"awaiting_restore"` // "" without await_restore
 		}
 		LAN  struct{ Encrypted string } `json:"serf_lan"`
+		WAN  *struct{}                  `json:"serf_wan"`
 		Raft struct {
 			State        string
 			Term         uint64 `json:"term,string"`
@@ -49,6 +54,9 @@ type serverStatus struct {
 	}
 }
 
+func (s *serverStatus) primary() string {
+	return cmp.Or(s.DebugConfig.PrimaryDatacenter, s.Config.Datacenter)
+}
 func (s *serverStatus) isLictor() bool   { return s.Stats.Build.Lictor != nil }
 func (s *serverStatus) isLeader() bool   { return s.Stats.Raft.State == "Leader" }
 func (s *serverStatus) isRestored() bool { return s.Stats.Consul.AwaitingRestore == "false" }

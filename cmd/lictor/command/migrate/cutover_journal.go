@@ -25,6 +25,8 @@ type journal struct {
 	Settings sharedSettings
 	Servers  []*oldServer // in the order of -from
 	Clients  []string     // gossip addresses
+	WANPeers []string     // gossip addresses of the servers in other datacenters
+	Primary  string       // the primary datacenter
 
 	Leader  string // node ID of the last confirmed leader
 	Term    uint64 // its Raft term

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"os"
 	"slices"
 
@@ -29,7 +31,7 @@ func planCutover(ctx context.Context, c *cutover) error {
 		case status.DebugConfig.LeaveOnTerm && len(c.from) > 1:
 			c.console.Warnf("Warning: %s has leave_on_terminate set. Stop it with SIGKILL, or the leader keeps its quorum.\n", status.Config.NodeName)
 		}
-		j.Settings = sharedSettingsOf(status)
+		j.Settings, j.Primary = sharedSettingsOf(status), status.primary()
 		j.Servers = append(j.Servers, &oldServer{Name: status.Config.NodeName, IP: status.Member.Addr, ID: status.Config.NodeID, HTTP: api.address, api: api})
 	}
 	if err := checkRaftPeers(ctx, c); err != nil {
@@ -44,6 +46,9 @@ func planCutover(ctx context.Context, c *cutover) error {
 			j.Clients = append(j.Clients, m.Address())
 		}
 	}
+	if err := findWANPeers(ctx, c); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(j.dir, 0o700); err != nil {
 		return err
 	}
@@ -51,6 +56,20 @@ func planCutover(ctx context.Context, c *cutover) error {
 		return fmt.Errorf("save a backup from %s: %w", c.from[0].address, err)
 	}
 	c.progress("Found %d servers and %d clients; saved a backup to %s", len(j.Servers), len(j.Clients), j.path(backupSnapshot))
+	return nil
+}
+
+// findWANPeers records the live servers of the other datacenters.
+func findWANPeers(ctx context.Context, c *cutover) error {
+	var members []client.Member
+	if err := c.from[0].call(ctx, client.Request{Method: http.MethodGet, Path: "/v1/agent/members", Query: url.Values{"wan": {"1"}}}, &members); err != nil {
+		return err
+	}
+	for _, m := range members {
+		if m.IsServer() && m.State() == "alive" && m.Tags["dc"] != c.journal.Settings.Datacenter {
+			c.journal.WANPeers = append(c.journal.WANPeers, m.Address())
+		}
+	}
 	return nil
 }
 

@@ -33,6 +33,10 @@ func probeTargets(ctx context.Context, c *cutover) ([]*serverStatus, error) {
 			err = fmt.Errorf("%s already holds a restored snapshot or other data: start the Lictor servers with empty data directories", api.address)
 		case sharedSettingsOf(status) != c.journal.Settings:
 			err = fmt.Errorf("%s has the settings %+v, but Consul has %+v", api.address, sharedSettingsOf(status), c.journal.Settings)
+		case len(c.journal.WANPeers) > 0 && status.primary() != c.journal.Primary:
+			err = fmt.Errorf("%s has primary_datacenter %q, but Consul has %q", api.address, status.primary(), c.journal.Primary)
+		case len(c.journal.WANPeers) > 0 && status.Stats.WAN == nil:
+			err = fmt.Errorf("%s has no WAN gossip, but the datacenter is federated: enable ports.serf_wan", api.address)
 		default:
 			err = checkIdentity(c, status)
 		}
@@ -143,19 +147,28 @@ func sendFinalSnapshot(ctx context.Context, c *cutover, leader *serverAPI) error
 	return cli.PrintImport(c.console, res.Body)
 }
 
-// joinClients joins each Lictor server to one client. Gossip tells the other clients.
+// joinWAN joins the other datacenters. It precedes joinClients, because a secondary may need the primary to resolve tokens.
+func joinWAN(ctx context.Context, c *cutover) error {
+	return joinEach(ctx, c, "the other datacenters", c.journal.WANPeers, url.Values{"wan": {"1"}}, 10*time.Second)
+}
+
 func joinClients(ctx context.Context, c *cutover) error {
-	clients, next := c.journal.Clients, 0
-	if len(clients) == 0 {
+	return joinEach(ctx, c, "the clients", c.journal.Clients, nil, 3*time.Second)
+}
+
+// joinEach joins each Lictor server to one member of a gossip pool. Gossip tells the other members.
+func joinEach(ctx context.Context, c *cutover, what string, members []string, query url.Values, timeout time.Duration) error {
+	if len(members) == 0 {
 		return nil
 	}
-	c.progress("Joining the clients")
+	c.progress("Joining %s", what)
+	next := 0
 	for _, api := range c.to {
-		err := c.wait(ctx, "a client to accept the join (check the gossip key and firewalls)", func() error {
-			ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+		err := c.wait(ctx, what+" to accept the join (check the gossip key and firewalls)", func() error {
+			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			next++
-			return api.call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/agent/join/" + clients[next%len(clients)]}, nil)
+			return api.call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/agent/join/" + members[next%len(members)], Query: query}, nil)
 		})
 		if err != nil {
 			return err
