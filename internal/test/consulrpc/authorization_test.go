@@ -31,6 +31,7 @@ var authzOpen = map[string]string{
 	"Catalog.ListDatacenters":          "public in Consul",
 	"ConnectCA.Roots":                  "root certificates are public",
 	"Coordinate.ListDatacenters":       "public in Consul",
+	"FederationState.Apply":            "stores and returns nothing",
 	"Internal.ExportedPeeredServices":  "always empty",
 	"Internal.ExportedServicesForPeer": "always empty",
 	"Internal.PeeredUpstreams":         "always empty",
@@ -154,6 +155,7 @@ func (f *authzFixture) catalogRows() []authzRow {
 		{methods: "Coordinate.Update", args: coord, needs: "node:write"},
 		{methods: "PreparedQuery.Get PreparedQuery.List PreparedQuery.Explain", args: query, needs: "query:read", shows: "billing"},
 		{methods: "PreparedQuery.Execute", args: query, needs: authzDiscovery, shows: "10.6.6.6"},
+		{methods: "PreparedQuery.ExecuteRemote", args: Map{"Query": Map{"Service": Map{"Service": "billing"}}}, needs: authzDiscovery, shows: "10.6.6.6"},
 		{methods: "PreparedQuery.Apply", args: Map{"Op": "create", "Query": Map{"Name": "new", "Service": Map{"Service": "a"}}}, needs: "query:write"},
 		{methods: "PreparedQuery.Apply", args: Map{"Op": "delete", "Query": Map{"ID": id}}, needs: "query:write"},
 	}
@@ -212,6 +214,7 @@ func (f *authzFixture) meshRows() []authzRow {
 		{methods: "Catalog.VirtualIPForService", args: billing, needs: "service:read", shows: "240.0.0."},
 		{methods: "Internal.AssignManualServiceVIPs", args: Map{"Service": "billing"}, needs: "service:write"},
 		{methods: "ConfigEntry.List", args: billing, needs: "service:read", shows: "billing"},
+		{methods: "ConfigEntry.ListAll", needs: "intention:read", shows: "bank"},
 		{methods: "ConfigEntry.Apply ConfigEntry.Delete", args: Map{"Entry": Map{"Kind": "service-defaults", "Name": "new"}}, needs: "service:write"},
 		{methods: "Catalog.GatewayServices Internal.GatewayServiceDump", args: Map{"ServiceName": "out"}, needs: "service:read"},
 		{methods: "Internal.GatewayServiceDump", args: Map{"ServiceName": "out"}, needs: authzDiscovery, shows: "10.6.6.6"},
@@ -224,6 +227,7 @@ func (f *authzFixture) meshRows() []authzRow {
 		{methods: "Internal.IntentionUpstreamsDestination", args: Map{"ServiceName": "shop"}, needs: "service:read", shows: "bank"},
 		{methods: "FederationState.ListMeshGateways", needs: authzDiscovery, shows: "border"},
 		{methods: "ConnectCA.Sign", args: Map{"CSR": serviceCSR}, needs: "service:write"},
+		{methods: "ConnectCA.SignIntermediate", args: Map{"CSR": "none"}, needs: "operator:write", fails: "CSR"},
 		{methods: "ConnectCA.Sign AutoEncrypt.Sign", args: Map{"CSR": agentCSR}, needs: "node:write"},
 	}
 }
@@ -238,6 +242,7 @@ func (f *authzFixture) aclRows() []authzRow {
 		"TokenID":       f.create("PUT", "acl/token", `{}`, "AccessorID"),
 		"BindingRuleID": f.create("PUT", "acl/binding-rule", `{"AuthMethod": "aws", "BindType": "service", "BindName": "a"}`, "ID"),
 	}
+	management := f.create("GET", "acl/token/self", "", "AccessorID")
 	// Resolving needs no permission: only a token that links a policy or role gets it.
 	policy := f.create("PUT", "acl/policy", `{"Name": "linked"}`, "ID")
 	role := f.create("PUT", "acl/role", `{"Name": "linked", "Policies": [{"Name": "linked"}]}`, "ID")
@@ -247,8 +252,10 @@ func (f *authzFixture) aclRows() []authzRow {
 		{methods: "ACL.PolicyResolve ACL.RoleResolve", args: Map{"PolicyIDs": []string{policy}, "RoleIDs": []string{role}}, needs: "link:read", shows: "linked"},
 		{methods: `ACL.AuthMethodList ACL.AuthMethodRead ACL.BindingRuleList ACL.BindingRuleRead ACL.PolicyList ACL.PolicyRead
 			ACL.RoleList ACL.RoleRead ACL.TokenList ACL.TokenRead`, args: ids, needs: "acl:read"},
+		{methods: "ACL.PolicyBatchRead ACL.TokenBatchRead", args: Map{"PolicyIDs": []string{policy}}, needs: "acl:read"},
 		{methods: "ACL.TokenList", args: ids, needs: "acl:write", shows: ManagementToken},
-		{methods: "ACL.TokenRead", args: Map{"TokenID": f.create("GET", "acl/token/self", "", "AccessorID"), "TokenIDType": "accessor"}, needs: "acl:write", shows: ManagementToken},
+		{methods: "ACL.TokenBatchRead", args: Map{"AccessorIDs": []string{management}}, needs: "acl:write", shows: ManagementToken},
+		{methods: "ACL.TokenRead", args: Map{"TokenID": management, "TokenIDType": "accessor"}, needs: "acl:write", shows: ManagementToken},
 		{methods: "ACL.AuthMethodSet", args: Map{"AuthMethod": method}, needs: "acl:write"},
 		{methods: "ACL.BindingRuleSet", args: Map{"BindingRule": Map{"AuthMethod": "aws", "BindType": "service", "BindName": "b"}}, needs: "acl:write"},
 		{methods: "ACL.PolicySet ACL.RoleSet ACL.TokenSet", args: Map{"Policy": Map{"Name": "new"}, "Role": Map{"Name": "new"}, "Create": true}, needs: "acl:write"},
