@@ -93,9 +93,9 @@ func writeThroughLictor(c *cluster, a *agent) {
 	} {
 		a.must(w[0], w[1], w[2])
 	}
-	id, _, err := a.Connect().IntentionCreate(&api.Intention{SourceName: "api", DestinationName: "web", Action: api.IntentionActionAllow}, nil)
-	c.check(err)
-	a.must("GET", "/v1/connect/intentions/"+id, "")
+	var created struct{ ID string }
+	c.check(json.Unmarshal([]byte(a.must("POST", "/v1/connect/intentions", `{"SourceName": "api", "DestinationName": "web", "Action": "allow"}`)), &created))
+	a.must("GET", "/v1/connect/intentions/"+created.ID, "")
 }
 
 // compareAnswers requires that Lictor's answers have everything that Consul's have. They may have fields of later versions.
