@@ -121,7 +121,7 @@ func (f *poolFixture) respond(r *pendingRPC, errText, body string) {
 	if err == nil {
 		_, err = r.stream.Write(append(head, body...))
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, yamux.ErrSessionShutdown) { // a retired session may close before Write returns
 		f.t.Fatalf("failed to send reply: %v", err)
 	}
 }
