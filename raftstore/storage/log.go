@@ -25,6 +25,8 @@ type Log struct {
 	Halt      func(error)           // nil unless Raft runs on this log
 	fatal     atomic.Pointer[error] // why writes are refused; see Fence
 
+	newSnapshot atomic.Bool // a snapshot was started since the last check by dropReplaced
+
 	// writes is a semaphore that serializes writes and guards final and stale. It is held while the disk is slow, and waiting
 	// for a mutex would stop the fake time of testing/synctest.
 	writes chan struct{}
@@ -178,6 +180,10 @@ func (r *Log) StoreLogs(entries []*raft.Log) error {
 		return err
 	}
 	err := r.undo()
+	if err == nil && r.newSnapshot.Load() {
+		err = r.dropReplaced()
+		r.newSnapshot.Store(err != nil)
+	}
 	if err == nil {
 		err = r.clearLeftovers(entries[0].Index)
 	}
@@ -204,6 +210,27 @@ func (r *Log) StoreLogs(entries []*raft.Log) error {
 
 // ErrConfigurationNotStored marks a failed write of a configuration change, which a leader's Raft uses regardless.
 var ErrConfigurationNotStored = errors.New("configuration change was not written to the Raft log")
+
+// dropReplaced deletes the entries up to the latest snapshot if they conflict with it. Raft skips that deletion if the log looks
+// empty or cannot be read, and the next start would discard the whole log; see Store.align. The caller holds writes.
+func (r *Log) dropReplaced() error {
+	snapshots, err := r.snapshots.List()
+	if err != nil || len(snapshots) == 0 {
+		return err
+	}
+	var e raft.Log
+	switch err := r.LogStore.GetLog(snapshots[0].Index, &e); {
+	case errors.Is(err, raft.ErrLogNotFound), err == nil && e.Term == snapshots[0].Term:
+		return nil
+	case err != nil:
+		return err
+	}
+	first, err := r.FirstIndex()
+	if err != nil {
+		return err
+	}
+	return r.LogStore.DeleteRange(first, e.Index)
+}
 
 // clearLeftovers deletes leftover entries that would block an append at an index. The caller holds writes.
 func (r *Log) clearLeftovers(from uint64) error {

@@ -103,3 +103,41 @@ func TestStorageErrorsNameThePath(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// Raft does not delete the log that a snapshot replaces if it finds the log empty or unreadable. Entries that it appends then must
+// survive a restart, which discards a log that conflicts with the snapshot.
+func TestAppendAfterSnapshotWithoutDeletion(t *testing.T) {
+	for _, undone := range []bool{false, true} {
+		var fault error
+		dir := t.TempDir()
+		s, err := openStore(dir, BackendWAL, func(step string) error { return map[string]error{"store": fault}[step] })
+		if err != nil {
+			t.Fatal(err)
+		}
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatalf("undone truncation %v: %v", undone, err)
+			}
+		}
+		check(s.Logs.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1}}))
+		if undone { // the old entries are only in memory
+			check(s.Logs.DeleteRange(1, 2))
+			if fault = syscall.EIO; s.Logs.StoreLog(&raft.Log{Index: 1, Term: 2}) == nil {
+				t.Fatal("nothing failed")
+			}
+			fault = nil
+		}
+		sink, err := s.Snapshots.Create(1, 2, 2, raft.Configuration{}, 0, nil)
+		check(err)
+		check(sink.Close())
+		check(s.Logs.StoreLog(&raft.Log{Index: 3, Term: 2}))
+		check(s.Close())
+		s, err = openStore(dir, BackendWAL, nil)
+		check(err)
+		if err := s.Logs.GetLog(3, new(raft.Log)); err != nil {
+			t.Errorf("undone truncation %v: the appended entry is lost: %v", undone, err)
+		}
+		check(s.Close())
+	}
+}

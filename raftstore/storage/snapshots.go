@@ -30,6 +30,18 @@ func (d metaSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 	return meta, SnapshotReader{r, meta}, nil
 }
 
+// observedSnapshots tells the log of each new snapshot. Raft appends nothing while it installs one.
+type observedSnapshots struct {
+	raft.SnapshotStore
+	log *Log
+}
+
+// Create starts a snapshot.
+func (o observedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, servers raft.Configuration, serversIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	o.log.newSnapshot.Store(true)
+	return o.SnapshotStore.Create(version, index, term, servers, serversIndex, t)
+}
+
 // removeSnapshots deletes the snapshot directories whose names match.
 func removeSnapshots(dir string, match func(name string) bool) error {
 	dir = filepath.Join(dir, "snapshots")

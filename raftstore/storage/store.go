@@ -172,6 +172,7 @@ func (s *Store) addLayers(logs raft.LogStore, c *Config) {
 	s.Disk = &DiskMonitor{LogStore: logs, fault: c.Fault, epoch: time.Now()}
 	s.Observer = newLogObserver(s.Disk)
 	s.Logs = &Log{LogStore: s.Observer, snapshots: s.Snapshots, writes: make(chan struct{}, 1)}
+	s.Snapshots = observedSnapshots{s.Snapshots, s.Logs}
 }
 
 // Healthy reports whether the log is readable and its last write succeeded. It does not block.
