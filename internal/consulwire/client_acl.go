@@ -3,6 +3,8 @@ package consulwire
 import (
 	"cmp"
 	"context"
+	"slices"
+	"strings"
 
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
@@ -165,8 +167,16 @@ func listTokens(ctx context.Context, c *call, q *aclstore.ListTokens) ([]*aclsto
 }
 
 func readPolicy(ctx context.Context, c *call, q *aclstore.Named) (*aclstore.Policy, queryMeta, error) {
-	if err := c.requireVersion(q.Name != "", 8, "reading a policy by name"); err != nil {
-		return nil, queryMeta{}, err
+	if q.Name != "" && c.predates(8) { // such a server reads policies only by ID
+		all, meta, err := listPolicies(ctx, c, nil)
+		i := slices.IndexFunc(all, func(p *aclstore.PolicyStub) bool { return strings.EqualFold(p.Name, q.Name) })
+		if i < 0 {
+			return nil, meta, err
+		}
+		once := *c
+		once.MinQueryIndex = 0
+		policy, _, err := readPolicy(ctx, &once, &aclstore.Named{ID: all[i].ID})
+		return policy, meta, err
 	}
 	reply, err := invoke[aclPolicyReply](ctx, c, "ACL.PolicyRead", aclPolicyRequest{c.queryRequest, q.ID, q.Name})
 	return reply.Policy, reply.queryMeta, err

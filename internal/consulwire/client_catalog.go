@@ -58,7 +58,8 @@ func (c *call) checkInstance(i *catalog.Instance) error {
 	case i.Proxy.Expose.Port != 0:
 		return c.needsLictor("Proxy.Expose.Port")
 	}
-	return cmp.Or(c.requireVersion(i.SocketPath != "", 10, "a service with a socket path"), c.requireVersion(i.Proxy.Mode == "transparent", 10, "a transparent proxy"))
+	return cmp.Or(c.requireVersion(i.SocketPath != "", 10, "a service with a socket path"), c.requireVersion(i.Proxy.Mode == "transparent", 10, "a transparent proxy"),
+		c.requireVersion(i.Locality != nil, 17, "a service with a locality"))
 }
 
 // checkCheck fails if Consul would drop a part of the check.

@@ -33,19 +33,9 @@ var meshReads = []namedTranslation{
 	forQuery(discoverychain.Query, readDiscoveryChain),
 }
 
-// kindVersions has the minor version of Consul 1.x that introduced each kind. The other kinds are in 1.7.
-var kindVersions = map[string]int{
-	configentry.IngressGateway: 8, configentry.TerminatingGateway: 8, configentry.ServiceIntentions: 9, configentry.Mesh: 10,
-	configentry.ExportedServices: 11, configentry.APIGateway: 15, configentry.BoundAPIGateway: 15, configentry.HTTPRoute: 15,
-	configentry.TCPRoute: 15, configentry.InlineCertificate: 15, configentry.SamenessGroup: 16, configentry.JWTProvider: 16,
-	configentry.FileCertificate: 19,
-}
-
-func (c *call) knowsKind(kind string) bool { return !c.predates(kindVersions[kind]) }
-
 // writeConfigEntry sends a packed write.
 func writeConfigEntry[R any](ctx context.Context, c *call, method, op string, e configentry.Entry) (reply R, err error) {
-	if err := c.requireVersion(true, kindVersions[e.Kind], "a config entry of kind "+e.Kind); err != nil {
+	if err := c.checkConfigEntry(&e); err != nil {
 		return reply, err
 	}
 	e.Hash, e.CreateIndex = 0, 0

@@ -50,8 +50,38 @@ func changeIntention(ctx context.Context, c *call, change *configentry.ChangeInt
 	if change.Verb == configentry.CreateIntention { // only releases without CreateIntentionMethod send this
 		return false, c.needsLictor("creating an intention through an agent of Lictor 0.2.0 or older")
 	}
+	if change.ID == "" && c.predates(configIntentionsVersion) { // such a server changes intentions only by ID
+		i, err := change.Intention()
+		if err != nil {
+			return false, rpc.Errorf(rpc.Invalid, "%v", err)
+		}
+		existing, _, err := findIntention(ctx, c, i.SourceName, i.DestinationName)
+		switch {
+		case err != nil:
+			return false, err
+		case existing == nil && change.Verb == configentry.DeleteIntention:
+			return true, nil
+		case existing == nil:
+			change.Verb = configentry.CreateIntention
+		case change.Verb == configentry.DeleteIntention:
+			change.ID = existing.ID
+		default:
+			change.Verb, change.ID = configentry.UpdateIntention, existing.ID
+		}
+	}
 	_, err := applyIntention(ctx, c, change)
 	return true, err
+}
+
+// findIntention returns the intention with exactly these names, or nil.
+func findIntention(ctx context.Context, c *call, source, destination string) (*configentry.Intention, queryMeta, error) {
+	matches, meta, err := findMatches(ctx, c, "destination", destination)
+	for _, i := range matches[destination] {
+		if i.SourceName == source && i.DestinationName == destination {
+			return i, meta, nil
+		}
+	}
+	return nil, meta, err
 }
 
 // applyIntention returns the intention's ID, which Consul chooses for a new one.
@@ -60,7 +90,7 @@ func applyIntention(ctx context.Context, c *call, change *configentry.ChangeInte
 	if err != nil {
 		return "", rpc.Errorf(rpc.Invalid, "%v", err)
 	}
-	if err := cmp.Or(c.requireVersion(change.ID == "", configIntentionsVersion, "changing an intention by its names"), c.requirePeering(i.SourcePeer)); err != nil {
+	if err := cmp.Or(c.requireVersion(len(i.Permissions) > 0, configIntentionsVersion, "an intention with L7 permissions"), c.requirePeering(i.SourcePeer)); err != nil {
 		return "", err
 	}
 	if change.Verb == configentry.CreateIntention {
@@ -74,6 +104,9 @@ func applyIntention(ctx context.Context, c *call, change *configentry.ChangeInte
 }
 
 func listIntentions(ctx context.Context, c *call, filter string) ([]*configentry.Intention, queryMeta, error) {
+	if err := c.requireVersion(filter != "", 8, "a filter on intentions"); err != nil {
+		return nil, queryMeta{}, err
+	}
 	reply, err := invoke[intentionsReply](ctx, c, "Intention.List", intentionListRequest{c.filtered(filter), new(false)})
 	return fromIntentions(reply.Intentions), reply.queryMeta, err
 }
@@ -91,8 +124,15 @@ func intentionBetween(source, destination string) *configentry.Intention {
 }
 
 func readIntention(ctx context.Context, c *call, q *configentry.OneIntention) (configentry.Document, queryMeta, error) {
-	if err := cmp.Or(c.requireVersion(q.ID == "", configIntentionsVersion, "reading an intention by its names"), c.requirePeering(q.Peer)); err != nil {
+	if err := c.requirePeering(q.Peer); err != nil {
 		return configentry.Document{}, queryMeta{}, err
+	}
+	if q.ID == "" && c.predates(configIntentionsVersion) {
+		i, meta, err := findIntention(ctx, c, q.Source, q.Destination)
+		if i == nil {
+			return configentry.Document{}, meta, err
+		}
+		return documentOf(i, meta)
 	}
 	args := intentionLookup{queryRequest: c.queryRequest, IntentionID: q.ID}
 	if q.ID == "" {

@@ -3,6 +3,7 @@ package consulwire
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
@@ -100,6 +102,22 @@ func TestNothingIsDroppedSilently(t *testing.T) {
 	}
 }
 
+func TestConfigEntryFieldsNeedTheirVersion(t *testing.T) {
+	for _, tc := range []struct{ version, kind, text, refused string }{
+		{"1.7.3", "service-resolver", `{"Redirect": {"Service": "web", "Peer": "other"}}`, "Redirect.Peer needs Consul 1.14"},
+		{"1.14.0", "service-resolver", `{"Redirect": {"Service": "web", "Peer": "other"}}`, ""},
+		{"1.7.3", "service-resolver", `{"RequestTimeout": "9s"}`, "service-resolver.RequestTimeout"},
+		{"1.7.3", "service-router", `{"Routes": [{"Destination": {"RequestTimeout": "9s"}}]}`, ""},
+		{"1.7.3", "service-router", `{"Routes": [{"Destination": {"RequestHeaders": {"Remove": ["a"]}}}]}`, "Destination.RequestHeaders"},
+		{"1.7.3", "proxy-defaults", `{"Config": {"Peer": "x"}, "MeshGateway": {"Mode": "local"}, "TransparentProxy": {"DialedDirectly": false}}`, ""},
+	} {
+		err := clientOf(tc.version, nil).newCall(rpc.Header{}, state.ReadOptions{}).checkConfigEntry(&configentry.Entry{Kind: tc.kind, Text: tc.text})
+		if (err != nil) != (tc.refused != "") || !strings.Contains(fmt.Sprint(err), tc.refused) {
+			t.Errorf("%s on %s: got %v, want %q", tc.text, tc.version, err, tc.refused)
+		}
+	}
+}
+
 func TestFollow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		replies := []fields{{"Index": 5, "v": "a"}, {"Index": 5, "v": "a"}, {"Index": 5, "v": "hidden by an ACL change"}, {"Index": 7, "v": "b"}, {"Index": 7, "v": "b", "LastContact": time.Minute}}
@@ -122,6 +140,9 @@ func TestFollow(t *testing.T) {
 		})
 		if !errors.Is(err, state.ErrNoLeader) || strings.Join(delivered, ",") != "a,hidden by an ACL change,b" {
 			t.Errorf("delivered %q, then %v", delivered, err)
+		}
+		if got := fmt.Sprint(asked); got != "[0 5 0 5 7]" {
+			t.Errorf("blocked on %s; a query that ends early without a change must be followed by one that does not block", got)
 		}
 		if paused := time.Since(start); paused != 2*minFollowInterval {
 			t.Errorf("two replies without a new index caused a pause of %s", paused)

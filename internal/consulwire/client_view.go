@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// followWait is the timeout of the blocking queries behind a stream. It limits how long a stream outlives its token or its
-	// server's leader, and how long a server works on a query that was canceled.
-	followWait = time.Minute
+	// followWait is the timeout of the blocking queries behind a stream. It limits how long a stream misses an ACL change or the
+	// loss of its server's leader, neither of which wakes a query. It equals the default lifetime of Consul's ACL cache.
+	followWait = 30 * time.Second
 	// minFollowInterval paces queries that return at once without a change, as some do for a token that may read nothing.
 	minFollowInterval = time.Second
 	// pollInterval paces the stream of a volatile result.
@@ -59,8 +59,8 @@ func (c *Client) Follow(ctx context.Context, h rpc.Header, q *view.Request, deli
 		return err
 	}
 	call := c.newCall(h, state.ReadOptions{Consistency: state.Stale})
+	call.MinQueryIndex, call.MaxQueryTime = last.Index, followWait
 	for pause := time.Duration(0); ; {
-		call.MinQueryIndex, call.MaxQueryTime = last.Index, followWait
 		if last.Volatile {
 			call.MinQueryIndex, pause = 0, pollInterval
 		}
@@ -79,8 +79,13 @@ func (c *Client) Follow(ctx context.Context, h rpc.Header, q *view.Request, deli
 				return err
 			}
 		}
-		if pause = 0; next.Index == last.Index {
-			pause = minFollowInterval - time.Since(start)
+		took, blocked := time.Since(start), call.MinQueryIndex > 0
+		call.MinQueryIndex, pause = next.Index, 0
+		if next.Index == last.Index {
+			pause = minFollowInterval - took
+			if blocked && took < followWait { // a restore ends a query with its old result, and may lower the index
+				call.MinQueryIndex = 0
+			}
 		}
 		last = next
 	}

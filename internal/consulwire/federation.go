@@ -21,7 +21,7 @@ var federationMethods = map[string]Method{
 	"FederationState.ListMeshGateways": readMethod(federationListMeshGateways),
 }
 
-// federationApply accepts a secondary's mesh gateways without storing them. An error would make it try again for ever.
+// federationApply accepts a secondary's mesh gateways without storing them. An error would make it retry forever.
 func federationApply(context.Context, *Adapter, *request) (bool, error) { return true, nil }
 
 // federationTimeout limits how long a list waits for other datacenters.

@@ -15,6 +15,9 @@ import (
 // ErrMalformed means that a value is incomplete or contains a byte that MessagePack does not define.
 var ErrMalformed = errors.New("message is truncated or is not MessagePack")
 
+// ErrTooLarge is wrapped by the error of Read for a message over its limit.
+var ErrTooLarge = errors.New("message exceeds the limit")
+
 // A DepthError is the value of Limits.Depth that a message exceeded.
 type DepthError int
 
@@ -97,7 +100,7 @@ func Read(r *bufio.Reader, maxBytes int) ([]byte, error) {
 			return nil, err
 		}
 		if size > int64(maxBytes-len(data)) || elements > int64(maxBytes)-pending {
-			return nil, fmt.Errorf("message exceeds the limit of %d bytes", maxBytes)
+			return nil, fmt.Errorf("%w of %d bytes", ErrTooLarge, maxBytes)
 		}
 		pending += elements
 		for ; size > 0; size -= chunk {

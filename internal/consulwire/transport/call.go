@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"lictor/internal/consulwire"
+	"lictor/internal/msgpackcheck"
 	"lictor/internal/rpc"
 )
 
@@ -35,6 +36,8 @@ func roundTrip(conn net.Conn, t rpc.Target, method string, args []byte) ([]byte,
 	switch {
 	case h.Error != "":
 		return nil, consulwire.ServerError(h.Error)
+	case errors.Is(err, msgpackcheck.ErrTooLarge) && !consulwire.Methods[method].Write: // no other server would do better
+		return nil, rpc.Errorf(rpc.Internal, "reply to %s: %v", method, err)
 	case err != nil:
 		return nil, broken(err)
 	}

@@ -269,13 +269,19 @@ func TestPoolRetireLetsWritesFinish(t *testing.T) {
 
 func TestPoolRejectsOversizedReply(t *testing.T) {
 	f := newPoolFixture(t)
-	r := f.begin(t.Context(), writeRPC)
-	f.respond(r, "", "\xdb\x10\x00\x00\x01") // the header of a string of 256 MiB + 1
-	r.stream.Close()
-	err := (<-r.result).err
-	checkConnError(t, err, true)
-	if !strings.Contains(err.Error(), "exceeds the limit") {
-		t.Errorf("got %v, want a size limit error", err)
+	for _, method := range []string{writeRPC, readRPC} {
+		r := f.begin(t.Context(), method)
+		f.respond(r, "", "\xdb\x10\x00\x00\x01") // the header of a string of 256 MiB + 1
+		r.stream.Close()
+		err := (<-r.result).err
+		if !strings.Contains(err.Error(), "exceeds the limit") {
+			t.Errorf("%s: got %v, want a size limit error", method, err)
+		}
+		if method == writeRPC {
+			checkConnError(t, err, true)
+		} else if _, retried := errors.AsType[*rpc.ConnError](err); retried {
+			t.Errorf("the read would be retried on every server: %v", err)
+		}
 	}
 	f.checkNextCall(1)
 }

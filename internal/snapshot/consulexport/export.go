@@ -12,6 +12,7 @@ import (
 	"io"
 
 	"lictor/internal/snapshot"
+	"lictor/internal/snapshot/consulsnap"
 )
 
 // OmittedHeader is the HTTP response header that carries Export.Omitted as a JSON object.
@@ -39,7 +40,11 @@ func Convert(archive io.Reader, dir string) (*Export, error) {
 
 func (e *Export) convert(archive io.Reader, dir string) (err error) {
 	var src source
-	e.meta, err = snapshot.Read(archive, func(state io.Reader) (err error) {
+	e.meta, err = snapshot.Read(archive, func(content io.Reader) (err error) {
+		state := bufio.NewReader(content)
+		if start, _ := state.Peek(16); consulsnap.HasHeader(start) {
+			return errors.New("the servers run Consul: save an ordinary snapshot, which is already in that format")
+		}
 		if e.kv, err = snapshot.NewScratchFile(dir); err != nil {
 			return err
 		}

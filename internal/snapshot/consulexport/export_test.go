@@ -261,11 +261,11 @@ func TestCAConfigMatchesTheActiveRoot(t *testing.T) {
 func TestBadInputIsRefused(t *testing.T) {
 	whole := archiveOf(stateOf())
 	for want, archive := range map[string][]byte{
-		"unexpected EOF":                 whole[:len(whole)-4],
-		"missing Lictor snapshot header": must(os.ReadFile(recordings[0])),
-		`unknown table "new"`:            archiveOf(stateOf(tableRow{"new", &kv.Entry{}})),
-		"no active root":                 archiveOf(stateOf(tableRow{"connect-ca-authority", &ca.Authority{}})),
-		"mesh/mesh":                      archiveOf(stateOf(tableRow{"config-entries", &configentry.Entry{Kind: "mesh", Name: "mesh", Text: "{"}})),
+		"unexpected EOF":         whole[:len(whole)-4],
+		"the servers run Consul": must(os.ReadFile(recordings[0])),
+		`unknown table "new"`:    archiveOf(stateOf(tableRow{"new", &kv.Entry{}})),
+		"no active root":         archiveOf(stateOf(tableRow{"connect-ca-authority", &ca.Authority{}})),
+		"mesh/mesh":              archiveOf(stateOf(tableRow{"config-entries", &configentry.Entry{Kind: "mesh", Name: "mesh", Text: "{"}})),
 	} {
 		if _, err := Convert(bytes.NewReader(archive), t.TempDir()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error = %v, want %s", err, want)

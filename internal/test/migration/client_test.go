@@ -96,6 +96,22 @@ func writeThroughLictor(c *cluster, a *agent) {
 	var created struct{ ID string }
 	c.check(json.Unmarshal([]byte(a.must("POST", "/v1/connect/intentions", `{"SourceName": "api", "DestinationName": "web", "Action": "allow"}`)), &created))
 	a.must("GET", "/v1/connect/intentions/"+created.ID, "")
+	const exact = "/v1/connect/intentions/exact?source=a&destination=b"
+	for _, action := range []string{"allow", "deny"} {
+		a.must("PUT", exact, `{"Action": "`+action+`"}`)
+		a.await("GET", exact, "", `"Action":"`+action+`"`)
+	}
+	a.must("DELETE", exact, "")
+	if status, text := a.try("GET", exact, ""); status != http.StatusNotFound {
+		c.Errorf("a deleted intention: %d %s", status, text)
+	}
+	a.await("GET", "/v1/acl/policy/name/global-management", "", `"Rules"`)
+	if status, text := a.try("GET", "/v1/snapshot?format=consul", ""); !strings.Contains(text, "save an ordinary snapshot") {
+		c.Errorf("an export from Consul servers: %d %.100q", status, text)
+	}
+	if out, _ := c.command(c.lictor, "migrate", "check", "-http-addr="+a.addr("http")).CombinedOutput(); strings.Contains(string(out), "Failed to check") {
+		c.Errorf("migrate check through the Lictor client:\n%s", out)
+	}
 }
 
 // compareAnswers requires that Lictor's answers have everything that Consul's have. They may have fields of later versions.

@@ -138,7 +138,8 @@ func (k *clusterCheck) checkFeatures(ctx context.Context) error {
 	} {
 		var items []any
 		err := k.client.Get(ctx, feature.path, nil, &items)
-		if err != nil && !client.NotFound(err) && !featureDisabled(err) {
+		// A Lictor client cannot list the peerings of Consul servers. The trial import reports them.
+		if err != nil && !client.NotFound(err) && !featureDisabled(err) && !strings.Contains(err.Error(), "needs Lictor servers") {
 			errs = append(errs, fmt.Errorf("list %s: %w", feature.name, err))
 		}
 		var names []string
