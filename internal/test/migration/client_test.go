@@ -30,8 +30,7 @@ func TestClientOnConsulServers(t *testing.T) {
 	compareAnswers(c, lictor, consul)
 	checkLictorOnlyFeatures(c, lictor)
 	checkMesh(c, lictor)
-	c.run(c.lictor, "snapshot", "save", "-http-addr="+lictor.addr("http"), "through-lictor.snap")
-	c.run(c.consul, "snapshot", "inspect", "through-lictor.snap")
+	checkSnapshots(c, lictor)
 
 	servers := c.newServers("new1")
 	servers[0].start(c.lictor, "-await-restore")
@@ -106,12 +105,25 @@ func writeThroughLictor(c *cluster, a *agent) {
 		c.Errorf("a deleted intention: %d %s", status, text)
 	}
 	a.await("GET", "/v1/acl/policy/name/global-management", "", `"Rules"`)
-	if status, text := a.try("GET", "/v1/snapshot?format=consul", ""); !strings.Contains(text, "save an ordinary snapshot") {
-		c.Errorf("an export from Consul servers: %d %.100q", status, text)
+}
+
+// checkSnapshots repeats each request, because Consul 1.7.3 resets some snapshot connections, also those between its own servers.
+func checkSnapshots(c *cluster, a *agent) {
+	for _, args := range [][]string{{"snapshot", "save", "-http-addr=" + a.addr("http"), "through-lictor.snap"}, {"migrate", "check", "-http-addr=" + a.addr("http")}} {
+		c.eventually(strings.Join(args, " "), func() error {
+			if out, err := c.command(c.lictor, args...).CombinedOutput(); err != nil {
+				return fmt.Errorf("%w: %s", err, out)
+			}
+			return nil
+		})
 	}
-	if out, _ := c.command(c.lictor, "migrate", "check", "-http-addr="+a.addr("http")).CombinedOutput(); strings.Contains(string(out), "Failed to check") {
-		c.Errorf("migrate check through the Lictor client:\n%s", out)
-	}
+	c.run(c.consul, "snapshot", "inspect", "through-lictor.snap")
+	c.eventually("the refusal of an export", func() error {
+		if status, text := a.try("GET", "/v1/snapshot?format=consul", ""); !strings.Contains(text, "save an ordinary snapshot") {
+			return fmt.Errorf("%d %.100q", status, text)
+		}
+		return nil
+	})
 }
 
 // compareAnswers requires that Lictor's answers have everything that Consul's have. They may have fields of later versions.

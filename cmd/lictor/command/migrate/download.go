@@ -10,18 +10,20 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// downloadAttempts limits the downloads of one snapshot. Consul sometimes ends a successful response before the archive is complete.
+// downloadAttempts limits the downloads of one snapshot. A Consul server sometimes resets the connection after sending it, which
+// truncates the archive or fails the request.
 const downloadAttempts = 3
 
-// downloadSnapshot passes a snapshot archive to read, and starts over with a new snapshot if read fails.
+// downloadSnapshot passes a snapshot archive to read, and starts over with a new snapshot if the transfer fails.
 func downloadSnapshot(ctx context.Context, cl *client.Client, query url.Values, read func(io.Reader) error) error {
 	for attempt := 1; ; attempt++ {
 		response, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/snapshot", Query: query})
-		if err != nil {
+		if err == nil {
+			err = read(response.Body)
+			response.Body.Close()
+		} else if !hasStatus(err, http.StatusInternalServerError) {
 			return err
 		}
-		err = read(response.Body)
-		response.Body.Close()
 		if err == nil || ctx.Err() != nil {
 			return err
 		}

@@ -18,9 +18,12 @@ func TestTruncatedSnapshotIsDownloadedAgain(t *testing.T) {
 	}
 	var truncations atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if truncations.Add(-1) >= 0 {
+		switch left := truncations.Add(-1); {
+		case left == 0: // the connection between two servers broke before the first byte
+			http.Error(w, "failed to decode response: connection reset by peer", http.StatusInternalServerError)
+		case left > 0:
 			w.Write(archive[:len(archive)/2])
-		} else {
+		default:
 			w.Write(archive)
 		}
 	}))
