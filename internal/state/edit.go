@@ -16,6 +16,7 @@ type edit struct {
 	lastOwner  *atomic.Uint64 // last owner ID issued
 	firstOwner uint64         // nodes with a lower owner ID may be visible to readers
 	replaced   []*trigger     // triggers to fire on commit
+	unwatched  bool           // the trees are new, so replaced stays empty; it would retain every replaced bucket
 	touched    map[string]uint64
 	pending    []pendingKey      // for the journals
 	streamed   map[int]rowWriter // by table number: see Builder
@@ -96,13 +97,15 @@ func (e *edit) own(t *tree, n *node, extra int) *node {
 
 // replace schedules n's trigger to fire on commit if readers may have seen n.
 func (e *edit) replace(n *node) {
-	if n.owner < e.firstOwner {
+	if n.owner < e.firstOwner && !e.unwatched {
 		e.replaced = append(e.replaced, &n.changed)
 	}
 }
 
 func (e *edit) replaceLeaf(l *leaf) {
-	e.replaced = append(e.replaced, &l.changed)
+	if !e.unwatched {
+		e.replaced = append(e.replaced, &l.changed)
+	}
 }
 
 // insert stores row under key and returns the previous row, or nil.

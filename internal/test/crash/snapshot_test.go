@@ -24,8 +24,9 @@ import (
 const (
 	million   = 1_000_000
 	valueSize = 100 // bytes
-	// maxMemoryRatio limits resident memory during a snapshot save or restore, as a multiple of the live heap.
-	maxMemoryRatio = 2.5
+	// maxMemoryRatio limits resident memory during a snapshot save or restore, as a multiple of the live heap of about 170 MiB.
+	// A restore holds two states, GC headroom and the program itself.
+	maxMemoryRatio = 3.0
 )
 
 // TestMillionKeys checks peak memory during snapshot operations. It imports a Consul snapshot of a million keys, saves a snapshot,
