@@ -47,6 +47,9 @@ func (p *cacheEntry) next() []byte {
 	if len(p.reply.groups) < 2 {
 		return *p.orders[0].Load()
 	}
+	if p.omitsWeightedTargets() {
+		return p.reorder(0)
+	}
 	n := p.uses.Add(1)
 	if n < variants {
 		return p.reorder(int(n))

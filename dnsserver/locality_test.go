@@ -49,12 +49,12 @@ func TestPreferLocality(t *testing.T) {
 		"IPv6 only elsewhere":       {in("eu", "a"), 1, "AAAA", "7", true},
 		"zone has only a host name": {in("sa", "a"), 1, "A", "12356", true},
 		"host name does not count":  {in("us", "a"), 2, "A", "12356", true},
-		"weights: 0 does not count": {in("eu", "a"), 2, "A", "123", true},
+		"weights: 0 does not count": {in("eu", "a"), 2, "A", "13", true},
 		"SRV":                       {in("ap", "a"), 1, "SRV", "7", false},
 	} {
 		s := testServer(t, m, func(s *Settings) {
 			s.Locality, s.LocalityMinInstances, s.NodeMetaTXT = *tc.agent, tc.minimum, false
-			s.UseWeights = strings.HasPrefix(name, "weights")
+			s.UseWeights, s.ARecordLimit = strings.HasPrefix(name, "weights"), 10
 		})
 		response := ask(t, s, question("web.service.consul", tc.qtype), true)
 		records := response.Answer

@@ -26,7 +26,8 @@ type reply struct {
 	cnames     int     // number of leading groups that form a CNAME chain; they are never shuffled
 	keepOrder  bool    // do not shuffle the groups
 	verbatim   bool    // neither shuffle the groups nor apply record limits
-	first      lottery // picks the first group by weight; if set, each group is one A or AAAA record
+	first      lottery // picks the first group by weight; if set, each group has one A, AAAA or SRV answer
+	oneAddress bool    // a_record_limit defaults to 1
 	ns         []dns.RR
 	extra      []dns.RR // additional records, sent if they fit
 	sources    []Freshness
@@ -150,8 +151,12 @@ func (r *reply) selectGroups(q *query, s *Settings) ([]recordGroup, bool) {
 		}
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	}
-	if n := s.ARecordLimit; n > 0 && len(groups)-r.cnames > n && returnsAddresses(q.qtype) {
-		groups = groups[:r.cnames+n]
+	limit := s.ARecordLimit
+	if limit == 0 && r.oneAddress {
+		limit = 1
+	}
+	if limit > 0 && len(groups)-r.cnames > limit && returnsAddresses(q.qtype) {
+		groups = groups[:r.cnames+limit]
 	}
 	if n := min(s.UDPAnswerLimit, maxInstancesIn512); n > 0 && !q.tcp && q.limit() <= minSize {
 		n = max(n, r.cnames+1) // CNAME records count, but never displace the last address

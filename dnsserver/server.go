@@ -185,7 +185,7 @@ func (s *Server) respondCached(packet []byte, tcp bool, out []byte) ([]byte, boo
 	offset := len(out)
 	out = append(out, p.next()...)
 	w.patch(out[offset:])
-	if p.reply.first != nil {
+	if p.reply.first != nil && isAddressType(p.query.qtype) {
 		p.reply.drawFirst(out[offset:], w.end)
 	}
 	s.recordMetrics(p.reply, p.query.qtype, start)

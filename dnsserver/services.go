@@ -52,7 +52,9 @@ type instanceList struct {
 	seen   map[string]int // positions in groups, by address or SRV record
 	hosts  []string       // instance addresses that are host names
 
-	groupWeights, hostWeights []uint64 // by position in groups and hosts; unused for SRV queries
+	groupWeights []uint64 // by position in groups
+	hostWeights  []uint64 // by position in hosts; unused for SRV queries
+	weighted     bool     // an instance has another weight than the default of 1
 }
 
 func (t *resolution) newInstanceList(ttl uint32) *instanceList {
@@ -61,18 +63,41 @@ func (t *resolution) newInstanceList(ttl uint32) *instanceList {
 
 // lottery returns the lottery for the first answer, or nil if weights do not decide it.
 func (l *instanceList) lottery(weights []uint64) lottery {
-	if !l.settings.UseWeights || l.reply.keepOrder || l.qtype != dns.TypeA && l.qtype != dns.TypeAAAA {
+	weightedAddresses := l.settings.UseWeights && isAddressType(l.qtype)
+	weightedTargets := l.weighted && l.qtype == dns.TypeSRV
+	if l.reply.keepOrder || (!weightedAddresses && !weightedTargets) {
 		return nil
 	}
 	return newLottery(weights)
 }
+
+// applyWeights makes the weights of the groups decide the reply's first answer. Resolvers and getaddrinfo reorder addresses, so
+// a weighted address is returned alone, and one of weight 0 is left out.
+func (l *instanceList) applyWeights() {
+	r := l.reply
+	r.first = l.lottery(l.groupWeights)
+	if r.first == nil || !l.weighted || !isAddressType(l.qtype) {
+		return
+	}
+	var groups []recordGroup
+	var weights []uint64
+	for i, w := range l.groupWeights {
+		if w > 0 {
+			groups, weights = append(groups, l.groups[i]), append(weights, w)
+		}
+	}
+	r.groups, r.first, r.oneAddress = groups, newLottery(weights), true
+}
+
+func isAddressType(qtype uint16) bool { return qtype == dns.TypeA || qtype == dns.TypeAAAA }
 
 // finish fills the reply. If all instances have host names it picks one, because a name can have only one CNAME record.
 func (l *instanceList) finish() {
 	switch hosts := l.hosts; {
 	case len(l.groups) > 0:
 		l.addTargetAddresses()
-		l.reply.groups, l.reply.first = l.groups, l.lottery(l.groupWeights)
+		l.reply.groups = l.groups
+		l.applyWeights()
 	case len(hosts) > 0:
 		if weighted := l.lottery(l.hostWeights); weighted != nil {
 			hosts = hosts[weighted.draw():]
@@ -87,6 +112,7 @@ func (l *instanceList) finish() {
 }
 
 func (l *instanceList) add(i *Instance) {
+	l.weighted = l.weighted || weight(i) != 1
 	if l.qtype == dns.TypeSRV {
 		l.addTarget(i)
 		return
@@ -132,7 +158,7 @@ func (l *instanceList) addTarget(i *Instance) {
 	if _, ok := dns.IsDomainName(target); !ok || duplicate {
 		return
 	}
-	l.seen[text] = len(l.groups)
+	l.seen[text], l.groupWeights = len(l.groups), append(l.groupWeights, uint64(srv.Weight))
 	g := recordGroup{answer: []dns.RR{srv}}
 	if e.host == "" {
 		g.extra = append(g.extra, addressRecord(target, e.ip, l.ttl))

@@ -17,7 +17,7 @@ type Settings struct {
 	ServiceTTL  map[string]time.Duration // by name, "prefix*" or "*"
 	OnlyPassing bool                     // also omit instances with warning status
 
-	UseWeights           bool             // pick the first A or AAAA record by the instances' weights
+	UseWeights           bool             // choose A and AAAA records by the instances' weights
 	Locality             catalog.Locality // prefer instances in this zone and region; the zero value prefers none
 	LocalityMinInstances int              // instances that a zone or region needs to be preferred
 

@@ -30,6 +30,15 @@ func (l lottery) draw() int {
 	return sort.Search(len(l), func(i int) bool { return l[i] > ticket })
 }
 
+// omitsWeightedTargets reports whether the response holds only some of the SRV records of a weighted service. It must then be drawn
+// for each query. With the first record drawn by weight and the others uniformly, a client that chooses among them by weight
+// (RFC 2782) reaches each instance with exactly its share of the total weight.
+func (p *cacheEntry) omitsWeightedTargets() bool {
+	return p.reply.first != nil && p.query.qtype == dns.TypeSRV && answerCount(*p.orders[0].Load()) < len(p.reply.groups)
+}
+
+func answerCount(response []byte) int { return int(binary.BigEndian.Uint16(response[6:])) }
+
 // drawFirst gives a cached response its own draw for the first address. The few cached orderings cannot represent the weights:
 // a hundred of them in a row would still be several percent off.
 //
@@ -52,7 +61,7 @@ func (r *reply) drawFirst(response []byte, questionEnd int) {
 		return response[questionEnd+i*(addressOffset+len(winner))+addressOffset:][:len(winner)]
 	}
 	// Backwards, so that the first address moves to the winner's position before it is overwritten.
-	for i := int(binary.BigEndian.Uint16(response[6:])) - 1; i >= 0; i-- {
+	for i := answerCount(response) - 1; i >= 0; i-- {
 		if i == 0 {
 			copy(address(0), winner)
 		} else if bytes.Equal(address(i), winner) {

@@ -19,7 +19,7 @@ type DNS struct {
 // DNSConfig configures DNS responses.
 type DNSConfig struct {
 	AllowStale           bool                     `config:"allow_stale" debug:"DNSAllowStale"`                      // allow stale reads from any server
-	ARecordLimit         int                      `config:"a_record_limit" debug:"DNSARecordLimit"`                 // maximum A or AAAA records per response; 0 means unlimited
+	ARecordLimit         int                      `config:"a_record_limit" debug:"DNSARecordLimit"`                 // maximum A or AAAA records per response; 0 means unlimited, or 1 where use_weights applies
 	DisableCompression   bool                     `config:"disable_compression" debug:"DNSDisableCompression"`      // disable DNS name compression
 	EnableTruncate       bool                     `config:"enable_truncate" debug:"DNSEnableTruncate"`              // set the TC flag on truncated responses
 	MaxStale             time.Duration            `config:"max_stale" debug:"DNSMaxStale"`                          // maximum staleness before a query goes to the leader
@@ -30,7 +30,7 @@ type DNSConfig struct {
 	ServiceTTL           map[string]time.Duration `config:"service_ttl" debug:"DNSServiceTTL"`                      // TTL for service lookups, by service name; a name may end in *
 	UDPAnswerLimit       int                      `config:"udp_answer_limit" debug:"DNSUDPAnswerLimit"`             // maximum instances in a 512-byte response, up to 8
 	NodeMetaTXT          bool                     `config:"enable_additional_node_meta_txt" debug:"DNSNodeMetaTXT"` // add node_meta as TXT records
-	UseWeights           bool                     `config:"use_weights"`                                            // put an instance first in A and AAAA responses in proportion to its weight
+	UseWeights           bool                     `config:"use_weights"`                                            // answer A and AAAA queries for a weighted service with one address, chosen by weight
 	PreferLocality       bool                     `config:"prefer_locality"`                                        // respond with the healthy instances in this agent's locality zone, else in its region, else with all
 	LocalityMinInstances int                      `config:"locality_min_instances"`                                 // healthy instances that a zone or region needs for prefer_locality to choose it
 	SOA                  SOA                      `config:"soa" debug:"DNSSOA"`
