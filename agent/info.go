@@ -191,6 +191,7 @@ func (a *Agent) httpConfig() httpapi.Config {
 	}
 	c.Leaves = leafcert.New(leafcert.Config{Caller: a.caller, Views: a.views, Log: a.Log.With("module", "agent.leaf-certs"), Spread: a.Cfg.Mesh.Connect.TestSpread})
 	c.ClusterRegistration, c.DefinedInFile = a.Cfg.ServerChecks.Registration.Enabled, a.local.DefinedInFile
+	c.StrictPermissions = a.Cfg.ACL.StrictPermissions
 	c.Meter = a.meter
 	c.ScratchDir = a.Cfg.DataDir()
 	c.ACLDefaults = a.Cfg.ACLDefaults()

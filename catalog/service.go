@@ -27,6 +27,8 @@ type Service struct {
 	Gateways Gateways      // may be nil
 	Central  CentralConfig // may be nil
 	Agents   Agents        // nil means that there are none
+	// StrictPermissions is acl.enable_strict_permissions.
+	StrictPermissions bool
 	// RunsExternalChecks reports whether any server has external_checks enabled. Nil means that none has.
 	RunsExternalChecks func() bool
 	// HasOldServers reports whether a Raft peer may run version 0.1.0. Nil means that none does.
@@ -77,6 +79,7 @@ func (s *Service) keepNodeSpelling(r *Register) {
 //   - node:write, unless the node is unchanged;
 //   - node:write on the node's previous name or spelling, unless its agent has failed and may be rejoining under the new one;
 //   - write permission for the instance and each check;
+//   - with StrictPermissions, node:write also on a failed node, and mesh:write for a new Override;
 //   - permission to deregister a check that moves to another instance, or between an instance and the node.
 //
 // It does not validate the request; prepare does.
@@ -89,7 +92,10 @@ func (s *Service) AuthorizeRegister(az acl.Authorizer, r *Register) error {
 			return err
 		}
 		for _, previous := range []*Node{old, FindNodeByID(tx, r.ID)} { // the stored name may differ in case, or entirely
-			if previous == nil || previous.Node == r.Node || agentFailed(tx, previous) {
+			if previous == nil || previous.Node == r.Node {
+				continue
+			}
+			if agentFailed(tx, previous) && !s.StrictPermissions {
 				continue
 			}
 			if err := acl.Require(az, acl.Node, previous.Node, acl.Write); err != nil {
@@ -98,7 +104,7 @@ func (s *Service) AuthorizeRegister(az acl.Authorizer, r *Register) error {
 		}
 	}
 	if r.Service != nil {
-		if err := authorizeInstance(tx, az, r.Node, r.Service); err != nil {
+		if err := s.authorizeInstance(tx, az, r.Node, r.Service); err != nil {
 			return err
 		}
 	}
@@ -120,7 +126,7 @@ func (s *Service) AuthorizeRegister(az acl.Authorizer, r *Register) error {
 
 // authorizeInstance requires service:write on the instance's service, its mesh destination, and the service of the instance that it
 // replaces.
-func authorizeInstance(tx *state.Tx, az acl.Authorizer, node string, i *Instance) error {
+func (s *Service) authorizeInstance(tx *state.Tx, az acl.Authorizer, node string, i *Instance) error {
 	if err := acl.Require(az, acl.Service, i.Service, acl.Write); err != nil {
 		return err
 	}
@@ -129,8 +135,14 @@ func authorizeInstance(tx *state.Tx, az acl.Authorizer, node string, i *Instance
 			return err
 		}
 	}
-	if old := FindInstance(tx, node, cmp.Or(i.ID, i.Service)); old != nil && old.Service != i.Service {
-		return acl.Require(az, acl.Service, old.Service, acl.Write)
+	old := FindInstance(tx, node, cmp.Or(i.ID, i.Service))
+	if old != nil && old.Service != i.Service {
+		if err := acl.Require(az, acl.Service, old.Service, acl.Write); err != nil {
+			return err
+		}
+	}
+	if s.StrictPermissions {
+		return s.authorizeInstanceOverrides(tx, az, old, i)
 	}
 	return nil
 }

@@ -158,6 +158,11 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 	if err := checkProxies(d); err != nil {
 		return nil, err
 	}
+	if h.StrictPermissions {
+		if err := catalog.AuthorizeOverrides(az, d.Overrides(), nil); err != nil {
+			return nil, err
+		}
+	}
 	affected, err := h.Services.AffectedServices(d)
 	if err != nil {
 		return nil, err

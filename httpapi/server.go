@@ -53,6 +53,8 @@ type Config struct {
 	Log                *slog.Logger
 	Shutdown           <-chan struct{} // closed when the agent stops, which ends streaming responses; may be nil
 
+	StrictPermissions bool // acl.enable_strict_permissions
+
 	// ClusterRegistration stores services from the agent API in the cluster. It needs DefinedInFile, which reports whether a
 	// configuration file of this agent defines a service ID.
 	ClusterRegistration bool

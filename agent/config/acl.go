@@ -12,6 +12,7 @@ type ACL struct {
 	DownPolicy          string        `config:"down_policy" debug:"ACLDownPolicy"`                     // policy applied while the servers or the primary datacenter are unreachable
 	DefaultPolicy       string        `config:"default_policy" debug:"ACLDefaultPolicy"`               // allow or deny requests that match no rule
 	KeyListPolicy       bool          `config:"enable_key_list_policy" debug:"ACLEnableKeyListPolicy"` // reading keys recursively needs the list permission
+	StrictPermissions   bool          `config:"enable_strict_permissions"`                             // require mesh:write for Envoy overrides and extensions, and node:write on a failed node to take its ID
 	Tokens              Tokens        `config:"tokens"`
 	Persistence         bool          `config:"enable_token_persistence" debug:"ACLEnableTokenPersistence"` // persist agent tokens set through the API
 	MSPDisableBootstrap bool          `config:"msp_disable_bootstrap"`                                      // refuse to bootstrap ACLs over the API

@@ -40,6 +40,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	entries := &catalog.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{}}
 	entries.Agents = lanAgents{s.LAN, s.Log}
 	entries.Central = serviceconfig.Central{}
+	entries.StrictPermissions = s.Settings.ACL.StrictPermissions
 	entries.HasOldServers = func() bool { return s.configEntryVersion(node) == 0 }
 	features := &raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures, Releases: releases()}
 	caService := &ca.Service{Log: node, Enabled: s.Settings.HasCA(), Primary: s.Settings.Primary(), RequireFeature: features.Require}
@@ -73,7 +74,8 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		}},
 		chain: discoverychain.Service{Datacenter: s.Settings.Node.Datacenter},
 		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DefaultDeny: s.Settings.DeniesIntentions(), AfterWrite: binder.EntryWritten,
-			ClusterVersion: func() int { return s.configEntryVersion(node) }, Logger: s.Log.With("module", "agent.server")},
+			ClusterVersion: func() int { return s.configEntryVersion(node) }, Logger: s.Log.With("module", "agent.server"),
+			StrictPermissions: s.Settings.ACL.StrictPermissions},
 		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
 			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, RenewTime: s.Metrics.Sample("session.renew")},

@@ -24,6 +24,8 @@ type Service struct {
 	Datacenter string
 	// DefaultDeny denies connections that match no intention.
 	DefaultDeny bool
+	// StrictPermissions is acl.enable_strict_permissions.
+	StrictPermissions bool
 	// ClusterVersion returns the highest command version that all servers can apply. Nil means CommandVersion.
 	ClusterVersion func() int
 	// Logger receives warnings about accepted entries. Nil discards them.
@@ -58,6 +60,11 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	}
 	if err != nil {
 		return false, err
+	}
+	if defaults, ok := c.(*ServiceSettings); ok && s.StrictPermissions {
+		if err := s.authorizeOverrides(az, p.Entry.Name, defaults); err != nil {
+			return false, err
+		}
 	}
 	if !p.Missing { // bootstrap entries may come in any order
 		if err := (&entryView{tx: s.Log.DB().Read().Unwatched()}).checkDependencies(&p.Entry, c); err != nil {

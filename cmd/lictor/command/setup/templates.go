@@ -47,10 +47,11 @@ tls {
 }
 
 acl {
-  enabled                  = true
-  default_policy           = "deny"
-  enable_token_persistence = true
-{{if and .Primary .Server}}  enable_token_replication = true
+  enabled                   = true
+  default_policy            = "deny"
+  enable_strict_permissions = true
+  enable_token_persistence  = true
+{{if and .Primary .Server}}  enable_token_replication  = true
 {{end}}}
 `))
 
