@@ -12,10 +12,9 @@ import (
 	"lictor/agent/config"
 	"lictor/agent/federation"
 	"lictor/agent/router"
-	"lictor/agent/server"
 	"lictor/gossip"
 	"lictor/httpapi"
-	"lictor/internal/mesh/configentry"
+	"lictor/internal/release"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/telemetry"
@@ -100,9 +99,8 @@ func prefixes(texts []string) []netip.Prefix {
 func (gp *gossipPools) tags() gossip.Tags {
 	n := &gp.Cfg.Network
 	t := gossip.Tags{
-		Server: gp.Cfg.Server.Server, Datacenter: gp.Cfg.Node.Datacenter, ID: gp.NodeID, Lictor: true,
+		Server: gp.Cfg.Server.Server, Datacenter: gp.Cfg.Node.Datacenter, ID: gp.NodeID, Lictor: true, Release: release.Current,
 		Build: gp.build.Version + ":" + gp.build.Revision, ACLs: "0", ReconnectTimeout: gp.Cfg.Join.AdvertiseTimeout,
-		AdoptsMaintenance: !gp.Cfg.Server.Server,
 	}
 	if gp.Cfg.ACL.Enabled {
 		t.ACLs = "1"
@@ -119,8 +117,6 @@ func (gp *gossipPools) tags() gossip.Tags {
 		t.Bootstrap = gp.Cfg.Server.Bootstrap || gp.Cfg.Server.BootstrapExpect == 1
 		t.ReadReplica = gp.Cfg.Server.ReadReplica
 		t.Features = []string{"fs", "si"}
-		t.ConfigEntryVersion = configentry.CommandVersion
-		t.ServerFeatures = server.Features()
 		t.TLS = gp.transport.certs.HasCertificate(tlsconfig.RPC)
 		if gp.Cfg.Server.BootstrapExpect > 1 {
 			t.Expect = gp.Cfg.Server.BootstrapExpect

@@ -2,6 +2,9 @@ package catalog
 
 import "slices"
 
+// ProxyFieldsFeature stands for the proxy settings that DropUnsupported removes.
+const ProxyFieldsFeature = "proxy-fields"
+
 // dropEmptyFields makes a proxy with empty optional fields encode and compare like one without them.
 func (p *Proxy) dropEmptyFields() {
 	if p.AccessLogs.IsZero() {

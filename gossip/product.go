@@ -25,7 +25,7 @@ const (
 
 // provesLictor reports whether the tags include one that Consul never sends.
 func (t Tags) provesLictor() bool {
-	return t.Lictor || t.ClusterID != "" || t.ConfigEntryVersion > 0 || t.Transport != OverUDP
+	return t.Lictor || t.ClusterID != "" || t.Release != "" || t.Transport != OverUDP
 }
 
 // mayBeUntaggedLictor reports whether the tags fit a Lictor agent without the product tag.

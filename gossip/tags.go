@@ -3,8 +3,9 @@ package gossip
 import (
 	"cmp"
 	"strconv"
-	"strings"
 	"time"
+
+	"github.com/hashicorp/memberlist"
 )
 
 // The tags as API clients see them in /v1/agent/members.
@@ -36,15 +37,12 @@ const (
 	tagYes     = "1"
 )
 
-// Lictor-only tags. They are gossiped but hidden from Member.Tags.
+// Lictor-only tags, besides those in releasetags.go. They are gossiped but hidden from Member.Tags.
 const (
-	tagClusterID          = "cid"
-	tagLegacyReconnect    = "rto" // like rc_tm, which Lictor 0.1.0 and 0.2.0 do not read
-	tagTransport          = "wt"
-	tagConfigEntryVersion = "cev"
-	tagServerFeatures     = "sf"
-	tagLictor             = "lictor"
-	tagAdoptsMaintenance  = "dr"
+	tagClusterID       = "cid"
+	tagLegacyReconnect = "rto" // like rc_tm, which Lictor 0.1.0 and 0.2.0 do not read
+	tagTransport       = "wt"
+	tagLictor          = "lictor"
 )
 
 // Protocol versions that every agent of this release speaks.
@@ -67,8 +65,9 @@ type Tags struct {
 	Segment string
 	// Lictor is the product tag. Consul and Lictor 0.1.0 do not send it.
 	Lictor bool
-	// AdoptsMaintenance marks a client agent that adopts maintenance requests from the catalog. Servers list a feature instead.
-	AdoptsMaintenance bool
+	// Release is the agent's Lictor release, such as "0.4.0". It is empty for Consul and for Lictor 0.1.0, whose tags can be equal.
+	// Only 0.4.0 and later can be encoded.
+	Release string
 	// ClusterID is generated at bootstrap. Agents with different IDs reject each other. An empty ID matches every cluster.
 	ClusterID string
 	// ReconnectTimeout is how long other members retry this agent after it fails. Zero defers to their configuration.
@@ -86,10 +85,6 @@ type Tags struct {
 	// ReadReplica marks a server that never votes.
 	ReadReplica bool
 	TLS         bool
-	// ConfigEntryVersion is the highest version of config entry commands that the server can apply.
-	ConfigEntryVersion int
-	// ServerFeatures name the optional Raft commands and tables that a Lictor server supports.
-	ServerFeatures []string
 	// Features are the names of Consul's server features, sent as ft_NAME=1.
 	Features []string
 }
@@ -113,7 +108,7 @@ func (t Tags) Encode() map[string]string {
 	putInt(m, tagVersionMin, orInt(t.Versions.Min, protocolVersionMin))
 	putInt(m, tagVersionMax, orInt(t.Versions.Max, protocolVersionMax))
 	putBool(m, tagLictor, t.Lictor)
-	putBool(m, tagAdoptsMaintenance, t.AdoptsMaintenance)
+	t.encodeRelease(m)
 	if t.ClusterID != "" {
 		m[tagClusterID] = t.ClusterID
 	}
@@ -126,6 +121,10 @@ func (t Tags) Encode() map[string]string {
 	if t.Server {
 		t.encodeServer(m)
 	}
+	// The tags of a 0.3.0 server can already reach the limit. The empty segment tag, which no agent needs, makes room for the release.
+	if t.Segment == "" && encodedSize(m) > memberlist.MetaMaxSize {
+		delete(m, tagSegment)
+	}
 	return m
 }
 
@@ -137,10 +136,6 @@ func (t Tags) encodeServer(m map[string]string) {
 	putInt(m, tagGRPCPort, t.Ports.GRPC)
 	putInt(m, tagGRPCTLSPort, t.Ports.GRPCTLS)
 	putInt(m, tagExpect, t.Expect)
-	putInt(m, tagConfigEntryVersion, t.ConfigEntryVersion)
-	if len(t.ServerFeatures) > 0 {
-		m[tagServerFeatures] = strings.Join(t.ServerFeatures, ",")
-	}
 	if t.Transport != OverUDP {
 		m[tagTransport] = t.Transport.String()
 	}
@@ -165,6 +160,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 		Build:      m[tagBuild],
 		Segment:    m[tagSegment],
 		Lictor:     m[tagLictor] == tagYes,
+		Release:    parseRelease(m),
 		ClusterID:  m[tagClusterID],
 		Versions: Versions{
 			Current: getInt(m, tagVersion), Min: getInt(m, tagVersionMin),
@@ -182,11 +178,6 @@ func ParseTags(m map[string]string) (Tags, bool) {
 		TLS:         m[tagTLS] == tagYes,
 		Features:    features(m),
 	}
-	t.AdoptsMaintenance = m[tagAdoptsMaintenance] == tagYes
-	t.ConfigEntryVersion = getInt(m, tagConfigEntryVersion)
-	if names := m[tagServerFeatures]; names != "" {
-		t.ServerFeatures = strings.Split(names, ",")
-	}
 	if d, err := time.ParseDuration(cmp.Or(m[tagReconnectTimeout], m[tagLegacyReconnect])); err == nil && d > 0 {
 		t.ReconnectTimeout = d
 	}
@@ -198,12 +189,28 @@ func ParseTags(m map[string]string) (Tags, bool) {
 func publicTags(m map[string]string) map[string]string {
 	out := make(map[string]string, len(m))
 	for k, v := range m {
-		if k != tagLictor && k != tagClusterID && k != tagLegacyReconnect && k != tagTransport && k != tagConfigEntryVersion && k != tagServerFeatures &&
-			k != tagAdoptsMaintenance {
+		switch k {
+		case tagLictor, tagClusterID, tagLegacyReconnect, tagTransport, tagRelease, tagConfigEntryVersion, tagAdoptsMaintenance:
+		default:
 			out[k] = v
 		}
 	}
+	if m[tagLictor] == tagYes {
+		out[tagSegment] = m[tagSegment] // Encode may have omitted it
+	}
 	return out
+}
+
+// encodedSize returns the size of a tag map in Serf's encoding.
+func encodedSize(m map[string]string) int {
+	size := 4 // Serf's magic byte and the MessagePack map header
+	for key, value := range m {
+		size += 1 + len(key) + 1 + len(value)
+		if len(value) > 31 { // a longer string header
+			size += 2
+		}
+	}
+	return size
 }
 
 func putInt(m map[string]string, key string, v int) {

@@ -30,8 +30,8 @@ func (f *RequireFeature) Apply(tx *state.Tx) (any, error) {
 // A FeatureGate keeps commands and tables away from servers that cannot decode them. It works on the leader.
 type FeatureGate struct {
 	Node *Node
-	// Advertised returns the features of the server with this ID, or nil if it is unknown.
-	Advertised func(id string) []string
+	// Advertised returns the release that the server with this ID advertises, or "" if it is unknown or advertises none.
+	Advertised func(id string) string
 	// Releases says which release introduced each feature.
 	Releases Releases
 
@@ -45,6 +45,16 @@ func (g *FeatureGate) lock() (unlock func()) {
 	g.once.Do(func() { g.busy = make(chan struct{}, 1) })
 	g.busy <- struct{}{}
 	return func() { <-g.busy }
+}
+
+func (g *FeatureGate) supports(id, feature string) bool {
+	return g.Releases.Supports(g.Advertised(id), feature)
+}
+
+// PeersSupport reports whether every Raft peer supports a feature now. Unlike Require, it does not keep older servers out later.
+func (g *FeatureGate) PeersSupport(feature string) bool {
+	peers, _, err := g.Node.Servers()
+	return err == nil && !slices.ContainsFunc(peers, func(p Server) bool { return !g.supports(p.ID, feature) })
 }
 
 // Supported returns the error that Require would. It writes nothing.
@@ -66,7 +76,7 @@ func (g *FeatureGate) Require(ctx context.Context, name string) error {
 		return err
 	}
 	return g.ifSupported([]string{name}, func() error {
-		_, err := g.Node.Apply(ctx, &RequireFeature{name})
+		_, err := g.Node.Apply(ctx, g.Releases.requirement(name))
 		return err
 	})
 }
@@ -89,7 +99,7 @@ func (g *FeatureGate) ifSupported(names []string, write func() error) error {
 	}
 	for _, p := range peers {
 		for _, name := range names {
-			if !slices.Contains(g.Advertised(p.ID), name) {
+			if !g.supports(p.ID, name) {
 				return rpc.Errorf(rpc.Invalid, "server %s at %s does not support %s: upgrade or remove it first", p.ID, p.Address, name)
 			}
 		}
@@ -124,7 +134,7 @@ func (g *FeatureGate) Check(id string) error {
 		return nil
 	}
 	for f := range RequiredFeatures.All(g.Node.DB().Read().Unwatched()) {
-		if !slices.Contains(g.Advertised(id), f.Name) {
+		if !g.supports(id, f.Name) {
 			return fmt.Errorf("the server does not support %s, which this cluster has used", f.Name)
 		}
 	}

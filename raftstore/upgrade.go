@@ -22,7 +22,8 @@ var (
 )
 
 // FinalizeUpgrade finalizes the upgrade to a release. It is both the command and the stored row. Releases before 0.3.0 know
-// neither, so a downgraded server stops instead of silently dropping the fields that it cannot store.
+// neither, so a downgraded server stops instead of silently dropping the fields that it cannot store. From 0.4.0 on it is
+// applied through RequireRelease, which stops 0.3.0 too.
 type FinalizeUpgrade struct{ Version string }
 
 // FinalizedReleases holds the releases to which an upgrade was finalized.
@@ -46,6 +47,8 @@ type UpgradeStatus struct {
 	Servers       []ServerRelease `msg:"Servers,allownil"` // the Raft peers, and live servers that are not peers
 	Features      []UsedFeature   `msg:"Features,allownil"`
 	Pending       []string        `msg:"Pending,allownil"` // features that wait for the finalization
+	// Titles maps the names in Features and Pending to what the manual calls them. A 0.3.0 server sends none.
+	Titles map[string]string `msg:"Titles,omitempty" json:",omitempty"`
 }
 
 // A ServerRelease is a server's release according to gossip.
@@ -74,8 +77,8 @@ type UpgradeService struct {
 	Members func() []Member
 	// Probe fails unless a server responds to an RPC.
 	Probe func(context.Context, rpc.Target) error
-	// Unrecorded finds data that an older release would apply differently, although no server feature records it.
-	Unrecorded func(*state.Tx) []UsedFeature
+	// Unrecorded lists the unrecorded features that the stored data uses.
+	Unrecorded func(*state.Tx) []string
 	// AfterFinalize starts automatic features before Finalize responds.
 	AfterFinalize func(context.Context)
 }
@@ -99,7 +102,7 @@ func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *str
 	if _, err := s.Gate.Node.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return UpgradeStatus{}, err
 	}
-	if err := s.finalize(ctx); err != nil {
+	if err := s.finalize(ctx, s.Gate.Releases.current()); err != nil {
 		return UpgradeStatus{}, err
 	}
 	if s.AfterFinalize != nil {
@@ -108,31 +111,35 @@ func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *str
 	return s.status()
 }
 
-// FinalizeNewCluster finalizes a new cluster, unless it has an older server. A new leader calls it before it gives the cluster an ID.
+// FinalizeNewCluster finalizes a new cluster for the release of its oldest server, if that release can be finalized.
+// A new leader calls it before it gives the cluster an ID.
 func (s *UpgradeService) FinalizeNewCluster(ctx context.Context) error {
 	tx, log := s.Gate.Node.DB().Read().Unwatched(), s.Gate.Node.Log
 	if ClusterID(tx) != "" {
-		if !s.finalized(tx) {
+		if !isFinalized(tx, s.Gate.Releases.current()) {
 			log.Info("the upgrade is not finalized; once a rollback is no longer needed, run lictor operator upgrade finalize")
 		}
 		return nil
 	}
-	err := s.finalize(ctx)
-	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
-		log.Warn("the new cluster is not finalized; run lictor operator upgrade finalize later", "error", err)
-		return nil
+	for _, target := range slices.Backward(s.Gate.Releases) {
+		if !target.Finalizable {
+			break
+		}
+		err := s.finalize(ctx, target)
+		if err == nil || rpc.CodeOf(err) != rpc.Invalid {
+			return err
+		}
+		log.Warn("the new cluster is not finalized; run lictor operator upgrade finalize later", "release", target.Version, "error", err)
 	}
-	return err
+	return nil
 }
 
-func (s *UpgradeService) finalized(tx *state.Tx) bool {
-	return FinalizedReleases.Get(tx, s.Gate.Releases.current().Version) != nil
-}
+func isFinalized(tx *state.Tx, r Release) bool { return FinalizedReleases.Get(tx, r.Version) != nil }
 
-// finalize requires that every server has this release. Except in a new cluster, which has no ID yet, all must also be running.
-func (s *UpgradeService) finalize(ctx context.Context) error {
-	tx, current := s.Gate.Node.DB().Read().Unwatched(), s.Gate.Releases.current()
-	if s.finalized(tx) {
+// finalize requires that every server has the target release. Except in a new cluster, which has no ID yet, all must also be running.
+func (s *UpgradeService) finalize(ctx context.Context, target Release) error {
+	tx := s.Gate.Node.DB().Read().Unwatched()
+	if isFinalized(tx, target) {
 		return nil
 	}
 	servers, err := s.servers()
@@ -146,13 +153,13 @@ func (s *UpgradeService) finalize(ctx context.Context) error {
 				return rpc.Errorf(rpc.Invalid, "cannot finalize the upgrade: %s; start or remove it first", err)
 			}
 		}
-		if !slices.Contains(s.Gate.Advertised(server.ID), current.finalization()) {
+		if !s.Gate.supports(server.ID, target.finalization()) {
 			return rpc.Errorf(rpc.Invalid, "cannot finalize the upgrade to %s: the release of server %s is %s; upgrade or remove it first",
-				current.Version, name, server.Release)
+				target.Version, name, server.Release)
 		}
 	}
-	return s.Gate.ifSupported([]string{current.finalization()}, func() error {
-		_, err := s.Gate.Node.Apply(ctx, &FinalizeUpgrade{current.Version})
+	return s.Gate.ifSupported([]string{target.finalization()}, func() error {
+		_, err := s.Gate.Node.Apply(ctx, s.Gate.Releases.requirement(target.finalization()))
 		return err
 	})
 }
@@ -181,20 +188,24 @@ func (s *UpgradeService) status() (UpgradeStatus, error) {
 	if err != nil {
 		return UpgradeStatus{}, err
 	}
-	status := UpgradeStatus{Release: releases.current().Version, Finalized: s.finalized(tx), Servers: servers}
-	required := requiredNames(tx)
-	for _, name := range required {
+	used := append(requiredNames(tx), s.Unrecorded(tx)...)
+	status := UpgradeStatus{
+		Release:       releases.current().Version,
+		Finalized:     isFinalized(tx, releases.current()),
+		OldestRelease: releases[releases.oldest(used)].Version,
+		Servers:       servers,
+		Pending:       releases.pending(tx),
+		Titles:        map[string]string{},
+	}
+	for _, name := range used {
 		if _, ok := finalizedVersion(name); !ok {
 			status.Features = append(status.Features, UsedFeature{name, releases[releases.introduced(name)].Version})
+			status.Titles[name] = releases.title(name)
 		}
 	}
-	oldest := releases.oldest(required)
-	for _, f := range s.Unrecorded(tx) {
-		status.Features = append(status.Features, f)
-		oldest = max(oldest, slices.IndexFunc(releases, func(r Release) bool { return r.Version == f.Release }))
+	for _, name := range status.Pending {
+		status.Titles[name] = releases.title(name)
 	}
-	status.OldestRelease = releases[oldest].Version
-	status.Pending = slices.DeleteFunc(releases.Features(), func(name string) bool { return releases.allow(tx, name) == nil })
 	return status, nil
 }
 
@@ -214,7 +225,8 @@ func (s *UpgradeService) servers() ([]ServerRelease, error) {
 			i, servers = len(servers), append(servers, ServerRelease{ID: m.ID, Address: m.Address})
 		}
 		if i >= 0 && servers[i].Status != memberAlive { // a renamed server is in gossip twice
-			servers[i].Name, servers[i].Status, servers[i].Release = m.Name, m.Status, s.Gate.Releases.versionOf(s.Gate.Advertised(m.ID))
+			servers[i].Name, servers[i].Status = m.Name, m.Status
+			servers[i].Release = cmp.Or(s.Gate.Advertised(m.ID), s.Gate.Releases[0].Version) // the first release advertises none
 		}
 	}
 	slices.SortFunc(servers, func(a, b ServerRelease) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })

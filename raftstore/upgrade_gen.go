@@ -167,54 +167,76 @@ func (z *ServerRelease) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *UpgradeStatus) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 6
-	// string "Release"
-	o = append(o, 0x86, 0xa7, 0x52, 0x65, 0x6c, 0x65, 0x61, 0x73, 0x65)
-	o = msgp.AppendString(o, z.Release)
-	// string "Finalized"
-	o = append(o, 0xa9, 0x46, 0x69, 0x6e, 0x61, 0x6c, 0x69, 0x7a, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Finalized)
-	// string "OldestRelease"
-	o = append(o, 0xad, 0x4f, 0x6c, 0x64, 0x65, 0x73, 0x74, 0x52, 0x65, 0x6c, 0x65, 0x61, 0x73, 0x65)
-	o = msgp.AppendString(o, z.OldestRelease)
-	// string "Servers"
-	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
-	if z.Servers == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
-		for za0001 := range z.Servers {
-			o, err = z.Servers[za0001].MarshalMsg(o)
-			if err != nil {
-				err = msgp.WrapError(err, "Servers", za0001)
-				return
+	// check for omitted fields
+	zb0001Len := uint32(7)
+	var zb0001Mask uint8 /* 7 bits */
+	_ = zb0001Mask
+	if z.Titles == nil {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Release"
+		o = append(o, 0xa7, 0x52, 0x65, 0x6c, 0x65, 0x61, 0x73, 0x65)
+		o = msgp.AppendString(o, z.Release)
+		// string "Finalized"
+		o = append(o, 0xa9, 0x46, 0x69, 0x6e, 0x61, 0x6c, 0x69, 0x7a, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Finalized)
+		// string "OldestRelease"
+		o = append(o, 0xad, 0x4f, 0x6c, 0x64, 0x65, 0x73, 0x74, 0x52, 0x65, 0x6c, 0x65, 0x61, 0x73, 0x65)
+		o = msgp.AppendString(o, z.OldestRelease)
+		// string "Servers"
+		o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
+		if z.Servers == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
+			for za0001 := range z.Servers {
+				o, err = z.Servers[za0001].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Servers", za0001)
+					return
+				}
 			}
 		}
-	}
-	// string "Features"
-	o = append(o, 0xa8, 0x46, 0x65, 0x61, 0x74, 0x75, 0x72, 0x65, 0x73)
-	if z.Features == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Features)))
-		for za0002 := range z.Features {
-			// map header, size 2
-			// string "Name"
-			o = append(o, 0x82, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
-			o = msgp.AppendString(o, z.Features[za0002].Name)
-			// string "Release"
-			o = append(o, 0xa7, 0x52, 0x65, 0x6c, 0x65, 0x61, 0x73, 0x65)
-			o = msgp.AppendString(o, z.Features[za0002].Release)
+		// string "Features"
+		o = append(o, 0xa8, 0x46, 0x65, 0x61, 0x74, 0x75, 0x72, 0x65, 0x73)
+		if z.Features == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Features)))
+			for za0002 := range z.Features {
+				// map header, size 2
+				// string "Name"
+				o = append(o, 0x82, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
+				o = msgp.AppendString(o, z.Features[za0002].Name)
+				// string "Release"
+				o = append(o, 0xa7, 0x52, 0x65, 0x6c, 0x65, 0x61, 0x73, 0x65)
+				o = msgp.AppendString(o, z.Features[za0002].Release)
+			}
 		}
-	}
-	// string "Pending"
-	o = append(o, 0xa7, 0x50, 0x65, 0x6e, 0x64, 0x69, 0x6e, 0x67)
-	if z.Pending == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Pending)))
-		for za0003 := range z.Pending {
-			o = msgp.AppendString(o, z.Pending[za0003])
+		// string "Pending"
+		o = append(o, 0xa7, 0x50, 0x65, 0x6e, 0x64, 0x69, 0x6e, 0x67)
+		if z.Pending == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Pending)))
+			for za0003 := range z.Pending {
+				o = msgp.AppendString(o, z.Pending[za0003])
+			}
+		}
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "Titles"
+			o = append(o, 0xa6, 0x54, 0x69, 0x74, 0x6c, 0x65, 0x73)
+			o = msgp.AppendMapHeader(o, uint32(len(z.Titles)))
+			for za0004, za0005 := range z.Titles {
+				o = msgp.AppendString(o, za0004)
+				o = msgp.AppendString(o, za0005)
+			}
 		}
 	}
 	return
@@ -357,6 +379,34 @@ func (z *UpgradeStatus) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "Titles":
+			var zb0006 uint32
+			zb0006, bts, err = msgp.ReadMapHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Titles")
+				return
+			}
+			if z.Titles == nil {
+				z.Titles = make(map[string]string, zb0006)
+			} else if len(z.Titles) > 0 {
+				clear(z.Titles)
+			}
+			for zb0006 > 0 {
+				var za0005 string
+				zb0006--
+				var za0004 string
+				za0004, bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Titles")
+					return
+				}
+				za0005, bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Titles", za0004)
+					return
+				}
+				z.Titles[za0004] = za0005
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -382,6 +432,13 @@ func (z *UpgradeStatus) Msgsize() (s int) {
 	s += 8 + msgp.ArrayHeaderSize
 	for za0003 := range z.Pending {
 		s += msgp.StringPrefixSize + len(z.Pending[za0003])
+	}
+	s += 7 + msgp.MapHeaderSize
+	if z.Titles != nil {
+		for za0004, za0005 := range z.Titles {
+			_ = za0005
+			s += msgp.StringPrefixSize + len(za0004) + msgp.StringPrefixSize + len(za0005)
+		}
 	}
 	return
 }

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"strings"
 
 	"lictor/catalog"
@@ -35,7 +34,7 @@ func (l lanAgents) RequestSync(node string) {
 }
 
 func adoptsMaintenance(m gossip.Member) bool {
-	return m.Meta.AdoptsMaintenance || slices.Contains(m.Meta.ServerFeatures, catalog.MaintenanceFeature)
+	return releases().Supports(m.Meta.Release, catalog.MaintenanceFeature)
 }
 
 // dropUnadoptable deletes the pending maintenance requests of a live agent that was downgraded since. They would override

@@ -5,29 +5,57 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/timeline"
+	"lictor/gossip"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
 	"lictor/internal/quota"
+	"lictor/internal/release"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/kv/history"
 	"lictor/raftstore"
 )
 
-// releases lists the releases, oldest first, with the server features that each introduced: see raftstore.FeatureGate.
-// Names are stored and must not change. Keep them short, since all gossip tags share 512 bytes.
+// releases lists the releases, oldest first, with the features that each introduced: see raftstore.FeatureGate.
+// Agents advertise only their release, so the row of a published release must never change.
 func releases() raftstore.Releases {
 	return raftstore.Releases{
 		{Version: "0.1.0"},
-		{Version: "0.2.0", Explicit: []string{history.Feature, catalog.PortsFeature, peering.Feature}, Automatic: []string{ca.Feature}},
-		{Version: "0.3.0", Explicit: []string{catalog.MaintenanceFeature, catalog.ServerChecksFeature, quota.Feature},
-			Automatic: []string{catalog.SessionChecksFeature, timeline.Feature, catalog.ThresholdsFeature, history.UndoFeature}, Finalizable: true},
+		{
+			Version: "0.2.0",
+			Explicit: []raftstore.Feature{
+				{Name: history.Feature, Title: "KV history"},
+				{Name: catalog.PortsFeature, Title: "named ports"},
+				{Name: peering.Feature, Title: "cluster peering"},
+			},
+			Automatic: []raftstore.Feature{
+				{Name: ca.Feature, Title: "shared CA root"},
+			},
+			Unrecorded: []raftstore.Feature{
+				{Name: configentry.Version1Feature, Title: "config entries that 0.1.0 applies differently"},
+				{Name: catalog.ProxyFieldsFeature, Title: "proxy settings that 0.1.0 lacks"},
+			},
+		},
+		{
+			Version: "0.3.0", Finalizable: true,
+			Explicit: []raftstore.Feature{
+				{Name: catalog.MaintenanceFeature, Title: "maintenance mode through the catalog"},
+				{Name: catalog.ServerChecksFeature, Title: "external checks and cluster registration"},
+				{Name: quota.Feature, Title: "quotas"},
+			},
+			Automatic: []raftstore.Feature{
+				{Name: catalog.SessionChecksFeature, Title: "session checks"},
+				{Name: timeline.Feature, Title: "health history"},
+				{Name: catalog.ThresholdsFeature, Title: "check thresholds"},
+				{Name: history.UndoFeature, Title: "KV undo"},
+			},
+		},
+		{
+			Version: "0.4.0", Finalizable: true,
+		},
 	}
 }
-
-// Features lists the server features that this version advertises in gossip.
-func Features() []string { return releases().Features() }
 
 // newUpgradeService builds the service behind lictor operator upgrade.
 func (s *Server) newUpgradeService(gate *raftstore.FeatureGate) *raftstore.UpgradeService {
@@ -35,12 +63,13 @@ func (s *Server) newUpgradeService(gate *raftstore.FeatureGate) *raftstore.Upgra
 		_, err := logStats(ctx, s.Router, t)
 		return err
 	}
-	return &raftstore.UpgradeService{Gate: gate, Members: s.servers, Probe: probe, AfterFinalize: s.startAutomaticFeatures, Unrecorded: func(tx *state.Tx) []raftstore.UsedFeature {
+	unrecorded := func(tx *state.Tx) []string {
 		if configentry.UsesVersion1(tx) {
-			return []raftstore.UsedFeature{{Name: "config-entries-v1", Release: "0.2.0"}}
+			return []string{configentry.Version1Feature}
 		}
 		return nil
-	}}
+	}
+	return &raftstore.UpgradeService{Gate: gate, Members: s.servers, Probe: probe, Unrecorded: unrecorded, AfterFinalize: s.startAutomaticFeatures}
 }
 
 // startAutomaticFeatures starts the features that waited for the upgrade to be finalized.
@@ -49,15 +78,34 @@ func (s *Server) startAutomaticFeatures(ctx context.Context) {
 	s.services.kvHistory.Upgrade(ctx)
 }
 
-// advertisedFeatures returns the features of a server according to gossip.
-func (s *Server) advertisedFeatures(id string) []string {
+// advertisedFeatures implements raftstore.FeatureGate.Advertised.
+func (s *Server) advertisedFeatures(id string) string {
 	if id == s.NodeID {
-		return Features()
+		return release.Current
 	}
-	for _, m := range s.LAN.Members() {
-		if m.Meta.Server && m.Meta.ID == id {
-			return m.Meta.ServerFeatures
+	return serverRelease(s.LAN.Members(), id)
+}
+
+// configEntryVersion returns the highest version of config entry commands that every Raft peer can apply.
+func (s *Server) configEntryVersion(node *raftstore.Node) int {
+	gate := raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures, Releases: releases()}
+	if gate.PeersSupport(configentry.Version1Feature) {
+		return configentry.CommandVersion
+	}
+	return 0
+}
+
+// serverRelease returns the release that a server advertises. A renamed server is in gossip twice, and its live member counts.
+func serverRelease(members []gossip.Member, id string) string {
+	version := ""
+	for _, m := range members {
+		if !m.Meta.Server || m.Meta.ID != id {
+			continue
 		}
+		if m.Status == gossip.StatusAlive {
+			return m.Meta.Release
+		}
+		version = m.Meta.Release
 	}
-	return nil
+	return version
 }

@@ -2,25 +2,55 @@ package server
 
 import (
 	"testing"
-	"time"
 
 	"lictor/gossip"
+	"lictor/internal/release"
 )
 
-func TestServerTagsFitInGossip(t *testing.T) {
-	const limit = 512 // memberlist's
-	const id = "adf4238a-882b-9ddc-4a9d-5b6758e4159e"
-	tags := gossip.Tags{Server: true, Datacenter: string(make([]byte, 64)), ID: id, ClusterID: id, Build: "1.21.4:abcdef12", Lictor: true,
-		ReconnectTimeout: 100 * time.Hour, Ports: gossip.Ports{Server: 65535, WAN: 65535, GRPC: 65535, GRPCTLS: 65535}, Transport: gossip.OverTLS,
-		Expect: 5, ACLs: "1", ReadReplica: true, TLS: true, ConfigEntryVersion: 1, ServerFeatures: Features(), Features: []string{"fs", "si"}}
-	size := 4 // serf's magic byte and the MessagePack map header
-	for key, value := range tags.Encode() {
-		size += 1 + len(key) + 1 + len(value)
-		if len(value) > 31 {
-			size += 2
+func TestLastReleaseIsTheRunningOne(t *testing.T) {
+	all := releases()
+	if last := all[len(all)-1]; last.Version != release.Current || !last.Finalizable {
+		t.Errorf("the last release is %+v, want a finalizable %s", last, release.Current)
+	}
+}
+
+// A feature that moved to another release would be sent to servers that lack it, or withheld from a cluster that uses it.
+func TestFeaturesOfPublishedReleasesNeverChange(t *testing.T) {
+	published := []struct {
+		previous, version string
+		features          []string
+	}{
+		{"0.1.0", "0.2.0", []string{"kv-history", "named-ports", "peering", "shared-ca", "config-entries-v1", "proxy-fields"}},
+		{"0.2.0", "0.3.0", []string{"drain", "checks", "quota", "session-checks", "timeline", "thresh", "kv-undo", "v0.3.0"}},
+	}
+	for i, want := range published {
+		for _, name := range want.features {
+			if releases().Supports(want.previous, name) || !releases().Supports(want.version, name) {
+				t.Errorf("%s is not a feature of %s", name, want.version)
+			}
+		}
+		r := releases()[i+1]
+		count := len(r.Explicit) + len(r.Automatic) + len(r.Unrecorded)
+		if r.Finalizable {
+			count++
+		}
+		if count != len(want.features) {
+			t.Errorf("%s has %d features, want %d", r.Version, count, len(want.features))
 		}
 	}
-	if size > limit {
-		t.Errorf("the tags take %d bytes, more than %d", size, limit)
+}
+
+func TestReleaseOfRenamedServerIsThatOfItsLiveMember(t *testing.T) {
+	member := func(status gossip.Status, version string) gossip.Member {
+		return gossip.Member{Status: status, Meta: gossip.Tags{Server: true, ID: "id", Release: version}}
+	}
+	failed, alive := member(gossip.StatusFailed, "0.4.0"), member(gossip.StatusAlive, "0.3.0")
+	for _, members := range [][]gossip.Member{{failed, alive}, {alive, failed}} {
+		if got := serverRelease(members, "id"); got != "0.3.0" {
+			t.Errorf("got %q, want 0.3.0", got)
+		}
+	}
+	if got := serverRelease([]gossip.Member{failed}, "other"); got != "" {
+		t.Errorf("an unknown server has the release %q", got)
 	}
 }

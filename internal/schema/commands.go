@@ -89,6 +89,7 @@ var commands = []raftstore.Command{
 	command[history.StartUndo](99, "kv-history"),
 	command[history.Restore](100, "kv-history"),
 	command[raftstore.FinalizeUpgrade](76, "cluster"),
+	command[raftstore.RequireRelease](79, "cluster"),
 	command[timeline.Configure](80, "health-history"),
 	command[timeline.Prune](81, "health-history"),
 	command[manager.Set](86, "quota"),

@@ -71,5 +71,6 @@ func Tables() []state.AnyTable {
 		timeline.Tables(),
 		clusterreg.Tables(),
 		[]state.AnyTable{quota.Table},
+		[]state.AnyTable{raftstore.RequiredReleases},
 	)
 }

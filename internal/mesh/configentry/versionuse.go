@@ -7,6 +7,9 @@ import (
 	"lictor/internal/state"
 )
 
+// Version1Feature stands for version 1 of the commands: see CommandVersion.
+const Version1Feature = "config-entries-v1"
+
 // UsesVersion1 reports whether a stored entry depends on one of the differences between version 1 and version 0 of the
 // commands: see CommandVersion.
 func UsesVersion1(tx *state.Tx) bool {

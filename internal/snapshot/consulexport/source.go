@@ -93,6 +93,7 @@ func (s *source) handlers(out *encoder) map[string]rowHandler {
 		"kv-history-usage":     internal,
 		"server-features":      internal,
 		"finalized-releases":   internal,
+		"required-releases":    internal,
 		"forgotten-tombstones": internal,
 		"backup":               internal,
 		"cluster":              internal,

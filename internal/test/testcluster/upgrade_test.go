@@ -34,7 +34,7 @@ func (n *Node) restartAsUpgraded(hcl string) {
 	old.Commands = slices.Clone(old.Commands)
 	for i, command := range old.Commands {
 		switch command.New().(type) {
-		case *raftstore.RequireFeature, *raftstore.FinalizeUpgrade, *timeline.Configure:
+		case *raftstore.RequireFeature, *raftstore.RequireRelease, *timeline.Configure:
 			old.Commands[i].New = func() state.Command { return new(raftstore.Begin) }
 		}
 	}
@@ -72,7 +72,7 @@ func (n *Node) finalizeUpgrade() {
 
 const (
 	untouchedUpgrade = "finalized=false oldest=0.1.0 used=[] pending=[shared-ca session-checks timeline thresh kv-undo]"
-	finalizedUpgrade = "finalized=true oldest=0.3.0 used=[{timeline 0.3.0}] pending=[]"
+	finalizedUpgrade = "finalized=true oldest=0.4.0 used=[{timeline 0.3.0}] pending=[]"
 )
 
 func TestNewClusterStartsFinalized(t *testing.T) {
@@ -81,7 +81,7 @@ func TestNewClusterStartsFinalized(t *testing.T) {
 			n.expectUpgradeStatus(finalizedUpgrade)
 		}
 		servers := decodeJSON[raftstore.UpgradeStatus](c, c.Follower().Get("/v1/operator/upgrade")).Servers
-		if len(servers) != 3 || slices.ContainsFunc(servers, func(s raftstore.ServerRelease) bool { return s.Release != "0.3.0" }) {
+		if len(servers) != 3 || slices.ContainsFunc(servers, func(s raftstore.ServerRelease) bool { return s.Release != "0.4.0" }) {
 			c.Errorf("servers: %v", servers)
 		}
 		c.Node("c1").finalizeUpgrade()
@@ -117,7 +117,7 @@ func TestSharedCAWaitsForBothDatacenters(t *testing.T) {
 			servers[1-first].finalizeUpgrade()
 			f.DC(2).Eventually("the CA moves", func() bool { return servers[1].leafVerifies("web", shared) })
 			for _, n := range servers {
-				n.expectUpgradeStatus("finalized=true oldest=0.3.0 used=[{shared-ca 0.2.0} {timeline 0.3.0}] pending=[]")
+				n.expectUpgradeStatus("finalized=true oldest=0.4.0 used=[{shared-ca 0.2.0} {timeline 0.3.0}] pending=[]")
 			}
 		})
 	}

@@ -50,7 +50,7 @@ var kinds = map[string]string{"kvs": "KVS", "index": "Index", "nodes": "Register
 	"peerings": "Peering", "peering-secrets": "PeeringSecrets", "peering-identity": "PeeringIdentity", "peer-services": "PeerService",
 	"health-history": "HealthHistory", "health-history-status": "HealthHistoryStatus", "health-history-groups": "HealthHistoryGroup", "health-history-series": "HealthHistorySeries",
 	"kv-history": "KVHistory", "kv-history-settings": "KVHistorySetting", "kv-history-usage": "KVHistoryUsage", "server-features": "ServerFeature",
-	"finalized-releases": "FinalizedRelease"}
+	"finalized-releases": "FinalizedRelease", "required-releases": "RequiredRelease"}
 
 // readRecords visits each record of a Lictor or Consul state file.
 func readRecords(from io.Reader, visit func(record) error) error {

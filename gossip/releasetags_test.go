@@ -1,0 +1,74 @@
+package gossip
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"lictor/internal/release"
+)
+
+// The value of sf on the servers of earlier releases.
+const (
+	featuresOf020 = "kv-history,named-ports,shared-ca,peering"
+	featuresOf030 = "kv-history,named-ports,peering,shared-ca,drain,checks,quota,session-checks,timeline,thresh,kv-undo,v0.3.0"
+)
+
+func TestReleaseOfPeer(t *testing.T) {
+	for _, c := range []struct {
+		want string
+		tags map[string]string
+	}{
+		{"", map[string]string{"cid": "id"}},
+		{"0.2.0", map[string]string{"lictor": "1"}},
+		{"0.2.0", map[string]string{"lictor": "1", "cev": "1", "sf": featuresOf020}},
+		{"0.3.0", map[string]string{"lictor": "1", "dr": "1"}},
+		{"0.3.0", map[string]string{"lictor": "1", "cev": "1", "sf": featuresOf030}},
+		{"0.4.0", Tags{Lictor: true, Release: "0.4.0"}.Encode()},
+		{"1.12.3", Tags{Lictor: true, Release: "1.12.3", Server: true}.Encode()},
+		{"", map[string]string{"sf": "a,v1.x"}},
+	} {
+		if got, _ := ParseTags(c.tags); got.Release != c.want {
+			t.Errorf("%v: got release %q, want %q", c.tags, got.Release, c.want)
+		}
+	}
+}
+
+func TestTagsForOlderReleasesAreFrozen(t *testing.T) {
+	server := Tags{Lictor: true, Release: release.Current, Server: true}.Encode()
+	if server["lictor"] != "1" || server["cev"] != "1" || server["sf"] != featuresOf030+",v"+release.Current {
+		t.Errorf("server tags: %v", server)
+	}
+	client := Tags{Lictor: true, Release: release.Current}.Encode()
+	if client["lictor"] != "1" || client["dr"] != "1" {
+		t.Errorf("client tags: %v", client)
+	}
+	for _, tag := range []string{"lictor", "cev", "sf", "dr"} {
+		if publicTags(server)[tag]+publicTags(client)[tag] != "" {
+			t.Errorf("API clients see the tag %s", tag)
+		}
+	}
+}
+
+// Serf refuses to start with tags that are too large. Every configuration that started 0.3.0 must start later releases.
+func TestServerTagsFitInGossip(t *testing.T) {
+	const id = "adf4238a-882b-9ddc-4a9d-5b6758e4159e"
+	for _, version := range []string{release.Current, "1.10.10"} {
+		tags := Tags{Server: true, Datacenter: strings.Repeat("d", 64), ID: id, ClusterID: id, Build: "1.21.4:abcdef12", Lictor: true,
+			Release: version, ReconnectTimeout: 100 * time.Hour, Ports: Ports{Server: 65535, WAN: 65535, GRPC: 65535, GRPCTLS: 65535},
+			Transport: OverTLS, Bootstrap: true, ACLs: "1", ReadReplica: true, TLS: true, Features: []string{"fs", "si"}}
+		size, estimate := len(meta(tags)), encodedSize(tags.Encode())
+		if size > memberlist.MetaMaxSize || size > estimate {
+			t.Errorf("the tags of %s take %d bytes; the estimate is %d and the limit %d", version, size, estimate, memberlist.MetaMaxSize)
+		}
+		if _, ok := publicTags(tags.Encode())["segment"]; !ok {
+			t.Error("API clients see no segment tag")
+		}
+		tags.Datacenter = "dc1"
+		if _, ok := tags.Encode()["segment"]; !ok {
+			t.Error("the segment tag was omitted although it fits")
+		}
+	}
+}

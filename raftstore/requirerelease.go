@@ -1,0 +1,60 @@
+package raftstore
+
+import (
+	"fmt"
+
+	"lictor/internal/release"
+	"lictor/internal/state"
+)
+
+//msgp:shim knownRelease as:string using:encodeRelease/decodeRelease mode:convert
+//msgp:ignore knownRelease
+//go:generate go tool msgp -o requirerelease_gen.go -tests=false -io=false
+
+// RequireRelease requires a feature of release 0.4.0 or later, which may be that release's finalization. It is both the command
+// and the stored row.
+//
+// It exists to stop older servers. They would apply RequireFeature and FinalizeUpgrade for any name, and then diverge at the
+// first field that they do not know. Releases before 0.4.0 know neither this command nor its table. Later ones fail to decode
+// a Release after their own, in the log and in a snapshot alike.
+type RequireRelease struct {
+	Feature string
+	Release knownRelease
+}
+
+// RequiredReleases holds the release of each required feature from 0.4.0 on.
+var RequiredReleases = state.NewTable("required-releases", func(r *RequireRelease) string { return r.Feature })
+
+// Apply stores the row and requires the feature.
+func (r *RequireRelease) Apply(tx *state.Tx) (any, error) {
+	RequiredReleases.Insert(tx, r)
+	return plainRequirement(r.Feature).Apply(tx)
+}
+
+// requirement returns the command that requires a feature, in the form that the feature's release can apply.
+func (rs Releases) requirement(feature string) state.Command {
+	version := rs[rs.introduced(feature)].Version
+	if release.AtLeast(version, "0.4.0") {
+		return &RequireRelease{Feature: feature, Release: knownRelease(version)}
+	}
+	return plainRequirement(feature)
+}
+
+func plainRequirement(feature string) state.Command {
+	if version, ok := finalizedVersion(feature); ok {
+		return &FinalizeUpgrade{version}
+	}
+	return &RequireFeature{feature}
+}
+
+// A knownRelease is a release number that can be decoded only by that release and later ones.
+type knownRelease string
+
+func encodeRelease(r knownRelease) (string, error) { return string(r), nil }
+
+func decodeRelease(version string) (knownRelease, error) {
+	if !release.AtLeast(release.Current, version) {
+		return "", fmt.Errorf("the data needs Lictor %s or later, and this is %s", version, release.Current)
+	}
+	return knownRelease(version), nil
+}
