@@ -56,12 +56,16 @@ func printUpgrade(c *cli.Console, status *raftstore.UpgradeStatus) {
 		servers = append(servers, []string{cmp.Or(s.Name, s.ID), s.Address, s.Status, strconv.FormatBool(s.Leader), s.Release})
 	}
 	c.Columns(servers)
-	var used []string
+	title := func(feature string) string { return cmp.Or(status.Titles[feature], feature) }
+	var used, pending []string
 	for _, f := range status.Features {
-		used = append(used, f.Name+" (needs "+f.Release+")")
+		used = append(used, title(f.Name)+" (needs "+f.Release+")")
+	}
+	for _, name := range status.Pending {
+		pending = append(pending, title(name))
 	}
 	c.Printf("\nFinalized for %s: %t\n", status.Release, status.Finalized)
 	c.Printf("Features in use: %s\n", cmp.Or(strings.Join(used, ", "), "none"))
-	c.Printf("Waiting for finalization: %s\n", cmp.Or(strings.Join(status.Pending, ", "), "none"))
+	c.Printf("Waiting for finalization: %s\n", cmp.Or(strings.Join(pending, ", "), "none"))
 	c.Printf("Oldest release for a rollback: %s\n", status.OldestRelease)
 }
