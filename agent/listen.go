@@ -99,7 +99,11 @@ func portError(key string, err error) error {
 // listen opens a TCP listener, or a Unix socket with the configured owner and mode.
 func listen(l config.Listen, sockets *config.Sockets) (net.Listener, error) {
 	if l.Network != "unix" {
-		return net.Listen(l.Network, l.Address)
+		listener, err := net.Listen(l.Network, l.Address)
+		if err != nil {
+			return nil, err
+		}
+		return socket.ReserveDescriptors(listener, socket.Client), nil
 	}
 	if info, err := os.Stat(l.Address); err == nil && info.Mode()&fs.ModeSocket != 0 && !socketInUse(l.Address) {
 		os.Remove(l.Address) // left behind by an agent that was killed
@@ -112,7 +116,7 @@ func listen(l config.Listen, sockets *config.Sockets) (net.Listener, error) {
 		listener.Close()
 		return nil, err
 	}
-	return listener, nil
+	return socket.ReserveDescriptors(listener, socket.Client), nil
 }
 
 // socketInUse reports whether a process is listening on a Unix socket.

@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
+
+	"lictor/internal/sys/socket"
 )
 
 const (
@@ -50,6 +52,7 @@ func (s *Server) open(address string) error {
 	if err != nil {
 		return err
 	}
+	l = socket.ReserveDescriptors(l, socket.Client)
 	var opened []*net.UDPConn
 	lc := net.ListenConfig{Control: reusePort}
 	for range udpSocketCount() {

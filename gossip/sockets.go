@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/netip"
+
+	"lictor/internal/sys/socket"
 )
 
 // Network opens sockets. Tests substitute an in-memory implementation. Listening on port 0 selects a free port.
@@ -24,7 +26,11 @@ type sockets struct{}
 
 // Listen listens for TCP. 0.0.0.0 and :: both cover every address family that the host has.
 func (sockets) Listen(addr netip.AddrPort) (net.Listener, error) {
-	return net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr))
+	l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr))
+	if err != nil {
+		return nil, err
+	}
+	return socket.ReserveDescriptors(l, socket.Cluster), nil
 }
 
 // ListenPacket listens for UDP, on the same addresses as Listen.
