@@ -72,8 +72,12 @@ func (t *transport) handleInstallSnapshot(call raft.RPC, args *raft.InstallSnaps
 	case diverged:
 		err = t.requestResync(args.LastLogTerm, args.LastLogIndex)
 	case t.node.raft.AppliedIndex() < args.LastLogIndex && !t.logContains(args):
-		t.dispatch(call, 0)
-		return
+		if err = t.node.store.CheckSpace(args.Size); err == nil {
+			t.dispatch(call, 0)
+			return
+		}
+		t.node.Log.Error("cannot receive the leader's snapshot", "error", err)
+		err = fmt.Errorf("%s%w", diskFails, err)
 	default:
 		response.Success = true
 	}

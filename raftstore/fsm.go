@@ -35,6 +35,8 @@ type fsm struct {
 	// and no snapshot is taken from then on.
 	failed error
 	halt   func(error) // may be nil
+
+	checkSpace func(measure func() (int64, error)) error // see storage.Store.CheckSpaceFor; may be nil
 }
 
 // An applyResult is the result of one command, as returned through a Raft future.
@@ -185,7 +187,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, f.failed
 	}
 	restores := f.restores.Load()
-	return fsmSnapshot{f.db.Snapshot(), f.timers, func() bool { return f.restores.Load() != restores }, f.checkpoints.lineageRecorder()}, nil
+	return fsmSnapshot{f.db.Snapshot(), f.timers, func() bool { return f.restores.Load() != restores }, f.checkpoints.lineageRecorder(), f.checkSpace}, nil
 }
 
 // Restore replaces the state with a snapshot. Except during outage recovery, r must be or wrap a storage.SnapshotReader.
@@ -223,6 +225,7 @@ type fsmSnapshot struct {
 	timers        *timers
 	superseded    func() bool
 	recordLineage func(snapshotID string)
+	checkSpace    func(measure func() (int64, error)) error // may be nil
 }
 
 // errSuperseded fails a snapshot that overlaps a restore. Raft would treat the older snapshot as the latest, find no log entries
@@ -233,6 +236,11 @@ var errSuperseded = errors.New("snapshot superseded by a concurrent restore")
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if s.superseded() {
 		return errors.Join(errSuperseded, sink.Cancel())
+	}
+	if s.checkSpace != nil {
+		if err := s.checkSpace(func() (int64, error) { return s.WriteTo(io.Discard) }); err != nil {
+			return errors.Join(err, sink.Cancel())
+		}
 	}
 	defer s.timers.persist.Since(time.Now())
 	if _, err := s.WriteTo(sink); err != nil {

@@ -92,6 +92,9 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if err := s.keepFinalized(staged, features); err != nil {
 		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
 	}
+	if err := s.Node.store.CheckSpace(staged.Meta.Size); err != nil {
+		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
+	}
 	if !s.Node.IsLeader() {
 		return nil, state.ErrNoLeader
 	}

@@ -51,3 +51,16 @@ func dataEnd(file *os.File) (int, error) {
 	}
 	return int(end), nil
 }
+
+// freeSpace returns how many bytes this process can still write to the file system of dir.
+func freeSpace(dir string) (bytes int64, known bool) {
+	var fs syscall.Statfs_t
+	if err := syscall.Statfs(dir, &fs); err != nil || fs.Blocks == 0 { // some network file systems report no size
+		return 0, false
+	}
+	blocks := int64(fs.Bavail)
+	if os.Geteuid() == 0 {
+		blocks = int64(fs.Bfree)
+	}
+	return max(0, blocks) * int64(fs.Bsize), true
+}

@@ -11,3 +11,5 @@ func CheckPlatform() error {
 }
 
 func mapped(*os.File) (content []byte, unmap func(), err error) { return nil, nil, CheckPlatform() }
+
+func freeSpace(string) (bytes int64, known bool) { return 0, false }

@@ -58,7 +58,11 @@ func removeSnapshots(dir string, match func(name string) bool) error {
 }
 
 // unfinished reports whether a directory holds an incomplete snapshot.
-func unfinished(name string) bool { return strings.HasSuffix(name, ".tmp") }
+func unfinished(name string) bool { return strings.HasSuffix(name, unfinishedSuffix) }
 
-// stateFile holds the data in a snapshot's directory.
-const stateFile = "state.bin"
+// Names in the snapshot store; see fileSnapshots.
+const (
+	stateFile        = "state.bin"
+	metaFile         = "meta.json"
+	unfinishedSuffix = ".tmp"
+)

@@ -68,6 +68,7 @@ type Store struct {
 	Disk      *DiskMonitor   // the layer below Observer
 	Observer  *LogObserver   // the layer below Logs
 	encrypted *encryptedLog  // the layer above the backend; nil without Dir
+	files     *fileSnapshots // the layer below Snapshots; nil without Dir
 	wal       *reopeningWAL  // nil without Dir and with BoltDB
 	closers   []func() error // called last to first
 
@@ -121,7 +122,8 @@ func (s *Store) open(c *Config) error {
 	if err != nil {
 		return fmt.Errorf("read the encryption state from raft.db: %w", err)
 	}
-	s.Snapshots = metaSnapshots{encryptedSnapshots{snapshots, encryption}}
+	s.files = &fileSnapshots{FileSnapshotStore: snapshots, dir: filepath.Join(c.Dir, "snapshots"), log: c.Log}
+	s.Snapshots = metaSnapshots{encryptedSnapshots{s.files, encryption}}
 	backends := &backends{bolt: bolt, snapshots: s.Snapshots, walDir: filepath.Join(c.Dir, "wal"), log: c.Log, fault: c.Fault}
 	backends.openWAL = func() (raft.LogStore, func() error, error) { return openWAL(c, backends.walDir) }
 	backend := cmp.Or(c.Backend, BackendWAL)
@@ -164,7 +166,7 @@ func (s *Store) open(c *Config) error {
 		logs = newCache(logs)
 	}
 	s.addLayers(logs, c)
-	return nil
+	return s.files.cacheList()
 }
 
 // addLayers adds the upper layers to a log.
