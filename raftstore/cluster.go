@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -103,7 +104,11 @@ func (n *Node) Servers() ([]Server, uint64, error) {
 // Config.Lead has called ready.
 func (n *Node) Leader() (address, id string) {
 	configured, leaderID := n.raft.LeaderWithID()
-	if leaderID == "" || string(leaderID) == n.ID && !n.lead.ready.Load() {
+	if leaderID == "" || (string(leaderID) == n.ID && !n.lead.ready.Load()) {
+		return "", ""
+	}
+	// Raft's main loop waits for a stalled disk, and cannot learn of a new leader. Only heartbeats confirm the old one.
+	if n.store.Disk.Stalled.Load() && !n.peers.isSoleVoter() && time.Since(n.lastContact()) > n.HeartbeatTimeout {
 		return "", ""
 	}
 	return n.peers.address(leaderID, string(configured)), string(leaderID)

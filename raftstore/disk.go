@@ -26,11 +26,11 @@ const defaultDiskTimeout = 5 * time.Second
 // A diskGuard keeps a server with a stalled or failing disk from leading.
 type diskGuard struct{ node *Node }
 
-// watch monitors the disk until Stop.
+// watch monitors the disk and the server's progress until Stop. It acts before it logs, because the log file may be on the same disk.
 func (g *diskGuard) watch() {
 	n := g.node
 	defer n.workers.Done()
-	tick := time.NewTicker(n.diskTimeout / 5)
+	tick := time.NewTicker(n.diskTimeout / checksPerTimeout)
 	defer tick.Stop()
 	var logged *storage.WriteFailure
 	for {
@@ -40,15 +40,25 @@ func (g *diskGuard) watch() {
 			return
 		}
 		d := n.store.Disk
-		switch stalled := d.Pending() > n.diskTimeout; {
-		case stalled && !d.Stalled.Swap(true):
-			n.Log.Error("Raft log write stalled: rejecting writes and giving up leadership; check the disk", "path", n.Dir, "since", n.diskTimeout)
+		stalled := d.Pending() > n.diskTimeout
+		wasStalled := d.Stalled.Swap(stalled)
+		progressChanged := n.stall.check()
+		switch {
+		case stalled && !wasStalled:
 			if n.raft.State() == raft.Leader {
 				n.transfer.resign(n.raft.CurrentTerm())
+				n.lead.suspend()
 			}
 			n.trans.streams.closeConns() // dial refuses to open new ones
-		case !stalled && d.Stalled.Swap(false):
+			n.Log.Error("Raft log write stalled: rejecting writes and giving up leadership; check the disk", "path", n.Dir, "since", n.diskTimeout)
+		case !stalled && wasStalled:
 			n.Log.Info("Raft log writes resumed", "path", n.Dir)
+		}
+		switch {
+		case progressChanged && n.Stalled():
+			n.Log.Warn("server has stopped applying the Raft log: ending blocking queries and streams, so that clients use another server")
+		case progressChanged:
+			n.Log.Info("server is no longer stalled: serving blocking queries and streams again")
 		}
 		switch f := d.LastFailure(); {
 		case f != nil && logged == nil:

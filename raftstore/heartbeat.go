@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -51,13 +52,16 @@ func (t *transport) untilStop(handle func(raft.RPC)) func(raft.RPC) {
 	}
 }
 
-// heartbeat responds to a heartbeat. It blocks on the main loop unless this server already follows the sender.
+// heartbeat responds to a heartbeat. It blocks on the main loop, unless this server already follows the sender or its disk is stalled.
 func (t *transport) heartbeat(call raft.RPC) {
 	args := call.Command.(*raft.AppendEntriesRequest)
 	t.fence.observe(args)
+	t.node.stall.observe(args, t.node.raft.CurrentTerm())
 	var result raft.RPCResponse
 	if _, leader := t.node.raft.LeaderWithID(); leader == raft.ServerID(args.ID) && t.follows(args.Term) {
 		result.Response = t.acknowledge(args)
+	} else if err := t.node.disk.writable(); err != nil {
+		result.Error = fmt.Errorf("%s%w", diskFails, err) // at once, so that the heartbeats continue; see Node.HearsLeader
 	} else {
 		result = t.dispatchAndWait(raft.RPC{Command: args})
 	}

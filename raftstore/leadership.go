@@ -18,6 +18,8 @@ type leadership struct {
 	caughtUp atomic.Uint64 // the term in which this server leads and has applied all earlier entries, or 0
 	ready    atomic.Bool   // set once Config.Lead has called ready
 
+	diskStalled chan struct{} // see suspend
+
 	mu      sync.Mutex    // guards changed
 	changed chan struct{} // closed at the next change of caughtUp; nil without waiters
 }
@@ -90,8 +92,8 @@ func (l *leadership) watch(leaderCh <-chan bool) {
 	for {
 		select {
 		case isLeader := <-leaderCh:
-			if isLeader {
-				l.runTerm(leaderCh)
+			for isLeader {
+				isLeader = l.runTerm(leaderCh)
 			}
 		case <-l.node.ctx.Done():
 			return
@@ -99,8 +101,21 @@ func (l *leadership) watch(leaderCh <-chan bool) {
 	}
 }
 
-// runTerm catches up and then runs Config.Lead, until the leadership is lost.
-func (l *leadership) runTerm(leaderCh <-chan bool) {
+// suspend ends Config.Lead on a leader whose disk has stalled, and with it the streams to peered clusters. Raft would report the loss
+// of the leadership only when the disk returns. A sole voter continues.
+func (l *leadership) suspend() {
+	if l.node.peers.isSoleVoter() {
+		return
+	}
+	select {
+	case l.diskStalled <- struct{}{}:
+	default:
+	}
+}
+
+// runTerm catches up and then runs Config.Lead, until the leadership is lost or suspended. After a suspension the caller must call it
+// again, which blocks until the disk returns: this server may still be the leader then.
+func (l *leadership) runTerm(leaderCh <-chan bool) (suspended bool) {
 	n := l.node
 	ctx, cancel := context.WithCancel(n.ctx)
 	var tasks sync.WaitGroup
@@ -122,8 +137,10 @@ func (l *leadership) runTerm(leaderCh <-chan bool) {
 			l.ready.Store(true)
 		}
 	})
-	for lost := false; !lost; {
+	for lost := false; !lost && !suspended; {
 		select {
+		case <-l.diskStalled:
+			suspended = n.store.Disk.Stalled.Load() // the signal may be from an earlier term
 		case isLeader := <-leaderCh:
 			lost = !isLeader
 		case <-n.ctx.Done():
@@ -139,6 +156,7 @@ func (l *leadership) runTerm(leaderCh <-chan bool) {
 	tasks.Wait()
 	l.setCaughtUp(0) // the goroutine may have set it meanwhile
 	l.ready.Store(false)
+	return suspended
 }
 
 // observe records a won election. As the filter of a raft.Observer it runs on Raft's main goroutine, so it also sees a

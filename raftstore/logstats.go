@@ -51,7 +51,7 @@ func (n *Node) LogStats() LogStats {
 	if _, id := n.raft.LeaderWithID(); string(id) != n.ID {
 		stats.LastContact = -1
 		if last := n.lastContact(); !last.IsZero() {
-			stats.LastContact = time.Since(last)
+			stats.LastContact = max(time.Since(last), n.stalledFor())
 		}
 	}
 	return stats

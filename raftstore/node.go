@@ -99,6 +99,7 @@ type Node struct {
 	transfer  leaderTransfer
 	peers     peerSet
 	disk      diskGuard
+	stall     stallDetector
 	snapshots snapshotter
 	batcher   *batcher
 
@@ -123,6 +124,7 @@ func Open(c Config) (*Node, error) {
 	}
 	n := &Node{Config: c, db: db, codec: NewCodec(c.Schema.Commands), timers: newTimers(c.Schema, c.Metrics)}
 	n.lead.node, n.reads.node, n.transfer.node, n.peers.node, n.disk.node, n.snapshots.node = n, n, n, n, n, n
+	n.stall.node, n.lead.diskStalled = n, make(chan struct{}, 1)
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	if n.store, err = storage.Open(n.Config.storageConfig()); err != nil {
 		return nil, err

@@ -16,6 +16,9 @@ func (n *Node) Ready(ctx context.Context, voter bool) error {
 	if failure := n.store.Disk.LastFailure(); failure != nil || n.store.Disk.Stalled.Load() {
 		return errors.New("this server cannot write its Raft log")
 	}
+	if n.Stalled() {
+		return errors.New("this server has stopped applying the Raft log")
+	}
 	if _, err := n.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return fmt.Errorf("no leader confirms that this server has caught up: %w", err)
 	}

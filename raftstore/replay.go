@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"lictor/internal/state"
 )
 
@@ -23,11 +25,13 @@ func (b *readBarrier) catchUp() {
 	}
 }
 
-// Contact reports whether a leader is known and the time since its last contact, or since this server started if there was none. It
-// does not block.
+// Contact reports whether a leader is known and the time since its last contact, or since this server started if there was none. A
+// stalled server is out of contact since its last progress. Contact does not block.
 func (n *Node) Contact() state.ReadMeta {
-	if n.IsLeader() {
-		return state.ReadMeta{KnownLeader: true}
+	stalledFor := n.stalledFor()
+	if n.IsLeader() || (stalledFor > 0 && n.raft.State() == raft.Leader) {
+		return state.ReadMeta{KnownLeader: stalledFor == 0, LastContact: stalledFor}
 	}
-	return state.ReadMeta{KnownLeader: n.raft.Leader() != "", LastContact: time.Since(cmp.Or(n.lastContact(), n.started))}
+	silence := time.Since(cmp.Or(n.lastContact(), n.started))
+	return state.ReadMeta{KnownLeader: n.raft.Leader() != "" && stalledFor == 0, LastContact: max(silence, stalledFor)}
 }

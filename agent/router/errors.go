@@ -17,7 +17,7 @@ var errRateLimited = rpc.Errorf(rpc.Limited, "RPC rate limit exceeded")
 
 // Sentinels are the errors that errors.Is still recognizes after an RPC.
 var Sentinels = []error{
-	state.ErrNoLeader, state.ErrOutcomeUnknown, state.ErrStopped, rpc.ErrNoDatacenter, ErrNoServers, errRateLimited,
+	state.ErrNoLeader, state.ErrStalled, state.ErrOutcomeUnknown, state.ErrStopped, rpc.ErrNoDatacenter, ErrNoServers, errRateLimited,
 	acl.ErrNotFound, acl.ErrNoToken, acl.ErrNotBootstrapped,
 }
 

@@ -18,6 +18,7 @@ import (
 	"lictor/internal/consulwire/transport"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
+	"lictor/internal/state"
 	"lictor/internal/telemetry"
 )
 
@@ -111,6 +112,9 @@ func (r *Router) ShouldRetry(err error, t rpc.Target, idempotent bool) bool {
 	case errors.As(err, &connErr):
 		r.Servers.markUnreachable(t.ID)
 		return !connErr.Sent || idempotent
+	case errors.Is(err, state.ErrStalled):
+		r.Servers.markStalled(t.ID)
+		return true
 	case rpc.CodeOf(err) == rpc.NoLeader:
 		r.Servers.MarkLeaderless(t.ID)
 		return true

@@ -37,6 +37,7 @@ type ServerList struct {
 	lictor      map[string]bool          // names of the Lictor servers that have not left
 	unreachable map[string]*failure      // by node ID
 	leaderless  map[string]*failure      // by node ID; includes relays with no route to a datacenter
+	stalled     map[string]*failure      // by node ID; unlike leaderless, not cleared by a leader change
 	emptied     time.Time                // when the list became empty; zero otherwise
 	changed     chan struct{}            // closed at the next change
 	list        atomic.Pointer[[]rpc.Target]
@@ -52,6 +53,9 @@ const (
 // partitioned.
 const leaderlessDelay = 2 * time.Minute
 
+// stalledDelay is how long a stalled server is deprioritized before the first recheck.
+const stalledDelay = 30 * time.Second
+
 // failure records a server's latest failure and its probe backoff.
 type failure struct {
 	at      time.Time
@@ -61,7 +65,7 @@ type failure struct {
 
 func newServerList(self string, distance func(name string) time.Duration) *ServerList {
 	r := &ServerList{self: self, distance: distance, alive: map[string]gossip.Member{}, lictor: map[string]bool{},
-		unreachable: map[string]*failure{}, leaderless: map[string]*failure{}, changed: make(chan struct{})}
+		unreachable: map[string]*failure{}, leaderless: map[string]*failure{}, stalled: map[string]*failure{}, changed: make(chan struct{})}
 	r.probes.servers = map[string]*probe{}
 	r.list.Store(new([]rpc.Target))
 	return r
@@ -151,6 +155,7 @@ func (r *ServerList) rank() (removed []rpc.Target) {
 			removed = append(removed, t)
 			clearFailure(r.unreachable, t.ID)
 			clearFailure(r.leaderless, t.ID)
+			clearFailure(r.stalled, t.ID)
 		}
 	}
 	r.notifyWaiters()
@@ -205,6 +210,11 @@ func (r *ServerList) MarkLeaderless(id string) {
 	r.markFailed(r.leaderless, id, leaderlessDelay, r.probeLeader)
 }
 
+// markStalled deprioritizes a server that has stopped applying the log, until a probe finds that it has recovered.
+func (r *ServerList) markStalled(id string) {
+	r.markFailed(r.stalled, id, stalledDelay, r.probeLeader)
+}
+
 // markFailed records a failure and schedules a probe.
 func (r *ServerList) markFailed(all map[string]*failure, id string, delay time.Duration, check func(rpc.Target) bool) {
 	r.mu.Lock()
@@ -255,7 +265,7 @@ func (r *ServerList) isUnreachable(id string) bool {
 	return r.unreachable[id] != nil
 }
 
-// IsHealthy reports whether a server is marked neither unreachable nor leaderless.
+// IsHealthy reports whether a server is not marked unreachable, leaderless or stalled.
 func (r *ServerList) IsHealthy(id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -296,7 +306,7 @@ func (r *ServerList) Best() (rpc.Target, bool) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.unreachable)+len(r.leaderless) == 0 {
+	if len(r.unreachable)+len(r.leaderless)+len(r.stalled) == 0 {
 		return list[0], true
 	}
 	return slices.MinFunc(list, func(a, b rpc.Target) int { return r.lastFailure(a.ID).Compare(r.lastFailure(b.ID)) }), true
@@ -304,7 +314,7 @@ func (r *ServerList) Best() (rpc.Target, bool) {
 
 // lastFailure returns the zero time for a healthy server. The caller holds mu.
 func (r *ServerList) lastFailure(id string) time.Time {
-	for _, all := range []map[string]*failure{r.unreachable, r.leaderless} {
+	for _, all := range []map[string]*failure{r.unreachable, r.stalled, r.leaderless} {
 		if f := all[id]; f != nil {
 			return f.at
 		}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -84,6 +85,9 @@ func (rh *handler) fetch(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	if err := rpc.Decode(r.Args, q); err != nil {
 		return nil, fmt.Errorf("decode query: %w", err)
 	}
+	if err := rh.server.refuseIfStalled(r.Header); err != nil {
+		return nil, err
+	}
 	if rh.server.canRetryElsewhere(r, q) {
 		ctx, _ = withFailFast(ctx, true)
 	}
@@ -135,6 +139,9 @@ func (rh *handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte)
 		if err := rpc.Decode(r.Args, q); err != nil {
 			return fmt.Errorf("decode query: %w", err)
 		}
+		if err := rh.server.refuseIfStalled(r.Header); err != nil {
+			return err
+		}
 		ctx, failFast := withFailFast(ctx, rh.server.canRetryElsewhere(r, q))
 		return rh.server.Views.Stream(ctx, r.Header, q, func(p *view.Response) error {
 			failFast.Store(true) // only the initial result may wait for a leader
@@ -151,12 +158,15 @@ func (rh *handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte)
 // leaderlessTimeout is how long a server without a leader keeps its subscribers before they must try another server.
 const leaderlessTimeout = 5 * time.Second
 
-// streamLeader sends the leader ID now and on each change, until leaderlessTimeout passes without a leader.
+// streamLeader sends the leader ID now and on each change, until this server stalls or leaderlessTimeout passes without a leader.
 func (rh *handler) streamLeader(ctx context.Context, send func([]byte) error) error {
 	var timeout <-chan time.Time
 	for lastID, first := "", true; ; first = false {
 		changed := rh.server.Router.Servers.Changed()
 		_, id := rh.server.Raft.Leader()
+		if rh.server.Raft.Stalled() {
+			return cmp.Or(send(nil), state.ErrStalled) // Router.KnowsLeader reads only the message
+		}
 		if first || id != lastID {
 			if err := send([]byte(id)); err != nil {
 				return err
@@ -193,6 +203,9 @@ func (rh *handler) Transfer(ctx context.Context, r *rpc.Request, body io.Reader,
 func (rh *handler) serveSave(ctx context.Context, r *rpc.Request, reply io.Writer) error {
 	var opts state.ReadOptions
 	if err := rpc.Decode(r.Args, &opts); err != nil {
+		return err
+	}
+	if err := rh.server.refuseIfStalled(r.Header); err != nil {
 		return err
 	}
 	var writeErr error

@@ -7,6 +7,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
+	"lictor/internal/state"
 	"lictor/internal/telemetry"
 	"lictor/kv/replication"
 	"lictor/raftstore"
@@ -35,11 +36,17 @@ func (rh *handler) streamKV(ctx context.Context, r *rpc.Request, send func([]byt
 	if err := rpc.Decode(r.Args, q); err != nil {
 		return fmt.Errorf("decode KV replication request: %w", err)
 	}
+	if err := rh.server.refuseIfStalled(r.Header); err != nil {
+		return err
+	}
 	rh.server.Views.Metrics.Blocking.Add(1)
 	defer rh.server.Views.Metrics.Blocking.Add(-1)
 	source := &replication.Source{Log: &holdingLog{rh.server.Raft, rh.server}, Cluster: raftstore.ClusterID}
 	authorize := func(ctx context.Context) (acl.Authorizer, error) { return rh.server.resolve(ctx, r.Token) }
 	return source.Follow(ctx, authorize, q, func(p *replication.Page) error {
+		if rh.server.Raft.Stalled() { // even an empty page tells the destination that it is current
+			return state.ErrStalled
+		}
 		body, err := p.MarshalMsg(nil)
 		if err != nil {
 			return err

@@ -41,6 +41,9 @@ func (s *Server) explainNoLeader(ctx context.Context, err error) error {
 	if s.gate.closed() {
 		return ErrAwaitingRestore
 	}
+	if s.Raft.Stalled() {
+		return state.ErrStalled
+	}
 	return s.Quorum.noLeaderError()
 }
 

@@ -164,7 +164,7 @@ func (s *Server) Open() error {
 	s.startBackupMetrics(s.Metrics)
 	s.Metrics.Collect(s.services.verify.Gauges)
 	s.Metrics.Collect(s.services.kvReplicationGauges)
-	s.Go(func() { s.Raft.WatchLeader(s.Context, s.Router.Servers.LeaderChanged) })
+	s.Go(func() { s.Raft.WatchLeader(s.Context, s.leaderChanged) })
 	if s.Settings.Queries.RPC.EnableConsulProtocol {
 		s.serveConsul()
 	}

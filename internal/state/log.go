@@ -85,6 +85,10 @@ func (e *logError) ErrorCode() string { return e.code }
 // ErrNoLeader means that no leader is available. Consul clients match its text.
 var ErrNoLeader error = &logError{"No cluster leader", "no_leader"}
 
+// ErrStalled means that this server has stopped applying the log, and that another one should be used. It has the code of ErrNoLeader
+// and starts with its text, so that older agents and Consul's clients retry.
+var ErrStalled error = &logError{"No cluster leader (this server has stalled and is not applying the Raft log; use another server)", "no_leader"}
+
 // ErrOutcomeUnknown means that leadership was lost while a write was in flight. The write may still commit, so a retry may apply it
 // twice.
 var ErrOutcomeUnknown error = &logError{"leadership lost while committing log", "uncertain"}

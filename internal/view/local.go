@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
-
-	"lictor/internal/state"
 )
 
 // A localEntry holds the result of one query and arguments, evaluated from local state for one set of permissions. While it has
@@ -119,8 +117,8 @@ func (e *localEntry) wait(ctx context.Context, minIndex uint64, timeout time.Dur
 			return e.fresh()
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-e.views.ctx.Done():
-			return nil, state.ErrStopped
+		case <-e.views.interrupted():
+			return nil, e.views.interruptError()
 		}
 		if isClosed(tokenChanged) { // both were ready
 			return nil, nil

@@ -59,7 +59,7 @@ func (v *Views) entryForRequest(ctx context.Context, h rpc.Header, q *Request, o
 const leaderCheckInterval = 5 * time.Second
 
 // Stream sends another agent the result of a query, and again whenever a blocking query for it would return. Changes while send
-// blocks are coalesced. It returns when ctx ends, send or the query fails, or this server has lost its leader.
+// blocks are coalesced. It returns when ctx ends, send or the query fails, or this server stalls or loses its leader.
 func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Request, send func(*Response) error) error {
 	if v.isRemoteDatacenter(h.Datacenter) {
 		return v.relay(ctx, h, q, send)
@@ -144,8 +144,8 @@ func (v *Views) awaitChange(ctx context.Context, r *Result, leaderCheck <-chan t
 			}
 		case <-ctx.Done():
 			return state.ReadMeta{}, ctx.Err()
-		case <-v.ctx.Done():
-			return state.ReadMeta{}, state.ErrStopped
+		case <-v.interrupted():
+			return state.ReadMeta{}, v.interruptError()
 		}
 	}
 }

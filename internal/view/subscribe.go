@@ -16,7 +16,7 @@ import (
 // call of deliver are coalesced, and a result may repeat. Only the header, the consistency mode and Internal of opts apply.
 //
 // It always returns an error: ctx ended, the query failed, the token was refused, or the result can no longer be kept
-// current because the leader or the servers are unreachable.
+// current because the leader or the servers are unreachable, or this server has stalled.
 func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R], opts Options, args A, deliver func(Answer[R])) error {
 	def, err := v.find(q.Name)
 	if err != nil {
@@ -39,6 +39,9 @@ func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A
 			return err
 		}
 		defer permit.Release()
+	}
+	if v.Stalled() { // the subscriber may have a newer result from another server
+		return state.ErrStalled
 	}
 	leaderCheck := time.NewTicker(leaderCheckInterval)
 	defer leaderCheck.Stop()

@@ -75,7 +75,8 @@ type Views struct {
 	trimMu                   sync.Mutex   // held by the one goroutine that trims
 	ctx                      context.Context
 	stop                     context.CancelFunc
-	stopMu                   sync.RWMutex // orders spawn and Stop
+	serving                  atomic.Pointer[servingPeriod] // never nil
+	stopMu                   sync.RWMutex                  // orders spawn and Stop
 	running                  sync.WaitGroup
 	queries                  map[string]*query // by name; filled before the first read
 
@@ -112,6 +113,7 @@ func New(c Config) *Views {
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, 3*time.Minute)
 	v := &Views{Config: c, queries: map[string]*query{}, lists: map[key]*sharedList{}, server: rand.Uint64() | 1, started: time.Now()}
 	v.ctx, v.stop = context.WithCancel(context.Background())
+	v.beginServing()
 	return v
 }
 

@@ -38,8 +38,6 @@ func (d *DiskMonitor) StoreLogs(entries []*raft.Log) error {
 }
 
 func (d *DiskMonitor) store(entries []*raft.Log) error {
-	d.writeStart.Store(int64(max(1, time.Since(d.epoch))))
-	defer d.writeStart.Store(0)
 	if d.fault != nil {
 		if err := d.fault("store"); err != nil {
 			return err
@@ -47,6 +45,11 @@ func (d *DiskMonitor) store(entries []*raft.Log) error {
 	}
 	return d.LogStore.StoreLogs(entries)
 }
+
+// beginWrite and endWrite enclose an append, including its wait for other changes of the log. Appends are not concurrent.
+func (d *DiskMonitor) beginWrite() { d.writeStart.Store(int64(max(1, time.Since(d.epoch)))) }
+
+func (d *DiskMonitor) endWrite() { d.writeStart.Store(0) }
 
 // Pending returns the age of the write in flight, or 0.
 func (d *DiskMonitor) Pending() time.Duration {

@@ -22,6 +22,7 @@ import (
 type Log struct {
 	raft.LogStore
 	snapshots raft.SnapshotStore
+	disk      *DiskMonitor
 	Halt      func(error)           // nil unless Raft runs on this log
 	fatal     atomic.Pointer[error] // why writes are refused; see Fence
 
@@ -174,6 +175,8 @@ func (r *Log) StoreLog(entry *raft.Log) error { return r.StoreLogs([]*raft.Log{e
 
 // StoreLogs stores entries.
 func (r *Log) StoreLogs(entries []*raft.Log) error {
+	r.disk.beginWrite() // a compaction that hangs blocks the write here
+	defer r.disk.endWrite()
 	r.writes <- struct{}{}
 	defer func() { <-r.writes }()
 	if err := r.Fenced(); err != nil {

@@ -27,15 +27,20 @@ func newLogObserver(store raft.LogStore) *LogObserver {
 	return w
 }
 
-// GetLog reads an entry, and records configurations while Raft replays the log.
+// GetLog reads an entry, and records configurations and skipped entries while Raft replays the log.
 func (w *LogObserver) GetLog(index uint64, into *raft.Log) error {
 	err := w.LogStore.GetLog(index, into)
-	if err == nil && into.Type == raft.LogConfiguration && !w.Started.Load() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.observe(into)
+	if err != nil || into.Type == raft.LogCommand || w.Started.Load() {
+		return err
 	}
-	return err
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if into.Type == raft.LogConfiguration {
+		w.observe(into)
+	} else if at, found := slices.BinarySearch(w.skipped, index); !found {
+		w.skipped = slices.Insert(w.skipped, at, index)
+	}
+	return nil
 }
 
 // StoreLog stores one entry.

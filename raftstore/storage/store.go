@@ -173,7 +173,7 @@ func (s *Store) open(c *Config) error {
 func (s *Store) addLayers(logs raft.LogStore, c *Config) {
 	s.Disk = &DiskMonitor{LogStore: logs, fault: c.Fault, epoch: time.Now()}
 	s.Observer = newLogObserver(s.Disk)
-	s.Logs = &Log{LogStore: s.Observer, snapshots: s.Snapshots, writes: make(chan struct{}, 1)}
+	s.Logs = &Log{LogStore: s.Observer, snapshots: s.Snapshots, disk: s.Disk, writes: make(chan struct{}, 1)}
 	s.Snapshots = observedSnapshots{s.Snapshots, s.Logs}
 }
 

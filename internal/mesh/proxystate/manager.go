@@ -13,6 +13,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
+	"lictor/internal/state"
 	"lictor/internal/view"
 )
 
@@ -95,8 +96,12 @@ func (w *Watch) Changed() <-chan struct{} { return w.changed }
 var ErrRegistrationToken = errors.New("the token of the proxy's registration cannot read its configuration")
 
 // Snapshot builds the proxy's state without blocking. It returns nil while the proxy is not registered or a required input is
-// missing. It fails if az may not act as the proxy, if the service is not a proxy, or with ErrRegistrationToken.
+// missing. It fails if az may not act as the proxy, if the service is not a proxy, or with ErrRegistrationToken. On a stalled server it
+// fails for a proxy from the catalog, which another server can serve.
 func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
+	if w.inCatalog() && w.manager.Views.Stalled() {
+		return nil, state.ErrStalled
+	}
 	w.build++
 	b := &builder{watch: w, token: w.id.Token, stream: az, Snapshot: &Snapshot{Endpoints: map[EndpointKey][]*catalog.Entry{}}}
 	b.Datacenter, b.Secondary, b.DefaultAllow = w.manager.Datacenter, w.manager.Secondary, w.manager.DefaultAllow

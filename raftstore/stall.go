@@ -1,0 +1,111 @@
+package raftstore
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"lictor/raftstore/storage"
+)
+
+// checksPerTimeout is how often the disk and the server's progress are checked within one disk timeout.
+const checksPerTimeout = 5
+
+// A stallDetector notices that this server no longer applies the cluster's writes. Leader contact does not show that: heartbeats
+// need no disk and carry no commit index. A server has stalled if one of these has lasted for the disk timeout:
+//
+//   - A log write is pending.
+//   - It hears heartbeats and stores nothing, although it lacks committed entries or gets no AppendEntries. Even an idle leader
+//     sends one every 100 ms, unless the last one is unanswered or has failed.
+//   - It has committed entries and applies none.
+//
+// Any progress counts, however slow. A sole voter never stalls, because no write commits without it.
+type stallDetector struct {
+	node *Node
+
+	requests     atomic.Uint64             // counts AppendEntries other than heartbeats
+	leaderCommit atomic.Uint64             // commit index in the last of them
+	heard        atomic.Pointer[time.Time] // arrival of the last heartbeat, acknowledged or not
+
+	since   atomic.Pointer[time.Time] // when the progress stopped; nil unless stalled
+	changes storage.Progress          // counts the starts and ends of stalls
+
+	// Only check uses these.
+	seenRequests      uint64
+	storing, applying stage
+}
+
+// A stage follows the index that one step of replication has reached.
+type stage struct {
+	index uint64
+	idle  int // consecutive checks with pending work and no progress; unlike a duration, this ignores a pause of the process
+}
+
+// record notes the result of one check.
+func (s *stage) record(index uint64, pending bool) {
+	s.idle++
+	if index != s.index || !pending {
+		s.index, s.idle = index, 0
+	}
+}
+
+// isStuck reports whether the stage has had pending work and made no progress for the disk timeout.
+func (s *stage) isStuck() bool { return s.idle > checksPerTimeout }
+
+// observe records an AppendEntries request.
+func (d *stallDetector) observe(args *raft.AppendEntriesRequest, currentTerm uint64) {
+	switch {
+	case args.Term < currentTerm: // from a deposed leader
+	case isHeartbeat(args):
+		d.heard.Store(new(time.Now()))
+	default:
+		d.requests.Add(1)
+		d.leaderCommit.Store(args.LeaderCommitIndex)
+	}
+}
+
+// check updates the stall state, and reports whether it changed. One goroutine calls it, checksPerTimeout times per disk timeout.
+func (d *stallDetector) check() (changed bool) {
+	n := d.node
+	requests, stored, applied := d.requests.Load(), n.raft.LastIndex(), n.applied.Index()
+	missing := requests == d.seenRequests || stored < d.leaderCommit.Load()
+	d.seenRequests = requests
+	// An outage is no stall, but does not end one either. Nor is the leader's backoff after this server's restart.
+	expected := (d.heardWithin(n.HeartbeatTimeout/3) && n.Replayed()) || d.storing.isStuck()
+	d.storing.record(stored, missing && expected)
+	d.applying.record(applied, applied < n.store.Observer.LastFSMIndex(n.raft.CommitIndex()))
+	stalled := (n.store.Disk.Stalled.Load() || d.storing.isStuck() || d.applying.isStuck()) && !n.peers.isSoleVoter()
+	if stalled == n.Stalled() {
+		return false
+	}
+	var since *time.Time
+	if stalled {
+		since = new(time.Now().Add(-n.diskTimeout - n.diskTimeout/checksPerTimeout))
+	}
+	d.since.Store(since)
+	d.changes.Set(d.changes.Index() + 1)
+	return true
+}
+
+// Stalled reports whether this server has stopped applying writes that the other servers may commit. It does not block.
+func (n *Node) Stalled() bool { return n.stall.since.Load() != nil }
+
+// HearsLeader reports whether another server has recently sent heartbeats as the leader. Unlike Leader and Contact, it works while
+// Raft's main loop waits for the disk.
+func (n *Node) HearsLeader() bool { return n.stall.heardWithin(n.HeartbeatTimeout) }
+
+// heardWithin reports whether a heartbeat has arrived within a period. A leader sends at least five per heartbeat timeout, or at
+// least one if they fail.
+func (d *stallDetector) heardWithin(period time.Duration) bool {
+	heard := d.heard.Load()
+	return heard != nil && time.Since(*heard) < period
+}
+
+// stalledFor returns the time since a stalled server last made progress, or 0.
+func (n *Node) stalledFor() time.Duration {
+	if since := n.stall.since.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
+}

@@ -1,0 +1,101 @@
+package raftstore
+
+import (
+	"bytes"
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/state"
+	"lictor/kv"
+)
+
+func TestFollowerThatStopsApplyingIsOutOfContact(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hangs atomic.Value
+		hangs.Store("")
+		release := make(chan struct{})
+		c := newCluster(t, func(conf *Config) {
+			id, schema := conf.ID, *conf.Schema
+			schema.Applied = func(*state.Tx) {
+				if hangs.Load() == id {
+					<-release
+				}
+			}
+			conf.Schema = &schema
+		}, "a", "b", "c")
+		c.put("key", "1")
+		c.requireConverged()
+		follower := c.other(c.awaitLeader().ID)
+		hangs.Store(follower.ID)
+		c.put("key", "2")
+		time.Sleep(8 * time.Second)
+		if meta, stats := follower.Contact(), follower.LogStats(); meta.KnownLeader || min(meta.LastContact, stats.LastContact) < 7*time.Second {
+			t.Errorf("contact: %+v; reported to autopilot: %s", meta, stats.LastContact)
+		}
+		close(release)
+		c.await("contact", func() bool { return follower.Contact().KnownLeader })
+	})
+}
+
+// A restore ends the log with an entry that is never applied.
+func TestIdleFollowerDoesNotStallAfterRestoreAndRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, func(*Config) {}, "a", "b", "c")
+		c.put("key", "1")
+		leader := c.awaitLeader().ID
+		var archive bytes.Buffer
+		if err := c.service(leader).Save(t.Context(), acl.AllowAll(), state.ReadOptions{}, &archive, func(uint64, state.ReadMeta) {}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.service(leader).Restore(t.Context(), acl.AllowAll(), &archive); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		follower := c.other(leader).ID
+		c.kill(follower)
+		c.start(follower)
+		for range 20 {
+			time.Sleep(time.Second)
+			if c.server(follower).Stalled() {
+				t.Fatal("an idle follower has stalled")
+			}
+		}
+	})
+}
+
+func TestStalledLeaderEndsItsLeaderTasks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hangs atomic.Bool
+		var leading atomic.Int64
+		release := make(chan struct{})
+		c := newCluster(t, func(conf *Config) {
+			conf.DiskFault = func(string) error {
+				if hangs.Load() {
+					<-release
+				}
+				return nil
+			}
+			conf.Lead = func(ctx context.Context, ready func()) {
+				leading.Add(1)
+				defer leading.Add(-1)
+				ready()
+				<-ctx.Done()
+			}
+		}, "a", "b", "c")
+		c.put("key", "1")
+		old := c.awaitLeader()
+		hangs.Store(true)
+		go old.Apply(t.Context(), &kv.Put{Key: "key"}) // its outcome is unknown
+		time.Sleep(10 * time.Second)
+		if _, id := old.Leader(); leading.Load() != 0 || id == old.ID {
+			t.Errorf("%d servers run leader tasks, and the stalled one names %q", leading.Load(), id)
+		}
+		close(release)
+		c.put("key", "2")
+		c.await("leader tasks on one server", func() bool { return leading.Load() == 1 })
+	})
+}
