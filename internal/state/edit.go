@@ -15,8 +15,7 @@ type edit struct {
 	trees      []tree
 	lastOwner  *atomic.Uint64 // last owner ID issued
 	firstOwner uint64         // nodes with a lower owner ID may be visible to readers
-	replaced   []*trigger     // triggers to fire on commit
-	unwatched  bool           // the trees are new, so replaced stays empty; it would retain every replaced bucket
+	replaced   []*trigger     // triggers to fire on commit; incomplete if it has maxReplaced
 	touched    map[string]uint64
 	pending    []pendingKey      // for the journals
 	streamed   map[int]rowWriter // by table number: see Builder
@@ -53,9 +52,7 @@ func (e *edit) reset() {
 	clear(e.pending)
 	e.pending = e.pending[:0]
 	clear(e.replaced)
-	if e.replaced = e.replaced[:0]; cap(e.replaced) > maxRetained {
-		e.replaced = nil
-	}
+	e.replaced = e.replaced[:0]
 }
 
 // roots returns the current root of each tree.
@@ -93,19 +90,6 @@ func (e *edit) own(t *tree, n *node, extra int) *node {
 		c.edges = append(make([]edge, 0, len(n.edges)+extra), n.edges...)
 	}
 	return c
-}
-
-// replace schedules n's trigger to fire on commit if readers may have seen n.
-func (e *edit) replace(n *node) {
-	if n.owner < e.firstOwner && !e.unwatched {
-		e.replaced = append(e.replaced, &n.changed)
-	}
-}
-
-func (e *edit) replaceLeaf(l *leaf) {
-	if !e.unwatched {
-		e.replaced = append(e.replaced, &l.changed)
-	}
 }
 
 // insert stores row under key and returns the previous row, or nil.

@@ -46,7 +46,6 @@ var ErrCorrupt = errors.New("snapshot is corrupt")
 func (db *DB) Restore(r io.Reader) error {
 	tx := &Tx{db: db, edit: newEdit(&db.lastOwner)}
 	tx.edit.start(db.emptyRoots())
-	tx.edit.unwatched = true
 	if err := db.load(tx, msgp.NewReaderSize(r, 256<<10)); err != nil {
 		return err
 	}

@@ -217,8 +217,10 @@ func (tr *modelTest) transaction() {
 	if tr.next()%8 == 0 {
 		tr.rows, put, removed = slices.Clone(before.rows), nil, nil // abort
 	} else {
-		for _, t := range e.replaced {
-			t.fire()
+		if tr.clock%2 == 0 {
+			e.notify([]*node{before.root})
+		} else { // as in a large edit
+			before.root.fireMissing("", e.trees[0].root)
 		}
 		tr.root = e.roots()[0]
 	}

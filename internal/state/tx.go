@@ -39,12 +39,10 @@ func (tx *Tx) Commit() {
 	tx.flush()
 	roots := e.roots()
 	tx.db.publishMu.Lock()
-	tx.live.roots.Store(&roots)
+	old := tx.live.roots.Swap(&roots)
 	tx.db.applied = tx.index
 	tx.db.publish(e.pending)
-	for _, t := range e.replaced {
-		t.fire()
-	}
+	e.notify(*old)
 	tx.db.publishMu.Unlock()
 	tx.finish()
 }
