@@ -97,21 +97,23 @@ func Remove(tx *state.Tx, key string) {
 		return
 	}
 	Entries.Delete(tx, e)
+	recordRemoval(tx, e)
+}
+
+// recordRemoval updates the quotas, the history and the tombstones for a deleted entry.
+func recordRemoval(tx *state.Tx, e *Entry) {
 	recordUsage(tx, e, nil)
-	recordChange(tx, key, e, nil)
-	Tombstones.Insert(tx, &Tombstone{key, tx.Index()})
+	recordChange(tx, e.Key, e, nil)
+	Tombstones.Insert(tx, &Tombstone{e.Key, tx.Index()})
 }
 
 // RemoveTree deletes all keys that begin with prefix. KV history holds their values, so that the deletion can be undone as a whole.
 func RemoveTree(tx *state.Tx, prefix string) {
-	var entries []*Entry
-	for e := range Entries.Prefix(tx, "id", prefix) {
-		entries = append(entries, e)
-	}
-	for _, e := range entries {
+	Entries.DeleteFunc(tx, prefix, func(e *Entry) bool {
 		revision.Pin(tx, e.Key, e.InitialRevision())
-		Remove(tx, e.Key)
-	}
+		recordRemoval(tx, e)
+		return true
+	})
 	revision.LimitHeld(tx)
 }
 
@@ -122,16 +124,13 @@ type ReapTombstones struct {
 
 // Apply deletes the tombstones.
 func (r *ReapTombstones) Apply(tx *state.Tx) (any, error) {
-	var reaped []*Tombstone
-	for t := range Tombstones.All(tx) {
-		if t.Index <= r.UpTo {
-			reaped = append(reaped, t)
-		}
-	}
-	for _, t := range reaped {
-		Tombstones.Delete(tx, t)
-	}
-	if len(reaped) > 0 {
+	reaped := false
+	Tombstones.DeleteFunc(tx, "", func(t *Tombstone) bool {
+		due := t.Index <= r.UpTo
+		reaped = reaped || due
+		return due
+	})
+	if reaped {
 		reapMarks.Insert(tx, &ReapMark{r.UpTo})
 	}
 	return nil, nil

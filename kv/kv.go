@@ -53,7 +53,7 @@ var (
 			return hasTTLKey
 		})},
 	).Track("id").Packed(entryPacking)
-	Tombstones = state.NewTable("tombstones", func(t *Tombstone) string { return t.Key })
+	Tombstones = state.NewTable("tombstones", func(t *Tombstone) string { return t.Key }).Packed(tombstonePacking)
 	reapMarks  = state.NewTable("forgotten-tombstones", func(*ReapMark) string { return state.Key("kv") })
 )
 

@@ -26,3 +26,14 @@ var entryPacking = state.Packing[Entry]{
 		return e
 	},
 }
+
+// tombstonePacking is the form of a Tombstone in memory: its index as a uvarint.
+var tombstonePacking = state.Packing[Tombstone]{
+	Pack: func(fields []byte, t *Tombstone) (_, payload []byte) {
+		return binary.AppendUvarint(fields, t.Index), nil
+	},
+	Unpack: func(key string, fields, _ []byte) *Tombstone {
+		index, _ := binary.Uvarint(fields)
+		return &Tombstone{Key: key, Index: index}
+	},
+}

@@ -24,7 +24,7 @@ const (
 type bucket struct {
 	prefix   string
 	records  []byte
-	payloads [][]byte
+	payloads [][]byte // one for each row, or nil if no row has one
 }
 
 // A record is one row of a bucket.
@@ -36,8 +36,10 @@ type record struct {
 
 func (b *bucket) all() iter.Seq[record] {
 	return func(yield func(record) bool) {
-		var r record
-		for r.position, r.payload = range b.payloads {
+		for r := (record{}); r.end < len(b.records); r.position++ {
+			if b.payloads != nil {
+				r.payload = b.payloads[r.position]
+			}
 			r.start = r.end
 			r.suffix, r.end = lengthPrefixed(b.records, r.end)
 			r.fields, r.end = lengthPrefixed(b.records, r.end)
@@ -46,6 +48,17 @@ func (b *bucket) all() iter.Seq[record] {
 			}
 		}
 	}
+}
+
+// len returns the number of rows.
+func (b *bucket) len() (n int) {
+	if b.payloads != nil {
+		return len(b.payloads)
+	}
+	for range b.all() {
+		n++
+	}
+	return n
 }
 
 // lengthPrefixed returns the value at an offset, and the offset after it.
@@ -71,24 +84,43 @@ func (b *bucket) search(key string) (r record, found bool) {
 			return record{position: r.position, start: r.start, end: r.start}, false
 		}
 	}
-	return record{position: len(b.payloads), start: len(b.records), end: len(b.records)}, false
+	return record{position: b.len(), start: len(b.records), end: len(b.records)}, false
 }
 
 // splice returns a copy of b in which records and their payloads take the place of r, a result of search.
 func (b *bucket) splice(r record, records []byte, payloads ...[]byte) *bucket {
+	next := &bucket{prefix: b.prefix, records: slices.Concat(b.records[:r.start], records, b.records[r.end:])}
+	old := b.payloads
+	if old == nil {
+		if !slices.ContainsFunc(payloads, isPresent) {
+			return next
+		}
+		old = make([][]byte, b.len())
+	}
 	after := r.position
 	if r.end > r.start {
 		after++
 	}
-	return &bucket{
-		prefix:   b.prefix,
-		records:  slices.Concat(b.records[:r.start], records, b.records[r.end:]),
-		payloads: slices.Concat(b.payloads[:r.position], payloads, b.payloads[after:]),
+	next.payloads = slices.Concat(old[:r.position], payloads, old[after:])
+	return next
+}
+
+func isPresent(payload []byte) bool { return payload != nil }
+
+// add appends a row to a bucket that is still being built.
+func (b *bucket) add(suffix, fields, payload []byte) {
+	if b.payloads == nil && payload != nil {
+		b.payloads = make([][]byte, b.len())
 	}
+	if b.payloads != nil {
+		b.payloads = append(b.payloads, payload)
+	}
+	b.records = appendRecord(b.records, suffix, fields)
 }
 
 func (b *bucket) overfull() bool {
-	return len(b.payloads) > maxBucketRows || len(b.payloads) > 1 && len(b.records) > maxBucketBytes
+	rows := b.len()
+	return rows > maxBucketRows || (rows > 1 && len(b.records) > maxBucketBytes)
 }
 
 // burst divides the rows by the first byte in which their keys differ. A key that ends before that byte gets its own bucket.
@@ -101,8 +133,7 @@ func (b *bucket) burst() []*bucket {
 		if prefix := b.prefix + string(r.suffix[:cut]); len(parts) == 0 || parts[len(parts)-1].prefix != prefix {
 			parts = append(parts, &bucket{prefix: prefix})
 		}
-		part := parts[len(parts)-1]
-		part.records, part.payloads = appendRecord(part.records, r.suffix[cut:], r.fields), append(part.payloads, r.payload)
+		parts[len(parts)-1].add(r.suffix[cut:], r.fields, r.payload)
 	}
 	return parts
 }

@@ -68,17 +68,22 @@ func (p *PackedTable[T]) Prefix(tx *Tx, index, prefix string) iter.Seq[*T] {
 	if index != "id" {
 		return p.table.Prefix(tx, index, prefix)
 	}
-	root := tx.frozenRoot(p.table.slot(tx))
-	subtree, deepest := root.seek(prefix)
-	if l, n, _ := root.cover(prefix); l != nil { // the bucket may have a shorter prefix
-		subtree, deepest = n, n
-	}
+	subtree, deepest := p.buckets(tx, prefix)
 	if tx.watch != nil {
 		tx.watch.add(deepest.changed.channel())
 	}
 	return func(yield func(*T) bool) {
 		subtree.walk(p.rows(func(key string) bool { return strings.HasPrefix(key, prefix) }, yield))
 	}
+}
+
+// buckets returns the frozen subtree whose buckets hold all keys with a prefix, or nil, and the node to watch for them.
+func (p *PackedTable[T]) buckets(tx *Tx, prefix string) (subtree, deepest *node) {
+	root := tx.frozenRoot(p.table.slot(tx))
+	if l, n, _ := root.cover(prefix); l != nil { // the bucket may have a shorter prefix
+		return n, n
+	}
+	return root.seek(prefix)
 }
 
 // From iterates over the rows whose primary key is at least from. It is not watched.
@@ -167,12 +172,42 @@ func (p *PackedTable[T]) Delete(tx *Tx, row *T) {
 		return
 	}
 	p.table.reindex(tx, key, p.packing.Unpack(key, r.fields, r.payload), nil)
-	if len(b.payloads) == 1 {
+	if b.len() == 1 {
 		e.delete(slot, b.prefix)
 	} else {
 		e.insert(slot, b.prefix, b.splice(r, nil))
 	}
 	tx.Touch(p.Name())
+}
+
+// DeleteFunc calls remove for each row whose primary key starts with prefix, in key order, and deletes those for which it returns
+// true. It copies each bucket at most once. remove may write to other tables, but must not access this one.
+func (p *PackedTable[T]) DeleteFunc(tx *Tx, prefix string, remove func(*T) bool) {
+	e, slot := tx.writing(), p.table.slot(tx)
+	subtree, _ := p.buckets(tx, prefix)
+	subtree.walk(func(row any) bool {
+		b := row.(*bucket)
+		rest := &bucket{prefix: b.prefix}
+		for r := range b.all() {
+			key := b.prefix + string(r.suffix)
+			old := p.packing.Unpack(key, r.fields, r.payload)
+			if strings.HasPrefix(key, prefix) && remove(old) {
+				p.table.reindex(tx, key, old, nil)
+			} else {
+				rest.add(r.suffix, r.fields, r.payload)
+			}
+		}
+		switch len(rest.records) {
+		case len(b.records):
+			return true
+		case 0:
+			e.delete(slot, b.prefix)
+		default:
+			e.insert(slot, b.prefix, rest)
+		}
+		tx.Touch(p.Name())
+		return true
+	})
 }
 
 // Changes is Table.Changes.

@@ -2,6 +2,7 @@ package state_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"iter"
@@ -29,14 +30,18 @@ func newPetsByName() *state.Table[pet] {
 		state.Index[pet]{Name: "kind", Keys: func(p *pet) []string { return []string{state.Key(p.Kind)} }})
 }
 
-func newPackedPets() petTable {
+// newPackedPets gives pets of kind "0" no payload, so that some buckets have none.
+func newPackedPets() *state.PackedTable[pet] {
 	return newPetsByName().Packed(state.Packing[pet]{
 		Pack: func(fields []byte, p *pet) (_, payload []byte) {
-			return binary.AppendUvarint(fields, uint64(p.Age)), []byte(p.Kind)
+			if p.Kind != "0" {
+				payload = []byte(p.Kind)
+			}
+			return binary.AppendUvarint(fields, uint64(p.Age)), payload
 		},
 		Unpack: func(key string, fields, payload []byte) *pet {
 			age, _ := binary.Uvarint(fields)
-			return &pet{Name: key, Age: int(age), Kind: string(payload)}
+			return &pet{Name: key, Age: int(age), Kind: cmp.Or(string(payload), "0")}
 		},
 	})
 }
@@ -90,7 +95,7 @@ func TestPackedTableMatchesTable(t *testing.T) {
 		for step := range uint64(200) {
 			a, b := plainDB.Write(step+1), packedDB.Write(step+1)
 			for range random.IntN(12) {
-				p := &pet{Name: randomName(random), Kind: fmt.Sprint(random.IntN(20)), Age: random.IntN(1000)}
+				p := &pet{Name: randomName(random), Kind: fmt.Sprint(max(0, random.IntN(20)-6*int(seed))), Age: random.IntN(1000)}
 				if random.IntN(4) > 0 {
 					plain.Insert(a, p)
 					packed.Insert(b, p)
@@ -105,6 +110,16 @@ func TestPackedTableMatchesTable(t *testing.T) {
 					plain.Delete(a, p)
 					packed.Delete(b, p)
 				}
+			}
+			if step%10 == 4 {
+				prefix, odd := randomName(random), func(p *pet) bool { return p.Age%2 == 1 }
+				prefix = prefix[:random.IntN(min(len(prefix), 3)+1)]
+				for p := range plain.Prefix(a, "id", prefix) {
+					if odd(p) {
+						plain.Delete(a, p)
+					}
+				}
+				packed.DeleteFunc(b, prefix, odd)
 			}
 			a.Commit()
 			b.Commit()
