@@ -3,7 +3,6 @@ package txn
 import (
 	"errors"
 
-	"lictor/internal/acl"
 	"lictor/internal/quota"
 	"lictor/internal/session"
 	"lictor/internal/state"
@@ -20,10 +19,10 @@ type Apply struct {
 // Isolated marks the command as one whose writes are rolled back if it fails.
 func (*Apply) Isolated() {}
 
-// Apply runs the operations in order, each seeing the writes of earlier ones, and returns a []Result. If any operation fails, it
+// Apply runs the operations in order, each seeing the writes of earlier ones, and returns an output. If any operation fails, it
 // returns a *Failure that lists all failures.
 func (a *Apply) Apply(tx *state.Tx) (any, error) {
-	r := runner{tx: tx, seen: a.Seen, az: acl.AllowAll(), keys: quota.Keys.Begin(tx), instances: quota.Instances.Begin(tx)}
+	r := runner{tx: tx, seen: a.Seen, keys: quota.Keys.Begin(tx), instances: quota.Instances.Begin(tx)}
 	r.applyAll(a.Ops)
 	if r.retry {
 		return nil, errRetry
@@ -34,7 +33,7 @@ func (a *Apply) Apply(tx *state.Tx) (any, error) {
 	if err := r.checkQuotas(a.Ops); err != nil {
 		return nil, err
 	}
-	return r.results, nil
+	return r.output, nil
 }
 
 // errRetry means that a lock delay may have started after the leader checked for one.
@@ -50,14 +49,12 @@ func (*Failure) Error() string { return "the transaction failed" }
 
 // A runner executes the operations of one transaction.
 type runner struct {
+	output
 	tx          *state.Tx
-	az          acl.Authorizer // filters the results of get-tree
 	seen        uint64
-	results     []Result
 	errors      []OpError
 	retry       bool
 	delayedKeys map[string]bool // keys whose lock delay starts in this transaction
-	filtered    bool            // ACLs removed at least one result
 
 	keys, instances quota.Budget
 }

@@ -3,7 +3,6 @@ package txn
 import (
 	"fmt"
 
-	"lictor/internal/acl"
 	"lictor/internal/session"
 	"lictor/kv"
 )
@@ -29,7 +28,7 @@ func (r *runner) applyKV(op *KVOp) error {
 		}
 		kv.Remove(r.tx, op.Key)
 	case GetTree:
-		r.getTree(op.Key)
+		r.addTree(kv.Entries.Prefix(r.tx, "id", op.Key))
 	default:
 		return r.readKey(op, kv.Entries.Get(r.tx, op.Key))
 	}
@@ -96,17 +95,6 @@ func (r *runner) unlock(op *KVOp) error {
 		return fmt.Errorf("failed to unlock key %q, lock isn't held, or is held by another session", op.Key)
 	}
 	return r.addMetadata(e)
-}
-
-// getTree appends the readable entries under a prefix to the results.
-func (r *runner) getTree(prefix string) {
-	for e := range kv.Entries.Prefix(r.tx, "id", prefix) {
-		if !r.az.Allow(acl.Key, e.Key, acl.Read) {
-			r.filtered = true
-			continue
-		}
-		r.results = append(r.results, Result{KV: e})
-	}
 }
 
 // readKey applies a read-only operation on one key. e is nil if the key does not exist.

@@ -93,7 +93,8 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 				s.Keys.Reset(op.Key)
 			}
 		}
-		return Response{Results: filterReadable(az, result.([]Result))}, nil
+		results, _ := result.(output).expand(az)
+		return Response{Results: filterReadable(az, results)}, nil
 	}
 }
 
@@ -126,16 +127,18 @@ func (s *Service) Read(ctx context.Context, az acl.Authorizer, q *Read) (ReadRes
 		return ReadResponse{}, rpc.Errorf(rpc.Invalid, "a read-only transaction cannot contain write operations")
 	}
 	var r runner
+	var skipped bool
 	var errs []OpError
 	meta, err := state.Read(ctx, s.Log, q.ReadOptions, func(tx *state.Tx) error {
 		if err := acl.Current(az); err != nil {
 			return err
 		}
-		ops, filtered := s.skipUnreadable(az, q.Ops)
+		var ops Ops
+		ops, skipped = s.skipUnreadable(az, q.Ops)
 		if errs = s.validateAndAuthorize(az, ops); errs != nil {
 			return nil
 		}
-		r = runner{tx: tx.Unwatched(), az: az, filtered: filtered}
+		r = runner{tx: tx.Unwatched()}
 		r.applyAll(ops)
 		return nil
 	})
@@ -145,10 +148,11 @@ func (s *Service) Read(ctx context.Context, az acl.Authorizer, q *Read) (ReadRes
 	if errs != nil {
 		return ReadResponse{Errors: errs}, nil
 	}
+	results, filtered := r.expand(az)
 	response := ReadResponse{Errors: r.errors, Index: r.index(), KnownLeader: meta.KnownLeader, LastContact: meta.LastContact,
-		ResultsFilteredByACLs: r.filtered}
+		ResultsFilteredByACLs: skipped || filtered}
 	if r.errors == nil {
-		response.Results = r.results
+		response.Results = results
 	}
 	return response, nil
 }
