@@ -1,19 +1,26 @@
 package raftstore
 
 import (
+	"context"
 	"runtime"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 )
+
+// maxWriteBytes limits the writes that Raft has but has not applied, unless a single one is larger. It bounds a log write, the WAL's
+// buffer, and the uncommitted entries that a new leader may replace.
+const maxWriteBytes = 8 << 20
 
 // A batcher submits concurrent writes to Raft together (group commit), so that they share a log write, a message to each follower
 // and a commit. Raft alone would sync the first write by itself while the others wait. The first caller yields the processor to
 // other writers and then submits the whole batch, so a lone caller is not delayed.
 type batcher struct {
-	enqueue func(entry []byte, wait time.Duration) raft.ApplyFuture
-	busy    func() bool // reports whether Raft's queue may be full
+	enqueue  func(entry []byte, wait time.Duration) raft.ApplyFuture
+	busy     func() bool         // reports whether Raft's queue may be full
+	inFlight *semaphore.Weighted // bytes, up to maxWriteBytes
 
 	mu      sync.Mutex // guards waiting
 	pending []*submission
@@ -33,13 +40,18 @@ type submission struct {
 
 func newBatcher(enqueue func([]byte, time.Duration) raft.ApplyFuture, busy func() bool) *batcher {
 	return &batcher{
-		enqueue: enqueue, busy: busy, submitted: make(chan []*submission, 64),
+		enqueue: enqueue, busy: busy, inFlight: semaphore.NewWeighted(maxWriteBytes), submitted: make(chan []*submission, 64),
 		pool: sync.Pool{New: func() any { return &submission{done: make(chan struct{}, 1)} }},
 	}
 }
 
 // apply writes an entry and blocks until Raft returns its result.
 func (b *batcher) apply(entry []byte, deadline time.Time) (any, error) {
+	size := min(int64(len(entry)), maxWriteBytes)
+	if err := b.reserve(size, deadline); err != nil {
+		return nil, err
+	}
+	defer b.inFlight.Release(size)
 	s := b.pool.Get().(*submission)
 	s.entry, s.deadline = entry, deadline
 	b.mu.Lock()
@@ -61,6 +73,23 @@ func (b *batcher) apply(entry []byte, deadline time.Time) (any, error) {
 	*s = submission{done: s.done}
 	b.pool.Put(s)
 	return result, err
+}
+
+// reserve waits, in order of arrival, until a write fits in maxWriteBytes. A zero deadline means none.
+func (b *batcher) reserve(size int64, deadline time.Time) error {
+	if b.inFlight.TryAcquire(size) {
+		return nil
+	}
+	ctx := context.Background()
+	if !deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
+	}
+	if b.inFlight.Acquire(ctx, size) != nil {
+		return raft.ErrEnqueueTimeout
+	}
+	return nil
 }
 
 // submit enqueues all pending writes. The caller waits for the first, and deliverResults for the rest.

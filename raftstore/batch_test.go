@@ -1,9 +1,11 @@
 package raftstore
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -105,5 +107,38 @@ func TestBatcherHonorsDeadline(t *testing.T) {
 		if puts != 2 {
 			t.Errorf("enqueued %d writes, want 2", puts)
 		}
+	})
+}
+
+func TestWritesInFlightAreLimitedByBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var enqueued atomic.Int64
+		future := &fakeFuture{done: make(chan struct{})}
+		b := newBatcher(func(entry []byte, _ time.Duration) raft.ApplyFuture {
+			enqueued.Add(int64(len(entry)))
+			return future
+		}, func() bool { return false })
+		go b.deliverResults()
+		defer b.stop()
+		var callers sync.WaitGroup
+		write := func(entry []byte) {
+			if _, err := b.apply(entry, time.Time{}); err != nil {
+				t.Error(err)
+			}
+		}
+		entry := make([]byte, 1<<20)
+		for range 20 {
+			callers.Go(func() { write(entry) })
+		}
+		synctest.Wait()
+		if enqueued.Load() != maxWriteBytes {
+			t.Errorf("Raft has %d bytes, want %d", enqueued.Load(), maxWriteBytes)
+		}
+		if _, err := b.apply(entry, time.Now().Add(time.Second)); !errors.Is(translateError(err), context.DeadlineExceeded) {
+			t.Errorf("a write that waits past its deadline returns %v", err)
+		}
+		close(future.done)
+		callers.Wait()
+		write(make([]byte, maxWriteBytes+1))
 	})
 }
