@@ -22,7 +22,7 @@ func (s *Service) DropUnsupported(i *Instance) {
 	p := &i.Proxy
 	central := func(u Upstream) bool { return u.CentrallyConfigured }
 	used := p.MutualTLSMode != "" || p.AccessLogs != nil || p.EnvoyExtensions != nil || slices.ContainsFunc(p.Upstreams, central)
-	if used && s.HasOldServers != nil && s.HasOldServers() {
+	if used && s.PeersSupport != nil && !s.PeersSupport(ProxyFieldsFeature) {
 		p.MutualTLSMode, p.AccessLogs, p.EnvoyExtensions = "", nil, nil
 		p.Upstreams = slices.DeleteFunc(slices.Clone(p.Upstreams), central)
 	}

@@ -16,7 +16,7 @@ func TestProxyFieldsWaitForAllServers(t *testing.T) {
 		if err := i.Prepare("n"); err != nil {
 			t.Fatal(err)
 		}
-		(&Service{HasOldServers: func() bool { return mixed }}).DropUnsupported(i)
+		(&Service{PeersSupport: func(string) bool { return !mixed }}).DropUnsupported(i)
 		encoded, _ := i.Proxy.MarshalMsg(nil)
 		var got Proxy
 		if _, err := got.UnmarshalMsg(encoded); err != nil || !reflect.DeepEqual(got, want) {

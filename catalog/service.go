@@ -31,8 +31,8 @@ type Service struct {
 	StrictPermissions bool
 	// RunsExternalChecks reports whether any server has external_checks enabled. Nil means that none has.
 	RunsExternalChecks func() bool
-	// HasOldServers reports whether a Raft peer may run version 0.1.0. Nil means that none does.
-	HasOldServers func() bool
+	// PeersSupport reports whether every Raft peer supports a feature. Nil means that all do.
+	PeersSupport func(feature string) bool
 	// RequireFeature fails unless every Raft peer supports a server feature. Nil means that all do.
 	RequireFeature func(ctx context.Context, name string) error
 }

@@ -30,8 +30,8 @@ func (f *RequireFeature) Apply(tx *state.Tx) (any, error) {
 // A FeatureGate keeps commands and tables away from servers that cannot decode them. It works on the leader.
 type FeatureGate struct {
 	Node *Node
-	// Advertised returns the release that the server with this ID advertises, or "" if it is unknown or advertises none.
-	Advertised func(id string) string
+	// ReleaseOf returns the release that the server with this ID advertises, or "" if it is unknown or advertises none.
+	ReleaseOf func(id string) string
 	// Releases says which release introduced each feature.
 	Releases Releases
 
@@ -48,7 +48,7 @@ func (g *FeatureGate) lock() (unlock func()) {
 }
 
 func (g *FeatureGate) supports(id, feature string) bool {
-	return g.Releases.Supports(g.Advertised(id), feature)
+	return g.Releases.Supports(g.ReleaseOf(id), feature)
 }
 
 // PeersSupport reports whether every Raft peer supports a feature now. Unlike Require, it does not keep older servers out later.

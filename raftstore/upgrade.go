@@ -226,7 +226,7 @@ func (s *UpgradeService) servers() ([]ServerRelease, error) {
 		}
 		if i >= 0 && servers[i].Status != memberAlive { // a renamed server is in gossip twice
 			servers[i].Name, servers[i].Status = m.Name, m.Status
-			servers[i].Release = cmp.Or(s.Gate.Advertised(m.ID), s.Gate.Releases[0].Version) // the first release advertises none
+			servers[i].Release = cmp.Or(s.Gate.ReleaseOf(m.ID), s.Gate.Releases[0].Version) // the first release advertises none
 		}
 	}
 	slices.SortFunc(servers, func(a, b ServerRelease) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })

@@ -36,7 +36,7 @@ type upgradeTest struct {
 func runUpgrade(t *testing.T, upgraded bool, test func(u *upgradeTest)) {
 	synctest.Test(t, func(t *testing.T) {
 		u := &upgradeTest{t: t, leader: newCluster(t, nil, "a", "b", "c").awaitLeader(), release: map[string]int{"a": 3, "b": 3, "c": 3}}
-		gate := &FeatureGate{Node: u.leader.Node, Releases: testReleases[:3], Advertised: u.releaseOf}
+		gate := &FeatureGate{Node: u.leader.Node, Releases: testReleases[:3], ReleaseOf: u.releaseOf}
 		u.leader.service.Features = gate
 		u.UpgradeService = &UpgradeService{Gate: gate, Members: u.members, Probe: u.probe, Unrecorded: func(*state.Tx) []string { return nil }}
 		if upgraded {

@@ -78,8 +78,8 @@ func (s *Server) startAutomaticFeatures(ctx context.Context) {
 	s.services.kvHistory.Upgrade(ctx)
 }
 
-// advertisedFeatures implements raftstore.FeatureGate.Advertised.
-func (s *Server) advertisedFeatures(id string) string {
+// releaseOf implements raftstore.FeatureGate.ReleaseOf.
+func (s *Server) releaseOf(id string) string {
 	if id == s.NodeID {
 		return release.Current
 	}
@@ -87,10 +87,9 @@ func (s *Server) advertisedFeatures(id string) string {
 }
 
 // configEntryVersion returns the highest version of config entry commands that every Raft peer can apply.
-func (s *Server) configEntryVersion(node *raftstore.Node) int {
-	gate := raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures, Releases: releases()}
+func configEntryVersion(gate *raftstore.FeatureGate) int {
 	if gate.PeersSupport(configentry.Version1Feature) {
-		return configentry.CommandVersion
+		return 1
 	}
 	return 0
 }

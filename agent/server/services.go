@@ -41,10 +41,9 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	entries.Agents = lanAgents{s.LAN, s.Log}
 	entries.Central = serviceconfig.Central{}
 	entries.StrictPermissions = s.Settings.ACL.StrictPermissions
-	entries.HasOldServers = func() bool { return s.configEntryVersion(node) == 0 }
-	features := &raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures, Releases: releases()}
+	features := &raftstore.FeatureGate{Node: node, ReleaseOf: s.releaseOf, Releases: releases()}
 	caService := &ca.Service{Log: node, Enabled: s.Settings.HasCA(), Primary: s.Settings.Primary(), RequireFeature: features.Require}
-	entries.RequireFeature = features.Require
+	entries.RequireFeature, entries.PeersSupport = features.Require, features.PeersSupport
 	pilot := &autopilot.Service{Node: node, Features: features, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
 	}, ForceLeave: s.forceLeaveServer}
@@ -74,7 +73,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		}},
 		chain: discoverychain.Service{Datacenter: s.Settings.Node.Datacenter},
 		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DefaultDeny: s.Settings.DeniesIntentions(), AfterWrite: binder.EntryWritten,
-			ClusterVersion: func() int { return s.configEntryVersion(node) }, Logger: s.Log.With("module", "agent.server"),
+			ClusterVersion: func() int { return configEntryVersion(features) }, Logger: s.Log.With("module", "agent.server"),
 			StrictPermissions: s.Settings.ACL.StrictPermissions},
 		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
