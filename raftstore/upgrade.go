@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/release"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -28,6 +29,17 @@ type FinalizeUpgrade struct{ Version string }
 
 // FinalizedReleases holds the releases to which an upgrade was finalized.
 var FinalizedReleases = state.NewTable("finalized-releases", func(f *FinalizeUpgrade) string { return f.Version })
+
+// FinalizedFor reports whether the upgrade to a release or a later one is finalized. It reads only replicated state, so
+// a command's Apply may depend on it.
+func FinalizedFor(tx *state.Tx, version string) bool {
+	for f := range FinalizedReleases.All(tx) {
+		if release.AtLeast(f.Version, version) {
+			return true
+		}
+	}
+	return false
+}
 
 // Apply stores the finalization and requires its server feature.
 func (f *FinalizeUpgrade) Apply(tx *state.Tx) (any, error) {

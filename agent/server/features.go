@@ -53,6 +53,9 @@ func releases() raftstore.Releases {
 		},
 		{
 			Version: "0.4.0", Finalizable: true,
+			Automatic: []raftstore.Feature{
+				{Name: timeline.ClockFeature, Title: "health history clock correction"},
+			},
 		},
 	}
 }

@@ -36,15 +36,18 @@ type Prune struct {
 	Before int64 // Unix nanoseconds
 	From   uint64
 	Limit  int
+	// Through is the last sequence number to remove, or 0 for no limit. It needs ClockFeature.
+	Through uint64 `msg:"Through,omitempty"`
 }
 
 // Apply returns no result.
 func (c *Prune) Apply(tx *state.Tx) (any, error) {
 	w, left := newWriter(tx), c.Limit
 	for r := range expired(tx, c.From, c.Before) {
-		if left--; left < 0 {
+		if left <= 0 || (c.Through != 0 && r.Seq > c.Through) {
 			break
 		}
+		left--
 		if records.First(tx, bySeries, r.series()) == r { // an older one may have expired since the leader chose From
 			w.remove(r)
 			w.save()
@@ -61,12 +64,15 @@ func expired(tx *state.Tx, from uint64, before int64) iter.Seq[*record] {
 			if r.Time >= before {
 				return
 			}
-			if c := catalog.FindCheck(tx, r.Node, r.CheckID); c != nil && latestOf(tx, c) == r {
-				continue
-			}
-			if !yield(r) {
+			if !r.isCurrentStatus(tx) && !yield(r) {
 				return
 			}
 		}
 	}
+}
+
+// isCurrentStatus reports whether the event gave an existing check its current status.
+func (r *record) isCurrentStatus(tx *state.Tx) bool {
+	c := catalog.FindCheck(tx, r.Node, r.CheckID)
+	return c != nil && latestOf(tx, c) == r
 }

@@ -72,18 +72,36 @@ func (z *Configure) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z Prune) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *Prune) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
-	// string "Before"
-	o = append(o, 0x83, 0xa6, 0x42, 0x65, 0x66, 0x6f, 0x72, 0x65)
-	o = msgp.AppendInt64(o, z.Before)
-	// string "From"
-	o = append(o, 0xa4, 0x46, 0x72, 0x6f, 0x6d)
-	o = msgp.AppendUint64(o, z.From)
-	// string "Limit"
-	o = append(o, 0xa5, 0x4c, 0x69, 0x6d, 0x69, 0x74)
-	o = msgp.AppendInt(o, z.Limit)
+	// check for omitted fields
+	zb0001Len := uint32(4)
+	var zb0001Mask uint8 /* 4 bits */
+	_ = zb0001Mask
+	if z.Through == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x8
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Before"
+		o = append(o, 0xa6, 0x42, 0x65, 0x66, 0x6f, 0x72, 0x65)
+		o = msgp.AppendInt64(o, z.Before)
+		// string "From"
+		o = append(o, 0xa4, 0x46, 0x72, 0x6f, 0x6d)
+		o = msgp.AppendUint64(o, z.From)
+		// string "Limit"
+		o = append(o, 0xa5, 0x4c, 0x69, 0x6d, 0x69, 0x74)
+		o = msgp.AppendInt(o, z.Limit)
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "Through"
+			o = append(o, 0xa7, 0x54, 0x68, 0x72, 0x6f, 0x75, 0x67, 0x68)
+			o = msgp.AppendUint64(o, z.Through)
+		}
+	}
 	return
 }
 
@@ -123,6 +141,12 @@ func (z *Prune) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Limit")
 				return
 			}
+		case "Through":
+			z.Through, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Through")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -136,7 +160,7 @@ func (z *Prune) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z Prune) Msgsize() (s int) {
-	s = 1 + 7 + msgp.Int64Size + 5 + msgp.Uint64Size + 6 + msgp.IntSize
+func (z *Prune) Msgsize() (s int) {
+	s = 1 + 7 + msgp.Int64Size + 5 + msgp.Uint64Size + 6 + msgp.IntSize + 8 + msgp.Uint64Size
 	return
 }

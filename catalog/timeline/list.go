@@ -34,21 +34,26 @@ func List(tx *state.Tx, az acl.Authorizer, q *Request) (Page, uint64, error) {
 	}
 	var page Page
 	var found []*record
+	var sources []source
 	readsAll := az.Allow(acl.Node, "", acl.ReadAll) && az.Allow(acl.Service, "", acl.ReadAll)
 	for _, from := range q.sources(tx.Unwatched(), az) {
 		if !readsAll { // ACLs come before the other parameters, so that neither the flag nor an error depends on a hidden event
 			page.Filtered = page.Filtered || from.hidesAny(az)
 			from = from.where(func(r *record) bool { return r.readable(az) })
 		}
-		matching, err := q.take(from, limit+1)
+		matching, err := q.take(from, cmp.Or(q.Cursor, math.MaxUint64), limit+1)
 		if err != nil {
 			return Page{}, index, err
 		}
-		found = append(found, matching...)
+		found, sources = append(found, matching...), append(sources, from)
 	}
 	slices.SortFunc(found, newestFirst)
 	if len(found) > limit {
-		page.Next, page.NextTime = found[limit-1].Seq, found[limit].event().Time
+		latest, err := q.latestDated(sources, found[limit], ReadStatus(tx.Unwatched()).SteppedBack)
+		if err != nil {
+			return Page{}, index, err
+		}
+		page.Next, page.NextTime = found[limit-1].Seq, latest.event().Time
 		found = found[:limit]
 	}
 	page.Events = make([]Event, len(found))
@@ -94,14 +99,35 @@ func (q *Request) watch(tx *state.Tx) {
 	}
 }
 
-// take returns the first count records of a source that match the request.
-func (q *Request) take(from source, count int) ([]*record, error) {
+// latestDated returns the record with the latest time among next and the matching records before it. That is next, unless the
+// leader's clock has gone back.
+func (q *Request) latestDated(sources []source, next *record, steppedBack uint64) (*record, error) {
+	if steppedBack == 0 {
+		return next, nil
+	}
+	latest := next
+	for _, from := range sources {
+		unordered, err := q.take(from, min(steppedBack, next.Seq), math.MaxInt)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range unordered {
+			if r.Time > latest.Time {
+				latest = r
+			}
+		}
+	}
+	return latest, nil
+}
+
+// take returns the first count records of a source that are below a cursor and match the request.
+func (q *Request) take(from source, cursor uint64, count int) ([]*record, error) {
 	filter, err := catalog.NewFilter[Event](q.Filter)
 	if err != nil {
 		return nil, err
 	}
 	var found []*record
-	for r := range from(cmp.Or(q.Cursor, math.MaxUint64)) {
+	for r := range from(cursor) {
 		keep := q.matches(r)
 		if keep && q.Filter != "" {
 			if keep, err = filter.Keep(r.event()); err != nil {

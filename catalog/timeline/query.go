@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"slices"
 	"time"
 
 	"lictor/internal/rpc"
@@ -51,7 +52,7 @@ type Event struct {
 type Page struct {
 	Events   []Event `msg:"Events,allownil"`
 	Next     uint64  // cursor of the next page, or 0 if there is none
-	NextTime string  // Time of the first event on the next page
+	NextTime string  // latest Time of the events on all further pages
 	Filtered bool    // ACLs hide an event of the requested service or node, on any page
 }
 
@@ -68,8 +69,8 @@ func (p Page) Since(since time.Time) Page {
 	if tooOld(p.NextTime) {
 		p.Next, p.NextTime = 0, ""
 	}
-	for len(p.Events) > 0 && tooOld(p.Events[len(p.Events)-1].Time) {
-		p.Events = p.Events[:len(p.Events)-1]
+	if !since.IsZero() {
+		p.Events = slices.DeleteFunc(slices.Clone(p.Events), func(e Event) bool { return tooOld(e.Time) })
 	}
 	return p
 }

@@ -51,10 +51,8 @@ func (w *writer) save() {
 }
 
 func (w *writer) record(c *catalog.Change) {
-	// The time stands still if the leader's clock is behind, and for an entry without an origin, which was in flight while
-	// the history was being enabled.
-	w.Time = max(w.Time, w.tx.Origin().Time)
 	w.Recorded++
+	w.followClock()
 	r := &record{Seq: w.Recorded, Index: w.tx.Index(), Time: w.Time, Type: c.Type, Node: c.Node, ServiceID: c.ServiceID,
 		ServiceName: c.ServiceName, CheckID: c.CheckID, CheckName: c.CheckName, From: c.From, To: c.To, Output: shorten(c.Output)}
 	series := r.series()

@@ -14,7 +14,6 @@ import (
 const Feature = "timeline"
 
 const (
-	pruneBatch = 1000
 	// The leader looks for expired events every tenth of MaxAge, within these limits.
 	minPruneInterval, maxPruneInterval = time.Second, time.Minute
 	retryInterval                      = 5 * time.Second
@@ -75,20 +74,3 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-// prune removes the events that are older than MaxAge. It writes nothing if there are none.
-func (s *Service) prune(ctx context.Context, now time.Time) error {
-	cmd := Prune{Before: now.UnixNano() - int64(s.Settings.MaxAge), Limit: pruneBatch}
-	for {
-		due := false
-		for r := range expired(s.Log.DB().Read().Unwatched(), cmd.From+1, cmd.Before) {
-			cmd.From, due = r.Seq, true
-			break
-		}
-		if !due {
-			return nil
-		}
-		if _, err := s.Log.Apply(ctx, new(cmd)); err != nil {
-			return err
-		}
-	}
-}

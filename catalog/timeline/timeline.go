@@ -24,11 +24,13 @@ type Settings struct {
 // Status is the single row that holds the settings and the totals of the history.
 type Status struct {
 	Settings Settings
-	Time     int64  // Unix nanoseconds; no later event is older
+	Time     int64  // Unix nanoseconds; of the last event or change of the settings
 	Recorded uint64 // number of events so far, and sequence number of the last
 	Evicted  uint64 // number of events that MaxBytes has removed
 	Events   int64
 	Bytes    int64
+	// SteppedBack is the sequence number of the last event whose time went back, or 0. From that event on, times never decrease.
+	SteppedBack uint64 `msg:"SteppedBack,omitempty"`
 }
 
 // A record is a stored event.

@@ -85,34 +85,52 @@ func (z Settings) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 6
-	// string "Settings"
-	o = append(o, 0x86, 0xa8, 0x53, 0x65, 0x74, 0x74, 0x69, 0x6e, 0x67, 0x73)
-	// map header, size 3
-	// string "Enabled"
-	o = append(o, 0x83, 0xa7, 0x45, 0x6e, 0x61, 0x62, 0x6c, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Settings.Enabled)
-	// string "MaxAge"
-	o = append(o, 0xa6, 0x4d, 0x61, 0x78, 0x41, 0x67, 0x65)
-	o = msgp.AppendInt64(o, int64(z.Settings.MaxAge))
-	// string "MaxBytes"
-	o = append(o, 0xa8, 0x4d, 0x61, 0x78, 0x42, 0x79, 0x74, 0x65, 0x73)
-	o = msgp.AppendInt64(o, z.Settings.MaxBytes)
-	// string "Time"
-	o = append(o, 0xa4, 0x54, 0x69, 0x6d, 0x65)
-	o = msgp.AppendInt64(o, z.Time)
-	// string "Recorded"
-	o = append(o, 0xa8, 0x52, 0x65, 0x63, 0x6f, 0x72, 0x64, 0x65, 0x64)
-	o = msgp.AppendUint64(o, z.Recorded)
-	// string "Evicted"
-	o = append(o, 0xa7, 0x45, 0x76, 0x69, 0x63, 0x74, 0x65, 0x64)
-	o = msgp.AppendUint64(o, z.Evicted)
-	// string "Events"
-	o = append(o, 0xa6, 0x45, 0x76, 0x65, 0x6e, 0x74, 0x73)
-	o = msgp.AppendInt64(o, z.Events)
-	// string "Bytes"
-	o = append(o, 0xa5, 0x42, 0x79, 0x74, 0x65, 0x73)
-	o = msgp.AppendInt64(o, z.Bytes)
+	// check for omitted fields
+	zb0001Len := uint32(7)
+	var zb0001Mask uint8 /* 7 bits */
+	_ = zb0001Mask
+	if z.SteppedBack == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Settings"
+		o = append(o, 0xa8, 0x53, 0x65, 0x74, 0x74, 0x69, 0x6e, 0x67, 0x73)
+		// map header, size 3
+		// string "Enabled"
+		o = append(o, 0x83, 0xa7, 0x45, 0x6e, 0x61, 0x62, 0x6c, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Settings.Enabled)
+		// string "MaxAge"
+		o = append(o, 0xa6, 0x4d, 0x61, 0x78, 0x41, 0x67, 0x65)
+		o = msgp.AppendInt64(o, int64(z.Settings.MaxAge))
+		// string "MaxBytes"
+		o = append(o, 0xa8, 0x4d, 0x61, 0x78, 0x42, 0x79, 0x74, 0x65, 0x73)
+		o = msgp.AppendInt64(o, z.Settings.MaxBytes)
+		// string "Time"
+		o = append(o, 0xa4, 0x54, 0x69, 0x6d, 0x65)
+		o = msgp.AppendInt64(o, z.Time)
+		// string "Recorded"
+		o = append(o, 0xa8, 0x52, 0x65, 0x63, 0x6f, 0x72, 0x64, 0x65, 0x64)
+		o = msgp.AppendUint64(o, z.Recorded)
+		// string "Evicted"
+		o = append(o, 0xa7, 0x45, 0x76, 0x69, 0x63, 0x74, 0x65, 0x64)
+		o = msgp.AppendUint64(o, z.Evicted)
+		// string "Events"
+		o = append(o, 0xa6, 0x45, 0x76, 0x65, 0x6e, 0x74, 0x73)
+		o = msgp.AppendInt64(o, z.Events)
+		// string "Bytes"
+		o = append(o, 0xa5, 0x42, 0x79, 0x74, 0x65, 0x73)
+		o = msgp.AppendInt64(o, z.Bytes)
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "SteppedBack"
+			o = append(o, 0xab, 0x53, 0x74, 0x65, 0x70, 0x70, 0x65, 0x64, 0x42, 0x61, 0x63, 0x6b)
+			o = msgp.AppendUint64(o, z.SteppedBack)
+		}
+	}
 	return
 }
 
@@ -209,6 +227,12 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Bytes")
 				return
 			}
+		case "SteppedBack":
+			z.SteppedBack, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "SteppedBack")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -223,7 +247,7 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Status) Msgsize() (s int) {
-	s = 1 + 9 + 1 + 8 + msgp.BoolSize + 7 + msgp.Int64Size + 9 + msgp.Int64Size + 5 + msgp.Int64Size + 9 + msgp.Uint64Size + 8 + msgp.Uint64Size + 7 + msgp.Int64Size + 6 + msgp.Int64Size
+	s = 1 + 9 + 1 + 8 + msgp.BoolSize + 7 + msgp.Int64Size + 9 + msgp.Int64Size + 5 + msgp.Int64Size + 9 + msgp.Uint64Size + 8 + msgp.Uint64Size + 7 + msgp.Int64Size + 6 + msgp.Int64Size + 12 + msgp.Uint64Size
 	return
 }
 

@@ -217,7 +217,7 @@ func TestPagingWithACLsAndWrites(t *testing.T) {
 	}
 }
 
-func TestTimeNeverGoesBack(t *testing.T) {
+func TestTimeNeverGoesBackBeforeFinalization(t *testing.T) {
 	r := newReplica(t, 1<<20)
 	start := r.now
 	for i, now := range []time.Time{{}, start.Add(time.Minute), start.Add(-time.Hour), start.Add(2 * time.Minute)} {
@@ -344,7 +344,7 @@ func TestRandomHistoryIsConsistent(t *testing.T) {
 		choices := []state.Command{registration(node, id, status), registration("n0", "s0-0", status), nodeCheck(node, status, ""),
 			&catalog.Deregister{Node: node, ServiceID: id}}
 		if i%50 == 0 {
-			choices = []state.Command{&catalog.Deregister{Node: node}, &Prune{a.now.UnixNano() - 60e9, uint64(rng.IntN(i + 1)), 30},
+			choices = []state.Command{&catalog.Deregister{Node: node}, &Prune{Before: a.now.UnixNano() - 60e9, From: uint64(rng.IntN(i + 1)), Limit: 30},
 				&Configure{Settings: Settings{true, time.Hour, 8 << 10 << rng.IntN(5)}}}
 			if err := b.DB().Restore(bytes.NewReader(b.snapshot())); err != nil {
 				t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/timeline"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
 	"lictor/internal/state"
@@ -30,6 +31,8 @@ func clearAddedFields(cmd state.Command) bool {
 		c.Session.NullNodeChecks = false
 	case *txn.Apply:
 		c.Ops[0].Session.Session.NullNodeChecks = false
+	case *timeline.Prune:
+		c.Through = 0
 	case *history.Enable:
 		c.Setting.Usage = nil
 	case *history.Rollback:
