@@ -102,7 +102,7 @@ func (q *PlanRequest) start(tx *state.Tx) (to target, from string, err error) {
 	case q.Time > time.Now().UnixNano():
 		return to, "", rpc.Errorf(rpc.Invalid, "the time %s is in the future", time.Unix(0, q.Time).UTC().Format(time.RFC3339))
 	case q.Time != 0:
-		to.low, to.high = revision.IndexesAt(tx, q.Time)
+		to.low, to.high = revision.IndexesAt(tx, q.Time, time.Now().UnixNano())
 		return to, q.Prefix, nil
 	case q.Index == 0:
 		return to, "", rpc.Errorf(rpc.Invalid, "the index must be at least 1")

@@ -217,3 +217,18 @@ func checkRollback(t *testing.T, plan Plan, then, now *state.Tx) int {
 	}
 	return len(plan.Changes)
 }
+
+func TestRevisionFromTheFutureDoesNotBlockRollbackToATime(t *testing.T) {
+	r := newUndoReplica(t, 1<<20)
+	start := r.now
+	r.now = time.Now().AddDate(1, 0, 0).UnixNano()
+	r.apply(put("other", "written while the clock was ahead"))
+	for i, value := range []string{"good", "bad"} {
+		r.now = start + int64(i+1)*int64(time.Minute)
+		r.apply(put("a", value))
+	}
+	plan := r.wholePlan(PlanRequest{Time: start + int64(90*time.Second), Limit: 10})
+	if len(plan.Changes) != 1 || plan.Changes[0].Action != ActionRevert || len(plan.Unreachable) != 0 {
+		t.Errorf("got %+v, want a revert of one key", plan)
+	}
+}

@@ -64,12 +64,13 @@ func (r *Revision) mark() *mark {
 }
 
 // IndexesAt returns a range that holds the last log index at a time, in Unix nanoseconds. No stored revision lies in the range
-// after its start, unless the leader's clock has gone back.
-func IndexesAt(tx *state.Tx, at int64) (low, high uint64) {
+// after its start, unless the leader's clock has gone back. A revision that is dated after now has a wrong time, and does not
+// narrow the range.
+func IndexesAt(tx *state.Tx, at, now int64) (low, high uint64) {
 	high = tx.Applied()
 	narrow := func(m *mark) {
 		switch {
-		case m == nil:
+		case m == nil || m.Time > now:
 		case m.Time <= at:
 			low = max(low, m.Index)
 		default:
