@@ -192,6 +192,8 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 	}
 	k.checkProxySettings(inv.unsupported)
 	k.checkDifferences(inv.differences)
+	reportNames(k.block, inv.kubernetesSyncNodes, "Nodes belong to the catalog sync of consul-k8s, which needs a gRPC service that Lictor lacks",
+		"Register these services in another way, then stop the sync and deregister the nodes. Their services would no longer be updated after the cutover.")
 	if k.members != nil {
 		k.checkWorkloads(inv)
 	}

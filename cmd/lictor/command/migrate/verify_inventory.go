@@ -93,6 +93,7 @@ type inventory struct {
 	lockHolders map[string]bool // by session ID
 
 	proxyNodes, sessionNodes []string // the node of each proxy or gateway, and of each session
+	kubernetesSyncNodes      []string
 	unsupported              unsupportedProxySettings
 	differences              behaviorDifferences
 }
@@ -173,6 +174,10 @@ func (inv *inventory) add(table string, row stateRow) error {
 		if err := errors.Join(inv.unsupported.addConfigEntry(row), inv.differences.addConfigEntry(row)); err != nil {
 			return err
 		}
+	case "nodes":
+		if isKubernetesSyncNode(row) {
+			inv.kubernetesSyncNodes = append(inv.kubernetesSyncNodes, row.join("", "Node"))
+		}
 	case "checks":
 		inv.differences.addCheck(row)
 	case "kvs":
@@ -197,6 +202,12 @@ func (inv *inventory) add(table string, row stateRow) error {
 		inv.reaped = row.index("Index")
 	}
 	return inv.addObject(table, row)
+}
+
+// isKubernetesSyncNode recognizes the node of consul-k8s's catalog sync by its default name or by its metadata.
+func isKubernetesSyncNode(node stateRow) bool {
+	meta, _ := node["Meta"].(map[string]any)
+	return node["Node"] == "k8s-sync" || meta["external-source"] == "kubernetes"
 }
 
 func (inv *inventory) addObject(table string, row stateRow) error {
