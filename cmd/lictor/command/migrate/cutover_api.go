@@ -80,6 +80,11 @@ func (s *serverAPI) status(ctx context.Context) (*serverStatus, error) {
 	return status, s.read(ctx, "/v1/agent/self", status)
 }
 
+func (s *serverAPI) wanMembers(ctx context.Context) (members []client.Member, err error) {
+	err = s.call(ctx, client.Request{Method: http.MethodGet, Path: "/v1/agent/members", Query: url.Values{"wan": {"1"}}}, &members)
+	return members, err
+}
+
 // isDown reports whether a request failed to connect. A timeout does not count: a slow server can still vote.
 func isDown(err error) bool {
 	var op *net.OpError

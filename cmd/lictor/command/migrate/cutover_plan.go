@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"os"
 	"slices"
 
@@ -61,8 +59,8 @@ func planCutover(ctx context.Context, c *cutover) error {
 
 // findWANPeers records the live servers of the other datacenters.
 func findWANPeers(ctx context.Context, c *cutover) error {
-	var members []client.Member
-	if err := c.from[0].call(ctx, client.Request{Method: http.MethodGet, Path: "/v1/agent/members", Query: url.Values{"wan": {"1"}}}, &members); err != nil {
+	members, err := c.from[0].wanMembers(ctx)
+	if err != nil {
 		return err
 	}
 	for _, m := range members {

@@ -1,9 +1,7 @@
 package migrate
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -171,32 +169,6 @@ func joinEach(ctx context.Context, c *cutover, what string, members []string, qu
 			return api.call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/agent/join/" + members[next%len(members)], Query: query}, nil)
 		})
 		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// retireOldServers marks the Consul servers as left and deregisters them.
-func retireOldServers(ctx context.Context, c *cutover) error {
-	if c.inPlace {
-		return nil
-	}
-	c.progress("Removing the Consul servers from gossip and the catalog")
-	for _, s := range c.journal.Servers {
-		// The Lictor servers never learn of a server that the clients already suspected when they joined.
-		leave := client.Request{Method: http.MethodPut, Path: "/v1/agent/force-leave/" + s.Name, Query: url.Values{"announce": {""}}}
-		if err := c.to[0].call(ctx, leave, nil); err != nil {
-			if ctx.Err() != nil {
-				return err
-			}
-			c.console.Warnf("Warning: %s may stay failed on the clients. Run \"consul force-leave %s\" on one of them. %v\n", s.Name, s.Name, err)
-		}
-		body, err := json.Marshal(map[string]string{"Node": s.Name})
-		if err != nil {
-			return err
-		}
-		if err := c.to[0].call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/catalog/deregister", Body: bytes.NewReader(body)}, nil); err != nil {
 			return err
 		}
 	}

@@ -38,6 +38,8 @@ type cutoverModel struct {
 	joined       bool
 	blocked      bool // the operator has stopped all writes
 	diskFull     bool // restores fail
+	federated    bool
+	wanLeaves    int // force-leaves of s0; it leaves the WAN pool after the second
 	output       string
 	onEvent      func(event string) // called with mu held, before a stop or a request
 }
@@ -108,7 +110,14 @@ func (m *cutoverModel) serve(i int, w http.ResponseWriter, r *http.Request) {
 		}
 		_ = json.NewEncoder(w).Encode(object{"Servers": peers})
 	case "GET /v1/agent/members":
-		fmt.Fprint(w, `[{"Name": "c1", "Addr": "127.0.0.1", "Port": 1, "Status": 1}]`)
+		if !m.federated || !r.URL.Query().Has("wan") {
+			fmt.Fprint(w, `[{"Name": "c1", "Addr": "127.0.0.1", "Port": 1, "Status": 1}]`)
+			return
+		}
+		fmt.Fprintf(w, `[{"Name": "s0.", "Status": %d}, {"Name": "s9.dc2", "Addr": "127.0.0.1", "Port": 2, "Status": 1, "Tags": {"role": "consul", "dc": "dc2"}}]`,
+			min(1+m.wanLeaves, 3))
+	case "PUT /v1/agent/force-leave/s0":
+		m.wanLeaves++
 	case "GET /v1/snapshot":
 		_ = snapshot.Write(w, snapshot.Meta{Index: index, Size: 1, Version: 1}, 1, bytes.NewReader([]byte{0}))
 	case "PUT /v1/snapshot":
@@ -249,6 +258,17 @@ func TestCutoverChecksBeforeStopping(t *testing.T) {
 		m.wantFailure(err, want, 0)
 		m.wantFailure(err, "has not stopped any server", 0)
 	}
+}
+
+func TestCutoverRepeatsTheForceLeaveOnTheWAN(t *testing.T) {
+	m := newCutoverModel(t)
+	m.locked(func() { m.federated = true })
+	m.finish()
+	m.locked(func() {
+		if m.wanLeaves < 2 || strings.Contains(m.output, "Warning") {
+			t.Errorf("%d force-leaves\n%s", m.wanLeaves, m.output)
+		}
+	})
 }
 
 func TestCutoverOfFiveServers(t *testing.T) {
