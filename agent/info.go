@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/shirou/gopsutil/v4/cpu"
@@ -100,6 +101,12 @@ func (p process) stats() map[string]map[string]string {
 		out["consul"]["known_datacenters"] = count(len(p.server.Federation.DatacenterNames()))
 		if p.Cfg.Server.AwaitRestore {
 			out["consul"]["awaiting_restore"] = strconv.FormatBool(!server.Populated(p.server.Raft))
+		}
+		if p.server.AwaitingRestore() { // for migrate cutover; keyring operations do not work yet
+			out["serf_lan"]["key_fingerprints"] = strings.Join(p.pools.lan.KeyFingerprints(), " ")
+			if p.pools.wan != nil {
+				out["serf_wan"]["key_fingerprints"] = strings.Join(p.pools.wan.KeyFingerprints(), " ")
+			}
 		}
 		if address == "" {
 			out["consul"]["no_leader"] = p.server.Quorum.Describe()

@@ -26,6 +26,7 @@ const (
 	managementToken = "5f0c8a52-7d0e-4a0b-9a55-0d6f3c1e7b01"
 	agentToken      = "5f0c8a52-7d0e-4a0b-9a55-0d6f3c1e7b02"
 	appToken        = "5f0c8a52-7d0e-4a0b-9a55-0d6f3c1e7b03"
+	firstGossipKey  = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="
 	patience        = 2 * time.Minute
 )
 
@@ -35,10 +36,11 @@ type object = map[string]any
 type cluster struct {
 	*testing.T
 	dir, consul, lictor string
+	gossipKey           string // for new agents
 }
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{T: t, dir: t.TempDir()}
+	c := &cluster{T: t, dir: t.TempDir(), gossipKey: firstGossipKey}
 	consul, err := exec.LookPath(cmp.Or(os.Getenv("CONSUL"), "consul"))
 	if err != nil {
 		t.Fatalf("set CONSUL to the absolute path of Consul 1.7.3: %v", err)
@@ -122,7 +124,7 @@ func (c *cluster) newAgent(name, role string) *agent {
 		"node_name": name, "data_dir": c.path(name), "server": role == "server", "bind_addr": "127.0.0.1", "ports": a.ports,
 		"disable_update_check": true, "disable_remote_exec": false, "leave_on_terminate": false, "retry_interval": "1s",
 		"primary_datacenter": "dc1", "acl": object{"enabled": true, "default_policy": "deny", "tokens": tokens},
-		"encrypt": "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=", "connect": object{"enabled": true},
+		"encrypt": c.gossipKey, "connect": object{"enabled": true},
 		"verify_incoming_rpc": role == "server", "verify_outgoing": true, "verify_server_hostname": true,
 		"ca_file": "consul-agent-ca.pem", "cert_file": "dc1-" + role + "-consul-0.pem", "key_file": "dc1-" + role + "-consul-0-key.pem",
 		// A busy machine must not fail a node, which would release its locks.

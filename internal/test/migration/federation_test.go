@@ -31,9 +31,10 @@ func TestFederationSecondaryFirst(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	primary, secondary, load := startFederation(c)
-	moveDatacenter(c, secondary, load)
+	moveDatacenter(c, secondary, primary, load)
 	checkFederation(c, "consul-primary", primary, secondary, addDatacenter(c, c.lictor, primary))
-	moveDatacenter(c, primary, load)
+	checkOutdatedKeyIsRefused(c, primary)
+	moveDatacenter(c, primary, secondary, load)
 	checkReplication(c, "moved", primary, secondary)
 	checkReplicated(c, "consul-primary", secondary)
 }
@@ -42,9 +43,9 @@ func TestFederationPrimaryFirst(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	primary, secondary, load := startFederation(c)
-	moveDatacenter(c, primary, load)
+	moveDatacenter(c, primary, secondary, load)
 	checkFederation(c, "lictor-primary", primary, secondary, addDatacenter(c, c.consul, primary))
-	moveDatacenter(c, secondary, load)
+	moveDatacenter(c, secondary, primary, load)
 	checkReplication(c, "moved", primary, secondary)
 	checkReplicated(c, "lictor-primary", secondary)
 }
@@ -137,21 +138,48 @@ func remoteResolver(a *agent, name string) func() error {
 }
 
 // moveDatacenter cuts one datacenter over to a new Lictor server.
-func moveDatacenter(c *cluster, dc *datacenter, l *load) {
+func moveDatacenter(c *cluster, dc, other *datacenter, l *load) {
 	old := dc.servers
+	dc.servers = c.newFederatedServers(dc, dc.name+"-new")
+	dc.servers[0].start(c.lictor, "-await-restore")
 	c.eventually("a check without blockers", func() error { // autopilot's report lags
-		out, err := c.command(c.lictor, "migrate", "check", "-http-addr="+old[0].addr("http")).CombinedOutput()
+		out, err := c.command(c.lictor, "migrate", "check", "-http-addr="+old[0].addr("http"), "-config-file="+dc.name+"-new.json").CombinedOutput()
 		if err != nil {
 			return errors.New(string(out))
 		}
 		return nil
 	})
-	dc.servers = c.newFederatedServers(dc, dc.name+"-new")
-	dc.servers[0].start(c.lictor, "-await-restore")
 	c.Log("\n" + c.run(c.lictor, "migrate", "cutover", "-from="+httpAddrs(old), "-to="+httpAddrs(dc.servers), "-stop-command=./stop", "-state-dir=cutover-"+dc.name))
 	c.Logf("longest pauses while %s moved: %s", dc.name, l.awaitProgress())
 	l.verifyRemotes()
 	checkReplicated(c, "before", dc)
+	c.eventually("the old servers to leave the WAN pool in "+other.name, func() error {
+		const left = 3
+		members, err := other.servers[0].Agent().Members(true)
+		for _, m := range members {
+			if strings.HasPrefix(m.Name, dc.name+"-old") && m.Status != left {
+				return fmt.Errorf("%s has status %d", m.Name, m.Status)
+			}
+		}
+		return err
+	})
+}
+
+// checkOutdatedKeyIsRefused gives a Lictor server the Consul servers' configuration after a key rotation.
+func checkOutdatedKeyIsRefused(c *cluster, dc *datacenter) {
+	target := c.newFederatedServers(dc, "outdated")[0]
+	target.config["encrypt"] = firstGossipKey
+	target.start(c.lictor, "-await-restore")
+	defer target.stop()
+	for _, args := range [][]string{
+		{"migrate", "check", "-http-addr=" + dc.servers[0].addr("http"), "-config-file=" + dc.servers[0].name + ".json"},
+		{"migrate", "cutover", "-from=" + httpAddrs(dc.servers), "-to=" + target.addr("http"), "-stop-command=false", "-state-dir=refused"},
+	} {
+		out, err := c.command(c.lictor, args...).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "cannot join the LAN gossip pool") || strings.Contains(string(out), "Stopping") {
+			c.Fatalf("%v with an outdated gossip key: %v\n%s", args, err, out)
+		}
+	}
 }
 
 // verifyRemotes checks that every acknowledged write is in the datacenter that it was sent to.
@@ -250,10 +278,13 @@ func (a *agent) isLictor() bool {
 	return strings.Contains(a.must("GET", "/v1/agent/self", ""), `"lictor"`)
 }
 
-// checkKeyring installs a key from each datacenter, and expects it in the WAN pool and in three LAN pools.
+// checkKeyring installs a key from each datacenter, and expects it in the WAN pool and in three LAN pools. Then it
+// rotates to the last key, which outdates encrypt in the configuration of every running agent.
 func checkKeyring(c *cluster, datacenters ...*datacenter) {
+	var replaced []string
 	for i, dc := range datacenters {
 		key := strings.Repeat(string(rune('B'+i)), 42) + "A="
+		replaced, c.gossipKey = append(replaced, c.gossipKey), key
 		c.eventually("a key from "+dc.name, func() error { // until gossip has dropped the stopped servers
 			err := dc.servers[0].Operator().KeyringInstall(key, nil)
 			if err != nil {
@@ -265,6 +296,11 @@ func checkKeyring(c *cluster, datacenters ...*datacenter) {
 			}
 			return err
 		})
+	}
+	operator := datacenters[0].servers[0].Operator()
+	c.eventually("the new primary key", func() error { return operator.KeyringUse(c.gossipKey, nil) })
+	for _, key := range replaced {
+		c.eventually("the removal of a key", func() error { return operator.KeyringRemove(key, nil) })
 	}
 }
 

@@ -35,10 +35,10 @@ func NewCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		report := &checkReport{Blockers: []finding{}, Warnings: []finding{}}
-		if err := (&clusterCheck{checkReport: report, client: cl}).run(ctx); err != nil {
+		check := &clusterCheck{checkReport: report, client: cl, config: report.checkConfig(paths)}
+		if err := check.run(ctx); err != nil {
 			return cli.Failf("Error querying the Consul agent: %w", err)
 		}
-		report.checkConfig(paths)
 		if err := r.Print(report, func() { report.print(c) }); err != nil || len(report.Blockers) == 0 {
 			return err
 		}

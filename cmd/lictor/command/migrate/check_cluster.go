@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"lictor/agent/config"
 	"lictor/cmd/lictor/client"
 )
 
@@ -16,22 +17,29 @@ import (
 type clusterCheck struct {
 	*checkReport
 	client  *client.Client
+	config  *config.Config           // nil if none was given
 	members map[string]client.Member // by node name
 
-	federated bool
+	federated, encrypted bool
 }
 
 // run fails only if the agent cannot be queried at all. A check that cannot complete is a blocker.
 func (k *clusterCheck) run(ctx context.Context) error {
-	var self struct{ Config struct{ Version string } }
+	var self struct {
+		Config struct{ Version string }
+		Stats  struct {
+			LAN poolStatus `json:"serf_lan"`
+		}
+	}
 	if err := k.client.Get(ctx, "/v1/agent/self", nil, &self); err != nil {
 		return err
 	}
+	k.encrypted = self.Stats.LAN.Encrypted == "true"
 	for _, step := range []struct {
 		subject string
 		check   func(context.Context) error
 	}{
-		{"members", k.checkMembers}, {"Raft health", k.checkRaft}, {"WAN federation", k.checkFederation},
+		{"members", k.checkMembers}, {"Raft health", k.checkRaft}, {"WAN federation", k.checkFederation}, {"gossip keyring", k.checkKeyrings},
 		{"Enterprise features and peerings", k.checkFeatures}, {"CA provider", k.checkCA}, {"snapshot", k.checkSnapshot},
 	} {
 		if err := step.check(ctx); err != nil {

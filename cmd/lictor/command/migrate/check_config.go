@@ -11,11 +11,11 @@ import (
 // blockingKeys have no effect in Lictor, but a cluster that sets them depends on them.
 var blockingKeys = []string{"connect.ca_provider", "connect.enable_mesh_gateway_wan_federation", "primary_gateways", "segment", "segments"}
 
-// checkConfig loads one agent's configuration as a Lictor agent would.
-func (r *checkReport) checkConfig(paths []string) {
+// checkConfig loads one agent's configuration as a Lictor agent would. It returns nil if there is no valid one.
+func (r *checkReport) checkConfig(paths []string) *config.Config {
 	if len(paths) == 0 {
 		r.warn("No configuration files were checked.", "Run again with -config-dir or -config-file, on a server and on a client.")
-		return
+		return nil
 	}
 	loaded, err := config.Load(config.Options{Paths: paths})
 	if err != nil {
@@ -25,7 +25,7 @@ func (r *checkReport) checkConfig(paths []string) {
 			r.block("Lictor rejects the configuration: "+p.String(),
 				"Correct or remove the setting. If the agent gets it from a flag, pass it here in an additional file.")
 		}
-		return
+		return nil
 	}
 	r.checkAgentChecks(loaded.Config)
 	for _, n := range loaded.NoEffect {
@@ -39,4 +39,5 @@ func (r *checkReport) checkConfig(paths []string) {
 	for _, warning := range loaded.Warnings {
 		r.warn("Configuration: "+warning, "Review the setting. Lictor starts with it.")
 	}
+	return loaded.Config
 }

@@ -22,6 +22,7 @@ type cutover struct {
 
 	stopCommand, startCommand string
 	inPlace, writesStopped    bool
+	skipKeyringCheck          bool
 	timeout                   time.Duration
 
 	from, to []*serverAPI
@@ -45,6 +46,7 @@ func NewCutover(fs *flag.FlagSet, console *cli.Console) cli.RunFunc {
 		"It gets the same arguments as -stop-command. Default: prompt.")
 	fs.StringVar(&c.journal.dir, "state-dir", "lictor-cutover", "The `directory` for snapshots and progress. Use the same one to resume.")
 	fs.BoolVar(&c.writesStopped, "writes-stopped", false, "Confirm that you have blocked all writes. Required for a single Consul server, which cannot be fenced.")
+	fs.BoolVar(&c.skipKeyringCheck, "skip-keyring-check", false, "Do not compare the Lictor servers' gossip keys with Consul's keyrings.")
 	fs.DurationVar(&c.timeout, "timeout", 2*time.Minute, "How long to wait for servers to stop, start or elect a leader.")
 	return func(ctx context.Context, args []string) (err error) {
 		if err := cli.NoArguments(args); err != nil {

@@ -41,8 +41,8 @@ type serverStatus struct {
 			ACL             string
 			AwaitingRestore string `json:"awaiting_restore"` // "" without await_restore
 		}
-		LAN  struct{ Encrypted string } `json:"serf_lan"`
-		WAN  *struct{}                  `json:"serf_wan"`
+		LAN  poolStatus  `json:"serf_lan"`
+		WAN  *poolStatus `json:"serf_wan"`
 		Raft struct {
 			State        string
 			Term         uint64 `json:"term,string"`
@@ -52,6 +52,12 @@ type serverStatus struct {
 			Pending      uint64 `json:"fsm_pending,string"`
 		}
 	}
+}
+
+// poolStatus describes a server's membership in a gossip pool.
+type poolStatus struct {
+	Encrypted       string
+	KeyFingerprints string `json:"key_fingerprints"` // separated by spaces; only while a Lictor server awaits the restore
 }
 
 func (s *serverStatus) primary() string {

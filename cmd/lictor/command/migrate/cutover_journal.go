@@ -27,6 +27,7 @@ type journal struct {
 	Clients  []string     // gossip addresses
 	WANPeers []string     // gossip addresses of the servers in other datacenters
 	Primary  string       // the primary datacenter
+	Keyrings keyrings
 
 	Leader  string // node ID of the last confirmed leader
 	Term    uint64 // its Raft term

@@ -47,6 +47,9 @@ func planCutover(ctx context.Context, c *cutover) error {
 	if err := findWANPeers(ctx, c); err != nil {
 		return err
 	}
+	if err := recordKeyrings(ctx, c); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(j.dir, 0o700); err != nil {
 		return err
 	}

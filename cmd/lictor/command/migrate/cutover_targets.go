@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +37,7 @@ func probeTargets(ctx context.Context, c *cutover) ([]*serverStatus, error) {
 		case len(c.journal.WANPeers) > 0 && status.Stats.WAN == nil:
 			err = fmt.Errorf("%s has no WAN gossip, but the datacenter is federated: enable ports.serf_wan", api.address)
 		default:
-			err = checkIdentity(c, status)
+			err = cmp.Or(checkIdentity(c, status), checkTargetKeys(c, status))
 		}
 		if err != nil {
 			return nil, permanentError{err}

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/gossip"
 	"lictor/internal/snapshot"
 	"lictor/internal/test/testport"
 )
@@ -39,7 +40,9 @@ type cutoverModel struct {
 	blocked      bool // the operator has stopped all writes
 	diskFull     bool // restores fail
 	federated    bool
-	wanLeaves    int // force-leaves of s0; it leaves the WAN pool after the second
+	wanLeaves    int    // force-leaves of s0; it leaves the WAN pool after the second
+	lictorKey    string // a fingerprint; "" without gossip encryption
+	keyrings     []gossip.KeyringResponse
 	output       string
 	onEvent      func(event string) // called with mu held, before a stop or a request
 }
@@ -99,7 +102,10 @@ func (m *cutoverModel) serve(i int, w http.ResponseWriter, r *http.Request) {
 	switch request {
 	case "GET /v1/agent/self":
 		stats := object{"raft": object{"state": role, "term": fmt.Sprint(m.term), "last_log_term": fmt.Sprint(m.term), "commit_index": fmt.Sprint(index)}}
+		pool := object{"encrypted": fmt.Sprint(m.lictorKey != "")}
+		stats["serf_lan"], stats["serf_wan"] = pool, pool
 		if i == m.lictor {
+			pool["key_fingerprints"] = m.lictorKey
 			stats["build"], stats["consul"] = object{"lictor": "0"}, object{"awaiting_restore": fmt.Sprint(len(m.restored) == 0)}
 		}
 		_ = json.NewEncoder(w).Encode(object{"Config": object{"NodeName": fmt.Sprint("s", i), "NodeID": fmt.Sprint(i), "Server": true}, "Stats": stats})
@@ -118,6 +124,8 @@ func (m *cutoverModel) serve(i int, w http.ResponseWriter, r *http.Request) {
 			min(1+m.wanLeaves, 3))
 	case "PUT /v1/agent/force-leave/s0":
 		m.wanLeaves++
+	case "GET /v1/operator/keyring":
+		serveKeyrings(w, r, m.keyrings)
 	case "GET /v1/snapshot":
 		_ = snapshot.Write(w, snapshot.Meta{Index: index, Size: 1, Version: 1}, 1, bytes.NewReader([]byte{0}))
 	case "PUT /v1/snapshot":
