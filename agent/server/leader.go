@@ -61,6 +61,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"assign external checks", l.services.external.Run},
 		{"remove expired tokens", l.services.acl.Reap},
 		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.log) }},
+		{"lint config entries for Consul secondaries", l.services.entry.LintForConsul},
 		{"log mass deregistrations", l.services.destructive.run},
 		{"expire keys", l.services.kv.Expiry.Run},
 		{"prune KV history", l.services.kvHistory.Run},

@@ -102,6 +102,7 @@ func (s *Server) openReplication() {
 	rpc.Handle(&s.Registry, replicator.ListMethod, owner.List)
 	rpc.Handle(&s.Registry, replicator.FetchMethod, owner.Fetch)
 	if s.Settings.Primary() == "" {
+		s.services.entry.HasConsulSecondary = func() bool { return len(s.Federation.ConsulVersions()) > 0 }
 		return
 	}
 	acls.Own(&s.Registry)

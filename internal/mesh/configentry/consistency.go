@@ -13,9 +13,10 @@ type entryView struct {
 	put     *Entry // pending write, or nil
 	deleted *Entry // pending deletion, or nil
 
-	version0        bool   // set while applying a version 0 command: see CommandVersion
-	strict          bool   // also enforce the rules for new requests; never set in Apply
-	defaultProtocol string // cached from proxy-defaults
+	version0        bool       // set while applying a version 0 command: see CommandVersion
+	strict          bool       // also enforce the rules for new requests; never set in Apply
+	consulRule      consulRule // also enforce this rule; never set in Apply
+	defaultProtocol string     // cached from proxy-defaults
 
 	contents  map[string]Content // decoded entries by key; must not be modified
 	bytesRead int                // total size of the entries decoded so far
@@ -64,8 +65,8 @@ func content[T any](s *entryView, kind, name string) *T {
 
 // protocol returns a service's protocol from service-defaults, then proxy-defaults, and otherwise "tcp".
 func (s *entryView) protocol(service string) string {
-	if d := content[ServiceSettings](s, ServiceDefaults, service); d != nil && d.Protocol != "" {
-		return d.Protocol
+	if d := content[ServiceSettings](s, ServiceDefaults, service); d != nil && (d.Protocol != "" || s.consulRule == noInheritedProtocol) {
+		return cmp.Or(d.Protocol, "tcp")
 	}
 	if s.defaultProtocol == "" {
 		s.defaultProtocol = "tcp"
@@ -165,7 +166,7 @@ func (s *entryView) checkIngress(e *Entry) error {
 			if service.Name == wildcard {
 				continue
 			}
-			if p := s.protocol(service.Name); l.Protocol != "tcp" && p != l.Protocol {
+			if p := s.protocol(service.Name); p != l.Protocol && (l.Protocol != "tcp" || s.consulRule == exactTCPListeners) {
 				return invalidf("service %q has protocol %q, which does not match defined listener protocol %q", service.Name, p, l.Protocol)
 			}
 		}
@@ -182,10 +183,14 @@ func (s *entryView) checkIntentions(service string) error {
 	p := s.protocol(service)
 	for _, source := range t.Sources {
 		if len(source.Permissions) > 0 && !IsL7(p) {
-			return invalidf("service %q has protocol %q, which is incompatible with L7 intentions permissions", service, p)
+			return errNotL7(service, p)
 		}
 	}
 	return nil
+}
+
+func errNotL7(service, protocol string) error {
+	return invalidf("service %q has protocol %q, which is incompatible with L7 intentions permissions", service, protocol)
 }
 
 // checkExports checks that no exported service redirects or fails over to another datacenter.

@@ -137,6 +137,9 @@ func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *Cha
 		if err := c.admit(s.Log.DB().Read().Unwatched(), &source); err != nil {
 			return false, err
 		}
+		if err := s.admitSourceForConsul(s.Log.DB().Read().Unwatched(), c.Destination, &source); err != nil {
+			return false, err
+		}
 	}
 	c.Now, c.Version = time.Now().UTC(), s.commandVersion()
 	_, err := s.Log.Apply(ctx, c)

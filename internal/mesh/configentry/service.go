@@ -28,6 +28,8 @@ type Service struct {
 	StrictPermissions bool
 	// ClusterVersion returns the highest command version that all servers can apply. Nil means CommandVersion.
 	ClusterVersion func() int
+	// HasConsulSecondary reports whether a Consul datacenter replicates the entries. Nil means that none does.
+	HasConsulSecondary func() bool
 	// Logger receives warnings about accepted entries. Nil discards them.
 	Logger *slog.Logger
 	// AfterWrite, if set, runs after Put or Delete is applied and before it returns.
@@ -79,6 +81,9 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 		if err := (&entryView{tx: tx, put: &p.Entry}).admitChange(&p.Entry); err != nil {
 			return false, err
 		}
+		if err := s.admitForConsul(entryView{tx: tx, put: &p.Entry}, &p.Entry); err != nil {
+			return false, err
+		}
 	}
 	p.Version = s.commandVersion()
 	result, err := s.apply(ctx, p.Entry.Kind, p)
@@ -105,6 +110,9 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (boo
 	}
 	if old := Find(tx, d.Kind, d.Name); old != nil && (!d.CAS || d.Index == old.ModifyIndex) {
 		if err := (&entryView{tx: tx.Unwatched(), deleted: old}).admitChange(old); err != nil {
+			return false, err
+		}
+		if err := s.admitForConsul(entryView{tx: tx.Unwatched(), deleted: old}, old); err != nil {
 			return false, err
 		}
 	}
