@@ -104,7 +104,7 @@ func (r *remoteDC) transfer(do func(choose func() (rpc.Target, bool)) error) err
 
 // tryServers is the retry loop of do and transfer. The caller holds a limiter slot.
 func (r *remoteDC) tryServers(idempotent bool, try func(t rpc.Target) error) error {
-	unreachable := &unreachableError{r.name, nil}
+	unreachable := &unreachableError{r.name, r.servers.ExplainEmpty()}
 	for left := len(r.servers.All()); left > 0; left-- {
 		t, ok := r.servers.Best()
 		if !ok || r.circuitOpen.Load() {
@@ -252,7 +252,7 @@ func (r *remoteDC) stream(ctx context.Context, h rpc.Header, method string, args
 	defer r.streams.release()
 	t, ok := r.servers.Best()
 	if !ok || r.circuitOpen.Load() {
-		return &unreachableError{r.name, nil}
+		return &unreachableError{r.name, r.servers.ExplainEmpty()}
 	}
 	defer r.monitorStream(t)()
 	return r.finalError(decodeError(r.route.Stream(ctx, t, h, method, args, deliver)))

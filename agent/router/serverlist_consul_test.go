@@ -2,6 +2,7 @@ package router
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"lictor/gossip"
@@ -70,5 +71,28 @@ func TestServerListWithConsulServers(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestHiddenConsulServersAreExplained(t *testing.T) {
+	consul, lictor, failed := consulServerMember(1, "1.21.4"), serverMember(2), serverMember(2)
+	failed.Status = gossip.StatusFailed
+	for name, c := range map[string]struct {
+		members []gossip.Member
+		want    bool
+	}{
+		"rollback":      {[]gossip.Member{consul, failed}, true},
+		"outage":        {[]gossip.Member{failed}, false},
+		"after cutover": {[]gossip.Member{consul, lictor}, false},
+		"only Consul":   {[]gossip.Member{consul}, false},
+	} {
+		list := newServerList("me", noDistance)
+		list.allowsConsul = true
+		list.Set(c.members)
+		err := list.ExplainEmpty()
+		named := err != nil && strings.Contains(err.Error(), "force-leave -wan") && strings.Contains(err.Error(), failed.Name)
+		if (err != nil) != c.want || named != c.want {
+			t.Errorf("%s: got %v", name, err)
+		}
 	}
 }
