@@ -11,7 +11,7 @@ import (
 // unreachableError means that no server of a datacenter is reachable.
 type unreachableError struct {
 	datacenter string
-	cause      error // nil if no attempt was made
+	cause      error // of the last attempt, or why none was made; may be nil
 }
 
 // unreachableText must not change: clients and other servers match it to tell an unreachable datacenter from an unknown one.
@@ -28,6 +28,9 @@ func (e *unreachableError) Error() string {
 
 // ErrorCode returns the RPC error code.
 func (*unreachableError) ErrorCode() string { return string(rpc.NoDatacenter) }
+
+// errNotJoined is the cause of an unreachableError during a cutover.
+var errNotJoined = errors.New("this server has not joined the WAN yet")
 
 // noRouteError is another server's response that it has no route to the target datacenter.
 type noRouteError struct{ error }

@@ -33,6 +33,8 @@ type Config struct {
 
 	// OutboundToken maps a request's token to the one that may leave the datacenter.
 	OutboundToken func(ctx context.Context, token string) string
+	// InCutover reports whether the server is replacing a Consul server, and may have yet to join the other datacenters.
+	InCutover func() bool
 }
 
 // Federation routes a server's cross-datacenter RPCs. It tracks remote servers through WAN gossip, and local servers as
@@ -145,6 +147,9 @@ func (f *Federation) find(ctx context.Context, h *rpc.Header) (*remoteDC, error)
 	f.mu.Lock()
 	r := f.remotes[h.Datacenter]
 	f.mu.Unlock()
+	if r == nil && h.Hops != hopFinal && f.awaitsJoin(h.Datacenter) {
+		return nil, &unreachableError{h.Datacenter, errNotJoined} // DNS would turn ErrNoDatacenter into NXDOMAIN
+	}
 	if r == nil || h.Hops == hopFinal || len(r.servers.All()) == 0 && f.left(h.Datacenter) {
 		return nil, rpc.ErrNoDatacenter
 	}
@@ -153,6 +158,16 @@ func (f *Federation) find(ctx context.Context, h *rpc.Header) (*remoteDC, error)
 	}
 	h.Token = f.cfg.OutboundToken(ctx, h.Token)
 	return r, nil
+}
+
+// awaitsJoin reports whether a datacenter may be unknown only because a cutover has not joined the WAN yet, or has just done so and
+// WatchWAN is behind.
+func (f *Federation) awaitsJoin(name string) bool {
+	if f.cfg.WAN == nil || !f.cfg.InCutover() {
+		return false
+	}
+	joined := slices.ContainsFunc(f.cfg.WAN.Members(), f.isRemoteServer)
+	return !joined || !f.left(name)
 }
 
 // left reports whether all servers of a datacenter have left. Failed servers may still return.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"sync/atomic"
+	"time"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
@@ -33,18 +34,21 @@ type restoreGate struct {
 	node    *raftstore.Node
 	enabled bool
 	ungated ResolveFunc
-	opened  atomic.Bool // caches Populated
-	initial atomic.Bool // set while RestoreInitial runs
+	opened  atomic.Pointer[time.Time] // when Populated was first seen to be true
+	waited  atomic.Bool               // the gate has been closed since the server started
+	initial atomic.Bool               // set while RestoreInitial runs
 }
 
 func (g *restoreGate) closed() bool {
-	if !g.enabled || g.opened.Load() {
+	if !g.enabled || g.opened.Load() != nil {
 		return false
 	}
 	if !Populated(g.node) {
+		g.waited.Store(true)
 		return true
 	}
-	g.opened.Store(true)
+	now := time.Now()
+	g.opened.CompareAndSwap(nil, &now)
 	return false
 }
 
@@ -80,6 +84,18 @@ func (g *restoreGate) whenOpen(task func(context.Context)) func(context.Context)
 
 // AwaitingRestore reports whether await_restore is set and the server has no restored state yet.
 func (s *Server) AwaitingRestore() bool { return s.gate.closed() }
+
+// inCutover implements federation.Config.InCutover. A snapshot does not say whether a primary datacenter was federated, so its
+// servers wait for the WAN as long as they wait for clients.
+func (s *Server) inCutover() bool {
+	if !s.Settings.Server.AwaitRestore {
+		return false
+	}
+	if s.gate.closed() || s.Settings.Primary() != "" {
+		return true
+	}
+	return s.gate.waited.Load() && time.Since(*s.gate.opened.Load()) < rejoinGracePeriod
+}
 
 // RestoreInitial implements httpapi.InitialRestorer.
 func (s *Server) RestoreInitial(ctx context.Context, token string, r io.Reader, report io.Writer) error {

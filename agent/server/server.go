@@ -104,7 +104,7 @@ func New(c Config) *Server {
 	s.Router = router.New(c.Routing, s.leader)
 	s.Federation = federation.New(federation.Config{Context: c.Context, Go: c.Go, NodeID: c.NodeID, NodeName: c.Settings.Node.Name,
 		Datacenter: c.Settings.Node.Datacenter, Router: s.Router, LAN: c.LAN, WAN: c.WAN, Transport: c.Settings.WANTransport(),
-		Log: c.Log, Metrics: c.Metrics, OutboundToken: s.outboundToken})
+		Log: c.Log, Metrics: c.Metrics, OutboundToken: s.outboundToken, InCutover: s.inCutover})
 	s.Handler = &handler{server: s}
 	s.Handler.limiter.set(&c.Settings.Limits.Requests)
 	return s
