@@ -169,9 +169,16 @@ func (d *dataDirectory) writePID() error {
 	if err := atomicfile.ReplaceOrOverwrite(path, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
 		return fmt.Errorf("pid_file: %w", err)
 	}
+	target, err := atomicfile.Target(path)        // a symbolic link stays, for the next start
+	if errors.Is(err, atomicfile.ErrNotRegular) { // such as /dev/null
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("pid_file: %w", err)
+	}
 	d.onStop(func() error {
 		// In a directory that the agent cannot write, an empty file is the next best thing to none.
-		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) && os.Truncate(path, 0) != nil {
+		if err := os.Remove(target); err != nil && !errors.Is(err, os.ErrNotExist) && os.Truncate(target, 0) != nil {
 			return fmt.Errorf("pid_file: %w", err)
 		}
 		return nil

@@ -61,10 +61,31 @@ func (r *rotatingFile) init(dirMode fs.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(r.path), dirMode); err != nil {
 		return err
 	}
-	if err := errors.Join(r.open(), r.prune()); err != nil {
+	if err := errors.Join(r.open(), r.followLink(), r.prune()); err != nil {
 		return errors.Join(err, r.close())
 	}
 	return nil
+}
+
+// followLink makes rotation apply to the target of a symbolic link, so that the link keeps leading to the current file.
+func (r *rotatingFile) followLink() error {
+	if r.file == nil || r.special {
+		return nil
+	}
+	opened, err := r.file.Stat()
+	if err != nil {
+		return err
+	}
+	target, _ := filepath.EvalSymlinks(r.path) // "" if the open file has no name, as with a link to /dev/stdout
+	if found, err := os.Lstat(target); err == nil && os.SameFile(opened, found) && r.isLink() {
+		r.path = target
+	}
+	return nil
+}
+
+func (r *rotatingFile) isLink() bool {
+	info, err := os.Lstat(r.path)
+	return err == nil && info.Mode()&fs.ModeSymlink != 0
 }
 
 // filePath resolves the log_file setting to a file path.

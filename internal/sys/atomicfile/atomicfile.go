@@ -41,12 +41,15 @@ func Replace(path string, content []byte, mode os.FileMode) error {
 	return SyncDir(dir)
 }
 
-// ReplaceOrOverwrite is Replace for a path that an operator has chosen. If the file is writable but cannot be replaced,
-// because its directory is read-only or it is a mount point, it is overwritten in place: not atomically, and with the owner
-// and mode that it has.
+// ReplaceOrOverwrite is Replace for a path that an operator has chosen. It follows a symbolic link. If the file is writable but
+// cannot be replaced, because its directory is read-only or it is a mount point, a device or a pipe, it is overwritten in place: not
+// atomically, and with the owner and mode that it has.
 func ReplaceOrOverwrite(path string, content []byte, mode os.FileMode) error {
-	err := Replace(path, content, mode)
-	if !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EBUSY) {
+	target, err := Target(path)
+	if err == nil {
+		err = Replace(target, content, mode)
+	}
+	if !errors.Is(err, ErrNotRegular) && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EBUSY) {
 		return err
 	}
 	f, openErr := os.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0)

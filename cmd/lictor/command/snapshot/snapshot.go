@@ -116,6 +116,10 @@ func extendName(ctx context.Context, cl *client.Client, name string, parts []str
 
 // saveVerified writes a snapshot to a temporary file, verifies it and renames it. It returns the snapshot's Raft index.
 func saveVerified(name, format string, from io.Reader) (index uint64, err error) {
+	name, err = atomicfile.Target(name)
+	if err != nil {
+		return 0, cli.Failf("Error writing unverified snapshot file: %w", err)
+	}
 	temporary := fmt.Sprintf("%s.unverified.tmp%d", name, time.Now().UnixNano())
 	file, err := os.OpenFile(temporary, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
