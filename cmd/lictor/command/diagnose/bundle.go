@@ -247,7 +247,11 @@ func (b *bundle) finish() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(pack(file, b.dir, filepath.Base(b.options.output)), file.Close())
+	err = errors.Join(pack(file, b.dir, filepath.Base(b.options.output)), file.Close())
+	if err != nil {
+		return errors.Join(err, os.Remove(file.Name()))
+	}
+	return nil
 }
 
 // pack writes dir as a .tar.gz whose top-level directory is root.
