@@ -217,7 +217,7 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 	k.close() // reread credentials and CA files on the next attempt
 	k.job, k.close = nil, func() {}
 	k.failed++
-	k.metrics.Counter("snapshot_agent.failures").Inc()
+	k.metrics.Counter(backupFailures).Inc()
 	wait := k.backoff.Next()
 	k.retry = time.Now().Add(wait)
 	k.log.Error("backup failed", "failures", k.failed, "retry_in", wait, "error", r.err)
@@ -316,8 +316,12 @@ func (k *backupScheduler) deregister(ctx context.Context, service string) bool {
 	return done
 }
 
+// backupFailures is the metric that counts this server's failed backups.
+const backupFailures = "snapshot_agent.failures"
+
 // startBackupMetrics reports backup metrics on every server, from replicated state.
 func (s *Server) startBackupMetrics(r *telemetry.Registry) {
+	r.Counter(backupFailures) // starts at zero, so that alerts see its first increase
 	r.Collect(func(emit telemetry.Emit) {
 		if !s.Current().Backup.Enabled() {
 			return

@@ -99,8 +99,11 @@ groups:
         annotations:
           summary: "The mesh root CA of {{ $labels.dc }} expires within 30 days"
           description: Rotate it with lictor connect ca set-config.
+      # The second clause covers a failure before the first scrape.
       - alert: LictorBackupFailing
-        expr: increase(consul_snapshot_agent_failures{job="lictor"}[1h]) > 0
+        expr: >-
+          increase(consul_snapshot_agent_failures{job="lictor"}[1h]) > 0
+          or (consul_snapshot_agent_failures{job="lictor"} > 0 unless last_over_time(consul_snapshot_agent_failures{job="lictor"}[1d] offset 1h))
         labels: {severity: warning}
         annotations:
           summary: "Scheduled snapshots failed on {{ $labels.instance }} in the last hour"
@@ -159,8 +162,11 @@ groups:
         annotations:
           summary: "Quota {{ $labels.quota }} in {{ $labels.dc }} is at least 80% used"
           description: Run lictor quota list. Raise the limit or reduce the usage.
+      # The second clause covers a loss before the first scrape.
       - alert: LictorAuditRecordsLost
-        expr: increase(consul_audit_lost{job="lictor"}[15m]) > 0
+        expr: >-
+          increase(consul_audit_lost{job="lictor"}[15m]) > 0
+          or (consul_audit_lost{job="lictor"} > 0 unless last_over_time(consul_audit_lost{job="lictor"}[1d] offset 15m))
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} dropped audit records"

@@ -224,13 +224,18 @@ tests:
   - name: BackupFailing
     interval: 1m
     input_series:
-      - {series: 'consul_snapshot_agent_failures{job="lictor", dc="bad", instance="a"}', values: 0+60x60}
-      - {series: 'consul_snapshot_agent_failures{job="lictor", dc="good", instance="a"}', values: 5x60}
+      - {series: 'consul_snapshot_agent_failures{job="lictor", dc="bad", instance="a"}', values: 0x100 1x30}
+      - {series: 'consul_snapshot_agent_failures{job="lictor", dc="bad", instance="b"}', values: _x100 1x30}
+      - {series: 'consul_snapshot_agent_failures{job="lictor", dc="good", instance="a"}', values: 5x130}
     alert_rule_test:
-      - {alertname: LictorBackupFailing, eval_time: 0m}
+      - {alertname: LictorBackupFailing, eval_time: 90m}
       - alertname: LictorBackupFailing
-        eval_time: 30m
+        eval_time: 110m
         exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: b}
+            exp_annotations:
+              summary: Scheduled snapshots failed on b in the last hour
+              description: Read the check output of the consul-snapshot service.
           - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
             exp_annotations:
               summary: Scheduled snapshots failed on a in the last hour
@@ -331,15 +336,20 @@ tests:
     interval: 1m
     input_series:
       - {series: 'consul_audit_lost{job="lictor", dc="bad", instance="a"}', values: 0x25 1x35}
+      - {series: 'consul_audit_lost{job="lictor", dc="bad", instance="b"}', values: _x25 1x35}
       - {series: 'consul_audit_lost{job="lictor", dc="good", instance="a"}', values: 5x60}
     alert_rule_test:
-      - {alertname: LictorAuditRecordsLost, eval_time: 0m}
+      - {alertname: LictorAuditRecordsLost, eval_time: 20m}
       - alertname: LictorAuditRecordsLost
         eval_time: 30m
         exp_alerts:
           - exp_labels: {severity: critical, dc: bad, job: lictor, instance: a}
             exp_annotations:
               summary: a dropped audit records
+              description: Check the audit sink and its disk.
+          - exp_labels: {severity: critical, dc: bad, job: lictor, instance: b}
+            exp_annotations:
+              summary: b dropped audit records
               description: Check the audit sink and its disk.
   - name: FileDescriptorsLow
     interval: 1m

@@ -165,3 +165,15 @@ func TestRestoredClusterReplacesLostCluster(t *testing.T) {
 		client.Put("k", "changed")
 	})
 }
+
+// increase() and rate() miss the first event of a series that starts at 1.
+func TestAlertCountersStartAtZero(t *testing.T) {
+	Run(t, 1, 0, "", func(c *Cluster) {
+		metrics := c.Leader().Get("/v1/agent/metrics?format=prometheus")
+		for _, name := range []string{"snapshot_agent_failures", "kv_replication_failures", "fsm_panics", "client_rpc_failed", "audit_lost"} {
+			if !strings.Contains(metrics, "\nconsul_"+name+" ") {
+				c.Errorf("consul_%s is not exported before its first event", name)
+			}
+		}
+	})
+}
