@@ -49,7 +49,7 @@ func (a *Agent) openMode() error {
 	})
 	a.onStop(s.Stop)
 	a.server, a.route, a.caller, a.snapshots = s, s.Router, s, s
-	err := s.Open()
+	err := extendingStartTimeout(s.Open)
 	a.views = s.Views
 	return err
 }

@@ -2,8 +2,10 @@ package agent
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +17,10 @@ const (
 	// so that systemd does not kill the first agent of a cluster while the others are still being set up.
 	joinWait = 50 * time.Second
 	joinPoll = 50 * time.Millisecond
+
+	// While a server loads its state, it asks systemd every extendInterval for startExtension more.
+	extendInterval = 5 * time.Second
+	startExtension = time.Minute
 )
 
 // readiness tracks the startup state reported to systemd.
@@ -49,6 +55,28 @@ func (r *readiness) notifyReady(started time.Time, retryJoin bool) {
 		}
 		send()
 	})
+}
+
+// extendingStartTimeout runs a step whose duration grows with the server's state. Without the extensions, systemd would kill a server
+// with a large snapshot at every start.
+func extendingStartTimeout(step func() error) error {
+	done := make(chan struct{})
+	var extender sync.WaitGroup
+	defer extender.Wait()
+	defer close(done)
+	extender.Go(func() {
+		tick := time.NewTicker(extendInterval)
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+				notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", startExtension.Microseconds()))
+			case <-done:
+				return
+			}
+		}
+	})
+	return step()
 }
 
 // notifyReload reports a reload state to systemd, unless that would end the wait of notifyReady.

@@ -68,3 +68,17 @@ func TestReadyTimeout(t *testing.T) {
 	})
 	expect("READY=1")
 }
+
+func TestSlowStartExtendsTimeout(t *testing.T) {
+	expect := listenAsSystemd(t)
+	synctest.Test(t, func(t *testing.T) {
+		if err := extendingStartTimeout(func() error { time.Sleep(12 * time.Second); return nil }); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(time.Minute)
+	})
+	notify("STATUS=marker")
+	expect("EXTEND_TIMEOUT_USEC=60000000")
+	expect("EXTEND_TIMEOUT_USEC=60000000")
+	expect("STATUS=marker")
+}
