@@ -54,3 +54,15 @@ func TestStoredMistypedProxyConfigIsServed(t *testing.T) {
 	s.put("/v1/agent/service/register", sidecarJSON("db", ""))
 	s.awaitXDS(c, adsclient.Endpoints, "192.0.2.7", true)
 }
+
+func TestEnvoy131IsServedWithAWarning(t *testing.T) {
+	s := start(t, t.TempDir(), fmt.Sprintf("ports { grpc = %d }", freePort(t)))
+	s.put("/v1/agent/service/register", sidecarJSON("web", ""))
+	for _, minor := range []uint32{32, 31} {
+		options := adsclient.Options{Target: s.grpc.plain.listeners[0].Addr().String(), ID: "web-proxy", EnvoyMinor: minor}
+		s.awaitXDS(adsclient.Dial(timeoutCtx(t), t, options), adsclient.Listeners, "public_listener", true)
+		if warned := strings.Contains(s.log.String(), "upgrade to 1.32"); warned != (minor == 31) {
+			t.Errorf("Envoy 1.%d: warned = %t", minor, warned)
+		}
+	}
+}

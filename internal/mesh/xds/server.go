@@ -31,14 +31,15 @@ const (
 	reservedWaiting     = 4096
 	maxNameBytes        = 4096
 	firstRequestTimeout = 30 * time.Second
-	// minEnvoyMinor is the first series that keeps the endpoints of a changed cluster when it gets no new assignment, as
+	minEnvoyMinor       = 31
+	// recommendedEnvoyMinor is the first series that keeps the endpoints of a changed cluster when it gets no new assignment, as
 	// happens while a datacenter is unreachable.
-	minEnvoyMinor = 32
+	recommendedEnvoyMinor = 32
 )
 
 // EnvoyVersions lists a release of each Envoy series that both Consul 1.21 and Lictor accept, newest first. Nomad uses the first
 // as the tag of its sidecar image.
-func EnvoyVersions() []string { return []string{"1.34.14", "1.33.2", "1.32.5"} }
+func EnvoyVersions() []string { return []string{"1.34.14", "1.33.2", "1.32.5", "1.31.8"} }
 
 // Config holds the dependencies of a Server.
 type Config struct {
@@ -134,9 +135,15 @@ func identify(node *corev3.Node, token string) (proxystate.Identity, error) {
 	if id.ID == "" || len(id.ID)+len(id.Node) > maxNameBytes {
 		return id, status.Error(codes.InvalidArgument, "the first request must set node.id to the proxy's service ID")
 	}
-	v := node.GetUserAgentBuildVersion().GetVersion()
-	if node.GetUserAgentName() == "envoy" && v.GetMajorNumber() == 1 && v.GetMinorNumber() < minEnvoyMinor {
+	if envoyBefore(node, minEnvoyMinor) {
+		v := node.GetUserAgentBuildVersion().GetVersion()
 		return id, status.Errorf(codes.InvalidArgument, "Envoy 1.%d.%d is too old: 1.%d.0 or later is required", v.GetMinorNumber(), v.GetPatch(), minEnvoyMinor)
 	}
 	return id, nil
+}
+
+// envoyBefore reports whether the node is an Envoy older than 1.minor.
+func envoyBefore(node *corev3.Node, minor uint32) bool {
+	v := node.GetUserAgentBuildVersion().GetVersion()
+	return node.GetUserAgentName() == "envoy" && v.GetMajorNumber() == 1 && v.GetMinorNumber() < minor
 }

@@ -10,6 +10,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -27,6 +28,7 @@ const (
 // Options identify the agent and the proxy.
 type Options struct {
 	Target, ID, Node, Token string
+	EnvoyMinor              uint32 // if set, the client reports itself as this Envoy series
 	TLS                     *tls.Config
 	Listeners               map[string]string // held from an earlier stream, by name; the content is also the version
 }
@@ -54,7 +56,12 @@ func Dial(ctx context.Context, t testing.TB, o Options) *Client {
 	ctx = metadata.AppendToOutgoingContext(ctx, "x-consul-token", o.Token)
 	if c.stream, c.err = discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx); c.err == nil {
 		meta := &structpb.Struct{Fields: map[string]*structpb.Value{"node_name": structpb.NewStringValue(o.Node)}}
-		c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: Clusters, Node: &corev3.Node{Id: o.ID, Metadata: meta}})
+		node := &corev3.Node{Id: o.ID, Metadata: meta}
+		if o.EnvoyMinor > 0 {
+			version := &corev3.BuildVersion{Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: o.EnvoyMinor}}
+			node.UserAgentName, node.UserAgentVersionType = "envoy", &corev3.Node_UserAgentBuildVersion{UserAgentBuildVersion: version}
+		}
+		c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: Clusters, Node: node})
 		c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: Listeners, InitialResourceVersions: o.Listeners})
 	}
 	return c
