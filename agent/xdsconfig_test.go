@@ -9,32 +9,49 @@ import (
 	"lictor/internal/test/adsclient"
 )
 
-func TestMistypedProxyConfigIsRefused(t *testing.T) {
+func TestMistypedProxyConfigIsAccepted(t *testing.T) {
 	s := start(t, t.TempDir(), "")
-	const proxy = `{"DestinationServiceName": "web", "Config": {"local_idle_timeout_ms": "30s"}}`
+	const proxy = `{"DestinationServiceName": "web", "Config": {"local_idle_timeout_ms": "30s", "bind_port": 99999}}`
 	const instance = `{"Kind": "connect-proxy", "Service": "p", "Port": 1, "Proxy": ` + proxy + `}`
 	upstream := func(fields string) string {
 		return sidecarJSON("web", `, "Upstreams": [{"DestinationName": "db", `+fields+`}]`)
 	}
-	for _, c := range []struct{ path, body, want string }{
-		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"local_idle_timeout_ms": "30s"}}`, "local_idle_timeout_ms"},
-		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"envoy_tracing_json": {"http": {}}}}`, "envoy_tracing_json"},
-		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"bind_address": "0.0.0.0."}}`, "bind_address"},
-		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"bind_address": 7}}`, "bind_address"},
-		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"bind_port": 99999}}`, "bind_port"},
-		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"envoy_public_listener_json": "{x"}}`, "envoy_public_listener_json"},
-		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"envoy_local_cluster_json": "{x"}}`, "envoy_local_cluster_json"},
-		{"/v1/agent/service/register", `{"Name": "web", "Port": 1, "Connect": {"SidecarService": {"Proxy": ` + proxy + `}}}`, "local_idle_timeout_ms"},
-		{"/v1/agent/service/register", upstream(`"LocalBindPort": 1, "Config": {"connect_timeout_ms": "2s"}`), "connect_timeout_ms"},
-		{"/v1/agent/service/register", upstream(`"LocalBindSocketPath": "/db", "LocalBindSocketMode": "0o660"`), "LocalBindSocketMode"},
-		{"/v1/catalog/register", `{"Node": "n", "Address": "192.0.2.1", "Service": ` + instance + `}`, "local_idle_timeout_ms"},
-		{"/v1/txn", `[{"Service": {"Verb": "set", "Node": "n", "Service": ` + instance + `}}]`, "local_idle_timeout_ms"},
+	for _, c := range []struct{ path, body string }{
+		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"local_idle_timeout_ms": "30s"}}`},
+		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"envoy_tracing_json": {"http": {}}}}`},
+		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"local_idle_timeout_ms": "30000", "own": {"a": [1]}}}`},
+		{"/v1/agent/service/register", `{"Name": "web", "Port": 1, "Connect": {"SidecarService": {"Proxy": ` + proxy + `}}}`},
+		{"/v1/agent/service/register", upstream(`"LocalBindPort": 1, "Config": {"connect_timeout_ms": "2s"}`)},
+		{"/v1/agent/service/register", upstream(`"LocalBindSocketPath": "/db", "LocalBindSocketMode": "0o660"`)},
+		{"/v1/catalog/register", `{"Node": "n", "Address": "192.0.2.1", "Service": ` + instance + `}`},
+		{"/v1/txn", `[{"Service": {"Verb": "set", "Node": "n", "Service": ` + instance + `}}]`},
 	} {
-		if response, body := s.call("PUT", c.path, c.body); response != http.StatusBadRequest || !strings.Contains(body, c.want) {
-			t.Errorf("%s %s: got %v %s, want 400 that names %s", c.path, c.body, response, body, c.want)
+		if status, body := s.call("PUT", c.path, c.body); status != http.StatusOK {
+			t.Errorf("%s %s: got %v %s, want 200", c.path, c.body, status, body)
 		}
 	}
-	s.put("/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"local_idle_timeout_ms": "30000", "own": {"a": [1]}}}`)
+	log := s.log.String()
+	if strings.Count(log, "config entry has suspicious settings") != 2 || strings.Count(log, "invalid proxy setting") != 5 {
+		t.Error("want a warning for each of the two entries and five registrations that have a mistake")
+	}
+}
+
+func TestProxyDefaultsThatCloseEveryListenerAreRefused(t *testing.T) {
+	s := start(t, t.TempDir(), "")
+	for _, c := range []struct{ key, value string }{
+		{"bind_address", `"0.0.0.0."`},
+		{"bind_address", `7`},
+		{"bind_address", `["127.0.0.1"]`},
+		{"bind_port", `99999`},
+		{"envoy_public_listener_json", `"{x"`},
+		{"envoy_public_listener_json", `{}`},
+		{"envoy_local_cluster_json", `"{x"`},
+	} {
+		entry := fmt.Sprintf(`{"Kind": "proxy-defaults", "Name": "global", "Config": {%q: %s}}`, c.key, c.value)
+		if status, body := s.call("PUT", "/v1/config", entry); status != http.StatusBadRequest || !strings.Contains(body, c.key) {
+			t.Errorf("%s: got %v %s, want 400 that names the key", entry, status, body)
+		}
+	}
 }
 
 // Configuration files take the same path as data of earlier releases: it loads, syncs to the catalog and is served.

@@ -11,7 +11,6 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/clusterreg"
 	"lictor/internal/acl"
-	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
 )
 
@@ -155,9 +154,6 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 	if h.ClusterRegistration {
 		return emptyResponse(w, clusterRegistrationHandler(h).register(r, d))
 	}
-	if err := checkProxies(d); err != nil {
-		return nil, err
-	}
 	if h.StrictPermissions {
 		if err := catalog.AuthorizeOverrides(az, d.Overrides(), nil); err != nil {
 			return nil, err
@@ -172,18 +168,11 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 			return nil, err
 		}
 	}
-	return emptyResponse(w, h.Services.RegisterService(r.Context(), d, requestToken(r), parseReplaceChecks(parameters(r))))
-}
-
-// checkProxies rejects mistyped proxy settings of a service or its sidecar. Validate cannot do this, because it also runs on stored
-// services.
-func checkProxies(d *catalog.ServiceDefinition) error {
+	h.warnOfProxySettings(d.Name, d.Proxy)
 	if d.Connect != nil && d.Connect.SidecarService != nil {
-		if err := configentry.CheckProxy(d.Connect.SidecarService.Proxy); err != nil {
-			return err
-		}
+		h.warnOfProxySettings(d.Name, d.Connect.SidecarService.Proxy)
 	}
-	return configentry.CheckProxy(d.Proxy)
+	return emptyResponse(w, h.Services.RegisterService(r.Context(), d, requestToken(r), parseReplaceChecks(parameters(r))))
 }
 
 // parseReplaceChecks parses ?replace-existing-checks, whose value is optional.

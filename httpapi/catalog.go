@@ -37,12 +37,19 @@ func (h catalogHandler) register(_ http.ResponseWriter, r *http.Request) (any, e
 	}
 	if reg.Service != nil {
 		reg.Service.NormalizePorts() // a 0.1.0 server ignores Ports
-		// The RPC must not check this, because it also carries anti-entropy syncs of stored registrations.
-		if err := configentry.CheckProxy(&reg.Service.Proxy); err != nil {
-			return nil, err
-		}
 	}
-	return countedCall(h.Server, r, catalog.RegisterMethod, reg.Datacenter, &reg)
+	result, err := countedCall(h.Server, r, catalog.RegisterMethod, reg.Datacenter, &reg)
+	if err == nil && reg.Service != nil {
+		h.warnOfProxySettings(reg.Service.Service, &reg.Service.Proxy)
+	}
+	return result, err
+}
+
+// warnOfProxySettings logs the first invalid setting of a proxy, which may be nil. Call it only for an authorized registration.
+func (s *Server) warnOfProxySettings(service string, proxy *catalog.Proxy) {
+	if err := configentry.CheckProxy(proxy); err != nil {
+		s.Log.Warn("service registration has an invalid proxy setting", "service", service, "error", err)
+	}
 }
 
 // deregister handles PUT /v1/catalog/deregister.

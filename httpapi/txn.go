@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"strings"
 
-	"lictor/internal/mesh/configentry"
 	"lictor/internal/state"
 	"lictor/internal/txn"
 )
@@ -97,9 +96,6 @@ func (h txnHandler) decodeOps(r *http.Request) (txn.Ops, error) {
 	for i := range ops {
 		if op := ops[i].Service; op != nil {
 			op.Service.NormalizePorts() // a 0.1.0 server ignores Ports
-			if err := configentry.CheckProxy(&op.Service.Proxy); err != nil && (op.Verb == "set" || op.Verb == "cas") {
-				return nil, err
-			}
 		}
 		if op := ops[i].KV; op != nil && int64(len(op.Value)) > h.MaxValueSize {
 			return nil, &statusError{http.StatusRequestEntityTooLarge,

@@ -1,6 +1,7 @@
 package configentry
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,7 +14,6 @@ import (
 	"unicode"
 
 	"lictor/catalog"
-	"lictor/internal/rpc"
 )
 
 // ProxyConfig holds the keys of a proxy's opaque Config that affect its xDS resources. Other keys are allowed and ignored.
@@ -107,42 +107,45 @@ func SocketMode(text string) (uint32, error) {
 	return uint32(mode), nil
 }
 
-// CheckProxy refuses a proxy whose known keys have the wrong type. A nil proxy is valid. It is for API writes only: anti-entropy,
-// configuration files and the data directory carry registrations that earlier releases accepted.
+// CheckProxy returns the first invalid setting of a proxy, for a warning. A nil proxy is valid.
 func CheckProxy(p *catalog.Proxy) error {
 	if p == nil {
 		return nil
 	}
-	if err := checkProxyConfig("Proxy.Config", p.Config); err != nil {
-		return err
+	if err := cmp.Or(checkListener(p.Config), checkKeyTypes(p.Config)); err != nil {
+		return fmt.Errorf("invalid Proxy.Config: %w", err)
 	}
 	for i, u := range p.Upstreams {
 		if _, keyErrs := DecodeConfig[UpstreamConfig](u.Config); len(keyErrs) > 0 {
-			return rpc.Errorf(rpc.Invalid, "invalid Proxy.Upstreams[%d].Config: %v", i, keyErrs[0])
+			return fmt.Errorf("invalid Proxy.Upstreams[%d].Config: %w", i, keyErrs[0])
 		}
 		if _, err := SocketMode(u.LocalBindSocketMode); err != nil && u.LocalBindSocketPath != "" {
-			return rpc.Errorf(rpc.Invalid, "invalid Proxy.Upstreams[%d]: %v", i, err)
+			return fmt.Errorf("invalid Proxy.Upstreams[%d]: %w", i, err)
 		}
 	}
 	return nil
 }
 
-func checkProxyConfig(path string, raw map[string]any) error {
-	config, keyErrs := DecodeConfig[ProxyConfig](raw)
+// checkKeyTypes returns the first known key of a proxy's Config whose value has the wrong type.
+func checkKeyTypes(raw map[string]any) error {
+	_, keyErrs := DecodeConfig[ProxyConfig](raw)
 	if len(keyErrs) == 0 {
 		_, keyErrs = DecodeConfig[launchConfig](raw)
 	}
 	if len(keyErrs) > 0 {
-		return rpc.Errorf(rpc.Invalid, "invalid %s: %v", path, keyErrs[0])
-	}
-	if err := config.checkListener(); err != nil {
-		return rpc.Errorf(rpc.Invalid, "invalid %s: %v", path, err)
+		return keyErrs[0]
 	}
 	return nil
 }
 
-// checkListener refuses values that have the right type but would leave a proxy without its public listener.
-func (c *ProxyConfig) checkListener() error {
+// checkListener returns the first value of a proxy's Config that has no safe default, and leaves it without its public listener.
+func checkListener(raw map[string]any) error {
+	c, keyErrs := DecodeConfig[ProxyConfig](raw)
+	for _, err := range keyErrs {
+		if err.IsAny("bind_address", "envoy_public_listener_json", "envoy_local_cluster_json") {
+			return err
+		}
+	}
 	// The built-in proxy also listens on host names, which have a letter.
 	if _, err := netip.ParseAddr(c.BindAddress); err != nil && c.BindAddress != "" && !strings.ContainsFunc(c.BindAddress, unicode.IsLetter) {
 		return fmt.Errorf("bind_address %.64q is not an IP address", c.BindAddress)

@@ -207,8 +207,8 @@ func (p *ProxySettings) normalize(name string, strict bool) error {
 	if err := validateMutualTLSMode(p.MutualTLSMode); err != nil {
 		return err
 	}
-	if err := checkProxyConfig("Config", p.Config); err != nil && strict {
-		return err
+	if err := checkListener(p.Config); err != nil && strict { // it would close the listener of every sidecar
+		return rpc.Errorf(rpc.Invalid, "invalid Config: %v", err)
 	}
 	if err := p.AccessLogs.validate(strict); err != nil {
 		return err

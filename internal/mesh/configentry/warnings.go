@@ -10,7 +10,10 @@ import (
 func warnings(name string, c Content) (w errorList) {
 	switch c := c.(type) {
 	case *ProxySettings:
-		return modeWarnings(c.Mode, c.MeshGateway)
+		w = modeWarnings(c.Mode, c.MeshGateway)
+		if err := checkKeyTypes(c.Config); err != nil {
+			w.addf("invalid Config: %v", err)
+		}
 	case *ServiceSettings:
 		return append(modeWarnings(c.Mode, c.MeshGateway), c.UpstreamConfig.warnings()...)
 	case *Router:
