@@ -68,6 +68,16 @@ func (n *NodeServices) MarshalJSON() ([]byte, error) {
 	return json.Marshal((*plain)(n))
 }
 
+// MarshalJSON encodes [] for a node without services, for which servers of Consul and of 0.3.0 send nil.
+func (n *NodeServiceList) MarshalJSON() ([]byte, error) {
+	type plain NodeServiceList
+	shown := plain(*n)
+	if n.Node != nil && n.Services == nil {
+		shown.Services = []*Instance{}
+	}
+	return json.Marshal(shown)
+}
+
 // NodeServices serves NodeServicesQuery.
 func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*NodeServiceList, uint64, error) {
 	filter, err := NewFilter[*Instance](q.Filter)
@@ -102,10 +112,6 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 			i = i.withNonNilTags()
 		}
 		result.Services = append(result.Services, i)
-	}
-	if len(result.Services) == 0 && !result.Filtered && filter == nil {
-		result.Services = nil // Consul returns [] only if ACLs or a filter may have removed services
-		return result, index, nil
 	}
 	matching, err := filter.Rows(result.Services)
 	if matching == nil {

@@ -42,6 +42,12 @@ func (h txnHandler) apply(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, op := range ops {
+		if op.Service != nil && len(resp.Errors) == 0 && (op.Service.Verb == txn.Set || op.Service.Verb == txn.CAS) {
+			h.warnOfProxySettings(op.Service.Service.Service, &op.Service.Service.Proxy)
+		}
+	}
+	replaceNilTags(resp.Results)
 	return h.respond(w, r, resp, resp.Errors)
 }
 
@@ -60,7 +66,25 @@ func (h txnHandler) read(w http.ResponseWriter, r *http.Request, ops txn.Ops) (a
 	delete(hdr, "X-Consul-Index")
 	delete(hdr, "X-Consul-Query-Backend")
 	resp.ResultsFilteredByACLs = resp.ResultsFilteredByACLs && requestToken(r) != ""
+	replaceNilTags(resp.Results)
 	return h.respond(w, r, resp, resp.Errors)
+}
+
+// replaceNilTags gives services and service checks without tags an empty list, as other endpoints do. It copies the rows, which
+// may be the stored ones.
+func replaceNilTags(results []txn.Result) {
+	for i, result := range results {
+		if result.Service != nil && result.Service.Tags == nil {
+			service := *result.Service
+			service.Tags = []string{}
+			results[i].Service = &service
+		}
+		if result.Check != nil && result.Check.ServiceID != "" && result.Check.ServiceTags == nil {
+			check := *result.Check
+			check.ServiceTags = []string{}
+			results[i].Check = &check
+		}
+	}
 }
 
 func (h txnHandler) respond(w http.ResponseWriter, r *http.Request, resp any, opErrors []txn.OpError) (any, error) {

@@ -26,7 +26,7 @@ func TestResponseDetails(t *testing.T) {
 	for name, exchanges := range map[string][]exchange{
 		"empty lists": {
 			{register, `{` + node + `}`, ""},
-			{"GET /v1/catalog/node-services/n1", "", `"Services":null`},
+			{"GET /v1/catalog/node-services/n1", "", `"Services":[]`}, // Consul: null
 			{register, `{` + node + `, "Service": {"Service": "web", "Tags": []}, "Check": {"Name": "c", "ServiceID": "web"}}`, ""},
 			{"GET /v1/catalog/node-services/n1?filter=Port==1", "", `"Services":[]`},
 			{"GET /v1/internal/ui/node/n1", "", `"Tags":[]`},
