@@ -51,7 +51,4 @@ func TestAliasByNodeID(t *testing.T) {
 		register(status)
 		s.eventually("both aliases are "+status, func() bool { return strings.Count(s.get("/v1/agent/checks"), `"Status":"`+status+`"`) == 2 })
 	}
-	if got := strings.TrimSpace(s.get("/v1/health/node/" + unknownID)); got != "[]" {
-		t.Errorf("/v1/health/node takes only a name, but for an ID it returns %s", got)
-	}
 }

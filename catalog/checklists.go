@@ -24,9 +24,7 @@ func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
 					yield(c.key(), c, list.Verdict(filter.Keep(c)))
 				}
 			},
-			Index: func(tx *state.Tx, _ []list.Span, _ uint64) uint64 {
-				return watchIndex(tx, nodeChecksIndex, q.nodeName(tx), checks.Name())
-			},
+			Index:    func(tx *state.Tx, _ []list.Span, _ uint64) uint64 { return q.index(tx) },
 			Readable: checkReadable,
 		}, err
 	})
@@ -34,12 +32,25 @@ func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
 
 // nodeName returns the name of the queried node, which may be given by its ID.
 func (q *NodeChecks) nodeName(tx *state.Tx) string {
-	if !q.NameOnly && !HasNode(tx.Unwatched(), q.Node) {
+	if !HasNode(tx.Unwatched(), q.Node) {
 		if n := FindNodeByID(tx, q.Node); n != nil {
 			return n.Node
 		}
 	}
 	return q.Node
+}
+
+// index returns the query's index. For an ID, it also rises when a node gains or loses that ID.
+func (q *NodeChecks) index(tx *state.Tx) uint64 {
+	name := q.nodeName(tx)
+	index := watchIndex(tx, nodeChecksIndex, name, checks.Name())
+	switch {
+	case name != q.Node:
+		return max(index, watchIndex(tx, nodeIndex, name, nodes.Name()))
+	case ValidateNodeID(name) == nil && !HasNode(tx.Unwatched(), name):
+		return max(index, tx.Unwatched().Changed(nodes.Name()))
+	}
+	return index
 }
 
 // ServiceChecks defines ServiceChecksQuery.

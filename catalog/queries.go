@@ -161,9 +161,6 @@ type NodeChecks struct {
 	Node   string
 	Filter string
 
-	// NameOnly makes an ID match nothing, as in Consul's API. Alias checks, also those of older agents, rely on IDs.
-	NameOnly bool `msg:"NameOnly,omitempty"`
-
 	KeepNilTags bool `msg:"KeepNilTags,omitempty"` // as in OnNode
 
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery

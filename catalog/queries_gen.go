@@ -903,20 +903,16 @@ func (z List) Msgsize() (s int) {
 func (z *NodeChecks) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(5)
-	var zb0001Mask uint8 /* 5 bits */
+	zb0001Len := uint32(4)
+	var zb0001Mask uint8 /* 4 bits */
 	_ = zb0001Mask
-	if z.NameOnly == false {
+	if z.KeepNilTags == false {
 		zb0001Len--
 		zb0001Mask |= 0x4
 	}
-	if z.KeepNilTags == false {
-		zb0001Len--
-		zb0001Mask |= 0x8
-	}
 	if z.Peer == "" {
 		zb0001Len--
-		zb0001Mask |= 0x10
+		zb0001Mask |= 0x8
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -930,16 +926,11 @@ func (z *NodeChecks) MarshalMsg(b []byte) (o []byte, err error) {
 		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
 		o = msgp.AppendString(o, z.Filter)
 		if (zb0001Mask & 0x4) == 0 { // if not omitted
-			// string "NameOnly"
-			o = append(o, 0xa8, 0x4e, 0x61, 0x6d, 0x65, 0x4f, 0x6e, 0x6c, 0x79)
-			o = msgp.AppendBool(o, z.NameOnly)
-		}
-		if (zb0001Mask & 0x8) == 0 { // if not omitted
 			// string "KeepNilTags"
 			o = append(o, 0xab, 0x4b, 0x65, 0x65, 0x70, 0x4e, 0x69, 0x6c, 0x54, 0x61, 0x67, 0x73)
 			o = msgp.AppendBool(o, z.KeepNilTags)
 		}
-		if (zb0001Mask & 0x10) == 0 { // if not omitted
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
 			// string "Peer"
 			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
 			o = msgp.AppendString(o, z.Peer)
@@ -978,12 +969,6 @@ func (z *NodeChecks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Filter")
 				return
 			}
-		case "NameOnly":
-			z.NameOnly, bts, err = msgp.ReadBoolBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "NameOnly")
-				return
-			}
 		case "KeepNilTags":
 			z.KeepNilTags, bts, err = msgp.ReadBoolBytes(bts)
 			if err != nil {
@@ -1010,7 +995,7 @@ func (z *NodeChecks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *NodeChecks) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter) + 9 + msgp.BoolSize + 12 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter) + 12 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 

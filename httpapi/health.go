@@ -20,7 +20,7 @@ func (h healthHandler) node(w http.ResponseWriter, r *http.Request) (any, error)
 		return nil, errMissingNodeName
 	}
 	p := h.rowParameters(r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodeChecksQuery, p.peer), catalog.NodeChecks{Node: name, NameOnly: true, Peer: p.peer, Filter: p.filter})
+	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodeChecksQuery, p.peer), catalog.NodeChecks{Node: name, Peer: p.peer, Filter: p.filter})
 }
 
 // checks handles GET /v1/health/checks/NAME.

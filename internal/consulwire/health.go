@@ -38,7 +38,7 @@ func healthChecksInState(ctx context.Context, a *Adapter, args *healthStateReque
 
 func healthNodeChecks(ctx context.Context, a *Adapter, args *catalogNodeRequest) (healthChecksReply, error) {
 	checks, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.NodeChecksQuery, args.PeerName),
-		catalog.NodeChecks{Peer: args.PeerName, Node: args.Node, NameOnly: true, Filter: args.Filter, KeepNilTags: true})
+		catalog.NodeChecks{Peer: args.PeerName, Node: args.Node, Filter: args.Filter, KeepNilTags: true})
 	return healthChecksReply{checks.Rows, meta}, err
 }
 
