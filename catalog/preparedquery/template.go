@@ -3,9 +3,10 @@ package preparedquery
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"lictor/internal/inputlimit"
 )
 
 // compile checks that a template can be rendered.
@@ -24,7 +25,7 @@ func (q *Query) render(name, segment string) (*Query, error) {
 		s.suffix = name[len(q.Name):]
 	}
 	if q.Template.Regexp != "" {
-		re, err := regexp.Compile(q.Template.Regexp)
+		re, err := inputlimit.CompileRegexp(q.Template.Regexp)
 		if err != nil {
 			return nil, fmt.Errorf("Bad Regexp: %w", err)
 		}

@@ -92,7 +92,7 @@ func (e *Event) filters() (filters, error) {
 		if err := inputlimit.CheckRegexp(x.expression); err != nil {
 			return f, fmt.Errorf(textFilter, x.name, err)
 		}
-		compiled, err := regexp.Compile(x.expression)
+		compiled, err := inputlimit.CompileRegexp(x.expression)
 		if err != nil {
 			return f, fmt.Errorf(textFilter, x.name, err)
 		}

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/hashicorp/go-bexpr/grammar"
+
+	"lictor/internal/inputlimit"
 )
 
 // A match is one comparison: a selector, an operator and, except for "is empty", a value.
@@ -78,7 +79,7 @@ func (m match) compileOperator(t reflect.Type) (predicate, error) {
 	case isIn && t.Kind() == reflect.String:
 		return func(v reflect.Value) bool { return strings.Contains(v.String(), m.Value.Raw) }, nil
 	case m.isRegexp() && t.Kind() == reflect.String:
-		re, err := regexp.Compile(m.Value.Raw)
+		re, err := inputlimit.CompileRegexp(m.Value.Raw)
 		if err != nil {
 			return nil, fmt.Errorf("Failed to compile regular expression %q: %w", m.Value.Raw, err)
 		}

@@ -5,7 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"regexp"
 	"regexp/syntax"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -63,14 +66,16 @@ func TestRegexpLimits(t *testing.T) {
 		"":    true,
 		"([a": true,
 		`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?(\.[a-z]{1,63}){0,10}$`: true,
-		`^\pL{1,64}-.{1,1000}$`:               true,
-		strings.Repeat("(web-1)|db|", 1400):   true,
-		strings.Repeat("(a{1,1000})", 11):     false,
-		strings.Repeat("(a{1,1000})", 1800):   false,
-		`((abcdefghijklmnopqrstuvw){30}){30}`: false,
-		`^\pL{900}$`:                          false,
-		"[" + strings.Repeat(`\pL`, 300):      false,
-		strings.Repeat("a", MaxRegexp+1):      false,
+		`^\pL{1,64}-.{1,1000}$`:                   true,
+		strings.Repeat("(web-1)|db|", 1400):       true,
+		strings.Repeat("(a{1,1000})", 11):         false,
+		strings.Repeat("(a{1,1000})", 1800):       false,
+		`((abcdefghijklmnopqrstuvw){30}){30}`:     false,
+		`^[\pL0-9-]{1,253}$`:                      true,
+		`^\pL{900}$`:                              true,
+		`^[\pL\pN]{1,63}(\.[\pL\pN]{1,63}){0,9}$`: true,
+		"[" + strings.Repeat(`\pL`, 300):          false,
+		strings.Repeat("a", MaxRegexp+1):          false,
 	} {
 		if err := CheckRegexp(expr); (err == nil) != ok {
 			t.Errorf("%.40s (%d bytes): %v", expr, len(expr), err)
@@ -80,6 +85,40 @@ func TestRegexpLimits(t *testing.T) {
 	if first, second := budget.Add("a{1,1000}"), budget.Add("a{1,1000}"); first != nil || second == nil {
 		t.Errorf("two expressions of 2,000 instructions: %v, %v", first, second)
 	}
+}
+
+func TestCompileRegexpSharesLargeClasses(t *testing.T) {
+	for _, expr := range []string{`^[\pL0-9-]{1,253}$`, `^\pL{900}$`, `(?i)\A((((\pL)))){1,90}$`, `^(\pL{1,200}|\pN{1,200})$`} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := CompileRegexp(expr)
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; err != nil || allocated > 1<<20 {
+			t.Errorf("%s: allocated %d bytes, want at most 1 MiB: %v", expr, allocated, err)
+		}
+	}
+}
+
+func FuzzCompileRegexp(f *testing.F) {
+	for _, expr := range []string{`^([\pL0-9]{1,9})-(\d)$`, `(?i)^GRÜ\pL|\pN$`, `*\pL`, `{2}\pL`, `(?i)*\pL`, `|\pL`, `\pL)(`, `^\pL\Qrü`} {
+		f.Add(expr, "grün-1")
+	}
+	f.Fuzz(func(t *testing.T, expr, text string) {
+		if CheckRegexp(expr) != nil {
+			return
+		}
+		want, wantErr := regexp.Compile(expr)
+		got, err := CompileRegexp(expr)
+		if err != nil || wantErr != nil {
+			if err == nil || wantErr == nil || err.Error() != wantErr.Error() {
+				t.Errorf("%q: got error %v, want %v", expr, err, wantErr)
+			}
+			return
+		}
+		if !slices.Equal(got.FindStringSubmatchIndex(text), want.FindStringSubmatchIndex(text)) {
+			t.Errorf("%q matches %q differently", expr, text)
+		}
+	})
 }
 
 func FuzzRegexpSize(f *testing.F) {

@@ -3,6 +3,7 @@ package inputlimit
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"regexp/syntax"
 	"strings"
 )
@@ -12,11 +13,37 @@ import (
 const MaxRegexp = 20_000
 
 const (
-	// runesPerInstruction converts the range bounds of a character class to instructions that take the same memory.
-	runesPerInstruction = 16
-	// unicodeClassSize is the size of the largest classes, such as \pL, which the parser expands.
+	// unicodeClassSize is the size of the largest classes, such as \pL, which the parser expands. Repetitions share the class.
 	unicodeClassSize = 100
+	// maxOnePassRunes limits the range bounds of all character classes in an expression that may use the one-pass matcher.
+	maxOnePassRunes = 64
 )
+
+// CompileRegexp is regexp.Compile in the memory that CheckRegexp estimates. It does not limit the size itself.
+//
+// For an anchored expression, Go builds a one-pass matcher that copies a character class into every instruction: megabytes for
+// ^\pL{1,253}$. An empty group before the anchor selects the other matchers, which share the class and give the same results.
+func CompileRegexp(expr string) (*regexp.Regexp, error) {
+	tree, err := syntax.Parse(expr, syntax.Perl)
+	if err != nil {
+		return nil, err
+	}
+	if classRunes(tree) > maxOnePassRunes {
+		expr = "(?:)" + expr
+	}
+	return regexp.Compile(expr)
+}
+
+// classRunes counts the range bounds of the character classes in a syntax tree.
+func classRunes(re *syntax.Regexp) (n int) {
+	if re.Op == syntax.OpCharClass {
+		return len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		n += classRunes(sub)
+	}
+	return n
+}
 
 // CheckRegexp returns an error if a regular expression exceeds MaxRegexp.
 func CheckRegexp(expr string) error { return (&RegexpBudget{Limit: MaxRegexp}).Add(expr) }
@@ -68,8 +95,6 @@ func instructions(re *syntax.Regexp) int {
 	switch re.Op {
 	case syntax.OpLiteral:
 		size = len(re.Rune)
-	case syntax.OpCharClass:
-		size = 1 + len(re.Rune)/runesPerInstruction
 	case syntax.OpConcat:
 		size = operands
 	case syntax.OpAlternate:

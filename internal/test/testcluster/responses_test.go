@@ -1,6 +1,8 @@
 package testcluster
 
 import (
+	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +25,7 @@ func (c *Cluster) exchange(all []exchange) {
 func TestResponseDetails(t *testing.T) {
 	const register, config = "PUT /v1/catalog/register", "PUT /v1/config"
 	const node = `"Node": "n1", "Address": "10.0.0.1", "ID": "aaaaaaa1-0000-4000-8000-000000000001"`
+	const hostPattern = `^[\pL0-9-]{1,253}$`
 	for name, exchanges := range map[string][]exchange{
 		"empty lists": {
 			{register, `{` + node + `}`, ""},
@@ -35,10 +38,23 @@ func TestResponseDetails(t *testing.T) {
 			{config, `{"Kind": "terminating-gateway", "Name": "out", "Services": []}`, ""},
 			{"GET /v1/config/terminating-gateway/out", "", `"Services":[]`},
 		},
-		"node checks take a name": {
+		"node checks take a name or an ID": {
 			{register, `{` + node + `, "Check": {"Name": "c"}}`, ""},
 			{"GET /v1/health/node/n1", "", `"CheckID":"c"`},
-			{"GET /v1/health/node/aaaaaaa1-0000-4000-8000-000000000001", "", `[]`},
+			{"GET /v1/health/node/aaaaaaa1-0000-4000-8000-000000000001", "", `"CheckID":"c"`}, // Consul: []
+		},
+		"tags in transaction results are lists": { // Consul: null
+			{register, `{` + node + `, "Service": {"Service": "web"}, "Check": {"Name": "c", "ServiceID": "web"}}`, ""},
+			{"PUT /v1/txn", `[{"Service": {"Verb": "get", "Node": "s1", "Service": {"ID": "consul"}}}]`, `"Tags":[]`},
+			{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "a"}}, {"Check": {"Verb": "get", "Check": {"Node": "n1", "CheckID": "c"}}}]`, `"ServiceTags":[]`},
+			{"GET /v1/internal/ui/node/n1", "", `"Tags":null`}, // the stored row is unchanged
+		},
+		"long Unicode patterns": {
+			{"GET /v1/catalog/nodes?filter=" + url.QueryEscape("Node matches `"+hostPattern+"`"), "", `"Node":"s1"`},
+			{"PUT /v1/event/fire/e?node=" + url.QueryEscape(hostPattern), "", ""},
+			{"POST /v1/query", `{"Name": "q", "Service": {"Service": "${match(1)}"},
+				"Template": {"Type": "name_prefix_match", "Regexp": "^q-([\\pL0-9-]{1,253})$"}}`, ""},
+			{"GET /v1/query/q-web/explain", "", `"Service":"web"`},
 		},
 		"IPv4-mapped address": {
 			{"PUT /v1/agent/service/register", `{"Name": "web", "Address": "::ffff:127.0.0.9"}`, ""},
@@ -83,6 +99,29 @@ func TestResponseDetails(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A blocking query misses a change unless the index rises, also when the checks themselves are older.
+func TestNodeChecksIndexRisesWhenTheIDMoves(t *testing.T) {
+	const id = "aaaaaaa1-0000-4000-8000-000000000001"
+	Run(t, 1, 0, "", func(c *Cluster) {
+		c.Sleep(10 * time.Second)
+		previous := 0
+		for _, step := range []struct{ registration, want string }{
+			{`"Node": "n1", "Check": {"Name": "c1"}`, `[]`},
+			{`"Node": "n2", "Check": {"Name": "c2"}`, `[]`},
+			{`"Node": "n1", "ID": "` + id + `"`, `"CheckID":"c1"`},
+			{`"Node": "n1", "ID": "bbbbbbb1-0000-4000-8000-000000000001"`, `[]`},
+		} {
+			c.exchange([]exchange{{"PUT /v1/catalog/register", `{"Address": "10.0.0.1", ` + step.registration + `}`, ""}})
+			a := c.Leader().Request("GET", "/v1/health/node/"+id, "")
+			index, _ := strconv.Atoi(a.Header.Get("X-Consul-Index"))
+			if !strings.Contains(a.Body, step.want) || (strings.Contains(step.registration, "ID") && index <= previous) {
+				t.Errorf("after %s: got %s at index %d, want %s after index %d", step.registration, a.Body, index, step.want, previous)
+			}
+			previous = index
+		}
+	})
 }
 
 func TestWildcardIntentionsAreReadableWithOneService(t *testing.T) {

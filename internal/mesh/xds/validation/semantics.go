@@ -17,6 +17,8 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
+
+	"lictor/internal/inputlimit"
 )
 
 const (
@@ -136,7 +138,7 @@ func checkJSONFormat(value any) (err error) {
 
 // checkRegexp accepts the patterns that RE2 compiles. Go has the same syntax, but more names for Unicode classes.
 func checkRegexp(pattern string) error {
-	if _, err := regexp.Compile(pattern); err != nil {
+	if _, err := inputlimit.CompileRegexp(pattern); err != nil {
 		return err
 	}
 	for rest := pattern; ; {
