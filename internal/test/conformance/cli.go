@@ -122,6 +122,9 @@ func (r *run) prepareCLI(s *Step) func() *result {
 		}
 		put("stdout", s.Stdout, so.String())
 		put("stderr", s.Stderr, se.String())
-		return &result{kind: "cli", status: 0, json: v, isJSON: true, raw: []byte(so.String() + se.String()), elapsed: time.Since(begin), header: map[string]string{}}
+		return &result{
+			kind: "cli", json: v, isJSON: true, raw: []byte(so.String() + se.String()), elapsed: time.Since(begin), header: map[string]string{},
+			exit: cmd.ProcessState.ExitCode(), stdout: []byte(so.String()),
+		}
 	}
 }

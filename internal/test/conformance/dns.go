@@ -88,8 +88,20 @@ func (r *run) prepareDNS(s *Step) func() *result {
 			}
 		}
 		out := &result{kind: "dns", json: v, isJSON: true, elapsed: time.Since(begin), raw: []byte(in.String()), header: map[string]string{"size": strconv.Itoa(wire)}}
+		out.rcode, out.records = dns.RcodeToString[in.Rcode], recordsByType(in)
 		return out
 	}
+}
+
+// recordsByType returns the last record of each section and type, under keys such as "answer.SRV".
+func recordsByType(m *dns.Msg) map[string]any {
+	records := map[string]any{}
+	for section, rrs := range map[string][]dns.RR{"answer": m.Answer, "ns": m.Ns, "extra": m.Extra} {
+		for _, rr := range rrs {
+			records[section+"."+dns.TypeToString[rr.Header().Rrtype]] = rrText(rr)
+		}
+	}
+	return records
 }
 
 var soaRE = regexp.MustCompile(`^(.*\tSOA\t\S+ \S+) \d+ (.*)$`)

@@ -21,6 +21,11 @@ type result struct {
 	isJSON  bool
 	elapsed time.Duration
 	kind    string // http, dns, cli
+
+	exit    int            // cli
+	stdout  []byte         // cli
+	rcode   string         // dns
+	records map[string]any // dns: see recordsByType
 }
 
 type run struct {
@@ -31,10 +36,11 @@ type run struct {
 	bg     map[string]chan *result
 	closed []int
 	out    strings.Builder
+	last   *result // of the current step; nil if it has no response
 }
 
 func runScenario(sc *Scenario) (o *outcome) {
-	o = &outcome{sc: sc}
+	o = &outcome{sc: sc, transcript: transcript{Responses: map[int]response{}}}
 	begin := time.Now()
 	r := &run{sc: sc, agents: map[string]*Agent{}, vars: map[string]string{}, bg: map[string]chan *result{}}
 	defer func() {
@@ -50,6 +56,7 @@ func runScenario(sc *Scenario) (o *outcome) {
 	}
 	if err != nil {
 		o.fail, o.log = len(sc.Steps), err.Error()+"\n"
+		o.transcript.SetupError = err.Error()
 		return o
 	}
 	defer func() {
@@ -73,11 +80,16 @@ func runScenario(sc *Scenario) (o *outcome) {
 			return o
 		}
 		o.fail, o.log = len(sc.Steps), fmt.Sprintf("  set-up: %v\n", err)
+		o.transcript.SetupError = err.Error()
 		return o
 	}
 	changed := false
 	for i, s := range sc.Steps {
+		r.last = nil
 		lines, rec := r.step(s)
+		if r.last != nil {
+			o.transcript.Responses[i+1] = newResponse(r.what(s), r.last)
+		}
 		if rec {
 			changed = true
 		}

@@ -74,6 +74,7 @@ func (r *run) step(s *Step) (lines []string, recorded bool) {
 	default:
 		res = r.prepare(s)()
 	}
+	r.last = res
 	if res.err != nil {
 		return append(lines, "error: "+res.err.Error()), false
 	}
