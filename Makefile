@@ -93,13 +93,15 @@ simulate: ## run the fixed seeds of the whole-system simulation, then new ones f
 	$(GO) test -v -count=1 -tags $(TAGS) -timeout 0 -run Seeds ./internal/test/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0)
 fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
 	$(GO) test -v -tags fleet -bench Fleet -benchtime 1x ./internal/test/fleet
-.PHONY: container-test conformance xds-conformance agent-bench
+.PHONY: container-test conformance xds-conformance release-compat agent-bench
 container-test: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
 	.ci/container
 conformance: build ## compare HTTP, DNS and CLI responses with recordings of Consul; RUN=REGEXP selects scenarios
 	.ci/conformance '$(value RUN)'
 xds-conformance: build ## compare xDS resources with recordings of Consul; RUN=REGEXP selects scenarios; needs python3
 	.ci/xds '$(value RUN)'
+release-compat: build bin/lictor-835bec73 ## fail if a conformance request that works on the last release is refused, loses a field or changes a type
+	.ci/release-compat bin/lictor-835bec73
 agent-bench: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects workloads, VS=PATH adds a second binary, ROUNDS and SECONDS set the length; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '$(value RUN)' -vs '$(VS)' -rounds $(or $(ROUNDS),3) -seconds $(or $(SECONDS),4)
 .PHONY: peers-bench bench-chart
