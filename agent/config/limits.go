@@ -14,6 +14,9 @@ type Limits struct {
 	RPCRate          float64       `config:"rpc_rate" debug:"RPCRateLimit"`                         // rate limit for this agent's RPCs to servers, per second; -1 means no limit
 	KVMaxValueSize   uint64        `config:"kv_max_value_size" debug:"KVMaxValueSize"`              // maximum KV value size, in bytes
 	TxnMaxReqLen     uint64        `config:"txn_max_req_len" debug:"TxnMaxReqLen"`                  // maximum transaction size, in bytes; at least kv_max_value_size
+
+	HTTPMaxBodySize   int64 `config:"http_max_request_body_size"` // maximum size of an HTTP request body, in bytes
+	RPCMaxHeaderBytes int   `config:"rpc_max_header_bytes"`       // maximum size of an RPC header, in bytes
 }
 
 // RequestLimits configures a server's RPC rate limits.

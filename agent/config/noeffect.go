@@ -22,6 +22,8 @@ func noEffectKeys() []NoEffect {
 		{"experiments", "experiments"},
 		{"federation_state_anti_entropy_sync_interval", "WAN federation through mesh gateways"},
 		{"http_config.use_cache", "agent cache"},
+		{"limits.http_max_request_body_size", "a configurable limit on HTTP request bodies"},
+		{"limits.rpc_max_header_bytes", "a configurable limit on RPC headers"},
 		{"partition", "admin partitions"},
 		{"peering.test_allow_peer_registrations", "registration on behalf of a peer"},
 		{"performance.enable_xds_load_balancing", "xDS load balancing"},

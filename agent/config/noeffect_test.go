@@ -7,6 +7,8 @@ func TestIgnoredKeysWarn(t *testing.T) {
 		"dns_config.use_cache":                        `dns_config { use_cache = true }`,
 		"dns_config.cache_max_age":                    `dns_config { cache_max_age = "10s" }`,
 		"http_config.use_cache":                       `http_config { use_cache = false }`,
+		"limits.http_max_request_body_size":           `limits { http_max_request_body_size = 1048576 }`,
+		"limits.rpc_max_header_bytes":                 `limits { rpc_max_header_bytes = 1024 }`,
 		"reporting.snapshot_retention_time":           `reporting { snapshot_retention_time = "9600h" }`,
 		"telemetry.certificate":                       `telemetry { certificate { enabled = true critical_threshold_days = 7 } }`,
 		"telemetry.disable_per_tenancy_usage_metrics": `telemetry { disable_per_tenancy_usage_metrics = true }`,
