@@ -49,6 +49,9 @@ race: ## run the quick tests under the race detector; needs a C compiler
 	GO='$(GO)' .ci/race -tags $(TAGS) -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$'
 check: ## gofmt, vet, staticcheck, errorlint
 	.ci/lint
+.PHONY: vulncheck
+vulncheck: ## list known vulnerabilities in Go and the dependencies; needs access to vuln.go.dev, so CI does not run it
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) ./cmd/lictor
 check-generated: ## fail if go generate would change a file
 	.ci/generated
 ui: $(WEB_DEPS) ## rebuild the committed web UI assets; needs Node.js 20.19 or later
