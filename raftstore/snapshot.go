@@ -149,7 +149,8 @@ func (s *Service) prepare(staged *snapshot.Staged, visit func(state.Row)) (*Impo
 // finalization. required lists the features that the staged state requires.
 func (s *Service) keepFinalized(staged *snapshot.Staged, required []string) error {
 	var rows []byte
-	for f := range FinalizedReleases.All(s.Node.DB().Read().Unwatched()) {
+	tx := s.Node.DB().Read().Unwatched()
+	for f := range FinalizedReleases.All(tx) {
 		if slices.Contains(required, f.requirement().Name) {
 			continue
 		}
@@ -159,6 +160,11 @@ func (s *Service) keepFinalized(staged *snapshot.Staged, required []string) erro
 		}
 		if rows, err = f.requirement().MarshalMsg(msgp.AppendString(rows, RequiredFeatures.Name())); err != nil {
 			return err
+		}
+		if r := RequiredReleases.Get(tx, f.requirement().Name); r != nil {
+			if rows, err = r.MarshalMsg(msgp.AppendString(rows, RequiredReleases.Name())); err != nil {
+				return err
+			}
 		}
 	}
 	if rows == nil {

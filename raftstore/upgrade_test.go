@@ -274,6 +274,7 @@ func TestRestoreKeepsFinalization(t *testing.T) {
 		for _, archive := range [][]byte{before, between, after} {
 			restore(archive)
 			u.expectStatus("finalized=true oldest=0.4.0 used=[] pending=[]")
+			u.expectRequiredReleases("v0.4.0")
 		}
 	})
 }
