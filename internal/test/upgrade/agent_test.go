@@ -57,8 +57,9 @@ func headBinary() string { return cmp.Or(os.Getenv("LICTOR"), "../../../bin/lict
 type release struct{ version, commit, env string }
 
 var (
-	first    = release{"0.1.0", "ef655cd", "LICTOR_RELEASED"}
-	previous = release{"0.2.0", "8fc11c4e", "LICTOR_PREVIOUS"}
+	first  = release{"0.1.0", "ef655cd", "LICTOR_RELEASED"}
+	second = release{"0.2.0", "8fc11c4e", "LICTOR_PREVIOUS"}
+	third  = release{"0.3.0", "835bec73", "LICTOR_LATEST"}
 )
 
 func (r release) binary() string { return cmp.Or(os.Getenv(r.env), "../../../bin/lictor-"+r.commit) }

@@ -19,7 +19,7 @@ const (
 func (a *agent) finalize() {
 	a.t.Helper()
 	eventually(a.t, func() error { _, err := a.try(rootToken, finalizeUpgrade, ""); return err })
-	a.waitFor(upgradeStatus, `"Finalized":true,"OldestRelease":"0.3.0"`)
+	a.waitFor(upgradeStatus, `"Finalized":true,"OldestRelease":"0.4.0"`)
 }
 
 // expectFinalizeToFail checks that an old server blocks the finalization. It retries other errors, such as that of an election.
@@ -83,6 +83,22 @@ func TestRollbackToFirstRelease(t *testing.T) {
 	secondary.waitFor(caRoots, own)
 }
 
+func TestRollbackToSecondRelease(t *testing.T) {
+	t.Parallel()
+	a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
+	a.start(second.binary())
+	a.waitReady()
+	a.restart(headBinary())
+	inSnapshot.write(a)
+	a.snapshot()
+	inLog.write(a)
+	a.expectSessionCheck(false)
+	a.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.2.0"`)
+	a.restart(second.binary())
+	inSnapshot.verify(a)
+	inLog.verify(a)
+}
+
 func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -90,7 +106,7 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	current, old := newAgent(t, dir, "a-current", config), newAgent(t, dir, "b-old", config)
 	old.config["retry_join"] = []string{current.serfAddr()}
 	current.start(headBinary())
-	old.start(previous.binary())
+	old.start(second.binary())
 	current.waitReady()
 	old.waitReady()
 	current.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.1.0"`)
@@ -98,7 +114,7 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	current.finalize()
 
 	late := newAgent(t, dir, "c-late", object{"server": true, "retry_join": []string{current.serfAddr()}})
-	late.start(previous.binary())
+	late.start(third.binary())
 	eventually(t, func() error {
 		if !strings.Contains(current.log()+old.log(), "which this cluster has used") {
 			return errors.New("the leader has not refused the old server")
@@ -110,30 +126,34 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	}
 }
 
-// The previous release would drop fields that it does not know, and diverge without an error.
-func TestPreviousReleaseStopsOnFinalizedData(t *testing.T) {
+// An older release would drop fields that it does not know, and diverge without an error.
+func TestOlderReleasesStopOnFinalizedData(t *testing.T) {
 	t.Parallel()
+	const unknownCommand, unknownTable = "run the same version as the other servers", "required-releases"
 	for name, tc := range map[string]struct {
+		release release
 		prepare func(a *agent, oldSnapshot []byte)
 		want    string
 	}{
-		"log":                     {func(*agent, []byte) {}, "run the same version as the other servers"},
-		"snapshot":                {func(a *agent, _ []byte) { a.snapshot() }, "finalized-releases"},
-		"restored older snapshot": {func(a *agent, old []byte) { a.must("PUT /v1/snapshot", string(old)) }, "finalized-releases"},
+		"log of 0.2.0":            {second, func(*agent, []byte) {}, unknownCommand},
+		"log":                     {third, func(*agent, []byte) {}, unknownCommand},
+		"snapshot":                {third, func(a *agent, _ []byte) { a.snapshot() }, unknownTable},
+		"restored older snapshot": {third, func(a *agent, old []byte) { a.must("PUT /v1/snapshot", string(old)) }, unknownTable},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
-			a.start(previous.binary())
+			a.start(tc.release.binary())
 			a.waitReady()
 			old := a.snapshot()
 			a.restart(headBinary())
 			a.finalize()
 			tc.prepare(a, old)
 			a.stop()
-			a.start(previous.binary())
+			a.start(tc.release.binary())
 			a.waitForLog(tc.want)
 			if err := <-a.exited; err == nil {
-				t.Errorf("the previous release exited without an error:\n%s", a.log())
+				t.Errorf("the older release exited without an error:\n%s", a.log())
 			}
 			a.start(headBinary())
 			a.waitFor(upgradeStatus, `"Finalized":true`)

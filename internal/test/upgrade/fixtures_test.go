@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,7 +27,8 @@ type fixture struct {
 
 var fixtures = []fixture{
 	{first, "wal", "wal", false}, {first, "boltdb", "boltdb", false}, {first, "encrypted", "wal", true},
-	{previous, "wal", "wal", false}, {previous, "encrypted", "boltdb", true},
+	{second, "wal", "wal", false}, {second, "encrypted", "boltdb", true},
+	{third, "wal", "wal", false}, {third, "encrypted", "wal", true},
 }
 
 func (f fixture) String() string { return f.release.commit + "/" + f.name }
@@ -41,7 +43,7 @@ func (f fixture) load(t *testing.T) (archive, tables) {
 	files := unpack(t, data)
 	state := decodeSnapshot(t, files["state.snap"])
 	check(t, state.complete(f.release))
-	return files, state.stable("server", "client")
+	return files, state.stable("server", "client").withoutHolds(inLog)
 }
 
 // agents configures the fixture's agents. The client has no tokens except those persisted in its data directory.
@@ -55,6 +57,9 @@ func (f fixture) agents(t *testing.T, dir, bindAddr string) (server, client *age
 		"raft_logstore":  object{"backend": f.backend, "wal": object{"segment_size_mb": 1}},
 		"kv_replication": []object{{"datacenter": "dc2", "write_token": rootToken, "prefix": []object{{"source": "remote/"}}}},
 	})
+	if f.release == third {
+		maps.Copy(server.config, thirdReleaseConfig)
+	}
 	client = newAgent(t, dir, "client", common, object{
 		"retry_join": []string{server.serfAddr()},
 		"acl":        object{"enabled": true, "default_policy": "deny", "enable_token_persistence": true},
@@ -65,6 +70,7 @@ func (f fixture) agents(t *testing.T, dir, bindAddr string) (server, client *age
 func TestReleasedDataDirectoriesOpen(t *testing.T) {
 	for _, f := range fixtures {
 		t.Run(f.String(), func(t *testing.T) {
+			t.Parallel()
 			files, want := f.load(t)
 			server, client := f.agents(t, files.extract(t), "127.0.0.1")
 			server.start(headBinary())
@@ -93,6 +99,7 @@ func TestReleasedSnapshotRestores(t *testing.T) {
 			continue
 		}
 		t.Run(f.String(), func(t *testing.T) {
+			t.Parallel()
 			files, want := f.load(t)
 			server, _ := f.agents(t, t.TempDir(), "127.0.0.1")
 			server.start(headBinary())
@@ -102,6 +109,7 @@ func TestReleasedSnapshotRestores(t *testing.T) {
 			delete(want, "cluster")
 			delete(want, "backup")
 			delete(want, "server-features")
+			delete(want, "finalized-releases")
 			f.verifyServer(server, want)
 			server.waitFor(upgradeStatus, `"Finalized":true`)
 		})
@@ -118,6 +126,9 @@ func (f fixture) verifyServer(server *agent, want tables) {
 		server.waitFor(d.expand("/v1/kv/@/?keys"), d.expand("@/a//b"))
 		if f.release != first {
 			d.verifyFeatures(server)
+		}
+		if f.release == third {
+			d.verifyThirdFeatures(server)
 		}
 	}
 	server.waitFor("/v1/agent/connect/ca/leaf/app", "BEGIN CERTIFICATE")

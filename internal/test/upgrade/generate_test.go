@@ -49,7 +49,7 @@ func (f fixture) generate(t *testing.T) {
 	f.writeRaftSnapshot(server, peer)
 	server.start(f.release.binary())
 	server.waitReady()
-	writeServerData(server, peer, inLog)
+	f.writeServerData(server, peer, inLog)
 	f.writeClientData(server, client)
 	if snapshot, last := server.raftIndexes(); last-snapshot < len(datasetWrites) {
 		t.Fatalf("the log tail is missing: snapshot at %d, log ends at %d", snapshot, last)
@@ -84,7 +84,10 @@ func (f fixture) writeRaftSnapshot(server, peer *agent) {
 	server.waitReady()
 	server.waitFor("/v1/connect/ca/roots", "BEGIN CERTIFICATE")
 	addReapedTombstone(server)
-	writeServerData(server, peer, inSnapshot)
+	f.writeServerData(server, peer, inSnapshot)
+	if f.release == third {
+		extendHolds(server)
+	}
 	eventually(server.t, func() error { return server.tables().complete(f.release) })
 	_, last := server.raftIndexes()
 	eventually(server.t, func() error {
@@ -112,29 +115,40 @@ func (a *agent) raftIndexes() (snapshot, last int) {
 // addReapedTombstone fills the forgotten-tombstones table by restoring an edited snapshot. The release writes that row only
 // after 15 minutes.
 func addReapedTombstone(server *agent) {
+	editState(server, func(state []byte) []byte {
+		end := msgp.AppendString(nil, "")
+		state = msgp.AppendString(bytes.TrimSuffix(state, end), "forgotten-tombstones")
+		state, err := msgp.AppendMapStrIntf(state, object{"Index": uint64(3)})
+		check(server.t, err)
+		return append(state, end...)
+	})
+}
+
+// editState saves a snapshot, edits its state file and restores it.
+func editState(server *agent, edit func(state []byte) []byte) {
 	t := server.t
 	files := unpack(t, server.snapshot())
-	end := msgp.AppendString(nil, "")
-	state := msgp.AppendString(bytes.TrimSuffix(files["state.bin"], end), "forgotten-tombstones")
-	state, err := msgp.AppendMapStrIntf(state, object{"Index": uint64(3)})
-	check(t, err)
-	files["state.bin"] = append(state, end...)
+	files["state.bin"] = edit(files["state.bin"])
 	var meta object
 	check(t, json.Unmarshal(files["meta.json"], &meta))
 	meta["Size"] = len(files["state.bin"])
-	files["meta.json"], err = json.Marshal(meta)
+	encoded, err := json.Marshal(meta)
 	check(t, err)
+	files["meta.json"] = encoded
 	files["SHA256SUMS"] = fmt.Appendf(nil, "%x  meta.json\n%x  state.bin\n", sha256.Sum256(files["meta.json"]), sha256.Sum256(files["state.bin"]))
 	server.must("PUT /v1/snapshot", string(files.pack(t, "meta.json", "state.bin", "SHA256SUMS")))
 	server.waitReady()
 }
 
 // writeServerData writes a dataset, cluster-wide settings, and input that the release accepts but later versions may refuse.
-// With a peer, it also uses the server features of 0.2.0.
-func writeServerData(server, peer *agent, d dataset) {
+// It also uses the server features of the release.
+func (f fixture) writeServerData(server, peer *agent, d dataset) {
 	d.write(server)
-	if peer != nil {
+	if f.release != first {
 		d.writeFeatures(server, peer)
+	}
+	if f.release == third {
+		d.writeThirdFeatures(server)
 	}
 	rotateCA(server)
 	for _, w := range [][2]string{

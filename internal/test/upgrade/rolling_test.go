@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -18,30 +19,38 @@ func TestRollingUpgradeFromFirstRelease(t *testing.T) {
 
 func TestRollingUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
-	c := startReleasedCluster(t, previous)
+	c := startReleasedCluster(t, third)
 	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
+	const before, during dataset = "before", "during"
+	before.writeThirdFeatures(c.servers[0])
 	c.upgradeAll()
+	during.writeThirdFeatures(c.servers[0]) // the features of the finalized release work meanwhile
 	for _, s := range []*agent{c.servers[0], c.secondary} {
-		s.expectSessionCheck(false)
-		s.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.2.0"`)
+		s.expectSessionCheck(true)
+		s.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.3.0"`)
 		s.snapshot() // the rollback opens a Raft snapshot of the new binary on these servers, and only its log on the others
 	}
 
 	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2]} {
-		c.restart(a, previous.binary())
+		c.restart(a, third.binary())
 	}
 	c.setLeader(c.servers[2])
 	c.verify("rollback: old leader, new followers")
-	c.servers[0].expectFinalizeToFail()
+	c.servers[2].waitFor(upgradeStatus, `"Status":"alive","Release":"0.4.0"`)
+	if body := c.servers[0].must(finalizeUpgrade, ""); !strings.Contains(body, `"OldestRelease":"0.3.0"`) {
+		t.Fatalf("the old leader finalized more than its own release: %s", body)
+	}
 	for _, a := range []*agent{c.servers[1], c.servers[0], c.clients[1]} {
-		c.restart(a, previous.binary())
+		c.restart(a, third.binary())
 	}
 	c.verify("all agents rolled back")
+	during.verifyThirdFeatures(c.servers[0])
 
 	for _, s := range append(slices.Clone(c.servers), c.secondary) {
 		c.upgrade(s)
 	}
 	c.finalize()
+	before.verifyThirdFeatures(c.servers[0])
 }
 
 // upgradeAll upgrades one agent at a time, and checks each mix of versions.
@@ -115,6 +124,9 @@ func startReleasedCluster(t *testing.T, from release) *cluster {
 			"server": true, "bootstrap_expect": 3, "raft_logstore": object{"wal": object{"segment_size_mb": 1}},
 			"autopilot": object{"server_stabilization_time": "1s", "last_contact_threshold": "5s"},
 		})
+		if from == third {
+			maps.Copy(s.config, thirdReleaseConfig)
+		}
 		c.servers, join = append(c.servers, s), append(join, s.serfAddr())
 	}
 	for _, name := range clusterNodes[3:] {

@@ -27,6 +27,12 @@ var featureTables = []string{
 	"kv-history", "kv-history-settings", "kv-history-usage", "peer-services", "peering-identity", "peering-secrets", "peerings", "server-features",
 }
 
+// thirdTables lists the tables that 0.3.0 added, except maintenance-requests, whose rows last only until an agent adopts them.
+var thirdTables = []string{
+	"cluster-checks", "finalized-releases", "health-history", "health-history-groups", "health-history-series", "health-history-status",
+	"quota-instances", "quota-keys", "quotas",
+}
+
 // tables holds rows by table name. They are decoded without the product's types, so a renamed field shows as a difference.
 type tables map[string][]object
 
@@ -73,6 +79,9 @@ func (all tables) complete(r release) error {
 	if r != first {
 		names = slices.Concat(names, featureTables)
 	}
+	if r == third {
+		names = slices.Concat(names, thirdTables)
+	}
 	for _, name := range names {
 		if len(all[name]) == 0 {
 			return fmt.Errorf("table %s is empty", name)
@@ -81,11 +90,13 @@ func (all tables) complete(r release) error {
 	return nil
 }
 
-// stable drops the rows that a running cluster changes by itself: the table indexes, the connection states of peerings, and
-// the catalog entries of the agents.
+// stable drops the rows that a running cluster changes by itself: the table indexes, the connection states of peerings,
+// the catalog entries and health events of the agents, and the totals of the health history.
 func (all tables) stable(agents ...string) tables {
 	delete(all, "index")
 	delete(all, "peerings")
+	delete(all, "health-history-status")
+	delete(all, "health-history-groups")
 	for name, rows := range all {
 		all[name] = slices.DeleteFunc(rows, func(row object) bool {
 			node, _ := row["Node"].(string)
