@@ -5,25 +5,10 @@ import (
 	"strings"
 
 	"lictor/internal/acl"
-	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view/list"
 	"lictor/internal/view/rowset"
 )
-
-// PeerQuery returns the name under which a query must be sent if its Peer is set. A 0.1.0 server, which would ignore Peer
-// and return local rows, refuses that name. Queries with an Imported argument set that instead.
-func PeerQuery[A comparable, R any](q rpc.Query[A, R]) rpc.Query[A, R] {
-	return rpc.Query[A, R]{Name: "Peer" + q.Name}
-}
-
-// ForPeer returns q if peer is "", and otherwise PeerQuery(q).
-func ForPeer[A comparable, R any](q rpc.Query[A, R], peer string) rpc.Query[A, R] {
-	if peer == "" {
-		return q
-	}
-	return PeerQuery(q)
-}
 
 // peerSource is a source that rescans after any import.
 func peerSource[T rowset.Value](readable func(T, acl.Authorizer) bool, scan func(*state.Tx, list.Span, list.Yield[T])) *list.Source[T] {

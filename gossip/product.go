@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -12,10 +11,6 @@ import (
 
 	"lictor/internal/retry"
 )
-
-// untaggedVersion is the version in the build tag of Lictor 0.1.0, which has no product tag. Its clients, and its servers until
-// they know their cluster ID, have the same tags as Consul agents of that version.
-const untaggedVersion = "1.21.4"
 
 // Backoff between probes of a server whose tags fit both products.
 const (
@@ -26,11 +21,6 @@ const (
 // provesLictor reports whether the tags include one that Consul never sends.
 func (t Tags) provesLictor() bool {
 	return t.Lictor || t.ClusterID != "" || t.Release != "" || t.Transport != OverUDP
-}
-
-// mayBeUntaggedLictor reports whether the tags fit a Lictor agent without the product tag.
-func (t Tags) mayBeUntaggedLictor() bool {
-	return !t.Lictor && (t.provesLictor() || strings.HasPrefix(t.Build, untaggedVersion+":"))
 }
 
 func (m Member) mayBeConsulServer() bool {
@@ -137,19 +127,6 @@ func (s *serverProducts) logIgnored(m Member) {
 	}
 	s.log.Warn("ignoring Consul server: Lictor does not use it for Raft or RPC; stop it if it is still running (see docs/operations/migrating.md)",
 		"server", m.Name, "address", m.AddrPort().String(), "build", m.Meta.Build)
-}
-
-// HasLegacyMembers reports whether a member may run Lictor 0.1.0, which cannot read Consul's user event format.
-func (p *Pool) HasLegacyMembers() bool {
-	return p.anyMember(func(_ serf.Member, t Tags) bool { return t.mayBeUntaggedLictor() })
-}
-
-// IsEventRelay reports whether this agent must translate the user events of Lictor 0.1.0 servers for Consul agents. That falls
-// to the live server with the product tag whose name sorts first.
-func (p *Pool) IsEventRelay() bool {
-	return p.cfg.Tags.Server && !p.anyMember(func(m serf.Member, t Tags) bool {
-		return t.Server && t.Lictor && m.Status == serf.StatusAlive && m.Name < p.cfg.memberName()
-	}) && p.anyMember(func(_ serf.Member, t Tags) bool { return !t.provesLictor() })
 }
 
 // anyMember reports whether a member that has not left matches.
