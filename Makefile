@@ -10,10 +10,11 @@ GO_LDFLAGS = -s -w -X main.lictorVersion=$(VERSION) -X main.buildCommit=$(COMMIT
 TAGS := disable_pgv
 WEB := httpapi/ui/web
 WEB_DEPS := $(WEB)/node_modules/.package-lock.json
-# The releases that upgrades are tested from, 0.1.0 and 0.2.0. Set both variables to their binaries in a checkout without git history.
+# The releases that upgrades are tested from, 0.1.0, 0.2.0 and 0.3.0. Set the variables to their binaries in a checkout without git history.
 LICTOR_RELEASED ?= bin/lictor-ef655cd
 LICTOR_PREVIOUS ?= bin/lictor-8fc11c4e
-UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' LICTOR_PREVIOUS='$(abspath $(LICTOR_PREVIOUS))' \
+LICTOR_LATEST ?= bin/lictor-835bec73
+UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' LICTOR_PREVIOUS='$(abspath $(LICTOR_PREVIOUS))' LICTOR_LATEST='$(abspath $(LICTOR_LATEST))' \
 	$(GO) test -v -count=1 -tags upgrade -parallel 4 -timeout 20m ./internal/test/upgrade
 
 .PHONY: install uninstall dist dist-test
@@ -63,11 +64,11 @@ ui-test: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or 
 	cd $(WEB) && npm test
 $(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
-upgrade-test: build $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) ## open data written by the releases, upgrade clusters from them and roll back
+upgrade-test: build $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) $(LICTOR_LATEST) ## open data written by the releases, upgrade clusters from them and roll back
 	$(UPGRADE_TEST)
-upgrade-fixtures: $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) ## regenerate the upgrade test's fixtures with the releases; Linux only
+upgrade-fixtures: $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) $(LICTOR_LATEST) ## regenerate the upgrade test's fixtures with the releases; Linux only
 	$(UPGRADE_TEST) -run TestGenerateFixtures -generate
-bin/lictor-ef655cd bin/lictor-8fc11c4e:
+bin/lictor-ef655cd bin/lictor-8fc11c4e bin/lictor-835bec73:
 	GO='$(GO)' .ci/build-release $(@:bin/lictor-%=%) $@
 migration-test: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 in PATH, or CONSUL=/path/to/consul
 	$(GO) test -v -count=1 -tags migration -timeout 20m ./internal/test/migration
@@ -103,8 +104,8 @@ conformance: build ## compare HTTP, DNS and CLI responses with recordings of Con
 	.ci/conformance '$(value RUN)'
 xds-conformance: build ## compare xDS resources with recordings of Consul; RUN=REGEXP selects scenarios; needs python3
 	.ci/xds '$(value RUN)'
-release-compat: build bin/lictor-835bec73 ## fail if a conformance request that works on the last release is refused, loses a field or changes a type
-	.ci/release-compat bin/lictor-835bec73
+release-compat: build $(LICTOR_LATEST) ## fail if a conformance request that works on the last release is refused, loses a field or changes a type
+	.ci/release-compat '$(LICTOR_LATEST)'
 agent-bench: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects workloads, VS=PATH adds a second binary, ROUNDS and SECONDS set the length; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '$(value RUN)' -vs '$(VS)' -rounds $(or $(ROUNDS),3) -seconds $(or $(SECONDS),4)
 .PHONY: peers-bench bench-chart
