@@ -45,6 +45,7 @@ func (m *Manager) runUntilRestore(ctx context.Context) {
 	defer m.tasks.Wait()
 	defer cancel()
 	first := m.Log.DB().Read()
+	watch := first.Watch() // unlike the transaction, it does not keep that state in memory
 	for p := range peering.Peerings.All(first) {
 		if p.State == peering.Active { // under an earlier leader
 			m.disconnect(ctx, p)
@@ -61,7 +62,7 @@ func (m *Manager) runUntilRestore(ctx context.Context) {
 	dialing := map[string]bool{}
 	for {
 		tx := m.Log.DB().Read()
-		if first.Watch().Abandoned() {
+		if watch.Abandoned() {
 			return
 		}
 		dialing = m.startDialers(tx, dialing)
