@@ -18,6 +18,7 @@ func (b Builder) Build(w io.Writer, fill func(*Tx) error) (int64, error) {
 		return 0, err
 	}
 	out, tx := newEncoder(w), db.Write(b.Index)
+	defer tx.Abort()
 	tx.edit.streamed = map[int]rowWriter{}
 	for _, t := range b.Streamed {
 		tx.edit.streamed[t.tableID()] = out.table(t)

@@ -16,6 +16,7 @@ type edit struct {
 	lastOwner  *atomic.Uint64 // last owner ID issued
 	firstOwner uint64         // nodes with a lower owner ID may be visible to readers
 	replaced   []*trigger     // triggers to fire on commit; incomplete if it has maxReplaced
+	conserver  *conserver     // nil during a restore, whose caller decides
 	touched    map[string]uint64
 	pending    []pendingKey      // for the journals
 	streamed   map[int]rowWriter // by table number: see Builder

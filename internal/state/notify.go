@@ -16,6 +16,7 @@ func (e *edit) replace(n *node) {
 func (e *edit) replaceLeaf(l *leaf) { e.schedule(&l.changed) }
 
 func (e *edit) schedule(t *trigger) {
+	e.conserver.count()
 	if len(e.replaced) < maxReplaced {
 		e.replaced = append(e.replaced, t)
 	}

@@ -55,6 +55,7 @@ func Open(tables ...AnyTable) (*DB, error) {
 	db.journals = make([]journal, db.numTrees)
 	db.resetJournals()
 	db.edit = newEdit(&db.lastOwner)
+	db.edit.conserver = new(conserver)
 	db.live.Store(newGeneration(db.emptyRoots()))
 	return db, nil
 }

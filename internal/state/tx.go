@@ -21,7 +21,10 @@ func (tx *Tx) Index() uint64 { return tx.index }
 func (tx *Tx) Applied() uint64 { return tx.applied }
 
 // Advance moves a write transaction to the next command of a batch.
-func (tx *Tx) Advance(index uint64) { tx.index = index }
+func (tx *Tx) Advance(index uint64) {
+	tx.index = index
+	tx.writing().conserver.replaced = 0
+}
 
 // Emit queues an event, such as a node's removal, for handlers that run in the same transaction.
 func (tx *Tx) Emit(event any) { tx.events = append(tx.events, event) }
@@ -57,6 +60,7 @@ func (tx *Tx) Abort() {
 // finish resets the shared edit and releases the write lock.
 func (tx *Tx) finish() {
 	tx.edit.reset()
+	tx.edit.conserver.finish()
 	tx.edit.origin = Origin{}
 	tx.edit = nil
 	tx.db.writeMu.Unlock()

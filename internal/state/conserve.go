@@ -1,0 +1,40 @@
+package state
+
+import "lictor/internal/sys/gctune"
+
+// largeCommand is how many nodes and leaves a command replaces before its transaction conserves memory. A recursive delete of about
+// 100,000 keys reaches it.
+const largeCommand = 1 << 18
+
+// A conserver limits garbage during a very large command. Readers need the old rows until the commit, so the heap holds both
+// versions, and the collector would let it grow by up to half of that. Afterwards the old rows are returned to the OS.
+type conserver struct {
+	replaced int           // by the current command
+	finished chan struct{} // nil unless conserving; closing it ends the goroutine that count has started
+}
+
+// count notes one replaced node or leaf. A nil *conserver does nothing.
+func (c *conserver) count() {
+	if c == nil || c.finished != nil {
+		return
+	}
+	c.replaced++
+	if c.replaced < largeCommand {
+		return
+	}
+	finished := make(chan struct{})
+	c.finished = finished
+	go func() { // the command need not wait for a collection
+		done := gctune.ConserveMemory()
+		<-finished
+		done()
+	}()
+}
+
+// finish ends a transaction.
+func (c *conserver) finish() {
+	if c.finished != nil {
+		close(c.finished)
+	}
+	*c = conserver{}
+}
