@@ -181,7 +181,7 @@ func (n *Node) start() error {
 		checkpoints: n.checkpoints, checkSpace: n.store.CheckSpaceFor}
 	n.store.Logs.Halt = n.halt
 	stable := selfVoteGuard{n.store.Stable, n.store, n.trans.EncodePeer(conf.LocalID, n.trans.LocalAddr())}
-	r, err := raft.NewRaft(conf, machine, n.store.Logs, haltingStore{stable, n}, n.store.Snapshots, n.trans)
+	r, err := raft.NewRaft(conf, chunkingFSM{machine, n}, deferringLog{n.store.Logs, &n.applied}, haltingStore{stable, n}, n.store.Snapshots, n.trans)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), n.trans.Close())
 	}

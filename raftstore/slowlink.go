@@ -12,24 +12,27 @@ import (
 // Raft limits a batch by its number of entries only, gives each RPC one deadline, and resends the same batch after a timeout.
 // So that a follower on a slow link still catches up, batches are split by size, and the deadline moves while bytes flow.
 const (
-	maxAppendBytes = 1 << 20         // of the entries in one AppendEntries RPC, unless a single entry is larger
+	maxAppendBytes = 1 << 20         // of entries, after which an AppendEntries RPC is full
 	maxAppendTime  = 2 * time.Second // after which a partly sent batch is reported to Raft
 	progressBytes  = 32 << 10        // must be written to extend a deadline
 	progressGrace  = 10 * time.Second
 )
 
-// appendInChunks sends a batch as RPCs of at most maxAppendBytes, and stops at the first that fails or is rejected.
+// appendInChunks sends a batch as RPCs of about maxAppendBytes, loading one at a time, and stops at the first that fails or is rejected.
 //
 // After maxAppendTime it truncates args.Entries to what the follower has acknowledged. Raft takes the follower's position from args
 // after the call, so it commits that part and continues from there.
 func (t *transport) appendInChunks(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
-	if chunkLen(args.Entries) == len(args.Entries) {
+	if len(args.Entries) == 0 {
 		return t.NetworkTransport.AppendEntries(id, target, args, response)
 	}
 	chunk, sent := *args, 0
 	for start := time.Now(); sent < len(args.Entries) && (sent == 0 || time.Since(start) < maxAppendTime); {
-		rest := args.Entries[sent:]
-		chunk.Entries = rest[:chunkLen(rest)]
+		entries, err := loadChunk(t.node.store.Logs, args.Entries[sent:], maxAppendBytes)
+		if err != nil {
+			return err // Raft retries, with a snapshot if the log was compacted
+		}
+		chunk.Entries = entries
 		if err := t.NetworkTransport.AppendEntries(id, target, &chunk, response); err != nil || !response.Success {
 			return err
 		}
@@ -39,17 +42,6 @@ func (t *transport) appendInChunks(id raft.ServerID, target raft.ServerAddress, 
 	}
 	args.Entries = args.Entries[:sent]
 	return nil
-}
-
-// chunkLen returns how many of the leading entries go into one RPC.
-func chunkLen(entries []*raft.Log) int {
-	size := 0
-	for i, e := range entries {
-		if size += len(e.Data) + len(e.Extensions); size > maxAppendBytes && i > 0 {
-			return i
-		}
-	}
-	return len(entries)
 }
 
 // dialSliding opens a Raft connection with a sliding deadline.
