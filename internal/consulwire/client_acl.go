@@ -17,28 +17,28 @@ var aclWrites = []namedTranslation{
 		return invoke[*aclstore.Policy](ctx, c, "ACL.PolicySet", aclPolicySetRequest{c.request, p.Policy})
 	}),
 	forMethod(aclstore.DeletePolicyMethod, func(ctx context.Context, c *call, d *aclstore.ByID) (bool, error) {
-		return true, c.send(ctx, "ACL.PolicyDelete", aclPolicyRequest{queryRequest: c.queryRequest, PolicyID: d.ID})
+		return c.deleteACLObject(ctx, "ACL.PolicyDelete", aclPolicyRequest{queryRequest: c.queryRequest, PolicyID: d.ID})
 	}),
 	forMethod(aclstore.SetRoleMethod, setRole),
 	forMethod(aclstore.DeleteRoleMethod, func(ctx context.Context, c *call, d *aclstore.ByID) (bool, error) {
-		return true, c.send(ctx, "ACL.RoleDelete", aclRoleRequest{queryRequest: c.queryRequest, RoleID: d.ID})
+		return c.deleteACLObject(ctx, "ACL.RoleDelete", aclRoleRequest{queryRequest: c.queryRequest, RoleID: d.ID})
 	}),
 	forMethod(aclstore.SetTokenMethod, setToken),
 	forMethod(aclstore.CloneTokenMethod, func(ctx context.Context, c *call, t *aclstore.Clone) (*aclstore.Token, error) {
 		return writeToken(ctx, c, "ACL.TokenClone", aclTokenSetRequest{request: c.request, Create: true, ACLToken: aclToken{AccessorID: t.AccessorID, Description: t.Description}})
 	}),
 	forMethod(aclstore.DeleteTokenMethod, func(ctx context.Context, c *call, d *aclstore.ByID) (bool, error) {
-		return true, c.send(ctx, "ACL.TokenDelete", aclTokenRequest{queryRequest: c.queryRequest, TokenID: d.ID})
+		return c.deleteACLObject(ctx, "ACL.TokenDelete", aclTokenRequest{queryRequest: c.queryRequest, TokenID: d.ID})
 	}),
 	forMethod(aclstore.SetAuthMethodMethod, setAuthMethod),
 	forMethod(aclstore.DeleteAuthMethodMethod, func(ctx context.Context, c *call, d *aclstore.ByName) (bool, error) {
-		return true, c.send(ctx, "ACL.AuthMethodDelete", aclAuthMethodRequest{c.queryRequest, d.Name})
+		return c.deleteACLObject(ctx, "ACL.AuthMethodDelete", aclAuthMethodRequest{c.queryRequest, d.Name})
 	}),
 	forMethod(aclstore.SetBindingRuleMethod, func(ctx context.Context, c *call, r *aclstore.BindingRuleChange) (*aclstore.BindingRule, error) {
 		return invoke[*aclstore.BindingRule](ctx, c, "ACL.BindingRuleSet", aclBindingRuleSetRequest{c.request, r.Rule})
 	}),
 	forMethod(aclstore.DeleteBindingRuleMethod, func(ctx context.Context, c *call, d *aclstore.ByID) (bool, error) {
-		return true, c.send(ctx, "ACL.BindingRuleDelete", aclBindingRuleRequest{queryRequest: c.queryRequest, BindingRuleID: d.ID})
+		return c.deleteACLObject(ctx, "ACL.BindingRuleDelete", aclBindingRuleRequest{queryRequest: c.queryRequest, BindingRuleID: d.ID})
 	}),
 	forMethod(aclstore.LoginMethod, func(ctx context.Context, c *call, l *aclstore.Login) (*aclstore.Token, error) {
 		return writeToken(ctx, c, "ACL.Login", aclLoginRequest{c.Datacenter, *l})
@@ -74,6 +74,15 @@ var aclReads = []namedTranslation{
 		reply, err := invoke[aclBindingRuleListReply](ctx, c, "ACL.BindingRuleList", aclBindingRuleRequest{queryRequest: c.queryRequest, AuthMethod: q.AuthMethod})
 		return nonNil(reply.BindingRules), reply.queryMeta, err
 	}),
+}
+
+// deleteACLObject reports whether the object existed. Consul 1.7 reports success for a missing one.
+func (c *call) deleteACLObject(ctx context.Context, method string, args any) (existed bool, _ error) {
+	err := c.send(ctx, method, args)
+	if err != nil && strings.HasSuffix(err.Error(), " does not exist: ACL not found") { // an unknown request token is only "ACL not found"
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // checkGrants fails if Consul would drop some of the grants.
