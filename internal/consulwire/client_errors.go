@@ -24,7 +24,7 @@ var (
 
 	// The request was not executed, and may succeed later or on another server.
 	notExecutedTexts = []string{"No cluster leader", "Not ready to serve consistent reads", "node is not the leader",
-		"leadership transfer in progress", "rpc error getting client", "timed out enqueuing operation"}
+		"leadership transfer in progress", "rpc error getting client", "timed out enqueuing operation", "Raft leader not found in server lookup mapping"}
 	// The server lost its leadership or stopped while it executed the request.
 	interruptedTexts = []string{"leadership lost while committing log", "raft is already shutdown"}
 	// The server's connection to the next server broke.

@@ -58,6 +58,7 @@ func TestErrorCodes(t *testing.T) {
 	unknown := rpc.CodeOf(state.ErrOutcomeUnknown)
 	for text, want := range map[string][2]rpc.Code{ // for a read and a write
 		"rpc error making call: No cluster leader":                           {rpc.NoLeader, rpc.NoLeader},
+		"Raft leader not found in server lookup mapping":                     {rpc.NoLeader, rpc.NoLeader},
 		"raft apply failed: node is not the leader":                          {rpc.NoLeader, rpc.NoLeader},
 		"rpc error getting client: failed to get conn: connection refused":   {rpc.NoLeader, rpc.NoLeader},
 		"raft apply failed: leadership lost while committing log":            {rpc.NoLeader, unknown},
