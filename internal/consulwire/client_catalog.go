@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -146,9 +147,13 @@ func listNodes(ctx context.Context, c *call, q *catalog.Nodes) (catalog.Listing[
 func listNodeServices(ctx context.Context, c *call, q *catalog.OnNode) (*catalog.NodeServiceList, queryMeta, error) {
 	reply, err := readCatalog[catalogNodeListReply](ctx, c, "Catalog.NodeServiceList", selection{filter: q.Filter, peer: q.Peer, mergeCentralConfig: q.MergeCentralConfig},
 		func(r catalogRequest) any { return catalogNodeRequest{r, q.Node, q.MergeCentralConfig} })
+	return reply.list(q), reply.queryMeta, err
+}
+
+func (reply *catalogNodeListReply) list(q *catalog.OnNode) *catalog.NodeServiceList {
 	list := &catalog.NodeServiceList{Node: reply.NodeServices.Node, Filtered: reply.ResultsFilteredByACLs}
 	if list.Node == nil {
-		return list, reply.queryMeta, err
+		return list
 	}
 	if reply.NodeServices.Services != nil {
 		list.Services = []*catalog.Instance{}
@@ -160,12 +165,22 @@ func listNodeServices(ctx context.Context, c *call, q *catalog.OnNode) (*catalog
 		}
 		list.Services = append(list.Services, i)
 	}
-	return list, reply.queryMeta, err
+	return list
 }
 
+// readNode prefers Catalog.NodeServices, because a blocked Catalog.NodeServiceList misses that its node is deregistered or renamed.
 func readNode(ctx context.Context, c *call, q *catalog.OnNode) (*catalog.NodeServices, queryMeta, error) {
-	list, meta, err := listNodeServices(ctx, c, q)
-	return list.ByID(), meta, err
+	if q.MergeCentralConfig { // only the list supports this
+		list, meta, err := listNodeServices(ctx, c, q)
+		return list.ByID(), meta, err
+	}
+	reply, err := readCatalog[catalogNodeReply](ctx, c, "Catalog.NodeServices", selection{filter: q.Filter, peer: q.Peer},
+		func(r catalogRequest) any { return catalogNodeRequest{catalogRequest: r, Node: q.Node} })
+	asList := catalogNodeListReply{queryMeta: reply.queryMeta}
+	if found := reply.NodeServices; found != nil {
+		asList.NodeServices.Node, asList.NodeServices.Services = found.Node, slices.Collect(maps.Values(found.Services))
+	}
+	return asList.list(q).ByID(), reply.queryMeta, err
 }
 
 func listServices(ctx context.Context, c *call, q *catalog.Services) (catalog.ServiceTags, queryMeta, error) {
@@ -288,9 +303,17 @@ func readVirtualIP(ctx context.Context, c *call, q *catalog.VirtualAddress) (str
 	return ip, volatileMeta, err
 }
 
+// readUsage takes another datacenter's usage from the global report, because Consul does not forward Operator.Usage.
 func readUsage(ctx context.Context, c *call, _ *catalog.Count) (catalog.Usage, queryMeta, error) {
-	reply, err := invoke[usageReply](ctx, c, "Operator.Usage", usageRequest{queryRequest: c.queryRequest})
-	return reply.Usage[c.Datacenter], reply.queryMeta, err
+	args := usageRequest{queryRequest: c.queryRequest, Global: c.Datacenter != c.Server.Datacenter}
+	args.Datacenter = c.Server.Datacenter
+	reply, err := invoke[usageReply](ctx, c, "Operator.Usage", args)
+	usage, listed := reply.Usage[c.Datacenter]
+	if err == nil && !listed {
+		err = rpc.ErrNoDatacenter
+	}
+	reply.volatile = args.Global // the index is that of the server's own datacenter
+	return usage, reply.queryMeta, err
 }
 
 func listCoordinates(ctx context.Context, c *call, q *coordinate.Nodes) (acl.Listing[*coordinate.Entry], queryMeta, error) {
