@@ -71,7 +71,8 @@ func (h connectHandler) caConfigure(w http.ResponseWriter, r *http.Request) (any
 	if err := decode(r, &body, nil); err != nil {
 		return nil, err
 	}
-	_, err := call(h.Server, r, ca.SetSettingsMethod, &ca.Change{Provider: body.Provider, Config: string(body.Config)})
+	change := &ca.Change{Provider: body.Provider, Config: string(body.Config), ForceWithoutCrossSigning: body.ForceWithoutCrossSigning}
+	_, err := call(h.Server, r, ca.SetSettingsMethod, change)
 	return emptyResponse(w, err)
 }
 

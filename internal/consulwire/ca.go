@@ -41,6 +41,7 @@ type caConfiguration struct {
 	ClusterID, Provider      string
 	Config                   map[string]any
 	State                    map[string]string
+	ForceWithoutCrossSigning bool
 	CreateIndex, ModifyIndex uint64
 }
 
@@ -71,7 +72,8 @@ func caConfigurationSet(ctx context.Context, a *Adapter, args *caConfigurationRe
 	if err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "invalid CA Config: %v", err)
 	}
-	_, err = ca.SetSettingsMethod.Call(ctx, a.Caller, args.header(), &ca.Change{Provider: args.Config.Provider, Config: string(config)})
+	change := &ca.Change{Provider: args.Config.Provider, Config: string(config), ForceWithoutCrossSigning: args.Config.ForceWithoutCrossSigning}
+	_, err = ca.SetSettingsMethod.Call(ctx, a.Caller, args.header(), change)
 	return nil, err
 }
 

@@ -116,7 +116,7 @@ func readCASettings(ctx context.Context, c *call, _ *struct{}) (*ca.Settings, er
 }
 
 func setCASettings(ctx context.Context, c *call, change *ca.Change) (bool, error) {
-	config := caConfiguration{Provider: change.Provider}
+	config := caConfiguration{Provider: change.Provider, ForceWithoutCrossSigning: change.ForceWithoutCrossSigning}
 	if err := json.Unmarshal([]byte(cmp.Or(change.Config, "null")), &config.Config); err != nil {
 		return false, rpc.Errorf(rpc.Invalid, "invalid CA Config: %v", err)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // nextRoot returns the root and key that a configuration rotates to, or nil if the active root stays.
-func (s *Service) nextRoot(f *providerConfig) (*Initialize, error) {
+func (s *Service) nextRoot(f *providerConfig, crossSign bool) (*Initialize, error) {
 	supplied := f.key != "" || f.cert != ""
 	tx := s.Log.DB().Read().Unwatched()
 	// The API never returns a supplied key, so writing back an unchanged key type must not replace that root.
@@ -40,7 +40,9 @@ func (s *Service) nextRoot(f *providerConfig) (*Initialize, error) {
 	if n := len(slices.Collect(RootTable.All(tx))); n >= maxRoots {
 		return nil, fmt.Errorf("too many CA roots: %d, the limit is %d", n, maxRoots)
 	}
-	next.Root.IntermediateCerts, err = issuer.crossSign(&next.Root)
+	if crossSign {
+		next.Root.IntermediateCerts, err = issuer.crossSign(&next.Root)
+	}
 	return next, err
 }
 

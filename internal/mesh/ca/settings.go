@@ -91,6 +91,8 @@ func (s *Settings) MarshalJSON() ([]byte, error) {
 type Change struct {
 	Provider string
 	Config   string
+	// ForceWithoutCrossSigning applies if this change rotates the root. It is not stored.
+	ForceWithoutCrossSigning bool `msg:"ForceWithoutCrossSigning,omitempty"`
 }
 
 // A Reconfigure stores settings and, if Root is set, rotates to that root.
@@ -161,7 +163,7 @@ func (s *Service) SetSettings(ctx context.Context, az acl.Authorizer, c *Change)
 		return false, rpc.Errorf(rpc.Internal, "error configuring provider: %v", err)
 	}
 	change := &Reconfigure{Settings: config.Settings}
-	next, err := s.nextRoot(config)
+	next, err := s.nextRoot(config, !c.ForceWithoutCrossSigning)
 	if err != nil {
 		return false, rpc.Errorf(rpc.Internal, "error configuring provider: %v", err)
 	}

@@ -9,13 +9,31 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z Change) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "Provider"
-	o = append(o, 0x82, 0xa8, 0x50, 0x72, 0x6f, 0x76, 0x69, 0x64, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Provider)
-	// string "Config"
-	o = append(o, 0xa6, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
-	o = msgp.AppendString(o, z.Config)
+	// check for omitted fields
+	zb0001Len := uint32(3)
+	var zb0001Mask uint8 /* 3 bits */
+	_ = zb0001Mask
+	if z.ForceWithoutCrossSigning == false {
+		zb0001Len--
+		zb0001Mask |= 0x4
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Provider"
+		o = append(o, 0xa8, 0x50, 0x72, 0x6f, 0x76, 0x69, 0x64, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Provider)
+		// string "Config"
+		o = append(o, 0xa6, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
+		o = msgp.AppendString(o, z.Config)
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "ForceWithoutCrossSigning"
+			o = append(o, 0xb8, 0x46, 0x6f, 0x72, 0x63, 0x65, 0x57, 0x69, 0x74, 0x68, 0x6f, 0x75, 0x74, 0x43, 0x72, 0x6f, 0x73, 0x73, 0x53, 0x69, 0x67, 0x6e, 0x69, 0x6e, 0x67)
+			o = msgp.AppendBool(o, z.ForceWithoutCrossSigning)
+		}
+	}
 	return
 }
 
@@ -49,6 +67,12 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Config")
 				return
 			}
+		case "ForceWithoutCrossSigning":
+			z.ForceWithoutCrossSigning, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "ForceWithoutCrossSigning")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -63,7 +87,7 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z Change) Msgsize() (s int) {
-	s = 1 + 9 + msgp.StringPrefixSize + len(z.Provider) + 7 + msgp.StringPrefixSize + len(z.Config)
+	s = 1 + 9 + msgp.StringPrefixSize + len(z.Provider) + 7 + msgp.StringPrefixSize + len(z.Config) + 25 + msgp.BoolSize
 	return
 }
 

@@ -29,7 +29,7 @@ func NewConnectCAGetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 func NewConnectCASetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
 	file := fs.String("config-file", "", "JSON or HCL `file` with the CA's Provider and Config.")
-	force := fs.Bool("force-without-cross-signing", false, "Accepted for Consul compatibility. The built-in CA can always cross-sign.")
+	force := fs.Bool("force-without-cross-signing", false, "Do not cross-sign a new root. Mesh connections can fail until every proxy has the new root.")
 	return func(ctx context.Context, args []string) error {
 		if err := c.IgnoreNonFlags(args); err != nil {
 			return err
