@@ -29,7 +29,7 @@ type Export struct {
 }
 
 // Convert reads and verifies a Lictor snapshot archive and converts it. The temporary file goes in dir, or in the system's
-// temporary directory if dir is empty. The caller closes the result.
+// temporary directory if dir is empty. The state in a Consul archive is copied to that file unchanged. The caller closes the result.
 func Convert(archive io.Reader, dir string) (*Export, error) {
 	e := &Export{Omitted: map[string]int{}}
 	if err := e.convert(archive, dir); err != nil {
@@ -40,12 +40,16 @@ func Convert(archive io.Reader, dir string) (*Export, error) {
 
 func (e *Export) convert(archive io.Reader, dir string) (err error) {
 	var src source
+	isConsul := false
 	e.meta, err = snapshot.Read(archive, func(content io.Reader) (err error) {
 		state := bufio.NewReader(content)
-		if start, _ := state.Peek(16); consulsnap.HasHeader(start) {
-			return errors.New("the servers run Consul: save an ordinary snapshot, which is already in that format")
-		}
 		if e.kv, err = snapshot.NewScratchFile(dir); err != nil {
+			return err
+		}
+		start, _ := state.Peek(16)
+		isConsul = consulsnap.HasHeader(start)
+		if isConsul {
+			_, err = io.Copy(e.kv, state)
 			return err
 		}
 		buffered := bufio.NewWriterSize(e.kv, 256<<10)
@@ -55,6 +59,10 @@ func (e *Export) convert(archive io.Reader, dir string) (err error) {
 		return buffered.Flush()
 	})
 	if err != nil {
+		return err
+	}
+	if isConsul {
+		e.meta.Size, err = e.kv.Seek(0, io.SeekCurrent)
 		return err
 	}
 	src.index = e.meta.Index

@@ -258,14 +258,20 @@ func TestCAConfigMatchesTheActiveRoot(t *testing.T) {
 	}
 }
 
+func TestConsulSnapshotIsPassedThrough(t *testing.T) {
+	want := stateIn(must(os.ReadFile(recordings[0])))
+	if got, omitted := export(t, want); !bytes.Equal(got, want) || len(omitted) > 0 {
+		t.Errorf("got %d bytes without %v, want the same %d bytes", len(got), omitted, len(want))
+	}
+}
+
 func TestBadInputIsRefused(t *testing.T) {
 	whole := archiveOf(stateOf())
 	for want, archive := range map[string][]byte{
-		"unexpected EOF":         whole[:len(whole)-4],
-		"the servers run Consul": must(os.ReadFile(recordings[0])),
-		`unknown table "new"`:    archiveOf(stateOf(tableRow{"new", &kv.Entry{}})),
-		"no active root":         archiveOf(stateOf(tableRow{"connect-ca-authority", &ca.Authority{}})),
-		"mesh/mesh":              archiveOf(stateOf(tableRow{"config-entries", &configentry.Entry{Kind: "mesh", Name: "mesh", Text: "{"}})),
+		"unexpected EOF":      whole[:len(whole)-4],
+		`unknown table "new"`: archiveOf(stateOf(tableRow{"new", &kv.Entry{}})),
+		"no active root":      archiveOf(stateOf(tableRow{"connect-ca-authority", &ca.Authority{}})),
+		"mesh/mesh":           archiveOf(stateOf(tableRow{"config-entries", &configentry.Entry{Kind: "mesh", Name: "mesh", Text: "{"}})),
 	} {
 		if _, err := Convert(bytes.NewReader(archive), t.TempDir()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error = %v, want %s", err, want)
