@@ -185,6 +185,9 @@ func (c pooledConn) Call(ctx context.Context, method string, args []byte) ([]byt
 	go func() { // ends with the reply, the session, or messageTimeout after ctx
 		defer s.calls.Add(-1)
 		stream, err := s.mux.OpenStream()
+		if errors.Is(err, yamux.ErrStreamsExhausted) { // yamux never reuses a stream ID
+			c.pool.retireSession(c.target, s)
+		}
 		if err != nil {
 			done <- &rpc.ConnError{Target: c.target, Err: err}
 			return
@@ -252,8 +255,16 @@ func (p *Pool) Disconnect(t rpc.Target) {
 // Retire is like Disconnect, but lets the writes in flight complete.
 func (p *Pool) Retire(t rpc.Target) {
 	p.mu.Lock()
+	s := p.sessions[t]
+	p.mu.Unlock()
+	p.retireSession(t, s)
+}
+
+// retireSession retires s, which may be nil, if it is still the session of t.
+func (p *Pool) retireSession(t rpc.Target, s *session) {
+	p.mu.Lock()
 	defer p.mu.Unlock()
-	if s := p.sessions[t]; s != nil && p.ctx.Err() == nil {
+	if s != nil && p.sessions[t] == s && p.ctx.Err() == nil {
 		delete(p.sessions, t)
 		p.running.Go(func() {
 			select {
