@@ -33,6 +33,9 @@ var (
 	limitedTexts = []string{"Rate limit reached", "RPC rate limit exceeded", "rate limit exceeded"}
 )
 
+// ErrRetryElsewhere means that limits.request_limits of one Consul server refused a request before executing it.
+var ErrRetryElsewhere = rpc.Errorf(rpc.Limited, "rate limit exceeded, try a different server")
+
 // forwardedPrefix is added to an error by each server that forwarded the request.
 const forwardedPrefix = "rpc error making call: "
 
@@ -66,6 +69,8 @@ func (c *Client) TranslateError(err error, write bool) error {
 		}
 	case startsWith("Remote DC has no server currently reachable", rpc.ErrNoDatacenter.Error()):
 		code = rpc.NoDatacenter
+	case startsWith("rate limit exceeded") && strings.Contains(text, "different server"):
+		return ErrRetryElsewhere
 	case startsWith(limitedTexts...):
 		code = rpc.Limited
 	case startsWith("Intention not found"):
