@@ -23,6 +23,7 @@ type link struct {
 	latency time.Duration // in each direction
 
 	legacy                               atomic.Bool  // the server supports no deltas and sends no Raft index
+	materialized                         atomic.Bool  // set in every response
 	received, resyncs                    atomic.Int64 // bytes of results; requests for a summary
 	fetches, subscribes, bodies, streams atomic.Int64
 }
@@ -144,6 +145,7 @@ func (l *link) receiveResponse(p *view.Response) *view.Response {
 		l.bodies.Add(1)
 	}
 	p = roundTrip(p)
+	p.Materialized = l.materialized.Load()
 	if l.legacy.Load() {
 		p.Applied = 0
 	}

@@ -38,6 +38,7 @@ func (v *Views) relay(ctx context.Context, h rpc.Header, q *Request, send func(*
 		if err != nil {
 			return err
 		}
+		p.Materialized = m.snapshot.Load().materialized
 		if err := send(p); err != nil || p.Resync {
 			return err
 		}

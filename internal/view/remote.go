@@ -32,6 +32,7 @@ type snapshot struct {
 	stateErr     error         // why the stream was lost or the subscription ended, if an error caused that
 	stateChanged chan struct{} // closed by the next transition
 	recentlyRead bool          // a cached read has used the subscription since the last idle check
+	materialized bool          // Response.Materialized of the stream's last message; valid while live
 }
 
 // resultChanged is closed once the result is dropped or has a successor with a higher index. It is nil without a result.

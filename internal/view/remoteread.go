@@ -97,12 +97,22 @@ func (e *remoteEntry) datacenterLeft(err error, age time.Duration) bool {
 	return errors.Is(err, rpc.ErrNoDatacenter) && age > e.views.HoldTimeout
 }
 
-// readBlocking runs a blocking query. It starts with a read, which applies the consistency mode.
+// readBeforeWaiting is the read with which a blocking query starts. It applies the consistency mode, unless the result is
+// materialized and the caller sets no limit on staleness.
+func (e *remoteEntry) readBeforeWaiting(ctx context.Context, opts *Options) outcome {
+	s := e.snapshot.Load()
+	if s.state == live && s.materialized && !opts.Cached && opts.Consistency != state.Consistent && opts.MaxStale == 0 {
+		return outcome{result: s.result, meta: state.ReadMeta{KnownLeader: true}}
+	}
+	return e.read(ctx, opts)
+}
+
+// readBlocking runs a blocking query.
 func (e *remoteEntry) readBlocking(ctx context.Context, opts *Options) outcome {
 	timeout := time.NewTimer(e.views.waitTimeout(opts.Wait))
 	defer timeout.Stop()
 	e.expectWaiter()
-	out := e.read(ctx, opts)
+	out := e.readBeforeWaiting(ctx, opts)
 	if out.err != nil || out.result.index > opts.MinIndex {
 		return out
 	}

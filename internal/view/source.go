@@ -56,6 +56,9 @@ type Response struct {
 	Delta       *Delta        `msg:"d,omitempty"` // replaces Body for a list
 	Resync      bool          `msg:"s,omitempty"` // there is no result: repeat the request with a Summary
 	Volatile    bool          `msg:"v,omitempty"` // the result can change without notice: streams poll it, and it must not be served from a cache
+	// Materialized is set in a stream that is built from the events of a Consul server. A fetch would transfer the whole result, so
+	// blocking queries start from the stream's.
+	Materialized bool `msg:"m,omitempty"`
 }
 
 // A Delta carries the rows of a list result.

@@ -332,8 +332,8 @@ func (z *Request) Msgsize() (s int) {
 func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(12)
-	var zb0001Mask uint16 /* 12 bits */
+	zb0001Len := uint32(13)
+	var zb0001Mask uint16 /* 13 bits */
 	_ = zb0001Mask
 	if z.Applied == 0 {
 		zb0001Len--
@@ -362,6 +362,10 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.Volatile == false {
 		zb0001Len--
 		zb0001Mask |= 0x800
+	}
+	if z.Materialized == false {
+		zb0001Len--
+		zb0001Mask |= 0x1000
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -428,6 +432,11 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "v"
 			o = append(o, 0xa1, 0x76)
 			o = msgp.AppendBool(o, z.Volatile)
+		}
+		if (zb0001Mask & 0x1000) == 0 { // if not omitted
+			// string "m"
+			o = append(o, 0xa1, 0x6d)
+			o = msgp.AppendBool(o, z.Materialized)
 		}
 	}
 	return
@@ -549,6 +558,12 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Volatile")
 				return
 			}
+		case "m":
+			z.Materialized, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Materialized")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -569,7 +584,7 @@ func (z *Response) Msgsize() (s int) {
 	} else {
 		s += z.Delta.Msgsize()
 	}
-	s += 2 + msgp.BoolSize + 2 + msgp.BoolSize
+	s += 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize
 	return
 }
 

@@ -125,7 +125,7 @@ func (e *remoteEntry) runStream(ctx context.Context) (received bool, err error) 
 			return err
 		}
 		from, rows, received = e.basis(false), next, true
-		return e.markLive(ctx, st, resp.Version.Server)
+		return e.markLive(ctx, st, resp)
 	}
 	req := e.newRequest(state.ReadOptions{}, base)
 	req.Subscribed = true
@@ -141,17 +141,20 @@ func (e *remoteEntry) runStream(ctx context.Context) (received bool, err error) 
 	return received, err
 }
 
-// markLive records that a stream has delivered a result that server evaluated.
-func (e *remoteEntry) markLive(ctx context.Context, st *stream, server uint64) error {
+// markLive records that a stream has delivered resp.
+func (e *remoteEntry) markLive(ctx context.Context, st *stream, resp *Response) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if e.snapshot.Load().materialized != resp.Materialized {
+		e.publish(func(s *snapshot) { s.materialized = resp.Materialized })
+	}
 	if e.snapshot.Load().state != live {
 		e.transition(live, nil)
 	}
-	e.sub.stream, st.server = st, server
+	e.sub.stream, st.server = st, resp.Version.Server
 	return nil
 }
 
