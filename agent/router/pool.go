@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/grpcapi"
 	"lictor/internal/consulwire/transport"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
@@ -18,7 +19,8 @@ import (
 type Pool struct {
 	lictor     *rpc.Pool
 	consul     *transport.Pool
-	datacenter string // this agent's
+	consulGRPC grpcapi.Pool // its connections end with those of consul
+	datacenter string       // this agent's
 	defaults   consulwire.Defaults
 }
 
@@ -38,7 +40,7 @@ func (p *Pool) connectionsTo(t rpc.Target) connections {
 
 func (p *Pool) consulClient(t rpc.Target) *consulwire.Client {
 	server := consulwire.Server{Datacenter: cmp.Or(t.Datacenter, p.datacenter), Version: t.ConsulVersion}
-	return &consulwire.Client{Conn: p.consul.Conn(t), Server: server, Defaults: p.defaults}
+	return &consulwire.Client{Conn: p.consul.Conn(t), Subscriber: p.consulGRPC.Subscriber(p.consul, t), Server: server, Defaults: p.defaults}
 }
 
 // Call sends an encoded RPC to one server and returns its encoded reply.

@@ -18,9 +18,10 @@ type Conn interface {
 // A Client translates Lictor's methods and queries into RPCs to one Consul server. It is the counterpart of Adapter, and has no
 // state. The server authorizes and forwards each request. A request that Consul cannot express fails with rpc.NotImplemented.
 type Client struct {
-	Conn     Conn
-	Server   Server
-	Defaults Defaults
+	Conn       Conn
+	Subscriber Subscriber // nil disables streaming
+	Server     Server
+	Defaults   Defaults
 }
 
 // A Server describes a Consul server by its gossip tags.

@@ -227,6 +227,9 @@ func listServiceHealth(ctx context.Context, c *call, q *catalog.ServiceHealth) (
 		return none, volatileMeta, nil
 	}
 	found := listingOf(reply.Nodes, fromHealthEntry, reply.queryMeta)
+	if q.Near == "" && !q.Ingress { // the order of a result that is built from events
+		sortEntries(found.Rows, q.Connect)
+	}
 	if q.Passing { // only servers since 1.19 could do this
 		found.Rows = slices.DeleteFunc(found.Rows, func(e *catalog.Entry) bool {
 			return slices.ContainsFunc(e.Checks, func(c *catalog.Check) bool { return c.Status != catalog.Passing })

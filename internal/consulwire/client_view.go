@@ -4,10 +4,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/json"
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
+	"lictor/catalog"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -48,9 +50,16 @@ func (c *Client) Fetch(ctx context.Context, h rpc.Header, q *view.Request) (*vie
 	return response, err
 }
 
-// Follow delivers a query's result and its changes, as view.Source does. After the first read it uses stale blocking queries,
-// which spares the leader.
+// Follow delivers a query's result and its changes, as view.Source does.
 func (c *Client) Follow(ctx context.Context, h rpc.Header, q *view.Request, deliver func(*view.Response) error) error {
+	if q.Query == catalog.ServiceHealthQuery.Name {
+		return (&healthFollower{Client: c, header: h, request: q, deliver: deliver}).run(ctx)
+	}
+	return c.followBlocking(ctx, h, q, deliver)
+}
+
+// followBlocking is Follow with blocking queries. After the first read they are stale, which spares the leader.
+func (c *Client) followBlocking(ctx context.Context, h rpc.Header, q *view.Request, deliver func(*view.Response) error) error {
 	last, err := c.Fetch(ctx, h, q)
 	if err != nil {
 		return err
@@ -107,15 +116,35 @@ func (c *call) read(ctx context.Context, q *view.Request, held view.Version) (*v
 	if err != nil {
 		return nil, err
 	}
+	return newResponse(result, meta, held)
+}
+
+// newResponse encodes a result, unless the caller holds its version.
+func newResponse(result any, meta queryMeta, held view.Version) (*view.Response, error) {
 	r := &view.Response{Index: max(meta.Index, 1), KnownLeader: meta.KnownLeader, LastContact: meta.LastContact, Volatile: meta.volatile}
 	// Consul has no versions of results, and an ACL change alters one without moving its index. So the content names it.
-	sum := sha256.New()
-	if err := codec.NewEncoder(sum, canonicalHandle).Encode(result); err != nil {
+	hash, err := contentHash(result)
+	if err != nil {
 		return nil, err
 	}
-	r.Version = view.Version{Server: binary.BigEndian.Uint64(sum.Sum(nil)), Seq: r.Index}
-	if r.Unchanged = r.Version == held; !r.Unchanged {
+	r.Version = view.Version{Server: hash, Seq: r.Index}
+	r.Unchanged = r.Version == held
+	if !r.Unchanged {
 		r.Body, err = rpc.Append(nil, result)
 	}
 	return r, err
+}
+
+// contentHash hashes a result. Service health hashes alike whether it came from an RPC or from events, which lose the types of
+// numbers and the difference between nil and empty.
+func contentHash(result any) (uint64, error) {
+	if health, ok := result.(*catalog.Listing[*catalog.Entry]); ok {
+		text, err := json.Marshal(convertRows(health.Rows, withNonNilMaps))
+		if err == nil { // a proxy's Config may hold a value that JSON lacks
+			result = []any{text, health.Filtered}
+		}
+	}
+	sum := sha256.New()
+	err := codec.NewEncoder(sum, canonicalHandle).Encode(result)
+	return binary.BigEndian.Uint64(sum.Sum(nil)), err
 }

@@ -44,6 +44,8 @@ func OpenConsul(ctx context.Context, conn net.Conn, c *tls.Config, protocol byte
 		return startTLS(ctx, conn, c, consulBootstrap)
 	case ProtocolConsulSnapshot:
 		inner = consulSnapshot
+	case ProtocolConsulGRPC:
+		inner = consulGRPC
 	default:
 		discardOnClose(conn)
 	}

@@ -1,5 +1,6 @@
 // Package grpcapi serves the gRPC calls that Consul client agents make on port 8300: the streaming backend for service
-// health, and five unary calls. The protobuf field numbers come from traffic recorded between Consul 1.21.4 agents.
+// health, and five unary calls. Its Pool subscribes to that backend on Consul servers.
+// The protobuf field numbers come from traffic recorded between Consul 1.21.4 agents.
 package grpcapi
 
 import (

@@ -228,6 +228,22 @@ func (p *Pool) Probe(ctx context.Context, t rpc.Target) bool {
 	return err == nil
 }
 
+// Session returns a context that ends with the connection to a server. It connects if necessary.
+func (p *Pool) Session(ctx context.Context, t rpc.Target) (context.Context, error) {
+	s, err := p.acquire(ctx, t, false)
+	if err != nil {
+		return nil, err
+	}
+	return s.ctx, nil
+}
+
+// DialGRPC opens a separate connection to a server's gRPC services. The caller closes it.
+func (p *Pool) DialGRPC(ctx context.Context, t rpc.Target) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	return p.dial(ctx, t, rpc.ProtocolConsulGRPC)
+}
+
 // AwaitClose blocks until the connection to a server ends, and returns why.
 func (p *Pool) AwaitClose(ctx context.Context, t rpc.Target) error {
 	s, err := p.acquire(ctx, t, false)

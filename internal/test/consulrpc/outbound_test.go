@@ -44,18 +44,24 @@ func startClientOnPlayback(t *testing.T) (*Server, *playback) {
 			serving.Go(func() { p.serve(conn) })
 		}
 	})
+	settings := fmt.Sprintf(`performance { rpc_hold_timeout = "50ms" } acl { enabled = true tokens { agent = %q } }`, agentToken)
+	return joinConsulServer(t, ports, settings), p
+}
+
+// joinConsulServer announces a Consul server with an RPC port and a gossip port, and starts a client agent that has joined it.
+func joinConsulServer(t *testing.T, ports []int, settings string) *Server {
 	pool, err := gossip.New(gossip.Config{Kind: gossip.LAN, NodeName: "s1", BindAddr: "127.0.0.1", BindPort: ports[1], Tags: gossip.Tags{
 		Server: true, Datacenter: "dc1", ID: "11111111-0000-0000-0000-000000000001", Build: "1.21.4:59b8b905", Ports: gossip.Ports{Server: ports[0]}}})
 	must(t, err)
 	must(t, pool.Start())
 	t.Cleanup(func() { must(t, pool.Stop()) })
-	client := launchAgent(t, false, fmt.Sprintf(`node_name = "c1" data_dir = %q retry_join = ["127.0.0.1:%d"] leave_on_terminate = false
-		performance { rpc_hold_timeout = "50ms" } acl { enabled = true tokens { agent = %q } }`, t.TempDir(), ports[1], agentToken))
+	client := launchAgent(t, false, fmt.Sprintf(`node_name = "c1" data_dir = %q retry_join = ["127.0.0.1:%d"] leave_on_terminate = false`,
+		t.TempDir(), ports[1]), settings)
 	Eventually(t, "the client finds the server", func() bool {
 		_, body := client.TryHTTP("", "GET", "/v1/status/leader", "")
-		return strings.Contains(body, "8300")
+		return strings.Contains(body, `"127.0.0.1:`)
 	})
-	return client, p
+	return client
 }
 
 func (p *playback) serve(conn net.Conn) {
