@@ -45,7 +45,7 @@ type atRestUse struct {
 	Key       string
 	Entries   int // Raft log entries
 	Snapshots int // Raft snapshots
-	Files     int // registrations, tokens and the auto_config response
+	Files     int // registrations, tokens, the auto_config response and Raft states that a resync has set aside
 }
 
 // openKeys reads the key file at startup.
@@ -134,6 +134,9 @@ func (k *keyRotator) keyUsage() (*atRestReport, error) {
 		}
 		for key, n := range sealed.Snapshots {
 			entryFor(key).Snapshots = n
+		}
+		for key, n := range sealed.Discarded {
+			entryFor(key).Files += n
 		}
 		r.Restart = sealed.Remains
 	}

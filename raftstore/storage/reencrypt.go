@@ -17,11 +17,12 @@ import (
 type KeyUsage struct {
 	Entries   map[string]int // of the log
 	Snapshots map[string]int
+	Discarded map[string]int // states that a resync has set aside
 	// Remains is true if the free pages of raft.db may hold deleted data. A restart compacts the file.
 	Remains bool
 }
 
-// KeyUsage scans the log and the snapshots.
+// KeyUsage scans the log, the snapshots and the discarded states.
 func (s *Store) KeyUsage() (*KeyUsage, error) {
 	u := &KeyUsage{Entries: map[string]int{}, Snapshots: map[string]int{}}
 	log := s.encrypted
@@ -40,6 +41,9 @@ func (s *Store) KeyUsage() (*KeyUsage, error) {
 		return nil
 	})
 	if err != nil {
+		return nil, err
+	}
+	if u.Discarded, err = discardedKeyUsage(log.dir); err != nil {
 		return nil, err
 	}
 	u.Remains, err = log.hasRemnants()
@@ -66,7 +70,7 @@ func (l *encryptedLog) hasRemnants() (bool, error) {
 	return holdsLog || info.Size() > emptyBoltSize, nil
 }
 
-// Stale reports whether any item uses another key ID.
+// Stale reports whether any log entry or snapshot uses another key ID.
 func (u *KeyUsage) Stale(key string) bool {
 	for _, m := range []map[string]int{u.Entries, u.Snapshots} {
 		for id := range m {
@@ -82,7 +86,8 @@ func (u *KeyUsage) Stale(key string) bool {
 const snapshotRetryInterval = 200 * time.Millisecond
 
 // Reencrypt removes data written under other keys: it starts a new segment, replaces all retained snapshots and compacts the
-// log. Lagging followers then need a snapshot.
+// log. Lagging followers then need a snapshot. It never changes a state that a resync has set aside, and fails at the end if one
+// uses another key.
 func (s *Store) Reencrypt(ctx context.Context, takeSnapshot func() (index uint64, err error)) error {
 	log := s.encrypted
 	if log == nil {
@@ -99,9 +104,22 @@ func (s *Store) Reencrypt(ctx context.Context, takeSnapshot func() (index uint64
 	if err != nil {
 		return err
 	}
-	if !usage.Stale(current) {
-		return nil
+	if usage.Stale(current) {
+		if err := s.rewrite(ctx, takeSnapshot); err != nil {
+			return err
+		}
 	}
+	delete(usage.Discarded, current)
+	if len(usage.Discarded) > 0 {
+		return fmt.Errorf("the current data is rewritten, but the state from before a resync in %s still uses an old key or none: "+
+			"delete it, or move it elsewhere with a copy of the key file", filepath.Join(log.dir, discardedDir))
+	}
+	return nil
+}
+
+// rewrite replaces the snapshots and deletes the log entries that they cover.
+func (s *Store) rewrite(ctx context.Context, takeSnapshot func() (index uint64, err error)) error {
+	log := s.encrypted
 	upTo, err := log.rotate()
 	if err != nil {
 		return fmt.Errorf("start a new WAL segment: %w", err)

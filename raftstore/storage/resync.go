@@ -10,7 +10,7 @@ import (
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// A server whose log has diverged from the leader's halts. At its next start it discards its log and snapshots and resyncs.
+// A server whose log has diverged from the leader's halts. At its next start it sets its state aside (see discarded.go) and resyncs.
 //
 // The discarded log may have been part of a commit quorum, so the server persists its last position. It votes only for
 // candidates whose logs reach that position, including itself.
@@ -29,8 +29,20 @@ func (e Position) before(o Position) bool {
 	return e.Term < o.Term || e.Term == o.Term && e.Index < o.Index
 }
 
-// discardIfScheduled deletes the log and the snapshots for a resync, unless an outage recovery needs them. It is crash-safe.
+// discardIfScheduled performs a scheduled resync, and reminds the operator of the states that resyncs have set aside.
 func (s *Store) discardIfScheduled(c *Config, logs raft.LogStore) error {
+	if err := s.discard(c, logs); err != nil {
+		return err
+	}
+	dirs, err := discardedDirs(c.Dir)
+	for _, dir := range dirs {
+		c.Log.Warn("Raft state from before a resync is kept: delete the directory if you do not need it, or if the disk is too full to resync", "dir", dir)
+	}
+	return err
+}
+
+// discard empties the log and the snapshots for a resync, unless an outage recovery needs them. It is crash-safe.
+func (s *Store) discard(c *Config, logs raft.LogStore) error {
 	last, err := getPosition(s.Stable, resyncKey)
 	if err != nil || last == (Position{}) || c.PreserveLog {
 		return err
@@ -42,6 +54,9 @@ func (s *Store) discardIfScheduled(c *Config, logs raft.LogStore) error {
 		if err := s.SetDiscarded(last); err != nil {
 			return err
 		}
+	}
+	if err := s.setAside(c, logs, last); err != nil {
+		return fmt.Errorf("keep a copy in %s: %w", filepath.Join(c.Dir, discardedDir), err)
 	}
 	if err := errors.Join(removeSnapshots(c.Dir, func(string) bool { return true }), dropFrom(logs, 0)); err != nil {
 		return err
