@@ -12,7 +12,10 @@ x-server: &server
         "server": true,
         "bootstrap_expect": 3,
         "encrypt": "${GOSSIP_KEY:?set it to the output of lictor keygen}",
-        "acl": {"enabled": true, "default_policy": "deny", "enable_token_persistence": true},
+        "acl": {
+          "enabled": true, "default_policy": "deny", "enable_token_persistence": true,
+          "tokens": {"agent_recovery": "${RECOVERY_TOKEN:-}"}
+        },
         "ui_config": {"enabled": true}
       }
   restart: unless-stopped

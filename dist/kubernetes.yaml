@@ -1,5 +1,5 @@
 # Three servers on three nodes, with ACLs and gossip encryption but no TLS.
-# Set the image and create the Secret "lictor" first: see docs/operations/deployment.md.
+# Set the image and create the Secret "lictor", with the gossip key and the agent recovery token, first: see docs/operations/deployment.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -42,6 +42,7 @@ func TestInit(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
+	recoveryTokens := map[string]bool{"": true}
 	for _, name := range []string{"server-2", "client-1"} {
 		loaded, err := config.Load(config.Options{Paths: []string{filepath.Join(dir, name, "lictor.hcl")}})
 		if err != nil {
@@ -54,6 +55,10 @@ func TestInit(t *testing.T) {
 			!c.Gossip.VerifyIncoming || !c.Gossip.VerifyOutgoing || c.Gossip.EncryptKey == "" || len(c.Join.RetryJoin) != 3 {
 			t.Errorf("%s is not secure", name)
 		}
+		if recoveryTokens[c.ACL.Tokens.AgentRecovery] {
+			t.Errorf("%s has no recovery token of its own", name)
+		}
+		recoveryTokens[c.ACL.Tokens.AgentRecovery] = true
 		if name == "server-2" {
 			s := tlsconfig.Settings{CAFile: c.TLS.HTTPS.CAFile, CertFile: c.TLS.HTTPS.CertFile, KeyFile: c.TLS.HTTPS.KeyFile}
 			if _, err := tlsconfig.Open(tlsconfig.Config{Protocols: [3]tlsconfig.Settings{s, s, s}, Datacenter: "dc1", Domain: "consul"}); err != nil {

@@ -18,6 +18,8 @@ import (
 	"text/template"
 	"time"
 
+	"github.com/google/uuid"
+
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/tlsconfig"
@@ -146,10 +148,11 @@ func (o *initOptions) check() error {
 // agentPlan is the template data for one agent.
 type agentPlan struct {
 	*initOptions
-	Name    string
-	Server  bool
-	Address string // "" if unknown
-	Key     string // gossip key
+	Name          string
+	Server        bool
+	Address       string // "" if unknown
+	Key           string // gossip key
+	RecoveryToken string // different for each agent, so that one host's files give no access to another agent
 }
 
 // The templates call these methods.
@@ -294,7 +297,7 @@ func (w *clusterFiles) agent(m *agentPlan) {
 	if m.Server {
 		kind = "server"
 	}
-	m.Key = w.gossipKey
+	m.Key, m.RecoveryToken = w.gossipKey, uuid.NewString()
 	w.directory(m.Name)
 	w.file(m.Name+"/ca.pem", w.ca.Cert, publicMode)
 	w.pair(m.Name+"/cert.pem", m.Name+"/key.pem", kind, m)

@@ -52,7 +52,12 @@ acl {
   enable_strict_permissions = true
   enable_token_persistence  = true
 {{if and .Primary .Server}}  enable_token_replication  = true
-{{end}}}
+{{end}}
+  # Gives access to this agent's own endpoints, such as join and members, while the servers cannot verify tokens.
+  tokens {
+    agent_recovery = "{{.RecoveryToken}}"
+  }
+}
 `))
 
 var environment = template.Must(template.New("cli.env").Parse(`# CLI settings for a cluster host. Load them with: . {{.Dir}}/cli.env
@@ -116,6 +121,7 @@ Later:
 - Replace cert.pem and key.pem before the certificate expires. Agents reload them automatically within seconds.
 - Rotate the gossip key: lictor keygen, then lictor keyring -install, -use and -remove. Agents persist the keyring;
   also update encrypt in lictor.hcl for new agents.
+- If an agent cannot verify your token during an outage, pass the agent_recovery token from its lictor.hcl with -token.
 - Browsers have no client certificate. To use the web UI, set tls { https { verify_incoming = false } } and
   ui_config { enabled = true } on one agent; ACL tokens are still required.
 `))
