@@ -21,7 +21,8 @@ const checkpointMarker = "checkpoint"
 // checkpointTTL limits how long an unclaimed checkpoint keeps old rows in memory.
 const checkpointTTL = time.Minute
 
-// lineageKey holds "SNAPSHOT-ID\nBUILD\nLINEAGE" in raft.db, for the last snapshot that this server wrote.
+// lineageKey holds "SNAPSHOT-ID\nBUILD\nSERVER-ID\nLINEAGE" in raft.db: the lineage of a state that is rebuilt from that snapshot.
+// A record about another snapshot, build or server, as in a copied directory, is ignored.
 var lineageKey = []byte("SnapshotLineage")
 
 // logLineage is the lineage of a state that was built from the first log entry on.
@@ -30,9 +31,10 @@ const logLineage = "log"
 // A Checkpoint is a server's state at the index of a checkpoint entry.
 type Checkpoint struct {
 	State *state.Snapshot
-	// Lineage names the starting point from which the running build derived State: the empty state, or a snapshot that
-	// another server or build wrote. Servers with one build and one lineage must have equal states. Others need not, because
-	// an earlier release may have applied a part of the log differently.
+	// Lineage names the starting point from which this server and build derived State: the empty state, a snapshot that another
+	// server or build wrote, or a verified checkpoint. Servers with one build and one lineage have applied the log independently,
+	// and must have equal states. A server with another lineage proves nothing: it may have copied a wrong state, or an earlier
+	// release may have applied a part of the log differently.
 	Lineage string
 }
 
@@ -40,13 +42,15 @@ type Checkpoint struct {
 type checkpoints struct {
 	stable raft.StableStore
 	build  string
+	server string // ID
 	log    *slog.Logger
 
-	mu      sync.Mutex // guards the fields below
-	lineage string
-	index   uint64      // of the latest checkpoint since the last restore, or 0
-	pending *Checkpoint // nil once claimed or expired
-	expiry  *time.Timer
+	mu         sync.Mutex // guards the fields below
+	lineage    string
+	snapshotID string      // of the last snapshot that was written or restored, or ""
+	index      uint64      // of the latest checkpoint since the last restore, or 0
+	pending    *Checkpoint // nil once claimed or expired
+	expiry     *time.Timer
 }
 
 func isCheckpoint(cmd state.Command) bool {
@@ -92,7 +96,7 @@ func (c *checkpoints) restored(meta *raft.SnapshotMeta, checksum uint32) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lineage, c.index, c.pending = lineage, 0, nil
+	c.lineage, c.snapshotID, c.index, c.pending = lineage, meta.ID, 0, nil
 }
 
 // lineageRecorder returns a function that persists the current lineage as that of a snapshot.
@@ -104,15 +108,22 @@ func (c *checkpoints) lineageRecorder() func(snapshotID string) {
 	defer c.mu.Unlock()
 	lineage := c.lineage
 	return func(snapshotID string) {
-		// Without the record, the snapshot starts a new lineage after a restart, which is safe.
-		if err := c.stable.Set(lineageKey, []byte(c.recordPrefix(snapshotID)+lineage)); err != nil {
-			c.log.Warn("failed to persist the snapshot's lineage for replica verification", "error", err)
-		}
+		c.mu.Lock()
+		c.snapshotID = snapshotID
+		c.mu.Unlock()
+		c.record(snapshotID, lineage)
+	}
+}
+
+// record persists the lineage of a snapshot. Without the record, the snapshot starts a new lineage after a restart, which is safe.
+func (c *checkpoints) record(snapshotID, lineage string) {
+	if err := c.stable.Set(lineageKey, []byte(c.recordPrefix(snapshotID)+lineage)); err != nil {
+		c.log.Warn("failed to persist the snapshot's lineage for replica verification", "error", err)
 	}
 }
 
 func (c *checkpoints) recordPrefix(snapshotID string) string {
-	return snapshotID + "\n" + c.build + "\n"
+	return snapshotID + "\n" + c.build + "\n" + c.server + "\n"
 }
 
 // WriteCheckpoint appends a checkpoint entry to the log and returns its index. It works on the leader.
@@ -140,8 +151,13 @@ func (n *Node) ClaimCheckpoint(ctx context.Context, index uint64) (*Checkpoint, 
 func (n *Node) AdoptLineage(index uint64, lineage string) {
 	c := n.checkpoints
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if index != 0 && c.index == index {
+	adopted := index != 0 && c.index == index && c.lineage != lineage
+	if adopted {
 		c.lineage = lineage
+	}
+	snapshotID := c.snapshotID
+	c.mu.Unlock()
+	if adopted && snapshotID != "" { // a restart rebuilds the verified state from this snapshot and the log
+		c.record(snapshotID, lineage)
 	}
 }

@@ -176,7 +176,7 @@ func (n *Node) start() error {
 	n.store.Observer.Stored.Set(last)
 	leaderCh := make(chan bool, 8)
 	conf.NotifyCh = leaderCh
-	n.checkpoints = &checkpoints{stable: n.store.Stable, build: n.Build, log: n.Log, lineage: logLineage}
+	n.checkpoints = &checkpoints{stable: n.store.Stable, build: n.Build, server: n.ID, log: n.Log, lineage: logLineage}
 	machine := &fsm{db: n.db, codec: n.codec, log: n.Log, schema: n.Schema, timers: n.timers, applied: &n.applied, observer: n.store.Observer, halt: n.halt,
 		checkpoints: n.checkpoints, checkSpace: n.store.CheckSpaceFor}
 	n.store.Logs.Halt = n.halt

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 )
@@ -8,7 +9,7 @@ import (
 // Reasons why a server that differs keeps running.
 const (
 	noMajority     = "no majority of the voters agrees on one state"
-	otherLineage   = "its state comes from a different snapshot than the majority's, which another release may have written"
+	otherLineage   = "the other servers may have copied one state or loaded another release's snapshot, so this server may be the correct one"
 	leaderDiffers  = "the leader's state differs too, so it cannot resync from the leader yet"
 	notConfirmed   = "a second round did not confirm the difference"
 	nothingToMatch = "no other server with this build answered"
@@ -36,13 +37,6 @@ func (r *round) compare() {
 		}
 	}
 	reference := largest(groups)
-	var lineages []string // of the majority
-	if r.isMajority(reference) {
-		for _, s := range reference {
-			lineages = append(lineages, r.digests[s.ID].Lineage)
-		}
-		r.Lineage = slices.Min(lineages)
-	}
 	for _, s := range reference {
 		s.Status, r.Status = Equal, Equal
 	}
@@ -50,18 +44,37 @@ func (r *round) compare() {
 		if s.Status != Equal {
 			s.Status, r.Status = Different, Different
 			s.Tables = r.differingTables(s, reference)
-			s.Detail = r.reasonToKeep(s, reference, lineages)
+			s.Detail = r.reasonToKeep(s, reference)
 			r.diverged[s.ID] = s.Detail == ""
 		}
 	}
+	r.Lineage = r.majorityLineage(reference)
+	if r.Lineage == "" && r.Status == Equal && r.isMajority(reference) {
+		// These servers may be copies of one state. A new lineage lets them outvote each other later, but no server that is absent now.
+		r.Lineage = fmt.Sprintf("verified-%d-%s", r.Index, reference[0].Hash)
+	}
+}
+
+// majorityLineage returns the lineage that a majority of the voters in a group shares, or "". Each of them has computed its state by
+// itself since their common starting point. A server that has copied another's state since then has a different lineage.
+func (r *round) majorityLineage(group []*Replica) string {
+	byLineage := map[string][]*Replica{}
+	for _, s := range group {
+		lineage := r.digests[s.ID].Lineage
+		byLineage[lineage] = append(byLineage[lineage], s)
+		if r.isMajority(byLineage[lineage]) {
+			return lineage
+		}
+	}
+	return ""
 }
 
 // reasonToKeep returns why a server that differs must not be stopped, or "".
-func (r *round) reasonToKeep(s *Replica, reference []*Replica, lineages []string) string {
+func (r *round) reasonToKeep(s *Replica, reference []*Replica) string {
 	switch {
-	case len(lineages) == 0:
+	case !r.isMajority(reference):
 		return noMajority
-	case !slices.Contains(lineages, r.digests[s.ID].Lineage):
+	case r.majorityLineage(reference) != r.digests[s.ID].Lineage:
 		return otherLineage
 	case s.ID != r.leader && !slices.ContainsFunc(reference, func(o *Replica) bool { return o.ID == r.leader }):
 		return leaderDiffers

@@ -34,6 +34,13 @@ func TestWhichServersStop(t *testing.T) {
 		{"the second round blames another", "a/x a/x b/x", "a/x b/x a/x", "equal different equal"},
 		{"the majority is gone in the second round", "a/x a/x b/x", "a/x - b/x", "different not-compared different"},
 		{"another lineage", "a/x a/x b/y", "a/x a/x b/y", "equal equal different"},
+		{"a copy is no witness", "b/x b/y a/x", "b/x b/y a/x", "equal equal different"},
+		{"the leader is the copy", "b/y b/x a/x", "b/y b/x a/x", "equal equal different"},
+		{"a chain of copies", "b/x b/y b/z a/x a/x", "b/x b/y b/z a/x a/x", "equal equal equal different different"},
+		{"two copies of one snapshot", "b/x b/y b/y b/z a/x", "b/x b/y b/y b/z a/x", "equal equal equal equal different"},
+		{"a copy completes no majority", "a/x a/x a/y b/x -", "a/x a/x a/y b/x -", "equal equal equal different not-compared"},
+		{"a nonvoter completes no majority", "a/x a/x? a/y b/x", "a/x a/x? a/y b/x", "equal equal equal different"},
+		{"a majority beside a copy", "a/y a/x a/x a/x b/x", "a/y a/x a/x a/x b/x", "equal equal equal equal stopped"},
 		{"all differ", "a/x b/x c/x", "a/x b/x c/x", "different different different"},
 		{"two voters", "a/x b/x", "a/x b/x", "different different"},
 		{"two of five agree", "a/x a/x b/x - -", "a/x a/x b/x - -", "equal equal different not-compared not-compared"},
@@ -62,9 +69,17 @@ func TestWhichServersStop(t *testing.T) {
 	}
 }
 
-func TestOnlyAMajoritySharesItsLineage(t *testing.T) {
-	for servers, want := range map[string]string{"a/y a/x b/w": "x", "a/y a/x - - -": ""} {
-		if got := compared(servers).Lineage; got != want {
+func TestWhichLineageIsAdopted(t *testing.T) {
+	for servers, want := range map[string]string{
+		"a/y a/y a/x":         "y",
+		"a/y a/y a/y a/x b/w": "y",
+		"a/x a/y a/z":         "verified",
+		"a/x a/y -":           "verified", // not x, which the absent server may have
+		"a/x a/y":             "verified", // nor if that server was removed
+		"a/y a/x b/w":         "",
+		"a/x a/x - - -":       "",
+	} {
+		if got, _, _ := strings.Cut(compared(servers).Lineage, "-"); got != want {
 			t.Errorf("%s: got lineage %q, want %q", servers, got, want)
 		}
 	}

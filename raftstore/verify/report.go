@@ -30,7 +30,7 @@ type Report struct {
 	Index   uint64 // the log index of the compared states
 	Time    *time.Time
 	Servers []Replica `msg:"Servers,allownil"`
-	Lineage string    `json:"-"` // for the equal servers to adopt; empty unless they are a majority
+	Lineage string    `json:"-"` // for the equal servers to adopt; may be empty
 }
 
 // A Replica is one server's part of a Report.

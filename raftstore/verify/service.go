@@ -3,7 +3,7 @@
 //  1. The leader asks each server for its build, and leaves out those that run another one.
 //  2. It writes a checkpoint entry. Each server captures its state when it applies that entry.
 //  3. Each server hashes the captured tables in the background, and the leader compares the hashes.
-//  4. If a server differs from a majority with the same lineage, a second round must confirm that.
+//  4. If a server differs from a majority of the voters that all have its lineage, a second round must confirm that.
 //  5. The leader sends the report to every server. A confirmed server stops, and resyncs at its next start.
 package verify
 
