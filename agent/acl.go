@@ -42,7 +42,7 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 		r.DB, r.Context, r.Hit, r.Miss = node.DB, ar.ctx, func() { hit.Add(1) }, func() { miss.Add(1) }
 		primary, replicationPending := ar.primaryResolver(func() { miss.Add(1) }), ar.awaitsReplication(node)
 		ar.primary = primary
-		return func(ctx context.Context, token string) (acl.Authorizer, error) {
+		return ar.withLogPreview(node, func(ctx context.Context, token string) (acl.Authorizer, error) {
 			defer took.Since(time.Now())
 			az, err := r.Resolve(token)
 			if err == nil && token != "" && !node.Replayed() { // the token may have been revoked after the snapshot
@@ -77,10 +77,13 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 				return nil, server.ErrAwaitingRestore
 			}
 			if !current && rpc.CodeOf(err) == rpc.PermissionDenied { // stale state cannot prove that a token is unknown
+				if !node.Replayed() {
+					return nil, server.ErrNotReplayed
+				}
 				return nil, state.ErrNoLeader
 			}
 			return az, err
-		}
+		})
 	}
 	r := ar.newRemote("", func(ctx context.Context, token string) (*aclstore.Resolution, error) {
 		miss.Add(1)
@@ -144,7 +147,7 @@ func (ar *aclResolver) resolveLocal(ctx context.Context, token string) (acl.Auth
 	if ar.isRecoveryToken(token) {
 		return acl.Recovery(ar.Cfg.Node.Name), nil
 	}
-	return ar.resolve(ctx, token)
+	return ar.resolve(server.AllowLogPreview(ctx), token)
 }
 
 func (ar *aclResolver) isRecoveryToken(secret string) bool {

@@ -14,7 +14,7 @@ import (
 var (
 	LeaderMethod        = rpc.Method[struct{}, string]{Name: "Status.Leader", AnyServer: true, Idempotent: true}
 	PeersMethod         = rpc.Method[struct{}, []string]{Name: "Status.Peers", AnyServer: true, Idempotent: true}
-	ConfigurationMethod = rpc.Method[struct{}, Configuration]{Name: "Operator.RaftConfiguration", Idempotent: true}
+	ConfigurationMethod = rpc.Method[struct{}, Configuration]{Name: "Operator.RaftConfiguration", Idempotent: true, Stateless: true}
 )
 
 // A Configuration lists the Raft peers. Index is always 0, as in Consul.

@@ -9,6 +9,7 @@ import (
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/top"
@@ -17,8 +18,39 @@ import (
 )
 
 // ErrNotReplayed is returned by a server that cannot verify a token yet. Consul's clients retry on the text of state.ErrNoLeader.
-var ErrNotReplayed = rpc.Errorf(rpc.NoLeader, "%s (this server has not caught up since it started and cannot verify ACL tokens; "+
-	"for agent endpoints, use the agent recovery token)", state.ErrNoLeader)
+var ErrNotReplayed = rpc.Errorf(rpc.NoLeader, "%s (this server has not caught up since it started and cannot verify this ACL token; "+
+	"start the other servers, or run lictor troubleshoot leader and lictor join on a server with a valid token or with its acl.tokens.agent_recovery)",
+	state.ErrNoLeader)
+
+type logPreviewKey struct{}
+
+// AllowLogPreview marks a request that serves no replicated state. A restarted server without a leader may authorize it with the
+// ACL changes in its own log, so that an operator can diagnose and end the outage.
+func AllowLogPreview(ctx context.Context) context.Context {
+	return context.WithValue(ctx, logPreviewKey{}, true)
+}
+
+// AllowsLogPreview reports whether ctx comes from AllowLogPreview.
+func AllowsLogPreview(ctx context.Context) bool { return ctx.Value(logPreviewKey{}) != nil }
+
+// leaderPollInterval is how often RestartedWithoutLeader checks for a leader.
+const leaderPollInterval = 50 * time.Millisecond
+
+// RestartedWithoutLeader reports whether a server has not caught up since it started and no leader is in contact with it. After a
+// start or a recent contact, it waits long enough for a leader to make itself known.
+func RestartedWithoutLeader(ctx context.Context, node *raftstore.Node) bool {
+	ctx, cancel := context.WithTimeout(ctx, maxLeaderSilence+2*leaderPollInterval)
+	defer cancel()
+	for !node.Replayed() {
+		if node.Contact().LastContact > maxLeaderSilence {
+			return true
+		}
+		if retry.Sleep(ctx, leaderPollInterval) != nil {
+			return false
+		}
+	}
+	return false
+}
 
 // aclBarrier applies the committed log before a server authorizes an RPC that it answers itself and that has no read barrier
 // of its own. Without it, a follower would accept a token whose revocation the leader has already acknowledged.

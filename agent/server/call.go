@@ -77,8 +77,13 @@ func (s *Server) dispatch(ctx context.Context, h rpc.Header, method string, args
 // withAuthorizer runs do with the token's authorizer. It resolves the token again if the authorizer became outdated while do
 // waited.
 func (s *Server) withAuthorizer(ctx context.Context, method, token string, do func(az acl.Authorizer) error) error {
-	if !s.Raft.Replayed() && (method == raftstore.LeaderMethod.Name || method == raftstore.PeersMethod.Name) {
-		token = "" // these need no permission, and must work while the server cannot verify tokens
+	if !s.Raft.Replayed() {
+		if method == raftstore.LeaderMethod.Name || method == raftstore.PeersMethod.Name {
+			token = "" // these need no permission, and must work while the server cannot verify tokens
+		}
+		if traits, _ := s.Registry.Traits(method); traits.Stateless {
+			ctx = AllowLogPreview(ctx)
+		}
 	}
 	for first := true; ; first = false {
 		az, err := s.gate.resolveFor(ctx, method, token)

@@ -24,7 +24,7 @@ type handler[Z any] struct {
 }
 
 // Traits are the properties of a Method that determine how it is routed and retried.
-type Traits struct{ AnyServer, Idempotent, ServersOnly bool }
+type Traits struct{ AnyServer, Idempotent, ServersOnly, Stateless bool }
 
 // Types are the argument and reply types of a method or query.
 type Types struct{ Args, Reply reflect.Type }
@@ -67,7 +67,7 @@ func Handle[Z, A, R any](r *Registry[Z], m Method[A, R], fn func(ctx context.Con
 		}
 		return Append(nil, &reply)
 	}
-	r.methods[m.Name] = handler[Z]{call, callEncoded, TypesOf[A, R](m.Name), Traits{m.AnyServer, m.Idempotent, m.ServersOnly}, nil}
+	r.methods[m.Name] = handler[Z]{call, callEncoded, TypesOf[A, R](m.Name), Traits{m.AnyServer, m.Idempotent, m.ServersOnly, m.Stateless}, nil}
 }
 
 // RouteToPrimary sets the predicate that selects the requests of a method that must be forwarded to the primary datacenter. It

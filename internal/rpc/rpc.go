@@ -40,6 +40,8 @@ type Method[A, R any] struct {
 	Idempotent bool
 	// ServersOnly means that only servers may call the method.
 	ServersOnly bool
+	// Stateless means that the method reads and writes no replicated state, so a restarted server may execute it without a leader.
+	Stateless bool
 }
 
 // A Query is a read of the replicated state whose result can be shared and watched. A is comparable because queries with equal

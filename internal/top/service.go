@@ -15,7 +15,7 @@ import (
 )
 
 // Method returns the heaviest callers of all servers. Any server answers it, so that it works without a leader.
-var Method = rpc.Method[Query, Report]{Name: "Operator.Top", AnyServer: true, Idempotent: true}
+var Method = rpc.Method[Query, Report]{Name: "Operator.Top", AnyServer: true, Idempotent: true, Stateless: true}
 
 // Limits on the rows of each table.
 const (

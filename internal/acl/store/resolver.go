@@ -110,15 +110,10 @@ func (r *Resolver) find(secret string) (acl.Authorizer, error) {
 	tx.Changed(rulesIndex) // watch all policies and roles
 	fresh := &watchedToken{watch: tx.Watch(), done: make(chan struct{})}
 	fresh.ctx, fresh.cancel = context.WithCancel(r.Context)
-	var policies []*Policy
+	fresh.TokenAuthorizer = r.authorizerOf(tx, t)
 	if t != nil {
-		policies = effectivePolicies(tx.Unwatched(), &t.Grants, r.Datacenter)
-		fresh.expires, fresh.Info = t.ExpirationTime.Time(), acl.TokenInfo{Description: t.Description, CreateTime: t.CreateTime}
-		if t.AccessorID != AnonymousID {
-			fresh.AccessorID = t.AccessorID
-		}
+		fresh.expires = t.ExpirationTime.Time()
 	}
-	fresh.PolicySet = r.policySet(sources(policies))
 	r.cacheToken(secret, fresh)
 	return fresh, nil
 }
@@ -131,16 +126,22 @@ func (r *Resolver) Within(tx *state.Tx, secret string) (acl.Authorizer, error) {
 		return nil, err
 	}
 	tx.Changed(rulesIndex)
+	return new(r.authorizerOf(tx, t)), nil
+}
+
+// authorizerOf returns the permissions of a token, or the defaults if t is nil. It adds no watch to tx.
+func (r *Resolver) authorizerOf(tx *state.Tx, t *Token) acl.TokenAuthorizer {
 	var a acl.TokenAuthorizer
 	var policies []*Policy
 	if t != nil {
 		policies = effectivePolicies(tx.Unwatched(), &t.Grants, r.Datacenter)
+		a.Info = acl.TokenInfo{Description: t.Description, CreateTime: t.CreateTime}
 		if t.AccessorID != AnonymousID {
 			a.AccessorID = t.AccessorID
 		}
 	}
 	a.PolicySet = r.policySet(sources(policies))
-	return &a, nil
+	return a
 }
 
 // token returns the unexpired token for a secret. It returns nil, nil if the anonymous token does not exist yet.
