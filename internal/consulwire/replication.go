@@ -108,16 +108,6 @@ func aclPolicyBatchRead(ctx context.Context, a *Adapter, args *aclResolveRequest
 	return reply, nil
 }
 
-// withTemplateVariables returns templated policies whose variables are never nil, which would crash a secondary's leader.
-func withTemplateVariables(policies []aclstore.TemplatedPolicy) []aclstore.TemplatedPolicy {
-	return convertRows(policies, func(p aclstore.TemplatedPolicy) aclstore.TemplatedPolicy {
-		if p.TemplateVariables == nil {
-			p.TemplateVariables = new(aclstore.TemplateVariables)
-		}
-		return p
-	})
-}
-
 func replicatedRoleList(ctx context.Context, a *Adapter, args *queryRequest) (aclRolesReply, error) {
 	if err := a.prepareIfFederated(ctx, args); err != nil {
 		return aclRolesReply{}, err
@@ -125,7 +115,7 @@ func replicatedRoleList(ctx context.Context, a *Adapter, args *queryRequest) (ac
 	roles, meta, err := query(ctx, a, args, aclstore.RolesQuery, aclstore.ListRoles{})
 	reply, floor := aclRolesReply{newACLRoles(roles), meta}, a.minModifyIndex(args)
 	for _, r := range reply.Roles {
-		r.TemplatedPolicies, r.ModifyIndex = withTemplateVariables(r.TemplatedPolicies), max(r.ModifyIndex, floor)
+		r.TemplatedPolicies, r.ModifyIndex = consulexport.WithTemplateVariables(r.TemplatedPolicies), max(r.ModifyIndex, floor)
 	}
 	return reply, err
 }
@@ -140,7 +130,7 @@ func replicatedTokenList(ctx context.Context, a *Adapter, args *queryRequest) (a
 	for _, stored := range tokens {
 		if !stored.Local {
 			t := newACLToken(stored)
-			t.TemplatedPolicies, t.ModifyIndex = withTemplateVariables(t.TemplatedPolicies), max(t.ModifyIndex, floor)
+			t.TemplatedPolicies, t.ModifyIndex = consulexport.WithTemplateVariables(t.TemplatedPolicies), max(t.ModifyIndex, floor)
 			reply.Tokens = append(reply.Tokens, t)
 		}
 	}

@@ -106,6 +106,8 @@ func (e *encoder) value(v reflect.Value) any {
 		return e.time(x)
 	case acl.Timestamp:
 		return e.time(x.Time())
+	case aclstore.TemplateVariables: // with an empty name too, as Consul writes it
+		return fields{"Name": x.Name}
 	case aclstore.Document:
 		var config fields
 		if len(x) > 0 {

@@ -189,6 +189,9 @@ func TestRoundTripThroughTheImporter(t *testing.T) {
 		before := importState(stateIn(must(os.ReadFile(file))))
 		exported, _ := export(t, before)
 		want, wantKV := tables(before)
+		for _, token := range want.tokens {
+			token.TemplatedPolicies = WithTemplateVariables(token.TemplatedPolicies)
+		}
 		got, gotKV := tables(importState(exported))
 		if diff := cmp.Diff(want, got, cmp.AllowUnexported(source{})) + cmp.Diff(wantKV, gotKV); diff != "" {
 			t.Errorf("%s (-before +after):\n%s", file, diff)
