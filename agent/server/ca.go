@@ -6,6 +6,7 @@ import (
 
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
+	"lictor/internal/state"
 	"lictor/internal/view"
 )
 
@@ -39,7 +40,9 @@ func (p primaryCA) header() rpc.Header {
 }
 
 func (p primaryCA) Roots(ctx context.Context, minIndex uint64) (*ca.Roots, uint64, error) {
-	roots, err := view.Read(ctx, p.server.Views, ca.RootsQuery, &view.Options{Header: p.header(), MinIndex: minIndex, Wait: replicationWait}, struct{}{})
+	opts := &view.Options{Header: p.header(), MinIndex: minIndex, Wait: replicationWait}
+	opts.Consistency = state.Consistent // in the default mode, a restarted Consul leader returns old roots while it replays its log
+	roots, err := view.Read(ctx, p.server.Views, ca.RootsQuery, opts, struct{}{})
 	if err != nil {
 		return nil, 0, err
 	}

@@ -7,7 +7,6 @@ import (
 
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
-	"lictor/internal/state"
 )
 
 var caCalls = []namedTranslation{
@@ -86,7 +85,7 @@ func signIntermediate(ctx context.Context, c *call, r *ca.CSRRequest) (*ca.Inter
 	if err != nil {
 		return nil, err
 	}
-	roots, _, err := readActiveRoots(ctx, c.withOptions(state.ReadOptions{}))
+	roots, _, err := readActiveRoots(ctx, c.consistent())
 	if err != nil {
 		return nil, err
 	}

@@ -13,13 +13,19 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
-// These translations let a Lictor secondary datacenter replicate from a Consul primary. All reads go to its leader, because the
-// secondary deletes what a list omits.
+// These translations let a Lictor secondary datacenter replicate from a Consul primary. All reads are consistent, because the
+// secondary deletes what a list omits. In the default mode, a restarted Consul leader answers while it still replays its log.
 var replicaCalls = []namedTranslation{
 	forMethod(replicator.ListMethod, listReplicated),
 	forMethod(replicator.FetchMethod, fetchReplicated),
+}
+
+// consistent returns a copy of the call for reading what a secondary datacenter stores or caches.
+func (c *call) consistent() *call {
+	return c.withOptions(state.ReadOptions{Consistency: state.Consistent})
 }
 
 // A replicatedList reads rows, and blocks if the call has an index.
@@ -62,6 +68,7 @@ func (k replicatedKind) list(ctx context.Context, c *call) (all []replicator.Row
 }
 
 func listReplicated(ctx context.Context, c *call, q *replicator.ListRequest) (*replicator.Listing, error) {
+	c = c.consistent()
 	kinds := make([]replicatedKind, len(q.Kinds))
 	for i, seen := range q.Kinds {
 		var err error
@@ -125,6 +132,7 @@ func awaitReplicatedChange(ctx context.Context, c *call, kinds []replicatedKind,
 }
 
 func fetchReplicated(ctx context.Context, c *call, q *replicator.FetchRequest) (*replicator.Rows, error) {
+	c = c.consistent()
 	kind, err := c.replicatedKind(q.Kind)
 	if err != nil {
 		return nil, err

@@ -19,20 +19,24 @@ var resolveCalls = []namedTranslation{
 		return resolveToken(ctx, c, c.Datacenter)
 	}),
 	forMethod(aclstore.ResolveGlobalMethod, func(ctx context.Context, c *call, r *aclstore.ResolveGlobalRequest) (*aclstore.Resolution, error) {
-		return resolveToken(ctx, c, r.Datacenter)
+		return resolveToken(ctx, c.consistent(), r.Datacenter)
 	}),
 }
 
 // anonymousSecret names the anonymous token in ACL.TokenRead.
 const anonymousSecret = "anonymous"
 
-// resolveToken returns the permissions that the call's token has in a datacenter. It reads stale state, so that it works without
-// a leader, and asks the leader only about a token that the server does not know.
+// resolveToken returns the permissions that the call's token has in a datacenter. Unless the call is consistent, it reads
+// stale state, so that it works without a leader, and asks the leader only about a token that the server does not know.
 func resolveToken(ctx context.Context, c *call, datacenter string) (*aclstore.Resolution, error) {
-	c = c.withOptions(state.ReadOptions{Consistency: state.Stale})
+	mode := state.Stale
+	if c.RequireConsistent {
+		mode = state.Consistent
+	}
+	c = c.withOptions(state.ReadOptions{Consistency: mode})
 	c.Datacenter = c.Server.Datacenter // the secret of a local token must not leave its datacenter
 	links, source, err := readTokenLinks(ctx, c)
-	if isUnknownToken(err) {
+	if isUnknownToken(err) && c.AllowStale {
 		links, source, err = readTokenLinks(ctx, c.withOptions(state.ReadOptions{}))
 	}
 	switch {
