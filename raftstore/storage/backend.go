@@ -104,7 +104,7 @@ func (s *backends) openBackend(backend string) (raft.LogStore, func() error, err
 	if backend == BackendWAL {
 		return s.openWAL()
 	}
-	return s.bolt, func() error { return nil }, nil
+	return newBoltLog(s.bolt), func() error { return nil }, nil
 }
 
 // empty removes the log from a backend that is not in use.

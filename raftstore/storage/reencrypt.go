@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"time"
 
-	boltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"lictor/internal/atrest"
 )
@@ -66,7 +65,7 @@ func (l *encryptedLog) hasRemnants() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	_, holdsLog := l.LogStore.(*boltdb.BoltStore)
+	_, holdsLog := l.LogStore.(*boltLog)
 	return holdsLog || info.Size() > emptyBoltSize, nil
 }
 
