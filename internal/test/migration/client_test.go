@@ -109,7 +109,11 @@ func writeThroughLictor(c *cluster, a *agent) {
 
 // checkSnapshots repeats each request, because Consul 1.7.3 resets some snapshot connections, also those between its own servers.
 func checkSnapshots(c *cluster, a *agent) {
-	for _, args := range [][]string{{"snapshot", "save", "-http-addr=" + a.addr("http"), "through-lictor.snap"}, {"migrate", "check", "-http-addr=" + a.addr("http")}} {
+	for _, args := range [][]string{
+		{"snapshot", "save", "-http-addr=" + a.addr("http"), "through-lictor.snap"},
+		{"snapshot", "save", "-http-addr=" + a.addr("http"), "-format=consul", "exported.snap"},
+		{"migrate", "check", "-http-addr=" + a.addr("http")},
+	} {
 		c.eventually(strings.Join(args, " "), func() error {
 			if out, err := c.command(c.lictor, args...).CombinedOutput(); err != nil {
 				return fmt.Errorf("%w: %s", err, out)
@@ -118,12 +122,7 @@ func checkSnapshots(c *cluster, a *agent) {
 		})
 	}
 	c.run(c.consul, "snapshot", "inspect", "through-lictor.snap")
-	c.eventually("the refusal of an export", func() error {
-		if status, text := a.try("GET", "/v1/snapshot?format=consul", ""); !strings.Contains(text, "save an ordinary snapshot") {
-			return fmt.Errorf("%d %.100q", status, text)
-		}
-		return nil
-	})
+	c.run(c.consul, "snapshot", "inspect", "exported.snap")
 }
 
 // compareAnswers requires that Lictor's answers have everything that Consul's have. They may have fields of later versions.
