@@ -111,6 +111,10 @@ func (r *remoteDC) tryServers(idempotent bool, try func(t rpc.Target) error) err
 			break
 		}
 		err := decodeError(try(t))
+		if router.IsRetryElsewhere(err) && left > 1 && idempotent { // a transfer may have consumed its body
+			r.servers.MarkLeaderless(t.ID)
+			continue
+		}
 		var connErr *rpc.ConnError
 		if !errors.As(err, &connErr) {
 			if r.recordResult(t, err) && left > 1 && idempotent {

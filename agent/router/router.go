@@ -115,7 +115,7 @@ func (r *Router) ShouldRetry(err error, t rpc.Target, idempotent bool) bool {
 	case errors.Is(err, state.ErrStalled):
 		r.Servers.markStalled(t.ID)
 		return true
-	case rpc.CodeOf(err) == rpc.NoLeader, errors.Is(err, consulwire.ErrRetryElsewhere): // the mark rotates through the servers
+	case rpc.CodeOf(err) == rpc.NoLeader, IsRetryElsewhere(err): // the mark rotates through the servers
 		r.Servers.MarkLeaderless(t.ID)
 		return true
 	}
