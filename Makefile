@@ -118,6 +118,9 @@ bench-chart: ## redraw the chart in docs/reference/performance.md from its table
 .PHONY: quota-bench
 quota-bench: build ## measure one token's p99 while another sends ten times its rate quota: one minute; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '^quota$$' -seconds 10
+.PHONY: memory-bench
+memory-bench: build ## check the peak memory of deletes, restores, restarts and a follower's catch-up; needs Linux, and 2 GiB of disk space
+	$(GO) test -v -run '^$$' -tags crash -bench Memory -benchtime 1x -timeout 30m ./internal/test/crash
 .PHONY: examples-test
 examples-test: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
 	$(GO) build -o bin/hello-go ./docs/examples/go

@@ -14,7 +14,7 @@ import (
 type cluster []*server
 
 // newCluster returns three servers that are not started yet. They use dirs, if given, as their directories.
-func newCluster(t *testing.T, dirs ...string) cluster {
+func newCluster(t testing.TB, dirs ...string) cluster {
 	t.Helper()
 	var servers cluster
 	var join []string
@@ -34,7 +34,7 @@ func newCluster(t *testing.T, dirs ...string) cluster {
 }
 
 // start starts all servers and waits until each accepts a write.
-func (servers cluster) start(t *testing.T) {
+func (servers cluster) start(t testing.TB) {
 	t.Helper()
 	for _, s := range servers {
 		s.start(t)
@@ -51,7 +51,7 @@ func (servers cluster) start(t *testing.T) {
 }
 
 // leader waits until a server reports itself as the leader, and returns that server.
-func (servers cluster) leader(t *testing.T) *server {
+func (servers cluster) leader(t testing.TB) *server {
 	t.Helper()
 	for start := time.Now(); time.Since(start) < 30*time.Second; time.Sleep(5 * time.Millisecond) {
 		for _, s := range servers {

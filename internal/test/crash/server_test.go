@@ -38,7 +38,7 @@ type server struct {
 	exited      chan struct{}
 }
 
-func newServer(t *testing.T) *server {
+func newServer(t testing.TB) *server {
 	t.Helper()
 	return &server{
 		name: "server", dir: t.TempDir(), ports: testport.ReserveN(t, 5),
@@ -56,7 +56,7 @@ func binaryPath() string {
 
 // start starts a server process. Small WAL segments and frequent snapshots make a short run cover segment rotation and log
 // compaction.
-func (s *server) start(t *testing.T) {
+func (s *server) start(t testing.TB) {
 	t.Helper()
 	atRest := map[string]any{}
 	if s.keyFile != "" {

@@ -13,121 +13,57 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"testing"
 	"time"
 
 	"github.com/tinylib/msgp/msgp"
 )
 
-const (
-	million   = 1_000_000
-	valueSize = 100 // bytes
-	// maxMemoryRatio limits resident memory during a snapshot save or restore, as a multiple of the live heap of about 170 MiB.
-	// A restore holds two states, GC headroom and the program itself.
-	maxMemoryRatio = 3.0
-)
+const million = 1_000_000
 
 // TestMillionKeys checks peak memory during snapshot operations. It imports a Consul snapshot of a million keys, saves a snapshot,
 // and then restores both snapshots over the existing data.
 func TestMillionKeys(t *testing.T) {
 	s := newServer(t)
-	s.debug = true
-	s.client.Timeout = 5 * time.Minute
-	s.start(t)
-	t.Cleanup(s.kill)
-	if _, err := s.waitReady(time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	consulPath := filepath.Join(t.TempDir(), "consul.snap")
-	writeConsulSnapshot(t, consulPath)
-	restore := func(name string) func() {
-		return func() {
-			file, err := os.Open(name)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer file.Close()
-			s.snapshotRequest(t, http.MethodPut, file, io.Discard)
-		}
-	}
-	s.peakRSS(t, "import", restore(consulPath))
-	live := s.liveHeap(t)
-	lictorPath := filepath.Join(t.TempDir(), "ours.snap")
-	for _, step := range []struct {
-		name string
-		do   func()
-	}{{"save", func() {
-		file, err := os.Create(lictorPath)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.snapshotRequest(t, http.MethodGet, nil, file)
-		if err := file.Close(); err != nil {
-			t.Fatal(err)
-		}
-	}}, {"restore", restore(lictorPath)}, {"import over existing data", restore(consulPath)}} {
-		peak := s.peakRSS(t, step.name, step.do)
-		t.Logf("%s: at most %d MiB resident, %d MiB live: %.2f", step.name, peak>>20, live>>20, float64(peak)/float64(live))
-		if float64(peak) > maxMemoryRatio*float64(live) {
-			t.Errorf("%s used more than %.1f times the live heap", step.name, maxMemoryRatio)
-		}
-	}
-	if after := s.liveHeap(t); float64(after) > 1.2*float64(live) {
-		t.Errorf("%d bytes are live after the restore, %d before", after, live)
+	s.debug, s.client.Timeout = true, 5*time.Minute
+	cluster{s}.start(t)
+	consulPath, lictorPath := writeConsulSnapshot(t, million, 100), filepath.Join(t.TempDir(), "ours.snap")
+	imported := s.measure(t, func() { s.restore(t, consulPath) })
+	imported.check(t, "import", imported.limit())
+	use := s.measure(t, func() { s.save(t, lictorPath) })
+	use.check(t, "save", use.limit())
+	use = s.measure(t, func() { s.restore(t, lictorPath) })
+	use.check(t, "restore", use.restoreLimit())
+	use = s.measure(t, func() { s.restore(t, consulPath) })
+	use.check(t, "import over existing data", use.restoreLimit())
+	if use.after > imported.after*6/5 {
+		t.Errorf("the server needs %d MiB after the restores, and %d MiB before", use.after>>20, imported.after>>20)
 	}
 }
 
-// peakRSS calls fn and returns the server's peak resident memory during the call, in bytes.
-func (s *server) peakRSS(t *testing.T, name string, fn func()) int64 {
+func (s *server) save(t testing.TB, name string) {
 	t.Helper()
-	proc := fmt.Sprintf("/proc/%d/", s.cmd.Process.Pid)
-	if err := os.WriteFile(proc+"clear_refs", []byte("5"), 0); err != nil { // resets VmHWM
-		t.Fatal(err)
-	}
-	start := time.Now()
-	fn()
-	status, err := os.ReadFile(proc + "status")
+	file, err := os.Create(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := regexp.MustCompile(`VmHWM:\s+(\d+) kB`).FindSubmatch(status)
-	if found == nil {
-		t.Fatal("no VmHWM")
-	}
-	peak, err := strconv.ParseInt(string(found[1]), 10, 64)
-	if err != nil {
+	s.snapshotRequest(t, http.MethodGet, nil, file)
+	if err := file.Close(); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%s: %v, at most %d MiB resident", name, time.Since(start).Round(time.Millisecond), peak>>10)
-	return peak << 10
 }
 
-// liveHeap returns the server's heap size after a garbage collection, in bytes.
-func (s *server) liveHeap(t *testing.T) int64 {
+func (s *server) restore(t testing.TB, name string) {
 	t.Helper()
-	res, err := s.client.Get(fmt.Sprintf("http://127.0.0.1:%d/debug/pprof/heap?gc=1&debug=1", s.ports[0]))
+	file, err := os.Open(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := regexp.MustCompile(`# HeapAlloc = (\d+)`).FindSubmatch(text)
-	if found == nil {
-		t.Fatalf("no HeapAlloc in the heap profile: %.200s", text)
-	}
-	n, err := strconv.ParseInt(string(found[1]), 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
+	defer file.Close()
+	s.snapshotRequest(t, http.MethodPut, file, io.Discard)
 }
 
-func (s *server) snapshotRequest(t *testing.T, method string, body io.Reader, dst io.Writer) {
+func (s *server) snapshotRequest(t testing.TB, method string, body io.Reader, dst io.Writer) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, fmt.Sprintf("http://127.0.0.1:%d/v1/snapshot", s.ports[0]), body)
 	if err != nil {
@@ -147,23 +83,24 @@ func (s *server) snapshotRequest(t *testing.T, method string, body io.Reader, ds
 	}
 }
 
-// writeConsulSnapshot writes a snapshot of a million keys in Consul's format.
-func writeConsulSnapshot(t *testing.T, name string) {
+// writeConsulSnapshot writes a snapshot of keys under app/ in Consul's format, and returns its path.
+func writeConsulSnapshot(t testing.TB, keys, valueSize int) string {
 	t.Helper()
+	name := filepath.Join(t.TempDir(), "consul.snap")
 	state, err := os.Create(filepath.Join(t.TempDir(), "state.bin"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer state.Close()
 	buffered := bufio.NewWriter(state)
-	row := msgp.AppendUint64(msgp.AppendString(msgp.AppendMapHeader(nil, 1), "LastIndex"), million+9)
+	row := msgp.AppendUint64(msgp.AppendString(msgp.AppendMapHeader(nil, 1), "LastIndex"), uint64(keys+9))
 	value := string(bytes.Repeat([]byte("v"), valueSize))
-	for i := range million {
+	for i := range keys {
 		if _, err := buffered.Write(row); err != nil {
 			t.Fatal(err)
 		}
 		row = msgp.AppendMapHeader(append(row[:0], 2), 4)
-		row = msgp.AppendString(msgp.AppendString(row, "Key"), fmt.Sprintf("app/%03d/key-%d", i%1000, i))
+		row = msgp.AppendString(msgp.AppendString(row, "Key"), fmt.Sprintf("app/%04d/%.16x/status", i/1000, sha256.Sum256(fmt.Append(nil, i))))
 		row = msgp.AppendString(msgp.AppendString(row, "Value"), value)
 		row = msgp.AppendUint64(msgp.AppendString(row, "CreateIndex"), uint64(i+9))
 		row = msgp.AppendUint64(msgp.AppendString(row, "ModifyIndex"), uint64(i+9))
@@ -202,7 +139,7 @@ func writeConsulSnapshot(t *testing.T, name string) {
 		}
 		sums += fmt.Sprintf("%x  %s\n", sum.Sum(nil), name)
 	}
-	meta := fmt.Sprintf(`{"Version":1,"ID":"2-%[1]d-1","Index":%[1]d,"Term":2,"Size":%[2]d}`, million+9, size)
+	meta := fmt.Sprintf(`{"Version":1,"ID":"2-%[1]d-1","Index":%[1]d,"Term":2,"Size":%[2]d}`, keys+9, size)
 	add("meta.json", int64(len(meta)), bytes.NewReader([]byte(meta)))
 	add("state.bin", size, state)
 	checksums := sums
@@ -213,4 +150,5 @@ func writeConsulSnapshot(t *testing.T, name string) {
 	if err := z.Close(); err != nil {
 		t.Fatal(err)
 	}
+	return name
 }
