@@ -1,7 +1,6 @@
 package preparedquery
 
 import (
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -10,9 +9,6 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/state"
 )
-
-// localWindow is how many of the nearest instances are searched for one on the requesting agent's node.
-const localWindow = 10
 
 // Execute serves ExecuteQuery in the local datacenter. It returns nil if there is no such query.
 func (m *Manager) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Response, uint64, error) {
@@ -32,13 +28,12 @@ func (m *Manager) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Respons
 	if err != nil {
 		return nil, 0, err
 	}
-	named := near != "" && near == e.Near && near != e.Agent
-	at, err := m.searchCatalog(tx, az, r, &search{Service: &q.Service, near: near, nearNamed: named})
+	at, err := m.searchCatalog(tx, az, r, &q.Service)
 	if err != nil {
 		return nil, 0, err
 	}
-	if near == e.Agent {
-		r.moveLocalFirst(near)
+	if near != "" && q.Service.Peer == "" { // a peer's nodes have no coordinates
+		m.sortByDistance(tx, r, near)
 	}
 	return r, max(index, at), nil
 }
@@ -54,24 +49,16 @@ func (e *Execute) find(tx *state.Tx) (*Query, error) {
 	return &r, nil
 }
 
-// A search selects instances in the local catalog. If near names a node, they are sorted by distance from it.
-type search struct {
-	*Service
-	near      string
-	nearNamed bool // see catalog.Nodes
-}
-
-// searchCatalog stores the result of a search in r and returns its query index.
-func (m *Manager) searchCatalog(tx *state.Tx, az acl.Authorizer, r *Response, s *search) (uint64, error) {
-	found, at, err := m.Catalog.Instances(tx, az, &catalog.ServiceHealth{Service: s.Service.Service, Connect: s.Connect,
-		NodeMeta: catalog.PairsOf(s.NodeMeta), Near: s.near, NearNamed: s.nearNamed, Peer: s.Peer})
+// searchCatalog stores the instances that s selects in r and returns their query index.
+func (m *Manager) searchCatalog(tx *state.Tx, az acl.Authorizer, r *Response, s *Service) (uint64, error) {
+	found, at, err := m.Catalog.Instances(tx, az, &catalog.ServiceHealth{Service: s.Service, Connect: s.Connect,
+		NodeMeta: catalog.PairsOf(s.NodeMeta), Peer: s.Peer})
 	if err != nil {
 		return 0, err
 	}
-	r.Service, r.Datacenter = s.Service.Service, m.Datacenter
-	r.Filtered, r.Sorted = found.Filtered, s.near != ""
-	if s.Peer != "" { // a peer's nodes have no coordinates
-		r.Datacenter, r.PeerName, r.Sorted = "", s.Peer, false
+	r.Service, r.Datacenter, r.Filtered = s.Service, m.Datacenter, found.Filtered
+	if s.Peer != "" {
+		r.Datacenter, r.PeerName = "", s.Peer
 	}
 	r.Nodes = slices.DeleteFunc(found.Rows, func(i *catalog.Entry) bool { return !s.matches(i) })
 	for _, i := range r.Nodes {
@@ -93,39 +80,6 @@ func nullEmptyLists(e *catalog.Entry) {
 		if len(c.ServiceTags) == 0 {
 			check := *c
 			check.ServiceTags, e.Checks[i] = nil, &check
-		}
-	}
-}
-
-// resolveNear returns the node to sort by, or "". The request's Near overrides near, which is the query's.
-func (m *Manager) resolveNear(tx *state.Tx, az acl.Authorizer, r *Response, e *Execute, near string) (string, error) {
-	if e.Near != "" {
-		near = e.Near
-	}
-	switch near {
-	case NearAgent:
-		return e.Agent, nil
-	case NearIP:
-		r.ByIP = true
-		if e.IP == "" {
-			return "", nil
-		}
-		owners, _, err := m.Catalog.AtAddress(tx, az, &catalog.AtAddress{Address: e.IP})
-		if err != nil || owners == nil || len(owners.Nodes) == 0 {
-			return "", err
-		}
-		return owners.Nodes[0].Node, nil
-	}
-	return near, nil
-}
-
-// moveLocalFirst moves an instance on the node to the front if it is among the nearest, whose estimated distances may be too close
-// to rank.
-func (r *Response) moveLocalFirst(node string) {
-	for i, e := range r.Nodes[:min(localWindow, len(r.Nodes))] {
-		if strings.EqualFold(e.Node.Node, node) {
-			r.Nodes[0], r.Nodes[i] = r.Nodes[i], r.Nodes[0]
-			return
 		}
 	}
 }
@@ -165,17 +119,4 @@ func containsMeta(meta, want map[string]string) bool {
 		}
 	}
 	return true
-}
-
-// Choose returns up to limit instances, or all if limit is 0 or less. It shuffles them unless they are sorted by distance. It does
-// not modify the Response, which is shared.
-func (r *Response) Choose(limit int) []*catalog.Entry {
-	nodes := slices.Clone(r.Nodes)
-	if !r.Sorted {
-		rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	}
-	if limit > 0 && len(nodes) > limit {
-		nodes = nodes[:limit]
-	}
-	return nodes
 }

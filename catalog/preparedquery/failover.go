@@ -95,7 +95,7 @@ func (m *Manager) searchPeer(az acl.Authorizer, token string, s *Search) (r *Res
 		}
 	}
 	r = &Response{DNS: s.DNS}
-	_, err = m.searchCatalog(tx, az, r, &search{Service: &s.Service})
+	_, err = m.searchCatalog(tx, az, r, &s.Service)
 	return r, err
 }
 
@@ -164,7 +164,7 @@ func (m *Manager) Search(ctx context.Context, az acl.Authorizer, s *Search) (*Re
 		return nil, err
 	}
 	r := &Response{DNS: s.DNS}
-	if _, err := m.searchCatalog(m.Log.DB().Read().Unwatched(), az, r, &search{Service: &s.Service}); err != nil {
+	if _, err := m.searchCatalog(m.Log.DB().Read().Unwatched(), az, r, &s.Service); err != nil {
 		return nil, err
 	}
 	r.Nodes = r.Choose(s.Limit)

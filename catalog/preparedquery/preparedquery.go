@@ -144,4 +144,8 @@ type Response struct {
 	FailsOver bool `json:"-"` // the query has failover targets: call FailoverMethod if Nodes is empty
 
 	PeerName string `msg:"PeerName,omitempty"` // replaces Datacenter for imported instances
+
+	// Ranks has a number for each of Nodes if they are sorted. It starts at 1 and is equal for instances at an equal or unknown
+	// distance. Consul servers and servers up to 0.3.0 send none.
+	Ranks []int `json:"-" msg:"Ranks,omitempty"`
 }

@@ -424,12 +424,16 @@ func (z *Query) Msgsize() (s int) {
 func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(10)
-	var zb0001Mask uint16 /* 10 bits */
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
 	_ = zb0001Mask
 	if z.PeerName == "" {
 		zb0001Len--
 		zb0001Mask |= 0x200
+	}
+	if z.Ranks == nil {
+		zb0001Len--
+		zb0001Mask |= 0x400
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -485,6 +489,14 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "PeerName"
 			o = append(o, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65)
 			o = msgp.AppendString(o, z.PeerName)
+		}
+		if (zb0001Mask & 0x400) == 0 { // if not omitted
+			// string "Ranks"
+			o = append(o, 0xa5, 0x52, 0x61, 0x6e, 0x6b, 0x73)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Ranks)))
+			for za0002 := range z.Ranks {
+				o = msgp.AppendInt(o, z.Ranks[za0002])
+			}
 		}
 	}
 	return
@@ -620,6 +632,25 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "PeerName")
 				return
 			}
+		case "Ranks":
+			var zb0004 uint32
+			zb0004, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Ranks")
+				return
+			}
+			if cap(z.Ranks) >= int(zb0004) {
+				z.Ranks = (z.Ranks)[:zb0004]
+			} else {
+				z.Ranks = make([]int, zb0004)
+			}
+			for za0002 := range z.Ranks {
+				z.Ranks[za0002], bts, err = msgp.ReadIntBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Ranks", za0002)
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -642,7 +673,7 @@ func (z *Response) Msgsize() (s int) {
 			s += z.Nodes[za0001].Msgsize()
 		}
 	}
-	s += 4 + 1 + 4 + msgp.StringPrefixSize + len(z.DNS.TTL) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 10 + msgp.IntSize + 9 + msgp.BoolSize + 7 + msgp.BoolSize + 5 + msgp.BoolSize + 10 + msgp.BoolSize + 9 + msgp.StringPrefixSize + len(z.PeerName)
+	s += 4 + 1 + 4 + msgp.StringPrefixSize + len(z.DNS.TTL) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 10 + msgp.IntSize + 9 + msgp.BoolSize + 7 + msgp.BoolSize + 5 + msgp.BoolSize + 10 + msgp.BoolSize + 9 + msgp.StringPrefixSize + len(z.PeerName) + 6 + msgp.ArrayHeaderSize + (len(z.Ranks) * (msgp.IntSize))
 	return
 }
 
