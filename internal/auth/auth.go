@@ -20,6 +20,7 @@ type Verifier interface {
 // An Identity is the result of a successful verification.
 type Identity struct {
 	Values  map[string]string // by variable name
+	Missing []string          // variables that the auth method defines but the credential lacks
 	Matches func(selector string) (bool, error)
 }
 

@@ -56,5 +56,5 @@ func (v *awsVerifier) Verify(ctx context.Context, bearer string) (*Identity, err
 	for name, value := range caller.Tags {
 		values["entity_tags."+name] = value
 	}
-	return &Identity{values, matcher(awsFields{caller.Name, caller.ID, caller.Account, caller.Path, caller.Tags})}, nil
+	return &Identity{Values: values, Matches: matcher(awsFields{caller.Name, caller.ID, caller.Account, caller.Path, caller.Tags})}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"lictor/internal/auth/jwt"
 )
@@ -81,14 +82,19 @@ func (v *jwtVerifier) Verify(ctx context.Context, bearer string) (*Identity, err
 	if err != nil {
 		return nil, fmt.Errorf("error validating token: %w", err)
 	}
-	return FromClaims(claims), nil
+	return FromClaims(claims, v.mapped), nil
 }
 
-// FromClaims returns the identity for verified JWT claims.
-func FromClaims(claims *jwt.Claims) *Identity {
+// FromClaims returns the identity for verified JWT claims and the method's ClaimMappings. Selectors see a missing claim as absent,
+// not as empty.
+func FromClaims(claims *jwt.Claims, mapped map[string]string) *Identity {
 	values := map[string]string{}
 	for name, value := range claims.Value {
 		values["value."+name] = value
 	}
-	return &Identity{values, matcher(*claims)}
+	missing := slices.DeleteFunc(ClaimVariables(mapped), func(name string) bool {
+		_, present := values[name]
+		return present
+	})
+	return &Identity{Values: values, Missing: missing, Matches: matcher(*claims)}
 }

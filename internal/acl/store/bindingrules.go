@@ -103,6 +103,39 @@ func (r *BindingRule) check(values map[string]string) error {
 	return nil
 }
 
+// bindIdentity returns the rule's grants for a login. Values are lowercased, and a missing one is empty.
+func (r *BindingRule) bindIdentity(p *auth.Identity) (Grants, error) {
+	values := map[string]string{}
+	for name, value := range p.Values {
+		values[name] = lowerASCII(value)
+	}
+	for _, name := range p.Missing {
+		values[name] = ""
+	}
+	g, err := r.bind(values)
+	if err != nil || !usesAny(r.BindName, p.Missing) {
+		return g, err
+	}
+	// A nonexistent role or policy is skipped, but a name that is invalid for lack of a claim fails the whole login.
+	if len(g.Roles) > 0 && !roleName.MatchString(g.Roles[0].Name) {
+		return g, fmt.Errorf("a claim is missing, and %q is not a valid role name", g.Roles[0].Name)
+	}
+	if len(g.Policies) > 0 && !policyName.MatchString(g.Policies[0].Name) {
+		return g, fmt.Errorf("a claim is missing, and %q is not a valid policy name", g.Policies[0].Name)
+	}
+	return g, nil
+}
+
+// lowerASCII lowercases only A to Z. Unicode's rules would turn look-alikes, such as the Kelvin sign, into another service's name.
+func lowerASCII(s string) string {
+	return strings.Map(func(c rune) rune {
+		if 'A' <= c && c <= 'Z' {
+			return c - 'A' + 'a'
+		}
+		return c
+	}, s)
+}
+
 // bind returns the rule's grants for an identity's values. The links have names but no IDs.
 func (r *BindingRule) bind(values map[string]string) (Grants, error) {
 	var g Grants
@@ -138,6 +171,11 @@ func (r *BindingRule) bind(values map[string]string) (Grants, error) {
 
 // variable matches ${name}.
 var variable = regexp.MustCompile(`\$\{\s*([^{}]*?)\s*\}`)
+
+// usesAny reports whether a template contains one of the named variables.
+func usesAny(template string, names []string) bool {
+	return slices.ContainsFunc(variable.FindAllStringSubmatch(template, -1), func(m []string) bool { return slices.Contains(names, m[1]) })
+}
 
 // interpolate replaces each ${name} with its value.
 func interpolate(template string, values map[string]string) (string, error) {

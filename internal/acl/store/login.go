@@ -105,7 +105,7 @@ func evaluateBindingRules(tx *state.Tx, m *AuthMethod, p *auth.Identity, datacen
 				continue
 			}
 		}
-		g, err := r.bind(p.Values)
+		g, err := r.bindIdentity(p)
 		if err != nil {
 			return all, errorf("cannot compute %s bind name for bind target: %s", r.BindType, err)
 		}

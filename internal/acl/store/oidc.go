@@ -187,7 +187,7 @@ func (v *oidcVerifier) finish(ctx context.Context, q *OIDCCallback) (*auth.Ident
 	if err != nil {
 		return nil, nil, err
 	}
-	return auth.FromClaims(claims), state.Meta, nil
+	return auth.FromClaims(claims, v.mapped), state.Meta, nil
 }
 
 // oidcMethod returns the named OIDC auth method and its verifier.

@@ -623,7 +623,7 @@ func FuzzSelector(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, selector, name, claim string) {
 		fields := jwt.Claims{Value: map[string]string{"team": claim, "sub": "x"}, List: map[string][]string{"groups": {"a", claim}}}
-		matches := auth.FromClaims(&fields).Matches
+		matches := auth.FromClaims(&fields, nil).Matches
 		for expression, want := range map[string]bool{
 			"value.team == ops": claim == "ops", `value.sub == x and value.team != "ops"`: claim != "ops",
 			"ops in list.groups": claim == "ops", `value.team == ""`: claim == "",
