@@ -79,7 +79,7 @@ func (m *Manager) Get(tx *state.Tx, az acl.Authorizer, g *Get) (catalog.Listing[
 	if err := checkID(g.ID); err != nil {
 		return l, 0, err
 	}
-	q := Queries.Get(tx, g.ID)
+	q := Queries.Get(tx, strings.ToLower(g.ID))
 	if q == nil {
 		return l, 0, ErrNotFound
 	}
@@ -104,7 +104,7 @@ func resolve(tx *state.Tx, name, segment string) (*Query, error) {
 		return nil, nil
 	}
 	if validateID(name) == nil {
-		if q := Queries.Get(tx, name); q != nil {
+		if q := Queries.Get(tx, strings.ToLower(name)); q != nil {
 			if q.isTemplate() {
 				return nil, errByID(name)
 			}

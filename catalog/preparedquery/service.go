@@ -3,6 +3,7 @@ package preparedquery
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -11,6 +12,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/inputlimit"
 	"lictor/internal/rpc"
+	"lictor/internal/session"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
 )
@@ -59,6 +61,7 @@ func (m *Manager) Create(ctx context.Context, az acl.Authorizer, s *Set) (string
 // Update serves UpdateMethod. The query must exist.
 func (m *Manager) Update(ctx context.Context, az acl.Authorizer, s *Set) (bool, error) {
 	defer m.Timers.Apply.Since(time.Now())
+	s.Query.ID = strings.ToLower(s.Query.ID)
 	if err := authorizeWrite(az, &s.Query); err != nil {
 		return false, err
 	}
@@ -72,6 +75,7 @@ func (m *Manager) Update(ctx context.Context, az acl.Authorizer, s *Set) (bool, 
 // Delete serves DeleteMethod. The query must exist.
 func (m *Manager) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (bool, error) {
 	defer m.Timers.Apply.Since(time.Now())
+	d.ID = strings.ToLower(d.ID)
 	if err := m.authorizeChange(ctx, az, d.ID); err != nil {
 		return false, err
 	}
@@ -80,6 +84,7 @@ func (m *Manager) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (boo
 }
 
 func (m *Manager) write(ctx context.Context, s *Set) error {
+	s.Query.Session = session.NormalizeID(s.Query.Session)
 	if err := s.Query.validate(); err != nil {
 		return rpc.Errorf(rpc.Internal, "Invalid prepared query: %v", err)
 	}

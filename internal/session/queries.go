@@ -32,7 +32,7 @@ type OnNode struct{ Node string }
 
 // Info serves InfoQuery.
 func (s *Service) Info(tx *state.Tx, az acl.Authorizer, q *Info) (Listing, uint64, error) {
-	found := Find(tx, q.ID)
+	found := Find(tx, NormalizeID(q.ID))
 	if found == nil {
 		return Listing{}, tx.Unwatched().Changed(Sessions.Name()), nil
 	}

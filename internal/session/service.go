@@ -104,8 +104,9 @@ func (s *Service) Destroy(ctx context.Context, az acl.Authorizer, d *Destroy) (b
 	}
 	tx := s.Log.DB().Read().Unwatched()
 	anyExists := false
-	for _, id := range d.IDs {
-		old := Find(tx, id)
+	for i, id := range d.IDs {
+		d.IDs[i] = NormalizeID(id)
+		old := Find(tx, d.IDs[i])
 		if old == nil {
 			continue
 		}
@@ -127,7 +128,7 @@ func (s *Service) Renew(ctx context.Context, az acl.Authorizer, r *Renew) (*Sess
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
-	found := Find(s.Log.DB().Read().Unwatched(), r.ID)
+	found := Find(s.Log.DB().Read().Unwatched(), NormalizeID(r.ID))
 	if found == nil {
 		return nil, errNotFound(r.ID)
 	}
@@ -151,6 +152,7 @@ func (s *Service) Lock(ctx context.Context, az acl.Authorizer, l *Lock) (bool, e
 	if err := kv.CheckTTL(l.TTL); err != nil {
 		return false, err
 	}
+	l.Session = NormalizeID(l.Session)
 	for {
 		attempt := *l
 		if attempt.Seen = DelayIndex(s.Log.DB()); !l.Release && s.Delays.Active(l.Key) {

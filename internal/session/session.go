@@ -123,6 +123,10 @@ func (s *Session) ttl() time.Duration {
 	return d
 }
 
+// NormalizeID returns a session ID from a request in the spelling that is stored. Services call it before they log a command:
+// Apply compares IDs exactly, as it does in older releases.
+func NormalizeID(id string) string { return strings.ToLower(id) }
+
 // Find returns the session with this ID, or nil.
 func Find(tx *state.Tx, id string) *Session {
 	if id == "" {

@@ -58,6 +58,7 @@ func (op *KVOp) prepare() error {
 	if err := kv.CheckTTL(op.TTL); err != nil {
 		return err
 	}
+	op.Session = session.NormalizeID(op.Session)
 	switch op.Verb {
 	case Set, CAS, Lock, Unlock, Get, GetOrEmpty, GetTree, CheckIndex, CheckSession, CheckNotExists, Delete, DeleteTree, DeleteCAS:
 		return nil
@@ -150,6 +151,7 @@ func (op *SessionOp) prepare() error {
 	if op.Session.ID == "" {
 		return errSessionMissing
 	}
+	op.Session.ID = session.NormalizeID(op.Session.ID)
 	return nil
 }
 
