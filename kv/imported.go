@@ -2,6 +2,7 @@ package kv
 
 import (
 	"fmt"
+	"strings"
 
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
@@ -9,7 +10,7 @@ import (
 
 // Import stores a KV entry from a Consul snapshot.
 func Import(tx *state.Tx, f consulsnap.Fields) error {
-	e := &Entry{Key: f.String("Key"), Flags: f.Uint("Flags"), Session: f.String("Session"), LockIndex: f.Uint("LockIndex"),
+	e := &Entry{Key: f.String("Key"), Flags: f.Uint("Flags"), Session: strings.ToLower(f.String("Session")), LockIndex: f.Uint("LockIndex"),
 		CreateIndex: f.Uint("CreateIndex"), ModifyIndex: f.Uint("ModifyIndex")}
 	if v := f.String("Value"); v != "" {
 		e.Value = []byte(v)

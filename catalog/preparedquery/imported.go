@@ -2,6 +2,7 @@ package preparedquery
 
 import (
 	"fmt"
+	"strings"
 
 	"lictor/internal/session"
 	"lictor/internal/snapshot/consulsnap"
@@ -14,6 +15,7 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	if err := f.Into(q); err != nil {
 		return err
 	}
+	q.ID, q.Session = strings.ToLower(q.ID), session.NormalizeID(q.Session)
 	if validateID(q.ID) != nil || q.Service.Service == "" || q.Session != "" && session.Find(tx, q.Session) == nil {
 		return fmt.Errorf("%w: invalid prepared query %q (service %q, session %q)", consulsnap.ErrDamaged, q.ID, q.Service.Service, q.Session)
 	}

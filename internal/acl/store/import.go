@@ -35,6 +35,15 @@ func (p *Policy) Adopt() {
 	}
 }
 
+// NormalizeLinks lowercases the IDs of links from Consul, which stores them as the client spelled them.
+func (g *Grants) NormalizeLinks() {
+	for _, links := range [][]Link{g.Policies, g.Roles} {
+		for i := range links {
+			links[i].ID = strings.ToLower(links[i].ID)
+		}
+	}
+}
+
 // ImportRole imports a role from a Consul snapshot.
 func ImportRole(tx *state.Tx, f consulsnap.Fields) error {
 	r := &Role{}
@@ -43,6 +52,7 @@ func ImportRole(tx *state.Tx, f consulsnap.Fields) error {
 		return err
 	}
 	r.ID = strings.ToLower(r.ID)
+	r.NormalizeLinks()
 	if err := checkImport("role", r.ID, r.Name, Roles.First(tx, "name", state.Key(strings.ToLower(r.Name))) != nil); err != nil {
 		return err
 	}
@@ -62,6 +72,7 @@ func ImportToken(tx *state.Tx, f consulsnap.Fields) error {
 	if err := f.Into(t); err != nil {
 		return err
 	}
+	t.NormalizeLinks()
 	policy, err := upgradeLegacyToken(tx, t, f.String("Type"), f.String("Rules"))
 	if err != nil {
 		return fmt.Errorf("%w legacy token %q (%q): %w", consulsnap.ErrNotSupported, t.AccessorID, t.Description, err)
