@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"cmp"
+	"encoding/json"
 	"io"
 	"net/http"
 	"strconv"
@@ -38,9 +40,12 @@ func (h operatorHandler) autopilotConfigure(_ http.ResponseWriter, r *http.Reque
 
 func decodeAutopilotConfig(r *http.Request, into *autopilot.Config) error {
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
-	d := newBodyDecoder(limited)
-	d.DisallowUnknownFields()
-	err := d.Decode(into)
+	var body json.RawMessage
+	err := newBodyDecoder(limited).Decode(&body)
+	if err == nil {
+		var durations struct{ LastContactThreshold, ServerStabilizationTime nonEmptyDuration }
+		err = cmp.Or(unmarshalStrict(body, into), json.Unmarshal(body, &durations))
+	}
 	switch {
 	case err != nil && limited.N <= 0:
 		return bodyTooLarge()

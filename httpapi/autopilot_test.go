@@ -91,6 +91,8 @@ func TestOperatorErrors(t *testing.T) {
 	for _, x := range []struct{ method, path, body, text string }{
 		{"PUT", configPath, "{bad", "Error parsing autopilot config: invalid character 'b' looking for beginning of object key string"},
 		{"PUT", configPath, `{"LastContactThreshold": "abc"}`, `Error parsing autopilot config: time: invalid duration "abc"`},
+		{"PUT", configPath, `{"LastContactThreshold": ""}`, `Error parsing autopilot config: time: invalid duration ""`},
+		{"PUT", configPath, `{"ServerStabilizationTime": ""}`, `Error parsing autopilot config: time: invalid duration ""`},
 		{"PUT", configPath, `{"Foo": 1}`, `Error parsing autopilot config: json: unknown field "Foo"`},
 		{"PUT", configPath + "?cas=x", "{}", `Error parsing cas value: strconv.ParseUint: parsing "x": invalid syntax`},
 		{"GET", keyring + "?relay-factor=6", "", "Invalid relay-factor: Relay factor must be in range: [0, 5]"},

@@ -91,7 +91,7 @@ type lockDelay time.Duration
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (d *lockDelay) UnmarshalJSON(b []byte) error {
-	if err := (*catalog.Duration)(d).UnmarshalJSON(b); err != nil {
+	if err := (*nonEmptyDuration)(d).UnmarshalJSON(b); err != nil {
 		return err
 	}
 	if *d < lockDelay(lockDelaySecondsThreshold) {

@@ -109,6 +109,7 @@ func TestSessionResponses(t *testing.T) {
 	}{
 		{"PUT", "/v1/session/create", `{"TTL": 10}`, 400, "Request decode failed: json: cannot unmarshal number into Go struct field .Alias.TTL of type string"},
 		{"PUT", "/v1/session/create", `{"LockDelay": "x"}`, 400, `Request decode failed: time: invalid duration "x"`},
+		{"PUT", "/v1/session/create", `{"LockDelay": ""}`, 400, `Request decode failed: time: invalid duration ""`},
 		{"PUT", "/v1/session/create", `{"TTL": "1s"}`, 500, "Invalid Session TTL '1000000000', must be between [10s=24h0m0s]"},
 		{"PUT", "/v1/session/create", `{"Node": "n2"}`, 500, "apply failed: Missing node registration"},
 		{"PUT", "/v1/session/destroy/", ``, 400, "Missing session"},
