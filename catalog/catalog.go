@@ -3,8 +3,6 @@
 package catalog
 
 import (
-	"encoding/json"
-
 	"lictor/internal/quota"
 	"lictor/internal/state"
 )
@@ -124,12 +122,6 @@ type CheckTarget struct {
 	SuccessBeforePassing           int      `json:",omitempty" msg:"SuccessBeforePassing,omitempty"` // see ThresholdsFeature
 	FailuresBeforeWarning          int      `json:",omitempty" msg:"FailuresBeforeWarning,omitempty"`
 	FailuresBeforeCritical         int      `json:",omitempty" msg:"FailuresBeforeCritical,omitempty"`
-}
-
-// UnmarshalJSON ignores unknown fields, as Consul does, so that they do not fail a registration.
-func (t *CheckTarget) UnmarshalJSON(b []byte) error {
-	type checkTarget CheckTarget
-	return json.Unmarshal(b, (*checkTarget)(t))
 }
 
 // The catalog tables. Node names, service names and IDs are case-insensitive.

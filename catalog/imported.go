@@ -68,6 +68,9 @@ func importInstance(tx *state.Tx, node string, f consulsnap.Fields) error {
 }
 
 func importCheck(tx *state.Tx, node string, f consulsnap.Fields) error {
+	if definition := f.Struct("Definition"); definition != nil {
+		definition["H2PingUseTLS"] = definition.Bool("H2PingUseTLS") // omitted means false here, and true in JSON
+	}
 	c := &Check{}
 	if err := f.Into(c); err != nil {
 		return err
