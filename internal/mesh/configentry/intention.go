@@ -90,6 +90,9 @@ func intentionsOf(e *Entry) ([]*Intention, error) {
 	for _, s := range content.Sources {
 		i := e.intention(s)
 		i.JWT = content.JWT
+		if i.ID == "" { // an intention of the legacy API has its own
+			i.Meta = content.Meta
+		}
 		all = append(all, i)
 	}
 	return all, nil

@@ -270,3 +270,18 @@ func TestAddingDenyNeverAllowsMore(t *testing.T) {
 		t.Errorf("the added deny intentions denied only %d connections", denied)
 	}
 }
+
+func TestIntentionsShowTheirEntryMeta(t *testing.T) {
+	s := newService(t)
+	if err := s.write(t, `{"Kind":"service-intentions","Name":"db","Meta":{"owner":"ops"},"Sources":[{"Name":"web","Action":"allow"}]}`); err != "" {
+		t.Fatal(err)
+	}
+	tx, az := s.Log.DB().Read(), acl.AllowAll()
+	listed, _, _ := s.ListIntentions(tx, az, &ListIntentions{Filter: `Meta.owner == ops`})
+	exact, _, _ := s.OneIntention(tx, az, &OneIntention{Source: "web", Destination: "db"})
+	for _, d := range []Document{listed, exact} {
+		if !strings.Contains(d.Text, `"Meta":{"owner":"ops"}`) {
+			t.Errorf("got %s", d.Text)
+		}
+	}
+}
