@@ -142,6 +142,10 @@ func TestSnapshotInspect(t *testing.T) {
 	if _, raw, stderr := invoke("snapshot", "decode", "state.bin"); archived == "" || raw != archived {
 		t.Errorf("decode: %s%s", raw, stderr)
 	}
+	_, out, _ := invoke("snapshot", "inspect", "-format=json", "x.snap")
+	if !strings.Contains(out, `"StatsKV": null`) || !strings.Contains(out, `"TotalSizeKV": 0`) {
+		t.Errorf("the KV fields are missing without -kvdetails: %s", out)
+	}
 	if err := os.WriteFile("state.bin", append([]byte("\xc1LICTOR\x01"), make([]byte, 64)...), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -63,8 +63,8 @@ type summary struct {
 	Meta        snapshot.Meta
 	Stats       []recordStats
 	TotalSize   int
-	StatsKV     []recordStats `json:",omitempty"`
-	TotalSizeKV int           `json:",omitempty"`
+	StatsKV     []recordStats
+	TotalSizeKV int
 }
 
 func (o inspectOptions) inspect(name string) (*summary, error) {
