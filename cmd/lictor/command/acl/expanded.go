@@ -38,7 +38,7 @@ func (e *expansion) section(title string, n int, part func(i int)) {
 func (e *expansion) grants(g *aclstore.Grants) {
 	e.section("Policies", len(g.Policies), func(i int) {
 		e.line("Policy Name: %s", g.Policies[i].Name)
-		e.policy(g.Policies[i].ID, true)
+		e.policy(g.Policies[i].ID)
 	})
 	e.section("Service Identities", len(g.ServiceIdentities), func(i int) {
 		s := g.ServiceIdentities[i]
@@ -69,34 +69,44 @@ func (e *expansion) grants(g *aclstore.Grants) {
 	})
 }
 
-// template prints the policy rendered from a template.
+// template prints the policy that a template generates. It is rendered here, because the IDs of generated policies in the
+// response differ between Consul and Lictor.
 func (e *expansion) template(name string, v *aclstore.TemplateVariables) {
-	if t := aclstore.FindTemplate(name, ""); t != nil {
-		if preview, err := t.Preview(v, nil); err == nil {
-			e.policy(preview.ID, false)
-		}
+	t := aclstore.FindTemplate(name, "")
+	if t == nil {
+		return
 	}
+	e.indent(func() {
+		generated, err := t.Preview(v, nil)
+		if err != nil {
+			e.line("Rules: unknown (%s)", err)
+			return
+		}
+		e.rules(generated)
+	})
 }
 
 // policy prints a policy if it applies in the agent's datacenter.
-func (e *expansion) policy(id string, named bool) {
+func (e *expansion) policy(id string) {
 	at := slices.IndexFunc(e.policies, func(p *aclstore.Policy) bool { return p.ID == id })
 	if at < 0 {
 		return
 	}
 	e.indent(func() {
-		if named {
-			e.line("ID: %s", id)
-		}
-		e.line("Description: %s", e.policies[at].Description)
-		e.line("Rules:")
-		e.indent(func() {
-			for rule := range strings.SplitSeq(strings.TrimSpace(e.policies[at].Rules), "\n") {
-				e.line("%s", rule)
-			}
-		})
-		e.line("")
+		e.line("ID: %s", id)
+		e.rules(e.policies[at])
 	})
+}
+
+func (e *expansion) rules(p *aclstore.Policy) {
+	e.line("Description: %s", p.Description)
+	e.line("Rules:")
+	e.indent(func() {
+		for rule := range strings.SplitSeq(strings.TrimSpace(p.Rules), "\n") {
+			e.line("%s", rule)
+		}
+	})
+	e.line("")
 }
 
 // agentDefaults prints the settings of the agent that resolved the token, in Consul's output format.
