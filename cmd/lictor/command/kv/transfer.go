@@ -24,6 +24,21 @@ type exportedEntry struct {
 	Flags uint64 `json:"flags"`
 	Value string `json:"value"` // in base64
 	TTL   string `json:"ttl,omitempty"`
+
+	// Only Consul Enterprise exports these.
+	Namespace string `json:"namespace,omitempty"`
+	Partition string `json:"partition,omitempty"`
+}
+
+// checkTenancy rejects an entry of another namespace or partition, which could overwrite a different key of the same name.
+func (e *exportedEntry) checkTenancy() error {
+	if e.Partition != "" && e.Partition != "default" {
+		return cli.Failf("Error! Key %s is in partition %q, but only the default partition exists: nothing was written", e.Key, e.Partition)
+	}
+	if e.Namespace != "" && e.Namespace != "default" {
+		return cli.Failf("Error! Key %s is in namespace %q, but only the default namespace exists: nothing was written", e.Key, e.Namespace)
+	}
+	return nil
 }
 
 // NewExport implements "lictor kv export".
@@ -101,6 +116,9 @@ func NewImport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		for i, e := range entries {
 			if e.Key == "" {
 				return cli.Failf("Error! Entry %d of the data has no key: nothing was written", i+1)
+			}
+			if err := e.checkTenancy(); err != nil {
+				return err
 			}
 			if values[i], err = base64.StdEncoding.DecodeString(e.Value); err != nil {
 				return cli.Failf("Error base 64 decoding value for key %s: %w", e.Key, err)
