@@ -119,9 +119,22 @@ func importRow(report *importReport, tx *state.Tx, row *consulsnap.Row, importer
 		return err
 	}
 	for _, f := range all {
-		if err := report.record(row.Kind, f, importer(tx, f)); err != nil {
+		result := checkTenancy(row.Kind, f)
+		if result == nil {
+			result = importer(tx, f)
+		}
+		if err := report.record(row.Kind, f, result); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// checkTenancy skips the records of other namespaces and partitions. In the default ones, they would overwrite other records or
+// grant access to them.
+func checkTenancy(kind consulsnap.Kind, f consulsnap.Fields) error {
+	if tenancy := f.OtherTenancy(); tenancy != "" {
+		return fmt.Errorf("%w %s records of %s: only the default namespace and partition exist", consulsnap.ErrNotSupported, kind, tenancy)
 	}
 	return nil
 }

@@ -18,6 +18,10 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	if !KnownKind(f.String("Kind")) {
 		return fmt.Errorf("%w %s: unknown kind", consulsnap.ErrNotSupported, name)
 	}
+	dropped := dropOtherTenancies(f, "Sources") + dropOtherTenancies(f, "Services")
+	if dropped > 0 && len(f.Structs("Sources"))+len(f.Structs("Services")) == 0 {
+		return fmt.Errorf("%w %s: it refers only to services of other namespaces or partitions", consulsnap.ErrNotSupported, name)
+	}
 	e, err := parseKnownFields(f)
 	if err != nil {
 		return fmt.Errorf("%w: %s: %w", consulsnap.ErrDamaged, name, err)
@@ -27,10 +31,31 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	}
 	e.CreateIndex, e.ModifyIndex = f.Uint("CreateIndex"), f.Uint("ModifyIndex")
 	store(tx, e, CommandVersion)
+	var changes []string
+	if dropped > 0 {
+		changes = append(changes, fmt.Sprintf("dropped %d services of other namespaces or partitions", dropped))
+	}
 	if err := checkUnknownFields(f); err != nil {
-		return fmt.Errorf("%w %s: dropped unknown fields: %s", consulsnap.ErrChanged, name, strings.Join(strings.Fields(err.Error()), " "))
+		changes = append(changes, "dropped unknown fields: "+strings.Join(strings.Fields(err.Error()), " "))
+	}
+	if len(changes) > 0 {
+		return fmt.Errorf("%w %s: %s", consulsnap.ErrChanged, name, strings.Join(changes, "; "))
 	}
 	return nil
+}
+
+// dropOtherTenancies removes the services of other namespaces and partitions from a list field, and returns their number.
+func dropOtherTenancies(f consulsnap.Fields, field string) int {
+	all, isList := f[field].([]any)
+	if !isList {
+		return 0
+	}
+	kept := slices.DeleteFunc(all, func(item any) bool {
+		service, _ := item.(map[string]any)
+		return consulsnap.Fields(service).OtherTenancy() != ""
+	})
+	f[field] = kept
+	return len(all) - len(kept)
 }
 
 // ParseConsul parses an entry in Consul's MessagePack form. It refuses unknown fields that are set, and modifies f.

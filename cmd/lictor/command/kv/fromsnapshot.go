@@ -97,7 +97,8 @@ func readConsulKeys(state io.Reader, keep func(*kv.Entry)) error {
 			continue
 		}
 		var f consulsnap.Fields
-		if f, err = row.Fields(); err == nil {
+		f, err = row.Fields()
+		if err == nil && f.OtherTenancy() == "" {
 			keep(&kv.Entry{Key: f.String("Key"), Flags: f.Uint("Flags"), Value: []byte(f.String("Value"))})
 		}
 	}
