@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,19 +17,28 @@ import (
 	"lictor/internal/view"
 )
 
-// decodeIntention decodes an intention from the request body. It ignores unknown fields.
+// decodeIntention decodes an intention from the request body. It ignores unknown fields, but rejects other partitions.
 func decodeIntention(r *http.Request) (*configentry.Intention, error) {
 	if r.ContentLength > maxBody {
 		return nil, bodyTooLarge()
 	}
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
 	i := &configentry.Intention{}
-	err := newBodyDecoder(limited).Decode(i)
+	var body json.RawMessage
+	var tenancy configentry.IntentionTenancy
+	err := newBodyDecoder(limited).Decode(&body)
+	if err == nil {
+		err = cmp.Or(json.Unmarshal(body, i), json.Unmarshal(body, &tenancy))
+	}
 	switch {
 	case err != nil && limited.N <= 0:
 		return nil, bodyTooLarge()
 	case err != nil:
 		return nil, fmt.Errorf("Failed to decode request body: %s", decodeErrorText(err, nil))
+	}
+	tenancy.SourceNS, tenancy.DestinationNS = "", "" // checked by configentry.Legacy, or replaced by those in the URL
+	if err := tenancy.Validate(); err != nil {
+		return nil, badRequest(err.Error())
 	}
 	return i, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/inputlimit"
+	"lictor/internal/snapshot/consulsnap"
 )
 
 // decode copies a raw entry into a struct as leniently as Consul does: keys ignore case and underscores, numbers and strings
@@ -80,7 +81,10 @@ func (d *decoder) fields(src map[string]any, dst reflect.Value, at string) {
 		switch {
 		case f.IsValid():
 			d.value(v, f, path)
-		case fold(name) == "namespace" || fold(name) == "partition": // only the default one exists
+		case fold(name) == "namespace" || fold(name) == "partition":
+			if tenancy, _ := v.(string); !consulsnap.IncludesDefault(tenancy) {
+				d.unknown.addf("invalid config key %q: %s", path, onlyDefault)
+			}
 		case newerField(dst.Type(), name) != nil:
 			if isUnset := newerField(dst.Type(), name); !isUnset(v) {
 				d.unknown.addf("invalid config key %q: this setting of newer Consul versions is not supported", path)

@@ -35,6 +35,19 @@ type Intention struct {
 	ModifyIndex     uint64
 }
 
+// IntentionTenancy holds the namespaces and partitions in an intention's JSON.
+type IntentionTenancy struct{ SourceNS, DestinationNS, SourcePartition, DestinationPartition string }
+
+// Validate rejects all but the default ones, so that an intention does not apply to other services of the same names.
+func (t IntentionTenancy) Validate() error {
+	for _, name := range []string{t.SourceNS, t.DestinationNS, t.SourcePartition, t.DestinationPartition} {
+		if anyNonDefault(name) {
+			return fmt.Errorf("%q: %s", name, onlyDefault)
+		}
+	}
+	return nil
+}
+
 // intention converts one of the entry's sources to an Intention.
 func (e *Entry) intention(s *Source) *Intention {
 	i := &Intention{

@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -79,8 +80,12 @@ func NewIntentionCreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 					return cli.Failf("%w", err)
 				}
 				i := &configentry.Intention{}
-				if err := json.Unmarshal([]byte(text), i); err != nil {
+				var tenancy configentry.IntentionTenancy
+				if err := cmp.Or(json.Unmarshal([]byte(text), i), json.Unmarshal([]byte(text), &tenancy)); err != nil {
 					return cli.Failf("File: %s: Error parsing JSON: %w", name, err)
+				}
+				if err := tenancy.Validate(); err != nil {
+					return cli.Failf("File: %s: %w", name, err)
 				}
 				all = append(all, i)
 			}
