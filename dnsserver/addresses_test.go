@@ -45,7 +45,7 @@ func TestSRVHasTheAddressOfEveryTarget(t *testing.T) {
 	const node = "n1.node.dc1.consul."
 	txt, address := metaRecords(node, map[string]string{"rack": "a"}, 0), addressRecord(node, netip.MustParseAddr("10.0.0.1"), 0)
 	srv := []dns.RR{&dns.SRV{Hdr: header("web.service.consul.", dns.TypeSRV, 0), Target: node}}
-	r := &reply{keepOrder: true, groups: []recordGroup{{srv, txt}, {srv, append([]dns.RR{address}, txt...)}}}
+	r := &reply{keepOrder: true, groups: []recordGroup{{answer: srv, extra: txt}, {answer: srv, extra: append([]dns.RR{address}, txt...)}}}
 	m := r.message(&query{name: "web.service.consul.", qtype: dns.TypeSRV, tcp: true}, &Settings{})
 	if !slices.Equal(m.Extra, append(txt, address)) {
 		t.Errorf("additional records: %v", m.Extra)

@@ -48,8 +48,9 @@ type QueryResult struct {
 	Datacenter string
 	TTL        string // "" means the service's TTL
 	Instances  []Instance
-	Sorted     bool // Instances are ordered nearest first
-	ByIP       bool // the result depends on the client's address
+	Sorted     bool  // Instances are ordered nearest first
+	Ranks      []int // by position in Instances, or nil: see preparedquery.Response
+	ByIP       bool  // the result depends on the client's address
 }
 
 // A Freshness reports whether a lookup result is still current.

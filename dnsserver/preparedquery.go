@@ -2,7 +2,10 @@ package dnsserver
 
 import (
 	"net/netip"
+	"slices"
 	"time"
+
+	"lictor/catalog/preparedquery"
 )
 
 // resolveQuery answers with the result of a prepared query. If that depends on the client's address, it runs the query again with
@@ -38,11 +41,25 @@ func (t *resolution) addQueryResult(result *QueryResult) {
 		ttl = seconds(d)
 	}
 	l := t.newInstanceList(ttl)
-	for i := range result.Instances {
-		l.add(&result.Instances[i])
+	instances := slices.Clone(result.Instances)
+	preparedquery.ShuffleTies(instances, result.rank) // for host names, of which the reply holds only the first
+	for i := range instances {
+		added := len(l.groups)
+		l.add(&instances[i])
+		if len(l.groups) > added {
+			l.groups[added].rank = result.rank(i)
+		}
 	}
 	t.reply.keepOrder = result.Sorted
 	l.finish()
+}
+
+// rank returns the rank of the instance at a position, or 0 if it has none.
+func (r *QueryResult) rank(position int) int {
+	if position >= len(r.Ranks) {
+		return 0
+	}
+	return r.Ranks[position]
 }
 
 // clientIP returns the EDNS client subnet address, or else the packet's source address.

@@ -271,3 +271,36 @@ func TestFailoverToLocalDatacenter(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestQueryShufflesEqualDistances(t *testing.T) {
+	runQueryTest(t, Defaults(), func(b *queryFixture) {
+		for _, node := range []string{"n1", "n2", "n3", "n4"} { // the agent is on n2
+			b.register("web", node, "10.0.0."+node[1:], catalog.Passing)
+		}
+		b.register("db", "n5", "a.example.com", catalog.Passing)
+		b.register("db", "n6", "b.example.com", catalog.Passing)
+		b.register("db", "n7", "c.example.com", catalog.Passing)
+		var coordinates []*coordinate.Entry
+		for node, x := range map[string]float64{"n2": 0, "n5": 1, "n6": 1} {
+			coordinates = append(coordinates, &coordinate.Entry{Node: node, Coord: &coordinate.Coordinate{Vec: []float64{x, 0, 0, 0, 0, 0, 0, 0}}})
+		}
+		if _, err := b.Log.Apply(b.Context(), &coordinate.BatchUpdate{Entries: coordinates}); err != nil {
+			b.Fatal(err)
+		}
+		b.define(preparedquery.Query{Template: preparedquery.Template{Type: preparedquery.PrefixMatch},
+			Service: preparedquery.Service{Service: "${name.full}", Near: preparedquery.NearAgent}})
+		for _, c := range []struct {
+			name, qtype    string
+			position, want int // the number of different answers at that position
+		}{{"web", "A", 0, 1}, {"web", "A", 1, 3}, {"web", "SRV", 0, 1}, {"web", "SRV", 1, 3}, {"db", "A", 0, 2}} {
+			seen := map[string]bool{}
+			for range 80 {
+				seen[ask(b.T, b.dns, question(c.name+".query.consul", c.qtype), false).Answer[c.position].String()] = true
+				time.Sleep(cacheTTL)
+			}
+			if len(seen) != c.want {
+				b.Errorf("%+v: got %v", c, seen)
+			}
+		}
+	})
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"lictor/catalog/preparedquery"
 	"lictor/internal/acl"
 )
 
@@ -15,6 +16,7 @@ import (
 type recordGroup struct {
 	answer []dns.RR
 	extra  []dns.RR
+	rank   int // groups of the same rank are shuffled even with keepOrder, unless it is 0
 }
 
 // A reply is the complete result of a query, before shuffling and truncation. It is immutable once built, so it can be encoded
@@ -142,7 +144,9 @@ func (r *reply) selectGroups(q *query, s *Settings) ([]recordGroup, bool) {
 		return r.groups, false
 	}
 	groups := slices.Clone(r.groups)
-	if !r.keepOrder {
+	if r.keepOrder {
+		preparedquery.ShuffleTies(groups, func(i int) int { return r.groups[i].rank })
+	} else {
 		rest := groups[r.cnames:]
 		if r.first != nil {
 			winner := r.first.draw()

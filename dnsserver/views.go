@@ -127,7 +127,7 @@ func queryResultOf(r *preparedquery.Response) *QueryResult {
 	if r == nil {
 		return nil
 	}
-	return &QueryResult{Service: r.Service, Datacenter: r.Datacenter, TTL: r.DNS.TTL, Sorted: r.Sorted, ByIP: r.ByIP,
+	return &QueryResult{Service: r.Service, Datacenter: r.Datacenter, TTL: r.DNS.TTL, Sorted: r.Sorted, Ranks: r.Ranks, ByIP: r.ByIP,
 		Instances: instancesOf(catalog.Listing[*catalog.Entry]{Rows: r.Nodes})}
 }
 
