@@ -170,6 +170,18 @@ func byID(tx *state.Tx, id string) (*Entry, int, error) {
 	return nil, 0, nil
 }
 
+// storedID returns an intention ID from a request in lower case, unless it is stored as spelled. Apply compares IDs exactly.
+func storedID(tx *state.Tx, id string) string {
+	lower := strings.ToLower(id)
+	if lower == id {
+		return id
+	}
+	if e, _, err := byID(tx, id); err != nil || e != nil { // the caller's own lookup reports the error
+		return id
+	}
+	return lower
+}
+
 // findExact returns the intention between two services, or nil.
 func findExact(tx *state.Tx, source, peer, destination string) (*Intention, error) {
 	all, err := intentionsOf(Find(tx, ServiceIntentions, destination))

@@ -92,6 +92,9 @@ const uuidLength = 36
 
 // ChangeIntention serves ChangeIntentionMethod.
 func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *ChangeIntention) (bool, error) {
+	if c.Verb != CreateIntention {
+		c.ID = storedID(s.Log.DB().Read().Unwatched(), c.ID)
+	}
 	if c.ID == "" { // Apply would match an empty ID to any intention without one
 		switch {
 		case c.Verb == CreateIntention:
@@ -281,7 +284,7 @@ func (s *Service) OneIntention(tx *state.Tx, az acl.Authorizer, q *OneIntention)
 	case q.ID != "":
 		var e *Entry
 		var at int
-		if e, at, err = byID(unwatched, q.ID); e != nil {
+		if e, at, err = byID(unwatched, storedID(unwatched, q.ID)); e != nil {
 			var all []*Intention
 			if all, err = intentionsOf(e); err == nil {
 				found = all[at]
