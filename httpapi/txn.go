@@ -117,6 +117,9 @@ func (h txnHandler) decodeOps(r *http.Request) (txn.Ops, error) {
 	if err := checkNoDroppedOps(b); err != nil {
 		return nil, badRequest("Failed to parse body: " + err.Error())
 	}
+	if err := applyDurationAliases(b, ops); err != nil {
+		return nil, badRequest("Failed to parse body: " + err.Error())
+	}
 	for i := range ops {
 		if op := ops[i].Service; op != nil {
 			op.Service.NormalizePorts() // a 0.1.0 server ignores Ports
