@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"lictor/catalog"
+	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
 	"lictor/gossip"
 	"lictor/internal/mesh/ca"
@@ -53,6 +54,9 @@ func releases() raftstore.Releases {
 		},
 		{
 			Version: "0.4.0", Finalizable: true,
+			Explicit: []raftstore.Feature{
+				{Name: preparedquery.ConditionsFeature, Title: "conditions in query templates"},
+			},
 			Automatic: []raftstore.Feature{
 				{Name: timeline.ClockFeature, Title: "health history clock correction"},
 			},

@@ -62,7 +62,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		kvHistory:     &history.Service{Log: node, Logger: s.Log.With("module", "agent.server"), RequireFeature: features.Require},
 		kvReplication: s.newKVReplication(node),
 		query: &preparedquery.Manager{Log: node, Catalog: entries, Datacenter: s.Settings.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
-			Timers: preparedquery.NewTimers(s.Metrics)},
+			RequireFeature: features.Require, Timers: preparedquery.NewTimers(s.Metrics)},
 		raft: &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: func(id string) string {
 			for _, m := range s.LAN.Members() {
 				if m.Meta.ID == id {

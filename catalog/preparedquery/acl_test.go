@@ -78,14 +78,14 @@ func TestQueryACLs(t *testing.T) {
 	}
 	// An update requires write permission on both the old and the new name.
 	for _, q := range []Query{{ID: denied, Name: "mine", Service: web}, {ID: writable, Name: "theirs 2", Service: web}, {ID: readOnly, Name: "bare", Service: web}} {
-		if _, err := k.Update(t.Context(), limited, &Set{q}); !errors.As(err, new(*acl.Denial)) {
+		if _, err := k.Update(t.Context(), limited, &Set{Query: q}); !errors.As(err, new(*acl.Denial)) {
 			t.Errorf("%+v: got %v", q, err)
 		}
 	}
 	if _, err := k.Delete(t.Context(), limited, &Delete{denied}); !errors.As(err, new(*acl.Denial)) {
 		t.Errorf("got %v", err)
 	}
-	if _, err := k.Update(t.Context(), limited, &Set{Query{ID: writable, Name: "mine", Service: web}}); err != nil {
+	if _, err := k.Update(t.Context(), limited, &Set{Query: Query{ID: writable, Name: "mine", Service: web}}); err != nil {
 		t.Error(err)
 	}
 }

@@ -8,7 +8,12 @@ import (
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 
 // Set is the command that creates or replaces a query. The leader assigns the ID beforehand.
-type Set struct{ Query Query }
+type Set struct {
+	Query Query
+	// Conditions is set by the leader once ConditionsFeature is required. Without it, Apply rejects a template that uses
+	// conditions, as releases up to 0.3.0 do: their leaders log such templates.
+	Conditions bool `msg:"Conditions,omitempty"`
+}
 
 // Apply returns no result. It fails without changes if the name is taken, the session does not exist or the template is invalid.
 func (s *Set) Apply(tx *state.Tx) (any, error) {
@@ -16,6 +21,9 @@ func (s *Set) Apply(tx *state.Tx) (any, error) {
 	old := Queries.Get(tx, q.ID)
 	if err := q.checkPreconditions(tx); err != nil {
 		return nil, err
+	}
+	if !s.Conditions && q.UsesConditions() {
+		return nil, commandErrorf("failed compiling template: conditions need the server feature %s", ConditionsFeature)
 	}
 	q.CreateIndex, q.ModifyIndex = tx.Index(), tx.Index()
 	if old != nil {

@@ -61,13 +61,31 @@ func (z Delete) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Set) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 1
-	// string "Query"
-	o = append(o, 0x81, 0xa5, 0x51, 0x75, 0x65, 0x72, 0x79)
-	o, err = z.Query.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "Query")
-		return
+	// check for omitted fields
+	zb0001Len := uint32(2)
+	var zb0001Mask uint8 /* 2 bits */
+	_ = zb0001Mask
+	if z.Conditions == false {
+		zb0001Len--
+		zb0001Mask |= 0x2
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Query"
+		o = append(o, 0xa5, 0x51, 0x75, 0x65, 0x72, 0x79)
+		o, err = z.Query.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Query")
+			return
+		}
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "Conditions"
+			o = append(o, 0xaa, 0x43, 0x6f, 0x6e, 0x64, 0x69, 0x74, 0x69, 0x6f, 0x6e, 0x73)
+			o = msgp.AppendBool(o, z.Conditions)
+		}
 	}
 	return
 }
@@ -96,6 +114,12 @@ func (z *Set) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Query")
 				return
 			}
+		case "Conditions":
+			z.Conditions, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Conditions")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -110,6 +134,6 @@ func (z *Set) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Set) Msgsize() (s int) {
-	s = 1 + 6 + z.Query.Msgsize()
+	s = 1 + 6 + z.Query.Msgsize() + 11 + msgp.BoolSize
 	return
 }

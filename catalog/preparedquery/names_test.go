@@ -44,9 +44,9 @@ func TestNamesAreUnique(t *testing.T) {
 	} {
 		var err error
 		if c.query.ID == "" {
-			_, err = k.Create(t.Context(), acl.AllowAll(), &Set{c.query})
+			_, err = k.Create(t.Context(), acl.AllowAll(), &Set{Query: c.query})
 		} else {
-			_, err = k.Update(t.Context(), acl.AllowAll(), &Set{c.query})
+			_, err = k.Update(t.Context(), acl.AllowAll(), &Set{Query: c.query})
 		}
 		if err == nil || !strings.Contains(err.Error(), "raft apply failed: "+c.want) {
 			t.Errorf("%+v: got %v, want %s", c.query, err, c.want)
@@ -57,7 +57,7 @@ func TestNamesAreUnique(t *testing.T) {
 	}
 	for id, q := range map[string]Query{first: {Name: "First", Service: web}, catchAll: {Template: prefix, Service: Service{Service: "db"}}} { // a query does not conflict with itself
 		q.ID = id
-		if _, err := k.Update(t.Context(), acl.AllowAll(), &Set{q}); err != nil {
+		if _, err := k.Update(t.Context(), acl.AllowAll(), &Set{Query: q}); err != nil {
 			t.Error(err)
 		}
 	}

@@ -53,7 +53,7 @@ func newManager(t testing.TB) *Manager {
 
 func (k *Manager) add(t testing.TB, q Query) string {
 	t.Helper()
-	id, err := k.Create(t.Context(), acl.AllowAll(), &Set{q})
+	id, err := k.Create(t.Context(), acl.AllowAll(), &Set{Query: q})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,11 +121,11 @@ func TestInvalidQueries(t *testing.T) {
 		"Template.Regexp: 1025 bytes exceeds the limit": {Name: "x", Template: Template{PrefixMatch, strings.Repeat("x", 1025), false}, Service: Service{Service: "x"}},
 		"parse error at 1:3":                            {Name: "x", Template: Template{Type: PrefixMatch}, Service: Service{Service: "${foo}"}},
 	} {
-		if _, err := k.Create(t.Context(), acl.AllowAll(), &Set{q}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := k.Create(t.Context(), acl.AllowAll(), &Set{Query: q}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
-	if _, err := k.Create(t.Context(), acl.DenyAll(), &Set{Query{Name: "x", Service: Service{Service: "x"}}}); !errors.As(err, new(*acl.Denial)) {
+	if _, err := k.Create(t.Context(), acl.DenyAll(), &Set{Query: Query{Name: "x", Service: Service{Service: "x"}}}); !errors.As(err, new(*acl.Denial)) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -246,6 +246,7 @@ func TestSearchForAnotherDatacenter(t *testing.T) {
 
 func FuzzTemplate(f *testing.F) {
 	f.Add("${match(1)}-${name.full}", "a-b")
+	f.Add(`${!(1 < 2) || match(0) == "a" ? "${name.full}" : 1}`, "a")
 	f.Add("$${x} ${bad(}", "")
 	f.Fuzz(func(t *testing.T, text, name string) {
 		s := scope{full: name, matches: []string{name}, remaining: maxRendered}
@@ -254,7 +255,7 @@ func FuzzTemplate(f *testing.F) {
 			t.Errorf("%q became %q", text, out)
 		}
 		q := Query{Name: name, Template: Template{Type: PrefixMatch, Regexp: text}, Service: Service{Service: text, Tags: []string{"${match(0)}", text}}}
-		if q.validate() == nil && q.compile() == nil {
+		if q.validate() == nil && q.compile() == nil && !q.UsesConditions() { // a condition can fail for some names
 			if _, err := q.render(name+"x", ""); err != nil && !strings.Contains(err.Error(), "more than") {
 				t.Errorf("%q is a template, but not for a name that is longer: %v", text, err)
 			}

@@ -34,7 +34,9 @@ type Manager struct {
 	// Resolve returns the authorizer for a query's stored token. It reads through tx, so that a change to the token invalidates
 	// cached results. It is nil if ACLs are disabled.
 	Resolve func(tx *state.Tx, token string) (acl.Authorizer, error)
-	Timers  Timers
+	// RequireFeature fails unless every Raft peer supports a server feature.
+	RequireFeature func(ctx context.Context, name string) error
+	Timers         Timers
 }
 
 // Timers holds the latency metrics.
@@ -90,6 +92,12 @@ func (m *Manager) write(ctx context.Context, s *Set) error {
 	}
 	if err := inputlimit.CheckRegexp(s.Query.Template.Regexp); err != nil { // not in validate, which imports also use
 		return rpc.Errorf(rpc.Internal, "Invalid prepared query: Template.Regexp: %v", err)
+	}
+	s.Conditions = s.Query.UsesConditions()
+	if s.Conditions {
+		if err := m.RequireFeature(ctx, ConditionsFeature); err != nil {
+			return err
+		}
 	}
 	_, err := m.Log.Apply(ctx, s)
 	return wrapCommandError(err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
@@ -34,7 +35,7 @@ func newImporters(authority *ca.Importer, intentions *configentry.IntentionImpor
 		consulsnap.Tombstone:       kv.ImportTombstone,
 		consulsnap.Coordinates:     coordinate.Import,
 		consulsnap.Autopilot:       autopilot.Import,
-		consulsnap.PreparedQuery:   preparedquery.Import,
+		consulsnap.PreparedQuery:   importPreparedQuery,
 		consulsnap.Policy:          aclstore.ImportPolicy,
 		consulsnap.Role:            aclstore.ImportRole,
 		consulsnap.Token:           aclstore.ImportToken,
@@ -65,6 +66,18 @@ func importRegistration(tx *state.Tx, f consulsnap.Fields) error {
 		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: catalog.SessionChecksFeature})
 	}
 	return nil
+}
+
+// importPreparedQuery imports a prepared query. A template with conditions requires its server feature.
+func importPreparedQuery(tx *state.Tx, f consulsnap.Fields) error {
+	if err := preparedquery.Import(tx, f); err != nil {
+		return err
+	}
+	if !preparedquery.Queries.Get(tx, strings.ToLower(f.String("ID"))).UsesConditions() {
+		return nil
+	}
+	_, err := (&raftstore.RequireRelease{Feature: preparedquery.ConditionsFeature, Release: "0.4.0"}).Apply(tx)
+	return err
 }
 
 // importConsul implements raftstore.Schema.Import.
