@@ -125,6 +125,7 @@ func (r *aclRole) stored() *aclstore.Role {
 		return nil
 	}
 	grants := aclstore.Grants{Policies: r.Policies, ServiceIdentities: r.ServiceIdentities, NodeIdentities: r.NodeIdentities, TemplatedPolicies: r.TemplatedPolicies}
+	grants.NormalizeLinks()
 	return &aclstore.Role{ID: r.ID, Name: r.Name, Description: r.Description, Grants: grants, Hash: r.Hash, CreateIndex: r.CreateIndex, ModifyIndex: r.ModifyIndex}
 }
 

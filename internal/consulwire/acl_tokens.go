@@ -36,6 +36,7 @@ func (t *aclToken) stored() *aclstore.Token {
 	}
 	out := &aclstore.Token{AccessorID: t.AccessorID, SecretID: t.SecretID, Description: t.Description, Grants: t.Grants, Local: t.Local,
 		AuthMethod: t.AuthMethod, CreateTime: acl.TimestampOf(t.CreateTime), Hash: t.Hash, CreateIndex: t.CreateIndex, ModifyIndex: t.ModifyIndex}
+	out.NormalizeLinks()
 	if t.ExpirationTime != nil {
 		out.ExpirationTime = acl.TimestampOf(*t.ExpirationTime)
 	}
