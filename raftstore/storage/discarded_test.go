@@ -146,3 +146,15 @@ func TestDiscardedStateStaysEncryptedAndKeepsItsKeyInUse(t *testing.T) {
 	noError(t, os.RemoveAll(dir))
 	noError(t, s.Reencrypt(t.Context(), nil))
 }
+
+// A nearly full disk has no room for a second WAL segment.
+func TestResyncDeletesTheWALBeforeCreatingASegment(t *testing.T) {
+	c := testConfig(t.TempDir())
+	scheduleResync(t, c, 20)
+	stray := filepath.Join(c.Dir, "wal", "stray")
+	noError(t, os.WriteFile(stray, nil, 0o600))
+	resync(t, c)
+	if found, err := exists(stray); found || err != nil {
+		t.Errorf("the WAL was truncated, not deleted: %v", err)
+	}
+}

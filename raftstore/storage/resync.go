@@ -30,8 +30,8 @@ func (e Position) before(o Position) bool {
 }
 
 // discardIfScheduled performs a scheduled resync, and reminds the operator of the states that resyncs have set aside.
-func (s *Store) discardIfScheduled(c *Config, logs raft.LogStore) error {
-	if err := s.discard(c, logs); err != nil {
+func (s *Store) discardIfScheduled(c *Config, b *backends) error {
+	if err := s.discard(c, b); err != nil {
 		return err
 	}
 	dirs, err := discardedDirs(c.Dir)
@@ -42,7 +42,7 @@ func (s *Store) discardIfScheduled(c *Config, logs raft.LogStore) error {
 }
 
 // discard empties the log and the snapshots for a resync, unless an outage recovery needs them. It is crash-safe.
-func (s *Store) discard(c *Config, logs raft.LogStore) error {
+func (s *Store) discard(c *Config, b *backends) error {
 	last, err := getPosition(s.Stable, resyncKey)
 	if err != nil || last == (Position{}) || c.PreserveLog {
 		return err
@@ -55,10 +55,22 @@ func (s *Store) discard(c *Config, logs raft.LogStore) error {
 			return err
 		}
 	}
-	if err := s.setAside(c, logs, last); err != nil {
+	owner, err := b.owner()
+	if err != nil {
+		return err
+	}
+	logs, closeLogs, err := b.openBackend(owner)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(s.setAside(c, logs, last), closeLogs()); err != nil {
 		return fmt.Errorf("keep a copy in %s: %w", filepath.Join(c.Dir, discardedDir), err)
 	}
-	if err := errors.Join(removeSnapshots(c.Dir, func(string) bool { return true }), dropFrom(logs, 0)); err != nil {
+	if err := errors.Join(removeSnapshots(c.Dir, func(string) bool { return true }), b.empty(BackendBolt)); err != nil {
+		return err
+	}
+	// Truncating the WAL needs room for a new segment. With the empty BoltDB log as the owner, openAs deletes the WAL first.
+	if err := s.Stable.Set(ownerKey, []byte(BackendBolt)); err != nil {
 		return err
 	}
 	c.Log.Warn("discarded diverged Raft log and snapshots; resyncing from the leader")

@@ -137,6 +137,12 @@ func (s *Store) open(c *Config) error {
 	if c.PreserveLog {
 		backend = cmp.Or(owner, backend)
 	}
+	if s.Discarded, err = getPosition(bolt, discardedKey); err != nil {
+		return err
+	}
+	if err := s.discardIfScheduled(c, backends); err != nil {
+		return fmt.Errorf("discard Raft state for a resync: %w", err)
+	}
 	logs, closer, err := backends.openAs(backend)
 	if err != nil {
 		return err
@@ -144,12 +150,6 @@ func (s *Store) open(c *Config) error {
 	s.closers = append(s.closers, closer)
 	if s.wal, _ = logs.(*reopeningWAL); s.wal == nil {
 		logs = c.wrap(logs)
-	}
-	if s.Discarded, err = getPosition(bolt, discardedKey); err != nil {
-		return err
-	}
-	if err := s.discardIfScheduled(c, logs); err != nil {
-		return fmt.Errorf("discard Raft state for a resync: %w", err)
 	}
 	s.encrypted = &encryptedLog{LogStore: logs, encryption: encryption}
 	if err := s.encrypted.repair(); err != nil {
