@@ -14,8 +14,9 @@ import (
 // layers lists the packages from the bottom up. A package may import only those of earlier layers.
 var layers = [][]string{
 	{"docs/examples/go"}, // first, so that it can import nothing from this module
+	{"internal/sys/*"},
 	{"internal/textfile", "internal/retry", "internal/release", "internal/coalesce", "internal/keypath", "internal/inputlimit", "internal/msgpackcheck", "internal/view/gzipchunk"},
-	{"internal/state", "internal/rpc", "internal/expiry", "internal/telemetry", "internal/logging", "internal/tlsconfig", "internal/ratelimit", "internal/hclparse", "internal/snapshot/consulsnap", "internal/sys/*"},
+	{"internal/state", "internal/rpc", "internal/expiry", "internal/telemetry", "internal/logging", "internal/tlsconfig", "internal/ratelimit", "internal/hclparse", "internal/snapshot/consulsnap"},
 	{"internal/acl", "internal/atrest", "internal/filter", "internal/replicator", "internal/snapshot", "internal/view/rowset", "gossip/validate", "agent/watch", "cmd/lictor/client"},
 	{"internal/auth/*", "internal/view/list", "internal/quota", "cmd/lictor/cli", "cmd/lictor/lock", "cmd/lictor/proxy"},
 	{"raftstore/storage", "internal/auth"},
