@@ -8,6 +8,7 @@ import (
 // unixTimeAllowed lists the files that may convert to or from Unix time, each with its reason.
 var unixTimeAllowed = map[string]string{
 	"catalog/timeline/list.go":                "converts the timestamp stored in a log entry",
+	"catalog/timeline/prune.go":               "the age of an event must survive restarts and leader changes",
 	"catalog/timeline/service.go":             "the age of an event must survive restarts and leader changes",
 	"kv/history/service.go":                   "the age of a revision must survive restarts and leader changes",
 	"kv/revision/retention.go":                "converts the timestamp stored in a log entry",
