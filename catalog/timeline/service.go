@@ -73,4 +73,3 @@ func (s *Service) Run(ctx context.Context) {
 		cancel()
 	}
 }
-

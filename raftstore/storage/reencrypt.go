@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"time"
 
-
 	"lictor/internal/atrest"
 )
 
