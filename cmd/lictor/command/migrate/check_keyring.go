@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"lictor/agent/config"
 	"lictor/gossip"
@@ -26,13 +27,17 @@ func (k *clusterCheck) checkKeyrings(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	lan, lanErr := startupKeys(c, "local.keyring")
-	wan, wanErr := startupKeys(c, "remote.keyring")
+	lan, lanFile, lanErr := startupKeys(c, "local.keyring")
+	wan, wanFile, wanErr := startupKeys(c, "remote.keyring")
 	if err := errors.Join(lanErr, wanErr); err != nil {
 		return err
 	}
+	files := slices.Concat(lanFile, wanFile)
 	switch err := rings.accept(lan, wan); {
 	case err == nil:
+	case c.Server.Server && len(files) > 0:
+		k.block(fmt.Sprintf("A Lictor server with the keyring files %q, which override encrypt, %v.", files, err),
+			"Before the cutover, stop that server and delete these files. Then "+keyringRemedy+".")
 	case c.Server.Server:
 		k.block(fmt.Sprintf("A Lictor server with this configuration's encrypt %v.", err), "Before the cutover, "+keyringRemedy+".")
 	default:
@@ -42,9 +47,9 @@ func (k *clusterCheck) checkKeyrings(ctx context.Context) error {
 	return nil
 }
 
-// startupKeys returns the fingerprints of the keys that a new server would start with. A keyring file counts only with
-// await_restore, because data_dir is otherwise Consul's.
-func startupKeys(c *config.Config, keyringFile string) (fingerprints []string, err error) {
+// startupKeys returns the fingerprints of the keys that a new server would start with, and the keyring file that holds them, if any.
+// A keyring file counts only with await_restore, because data_dir is otherwise Consul's.
+func startupKeys(c *config.Config, keyringFile string) (fingerprints, files []string, err error) {
 	var keys []string
 	if c.Server.AwaitRestore && !c.Node.DisableKeyring {
 		path := filepath.Join(c.Node.DataDir, "serf", keyringFile)
@@ -53,7 +58,10 @@ func startupKeys(c *config.Config, keyringFile string) (fingerprints []string, e
 			err = json.Unmarshal(content, &keys)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("read %s: %w", path, err)
+			return nil, nil, fmt.Errorf("read %s: %w", path, err)
+		}
+		if len(keys) > 0 {
+			files = []string{path}
 		}
 	}
 	if len(keys) == 0 && c.Gossip.EncryptKey != "" {
@@ -62,9 +70,9 @@ func startupKeys(c *config.Config, keyringFile string) (fingerprints []string, e
 	for _, text := range keys {
 		key, err := gossip.ParseKey(text)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		fingerprints = append(fingerprints, gossip.KeyFingerprint(key))
 	}
-	return fingerprints, nil
+	return fingerprints, files, nil
 }

@@ -124,3 +124,23 @@ func TestCutoverComparesKeyringsBeforeStopping(t *testing.T) {
 	m.locked(func() { m.lictorKey = "unlisted" })
 	m.finish("-skip-keyring-check")
 }
+
+// A server that has started with an outdated key has saved it, so correcting encrypt alone changes nothing.
+func TestCheckNamesKeyringFileThatOverridesEncrypt(t *testing.T) {
+	pools := []gossip.KeyringResponse{poolWith(false, "aa", "")}
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serveKeyrings(w, r, pools) }))
+	t.Cleanup(api.Close)
+	dir := t.TempDir()
+	configFile, keyringFile := filepath.Join(dir, "lictor.hcl"), filepath.Join(dir, "serf", "local.keyring")
+	writeFile(t, configFile, fmt.Sprintf(`data_dir = %q bind_addr = "127.0.0.1" encrypt = %q server = true await_restore = true`, dir, textKey('a')))
+	writeFile(t, keyringFile, fmt.Sprintf("[%q]", textKey('b')))
+
+	check := &clusterCheck{checkReport: new(checkReport), client: clientOf(t, api.URL), encrypted: true}
+	check.config = new(checkReport).checkConfig([]string{configFile})
+	if err := check.checkKeyrings(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if len(check.Blockers) != 1 || !strings.Contains(fmt.Sprint(check.Blockers), keyringFile) {
+		t.Errorf("got %v, want a blocker that names %s", check.Blockers, keyringFile)
+	}
+}
