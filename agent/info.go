@@ -108,6 +108,9 @@ func (p process) stats() map[string]map[string]string {
 				out["serf_wan"]["key_fingerprints"] = strings.Join(p.pools.wan.KeyFingerprints(), " ")
 			}
 		}
+		if p.server.Raft.Stalled() {
+			out["consul"]["stalled"] = "true"
+		}
 		if address == "" {
 			out["consul"]["no_leader"] = p.server.Quorum.Describe()
 		}

@@ -9,9 +9,9 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *LogStats) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 6
+	// map header, size 7
 	// string "LastContact"
-	o = append(o, 0x86, 0xab, 0x4c, 0x61, 0x73, 0x74, 0x43, 0x6f, 0x6e, 0x74, 0x61, 0x63, 0x74)
+	o = append(o, 0x87, 0xab, 0x4c, 0x61, 0x73, 0x74, 0x43, 0x6f, 0x6e, 0x74, 0x61, 0x63, 0x74)
 	o = msgp.AppendDuration(o, z.LastContact)
 	// string "LastTerm"
 	o = append(o, 0xa8, 0x4c, 0x61, 0x73, 0x74, 0x54, 0x65, 0x72, 0x6d)
@@ -28,6 +28,9 @@ func (z *LogStats) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "Resyncing"
 	o = append(o, 0xa9, 0x52, 0x65, 0x73, 0x79, 0x6e, 0x63, 0x69, 0x6e, 0x67)
 	o = msgp.AppendBool(o, z.Resyncing)
+	// string "Stalled"
+	o = append(o, 0xa7, 0x53, 0x74, 0x61, 0x6c, 0x6c, 0x65, 0x64)
+	o = msgp.AppendBool(o, z.Stalled)
 	return
 }
 
@@ -85,6 +88,12 @@ func (z *LogStats) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Resyncing")
 				return
 			}
+		case "Stalled":
+			z.Stalled, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Stalled")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -99,7 +108,7 @@ func (z *LogStats) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *LogStats) Msgsize() (s int) {
-	s = 1 + 12 + msgp.DurationSize + 9 + msgp.Uint64Size + 10 + msgp.Uint64Size + 8 + msgp.StringPrefixSize + len(z.Cluster) + 11 + msgp.StringPrefixSize + len(z.LastDigest) + 10 + msgp.BoolSize
+	s = 1 + 12 + msgp.DurationSize + 9 + msgp.Uint64Size + 10 + msgp.Uint64Size + 8 + msgp.StringPrefixSize + len(z.Cluster) + 11 + msgp.StringPrefixSize + len(z.LastDigest) + 10 + msgp.BoolSize + 8 + msgp.BoolSize
 	return
 }
 

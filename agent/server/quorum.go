@@ -107,18 +107,22 @@ func (q *quorumStatus) describeVoter(ctx context.Context, v raftstore.Server) st
 		name = v.ID
 	}
 	if v.ID == q.nodeID {
-		return fmt.Sprintf("%s at %s is this server%s", name, t.Address, resyncNote(q.node.LogStats()))
+		return fmt.Sprintf("%s at %s is this server%s", name, t.Address, voterNote(q.node.LogStats()))
 	}
 	stats, err := logStats(ctx, q.route, t)
 	if err != nil {
 		return fmt.Sprintf("%s at %s is unreachable", name, t.Address)
 	}
-	return fmt.Sprintf("%s at %s is reachable%s", name, t.Address, resyncNote(stats))
+	return fmt.Sprintf("%s at %s is reachable%s", name, t.Address, voterNote(stats))
 }
 
-func resyncNote(stats raftstore.LogStats) string {
-	if !stats.Resyncing {
-		return ""
+// voterNote explains why a running voter may not help to elect a leader.
+func voterNote(stats raftstore.LogStats) string {
+	switch {
+	case stats.Stalled:
+		return " (stalled: check its disk)"
+	case stats.Resyncing:
+		return " (resyncing: it votes only for a server that has the log it discarded)"
 	}
-	return " (resyncing: it votes only for a server that has the log it discarded)"
+	return ""
 }

@@ -32,6 +32,9 @@ func requireOutOfContact(n *Node) {
 	if r := n.Request("GET", "/v1/kv/key?raw&stale&max_stale=5s", ""); r.OK() {
 		n.cluster.Errorf("%s returned %q despite max_stale", n.Name, r.Body)
 	}
+	if !strings.Contains(n.Get("/v1/agent/self"), `"stalled":"true"`) {
+		n.cluster.Errorf("%s does not report the stall in /v1/agent/self", n.Name)
+	}
 }
 
 func TestClientsLeaveStalledServer(t *testing.T) {
@@ -159,6 +162,28 @@ func TestStaleReadsWhileAllServersAreStalled(t *testing.T) {
 		go client.Request("PUT", "/v1/kv/other", "")
 		if failed := client.countFailures(30, "GET", "/v1/kv/key?stale", http.StatusOK); failed > 0 {
 			c.Errorf("%d stale reads failed", failed)
+		}
+		for _, n := range servers {
+			n.Disk.SetDelay(0)
+		}
+		c.Sleep(hang)
+	})
+}
+
+func TestNoLeaderErrorNamesStalledVoter(t *testing.T) {
+	Run(t, 3, 0, "", func(c *Cluster) {
+		stalled, follower := c.Leader(), c.Follower()
+		servers := c.Running()
+		for _, n := range servers {
+			if n != follower {
+				n.Disk.SetDelay(hang)
+			}
+		}
+		go stalled.Request("PUT", "/v1/kv/key", "")
+		c.Sleep(20 * time.Second)
+		want := stalled.Addr + ":8300 is reachable (stalled"
+		if r := follower.Request("GET", "/v1/kv/key", ""); !strings.Contains(r.Body, want) {
+			c.Errorf("got %d %s, want %q", r.Status, r.Body, want)
 		}
 		for _, n := range servers {
 			n.Disk.SetDelay(0)

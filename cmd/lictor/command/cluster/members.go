@@ -68,6 +68,10 @@ func warnLeaderless(ctx context.Context, c *cli.Console, cl *client.Client) {
 	if cl.Get(ctx, "/v1/agent/self", nil, &self) != nil {
 		return
 	}
+	if self.Stats["consul"]["stalled"] == "true" { // the other servers may have a leader
+		fmt.Fprintln(c.Err, "This server has stalled and is not applying the Raft log. Check its disk.")
+		return
+	}
 	if voters, ok := self.Stats["consul"]["no_leader"]; ok {
 		text := "There is no leader."
 		if voters != "" {

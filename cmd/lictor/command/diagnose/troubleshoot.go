@@ -70,6 +70,7 @@ type agentSelf struct {
 		Consul struct {
 			NoLeader string `json:"no_leader"`
 			Server   string
+			Stalled  string
 		}
 	}
 }

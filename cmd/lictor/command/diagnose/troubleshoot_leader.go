@@ -28,6 +28,12 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 		d.remoteLeader(ctx, self)
 		return nil
 	}
+	if self.Stats.Consul.Stalled == "true" {
+		d.report(finding{"this server has stalled: it is not applying the Raft log, so it cannot tell whether the cluster has a leader",
+			"Check whether its disk is full or hangs. It resumes by itself, also after receiving a snapshot or applying a large write.\n" +
+				"Query another server: lictor troubleshoot leader -http-addr=ADDRESS"})
+		return nil
+	}
 	if leader := d.knownLeader(ctx); leader != "" {
 		if d.probeLeader(ctx, self, leader) {
 			d.autopilot(ctx)
