@@ -137,9 +137,12 @@ func (d *diagnosis) noServers(self agentSelf, servers []client.Member) bool {
 		d.report(finding{fmt.Sprintf("no leader: none of the %d known servers is alive", len(servers)),
 			"Start the servers, or check this node's network connection to them: " + formatMembers(servers)})
 	case !bootstrapped && expect > 1 && alive < expect:
-		d.report(finding{fmt.Sprintf("no leader: bootstrap_expect is %d, but only %d joined: %s", expect, alive, formatMembers(servers)),
-			fmt.Sprintf("The cluster bootstraps when %d servers have joined. Start the others with retry_join = [\"%s\"], or join them: lictor join %s",
-				expect, address, address)})
+		advice := fmt.Sprintf("A new cluster bootstraps when %d servers have joined. Start the others with retry_join = [%q], or join them: lictor join %s",
+			expect, address, address)
+		if !self.DebugConfig.ServerMode { // a client agent that restarted during an outage does not know the failed servers
+			advice += "\nAn existing cluster needs a quorum of its voters, which only a server knows: lictor troubleshoot leader -http-addr=ADDRESS"
+		}
+		d.report(finding{fmt.Sprintf("no leader: bootstrap_expect is %d, but only %d joined: %s", expect, alive, formatMembers(servers)), advice})
 	case !bootstrapped && expect == 0 && self.DebugConfig.ServerMode && alive == 1:
 		d.report(finding{"no leader: this server has not joined a cluster and is not configured to bootstrap one",
 			"For a new cluster, set bootstrap_expect to the number of servers. For an existing cluster, set retry_join to a server address."})
