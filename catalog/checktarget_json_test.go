@@ -10,6 +10,7 @@ func TestH2PingUsesTLSByDefault(t *testing.T) {
 		`{"H2PING": "a:1"}`:                        `{"H2PING":"a:1","H2PingUseTLS":true}`,
 		`{"H2PING": "a:1", "H2PingUseTLS": null}`:  `{"H2PING":"a:1","H2PingUseTLS":true}`,
 		`{"H2PING": "a:1", "H2PingUseTLS": false}`: `{"H2PING":"a:1","H2PingUseTLS":false}`, // explicit, so that it can be registered again
+		`{"TCP": "a:1", "H2PING": "a:2"}`:          `{"TCP":"a:1","H2PING":"a:2"}`,
 		`{"TCP": "a:1"}`:                           `{"TCP":"a:1"}`,
 		`{}`:                                       `{}`,
 	} {
