@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
@@ -33,6 +34,8 @@ func clearAddedFields(cmd state.Command) bool {
 		c.Ops[0].Session.Session.NullNodeChecks = false
 	case *timeline.Prune:
 		c.Through = 0
+	case *preparedquery.Set:
+		c.Conditions = false
 	case *history.Enable:
 		c.Setting.Usage = nil
 	case *history.Rollback:
