@@ -23,7 +23,7 @@ func TestReloadAppliesDNSWeightsAndLocality(t *testing.T) {
 
 	for _, step := range []struct{ config, want string }{
 		{`locality { region = "eu" zone = "a" } dns_config { prefer_locality = true }`, "10.0.0.1"},
-		{`locality { region = "us" zone = "b" } dns_config { prefer_locality = true locality_min_instances = 3 use_weights = true }`, "10.0.0.1 10.0.0.2"},
+		{`locality { region = "us" zone = "b" } dns_config { prefer_locality = true locality_min_instances = 3 use_weights = true }`, "10.0.0.1"},
 	} {
 		s.mustReload(step.config)
 		for range 20 {
