@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -155,7 +156,7 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 		return emptyResponse(w, clusterRegistrationHandler(h).register(r, d))
 	}
 	if h.StrictPermissions {
-		if err := catalog.AuthorizeOverrides(az, d.Overrides(), nil); err != nil {
+		if err := h.authorizeOverrides(az, d); err != nil {
 			return nil, err
 		}
 	}
@@ -173,6 +174,16 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 		h.warnOfProxySettings(d.Name, d.Connect.SidecarService.Proxy)
 	}
 	return emptyResponse(w, h.Services.RegisterService(r.Context(), d, requestToken(r), parseReplaceChecks(parameters(r))))
+}
+
+// authorizeOverrides requires mesh:write for an Envoy override that the instance does not have yet. A client that reads a proxy and
+// registers it again sends the overrides of the central defaults too.
+func (h agentServiceHandler) authorizeOverrides(az acl.Authorizer, d *catalog.ServiceDefinition) error {
+	var existing []catalog.Override
+	if old, _ := h.Services.Service(cmp.Or(d.ID, d.Name)); old != nil {
+		existing = old.Proxy.Overrides()
+	}
+	return catalog.AuthorizeOverrides(az, d.Overrides(), existing)
 }
 
 // parseReplaceChecks parses ?replace-existing-checks, whose value is optional.

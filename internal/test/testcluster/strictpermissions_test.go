@@ -96,6 +96,8 @@ func TestStrictPermissionsAllowStoredAndCentralOverrides(t *testing.T) {
 			instances := server.Get("/v1/catalog/service/web-sidecar-proxy")
 			return strings.Contains(instances, "envoy_tracing_json") && strings.Contains(instances, "envoy_cluster_json")
 		})
+		put(web, "/v1/agent/service/register", `{"Name": "web-sidecar-proxy", "Kind": "connect-proxy", "Port": 21000,
+			"Proxy": {"DestinationServiceName": "web", "Config": {"envoy_tracing_json": "{}"}}}`) // as read from the agent
 
 		const proxy = `{"Node": "n", "Address": "10.1.1.1", "Service": {"Service": "web-proxy", "Kind": "connect-proxy", "Port": %d,
 			"Proxy": {"DestinationServiceName": "web", "Config": {"envoy_tracing_json": %q}}}}`
