@@ -9,13 +9,12 @@ import (
 )
 
 // A consulRule is a rule that Consul has and Lictor does not. A Consul secondary datacenter validates the entries that it
-// replicates. If it rejects one, it keeps the former version and delays all other entries by up to two minutes.
+// replicates. If it rejects one, it keeps the former version and delays all other entries by up to two minutes. Zero means no rule.
 type consulRule int
 
 const (
-	noConsulRule consulRule = iota
 	// noInheritedProtocol makes a service-defaults entry without Protocol mean tcp, whatever proxy-defaults says.
-	noInheritedProtocol
+	noInheritedProtocol consulRule = iota + 1
 	// exactTCPListeners makes an ingress tcp listener require a tcp service.
 	exactTCPListeners
 )
