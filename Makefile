@@ -5,7 +5,8 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 win
 VERSION := $(shell sed -n 's/.*lictorVersion = "\(.*\)"/\1/p' cmd/lictor/buildinfo.go)
 COMMIT := $(shell test -e .git && git rev-parse HEAD 2>/dev/null)
 DATE := $(shell test -e .git && git log -1 --no-show-signature --format=%cI 2>/dev/null)
-GO_LDFLAGS = -s -w -X main.lictorVersion=$(VERSION) -X main.buildCommit=$(COMMIT) -X main.buildDate=$(DATE)
+# Aligning functions to 16 bytes instead of 32 saves half a megabyte on amd64.
+GO_LDFLAGS = -s -w -funcalign=16 -X main.lictorVersion=$(VERSION) -X main.buildCommit=$(COMMIT) -X main.buildDate=$(DATE)
 # Leave out the validation code of Envoy's types, which halves their size.
 TAGS := disable_pgv
 WEB := httpapi/ui/web
