@@ -90,7 +90,7 @@ func (d *destructiveLog) deleteKeys(ctx context.Context, az acl.Authorizer, del 
 
 // recordTree logs a recursive delete. The index lets an operator roll it back.
 func (d *destructiveLog) recordTree(by caller, before *state.Tx, prefix string) {
-	d.record(by, "deleted keys recursively", count(kv.Entries.Prefix(before, "id", prefix)), "prefix", prefix, "previous_index", before.Applied())
+	d.record(by, "deleted keys recursively", kv.Entries.Count(before, prefix), "prefix", prefix, "previous_index", before.Applied())
 }
 
 // restoreKeys serves history.RestoreMethod.
@@ -199,7 +199,7 @@ func (d *destructiveLog) sizeFor(az acl.Authorizer) stateSize {
 		return stateSize{}
 	}
 	tx := d.db.Read().Unwatched()
-	return stateSize{count(kv.Entries.All(tx)), count(catalog.AllNodes(tx))}
+	return stateSize{kv.Entries.Count(tx, ""), count(catalog.AllNodes(tx))}
 }
 
 // recordRestore logs a snapshot restore, with the size of the state before and after it.

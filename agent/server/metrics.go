@@ -179,10 +179,7 @@ func (g *stateGauges) count(now time.Time) {
 	if err != nil {
 		return
 	}
-	g.usage, g.index, g.keys, g.entries = usage, index, 0, map[string]int{}
-	for range kv.Entries.All(tx) {
-		g.keys++
-	}
+	g.usage, g.index, g.keys, g.entries = usage, index, kv.Entries.Count(tx, ""), map[string]int{}
 	for e := range configentry.Entries.All(tx) {
 		g.entries[e.Kind]++
 	}

@@ -77,6 +77,22 @@ func (p *PackedTable[T]) Prefix(tx *Tx, index, prefix string) iter.Seq[*T] {
 	}
 }
 
+// Count returns the number of rows whose primary key starts with prefix. It does not unpack them, and it is not watched.
+func (p *PackedTable[T]) Count(tx *Tx, prefix string) (n int) {
+	subtree, _ := p.buckets(tx, prefix)
+	subtree.walk(func(row any) bool {
+		b := row.(*bucket)
+		rest := prefix[min(len(prefix), len(b.prefix)):] // empty unless the bucket has a shorter prefix
+		for r := range b.all() {
+			if len(r.suffix) >= len(rest) && string(r.suffix[:len(rest)]) == rest {
+				n++
+			}
+		}
+		return true
+	})
+	return n
+}
+
 // buckets returns the frozen subtree whose buckets hold all keys with a prefix, or nil, and the node to watch for them.
 func (p *PackedTable[T]) buckets(tx *Tx, prefix string) (subtree, deepest *node) {
 	root := tx.frozenRoot(p.table.slot(tx))

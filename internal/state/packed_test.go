@@ -80,6 +80,24 @@ func randomQuery(random *rand.Rand) (q petQuery, watched bool) {
 	return func(t petTable, tx *state.Tx) []*pet { return []*pet{t.Get(tx, name)} }, true
 }
 
+func TestPackedTableCount(t *testing.T) {
+	random, pets := rand.New(rand.NewPCG(1, 2)), newPackedPets()
+	tx := open(t, pets).Write(1)
+	defer tx.Abort()
+	for range 500 {
+		name := randomName(random)
+		prefix := name[:random.IntN(len(name)+1)]
+		want := len(slices.Collect(pets.Prefix(tx, "id", prefix)))
+		if got := pets.Count(tx, prefix); got != want {
+			t.Fatalf("%d rows with prefix %.40q, want %d", got, prefix, want)
+		}
+		pets.Insert(tx, &pet{Name: randomName(random), Kind: "0"})
+	}
+	if allocs := testing.AllocsPerRun(10, func() { pets.Count(tx, "") }); allocs > 2 {
+		t.Errorf("counting all rows takes %v allocations, want at most 2", allocs)
+	}
+}
+
 // The reference is a plain Table. Earlier reads must keep their results, and must be told when those are outdated.
 func TestPackedTableMatchesTable(t *testing.T) {
 	type read struct {
