@@ -1,10 +1,18 @@
 package state
 
-import "lictor/internal/sys/gctune"
+import (
+	"time"
+
+	"lictor/internal/sys/gctune"
+)
 
 // largeCommand is how many nodes and leaves a command replaces before its transaction conserves memory. A recursive delete of about
 // 100,000 keys reaches it.
 const largeCommand = 1 << 18
+
+// releaseDelay is how long after a large transaction memory is returned to the OS. Reads that began before the commit still hold the
+// old rows. A collection during those reads would free nothing, and would set the next heap goal from both versions.
+const releaseDelay = time.Second
 
 // A conserver limits garbage during a very large command. Readers need the old rows until the commit, so the heap holds both
 // versions, and the collector would let it grow by up to half of that. Afterwards the old rows are returned to the OS.
@@ -27,6 +35,7 @@ func (c *conserver) count() {
 	go func() { // the command need not wait for a collection
 		done := gctune.ConserveMemory()
 		<-finished
+		time.Sleep(releaseDelay)
 		done()
 	}()
 }
