@@ -49,15 +49,27 @@ func (s *server) neededMemory(t testing.TB) int64 {
 	t.Helper()
 	for {
 		earlier := s.processStatus(t, "VmRSS")
-		status, profile, err := s.request("GET", "/debug/pprof/heap?gc=1&debug=1", "")
-		if err != nil || status != http.StatusOK {
-			t.Fatalf("heap profile: %d, %v", status, err)
-		}
+		profile := s.heapProfile(t)
 		// While Go is returning memory, the two sources do not fit together.
 		if resident := s.processStatus(t, "VmRSS"); earlier-resident < 4<<20 {
 			return resident - numberAfter(t, profile, "# HeapIdle =") + numberAfter(t, profile, "# HeapReleased =")
 		}
 	}
+}
+
+// liveHeap collects garbage and returns the size of the heap's objects. Unlike neededMemory, it does not depend on fragmentation.
+func (s *server) liveHeap(t testing.TB) int64 {
+	t.Helper()
+	return numberAfter(t, s.heapProfile(t), "# HeapAlloc =")
+}
+
+func (s *server) heapProfile(t testing.TB) []byte {
+	t.Helper()
+	status, profile, err := s.request("GET", "/debug/pprof/heap?gc=1&debug=1", "")
+	if err != nil || status != http.StatusOK {
+		t.Fatalf("heap profile: %d, %v", status, err)
+	}
+	return profile
 }
 
 // processStatus returns a size in /proc/PID/status, in bytes.

@@ -30,14 +30,15 @@ func TestMillionKeys(t *testing.T) {
 	consulPath, lictorPath := writeConsulSnapshot(t, million, 100), filepath.Join(t.TempDir(), "ours.snap")
 	imported := s.measure(t, func() { s.restore(t, consulPath) })
 	imported.check(t, "import", imported.limit())
+	live := s.liveHeap(t)
 	use := s.measure(t, func() { s.save(t, lictorPath) })
 	use.check(t, "save", use.limit())
 	use = s.measure(t, func() { s.restore(t, lictorPath) })
 	use.check(t, "restore", use.restoreLimit())
 	use = s.measure(t, func() { s.restore(t, consulPath) })
 	use.check(t, "import over existing data", use.restoreLimit())
-	if use.after > imported.after*6/5 {
-		t.Errorf("the server needs %d MiB after the restores, and %d MiB before", use.after>>20, imported.after>>20)
+	if after := s.liveHeap(t); after > live*6/5 {
+		t.Errorf("%d MiB are live after the restores, and %d MiB before", after>>20, live>>20)
 	}
 }
 
