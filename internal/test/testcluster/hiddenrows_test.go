@@ -115,6 +115,19 @@ func listPaths() (paths []string) {
 	return paths
 }
 
+// requestWithN1First reads a list. It repeats a prepared query, whose instances are shuffled, until the node n1 comes first. That never
+// happens if the query sorts by the distance from hidden-node, which is nearer to n2.
+func (n *Node) requestWithN1First(path string) Response {
+	response := n.Request("GET", path, "")
+	for tries := 1; strings.HasPrefix(path, "/v1/query/") && tries < 64; tries++ {
+		if strings.Contains(response.Body, `"Nodes":[{"Node":{"ID":"","Node":"n1"`) {
+			break
+		}
+		response = n.Request("GET", path, "")
+	}
+	return response
+}
+
 // Adding hidden rows changes no body, and changing their content does not even change the "filtered by ACLs" header.
 func TestHiddenRowsDoNotShowInAnyList(t *testing.T) {
 	Run(t, 1, 1, aclDenyConfig+"\nports { grpc_tls = 8503 }", func(c *Cluster) {
@@ -147,7 +160,7 @@ func TestHiddenRowsDoNotShowInAnyList(t *testing.T) {
 			responses := map[string]Response{}
 			for _, n := range c.Running() {
 				for _, path := range listPaths() {
-					responses[n.Name+path] = n.Request("GET", path+"&token="+token, "")
+					responses[n.Name+path] = n.requestWithN1First(path + "&token=" + token)
 				}
 			}
 			return responses
