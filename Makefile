@@ -7,8 +7,8 @@ COMMIT := $(shell test -e .git && git rev-parse HEAD 2>/dev/null)
 DATE := $(shell test -e .git && git log -1 --no-show-signature --format=%cI 2>/dev/null)
 # Aligning functions to 16 bytes instead of 32 saves half a megabyte on amd64.
 GO_LDFLAGS = -s -w -funcalign=16 -X main.lictorVersion=$(VERSION) -X main.buildCommit=$(COMMIT) -X main.buildDate=$(DATE)
-# Leave out the validation code of Envoy's types, which halves their size.
-TAGS := disable_pgv
+# Leave out the validation code of Envoy's types, which halves their size, and gRPC's request tracing.
+TAGS := disable_pgv,grpcnotrace
 WEB := httpapi/ui/web
 WEB_DEPS := $(WEB)/node_modules/.package-lock.json
 # The releases that upgrades are tested from, 0.1.0, 0.2.0 and 0.3.0. Set the variables to their binaries in a checkout without git history.
