@@ -83,22 +83,6 @@ func TestRollbackToFirstRelease(t *testing.T) {
 	secondary.waitFor(caRoots, own)
 }
 
-func TestRollbackToSecondRelease(t *testing.T) {
-	t.Parallel()
-	a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
-	a.start(second.binary())
-	a.waitReady()
-	a.restart(headBinary())
-	inSnapshot.write(a)
-	a.snapshot()
-	inLog.write(a)
-	a.expectSessionCheck(false)
-	a.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.2.0"`)
-	a.restart(second.binary())
-	inSnapshot.verify(a)
-	inLog.verify(a)
-}
-
 func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -17,6 +17,34 @@ func TestRollingUpgradeFromFirstRelease(t *testing.T) {
 	c.finalize()
 }
 
+func TestRollingUpgradeAndRollbackFromSecondRelease(t *testing.T) {
+	t.Parallel()
+	c := startReleasedCluster(t, second)
+	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
+	c.upgradeAll()
+	for _, s := range []*agent{c.servers[0], c.secondary} {
+		s.expectSessionCheck(false)
+		s.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.2.0"`)
+		s.snapshot() // the rollback opens a Raft snapshot of the new binary on these servers, and only its log on the others
+	}
+
+	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2]} {
+		c.restart(a, second.binary())
+	}
+	c.setLeader(c.servers[2])
+	c.verify("rollback: old leader, new followers")
+	c.servers[0].expectFinalizeToFail()
+	for _, a := range []*agent{c.servers[1], c.servers[0], c.clients[1]} {
+		c.restart(a, second.binary())
+	}
+	c.verify("all agents rolled back")
+
+	for _, s := range append(slices.Clone(c.servers), c.secondary) {
+		c.upgrade(s)
+	}
+	c.finalize()
+}
+
 func TestRollingUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
 	c := startReleasedCluster(t, third)
