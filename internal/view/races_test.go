@@ -94,6 +94,33 @@ func TestSlowEvaluationDoesNotHideLaterWrite(t *testing.T) {
 	})
 }
 
+// A read whose response is overtaken returns the newer result, which another caller has already seen.
+func TestDelayedResponseDoesNotReturnOlderResult(t *testing.T) {
+	for name, server := range map[string]int{"same server": 0, "another server": 1} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPair(t)
+				second := view.New(view.Config{Log: p.log})
+				defer second.Stop()
+				view.HandleList(second, kv.ListQuery, (&kv.Service{}).List())
+				p.servers = append(p.servers, second)
+				p.apply(&kv.Put{Key: "a"})
+				p.delay.Store(int64(time.Second))
+				late := make(chan string)
+				go func() { late <- p.keys(p.client, view.Options{}) }()
+				synctest.Wait()
+
+				p.apply(&kv.Put{Key: "b"})
+				p.switchTo(server)
+				newer := p.keys(p.client, stale) // not coalesced with the read in flight
+				if delayed := <-late; newer != "ab" || delayed != "ab" {
+					t.Errorf("a read returned %q, then the delayed read returned %q; want ab for both", newer, delayed)
+				}
+			})
+		})
+	}
+}
+
 func TestStreamAppliesACLChangeAfterFetchOvertookIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
