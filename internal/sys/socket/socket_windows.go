@@ -27,5 +27,5 @@ func ReportUnreachable(conn *net.UDPConn) error {
 	return errors.Join(err, os.NewSyscallError("wsaioctl", ioctlErr))
 }
 
-// descriptorOf knows nothing: Windows has no such limit on handles.
+// descriptorOf reports no descriptor, because Windows has no such limit on handles.
 func descriptorOf(net.Conn) (descriptor, limit uint64, known bool) { return 0, 0, false }
