@@ -48,7 +48,7 @@ type Config struct {
 	Network gossip.Network
 	// Disk is called before a server's Raft log operations, so that tests can delay or fail them. It may be nil.
 	Disk func(step string) error
-	// DialCheck opens the connections of the checks that a server runs; nil means the operating system's network.
+	// DialCheck opens the connections of network checks; nil means the operating system's network.
 	DialCheck health.DialFunc
 }
 
@@ -239,6 +239,7 @@ func (a *Agent) openLocal() error {
 		Node: a.node(), Server: a.Cfg.Server.Server, DataDir: a.Cfg.DataDir(), AtRest: &a.keyring,
 		Catalog: servers, Central: central, Maintenance: servers, SyncRequests: a.pools.lan.SyncRequests(),
 		Health: health.Config{Log: a.Log.With("module", "agent.checks"), OutputMaxSize: a.Cfg.Checks.OutputMaxSize, DeregisterMin: a.Cfg.Internal.DeregisterMin,
+			Dial: a.DialCheck,
 			EnableScriptChecks: a.Cfg.Checks.Scripts, EnableLocalScriptChecks: a.Cfg.Checks.LocalScripts, Alias: &aliases{a}, AgentTLS: a.transport.checkTLS(), DockerHost: os.Getenv("DOCKER_HOST")},
 		Settings: localSettings(a.Cfg),
 		Tokens: func() local.Tokens {
