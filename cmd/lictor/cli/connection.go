@@ -68,7 +68,8 @@ func (cn *Connection) Client() (*client.Client, error) {
 			KeyFile:    cmp.Or(cn.clientKey, env("CONSUL_CLIENT_KEY")),
 			ServerName: cmp.Or(cn.serverName, env("CONSUL_TLS_SERVER_NAME")),
 		},
-		Hint: cn.hint(),
+		Hint:      cn.hint(),
+		Transport: cn.Console.Transport,
 	}
 	config.User, config.Password, _ = strings.Cut(env("CONSUL_HTTP_AUTH"), ":")
 	config.Secure = cn.Console.boolEnv("CONSUL_HTTP_SSL", false)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"strings"
 	"unicode/utf8"
@@ -12,7 +13,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// Console is a command's interface to its process: standard streams, environment and signals.
+// Console is a command's interface to its process: standard streams, environment, signals and network.
 type Console struct {
 	Name   string // base name of the executable
 	In     io.Reader
@@ -22,6 +23,8 @@ type Console struct {
 	// Signals delivers SIGINT, SIGTERM and SIGHUP. The first one cancels the command's context, unless the command is a
 	// daemon, which reads the channel itself.
 	Signals <-chan os.Signal
+	// Transport carries requests to the agent. If it is nil, the connection flags select one.
+	Transport http.RoundTripper
 }
 
 // Printf writes to standard output.

@@ -5,6 +5,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,6 +38,8 @@ type Config struct {
 	TLS    TLS
 	// Hint is advice for the user if the agent is unreachable: see Unreachable.
 	Hint string
+	// Transport replaces the network connection, unless it is nil.
+	Transport http.RoundTripper
 }
 
 // A Client sends requests to one agent. It is safe for concurrent use.
@@ -51,7 +54,7 @@ func New(config Config) (*Client, error) {
 	c := &Client{config: config, http: &http.Client{}}
 	dialer := &net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
 	transport := &http.Transport{DialContext: dialer.DialContext, Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
-	c.http.Transport = transport
+	c.http.Transport = cmp.Or[http.RoundTripper](config.Transport, transport)
 
 	scheme, rest, found := strings.Cut(config.Address, "://")
 	if !found {
