@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -23,38 +24,34 @@ const (
 	primary         = "dc1"
 )
 
-var datacenters = []string{primary, "dc2"}
-
-// agentConfig makes Raft snapshots frequent and logs short, so that servers restart from snapshots and install them.
-func agentConfig(tokenReplication bool) string {
-	return fmt.Sprintf(`primary_datacenter = "dc1" log_level = "info"
-		external_checks { enabled = true allowed_cidrs = ["192.0.2.0/24"] }
-		raft_snapshot_threshold = 64 raft_snapshot_interval = "5s" raft_trailing_logs = 32
-		locality { region = "r" zone = "z" } dns_config { use_weights = true prefer_locality = true }
-		acl { enabled = true default_policy = "deny" enable_token_replication = %t
-			tokens { initial_management = %[2]q agent = %[2]q default = %[2]q replication = %[2]q } }`, tokenReplication, managementToken)
-}
-
 // A simulation is the state of one seed. Only the test's goroutine uses Federation and rng.
 type simulation struct {
 	*testcluster.Federation
-	rng       *rand.Rand
-	history   *history
-	nodes     []*node
-	registrar *node // the agent with cluster registration
+	*plan
+	rng     *rand.Rand
+	history *history
+	outages *outages
+	tally   *tally
+	nodes   []*node
+
+	workload     context.Context // ends after the last fault
+	stopWorkload context.CancelFunc
+	clients      sync.WaitGroup
+	counter      atomic.Int64
+	faulty       atomic.Bool // a fault is in effect
+	heals        atomic.Int64
+	restores     atomic.Int64 // odd while a snapshot restore is in flight
 
 	policyID     string // of the policy that the workload changes
 	policyToken  string // secret of a token with that policy
-	counter      atomic.Int64
-	workloadDone atomic.Bool
-	restored     atomic.Bool // a snapshot restore has been sent
-
+	applications []*application
+	balancer     balancer
+	target       net.Listener // of the external check of the service "stable"
 	singleton    singletonRuns
-	finalValue   string // of keys[0], written after the last fault
 	watchers     []*watcher
 	watching     sync.WaitGroup
 	stopWatching context.CancelFunc
-	idle         map[string]int // goroutines before the workload, by function
+	idle         idleLevel
 }
 
 // A node is an agent across its restarts.
@@ -62,9 +59,11 @@ type node struct {
 	*testcluster.Node
 	dc            string
 	cluster       *testcluster.Cluster
-	process       atomic.Pointer[process] // the latest, running or not
-	tokenAccessor string                  // of its config_file_service_registration token
-	diskFailed    bool                    // so it may exit with a fatal error
+	process       atomic.Pointer[process]     // the latest, running or not
+	tokenAccessor string                      // of its config_file_service_registration token
+	diskFailed    bool                        // so it may exit with a fatal error
+	balanced      bool                        // has cluster registration
+	silence       atomic.Pointer[expectation] // that its instances leave discovery, while it is dead or cut off
 }
 
 // A process is one run of an agent. Its context ends when it is killed.
@@ -75,29 +74,44 @@ type process struct {
 	node  *node
 }
 
-func newSimulation(f *testcluster.Federation, h *history, rng *rand.Rand, logs string) *simulation {
-	s := &simulation{Federation: f, history: h, rng: rng, stopWatching: func() {}}
+func newSimulation(f *testcluster.Federation, p *plan, h *history, t *tally, logs string) *simulation {
+	s := &simulation{Federation: f, plan: p, history: h, outages: newOutages(), tally: t, rng: rand.New(rand.NewPCG(p.seed, 0)), stopWatching: func() {}}
+	s.workload, s.stopWorkload = context.WithCancel(context.Background())
 	h.start = time.Now()
-	f.DC(1).Add("dc1-c2", false)
+	for _, name := range []string{"dc1-c2", "dc1-c3", "dc1-c4"} {
+		if hcl := p.config(name); name == "dc1-c2" || slices.Contains(hcl, balancerMember) {
+			f.DC(1).Add(name, false, hcl...)
+		}
+	}
 	for i, c := range f.All {
 		c.LogDir = logs
 		for _, member := range c.Running() {
-			n := &node{Node: member, dc: datacenters[i], cluster: c}
+			n := &node{Node: member, dc: p.datacenters()[i], cluster: c, balanced: member.Cfg.ServerChecks.Registration.Enabled}
 			n.attach()
 			s.nodes = append(s.nodes, n)
 		}
 	}
-	s.startServerChecks()
 	return s
 }
 
+// restored reports whether a snapshot restore has been sent.
+func (s *simulation) restored() bool { return s.restores.Load() > 0 }
+
 func (s *simulation) stop() {
+	s.stopWorkload()
 	s.stopWatching()
-	s.watching.Wait()
-	s.registrar.process.Load().kill()
 	for _, n := range s.nodes {
 		n.process.Load().kill()
 		n.Disk.SetDelay(0)
+		n.Disk.SetHung(false)
+	}
+	s.clients.Wait()
+	s.watching.Wait()
+	for _, a := range s.applications {
+		a.stopListening()
+	}
+	if s.target != nil {
+		s.target.Close()
 	}
 }
 
@@ -113,6 +127,7 @@ func (n *node) running() bool { return n.process.Load().ctx.Err() == nil }
 func (n *node) stop(how func()) {
 	if n.running() {
 		n.process.Load().kill()
+		n.Disk.SetHung(false) // an agent in this process cannot be killed, and waits for its disk
 		how()
 	}
 }
@@ -132,6 +147,16 @@ func (s *simulation) servers(dc string) []*node {
 	return s.nodesWhere(func(n *node) bool { return n.Server && n.dc == dc })
 }
 
+// localAgents returns the agents of the primary datacenter.
+func (s *simulation) localAgents() []*node {
+	return s.nodesWhere(func(n *node) bool { return n.dc == primary })
+}
+
+// owners returns the agents on which applications register: client agents of the primary datacenter that hold their own services.
+func (s *simulation) owners() []*node {
+	return s.nodesWhere(func(n *node) bool { return n.dc == primary && !n.Server && !n.balanced })
+}
+
 // unique returns a number that no other call returns. It is valid as a port.
 func (s *simulation) unique() string { return fmt.Sprint(s.counter.Add(1)) }
 
@@ -144,8 +169,18 @@ type response struct {
 
 func (r response) ok() bool { return r.status == http.StatusOK }
 
+// err returns nil if the request succeeded.
+func (r response) err() error {
+	if r.ok() {
+		return nil
+	}
+	return fmt.Errorf("%d %s", r.status, strings.TrimSpace(r.body))
+}
+
 // decode reports whether the request succeeded and its body fits v.
 func (r response) decode(v any) bool { return r.ok() && json.Unmarshal([]byte(r.body), v) == nil }
+
+func (p *process) isLeader() bool { return p.ctx.Err() == nil && p.agent.IsLeader() }
 
 func (p *process) serve(ctx context.Context, w http.ResponseWriter, r *http.Request) (completed bool) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -206,9 +241,24 @@ func (s *simulation) mustRequest(n *node, method, path, body string) (r response
 	return r
 }
 
-// setUp creates the data that the workload relies on and waits until every server has it.
+// setUp sets up every feature, and waits until all servers have the result.
 func (s *simulation) setUp() {
 	s.WaitStable()
+	for _, f := range s.features {
+		if f.setUp != nil {
+			f.setUp(s)
+		}
+	}
+	s.startApplications()
+	s.await("the catalog matches the agents", s.catalogMatchesAgents)
+	s.await("replicas are equal", s.replicasAreEqual)
+	s.await("the cluster is healthy", s.healthy)
+	time.Sleep(2 * time.Second) // for replication to start its blocking queries
+	s.idle = s.measureIdleLevel()
+}
+
+// setUpCore creates the data that every seed relies on.
+func (s *simulation) setUpCore() {
 	first := s.nodes[0]
 	var policy struct{ ID string }
 	var created token
@@ -217,24 +267,23 @@ func (s *simulation) setUp() {
 		s.Fatal("failed to decode the policy or its token")
 	}
 	s.policyID, s.policyToken = policy.ID, created.SecretID
-	for _, dc := range datacenters {
+	s.target = s.listen(checkTarget)
+	for _, dc := range s.datacenters() {
 		s.mustRequest(first, "PUT", "/v1/catalog/register", externalRegistration(dc, "stable", checkTarget))
 	}
-	s.setUpServerChecks()
+	s.setUpTenant()
 	for _, n := range s.nodes {
 		if _, ok := s.configureNewToken(n); !ok {
 			s.Fatalf("failed to create a token for %s", n.Name)
 		}
 		s.mustRequest(n, "PUT", "/v1/agent/reload", "")
 	}
-	s.await("the catalog matches the agents", s.catalogMatchesAgents)
-	s.await("replicas are equal", s.replicasAreEqual)
-	s.await("the cluster is healthy", s.healthy)
-	time.Sleep(2 * time.Second) // for replication to start its blocking queries
-	s.idle = goroutines()
 }
 
-type token struct{ AccessorID, SecretID string }
+type token struct {
+	AccessorID, SecretID string
+	ExpirationTime       time.Time
+}
 
 const managementTokenBody = `{"Policies": [{"Name": "global-management"}]}`
 
@@ -246,6 +295,7 @@ func (s *simulation) configureNewToken(n *node) (secret string, ok bool) {
 	}
 	n.tokenAccessor = created.AccessorID
 	n.Settings = fmt.Sprintf(`acl { tokens { config_file_service_registration = %q } }
-		service { name = "web" port = 80 check { id = "web" name = "web" ttl = "24h" status = "passing" } }`, created.SecretID)
+		service { name = "web" port = 80 checks = [
+			{ id = "web" name = "web" ttl = "24h" status = "passing" }, { id = "steady" name = "steady" ttl = "24h" status = "passing" }] }`, created.SecretID)
 	return created.SecretID, true
 }

@@ -22,7 +22,7 @@ var convergence = []struct {
 	{"every watcher has the final state", (*simulation).watchersAreCurrent},
 }
 
-func (s *simulation) awaitConvergence(seed uint64) {
+func (s *simulation) awaitConvergence() {
 	s.await("the cluster is healthy", s.healthy)
 	s.mustRequest(s.nodes[0], "PUT", "/v1/catalog/register", externalRegistration(primary, "unreachable", "192.0.2.1:81"))
 	s.rotateToken(pick(s.rng, s.nodes)) // after the last restart, which would hide a stale token
@@ -41,8 +41,8 @@ func (s *simulation) awaitConvergence(seed uint64) {
 	s.watching.Wait()
 	// A stream stays open for up to six minutes after its last use, and then so does the one that relays it. Waiting for that
 	// costs more CPU than the rest of a seed.
-	if seed%8 == 0 {
-		s.awaitWithin(30*time.Minute, "subscriptions and goroutines return to their idle level", s.isIdle)
+	if s.checksIdleLevel() {
+		s.awaitWithin(30*time.Minute, idleInvariant, s.isIdle)
 	}
 }
 
@@ -50,17 +50,20 @@ func (s *simulation) awaitConvergence(seed uint64) {
 func (s *simulation) healthy() error {
 	s.restartExited()
 	for _, n := range s.nodes {
-		for _, dc := range datacenters {
+		for _, dc := range s.datacenters() {
 			var raft struct{ Servers []struct{ Voter bool } }
 			r := n.request("GET", "/v1/operator/raft/configuration?dc="+dc, "")
 			if !r.decode(&raft) || len(raft.Servers) != 3 || slices.Contains(raft.Servers, struct{ Voter bool }{false}) {
 				return fmt.Errorf("peers of %s at %s: %d %s", dc, n.Name, r.status, r.body)
 			}
 		}
+		if r := n.request("GET", "/v1/agent/ready", ""); !r.ok() {
+			return fmt.Errorf("%s is not ready: %w", n.Name, r.err())
+		}
 		if err := n.seesAlive("/v1/agent/members", len(n.cluster.Running())); err != nil {
 			return err
 		}
-		if err := n.seesAlive("/v1/agent/members?wan=1", 3*len(datacenters)); n.Server && err != nil {
+		if err := n.seesAlive("/v1/agent/members?wan=1", 3*len(s.datacenters())); n.Server && err != nil {
 			return err
 		}
 	}
@@ -94,6 +97,10 @@ func (s *simulation) catalogMatchesAgents() error {
 			return fmt.Errorf("a read at %s fails", n.Name)
 		}
 		delete(catalog.Services, "consul") // the leader registers this service and serfHealth
+		if n.balanced {                    // it also lists the registrations of the cluster
+			maps.DeleteFunc(local, func(id string, _ struct{ Port int }) bool { return id != "web" })
+			maps.DeleteFunc(localChecks, func(id string, _ check) bool { return id != "web" && id != "steady" })
+		}
 		localChecks["serfHealth"] = check{"serfHealth", "passing"}
 		catalogChecks := map[string]check{}
 		for _, c := range checks {
@@ -106,10 +113,18 @@ func (s *simulation) catalogMatchesAgents() error {
 	return nil
 }
 
+// editCatalog changes two agents' rows behind their backs. Anti-entropy must undo that.
+func (s *simulation) editCatalog() {
+	for _, edit := range []string{`"Service": {"Service": "stray"}`, `"Check": {"CheckID": "steady", "Name": "steady", "ServiceID": "web", "Status": "warning"}`} {
+		n := pick(s.rng, s.nodes)
+		s.mustRequest(n, "PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node": %q, "SkipNodeUpdate": true, %s}`, n.Name, edit))
+	}
+}
+
 func (s *simulation) replicasAreEqual() error {
 	for _, path := range []string{"/v1/kv/?recurse&", "/v1/session/list?", "/v1/catalog/nodes?", "/v1/health/state/any?", "/v1/health/service/api?",
 		"/v1/health/service/web?", "/v1/health/service/stable?", "/v1/acl/tokens?", "/v1/acl/policies?", "/v1/health/history?limit=1000&"} {
-		for _, dc := range datacenters {
+		for _, dc := range s.datacenters() {
 			servers := s.servers(dc)
 			want := servers[0].request("GET", path+"consistent", "")
 			for _, n := range servers {

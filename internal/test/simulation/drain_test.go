@@ -28,7 +28,7 @@ func (c *client) readDrain(p *process, dc string) bool {
 	if slices.Contains(checks, check{"_service_maintenance:web"}) {
 		e.value = granted
 	}
-	if !c.restored.Load() {
+	if !c.restored() {
 		c.history.end(e, succeeded)
 	}
 	return true

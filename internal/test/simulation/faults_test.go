@@ -5,27 +5,32 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"sync"
 	"time"
 )
 
 // faults are injected one or two at a time. Each gets a random node, often a leader, and acts on it or on its datacenter.
 // A fault lasts until heal, which undoes everything that a fault can do to the network, disks and processes.
 var faults = []fault{
-	{name: "kill -9", inject: func(_ *simulation, n *node) { n.stop(n.Crash) }},
-	{name: "cut the power of", inject: func(_ *simulation, n *node) { n.stop(n.Kill) }},
-	{name: "stop gracefully", inject: func(_ *simulation, n *node) { n.stop(n.Shutdown) }},
-	{name: "kill all servers and restart only", server: true, inject: (*simulation).restartWithoutQuorum},
-	{name: "cut the power of all servers in the datacenter of", inject: (*simulation).powerOffServers},
-	{name: "isolate", inject: func(s *simulation, n *node) { s.Net.Isolate(n.Addr) }},
-	{name: "cut the other servers off from", server: true, inject: (*simulation).cutFromServers},
-	{name: "cut random links one way in the datacenter of", inject: (*simulation).cutOneWay},
-	{name: "cut the WAN of", inject: func(s *simulation, _ *node) { s.Partition(1, 2) }},
-	{name: "reset the connections of", inject: (*simulation).resetConnections},
-	{name: "pause", inject: func(s *simulation, n *node) { s.Net.Pause(n.Addr) }},
-	{name: "delay and drop packets of", inject: func(s *simulation, n *node) { s.Net.Delay(n.Addr, 80*time.Millisecond); s.Net.Loss(n.Addr, 0.1) }},
-	{name: "slow the disk of", server: true, inject: func(s *simulation, n *node) { n.Disk.SetDelay(between(s.rng, 0, 7*time.Second)) }},
-	{name: "fill the disk of", server: true, inject: func(_ *simulation, n *node) { n.diskFailed = true; n.Disk.SetFull(true) }},
-	{name: "transfer leadership in the datacenter of", inject: func(_ *simulation, n *node) { n.request("POST", "/v1/operator/raft/transfer-leader", "") }},
+	{name: "kill -9", scope: silentAgent, inject: func(_ *simulation, n *node) { n.stop(n.Crash) }},
+	{name: "cut the power of", scope: silentAgent, inject: func(_ *simulation, n *node) { n.stop(n.Kill) }},
+	{name: "stop gracefully", scope: silentAgent, inject: func(_ *simulation, n *node) { n.stop(n.Shutdown) }},
+	{name: "isolate", scope: silentAgent, inject: func(s *simulation, n *node) { s.Net.Isolate(n.Addr) }},
+	{name: "pause", scope: silentAgent, inject: func(s *simulation, n *node) { s.Net.Pause(n.Addr) }},
+	{name: "pause repeatedly", scope: oneAgent, server: true, inject: (*simulation).pauseRepeatedly},
+	{name: "cut the servers off from", scope: oneAgent, inject: (*simulation).cutFromServers},
+	{name: "reset the connections of", scope: oneAgent, inject: (*simulation).resetConnections},
+	{name: "delay and drop packets of", scope: oneAgent, inject: (*simulation).degradeLink},
+	{name: "hang the disk of", scope: oneAgent, server: true, inject: func(_ *simulation, n *node) { n.Disk.SetHung(true) }},
+	{name: "fill the disk of", scope: oneAgent, server: true, inject: func(_ *simulation, n *node) { n.diskFailed = true; n.Disk.SetFull(true) }},
+	{name: "cut the servers off from all client agents beside", scope: allClients, inject: (*simulation).cutClientsFromServers},
+	{name: "kill all servers and restart only", scope: quorum, server: true, inject: (*simulation).restartWithoutQuorum},
+	{name: "cut the power of all servers in the datacenter of", scope: quorum, inject: (*simulation).powerOffServers},
+	{name: "cut random links one way in the datacenter of", scope: quorum, inject: (*simulation).cutOneWay},
+	// A leader whose disk is slow, but does not count as stalled, delays every write.
+	{name: "slow the disk of", scope: quorum, server: true, inject: func(s *simulation, n *node) { n.Disk.SetDelay(between(s.rng, 0, 7*time.Second)) }},
+	{name: "cut the WAN of", needs: federation, inject: func(s *simulation, _ *node) { s.Partition(1, 2) }},
+	{name: "transfer leadership in the datacenter of", inject: (*simulation).transferLeadership},
 	{name: "reload", inject: func(_ *simulation, n *node) { n.request("PUT", "/v1/agent/reload", "") }},
 	{name: "rotate the registration token of", alone: true, inject: (*simulation).rotateToken},
 	{name: "save and restore a snapshot through", alone: true, inject: (*simulation).restoreSnapshot},
@@ -35,58 +40,146 @@ var faults = []fault{
 
 type fault struct {
 	name   string
-	server bool // needs a server
-	alone  bool // an operator's action, which needs a healthy cluster
+	scope  scope
+	server bool   // needs a server
+	alone  bool   // an operator's action, which needs a healthy cluster
+	needs  string // a feature
 	inject func(s *simulation, n *node)
 }
 
-// groupSize consecutive seeds, starting at a multiple of it, share out all faults between them.
-const groupSize = 4
+// A scope says for whom a fault suspends the guarantees. The zero value is nobody.
+type scope int
 
-// injectFaults runs one round for each fault in the seed's share.
-func (s *simulation) injectFaults(seed uint64) {
+const (
+	oneAgent    scope = iota + 1
+	silentAgent       // as oneAgent, and gossip must declare it failed
+	allClients
+	quorum
+)
+
+// groupSize consecutive seeds, starting at a multiple of it, share out all faults between them.
+const groupSize = 6
+
+func shareOfFaults(seed uint64) (share []fault) {
 	for i, row := range rand.New(rand.NewPCG(seed/groupSize, 0)).Perm(len(faults)) {
-		if uint64(i%groupSize) != seed%groupSize {
-			continue
+		if uint64(i%groupSize) == seed%groupSize {
+			share = append(share, faults[row])
 		}
-		first, second := faults[row], pick(s.rng, faults)
-		if first.alone {
-			s.await("the cluster is healthy", s.healthy)
+	}
+	return share
+}
+
+// injectFaults runs a short round for each fault in the seed's share. Among them is a round that lasts longer than the bounds,
+// with a fault under which the guarantees hold.
+func (s *simulation) injectFaults() {
+	long := s.rng.IntN(len(s.faults))
+	for i, f := range s.faults {
+		if i == long {
+			s.recover()
+			minority := s.pickFault(func(f fault) bool { return f.scope != 0 && f.scope != quorum })
+			s.runRound(minority, between(s.rng, 45*time.Second, 110*time.Second))
+			s.recover()
 		}
-		s.inject(first)
-		if !first.alone {
-			if !second.alone && s.rng.IntN(2) == 0 {
-				s.inject(second)
+		if f.alone || s.rng.IntN(2) == 0 {
+			s.recover()
+		}
+		s.runRound(f, between(s.rng, 0, 14*time.Second))
+	}
+	s.recover()
+}
+
+func (s *simulation) pickFault(match func(fault) bool) fault {
+	return pick(s.rng, slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !s.allows(f) || !match(f) }))
+}
+
+// runRound injects a fault, often with a second one, and heals them. In a long round, the second keeps the quorum.
+func (s *simulation) runRound(first fault, length time.Duration) {
+	n := s.pickNode(first)
+	s.inject(first, n)
+	if !first.alone {
+		if s.rng.IntN(2) == 0 {
+			isLong := length > propagationBound
+			second := s.pickFault(func(f fault) bool { return !f.alone && (!isLong || f.scope != quorum) })
+			other := s.pickNode(second)
+			if n.Server && other.Server && (isLong || s.rng.IntN(2) == 0) {
+				other = n
 			}
-			time.Sleep(between(s.rng, 0, 14*time.Second))
+			s.inject(second, other)
 		}
-		s.heal()
-		time.Sleep(between(s.rng, 0, 5*time.Second))
+		time.Sleep(length)
+	}
+	s.heal()
+	time.Sleep(between(s.rng, 0, 4*time.Second))
+}
+
+// pickNode prefers the primary datacenter, in which the bounds are checked, and leaders.
+func (s *simulation) pickNode(f fault) *node {
+	dc := pick(s.rng, append([]string{primary}, s.datacenters()...))
+	n := pick(s.rng, s.nodesWhere(func(n *node) bool { return n.dc == dc && (n.Server || !f.server) }))
+	if leader := s.leader(dc); leader != nil && n.Server && s.rng.IntN(3) == 0 {
+		return leader
+	}
+	return n
+}
+
+// leader returns nil if the datacenter has none.
+func (s *simulation) leader(dc string) *node {
+	for _, n := range s.servers(dc) {
+		if n.process.Load().isLeader() {
+			return n
+		}
+	}
+	return nil
+}
+
+func (s *simulation) inject(f fault, n *node) {
+	time.Sleep(between(s.rng, 0, 2*time.Second))
+	s.history.note("%s %s", f.name, n.Name)
+	s.faulty.Store(true)
+	switch f.scope {
+	case oneAgent, silentAgent:
+		s.beginOutage(n)
+	case quorum:
+		s.outages.begin(n.dc)
+	}
+	f.inject(s, n)
+	if f.scope == silentAgent {
+		n.silence.CompareAndSwap(nil,
+			&expectation{guarantee: deadAgentLeaves, subject: "the instances of " + n.Name, since: time.Now(), bound: gossipBound + propagationBound})
 	}
 }
 
-func (s *simulation) inject(f fault) {
-	time.Sleep(between(s.rng, 0, 3*time.Second))
-	n := pick(s.rng, s.nodesWhere(func(n *node) bool { return n.Server || !f.server }))
-	if s.rng.IntN(2) == 0 && n.Server {
-		for _, server := range s.servers(n.dc) {
-			if server.running() && server.IsLeader() {
-				n = server
-			}
+// beginOutage suspends the guarantees for an agent, and for its datacenter if it is the second server.
+func (s *simulation) beginOutage(n *node) {
+	for _, other := range s.servers(n.dc) {
+		if n.Server && other != n && s.outages.affected(other.Name, time.Now()) {
+			s.outages.begin(n.dc)
 		}
 	}
-	s.history.note("%s %s", f.name, n.Name)
-	f.inject(s, n)
+	s.outages.begin(n.Name)
+}
+
+// recover waits until the cluster is healthy, which ends all outages.
+func (s *simulation) recover() {
+	s.await("the cluster is healthy", s.healthy)
+	if s.outages.anyOpen() {
+		s.history.remark("the cluster is healthy")
+		s.outages.endAll()
+	}
 }
 
 func (s *simulation) heal() {
 	s.history.note("heal")
+	s.faulty.Store(false)
+	s.heals.Add(1)
 	s.Net.HealAll()
 	for _, n := range s.nodes {
+		n.silence.Store(nil)
 		s.Net.Resume(n.Addr)
 		s.Net.Delay(n.Addr, 0)
 		s.Net.Loss(n.Addr, 0)
 		n.Disk.SetDelay(0)
+		n.Disk.SetHung(false)
 		n.Disk.SetFull(false)
 	}
 	s.restartExited()
@@ -101,6 +194,7 @@ func (s *simulation) restartExited() {
 				s.Errorf("%s exited: %v", n.Name, err)
 			}
 			s.history.note("%s exited: %v", n.Name, err)
+			s.beginOutage(n)
 			n.stop(n.Crash)
 		default:
 		}
@@ -129,6 +223,53 @@ func (s *simulation) cutFromServers(n *node) {
 	for _, other := range s.servers(n.dc) {
 		s.Net.Cut(n.Addr, other.Addr)
 	}
+}
+
+func (s *simulation) cutClientsFromServers(n *node) {
+	for _, client := range s.nodesWhere(func(other *node) bool { return other.dc == n.dc && !other.Server }) {
+		s.beginOutage(client)
+		s.cutFromServers(client)
+	}
+}
+
+// pauseRepeatedly stops a server for a moment every few seconds, like a busy hypervisor.
+func (s *simulation) pauseRepeatedly(n *node) {
+	round := s.heals.Load()
+	length, interval := between(s.rng, 200*time.Millisecond, 2*time.Second), between(s.rng, 4*time.Second, 20*time.Second)
+	s.clients.Go(func() {
+		for s.heals.Load() == round && s.workload.Err() == nil && n.silence.Load() == nil {
+			s.Net.Pause(n.Addr)
+			time.Sleep(length)
+			if n.silence.Load() == nil {
+				s.Net.Resume(n.Addr)
+			}
+			time.Sleep(interval)
+		}
+	})
+}
+
+func (s *simulation) degradeLink(n *node) {
+	s.Net.Delay(n.Addr, 80*time.Millisecond)
+	s.Net.Loss(n.Addr, 0.1)
+}
+
+// transferLeadership delays the old leader's traffic, so that it learns late of its successor. Clients write and read meanwhile.
+func (s *simulation) transferLeadership(n *node) {
+	leader := s.leader(n.dc)
+	if leader == nil {
+		return
+	}
+	s.Net.Delay(leader.Addr, 50*time.Millisecond)
+	var clients sync.WaitGroup
+	for i := range 12 {
+		c := s.newClient()
+		clients.Go(func() {
+			time.Sleep(time.Duration(i) * 25 * time.Millisecond)
+			c.writeAndReadEverywhere(pick(c.rng, c.servers(n.dc)).process.Load(), n.dc)
+		})
+	}
+	leader.request("POST", "/v1/operator/raft/transfer-leader", "")
+	clients.Wait()
 }
 
 func (s *simulation) cutOneWay(n *node) {
@@ -171,8 +312,10 @@ func (s *simulation) restoreSnapshot(n *node) {
 		return
 	}
 	s.history.end(saved, succeeded)
-	time.Sleep(between(s.rng, 0, 5*time.Second))
-	s.restored.Store(true)
+	time.Sleep(between(s.rng, 0, 20*time.Second))
+	s.outages.begin(n.dc)
+	s.restores.Add(1)
+	defer s.restores.Add(1)
 	s.change(p, event{action: restore, dc: n.dc}, "PUT /v1/snapshot", snapshot.body)
 }
 
@@ -181,6 +324,7 @@ func (s *simulation) leave(n *node) {
 		n = s.nodes[slices.IndexFunc(s.nodes, func(n *node) bool { return n.Name == "dc1-c2" })]
 		s.history.note("  %s leaves instead", n.Name)
 	}
+	s.beginOutage(n)
 	n.stop(n.Quit)
 	time.Sleep(between(s.rng, 0, 5*time.Second))
 }

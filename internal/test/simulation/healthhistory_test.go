@@ -21,6 +21,14 @@ func (c *client) readHealthHistory(p *process, dc string) bool {
 	return true
 }
 
+// runJob registers and deregisters a service with a name of its own, which leaves events in the health history.
+func (c *client) runJob(p *process, dc string) bool {
+	job := "job-" + c.unique()
+	return p.request("PUT", "/v1/catalog/register?dc="+dc, fmt.Sprintf(`{"Node": "jobs", "Address": "192.0.2.9", "Service": {"Service": %q},
+		"Check": {"CheckID": %[1]q, "ServiceID": %[1]q, "Status": "passing"}}`, job)).ok() &&
+		p.request("PUT", "/v1/catalog/deregister?dc="+dc, fmt.Sprintf(`{"Node": "jobs", "ServiceID": %q}`, job)).ok()
+}
+
 func healthEventsChain(events []event) error {
 	for _, e := range events {
 		if err := checkChain(e.health); err != nil {
@@ -56,7 +64,7 @@ func checkChain(newestFirst []timeline.Event) error {
 
 // healthHistoryMatchesCatalog requires that every check has an event with its status, and that no other check seems to exist.
 func (s *simulation) healthHistoryMatchesCatalog() error {
-	for _, dc := range datacenters {
+	for _, dc := range s.datacenters() {
 		n := s.servers(dc)[0]
 		var checks []struct{ Node, CheckID, Status string }
 		if !n.request("GET", "/v1/health/state/any", "").decode(&checks) {

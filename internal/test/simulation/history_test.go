@@ -27,6 +27,7 @@ const (
 	restore action = "restore"
 	lookup  action = "lookup" // of a service that is always healthy, or of the health history; value is the size of the result
 	inject  action = "fault"
+	remark  action = "remark" // what a client did or saw, for the reader of a saved history
 )
 
 type outcome string
@@ -62,7 +63,7 @@ func (e event) hasUniqueValue() bool { return e.value != "" && e.value != grante
 func (e event) linearizable() bool { return e.action != read || e.mode == "" || e.mode == "consistent" }
 
 func (e event) String() string {
-	if isFault(e) {
+	if isFault(e) || e.action == remark {
 		return fmt.Sprintf("%8.3fs %s", e.at.Seconds(), e.value)
 	}
 	text := fmt.Sprintf("%8.3fs +%.3fs %s %s %s", e.at.Seconds(), e.took.Seconds(), e.process.node.Name, e.action, e.register())
@@ -77,10 +78,11 @@ func (e event) String() string {
 
 // A history records all writes and faults, and the reads that succeeded.
 type history struct {
-	start  time.Time
-	clock  atomic.Int64
-	mu     sync.Mutex // guards events
-	events []event
+	start     time.Time
+	clock     atomic.Int64
+	lastFault atomic.Int64 // as a time.Duration since start
+	mu        sync.Mutex   // guards events
+	events    []event
 }
 
 // begin stamps an event before its request is sent.
@@ -97,8 +99,18 @@ func (h *history) end(e event, o outcome) {
 	h.events = append(h.events, e)
 }
 
+func (h *history) sinceLastFault() time.Duration {
+	return time.Since(h.start) - time.Duration(h.lastFault.Load())
+}
+
+// note records that a fault begins or ends.
 func (h *history) note(format string, args ...any) {
+	h.lastFault.Store(int64(time.Since(h.start)))
 	h.end(h.begin(nil, event{action: inject, value: fmt.Sprintf(format, args...)}), succeeded)
+}
+
+func (h *history) remark(format string, args ...any) {
+	h.end(h.begin(nil, event{action: remark, value: fmt.Sprintf(format, args...)}), succeeded)
 }
 
 // where returns the matching events in the order of their calls.
@@ -142,7 +154,7 @@ func excerpt(events []event, limit int) string {
 // violation describes a wrong response, with the writes to its register that led up to it.
 func violation(events []event, wrong event, format string, args ...any) error {
 	writes := filter(events, func(e event) bool {
-		return e.action != read && e.action != lookup && e.dc == wrong.dc && (e.key == wrong.key || e.key == "") && e.call < wrong.done
+		return e.action != read && e.action != lookup && e.action != remark && e.dc == wrong.dc && (e.key == wrong.key || e.key == "") && e.call < wrong.done
 	})
 	return fmt.Errorf("%s\n%s\nlast writes:\n%s", fmt.Sprintf(format, args...), wrong, excerpt(writes, 8))
 }

@@ -3,24 +3,62 @@ package simulation
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"runtime/pprof"
 	"strconv"
 	"strings"
 )
 
-// isIdle compares the goroutines with those before the workload. Each subscription has one at both ends.
+const (
+	idleInvariant = "memory and goroutines return to their idle level"
+	// idleCheckEvery is the distance between the seeds that check it.
+	idleCheckEvery = 48
+	// heapAllowance is what each agent may keep: the data of the workload, the Raft log cache and buffers.
+	heapAllowance = 4 << 20
+)
+
+// An idleLevel is what the process uses before the workload.
+type idleLevel struct {
+	goroutines map[string]int // by function
+	heap       uint64
+}
+
+func (s *simulation) checksIdleLevel() bool { return s.seed%idleCheckEvery == firstFixedSeed+1 }
+
+func (s *simulation) measureIdleLevel() idleLevel {
+	if !s.checksIdleLevel() {
+		return idleLevel{}
+	}
+	return idleLevel{goroutines(), liveHeap()}
+}
+
+func liveHeap() uint64 {
+	runtime.GC()
+	runtime.GC() // the second one empties sync.Pools
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return stats.HeapAlloc
+}
+
+// isIdle compares the goroutines and the heap with those before the workload. Each subscription has a goroutine at both ends.
 func (s *simulation) isIdle() error {
 	var errs []error
 	for entry, count := range goroutines() {
-		limit := s.idle[entry]
+		limit := s.idle.goroutines[entry]
 		if !strings.HasPrefix(entry, "lictor/internal/view") && !strings.HasPrefix(entry, "lictor/httpapi") {
 			limit = 2*limit + len(s.nodes) // connection pools and token caches fill up, and stay that way
 		}
 		if count > limit {
-			errs = append(errs, fmt.Errorf("%d goroutines run %s, %d before the workload", count, entry, s.idle[entry]))
+			errs = append(errs, fmt.Errorf("%d goroutines run %s, %d before the workload", count, entry, s.idle.goroutines[entry]))
 		}
 	}
-	return errors.Join(errs...)
+	if len(errs) > 0 {
+		return errors.Join(errs...)
+	}
+	if heap := liveHeap(); heap > s.idle.heap+uint64(len(s.nodes))*heapAllowance {
+		return fmt.Errorf("the heap has %d KiB, %d before the workload", heap>>10, s.idle.heap>>10)
+	}
+	return nil
 }
 
 // goroutines counts the goroutines of the process by their entry function, without the pool of idle RPC workers.

@@ -3,17 +3,41 @@ package simulation
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"net/http"
 )
 
 type kvRow struct {
 	Key, Session string
+	TTL          string
 	Value        []byte
 	ModifyIndex  uint64
 }
 
 // value is the row's value in the model, which for a lock is its holder.
 func (r kvRow) value() string { return cmp.Or(r.Session, string(r.Value)) }
+
+func rowsByKey(list []kvRow) map[string]kvRow {
+	rows := map[string]kvRow{}
+	for _, row := range list {
+		rows[row.Key] = row
+	}
+	return rows
+}
+
+// setKeys returns a transaction that writes up to 128 keys.
+func setKeys(keys []string, value string) string {
+	type op struct {
+		Verb, Key string
+		Value     []byte
+	}
+	var ops []struct{ KV op }
+	for _, key := range keys {
+		ops = append(ops, struct{ KV op }{op{"set", key, []byte(value)}})
+	}
+	body, _ := json.Marshal(ops) // cannot fail for these types
+	return string(body)
+}
 
 // A kvRead reads one key, or all of the workload's if key is "". With an index, it is a blocking query.
 type kvRead struct{ dc, key, mode, index string }
@@ -36,10 +60,7 @@ func (s *simulation) readKV(ctx context.Context, p *process, q kvRead) (rows map
 	if r.status != http.StatusNotFound && !r.decode(&list) {
 		return nil, "", false
 	}
-	rows = map[string]kvRow{}
-	for _, row := range list {
-		rows[row.Key] = row
-	}
+	rows = rowsByKey(list)
 	s.recordRows(e, rows)
 	return rows, r.header.Get("X-Consul-Index"), true
 }

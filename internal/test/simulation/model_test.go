@@ -50,8 +50,8 @@ func registerOperations(events []event) (operations []porcupine.Operation) {
 			firstRead[e.value] = e.done
 		}
 	}
-	for _, e := range events {
-		if e.outcome == rejected || !e.linearizable() {
+	for _, e := range withoutRedundantReads(events) {
+		if e.outcome == rejected {
 			continue
 		}
 		if e.outcome == unknown {
@@ -68,6 +68,41 @@ func registerOperations(events []event) (operations []porcupine.Operation) {
 		operations = append(operations, porcupine.Operation{Input: e, Call: e.call, Return: e.done})
 	}
 	return operations
+}
+
+// withoutRedundantReads thins out the events, which are in the order of calls, because each concurrent read doubles the orders to
+// search. Of linearizable reads that return the same value and are all in flight at one moment, it keeps the first to return and
+// the last to be sent.
+func withoutRedundantReads(events []event) (kept []event) {
+	type group struct{ firstDone, lastCall event }
+	groups := map[string]*group{} // the latest of each value
+	flush := func(g *group) {
+		kept = append(kept, g.firstDone)
+		if g.lastCall.call != g.firstDone.call || g.lastCall.done != g.firstDone.done {
+			kept = append(kept, g.lastCall)
+		}
+	}
+	for _, e := range events {
+		g := groups[e.value]
+		switch {
+		case e.action != read:
+			kept = append(kept, e)
+		case !e.linearizable():
+		case g == nil:
+			groups[e.value] = &group{e, e}
+		case e.call > g.firstDone.done:
+			flush(g)
+			*g = group{e, e}
+		case e.done < g.firstDone.done:
+			*g = group{e, e}
+		default:
+			g.lastCall = e
+		}
+	}
+	for _, g := range groups {
+		flush(g)
+	}
+	return kept
 }
 
 // firstNonLinearizable returns the event of one register at which its history stops being linearizable.

@@ -1,13 +1,14 @@
 package simulation
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"sync"
+	"slices"
 	"testing"
 	"time"
 
@@ -15,14 +16,16 @@ import (
 )
 
 var (
-	duration  = flag.Duration("duration", 0, "run the fixed seeds, then new ones for this long")
-	givenSeed = flag.Uint64("seed", 0, "repeat this seed in TestNewSeeds")
+	duration    = flag.Duration("duration", 0, "run the fixed seeds, then new ones for this long")
+	givenSeed   = flag.Uint64("seed", 0, "repeat this seed in TestNewSeeds")
+	firstSeed   = flag.Uint64("from", 0, "run consecutive seeds from this one in TestNewSeeds, instead of random ones")
+	allFeatures = flag.Bool("all-features", false, "in TestNewSeeds, also draw the features that are marked as broken")
 )
 
 const (
 	clientCount = 5
-	// firstFixedSeed starts a group of seeds, so the fixed seeds cover every fault. It also checks the idle level.
-	firstFixedSeed = 8
+	// firstFixedSeed starts a group of seeds, so the fixed seeds cover every fault and every feature that is not broken.
+	firstFixedSeed = 6
 	// hangLimit is the real time after which a seed counts as hung. Fake time stops while a goroutine waits for a mutex.
 	hangLimit = 10 * time.Minute
 )
@@ -36,74 +39,80 @@ func TestFixedSeeds(t *testing.T) {
 	if *givenSeed != 0 {
 		t.Skip("repeating one seed")
 	}
+	total := newTally()
 	for i := range uint64(groupSize) {
-		runSeed(t, firstFixedSeed+i)
+		runSeed(t, newPlan(firstFixedSeed+i, false), total)
 	}
+	t.Log(total)
 }
 
 func TestNewSeeds(t *testing.T) {
 	if *duration == 0 {
 		t.Skip("run with make simulate")
 	}
-	runs, failures := 0, 0
+	runs, failures, total := uint64(0), 0, newTally()
 	for start := time.Now(); time.Since(start) < *duration; runs++ {
-		seed := *givenSeed
-		if seed == 0 {
-			seed = 1 + rand.Uint64N(1e9)
+		seed := cmp.Or(*givenSeed, 1+rand.Uint64N(1e9))
+		if *firstSeed != 0 {
+			seed = *firstSeed + runs
 		}
-		if !runSeed(t, seed) {
+		if !runSeed(t, newPlan(seed, *allFeatures), total) {
 			failures++
 		}
 	}
-	t.Logf("%d runs, %d failed", runs, failures)
+	t.Logf("%d runs, %d failed\n%s", runs, failures, total)
 }
 
-func runSeed(t *testing.T, seed uint64) bool {
-	return t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-		defer time.AfterFunc(hangLimit, func() { panic(fmt.Sprintf("seed %d hangs", seed)) }).Stop()
-		logs := filepath.Join(os.TempDir(), fmt.Sprintf("lictor-simulation-%d-%d", seed, time.Now().UnixNano()))
+func runSeed(t *testing.T, p *plan, total *tally) bool {
+	return t.Run(fmt.Sprint("seed=", p.seed), func(t *testing.T) {
+		defer time.AfterFunc(hangLimit, func() { panic(fmt.Sprintf("seed %d hangs", p.seed)) }).Stop()
+		logs := filepath.Join(os.TempDir(), fmt.Sprintf("lictor-simulation-%d-%d", p.seed, time.Now().UnixNano()))
 		h := new(history)
 		t.Cleanup(func() {
 			if t.Failed() {
-				t.Logf("faults:\n%s\nrepeat with: make simulate SEED=%d", excerpt(h.where(isFault), 40), seed)
+				t.Logf("features: %s\nfaults:\n%s\nrepeat with: %s", p, excerpt(h.where(isFault), 40), p.command())
 				t.Log(h.save(logs))
 			}
 		})
-		rng := rand.New(rand.NewPCG(seed, 0))
-		testcluster.Federate(t, 2, 3, 1, agentConfig(rng.IntN(2) == 0), func(f *testcluster.Federation) {
-			s := newSimulation(f, h, rng, logs)
+		clear(total.invalid)
+		testcluster.FederateWith(t, len(p.datacenters()), 3, 1, p.config, func(f *testcluster.Federation) {
+			s := newSimulation(f, p, h, total, logs)
 			defer s.stop()
-			s.run(seed)
+			s.run()
 		})
 	})
 }
 
 // run goes through the phases of one seed.
-func (s *simulation) run(seed uint64) {
+func (s *simulation) run() {
 	s.setUp()
-	newClient := func() *client { return &client{s, rand.New(rand.NewPCG(seed, s.rng.Uint64()))} }
-	newClient().tryAllOperations()
+	s.newClient().tryAllOperations()
+	s.editCatalog()
 	s.startWatchers()
-
-	var clients sync.WaitGroup
-	for range clientCount {
-		c := newClient()
-		clients.Go(c.work)
-	}
-	func() {
-		defer clients.Wait()
-		defer s.workloadDone.Store(true)
-		s.injectFaults(seed)
-		time.Sleep(2 * time.Second)
-	}()
+	s.startClients()
+	s.injectFaults()
+	time.Sleep(2 * time.Second)
+	s.stopWorkload()
+	s.clients.Wait()
 
 	if s.checkInvariants(); !s.Failed() {
-		s.awaitConvergence(seed)
+		s.awaitConvergence()
 		s.checkInvariants()
 	}
 	s.Logf("%d events in %s", len(s.history.all()), time.Since(s.history.start).Round(time.Second))
 	if s.Failed() {
 		s.FailNow()
+	}
+}
+
+func (s *simulation) startClients() {
+	roles := slices.Repeat([]func(*client){(*client).work}, clientCount)
+	for _, f := range s.features {
+		roles = append(roles, f.clients...)
+	}
+	for _, role := range roles {
+		c := s.newClient()
+		s.clients.Go(func() { role(c) })
 	}
 }
 

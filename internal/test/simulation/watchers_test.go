@@ -1,25 +1,31 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // watchTimeout is longer than a seed waits for convergence, so that a timeout cannot hide a lost wakeup.
 const watchTimeout = 15 * time.Minute
 
+var watchModes = []string{"", "stale", "consistent", "cached", "stream", "stream"}
+
 // A watcher follows a query at one agent and reconnects after errors.
 type watcher struct {
 	node     *node
 	dc, mode string
-	subject  string // "keys" or "api"
+	subject  string       // "keys", "api", or one key
+	failures atomic.Int64 // errors that it has received
 
 	mu    sync.Mutex // guards state
 	state map[string]string
@@ -43,19 +49,24 @@ func (s *simulation) startWatchers() {
 	s.stopWatching = cancel
 	s.startSingletons(ctx)
 	for _, n := range append(s.nodesWhere(func(n *node) bool { return !n.Server }), s.nodes...) {
-		w := &watcher{node: n, dc: pick(s.rng, append([]string{n.dc}, datacenters...)), subject: pick(s.rng, []string{"keys", "api"}),
-			mode: pick(s.rng, []string{"", "stale", "consistent", "cached", "stream", "stream"})}
+		w := &watcher{node: n, dc: pick(s.rng, append([]string{n.dc}, s.datacenters()...)), subject: pick(s.rng, []string{"keys", "api"}),
+			mode: pick(s.rng, watchModes)}
 		s.watchers = append(s.watchers, w)
-		next := func(position string) string { return s.poll(ctx, w, position) }
-		if w.mode == "stream" {
-			stream := &eventStream{simulation: s, watcher: w, rows: map[string]json.RawMessage{}}
-			next = func(string) string { stream.read(ctx); time.Sleep(time.Second); return "" }
+		s.watching.Go(func() { s.follow(ctx, w) })
+	}
+}
+
+// follow runs a watcher until ctx is done.
+func (s *simulation) follow(ctx context.Context, w *watcher) {
+	stream := &eventStream{simulation: s, watcher: w, rows: map[string]json.RawMessage{}}
+	for index := ""; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+		if w.mode != "stream" {
+			index = s.poll(ctx, w, index)
+			continue
 		}
-		s.watching.Go(func() {
-			for position := ""; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
-				position = next(position)
-			}
-		})
+		stream.read(ctx)
+		w.failures.Add(1)
+		time.Sleep(time.Second)
 	}
 }
 
@@ -63,6 +74,7 @@ func (s *simulation) startWatchers() {
 func (s *simulation) poll(ctx context.Context, w *watcher, index string) string {
 	state, next, ok := s.readSubject(ctx, w, index)
 	if !ok {
+		w.failures.Add(1)
 		time.Sleep(time.Second)
 		return index
 	}
@@ -81,10 +93,18 @@ func (s *simulation) readSubject(ctx context.Context, w *watcher, index string) 
 		return keyState(rows), next, ok
 	}
 	path := "/v1/health/service/api?dc=" + w.dc + "&" + w.mode
+	if w.subject != "api" {
+		path = "/v1/kv/" + w.subject + "?" + w.mode
+	}
 	if index != "" {
 		path += "&wait=10m&index=" + index
 	}
 	r := p.requestContext(ctx, "GET", path, "")
+	if w.subject != "api" {
+		var rows []kvRow
+		ok = r.decode(&rows) || r.status == http.StatusNotFound
+		return keyState(rowsByKey(rows)), r.header.Get("X-Consul-Index"), ok
+	}
 	var instances []instance
 	ok = r.decode(&instances)
 	return serviceState(instances), r.header.Get("X-Consul-Index"), ok
@@ -126,10 +146,8 @@ var serverSentEvent = regexp.MustCompile(`event: (.*)\n(?:id: (.*)\n)?data: (.*)
 
 // read follows one connection until it ends.
 func (es *eventStream) read(ctx context.Context) {
-	w, selector := es.watcher, "service=api"
-	if w.subject == "keys" {
-		selector = "prefix=data/"
-	}
+	w := es.watcher
+	selector := cmp.Or(map[string]string{"api": "service=api", "keys": "prefix=data/"}[w.subject], "key="+w.subject)
 	p, path := w.node.process.Load(), "/v1/watch?"+selector+"&dc="+w.dc
 	r := httptest.NewRequest("GET", path, nil)
 	r.Header.Set("Last-Event-ID", es.lastID)
@@ -185,11 +203,14 @@ func (es *eventStream) publish() {
 		es.decode(value, &row)
 		rows[row.Key], instances = row.kvRow, append(instances, row.instance)
 	}
-	if es.watcher.subject != "keys" {
+	if es.watcher.subject == "api" {
 		es.watcher.set(serviceState(instances))
 		return
 	}
 	es.watcher.set(keyState(rows))
+	if es.watcher.subject != "keys" {
+		return
+	}
 	es.simulation.recordRows(es.pending, rows)
 	es.pending = es.simulation.history.begin(es.pending.process, es.pending)
 }

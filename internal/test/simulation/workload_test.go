@@ -7,24 +7,32 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/miekg/dns"
+
+	"lictor/internal/retry"
 )
 
-// operations are run by each client, one at a time, at a random agent and for a random datacenter.
-// An operation records its requests in the history and reports whether it succeeded.
-var operations = []struct {
+// An operation is run by a client at a random agent and for a random datacenter. It records its requests in the history and
+// reports whether it succeeded.
+type operation struct {
 	name   string
 	weight int
 	run    func(c *client, p *process, dc string) bool
-}{
+}
+
+// coreOperations are part of every seed.
+var coreOperations = []operation{
 	{"put a key", 8, (*client).put},
 	{"delete a key", 1, (*client).deleteKey},
 	{"check-and-set a key", 3, (*client).checkAndSet},
 	{"write two keys in a transaction", 3, (*client).transact},
 	{"take a lock", 2, (*client).lock},
+	{"write a key and read it everywhere", 2, (*client).writeAndReadEverywhere},
 	{"read a key", 20, (*client).readKey},
 	{"list keys", 10, (*client).listKeys},
 	{"register a service", 2, (*client).registerService},
@@ -35,7 +43,7 @@ var operations = []struct {
 	{"read an instance's maintenance mode", 3, (*client).readDrain},
 	{"look up a service by HTTP", 5, (*client).lookUpHTTP},
 	{"look up a service by DNS", 5, (*client).lookUpDNS},
-	{"send a heartbeat to the cluster", 2, (*client).heartbeat},
+	{"look up applications", 8, (*client).lookUpApplications},
 	{"change a policy", 1, (*client).changePolicy},
 	{"use the policy", 4, (*client).usePolicy},
 	{"create, use and revoke a token", 1, (*client).revokeToken},
@@ -66,29 +74,59 @@ type client struct {
 
 func (c *client) anyAgent() *process { return pick(c.rng, c.nodes).process.Load() }
 
-// work runs random operations until the workload ends.
-func (c *client) work() {
-	var weighted []int
-	for i, o := range operations {
-		for range o.weight {
-			weighted = append(weighted, i)
+func (c *client) anyLocalAgent() *node { return pick(c.rng, c.localAgents()) }
+
+// settled reports whether a write succeeded. If its outcome is unknown, it first waits until the write can no longer arrive.
+func (c *client) settled(r response) bool {
+	if r.status == 0 || r.status >= 500 {
+		for c.outages.anyOpen() && c.sleep(time.Second) {
 		}
 	}
-	for !c.workloadDone.Load() {
-		p, dc := c.anyAgent(), pick(c.rng, datacenters)
-		if c.rng.IntN(2) == 0 {
+	return r.ok()
+}
+
+func (s *simulation) newClient() *client {
+	return &client{s, rand.New(rand.NewPCG(s.seed, s.rng.Uint64()))}
+}
+
+// sleep waits, and reports whether the workload is still running.
+func (c *client) sleep(d time.Duration) bool { return retry.Sleep(c.workload, d) == nil }
+
+func (c *client) pause(low, high time.Duration) bool { return c.sleep(between(c.rng, low, high)) }
+
+func (c *client) oneIn(n int) bool { return c.rng.IntN(n) == 0 }
+
+func (p *plan) operations() (all []operation) {
+	for _, f := range p.features {
+		all = append(all, f.operations...)
+	}
+	return all
+}
+
+// work runs random operations until the workload ends. To save CPU, it slows down while no fault has begun or ended for a while.
+func (c *client) work() {
+	var weighted []operation
+	for _, o := range c.operations() {
+		weighted = append(weighted, slices.Repeat([]operation{o}, o.weight)...)
+	}
+	for think := time.Duration(0); c.sleep(think); {
+		p, dc := c.anyAgent(), pick(c.rng, c.datacenters())
+		if c.oneIn(2) {
 			dc = p.node.dc
 		}
-		operations[pick(c.rng, weighted)].run(c, p, dc)
-		time.Sleep(between(c.rng, 0, 500*time.Millisecond))
+		pick(c.rng, weighted).run(c, p, dc)
+		think = between(c.rng, 0, 500*time.Millisecond)
+		if c.history.sinceLastFault() > 8*time.Second {
+			think *= 8
+		}
 	}
 }
 
 // tryAllOperations fails if an operation cannot succeed in a healthy cluster, where it would check nothing.
 func (c *client) tryAllOperations() {
-	for _, o := range operations {
+	for _, o := range c.operations() {
 		c.await(o.name, func() error {
-			if !o.run(c, c.anyAgent(), pick(c.rng, datacenters)) {
+			if !o.run(c, c.anyAgent(), pick(c.rng, c.datacenters())) {
 				return errors.New("the operation fails")
 			}
 			return nil
@@ -96,13 +134,29 @@ func (c *client) tryAllOperations() {
 	}
 }
 
+// makeProgress requires that writes, default reads and DNS lookups of uncached names succeed.
+func (c *client) makeProgress() {
+	for c.pause(0, 3*time.Second) {
+		n := pick(c.rng, c.localAgents())
+		c.mustSucceed("a write", n, func() error { return n.request("PUT", "/v1/kv/progress", c.unique()).err() })
+		c.mustSucceed("a default read", n, func() error { return n.request("GET", "/v1/kv/?keys&separator=/", "").err() })
+		c.mustSucceed("a DNS lookup", n, func() error {
+			_, err := n.process.Load().resolve("tag"+c.unique()+".stable.service.consul.", dns.TypeA)
+			return err
+		})
+	}
+}
+
 // change sends a write and records it.
 func (s *simulation) change(p *process, e event, request, body string) bool {
 	method, path, _ := strings.Cut(request, " ")
+	if p.ctx.Err() != nil {
+		return false // the connection would be refused
+	}
 	e = s.history.begin(p, e)
 	r, result := p.request(method, path, body), unknown
 	switch {
-	case r.status == http.StatusConflict, r.ok() && strings.TrimSpace(r.body) == "false":
+	case r.status == http.StatusConflict, r.status == http.StatusTooManyRequests, r.ok() && strings.TrimSpace(r.body) == "false":
 		result = rejected
 	case r.ok():
 		result = succeeded
@@ -157,6 +211,31 @@ func (c *client) lock(p *process, dc string) bool {
 	return held
 }
 
+// writeAndReadEverywhere races a write with lists at one agent, and then reads the key at every agent at once. That finds responses
+// that overtake each other, and read barriers that open too early.
+func (c *client) writeAndReadEverywhere(p *process, dc string) bool {
+	var reads sync.WaitGroup
+	defer reads.Wait()
+	racer := c.anyAgent()
+	for range 4 {
+		delay, mode := between(c.rng, 0, 8*time.Millisecond), pick(c.rng, readModes)
+		reads.Go(func() {
+			time.Sleep(delay)
+			for range 2 {
+				c.readKV(context.Background(), racer, kvRead{dc: dc, mode: mode})
+			}
+		})
+	}
+	e := event{action: write, dc: dc, key: pick(c.rng, keys), value: c.unique()}
+	if !c.change(p, e, "PUT /v1/kv/"+e.key+"?dc="+dc, e.value) {
+		return false
+	}
+	for _, n := range c.nodesWhere(func(n *node) bool { return n.dc == dc }) {
+		reads.Go(func() { c.readKV(context.Background(), n.process.Load(), kvRead{dc: dc, key: e.key}) })
+	}
+	return true
+}
+
 func (c *client) readKey(p *process, dc string) bool {
 	key := pick(c.rng, append([]string{pairKey, lockKey}, keys...))
 	_, _, ok := c.readKV(context.Background(), p, kvRead{dc: dc, key: key, mode: pick(c.rng, readModes)})
@@ -171,7 +250,7 @@ func (c *client) listKeys(p *process, dc string) bool {
 // registerService registers the service "api". Its port is the value of a register that belongs to the agent.
 func (c *client) registerService(p *process, _ string) bool {
 	e := event{action: write, dc: p.node.Name, key: "api", value: c.unique()}
-	return c.change(p, e, "PUT /v1/agent/service/register",
+	return !p.node.balanced && c.change(p, e, "PUT /v1/agent/service/register",
 		fmt.Sprintf(`{"Name": "api", "Port": %s, "Check": {"CheckID": "api", "TTL": "24h"}}`, e.value))
 }
 
@@ -215,15 +294,9 @@ func (c *client) lookUpHTTP(p *process, dc string) bool {
 
 func (c *client) lookUpDNS(p *process, dc string) bool {
 	e := c.history.begin(p, event{action: lookup, dc: dc, key: "service", query: "stable.service." + dc + ".consul.", mode: "DNS"})
-	query, err := new(dns.Msg).SetQuestion(e.query, pick(c.rng, []uint16{dns.TypeA, dns.TypeSRV})).Pack()
-	ctx, cancel := context.WithTimeout(p.ctx, requestTimeout)
-	defer cancel()
-	var reply dns.Msg
-	if err != nil || ctx.Err() != nil || reply.Unpack(p.agent.ExchangeDNS(ctx, query)) != nil || ctx.Err() != nil {
-		return false
-	}
+	reply, err := p.resolve(e.query, pick(c.rng, []uint16{dns.TypeA, dns.TypeSRV}))
 	// A restarted server may not know the other datacenter yet (docs/reference/limitations.md).
-	if reply.Rcode == dns.RcodeServerFailure || reply.Rcode == dns.RcodeNameError && dc != p.node.dc {
+	if err != nil || (reply.Rcode == dns.RcodeNameError && dc != p.node.dc) {
 		return false
 	}
 	e.value = fmt.Sprint(len(reply.Answer))

@@ -10,6 +10,7 @@ import (
 type Disk struct {
 	delay atomic.Int64
 	full  atomic.Bool
+	hung  atomic.Bool
 }
 
 // SetDelay makes each append take longer.
@@ -18,11 +19,17 @@ func (d *Disk) SetDelay(delay time.Duration) { d.delay.Store(int64(delay)) }
 // SetFull makes appends fail with ENOSPC.
 func (d *Disk) SetFull(full bool) { d.full.Store(full) }
 
+// SetHung makes appends block until it is called with false.
+func (d *Disk) SetHung(hung bool) { d.hung.Store(hung) }
+
 func (d *Disk) fault(step string) error {
 	if step != "store" { // other steps hold a mutex, and a goroutine that waits for a mutex stops fake time
 		return nil
 	}
 	time.Sleep(time.Duration(d.delay.Load()))
+	for d.hung.Load() {
+		time.Sleep(100 * time.Millisecond)
+	}
 	if d.full.Load() {
 		return syscall.ENOSPC
 	}

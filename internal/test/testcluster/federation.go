@@ -23,6 +23,12 @@ type Federation struct {
 // datacenter, as in dc2-s1.
 func Federate(t *testing.T, datacenters, servers, clients int, extra string, scenario func(f *Federation)) {
 	t.Helper()
+	FederateWith(t, datacenters, servers, clients, func(string) []string { return []string{extra} }, scenario)
+}
+
+// FederateWith is like Federate, but takes the HCL for each agent from a function of its name.
+func FederateWith(t *testing.T, datacenters, servers, clients int, hcl func(name string) []string, scenario func(f *Federation)) {
+	t.Helper()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		f := &Federation{TB: t, Net: fakenet.New(uint64(len(t.Name())))}
@@ -35,13 +41,15 @@ func Federate(t *testing.T, datacenters, servers, clients int, extra string, sce
 		}()
 		for i := range datacenters {
 			name := fmt.Sprintf("dc%d", i+1)
-			c := &Cluster{TB: t, Net: f.Net, dir: dir, extra: fmt.Sprintf("datacenter = %q\n%s", name, extra), site: i + 1, wan: slices.Clone(wanSeeds)}
+			c := &Cluster{TB: t, Net: f.Net, dir: dir, extra: fmt.Sprintf("datacenter = %q", name), site: i + 1, wan: slices.Clone(wanSeeds)}
 			f.All = append(f.All, c)
 			for k := range servers {
-				c.Add(fmt.Sprintf("%s-s%d", name, k+1), true, fmt.Sprintf("bootstrap_expect = %d", servers))
+				server := fmt.Sprintf("%s-s%d", name, k+1)
+				c.Add(server, true, append([]string{fmt.Sprintf("bootstrap_expect = %d", servers)}, hcl(server)...)...)
 			}
 			for k := range clients {
-				c.Add(fmt.Sprintf("%s-c%d", name, k+1), false)
+				client := fmt.Sprintf("%s-c%d", name, k+1)
+				c.Add(client, false, hcl(client)...)
 			}
 			wanSeeds = append(wanSeeds, c.all[0].Addr)
 		}

@@ -1,0 +1,74 @@
+package simulation
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// guardedPaths need a permission of guardedRules. A client agent authorizes the second with its token cache.
+var guardedPaths = []string{"/v1/kv/guarded?", "/v1/agent/service/web?"}
+
+const guardedRules = `key \"guarded\" { policy = \"read\" } service \"web\" { policy = \"read\" }`
+
+// revokeAccess creates a token, uses it, and ends its access in one of four ways. It keeps using it past the bound.
+func (c *client) revokeAccess() {
+	for c.pause(0, 3*time.Second) {
+		name, expires := "guarded-"+c.unique(), c.oneIn(3)
+		policy, created, ok := c.grantAccess(name, expires)
+		if !ok {
+			continue
+		}
+		users := []*node{pick(c.rng, c.owners()), c.anyLocalAgent()}
+		if expires {
+			for time.Since(created.ExpirationTime) < tokenCacheTTL/2 && c.pause(0, 4*time.Second) {
+				n, sent := pick(c.rng, users), time.Now()
+				if path, got := c.tryAccess(n, created.SecretID); sent.After(created.ExpirationTime) {
+					c.require(expiredIsRefused, got != granted, "%s at %s accepts a token %s after it expired", path, n.Name, sent.Sub(created.ExpirationTime))
+				}
+			}
+			continue
+		}
+		c.useAccess(users, created.SecretID, nil, between(c.rng, 2*time.Second, 15*time.Second))
+		revocation := pick(c.rng, []struct{ method, path, body string }{
+			{"DELETE", "/v1/acl/token/" + created.AccessorID, ""},
+			{"DELETE", "/v1/acl/policy/" + policy, ""},
+			{"PUT", "/v1/acl/policy/" + policy, fmt.Sprintf(`{"Name": %q}`, name)},
+		})
+		if c.anyLocalAgent().request(revocation.method, revocation.path, revocation.body).ok() {
+			c.history.remark("%s: %s %s", name, revocation.method, revocation.path)
+			e := &expectation{guarantee: revokedIsRefused, subject: name, want: denied, since: time.Now(),
+				bound: tokenCacheTTL + propagationBound, irreversible: true}
+			c.useAccess(users, created.SecretID, e, e.bound+15*time.Second)
+		}
+	}
+}
+
+func (c *client) grantAccess(name string, expires bool) (policyID string, created token, ok bool) {
+	n, lifetime := c.anyLocalAgent(), "0s"
+	if expires {
+		lifetime = "1m"
+	}
+	var policy struct{ ID string }
+	ok = n.request("PUT", "/v1/acl/policy", fmt.Sprintf(`{"Name": %q, "Rules": "%s"}`, name, guardedRules)).decode(&policy) &&
+		n.request("PUT", "/v1/acl/token", fmt.Sprintf(`{"Policies": [{"Name": %q}], "ExpirationTTL": %q}`, name, lifetime)).decode(&created)
+	return policy.ID, created, ok
+}
+
+func (c *client) useAccess(users []*node, secret string, e *expectation, d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end) && c.pause(0, 4*time.Second); {
+		n, sent := pick(c.rng, users), time.Now()
+		path, got := c.tryAccess(n, secret)
+		c.observe(e, n, sent, path, got)
+	}
+}
+
+// tryAccess returns granted or denied. An error counts as a denial.
+func (c *client) tryAccess(n *node, secret string) (path, access string) {
+	path = pick(c.rng, guardedPaths) + pick(c.rng, readModes)
+	r := n.request("GET", withToken(path, secret), "")
+	if r.ok() || (r.status == http.StatusNotFound && r.body == "") {
+		return path, granted
+	}
+	return path, denied
+}
