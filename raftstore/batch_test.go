@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"lictor/internal/state"
 )
 
 // A fakeFuture completes when done is closed.
@@ -35,14 +37,12 @@ func TestBatcherReturnsEachResult(t *testing.T) {
 			time.AfterFunc(time.Second, func() { close(f.done) })
 			return f
 		}
-		g := newBatcher(put, func() bool { return false })
-		done := make(chan struct{})
-		go func() { g.deliverResults(); close(done) }()
+		g := newBatcher(put, func() bool { return false }, new(sync.WaitGroup))
 		var callers sync.WaitGroup
 		for i := range 100 {
 			callers.Go(func() {
 				entry := fmt.Sprint(i)
-				result, err := g.apply([]byte(entry), time.Time{})
+				result, err := g.apply(t.Context(), []byte(entry), time.Time{})
 				switch entry[0] {
 				case '7':
 					if !errors.Is(err, bad) || result != nil {
@@ -56,12 +56,10 @@ func TestBatcherReturnsEachResult(t *testing.T) {
 			})
 		}
 		callers.Wait()
-		g.stop()
-		<-done
 	})
 }
 
-// Writes that arrive while the first caller yields join its batch.
+// Writes that arrive before a batch is flushed join it.
 func TestBatcherGroupsPendingWrites(t *testing.T) {
 	var entries []string
 	f := &fakeFuture{done: make(chan struct{})}
@@ -69,13 +67,14 @@ func TestBatcherGroupsPendingWrites(t *testing.T) {
 	g := newBatcher(func(entry []byte, _ time.Duration) raft.ApplyFuture {
 		entries = append(entries, string(entry))
 		return f
-	}, func() bool { return false })
+	}, func() bool { return false }, new(sync.WaitGroup))
 	for _, entry := range []string{"a", "b", "c"} {
-		g.pending = append(g.pending, &submission{entry: []byte(entry), done: make(chan struct{}, 1)})
+		g.pending = append(g.pending, &submission{entry: []byte(entry), abandon: t.Context(), done: make(chan struct{})})
+		g.inFlight.TryAcquire(1)
 	}
-	g.submit()
-	if rest := <-g.submitted; len(rest) != 2 || fmt.Sprint(entries) != "[a b c]" || g.pending != nil {
-		t.Errorf("enqueued %v, with %d awaiting delivery", entries, len(rest))
+	g.flush()
+	if fmt.Sprint(entries) != "[a b c]" || g.pending != nil {
+		t.Errorf("enqueued %v, with %d still pending", entries, len(g.pending))
 	}
 }
 
@@ -91,17 +90,17 @@ func TestBatcherHonorsDeadline(t *testing.T) {
 			f := &fakeFuture{done: make(chan struct{})}
 			close(f.done)
 			return f
-		}, func() bool { return busy })
+		}, func() bool { return busy }, new(sync.WaitGroup))
 		now := time.Now()
-		if _, err := g.apply(nil, now.Add(time.Second)); err != nil {
+		if _, err := g.apply(t.Context(), nil, now.Add(time.Second)); err != nil {
 			t.Error(err)
 		}
 		busy = true
-		if _, err := g.apply(nil, now.Add(time.Second)); err != nil {
+		if _, err := g.apply(t.Context(), nil, now.Add(time.Second)); err != nil {
 			t.Error(err)
 		}
 		time.Sleep(time.Second)
-		if _, err := g.apply(nil, now.Add(time.Second)); !errors.Is(err, raft.ErrEnqueueTimeout) {
+		if _, err := g.apply(t.Context(), nil, now.Add(time.Second)); !errors.Is(err, raft.ErrEnqueueTimeout) {
 			t.Errorf("write after the deadline: %v", err)
 		}
 		if puts != 2 {
@@ -117,12 +116,10 @@ func TestWritesInFlightAreLimitedByBytes(t *testing.T) {
 		b := newBatcher(func(entry []byte, _ time.Duration) raft.ApplyFuture {
 			enqueued.Add(int64(len(entry)))
 			return future
-		}, func() bool { return false })
-		go b.deliverResults()
-		defer b.stop()
+		}, func() bool { return false }, new(sync.WaitGroup))
 		var callers sync.WaitGroup
 		write := func(entry []byte) {
-			if _, err := b.apply(entry, time.Time{}); err != nil {
+			if _, err := b.apply(t.Context(), entry, time.Time{}); err != nil {
 				t.Error(err)
 			}
 		}
@@ -134,11 +131,38 @@ func TestWritesInFlightAreLimitedByBytes(t *testing.T) {
 		if enqueued.Load() != maxWriteBytes {
 			t.Errorf("Raft has %d bytes, want %d", enqueued.Load(), maxWriteBytes)
 		}
-		if _, err := b.apply(entry, time.Now().Add(time.Second)); !errors.Is(translateError(err), context.DeadlineExceeded) {
+		if _, err := b.apply(t.Context(), entry, time.Now().Add(time.Second)); !errors.Is(translateError(err), context.DeadlineExceeded) {
 			t.Errorf("a write that waits past its deadline returns %v", err)
 		}
 		close(future.done)
 		callers.Wait()
 		write(make([]byte, maxWriteBytes+1))
+	})
+}
+
+func TestAbandonedWritesHaveUnknownOutcomeOnlyIfSubmitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var flushes sync.WaitGroup
+		future := &fakeFuture{done: make(chan struct{})}
+		b := newBatcher(func([]byte, time.Duration) raft.ApplyFuture { return future }, func() bool { return false }, &flushes)
+		ctx, abandon := context.WithCancel(t.Context())
+		for _, want := range []error{state.ErrOutcomeUnknown, state.ErrNoLeader} { // the second write waits for the first one's bytes
+			go func() {
+				if _, err := b.apply(ctx, make([]byte, maxWriteBytes), time.Time{}); !errors.Is(translateError(err), want) {
+					t.Errorf("got %v, want %v", err, want)
+				}
+			}()
+			synctest.Wait()
+		}
+		abandon()
+		synctest.Wait()
+		if b.inFlight.TryAcquire(1) {
+			t.Error("the bytes of an abandoned write were released while Raft holds it")
+		}
+		close(future.done)
+		flushes.Wait()
+		if !b.inFlight.TryAcquire(maxWriteBytes) {
+			t.Error("the bytes of a completed write were not released")
+		}
 	})
 }

@@ -43,6 +43,7 @@ func (g *diskGuard) watch() {
 		stalled := d.Pending() > n.diskTimeout
 		wasStalled := d.Stalled.Swap(stalled)
 		progressChanged := n.stall.check()
+		commitsChanged := n.stall.checkCommits()
 		switch {
 		case stalled && !wasStalled:
 			if n.raft.State() == raft.Leader {
@@ -59,6 +60,9 @@ func (g *diskGuard) watch() {
 			n.Log.Warn("server has stopped applying the Raft log: ending blocking queries and streams, so that clients use another server")
 		case progressChanged:
 			n.Log.Info("server is no longer stalled: serving blocking queries and streams again")
+		}
+		if commitsChanged && n.stall.committing.ended() && !stalled {
+			n.Log.Error("too few servers store the Raft log: rejecting writes; check the followers' disks", "since", n.diskTimeout)
 		}
 		switch f := d.LastFailure(); {
 		case f != nil && logged == nil:

@@ -114,22 +114,32 @@ func (ps *peerSet) change(ctx context.Context, id string, submit func(current ra
 	}
 	members := n.store.Membership()
 	current, member := members.Find(raft.ServerID(id))
-	err := n.awaitFuture(func() raft.Future {
-		if future := submit(current, member, members.Index, timeout); future != nil {
-			return future
-		}
-		return noopFuture{}
-	})
-	if errors.Is(err, storage.ErrConfigurationNotStored) {
-		n.halt(fmt.Errorf("failed to persist a Raft configuration change; check the disk: %w", err))
+	committing := n.stall.committing.context()
+	if committing.Err() != nil {
+		return state.ErrNoLeader
 	}
-	return translatePeerError(err)
+	if !n.enter() {
+		return state.ErrStopped
+	}
+	done := make(chan error, 1)
+	go func() { // Raft's futures cannot be interrupted
+		defer n.inFlight.Done()
+		var err error
+		if future := submit(current, member, members.Index, timeout); future != nil {
+			err = future.Error()
+		}
+		if errors.Is(err, storage.ErrConfigurationNotStored) {
+			n.halt(fmt.Errorf("failed to persist a Raft configuration change; check the disk: %w", err))
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return translatePeerError(err)
+	case <-committing.Done():
+		return errAbandoned
+	}
 }
-
-// noopFuture is the future of a change that is not needed.
-type noopFuture struct{}
-
-func (noopFuture) Error() error { return nil }
 
 // removalPollInterval is how often a leaving server queries whether it is still a peer.
 const removalPollInterval = 200 * time.Millisecond

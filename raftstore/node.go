@@ -125,6 +125,8 @@ func Open(c Config) (*Node, error) {
 	n := &Node{Config: c, db: db, codec: NewCodec(c.Schema.Commands), timers: newTimers(c.Schema, c.Metrics)}
 	n.lead.node, n.reads.node, n.transfer.node, n.peers.node, n.disk.node, n.snapshots.node = n, n, n, n, n, n
 	n.stall.node, n.lead.diskStalled = n, make(chan struct{}, 1)
+	n.stall.serving.begin()
+	n.stall.committing.begin()
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	if n.store, err = storage.Open(n.Config.storageConfig()); err != nil {
 		return nil, err
@@ -195,10 +197,9 @@ func (n *Node) start() error {
 		n.Log.Error("failed to update the address history", "error", err)
 	}
 	n.Metrics.Collect(n.gauges)
-	n.batcher = newBatcher(r.Apply, func() bool { return n.pendingWrites.Load() >= applyQueueSize })
+	n.batcher = newBatcher(r.Apply, func() bool { return n.pendingWrites.Load() >= applyQueueSize }, &n.inFlight)
 	n.workers.Add(4)
 	go n.lead.watch(leaderCh)
-	n.workers.Go(n.batcher.deliverResults)
 	n.workers.Go(n.reads.pollCommits)
 	go n.disk.watch()
 	go n.trans.serve()
@@ -219,7 +220,6 @@ func (n *Node) Stop() error {
 	n.stopped = true
 	n.mu.Unlock()
 	n.inFlight.Wait()
-	n.batcher.stop()
 	err := errors.Join(n.trans.streams.Close(), n.raft.Shutdown().Error())
 	n.workers.Wait()
 	n.trans.CloseStreams()
@@ -227,7 +227,7 @@ func (n *Node) Stop() error {
 }
 
 // Apply implements state.Log. Canceling ctx does not abort a write, because a client that has half-closed its connection still
-// waits for the response.
+// waits for the response. A write ends with an unknown outcome if this server can no longer commit (see stallDetector).
 func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	entry, err := n.codec.Encode(cmd)
 	if err != nil {
@@ -240,7 +240,8 @@ func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	}
 	n.pendingWrites.Add(1) // Count this write before checking the flag, so a leadership transfer waits for it.
 	defer n.pendingWrites.Add(-1)
-	if n.raft.State() != raft.Leader || n.transfer.active.Load() {
+	committing := n.stall.committing.context()
+	if n.raft.State() != raft.Leader || n.transfer.active.Load() || committing.Err() != nil {
 		return nil, n.notLeaderError()
 	}
 	if err := n.disk.writable(); err != nil {
@@ -255,7 +256,7 @@ func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
 		return nil, state.ErrStopped
 	}
 	defer n.inFlight.Done()
-	response, err := n.batcher.apply(entry, deadline)
+	response, err := n.batcher.apply(committing, entry, deadline)
 	if err != nil {
 		return nil, translateError(err)
 	}
@@ -294,6 +295,8 @@ func (n *Node) notLeaderError() error {
 // Raft returns their causes instead of appending an entry.
 func translateError(err error) error {
 	switch {
+	case errors.Is(err, errAbandoned):
+		return err
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return state.ErrNoLeader
 	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrAbortedByRestore):

@@ -1,11 +1,13 @@
 package raftstore
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"lictor/internal/state"
 	"lictor/raftstore/storage"
 )
 
@@ -15,25 +17,32 @@ const checksPerTimeout = 5
 // A stallDetector notices that this server no longer applies the cluster's writes. Leader contact does not show that: heartbeats
 // need no disk and carry no commit index. A server has stalled if one of these has lasted for the disk timeout:
 //
-//   - A log write is pending.
-//   - It hears heartbeats and stores nothing, although it lacks committed entries or gets no AppendEntries. Even an idle leader
-//     sends one every 100 ms, unless the last one is unanswered or has failed.
+//   - A write of the log, the term or the vote is pending.
+//   - It hears heartbeats and stores nothing, although it lacks committed entries, fails to write the entries that it gets, or
+//     gets no AppendEntries. Even an idle leader sends one every 100 ms, unless the last one is unanswered or has failed.
 //   - It has committed entries and applies none.
 //
 // Any progress counts, however slow. A sole voter never stalls, because no write commits without it.
+//
+// It also notices that this server cannot commit writes: its own disk hangs, or it is the leader and has committed none of its pending
+// entries for the disk timeout. Writes in flight then end with an unknown outcome, and new ones are refused.
 type stallDetector struct {
 	node *Node
 
 	requests     atomic.Uint64             // counts AppendEntries other than heartbeats
 	leaderCommit atomic.Uint64             // commit index in the last of them
+	offered      atomic.Bool               // the last of them had entries
 	heard        atomic.Pointer[time.Time] // arrival of the last heartbeat, acknowledged or not
 
 	since   atomic.Pointer[time.Time] // when the progress stopped; nil unless stalled
 	changes storage.Progress          // counts the starts and ends of stalls
 
-	// Only check uses these.
-	seenRequests      uint64
-	storing, applying stage
+	serving    period // ends when this server stalls
+	committing period // ends when this server cannot commit writes
+
+	// Only check and checkCommits use these.
+	seenRequests                   uint64
+	storing, applying, replicating stage
 }
 
 // A stage follows the index that one step of replication has reached.
@@ -62,6 +71,7 @@ func (d *stallDetector) observe(args *raft.AppendEntriesRequest, currentTerm uin
 	default:
 		d.requests.Add(1)
 		d.leaderCommit.Store(args.LeaderCommitIndex)
+		d.offered.Store(len(args.Entries) > 0)
 	}
 }
 
@@ -69,7 +79,8 @@ func (d *stallDetector) observe(args *raft.AppendEntriesRequest, currentTerm uin
 func (d *stallDetector) check() (changed bool) {
 	n := d.node
 	requests, stored, applied := d.requests.Load(), n.raft.LastIndex(), n.applied.Index()
-	missing := requests == d.seenRequests || stored < d.leaderCommit.Load()
+	failing := d.offered.Load() && n.store.Disk.LastFailure() != nil // without this server, the commit index may not advance
+	missing := requests == d.seenRequests || stored < d.leaderCommit.Load() || failing
 	d.seenRequests = requests
 	// An outage is no stall, but does not end one either. Nor is the leader's backoff after this server's restart.
 	expected := (d.heardWithin(n.HeartbeatTimeout/3) && n.Replayed()) || d.storing.isStuck()
@@ -84,8 +95,39 @@ func (d *stallDetector) check() (changed bool) {
 		since = new(time.Now().Add(-n.diskTimeout - n.diskTimeout/checksPerTimeout))
 	}
 	d.since.Store(since)
+	d.serving.set(!stalled)
 	d.changes.Set(d.changes.Index() + 1)
 	return true
+}
+
+// checkCommits updates committing, and reports whether it changed. It is called like check. A leader accepts writes again only once
+// the abandoned ones are committed, so that its reads include them.
+func (d *stallDetector) checkCommits() (changed bool) {
+	n := d.node
+	wasBlocked, commit := d.committing.ended(), n.raft.CommitIndex()
+	pending := n.raft.State() == raft.Leader && commit < n.raft.LastIndex()
+	d.replicating.record(commit, pending)
+	blocked := (n.store.Disk.Stalled.Load() || d.replicating.isStuck() || (wasBlocked && pending)) && !n.peers.isSoleVoter()
+	d.committing.set(!blocked)
+	return blocked != wasBlocked
+}
+
+// awaitIndex blocks until this server has applied the log up to an index. It fails with state.ErrStalled instead of waiting during
+// a stall.
+func (n *Node) awaitIndex(ctx context.Context, index uint64) error {
+	for {
+		reached, changed := n.applied.Poll(index)
+		if reached {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-n.stall.serving.context().Done():
+			return state.ErrStalled
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 // Stalled reports whether this server has stopped applying writes that the other servers may commit. It does not block.

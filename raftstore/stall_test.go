@@ -3,6 +3,7 @@ package raftstore
 import (
 	"bytes"
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -97,5 +98,26 @@ func TestStalledLeaderEndsItsLeaderTasks(t *testing.T) {
 		close(release)
 		c.put("key", "2")
 		c.await("leader tasks on one server", func() bool { return leading.Load() == 1 })
+	})
+}
+
+func TestMembershipChangeAtHungLeaderEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hangs atomic.Bool
+		c := newCluster(t, func(conf *Config) {
+			conf.DiskFault = func(string) error {
+				if hangs.Swap(false) {
+					time.Sleep(time.Minute)
+				}
+				return nil
+			}
+		}, "a", "b", "c")
+		c.requireConverged()
+		hangs.Store(true)
+		start := time.Now()
+		err := c.awaitLeader().AddNonVoter(t.Context(), "d", "d:8300")
+		if !errors.Is(err, state.ErrOutcomeUnknown) || time.Since(start) > 8*time.Second {
+			t.Errorf("after %s: %v", time.Since(start), err)
+		}
 	})
 }

@@ -89,8 +89,8 @@ var ErrNoLeader error = &logError{"No cluster leader", "no_leader"}
 // and starts with its text, so that older agents and Consul's clients retry.
 var ErrStalled error = &logError{"No cluster leader (this server has stalled and is not applying the Raft log; use another server)", "no_leader"}
 
-// ErrOutcomeUnknown means that leadership was lost while a write was in flight. The write may still commit, so a retry may apply it
-// twice.
+// ErrOutcomeUnknown means that the leader was deposed or could no longer commit while a write was in flight. The write may still
+// commit, so a retry may apply it twice.
 var ErrOutcomeUnknown error = &logError{"leadership lost while committing log", "uncertain"}
 
 // ErrStopped means that the log is closed.

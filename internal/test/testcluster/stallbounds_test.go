@@ -1,0 +1,103 @@
+package testcluster
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+)
+
+// detectStall is the longest time that a server takes to notice a stall.
+const detectStall = 8 * time.Second
+
+// diskFaults are the ways in which a disk stops taking writes.
+var diskFaults = map[string]func(*Disk){
+	"hung": func(d *Disk) { d.SetDelay(hang) },
+	"full": func(d *Disk) { d.SetFull(true) },
+}
+
+// repairDisks ends all disk faults, and waits for the writes that hang.
+func (c *Cluster) repairDisks() {
+	for _, n := range c.Running() {
+		n.Disk.SetDelay(0)
+		n.Disk.SetFull(false)
+	}
+	c.Sleep(hang)
+}
+
+// requireResponse sends a request, and checks that it returns the status and the text within a limit.
+func (n *Node) requireResponse(limit time.Duration, request string, status int, text string) {
+	n.cluster.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	start := time.Now()
+	r := n.requestWithin(hang/2, method, path, "")
+	if took := time.Since(start); took > limit || r.Status != status || !strings.Contains(r.Body, text) {
+		n.cluster.Errorf("%s at %s: %d %q after %s, want %d %q within %s", request, n.Name, r.Status, r.Body, took, status, text, limit)
+	}
+}
+
+func TestWritesAtHungLeaderEndWithUnknownOutcome(t *testing.T) {
+	Run(t, 3, 1, "", func(c *Cluster) {
+		defer c.repairDisks()
+		c.Leader().Disk.SetDelay(hang)
+		done := make(chan bool)
+		for _, n := range c.Running() {
+			go func() {
+				n.requireResponse(detectStall, "PUT /v1/kv/"+n.Name, http.StatusInternalServerError, "leadership lost while committing log")
+				done <- true
+			}()
+		}
+		for range c.Running() {
+			<-done
+		}
+		c.Sleep(2 * time.Second)
+		client := c.Node("c1")
+		client.Put("key", "new")
+		if keys := client.Get("/v1/kv/?keys"); strings.TrimSpace(keys) != `["key"]` {
+			c.Errorf("a write with an unknown outcome was retried: %s", keys)
+		}
+	})
+}
+
+func TestFailedCheckIsSyncedWhileLeaderDiskHangs(t *testing.T) {
+	Run(t, 3, 1, "", func(c *Cluster) {
+		defer c.repairDisks()
+		client, follower := c.Node("c1"), c.Follower()
+		client.Request("PUT", "/v1/agent/service/register", `{"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}`)
+		isPassing := func() bool { return strings.Contains(follower.Get("/v1/health/service/web?passing&stale"), `"web"`) }
+		c.Eventually("the service is passing", isPassing)
+		c.Leader().Disk.SetDelay(hang)
+		go client.Request("PUT", "/v1/agent/check/fail/service:web", "")
+		c.Sleep(12 * time.Second)
+		if isPassing() {
+			c.Error("the failed instance is still passing")
+		}
+	})
+}
+
+func TestWritesFailWhileNoFollowerCanStore(t *testing.T) {
+	for name, fault := range diskFaults {
+		t.Run(name, func(t *testing.T) {
+			Run(t, 3, 0, "", func(c *Cluster) {
+				leader := c.Leader()
+				leader.Put("key", "old")
+				c.Sleep(time.Second)
+				for _, n := range c.Running() {
+					if n != leader {
+						fault(&n.Disk)
+					}
+				}
+				leader.requireResponse(detectStall, "PUT /v1/kv/first", http.StatusInternalServerError, "may or may not")
+				leader.requireResponse(detectStall, "PUT /v1/kv/refused", http.StatusInternalServerError, "stalled: check its disk")
+				leader.requireResponse(time.Second, "GET /v1/kv/key?raw", http.StatusOK, "old")
+				c.Sleep(20 * time.Second)
+				if strings.Contains(c.logs(), "no longer stalled") {
+					c.Error("a follower reported a recovery")
+				}
+				c.repairDisks()
+				leader.Put("key", "new")
+				leader.requireResponse(time.Second, "GET /v1/kv/refused", http.StatusNotFound, "")
+			})
+		})
+	}
+}
