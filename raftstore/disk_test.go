@@ -75,8 +75,8 @@ func TestLeaderWithAHangingDisk(t *testing.T) {
 		release := make(chan struct{})
 		c := newCluster(t, func(conf *Config) {
 			id := conf.ID
-			conf.DiskFault = func(string) error {
-				if hangs.Load() == id {
+			conf.DiskFault = func(step string) error {
+				if step == "store" && hangs.Load() == id {
 					<-release
 				}
 				return nil
@@ -119,8 +119,8 @@ func TestLeaderWithAFailingDisk(t *testing.T) {
 		fails.Store("")
 		c := newCluster(t, func(conf *Config) {
 			id := conf.ID
-			conf.DiskFault = func(string) error {
-				if fails.Load() == id {
+			conf.DiskFault = func(step string) error {
+				if step == "store" && fails.Load() == id {
 					return full
 				}
 				return nil
@@ -226,8 +226,8 @@ func TestFullDisksCauseFewElections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
 		c := newCluster(t, func(conf *Config) {
-			conf.DiskFault = func(string) error {
-				if full.Load() {
+			conf.DiskFault = func(step string) error {
+				if step == "store" && full.Load() {
 					return syscall.ENOSPC
 				}
 				return nil
@@ -257,8 +257,8 @@ func TestLeadershipSkipsFullDisks(t *testing.T) {
 		var full atomic.Bool
 		c := newCluster(t, func(conf *Config) {
 			id := conf.ID
-			conf.DiskFault = func(string) error {
-				if full.Load() && id != "e" {
+			conf.DiskFault = func(step string) error {
+				if step == "store" && full.Load() && id != "e" {
 					return syscall.ENOSPC
 				}
 				return nil

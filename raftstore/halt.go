@@ -56,6 +56,7 @@ func (n *Node) reportHalt(cause error) {
 }
 
 // A haltingStore halts the server when the term cannot be persisted, where Raft would panic, and writes nothing after a halt.
+// It reports its writes to the disk monitor.
 type haltingStore struct {
 	raft.StableStore
 	node *Node
@@ -66,14 +67,14 @@ func (s haltingStore) Set(key, value []byte) error {
 	if err := s.node.store.Logs.Fenced(); err != nil {
 		return err
 	}
-	return s.StableStore.Set(key, value)
+	return s.node.store.Disk.WriteTerm(func() error { return s.StableStore.Set(key, value) })
 }
 
 // SetUint64 implements raft.StableStore.
 func (s haltingStore) SetUint64(key []byte, value uint64) error {
 	err := s.node.store.Logs.Fenced()
 	if err == nil {
-		err = s.StableStore.SetUint64(key, value)
+		err = s.node.store.Disk.WriteTerm(func() error { return s.StableStore.SetUint64(key, value) })
 	}
 	if err != nil && string(key) == "CurrentTerm" {
 		s.node.halt(fmt.Errorf("failed to persist the Raft term; check the disk: %w", err))

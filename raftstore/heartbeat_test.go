@@ -86,8 +86,8 @@ func TestSlowDisksCauseNoElection(t *testing.T) {
 				var slow atomic.Bool
 				c := newCluster(t, func(conf *Config) {
 					affected := slowLeader || conf.ID != "a"
-					conf.DiskFault = func(string) error {
-						if affected && slow.Load() {
+					conf.DiskFault = func(step string) error {
+						if step == "store" && affected && slow.Load() {
 							time.Sleep(fsync)
 						}
 						return nil

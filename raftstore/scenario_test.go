@@ -39,8 +39,8 @@ func newScenario(t *testing.T, seed uint64) *scenario {
 		id := c.ID
 		s.full.Delete(id) // so that the server can start
 		c.Backend, c.TrailingLogs, c.SnapshotThreshold, c.SnapshotInterval = backends[seed%2], 1+seed%19, 30, 2*time.Second
-		c.DiskFault = func(string) error {
-			if _, full := s.full.Load(id); full && rand.IntN(100) < 40 {
+		c.DiskFault = func(step string) error {
+			if _, full := s.full.Load(id); step != "term" && full && rand.IntN(100) < 40 {
 				return syscall.ENOSPC
 			}
 			return nil

@@ -101,6 +101,38 @@ func TestStalledLeaderEndsItsLeaderTasks(t *testing.T) {
 	})
 }
 
+func TestServerThatHangsWhileStoringItsTermIsStalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hangs atomic.Value
+		hangs.Store("")
+		release := make(chan struct{})
+		c := newCluster(t, func(conf *Config) {
+			id := conf.ID
+			conf.DiskFault = func(step string) error {
+				if step == "term" && hangs.Load() == id {
+					<-release
+				}
+				return nil
+			}
+		}, "a", "b", "c")
+		c.put("key", "1")
+		c.requireConverged()
+		leader := c.awaitLeader()
+		hung := c.other(leader.ID)
+		hangs.Store(hung.ID)
+		if err := leader.Transfer(t.Context(), Peer{ID: c.other(leader.ID, hung.ID).ID}); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(8 * time.Second)
+		if !hung.Stalled() || !hung.HearsLeader() {
+			t.Errorf("stalled: %t; hears the leader: %t", hung.Stalled(), hung.HearsLeader())
+		}
+		close(release)
+		c.requireConverged()
+		c.await("the end of the stall", func() bool { return !hung.Stalled() })
+	})
+}
+
 func TestMembershipChangeAtHungLeaderEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hangs atomic.Bool

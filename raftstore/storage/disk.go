@@ -46,7 +46,19 @@ func (d *DiskMonitor) store(entries []*raft.Log) error {
 	return d.LogStore.StoreLogs(entries)
 }
 
-// beginWrite and endWrite enclose an append, including its wait for other changes of the log. Appends are not concurrent.
+// WriteTerm runs a write of Raft's term or vote, which counts as pending like an append. Only Raft's main loop may call it.
+func (d *DiskMonitor) WriteTerm(write func() error) error {
+	d.beginWrite()
+	defer d.endWrite()
+	if d.fault != nil {
+		if err := d.fault("term"); err != nil {
+			return err
+		}
+	}
+	return write()
+}
+
+// beginWrite and endWrite enclose a write, including its wait for other changes of the log. Writes are not concurrent.
 func (d *DiskMonitor) beginWrite() { d.writeStart.Store(int64(max(1, time.Since(d.epoch)))) }
 
 func (d *DiskMonitor) endWrite() { d.writeStart.Store(0) }
