@@ -41,7 +41,7 @@ func (s *Service) ReadIndex(ctx context.Context, _ acl.Authorizer, r *ReadIndex)
 	return s.Node.reads.readIndex(ctx, *r)
 }
 
-// ReadBarrier implements state.Log.
+// ReadBarrier implements state.Log. A stalled server does not wait for entries that it lacks, and returns state.ErrStalled.
 func (n *Node) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	if opts.Consistency == state.Stale && n.Replayed() {
 		if meta := n.Contact(); opts.MaxStale <= 0 || meta.LastContact <= opts.MaxStale {
@@ -81,7 +81,7 @@ type readBarrier struct {
 func (b *readBarrier) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 	n := b.node
 	if !n.IsLeader() {
-		if n.raft.State() == raft.Leader {
+		if n.raft.State() == raft.Leader && !n.Stalled() {
 			n.lead.await(ctx, n.raft.CurrentTerm())
 		}
 		if !n.IsLeader() {
@@ -192,11 +192,12 @@ func (b *readBarrier) queryLeader(ctx context.Context, r ReadIndex) (ReadPoint, 
 	if r.Consistent {
 		group = &b.consistentRequests
 	}
-	point, err := group.Do(ctx, func(context.Context) (ReadPoint, error) {
+	point, err := group.Do(ctx, func(callers context.Context) (ReadPoint, error) {
 		ctx, cancel := context.WithTimeout(n.ctx, n.HeartbeatTimeout)
 		defer cancel()
 		point, err := n.FetchReadIndex(ctx, ReadIndex{Consistent: r.Consistent, Sender: n.ID, Term: n.raft.CurrentTerm(), Address: n.Advertise.String()})
 		if err == nil {
+			defer context.AfterFunc(callers, cancel)() // the disk may be slower than the callers' deadlines
 			b.advanceCommit(ctx, point)
 		}
 		return point, err
@@ -208,9 +209,11 @@ func (b *readBarrier) queryLeader(ctx context.Context, r ReadIndex) (ReadPoint, 
 	return point, err
 }
 
-// advanceCommit waits until the entry at upTo is stored, and then tells Raft that it is committed.
+// advanceCommit waits until the entry at upTo is stored, and then tells Raft that it is committed. It gives up if ctx ends
+// or this server stalls.
 func (b *readBarrier) advanceCommit(ctx context.Context, upTo ReadPoint) {
 	n := b.node
+	stalled := n.stall.serving.context().Done()
 	for {
 		applied, appliedChanged := n.applied.Poll(upTo.Index)
 		stored, storedChanged := n.store.Observer.Stored.Poll(upTo.Index)
@@ -220,12 +223,14 @@ func (b *readBarrier) advanceCommit(ctx context.Context, upTo ReadPoint) {
 		select {
 		case <-appliedChanged:
 		case <-storedChanged:
+		case <-stalled:
+			return
 		case <-ctx.Done():
 			return
 		}
 	}
 	if n.applied.Index() < upTo.Index {
-		n.trans.commit(upTo)
+		n.trans.commit(ctx, upTo)
 	}
 }
 
@@ -239,11 +244,9 @@ func (b *readBarrier) awaitApplied(ctx context.Context, index uint64) error {
 	}
 	waitCtx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	if err := n.applied.Await(waitCtx, index); err != nil {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
+	err := n.awaitIndex(waitCtx, index)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		return state.ErrNoLeader
 	}
-	return nil
+	return err
 }

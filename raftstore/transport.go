@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -276,8 +277,8 @@ func (t *transport) startElection(term uint64) {
 
 // commit passes the leader's read index to Raft as a synthetic AppendEntries. The leader would announce the commit only with its
 // next entries, or after up to 100 ms. Raft accepts the request only if its log has that exact entry, which is of the leader's own
-// term (see Begin).
-func (t *transport) commit(upTo ReadPoint) {
+// term (see Begin). Raft's main loop may be waiting for the disk, so commit gives up if ctx ends or this server stalls.
+func (t *transport) commit(ctx context.Context, upTo ReadPoint) {
 	if t.node.raft.CurrentTerm() != upTo.Term || t.node.raft.CommitIndex() >= upTo.Index || !t.node.store.Healthy() {
 		return
 	}
@@ -285,10 +286,15 @@ func (t *transport) commit(upTo ReadPoint) {
 	if leader == "" || string(leader) == t.node.ID {
 		return
 	}
-	t.dispatch(raft.RPC{RespChan: make(chan raft.RPCResponse, 1), Command: &raft.AppendEntriesRequest{
+	call := raft.RPC{RespChan: make(chan raft.RPCResponse, 1), Command: &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader), Addr: []byte(address)},
 		Term:      upTo.Term, PrevLogEntry: upTo.Index, PrevLogTerm: upTo.Term, LeaderCommitIndex: upTo.Index,
-	}}, 0)
+	}}
+	select {
+	case t.consumer <- call:
+	case <-t.node.stall.serving.context().Done():
+	case <-ctx.Done():
+	}
 }
 
 // header returns the header for this server's RPCs.

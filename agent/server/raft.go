@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"net"
 	"path/filepath"
 	"time"
@@ -43,7 +44,10 @@ type holdingLog struct {
 	server *Server
 }
 
-// ReadBarrier implements state.Log.
+// errStopHolding ends the router's retries, which state.ErrStalled would not.
+var errStopHolding = errors.New("this server has stalled")
+
+// ReadBarrier implements state.Log. It does not wait while this server is stalled.
 func (h *holdingLog) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	if failsFast(ctx) {
 		return h.barrierOrFail(ctx, opts)
@@ -55,11 +59,20 @@ func (h *holdingLog) ReadBarrier(ctx context.Context, opts state.ReadOptions) (s
 	if err == nil || opts.Consistency == state.Stale && opts.MaxStale == 0 || !router.IsNoLeader(err) {
 		return meta, err
 	}
+	if h.Stalled() { // no election would help
+		return meta, state.ErrStalled
+	}
 	here := func() (rpc.Target, bool) { return rpc.Target{ID: h.server.NodeID}, true }
 	err = h.server.Router.Do(ctx, here, true, func(ctx context.Context, _ rpc.Target) (err error) {
 		meta, err = h.Node.ReadBarrier(ctx, opts)
+		if router.IsNoLeader(err) && h.Stalled() {
+			return errStopHolding
+		}
 		return err
 	})
+	if errors.Is(err, errStopHolding) {
+		return meta, state.ErrStalled
+	}
 	return meta, h.server.explainNoLeader(ctx, err)
 }
 

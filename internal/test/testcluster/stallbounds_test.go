@@ -101,3 +101,19 @@ func TestWritesFailWhileNoFollowerCanStore(t *testing.T) {
 		})
 	}
 }
+
+func TestReadinessRespondsQuicklyOnSlowDisk(t *testing.T) {
+	Run(t, 3, 0, "", func(c *Cluster) {
+		defer c.repairDisks()
+		slow, leader := c.Follower(), c.Leader()
+		slow.Disk.SetDelay(7 * time.Second)
+		for range 20 {
+			leader.Put("key", "value")
+			start := time.Now()
+			if r := slow.Request("GET", "/v1/agent/ready", ""); r.OK() || time.Since(start) > 2100*time.Millisecond {
+				c.Errorf("after %s: %d %s", time.Since(start), r.Status, r.Body)
+			}
+			c.Sleep(300 * time.Millisecond)
+		}
+	})
+}
