@@ -135,9 +135,10 @@ func (n *Node) WriteCheckpoint(ctx context.Context) (uint64, error) {
 	return index.(uint64), nil
 }
 
-// ClaimCheckpoint waits until the checkpoint entry at index is applied and returns its state. It succeeds once per checkpoint.
+// ClaimCheckpoint waits until the checkpoint entry at index is applied and returns its state. It succeeds once per checkpoint,
+// and fails with state.ErrStalled instead of waiting during a stall.
 func (n *Node) ClaimCheckpoint(ctx context.Context, index uint64) (*Checkpoint, error) {
-	if err := n.applied.Await(ctx, index); err != nil {
+	if err := n.awaitIndex(ctx, index); err != nil {
 		return nil, fmt.Errorf("wait for log index %d: %w", index, err)
 	}
 	if c := n.checkpoints.claim(index); c != nil {

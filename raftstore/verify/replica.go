@@ -2,26 +2,37 @@ package verify
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"lictor/internal/acl"
 	"lictor/internal/retry"
+	"lictor/internal/state"
 	"lictor/internal/telemetry"
 )
 
 // stopGrace lets the report reach an operator whose request went through the server that stops.
 const stopGrace = time.Second
 
+// errStalled becomes the Detail of a stalled server in the report.
+var errStalled = errors.New("it has stalled and is not applying the Raft log; check its disk")
+
 // Digest hashes this server's state at a checkpoint. Only servers may call it.
 func (s *Service) Digest(ctx context.Context, _ acl.Authorizer, r *DigestRequest) (Digest, error) {
+	if s.Node.Stalled() {
+		return Digest{}, errStalled
+	}
 	if r.Index == 0 {
 		return Digest{Build: s.Node.Build}, nil
 	}
 	catchUp, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	checkpoint, err := s.Node.ClaimCheckpoint(catchUp, r.Index)
+	if errors.Is(err, state.ErrStalled) {
+		return Digest{}, errStalled
+	}
 	if err != nil {
 		return Digest{}, err
 	}

@@ -1,10 +1,13 @@
 package testcluster
 
 import (
+	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/raftstore/verify"
 )
 
 // detectStall is the longest time that a server takes to notice a stall.
@@ -97,6 +100,31 @@ func TestWritesFailWhileNoFollowerCanStore(t *testing.T) {
 				c.repairDisks()
 				leader.Put("key", "new")
 				leader.requireResponse(time.Second, "GET /v1/kv/refused", http.StatusNotFound, "")
+			})
+		})
+	}
+}
+
+func TestVerifyNamesStalledServer(t *testing.T) {
+	for name, fault := range diskFaults {
+		t.Run(name, func(t *testing.T) {
+			Run(t, 3, 0, "", func(c *Cluster) {
+				defer c.repairDisks()
+				stalled := c.Follower()
+				fault(&stalled.Disk)
+				for _, limit := range []time.Duration{detectStall, time.Second} { // the first checkpoint causes the stall
+					start := time.Now()
+					var report verify.Report
+					r := c.Leader().Request("POST", "/v1/operator/verify", "")
+					if err := json.Unmarshal([]byte(r.Body), &report); err != nil || len(report.Servers) != 3 || time.Since(start) > limit {
+						c.Errorf("after %s: %d %s", time.Since(start), r.Status, r.Body)
+					}
+					for _, s := range report.Servers {
+						if named := strings.Contains(s.Detail, "check its disk"); named != (s.Name == stalled.Name) {
+							c.Errorf("%s: %s %q", s.Name, s.Status, s.Detail)
+						}
+					}
+				}
 			})
 		})
 	}
