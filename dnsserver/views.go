@@ -33,12 +33,17 @@ func (p *Scope) options() *view.Options {
 	return o
 }
 
+// viewFreshness is the Freshness of a view's result.
+type viewFreshness struct{ result *view.Result }
+
+func (f viewFreshness) Fresh() bool { return f.result.Reusable() }
+
 // toResult converts a view's response to a Result.
 func toResult[R, T any](a view.Answer[R], err error, value func(R) T) (Result[T], error) {
 	if err != nil {
 		return Result[T]{}, err
 	}
-	return Result[T]{Value: value(a.Value()), Freshness: a.Result, LastContact: a.LastContact}, nil
+	return Result[T]{Value: value(a.Value()), Freshness: viewFreshness{a.Result}, LastContact: a.LastContact}, nil
 }
 
 func (v *viewLookup) Service(ctx context.Context, scope *Scope, q ServiceRequest) (Result[[]Instance], error) {

@@ -29,10 +29,10 @@ const checksPerTimeout = 5
 type stallDetector struct {
 	node *Node
 
-	requests     atomic.Uint64             // counts AppendEntries other than heartbeats
-	leaderCommit atomic.Uint64             // commit index in the last of them
-	offered      atomic.Bool               // the last of them had entries
-	heard        atomic.Pointer[time.Time] // arrival of the last heartbeat, acknowledged or not
+	requests     atomic.Uint64               // counts AppendEntries other than heartbeats
+	leaderCommit atomic.Uint64               // commit index in the last of them
+	offered      atomic.Bool                 // the last of them had entries
+	heard        atomic.Pointer[heardLeader] // the last heartbeat, acknowledged or not
 
 	since   atomic.Pointer[time.Time] // when the progress stopped; nil unless stalled
 	changes storage.Progress          // counts the starts and ends of stalls
@@ -43,6 +43,12 @@ type stallDetector struct {
 	// Only check and checkCommits use these.
 	seenRequests                   uint64
 	storing, applying, replicating stage
+}
+
+// A heardLeader is the sender and the arrival time of a heartbeat.
+type heardLeader struct {
+	id string
+	at time.Time
 }
 
 // A stage follows the index that one step of replication has reached.
@@ -67,7 +73,7 @@ func (d *stallDetector) observe(args *raft.AppendEntriesRequest, currentTerm uin
 	switch {
 	case args.Term < currentTerm: // from a deposed leader
 	case isHeartbeat(args):
-		d.heard.Store(new(time.Now()))
+		d.heard.Store(&heardLeader{string(args.ID), time.Now()})
 	default:
 		d.requests.Add(1)
 		d.leaderCommit.Store(args.LeaderCommitIndex)
@@ -137,11 +143,19 @@ func (n *Node) Stalled() bool { return n.stall.since.Load() != nil }
 // Raft's main loop waits for the disk.
 func (n *Node) HearsLeader() bool { return n.stall.heardWithin(n.HeartbeatTimeout) }
 
+// HeardLeader returns the ID of the server that last sent a heartbeat, or "". See HearsLeader.
+func (n *Node) HeardLeader() string {
+	if heard := n.stall.heard.Load(); heard != nil {
+		return heard.id
+	}
+	return ""
+}
+
 // heardWithin reports whether a heartbeat has arrived within a period. A leader sends at least five per heartbeat timeout, or at
 // least one if they fail.
 func (d *stallDetector) heardWithin(period time.Duration) bool {
 	heard := d.heard.Load()
-	return heard != nil && time.Since(*heard) < period
+	return heard != nil && time.Since(heard.at) < period
 }
 
 // stalledFor returns the time since a stalled server last made progress, or 0.

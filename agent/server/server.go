@@ -156,7 +156,8 @@ func (s *Server) Open() error {
 	rpc.Handle(&s.Registry, ca.AutoConfigMethod, autoConfig.Handle)
 	rpc.Handle(&s.Registry, ca.AgentTokenMethod, autoConfig.AgentToken)
 	s.openReplication()
-	s.Views = view.New(view.Config{Log: &holdingLog{s.Raft, s}, Source: s.Federation, Metrics: view.NewMetrics(s.Metrics, true), Resolve: s.resolve, Datacenter: s.Settings.Node.Datacenter,
+	s.Views = view.New(view.Config{Log: &holdingLog{s.Raft, s}, Source: viewSource{s.Federation, s},
+		Metrics: view.NewMetrics(s.Metrics, true), Resolve: s.resolve, Datacenter: s.Settings.Node.Datacenter,
 		Tracer: top.QueryTracer{}, DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
 	s.Views.Limiter, s.Views.Unlimited = s.services.quotas.Limiter, unlimited
 	s.services.registerQueries(s.Views)

@@ -59,7 +59,7 @@ func (e *remoteEntry) publish(edit func(*snapshot)) {
 
 // remoteEntryFor returns the entry of a request, and creates it if needed.
 func (v *Views) remoteEntryFor(def *query, h rpc.Header, args any) (*remoteEntry, error) {
-	if h.Datacenter == v.Datacenter {
+	if v.Log == nil && h.Datacenter == v.Datacenter {
 		h.Datacenter = ""
 	}
 	k := key{def.name, h.Token, h.Datacenter, args}

@@ -18,7 +18,8 @@ func (v *Views) beginServing() {
 }
 
 // SetStalled says whether the server has stopped applying the log. Meanwhile, blocking queries and streams of local state fail with
-// state.ErrStalled instead of waiting for a change that they would not see. Calls must not be concurrent.
+// state.ErrStalled instead of waiting for a change that they would not see, and other reads are forwarded.
+// Calls must not be concurrent.
 func (v *Views) SetStalled(stalled bool) {
 	if stalled {
 		v.serving.Load().end()

@@ -21,7 +21,8 @@ import (
 	"lictor/internal/telemetry"
 )
 
-// Config configures Views. Servers need Log, and client agents Source. With both, Source serves the other datacenters.
+// Config configures Views. Servers need Log, and client agents Source. With both, Source serves the other datacenters, and the
+// reads that a stalled server forwards within its own.
 type Config struct {
 	Log    state.Log
 	Source Source
@@ -88,6 +89,7 @@ type Views struct {
 	server        uint64        // Version.Server of local results
 	seq           atomic.Uint64 // the last Version.Seq
 	idleStreams   atomic.Int64  // subscriptions without waiters
+	forwardedUpTo atomic.Uint64 // the highest Raft index of a result that forward has returned
 	lastIdleSweep atomic.Int64  // when closeIdleStreams last ran, by clock
 }
 
@@ -167,6 +169,11 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 	if v.Log == nil || v.isRemoteDatacenter(opts.Datacenter) {
 		r, meta, err := v.readRemote(ctx, q.Name, opts, args)
 		return Answer[R]{r, meta}, err
+	}
+	if v.shouldForward(opts) {
+		if out, ok := v.forward(ctx, q.Name, opts, args); ok {
+			return Answer[R]{out.result, out.meta}, out.err
+		}
 	}
 	var read localRead
 	err := read.admit(ctx, v, q.Name, opts)

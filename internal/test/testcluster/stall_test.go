@@ -21,7 +21,7 @@ func blockOn(n *Node, key, mode string) <-chan Response {
 	return done
 }
 
-// requireOutOfContact checks what a stalled server reports about itself.
+// requireOutOfContact checks the stale reads of a stalled server that has no other server to forward them to.
 func requireOutOfContact(n *Node) {
 	n.cluster.Helper()
 	r := n.Request("GET", "/v1/kv/key?stale", "")
@@ -32,6 +32,11 @@ func requireOutOfContact(n *Node) {
 	if r := n.Request("GET", "/v1/kv/key?raw&stale&max_stale=5s", ""); r.OK() {
 		n.cluster.Errorf("%s returned %q despite max_stale", n.Name, r.Body)
 	}
+}
+
+// requireStalled checks that a server reports its stall.
+func requireStalled(n *Node) {
+	n.cluster.Helper()
 	if !strings.Contains(n.Get("/v1/agent/self"), `"stalled":"true"`) {
 		n.cluster.Errorf("%s does not report the stall in /v1/agent/self", n.Name)
 	}
@@ -98,7 +103,7 @@ func TestClientsLeaveStalledServer(t *testing.T) {
 				if leader := stalled.Get("/v1/status/leader"); strings.Contains(leader, stalled.Addr+":") {
 					c.Errorf("the stalled server names itself as the leader: %s", leader)
 				}
-				requireOutOfContact(stalled)
+				requireStalled(stalled)
 
 				stalled.Disk.SetDelay(0)
 				stalled.Disk.SetFull(false)
@@ -162,6 +167,14 @@ func TestStaleReadsWhileAllServersAreStalled(t *testing.T) {
 		go client.Request("PUT", "/v1/kv/other", "")
 		if failed := client.countFailures(30, "GET", "/v1/kv/key?stale", http.StatusOK); failed > 0 {
 			c.Errorf("%d stale reads failed", failed)
+		}
+		for _, n := range servers {
+			if value, err := n.Value("key", "stale"); value != "old" {
+				c.Errorf("stale read at %s: %q, %v", n.Name, value, err)
+			}
+			if strings.Contains(n.Get("/v1/agent/self"), `"stalled":"true"`) {
+				requireOutOfContact(n)
+			}
 		}
 		for _, n := range servers {
 			n.Disk.SetDelay(0)
