@@ -94,8 +94,8 @@ sim: ## simulate a 1,000-member gossip pool and a WAN of 20 datacenters, in one 
 	$(GO) test -count=1 -tags sim -timeout 60m -run TestScale -v ./gossip
 .PHONY: simulate
 SIMULATE_TIME ?= 5m
-simulate: ## run the fixed seeds of the whole-system simulation, then new ones for SIMULATE_TIME; SEED=N repeats one seed
-	$(GO) test -v -count=1 -tags $(TAGS) -timeout 0 -run Seeds ./internal/test/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0)
+simulate: ## run the fixed seeds of the whole-system simulation, then new ones for SIMULATE_TIME; SEED=N repeats one seed, ALL_FEATURES=1 adds the features that are known to fail
+	$(GO) test -v -count=1 -tags $(TAGS) -timeout 0 -run Seeds ./internal/test/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0) $(if $(ALL_FEATURES),-all-features)
 fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
 	$(GO) test -v -tags fleet -bench Fleet -benchtime 1x ./internal/test/fleet
 .PHONY: container-test conformance xds-conformance release-compat agent-bench

@@ -168,8 +168,8 @@ func coreSettings(rng *rand.Rand) agentSettings {
 			external_checks { enabled = true allowed_cidrs = ["192.0.2.0/24", "198.18.0.0/16"] }
 			locality { region = "r" zone = "z" }
 			dns_config { use_weights = true prefer_locality = true allow_stale = %t }
-			acl { enabled = true default_policy = "deny" down_policy = %q tokens { initial_management = %[6]q agent = %[6]q default = %[6]q } }`,
-			multiplier, pick(rng, []int{64, 256}), pick(rng, []int{32, 512}), rng.IntN(4) > 0, pick(rng, []string{"extend-cache", "deny"}), managementToken)
+			acl { enabled = true default_policy = "deny" token_ttl = %q tokens { initial_management = %[6]q agent = %[6]q default = %[6]q } }`,
+			multiplier, pick(rng, []int{64, 256}), pick(rng, []int{32, 512}), rng.IntN(4) > 0, pick(rng, []string{"30s", "5s"}), managementToken)
 	}
 }
 
