@@ -6,10 +6,10 @@ import (
 	"lictor/internal/state"
 )
 
-// shouldForward reports whether a server should send a read of its own datacenter to another server. It does so for non-blocking
-// reads while it is stalled, and afterwards until it has caught up with the results that it has forwarded.
+// shouldForward reports whether a server should send a read of its own datacenter to another server. It does so
+// while it is stalled, and afterwards until it has caught up with the results that it has forwarded.
 func (v *Views) shouldForward(opts *Options) bool {
-	if v.Source == nil || opts.MinIndex != 0 || opts.Internal {
+	if v.Source == nil || opts.Internal {
 		return false
 	}
 	upTo := v.forwardedUpTo.Load()
@@ -18,6 +18,7 @@ func (v *Views) shouldForward(opts *Options) bool {
 
 // forward reads from another server of this datacenter, without subscribing. If none responds, a stale read gets the last forwarded
 // result, provided that it is newer than the local state. Otherwise ok is false, and the caller reads the local state.
+// It is also false for a blocking query that must wait.
 func (v *Views) forward(ctx context.Context, name string, opts *Options, args any) (out outcome, ok bool) {
 	def, err := v.find(name)
 	if err != nil {
@@ -32,15 +33,16 @@ func (v *Views) forward(ctx context.Context, name string, opts *Options, args an
 	out = e.fetch(ctx, opts.ReadOptions)
 	if out.err == nil {
 		v.raiseForwarded(out.result.applied.Load())
+		return out, out.result.index > opts.MinIndex
 	}
-	if out.err == nil || !isTransient(out.err) {
+	if !isTransient(out.err) {
 		return out, true
 	}
 	r, age := e.fallback(opts.MaxStale)
 	if opts.Consistency != state.Stale || r == nil || r.applied.Load() <= v.Log.DB().Applied() {
 		return outcome{}, false
 	}
-	return outcome{result: r, meta: state.ReadMeta{LastContact: age}}, true
+	return outcome{result: r, meta: state.ReadMeta{LastContact: age}}, r.index > opts.MinIndex
 }
 
 // raiseForwarded raises forwardedUpTo to an index.

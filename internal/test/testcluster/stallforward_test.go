@@ -57,7 +57,7 @@ func TestStalledServerForwardsReads(t *testing.T) {
 					c.Errorf("read before the stall is detected: %d %s after %s", r.Status, r.Body, time.Since(start))
 				}
 				c.Sleep(2 * time.Second)
-				for _, mode := range []string{"", "consistent", "stale", "max_stale=1s"} {
+				for _, mode := range []string{"", "consistent", "stale", "max_stale=1s", "index=1", "stale&index=1"} {
 					stalled.requireResponse(time.Second, "GET /v1/kv/key?raw&"+mode, http.StatusOK, "new")
 				}
 				requireWeb(false)
