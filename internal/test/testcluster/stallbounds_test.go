@@ -131,7 +131,7 @@ func TestVerifyNamesStalledServer(t *testing.T) {
 }
 
 func TestReadinessRespondsQuicklyOnSlowDisk(t *testing.T) {
-	Run(t, 3, 0, "", func(c *Cluster) {
+	Run(t, 3, 0, "performance { raft_multiplier = 5 }", func(c *Cluster) {
 		defer c.repairDisks()
 		slow, leader := c.Follower(), c.Leader()
 		slow.Disk.SetDelay(7 * time.Second)
