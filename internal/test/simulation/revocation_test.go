@@ -21,6 +21,7 @@ func (c *client) revokeAccess() {
 		}
 		users := []*node{pick(c.rng, c.owners()), c.anyLocalAgent()}
 		if expires {
+			c.useAcrossExpiry(created)
 			for time.Since(created.ExpirationTime) < tokenCacheTTL/2 && c.pause(0, 4*time.Second) {
 				n, sent := pick(c.rng, users), time.Now()
 				if path, got := c.tryAccess(n, created.SecretID); sent.After(created.ExpirationTime) {
@@ -44,6 +45,23 @@ func (c *client) revokeAccess() {
 	}
 }
 
+// useAcrossExpiry uses a token at each server just before it expires, so that it is cached, and just after, before the leader has
+// deleted it. Servers have the expiration time itself, so they get no allowance for latency. It does not block.
+func (c *client) useAcrossExpiry(t token) {
+	path := withToken("/v1/kv/guarded?stale", t.SecretID)
+	for _, n := range c.servers(primary) {
+		c.clients.Go(func() {
+			if !c.sleep(time.Until(t.ExpirationTime) - time.Millisecond) {
+				return
+			}
+			n.request("GET", path, "")
+			time.Sleep(time.Until(t.ExpirationTime) + time.Microsecond)
+			late := time.Since(t.ExpirationTime)
+			c.require(expiredIsRefused, accessOf(n.request("GET", path, "")) != granted, "%s accepts a token %s after it expired", n.Name, late)
+		})
+	}
+}
+
 func (c *client) grantAccess(name string, expires bool) (policyID string, created token, ok bool) {
 	n, lifetime := c.anyLocalAgent(), "0s"
 	if expires {
@@ -63,12 +81,15 @@ func (c *client) useAccess(users []*node, secret string, e *expectation, d time.
 	}
 }
 
-// tryAccess returns granted or denied. An error counts as a denial.
 func (c *client) tryAccess(n *node, secret string) (path, access string) {
 	path = pick(c.rng, guardedPaths) + pick(c.rng, readModes)
-	r := n.request("GET", withToken(path, secret), "")
+	return path, accessOf(n.request("GET", withToken(path, secret), ""))
+}
+
+// accessOf returns granted or denied. An error counts as a denial.
+func accessOf(r response) string {
 	if r.ok() || (r.status == http.StatusNotFound && r.body == "") {
-		return path, granted
+		return granted
 	}
-	return path, denied
+	return denied
 }
