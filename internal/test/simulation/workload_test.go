@@ -263,12 +263,16 @@ func (c *client) deregisterService(p *process, dc string) bool {
 func (s *simulation) readLocalService(p *process) string {
 	e := s.history.begin(p, event{action: read, dc: p.node.Name, key: "api", query: "/v1/agent/services"})
 	var services map[string]struct{ Port int }
-	if p.request("GET", e.query, "").decode(&services) {
-		if service, ok := services["api"]; ok {
-			e.value = fmt.Sprint(service.Port)
-		}
-		s.history.end(e, succeeded)
+	if !p.request("GET", e.query, "").decode(&services) {
+		return ""
 	}
+	if _, visible := services["web"]; !visible { // with down_policy = "deny", an agent that is cut off hides all services
+		return ""
+	}
+	if service, ok := services["api"]; ok {
+		e.value = fmt.Sprint(service.Port)
+	}
+	s.history.end(e, succeeded)
 	return e.value
 }
 
