@@ -24,6 +24,7 @@ var faults = []fault{
 	{name: "hang the disk of", scope: oneAgent, server: true, inject: func(_ *simulation, n *node) { n.Disk.SetHung(true) }},
 	{name: "fill the disk of", scope: oneAgent, server: true, inject: func(_ *simulation, n *node) { n.diskFailed = true; n.Disk.SetFull(true) }},
 	{name: "cut the servers off from all client agents beside", scope: allClients, inject: (*simulation).cutClientsFromServers},
+	{name: "drop packets of all client agents beside", scope: allClients, inject: (*simulation).reorderResponses},
 	{name: "kill all servers and restart only", scope: quorum, server: true, inject: (*simulation).restartWithoutQuorum},
 	{name: "cut the power of all servers in the datacenter of", scope: quorum, inject: (*simulation).powerOffServers},
 	{name: "cut random links one way in the datacenter of", scope: quorum, inject: (*simulation).cutOneWay},

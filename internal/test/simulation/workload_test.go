@@ -33,6 +33,7 @@ var coreOperations = []operation{
 	{"write two keys in a transaction", 3, (*client).transact},
 	{"take a lock", 2, (*client).lock},
 	{"write a key and read it everywhere", 2, (*client).writeAndReadEverywhere},
+	{"race reads of a new service with a write", 1, (*client).raceOnNewService},
 	{"read a key", 20, (*client).readKey},
 	{"list keys", 10, (*client).listKeys},
 	{"register a service", 2, (*client).registerService},
