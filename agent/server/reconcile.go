@@ -36,7 +36,8 @@ type reconciler struct {
 	node       raftNode
 	federation *federation.Federation
 	events     chan gossip.Event
-	grace      rejoinGrace // used only by run
+	grace      rejoinGrace     // used only by run
+	disputed   map[string]bool // members that gossip reports as failed, but that respond; used only by run
 }
 
 func (s *Server) newReconciler() *reconciler {
@@ -59,6 +60,8 @@ const (
 	serfFailed     = "Agent not live or unreachable"
 	consulService  = "consul"
 	reconcileEvery = time.Minute
+	// disputeInterval is how often a member that gossip wrongly reports as failed is pinged again.
+	disputeInterval = time.Second
 )
 
 // run reconciles changed members immediately and all members every minute. Events only identify members, because they may
@@ -69,7 +72,13 @@ func (rc *reconciler) run(ctx context.Context) {
 	all := func(string) bool { return true }
 	rc.reconcile(ctx, all)
 	for {
+		var recheck <-chan time.Time
+		if len(rc.disputed) > 0 {
+			recheck = time.After(disputeInterval)
+		}
 		select {
+		case <-recheck:
+			rc.reconcile(ctx, func(string) bool { return false })
 		case e := <-rc.events:
 			start := time.Now()
 			if names, lost := rc.drainEvents(e); lost {
@@ -100,7 +109,7 @@ func (rc *reconciler) drainEvents(e gossip.Event) (names map[string]bool, lost b
 	}
 }
 
-// reconcile updates the catalog for the selected members and removes those that gossip has reaped.
+// reconcile updates the catalog for the selected and the disputed members, and removes those that gossip has reaped.
 func (rc *reconciler) reconcile(ctx context.Context, selected func(name string) bool) {
 	defer rc.metrics.Sample("leader.reconcile").Since(time.Now())
 	members := rc.lan.Members()
@@ -119,12 +128,18 @@ func (rc *reconciler) reconcile(ctx context.Context, selected func(name string) 
 			ids[m.Meta.ID] = true
 		}
 	}
+	var newlyFailed []gossip.Member
 	for _, m := range members {
 		name, held := holders[m.Meta.ID]
-		if renamed := held && name != m.Name; !renamed && (selected(m.Name) || ids[m.Meta.ID]) {
+		switch renamed := held && name != m.Name; {
+		case renamed || !(selected(m.Name) || ids[m.Meta.ID] || rc.disputed[m.Name]):
+		case m.Status == gossip.StatusFailed && rc.isPassing(m.Name):
+			newlyFailed = append(newlyFailed, m)
+		default:
 			rc.reconcileMember(ctx, m)
 		}
 	}
+	rc.confirmFailures(ctx, newlyFailed)
 	missing := rc.lan.Missing()
 	tx := rc.node.DB().Read().Unwatched()
 	if rc.grace.update(tx, func(name string) bool { return known[name] || missing[name] }) {
@@ -141,6 +156,26 @@ func (rc *reconciler) reconcile(ctx context.Context, selected func(name string) 
 			}
 		}
 	}
+}
+
+func (rc *reconciler) isPassing(node string) bool {
+	check := catalog.FindCheck(rc.node.DB().Read().Unwatched(), node, serfCheckID)
+	return check != nil && check.Status == catalog.Passing
+}
+
+// confirmFailures marks members as failed unless they respond to a ping. An agent that was cut off declares healthy members
+// failed, and spreads that when it returns. They refute it within moments, but a critical serfHealth would have ended their sessions.
+func (rc *reconciler) confirmFailures(ctx context.Context, failed []gossip.Member) {
+	responding := rc.lan.Responding(failed)
+	for _, m := range failed {
+		switch {
+		case !responding[m.Name]:
+			rc.reconcileMember(ctx, m)
+		case !rc.disputed[m.Name]:
+			rc.log.Info("gossip reports a member as failed, but it responds: leaving it passing", "node", m.Name)
+		}
+	}
+	rc.disputed = responding
 }
 
 // reconcileMember updates the catalog for one member. It ignores members that are neither Lictor nor Consul agents.
