@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"lictor/internal/test/testcluster"
 )
 
 // Applications use the timing of Spring Cloud Consul, which does not retry a heartbeat.
@@ -62,6 +64,9 @@ type application struct {
 	undrain       string // the request that ends its latest maintenance mode
 	unsettled     bool   // a change with an unknown outcome may still arrive
 }
+
+// checkRunners stands for the servers as the owner of network checks. It has an outage while a server loses packets to the targets.
+var checkRunners = &node{Node: &testcluster.Node{Name: "check runners"}}
 
 // incidents take an application out of service.
 var incidents = []func(a *application){(*application).crash, (*application).crash, (*application).fail, (*application).drain, (*application).deregister}
@@ -124,8 +129,12 @@ func (a *application) publish(g guarantee, address string, since time.Time) {
 }
 
 func (a *application) expectation(g guarantee, address string, since time.Time) *expectation {
-	return &expectation{guarantee: g, subject: fmt.Sprintf("the address of %s (%s)", a.id(), a.registry), want: address, since: since,
+	e := &expectation{guarantee: g, subject: fmt.Sprintf("the address of %s (%s)", a.id(), a.registry), want: address, since: since,
 		bound: propagationBound, owner: a.owner}
+	if a.owner == nil && !a.ttl && g == healthyStays {
+		e.owner = checkRunners
+	}
+	return e
 }
 
 // send sends a request the way the application's registry requires.

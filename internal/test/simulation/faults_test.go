@@ -250,6 +250,9 @@ func (s *simulation) pauseRepeatedly(n *node) {
 }
 
 func (s *simulation) degradeLink(n *node) {
+	if n.Server {
+		s.outages.begin(checkRunners.Name)
+	}
 	s.Net.Delay(n.Addr, 80*time.Millisecond)
 	s.Net.Loss(n.Addr, 0.1)
 }

@@ -34,7 +34,7 @@ func (s *simulation) listen(target string) net.Listener {
 func externalRegistration(dc, service, target string) string {
 	return fmt.Sprintf(`{"Datacenter": %q, "Node": "external", "Address": "192.0.2.1", "NodeMeta": {"external-node": "true"},
 		"Service": {"Service": %[2]q, "Port": 80},
-		"Check": {"CheckID": %[2]q, "ServiceID": %[2]q, "Status": "passing", "Definition": {"TCP": %[3]q, "Interval": "2s"}}}`, dc, service, target)
+		"Check": {"CheckID": %[2]q, "ServiceID": %[2]q, "Status": "passing", "Definition": {"TCP": %[3]q, "Interval": "2s", "FailuresBeforeCritical": 3}}}`, dc, service, target)
 }
 
 // heartbeat sends a heartbeat and looks the instance up. It must be passing until a TTL after the heartbeat was sent, unless a
