@@ -60,6 +60,7 @@ type application struct {
 	moves         int
 	listener      net.Listener
 	verb          string // of its heartbeats: "pass", "fail", or "" for none
+	lastHeartbeat time.Time // that was accepted
 	nextHeartbeat time.Time
 	undrain       string // the request that ends its latest maintenance mode
 	unsettled     bool   // a change with an unknown outcome may still arrive
@@ -146,7 +147,7 @@ func (a *application) send(path, body string) response {
 	case inCluster:
 		return a.balancer.request("PUT", path, body)
 	}
-	return a.anyLocalAgent().request("PUT", path, body)
+	return a.workingAgent().request("PUT", path, body)
 }
 
 // limited reports whether a quota may delay the application's return to service.
@@ -154,8 +155,8 @@ func (a *application) limited() bool {
 	return a.token == tenantToken && (a.has(rateQuotas) || a.has(defaultQuota))
 }
 
-// retry repeats a step, and keeps sending heartbeats meanwhile. The bound applies only to applications that have their own agent or
-// the load balancer. For the latter, it includes the time for a predecessor with the same ID to expire.
+// retry repeats a step, and keeps sending heartbeats meanwhile. Without an agent of its own, the bound includes the time for a
+// predecessor with the same ID to expire, or for a check to move to another server.
 func (a *application) retry(step string, bounded bool, try func() error) bool {
 	e := expectation{guarantee: requestsSucceed, subject: a.id() + ": " + step, bound: propagationBound, owner: a.owner}
 	switch {
@@ -197,7 +198,7 @@ func (a *application) comeUp() bool {
 	}
 	listed := a.retry("appear in discovery", !a.limited(), func() error {
 		var instances []listedInstance
-		r := a.anyLocalAgent().request("GET", "/v1/health/service/"+string(a.registry)+"?passing", "")
+		r := a.workingAgent().request("GET", "/v1/health/service/"+string(a.registry)+"?passing", "")
 		if !r.decode(&instances) || a.addressIn(addressesOf(instances)) != a.address() {
 			return fmt.Errorf("not listed: %d %v", r.status, addressesOf(instances))
 		}
@@ -230,7 +231,7 @@ func (a *application) register() bool {
 func (a *application) report(verb string) bool {
 	a.verb = ""
 	ok := a.change("/v1/agent/check/"+verb+"/"+a.id(), "", verb == "fail")
-	a.verb, a.nextHeartbeat = verb, time.Now().Add(heartbeatInterval)
+	a.verb, a.lastHeartbeat, a.nextHeartbeat = verb, time.Now(), time.Now().Add(heartbeatInterval)
 	return ok
 }
 
@@ -255,12 +256,27 @@ func (a *application) heartbeatIfDue() {
 	}
 	a.nextHeartbeat = time.Now().Add(heartbeatInterval)
 	r := a.send("/v1/agent/check/"+a.verb+"/"+a.id(), "")
-	if !r.ok() {
+	if r.ok() {
+		a.lastHeartbeat = time.Now()
+	} else {
 		a.history.remark("%s: a heartbeat fails: %v", a.id(), r.err())
 	}
-	if a.verb == "pass" {
-		a.require(staysRegistered, r.status != http.StatusNotFound, "the heartbeat of %s (%s) gets %v", a.id(), a.registry, r.err())
+	gone := r.status == http.StatusNotFound
+	switch {
+	case a.verb != "pass":
+	case gone && a.owner != nil && a.outages.affected(a.owner.Name, a.lastHeartbeat): // its agent could not verify the heartbeats
+		a.expected.Store(nil)
+	default:
+		a.require(staysRegistered, !gone, "the heartbeat of %s (%s) gets %v", a.id(), a.registry, r.err())
 	}
+}
+
+// workingAgent returns an agent without a fault, if there is one.
+func (a *application) workingAgent() *node {
+	if working := a.nodesWhere(func(n *node) bool { return n.dc == primary && !a.outages.affected(n.Name, time.Now()) }); len(working) > 0 {
+		return pick(a.rng, working)
+	}
+	return a.anyLocalAgent()
 }
 
 func (a *application) stopListening() {
