@@ -23,6 +23,7 @@ type Conn struct {
 
 	// The network's mu guards the fields below.
 	closed      bool
+	discard     bool  // Close drops undelivered data and resets the peer
 	failed      error // why the connection broke
 	read, write deadline
 }
@@ -108,6 +109,10 @@ func (c *Conn) Close() error {
 	if c.closed {
 		return c.opError("close", net.ErrClosed)
 	}
+	if c.discard {
+		c.abort(false)
+		return nil
+	}
 	c.closed = true
 	if c.failed == nil {
 		c.out.send(segment{end: io.EOF})
@@ -116,7 +121,15 @@ func (c *Conn) Close() error {
 	return nil
 }
 
-// abort closes the connection of a killed process. It resets the peer unless silently is set. The caller holds mu.
+// SetLinger with 0 makes Close drop the data that has not been delivered, and reset the peer.
+func (c *Conn) SetLinger(seconds int) error {
+	c.host.net.mu.Lock()
+	defer c.host.net.mu.Unlock()
+	c.discard = seconds == 0
+	return nil
+}
+
+// abort closes a connection without delivering its data. It resets the peer unless silently is set. The caller holds mu.
 func (c *Conn) abort(silently bool) {
 	if c.closed {
 		return
