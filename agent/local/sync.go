@@ -31,6 +31,8 @@ const (
 	shortRetryWindow    = 5 * time.Second
 	noLeaderRetry       = time.Second // while no leader is reachable
 	writeTimeout        = 30 * time.Second
+	lateWriteInterval   = 5 * time.Second // between full syncs while a write with an unknown outcome may still be applied
+	lateWriteWindow     = 2 * time.Minute // for how long that is assumed
 	maxConcurrentWrites = 8
 	smallCluster        = 128 // largest cluster that uses the configured interval unscaled
 )
@@ -38,10 +40,11 @@ const (
 // A syncer runs anti-entropy. Only its loop writes the State to the catalog.
 type syncer struct {
 	*State
-	wake    chan struct{} // signaled when an entry becomes dirty
-	resync  chan struct{} // signaled to request a full sync
-	round   *round        // current or next round; guarded by State.mu
-	failure error         // error of the last round; guarded by State.mu
+	wake      chan struct{} // signaled when an entry becomes dirty
+	resync    chan struct{} // signaled to request a full sync
+	round     *round        // current or next round; guarded by State.mu
+	failure   error         // error of the last round; guarded by State.mu
+	lateUntil time.Time     // until when a write with an unknown outcome may be applied; guarded by State.mu
 }
 
 func newSyncer(s *State) *syncer {
@@ -219,9 +222,16 @@ func (s *syncer) stagger(ctx context.Context, members int) {
 	}
 }
 
-// interval returns the jittered time until the next full sync.
+// interval returns the jittered time until the next full sync. It is short after a write with an unknown outcome, because a frozen
+// server can still apply that write, over a newer one.
 func (s *syncer) interval() time.Duration {
-	d := time.Duration(scale(s.ClusterSize())) * s.SyncInterval
+	d := s.SyncInterval
+	s.mu.Lock()
+	if time.Now().Before(s.lateUntil) {
+		d = min(d, lateWriteInterval)
+	}
+	s.mu.Unlock()
+	d *= time.Duration(scale(s.ClusterSize()))
 	return d + rand.N(d)
 }
 
@@ -285,6 +295,11 @@ func (s *syncer) applyAll(ctx context.Context, writes []*write) error {
 func (s *syncer) applyWrite(ctx context.Context, w *write) error {
 	token := s.tokenFor(w)
 	err := s.send(ctx, w, token)
+	if isOutcomeUnknown(err) || errors.Is(err, context.DeadlineExceeded) {
+		s.mu.Lock()
+		s.lateUntil = time.Now().Add(lateWriteWindow)
+		s.mu.Unlock()
+	}
 	if isTransient(err) || ctx.Err() != nil {
 		return err
 	}
@@ -361,5 +376,8 @@ func isTransient(err error) bool {
 // isUnavailable reports whether an RPC found no leader or server, or has an unknown outcome.
 func isUnavailable(err error) bool {
 	code := rpc.CodeOf(err)
-	return code == rpc.NoLeader || code == rpc.Unreachable || errors.Is(err, state.ErrOutcomeUnknown)
+	return code == rpc.NoLeader || code == rpc.Unreachable || isOutcomeUnknown(err)
 }
+
+// isOutcomeUnknown compares the code, which a lost connection shares with state.ErrOutcomeUnknown.
+func isOutcomeUnknown(err error) bool { return rpc.CodeOf(err) == rpc.CodeOf(state.ErrOutcomeUnknown) }
