@@ -88,30 +88,39 @@ func (e *remoteEntry) fetchBehind(ctx context.Context, opts state.ReadOptions, k
 	return out
 }
 
-// verify starts a strict read, unless one is in flight, and waits up to maxStaleWait for it. The read continues in the
-// background until it ends or the views stop.
+// A verification is a strict read that runs in the background.
+type verification struct {
+	done     chan struct{}
+	deadline time.Time // after which no reader waits for it
+}
+
+// verify starts a strict read, unless one is in flight, and waits until it ends or has run for maxStaleWait.
 func (e *remoteEntry) verify(ctx context.Context) {
-	if e.swapVerifying(true) {
-		return
-	}
-	done := make(chan struct{})
-	e.views.spawn(func() {
-		defer close(done)
-		defer e.swapVerifying(false)
-		e.fetch(e.views.ctx, state.ReadOptions{}) // it updates the cache
-	})
+	v := e.startVerification()
 	select {
-	case <-done:
-	case <-time.After(maxStaleWait):
+	case <-v.done:
+	case <-time.After(time.Until(v.deadline)):
 	case <-ctx.Done():
 	}
 }
 
-func (e *remoteEntry) swapVerifying(verifying bool) (old bool) {
+// startVerification returns the verification in flight, or starts one. It continues until it ends or the views stop.
+func (e *remoteEntry) startVerification() *verification {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	old, e.verifying = e.verifying, verifying
-	return old
+	if e.verification != nil {
+		return e.verification
+	}
+	v := &verification{done: make(chan struct{}), deadline: time.Now().Add(maxStaleWait)}
+	e.verification = v
+	_ = e.views.spawn(func() { // fails only after Views.Stop
+		defer close(v.done)
+		e.fetch(e.views.ctx, state.ReadOptions{}) // it updates the cache
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.verification = nil
+	})
+	return v
 }
 
 // isTransient reports whether an error concerns the connection or the servers' availability, as opposed to the request.

@@ -35,6 +35,13 @@ func (e *remoteEntry) fallback(maxAge time.Duration) (r *Result, age time.Durati
 	return e.snapshot.Load().result, age
 }
 
+// predatesSubscription reports whether there is a cached result that nothing has confirmed since the subscription started.
+func (e *remoteEntry) predatesSubscription() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.snapshot.Load().result != nil && e.freshness.confirmed < e.sub.started
+}
+
 // tokenTTL returns the time until the token expires, which is at least 1 ns, or 0 if it never does.
 func (e *remoteEntry) tokenTTL() time.Duration {
 	e.mu.Lock()

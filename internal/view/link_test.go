@@ -24,6 +24,7 @@ type link struct {
 
 	legacy                               atomic.Bool  // the server supports no deltas and sends no Raft index
 	materialized                         atomic.Bool  // set in every response
+	refuseStreams                        atomic.Bool  // only fetches succeed
 	received, resyncs                    atomic.Int64 // bytes of results; requests for a summary
 	fetches, subscribes, bodies, streams atomic.Int64
 }
@@ -109,6 +110,9 @@ func (l *link) Fetch(ctx context.Context, q *view.Request) (*view.Response, erro
 
 func (l *link) Subscribe(ctx context.Context, q *view.Request, deliver func(*view.Response) error) error {
 	l.subscribes.Add(1)
+	if l.refuseStreams.Load() {
+		return errDisconnected
+	}
 	server, ctx, cancel, err := l.dial(ctx)
 	if err != nil {
 		return err

@@ -17,10 +17,10 @@ type remoteEntry struct {
 	source  atomic.Pointer[string]     // Header.Source of the latest reader, on whose behalf the next request is sent
 	fetches [3]coalesce.Group[outcome] // by consistency mode
 
-	snapshot  atomic.Pointer[snapshot] // never nil; replaced only by publish
-	freshness freshness
-	sub       subscription
-	verifying bool // a read started by verify is in flight
+	snapshot     atomic.Pointer[snapshot] // never nil; replaced only by publish
+	freshness    freshness
+	sub          subscription
+	verification *verification // nil unless one is in flight
 }
 
 // A snapshot is the part of a remoteEntry that readers see without its mutex. It is immutable once published.

@@ -412,3 +412,27 @@ func BenchmarkCached(b *testing.B) {
 		}
 	}
 }
+
+// The preferred server may be down or catching up when a cached read subscribes. Another server can then still respond.
+func TestFailedFirstStreamServesNoOldResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t, view.Config{})
+		defer s.stop()
+		s.put(t, "k", "old")
+		succeed(s.agentRead(t.Context(), "k", view.Options{}))
+		s.put(t, "k", "new")
+		time.Sleep(time.Minute)
+
+		s.link.refuseStreams.Store(true)
+		s.link.latency = 10 * time.Millisecond
+		var readers sync.WaitGroup
+		for range 3 {
+			readers.Go(func() {
+				if a, err := s.agentRead(t.Context(), "k", cached); value(a) != "new" {
+					t.Errorf("got %q (%v), want the new value", value(a), err)
+				}
+			})
+		}
+		readers.Wait()
+	})
+}

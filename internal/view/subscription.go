@@ -41,6 +41,7 @@ func (s subscriptionState) established() bool { return s == live || s == reconne
 type subscription struct {
 	cancel      context.CancelFunc // stops the goroutine; valid unless inactive
 	idleTimer   *time.Timer        // runs checkIdle; valid unless inactive
+	started     time.Duration      // by Views.clock; valid unless inactive
 	stream      *stream            // nil unless live
 	countedIdle bool               // included in Views.idleStreams
 }
@@ -71,6 +72,7 @@ func (e *remoteEntry) startSubscription() error {
 		return err
 	}
 	e.sub.cancel, e.sub.idleTimer = cancel, time.AfterFunc(e.views.IdleTimeout, func() { e.checkIdle(ctx) })
+	e.sub.started = e.views.clock()
 	e.transition(connecting, nil)
 	return nil
 }
