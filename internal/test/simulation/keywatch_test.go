@@ -48,14 +48,23 @@ func (c *client) watchKey(key string) {
 	}
 }
 
+// writeNeighbors writes many small keys at once, one large value, or long keys one by one. Between the single writes, the watcher has
+// time to wait again, so that no earlier write of the same transaction wakes it.
 func (c *client) writeNeighbors(key string) {
-	count, size := 1+c.rng.IntN(100), 8
-	if c.oneIn(8) {
+	writes, count, padding, size := 1, 1+c.rng.IntN(100), 0, 8
+	switch {
+	case c.oneIn(8):
 		count, size = 1, 1+c.rng.IntN(200<<10)
+	case c.oneIn(2):
+		writes, count, padding = 6, 1, c.rng.IntN(2<<10)
 	}
-	var neighbors []string
-	for range count {
-		neighbors = append(neighbors, key[:len("many/000")+c.rng.IntN(2)]+c.unique()+"n")
+	for range writes {
+		var neighbors []string
+		for range count {
+			neighbors = append(neighbors, key[:len("many/000")+c.rng.IntN(2)]+c.unique()+strings.Repeat("n", 1+padding))
+		}
+		if !c.anyLocalAgent().request("PUT", "/v1/txn", setKeys(neighbors, strings.Repeat("x", size))).ok() || !c.pause(0, 200*time.Millisecond) {
+			return
+		}
 	}
-	c.anyLocalAgent().request("PUT", "/v1/txn", setKeys(neighbors, strings.Repeat("x", size)))
 }
