@@ -16,6 +16,8 @@ const (
 	heartbeatInterval = 20 * time.Second
 	checkInterval     = 10 * time.Second
 	checkTimeout      = 2 * time.Second
+	// checkDetection is the time for the two failures that make a TCP check critical.
+	checkDetection = 2*checkInterval + checkTimeout
 	// outageGrace is what a new leader adds to the TTLs of cluster registrations.
 	outageGrace = 5 * time.Second
 	// checkHandover is the time for the checks of a failed server to move to another.
@@ -59,7 +61,7 @@ type application struct {
 	// Only the application's goroutine uses the fields below.
 	moves         int
 	listener      net.Listener
-	verb          string // of its heartbeats: "pass", "fail", or "" for none
+	verb          string    // of its heartbeats: "pass", "fail", or "" for none
 	lastHeartbeat time.Time // that was accepted
 	nextHeartbeat time.Time
 	undrain       string // the request that ends its latest maintenance mode
@@ -214,7 +216,7 @@ func (a *application) comeUp() bool {
 }
 
 func (a *application) register() bool {
-	check := fmt.Sprintf(`"TCP": "%s:80", "Interval": %q, "Timeout": %q`, a.address(), checkInterval, checkTimeout)
+	check := fmt.Sprintf(`"TCP": "%s:80", "Interval": %q, "Timeout": %q, "FailuresBeforeCritical": 2`, a.address(), checkInterval, checkTimeout)
 	if a.registry == inCatalog {
 		return a.change("/v1/catalog/register", fmt.Sprintf(`{"Node": %q, "Address": %q, "NodeMeta": {"external-node": "true"},
 			"Service": {"ID": %[1]q, "Service": %[3]q, "Address": %[2]q, "Port": 80},
@@ -302,11 +304,11 @@ func (a *application) expectDetection() {
 	case a.registry == onAgent && a.ttl:
 		e.bound += applicationTTL
 	case a.registry == onAgent:
-		e.bound += checkInterval + checkTimeout
+		e.bound += checkDetection
 	case a.ttl:
 		e.timer = applicationTTL + outageGrace
 	default:
-		e.timer = checkHandover + checkInterval + checkTimeout
+		e.timer = checkHandover + checkDetection
 	}
 	a.expected.Store(e)
 }

@@ -235,6 +235,7 @@ func (s *simulation) cutClientsFromServers(n *node) {
 
 // pauseRepeatedly stops a server for a moment every few seconds, like a busy hypervisor.
 func (s *simulation) pauseRepeatedly(n *node) {
+	s.outages.begin(checkRunners.Name)
 	round := s.heals.Load()
 	length, interval := between(s.rng, 200*time.Millisecond, 2*time.Second), between(s.rng, 4*time.Second, 20*time.Second)
 	s.clients.Go(func() {
