@@ -122,8 +122,9 @@ type QueryTracer struct{}
 // Read implements view.Tracer.
 func (QueryTracer) Read(ctx context.Context, query, token string, args any, blocking bool) {
 	if t := TraceOf(ctx); t != nil {
-		if t.Describe(query, token, false, SubjectOf(query, args)); blocking {
-			go t.Block() // counting on this goroutine would double its stack for the whole wait
+		t.Describe(query, token, false, SubjectOf(query, args))
+		if blocking {
+			t.Block()
 		}
 	}
 }
