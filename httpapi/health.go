@@ -73,7 +73,6 @@ func (h healthHandler) ingress(w http.ResponseWriter, r *http.Request) (any, err
 	return h.serviceHealth(w, r, ingressEndpoint)
 }
 
-// serviceHealth keeps its stack frame small, because thousands of blocking queries may wait in it.
 func (h healthHandler) serviceHealth(w http.ResponseWriter, r *http.Request, endpoint *healthEndpoint) (any, error) {
 	q, err := h.parseServiceQuery(r, endpoint)
 	if err != nil {
@@ -83,7 +82,12 @@ func (h healthHandler) serviceHealth(w http.ResponseWriter, r *http.Request, end
 	if err != nil {
 		return nil, err
 	}
-	return h.writeServiceHealth(w, r, q, result)
+	markCacheable(w, r)
+	writeCatalogMeta(w.Header(), result, q.opts)
+	if q.stream {
+		w.Header()["X-Consul-Query-Backend"] = backendStreaming
+	}
+	return writeResult(h.Server, w, r, result)
 }
 
 // A healthQuery is a parsed service health request.
@@ -112,15 +116,6 @@ func (h healthHandler) parseServiceQuery(r *http.Request, endpoint *healthEndpoi
 	q.stream = !endpoint.ingress && !q.args.MergeCentralConfig && p.near == "" && (values.Has("cached") || q.opts.MinIndex > 0)
 	q.args.Passing, err = parsePassing(values)
 	return q, err
-}
-
-func (h healthHandler) writeServiceHealth(w http.ResponseWriter, r *http.Request, q *healthQuery, result view.Answer[catalog.Listing[*catalog.Entry]]) (any, error) {
-	markCacheable(w, r)
-	writeCatalogMeta(w.Header(), result, q.opts)
-	if q.stream {
-		w.Header()["X-Consul-Query-Backend"] = backendStreaming
-	}
-	return writeResult(h.Server, w, r, result)
 }
 
 // backendStreaming is the X-Consul-Query-Backend value for queries that Consul serves by streaming.

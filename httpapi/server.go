@@ -143,8 +143,6 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // reject writes an error response if the request must not reach a handler, and reports whether it did.
-//
-//go:noinline // keeps the caller's stack frame small, which every blocking query holds
 func (s *Server) reject(w http.ResponseWriter, r *http.Request) bool {
 	if !s.AllowUnprintable && hasUnprintable(r.URL.Path) {
 		s.setConfiguredHeaders(w.Header())
@@ -160,8 +158,6 @@ func (s *Server) reject(w http.ResponseWriter, r *http.Request) bool {
 }
 
 // redirect redirects a request whose path is not canonical, and reports whether it did.
-//
-//go:noinline // keeps the caller's stack frame small, which every blocking query holds
 func (s *Server) redirect(w http.ResponseWriter, r *http.Request) bool {
 	target := s.redirectTarget(r.URL.EscapedPath())
 	if target == "" {
@@ -227,62 +223,38 @@ type handler = func(w http.ResponseWriter, r *http.Request) (any, error)
 // written is the value that a handler returns after writing the response itself.
 var written any = &struct{}{}
 
-// wrap adds the common headers, validation, error handling, metrics and logging to a route. Thousands of blocking queries may wait
-// in a handler, so its stack frame must stay small.
+// wrap adds the common headers, validation, error handling, metrics and logging to a route.
 func (s *Server) wrap(rt *route) http.HandlerFunc {
-	e := &boundRoute{s, rt, "OPTIONS," + strings.Join(rt.methods, ","), s.commonHeaders(), s.timers(rt)}
+	allow, setCommon, timers := "OPTIONS,"+strings.Join(rt.methods, ","), s.commonHeaders(), s.timers(rt)
 	return func(w http.ResponseWriter, r *http.Request) {
 		start := time.Now()
-		if w, handle := e.begin(w, r, &start); handle != nil {
-			value, err := handle(w, r)
-			e.finish(w, r, &start, value, err)
+		if r.Method == http.MethodGet && strings.Contains(r.URL.RawQuery, "index=") {
+			w = &lazyHeaderWriter{ResponseWriter: w, setCommon: setCommon}
+		} else {
+			setCommon(w.Header())
 		}
+		if s.ACLs {
+			s.applyDefaultToken(r)
+		}
+		handle := rt.handlerOf(r.Method)
+		if handle == nil {
+			s.noHandler(w, r, rt, allow)
+			s.logRequest(r, start)
+			return
+		}
+		var value any
+		err := rt.validate(r)
+		if err == nil {
+			value, err = handle(w, r)
+		}
+		if err != nil {
+			s.fail(w, r, err)
+		} else if value != written {
+			s.writeJSON(w, r, value)
+		}
+		timers[r.Method].Since(start)
+		s.logRequest(r, start)
 	}
-}
-
-// A boundRoute is a route with the values that all its requests share.
-type boundRoute struct {
-	*Server
-	route     *route
-	allow     string // the Allow header
-	setCommon func(http.Header)
-	timers    map[string]*telemetry.Sample // by method
-}
-
-// begin returns the writer and the handler for a request, or no handler if it has responded itself.
-//
-//go:noinline // keeps the caller's stack frame small, which every blocking query holds
-func (e *boundRoute) begin(w http.ResponseWriter, r *http.Request, start *time.Time) (http.ResponseWriter, handler) {
-	if r.Method == http.MethodGet && strings.Contains(r.URL.RawQuery, "index=") {
-		w = &lazyHeaderWriter{ResponseWriter: w, setCommon: e.setCommon}
-	} else {
-		e.setCommon(w.Header())
-	}
-	if e.ACLs {
-		e.applyDefaultToken(r)
-	}
-	handle := e.route.handlerOf(r.Method)
-	if handle == nil {
-		e.noHandler(w, r, e.route, e.allow)
-		e.logRequest(r, *start)
-	} else if err := e.route.validate(r); err != nil {
-		e.finish(w, r, start, nil, err)
-		return w, nil
-	}
-	return w, handle
-}
-
-// finish writes a handler's result, and records the request.
-//
-//go:noinline // keeps the caller's stack frame small, which every blocking query holds
-func (e *boundRoute) finish(w http.ResponseWriter, r *http.Request, start *time.Time, value any, err error) {
-	if err != nil {
-		e.fail(w, r, err)
-	} else if value != written {
-		e.writeJSON(w, r, value)
-	}
-	e.timers[r.Method].Since(*start)
-	e.logRequest(r, *start)
 }
 
 // commonHeaders returns a function that sets the headers of every API response.
@@ -398,8 +370,6 @@ func requestToken(r *http.Request) string {
 }
 
 // applyDefaultToken sets the agent's default token on a request that has no token.
-//
-//go:noinline // keeps the caller's stack frame small, which every blocking query holds
 func (s *Server) applyDefaultToken(r *http.Request) {
 	if s.DefaultToken == nil {
 		return

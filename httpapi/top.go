@@ -32,8 +32,6 @@ type tracedRequest struct {
 }
 
 // startTrace returns the traced form of a request. The caller must call end.
-//
-//go:noinline // keeps the caller's stack frame small, which every blocking query holds
 func (s *Server) startTrace(w http.ResponseWriter, r *http.Request) *tracedRequest {
 	trace := s.Meter.Start(r.Context(), clientSource(r), "")
 	trace.AddBytes(len(r.URL.Path) + len(r.URL.RawQuery))
