@@ -145,8 +145,8 @@ func withResync(q *Request, base *Result, request func(*Request) error) error {
 }
 
 // receiveRows returns the rows that a message leads to from base. They are nil for a message with a Body.
-func (m *remoteEntry) receiveRows(p *Response, base *rowList) (*rowList, error) {
-	current, d := m.snapshot.Load().result, p.Delta
+func (e *remoteEntry) receiveRows(p *Response, base *rowList) (*rowList, error) {
+	current, d := e.snapshot.Load().result, p.Delta
 	switch {
 	case p.Resync:
 		return nil, errResync
@@ -154,12 +154,12 @@ func (m *remoteEntry) receiveRows(p *Response, base *rowList) (*rowList, error) 
 		return base, nil
 	case d == nil:
 		return nil, nil
-	case m.query.list == nil || !d.Full && base == nil:
-		return nil, rpc.Errorf(rpc.Internal, "server sent a delta for %s, but this agent has no rows to apply it to", m.query.name)
+	case e.query.list == nil || !d.Full && base == nil:
+		return nil, rpc.Errorf(rpc.Internal, "server sent a delta for %s, but this agent has no rows to apply it to", e.query.name)
 	case current != nil && current.version == p.Version && current.list != nil: // a fetch and the stream carried the same version
 		return current.list, nil
 	}
-	from := m.query.list.empty
+	from := e.query.list.empty
 	if !d.Full {
 		from = base.rows()
 	}

@@ -8,41 +8,41 @@ import (
 
 // relayOnce serves another agent's fetch for a remote datacenter. Concurrent fetches are coalesced across agents.
 func (v *Views) relayOnce(ctx context.Context, h rpc.Header, q *Request) (*Response, error) {
-	m, err := v.relayedEntry(h, q)
+	e, err := v.relayedEntry(h, q)
 	if err != nil {
 		return nil, err
 	}
-	out := m.fetchForRelay(ctx, q)
+	out := e.fetchForRelay(ctx, q)
 	if out.err != nil {
 		return nil, out.err
 	}
-	return recipientOf(q).update(out.result, out.meta, m.tokenTTL())
+	return recipientOf(q).update(out.result, out.meta, e.tokenTTL())
 }
 
 // relay serves another agent's stream for a remote datacenter. All subscribers of a result share one upstream stream.
 func (v *Views) relay(ctx context.Context, h rpc.Header, q *Request, send func(*Response) error) error {
-	m, err := v.relayedEntry(h, q)
+	e, err := v.relayedEntry(h, q)
 	if err != nil {
 		return err
 	}
-	out := m.fetchForRelay(ctx, q)
+	out := e.fetchForRelay(ctx, q)
 	if out.err != nil {
 		return out.err
 	}
-	if err := m.join(); err != nil {
+	if err := e.join(); err != nil {
 		return err
 	}
-	defer m.leave()
+	defer e.leave()
 	for to := recipientOf(q); ; {
-		p, err := to.update(out.result, out.meta, m.tokenTTL())
+		p, err := to.update(out.result, out.meta, e.tokenTTL())
 		if err != nil {
 			return err
 		}
-		p.Materialized = m.snapshot.Load().materialized
+		p.Materialized = e.snapshot.Load().materialized
 		if err := send(p); err != nil || p.Resync {
 			return err
 		}
-		if out = m.await(ctx, &Options{MinIndex: out.result.index}, nil); out.err != nil {
+		if out = e.await(ctx, &Options{MinIndex: out.result.index}, nil); out.err != nil {
 			return out.err
 		}
 	}
@@ -51,17 +51,17 @@ func (v *Views) relay(ctx context.Context, h rpc.Header, q *Request, send func(*
 // fetchForRelay is fetch for a client that may hold a later version, obtained through another relay from the same remote server
 // under the token's previous permissions. The client would prefer that version, so the remote server is made to evaluate a newer
 // one (see localEntry.newerThan).
-func (m *remoteEntry) fetchForRelay(ctx context.Context, q *Request) outcome {
-	out := m.fetch(ctx, q.ReadOptions)
+func (e *remoteEntry) fetchForRelay(ctx context.Context, q *Request) outcome {
+	out := e.fetch(ctx, q.ReadOptions)
 	if out.err != nil || out.result.version.Server != q.CachedVersion.Server || out.result.version.Seq >= q.CachedVersion.Seq {
 		return out
 	}
-	req := m.newRequest(q.ReadOptions, nil)
+	req := e.newRequest(q.ReadOptions, nil)
 	req.CachedVersion = q.CachedVersion
-	if _, err := m.views.Source.Fetch(ctx, req); err != nil {
+	if _, err := e.views.Source.Fetch(ctx, req); err != nil {
 		return outcome{err: err}
 	}
-	return m.fetch(ctx, q.ReadOptions)
+	return e.fetch(ctx, q.ReadOptions)
 }
 
 // relayedEntry returns the entry for another agent's request.

@@ -27,11 +27,11 @@ func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A
 	}
 	typed := func(r *Result) { deliver(Answer[R]{Result: r}) }
 	if v.Log == nil || v.isRemoteDatacenter(opts.Datacenter) {
-		m, err := v.remoteEntryFor(def, opts.Header, args)
+		e, err := v.remoteEntryFor(def, opts.Header, args)
 		if err != nil {
 			return err
 		}
-		return m.subscribe(ctx, opts.ReadOptions, typed)
+		return e.subscribe(ctx, opts.ReadOptions, typed)
 	}
 	if !opts.Internal {
 		permit, err := v.admit(ctx, opts.Token, q.Name, quota.Demand{Read: true, Blocking: true})
@@ -81,25 +81,25 @@ func (e *localEntry) subscribe(ctx context.Context, az acl.Authorizer, leaderChe
 }
 
 // subscribe fetches once and then delivers what the shared stream brings. It tolerates a lost stream for HoldTimeout.
-func (m *remoteEntry) subscribe(ctx context.Context, opts state.ReadOptions, deliver func(*Result)) error {
-	m.expectWaiter()
-	if out := m.fetch(ctx, opts); out.err != nil {
+func (e *remoteEntry) subscribe(ctx context.Context, opts state.ReadOptions, deliver func(*Result)) error {
+	e.expectWaiter()
+	if out := e.fetch(ctx, opts); out.err != nil {
 		return out.err
 	}
-	if err := m.join(); err != nil {
+	if err := e.join(); err != nil {
 		return err
 	}
-	defer m.leave()
+	defer e.leave()
 	var giveUp <-chan time.Time
 	for {
-		s := m.snapshot.Load()
+		s := e.snapshot.Load()
 		switch {
 		case s.state == inactive:
 			return cmp.Or[error](s.stateErr, state.ErrStopped)
 		case s.state == live:
 			giveUp = nil
 		case giveUp == nil:
-			giveUp = time.After(m.views.HoldTimeout)
+			giveUp = time.After(e.views.HoldTimeout)
 		}
 		if s.result != nil {
 			deliver(s.result)
@@ -108,10 +108,10 @@ func (m *remoteEntry) subscribe(ctx context.Context, opts state.ReadOptions, del
 		case <-s.resultChanged():
 		case <-s.stateChanged:
 		case <-giveUp:
-			return cmp.Or[error](s.stateErr, rpc.Errorf(rpc.Unreachable, "no server accepted the subscription within %s", m.views.HoldTimeout))
+			return cmp.Or[error](s.stateErr, rpc.Errorf(rpc.Unreachable, "no server accepted the subscription within %s", e.views.HoldTimeout))
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-m.views.ctx.Done():
+		case <-e.views.ctx.Done():
 			return state.ErrStopped
 		}
 	}
