@@ -10,13 +10,6 @@ import (
 	"lictor/internal/state"
 )
 
-// An outcome is the return value of a read from a remoteEntry.
-type outcome struct {
-	result *Result
-	meta   state.ReadMeta
-	err    error
-}
-
 // newRequest returns the request of a caller that holds cached, which may be nil.
 func (e *remoteEntry) newRequest(opts state.ReadOptions, cached *Result) *Request {
 	req := e.request

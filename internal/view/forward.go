@@ -19,11 +19,7 @@ func (v *Views) shouldForward(opts *Options) bool {
 // forward reads from another server of this datacenter, without subscribing. If none responds, a stale read gets the last forwarded
 // result, provided that it is newer than the local state. Otherwise ok is false, and the caller reads the local state.
 // It is also false for a blocking query that must wait.
-func (v *Views) forward(ctx context.Context, name string, opts *Options, args any) (out outcome, ok bool) {
-	def, err := v.find(name)
-	if err != nil {
-		return outcome{err: err}, true
-	}
+func (v *Views) forward(ctx context.Context, def *query, opts *Options, args any) (out outcome, ok bool) {
 	h := opts.Header
 	h.Datacenter = v.Datacenter // local entries have none in their keys
 	e, err := v.remoteEntryFor(def, h, args)

@@ -118,21 +118,19 @@ func (s *sharedList) recount() {
 	s.countRows(rows.Footprint() + rows.Size()/8)
 }
 
-// evaluator returns the evaluation of an entry: the shared rows that az may read. Calls must not overlap.
-func (s *sharedList) evaluator(az acl.Authorizer) func(*Result) error {
-	var visible rowset.Selection
-	allow := func(row rowset.Value) bool { return s.source.Allow(az, row) }
-	return func(r *Result) error {
-		if err := r.query.list.authorize(az, s.key.args); err != nil {
-			return err
-		}
-		all, err := s.refresh(r, az)
-		if err != nil {
-			return err
-		}
-		visible = visible.Next(all, allow)
-		r.list = &rowList{set: visible.Rows, length: visible.Rows.Len(), filtered: visible.Partial(), shared: s, selection: visible}
-		r.recount()
-		return visible.Rows.Err()
+// evaluateList fills in r with the shared rows that the entry's readers may see. The caller holds e.mu.
+func (e *localEntry) evaluateList(r *Result) error {
+	s := e.shared
+	if err := e.query.list.authorize(e.az, s.key.args); err != nil {
+		return err
 	}
+	all, err := s.refresh(r, e.az)
+	if err != nil {
+		return err
+	}
+	e.visible = e.visible.Next(all, func(row rowset.Value) bool { return s.source.Allow(e.az, row) })
+	rows := e.visible.Rows
+	r.list = &rowList{set: rows, length: rows.Len(), filtered: e.visible.Partial(), shared: s, selection: e.visible}
+	r.recount()
+	return rows.Err()
 }

@@ -3,21 +3,52 @@ package view
 import (
 	"context"
 	"sync/atomic"
-	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/view/rowset"
 )
 
 // A localEntry holds the result of one query and arguments, evaluated from local state for one set of permissions. While it has
 // waiters, one watcher goroutine evaluates the query after each change.
 type localEntry struct {
 	slot
-	eval       func(*Result) error // fills in the content, index, version and watch
-	shared     *sharedList         // nil unless the query is a list
-	cachedRead atomic.Bool         // a cached read has used the entry; affects only Answer.Hit
+	az         acl.Authorizer // of the first reader; all others have the same permissions
+	shared     *sharedList    // nil unless the query is a list
+	oneOff     bool           // the entry serves one read and is never cached
+	cachedRead atomic.Bool    // a cached read has used the entry; affects only Answer.Hit
 
 	// slot.mu guards changes of these fields, and is held during an evaluation.
 	current atomic.Pointer[Result] // nil before the first evaluation and after the watcher's has failed
+	visible rowset.Selection       // the rows of shared that az may read
 	err     error                  // of the last evaluation
 	cancel  context.CancelFunc     // stops the watcher; nil unless it runs
+}
+
+// localEntryFor returns the entry of a query, and creates it if needed. plain means that the caller will not wait.
+func (v *Views) localEntryFor(def *query, az acl.Authorizer, args any, plain bool) *localEntry {
+	if def.personalize != nil {
+		args = def.personalize(args, az.Accessor())
+	}
+	k := key{def.name, az.ID(), "", args}
+	if found, ok := v.entries.Load(k); ok {
+		e := found.(*localEntry)
+		e.markUsed()
+		return e
+	}
+	e := &localEntry{slot: slot{views: v, key: k, query: def}, az: az}
+	if plain && def.skipsCache(k) {
+		e.oneOff, e.evicted = true, true
+		return e
+	}
+	e.keySize = k.size()
+	if def.list != nil {
+		e.shared = v.acquireList(def.list, az, e.key)
+	}
+	winner := v.add(e.key, e, e.keySize).(*localEntry)
+	if winner != e && e.shared != nil {
+		e.shared.unref()
+	}
+	return winner
 }
 
 // fresh returns the result, and evaluates the query first if its inputs have changed.
@@ -28,9 +59,9 @@ func (e *localEntry) fresh() (*Result, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r, err := e.refresh()
-	if err == nil && r.watch == nil {
-		// A result without a watch is a one-off read outside the cache. If the query was cached meanwhile, use that entry: its
-		// index may be lower, and the client's next read must not see the index go back.
+	if err == nil && e.oneOff {
+		// If the query was cached meanwhile, use that entry: its index may be lower, and the client's next read must not see the
+		// index go back.
 		if other, ok := e.views.entries.Load(e.key); ok {
 			return other.(*localEntry).fresh()
 		}
@@ -56,14 +87,18 @@ func (e *localEntry) refresh() (*Result, error) {
 	return e.evaluate(old)
 }
 
-// evaluate replaces old, which may be nil, with a new result. It is separate from refresh to keep the stacks of waiters small. The
-// caller holds e.mu.
+// evaluate replaces old, which may be nil, with a new result. The caller holds e.mu.
 func (e *localEntry) evaluate(old *Result) (*Result, error) {
 	r := &Result{meter: meter{views: e.views}, query: e.query, changed: make(chan struct{})}
 	if e.evicted {
 		r.release()
 	}
-	if e.err = e.eval(r); e.err != nil {
+	if e.shared != nil {
+		e.err = e.evaluateList(r)
+	} else {
+		e.err = e.evaluateWhole(r)
+	}
+	if e.err != nil {
 		r.release()
 		return nil, e.err
 	}
@@ -80,6 +115,18 @@ func (e *localEntry) evaluate(old *Result) (*Result, error) {
 	return r, nil
 }
 
+// evaluateWhole fills in r for a query that is not a list. A one-off result is never fresh, and leaves no watch channel in the state.
+func (e *localEntry) evaluateWhole(r *Result) error {
+	tx, version := e.views.beginEvaluation()
+	if e.oneOff {
+		tx = tx.Unwatched()
+	}
+	value, index, err := e.query.eval(tx, e.az, e.key.args)
+	r.value, r.index, r.watch, r.version = value, max(index, tx.Floor(), 1), tx.Watch(), version
+	r.applied.Store(tx.Applied())
+	return err
+}
+
 // newerThan returns r, or a new evaluation if the client holds a later version from this server. That version was made for the
 // token's previous permissions, and the client would prefer it to r.
 func (e *localEntry) newerThan(clientVersion Version, r *Result) (*Result, error) {
@@ -93,41 +140,6 @@ func (e *localEntry) newerThan(clientVersion Version, r *Result) (*Result, error
 		return current, nil
 	}
 	return e.evaluate(current)
-}
-
-// wait blocks until the result's index exceeds minIndex or the timeout passes, and returns the result. It returns nil, nil once
-// tokenChanged is closed: the caller must resolve the token again.
-func (e *localEntry) wait(ctx context.Context, minIndex uint64, timeout time.Duration, tokenChanged <-chan struct{}) (*Result, error) {
-	r, err := e.join()
-	if err != nil {
-		return nil, err
-	}
-	defer e.leave()
-	if r.index > minIndex {
-		return r, nil
-	}
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	for r.index <= minIndex {
-		select {
-		case <-r.changed:
-		case <-tokenChanged:
-			return nil, nil
-		case <-timer.C:
-			return e.fresh()
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-e.views.interrupted():
-			return nil, e.views.interruptError()
-		}
-		if isClosed(tokenChanged) { // both were ready
-			return nil, nil
-		}
-		if r, err = e.latest(); err != nil {
-			return nil, err
-		}
-	}
-	return r, nil
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -170,7 +182,8 @@ func (e *localEntry) leave() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.views.Metrics.Blocking.Add(-1)
-	if e.addWaiters(-1); e.waiters == 0 {
+	e.addWaiters(-1)
+	if e.waiters == 0 {
 		e.stopWatcher()
 	}
 }

@@ -19,11 +19,12 @@ type Personal[A any] interface {
 
 // A query is a registered query without its type parameters.
 type query struct {
-	name       string
-	eval       any // an Evaluator
-	types      rpc.Types
-	isPersonal bool                                                                             // its arguments are Personal
-	entry      func(v *Views, az acl.Authorizer, args []byte, oneOff bool) (*localEntry, error) // returns the entry for encoded arguments
+	name  string
+	types rpc.Types
+	eval  func(tx *state.Tx, az acl.Authorizer, args any) (value any, index uint64, err error) // not used for a list
+	// personalize is Personal.By, and nil for other arguments.
+	personalize func(args any, accessor string) any
+
 	encodeArgs func(args any) ([]byte, error)
 	decodeArgs func(body []byte) (any, error)
 	encode     func(value any) ([]byte, error)
@@ -42,15 +43,12 @@ func Handle[A comparable, R any](v *Views, q rpc.Query[A, R], eval Evaluator[A, 
 	if v.queries[q.Name] != nil {
 		panic("duplicate query name " + q.Name)
 	}
-	var args any = *new(A)
-	_, personal := args.(Personal[A])
-	def := &query{name: q.Name, eval: eval, types: rpc.TypesOf[A, R](q.Name), isPersonal: personal}
-	def.entry = func(v *Views, az acl.Authorizer, b []byte, oneOff bool) (*localEntry, error) {
-		var args A
-		if err := rpc.Decode(b, &args); err != nil {
-			return nil, err
-		}
-		return entryOf[A, R](v, def, az, &args, oneOff), nil
+	def := &query{name: q.Name, types: rpc.TypesOf[A, R](q.Name)}
+	def.eval = func(tx *state.Tx, az acl.Authorizer, args any) (any, uint64, error) {
+		return eval(tx, az, new(args.(A)))
+	}
+	if _, ok := any(*new(A)).(Personal[A]); ok {
+		def.personalize = func(args any, accessor string) any { return args.(Personal[A]).By(accessor) }
 	}
 	def.encodeArgs, def.decodeArgs = encodeAs[A], decodeAs[A]
 	def.encode, def.decode = encodeAs[R], decodeAs[R]
@@ -76,68 +74,6 @@ func (e *localEntry) observe(r *Result) {
 	e.views.Metrics.Query.Inc()
 	if r != nil && e.query.observe != nil {
 		e.query.observe(e.key.args, r.Len())
-	}
-}
-
-// personalize binds the arguments to the caller's token. Inlined in entryOf, it would grow the stack of each read beyond its
-// initial size.
-//
-//go:noinline
-func personalize[A any](args *A, az acl.Authorizer) {
-	*args = any(*args).(Personal[A]).By(az.Accessor())
-}
-
-// boxed returns *args as an interface. Inlined in entryOf, its temporary copy would stay on the stack during the cache lookup.
-//
-//go:noinline
-func boxed[A any](args *A) any { return *args }
-
-// entryOf returns the entry of a query, and creates it if needed. oneOff means that the caller will not wait. args is a pointer to
-// keep the stack of a blocking query within 4 KiB.
-func entryOf[A comparable, R any](v *Views, def *query, az acl.Authorizer, args *A, oneOff bool) *localEntry {
-	if def.isPersonal {
-		personalize(args, az)
-	}
-	k := key{def.name, az.ID(), "", boxed(args)}
-	if found, ok := v.entries.Load(k); ok {
-		e := found.(*localEntry)
-		e.markUsed()
-		return e
-	}
-	return newEntry[A, R](v, def, az, k, oneOff)
-}
-
-func newEntry[A comparable, R any](v *Views, def *query, az acl.Authorizer, k key, oneOff bool) *localEntry {
-	e := &localEntry{slot: slot{views: v, key: k, query: def, evicted: oneOff && def.skipsCache(k)}}
-	if def.list != nil {
-		e.shared = v.acquireList(def.list, az, k)
-		e.eval = e.shared.evaluator(az)
-	} else {
-		e.eval = wholeEvaluator(def.eval.(Evaluator[A, R]), az, k.args.(A), !e.evicted)
-	}
-	if e.evicted {
-		return e
-	}
-	e.keySize = k.size()
-	winner := v.add(k, e, e.keySize).(*localEntry)
-	if winner != e && e.shared != nil {
-		e.shared.unref()
-	}
-	return winner
-}
-
-// wholeEvaluator returns an evaluation that computes the whole result. An unwatched result is never fresh, and leaves no
-// watch channel in the state.
-func wholeEvaluator[A comparable, R any](eval Evaluator[A, R], az acl.Authorizer, args A, watched bool) func(*Result) error {
-	return func(r *Result) error {
-		tx, version := r.views.beginEvaluation()
-		if !watched {
-			tx = tx.Unwatched()
-		}
-		value, index, err := eval(tx, az, &args)
-		r.value, r.index, r.watch, r.version = value, max(index, tx.Floor(), 1), tx.Watch(), version
-		r.applied.Store(tx.Applied())
-		return err
 	}
 }
 

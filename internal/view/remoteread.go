@@ -21,22 +21,15 @@ const (
 )
 
 // readRemote is Read from the Source.
-func (v *Views) readRemote(ctx context.Context, name string, opts *Options, args any) (*Result, state.ReadMeta, error) {
-	def, err := v.find(name)
-	if err != nil {
-		return nil, state.ReadMeta{}, err
-	}
+func (v *Views) readRemote(ctx context.Context, def *query, opts *Options, args any) outcome {
 	e, err := v.remoteEntryFor(def, opts.Header, args)
 	if err != nil {
-		return nil, state.ReadMeta{}, err
+		return outcome{err: err}
 	}
-	var out outcome
-	if opts.MinIndex == 0 {
-		out = e.read(ctx, opts)
-	} else {
-		out = e.readBlocking(ctx, opts)
+	if opts.MinIndex > 0 {
+		return e.readBlocking(ctx, opts)
 	}
-	return out.result, out.meta, out.err
+	return e.read(ctx, opts)
 }
 
 // read reads without waiting for a change.

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -41,7 +40,7 @@ func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Request) (*Response
 }
 
 // entryForRequest runs prepareRead for another agent's request and returns its entry.
-func (v *Views) entryForRequest(ctx context.Context, h rpc.Header, q *Request, oneOff bool) (*localEntry, acl.Authorizer, state.ReadMeta, error) {
+func (v *Views) entryForRequest(ctx context.Context, h rpc.Header, q *Request, plain bool) (*localEntry, acl.Authorizer, state.ReadMeta, error) {
 	az, meta, err := v.prepareRead(ctx, &h, q.ReadOptions)
 	if err != nil {
 		return nil, az, meta, err
@@ -50,13 +49,12 @@ func (v *Views) entryForRequest(ctx context.Context, h rpc.Header, q *Request, o
 	if err != nil {
 		return nil, az, meta, err
 	}
-	e, err := def.entry(v, az, q.Args, oneOff)
-	return e, az, meta, err
+	args, err := def.decodeArgs(q.Args)
+	if err != nil {
+		return nil, az, meta, err
+	}
+	return v.localEntryFor(def, az, args, plain), az, meta, nil
 }
-
-// leaderCheckInterval is how often a stream checks for a leader, and how long the server may lack one before it ends the stream, so
-// that the subscriber moves to another server.
-const leaderCheckInterval = 5 * time.Second
 
 // Stream sends another agent the result of a query, and again whenever a blocking query for it would return. Changes while send
 // blocks are coalesced. It returns when ctx ends, send or the query fails, or this server stalls or loses its leader.
@@ -72,9 +70,10 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Request, send func(
 	defer permit.Release()
 	leaderCheck := time.NewTicker(leaderCheckInterval - rand.N(leaderCheckInterval/5))
 	defer leaderCheck.Stop()
-	for to := (&subscriber{recipientOf(q), q.CachedVersion, leaderCheck.C, send}); ; {
-		tokenChanged, err := v.stream(ctx, h, q, to)
-		if !tokenChanged || err != nil {
+	to := &subscriber{recipientOf(q), q.CachedVersion, leaderCheck.C, send}
+	for {
+		err := v.stream(ctx, h, q, to)
+		if !errors.Is(err, errTokenChanged) {
 			return err
 		}
 		q.Consistency = state.Stale // local state only moves forward from the first read
@@ -89,88 +88,33 @@ type subscriber struct {
 	send        func(*Response) error
 }
 
-// stream is Stream until the subscriber's token must be resolved again.
-func (v *Views) stream(ctx context.Context, h rpc.Header, q *Request, to *subscriber) (tokenChanged bool, err error) {
+// stream is Stream for one resolution of the token. It may return errTokenChanged.
+func (v *Views) stream(ctx context.Context, h rpc.Header, q *Request, to *subscriber) error {
 	e, az, meta, err := v.entryForRequest(ctx, h, q, false)
 	if err != nil {
-		return false, err
+		return err
 	}
 	r, err := e.join()
 	e.observe(r)
 	if err != nil {
-		return false, acl.Reworded(err, az)
+		return acl.Reworded(err, az)
 	}
 	defer e.leave()
-	if r, err = e.newerThan(to.newest, r); err != nil {
-		return false, acl.Reworded(err, az)
+	r, err = e.newerThan(to.newest, r)
+	if err != nil {
+		return acl.Reworded(err, az)
 	}
-	for {
-		p, err := to.update(r, meta, acl.Left(az))
+	w := &localWaiter{az: az, leaderCheck: to.leaderCheck, meta: meta}
+	err = e.follow(ctx, w, r, func(r *Result) (done bool, err error) {
+		resp, err := to.update(r, w.meta, acl.Left(az))
 		if err != nil {
 			return false, err
 		}
-		if err = to.send(p); err != nil || p.Resync {
-			return false, err
-		}
-		if meta, err = v.awaitChange(ctx, r, to.leaderCheck, acl.Ended(az)); errors.Is(err, errTokenChanged) {
-			to.newest = cmp.Or(e.current.Load(), r).version
-			return true, nil
-		} else if err != nil {
-			return false, err
-		}
-		if r, err = e.latest(); err != nil {
-			return false, acl.Reworded(err, az)
-		}
+		return resp.Resync, to.send(resp)
+	})
+	to.newest = to.version
+	if current := e.current.Load(); current != nil {
+		to.newest = current.version
 	}
-}
-
-// errTokenChanged means that the token must be resolved again before the next result is delivered.
-var errTokenChanged = errors.New("ACL token changed")
-
-// awaitChange blocks until r is superseded. It fails if a leader check does, or if the token changes.
-func (v *Views) awaitChange(ctx context.Context, r *Result, leaderCheck <-chan time.Time, tokenChanged <-chan struct{}) (state.ReadMeta, error) {
-	for {
-		select {
-		case <-r.changed:
-			if isClosed(tokenChanged) { // both were ready
-				return state.ReadMeta{}, errTokenChanged
-			}
-			return v.checkLeaderContact(ctx)
-		case <-tokenChanged:
-			return state.ReadMeta{}, errTokenChanged
-		case <-leaderCheck:
-			if meta, err := v.checkLeaderContact(ctx); err != nil {
-				return meta, err
-			}
-		case <-ctx.Done():
-			return state.ReadMeta{}, ctx.Err()
-		case <-v.interrupted():
-			return state.ReadMeta{}, v.interruptError()
-		}
-	}
-}
-
-// checkLeaderContact returns the staleness of local state, or an error if the leader has been gone for too long.
-func (v *Views) checkLeaderContact(ctx context.Context) (state.ReadMeta, error) {
-	return v.Log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Stale, MaxStale: leaderCheckInterval})
-}
-
-// prepareRead resolves the token and waits until local state satisfies the consistency mode.
-func (v *Views) prepareRead(ctx context.Context, h *rpc.Header, opts state.ReadOptions) (acl.Authorizer, state.ReadMeta, error) {
-	if h.Datacenter != "" && h.Datacenter != v.Datacenter {
-		return nil, state.ReadMeta{}, rpc.ErrNoDatacenter
-	}
-	az, err := v.Resolve(ctx, h.Token)
-	unresolved := rpc.CodeOf(err) == rpc.NoLeader // without a leader it is unknown whether the token exists
-	if err != nil && !unresolved {
-		return nil, state.ReadMeta{}, err
-	}
-	meta, barrierErr := v.Log.ReadBarrier(ctx, opts)
-	if barrierErr != nil {
-		return nil, meta, barrierErr
-	}
-	if unresolved || !acl.Fresh(az) { // ACLs may have changed during the wait
-		az, err = v.Resolve(ctx, h.Token)
-	}
-	return az, meta, err
+	return acl.Reworded(err, az)
 }

@@ -18,23 +18,26 @@ import (
 // It always returns an error: ctx ended, the query failed, the token was refused, or the result can no longer be kept
 // current because the leader or the servers are unreachable, or this server has stalled.
 func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R], opts Options, args A, deliver func(Answer[R])) error {
-	def, err := v.find(q.Name)
+	return v.subscribe(ctx, q.Name, opts, args, func(r *Result) { deliver(Answer[R]{Result: r}) })
+}
+
+func (v *Views) subscribe(ctx context.Context, name string, opts Options, args any, deliver func(*Result)) error {
+	def, err := v.find(name)
 	if err != nil {
 		return err
 	}
 	if v.Tracer != nil {
-		v.Tracer.Subscribe(ctx, q.Name, opts.Token, args)
+		v.Tracer.Subscribe(ctx, name, opts.Token, args)
 	}
-	typed := func(r *Result) { deliver(Answer[R]{Result: r}) }
 	if v.Log == nil || v.isRemoteDatacenter(opts.Datacenter) {
 		e, err := v.remoteEntryFor(def, opts.Header, args)
 		if err != nil {
 			return err
 		}
-		return e.subscribe(ctx, opts.ReadOptions, typed)
+		return e.subscribe(ctx, opts.ReadOptions, deliver)
 	}
 	if !opts.Internal {
-		permit, err := v.admit(ctx, opts.Token, q.Name, quota.Demand{Read: true, Blocking: true})
+		permit, err := v.admit(ctx, opts.Token, name, quota.Demand{Read: true, Blocking: true})
 		if err != nil {
 			return err
 		}
@@ -50,7 +53,7 @@ func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A
 		if err != nil {
 			return err
 		}
-		err = entryOf[A, R](v, def, az, &args, false).subscribe(ctx, az, leaderCheck.C, typed)
+		err = v.localEntryFor(def, az, args, false).subscribe(ctx, az, leaderCheck.C, deliver)
 		if !errors.Is(err, errTokenChanged) {
 			return acl.Reworded(err, az)
 		}
@@ -66,18 +69,10 @@ func (e *localEntry) subscribe(ctx context.Context, az acl.Authorizer, leaderChe
 		return err
 	}
 	defer e.leave()
-	for {
+	return e.follow(ctx, &localWaiter{az: az, leaderCheck: leaderCheck}, r, func(r *Result) (done bool, err error) {
 		deliver(r)
-		if _, err = e.views.awaitChange(ctx, r, leaderCheck, acl.Ended(az)); err != nil {
-			return err
-		}
-		if r, err = e.latest(); err != nil {
-			return err
-		}
-		if !acl.Fresh(az) { // r may be newer than the ACL change
-			return errTokenChanged
-		}
-	}
+		return false, nil
+	})
 }
 
 // subscribe fetches once and then delivers what the shared stream brings. It tolerates a lost stream for HoldTimeout.

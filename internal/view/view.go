@@ -16,7 +16,6 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/quota"
-	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
 )
@@ -44,6 +43,12 @@ type Config struct {
 	Tracer                   Tracer // may be nil
 	// DefaultWait and MaxWait bound blocking reads; 0 means 5 and 10 minutes, as Consul documents.
 	DefaultWait, MaxWait time.Duration
+}
+
+// A Tracer is told of each Read and Subscribe before it is authorized. It must not block.
+type Tracer interface {
+	Read(ctx context.Context, query, token string, args any, blocking bool)
+	Subscribe(ctx context.Context, query, token string, args any)
 }
 
 // Metrics counts reads. Any field may be nil.
@@ -141,70 +146,9 @@ func (v *Views) spawn(fn func()) error {
 	return nil
 }
 
-// Options holds the token, consistency mode and blocking parameters of a read.
-type Options struct {
-	rpc.Header
-	state.ReadOptions
-	MinIndex uint64        // block until the result's index is higher; 0 does not block
-	Wait     time.Duration // the blocking timeout; 0 means DefaultWait
-	// Cached serves the read from the agent's cache without an RPC, and keeps the result subscribed. For a server's own datacenter
-	// it affects only Answer.Hit.
-	Cached bool
-	// Internal exempts a read of local state from token quotas, because the server makes it for itself.
-	Internal bool
-}
-
-// An Answer is a Result with the freshness of this read.
-type Answer[R any] struct {
-	*Result
-	state.ReadMeta
-}
-
-// Value returns the query's result. It is shared and must not be changed.
-func (a Answer[R]) Value() R { return a.fullValue().(R) }
-
-// Read runs a query. A blocking query that times out returns the current result, not an error.
-func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R], opts *Options, args A) (Answer[R], error) {
-	traceRead(ctx, v, q.Name, opts, &args)
-	if v.Log == nil || v.isRemoteDatacenter(opts.Datacenter) {
-		r, meta, err := v.readRemote(ctx, q.Name, opts, args)
-		return Answer[R]{r, meta}, err
-	}
-	if v.shouldForward(opts) {
-		if out, ok := v.forward(ctx, q.Name, opts, args); ok {
-			return Answer[R]{out.result, out.meta}, out.err
-		}
-	}
-	var read localRead
-	err := read.admit(ctx, v, q.Name, opts)
-	for err == nil && read.result == nil { // neither means that the token must be resolved again
-		read.entry = nil
-		if read.az, read.meta, err = v.prepareRead(ctx, &opts.Header, opts.ReadOptions); err != nil {
-			break
-		}
-		read.entry = entryOf[A, R](v, read.query, read.az, &args, opts.MinIndex == 0)
-		if read.begin(opts); opts.MinIndex == 0 {
-			read.result, err = read.entry.fresh()
-		} else {
-			read.result, err = read.entry.wait(ctx, opts.MinIndex, read.deadline-v.clock(), acl.Ended(read.az))
-		}
-	}
-	err = read.finish(err)
-	return Answer[R]{read.result, read.meta}, err
-}
-
 // isRemoteDatacenter reports whether a request is for another datacenter and the Source can serve it.
 func (v *Views) isRemoteDatacenter(datacenter string) bool {
 	return v.Source != nil && datacenter != "" && datacenter != v.Datacenter
-}
-
-// waitTimeout applies the default and maximum to wait, and adds jitter so that blocking queries do not all return at once.
-func (v *Views) waitTimeout(wait time.Duration) time.Duration {
-	if wait <= 0 {
-		wait = v.DefaultWait
-	}
-	wait = min(wait, v.MaxWait)
-	return wait + time.Duration(rand.Int64N(int64(wait)/16+1))
 }
 
 // Size returns the number of cache entries and their estimated bytes.

@@ -1,0 +1,95 @@
+package view
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/state"
+)
+
+// leaderCheckInterval is how often a stream checks for a leader, and how long the server may lack one before it ends the stream, so
+// that the subscriber moves to another server.
+const leaderCheckInterval = 5 * time.Second
+
+// These errors end a wait, and never leave the package.
+var (
+	errTokenChanged = errors.New("ACL token changed") // resolve the token again before delivering another result
+	errWaitTimeout  = errors.New("blocking query timed out")
+)
+
+// A localWaiter is a blocking query or a stream that waits on a localEntry.
+type localWaiter struct {
+	az          acl.Authorizer
+	timeout     <-chan time.Time // nil for a stream
+	leaderCheck <-chan time.Time // nil for a blocking query, which outlasts the loss of the leader
+	meta        state.ReadMeta   // of the last leader check
+}
+
+// follow passes r and each successor with a higher index to deliver, until that is done or fails. Changes during a call of deliver
+// are coalesced. The caller has joined the entry.
+func (e *localEntry) follow(ctx context.Context, w *localWaiter, r *Result, deliver func(*Result) (done bool, err error)) error {
+	tokenChanged := acl.Ended(w.az)
+	done, err := deliver(r)
+	for !done && err == nil {
+		select {
+		case <-r.changed:
+			r, err = e.successor(ctx, w)
+			if err == nil {
+				done, err = deliver(r)
+			}
+		case <-w.leaderCheck:
+			err = w.checkLeader(ctx, e.views.Log)
+		case <-tokenChanged:
+			err = errTokenChanged
+		case <-w.timeout:
+			err = errWaitTimeout
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-e.views.interrupted():
+			err = e.views.interruptError()
+		}
+	}
+	return err
+}
+
+// successor returns the result after a change, provided that the waiter may still have it.
+func (e *localEntry) successor(ctx context.Context, w *localWaiter) (*Result, error) {
+	if w.leaderCheck != nil {
+		if err := w.checkLeader(ctx, e.views.Log); err != nil {
+			return nil, err
+		}
+	}
+	r, err := e.latest()
+	if isClosed(acl.Ended(w.az)) || !acl.Fresh(w.az) { // checked last, because r may be newer than an ACL change
+		return nil, errTokenChanged
+	}
+	return r, err
+}
+
+// checkLeader records the staleness of local state, and fails if the leader has been gone for too long.
+func (w *localWaiter) checkLeader(ctx context.Context, log state.Log) (err error) {
+	w.meta, err = log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Stale, MaxStale: leaderCheckInterval})
+	return err
+}
+
+// wait runs a blocking query: it returns the result once its index exceeds minIndex, or at the timeout. It may return errTokenChanged.
+func (e *localEntry) wait(ctx context.Context, az acl.Authorizer, minIndex uint64, timeout <-chan time.Time) (*Result, error) {
+	r, err := e.join()
+	if err != nil {
+		return nil, err
+	}
+	defer e.leave()
+	err = e.follow(ctx, &localWaiter{az: az, timeout: timeout}, r, func(next *Result) (done bool, err error) {
+		r = next
+		return r.index > minIndex, nil
+	})
+	if errors.Is(err, errWaitTimeout) {
+		return e.fresh()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
