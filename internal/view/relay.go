@@ -42,7 +42,8 @@ func (v *Views) relay(ctx context.Context, h rpc.Header, q *Request, send func(*
 		if err := send(p); err != nil || p.Resync {
 			return err
 		}
-		if out = e.await(ctx, &Options{MinIndex: out.result.index}, nil); out.err != nil {
+		out = e.await(ctx, &Options{MinIndex: out.result.index}, nil)
+		if out.err != nil {
 			return out.err
 		}
 	}

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -15,9 +14,6 @@ const (
 	// maxStaleWait is how long a stale read waits for a strict one, such as a stream's first message. A server without a leader
 	// delays strict reads.
 	maxStaleWait = 250 * time.Millisecond
-	// remoteHoldTimeout is how long a server tolerates an unreachable datacenter. It is short because detecting that took
-	// seconds already, but covers the restart of that datacenter's only server.
-	remoteHoldTimeout = 500 * time.Millisecond
 )
 
 // readRemote is Read from the Source.
@@ -117,66 +113,4 @@ func (e *remoteEntry) readBlocking(ctx context.Context, opts *Options) outcome {
 	}
 	defer e.leave()
 	return e.await(ctx, opts, timeout.C)
-}
-
-// await blocks until the result's index exceeds opts.MinIndex. The caller has joined. Without a live stream it polls every
-// HoldTimeout, because the servers may reject only streams, and fails if a poll does.
-func (e *remoteEntry) await(ctx context.Context, opts *Options, timeout <-chan time.Time) outcome {
-	poll := time.NewTimer(e.views.HoldTimeout)
-	defer poll.Stop()
-	polled := false
-	for since := time.Now(); ; { // the loss of the stream or the last poll; zero while live
-		s := e.snapshot.Load()
-		switch {
-		case s.state == inactive:
-			return outcome{err: cmp.Or[error](s.stateErr, state.ErrStopped)}
-		case s.result != nil && s.result.index > opts.MinIndex:
-			return outcome{result: s.result, meta: state.ReadMeta{KnownLeader: true}}
-		case s.state == live:
-			poll.Stop()
-			since, polled = time.Time{}, false
-		default:
-			if since.IsZero() {
-				since = time.Now()
-			}
-			poll.Reset(time.Until(since.Add(e.views.pollDelay(s.stateErr, polled))))
-		}
-		select {
-		case <-s.resultChanged():
-		case <-s.stateChanged:
-		case <-poll.C:
-			since, polled = time.Now(), true
-			if out := e.read(ctx, opts); out.err != nil || out.result.index > opts.MinIndex {
-				return out
-			}
-		case <-timeout:
-			return e.readAtTimeout(ctx, opts, s.result != nil)
-		case <-ctx.Done():
-			return outcome{err: ctx.Err()}
-		case <-e.views.ctx.Done():
-			return outcome{err: state.ErrStopped}
-		}
-	}
-}
-
-// pollDelay returns how long a blocking query whose stream failed with err waits before its first or next poll.
-func (v *Views) pollDelay(err error, polled bool) time.Duration {
-	switch {
-	case polled || rpc.CodeOf(err) != rpc.NoDatacenter:
-		return v.HoldTimeout
-	case v.Log == nil: // the relaying server has already waited
-		return 0
-	}
-	return min(v.HoldTimeout, remoteHoldTimeout)
-}
-
-// readAtTimeout ends a blocking query that saw no change. After a transient error it falls back to the cached result.
-func (e *remoteEntry) readAtTimeout(ctx context.Context, opts *Options, hadResult bool) outcome {
-	out := e.read(ctx, opts)
-	if out.err != nil && hadResult && isTransient(out.err) && ctx.Err() == nil {
-		if r, age := e.fallback(0); r != nil {
-			return outcome{result: r, meta: state.ReadMeta{LastContact: age}}
-		}
-	}
-	return out
 }

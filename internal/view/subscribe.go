@@ -1,7 +1,6 @@
 package view
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -85,29 +84,8 @@ func (e *remoteEntry) subscribe(ctx context.Context, opts state.ReadOptions, del
 		return err
 	}
 	defer e.leave()
-	var giveUp <-chan time.Time
-	for {
-		s := e.snapshot.Load()
-		switch {
-		case s.state == inactive:
-			return cmp.Or[error](s.stateErr, state.ErrStopped)
-		case s.state == live:
-			giveUp = nil
-		case giveUp == nil:
-			giveUp = time.After(e.views.HoldTimeout)
-		}
-		if s.result != nil {
-			deliver(s.result)
-		}
-		select {
-		case <-s.resultChanged():
-		case <-s.stateChanged:
-		case <-giveUp:
-			return cmp.Or[error](s.stateErr, rpc.Errorf(rpc.Unreachable, "no server accepted the subscription within %s", e.views.HoldTimeout))
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-e.views.ctx.Done():
-			return state.ErrStopped
-		}
-	}
+	return e.follow(ctx, remoteWaiter{}, func(out outcome) (done bool) {
+		deliver(out.result)
+		return false
+	})
 }
