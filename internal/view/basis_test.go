@@ -31,13 +31,13 @@ func TestStrictResponseDoesNotSupersedeLaterResult(t *testing.T) {
 func TestJudge(t *testing.T) {
 	// result returns version seq of a server, with a value as of a Raft index.
 	result := func(server, seq, applied uint64, value string) *Result {
-		r := &Result{version: Version{server, seq}, value: value}
+		r := &Result{position: position{version: Version{server, seq}}, content: content{value: value}, remote: &remoteOrigin{}}
 		r.applied.Store(applied)
 		r.size.Store(released) // it belongs to no cache
 		return r
 	}
 	cached, dropped := result(1, 5, 10, "a"), result(1, 4, 9, "b")
-	cached.published, dropped.published = true, true
+	cached.remote.published, dropped.remote.published = true, true
 	filled, denied := &snapshot{result: cached}, &snapshot{denial: &denial{}}
 	stale, strict := basis{result: cached, applied: 10}, basis{result: cached, applied: 10, strict: true}
 	overtaken := basis{result: dropped, applied: 9, strict: true}

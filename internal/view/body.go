@@ -8,7 +8,13 @@ import (
 	"lictor/internal/view/rowset"
 )
 
-// A body is a complete HTTP body that is encoded once.
+// bodies holds the encodings of a whole result. Each is made on first use.
+type bodies struct {
+	json, gzipped body
+	rpc           body // for Response.Body
+}
+
+// A body is one encoding of a result.
 type body struct {
 	once sync.Once
 	part rowset.Part
@@ -36,9 +42,9 @@ func (r *Result) WriteJSON(acceptGzip bool, write func(rowset.Part) error) error
 }
 
 func (r *Result) body(acceptGzip bool) (rowset.Part, error) {
-	b := &r.plain
+	b := &r.bodies.json
 	if acceptGzip {
-		b = &r.gzipped
+		b = &r.bodies.gzipped
 	}
 	b.once.Do(func() {
 		b.part, b.err = r.encode(acceptGzip)
@@ -57,11 +63,22 @@ func (r *Result) encode(acceptGzip bool) (all rowset.Part, err error) {
 			return nil
 		})
 	case acceptGzip:
-		if all.Data, err = r.JSON(); len(all.Data) >= gzipchunk.Threshold {
+		all.Data, err = r.JSON()
+		if len(all.Data) >= gzipchunk.Threshold {
 			all.Data, all.Gzip = gzipchunk.Encode(all.Data), true
 		}
 	default:
 		all.Data, err = json.Marshal(r.value)
 	}
 	return all, err
+}
+
+// rpcBody returns the whole result in its RPC encoding, which is made once.
+func (r *Result) rpcBody() ([]byte, error) {
+	b := &r.bodies.rpc
+	b.once.Do(func() {
+		b.part.Data, b.err = r.query.encode(r.fullValue())
+		r.count(len(b.part.Data))
+	})
+	return b.part.Data, b.err
 }

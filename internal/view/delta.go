@@ -2,6 +2,7 @@ package view
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 	"weak"
 
@@ -35,19 +36,26 @@ type heldResult struct {
 	list    *rowList
 }
 
+// A deltaHistory holds the versions before a result from which it can be sent as a delta.
+type deltaHistory struct {
+	sent    atomic.Bool  // another agent has the rows of the result itself
+	earlier []heldResult // newest first
+}
+
 // inheritHistory makes old, and the versions before it, available as the base of a delta if they were sent to another agent.
 func (r *Result) inheritHistory(old *Result) {
-	r.history = old.history
-	if old.sent.Load() {
+	earlier := old.history.earlier
+	if old.history.sent.Load() {
 		sent := &rowList{set: old.list.set, packed: old.list.packed} // without the rows that ACLs hid
-		r.history = append([]heldResult{{old.version, sent}}, old.history[:min(len(old.history), historyLength-1)]...)
+		earlier = append([]heldResult{{old.version, sent}}, earlier[:min(len(earlier), historyLength-1)]...)
 	}
+	r.history.earlier = earlier
 }
 
 // historySize estimates the bytes that only the earlier versions retain, such as deleted rows.
 func (r *Result) historySize() (bytes int) {
 	newer := r.list
-	for _, earlier := range r.history {
+	for _, earlier := range r.history.earlier {
 		switch l := earlier.list; {
 		case l.packed != nil:
 			bytes += rowset.PatchSize(l.packed.patch)
@@ -76,8 +84,10 @@ func recipientOf(q *Request) *recipient {
 
 // update returns the message that brings the recipient to r, and records that.
 func (to *recipient) update(r *Result, meta state.ReadMeta, tokenTTL time.Duration) (p *Response, err error) {
-	p = &Response{Index: r.index, Applied: r.appliedIndex(), Version: r.version, LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, TokenTTL: tokenTTL,
-		Volatile: r.volatile}
+	p = &Response{
+		Index: r.index, Applied: r.appliedIndex(), Version: r.version, Volatile: r.isVolatile(),
+		LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, TokenTTL: tokenTTL,
+	}
 	switch {
 	case r.version == to.version:
 		p.Unchanged = true
@@ -86,10 +96,11 @@ func (to *recipient) update(r *Result, meta state.ReadMeta, tokenTTL time.Durati
 		to.hasRows = false
 	default:
 		p.Delta, err = to.delta(r)
-		if p.Resync = p.Delta == nil; p.Resync {
+		p.Resync = p.Delta == nil
+		if p.Resync {
 			return p, err
 		}
-		r.sent.Store(true)
+		r.history.sent.Store(true)
 		to.hasRows = true
 	}
 	to.heldResult, to.summary = heldResult{r.version, r.list}, nil
@@ -120,7 +131,7 @@ func (to *recipient) base(r *Result) *rowList {
 	if !to.hasRows {
 		return nil
 	}
-	for _, earlier := range r.history {
+	for _, earlier := range r.history.earlier {
 		if earlier.version == to.version {
 			return earlier.list
 		}

@@ -48,15 +48,15 @@ func (b basis) judge(r *Result, now *snapshot) verdict {
 	switch cached := now.result; {
 	case now.denial != nil && !b.strict:
 		return undecided
-	case now.denial != nil && now.denial != b.denial, cached == nil && r.published:
+	case now.denial != nil && now.denial != b.denial, cached == nil && r.remote.published:
 		return passThrough
 	case cached == nil:
 		return replace
-	case r.published || r.version == cached.version:
+	case r.remote.published || r.version == cached.version:
 		return confirm
 	case r.version.Server == cached.version.Server && r.version.Seq < cached.version.Seq:
 		return ignore
-	case r.volatile || b.supersedes(cached) || !r.precedes(cached):
+	case r.remote.volatile || b.supersedes(cached) || !r.precedes(cached):
 		return replace
 	case r.same(cached):
 		return relabel
@@ -78,7 +78,10 @@ func (r *Result) precedes(other *Result) bool {
 		return a < b
 	}
 	// Servers up to 0.2.0 send only the query's index, which an ACL change does not move.
-	return r.serverIndex < other.serverIndex || r.serverIndex == other.serverIndex && r.version.Server != other.version.Server
+	if a, b := r.remote.serverIndex, other.remote.serverIndex; a != b {
+		return a < b
+	}
+	return r.version.Server != other.version.Server
 }
 
 // errBehind means that a response was discarded because it may be older than the cached result or denial.
@@ -107,7 +110,7 @@ func (e *remoteEntry) accept(resp *Response, rows *rowList, from basis) (*Result
 		}
 		r = cached
 	case relabel:
-		r.serverIndex = cached.serverIndex
+		r.remote.serverIndex = cached.remote.serverIndex
 		r.applied.Store(cached.applied.Load())
 		fallthrough
 	case replace:
@@ -128,8 +131,12 @@ func (e *remoteEntry) resultOf(resp *Response, rows *rowList, from basis) (r *Re
 		return cached, nil
 	}
 	index := max(resp.Index, 1)
-	r = &Result{meter: meter{views: e.views}, list: rows, index: index, serverIndex: index, version: resp.Version, volatile: resp.Volatile,
-		changed: make(chan struct{}), query: e.query, remote: e}
+	r = &Result{
+		meter: meter{views: e.views}, query: e.query, changed: make(chan struct{}),
+		position: position{index: index, version: resp.Version},
+		content:  content{list: rows},
+		remote:   &remoteOrigin{entry: e, serverIndex: index, volatile: resp.Volatile},
+	}
 	r.applied.Store(resp.Applied)
 	if rows == nil {
 		r.value, err = e.query.decode(resp.Body)
@@ -146,7 +153,7 @@ func (e *remoteEntry) store(r, old *Result, bodySize int) {
 	if e.evicted {
 		r.release()
 	}
-	r.published = true
+	r.remote.published = true
 	e.publish(func(s *snapshot) { s.result, s.denial = r, nil })
 	r.count(bodySize + r.historySize())
 	r.recount()

@@ -31,7 +31,7 @@ func (v *Views) readRemote(ctx context.Context, def *query, opts *Options, args 
 // read reads without waiting for a change.
 func (e *remoteEntry) read(ctx context.Context, opts *Options) outcome {
 	s := e.snapshot.Load()
-	if !opts.Cached || s.result != nil && s.result.volatile {
+	if !opts.Cached || (s.result != nil && s.result.isVolatile()) {
 		return e.fetch(ctx, opts.ReadOptions)
 	}
 	if !s.recentlyRead && opts.MinIndex == 0 && s.state.established() {

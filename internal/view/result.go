@@ -12,29 +12,43 @@ import (
 // A Result is one version of a query's result. It is shared by all its readers.
 type Result struct {
 	meter
-	index   uint64
-	applied atomic.Uint64 // see appliedIndex; for a result from a server, changed under remoteEntry.mu
-	version Version
-	changed chan struct{} // closed once there is a Result with a higher index
+	position
+	content
 	query   *query
+	changed chan struct{} // closed once there is a Result with a higher index
 
+	// Where the result came from. A one-off local result has neither.
+	watch  *state.WatchSet // if this agent evaluated it
+	remote *remoteOrigin   // if a server sent it
+
+	bodies  bodies
+	history deltaHistory
+}
+
+// A position orders a result among others. DESIGN.md defines the fields, and remoteOrigin.serverIndex.
+type position struct {
+	index   uint64
+	version Version
+	applied atomic.Uint64 // see appliedIndex; for a result from a server, changed under remoteEntry.mu
+}
+
+// content is what the query returned: a value, or the rows of a list.
+type content struct {
 	value  any       // for a list, set on first use
 	joined sync.Once // guards value for a list
 	list   *rowList  // nil for other queries, and for a list from a server without delta support
-
-	watch       *state.WatchSet // set if this agent evaluated the result
-	remote      *remoteEntry    // set if it came from a server
-	serverIndex uint64          // the index that the server sent
-	volatile    bool            // see Response.Volatile
-
-	published bool // it is or was the cached result; guarded by remoteEntry.mu
-
-	sent    atomic.Bool  // another agent has the rows
-	history []heldResult // newest first
-
-	plain, gzipped body
-	wire           body // for Response.Body
 }
+
+// A remoteOrigin is the part of a Result that exists only if a server sent it.
+type remoteOrigin struct {
+	entry       *remoteEntry
+	serverIndex uint64 // Response.Index
+	volatile    bool   // Response.Volatile
+	published   bool   // the result is or was the cached one; guarded by entry.mu
+}
+
+// isVolatile reports whether the result can change without notice. See Response.Volatile.
+func (r *Result) isVolatile() bool { return r.remote != nil && r.remote.volatile }
 
 // Index returns the Raft index at which the result last changed. It is at least 1.
 func (r *Result) Index() uint64 { return r.index }
@@ -43,19 +57,9 @@ func (r *Result) Index() uint64 { return r.index }
 // the next one arrives, even while the servers are unreachable.
 func (r *Result) Fresh() bool {
 	if r.remote != nil {
-		return !r.volatile && r.remote.isCurrent(r)
+		return !r.remote.volatile && r.remote.entry.isCurrent(r)
 	}
 	return r.watch != nil && !r.watch.Fired()
-}
-
-// rpcBody returns the whole result in its RPC encoding, which is made once.
-func (r *Result) rpcBody() ([]byte, error) {
-	b := &r.wire
-	b.once.Do(func() {
-		b.part.Data, b.err = r.query.encode(r.fullValue())
-		r.count(len(b.part.Data))
-	})
-	return b.part.Data, b.err
 }
 
 // continueIndex keeps the index of a local result from going back. If there are waiters and the content is identical, the index
@@ -66,20 +70,27 @@ func (r *Result) continueIndex(old *Result, hasWaiters bool) {
 		return
 	}
 	r.index = max(r.index, old.index)
-	if r.index > old.index && !(hasWaiters && r.same(old)) {
-		return
+	if r.index == old.index || (hasWaiters && r.same(old)) {
+		r.keepIndex(old)
 	}
-	r.index, r.changed = old.index, old.changed
 }
+
+// keepIndex gives r the index of old, and takes over its waiters without waking them.
+func (r *Result) keepIndex(old *Result) { r.index, r.changed = old.index, old.changed }
 
 // continueRemoteIndex is continueIndex for a result from a server. If the server's index is not above old's, as after a restore or
 // on a lagging server, the index rises only if the content differs. With waiters the content always decides: permissions may have
 // changed at an equal server index, and equal content at a higher one must wake no blocking query.
 func (r *Result) continueRemoteIndex(old *Result, hasWaiters bool) {
+	serverIsAhead := r.remote.serverIndex > old.index
 	switch {
-	case !hasWaiters && r.serverIndex == old.serverIndex, (hasWaiters || r.serverIndex <= old.index) && r.same(old):
-		r.index, r.changed = old.index, old.changed
-	case r.serverIndex <= old.index:
+	case !hasWaiters && r.remote.serverIndex == old.remote.serverIndex:
+		r.keepIndex(old)
+	case !hasWaiters && serverIsAhead:
+		// The server's index stands, without the cost of a comparison.
+	case r.same(old):
+		r.keepIndex(old)
+	case !serverIsAhead:
 		r.index = old.index + 1
 	}
 }
