@@ -80,7 +80,8 @@ func (s *slot) watchedUntil() time.Duration { return time.Duration(s.watched.Loa
 
 // addWaiters changes the number of waiters, and starts the grace period if there are none. The caller holds s.mu.
 func (s *slot) addWaiters(n int) {
-	if s.waiters += n; s.waiters > 0 {
+	s.waiters += n
+	if s.waiters > 0 {
 		s.watched.Store(int64(forever))
 	} else {
 		s.watched.Store(int64(s.views.clock() + watchGrace))
@@ -201,11 +202,17 @@ func (v *Views) pinWatched() (candidates []evictable) {
 	now := v.clock()
 	for _, value := range v.entries.Range {
 		item := value.(evictable)
-		switch size, until := item.footprint(), item.watchedUntil(); {
-		case until > now && until != forever && graceCount < v.MaxEntries && graceBytes+size <= graceFactor*v.MaxBytes:
-			graceCount, graceBytes = graceCount+1, graceBytes+size
-		case until == forever || size > v.MaxBytes && !item.evict():
+		size, until := item.footprint(), item.watchedUntil()
+		graceHasRoom := graceCount < v.MaxEntries && graceBytes+size <= graceFactor*v.MaxBytes
+		switch {
+		case until == forever:
 			count, bytes = count+1, bytes+size
+		case until > now && graceHasRoom:
+			graceCount, graceBytes = graceCount+1, graceBytes+size
+		case size > v.MaxBytes:
+			if !item.evict() {
+				count, bytes = count+1, bytes+size
+			}
 		default:
 			candidates = append(candidates, item)
 		}

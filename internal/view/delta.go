@@ -165,7 +165,7 @@ func (e *remoteEntry) receiveRows(p *Response, base *rowList) (*rowList, error) 
 		return base, nil
 	case d == nil:
 		return nil, nil
-	case e.query.list == nil || !d.Full && base == nil:
+	case e.query.list == nil || (!d.Full && base == nil):
 		return nil, rpc.Errorf(rpc.Internal, "server sent a delta for %s, but this agent has no rows to apply it to", e.query.name)
 	case current != nil && current.version == p.Version && current.list != nil: // a fetch and the stream carried the same version
 		return current.list, nil

@@ -50,8 +50,11 @@ func (e *remoteEntry) fetchOnce(ctx context.Context, opts state.ReadOptions) out
 	if err != nil {
 		e.views.Metrics.Failed.Inc()
 		if e.views.ctx.Err() != nil {
-			err = state.ErrStopped
-		} else if from.strict && !isTransient(err) || errors.Is(err, acl.ErrNotFound) { // a lagging server never reports a token as unknown
+			return outcome{err: state.ErrStopped}
+		}
+		rejected := from.strict && !isTransient(err)
+		tokenGone := errors.Is(err, acl.ErrNotFound) // a lagging server never reports a token as unknown
+		if rejected || tokenGone {
 			e.denyFetch(from, err)
 		}
 		return outcome{err: err}

@@ -29,7 +29,9 @@ func (e *remoteEntry) fallback(maxAge time.Duration) (r *Result, age time.Durati
 	defer e.mu.Unlock()
 	f, now := e.freshness, e.views.clock()
 	age = max(0, now-f.confirmed)
-	if f.tokenExpiry != 0 && now >= f.tokenExpiry || maxAge > 0 && age > maxAge {
+	tokenExpired := f.tokenExpiry != 0 && now >= f.tokenExpiry
+	tooOld := maxAge > 0 && age > maxAge
+	if tokenExpired || tooOld {
 		return nil, 0
 	}
 	return e.snapshot.Load().result, age

@@ -43,7 +43,8 @@ func (e *remoteEntry) leave() {
 	defer e.mu.Unlock()
 	e.addWaiters(-1)
 	e.views.Metrics.Blocking.Add(-1)
-	if e.recountIdle(); !e.sub.countedIdle {
+	e.recountIdle()
+	if !e.sub.countedIdle {
 		return
 	}
 	v := e.views
@@ -75,7 +76,10 @@ func (e *remoteEntry) recountIdle() {
 func (e *remoteEntry) trySubscribe() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.snapshot.Load().state != inactive || !e.evicted && e.views.admitIdleStream() && e.startSubscription() == nil
+	if e.snapshot.Load().state != inactive {
+		return true
+	}
+	return !e.evicted && e.views.admitIdleStream() && e.startSubscription() == nil
 }
 
 // markRead makes the subscription survive the next idle check.

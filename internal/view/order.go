@@ -45,14 +45,22 @@ const (
 
 // judge orders r, the response to a request sent on this basis, against the cache's current content. It changes nothing.
 func (b basis) judge(r *Result, now *snapshot) verdict {
-	switch cached := now.result; {
-	case now.denial != nil && !b.strict:
-		return undecided
-	case now.denial != nil && now.denial != b.denial, cached == nil && r.remote.published:
+	if now.denial != nil {
+		if !b.strict {
+			return undecided
+		}
+		if now.denial != b.denial { // it arrived after the request was sent
+			return passThrough
+		}
+	}
+	cached := now.result
+	wasCached := r.remote.published // the server reported an earlier result of this entry as unchanged
+	switch {
+	case cached == nil && wasCached: // a denial has dropped it
 		return passThrough
 	case cached == nil:
 		return replace
-	case r.remote.published || r.version == cached.version:
+	case wasCached || r.version == cached.version:
 		return confirm
 	case r.version.Server == cached.version.Server && r.version.Seq < cached.version.Seq:
 		return ignore
@@ -69,7 +77,13 @@ func (b basis) judge(r *Result, now *snapshot) verdict {
 // supersedes reports whether the response is at least as new as cached whatever its index: it is strict, and nothing newer
 // has arrived since the request.
 func (b basis) supersedes(cached *Result) bool {
-	return b.strict && b.result != nil && cached.applied.Load() == b.applied && (cached == b.result || b.applied != 0)
+	if !b.strict || b.result == nil {
+		return false
+	}
+	if b.applied == 0 { // servers up to 0.2.0 send no Raft index, so any other result may be newer
+		return cached == b.result && cached.applied.Load() == 0
+	}
+	return cached.applied.Load() == b.applied
 }
 
 // precedes reports whether r may come from an earlier state than other.

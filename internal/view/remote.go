@@ -100,7 +100,10 @@ func (e *remoteEntry) evict() bool {
 	}
 	defer e.mu.Unlock()
 	s := e.snapshot.Load()
-	if s.state != inactive && s.recentlyRead || !e.remove(s.result) {
+	if s.state != inactive && s.recentlyRead {
+		return false
+	}
+	if !e.remove(s.result) {
 		return false
 	}
 	e.unsubscribe(nil)

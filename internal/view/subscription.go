@@ -165,6 +165,7 @@ func (e *remoteEntry) streamEnded(ctx context.Context, err error) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s := e.snapshot.Load()
+	unknownDatacenter := s.result == nil && rpc.CodeOf(err) == rpc.NoDatacenter
 	switch {
 	case ctx.Err() != nil:
 		if e.views.ctx.Err() != nil {
@@ -175,7 +176,7 @@ func (e *remoteEntry) streamEnded(ctx context.Context, err error) bool {
 		if !e.streamRefused(err) {
 			return false
 		}
-	case err != nil && (!isTransient(err) || s.result == nil && rpc.CodeOf(err) == rpc.NoDatacenter):
+	case err != nil && (!isTransient(err) || unknownDatacenter):
 		e.deny(err)
 		return false
 	}
