@@ -22,6 +22,15 @@ const (
 	noRelayTTL = time.Second
 )
 
+// reusable reports whether the result of a finished search still holds.
+func (s *relaySearch) reusable() bool {
+	age := time.Since(s.at)
+	if s.relay == nil {
+		return age < noRelayTTL
+	}
+	return age < relayTTL && !s.relay.circuitOpen.Load()
+}
+
 // maxRelays limits a search to the local datacenter and three others.
 const maxRelays = 4
 
@@ -32,7 +41,7 @@ func (r *remoteDC) findRelay() *relaySearch {
 	if s := r.relay; s != nil {
 		select {
 		case <-s.done:
-			if s.relay != nil && time.Since(s.at) < relayTTL && !s.relay.circuitOpen.Load() || s.relay == nil && time.Since(s.at) < noRelayTTL {
+			if s.reusable() {
 				return s
 			}
 		default:

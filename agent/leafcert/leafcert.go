@@ -140,6 +140,16 @@ type entry struct {
 	failedAt time.Time
 }
 
+// usable reports whether the entry has a certificate that has not expired and that proxies accept. The caller holds e.lock.
+func (e *entry) usable(terms *ca.Terms) bool {
+	if e.leaf == nil || age(e.issued) >= e.lifetime {
+		return false
+	}
+	currentIdentity := e.leaf.ServiceURI == terms.URI
+	signedByRetiredRoot := slices.Contains(terms.Retired, e.leaf.Root)
+	return currentIdentity || signedByRetiredRoot
+}
+
 // current returns the certificate and the time until it is due for renewal, renewing it first if it is due. If renewal fails, it
 // returns the old certificate as long as that is valid.
 func (e *entry) current(ctx context.Context, k *Cache, h rpc.Header, service string, terms *ca.Terms) (*ca.Leaf, time.Duration, error) {
@@ -150,7 +160,7 @@ func (e *entry) current(ctx context.Context, k *Cache, h rpc.Header, service str
 	case <-ctx.Done():
 		return nil, 0, ctx.Err()
 	}
-	valid := e.leaf != nil && age(e.issued) < e.lifetime && (e.leaf.ServiceURI == terms.URI || slices.Contains(terms.Retired, e.leaf.Root))
+	valid := e.usable(terms)
 	if valid {
 		e.observeRoot(terms.Root, k.Spread)
 		if e.leaf.ServiceURI != terms.URI { // other datacenters do not accept the former trust domain
