@@ -5,6 +5,7 @@ import (
 	"lictor/kv/revision"
 )
 
+//msgp:ignore Removal
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 
 // Put is the command that writes a key. With CAS, it writes only if the key's ModifyIndex equals Index; an Index of 0 requires that
@@ -76,11 +77,10 @@ type Delete struct {
 	Index   uint64
 }
 
-// Apply returns a bool that is false if the check-and-set failed.
+// Apply returns a Removal with Recurse, and otherwise a bool that is false if the check-and-set failed.
 func (d *Delete) Apply(tx *state.Tx) (any, error) {
 	if d.Recurse {
-		RemoveTree(tx, d.Key)
-		return true, nil
+		return RemoveTree(tx, d.Key), nil
 	}
 	old := Entries.Get(tx, d.Key)
 	if d.CAS && old != nil && (d.Index == 0 || old.ModifyIndex != d.Index) {
@@ -107,14 +107,24 @@ func recordRemoval(tx *state.Tx, e *Entry) {
 	Tombstones.Insert(tx, &Tombstone{e.Key, tx.Index()})
 }
 
+// A Removal describes a recursive delete that has been applied.
+type Removal struct {
+	Prefix string
+	Count  int    // of deleted keys
+	Index  uint64 // of the log entry
+}
+
 // RemoveTree deletes all keys that begin with prefix. KV history holds their values, so that the deletion can be undone as a whole.
-func RemoveTree(tx *state.Tx, prefix string) {
+func RemoveTree(tx *state.Tx, prefix string) Removal {
+	removal := Removal{Prefix: prefix, Index: tx.Index()}
 	Entries.DeleteFunc(tx, prefix, func(e *Entry) bool {
+		removal.Count++
 		revision.Pin(tx, e.Key, e.InitialRevision())
 		recordRemoval(tx, e)
 		return true
 	})
 	revision.LimitHeld(tx)
+	return removal
 }
 
 // ReapTombstones is the command that removes the tombstones up to a Raft index, once no blocking query needs them.

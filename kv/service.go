@@ -38,19 +38,31 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	return written, err
 }
 
-// Delete serves DeleteMethod. A recursive delete requires write permission on every key under the prefix.
+// Delete serves DeleteMethod. It requires key:write.
 func (s *Service) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (bool, error) {
-	access := acl.Write
 	if d.Recurse {
-		access = acl.WritePrefix
+		_, err := s.DeleteTree(ctx, az, d)
+		return err == nil, err
 	}
-	if err := acl.Require(az, acl.Key, d.Key, access); err != nil {
+	if err := acl.Require(az, acl.Key, d.Key, acl.Write); err != nil {
 		return false, err
 	}
-	if d.Key == "" && !d.Recurse {
+	if d.Key == "" {
 		return false, ErrMissingKey
 	}
 	return s.apply(ctx, d)
+}
+
+// DeleteTree serves a Delete that has Recurse set. It requires write permission on every key under the prefix.
+func (s *Service) DeleteTree(ctx context.Context, az acl.Authorizer, d *Delete) (Removal, error) {
+	if err := acl.Require(az, acl.Key, d.Key, acl.WritePrefix); err != nil {
+		return Removal{}, err
+	}
+	result, err := s.Log.Apply(ctx, d)
+	if err != nil {
+		return Removal{}, err
+	}
+	return result.(Removal), nil
 }
 
 func (s *Service) apply(ctx context.Context, cmd state.Command) (bool, error) {

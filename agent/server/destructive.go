@@ -16,6 +16,7 @@ import (
 	"lictor/internal/txn"
 	"lictor/kv"
 	"lictor/kv/history"
+	"lictor/kv/revision"
 )
 
 const (
@@ -27,8 +28,8 @@ const (
 	maxBurstCallers = 1024
 )
 
-// A destructiveLog wraps the RPCs that can destroy much data at once, and logs who destroyed how much. It counts just before the
-// write, so a concurrent write can make a count differ.
+// A destructiveLog wraps the RPCs that can destroy much data at once, and logs who destroyed how much. It counts revisions and
+// instances outside the write, so a concurrent write can make those counts differ.
 type destructiveLog struct {
 	services *services
 	db       *state.DB
@@ -80,17 +81,57 @@ func (d *destructiveLog) deleteKeys(ctx context.Context, az acl.Authorizer, del 
 	if !del.Recurse {
 		return d.services.kv.Delete(ctx, az, del)
 	}
+	removal, err := d.services.kv.DeleteTree(ctx, az, del)
+	if err != nil {
+		return false, err
+	}
+	d.recordTree(callerOf(ctx, az), removal)
+	return true, nil
+}
+
+// recordTree logs a recursive delete. A rollback to previous_index undoes it.
+func (d *destructiveLog) recordTree(by caller, r kv.Removal) {
+	d.record(by, "deleted keys recursively", r.Count, "prefix", r.Prefix, "previous_index", r.Index-1)
+}
+
+// purgeHistory serves history.PurgeMethod.
+func (d *destructiveLog) purgeHistory(ctx context.Context, az acl.Authorizer, p *history.Purge) (bool, error) {
 	before := d.db.Read().Unwatched()
-	done, err := d.services.kv.Delete(ctx, az, del)
-	if err == nil {
-		d.recordTree(callerOf(ctx, az), before, del.Key)
+	done, err := d.services.kvHistory.Purge(ctx, az, p)
+	switch {
+	case err != nil:
+	case p.Recurse:
+		d.record(callerOf(ctx, az), "purged KV history", revision.Count(before, p.Key), "prefix", p.Key)
+	default:
+		d.record(callerOf(ctx, az), "purged KV history", len(revision.Of(before, p.Key)), "key", p.Key)
 	}
 	return done, err
 }
 
-// recordTree logs a recursive delete. The index lets an operator roll it back.
-func (d *destructiveLog) recordTree(by caller, before *state.Tx, prefix string) {
-	d.record(by, "deleted keys recursively", kv.Entries.Count(before, prefix), "prefix", prefix, "previous_index", before.Applied())
+// disableHistory serves history.DisableMethod.
+func (d *destructiveLog) disableHistory(ctx context.Context, az acl.Authorizer, c *history.Disable) (bool, error) {
+	before := d.db.Read().Unwatched()
+	done, err := d.services.kvHistory.Disable(ctx, az, c)
+	if err == nil { // also without revisions, because later writes can no longer be undone
+		by := callerOf(ctx, az)
+		d.log.Warn("disabled KV history", "prefix", c.Prefix, "count", d.lostRevisions(before, c.Prefix), "accessor", by.accessor, "source", by.source)
+	}
+	return done, err
+}
+
+// enableHistory serves history.EnableMethod, which evicts revisions if it lowers a limit.
+func (d *destructiveLog) enableHistory(ctx context.Context, az acl.Authorizer, s *revision.Setting) (bool, error) {
+	before := d.db.Read().Unwatched()
+	done, err := d.services.kvHistory.Enable(ctx, az, s)
+	if err == nil {
+		d.record(callerOf(ctx, az), "lowered the limits of KV history", d.lostRevisions(before, s.Prefix), "prefix", s.Prefix)
+	}
+	return done, err
+}
+
+// lostRevisions returns by how much the number of revisions under a prefix has fallen.
+func (d *destructiveLog) lostRevisions(before *state.Tx, prefix string) int {
+	return max(0, revision.Count(before, prefix)-revision.Count(d.db.Read().Unwatched(), prefix))
 }
 
 // restoreKeys serves history.RestoreMethod.
@@ -133,11 +174,12 @@ func (d *destructiveLog) transact(ctx context.Context, az acl.Authorizer, ops *t
 	if err != nil || len(response.Errors) > 0 {
 		return response, err
 	}
+	for _, removal := range response.Removals {
+		d.recordTree(callerOf(ctx, az), removal)
+	}
 	deletes := func(verb string) bool { return verb == txn.Delete || verb == txn.DeleteCAS }
 	for _, op := range *ops {
 		switch {
-		case op.KV != nil && op.KV.Verb == txn.DeleteTree:
-			d.recordTree(callerOf(ctx, az), before, op.KV.Key)
 		case op.Node != nil && deletes(op.Node.Verb):
 			d.recordNode(callerOf(ctx, az), before, op.Node.Node.Node)
 		case op.Service != nil && deletes(op.Service.Verb):

@@ -21,7 +21,7 @@ func (r *runner) applyKV(op *KVOp) error {
 	case Delete:
 		kv.Remove(r.tx, op.Key)
 	case DeleteTree:
-		kv.RemoveTree(r.tx, op.Key)
+		r.removals = append(r.removals, kv.RemoveTree(r.tx, op.Key))
 	case DeleteCAS:
 		if old := kv.Entries.Get(r.tx, op.Key); old != nil && (op.Index == 0 || old.ModifyIndex != op.Index) {
 			return fmt.Errorf("failed to delete key %q, index is stale", op.Key)

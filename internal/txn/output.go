@@ -10,8 +10,9 @@ import (
 // An output holds the results of a transaction. Every server applies a transaction that writes, and again when it replays its log, but
 // only one responds. So get-tree captures its part of the state, and only that server reads the entries.
 type output struct {
-	results []Result
-	trees   []tree
+	results  []Result
+	trees    []tree
+	removals []kv.Removal
 }
 
 // A tree is the result of one get-tree operation.

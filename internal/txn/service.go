@@ -94,7 +94,7 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 			}
 		}
 		results, _ := result.(output).expand(az)
-		return Response{Results: filterReadable(az, results)}, nil
+		return Response{Results: filterReadable(az, results), Removals: result.(output).removals}, nil
 	}
 }
 

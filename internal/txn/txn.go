@@ -98,6 +98,9 @@ type OpError struct {
 type Response struct {
 	Results []Result  `msg:"Results,allownil"`
 	Errors  []OpError `msg:"Errors,allownil"`
+
+	// Removals describes the delete-tree operations, for the leader's log. It is not sent to the caller.
+	Removals []kv.Removal `json:"-" msg:"-"`
 }
 
 // A ReadResponse is the outcome of a read-only transaction, with query metadata, in the format of the HTTP API. If validation or

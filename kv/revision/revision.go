@@ -161,6 +161,14 @@ func Of(tx *state.Tx, key string) []*Revision {
 	return all
 }
 
+// Count returns the number of stored revisions of the keys under a prefix.
+func Count(tx *state.Tx, prefix string) (n int) {
+	for range records.Prefix(tx, "id", escape(prefix)) {
+		n++
+	}
+	return n
+}
+
 // Newest yields the newest stored revision of each key under a prefix, sorted by key.
 func Newest(tx *state.Tx, prefix string) iter.Seq[*Revision] {
 	return func(yield func(*Revision) bool) {
