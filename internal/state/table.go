@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 
 	"github.com/tinylib/msgp/msgp"
@@ -82,6 +83,14 @@ func Key(parts ...string) string {
 		b = append(append(b, p...), 0)
 	}
 	return string(b)
+}
+
+// FoldKey is Key for case-insensitive names. It lowercases names in place.
+func FoldKey(names ...string) string {
+	for i, name := range names {
+		names[i] = strings.ToLower(name)
+	}
+	return Key(names...)
 }
 
 // Name returns the table's name.
