@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"lictor/internal/ratelimit"
 )
 
 // Limits restricts the resources that unauthenticated clients can hold in a Mux. Zero values select the defaults.
@@ -23,18 +25,18 @@ const defaultHandshake = 5 * time.Second
 
 // A Mux shares one listener between several protocols. It closes connections that request an unknown protocol or another node ID.
 type Mux struct {
-	listener    net.Listener
-	id          string
-	log         *slog.Logger
-	limits      Limits
-	listeners   map[byte]*protocolListener
-	clients     connCounter
-	mu          sync.Mutex // guards pending and lastWarning
-	pending     pendingConns
-	lastWarning time.Time
-	running     sync.WaitGroup
-	closed      chan struct{}
-	once        sync.Once
+	listener  net.Listener
+	id        string
+	log       *slog.Logger
+	limits    Limits
+	listeners map[byte]*protocolListener
+	clients   connCounter
+	warnings  *ratelimit.Throttle
+	mu        sync.Mutex // guards pending
+	pending   pendingConns
+	running   sync.WaitGroup
+	closed    chan struct{}
+	once      sync.Once
 }
 
 // NewMux returns a Mux that owns l and accepts connections for the given node ID. Register all protocols, then call Serve.
@@ -45,7 +47,7 @@ func NewMux(l net.Listener, id string, log *slog.Logger, limits Limits) *Mux {
 	setDefault(&limits.MaxPendingHandshakes, defaultMaxPendingHandshakes)
 	return &Mux{
 		listener: l, id: id, log: log, limits: limits, listeners: map[byte]*protocolListener{}, pending: pendingConns{limit: limits.MaxPendingHandshakes},
-		clients: connCounter{maxConns: limits.MaxConnsPerClient}, closed: make(chan struct{}),
+		clients: connCounter{maxConns: limits.MaxConnsPerClient}, warnings: ratelimit.NewThrottle(time.Second), closed: make(chan struct{}),
 	}
 }
 
@@ -133,14 +135,7 @@ var errTooManyConns = errors.New("client exceeds limits.rpc_max_conns_per_client
 
 // warnRefused logs a refused connection, at most once a second.
 func (m *Mux) warnRefused(from net.Addr, reason error) {
-	m.mu.Lock()
-	now := time.Now()
-	due := now.Sub(m.lastWarning) >= time.Second
-	if due {
-		m.lastWarning = now
-	}
-	m.mu.Unlock()
-	if due {
+	if m.warnings.Allow("") {
 		m.log.Warn("refused RPC connection", "from", from, "reason", reason)
 	}
 }
