@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"lictor/httpapi/eventstream"
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 )
 
@@ -32,7 +33,7 @@ var statusOf = map[rpc.Code]int{
 	rpc.Internal:         http.StatusInternalServerError,
 }
 
-// fail writes an error response. As in Consul, the body is the plain error text.
+// fail writes an error response. As in Consul, the body is the plain error text. The reason goes into headers.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	status := http.StatusInternalServerError
 	var statusErr *statusError
@@ -42,6 +43,11 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 		status = mapped
 	}
 	recordErrorClass(w, err)
+	kind, subject := reason.Get(err)
+	if kind == "" && status == http.StatusForbidden {
+		kind = reason.PermissionDenied
+	}
+	reason.SetHeader(w.Header(), kind, subject)
 	if status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "1")
 	}

@@ -57,7 +57,7 @@ func (c *Client) Stop() {
 func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
 	traits, ok := c.cfg.Registry.Traits(method)
 	if !ok {
-		return rpc.Errorf(rpc.NotImplemented, "unknown method %q", method)
+		return rpc.Unknown("method", method)
 	}
 	body, err := rpc.Append(nil, args)
 	if err != nil {

@@ -5,17 +5,18 @@ import (
 	"errors"
 
 	"lictor/internal/acl"
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
 // ErrNoServers means that the agent knows no server. The text matches Consul.
-var ErrNoServers = rpc.Errorf(rpc.NoLeader, "No known Consul servers")
+var ErrNoServers = reason.With(rpc.Errorf(rpc.NoLeader, "No known Consul servers"), reason.NoServers)
 
 // errRateLimited means that limits.rpc_rate was exceeded. The text matches Consul.
-var errRateLimited = rpc.Errorf(rpc.Limited, "RPC rate limit exceeded")
+var errRateLimited = reason.With(rpc.Errorf(rpc.Limited, "RPC rate limit exceeded"), reason.RPCRate)
 
-// Sentinels are the errors that errors.Is still recognizes after an RPC.
+// Sentinels are the errors that errors.Is still recognizes after an RPC. Each has a reason of its own.
 var Sentinels = []error{
 	state.ErrNoLeader, state.ErrStalled, state.ErrOutcomeUnknown, state.ErrStopped, rpc.ErrNoDatacenter, ErrNoServers, errRateLimited,
 	acl.ErrNotFound, acl.ErrNoToken, acl.ErrNotBootstrapped,

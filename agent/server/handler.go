@@ -42,7 +42,7 @@ func (rh *handler) Call(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	}
 	traits, ok := rh.server.Registry.Traits(r.Method)
 	if !ok {
-		return nil, rpc.Errorf(rpc.NotImplemented, "unknown method %q", r.Method)
+		return nil, rpc.Unknown("method", r.Method)
 	}
 	if traits.ServersOnly && !r.Peer.Server {
 		return nil, ErrNotServer
@@ -152,7 +152,7 @@ func (rh *handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte)
 	case replication.FollowMethod:
 		return rh.streamKV(ctx, r, send)
 	}
-	return rpc.Errorf(rpc.NotImplemented, "unknown stream %q", r.Method)
+	return rpc.Unknown("stream", r.Method)
 }
 
 // leaderlessTimeout is how long a server without a leader keeps its subscribers before they must try another server.
@@ -196,7 +196,7 @@ func (rh *handler) Transfer(ctx context.Context, r *rpc.Request, body io.Reader,
 	case router.RestoreMethod:
 		return rh.server.Restore(ctx, r.Header, body, reply)
 	}
-	return rpc.Errorf(rpc.NotImplemented, "unknown transfer %q", r.Method)
+	return rpc.Unknown("transfer", r.Method)
 }
 
 // serveSave serves router.SaveMethod.

@@ -79,7 +79,7 @@ var aclReads = []namedTranslation{
 // deleteACLObject reports whether the object existed. Consul 1.7 reports success for a missing one.
 func (c *call) deleteACLObject(ctx context.Context, method string, args any) (existed bool, _ error) {
 	err := c.send(ctx, method, args)
-	if err != nil && strings.HasSuffix(err.Error(), " does not exist: ACL not found") { // an unknown request token is only "ACL not found"
+	if isMissingACLObject(err) {
 		return false, nil
 	}
 	return err == nil, err

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
@@ -95,8 +94,8 @@ func deregister(ctx context.Context, c *call, d *catalog.Deregister) (bool, erro
 		return false, err
 	}
 	err := c.send(ctx, "Catalog.Deregister", catalogDeregisterRequest{c.request, d.Node, d.ServiceID, d.CheckID, d.PeerName})
-	if err != nil && (strings.HasPrefix(err.Error(), "Unknown service") || strings.HasPrefix(err.Error(), "Unknown check")) {
-		err = nil // it is already gone
+	if isAlreadyDeregistered(err) {
+		err = nil
 	}
 	return true, err
 }

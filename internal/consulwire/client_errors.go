@@ -8,6 +8,7 @@ import (
 
 	"lictor/catalog/preparedquery"
 	"lictor/internal/acl"
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -39,7 +40,7 @@ var ErrRetryElsewhere = rpc.Errorf(rpc.Limited, "rate limit exceeded, try a diff
 // forwardedPrefix is added to an error by each server that forwarded the request.
 const forwardedPrefix = "rpc error making call: "
 
-// TranslateError gives a ServerError the code that a Lictor server would have used. It returns other errors unchanged.
+// TranslateError gives a ServerError the code and reason that a Lictor server would have used. It returns other errors unchanged.
 func (c *Client) TranslateError(err error, write bool) error {
 	remote, ok := errors.AsType[ServerError](err)
 	if !ok {
@@ -78,7 +79,18 @@ func (c *Client) TranslateError(err error, write bool) error {
 	case startsWith("rpc: can't find "):
 		return rpc.Errorf(rpc.NotImplemented, "this request needs newer Consul servers or Lictor servers: %s (%s)", c.describeServer(), text)
 	}
-	return rpc.Errorf(code, "%s", text)
+	kind, subject := reason.FromText(text)
+	return reason.WithSubject(rpc.Errorf(code, "%s", text), kind, subject)
+}
+
+// isMissingACLObject reports whether a Consul server lacks the object to delete. An unknown request token is only "ACL not found".
+func isMissingACLObject(err error) bool {
+	return err != nil && strings.HasSuffix(err.Error(), " does not exist: ACL not found")
+}
+
+// isAlreadyDeregistered reports whether a Consul server lacks the service or check to deregister.
+func isAlreadyDeregistered(err error) bool {
+	return err != nil && (strings.HasPrefix(err.Error(), "Unknown service") || strings.HasPrefix(err.Error(), "Unknown check"))
 }
 
 func undecodable(method string, err error) error {
@@ -91,7 +103,7 @@ func (c *Client) describeServer() string {
 
 // needsLictor returns the error for a feature that Consul lacks.
 func (c *Client) needsLictor(feature string) error {
-	return rpc.Errorf(rpc.NotImplemented, "%s needs Lictor servers: %s", feature, c.describeServer())
+	return reason.With(rpc.Errorf(rpc.NotImplemented, "%s needs Lictor servers: %s", feature, c.describeServer()), reason.NeedsLictor)
 }
 
 // predates reports whether the server is older than Consul 1.minor.

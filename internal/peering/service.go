@@ -12,6 +12,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -74,7 +75,7 @@ type Service struct {
 
 func (s *Service) authorize(az acl.Authorizer, access acl.Access) error {
 	if !s.Enabled {
-		return errors.New("peering must be enabled to use this endpoint")
+		return reason.With(errors.New("peering must be enabled to use this endpoint"), reason.Disabled)
 	}
 	return acl.Require(az, acl.Peering, "", access)
 }

@@ -1,13 +1,13 @@
 package quota
 
 import (
-	"regexp"
 	"strconv"
 
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 )
 
-// A Refusal is the error for a request that exceeds a quota.
+// A Refusal is the error for a request that exceeds a quota. Release 0.3.0 recognizes it by its code and text, so neither may change.
 type Refusal struct {
 	Quota  string
 	Detail string
@@ -19,16 +19,15 @@ func (r *Refusal) Error() string { return "quota " + strconv.Quote(r.Quota) + " 
 // ErrorCode returns the RPC error code.
 func (r *Refusal) ErrorCode() string { return string(r.code) }
 
-// refusalText recognizes a Refusal after an RPC, which retains only the code and the text. A code of its own would make older
-// agents answer 500.
-var refusalText = regexp.MustCompile(`quota "[\w.-]+" exceeded: `)
+// ErrorReason returns reason.Quota and the quota's name.
+func (r *Refusal) ErrorReason() (reason.Kind, string) { return reason.Quota, r.Quota }
 
 // IsSizeRefusal reports whether a KV or service quota refused a request, on this or another agent.
 func IsSizeRefusal(err error) bool {
-	return rpc.CodeOf(err) == rpc.Conflict && refusalText.MatchString(err.Error())
+	return rpc.CodeOf(err) == rpc.Conflict && reason.Is(err, reason.Quota)
 }
 
 // IsTokenRefusal reports whether a token quota refused a request, on this or another agent.
 func IsTokenRefusal(err error) bool {
-	return rpc.CodeOf(err) == rpc.Limited && refusalText.MatchString(err.Error())
+	return rpc.CodeOf(err) == rpc.Limited && reason.Is(err, reason.Quota)
 }

@@ -92,5 +92,5 @@ func (p *Primary[Z]) kind(name string) (Kind[Z], error) {
 			return k, nil
 		}
 	}
-	return nil, rpc.Errorf(rpc.NotImplemented, "unknown replication type %q", name)
+	return nil, rpc.Unknown("replication type", name)
 }

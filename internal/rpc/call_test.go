@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 )
 
@@ -77,7 +78,7 @@ func (e *coded) Error() string { return e.text }
 func (e *coded) ErrorCode() string { return e.code }
 
 func TestErrorsCrossTheNetwork(t *testing.T) {
-	sentinel := &coded{"no_leader", "No cluster leader"}
+	sentinel := reason.With(&coded{"no_leader", "No cluster leader"}, reason.NoLeader)
 	cases := []struct {
 		name     string
 		returned error
@@ -88,7 +89,7 @@ func TestErrorsCrossTheNetwork(t *testing.T) {
 		{"with a code", &rpc.Error{Code: rpc.NotFound, Text: "no such thing"}, nil, rpc.NotFound, "no such thing"},
 		{"wrapped", fmt.Errorf("find: %w", &rpc.Error{Code: rpc.NotFound, Text: "nothing"}), nil, rpc.NotFound, "find: nothing"},
 		{"without a code", errors.New("broken"), nil, rpc.Internal, "broken"},
-		{"a sentinel", &coded{"no_leader", "No cluster leader"}, sentinel, rpc.NoLeader, "No cluster leader"},
+		{"a sentinel", sentinel, sentinel, rpc.NoLeader, "No cluster leader"},
 		{"a wrapped sentinel", fmt.Errorf("write: %w", sentinel), sentinel, rpc.NoLeader, "write: No cluster leader"},
 		{"the text of a sentinel", errors.New("No cluster leader"), nil, rpc.Internal, "No cluster leader"},
 		{"the code of a sentinel", &coded{"no_leader", "Other"}, nil, rpc.NoLeader, "Other"},

@@ -283,11 +283,7 @@ func (c *clientConn) decodeFailure(f frame) (callErr, protocolErr error) {
 	if f.kind == kindRefuse {
 		return &ConnError{Target: c.entry.target, Err: errRefused}, nil
 	}
-	remote, err := parseWireError(f.payload)
-	if err != nil {
-		return nil, err
-	}
-	return remote.toError(c.pool.config.Sentinels), nil
+	return decodeWireError(f.payload, c.link.frames.version, c.pool.config.Sentinels)
 }
 
 // finish wakes the caller with the call's result.

@@ -127,11 +127,11 @@ func (c *clientTransfer) receive() error {
 		case kindEnd:
 			return nil
 		case kindError:
-			remote, err := parseWireError(f.payload)
+			remote, err := decodeWireError(f.payload, c.header.version, c.pool.config.Sentinels)
 			if err != nil {
 				return &ConnError{Target: c.target, Sent: true, Err: err}
 			}
-			return remote.toError(c.pool.config.Sentinels)
+			return remote
 		default:
 			return &ConnError{Target: c.target, Sent: true, Err: errFrame}
 		}

@@ -1,11 +1,14 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"strings"
+	"math"
+
+	"lictor/internal/reason"
+	"lictor/internal/shorten"
 )
 
 // Error codes of the transport.
@@ -40,73 +43,94 @@ var (
 	errClosed   = errors.New("connection closed")
 )
 
-// A wireError is an error as encoded in an error frame.
+// A wireError is an error as encoded in an error frame. legacy.go has the layout for peers before versionReason.
 //
-//	0        1             +2
-//	+--------+--- ... ---+--------+--- ... ---+--- ... ---+
-//	| length | code      | length | cause     | text      |
-//	+--------+--- ... ---+--------+--- ... ---+--- ... ---+
-//
-// cause is the text of the wrapped error that carries the code. It is empty if it equals text.
+//	0        1             +1                   +1
+//	+--------+--- ... ---+--------+--- ... ---+--------+--- ... ---+--- ... ---+
+//	| length | code      | length | reason    | length | subject   | text      |
+//	+--------+--- ... ---+--------+--- ... ---+--------+--- ... ---+--- ... ---+
 type wireError struct {
-	code        Code
-	cause, text string
+	code    Code
+	reason  reason.Kind
+	subject string
+	text    string
+	cause   string // only before versionReason
 }
 
-// A longer cause is omitted, and a longer text is truncated.
-const (
-	maxCause = 8 << 10
-	maxText  = 32 << 10
-)
+// A longer text is truncated.
+const maxText = 32 << 10
 
 func newWireError(err error) wireError {
-	var coded interface {
-		error
-		ErrorCode() string
-	}
 	e := wireError{code: Internal, text: err.Error()}
+	e.reason, e.subject = reason.Get(err)
+	coded, hasCode := errors.AsType[codedError](err)
 	switch {
-	case errors.As(err, &coded):
+	case hasCode:
 		e.code, e.cause = Code(coded.ErrorCode()), coded.Error()
 	case errors.Is(err, context.DeadlineExceeded):
 		e.code = Deadline
 	case errors.Is(err, context.Canceled):
 		e.code = Canceled
 	}
-	if e.cause == e.text || len(e.cause) > maxCause {
-		e.cause = ""
-	}
 	return e
 }
 
-func (e *wireError) append(b []byte) []byte {
-	code, text := e.code, e.text
-	if len(code) > 255 {
+// append encodes the error for a peer whose newest protocol version is given.
+func (e *wireError) append(b []byte, version uint16) []byte {
+	code := e.code
+	if len(code) > math.MaxUint8 {
 		code = Internal
 	}
-	if len(text) > maxText {
-		text = strings.ToValidUTF8(text[:maxText], "")
+	b = appendShortString(b, string(code))
+	if version < versionReason {
+		b = e.appendCause(b)
+	} else {
+		b = appendShortString(b, string(e.reason))
+		b = appendShortString(b, e.subject)
 	}
-	b = append(append(b, byte(len(code))), code...)
-	b = binary.BigEndian.AppendUint16(b, uint16(len(e.cause)))
-	return append(append(b, e.cause...), text...)
+	return append(b, shorten.Text(e.text, maxText)...)
 }
 
-func parseWireError(b []byte) (e wireError, err error) {
+// appendShortString appends a length of one byte and s, truncated to fit.
+func appendShortString(b []byte, s string) []byte {
+	s = shorten.Text(s, math.MaxUint8)
+	return append(append(b, byte(len(s))), s...)
+}
+
+func parseWireError(b []byte, version uint16) (e wireError, err error) {
 	var n interner
 	code, b, err := n.cutString(b, 1)
 	if err != nil {
 		return e, err
 	}
-	if e.code = Code(code); code == "" {
-		e.code = Internal
+	e.code = cmp.Or(Code(code), Internal)
+	if version < versionReason {
+		e.cause, b, err = n.cutString(b, 2)
+		e.text = string(b)
+		return e, err
 	}
-	e.cause, b, err = n.cutString(b, 2)
-	e.text = string(b)
+	kind, b, err := n.cutString(b, 1)
+	if err != nil {
+		return e, err
+	}
+	e.subject, b, err = n.cutString(b, 1)
+	e.reason, e.text = reason.Kind(kind), string(b)
 	return e, err
 }
 
-// toError returns the error for the caller: a context error, a sentinel, a wrapped sentinel or an *Error.
+// decodeWireError returns the call's error from the payload of an error frame, or protocolErr if the payload is malformed.
+func decodeWireError(payload []byte, version uint16, sentinels []error) (callErr, protocolErr error) {
+	e, err := parseWireError(payload, version)
+	if err != nil {
+		return nil, err
+	}
+	if version < versionReason {
+		e.inferReason(sentinels)
+	}
+	return e.toError(sentinels), nil
+}
+
+// toError returns the error for the caller: a context error, a sentinel, a wrapped sentinel, or an *Error with its reason.
 func (e *wireError) toError(sentinels []error) error {
 	switch e.code {
 	case Canceled:
@@ -114,20 +138,16 @@ func (e *wireError) toError(sentinels []error) error {
 	case Deadline:
 		return context.DeadlineExceeded
 	}
-	cause := e.cause
-	if cause == "" {
-		cause = e.text
-	}
 	for _, s := range sentinels {
-		if s.Error() != cause || CodeOf(s) != e.code {
+		if e.reason == "" || !reason.Is(s, e.reason) || CodeOf(s) != e.code {
 			continue
 		}
-		if cause == e.text {
+		if s.Error() == e.text {
 			return s
 		}
 		return &wrappedSentinel{e.text, s}
 	}
-	return &Error{e.code, e.text}
+	return reason.WithSubject(&Error{e.code, e.text}, e.reason, e.subject)
 }
 
 // A wrappedSentinel is a remote error that wrapped a sentinel.

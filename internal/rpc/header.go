@@ -10,7 +10,8 @@ import (
 
 // The range of supported protocol versions. Both sides send theirs and use the newest that they share.
 const (
-	versionNewest uint16 = 2
+	versionNewest uint16 = 3
+	versionReason uint16 = 3 // the first whose error frame has a reason
 	versionCaller uint16 = 2 // the first whose request header has a source and a note
 	versionOldest uint16 = 1
 )

@@ -30,7 +30,7 @@ type PoolConfig struct {
 	Dial        func(ctx context.Context, t Target) (net.Conn, error) // opens a connection; the pool writes the preamble
 	Log         *slog.Logger
 	ClientName  string        // the node name of a client agent; see Peer
-	Sentinels   []error       // a remote error with the same code and text matches these with errors.Is
+	Sentinels   []error       // a remote error with the same code and reason matches these with errors.Is
 	DialTimeout time.Duration // includes the handshake; default 3 s
 	Keepalive   time.Duration // interval between pings on a silent connection with calls in flight; default 2 s
 	Idle        time.Duration // a connection without calls is closed after this time; default 2 min

@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -120,7 +119,7 @@ func (r *Registry[Z]) DispatchEncoded(ctx context.Context, az Z, method string, 
 func (r *Registry[Z]) find(method string) (handler[Z], error) {
 	h, ok := r.methods[method]
 	if !ok {
-		return h, &Error{NotImplemented, fmt.Sprintf("unknown method %q", method)}
+		return h, Unknown("method", method)
 	}
 	return h, nil
 }

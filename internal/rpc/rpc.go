@@ -6,7 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+
+	"lictor/internal/reason"
 )
 
 // A Header is sent with every request.
@@ -64,7 +65,7 @@ func (m Method[A, R]) Call(ctx context.Context, c Caller, h Header, args *A) (R,
 	return reply, err
 }
 
-// A Code classifies an error and is preserved across the network.
+// A Code classifies an error and is preserved across the network. It selects the HTTP status; package reason names finer causes.
 type Code string
 
 // Error codes. An error of another package supplies its own code with an ErrorCode() string method.
@@ -96,23 +97,29 @@ func Errorf(code Code, format string, args ...any) error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }
 
+type codedError interface {
+	error
+	ErrorCode() string
+}
+
 // CodeOf returns the first code in err's chain, or Internal if there is none.
 func CodeOf(err error) Code {
-	type coded interface {
-		error
-		ErrorCode() string
-	}
-	if c, ok := errors.AsType[coded](err); ok {
+	if c, ok := errors.AsType[codedError](err); ok {
 		return Code(c.ErrorCode())
 	}
 	return Internal
 }
 
+// Unknown returns the error for a name that this release does not serve. what is a noun such as "method" or "query". Releases up
+// to 0.3.0 recognize the error by its first word.
+func Unknown(what, name string) error {
+	return reason.With(Errorf(NotImplemented, "unknown %s %q", what, name), reason.UnknownMethod)
+}
+
 // IsUnknown reports whether a server lacks the method or query, because it runs an older release.
 func IsUnknown(err error) bool {
-	e, ok := errors.AsType[*Error](err)
-	return ok && e.Code == NotImplemented && strings.HasPrefix(e.Text, "unknown ")
+	return reason.Is(err, reason.UnknownMethod) && CodeOf(err) == NotImplemented
 }
 
 // ErrNoDatacenter means that a datacenter is unknown or that the server has no route to it.
-var ErrNoDatacenter error = &Error{NoDatacenter, "No path to datacenter"}
+var ErrNoDatacenter = reason.With(&Error{NoDatacenter, "No path to datacenter"}, reason.NoDatacenter)

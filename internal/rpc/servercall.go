@@ -79,7 +79,7 @@ func (call *serverCall) respond(reply []byte, err error, sequential bool) {
 	switch {
 	case err != nil:
 		e := newWireError(err)
-		f.kind, f.payload = kindError, e.append(nil)
+		f.kind, f.payload = kindError, e.append(nil, call.conn.link.frames.version)
 	case call.stream != nil:
 		f.kind = kindEnd
 	}

@@ -52,7 +52,7 @@ func (c *serverConn) run() {
 	c.running.Wait()
 }
 
-// serverHandshake exchanges hello frames with the client, and stores the name that it reports.
+// serverHandshake exchanges hello frames with the client, and stores the name and version that it reports.
 func serverHandshake(conn net.Conn, frames *frameReader, timeout time.Duration, clientName *string) error {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err
@@ -67,7 +67,7 @@ func serverHandshake(conn net.Conn, frames *frameReader, timeout time.Duration, 
 	if err := checkHello(f); err != nil {
 		return err
 	}
-	*clientName = clientNameOf(f)
+	*clientName, frames.version = clientNameOf(f), newestVersion(f)
 	return conn.SetDeadline(time.Time{})
 }
 
@@ -268,7 +268,7 @@ func (c *serverConn) addArgsLocked(call *serverCall, args []byte, more bool) err
 // reject fails a call that exceeds a limit, without executing it.
 func (c *serverConn) reject(id uint64, text string) error {
 	f := wireError{code: Limited, text: text}
-	return c.link.queue.sendControl(kindError, id, f.append(nil))
+	return c.link.queue.sendControl(kindError, id, f.append(nil, c.link.frames.version))
 }
 
 func (c *serverConn) receiveCredit(f frame) error {

@@ -158,5 +158,5 @@ func (c *serverTransfer) sendResult(err error) error {
 		return c.bulk.send(kindEnd, false, nil)
 	}
 	f := newWireError(err)
-	return c.bulk.send(kindError, false, f.append(nil))
+	return c.bulk.send(kindError, false, f.append(nil, c.bulk.frames.version))
 }

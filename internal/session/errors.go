@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 )
 
@@ -39,7 +40,8 @@ func errBehavior(got string) error {
 }
 
 func errTTLRange(got, min time.Duration) error {
-	return rpc.Errorf(rpc.Internal, "Invalid Session TTL '%d', must be between [%v=%v]", int64(got), min, MaxTTL)
+	err := rpc.Errorf(rpc.Internal, "Invalid Session TTL '%d', must be between [%v=%v]", int64(got), min, MaxTTL)
+	return reason.With(err, reason.SessionTTL)
 }
 
 func errTTLSyntax(got string, err error) error {

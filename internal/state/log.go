@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/tinylib/msgp/msgp"
+
+	"lictor/internal/reason"
 )
 
 //msgp:ignore Command Isolated Log logError
@@ -74,24 +76,32 @@ func Read(ctx context.Context, log Log, opts ReadOptions, fn func(tx *Tx) error)
 	return meta, fn(log.DB().Read())
 }
 
-// logError is an error with a code that package rpc preserves between servers.
-type logError struct{ text, code string }
+// logError is an error with a code and a reason that package rpc preserves between servers.
+type logError struct {
+	text, code string
+	reason     reason.Kind
+}
 
 func (e *logError) Error() string { return e.text }
 
 // ErrorCode returns the RPC error code.
 func (e *logError) ErrorCode() string { return e.code }
 
+// ErrorReason returns the reason, which identifies the error after an RPC.
+func (e *logError) ErrorReason() (reason.Kind, string) { return e.reason, "" }
+
 // ErrNoLeader means that no leader is available. Consul clients match its text.
-var ErrNoLeader error = &logError{"No cluster leader", "no_leader"}
+var ErrNoLeader error = &logError{"No cluster leader", "no_leader", reason.NoLeader}
 
 // ErrStalled means that this server has stopped applying the log, and that another one should be used. It has the code of ErrNoLeader
 // and starts with its text, so that older agents and Consul's clients retry.
-var ErrStalled error = &logError{"No cluster leader (this server has stalled and is not applying the Raft log; use another server)", "no_leader"}
+var ErrStalled error = &logError{
+	"No cluster leader (this server has stalled and is not applying the Raft log; use another server)", "no_leader", reason.Stalled,
+}
 
 // ErrOutcomeUnknown means that the leader was deposed or could no longer commit while a write was in flight. The write may still
 // commit, so a retry may apply it twice.
-var ErrOutcomeUnknown error = &logError{"leadership lost while committing log", "uncertain"}
+var ErrOutcomeUnknown error = &logError{"leadership lost while committing log", "uncertain", reason.LeadershipLost}
 
 // ErrStopped means that the log is closed.
-var ErrStopped error = &logError{"the server is stopping", "stopped"}
+var ErrStopped error = &logError{"the server is stopping", "stopped", reason.Stopped}

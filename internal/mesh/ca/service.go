@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -43,7 +44,7 @@ type Service struct {
 }
 
 // ErrDisabled means that connect.enabled is false.
-var ErrDisabled = rpc.Errorf(rpc.Internal, "Connect must be enabled in order to use this endpoint")
+var ErrDisabled = reason.With(rpc.Errorf(rpc.Internal, "Connect must be enabled in order to use this endpoint"), reason.Disabled)
 
 // Roots serves RootsQuery. Roots are public, so it requires no permission.
 func (s *Service) Roots(tx *state.Tx, _ acl.Authorizer, _ *struct{}) (*Roots, uint64, error) {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -122,7 +121,7 @@ func statusOf(err error) error {
 		code = codes.InvalidArgument
 	case rpc.PermissionDenied:
 		code = codes.PermissionDenied
-		if strings.HasSuffix(err.Error(), acl.ErrNotFound.Error()) { // only the text survives an RPC
+		if acl.IsUnknownToken(err) {
 			code = codes.Unauthenticated
 		}
 	}

@@ -96,6 +96,7 @@ func (r *run) prepareHTTP(s *Step) func() *result {
 			out.header[strings.ToLower(k)] = strings.Join(v, ", ")
 			switch k {
 			case "Date", "Content-Length", "Vary", "Connection", "X-Content-Type-Options", "Transfer-Encoding":
+			case "X-Lictor-Error-Reason", "X-Lictor-Error-Subject": // on every error response
 			default:
 				out.headers[k] = strings.Join(v, ", ")
 			}

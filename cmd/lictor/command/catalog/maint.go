@@ -13,6 +13,7 @@ import (
 	"lictor/catalog"
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/reason"
 )
 
 // NewMaint implements "lictor maint".
@@ -133,7 +134,7 @@ func setMaintenance(ctx context.Context, cl *client.Client, m maintenance) error
 		state, verb = "enabled", "enabling"
 	}
 	if err := cl.Put(ctx, path, q, nil); err != nil {
-		if m.node != "" && client.NotFound(err) && strings.Contains(err.Error(), "Invalid URL path") {
+		if m.node != "" && client.NotFound(err) && reason.Is(err, reason.UnknownPath) {
 			return cli.Failf("-node needs an agent of Lictor 0.3.0 or later: choose another with -http-addr, or omit -node on node %q", m.node)
 		}
 		return cli.Failf("Error %s %s maintenance: %w", verb, strings.ToLower(subject), err)

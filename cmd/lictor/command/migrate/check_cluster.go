@@ -11,6 +11,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/reason"
 )
 
 // clusterCheck inspects a live Consul cluster with read-only requests.
@@ -147,7 +148,7 @@ func (k *clusterCheck) checkFeatures(ctx context.Context) error {
 		var items []any
 		err := k.client.Get(ctx, feature.path, nil, &items)
 		// A Lictor client cannot list the peerings of Consul servers. The trial import reports them.
-		if err != nil && !client.NotFound(err) && !featureDisabled(err) && !strings.Contains(err.Error(), "needs Lictor servers") {
+		if err != nil && !client.NotFound(err) && !reason.Is(err, reason.Disabled) && !reason.Is(err, reason.NeedsLictor) {
 			errs = append(errs, fmt.Errorf("list %s: %w", feature.name, err))
 		}
 		var names []string
@@ -167,7 +168,7 @@ func (k *clusterCheck) checkFeatures(ctx context.Context) error {
 
 func (k *clusterCheck) checkCA(ctx context.Context) error {
 	var ca struct{ Provider string }
-	if err := k.client.Get(ctx, "/v1/connect/ca/configuration", nil, &ca); err != nil && !featureDisabled(err) {
+	if err := k.client.Get(ctx, "/v1/connect/ca/configuration", nil, &ca); err != nil && !reason.Is(err, reason.Disabled) {
 		return err
 	}
 	if ca.Provider != "" && ca.Provider != "consul" {
@@ -239,6 +240,3 @@ func hasStatus(err error, code int) bool {
 	var status *client.Status
 	return errors.As(err, &status) && status.Code == code
 }
-
-// featureDisabled recognizes the error for disabled Connect or peering, which has no status code of its own.
-func featureDisabled(err error) bool { return strings.Contains(err.Error(), "must be enabled") }

@@ -1,0 +1,18 @@
+package router
+
+import (
+	"testing"
+
+	"lictor/internal/reason"
+)
+
+func TestEachSentinelHasItsOwnReason(t *testing.T) {
+	seen := map[reason.Kind]bool{"": true, reason.Other: true}
+	for _, sentinel := range Sentinels {
+		kind, _ := reason.Get(sentinel)
+		if seen[kind] {
+			t.Errorf("%q cannot be identified by its reason %q", sentinel, kind)
+		}
+		seen[kind] = true
+	}
+}
