@@ -68,8 +68,9 @@ func (cn *Connection) Client() (*client.Client, error) {
 			KeyFile:    cmp.Or(cn.clientKey, env("CONSUL_CLIENT_KEY")),
 			ServerName: cmp.Or(cn.serverName, env("CONSUL_TLS_SERVER_NAME")),
 		},
-		Hint:      cn.hint(),
-		Transport: cn.Console.Transport,
+		Hint:        cn.hint(),
+		OnRateLimit: cn.Console.warnRateLimited,
+		Transport:   cn.Console.Transport,
 	}
 	config.User, config.Password, _ = strings.Cut(env("CONSUL_HTTP_AUTH"), ":")
 	config.Secure = cn.Console.boolEnv("CONSUL_HTTP_SSL", false)
@@ -79,6 +80,15 @@ func (cn *Connection) Client() (*client.Client, error) {
 		return nil, Failf("Error connecting to Consul agent: %w", err)
 	}
 	return cl, nil
+}
+
+// warnRateLimited tells the user why the command is waiting.
+func (c *Console) warnRateLimited(status *client.Status) {
+	lineStart := ""
+	if asTerminal(c.Err) != nil {
+		lineStart = "\r" // overwrite the status line of a Progress
+	}
+	c.Warnf("%sRate limited (429); waiting and retrying for up to %.0f s per request: %s\n", lineStart, client.MaxRetryWait.Seconds(), Printable(status.Text))
 }
 
 // Token returns the ACL token. Flags override the environment; within each, a non-empty token file overrides a literal

@@ -1,6 +1,6 @@
 // Package client is the CLI's client for the agent's HTTP API. It handles addresses (TCP, TLS, Unix sockets), tokens, common query
-// parameters and error responses, and has the requests that several commands share, such as creating a session. It reads neither
-// flags nor the environment.
+// parameters, error responses and Retry-After, and has the requests that several commands share, such as creating a session.
+// It reads neither flags nor the environment.
 package client
 
 import (
@@ -38,6 +38,8 @@ type Config struct {
 	TLS    TLS
 	// Hint is advice for the user if the agent is unreachable: see Unreachable.
 	Hint string
+	// OnRateLimit, unless it is nil, is called before a request waits for Retry-After, at most once in 30 seconds.
+	OnRateLimit func(*Status)
 	// Transport replaces the network connection, unless it is nil.
 	Transport http.RoundTripper
 }
@@ -47,6 +49,8 @@ type Client struct {
 	config Config
 	base   url.URL
 	http   *http.Client
+
+	retryNotices noticeLimiter
 }
 
 // New returns a Client. It loads the configured certificates but does not connect.
@@ -92,10 +96,11 @@ type Request struct {
 	Query        url.Values
 	Body         io.Reader
 	LastEventID  string // resumes an event stream
+	NoRetry      bool   // return a 429 at once, instead of waiting for Retry-After
 }
 
 // Do sends a request and returns the response, whose body the caller closes. It returns a *Status error for any status but 200, and
-// an *Unreachable error if it cannot connect.
+// an *Unreachable error if it cannot connect. After a 429 with Retry-After it waits and tries again, for up to MaxRetryWait.
 func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, r.Method, c.url(r), r.Body)
 	if err != nil {
@@ -110,6 +115,14 @@ func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	if c.config.User != "" {
 		req.SetBasicAuth(c.config.User, c.config.Password)
 	}
+	if r.NoRetry {
+		return c.send(req)
+	}
+	return c.sendWithRetries(req)
+}
+
+// send sends a request once.
+func (c *Client) send(req *http.Request) (*http.Response, error) {
 	res, err := c.http.Do(req)
 	if err != nil {
 		return nil, c.addHint(err)

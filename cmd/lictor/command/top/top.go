@@ -4,12 +4,14 @@ package top
 import (
 	"context"
 	"flag"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"time"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
 	"lictor/internal/top"
 )
 
@@ -41,15 +43,19 @@ func New(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
+		t := terminalOf(c)
+		live := t != nil && !*once && !r.IsJSON()
 		fetch := func(ctx context.Context, sort string) (*top.Report, error) {
 			report := new(top.Report)
-			return report, cl.Get(ctx, "/v1/operator/top", url.Values{"sort": {sort}, "limit": {strconv.Itoa(*limit)}}, report)
+			query := url.Values{"sort": {sort}, "limit": {strconv.Itoa(*limit)}}
+			// The live view shows a 429 itself, and tries again at its next refresh.
+			return report, cl.Call(ctx, client.Request{Method: http.MethodGet, Path: "/v1/operator/top", Query: query, NoRetry: live}, report)
 		}
 		report, err := fetch(ctx, *sort)
 		if err != nil {
 			return cli.Failf("Error reading the heaviest callers: %w", err)
 		}
-		if t := terminalOf(c); t != nil && !*once && !r.IsJSON() {
+		if live {
 			return t.show(ctx, &liveView{fetch: fetch, interval: *interval, sort: *sort, report: report})
 		}
 		c.WarnAll(missingServers(report))
