@@ -11,6 +11,8 @@ import (
 // rowFormat puts the name last, so that a narrow terminal cuts nothing else.
 const rowFormat = "%10s %9s %9s %9s  %s"
 
+const tokenTitle = "TOKEN"
+
 type table struct {
 	title string
 	rows  []top.Row
@@ -18,7 +20,7 @@ type table struct {
 
 // tablesOf returns the tables that have rows.
 func tablesOf(r *top.Report) (tables []table) {
-	for _, t := range []table{{"TOKEN", r.Tokens}, {"SOURCE", r.Sources}, {"AGENT", r.Agents}, {"OPERATION", r.Operations},
+	for _, t := range []table{{tokenTitle, r.Tokens}, {"SOURCE", r.Sources}, {"AGENT", r.Agents}, {"OPERATION", r.Operations},
 		{"KEY PREFIX", r.KeyPrefixes}, {"SERVICE", r.Services}} {
 		if len(t.rows) > 0 {
 			tables = append(tables, t)

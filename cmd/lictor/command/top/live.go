@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/top"
@@ -16,6 +17,8 @@ const (
 	// resizeInterval is how often the terminal's size is read. Windows has no signal for a change.
 	resizeInterval = 250 * time.Millisecond
 	keyHelp        = "Sort: r requests, w writes, b bytes, o open blocking queries. Quit: q"
+	// shortIDLength is the length of the first group of an accessor ID.
+	shortIDLength = 8
 )
 
 // Keys of the live view. A raw terminal passes Ctrl-C and Ctrl-D as input.
@@ -100,11 +103,22 @@ func (v *liveView) frame(width, height int) string {
 	for _, t := range fit(tablesOf(v.report), height-len(lines)) {
 		lines = append(lines, reverseVideo+cut(t.heading(v.sort)+strings.Repeat(" ", width), width)+plainText)
 		for _, row := range t.rows {
+			if t.title == tokenTitle {
+				row = shortenAccessorID(row, width)
+			}
 			lines = append(lines, cut(formatRow(row), width))
 		}
 	}
 	lines = append(lines, make([]string, max(0, height-len(lines)))...)[:height]
 	return cursorHome + clearLine + strings.Join(lines, "\r\n"+clearLine)
+}
+
+// shortenAccessorID makes room for a token's description if its row is wider than width.
+func shortenAccessorID(row top.Row, width int) top.Row {
+	if row.Description != "" && len(row.Name) > shortIDLength && utf8.RuneCountInString(formatRow(row)) > width {
+		row.Name = cut(row.Name, shortIDLength) + "…"
+	}
+	return row
 }
 
 // fit shortens the longest tables until all fit in height lines with their headings, or each has one row.

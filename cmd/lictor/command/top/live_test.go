@@ -33,6 +33,16 @@ func TestFrameFitsTerminal(t *testing.T) {
 	}
 }
 
+func TestFrameKeepsTokenDescriptions(t *testing.T) {
+	const id = "6a1253d2-1785-24fd-91c2-f8e78c745511"
+	v := &liveView{sort: "bytes", report: &top.Report{Tokens: []top.Row{{Name: id, Description: "payments deployment job"}, {Name: id}}}}
+	for width, want := range map[int]string{80: "6a1253d2…  payments deployment job", 120: id + "  payments deployment job"} {
+		if frame := v.frame(width, 24); !strings.Contains(frame, want) || !strings.Contains(frame, id+"\r\n") {
+			t.Errorf("width %d: want %q and a whole ID in %q", width, want, frame)
+		}
+	}
+}
+
 // lastFrame is a terminal that shows the last write.
 type lastFrame chan string
 
