@@ -121,6 +121,8 @@ func (q *Quota) Validate() error {
 		return invalid("KeyPrefix applies only to MaxKeys and MaxBytes")
 	case strings.HasPrefix(q.KeyPrefix, "/"):
 		return invalid("KeyPrefix must not begin with a slash")
+	case strings.HasSuffix(q.KeyPrefix, "*") || strings.HasSuffix(q.ServicePrefix, "*"):
+		return invalid("a prefix is not a pattern: remove the * at its end")
 	case q.ServicePrefix != "" && !services:
 		return invalid("ServicePrefix applies only to MaxInstances")
 	case q.AccessorID != "" && !tokens:

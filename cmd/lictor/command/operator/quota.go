@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dustin/go-humanize"
-
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
 	"lictor/internal/quota"
@@ -50,87 +48,6 @@ func findQuota(ctx context.Context, cl *client.Client, name string) (*quota.Stat
 		}
 	}
 	return nil, err
-}
-
-// quotaFlags declares a flag for each field. The returned function copies the flags that were given into a quota.
-func quotaFlags(fs *flag.FlagSet) (update func(*quota.Quota)) {
-	var f quota.Quota
-	fs.StringVar(&f.Description, "description", "", "Description of the quota.")
-	fs.StringVar(&f.Mode, "mode", "", "enforce (the default for a new quota), or report to count and log without refusing.")
-	fs.StringVar(&f.KeyPrefix, "key-prefix", "", "KV prefix for -max-keys and -max-bytes. Empty means all keys.")
-	fs.Int64Var(&f.MaxKeys, "max-keys", 0, "Maximum number of keys.")
-	fs.Func("max-bytes", "Maximum `size` of keys and values together, such as 1048576 or 10MiB.", func(s string) error {
-		n, err := humanize.ParseBytes(s)
-		if f.MaxBytes = int64(n); err != nil || f.MaxBytes < 0 {
-			return fmt.Errorf("expected a size such as 1048576 or 10MiB, got %q", s)
-		}
-		return nil
-	})
-	fs.StringVar(&f.ServicePrefix, "service-prefix", "", "Service name prefix for -max-instances. Empty means all services.")
-	fs.Int64Var(&f.MaxInstances, "max-instances", 0, "Maximum number of service instances.")
-	fs.StringVar(&f.AccessorID, "accessor-id", "", "Token for the rates and -max-blocking-queries. Empty or * means each token without its own quota.")
-	fs.Float64Var(&f.MaxWriteRate, "max-write-rate", 0, "Maximum writes per second in the datacenter.")
-	fs.Float64Var(&f.MaxReadRate, "max-read-rate", 0, "Maximum reads per second at each server.")
-	fs.Int64Var(&f.MaxBlockingQueries, "max-blocking-queries", 0, "Maximum open blocking queries and streams at each server.")
-	return func(q *quota.Quota) {
-		given := map[string]bool{}
-		fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
-		setIf(given["description"], &q.Description, f.Description)
-		setIf(given["mode"], &q.Mode, f.Mode)
-		setIf(given["key-prefix"], &q.KeyPrefix, strings.TrimPrefix(f.KeyPrefix, "/"))
-		setIf(given["max-keys"], &q.MaxKeys, f.MaxKeys)
-		setIf(given["max-bytes"], &q.MaxBytes, f.MaxBytes)
-		setIf(given["service-prefix"], &q.ServicePrefix, f.ServicePrefix)
-		setIf(given["max-instances"], &q.MaxInstances, f.MaxInstances)
-		setIf(given["accessor-id"], &q.AccessorID, f.AccessorID)
-		setIf(given["max-write-rate"], &q.MaxWriteRate, f.MaxWriteRate)
-		setIf(given["max-read-rate"], &q.MaxReadRate, f.MaxReadRate)
-		setIf(given["max-blocking-queries"], &q.MaxBlockingQueries, f.MaxBlockingQueries)
-	}
-}
-
-func setIf[T any](given bool, field *T, value T) {
-	if given {
-		*field = value
-	}
-}
-
-// NewQuotaSet implements "lictor quota set".
-func NewQuotaSet(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn, update := c.ClientFlags(fs), quotaFlags(fs)
-	return func(ctx context.Context, args []string) error {
-		name, err := quotaName(args)
-		if err != nil {
-			return err
-		}
-		cl, err := cn.Client()
-		if err != nil {
-			return err
-		}
-		old, err := findQuota(ctx, cl, name)
-		if err != nil {
-			return err
-		}
-		q := quota.Quota{Name: name, Mode: quota.Enforce}
-		if old != nil {
-			q = old.Quota
-		}
-		update(&q)
-		if err := q.Validate(); err != nil {
-			return cli.Failf("%w", err)
-		}
-		if limitsTokens := !q.LimitsKeys() && !q.LimitsServices(); limitsTokens && old == nil && q.AccessorID == "" {
-			return cli.Failf("Quota %q does not exist: name a token with -accessor-id, or use -accessor-id='*' to limit every token", name)
-		} else if limitsTokens && cmp.Or(q.AccessorID, "*") == "*" && q.Mode == quota.Enforce {
-			c.Warnf("Warning: a default also limits the tokens of agents and DNS, unless they have their own quota\n")
-		}
-		defer c.WatchRollback(ctx, cl)()
-		if err := cli.Send(ctx, cl, http.MethodPut, quotaPath+name, q, nil); err != nil {
-			return quotaError("setting the quota", err)
-		}
-		c.Printf("Quota %s set for %s in %s mode\n", name, quotaScope(&q), q.Mode)
-		return nil
-	}
 }
 
 // NewQuotaDelete implements "lictor quota delete".
