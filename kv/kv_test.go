@@ -31,6 +31,9 @@ func apply(t testing.TB, log state.Log, cmd state.Command) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if _, recursive := result.(kv.Removal); recursive {
+		return true
+	}
 	return result.(bool)
 }
 
