@@ -169,3 +169,30 @@ test('dashboard links escape the service name, without ACLs', async ({ page, ope
     await agent.stop();
   }
 });
+
+test('lists sort by a column, order their tags and keep IDs on one line', async ({ page, open, agent }) => {
+  const tags = ['production', 'region-eu-west-1', 'team-payments', 'version-2.14.0', 'canary-deployment'];
+  const nodes = ['sorted-a.eu-west-1.compute.internal', 'sorted-b.eu-west-1.compute.internal'] as const;
+  await register(agent, nodes[0], { Service: 'sorted-payments', ID: 'payments-10', Tags: tags }, 'critical');
+  await register(agent, nodes[1], { Service: 'sorted-payments', ID: 'payments-6', Tags: tags.toReversed() });
+  await register(agent, nodes[1], { Service: 'sorted-api' });
+  const rows = page.locator('tbody tr');
+  const sortBy = (name: string) => page.getByRole('columnheader').getByRole('button', { name, exact: true }).click();
+  await page.setViewportSize({ width: 1366, height: 800 });
+
+  await open('/ui/dc1/services?filter=sorted-');
+  await expect(rows).toHaveText([/^sorted-payments/, /^sorted-api/]);
+  await sortBy('Instances');
+  await expect(rows).toHaveText([/^sorted-api/, /^sorted-payments/]);
+  await open('/ui/dc1/nodes?filter=sorted-&sort=-node');
+  await expect(rows).toHaveText([/^sorted-b/, /^sorted-a/]);
+  await open('/ui/dc1/services/sorted-payments');
+  await sortBy('Instance');
+  await expect(rows).toHaveText([/^payments-6/, /^payments-10/]);
+  await expect(rows.locator('td:last-child')).toHaveText(nodes.map(() => tags.toSorted().join('')));
+  await audit(page, 'instances-sorted');
+  expect((await page.getByRole('link', { name: 'payments-10', exact: true }).boundingBox())?.height).toBeLessThan(25);
+  await sortBy('Instance');
+  await expect(rows).toHaveText([/^payments-10/, /^payments-6/]);
+  for (const Node of nodes) await agent.api('PUT', '/v1/catalog/deregister', { Node });
+});

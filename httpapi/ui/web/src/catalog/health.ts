@@ -1,3 +1,4 @@
+import { compareNames } from './sorting';
 import type { Check, ServiceSummary } from './types';
 
 /** In the order in which lists show them. `empty` means that there are no checks. */
@@ -32,7 +33,8 @@ export function summaryCounts({ InstanceHealth: health, ...service }: ServiceSum
   return { critical, warning, maintenance, passing, empty };
 }
 
-const collator = new Intl.Collator(undefined, { numeric: true });
+/** Sorts the unhealthiest rows first. */
+export const healthRank = ({ status }: { status: Status }) => statuses.indexOf(status);
 
 export const unhealthyFirst = <T extends { status: Status }>(rows: T[], name: (row: T) => string) =>
-  rows.toSorted((a, b) => statuses.indexOf(a.status) - statuses.indexOf(b.status) || collator.compare(name(a), name(b)));
+  rows.toSorted((a, b) => healthRank(a) - healthRank(b) || compareNames(name(a), name(b)));

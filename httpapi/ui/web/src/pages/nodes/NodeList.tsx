@@ -2,7 +2,7 @@ import { useMemo } from 'preact/hooks';
 import { useWatch } from '../../api/useWatch';
 import { settings } from '../../app/settings';
 import { Cause } from '../../catalog/Checks';
-import { checkStatus, isNodeCheck, statusOf, tally, unhealthyFirst, type Status } from '../../catalog/health';
+import { checkStatus, healthRank, isNodeCheck, statusOf, tally, unhealthyFirst, type Status } from '../../catalog/health';
 import { metaTerms } from '../../catalog/names';
 import { origin, OriginBadge } from '../../catalog/Origin';
 import { SearchTable } from '../../catalog/SearchTable';
@@ -44,6 +44,7 @@ export function NodeList() {
             columns={[
               {
                 title: 'Node',
+                sortKey: (n) => n.Node,
                 cell: (n) => (
                   <>
                     <NodeLink node={n.Node} /> <OriginBadge node={n} />
@@ -52,6 +53,7 @@ export function NodeList() {
               },
               {
                 title: 'Health',
+                sortKey: healthRank,
                 cell: (n) => (
                   <>
                     <StatusBadge status={n.status} />
@@ -61,6 +63,7 @@ export function NodeList() {
               },
               {
                 title: 'Service checks',
+                sortKey: (n) => healthRank({ status: statusOfFailing(n.serviceChecks) }),
                 cell: (n) => (
                   <>
                     <StatusCounts counts={tally(n.serviceChecks.map(checkStatus))} none="None failing" />
@@ -68,7 +71,7 @@ export function NodeList() {
                   </>
                 ),
               },
-              { title: 'Address', class: 'wide-only', cell: (n) => <code>{n.Address}</code> },
+              { title: 'Address', class: 'wide-only', sortKey: (n) => n.Address, cell: (n) => <code>{n.Address}</code> },
             ]}
             empty={
               <Empty title="No nodes">

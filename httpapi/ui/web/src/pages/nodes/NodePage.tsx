@@ -27,7 +27,12 @@ interface NodeServices {
 
 const serviceColumn = {
   title: 'Service',
-  cell: ({ Service }: Entry) => <a href={href('services', Service.Service)}>{Service.Service}</a>,
+  sortKey: ({ Service }: Entry) => Service.Service,
+  cell: ({ Service }: Entry) => (
+    <a class="catalog-name" href={href('services', Service.Service)}>
+      {Service.Service}
+    </a>
+  ),
 };
 
 function panels({ Node, Services }: NodeServices, checks: Check[], history?: History) {

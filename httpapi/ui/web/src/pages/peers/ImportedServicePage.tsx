@@ -5,6 +5,7 @@ import { AddressCell } from '../../catalog/Details';
 import { statusOf, unhealthyFirst } from '../../catalog/health';
 import { instanceAddress, metaTerms } from '../../catalog/names';
 import { SearchTable } from '../../catalog/SearchTable';
+import { sortedTags } from '../../catalog/sorting';
 import { StatusBadge } from '../../catalog/Status';
 import type { Entry } from '../../catalog/types';
 import { Badge, Tags } from '../../components/Badge';
@@ -49,7 +50,7 @@ export function ImportedServicePage({ peer, name }: { peer: string; name: string
               {
                 title: 'Tags and metadata',
                 class: 'wide-only',
-                cell: (e) => <Tags tags={[...(e.Service.Tags ?? []), ...metaTerms(e.Service.Meta)]} />,
+                cell: (e) => <Tags tags={[...sortedTags(e.Service.Tags), ...metaTerms(e.Service.Meta)]} />,
               },
             ]}
             empty={<Empty title="No instances">The peer exports none, or your token cannot read them.</Empty>}

@@ -3,6 +3,7 @@ import { href } from '../../app/router';
 import { IfAllowed } from '../../auth/IfAllowed';
 import { serviceHref } from '../../catalog/names';
 import { SearchTable } from '../../catalog/SearchTable';
+import { sortedTags } from '../../catalog/sorting';
 import type { ServiceSummary } from '../../catalog/types';
 import { Tags } from '../../components/Badge';
 import { Empty, QueryState } from '../../components/States';
@@ -27,10 +28,10 @@ export function ImportedServices({ peer }: { peer: string }) {
           terms={(s) => [s.Name, s.Tags]}
           health={serviceStatuses}
           columns={[
-            { title: 'Service', cell: (s) => <a href={serviceHref(s.Name, peer)}>{s.Name}</a> },
+            { title: 'Service', sortKey: (s) => s.Name, cell: (s) => <a href={serviceHref(s.Name, peer)}>{s.Name}</a> },
             healthColumn(rows),
-            { title: 'Tags', class: 'wide-only', cell: (s) => <Tags tags={s.Tags} /> },
-            { title: 'Instances', class: 'end', cell: (s) => s.InstanceCount.toLocaleString() },
+            { title: 'Tags', class: 'wide-only', cell: (s) => <Tags tags={sortedTags(s.Tags)} /> },
+            { title: 'Instances', class: 'end', sortKey: (s) => s.InstanceCount, cell: (s) => s.InstanceCount.toLocaleString() },
           ]}
           empty={
             <Empty title="No imported services">

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { useQuery } from '../../api/useQuery';
 import { hrefIn } from '../../app/router';
+import { sortedTags } from '../../catalog/sorting';
 import { Badge, Tags } from '../../components/Badge';
 import { Form, TextField } from '../../components/Form';
 import { count } from '../../components/format';
@@ -59,7 +60,7 @@ function Instances({ result: { Service, Datacenter, Failovers, Nodes } }: { resu
             class: 'wide-only',
             cell: (row) => <a href={hrefIn(Datacenter, 'nodes', row.Node.Node)}>{row.Node.Node}</a>,
           },
-          { title: 'Tags', class: 'wide-only', cell: (row) => <Tags tags={row.Service.Tags} /> },
+          { title: 'Tags', class: 'wide-only', cell: (row) => <Tags tags={sortedTags(row.Service.Tags)} /> },
         ]}
         empty={<Empty title="No instances match">Check the filters, the health checks and the token's permissions.</Empty>}
       />

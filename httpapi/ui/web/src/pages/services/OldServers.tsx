@@ -3,6 +3,7 @@ import { useWatch } from '../../api/useWatch';
 import { href } from '../../app/router';
 import { checkStatus, tally, unhealthyFirst, worst } from '../../catalog/health';
 import { SearchTable } from '../../catalog/SearchTable';
+import { sortedTags } from '../../catalog/sorting';
 import { StatusCounts } from '../../catalog/Status';
 import type { Check, ServiceSummary } from '../../catalog/types';
 import { Tags } from '../../components/Badge';
@@ -43,9 +44,9 @@ export function BasicServiceList() {
             rowKey={(s) => s.Name}
             terms={(s) => [s.Name, s.Tags]}
             columns={[
-              { title: 'Service', cell: (s) => <a href={href('services', s.Name)}>{s.Name}</a> },
+              { title: 'Service', sortKey: (s) => s.Name, cell: (s) => <a href={href('services', s.Name)}>{s.Name}</a> },
               { title: 'Service checks', cell: (s) => <StatusCounts counts={s.counts} none="None failing" /> },
-              { title: 'Tags', class: 'wide-only', cell: (s) => <Tags tags={s.Tags} /> },
+              { title: 'Tags', class: 'wide-only', cell: (s) => <Tags tags={sortedTags(s.Tags)} /> },
             ]}
             empty={<Empty title="No services">None is registered, or your token cannot read any.</Empty>}
           />

@@ -3,6 +3,7 @@ import { useQuery } from '../../api/useQuery';
 import { useQueryParam } from '../../app/router';
 import { kindTitles, serviceHref } from '../../catalog/names';
 import { SearchTable } from '../../catalog/SearchTable';
+import { sortedTags } from '../../catalog/sorting';
 import type { ServiceSummary } from '../../catalog/types';
 import { Badge, Tags } from '../../components/Badge';
 import { Select } from '../../components/Form';
@@ -58,6 +59,7 @@ export function ServiceList() {
             columns={[
               {
                 title: 'Service',
+                sortKey: (s) => s.Name,
                 cell: (s) => (
                   <>
                     <a href={serviceHref(s.Name, s.PeerName)}>{s.Name}</a>
@@ -72,8 +74,13 @@ export function ServiceList() {
                 ),
               },
               healthColumn(rows),
-              { title: 'Tags', class: 'wide-only', cell: (s) => <Tags tags={abbreviate(s.Tags ?? [])} /> },
-              { title: 'Instances', class: 'end', cell: (s) => s.InstanceCount.toLocaleString() },
+              { title: 'Tags', class: 'wide-only', cell: (s) => <Tags tags={abbreviate(sortedTags(s.Tags))} /> },
+              {
+                title: 'Instances',
+                class: 'end',
+                sortKey: (s) => s.InstanceCount,
+                cell: (s) => s.InstanceCount.toLocaleString(),
+              },
             ]}
             empty={
               all.length ? (

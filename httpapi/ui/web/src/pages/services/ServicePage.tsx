@@ -24,6 +24,7 @@ import { useService, type MeshEntry } from './useService';
 
 const nodeColumn = {
   title: 'Node',
+  sortKey: ({ Node }: Entry) => Node.Node,
   cell: ({ Node }: Entry) => (
     <>
       <NodeLink node={Node.Node} /> <OriginBadge node={Node} />

@@ -1,4 +1,4 @@
-import { summaryCounts, unhealthyFirst, worst, type Status } from '../../catalog/health';
+import { healthRank, summaryCounts, unhealthyFirst, worst, type Status } from '../../catalog/health';
 import { StatusCounts } from '../../catalog/Status';
 import type { ServiceSummary } from '../../catalog/types';
 import '../../catalog/catalog.css';
@@ -22,6 +22,7 @@ export const serviceStatuses = (row: Row): Status[] => (row.counts.maintenance ?
 /** Servers up to 0.2.0 count only checks, and the title says so. */
 export const healthColumn = (rows: Row[]) => ({
   title: rows.every((row) => row.InstanceHealth) ? 'Health' : 'Checks',
+  sortKey: healthRank,
   cell: ({ counts, InstanceHealth }: Row) => (
     <>
       <StatusCounts counts={counts} />
