@@ -125,3 +125,16 @@ test('an OIDC login uses a temporary tab to keep an edit', async ({ context, pag
     provider.stop();
   }
 });
+
+test('a logout in another tab shows a plain denial on a key page', async ({ context, page, open, agent }) => {
+  await putKeys(agent, { 'denied-later': 'value' });
+  await open('/ui/dc1/kv/denied-later/edit');
+  await expect(editor(page)).toHaveText('value');
+  const other = await context.newPage();
+  await other.goto(`${agent.url}/ui/`);
+  // The page shows the error of the watch while the read of the key is pending.
+  await page.route('**/v1/kv/denied-later*', () => undefined);
+  await button(other, 'Log out').click();
+  await expect(page.getByRole('alert')).toContainText(/^Access deniedPermission denied: anonymous token/);
+  await agent.api('DELETE', '/v1/kv/denied-later');
+});

@@ -19,6 +19,10 @@ interface EventData {
 
 const leaderlessInterval = 5000;
 
+/** The API names the selector that failed. The user did not write it, so only the cause is of use. */
+const withoutSelector = ({ status, message }: APIError) =>
+  new APIError(status, message.replace(/^selector "(?:[^"\\]|\\.)*": /, ''));
+
 /**
  * Follows /v1/watch. A page calls this once, with all of its selectors, because it may hold only one connection. For example:
  * useWatch<{ nodes: Node; checks: Check }>({ nodes: true, checks: ['critical', 'warning'] }).
@@ -86,7 +90,7 @@ export function useWatch<T>(selectors: Record<keyof T & string, string | string[
     }
     return runWhileVisible(
       (signal) => holdForStream(() => follow(signal)),
-      (error) => setState((last) => failed({ ...last, updated }, url, error)),
+      (error) => setState((last) => failed({ ...last, updated }, url, withoutSelector(error))),
     );
   }, [url, kinds]);
   return state.url === url ? state : {};
