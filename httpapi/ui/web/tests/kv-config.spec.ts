@@ -41,6 +41,9 @@ test('the list describes and sorts keys, and revisions keep their notes', async 
   await expect(page).toHaveURL(/kv\/noted\/$/);
   await open('/ui/dc1/kv/noted/a/edit?history');
   await expect(page.locator('tbody tr')).toContainText(['Initial Management Tokenunused', markup, '–']);
+  await page.setViewportSize({ width: 375, height: 800 });
+  await expect(page.locator('tbody tr').first()).toContainText(/Initial Management Token\s+unused/, { useInnerText: true });
+  await audit(page, 'kv-notes-narrow');
   await open('/ui/dc1/kv/noted/sub/create', await agent.tokenWith('key_prefix "noted/sub/" { policy = "write" }'));
   await expect(page.getByLabel('Change note')).toBeVisible(); // although the token cannot list the setting
   await agent.api('PUT', `/v1/session/destroy/${ID}`);
@@ -88,10 +91,14 @@ test('compare two folders and promote chosen differences', async ({ page, open, 
   await promote();
   await button(page, 'Diff prod/host').click();
   await expect(page.getByRole('dialog').getByRole('insertion')).toHaveText('db2');
+  await page.setViewportSize({ width: 1280, height: 500 });
+  await page.getByRole('dialog').evaluate((dialog) => dialog.scrollTo(0, 0));
+  await expect(button(page, 'Promote 3 keys')).toBeInViewport({ ratio: 1 });
   await audit(page, 'kv-promote');
   await putKeys(agent, { 'prod/old': 'in use' });
   await button(page, 'Promote 3 keys').click();
   await expect(page.getByRole('alert')).toContainText('Stopped after writing 0 keys');
+  await expect(page.getByRole('alert')).toBeInViewport();
   await confirm(page, 'Back');
   await promote();
   await confirm(page, 'Promote 3 keys');

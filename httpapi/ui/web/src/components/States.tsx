@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
 import type { APIError } from '../api/client';
 import type { Query } from '../api/useQuery';
 import { Denied } from '../auth/Denied';
@@ -23,14 +24,25 @@ export function NotFound() {
 }
 
 export function ErrorNotice({ error }: { error?: APIError }) {
+  const ref = useRef<HTMLDivElement>(null);
+  const message = error?.message;
+  // A long dialog can be submitted without scrolling to its end, where the error appears.
+  useEffect(() => {
+    if (ref.current?.closest('dialog')) ref.current.scrollIntoView({ block: 'nearest' });
+  }, [message]);
+  if (!error) return null;
   // The agent's checks of Host and Origin also give 403, but another token does not help.
-  if (error?.status === 403 && !error.message.includes('http_config.')) return <Denied error={error} />;
+  const denied = error.status === 403 && !error.message.includes('http_config.');
   return (
-    error && (
-      <div class="notice critical" role="alert">
-        {error.message}
-      </div>
-    )
+    <div ref={ref}>
+      {denied ? (
+        <Denied error={error} />
+      ) : (
+        <div class="notice critical" role="alert">
+          {message}
+        </div>
+      )}
+    </div>
   );
 }
 

@@ -48,6 +48,7 @@ export function PlanReview({ action, plan, onBack, onDone }: Props) {
   }
   return (
     <>
+      <AtomicityNotice batches={batches} />
       <div class="kv-scroll">
         <Table
           label="Preview"
@@ -78,7 +79,6 @@ export function PlanReview({ action, plan, onBack, onDone }: Props) {
       {conflicts.length > 0 && (
         <Checkbox label={`Overwrite ${count(conflicts.length, 'existing key')}`} value={overwrite} onChange={setOverwrite} />
       )}
-      <AtomicityNotice batches={batches} />
       <ErrorNotice error={error} />
       <div class="row end">
         <button disabled={busy} onClick={onBack}>

@@ -53,6 +53,7 @@ export function PromoteDialog({ folder, differences: initial, onClose }: Props) 
       <p>
         {total('create')} to create, {total('update')} to overwrite, {total('delete')} to delete.
       </p>
+      <AtomicityNotice batches={batches} />
       <div class="kv-scroll">
         <Table
           label="Preview"
@@ -80,7 +81,6 @@ export function PromoteDialog({ folder, differences: initial, onClose }: Props) 
         </Card>
       )}
       <NoteField recursive name={folder} onChange={setNote} />
-      <AtomicityNotice batches={batches} />
       <ErrorNotice error={error} />
       <div class="row end">
         <button disabled={busy} onClick={close}>

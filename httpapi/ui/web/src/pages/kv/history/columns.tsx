@@ -22,9 +22,20 @@ export function Author({ AccessorID, Author }: Attribution) {
   );
 }
 
+/** A narrow screen has no columns for the author and the note. */
+const timeCell = (revision: Revision) => (
+  <>
+    {revision.Time ? formatTime(revision.Time) : '–'}
+    <div class="narrow-only kv-name">
+      {(revision.AccessorID || revision.Author) && <Author {...revision} />}
+      <div class="muted">{revision.Note}</div>
+    </div>
+  </>
+);
+
 export const revisionColumns: Column<Revision>[] = [
   { title: 'Change', cell: ({ Op }) => <Badge tone={changes[Op].tone}>{changes[Op].title}</Badge> },
-  { title: 'Time', cell: ({ Time }) => (Time ? formatTime(Time) : '–') },
+  { title: 'Time', cell: timeCell },
   { title: 'Author', class: 'wide-only', cell: (revision) => <Author {...revision} /> },
   { title: 'Note', class: 'wide-only kv-name', cell: ({ Note }) => Note ?? '–' },
 ];
