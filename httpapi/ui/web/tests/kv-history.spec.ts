@@ -53,7 +53,11 @@ test('enable history, compare, roll back, restore a deleted key, purge and disab
   await button(page, 'Purge history').click();
   await confirm(page, 'Purge');
   await expect(page.getByText('No deleted keys')).toBeVisible();
+  await agent.api('PUT', '/v1/kv-history/settings/tracked/inner/', {});
+  await expect(button(page, 'Disable tracked/inner/')).toBeVisible();
   await button(page, 'Disable tracked/').click();
+  await expect(page.getByRole('dialog')).toContainText('The setting for tracked/inner/ still records keys');
+  await agent.api('DELETE', '/v1/kv-history/settings/tracked/inner/');
   await confirm(page, 'Disable');
   await expect.poll(history).toMatchObject({ Setting: null, Revisions: [] });
 });

@@ -3,6 +3,7 @@ import { ConfirmHost } from '../components/Dialog';
 import { NotFound, QueryState } from '../components/States';
 import { ToastHost } from '../components/Toast';
 import { useModule } from '../components/useModule';
+import { WarningHost } from '../components/Warnings';
 import { pageLoaders } from '../pages';
 import { ClusterStatus } from './ClusterStatus';
 import { ErrorBoundary } from './ErrorBoundary';
@@ -23,6 +24,7 @@ export function App() {
     <>
       <Sidebar datacenters={datacenters} />
       <main id="main" tabIndex={-1}>
+        <WarningHost />
         <ClusterStatus key={dc} datacenters={datacenters}>
           <ErrorBoundary>
             {/* The key discards page state when the datacenter or the user changes. */}

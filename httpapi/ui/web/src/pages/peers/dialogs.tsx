@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { request } from '../../api/client';
 import { useAction } from '../../api/useAction';
+import { warnIfRollbackEnds } from '../../app/upgrade';
 import { CopyButton } from '../../components/CopyButton';
 import { Dialog } from '../../components/Dialog';
 import { Form, TextField } from '../../components/Form';
@@ -61,7 +62,10 @@ export function TokenDialog(props: Props) {
   const [token, setToken] = useState('');
   async function generate(peer: object) {
     const json = { ...peer, ServerExternalAddresses: addresses.match(/[^\s,]+/g) ?? undefined };
-    setToken((await request<{ PeeringToken: string }>('/v1/peering/token', { method: 'POST', json })).PeeringToken);
+    const response = await warnIfRollbackEnds(() =>
+      request<{ PeeringToken: string }>('/v1/peering/token', { method: 'POST', json }),
+    );
+    setToken(response.PeeringToken);
   }
   if (token)
     return (
@@ -102,7 +106,8 @@ export function TokenDialog(props: Props) {
 export function EstablishDialog(props: Props) {
   const [token, setToken] = useState('');
   async function establish(peer: object) {
-    await request('/v1/peering/establish', { method: 'POST', json: { ...peer, PeeringToken: token.replace(/\s/g, '') } });
+    const json = { ...peer, PeeringToken: token.replace(/\s/g, '') };
+    await warnIfRollbackEnds(() => request('/v1/peering/establish', { method: 'POST', json }));
     toast('Peering established');
     props.onClose();
   }

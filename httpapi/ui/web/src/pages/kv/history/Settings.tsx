@@ -15,8 +15,20 @@ import { SettingDialog } from './SettingDialog';
 
 const nameOf = ({ Prefix }: Setting) => Prefix || 'all keys';
 
-async function disable(setting: Setting) {
-  const detail = 'This removes the setting and deletes its revisions. Current values stay.';
+const overlap = (a: string, b: string) => a.startsWith(b) || b.startsWith(a);
+
+async function disable(setting: Setting, all: Setting[]) {
+  const others = all.filter(({ Prefix }) => Prefix !== setting.Prefix && overlap(Prefix, setting.Prefix));
+  const detail = (
+    <div class="stack">
+      <p>This removes the setting and deletes its revisions. Current values stay.</p>
+      {others.map((other) => (
+        <div key={other.Prefix} class="notice warning">
+          The setting for {nameOf(other)} still records keys under this prefix.
+        </div>
+      ))}
+    </div>
+  );
   if (!(await confirmAction({ title: `Disable history for ${nameOf(setting)}?`, detail, action: 'Disable' }))) return;
   await request(historyPath('settings', setting.Prefix), { method: 'DELETE' });
   toast(`Removed the history setting for ${nameOf(setting)}`);
@@ -48,7 +60,7 @@ export function Settings({ folder }: { folder: string }) {
   const query = useQuery<Setting[]>('/v1/kv-history/settings', { blocking: true });
   const [dialog, setDialog] = useState<{ setting?: Setting }>();
   const { run, error } = useAction();
-  const rows = query.data?.filter(({ Prefix }) => folder.startsWith(Prefix) || Prefix.startsWith(folder)) ?? [];
+  const rows = query.data?.filter(({ Prefix }) => overlap(Prefix, folder)) ?? [];
   const buttons = (setting: Setting) => (
     <IfAllowed
       to={[
@@ -60,7 +72,11 @@ export function Settings({ folder }: { folder: string }) {
         <button class="small" aria-label={`Edit ${nameOf(setting)}`} onClick={() => setDialog({ setting })}>
           Edit
         </button>
-        <button class="small danger" aria-label={`Disable ${nameOf(setting)}`} onClick={() => run(() => disable(setting))}>
+        <button
+          class="small danger"
+          aria-label={`Disable ${nameOf(setting)}`}
+          onClick={() => run(() => disable(setting, query.data ?? []))}
+        >
           Disable
         </button>
       </div>
