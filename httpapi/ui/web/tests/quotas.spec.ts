@@ -56,3 +56,36 @@ test('create, fill, edit and delete a quota', async ({ page, open, agent }) => {
   await confirm(page, 'Delete');
   await expect(row).toHaveCount(0);
 });
+
+test('a quota on everything needs confirmation, and the list names tokens', async ({ page, open, agent }) => {
+  const form = page.getByRole('dialog', { name: 'Create quota' });
+  for (const [kind, limit, action] of [
+    ['kv', 'Keys', 'Limit all keys'],
+    ['service', 'Instances', 'Limit all services'],
+    ['token', 'Reads per second', 'Limit every token'],
+  ] as const) {
+    await open(`/ui/dc1/quotas?new=${kind}`);
+    await form.getByLabel('Name', { exact: true }).fill('everything');
+    await form.getByLabel(limit, { exact: true }).fill('1000000');
+    await button(form, 'Save').click();
+    await button(page.getByRole('dialog', { name: `${action}?` }), 'Cancel').click();
+    await expect(button(form, 'Save')).toBeEnabled();
+    expect(await agent.api('GET', '/v1/operator/quota/everything')).toBeNull();
+  }
+  const releases = ['0.2.0', '0.3.0'];
+  await page.route('**/v1/operator/upgrade*', (route) => route.fulfill({ json: { OldestRelease: releases.shift() } }));
+  await button(form, 'Save').click();
+  await confirm(page, 'Limit every token');
+  await expect(page.getByRole('row', { name: /^everything/ })).toContainText('Default for each token');
+  await expect(page.getByRole('main')).toContainText('can no longer be rolled back to 0.2.0');
+
+  const { AccessorID } = await agent.api<{ AccessorID: string }>('PUT', '/v1/acl/token', { Description: markup });
+  await agent.api('PUT', '/v1/operator/quota/known', { AccessorID, MaxReadRate: 5 });
+  await agent.api('PUT', '/v1/operator/quota/mistyped', { AccessorID: crypto.randomUUID(), MaxReadRate: 5 });
+  await expect(page.getByRole('row', { name: /^mistyped/ })).toContainText('No token has this ID');
+  await audit(page, 'quotas-tokens');
+  await auditNarrow(page, 'quotas-tokens');
+  await page.setViewportSize({ width: 375, height: 800 });
+  await expect(link(page, markup)).toBeVisible();
+  for (const name of ['everything', 'known', 'mistyped']) await agent.api('DELETE', `/v1/operator/quota/${name}`);
+});

@@ -1,10 +1,12 @@
 import { useState } from 'preact/hooks';
 import { request, send } from '../../api/client';
 import { useAction } from '../../api/useAction';
+import { warnIfRollbackEnds } from '../../app/upgrade';
 import { Dialog } from '../../components/Dialog';
 import { Form, Select, TextField } from '../../components/Form';
 import { ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
+import { confirmScope } from './confirmScope';
 import { formatLimit, kinds, limits, parseLimit, quotaPath, type Kind, type Limit, type Quota } from './quotas';
 
 interface Props {
@@ -16,7 +18,8 @@ interface Props {
   onClose: () => void;
 }
 
-export function QuotaDialog({ quota, onSaved, onClose, ...initial }: Props) {
+export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
+  const [quota] = useState(initial.quota); // a refresh of the list must not change the form
   const [name, setName] = useState(quota?.Name ?? '');
   const [description, setDescription] = useState(quota?.Description ?? '');
   const [mode, setMode] = useState(quota?.Mode ?? 'enforce');
@@ -30,10 +33,10 @@ export function QuotaDialog({ quota, onSaved, onClose, ...initial }: Props) {
     const values = Object.fromEntries(shown.map((limit) => [limit, parseLimit(limit, inputOf(limit))]));
     // A PUT would replace the existing quota.
     if (!quota && (await send(quotaPath(name), { accept: [404] })).ok) throw new Error(`A quota named ${name} already exists.`);
-    await request(quotaPath(name), {
-      method: 'PUT',
-      json: { Name: name, Description: description, Mode: mode, [field]: subjects[kind], ...values },
-    });
+    const json: Quota = { Name: name, Description: description, Mode: mode, [field]: subjects[kind], ...values };
+    const hasLimit = Object.values(values).some(Boolean); // the servers refuse a quota without one
+    if (hasLimit && !(await confirmScope(json, quota))) return;
+    await warnIfRollbackEnds(() => request(quotaPath(name), { method: 'PUT', json }));
     toast(`Saved quota ${name}`);
     onSaved();
     onClose();

@@ -1,9 +1,10 @@
-import { href } from '../../app/router';
 import { Badge } from '../../components/Badge';
 import { Bar } from '../../components/Bar';
 import { formatBytes } from '../../components/format';
 import type { Column } from '../../components/Table';
+import { ExceededBadge } from './ExceededBadge';
 import { kindOf, kinds, limits, subjectOf, type Limit, type Quota } from './quotas';
+import { TokenName } from './TokenName';
 
 export const warningShare = 0.8;
 
@@ -33,31 +34,20 @@ function Subject({ quota }: { quota: Quota }) {
   if (!subject) return <>{kinds[kind].all}</>;
   return (
     <>
-      <small>{kinds[kind].label}</small>
-      <div>
-        {kind === 'token' ? (
-          <a href={href('acls', 'tokens', subject)}>
-            <code>{subject}</code>
-          </a>
-        ) : (
-          <code>{subject}</code>
-        )}
-      </div>
+      <small>{kind === 'token' ? 'Token' : kinds[kind].label}</small>
+      <div>{kind === 'token' ? <TokenName id={subject} /> : <code>{subject}</code>}</div>
     </>
   );
 }
 
-function Status({ quota: { Mode, Utilization = 0, Exceeded } }: { quota: Quota }) {
+function Status({ quota }: { quota: Quota }) {
+  const { Mode, Utilization = 0 } = quota;
   const tone = toneOf(Utilization);
   return (
     <div class="tags">
       <Badge tone={Mode === 'report' ? 'info' : 'neutral'}>{Mode === 'report' ? 'Report only' : 'Enforced'}</Badge>
       {tone && <Badge tone={tone}>{Math.floor(Utilization * 100)}% used</Badge>}
-      {Exceeded ? (
-        <Badge tone={Mode === 'report' ? 'warning' : 'critical'}>
-          {Exceeded.toLocaleString()} {Mode === 'report' ? 'over the limit' : 'refused'} recently
-        </Badge>
-      ) : null}
+      <ExceededBadge quota={quota} />
     </div>
   );
 }
@@ -73,7 +63,7 @@ export const quotaColumns: Column<Quota>[] = [
       </>
     ),
   },
-  { title: 'Applies to', class: 'wide-only quota-text', cell: (quota) => <Subject quota={quota} /> },
+  { title: 'Applies to', class: 'quota-text', cell: (quota) => <Subject quota={quota} /> },
   {
     title: 'Usage',
     cell: (quota) => (

@@ -59,6 +59,15 @@ export const quotaPath = (name: string) => apiPath`/v1/operator/quota/${name}`;
 /** Opens the form for a new quota. */
 export const newQuotaHref = (kind: Kind, subject: string) => withParams(href('quotas'), { new: kind, for: subject });
 
+/** Opens the form for an existing quota. */
+export const editQuotaHref = ({ Name }: Quota) => withParams(href('quotas'), { edit: Name });
+
+/** Returns the quotas that have exactly this prefix or accessor ID. Only key prefixes are case-sensitive. */
+export function quotasFor(quotas: Quota[], kind: Kind, subject: string) {
+  const fold = (text: string) => (kind === 'kv' ? text : text.toLowerCase());
+  return quotas.filter((quota) => kindOf(quota) === kind && fold(subjectOf(quota)) === fold(subject));
+}
+
 const byteUnits = ['B', 'KiB', 'MiB', 'GiB'];
 
 /** Formats a limit for editing, without rounding. */
