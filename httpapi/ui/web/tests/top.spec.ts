@@ -33,6 +33,17 @@ test('top names a heavy caller, sorts, pauses and leads to a quota', async ({ pa
   await page.getByLabel('Writes per second').fill('10');
   await confirm(page, 'Save');
   expect(await agent.api('GET', '/v1/operator/quota/from-top')).toMatchObject({ AccessorID: token.AccessorID, MaxWriteRate: 10 });
+
+  await agent.api('PUT', '/v1/operator/quota/from-top', { AccessorID: token.AccessorID, MaxWriteRate: 0.01 });
+  for (let i = 0; i < 3; i++) await fetch(`${agent.url}/v1/kv/flood/${i}`, { method: 'PUT', headers });
+  await open('/ui/dc1/top');
+  const row = tokens.getByRole('row').filter({ hasText: markup });
+  await expect(row).toContainText('refused recently');
+  await page.setViewportSize({ width: 375, height: 800 });
+  expect((await row.getByRole('cell').first().boundingBox())?.width).toBeGreaterThan(200);
+  await audit(page, 'top-refused');
+  await page.getByRole('link', { name: `Edit quota for ${token.AccessorID}` }).click();
+  await expect(page.getByRole('dialog', { name: 'Edit quota from-top' })).toBeVisible();
   await agent.api('DELETE', '/v1/operator/quota/from-top');
   await agent.api('DELETE', '/v1/kv/flood/?recurse');
 });

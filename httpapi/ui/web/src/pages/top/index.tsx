@@ -5,6 +5,7 @@ import { Select } from '../../components/Form';
 import { count, formatTime } from '../../components/format';
 import { Card, Facts, Page } from '../../components/Page';
 import { QueryState } from '../../components/States';
+import type { Quota } from '../quotas/quotas';
 import { RankingCard } from './RankingCard';
 import { measures, rankings, type Report } from './report';
 import './top.css';
@@ -44,6 +45,8 @@ export default function Top() {
   const [paused, setPaused] = useState(false);
   const sortedBy = measures.find((measure) => measure.sort === sort) ?? measures[0];
   const live = useQuery<Report>(paused ? null : '/v1/operator/top', { params: { sort: sortedBy.sort }, poll: 3000 });
+  const quotaList = useQuery<Quota[]>('/v1/operator/quota', { poll: 3000 });
+  const quotas = quotaList.data ?? (quotaList.error && []);
   // The last report stays while the page is paused or another order loads.
   const last = useRef(live);
   if (live.data || live.error) last.current = live;
@@ -80,7 +83,7 @@ export default function Top() {
           <div class="stack top">
             <Summary report={report} />
             {rankings.map((ranking) => (
-              <RankingCard key={ranking.field} {...{ ranking, report, sortedBy }} onSort={({ sort }) => sortBy(sort)} />
+              <RankingCard key={ranking.field} {...{ ranking, report, quotas, sortedBy }} onSort={({ sort }) => sortBy(sort)} />
             ))}
           </div>
         )}
