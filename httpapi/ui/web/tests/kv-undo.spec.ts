@@ -1,4 +1,4 @@
-import { audit, expect, test } from './support/fixtures';
+import { audit, expect, markup, test } from './support/fixtures';
 import { button, confirm, listKeys, putKeys, stored } from './support/kv';
 
 test('roll back a deleted folder in batches, and rerun after a conflict', async ({ page, open, agent }) => {
@@ -19,7 +19,7 @@ test('roll back a deleted folder in batches, and rerun after a conflict', async 
   await page.getByLabel('Time or index').fill(index);
   await button(dialog, 'Preview').click();
   await expect(dialog).toContainText(/restore1,100.*revert1.*delete1/);
-  await expect(dialog.locator('tbody tr')).toHaveCount(100);
+  await expect(dialog.getByRole('table', { name: 'Plan' }).locator('tbody tr')).toHaveCount(100);
   await page.getByLabel('Change note').fill('undo the import');
   await audit(page, 'kv-undo-plan');
   await putKeys(agent, { 'undo/a': 'worse' });
@@ -52,4 +52,45 @@ test('evictions show in the settings and in a plan to a time', async ({ page, op
   await expect(page.getByRole('table', { name: 'Keys without enough history' })).toContainText('evict/key');
   await expect(button(page, 'Roll back 0 keys')).toBeDisabled();
   await agent.api('DELETE', '/v1/kv-history/settings/evict/');
+});
+
+test('a rollback leaves locked keys alone, shows diffs and reports what still differs', async ({ page, open, agent }) => {
+  const dialog = page.getByRole('dialog');
+  await agent.api('PUT', '/v1/kv-history/settings/live/', {});
+  await putKeys(agent, { 'live/a': 'good', 'live/b': 'good' });
+  const index = String((await stored(agent, 'live/b'))?.ModifyIndex);
+  const { ID } = await agent.api<{ ID: string }>('PUT', '/v1/session/create', {});
+  await agent.api('PUT', `/v1/kv/live/leader?acquire=${ID}`, 'db-2');
+  await putKeys(agent, { 'live/a': markup });
+
+  await open('/ui/dc1/kv/live/');
+  await page.route('**/v1/kv-history/plan/**', (route) => route.fulfill({ status: 429, body: 'rate limit exceeded' }), {
+    times: 1,
+  });
+  await button(page, 'Roll back this folder').click();
+  await page.getByLabel('Time or index').fill(index);
+  await button(dialog, 'Preview').click();
+  await expect(dialog.getByRole('table', { name: 'Keys of live processes' })).toContainText('live/leaderLocked');
+  await expect(dialog.getByRole('deletion')).toHaveText(markup);
+  await expect(dialog.getByRole('insertion')).toHaveText('good');
+  await audit(page, 'kv-undo-live');
+  await putKeys(agent, { 'live/b': 'bad' });
+  await button(dialog, 'Roll back 1 key').click();
+  await expect(dialog.getByRole('table', { name: 'Keys that still differ' }).getByRole('cell')).toHaveText(['live/b']);
+  await button(dialog, 'Preview again').click();
+  await button(dialog, 'Roll back 1 key').click();
+  await expect(dialog).toContainText('equals the target, apart from the keys of live processes');
+  expect(await stored(agent, 'live/leader')).toMatchObject({ text: 'db-2', Session: ID });
+
+  await button(dialog, 'Preview again').click();
+  await button(dialog, 'Back').click();
+  await page.getByLabel('Include keys of live processes').check();
+  await button(dialog, 'Preview').click();
+  await expect(dialog).toContainText(/This deletes 1 locked key.*This plan only deletes keys/);
+  await button(dialog, 'Roll back 1 key').click();
+  await expect(dialog).toContainText('The folder now equals the target.');
+  expect(await listKeys(agent, 'live/')).toEqual(['live/a', 'live/b']);
+  await agent.api('PUT', `/v1/session/destroy/${ID}`);
+  await agent.api('DELETE', '/v1/kv-history/settings/live/');
+  await agent.api('DELETE', '/v1/kv/live/?recurse');
 });

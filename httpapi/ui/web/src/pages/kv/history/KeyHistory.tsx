@@ -15,7 +15,7 @@ import { download } from '../files';
 import { baseName, folderHref, historyHref, parentOf } from '../paths';
 import { ReviewDialog } from '../ReviewDialog';
 import { contentOf, sameContent, type Entry } from '../store';
-import { confirmPurge, isDeletion, rollBack, type Revision } from './api';
+import { confirmPurge, contentAt, isDeletion, rollBack, type Revision } from './api';
 import { revisionColumns } from './columns';
 import { useHistory } from './useHistory';
 
@@ -24,9 +24,6 @@ interface Props {
   entry: Entry | null;
   refresh: () => Promise<void>;
 }
-
-const contentAt = (revision?: Revision) =>
-  !revision || isDeletion(revision) ? null : contentOf({ Value: revision.Value ?? '', Flags: revision.Flags });
 
 function Revisions({ name, entry, refresh, revisions }: Props & { revisions: Revision[] }) {
   const [selection, setSelection] = useState<{ from?: number; to?: number }>({});

@@ -1,11 +1,11 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../../api/useAction';
 import { Dialog } from '../../../components/Dialog';
-import { Form, TextField } from '../../../components/Form';
+import { Checkbox, Form, TextField } from '../../../components/Form';
 import { count } from '../../../components/format';
 import { ErrorNotice } from '../../../components/States';
 import { useCloseSignal } from '../useCloseSignal';
-import { parseTarget, readPlan, type Plan } from './rollbackPlan';
+import { parseTarget, readPlan, type Plan, type Target } from './rollbackPlan';
 import { RollbackReview } from './RollbackReview';
 
 /** Formats a time in the browser's time zone as YYYY-MM-DD HH:MM:SS. */
@@ -21,26 +21,21 @@ const shortcuts = [
 /** Returns a folder to its state at an earlier time or index. */
 export function RollbackDialog({ folder, onClose }: { folder: string; onClose: () => void }) {
   const [input, setInput] = useState('');
+  const [includeLive, setIncludeLive] = useState(false);
   const [found, setFound] = useState(0);
-  const [preview, setPreview] = useState<{ to: string; plan: Plan }>();
+  const [preview, setPreview] = useState<{ target: Target; plan: Plan }>();
   const { run, busy, error } = useAction();
   const closed = useCloseSignal();
   async function load() {
     setPreview(undefined);
     setFound(0);
-    const to = parseTarget(input);
-    setPreview({ to, plan: await readPlan(folder, to, closed, setFound) });
+    const target = { folder, to: parseTarget(input), includeLive };
+    setPreview({ target, plan: await readPlan(target, closed, setFound) });
   }
   return (
     <Dialog scope="datacenter" title={`Roll back ${folder || 'all keys'}`} wide={Boolean(preview)} onClose={onClose}>
       {preview ? (
-        <RollbackReview
-          {...preview}
-          folder={folder}
-          onBack={() => setPreview(undefined)}
-          onRerun={() => run(load)}
-          onClose={onClose}
-        />
+        <RollbackReview {...preview} onBack={() => setPreview(undefined)} onRerun={() => run(load)} onClose={onClose} />
       ) : (
         <Form onSubmit={() => run(load)}>
           <p>
@@ -66,6 +61,11 @@ export function RollbackDialog({ folder, onClose }: { folder: string; onClose: (
               </button>
             ))}
           </div>
+          <Checkbox label="Include keys of live processes" value={includeLive} onChange={setIncludeLive} />
+          <small>
+            These are keys that a session holds or held, and keys with a TTL. Changing them can end a lock or name the wrong
+            leader.
+          </small>
           <ErrorNotice error={error} />
           <div class="row end">
             {busy && <span class="muted">Planning… {count(found, 'change')} so far</span>}

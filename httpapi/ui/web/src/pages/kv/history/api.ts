@@ -1,7 +1,7 @@
 import { APIError, request } from '../../../api/client';
 import { confirmAction } from '../../../components/Dialog';
 import { toast } from '../../../components/Toast';
-import { kvPath, noteParam, type Entry } from '../store';
+import { contentOf, kvPath, noteParam, type Entry } from '../store';
 
 export interface Setting {
   Prefix: string;
@@ -27,6 +27,8 @@ export interface Revision extends Attribution {
   Op: 'set' | 'rollback' | 'initial' | 'delete' | 'expire';
   Value: string | null;
   Flags: string;
+  /** The key's TTL at this revision. Servers up to 0.3.0 do not record it. */
+  TTL?: string;
 }
 
 export interface History {
@@ -40,6 +42,10 @@ export const historyPath = (endpoint: 'deleted' | 'plan' | 'rollback' | 'revisio
 
 export const isDeletion = ({ Op }: Revision) => Op === 'delete' || Op === 'expire';
 
+/** Returns what a rollback to a revision writes, or null for no key. */
+export const contentAt = (revision?: Revision) =>
+  !revision || isDeletion(revision) ? null : contentOf({ ...revision, Value: revision.Value ?? '' });
+
 export async function rollBack({ Key, Index }: Revision, current: Entry | null, note: string) {
   const params = { revision: Index, cas: current?.ModifyIndex ?? 0, ...noteParam(note) };
   if (!(await request<boolean>(historyPath('rollback', Key), { method: 'PUT', params })))
@@ -48,7 +54,8 @@ export async function rollBack({ Key, Index }: Revision, current: Entry | null, 
 
 export async function confirmPurge(key: string, { recurse = false } = {}) {
   const name = key || 'all keys';
-  const detail = 'Earlier and deleted values can no longer be restored. Current values stay.';
+  const detail =
+    'Earlier and deleted values can no longer be restored, and a recursive delete can no longer be undone. Current values stay.';
   if (!(await confirmAction({ title: `Purge the history of ${name}?`, detail, action: 'Purge' }))) return;
   await request(historyPath('revisions', key), { method: 'DELETE', params: { recurse } });
   toast(`Purged the history of ${name}`);

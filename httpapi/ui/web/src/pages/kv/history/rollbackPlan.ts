@@ -1,4 +1,5 @@
-import { request } from '../../../api/client';
+import { request, toAPIError, type RequestOptions } from '../../../api/client';
+import { sleep } from '../../../api/live';
 import { noteParam } from '../store';
 import { historyPath } from './api';
 
@@ -7,16 +8,41 @@ export interface Change {
   Action: 'restore' | 'revert' | 'delete';
   Revision: number;
   ModifyIndex: number;
+  /** A session holds the key now. */
+  Locked?: boolean;
+  /** Why the key belongs to a live process, if it does. */
+  Live?: string;
 }
 
 /** The changes that return a folder to an earlier state. */
 export interface Plan {
   Changes: Change[];
+  /** Keys of live processes, which are left alone. */
+  Skipped: { Key: string; Reason: string }[];
+  /** Keys that differ, but that the token may not write. */
+  Denied: string[];
   /** Keys whose history does not reach back that far. */
   Unreachable: string[];
   /** Deleted keys may be missing, because their history is gone. */
   Incomplete: boolean;
+  /** The agent or the leader runs 0.3.0, which does not recognize keys with a TTL. */
+  oldServer?: boolean;
 }
+
+/** A page of a plan. Servers up to 0.3.0 report no Skipped or Denied keys. */
+type Page = Omit<Plan, 'Skipped' | 'Denied'> & Partial<Plan> & { Next: string };
+
+export interface Target {
+  folder: string;
+  /** A Raft index or an RFC 3339 time. */
+  to: string;
+  /** Also change the keys of live processes. */
+  includeLive: boolean;
+}
+
+/** Reports whether the folder equals the target, apart from the skipped keys. */
+export const isComplete = (plan: Plan) =>
+  !plan.Changes.length && !plan.Denied.length && !plan.Unreachable.length && !plan.Incomplete;
 
 export interface Outcome {
   Applied: number;
@@ -41,20 +67,41 @@ export function parseTarget(input: string) {
   return /:\d\d:[\d.]+(Z|[+-]\d\d:\d\d)$/.test(text) ? text : time.toISOString();
 }
 
+/** The agent's Retry-After is one second, so a request waits for up to a minute. */
+const maxRateLimitRetries = 60;
+
+/** Sends a request again while a rate limit refuses it, until `stop` aborts. A rollback would otherwise never get past its first requests. */
+async function requestWithRetries<T>(path: string, options: RequestOptions, stop: AbortSignal) {
+  for (let retries = 0; ; retries++) {
+    try {
+      return await request<T>(path, options);
+    } catch (error) {
+      if (toAPIError(error).status !== 429 || retries === maxRateLimitRetries) throw error;
+      await sleep(1000, stop);
+      if (stop.aborted) throw error;
+    }
+  }
+}
+
 /** Reads all pages of a plan. */
-export async function readPlan(folder: string, to: string, signal: AbortSignal, onProgress: (changes: number) => void) {
-  const plan: Plan = { Changes: [], Unreachable: [], Incomplete: false };
+export async function readPlan({ folder, to, includeLive }: Target, signal: AbortSignal, onProgress?: (changes: number) => void) {
+  const plan: Plan = { Changes: [], Skipped: [], Denied: [], Unreachable: [], Incomplete: false };
   let after: string | undefined;
   do {
-    const page = await request<Plan & { Next: string }>(historyPath('plan', folder), {
-      params: { to, after, limit: maxChanges },
-      signal,
-    });
-    plan.Changes.push(...page.Changes);
+    const params = { to, after, limit: maxChanges, live: includeLive ? 'include' : 'skip' };
+    const page: Page = await requestWithRetries(historyPath('plan', folder), { params, signal }, signal);
+    for (const change of page.Changes) {
+      // Servers up to 0.3.0 ignore `live`, and mark only locked keys.
+      if (change.Locked && !includeLive) plan.Skipped.push({ Key: change.Key, Reason: 'locked' });
+      else plan.Changes.push(change);
+    }
+    plan.Skipped.push(...(page.Skipped ?? []));
+    plan.Denied.push(...(page.Denied ?? []));
     plan.Unreachable.push(...page.Unreachable);
+    plan.oldServer ||= !page.Skipped;
     plan.Incomplete ||= page.Incomplete;
     after = page.Next;
-    onProgress(plan.Changes.length);
+    onProgress?.(plan.Changes.length);
   } while (after);
   return plan;
 }
@@ -73,10 +120,11 @@ function* batches(changes: Change[]) {
 }
 
 /** Applies changes in batches, and yields the total outcome after each. */
-export async function* applyPlan(changes: Change[], note: string) {
+export async function* applyPlan(changes: Change[], note: string, stop: AbortSignal) {
   let total: Outcome = { Applied: 0, Conflicts: [] };
   for (const Changes of batches(changes)) {
-    const outcome = await request<Outcome>('/v1/kv-history/apply', { method: 'PUT', params: noteParam(note), json: { Changes } });
+    const options: RequestOptions = { method: 'PUT', params: noteParam(note), json: { Changes } };
+    const outcome = await requestWithRetries<Outcome>('/v1/kv-history/apply', options, stop);
     total = { Applied: total.Applied + outcome.Applied, Conflicts: total.Conflicts.concat(outcome.Conflicts) };
     yield total;
   }
