@@ -1,1 +1,0 @@
-import{A as e}from"./index-BckApWMA.js";function t({tone:t=`neutral`,children:n}){return e(`span`,{class:`badge ${t}`,children:n})}function n({tags:n}){return e(`span`,{class:`tags`,children:n?.map((n,r)=>e(t,{children:n},r))})}export{n,t};

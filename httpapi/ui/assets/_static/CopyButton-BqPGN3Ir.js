@@ -1,1 +1,0 @@
-import{A as e,w as t}from"./index-BckApWMA.js";function n({label:n,text:r}){async function i(){try{await navigator.clipboard.writeText(r),t(`Copied ${n}`)}catch{prompt(`Copy ${n}`,r)}}return e(`button`,{type:`button`,class:`small`,"aria-label":`Copy ${n}`,onClick:()=>void i(),children:`Copy`})}export{n as t};

@@ -1,2 +1,0 @@
-const __vite__mapDeps=(i,m=__vite__mapDeps,d=(m.f||(m.f=["./CodeMirror-DpVF7q4o.js","./index-BckApWMA.js","./index-CCzG8r8S.css"])))=>i.map(i=>d[i]);
-import{A as e,l as t,m as n,u as r}from"./index-BckApWMA.js";var i=()=>t(()=>import(`./CodeMirror-DpVF7q4o.js`),__vite__mapDeps([0,1,2]),import.meta.url);function a(t){return e(n,{query:r(i),children:({CodeMirror:n})=>e(n,{...t})})}export{a as t};
