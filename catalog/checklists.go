@@ -16,6 +16,7 @@ func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
 		}
 		filter, err := NewFilter[*Check](q.Filter)
 		return &list.Source[*Check]{
+			FilterSize: filter.Size(),
 			Scan: func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
 				for c := range checks.Prefix(tx, "id", foldKey(q.nodeName(tx))) {
 					if !q.KeepNilTags {
@@ -97,6 +98,7 @@ func checkNode(c *Check) string { return c.Node }
 func (group checkGroup) source(az acl.Authorizer, meta Pairs, expression string) (*list.Source[*Check], error) {
 	filter, err := NewFilter[*Check](expression)
 	return &list.Source[*Check]{
+		FilterSize: filter.Size(),
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Check]) {
 			for c := range checks.Prefix(tx, group.by, group.key+span.Prefix) {
 				if meta.empty() || nodeHasMeta(tx, c.Node, meta) || !c.Readable(az) {

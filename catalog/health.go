@@ -41,6 +41,7 @@ func (s *Service) openHealth(az acl.Authorizer, q *ServiceHealth) (*list.Source[
 		return peerHealth(q, found, filter), err
 	}
 	return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), func(e *Entry) string { return e.Node.Node }, &list.Source[*Entry]{
+		FilterSize: filter.Size(),
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Entry]) {
 			found.scan(tx, span, func(key string, n *Node, i *Instance) {
 				if e := newEntry(tx, n, i); q.Passing && !e.passing() {

@@ -24,6 +24,7 @@ func (s *Service) Nodes() ListQuery[Nodes, *Node] {
 			return peerNodeList(az, q, filter), err
 		}
 		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), func(n *Node) string { return n.Node }, &list.Source[*Node]{
+			FilterSize: filter.Size(),
 			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Node]) {
 				for n := range nodes.Prefix(tx, "id", span.Prefix) {
 					if q.NodeMeta.subsetOf(n.Meta) || !az.Allow(acl.Node, n.Node, acl.Read) {
@@ -150,6 +151,7 @@ func (s *Service) ServiceNodes() ListQuery[ServiceNodes, *ServiceNode] {
 			return peerServiceNodes(q.Peer, found, filter), err
 		}
 		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), func(row *ServiceNode) string { return row.Node }, &list.Source[*ServiceNode]{
+			FilterSize: filter.Size(),
 			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*ServiceNode]) {
 				found.scan(tx, span, func(key string, n *Node, i *Instance) {
 					row := serviceNode(n, i)

@@ -39,40 +39,46 @@ func peerInstances[T rowset.Value](peer string, q *selection, readable func(T, a
 }
 
 func peerHealth(q *ServiceHealth, found *selection, filter *Filter[*Entry]) *list.Source[*Entry] {
-	return peerInstances(q.Peer, found, (*Entry).Readable, func(stored *Entry) (*Entry, error) {
+	source := peerInstances(q.Peer, found, (*Entry).Readable, func(stored *Entry) (*Entry, error) {
 		e := &Entry{Node: stored.Node, Service: stored.Service, Checks: append([]*Check{}, stored.Checks...)}
 		if q.Passing && !e.passing() {
 			return e, rowset.ErrNoMatch
 		}
 		return e, list.Verdict(filter.Keep(e))
 	})
+	source.FilterSize = filter.Size()
+	return source
 }
 
 func peerServiceNodes(peer string, found *selection, filter *Filter[*ServiceNode]) *list.Source[*ServiceNode] {
 	readable := func(row *ServiceNode, az acl.Authorizer) bool {
 		return az.Allow(acl.Node, row.Node, acl.ReadImported) && az.Allow(acl.Service, row.ServiceName, acl.ReadImported)
 	}
-	return peerInstances(peer, found, readable, func(e *Entry) (*ServiceNode, error) {
+	source := peerInstances(peer, found, readable, func(e *Entry) (*ServiceNode, error) {
 		row := e.ServiceNode()
 		return row, list.Verdict(filter.Keep(row))
 	})
+	source.FilterSize = filter.Size()
+	return source
 }
 
 func peerNodeList(az acl.Authorizer, q *Nodes, filter *Filter[*Node]) *list.Source[*Node] {
-	return peerSource((*Node).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Node]) {
+	source := peerSource((*Node).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Node]) {
 		for _, group := range PeerNodes(tx, q.Peer, "") {
 			if n := group[0].Node; q.NodeMeta.subsetOf(n.Meta) || !n.Readable(az) {
 				yield(n.key(), n, list.Verdict(filter.Keep(n)))
 			}
 		}
 	})
+	source.FilterSize = filter.Size()
+	return source
 }
 
 func peerServiceList(az acl.Authorizer, q *Services, filter *Filter[*ServiceNode]) *list.Source[*TaggedService] {
 	readable := func(t *TaggedService, az acl.Authorizer) bool {
 		return !t.hidden && az.Allow(acl.Service, t.Name, acl.ReadImported)
 	}
-	return peerSource(readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*TaggedService]) {
+	source := peerSource(readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*TaggedService]) {
 		services := map[string][]Entry{}
 		for e := range PeerEntries(tx, q.Peer) {
 			services[e.Service.Service] = append(services[e.Service.Service], *e)
@@ -81,6 +87,8 @@ func peerServiceList(az acl.Authorizer, q *Services, filter *Filter[*ServiceNode
 			tagQuery{az, q.NodeMeta, filter}.scan(name, slices.Values(entries), yield)
 		}
 	})
+	source.FilterSize = filter.Size()
+	return source
 }
 
 // A peerChecks selects imported checks. Empty fields other than peer match all.
@@ -95,7 +103,7 @@ func (q peerChecks) source(az acl.Authorizer, expression string) (*list.Source[*
 	if q.node != "" {
 		index, prefix = "node", foldKey(q.peer, q.node)
 	}
-	return peerSource((*Check).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
+	source := peerSource((*Check).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
 		for e := range peerEntries.Prefix(tx, index, prefix) {
 			for _, c := range e.Checks {
 				if (q.meta.subsetOf(e.Node.Meta) || !c.Readable(az)) && (q.status == "" || q.status == AnyState || strings.EqualFold(c.Status, q.status)) {
@@ -103,7 +111,9 @@ func (q peerChecks) source(az acl.Authorizer, expression string) (*list.Source[*
 				}
 			}
 		}
-	}), err
+	})
+	source.FilterSize = filter.Size()
+	return source, err
 }
 
 func peerNodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode, filter *Filter[*Instance]) (*NodeServiceList, uint64, error) {

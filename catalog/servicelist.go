@@ -73,6 +73,7 @@ func openServices(az acl.Authorizer, q *Services) (*list.Source[*TaggedService],
 		tables = append(tables, nodes.Name())
 	}
 	return &list.Source[*TaggedService]{
+		FilterSize: filter.Size(),
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*TaggedService]) {
 			for _, row := range indexedServices(tx, span.Prefix) {
 				if byInstance && az.Allow(acl.Service, row.Name, acl.Read) {

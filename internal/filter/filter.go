@@ -23,6 +23,7 @@ import (
 type Filter[T any] struct {
 	rowType reflect.Type
 	matches predicate
+	size    int
 }
 
 // A predicate reports whether a row, or a value inside it, satisfies part of an expression.
@@ -79,7 +80,20 @@ func parse[T any](expression string, sample T, limitRegexps bool) (*Filter[T], e
 	if p.pos < len(p.tokens) {
 		return nil, p.unexpected()
 	}
-	return &Filter[T]{p.rowType, matches}, nil
+	const bytesPerToken = 160 // a match of three tokens compiles to a syntax node and several closures
+	size := len(expression) + bytesPerToken*len(p.tokens)
+	if limitRegexps {
+		size += p.regexps.Bytes()
+	}
+	return &Filter[T]{p.rowType, matches, size}, nil
+}
+
+// Size estimates the memory of a filter from New or NewFor, in bytes.
+func (f *Filter[T]) Size() int {
+	if f == nil {
+		return 0
+	}
+	return f.size
 }
 
 // Keep reports whether row matches. It fails only if row has a different type than the sample given to NewFor.

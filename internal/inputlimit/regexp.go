@@ -13,6 +13,8 @@ import (
 const MaxRegexp = 20_000
 
 const (
+	// bytesPerInstruction is what a compiled expression retains at most: its program, and a copy for the one-pass matcher.
+	bytesPerInstruction = 300
 	// unicodeClassSize is the size of the largest classes, such as \pL, which the parser expands. Repetitions share the class.
 	unicodeClassSize = 100
 	// maxOnePassRunes limits the range bounds of all character classes in an expression that may use the one-pass matcher.
@@ -53,6 +55,9 @@ type RegexpBudget struct {
 	Limit int // in instructions
 	used  int
 }
+
+// Bytes estimates the memory of the expressions that were added, once they are compiled.
+func (b *RegexpBudget) Bytes() int { return bytesPerInstruction * b.used }
 
 // Add estimates the size of an expression without compiling it. It returns an error if the size exceeds MaxRegexp or the
 // total exceeds Limit. It does not report syntax errors.

@@ -49,7 +49,7 @@ func (r *Result) body(acceptGzip bool) (rowset.Part, error) {
 	b.once.Do(func() {
 		b.part, b.err = r.encode(acceptGzip)
 		b.part.Last = true
-		r.count(len(b.part.Data))
+		r.count(cap(b.part.Data))
 	})
 	return b.part, b.err
 }
@@ -78,7 +78,7 @@ func (r *Result) rpcBody() ([]byte, error) {
 	b := &r.bodies.rpc
 	b.once.Do(func() {
 		b.part.Data, b.err = r.query.encode(r.fullValue())
-		r.count(len(b.part.Data))
+		r.count(cap(b.part.Data))
 	})
 	return b.part.Data, b.err
 }

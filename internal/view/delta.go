@@ -60,7 +60,7 @@ func (r *Result) historySize() (bytes int) {
 		case l.packed != nil:
 			bytes += rowset.PatchSize(l.packed.patch)
 		case newer == nil || newer.packed != nil:
-			bytes += l.set.Size()
+			bytes += l.set.Footprint() + l.set.Memory().Total
 		default:
 			bytes += l.set.SizeNotIn(newer.set)
 		}

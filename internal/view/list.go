@@ -26,6 +26,7 @@ type listQuery struct {
 type rowSource interface {
 	Update(tx *state.Tx, last list.Evaluation) list.Evaluation
 	Allow(az acl.Authorizer, row rowset.Value) bool
+	Size() int
 }
 
 // HandleList is Handle for a list query. Its result is maintained row by row, once for all tokens, and sent as deltas.
@@ -111,11 +112,10 @@ func (s *sharedList) refresh(r *Result, az acl.Authorizer) (*rowset.Set, error) 
 	return s.last.Rows, nil
 }
 
-// recount updates the list's share of the cache size. Row values belong to the state, and a list holds them alone only
-// while it is outdated, so a fraction of their size counts.
+// recount updates the list's share of the cache size. It omits what the rows share with the state.
 func (s *sharedList) recount() {
 	rows := s.rows.Load()
-	s.countRows(rows.Footprint() + rows.Size()/8)
+	s.countRows(sharedListSize + s.source.Size() + rows.Footprint() + rows.Memory().Private)
 }
 
 // evaluateList fills in r with the shared rows that the entry's readers may see. The caller holds e.mu.

@@ -128,7 +128,7 @@ func (e *remoteEntry) accept(resp *Response, rows *rowList, from basis) (*Result
 		r.applied.Store(cached.applied.Load())
 		fallthrough
 	case replace:
-		e.store(r, cached, len(resp.Body))
+		e.store(r, cached)
 	}
 	e.freshness.confirm(e.views.clock(), resp, from.strict)
 	return r, nil
@@ -159,7 +159,7 @@ func (e *remoteEntry) resultOf(resp *Response, rows *rowList, from basis) (r *Re
 }
 
 // store caches r in place of old, which may be nil, and lifts any denial. The caller holds e.mu.
-func (e *remoteEntry) store(r, old *Result, bodySize int) {
+func (e *remoteEntry) store(r, old *Result) {
 	if old != nil {
 		r.continueRemoteIndex(old, e.waiters > 0)
 		r.inheritHistory(old)
@@ -169,7 +169,7 @@ func (e *remoteEntry) store(r, old *Result, bodySize int) {
 	}
 	r.remote.published = true
 	e.publish(func(s *snapshot) { s.result, s.denial = r, nil })
-	r.count(bodySize + r.historySize())
+	r.countContent()
 	r.recount()
 }
 

@@ -83,8 +83,9 @@ func (r *Result) fullValue() any {
 		r.joined.Do(func() {
 			rows := r.list.rows()
 			r.value = r.query.list.join(rows, r.list.filtered)
-			if r.count(8 * rows.Len()); r.list.packed != nil {
-				r.count(rows.Size())
+			r.count(8 * rows.Len())
+			if r.list.packed != nil { // the value retains the decoded rows
+				r.count(rows.Memory().Total)
 			}
 		})
 	}
@@ -101,6 +102,6 @@ func (r *Result) recount() {
 	case l.packed != nil:
 		r.countRows(rowset.PatchSize(l.packed.patch))
 	default:
-		r.countRows(l.set.Footprint() + l.set.Size())
+		r.countRows(l.set.Footprint() + l.set.Memory().Total)
 	}
 }

@@ -46,6 +46,8 @@ type Source[T rowset.Value] struct {
 	Index func(tx *state.Tx, scanned []Span, previous uint64) uint64
 	// Readable reports whether a token may read a row.
 	Readable func(az acl.Authorizer, row T) bool
+	// FilterSize is the memory of the compiled filter that Scan retains, in bytes.
+	FilterSize int
 }
 
 // An Evaluation is the rows of a Source at one version of the state.
@@ -71,6 +73,12 @@ func (s *Source[T]) Update(tx *state.Tx, last Evaluation) Evaluation {
 		edits[i] = rowset.Edit{Range: span.keys(), Rows: s.scan(tx, span)}
 	}
 	return Evaluation{last.Rows.Update(edits...), s.Index(tx, spans, last.Index), tx.Version()}
+}
+
+// Size estimates the memory of the source's functions and filter, in bytes.
+func (s *Source[T]) Size() int {
+	const closures = 320
+	return closures + s.FilterSize
 }
 
 // Allow is Readable for a row of a set.

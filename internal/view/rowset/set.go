@@ -13,6 +13,7 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
+	"lictor/internal/sys/heapsize"
 	"lictor/internal/view/gzipchunk"
 )
 
@@ -36,6 +37,35 @@ type Row struct {
 	// id is random and not zero. replaces is the id of the row that Update found to differ from this one, which saves each
 	// subscriber the comparison. A collision only reports an equal row as changed.
 	id, replaces uint32
+	memory       Memory // set by Update
+}
+
+// Memory estimates the heap that rows take, without their encodings.
+type Memory struct {
+	Total   int // all that the rows refer to
+	Private int // the part that the state does not hold too, on the server that evaluated the rows and while they are current
+}
+
+func (m *Memory) add(other Memory) {
+	m.Total += other.Total
+	m.Private += other.Private
+}
+
+// A StateBacked is a Value that refers to rows of the state. Any other Value counts in full as Memory.Private.
+type StateBacked interface {
+	// PrivateSize returns the bytes that were allocated to build the value from those rows.
+	PrivateSize() int
+}
+
+// measure sets r.memory.
+func (r *Row) measure() {
+	const jsonSlice = 24 // points to the row's part of the chunk's JSON
+	own := heapsize.Shallow[Row]() + heapsize.Block(len(r.Key)) + jsonSlice
+	r.memory.Total = own + heapsize.Of(r.Value)
+	r.memory.Private = r.memory.Total
+	if value, ok := r.Value.(StateBacked); ok {
+		r.memory.Private = own + value.PrivateSize()
+	}
 }
 
 func (r *Row) equal(other *Row) bool {
@@ -53,8 +83,9 @@ type Format struct {
 // A chunk is a non-empty run of consecutive rows.
 type chunk struct {
 	rows    []*Row
-	length  int   // rows that are not excluded
-	size    int   // estimated encoded size of all rows
+	length  int // rows that are not excluded
+	size    int // estimated encoded size of all rows
+	memory  Memory
 	err     error // first filter error
 	derived bool  // built from another chunk, so its rows are likely to be encoded again
 
@@ -66,6 +97,7 @@ type chunk struct {
 func (c *chunk) add(r *Row) {
 	c.rows = append(c.rows, r)
 	c.size += r.Value.Msgsize()
+	c.memory.add(r.memory)
 	if r.Excluded == nil {
 		c.length++
 	} else if c.err == nil && !errors.Is(r.Excluded, ErrNoMatch) {
@@ -76,15 +108,15 @@ func (c *chunk) add(r *Row) {
 func (c *chunk) first() string { return c.rows[0].Key }
 func (c *chunk) last() string  { return c.rows[len(c.rows)-1].Key }
 
-// footprint estimates the chunk's memory without the row values.
+// footprint estimates the chunk's memory with its cached encodings, but without its rows.
 func (c *chunk) footprint() int {
-	const perRow = 128
-	n := perRow * len(c.rows)
+	const overhead = 192
+	n := overhead + 8*cap(c.rows)
 	if text := c.json.Load(); text != nil {
-		n += len(*text)
+		n += cap(*text)
 	}
 	if z := c.compressed.Load(); z != nil {
-		n += len(z.Data)
+		n += cap(z.Data)
 	}
 	return n
 }
@@ -96,6 +128,7 @@ type Set struct {
 	length int
 	total  int
 	size   int
+	memory Memory
 	err    error
 
 	body     weakBytes // the uncompressed JSON, if it fits in one Part
@@ -115,6 +148,7 @@ func (s *Set) add(c *chunk) {
 	s.length += c.length
 	s.total += len(c.rows)
 	s.size += c.size
+	s.memory.add(c.memory)
 	if s.err == nil {
 		s.err = c.err
 	}
@@ -132,7 +166,10 @@ func (s *Set) Err() error { return s.err }
 // Size estimates the encoded size of the row values in bytes.
 func (s *Set) Size() int { return s.size }
 
-// Footprint estimates the bytes of the set and its cached encodings, without the row values.
+// Memory returns the memory of the rows, including excluded ones.
+func (s *Set) Memory() Memory { return s.memory }
+
+// Footprint estimates the bytes of the set's chunks and cached encodings. Memory has the rest.
 func (s *Set) Footprint() (bytes int) {
 	for _, c := range s.chunks {
 		bytes += c.footprint()

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sort"
+
+	"lictor/internal/sys/heapsize"
 )
 
 // chunkSize is the target size of a chunk in bytes. Larger chunks compress better; smaller ones make a change cheaper.
@@ -86,9 +88,11 @@ func (s *Set) appendChanges(changes []Change, e Edit) []Change {
 			changes = append(changes, Change{Old: old.next()})
 		}
 		if !old.valid() || old.key() != row.Key {
+			row.measure()
 			changes = append(changes, Change{New: row})
 		} else if was := old.next(); !was.equal(row) {
 			row.replaces = was.id
+			row.measure()
 			changes = append(changes, Change{was, row})
 		}
 	}
@@ -158,12 +162,12 @@ func (s *Set) Diff(old *Set) iter.Seq[Change] {
 	}
 }
 
-// SizeNotIn estimates the bytes of the rows, excluded ones too, that s does not share with newer, and of its snapshot.
+// SizeNotIn estimates the memory that s does not share with newer: rows, excluded ones too, chunks and encodings.
 func (s *Set) SizeNotIn(newer *Set) int {
 	if s == newer {
 		return 0
 	}
-	bytes := s.snapshotSize()
+	bytes := heapsize.Shallow[Set]() + 8*cap(s.chunks) + s.snapshotSize()
 	for a, b := (cursor{chunks: s.chunks}), (cursor{chunks: newer.chunks}); a.valid(); {
 		switch {
 		case b.valid() && a.chunks[0] == b.chunks[0] && a.at == b.at:
@@ -172,8 +176,12 @@ func (s *Set) SizeNotIn(newer *Set) int {
 		case b.valid() && b.key() < a.key():
 			b.next()
 		default:
-			if r := a.next(); !b.valid() || b.key() != r.Key || b.next() != r {
-				bytes += r.Value.Msgsize()
+			if a.at == 0 {
+				bytes += a.chunks[0].footprint()
+			}
+			r := a.next()
+			if !b.pass(r) {
+				bytes += r.memory.Total
 			}
 		}
 	}
