@@ -3,8 +3,6 @@
 package preparedquery
 
 import (
-	"strings"
-
 	"lictor/catalog"
 	"lictor/internal/session"
 	"lictor/internal/state"
@@ -96,20 +94,18 @@ func optionalKey(s string) string {
 	return state.Key(s)
 }
 
-func foldKey(name string) string { return state.Key(strings.ToLower(name)) }
-
 func (q *Query) nameKeys() []string {
 	if q.Name == "" {
 		return nil
 	}
-	return []string{foldKey(q.Name)}
+	return []string{state.FoldKey(q.Name)}
 }
 
 func (q *Query) templateKeys() []string {
 	if !q.isTemplate() {
 		return nil
 	}
-	return []string{foldKey(q.Name)}
+	return []string{state.FoldKey(q.Name)}
 }
 
 func (q *Query) isTemplate() bool { return q.Template.Type != "" }

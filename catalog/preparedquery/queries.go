@@ -111,7 +111,7 @@ func resolve(tx *state.Tx, name, segment string) (*Query, error) {
 			return q, nil
 		}
 	}
-	q := Queries.First(tx, "name", foldKey(name))
+	q := Queries.First(tx, "name", state.FoldKey(name))
 	if q == nil {
 		q = longestTemplate(tx, strings.ToLower(name))
 	}

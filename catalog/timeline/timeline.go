@@ -102,12 +102,12 @@ func ReadStatus(tx *state.Tx) Status {
 
 func sortable(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
 
-// foldKey builds a case-insensitive key, as the catalog does.
+// foldKey is state.FoldKey for names that may contain the separator of a key.
 func foldKey(names ...string) string {
 	for i, name := range names {
-		names[i] = strings.ReplaceAll(strings.ToLower(name), "\x00", "\x01")
+		names[i] = strings.ReplaceAll(name, "\x00", "\x01")
 	}
-	return state.Key(names...)
+	return state.FoldKey(names...)
 }
 
 func (r *record) group() string { return foldKey(r.ServiceName) }

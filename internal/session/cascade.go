@@ -20,11 +20,11 @@ func Cascade(tx *state.Tx) {
 				}
 			case catalog.NodeRemoved:
 				coordinate.Remove(tx, e.Node)
-				invalidateAll(tx, "node", foldKey(e.Node))
+				invalidateAll(tx, "node", state.FoldKey(e.Node))
 			case catalog.CheckRemoved:
-				invalidateAll(tx, "check", foldKey(e.Node, e.CheckID))
+				invalidateAll(tx, "check", state.FoldKey(e.Node, e.CheckID))
 			case catalog.CheckCritical:
-				invalidateAll(tx, "check", foldKey(e.Node, e.CheckID))
+				invalidateAll(tx, "check", state.FoldKey(e.Node, e.CheckID))
 			case Invalidated, *catalog.Change:
 				remaining = append(remaining, e)
 			}

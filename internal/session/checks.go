@@ -21,7 +21,7 @@ func failChecks(tx *state.Tx, s *Session) {
 	if len(checks) == 0 {
 		return
 	}
-	for other := range Sessions.Each(tx, "node", foldKey(s.Node)) {
+	for other := range Sessions.Each(tx, "node", state.FoldKey(s.Node)) {
 		if other.Name == s.Name {
 			return
 		}

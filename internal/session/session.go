@@ -70,19 +70,11 @@ const (
 
 // Sessions is the table of sessions.
 var Sessions = state.NewTable("sessions", func(s *Session) string { return s.ID },
-	state.Index[Session]{Name: "node", Keys: state.One(func(s *Session) string { return foldKey(s.Node) })},
+	state.Index[Session]{Name: "node", Keys: state.One(func(s *Session) string { return state.FoldKey(s.Node) })},
 	state.Index[Session]{Name: "check", Keys: (*Session).checkKeys})
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable { return []state.AnyTable{Sessions} }
-
-// foldKey builds a case-insensitive table key. It lowercases names in place.
-func foldKey(names ...string) string {
-	for i, n := range names {
-		names[i] = strings.ToLower(n)
-	}
-	return state.Key(names...)
-}
 
 // allChecks iterates over the IDs of all checks that the session depends on. It may yield duplicates.
 func (s *Session) allChecks() iter.Seq[string] {
@@ -106,7 +98,7 @@ func (s *Session) checkKeys() []string {
 	var keys []string
 	seen := map[string]bool{}
 	for id := range s.allChecks() {
-		if k := foldKey(s.Node, id); !seen[k] {
+		if k := state.FoldKey(s.Node, id); !seen[k] {
 			seen[k] = true
 			keys = append(keys, k)
 		}
