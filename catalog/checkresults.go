@@ -2,8 +2,8 @@ package catalog
 
 import (
 	"fmt"
-	"strings"
 
+	"lictor/internal/shorten"
 	"lictor/internal/state"
 )
 
@@ -58,5 +58,5 @@ func TruncateOutput(output string, limit int) string {
 	if len(output) <= limit {
 		return output
 	}
-	return fmt.Sprintf("%s ... (captured %d of %d bytes)", strings.ToValidUTF8(output[:limit], ""), limit, len(output))
+	return fmt.Sprintf("%s ... (captured %d of %d bytes)", shorten.Text(output, limit), limit, len(output))
 }

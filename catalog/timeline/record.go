@@ -69,6 +69,7 @@ func (w *writer) record(c *catalog.Change) {
 }
 
 // shorten cuts output to maxOutput bytes without splitting a character. The result does not retain a longer string.
+// Unlike package shorten it keeps invalid UTF-8, as every replica of every release must.
 func shorten(output string) string {
 	if len(output) <= maxOutput {
 		return output

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/shorten"
 	"lictor/internal/state"
 )
 
@@ -47,15 +48,7 @@ func (c *tokenCache) name(secret string, slot int64) (name, description string) 
 	if name, description = c.identify(secret); name == "" {
 		return Unknown, ""
 	}
-	description = shorten(description)
+	description = shorten.WithEllipsis(description, maxName)
 	entry.Store(&cachedToken{strings.Clone(secret), name, description, slot}) // secret may be a part of a long URL
 	return name, description
-}
-
-// shorten cuts a description to maxName bytes.
-func shorten(text string) string {
-	if len(text) <= maxName {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxName], "") + "..."
 }

@@ -13,6 +13,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/inputlimit"
+	"lictor/internal/shorten"
 	"lictor/internal/snapshot/consulsnap"
 )
 
@@ -41,10 +42,7 @@ type decoder struct{ typeErrors, unknown errorList }
 // pathPart shortens a key for use in the path of a value, which is copied for every value below it.
 func pathPart(key string) string {
 	const limit = 256
-	if len(key) > limit {
-		return strings.ToValidUTF8(key[:limit], "") + "..."
-	}
-	return key
+	return shorten.WithEllipsis(key, limit)
 }
 
 func (d *decoder) mismatch(at, want string, v any) {

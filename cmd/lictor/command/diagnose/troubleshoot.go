@@ -17,6 +17,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/shorten"
 )
 
 // diagnosis is one troubleshooting run. It queries the agent and prints findings as it goes.
@@ -212,10 +213,7 @@ func probePorts(ctx context.Context, c *cli.Console, host string, ports []string
 func firstLine(output string) string {
 	for line := range strings.SplitSeq(output, "\n") {
 		if line = strings.TrimSpace(line); line != "" {
-			if len(line) > 200 {
-				line = strings.ToValidUTF8(line[:200], "") + "..."
-			}
-			return fmt.Sprintf("%q", line)
+			return fmt.Sprintf("%q", shorten.WithEllipsis(line, 200))
 		}
 	}
 	return "no output"
