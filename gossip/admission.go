@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/serf/serf"
 
 	"lictor/gossip/validate"
+	"lictor/internal/ratelimit"
 )
 
 // Reasons for rejecting a member.
@@ -62,6 +63,7 @@ type admission struct {
 	transport     Transport     // this agent's setting
 	serverTimeout time.Duration // reconnect timeout for servers
 	log           *slog.Logger
+	conflictLog   *ratelimit.Throttle
 	// moved signals that other members list this agent at another address.
 	moved chan struct{}
 	// hasClone reports whether another agent with this agent's name responds at addr. It is set before serf starts. Nil disables
@@ -69,16 +71,15 @@ type admission struct {
 	hasClone func(addr netip.AddrPort) (bool, error)
 
 	// mu guards the fields below, except the atomic ones.
-	mu             sync.Mutex
-	tags           Tags
-	self           peer
-	alive          map[string]peer   // by member name
-	nameByID       map[string]string // live member name by node ID
-	blocked        bool              // rejects all other members; see setBlocked
-	cluster        string            // LAN only: the current cluster ID
-	clusters       map[string]string // WAN only: cluster ID by datacenter
-	conflictLogged map[string]time.Time
-	members        map[string]Member // WAN only: unreaped members by name
+	mu       sync.Mutex
+	tags     Tags
+	self     peer
+	alive    map[string]peer   // by member name
+	nameByID map[string]string // live member name by node ID
+	blocked  bool              // rejects all other members; see setBlocked
+	cluster  string            // LAN only: the current cluster ID
+	clusters map[string]string // WAN only: cluster ID by datacenter
+	members  map[string]Member // WAN only: unreaped members by name
 	// routes holds the routes to WAN members, by gossip address.
 	routes atomic.Pointer[map[netip.AddrPort]route]
 	// isolated holds the addresses of live members of another cluster. Nothing is sent to them.
@@ -89,7 +90,7 @@ func newAdmission(cfg *Config, log *slog.Logger) *admission {
 	a := &admission{
 		kind: cfg.Kind, name: cfg.memberName(), transport: cfg.Transport, serverTimeout: cfg.ReconnectTimeoutServers, log: log, tags: cfg.Tags,
 		moved: make(chan struct{}, 1),
-		alive: map[string]peer{}, nameByID: map[string]string{}, conflictLogged: map[string]time.Time{},
+		alive: map[string]peer{}, nameByID: map[string]string{}, conflictLog: ratelimit.NewThrottle(conflictLogInterval),
 		members: map[string]Member{},
 	}
 	a.updateClusters()
@@ -267,16 +268,9 @@ func (a *admission) checkMoved(n *memberlist.Node) {
 
 // logConflict logs that two addresses claim one name, at most once per conflictLogInterval.
 func (a *admission) logConflict(name string, current, claim peer) {
-	now, key := time.Now(), name+" "+claim.String()
-	for k, at := range a.conflictLogged {
-		if now.Sub(at) >= conflictLogInterval {
-			delete(a.conflictLogged, k)
-		}
-	}
-	if _, logged := a.conflictLogged[key]; logged {
+	if !a.conflictLog.Allow(name + " " + claim.String()) {
 		return
 	}
-	a.conflictLogged[key] = now
 	if !current.conflictsWith(claim) {
 		a.log.Warn("member announced a new address; it will be accepted once the old address stops responding",
 			"name", name, "holder", current.String(), "claimant", claim.String())

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"lictor/internal/ratelimit"
 	"lictor/internal/telemetry"
 )
 
@@ -15,6 +16,7 @@ const logInterval = 10 * time.Second
 // A Tally counts and logs the requests that exceed quotas on one server. It is safe for concurrent use.
 type Tally struct {
 	log       *slog.Logger
+	throttle  *ratelimit.Throttle
 	exceeded  *telemetry.Counters
 	untracked *telemetry.Counter
 	started   time.Time
@@ -25,14 +27,13 @@ type Tally struct {
 
 type tallyEntry struct {
 	requests window // by minute
-	nextLog  time.Duration
 	unlogged int64
 }
 
 // NewTally returns an empty Tally.
 func NewTally(log *slog.Logger, metrics *telemetry.Registry) *Tally {
 	return &Tally{log: log, exceeded: metrics.Counters("quota.exceeded", "quota", "mode"), untracked: metrics.Counter("quota.untracked"),
-		started: time.Now(), quotas: map[string]*tallyEntry{}}
+		throttle: ratelimit.NewThrottle(logInterval), started: time.Now(), quotas: map[string]*tallyEntry{}}
 }
 
 // Add counts n requests that exceeded a quota in the given mode.
@@ -58,8 +59,9 @@ func (t *Tally) count(quota string, n int64) (toLog int64) {
 		t.quotas[quota] = e
 	}
 	e.requests.add(int64(now/time.Minute), n)
-	if e.unlogged += n; now >= e.nextLog {
-		toLog, e.unlogged, e.nextLog = e.unlogged, 0, now+logInterval
+	e.unlogged += n
+	if t.throttle.Allow(quota) {
+		toLog, e.unlogged = e.unlogged, 0
 	}
 	return toLog
 }

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"lictor/internal/ratelimit"
 	"lictor/internal/state"
 	"lictor/kv/revision"
 )
@@ -14,36 +15,32 @@ const evictionLogInterval = 10 * time.Minute
 // An evictionLog warns when the byte limit of a setting evicts revisions.
 type evictionLog struct {
 	log      *slog.Logger
-	prefixes map[string]loggedEvictions
-}
-
-type loggedEvictions struct {
-	count uint64
-	at    time.Time
+	throttle *ratelimit.Throttle
+	logged   map[string]uint64 // evictions that need no warning, by prefix
 }
 
 // newEvictionLog ignores the evictions that tx already counts.
 func newEvictionLog(log *slog.Logger, tx *state.Tx) *evictionLog {
-	l := &evictionLog{log: log, prefixes: map[string]loggedEvictions{}}
+	l := &evictionLog{log: log, throttle: ratelimit.NewThrottle(evictionLogInterval), logged: map[string]uint64{}}
 	for _, s := range revision.Settings(tx) {
-		l.prefixes[s.Prefix] = loggedEvictions{count: s.WithUsage(tx).Usage.Evicted}
+		l.logged[s.Prefix] = s.WithUsage(tx).Usage.Evicted
 	}
 	return l
 }
 
 func (l *evictionLog) check(tx *state.Tx) {
-	current := map[string]loggedEvictions{}
+	current := map[string]uint64{}
 	for _, s := range revision.Settings(tx) {
-		last, count := l.prefixes[s.Prefix], s.WithUsage(tx).Usage.Evicted
-		if count < last.count { // the setting was recreated or restored
-			last.count = 0
+		last, count := l.logged[s.Prefix], s.WithUsage(tx).Usage.Evicted
+		if count < last { // the setting was recreated or restored
+			last = 0
 		}
-		if count > last.count && time.Since(last.at) >= evictionLogInterval {
+		if count > last && l.throttle.Allow(s.Prefix) {
 			l.log.Warn("KV history reached its byte limit and evicted revisions: raise MaxBytes to keep more",
-				"prefix", "/"+s.Prefix, "evicted", count-last.count, "max_bytes", s.MaxBytes)
-			last = loggedEvictions{count, time.Now()}
+				"prefix", "/"+s.Prefix, "evicted", count-last, "max_bytes", s.MaxBytes)
+			last = count
 		}
 		current[s.Prefix] = last
 	}
-	l.prefixes = current
+	l.logged = current
 }

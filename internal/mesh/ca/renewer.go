@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"lictor/internal/ratelimit"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 )
@@ -47,18 +48,16 @@ func (r *Renewer) Run(ctx context.Context) {
 	}
 	r.initialize(ctx)
 	var index uint64
-	var warned time.Time
-	var warning string
+	warnings := ratelimit.NewThrottle(warnInterval)
 	backoff := retry.Backoff{Min: minRetry, Max: maxRetry}
 	for backoff.Sleep(ctx) == nil {
 		var err error
 		if index, err = r.sync(ctx, index); err == nil || ctx.Err() != nil {
 			backoff.Reset()
-			warning = ""
+			warnings.Reset()
 			continue
 		}
-		if err.Error() != warning || time.Since(warned) > warnInterval {
-			warning, warned = err.Error(), time.Now()
+		if warnings.Allow(err.Error()) {
 			r.Logger.Warn("failed to sync the CA with the primary datacenter; signing continues with the current certificate",
 				"primary", r.CA.Primary, "error", err)
 		}
