@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
+	"lictor/internal/ctxmutex"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -35,16 +35,13 @@ type FeatureGate struct {
 	// Releases says which release introduced each feature.
 	Releases Releases
 
-	once sync.Once
-	busy chan struct{}
+	busy ctxmutex.Mutex
 }
 
-// lock serializes requiring a feature with adding a peer. It is held across Raft writes, so it uses a channel: waiting for a
-// mutex would stop the fake clock of cluster tests.
+// lock serializes requiring a feature with adding a peer. It is held across Raft writes.
 func (g *FeatureGate) lock() (unlock func()) {
-	g.once.Do(func() { g.busy = make(chan struct{}, 1) })
-	g.busy <- struct{}{}
-	return func() { <-g.busy }
+	_ = g.busy.Lock(context.Background()) // fails only if the context ends
+	return g.busy.Unlock
 }
 
 func (g *FeatureGate) supports(id, feature string) bool {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"lictor/internal/ctxmutex"
 	"lictor/internal/state"
 	"lictor/raftstore/storage"
 )
@@ -18,7 +19,7 @@ type Preview struct {
 	clone   func(*state.Tx) (*state.DB, error)
 	affects func(*Command) bool
 
-	lock chan struct{}    // guards the fields below
+	lock ctxmutex.Mutex   // guards the fields below
 	db   *state.DB        // nil until it is needed
 	last storage.Position // of the last entry in db; Term is 0 until an entry has been read from the log
 }
@@ -26,7 +27,7 @@ type Preview struct {
 // NewPreview returns a Preview of the tables that clone copies. affects selects the commands that write them. These must use no other
 // table, and need no cascade.
 func (n *Node) NewPreview(clone func(*state.Tx) (*state.DB, error), affects func(*Command) bool) *Preview {
-	return &Preview{node: n, clone: clone, affects: affects, lock: make(chan struct{}, 1)}
+	return &Preview{node: n, clone: clone, affects: affects}
 }
 
 // Read returns the tables as of the end of this server's log. It reads each entry once, and fails if it cannot decode one.
@@ -35,12 +36,10 @@ func (p *Preview) Read(ctx context.Context) (*state.Tx, error) {
 	if store.Disk.Stalled.Load() { // reading the log would block
 		return nil, errors.New("the disk is stalled")
 	}
-	select {
-	case p.lock <- struct{}{}:
-		defer func() { <-p.lock }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := p.lock.Lock(ctx); err != nil {
+		return nil, err
 	}
+	defer p.lock.Unlock()
 	end, err := storage.LastPosition(store.Logs, store.Snapshots)
 	if err != nil {
 		return nil, err

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/internal/ctxmutex"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
@@ -104,7 +105,7 @@ func (k *Cache) entryFor(h rpc.Header, service string) *entry {
 		if len(k.entries) >= maxEntries {
 			k.evictOldest()
 		}
-		e = &entry{lock: make(chan struct{}, 1)}
+		e = &entry{}
 		k.entries[key] = e
 	}
 	e.lastUsed = time.Now()
@@ -127,9 +128,9 @@ func (k *Cache) evictOldest() {
 type entry struct {
 	latest atomic.Pointer[ca.Leaf] // leaf, for readers that do not hold lock
 
-	lastUsed   time.Time     // guarded by Cache.mu
-	lock       chan struct{} // cancelable mutex that guards the fields below; held during renewal
-	leaf       *ca.Leaf      // nil until the first certificate is signed
+	lastUsed   time.Time      // guarded by Cache.mu
+	lock       ctxmutex.Mutex // guards the fields below; held during renewal
+	leaf       *ca.Leaf       // nil until the first certificate is signed
 	issued     time.Time
 	lifetime   time.Duration // measured from issued
 	renewAfter time.Duration // measured from issued
@@ -154,12 +155,10 @@ func (e *entry) usable(terms *ca.Terms) bool {
 // returns the old certificate as long as that is valid.
 func (e *entry) current(ctx context.Context, k *Cache, h rpc.Header, service string, terms *ca.Terms) (*ca.Leaf, time.Duration, error) {
 	start := time.Now()
-	select {
-	case e.lock <- struct{}{}:
-		defer func() { <-e.lock }()
-	case <-ctx.Done():
-		return nil, 0, ctx.Err()
+	if err := e.lock.Lock(ctx); err != nil {
+		return nil, 0, err
 	}
+	defer e.lock.Unlock()
 	valid := e.usable(terms)
 	if valid {
 		e.observeRoot(terms.Root, k.Spread)

@@ -3,9 +3,9 @@ package timeline
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"time"
 
+	"lictor/internal/ctxmutex"
 	"lictor/internal/state"
 	"lictor/raftstore"
 )
@@ -27,9 +27,8 @@ type Service struct {
 	// RequireFeature fails unless every server supports a feature.
 	RequireFeature func(ctx context.Context, name string) error
 
-	// syncLock serializes Sync. It is not a mutex, because it is held across a Raft commit.
-	syncLock chan struct{}
-	initLock sync.Once
+	// syncLock serializes Sync. It is held across a Raft commit.
+	syncLock ctxmutex.Mutex
 }
 
 // finalized reports whether the datacenter has finalized an upgrade. Every release that can do so has Feature.
@@ -37,13 +36,10 @@ func finalized(tx *state.Tx) bool { return raftstore.FinalizedReleases.Last(tx, 
 
 // Sync replicates this server's settings if they differ from the stored ones. It writes nothing before the upgrade is finalized.
 func (s *Service) Sync(ctx context.Context) error {
-	s.initLock.Do(func() { s.syncLock = make(chan struct{}, 1) })
-	select {
-	case s.syncLock <- struct{}{}:
-		defer func() { <-s.syncLock }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := s.syncLock.Lock(ctx); err != nil {
+		return err
 	}
+	defer s.syncLock.Unlock()
 	if tx := s.Log.DB().Read().Unwatched(); !finalized(tx) || ReadStatus(tx).Settings == s.Settings {
 		return nil
 	}

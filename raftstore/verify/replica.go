@@ -36,12 +36,10 @@ func (s *Service) Digest(ctx context.Context, _ acl.Authorizer, r *DigestRequest
 	if err != nil {
 		return Digest{}, err
 	}
-	select {
-	case s.hashing <- struct{}{}:
-		defer func() { <-s.hashing }()
-	case <-ctx.Done():
-		return Digest{}, ctx.Err()
+	if err := s.hashing.Lock(ctx); err != nil {
+		return Digest{}, err
 	}
+	defer s.hashing.Unlock()
 	d := Digest{Build: s.Node.Build, Lineage: checkpoint.Lineage}
 	if d.Tables, err = HashTables(ctx, checkpoint.State); err != nil {
 		return Digest{}, err

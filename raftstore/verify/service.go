@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/ctxmutex"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -43,8 +44,8 @@ type Config struct {
 // A Service coordinates verifications on the leader and takes part in them on every server.
 type Service struct {
 	Config
-	running chan struct{} // held during a verification
-	hashing chan struct{} // held while the local state is hashed
+	running ctxmutex.Mutex // held during a verification
+	hashing ctxmutex.Mutex // held while the local state is hashed
 
 	mu       sync.Mutex // guards the fields below
 	last     Report
@@ -57,8 +58,7 @@ type Service struct {
 
 // New returns a Service without a report.
 func New(c Config) *Service {
-	return &Service{Config: c, running: make(chan struct{}, 1), hashing: make(chan struct{}, 1),
-		last: Report{Status: NotCompared}, received: time.Now()}
+	return &Service{Config: c, last: Report{Status: NotCompared}, received: time.Now()}
 }
 
 // Schedule verifies the replicas periodically until ctx ends. It is a leader task. Every server receives the reports, so a
@@ -96,12 +96,10 @@ func (s *Service) Last(_ context.Context, az acl.Authorizer, _ *struct{}) (Repor
 }
 
 func (s *Service) verify(ctx context.Context) (Report, error) {
-	select {
-	case s.running <- struct{}{}:
-		defer func() { <-s.running }()
-	case <-ctx.Done():
-		return Report{}, ctx.Err()
+	if err := s.running.Lock(ctx); err != nil {
+		return Report{}, err
 	}
+	defer s.running.Unlock()
 	first, err := s.round(ctx)
 	if err != nil {
 		return Report{}, err

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"lictor/internal/ctxmutex"
 )
 
 const (
@@ -51,13 +53,13 @@ type remote struct {
 	refreshing atomic.Bool   // a background refresh is running
 	started    atomic.Uint64 // counts fetches
 
-	lock     chan struct{} // held during a fetch; guards the fields below
-	finished uint64        // number of the last completed fetch
-	err      error         // its result
+	lock     ctxmutex.Mutex // held during a fetch; guards the fields below
+	finished uint64         // number of the last completed fetch
+	err      error          // its result
 }
 
 func newRemote(source keySource, log *slog.Logger) *remote {
-	r := &remote{fetch: source.fetch, log: log, limiter: rate.NewLimiter(rate.Every(fetchInterval), fetchBurst), lock: make(chan struct{}, 1)}
+	r := &remote{fetch: source.fetch, log: log, limiter: rate.NewLimiter(rate.Every(fetchInterval), fetchBurst)}
 	r.current.Store(&keySet{})
 	return r
 }
@@ -81,12 +83,10 @@ func (r *remote) cached() *keySet {
 // refresh blocks until a fetch that started after the call has completed. Concurrent callers share one fetch.
 func (r *remote) refresh(ctx context.Context) error {
 	before := r.started.Load()
-	select {
-	case r.lock <- struct{}{}:
-		defer func() { <-r.lock }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := r.lock.Lock(ctx); err != nil {
+		return err
 	}
+	defer r.lock.Unlock()
 	if r.finished > before {
 		return r.err
 	}

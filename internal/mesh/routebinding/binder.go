@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"lictor/internal/ctxmutex"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/retry"
 	"lictor/internal/state"
@@ -21,12 +22,12 @@ const retryInterval = 5 * time.Second
 type Binder struct {
 	log    state.Log
 	logger *slog.Logger
-	busy   chan struct{} // serializes reconcile; a channel so that waiting can be canceled
+	busy   ctxmutex.Mutex // serializes reconcile
 }
 
 // New returns a Binder that writes to log.
 func New(log state.Log, logger *slog.Logger) *Binder {
-	return &Binder{log: log, logger: logger, busy: make(chan struct{}, 1)}
+	return &Binder{log: log, logger: logger}
 }
 
 // Run updates the bindings whenever a config entry that they depend on changes, until ctx ends.
@@ -54,12 +55,10 @@ func (b *Binder) EntryWritten(ctx context.Context, kind string) {
 }
 
 func (b *Binder) reconcile(ctx context.Context) error {
-	select {
-	case b.busy <- struct{}{}:
-		defer func() { <-b.busy }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := b.busy.Lock(ctx); err != nil {
+		return err
 	}
+	defer b.busy.Unlock()
 	tx := b.log.DB().Read().Unwatched()
 	var errs []error
 	for _, r := range bind(tx, time.Now().UTC()) {
