@@ -16,6 +16,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/ctxmutex"
+	"lictor/internal/fanout"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -146,29 +147,25 @@ func (s *Service) round(ctx context.Context) (*round, error) {
 func (s *Service) collect(ctx context.Context, r *round, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	digests := make([]Digest, len(r.Servers))
-	var calls sync.WaitGroup
-	for i := range r.Servers {
-		if server := &r.Servers[i]; server.Detail == "" {
-			calls.Go(func() {
-				var err error
-				digests[i], err = call(ctx, s, server.ID, method[DigestRequest, Digest]{DigestMethod, s.Digest}, &DigestRequest{r.Index})
-				server.Build = cmp.Or(digests[i].Build, server.Build)
-				switch {
-				case rpc.CodeOf(err) == rpc.NotImplemented:
-					server.Detail = "its version does not support verification"
-				case err != nil:
-					server.Detail = err.Error()
-				case server.Build != s.Node.Build:
-					server.Detail = "it runs another build than the leader"
-				}
-			})
+	digests, errs := fanout.Call(r.Servers, func(server Replica) (Digest, error) {
+		if server.Detail != "" {
+			return Digest{}, nil
 		}
-	}
-	calls.Wait()
+		return call(ctx, s, server.ID, method[DigestRequest, Digest]{DigestMethod, s.Digest}, &DigestRequest{r.Index})
+	})
 	r.digests = map[string]*Digest{}
-	for i, server := range r.Servers {
-		if server.Detail == "" {
+	for i, err := range errs {
+		server := &r.Servers[i]
+		server.Build = cmp.Or(digests[i].Build, server.Build)
+		switch {
+		case server.Detail != "": // excluded earlier
+		case rpc.CodeOf(err) == rpc.NotImplemented:
+			server.Detail = "its version does not support verification"
+		case err != nil:
+			server.Detail = err.Error()
+		case server.Build != s.Node.Build:
+			server.Detail = "it runs another build than the leader"
+		default:
 			r.digests[server.ID] = &digests[i]
 		}
 	}
@@ -177,20 +174,20 @@ func (s *Service) collect(ctx context.Context, r *round, timeout time.Duration) 
 // publish sends a report to the servers that responded, last to those that will stop.
 func (s *Service) publish(ctx context.Context, report *Report) {
 	for _, stopped := range []bool{false, true} {
-		var calls sync.WaitGroup
-		for _, server := range report.Servers {
-			if server.Stopped != stopped || server.Build == "" && server.ID != s.Node.ID {
-				continue
+		_, errs := fanout.Call(report.Servers, func(server Replica) (struct{}, error) {
+			responded := server.Build != "" || server.ID == s.Node.ID
+			if server.Stopped != stopped || !responded {
+				return struct{}{}, nil
 			}
-			calls.Go(func() {
-				ctx, cancel := context.WithTimeout(ctx, callTimeout)
-				defer cancel()
-				if _, err := call(ctx, s, server.ID, method[Report, struct{}]{PublishMethod, s.Receive}, report); err != nil {
-					s.Node.Log.Warn("failed to send the replica verification report", "server", server.Name, "error", err)
-				}
-			})
+			ctx, cancel := context.WithTimeout(ctx, callTimeout)
+			defer cancel()
+			return call(ctx, s, server.ID, method[Report, struct{}]{PublishMethod, s.Receive}, report)
+		})
+		for i, err := range errs {
+			if err != nil {
+				s.Node.Log.Warn("failed to send the replica verification report", "server", report.Servers[i].Name, "error", err)
+			}
 		}
-		calls.Wait()
 	}
 }
 

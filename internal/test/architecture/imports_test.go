@@ -15,7 +15,7 @@ import (
 var layers = [][]string{
 	{"docs/examples/go"}, // first, so that it can import nothing from this module
 	{"internal/sys/*"},
-	{"internal/reason", "internal/shorten", "internal/ctxmutex", "internal/ratelimit"},
+	{"internal/reason", "internal/shorten", "internal/fanout", "internal/ctxmutex", "internal/ratelimit"},
 	{"internal/textfile", "internal/retry", "internal/release", "internal/coalesce", "internal/keypath", "internal/inputlimit", "internal/msgpackcheck", "internal/view/gzipchunk"},
 	{"internal/state", "internal/rpc", "internal/expiry", "internal/telemetry", "internal/logging", "internal/tlsconfig", "internal/hclparse", "internal/snapshot/consulsnap"},
 	{"internal/acl", "internal/atrest", "internal/filter", "internal/replicator", "internal/snapshot", "internal/view/rowset", "gossip/validate", "agent/watch", "cmd/lictor/client"},
