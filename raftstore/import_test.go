@@ -19,6 +19,7 @@ import (
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
+	"lictor/internal/test/testca"
 	"lictor/kv"
 )
 
@@ -35,7 +36,7 @@ func TestImport(t *testing.T) {
 	if _, err := n.Apply(t.Context(), &NameCluster{ID: "mine"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := ca.Ensure(t.Context(), n, "11111111-2222-3333-4444-555555555555", time.Now()); err != nil {
+	if err := testca.Ensure(t.Context(), n, "11111111-2222-3333-4444-555555555555", time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := n.Apply(t.Context(), &kv.Put{Key: "before", Value: []byte("x")}); err != nil {

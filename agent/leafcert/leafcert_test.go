@@ -16,6 +16,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/test/testca"
 	"lictor/internal/view"
 )
 
@@ -44,7 +45,7 @@ func newCache(t *testing.T) (*Cache, *fakeServers) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := ca.Ensure(t.Context(), log, cluster, time.Now()); err != nil {
+	if err := testca.Ensure(t.Context(), log, cluster, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	s := &fakeServers{Signer: ca.NewSigner(&ca.Service{Log: log, Enabled: true}, true, "dc1")}

@@ -11,6 +11,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/state"
+	"lictor/internal/test/testca"
 )
 
 const cluster = "11111111-2222-4333-8444-555555555555"
@@ -21,7 +22,7 @@ func TestEnsureMakesOneValidRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if err := ca.Ensure(context.Background(), log, cluster, time.Now()); err != nil {
+		if err := testca.Ensure(context.Background(), log, cluster, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -2,7 +2,6 @@ package ca
 
 import (
 	"context"
-	"time"
 
 	"lictor/internal/acl"
 	"lictor/internal/reason"
@@ -67,9 +66,4 @@ func TrustDomainOf(tx *state.Tx) string {
 		return TrustDomain(a.ClusterID)
 	}
 	return ""
-}
-
-// Ensure creates a root with the default settings for the cluster with this ID, unless there is one.
-func Ensure(ctx context.Context, log state.Log, clusterID string, now time.Time) error {
-	return (&Bootstrap{clusterID, defaultConfig()}).Ensure(ctx, log, now)
 }

@@ -17,6 +17,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/state"
+	"lictor/internal/test/testca"
 )
 
 func newCA(t *testing.T) (*ca.Service, *state.Local) {
@@ -25,7 +26,7 @@ func newCA(t *testing.T) (*ca.Service, *state.Local) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := ca.Ensure(context.Background(), log, cluster, time.Now()); err != nil {
+	if err := testca.Ensure(context.Background(), log, cluster, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	return &ca.Service{Log: log, Enabled: true}, log

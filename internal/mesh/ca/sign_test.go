@@ -20,6 +20,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/test/testca"
 )
 
 func newSigner(t testing.TB) *ca.Signer {
@@ -27,7 +28,7 @@ func newSigner(t testing.TB) *ca.Signer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := ca.Ensure(context.Background(), log, cluster, time.Now()); err != nil {
+	if err := testca.Ensure(context.Background(), log, cluster, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	return ca.NewSigner(&ca.Service{Log: log, Enabled: true}, true, "dc1", "consul.", "alt.example.")

@@ -19,6 +19,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/state"
+	"lictor/internal/test/testca"
 	"lictor/internal/view"
 )
 
@@ -69,7 +70,7 @@ func connectEnvoy(t *testing.T, config map[string]any) *fakeEnvoy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := ca.Ensure(t.Context(), log, "11111111-2222-3333-4444-555555555555", time.Now()); err != nil {
+	if err := testca.Ensure(t.Context(), log, "11111111-2222-3333-4444-555555555555", time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	views, entries := view.New(view.Config{Log: log, Datacenter: "dc1"}), &configentry.Service{Log: log}

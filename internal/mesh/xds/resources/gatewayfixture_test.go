@@ -21,6 +21,7 @@ import (
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/test/testca"
 	"lictor/internal/view"
 )
 
@@ -38,7 +39,7 @@ func newGatewayServer(t *testing.T, entries ...string) *gatewayServer {
 	s := &gatewayServer{T: t, stream: acl.AllowAll()}
 	log, err := state.NewLocal(1, append(append(configentry.Tables(), catalog.Tables()...), ca.Tables()...)...)
 	s.check(err)
-	s.check(ca.Ensure(t.Context(), log, "11111111-2222-3333-4444-555555555555", time.Now()))
+	s.check(testca.Ensure(t.Context(), log, "11111111-2222-3333-4444-555555555555", time.Now()))
 	authority := &ca.Service{Log: log, Enabled: true}
 	s.signer = ca.NewSigner(authority, false, "dc1", "consul.")
 	config := &configentry.Service{Log: log, AfterWrite: routebinding.New(log, slog.New(slog.DiscardHandler)).EntryWritten}
