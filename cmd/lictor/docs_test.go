@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"lictor/cmd/lictor/cli"
 )
 
 const updateReference = "go test ./cmd/lictor -run TestCLIReference -update"
@@ -21,7 +19,7 @@ const referenceIntro = "# CLI reference\n\n" +
 func TestCLIReference(t *testing.T) {
 	const path = "../../docs/reference/cli.md"
 	want := bytes.NewBufferString(referenceIntro)
-	cli.WriteMarkdown(want, commands())
+	writeMarkdown(want, commands())
 	if *update {
 		if err := os.WriteFile(path, want.Bytes(), 0o644); err != nil {
 			t.Fatal(err)

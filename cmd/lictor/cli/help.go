@@ -49,20 +49,21 @@ func writeHelp(w io.Writer, program string, cmd Command, children []*cobra.Comma
 
 // writeFlags prints a command's own flags, then the shared client flags.
 func writeFlags(w io.Writer, cmd Command) {
-	commandFlags, client := splitFlags(cmd.Flags())
+	commandFlags, client := SplitFlags(cmd.Flags())
 	writeSection(w, "Flags", commandFlags)
 	writeSection(w, "Client flags", client)
 }
 
-func clientFlagSet() *flag.FlagSet {
+// ClientFlagSet returns the flags that all commands of the HTTP API share.
+func ClientFlagSet() *flag.FlagSet {
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	new(Console).ClientFlags(fs)
 	return fs
 }
 
-// splitFlags separates a command's own flags from the shared client flags.
-func splitFlags(fs *flag.FlagSet) (commandFlags, client []*flag.Flag) {
-	shared := clientFlagSet()
+// SplitFlags separates a command's own flags from the shared client flags.
+func SplitFlags(fs *flag.FlagSet) (commandFlags, client []*flag.Flag) {
+	shared := ClientFlagSet()
 	fs.VisitAll(func(f *flag.Flag) {
 		if g := shared.Lookup(f.Name); g != nil && g.Usage == f.Usage {
 			client = append(client, f)
@@ -79,13 +80,13 @@ func writeSection(w io.Writer, title string, flags []*flag.Flag) {
 	}
 	fmt.Fprintf(w, "\n%s:\n", title)
 	for _, f := range flags {
-		syntax, usage := describeFlag(f)
+		syntax, usage := DescribeFlag(f)
 		fmt.Fprintf(w, "\n  %s\n%s\n", syntax, wrap(usage, "      ", helpWidth))
 	}
 }
 
-// describeFlag returns a flag's syntax and its description, including any default.
-func describeFlag(f *flag.Flag) (syntax, usage string) {
+// DescribeFlag returns a flag's syntax and its description, including any default.
+func DescribeFlag(f *flag.Flag) (syntax, usage string) {
 	name, usage := flag.UnquoteUsage(f)
 	syntax = "-" + f.Name
 	if name != "" {

@@ -24,7 +24,7 @@ func ManPages(table []Command, version, date string) map[string]string {
 		var page strings.Builder
 		name := manName(cmd.Name)
 		fmt.Fprintf(&page, ".TH %s 1 %s \"Lictor %s\" \"Lictor Manual\"\n.nh\n.ad l\n", strings.ToUpper(name), date, version)
-		fmt.Fprintf(&page, ".SH NAME\n%s \\- %s\n", name, roff(cmd.summary()))
+		fmt.Fprintf(&page, ".SH NAME\n%s \\- %s\n", name, roff(cmd.Summary()))
 		writeManBody(&page, table, cmd)
 		pages[name+".1"] = page.String()
 	}
@@ -41,11 +41,11 @@ func writeManBody(w io.Writer, table []Command, cmd Command) {
 		fmt.Fprintln(w, ".SH COMMANDS")
 		for _, child := range table {
 			if parent, _, _ := CutLast(child.Name); child.Name != "" && parent == cmd.Name {
-				fmt.Fprintf(w, ".TP\n.BR %s (1)\n%s.\n", roff(manName(child.Name)), roff(child.summary()))
+				fmt.Fprintf(w, ".TP\n.BR %s (1)\n%s.\n", roff(manName(child.Name)), roff(child.Summary()))
 			}
 		}
 	} else {
-		commandFlags, client := splitFlags(cmd.Flags())
+		commandFlags, client := SplitFlags(cmd.Flags())
 		writeManFlags(w, "OPTIONS", commandFlags)
 		writeManFlags(w, "CLIENT OPTIONS", client)
 		fmt.Fprintf(w, ".SH EXAMPLES\n.nf\n%s\n.fi\n", roff(cmd.Example))
@@ -60,7 +60,7 @@ func writeManFlags(w io.Writer, title string, flags []*flag.Flag) {
 		fmt.Fprintf(w, ".SH %s\n", title)
 	}
 	for _, f := range flags {
-		syntax, usage := describeFlag(f)
+		syntax, usage := DescribeFlag(f)
 		fmt.Fprintf(w, ".TP\n.B %s\n%s\n", roff(syntax), roff(usage))
 	}
 }

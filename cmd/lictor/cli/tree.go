@@ -35,8 +35,8 @@ func (cmd Command) Flags() *flag.FlagSet {
 	return fs
 }
 
-// summary returns the first sentence of the description, without its period.
-func (cmd Command) summary() string {
+// Summary returns the first sentence of the description, without its period.
+func (cmd Command) Summary() string {
 	first, _, _ := strings.Cut(cmd.About, ". ")
 	return strings.TrimSuffix(first, ".")
 }
@@ -109,7 +109,7 @@ func build(c *Console, cmd Command, code *int) *cobra.Command {
 		word = "lictor"
 	}
 	node := &cobra.Command{
-		Use: word, Short: cmd.summary(),
+		Use: word, Short: cmd.Summary(),
 		DisableFlagParsing: true, SilenceErrors: true, SilenceUsage: true, DisableSuggestions: true,
 		Args: cobra.ArbitraryArgs, ValidArgsFunction: cmd.complete,
 	}

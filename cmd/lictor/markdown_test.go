@@ -1,25 +1,27 @@
-package cli
+package main
 
 import (
 	"flag"
 	"fmt"
 	"io"
 	"strings"
+
+	"lictor/cmd/lictor/cli"
 )
 
 // escapeMarkdown keeps help text literal in paragraphs and table cells.
 var escapeMarkdown = strings.NewReplacer(`\`, `\\`, "|", `\|`, "*", `\*`, "<", `\<`, "~", `\~`, "$", `\$`, " _", ` \_`, "\n", " ").Replace
 
-// WriteMarkdown writes a reference for the command table: an index, the shared client flags and a section per command.
-func WriteMarkdown(w io.Writer, table []Command) {
+// writeMarkdown writes a reference for the command table: an index, the shared client flags and a section per command.
+func writeMarkdown(w io.Writer, table []cli.Command) {
 	fmt.Fprint(w, "\n| Command | Description |\n|---|---|\n")
 	for _, cmd := range table {
 		if cmd.Name != "" && !strings.Contains(cmd.Name, " ") {
-			fmt.Fprintf(w, "| [%s](#lictor-%[1]s) | %s |\n", cmd.Name, escapeMarkdown(cmd.summary()))
+			fmt.Fprintf(w, "| [%s](#lictor-%[1]s) | %s |\n", cmd.Name, escapeMarkdown(cmd.Summary()))
 		}
 	}
 	fmt.Fprint(w, "\n## Client flags\n\nCommands that call the HTTP API accept these flags. A flag overrides its environment variable.\n")
-	_, shared := splitFlags(clientFlagSet())
+	_, shared := cli.SplitFlags(cli.ClientFlagSet())
 	writeFlagTable(w, shared)
 	fmt.Fprint(w, "\nThree settings have no flag: `CONSUL_HTTP_SSL=true` selects HTTPS, `CONSUL_HTTP_SSL_VERIFY=false` disables certificate\n"+
 		"verification, and `CONSUL_HTTP_AUTH=user:password` sets basic authentication.\n")
@@ -30,13 +32,13 @@ func WriteMarkdown(w io.Writer, table []Command) {
 	}
 }
 
-func writeCommandSection(w io.Writer, cmd Command) {
+func writeCommandSection(w io.Writer, cmd cli.Command) {
 	heading := strings.Repeat("#", 2+strings.Count(cmd.Name, " "))
 	fmt.Fprintf(w, "\n%s lictor %s\n\n%s\n", heading, cmd.Name, escapeMarkdown(cmd.About))
 	if cmd.New == nil {
 		return
 	}
-	commandFlags, shared := splitFlags(cmd.Flags())
+	commandFlags, shared := cli.SplitFlags(cmd.Flags())
 	fmt.Fprintf(w, "\nUsage: `lictor %s`", strings.TrimSpace(cmd.Name+" "+cmd.Args))
 	if len(shared) > 0 {
 		fmt.Fprint(w, " (accepts the [client flags](#client-flags))")
@@ -50,7 +52,7 @@ func writeFlagTable(w io.Writer, flags []*flag.Flag) {
 		fmt.Fprint(w, "\n| Flag | Description |\n|---|---|\n")
 	}
 	for _, f := range flags {
-		syntax, usage := describeFlag(f)
+		syntax, usage := cli.DescribeFlag(f)
 		fmt.Fprintf(w, "| `%s` | %s |\n", syntax, escapeMarkdown(usage))
 	}
 }
