@@ -10,14 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"lictor/internal/kvlock"
 	"lictor/internal/retry"
 )
 
 // A LockAPI sends the lock requests of a singleton watch to an agent, for the agent's own datacenter.
 type LockAPI interface {
 	Source
-	// Put sends a PUT request and returns the response body. Any status but 200 is an error that includes the body.
-	Put(ctx context.Context, path string, body []byte) ([]byte, error)
+	kvlock.Agent
 }
 
 const (
@@ -29,16 +29,13 @@ const (
 	cleanupTimeout = 2 * time.Second
 )
 
-var errLockLost = errors.New("lost the lock")
-
 // A lock is a KV lock whose value survives its holders. It is not safe for concurrent use, except that renew and monitor may
 // run beside the other methods while it is held.
 type lock struct {
 	api     LockAPI
 	key     string
 	ttl     time.Duration
-	session string    // of the current or last attempt
-	created time.Time // when the session was requested
+	session *kvlock.Session // of the current attempt, or nil
 }
 
 // read returns the key, which is zero if it is missing. With an index, it is a blocking query.
@@ -92,7 +89,7 @@ func (l *lock) acquire(ctx context.Context) ([]byte, error) {
 		if p.ModifyIndex == 0 {
 			unchanged = kvOp{Verb: "check-not-exists"}
 		}
-		if err := l.write(ctx, unchanged, p.Value); !errors.Is(err, errLockLost) {
+		if err := l.write(ctx, unchanged, p.Value); !errors.Is(err, kvlock.ErrLost) {
 			return p.Value, err
 		}
 		l.release(ctx)
@@ -105,9 +102,8 @@ func (l *lock) acquire(ctx context.Context) ([]byte, error) {
 // createSession creates a session without checks, so that the holder can tell how long it lasts.
 func (l *lock) createSession(ctx context.Context) error {
 	for {
-		l.created = time.Now()
-		body, err := l.api.Put(ctx, "/v1/session/create",
-			fmt.Appendf(nil, `{"Name": "Singleton watch", "TTL": %q, "LockDelay": %q, "NodeChecks": []}`, l.ttl, lockDelay))
+		session, err := kvlock.CreateSession(ctx, l.api,
+			map[string]any{"Name": "Singleton watch", "TTL": l.ttl.String(), "LockDelay": lockDelay.String(), "NodeChecks": []string{}})
 		if err != nil && strings.Contains(err.Error(), "Invalid Session TTL") && l.ttl < maxSessionTTL { // session_ttl_min is higher
 			l.ttl = min(2*l.ttl, maxSessionTTL)
 			continue
@@ -115,10 +111,8 @@ func (l *lock) createSession(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("create session: %w", err)
 		}
-		var created struct{ ID string }
-		err = json.Unmarshal(body, &created)
-		l.session = created.ID
-		return err
+		l.session = session
+		return nil
 	}
 }
 
@@ -130,11 +124,11 @@ type kvOp struct {
 	Session   string `json:",omitempty"`
 }
 
-// write locks the key and sets its value if the condition holds. It returns errLockLost if the transaction is rolled back for
+// write locks the key and sets its value if the condition holds. It returns kvlock.ErrLost if the transaction is rolled back for
 // any reason but ACLs.
 func (l *lock) write(ctx context.Context, condition kvOp, value []byte) error {
 	condition.Key = l.key
-	body, err := json.Marshal([]struct{ KV kvOp }{{condition}, {kvOp{Verb: "lock", Key: l.key, Value: value, Session: l.session}}})
+	body, err := json.Marshal([]struct{ KV kvOp }{{condition}, {kvOp{Verb: "lock", Key: l.key, Value: value, Session: l.session.ID}}})
 	if err == nil {
 		_, err = l.api.Put(ctx, "/v1/txn", body)
 	}
@@ -142,7 +136,7 @@ func (l *lock) write(ctx context.Context, condition kvOp, value []byte) error {
 	case err == nil:
 		return nil
 	case strings.Contains(err.Error(), `"OpIndex"`) && !isDenied(err):
-		return errLockLost
+		return kvlock.ErrLost
 	}
 	return fmt.Errorf("write lock key: %w", err)
 }
@@ -151,15 +145,15 @@ func isDenied(err error) bool { return strings.Contains(err.Error(), "Permission
 
 // store replaces the value while the lock is held.
 func (l *lock) store(ctx context.Context, value []byte) error {
-	return persist(ctx, func() error { return l.write(ctx, kvOp{Verb: "check-session", Session: l.session}, value) })
+	return persist(ctx, func() error { return l.write(ctx, kvOp{Verb: "check-session", Session: l.session.ID}, value) })
 }
 
 // confirm verifies with the leader that the lock is still held.
 func (l *lock) confirm(ctx context.Context) error {
 	return persist(ctx, func() error {
 		p, _, err := l.read(ctx, 0)
-		if err == nil && p.Session != l.session {
-			return errLockLost
+		if err == nil && p.Session != l.session.ID {
+			return kvlock.ErrLost
 		}
 		return err
 	})
@@ -169,51 +163,33 @@ func (l *lock) confirm(ctx context.Context) error {
 func persist(ctx context.Context, request func() error) error {
 	for {
 		err := request()
-		if err == nil || errors.Is(err, errLockLost) || isDenied(err) || retry.Sleep(ctx, retryPause) != nil {
+		if err == nil || errors.Is(err, kvlock.ErrLost) || isDenied(err) || retry.Sleep(ctx, retryPause) != nil {
 			return err
 		}
 	}
 }
 
-// renew renews the session until ctx is done. It calls lost once a TTL has passed since it sent the last successful renewal,
-// which is before the servers can expire the session.
+// renew renews the session until ctx is done, and calls lost before the servers can expire it.
 func (l *lock) renew(ctx context.Context, lost func(error)) {
-	expiry := time.AfterFunc(time.Until(l.created.Add(l.ttl)), func() {
-		lost(fmt.Errorf("%w: the session was not renewed for %s", errLockLost, l.ttl))
-	})
-	defer expiry.Stop()
-	for pause := l.ttl / 4; retry.Sleep(ctx, pause) == nil; {
-		sent := time.Now()
-		attempt, cancel := context.WithTimeout(ctx, l.ttl/3)
-		_, err := l.api.Put(attempt, "/v1/session/renew/"+l.session, nil)
-		cancel()
-		if pause = retryPause; err == nil {
-			expiry.Reset(time.Until(sent.Add(l.ttl)))
-			pause = l.ttl / 4
-		}
-	}
+	l.session.KeepAlive(ctx, kvlock.Renewal{TTL: l.ttl, Interval: l.ttl / 4, Retry: retryPause, Timeout: l.ttl / 3}, lost)
 }
 
-// monitor calls lost if the lock is taken away, as by destroying the session. It returns when ctx is done.
+// monitor calls lost if the lock is taken away, as by destroying the session. It returns then, or when ctx is done.
 func (l *lock) monitor(ctx context.Context, lost func(error)) {
-	for index := uint64(0); ctx.Err() == nil; {
+	lost(kvlock.Monitor(ctx, retryPause, func(ctx context.Context, index uint64) (bool, uint64, error) {
 		p, next, err := l.read(ctx, index)
-		if next != 0 && err == nil && p.Session != l.session {
-			lost(errLockLost)
-		}
-		if index = next; index == 0 {
-			_ = retry.Sleep(ctx, retryPause)
-		}
-	}
+		unknown := err != nil || next == 0 // renew decides how long to tolerate that
+		return unknown || p.Session == l.session.ID, next, nil
+	}))
 }
 
 // release destroys the session, also if ctx is done. If that fails, the session expires.
 func (l *lock) release(ctx context.Context) {
-	if l.session == "" {
+	if l.session == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	_, _ = l.api.Put(ctx, "/v1/session/destroy/"+l.session, nil)
-	l.session = ""
+	_ = l.session.Destroy(ctx)
+	l.session = nil
 }

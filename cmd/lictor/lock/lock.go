@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
+	"lictor/internal/kvlock"
 )
 
 // Errors returned by Acquire.
@@ -42,8 +43,7 @@ type Config struct {
 
 // A Held lock is held until Release, or until Lost is closed.
 type Held struct {
-	config  Config
-	session string
+	session *kvlock.Session
 	scheme  scheme
 
 	ctx     context.Context // ends when the lock is lost or released
@@ -55,8 +55,8 @@ type Held struct {
 type scheme interface {
 	// acquire blocks until the session holds the lock.
 	acquire(ctx context.Context, session string) error
-	// monitor blocks until the session loses the lock, a read fails or ctx ends.
-	monitor(ctx context.Context, session string)
+	// check returns the read that reports whether the session still holds the lock.
+	check(session string) kvlock.Check
 	// release releases the lock and deletes the keys that are no longer needed.
 	release(ctx context.Context, session string) error
 }
@@ -64,7 +64,7 @@ type scheme interface {
 // Acquire creates a session and blocks until it holds the lock. If ctx ends or a request fails first, it destroys the session and
 // returns an error.
 func Acquire(ctx context.Context, c Config) (*Held, error) {
-	h := &Held{config: c}
+	h := new(Held)
 	s := store{agent: c.Agent, retries: c.Retries}
 	key := path.Join(c.Prefix, lockName)
 	behavior := "release"
@@ -72,23 +72,19 @@ func Acquire(ctx context.Context, c Config) (*Held, error) {
 		h.scheme = semaphore{store: s, prefix: c.Prefix, key: key, limit: c.Limit}
 		behavior = "delete" // removes the contender key with the session
 	}
-	start := time.Now()
-	id, err := client.CreateSession(ctx, c.Agent, newSession{Name: c.Session, Node: c.Node, TTL: sessionTTL.String(), Behavior: behavior})
+	session, err := client.CreateSession(ctx, c.Agent, newSession{Name: c.Session, Node: c.Node, TTL: sessionTTL.String(), Behavior: behavior})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
-	h.session = id
+	h.session = session
 	h.ctx, h.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	h.running.Go(func() {
-		defer h.cancel()
-		keepAlive(h.ctx, c.Agent, id, start)
-	})
+	h.running.Go(func() { keepAlive(h.ctx, session, h.cancel) })
 	if err := h.acquire(ctx); err != nil {
 		return nil, errors.Join(err, h.close(ctx))
 	}
 	h.running.Go(func() {
 		defer h.cancel()
-		h.scheme.monitor(h.ctx, id)
+		_ = kvlock.Monitor(h.ctx, readRetry, h.scheme.check(session.ID)) // every outcome ends the lock
 	})
 	return h, nil
 }
@@ -98,7 +94,7 @@ func (h *Held) acquire(ctx context.Context) error {
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(h.ctx, cancel)()
-	err := h.scheme.acquire(attempt, h.session)
+	err := h.scheme.acquire(attempt, h.session.ID)
 	if err != nil && ctx.Err() == nil && h.ctx.Err() != nil {
 		return ErrSession
 	}
@@ -114,7 +110,7 @@ func (h *Held) IsLost() bool { return h.ctx.Err() != nil }
 
 // Release releases the lock and destroys the session. It must be called once, even if the lock was lost.
 func (h *Held) Release(ctx context.Context) error {
-	err := h.scheme.release(ctx, h.session)
+	err := h.scheme.release(ctx, h.session.ID)
 	if err != nil {
 		err = fmt.Errorf("failed to release lock: %w", err)
 	}
@@ -130,5 +126,5 @@ func (h *Held) close(ctx context.Context) error {
 	h.running.Wait()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	return client.DestroySession(ctx, h.config.Agent, h.session)
+	return h.session.Destroy(ctx)
 }

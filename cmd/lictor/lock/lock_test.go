@@ -56,7 +56,7 @@ func TestNothingIsLeftAfterRelease(t *testing.T) {
 		if p := a.keys["p/.lock"]; p.Flags != flags {
 			t.Errorf("the key is %+v", p)
 		}
-		if s := a.sessions[h.session]; s.Name != "test" || s.TTL != "15s" {
+		if s := a.sessions[h.session.ID]; s.Name != "test" || s.TTL != "15s" {
 			t.Errorf("the session is %+v", s)
 		}
 		if isLost(h) {
@@ -115,7 +115,7 @@ func TestSessionIsRenewed(t *testing.T) {
 
 func TestLoss(t *testing.T) {
 	for name, fault := range map[string]func(*fakeAgent, *Held){
-		"session destroyed": func(a *fakeAgent, h *Held) { a.kill(h.session) },
+		"session destroyed": func(a *fakeAgent, h *Held) { a.kill(h.session.ID) },
 		"key deleted":       func(a *fakeAgent, _ *Held) { delete(a.keys, "p/.lock") },
 		"key overwritten":   func(a *fakeAgent, _ *Held) { a.keys["p/.lock"] = pair{Key: "p/.lock", ModifyIndex: a.index} },
 		"agent refuses":     func(a *fakeAgent, _ *Held) { a.failing = &client.Status{Code: http.StatusForbidden} },
@@ -189,7 +189,7 @@ func TestLockDelayIsWaitedFor(t *testing.T) {
 		a := newFakeAgent()
 		c := Config{Agent: a, Prefix: "p", Limit: 1}
 		first := mustAcquire(t, c)
-		a.do(func() { a.kill(first.session) })
+		a.do(func() { a.kill(first.session.ID) })
 		start := time.Now()
 		second := mustAcquire(t, c)
 		if d := time.Since(start); d < 15*time.Second || d > 16*time.Second {
@@ -218,7 +218,7 @@ func TestSessionThatEndsWhileWaiting(t *testing.T) {
 		synctest.Wait()
 		a.do(func() {
 			for id := range a.sessions {
-				if id != held[0].session && id != held[len(held)-1].session {
+				if id != held[0].session.ID && id != held[len(held)-1].session.ID {
 					a.kill(id)
 				}
 			}
@@ -265,13 +265,13 @@ func TestSemaphoreFormat(t *testing.T) {
 		// This holder died without releasing the semaphore.
 		a.keys["p/.lock"] = pair{Key: "p/.lock", Flags: semaphoreFlags, ModifyIndex: 1, Value: []byte(`{"Limit":2,"Holders":{"dead":true}}`)}
 		h := mustAcquire(t, Config{Agent: a, Prefix: "p/", Limit: 2})
-		if got, want := string(a.keys["p/.lock"].Value), `{"Limit":2,"Holders":{"`+h.session+`":true}}`; got != want {
+		if got, want := string(a.keys["p/.lock"].Value), `{"Limit":2,"Holders":{"`+h.session.ID+`":true}}`; got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
-		if p := a.keys["p/"+h.session]; p.Session != h.session || p.Flags != semaphoreFlags {
+		if p := a.keys["p/"+h.session.ID]; p.Session != h.session.ID || p.Flags != semaphoreFlags {
 			t.Errorf("contender %+v", p)
 		}
-		if s := a.sessions[h.session]; s.Behavior != "delete" {
+		if s := a.sessions[h.session.ID]; s.Behavior != "delete" {
 			t.Errorf("session %+v", s)
 		}
 		mustRelease(t, h)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"lictor/internal/kvlock"
 	"lictor/internal/retry"
 )
 
@@ -69,16 +70,10 @@ func (m mutex) afterFailedAcquire(ctx context.Context) (uint64, error) {
 	return 0, retry.Sleep(ctx, delayRetry)
 }
 
-func (m mutex) monitor(ctx context.Context, session string) {
-	var index uint64
-	for {
+func (m mutex) check(session string) kvlock.Check {
+	return func(ctx context.Context, index uint64) (bool, uint64, error) {
 		p, next, err := m.get(ctx, true, index)
-		if err != nil || p.Session != session {
-			return
-		}
-		if index, err = nextIndex(ctx, next); err != nil {
-			return
-		}
+		return p.Session == session, next, err
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"path"
+
+	"lictor/internal/kvlock"
 )
 
 // A semaphore is a key that lists the holding sessions and changes only by check-and-set. Each contender also locks a key of its
@@ -110,16 +112,10 @@ func (s semaphore) swap(ctx context.Context, r semaphoreState, modified uint64) 
 	return swapped, nil
 }
 
-func (s semaphore) monitor(ctx context.Context, session string) {
-	var index uint64
-	for {
+func (s semaphore) check(session string) kvlock.Check {
+	return func(ctx context.Context, index uint64) (bool, uint64, error) {
 		r, _, next, err := s.get(ctx, true, index)
-		if err != nil || !r.Holders[session] {
-			return
-		}
-		if index, err = nextIndex(ctx, next); err != nil {
-			return
-		}
+		return r.Holders[session], next, err
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
-	"lictor/internal/retry"
+	"lictor/internal/kvlock"
 )
 
 const (
@@ -28,35 +28,10 @@ type newSession struct {
 	Behavior string
 }
 
-// keepAlive renews a session until ctx ends, the session is gone, or no renewal has succeeded for sessionTTL. renewed is the start
-// of the request that created the session.
-func keepAlive(ctx context.Context, agent client.Doer, id string, renewed time.Time) {
-	wait := renewInterval
-	for {
-		if retry.Sleep(ctx, min(wait, time.Until(renewed.Add(sessionTTL)))) != nil {
-			return
-		}
-		start := time.Now()
-		if !start.Before(renewed.Add(sessionTTL)) {
-			return
-		}
-		err := renew(ctx, agent, id, renewed.Add(sessionTTL))
-		switch {
-		case err == nil:
-			renewed, wait = start, renewInterval
-		case client.NotFound(err):
-			return
-		default:
-			wait = renewRetry
-		}
-	}
-}
-
-func renew(ctx context.Context, agent client.Doer, id string, deadline time.Time) error {
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	_, err := put(ctx, agent, client.Request{Path: "/v1/session/renew/" + id})
-	return err
+// keepAlive renews a session until ctx ends. It calls lost if the session is gone, or no renewal has succeeded for sessionTTL.
+func keepAlive(ctx context.Context, session *kvlock.Session, lost func()) {
+	renewal := kvlock.Renewal{TTL: sessionTTL, Interval: renewInterval, Retry: renewRetry, Timeout: sessionTTL, IsGone: client.NotFound}
+	session.KeepAlive(ctx, renewal, func(error) { lost() })
 }
 
 func put(ctx context.Context, agent client.Doer, r client.Request) ([]byte, error) {

@@ -17,7 +17,7 @@ var layers = [][]string{
 	{"internal/sys/*"},
 	{"internal/reason", "internal/shorten", "internal/fanout", "internal/ctxmutex", "internal/ratelimit"},
 	{"internal/textfile", "internal/retry", "internal/release", "internal/coalesce", "internal/keypath", "internal/inputlimit", "internal/msgpackcheck", "internal/view/gzipchunk"},
-	{"internal/state", "internal/rpc", "internal/expiry", "internal/telemetry", "internal/logging", "internal/tlsconfig", "internal/hclparse", "internal/snapshot/consulsnap"},
+	{"internal/state", "internal/rpc", "internal/kvlock", "internal/expiry", "internal/telemetry", "internal/logging", "internal/tlsconfig", "internal/hclparse", "internal/snapshot/consulsnap"},
 	{"internal/acl", "internal/atrest", "internal/filter", "internal/replicator", "internal/snapshot", "internal/view/rowset", "gossip/validate", "agent/watch", "cmd/lictor/client"},
 	{"internal/auth/*", "internal/view/list", "internal/quota", "cmd/lictor/cli", "cmd/lictor/lock", "cmd/lictor/proxy"},
 	{"raftstore/storage", "internal/auth"},

@@ -13,6 +13,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/kvlock"
 	"lictor/internal/retry"
 )
 
@@ -83,7 +84,7 @@ type execution struct {
 		Script  []byte   `json:",omitempty"`
 		Wait    time.Duration
 	}
-	session string
+	session *kvlock.Session
 }
 
 // buildJob builds the job from the arguments. A dash reads a script from standard input.
@@ -152,12 +153,12 @@ func (x *execution) createSession(ctx context.Context) error {
 		}
 		request["Node"] = node
 	}
-	id, err := client.CreateSession(ctx, x.client, request)
+	session, err := client.CreateSession(ctx, x.client, request)
 	if err != nil {
 		return cli.Failf("Failed to create session: %w", err)
 	}
-	x.session = id
-	x.verbosef("Created remote execution session: %s", x.session)
+	x.session = session
+	x.verbosef("Created remote execution session: %s", x.session.ID)
 	return nil
 }
 
@@ -168,7 +169,7 @@ func (x *execution) renewSession(ctx context.Context, abort func(error)) {
 	for {
 		select {
 		case <-tick.C:
-			if err := x.client.Put(ctx, "/v1/session/renew/"+x.session, nil, nil); client.NotFound(err) {
+			if err := x.session.Renew(ctx); client.NotFound(err) {
 				abort(cli.Failf("The job was canceled because its session was invalidated"))
 				return
 			}
@@ -179,7 +180,7 @@ func (x *execution) renewSession(ctx context.Context, abort func(error)) {
 }
 
 // base returns the job's KV prefix.
-func (x *execution) base() string { return x.options.prefix + "/" + x.session + "/" }
+func (x *execution) base() string { return x.options.prefix + "/" + x.session.ID + "/" }
 
 // publish writes the job and fires the event that notifies the nodes.
 func (x *execution) publish(ctx context.Context) error {
@@ -188,7 +189,7 @@ func (x *execution) publish(ctx context.Context) error {
 		return err
 	}
 	var done bool
-	r := client.Request{Method: http.MethodPut, Path: "/v1/kv/" + x.base() + "job", Query: url.Values{"acquire": {x.session}}, Body: strings.NewReader(string(text))}
+	r := client.Request{Method: http.MethodPut, Path: "/v1/kv/" + x.base() + "job", Query: url.Values{"acquire": {x.session.ID}}, Body: strings.NewReader(string(text))}
 	if err := x.client.Call(ctx, r, &done); err != nil || !done {
 		return x.stepError(ctx, "Failed to create job file", err)
 	}
@@ -196,7 +197,7 @@ func (x *execution) publish(ctx context.Context) error {
 	if err := retry.Sleep(ctx, x.options.waitReplication); err != nil {
 		return x.stepError(ctx, "Interrupted", err)
 	}
-	call, err := json.Marshal(map[string]string{"Prefix": x.options.prefix, "Session": x.session})
+	call, err := json.Marshal(map[string]string{"Prefix": x.options.prefix, "Session": x.session.ID})
 	if err != nil {
 		return err
 	}
@@ -225,7 +226,7 @@ func (x *execution) stepError(ctx context.Context, step string, err error) error
 
 // clean destroys the session and deletes the job's keys.
 func (x *execution) clean(ctx context.Context) error {
-	err := client.DestroySession(ctx, x.client, x.session)
+	err := x.session.Destroy(ctx)
 	r := client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + x.base(), Query: url.Values{"recurse": {""}}}
 	if failed := x.client.Call(ctx, r, nil); err == nil {
 		err = failed
