@@ -88,7 +88,7 @@ func (o *localAPI) Put(ctx context.Context, path string, body []byte) ([]byte, e
 	}
 	got := o.serve(r)
 	if got.status != 0 && got.status != http.StatusOK {
-		return nil, fmt.Errorf("Unexpected response code: %d (%s)", got.status, bytes.TrimSpace(got.body.Bytes()))
+		return nil, watch.ResponseError(got.status, got.header, got.body.Bytes())
 	}
 	if got.body.Len() == 0 {
 		return nil, fmt.Errorf("no response to PUT %s", path)

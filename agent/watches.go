@@ -242,7 +242,7 @@ func (o *localAPI) Get(ctx context.Context, q watch.Request) (watch.Response, er
 	case http.StatusNotFound:
 		result.Missing = true
 	default:
-		return watch.Response{}, fmt.Errorf("Unexpected response code: %d (%s)", got.status, bytes.TrimSpace(got.body.Bytes()))
+		return watch.Response{}, watch.ResponseError(got.status, got.header, got.body.Bytes())
 	}
 	return result, nil
 }

@@ -1,16 +1,18 @@
 package watch
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"lictor/internal/kvlock"
+	"lictor/internal/reason"
 	"lictor/internal/retry"
 )
 
@@ -18,6 +20,13 @@ import (
 type LockAPI interface {
 	Source
 	kvlock.Agent
+}
+
+// ResponseError returns the error that a Source or LockAPI reports for an HTTP error response.
+func ResponseError(status int, header http.Header, body []byte) error {
+	text := string(bytes.TrimSpace(body))
+	kind, subject := reason.FromResponse(header, text)
+	return reason.WithSubject(fmt.Errorf("Unexpected response code: %d (%s)", status, text), kind, subject)
 }
 
 const (
@@ -35,7 +44,8 @@ type lock struct {
 	api     LockAPI
 	key     string
 	ttl     time.Duration
-	session *kvlock.Session // of the current attempt, or nil
+	failed  func(error, time.Duration) // reports an error that will be retried
+	session *kvlock.Session            // of the current attempt, or nil
 }
 
 // read returns the key, which is zero if it is missing. With an index, it is a blocking query.
@@ -104,7 +114,7 @@ func (l *lock) createSession(ctx context.Context) error {
 	for {
 		session, err := kvlock.CreateSession(ctx, l.api,
 			map[string]any{"Name": "Singleton watch", "TTL": l.ttl.String(), "LockDelay": lockDelay.String(), "NodeChecks": []string{}})
-		if err != nil && strings.Contains(err.Error(), "Invalid Session TTL") && l.ttl < maxSessionTTL { // session_ttl_min is higher
+		if reason.Is(err, reason.SessionTTL) && l.ttl < maxSessionTTL { // session_ttl_min is higher
 			l.ttl = min(2*l.ttl, maxSessionTTL)
 			continue
 		}
@@ -124,33 +134,32 @@ type kvOp struct {
 	Session   string `json:",omitempty"`
 }
 
-// write locks the key and sets its value if the condition holds. It returns kvlock.ErrLost if the transaction is rolled back for
-// any reason but ACLs.
+// write locks the key and sets its value if the condition holds. It returns kvlock.ErrLost if the condition or the locking fails.
 func (l *lock) write(ctx context.Context, condition kvOp, value []byte) error {
 	condition.Key = l.key
 	body, err := json.Marshal([]struct{ KV kvOp }{{condition}, {kvOp{Verb: "lock", Key: l.key, Value: value, Session: l.session.ID}}})
 	if err == nil {
 		_, err = l.api.Put(ctx, "/v1/txn", body)
 	}
-	switch {
-	case err == nil:
-		return nil
-	case strings.Contains(err.Error(), `"OpIndex"`) && !isDenied(err):
+	if reason.Is(err, reason.RolledBack) {
 		return kvlock.ErrLost
 	}
-	return fmt.Errorf("write lock key: %w", err)
+	if err != nil {
+		return fmt.Errorf("write lock key: %w", err)
+	}
+	return nil
 }
 
-func isDenied(err error) bool { return strings.Contains(err.Error(), "Permission denied") }
+func isDenied(err error) bool { return reason.Is(err, reason.PermissionDenied) }
 
 // store replaces the value while the lock is held.
 func (l *lock) store(ctx context.Context, value []byte) error {
-	return persist(ctx, func() error { return l.write(ctx, kvOp{Verb: "check-session", Session: l.session.ID}, value) })
+	return l.persist(ctx, func() error { return l.write(ctx, kvOp{Verb: "check-session", Session: l.session.ID}, value) })
 }
 
 // confirm verifies with the leader that the lock is still held.
 func (l *lock) confirm(ctx context.Context) error {
-	return persist(ctx, func() error {
+	return l.persist(ctx, func() error {
 		p, _, err := l.read(ctx, 0)
 		if err == nil && p.Session != l.session.ID {
 			return kvlock.ErrLost
@@ -159,11 +168,21 @@ func (l *lock) confirm(ctx context.Context) error {
 	})
 }
 
-// persist repeats a request until it succeeds, the lock is lost, ACLs deny it or ctx is done.
-func persist(ctx context.Context, request func() error) error {
+// persist repeats a request until it succeeds, the lock is lost, ACLs deny it or ctx is done. It reports a quota's refusals, which
+// last until someone acts. They do not end the lock, because the next holder would be refused too.
+func (l *lock) persist(ctx context.Context, request func() error) error {
+	backoff := retry.Backoff{Min: time.Second, Max: 10 * time.Second}
 	for {
 		err := request()
-		if err == nil || errors.Is(err, kvlock.ErrLost) || isDenied(err) || retry.Sleep(ctx, retryPause) != nil {
+		if err == nil || errors.Is(err, kvlock.ErrLost) || isDenied(err) {
+			return err
+		}
+		pause := retryPause
+		if reason.Is(err, reason.Quota) {
+			pause = backoff.Next()
+			l.failed(err, pause)
+		}
+		if retry.Sleep(ctx, pause) != nil {
 			return err
 		}
 	}

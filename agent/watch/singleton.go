@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"lictor/internal/keypath"
+	"lictor/internal/reason"
 	"lictor/internal/retry"
 )
 
@@ -90,7 +91,7 @@ func (s *Singleton) Run(ctx context.Context) error {
 	if _, err := s.Query.kind(); err != nil {
 		return err
 	}
-	l := &lock{api: s.Locks, key: s.Key, ttl: sessionTTL}
+	l := &lock{api: s.Locks, key: s.Key, ttl: sessionTTL, failed: s.report}
 	backoff := retry.Backoff{Min: time.Second, Max: 10 * time.Second}
 	for {
 		value, err := l.acquire(ctx)
@@ -109,15 +110,23 @@ func (s *Singleton) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if isDenied(err) {
-			err = fmt.Errorf("the token of a singleton watch needs key:write on %q and session:write on the agent's node: %w", s.Key, err)
-		}
 		wait := backoff.Next()
-		s.Failed(err, wait)
+		s.report(err, wait)
 		if err := retry.Sleep(ctx, wait); err != nil {
 			return err
 		}
 	}
+}
+
+// report passes an error of the lock to Failed, with what the operator must change.
+func (s *Singleton) report(err error, wait time.Duration) {
+	switch kind, quota := reason.Get(err); kind {
+	case reason.PermissionDenied:
+		err = fmt.Errorf("the token of a singleton watch needs key:write on %q and session:write on the agent's node: %w", s.Key, err)
+	case reason.Quota:
+		err = fmt.Errorf("quota %q refused a request for the lock %q: %w", quota, s.Key, err)
+	}
+	s.Failed(err, wait)
 }
 
 // resume loads the checkpoint. If nobody has written one since this agent held the lock, the one in memory is at least as new.

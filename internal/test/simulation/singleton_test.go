@@ -172,7 +172,7 @@ func (a watchAPI) Get(ctx context.Context, q watch.Request) (watch.Response, err
 	maps.Copy(query, q.Query)
 	r := a.node.process.Load().requestContext(ctx, "GET", q.Path+q.Name+"?"+query.Encode(), "")
 	if !r.ok() && r.status != http.StatusNotFound {
-		return watch.Response{}, fmt.Errorf("%d %s", r.status, r.body)
+		return watch.Response{}, watch.ResponseError(r.status, nil, []byte(r.body))
 	}
 	index, _ := strconv.ParseUint(r.header.Get("X-Consul-Index"), 10, 64)
 	return watch.Response{Body: []byte(r.body), Missing: !r.ok(), Index: index}, nil
@@ -181,7 +181,7 @@ func (a watchAPI) Get(ctx context.Context, q watch.Request) (watch.Response, err
 func (a watchAPI) Put(ctx context.Context, path string, body []byte) ([]byte, error) {
 	r := a.node.process.Load().requestContext(ctx, "PUT", withToken(path, a.token), string(body))
 	if !r.ok() {
-		return nil, fmt.Errorf("%d %s", r.status, r.body)
+		return nil, watch.ResponseError(r.status, nil, []byte(r.body))
 	}
 	return []byte(r.body), nil
 }

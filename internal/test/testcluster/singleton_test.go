@@ -125,6 +125,29 @@ func TestSingletonEventWatch(t *testing.T) {
 	})
 }
 
+func TestSingletonWatchReportsFullQuota(t *testing.T) {
+	dir := t.TempDir()
+	Run(t, 1, 1, "", func(c *Cluster) {
+		server, client := c.Node("s1"), c.Node("c1")
+		server.Put("k", "a")
+		server.Put("alerts/other", "")
+		server.putOK("/v1/operator/quota/team", `{"KeyPrefix": "alerts/", "MaxKeys": 1}`)
+		for path, body := range map[string]string{"/v1/kv/alerts/new": ""} {
+			h := client.Request("PUT", path, body).Header
+			if h.Get("X-Lictor-Error-Reason") != "quota_exceeded" || h.Get("X-Lictor-Error-Subject") != "team" {
+				t.Errorf("%s: headers %v", path, h)
+			}
+		}
+		f := startSingleton(c, dir, `type = "keyprefix" prefix = "k" singleton_key = "alerts/lock"`)
+		f.expectRuns(5 * time.Second)
+		if log := client.log.String(); !strings.Contains(log, `quota \"team\" refused a request for the lock`) {
+			c.Fatalf("the log does not name the quota:\n%s", log)
+		}
+		server.putOK("/v1/operator/quota/team", `{"KeyPrefix": "alerts/", "MaxKeys": 2}`)
+		f.expectRuns(20*time.Second, "a")
+	})
+}
+
 func TestSingletonWatchWithoutPermission(t *testing.T) {
 	const root = "00000000-aaaa-4aaa-8aaa-000000000001"
 	dir := t.TempDir()

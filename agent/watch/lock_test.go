@@ -1,0 +1,97 @@
+package watch
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/internal/reason"
+)
+
+// A fakeLocks serves one lock key and the watched key "k". It fails some transactions.
+type fakeLocks struct {
+	fail func(txn int) error // for the transaction with this number, counted from 1
+
+	mu    sync.Mutex // guards the fields below
+	key   pair
+	txns  int
+	index uint64
+}
+
+func (f *fakeLocks) Get(ctx context.Context, q Request) (Response, error) {
+	if q.Index != 0 {
+		<-ctx.Done()
+		return Response{}, ctx.Err()
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p := f.key
+	if q.Name == "k" {
+		p = pair{Key: "k"}
+	}
+	body, err := json.Marshal([]pair{p})
+	return Response{Body: body, Index: f.index}, err
+}
+
+func (f *fakeLocks) Put(_ context.Context, path string, body []byte) ([]byte, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch path {
+	case "/v1/txn":
+		f.txns++
+		if err := f.fail(f.txns); err != nil {
+			return nil, err
+		}
+		var ops []struct{ KV kvOp }
+		if err := json.Unmarshal(body, &ops); err != nil {
+			return nil, err
+		}
+		f.key.Session, f.key.Value = ops[1].KV.Session, ops[1].KV.Value
+	case "/v1/session/destroy/s":
+		f.key.Session = ""
+	}
+	return []byte(`{"ID": "s"}`), nil
+}
+
+func TestSingletonTellsQuotaRefusalFromLostRace(t *testing.T) {
+	rolledBack := errors.New(`Unexpected response code: 409 ({"Errors":[{"OpIndex":1,"What":"..."}]})`)
+	lostRace, refused := reason.With(rolledBack, reason.RolledBack), reason.WithSubject(rolledBack, reason.Quota, "team")
+	for name, c := range map[string]struct {
+		txn      int
+		err      error
+		failures int
+	}{
+		"lost race":             {1, lostRace, 0},
+		"refused lock":          {1, refused, 1},
+		"refused record of run": {2, refused, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				api := &fakeLocks{index: 1, fail: func(txn int) error { return map[int]error{c.txn: c.err}[txn] }}
+				var failures []string
+				var runs, holds int
+				s := &Singleton{Source: api, Locks: api, Key: "lock", Query: Query{Type: "key", Key: "k"},
+					Handle: func(context.Context, Change) error { runs++; return nil },
+					Failed: func(err error, _ time.Duration) { failures = append(failures, err.Error()) },
+					Held:   func(bool) { holds++ },
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if err := s.Run(ctx); !errors.Is(err, context.DeadlineExceeded) {
+					t.Fatal(err)
+				}
+				if len(failures) != c.failures || strings.Count(strings.Join(failures, "\n"), `quota "team"`) != c.failures {
+					t.Errorf("reported %q", failures)
+				}
+				if runs != 1 || holds != 2 || len(api.key.Value) == 0 {
+					t.Errorf("%d runs, %d changes of the lock, checkpoint %q", runs, holds, api.key.Value)
+				}
+			})
+		})
+	}
+}
