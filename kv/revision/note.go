@@ -1,9 +1,13 @@
 package revision
 
-import "strings"
+import (
+	"strings"
+
+	"lictor/internal/shorten"
+)
 
 // MaxNote limits the author and the note of a revision, in bytes.
 const MaxNote = 256
 
 // Shorten cuts an author or note to MaxNote bytes of valid UTF-8.
-func Shorten(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxNote)], "") }
+func Shorten(text string) string { return strings.ToValidUTF8(shorten.Text(text, MaxNote), "") }
