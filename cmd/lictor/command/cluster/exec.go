@@ -189,7 +189,8 @@ func (x *execution) publish(ctx context.Context) error {
 		return err
 	}
 	var done bool
-	r := client.Request{Method: http.MethodPut, Path: "/v1/kv/" + x.base() + "job", Query: url.Values{"acquire": {x.session.ID}}, Body: strings.NewReader(string(text))}
+	r := client.Request{Method: http.MethodPut, Path: "/v1/kv/" + x.base() + "job",
+		Query: url.Values{"acquire": {x.session.ID}}, Body: strings.NewReader(string(text))}
 	if err := x.client.Call(ctx, r, &done); err != nil || !done {
 		return x.stepError(ctx, "Failed to create job file", err)
 	}
