@@ -131,7 +131,7 @@ var (
 		state.Index[Node]{Name: "address", Keys: state.One(func(n *Node) string { return optionalKey(n.Address) })},
 	).Track("id")
 	instances = state.NewTable("services", (*Instance).key,
-		state.Index[Instance]{Name: "service", Keys: state.One(func(i *Instance) string { return foldKey(i.Service) })},
+		state.Index[Instance]{Name: "service", Keys: state.One(func(i *Instance) string { return state.FoldKey(i.Service) })},
 		state.Index[Instance]{Name: "kind", Keys: state.One(func(i *Instance) string { return optionalKey(i.Kind) })},
 		state.Index[Instance]{Name: "connect", Keys: state.One(func(i *Instance) string { return optionalKey(i.Destination()) })},
 		state.Index[Instance]{Name: "address", Keys: state.One(func(i *Instance) string { return optionalKey(i.Address) })},
@@ -140,7 +140,7 @@ var (
 	checks = state.NewTable("checks", (*Check).key,
 		state.Index[Check]{Name: "status", Keys: state.One(func(c *Check) string { return optionalKey(c.Status) })},
 		state.Index[Check]{Name: "service", Keys: state.One(func(c *Check) string { return optionalKey(c.ServiceName) })},
-		state.Index[Check]{Name: "owner", Keys: state.One(func(c *Check) string { return foldKey(c.Node, c.ServiceID) })},
+		state.Index[Check]{Name: "owner", Keys: state.One(func(c *Check) string { return state.FoldKey(c.Node, c.ServiceID) })},
 		state.Index[Check]{Name: "session", Keys: state.One((*Check).sessionKey)},
 	).Track("id", "status", "service", "owner")
 )
@@ -155,5 +155,5 @@ func optionalKey(name string) string {
 	if name == "" {
 		return ""
 	}
-	return foldKey(name)
+	return state.FoldKey(name)
 }

@@ -6,7 +6,7 @@ import (
 	"lictor/internal/view/list"
 )
 
-func (c *Check) key() string { return foldKey(c.Node, c.CheckID) }
+func (c *Check) key() string { return state.FoldKey(c.Node, c.CheckID) }
 
 // NodeChecks defines NodeChecksQuery. A node has few checks, so each change rescans them.
 func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
@@ -18,7 +18,7 @@ func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
 		return &list.Source[*Check]{
 			FilterSize: filter.Size(),
 			Scan: func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
-				for c := range checks.Prefix(tx, "id", foldKey(q.nodeName(tx))) {
+				for c := range checks.Prefix(tx, "id", state.FoldKey(q.nodeName(tx))) {
 					if !q.KeepNilTags {
 						c = c.withNonNilTags()
 					}
@@ -64,7 +64,7 @@ func (s *Service) ServiceChecks() ListQuery[ServiceChecks, *Check] {
 			return peerChecks{peer: q.Peer, service: q.Service, meta: q.NodeMeta}.source(az, q.Filter)
 		}
 		index := func(tx *state.Tx) uint64 { return watchIndex(tx, serviceChecksIndex, q.Service, checks.Name()) }
-		source, err := checkGroup{"service", foldKey(q.Service), index}.source(az, q.NodeMeta, q.Filter)
+		source, err := checkGroup{"service", state.FoldKey(q.Service), index}.source(az, q.NodeMeta, q.Filter)
 		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), checkNode, source), err
 	})
 }
@@ -78,7 +78,7 @@ func (s *Service) ChecksInState() ListQuery[ChecksInState, *Check] {
 		if q.Peer != "" {
 			return peerChecks{peer: q.Peer, status: q.State, meta: q.NodeMeta}.source(az, q.Filter)
 		}
-		group := checkGroup{"status", foldKey(q.State), func(tx *state.Tx) uint64 { return watchIndex(tx, statusIndex, q.State, checks.Name()) }}
+		group := checkGroup{"status", state.FoldKey(q.State), func(tx *state.Tx) uint64 { return watchIndex(tx, statusIndex, q.State, checks.Name()) }}
 		if q.State == AnyState {
 			group = checkGroup{"id", "", func(tx *state.Tx) uint64 { return tx.Changed(checks.Name()) }}
 		}

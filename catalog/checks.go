@@ -8,7 +8,7 @@ import (
 )
 
 // FindCheck returns the check with this ID on a node, or nil.
-func FindCheck(tx *state.Tx, node, id string) *Check { return checks.Get(tx, foldKey(node, id)) }
+func FindCheck(tx *state.Tx, node, id string) *Check { return checks.Get(tx, state.FoldKey(node, id)) }
 
 // same reports whether writing c over old would be a no-op.
 func (c *Check) same(old *Check) bool {
@@ -99,14 +99,14 @@ func (c *Check) touch(tx *state.Tx) {
 		touchServicesOn(tx, c.Node)
 		return
 	}
-	touchOrDrop(tx, serviceChecksIndex, c.ServiceName, checks.First(tx, "service", foldKey(c.ServiceName)) != nil)
+	touchOrDrop(tx, serviceChecksIndex, c.ServiceName, checks.First(tx, "service", state.FoldKey(c.ServiceName)) != nil)
 	if instance := FindInstance(tx, c.Node, c.ServiceID); instance != nil {
 		instance.touch(tx)
 	}
 }
 
 func (c *Check) touchStatus(tx *state.Tx) {
-	touchOrDrop(tx, statusIndex, c.Status, isStandardStatus(c.Status) || checks.First(tx, "status", foldKey(c.Status)) != nil)
+	touchOrDrop(tx, statusIndex, c.Status, isStandardStatus(c.Status) || checks.First(tx, "status", state.FoldKey(c.Status)) != nil)
 }
 
 // isStandardStatus reports whether status is one of the three whose query index is retained even without checks.

@@ -62,7 +62,7 @@ func (r *Register) checkPreconditions(tx *state.Tx) error {
 		}
 	}
 	for _, c := range r.Checks {
-		if c.ServiceID == "" || r.Service != nil && foldKey(r.Service.ID) == foldKey(c.ServiceID) {
+		if c.ServiceID == "" || r.Service != nil && state.FoldKey(r.Service.ID) == state.FoldKey(c.ServiceID) {
 			continue
 		}
 		if err := c.RequireService(tx, r.Node); err != nil {

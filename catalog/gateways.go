@@ -53,8 +53,8 @@ type Presence struct {
 // PresenceOf returns the Presence of a service and the index of its instances and proxies, which it watches.
 func PresenceOf(tx *state.Tx, service string) (Presence, uint64) {
 	unwatched := tx.Unwatched()
-	p := Presence{Mesh: instances.First(unwatched, "connect", foldKey(service)) != nil}
-	for i := range instances.Each(unwatched, "service", foldKey(service)) {
+	p := Presence{Mesh: instances.First(unwatched, "connect", state.FoldKey(service)) != nil}
+	for i := range instances.Each(unwatched, "service", state.FoldKey(service)) {
 		p.Registered = true
 		if p.Plain = i.Kind == "" && !i.Connect.Native && !strings.EqualFold(service, "consul"); p.Plain {
 			break

@@ -75,10 +75,10 @@ func (e *Entry) key() string { return e.Service.key() }
 // newEntry joins an instance with its node, the node's checks and its own checks.
 func newEntry(tx *state.Tx, n *Node, i *Instance) *Entry {
 	e := &Entry{Node: n, Service: i.withNonNilTags(), Checks: make([]*Check, 0, 2)}
-	for c := range checks.Each(tx, "owner", foldKey(n.Node, "")) {
+	for c := range checks.Each(tx, "owner", state.FoldKey(n.Node, "")) {
 		e.Checks = append(e.Checks, c.withNonNilTags())
 	}
-	for c := range checks.Each(tx, "owner", foldKey(n.Node, i.ID)) {
+	for c := range checks.Each(tx, "owner", state.FoldKey(n.Node, i.ID)) {
 		e.Checks = append(e.Checks, c.withNonNilTags())
 	}
 	return e

@@ -43,7 +43,7 @@ func ImportIndexes(tx *state.Tx, saved consulsnap.Indexes) {
 			tx.Touch(importedServiceIndex + name)
 		case connectIndex:
 			var index uint64
-			for i := range instances.Each(tx, "connect", foldKey(name)) {
+			for i := range instances.Each(tx, "connect", state.FoldKey(name)) {
 				index = max(index, ofService(i.Service))
 			}
 			set(row, index)

@@ -6,14 +6,6 @@ import (
 	"lictor/internal/state"
 )
 
-// foldKey builds a case-insensitive table key. It lowercases names in place.
-func foldKey(names ...string) string {
-	for i, n := range names {
-		names[i] = strings.ToLower(n)
-	}
-	return state.Key(names...)
-}
-
 // The name prefixes of the query indexes. A query index is the Raft index at which a group of rows last changed. Blocking queries
 // watch these narrow indexes, so that unrelated writes do not wake them.
 const (

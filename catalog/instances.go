@@ -9,7 +9,7 @@ import (
 
 // FindInstance returns the instance with this ID on a node, or nil.
 func FindInstance(tx *state.Tx, node, id string) *Instance {
-	return instances.Get(tx, foldKey(node, id))
+	return instances.Get(tx, state.FoldKey(node, id))
 }
 
 // same reports whether writing i over old would be a no-op.
@@ -89,10 +89,10 @@ func (i *Instance) touch(tx *state.Tx) {
 // detach cleans up after the row i was replaced or removed. It advances the query indexes of its service and mesh destination, and
 // drops the indexes and virtual IPs that are no longer in use.
 func (i *Instance) detach(tx *state.Tx) {
-	touchOrDrop(tx, serviceIndex, i.Service, instances.First(tx, "service", foldKey(i.Service)) != nil)
+	touchOrDrop(tx, serviceIndex, i.Service, instances.First(tx, "service", state.FoldKey(i.Service)) != nil)
 	freeUnusedVirtualIP(tx, i.Service)
 	if destination := i.Destination(); destination != "" {
-		touchOrDrop(tx, connectIndex, destination, instances.First(tx, "connect", foldKey(destination)) != nil)
+		touchOrDrop(tx, connectIndex, destination, instances.First(tx, "connect", state.FoldKey(destination)) != nil)
 		freeUnusedVirtualIP(tx, destination)
 	}
 }
@@ -115,7 +115,7 @@ func RemoveInstance(tx *state.Tx, node, id string) {
 }
 
 func removeInstance(tx *state.Tx, i *Instance) {
-	for c := range checks.Each(tx, "owner", foldKey(i.Node, i.ID)) {
+	for c := range checks.Each(tx, "owner", state.FoldKey(i.Node, i.ID)) {
 		removeCheck(tx, c)
 	}
 	instances.Delete(tx, i)

@@ -11,7 +11,7 @@ import (
 	"lictor/internal/view/list"
 )
 
-func (n *Node) key() string { return foldKey(n.Node) }
+func (n *Node) key() string { return state.FoldKey(n.Node) }
 
 // Nodes defines NodesQuery.
 func (s *Service) Nodes() ListQuery[Nodes, *Node] {
@@ -104,7 +104,7 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 	central := s.central(q.MergeCentralConfig)
 	index = max(index, central.Watch(tx))
 	merge := central.Merger(tx)
-	for i := range instances.Prefix(tx.Unwatched(), "id", foldKey(n.Node)) {
+	for i := range instances.Prefix(tx.Unwatched(), "id", state.FoldKey(n.Node)) {
 		if !az.Allow(acl.Service, i.Service, acl.Read) {
 			result.Filtered = true
 			continue
@@ -134,7 +134,7 @@ func (i *Instance) withNonNilTags() *Instance {
 
 // ServiceNodes defines ServiceNodesQuery.
 func (s *Service) ServiceNodes() ListQuery[ServiceNodes, *ServiceNode] {
-	key := func(row *ServiceNode) string { return foldKey(row.Node, row.ServiceID) }
+	key := func(row *ServiceNode) string { return state.FoldKey(row.Node, row.ServiceID) }
 	denied := func(az acl.Authorizer, q *ServiceNodes) bool {
 		return q.Connect && !az.Allow(acl.Service, q.Service, acl.Read)
 	}
@@ -191,12 +191,12 @@ func (s *Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewaySer
 // AtAddress serves AddressQuery.
 func (s *Service) AtAddress(tx *state.Tx, az acl.Authorizer, q *AtAddress) (*AddressOwners, uint64, error) {
 	owners := &AddressOwners{}
-	for n := range nodes.Each(tx, "address", foldKey(q.Address)) {
+	for n := range nodes.Each(tx, "address", state.FoldKey(q.Address)) {
 		if az.Allow(acl.Node, n.Node, acl.Read) {
 			owners.Nodes = append(owners.Nodes, n)
 		}
 	}
-	for i := range instances.Each(tx, "address", foldKey(q.Address)) {
+	for i := range instances.Each(tx, "address", state.FoldKey(q.Address)) {
 		n := FindNode(tx, i.Node)
 		if n != nil && az.Allow(acl.Node, n.Node, acl.Read) && az.Allow(acl.Service, i.Service, acl.Read) {
 			owners.Instances = append(owners.Instances, &Entry{Node: n, Service: i.withNonNilTags()})

@@ -51,7 +51,7 @@ var maintenanceRequests = state.NewTable("maintenance-requests", func(r *Mainten
 	return maintenanceKey(r.Node, r.ServiceID)
 })
 
-func maintenanceKey(node, serviceID string) string { return foldKey(node, serviceID) }
+func maintenanceKey(node, serviceID string) string { return state.FoldKey(node, serviceID) }
 
 // SetMaintenance is the command that adds or removes the maintenance check of an instance or node, and the argument of
 // SetMaintenanceMethod.
@@ -167,7 +167,7 @@ type PendingMaintenance struct {
 // MaintenanceRequestsOf returns the pending requests of a node.
 func MaintenanceRequestsOf(tx *state.Tx, node string) []*MaintenanceRequest {
 	var all []*MaintenanceRequest
-	for r := range maintenanceRequests.Prefix(tx, "id", foldKey(node)) {
+	for r := range maintenanceRequests.Prefix(tx, "id", state.FoldKey(node)) {
 		all = append(all, r)
 	}
 	return all

@@ -83,7 +83,7 @@ func (m *SetManual) previousOwners(tx *state.Tx) []*VirtualIP {
 	var all []*VirtualIP
 	for _, a := range m.Addresses {
 		for v := range virtualIPs.Each(tx, "manual", state.Key(a)) {
-			if foldKey(v.Service) != foldKey(m.Service) && !slices.Contains(all, v) {
+			if state.FoldKey(v.Service) != state.FoldKey(m.Service) && !slices.Contains(all, v) {
 				all = append(all, v)
 			}
 		}
@@ -98,7 +98,7 @@ func (m *SetManual) Apply(tx *state.Tx) (any, error) {
 			return nil, err
 		}
 	}
-	v := virtualIPs.Get(tx, foldKey(m.Service))
+	v := virtualIPs.Get(tx, state.FoldKey(m.Service))
 	if v == nil {
 		return SetManualResult{}, nil
 	}

@@ -13,7 +13,7 @@ import (
 const SerfHealth = "serfHealth"
 
 // FindNode returns the node with this name, or nil.
-func FindNode(tx *state.Tx, name string) *Node { return nodes.Get(tx, foldKey(name)) }
+func FindNode(tx *state.Tx, name string) *Node { return nodes.Get(tx, state.FoldKey(name)) }
 
 // HasNode reports whether a node with this name exists.
 func HasNode(tx *state.Tx, name string) bool { return FindNode(tx, name) != nil }
@@ -23,7 +23,7 @@ func FindNodeByID(tx *state.Tx, id string) *Node {
 	if id == "" {
 		return nil
 	}
-	return nodes.First(tx, "uuid", foldKey(id))
+	return nodes.First(tx, "uuid", state.FoldKey(id))
 }
 
 // same reports whether writing n over old would be a no-op. Nil and empty maps differ, because clients can see the difference.
@@ -94,10 +94,10 @@ func RemoveNode(tx *state.Tx, name string) {
 	if n == nil {
 		return
 	}
-	for i := range instances.Prefix(tx, "id", foldKey(name)) {
+	for i := range instances.Prefix(tx, "id", state.FoldKey(name)) {
 		removeInstance(tx, i)
 	}
-	for c := range checks.Prefix(tx, "id", foldKey(name)) {
+	for c := range checks.Prefix(tx, "id", state.FoldKey(name)) {
 		removeCheck(tx, c)
 	}
 	nodes.Delete(tx, n)
@@ -110,7 +110,7 @@ func RemoveNode(tx *state.Tx, name string) {
 
 // touchServicesOn advances the query indexes of every service on a node.
 func touchServicesOn(tx *state.Tx, node string) {
-	for i := range instances.Prefix(tx, "id", foldKey(node)) {
+	for i := range instances.Prefix(tx, "id", state.FoldKey(node)) {
 		i.touch(tx)
 	}
 }

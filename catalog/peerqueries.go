@@ -21,7 +21,7 @@ func peerSource[T rowset.Value](readable func(T, acl.Authorizer) bool, scan func
 
 // peerInstances is the incremental source of one imported service. Peers export no proxies or gateways.
 func peerInstances[T rowset.Value](peer string, q *selection, readable func(T, acl.Authorizer) bool, convert func(*Entry) (row T, excluded error)) *list.Source[T] {
-	prefix := foldKey(peer, q.service)
+	prefix := state.FoldKey(peer, q.service)
 	source := peerSource(readable, func(tx *state.Tx, span list.Span, yield list.Yield[T]) {
 		for e := range peerEntries.Prefix(tx, "id", prefix+span.Prefix) {
 			// Unreadable rows bypass the filters, so that "filtered by ACLs" reveals nothing about them. See visibility.go.
@@ -99,9 +99,9 @@ type peerChecks struct {
 
 func (q peerChecks) source(az acl.Authorizer, expression string) (*list.Source[*Check], error) {
 	filter, err := NewFilter[*Check](expression)
-	index, prefix := "id", foldKey(q.peer)+optionalKey(q.service)
+	index, prefix := "id", state.FoldKey(q.peer)+optionalKey(q.service)
 	if q.node != "" {
-		index, prefix = "node", foldKey(q.peer, q.node)
+		index, prefix = "node", state.FoldKey(q.peer, q.node)
 	}
 	source := peerSource((*Check).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
 		for e := range peerEntries.Prefix(tx, index, prefix) {

@@ -11,22 +11,22 @@ import (
 // peerEntries holds the instances imported from cluster peers. Each row has its own copy of the node and at most one check,
 // so importing never touches a local table.
 var peerEntries = state.NewTable("peer-services", (*Entry).peerKey,
-	state.Index[Entry]{Name: "node", Keys: state.One(func(e *Entry) string { return foldKey(e.Node.PeerName, e.Node.Node) })},
+	state.Index[Entry]{Name: "node", Keys: state.One(func(e *Entry) string { return state.FoldKey(e.Node.PeerName, e.Node.Node) })},
 ).Track("id")
 
 func (e *Entry) peerKey() string {
-	return foldKey(e.Node.PeerName) + PeerEntryKey(e.Service.Service, e.Node.Node, e.Service.ID)
+	return state.FoldKey(e.Node.PeerName) + PeerEntryKey(e.Service.Service, e.Node.Node, e.Service.ID)
 }
 
 // PeerEntryKey identifies an instance among those of one peer.
-func PeerEntryKey(service, node, id string) string { return foldKey(service, node, id) }
+func PeerEntryKey(service, node, id string) string { return state.FoldKey(service, node, id) }
 
 // peerIndex returns the prefix of the index rows of a peer's services.
 func peerIndex(peer string) string { return "peer-service/" + strings.ToLower(peer) + "/" }
 
 // FindPeerEntry returns the imported instance with a PeerEntryKey, or nil.
 func FindPeerEntry(tx *state.Tx, peer, key string) *Entry {
-	return peerEntries.Get(tx, foldKey(peer)+key)
+	return peerEntries.Get(tx, state.FoldKey(peer)+key)
 }
 
 // PutPeerEntry stores an imported instance. It takes ownership of e, and sets its peer name and indexes.
@@ -49,7 +49,7 @@ func PutPeerEntry(tx *state.Tx, peer string, e *Entry) {
 func DeletePeerEntry(tx *state.Tx, e *Entry) {
 	peerEntries.Delete(tx, e)
 	index := peerIndex(e.Node.PeerName) + strings.ToLower(e.Service.Service)
-	for range peerEntries.Prefix(tx, "id", foldKey(e.Node.PeerName, e.Service.Service)) {
+	for range peerEntries.Prefix(tx, "id", state.FoldKey(e.Node.PeerName, e.Service.Service)) {
 		tx.Touch(index)
 		return
 	}
@@ -65,7 +65,7 @@ func PeerEntries(tx *state.Tx, peer string) iter.Seq[*Entry] {
 func PeerNodes(tx *state.Tx, peer, node string) (groups [][]*Entry) {
 	last := ""
 	for e := range peerEntries.Prefix(tx, "node", optionalKey(peer)+optionalKey(node)) {
-		if key := foldKey(e.Node.PeerName, e.Node.Node); key != last {
+		if key := state.FoldKey(e.Node.PeerName, e.Node.Node); key != last {
 			groups, last = append(groups, nil), key
 		}
 		groups[len(groups)-1] = append(groups[len(groups)-1], e)

@@ -22,17 +22,17 @@ func WatchNode(tx *state.Tx, node string) uint64 {
 
 // InstancesOn iterates over the instances on a node, in order of ID.
 func InstancesOn(tx *state.Tx, node string) iter.Seq[*Instance] {
-	return instances.Prefix(tx, "id", foldKey(node))
+	return instances.Prefix(tx, "id", state.FoldKey(node))
 }
 
 // ChecksOn iterates over the node checks and service checks on a node, in order of ID.
 func ChecksOn(tx *state.Tx, node string) iter.Seq[*Check] {
-	return checks.Prefix(tx, "id", foldKey(node))
+	return checks.Prefix(tx, "id", state.FoldKey(node))
 }
 
 // ChecksOf iterates over the checks of one instance, in order of ID.
 func ChecksOf(tx *state.Tx, i *Instance) iter.Seq[*Check] {
-	return checks.Each(tx, "owner", foldKey(i.Node, i.ID))
+	return checks.Each(tx, "owner", state.FoldKey(i.Node, i.ID))
 }
 
 // MeshInstances iterates over all sidecar proxies and mesh-native instances.
@@ -43,7 +43,7 @@ func AllEntries(tx *state.Tx) iter.Seq[*Entry] {
 	tx = tx.Unwatched()
 	return func(yield func(*Entry) bool) {
 		for n := range nodes.All(tx) {
-			nodeChecks := slices.Clip(slices.Collect(checks.Each(tx, "owner", foldKey(n.Node, ""))))
+			nodeChecks := slices.Clip(slices.Collect(checks.Each(tx, "owner", state.FoldKey(n.Node, ""))))
 			for i := range InstancesOn(tx, n.Node) {
 				if !yield(&Entry{Node: n, Service: i, Checks: slices.AppendSeq(nodeChecks, checks.Each(tx, "owner", i.key()))}) {
 					return
@@ -75,9 +75,9 @@ func KindEntries(tx *state.Tx, kind string) ([]*Entry, uint64) {
 
 func storedEntries(tx *state.Tx, index, name string) (entries []*Entry) {
 	tx = tx.Unwatched()
-	for i := range instances.Each(tx, index, foldKey(name)) {
+	for i := range instances.Each(tx, index, state.FoldKey(name)) {
 		if n := FindNode(tx, i.Node); n != nil {
-			nodeChecks := slices.Collect(checks.Each(tx, "owner", foldKey(n.Node, "")))
+			nodeChecks := slices.Collect(checks.Each(tx, "owner", state.FoldKey(n.Node, "")))
 			entries = append(entries, &Entry{Node: n, Service: i, Checks: slices.AppendSeq(nodeChecks, checks.Each(tx, "owner", i.key()))})
 		}
 	}

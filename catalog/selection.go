@@ -28,7 +28,7 @@ type selection struct {
 // never start with it.
 const gatewayRows = "\xff"
 
-func (i *Instance) key() string { return foldKey(i.Node, i.ID) }
+func (i *Instance) key() string { return state.FoldKey(i.Node, i.ID) }
 
 // indexNames returns the table index and the query index prefix for the selected instances.
 func (q *selection) indexNames() (tableIndex, queryIndex string) {
@@ -65,7 +65,7 @@ func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n 
 		visit(group+i.key(), n, merge(i))
 	}
 	if by, _ := q.indexNames(); !q.ingress {
-		for i := range instances.Prefix(tx, by, foldKey(q.service)+span.Prefix) {
+		for i := range instances.Prefix(tx, by, state.FoldKey(q.service)+span.Prefix) {
 			emit("", i)
 		}
 	}
@@ -74,9 +74,9 @@ func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n 
 	}
 	kind, names, _ := q.gateways(tx)
 	for _, name := range names {
-		for i := range instances.Each(tx, "service", foldKey(name)) {
+		for i := range instances.Each(tx, "service", state.FoldKey(name)) {
 			if i.Kind == kind {
-				emit(gatewayRows+foldKey(name), i)
+				emit(gatewayRows+state.FoldKey(name), i)
 			}
 		}
 	}
@@ -94,10 +94,10 @@ func (q *selection) changed(c *list.Changes) {
 		return
 	}
 	by, _ := q.indexNames()
-	markWithin(c, instances, by, foldKey(q.service))
+	markWithin(c, instances, by, state.FoldKey(q.service))
 	c.Each(nodes, "id", c.MarkPrefix)
 	c.MarkPrefix(gatewayRows)
-	for i := range instances.Each(c.Tx, "kind", foldKey(TerminatingGateway)) {
+	for i := range instances.Each(c.Tx, "kind", state.FoldKey(TerminatingGateway)) {
 		if strings.EqualFold(i.Service, q.service) {
 			c.MarkPrefix(i.key())
 		}
@@ -125,7 +125,7 @@ func (q *selection) index(tx *state.Tx, _ []list.Span, _ uint64) uint64 {
 	if q.catalog.Gateways == nil {
 		return index
 	}
-	for i := range instances.Each(tx.Unwatched(), "kind", foldKey(TerminatingGateway)) {
+	for i := range instances.Each(tx.Unwatched(), "kind", state.FoldKey(TerminatingGateway)) {
 		if strings.EqualFold(i.Service, q.service) || slices.Contains(names, strings.ToLower(i.Service)) {
 			_, at := q.catalog.withLinkedVirtualIPs(tx, i)
 			index = max(index, at)

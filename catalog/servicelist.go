@@ -122,7 +122,7 @@ func indexedServices(tx *state.Tx, prefix string) (rows []*TaggedService) {
 // namedEntries iterates over the instances with exactly this service name, including case, without their checks.
 func namedEntries(tx *state.Tx, service string) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
-		for i := range instances.Each(tx, "service", foldKey(service)) {
+		for i := range instances.Each(tx, "service", state.FoldKey(service)) {
 			if n := FindNode(tx, i.Node); n != nil && i.Service == service && !yield(Entry{Node: n, Service: i}) {
 				return
 			}

@@ -18,7 +18,7 @@ func (c *Check) sessionKey() string {
 	if !c.FollowsSession(c.Definition.SessionName) {
 		return ""
 	}
-	return foldKey(c.Node, c.Definition.SessionName)
+	return state.FoldKey(c.Node, c.Definition.SessionName)
 }
 
 // SessionChecks returns the checks of a node that follow the sessions with this name.
@@ -27,7 +27,7 @@ func SessionChecks(tx *state.Tx, node, name string) []*Check {
 		return nil
 	}
 	var found []*Check
-	for c := range checks.Each(tx, "session", foldKey(node, name)) {
+	for c := range checks.Each(tx, "session", state.FoldKey(node, name)) {
 		if c.FollowsSession(name) { // the index ignores letter case
 			found = append(found, c)
 		}

@@ -23,7 +23,7 @@ type VirtualIP struct {
 type FreeVirtualIP struct{ Number uint32 }
 
 var (
-	virtualIPs = state.NewTable("virtual-ips", func(v *VirtualIP) string { return foldKey(v.Service) },
+	virtualIPs = state.NewTable("virtual-ips", func(v *VirtualIP) string { return state.FoldKey(v.Service) },
 		state.Index[VirtualIP]{Name: "number", Keys: state.One(func(v *VirtualIP) string { return numberKey(v.Number) })},
 		state.Index[VirtualIP]{Name: "manual", Keys: func(v *VirtualIP) []string {
 			keys := make([]string, len(v.Manual))
@@ -57,7 +57,7 @@ func (v *VirtualIP) Address() string {
 // assignVirtualIP returns the virtual IP of a service, assigning the lowest free one if it has none. It returns nil if the range is
 // exhausted.
 func assignVirtualIP(tx *state.Tx, service string) *VirtualIP {
-	if v := virtualIPs.Get(tx, foldKey(service)); v != nil {
+	if v := virtualIPs.Get(tx, state.FoldKey(service)); v != nil {
 		return v
 	}
 	v := &VirtualIP{Service: service, Number: 1}
@@ -92,7 +92,7 @@ func ReserveVirtualIP(tx *state.Tx, service string) {
 
 // ReleaseVirtualIP ends a reservation. The service retains its address as long as it has instances.
 func ReleaseVirtualIP(tx *state.Tx, service string) {
-	if v := virtualIPs.Get(tx, foldKey(service)); v != nil && v.Reserved {
+	if v := virtualIPs.Get(tx, state.FoldKey(service)); v != nil && v.Reserved {
 		free := *v
 		free.Reserved = false
 		virtualIPs.Insert(tx, &free)
@@ -102,13 +102,13 @@ func ReleaseVirtualIP(tx *state.Tx, service string) {
 
 // FindVirtualIP returns the virtual IPs of a service, or nil, and the index at which any virtual IP last changed.
 func FindVirtualIP(tx *state.Tx, service string) (*VirtualIP, uint64) {
-	return virtualIPs.Get(tx, foldKey(service)), tx.Unwatched().Changed(virtualIPs.Name())
+	return virtualIPs.Get(tx, state.FoldKey(service)), tx.Unwatched().Changed(virtualIPs.Name())
 }
 
 // freeUnusedVirtualIP frees a service's address if the service has no instances, sidecar proxies or reservation.
 func freeUnusedVirtualIP(tx *state.Tx, service string) {
-	v := virtualIPs.Get(tx, foldKey(service))
-	if v == nil || v.Reserved || instances.First(tx, "service", foldKey(service)) != nil || instances.First(tx, "connect", foldKey(service)) != nil {
+	v := virtualIPs.Get(tx, state.FoldKey(service))
+	if v == nil || v.Reserved || instances.First(tx, "service", state.FoldKey(service)) != nil || instances.First(tx, "connect", state.FoldKey(service)) != nil {
 		return
 	}
 	virtualIPs.Delete(tx, v)

@@ -64,7 +64,7 @@ func OnlyOnHiddenNodes(tx *state.Tx, az acl.Authorizer, service string) bool {
 	}
 	found := false
 	for _, index := range []string{"service", "connect"} {
-		for i := range instances.Each(tx.Unwatched(), index, foldKey(service)) {
+		for i := range instances.Each(tx.Unwatched(), index, state.FoldKey(service)) {
 			if az.Allow(acl.Node, i.Node, acl.Read) {
 				return false
 			}
