@@ -17,6 +17,8 @@ import (
 	"path"
 	"strings"
 	"time"
+
+	"lictor/internal/ratelimit"
 )
 
 // DefaultAddress is the agent's default HTTP address.
@@ -50,12 +52,12 @@ type Client struct {
 	base   url.URL
 	http   *http.Client
 
-	retryNotices noticeLimiter
+	retryNotices *ratelimit.Throttle
 }
 
 // New returns a Client. It loads the configured certificates but does not connect.
 func New(config Config) (*Client, error) {
-	c := &Client{config: config, http: &http.Client{}}
+	c := &Client{config: config, http: &http.Client{}, retryNotices: ratelimit.NewThrottle(retryNoticeInterval)}
 	dialer := &net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
 	transport := &http.Transport{DialContext: dialer.DialContext, Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
 	c.http.Transport = cmp.Or[http.RoundTripper](config.Transport, transport)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"sync"
 	"time"
 
 	"lictor/internal/retry"
@@ -37,7 +36,7 @@ func (c *Client) sendWithRetries(req *http.Request) (*http.Response, error) {
 		if !ok || delay > remaining || expiresWithin(ctx, delay) {
 			return nil, status
 		}
-		if c.config.OnRateLimit != nil && c.retryNotices.allow() {
+		if c.config.OnRateLimit != nil && c.retryNotices.Allow("") {
 			c.config.OnRateLimit(status)
 		}
 		if err := retry.Sleep(ctx, delay); err != nil {
@@ -72,21 +71,4 @@ func (s *Status) retryAfter() (delay time.Duration, ok bool) {
 func expiresWithin(ctx context.Context, d time.Duration) bool {
 	deadline, ok := ctx.Deadline()
 	return ok && time.Until(deadline) <= d
-}
-
-// A noticeLimiter allows one notice per retryNoticeInterval.
-type noticeLimiter struct {
-	mu   sync.Mutex // guards next
-	next time.Time
-}
-
-func (l *noticeLimiter) allow() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	now := time.Now()
-	if now.Before(l.next) {
-		return false
-	}
-	l.next = now.Add(retryNoticeInterval)
-	return true
 }
