@@ -49,7 +49,7 @@ test: ## run the quick tests
 RAFT_ADDRESS_TESTS := ServersRestartAtNewAddresses|AllAddressesChange|MovedServerCompletesQuorum|CloneGivesNoSecondLeader|CloneReplacesOriginal|WholeClusterIsCopiedToNewHosts
 race: ## run the quick tests under the race detector; needs a C compiler
 	GO='$(GO)' .ci/race -tags $(TAGS) -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$'
-check: ## gofmt, vet, staticcheck, errorlint
+check: ## gofmt, vet, staticcheck, errorlint, line length and mixed operators
 	.ci/lint
 .PHONY: vulncheck
 vulncheck: ## list known vulnerabilities in Go and the dependencies; needs access to vuln.go.dev, so CI does not run it
