@@ -41,7 +41,8 @@ func (a *Agent) updateCoordinate() {
 	ctx, cancel := context.WithTimeout(a.ctx, a.coordinateInterval())
 	defer cancel()
 	update := &coordinate.Update{Datacenter: a.Cfg.Node.Datacenter, Node: a.Cfg.Node.Name, Segment: a.Cfg.Paid.Segment, Coord: &c}
-	if _, err := coordinate.UpdateMethod.Call(ctx, a.caller, rpc.Header{Token: a.Tokens.Agent()}, update); err != nil && a.ctx.Err() == nil {
+	_, err = coordinate.UpdateMethod.Call(ctx, a.caller, rpc.Header{Token: a.Tokens.Agent(), Agent: true}, update)
+	if err != nil && a.ctx.Err() == nil {
 		a.Log.Debug("failed to update network coordinate", "error", err)
 	}
 }

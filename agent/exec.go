@@ -39,7 +39,7 @@ func (d *eventDispatcher) handleExecEvent(e *userevent.Event) {
 type execStore struct{ agent *Agent }
 
 func (j *execStore) header() rpc.Header {
-	return rpc.Header{Token: j.agent.Tokens.Agent()}
+	return rpc.Header{Token: j.agent.Tokens.Agent(), Agent: true}
 }
 
 // Get implements remoteexec.Store.

@@ -421,7 +421,7 @@ func TestRPCPermissions(t *testing.T) {
 				t.Errorf("%s from a client agent: %v", name, err)
 			}
 		}
-		if _, err := r.incoming(management, name, &w, rpc.Peer{Unauthenticated: true}); !slices.Contains(server.UnauthenticatedMethods, name) && rpc.CodeOf(err) != rpc.PermissionDenied {
+		if _, err := r.incoming(management, name, &w, rpc.Peer{Unauthenticated: true}); !kind.Unauthenticated && rpc.CodeOf(err) != rpc.PermissionDenied {
 			t.Errorf("%s without a certificate: %v", name, err)
 		}
 		for caller, secret := range r.invalidTokens(w.rules) {

@@ -65,7 +65,7 @@ func (s *aliases) Aliased(ctx context.Context, q health.AliasQuery) (health.Alia
 	if secret == "" {
 		secret = s.agent.Tokens.Get(token.Default)
 	}
-	opts := &view.Options{Header: rpc.Header{Token: secret}}
+	opts := &view.Options{Header: rpc.Header{Token: secret, Agent: true}}
 	checks, err := view.Read(ctx, s.agent.views, catalog.NodeChecksQuery, opts, catalog.NodeChecks{Node: node})
 	if err != nil {
 		return health.AliasState{}, err

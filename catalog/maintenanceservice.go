@@ -15,11 +15,11 @@ const MaintenanceFeature = "drain"
 // The maintenance RPCs. The methods return true on success.
 var (
 	// SetMaintenanceMethod enables or disables maintenance mode for any instance or node.
-	SetMaintenanceMethod = rpc.Method[SetMaintenance, bool]{Name: "Catalog.SetMaintenance"}
+	SetMaintenanceMethod = rpc.Method[SetMaintenance, bool]{Name: "Catalog.SetMaintenance", Feature: "maintenance mode through the catalog"}
 	// PendingMaintenanceQuery returns the requests that the agent of the named node has yet to adopt.
-	PendingMaintenanceQuery = rpc.Query[string, PendingMaintenance]{Name: "Catalog.PendingMaintenance"}
+	PendingMaintenanceQuery = rpc.Query[string, PendingMaintenance]{Name: "Catalog.PendingMaintenance", Class: rpc.ClassAgent}
 	// AckMaintenanceMethod reports that an agent has persisted requests.
-	AckMaintenanceMethod = rpc.Method[AckMaintenance, bool]{Name: "Catalog.AckMaintenance"}
+	AckMaintenanceMethod = rpc.Method[AckMaintenance, bool]{Name: "Catalog.AckMaintenance", Class: rpc.ClassAgent}
 )
 
 // maxReason limits the reason of a request, in bytes.

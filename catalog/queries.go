@@ -26,7 +26,7 @@ var (
 	ChecksInStateQuery  = rpc.Query[ChecksInState, Listing[*Check]]{Name: "Health.ChecksInState"}
 	AddressQuery        = rpc.Query[AtAddress, *AddressOwners]{Name: "Catalog.AtAddress"}
 	VirtualAddressQuery = rpc.Query[VirtualAddress, string]{Name: "Catalog.VirtualAddress"}
-	UsageQuery          = rpc.Query[Count, Usage]{Name: "Catalog.Usage"}
+	UsageQuery          = rpc.Query[Count, Usage]{Name: "Catalog.Usage", Class: rpc.ClassOperator}
 )
 
 // Nodes requests all nodes that match NodeMeta. If Near names a node, they are sorted by round-trip time from it.

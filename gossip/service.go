@@ -15,7 +15,8 @@ import (
 //go:generate go tool msgp -o service_gen.go -tests=false -io=false
 
 // KeyringMethod lists or changes the gossip keys of a datacenter's LAN pool and of the WAN pool.
-var KeyringMethod = rpc.Method[KeyringRequest, []KeyringResponse]{Name: "Operator.Keyring", AnyServer: true, Idempotent: true, Stateless: true}
+var KeyringMethod = rpc.Method[KeyringRequest, []KeyringResponse]{Name: "Operator.Keyring", AnyServer: true, Idempotent: true, Stateless: true,
+	Barrier: rpc.WriteBarrier, Class: rpc.ClassOperator}
 
 // KeyringOperation selects the action of a KeyringRequest.
 type KeyringOperation string

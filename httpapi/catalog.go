@@ -38,7 +38,7 @@ func (h catalogHandler) register(_ http.ResponseWriter, r *http.Request) (any, e
 	if reg.Service != nil {
 		reg.Service.NormalizePorts() // a 0.1.0 server ignores Ports
 	}
-	result, err := countedCall(h.Server, r, catalog.RegisterMethod, reg.Datacenter, &reg)
+	result, err := countedCall(h.Server, h.counters.register, r, catalog.RegisterMethod, reg.Datacenter, &reg)
 	if err == nil && reg.Service != nil {
 		h.warnOfProxySettings(reg.Service.Service, &reg.Service.Proxy)
 	}
@@ -58,12 +58,11 @@ func (h catalogHandler) deregister(_ http.ResponseWriter, r *http.Request) (any,
 	if err := h.decodeRequest(r, &d, catalogTypeNames); err != nil {
 		return nil, err
 	}
-	return countedCall(h.Server, r, catalog.DeregisterMethod, d.Datacenter, &d)
+	return countedCall(h.Server, h.counters.deregister, r, catalog.DeregisterMethod, d.Datacenter, &d)
 }
 
 // countedCall calls a catalog RPC in the given datacenter and counts it in the client.api metrics.
-func countedCall[A, R any](s *Server, r *http.Request, m rpc.Method[A, R], datacenter string, args *A) (R, error) {
-	count := s.counters[m.Name]
+func countedCall[A, R any](s *Server, count *apiCounters, r *http.Request, m rpc.Method[A, R], datacenter string, args *A) (R, error) {
 	count.countRequest()
 	result, err := m.Call(r.Context(), s.Caller, rpc.Header{Token: requestToken(r), Datacenter: datacenter, Source: clientSource(r)}, args)
 	count.countResult(r, err)
@@ -77,15 +76,16 @@ func (h catalogHandler) datacenters(w http.ResponseWriter, r *http.Request) (any
 		return nil, err
 	}
 	markCacheable(w, r)
-	h.counters[datacentersCounterKey].countRequest()
-	h.counters[datacentersCounterKey].countResult(r, nil)
+	h.counters.datacenters.countRequest()
+	h.counters.datacenters.countResult(r, nil)
 	return names, nil
 }
 
 // nodes handles GET /v1/catalog/nodes.
 func (h catalogHandler) nodes(w http.ResponseWriter, r *http.Request) (any, error) {
 	p := h.rowParameters(r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodesQuery, p.peer), catalog.Nodes{NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near, NearNamed: p.nearNamed})
+	return serveCounted(h.Server, h.counters.nodes, w, r, catalog.ForPeer(catalog.NodesQuery, p.peer),
+		catalog.Nodes{NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near, NearNamed: p.nearNamed})
 }
 
 // services handles GET /v1/catalog/services.
@@ -93,7 +93,7 @@ func (h catalogHandler) services(w http.ResponseWriter, r *http.Request) (any, e
 	p := h.rowParameters(r)
 	args := catalog.Services{NodeMeta: p.meta, Peer: p.peer, Filter: p.filter}
 	markCacheable(w, r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.ServicesQuery, p.peer), args)
+	return serveCounted(h.Server, h.counters.services, w, r, catalog.ForPeer(catalog.ServicesQuery, p.peer), args)
 }
 
 // service handles GET /v1/catalog/service/NAME.
@@ -115,7 +115,7 @@ func (h catalogHandler) serviceNodes(w http.ResponseWriter, r *http.Request, pat
 	args := catalog.ServiceNodes{Service: name, Tags: p.tags, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near, NearNamed: p.nearNamed,
 		Connect: connect, Imported: p.peer != "", MergeCentralConfig: parameters(r).Has("merge-central-config")}
 	markCacheable(w, r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ServiceNodesQuery, args)
+	return serveCounted(h.Server, h.counters.serviceNodes, w, r, catalog.ServiceNodesQuery, args)
 }
 
 // node handles GET /v1/catalog/node/NAME.
@@ -125,7 +125,8 @@ func (h catalogHandler) node(w http.ResponseWriter, r *http.Request) (any, error
 		return nil, errMissingNodeName
 	}
 	p := h.rowParameters(r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodeQuery, p.peer), catalog.OnNode{Node: name, Peer: p.peer, Filter: p.filter})
+	return serveCounted(h.Server, h.counters.node, w, r, catalog.ForPeer(catalog.NodeQuery, p.peer),
+		catalog.OnNode{Node: name, Peer: p.peer, Filter: p.filter})
 }
 
 // nodeServices handles GET /v1/catalog/node-services/NAME.
@@ -137,7 +138,7 @@ func (h catalogHandler) nodeServices(w http.ResponseWriter, r *http.Request) (an
 	p := h.rowParameters(r)
 	args := catalog.OnNode{Node: name, Peer: p.peer, Filter: p.filter, MergeCentralConfig: parameters(r).Has("merge-central-config")}
 	markCacheable(w, r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodeServicesQuery, p.peer), args)
+	return serveCounted(h.Server, h.counters.nodeServices, w, r, catalog.ForPeer(catalog.NodeServicesQuery, p.peer), args)
 }
 
 // gatewayServices handles GET /v1/catalog/gateway-services/NAME.
@@ -146,7 +147,7 @@ func (h catalogHandler) gatewayServices(w http.ResponseWriter, r *http.Request) 
 	if name == "" {
 		return nil, badRequest("Missing gateway name")
 	}
-	return serveCatalogQuery(h.Server, w, r, catalog.GatewayQuery, catalog.GatewayServices{Gateway: name})
+	return serveCounted(h.Server, h.counters.gatewayServices, w, r, catalog.GatewayQuery, catalog.GatewayServices{Gateway: name})
 }
 
 var (
@@ -195,13 +196,18 @@ func parseNodeMeta(q url.Values) catalog.Pairs {
 
 // serveCatalogQuery runs a service discovery query and writes the response. An error response also gets query metadata headers.
 func serveCatalogQuery[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Request, q rpc.Query[A, R], args A) (any, error) {
+	return serveCounted(s, nil, w, r, q, args)
+}
+
+// serveCounted is serveCatalogQuery for an endpoint with client.api metrics.
+func serveCounted[A comparable, R any](s *Server, count *apiCounters, w http.ResponseWriter, r *http.Request, q rpc.Query[A, R], args A) (any, error) {
 	opts, err := s.discoveryOptions(r)
 	if err != nil {
 		return nil, err
 	}
-	s.counters[q.Name].countRequest()
+	count.countRequest()
 	result, err := view.Read(r.Context(), s.Views, q, opts, args)
-	s.counters[q.Name].countResult(r, err)
+	count.countResult(r, err)
 	if err != nil {
 		writeMeta(w.Header(), 0, state.ReadMeta{})
 		return nil, err

@@ -3,32 +3,29 @@ package httpapi
 import (
 	"net/http"
 
-	"lictor/catalog"
 	"lictor/internal/telemetry"
 )
 
 // apiCounters count the requests that this agent receives for one catalog endpoint. A nil value counts nothing.
 type apiCounters struct{ requests, successes, rpcErrors, apiErrors *telemetry.Counter }
 
-// newCatalogCounters returns the counters of all catalog endpoints, by query or RPC method name.
-func (s *Server) newCatalogCounters() map[string]*apiCounters {
-	node := telemetry.Label{Name: "node", Value: s.Node}
-	counters := map[string]*apiCounters{}
-	for name, metric := range map[string]string{
-		catalog.RegisterMethod.Name: "catalog_register", catalog.DeregisterMethod.Name: "catalog_deregister",
-		datacentersCounterKey: "catalog_datacenters", catalog.NodesQuery.Name: "catalog_nodes", catalog.ServicesQuery.Name: "catalog_services",
-		catalog.ServiceNodesQuery.Name: "catalog_service_nodes", catalog.NodeQuery.Name: "catalog_node_services",
-		catalog.NodeServicesQuery.Name: "catalog_node_service_list", catalog.GatewayQuery.Name: "catalog_gateway_services",
-	} {
-		counters[name] = &apiCounters{s.Metrics.Counter("client.api."+metric, node), s.Metrics.Counter("client.api.success."+metric, node),
-			s.Metrics.Counter("client.rpc.error."+metric, node), nil}
-	}
-	counters[catalog.ServiceNodesQuery.Name].apiErrors = s.Metrics.Counter("client.api.error.catalog_service_nodes", node)
-	return counters
+// catalogCounters holds the counters of each catalog endpoint.
+type catalogCounters struct {
+	register, deregister, datacenters, nodes, services, serviceNodes, node, nodeServices, gatewayServices *apiCounters
 }
 
-// datacentersCounterKey is the key for /v1/catalog/datacenters, which has no query of its own.
-const datacentersCounterKey = "datacenters"
+func (s *Server) newCatalogCounters() catalogCounters {
+	node := telemetry.Label{Name: "node", Value: s.Node}
+	of := func(metric string) *apiCounters {
+		return &apiCounters{s.Metrics.Counter("client.api."+metric, node), s.Metrics.Counter("client.api.success."+metric, node),
+			s.Metrics.Counter("client.rpc.error."+metric, node), nil}
+	}
+	c := catalogCounters{register: of("catalog_register"), deregister: of("catalog_deregister"), datacenters: of("catalog_datacenters"),
+		nodes: of("catalog_nodes"), services: of("catalog_services"), serviceNodes: of("catalog_service_nodes"), node: of("catalog_node_services"),
+		nodeServices: of("catalog_node_service_list"), gatewayServices: of("catalog_gateway_services")}
+	c.serviceNodes.apiErrors = s.Metrics.Counter("client.api.error.catalog_service_nodes", node)
+	return c
+}
 
 // countRequest counts an incoming request.
 func (c *apiCounters) countRequest() {

@@ -84,8 +84,8 @@ type Server struct {
 	mux          *http.ServeMux
 	prefixRoutes map[string]bool // paths of prefix routes, without the trailing slash
 	rules        atomic.Pointer[ruleSet]
-	counters     map[string]*apiCounters // by query or RPC method name
-	rateLimited  [4]*telemetry.Counter   // see newRateLimitCounters
+	counters     catalogCounters
+	rateLimited  [4]*telemetry.Counter // see newRateLimitCounters
 
 	warnedFields sync.Map // ignored body fields that have been logged
 }

@@ -12,7 +12,7 @@ import (
 //go:generate go tool msgp -o details_gen.go -tests=false -io=false
 
 // DetailsQuery is KeysQuery with a description of each key.
-var DetailsQuery = rpc.Query[Keys, DetailList]{Name: "KV.Details"}
+var DetailsQuery = rpc.Query[Keys, DetailList]{Name: "KV.Details", Feature: "listing key details"}
 
 // Details describe a key without its value. A folder has only a Key, which ends with the separator.
 type Details struct {

@@ -17,7 +17,8 @@ import (
 //go:generate go tool msgp -o search_gen.go -tests=false -io=false
 
 // SearchMethod searches key names and values. It is not a query, because its result depends on how fast the server is.
-var SearchMethod = rpc.Method[Search, SearchResult]{Name: "KV.Search", AnyServer: true, Idempotent: true}
+var SearchMethod = rpc.Method[Search, SearchResult]{Name: "KV.Search", AnyServer: true, Idempotent: true, ReadOnly: true,
+	Barrier: rpc.OwnBarrier, Feature: "KV search"}
 
 // The limits of a search.
 const (

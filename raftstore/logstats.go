@@ -33,7 +33,8 @@ type Member struct {
 }
 
 // LogStatsMethod queries a server's log position.
-var LogStatsMethod = rpc.Method[struct{}, LogStats]{Name: "Operator.LogStats", AnyServer: true, Idempotent: true, ServersOnly: true}
+var LogStatsMethod = rpc.Method[struct{}, LogStats]{Name: "Operator.LogStats", AnyServer: true, Idempotent: true, ServersOnly: true,
+	ReadOnly: true, BeforeRestore: true}
 
 // LogStats serves LogStatsMethod. It requires no ACL permission, because the leader polls every server.
 func (s *Service) LogStats(context.Context, acl.Authorizer, *struct{}) (LogStats, error) {

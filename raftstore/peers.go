@@ -14,8 +14,9 @@ import (
 
 // RPC methods that change the peers or the leader. The leader serves them.
 var (
-	RemovePeerMethod     = rpc.Method[Peer, struct{}]{Name: "Operator.RaftRemovePeer"}
-	TransferLeaderMethod = rpc.Method[Peer, struct{}]{Name: "Operator.TransferLeader"}
+	RemovePeerMethod     = rpc.Method[Peer, struct{}]{Name: "Operator.RaftRemovePeer", Class: rpc.ClassOperator}
+	TransferLeaderMethod = rpc.Method[Peer, struct{}]{Name: "Operator.TransferLeader", Class: rpc.ClassOperator,
+		Feature: "leadership transfer through a Lictor agent"}
 )
 
 // A Peer identifies a server by ID or by address.

@@ -18,7 +18,8 @@ import (
 )
 
 // ReadIndexMethod fetches the read index from the leader. A follower serves a read once it has applied the log up to that index.
-var ReadIndexMethod = rpc.Method[ReadIndex, ReadPoint]{Name: "Raft.ReadIndex", Idempotent: true, ServersOnly: true}
+var ReadIndexMethod = rpc.Method[ReadIndex, ReadPoint]{Name: "Raft.ReadIndex", Idempotent: true, ServersOnly: true, ReadOnly: true,
+	BeforeRestore: true}
 
 // ReadIndex is the request of ReadIndexMethod.
 type ReadIndex struct {

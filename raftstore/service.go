@@ -12,9 +12,12 @@ import (
 
 // RPC methods that report the leader and the peers.
 var (
-	LeaderMethod        = rpc.Method[struct{}, string]{Name: "Status.Leader", AnyServer: true, Idempotent: true}
-	PeersMethod         = rpc.Method[struct{}, []string]{Name: "Status.Peers", AnyServer: true, Idempotent: true}
-	ConfigurationMethod = rpc.Method[struct{}, Configuration]{Name: "Operator.RaftConfiguration", Idempotent: true, Stateless: true}
+	LeaderMethod = rpc.Method[struct{}, string]{Name: "Status.Leader", AnyServer: true, Idempotent: true, ReadOnly: true,
+		BeforeRestore: true, Barrier: rpc.Public, Class: rpc.ClassCluster}
+	PeersMethod = rpc.Method[struct{}, []string]{Name: "Status.Peers", AnyServer: true, Idempotent: true, ReadOnly: true,
+		BeforeRestore: true, Barrier: rpc.Public, Class: rpc.ClassCluster}
+	ConfigurationMethod = rpc.Method[struct{}, Configuration]{Name: "Operator.RaftConfiguration", Idempotent: true, Stateless: true,
+		ReadOnly: true, BeforeRestore: true, Class: rpc.ClassOperator}
 )
 
 // A Configuration lists the Raft peers. Index is always 0, as in Consul.

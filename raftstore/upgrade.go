@@ -18,8 +18,9 @@ import (
 
 // The methods of lictor operator upgrade. Any server reports the status, because the leader is upgraded last.
 var (
-	UpgradeStatusMethod   = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.UpgradeStatus", AnyServer: true, Idempotent: true}
-	FinalizeUpgradeMethod = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.FinalizeUpgrade", Idempotent: true}
+	UpgradeStatusMethod = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.UpgradeStatus", AnyServer: true, Idempotent: true, ReadOnly: true,
+		Barrier: rpc.OwnBarrier, Class: rpc.ClassOperator}
+	FinalizeUpgradeMethod = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.FinalizeUpgrade", Idempotent: true, Class: rpc.ClassOperator}
 )
 
 // FinalizeUpgrade finalizes the upgrade to a release. It is both the command and the stored row. Releases before 0.3.0 know

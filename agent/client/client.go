@@ -36,6 +36,7 @@ type Client struct {
 // New returns a client. The caller must run WatchLeader and call Stop.
 func New(cfg Config) *Client {
 	c := &Client{cfg: cfg}
+	cfg.Routing.FeatureOf = func(name string) string { return router.FeatureOf(cfg.Registry, c.Views, name) }
 	c.Router = router.New(cfg.Routing, func() (rpc.Target, bool) {
 		if t := c.leader.Load(); t != nil {
 			return *t, true

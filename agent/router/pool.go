@@ -22,6 +22,7 @@ type Pool struct {
 	consulGRPC grpcapi.Pool // its connections end with those of consul
 	datacenter string       // this agent's
 	defaults   consulwire.Defaults
+	featureOf  func(name string) string
 }
 
 // connections is what both protocols' pools can do with a connection.
@@ -40,7 +41,8 @@ func (p *Pool) connectionsTo(t rpc.Target) connections {
 
 func (p *Pool) consulClient(t rpc.Target) *consulwire.Client {
 	server := consulwire.Server{Datacenter: cmp.Or(t.Datacenter, p.datacenter), Version: t.ConsulVersion}
-	return &consulwire.Client{Conn: p.consul.Conn(t), Subscriber: p.consulGRPC.Subscriber(p.consul, t), Server: server, Defaults: p.defaults}
+	return &consulwire.Client{Conn: p.consul.Conn(t), Subscriber: p.consulGRPC.Subscriber(p.consul, t), Server: server, Defaults: p.defaults,
+		FeatureOf: p.featureOf}
 }
 
 // Call sends an encoded RPC to one server and returns its encoded reply.

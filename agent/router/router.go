@@ -184,7 +184,8 @@ type Config struct {
 	Dial        DialFunc
 	DialConsul  transport.DialFunc
 	Defaults    consulwire.Defaults
-	HoldTimeout time.Duration // rpc_hold_timeout
+	FeatureOf   func(name string) string // see consulwire.Client
+	HoldTimeout time.Duration            // rpc_hold_timeout
 	Limits      *config.Limits
 	RateLimited bool // limits.rpc_rate applies, which it does only on client agents
 	Log         *slog.Logger
@@ -202,7 +203,7 @@ func New(c Config, leader func() (rpc.Target, bool)) *Router {
 		r.limit = rate.NewLimiter(callRate(c.Limits), c.Limits.RPCMaxBurst)
 	}
 	r.Servers.allowsConsul = c.ClientName != ""
-	r.Pool = &Pool{consul: transport.NewPool(c.DialConsul), datacenter: c.Datacenter, defaults: c.Defaults}
+	r.Pool = &Pool{consul: transport.NewPool(c.DialConsul), datacenter: c.Datacenter, defaults: c.Defaults, featureOf: c.FeatureOf}
 	r.Pool.lictor = rpc.NewPool(rpc.PoolConfig{Log: c.Log.With("module", "agent.rpc"), Sentinels: Sentinels, ClientName: c.ClientName,
 		Dial: func(ctx context.Context, t rpc.Target) (net.Conn, error) {
 			return c.Dial(ctx, t.Datacenter, t.Address)

@@ -4,17 +4,11 @@ import (
 	"context"
 	"time"
 
-	"lictor/gossip"
-	"lictor/gossip/userevent"
 	"lictor/internal/acl"
-	aclstore "lictor/internal/acl/store"
-	"lictor/internal/mesh/ca"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/top"
 	"lictor/raftstore"
-	"lictor/raftstore/autopilot"
 )
 
 // ErrNotReplayed is returned by a server that cannot verify a token yet. Consul's clients retry on the text of state.ErrNoLeader.
@@ -52,25 +46,26 @@ func RestartedWithoutLeader(ctx context.Context, node *raftstore.Node) bool {
 	return false
 }
 
-// aclBarrier applies the committed log before a server authorizes an RPC that it answers itself and that has no read barrier
-// of its own. Without it, a follower would accept a token whose revocation the leader has already acknowledged.
-func (s *Server) aclBarrier(ctx context.Context, method, token string) error {
+// aclBarrier runs the rpc.Barrier that a request declares.
+func (s *Server) aclBarrier(ctx context.Context, r *request) error {
 	if !s.Settings.ACL.Enabled {
 		return nil
 	}
-	switch method {
-	case userevent.FireMethod.Name:
-		if token == "" { // the anonymous token cannot be revoked
+	switch r.traits.Barrier {
+	case rpc.LeaderBarrier:
+		if r.Token == "" { // the anonymous token cannot be revoked
 			return s.SyncACLs(ctx, true)
 		}
-		// An event runs handlers on other nodes, so the token must be confirmed by a leader.
 		_, err := (&holdingLog{s.Raft, s}).ReadBarrier(ctx, state.ReadOptions{})
 		return err
-	case top.Method.Name:
-		return s.topBarrier(ctx)
-	case gossip.KeyringMethod.Name, ca.SignMethod.Name:
+	case rpc.BriefBarrier:
+		limited, cancel := context.WithTimeout(ctx, briefBarrierTimeout)
+		defer cancel()
+		CaughtUp(limited, s.Raft) // otherwise the local ACL state decides, as in SyncACLs
+		return ctx.Err()
+	case rpc.WriteBarrier:
 		return s.SyncACLs(ctx, true)
-	case aclstore.ResolveMethod.Name, aclstore.ResolveGlobalMethod.Name, aclstore.ExplainMethod.Name, autopilot.GetConfigMethod.Name:
+	case rpc.ReadBarrier:
 		if err := s.SyncACLs(ctx, false); err != nil || s.Raft.Replayed() {
 			return err
 		}
@@ -78,6 +73,9 @@ func (s *Server) aclBarrier(ctx context.Context, method, token string) error {
 	}
 	return nil
 }
+
+// briefBarrierTimeout limits rpc.BriefBarrier, whose methods must answer quickly during an outage.
+const briefBarrierTimeout = 500 * time.Millisecond
 
 // SyncACLs waits for the committed log. If that fails, reads use the local ACL state, so an outage can be diagnosed. Writes
 // fail if the server lags behind a live leader. With no leader they follow acl.down_policy, because ending an outage takes

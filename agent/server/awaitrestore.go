@@ -59,16 +59,6 @@ func (g *restoreGate) resolve(ctx context.Context, token string) (acl.Authorizer
 	return g.ungated(ctx, token)
 }
 
-// resolveFor exempts the RPC methods that form and inspect the Raft cluster.
-func (g *restoreGate) resolveFor(ctx context.Context, method, token string) (acl.Authorizer, error) {
-	switch method {
-	case InviteMethod.Name, raftstore.LogStatsMethod.Name, raftstore.ReadIndexMethod.Name,
-		raftstore.LeaderMethod.Name, raftstore.PeersMethod.Name, raftstore.ConfigurationMethod.Name:
-		return g.ungated(ctx, token)
-	}
-	return g.resolve(ctx, token)
-}
-
 // whenOpen delays a leader task that must not see the empty state.
 func (g *restoreGate) whenOpen(task func(context.Context)) func(context.Context) {
 	return func(ctx context.Context) {

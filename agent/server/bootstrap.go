@@ -35,7 +35,8 @@ type bootstrapper struct {
 // promises to another, so at most one of two overlapping sets succeeds. The others join through log replication.
 
 // InviteMethod requests a promise to follow the first of the given node IDs. The response is "" or the reason for refusal.
-var InviteMethod = rpc.Method[[]string, string]{Name: "Servers.Invite", AnyServer: true, Idempotent: true, ServersOnly: true}
+var InviteMethod = rpc.Method[[]string, string]{Name: "Servers.Invite", AnyServer: true, Idempotent: true, ServersOnly: true,
+	BeforeRestore: true}
 
 const (
 	promiseTTL    = 10 * time.Second // lifetime of a promise

@@ -36,7 +36,7 @@ func (l *leaderLoop) renewCA(ctx context.Context) {
 type primaryCA struct{ server *Server }
 
 func (p primaryCA) header() rpc.Header {
-	return rpc.Header{Datacenter: p.server.Settings.Primary(), Token: p.server.ReplicationToken()}
+	return rpc.Header{Datacenter: p.server.Settings.Primary(), Token: p.server.ReplicationToken(), Agent: true}
 }
 
 func (p primaryCA) Roots(ctx context.Context, minIndex uint64) (*ca.Roots, uint64, error) {

@@ -3,53 +3,30 @@ package server
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
-	"time"
 
 	"lictor/agent/router"
 	"lictor/gossip"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/raftstore"
 )
 
 // Call implements rpc.Caller. It executes the RPC locally if this server can, and otherwise forwards it.
 func (s *Server) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
-	ctx = s.traceCall(ctx, h.Token, method, args)
-	h = withSource(ctx, h)
-	traits, _ := s.Registry.Traits(method)
-	if encoded, forwarded, err := s.forwardRemote(ctx, h, method, args, traits); err != nil {
+	e, err := s.Registry.Find(method)
+	if err != nil {
 		return err
-	} else if forwarded {
-		return rpc.Decode(encoded, reply)
 	}
-	if local := traits.AnyServer || h.Direct; local || s.Raft.IsLeader() {
-		if err := s.dispatch(ctx, h, method, args, reply); local || !router.IsNoLeader(err) {
-			s.Router.CountLocalCall()
-			return err
-		}
+	r := request{Header: withSource(ctx, h), endpoint: e, traits: &e.Traits, args: args, reply: reply}
+	if err := s.receive(ctx, &r); err != nil {
+		return err
 	}
-	var body []byte
-	return s.toLeader(ctx, traits, func(ctx context.Context, t rpc.Target) error {
-		if t.ID == s.NodeID {
-			return s.dispatch(ctx, h, method, args, reply)
-		}
-		if body == nil {
-			var err error
-			if body, err = rpc.Append(nil, args); err != nil {
-				return err
-			}
-		}
-		forward := h
-		forward.Direct = true
-		encoded, err := s.Router.Pool.Call(ctx, t, forward, method, body)
-		if err != nil {
-			return err
-		}
-		return rpc.Decode(encoded, reply)
-	})
+	encoded, err := s.route(ctx, &r)
+	if err != nil || encoded == nil {
+		return err
+	}
+	return rpc.Decode(encoded, reply)
 }
 
 // withSource completes the header of a request from a Consul agent, whose address is in ctx.
@@ -60,49 +37,53 @@ func withSource(ctx context.Context, h rpc.Header) rpc.Header {
 	return h
 }
 
-// dispatch executes an in-process RPC on this server.
-func (s *Server) dispatch(ctx context.Context, h rpc.Header, method string, args, reply any) (err error) {
-	defer s.observeCall(method, "internal", time.Now(), &err)
-	if err := s.awaitNewCluster(ctx, method); err != nil {
-		return err
+// execute runs a method on this server. Its results are those of route.
+func (s *Server) execute(ctx context.Context, r *request) ([]byte, error) {
+	if r.peer == nil {
+		start := s.count.start()
+		err := s.run(ctx, r, func(az acl.Authorizer) error {
+			return r.endpoint.Run(s.attributed(ctx, az, r.Header), az, r.args, r.reply)
+		})
+		s.observeCall(r.traits, "internal", start, err)
+		return nil, err
 	}
-	if err := s.aclBarrier(ctx, method, h.Token); err != nil {
-		return err
-	}
-	return s.withAuthorizer(ctx, method, h.Token, func(az acl.Authorizer) error {
-		return s.Registry.Dispatch(s.attributed(ctx, az, h), az, method, args, reply)
-	})
-}
-
-// withAuthorizer runs do with the token's authorizer. It resolves the token again if the authorizer became outdated while do
-// waited.
-func (s *Server) withAuthorizer(ctx context.Context, method, token string, do func(az acl.Authorizer) error) error {
-	if !s.Raft.Replayed() {
-		if method == raftstore.LeaderMethod.Name || method == raftstore.PeersMethod.Name {
-			token = "" // these need no permission, and must work while the server cannot verify tokens
-		}
-		if traits, _ := s.Registry.Traits(method); traits.Stateless {
-			ctx = AllowLogPreview(ctx)
-		}
-	}
-	for first := true; ; first = false {
-		az, err := s.gate.resolveFor(ctx, method, token)
-		if err == nil && first {
-			err = s.admitCall(az, method)
-		}
+	reply := r.types.NewReply()
+	err := s.run(ctx, r, func(az acl.Authorizer) error {
+		args, err := r.arguments()
 		if err != nil {
 			return err
 		}
-		if err = do(az); !errors.Is(err, acl.ErrOutdated) {
-			s.services.quotas.CountRefusal(err)
+		r.args = nil // the handler may change them, so a retry decodes them again
+		return r.endpoint.Run(s.attributed(ctx, az, r.Header), az, args, reply)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return rpc.Append(nil, reply)
+}
+
+// forwardToLeader runs a method on the leader, which may become this server, with retries. Its results are those of route.
+func (s *Server) forwardToLeader(ctx context.Context, r request) (reply []byte, err error) {
+	err = s.toLeader(ctx, r.traits.Idempotent, func(ctx context.Context, t rpc.Target) (err error) {
+		if t.ID == s.NodeID {
+			reply, err = s.execute(ctx, &r)
 			return err
 		}
-	}
+		args, err := r.encodedArguments()
+		if err != nil {
+			return err
+		}
+		h := r.Header
+		h.Direct = true
+		reply, err = s.Router.Pool.Call(ctx, t, h, r.traits.Name, args)
+		return err
+	})
+	return reply, err
 }
 
 // toLeader runs try against the leader, which may be this server, with retries.
-func (s *Server) toLeader(ctx context.Context, traits rpc.Traits, try router.Attempt) error {
-	return s.explainNoLeader(ctx, s.Router.Do(ctx, s.leader, traits.Idempotent, try))
+func (s *Server) toLeader(ctx context.Context, idempotent bool, try router.Attempt) error {
+	return s.explainNoLeader(ctx, s.Router.Do(ctx, s.leader, idempotent, try))
 }
 
 // leader returns the Raft leader, preferring its gossip address.
@@ -119,16 +100,21 @@ func (s *Server) leader() (rpc.Target, bool) {
 
 // Save implements httpapi.Snapshots.
 func (s *Server) Save(ctx context.Context, h rpc.Header, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
-	s.traceTransfer(ctx, h.Token, router.SaveMethod)
+	r := request{Header: h, kind: kindTransfer, traits: &saveTraits}
+	if err := s.receive(ctx, &r); err != nil {
+		return err
+	}
 	if s.Router.IsRemote(h) {
 		return s.Federation.SaveSnapshot(ctx, h, opts, w, before)
 	}
-	return s.withAuthorizer(ctx, router.SaveMethod, h.Token, func(az acl.Authorizer) error { return s.services.raft.Save(ctx, az, opts, w, before) })
+	return s.run(ctx, &r, func(az acl.Authorizer) error { return s.services.raft.Save(ctx, az, opts, w, before) })
 }
 
 // Restore implements httpapi.Snapshots.
 func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report io.Writer) error {
-	s.traceTransfer(ctx, h.Token, router.RestoreMethod)
+	if err := s.receive(ctx, &request{Header: h, kind: kindTransfer, traits: &restoreTraits}); err != nil {
+		return err
+	}
 	h = withSource(ctx, h)
 	if s.Router.IsRemote(h) {
 		return s.Federation.RestoreSnapshot(ctx, h, r, report)

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"strconv"
 	"time"
 
 	aclstore "lictor/internal/acl/store"
@@ -27,11 +26,11 @@ func (s *Server) serveConsul() {
 	adapter.MaxValueSize, adapter.MaxTxnSize = int64(limits.KVMaxValueSize), int64(limits.TxnMaxReqLen)
 	s.consul = transport.New(s.Mux, transport.Config{
 		Adapter: adapter, Methods: consulwire.Methods, Snapshots: s, Log: s.Log.With("module", "agent.rpc"),
-		RateLimit: s.rateLimitConsul, Observe: s.observeConsul, Meter: s.Meter,
+		RateLimit: s.receiveConsul, Observe: s.observeConsul, Meter: s.Meter,
 		Handshake: limits.RPCHandshake, MaxArgs: maxArgs(limits), MaxPending: max(rpc.DefaultMaxPending, maxArgs(limits)), MaxCalls: rpc.DefaultMaxCalls,
 	})
 	s.consulGRPC = grpcapi.Start(s.consul.Track(s.Mux.Protocol(rpc.ProtocolConsulGRPC)), grpcapi.Config{
-		Caller: adapter.Caller, Views: s.Views, Meter: s.Meter, RateLimit: s.rateLimitConsul, Handshake: limits.RPCHandshake, MaxStreams: rpc.DefaultMaxCalls,
+		Caller: adapter.Caller, Views: s.Views, Meter: s.Meter, RateLimit: s.receiveConsul, Handshake: limits.RPCHandshake, MaxStreams: rpc.DefaultMaxCalls,
 	})
 }
 
@@ -45,19 +44,20 @@ func (r replicationSource) IsEmpty() bool {
 
 func (r replicationSource) ConsulVersions() []string { return r.server.Federation.ConsulVersions() }
 
-// rateLimitConsul applies limits.request_limits to an RPC from a Consul agent.
-func (s *Server) rateLimitConsul(peer rpc.Peer, method string, write bool) error {
-	return s.Handler.rateLimit(&rpc.Request{Method: method, Peer: peer}, !write)
+// receiveConsul is receive for an RPC in Consul's protocol, whose transport has checked the certificate.
+func (s *Server) receiveConsul(peer rpc.Peer, method string, write bool) error {
+	traits := rpc.Traits{Name: method, ReadOnly: !write, Unauthenticated: true}
+	return s.receive(s.Context, &request{kind: kindConsul, traits: &traits, peer: &peer})
 }
 
-// observeConsul records the metrics of an RPC from a Consul agent.
+// observeConsul records the metrics of an RPC from a Consul agent. method is "" if it is unknown.
 func (s *Server) observeConsul(ctx context.Context, method string, write bool, start time.Time, err error) {
-	(&meteredHandler{s.Handler}).counted(ctx, err)
-	requestType := "read"
+	s.count.finished(ctx, err)
+	traits := &rpc.Traits{Name: method, ReadOnly: !write}
 	if method == "" {
-		method, requestType = "unreported", "unreported"
-	} else if write {
-		requestType = "write"
+		traits = &unknownTraits
 	}
-	s.count.took.With(method, strconv.FormatBool(err != nil), requestType, "net/rpc", strconv.FormatBool(s.Raft.IsLeader())).Since(start)
+	if s.count.timed.On() {
+		s.observeCall(traits, "net/rpc", start, err)
+	}
 }

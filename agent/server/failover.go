@@ -19,5 +19,5 @@ func (o queryFailover) Nearest() []string {
 
 // Search implements preparedquery.Remotes.
 func (o queryFailover) Search(ctx context.Context, datacenter, token string, s *preparedquery.Search) (*preparedquery.Response, error) {
-	return preparedquery.SearchMethod.Call(ctx, o.server, rpc.Header{Token: token, Datacenter: datacenter}, s)
+	return preparedquery.SearchMethod.Call(ctx, o.server, rpc.Header{Token: token, Datacenter: datacenter, Agent: rpc.OriginOf(ctx).Agent}, s)
 }

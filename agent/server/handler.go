@@ -6,160 +6,133 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"time"
 
 	"lictor/agent/router"
-	"lictor/internal/acl"
-	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
-	"lictor/kv/replication"
 )
 
-// handler serves RPCs from other agents.
-type handler struct {
-	server  *Server
-	limiter rateLimiter
+// handler turns the RPCs of other agents into requests for the chain, and counts them when they end.
+type handler struct{ server *Server }
+
+func incoming(in *rpc.Request, k kind, traits *rpc.Traits) request {
+	return request{Header: in.Header, kind: k, traits: traits, peer: &in.Peer, encoded: in.Args}
 }
 
 // Call implements rpc.Handler.
-func (rh *handler) Call(ctx context.Context, r *rpc.Request) ([]byte, error) {
-	remote := rh.server.Router.IsRemote(r.Header)
-	if r.Peer.Unauthenticated && !slices.Contains(UnauthenticatedMethods, r.Method) {
-		return nil, errNoCertificate
+func (rh *handler) Call(ctx context.Context, in *rpc.Request) (reply []byte, err error) {
+	s := rh.server
+	start := s.count.start()
+	r := incoming(in, kindMethod, &unknownTraits)
+	if in.Method == fetchTraits.Name {
+		r.kind, r.traits = kindQuery, &fetchTraits
+	} else if e, err := s.Registry.Find(in.Method); err == nil {
+		r.endpoint, r.traits, r.types = e, &e.Traits, e.Types
 	}
-	if r.Method == router.FetchMethod && remote && r.Hops > 0 {
-		return rh.server.Federation.Call(ctx, r.Header, r.Method, r.Args, rpc.Traits{Idempotent: true})
+	err = s.receive(ctx, &r)
+	switch {
+	case err != nil:
+	case r.kind == kindQuery:
+		reply, err = rh.fetch(ctx, in, r.query)
+	case r.endpoint == nil:
+		err = rpc.Unknown("method", in.Method)
+	default:
+		reply, err = s.route(ctx, &r)
 	}
-	if r.Method == router.FetchMethod {
-		if err := rh.rateLimit(r, true); err != nil {
-			return nil, err
-		}
-		return rh.fetch(ctx, r)
-	}
-	traits, ok := rh.server.Registry.Traits(r.Method)
-	if !ok {
-		return nil, rpc.Unknown("method", r.Method)
-	}
-	if traits.ServersOnly && !r.Peer.Server {
-		return nil, ErrNotServer
-	}
-	if !r.Peer.Server || !traits.ServersOnly && !r.Direct { // internal server traffic is not rate limited
-		if err := rh.rateLimit(r, traits.Idempotent); err != nil {
-			return nil, err
-		}
-	}
-	reply, forwarded, err := rh.server.forwardRemote(ctx, r.Header, r.Method, r.Args, traits)
-	if err != nil || forwarded {
-		return reply, err
-	}
-	if r.Direct && !traits.AnyServer { // followers forward to a new leader before its state is current
-		if err := rh.server.Raft.AwaitCatchUp(ctx); err != nil {
-			return nil, err
-		}
-	}
-	if local := traits.AnyServer || r.Direct; local || rh.server.Raft.IsLeader() {
-		if reply, err = rh.execute(ctx, r.Header, r.Method, r.Args); local || !router.IsNoLeader(err) { // leadership may just have been lost
-			return reply, err
-		}
-	}
-	err = rh.server.toLeader(ctx, traits, func(ctx context.Context, t rpc.Target) (err error) {
-		if t.ID == rh.server.NodeID {
-			reply, err = rh.execute(ctx, r.Header, r.Method, r.Args)
-			return err
-		}
-		h := r.Header
-		h.Direct = true
-		reply, err = rh.server.Router.Pool.Call(ctx, t, h, r.Method, r.Args)
-		return err
-	})
+	s.countCall(&r, len(in.Args)+len(reply))
+	s.count.finished(ctx, err)
+	s.observeCall(r.traits, "net/rpc", start, err)
 	return reply, err
 }
 
-// fetch runs a query once.
-func (rh *handler) fetch(ctx context.Context, r *rpc.Request) ([]byte, error) {
-	q := new(view.Request)
-	if err := rpc.Decode(r.Args, q); err != nil {
+// decodeQuery returns q if describe has already decoded the query.
+func decodeQuery(in *rpc.Request, q *view.Request) (*view.Request, error) {
+	if q != nil {
+		return q, nil
+	}
+	q = new(view.Request)
+	if err := rpc.Decode(in.Args, q); err != nil {
 		return nil, fmt.Errorf("decode query: %w", err)
 	}
-	if err := rh.server.refuseIfStalled(r.Header); err != nil {
+	return q, nil
+}
+
+// fetch runs a query once.
+func (rh *handler) fetch(ctx context.Context, in *rpc.Request, q *view.Request) ([]byte, error) {
+	if rh.server.Router.IsRemote(in.Header) && in.Hops > 0 {
+		return rh.server.Federation.Call(ctx, in.Header, in.Method, in.Args, fetchTraits)
+	}
+	q, err := decodeQuery(in, q)
+	if err != nil {
 		return nil, err
 	}
-	if rh.server.canRetryElsewhere(r, q) {
+	if err := rh.server.refuseIfStalled(in.Header); err != nil {
+		return nil, err
+	}
+	if rh.server.canRetryElsewhere(in, q) {
 		ctx, _ = withFailFast(ctx, true)
 	}
-	p, err := rh.server.Views.Answer(ctx, r.Header, q)
+	p, err := rh.server.Views.Answer(ctx, in.Header, q)
 	if err != nil {
 		return nil, err
 	}
 	return p.MarshalMsg(nil)
 }
 
-// UnauthenticatedMethods may be called without a client certificate.
-var UnauthenticatedMethods = []string{ca.SignMethod.Name, ca.AutoConfigMethod.Name}
-
-// Errors for callers without the required certificate.
-var (
-	errNoCertificate = rpc.Errorf(rpc.PermissionDenied, "Permission denied: this RPC requires a client certificate")
-	ErrNotServer     = rpc.Errorf(rpc.PermissionDenied, "Permission denied: this RPC requires a server certificate")
-)
-
-// execute runs an encoded RPC on this server.
-func (rh *handler) execute(ctx context.Context, h rpc.Header, method string, args []byte) (reply []byte, err error) {
-	if err := rh.server.awaitNewCluster(ctx, method); err != nil {
-		return nil, err
+// Stream implements rpc.Handler.
+func (rh *handler) Stream(ctx context.Context, in *rpc.Request, send func([]byte) error) error {
+	s := rh.server
+	r := incoming(in, kindStream, &unknownTraits)
+	serve := func(context.Context, *rpc.Request, func([]byte) error) error { return rpc.Unknown("stream", in.Method) }
+	switch in.Method {
+	case followTraits.Name:
+		r.kind, r.traits, serve = kindQuery, &followTraits, rh.streamQuery
+	case leaderTraits.Name:
+		r.traits, serve = &leaderTraits, rh.streamLeader
+	case followKVTraits.Name:
+		r.traits, serve = &followKVTraits, rh.streamKV
 	}
-	if err := rh.server.aclBarrier(ctx, method, h.Token); err != nil {
-		return nil, err
+	err := s.receive(ctx, &r)
+	if t := s.startTrace(ctx, &r); t != nil {
+		defer t.End()
+		t.Block()
+		send = countingSend(t, send)
 	}
-	err = rh.server.withAuthorizer(ctx, method, h.Token, func(az acl.Authorizer) (err error) {
-		reply, err = rh.server.Registry.DispatchEncoded(rh.server.attributed(ctx, az, h), az, method, args)
-		return err
-	})
-	return reply, err
+	switch {
+	case err != nil:
+	case s.Router.IsRemote(in.Header) && (in.Hops > 0 || r.kind != kindQuery):
+		err = s.Federation.Stream(ctx, in.Header, in.Method, in.Args, send)
+	default:
+		err = serve(ctx, in, send)
+	}
+	s.count.finished(ctx, err)
+	return err
 }
 
-// Stream implements rpc.Handler.
-func (rh *handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
-	if r.Peer.Unauthenticated {
-		return errNoCertificate
+// streamQuery sends the result of a query now and after each change.
+func (rh *handler) streamQuery(ctx context.Context, in *rpc.Request, send func([]byte) error) error {
+	q, err := decodeQuery(in, nil)
+	if err != nil {
+		return err
 	}
-	if rh.server.Router.IsRemote(r.Header) && (r.Hops > 0 || r.Method != router.FollowMethod) {
-		return rh.server.Federation.Stream(ctx, r.Header, r.Method, r.Args, send)
+	if err := rh.server.refuseIfStalled(in.Header); err != nil {
+		return err
 	}
-	switch r.Method {
-	case router.FollowMethod:
-		if err := rh.rateLimit(r, true); err != nil {
-			return err
-		}
-		q := new(view.Request)
-		if err := rpc.Decode(r.Args, q); err != nil {
-			return fmt.Errorf("decode query: %w", err)
-		}
-		if err := rh.server.refuseIfStalled(r.Header); err != nil {
-			return err
-		}
-		ctx, failFast := withFailFast(ctx, rh.server.canRetryElsewhere(r, q))
-		return rh.server.Views.Stream(ctx, r.Header, q, func(p *view.Response) error {
-			failFast.Store(true) // only the initial result may wait for a leader
-			return sendResult(p, send)
-		})
-	case router.LeaderMethod:
-		return rh.streamLeader(ctx, send)
-	case replication.FollowMethod:
-		return rh.streamKV(ctx, r, send)
-	}
-	return rpc.Unknown("stream", r.Method)
+	ctx, failFast := withFailFast(ctx, rh.server.canRetryElsewhere(in, q))
+	return rh.server.Views.Stream(ctx, in.Header, q, func(p *view.Response) error {
+		failFast.Store(true) // only the initial result may wait for a leader
+		return sendResult(p, send)
+	})
 }
 
 // leaderlessTimeout is how long a server without a leader keeps its subscribers before they must try another server.
 const leaderlessTimeout = 5 * time.Second
 
 // streamLeader sends the leader ID now and on each change, until this server stalls or leaderlessTimeout passes without a leader.
-func (rh *handler) streamLeader(ctx context.Context, send func([]byte) error) error {
+func (rh *handler) streamLeader(ctx context.Context, _ *rpc.Request, send func([]byte) error) error {
 	var timeout <-chan time.Time
 	for lastID, first := "", true; ; first = false {
 		changed := rh.server.Router.Servers.Changed()
@@ -189,14 +162,26 @@ func (rh *handler) streamLeader(ctx context.Context, send func([]byte) error) er
 }
 
 // Transfer implements rpc.Handler.
-func (rh *handler) Transfer(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
-	switch r.Method {
-	case router.SaveMethod:
-		return rh.serveSave(ctx, r, reply)
-	case router.RestoreMethod:
-		return rh.server.Restore(ctx, r.Header, body, reply)
+func (rh *handler) Transfer(ctx context.Context, in *rpc.Request, body io.Reader, reply io.Writer) error {
+	s := rh.server
+	r := incoming(in, kindTransfer, &unknownTraits)
+	serve := func() error { return rpc.Unknown("transfer", in.Method) }
+	switch in.Method {
+	case saveTraits.Name:
+		r.traits, serve = &saveTraits, func() error { return rh.serveSave(ctx, in, reply) }
+	case restoreTraits.Name:
+		r.traits, serve = &restoreTraits, func() error { return s.Restore(ctx, in.Header, body, reply) }
 	}
-	return rpc.Unknown("transfer", r.Method)
+	err := s.receive(ctx, &r)
+	if t := s.startTrace(ctx, &r); t != nil {
+		defer t.End()
+		body, reply = io.TeeReader(body, t), io.MultiWriter(reply, t)
+	}
+	if err == nil {
+		err = serve()
+	}
+	s.count.finished(ctx, err)
+	return err
 }
 
 // serveSave serves router.SaveMethod.

@@ -14,7 +14,7 @@ import (
 
 // attributed attaches the caller's address to an RPC, and while KV history is enabled also its token and change note.
 func (s *Server) attributed(ctx context.Context, az acl.Authorizer, h rpc.Header) context.Context {
-	ctx = rpc.WithSource(ctx, h.Source)
+	ctx = rpc.WithOrigin(ctx, rpc.Origin{Source: h.Source, Token: h.Token, Agent: h.Agent})
 	if az == nil || !revision.Enabled(s.Raft.DB()) {
 		return ctx
 	}

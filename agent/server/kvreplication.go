@@ -29,9 +29,6 @@ func (s *Server) newKVReplication(node *raftstore.Node) *replication.Manager {
 
 // streamKV streams the keys under a prefix, and their changes, to another datacenter.
 func (rh *handler) streamKV(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
-	if err := rh.rateLimit(r, true); err != nil {
-		return err
-	}
 	q := new(replication.Follow)
 	if err := rpc.Decode(r.Args, q); err != nil {
 		return fmt.Errorf("decode KV replication request: %w", err)

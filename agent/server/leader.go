@@ -37,8 +37,10 @@ type leaderLoop struct {
 }
 
 func (s *Server) newLeaderLoop() *leaderLoop {
+	acls, entries := s.newReplicators()
 	return &leaderLoop{settings: s.Settings, current: s.Current, lan: s.LAN, wan: s.WAN, triggerSync: s.TriggerSync, log: s.Log, metrics: s.Metrics,
-		node: s.Raft, route: s.Router, services: s.services, caRenewer: s.newCARenewer(), members: s.newReconciler(), gate: s.gate}
+		node: s.Raft, route: s.Router, services: s.services, caRenewer: s.newCARenewer(), members: s.newReconciler(), gate: s.gate,
+		acls: acls, entries: entries}
 }
 
 // leaderTask runs for as long as this server is the leader.

@@ -2,13 +2,11 @@ package server
 
 import (
 	"context"
-	"io"
 	"net"
 	"strconv"
 	"sync"
 	"time"
 
-	"lictor/agent/router"
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
@@ -28,6 +26,11 @@ func (s *Server) startMetrics() {
 	view.Observe(s.Views, catalog.ServiceHealthQuery, lookups.CountHealth)
 	s.Metrics.Collect((&stateGauges{db: s.Raft.DB(), datacenter: s.Settings.Node.Datacenter}).collect)
 	s.Metrics.Collect(s.caExpiry)
+	s.Metrics.Collect(s.peeringGauges)
+	s.Metrics.Collect(s.services.quotas.Gauges)
+	s.Metrics.Collect(s.services.verify.Gauges)
+	s.Metrics.Collect(s.services.kvReplicationGauges)
+	s.startBackupMetrics(s.Metrics)
 	s.Metrics.Collect(s.healthHistoryGauges)
 	s.Metrics.Collect(s.kvHistoryGauges)
 	s.Metrics.Collect(func(emit telemetry.Emit) {
@@ -74,66 +77,44 @@ func (l countedListener) Accept() (net.Conn, error) {
 // callCounts holds the server's RPC metrics.
 type callCounts struct {
 	requests, failed *telemetry.Counter
-	took             *telemetry.Samples // hidden unless enabled by prefix_filter
+	took             *telemetry.Samples
+	timed            *telemetry.Switch // took is hidden unless prefix_filter enables it
 }
 
 func newCallCounts(r *telemetry.Registry) *callCounts {
+	const took = "rpc.server.call"
 	return &callCounts{r.Counter("rpc.request"), r.Counter("rpc.request_error"),
-		r.Samples("rpc.server.call", "method", "errored", "request_type", "rpc_type", "leader")}
+		r.Samples(took, "method", "errored", "request_type", "rpc_type", "leader"), r.Switch(took)}
 }
 
-// observeCall records an RPC's duration. kind is the rpc_type label.
-func (s *Server) observeCall(method, kind string, start time.Time, err *error) {
-	requestType := s.requestType(method)
-	if requestType == "unreported" {
-		method = requestType // unknown methods must not create label values
+// start returns the time for observeCall, which is zero if RPCs are not timed.
+func (c *callCounts) start() time.Time {
+	if c.timed.On() {
+		return time.Now()
 	}
-	s.count.took.With(method, strconv.FormatBool(*err != nil), requestType, kind, strconv.FormatBool(s.Raft.IsLeader())).Since(start)
+	return time.Time{}
 }
 
-// requestType returns the request_type label of a method.
-func (s *Server) requestType(method string) string {
-	kind, ok := s.Registry.Traits(method)
-	switch {
-	case method == router.FetchMethod || ok && (kind.AnyServer || kind.Idempotent):
-		return "read"
-	case ok:
-		return "write"
-	}
-	return "unreported"
-}
-
-// meteredHandler adds metrics to the RPC handler.
-type meteredHandler struct{ next *handler }
-
-// Call implements rpc.Handler.
-func (s *meteredHandler) Call(ctx context.Context, r *rpc.Request) (reply []byte, err error) {
-	defer s.next.server.observeCall(r.Method, "net/rpc", time.Now(), &err)
-	reply, err = s.next.Call(ctx, r)
-	s.counted(ctx, err)
-	return reply, err
-}
-
-// Stream implements rpc.Handler.
-func (s *meteredHandler) Stream(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
-	err := s.next.Stream(ctx, r, send)
-	s.counted(ctx, err)
-	return err
-}
-
-// Transfer implements rpc.Handler.
-func (s *meteredHandler) Transfer(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
-	err := s.next.Transfer(ctx, r, body, reply)
-	s.counted(ctx, err)
-	return err
-}
-
-// counted counts a finished RPC. Cancellation by the caller is not an error.
-func (s *meteredHandler) counted(ctx context.Context, err error) {
-	s.next.server.count.requests.Inc()
+// finished counts an RPC from another agent. Cancellation by the caller is not an error.
+func (c *callCounts) finished(ctx context.Context, err error) {
+	c.requests.Inc()
 	if err != nil && ctx.Err() == nil {
-		s.next.server.count.failed.Inc()
+		c.failed.Inc()
 	}
+}
+
+// observeCall records an RPC's duration.
+func (s *Server) observeCall(traits *rpc.Traits, rpcType string, start time.Time, err error) {
+	if start.IsZero() {
+		return
+	}
+	method, requestType := traits.Name, "write"
+	if traits == &unknownTraits {
+		method, requestType = "unreported", "unreported"
+	} else if traits.ReadOnly {
+		requestType = "read"
+	}
+	s.count.took.With(method, strconv.FormatBool(err != nil), requestType, rpcType, strconv.FormatBool(s.Raft.IsLeader())).Since(start)
 }
 
 // stateGauges reports the size of the replicated state. Counting is expensive, so it runs only after a change and at most 1% of

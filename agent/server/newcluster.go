@@ -13,11 +13,11 @@ const newClusterWait = 2 * time.Second
 
 // awaitNewCluster holds a client's RPC until the leader has given the cluster an ID. By then the leader has finalized a new
 // cluster and started its health history, which thus misses no registration. state.ErrNoLeader makes the caller retry.
-func (s *Server) awaitNewCluster(ctx context.Context, method string) error {
+func (s *Server) awaitNewCluster(ctx context.Context, r *request) error {
 	if s.hasClusterID.Load() {
 		return nil
 	}
-	if traits, _ := s.Registry.Traits(method); traits.AnyServer || traits.ServersOnly || !s.Raft.IsLeader() {
+	if r.traits.AnyServer || r.traits.ServersOnly || !s.Raft.IsLeader() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, newClusterWait)

@@ -11,16 +11,16 @@ import (
 	"lictor/internal/peering"
 	"lictor/internal/peering/stream"
 	"lictor/internal/telemetry"
+	"lictor/raftstore"
 )
 
-// openPeering builds the peering service and the stream manager.
-func (s *Server) openPeering() {
+// newPeering builds the peering service and the stream manager.
+func (s *Server) newPeering(features *raftstore.FeatureGate) (*peering.Service, *stream.Manager) {
 	dc := s.Settings.Node.Datacenter
-	s.services.peerStreams = &stream.Manager{Log: s.Raft, Logger: s.Log.With("module", "agent.server.peering"), Datacenter: dc,
+	streams := &stream.Manager{Log: s.Raft, Logger: s.Log.With("module", "agent.server.peering"), Datacenter: dc,
 		Addresses: s.peeringAddresses, Dial: s.DialPeer}
-	s.services.peering = &peering.Service{Log: s.Raft, Enabled: s.Settings.Peering.Enabled, Datacenter: dc, Addresses: s.peeringAddresses,
-		RequireFeature: s.services.raft.Features.Require, Dialer: s.services.peerStreams}
-	s.Metrics.Collect(s.peeringGauges)
+	return &peering.Service{Log: s.Raft, Enabled: s.Settings.Peering.Enabled, Datacenter: dc, Addresses: s.peeringAddresses,
+		RequireFeature: features.Require, Dialer: streams}, streams
 }
 
 // PeeringHandoff returns the handler of peering connections on the gRPC TLS port, or nil if peering is disabled.

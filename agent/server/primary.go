@@ -16,37 +16,35 @@ import (
 // The primary datacenter owns policies, roles, global tokens, config entries and intentions. Secondary datacenters forward
 // writes to it, replicate from it, and query it for tokens that they do not replicate.
 
-// forwardRemote forwards an RPC that targets another datacenter or belongs to the primary, and reports whether it did. args is
-// a pointer or its encoding.
-func (s *Server) forwardRemote(ctx context.Context, h rpc.Header, method string, args any, traits rpc.Traits) (reply []byte, forwarded bool, err error) {
-	moved, err := s.toPrimary(ctx, &h, method, args)
-	if err != nil || !s.Router.IsRemote(h) {
+// forwardRemote forwards a method call that targets another datacenter or belongs to the primary, and reports whether it did.
+func (s *Server) forwardRemote(ctx context.Context, r *request) (reply []byte, forwarded bool, err error) {
+	moved, err := s.toPrimary(ctx, r)
+	if err != nil || !s.Router.IsRemote(r.Header) {
 		return nil, false, err
 	}
-	body, encoded := args.([]byte)
-	if !encoded {
-		if body, err = rpc.Append(nil, args); err != nil {
-			return nil, false, err
-		}
+	args, err := r.encodedArguments()
+	if err != nil {
+		return nil, false, err
 	}
-	reply, err = s.Federation.Call(ctx, h, method, body, traits)
+	reply, err = s.Federation.Call(ctx, r.Header, r.traits.Name, args, *r.traits)
 	if moved {
 		err = WrapPrimaryError(s.Settings.Primary(), err)
 	}
 	return reply, true, err
 }
 
-// toPrimary retargets h if the primary datacenter owns the RPC, and reports whether it did. It rejects such an RPC if marked
+// toPrimary retargets r if the primary datacenter owns the RPC, and reports whether it did. It rejects such an RPC if marked
 // Direct: no server sends that, and executing it here would make the replicas diverge.
-func (s *Server) toPrimary(ctx context.Context, h *rpc.Header, method string, args any) (bool, error) {
-	primary := s.Settings.Primary()
-	if primary == "" || s.Router.IsRemote(*h) {
+func (s *Server) toPrimary(ctx context.Context, r *request) (bool, error) {
+	h := &r.Header
+	if r.endpoint.ToPrimary == nil || s.Router.IsRemote(*h) { // only a secondary datacenter sets it
 		return false, nil
 	}
-	owned, err := s.Registry.RoutesToPrimary(ctx, *h, method, args)
-	if err != nil || !owned {
+	args, err := r.arguments()
+	if err != nil || !r.endpoint.ToPrimary(ctx, *h, args) {
 		return false, err
 	}
+	method, primary := r.traits.Name, s.Settings.Primary()
 	if h.Direct {
 		return false, rpc.Errorf(rpc.NoDatacenter, "%s must run in the primary datacenter %q, not in %q", method, primary, s.Settings.Node.Datacenter)
 	}
@@ -95,21 +93,30 @@ func (s *Server) newReplicator(kinds []replicator.Kind[acl.Authorizer]) primaryR
 // replicationWait limits a blocking query to the primary datacenter.
 const replicationWait = 30 * time.Second
 
-// openReplication registers the replication RPCs and, in a secondary datacenter, creates the replicators.
-func (s *Server) openReplication() {
-	acls := s.services.acl
-	owner := &replicator.Primary[acl.Authorizer]{Log: s.Raft, Kinds: append(acls.Replicated(true), s.services.entry.ReplicatedTables()...), CheckAuthorizer: acl.Current}
+// registerReplication registers the replication RPCs and, in a secondary datacenter, the writes that belong to the primary.
+func (s *Server) registerReplication() {
+	kinds := append(s.services.acl.Replicated(true), s.services.entry.ReplicatedTables()...)
+	owner := &replicator.Primary[acl.Authorizer]{Log: s.Raft, Kinds: kinds, CheckAuthorizer: acl.Current}
 	rpc.Handle(&s.Registry, replicator.ListMethod, owner.List)
 	rpc.Handle(&s.Registry, replicator.FetchMethod, owner.Fetch)
+	if s.Settings.Primary() != "" {
+		s.services.acl.Own(&s.Registry)
+		configentry.ForwardWritesToPrimary(&s.Registry)
+	}
+}
+
+// newReplicators returns the replicators of a secondary datacenter.
+func (s *Server) newReplicators() (acls, entries primaryReplicator) {
 	if s.Settings.Primary() == "" {
-		s.services.entry.HasConsulSecondary = func() bool { return len(s.Federation.ConsulVersions()) > 0 }
-		return
+		return nil, nil
 	}
-	acls.Own(&s.Registry)
-	configentry.ForwardWritesToPrimary(&s.Registry)
-	s.leaderLoop.entries = s.newReplicator(s.services.entry.ReplicatedTables())
 	if s.Settings.ACL.Enabled {
-		s.leaderLoop.acls = s.newReplicator(acls.Replicated(s.Settings.ACL.TokenReplication))
-		acls.ReplicationStatus = s.leaderLoop.acls.Status
+		acls = s.newReplicator(s.services.acl.Replicated(s.Settings.ACL.TokenReplication))
 	}
+	return acls, s.newReplicator(s.services.entry.ReplicatedTables())
+}
+
+// hasConsulSecondary implements configentry.Service.HasConsulSecondary.
+func (s *Server) hasConsulSecondary() bool {
+	return s.Settings.Primary() == "" && len(s.Federation.ConsulVersions()) > 0
 }

@@ -13,9 +13,9 @@ import (
 type rateLimiter struct{ rules atomic.Pointer[rateLimits] }
 
 type rateLimits struct {
-	enforce bool
-	limiter *ratelimit.Limiter
-	log     *ratelimit.Log
+	active, enforce bool
+	limiter         *ratelimit.Limiter
+	log             *ratelimit.Log
 }
 
 // ErrRateLimited means that limits.request_limits was exceeded.
@@ -32,29 +32,33 @@ func Rates(l *config.RequestLimits) (r ratelimit.Rates, enforce bool) {
 // set replaces the limits.
 func (p *rateLimiter) set(l *config.RequestLimits) {
 	r, enforce := Rates(l)
-	p.rules.Store(&rateLimits{enforce, ratelimit.New(r), ratelimit.NewLog()})
+	p.rules.Store(&rateLimits{r != ratelimit.Rates{}, enforce, ratelimit.New(r), ratelimit.NewLog()})
 }
 
-// allows reports whether an RPC is within the limits.
-func (p *rateLimiter) allows(r *rpc.Request, reads bool) bool {
-	return p.rules.Load().limiter.Allow(reads, r.Peer.Address)
-}
-
-// rateLimit counts and logs an RPC that exceeds the limits, and rejects it in enforcing mode.
-func (rh *handler) rateLimit(r *rpc.Request, reads bool) error {
-	if rh.limiter.allows(r, reads) {
+// limitRate counts and logs an RPC that exceeds the limits, and rejects it in enforcing mode.
+func (s *Server) limitRate(r *request) error {
+	rules := s.limiter.rules.Load()
+	if r.peer == nil || !rules.active {
 		return nil
 	}
-	rules := rh.limiter.rules.Load()
-	kind, mode := "global/write", "permissive"
+	inTransit := r.peer.Server && r.Hops > 0 && s.Router.IsRemote(r.Header)
+	if inTransit || r.betweenServers() || r.watchesLeader() || r.kind == kindTransfer {
+		return nil
+	}
+	reads := r.traits.ReadOnly
+	if rules.limiter.Allow(reads, r.peer.Address) {
+		return nil
+	}
+	limitType, mode := "global/write", "permissive"
 	if reads {
-		kind = "global/read"
+		limitType = "global/read"
 	}
 	if rules.enforce {
 		mode = "enforcing"
 	}
-	rh.server.Metrics.Counter("rpc.rate_limit.exceeded", telemetry.Label{Name: "limit_type", Value: kind}, telemetry.Label{Name: "op", Value: r.Method}, telemetry.Label{Name: "mode", Value: mode}).Add(1)
-	rules.log.Exceeded(rh.server.Log, rules.enforce, r.Method, r.Peer.Address)
+	s.Metrics.Counter("rpc.rate_limit.exceeded", telemetry.Label{Name: "limit_type", Value: limitType},
+		telemetry.Label{Name: "op", Value: r.traits.Name}, telemetry.Label{Name: "mode", Value: mode}).Add(1)
+	rules.log.Exceeded(s.Log, rules.enforce, r.traits.Name, r.peer.Address)
 	if !rules.enforce {
 		return nil
 	}

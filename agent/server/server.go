@@ -1,5 +1,5 @@
 // Package server implements server mode: RPC handling, forwarding to the leader and the leader tasks.
-// To add an RPC method or query, register it in methods.go.
+// To add an RPC method or query, register it in methods.go. To add a rule for all requests, see chain.go.
 package server
 
 import (
@@ -40,6 +40,7 @@ type Server struct {
 	Router       *router.Router
 	Views        *view.Views
 	Handler      *handler
+	limiter      rateLimiter
 	resolve      ResolveFunc
 	gate         *restoreGate
 	Raft         *raftstore.Node
@@ -101,12 +102,13 @@ type Config struct {
 // New returns a server that is ready to Open. The caller must call Stop, even if Open fails.
 func New(c Config) *Server {
 	s := &Server{Config: c, opened: make(chan struct{}), count: newCallCounts(c.Metrics)}
+	c.Routing.FeatureOf = func(name string) string { return router.FeatureOf(&s.Registry, s.Views, name) }
 	s.Router = router.New(c.Routing, s.leader)
 	s.Federation = federation.New(federation.Config{Context: c.Context, Go: c.Go, NodeID: c.NodeID, NodeName: c.Settings.Node.Name,
 		Datacenter: c.Settings.Node.Datacenter, Router: s.Router, LAN: c.LAN, WAN: c.WAN, Transport: c.Settings.WANTransport(),
 		Log: c.Log, Metrics: c.Metrics, OutboundToken: s.outboundToken, InCutover: s.inCutover})
 	s.Handler = &handler{server: s}
-	s.Handler.limiter.set(&c.Settings.Limits.Requests)
+	s.limiter.set(&c.Settings.Limits.Requests)
 	return s
 }
 
@@ -121,7 +123,7 @@ func (s *Server) Open() error {
 	conf := s.raftConfig()
 	conf.Listener = CountAccepts(mux.Protocol(rpc.ProtocolRaft), s.Metrics.Counter("rpc.raft_handoff"))
 	conf.FetchReadIndex, conf.Build = s.readIndex, s.Build
-	calls := rpc.NewServer(rpc.ServerConfig{Calls: mux.Protocol(rpc.ProtocolCalls), Bulk: mux.Protocol(rpc.ProtocolBulk), Handler: topHandler{&meteredHandler{s.Handler}, s},
+	calls := rpc.NewServer(rpc.ServerConfig{Calls: mux.Protocol(rpc.ProtocolCalls), Bulk: mux.Protocol(rpc.ProtocolBulk), Handler: s.Handler,
 		Log: s.Log.With("module", "agent.rpc"), Handshake: l.RPCHandshake, MaxArgs: maxArgs(l)})
 	conf.Lead = func(ctx context.Context, ready func()) {
 		select {
@@ -139,15 +141,9 @@ func (s *Server) Open() error {
 		s.Log.Warn("await_restore is set: in a new cluster, requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
 	}
 	s.services = s.newServices(s.Raft)
-	s.services.top = s.newTop()
-	s.services.verify = s.newVerifier()
-	s.services.destructive = newDestructiveLog(s.services, s.Raft.DB(), s.Log.With("module", "agent.server"))
-	s.openPeering()
-	s.openServerChecks()
-	s.openQuotas()
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
 	s.Quorum = &quorumStatus{ctx: s.Context, nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, lan: s.LAN, node: s.Raft, route: s.Router,
-		nameOf: s.services.raft.NameOf, sem: make(chan struct{}, 1)}
+		nameOf: s.nameOf, sem: make(chan struct{}, 1)}
 	s.bootstrapper = &bootstrapper{nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, readReplica: s.Settings.Server.ReadReplica,
 		lan: s.LAN, node: s.Raft, route: s.Router, log: s.Log}
 	s.leaderLoop = s.newLeaderLoop()
@@ -155,16 +151,13 @@ func (s *Server) Open() error {
 	rpc.Handle(&s.Registry, InviteMethod, s.bootstrapper.handleInvite)
 	rpc.Handle(&s.Registry, ca.AutoConfigMethod, autoConfig.Handle)
 	rpc.Handle(&s.Registry, ca.AgentTokenMethod, autoConfig.AgentToken)
-	s.openReplication()
+	s.registerReplication()
 	s.Views = view.New(view.Config{Log: &holdingLog{s.Raft, s}, Source: viewSource{s.Federation, s},
 		Metrics: view.NewMetrics(s.Metrics, true), Resolve: s.resolve, Datacenter: s.Settings.Node.Datacenter,
-		Tracer: top.QueryTracer{}, DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
-	s.Views.Limiter, s.Views.Unlimited = s.services.quotas.Limiter, unlimited
+		Tracer: top.QueryTracer{}, Admit: s.admitQuery, DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
 	s.services.registerQueries(s.Views)
 	s.startMetrics()
-	s.startBackupMetrics(s.Metrics)
-	s.Metrics.Collect(s.services.verify.Gauges)
-	s.Metrics.Collect(s.services.kvReplicationGauges)
+	s.Go(func() { s.services.quotas.Monitor(s.Context) })
 	s.Go(func() { s.Raft.WatchLeader(s.Context, s.leaderChanged) })
 	if s.Settings.Queries.RPC.EnableConsulProtocol {
 		s.serveConsul()
@@ -219,7 +212,7 @@ func (s *Server) RequireTLS(incoming bool) {
 // Reload applies the reloadable server settings.
 func (s *Server) Reload(fresh *config.Config) error {
 	s.Mux.SetMaxConnsPerClient(fresh.Limits.RPCMaxConns)
-	s.Handler.limiter.set(&fresh.Limits.Requests)
+	s.limiter.set(&fresh.Limits.Requests)
 	s.services.kvReplication.Configure(fresh.Replicate.Feeds())
 	r := &fresh.Raft
 	err := s.Raft.SetRetention(raftstore.Retention{Threshold: uint64(r.SnapshotThreshold), Interval: r.SnapshotInterval, Trailing: uint64(r.TrailingLogs)})

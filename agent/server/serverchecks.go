@@ -1,20 +1,17 @@
 package server
 
 import (
+	"lictor/catalog"
 	"lictor/catalog/clusterreg"
 	"lictor/health"
 	"lictor/health/external"
 )
 
-// openServerChecks builds the services of external checks and cluster registration. Every server has them, whatever its own
-// configuration, because it may become the leader.
-func (s *Server) openServerChecks() {
+// newClusterRegistration builds the service of cluster registration. Every server has it and the coordinator of external checks,
+// whatever its own configuration, because it may become the leader.
+func (s *Server) newClusterRegistration(entries *catalog.Service) *clusterreg.Service {
 	log, checks := s.Log.With("module", "agent.checks"), &s.Settings.Checks
-	require := s.services.catalog.RequireFeature
-	coordinator := &external.Coordinator{Log: s.Raft, Logger: log, RequireFeature: require}
-	s.services.external = coordinator
-	s.services.catalog.RunsExternalChecks = func() bool { return s.Settings.ServerChecks.External.Enabled || len(coordinator.Leases()) > 0 }
-	s.services.clusterReg = &clusterreg.Service{Log: s.Raft, Catalog: s.services.catalog, RequireFeature: require,
+	return &clusterreg.Service{Log: s.Raft, Catalog: entries, RequireFeature: entries.RequireFeature,
 		TTLs: clusterreg.NewTTLs(clusterreg.TTLConfig{Log: s.Raft, Logger: log, Metrics: s.Metrics,
 			OutputMaxSize: checks.OutputMaxSize, UpdateInterval: checks.UpdateInterval, DiscardOutput: s.discardsCheckOutput,
 			DeregisterMin: max(s.Settings.Internal.DeregisterMin, health.MinReap)})}

@@ -14,6 +14,7 @@ import (
 	"lictor/catalog/timeline"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
+	"lictor/health/external"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/auth/jwt"
 	"lictor/internal/mesh/ca"
@@ -22,10 +23,13 @@ import (
 	"lictor/internal/mesh/routebinding"
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/mesh/topology"
+	"lictor/internal/quota/manager"
+	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
 	"lictor/internal/textfile"
+	"lictor/internal/top"
 	"lictor/internal/txn"
 	"lictor/kv"
 	"lictor/kv/history"
@@ -37,18 +41,30 @@ import (
 func (s *Server) newServices(node *raftstore.Node) *services {
 	log := &holdingLog{node, s}
 	keys := kv.NewExpiry(node, s.Log.With("module", "agent.server"))
-	entries := &catalog.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{}}
-	entries.Agents = lanAgents{s.LAN, s.Log}
-	entries.Central = serviceconfig.Central{}
-	entries.StrictPermissions = s.Settings.ACL.StrictPermissions
 	features := &raftstore.FeatureGate{Node: node, ReleaseOf: s.releaseOf, Releases: releases()}
+	checks := &external.Coordinator{Log: node, Logger: s.Log.With("module", "agent.checks"), RequireFeature: features.Require}
+	entries := &catalog.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{},
+		Agents: lanAgents{s.LAN, s.Log}, Central: serviceconfig.Central{}, StrictPermissions: s.Settings.ACL.StrictPermissions,
+		RequireFeature: features.Require, PeersSupport: features.PeersSupport,
+		RunsExternalChecks: func() bool { return s.Settings.ServerChecks.External.Enabled || len(checks.Leases()) > 0 }}
 	caService := &ca.Service{Log: node, Enabled: s.Settings.HasCA(), Primary: s.Settings.Primary(), RequireFeature: features.Require}
-	entries.RequireFeature, entries.PeersSupport = features.Require, features.PeersSupport
+	quotas := manager.New(manager.Config{Log: node, Logger: s.Log.With("module", "agent.server"), Metrics: s.Metrics,
+		RequireFeature: features.Require, IsLeader: node.IsLeader, Peers: s.peerQuotas, IsSecret: s.isTokenSecret})
+	peerings, peerStreams := s.newPeering(features)
 	pilot := &autopilot.Service{Node: node, Features: features, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
 	}, ForceLeave: s.forceLeaveServer}
 	binder := routebinding.New(node, s.Log.With("module", "agent.server"))
-	return &services{
+	all := new(services) // the log of destructive operations wraps several of the others
+	*all = services{
+		destructive:   newDestructiveLog(all, node.DB(), s.Log.With("module", "agent.server")),
+		clusterReg:    s.newClusterRegistration(entries),
+		external:      checks,
+		peering:       peerings,
+		peerStreams:   peerStreams,
+		quotas:        quotas,
+		top:           &top.Service{Meter: s.Meter, Peers: s.topPeers, NodeNames: s.nodeNames},
+		verify:        s.newVerifier(),
 		autopilot:     pilot,
 		acl:           s.newACLService(node),
 		ca:            caService,
@@ -63,18 +79,11 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		kvReplication: s.newKVReplication(node),
 		query: &preparedquery.Manager{Log: node, Catalog: entries, Datacenter: s.Settings.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
 			RequireFeature: features.Require, Timers: preparedquery.NewTimers(s.Metrics)},
-		raft: &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: func(id string) string {
-			for _, m := range s.LAN.Members() {
-				if m.Meta.ID == id {
-					return m.Name
-				}
-			}
-			return ""
-		}},
+		raft:  &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: s.nameOf},
 		chain: discoverychain.Service{Datacenter: s.Settings.Node.Datacenter},
 		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DefaultDeny: s.Settings.DeniesIntentions(), AfterWrite: binder.EntryWritten,
 			ClusterVersion: func() int { return configEntryVersion(features) }, Logger: s.Log.With("module", "agent.server"),
-			StrictPermissions: s.Settings.ACL.StrictPermissions},
+			StrictPermissions: s.Settings.ACL.StrictPermissions, HasConsulSecondary: s.hasConsulSecondary},
 		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
 			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, RenewTime: s.Metrics.Sample("session.renew")},
@@ -82,8 +91,19 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		timeline: &timeline.Service{Log: node, Logger: s.Log.With("module", "agent.server"), Settings: s.Settings.HealthHistory.Settings(), RequireFeature: features.Require},
 		topology: topology.Service{Datacenter: s.Settings.Node.Datacenter, DefaultAllow: !s.Settings.DeniesIntentions()},
 		upgrade:  s.newUpgradeService(features),
-		txn:      &txn.Service{Log: log, Catalog: entries, Delays: &s.lockDelays, Keys: keys, Reads: s.Metrics.Sample("txn.read")},
+		txn:      &txn.Service{Log: log, Catalog: entries, Delays: &s.lockDelays, Keys: keys, Reads: s.Metrics.Sample("txn.read"), Refused: quotas.CountRefusal},
 	}
+	return all
+}
+
+// nameOf returns the node name of the LAN member with this ID, or "".
+func (s *Server) nameOf(id string) string {
+	for _, m := range s.LAN.Members() {
+		if m.Meta.ID == id {
+			return m.Name
+		}
+	}
+	return ""
 }
 
 // newCoordinates builds the network coordinate service, which batches writes.
@@ -99,6 +119,9 @@ func (s *Server) newCoordinates(node *raftstore.Node) *coordinate.Service {
 func (s *Server) newACLService(log state.Log) *aclstore.Service {
 	service := &aclstore.Service{Log: log, Datacenter: s.Settings.Node.Datacenter, Enabled: s.Settings.ACL.Enabled, Defaults: s.Settings.ACLDefaults(), NoBootstrap: s.Settings.ACL.MSPDisableBootstrap, Keys: jwt.SharedKeys().WithLog(s.Log),
 		Primary: s.Settings.Primary(), TokenReplication: s.Settings.ACL.TokenReplication}
+	if s.Settings.Primary() != "" && s.Settings.ACL.Enabled {
+		service.ReplicationStatus = func() replicator.Status { return s.leaderLoop.acls.Status() }
+	}
 	if dir := s.Settings.DataDir(); dir != "" {
 		path := filepath.Join(dir, "acl-bootstrap-reset")
 		service.ResetIndex = func() uint64 {

@@ -3,34 +3,12 @@ package server
 import (
 	"cmp"
 	"context"
-	"io"
-	"time"
 
-	"lictor/agent/router"
-	"lictor/catalog/coordinate"
 	"lictor/gossip"
-	aclstore "lictor/internal/acl/store"
-	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/top"
 	"lictor/internal/view"
-	"lictor/kv/replication"
 )
-
-// topBarrierTimeout limits the ACL barrier of top.Method, which must answer quickly during an outage.
-const topBarrierTimeout = 500 * time.Millisecond
-
-// topBarrier is aclBarrier for top.Method.
-func (s *Server) topBarrier(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, topBarrierTimeout)
-	defer cancel()
-	CaughtUp(limited, s.Raft) // otherwise the local ACL state decides, as in SyncACLs
-	return ctx.Err()
-}
-
-func (s *Server) newTop() *top.Service {
-	return &top.Service{Meter: s.Meter, Peers: s.topPeers, NodeNames: s.nodeNames}
-}
 
 // topPeers returns the other servers in the Raft configuration, even if they have failed, and those that have yet to join it.
 func (s *Server) topPeers() (peers []top.Peer) {
@@ -83,114 +61,84 @@ func (s *Server) nodeNames() map[string]string {
 	return names
 }
 
-// traceCall describes the request, if any, that an in-process RPC serves.
-func (s *Server) traceCall(ctx context.Context, token, method string, args any) context.Context {
-	if t := top.TraceOf(ctx); t != nil && method != aclstore.ResolveGlobalMethod.Name {
-		traits, _ := s.Registry.Traits(method)
-		t.Describe(method, token, !traits.Idempotent, top.SubjectOf(method, args))
+// describe names a request for lictor top. The API layer that has received a request of this process has started its trace, and a
+// request from another agent is counted by the handler.
+func (s *Server) describe(ctx context.Context, r *request) {
+	if r.peer == nil {
+		if t := top.TraceOf(ctx); t != nil && r.traits.Class != rpc.ClassReplication {
+			t.Describe(r.traits.Name, r.Token, !r.traits.ReadOnly, top.SubjectOf(r.args))
+		}
+		return
 	}
-	return withTopToken(ctx, method, token)
-}
-
-// traceTransfer is traceCall for saving or restoring a snapshot.
-func (s *Server) traceTransfer(ctx context.Context, token, method string) {
-	if t := top.TraceOf(ctx); t != nil {
-		t.Describe(method, token, method == router.RestoreMethod, top.Subject{})
+	if !countsInTop(r) {
+		return
+	}
+	d := &r.description
+	*d = top.Request{Token: r.Token, Source: r.Source, Agent: cmp.Or(r.peer.ClientName, r.peer.Address), Operation: r.traits.Name, Write: !r.traits.ReadOnly}
+	if r.kind == kindQuery {
+		d.Operation = top.Unknown
+	}
+	switch {
+	case r.peer.Unauthenticated: // its arguments are not worth decoding
+	case r.kind == kindQuery:
+		s.describeQuery(r)
+	case r.types.HasSubject:
+		args, _ := r.arguments() // malformed arguments have no subject
+		d.Subject = top.SubjectOf(args)
 	}
 }
 
-func withTopToken(ctx context.Context, method, token string) context.Context {
-	if method == top.Method.Name {
-		return top.WithToken(ctx, token)
+func (s *Server) describeQuery(r *request) {
+	q := new(view.Request)
+	if rpc.Decode(r.encoded, q) != nil {
+		return
 	}
-	return ctx
-}
-
-// topHandler counts the RPCs from other agents for lictor top.
-type topHandler struct {
-	next   rpc.Handler
-	server *Server
-}
-
-// Call implements rpc.Handler.
-func (h topHandler) Call(ctx context.Context, r *rpc.Request) ([]byte, error) {
-	reply, err := h.next.Call(withTopToken(ctx, r.Method, r.Token), r)
-	if !h.internal(r) {
-		h.server.Meter.Count(new(h.describe(r)), len(r.Args)+len(reply))
+	r.query = q
+	traits, types := s.Views.Traits(q.Query)
+	if traits == nil {
+		return
 	}
-	return reply, err
-}
-
-// Stream implements rpc.Handler.
-func (h topHandler) Stream(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
-	if h.internal(r) {
-		return h.next.Stream(ctx, r, send)
+	r.description.Operation = traits.Name
+	if types.HasSubject {
+		args, _ := types.DecodeArgs(q.Args) // malformed arguments have no subject
+		r.description.Subject = top.SubjectOf(args)
 	}
-	t := h.start(ctx, r)
-	defer t.End()
-	t.Block()
-	return h.next.Stream(ctx, r, func(message []byte) error {
-		t.AddBytes(len(message))
-		return send(message)
-	})
 }
 
-// Transfer implements rpc.Handler.
-func (h topHandler) Transfer(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
-	if h.internal(r) {
-		return h.next.Transfer(ctx, r, body, reply)
+// countsInTop is false for the servers' own traffic, and for a request that another server or the Consul adapter counts.
+func countsInTop(r *request) bool {
+	switch {
+	case r.kind == kindConsul || r.watchesLeader():
+		return false
+	case r.kind == kindQuery || !r.peer.Server || r.peer.ClientName != "":
+		return true
 	}
-	t := h.start(ctx, r)
-	defer t.End()
-	return h.next.Transfer(ctx, r, io.TeeReader(body, t), io.MultiWriter(reply, t))
+	probe := r.traits.Class == rpc.ClassCluster && r.Hops > 0 // from another datacenter
+	return !probe && r.traits.Class != rpc.ClassReplication && !r.betweenServers()
 }
 
-func (h topHandler) start(ctx context.Context, r *rpc.Request) *top.Trace {
-	d := h.describe(r)
-	t := h.server.Meter.Start(ctx, d.Source, d.Agent)
+// countCall counts a finished call from another agent.
+func (s *Server) countCall(r *request, size int) {
+	if r.description.Operation != "" {
+		s.Meter.Count(&r.description, size)
+	}
+}
+
+// startTrace returns the trace of a stream or transfer from another agent, or nil if it is not counted.
+func (s *Server) startTrace(ctx context.Context, r *request) *top.Trace {
+	d := &r.description
+	if d.Operation == "" {
+		return nil
+	}
+	t := s.Meter.Start(ctx, d.Source, d.Agent)
 	t.Describe(d.Operation, d.Token, d.Write, d.Subject)
-	t.AddBytes(len(r.Args))
+	t.AddBytes(len(r.encoded))
 	return t
 }
 
-// internal reports whether an RPC is the servers' own traffic, or was forwarded by a server that has counted it.
-func (h topHandler) internal(r *rpc.Request) bool {
-	switch r.Method {
-	case router.LeaderMethod:
-		return true
-	case router.FetchMethod, router.FollowMethod: // never forwarded within a datacenter
-		return false
+func countingSend(t *top.Trace, send func([]byte) error) func([]byte) error {
+	return func(message []byte) error {
+		t.AddBytes(len(message))
+		return send(message)
 	}
-	if !r.Peer.Server || r.Peer.ClientName != "" {
-		return false
-	}
-	switch r.Method {
-	case replicator.ListMethod.Name, replicator.FetchMethod.Name, replication.FollowMethod, aclstore.ResolveGlobalMethod.Name:
-		return true
-	case coordinate.NamesMethod.Name: // the liveness probe between datacenters
-		return r.Hops > 0
-	}
-	traits, _ := h.server.Registry.Traits(r.Method)
-	return r.Direct || traits.ServersOnly
-}
-
-func (h topHandler) describe(r *rpc.Request) top.Request {
-	d := top.Request{Token: r.Token, Source: r.Source, Agent: cmp.Or(r.Peer.ClientName, r.Peer.Address), Operation: top.Unknown}
-	traits, known := h.server.Registry.Traits(r.Method)
-	args := r.Args
-	switch {
-	case known:
-		d.Operation, d.Write = r.Method, !traits.Idempotent
-	case r.Method == router.SaveMethod, r.Method == router.RestoreMethod:
-		d.Operation, d.Write = r.Method, r.Method == router.RestoreMethod
-	case r.Peer.Unauthenticated: // its arguments are not worth decoding
-	case r.Method == router.FetchMethod, r.Method == router.FollowMethod:
-		if q := new(view.Request); rpc.Decode(r.Args, q) == nil && h.server.Views.Has(q.Query) {
-			d.Operation, args = q.Query, q.Args
-		}
-	}
-	if !r.Peer.Unauthenticated {
-		d.Subject = top.SubjectOfEncoded(d.Operation, args)
-	}
-	return d
 }

@@ -15,9 +15,10 @@ import (
 
 var (
 	// ListMethod returns instances with their checks. It is an RPC to the leader, which alone knows the latest heartbeat output.
-	ListMethod = rpc.Method[Selection, Listing]{Name: "ClusterRegistration.List", Idempotent: true}
+	ListMethod = rpc.Method[Selection, Listing]{Name: "ClusterRegistration.List", Idempotent: true, ReadOnly: true,
+		Feature: "cluster registration"}
 	// InstanceQuery returns one instance, for blocking queries.
-	InstanceQuery = rpc.Query[ByID, Found]{Name: "ClusterRegistration.Instance"}
+	InstanceQuery = rpc.Query[ByID, Found]{Name: "ClusterRegistration.Instance", Feature: "cluster registration"}
 )
 
 // A Selection selects the instance with an ID, else those of a service, else all.

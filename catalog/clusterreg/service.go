@@ -15,9 +15,9 @@ import (
 
 // The write RPCs. They return true on success, and need service:write on the instance's service and no permission on Node.
 var (
-	RegisterMethod   = rpc.Method[Register, bool]{Name: "ClusterRegistration.Register"}
-	DeregisterMethod = rpc.Method[Deregister, bool]{Name: "ClusterRegistration.Deregister"}
-	HeartbeatMethod  = rpc.Method[Heartbeat, bool]{Name: "ClusterRegistration.Heartbeat"}
+	RegisterMethod   = rpc.Method[Register, bool]{Name: "ClusterRegistration.Register", Feature: "cluster registration"}
+	DeregisterMethod = rpc.Method[Deregister, bool]{Name: "ClusterRegistration.Deregister", Feature: "cluster registration"}
+	HeartbeatMethod  = rpc.Method[Heartbeat, bool]{Name: "ClusterRegistration.Heartbeat", Feature: "cluster registration"}
 )
 
 // Deregister names either an instance or a check to remove.

@@ -17,8 +17,10 @@ import (
 // The failover RPCs. FailoverMethod executes a query and tries its failover targets if there are no local instances; it returns nil
 // if there is no such query. SearchMethod is the request that it sends to each remote datacenter.
 var (
-	FailoverMethod = rpc.Method[FailoverRequest, *Response]{Name: "PreparedQuery.Elsewhere", AnyServer: true, Idempotent: true}
-	SearchMethod   = rpc.Method[Search, *Response]{Name: "PreparedQuery.Search", AnyServer: true, Idempotent: true}
+	FailoverMethod = rpc.Method[FailoverRequest, *Response]{Name: "PreparedQuery.Elsewhere", AnyServer: true, Idempotent: true, ReadOnly: true,
+		Barrier: rpc.NoBarrier}
+	SearchMethod = rpc.Method[Search, *Response]{Name: "PreparedQuery.Search", AnyServer: true, Idempotent: true, ReadOnly: true,
+		Barrier: rpc.OwnBarrier}
 )
 
 // A FailoverRequest executes a query with failover. Token is the caller's token, which is sent to other datacenters unless the

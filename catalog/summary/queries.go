@@ -14,8 +14,9 @@ var (
 	NodesQuery           = rpc.Query[NodesRequest, acl.Listing[*Node]]{Name: "Summary.Nodes"}
 	ServicesQuery        = rpc.Query[ServicesRequest, acl.Listing[*ListedService]]{Name: "Summary.Services"}
 	ServiceDumpQuery     = rpc.Query[DumpRequest, Dump]{Name: "Summary.ServiceDump"}
-	GatewayServicesQuery = rpc.Query[GatewayRequest, acl.Listing[*Summary]]{Name: "Summary.GatewayServices"}
-	GatewayDumpQuery     = rpc.Query[GatewayRequest, acl.Listing[*GatewayTarget]]{Name: "Summary.GatewayDump"}
+	GatewayServicesQuery = rpc.Query[GatewayRequest, acl.Listing[*Summary]]{Name: "Summary.GatewayServices",
+		Feature: "the summary of a gateway's services"}
+	GatewayDumpQuery = rpc.Query[GatewayRequest, acl.Listing[*GatewayTarget]]{Name: "Summary.GatewayDump"}
 )
 
 // These queries require operator:read. The overview counts only the rows that the token may read; as in Consul, the mesh

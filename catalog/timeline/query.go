@@ -10,7 +10,7 @@ import (
 //go:generate go tool msgp -o query_gen.go -tests=false -io=false
 
 // ListQuery returns one page of events, newest first.
-var ListQuery = rpc.Query[Request, Page]{Name: "HealthHistory.List"}
+var ListQuery = rpc.Query[Request, Page]{Name: "HealthHistory.List", Feature: "health history"}
 
 // The number of events on a page.
 const (

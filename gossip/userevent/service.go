@@ -12,7 +12,7 @@ import (
 
 // FireMethod broadcasts an event to all agents of a datacenter, which apply its filters themselves. It returns the event with its
 // ID.
-var FireMethod = rpc.Method[Event, Event]{Name: "Event.Fire", AnyServer: true}
+var FireMethod = rpc.Method[Event, Event]{Name: "Event.Fire", AnyServer: true, Barrier: rpc.LeaderBarrier}
 
 // A Service handles FireMethod on a server.
 type Service struct {

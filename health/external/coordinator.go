@@ -23,7 +23,8 @@ import (
 var (
 	RenewMethod  = rpc.Method[Lease, Assignment]{Name: "ServerChecks.Renew", Idempotent: true, ServersOnly: true}
 	ReportMethod = rpc.Method[Report, bool]{Name: "ServerChecks.Report", ServersOnly: true}
-	StatusMethod = rpc.Method[struct{}, Status]{Name: "ServerChecks.Status", Idempotent: true}
+	StatusMethod = rpc.Method[struct{}, Status]{Name: "ServerChecks.Status", Idempotent: true, ReadOnly: true, Class: rpc.ClassOperator,
+		Feature: "running checks on servers"}
 )
 
 const (

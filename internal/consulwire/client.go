@@ -22,6 +22,8 @@ type Client struct {
 	Subscriber Subscriber // nil disables streaming
 	Server     Server
 	Defaults   Defaults
+	// FeatureOf returns the Feature that a method or query declares, for the error if it has no translation. It may be nil.
+	FeatureOf func(name string) string
 }
 
 // A Server describes a Consul server by its gossip tags.

@@ -1,6 +1,7 @@
 package consulwire
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -118,39 +119,10 @@ func (c *Client) requireVersion(used bool, minor int, feature string) error {
 	return nil
 }
 
-// lictorFeatures describes the methods and queries that have no translation, by name or by the part before the dot.
-var lictorFeatures = map[string]string{
-	"ACL.Explain":             "explaining a token's permissions",
-	"ACL.OIDCAuthURL":         "OIDC login",
-	"ACL.OIDCCallback":        "OIDC login",
-	"ACL.OIDCMethodList":      "OIDC login",
-	"Catalog.SetMaintenance":  "maintenance mode through the catalog",
-	"ClusterRegistration":     "cluster registration",
-	"ConfigEntry.Exported":    "listing exported services through a Lictor agent",
-	"HealthHistory":           "health history",
-	"KV.Details":              "listing key details",
-	"KV.Search":               "KV search",
-	"KVHistory":               "KV history",
-	"KVReplication":           "KV replication",
-	"Operator.Top":            "lictor top",
-	"Operator.TransferLeader": "leadership transfer through a Lictor agent",
-	"Operator.Verify":         "verifying replicas",
-	"Peering":                 "managing peerings through a Lictor agent",
-	"Quota":                   "a quota",
-	"ServerChecks":            "running checks on servers",
-	"Summary.GatewayServices": "the summary of a gateway's services",
-	"Topology":                "the service topology",
-}
-
-func featureOf(name string) string {
-	group, _, _ := strings.Cut(name, ".")
-	for _, key := range []string{name, group} {
-		if feature, ok := lictorFeatures[key]; ok {
-			return feature
-		}
-	}
-	return name
-}
-
 // Unsupported returns the error for a method, query or stream that has no translation.
-func (c *Client) Unsupported(name string) error { return c.needsLictor(featureOf(name)) }
+func (c *Client) Unsupported(name string) error {
+	if c.FeatureOf != nil {
+		name = cmp.Or(c.FeatureOf(name), name)
+	}
+	return c.needsLictor(name)
+}

@@ -12,10 +12,11 @@ import (
 )
 
 // ListQuery returns all peerings as a JSON array, the form that 0.1.0 uses too. It requires peering:read.
-var ListQuery = rpc.Query[struct{}, configentry.Document]{Name: "Peering.List"}
+var ListQuery = rpc.Query[struct{}, configentry.Document]{Name: "Peering.List", Feature: "managing peerings through a Lictor agent"}
 
 // ExportedQuery lists the services exported to the named peer. Without mesh:write, it omits those that the token may not read.
-var ExportedQuery = rpc.Query[string, acl.Listing[*summary.ListedService]]{Name: "Peering.Exported"}
+var ExportedQuery = rpc.Query[string, acl.Listing[*summary.ListedService]]{Name: "Peering.Exported",
+	Feature: "managing peerings through a Lictor agent"}
 
 // List serves ListQuery.
 func (s *Service) List(tx *state.Tx, az acl.Authorizer, _ *struct{}) (configentry.Document, uint64, error) {

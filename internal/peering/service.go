@@ -22,9 +22,9 @@ import (
 
 // These methods require peering:write. TokenMethod returns the token, and DeleteMethod takes the peer name.
 var (
-	TokenMethod     = rpc.Method[Request, string]{Name: "Peering.GenerateToken"}
-	EstablishMethod = rpc.Method[Request, struct{}]{Name: "Peering.Establish"}
-	DeleteMethod    = rpc.Method[string, struct{}]{Name: "Peering.Delete"}
+	TokenMethod     = rpc.Method[Request, string]{Name: "Peering.GenerateToken", Feature: "managing peerings through a Lictor agent"}
+	EstablishMethod = rpc.Method[Request, struct{}]{Name: "Peering.Establish", Feature: "managing peerings through a Lictor agent"}
+	DeleteMethod    = rpc.Method[string, struct{}]{Name: "Peering.Delete", Feature: "managing peerings through a Lictor agent"}
 )
 
 // A Request generates or redeems a token.

@@ -2,14 +2,13 @@ package quota
 
 import (
 	"cmp"
-	"fmt"
+	"hash/maphash"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
@@ -30,11 +29,14 @@ type Limiter struct {
 	db      *state.DB
 	tally   *Tally
 	started time.Time
+	seed    maphash.Seed
 
 	mu         sync.Mutex // guards the fields below and every tokenState
 	tokens     map[tokenKey]*tokenState
 	maxTracked int
 	nextEvict  time.Duration
+	refilled   map[uint64]time.Duration // when each allowance is full again, by the hash of its allowanceKey
+	nextSweep  time.Duration
 }
 
 type tokenKey struct{ quota, accessor string }
@@ -75,7 +77,8 @@ func (b *bucket) rate(now time.Duration) float64 {
 
 // NewLimiter returns a Limiter for the quotas in db.
 func NewLimiter(db *state.DB, tally *Tally) *Limiter {
-	return &Limiter{db: db, tally: tally, started: time.Now(), tokens: map[tokenKey]*tokenState{}, maxTracked: maxTracked}
+	return &Limiter{db: db, tally: tally, started: time.Now(), tokens: map[tokenKey]*tokenState{}, maxTracked: maxTracked,
+		seed: maphash.MakeSeed(), refilled: map[uint64]time.Duration{}}
 }
 
 // Active reports whether any token quota exists. Without any quota, it neither locks nor allocates.
@@ -101,28 +104,21 @@ func (p *Permit) Release() {
 	}
 }
 
-// Admit counts a request of a token, or returns a *Refusal and counts nothing. The accessor "" is the anonymous token.
-func (l *Limiter) Admit(accessor string, d Demand) (*Permit, error) {
-	if Table.Empty(l.db) {
-		return nil, nil
-	}
+// tokenQuotas are the quotas that apply to a token.
+type tokenQuotas struct {
+	accessor string
+	quotas   []*Quota
+	own      bool // they name the token, and are not defaults
+}
+
+// tokenQuotas finds a token's quotas. The accessor "" is the anonymous token.
+func (l *Limiter) tokenQuotas(accessor string) tokenQuotas {
 	accessor = strings.ToLower(cmp.Or(accessor, anonymousID))
 	tx := l.db.Read().Unwatched()
-	quotas, own := slices.Collect(Table.Each(tx, "token", state.Key(accessor))), true
-	if len(quotas) == 0 {
-		quotas, own = slices.Collect(Table.Each(tx, "token", state.Key(eachToken))), false
+	if own := slices.Collect(Table.Each(tx, "token", state.Key(accessor))); len(own) > 0 {
+		return tokenQuotas{accessor, own, true}
 	}
-	if len(quotas) == 0 {
-		return nil, nil
-	}
-	permit, excesses := l.admit(quotas, accessor, own, d)
-	for _, e := range excesses {
-		r := &Refusal{e.quota.Name, fmt.Sprintf("%s is %v for token %s", e.field, e.limit, accessor), rpc.Limited}
-		if l.tally.Add(r, e.quota.Mode, 1); e.quota.Mode == Enforce {
-			return nil, r
-		}
-	}
-	return permit, nil
+	return tokenQuotas{accessor, slices.Collect(Table.Each(tx, "token", state.Key(eachToken))), false}
 }
 
 // An excess is a limit that a request exceeds.
@@ -132,15 +128,15 @@ type excess struct {
 	limit any
 }
 
-// admit checks all quotas before it counts the request for any. If one refuses, it is the last excess.
-func (l *Limiter) admit(quotas []*Quota, accessor string, own bool, d Demand) (*Permit, []excess) {
+// charge checks all quotas before it counts the request for any. If one refuses, it is the last excess.
+func (l *Limiter) charge(t tokenQuotas, d Demand) (*Permit, []excess) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Since(l.started)
 	var excesses []excess
-	states := make([]*tokenState, len(quotas))
-	for i, q := range quotas {
-		s := l.stateOf(tokenKey{q.Name, accessor}, own, now)
+	states := make([]*tokenState, len(t.quotas))
+	for i, q := range t.quotas {
+		s := l.stateOf(tokenKey{q.Name, t.accessor}, t.own, now)
 		states[i] = s
 		switch {
 		case d.Write && !s.writes.allows(q.MaxWriteRate, now):
@@ -158,10 +154,10 @@ func (l *Limiter) admit(quotas []*Quota, accessor string, own bool, d Demand) (*
 	}
 	for i, s := range states {
 		if d.Write {
-			s.writes.take(quotas[i].MaxWriteRate, now)
+			s.writes.take(t.quotas[i].MaxWriteRate, now)
 		}
 		if d.Read {
-			s.reads.take(quotas[i].MaxReadRate, now)
+			s.reads.take(t.quotas[i].MaxReadRate, now)
 		}
 		if d.Blocking {
 			s.blocking++
@@ -202,6 +198,7 @@ func (l *Limiter) usage() map[string]Usage {
 	defer l.mu.Unlock()
 	now := time.Since(l.started)
 	l.evict(now - 10*time.Minute)
+	l.dropRefilled(now)
 	highest := map[string]Usage{}
 	for k, s := range l.tokens {
 		u := highest[k.quota]

@@ -2,6 +2,7 @@ package quota
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"log/slog"
 	"math"
@@ -10,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
@@ -47,11 +50,24 @@ func (f *fixture) set(q Quota) {
 	tx.Commit()
 }
 
+// token is an authorizer without permissions.
+type token string
+
+func (token) Allow(acl.Resource, string, acl.Access) bool { return false }
+func (token) ID() string                                  { return "none" }
+func (t token) Accessor() string                          { return string(t) }
+
+var tenantTraits rpc.Traits
+
+func (f *fixture) admit(accessor string, d Demand) (*Permit, error) {
+	return f.Admit(context.Background(), &Request{Demand: d, Traits: &tenantTraits, Authorizer: token(accessor)})
+}
+
 // expect sends 100 requests and checks how many are admitted.
 func (f *fixture) expect(accessor string, d Demand, want int) (permits []*Permit) {
 	f.Helper()
 	for range 100 {
-		if p, err := f.Admit(accessor, d); err == nil {
+		if p, err := f.admit(accessor, d); err == nil {
 			permits = append(permits, p)
 		} else if !IsTokenRefusal(err) {
 			f.Fatalf("unrecognized refusal: %v", err)
@@ -65,7 +81,8 @@ func (f *fixture) expect(accessor string, d Demand, want int) (permits []*Permit
 
 func TestRatesApplyPerTokenAndFollowChanges(t *testing.T) {
 	withLimiter(t, func(f *fixture) {
-		if n := testing.AllocsPerRun(10, func() { f.Admit(alice, read) }); n != 0 || f.Active() {
+		r := &Request{Demand: read, Traits: &tenantTraits, Authorizer: token(alice)}
+		if n := testing.AllocsPerRun(10, func() { f.Admit(context.Background(), r) }); n != 0 || f.Active() {
 			t.Errorf("%v allocations without quotas", n)
 		}
 		f.set(Quota{Name: "default", MaxReadRate: 10, MaxWriteRate: 0.5})

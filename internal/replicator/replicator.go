@@ -19,8 +19,10 @@ import (
 
 // The RPCs that the primary datacenter serves.
 var (
-	ListMethod  = rpc.Method[ListRequest, *Listing]{Name: "Replica.List", AnyServer: true, Idempotent: true}
-	FetchMethod = rpc.Method[FetchRequest, *Rows]{Name: "Replica.Fetch", AnyServer: true, Idempotent: true}
+	ListMethod = rpc.Method[ListRequest, *Listing]{Name: "Replica.List", AnyServer: true, Idempotent: true, ReadOnly: true,
+		Barrier: rpc.OwnBarrier, Class: rpc.ClassReplication}
+	FetchMethod = rpc.Method[FetchRequest, *Rows]{Name: "Replica.Fetch", AnyServer: true, Idempotent: true, ReadOnly: true,
+		Barrier: rpc.OwnBarrier, Class: rpc.ClassReplication}
 )
 
 // A ListRequest is a blocking query for the keys and digests of some kinds. It returns when the index of any kind differs from the

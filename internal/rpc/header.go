@@ -12,6 +12,7 @@ import (
 const (
 	versionNewest uint16 = 3
 	versionReason uint16 = 3 // the first whose error frame has a reason
+	versionAgent  uint16 = 3 // the first whose request header has Header.Agent
 	versionCaller uint16 = 2 // the first whose request header has a source and a note
 	versionOldest uint16 = 1
 )
@@ -62,7 +63,8 @@ func newestVersion(hello frame) uint16 { return binary.BigEndian.Uint16(hello.pa
 //	+--------------+--------+-------+--------+-- ... -+--------+--- ... ----+--------+-- ... -+
 //
 // A timeout of 0 means no deadline. The window is a stream's initial credit in bytes. Flag bit 0 is Header.Direct, bits 1 and 2 are
-// Header.Hops. Bit 3 means that Header.Source and Header.Note follow, with lengths of one and two bytes. The other bits are 0.
+// Header.Hops. Bit 3 means that Header.Source and Header.Note follow, with lengths of one and two bytes. Bit 4 is
+// Header.Agent. The other bits are 0.
 type requestHeader struct {
 	Header
 	method  string
@@ -76,7 +78,8 @@ const (
 	flagDirect      = 1
 	shiftHops       = 1
 	flagCaller      = 8
-	knownFlags      = flagDirect | MaxHops<<shiftHops | flagCaller
+	flagAgent       = 16
+	knownFlags      = flagDirect | MaxHops<<shiftHops | flagCaller | flagAgent
 )
 
 // maxToken limits the length of a token, so that a header fits in one frame.
@@ -123,6 +126,9 @@ func (h *requestHeader) append(b []byte) []byte {
 	if h.hasCaller() {
 		flags |= flagCaller
 	}
+	if h.Agent && h.version >= versionAgent {
+		flags |= flagAgent
+	}
 	b = append(append(b, flags, byte(len(h.method))), h.method...)
 	b = append(append(b, byte(len(h.Datacenter))), h.Datacenter...)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(h.Token)))
@@ -149,6 +155,7 @@ func parseRequestHeader(b []byte, n *interner) (h requestHeader, args []byte, er
 		return h, nil, errFrame
 	}
 	h.Direct, h.Hops = flags&flagDirect != 0, flags>>shiftHops&MaxHops
+	h.Agent = flags&flagAgent != 0
 	b = b[fixedHeaderSize:]
 	if h.method, b, err = n.cutString(b, 1); err != nil {
 		return h, nil, err

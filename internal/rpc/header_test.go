@@ -20,9 +20,11 @@ func TestHeaderFlagsRoundTripAndHopLimit(t *testing.T) {
 	}
 }
 
-func TestSourceAndNoteReachOnlyPeersThatKnowThem(t *testing.T) {
+func TestHeaderFieldsReachOnlyPeersThatKnowThem(t *testing.T) {
 	sent := Header{Token: "t", Hops: MaxHops, Source: "192.0.2.9", Note: "why"}
-	for version, want := range map[uint16]Header{1: {Token: "t", Hops: MaxHops}, 2: sent} {
+	second := sent
+	sent.Agent = true
+	for version, want := range map[uint16]Header{1: {Token: "t", Hops: MaxHops}, 2: second, 3: sent} {
 		h := requestHeader{Header: sent, method: "A.B", version: version}
 		encoded := h.append(nil)
 		got, args, err := parseRequestHeader(append(encoded, 7), new(interner))

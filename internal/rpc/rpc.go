@@ -25,44 +25,18 @@ type Header struct {
 	Source string
 	// Note is a change note for KV history. Like Source, it is not sent to a peer that speaks only protocol version 1.
 	Note string
+	// Agent marks a request that an agent makes for itself or for DNS, to which no default quota applies. No API may let its caller
+	// set it. It is sent from protocol version 3 on.
+	Agent bool
 }
 
 // MaxHops is the largest value of Header.Hops.
 const MaxHops = 3
 
-// A Method is an RPC that writes, or that reads something outside the replicated state. A is its argument type and R its reply
-// type. Both are passed by pointer; the handler owns the argument and the caller owns the reply.
-type Method[A, R any] struct {
-	// Name is "Group.Verb"; it is unique and part of the protocol.
-	Name string
-	// AnyServer means that any server executes the method from its local state. Other methods are forwarded to the leader.
-	AnyServer bool
-	// Idempotent means that a request may be retried when its outcome is unknown.
-	Idempotent bool
-	// ServersOnly means that only servers may call the method.
-	ServersOnly bool
-	// Stateless means that the method reads and writes no replicated state, so a restarted server may execute it without a leader.
-	Stateless bool
-}
-
-// A Query is a read of the replicated state whose result can be shared and watched. A is comparable because queries with equal
-// arguments share one result.
-type Query[A comparable, R any] struct {
-	// Name is "Group.Verb"; it is unique and part of the protocol.
-	Name string
-}
-
 // A Caller routes RPCs to a server that can execute them.
 type Caller interface {
 	// Call blocks until the response arrives or ctx is done. args is a *A and reply is a *R.
 	Call(ctx context.Context, h Header, method string, args, reply any) error
-}
-
-// Call calls the method through c and blocks until the response arrives.
-func (m Method[A, R]) Call(ctx context.Context, c Caller, h Header, args *A) (R, error) {
-	var reply R
-	err := c.Call(ctx, h, m.Name, args, &reply)
-	return reply, err
 }
 
 // A Code classifies an error and is preserved across the network. It selects the HTTP status; package reason names finer causes.

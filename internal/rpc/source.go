@@ -5,18 +5,46 @@ import (
 	"net/netip"
 )
 
-type sourceKey struct{}
+// An Origin says on whose behalf a method runs. The fields are those of the request's Header.
+type Origin struct {
+	Source, Token string
+	Agent         bool
+}
 
-// WithSource records the address of the client on whose behalf ctx's work is done. See Header.Source.
+// originContext carries an Origin in one allocation.
+type originContext struct {
+	context.Context
+	origin Origin
+}
+
+type originKey struct{}
+
+// Value implements context.Context.
+func (c *originContext) Value(key any) any {
+	if key == (originKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+// WithOrigin records on whose behalf ctx's work is done.
+func WithOrigin(ctx context.Context, o Origin) context.Context { return &originContext{ctx, o} }
+
+// OriginOf returns what WithOrigin recorded, or the zero value. It is set in the context of every RPC method.
+func OriginOf(ctx context.Context) Origin {
+	if c, ok := ctx.Value(originKey{}).(*originContext); ok {
+		return c.origin
+	}
+	return Origin{}
+}
+
+// WithSource is WithOrigin for the address of a client. See Header.Source.
 func WithSource(ctx context.Context, source string) context.Context {
-	return context.WithValue(ctx, sourceKey{}, source)
+	return WithOrigin(ctx, Origin{Source: source})
 }
 
-// SourceOf returns the address that WithSource recorded, or "". It is set in the context of every RPC method.
-func SourceOf(ctx context.Context) string {
-	source, _ := ctx.Value(sourceKey{}).(string)
-	return source
-}
+// SourceOf returns the address in ctx's Origin, or "".
+func SourceOf(ctx context.Context) string { return OriginOf(ctx).Source }
 
 // sourceOr returns the source that a peer reported. If there is none, or the client is on the peer's own host, the peer's
 // address says more.

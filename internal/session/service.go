@@ -22,7 +22,7 @@ import (
 var (
 	CreateMethod  = rpc.Method[Create, string]{Name: "Session.Create"}
 	DestroyMethod = rpc.Method[Destroy, bool]{Name: "Session.Destroy"}
-	RenewMethod   = rpc.Method[Renew, *Session]{Name: "Session.Renew", Idempotent: true}
+	RenewMethod   = rpc.Method[Renew, *Session]{Name: "Session.Renew", Idempotent: true, ReadOnly: true}
 	LockMethod    = rpc.Method[Lock, bool]{Name: "KV.Lock"}
 )
 

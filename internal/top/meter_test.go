@@ -10,7 +10,6 @@ import (
 	"time"
 
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/kv"
 )
@@ -92,8 +91,7 @@ func TestKeyPrefix(t *testing.T) {
 		"": AllKeys, "flag": "flag", "a/": "a/", "a/b": "a/", "a/b/c/d/e": "a/b/c/", "/a": "/", "a/" + long + "/b": "a/",
 	} {
 		got := KeySubject(key)
-		encoded, _ := rpc.Append(nil, &kv.Put{Key: key})
-		if got.KeyPrefix != want || SubjectOfEncoded(kv.PutMethod.Name, encoded) != got {
+		if got.KeyPrefix != want || SubjectOf(&kv.Put{Key: key}) != got {
 			t.Errorf("prefix of %q is %q, want %q", key, got.KeyPrefix, want)
 		}
 	}

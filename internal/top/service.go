@@ -6,16 +6,17 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/fanout"
 	"lictor/internal/rpc"
 )
 
 // Method returns the heaviest callers of all servers. Any server answers it, so that it works without a leader.
-var Method = rpc.Method[Query, Report]{Name: "Operator.Top", AnyServer: true, Idempotent: true, Stateless: true}
+var Method = rpc.Method[Query, Report]{Name: "Operator.Top", AnyServer: true, Idempotent: true, Stateless: true, ReadOnly: true,
+	Barrier: rpc.BriefBarrier, Class: rpc.ClassOperator, Feature: "lictor top"}
 
 // Limits on the rows of each table.
 const (
@@ -66,25 +67,13 @@ func (s *Service) Top(ctx context.Context, az acl.Authorizer, q *Query) (Report,
 	return report, nil
 }
 
-type tokenKey struct{}
-
-// WithToken passes the caller's token to Service.Top, which sends it to the other servers.
-func WithToken(ctx context.Context, token string) context.Context {
-	return context.WithValue(ctx, tokenKey{}, token)
-}
-
 // addPeers queries the other servers in parallel, and adds their rows to all.
 func (s *Service) addPeers(ctx context.Context, sort string, all *sums) []Server {
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
-	token, _ := ctx.Value(tokenKey{}).(string)
+	token := rpc.OriginOf(ctx).Token
 	peers := s.Peers()
-	reports, errs := make([]Report, len(peers)), make([]error, len(peers))
-	var calls sync.WaitGroup
-	for i, p := range peers {
-		calls.Go(func() { reports[i], errs[i] = p.Call(ctx, token, &Query{Sort: sort, Local: true}) })
-	}
-	calls.Wait()
+	reports, errs := fanout.Call(peers, func(p Peer) (Report, error) { return p.Call(ctx, token, &Query{Sort: sort, Local: true}) })
 	servers := make([]Server, len(peers))
 	for i, err := range errs {
 		servers[i].Name = peers[i].Name

@@ -122,7 +122,7 @@ type QueryTracer struct{}
 // Read implements view.Tracer.
 func (QueryTracer) Read(ctx context.Context, query, token string, args any, blocking bool) {
 	if t := TraceOf(ctx); t != nil {
-		t.Describe(query, token, false, SubjectOf(query, args))
+		t.Describe(query, token, false, SubjectOf(args))
 		if blocking {
 			t.Block()
 		}
@@ -132,7 +132,7 @@ func (QueryTracer) Read(ctx context.Context, query, token string, args any, bloc
 // Subscribe implements view.Tracer.
 func (QueryTracer) Subscribe(ctx context.Context, query, token string, args any) {
 	if t := TraceOf(ctx); t != nil {
-		subject := SubjectOf(query, args)
+		subject := SubjectOf(args)
 		t.Describe(query, token, false, subject)
 		t.subscribe(query, subject)
 	}

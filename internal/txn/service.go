@@ -21,7 +21,7 @@ import (
 // The transaction RPCs. Read-only transactions use ReadMethod, and all others WriteMethod.
 var (
 	WriteMethod = rpc.Method[Ops, Response]{Name: "Txn.Write"}
-	ReadMethod  = rpc.Method[Read, ReadResponse]{Name: "Txn.Read", AnyServer: true, Idempotent: true}
+	ReadMethod  = rpc.Method[Read, ReadResponse]{Name: "Txn.Read", AnyServer: true, Idempotent: true, ReadOnly: true, Barrier: rpc.OwnBarrier}
 )
 
 // Read requests a read-only transaction.

@@ -14,6 +14,7 @@ type key struct {
 	reader     string // the authorizer's ID for a local entry, the token for a remote one
 	datacenter string // "" for the local datacenter
 	args       any
+	agent      bool // rpc.Header.Agent of a remote entry, whose exemption from quotas a tenant must not share
 }
 
 // size returns the bytes of the strings in the arguments, whose length clients control.

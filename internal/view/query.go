@@ -19,9 +19,10 @@ type Personal[A any] interface {
 
 // A query is a registered query without its type parameters.
 type query struct {
-	name  string
-	types rpc.Types
-	eval  func(tx *state.Tx, az acl.Authorizer, args any) (value any, index uint64, err error) // not used for a list
+	traits rpc.Traits
+	name   string
+	types  rpc.Types
+	eval   func(tx *state.Tx, az acl.Authorizer, args any) (value any, index uint64, err error) // not used for a list
 	// personalize is Personal.By, and nil for other arguments.
 	personalize func(args any, accessor string) any
 
@@ -43,7 +44,7 @@ func Handle[A comparable, R any](v *Views, q rpc.Query[A, R], eval Evaluator[A, 
 	if v.queries[q.Name] != nil {
 		panic("duplicate query name " + q.Name)
 	}
-	def := &query{name: q.Name, types: rpc.TypesOf[A, R](q.Name)}
+	def := &query{name: q.Name, types: rpc.TypesOf[A, R](q.Name), traits: rpc.QueryTraits(q.Name, q.Feature, q.Class)}
 	def.eval = func(tx *state.Tx, az acl.Authorizer, args any) (any, uint64, error) {
 		return eval(tx, az, new(args.(A)))
 	}
@@ -85,8 +86,13 @@ func (v *Views) find(name string) (*query, error) {
 	return nil, rpc.Errorf(rpc.NotImplemented, "unknown query %q", name)
 }
 
-// Has reports whether a query is registered.
-func (v *Views) Has(name string) bool { return v.queries[name] != nil }
+// Traits returns the traits and types of a query, or nil if it is not registered.
+func (v *Views) Traits(name string) (*rpc.Traits, rpc.Types) {
+	if def := v.queries[name]; def != nil {
+		return &def.traits, def.types
+	}
+	return nil, rpc.Types{}
+}
 
 // Types returns the argument and result types of all queries by name, for protocol checks.
 func (v *Views) Types() map[string]rpc.Types {

@@ -5,22 +5,44 @@ import (
 
 	"lictor/internal/quota"
 	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
-// admit applies token quotas to a read of local state. It runs once per request, before the read barrier and before the request
-// joins a shared result, so a refusal is cheap and reaches no other caller.
-func (v *Views) admit(ctx context.Context, token, query string, d quota.Demand) (*quota.Permit, error) {
-	if v.Limiter == nil || !v.Limiter.Active() || v.Unlimited[query] {
+// An Admission describes a read of local state to Config.Admit.
+type Admission struct {
+	rpc.Header
+	Demand
+	Traits *rpc.Traits
+	Types  rpc.Types
+	// Args is nil for a request from another agent, which has Encoded instead.
+	Args    any
+	Encoded []byte
+}
+
+// A Demand says how a query reads.
+type Demand struct {
+	Blocking   bool // a blocking query or a stream
+	Consistent bool
+	Resumed    bool // a stream of a result that the agent has already fetched
+}
+
+// admit calls Config.Admit for a read of this agent.
+func (v *Views) admit(ctx context.Context, def *query, opts *Options, args any, blocking bool) (*quota.Permit, error) {
+	if v.Admit == nil || opts.Internal {
 		return nil, nil
 	}
-	az, err := v.Resolve(ctx, token)
-	if rpc.CodeOf(err) == rpc.NoLeader { // prepareRead waits for a leader
+	d := Demand{Blocking: blocking, Consistent: opts.Consistency == state.Consistent}
+	return v.Admit(ctx, Admission{Header: opts.Header, Demand: d, Traits: &def.traits, Args: args})
+}
+
+// admitRequest calls Config.Admit for another agent's fetch or stream.
+func (v *Views) admitRequest(ctx context.Context, h rpc.Header, q *Request, stream bool) (*quota.Permit, error) {
+	def := v.queries[q.Query]
+	if v.Admit == nil || def == nil { // an unknown query fails later
 		return nil, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	return v.Limiter.Admit(az.Accessor(), d)
+	d := Demand{Blocking: stream, Consistent: q.Consistency == state.Consistent, Resumed: stream && q.CachedVersion != Version{}}
+	return v.Admit(ctx, Admission{Header: h, Demand: d, Traits: &def.traits, Types: def.types, Encoded: q.Args})
 }
 
 // streamRefused handles a stream that a token quota refused, and reports whether to open another. The token's idle subscriptions

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"lictor/internal/acl"
-	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -70,13 +69,11 @@ func (v *Views) read(ctx context.Context, name string, opts *Options, args any) 
 // readLocal runs a query on this server's state.
 func (v *Views) readLocal(ctx context.Context, def *query, opts *Options, args any) outcome {
 	blocking := opts.MinIndex > 0
-	if !opts.Internal {
-		permit, err := v.admit(ctx, opts.Token, def.name, quota.Demand{Read: true, Blocking: blocking})
-		if err != nil {
-			return outcome{err: err}
-		}
-		defer permit.Release()
+	permit, err := v.admit(ctx, def, opts, args, blocking)
+	if err != nil {
+		return outcome{err: err}
 	}
+	defer permit.Release()
 	var timeout <-chan time.Time
 	for { // repeats if the token changes while a blocking query waits
 		az, meta, err := v.prepareRead(ctx, &opts.Header, opts.ReadOptions)

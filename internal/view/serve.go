@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"lictor/internal/acl"
-	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -21,7 +20,7 @@ func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Request) (*Response
 		_, meta, err := v.prepareRead(ctx, &h, q.ReadOptions)
 		return &Response{LastContact: meta.LastContact, KnownLeader: meta.KnownLeader}, err
 	}
-	if _, err := v.admit(ctx, h.Token, q.Query, quota.Demand{Read: true}); err != nil {
+	if _, err := v.admitRequest(ctx, h, q, false); err != nil {
 		return nil, err
 	}
 	e, az, meta, err := v.entryForRequest(ctx, h, q, true)
@@ -62,8 +61,7 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Request, send func(
 	if v.isRemoteDatacenter(h.Datacenter) {
 		return v.relay(ctx, h, q, send)
 	}
-	// An agent with a cached result has been charged for the fetch.
-	permit, err := v.admit(ctx, h.Token, q.Query, quota.Demand{Read: q.CachedVersion == Version{}, Blocking: true})
+	permit, err := v.admitRequest(ctx, h, q, true)
 	if err != nil {
 		return err
 	}

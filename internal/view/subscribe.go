@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"lictor/internal/acl"
-	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -35,13 +34,11 @@ func (v *Views) subscribe(ctx context.Context, name string, opts Options, args a
 		}
 		return e.subscribe(ctx, opts.ReadOptions, deliver)
 	}
-	if !opts.Internal {
-		permit, err := v.admit(ctx, opts.Token, name, quota.Demand{Read: true, Blocking: true})
-		if err != nil {
-			return err
-		}
-		defer permit.Release()
+	permit, err := v.admit(ctx, def, &opts, args, true)
+	if err != nil {
+		return err
 	}
+	defer permit.Release()
 	if v.Stalled() { // the subscriber may have a newer result from another server
 		return state.ErrStalled
 	}

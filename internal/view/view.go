@@ -27,9 +27,9 @@ type Config struct {
 	Source Source
 	// Resolve returns the permissions of a token; nil allows everything.
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
-	// Limiter applies token quotas to reads of local state, except to the queries named in Unlimited. It may be nil.
-	Limiter   *quota.Limiter
-	Unlimited map[string]bool
+	// Admit may refuse a read of local state, and may be nil. It runs once per request, before the read barrier and before the request
+	// joins a shared result, so a refusal is cheap and reaches no other caller.
+	Admit func(ctx context.Context, a Admission) (*quota.Permit, error)
 	// Datacenter is this agent's own.
 	Datacenter string
 	// MaxBytes and MaxEntries limit the cached results that nobody watches; 0 means 32 MiB and 16,384.

@@ -12,7 +12,8 @@ import (
 //go:generate go tool msgp -o status_gen.go -tests=false -io=false
 
 // StatusMethod returns the status of the active rules from the leader.
-var StatusMethod = rpc.Method[struct{}, Statuses]{Name: "KVReplication.Status", Idempotent: true}
+var StatusMethod = rpc.Method[struct{}, Statuses]{Name: "KVReplication.Status", Idempotent: true, ReadOnly: true, Class: rpc.ClassOperator,
+	Feature: "KV replication"}
 
 // Statuses holds the status of each rule, in configuration order.
 type Statuses struct {

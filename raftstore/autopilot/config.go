@@ -66,8 +66,9 @@ func (s *SetConfig) Apply(tx *state.Tx) (any, error) {
 
 // RPC methods for the configuration.
 var (
-	GetConfigMethod = rpc.Method[state.ReadOptions, Config]{Name: "Operator.AutopilotGetConfiguration", AnyServer: true, Idempotent: true}
-	SetConfigMethod = rpc.Method[SetConfig, bool]{Name: "Operator.AutopilotSetConfiguration"}
+	GetConfigMethod = rpc.Method[state.ReadOptions, Config]{Name: "Operator.AutopilotGetConfiguration", AnyServer: true, Idempotent: true,
+		ReadOnly: true, Barrier: rpc.ReadBarrier, Class: rpc.ClassOperator}
+	SetConfigMethod = rpc.Method[SetConfig, bool]{Name: "Operator.AutopilotSetConfiguration", Class: rpc.ClassOperator}
 )
 
 // GetConfig returns the configuration.

@@ -20,7 +20,7 @@ import (
 //go:generate go tool msgp -o health_gen.go -tests=false -io=false
 
 // StateMethod queries the leader for the health of all servers.
-var StateMethod = rpc.Method[struct{}, State]{Name: "Operator.AutopilotState", Idempotent: true}
+var StateMethod = rpc.Method[struct{}, State]{Name: "Operator.AutopilotState", Idempotent: true, ReadOnly: true, Class: rpc.ClassOperator}
 
 // Raft roles, as the API names them.
 const (

@@ -11,9 +11,10 @@ import (
 
 // RPC methods. The last two are sent by the leader to each server.
 var (
-	RunMethod     = rpc.Method[struct{}, Report]{Name: "Operator.Verify", Idempotent: true}
-	LastMethod    = rpc.Method[struct{}, Report]{Name: "Operator.VerifyReport", Idempotent: true}
-	DigestMethod  = rpc.Method[DigestRequest, Digest]{Name: "Raft.Digest", AnyServer: true, ServersOnly: true}
+	RunMethod = rpc.Method[struct{}, Report]{Name: "Operator.Verify", Idempotent: true, Class: rpc.ClassOperator,
+		Feature: "verifying replicas"}
+	LastMethod    = rpc.Method[struct{}, Report]{Name: "Operator.VerifyReport", Idempotent: true, ReadOnly: true, Class: rpc.ClassOperator}
+	DigestMethod  = rpc.Method[DigestRequest, Digest]{Name: "Raft.Digest", AnyServer: true, ServersOnly: true, ReadOnly: true}
 	PublishMethod = rpc.Method[Report, struct{}]{Name: "Raft.PublishVerifyReport", AnyServer: true, ServersOnly: true}
 )
 

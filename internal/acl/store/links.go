@@ -14,7 +14,7 @@ import (
 
 // LinksQuery returns the caller's token with its roles and policies, for Consul client agents, which compile permissions
 // themselves. It requires no permission.
-var LinksQuery = rpc.Query[Self, *TokenLinks]{Name: "ACL.TokenLinks"}
+var LinksQuery = rpc.Query[Self, *TokenLinks]{Name: "ACL.TokenLinks", Class: rpc.ClassCluster}
 
 // TokenLinks holds a token and the rows that it links to, directly or through a role. The maps are keyed by ID; a deleted row
 // has a nil value. Policies scoped to other datacenters are included.

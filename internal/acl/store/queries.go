@@ -15,13 +15,13 @@ import (
 
 // Blocking queries. A missing row yields nil, except that a missing token is an error.
 var (
-	TokenQuery        = rpc.Query[OneToken, *ExpandedToken]{Name: "ACL.TokenRead"}
-	SelfQuery         = rpc.Query[Self, *Token]{Name: "ACL.TokenSelf"}
-	TokensQuery       = rpc.Query[ListTokens, []*Token]{Name: "ACL.TokenList"}
-	PolicyQuery       = rpc.Query[Named, *Policy]{Name: "ACL.PolicyRead"}
-	PoliciesQuery     = rpc.Query[ListPolicies, []*PolicyStub]{Name: "ACL.PolicyList"}
-	RoleQuery         = rpc.Query[Named, *Role]{Name: "ACL.RoleRead"}
-	RolesQuery        = rpc.Query[ListRoles, []*Role]{Name: "ACL.RoleList"}
+	TokenQuery        = rpc.Query[OneToken, *ExpandedToken]{Name: "ACL.TokenRead", Class: rpc.ClassOperator}
+	SelfQuery         = rpc.Query[Self, *Token]{Name: "ACL.TokenSelf", Class: rpc.ClassCluster}
+	TokensQuery       = rpc.Query[ListTokens, []*Token]{Name: "ACL.TokenList", Class: rpc.ClassOperator}
+	PolicyQuery       = rpc.Query[Named, *Policy]{Name: "ACL.PolicyRead", Class: rpc.ClassOperator}
+	PoliciesQuery     = rpc.Query[ListPolicies, []*PolicyStub]{Name: "ACL.PolicyList", Class: rpc.ClassOperator}
+	RoleQuery         = rpc.Query[Named, *Role]{Name: "ACL.RoleRead", Class: rpc.ClassOperator}
+	RolesQuery        = rpc.Query[ListRoles, []*Role]{Name: "ACL.RoleList", Class: rpc.ClassOperator}
 	AuthMethodQuery   = rpc.Query[Named, *AuthMethod]{Name: "ACL.AuthMethodRead"}
 	AuthMethodsQuery  = rpc.Query[ListAuthMethods, []*AuthMethodStub]{Name: "ACL.AuthMethodList"}
 	BindingRuleQuery  = rpc.Query[Named, *BindingRule]{Name: "ACL.BindingRuleRead"}

@@ -499,7 +499,7 @@ func TestNewLocalTokenOnFollower(t *testing.T) {
 			DeleteTokenMethod.Name: &ByID{ID: strings.ToUpper(local.AccessorID)}, LogoutMethod.Name: &struct{}{}}
 		for method, args := range calls {
 			_, _, r := follower()
-			if toPrimary, err := r.RoutesToPrimary(t.Context(), rpc.Header{Token: local.SecretID}, method, args); toPrimary || err != nil {
+			if e, err := r.Find(method); err != nil || e.ToPrimary(t.Context(), rpc.Header{Token: local.SecretID}, args) {
 				t.Errorf("%s is forwarded to the primary datacenter: %v", method, err)
 			}
 		}

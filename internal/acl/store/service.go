@@ -27,20 +27,26 @@ var (
 	DeleteRoleMethod        = rpc.Method[ByID, bool]{Name: "ACL.RoleDelete"}
 	SetTokenMethod          = rpc.Method[TokenChange, *Token]{Name: "ACL.TokenSet"}
 	CloneTokenMethod        = rpc.Method[Clone, *Token]{Name: "ACL.TokenClone"}
-	DeleteTokenMethod       = rpc.Method[ByID, bool]{Name: "ACL.TokenDelete"}
+	DeleteTokenMethod       = rpc.Method[ByID, bool]{Name: "ACL.TokenDelete", Class: rpc.ClassOperator}
 	SetAuthMethodMethod     = rpc.Method[AuthMethodChange, *AuthMethod]{Name: "ACL.AuthMethodSet"}
 	DeleteAuthMethodMethod  = rpc.Method[ByName, bool]{Name: "ACL.AuthMethodDelete"}
 	SetBindingRuleMethod    = rpc.Method[BindingRuleChange, *BindingRule]{Name: "ACL.BindingRuleSet"}
 	DeleteBindingRuleMethod = rpc.Method[ByID, bool]{Name: "ACL.BindingRuleDelete"}
 	LoginMethod             = rpc.Method[Login, *Token]{Name: "ACL.Login"}
-	ListOIDCMethod          = rpc.Method[struct{}, []*OIDCMethodName]{Name: "ACL.OIDCMethodList", Idempotent: true}
-	StartOIDCMethod         = rpc.Method[OIDCStart, *OIDCAddress]{Name: "ACL.OIDCAuthURL", Idempotent: true}
-	FinishOIDCMethod        = rpc.Method[OIDCCallback, *Token]{Name: "ACL.OIDCCallback"}
-	LogoutMethod            = rpc.Method[struct{}, bool]{Name: "ACL.Logout"}
-	ExplainMethod           = rpc.Method[ExplainRequest, *Explanation]{Name: "ACL.Explain", AnyServer: true, Idempotent: true}
-	ResolveMethod           = rpc.Method[struct{}, *Resolution]{Name: "ACL.Resolve", AnyServer: true, Idempotent: true}
-	ResolveGlobalMethod     = rpc.Method[ResolveGlobalRequest, *Resolution]{Name: "ACL.ResolveGlobal", AnyServer: true, Idempotent: true}
-	ReplicationMethod       = rpc.Method[struct{}, *Replication]{Name: "ACL.ReplicationStatus", Idempotent: true}
+	ListOIDCMethod          = rpc.Method[struct{}, []*OIDCMethodName]{Name: "ACL.OIDCMethodList", Idempotent: true, ReadOnly: true,
+		Feature: "OIDC login"}
+	StartOIDCMethod = rpc.Method[OIDCStart, *OIDCAddress]{Name: "ACL.OIDCAuthURL", Idempotent: true, ReadOnly: true,
+		Feature: "OIDC login"}
+	FinishOIDCMethod = rpc.Method[OIDCCallback, *Token]{Name: "ACL.OIDCCallback", Feature: "OIDC login"}
+	LogoutMethod     = rpc.Method[struct{}, bool]{Name: "ACL.Logout"}
+	ExplainMethod    = rpc.Method[ExplainRequest, *Explanation]{Name: "ACL.Explain", AnyServer: true, Idempotent: true, ReadOnly: true,
+		Barrier: rpc.ReadBarrier, Class: rpc.ClassOperator, Feature: "explaining a token's permissions"}
+	ResolveMethod = rpc.Method[struct{}, *Resolution]{Name: "ACL.Resolve", AnyServer: true, Idempotent: true, ReadOnly: true,
+		Barrier: rpc.ReadBarrier, Class: rpc.ClassCluster}
+	ResolveGlobalMethod = rpc.Method[ResolveGlobalRequest, *Resolution]{Name: "ACL.ResolveGlobal", AnyServer: true, Idempotent: true,
+		ReadOnly: true, Barrier: rpc.ReadBarrier, Class: rpc.ClassReplication}
+	ReplicationMethod = rpc.Method[struct{}, *Replication]{Name: "ACL.ReplicationStatus", Idempotent: true, ReadOnly: true,
+		Class: rpc.ClassOperator}
 )
 
 // ResolveGlobalRequest names the datacenter for which a token is resolved.

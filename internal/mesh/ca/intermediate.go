@@ -17,7 +17,8 @@ import (
 const Feature = "shared-ca"
 
 // SignIntermediateMethod asks the primary datacenter for a secondary datacenter's signing certificate.
-var SignIntermediateMethod = rpc.Method[CSRRequest, *Intermediate]{Name: "ConnectCA.SignIntermediate", Idempotent: true}
+var SignIntermediateMethod = rpc.Method[CSRRequest, *Intermediate]{Name: "ConnectCA.SignIntermediate", Idempotent: true,
+	Class: rpc.ClassReplication}
 
 // An Intermediate is a signed intermediate certificate and the primary datacenter's roots at that time.
 type Intermediate struct {

@@ -20,7 +20,7 @@ import (
 
 // The RPC methods for the CA configuration. Both require operator:write.
 var (
-	SettingsMethod    = rpc.Method[struct{}, *Settings]{Name: "ConnectCA.ConfigurationGet"}
+	SettingsMethod    = rpc.Method[struct{}, *Settings]{Name: "ConnectCA.ConfigurationGet", ReadOnly: true}
 	SetSettingsMethod = rpc.Method[Change, bool]{Name: "ConnectCA.ConfigurationSet"}
 )
 

@@ -29,7 +29,8 @@ import (
 //go:generate go tool msgp -o sign_gen.go -tests=false -io=false
 
 // SignMethod signs a client agent's certificate for auto_encrypt. The caller needs no certificate yet.
-var SignMethod = rpc.Method[SignRequest, *Signed]{Name: "AutoEncrypt.Sign", AnyServer: true, Idempotent: true}
+var SignMethod = rpc.Method[SignRequest, *Signed]{Name: "AutoEncrypt.Sign", AnyServer: true, Idempotent: true, Unauthenticated: true,
+	Barrier: rpc.WriteBarrier, Class: rpc.ClassAgent}
 
 // A SignRequest is the request for a client agent's certificate.
 type SignRequest struct {

@@ -16,7 +16,7 @@ import (
 //go:generate go tool msgp -o exported_gen.go -tests=false -io=false
 
 // ExportedQuery lists the services exported to peers. It requires mesh:read.
-var ExportedQuery = rpc.Query[Exported, []*Export]{Name: "ConfigEntry.Exported"}
+var ExportedQuery = rpc.Query[Exported, []*Export]{Name: "ConfigEntry.Exported", Feature: "listing exported services through a Lictor agent"}
 
 // Exported is the request of ExportedQuery. A wildcard in exported-services expands to the whole catalog. Filter may select Service
 // and Consumers.Peers.

@@ -12,14 +12,16 @@ import (
 
 // These queries require service:read on the requested service or gateway, and omit what the token may not read.
 var (
-	DumpQuery              = rpc.Query[Request, Dump]{Name: "Topology.Dump"}
-	SummaryQuery           = rpc.Query[Request, Summary]{Name: "Topology.Summary"}
-	UpstreamsQuery         = rpc.Query[UpstreamsRequest, acl.Listing[string]]{Name: "Topology.IntentionUpstreams"}
-	GatewayIntentionsQuery = rpc.Query[summary.GatewayRequest, configentry.Document]{Name: "Topology.GatewayIntentions"}
+	DumpQuery      = rpc.Query[Request, Dump]{Name: "Topology.Dump", Feature: "the service topology"}
+	SummaryQuery   = rpc.Query[Request, Summary]{Name: "Topology.Summary", Feature: "the service topology"}
+	UpstreamsQuery = rpc.Query[UpstreamsRequest, acl.Listing[string]]{Name: "Topology.IntentionUpstreams",
+		Feature: "the service topology"}
+	GatewayIntentionsQuery = rpc.Query[summary.GatewayRequest, configentry.Document]{Name: "Topology.GatewayIntentions",
+		Feature: "the service topology"}
 )
 
 // PeeredServicesQuery lists the services imported from or exported to cluster peers. It requires only a valid token.
-var PeeredServicesQuery = rpc.Query[struct{}, []string]{Name: "Topology.PeeredServices"}
+var PeeredServicesQuery = rpc.Query[struct{}, []string]{Name: "Topology.PeeredServices", Feature: "the service topology"}
 
 // A Request names the service whose upstreams and downstreams to find.
 type Request struct {

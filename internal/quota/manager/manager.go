@@ -19,10 +19,10 @@ import (
 
 // The quota RPCs. Set and Delete return true. LocalMethod returns the quotas with the requests that one server has counted.
 var (
-	SetMethod    = rpc.Method[Set, bool]{Name: "Quota.Set"}
-	DeleteMethod = rpc.Method[Delete, bool]{Name: "Quota.Delete"}
-	ListMethod   = rpc.Method[struct{}, List]{Name: "Quota.List", Idempotent: true}
-	LocalMethod  = rpc.Method[struct{}, List]{Name: "Quota.Local", AnyServer: true, Idempotent: true, ServersOnly: true}
+	SetMethod    = rpc.Method[Set, bool]{Name: "Quota.Set", Class: rpc.ClassOperator, Feature: "a quota"}
+	DeleteMethod = rpc.Method[Delete, bool]{Name: "Quota.Delete", Class: rpc.ClassOperator, Feature: "a quota"}
+	ListMethod   = rpc.Method[struct{}, List]{Name: "Quota.List", Idempotent: true, ReadOnly: true, Class: rpc.ClassOperator, Feature: "a quota"}
+	LocalMethod  = rpc.Method[struct{}, List]{Name: "Quota.Local", AnyServer: true, Idempotent: true, ServersOnly: true, ReadOnly: true}
 )
 
 // Config configures a Manager.

@@ -1,0 +1,130 @@
+package server
+
+import (
+	"context"
+	"errors"
+
+	"lictor/agent/router"
+	"lictor/internal/acl"
+	"lictor/internal/quota"
+	"lictor/internal/rpc"
+)
+
+// Every request passes through the chain in this file, whether it comes from this agent's HTTP API or DNS, from another agent, or
+// through Consul's RPC or gRPC. A step decides by the request's traits, never by its name, and costs nothing if its feature is off.
+//
+//	method, snapshot:  receive -> route -> admit -> run
+//	query:             receive -> package view, which calls admit before the read barrier
+//
+// To add a rule for all requests, add a step to receive or admit.
+
+// receive holds the steps of each server that a request reaches. A query from this agent skips it, because package view describes
+// the query and the other steps concern only other agents.
+func (s *Server) receive(ctx context.Context, r *request) error {
+	s.describe(ctx, r) // for lictor top
+	if err := checkCertificate(r); err != nil {
+		return err
+	}
+	return s.limitRate(r)
+}
+
+// admit holds the steps of the one server that executes a request. The caller must release the permit.
+func (s *Server) admit(ctx context.Context, r *request) (*quota.Permit, error) {
+	if err := s.awaitNewCluster(ctx, r); err != nil {
+		return nil, err
+	}
+	if err := s.aclBarrier(ctx, r); err != nil {
+		return nil, err
+	}
+	return s.applyQuotas(ctx, r)
+}
+
+// route executes a method here or forwards it. It returns the encoded reply, or nil if it has filled in r.reply.
+func (s *Server) route(ctx context.Context, r *request) ([]byte, error) {
+	if reply, forwarded, err := s.forwardRemote(ctx, r); err != nil || forwarded {
+		return reply, err
+	}
+	if r.Direct && !r.traits.AnyServer { // followers forward to a new leader before its state is current
+		if err := s.Raft.AwaitCatchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
+	here := r.traits.AnyServer || r.Direct
+	if here || s.Raft.IsLeader() {
+		reply, err := s.execute(ctx, r)
+		if here || !router.IsNoLeader(err) { // leadership may just have been lost
+			if r.peer == nil {
+				s.Router.CountLocalCall()
+			}
+			return reply, err
+		}
+	}
+	return s.forwardToLeader(ctx, *r)
+}
+
+// run admits a request and calls do with the token's authorizer. It resolves the token again if the authorizer became outdated
+// while do waited.
+func (s *Server) run(ctx context.Context, r *request, do func(az acl.Authorizer) error) error {
+	permit, err := s.admit(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer permit.Release()
+	for {
+		az, err := s.authorizer(ctx, r)
+		if err != nil {
+			return err
+		}
+		r.az = nil
+		err = do(az)
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, acl.ErrOutdated) {
+			s.services.quotas.CountRefusal(err)
+			return err
+		}
+	}
+}
+
+// Errors for callers without the required certificate.
+var (
+	errNoCertificate = rpc.Errorf(rpc.PermissionDenied, "Permission denied: this RPC requires a client certificate")
+	ErrNotServer     = rpc.Errorf(rpc.PermissionDenied, "Permission denied: this RPC requires a server certificate")
+)
+
+func checkCertificate(r *request) error {
+	switch {
+	case r.peer == nil:
+		return nil
+	case r.peer.Unauthenticated && !r.traits.Unauthenticated:
+		return errNoCertificate
+	case r.traits.ServersOnly && !r.peer.Server:
+		return ErrNotServer
+	}
+	return nil
+}
+
+// authorizer resolves the request's token, unless an earlier step has.
+func (s *Server) authorizer(ctx context.Context, r *request) (acl.Authorizer, error) {
+	if r.az != nil && acl.Fresh(r.az) {
+		return r.az, nil
+	}
+	token := r.Token
+	if r.traits.Barrier == rpc.Public && !s.Raft.Replayed() {
+		token = ""
+	}
+	if r.traits.Stateless && !s.Raft.Replayed() {
+		ctx = AllowLogPreview(ctx)
+	}
+	resolve := s.resolve
+	if r.traits.BeforeRestore {
+		resolve = s.gate.ungated
+	}
+	az, err := resolve(ctx, token)
+	if err != nil {
+		return nil, err
+	}
+	r.az = az
+	return az, nil
+}
