@@ -17,10 +17,15 @@ type Servers struct {
 	Node   string // this agent's node name
 }
 
+// writeHeader returns the header of a sync, whose context says whether the agent writes for itself.
+func writeHeader(ctx context.Context, token string) rpc.Header {
+	return rpc.Header{Token: token, Agent: rpc.OriginOf(ctx).Agent}
+}
+
 // Register implements Catalog. Servers reject named ports during a rolling upgrade, so a rejected service is registered with its
 // default port only. Anti-entropy sync adds the named ports later.
 func (s *Servers) Register(ctx context.Context, token string, r *catalog.Register) error {
-	_, err := catalog.RegisterMethod.Call(ctx, s.Caller, rpc.Header{Token: token}, r)
+	_, err := catalog.RegisterMethod.Call(ctx, s.Caller, writeHeader(ctx, token), r)
 	if err != nil && rpc.CodeOf(err) == rpc.Invalid && r.Service != nil && len(r.Service.Ports) > 0 {
 		retry, service := *r, *r.Service
 		retry.Service, service.Ports = &service, nil
@@ -31,13 +36,13 @@ func (s *Servers) Register(ctx context.Context, token string, r *catalog.Registe
 
 // Deregister implements Catalog.
 func (s *Servers) Deregister(ctx context.Context, token string, d *catalog.Deregister) error {
-	_, err := catalog.DeregisterMethod.Call(ctx, s.Caller, rpc.Header{Token: token}, d)
+	_, err := catalog.DeregisterMethod.Call(ctx, s.Caller, writeHeader(ctx, token), d)
 	return err
 }
 
 // Registered implements Catalog.
 func (s *Servers) Registered(ctx context.Context, token string) (*Remote, error) {
-	opts := &view.Options{Header: rpc.Header{Token: token}}
+	opts := &view.Options{Header: rpc.Header{Token: token, Agent: true}}
 	services, err := view.Read(ctx, s.Views, catalog.NodeServicesQuery, opts, catalog.OnNode{Node: s.Node})
 	if err != nil {
 		return nil, err

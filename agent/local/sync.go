@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -303,8 +304,21 @@ func (s *syncer) applyWrite(ctx context.Context, w *write) error {
 	if isTransient(err) || ctx.Err() != nil {
 		return err
 	}
-	if parts := s.table.splitChecks(w); err != nil && parts != nil && !quota.IsTokenRefusal(err) {
+	if quota.IsTokenRefusal(err) {
+		failing, rest := w.splitFailingChecks()
+		if len(failing) > 0 {
+			return cmp.Or(s.record(ctx, rest, token, err), s.applyAll(ctx, failing))
+		}
+	} else if parts := s.table.splitChecks(w); err != nil && parts != nil {
 		return s.applyAll(ctx, parts)
+	}
+	return s.record(ctx, w, token, err)
+}
+
+// record notes the result of a write, and returns err if the round must be retried.
+func (s *syncer) record(ctx context.Context, w *write, token string, err error) error {
+	if len(w.entries) == 0 && !w.node {
+		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -329,7 +343,10 @@ func (s *syncer) send(ctx context.Context, w *write, token string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	s.mu.Lock()
+	own := s.table.isAgentsOwn(w)
+	s.mu.Unlock()
+	ctx, cancel := context.WithTimeout(rpc.WithOrigin(ctx, rpc.Origin{Agent: own}), writeTimeout)
 	defer cancel()
 	if w.register != nil {
 		return s.Catalog.Register(ctx, token, w.register)

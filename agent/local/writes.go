@@ -178,6 +178,35 @@ func (t *table) splitChecks(w *write) []*write {
 	return all
 }
 
+// splitFailingChecks returns a write for each check of a batch that is not passing, and the entries that remain. No rate quota
+// refuses a write that only takes an instance out of service. It returns no writes unless w carries more than one entry.
+func (w *write) splitFailingChecks() (failing []*write, rest *write) {
+	if w.register == nil || len(w.entries) < 2 {
+		return nil, w
+	}
+	first := len(w.entries) - len(w.register.Checks) // the service, if any, precedes the checks
+	rest = &write{token: w.token, entries: slices.Clone(w.entries[:first])}
+	for i, row := range w.register.Checks {
+		entry := w.entries[first+i]
+		if row.Status == catalog.Passing {
+			rest.entries = append(rest.entries, entry)
+			continue
+		}
+		part := *w.register
+		part.Service, part.Checks = nil, []*catalog.Check{row}
+		failing = append(failing, &write{token: w.token, register: &part, entries: []entryRevision{entry}})
+	}
+	return failing, rest
+}
+
+// isAgentsOwn reports whether a write concerns only the node and what the agent's configuration files define, and so no tenant.
+func (t *table) isAgentsOwn(w *write) bool {
+	return w.byAgent || !slices.ContainsFunc(w.entries, func(r entryRevision) bool {
+		e := t.entryOf(r.key)
+		return e == nil || e.source != File
+	})
+}
+
 // markRejected records a rejected write. The write is not retried before the next full sync, unless deny schedules a retry.
 func (t *table) markRejected(w *write, cause error) {
 	if w.node && w.nodeRow == t.node {
