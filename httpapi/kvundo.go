@@ -12,10 +12,11 @@ import (
 	"lictor/kv/history"
 )
 
-// plan handles GET /v1/kv-history/plan/PREFIX, with ?to, ?after and ?limit.
+// plan handles GET /v1/kv-history/plan/PREFIX, with ?to, ?live, ?after and ?limit.
 func (h kvHistoryHandler) plan(_ http.ResponseWriter, r *http.Request) (any, error) {
 	q := parameters(r)
 	request := &history.PlanRequest{Prefix: strings.TrimPrefix(r.URL.Path, "/v1/kv-history/plan/"), After: q.Get("after"), Limit: history.MaxChanges}
+	request.Live = q.Get("live")
 	var err error
 	if request.Index, err = strconv.ParseUint(q.Get("to"), 10, 64); err != nil {
 		t, err := time.Parse(time.RFC3339, q.Get("to"))

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"lictor/internal/quota"
 	"lictor/internal/state"
 	"lictor/kv/revision"
 )
@@ -104,6 +105,9 @@ func Remove(tx *state.Tx, key string) {
 func recordRemoval(tx *state.Tx, e *Entry) {
 	recordUsage(tx, e, nil)
 	recordChange(tx, e.Key, e, nil)
+	if countsTombstones(tx) && Tombstones.Get(tx, e.Key) == nil {
+		quota.Keys.RecordTombstone(tx, e.Key, 1)
+	}
 	Tombstones.Insert(tx, &Tombstone{e.Key, tx.Index()})
 }
 
@@ -117,13 +121,14 @@ type Removal struct {
 // RemoveTree deletes all keys that begin with prefix. KV history holds their values, so that the deletion can be undone as a whole.
 func RemoveTree(tx *state.Tx, prefix string) Removal {
 	removal := Removal{Prefix: prefix, Index: tx.Index()}
+	var hold revision.TreeHold
 	Entries.DeleteFunc(tx, prefix, func(e *Entry) bool {
 		removal.Count++
-		revision.Pin(tx, e.Key, e.InitialRevision())
+		hold.Pin(tx, e.InitialRevision())
 		recordRemoval(tx, e)
 		return true
 	})
-	revision.LimitHeld(tx)
+	hold.Finish(tx, quota.Keys.Enclosing(tx, prefix)) // a tenant cannot multiply its holds by deleting many prefixes
 	return removal
 }
 
@@ -134,10 +139,13 @@ type ReapTombstones struct {
 
 // Apply deletes the tombstones.
 func (r *ReapTombstones) Apply(tx *state.Tx) (any, error) {
-	reaped := false
+	reaped, counted := false, countsTombstones(tx)
 	Tombstones.DeleteFunc(tx, "", func(t *Tombstone) bool {
 		due := t.Index <= r.UpTo
 		reaped = reaped || due
+		if due && counted {
+			quota.Keys.RecordTombstone(tx, t.Key, -1)
+		}
 		return due
 	})
 	if reaped {

@@ -20,6 +20,9 @@ const (
 	MaxTTL = 24 * time.Hour
 )
 
+// maxTTLText limits the text of a TTL, which is stored as it is and counts against no quota.
+const maxTTLText = 64
+
 // hasTTLKey is the key under which the "ttl" index lists all entries that have a TTL.
 const hasTTLKey = "ttl\x00"
 
@@ -33,7 +36,7 @@ func CheckTTL(text string) error {
 	if text == "" {
 		return nil
 	}
-	if d, err := time.ParseDuration(text); err != nil || d < MinTTL || d > MaxTTL {
+	if d, err := time.ParseDuration(text); err != nil || d < MinTTL || d > MaxTTL || len(text) > maxTTLText {
 		return ErrTTL(text)
 	}
 	return nil

@@ -62,11 +62,12 @@ func TestRemoveTreeEqualsRemovingEachKey(t *testing.T) {
 	}
 	for _, prefix := range []string{"", "app/1", "app/123", "app/1234", "app/12345"} {
 		want := stateAfter(func(tx *state.Tx) {
+			var hold revision.TreeHold
 			for e := range kv.Entries.Prefix(tx, "id", prefix) {
-				revision.Pin(tx, e.Key, e.InitialRevision())
+				hold.Pin(tx, e.InitialRevision())
 				kv.Remove(tx, e.Key)
 			}
-			revision.LimitHeld(tx)
+			hold.Finish(tx, prefix)
 		})
 		if got := stateAfter(func(tx *state.Tx) { kv.RemoveTree(tx, prefix) }); !bytes.Equal(got, want) {
 			t.Errorf("prefix %q: the states differ", prefix)

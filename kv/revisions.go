@@ -10,7 +10,8 @@ func (e *Entry) InitialRevision() *revision.Revision {
 	if e == nil {
 		return nil
 	}
-	return &revision.Revision{Key: e.Key, Index: e.ModifyIndex, Op: revision.OpInitial, Value: e.Value, Flags: e.Flags}
+	return &revision.Revision{Key: e.Key, Index: e.ModifyIndex, Op: revision.OpInitial, Value: e.Value, Flags: e.Flags,
+		CreateIndex: e.CreateIndex, TTL: e.TTL, TTLKnown: true, Locked: e.Session != "" || e.LockIndex > 0}
 }
 
 // Overwrite sets the value, flags and TTL of a key for a rollback. Unlike Set, it leaves the lock and LockIndex alone.
@@ -22,7 +23,8 @@ func Overwrite(tx *state.Tx, e *Entry) {
 	store(tx, old, e)
 }
 
-// recordChange adds a revision if history is enabled for the key. old is nil for a new key, and e is nil for a deletion.
+// recordChange adds a revision if history is enabled for the key. old is nil for a new key, and e is nil for a deletion,
+// which must not have its tombstone yet.
 func recordChange(tx *state.Tx, key string, old, e *Entry) {
 	setting := revision.SettingFor(tx, key)
 	if setting == nil {
@@ -30,7 +32,13 @@ func recordChange(tx *state.Tx, key string, old, e *Entry) {
 	}
 	after := revision.Revision{Key: key, Op: revision.OpDelete}
 	if e != nil {
-		after.Op, after.Value, after.Flags = revision.OpSet, e.Value, e.Flags
+		after = *e.InitialRevision()
+		after.Op = revision.OpSet
+	} else {
+		after.CreateIndex, after.AbsentSince = old.CreateIndex, ReapedUpTo(tx)
+		if t := Tombstones.Get(tx, key); t != nil {
+			after.AbsentSince = max(after.AbsentSince, t.Index)
+		}
 	}
 	setting.Record(tx, old.InitialRevision(), after)
 }

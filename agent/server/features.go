@@ -59,6 +59,7 @@ func releases() raftstore.Releases {
 			},
 			Automatic: []raftstore.Feature{
 				{Name: timeline.ClockFeature, Title: "health history clock correction"},
+				{Name: history.BoundsFeature, Title: "KV undo bounds"},
 			},
 		},
 	}

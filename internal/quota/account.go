@@ -13,4 +13,5 @@ type Account struct {
 	Limit      Size
 	Used       Size
 	Reported   int64 // commands that exceeded the limit in report mode since the quota was set
+	Tombstones int64 `msg:"Tombstones,omitempty"` // the TombstoneSize of the deleted keys; 0 before kv.StartBounds
 }

@@ -9,37 +9,55 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Account) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 6
-	// string "Quota"
-	o = append(o, 0x86, 0xa5, 0x51, 0x75, 0x6f, 0x74, 0x61)
-	o = msgp.AppendString(o, z.Quota)
-	// string "Prefix"
-	o = append(o, 0xa6, 0x50, 0x72, 0x65, 0x66, 0x69, 0x78)
-	o = msgp.AppendString(o, z.Prefix)
-	// string "ReportOnly"
-	o = append(o, 0xaa, 0x52, 0x65, 0x70, 0x6f, 0x72, 0x74, 0x4f, 0x6e, 0x6c, 0x79)
-	o = msgp.AppendBool(o, z.ReportOnly)
-	// string "Limit"
-	o = append(o, 0xa5, 0x4c, 0x69, 0x6d, 0x69, 0x74)
-	// map header, size 2
-	// string "Count"
-	o = append(o, 0x82, 0xa5, 0x43, 0x6f, 0x75, 0x6e, 0x74)
-	o = msgp.AppendInt64(o, z.Limit.Count)
-	// string "Bytes"
-	o = append(o, 0xa5, 0x42, 0x79, 0x74, 0x65, 0x73)
-	o = msgp.AppendInt64(o, z.Limit.Bytes)
-	// string "Used"
-	o = append(o, 0xa4, 0x55, 0x73, 0x65, 0x64)
-	// map header, size 2
-	// string "Count"
-	o = append(o, 0x82, 0xa5, 0x43, 0x6f, 0x75, 0x6e, 0x74)
-	o = msgp.AppendInt64(o, z.Used.Count)
-	// string "Bytes"
-	o = append(o, 0xa5, 0x42, 0x79, 0x74, 0x65, 0x73)
-	o = msgp.AppendInt64(o, z.Used.Bytes)
-	// string "Reported"
-	o = append(o, 0xa8, 0x52, 0x65, 0x70, 0x6f, 0x72, 0x74, 0x65, 0x64)
-	o = msgp.AppendInt64(o, z.Reported)
+	// check for omitted fields
+	zb0001Len := uint32(7)
+	var zb0001Mask uint8 /* 7 bits */
+	_ = zb0001Mask
+	if z.Tombstones == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Quota"
+		o = append(o, 0xa5, 0x51, 0x75, 0x6f, 0x74, 0x61)
+		o = msgp.AppendString(o, z.Quota)
+		// string "Prefix"
+		o = append(o, 0xa6, 0x50, 0x72, 0x65, 0x66, 0x69, 0x78)
+		o = msgp.AppendString(o, z.Prefix)
+		// string "ReportOnly"
+		o = append(o, 0xaa, 0x52, 0x65, 0x70, 0x6f, 0x72, 0x74, 0x4f, 0x6e, 0x6c, 0x79)
+		o = msgp.AppendBool(o, z.ReportOnly)
+		// string "Limit"
+		o = append(o, 0xa5, 0x4c, 0x69, 0x6d, 0x69, 0x74)
+		// map header, size 2
+		// string "Count"
+		o = append(o, 0x82, 0xa5, 0x43, 0x6f, 0x75, 0x6e, 0x74)
+		o = msgp.AppendInt64(o, z.Limit.Count)
+		// string "Bytes"
+		o = append(o, 0xa5, 0x42, 0x79, 0x74, 0x65, 0x73)
+		o = msgp.AppendInt64(o, z.Limit.Bytes)
+		// string "Used"
+		o = append(o, 0xa4, 0x55, 0x73, 0x65, 0x64)
+		// map header, size 2
+		// string "Count"
+		o = append(o, 0x82, 0xa5, 0x43, 0x6f, 0x75, 0x6e, 0x74)
+		o = msgp.AppendInt64(o, z.Used.Count)
+		// string "Bytes"
+		o = append(o, 0xa5, 0x42, 0x79, 0x74, 0x65, 0x73)
+		o = msgp.AppendInt64(o, z.Used.Bytes)
+		// string "Reported"
+		o = append(o, 0xa8, 0x52, 0x65, 0x70, 0x6f, 0x72, 0x74, 0x65, 0x64)
+		o = msgp.AppendInt64(o, z.Reported)
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "Tombstones"
+			o = append(o, 0xaa, 0x54, 0x6f, 0x6d, 0x62, 0x73, 0x74, 0x6f, 0x6e, 0x65, 0x73)
+			o = msgp.AppendInt64(o, z.Tombstones)
+		}
+	}
 	return
 }
 
@@ -155,6 +173,12 @@ func (z *Account) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Reported")
 				return
 			}
+		case "Tombstones":
+			z.Tombstones, bts, err = msgp.ReadInt64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Tombstones")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -169,7 +193,7 @@ func (z *Account) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Account) Msgsize() (s int) {
-	s = 1 + 6 + msgp.StringPrefixSize + len(z.Quota) + 7 + msgp.StringPrefixSize + len(z.Prefix) + 11 + msgp.BoolSize + 6 + 1 + 6 + msgp.Int64Size + 6 + msgp.Int64Size + 5 + 1 + 6 + msgp.Int64Size + 6 + msgp.Int64Size + 9 + msgp.Int64Size
+	s = 1 + 6 + msgp.StringPrefixSize + len(z.Quota) + 7 + msgp.StringPrefixSize + len(z.Prefix) + 11 + msgp.BoolSize + 6 + 1 + 6 + msgp.Int64Size + 6 + msgp.Int64Size + 5 + 1 + 6 + msgp.Int64Size + 6 + msgp.Int64Size + 9 + msgp.Int64Size + 11 + msgp.Int64Size
 	return
 }
 

@@ -88,6 +88,7 @@ var commands = []raftstore.Command{
 	command[history.Prune](75, "kv-history"),
 	command[history.StartUndo](99, "kv-history"),
 	command[history.Restore](100, "kv-history"),
+	command[history.StartBounds](101, "kv-history"),
 	command[raftstore.FinalizeUpgrade](76, "cluster"),
 	command[raftstore.RequireRelease](79, "cluster"),
 	command[timeline.Configure](80, "health-history"),

@@ -28,7 +28,7 @@ func (a *Apply) Apply(tx *state.Tx) (any, error) {
 		return nil, errRetry
 	}
 	if len(r.errors) > 0 {
-		return nil, &Failure{Errors: r.errors}
+		return nil, &Failure{Errors: r.errors, refusal: r.refusal}
 	}
 	if err := r.checkQuotas(a.Ops); err != nil {
 		return nil, err
@@ -53,6 +53,7 @@ type runner struct {
 	tx          *state.Tx
 	seen        uint64
 	errors      []OpError
+	refusal     error // of a quota, if one of the errors is that
 	retry       bool
 	delayedKeys map[string]bool // keys whose lock delay starts in this transaction
 

@@ -9,6 +9,12 @@ import (
 
 // applyKV applies a validated KV operation.
 func (r *runner) applyKV(op *KVOp) error {
+	if op.Verb == Set || op.Verb == CAS || op.Verb == Lock { // a key leaves a tombstone even if the same transaction deletes it
+		if err := kv.AdmitName(r.tx, op.Key); err != nil {
+			r.refusal = err
+			return err
+		}
+	}
 	switch op.Verb {
 	case Set:
 		return r.addMetadata(kv.Set(r.tx, op.entry()))

@@ -18,6 +18,7 @@ func BenchmarkRecursiveDelete(b *testing.B) {
 	tx := db.Write(1)
 	(&revision.Setting{MaxRevisions: 20, MaxAge: "1h", MaxBytes: 2 << 20}).Enable(tx, 1)
 	revision.StartUndo(tx, 1)
+	kv.StartBounds(tx)
 	for i := range 20_000 {
 		kv.Set(tx, &kv.Entry{Key: fmt.Sprint("app/", i), Value: make([]byte, 200)})
 	}

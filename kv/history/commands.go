@@ -32,6 +32,15 @@ func (c *StartUndo) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
+// StartBounds makes KV commands follow the rules of BoundsFeature.
+type StartBounds struct{}
+
+// Apply returns true.
+func (*StartBounds) Apply(tx *state.Tx) (any, error) {
+	kv.StartBounds(tx)
+	return true, nil
+}
+
 // Disable removes the setting of a prefix and its revisions.
 type Disable struct{ Prefix string }
 
@@ -55,12 +64,13 @@ func (c *Purge) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
-// Rollback writes the value and flags of a revision if the key's ModifyIndex is CAS. A deleted key has index 0.
+// Rollback writes the value, flags and TTL of a revision if the key's ModifyIndex is CAS. A deleted key has index 0.
 type Rollback struct {
 	Key      string
 	Revision uint64
 	CAS      uint64
 	KeepLock bool `msg:"KeepLock,omitempty"` // leave LockIndex alone; the leader sets it once UndoFeature is in use
+	NoQuota  bool `msg:"NoQuota,omitempty"`  // see Restore
 }
 
 // Apply returns whether the check-and-set succeeded.
@@ -74,7 +84,7 @@ func (c *Rollback) Apply(tx *state.Tx) (any, error) {
 	}
 	if c.KeepLock {
 		change := Change{Key: c.Key, Action: ActionRevert, Revision: c.Revision, ModifyIndex: c.CAS}
-		return change.apply(tx), nil
+		return change.apply(tx, c.NoQuota)
 	}
 	done := kv.CASMatches(kv.Entries.Get(tx, c.Key), c.CAS)
 	if done { // unlike kv.Put, no quota refuses this

@@ -249,12 +249,16 @@ func (z Purge) Msgsize() (s int) {
 func (z *Rollback) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(4)
-	var zb0001Mask uint8 /* 4 bits */
+	zb0001Len := uint32(5)
+	var zb0001Mask uint8 /* 5 bits */
 	_ = zb0001Mask
 	if z.KeepLock == false {
 		zb0001Len--
 		zb0001Mask |= 0x8
+	}
+	if z.NoQuota == false {
+		zb0001Len--
+		zb0001Mask |= 0x10
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -274,6 +278,11 @@ func (z *Rollback) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "KeepLock"
 			o = append(o, 0xa8, 0x4b, 0x65, 0x65, 0x70, 0x4c, 0x6f, 0x63, 0x6b)
 			o = msgp.AppendBool(o, z.KeepLock)
+		}
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "NoQuota"
+			o = append(o, 0xa7, 0x4e, 0x6f, 0x51, 0x75, 0x6f, 0x74, 0x61)
+			o = msgp.AppendBool(o, z.NoQuota)
 		}
 	}
 	return
@@ -321,6 +330,12 @@ func (z *Rollback) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "KeepLock")
 				return
 			}
+		case "NoQuota":
+			z.NoQuota, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "NoQuota")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -335,7 +350,52 @@ func (z *Rollback) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Rollback) Msgsize() (s int) {
-	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 9 + msgp.Uint64Size + 4 + msgp.Uint64Size + 9 + msgp.BoolSize
+	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 9 + msgp.Uint64Size + 4 + msgp.Uint64Size + 9 + msgp.BoolSize + 8 + msgp.BoolSize
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z StartBounds) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 0
+	_ = z
+	o = append(o, 0x80)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *StartBounds) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z StartBounds) Msgsize() (s int) {
+	s = 1
 	return
 }
 

@@ -173,6 +173,9 @@ func TestRandomCommands(t *testing.T) {
 				r.now += int64(time.Duration(rng.IntN(15)-5) * time.Minute)
 				restarted.now = r.now
 				entry := randomEntry(rng, r)
+				if seed%2 == 0 && step == 100 {
+					entry = []state.Command{&StartBounds{}}
+				}
 				r.apply(entry...)
 				restarted.apply(entry...)
 				states = append(states, r.DB().Read().Unwatched())

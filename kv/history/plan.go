@@ -1,12 +1,11 @@
 package history
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,7 +18,7 @@ import (
 	"lictor/kv/revision"
 )
 
-//msgp:ignore target
+//msgp:ignore keyStatus
 //go:generate go tool msgp -o plan_gen.go -tests=false -io=false
 
 // PlanMethod returns one page of the changes that roll a prefix back. It changes nothing.
@@ -32,20 +31,22 @@ type PlanRequest struct {
 	Time   int64  // Unix nanoseconds
 	After  string // the Next of the previous page
 	Limit  int    // of the keys that one page examines
+	Live   string // LiveSkip, LiveInclude or ""
 }
 
 // A Plan is one page, in key order.
 type Plan struct {
-	Index       uint64   // the index that the request stands for
-	Changes     []Change `msg:"Changes,allownil"`
-	Unreachable []string `msg:"Unreachable,allownil"` // keys whose state at the target is unknown
-	Incomplete  bool     // further keys may differ that the plan cannot name
-	Next        string   // the After of the next page, or ""
+	Index       uint64    // the index that the request stands for
+	Changes     []Change  `msg:"Changes,allownil"`
+	Skipped     []Skipped `msg:"Skipped,allownil"`     // nil only from a server before 0.4.0
+	Denied      []string  `msg:"Denied,allownil"`      // keys that differ, and that the token may not write
+	Unreachable []string  `msg:"Unreachable,allownil"` // keys whose state at the target is unknown
+	Incomplete  bool      // further keys may differ that the plan cannot name
+	Next        string    // the After of the next page, or ""
 }
 
-// A target is a range of log indexes that holds the one to roll back to. A time gives a range, because not every log entry has
-// one. The plan acts on a key only if it had the same state at both ends.
-type target struct{ low, high uint64 }
+// A Skipped key differs from the target, and is left alone because it belongs to a live process.
+type Skipped struct{ Key, Reason string }
 
 // Plan serves PlanMethod. It needs the permissions of a recursive read.
 func (s *Service) Plan(ctx context.Context, az acl.Authorizer, q *PlanRequest) (Plan, error) {
@@ -54,6 +55,9 @@ func (s *Service) Plan(ctx context.Context, az acl.Authorizer, q *PlanRequest) (
 	}
 	if q.Limit < 1 || q.Limit > MaxChanges {
 		return Plan{}, rpc.Errorf(rpc.Invalid, "Invalid limit %d: use 1 to %d", q.Limit, MaxChanges)
+	}
+	if q.Live != "" && q.Live != LiveSkip && q.Live != LiveInclude {
+		return Plan{}, rpc.Errorf(rpc.Invalid, "Invalid live %q: use %s or %s", q.Live, LiveSkip, LiveInclude)
 	}
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return Plan{}, err
@@ -70,7 +74,11 @@ func (q *PlanRequest) plan(tx *state.Tx, az acl.Authorizer) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	p := Plan{Index: to.low, Changes: []Change{}, Unreachable: []string{}, Incomplete: to.mayMissKeys(tx, q.Prefix, settings)}
+	if err := to.checkRestore(tx); err != nil {
+		return Plan{}, err
+	}
+	p := Plan{Index: to.low, Changes: []Change{}, Skipped: []Skipped{}, Denied: []string{}, Unreachable: []string{}}
+	p.Incomplete = to.mayMissKeys(tx, q.Prefix, settings)
 	examined := 0
 	for key, ok := nextKey(tx, from); ok && strings.HasPrefix(key, q.Prefix); key, ok = nextKey(tx, key+"\x00") {
 		switch {
@@ -81,7 +89,7 @@ func (q *PlanRequest) plan(tx *state.Tx, az acl.Authorizer) (Plan, error) {
 			return p, nil
 		default:
 			examined++
-			p.add(tx, key, to)
+			p.add(tx, az, key, to, q.Live)
 		}
 	}
 	return p, nil
@@ -112,21 +120,6 @@ func (q *PlanRequest) start(tx *state.Tx) (to target, from string, err error) {
 	return target{q.Index, q.Index}, q.Prefix, nil
 }
 
-// settingsOver returns the settings that apply to any key under a prefix.
-func settingsOver(tx *state.Tx, prefix string) []*revision.Setting {
-	enclosing := revision.SettingFor(tx, prefix)
-	return slices.DeleteFunc(revision.Settings(tx), func(s *revision.Setting) bool { return s != enclosing && !strings.HasPrefix(s.Prefix, prefix) })
-}
-
-// mayMissKeys reports whether a key may have existed at the target and left neither a revision nor a tombstone.
-func (to target) mayMissKeys(tx *state.Tx, prefix string, settings []*revision.Setting) bool {
-	if to.low < tx.Restored() { // the restore discarded the history after its snapshot
-		return true
-	}
-	lostDeletion := func(s *revision.Setting) bool { return to.low < s.Horizon(tx) }
-	return to.low < kv.ReapedUpTo(tx) && (revision.SettingFor(tx, prefix) == nil || slices.ContainsFunc(settings, lostDeletion))
-}
-
 // nextKey returns the lowest key that is at least from and has an entry, a tombstone or a revision.
 func nextKey(tx *state.Tx, from string) (next string, found bool) {
 	next, found = revision.FirstKeyFrom(tx, from)
@@ -147,57 +140,67 @@ func nextKey(tx *state.Tx, from string) (next string, found bool) {
 }
 
 // add plans the rollback of one key.
-func (p *Plan) add(tx *state.Tx, key string, to target) {
-	e, past := kv.Entries.Get(tx, key), revision.PastOf(tx, key)
-	was, known := stateAt(tx, key, past, to.low)
-	if to.high != to.low {
-		later, alsoKnown := stateAt(tx, key, past, to.high)
-		known = known && alsoKnown && (was == nil) == (later == nil) && (was == nil || was.Index == later.Index)
-	}
-	change := Change{Key: key, Action: ActionDelete}
-	if e != nil {
-		change.ModifyIndex, change.Locked = e.ModifyIndex, e.Session != ""
-	}
+func (p *Plan) add(tx *state.Tx, az acl.Authorizer, key string, to target, live string) {
+	change, status := changeFor(tx, key, to)
 	switch {
-	case !known:
-	case was == nil && e == nil, was != nil && e != nil && e.Flags == was.Flags && bytes.Equal(e.Value, was.Value):
-		return
-	case was != nil && e == nil:
-		change.Action, change.Revision = ActionRestore, was.Index
-	case was != nil:
-		change.Action, change.Revision = ActionRevert, was.Index
-	}
-	if known && utf8.ValidString(key) { // JSON would turn any other name into that of a different key
-		p.Changes = append(p.Changes, change)
-	} else {
+	case status == unchanged:
+	case status == unknown || !utf8.ValidString(key): // JSON would turn any other name into that of a different key
 		p.Unreachable = append(p.Unreachable, key)
+	case change.Live != "" && live == LiveSkip:
+		p.Skipped = append(p.Skipped, Skipped{key, change.Live})
+	case change.Live != "" && live == "", status == losesTTL:
+		p.Unreachable = append(p.Unreachable, key)
+	case live != "" && !az.Allow(acl.Key, key, acl.Write):
+		p.Denied = append(p.Denied, key)
+	default:
+		p.Changes = append(p.Changes, change)
 	}
 }
 
-// stateAt returns the value that a key had at an index, or nil if it did not exist. known is false unless that is certain.
-func stateAt(tx *state.Tx, key string, past revision.Past, index uint64) (was *revision.Revision, known bool) {
-	if r := past.At(index); r != nil {
-		if r.Deleted() {
-			return nil, true
-		}
-		return r, true
+// A keyStatus says whether a key can be returned to its state at the target.
+type keyStatus uint8
+
+const (
+	unchanged keyStatus = iota
+	revertible
+	losesTTL // the change would make a temporary key permanent
+	unknown
+)
+
+// changeFor returns the change that returns a key to its state at the target.
+func changeFor(tx *state.Tx, key string, to target) (Change, keyStatus) {
+	e, past := kv.Entries.Get(tx, key), revision.PastOf(tx, key)
+	was, known := to.stateOf(tx, key, past)
+	if !known {
+		return Change{}, unknown
 	}
-	e := kv.Entries.Get(tx, key)
-	if e != nil && e.ModifyIndex <= index {
-		return e.InitialRevision(), true
+	if was == nil && e == nil {
+		return Change{}, unchanged
 	}
-	tombstone := kv.Tombstones.Get(tx, key)
-	if e == nil && tombstone != nil && tombstone.Index <= index {
-		return nil, true
+	change := Change{Key: key, Action: ActionDelete, Live: LiveReason(e, was)}
+	if change.Live == "" && past.LockedAfter(to.low) {
+		change.Live = ReasonWasLocked
 	}
-	// What remains is to prove that the key was created later, and that no earlier key of that name was deleted since the index.
-	setting := revision.SettingFor(tx, key)
-	if setting == nil {
-		return nil, false
+	if e != nil {
+		change.ModifyIndex, change.Locked = e.ModifyIndex, e.Session != ""
 	}
-	neverDeleted := index >= kv.ReapedUpTo(tx) && (tombstone == nil || tombstone.Index <= index)
-	if !neverDeleted && index < setting.Horizon(tx) {
-		return nil, false
+	if was == nil {
+		return change, revertible
 	}
-	return nil, past.CreatedAfter(index) || !past.HasDeletion() && (e == nil || e.CreateIndex > index)
+	wanted := *was
+	wanted.TTL = was.TTLOr(ttlOf(e))
+	if e != nil && wanted.SameState(e.InitialRevision()) {
+		return Change{}, unchanged
+	}
+	change.Action, change.Revision = ActionRevert, was.Index
+	if e == nil {
+		change.Action = ActionRestore
+	}
+	ttlUnknown := wanted.TTL == "" && !was.TTLKnown && past.Expired(was.Index)
+	ttlUnsupported := wanted.TTL != "" && !revision.Bounded(tx)
+	if ttlUnknown || ttlUnsupported {
+		change.Live = cmp.Or(change.Live, ReasonTTL)
+		return change, losesTTL
+	}
+	return change, revertible
 }

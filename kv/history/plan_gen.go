@@ -9,9 +9,9 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Plan) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 5
+	// map header, size 7
 	// string "Index"
-	o = append(o, 0x85, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
+	o = append(o, 0x87, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
 	o = msgp.AppendUint64(o, z.Index)
 	// string "Changes"
 	o = append(o, 0xa7, 0x43, 0x68, 0x61, 0x6e, 0x67, 0x65, 0x73)
@@ -27,14 +27,40 @@ func (z *Plan) MarshalMsg(b []byte) (o []byte, err error) {
 			}
 		}
 	}
+	// string "Skipped"
+	o = append(o, 0xa7, 0x53, 0x6b, 0x69, 0x70, 0x70, 0x65, 0x64)
+	if z.Skipped == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Skipped)))
+		for za0002 := range z.Skipped {
+			// map header, size 2
+			// string "Key"
+			o = append(o, 0x82, 0xa3, 0x4b, 0x65, 0x79)
+			o = msgp.AppendString(o, z.Skipped[za0002].Key)
+			// string "Reason"
+			o = append(o, 0xa6, 0x52, 0x65, 0x61, 0x73, 0x6f, 0x6e)
+			o = msgp.AppendString(o, z.Skipped[za0002].Reason)
+		}
+	}
+	// string "Denied"
+	o = append(o, 0xa6, 0x44, 0x65, 0x6e, 0x69, 0x65, 0x64)
+	if z.Denied == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Denied)))
+		for za0003 := range z.Denied {
+			o = msgp.AppendString(o, z.Denied[za0003])
+		}
+	}
 	// string "Unreachable"
 	o = append(o, 0xab, 0x55, 0x6e, 0x72, 0x65, 0x61, 0x63, 0x68, 0x61, 0x62, 0x6c, 0x65)
 	if z.Unreachable == nil { // allownil: if nil
 		o = msgp.AppendNil(o)
 	} else {
 		o = msgp.AppendArrayHeader(o, uint32(len(z.Unreachable)))
-		for za0002 := range z.Unreachable {
-			o = msgp.AppendString(o, z.Unreachable[za0002])
+		for za0004 := range z.Unreachable {
+			o = msgp.AppendString(o, z.Unreachable[za0004])
 		}
 	}
 	// string "Incomplete"
@@ -94,26 +120,103 @@ func (z *Plan) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "Skipped":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Skipped = nil
+			} else {
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Skipped")
+					return
+				}
+				if z.Skipped != nil && cap(z.Skipped) >= int(zb0003) {
+					z.Skipped = (z.Skipped)[:zb0003]
+				} else {
+					z.Skipped = make([]Skipped, zb0003)
+				}
+				for za0002 := range z.Skipped {
+					var zb0004 uint32
+					zb0004, bts, err = msgp.ReadMapHeaderBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Skipped", za0002)
+						return
+					}
+					for zb0004 > 0 {
+						zb0004--
+						field, bts, err = msgp.ReadMapKeyZC(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Skipped", za0002)
+							return
+						}
+						switch msgp.UnsafeString(field) {
+						case "Key":
+							z.Skipped[za0002].Key, bts, err = msgp.ReadStringBytes(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Skipped", za0002, "Key")
+								return
+							}
+						case "Reason":
+							z.Skipped[za0002].Reason, bts, err = msgp.ReadStringBytes(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Skipped", za0002, "Reason")
+								return
+							}
+						default:
+							bts, err = msgp.Skip(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Skipped", za0002)
+								return
+							}
+						}
+					}
+				}
+			}
+		case "Denied":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Denied = nil
+			} else {
+				var zb0005 uint32
+				zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Denied")
+					return
+				}
+				if z.Denied != nil && cap(z.Denied) >= int(zb0005) {
+					z.Denied = (z.Denied)[:zb0005]
+				} else {
+					z.Denied = make([]string, zb0005)
+				}
+				for za0003 := range z.Denied {
+					z.Denied[za0003], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Denied", za0003)
+						return
+					}
+				}
+			}
 		case "Unreachable":
 			if msgp.IsNil(bts) {
 				bts = bts[1:]
 				z.Unreachable = nil
 			} else {
-				var zb0003 uint32
-				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				var zb0006 uint32
+				zb0006, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Unreachable")
 					return
 				}
-				if z.Unreachable != nil && cap(z.Unreachable) >= int(zb0003) {
-					z.Unreachable = (z.Unreachable)[:zb0003]
+				if z.Unreachable != nil && cap(z.Unreachable) >= int(zb0006) {
+					z.Unreachable = (z.Unreachable)[:zb0006]
 				} else {
-					z.Unreachable = make([]string, zb0003)
+					z.Unreachable = make([]string, zb0006)
 				}
-				for za0002 := range z.Unreachable {
-					z.Unreachable[za0002], bts, err = msgp.ReadStringBytes(bts)
+				for za0004 := range z.Unreachable {
+					z.Unreachable[za0004], bts, err = msgp.ReadStringBytes(bts)
 					if err != nil {
-						err = msgp.WrapError(err, "Unreachable", za0002)
+						err = msgp.WrapError(err, "Unreachable", za0004)
 						return
 					}
 				}
@@ -148,9 +251,17 @@ func (z *Plan) Msgsize() (s int) {
 	for za0001 := range z.Changes {
 		s += z.Changes[za0001].Msgsize()
 	}
+	s += 8 + msgp.ArrayHeaderSize
+	for za0002 := range z.Skipped {
+		s += 1 + 4 + msgp.StringPrefixSize + len(z.Skipped[za0002].Key) + 7 + msgp.StringPrefixSize + len(z.Skipped[za0002].Reason)
+	}
+	s += 7 + msgp.ArrayHeaderSize
+	for za0003 := range z.Denied {
+		s += msgp.StringPrefixSize + len(z.Denied[za0003])
+	}
 	s += 12 + msgp.ArrayHeaderSize
-	for za0002 := range z.Unreachable {
-		s += msgp.StringPrefixSize + len(z.Unreachable[za0002])
+	for za0004 := range z.Unreachable {
+		s += msgp.StringPrefixSize + len(z.Unreachable[za0004])
 	}
 	s += 11 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Next)
 	return
@@ -159,9 +270,9 @@ func (z *Plan) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *PlanRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 5
+	// map header, size 6
 	// string "Prefix"
-	o = append(o, 0x85, 0xa6, 0x50, 0x72, 0x65, 0x66, 0x69, 0x78)
+	o = append(o, 0x86, 0xa6, 0x50, 0x72, 0x65, 0x66, 0x69, 0x78)
 	o = msgp.AppendString(o, z.Prefix)
 	// string "Index"
 	o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
@@ -175,6 +286,9 @@ func (z *PlanRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "Limit"
 	o = append(o, 0xa5, 0x4c, 0x69, 0x6d, 0x69, 0x74)
 	o = msgp.AppendInt(o, z.Limit)
+	// string "Live"
+	o = append(o, 0xa4, 0x4c, 0x69, 0x76, 0x65)
+	o = msgp.AppendString(o, z.Live)
 	return
 }
 
@@ -226,6 +340,12 @@ func (z *PlanRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Limit")
 				return
 			}
+		case "Live":
+			z.Live, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Live")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -240,6 +360,67 @@ func (z *PlanRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *PlanRequest) Msgsize() (s int) {
-	s = 1 + 7 + msgp.StringPrefixSize + len(z.Prefix) + 6 + msgp.Uint64Size + 5 + msgp.Int64Size + 6 + msgp.StringPrefixSize + len(z.After) + 6 + msgp.IntSize
+	s = 1 + 7 + msgp.StringPrefixSize + len(z.Prefix) + 6 + msgp.Uint64Size + 5 + msgp.Int64Size + 6 + msgp.StringPrefixSize + len(z.After) + 6 + msgp.IntSize + 5 + msgp.StringPrefixSize + len(z.Live)
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z Skipped) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 2
+	// string "Key"
+	o = append(o, 0x82, 0xa3, 0x4b, 0x65, 0x79)
+	o = msgp.AppendString(o, z.Key)
+	// string "Reason"
+	o = append(o, 0xa6, 0x52, 0x65, 0x61, 0x73, 0x6f, 0x6e)
+	o = msgp.AppendString(o, z.Reason)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Skipped) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Key":
+			z.Key, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Key")
+				return
+			}
+		case "Reason":
+			z.Reason, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Reason")
+				return
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z Skipped) Msgsize() (s int) {
+	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 7 + msgp.StringPrefixSize + len(z.Reason)
 	return
 }

@@ -33,17 +33,22 @@ type Change struct {
 	Action      string
 	Revision    uint64
 	ModifyIndex uint64
-	Locked      bool `json:",omitempty"` // a session holds the key's lock; only for information
+	Locked      bool   `json:",omitempty"`                      // a session holds the key's lock; only for information
+	Live        string `json:",omitempty" msg:"Live,omitempty"` // the reason why LiveSkip would skip the key; only for information
 
 	Value []byte `json:",omitempty" msg:"Value,allownil"`
 	Flags uint64 `json:",omitempty"`
 	TTL   string `json:",omitempty"`
 }
 
-// Restore is the command that applies changes independently of each other.
+// Restore is the command that applies changes. A conflict skips one change, and a quota refuses all of them.
 type Restore struct {
 	Changes []Change `msg:"Changes,allownil"`
+	NoQuota bool     `json:"-" msg:"NoQuota,omitempty"` // the leader sets it for an operator once BoundsFeature is in use
 }
+
+// Isolated marks the command as one whose writes are rolled back if it fails.
+func (*Restore) Isolated() {}
 
 // Restored is the result of Restore.
 type Restored struct {
@@ -55,7 +60,11 @@ type Restored struct {
 func (r *Restore) Apply(tx *state.Tx) (any, error) {
 	result := Restored{Conflicts: []string{}}
 	for _, c := range r.Changes {
-		if c.apply(tx) {
+		applied, err := c.apply(tx, r.NoQuota)
+		if err != nil {
+			return nil, err
+		}
+		if applied {
 			result.Applied++
 		} else {
 			result.Conflicts = append(result.Conflicts, c.Key)
@@ -66,51 +75,64 @@ func (r *Restore) Apply(tx *state.Tx) (any, error) {
 
 // apply reports whether the key now has the requested state. It pins the state that it replaces. The rollback can thus be
 // undone, and does not evict the revisions that its later changes need.
-func (c *Change) apply(tx *state.Tx) bool {
+// It fails without changes if a quota refuses the write.
+func (c *Change) apply(tx *state.Tx, noQuota bool) (bool, error) {
 	history, old := read(tx, c.Key), kv.Entries.Get(tx, c.Key)
 	if history.ModifyIndex != c.ModifyIndex {
-		return false
+		return false, nil
 	}
 	if c.Action == ActionDelete {
 		if old != nil {
 			revision.Pin(tx, c.Key, old.InitialRevision())
 			kv.Remove(tx, c.Key)
 		}
-		return true
+		return true, nil
 	}
+	bounded := revision.Bounded(tx)
 	e := &kv.Entry{Key: c.Key, Value: c.Value, Flags: c.Flags, TTL: c.TTL}
 	if c.Action != ActionSet {
 		r := history.Find(c.Revision)
 		if r == nil || r.Deleted() {
-			return false
+			return false, nil
 		}
 		e = &kv.Entry{Key: c.Key, Value: r.Value, Flags: r.Flags}
+		if bounded {
+			e.TTL = r.TTLOr(ttlOf(old))
+		}
 	}
-	if old == nil || old.Flags != e.Flags || !bytes.Equal(old.Value, e.Value) {
+	if bounded && !noQuota {
+		if err := kv.AdmitRollback(tx, e); err != nil {
+			return false, err
+		}
+	}
+	changesValue := old == nil || old.Flags != e.Flags || !bytes.Equal(old.Value, e.Value)
+	if changesValue || (bounded && old.TTL != e.TTL) {
 		revision.Pin(tx, c.Key, old.InitialRevision())
 	}
 	kv.Overwrite(tx, e)
 	revision.SetOp(tx, c.Key, revision.OpRollback)
-	return true
+	return true, nil
 }
 
-// Restore serves RestoreMethod. It requires key:write on every key. No quota limits a rollback, so ActionSet, which can write
-// anything, also requires operator:write.
+// Restore serves RestoreMethod. It requires key:write on every key. A rollback may exceed a size quota, so ActionSet, which can
+// write anything, also requires operator:write.
 func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r *Restore) (Restored, error) {
 	if len(r.Changes) == 0 || len(r.Changes) > MaxChanges {
 		return Restored{}, rpc.Errorf(rpc.Invalid, "a request needs 1 to %d changes, got %d", MaxChanges, len(r.Changes))
 	}
-	for _, c := range r.Changes {
+	for i, c := range r.Changes {
 		if err := c.authorizeAndValidate(az); err != nil {
 			return Restored{}, err
 		}
+		r.Changes[i].Live = ""
 	}
 	if err := s.RequireFeature(ctx, UndoFeature); err != nil {
 		return Restored{}, err
 	}
-	if err := s.startUndo(ctx); err != nil {
+	if err := s.startFeatures(ctx); err != nil {
 		return Restored{}, err
 	}
+	r.NoQuota = s.exemptsFromQuota(az)
 	result, err := s.Log.Apply(ctx, r)
 	if err != nil {
 		return Restored{}, err

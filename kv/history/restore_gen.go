@@ -9,35 +9,53 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Change) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 8
-	// string "Key"
-	o = append(o, 0x88, 0xa3, 0x4b, 0x65, 0x79)
-	o = msgp.AppendString(o, z.Key)
-	// string "Action"
-	o = append(o, 0xa6, 0x41, 0x63, 0x74, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.Action)
-	// string "Revision"
-	o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendUint64(o, z.Revision)
-	// string "ModifyIndex"
-	o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.ModifyIndex)
-	// string "Locked"
-	o = append(o, 0xa6, 0x4c, 0x6f, 0x63, 0x6b, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Locked)
-	// string "Value"
-	o = append(o, 0xa5, 0x56, 0x61, 0x6c, 0x75, 0x65)
-	if z.Value == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendBytes(o, z.Value)
+	// check for omitted fields
+	zb0001Len := uint32(9)
+	var zb0001Mask uint16 /* 9 bits */
+	_ = zb0001Mask
+	if z.Live == "" {
+		zb0001Len--
+		zb0001Mask |= 0x20
 	}
-	// string "Flags"
-	o = append(o, 0xa5, 0x46, 0x6c, 0x61, 0x67, 0x73)
-	o = msgp.AppendUint64(o, z.Flags)
-	// string "TTL"
-	o = append(o, 0xa3, 0x54, 0x54, 0x4c)
-	o = msgp.AppendString(o, z.TTL)
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Key"
+		o = append(o, 0xa3, 0x4b, 0x65, 0x79)
+		o = msgp.AppendString(o, z.Key)
+		// string "Action"
+		o = append(o, 0xa6, 0x41, 0x63, 0x74, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.Action)
+		// string "Revision"
+		o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendUint64(o, z.Revision)
+		// string "ModifyIndex"
+		o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.ModifyIndex)
+		// string "Locked"
+		o = append(o, 0xa6, 0x4c, 0x6f, 0x63, 0x6b, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Locked)
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
+			// string "Live"
+			o = append(o, 0xa4, 0x4c, 0x69, 0x76, 0x65)
+			o = msgp.AppendString(o, z.Live)
+		}
+		// string "Value"
+		o = append(o, 0xa5, 0x56, 0x61, 0x6c, 0x75, 0x65)
+		if z.Value == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendBytes(o, z.Value)
+		}
+		// string "Flags"
+		o = append(o, 0xa5, 0x46, 0x6c, 0x61, 0x67, 0x73)
+		o = msgp.AppendUint64(o, z.Flags)
+		// string "TTL"
+		o = append(o, 0xa3, 0x54, 0x54, 0x4c)
+		o = msgp.AppendString(o, z.TTL)
+	}
 	return
 }
 
@@ -89,6 +107,12 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Locked")
 				return
 			}
+		case "Live":
+			z.Live, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Live")
+				return
+			}
 		case "Value":
 			if msgp.IsNil(bts) {
 				bts = bts[1:]
@@ -129,26 +153,44 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Change) Msgsize() (s int) {
-	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 7 + msgp.StringPrefixSize + len(z.Action) + 9 + msgp.Uint64Size + 12 + msgp.Uint64Size + 7 + msgp.BoolSize + 6 + msgp.BytesPrefixSize + len(z.Value) + 6 + msgp.Uint64Size + 4 + msgp.StringPrefixSize + len(z.TTL)
+	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 7 + msgp.StringPrefixSize + len(z.Action) + 9 + msgp.Uint64Size + 12 + msgp.Uint64Size + 7 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Live) + 6 + msgp.BytesPrefixSize + len(z.Value) + 6 + msgp.Uint64Size + 4 + msgp.StringPrefixSize + len(z.TTL)
 	return
 }
 
 // MarshalMsg implements msgp.Marshaler
 func (z *Restore) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 1
-	// string "Changes"
-	o = append(o, 0x81, 0xa7, 0x43, 0x68, 0x61, 0x6e, 0x67, 0x65, 0x73)
-	if z.Changes == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Changes)))
-		for za0001 := range z.Changes {
-			o, err = z.Changes[za0001].MarshalMsg(o)
-			if err != nil {
-				err = msgp.WrapError(err, "Changes", za0001)
-				return
+	// check for omitted fields
+	zb0001Len := uint32(2)
+	var zb0001Mask uint8 /* 2 bits */
+	_ = zb0001Mask
+	if z.NoQuota == false {
+		zb0001Len--
+		zb0001Mask |= 0x2
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Changes"
+		o = append(o, 0xa7, 0x43, 0x68, 0x61, 0x6e, 0x67, 0x65, 0x73)
+		if z.Changes == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Changes)))
+			for za0001 := range z.Changes {
+				o, err = z.Changes[za0001].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Changes", za0001)
+					return
+				}
 			}
+		}
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "NoQuota"
+			o = append(o, 0xa7, 0x4e, 0x6f, 0x51, 0x75, 0x6f, 0x74, 0x61)
+			o = msgp.AppendBool(o, z.NoQuota)
 		}
 	}
 	return
@@ -196,6 +238,12 @@ func (z *Restore) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "NoQuota":
+			z.NoQuota, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "NoQuota")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -214,6 +262,7 @@ func (z *Restore) Msgsize() (s int) {
 	for za0001 := range z.Changes {
 		s += z.Changes[za0001].Msgsize()
 	}
+	s += 8 + msgp.BoolSize
 	return
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/quota"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -22,6 +23,10 @@ const Feature = "kv-history"
 
 // UndoFeature is the automatic server feature of authors, notes, held revisions and the rollback of a prefix.
 const UndoFeature = "kv-undo"
+
+// BoundsFeature is the automatic server feature of TTLs and locks in revisions, held overwrites, and the bounds on held
+// revisions, rollbacks and tombstones.
+const BoundsFeature = "kv-bounds"
 
 // The defaults of a setting.
 const (
@@ -46,8 +51,8 @@ var (
 	RollbackMethod = rpc.Method[Rollback, bool]{Name: "KVHistory.Rollback", Feature: "KV history"}
 )
 
-// A Service serves the package's methods and queries. While history is off, only Enable writes to the log, which older
-// servers may be reading.
+// A Service serves the package's methods and queries. While history is off, only Enable and Upgrade write to the log,
+// which older servers may be reading.
 type Service struct {
 	Log    state.Log
 	Logger *slog.Logger
@@ -92,35 +97,52 @@ func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Se
 	if _, err := s.apply(ctx, &Enable{setting, time.Now().UnixNano()}); err != nil {
 		return false, err
 	}
-	return true, s.startUndo(ctx)
+	return true, s.startFeatures(ctx)
 }
 
-// hasUndo requires UndoFeature and reports whether it is available. Until then, history works as in release 0.2.0.
-func (s *Service) hasUndo(ctx context.Context) (bool, error) {
-	err := s.RequireFeature(ctx, UndoFeature)
+// hasFeature requires an automatic server feature and reports whether it is available.
+func (s *Service) hasFeature(ctx context.Context, name string) (bool, error) {
+	err := s.RequireFeature(ctx, name)
 	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// startUndo applies StartUndo if a setting needs it and the feature is available.
-func (s *Service) startUndo(ctx context.Context) error {
-	if !revision.AwaitsUndo(s.Log.DB().Read().Unwatched()) {
-		return nil
+// startFeatures starts the automatic features that a setting or a KV quota needs, if they are available.
+func (s *Service) startFeatures(ctx context.Context) error {
+	tx := s.Log.DB().Read().Unwatched()
+	if revision.AwaitsUndo(tx) {
+		if err := s.start(ctx, UndoFeature, &StartUndo{time.Now().UnixNano()}); err != nil {
+			return err
+		}
 	}
-	available, err := s.hasUndo(ctx)
+	needsBounds := revision.Enabled(s.Log.DB()) || quota.Keys.Active(tx)
+	if needsBounds && !revision.Bounded(tx) {
+		return s.start(ctx, BoundsFeature, &StartBounds{})
+	}
+	return nil
+}
+
+// start applies the first command of a feature, if the feature is available.
+func (s *Service) start(ctx context.Context, feature string, cmd state.Command) error {
+	available, err := s.hasFeature(ctx, feature)
 	if available {
-		_, err = s.apply(ctx, &StartUndo{time.Now().UnixNano()})
+		_, err = s.apply(ctx, cmd)
 	}
 	return err
 }
 
-// Upgrade starts UndoFeature for history that was enabled before the feature was available. Only the leader calls it.
+// Upgrade starts the automatic features that have become available or necessary. Only the leader calls it.
 func (s *Service) Upgrade(ctx context.Context) {
-	if err := s.startUndo(ctx); err != nil && ctx.Err() == nil {
+	if err := s.startFeatures(ctx); err != nil && ctx.Err() == nil {
 		s.Logger.Warn("failed to upgrade KV history", "error", err)
 	}
+}
+
+// exemptsFromQuota reports whether a rollback must be marked as exempt from size quotas, because its caller could lift them.
+func (s *Service) exemptsFromQuota(az acl.Authorizer) bool {
+	return az.Allow(acl.Operator, "", acl.Write) && revision.Bounded(s.Log.DB().Read())
 }
 
 // currentLimits returns the limits of a prefix's setting. A new prefix gets the defaults, raised to the limits of the enclosing
@@ -201,10 +223,11 @@ func (s *Service) Rollback(ctx context.Context, az acl.Authorizer, c *Rollback) 
 	if !revision.Enabled(s.Log.DB()) {
 		return false, ErrNoRevision(c.Key, c.Revision)
 	}
-	var err error
-	if c.KeepLock, err = s.hasUndo(ctx); err != nil {
+	hasUndo, err := s.hasFeature(ctx, UndoFeature)
+	if err != nil {
 		return false, err
 	}
+	c.KeepLock, c.NoQuota = hasUndo, s.exemptsFromQuota(az)
 	return s.apply(ctx, c)
 }
 

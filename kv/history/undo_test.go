@@ -27,6 +27,7 @@ func (r *replica) wholePlan(q PlanRequest) Plan {
 			r.t.Fatal(err)
 		}
 		all.Changes, all.Unreachable = append(all.Changes, page.Changes...), append(all.Unreachable, page.Unreachable...)
+		all.Skipped = append(all.Skipped, page.Skipped...)
 		all.Incomplete = all.Incomplete || page.Incomplete
 		if q.After = page.Next; q.After == "" {
 			return all
@@ -63,7 +64,7 @@ func TestRecursiveDeleteIsHeldAsAWhole(t *testing.T) {
 		t.Fatalf("%d changes, unreachable %v, incomplete %t", len(plan.Changes), plan.Unreachable, plan.Incomplete)
 	}
 	for batch := range slices.Chunk(plan.Changes, 64) {
-		r.apply(&Restore{batch})
+		r.apply(&Restore{Changes: batch})
 	}
 	if again := r.wholePlan(PlanRequest{Prefix: "app/", Index: before, Limit: 64}); len(again.Changes)+len(again.Unreachable) > 0 {
 		t.Errorf("after the rollback: %+v", again)
@@ -157,7 +158,7 @@ func TestRestoreReportsConflicts(t *testing.T) {
 	r.apply(put("b", "3"), put("c", "3"))
 	tx := r.DB().Write(r.index + 1)
 	defer tx.Abort()
-	if result, _ := (&Restore{plan.Changes}).Apply(tx); fmt.Sprint(result) != "{1 [b c]}" {
+	if result, _ := (&Restore{Changes: plan.Changes}).Apply(tx); fmt.Sprint(result) != "{1 [b c]}" {
 		t.Errorf("got %v", result)
 	}
 }
@@ -174,6 +175,9 @@ func TestRandomRollbacks(t *testing.T) {
 			states, times = append(states, r.DB().Read().Unwatched()), append(times, r.now)
 		}
 		apply(enable("", 5, 4096), &StartUndo{r.now})
+		if seed%2 == 0 {
+			apply(&StartBounds{})
+		}
 		for range 300 {
 			r.now += int64(time.Duration(1+rng.IntN(5)) * time.Minute)
 			switch n := rng.IntN(20); {
@@ -188,12 +192,12 @@ func TestRandomRollbacks(t *testing.T) {
 				}
 			default:
 				index := r.index - rng.Uint64N(min(r.index, 25))
-				q := PlanRequest{Index: index, Limit: 1 + rng.IntN(4)}
+				q := PlanRequest{Index: index, Limit: 1 + rng.IntN(4), Live: LiveInclude}
 				if n == 2 {
 					q.Index, q.Time = 0, times[index]+1
 				}
 				plan := r.wholePlan(q)
-				apply(&StartUndo{r.now}, &Restore{plan.Changes})
+				apply(&StartUndo{r.now}, &Restore{Changes: plan.Changes})
 				exact += checkRollback(t, plan, states[index], states[r.index])
 			}
 		}
@@ -210,7 +214,10 @@ func checkRollback(t *testing.T, plan Plan, then, now *state.Tx) int {
 		was, is := kv.Entries.Get(then, key), kv.Entries.Get(now, key)
 		same := (was == nil) == (is == nil) && (was == nil || bytes.Equal(was.Value, is.Value))
 		planned := slices.ContainsFunc(plan.Changes, func(c Change) bool { return c.Key == key })
-		excused := slices.Contains(plan.Unreachable, key) || plan.Incomplete && is == nil && !planned
+		excused := slices.Contains(plan.Unreachable, key) || (plan.Incomplete && is == nil && !planned)
+		if same && was != nil && revision.Bounded(then) {
+			same = was.TTL == is.TTL
+		}
 		if !same && !excused {
 			t.Fatalf("%q differs between %d (exists: %t) and %d (exists: %t) after %+v", key, then.Applied(), was != nil, now.Applied(), is != nil, plan)
 		}

@@ -9,11 +9,20 @@ import (
 
 // Apply depends on these limits, so they must never change.
 const (
-	// HoldTime is how long the state before a recursive delete or a rollback is exempt from MaxBytes.
+	// HoldTime is how long the state before a recursive delete, a rollback or an overwrite is exempt from MaxBytes.
 	HoldTime = 24 * time.Hour
-	// maxHeldBytes limits the held revisions of a setting whose MaxBytes is lower. The latest recursive delete may exceed it.
+	// maxHeldBytes is the hold limit of a setting whose MaxBytes is lower.
 	maxHeldBytes = 256 << 20
+	// heldOverhead is the memory of a held record and its index entries beyond Revision.Size and two copies of the key.
+	heldOverhead = 600
 )
+
+// holdLimit limits the held revisions of a setting. Overwrites are held up to half of it, rollbacks up to all of it, and recursive
+// deletes up to twice as much, so that routine writes leave room for the rare ones.
+func (s *Setting) holdLimit() int64 { return max(maxHeldBytes, s.MaxBytes) }
+
+// heldSize is what a held revision counts after StartBounds.
+func (r *Revision) heldSize() int64 { return r.Size() + heldOverhead + 2*int64(len(r.Key)) }
 
 // AwaitsUndo reports whether a setting needs StartUndo.
 func AwaitsUndo(tx *state.Tx) bool {
@@ -29,43 +38,51 @@ func StartUndo(tx *state.Tx, now int64) {
 	}
 }
 
-// Pin holds the state that a key had before the current command, which must change the key next. current describes the key's
-// entry, and is nil if it has none. Pin does nothing for a key without history.
+// Pin holds the state that a key had before the current command, which must roll the key back next. current describes the key's
+// entry, and is nil if it has none. Pin does nothing for a key without history, or if its setting has reached the hold limit.
 func Pin(tx *state.Tx, key string, current *Revision) {
 	s := SettingFor(tx, key)
-	if s == nil || s.usage(tx).Started == nil {
+	if s == nil {
+		return
+	}
+	if u := s.usage(tx); !u.Bounded || u.HeldBytes < s.holdLimit() {
+		s.pin(tx, key, current)
+	}
+}
+
+func (s *Setting) pin(tx *state.Tx, key string, current *Revision) {
+	if s.usage(tx).Started == nil {
 		return
 	}
 	stored := recordsOf(tx, key)
 	if len(stored) == 0 && current != nil {
-		stored = append(stored, &record{Revision: *current, Prefix: s.Prefix})
+		stored = append(stored, &record{Revision: *s.storable(tx, current), Prefix: s.Prefix})
 	}
 	for _, r := range slices.Backward(stored) {
 		if r.Revision.Index < tx.Index() {
 			pinned := *r
-			pinned.Pinned, pinned.Class, pinned.Since = true, held, max(r.Since, s.now(tx))
+			pinned.Pinned, pinned.Overwritten, pinned.Class, pinned.Since = true, false, held, max(r.Since, s.now(tx))
 			put(tx, &pinned)
 			return
 		}
 	}
 }
 
-// LimitHeld releases the revisions of earlier commands, oldest command first, while a setting holds too many bytes.
-func LimitHeld(tx *state.Tx) {
-	for _, s := range Settings(tx) {
-		s.limitHeld(tx, max(maxHeldBytes, s.MaxBytes))
-	}
-}
-
-func (s *Setting) limitHeld(tx *state.Tx, limit int64) {
-	var releasing int64 // the time of the command whose revisions are being released
-	for r := s.oldest(tx, held); r != nil && r.Since < s.now(tx); r = s.oldest(tx, held) {
-		if r.Since != releasing && s.usage(tx).HeldBytes <= limit {
-			return
+// holdPrevious holds the value that next overwrites, in place of the one that the key's previous overwrite replaced. An import
+// thus stays revertible however it was sent, and a busy key holds one value. It updates stored, the key's records before next.
+func (s *Setting) holdPrevious(tx *state.Tx, stored []*record, next *Revision) {
+	for i, r := range stored {
+		if r.Overwritten {
+			stored[i] = s.release(tx, r)
 		}
-		releasing = r.Since
-		s.ReleaseOldest(tx)
 	}
+	last := *stored[len(stored)-1]
+	if next.Deleted() || s.usage(tx).HeldBytes+last.Revision.heldSize()+next.heldSize() > s.holdLimit()/2 {
+		return
+	}
+	last.Overwritten, last.Class = true, held
+	put(tx, &last)
+	stored[len(stored)-1] = &last
 }
 
 // HasEndedHold reports whether a revision has been held for HoldTime at now, in Unix nanoseconds.
@@ -76,10 +93,16 @@ func (s *Setting) HasEndedHold(tx *state.Tx, now int64) bool {
 
 // ReleaseOldest subjects the oldest held revision, which must exist, to the byte limit.
 func (s *Setting) ReleaseOldest(tx *state.Tx) {
-	r := *s.oldest(tx, held)
-	r.Pinned, r.Class = false, s.classOf(tx, &r.Revision)
-	put(tx, &r)
+	s.release(tx, s.oldest(tx, held))
 	s.limitBytes(tx)
+}
+
+// release ends the hold of a record and returns its new form. It evicts nothing.
+func (s *Setting) release(tx *state.Tx, r *record) *record {
+	released := *r
+	released.Pinned, released.Overwritten, released.Class = false, false, s.classOf(tx, &r.Revision)
+	put(tx, &released)
+	return &released
 }
 
 // WithUsage returns a copy of the setting that has its Usage.

@@ -28,14 +28,39 @@ func (p Past) At(index uint64) *Revision {
 	return nil
 }
 
-// CreatedAfter reports whether the oldest stored revision created the key after an index.
+// CreatedAfter reports whether the entry of the oldest stored revision was created after an index.
 func (p Past) CreatedAfter(index uint64) bool {
-	return len(p.records) > 0 && p.records[0].Created && p.records[0].Revision.Index > index
+	if len(p.records) == 0 {
+		return false
+	}
+	oldest := p.records[0]
+	if oldest.Created {
+		return oldest.Revision.Index > index
+	}
+	return !oldest.Recreated && oldest.Revision.CreateIndex > index
+}
+
+// AbsentAt reports whether a later deletion has recorded that the key did not exist at an index.
+func (p Past) AbsentAt(index uint64) bool {
+	return slices.ContainsFunc(p.records, func(r *record) bool {
+		return r.Revision.Deleted() && r.Revision.AbsentSince <= index && index < r.Revision.CreateIndex
+	})
 }
 
 // HasDeletion reports whether a stored revision deleted the key, even if its log entry wrote the key again.
 func (p Past) HasDeletion() bool {
 	return slices.ContainsFunc(p.records, func(r *record) bool { return r.Recreated || r.Revision.Deleted() })
+}
+
+// LockedAfter reports whether a session held the key in a revision after an index.
+func (p Past) LockedAfter(index uint64) bool {
+	return slices.ContainsFunc(p.records, func(r *record) bool { return r.Revision.Index > index && r.Revision.Locked })
+}
+
+// Expired reports whether the revision at an index was ended by the key's TTL.
+func (p Past) Expired(index uint64) bool {
+	next := slices.IndexFunc(p.records, func(r *record) bool { return r.Revision.Index > index })
+	return next >= 0 && p.records[next].Revision.Op == OpExpire
 }
 
 // Horizon returns an index after which every deletion of a key under the setting still has its revision.

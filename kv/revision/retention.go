@@ -1,7 +1,6 @@
 package revision
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 	"time"
@@ -13,11 +12,16 @@ import (
 // time or accessor. Of several changes in one transaction, the last one is retained.
 func (s *Setting) Record(tx *state.Tx, before *Revision, after Revision) {
 	now := s.now(tx)
+	before, after = s.storable(tx, before), *s.storable(tx, &after)
 	stored := recordsOf(tx, after.Key)
-	if len(stored) == 0 && before != nil {
+	switch {
+	case before == nil:
+	case len(stored) == 0:
 		stored = append(stored, s.putInitial(tx, before))
+	default:
+		stored[len(stored)-1] = complete(tx, stored[len(stored)-1], before)
 	}
-	if before == nil || after.Deleted() || before.Flags != after.Flags || !bytes.Equal(before.Value, after.Value) {
+	if before == nil || after.Deleted() || !before.SameState(&after) {
 		origin := tx.Origin()
 		after.Index, after.AccessorID, after.Author, after.Note = tx.Index(), origin.Accessor, origin.Author, origin.Note
 		after.Time = time.Unix(0, now).UTC().Format(time.RFC3339Nano)
@@ -25,6 +29,20 @@ func (s *Setting) Record(tx *state.Tx, before *Revision, after Revision) {
 	}
 	s.limitCount(tx, after.Key)
 	s.limitBytes(tx)
+}
+
+// complete updates a key's newest record with what its entry shows: a lock that came after the write, and a TTL that was not recorded.
+func complete(tx *state.Tx, newest *record, entry *Revision) *record {
+	lacksTTL := entry.TTLKnown && !newest.Revision.TTLKnown
+	lacksLock := entry.Locked && !newest.Revision.Locked
+	if !lacksTTL && !lacksLock {
+		return newest
+	}
+	updated := *newest
+	updated.Revision.TTL, updated.Revision.TTLKnown = entry.TTL, true
+	updated.Revision.Locked = entry.Locked || newest.Revision.Locked
+	put(tx, &updated)
+	return &updated
 }
 
 // now returns the time of the current command. A write that was in flight while history was being enabled has none.
@@ -42,23 +60,31 @@ func (s *Setting) putInitial(tx *state.Tx, initial *Revision) *record {
 func (s *Setting) append(tx *state.Tx, stored []*record, next *record, created bool) {
 	undo := s.usage(tx).Started != nil
 	next.Created, next.Class = undo && created, s.classOf(tx, &next.Revision)
-	// The newest record must outlive the held ones, because it stands for the key's current state.
-	if slices.ContainsFunc(stored, func(r *record) bool { return r.Pinned }) {
-		next.Class = held
+	if len(stored) == 0 {
+		put(tx, next)
+		return
 	}
-	if len(stored) > 0 {
-		last := *stored[len(stored)-1]
-		next.Since = max(next.Since, last.Since) // keeps a key's revisions in eviction order if the clock goes back
-		last.Since = next.Since
-		if undo && last.Revision.Index == next.Revision.Index { // next overwrites it
-			next.Created, next.Recreated = last.Created, last.Recreated || created && !last.Created
-		} else if undo {
-			last.Replaced = next.Revision.Index
-		}
-		if last.Class == held && !last.Pinned {
-			last.Class = s.classOf(tx, &last.Revision)
-		}
-		put(tx, &last)
+	last := *stored[len(stored)-1]
+	sameEntry := last.Revision.Index == next.Revision.Index // then next replaces last
+	next.Since = max(next.Since, last.Since)                // keeps a key's revisions in eviction order if the clock goes back
+	last.Since = next.Since
+	if undo && sameEntry {
+		next.Created, next.Recreated = last.Created, last.Recreated || (created && !last.Created)
+	} else if undo {
+		last.Replaced = next.Revision.Index
+	}
+	if last.Class == held && !last.Pinned {
+		last.Class = s.classOf(tx, &last.Revision)
+	}
+	put(tx, &last)
+	stored[len(stored)-1] = &last
+	replacesValue := !created && !sameEntry && !last.Pinned
+	if undo && replacesValue && s.usage(tx).Bounded {
+		s.holdPrevious(tx, stored, &next.Revision)
+	}
+	// The newest record must outlive the held ones, because it stands for the key's current state.
+	if slices.ContainsFunc(stored, func(r *record) bool { return r.Pinned || r.Overwritten }) {
+		next.Class = held
 	}
 	put(tx, next)
 }
@@ -75,7 +101,7 @@ func SetOp(tx *state.Tx, key, op string) {
 // Enable stores a setting, takes over the revisions to which it now applies and enforces its count and size limits.
 func (s *Setting) Enable(tx *state.Tx, now int64) {
 	if SettingAt(tx, s.Prefix) == nil {
-		u := &usage{Prefix: s.Prefix, Enabled: now}
+		u := &usage{Prefix: s.Prefix, Enabled: now, Bounded: Bounded(tx)}
 		if parent := SettingFor(tx, s.Prefix); parent != nil {
 			inherited := parent.usage(tx)
 			u.Started, u.Horizon, u.Removed = inherited.Started, inherited.Horizon, inherited.Removed
@@ -167,7 +193,7 @@ func (s *Setting) limitBytes(tx *state.Tx) {
 func (s *Setting) evict(tx *state.Tx, victim *record) {
 	var count uint64
 	for _, r := range recordsOf(tx, victim.Revision.Key) {
-		if r == victim || r.Revision.Index < victim.Revision.Index && r.Class != held {
+		if r == victim || (r.Revision.Index < victim.Revision.Index && r.Class != held) {
 			remove(tx, r)
 			count++
 		}
@@ -212,7 +238,7 @@ func remove(tx *state.Tx, r *record) {
 		if u.Started == nil {
 			return
 		}
-		if r.Recreated || r.Revision.Deleted() && !r.Created {
+		if r.Recreated || (r.Revision.Deleted() && !r.Created) {
 			u.Horizon = max(u.Horizon, r.Revision.Index)
 		}
 		if m := r.Revision.mark(); m != nil && (u.Removed == nil || m.Index > u.Removed.Index) {
@@ -229,7 +255,11 @@ func changeUsage(tx *state.Tx, prefix string, change func(*usage)) {
 
 // add counts a record, or with a sign of -1 stops counting it.
 func (u *usage) add(r *record, sign int64) {
-	size := sign * r.Revision.Size()
+	size := r.Revision.Size()
+	if r.Class == held && u.Bounded {
+		size = r.Revision.heldSize()
+	}
+	size *= sign
 	u.Bytes += size
 	switch r.Class {
 	case large:

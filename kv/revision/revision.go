@@ -3,6 +3,7 @@
 package revision
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
 	"slices"
@@ -33,6 +34,40 @@ type Revision struct {
 	AccessorID string `json:",omitempty"`
 	Author     string `json:",omitempty" msg:"Author,omitempty"` // the description that the token had
 	Note       string `json:",omitempty" msg:"Note,omitempty"`
+
+	// The remaining fields are stored only after StartBounds.
+	TTL      string `json:",omitempty" msg:"TTL,omitempty"`
+	TTLKnown bool   `json:"-" msg:"TTLKnown,omitempty"`        // an empty TTL means that the key had none
+	Locked   bool   `json:",omitempty" msg:"Locked,omitempty"` // a session held or had held the key
+
+	// CreateIndex is that of the entry that was written or deleted. A deletion also records that the key did not exist from
+	// AbsentSince until then. Both outlive the revision that created the key, and its earlier tombstone.
+	CreateIndex uint64 `json:"-" msg:"CreateIndex,omitempty"`
+	AbsentSince uint64 `json:"-" msg:"AbsentSince,omitempty"`
+}
+
+// TTLOr returns the revision's TTL, or fallback if it was not recorded.
+func (r *Revision) TTLOr(fallback string) string {
+	if r.TTLKnown {
+		return r.TTL
+	}
+	return fallback
+}
+
+// SameState reports whether two revisions have the same value, flags and TTL.
+func (r *Revision) SameState(other *Revision) bool {
+	return r.Flags == other.Flags && r.TTL == other.TTL && bytes.Equal(r.Value, other.Value)
+}
+
+// storable returns a revision without the fields that the setting does not store yet. It returns nil for nil.
+func (s *Setting) storable(tx *state.Tx, r *Revision) *Revision {
+	if r == nil || s.usage(tx).Bounded {
+		return r
+	}
+	stripped := *r
+	stripped.TTL, stripped.TTLKnown, stripped.Locked = "", false, false
+	stripped.CreateIndex, stripped.AbsentSince = 0, 0
+	return &stripped
 }
 
 // Deleted reports whether the revision removed the key.
@@ -56,7 +91,7 @@ type Setting struct {
 // Usage says how much of a setting's limit is used.
 type Usage struct {
 	Bytes        int64  // counted against MaxBytes
-	HeldBytes    int64  // exempt from it
+	HeldBytes    int64  // exempt from it; includes the memory overhead of each revision
 	Evicted      uint64 // revisions that the byte limit has evicted
 	LastEviction string // RFC 3339, or ""
 }
@@ -73,6 +108,9 @@ type record struct {
 	Recreated bool   `msg:"Recreated,omitempty"` // the log entry deleted the key and then wrote it
 	Class     class  `msg:"Class,omitempty"`
 	Pinned    bool   `msg:"Pinned,omitempty"` // the state before a recursive delete or a rollback; implies the class held
+
+	// Overwritten marks the key's previous value, and implies the class held. It is set only after StartBounds.
+	Overwritten bool `msg:"Overwritten,omitempty"`
 }
 
 // A class decides when the byte limit evicts a record. Each class is in order of age.
@@ -98,6 +136,9 @@ type usage struct {
 	HeldBytes  int64  `msg:"HeldBytes,omitempty"`
 	Evicted    uint64 `msg:"Evicted,omitempty"`   // revisions that the byte limit evicted
 	EvictedAt  int64  `msg:"EvictedAt,omitempty"` // Unix nanoseconds
+
+	// Bounded is set by StartBounds. Without it, the setting follows the rules of release 0.3.0.
+	Bounded bool `msg:"Bounded,omitempty"`
 }
 
 // A mark ties a log index to the leader's clock.

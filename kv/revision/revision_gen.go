@@ -10,8 +10,8 @@ import (
 func (z *Revision) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(9)
-	var zb0001Mask uint16 /* 9 bits */
+	zb0001Len := uint32(14)
+	var zb0001Mask uint16 /* 14 bits */
 	_ = zb0001Mask
 	if z.Author == "" {
 		zb0001Len--
@@ -20,6 +20,26 @@ func (z *Revision) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.Note == "" {
 		zb0001Len--
 		zb0001Mask |= 0x100
+	}
+	if z.TTL == "" {
+		zb0001Len--
+		zb0001Mask |= 0x200
+	}
+	if z.TTLKnown == false {
+		zb0001Len--
+		zb0001Mask |= 0x400
+	}
+	if z.Locked == false {
+		zb0001Len--
+		zb0001Mask |= 0x800
+	}
+	if z.CreateIndex == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x1000
+	}
+	if z.AbsentSince == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x2000
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -60,6 +80,31 @@ func (z *Revision) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "Note"
 			o = append(o, 0xa4, 0x4e, 0x6f, 0x74, 0x65)
 			o = msgp.AppendString(o, z.Note)
+		}
+		if (zb0001Mask & 0x200) == 0 { // if not omitted
+			// string "TTL"
+			o = append(o, 0xa3, 0x54, 0x54, 0x4c)
+			o = msgp.AppendString(o, z.TTL)
+		}
+		if (zb0001Mask & 0x400) == 0 { // if not omitted
+			// string "TTLKnown"
+			o = append(o, 0xa8, 0x54, 0x54, 0x4c, 0x4b, 0x6e, 0x6f, 0x77, 0x6e)
+			o = msgp.AppendBool(o, z.TTLKnown)
+		}
+		if (zb0001Mask & 0x800) == 0 { // if not omitted
+			// string "Locked"
+			o = append(o, 0xa6, 0x4c, 0x6f, 0x63, 0x6b, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.Locked)
+		}
+		if (zb0001Mask & 0x1000) == 0 { // if not omitted
+			// string "CreateIndex"
+			o = append(o, 0xab, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x64, 0x65, 0x78)
+			o = msgp.AppendUint64(o, z.CreateIndex)
+		}
+		if (zb0001Mask & 0x2000) == 0 { // if not omitted
+			// string "AbsentSince"
+			o = append(o, 0xab, 0x41, 0x62, 0x73, 0x65, 0x6e, 0x74, 0x53, 0x69, 0x6e, 0x63, 0x65)
+			o = msgp.AppendUint64(o, z.AbsentSince)
 		}
 	}
 	return
@@ -145,6 +190,36 @@ func (z *Revision) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Note")
 				return
 			}
+		case "TTL":
+			z.TTL, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "TTL")
+				return
+			}
+		case "TTLKnown":
+			z.TTLKnown, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "TTLKnown")
+				return
+			}
+		case "Locked":
+			z.Locked, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Locked")
+				return
+			}
+		case "CreateIndex":
+			z.CreateIndex, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "CreateIndex")
+				return
+			}
+		case "AbsentSince":
+			z.AbsentSince, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "AbsentSince")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -159,7 +234,7 @@ func (z *Revision) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Revision) Msgsize() (s int) {
-	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 6 + msgp.Uint64Size + 3 + msgp.StringPrefixSize + len(z.Op) + 6 + msgp.BytesPrefixSize + len(z.Value) + 6 + msgp.Uint64Size + 5 + msgp.StringPrefixSize + len(z.Time) + 11 + msgp.StringPrefixSize + len(z.AccessorID) + 7 + msgp.StringPrefixSize + len(z.Author) + 5 + msgp.StringPrefixSize + len(z.Note)
+	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 6 + msgp.Uint64Size + 3 + msgp.StringPrefixSize + len(z.Op) + 6 + msgp.BytesPrefixSize + len(z.Value) + 6 + msgp.Uint64Size + 5 + msgp.StringPrefixSize + len(z.Time) + 11 + msgp.StringPrefixSize + len(z.AccessorID) + 7 + msgp.StringPrefixSize + len(z.Author) + 5 + msgp.StringPrefixSize + len(z.Note) + 4 + msgp.StringPrefixSize + len(z.TTL) + 9 + msgp.BoolSize + 7 + msgp.BoolSize + 12 + msgp.Uint64Size + 12 + msgp.Uint64Size
 	return
 }
 
@@ -462,8 +537,8 @@ func (z mark) Msgsize() (s int) {
 func (z *record) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(8)
-	var zb0001Mask uint8 /* 8 bits */
+	zb0001Len := uint32(9)
+	var zb0001Mask uint16 /* 9 bits */
 	_ = zb0001Mask
 	if z.Replaced == 0 {
 		zb0001Len--
@@ -484,6 +559,10 @@ func (z *record) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.Pinned == false {
 		zb0001Len--
 		zb0001Mask |= 0x80
+	}
+	if z.Overwritten == false {
+		zb0001Len--
+		zb0001Mask |= 0x100
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -527,6 +606,11 @@ func (z *record) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "Pinned"
 			o = append(o, 0xa6, 0x50, 0x69, 0x6e, 0x6e, 0x65, 0x64)
 			o = msgp.AppendBool(o, z.Pinned)
+		}
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "Overwritten"
+			o = append(o, 0xab, 0x4f, 0x76, 0x65, 0x72, 0x77, 0x72, 0x69, 0x74, 0x74, 0x65, 0x6e)
+			o = msgp.AppendBool(o, z.Overwritten)
 		}
 	}
 	return
@@ -602,6 +686,12 @@ func (z *record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Pinned")
 				return
 			}
+		case "Overwritten":
+			z.Overwritten, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Overwritten")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -616,7 +706,7 @@ func (z *record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *record) Msgsize() (s int) {
-	s = 1 + 9 + z.Revision.Msgsize() + 7 + msgp.StringPrefixSize + len(z.Prefix) + 6 + msgp.Int64Size + 9 + msgp.Uint64Size + 8 + msgp.BoolSize + 10 + msgp.BoolSize + 6 + msgp.Uint8Size + 7 + msgp.BoolSize
+	s = 1 + 9 + z.Revision.Msgsize() + 7 + msgp.StringPrefixSize + len(z.Prefix) + 6 + msgp.Int64Size + 9 + msgp.Uint64Size + 8 + msgp.BoolSize + 10 + msgp.BoolSize + 6 + msgp.Uint8Size + 7 + msgp.BoolSize + 12 + msgp.BoolSize
 	return
 }
 
@@ -624,8 +714,8 @@ func (z *record) Msgsize() (s int) {
 func (z *usage) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(10)
-	var zb0001Mask uint16 /* 10 bits */
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
 	_ = zb0001Mask
 	if z.Started == nil {
 		zb0001Len--
@@ -654,6 +744,10 @@ func (z *usage) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.EvictedAt == 0 {
 		zb0001Len--
 		zb0001Mask |= 0x200
+	}
+	if z.Bounded == false {
+		zb0001Len--
+		zb0001Mask |= 0x400
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -723,6 +817,11 @@ func (z *usage) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "EvictedAt"
 			o = append(o, 0xa9, 0x45, 0x76, 0x69, 0x63, 0x74, 0x65, 0x64, 0x41, 0x74)
 			o = msgp.AppendInt64(o, z.EvictedAt)
+		}
+		if (zb0001Mask & 0x400) == 0 { // if not omitted
+			// string "Bounded"
+			o = append(o, 0xa7, 0x42, 0x6f, 0x75, 0x6e, 0x64, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.Bounded)
 		}
 	}
 	return
@@ -886,6 +985,12 @@ func (z *usage) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "EvictedAt")
 				return
 			}
+		case "Bounded":
+			z.Bounded, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Bounded")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -912,6 +1017,6 @@ func (z *usage) Msgsize() (s int) {
 	} else {
 		s += 1 + 6 + msgp.Uint64Size + 5 + msgp.Int64Size
 	}
-	s += 11 + msgp.Int64Size + 10 + msgp.Int64Size + 8 + msgp.Uint64Size + 10 + msgp.Int64Size
+	s += 11 + msgp.Int64Size + 10 + msgp.Int64Size + 8 + msgp.Uint64Size + 10 + msgp.Int64Size + 8 + msgp.BoolSize
 	return
 }

@@ -35,7 +35,7 @@ func (c *Set) Apply(tx *state.Tx) (any, error) {
 	switch {
 	case q.LimitsKeys():
 		a.Prefix, a.Limit = q.KeyPrefix, quota.Size{Count: q.MaxKeys, Bytes: q.MaxBytes}
-		a.Used = kv.SizeOf(tx, a.Prefix)
+		a.Used, a.Tombstones = kv.SizeOf(tx, a.Prefix), kv.TombstoneBytes(tx, a.Prefix)
 		quota.Keys.Accounts.Insert(tx, a)
 	case q.LimitsServices():
 		a.Prefix, a.Limit = strings.ToLower(q.ServicePrefix), quota.Size{Count: q.MaxInstances}
