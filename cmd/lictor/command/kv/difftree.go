@@ -53,15 +53,16 @@ func readEntries(ctx context.Context, cl *client.Client, prefix, datacenter stri
 		q.Set("dc", datacenter)
 	}
 	res, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/kv/" + prefix, Query: q})
+	filtered = client.Filtered(res, err)
 	if client.NotFound(err) {
-		return nil, false, nil
+		return nil, filtered, nil
 	}
 	if err != nil {
 		return nil, false, err
 	}
 	defer res.Body.Close()
 	err = json.NewDecoder(res.Body).Decode(&entries)
-	return entries, res.Header.Get("X-Consul-Results-Filtered-By-ACLs") != "", err
+	return entries, filtered, err
 }
 
 // load reads the entries. It warns if ACLs hide some, which would otherwise look like missing keys.
@@ -114,7 +115,7 @@ func folder(prefix string) string {
 	return prefix + "/"
 }
 
-// print prints the differences in values and flags, and reports whether there are any.
+// print prints the differences in values and flags, and reports whether any is certain. A key that ACLs may hide is not.
 func (d *treeDiff) print(c *cli.Console, from, to *tree) (differ bool) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(from.entries)), maps.Keys(to.entries))
 	slices.Sort(names)
@@ -124,17 +125,17 @@ func (d *treeDiff) print(c *cli.Console, from, to *tree) (differ bool) {
 		switch {
 		case !inTo:
 			c.Printf("Only in %s: %s\n", from.label(""), cli.Printable(name))
+			differ = differ || !to.filtered
 		case !inFrom:
 			c.Printf("Only in %s: %s\n", to.label(""), cli.Printable(name))
-		case a.Flags == b.Flags && bytes.Equal(a.Value, b.Value):
-			continue
-		default:
+			differ = differ || !from.filtered
+		case a.Flags != b.Flags || !bytes.Equal(a.Value, b.Value):
+			differ = true
 			c.Printf("Keys %s and %s differ\n", from.label(name), to.label(name))
 			if !d.namesOnly {
 				printDiff(c, version{from.label(name), a.Flags, a.Value}, version{to.label(name), b.Flags, b.Value})
 			}
 		}
-		differ = true
 	}
 	return differ
 }

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/aymanbagabas/go-udiff"
@@ -141,8 +142,8 @@ func listDeleted(ctx context.Context, cl *client.Client, report *cli.Report, arg
 func printRevisions(report *cli.Report, revisions []*revision.Revision) error {
 	rows := [][]string{{"Key", "Revision", "Operation", "Time", "Bytes", "Flags", "Accessor", "Author", "Note"}}
 	for _, r := range revisions {
-		rows = append(rows, []string{r.Key, fmt.Sprint(r.Index), r.Op, shortTime(r.Time), fmt.Sprint(len(r.Value)), fmt.Sprint(r.Flags), cmp.Or(r.AccessorID, "-"),
-			author(r.Author, ""), cli.Printable(r.Note)})
+		rows = append(rows, []string{cli.Printable(r.Key), fmt.Sprint(r.Index), r.Op, shortTime(r.Time), fmt.Sprint(len(r.Value)), fmt.Sprint(r.Flags),
+			cmp.Or(r.AccessorID, "-"), author(r.Author, ""), cli.Printable(r.Note)})
 	}
 	return report.Print(revisions, func() { report.Console.Columns(rows) })
 }
@@ -187,7 +188,7 @@ type version struct {
 }
 
 func versionOf(r *revision.Revision) version {
-	return version{fmt.Sprintf("%s@%d (%s)", r.Key, r.Index, r.Op), r.Flags, r.Value}
+	return version{fmt.Sprintf("%s@%d (%s)", cli.Printable(r.Key), r.Index, r.Op), r.Flags, r.Value}
 }
 
 func printDiff(c *cli.Console, from, to version) {
@@ -200,8 +201,18 @@ func printDiff(c *cli.Console, from, to version) {
 	case binary(from.Value) || binary(to.Value):
 		c.Printf("Binary values %s and %s differ\n", from.Label, to.Label)
 	default:
-		c.Printf("%s", udiff.Unified(from.Label, to.Label, string(from.Value), string(to.Value)))
+		c.Printf("%s", printableLines(udiff.Unified(from.Label, to.Label, string(from.Value), string(to.Value))))
 	}
+}
+
+// printableLines replaces the characters that could control a terminal. Newlines and tabs stay, so that a diff remains a patch.
+func printableLines(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '\n' || r == '\t' || unicode.IsGraphic(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, text)
 }
 
 // NewRollback implements "lictor kv rollback".
@@ -222,7 +233,7 @@ func NewRollback(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		case tree.recurse:
 			return tree.run(ctx, &restorer{console: c, client: cl, note: *note}, args)
 		case tree != treeRollback{}:
-			return cli.Failf("Error! -to, -from-snapshot, -yes and -dry-run need -recurse")
+			return cli.Failf("Error! -to, -from-snapshot, -include-live, -yes and -dry-run need -recurse")
 		}
 		h, err := readRevisions(ctx, cl, args, 2)
 		if err != nil {
