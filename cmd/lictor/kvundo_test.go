@@ -7,18 +7,80 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/cmd/lictor/cli"
 )
+
+// expect runs the words of args[0] and the other arguments, and returns the standard output.
+func (a *realAgent) expect(code int, want string, args ...string) string {
+	a.t.Helper()
+	got, out, stderr := a.lictor(append(strings.Fields(args[0]), args[1:]...)...)
+	if got != code || !strings.Contains(out+stderr, want) {
+		a.t.Fatalf("%v: exit code %d, want %d and %q:\n%.2000s%s", args[0], got, code, want, out, stderr)
+	}
+	return out
+}
+
+// answerAfter is standard input that calls a function and then answers yes.
+type answerAfter func()
+
+func (f answerAfter) Read(b []byte) (int, error) {
+	f()
+	return copy(b, "yes\n"), nil
+}
+
+func TestKVRollbackIsExactOrSaysSo(t *testing.T) {
+	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	a.expect(0, "Success", "kv history-config enable app/")
+	a.expect(0, "Success", "kv put app/config good")
+	a.expect(0, "Success", "kv put -ttl=1h app/temporary good")
+	a.expect(0, "Success", "kv put app/\xff unchanged")
+	snapshot, moment := filepath.Join(t.TempDir(), "good.snap"), time.Now().Format(time.RFC3339Nano)
+	a.expect(0, "Saved", "snapshot save", snapshot)
+
+	for _, source := range []string{"-to=" + moment, "-from-snapshot=" + snapshot} {
+		a.expect(0, "Success", "kv put app/config bad")
+		a.expect(0, "Success", "kv delete app/temporary")
+		var out strings.Builder
+		meanwhile := answerAfter(func() { a.lictor("kv", "put", "app/meanwhile", "bad") })
+		console := &cli.Console{In: meanwhile, Out: &out, Err: &out, Getenv: func(string) string { return "" }}
+		code := run(t.Context(), console, []string{"kv", "rollback", "-http-addr=" + a.HTTPAddrs()[0].String(), "-recurse", source, "app/"})
+		if code != 2 || !strings.Contains(out.String(), "\n  app/meanwhile\n") {
+			t.Fatalf("%s: exit code %d after a write during the question:\n%s", source, code, &out)
+		}
+		a.expect(0, "\n  app/temporary\n", "kv rollback -recurse -yes", source, "app/")
+		a.expect(1, "No key exists", "kv get app/temporary")
+		a.expect(0, "Rolled back 1 of 1", "kv rollback -recurse -yes -include-live", source, "app/")
+		a.expect(0, "1h", "kv get -detailed app/temporary")
+	}
+	a.expect(0, "Snapshot of datacenter dc1 at index", "kv rollback -recurse -from-snapshot="+snapshot, "app/")
+	a.expect(0, "Success", "kv put app/\xfe later")
+	a.expect(2, "names are not UTF-8", "kv rollback -recurse -from-snapshot="+snapshot, "app/")
+
+	a.expect(0, "Success", "kv put app/config \x1b[2Jhidden")
+	a.expect(0, "+\uFFFD[2Jhidden", "kv diff app/config")
+
+	index := regexp.MustCompile(`ModifyIndex +(\d+)`).FindStringSubmatch(a.expect(0, "", "kv get -detailed app/config"))[1]
+	a.expect(0, "Restored", "snapshot restore", snapshot)
+	a.expect(1, "before the snapshot restore", "kv rollback -recurse -yes -to="+index, "app/")
+	a.expect(1, "before the snapshot restore", "kv rollback -recurse -yes -to="+moment, "app/")
+}
+
+func TestKVDiffDoesNotTakeHiddenKeysForMissing(t *testing.T) {
+	a := newRealAgent(t, `server = true bootstrap = true
+		acl { enabled = true default_policy = "deny" tokens { initial_management = "root" agent = "root" default = "root" } }`).waitForLeader()
+	const secret = "11111111-aaaa-bbbb-cccc-000000000001"
+	a.expect(0, "", "acl policy create -name=a", `-rules=key_prefix "" { policy = "read" } key "b/key" { policy = "deny" }`)
+	a.expect(0, "", "acl token create -policy-name=a -secret="+secret)
+	a.expect(0, "Success", "kv put a/key 1")
+	a.expect(0, "Success", "kv put b/key 1")
+	a.expect(1, "Cannot tell", "kv diff -recurse -exit-code -token="+secret, "a", "b")
+	a.expect(2, "Only in a/", "kv diff -recurse -exit-code -token="+secret, "a", "c")
+}
 
 func TestKVRollbackOfAPrefix(t *testing.T) {
 	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
-	run := func(code int, want string, args ...string) string {
-		t.Helper()
-		got, out, stderr := a.lictor(append(strings.Fields(args[0]), args[1:]...)...)
-		if got != code || !strings.Contains(out+stderr, want) {
-			t.Fatalf("%v: exit code %d, want %d and %q:\n%.2000s%s", args[0], got, code, want, out, stderr)
-		}
-		return out
-	}
+	run := a.expect
 	run(0, "Success", "kv put app/early 0")
 	early := regexp.MustCompile(`ModifyIndex +(\d+)`).FindStringSubmatch(run(0, "", "kv get -detailed app/early"))[1]
 	run(0, "Success", "kv put app/early 1")

@@ -1,109 +1,95 @@
 package kv
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
-	"io"
-	"os"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
-	"lictor/internal/rpc"
-	"lictor/internal/snapshot"
-	"lictor/internal/snapshot/consulsnap"
 	"lictor/kv"
 	"lictor/kv/history"
 )
 
-// planFromSnapshot returns the changes that make a prefix equal to the same prefix in a snapshot archive.
-func planFromSnapshot(ctx context.Context, cl *client.Client, prefix, path string) (*history.Plan, error) {
-	saved, index, err := readSavedKeys(path, prefix)
-	if err != nil {
-		return nil, cli.Failf("Error reading snapshot %s: %w", path, err)
-	}
-	current, filtered, err := readEntries(ctx, cl, prefix, "")
+// plan returns the changes that make the prefix equal to the saved one, including those of live keys.
+func (s *savedTree) plan(ctx context.Context, cl *client.Client) (*history.Plan, error) {
+	listed, filtered, err := readEntries(ctx, cl, s.prefix, "")
 	if err != nil {
 		return nil, cli.Failf("Error reading the current keys: %w", err)
 	}
 	if filtered {
 		return nil, cli.Failf("Error! ACLs hide some keys under the prefix: use a token that can read and write all of them")
 	}
-	plan := &history.Plan{Index: index}
-	set := func(e *kv.Entry, modifyIndex uint64) {
-		plan.Changes = append(plan.Changes, history.Change{Key: e.Key, Action: history.ActionSet, ModifyIndex: modifyIndex, Value: e.Value, Flags: e.Flags, TTL: e.TTL})
+	current, unnamed, err := s.byName(ctx, cl, listed)
+	if err != nil {
+		return nil, cli.Failf("Error reading the current keys: %w", err)
 	}
-	for _, e := range current {
-		switch was := saved[e.Key]; {
-		case was == nil:
-			plan.Changes = append(plan.Changes, history.Change{Key: e.Key, Action: history.ActionDelete, ModifyIndex: e.ModifyIndex, Locked: e.Session != ""})
-		case was.Flags != e.Flags || was.TTL != e.TTL || !bytes.Equal(was.Value, e.Value):
-			set(was, e.ModifyIndex)
-		}
-		delete(saved, e.Key)
-	}
-	for _, was := range saved {
-		if utf8.ValidString(was.Key) { // JSON would turn any other name into that of a different key
-			set(was, 0)
-		} else {
-			plan.Unreachable = append(plan.Unreachable, was.Key)
+	plan := &history.Plan{Index: s.index, Unreachable: unnamed}
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(current)), maps.Keys(s.entries))
+	slices.Sort(keys)
+	for _, key := range slices.Compact(keys) {
+		now, was := current[key], s.entries[key]
+		switch {
+		case now != nil && was != nil && now.InitialRevision().SameState(was.InitialRevision()):
+		case !utf8.ValidString(key): // JSON would turn the name into that of a different key
+			plan.Unreachable = append(plan.Unreachable, key)
+		default:
+			plan.Changes = append(plan.Changes, changeBetween(now, was))
 		}
 	}
-	slices.SortFunc(plan.Changes, func(a, b history.Change) int { return cmp.Compare(a.Key, b.Key) })
 	return plan, nil
 }
 
-// readSavedKeys returns the entries under a prefix in a Lictor or Consul snapshot, and its index, after verifying its checksums.
-func readSavedKeys(path, prefix string) (map[string]*kv.Entry, uint64, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, 0, err
+// changeBetween returns the change that replaces now with was. One of them may be nil.
+func changeBetween(now, was *kv.Entry) history.Change {
+	c := history.Change{Key: cmp.Or(now, was).Key, Action: history.ActionDelete, Live: history.LiveReason(now, was.InitialRevision())}
+	if now != nil {
+		c.ModifyIndex, c.Locked = now.ModifyIndex, now.Session != ""
 	}
-	defer file.Close()
-	saved := map[string]*kv.Entry{}
-	keep := func(e *kv.Entry) {
-		if strings.HasPrefix(e.Key, prefix) {
-			saved[e.Key] = e
-		}
+	if was != nil {
+		c.Action, c.Value, c.Flags, c.TTL = history.ActionSet, was.Value, was.Flags, was.TTL
 	}
-	meta, err := snapshot.Read(file, func(state io.Reader) error {
-		buffered := bufio.NewReader(state)
-		if head, _ := buffered.Peek(16); consulsnap.HasHeader(head) {
-			return readConsulKeys(buffered, keep)
-		}
-		return snapshot.ReadRows(buffered, func(table string, row []byte) error {
-			if table != kv.Entries.Name() {
-				return nil
-			}
-			e := new(kv.Entry)
-			err := rpc.Decode(row, e)
-			keep(e)
-			return err
-		})
-	})
-	return saved, meta.Index, err
+	return c
 }
 
-func readConsulKeys(state io.Reader, keep func(*kv.Entry)) error {
-	in, err := consulsnap.NewReader(state)
-	for err == nil {
-		var row *consulsnap.Row
-		if row, err = in.Next(); err != nil || row.Kind != consulsnap.KVS {
-			continue
-		}
-		var f consulsnap.Fields
-		f, err = row.Fields()
-		if err == nil && f.OtherTenancy() == "" {
-			keep(&kv.Entry{Key: f.String("Key"), Flags: f.Uint("Flags"), Value: []byte(f.String("Value"))})
+// byName returns the listed entries by their real names. JSON replaces the bytes of a name that are not UTF-8, so each name that
+// may have been altered is read on its own. unnamed has the listed keys whose real name is unknown.
+func (s *savedTree) byName(ctx context.Context, cl *client.Client, listed []kv.Entry) (entries map[string]*kv.Entry, unnamed []string, err error) {
+	entries = map[string]*kv.Entry{}
+	candidates := map[string]bool{}
+	unmatched := map[string]int{} // by listed name
+	for i, e := range listed {
+		if strings.ContainsRune(e.Key, utf8.RuneError) {
+			candidates[e.Key] = true
+			unmatched[e.Key]++
+		} else {
+			entries[e.Key] = &listed[i]
 		}
 	}
-	if errors.Is(err, io.EOF) {
-		return nil
+	for key := range s.entries {
+		if !utf8.ValidString(key) {
+			candidates[key] = true
+		}
 	}
-	return err
+	for key := range candidates {
+		var found []*kv.Entry
+		err := cl.Get(ctx, "/v1/kv/"+key, nil, &found)
+		if err != nil && !client.NotFound(err) {
+			return nil, nil, err
+		}
+		if len(found) == 1 {
+			unmatched[found[0].Key]--
+			found[0].Key = key
+			entries[key] = found[0]
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(unmatched)) {
+		if unmatched[key] > 0 {
+			unnamed = append(unnamed, key)
+		}
+	}
+	return entries, unnamed, nil
 }

@@ -9,6 +9,7 @@ import (
 	"flag"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,23 +19,24 @@ import (
 	"lictor/kv/history"
 )
 
-const (
-	// sampleSize is the number of changes that the plan shows, unless -dry-run is set.
-	sampleSize = 20
-	// batchBytes limits the keys and values of one request, unless a single value is larger.
-	batchBytes = 512 << 10
-)
+// batchBytes limits the keys and values of one request, unless a single value is larger.
+const batchBytes = 512 << 10
 
-// treeRollback holds the flags of "lictor kv rollback -recurse".
+var errIncomplete = &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("the prefix cannot be rolled back completely")}
+
+// treeRollback holds the flags and the state of "lictor kv rollback -recurse".
 type treeRollback struct {
-	recurse, yes, dryRun bool
-	to, snapshot         string
+	recurse, yes, dryRun, includeLive bool
+	to, snapshot                      string
+
+	oldServer bool // the plan came from or through a release that does not report live keys
 }
 
 func (t *treeRollback) declare(fs *flag.FlagSet) {
 	fs.BoolVar(&t.recurse, "recurse", false, "Roll back all keys under the prefix, which is taken literally. Use / for all keys.")
 	fs.StringVar(&t.to, "to", "", "With -recurse: the `target`, which is a Raft index, an RFC 3339 time, or a duration such as 15m for that long ago.")
 	fs.StringVar(&t.snapshot, "from-snapshot", "", "With -recurse: take the keys from this snapshot `file` instead of KV history. Also needs operator:write.")
+	fs.BoolVar(&t.includeLive, "include-live", false, "With -recurse: also roll back keys that a session holds or held, and keys with a TTL.")
 	fs.BoolVar(&t.yes, "yes", false, "With -recurse: do not ask for confirmation.")
 	fs.BoolVar(&t.dryRun, "dry-run", false, "With -recurse: print the whole plan and change nothing.")
 }
@@ -50,25 +52,45 @@ func (t *treeRollback) run(ctx context.Context, r *restorer, args []string) erro
 	if err := t.fixTarget(); err != nil {
 		return err
 	}
-	c, prefix := r.console, strings.TrimPrefix(args[0], "/")
-	plan, err := t.plan(ctx, r, prefix)
+	plan, err := t.newPlanner(r, strings.TrimPrefix(args[0], "/"))
 	if err != nil {
 		return err
 	}
-	printPlan(c, plan, t.dryRun)
-	var conflicts []string
-	if len(plan.Changes) > 0 && !t.dryRun {
-		if !t.yes && !confirmRollback(ctx, c) {
-			return cli.Failf("Error! Nothing was changed: answer yes, or use -yes")
-		}
-		if conflicts, err = r.apply(ctx, plan.Changes); err != nil {
-			return cli.Failf("%w; once that is resolved, %s", err, t.rerun())
-		}
-		printKeys(c, "These keys changed meanwhile or lost their revision, and were left alone; "+t.rerun()+":", conflicts)
-		c.Printf("Rolled back %d of %d keys.\n", len(plan.Changes)-len(conflicts), len(plan.Changes))
+	first, err := plan(ctx)
+	if err != nil {
+		return err
 	}
-	if len(conflicts) > 0 || len(plan.Unreachable) > 0 || plan.Incomplete {
-		return &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("the prefix cannot be rolled back completely")}
+	c := r.console
+	printPlan(c, first, t.dryRun)
+	if len(first.Changes) == 0 || t.dryRun {
+		return checkComplete(first)
+	}
+	if t.oldServer {
+		c.Warnf("Warning: the agent or the leader is older than 0.4.0, so a key with a TTL may be rolled back and lose it\n")
+	}
+	if !t.yes && !confirmRollback(ctx, c) {
+		return cli.Failf("Error! Nothing was changed: answer yes, or use -yes")
+	}
+	conflicts, err := r.apply(ctx, first.Changes)
+	if err != nil {
+		return cli.Failf("%w; once that is resolved, %s", err, t.rerun())
+	}
+	c.Printf("Rolled back %d of %d keys.\n", len(first.Changes)-len(conflicts), len(first.Changes))
+	rest, err := plan(ctx) // keys may have changed since the first plan
+	if err != nil {
+		return cli.Failf("%w; the result is not verified, so %s", err, t.rerun())
+	}
+	printRest(c, first, rest, t.rerun())
+	if len(rest.Changes) > 0 {
+		return errIncomplete
+	}
+	return checkComplete(rest)
+}
+
+// checkComplete fails if a plan's changes do not make the prefix equal to the target, apart from the skipped keys.
+func checkComplete(plan *history.Plan) error {
+	if len(plan.Denied) > 0 || len(plan.Unreachable) > 0 || plan.Incomplete {
+		return errIncomplete
 	}
 	return nil
 }
@@ -96,13 +118,37 @@ func (t *treeRollback) rerun() string {
 	return "run the command again with -to=" + t.to
 }
 
-func (t *treeRollback) plan(ctx context.Context, r *restorer, prefix string) (*history.Plan, error) {
+// A planner compares the prefix with the target.
+type planner func(context.Context) (*history.Plan, error)
+
+// newPlanner reads the snapshot, if the target is one.
+func (t *treeRollback) newPlanner(r *restorer, prefix string) (planner, error) {
+	plan := func(ctx context.Context) (*history.Plan, error) { return t.planFromHistory(ctx, r, prefix) }
+	if t.snapshot != "" {
+		saved, err := readSavedTree(t.snapshot, prefix)
+		if err != nil {
+			return nil, cli.Failf("Error reading snapshot %s: %w", t.snapshot, err)
+		}
+		r.console.Printf("%s\n", saved.describe())
+		plan = func(ctx context.Context) (*history.Plan, error) { return saved.plan(ctx, r.client) }
+	}
+	return func(ctx context.Context) (*history.Plan, error) {
+		p, err := plan(ctx)
+		if err == nil && !t.includeLive {
+			skipLive(p)
+		}
+		return p, err
+	}, nil
+}
+
+// planFromHistory joins the pages of the servers' plan.
+func (t *treeRollback) planFromHistory(ctx context.Context, r *restorer, prefix string) (*history.Plan, error) {
 	progress := r.console.StartProgress(cli.Phase{Label: "Planning", Unit: cli.Items})
 	defer progress.Stop()
-	if t.snapshot != "" {
-		return planFromSnapshot(ctx, r.client, prefix, t.snapshot)
+	q := url.Values{"to": {t.to}, "live": {history.LiveSkip}}
+	if t.includeLive {
+		q.Set("live", history.LiveInclude)
 	}
-	q := url.Values{"to": {t.to}}
 	all := new(history.Plan)
 	for {
 		var page history.Plan
@@ -111,7 +157,9 @@ func (t *treeRollback) plan(ctx context.Context, r *restorer, prefix string) (*h
 		}
 		all.Index, all.Incomplete = page.Index, all.Incomplete || page.Incomplete
 		all.Changes, all.Unreachable = append(all.Changes, page.Changes...), append(all.Unreachable, page.Unreachable...)
+		all.Skipped, all.Denied = append(all.Skipped, page.Skipped...), append(all.Denied, page.Denied...)
 		progress.Add(len(page.Changes))
+		t.oldServer = page.Skipped == nil
 		if page.Next == "" {
 			return all, nil
 		}
@@ -119,49 +167,20 @@ func (t *treeRollback) plan(ctx context.Context, r *restorer, prefix string) (*h
 	}
 }
 
-// verb names a change for the operator.
-func verb(c history.Change) string {
-	switch {
-	case c.Action != history.ActionSet:
-		return c.Action
-	case c.ModifyIndex == 0:
-		return history.ActionRestore
-	}
-	return history.ActionRevert
-}
-
-func printPlan(c *cli.Console, plan *history.Plan, all bool) {
-	counts := map[string]int{}
-	for i, change := range plan.Changes {
-		counts[verb(change)]++
-		if all || i < sampleSize {
-			c.Printf("%-8s %s\n", verb(change), cli.Printable(change.Key))
+// skipLive moves the changes of live keys to Skipped. A server before 0.4.0 plans them, and marks only those that are locked.
+func skipLive(plan *history.Plan) {
+	var kept []history.Change
+	for _, c := range plan.Changes {
+		if c.Locked {
+			c.Live = history.ReasonLocked
 		}
-		if change.Locked && change.Action == history.ActionDelete {
-			c.Warnf("Warning: deleting %s takes the lock from the session that holds it\n", cli.Printable(change.Key))
+		if c.Live == "" {
+			kept = append(kept, c)
+		} else {
+			plan.Skipped = append(plan.Skipped, history.Skipped{Key: c.Key, Reason: c.Live})
 		}
 	}
-	if hidden := len(plan.Changes) - sampleSize; hidden > 0 && !all {
-		c.Printf("... and %d more; -dry-run lists all\n", hidden)
-	}
-	printKeys(c, "History does not reach back far enough for these keys, or their names are not UTF-8. They are left alone:", plan.Unreachable)
-	if n := counts[history.ActionDelete]; n > 0 && n == len(plan.Changes) {
-		c.Warnf("Warning: this plan only deletes keys; check that the target is not earlier than you meant\n")
-	}
-	if plan.Incomplete {
-		c.Warnf("Warning: further keys may differ, because their history is gone, a snapshot was restored or ACLs hide them; -from-snapshot needs no history\n")
-	}
-	c.Printf("Plan for index %d: %d to restore, %d to revert, %d to delete, %d unreachable.\n", plan.Index,
-		counts[history.ActionRestore], counts[history.ActionRevert], counts[history.ActionDelete], len(plan.Unreachable))
-}
-
-func printKeys(c *cli.Console, heading string, keys []string) {
-	if len(keys) > 0 {
-		c.Printf("%s\n", heading)
-	}
-	for _, key := range keys {
-		c.Printf("  %s\n", cli.Printable(key))
-	}
+	plan.Changes = kept
 }
 
 // confirmRollback asks on standard input. An interrupt or the end of the input means no.
@@ -197,7 +216,10 @@ func (r *restorer) apply(ctx context.Context, changes []history.Change) (conflic
 		q.Set("note", r.note)
 	}
 	for done := 0; done < len(changes); {
-		batch := nextBatch(changes[done:])
+		batch := slices.Clone(nextBatch(changes[done:]))
+		for i := range batch {
+			batch[i].Live = "" // agents before 0.4.0 refuse the field
+		}
 		body, err := json.Marshal(history.Restore{Changes: batch})
 		if err != nil {
 			return nil, err
@@ -217,7 +239,8 @@ func (r *restorer) apply(ctx context.Context, changes []history.Change) (conflic
 func nextBatch(changes []history.Change) []history.Change {
 	size := 0
 	for i, c := range changes {
-		if size += len(c.Key) + len(c.Value); i == history.MaxChanges || i > 0 && size > batchBytes {
+		size += len(c.Key) + len(c.Value)
+		if i == history.MaxChanges || (i > 0 && size > batchBytes) {
 			return changes[:i]
 		}
 	}
