@@ -2,7 +2,6 @@ package view
 
 import (
 	"math"
-	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,23 +14,6 @@ type key struct {
 	datacenter string // "" for the local datacenter
 	args       any
 	agent      bool // rpc.Header.Agent of a remote entry, whose exemption from quotas a tenant must not share
-}
-
-// size returns the bytes of the strings in the arguments, whose length clients control.
-func (k key) size() int64 { return sizeOf(reflect.ValueOf(k.args)) }
-
-func sizeOf(args reflect.Value) int64 {
-	switch args.Kind() {
-	case reflect.String:
-		return int64(args.Len())
-	case reflect.Struct:
-		var n int64
-		for i := range args.NumField() {
-			n += sizeOf(args.Field(i))
-		}
-		return n
-	}
-	return 0
 }
 
 // An evictable is a localEntry or a remoteEntry.
@@ -56,7 +38,7 @@ type slot struct {
 	views   *Views
 	key     key
 	query   *query
-	keySize int64 // bytes counted for the key
+	keySize int64 // bytes counted for the entry and its key
 
 	// trim reads these eviction hints without mu.
 	used    atomic.Bool  // looked up since the last trim

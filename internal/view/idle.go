@@ -10,7 +10,7 @@ import (
 const (
 	// maxIdleKey limits the arguments of a subscription that outlives its waiters. They count towards the server's limit
 	// on pending bytes per connection.
-	maxIdleKey = 8 << 10
+	maxIdleKey = 4 << 10
 	// remoteIdleTimeout replaces IdleTimeout after a client agent's blocking query to another datacenter. The relaying
 	// server cannot tell an idle subscription from a used one, and shares its limit among all agents.
 	remoteIdleTimeout = 2 * time.Second
@@ -52,7 +52,7 @@ func (e *remoteEntry) leave() {
 		v.closeIdleStreams()
 	}
 	switch {
-	case e.evicted || e.keySize > maxIdleKey || v.idleStreams.Load() > v.MaxIdleStreams:
+	case e.evicted || len(e.request.Args)+len(e.key.reader) > maxIdleKey || v.idleStreams.Load() > v.MaxIdleStreams:
 		e.unsubscribe(nil)
 	case v.Log == nil && e.key.datacenter != "":
 		e.sub.idleTimer.Reset(remoteIdleTimeout)

@@ -112,7 +112,7 @@ func (s *sharedList) refresh(r *Result, az acl.Authorizer) (*rowset.Set, error) 
 	return s.last.Rows, nil
 }
 
-// recount updates the list's share of the cache size. It omits what the rows share with the state.
+// recount updates the list's share of the cache size. It omits what the rows share with the state: see countOutdated.
 func (s *sharedList) recount() {
 	rows := s.rows.Load()
 	s.countRows(sharedListSize + s.source.Size() + rows.Footprint() + rows.Memory().Private)

@@ -20,7 +20,7 @@ type localEntry struct {
 	// slot.mu guards changes of these fields, and is held during an evaluation.
 	current atomic.Pointer[Result] // nil before the first evaluation and after the watcher's has failed
 	visible rowset.Selection       // the rows of shared that az may read
-	err     error                  // of the last evaluation
+	err     error                  // of the last evaluation, if that had waiters
 	cancel  context.CancelFunc     // stops the watcher; nil unless it runs
 }
 
@@ -40,7 +40,8 @@ func (v *Views) localEntryFor(def *query, az acl.Authorizer, args any, plain boo
 		e.oneOff, e.evicted = true, true
 		return e
 	}
-	e.keySize = k.size()
+	e.key = k.detached()
+	e.keySize = localEntrySize + k.size()
 	if def.list != nil {
 		e.shared = v.acquireList(def.list, az, e.key)
 	}
@@ -93,14 +94,19 @@ func (e *localEntry) evaluate(old *Result) (*Result, error) {
 	if e.evicted {
 		r.release()
 	}
+	var err error
 	if e.shared != nil {
-		e.err = e.evaluateList(r)
+		err = e.evaluateList(r)
 	} else {
-		e.err = e.evaluateWhole(r)
+		err = e.evaluateWhole(r)
 	}
-	if e.err != nil {
+	e.err = nil
+	if err != nil {
+		if e.waiters > 0 { // nobody else needs it, and its text may quote a long filter
+			e.err = err
+		}
 		r.release()
-		return nil, e.err
+		return nil, err
 	}
 	if old != nil {
 		r.continueIndex(old, e.waiters > 0)
@@ -111,7 +117,10 @@ func (e *localEntry) evaluate(old *Result) (*Result, error) {
 	if old != nil {
 		old.retire(r)
 	}
-	r.count(r.historySize())
+	r.countContent()
+	if !e.oneOff {
+		e.views.countOutdated()
+	}
 	return r, nil
 }
 

@@ -1,12 +1,48 @@
 package view
 
-import "lictor/internal/sys/heapsize"
+import (
+	"reflect"
+	"strings"
+	"time"
 
-// The fixed memory of each object, with its channels, watches and map slots, in bytes.
-const (
-	resultSize     = 600
-	sharedListSize = 600
+	"lictor/internal/sys/heapsize"
 )
+
+// The fixed memory of each object, with its channels, watches and map slots, in bytes. TestCacheCountsWhatItHolds compares the sums
+// with the heap.
+const (
+	localEntrySize  = 450
+	remoteEntrySize = 1100
+	resultSize      = 600
+	sharedListSize  = 600
+)
+
+// outdatedCheckInterval is the least time between runs of countOutdated.
+const outdatedCheckInterval = 10 * time.Second
+
+// detached returns a copy of the key that has its own strings. Those of a request may be small parts of a long URL, all of which
+// the cache would retain.
+func (k key) detached() key {
+	args := reflect.New(reflect.TypeOf(k.args)).Elem()
+	args.Set(reflect.ValueOf(k.args))
+	cloneStrings(args)
+	k.reader, k.datacenter, k.args = strings.Clone(k.reader), strings.Clone(k.datacenter), args.Interface()
+	return k
+}
+
+func cloneStrings(v reflect.Value) {
+	switch {
+	case v.Kind() == reflect.String && v.CanSet():
+		v.SetString(strings.Clone(v.String()))
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			cloneStrings(v.Field(i))
+		}
+	}
+}
+
+// size returns the bytes that the key refers to. Clients control the length of its strings.
+func (k key) size() int64 { return int64(len(k.reader) + len(k.datacenter) + heapsize.Of(k.args)) }
 
 // countContent adds a new result to the cache size. Its rows count in recount, and its encodings when they are made.
 func (r *Result) countContent() {
@@ -18,4 +54,29 @@ func (r *Result) countContent() {
 		bytes += heapsize.Of(r.value)
 	}
 	r.count(bytes)
+}
+
+// countOutdated counts the rows that outdated local lists may hold alone. A current list shares them with the state, and one with
+// waiters is about to be replaced. It runs after evaluations, because only those make the cache grow.
+func (v *Views) countOutdated() {
+	last, now := v.lastOutdatedCheck.Load(), int64(v.clock())
+	if now-last < int64(outdatedCheckInterval) || !v.lastOutdatedCheck.CompareAndSwap(last, now) {
+		return
+	}
+	for _, value := range v.entries.Range {
+		e, ok := value.(*localEntry)
+		if !ok || e.shared == nil || e.watchedUntil() == forever {
+			continue
+		}
+		r := e.current.Load()
+		if r == nil || r.Fresh() {
+			continue
+		}
+		rows := r.list.selection.From()
+		bytes := rows.Memory().Total - rows.Memory().Private
+		if latest := e.shared.rows.Load(); latest != rows { // another token has updated the shared list, which counts only its own version
+			bytes = rows.Memory().Total + rows.Footprint()
+		}
+		r.count(bytes - int(r.list.outdatedBytes.Swap(int64(bytes))))
+	}
 }

@@ -75,8 +75,10 @@ func (v *Views) remoteEntryFor(def *query, h rpc.Header, args any) (*remoteEntry
 	if err != nil {
 		return nil, err
 	}
+	k = k.detached()
+	h.Token, h.Datacenter = k.reader, k.datacenter
 	e := &remoteEntry{
-		slot:    slot{views: v, key: k, query: def, keySize: k.size() + int64(len(k.reader)+len(k.datacenter)+len(encoded))},
+		slot:    slot{views: v, key: k, query: def, keySize: remoteEntrySize + k.size() + int64(cap(encoded))},
 		request: Request{Header: h, Query: def.name, Args: encoded, Deltas: def.list != nil, FieldDiffs: def.list != nil},
 	}
 	e.source.Store(&e.request.Header.Source)

@@ -3,6 +3,7 @@ package view
 import (
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"weak"
 
 	"lictor/internal/view/rowset"
@@ -17,8 +18,9 @@ type rowList struct {
 	packed *packedRows
 
 	// These are set on the server that evaluated the rows.
-	shared    *sharedList
-	selection rowset.Selection
+	shared        *sharedList
+	selection     rowset.Selection
+	outdatedBytes atomic.Int64 // counted by countOutdated
 }
 
 // packedLimit is the size up to which an agent retains a full result in the compressed form in which it arrived. Most

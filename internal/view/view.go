@@ -96,6 +96,8 @@ type Views struct {
 	idleStreams   atomic.Int64  // subscriptions without waiters
 	forwardedUpTo atomic.Uint64 // the highest Raft index of a result that forward has returned
 	lastIdleSweep atomic.Int64  // when closeIdleStreams last ran, by clock
+
+	lastOutdatedCheck atomic.Int64 // when countOutdated last ran, by clock
 }
 
 // beginEvaluation takes the state and the version together, so that a higher version never has older state, even among evaluations

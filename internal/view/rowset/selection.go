@@ -41,6 +41,9 @@ func (s Selection) Next(from *Set, allow func(Value) bool) Selection {
 	return Selection{rows, from, parts}
 }
 
+// From returns the set that the rows were selected from. The selection retains it.
+func (s Selection) From() *Set { return s.from }
+
 // Partial reports whether the predicate rejected any row.
 func (s Selection) Partial() bool { return s.Rows != s.from }
 
