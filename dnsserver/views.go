@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"weak"
 
 	"lictor/catalog"
 	"lictor/catalog/preparedquery"
@@ -33,17 +34,21 @@ func (p *Scope) options() *view.Options {
 	return o
 }
 
-// viewFreshness is the Freshness of a view's result.
-type viewFreshness struct{ result *view.Result }
+// viewFreshness is the Freshness of a view's result. The pointer is weak, so that a cached DNS response does not retain a result
+// that the view cache has replaced or evicted, and no longer counts.
+type viewFreshness struct{ result weak.Pointer[view.Result] }
 
-func (f viewFreshness) Fresh() bool { return f.result.Reusable() }
+func (f viewFreshness) Fresh() bool {
+	r := f.result.Value()
+	return r != nil && r.Reusable()
+}
 
 // toResult converts a view's response to a Result.
 func toResult[R, T any](a view.Answer[R], err error, value func(R) T) (Result[T], error) {
 	if err != nil {
 		return Result[T]{}, err
 	}
-	return Result[T]{Value: value(a.Value()), Freshness: viewFreshness{a.Result}, LastContact: a.LastContact}, nil
+	return Result[T]{Value: value(a.Value()), Freshness: viewFreshness{weak.Make(a.Result)}, LastContact: a.LastContact}, nil
 }
 
 func (v *viewLookup) Service(ctx context.Context, scope *Scope, q ServiceRequest) (Result[[]Instance], error) {

@@ -2,6 +2,7 @@ package dnsserver
 
 import (
 	"context"
+	"runtime"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -84,4 +85,24 @@ func TestCatalog(t *testing.T) {
 	expect("n1.node.consul", "A", missing...)
 	expect("web.virtual.consul", "A", "NOERROR aa")
 	expect("1.0.0.10.in-addr.arpa", "PTR", missing...)
+}
+
+func TestFreshnessDoesNotRetainAnEvictedResult(t *testing.T) {
+	log, err := state.NewLocal(10, catalog.Tables()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for maxBytes, cached := range map[int64]bool{1: false, 1 << 20: true} {
+		views := view.New(view.Config{Log: log, Datacenter: "dc1", MaxBytes: maxBytes})
+		defer views.Stop()
+		view.HandleList(views, catalog.ServiceHealthQuery, (&catalog.Service{}).ServiceHealth())
+		result, err := FromViews(views, "n1", nil).Service(t.Context(), &Scope{}, ServiceRequest{Name: "web"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		runtime.GC()
+		if got := result.Freshness.Fresh(); got != cached {
+			t.Errorf("with a cache of %d bytes: fresh is %t after a garbage collection", maxBytes, got)
+		}
+	}
 }
