@@ -141,3 +141,22 @@ func TestCachedTokenLosesRemovedPermission(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowResponseDoesNotExtendToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newFixture(t)
+		r, secret := h.remoteResolver(time.Hour, acl.DownExtend), h.token(Token{ExpirationTTL: time.Minute}).SecretID
+		expiry, fetch := time.Now().Add(time.Minute), r.Fetch
+		r.Fetch = func(ctx context.Context, secret string) (*Resolution, error) {
+			defer time.Sleep(5 * time.Second)
+			return fetch(ctx, secret)
+		}
+		az, err := r.Resolve(t.Context(), secret)
+		if err != nil {
+			t.Fatal(err)
+		}
+		requireValid(t, az, true)
+		time.Sleep(time.Until(expiry))
+		requireValid(t, az, false)
+	})
+}

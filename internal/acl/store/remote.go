@@ -161,7 +161,7 @@ func (r *RemoteResolver) refresh(secret string, old *remoteToken, q *pendingFetc
 // or return older policies than old has. Such a response counts only if it repeats after a barrier, as it does after a
 // restore or in a rebuilt cluster.
 func (r *RemoteResolver) fetchInOrder(ctx context.Context, secret string, old *remoteToken) (*remoteToken, error) {
-	resolution, err := r.Fetch(ctx, secret)
+	resolution, err := r.fetch(ctx, secret)
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func (r *RemoteResolver) fetchInOrder(ctx context.Context, secret string, old *r
 		return fresh, nil
 	}
 	if err = r.Barrier(ctx, secret); err == nil {
-		resolution, err = r.Fetch(ctx, secret)
+		resolution, err = r.fetch(ctx, secret)
 	}
 	switch {
 	case err == nil:
@@ -186,6 +186,16 @@ func (r *RemoteResolver) fetchInOrder(ctx context.Context, secret string, old *r
 		return nil, acl.ErrNotFound
 	}
 	return nil, err
+}
+
+// fetch counts the token's remaining lifetime from the request, so that a slow response does not extend it.
+func (r *RemoteResolver) fetch(ctx context.Context, secret string) (*Resolution, error) {
+	sent := time.Now()
+	resolution, err := r.Fetch(ctx, secret)
+	if err == nil && resolution.Left != 0 {
+		resolution.Left = max(1, resolution.Left-time.Since(sent))
+	}
+	return resolution, err
 }
 
 // putBounded stores a value in m, which may be nil, and returns the map. A full map loses an arbitrary entry.
