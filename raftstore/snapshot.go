@@ -30,7 +30,7 @@ func (s *Service) Save(ctx context.Context, az acl.Authorizer, opts state.ReadOp
 	if err := acl.Current(az); err != nil {
 		return err
 	}
-	meta, content, err := s.Node.snapshots.openLatest()
+	meta, content, err := s.Node.snapshots.openLatestUnlessStalled(ctx)
 	if err != nil {
 		return err
 	}
@@ -41,6 +41,39 @@ func (s *Service) Save(ctx context.Context, az acl.Authorizer, opts state.ReadOp
 
 // A snapshotter takes snapshots on demand.
 type snapshotter struct{ node *Node }
+
+// openLatestUnlessStalled is openLatest, but stops waiting for a disk that hangs, so that the caller can use another server.
+func (s *snapshotter) openLatestUnlessStalled(ctx context.Context) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	type opened struct {
+		meta    *raft.SnapshotMeta
+		content io.ReadCloser
+		err     error
+	}
+	result, abandoned := make(chan opened), make(chan struct{})
+	defer close(abandoned)
+	go func() { // ends when the disk responds or Raft stops
+		meta, content, err := s.openLatest()
+		select {
+		case result <- opened{meta, content, err}:
+		case <-abandoned:
+			if err == nil {
+				content.Close()
+			}
+		}
+	}()
+	var stalled <-chan struct{} // without a leader, a server that has already stalled may hold the only copy that responds
+	if !s.node.Stalled() {
+		stalled = s.node.stall.serving.context().Done()
+	}
+	select {
+	case r := <-result:
+		return r.meta, r.content, r.err
+	case <-stalled:
+		return nil, nil, state.ErrStalled
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	}
+}
 
 // openLatest takes a snapshot and opens it, or opens the previous one if nothing has been applied since.
 func (s *snapshotter) openLatest() (*raft.SnapshotMeta, io.ReadCloser, error) {

@@ -145,3 +145,16 @@ func TestReadinessRespondsQuicklyOnSlowDisk(t *testing.T) {
 		}
 	})
 }
+
+func TestSnapshotAtHungLeaderFails(t *testing.T) {
+	Run(t, 3, 1, "", func(c *Cluster) {
+		defer c.repairDisks()
+		leader, client := c.Leader(), c.Node("c1")
+		leader.Disk.SetDelay(hang)
+		go leader.Request("PUT", "/v1/kv/key", "")
+		c.Sleep(100 * time.Millisecond)
+		client.requireResponse(detectStall, "GET /v1/snapshot", http.StatusInternalServerError, "stalled")
+		c.Sleep(5 * time.Second)
+		client.requireResponse(time.Second, "GET /v1/snapshot", http.StatusOK, "")
+	})
+}
