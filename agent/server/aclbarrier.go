@@ -66,6 +66,9 @@ func (s *Server) aclBarrier(ctx context.Context, r *request) error {
 	case rpc.WriteBarrier:
 		return s.SyncACLs(ctx, true)
 	case rpc.ReadBarrier:
+		if err := s.refuseIfStalled(rpc.Header{}); err != nil {
+			return err
+		}
 		if err := s.SyncACLs(ctx, false); err != nil || s.Raft.Replayed() {
 			return err
 		}
@@ -86,6 +89,9 @@ func (s *Server) SyncACLs(ctx context.Context, write bool) error {
 		return nil
 	}
 	if err := ctx.Err(); err != nil || !write { // a caller must not skip the barrier by closing its connection
+		return err
+	}
+	if err := s.refuseIfStalled(rpc.Header{}); err != nil {
 		return err
 	}
 	meta := s.Raft.Contact()
