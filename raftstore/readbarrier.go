@@ -44,7 +44,7 @@ func (s *Service) ReadIndex(ctx context.Context, _ acl.Authorizer, r *ReadIndex)
 
 // ReadBarrier implements state.Log. A stalled server does not wait for entries that it lacks, and returns state.ErrStalled.
 func (n *Node) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
-	if opts.Consistency == state.Stale && n.Replayed() {
+	if opts.Consistency == state.Stale && n.Replayed() && !n.Returning() {
 		if meta := n.Contact(); opts.MaxStale <= 0 || meta.LastContact <= opts.MaxStale {
 			return meta, nil
 		}

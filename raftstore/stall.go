@@ -33,6 +33,7 @@ type stallDetector struct {
 	leaderCommit atomic.Uint64               // commit index in the last of them
 	offered      atomic.Bool                 // the last of them had entries
 	heard        atomic.Pointer[heardLeader] // the last heartbeat, acknowledged or not
+	returned     atomic.Uint64               // 1 + requests when heartbeats resumed after a long silence; 0 once caught up
 
 	since   atomic.Pointer[time.Time] // when the progress stopped; nil unless stalled
 	changes storage.Progress          // counts the starts and ends of stalls
@@ -73,10 +74,13 @@ func (d *stallDetector) observe(args *raft.AppendEntriesRequest, currentTerm uin
 	switch {
 	case args.Term < currentTerm: // from a deposed leader
 	case isHeartbeat(args):
+		if !d.heardWithin(d.node.diskTimeout) {
+			d.returned.Store(1 + d.requests.Load())
+		}
 		d.heard.Store(&heardLeader{string(args.ID), time.Now()})
 	default:
-		d.requests.Add(1)
 		d.leaderCommit.Store(args.LeaderCommitIndex)
+		d.requests.Add(1)
 		d.offered.Store(len(args.Entries) > 0)
 	}
 }
@@ -84,6 +88,7 @@ func (d *stallDetector) observe(args *raft.AppendEntriesRequest, currentTerm uin
 // check updates the stall state, and reports whether it changed. One goroutine calls it, checksPerTimeout times per disk timeout.
 func (d *stallDetector) check() (changed bool) {
 	n := d.node
+	n.Returning() // notices that the server has caught up, also if nothing is read
 	requests, stored, applied := d.requests.Load(), n.raft.LastIndex(), n.applied.Index()
 	failing := d.offered.Load() && n.store.Disk.LastFailure() != nil // without this server, the commit index may not advance
 	missing := requests == d.seenRequests || stored < d.leaderCommit.Load() || failing
@@ -138,6 +143,21 @@ func (n *Node) awaitIndex(ctx context.Context, index uint64) error {
 
 // Stalled reports whether this server has stopped applying writes that the other servers may commit. It does not block.
 func (n *Node) Stalled() bool { return n.stall.since.Load() != nil }
+
+// Returning reports whether this server hears a leader again after a long silence, but has not caught up yet. The leader's backoff can
+// delay replication by seconds. Meanwhile the last contact is recent, although the state may be as old as the silence.
+func (n *Node) Returning() bool {
+	d := &n.stall
+	returned := d.returned.Load()
+	if returned == 0 {
+		return false
+	}
+	if d.requests.Load() >= returned && n.raft.AppliedIndex() >= d.leaderCommit.Load() {
+		d.returned.CompareAndSwap(returned, 0)
+		return false
+	}
+	return n.HearsLeader() && !n.Stalled()
+}
 
 // HearsLeader reports whether another server has recently sent heartbeats as the leader. Unlike Leader and Contact, it works while
 // Raft's main loop waits for the disk.

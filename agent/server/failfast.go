@@ -30,15 +30,15 @@ func failsFast(ctx context.Context) bool {
 }
 
 // canRetryElsewhere reports whether a query from another agent should fail instead of waiting for a leader here. That holds for a
-// stale read at a restarted server, because a server that kept running can answer it without a leader.
+// stale read at a restarted or returning server, because a server that kept running can answer it without a leader.
 func (s *Server) canRetryElsewhere(r *rpc.Request, q *view.Request) bool {
-	return r.Direct || q.Consistency == state.Stale && !s.Raft.Replayed()
+	return r.Direct || (q.Consistency == state.Stale && (!s.Raft.Replayed() || s.Raft.Returning()))
 }
 
 // barrierOrFail is ReadBarrier without rpc_hold_timeout.
 func (h *holdingLog) barrierOrFail(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	unlimited := opts.Consistency == state.Stale && opts.MaxStale == 0
-	if !h.Replayed() || !unlimited && h.Contact().LastContact > maxLeaderSilence {
+	if !h.Replayed() || (unlimited && h.Returning()) || (!unlimited && h.Contact().LastContact > maxLeaderSilence) {
 		return state.ReadMeta{}, state.ErrNoLeader
 	}
 	return h.Node.ReadBarrier(ctx, opts)
