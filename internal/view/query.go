@@ -83,7 +83,7 @@ func (v *Views) find(name string) (*query, error) {
 	if def := v.queries[name]; def != nil {
 		return def, nil
 	}
-	return nil, rpc.Errorf(rpc.NotImplemented, "unknown query %q", name)
+	return nil, rpc.Unknown("query", name)
 }
 
 // Traits returns the traits and types of a query, or nil if it is not registered.
