@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"lictor/internal/acl"
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/telemetry"
 	"lictor/internal/top"
@@ -306,10 +307,12 @@ func (s *Server) unknownEndpoint(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.setConfiguredHeaders(w.Header())
+	reason.SetHeader(w.Header(), reason.UnknownPath, "")
 	writeText(w, http.StatusNotFound, "Invalid URL path: not a recognized HTTP API endpoint\n")
 }
 
 func unknownPath(w http.ResponseWriter, _ *http.Request) {
+	reason.SetHeader(w.Header(), reason.UnknownPath, "")
 	writeText(w, http.StatusNotFound, "Invalid URL path: if attempting to use the HTTP API, ensure the path starts with '/v1/'\n")
 }
 
