@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 
+	"lictor/internal/reason"
 	"lictor/internal/state"
 	"lictor/internal/txn"
 )
@@ -95,6 +96,8 @@ func (h txnHandler) respond(w http.ResponseWriter, r *http.Request, resp any, op
 	if err != nil {
 		return nil, err
 	}
+	kind, subject := txn.ReasonOf(opErrors)
+	reason.SetHeader(w.Header(), kind, subject)
 	h.writeBody(&statusWriter{ResponseWriter: w, status: http.StatusConflict}, r, body)
 	return written, nil
 }

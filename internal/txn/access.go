@@ -22,7 +22,7 @@ func (s *Service) validateAndAuthorize(az acl.Authorizer, ops Ops) []OpError {
 			err = s.authorize(az, &ops[i], written)
 		}
 		if err != nil {
-			errs = append(errs, OpError{i, err.Error()})
+			errs = append(errs, newOpError(i, err))
 		}
 	}
 	return errs

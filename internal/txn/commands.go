@@ -64,7 +64,7 @@ func (r *runner) applyAll(ops Ops) {
 	r.results = make([]Result, 0, len(ops))
 	for i := range ops {
 		if err := r.apply(&ops[i]); err != nil {
-			r.errors = append(r.errors, OpError{i, err.Error()})
+			r.errors = append(r.errors, newOpError(i, err))
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package txn
 
-import (
-	"strings"
-)
+import "strings"
 
 // checkQuotas judges the net effect of the operations, which have all been applied. A refusal is reported for the last operation that
 // writes under the quota's prefix.
@@ -25,5 +23,5 @@ func (r *runner) checkQuotas(ops Ops) error {
 	for last > 0 && !writes(&ops[last]) {
 		last--
 	}
-	return &Failure{Errors: []OpError{{last, err.Error()}}, refusal: err}
+	return &Failure{Errors: []OpError{newOpError(last, err)}, refusal: err}
 }

@@ -114,7 +114,7 @@ func (s *Service) checkLockDelays(ops Ops) (seen uint64, errs []OpError) {
 			seen = session.DelayIndex(s.Log.DB())
 		}
 		if s.Delays.Active(op.Key) {
-			errs = append(errs, OpError{i, errDelayed(op.Key).Error()})
+			errs = append(errs, newOpError(i, errDelayed(op.Key)))
 		}
 	}
 	return seen, errs

@@ -685,15 +685,21 @@ func (z *Op) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z OpError) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *OpError) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
+	// map header, size 4
 	// string "OpIndex"
-	o = append(o, 0x82, 0xa7, 0x4f, 0x70, 0x49, 0x6e, 0x64, 0x65, 0x78)
+	o = append(o, 0x84, 0xa7, 0x4f, 0x70, 0x49, 0x6e, 0x64, 0x65, 0x78)
 	o = msgp.AppendInt(o, z.OpIndex)
 	// string "What"
 	o = append(o, 0xa4, 0x57, 0x68, 0x61, 0x74)
 	o = msgp.AppendString(o, z.What)
+	// string "Reason"
+	o = append(o, 0xa6, 0x52, 0x65, 0x61, 0x73, 0x6f, 0x6e)
+	o = msgp.AppendString(o, z.Reason)
+	// string "Subject"
+	o = append(o, 0xa7, 0x53, 0x75, 0x62, 0x6a, 0x65, 0x63, 0x74)
+	o = msgp.AppendString(o, z.Subject)
 	return
 }
 
@@ -727,6 +733,18 @@ func (z *OpError) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "What")
 				return
 			}
+		case "Reason":
+			z.Reason, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Reason")
+				return
+			}
+		case "Subject":
+			z.Subject, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Subject")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -740,8 +758,8 @@ func (z *OpError) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z OpError) Msgsize() (s int) {
-	s = 1 + 8 + msgp.IntSize + 5 + msgp.StringPrefixSize + len(z.What)
+func (z *OpError) Msgsize() (s int) {
+	s = 1 + 8 + msgp.IntSize + 5 + msgp.StringPrefixSize + len(z.What) + 7 + msgp.StringPrefixSize + len(z.Reason) + 8 + msgp.StringPrefixSize + len(z.Subject)
 	return
 }
 
@@ -809,13 +827,11 @@ func (z *ReadResponse) MarshalMsg(b []byte) (o []byte, err error) {
 	} else {
 		o = msgp.AppendArrayHeader(o, uint32(len(z.Errors)))
 		for za0001 := range z.Errors {
-			// map header, size 2
-			// string "OpIndex"
-			o = append(o, 0x82, 0xa7, 0x4f, 0x70, 0x49, 0x6e, 0x64, 0x65, 0x78)
-			o = msgp.AppendInt(o, z.Errors[za0001].OpIndex)
-			// string "What"
-			o = append(o, 0xa4, 0x57, 0x68, 0x61, 0x74)
-			o = msgp.AppendString(o, z.Errors[za0001].What)
+			o, err = z.Errors[za0001].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Errors", za0001)
+				return
+			}
 		}
 	}
 	// string "Index"
@@ -897,39 +913,10 @@ func (z *ReadResponse) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					z.Errors = make([]OpError, zb0002)
 				}
 				for za0001 := range z.Errors {
-					var zb0003 uint32
-					zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
+					bts, err = z.Errors[za0001].UnmarshalMsg(bts)
 					if err != nil {
 						err = msgp.WrapError(err, "Errors", za0001)
 						return
-					}
-					for zb0003 > 0 {
-						zb0003--
-						field, bts, err = msgp.ReadMapKeyZC(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Errors", za0001)
-							return
-						}
-						switch msgp.UnsafeString(field) {
-						case "OpIndex":
-							z.Errors[za0001].OpIndex, bts, err = msgp.ReadIntBytes(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Errors", za0001, "OpIndex")
-								return
-							}
-						case "What":
-							z.Errors[za0001].What, bts, err = msgp.ReadStringBytes(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Errors", za0001, "What")
-								return
-							}
-						default:
-							bts, err = msgp.Skip(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Errors", za0001)
-								return
-							}
-						}
 					}
 				}
 			}
@@ -962,16 +949,16 @@ func (z *ReadResponse) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				bts = bts[1:]
 				z.Results = nil
 			} else {
-				var zb0004 uint32
-				zb0004, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Results")
 					return
 				}
-				if z.Results != nil && cap(z.Results) >= int(zb0004) {
-					z.Results = (z.Results)[:zb0004]
+				if z.Results != nil && cap(z.Results) >= int(zb0003) {
+					z.Results = (z.Results)[:zb0003]
 				} else {
-					z.Results = make([]Result, zb0004)
+					z.Results = make([]Result, zb0003)
 				}
 				for za0002 := range z.Results {
 					bts, err = z.Results[za0002].UnmarshalMsg(bts)
@@ -1003,7 +990,7 @@ func (z *ReadResponse) UnmarshalMsg(bts []byte) (o []byte, err error) {
 func (z *ReadResponse) Msgsize() (s int) {
 	s = 1 + 8 + msgp.IntSize + 17 + msgp.StringPrefixSize + len(z.ConsistencyLevel) + 7 + msgp.ArrayHeaderSize
 	for za0001 := range z.Errors {
-		s += 1 + 8 + msgp.IntSize + 5 + msgp.StringPrefixSize + len(z.Errors[za0001].What)
+		s += z.Errors[za0001].Msgsize()
 	}
 	s += 6 + msgp.Uint64Size + 12 + msgp.BoolSize + 12 + msgp.DurationSize + 12 + msgp.BoolSize + 8 + msgp.ArrayHeaderSize
 	for za0002 := range z.Results {
@@ -1038,13 +1025,11 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	} else {
 		o = msgp.AppendArrayHeader(o, uint32(len(z.Errors)))
 		for za0002 := range z.Errors {
-			// map header, size 2
-			// string "OpIndex"
-			o = append(o, 0x82, 0xa7, 0x4f, 0x70, 0x49, 0x6e, 0x64, 0x65, 0x78)
-			o = msgp.AppendInt(o, z.Errors[za0002].OpIndex)
-			// string "What"
-			o = append(o, 0xa4, 0x57, 0x68, 0x61, 0x74)
-			o = msgp.AppendString(o, z.Errors[za0002].What)
+			o, err = z.Errors[za0002].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Errors", za0002)
+				return
+			}
 		}
 	}
 	return
@@ -1109,39 +1094,10 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					z.Errors = make([]OpError, zb0003)
 				}
 				for za0002 := range z.Errors {
-					var zb0004 uint32
-					zb0004, bts, err = msgp.ReadMapHeaderBytes(bts)
+					bts, err = z.Errors[za0002].UnmarshalMsg(bts)
 					if err != nil {
 						err = msgp.WrapError(err, "Errors", za0002)
 						return
-					}
-					for zb0004 > 0 {
-						zb0004--
-						field, bts, err = msgp.ReadMapKeyZC(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Errors", za0002)
-							return
-						}
-						switch msgp.UnsafeString(field) {
-						case "OpIndex":
-							z.Errors[za0002].OpIndex, bts, err = msgp.ReadIntBytes(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Errors", za0002, "OpIndex")
-								return
-							}
-						case "What":
-							z.Errors[za0002].What, bts, err = msgp.ReadStringBytes(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Errors", za0002, "What")
-								return
-							}
-						default:
-							bts, err = msgp.Skip(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Errors", za0002)
-								return
-							}
-						}
 					}
 				}
 			}
@@ -1165,7 +1121,7 @@ func (z *Response) Msgsize() (s int) {
 	}
 	s += 7 + msgp.ArrayHeaderSize
 	for za0002 := range z.Errors {
-		s += 1 + 8 + msgp.IntSize + 5 + msgp.StringPrefixSize + len(z.Errors[za0002].What)
+		s += z.Errors[za0002].Msgsize()
 	}
 	return
 }

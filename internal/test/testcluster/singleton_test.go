@@ -132,7 +132,7 @@ func TestSingletonWatchReportsFullQuota(t *testing.T) {
 		server.Put("k", "a")
 		server.Put("alerts/other", "")
 		server.putOK("/v1/operator/quota/team", `{"KeyPrefix": "alerts/", "MaxKeys": 1}`)
-		for path, body := range map[string]string{"/v1/kv/alerts/new": ""} {
+		for path, body := range map[string]string{"/v1/kv/alerts/new": "", "/v1/txn": `[{"KV": {"Verb": "set", "Key": "alerts/new"}}]`} {
 			h := client.Request("PUT", path, body).Header
 			if h.Get("X-Lictor-Error-Reason") != "quota_exceeded" || h.Get("X-Lictor-Error-Subject") != "team" {
 				t.Errorf("%s: headers %v", path, h)
