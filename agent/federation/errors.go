@@ -3,8 +3,8 @@ package federation
 import (
 	"errors"
 	"fmt"
-	"strings"
 
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 )
 
@@ -14,7 +14,7 @@ type unreachableError struct {
 	cause      error // of the last attempt, or why none was made; may be nil
 }
 
-// unreachableText must not change: clients and other servers match it to tell an unreachable datacenter from an unknown one.
+// unreachableText must not change: clients and older servers match it to tell an unreachable datacenter from an unknown one.
 const unreachableText = "Remote DC has no server currently reachable"
 
 // Error implements error.
@@ -29,6 +29,9 @@ func (e *unreachableError) Error() string {
 // ErrorCode returns the RPC error code.
 func (*unreachableError) ErrorCode() string { return string(rpc.NoDatacenter) }
 
+// ErrorReason returns reason.NoRoute.
+func (*unreachableError) ErrorReason() (reason.Kind, string) { return reason.NoRoute, "" }
+
 // errNotJoined is the cause of an unreachableError during a cutover.
 var errNotJoined = errors.New("this server has not joined the WAN yet")
 
@@ -38,10 +41,10 @@ type noRouteError struct{ error }
 func (e noRouteError) Unwrap() error { return e.error }
 
 // decodeError gives a type to a "no route" response. On the wire it shares the NoDatacenter code with a datacenter that has
-// no leader or cannot reach its primary, and 0.1.0 servers distinguish it only by the start of the text.
+// no leader or cannot reach its primary.
 func decodeError(err error) error {
-	if rpc.CodeOf(err) == rpc.NoDatacenter &&
-		(strings.HasPrefix(err.Error(), rpc.ErrNoDatacenter.Error()) || strings.HasPrefix(err.Error(), unreachableText)) {
+	noRoute := reason.Is(err, reason.NoRoute) || reason.Is(err, reason.NoDatacenter)
+	if noRoute && rpc.CodeOf(err) == rpc.NoDatacenter {
 		return noRouteError{err}
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 )
 
@@ -15,11 +16,11 @@ func TestDecodeError(t *testing.T) {
 		t.Errorf("local error %q: isNoRoute = %t", err, isNoRoute(err))
 	}
 	for sent, want := range map[error]bool{
-		rpc.ErrNoDatacenter:                                                 true,
-		rpc.Errorf(rpc.NoDatacenter, unreachable):                           true,
-		rpc.Errorf(rpc.Internal, unreachable):                               false,
-		rpc.Errorf(rpc.NoDatacenter, `datacenter "dc2": No cluster leader`): false,
-		fmt.Errorf(`primary datacenter "dc1": %w`, rpc.ErrNoDatacenter):     false,
+		rpc.ErrNoDatacenter: true,
+		reason.With(rpc.Errorf(rpc.NoDatacenter, unreachable), reason.NoRoute):                     true,
+		rpc.Errorf(rpc.Internal, unreachable):                                                      false,
+		rpc.Errorf(rpc.NoDatacenter, `datacenter "dc2": No cluster leader`):                        false,
+		reason.With(fmt.Errorf(`primary datacenter "dc1": %w`, rpc.ErrNoDatacenter), reason.Other): false,
 	} {
 		got := decodeError(sent)
 		if isNoRoute(got) != want {

@@ -9,6 +9,7 @@ import (
 	"lictor/agent/federation"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/reason"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 )
@@ -67,7 +68,8 @@ func WrapPrimaryError(primary string, err error) error {
 	if errors.Is(err, rpc.ErrNoDatacenter) { // DNS and caches would take it to mean that the queried datacenter does not exist
 		return rpc.Errorf(rpc.NoDatacenter, "primary datacenter %q: %s", primary, err)
 	}
-	return fmt.Errorf("primary datacenter %q: %w", primary, err)
+	// Hide reason.NoRoute, which would mean that the request did not reach this datacenter.
+	return reason.With(fmt.Errorf("primary datacenter %q: %w", primary, err), reason.Other)
 }
 
 // outboundToken returns the token to send to another datacenter. Local tokens are never sent.
