@@ -6,10 +6,10 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/ctxmutex"
 	"lictor/internal/quota"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
@@ -59,9 +59,8 @@ type Service struct {
 	// RequireFeature fails unless every server supports a feature.
 	RequireFeature func(ctx context.Context, name string) error
 
-	// enableLock serializes Enable's read and write of a setting. It is not a mutex, because it is held across a Raft commit.
-	enableLock chan struct{}
-	initLock   sync.Once
+	// enableLock serializes Enable's read and write of a setting. It is held across a Raft commit.
+	enableLock ctxmutex.Mutex
 }
 
 // authorizeSetting checks both permissions: a setting spends server memory, and retains or destroys the prefix's old values.
@@ -74,13 +73,10 @@ func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Se
 	if err := authorizeSetting(az, in.Prefix); err != nil {
 		return false, err
 	}
-	s.initLock.Do(func() { s.enableLock = make(chan struct{}, 1) })
-	select {
-	case s.enableLock <- struct{}{}:
-		defer func() { <-s.enableLock }()
-	case <-ctx.Done():
-		return false, ctx.Err()
+	if err := s.enableLock.Lock(ctx); err != nil {
+		return false, err
 	}
+	defer s.enableLock.Unlock()
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
