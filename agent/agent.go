@@ -239,7 +239,7 @@ func (a *Agent) openLocal() error {
 		Node: a.node(), Server: a.Cfg.Server.Server, DataDir: a.Cfg.DataDir(), AtRest: &a.keyring,
 		Catalog: servers, Central: central, Maintenance: servers, SyncRequests: a.pools.lan.SyncRequests(),
 		Health: health.Config{Log: a.Log.With("module", "agent.checks"), OutputMaxSize: a.Cfg.Checks.OutputMaxSize, DeregisterMin: a.Cfg.Internal.DeregisterMin,
-			Dial: a.DialCheck,
+			Dial:               a.DialCheck,
 			EnableScriptChecks: a.Cfg.Checks.Scripts, EnableLocalScriptChecks: a.Cfg.Checks.LocalScripts, Alias: &aliases{a}, AgentTLS: a.transport.checkTLS(), DockerHost: os.Getenv("DOCKER_HOST")},
 		Settings: localSettings(a.Cfg),
 		Tokens: func() local.Tokens {
