@@ -62,6 +62,7 @@ type node struct {
 	process       atomic.Pointer[process]     // the latest, running or not
 	tokenAccessor string                      // of its config_file_service_registration token
 	diskFailed    bool                        // so it may exit with a fatal error
+	written       atomic.Uint64               // bytes of the writes that it has received
 	balanced      bool                        // has cluster registration
 	silence       atomic.Pointer[expectation] // that its instances leave discovery, while it is dead or cut off
 }
@@ -193,6 +194,9 @@ func (p *process) serve(ctx context.Context, w http.ResponseWriter, r *http.Requ
 }
 
 func (p *process) requestContext(ctx context.Context, method, path, body string) response {
+	if method != "GET" {
+		p.node.written.Add(uint64(len(path) + len(body)))
+	}
 	w := httptest.NewRecorder()
 	if !p.serve(ctx, w, httptest.NewRequest(method, path, strings.NewReader(body))) {
 		return response{}

@@ -13,8 +13,10 @@ const (
 	idleInvariant = "memory and goroutines return to their idle level"
 	// idleCheckEvery is the distance between the seeds that check it.
 	idleCheckEvery = 48
-	// heapAllowance is what each agent may keep: the data of the workload, the Raft log cache and buffers.
+	// heapAllowance is what each agent may keep in buffers and caches.
 	heapAllowance = 4 << 20
+	// copiesOfData is how often the heap may hold what clients wrote: three servers have it in their state, history and log cache.
+	copiesOfData = 9
 )
 
 // An idleLevel is what the process uses before the workload.
@@ -55,8 +57,12 @@ func (s *simulation) isIdle() error {
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}
-	if heap := liveHeap(); heap > s.idle.heap+uint64(len(s.nodes))*heapAllowance {
-		return fmt.Errorf("the heap has %d KiB, %d before the workload", heap>>10, s.idle.heap>>10)
+	var written uint64
+	for _, n := range s.nodes {
+		written += n.written.Load()
+	}
+	if heap := liveHeap(); heap > s.idle.heap+uint64(len(s.nodes))*heapAllowance+copiesOfData*written {
+		return fmt.Errorf("the heap has %d KiB, %d before the workload, which wrote %d", heap>>10, s.idle.heap>>10, written>>10)
 	}
 	return nil
 }
