@@ -34,6 +34,10 @@ var features = []feature{
 		clients: []func(*client){(*client).probeBalancerMembers}, operations: []operation{{"send a heartbeat to the cluster", 2, (*client).heartbeat}}},
 	{name: "applications with external checks", percent: 40, setUp: func(s *simulation) { s.addApplications(externalTCP, externalTCP, externalTCP) }},
 	{name: sizeQuotas, percent: 50, setUp: (*simulation).setUpSizeQuotas, clients: []func(*client){(*client).fillSizeQuotas}},
+	{name: rateQuotas, percent: 25, setUp: (*simulation).setUpRateQuota, clients: []func(*client){(*client).flood}},
+	{name: defaultQuota, percent: 15, settings: onEveryAgent(fmt.Sprintf(`acl { tokens { dns = %q } }`, dnsToken)),
+		setUp: (*simulation).setUpDefaultQuota, clients: []func(*client){(*client).floodDNS}},
+	{name: rollbacks, percent: 35, needs: kvHistory, clients: []func(*client){(*client).damageAndRollBack}},
 
 	{name: balancedApps, percent: 40, broken: true, needs: clusterRegistration,
 		setUp: func(s *simulation) {
@@ -46,10 +50,6 @@ var features = []feature{
 	{name: "a full health history", percent: 10, broken: true, settings: onEveryAgent(`health_history { max_bytes = 131072 }`),
 		operations: []operation{{"run a short-lived job", 6, (*client).runJob}}},
 	{name: singletonTokens, percent: 15, broken: true, setUp: (*simulation).setUpSingletonTokens},
-	{name: rateQuotas, percent: 25, broken: true, setUp: (*simulation).setUpRateQuota, clients: []func(*client){(*client).flood}},
-	{name: defaultQuota, percent: 15, broken: true, settings: onEveryAgent(fmt.Sprintf(`acl { tokens { dns = %q } }`, dnsToken)),
-		setUp: (*simulation).setUpDefaultQuota, clients: []func(*client){(*client).floodDNS}},
-	{name: rollbacks, percent: 35, broken: true, needs: kvHistory, clients: []func(*client){(*client).damageAndRollBack}},
 }
 
 // A feature is a part of the product that a seed turns on, with the clients that use it and check its guarantees.
