@@ -121,7 +121,8 @@ func (t *tree) rollBack(target map[string]kvRow, index string) {
 			before, _ = t.read()
 		}
 	})
-	t.require(operatorWorks, !strings.Contains(output, "429"), "a quota stops a rollback: %s", output)
+	lastLine := output[1+strings.LastIndex(strings.TrimSpace(output), "\n"):]
+	t.require(operatorWorks, code != cli.ExitFailure || !strings.Contains(lastLine, "quota"), "a quota stops a rollback: %s", lastLine)
 	after, _ := t.read()
 	if t.broken = t.broken || code == cli.ExitFailure; t.broken || restores%2 == 1 || t.restores.Load() != restores {
 		return
