@@ -1,6 +1,11 @@
 package local
 
-import "time"
+import (
+	"math/rand/v2"
+	"time"
+
+	"lictor/internal/quota"
+)
 
 // The servers may deny a write only because its token, or a role or policy of that token, has not replicated to this
 // datacenter yet. A denied write is therefore retried with exponential backoff for a limited time, and afterwards only by
@@ -8,6 +13,9 @@ import "time"
 const (
 	deniedRetryFirst  = time.Second
 	deniedRetryWindow = time.Minute // no retry is scheduled later than this after the first denial
+	// A write that a rate quota refused is retried until it succeeds, after this delay at most. Jitter doubles it, so that the
+	// retries of one token do not all compete for the same second.
+	limitedRetryMax = 10 * time.Second
 )
 
 // A denial is the retry state of a service, a check or the node after ACLs denied its write.
@@ -17,9 +25,9 @@ type denial struct {
 	retryAt time.Time // zero if no retry is scheduled
 }
 
-// deny schedules the retry of a write that ACLs denied. It reports whether the denial is worth a warning, which it is not
+// deny schedules the retry of a write that ACLs or a quota refused. It reports whether the denial is worth a warning, which it is not
 // while a backoff that began earlier continues.
-func (t *table) deny(w *write, token string, now time.Time) (warn bool) {
+func (t *table) deny(w *write, token string, cause error, now time.Time) (warn bool) {
 	var keys []key
 	if w.node {
 		keys = append(keys, key{kind: nodeKind})
@@ -35,9 +43,13 @@ func (t *table) deny(w *write, token string, now time.Time) (warn bool) {
 		if !ok || d.token != token {
 			d, warn = denial{token: token, since: now}, true
 		}
-		if elapsed := now.Sub(d.since); elapsed < deniedRetryWindow {
+		switch elapsed := now.Sub(d.since); {
+		case quota.IsTokenRefusal(cause):
+			delay := min(max(deniedRetryFirst, elapsed/4), limitedRetryMax)
+			d.retryAt = now.Add(delay + rand.N(delay))
+		case elapsed < deniedRetryWindow:
 			d.retryAt = now.Add(max(deniedRetryFirst, elapsed))
-		} else {
+		default:
 			d.retryAt, warn = time.Time{}, true
 		}
 		t.denied[k] = d

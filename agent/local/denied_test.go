@@ -11,6 +11,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/reason"
 	"lictor/internal/rpc"
 )
 
@@ -95,6 +96,29 @@ func TestPermanentDenialIsRetriedOnlyBriefly(t *testing.T) {
 		shop("new")
 		b.mem.failWith(nil)
 		time.Sleep(2 * time.Second)
+		b.wantSyncFailures(0, "")
+	})
+}
+
+// Retries that all fall on the same instants get only one write past a rate quota each time.
+func TestRateLimitedWritesAreSyncedAtTheQuotasRate(t *testing.T) {
+	running(t, noFullSync, func(b *fixture) {
+		var admitted time.Time
+		b.mem.failWith(func(_ string, r *catalog.Register, _ *catalog.Deregister) error {
+			if r == nil {
+				return nil
+			}
+			if time.Since(admitted) < time.Second {
+				return reason.With(rpc.Errorf(rpc.Limited, "MaxWriteRate is 1"), reason.Quota)
+			}
+			admitted = time.Now()
+			return nil
+		})
+		for i := range 20 {
+			b.register(&catalog.ServiceDefinition{Name: fmt.Sprint("shop-", i)})
+		}
+		b.wantSyncFailures(19, "MaxWriteRate")
+		time.Sleep(2 * time.Minute)
 		b.wantSyncFailures(0, "")
 	})
 }

@@ -329,7 +329,7 @@ func (s *syncer) record(ctx context.Context, w *write, token string, err error) 
 	}
 	s.table.markRejected(w, err)
 	level := slog.LevelWarn
-	if (rpc.CodeOf(err) == rpc.PermissionDenied || isQuotaRefusal(err)) && !s.table.deny(w, token, time.Now()) {
+	if (rpc.CodeOf(err) == rpc.PermissionDenied || isQuotaRefusal(err)) && !s.table.deny(w, token, err, time.Now()) {
 		level = slog.LevelDebug
 	}
 	s.Log.Log(ctx, level, "catalog rejected a local registration", "registrations", w.names(), "error", err)
