@@ -137,6 +137,7 @@ func (a *application) expectation(g guarantee, address string, since time.Time) 
 	if a.owner == nil && !a.ttl && g == healthyStays {
 		e.owner = checkRunners
 	}
+	e.irreversible = g == healthyStays && a.limited() // a quota may delay its return after an outage
 	return e
 }
 
