@@ -40,6 +40,8 @@ func clearAddedFields(cmd state.Command) bool {
 		c.Setting.Usage = nil
 	case *history.Rollback:
 		c.KeepLock = false
+	case *history.Restore:
+		c.NoQuota, c.Changes[0].Live = false, ""
 	case *configentry.Put:
 		c.Version = 0
 	case *configentry.Delete:
@@ -104,6 +106,10 @@ func TestEncodingOfCommands(t *testing.T) {
 			for _, p := range []*catalog.Proxy{&instanceOf(original).Proxy, &instanceOf(extended).Proxy} {
 				p.MutualTLSMode, p.AccessLogs, p.EnvoyExtensions, p.Upstreams[0].CentrallyConfigured = "", nil, nil, false
 			}
+		}
+		if rollback, ok := extended.(*history.Rollback); ok {
+			checkGolden(t, fmt.Sprintf("testdata/no-quota-%03d-", kind.ID), extended)
+			original.(*history.Rollback).NoQuota, rollback.NoQuota = false, false
 		}
 		if clearAddedFields(original) {
 			checkGolden(t, fmt.Sprintf("testdata/extended-%03d-", kind.ID), extended)
