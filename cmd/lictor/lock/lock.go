@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"path"
 	"sync"
 	"time"
@@ -117,8 +118,21 @@ func (h *Held) Release(ctx context.Context) error {
 	return errors.Join(err, h.close(ctx))
 }
 
-// cleanupTimeout limits the request that destroys the session.
+// cleanupTimeout limits the deletion of a free key, and the request that destroys the session.
 const cleanupTimeout = 5 * time.Second
+
+// unlessLimited deletes the key of a lock that has been released. That is optional, and a rate quota may refuse or delay it, which
+// is no error.
+func unlessLimited(ctx context.Context, remove func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, cleanupTimeout)
+	defer cancel()
+	err := remove(limited)
+	var status *client.Status
+	if limited.Err() != nil || (errors.As(err, &status) && status.Code == http.StatusTooManyRequests) {
+		return nil
+	}
+	return err
+}
 
 // close stops the goroutines and destroys the session, even if ctx has ended.
 func (h *Held) close(ctx context.Context) error {

@@ -285,3 +285,34 @@ func TestNoSession(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A quota lets a holder release its lock, but may refuse the read of a lock that nobody holds.
+func TestReleaseSucceedsWhenAQuotaRefusesTheCleanup(t *testing.T) {
+	forEachScheme(t, func(t *testing.T, c Config) {
+		a := c.Agent.(*fakeAgent)
+		c.Agent = limitedAgent{a}
+		a.keys["p/first"] = pair{Key: "p/first", Session: "other"} // lets the acquisition read
+		h := mustAcquire(t, c)
+		a.do(func() { delete(a.keys, "p/first") })
+		mustRelease(t, h)
+		if len(a.sessions) > 0 {
+			t.Errorf("left: %v", a.sessions)
+		}
+	})
+}
+
+// A limitedAgent refuses reads while no session holds a key.
+type limitedAgent struct{ *fakeAgent }
+
+func (a limitedAgent) Do(ctx context.Context, r client.Request) (*http.Response, error) {
+	held := false
+	a.do(func() {
+		for _, p := range a.keys {
+			held = held || p.Session != ""
+		}
+	})
+	if r.Method == http.MethodGet && !held {
+		return nil, &client.Status{Code: http.StatusTooManyRequests}
+	}
+	return a.fakeAgent.Do(ctx, r)
+}

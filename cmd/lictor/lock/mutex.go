@@ -81,9 +81,11 @@ func (m mutex) release(ctx context.Context, session string) error {
 	if _, err := m.write(ctx, change{key: m.key, verb: "release", value: session, flags: mutexFlags}); err != nil {
 		return err
 	}
-	p, _, err := m.get(ctx, false, 0)
-	if err != nil || p.Key == "" || p.Session != "" || p.Flags != mutexFlags {
-		return err
-	}
-	return m.remove(ctx, m.key, p.ModifyIndex)
+	return unlessLimited(ctx, func(ctx context.Context) error {
+		p, _, err := m.get(ctx, false, 0)
+		if err != nil || p.Key == "" || p.Session != "" || p.Flags != mutexFlags {
+			return err
+		}
+		return m.remove(ctx, m.key, p.ModifyIndex)
+	})
 }

@@ -137,9 +137,11 @@ func (s semaphore) release(ctx context.Context, session string) error {
 	if err := s.remove(ctx, s.contender(session), 0); err != nil {
 		return err
 	}
-	r, modified, _, err := s.get(ctx, false, 0)
-	if err != nil || modified == 0 || len(r.Holders) > 0 {
-		return err
-	}
-	return s.remove(ctx, s.key, modified)
+	return unlessLimited(ctx, func(ctx context.Context) error {
+		r, modified, _, err := s.get(ctx, false, 0)
+		if err != nil || modified == 0 || len(r.Holders) > 0 {
+			return err
+		}
+		return s.remove(ctx, s.key, modified)
+	})
 }
