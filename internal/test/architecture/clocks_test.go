@@ -29,6 +29,7 @@ var unixTimeAllowed = map[string]string{
 	"internal/snapshot/backup/backup.go":      "the timestamp is persisted across restarts; a future one counts as now",
 	"internal/auth/jwt/mapping.go":            "JWT claims are wall-clock times",
 	"cmd/lictor/command/snapshot/snapshot.go": "the timestamp is part of a name",
+	"cmd/lictor/command/kv/savedtree.go":      "the timestamp is only displayed",
 	"dnsserver/nodes.go":                      "the timestamp is the SOA serial number",
 	"health/h2ping.go":                        "sets a deadline in the past to interrupt I/O",
 	"health/udp.go":                           "sets a deadline in the past to interrupt I/O",
