@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -89,7 +90,7 @@ func (h *lockHolder) createSession() (sent time.Time, ok bool) {
 	ok = h.insist(e, nil, func() error {
 		err := h.put("/v1/agent/service/register", fmt.Sprintf(
 			`{"ID": %q, "Name": "holder", "Address": "192.0.2.3", "Check": {"CheckID": %[1]q, "TTL": "24h", "Status": "passing"}}`, h.name)).err()
-		if err != nil {
+		if err = cmp.Or(err, h.put("/v1/agent/check/pass/"+h.name, "").err()); err != nil { // a restart of the agent makes it critical
 			return err
 		}
 		var session struct{ ID string }
