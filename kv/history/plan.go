@@ -22,7 +22,8 @@ import (
 //go:generate go tool msgp -o plan_gen.go -tests=false -io=false
 
 // PlanMethod returns one page of the changes that roll a prefix back. It changes nothing.
-var PlanMethod = rpc.Method[PlanRequest, Plan]{Name: "KVHistory.Plan", Idempotent: true, ReadOnly: true, Feature: "KV history"}
+var PlanMethod = rpc.Method[PlanRequest, Plan]{Name: "KVHistory.Plan", Idempotent: true, ReadOnly: true,
+	Class: rpc.ClassOperator, Feature: "KV history"}
 
 // A PlanRequest asks for the state of a prefix at Time, or if that is 0 after the log entry at Index.
 type PlanRequest struct {

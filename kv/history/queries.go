@@ -12,9 +12,9 @@ import (
 
 // The queries.
 var (
-	GetQuery      = rpc.Query[Get, Key]{Name: "KVHistory.Get", Feature: "KV history"}
-	DeletedQuery  = rpc.Query[kv.List, []*revision.Revision]{Name: "KVHistory.Deleted", Feature: "KV history"}
-	SettingsQuery = rpc.Query[struct{}, []*revision.Setting]{Name: "KVHistory.Settings", Feature: "KV history"}
+	GetQuery      = rpc.Query[Get, Key]{Name: "KVHistory.Get", Class: rpc.ClassOperator, Feature: "KV history"}
+	DeletedQuery  = rpc.Query[kv.List, []*revision.Revision]{Name: "KVHistory.Deleted", Class: rpc.ClassOperator, Feature: "KV history"}
+	SettingsQuery = rpc.Query[struct{}, []*revision.Setting]{Name: "KVHistory.Settings", Class: rpc.ClassOperator, Feature: "KV history"}
 )
 
 // Get requests the history of a key. A nonzero Revision leaves out all other revisions.

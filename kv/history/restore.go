@@ -14,7 +14,7 @@ import (
 //go:generate go tool msgp -o restore_gen.go -tests=false -io=false
 
 // RestoreMethod applies a part of a rollback plan.
-var RestoreMethod = rpc.Method[Restore, Restored]{Name: "KVHistory.Restore", Feature: "KV history"}
+var RestoreMethod = rpc.Method[Restore, Restored]{Name: "KVHistory.Restore", Class: rpc.ClassOperator, Feature: "KV history"}
 
 // MaxChanges limits the changes of one Restore and of one page of a plan.
 const MaxChanges = 1000

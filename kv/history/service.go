@@ -45,10 +45,10 @@ const (
 
 // The methods. Only RollbackMethod can return false, for a failed check-and-set.
 var (
-	EnableMethod   = rpc.Method[revision.Setting, bool]{Name: "KVHistory.Enable", Feature: "KV history"}
-	DisableMethod  = rpc.Method[Disable, bool]{Name: "KVHistory.Disable", Feature: "KV history"}
-	PurgeMethod    = rpc.Method[Purge, bool]{Name: "KVHistory.Purge", Feature: "KV history"}
-	RollbackMethod = rpc.Method[Rollback, bool]{Name: "KVHistory.Rollback", Feature: "KV history"}
+	EnableMethod   = rpc.Method[revision.Setting, bool]{Name: "KVHistory.Enable", Class: rpc.ClassOperator, Feature: "KV history"}
+	DisableMethod  = rpc.Method[Disable, bool]{Name: "KVHistory.Disable", Class: rpc.ClassOperator, Feature: "KV history"}
+	PurgeMethod    = rpc.Method[Purge, bool]{Name: "KVHistory.Purge", Class: rpc.ClassOperator, Feature: "KV history"}
+	RollbackMethod = rpc.Method[Rollback, bool]{Name: "KVHistory.Rollback", Class: rpc.ClassOperator, Feature: "KV history"}
 )
 
 // A Service serves the package's methods and queries. While history is off, only Enable and Upgrade write to the log,

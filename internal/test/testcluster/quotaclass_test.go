@@ -104,7 +104,8 @@ func TestDefaultQuotaSparesOperatorsAndAgents(t *testing.T) {
 		c.contain("root", "*")
 		for _, request := range []string{"GET /v1/operator/raft/configuration?", "GET /v1/operator/autopilot/state?",
 			"GET /v1/operator/autopilot/configuration?", "GET /v1/operator/quota?", "GET /v1/acl/tokens?",
-			"DELETE /v1/kv/absent/?recurse", "GET /v1/snapshot?", "GET /v1/catalog/node/c1?consistent"} {
+			"DELETE /v1/kv/absent/?recurse", "GET /v1/snapshot?", "GET /v1/catalog/node/c1?consistent",
+			"GET /v1/kv-history/settings?", "GET /v1/kv-history/plan/absent/?to=1"} {
 			if r := client.Request(strings.Fields(request)[0], strings.Fields(request)[1]+"&token=root", ""); r.Status == http.StatusTooManyRequests {
 				t.Errorf("%s: %s", request, r.Body)
 			}
