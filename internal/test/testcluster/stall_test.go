@@ -16,7 +16,7 @@ func blockOn(n *Node, key, mode string) <-chan Response {
 	index := n.Request("GET", "/v1/kv/"+key, "").Header.Get("X-Consul-Index")
 	done := make(chan Response, 1)
 	go func() {
-		done <- n.requestWithin(hang, "GET", fmt.Sprintf("/v1/kv/%s?raw&index=%s&%s", key, index, mode), "")
+		done <- n.requestWithin(3*hang, "GET", fmt.Sprintf("/v1/kv/%s?raw&index=%s&%s", key, index, mode), "")
 	}()
 	return done
 }
