@@ -74,7 +74,7 @@ func (e *remoteEntry) fetchBehind(ctx context.Context, opts state.ReadOptions, k
 	case s.denial != nil && !knownLeader:
 		return outcome{err: s.denial.err}
 	case s.result != nil && knownLeader:
-		e.verify(ctx)
+		e.verify(ctx, state.ReadOptions{})
 	}
 	if r, age := e.fallback(opts.MaxStale); r != nil {
 		return outcome{result: r, meta: state.ReadMeta{LastContact: age, KnownLeader: knownLeader}}
@@ -84,15 +84,15 @@ func (e *remoteEntry) fetchBehind(ctx context.Context, opts state.ReadOptions, k
 	return out
 }
 
-// A verification is a strict read that runs in the background.
+// A verification is a fetch that runs in the background.
 type verification struct {
 	done     chan struct{}
 	deadline time.Time // after which no reader waits for it
 }
 
-// verify starts a strict read, unless one is in flight, and waits until it ends or has run for maxStaleWait.
-func (e *remoteEntry) verify(ctx context.Context) {
-	v := e.startVerification()
+// verify starts a fetch, unless one is in flight, and waits until it ends or has run for maxStaleWait.
+func (e *remoteEntry) verify(ctx context.Context, opts state.ReadOptions) {
+	v := e.startVerification(opts)
 	select {
 	case <-v.done:
 	case <-time.After(time.Until(v.deadline)):
@@ -101,7 +101,7 @@ func (e *remoteEntry) verify(ctx context.Context) {
 }
 
 // startVerification returns the verification in flight, or starts one. It continues until it ends or the views stop.
-func (e *remoteEntry) startVerification() *verification {
+func (e *remoteEntry) startVerification(opts state.ReadOptions) *verification {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.verification != nil {
@@ -111,7 +111,7 @@ func (e *remoteEntry) startVerification() *verification {
 	e.verification = v
 	_ = e.views.spawn(func() { // fails only after Views.Stop
 		defer close(v.done)
-		e.fetch(e.views.ctx, state.ReadOptions{}) // it updates the cache
+		e.fetch(e.views.ctx, opts) // it updates the cache
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		e.verification = nil

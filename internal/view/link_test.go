@@ -24,7 +24,7 @@ type link struct {
 
 	legacy                               atomic.Bool  // the server supports no deltas and sends no Raft index
 	materialized                         atomic.Bool  // set in every response
-	refuseStreams                        atomic.Bool  // only fetches succeed
+	leaderless                           atomic.Bool  // only stale fetches succeed, as during an election
 	received, resyncs                    atomic.Int64 // bytes of results; requests for a summary
 	fetches, subscribes, bodies, streams atomic.Int64
 }
@@ -90,6 +90,9 @@ func (l *link) wait(ctx context.Context) error {
 
 func (l *link) Fetch(ctx context.Context, q *view.Request) (*view.Response, error) {
 	l.fetches.Add(1)
+	if l.leaderless.Load() && q.Consistency != state.Stale {
+		return nil, state.ErrNoLeader
+	}
 	server, ctx, cancel, err := l.dial(ctx)
 	if err != nil {
 		return nil, err
@@ -110,7 +113,7 @@ func (l *link) Fetch(ctx context.Context, q *view.Request) (*view.Response, erro
 
 func (l *link) Subscribe(ctx context.Context, q *view.Request, deliver func(*view.Response) error) error {
 	l.subscribes.Add(1)
-	if l.refuseStreams.Load() {
+	if l.leaderless.Load() {
 		return errDisconnected
 	}
 	server, ctx, cancel, err := l.dial(ctx)

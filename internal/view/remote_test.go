@@ -413,7 +413,7 @@ func BenchmarkCached(b *testing.B) {
 	}
 }
 
-// The preferred server may be down or catching up when a cached read subscribes. Another server can then still respond.
+// The preferred server may be down or catching up when a cached read subscribes. Another server can still respond, also without a leader.
 func TestFailedFirstStreamServesNoOldResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newCluster(t, view.Config{})
@@ -423,7 +423,7 @@ func TestFailedFirstStreamServesNoOldResult(t *testing.T) {
 		s.put(t, "k", "new")
 		time.Sleep(time.Minute)
 
-		s.link.refuseStreams.Store(true)
+		s.link.leaderless.Store(true)
 		s.link.latency = 10 * time.Millisecond
 		var readers sync.WaitGroup
 		for range 3 {

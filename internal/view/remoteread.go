@@ -50,7 +50,7 @@ func (e *remoteEntry) readCached(ctx context.Context, opts state.ReadOptions) ou
 			return outcome{result: s.result, meta: state.ReadMeta{KnownLeader: true, Hit: first}}
 		case reconnecting:
 			if e.predatesSubscription() { // only one server may have failed, and the result may be minutes old
-				e.verify(ctx)
+				e.verify(ctx, state.ReadOptions{Consistency: state.Stale})
 			}
 			if r, age := e.fallback(opts.MaxStale); r != nil && !e.datacenterLeft(s.stateErr, age) {
 				return outcome{result: r, meta: state.ReadMeta{LastContact: age, Hit: true}}
