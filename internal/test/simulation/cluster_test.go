@@ -63,6 +63,7 @@ type node struct {
 	tokenAccessor string                      // of its config_file_service_registration token
 	diskFailed    bool                        // so it may exit with a fatal error
 	written       atomic.Uint64               // bytes of the writes that it has received
+	lookups       atomic.Uint64               // DNS queries that it has received
 	balanced      bool                        // has cluster registration
 	silence       atomic.Pointer[expectation] // that its instances leave discovery, while it is dead or cut off
 }

@@ -81,6 +81,7 @@ func (c *client) lookUpName(service registry, name string) bool {
 
 // resolve sends a DNS query. SERVFAIL is an error.
 func (p *process) resolve(name string, recordType uint16) (*dns.Msg, error) {
+	p.node.lookups.Add(1)
 	query, err := new(dns.Msg).SetQuestion(name, recordType).SetEdns0(4096, false).Pack()
 	ctx, cancel := context.WithTimeout(p.ctx, requestTimeout)
 	defer cancel()

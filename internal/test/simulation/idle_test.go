@@ -17,6 +17,8 @@ const (
 	heapAllowance = 4 << 20
 	// copiesOfData is how often the heap may hold what clients wrote: three servers have it in their state, history and log cache.
 	copiesOfData = 9
+	// cachedLookupSize is what the result caches of a client agent and a server may keep for each name that was looked up.
+	cachedLookupSize = 10 << 10
 )
 
 // An idleLevel is what the process uses before the workload.
@@ -57,12 +59,12 @@ func (s *simulation) isIdle() error {
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}
-	var written uint64
+	var allowance uint64
 	for _, n := range s.nodes {
-		written += n.written.Load()
+		allowance += heapAllowance + copiesOfData*n.written.Load() + cachedLookupSize*n.lookups.Load()
 	}
-	if heap := liveHeap(); heap > s.idle.heap+uint64(len(s.nodes))*heapAllowance+copiesOfData*written {
-		return fmt.Errorf("the heap has %d KiB, %d before the workload, which wrote %d", heap>>10, s.idle.heap>>10, written>>10)
+	if heap := liveHeap(); heap > s.idle.heap+allowance {
+		return fmt.Errorf("the heap has %d KiB, %d before the workload, and may grow by %d", heap>>10, s.idle.heap>>10, allowance>>10)
 	}
 	return nil
 }
