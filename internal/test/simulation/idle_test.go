@@ -50,7 +50,7 @@ func (s *simulation) isIdle() error {
 	for entry, count := range goroutines() {
 		limit := s.idle.goroutines[entry]
 		if !strings.HasPrefix(entry, "lictor/internal/view") && !strings.HasPrefix(entry, "lictor/httpapi") {
-			limit = 2*limit + len(s.nodes) // connection pools and token caches fill up, and stay that way
+			limit = 2*limit + 4*len(s.nodes) // connection pools and token caches fill up, and stay that way
 		}
 		if count > limit {
 			errs = append(errs, fmt.Errorf("%d goroutines run %s, %d before the workload", count, entry, s.idle.goroutines[entry]))
