@@ -37,7 +37,8 @@ func TestStalledServerForwardsReads(t *testing.T) {
 				requireWeb := func(want bool) {
 					c.Helper()
 					for _, n := range c.Running() {
-						if resolves(n, "web.service.consul.") != want || resolves(n, "web.service.consul.") != want { // the second is cached
+						first, cached := resolves(n, "web.service.consul."), resolves(n, "web.service.consul.")
+						if first != want || cached != want {
 							c.Errorf("DNS at %s: want an address: %t", n.Name, want)
 						}
 					}
