@@ -1,4 +1,4 @@
-import { compareNames } from './sorting';
+import { compareNames } from './compareNames';
 import type { Check, ServiceSummary } from './types';
 
 /** In the order in which lists show them. `empty` means that there are no checks. */

@@ -1,13 +1,11 @@
 import { useQueryParam } from '../app/router';
 import type { Column } from '../components/Table';
+import { compareNames } from './compareNames';
 
 export interface SortableColumn<T> extends Column<T> {
   /** Makes the header sort the rows by this value. */
   sortKey?: (row: T) => string | number;
 }
-
-/** Orders the digits in a name by their value: web-2 comes before web-10. */
-export const compareNames = new Intl.Collator(undefined, { numeric: true }).compare;
 
 const compare = (a: string | number, b: string | number) =>
   typeof a === 'number' && typeof b === 'number' ? a - b : compareNames(String(a), String(b));

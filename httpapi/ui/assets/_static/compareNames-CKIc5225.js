@@ -1,0 +1,1 @@
+var e=new Intl.Collator(void 0,{numeric:!0}).compare;export{e as t};
