@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A stalled server never applies a revocation, so it must not vouch for a token while the other servers know better.
+// A stalled server never applies a revocation, so it must not accept or resolve a token that the other servers have deleted.
 func TestStalledServersAcceptNoRevokedToken(t *testing.T) {
 	const accessor, secret = "aaaaaaaa-0000-4000-8000-000000000001", "bbbbbbbb-0000-4000-8000-000000000001"
 	for name, fault := range diskFaults {
