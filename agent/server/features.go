@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
 	"lictor/gossip"
@@ -60,6 +61,7 @@ func releases() raftstore.Releases {
 			Automatic: []raftstore.Feature{
 				{Name: timeline.ClockFeature, Title: "health history clock correction"},
 				{Name: history.BoundsFeature, Title: "KV undo bounds"},
+				{Name: clusterreg.RulesFeature, Title: "cluster registration rules"},
 			},
 		},
 	}
