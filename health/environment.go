@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/checkrule"
 	"lictor/internal/sys/subprocess"
 )
 
@@ -109,11 +110,7 @@ func (d tlsDialer) DialContext(ctx context.Context, network, address string) (ne
 
 // outputLimit returns the maximum size of a check's output in bytes.
 func (e environment) outputLimit(d *catalog.CheckDefinition) int {
-	n := e.conf.OutputMaxSize
-	if d.OutputMaxSize > 0 {
-		n = min(n, d.OutputMaxSize)
-	}
-	return n
+	return checkrule.OutputLimit(e.conf.OutputMaxSize, d.OutputMaxSize)
 }
 
 // timeout returns the time limit for one run of a check.

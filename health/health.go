@@ -11,16 +11,17 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/checkrule"
 )
 
 // Defaults and limits of checks.
 const (
-	MinInterval          = time.Second      // shorter intervals are raised to it
-	MinReap              = time.Second      // shortest deregister_critical_service_after
-	DefaultTimeout       = 10 * time.Second // for network checks
-	DefaultScriptTimeout = 30 * time.Second // for script and Docker checks
-	DefaultOutputMaxSize = 4096             // bytes of output retained per run
-	DefaultMaxConcurrent = 1024             // checks running at once
+	MinInterval          = time.Second                  // shorter intervals are raised to it
+	MinReap              = checkrule.MinDeregisterDelay // shortest deregister_critical_service_after
+	DefaultTimeout       = 10 * time.Second             // for network checks
+	DefaultScriptTimeout = 30 * time.Second             // for script and Docker checks
+	DefaultOutputMaxSize = 4096                         // bytes of output retained per run
+	DefaultMaxConcurrent = 1024                         // checks running at once
 )
 
 // Consul-compatible errors for disabled script checks.

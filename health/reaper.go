@@ -4,34 +4,30 @@ import (
 	"sync"
 	"time"
 
-	"lictor/catalog"
+	"lictor/catalog/checkrule"
 )
 
 // A reaper tracks how long a check has been critical, for deregister_critical_service_after.
 type reaper struct {
-	mu      sync.Mutex // guards the fields below; never held during a callback
-	since   time.Time  // zero unless critical
-	timer   *time.Timer
-	stopped bool
+	mu        sync.Mutex // guards the fields below; never held during a callback
+	countdown checkrule.Countdown
+	timer     *time.Timer
+	stopped   bool
 }
 
-// updateReaper starts the deregistration timer at the first critical result, and cancels it at any other result. The initial status
-// does not count, so a new service is not deregistered before its check has run.
+// updateReaper passes a result to the countdown, and keeps the deregistration timer in step with it.
 func (s *Scheduler) updateReaper(e *entry, status string) {
 	r := &e.reaper
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if status != catalog.Critical {
-		r.since = time.Time{}
+	started := r.countdown.Observe(status, time.Now())
+	if !r.countdown.Running() {
 		r.disarm()
+	}
+	if !started || r.stopped || e.ServiceID == "" || s.conf.Reap == nil {
 		return
 	}
-	if !r.since.IsZero() || r.stopped {
-		return
-	}
-	r.since = time.Now()
-	if e.Definition.DeregisterCriticalServiceAfter > 0 && e.ServiceID != "" && s.conf.Reap != nil {
-		after := max(time.Duration(e.Definition.DeregisterCriticalServiceAfter), s.conf.DeregisterMin, MinReap)
+	if after := checkrule.DeregisterDelay(e.Definition.DeregisterCriticalServiceAfter, s.conf.DeregisterMin); after > 0 {
 		r.timer = time.AfterFunc(after, func() { s.reap(e, after) })
 	}
 }
@@ -53,7 +49,7 @@ func (s *Scheduler) reap(e *entry, after time.Duration) {
 func (r *reaper) due(after time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.stopped && !r.since.IsZero() && time.Since(r.since) >= after
+	return !r.stopped && r.countdown.Due(after, time.Now())
 }
 
 func (r *reaper) rearm(after time.Duration) {

@@ -145,5 +145,5 @@ func (s *Scheduler) criticalSince(id string) (since time.Time, ok bool) {
 	}
 	e.reaper.mu.Lock()
 	defer e.reaper.mu.Unlock()
-	return e.reaper.since, !e.reaper.since.IsZero()
+	return e.reaper.countdown.Deadline(time.Second).Add(-time.Second), e.reaper.countdown.Running()
 }

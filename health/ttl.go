@@ -5,12 +5,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-)
-
-// Output texts of an expired TTL check.
-const (
-	ttlExpired     = "TTL expired"
-	ttlExpiredLast = "TTL expired (last output before timeout follows): %s"
+	"lictor/catalog/checkrule"
 )
 
 // startTTL starts the expiry timer of a TTL check.
@@ -53,9 +48,5 @@ func (s *Scheduler) expire(e *entry) {
 	if time.Now().Before(e.deadline) { // SetTTL raced with the timer
 		return
 	}
-	text := ttlExpired
-	if e.output != "" {
-		text = fmt.Sprintf(ttlExpiredLast, e.output)
-	}
-	s.report(e, catalog.Critical, text)
+	s.report(e, catalog.Critical, checkrule.ExpiredOutput(e.output))
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/checkrule"
 	"lictor/internal/rpc"
 )
 
@@ -103,17 +104,15 @@ func (s *State) handleResult(c *check, status, output string) {
 // setCheckState updates a check and schedules its sync: immediately if the status changed, deferred if only the output did. The
 // caller holds mu.
 func (s *State) setCheckState(c *check, status, output string) {
-	if s.settings.DiscardCheckOutput {
-		output = ""
-	}
-	if status == c.row.Status && output == c.row.Output {
+	output = checkrule.StoredOutput(output, s.settings.DiscardCheckOutput)
+	action := checkrule.ActionFor(c.row, status, output, s.settings.CheckUpdateInterval)
+	if action == checkrule.Skip {
 		return
 	}
-	sameStatus := status == c.row.Status
 	row := *c.row
 	row.Status, row.Output = status, output
 	c.row = &row
-	if sameStatus && s.settings.CheckUpdateInterval > 0 {
+	if action == checkrule.Defer {
 		s.deferOutput(c)
 	} else {
 		stopTimer(&c.outputTimer)
@@ -148,12 +147,12 @@ const consulDeregisterMin = time.Minute
 
 // warnEarlyDeregistration warns about a check that can deregister its service sooner than it would in Consul.
 func (s *State) warnEarlyDeregistration(c *check) {
-	after := time.Duration(c.def.DeregisterCriticalServiceAfter)
-	if after <= 0 || c.row.ServiceID == "" || max(after, s.Health.DeregisterMin) >= consulDeregisterMin {
+	delay := checkrule.DeregisterDelay(c.def.DeregisterCriticalServiceAfter, s.Health.DeregisterMin)
+	if delay == 0 || c.row.ServiceID == "" || delay >= consulDeregisterMin {
 		return
 	}
 	s.Log.Warn("deregister_critical_service_after is below one minute and applies as given, whereas Consul raises it to one minute; "+
-		"raise it, or set check_deregister_interval_min to 1m", "check", c.row.CheckID, "service", c.row.ServiceID, "after", after.String())
+		"raise it, or set check_deregister_interval_min to 1m", "check", c.row.CheckID, "service", c.row.ServiceID, "after", c.def.DeregisterCriticalServiceAfter.String())
 }
 
 // Reap deregisters the service of a check that has exceeded deregister_critical_service_after. The scheduler calls it as

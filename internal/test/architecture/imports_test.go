@@ -24,6 +24,7 @@ var layers = [][]string{
 	{"raftstore", "internal/view"}, // below all data domains
 	{"kv/revision", "raftstore/verify"},
 	{"kv", "catalog", "catalog/coordinate", "gossip/userevent", "internal/acl/store", "internal/mesh/ca", "internal/snapshot/backup"},
+	{"catalog/checkrule"},
 	{"internal/quota/manager", "kv/replication", "kv/history", "catalog/summary", "catalog/timeline", "catalog/clusterreg", "internal/session", "internal/mesh/configentry", "internal/mesh/xds/validation"},
 	{"catalog/preparedquery", "internal/peering", "internal/mesh/routebinding", "raftstore/autopilot", "internal/txn", "internal/mesh/serviceconfig", "internal/mesh/discoverychain", "internal/mesh/xds/authz", "internal/mesh/xds/accesslog"},
 	{"gossip", "health", "internal/peering/stream", "internal/mesh/topology", "internal/schema", "internal/snapshot/consulexport"},
