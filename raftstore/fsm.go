@@ -137,8 +137,7 @@ func (f *fsm) decode(entry *raft.Log, origin *state.Origin) (kind *Command, cmd 
 }
 
 func (f *fsm) run(tx *state.Tx, cmd state.Command) applyResult {
-	value, err := cmd.Apply(tx)
-	f.schema.Cascade(tx)
+	value, err := f.schema.Cascades.Apply(tx, cmd)
 	return applyResult{value, err}
 }
 

@@ -11,8 +11,8 @@ type Schema struct {
 	Tables    []state.AnyTable
 	Preserved []state.AnyTable // keep their rows when an operator restores a snapshot
 
-	Cascade   func(*state.Tx)            // runs after each command, in its transaction
-	Applied   func(*state.Tx)            // runs after Cascade, unless the command is rolled back
+	Cascades  state.Cascades             // receive the events of each command, in its transaction
+	Applied   func(*state.Tx)            // runs after the cascades, unless the command is rolled back
 	Operation func(state.Command) string // returns the op label of a command's metric, or ""
 
 	// NeedsOrigin reports whether the log entry of a new command must carry a state.Origin.

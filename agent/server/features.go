@@ -14,6 +14,7 @@ import (
 	"lictor/internal/quota"
 	"lictor/internal/release"
 	"lictor/internal/rpc"
+	"lictor/internal/schema"
 	"lictor/internal/state"
 	"lictor/kv/history"
 	"lictor/raftstore"
@@ -62,6 +63,7 @@ func releases() raftstore.Releases {
 				{Name: timeline.ClockFeature, Title: "health history clock correction"},
 				{Name: history.BoundsFeature, Title: "KV undo bounds"},
 				{Name: clusterreg.RulesFeature, Title: "cluster registration rules"},
+				{Name: schema.TxnCleanupFeature, Title: "check cleanup in transactions"},
 			},
 		},
 	}

@@ -45,14 +45,11 @@ func WatchDefinitions(tx *state.Tx) uint64 { return max(tx.Changed(definitions.N
 // IsTTL reports whether the check expects heartbeats.
 func (d *Definition) IsTTL() bool { return d.Target.TTL > 0 }
 
-// Cascade deletes the definitions of removed checks. It leaves the transaction's events for other cascades.
-func Cascade(tx *state.Tx) {
-	for _, e := range tx.Events() {
-		if removed, ok := e.(catalog.CheckRemoved); ok && strings.EqualFold(removed.Node, Node) {
-			if d := definitions.Get(tx, key(removed.CheckID)); d != nil {
-				definitions.Delete(tx, d)
-			}
+// Cascade is the state.Cascade that deletes the definitions of removed checks.
+func Cascade(tx *state.Tx, event any) {
+	if removed, ok := event.(catalog.CheckRemoved); ok && strings.EqualFold(removed.Node, Node) {
+		if d := definitions.Get(tx, key(removed.CheckID)); d != nil {
+			definitions.Delete(tx, d)
 		}
-		tx.Emit(e)
 	}
 }

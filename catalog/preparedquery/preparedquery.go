@@ -113,16 +113,12 @@ func (q *Query) isTemplate() bool { return q.Template.Type != "" }
 // needsACL reports whether query ACL rules apply. An unnamed query is protected only by the secrecy of its ID.
 func (q *Query) needsACL() bool { return q.Name != "" || q.isTemplate() }
 
-// Cascade deletes the queries of invalidated sessions. Call it in each command's transaction, after session.Cascade. It emits all
-// events again for later handlers.
-func Cascade(tx *state.Tx) {
-	for _, event := range tx.Events() {
-		if ended, ok := event.(session.Invalidated); ok {
-			for q := range Queries.Each(tx, "session", state.Key(ended.ID)) {
-				Queries.Delete(tx, q)
-			}
+// Cascade is the state.Cascade that deletes the queries of invalidated sessions.
+func Cascade(tx *state.Tx, event any) {
+	if ended, ok := event.(session.Invalidated); ok {
+		for q := range Queries.Each(tx, "session", state.Key(ended.ID)) {
+			Queries.Delete(tx, q)
 		}
-		tx.Emit(event)
 	}
 }
 

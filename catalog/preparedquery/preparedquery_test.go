@@ -17,23 +17,6 @@ import (
 	"lictor/kv"
 )
 
-// log runs the cascades after each command, as a server does.
-type log struct{ *state.Local }
-
-type cascading struct{ state.Command }
-
-func (c cascading) Apply(tx *state.Tx) (any, error) {
-	result, err := c.Command.Apply(tx)
-	session.Cascade(tx)
-	Cascade(tx)
-	tx.Events()
-	return result, err
-}
-
-func (l log) Apply(ctx context.Context, c state.Command) (any, error) {
-	return l.Local.Apply(ctx, cascading{c})
-}
-
 func newManager(t testing.TB) *Manager {
 	t.Helper()
 	tables := slices.Concat(kv.Tables(), coordinate.Tables(), catalog.Tables(), session.Tables(), Tables())
@@ -41,7 +24,8 @@ func newManager(t testing.TB) *Manager {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &Manager{Log: log{local}, Catalog: &catalog.Service{Log: log{local}, Datacenter: "dc1"}, Datacenter: "dc1"}
+	local.Cascades = state.Cascades{session.Cascade, Cascade}
+	k := &Manager{Log: local, Catalog: &catalog.Service{Log: local, Datacenter: "dc1"}, Datacenter: "dc1"}
 	for _, node := range []string{"n1", "n2"} {
 		r := &catalog.Register{Node: node, Address: "10.0.0.1", Service: &catalog.Instance{ID: "web", Service: "web", Tags: []string{"all", node}}}
 		if _, err := k.Catalog.Register(t.Context(), acl.AllowAll(), r); err != nil {

@@ -15,29 +15,19 @@ const (
 	guaranteedEvents = 20
 )
 
-// Cascade records the catalog changes of the current command, and emits all other events again. Call it after session.Cascade,
-// which can change checks.
-func Cascade(tx *state.Tx) {
-	var w *writer
-	for _, event := range tx.Events() {
-		change, ok := event.(*catalog.Change)
-		if !ok {
-			tx.Emit(event)
-			continue
-		}
-		if w == nil {
-			w = newWriter(tx)
-		}
-		if w.Settings.Enabled {
-			w.record(change)
-		}
+// Cascade is the state.Cascade that records each catalog.Change.
+func Cascade(tx *state.Tx, event any) {
+	change, ok := event.(*catalog.Change)
+	if !ok {
+		return
 	}
-	if w != nil && w.Settings.Enabled {
+	if w := newWriter(tx); w.Settings.Enabled {
+		w.record(change)
 		w.save()
 	}
 }
 
-// A writer changes the history within one command. Its Status is stored by save.
+// A writer changes the history in one transaction. Its Status is stored by save.
 type writer struct {
 	tx *state.Tx
 	Status

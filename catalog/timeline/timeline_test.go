@@ -45,8 +45,7 @@ func (r *replica) Apply(_ context.Context, cmd state.Command) (any, error) {
 	if !r.now.IsZero() {
 		tx.SetOrigin(state.Origin{Time: r.now.UnixNano()})
 	}
-	defer Cascade(tx)
-	return cmd.Apply(tx)
+	return state.Cascades{Cascade}.Apply(tx, cmd)
 }
 
 func (r *replica) apply(cmd state.Command) {

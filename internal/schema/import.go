@@ -110,8 +110,7 @@ func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Impo
 		if err != nil {
 			return nil, err
 		}
-		tx.Events()
-		tx.Advance(tx.Index()) // Reset change tracking, which would grow with each row.
+		tx.Advance(tx.Index()) // Reset events and change tracking, which would grow with each row.
 	}
 	if err := intentions.Finish(tx); err != nil {
 		return nil, err

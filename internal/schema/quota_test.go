@@ -37,8 +37,7 @@ func (w *quotaWorld) apply(cmd state.Command) error {
 	w.index++
 	tx := w.db.Write(w.index)
 	defer tx.Abort()
-	_, err := cmd.Apply(tx)
-	New(nil).Cascade(tx)
+	_, err := cascades().Apply(tx, cmd)
 	if _, isolated := cmd.(state.Isolated); !isolated || err == nil {
 		tx.Commit()
 	}

@@ -32,13 +32,8 @@ func New(delays *session.Delays) *raftstore.Schema {
 		Commands: commands,
 		Tables:   Tables(),
 		// Two clusters with one ID would accept each other's agents and delete each other's backups.
-		Preserved: slices.Concat(backup.Tables(), raftstore.Tables()),
-		Cascade: func(tx *state.Tx) {
-			clusterreg.Cascade(tx)
-			session.Cascade(tx)
-			preparedquery.Cascade(tx)
-			timeline.Cascade(tx)
-		},
+		Preserved:   slices.Concat(backup.Tables(), raftstore.Tables()),
+		Cascades:    cascades(),
 		Applied:     delays.Record,
 		Operation:   operationLabel,
 		NeedsOrigin: needsOrigin,

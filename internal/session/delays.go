@@ -20,8 +20,8 @@ type Delays struct {
 // MaxLockDelay caps the LockDelay of every session.
 const MaxLockDelay = time.Minute
 
-// Record consumes the events that Cascade left in tx and starts the lock delays of the released keys. Call it before tx commits, so
-// that any reader that sees a key unlocked also finds its delay.
+// Record starts the lock delays of the keys that the current command released. It is no cascade, because a rollback could not undo it.
+// Call it before tx commits, so that any reader that sees a key unlocked also finds its delay.
 func (d *Delays) Record(tx *state.Tx) {
 	for _, event := range tx.Events() {
 		if e, ok := event.(Invalidated); ok && d != nil && e.LockDelay > 0 && len(e.Keys) > 0 {

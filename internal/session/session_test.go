@@ -41,8 +41,7 @@ type cascading struct {
 }
 
 func (c cascading) Apply(tx *state.Tx) (any, error) {
-	result, err := c.Command.Apply(tx)
-	session.Cascade(tx)
+	result, err := state.Cascades{session.Cascade}.Apply(tx, c.Command)
 	c.delays.Record(tx)
 	return result, err
 }

@@ -11,7 +11,8 @@ import (
 // modified in place, so the commands of a batch share their copies. Starting an iteration retires the ID, so later writes copy the
 // nodes that the iterator can see.
 type edit struct {
-	origin     Origin // of the current command
+	origin     Origin     // of the current command
+	queue      eventQueue // of the current command
 	trees      []tree
 	lastOwner  *atomic.Uint64 // last owner ID issued
 	firstOwner uint64         // nodes with a lower owner ID may be visible to readers
@@ -44,6 +45,7 @@ func (e *edit) start(roots []*node) {
 // reset clears the edit for reuse. It retains its buffers unless they are large.
 func (e *edit) reset() {
 	const maxRetained = 1 << 12
+	e.queue = eventQueue{}
 	clear(e.trees)
 	e.trees = e.trees[:0]
 	if len(e.touched) > maxRetained {

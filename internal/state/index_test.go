@@ -55,11 +55,8 @@ func TestBatch(t *testing.T) {
 	if tx.Index() != 6 || tx.Changed("pets") != 5 || tx.Changed("dogs") != 6 {
 		t.Errorf("at %d: %d, %d", tx.Index(), tx.Changed("pets"), tx.Changed("dogs"))
 	}
-	if events := tx.Events(); len(events) != 2 || events[0] != "one" || events[1] != 2 {
-		t.Errorf("events %v", events)
-	}
-	if events := tx.Events(); len(events) != 0 {
-		t.Errorf("events twice: %v", events)
+	if events := tx.Events(); len(events) != 1 || events[0] != 2 {
+		t.Errorf("events of the second command: %v", events)
 	}
 	tx.Commit()
 	if read := z.db.Read(); read.Changed("pets") != 5 || read.Changed("dogs") != 6 {

@@ -7,6 +7,8 @@ import (
 
 // Local is an in-memory Log without Raft, for tests. It applies each command immediately, without encoding it.
 type Local struct {
+	Cascades Cascades // set before the first Apply; may be nil
+
 	db    *DB
 	mu    sync.Mutex // guards index
 	index uint64
@@ -31,7 +33,7 @@ func (l *Local) Apply(ctx context.Context, cmd Command) (any, error) {
 	l.index++
 	tx := l.db.Write(l.index)
 	defer tx.Abort() // releases the write lock if the command panics
-	result, err := cmd.Apply(tx)
+	result, err := l.Cascades.Apply(tx, cmd)
 	if _, ok := cmd.(Isolated); ok && err != nil {
 		return result, err
 	}

@@ -11,7 +11,6 @@ type Tx struct {
 	watch   *WatchSet   // read transactions only
 	edit    *edit       // write transactions only; nil once finished
 	live    *generation // write transactions only
-	events  []any       // see Emit
 }
 
 // Index returns the log index of the current command in a write transaction.
@@ -23,17 +22,9 @@ func (tx *Tx) Applied() uint64 { return tx.applied }
 // Advance moves a write transaction to the next command of a batch.
 func (tx *Tx) Advance(index uint64) {
 	tx.index = index
-	tx.writing().conserver.replaced = 0
-}
-
-// Emit queues an event, such as a node's removal, for handlers that run in the same transaction.
-func (tx *Tx) Emit(event any) { tx.events = append(tx.events, event) }
-
-// Events returns and clears the queued events.
-func (tx *Tx) Events() []any {
-	events := tx.events
-	tx.events = nil
-	return events
+	e := tx.writing()
+	e.conserver.replaced = 0
+	e.queue = eventQueue{}
 }
 
 // Commit makes the writes visible and fires the affected watches.

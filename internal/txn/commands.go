@@ -86,16 +86,14 @@ func (r *runner) apply(op *Op) error {
 	return nil
 }
 
-// cascade invalidates the sessions affected by an operation, before the next one runs. It returns err unchanged.
+// cascade delivers the events of an operation, so that the next one sees the invalidated sessions. It returns err unchanged.
 func (r *runner) cascade(err error) error {
-	session.Cascade(r.tx)
-	for _, event := range r.tx.Events() {
+	for _, event := range r.tx.Dispatch() {
 		if e, ok := event.(session.Invalidated); ok && e.LockDelay > 0 {
 			for _, key := range e.Keys {
 				r.markDelayed(key)
 			}
 		}
-		r.tx.Emit(event) // for the handlers that run after the command
 	}
 	return err
 }

@@ -24,6 +24,7 @@ func newService(t testing.TB) *txn.Service {
 	if err != nil {
 		t.Fatal(err)
 	}
+	log.Cascades = state.Cascades{session.Cascade}
 	s := &txn.Service{Log: log, Catalog: &catalog.Service{Log: log, Datacenter: "dc1"}, Delays: new(session.Delays)}
 	for _, cmd := range []state.Command{
 		&catalog.Register{Node: "n", Address: "10.0.0.1", Service: &catalog.Instance{ID: "w", Service: "web"},

@@ -101,8 +101,7 @@ func apply(t *testing.T, machine *raftstore.Schema, db *state.DB, entry *raft.Lo
 	check(t, err)
 	tx := db.Write(entry.Index)
 	defer tx.Abort()
-	if _, err := cmd.Apply(tx); err == nil {
-		machine.Cascade(tx)
+	if _, err := machine.Cascades.Apply(tx, cmd); err == nil {
 		tx.Commit()
 	}
 }

@@ -1,0 +1,31 @@
+package schema
+
+import (
+	"lictor/catalog/clusterreg"
+	"lictor/catalog/preparedquery"
+	"lictor/catalog/timeline"
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/txn"
+	"lictor/raftstore"
+)
+
+// TxnCleanupFeature is the server feature with which a transaction that removes the check of a cluster registration also deletes
+// its definition. It starts with the finalization for txnCleanupRelease.
+const TxnCleanupFeature = "txn-cleanup"
+
+const txnCleanupRelease = "0.4.0"
+
+// cascades lists the handlers of in-transaction events. Their order does not matter.
+func cascades() state.Cascades {
+	return state.Cascades{cascadeClusterChecks, session.Cascade, preparedquery.Cascade, timeline.Cascade}
+}
+
+// cascadeClusterChecks is clusterreg.Cascade, except for transactions that release 0.3.0 may also apply: it keeps the definitions.
+func cascadeClusterChecks(tx *state.Tx, event any) {
+	_, inTxn := tx.Command().(*txn.Apply)
+	if inTxn && !raftstore.FinalizedFor(tx, txnCleanupRelease) {
+		return
+	}
+	clusterreg.Cascade(tx, event)
+}
