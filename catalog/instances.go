@@ -106,6 +106,11 @@ func touchOrDrop(tx *state.Tx, kind, name string, exists bool) {
 	}
 }
 
+// HasService reports whether a service has any instance.
+func HasService(tx *state.Tx, name string) bool {
+	return instances.First(tx, "service", state.FoldKey(name)) != nil
+}
+
 // RemoveInstance removes an instance and its checks, if it exists, and emits ServiceRemoved.
 func RemoveInstance(tx *state.Tx, node, id string) {
 	if i := FindInstance(tx, node, id); i != nil {

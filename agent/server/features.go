@@ -64,6 +64,7 @@ func releases() raftstore.Releases {
 				{Name: history.BoundsFeature, Title: "KV undo bounds"},
 				{Name: clusterreg.RulesFeature, Title: "cluster registration rules"},
 				{Name: schema.TxnCleanupFeature, Title: "check cleanup in transactions"},
+				{Name: timeline.EvictionFeature, Title: "health history eviction order"},
 			},
 		},
 	}

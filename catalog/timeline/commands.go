@@ -25,6 +25,7 @@ func (c *Configure) Apply(tx *state.Tx) (any, error) {
 			w.remove(r)
 		}
 	}
+	w.startMarking()
 	w.limitBytes()
 	w.save()
 	tx.Touch(settingsIndex)

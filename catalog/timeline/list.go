@@ -170,8 +170,12 @@ func (q *Request) sources(tx *state.Tx, az acl.Authorizer) []source {
 				hosts[strings.ToLower(e.Node.Node)] = true
 			}
 		}
-		nodeChecks := indexed(tx, byGroup, foldKey("")).where(func(r *record) bool { return r.CheckID != "" && hosts[strings.ToLower(r.Node)] })
-		return []source{indexed(tx, byGroup, foldKey(q.Service)), nodeChecks}
+		var all []source
+		for _, part := range []string{pastEvents, currentEvents} {
+			nodeChecks := indexed(tx, byGroup, foldKey("")+part).where(func(r *record) bool { return r.CheckID != "" && hosts[strings.ToLower(r.Node)] })
+			all = append(all, indexed(tx, byGroup, foldKey(q.Service)+part), nodeChecks)
+		}
+		return all
 	case q.Node != "":
 		return []source{sorted(slices.Collect(records.Prefix(tx, bySeries, foldKey(q.Node))))}
 	}

@@ -41,16 +41,22 @@ func (w *writer) save() {
 }
 
 func (w *writer) record(c *catalog.Change) {
+	w.startMarking()
 	w.Recorded++
 	w.followClock()
 	r := &record{Seq: w.Recorded, Index: w.tx.Index(), Time: w.Time, Type: c.Type, Node: c.Node, ServiceID: c.ServiceID,
 		ServiceName: c.ServiceName, CheckID: c.CheckID, CheckName: c.CheckName, From: c.From, To: c.To, Output: shorten(c.Output)}
+	r.Current = w.Marked && r.setsStatus()
 	series := r.series()
 	if previous := records.LastOf(w.tx, bySeries, series); previous != nil {
 		r.Ordinal = previous.Ordinal + 1
+		w.setCurrent(previous, false)
 	}
 	records.Insert(w.tx, r)
 	w.account(r, 1)
+	if w.Marked {
+		w.markGone(r)
+	}
 	// A flapping check replaces its own events.
 	for w.Bytes > w.Settings.MaxBytes && longSeriesTable.Get(w.tx, series) != nil {
 		w.evict(records.First(w.tx, bySeries, series))
@@ -71,23 +77,6 @@ func shorten(output string) string {
 	return strings.Clone(output[:end])
 }
 
-// limitBytes evicts from the largest group until the history fits: first from its long series, then its oldest events.
-func (w *writer) limitBytes() {
-	for w.Bytes > w.Settings.MaxBytes {
-		largest := groups.Last(w.tx, bySize)
-		if longest := longSeriesTable.LastOf(w.tx, bySize, largest.Key); longest != nil {
-			w.evict(records.First(w.tx, bySeries, longest.Key))
-		} else {
-			w.evict(records.First(w.tx, byGroup, largest.Key))
-		}
-	}
-}
-
-func (w *writer) evict(r *record) {
-	w.remove(r)
-	w.Evicted++
-}
-
 // remove deletes a record, which must be the oldest of its series.
 func (w *writer) remove(r *record) {
 	records.Delete(w.tx, r)
@@ -98,12 +87,14 @@ func (w *writer) remove(r *record) {
 func (w *writer) account(r *record, sign int64) {
 	w.Events += sign
 	w.Bytes += sign * r.size()
-	g := &group{Key: r.group(), Bytes: sign * r.size()}
+	g := &group{Key: r.group()}
 	if old := groups.Get(w.tx, g.Key); old != nil {
-		g.Bytes += old.Bytes
+		*g = *old
 	} else {
 		w.Bytes += g.size()
 	}
+	g.Bytes += sign * r.size()
+	g.CurrentBytes += sign * r.currentSize()
 	if g.Bytes > 0 {
 		groups.Insert(w.tx, g)
 	} else {

@@ -31,6 +31,8 @@ type Status struct {
 	Bytes    int64
 	// SteppedBack is the sequence number of the last event whose time went back, or 0. From that event on, times never decrease.
 	SteppedBack uint64 `msg:"SteppedBack,omitempty"`
+	// Marked reports that record.Current, group.CurrentBytes and group.GoneAt are maintained. It needs EvictionFeature.
+	Marked bool `msg:"Marked,omitempty"`
 }
 
 // A record is a stored event.
@@ -41,12 +43,17 @@ type record struct {
 	Time    int64 // Unix nanoseconds
 
 	Type, Node, ServiceID, ServiceName, CheckID, CheckName, From, To, Output string
+
+	// Current marks the newest event of an existing check. All other events are past events.
+	Current bool `msg:"Current,omitempty"`
 }
 
 // A group is the size of the events of one service. The events of all nodes and node checks form one more group.
 type group struct {
-	Key   string
-	Bytes int64
+	Key          string
+	Bytes        int64
+	CurrentBytes int64  `msg:"CurrentBytes,omitempty"` // the part of Bytes that current events take
+	GoneAt       uint64 `msg:"GoneAt,omitempty"`       // Seq of the newest event if the service has no instance, or else 0
 }
 
 // A longSeries is a series with more than guaranteedEvents events. A series is the events of one check, instance or node. It
@@ -61,11 +68,14 @@ type longSeries struct {
 const (
 	bySeq    = "id"
 	bySeries = "series"
-	byGroup  = "group"
+	byGroup  = "group" // the group's key, followed by pastEvents or currentEvents
 )
+
+const pastEvents, currentEvents = "p\x00", "c\x00"
 
 const (
 	bySize    = "size"
+	byGoneAt  = "gone"
 	statusKey = "status"
 	// settingsIndex is the query index of Status.Settings. The row itself changes with every event.
 	settingsIndex = "health-history/settings"
@@ -75,9 +85,10 @@ var (
 	statuses = state.NewTable("health-history-status", func(*Status) string { return statusKey })
 	records  = state.NewTable("health-history", func(r *record) string { return sortable(r.Seq) },
 		state.Index[record]{Name: bySeries, Keys: state.One((*record).series)},
-		state.Index[record]{Name: byGroup, Keys: state.One((*record).group)})
+		state.Index[record]{Name: byGroup, Keys: state.One((*record).groupKey)})
 	groups = state.NewTable("health-history-groups", func(g *group) string { return g.Key },
-		state.Index[group]{Name: bySize, Keys: state.One(func(g *group) string { return sortable(uint64(g.Bytes)) })})
+		state.Index[group]{Name: bySize, Keys: state.One(func(g *group) string { return sortable(uint64(g.Bytes)) })},
+		state.Index[group]{Name: byGoneAt, Keys: (*group).goneKeys})
 	longSeriesTable = state.NewTable("health-history-series", func(s *longSeries) string { return s.Key },
 		state.Index[longSeries]{Name: bySize, Keys: state.One(func(s *longSeries) string { return s.Group + sortable(s.Events) })})
 )
@@ -112,6 +123,20 @@ func foldKey(names ...string) string {
 
 func (r *record) group() string { return foldKey(r.ServiceName) }
 
+func (r *record) groupKey() string {
+	if r.Current {
+		return r.group() + currentEvents
+	}
+	return r.group() + pastEvents
+}
+
+func (g *group) goneKeys() []string {
+	if g.GoneAt == 0 {
+		return nil
+	}
+	return []string{sortable(g.GoneAt)}
+}
+
 func (r *record) series() string { return foldKey(r.Node, r.ServiceName, r.ServiceID, r.CheckID) }
 
 // size estimates the heap that a record takes with its index entries. Eviction depends on it, so it must never change.
@@ -120,6 +145,14 @@ func (r *record) size() int64 {
 	inKeys := len(r.Node) + 2*len(r.ServiceName) + len(r.ServiceID) + len(r.CheckID)
 	inRow := len(r.Node) + len(r.ServiceName) + len(r.ServiceID) + len(r.CheckID) + len(r.CheckName) + len(r.From) + len(r.To) + len(r.Output)
 	return int64(overhead + inKeys + inRow)
+}
+
+// currentSize is the record's part of group.CurrentBytes.
+func (r *record) currentSize() int64 {
+	if r.Current {
+		return r.size()
+	}
+	return 0
 }
 
 // size is record.size for the group's own row.

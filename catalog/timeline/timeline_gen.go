@@ -86,12 +86,16 @@ func (z Settings) Msgsize() (s int) {
 func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(7)
-	var zb0001Mask uint8 /* 7 bits */
+	zb0001Len := uint32(8)
+	var zb0001Mask uint8 /* 8 bits */
 	_ = zb0001Mask
 	if z.SteppedBack == 0 {
 		zb0001Len--
 		zb0001Mask |= 0x40
+	}
+	if z.Marked == false {
+		zb0001Len--
+		zb0001Mask |= 0x80
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -129,6 +133,11 @@ func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "SteppedBack"
 			o = append(o, 0xab, 0x53, 0x74, 0x65, 0x70, 0x70, 0x65, 0x64, 0x42, 0x61, 0x63, 0x6b)
 			o = msgp.AppendUint64(o, z.SteppedBack)
+		}
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "Marked"
+			o = append(o, 0xa6, 0x4d, 0x61, 0x72, 0x6b, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.Marked)
 		}
 	}
 	return
@@ -233,6 +242,12 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "SteppedBack")
 				return
 			}
+		case "Marked":
+			z.Marked, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Marked")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -247,20 +262,47 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Status) Msgsize() (s int) {
-	s = 1 + 9 + 1 + 8 + msgp.BoolSize + 7 + msgp.Int64Size + 9 + msgp.Int64Size + 5 + msgp.Int64Size + 9 + msgp.Uint64Size + 8 + msgp.Uint64Size + 7 + msgp.Int64Size + 6 + msgp.Int64Size + 12 + msgp.Uint64Size
+	s = 1 + 9 + 1 + 8 + msgp.BoolSize + 7 + msgp.Int64Size + 9 + msgp.Int64Size + 5 + msgp.Int64Size + 9 + msgp.Uint64Size + 8 + msgp.Uint64Size + 7 + msgp.Int64Size + 6 + msgp.Int64Size + 12 + msgp.Uint64Size + 7 + msgp.BoolSize
 	return
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z group) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *group) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "Key"
-	o = append(o, 0x82, 0xa3, 0x4b, 0x65, 0x79)
-	o = msgp.AppendString(o, z.Key)
-	// string "Bytes"
-	o = append(o, 0xa5, 0x42, 0x79, 0x74, 0x65, 0x73)
-	o = msgp.AppendInt64(o, z.Bytes)
+	// check for omitted fields
+	zb0001Len := uint32(4)
+	var zb0001Mask uint8 /* 4 bits */
+	_ = zb0001Mask
+	if z.CurrentBytes == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x4
+	}
+	if z.GoneAt == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x8
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Key"
+		o = append(o, 0xa3, 0x4b, 0x65, 0x79)
+		o = msgp.AppendString(o, z.Key)
+		// string "Bytes"
+		o = append(o, 0xa5, 0x42, 0x79, 0x74, 0x65, 0x73)
+		o = msgp.AppendInt64(o, z.Bytes)
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "CurrentBytes"
+			o = append(o, 0xac, 0x43, 0x75, 0x72, 0x72, 0x65, 0x6e, 0x74, 0x42, 0x79, 0x74, 0x65, 0x73)
+			o = msgp.AppendInt64(o, z.CurrentBytes)
+		}
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "GoneAt"
+			o = append(o, 0xa6, 0x47, 0x6f, 0x6e, 0x65, 0x41, 0x74)
+			o = msgp.AppendUint64(o, z.GoneAt)
+		}
+	}
 	return
 }
 
@@ -294,6 +336,18 @@ func (z *group) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Bytes")
 				return
 			}
+		case "CurrentBytes":
+			z.CurrentBytes, bts, err = msgp.ReadInt64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "CurrentBytes")
+				return
+			}
+		case "GoneAt":
+			z.GoneAt, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "GoneAt")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -307,8 +361,8 @@ func (z *group) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z group) Msgsize() (s int) {
-	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 6 + msgp.Int64Size
+func (z *group) Msgsize() (s int) {
+	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 6 + msgp.Int64Size + 13 + msgp.Int64Size + 7 + msgp.Uint64Size
 	return
 }
 
@@ -385,46 +439,64 @@ func (z longSeries) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *record) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 13
-	// string "Seq"
-	o = append(o, 0x8d, 0xa3, 0x53, 0x65, 0x71)
-	o = msgp.AppendUint64(o, z.Seq)
-	// string "Ordinal"
-	o = append(o, 0xa7, 0x4f, 0x72, 0x64, 0x69, 0x6e, 0x61, 0x6c)
-	o = msgp.AppendUint64(o, z.Ordinal)
-	// string "Index"
-	o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.Index)
-	// string "Time"
-	o = append(o, 0xa4, 0x54, 0x69, 0x6d, 0x65)
-	o = msgp.AppendInt64(o, z.Time)
-	// string "Type"
-	o = append(o, 0xa4, 0x54, 0x79, 0x70, 0x65)
-	o = msgp.AppendString(o, z.Type)
-	// string "Node"
-	o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.Node)
-	// string "ServiceID"
-	o = append(o, 0xa9, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ServiceID)
-	// string "ServiceName"
-	o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.ServiceName)
-	// string "CheckID"
-	o = append(o, 0xa7, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x49, 0x44)
-	o = msgp.AppendString(o, z.CheckID)
-	// string "CheckName"
-	o = append(o, 0xa9, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.CheckName)
-	// string "From"
-	o = append(o, 0xa4, 0x46, 0x72, 0x6f, 0x6d)
-	o = msgp.AppendString(o, z.From)
-	// string "To"
-	o = append(o, 0xa2, 0x54, 0x6f)
-	o = msgp.AppendString(o, z.To)
-	// string "Output"
-	o = append(o, 0xa6, 0x4f, 0x75, 0x74, 0x70, 0x75, 0x74)
-	o = msgp.AppendString(o, z.Output)
+	// check for omitted fields
+	zb0001Len := uint32(14)
+	var zb0001Mask uint16 /* 14 bits */
+	_ = zb0001Mask
+	if z.Current == false {
+		zb0001Len--
+		zb0001Mask |= 0x2000
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Seq"
+		o = append(o, 0xa3, 0x53, 0x65, 0x71)
+		o = msgp.AppendUint64(o, z.Seq)
+		// string "Ordinal"
+		o = append(o, 0xa7, 0x4f, 0x72, 0x64, 0x69, 0x6e, 0x61, 0x6c)
+		o = msgp.AppendUint64(o, z.Ordinal)
+		// string "Index"
+		o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.Index)
+		// string "Time"
+		o = append(o, 0xa4, 0x54, 0x69, 0x6d, 0x65)
+		o = msgp.AppendInt64(o, z.Time)
+		// string "Type"
+		o = append(o, 0xa4, 0x54, 0x79, 0x70, 0x65)
+		o = msgp.AppendString(o, z.Type)
+		// string "Node"
+		o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.Node)
+		// string "ServiceID"
+		o = append(o, 0xa9, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ServiceID)
+		// string "ServiceName"
+		o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.ServiceName)
+		// string "CheckID"
+		o = append(o, 0xa7, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x49, 0x44)
+		o = msgp.AppendString(o, z.CheckID)
+		// string "CheckName"
+		o = append(o, 0xa9, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.CheckName)
+		// string "From"
+		o = append(o, 0xa4, 0x46, 0x72, 0x6f, 0x6d)
+		o = msgp.AppendString(o, z.From)
+		// string "To"
+		o = append(o, 0xa2, 0x54, 0x6f)
+		o = msgp.AppendString(o, z.To)
+		// string "Output"
+		o = append(o, 0xa6, 0x4f, 0x75, 0x74, 0x70, 0x75, 0x74)
+		o = msgp.AppendString(o, z.Output)
+		if (zb0001Mask & 0x2000) == 0 { // if not omitted
+			// string "Current"
+			o = append(o, 0xa7, 0x43, 0x75, 0x72, 0x72, 0x65, 0x6e, 0x74)
+			o = msgp.AppendBool(o, z.Current)
+		}
+	}
 	return
 }
 
@@ -524,6 +596,12 @@ func (z *record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Output")
 				return
 			}
+		case "Current":
+			z.Current, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Current")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -538,6 +616,6 @@ func (z *record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *record) Msgsize() (s int) {
-	s = 1 + 4 + msgp.Uint64Size + 8 + msgp.Uint64Size + 6 + msgp.Uint64Size + 5 + msgp.Int64Size + 5 + msgp.StringPrefixSize + len(z.Type) + 5 + msgp.StringPrefixSize + len(z.Node) + 10 + msgp.StringPrefixSize + len(z.ServiceID) + 12 + msgp.StringPrefixSize + len(z.ServiceName) + 8 + msgp.StringPrefixSize + len(z.CheckID) + 10 + msgp.StringPrefixSize + len(z.CheckName) + 5 + msgp.StringPrefixSize + len(z.From) + 3 + msgp.StringPrefixSize + len(z.To) + 7 + msgp.StringPrefixSize + len(z.Output)
+	s = 1 + 4 + msgp.Uint64Size + 8 + msgp.Uint64Size + 6 + msgp.Uint64Size + 5 + msgp.Int64Size + 5 + msgp.StringPrefixSize + len(z.Type) + 5 + msgp.StringPrefixSize + len(z.Node) + 10 + msgp.StringPrefixSize + len(z.ServiceID) + 12 + msgp.StringPrefixSize + len(z.ServiceName) + 8 + msgp.StringPrefixSize + len(z.CheckID) + 10 + msgp.StringPrefixSize + len(z.CheckName) + 5 + msgp.StringPrefixSize + len(z.From) + 3 + msgp.StringPrefixSize + len(z.To) + 7 + msgp.StringPrefixSize + len(z.Output) + 8 + msgp.BoolSize
 	return
 }

@@ -350,6 +350,9 @@ func TestRandomHistoryIsConsistent(t *testing.T) {
 			}
 		}
 		cmd := choices[rng.IntN(len(choices))]
+		if i == 1001 {
+			cmd = &raftstore.FinalizeUpgrade{Version: "0.4.0"}
+		}
 		a.apply(cmd)
 		b.apply(cmd)
 		if i%10 == 0 {
@@ -362,6 +365,7 @@ func TestRandomHistoryIsConsistent(t *testing.T) {
 }
 
 func (r *replica) checkConsistency() {
+	r.checkMarks()
 	tx := r.DB().Read()
 	var size, count int64
 	last := map[string]*record{}
