@@ -196,12 +196,10 @@ func (a *Agent) httpConfig() httpapi.Config {
 		Log: a.Log.With("module", "agent.http"), Process: process{a}, Security: func() any { return process{a}.securityFindings() }, Pools: a.pools, Metrics: a.Metrics, Snapshots: a.snapshots, Monitor: process{a}.monitor, Shutdown: a.ctx.Done(),
 		MaxValueSize: int64(a.Cfg.Limits.KVMaxValueSize), MaxTxnSize: int64(a.Cfg.Limits.TxnMaxReqLen), DiscoveryMaxStale: a.Cfg.Queries.DiscoveryMaxStale,
 		ResponseHeaders: a.Cfg.HTTP.Config.ResponseHeaders, AllowUnprintable: a.Cfg.HTTP.NoFilter,
-		Services: a.local, Checks: a.local, SetNodeMaintenance: a.local.SetNodeMaintenance, Events: a.events, Rules: httpRules(a.audit, a.Cfg),
+		Registry: a.newRegistry(), SetNodeMaintenance: a.local.SetNodeMaintenance, Events: a.events, Rules: httpRules(a.audit, a.Cfg),
 		Hosts: httpapi.Hosts{Own: []string{a.Cfg.Node.Name, hostName()}, Domains: []string{a.Cfg.DNS.Domain, a.Cfg.DNS.AltDomain}, Allowed: a.Cfg.HTTP.Config.AllowedHosts},
 	}
 	c.Leaves = leafcert.New(leafcert.Config{Caller: a.caller, Views: a.views, Log: a.Log.With("module", "agent.leaf-certs"), Spread: a.Cfg.Mesh.Connect.TestSpread})
-	c.ClusterRegistration, c.DefinedInFile = a.Cfg.ServerChecks.Registration.Enabled, a.local.DefinedInFile
-	c.StrictPermissions = a.Cfg.ACL.StrictPermissions
 	c.Meter = a.meter
 	c.ScratchDir = a.Cfg.DataDir()
 	c.ACLDefaults = a.Cfg.ACLDefaults()

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"lictor/agent/registry"
 	"lictor/catalog"
-	"lictor/catalog/clusterreg"
 	"lictor/internal/acl"
 )
 
@@ -61,13 +61,11 @@ func (h agentServiceHandler) healthByID(w http.ResponseWriter, r *http.Request) 
 	if id == "" {
 		return nil, &statusError{http.StatusInternalServerError, "Missing serviceID"}
 	}
-	all := h.localRegistrations()
-	if h.isClusterService(id) {
-		if all, err = h.registrations(w, r, clusterreg.Selection{ServiceID: id}); err != nil {
-			return nil, err
-		}
+	all, err := h.registrations(w, r, registry.Selection{ServiceID: id})
+	if err != nil {
+		return nil, err
 	}
-	instance := all.services[id]
+	instance := all.Services[id]
 	if instance == nil {
 		missing := &serviceHealth{AggregatedStatus: catalog.Critical}
 		return h.writeHealth(w, r, healthResponse{http.StatusNotFound, "ServiceId " + id + " not found", missing})
@@ -75,7 +73,7 @@ func (h agentServiceHandler) healthByID(w http.ResponseWriter, r *http.Request) 
 	if err := acl.Require(az, acl.Service, instance.Service, acl.Read); err != nil {
 		return nil, err
 	}
-	health := h.aggregateHealth(az, instance, all.checksOf(instance))
+	health := h.aggregateHealth(az, instance, all.ChecksOf(instance))
 	return h.writeHealth(w, r, healthResponse{healthStatusCodes[health.AggregatedStatus], health.AggregatedStatus, health})
 }
 
@@ -92,15 +90,15 @@ func (h agentServiceHandler) healthByName(w http.ResponseWriter, r *http.Request
 	if err := acl.Require(az, acl.Service, name, acl.Read); err != nil {
 		return nil, err
 	}
-	all, err := h.registrations(w, r, clusterreg.Selection{Service: name})
+	all, err := h.registrations(w, r, registry.Selection{Service: name})
 	if err != nil {
 		return nil, err
 	}
 	instances := []*serviceHealth{}
 	status := catalog.Passing
-	for _, instance := range all.services {
+	for _, instance := range all.Services {
 		if instance.Service == name {
-			health := h.aggregateHealth(az, instance, all.checksOf(instance))
+			health := h.aggregateHealth(az, instance, all.ChecksOf(instance))
 			status = worseStatus(status, health.AggregatedStatus)
 			instances = append(instances, health)
 		}

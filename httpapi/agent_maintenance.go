@@ -6,8 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"lictor/catalog"
-	"lictor/catalog/clusterreg"
+	"lictor/agent/registry"
 	"lictor/internal/acl"
 )
 
@@ -23,7 +22,7 @@ func (h agentServiceHandler) nodeMaintenance(w http.ResponseWriter, r *http.Requ
 	if err != nil {
 		return nil, err
 	}
-	if err := h.checkTargetNode(r); err != nil {
+	if err := registry.CheckTargetNode(h.Node, parameters(r).Get("expect-node")); err != nil {
 		return nil, err
 	}
 	return emptyResponse(w, h.SetNodeMaintenance(r.Context(), enable, parameters(r).Get("reason"), requestToken(r)))
@@ -39,25 +38,9 @@ func (h agentServiceHandler) serviceMaintenance(w http.ResponseWriter, r *http.R
 	if err != nil {
 		return nil, err
 	}
-	if h.isClusterService(id) {
-		m := &catalog.SetMaintenance{Node: clusterreg.Node, ServiceID: id, Enable: enable, Reason: parameters(r).Get("reason")}
-		return emptyResponse(w, callCluster(h.Server, r, catalog.SetMaintenanceMethod, m))
-	}
-	if err := h.authorizeWrite(r, id); err != nil {
-		return nil, err
-	}
-	if err := h.checkTargetNode(r); err != nil {
-		return nil, err
-	}
-	return emptyResponse(w, h.Services.SetServiceMaintenance(r.Context(), id, enable, parameters(r).Get("reason"), requestToken(r)))
-}
-
-// checkTargetNode rejects a request whose ?expect-node names another node, as can happen behind a load balancer.
-func (h agentServiceHandler) checkTargetNode(r *http.Request) error {
-	if node := parameters(r).Get("expect-node"); node != "" && !strings.EqualFold(node, h.Node) {
-		return &statusError{http.StatusConflict, "This agent is not node " + strconv.Quote(node) + ": connect to that node's agent directly"}
-	}
-	return nil
+	query := parameters(r)
+	m := registry.Maintenance{ServiceID: id, Enable: enable, Reason: query.Get("reason"), ExpectNode: query.Get("expect-node")}
+	return emptyResponse(w, h.Registry.SetMaintenance(r.Context(), h.registryRequest(r), m))
 }
 
 // parseEnable parses the required ?enable parameter.

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -9,31 +8,27 @@ import (
 	"strings"
 	"time"
 
+	"lictor/agent/registry"
 	"lictor/catalog"
-	"lictor/catalog/clusterreg"
 	"lictor/internal/acl"
-	"lictor/internal/rpc"
 )
 
-// Services is the registry of this agent's services. Returned instances are shared and must not be modified.
-type Services interface {
-	// Services returns all instances by ID.
-	Services() map[string]*catalog.Instance
-	// Service returns an instance, or nil if it is not registered. The channel is closed when the instance changes or is removed.
-	Service(id string) (instance *catalog.Instance, changed <-chan struct{})
-	// AffectedServices returns the services on which a registration needs write access: those that it adds, proxies, replaces or
-	// takes checks from. An empty name stands for the node.
-	AffectedServices(d *catalog.ServiceDefinition) ([]string, error)
-	// RegisterService adds or replaces a service and its checks. Existing checks remain unless replaceChecks is set. The definition
-	// must be valid, and token is the request's secret.
-	RegisterService(ctx context.Context, d *catalog.ServiceDefinition, token string, replaceChecks bool) error
-	// DeregisterService removes a service and its checks.
-	DeregisterService(ctx context.Context, id string) error
-	// SetServiceMaintenance enables or disables maintenance mode for a service. An empty reason selects the default text.
-	SetServiceMaintenance(ctx context.Context, id string, enable bool, reason, token string) error
+// registryRequest identifies the client of an agent endpoint. These endpoints ignore ?dc.
+func (s *Server) registryRequest(r *http.Request) registry.Request {
+	authorizer := func() (acl.Authorizer, error) { return s.authorizer(r) }
+	return registry.Request{Token: requestToken(r), Source: clientSource(r), Authorizer: authorizer}
 }
 
-// agentServiceHandler serves the services registered with this agent, their health and maintenance mode.
+// registrations lists services and checks. The caller must filter them by ACLs.
+func (s *Server) registrations(w http.ResponseWriter, r *http.Request, selection registry.Selection) (registry.Listing, error) {
+	all, err := s.Registry.List(r.Context(), s.registryRequest(r), selection)
+	if all.Filtered {
+		markFiltered(w, r)
+	}
+	return all, err
+}
+
+// agentServiceHandler serves the services of the Registry, their health and maintenance mode.
 type agentServiceHandler struct{ *Server }
 
 // list handles GET /v1/agent/services, with ?filter.
@@ -46,12 +41,12 @@ func (h agentServiceHandler) list(w http.ResponseWriter, r *http.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
-	all, err := h.registrations(w, r, clusterreg.Selection{SkipChecks: true})
+	all, err := h.registrations(w, r, registry.Selection{SkipChecks: true})
 	if err != nil {
 		return nil, err
 	}
 	services := map[string]*AgentService{}
-	for id, instance := range all.services {
+	for id, instance := range all.Services {
 		if !az.Allow(acl.Service, instance.Service, acl.Read) {
 			markFiltered(w, r)
 			continue
@@ -75,40 +70,22 @@ func (h agentServiceHandler) read(w http.ResponseWriter, r *http.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
-	if h.isClusterService(id) {
-		return clusterRegistrationHandler(h).read(w, r, id, opts.Wait)
+	query := parameters(r)
+	var service *AgentService // of the instance that was read last
+	var hashErr error
+	unchanged := func(instance *catalog.Instance) bool {
+		service, hashErr = hashService(instance, h.Datacenter, query.Has("envoy-extensions"))
+		return hashErr == nil && service.ContentHash == query.Get("hash")
 	}
-	clientHash := ""
-	if r.URL.RawQuery != "" {
-		clientHash = parameters(r).Get("hash")
+	wait := registry.Wait{While: unchanged, Timeout: h.clampWait(opts.Wait)}
+	if _, err := h.Registry.Service(r.Context(), h.registryRequest(r), id, wait); err != nil {
+		return nil, err
 	}
-	var deadline <-chan time.Time
-	for {
-		az, err := h.authorizer(r) // the token may have changed during the wait
-		if err != nil {
-			return nil, err
-		}
-		instance, changed := h.Services.Service(id)
-		if instance == nil {
-			return nil, rpc.Errorf(rpc.NotFound, "unknown service ID: %s", id)
-		}
-		if err := acl.Require(az, acl.Service, instance.Service, acl.Read); err != nil {
-			return nil, err
-		}
-		service, err := hashService(instance, h.Datacenter, parameters(r).Has("envoy-extensions"))
-		if err != nil {
-			return nil, err
-		}
-		if deadline == nil && clientHash != "" {
-			timer := time.NewTimer(h.clampWait(opts.Wait))
-			defer timer.Stop()
-			deadline = timer.C
-		}
-		if service.ContentHash != clientHash || !waitForChange(r.Context(), az, changed, deadline) {
-			w.Header()["X-Consul-Contenthash"] = []string{service.ContentHash}
-			return service, nil
-		}
+	if hashErr != nil {
+		return nil, hashErr
 	}
+	w.Header()["X-Consul-Contenthash"] = []string{service.ContentHash}
+	return service, nil
 }
 
 // clampWait applies the default and the maximum wait time of blocking queries.
@@ -152,38 +129,14 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
-	if h.ClusterRegistration {
-		return emptyResponse(w, clusterRegistrationHandler(h).register(r, d))
-	}
-	if h.StrictPermissions {
-		if err := h.authorizeOverrides(az, d); err != nil {
-			return nil, err
-		}
-	}
-	affected, err := h.Services.AffectedServices(d)
-	if err != nil {
+	if err := h.Registry.RegisterService(r.Context(), h.registryRequest(r).Resolved(az), d, parseReplaceChecks(parameters(r))); err != nil {
 		return nil, err
-	}
-	for _, name := range affected {
-		if err := requireCheckAccess(az, h.Node, name, acl.Write); err != nil {
-			return nil, err
-		}
 	}
 	h.warnOfProxySettings(d.Name, d.Proxy)
 	if d.Connect != nil && d.Connect.SidecarService != nil {
 		h.warnOfProxySettings(d.Name, d.Connect.SidecarService.Proxy)
 	}
-	return emptyResponse(w, h.Services.RegisterService(r.Context(), d, requestToken(r), parseReplaceChecks(parameters(r))))
-}
-
-// authorizeOverrides requires mesh:write for an Envoy override that the instance does not have yet. A client that reads a proxy and
-// registers it again sends the overrides of the central defaults too.
-func (h agentServiceHandler) authorizeOverrides(az acl.Authorizer, d *catalog.ServiceDefinition) error {
-	var existing []catalog.Override
-	if old, _ := h.Services.Service(cmp.Or(d.ID, d.Name)); old != nil {
-		existing = old.Proxy.Overrides()
-	}
-	return catalog.AuthorizeOverrides(az, d.Overrides(), existing)
+	return emptyResponse(w, nil)
 }
 
 // parseReplaceChecks parses ?replace-existing-checks, whose value is optional.
@@ -193,26 +146,11 @@ func parseReplaceChecks(q url.Values) bool {
 	}
 	value := q.Get("replace-existing-checks")
 	replace, err := strconv.ParseBool(value)
-	return value == "" || err == nil && replace
+	return value == "" || (err == nil && replace)
 }
 
 // deregister handles PUT /v1/agent/service/deregister/ID.
 func (h agentServiceHandler) deregister(w http.ResponseWriter, r *http.Request) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, "/v1/agent/service/deregister/")
-	if h.isClusterService(id) {
-		return emptyResponse(w, callCluster(h.Server, r, clusterreg.DeregisterMethod, &clusterreg.Deregister{ServiceID: id}))
-	}
-	if err := h.authorizeWrite(r, id); err != nil {
-		return nil, err
-	}
-	return emptyResponse(w, h.Services.DeregisterService(r.Context(), id))
-}
-
-// authorizeWrite requires write access to the service with the given ID.
-func (h agentServiceHandler) authorizeWrite(r *http.Request, id string) error {
-	instance, _ := h.Services.Service(id)
-	if instance == nil {
-		return rpc.Errorf(rpc.NotFound, "Unknown service ID %q. Ensure that the service ID is passed, not the service name.", id)
-	}
-	return h.require(r, acl.Service, instance.Service, acl.Write)
+	return emptyResponse(w, h.Registry.DeregisterService(r.Context(), h.registryRequest(r), id))
 }

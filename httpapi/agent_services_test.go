@@ -17,12 +17,13 @@ import (
 	"github.com/hashicorp/consul/api"
 	"github.com/mitchellh/hashstructure"
 
+	"lictor/agent/registry"
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/telemetry"
 )
 
-// A fakeRegistry implements Services and Checks in memory and records the calls.
+// A fakeRegistry implements registry.LocalServices and registry.LocalChecks in memory and records the calls.
 type fakeRegistry struct {
 	mu          sync.Mutex // guards services and changed, which a test changes while a request waits
 	services    map[string]*catalog.Instance
@@ -107,7 +108,7 @@ func (r *fakeRegistry) UpdateCheck(_ context.Context, id, status, output string)
 // newAgentServer returns a Server for r. The token "none" is denied everything, and any other is allowed everything.
 func newAgentServer(r *fakeRegistry) *Server {
 	return New(Config{
-		Services: r, Checks: r, Datacenter: "dc1", Node: "node1", Log: slog.New(slog.DiscardHandler),
+		Registry: &registry.Local{Node: "node1", Services: r, Checks: r}, Datacenter: "dc1", Node: "node1", Log: slog.New(slog.DiscardHandler),
 		SetNodeMaintenance: r.SetNodeMaintenance,
 		Resolve: func(_ context.Context, token string) (acl.Authorizer, error) {
 			if token == "none" {

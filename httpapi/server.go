@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode"
 
+	"lictor/agent/registry"
 	"lictor/internal/acl"
 	"lictor/internal/reason"
 	"lictor/internal/rpc"
@@ -42,8 +43,7 @@ type Config struct {
 	Metrics            *telemetry.Registry
 	Meter              *top.Meter // counts requests for lictor top; nil on client agents
 	Monitor            Monitor
-	Services           Services
-	Checks             Checks
+	Registry           registry.Registry // the services and checks of the agent endpoints
 	Leaves             Leaves
 	SetNodeMaintenance Maintenance
 	Events             Events
@@ -53,13 +53,6 @@ type Config struct {
 	Node               string // this agent's node name
 	Log                *slog.Logger
 	Shutdown           <-chan struct{} // closed when the agent stops, which ends streaming responses; may be nil
-
-	StrictPermissions bool // acl.enable_strict_permissions
-
-	// ClusterRegistration stores services from the agent API in the cluster. It needs DefinedInFile, which reports whether a
-	// configuration file of this agent defines a service ID.
-	ClusterRegistration bool
-	DefinedInFile       func(id string) bool
 
 	MaxValueSize int64 // limit for a KV value, in bytes; 0 means 512 KiB
 	MaxTxnSize   int64 // limit for a transaction body, in bytes; 0 means 512 KiB

@@ -28,7 +28,7 @@ var layers = [][]string{
 	{"internal/quota/manager", "kv/replication", "kv/history", "catalog/summary", "catalog/timeline", "catalog/clusterreg", "internal/session", "internal/mesh/configentry", "internal/mesh/xds/validation"},
 	{"catalog/preparedquery", "internal/peering", "internal/mesh/routebinding", "raftstore/autopilot", "internal/txn", "internal/mesh/serviceconfig", "internal/mesh/discoverychain", "internal/mesh/xds/authz", "internal/mesh/xds/accesslog"},
 	{"gossip", "health", "internal/peering/stream", "internal/mesh/topology", "internal/schema", "internal/snapshot/consulexport"},
-	{"internal/mesh/proxystate", "internal/grpcserver", "health/external", "internal/top"},
+	{"internal/mesh/proxystate", "internal/grpcserver", "health/external", "internal/top", "agent/registry"},
 	{"internal/mesh/xds/resources"},
 	{"httpapi/*", "internal/consulwire"},
 	{"httpapi", "internal/mesh/xds", "dnsserver", "internal/consulwire/*"},

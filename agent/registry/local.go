@@ -1,0 +1,231 @@
+package registry
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"time"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+)
+
+// LocalServices stores this agent's services; see agent/local. It does not authorize.
+type LocalServices interface {
+	// Services returns all instances by ID.
+	Services() map[string]*catalog.Instance
+	// Service returns an instance, or nil if it is not registered. The channel is closed when the instance changes or is removed.
+	Service(id string) (instance *catalog.Instance, changed <-chan struct{})
+	// AffectedServices returns the services on which a registration needs write access: those that it adds, proxies, replaces or
+	// takes checks from. An empty name stands for the node.
+	AffectedServices(d *catalog.ServiceDefinition) ([]string, error)
+	// RegisterService adds or replaces a service and its checks. token is the request's secret.
+	RegisterService(ctx context.Context, d *catalog.ServiceDefinition, token string, replaceChecks bool) error
+	// DeregisterService removes a service and its checks.
+	DeregisterService(ctx context.Context, id string) error
+	// SetServiceMaintenance enables or disables maintenance mode for a service.
+	SetServiceMaintenance(ctx context.Context, id string, enable bool, reason, token string) error
+}
+
+// LocalChecks stores and runs this agent's checks; see agent/local. It does not authorize.
+type LocalChecks interface {
+	// Checks returns all checks by ID.
+	Checks() map[string]*catalog.Check
+	// CheckRow returns a check, or nil if it is not registered.
+	CheckRow(id string) *catalog.Check
+	// RegisterCheck adds or replaces a valid check. token is the request's secret.
+	RegisterCheck(ctx context.Context, d *catalog.CheckDefinition, token string) error
+	// DeregisterCheck removes a check.
+	DeregisterCheck(ctx context.Context, id string) error
+	// UpdateCheck sets the status and output of a TTL check.
+	UpdateCheck(ctx context.Context, id, status, output string) error
+}
+
+// Local is the Registry of this agent's own services and checks. This agent authorizes its requests.
+type Local struct {
+	Node              string // this agent's node name
+	Services          LocalServices
+	Checks            LocalChecks
+	StrictPermissions bool // acl.enable_strict_permissions
+}
+
+// List implements Registry. It returns everything.
+func (l *Local) List(context.Context, Request, Selection) (Listing, error) {
+	all := newListing()
+	l.addTo(all)
+	return all, nil
+}
+
+// addTo adds this agent's instances and checks to a listing. They replace instances with the same ID.
+func (l *Local) addTo(all Listing) {
+	maps.Copy(all.Services, l.Services.Services())
+	for _, c := range l.Checks.Checks() {
+		all.addCheck(c)
+	}
+}
+
+// instance returns an instance, or nil.
+func (l *Local) instance(id string) *catalog.Instance {
+	instance, _ := l.Services.Service(id)
+	return instance
+}
+
+// Service implements Registry.
+func (l *Local) Service(ctx context.Context, r Request, id string, w Wait) (*catalog.Instance, error) {
+	ctx, cancel := context.WithDeadline(ctx, time.Now().Add(w.Timeout))
+	defer cancel()
+	for {
+		az, err := r.Authorizer() // the token may have changed during the wait
+		if err != nil {
+			return nil, err
+		}
+		instance, changed := l.Services.Service(id)
+		if instance == nil {
+			return nil, errNoService(id)
+		}
+		if err := acl.Require(az, acl.Service, instance.Service, acl.Read); err != nil {
+			return nil, err
+		}
+		if !w.While(instance) {
+			return instance, nil
+		}
+		select {
+		case <-changed:
+		case <-acl.Ended(az):
+		case <-ctx.Done():
+			return instance, nil
+		}
+	}
+}
+
+// RegisterService implements Registry.
+func (l *Local) RegisterService(ctx context.Context, r Request, d *catalog.ServiceDefinition, replaceChecks bool) error {
+	az, err := r.Authorizer()
+	if err != nil {
+		return err
+	}
+	if l.StrictPermissions {
+		if err := l.authorizeOverrides(az, d); err != nil {
+			return err
+		}
+	}
+	affected, err := l.Services.AffectedServices(d)
+	if err != nil {
+		return err
+	}
+	for _, name := range affected {
+		if err := RequireCheckAccess(az, l.Node, name, acl.Write); err != nil {
+			return err
+		}
+	}
+	return l.Services.RegisterService(ctx, d, r.Token, replaceChecks)
+}
+
+// authorizeOverrides requires mesh:write for an Envoy override that the instance does not have yet. A client that reads a proxy and
+// registers it again sends the overrides of the central defaults too.
+func (l *Local) authorizeOverrides(az acl.Authorizer, d *catalog.ServiceDefinition) error {
+	var existing []catalog.Override
+	if old := l.instance(d.Identity()); old != nil {
+		existing = old.Proxy.Overrides()
+	}
+	return catalog.AuthorizeOverrides(az, d.Overrides(), existing)
+}
+
+// DeregisterService implements Registry.
+func (l *Local) DeregisterService(ctx context.Context, r Request, id string) error {
+	if err := l.authorizeService(r, id); err != nil {
+		return err
+	}
+	return l.Services.DeregisterService(ctx, id)
+}
+
+// SetMaintenance implements Registry.
+func (l *Local) SetMaintenance(ctx context.Context, r Request, m Maintenance) error {
+	if err := l.authorizeService(r, m.ServiceID); err != nil {
+		return err
+	}
+	if err := CheckTargetNode(l.Node, m.ExpectNode); err != nil {
+		return err
+	}
+	return l.Services.SetServiceMaintenance(ctx, m.ServiceID, m.Enable, m.Reason, r.Token)
+}
+
+// CheckTargetNode rejects a request that is meant for another node, as can happen behind a load balancer. An empty expected
+// name matches every node.
+func CheckTargetNode(node, expected string) error {
+	if expected != "" && !strings.EqualFold(expected, node) {
+		return rpc.Errorf(rpc.Conflict, "This agent is not node %q: connect to that node's agent directly", expected)
+	}
+	return nil
+}
+
+// authorizeService requires write access to an existing service.
+func (l *Local) authorizeService(r Request, id string) error {
+	instance := l.instance(id)
+	if instance == nil {
+		return rpc.Errorf(rpc.NotFound, "Unknown service ID %q. Ensure that the service ID is passed, not the service name.", id)
+	}
+	az, err := r.Authorizer()
+	if err != nil {
+		return err
+	}
+	return acl.Require(az, acl.Service, instance.Service, acl.Write)
+}
+
+// RegisterCheck implements Registry. It requires write access to the check's service or node, and to that of any check it replaces.
+func (l *Local) RegisterCheck(ctx context.Context, r Request, d *catalog.CheckDefinition) error {
+	az, err := r.Authorizer()
+	if err != nil {
+		return err
+	}
+	service := ""
+	if d.ServiceID != "" {
+		instance := l.instance(d.ServiceID)
+		if instance == nil {
+			return errNoServiceForCheck(d.ServiceID)
+		}
+		service = instance.Service
+	}
+	if err := RequireCheckAccess(az, l.Node, service, acl.Write); err != nil {
+		return err
+	}
+	if old := l.Checks.CheckRow(d.Identity()); old != nil {
+		if err := RequireCheckAccess(az, l.Node, old.ServiceName, acl.Write); err != nil {
+			return err
+		}
+	}
+	if err := validateCheck(d); err != nil {
+		return err
+	}
+	return l.Checks.RegisterCheck(ctx, d, r.Token)
+}
+
+// DeregisterCheck implements Registry.
+func (l *Local) DeregisterCheck(ctx context.Context, r Request, id string) error {
+	if err := l.authorizeCheck(r, id); err != nil {
+		return err
+	}
+	return l.Checks.DeregisterCheck(ctx, id)
+}
+
+// UpdateCheck implements Registry.
+func (l *Local) UpdateCheck(ctx context.Context, r Request, h Heartbeat) error {
+	if err := l.authorizeCheck(r, h.CheckID); err != nil {
+		return err
+	}
+	return l.Checks.UpdateCheck(ctx, h.CheckID, h.Status, h.Output)
+}
+
+// authorizeCheck requires write access to an existing check.
+func (l *Local) authorizeCheck(r Request, id string) error {
+	az, err := r.Authorizer()
+	if err != nil {
+		return err
+	}
+	check := l.Checks.CheckRow(id)
+	if check == nil {
+		return rpc.Errorf(rpc.NotFound, "Unknown check ID %q. Ensure that the check ID is passed, not the check name.", id)
+	}
+	return RequireCheckAccess(az, l.Node, check.ServiceName, acl.Write)
+}
