@@ -49,10 +49,32 @@ func (s *State) changeMaintenance(ctx context.Context, m *catalog.SetMaintenance
 		return UnknownService(m.ServiceID)
 	}
 	c := catalog.MaintenanceCheck(m.ServiceID, m.Reason)
+	if err := s.replaceMaintenanceToken(c.CheckID, token); err != nil {
+		return err
+	}
 	if m.Enable && s.CheckRow(c.CheckID) != nil {
 		return nil
 	}
 	return s.setMaintenance(m.Enable, token, c)
+}
+
+// replaceMaintenanceToken gives an existing maintenance check the token of the latest request, because its own may have been
+// deleted. The caller holds registerMu.
+func (s *State) replaceMaintenanceToken(checkID, token string) error {
+	s.mu.Lock()
+	c := s.table.check(checkID)
+	if c == nil || c.row.Type != maintenanceType || token == "" || token == c.token {
+		s.mu.Unlock()
+		return nil
+	}
+	c.token = token
+	if c.rejected {
+		s.table.markDirty(key{checkKind, checkID}, &c.entry)
+		signal(s.syncer.wake)
+	}
+	def, row := c.def, c.row
+	s.mu.Unlock()
+	return s.persistCheck(def, row, token)
 }
 
 // replacePending sends a local change to the servers if they hold an earlier request for the same target, which would

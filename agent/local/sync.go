@@ -296,6 +296,13 @@ func (s *syncer) applyAll(ctx context.Context, writes []*write) error {
 func (s *syncer) applyWrite(ctx context.Context, w *write) error {
 	token := s.tokenFor(w)
 	err := s.send(ctx, w, token)
+	if rpc.CodeOf(err) == rpc.PermissionDenied {
+		for _, other := range s.maintenanceTokens(w, token) {
+			if rpc.CodeOf(err) == rpc.PermissionDenied {
+				err = s.send(ctx, w, other)
+			}
+		}
+	}
 	if isOutcomeUnknown(err) || errors.Is(err, context.DeadlineExceeded) {
 		s.mu.Lock()
 		s.lateUntil = time.Now().Add(lateWriteWindow)

@@ -21,6 +21,8 @@ type table struct {
 	denied     map[key]denial           // entries that ACLs denied, until they are in sync
 	revision   uint64
 	registered chan struct{} // closed and replaced at each service registration
+
+	drainRejected bool // the catalog has rejected the node's maintenance check, as of the last call of writes
 }
 
 func newTable(node *catalog.Node, server bool) *table {

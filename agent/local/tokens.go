@@ -2,6 +2,7 @@ package local
 
 import (
 	"cmp"
+	"slices"
 
 	"lictor/catalog"
 )
@@ -34,6 +35,26 @@ func (t *table) checkToken(c *check, tokens Tokens) string {
 		return tokens.forEntry(&s.entry)
 	}
 	return token
+}
+
+// maintenanceTokens returns the agent's other tokens that may be allowed to write a maintenance check, or nil unless w is for just
+// such a check. The agent has authorized the request for maintenance mode, which must not depend on the lifetime of its token.
+func (s *syncer) maintenanceTokens(w *write, denied string) []string {
+	if len(w.entries) != 1 || w.entries[0].kind != checkKind {
+		return nil
+	}
+	tokens := s.Tokens()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.table.checks[w.entries[0].id]
+	if c == nil || c.remoteOnly || c.row.Type != maintenanceType {
+		return nil
+	}
+	others := []string{tokens.Agent, tokens.Default}
+	if owner := s.table.services[c.row.ServiceID]; owner != nil {
+		others = slices.Insert(others, 0, tokens.forEntry(&owner.entry))
+	}
+	return slices.DeleteFunc(others, func(token string) bool { return token == "" || token == denied })
 }
 
 // aliasToken returns the token that an alias check or its service was registered with, or "" for the default token.

@@ -34,13 +34,22 @@ func (t *table) writes(tokens Tokens) [][]*write {
 	if !t.nodeSynced {
 		return [][]*write{{t.nodeWrite()}} // all other writes need the node to exist
 	}
+	drain := t.checks[catalog.NodeMaintenanceID]
+	if _, dirty := t.dirty[key{checkKind, catalog.NodeMaintenanceID}]; dirty && drain != nil && !drain.deleted && !drain.moved {
+		return [][]*write{t.checkWrites([]*check{drain}, tokens)} // the result decides whether instances may follow
+	}
+	drainRejected := drain != nil && !drain.deleted && drain.rejected
+	if t.drainRejected && !drainRejected {
+		t.retryRejected() // the checks of the services that have waited
+	}
+	t.drainRejected = drainRejected
 	var services, removals, checks []*write
 	var unbatched []*check
 	batched := map[key]bool{}
 	keys := t.dirtyKeys()
 	deletedChecks := t.deletedChecksByService(keys)
 	for _, k := range keys {
-		if s := t.services[k.id]; k.kind == serviceKind && s != nil {
+		if s := t.services[k.id]; k.kind == serviceKind && s != nil && !t.awaitsNodeDrain(k.id) {
 			w := t.serviceWrite(s, tokens)
 			if s.deleted {
 				w.entries = append(w.entries, deletedChecks[k.id]...)
@@ -64,14 +73,20 @@ func (t *table) writes(tokens Tokens) [][]*write {
 		case k.kind != checkKind || batched[k] || c == nil:
 		case c.deleted:
 			removals = append(removals, t.checkRemoval(c, tokens))
-		case k.id == catalog.NodeMaintenanceID && !c.moved: // before the services, so that they never appear healthy
-			removals = append(removals, t.checkWrites([]*check{c}, tokens)...)
+		case c.row.Status == catalog.Passing && t.awaitsNodeDrain(c.row.ServiceID): // a failure must reach an instance that is in the catalog
 		default:
 			unbatched = append(unbatched, c)
 		}
 	}
 	checks = t.checkWrites(unbatched, tokens)
 	return [][]*write{removals, services, checks}
+}
+
+// awaitsNodeDrain reports whether a service must not be written yet, because the catalog has rejected the node's maintenance check
+// and would show the instance as healthy.
+func (t *table) awaitsNodeDrain(serviceID string) bool {
+	_, dirty := t.dirty[key{serviceKind, serviceID}]
+	return t.drainRejected && dirty && t.service(serviceID) != nil
 }
 
 // deletedChecksByService groups deleted checks by service ID. Deregistering a service removes them too.
@@ -121,7 +136,9 @@ func (t *table) serviceWrite(s *service, tokens Tokens) *write {
 	for _, id := range sortedKeys(s.checks) {
 		c := s.checks[id]
 		k := key{checkKind, id}
-		if _, dirty := t.dirty[k]; dirty && (t.checkToken(c, tokens) == w.token || c.row.Type == maintenanceType) {
+		_, dirty := t.dirty[k]
+		missingDrain := c.row.Type == maintenanceType && !t.inCatalog(k)
+		if missingDrain || (dirty && t.checkToken(c, tokens) == w.token) {
 			w.register.Checks = append(w.register.Checks, copyCheck(c.row))
 			w.entries = append(w.entries, entryRevision{k, c.revision})
 		}
