@@ -193,7 +193,8 @@ func (w *watches) start(d watch.Definition) *runningWatch {
 	return h
 }
 
-// handle runs the handler and logs its failure. It returns context.Canceled if the watch has been stopped or the handler killed.
+// handle runs the handler and logs its failure. It returns context.Canceled if the watch has been stopped or the handler killed,
+// and for a singleton watch also watch.ErrUnavailable.
 func (h *runningWatch) handle(ctx context.Context, handler watch.Handler, c watch.Change, log *slog.Logger) error {
 	if !h.setBusy(true) {
 		return context.Canceled
@@ -205,6 +206,9 @@ func (h *runningWatch) handle(ctx context.Context, handler watch.Handler, c watc
 		log.Debug("watch handler finished", "index", c.Index, "output", output)
 	case ctx.Err() != nil:
 		return context.Canceled
+	case h.singleton && errors.Is(err, watch.ErrUnavailable):
+		log.Warn("watch handler failed", "error", err, "index", c.Index, "output", output)
+		return err
 	default:
 		log.Error("watch handler failed", "error", err, "index", c.Index, "output", output)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -19,6 +20,9 @@ type Handler interface {
 	// Handle returns the tail of the handler's output or response body. When ctx is done, it stops the handler and returns.
 	Handle(ctx context.Context, c Change) (output string, err error)
 }
+
+// ErrUnavailable is part of a Handler's error if the same change may succeed later.
+var ErrUnavailable = errors.New("handler unavailable")
 
 // maxOutput is the number of bytes of handler output that are retained.
 const maxOutput = 4 << 10
@@ -62,7 +66,7 @@ type HTTP struct {
 	SkipVerify  bool // skip TLS certificate verification
 }
 
-// Handle implements Handler. A status other than 2xx is an error.
+// Handle implements Handler. A status other than 2xx is an error. No response, 408, 429 and 5xx are ErrUnavailable.
 func (h *HTTP) Handle(ctx context.Context, c Change) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, h.Timeout)
 	defer cancel()
@@ -77,17 +81,18 @@ func (h *HTTP) Handle(ctx context.Context, c Change) (string, error) {
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: h.SkipVerify}}
 	resp, err := (&http.Client{Transport: transport}).Do(r)
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	defer resp.Body.Close()
 	out := subprocess.NewTail(maxOutput)
-	if _, err := io.Copy(out, io.LimitReader(resp.Body, 16*maxOutput)); err != nil {
-		return out.Text(), err
+	_, err = io.Copy(out, io.LimitReader(resp.Body, 16*maxOutput))
+	switch status := resp.StatusCode; {
+	case status/100 == 5 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests:
+		err = fmt.Errorf("%w: unexpected HTTP status %s", ErrUnavailable, resp.Status)
+	case status/100 != 2:
+		err = fmt.Errorf("unexpected HTTP status %s", resp.Status)
 	}
-	if resp.StatusCode/100 != 2 {
-		return out.Text(), fmt.Errorf("unexpected HTTP status %s", resp.Status)
-	}
-	return out.Text(), nil
+	return out.Text(), err
 }
 
 // line returns the change's JSON followed by a newline.

@@ -44,8 +44,9 @@ type lock struct {
 	api     LockAPI
 	key     string
 	ttl     time.Duration
-	failed  func(error, time.Duration) // reports an error that will be retried
-	session *kvlock.Session            // of the current attempt, or nil
+	failed  func(error, time.Duration)  // reports an error that will be retried
+	ready   func(context.Context) error // must succeed before a free lock is taken
+	session *kvlock.Session             // of the current attempt, or nil
 }
 
 // read returns the key, which is zero if it is missing. With an index, it is a blocking query.
@@ -89,6 +90,9 @@ func (l *lock) awaitFree(ctx context.Context) (pair, error) {
 func (l *lock) acquire(ctx context.Context) ([]byte, error) {
 	for {
 		p, err := l.awaitFree(ctx)
+		if err == nil {
+			err = l.ready(ctx)
+		}
 		if err == nil {
 			err = l.createSession(ctx)
 		}

@@ -53,7 +53,9 @@ func (f *fakeLocks) Put(_ context.Context, path string, body []byte) ([]byte, er
 		}
 		f.key.Session, f.key.Value = ops[1].KV.Session, ops[1].KV.Value
 	case "/v1/session/destroy/s":
-		f.key.Session = ""
+		if f.key.Session == "s" {
+			f.key.Session = ""
+		}
 	}
 	return []byte(`{"ID": "s"}`), nil
 }

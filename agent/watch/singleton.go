@@ -23,6 +23,19 @@ const LockPrefix = "lictor/watches/"
 // maxHandledEvents is the number of event IDs that a checkpoint holds, which is the size of an agent's event buffer.
 const maxHandledEvents = 256
 
+const (
+	// maxQueryFailures is the number of failed queries in a row after which the holder releases the lock.
+	maxQueryFailures = 3
+	// handlerRetryWindow is how long after its first attempt an unavailable handler is tried again for one change.
+	handlerRetryWindow = time.Minute
+)
+
+// The errors of an agent that leaves the lock to others.
+var (
+	errQueryKeepsFailing = errors.New("released the lock because the watch's query keeps failing")
+	errCannotTakeLock    = errors.New("no agent runs the handler: the lock is free, but the watch's query fails on this agent")
+)
+
 // LockKey returns the lock key of a singleton watch. The derived key covers the query and the handler, but not the token. It
 // must not change between releases, or agents of both would run the watch.
 func (d *Definition) LockKey() string {
@@ -67,8 +80,8 @@ type Singleton struct {
 	Query  Query
 	Locks  LockAPI
 	Key    string
-	// Handle runs the handler. Its context ends if the lock is lost. A change counts as handled unless the error is
-	// context.Canceled. Any other error ends Run.
+	// Handle runs the handler. Its context ends if the lock is lost. After ErrUnavailable it is called again, for a limited
+	// time. A change counts as handled unless the error is context.Canceled. Any other error ends Run.
 	Handle func(context.Context, Change) error
 	// Failed is called with each error that Run retries, and the delay.
 	Failed func(error, time.Duration)
@@ -91,7 +104,7 @@ func (s *Singleton) Run(ctx context.Context) error {
 	if _, err := s.Query.kind(); err != nil {
 		return err
 	}
-	l := &lock{api: s.Locks, key: s.Key, ttl: sessionTTL, failed: s.report}
+	l := &lock{api: s.Locks, key: s.Key, ttl: sessionTTL, failed: s.report, ready: s.tryQuery}
 	backoff := retry.Backoff{Min: time.Second, Max: 10 * time.Second}
 	for {
 		value, err := l.acquire(ctx)
@@ -120,13 +133,26 @@ func (s *Singleton) Run(ctx context.Context) error {
 
 // report passes an error of the lock to Failed, with what the operator must change.
 func (s *Singleton) report(err error, wait time.Duration) {
-	switch kind, quota := reason.Get(err); kind {
-	case reason.PermissionDenied:
+	switch kind, quota := reason.Get(err); {
+	case errors.Is(err, errQueryKeepsFailing) || errors.Is(err, errCannotTakeLock): // the cause is not a request for the lock
+	case kind == reason.PermissionDenied:
 		err = fmt.Errorf("the token of a singleton watch needs key:write on %q and session:write on the agent's node: %w", s.Key, err)
-	case reason.Quota:
+	case kind == reason.Quota:
 		err = fmt.Errorf("quota %q refused a request for the lock %q: %w", quota, s.Key, err)
 	}
 	s.Failed(err, wait)
+}
+
+// tryQuery runs the query once, so that an agent that cannot read does not take the lock from those that can.
+func (s *Singleton) tryQuery(ctx context.Context) error {
+	w, err := New(s.Source, s.Query)
+	if err == nil {
+		_, err = w.Next(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errCannotTakeLock, err)
+	}
+	return nil
 }
 
 // resume loads the checkpoint. If nobody has written one since this agent held the lock, the one in memory is at least as new.
@@ -142,7 +168,7 @@ func (s *Singleton) resume(value []byte) error {
 	return nil
 }
 
-// lead runs the watch until the lock is lost or ctx is done. It sets fatal if Handle fails.
+// lead runs the watch until the lock is lost, the query keeps failing or ctx is done. It sets fatal if Handle fails.
 func (s *Singleton) lead(ctx context.Context, l *lock, fatal *error) error {
 	s.Held(true)
 	defer s.Held(false)
@@ -166,21 +192,47 @@ func (s *Singleton) lead(ctx context.Context, l *lock, fatal *error) error {
 			if !isNew {
 				return nil
 			}
-			if err := l.confirm(query); err != nil {
-				return err
-			}
-			err := s.Handle(held, c)
-			if errors.Is(err, context.Canceled) {
+			handled, err := s.deliver(held, query, l, c)
+			if !handled {
 				return err
 			}
 			s.last, *fatal = next, err
 			return errors.Join(s.save(held, ctx, l), err)
-		}, s.Failed)
+		}, func(err error, wait time.Duration) {
+			if w.failures >= maxQueryFailures {
+				lost(fmt.Errorf("%w: %w", errQueryKeepsFailing, err))
+			} else {
+				s.Failed(err, wait)
+			}
+		})
 	}
 	if cause := context.Cause(held); cause != nil {
 		return cause
 	}
 	return err
+}
+
+// deliver runs the handler, and reports whether the change counts as handled. It retries an unavailable handler until stop is done,
+// and confirms the lock before each attempt. Later changes wait, so that they arrive in order.
+func (s *Singleton) deliver(held, stop context.Context, l *lock, c Change) (handled bool, err error) {
+	backoff := retry.Backoff{Min: time.Second, Max: 5 * time.Second}
+	deadline := time.Now().Add(handlerRetryWindow)
+	for {
+		if err := l.confirm(stop); err != nil {
+			return false, err
+		}
+		err := s.Handle(held, c)
+		if !errors.Is(err, ErrUnavailable) {
+			return !errors.Is(err, context.Canceled), err
+		}
+		if time.Now().After(deadline) {
+			s.Failed(fmt.Errorf("dropped the result with index %d after retrying for %s: %w", c.Index, handlerRetryWindow, err), 0)
+			return true, nil
+		}
+		if err := retry.Sleep(stop, backoff.Next()); err != nil {
+			return false, err
+		}
+	}
 }
 
 // save writes the checkpoint if it has changed. It gives up when the lock is lost, or cleanupTimeout after stop is done.

@@ -52,6 +52,7 @@ type Watch struct {
 
 	last      []byte // last result returned by Next
 	delivered bool   // Next has returned a result
+	failures  int    // errors that Run has seen since the last valid response
 }
 
 // New returns a Watch, or an error if the query is invalid. It sends no request.
@@ -91,6 +92,7 @@ func (w *Watch) Next(ctx context.Context) (Change, error) {
 		if err != nil {
 			return Change{}, fmt.Errorf("unexpected response from %s%s: %w", q.Path, q.Name, err)
 		}
+		w.failures = 0
 		w.advance(resp)
 		if w.delivered && (bytes.Equal(text, w.last) || w.kind.unordered && string(text) == noEvents) {
 			continue
@@ -120,6 +122,10 @@ func (w *Watch) Run(ctx context.Context, handle func(Change) error, failed func(
 			return ctx.Err()
 		}
 		if err != nil {
+			if w.failures == 0 {
+				backoff.Reset()
+			}
+			w.failures++
 			wait := backoff.Next()
 			failed(err, wait)
 			if err := retry.Sleep(ctx, wait); err != nil {
@@ -128,7 +134,6 @@ func (w *Watch) Run(ctx context.Context, handle func(Change) error, failed func(
 			w.request.Index, w.request.Hash = 0, "" // do not block: the agent may have restarted
 			continue
 		}
-		backoff.Reset()
 		if err := handle(change); err != nil {
 			return err
 		}
