@@ -3,12 +3,15 @@ package health
 import (
 	"compress/gzip"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strings"
 
 	"lictor/catalog"
+	"lictor/catalog/checkrule"
 	"lictor/internal/sys/httpheader"
 )
 
@@ -27,12 +30,13 @@ var (
 // An httpProber sends a request. 2xx is passing, 429 is warning, and anything else is critical.
 type httpProber struct {
 	def    *catalog.CheckDefinition
+	shown  string // the URL without credentials
 	client http.Client
 	limit  int
 }
 
 func newHTTP(env environment, d *catalog.CheckDefinition) (prober, error) {
-	p := &httpProber{def: d, limit: env.outputLimit(d)}
+	p := &httpProber{def: d, shown: checkrule.RedactURL(d.HTTP), limit: env.outputLimit(d)}
 	p.client.Timeout = timeout(d, DefaultTimeout)
 	p.client.Transport = env.transport
 	if d.TLSServerName != "" || d.TLSSkipVerify {
@@ -47,14 +51,14 @@ func newHTTP(env environment, d *catalog.CheckDefinition) (prober, error) {
 func (p *httpProber) probe(ctx context.Context) result {
 	req, err := p.request(ctx)
 	if err != nil {
-		return failed(err)
+		return failed(redactError(err))
 	}
 	resp, err := p.client.Do(req)
 	if err != nil {
-		return failed(err)
+		return failed(redactError(err))
 	}
 	defer resp.Body.Close()
-	text := fmt.Sprintf("HTTP %s %s: %s Output: %s", req.Method, p.def.HTTP, resp.Status, p.output(resp))
+	text := fmt.Sprintf("HTTP %s %s: %s Output: %s", req.Method, p.shown, resp.Status, p.output(resp))
 	switch {
 	case resp.StatusCode >= 200 && resp.StatusCode < 300:
 		return passing(text)
@@ -62,6 +66,19 @@ func (p *httpProber) probe(ctx context.Context) result {
 		return warning(text)
 	}
 	return critical(text)
+}
+
+// redactError masks the credentials in the URL that an error quotes, which may be that of a redirect.
+func redactError(err error) error {
+	var quoting *url.Error
+	if !errors.As(err, &quoting) {
+		return err
+	}
+	redacted := &url.Error{Op: quoting.Op, URL: checkrule.RedactURL(quoting.URL), Err: quoting.Err}
+	if redacted.Op == "parse" && redacted.URL != quoting.URL { // the cause may quote a part of the password
+		redacted.Err = errors.New("invalid URL: percent-encode special characters in its credentials")
+	}
+	return redacted
 }
 
 // output returns the end of the decompressed response body.

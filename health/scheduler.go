@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/checkrule"
 )
 
 // A Scheduler runs checks until it is stopped. It is safe for concurrent use.
@@ -213,6 +215,8 @@ func (s *Scheduler) dequeue() *entry {
 // run probes a check, applies its thresholds and schedules its next run.
 func (s *Scheduler) run(e *entry) {
 	r := e.prober.probe(e.ctx)
+	d := e.Definition
+	r.output = checkrule.RedactUserinfo(r.output, cmp.Or(d.TCP, d.UDP, d.GRPC, d.H2PING)) // a connection URL in place of an address
 	e.reportMu.Lock()
 	if status, ok := e.handler.Next(e.status, r.status); ok {
 		s.report(e, status, r.output)

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"net/url"
 	"reflect"
 	"strings"
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/checkrule"
 )
 
 // hidden replaces a non-empty secret.
@@ -190,16 +190,13 @@ func withoutTokens(s *catalog.ServiceDefinition) *catalog.ServiceDefinition {
 	return &redacted
 }
 
-// redactChecks returns copies of the checks with tokens redacted, and also bodies, headers and URL passwords, which may contain
-// credentials.
+// redactChecks returns copies of the checks with tokens redacted, and also bodies, headers and the credentials in URLs.
 func redactChecks(all []*catalog.CheckDefinition) []catalog.CheckDefinition {
 	redacted := []catalog.CheckDefinition{}
 	for _, c := range all {
 		copied := *c
 		copied.Token, copied.Body = hide(c.Token), hide(c.Body)
-		if u, err := url.Parse(c.HTTP); err == nil && u.User != nil {
-			copied.HTTP = u.Redacted()
-		}
+		copied.HTTP = checkrule.RedactURL(c.HTTP)
 		copied.Header = maps.Clone(c.Header)
 		for name := range copied.Header {
 			copied.Header[name] = []string{hidden}
