@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -48,9 +49,13 @@ func (p *grpcProber) probe(ctx context.Context) result {
 		grpc.WithDisableServiceConfig(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxGRPCResponse)),
 	}
+	var dialErr atomic.Pointer[error] // gRPC keeps only its text
 	if p.dial != nil {
-		options = append(options, grpc.WithNoProxy(),
-			grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return p.dial(ctx, "tcp", address) }))
+		options = append(options, grpc.WithNoProxy(), grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := p.dial(ctx, "tcp", address)
+			dialErr.Store(&err)
+			return conn, err
+		}))
 	}
 	conn, err := grpc.NewClient("passthrough:///"+p.address, options...)
 	if err != nil {
@@ -59,7 +64,11 @@ func (p *grpcProber) probe(ctx context.Context) result {
 	defer conn.Close()
 	resp, err := grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: p.service})
 	if err != nil {
-		return failed(err)
+		r := failed(err)
+		if cause := dialErr.Load(); cause != nil && *cause != nil {
+			r.err = *cause
+		}
+		return r
 	}
 	if resp.Status != grpc_health_v1.HealthCheckResponse_SERVING {
 		return critical(fmt.Sprintf("gRPC %s serving status: %s", p.target, resp.Status))

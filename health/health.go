@@ -83,17 +83,27 @@ type Check struct {
 	Remaining time.Duration
 	// Report receives each result. Calls for one check never overlap. It must not call Stop, or SetTTL for this check.
 	Report func(status, output string)
+	// Admit, if set, is called after each run of a periodic check. If it returns false, the result is dropped before the thresholds
+	// see it, and the deregistration countdown ends.
+	Admit func(Run) bool
+}
+
+// A Run describes one run of a periodic check.
+type Run struct {
+	Started time.Time
+	Err     error // why there was no valid response, wrapping any error of Config.Dial; nil if there was one, even a critical one
 }
 
 // A result is the outcome of one run of a check.
 type result struct {
 	status, output string
+	err            error // see Run.Err
 }
 
-func passing(output string) result  { return result{catalog.Passing, output} }
-func warning(output string) result  { return result{catalog.Warning, output} }
-func critical(output string) result { return result{catalog.Critical, output} }
-func failed(err error) result       { return critical(err.Error()) }
+func passing(output string) result  { return result{status: catalog.Passing, output: output} }
+func warning(output string) result  { return result{status: catalog.Warning, output: output} }
+func critical(output string) result { return result{status: catalog.Critical, output: output} }
+func failed(err error) result       { return result{catalog.Critical, err.Error(), err} }
 
 // A prober runs a check once. It enforces its own timeout and returns promptly when ctx ends.
 type prober interface {

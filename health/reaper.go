@@ -32,6 +32,16 @@ func (s *Scheduler) updateReaper(e *entry, status string) {
 	}
 }
 
+// ResetCountdown ends a check's deregister_critical_service_after, so that its next critical result starts a full one. An unknown ID
+// is ignored.
+func (s *Scheduler) ResetCountdown(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.checks[id]; e != nil {
+		e.reaper.reset()
+	}
+}
+
 // reap calls Config.Reap if the check is still critical, and schedules the next call.
 func (s *Scheduler) reap(e *entry, after time.Duration) {
 	if !s.track(e) {
@@ -58,6 +68,13 @@ func (r *reaper) rearm(after time.Duration) {
 	if r.timer != nil && !r.stopped {
 		r.timer.Reset(after)
 	}
+}
+
+func (r *reaper) reset() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.countdown.Reset()
+	r.disarm()
 }
 
 func (r *reaper) stop() {

@@ -214,15 +214,32 @@ func (s *Scheduler) dequeue() *entry {
 
 // run probes a check, applies its thresholds and schedules its next run.
 func (s *Scheduler) run(e *entry) {
+	d, started := e.Definition, time.Now()
+	defer s.reschedule(e, interval(d))
 	r := e.prober.probe(e.ctx)
-	d := e.Definition
-	r.output = checkrule.RedactUserinfo(r.output, cmp.Or(d.TCP, d.UDP, d.GRPC, d.H2PING)) // a connection URL in place of an address
-	e.reportMu.Lock()
-	if status, ok := e.handler.Next(e.status, r.status); ok {
-		s.report(e, status, r.output)
+	if e.Admit != nil && !e.Admit(Run{started, r.err}) {
+		e.reaper.reset()
+		return
 	}
-	e.reportMu.Unlock()
-	s.reschedule(e, interval(e.Definition))
+	output := checkrule.RedactUserinfo(r.output, cmp.Or(d.TCP, d.UDP, d.GRPC, d.H2PING)) // a connection URL in place of an address
+	e.reportMu.Lock()
+	defer e.reportMu.Unlock()
+	if status, ok := e.handler.Next(e.status, r.status); ok {
+		s.report(e, status, output)
+	}
+}
+
+// RunNow runs a periodic check without waiting for its interval. It does nothing if the check is unknown, running or queued.
+func (s *Scheduler) RunNow(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.checks[id]
+	if e == nil || e.prober == nil {
+		return
+	}
+	if idle := e.timer.Stop(); idle {
+		e.timer.Reset(0)
+	}
 }
 
 // report records a result and calls Report, unless the check was removed. The caller holds e.reportMu.

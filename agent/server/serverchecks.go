@@ -25,6 +25,7 @@ func (s *Server) startExternalChecks() {
 	}
 	runner := external.NewRunner(external.Config{ServerID: s.NodeID, ServerName: s.Settings.Node.Name, DB: s.Raft.DB(), Caller: s,
 		Log: s.Log.With("module", "agent.checks"), Metrics: s.Metrics,
+		FollowsLog:      func() bool { return s.Raft.Replayed() && !s.Raft.Stalled() && !s.Raft.Returning() },
 		AllowedNetworks: c.AllowedNetworks, Dial: s.DialCheck, AgentTLS: s.CheckTLS,
 		Thresholds: health.Thresholds{SuccessBeforePassing: c.SuccessBeforePassing, FailuresBeforeWarning: c.FailuresBeforeWarning,
 			FailuresBeforeCritical: c.FailuresBeforeCritical},

@@ -41,11 +41,20 @@ type Lease struct {
 	ServerID string `json:"-"`
 	Name     string
 	Checks   int // how many it runs now
+
+	// A 0.3.0 server neither sets nor reads these fields.
+	TakesOver bool     `json:"-"`                        // the server runs checks that others have refused
+	Refused   []uint64 `json:"-" msg:"Refused,allownil"` // the sorted hashes of the checks whose targets its allow list refuses
+	Verify    bool     `json:"-"`                        // the leader must confirm with a quorum that it is not cut off
+	Withdraw  bool     `json:"-"`                        // the server gives up its lease
 }
 
 // An Assignment lists the IDs of the servers that share the checks, in order. It is empty until a new leader has settled.
 type Assignment struct {
 	Servers []string `msg:"Servers,allownil"`
+	// Refused has the Lease.Refused of each server that set Lease.TakesOver. A 0.3.0 leader sends neither this nor Index.
+	Refused map[string][]uint64 `msg:"Refused,allownil"`
+	Index   uint64              // the leader's lastChange
 }
 
 // A Report holds results of one server's checks.
@@ -94,24 +103,40 @@ func (c *Coordinator) reset(leading time.Time) {
 
 // Renew serves RenewMethod.
 func (c *Coordinator) Renew(ctx context.Context, _ acl.Authorizer, l *Lease) (Assignment, error) {
-	if _, err := c.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
+	var opts state.ReadOptions
+	if l.Verify {
+		opts.Consistency = state.Consistent
+	}
+	if _, err := c.Log.ReadBarrier(ctx, opts); err != nil {
 		return Assignment{}, err
 	}
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.leading.IsZero() {
+	if l.Withdraw {
+		delete(c.leases, l.ServerID)
+	} else if !c.leading.IsZero() {
 		c.leases[l.ServerID] = heldLease{*l, time.Now()}
 	}
-	return Assignment{c.servers()}, nil
+	c.mu.Unlock()
+	a := c.assignment()
+	a.Index = lastChange(c.Log.DB().Read().Unwatched())
+	return *a, nil
 }
 
-// servers returns the IDs for an Assignment. The caller holds mu.
-func (c *Coordinator) servers() []string {
+// assignment returns the current Assignment, without its Index.
+func (c *Coordinator) assignment() *Assignment {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.dropExpired()
 	if time.Since(c.leading) < settleTime {
-		return nil
+		return &Assignment{}
 	}
-	return slices.Sorted(maps.Keys(c.leases))
+	a := &Assignment{Servers: slices.Sorted(maps.Keys(c.leases)), Refused: map[string][]uint64{}}
+	for id, l := range c.leases {
+		if l.TakesOver {
+			a.Refused[id] = l.Refused
+		}
+	}
+	return a
 }
 
 // dropExpired removes the leases that were not renewed. The caller holds mu.
@@ -126,7 +151,7 @@ func (c *Coordinator) Leases() []Lease {
 	c.dropExpired()
 	leases := []Lease{}
 	for _, l := range c.leases {
-		leases = append(leases, l.Lease)
+		leases = append(leases, Lease{ServerID: l.ServerID, Name: l.Name, Checks: l.Checks})
 	}
 	slices.SortFunc(leases, func(a, b Lease) int { return cmp.Compare(a.Name, b.Name) })
 	return leases
@@ -134,11 +159,9 @@ func (c *Coordinator) Leases() []Lease {
 
 // Report serves ReportMethod. It ignores results for checks that the sender does not own.
 func (c *Coordinator) Report(ctx context.Context, _ acl.Authorizer, r *Report) (bool, error) {
-	c.mu.Lock()
-	servers := c.servers()
-	c.mu.Unlock()
+	a := c.assignment()
 	owned := slices.DeleteFunc(slices.Clone(r.Results), func(result catalog.CheckResult) bool {
-		return len(servers) == 0 || owner(servers, checkKey(result.Node, result.CheckID)) != r.ServerID
+		return len(a.Servers) == 0 || a.place(checkKey(result.Node, result.CheckID)).owner != r.ServerID
 	})
 	if len(owned) == 0 {
 		return false, nil

@@ -11,9 +11,9 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Assignment) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 1
+	// map header, size 3
 	// string "Servers"
-	o = append(o, 0x81, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
+	o = append(o, 0x83, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
 	if z.Servers == nil { // allownil: if nil
 		o = msgp.AppendNil(o)
 	} else {
@@ -22,6 +22,23 @@ func (z *Assignment) MarshalMsg(b []byte) (o []byte, err error) {
 			o = msgp.AppendString(o, z.Servers[za0001])
 		}
 	}
+	// string "Refused"
+	o = append(o, 0xa7, 0x52, 0x65, 0x66, 0x75, 0x73, 0x65, 0x64)
+	if z.Refused == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendMapHeader(o, uint32(len(z.Refused)))
+		for za0002, za0003 := range z.Refused {
+			o = msgp.AppendString(o, za0002)
+			o = msgp.AppendArrayHeader(o, uint32(len(za0003)))
+			for za0004 := range za0003 {
+				o = msgp.AppendUint64(o, za0003[za0004])
+			}
+		}
+	}
+	// string "Index"
+	o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
+	o = msgp.AppendUint64(o, z.Index)
 	return
 }
 
@@ -67,6 +84,58 @@ func (z *Assignment) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "Refused":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Refused = nil
+			} else {
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Refused")
+					return
+				}
+				if z.Refused == nil {
+					z.Refused = make(map[string][]uint64, zb0003)
+				} else if len(z.Refused) > 0 {
+					clear(z.Refused)
+				}
+				for zb0003 > 0 {
+					var za0003 []uint64
+					zb0003--
+					var za0002 string
+					za0002, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Refused")
+						return
+					}
+					var zb0004 uint32
+					zb0004, bts, err = msgp.ReadArrayHeaderBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Refused", za0002)
+						return
+					}
+					if cap(za0003) >= int(zb0004) {
+						za0003 = (za0003)[:zb0004]
+					} else {
+						za0003 = make([]uint64, zb0004)
+					}
+					for za0004 := range za0003 {
+						za0003[za0004], bts, err = msgp.ReadUint64Bytes(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Refused", za0002, za0004)
+							return
+						}
+					}
+					z.Refused[za0002] = za0003
+				}
+			}
+		case "Index":
+			z.Index, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Index")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -85,15 +154,23 @@ func (z *Assignment) Msgsize() (s int) {
 	for za0001 := range z.Servers {
 		s += msgp.StringPrefixSize + len(z.Servers[za0001])
 	}
+	s += 8 + msgp.MapHeaderSize
+	if z.Refused != nil {
+		for za0002, za0003 := range z.Refused {
+			_ = za0003
+			s += msgp.StringPrefixSize + len(za0002) + msgp.ArrayHeaderSize + (len(za0003) * (msgp.Uint64Size))
+		}
+	}
+	s += 6 + msgp.Uint64Size
 	return
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z Lease) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *Lease) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
+	// map header, size 7
 	// string "ServerID"
-	o = append(o, 0x83, 0xa8, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x49, 0x44)
+	o = append(o, 0x87, 0xa8, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x49, 0x44)
 	o = msgp.AppendString(o, z.ServerID)
 	// string "Name"
 	o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
@@ -101,6 +178,25 @@ func (z Lease) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "Checks"
 	o = append(o, 0xa6, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
 	o = msgp.AppendInt(o, z.Checks)
+	// string "TakesOver"
+	o = append(o, 0xa9, 0x54, 0x61, 0x6b, 0x65, 0x73, 0x4f, 0x76, 0x65, 0x72)
+	o = msgp.AppendBool(o, z.TakesOver)
+	// string "Refused"
+	o = append(o, 0xa7, 0x52, 0x65, 0x66, 0x75, 0x73, 0x65, 0x64)
+	if z.Refused == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Refused)))
+		for za0001 := range z.Refused {
+			o = msgp.AppendUint64(o, z.Refused[za0001])
+		}
+	}
+	// string "Verify"
+	o = append(o, 0xa6, 0x56, 0x65, 0x72, 0x69, 0x66, 0x79)
+	o = msgp.AppendBool(o, z.Verify)
+	// string "Withdraw"
+	o = append(o, 0xa8, 0x57, 0x69, 0x74, 0x68, 0x64, 0x72, 0x61, 0x77)
+	o = msgp.AppendBool(o, z.Withdraw)
 	return
 }
 
@@ -140,6 +236,48 @@ func (z *Lease) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Checks")
 				return
 			}
+		case "TakesOver":
+			z.TakesOver, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "TakesOver")
+				return
+			}
+		case "Refused":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Refused = nil
+			} else {
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Refused")
+					return
+				}
+				if z.Refused != nil && cap(z.Refused) >= int(zb0002) {
+					z.Refused = (z.Refused)[:zb0002]
+				} else {
+					z.Refused = make([]uint64, zb0002)
+				}
+				for za0001 := range z.Refused {
+					z.Refused[za0001], bts, err = msgp.ReadUint64Bytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Refused", za0001)
+						return
+					}
+				}
+			}
+		case "Verify":
+			z.Verify, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Verify")
+				return
+			}
+		case "Withdraw":
+			z.Withdraw, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Withdraw")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -153,8 +291,8 @@ func (z *Lease) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z Lease) Msgsize() (s int) {
-	s = 1 + 9 + msgp.StringPrefixSize + len(z.ServerID) + 5 + msgp.StringPrefixSize + len(z.Name) + 7 + msgp.IntSize
+func (z *Lease) Msgsize() (s int) {
+	s = 1 + 9 + msgp.StringPrefixSize + len(z.ServerID) + 5 + msgp.StringPrefixSize + len(z.Name) + 7 + msgp.IntSize + 10 + msgp.BoolSize + 8 + msgp.ArrayHeaderSize + (len(z.Refused) * (msgp.Uint64Size)) + 7 + msgp.BoolSize + 9 + msgp.BoolSize
 	return
 }
 
@@ -262,16 +400,11 @@ func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 	} else {
 		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
 		for za0001 := range z.Servers {
-			// map header, size 3
-			// string "ServerID"
-			o = append(o, 0x83, 0xa8, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x49, 0x44)
-			o = msgp.AppendString(o, z.Servers[za0001].ServerID)
-			// string "Name"
-			o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
-			o = msgp.AppendString(o, z.Servers[za0001].Name)
-			// string "Checks"
-			o = append(o, 0xa6, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
-			o = msgp.AppendInt(o, z.Servers[za0001].Checks)
+			o, err = z.Servers[za0001].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Servers", za0001)
+				return
+			}
 		}
 	}
 	// string "Checks"
@@ -321,45 +454,10 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					z.Servers = make([]Lease, zb0002)
 				}
 				for za0001 := range z.Servers {
-					var zb0003 uint32
-					zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
+					bts, err = z.Servers[za0001].UnmarshalMsg(bts)
 					if err != nil {
 						err = msgp.WrapError(err, "Servers", za0001)
 						return
-					}
-					for zb0003 > 0 {
-						zb0003--
-						field, bts, err = msgp.ReadMapKeyZC(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Servers", za0001)
-							return
-						}
-						switch msgp.UnsafeString(field) {
-						case "ServerID":
-							z.Servers[za0001].ServerID, bts, err = msgp.ReadStringBytes(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Servers", za0001, "ServerID")
-								return
-							}
-						case "Name":
-							z.Servers[za0001].Name, bts, err = msgp.ReadStringBytes(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Servers", za0001, "Name")
-								return
-							}
-						case "Checks":
-							z.Servers[za0001].Checks, bts, err = msgp.ReadIntBytes(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Servers", za0001, "Checks")
-								return
-							}
-						default:
-							bts, err = msgp.Skip(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Servers", za0001)
-								return
-							}
-						}
 					}
 				}
 			}
@@ -397,7 +495,7 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 func (z *Status) Msgsize() (s int) {
 	s = 1 + 8 + msgp.ArrayHeaderSize
 	for za0001 := range z.Servers {
-		s += 1 + 9 + msgp.StringPrefixSize + len(z.Servers[za0001].ServerID) + 5 + msgp.StringPrefixSize + len(z.Servers[za0001].Name) + 7 + msgp.IntSize
+		s += z.Servers[za0001].Msgsize()
 	}
 	s += 7 + msgp.IntSize + 11 + msgp.IntSize + 10 + msgp.BoolSize
 	return

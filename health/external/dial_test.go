@@ -2,6 +2,7 @@ package external
 
 import (
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -15,17 +16,23 @@ import (
 	"lictor/health"
 )
 
-// firstResult runs a check once with an allow list.
+// firstResult runs a check once with an allow list. It verifies that a refusal is recognizable by its error.
 func firstResult(t *testing.T, allowed string, d catalog.CheckDefinition) (status, output string) {
 	t.Helper()
-	s := health.New(health.Config{Dial: allowListDialer([]netip.Prefix{netip.MustParsePrefix(allowed)}, nil), MaxFirstDelay: time.Millisecond})
+	s := health.New(health.Config{Dial: allowList{networks: []netip.Prefix{netip.MustParsePrefix(allowed)}}.dial, MaxFirstDelay: time.Millisecond})
 	defer s.Stop()
 	d.Interval = catalog.Duration(time.Hour)
 	done := make(chan struct{})
-	if err := s.Add(health.Check{ID: "c", Definition: &d, Report: func(s, o string) { status, output = s, o; close(done) }}); err != nil {
+	refused := false
+	err := s.Add(health.Check{ID: "c", Definition: &d, Report: func(s, o string) { status, output = s, o; close(done) },
+		Admit: func(run health.Run) bool { refused = errors.Is(run.Err, errNotAllowed); return true }})
+	if err != nil {
 		t.Fatal(err)
 	}
 	<-done
+	if refused != strings.Contains(output, errNotAllowed.Error()) {
+		t.Errorf("refused is %t for the output %q", refused, output)
+	}
 	return status, output
 }
 

@@ -4,11 +4,11 @@
 // Each server with external_checks enabled has a Runner, which renews a lease with the leader's Coordinator every second. The
 // reply lists all servers with a lease, and each Runner takes its share of the checks by rendezvous hashing. A Runner sends only
 // results that differ from the catalog, and the Coordinator accepts them only from the check's current owner.
+//
+// A server gives up all its checks while it does not follow the Raft log, and a single check if its allow list refuses the target.
 package external
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"iter"
 	"strings"
 
@@ -59,19 +59,6 @@ func checksToRun(tx *state.Tx) iter.Seq[check] {
 // lastChange returns an index that moves whenever the result of checksToRun may have changed.
 func lastChange(tx *state.Tx) uint64 {
 	return max(catalog.WatchAll(tx), clusterreg.WatchDefinitions(tx))
-}
-
-// owner returns the server that runs a check, or "" if there is none. When a server comes or goes, only its own share moves.
-func owner(servers []string, key string) string {
-	var best string
-	var highest uint64
-	for _, id := range servers {
-		sum := sha256.Sum256([]byte(id + key))
-		if score := binary.BigEndian.Uint64(sum[:]); score >= highest {
-			best, highest = id, score
-		}
-	}
-	return best
 }
 
 // hasESM reports whether consul-esm is registered in the catalog.

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
@@ -21,24 +22,30 @@ const (
 	rpcTimeout = 3 * time.Second
 	// maxFirstDelay limits the time until a check first runs, so that a long interval does not delay a takeover.
 	maxFirstDelay = 3 * time.Second
+	// maxLag is how far a server's catalog may be behind the leader's before it gives up its checks.
+	maxLag = 5 * time.Second
+	// refusalGrace is how long refused checks keep their status after a server is lost. It may be the only one that is allowed to
+	// reach their targets, and only be restarting.
+	refusalGrace = time.Minute
 )
 
 // Config configures a Runner.
 type Config struct {
 	ServerID, ServerName string
-	DB                   *state.DB  // this server's state
-	Caller               rpc.Caller // reaches the leader
+	DB                   *state.DB   // this server's state
+	Caller               rpc.Caller  // reaches the leader
+	FollowsLog           func() bool // reports whether this server applies the writes that the cluster commits
 	Log                  *slog.Logger
 	Metrics              *telemetry.Registry
 
 	AllowedNetworks []netip.Prefix
-	// Dial, if set, replaces the operating system's network, and with it AllowedNetworks.
+	// Dial, if set, replaces the operating system's network. Targets must then be IP addresses.
 	Dial     health.DialFunc
 	AgentTLS func() *tls.Config // see health.Config; only its CAs are used
 
 	Thresholds     health.Thresholds // for checks that set none
 	OutputMaxSize  int               // check_output_max_size
-	UpdateInterval time.Duration     // check_update_interval: the least time between two writes that change only the output
+	UpdateInterval time.Duration     // check_update_interval: how long a change of output alone may stay unwritten
 	DiscardOutput  func() bool       // discard_check_output
 	DeregisterMin  time.Duration     // the shortest deregister_critical_service_after
 }
@@ -46,11 +53,16 @@ type Config struct {
 // A Runner runs one server's share of the checks and reports their results. Only Run's goroutine uses its fields.
 type Runner struct {
 	Config
-	checks  *checkSet
-	servers []string // the assignment that checks reflects
-	index   uint64   // lastChange of the state that checks reflects
-	esm     bool     // the warning about consul-esm has been logged
-	failure string   // the last logged error of a report
+	checks     *checkSet
+	assignment Assignment // the one that checks reflects, without its Index
+	index      uint64     // lastChange of the state that checks reflects
+	esm        bool       // the warning about consul-esm has been logged
+	failure    string     // the last logged error of a report
+
+	lag        lag
+	withdrawn  bool      // the checks were given up because this server does not follow the log
+	servers    []string  // of the last Assignment that had any
+	serverLost time.Time // when one of them last went away
 
 	running  *telemetry.Gauge
 	reported *telemetry.Counter
@@ -58,8 +70,11 @@ type Runner struct {
 
 // NewRunner returns a Runner that is idle until Run is called.
 func NewRunner(c Config) *Runner {
+	allowed := allowList{c.AllowedNetworks, c.Metrics.Counter("external_checks.refused")}
 	if c.Dial == nil {
-		c.Dial = allowListDialer(c.AllowedNetworks, c.Metrics.Counter("external_checks.refused"))
+		c.Dial = allowed.dial
+	} else {
+		c.Dial = allowed.restrict(c.Dial)
 	}
 	return &Runner{Config: c, running: c.Metrics.Gauge("external_checks.running"), reported: c.Metrics.Counter("external_checks.reported")}
 }
@@ -82,21 +97,77 @@ func (r *Runner) Run(ctx context.Context) {
 // The order matters. A server that is cut off sees its targets fail too, so results are collected first and sent only if the
 // renewal after them succeeds. If it fails, the checks are stopped and their results discarded.
 func (r *Runner) round(ctx context.Context) (backlog bool) {
-	results := r.checks.changes(r.DB.Read().Unwatched(), catalog.MaxCheckResults)
-	assignment, err := call(ctx, r.Caller, RenewMethod, &Lease{ServerID: r.ServerID, Name: r.ServerName, Checks: r.checks.len()})
+	tx := r.DB.Read().Unwatched()
+	if !r.FollowsLog() || r.lag.exceeded(lastChange(tx)) {
+		r.withdraw(ctx)
+		return false
+	}
+	if r.withdrawn {
+		r.Log.Info("resuming external checks: this server follows the Raft log again")
+		r.withdrawn = false
+	}
+	b := r.checks.collect(tx, time.Since(r.serverLost) < refusalGrace)
+	assignment, err := call(ctx, r.Caller, RenewMethod, &Lease{ServerID: r.ServerID, Name: r.ServerName, Checks: r.checks.len(),
+		TakesOver: true, Refused: b.refused, Verify: len(b.suspects) > 0})
 	if err != nil {
 		if n := r.checks.len(); n > 0 && ctx.Err() == nil {
 			r.Log.Warn("stopped external checks until the leader is reachable", "checks", n, "error", err)
 		}
-		r.assign(nil)
+		r.assign(Assignment{})
 		return false
 	}
+	r.lag.expect(assignment.Index)
+	r.checks.retry(b.suspects)
 	if len(assignment.Servers) == 0 { // a new leader is still collecting leases
 		return false
 	}
-	reported := len(results) > 0 && r.report(ctx, results)
-	r.assign(assignment.Servers)
-	return reported && len(results) == catalog.MaxCheckResults
+	r.noteLostServers(assignment.Servers)
+	reported := len(b.results) > 0 && r.report(ctx, b.results)
+	r.assign(assignment)
+	return reported && len(b.results) == catalog.MaxCheckResults
+}
+
+// withdraw stops the checks of a server that does not follow the log: it misses new checks, and its results name outdated versions
+// of the others, so the leader drops them.
+func (r *Runner) withdraw(ctx context.Context) {
+	if r.withdrawn || len(r.servers) == 0 { // a server that is starting holds no lease yet
+		return
+	}
+	r.withdrawn = true
+	r.Log.Warn("giving external checks to the other servers, because this server does not follow the Raft log: check its disk and network",
+		"checks", r.checks.len())
+	r.assign(Assignment{})
+	// This is sent only once, because a 0.3.0 leader takes it for a renewal. If it fails, the lease expires.
+	_, _ = call(ctx, r.Caller, RenewMethod, &Lease{ServerID: r.ServerID, Name: r.ServerName, Withdraw: true})
+}
+
+// noteLostServers starts refusalGrace if a server has lost its lease.
+func (r *Runner) noteLostServers(servers []string) {
+	if slices.ContainsFunc(r.servers, func(id string) bool { return !slices.Contains(servers, id) }) {
+		r.serverLost = time.Now()
+	}
+	r.servers = servers
+}
+
+// A lag notices a server that applies the log, but too slowly.
+type lag struct {
+	index uint64    // an Assignment.Index that this server has not reached yet, or 0
+	since time.Time // when it was received
+}
+
+// expect notes the leader's index, unless an earlier one is still to be reached.
+func (l *lag) expect(index uint64) {
+	if l.index == 0 {
+		l.index, l.since = index, time.Now()
+	}
+}
+
+// exceeded reports whether this server, whose lastChange is local, is more than maxLag behind the leader.
+func (l *lag) exceeded(local uint64) bool {
+	if local >= l.index {
+		l.index = 0
+	}
+	return l.index != 0 && time.Since(l.since) > maxLag
 }
 
 func call[A, R any](ctx context.Context, caller rpc.Caller, m rpc.Method[A, R], args *A) (R, error) {
@@ -132,21 +203,23 @@ func (r *Runner) awaitChange(ctx context.Context, result catalog.CheckResult) {
 	}
 }
 
-// assign makes this server run its share of the checks among servers.
-func (r *Runner) assign(servers []string) {
+// assign makes this server run its share of the checks.
+func (r *Runner) assign(a Assignment) {
 	tx := r.DB.Read().Unwatched()
 	index := lastChange(tx)
-	if index == r.index && slices.Equal(servers, r.servers) {
+	a.Index = 0
+	if index == r.index && reflect.DeepEqual(a, r.assignment) {
 		return
 	}
-	r.index, r.servers = index, servers
-	owned := map[string]check{}
+	r.index, r.assignment = index, a
+	share := map[string]assignedCheck{}
 	for c := range checksToRun(tx) {
-		if key := checkKey(c.node, c.id); owner(servers, key) == r.ServerID {
-			owned[key] = c
+		key := checkKey(c.node, c.id)
+		if p := a.place(key); slices.Contains(p.runners, r.ServerID) {
+			share[key] = assignedCheck{c, p.owner != r.ServerID}
 		}
 	}
-	r.checks.replace(tx, owned)
+	r.checks.replace(tx, share)
 	esm := hasESM(tx)
 	if esm && !r.esm {
 		r.Log.Warn("consul-esm is registered while external_checks is enabled, so both run the same checks and overwrite each other's results: stop consul-esm or disable external_checks")
