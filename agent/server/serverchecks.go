@@ -11,7 +11,7 @@ import (
 // whatever its own configuration, because it may become the leader.
 func (s *Server) newClusterRegistration(entries *catalog.Service) *clusterreg.Service {
 	log, checks := s.Log.With("module", "agent.checks"), &s.Settings.Checks
-	return &clusterreg.Service{Log: s.Raft, Catalog: entries, RequireFeature: entries.RequireFeature,
+	return &clusterreg.Service{Log: entries.Log, Catalog: entries, RequireFeature: entries.RequireFeature,
 		TTLs: clusterreg.NewTTLs(clusterreg.TTLConfig{Log: s.Raft, Logger: log, Metrics: s.Metrics,
 			OutputMaxSize: checks.OutputMaxSize, UpdateInterval: checks.UpdateInterval, DiscardOutput: s.discardsCheckOutput,
 			DeregisterMin: max(s.Settings.Internal.DeregisterMin, health.MinReap)})}

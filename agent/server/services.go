@@ -42,8 +42,10 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	log := &holdingLog{node, s}
 	keys := kv.NewExpiry(node, s.Log.With("module", "agent.server"))
 	features := &raftstore.FeatureGate{Node: node, ReleaseOf: s.releaseOf, Releases: releases()}
-	checks := &external.Coordinator{Log: node, Logger: s.Log.With("module", "agent.checks"), RequireFeature: features.Require}
-	entries := &catalog.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{},
+	checks := external.NewCoordinator(external.CoordinatorConfig{Log: node, Logger: s.Log.With("module", "agent.checks"),
+		DeregisterMin: s.Settings.Internal.DeregisterMin, RequireFeature: features.Require})
+	entries := &catalog.Service{Log: checks.ObserveRegistrations(), Datacenter: s.Settings.Node.Datacenter,
+		Distance: coordinate.Distance, Gateways: configentry.Gateways{},
 		Agents: lanAgents{s.LAN, s.Log}, Central: serviceconfig.Central{}, StrictPermissions: s.Settings.ACL.StrictPermissions,
 		RequireFeature: features.Require, PeersSupport: features.PeersSupport,
 		RunsExternalChecks: func() bool { return s.Settings.ServerChecks.External.Enabled || len(checks.Leases()) > 0 }}

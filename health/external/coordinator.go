@@ -12,11 +12,12 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/clusterreg"
 	"lictor/internal/acl"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
-//msgp:ignore Coordinator
+//msgp:ignore Coordinator CoordinatorConfig
 //go:generate go tool msgp -o coordinator_gen.go -tests=false -io=false
 
 // The Coordinator's RPCs. Like Raft's own, those between servers carry no ACL token.
@@ -34,6 +35,8 @@ const (
 	leaseTime = 5 * time.Second
 	// settleTime is how long a new leader collects leases before it assigns checks, so that the first server does not get all.
 	settleTime = 2 * renewInterval
+	// surveyInterval is how often the leader prunes the countdowns.
+	surveyInterval = 10 * time.Second
 )
 
 // A Lease says that a server runs checks.
@@ -71,12 +74,19 @@ type Status struct {
 	ConsulESM  bool    // consul-esm is registered
 }
 
-// A Coordinator tracks which servers run checks, and writes their results. It works on the leader.
-type Coordinator struct {
-	Log    state.Log
-	Logger *slog.Logger
+// CoordinatorConfig configures a Coordinator.
+type CoordinatorConfig struct {
+	Log           state.Log
+	Logger        *slog.Logger
+	DeregisterMin time.Duration // the shortest deregister_critical_service_after
 	// RequireFeature fails unless every Raft peer supports a server feature.
 	RequireFeature func(ctx context.Context, name string) error
+}
+
+// A Coordinator tracks which servers run checks, and writes their results. It works on the leader.
+type Coordinator struct {
+	CoordinatorConfig
+	countdowns *countdowns
 
 	mu      sync.Mutex // guards the fields below
 	leading time.Time  // when Run started; zero unless it is active
@@ -88,11 +98,20 @@ type heldLease struct {
 	renewed time.Time
 }
 
+// NewCoordinator returns a Coordinator that is idle until Run is called.
+func NewCoordinator(c CoordinatorConfig) *Coordinator {
+	return &Coordinator{CoordinatorConfig: c, countdowns: newCountdowns(c.DeregisterMin)}
+}
+
 // Run grants leases until ctx is done. Only the leader calls it.
 func (c *Coordinator) Run(ctx context.Context) {
+	c.countdowns.restart(slices.Collect(checksToRun(c.Log.DB().Read().Unwatched())))
+	defer c.countdowns.clear()
 	c.reset(time.Now())
-	<-ctx.Done()
-	c.reset(time.Time{})
+	defer c.reset(time.Time{})
+	for retry.Sleep(ctx, surveyInterval) == nil {
+		c.countdowns.prune(c.Log.DB())
+	}
 }
 
 func (c *Coordinator) reset(leading time.Time) {
@@ -157,11 +176,12 @@ func (c *Coordinator) Leases() []Lease {
 	return leases
 }
 
-// Report serves ReportMethod. It ignores results for checks that the sender does not own.
+// Report serves ReportMethod. It ignores results for checks that the sender does not own, and deregistrations of checks that
+// were registered again within their delay.
 func (c *Coordinator) Report(ctx context.Context, _ acl.Authorizer, r *Report) (bool, error) {
 	a := c.assignment()
 	owned := slices.DeleteFunc(slices.Clone(r.Results), func(result catalog.CheckResult) bool {
-		return len(a.Servers) == 0 || a.place(checkKey(result.Node, result.CheckID)).owner != r.ServerID
+		return len(a.Servers) == 0 || a.place(checkKey(result.Node, result.CheckID)).owner != r.ServerID || c.countdowns.tooEarly(result)
 	})
 	if len(owned) == 0 {
 		return false, nil
@@ -173,8 +193,7 @@ func (c *Coordinator) Report(ctx context.Context, _ acl.Authorizer, r *Report) (
 	if err := c.RequireFeature(ctx, catalog.ServerChecksFeature); err != nil {
 		return false, err
 	}
-	reply, err := c.Log.Apply(ctx, &catalog.UpdateChecks{Results: owned})
-	applied, _ := reply.([]catalog.CheckResult)
+	applied, err := c.countdowns.apply(ctx, c.Log, owned)
 	for _, result := range applied {
 		if result.Deregister {
 			c.Logger.Info("deregistered service: check exceeded deregister_critical_service_after", "node", result.Node, "check", result.CheckID)

@@ -31,6 +31,12 @@ type check struct {
 // checkKey identifies a check. Like the catalog, it ignores letter case.
 func checkKey(node, id string) string { return strings.ToLower(node + "\x00" + id) }
 
+// splitKey returns the node name and check ID of a checkKey.
+func splitKey(key string) (node, id string) {
+	node, id, _ = strings.Cut(key, "\x00")
+	return node, id
+}
+
 // checksToRun yields the network checks of external nodes and of cluster registrations.
 func checksToRun(tx *state.Tx) iter.Seq[check] {
 	return func(yield func(check) bool) {
