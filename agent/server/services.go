@@ -42,7 +42,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	log := &holdingLog{node, s}
 	keys := kv.NewExpiry(node, s.Log.With("module", "agent.server"))
 	features := &raftstore.FeatureGate{Node: node, ReleaseOf: s.releaseOf, Releases: releases()}
-	checks := external.NewCoordinator(external.CoordinatorConfig{Log: node, Logger: s.Log.With("module", "agent.checks"),
+	checks := external.NewCoordinator(external.CoordinatorConfig{Log: node, Logger: s.Log.With("module", "agent.checks"), Metrics: s.Metrics,
 		DeregisterMin: s.Settings.Internal.DeregisterMin, RequireFeature: features.Require})
 	entries := &catalog.Service{Log: checks.ObserveRegistrations(), Datacenter: s.Settings.Node.Datacenter,
 		Distance: coordinate.Distance, Gateways: configentry.Gateways{},

@@ -64,6 +64,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot sync services or checks to the catalog"
           description: Failed services may still be reported as healthy. Run lictor troubleshoot service NAME on that node.
+      - alert: LictorExternalChecksUnassigned
+        expr: max by (dc) (consul_external_checks_unassigned{job="lictor"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No server in {{ $labels.dc }} can run {{ $value }} external checks"
+          description: Their status does not reflect their targets. Run lictor operator server-checks.
       - alert: LictorRateLimited
         expr: sum by (dc, job, instance) (rate(consul_rpc_rate_limit_exceeded{job="lictor"}[5m])) > 0
         for: 10m

@@ -135,6 +135,21 @@ tests:
             exp_annotations:
               summary: a cannot sync services or checks to the catalog
               description: Failed services may still be reported as healthy. Run lictor troubleshoot service NAME on that node.
+  - name: ExternalChecksUnassigned
+    interval: 1m
+    input_series:
+      - {series: 'consul_external_checks_unassigned{job="lictor", dc="bad", instance="a"}', values: 3x60}
+      - {series: 'consul_external_checks_unassigned{job="lictor", dc="bad", instance="b"}', values: 0x60}
+      - {series: 'consul_external_checks_unassigned{job="lictor", dc="good", instance="a"}', values: 0x29 3 0x30}
+    alert_rule_test:
+      - {alertname: LictorExternalChecksUnassigned, eval_time: 1m}
+      - alertname: LictorExternalChecksUnassigned
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad}
+            exp_annotations:
+              summary: No server in bad can run 3 external checks
+              description: Their status does not reflect their targets. Run lictor operator server-checks.
   - name: QuotaNearlyFull
     interval: 1m
     input_series:

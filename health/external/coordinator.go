@@ -15,6 +15,7 @@ import (
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/telemetry"
 )
 
 //msgp:ignore Coordinator CoordinatorConfig
@@ -35,7 +36,7 @@ const (
 	leaseTime = 5 * time.Second
 	// settleTime is how long a new leader collects leases before it assigns checks, so that the first server does not get all.
 	settleTime = 2 * renewInterval
-	// surveyInterval is how often the leader prunes the countdowns.
+	// surveyInterval is how often the leader looks for checks that nothing runs.
 	surveyInterval = 10 * time.Second
 )
 
@@ -68,16 +69,19 @@ type Report struct {
 
 // Status is the response of /v1/operator/server-checks.
 type Status struct {
-	Servers    []Lease `msg:"Servers,allownil"`
-	Checks     int     // network checks that the servers are to run
-	Heartbeats int     // TTL checks of cluster registrations
-	ConsulESM  bool    // consul-esm is registered
+	Servers    []Lease  `msg:"Servers,allownil"`
+	Checks     int      // network checks that the servers are to run
+	Heartbeats int      // TTL checks of cluster registrations
+	ConsulESM  bool     // consul-esm is registered
+	Unassigned int      // network checks that no server can run
+	Warnings   []string `msg:"Warnings,allownil"` // about targets that nothing checks; nil from a 0.3.0 leader
 }
 
 // CoordinatorConfig configures a Coordinator.
 type CoordinatorConfig struct {
 	Log           state.Log
 	Logger        *slog.Logger
+	Metrics       *telemetry.Registry
 	DeregisterMin time.Duration // the shortest deregister_critical_service_after
 	// RequireFeature fails unless every Raft peer supports a server feature.
 	RequireFeature func(ctx context.Context, name string) error
@@ -87,6 +91,7 @@ type CoordinatorConfig struct {
 type Coordinator struct {
 	CoordinatorConfig
 	countdowns *countdowns
+	unassigned *telemetry.Gauge
 
 	mu      sync.Mutex // guards the fields below
 	leading time.Time  // when Run started; zero unless it is active
@@ -100,17 +105,27 @@ type heldLease struct {
 
 // NewCoordinator returns a Coordinator that is idle until Run is called.
 func NewCoordinator(c CoordinatorConfig) *Coordinator {
-	return &Coordinator{CoordinatorConfig: c, countdowns: newCountdowns(c.DeregisterMin)}
+	return &Coordinator{CoordinatorConfig: c, countdowns: newCountdowns(c.DeregisterMin), unassigned: c.Metrics.Gauge("external_checks.unassigned")}
 }
 
-// Run grants leases until ctx is done. Only the leader calls it.
+// Run grants leases and warns about checks that nothing runs, until ctx is done. Only the leader calls it.
 func (c *Coordinator) Run(ctx context.Context) {
 	c.countdowns.restart(slices.Collect(checksToRun(c.Log.DB().Read().Unwatched())))
 	defer c.countdowns.clear()
 	c.reset(time.Now())
 	defer c.reset(time.Time{})
+	defer c.unassigned.Set(0)
+	var logged []finding
 	for retry.Sleep(ctx, surveyInterval) == nil {
 		c.countdowns.prune(c.Log.DB())
+		s := newSurvey(c.Log.DB().Read().Unwatched(), c.assignment(), func(string, string) bool { return true })
+		c.unassigned.Set(float64(s.unassigned))
+		for _, f := range s.findings {
+			if !slices.ContainsFunc(logged, func(old finding) bool { return old.warning == f.warning && old.count >= f.count }) {
+				c.Logger.Warn(f.warning, "count", f.count, "examples", f.examples)
+			}
+		}
+		logged = s.findings
 	}
 }
 
@@ -202,7 +217,7 @@ func (c *Coordinator) Report(ctx context.Context, _ acl.Authorizer, r *Report) (
 	return err == nil, err
 }
 
-// Status serves StatusMethod. It requires operator:read.
+// Status serves StatusMethod. It requires operator:read. Its warnings name only nodes and checks that az may read.
 func (c *Coordinator) Status(ctx context.Context, az acl.Authorizer, _ *struct{}) (Status, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
 		return Status{}, err
@@ -211,9 +226,18 @@ func (c *Coordinator) Status(ctx context.Context, az acl.Authorizer, _ *struct{}
 		return Status{}, err
 	}
 	tx := c.Log.DB().Read().Unwatched()
-	status := Status{Servers: c.Leases(), ConsulESM: hasESM(tx)}
-	for range checksToRun(tx) {
-		status.Checks++
+	leases, a := c.Leases(), c.assignment()
+	if len(a.Servers) == 0 { // a new leader may have leases that it has not assigned checks to yet
+		for _, l := range leases {
+			a.Servers = append(a.Servers, l.ServerID)
+		}
+	}
+	s := newSurvey(tx, a, func(node, service string) bool {
+		return az.Allow(acl.Node, node, acl.Read) && (service == "" || az.Allow(acl.Service, service, acl.Read))
+	})
+	status := Status{Servers: leases, ConsulESM: hasESM(tx), Checks: s.checks, Unassigned: s.unassigned, Warnings: []string{}}
+	for _, f := range s.findings {
+		status.Warnings = append(status.Warnings, f.String())
 	}
 	for d := range clusterreg.Definitions(tx) {
 		if d.IsTTL() {

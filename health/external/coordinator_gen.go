@@ -392,9 +392,9 @@ func (z *Report) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
+	// map header, size 6
 	// string "Servers"
-	o = append(o, 0x84, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
+	o = append(o, 0x86, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
 	if z.Servers == nil { // allownil: if nil
 		o = msgp.AppendNil(o)
 	} else {
@@ -416,6 +416,19 @@ func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "ConsulESM"
 	o = append(o, 0xa9, 0x43, 0x6f, 0x6e, 0x73, 0x75, 0x6c, 0x45, 0x53, 0x4d)
 	o = msgp.AppendBool(o, z.ConsulESM)
+	// string "Unassigned"
+	o = append(o, 0xaa, 0x55, 0x6e, 0x61, 0x73, 0x73, 0x69, 0x67, 0x6e, 0x65, 0x64)
+	o = msgp.AppendInt(o, z.Unassigned)
+	// string "Warnings"
+	o = append(o, 0xa8, 0x57, 0x61, 0x72, 0x6e, 0x69, 0x6e, 0x67, 0x73)
+	if z.Warnings == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Warnings)))
+		for za0002 := range z.Warnings {
+			o = msgp.AppendString(o, z.Warnings[za0002])
+		}
+	}
 	return
 }
 
@@ -479,6 +492,36 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "ConsulESM")
 				return
 			}
+		case "Unassigned":
+			z.Unassigned, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Unassigned")
+				return
+			}
+		case "Warnings":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Warnings = nil
+			} else {
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Warnings")
+					return
+				}
+				if z.Warnings != nil && cap(z.Warnings) >= int(zb0003) {
+					z.Warnings = (z.Warnings)[:zb0003]
+				} else {
+					z.Warnings = make([]string, zb0003)
+				}
+				for za0002 := range z.Warnings {
+					z.Warnings[za0002], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Warnings", za0002)
+						return
+					}
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -497,6 +540,9 @@ func (z *Status) Msgsize() (s int) {
 	for za0001 := range z.Servers {
 		s += z.Servers[za0001].Msgsize()
 	}
-	s += 7 + msgp.IntSize + 11 + msgp.IntSize + 10 + msgp.BoolSize
+	s += 7 + msgp.IntSize + 11 + msgp.IntSize + 10 + msgp.BoolSize + 11 + msgp.IntSize + 9 + msgp.ArrayHeaderSize
+	for za0002 := range z.Warnings {
+		s += msgp.StringPrefixSize + len(z.Warnings[za0002])
+	}
 	return
 }

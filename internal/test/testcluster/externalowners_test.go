@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,6 +29,14 @@ func (c *Cluster) expectChecks(when, status string, count int) {
 		}
 		c.Fatalf("%s: want %d %s checks, got %v", when, count, status, got)
 	}
+}
+
+// expectWarning waits until the leader's log and the status of the server checks both contain text.
+func (c *Cluster) expectWarning(text string) {
+	c.Helper()
+	c.Eventually("the leader warns: "+text, func() bool {
+		return strings.Contains(c.Leader().log.String(), text) && strings.Contains(c.Leader().Get("/v1/operator/server-checks"), text)
+	})
 }
 
 func TestServerThatDoesNotFollowTheLogGivesUpItsChecks(t *testing.T) {
@@ -75,6 +84,7 @@ func TestChecksGoToAServerThatMayReachTheirTarget(t *testing.T) {
 		allowed.Kill()
 		c.Sleep(40 * time.Second)
 		c.expectChecks("while that server could be restarting", catalog.Passing, 12)
+		c.expectWarning("no server's external_checks.allowed_cidrs")
 		c.Sleep(60 * time.Second)
 		c.expectChecks("when no server may connect", catalog.Critical, 12)
 		allowed.Start()
@@ -104,5 +114,24 @@ func TestShortOutageOfAServerFailsNoCheck(t *testing.T) {
 		target.Close()
 		c.Sleep(6 * time.Second)
 		c.expectChecks("after the target stopped", catalog.Critical, 24)
+	})
+}
+
+func TestWarningsAboutChecksThatNothingRuns(t *testing.T) {
+	Run(t, 1, 0, "", func(c *Cluster) {
+		n := c.Leader()
+		n.registerExternal("db0", httpProbe)
+		n.putOK("/v1/catalog/register", `{"Node": "printer", "Address": "192.0.2.8", "NodeMeta": {"external-node": "true", "external-probe": "true"}}`)
+		n.putOK("/v1/catalog/register", `{"Node": "db0", "SkipNodeUpdate": true, "Check": {"CheckID": "externalNodeHealth", "Name": "esm"}}`)
+		for _, text := range []string{"no server runs external checks", "printer", "externalNodeHealth"} {
+			c.expectWarning(text)
+		}
+		if metrics := n.Get("/v1/agent/metrics"); !strings.Contains(metrics, `external_checks.unassigned","Value":1`) {
+			t.Errorf("the gauge does not count the check: %s", metrics)
+		}
+		n.putOK("/v1/catalog/register", `{"Node": "esm", "Address": "192.0.2.9", "Service": {"Service": "consul-esm"}}`)
+		if status := n.Get("/v1/operator/server-checks"); !strings.Contains(status, `"Warnings":[]`) {
+			t.Errorf("with consul-esm: %s", status)
+		}
 	})
 }

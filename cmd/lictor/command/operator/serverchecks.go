@@ -18,6 +18,8 @@ type serverChecks struct {
 	}
 	Checks, Heartbeats int
 	ConsulESM          bool
+	Unassigned         int
+	Warnings           []string // nil from 0.3.0
 }
 
 // NewServerChecks implements "lictor operator server-checks".
@@ -49,7 +51,10 @@ func printServerChecks(c *cli.Console, status *serverChecks) {
 	switch {
 	case len(status.Servers) > 0 && status.ConsulESM:
 		c.Warnf("Warning: consul-esm is registered too, and overwrites the servers' results. Stop it, or disable external_checks.\n")
-	case len(status.Servers) == 0 && status.Checks > 0:
+	case len(status.Servers) == 0 && status.Checks > 0 && status.Warnings == nil:
 		c.Warnf("Warning: no server runs these network checks. Enable external_checks on the servers.\n")
+	}
+	for _, warning := range status.Warnings {
+		c.Warnf("Warning: %s\n", warning)
 	}
 }
