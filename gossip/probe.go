@@ -3,7 +3,9 @@ package gossip
 import (
 	"net"
 	"net/netip"
-	"sync"
+	"time"
+
+	"lictor/internal/fanout"
 )
 
 // Responding pings members directly, all at once, and returns the names of those that respond within the probe timeout.
@@ -14,17 +16,13 @@ func (p *Pool) Responding(members []Member) map[string]bool {
 	if err != nil {
 		return responding
 	}
-	var mu sync.Mutex // guards responding
-	var pings sync.WaitGroup
-	for _, m := range members {
-		pings.Go(func() {
-			if _, err := s.Memberlist().Ping(m.Name, net.UDPAddrFromAddrPort(netip.AddrPortFrom(m.Addr, m.Port))); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				responding[m.Name] = true
-			}
-		})
+	_, errs := fanout.Call(members, func(m Member) (time.Duration, error) {
+		return s.Memberlist().Ping(m.Name, net.UDPAddrFromAddrPort(netip.AddrPortFrom(m.Addr, m.Port)))
+	})
+	for i, err := range errs {
+		if err == nil {
+			responding[members[i].Name] = true
+		}
 	}
-	pings.Wait()
 	return responding
 }
