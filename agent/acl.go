@@ -207,13 +207,7 @@ func (p process) agentACLBarrier(ctx context.Context, token string, write bool) 
 	if !p.Cfg.ACL.Enabled || p.server == nil || p.acls.isRecoveryToken(token) {
 		return nil
 	}
-	if node := p.server.Raft; node.Stalled() && node.HearsLeader() && !write { // it applies no revocation, so it asks another server
-		err := view.Barrier(ctx, p.acls.views(), catalog.NodeQuery, rpc.Header{Token: token}, catalog.OnNode{Node: p.Cfg.Node.Name})
-		if errors.Is(err, acl.ErrNotFound) {
-			return err
-		}
-	}
-	return p.server.SyncACLs(ctx, write)
+	return p.server.SyncACLs(ctx, token, write)
 }
 
 // open sets up token resolution. node is nil on client agents.

@@ -2,12 +2,15 @@ package server
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/view"
 	"lictor/raftstore"
 )
 
@@ -54,7 +57,7 @@ func (s *Server) aclBarrier(ctx context.Context, r *request) error {
 	switch r.traits.Barrier {
 	case rpc.LeaderBarrier:
 		if r.Token == "" { // the anonymous token cannot be revoked
-			return s.SyncACLs(ctx, true)
+			return s.SyncACLs(ctx, r.Token, true)
 		}
 		_, err := (&holdingLog{s.Raft, s}).ReadBarrier(ctx, state.ReadOptions{})
 		return err
@@ -64,12 +67,12 @@ func (s *Server) aclBarrier(ctx context.Context, r *request) error {
 		CaughtUp(limited, s.Raft) // otherwise the local ACL state decides, as in SyncACLs
 		return ctx.Err()
 	case rpc.WriteBarrier:
-		return s.SyncACLs(ctx, true)
+		return s.SyncACLs(ctx, r.Token, true)
 	case rpc.ReadBarrier:
 		if err := s.refuseIfStalled(rpc.Header{}); err != nil {
 			return err
 		}
-		if err := s.SyncACLs(ctx, false); err != nil || s.Raft.Replayed() {
+		if err := s.SyncACLs(ctx, r.Token, false); err != nil || s.Raft.Replayed() {
 			return err
 		}
 		return ErrNotReplayed // the caller would cache outdated permissions, even for the anonymous token
@@ -83,7 +86,15 @@ const briefBarrierTimeout = 500 * time.Millisecond
 // SyncACLs waits for the committed log. If that fails, reads use the local ACL state, so an outage can be diagnosed. Writes
 // fail if the server lags behind a live leader. With no leader they follow acl.down_policy, because ending an outage takes
 // writes such as join, force-leave and reload.
-func (s *Server) SyncACLs(ctx context.Context, write bool) error {
+//
+// A stalled server applies no revocation. It refuses writes, and for a read asks another server whether the token still exists.
+func (s *Server) SyncACLs(ctx context.Context, token string, write bool) error {
+	if !write && s.refuseIfStalled(rpc.Header{}) != nil {
+		err := view.Barrier(ctx, s.Views, catalog.NodeQuery, rpc.Header{Token: token}, catalog.OnNode{Node: s.Settings.Node.Name})
+		if errors.Is(err, acl.ErrNotFound) {
+			return err
+		}
+	}
 	start := time.Now()
 	if CaughtUp(ctx, s.Raft) {
 		return nil
