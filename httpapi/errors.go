@@ -3,6 +3,7 @@ package httpapi
 import (
 	"errors"
 	"net/http"
+	"strconv"
 
 	"lictor/httpapi/eventstream"
 	"lictor/internal/reason"
@@ -49,7 +50,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	reason.SetHeader(w.Header(), kind, subject)
 	if status == http.StatusTooManyRequests {
-		w.Header().Set("Retry-After", "1")
+		w.Header().Set("Retry-After", strconv.Itoa(int(rpc.RetryAfter(err).Seconds())))
 	}
 	s.Log.Debug("request failed", "method", r.Method, "path", r.URL.Path, "status", status, "error", err)
 	if shouldReconnect(r, status) {

@@ -117,7 +117,7 @@ func (rs *ruleSet) checkRate(r *http.Request) error {
 	if rs.limiter.Allow(isRead(r), clientHost(r)) {
 		return nil
 	}
-	return errRateLimited
+	return rpc.WithRetryAfter(errRateLimited, rs.limiter.Delay(isRead(r), clientHost(r)))
 }
 
 // clientHost returns the client's address without its port.

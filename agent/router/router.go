@@ -16,6 +16,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/consulwire"
 	"lictor/internal/consulwire/transport"
+	"lictor/internal/ratelimit"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -55,7 +56,7 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idemp
 	r.count.made.Add(1)
 	if r.limit != nil && !r.limit.Allow() {
 		r.count.exceeded.Add(1)
-		return errRateLimited
+		return rpc.WithRetryAfter(errRateLimited, ratelimit.Delay(r.limit))
 	}
 	var end time.Time
 	backoff := retry.Backoff{Min: minBackoff, Max: MaxBackoff, Jitter: true}

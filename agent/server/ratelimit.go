@@ -62,5 +62,5 @@ func (s *Server) limitRate(r *request) error {
 	if !rules.enforce {
 		return nil
 	}
-	return ErrRateLimited
+	return rpc.WithRetryAfter(ErrRateLimited, rules.limiter.Delay(reads, r.peer.Address))
 }

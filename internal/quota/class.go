@@ -68,7 +68,7 @@ const (
 	maxAllowances  = 200_000 // entries of Limiter.refilled
 )
 
-// Admit counts a request against its token's quotas or the allowance of its class, or returns a *Refusal and counts nothing.
+// Admit counts a request against its token's quotas or the allowance of its class, or fails with a *Refusal and counts nothing.
 func (l *Limiter) Admit(ctx context.Context, r *Request) (*Permit, error) {
 	if Table.Empty(l.db) || Exempt(r.Traits) {
 		return nil, nil
@@ -95,8 +95,12 @@ func (l *Limiter) Admit(ctx context.Context, r *Request) (*Permit, error) {
 	for _, e := range excesses {
 		refusal := &Refusal{e.quota.Name, fmt.Sprintf("%s is %v for token %s", e.field, e.limit, t.accessor), rpc.Limited}
 		l.tally.Add(refusal, e.quota.Mode, 1)
-		if e.quota.Mode == Enforce {
+		switch {
+		case e.quota.Mode != Enforce:
+		case allowanceOf(c.class).burst > 0: // an allowance has room again within a second
 			return nil, refusal
+		default:
+			return nil, rpc.WithRetryAfter(refusal, l.delay(t, r.Demand))
 		}
 	}
 	return permit, nil

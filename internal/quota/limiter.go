@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"lictor/internal/ratelimit"
 	"lictor/internal/state"
 )
 
@@ -60,6 +61,14 @@ func (b *bucket) allows(rate float64, now time.Duration) bool {
 	burst := max(rate, 1)
 	b.spent, b.refilled = max(0, min(b.spent, burst)-rate*(now-b.refilled).Seconds()), now
 	return rate == 0 || b.spent+1 <= burst+1e-9 // tolerates rounding
+}
+
+// delay returns how long it takes until the bucket has room for a request.
+func (b *bucket) delay(rate float64, now time.Duration) time.Duration {
+	if b.allows(rate, now) {
+		return 0
+	}
+	return ratelimit.RefillTime(b.spent+1-max(rate, 1), rate)
 }
 
 // take counts an admitted request. One that exceeds a quota in report mode spends nothing, as if it had been refused.
@@ -167,6 +176,24 @@ func (l *Limiter) charge(t tokenQuotas, d Demand) (*Permit, []excess) {
 		return nil, excesses
 	}
 	return &Permit{l, states}, excesses
+}
+
+// delay returns how long it takes until the rates of all enforced quotas have room for a request.
+func (l *Limiter) delay(t tokenQuotas, d Demand) (longest time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Since(l.started)
+	for _, q := range t.quotas {
+		s := l.tokens[tokenKey{q.Name, t.accessor}]
+		switch {
+		case s == nil || q.Mode != Enforce:
+		case d.Write:
+			longest = max(longest, s.writes.delay(q.MaxWriteRate, now))
+		case d.Read:
+			longest = max(longest, s.reads.delay(q.MaxReadRate, now))
+		}
+	}
+	return longest
 }
 
 // stateOf returns a token's state. If the table is full of active tokens, a token without its own quota gets a state that is not

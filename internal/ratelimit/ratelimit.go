@@ -53,14 +53,45 @@ func newBucket(perSecond float64) *rate.Limiter {
 // Allow reports whether a request is within the limits, and counts it. A request that exceeds its source's limit does not count
 // against the global one.
 func (l *Limiter) Allow(read bool, from string) bool {
-	global, perSource, sources := l.write, l.rates.SourceWrite, l.writes
-	if read {
-		global, perSource, sources = l.read, l.rates.SourceRead, l.reads
-	}
+	global, perSource, sources := l.limits(read)
 	if perSource > 0 && !l.bucketFor(sources, from, perSource).Allow() {
 		return false
 	}
 	return global == nil || global.Allow()
+}
+
+// Delay returns how long it takes until Allow has room for a request.
+func (l *Limiter) Delay(read bool, from string) time.Duration {
+	global, perSource, sources := l.limits(read)
+	if perSource <= 0 {
+		return Delay(global)
+	}
+	return max(Delay(global), Delay(l.bucketFor(sources, from, perSource)))
+}
+
+// limits returns the global bucket, the rate per source and the sources of reads or of writes.
+func (l *Limiter) limits(read bool) (global *rate.Limiter, perSource float64, sources map[string]*source) {
+	if read {
+		return l.read, l.rates.SourceRead, l.reads
+	}
+	return l.write, l.rates.SourceWrite, l.writes
+}
+
+// Delay returns how long it takes until a bucket, which may be nil, has room for a request.
+func Delay(bucket *rate.Limiter) time.Duration {
+	if bucket == nil {
+		return 0
+	}
+	return RefillTime(1-bucket.Tokens(), float64(bucket.Limit()))
+}
+
+// RefillTime returns how long a token bucket takes to gain some tokens. It is 0 unless both numbers are positive.
+func RefillTime(tokens, perSecond float64) time.Duration {
+	if tokens <= 0 || perSecond <= 0 {
+		return 0
+	}
+	const maxSeconds = 1e9 // fits in a Duration
+	return time.Duration(min(tokens/perSecond, maxSeconds) * float64(time.Second))
 }
 
 // bucketFor returns the token bucket of a source, creating it if needed.

@@ -3,9 +3,11 @@ package rpc
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
+	"time"
 
 	"lictor/internal/reason"
 	"lictor/internal/shorten"
@@ -45,14 +47,15 @@ var (
 
 // A wireError is an error as encoded in an error frame. legacy.go has the layout for peers before versionReason.
 //
-//	0        1             +1                   +1
-//	+--------+--- ... ---+--------+--- ... ---+--------+--- ... ---+--- ... ---+
-//	| length | code      | length | reason    | length | subject   | text      |
-//	+--------+--- ... ---+--------+--- ... ---+--------+--- ... ---+--- ... ---+
+//	0        1             +1                   +1                   +4
+//	+--------+--- ... ---+--------+--- ... ---+--------+--- ... ---+----------+--- ... ---+
+//	| length | code      | length | reason    | length | subject   | wait (s) | text      |
+//	+--------+--- ... ---+--------+--- ... ---+--------+--- ... ---+----------+--- ... ---+
 type wireError struct {
 	code    Code
 	reason  reason.Kind
 	subject string
+	wait    time.Duration // see RetryAfter
 	text    string
 	cause   string // only before versionReason
 }
@@ -61,7 +64,7 @@ type wireError struct {
 const maxText = 32 << 10
 
 func newWireError(err error) wireError {
-	e := wireError{code: Internal, text: err.Error()}
+	e := wireError{code: Internal, wait: RetryAfter(err), text: err.Error()}
 	e.reason, e.subject = reason.Get(err)
 	coded, hasCode := errors.AsType[codedError](err)
 	switch {
@@ -87,6 +90,7 @@ func (e *wireError) append(b []byte, version uint16) []byte {
 	} else {
 		b = appendShortString(b, string(e.reason))
 		b = appendShortString(b, e.subject)
+		b = binary.BigEndian.AppendUint32(b, uint32(e.wait/time.Second))
 	}
 	return append(b, shorten.Text(e.text, maxText)...)
 }
@@ -114,8 +118,15 @@ func parseWireError(b []byte, version uint16) (e wireError, err error) {
 		return e, err
 	}
 	e.subject, b, err = n.cutString(b, 1)
-	e.reason, e.text = reason.Kind(kind), string(b)
-	return e, err
+	if err != nil {
+		return e, err
+	}
+	if len(b) < 4 {
+		return e, errTruncatedHeader
+	}
+	e.wait = time.Duration(binary.BigEndian.Uint32(b)) * time.Second
+	e.reason, e.text = reason.Kind(kind), string(b[4:])
+	return e, nil
 }
 
 // decodeWireError returns the call's error from the payload of an error frame, or protocolErr if the payload is malformed.
@@ -127,7 +138,7 @@ func decodeWireError(payload []byte, version uint16, sentinels []error) (callErr
 	if version < versionReason {
 		e.inferReason(sentinels)
 	}
-	return e.toError(sentinels), nil
+	return WithRetryAfter(e.toError(sentinels), e.wait), nil
 }
 
 // toError returns the error for the caller: a context error, a sentinel, a wrapped sentinel, or an *Error with its reason.

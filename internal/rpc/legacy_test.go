@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"lictor/internal/reason"
 )
@@ -48,8 +49,8 @@ func TestTextIsIgnoredFromVersion3(t *testing.T) {
 }
 
 func TestErrorFrameIsPinned(t *testing.T) {
-	e := newWireError(fmt.Errorf("a: %w", reason.WithSubject(Errorf(Limited, "b"), reason.Quota, "q")))
-	for version, want := range map[uint16]string{2: "\x07limited\x00\x01ba: b", 3: "\x07limited\x0equota_exceeded\x01qa: b"} {
+	e := newWireError(fmt.Errorf("a: %w", reason.WithSubject(WithRetryAfter(Errorf(Limited, "b"), 2500*time.Millisecond), reason.Quota, "q")))
+	for version, want := range map[uint16]string{2: "\x07limited\x00\x01ba: b", 3: "\x07limited\x0equota_exceeded\x01q\x00\x00\x00\x03a: b"} {
 		if got := e.append(nil, version); string(got) != want {
 			t.Errorf("version %d: got %q", version, got)
 		}

@@ -7,6 +7,9 @@ import (
 	"sync"
 
 	"golang.org/x/time/rate"
+
+	"lictor/internal/ratelimit"
+	"lictor/internal/rpc"
 )
 
 // Values of Settings.SignRate, in signatures per second. The burst equals the rate.
@@ -47,7 +50,7 @@ func (l *signLimiter) update(s *Settings) (*rate.Limiter, chan struct{}) {
 func (s *Signer) admit(ctx context.Context) (release func(), err error) {
 	limit, slots := s.limiter.update(settings(s.Log.DB().Read().Unwatched()))
 	if !limit.Allow() {
-		return nil, errSignRate
+		return nil, rpc.WithRetryAfter(errSignRate, ratelimit.Delay(limit))
 	}
 	if slots == nil {
 		return func() {}, nil
