@@ -15,7 +15,7 @@ import (
 // node and ID unless Near is set.
 var (
 	NodesQuery          = rpc.Query[Nodes, Listing[*Node]]{Name: "Catalog.Nodes"}
-	NodeQuery           = rpc.Query[OnNode, *NodeServices]{Name: "Catalog.Node", Class: rpc.ClassOperator} // lictor troubleshoot leader probes with it
+	NodeQuery           = rpc.Query[OnNode, *NodeServices]{Name: "Catalog.Node"}
 	NodeServicesQuery   = rpc.Query[OnNode, *NodeServiceList]{Name: "Catalog.NodeServices"}
 	ServicesQuery       = rpc.Query[Services, ServiceTags]{Name: "Catalog.Services"}
 	ServiceNodesQuery   = rpc.Query[ServiceNodes, Listing[*ServiceNode]]{Name: "Catalog.ServiceNodes"}

@@ -16,7 +16,8 @@ import (
 // registryRequest identifies the client of an agent endpoint. These endpoints ignore ?dc.
 func (s *Server) registryRequest(r *http.Request) registry.Request {
 	authorizer := func() (acl.Authorizer, error) { return s.authorizer(r) }
-	return registry.Request{Token: requestToken(r), Source: clientSource(r), Authorizer: authorizer}
+	diagnosis := r.URL.RawQuery != "" && parameters(r).Has("diagnosis")
+	return registry.Request{Token: requestToken(r), Source: clientSource(r), Diagnosis: diagnosis, Authorizer: authorizer}
 }
 
 // registrations lists services and checks. The caller must filter them by ACLs.

@@ -73,6 +73,7 @@ func readOptions(r *http.Request) (*view.Options, error) {
 	if err := parseBlocking(opts, q); err != nil {
 		return nil, err
 	}
+	opts.Diagnosis = q.Has("diagnosis") && opts.MinIndex == 0 // a client agent starts a blocking query with a plain read
 	return opts, parseConsistency(opts, q)
 }
 

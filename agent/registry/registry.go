@@ -46,8 +46,9 @@ type Checks interface {
 
 // A Request identifies the client of an operation.
 type Request struct {
-	Token  string // ACL token secret
-	Source string // see rpc.Header.Source
+	Token     string // ACL token secret
+	Source    string // see rpc.Header.Source
+	Diagnosis bool   // see rpc.Header.Diagnosis
 	// Authorizer resolves the token on this agent. Operations that the servers authorize do not call it.
 	Authorizer func() (acl.Authorizer, error)
 }
@@ -58,7 +59,9 @@ func (r Request) Resolved(az acl.Authorizer) Request {
 	return r
 }
 
-func (r Request) header() rpc.Header { return rpc.Header{Token: r.Token, Source: r.Source} }
+func (r Request) header() rpc.Header {
+	return rpc.Header{Token: r.Token, Source: r.Source, Diagnosis: r.Diagnosis}
+}
 
 type (
 	// A Selection says which instances and checks the caller of List needs.

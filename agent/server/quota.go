@@ -31,7 +31,7 @@ func (s *Server) applyQuotas(ctx context.Context, r *request) (*quota.Permit, er
 		return nil, err
 	}
 	args, _ := r.arguments() // malformed arguments count like a tenant's request, which then fails
-	q := quota.Request{Traits: r.traits, Args: args, Authorizer: az, Agent: r.Agent}
+	q := quota.Request{Traits: r.traits, Args: args, Authorizer: az, Agent: r.Agent, Diagnosis: r.Diagnosis}
 	q.Read, q.Write = r.traits.ReadOnly, !r.traits.ReadOnly
 	if r.kind == kindQuery {
 		q.Read, q.Blocking = !r.demand.Resumed, r.demand.Blocking

@@ -40,3 +40,12 @@ func TestQuotaSetCatchesMistakes(t *testing.T) {
 		}
 	}
 }
+
+func TestTroubleshootWorksAboveTheQuota(t *testing.T) {
+	a := newRealAgent(t, `server = true bootstrap = true cluster_registration { enabled = true }`).waitForLeader()
+	a.expect(0, "", "quota set -accessor-id=* -max-read-rate=0.0001 default")
+	a.lictor("kv", "get", "a")
+	a.expect(0, "is the leader", "troubleshoot leader")
+	a.expect(0, "is passing", "troubleshoot check serfHealth")
+	a.expect(1, "Did you mean: consul?", "troubleshoot service consol")
+}

@@ -28,6 +28,7 @@ type Request struct {
 	Args       any
 	Authorizer acl.Authorizer
 	Agent      bool // see rpc.Header.Agent
+	Diagnosis  bool // see rpc.Header.Diagnosis
 	// CatchUp, if set, applies the committed log. It runs before a refusal, because a follower may not yet know that a lock is held.
 	CatchUp func(ctx context.Context)
 }
@@ -49,7 +50,7 @@ type allowance struct {
 // allowanceOf returns the zero value for a class without an allowance.
 func allowanceOf(class rpc.Class) allowance {
 	switch class {
-	case rpc.ClassOperator: // for each method
+	case rpc.ClassOperator: // for each method, and one for all reads with Request.Diagnosis
 		return allowance{time.Second / 20, 100, 5 * time.Second}
 	case rpc.ClassWithdrawal: // for each check, instance, session or key
 		return allowance{time.Second / 2, 20, 5 * time.Second}
@@ -138,12 +139,15 @@ func (l *Limiter) claimOf(r *Request, accessor string) claim {
 	if c, ok := r.Args.(Classifier); ok {
 		class, subject = c.Classify(l.db.Read().Unwatched())
 	}
-	if class == rpc.ClassOperator {
+	switch {
+	case class == rpc.ClassOperator:
 		subject = r.Traits.Name
-		// A blocking query is monitoring rather than diagnosis.
-		if r.Blocking || !isOperator(r.Authorizer, r.Write) {
-			class = rpc.ClassTenant
-		}
+	case class == rpc.ClassTenant && r.Diagnosis && r.Read:
+		class, subject = rpc.ClassOperator, ""
+	}
+	// A blocking query is monitoring rather than diagnosis.
+	if class == rpc.ClassOperator && (r.Blocking || !isOperator(r.Authorizer, r.Write)) {
+		class = rpc.ClassTenant
 	}
 	return claim{allowanceKey{accessor, subject, class}, r.Blocking}
 }

@@ -12,7 +12,7 @@ import (
 const (
 	versionNewest uint16 = 3
 	versionReason uint16 = 3 // the first whose error frame has a reason
-	versionAgent  uint16 = 3 // the first whose request header has Header.Agent
+	versionAgent  uint16 = 3 // the first whose request header has Header.Agent and Header.Diagnosis
 	versionCaller uint16 = 2 // the first whose request header has a source and a note
 	versionOldest uint16 = 1
 )
@@ -64,7 +64,7 @@ func newestVersion(hello frame) uint16 { return binary.BigEndian.Uint16(hello.pa
 //
 // A timeout of 0 means no deadline. The window is a stream's initial credit in bytes. Flag bit 0 is Header.Direct, bits 1 and 2 are
 // Header.Hops. Bit 3 means that Header.Source and Header.Note follow, with lengths of one and two bytes. Bit 4 is
-// Header.Agent. The other bits are 0.
+// Header.Agent, and bit 5 is Header.Diagnosis. The other bits are 0.
 type requestHeader struct {
 	Header
 	method  string
@@ -79,7 +79,8 @@ const (
 	shiftHops       = 1
 	flagCaller      = 8
 	flagAgent       = 16
-	knownFlags      = flagDirect | MaxHops<<shiftHops | flagCaller | flagAgent
+	flagDiagnosis   = 32
+	knownFlags      = flagDirect | MaxHops<<shiftHops | flagCaller | flagAgent | flagDiagnosis
 )
 
 // maxToken limits the length of a token, so that a header fits in one frame.
@@ -129,6 +130,9 @@ func (h *requestHeader) append(b []byte) []byte {
 	if h.Agent && h.version >= versionAgent {
 		flags |= flagAgent
 	}
+	if h.Diagnosis && h.version >= versionAgent {
+		flags |= flagDiagnosis
+	}
 	b = append(append(b, flags, byte(len(h.method))), h.method...)
 	b = append(append(b, byte(len(h.Datacenter))), h.Datacenter...)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(h.Token)))
@@ -155,7 +159,7 @@ func parseRequestHeader(b []byte, n *interner) (h requestHeader, args []byte, er
 		return h, nil, errFrame
 	}
 	h.Direct, h.Hops = flags&flagDirect != 0, flags>>shiftHops&MaxHops
-	h.Agent = flags&flagAgent != 0
+	h.Agent, h.Diagnosis = flags&flagAgent != 0, flags&flagDiagnosis != 0
 	b = b[fixedHeaderSize:]
 	if h.method, b, err = n.cutString(b, 1); err != nil {
 		return h, nil, err

@@ -28,6 +28,9 @@ type Header struct {
 	// Agent marks a request that an agent makes for itself or for DNS, to which no default quota applies. No API may let its caller
 	// set it. It is sent from protocol version 3 on.
 	Agent bool
+	// Diagnosis asks for a read to count as ClassOperator. Any caller may set it, because that class depends on the token's
+	// permissions. It is sent from protocol version 3 on.
+	Diagnosis bool
 }
 
 // MaxHops is the largest value of Header.Hops.

@@ -13,8 +13,11 @@ type key struct {
 	reader     string // the authorizer's ID for a local entry, the token for a remote one
 	datacenter string // "" for the local datacenter
 	args       any
-	agent      bool // rpc.Header.Agent of a remote entry, whose exemption from quotas a tenant must not share
+	marks      quotaMarks // of a remote entry
 }
+
+// quotaMarks are the fields of rpc.Header that change how quotas treat a request. A request without them must not share the fetch.
+type quotaMarks struct{ agent, diagnosis bool }
 
 // An evictable is a localEntry or a remoteEntry.
 type evictable interface {

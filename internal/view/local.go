@@ -29,7 +29,7 @@ func (v *Views) localEntryFor(def *query, az acl.Authorizer, args any, plain boo
 	if def.personalize != nil {
 		args = def.personalize(args, az.Accessor())
 	}
-	k := key{def.name, az.ID(), "", args, false}
+	k := key{def.name, az.ID(), "", args, quotaMarks{}}
 	if found, ok := v.entries.Load(k); ok {
 		e := found.(*localEntry)
 		e.markUsed()

@@ -33,7 +33,7 @@ func TestEvictedResultsDoNotCount(t *testing.T) {
 	v, log, read := newServer(t, s.Get)
 	log.Apply(t.Context(), &kv.Put{Key: "a", Value: make([]byte, 1000)})
 	read(0)
-	found, _ := v.entries.Load(key{"Q", "", "", kv.Get{Key: "a"}, false})
+	found, _ := v.entries.Load(key{"Q", "", "", kv.Get{Key: "a"}, quotaMarks{}})
 	e := found.(*localEntry) // a reader looks up the entry,
 	e.evict()                // a trim evicts it,
 	log.Apply(t.Context(), &kv.Put{Key: "a", Value: make([]byte, 2000)})

@@ -75,5 +75,5 @@ func (v *Views) relayedEntry(h rpc.Header, q *Request) (*remoteEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v.remoteEntryFor(def, rpc.Header{Token: h.Token, Datacenter: h.Datacenter, Source: h.Source, Agent: h.Agent}, args)
+	return v.remoteEntryFor(def, rpc.Header{Token: h.Token, Datacenter: h.Datacenter, Source: h.Source, Agent: h.Agent, Diagnosis: h.Diagnosis}, args)
 }

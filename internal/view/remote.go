@@ -62,7 +62,7 @@ func (v *Views) remoteEntryFor(def *query, h rpc.Header, args any) (*remoteEntry
 	if v.Log == nil && h.Datacenter == v.Datacenter {
 		h.Datacenter = ""
 	}
-	k := key{def.name, h.Token, h.Datacenter, args, h.Agent}
+	k := key{def.name, h.Token, h.Datacenter, args, quotaMarks{h.Agent, h.Diagnosis}}
 	if found, ok := v.entries.Load(k); ok {
 		e := found.(*remoteEntry)
 		e.markUsed()

@@ -26,6 +26,7 @@ type Connection struct {
 	namespace  string
 	partition  string
 	Stale      bool
+	Diagnosis  bool // see client.Config.Diagnosis; not a flag
 }
 
 // ClientFlags declares the flags shared by all commands that call the HTTP API.
@@ -61,6 +62,7 @@ func (cn *Connection) Client() (*client.Client, error) {
 		Partition:  cn.partition,
 		Datacenter: cn.Datacenter,
 		Stale:      cn.Stale,
+		Diagnosis:  cn.Diagnosis,
 		TLS: client.TLS{
 			CAFile:     caFile,
 			CAPath:     caPath,

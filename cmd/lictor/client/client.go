@@ -35,6 +35,8 @@ type Config struct {
 	// Namespace, Partition, Datacenter and Stale become the query parameters ns, partition, dc and stale of every request.
 	Namespace, Partition, Datacenter string
 	Stale                            bool
+	// Diagnosis adds the query parameter diagnosis, with which an operator's reads work above a rate quota.
+	Diagnosis bool
 	// Secure selects HTTPS even if Address begins with http://. Unix sockets always use plaintext.
 	Secure bool
 	TLS    TLS
@@ -169,6 +171,9 @@ func (c *Client) url(r Request) string {
 	}
 	if c.config.Stale {
 		q.Set("stale", "")
+	}
+	if c.config.Diagnosis {
+		q.Set("diagnosis", "")
 	}
 	u.RawQuery = q.Encode()
 	return u.String()

@@ -104,7 +104,7 @@ func TestDefaultQuotaSparesOperatorsAndAgents(t *testing.T) {
 		c.contain("root", "*")
 		for _, request := range []string{"GET /v1/operator/raft/configuration?", "GET /v1/operator/autopilot/state?",
 			"GET /v1/operator/autopilot/configuration?", "GET /v1/operator/quota?", "GET /v1/acl/tokens?",
-			"DELETE /v1/kv/absent/?recurse", "GET /v1/snapshot?", "GET /v1/catalog/node/c1?consistent",
+			"DELETE /v1/kv/absent/?recurse", "GET /v1/snapshot?", "GET /v1/catalog/node/c1?consistent&diagnosis",
 			"GET /v1/kv-history/settings?", "GET /v1/kv-history/plan/absent/?to=1"} {
 			if r := client.Request(strings.Fields(request)[0], strings.Fields(request)[1]+"&token=root", ""); r.Status == http.StatusTooManyRequests {
 				t.Errorf("%s: %s", request, r.Body)
@@ -115,6 +115,32 @@ func TestDefaultQuotaSparesOperatorsAndAgents(t *testing.T) {
 		c.Sleep(3 * time.Minute) // anti-entropy and coordinate updates use the same token
 		if n := client.quotaStatus("q").Exceeded - before; n != 0 {
 			t.Errorf("%d requests of the agents were refused", n)
+		}
+	})
+}
+
+func TestOnlyAnOperatorsDiagnosisWorksAboveTheQuota(t *testing.T) {
+	Run(t, 1, 1, aclDenyConfig, func(c *Cluster) {
+		tenant := decodeJSON[struct{ SecretID string }](c, c.Leader().Request("PUT", "/v1/acl/token", "{}").Body).SecretID
+		c.Leader().putOK("/v1/operator/quota/q", `{"MaxWriteRate": 0.0001, "MaxReadRate": 0.0001}`)
+		c.Leader().Put("a", "")
+		c.Leader().Get("/v1/kv/a")
+		c.Leader().Get("/v1/kv/a?token=" + tenant)
+		for _, n := range c.Running() {
+			for _, path := range []string{"/v1/health/service/web?", "/v1/health/state/any?", "/v1/catalog/services?", "/v1/catalog/node/c1?"} {
+				n.expectResponse("GET "+path+"diagnosis", "", 200, "")
+				n.expectResponse("GET "+path, "", 429, "")
+				n.expectResponse("GET "+path+"diagnosis&token="+tenant, "", 429, "")
+			}
+			n.expectResponse("GET /v1/catalog/services?diagnosis&index=99999&wait=1s", "", 429, "")
+			n.expectResponse("PUT /v1/kv/a?diagnosis", "", 429, "")
+		}
+		start := time.Now()
+		for i := range 200 { // all reads share one allowance
+			c.Leader().Get([]string{"/v1/catalog/nodes", "/v1/catalog/services"}[i%2] + "?diagnosis")
+		}
+		if took := time.Since(start); took < 5*time.Second {
+			c.Errorf("200 reads took only %v", took)
 		}
 	})
 }

@@ -118,6 +118,7 @@ func (d *diagnosis) catalogFailed(err error) {
 func diagnose(name string, run func(d *diagnosis, ctx context.Context, subject string) error) func(*flag.FlagSet, *cli.Console) cli.RunFunc {
 	return func(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		cn := c.ClientFlags(fs)
+		cn.Diagnosis = true
 		return func(ctx context.Context, args []string) error {
 			subject := ""
 			switch {
