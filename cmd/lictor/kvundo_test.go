@@ -1,6 +1,9 @@
 package main
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -125,4 +128,34 @@ func TestKVRollbackOfAPrefix(t *testing.T) {
 		t.Fatal(err)
 	}
 	run(1, "Error reading snapshot", "kv rollback -recurse -yes -from-snapshot="+snapshot, "app/")
+}
+
+func TestKVRollbackWarnsOfUnrecordedTTLs(t *testing.T) {
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, map[string]string{
+			"/v1/kv-history/plan/app/":    `{"Skipped": [], "UnknownTTL": ["app/old"], "Changes": [{"Key": "app/old", "Action": "restore"}]}`,
+			"/v1/kv/old":                  `{"Key": "old", "Enabled": true, "Revisions": [{"Index": 2, "Op": "delete"}, {"Index": 1, "Op": "set"}]}`,
+			"/v1/kv-history/rollback/old": "true",
+		}[r.URL.Path])
+	}))
+	defer agent.Close()
+	for args, want := range map[string]string{
+		"-recurse -dry-run -to=1 app/": "Warning: history did not record whether these keys had a TTL, so they come back without one: app/old\n",
+		"old":                          "Warning: history did not record whether old had a TTL at revision 1",
+	} {
+		var stderr strings.Builder
+		console := &cli.Console{Out: io.Discard, Err: &stderr, Getenv: func(string) string { return "" }}
+		code := run(t.Context(), console, strings.Fields("kv rollback -http-addr="+agent.URL+" "+args))
+		if code != 0 || !strings.Contains(stderr.String(), want) {
+			t.Errorf("%s: exit code %d:\n%s", args, code, &stderr)
+		}
+	}
+
+	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	a.expect(0, "Success", "kv history-config enable app/")
+	a.expect(0, "Success", "kv put app/new 1")
+	a.expect(0, "Success", "kv delete app/new")
+	if code, _, stderr := a.lictor("kv", "rollback", "app/new"); code != 0 || stderr != "" {
+		t.Errorf("with a recorded TTL: exit code %d:\n%s", code, stderr)
+	}
 }

@@ -201,6 +201,18 @@ func TestUnrecordedTTLIsNotLost(t *testing.T) {
 	}
 }
 
+func TestPlanNamesKeysThatMayHaveBeenTemporary(t *testing.T) {
+	r := newUndoReplica(t, mib)
+	r.apply(temporary("deleted-early", "1"), put("deleted-late", "1"), put("changed", "1"))
+	q := PlanRequest{Index: r.index, Limit: 1, Live: LiveSkip}
+	r.apply(&kv.Delete{Key: "deleted-early"}, put("changed", "2"))
+	r.apply(&StartBounds{})
+	r.apply(&kv.Delete{Key: "deleted-late"})
+	if plan := r.wholePlan(q); len(plan.Changes) != 3 || !slices.Equal(plan.UnknownTTL, []string{"deleted-early"}) {
+		t.Errorf("got %+v", plan)
+	}
+}
+
 // tenant has every permission but that to write operator settings and the key "read-only".
 type tenant struct{ acl.Authorizer }
 

@@ -42,6 +42,7 @@ type Plan struct {
 	Skipped     []Skipped `msg:"Skipped,allownil"`     // nil only from a server before 0.4.0
 	Denied      []string  `msg:"Denied,allownil"`      // keys that differ, and that the token may not write
 	Unreachable []string  `msg:"Unreachable,allownil"` // keys whose state at the target is unknown
+	UnknownTTL  []string  `msg:"UnknownTTL,allownil"`  // keys that Changes recreate without a TTL, although they may have had one
 	Incomplete  bool      // further keys may differ that the plan cannot name
 	Next        string    // the After of the next page, or ""
 }
@@ -78,7 +79,7 @@ func (q *PlanRequest) plan(tx *state.Tx, az acl.Authorizer) (Plan, error) {
 	if err := to.checkRestore(tx); err != nil {
 		return Plan{}, err
 	}
-	p := Plan{Index: to.low, Changes: []Change{}, Skipped: []Skipped{}, Denied: []string{}, Unreachable: []string{}}
+	p := Plan{Index: to.low, Changes: []Change{}, Skipped: []Skipped{}, Denied: []string{}, Unreachable: []string{}, UnknownTTL: []string{}}
 	p.Incomplete = to.mayMissKeys(tx, q.Prefix, settings)
 	examined := 0
 	for key, ok := nextKey(tx, from); ok && strings.HasPrefix(key, q.Prefix); key, ok = nextKey(tx, key+"\x00") {
@@ -155,6 +156,9 @@ func (p *Plan) add(tx *state.Tx, az acl.Authorizer, key string, to target, live 
 		p.Denied = append(p.Denied, key)
 	default:
 		p.Changes = append(p.Changes, change)
+		if status == mayLoseTTL {
+			p.UnknownTTL = append(p.UnknownTTL, key)
+		}
 	}
 }
 
@@ -164,7 +168,8 @@ type keyStatus uint8
 const (
 	unchanged keyStatus = iota
 	revertible
-	losesTTL // the change would make a temporary key permanent
+	mayLoseTTL // the change recreates a key from a revision that did not record its TTL
+	losesTTL   // the change would make a temporary key permanent
 	unknown
 )
 
@@ -202,6 +207,9 @@ func changeFor(tx *state.Tx, key string, to target) (Change, keyStatus) {
 	if ttlUnknown || ttlUnsupported {
 		change.Live = cmp.Or(change.Live, ReasonTTL)
 		return change, losesTTL
+	}
+	if e == nil && !was.TTLKnown {
+		return change, mayLoseTTL
 	}
 	return change, revertible
 }

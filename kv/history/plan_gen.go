@@ -9,9 +9,9 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Plan) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 7
+	// map header, size 8
 	// string "Index"
-	o = append(o, 0x87, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
+	o = append(o, 0x88, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
 	o = msgp.AppendUint64(o, z.Index)
 	// string "Changes"
 	o = append(o, 0xa7, 0x43, 0x68, 0x61, 0x6e, 0x67, 0x65, 0x73)
@@ -61,6 +61,16 @@ func (z *Plan) MarshalMsg(b []byte) (o []byte, err error) {
 		o = msgp.AppendArrayHeader(o, uint32(len(z.Unreachable)))
 		for za0004 := range z.Unreachable {
 			o = msgp.AppendString(o, z.Unreachable[za0004])
+		}
+	}
+	// string "UnknownTTL"
+	o = append(o, 0xaa, 0x55, 0x6e, 0x6b, 0x6e, 0x6f, 0x77, 0x6e, 0x54, 0x54, 0x4c)
+	if z.UnknownTTL == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.UnknownTTL)))
+		for za0005 := range z.UnknownTTL {
+			o = msgp.AppendString(o, z.UnknownTTL[za0005])
 		}
 	}
 	// string "Incomplete"
@@ -221,6 +231,30 @@ func (z *Plan) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "UnknownTTL":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.UnknownTTL = nil
+			} else {
+				var zb0007 uint32
+				zb0007, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "UnknownTTL")
+					return
+				}
+				if z.UnknownTTL != nil && cap(z.UnknownTTL) >= int(zb0007) {
+					z.UnknownTTL = (z.UnknownTTL)[:zb0007]
+				} else {
+					z.UnknownTTL = make([]string, zb0007)
+				}
+				for za0005 := range z.UnknownTTL {
+					z.UnknownTTL[za0005], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "UnknownTTL", za0005)
+						return
+					}
+				}
+			}
 		case "Incomplete":
 			z.Incomplete, bts, err = msgp.ReadBoolBytes(bts)
 			if err != nil {
@@ -262,6 +296,10 @@ func (z *Plan) Msgsize() (s int) {
 	s += 12 + msgp.ArrayHeaderSize
 	for za0004 := range z.Unreachable {
 		s += msgp.StringPrefixSize + len(z.Unreachable[za0004])
+	}
+	s += 11 + msgp.ArrayHeaderSize
+	for za0005 := range z.UnknownTTL {
+		s += msgp.StringPrefixSize + len(z.UnknownTTL[za0005])
 	}
 	s += 11 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Next)
 	return

@@ -27,7 +27,7 @@ func (r *replica) wholePlan(q PlanRequest) Plan {
 			r.t.Fatal(err)
 		}
 		all.Changes, all.Unreachable = append(all.Changes, page.Changes...), append(all.Unreachable, page.Unreachable...)
-		all.Skipped = append(all.Skipped, page.Skipped...)
+		all.Skipped, all.UnknownTTL = append(all.Skipped, page.Skipped...), append(all.UnknownTTL, page.UnknownTTL...)
 		all.Incomplete = all.Incomplete || page.Incomplete
 		if q.After = page.Next; q.After == "" {
 			return all

@@ -37,8 +37,8 @@ type Revision struct {
 
 	// The remaining fields are stored only after StartBounds.
 	TTL      string `json:",omitempty" msg:"TTL,omitempty"`
-	TTLKnown bool   `json:"-" msg:"TTLKnown,omitempty"`        // an empty TTL means that the key had none
-	Locked   bool   `json:",omitempty" msg:"Locked,omitempty"` // a session held or had held the key
+	TTLKnown bool   `json:",omitempty" msg:"TTLKnown,omitempty"` // an empty TTL means that the key had none
+	Locked   bool   `json:",omitempty" msg:"Locked,omitempty"`   // a session held or had held the key
 
 	// CreateIndex is that of the entry that was written or deleted. A deletion also records that the key did not exist from
 	// AbsentSince until then. Both outlive the revision that created the key, and its earlier tombstone.

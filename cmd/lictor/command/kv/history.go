@@ -255,6 +255,10 @@ func NewRollback(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Error! Did not roll back %s: CAS failed because the key has changed", h.Key)
 		}
 		c.Printf("Success! Rolled back %s to revision %d\n", h.Key, r.Index)
+		if !r.TTLKnown {
+			c.Warnf("Warning: history did not record whether %s had a TTL at revision %d; lictor kv get -detailed shows whether it has one now\n",
+				cli.Printable(h.Key), r.Index)
+		}
 		return nil
 	}
 }

@@ -1,7 +1,9 @@
 package kv
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/kv/history"
@@ -34,6 +36,7 @@ func printPlan(c *cli.Console, plan *history.Plan, all bool) {
 	if hidden := len(plan.Changes) - sampleSize; hidden > 0 && !all {
 		c.Printf("... and %d more; -dry-run lists all\n", hidden)
 	}
+	warnOfUnknownTTL(c, plan.UnknownTTL, all)
 	printLeftAlone(c, plan)
 	if n := counts[history.ActionDelete]; n > 0 && n == len(plan.Changes) {
 		c.Warnf("Warning: this plan only deletes keys; check that the target is not earlier than you meant\n")
@@ -52,6 +55,19 @@ func warnIfLive(c *cli.Console, change history.Change) {
 	case change.Live != "":
 		c.Warnf("Warning: %s belongs to a live process (%s)\n", key, change.Live)
 	}
+}
+
+// warnOfUnknownTTL names a sample of the keys that may have been temporary, or all of them.
+func warnOfUnknownTTL(c *cli.Console, keys []string, all bool) {
+	if len(keys) == 0 {
+		return
+	}
+	more := ""
+	if len(keys) > sampleSize && !all {
+		keys, more = keys[:sampleSize], fmt.Sprintf(" and %d more", len(keys)-sampleSize)
+	}
+	names := cli.Printable(strings.Join(keys, ", "))
+	c.Warnf("Warning: history did not record whether these keys had a TTL, so they come back without one: %s%s\n", names, more)
 }
 
 // printLeftAlone lists the keys that differ from the target, or may, and have no change.

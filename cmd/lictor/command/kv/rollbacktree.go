@@ -158,6 +158,7 @@ func (t *treeRollback) planFromHistory(ctx context.Context, r *restorer, prefix 
 		all.Index, all.Incomplete = page.Index, all.Incomplete || page.Incomplete
 		all.Changes, all.Unreachable = append(all.Changes, page.Changes...), append(all.Unreachable, page.Unreachable...)
 		all.Skipped, all.Denied = append(all.Skipped, page.Skipped...), append(all.Denied, page.Denied...)
+		all.UnknownTTL = append(all.UnknownTTL, page.UnknownTTL...)
 		progress.Add(len(page.Changes))
 		t.oldServer = page.Skipped == nil
 		if page.Next == "" {

@@ -94,3 +94,21 @@ test('a rollback leaves locked keys alone, shows diffs and reports what still di
   await agent.api('DELETE', '/v1/kv-history/settings/live/');
   await agent.api('DELETE', '/v1/kv/live/?recurse');
 });
+
+test('a rollback warns of keys whose TTL was not recorded', async ({ page, open, agent }) => {
+  const dialog = page.getByRole('dialog');
+  await agent.api('PUT', '/v1/kv-history/settings/old/', {});
+  await putKeys(agent, { 'old/a': 'good', 'old/b': 'good' });
+  const index = String((await stored(agent, 'old/b'))?.ModifyIndex);
+  await agent.api('DELETE', '/v1/kv/old/a');
+  const plan = await agent.api<object>('GET', `/v1/kv-history/plan/old/?live=skip&to=${index}`);
+  await page.route('**/v1/kv-history/plan/**', (route) => route.fulfill({ json: { ...plan, UnknownTTL: ['old/a'] } }));
+  await open('/ui/dc1/kv/old/');
+  await button(page, 'Roll back this folder').click();
+  await page.getByLabel('Time or index').fill(index);
+  await button(dialog, 'Preview').click();
+  await expect(dialog).toContainText('did not record whether 1 key had a TTL');
+  await expect(dialog.getByRole('table', { name: 'Keys that may have had a TTL' })).toContainText('old/a');
+  await agent.api('DELETE', '/v1/kv-history/settings/old/');
+  await agent.api('DELETE', '/v1/kv/old/?recurse');
+});

@@ -126,7 +126,11 @@ function Revisions({ name, entry, refresh, revisions }: Props & { revisions: Rev
           after={contentOf(contentAt(rollback.revision))}
           onConfirm={(note) => apply(rollback.revision, rollback.before, note)}
           onClose={() => setRollback(undefined)}
-        />
+        >
+          {!rollback.revision.TTLKnown && (
+            <div class="notice warning">History did not record whether the key had a TTL at this revision.</div>
+          )}
+        </ReviewDialog>
       )}
     </>
   );

@@ -129,6 +129,10 @@ export function RollbackPreview({ to, plan }: { to: string; plan: Plan }) {
         when={plan.oldServer ? Changes.length : 0}
         text="The agent or the leader is older than 0.4.0, so a key with a TTL may be rolled back and lose it."
       />
+      <Warning
+        when={plan.UnknownTTL.length}
+        text={`History did not record whether ${count(plan.UnknownTTL.length, 'key')} had a TTL. Such keys come back without one.`}
+      />
       <GapWarnings plan={plan} />
       <Facts
         facts={[
@@ -160,6 +164,7 @@ export function RollbackPreview({ to, plan }: { to: string; plan: Plan }) {
           <ChangeDiff key={shown.Key} change={shown} />
         </Card>
       )}
+      <KeyList label="Keys that may have had a TTL" keys={plan.UnknownTTL} />
       <GapLists plan={plan} />
     </>
   );

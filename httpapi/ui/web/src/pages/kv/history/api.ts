@@ -29,6 +29,8 @@ export interface Revision extends Attribution {
   Flags: string;
   /** The key's TTL at this revision. Servers up to 0.3.0 do not record it. */
   TTL?: string;
+  /** The revision recorded whether the key had a TTL. */
+  TTLKnown?: boolean;
 }
 
 export interface History {

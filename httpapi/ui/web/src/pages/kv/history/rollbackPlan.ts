@@ -23,14 +23,16 @@ export interface Plan {
   Denied: string[];
   /** Keys whose history does not reach back that far. */
   Unreachable: string[];
+  /** Keys that come back without a TTL, although they may have had one. */
+  UnknownTTL: string[];
   /** Deleted keys may be missing, because their history is gone. */
   Incomplete: boolean;
   /** The agent or the leader runs 0.3.0, which does not recognize keys with a TTL. */
   oldServer?: boolean;
 }
 
-/** A page of a plan. Servers up to 0.3.0 report no Skipped or Denied keys. */
-type Page = Omit<Plan, 'Skipped' | 'Denied'> & Partial<Plan> & { Next: string };
+/** A page of a plan. Servers up to 0.3.0 report no Skipped, Denied or UnknownTTL keys. */
+type Page = Omit<Plan, 'Skipped' | 'Denied' | 'UnknownTTL'> & Partial<Plan> & { Next: string };
 
 export interface Target {
   folder: string;
@@ -67,7 +69,7 @@ export function parseTarget(input: string) {
   return /:\d\d:[\d.]+(Z|[+-]\d\d:\d\d)$/.test(text) ? text : time.toISOString();
 }
 
-/** The agent's Retry-After is one second, so a request waits for up to a minute. */
+/** With one retry a second, a request waits for up to a minute. */
 const maxRateLimitRetries = 60;
 
 /** Sends a request again while a rate limit refuses it, until `stop` aborts. A rollback would otherwise never get past its first requests. */
@@ -85,7 +87,7 @@ async function requestWithRetries<T>(path: string, options: RequestOptions, stop
 
 /** Reads all pages of a plan. */
 export async function readPlan({ folder, to, includeLive }: Target, signal: AbortSignal, onProgress?: (changes: number) => void) {
-  const plan: Plan = { Changes: [], Skipped: [], Denied: [], Unreachable: [], Incomplete: false };
+  const plan: Plan = { Changes: [], Skipped: [], Denied: [], Unreachable: [], UnknownTTL: [], Incomplete: false };
   let after: string | undefined;
   do {
     const params = { to, after, limit: maxChanges, live: includeLive ? 'include' : 'skip' };
@@ -98,6 +100,7 @@ export async function readPlan({ folder, to, includeLive }: Target, signal: Abor
     plan.Skipped.push(...(page.Skipped ?? []));
     plan.Denied.push(...(page.Denied ?? []));
     plan.Unreachable.push(...page.Unreachable);
+    plan.UnknownTTL.push(...(page.UnknownTTL ?? []));
     plan.oldServer ||= !page.Skipped;
     plan.Incomplete ||= page.Incomplete;
     after = page.Next;
