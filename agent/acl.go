@@ -28,6 +28,7 @@ type aclResolver struct {
 	resolve     server.ResolveFunc       // tests may set it before Start
 	datacenters func() []string          // lists the datacenters that a server knows
 	primary     *aclstore.RemoteResolver // set on the servers of a secondary datacenter
+	outage      tokenOutage
 }
 
 // resolver returns the token resolution function. node is nil on client agents.
@@ -147,7 +148,10 @@ func (ar *aclResolver) resolveLocal(ctx context.Context, token string) (acl.Auth
 	if ar.isRecoveryToken(token) {
 		return acl.Recovery(ar.Cfg.Node.Name), nil
 	}
-	return ar.resolve(server.AllowLogPreview(ctx), token)
+	start := time.Now()
+	az, err := ar.resolve(server.AllowLogPreview(ctx), token)
+	ar.outage.observe(start, ar.resolutionError(az, err))
+	return az, err
 }
 
 func (ar *aclResolver) isRecoveryToken(secret string) bool {
@@ -207,7 +211,10 @@ func (p process) agentACLBarrier(ctx context.Context, token string, write bool) 
 	if !p.Cfg.ACL.Enabled || p.server == nil || p.acls.isRecoveryToken(token) {
 		return nil
 	}
-	return p.server.SyncACLs(ctx, token, write)
+	start := time.Now()
+	err := p.server.SyncACLs(ctx, token, write)
+	p.acls.outage.observe(start, err)
+	return err
 }
 
 // open sets up token resolution. node is nil on client agents.

@@ -245,6 +245,8 @@ func (a *Agent) openLocal() error {
 		Tokens: func() local.Tokens {
 			return local.Tokens{Agent: a.Tokens.Get(token.Agent), Default: a.Tokens.Get(token.Default), ConfigFile: a.Tokens.Get(token.ConfigFile)}
 		},
+		HeartbeatsRefused: process{a}.heartbeatsRefused,
+
 		ClusterSize:  a.pools.lan.NumMembers,
 		SyncInterval: a.Cfg.Internal.SyncInterval,
 		SidecarPorts: local.PortRange{Min: a.Cfg.Network.Ports.SidecarMin, Max: a.Cfg.Network.Ports.SidecarMax},

@@ -158,6 +158,11 @@ func (s *State) warnEarlyDeregistration(c *check) {
 // Reap deregisters the service of a check that has exceeded deregister_critical_service_after. The scheduler calls it as
 // health.Config.Reap.
 func (s *State) Reap(serviceID, checkID string) {
+	if s.mayHaveMissedHeartbeats(checkID) {
+		s.Log.Warn("postponing deregister_critical_service_after: the agent could not verify ACL tokens, so it may have refused heartbeats",
+			"service", serviceID, "check", checkID)
+		return
+	}
 	s.registerMu.Lock()
 	defer s.registerMu.Unlock()
 	s.mu.Lock()
@@ -172,6 +177,22 @@ func (s *State) Reap(serviceID, checkID string) {
 	if err := s.removeService(serviceID); err != nil {
 		s.Log.Error("failed to deregister a critical service", "service", serviceID, "error", err)
 	}
+}
+
+// mayHaveMissedHeartbeats reports whether the agent may have refused a heartbeat that would have kept a TTL check's service
+// registered until now.
+func (s *State) mayHaveMissedHeartbeats(checkID string) bool {
+	tokens := s.Tokens()
+	s.mu.Lock()
+	c := s.table.check(checkID)
+	if c == nil || c.def.Type() != catalog.TypeTTL || s.HeartbeatsRefused == nil {
+		s.mu.Unlock()
+		return false
+	}
+	token := s.table.checkToken(c, tokens)
+	within := time.Duration(c.def.TTL) + checkrule.DeregisterDelay(c.def.DeregisterCriticalServiceAfter, s.Health.DeregisterMin)
+	s.mu.Unlock()
+	return s.HeartbeatsRefused(token, within)
 }
 
 // afterFunc calls fn after d, unless the State has stopped. Stop waits for a running fn.

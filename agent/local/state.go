@@ -35,6 +35,9 @@ type Config struct {
 	Runner   Runner        // replaces the scheduler in tests
 	Settings Settings      // initial settings; see Reload
 	Tokens   func() Tokens // nil means no tokens
+	// HeartbeatsRefused reports whether the agent cannot verify a token now, or could not verify some token within the given time.
+	// It may block for seconds. Nil means never.
+	HeartbeatsRefused func(token string, within time.Duration) bool
 	// ClusterSize returns the number of members, which scales the sync interval. Nil means 1.
 	ClusterSize  func() int
 	SyncInterval time.Duration // between full syncs in a small cluster; 0 means a minute
