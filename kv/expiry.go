@@ -70,8 +70,8 @@ func (x *Expire) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// Expiry deletes keys whose TTL has run out. Deadlines exist only in the leader's memory: a new leader restarts every TTL, so a key
-// may expire late but never early. A nil *Expiry ignores TTLs.
+// Expiry deletes keys whose TTL has run out. Deadlines exist only in the leader's memory: a new leader or an outage restarts every TTL,
+// so a key may expire late but never early. A nil *Expiry ignores TTLs.
 type Expiry struct {
 	log    state.Log
 	logger *slog.Logger
@@ -81,7 +81,7 @@ type Expiry struct {
 // NewExpiry returns an Expiry that is idle until Run is called.
 func NewExpiry(log state.Log, logger *slog.Logger) *Expiry {
 	e := &Expiry{log: log, logger: logger}
-	e.queue = expiry.New(expiry.Hooks{Load: e.load, Due: e.due, Expire: e.expire})
+	e.queue = expiry.New(expiry.Hooks{Load: e.load, Confirm: expiry.Leadership(log), Due: e.due, Expire: e.expire}, logger.With("ttls", "keys"))
 	return e
 }
 
@@ -90,9 +90,8 @@ func (e *Expiry) Run(ctx context.Context) { e.queue.Run(ctx) }
 
 // load schedules the entries that have no deadline for their current ModifyIndex.
 func (e *Expiry) load() {
-	now := time.Now()
 	for row := range Entries.Each(e.log.DB().Read().Unwatched(), "ttl", hasTTLKey) {
-		e.queue.Add(expiry.Item{Name: row.Key, Version: row.ModifyIndex}, now.Add(row.ttl()))
+		e.queue.Add(expiry.Item{Name: row.Key, Version: row.ModifyIndex}, row.ttl())
 	}
 }
 
@@ -102,7 +101,7 @@ func (e *Expiry) Reset(key string) {
 		return
 	}
 	if row := Entries.Get(e.log.DB().Read().Unwatched(), key); row != nil && row.TTL != "" {
-		e.queue.Set(expiry.Item{Name: key, Version: row.ModifyIndex}, time.Now().Add(row.ttl()))
+		e.queue.Set(expiry.Item{Name: key, Version: row.ModifyIndex}, row.ttl())
 	}
 }
 
@@ -113,7 +112,7 @@ func (e *Expiry) due(i expiry.Item) bool {
 		return false
 	}
 	if row.ModifyIndex != i.Version {
-		e.queue.Set(expiry.Item{Name: i.Name, Version: row.ModifyIndex}, time.Now().Add(row.ttl()))
+		e.queue.Set(expiry.Item{Name: i.Name, Version: row.ModifyIndex}, row.ttl())
 		return false
 	}
 	return true

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,7 +36,10 @@ func run(t *testing.T, hooks expiry.Hooks) (*expiry.Queue, *[]string) {
 	if hooks.Due == nil {
 		hooks.Due = func(expiry.Item) bool { return true }
 	}
-	q := expiry.New(hooks)
+	if hooks.Confirm == nil {
+		hooks.Confirm = confirmed
+	}
+	q := expiry.New(hooks, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); q.Run(ctx) }()
@@ -43,9 +48,9 @@ func run(t *testing.T, hooks expiry.Hooks) (*expiry.Queue, *[]string) {
 	return q, &expired
 }
 
-func item(name string) expiry.Item { return expiry.Item{Name: name} }
+func confirmed(context.Context) error { return nil }
 
-func in(d time.Duration) time.Time { return time.Now().Add(d) }
+func item(name string) expiry.Item { return expiry.Item{Name: name} }
 
 func check(t *testing.T, got *[]string, want ...string) {
 	t.Helper()
@@ -58,14 +63,14 @@ func check(t *testing.T, got *[]string, want ...string) {
 func TestDeadlinesInAnyOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, expired := run(t, expiry.Hooks{})
-		q.Set(item("b"), in(2*time.Second))
-		q.Set(item("a"), in(time.Second))
-		q.Set(item("c"), in(3*time.Second))
-		q.Set(item("c"), in(30*time.Second))                     // postponed
-		q.Set(expiry.Item{Name: "b", Version: 2}, in(time.Hour)) // new version
-		q.Set(expiry.Item{Name: "b", Version: 2}, in(5*time.Second))
-		q.Add(item("a"), in(time.Hour))                            // ignored: already scheduled
-		q.Add(expiry.Item{Name: "c", Version: 1}, in(time.Minute)) // replaces another version
+		q.Set(item("b"), 2*time.Second)
+		q.Set(item("a"), time.Second)
+		q.Set(item("c"), 3*time.Second)
+		q.Set(item("c"), 30*time.Second)                     // postponed
+		q.Set(expiry.Item{Name: "b", Version: 2}, time.Hour) // new version
+		q.Set(expiry.Item{Name: "b", Version: 2}, 5*time.Second)
+		q.Add(item("a"), time.Hour)                            // ignored: already scheduled
+		q.Add(expiry.Item{Name: "c", Version: 1}, time.Minute) // replaces another version
 		time.Sleep(2 * time.Minute)
 		check(t, expired, "a/0 at 1s", "b/2 at 5s", "c/1 at 1m0s")
 	})
@@ -79,14 +84,14 @@ func TestNotDue(t *testing.T) {
 		q, expired := run(t, expiry.Hooks{Due: func(i expiry.Item) bool {
 			calls++
 			if calls == 1 {
-				q.Set(i, in(time.Second))
+				q.Set(i, time.Second)
 			}
 			return i.Name == "b" || calls == 2
 		}})
-		q.Set(item("a"), in(time.Second))
+		q.Set(item("a"), time.Second)
 		time.Sleep(10 * time.Second)
 		check(t, expired, "a/0 at 2s")
-		q.Set(item("c"), in(time.Second))
+		q.Set(item("c"), time.Second)
 		time.Sleep(10 * time.Second)
 		check(t, expired, "a/0 at 2s")
 	})
@@ -99,7 +104,7 @@ func TestFailedExpiryIsRetried(t *testing.T) {
 		attempts := 0
 		q, expired := run(t, expiry.Hooks{Expire: func(context.Context, []expiry.Item) error {
 			attempts++
-			if q.Extend(item("a"), in(time.Hour)) {
+			if q.Extend(item("a"), time.Hour) {
 				t.Error("an item that is being expired was extended")
 			}
 			if attempts < 3 {
@@ -107,8 +112,8 @@ func TestFailedExpiryIsRetried(t *testing.T) {
 			}
 			return nil
 		}})
-		q.Set(item("a"), in(time.Second))
-		if !q.Extend(item("a"), in(2*time.Second)) {
+		q.Set(item("a"), time.Second)
+		if !q.Extend(item("a"), 2*time.Second) {
 			t.Error("an item could not be extended")
 		}
 		time.Sleep(time.Minute)
@@ -126,7 +131,7 @@ func TestBatchLimitAndRescan(t *testing.T) {
 		}
 		q, expired := run(t, w)
 		for i := range 2 * expiry.MaxBatch {
-			q.Set(item(fmt.Sprint(i)), in(time.Second))
+			q.Set(item(fmt.Sprint(i)), time.Second)
 		}
 		time.Sleep(35 * time.Second)
 		synctest.Wait()
@@ -143,20 +148,76 @@ func TestBatchLimitAndRescan(t *testing.T) {
 func TestRunStartsEmpty(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		expired := 0
-		q := expiry.New(expiry.Hooks{Load: func() {}, Due: func(expiry.Item) bool { return true },
-			Expire: func(context.Context, []expiry.Item) error { expired++; return nil }})
-		q.Set(item("early"), in(time.Second))
-		if !q.Extend(item("early"), in(time.Second)) {
+		q := expiry.New(expiry.Hooks{Load: func() {}, Confirm: confirmed, Due: func(expiry.Item) bool { return true },
+			Expire: func(context.Context, []expiry.Item) error { expired++; return nil }}, slog.New(slog.DiscardHandler))
+		q.Set(item("early"), time.Second)
+		if !q.Extend(item("early"), time.Second) {
 			t.Error("Extend returned false on a stopped queue")
 		}
 		for range 2 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			q.Run(ctx)
 			cancel()
-			q.Set(item("late"), in(time.Second))
+			q.Set(item("late"), time.Second)
 		}
 		if expired != 0 {
 			t.Errorf("%d expired", expired)
 		}
+	})
+}
+
+func TestOutages(t *testing.T) {
+	for name, c := range map[string]struct {
+		outage time.Duration
+		want   string
+	}{
+		"a short one delays a deadline by about its length": {3 * time.Second, "a/0 at 12.75s"},
+		"a long one restarts it":                            {time.Minute, "a/0 at 1m18.25s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var q atomic.Pointer[expiry.Queue]
+				var down, gone atomic.Bool
+				load := func() {
+					if q := q.Load(); q != nil && !gone.Load() {
+						q.Add(item("a"), 10*time.Second)
+					}
+				}
+				queue, expired := run(t, expiry.Hooks{Load: load,
+					Expire: func(context.Context, []expiry.Item) error { gone.Store(true); return nil },
+					Confirm: func(context.Context) error {
+						if down.Load() {
+							return errors.New("no quorum")
+						}
+						return nil
+					}})
+				q.Store(queue)
+				load()
+				time.Sleep(8100 * time.Millisecond)
+				down.Store(true)
+				time.Sleep(c.outage)
+				down.Store(false)
+				time.Sleep(time.Minute)
+				check(t, expired, c.want)
+			})
+		})
+	}
+}
+
+func TestSlowExpiryAndEmptyQueueAreNoOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var confirmations atomic.Int64
+		q, expired := run(t, expiry.Hooks{Confirm: func(context.Context) error { confirmations.Add(1); return nil },
+			Expire: func(context.Context, []expiry.Item) error { time.Sleep(8 * time.Second); return nil }})
+		time.Sleep(time.Minute)
+		if n := confirmations.Load(); n != 0 {
+			t.Errorf("an empty queue was confirmed %d times", n)
+		}
+		q.Set(item("a"), time.Second)
+		q.Set(item("b"), 20*time.Second)
+		q.Set(item("removed"), 2*time.Second)
+		q.Remove("removed")
+		time.Sleep(time.Minute)
+		check(t, expired, "a/0 at 1m9s", "b/0 at 1m28s")
 	})
 }

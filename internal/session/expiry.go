@@ -10,8 +10,8 @@ import (
 	"lictor/internal/telemetry"
 )
 
-// Expiry invalidates sessions that are not renewed in time. Deadlines exist only in the leader's memory, and a new leader restarts
-// every TTL. As in Consul, the TTL is a lower bound: a session expires after twice its TTL. A nil *Expiry ignores TTLs.
+// Expiry invalidates sessions that are not renewed in time. Deadlines exist only in the leader's memory, and a new leader or an outage
+// restarts every TTL. As in Consul, the TTL is a lower bound: a session expires after twice its TTL. A nil *Expiry ignores TTLs.
 type Expiry struct {
 	log            state.Log
 	logger         *slog.Logger
@@ -25,7 +25,7 @@ const graceFactor = 2
 // NewExpiry returns an Expiry that is idle until Run is called.
 func NewExpiry(log state.Log, logger *slog.Logger, metrics *telemetry.Registry) *Expiry {
 	e := &Expiry{log: log, logger: logger, invalidateTime: metrics.Sample("session_ttl.invalidate")}
-	e.queue = expiry.New(expiry.Hooks{Load: e.load, Due: e.due, Expire: e.expire})
+	e.queue = expiry.New(expiry.Hooks{Load: e.load, Confirm: expiry.Leadership(log), Due: e.due, Expire: e.expire}, logger.With("ttls", "sessions"))
 	metrics.GaugeFunc("session_ttl.active", func() float64 { return float64(e.queue.Len()) })
 	return e
 }
@@ -35,10 +35,9 @@ func (e *Expiry) Run(ctx context.Context) { e.queue.Run(ctx) }
 
 // load schedules the sessions that have no deadline yet.
 func (e *Expiry) load() {
-	now := time.Now()
 	for s := range Sessions.All(e.log.DB().Read().Unwatched()) {
 		if ttl := s.ttl(); ttl > 0 {
-			e.queue.Add(expiry.Item{Name: s.ID}, now.Add(graceFactor*ttl))
+			e.queue.Add(expiry.Item{Name: s.ID}, graceFactor*ttl)
 		}
 	}
 }
@@ -49,7 +48,7 @@ func (e *Expiry) Reset(s *Session) bool {
 	if e == nil || ttl <= 0 {
 		return true
 	}
-	return e.queue.Extend(expiry.Item{Name: s.ID}, time.Now().Add(graceFactor*ttl))
+	return e.queue.Extend(expiry.Item{Name: s.ID}, graceFactor*ttl)
 }
 
 // due reports whether the session still exists.
