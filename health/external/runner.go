@@ -60,6 +60,7 @@ type Runner struct {
 	failure    string     // the last logged error of a report
 
 	lag        lag
+	renewed    time.Time // when the last renewal was sent
 	withdrawn  bool      // the checks were given up because this server does not follow the log
 	servers    []string  // of the last Assignment that had any
 	serverLost time.Time // when one of them last went away
@@ -106,6 +107,10 @@ func (r *Runner) round(ctx context.Context) (backlog bool) {
 		r.Log.Info("resuming external checks: this server follows the Raft log again")
 		r.withdrawn = false
 	}
+	if time.Since(r.renewed) > leaseTime { // this server was frozen, and others may have stored newer results
+		r.assign(Assignment{})
+	}
+	r.renewed = time.Now()
 	b := r.checks.collect(tx, time.Since(r.serverLost) < refusalGrace)
 	assignment, err := call(ctx, r.Caller, RenewMethod, &Lease{ServerID: r.ServerID, Name: r.ServerName, Checks: r.checks.len(),
 		TakesOver: true, Refused: b.refused, Verify: len(b.suspects) > 0})
