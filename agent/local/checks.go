@@ -152,7 +152,8 @@ func (s *State) warnEarlyDeregistration(c *check) {
 		return
 	}
 	s.Log.Warn("deregister_critical_service_after is below one minute and applies as given, whereas Consul raises it to one minute; "+
-		"raise it, or set check_deregister_interval_min to 1m", "check", c.row.CheckID, "service", c.row.ServiceID, "after", c.def.DeregisterCriticalServiceAfter.String())
+		"raise it, or set check_deregister_interval_min to 1m",
+		"check", c.row.CheckID, "service", c.row.ServiceID, "after", c.def.DeregisterCriticalServiceAfter.String())
 }
 
 // Reap deregisters the service of a check that has exceeded deregister_critical_service_after. The scheduler calls it as
@@ -168,6 +169,9 @@ func (s *State) Reap(serviceID, checkID string) {
 	s.mu.Lock()
 	c := s.table.check(checkID)
 	due := c != nil && c.row.ServiceID == serviceID && c.row.Status == catalog.Critical
+	if due { // the check may have been registered again while this call waited for registerMu
+		due = time.Since(c.registered) >= checkrule.DeregisterDelay(c.def.DeregisterCriticalServiceAfter, s.Health.DeregisterMin)
+	}
 	s.mu.Unlock()
 	if !due {
 		return

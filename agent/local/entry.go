@@ -51,6 +51,7 @@ type check struct {
 	row         *catalog.Check
 	standalone  bool        // not part of its service's definition
 	moved       bool        // the catalog has it under another service or the node, and it must be removed there first
+	registered  time.Time   // when it was last registered
 	outputTimer *time.Timer // set while the sync of an output change is deferred
 }
 

@@ -202,9 +202,11 @@ func (s *State) persistCheck(d *catalog.CheckDefinition, row *catalog.Check, tok
 }
 
 // putCheck adds a check to the table. It returns the check if it must be started, or nil if an identical one is already running. A
-// check inherits the status and output of a replaced check of the same type. The caller holds mu.
+// check inherits the status and output of a replaced check of the same type, but never its deregistration countdown.
+// The caller holds mu.
 func (s *State) putCheck(c *check) *check {
 	inSync := false
+	c.registered = time.Now()
 	c.row.ExposedPort = s.exposer.checks[c.row.CheckID].path.ListenerPort
 	old := s.table.check(c.row.CheckID)
 	if old == nil || old.def.DeregisterCriticalServiceAfter != c.def.DeregisterCriticalServiceAfter {
@@ -218,6 +220,8 @@ func (s *State) putCheck(c *check) *check {
 		inSync = s.table.inCatalog(key{checkKind, c.row.CheckID}) && old.outputTimer == nil && reflect.DeepEqual(old.row, c.row)
 		if same && c.row.Type != catalog.TypeTTL && reflect.DeepEqual(old.def, c.def) { // leave it running
 			old.row, old.token, old.source, old.standalone = c.row, c.token, c.source, c.standalone
+			old.registered = c.registered
+			s.Runner.ResetCountdown(c.row.CheckID)
 			s.table.putCheck(old, inSync)
 			return nil
 		}

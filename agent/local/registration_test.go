@@ -171,6 +171,28 @@ func TestTTL(t *testing.T) {
 	})
 }
 
+func TestCountdownSurvivesReloadAndLateReap(t *testing.T) {
+	running(t, scheduled, func(b *fixture) {
+		service := func(name string) *catalog.ServiceDefinition {
+			check := ttl(time.Second)
+			check.DeregisterCriticalServiceAfter = catalog.Duration(time.Minute)
+			return &catalog.ServiceDefinition{Name: name, Check: check}
+		}
+		b.register(service("api"))
+		b.Reap("api", "service:api") // as if the previous countdown had ended during the registration
+		if row, _ := b.Service("api"); row == nil {
+			t.Error("a service was deregistered just after it registered")
+		}
+		for range 2 {
+			b.must(b.Reload(Definitions{Services: []*catalog.ServiceDefinition{service("web")}}, Settings{}))
+			time.Sleep(40 * time.Second)
+		}
+		if row, _ := b.Service("web"); row != nil {
+			t.Error("a reload without changes restarted the countdown")
+		}
+	})
+}
+
 func TestCriticalServiceIsDeregistered(t *testing.T) {
 	running(t, scheduled, func(b *fixture) {
 		check := ttl(time.Minute)

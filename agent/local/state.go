@@ -66,16 +66,23 @@ type PortRange struct{ Min, Max int }
 
 // A Runner runs checks, as health.Scheduler does.
 type Runner interface {
-	// Allowed returns an error if a check is not permitted. remote is true for a check from the HTTP API.
-	Allowed(d *catalog.CheckDefinition, remote bool) error
-	// Supports fails if this agent cannot run a check, so that a registration can be rejected before it changes anything.
-	Supports(d *catalog.CheckDefinition) error
+	Validator
 	// Add starts a check, replacing any with the same ID.
 	Add(c health.Check) error
 	// Remove stops a check. A result in flight may still be reported.
 	Remove(id string)
 	// SetTTL updates a TTL check. It fails if no TTL check has that ID.
 	SetTTL(id, status, output string) error
+	// ResetCountdown ends a check's deregister_critical_service_after, without waiting for a report.
+	ResetCountdown(id string)
+}
+
+// A Validator decides which checks an agent accepts.
+type Validator interface {
+	// Allowed returns an error if a check is not permitted. remote is true for a check from the HTTP API.
+	Allowed(d *catalog.CheckDefinition, remote bool) error
+	// Supports fails if this agent cannot run a check, so that a registration can be rejected before it changes anything.
+	Supports(d *catalog.CheckDefinition) error
 }
 
 // A State holds one agent's services and checks. It is safe for concurrent use.

@@ -163,6 +163,8 @@ func (h *fakeRunner) Remove(id string) {
 	delete(h.checks, id)
 }
 
+func (h *fakeRunner) ResetCountdown(string) {}
+
 func (h *fakeRunner) SetTTL(id, status, output string) error {
 	if c, ok := h.find(id); !ok || c.Definition.TTL == 0 {
 		return fmt.Errorf("CheckID %q does not have associated TTL", id)
