@@ -493,6 +493,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(kv.PutMethod, kv.Put{Key: "secret/key"}))
 	add(method(kv.DeleteMethod, kv.Delete{Key: "secret/key"}))
 	add(method(raftstore.LeaderMethod, struct{}{}))
+	add(method(autopilot.SettingsMethod, struct{}{}))
 	add(method(raftstore.LogStatsMethod, struct{}{}))
 	add(method(raftstore.ReadIndexMethod, raftstore.ReadIndex{}))
 	add(method(server.InviteMethod, nil))

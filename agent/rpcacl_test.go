@@ -243,6 +243,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, verify.DigestMethod, verify.DigestRequest{}, serversOnly)
 	addMethod(d, verify.PublishMethod, verify.Report{}, serversOnly)
 	addMethod(d, server.InviteMethod, nil, serversOnly)
+	addMethod(d, autopilot.SettingsMethod, struct{}{}, serversOnly)
 	addMethod(d, raftstore.LogStatsMethod, struct{}{}, serversOnly)
 	addMethod(d, raftstore.ReadIndexMethod, raftstore.ReadIndex{}, serversOnly)
 	addMethod(d, raftstore.LeaderMethod, struct{}{}, requirement{open: "as in Consul"})

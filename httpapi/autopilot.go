@@ -129,6 +129,8 @@ type AutopilotState struct {
 	ReadReplicas               []string                   `json:",omitempty"`
 	RedundancyZones            map[string]*autopilot.Zone `json:",omitempty"`
 	Upgrade                    *autopilot.Upgrade         `json:",omitempty"`
+	DifferingSettings          []autopilot.Difference     `json:",omitempty"`
+	SettingsUnknown            []string                   `json:",omitempty"` // names of the servers that did not report their settings
 }
 
 // autopilotState handles GET /v1/operator/autopilot/state.
@@ -143,6 +145,7 @@ func (h operatorHandler) autopilotState(_ http.ResponseWriter, r *http.Request) 
 	}
 	resp := AutopilotState{Healthy: cluster.Healthy, FailureTolerance: cluster.FailureTolerance, OptimisticFailureTolerance: cluster.OptimisticFailureTolerance(&config),
 		Servers: map[string]AutopilotServer{}, Leader: cluster.Leader, Voters: []string{}, RedundancyZones: cluster.Zones(&config), Upgrade: cluster.Upgrade(&config, time.Now())}
+	resp.DifferingSettings, resp.SettingsUnknown = cluster.DifferingSettings, cluster.SettingsUnknown
 	types := cluster.Types(&config)
 	for i := range cluster.Servers {
 		server := &cluster.Servers[i]

@@ -7,8 +7,8 @@ import (
 	"lictor/catalog/timeline"
 )
 
-// HealthHistory configures the log of check transitions, registrations and deregistrations. The leader's settings apply, so use the
-// same on all servers.
+// HealthHistory configures the log of check transitions, registrations and deregistrations. Use the same settings on all servers:
+// disabling it or lowering a limit takes effect only once all agree.
 type HealthHistory struct {
 	Enabled  bool          `config:"enabled"`   // record events; false also deletes the recorded ones
 	MaxAge   time.Duration `config:"max_age"`   // age at which events are removed, except the newest of each existing check; 0s means the default

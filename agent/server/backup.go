@@ -37,6 +37,8 @@ type backupScheduler struct {
 	node     *raftstore.Node
 	raft     *raftstore.Service
 	members  *reconciler
+	// mostToRetain returns the highest snapshot_agent.snapshot.retain of any server.
+	mostToRetain func(context.Context) int
 
 	conf       config.Backup
 	since      time.Time // start of leadership or last configuration change
@@ -60,7 +62,7 @@ type backupResult struct {
 // runBackups is the leader task for scheduled snapshots.
 func (l *leaderLoop) runBackups(ctx context.Context) {
 	k := &backupScheduler{nodeName: l.settings.Node.Name, current: l.current, log: l.log, metrics: l.metrics,
-		node: l.node, raft: l.services.raft, members: l.members, since: time.Now(), close: func() {}}
+		node: l.node, raft: l.services.raft, members: l.members, mostToRetain: l.mostBackupsToRetain, since: time.Now(), close: func() {}}
 	defer func() {
 		if k.running != nil {
 			<-k.running // canceled by ctx
@@ -156,7 +158,7 @@ func (k *backupScheduler) begin(ctx context.Context, now time.Time) {
 		return
 	}
 	limit := max(k.conf.Snapshot.Interval, time.Hour)
-	done := k.running
+	done, retain := k.running, k.conf.Snapshot.Retain
 	last := k.lastBackup()
 	upToDate := k.upToDate(&last, now)
 	go func() { // runBackups waits for the result
@@ -166,6 +168,7 @@ func (k *backupScheduler) begin(ctx context.Context, now time.Time) {
 			done <- backupResult{}
 			return
 		}
+		job.Retain = max(retain, k.mostToRetain(ctx))
 		last, err := job.Run(ctx)
 		k.metrics.Sample("snapshot_agent.save").Since(now)
 		done <- backupResult{last, err}
@@ -177,7 +180,7 @@ func (k *backupScheduler) open() (*backup.Job, error) {
 	if k.job != nil {
 		return k.job, nil
 	}
-	job := &backup.Job{Retain: k.conf.Snapshot.Retain, Store: backup.Directory(k.conf.Local.Path), Place: k.conf.Destination(), Verify: schema.VerifySnapshot,
+	job := &backup.Job{Store: backup.Directory(k.conf.Local.Path), Place: k.conf.Destination(), Verify: schema.VerifySnapshot,
 		Cluster: raftstore.ClusterID(k.node.DB().Read().Unwatched()),
 		Save: func(ctx context.Context, w io.Writer) (index uint64, err error) {
 			err = k.raft.Save(ctx, acl.AllowAll(), state.ReadOptions{}, w, func(at uint64, _ state.ReadMeta) { index = at })

@@ -20,6 +20,9 @@ func (s *Server) newKVReplication(node *raftstore.Node) *replication.Manager {
 		Stream: func(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error {
 			return s.Federation.Stream(ctx, h, replication.FollowMethod, args, deliver)
 		},
+		Agreed: func(ctx context.Context) bool {
+			return s.services.autopilot.CompareSettings(ctx).MajorityShares(kvReplicationKey)
+		},
 		Counts: replication.Counts{Written: s.Metrics.Counter("kv_replication.written"), Deleted: s.Metrics.Counter("kv_replication.deleted"),
 			Failures: s.Metrics.Counter("kv_replication.failures")},
 	})

@@ -49,12 +49,13 @@ type leaderTask struct {
 	run  func(ctx context.Context)
 }
 
-// tasks lists all leader tasks.
+// tasks lists all leader tasks. One that deletes data because of this server's configuration must first compare it: see sharedSettings.
 func (l *leaderLoop) tasks() []leaderTask {
 	return []leaderTask{
 		{"reconcile members", l.members.run},
 		{"announce the leader", l.announce},
 		{"run autopilot", l.runAutopilot},
+		{"compare the servers' settings", l.services.autopilot.LogDifferences},
 		{"verify replicas", l.services.verify.Schedule},
 		{"reap tombstones", l.reapTombstones},
 		{"write network coordinates", l.services.coordinate.Batcher.Run},
@@ -67,11 +68,11 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"log mass deregistrations", l.services.destructive.run},
 		{"expire keys", l.services.kv.Expiry.Run},
 		{"prune KV history", l.services.kvHistory.Run},
-		{"maintain the health history", l.services.timeline.Run},
+		{"maintain the health history", l.maintainHealthHistory},
 		{"take scheduled snapshots", l.gate.whenOpen(l.runBackups)},
-		{"renew the intermediate CA certificate", l.gate.whenOpen(l.renewCA)},
-		{"replicate ACLs", l.acls.Run},
-		{"replicate config entries", l.entries.Run},
+		{"renew the intermediate CA certificate", l.gate.whenOpen(l.whenPrimaryAgreed(l.renewCA))},
+		{"replicate ACLs", l.whenPrimaryAgreed(l.acls.Run)},
+		{"replicate config entries", l.whenPrimaryAgreed(l.entries.Run)},
 		{"bind API gateway routes", l.bindRoutes},
 		{"replicate with cluster peers", l.runPeering},
 		{"replicate keys", l.gate.whenOpen(l.services.kvReplication.Run)},

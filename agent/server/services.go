@@ -55,7 +55,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	peerings, peerStreams := s.newPeering(features)
 	pilot := &autopilot.Service{Node: node, Features: features, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
-	}, ForceLeave: s.forceLeaveServer}
+	}, ForceLeave: s.forceLeaveServer, CallServer: s.Router.CallServer, Settings: func() map[string]string { return sharedSettings(s.Current()) }}
 	binder := routebinding.New(node, s.Log.With("module", "agent.server"))
 	all := new(services) // the log of destructive operations wraps several of the others
 	*all = services{

@@ -10,9 +10,10 @@ import (
 // pruneBatch is the most events that one log entry removes.
 const pruneBatch = 1000
 
-// prune removes the events that are older than MaxAge. It writes nothing if there are none.
+// prune removes the events that are older than the stored MaxAge. It writes nothing if there are none.
 func (s *Service) prune(ctx context.Context, now time.Time) error {
-	for _, cmd := range planPruning(s.Log.DB().Read().Unwatched(), now, s.Settings.MaxAge) {
+	tx := s.Log.DB().Read().Unwatched()
+	for _, cmd := range planPruning(tx, now, ReadStatus(tx).Settings.MaxAge) {
 		if _, err := s.Log.Apply(ctx, cmd); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 //msgp:shim time.Duration as:int64 using:int64/time.Duration
 //go:generate go tool msgp -o timeline_gen.go -tests=false -io=false -unexported
 
-// Settings are the limits of the history. The leader replicates those of its configuration.
+// Settings are the limits of the history. The leader derives the stored ones from the servers' configurations: see Service.
 type Settings struct {
 	Enabled  bool
 	MaxAge   time.Duration

@@ -323,7 +323,10 @@ func TestOffUntilFinalizedAndWhenDisabled(t *testing.T) {
 	r.flap("a", "web-1", 2)
 	r.expect(Request{Latest: true}, "transition a web web-1 critical passing")
 	s.Settings.Enabled = false
-	sync(1)
+	sync(0)
+	if err := s.lower(t.Context(), func(context.Context) ([]Settings, bool) { return []Settings{s.Settings}, true }); err != nil {
+		t.Fatal(err)
+	}
 	expectOff("health_history.enabled")
 	r.flap("a", "web-1", 2)
 	s.Settings.Enabled = true

@@ -21,11 +21,13 @@ func (c *Configure) applied(tx *state.Tx) bool {
 	for range rules.All(tx) {
 		n++
 	}
-	differs := func(r Rule) bool {
-		p := rules.Get(tx, r.key())
-		return p == nil || !p.Rule.same(&r)
-	}
-	return n == len(c.Rules) && !slices.ContainsFunc(c.Rules, differs)
+	return n == len(c.Rules) && !slices.ContainsFunc(c.Rules, func(r Rule) bool { return !r.active(tx) })
+}
+
+// active reports whether the rule is stored.
+func (r *Rule) active(tx *state.Tx) bool {
+	p := rules.Get(tx, r.key())
+	return p != nil && p.Rule.same(r)
 }
 
 // Apply returns no result.

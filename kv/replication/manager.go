@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -37,6 +38,8 @@ type Config struct {
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
 	Logger  *slog.Logger
 	Counts  Counts
+	// Agreed reports whether most servers are configured with this server's rules. If it is nil, they are.
+	Agreed func(ctx context.Context) bool
 }
 
 // A Manager runs all KV replication rules of this datacenter. Only the leader calls Run.
@@ -78,27 +81,54 @@ func (m *Manager) Run(ctx context.Context) {
 		feeds := m.feeds
 		m.mu.Unlock()
 		restored := m.Log.DB().Read().Watch() // fires on a snapshot restore, which may remove both rules and replicated keys
-		if err := m.storeRules(ctx, feeds); err != nil {
-			m.Logger.Warn("failed to apply kv_replication rules", "error", err)
-			_ = retry.Sleep(ctx, time.Second) // the loop condition checks ctx
-			continue
+		c := configureFor(feeds)
+		if !c.applied(m.Log.DB().Read().Unwatched()) {
+			if m.Agreed != nil && !m.Agreed(ctx) {
+				m.awaitAgreement(ctx, feeds, restored)
+				continue
+			}
+			// Committing the rules first lets one of two datacenters that replicate from each other detect the cycle.
+			if _, err := m.Log.Apply(ctx, c); err != nil {
+				m.Logger.Warn("failed to apply kv_replication rules", "error", err)
+				_ = retry.Sleep(ctx, time.Second) // the loop condition checks ctx
+				continue
+			}
 		}
 		m.runWorkers(ctx, feeds, restored)
 	}
 }
 
-// storeRules commits the rules unless they are already active. This precedes any replication, so that if two datacenters replicate
-// from each other, at least one of them detects the cycle.
-func (m *Manager) storeRules(ctx context.Context, feeds []Feed) error {
+func configureFor(feeds []Feed) *Configure {
 	c := &Configure{}
 	for _, f := range feeds {
 		c.Rules = append(c.Rules, f.Rules...)
 	}
-	if c.applied(m.Log.DB().Read().Unwatched()) {
-		return nil
+	return c
+}
+
+// agreementInterval is how often a leader whose rules differ from the active ones compares them with the other servers'.
+const agreementInterval = time.Second
+
+// awaitAgreement is runWorkers for the rules that are already active, and also returns once the servers agree. A new rule deletes
+// local keys, so the election of one misconfigured server must not start it.
+func (m *Manager) awaitAgreement(ctx context.Context, feeds []Feed, restored *state.WatchSet) {
+	m.Logger.Warn("not changing the active kv_replication rules until most servers have the same rules as the leader")
+	tx, active := m.Log.DB().Read().Unwatched(), slices.Clone(feeds)
+	for i := range active {
+		active[i].Rules = slices.DeleteFunc(slices.Clone(active[i].Rules), func(r Rule) bool { return !r.active(tx) })
 	}
-	_, err := m.Log.Apply(ctx, c)
-	return err
+	ctx, cancel := context.WithCancel(ctx)
+	var comparing sync.WaitGroup
+	comparing.Go(func() {
+		for retry.Sleep(ctx, agreementInterval) == nil {
+			if m.Agreed(ctx) {
+				cancel()
+			}
+		}
+	})
+	m.runWorkers(ctx, active, restored)
+	cancel()
+	comparing.Wait()
 }
 
 // runWorkers runs one worker per rule until the feeds change, restored fires or ctx is done.

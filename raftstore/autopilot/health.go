@@ -62,6 +62,10 @@ type State struct {
 	FailureTolerance int  // servers that may fail before there is no quorum
 	Leader           string
 	Servers          []ServerState `msg:"Servers,allownil"` // by ID
+
+	// Only StateMethod sets these: see Comparison.
+	DifferingSettings []Difference `msg:"DifferingSettings,omitempty"`
+	SettingsUnknown   []string     `msg:"SettingsUnknown,omitempty"`
 }
 
 // stability tracks when each server's health last changed.
@@ -114,12 +118,17 @@ func (s *stability) reset() {
 	s.conditions, s.lastIndexes = nil, nil
 }
 
-// State returns the health of all servers.
+// State returns the health of all servers, and the settings on which they disagree.
 func (s *Service) State(ctx context.Context, az acl.Authorizer, _ *struct{}) (State, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
 		return State{}, err
 	}
+	var settings Comparison
+	var comparing sync.WaitGroup
+	comparing.Go(func() { settings = s.CompareSettings(ctx) })
 	cluster, _, err := s.poll(ctx)
+	comparing.Wait()
+	cluster.DifferingSettings, cluster.SettingsUnknown = settings.Differences(), settings.Unknown()
 	return cluster, err
 }
 

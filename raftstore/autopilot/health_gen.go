@@ -155,27 +155,64 @@ func (z *ServerState) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *State) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
-	// string "Healthy"
-	o = append(o, 0x84, 0xa7, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68, 0x79)
-	o = msgp.AppendBool(o, z.Healthy)
-	// string "FailureTolerance"
-	o = append(o, 0xb0, 0x46, 0x61, 0x69, 0x6c, 0x75, 0x72, 0x65, 0x54, 0x6f, 0x6c, 0x65, 0x72, 0x61, 0x6e, 0x63, 0x65)
-	o = msgp.AppendInt(o, z.FailureTolerance)
-	// string "Leader"
-	o = append(o, 0xa6, 0x4c, 0x65, 0x61, 0x64, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Leader)
-	// string "Servers"
-	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
-	if z.Servers == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
-		for za0001 := range z.Servers {
-			o, err = z.Servers[za0001].MarshalMsg(o)
-			if err != nil {
-				err = msgp.WrapError(err, "Servers", za0001)
-				return
+	// check for omitted fields
+	zb0001Len := uint32(6)
+	var zb0001Mask uint8 /* 6 bits */
+	_ = zb0001Mask
+	if z.DifferingSettings == nil {
+		zb0001Len--
+		zb0001Mask |= 0x10
+	}
+	if z.SettingsUnknown == nil {
+		zb0001Len--
+		zb0001Mask |= 0x20
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Healthy"
+		o = append(o, 0xa7, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68, 0x79)
+		o = msgp.AppendBool(o, z.Healthy)
+		// string "FailureTolerance"
+		o = append(o, 0xb0, 0x46, 0x61, 0x69, 0x6c, 0x75, 0x72, 0x65, 0x54, 0x6f, 0x6c, 0x65, 0x72, 0x61, 0x6e, 0x63, 0x65)
+		o = msgp.AppendInt(o, z.FailureTolerance)
+		// string "Leader"
+		o = append(o, 0xa6, 0x4c, 0x65, 0x61, 0x64, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Leader)
+		// string "Servers"
+		o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
+		if z.Servers == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
+			for za0001 := range z.Servers {
+				o, err = z.Servers[za0001].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Servers", za0001)
+					return
+				}
+			}
+		}
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "DifferingSettings"
+			o = append(o, 0xb1, 0x44, 0x69, 0x66, 0x66, 0x65, 0x72, 0x69, 0x6e, 0x67, 0x53, 0x65, 0x74, 0x74, 0x69, 0x6e, 0x67, 0x73)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.DifferingSettings)))
+			for za0002 := range z.DifferingSettings {
+				o, err = z.DifferingSettings[za0002].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "DifferingSettings", za0002)
+					return
+				}
+			}
+		}
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
+			// string "SettingsUnknown"
+			o = append(o, 0xaf, 0x53, 0x65, 0x74, 0x74, 0x69, 0x6e, 0x67, 0x73, 0x55, 0x6e, 0x6b, 0x6e, 0x6f, 0x77, 0x6e)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.SettingsUnknown)))
+			for za0003 := range z.SettingsUnknown {
+				o = msgp.AppendString(o, z.SettingsUnknown[za0003])
 			}
 		}
 	}
@@ -242,6 +279,44 @@ func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "DifferingSettings":
+			var zb0003 uint32
+			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "DifferingSettings")
+				return
+			}
+			if cap(z.DifferingSettings) >= int(zb0003) {
+				z.DifferingSettings = (z.DifferingSettings)[:zb0003]
+			} else {
+				z.DifferingSettings = make([]Difference, zb0003)
+			}
+			for za0002 := range z.DifferingSettings {
+				bts, err = z.DifferingSettings[za0002].UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "DifferingSettings", za0002)
+					return
+				}
+			}
+		case "SettingsUnknown":
+			var zb0004 uint32
+			zb0004, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "SettingsUnknown")
+				return
+			}
+			if cap(z.SettingsUnknown) >= int(zb0004) {
+				z.SettingsUnknown = (z.SettingsUnknown)[:zb0004]
+			} else {
+				z.SettingsUnknown = make([]string, zb0004)
+			}
+			for za0003 := range z.SettingsUnknown {
+				z.SettingsUnknown[za0003], bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "SettingsUnknown", za0003)
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -259,6 +334,14 @@ func (z *State) Msgsize() (s int) {
 	s = 1 + 8 + msgp.BoolSize + 17 + msgp.IntSize + 7 + msgp.StringPrefixSize + len(z.Leader) + 8 + msgp.ArrayHeaderSize
 	for za0001 := range z.Servers {
 		s += z.Servers[za0001].Msgsize()
+	}
+	s += 18 + msgp.ArrayHeaderSize
+	for za0002 := range z.DifferingSettings {
+		s += z.DifferingSettings[za0002].Msgsize()
+	}
+	s += 16 + msgp.ArrayHeaderSize
+	for za0003 := range z.SettingsUnknown {
+		s += msgp.StringPrefixSize + len(z.SettingsUnknown[za0003])
 	}
 	return
 }

@@ -27,6 +27,10 @@ type Service struct {
 	FetchStats func(ctx context.Context, server raftstore.Member) (raftstore.LogStats, error)
 	// ForceLeave removes a dead server from the gossip pool after its removal from Raft. It may be nil.
 	ForceLeave func(server raftstore.Member)
+	// Settings returns this server's values of the settings that must be the same on all servers. If it is nil, none are compared.
+	Settings func() map[string]string
+	// CallServer sends an RPC to one server. Settings requires it.
+	CallServer func(ctx context.Context, t rpc.Target, method string, args, reply any) error
 
 	stable stability
 	once   sync.Once

@@ -15,6 +15,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
+	"lictor/httpapi"
 )
 
 // leader diagnoses a missing leader or unhealthy servers.
@@ -37,6 +38,7 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 	if leader := d.knownLeader(ctx); leader != "" {
 		if d.probeLeader(ctx, self, leader) {
 			d.autopilot(ctx)
+			d.sharedSettings(ctx)
 			return nil
 		}
 		if d.knownLeader(ctx) != "" {
@@ -101,6 +103,7 @@ func (d *diagnosis) remoteLeader(ctx context.Context, self agentSelf) {
 		d.report(finding{fmt.Sprintf("datacenter %s has no leader", d.datacenter), "Query one of its servers: lictor troubleshoot leader -http-addr=ADDRESS"})
 	case d.probeLeader(ctx, self, leader):
 		d.autopilot(ctx)
+		d.sharedSettings(ctx)
 	}
 }
 
@@ -234,4 +237,16 @@ func (d *diagnosis) autopilot(ctx context.Context) {
 // NewTroubleshootLeader implements "lictor troubleshoot leader".
 func NewTroubleshootLeader(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	return diagnose("", (*diagnosis).leader)(fs, c)
+}
+
+// sharedSettings reports the settings that must be the same on all servers, but differ.
+func (d *diagnosis) sharedSettings(ctx context.Context) {
+	var state httpapi.AutopilotState
+	if d.client.Get(ctx, "/v1/operator/autopilot/state", nil, &state) != nil {
+		return // autopilot has reported the cause
+	}
+	for _, difference := range state.DifferingSettings {
+		d.report(finding{fmt.Sprintf("servers disagree on %s: %s", difference.Setting, difference),
+			"Use the same value on all servers. Until then, behavior depends on which server leads or receives a request."})
+	}
 }

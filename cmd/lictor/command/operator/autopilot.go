@@ -160,6 +160,7 @@ func (s autopilotState) print(c *cli.Console) {
 	printIDs(c, "Read Replicas", s.ReadReplicas)
 	s.printZones(c)
 	s.printUpgrade(c)
+	s.printSettings(c)
 	c.Printf("Servers:\n")
 	for _, id := range slices.Sorted(maps.Keys(s.Servers)) {
 		autopilotServer(s.Servers[id]).print(c)
@@ -199,6 +200,15 @@ func (s autopilotState) printUpgrade(c *cli.Console) {
 		}
 	}
 	cli.WriteColumns(c.Out, rows, "   ")
+}
+
+func (s autopilotState) printSettings(c *cli.Console) {
+	var lines []string
+	for _, d := range s.DifferingSettings {
+		lines = append(lines, d.Setting+": "+d.String())
+	}
+	printIDs(c, "Settings That Must Agree But Differ", lines)
+	printIDs(c, "Settings Unknown (unreachable, or older than 0.4.0)", s.SettingsUnknown)
 }
 
 func printIDs(c *cli.Console, title string, ids []string) {
