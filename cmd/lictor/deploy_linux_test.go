@@ -100,6 +100,7 @@ func startMonitoredCluster(t *testing.T) []*testImage {
 		acl { enable_token_replication = true tokens { replication = "secret" agent = "secret" } }
 		tls { defaults { cert_file = "dc2-server-consul-0.pem" key_file = "dc2-server-consul-0-key.pem" } }
 		kv_replication { datacenter = "dc1" token = "secret" write_token = "secret" prefix { source = "app/" } }
+		watches = [{ type = "key" key = "app/a" args = ["true"] singleton = true }]
 		snapshot_agent { aws_storage { access_key_id = "id" secret_access_key = "key" s3_region = "test" s3_bucket = "test"
 			s3_force_path_style = true s3_endpoint = "`+s3.URL+`" } }`)
 	im.start(entrypointName, "agent", "-node=secondary", fmt.Sprintf("-retry-join-wan=127.0.0.1:%d", agents[0].wan))

@@ -169,6 +169,13 @@ groups:
         annotations:
           summary: "Quota {{ $labels.quota }} in {{ $labels.dc }} is at least 80% used"
           description: Run lictor quota list. Raise the limit or reduce the usage.
+      - alert: LictorSingletonWatchIdle
+        expr: max by (dc, key) (consul_agent_watch_singleton_held{job="lictor"}) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "No agent in {{ $labels.dc }} runs the singleton watch {{ $labels.key }}"
+          description: Search the logs of its agents for "singleton watch failed".
       # The second clause covers a loss before the first scrape.
       - alert: LictorAuditRecordsLost
         expr: >-

@@ -347,6 +347,21 @@ tests:
             exp_annotations:
               summary: A replicated command panicked on b
               description: Search its log for "command panicked" and run lictor operator verify.
+  - name: SingletonWatchIdle
+    interval: 1m
+    input_series:
+      - {series: 'consul_agent_watch_singleton_held{job="lictor", dc="bad", instance="a", key="k"}', values: 0x60}
+      - {series: 'consul_agent_watch_singleton_held{job="lictor", dc="good", instance="a", key="k"}', values: 0x60}
+      - {series: 'consul_agent_watch_singleton_held{job="lictor", dc="good", instance="b", key="k"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: LictorSingletonWatchIdle, eval_time: 1m}
+      - alertname: LictorSingletonWatchIdle
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, key: k}
+            exp_annotations:
+              summary: No agent in bad runs the singleton watch k
+              description: Search the logs of its agents for "singleton watch failed".
   - name: AuditRecordsLost
     interval: 1m
     input_series:
