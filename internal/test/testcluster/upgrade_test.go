@@ -71,7 +71,8 @@ func (n *Node) finalizeUpgrade() {
 }
 
 const (
-	untouchedUpgrade = "finalized=false oldest=0.1.0 used=[] pending=[shared-ca session-checks timeline thresh kv-undo history-clock kv-bounds registrations txn-cleanup history-eviction]"
+	allPending       = "pending=[shared-ca session-checks timeline thresh kv-undo history-clock kv-bounds registrations txn-cleanup history-eviction]"
+	untouchedUpgrade = "finalized=false oldest=0.1.0 used=[] " + allPending
 	finalizedUpgrade = "finalized=true oldest=0.4.0 used=[{timeline 0.3.0}] pending=[]"
 )
 
@@ -142,9 +143,9 @@ func TestOnlyExplicitActionsEndRollback(t *testing.T) {
 		n.expectUpgradeStatus(untouchedUpgrade)
 
 		put("/v1/config", `{"Kind": "terminating-gateway", "Name": "egress", "Services": [{"Name": "db"}]}`)
-		n.expectUpgradeStatus("finalized=false oldest=0.2.0 used=[{config-entries-v1 0.2.0}] pending=[shared-ca session-checks timeline thresh kv-undo history-clock kv-bounds registrations txn-cleanup history-eviction]")
+		n.expectUpgradeStatus("finalized=false oldest=0.2.0 used=[{config-entries-v1 0.2.0}] " + allPending)
 		put("/v1/kv-history/settings/", "")
-		n.expectUpgradeStatus("finalized=false oldest=0.2.0 used=[{kv-history 0.2.0} {config-entries-v1 0.2.0}] pending=[shared-ca session-checks timeline thresh kv-undo history-clock kv-bounds registrations txn-cleanup history-eviction]")
+		n.expectUpgradeStatus("finalized=false oldest=0.2.0 used=[{kv-history 0.2.0} {config-entries-v1 0.2.0}] " + allPending)
 		if !strings.Contains(n.log.String(), "rollback to older releases is no longer possible") {
 			c.Error("the end of rollback was not logged")
 		}
