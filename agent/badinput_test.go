@@ -347,7 +347,13 @@ func TestTooManyConnections(t *testing.T) {
 		if err != nil || resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("Retry-After") == "" {
 			t.Fatalf("connection over the limit: got %v, %v", resp, err)
 		}
+		if body, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(body), "limits.http_max_conns_per_client") {
+			t.Fatalf("the refusal does not name the setting: %q, %v", body, err)
+		}
 		conn.Close()
+	}
+	if n := strings.Count(s.log.String(), "raise limits.http_max_conns_per_client"); n != 1 {
+		t.Errorf("the refusals were logged %d times, want once", n)
 	}
 	io.WriteString(held, "GET /v1/status/leader HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")
 	if resp, err := http.ReadResponse(bufio.NewReader(held), nil); err != nil || resp.StatusCode != http.StatusOK {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -26,7 +27,7 @@ func TestWriteBodySendsWholeResponses(t *testing.T) {
 			t.Error(err)
 		}
 	}))
-	server.Listener, server.Config.ConnContext = NewConnLimiter(0).Wrap(server.Listener), ConnContext
+	server.Listener, server.Config.ConnContext = NewConnLimiter(0, slog.New(slog.DiscardHandler)).Wrap(server.Listener), ConnContext
 	server.Start()
 	defer server.Close()
 	client := server.Client()

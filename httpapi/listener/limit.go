@@ -2,17 +2,24 @@
 package listener
 
 import (
+	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"lictor/internal/ratelimit"
 )
 
 // ConnLimiter limits connections per client address.
 type ConnLimiter struct {
-	max   atomic.Int64 // 0 means no limit
+	max      atomic.Int64 // 0 means no limit
+	log      *slog.Logger
+	warnings *ratelimit.Throttle // by client address
+
 	mu    sync.Mutex
 	count map[string]int // guarded by mu
 }
@@ -23,8 +30,15 @@ type limitListener struct {
 	limiter *ConnLimiter
 }
 
-// tooManyResponse is sent to a client that exceeds the limit.
-const tooManyResponse = "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 0\r\nRetry-After: 1\r\nConnection: close\r\n\r\n"
+// tooManyAdvice says how to fix a refusal.
+const tooManyAdvice = "raise limits.http_max_conns_per_client if the address is a load balancer or proxy, whose clients all count as one"
+
+// tooManyResponse returns the response for a client that exceeds the limit.
+func tooManyResponse() []byte {
+	const body = "Too many concurrent connections from your address: " + tooManyAdvice + "\n"
+	return fmt.Appendf(nil, "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: %d\r\n"+
+		"Retry-After: 1\r\nConnection: close\r\n\r\n%s", len(body), body)
+}
 
 // Accept returns the next connection within the limit.
 func (l *limitListener) Accept() (net.Conn, error) {
@@ -37,7 +51,7 @@ func (l *limitListener) Accept() (net.Conn, error) {
 			return conn, err
 		}
 		conn.SetWriteDeadline(time.Now().Add(time.Second))
-		conn.Write([]byte(tooManyResponse))
+		conn.Write(tooManyResponse())
 		conn.Close()
 	}
 }
@@ -45,8 +59,17 @@ func (l *limitListener) Accept() (net.Conn, error) {
 // SetLimit changes the limit for new connections.
 func (c *ConnLimiter) SetLimit(n int) { c.max.Store(int64(max(n, 0))) }
 
+// acquire counts a connection, or logs that it exceeds the limit.
 func (c *ConnLimiter) acquire(conn net.Conn) bool {
 	host := hostOf(conn)
+	admitted := c.add(host)
+	if !admitted && c.warnings.Allow(host) {
+		c.log.Warn("refused an HTTP connection because its address has too many: "+tooManyAdvice, "from", host, "limit", c.max.Load())
+	}
+	return admitted
+}
+
+func (c *ConnLimiter) add(host string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if limit := c.max.Load(); limit > 0 && int64(c.count[host]) >= limit {
@@ -81,8 +104,8 @@ func hostOf(conn net.Conn) string {
 }
 
 // NewConnLimiter allows n connections per client address. Zero means no limit.
-func NewConnLimiter(n int) *ConnLimiter {
-	c := &ConnLimiter{count: map[string]int{}}
+func NewConnLimiter(n int, log *slog.Logger) *ConnLimiter {
+	c := &ConnLimiter{log: log, warnings: ratelimit.NewThrottle(time.Minute), count: map[string]int{}}
 	c.SetLimit(n)
 	return c
 }

@@ -91,7 +91,7 @@ func (s *tlsListener) handshake(conn net.Conn) {
 		rejectPlaintext(err)
 	case !admitted:
 		tlsConn.SetWriteDeadline(time.Now().Add(time.Second))
-		io.WriteString(tlsConn, tooManyResponse)
+		tlsConn.Write(tooManyResponse())
 		tlsConn.Close()
 	default:
 		select {
