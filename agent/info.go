@@ -200,6 +200,7 @@ func (a *Agent) httpConfig() httpapi.Config {
 		Hosts: httpapi.Hosts{Own: []string{a.Cfg.Node.Name, hostName()}, Domains: []string{a.Cfg.DNS.Domain, a.Cfg.DNS.AltDomain}, Allowed: a.Cfg.HTTP.Config.AllowedHosts},
 	}
 	c.Leaves = leafcert.New(leafcert.Config{Caller: a.caller, Views: a.views, Log: a.Log.With("module", "agent.leaf-certs"), Spread: a.Cfg.Mesh.Connect.TestSpread})
+	c.ClusterRegistration = a.Cfg.ServerChecks.Registration.Enabled
 	c.Meter = a.meter
 	c.ScratchDir = a.Cfg.DataDir()
 	c.ACLDefaults = a.Cfg.ACLDefaults()

@@ -54,6 +54,8 @@ type Config struct {
 	Log                *slog.Logger
 	Shutdown           <-chan struct{} // closed when the agent stops, which ends streaming responses; may be nil
 
+	ClusterRegistration bool // sessions may name the checks of cluster registrations
+
 	MaxValueSize int64 // limit for a KV value, in bytes; 0 means 512 KiB
 	MaxTxnSize   int64 // limit for a transaction body, in bytes; 0 means 512 KiB
 

@@ -32,6 +32,8 @@ func (h sessionHandler) create(_ http.ResponseWriter, r *http.Request) (any, err
 	if err := decodeSession(r, &c.Session); err != nil {
 		return nil, err
 	}
+	dc := parameters(r).Get("dc")
+	c.ClusterChecks = h.ClusterRegistration && (dc == "" || dc == h.Datacenter)
 	id, err := call(h.Server, r, session.CreateMethod, &c)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/summary"
@@ -88,7 +89,8 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 			StrictPermissions: s.Settings.ACL.StrictPermissions, HasConsulSecondary: s.hasConsulSecondary},
 		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
-			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, RenewTime: s.Metrics.Sample("session.renew")},
+			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, RenewTime: s.Metrics.Sample("session.renew"),
+			Cluster: session.Cluster{Node: clusterreg.Node, Feature: clusterreg.RulesFeature, RequireFeature: features.Require}},
 		summary:  summary.Service{Gateways: configentry.Gateways{}, Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain},
 		timeline: &timeline.Service{Log: node, Logger: s.Log.With("module", "agent.server"), Settings: s.Settings.HealthHistory.Settings(), RequireFeature: features.Require},
 		topology: topology.Service{Datacenter: s.Settings.Node.Datacenter, DefaultAllow: !s.Settings.DeniesIntentions()},

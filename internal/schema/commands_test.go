@@ -56,6 +56,19 @@ func clearAddedFields(cmd state.Command) bool {
 	return true
 }
 
+// clearClusterAgent zeroes the fields of sessions on cluster registrations, and reports whether a command has any.
+func clearClusterAgent(cmd state.Command) bool {
+	switch c := cmd.(type) {
+	case *session.Create:
+		c.Session.Agent, c.ClusterChecks = "", false
+	case *txn.Apply:
+		c.Ops[0].Session.Session.Agent = ""
+	default:
+		return false
+	}
+	return true
+}
+
 // instanceOf returns the service instance in a filled command, or nil.
 func instanceOf(cmd state.Command) *catalog.Instance {
 	switch c := cmd.(type) {
@@ -89,6 +102,10 @@ func TestEncodingOfCommands(t *testing.T) {
 		original, extended := kind.New(), kind.New()
 		fill(reflect.ValueOf(original).Elem())
 		fill(reflect.ValueOf(extended).Elem())
+		if clearClusterAgent(original) {
+			checkGolden(t, fmt.Sprintf("testdata/cluster-session-%03d-", kind.ID), extended)
+			clearClusterAgent(extended)
+		}
 		if checksOf(extended) != nil {
 			checkGolden(t, fmt.Sprintf("testdata/thresholds-%03d-", kind.ID), extended)
 			for _, c := range append(checksOf(original), checksOf(extended)...) {

@@ -11,6 +11,8 @@ import (
 // Create is the command that stores a session. The leader assigns its ID and defaults beforehand.
 type Create struct {
 	Session Session
+	// ClusterChecks lets the session name the checks of cluster registrations. It is part of the RPC only, and is never logged.
+	ClusterChecks bool `msg:"ClusterChecks,omitempty"`
 }
 
 // Apply returns no result. It fails without changes if the session's node or one of its checks does not exist, or a check is

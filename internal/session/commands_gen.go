@@ -9,13 +9,31 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Create) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 1
-	// string "Session"
-	o = append(o, 0x81, 0xa7, 0x53, 0x65, 0x73, 0x73, 0x69, 0x6f, 0x6e)
-	o, err = z.Session.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "Session")
-		return
+	// check for omitted fields
+	zb0001Len := uint32(2)
+	var zb0001Mask uint8 /* 2 bits */
+	_ = zb0001Mask
+	if z.ClusterChecks == false {
+		zb0001Len--
+		zb0001Mask |= 0x2
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Session"
+		o = append(o, 0xa7, 0x53, 0x65, 0x73, 0x73, 0x69, 0x6f, 0x6e)
+		o, err = z.Session.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Session")
+			return
+		}
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "ClusterChecks"
+			o = append(o, 0xad, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
+			o = msgp.AppendBool(o, z.ClusterChecks)
+		}
 	}
 	return
 }
@@ -44,6 +62,12 @@ func (z *Create) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Session")
 				return
 			}
+		case "ClusterChecks":
+			z.ClusterChecks, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "ClusterChecks")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -58,7 +82,7 @@ func (z *Create) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Create) Msgsize() (s int) {
-	s = 1 + 8 + z.Session.Msgsize()
+	s = 1 + 8 + z.Session.Msgsize() + 14 + msgp.BoolSize
 	return
 }
 

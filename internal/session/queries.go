@@ -55,7 +55,7 @@ func (s *Service) OnNode(tx *state.Tx, az acl.Authorizer, q *OnNode) (Listing, u
 func filterReadable(az acl.Authorizer, all iter.Seq[*Session]) Listing {
 	var l Listing
 	for s := range all {
-		if az.Allow(acl.Session, s.Node, acl.Read) {
+		if s.Allows(az, acl.Read) {
 			l.Rows = append(l.Rows, s)
 		} else {
 			l.Filtered = true

@@ -37,17 +37,20 @@ const (
 
 // A Service serves the session RPCs and queries on a server.
 type Service struct {
-	Log    state.Log
-	Delays *Delays
-	Expiry *Expiry
-	Keys   *kv.Expiry    // expires keys that are written with a TTL
-	MinTTL time.Duration // 0 means MinTTL
+	Log     state.Log
+	Delays  *Delays
+	Expiry  *Expiry
+	Keys    *kv.Expiry    // expires keys that are written with a TTL
+	MinTTL  time.Duration // 0 means MinTTL
+	Cluster Cluster
 	// RenewTime measures the duration of Renew. It may be nil.
 	RenewTime *telemetry.Sample
 }
 
 // Create serves CreateMethod. It requires session:write on the node.
-func (s *Service) Create(ctx context.Context, az acl.Authorizer, c *Create) (string, error) {
+func (s *Service) Create(ctx context.Context, az acl.Authorizer, request *Create) (string, error) {
+	c := &Create{Session: request.Session} // the caller may retry with the same request
+	c.Session.Agent = ""
 	if c.Session.Node == "" {
 		return "", errNoNode
 	}
@@ -59,6 +62,14 @@ func (s *Service) Create(ctx context.Context, az acl.Authorizer, c *Create) (str
 	}
 	if err := s.prepare(&c.Session); err != nil {
 		return "", err
+	}
+	if request.ClusterChecks {
+		if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
+			return "", err
+		}
+		if err := s.Cluster.place(ctx, s.Log.DB().Read().Unwatched(), az, &c.Session); err != nil {
+			return "", err
+		}
 	}
 	c.Session.ID = uuid.NewString()
 	if _, err := s.Log.Apply(ctx, c); err != nil {
@@ -110,7 +121,7 @@ func (s *Service) Destroy(ctx context.Context, az acl.Authorizer, d *Destroy) (b
 		if old == nil {
 			continue
 		}
-		if err := acl.Require(az, acl.Session, old.Node, acl.Write); err != nil {
+		if err := old.RequireWrite(az); err != nil {
 			return false, err
 		}
 		anyExists = true
@@ -132,7 +143,7 @@ func (s *Service) Renew(ctx context.Context, az acl.Authorizer, r *Renew) (*Sess
 	if found == nil {
 		return nil, errNotFound(r.ID)
 	}
-	if err := acl.Require(az, acl.Session, found.Node, acl.Write); err != nil {
+	if err := found.RequireWrite(az); err != nil {
 		return nil, err
 	}
 	if !s.Expiry.Reset(found) {

@@ -31,6 +31,9 @@ type Session struct {
 	// NullNodeChecks renders an empty NodeChecks as null, as the client sent it. It is a separate field because older
 	// servers cannot decode a nil list. They skip this field, so no command may depend on it.
 	NullNodeChecks bool `json:"-" msg:"NullNodeChecks,omitempty"`
+	// Agent is the node for which a session on the checks of cluster registrations was requested. The session rules of both
+	// Agent and Node grant access to it. It is empty for other sessions.
+	Agent string `json:"-" msg:"Agent,omitempty"`
 }
 
 // MarshalJSON encodes the session for the HTTP API.

@@ -204,12 +204,16 @@ func (z ServiceCheck) Msgsize() (s int) {
 func (z *Session) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(12)
-	var zb0001Mask uint16 /* 12 bits */
+	zb0001Len := uint32(13)
+	var zb0001Mask uint16 /* 13 bits */
 	_ = zb0001Mask
 	if z.NullNodeChecks == false {
 		zb0001Len--
 		zb0001Mask |= 0x800
+	}
+	if z.Agent == "" {
+		zb0001Len--
+		zb0001Mask |= 0x1000
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -276,6 +280,11 @@ func (z *Session) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "NullNodeChecks"
 			o = append(o, 0xae, 0x4e, 0x75, 0x6c, 0x6c, 0x4e, 0x6f, 0x64, 0x65, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
 			o = msgp.AppendBool(o, z.NullNodeChecks)
+		}
+		if (zb0001Mask & 0x1000) == 0 { // if not omitted
+			// string "Agent"
+			o = append(o, 0xa5, 0x41, 0x67, 0x65, 0x6e, 0x74)
+			o = msgp.AppendString(o, z.Agent)
 		}
 	}
 	return
@@ -449,6 +458,12 @@ func (z *Session) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "NullNodeChecks")
 				return
 			}
+		case "Agent":
+			z.Agent, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Agent")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -475,6 +490,6 @@ func (z *Session) Msgsize() (s int) {
 	for za0003 := range z.Checks {
 		s += msgp.StringPrefixSize + len(z.Checks[za0003])
 	}
-	s += 10 + msgp.DurationSize + 9 + msgp.StringPrefixSize + len(z.Behavior) + 4 + msgp.StringPrefixSize + len(z.TTL) + 12 + msgp.Uint64Size + 12 + msgp.Uint64Size + 15 + msgp.BoolSize
+	s += 10 + msgp.DurationSize + 9 + msgp.StringPrefixSize + len(z.Behavior) + 4 + msgp.StringPrefixSize + len(z.TTL) + 12 + msgp.Uint64Size + 12 + msgp.Uint64Size + 15 + msgp.BoolSize + 6 + msgp.StringPrefixSize + len(z.Agent)
 	return
 }

@@ -203,7 +203,7 @@ func (s *Service) authorize(az acl.Authorizer, op *Op, written map[instanceName]
 		return s.authorizeCheck(az, op.Check, written)
 	case op.Session != nil:
 		if old := session.Find(s.Log.DB().Read().Unwatched(), op.Session.Session.ID); old != nil {
-			return acl.Require(az, acl.Session, old.Node, acl.Write)
+			return old.RequireWrite(az)
 		}
 	}
 	return nil

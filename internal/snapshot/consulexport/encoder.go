@@ -28,7 +28,7 @@ var lictorOnly = map[reflect.Type]map[string]string{
 	reflect.TypeFor[catalog.Instance]():            {"Node": "", "Ports": "Named ports of services (the default port is exported)"},
 	reflect.TypeFor[catalog.Connect]():             {"SidecarService": ""},
 	reflect.TypeFor[catalog.Expose]():              {"Port": "Proxy.Expose.Port of services"},
-	reflect.TypeFor[session.Session]():             {"NullNodeChecks": ""},
+	reflect.TypeFor[session.Session]():             {"NullNodeChecks": "", "Agent": ""},
 	reflect.TypeFor[aclstore.AuthMethod]():         {"LoginKey": ""},
 	reflect.TypeFor[configentry.ServiceSettings](): {"MaxRequestHeadersKB": "MaxRequestHeadersKB of service-defaults"},
 	reflect.TypeFor[configentry.APIListener]():     {"MaxRequestHeadersKB": "MaxRequestHeadersKB of API gateway listeners"},
