@@ -61,6 +61,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"write network coordinates", l.services.coordinate.Batcher.Run},
 		{"expire sessions", l.services.session.Expiry.Run},
 		{"expire TTL checks of cluster registrations", l.services.clusterReg.TTLs.Run},
+		{"detect duplicates of cluster registrations", l.services.clusterReg.Duplicates.Run},
 		{"assign external checks", l.services.external.Run},
 		{"remove expired tokens", l.services.acl.Reap},
 		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.log) }},

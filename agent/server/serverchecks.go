@@ -12,6 +12,7 @@ import (
 func (s *Server) newClusterRegistration(entries *catalog.Service) *clusterreg.Service {
 	log, checks := s.Log.With("module", "agent.checks"), &s.Settings.Checks
 	return &clusterreg.Service{Log: entries.Log, Catalog: entries, RequireFeature: entries.RequireFeature,
+		Duplicates: &clusterreg.Duplicates{DB: s.Raft.DB(), Logger: log},
 		TTLs: clusterreg.NewTTLs(clusterreg.TTLConfig{Log: s.Raft, Logger: log, Metrics: s.Metrics,
 			OutputMaxSize: checks.OutputMaxSize, UpdateInterval: checks.UpdateInterval, DiscardOutput: s.discardsCheckOutput,
 			DeregisterMin: max(s.Settings.Internal.DeregisterMin, health.MinReap)})}

@@ -24,6 +24,17 @@ type Register struct {
 	ReplaceChecks bool
 	// MaintenanceReason, if set, puts the instance in maintenance mode, for one that moves from an agent while it is drained.
 	MaintenanceReason string
+
+	// The leader sets the remaining fields, which need RulesFeature.
+
+	// Takeover lets the instance replace one at another address, if this critical check of that instance has not changed since.
+	Takeover *CheckVersion `msg:"Takeover,omitempty"`
+}
+
+// A CheckVersion identifies one state of a check on Node.
+type CheckVersion struct {
+	CheckID     string
+	ModifyIndex uint64
 }
 
 // A Check is one check of a registration.
@@ -37,24 +48,26 @@ func NewRegister(d *catalog.ServiceDefinition, replaceChecks bool) *Register {
 	d = d.Normalized()
 	r := &Register{Instance: *d.Instance(Node), ReplaceChecks: replaceChecks}
 	for _, c := range d.Checks {
-		r.Checks = append(r.Checks, newCheck(c, &r.Instance))
+		check := NewCheck(c, &r.Instance)
+		if c.Interval == 0 { // as on an agent, only a check that is registered by itself shows "0s"
+			check.Row.Interval = ""
+		}
+		if c.Timeout == 0 {
+			check.Row.Timeout = ""
+		}
+		r.Checks = append(r.Checks, check)
 	}
 	return r
 }
 
 // NewCheckRegister converts a valid definition of a further check for a registered instance.
 func NewCheckRegister(d *catalog.CheckDefinition, i *catalog.Instance) *Register {
-	return &Register{Instance: catalog.Instance{ID: i.ID, Service: i.Service}, Checks: []Check{newCheck(d, i)}, ChecksOnly: true}
+	return &Register{Instance: catalog.Instance{ID: i.ID, Service: i.Service}, Checks: []Check{NewCheck(d, i)}, ChecksOnly: true}
 }
 
-func newCheck(d *catalog.CheckDefinition, i *catalog.Instance) Check {
+// NewCheck converts a valid definition of one of an instance's checks.
+func NewCheck(d *catalog.CheckDefinition, i *catalog.Instance) Check {
 	row := d.Check(Node, i)
-	if d.Interval == 0 {
-		row.Interval = ""
-	}
-	if d.Timeout == 0 {
-		row.Timeout = ""
-	}
 	return Check{Row: *row, Definition: Definition{CheckID: row.CheckID, Target: d.Target(), OutputMaxSize: d.OutputMaxSize}}
 }
 
@@ -73,13 +86,15 @@ func (r *Register) Apply(tx *state.Tx) (any, error) {
 		}
 	}
 	instance := catalog.FindInstance(tx, Node, r.Instance.ID)
+	if r.Takeover != nil {
+		retire(tx, instance)
+	}
 	if !r.ChecksOnly {
 		instance = catalog.PutChecked(tx, Node, &r.Instance)
 	}
 	for old := range catalog.ChecksOf(tx, instance) {
-		listed := slices.ContainsFunc(r.Checks, func(c Check) bool { return key(c.Row.CheckID) == key(old.CheckID) })
 		switch {
-		case listed:
+		case r.lists(old.CheckID):
 		case r.ReplaceChecks && definitions.Get(tx, key(old.CheckID)) != nil: // a maintenance check has no definition
 			catalog.RemoveCheck(tx, Node, old.CheckID)
 		default:
@@ -87,12 +102,17 @@ func (r *Register) Apply(tx *state.Tx) (any, error) {
 		}
 	}
 	for _, c := range r.Checks {
-		c.put(tx)
+		c.put(tx, r.Takeover == nil)
 	}
 	if r.MaintenanceReason != "" {
 		catalog.PutCheck(tx, Node, catalog.MaintenanceCheck(instance.ID, r.MaintenanceReason))
 	}
 	return nil, nil
+}
+
+// lists reports whether the registration has a check with this ID.
+func (r *Register) lists(checkID string) bool {
+	return slices.ContainsFunc(r.Checks, func(c Check) bool { return key(c.Row.CheckID) == key(checkID) })
 }
 
 func (r *Register) checkConflicts(tx *state.Tx) error {
@@ -102,21 +122,28 @@ func (r *Register) checkConflicts(tx *state.Tx) error {
 		return rpc.Errorf(rpc.NotFound, "ServiceID %q does not exist", i.ID)
 	case old == nil:
 	case old.Service != i.Service:
-		return rpc.Errorf(rpc.Conflict, "Service ID %q is already registered with the cluster by another service: choose an ID that is unique in the datacenter", i.ID)
-	case old.Address != i.Address && !r.ChecksOnly:
-		return rpc.Errorf(rpc.Conflict, "Service ID %q is already registered with the cluster at address %s: choose an ID that is unique in the datacenter, or deregister that instance first", i.ID, old.Address)
+		return rpc.Errorf(rpc.Conflict, "Service ID %q is already registered with the cluster by another service: "+
+			"choose an ID that is unique in the datacenter", i.ID)
+	case old.Address != i.Address && !r.ChecksOnly && !r.Takeover.isCurrent(tx):
+		return errHeld(old)
 	}
+	return r.checkCheckIDs(tx)
+}
+
+// checkCheckIDs fails if another instance holds the ID of a check.
+func (r *Register) checkCheckIDs(tx *state.Tx) error {
 	for _, c := range r.Checks {
-		if old := catalog.FindCheck(tx, Node, c.Row.CheckID); old != nil && !strings.EqualFold(old.ServiceID, i.ID) {
-			return rpc.Errorf(rpc.Conflict, "Check ID %q is already registered with the cluster by another instance: choose an ID that is unique in the datacenter", c.Row.CheckID)
+		if old := catalog.FindCheck(tx, Node, c.Row.CheckID); old != nil && !strings.EqualFold(old.ServiceID, r.Instance.ID) {
+			return rpc.Errorf(rpc.Conflict, "Check ID %q is already registered with the cluster by another instance: "+
+				"choose an ID that is unique in the datacenter", c.Row.CheckID)
 		}
 	}
 	return nil
 }
 
-// put stores the check. As on an agent, it inherits the status and output of a replaced check of the same type.
-func (c Check) put(tx *state.Tx) {
-	if old := catalog.FindCheck(tx, Node, c.Row.CheckID); old != nil && old.Type == c.Row.Type {
+// put stores the check. With inherit, it takes the status and output of a replaced check of the same type, as on an agent.
+func (c Check) put(tx *state.Tx, inherit bool) {
+	if old := catalog.FindCheck(tx, Node, c.Row.CheckID); inherit && old != nil && old.Type == c.Row.Type {
 		c.Row.Status, c.Row.Output = old.Status, old.Output
 	}
 	catalog.PutCheck(tx, Node, &c.Row)

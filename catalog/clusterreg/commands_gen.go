@@ -76,52 +76,141 @@ func (z *Check) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z *Register) MarshalMsg(b []byte) (o []byte, err error) {
+func (z CheckVersion) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 6
-	// string "Datacenter"
-	o = append(o, 0x86, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Datacenter)
-	// string "Instance"
-	o = append(o, 0xa8, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65)
-	o, err = z.Instance.MarshalMsg(o)
+	// map header, size 2
+	// string "CheckID"
+	o = append(o, 0x82, 0xa7, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x49, 0x44)
+	o = msgp.AppendString(o, z.CheckID)
+	// string "ModifyIndex"
+	o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
+	o = msgp.AppendUint64(o, z.ModifyIndex)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *CheckVersion) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
 	if err != nil {
-		err = msgp.WrapError(err, "Instance")
+		err = msgp.WrapError(err)
 		return
 	}
-	// string "Checks"
-	o = append(o, 0xa6, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
-	if z.Checks == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Checks)))
-		for za0001 := range z.Checks {
-			// map header, size 2
-			// string "Row"
-			o = append(o, 0x82, 0xa3, 0x52, 0x6f, 0x77)
-			o, err = z.Checks[za0001].Row.MarshalMsg(o)
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "CheckID":
+			z.CheckID, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
-				err = msgp.WrapError(err, "Checks", za0001, "Row")
+				err = msgp.WrapError(err, "CheckID")
 				return
 			}
-			// string "Definition"
-			o = append(o, 0xaa, 0x44, 0x65, 0x66, 0x69, 0x6e, 0x69, 0x74, 0x69, 0x6f, 0x6e)
-			o, err = z.Checks[za0001].Definition.MarshalMsg(o)
+		case "ModifyIndex":
+			z.ModifyIndex, bts, err = msgp.ReadUint64Bytes(bts)
 			if err != nil {
-				err = msgp.WrapError(err, "Checks", za0001, "Definition")
+				err = msgp.WrapError(err, "ModifyIndex")
+				return
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
 				return
 			}
 		}
 	}
-	// string "ChecksOnly"
-	o = append(o, 0xaa, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73, 0x4f, 0x6e, 0x6c, 0x79)
-	o = msgp.AppendBool(o, z.ChecksOnly)
-	// string "ReplaceChecks"
-	o = append(o, 0xad, 0x52, 0x65, 0x70, 0x6c, 0x61, 0x63, 0x65, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
-	o = msgp.AppendBool(o, z.ReplaceChecks)
-	// string "MaintenanceReason"
-	o = append(o, 0xb1, 0x4d, 0x61, 0x69, 0x6e, 0x74, 0x65, 0x6e, 0x61, 0x6e, 0x63, 0x65, 0x52, 0x65, 0x61, 0x73, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.MaintenanceReason)
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z CheckVersion) Msgsize() (s int) {
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.CheckID) + 12 + msgp.Uint64Size
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *Register) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// check for omitted fields
+	zb0001Len := uint32(7)
+	var zb0001Mask uint8 /* 7 bits */
+	_ = zb0001Mask
+	if z.Takeover == nil {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Datacenter"
+		o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Datacenter)
+		// string "Instance"
+		o = append(o, 0xa8, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65)
+		o, err = z.Instance.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Instance")
+			return
+		}
+		// string "Checks"
+		o = append(o, 0xa6, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
+		if z.Checks == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Checks)))
+			for za0001 := range z.Checks {
+				// map header, size 2
+				// string "Row"
+				o = append(o, 0x82, 0xa3, 0x52, 0x6f, 0x77)
+				o, err = z.Checks[za0001].Row.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Checks", za0001, "Row")
+					return
+				}
+				// string "Definition"
+				o = append(o, 0xaa, 0x44, 0x65, 0x66, 0x69, 0x6e, 0x69, 0x74, 0x69, 0x6f, 0x6e)
+				o, err = z.Checks[za0001].Definition.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Checks", za0001, "Definition")
+					return
+				}
+			}
+		}
+		// string "ChecksOnly"
+		o = append(o, 0xaa, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73, 0x4f, 0x6e, 0x6c, 0x79)
+		o = msgp.AppendBool(o, z.ChecksOnly)
+		// string "ReplaceChecks"
+		o = append(o, 0xad, 0x52, 0x65, 0x70, 0x6c, 0x61, 0x63, 0x65, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
+		o = msgp.AppendBool(o, z.ReplaceChecks)
+		// string "MaintenanceReason"
+		o = append(o, 0xb1, 0x4d, 0x61, 0x69, 0x6e, 0x74, 0x65, 0x6e, 0x61, 0x6e, 0x63, 0x65, 0x52, 0x65, 0x61, 0x73, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.MaintenanceReason)
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "Takeover"
+			o = append(o, 0xa8, 0x54, 0x61, 0x6b, 0x65, 0x6f, 0x76, 0x65, 0x72)
+			if z.Takeover == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				// map header, size 2
+				// string "CheckID"
+				o = append(o, 0x82, 0xa7, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x49, 0x44)
+				o = msgp.AppendString(o, z.Takeover.CheckID)
+				// string "ModifyIndex"
+				o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
+				o = msgp.AppendUint64(o, z.Takeover.ModifyIndex)
+			}
+		}
+	}
 	return
 }
 
@@ -226,6 +315,52 @@ func (z *Register) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "MaintenanceReason")
 				return
 			}
+		case "Takeover":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Takeover = nil
+			} else {
+				if z.Takeover == nil {
+					z.Takeover = new(CheckVersion)
+				}
+				var zb0004 uint32
+				zb0004, bts, err = msgp.ReadMapHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Takeover")
+					return
+				}
+				for zb0004 > 0 {
+					zb0004--
+					field, bts, err = msgp.ReadMapKeyZC(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Takeover")
+						return
+					}
+					switch msgp.UnsafeString(field) {
+					case "CheckID":
+						z.Takeover.CheckID, bts, err = msgp.ReadStringBytes(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Takeover", "CheckID")
+							return
+						}
+					case "ModifyIndex":
+						z.Takeover.ModifyIndex, bts, err = msgp.ReadUint64Bytes(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Takeover", "ModifyIndex")
+							return
+						}
+					default:
+						bts, err = msgp.Skip(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Takeover")
+							return
+						}
+					}
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -244,6 +379,11 @@ func (z *Register) Msgsize() (s int) {
 	for za0001 := range z.Checks {
 		s += 1 + 4 + z.Checks[za0001].Row.Msgsize() + 11 + z.Checks[za0001].Definition.Msgsize()
 	}
-	s += 11 + msgp.BoolSize + 14 + msgp.BoolSize + 18 + msgp.StringPrefixSize + len(z.MaintenanceReason)
+	s += 11 + msgp.BoolSize + 14 + msgp.BoolSize + 18 + msgp.StringPrefixSize + len(z.MaintenanceReason) + 9
+	if z.Takeover == nil {
+		s += msgp.NilSize
+	} else {
+		s += 1 + 8 + msgp.StringPrefixSize + len(z.Takeover.CheckID) + 12 + msgp.Uint64Size
+	}
 	return
 }

@@ -2,6 +2,7 @@ package clusterreg
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"lictor/catalog"
@@ -31,12 +32,16 @@ type Service struct {
 	Log     state.Log
 	Catalog *catalog.Service
 	TTLs    *TTLs
+	// Duplicates tells the heartbeats of an instance from those of a refused duplicate.
+	Duplicates *Duplicates
 	// RequireFeature fails unless every Raft peer supports a server feature.
 	RequireFeature func(ctx context.Context, name string) error
 }
 
 // Register serves RegisterMethod. It restarts the TTLs of the checks that it lists.
-func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) (bool, error) {
+func (s *Service) Register(ctx context.Context, az acl.Authorizer, request *Register) (bool, error) {
+	r := new(*request) // the caller may retry with the same request
+	r.Checks, r.Takeover = slices.Clone(r.Checks), nil
 	if err := acl.Require(az, acl.Service, r.Instance.Service, acl.Write); err != nil {
 		return false, err
 	}
@@ -49,13 +54,33 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) 
 	if err := s.Catalog.RequirePortsSupport(ctx, &r.Instance); err != nil {
 		return false, err
 	}
-	if _, err := s.Log.Apply(ctx, r); err != nil {
+	tx, err := s.read(ctx)
+	if err != nil {
+		return false, err
+	}
+	from := senderOf(ctx, az)
+	if holder := r.holder(tx); holder != nil {
+		err = s.takeOver(ctx, tx, r, holder, from)
+	} else {
+		_, err = s.Log.Apply(ctx, r)
+	}
+	if err != nil {
 		return false, err
 	}
 	for _, c := range r.Checks {
 		s.TTLs.registered(c.Row.CheckID)
 	}
+	s.Duplicates.registered(r, from)
 	return true, nil
+}
+
+// hasRules reports whether the fields of RulesFeature may be written. It is false until an upgrade is finalized.
+func (s *Service) hasRules(ctx context.Context) (bool, error) {
+	err := s.RequireFeature(ctx, RulesFeature)
+	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // prepare validates a registration and sets its defaults.
@@ -139,6 +164,9 @@ func (s *Service) Heartbeat(ctx context.Context, az acl.Authorizer, h *Heartbeat
 	}
 	if h.Status == "" || !catalog.ValidStatus(h.Status) {
 		return false, rpc.Errorf(rpc.Invalid, "Invalid check status: %q", h.Status)
+	}
+	if err := s.checkSender(ctx, tx, h.CheckID, senderOf(ctx, az)); err != nil {
+		return false, err
 	}
 	err = s.TTLs.heartbeat(ctx, h)
 	return err == nil, err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/clusterreg"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
 	"lictor/internal/mesh/configentry"
@@ -32,6 +33,8 @@ func clearAddedFields(cmd state.Command) bool {
 		c.Session.NullNodeChecks = false
 	case *txn.Apply:
 		c.Ops[0].Session.Session.NullNodeChecks = false
+	case *clusterreg.Register:
+		c.Takeover = nil
 	case *timeline.Prune:
 		c.Through = 0
 	case *preparedquery.Set:

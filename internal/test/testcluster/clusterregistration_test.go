@@ -72,7 +72,7 @@ func TestEveryAgentServesClusterRegistrations(t *testing.T) {
 func TestClusterRegistrationRefusals(t *testing.T) {
 	Run(t, 1, 0, clusterRegistrationConfig+`service { name = "file" check { id = "file" name = "file" ttl = "1h" } }`, func(c *Cluster) {
 		n := c.Leader()
-		n.putOK("/v1/agent/service/register", webInstance(`"TTL": "1h"`))
+		n.putOK("/v1/agent/service/register", webInstance(`"TTL": "1h", "Status": "passing"`))
 		const other = `{"Name": "other", "Address": "10.9.0.2", `
 		for _, bad := range []struct {
 			body   string

@@ -1,0 +1,137 @@
+package clusterreg
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/retry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+// sweepInterval is how often Duplicates evicts the history of removed checks.
+const sweepInterval = time.Minute
+
+// Duplicates keeps the heartbeats of an instance whose registration was refused from keeping the ID's holder passing. It lives
+// in the leader's memory, with one entry for each TTL check. See dispute.go for the rules.
+type Duplicates struct {
+	DB     *state.DB
+	Logger *slog.Logger
+
+	mu     sync.Mutex                   // guards checks and its entries
+	checks map[string]*heartbeatHistory // by key; nil unless Run is active
+}
+
+// A sender is what a request reveals about its client.
+type sender struct {
+	source string // host of the client, or of a load balancer
+	token  string // accessor ID
+}
+
+func senderOf(ctx context.Context, az acl.Authorizer) sender {
+	return sender{source: rpc.SourceOf(ctx), token: az.Accessor()}
+}
+
+// Run tracks heartbeats until ctx is done. Only the leader calls it. The history of an earlier term has gaps, so it is dropped.
+func (d *Duplicates) Run(ctx context.Context) {
+	d.reset(map[string]*heartbeatHistory{})
+	defer d.reset(nil)
+	for retry.Sleep(ctx, sweepInterval) == nil {
+		d.sweep()
+	}
+}
+
+func (d *Duplicates) reset(checks map[string]*heartbeatHistory) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.checks = checks
+}
+
+func (d *Duplicates) sweep() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	tx := d.DB.Read().Unwatched()
+	maps.DeleteFunc(d.checks, func(k string, _ *heartbeatHistory) bool { return definitions.Get(tx, k) == nil })
+}
+
+// history returns the entry of a check, which it creates if necessary. The caller holds mu.
+func (d *Duplicates) history(checkID string) *heartbeatHistory {
+	h := d.checks[key(checkID)]
+	if h == nil {
+		h = &heartbeatHistory{}
+		if d.checks != nil {
+			d.checks[key(checkID)] = h
+		}
+	}
+	return h
+}
+
+// registered records an accepted registration. A check that is registered by itself may come from a duplicate, so it changes
+// nothing about a dispute over its instance.
+func (d *Duplicates) registered(r *Register, from sender) {
+	i := catalog.FindInstance(d.DB.Read().Unwatched(), Node, r.Instance.ID)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, c := range r.Checks {
+		if i == nil || !c.Definition.IsTTL() {
+			continue
+		}
+		if h := d.history(c.Row.CheckID); !r.ChecksOnly || !h.isDisputed(i) {
+			h.registered(i, from, time.Now())
+		}
+	}
+}
+
+// refused records that a duplicate at address was refused the holder's ID.
+func (d *Duplicates) refused(tx *state.Tx, holder *catalog.Instance, address string, from sender) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	opened := false
+	for c := range catalog.ChecksOf(tx, holder) {
+		if c.Type != catalog.TypeTTL {
+			continue
+		}
+		if d.history(c.CheckID).refused(holder, address, from, time.Now()) {
+			opened = true
+		}
+	}
+	if opened {
+		d.Logger.Warn("refused a cluster registration whose service ID is in use at another address: give each instance its own ID",
+			"service", holder.Service, "id", holder.ID, "holder", holder.Address, "refused", address)
+	}
+}
+
+// judge decides about a heartbeat for a TTL check, and records it.
+func (d *Duplicates) judge(def *Definition, row *catalog.Check, from sender) verdict {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	b := beat{from: from, at: time.Now(), ttl: time.Duration(def.Target.TTL), critical: row.Status == catalog.Critical}
+	return d.history(def.CheckID).judge(b)
+}
+
+// checkSender fails for a heartbeat that comes from a refused duplicate. Once the holder is gone, it deregisters the holder.
+// Unlike an expiry, that outlasts a leader change, and the 404 response makes many clients register again.
+func (s *Service) checkSender(ctx context.Context, tx *state.Tx, checkID string, from sender) error {
+	row, def := catalog.FindCheck(tx, Node, checkID), definitions.Get(tx, key(checkID))
+	if row == nil || def == nil || !def.IsTTL() {
+		return nil
+	}
+	v := s.Duplicates.judge(def, row, from)
+	if v == accept {
+		return nil
+	}
+	if v == refuse || maintenanceOf(tx, row.ServiceID) != nil { // deregistering would end the maintenance mode
+		return rpc.Errorf(rpc.Conflict, "Check ID %q belongs to an instance at another address, and this client's registration was refused: "+
+			"register again, or choose an ID that is unique in the datacenter", checkID)
+	}
+	if err := s.deregisterUnlessChanged(ctx, row); err != nil {
+		return err
+	}
+	s.Duplicates.Logger.Warn("deregistered service: only a refused duplicate still sends heartbeats for it", "node", Node, "id", row.ServiceID)
+	return errUnknownCheck(checkID)
+}
