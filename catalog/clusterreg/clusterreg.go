@@ -34,7 +34,7 @@ var definitions = state.NewTable("cluster-checks", func(d *Definition) string { 
 func key(checkID string) string { return strings.ToLower(checkID) }
 
 // Tables lists the package's tables.
-func Tables() []state.AnyTable { return []state.AnyTable{definitions} }
+func Tables() []state.AnyTable { return []state.AnyTable{definitions, digests} }
 
 // Definitions iterates over all check definitions.
 func Definitions(tx *state.Tx) iter.Seq[*Definition] { return definitions.All(tx) }
@@ -45,8 +45,11 @@ func WatchDefinitions(tx *state.Tx) uint64 { return max(tx.Changed(definitions.N
 // IsTTL reports whether the check expects heartbeats.
 func (d *Definition) IsTTL() bool { return d.Target.TTL > 0 }
 
-// Cascade is the state.Cascade that deletes the definitions of removed checks.
+// Cascade is the state.Cascade that deletes the definitions of removed checks and the digests of removed instances.
 func Cascade(tx *state.Tx, event any) {
+	if removed, ok := event.(catalog.ServiceRemoved); ok && strings.EqualFold(removed.Node, Node) {
+		deleteDigest(tx, removed.ServiceID)
+	}
 	if removed, ok := event.(catalog.CheckRemoved); ok && strings.EqualFold(removed.Node, Node) {
 		if d := definitions.Get(tx, key(removed.CheckID)); d != nil {
 			definitions.Delete(tx, d)

@@ -24,11 +24,16 @@ type Register struct {
 	ReplaceChecks bool
 	// MaintenanceReason, if set, puts the instance in maintenance mode, for one that moves from an agent while it is drained.
 	MaintenanceReason string
+	// TagsFrom is the node of the agent from which an unchanged instance with EnableTagOverride moves. The instance keeps the tags
+	// that it has there in the catalog. The leader clears this field before it logs the command.
+	TagsFrom string `msg:"TagsFrom,omitempty"`
 
 	// The leader sets the remaining fields, which need RulesFeature.
 
 	// Takeover lets the instance replace one at another address, if this critical check of that instance has not changed since.
 	Takeover *CheckVersion `msg:"Takeover,omitempty"`
+	// Digest identifies the content of a registration with EnableTagOverride; see tags.go.
+	Digest string `msg:"Digest,omitempty"`
 }
 
 // A CheckVersion identifies one state of a check on Node.
@@ -90,7 +95,8 @@ func (r *Register) Apply(tx *state.Tx) (any, error) {
 		retire(tx, instance)
 	}
 	if !r.ChecksOnly {
-		instance = catalog.PutChecked(tx, Node, &r.Instance)
+		instance = catalog.PutChecked(tx, Node, r.withOverriddenTags(tx, instance))
+		r.putDigest(tx)
 	}
 	for old := range catalog.ChecksOf(tx, instance) {
 		switch {

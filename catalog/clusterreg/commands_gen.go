@@ -140,12 +140,20 @@ func (z CheckVersion) Msgsize() (s int) {
 func (z *Register) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(7)
-	var zb0001Mask uint8 /* 7 bits */
+	zb0001Len := uint32(9)
+	var zb0001Mask uint16 /* 9 bits */
 	_ = zb0001Mask
-	if z.Takeover == nil {
+	if z.TagsFrom == "" {
 		zb0001Len--
 		zb0001Mask |= 0x40
+	}
+	if z.Takeover == nil {
+		zb0001Len--
+		zb0001Mask |= 0x80
+	}
+	if z.Digest == "" {
+		zb0001Len--
+		zb0001Mask |= 0x100
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -196,6 +204,11 @@ func (z *Register) MarshalMsg(b []byte) (o []byte, err error) {
 		o = append(o, 0xb1, 0x4d, 0x61, 0x69, 0x6e, 0x74, 0x65, 0x6e, 0x61, 0x6e, 0x63, 0x65, 0x52, 0x65, 0x61, 0x73, 0x6f, 0x6e)
 		o = msgp.AppendString(o, z.MaintenanceReason)
 		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "TagsFrom"
+			o = append(o, 0xa8, 0x54, 0x61, 0x67, 0x73, 0x46, 0x72, 0x6f, 0x6d)
+			o = msgp.AppendString(o, z.TagsFrom)
+		}
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
 			// string "Takeover"
 			o = append(o, 0xa8, 0x54, 0x61, 0x6b, 0x65, 0x6f, 0x76, 0x65, 0x72)
 			if z.Takeover == nil {
@@ -209,6 +222,11 @@ func (z *Register) MarshalMsg(b []byte) (o []byte, err error) {
 				o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
 				o = msgp.AppendUint64(o, z.Takeover.ModifyIndex)
 			}
+		}
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "Digest"
+			o = append(o, 0xa6, 0x44, 0x69, 0x67, 0x65, 0x73, 0x74)
+			o = msgp.AppendString(o, z.Digest)
 		}
 	}
 	return
@@ -315,6 +333,12 @@ func (z *Register) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "MaintenanceReason")
 				return
 			}
+		case "TagsFrom":
+			z.TagsFrom, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "TagsFrom")
+				return
+			}
 		case "Takeover":
 			if msgp.IsNil(bts) {
 				bts, err = msgp.ReadNilBytes(bts)
@@ -361,6 +385,12 @@ func (z *Register) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "Digest":
+			z.Digest, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Digest")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -379,11 +409,12 @@ func (z *Register) Msgsize() (s int) {
 	for za0001 := range z.Checks {
 		s += 1 + 4 + z.Checks[za0001].Row.Msgsize() + 11 + z.Checks[za0001].Definition.Msgsize()
 	}
-	s += 11 + msgp.BoolSize + 14 + msgp.BoolSize + 18 + msgp.StringPrefixSize + len(z.MaintenanceReason) + 9
+	s += 11 + msgp.BoolSize + 14 + msgp.BoolSize + 18 + msgp.StringPrefixSize + len(z.MaintenanceReason) + 9 + msgp.StringPrefixSize + len(z.TagsFrom) + 9
 	if z.Takeover == nil {
 		s += msgp.NilSize
 	} else {
 		s += 1 + 8 + msgp.StringPrefixSize + len(z.Takeover.CheckID) + 12 + msgp.Uint64Size
 	}
+	s += 7 + msgp.StringPrefixSize + len(z.Digest)
 	return
 }

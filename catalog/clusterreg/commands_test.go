@@ -189,3 +189,22 @@ func TestApplyNeedsCurrentEvidenceForTakeover(t *testing.T) {
 	g.register(forged, rpc.Conflict)
 	g.expect("a x=passing")
 }
+
+func TestDigestsNeedTheFeatureAndEndWithTheirInstance(t *testing.T) {
+	for finalized, want := range map[bool]string{true: "primary", false: "replica"} {
+		g := newRegistrar(t, finalized)
+		r := NewRegister(&catalog.ServiceDefinition{ID: "web-1", Name: "web", Address: "a", Tags: []string{"replica"}, EnableTagOverride: true}, false)
+		g.register(r, "")
+		promoted := *g.instance()
+		promoted.Tags = []string{"primary"}
+		g.apply(&catalog.Register{Node: Node, SkipNodeUpdate: true, Service: &promoted})
+		g.register(r, "")
+		if got, stored := g.instance().Tags[0], digests.Get(g.tx(), "web-1") != nil; got != want || stored != finalized {
+			t.Errorf("finalized=%v: got the tag %s, digest stored=%v", finalized, got, stored)
+		}
+		g.apply(&catalog.Deregister{Node: Node, ServiceID: "web-1"})
+		if digests.Get(g.tx(), "web-1") != nil {
+			t.Error("the digest outlived its instance")
+		}
+	}
+}

@@ -41,7 +41,7 @@ type Service struct {
 // Register serves RegisterMethod. It restarts the TTLs of the checks that it lists.
 func (s *Service) Register(ctx context.Context, az acl.Authorizer, request *Register) (bool, error) {
 	r := new(*request) // the caller may retry with the same request
-	r.Checks, r.Takeover = slices.Clone(r.Checks), nil
+	r.Checks, r.Takeover, r.Digest = slices.Clone(r.Checks), nil, ""
 	if err := acl.Require(az, acl.Service, r.Instance.Service, acl.Write); err != nil {
 		return false, err
 	}
@@ -56,6 +56,9 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, request *Regi
 	}
 	tx, err := s.read(ctx)
 	if err != nil {
+		return false, err
+	}
+	if err := s.prepareTags(ctx, tx, r); err != nil {
 		return false, err
 	}
 	from := senderOf(ctx, az)

@@ -34,7 +34,7 @@ func clearAddedFields(cmd state.Command) bool {
 	case *txn.Apply:
 		c.Ops[0].Session.Session.NullNodeChecks = false
 	case *clusterreg.Register:
-		c.Takeover = nil
+		c.TagsFrom, c.Takeover, c.Digest = "", nil, ""
 	case *timeline.Prune:
 		c.Through = 0
 	case *preparedquery.Set:

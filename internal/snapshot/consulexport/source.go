@@ -84,6 +84,7 @@ func (s *source) handlers(out *encoder) map[string]rowHandler {
 		"peerings":             func([]byte) error { out.omitted["Cluster peerings"]++; return nil },
 		"peer-services":        func([]byte) error { out.omitted["Service instances imported from peers"]++; return nil },
 		"maintenance-requests": func([]byte) error { out.omitted["Maintenance requests that agents have not adopted"]++; return nil },
+		"cluster-digests":      func([]byte) error { return nil },
 		"cluster-checks":       func([]byte) error { out.omitted["Check definitions of cluster registrations"]++; return nil },
 		"quotas":               func([]byte) error { out.omitted["Quotas"]++; return nil },
 		"quota-keys":           internal,

@@ -46,7 +46,7 @@ var kinds = map[string]string{"kvs": "KVS", "index": "Index", "nodes": "Register
 	"tombstones": "Tombstone", "sessions": "Session", "coordinates": "CoordinateBatchUpdate", "config-entries": "ConfigEntry",
 	"autopilot-config": "Autopilot", "connect-ca-roots": "ConnectCA", "connect-ca-authority": "ConnectCAProviderState",
 	"virtual-ips": "ServiceVirtualIP", "free-virtual-ips": "FreeVirtualIP", "maintenance-requests": "MaintenanceRequest",
-	"cluster-checks": "ClusterCheck", "quotas": "Quota", "quota-keys": "QuotaUsage", "quota-instances": "QuotaUsage",
+	"cluster-checks": "ClusterCheck", "cluster-digests": "ClusterDigest", "quotas": "Quota", "quota-keys": "QuotaUsage", "quota-instances": "QuotaUsage",
 	"peerings": "Peering", "peering-secrets": "PeeringSecrets", "peering-identity": "PeeringIdentity", "peer-services": "PeerService",
 	"health-history": "HealthHistory", "health-history-status": "HealthHistoryStatus", "health-history-groups": "HealthHistoryGroup", "health-history-series": "HealthHistorySeries",
 	"kv-history": "KVHistory", "kv-history-settings": "KVHistorySetting", "kv-history-usage": "KVHistoryUsage", "server-features": "ServerFeature",
