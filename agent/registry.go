@@ -9,5 +9,5 @@ func (a *Agent) newRegistry() registry.Registry {
 		return local
 	}
 	cluster := &registry.Cluster{Caller: a.caller, Views: a.views}
-	return &registry.Combined{Local: local, Cluster: cluster, DefinedInFile: a.local.DefinedInFile}
+	return &registry.Combined{Local: local, Cluster: cluster, Origins: a.local}
 }

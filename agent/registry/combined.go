@@ -13,8 +13,9 @@ import (
 type Combined struct {
 	Local   *Local
 	Cluster *Cluster
-	// DefinedInFile reports whether a configuration file of this agent defines a service ID.
-	DefinedInFile func(id string) bool
+	Origins Origins
+
+	locks serviceLocks
 }
 
 // ofService returns the registry that serves a service ID.
@@ -59,22 +60,21 @@ func (c *Combined) RegisterService(ctx context.Context, r Request, d *catalog.Se
 		return err
 	}
 	id := reg.Instance.ID
+	unlock, err := c.lockService(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	local := c.Local.instance(id)
 	switch {
 	case local == nil:
 		return c.register(ctx, r, reg)
-	case c.DefinedInFile(id):
+	case c.Origins.DefinedInFile(id):
 		return rpc.Errorf(rpc.Conflict, "Service ID %q is defined in a configuration file of agent %s: choose another ID", id, c.Local.Node)
 	case local.Service != d.Name:
 		return rpc.Errorf(rpc.Conflict, "Service ID %q is already registered with agent %s by another service: choose another ID", id, c.Local.Node)
 	}
-	if drained := c.Local.Checks.CheckRow(catalog.ServiceMaintenancePrefix + id); drained != nil {
-		reg.MaintenanceReason = drained.Notes
-	}
-	if err := c.register(ctx, r, reg); err != nil {
-		return err
-	}
-	return c.Local.Services.DeregisterService(ctx, id)
+	return c.move(ctx, r, reg)
 }
 
 // register sends a registration to the cluster, unless one of this agent's own checks would receive its heartbeats.
@@ -89,16 +89,31 @@ func (c *Combined) register(ctx context.Context, r Request, reg *clusterreg.Regi
 
 // DeregisterService implements Registry.
 func (c *Combined) DeregisterService(ctx context.Context, r Request, id string) error {
+	unlock, err := c.lockService(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	return c.ofService(id).DeregisterService(ctx, r, id)
 }
 
 // SetMaintenance implements Registry.
 func (c *Combined) SetMaintenance(ctx context.Context, r Request, m Maintenance) error {
+	unlock, err := c.lockService(ctx, m.ServiceID)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	return c.ofService(m.ServiceID).SetMaintenance(ctx, r, m)
 }
 
 // RegisterCheck implements Registry. A node check stays on this agent.
 func (c *Combined) RegisterCheck(ctx context.Context, r Request, d *catalog.CheckDefinition) error {
+	unlock, err := c.lockService(ctx, d.ServiceID)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	if c.ofService(d.ServiceID) == c.Local {
 		return c.Local.RegisterCheck(ctx, r, d)
 	}
@@ -111,10 +126,20 @@ func (c *Combined) RegisterCheck(ctx context.Context, r Request, d *catalog.Chec
 
 // DeregisterCheck implements Registry.
 func (c *Combined) DeregisterCheck(ctx context.Context, r Request, id string) error {
+	unlock, err := c.lockCheck(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	return c.ofCheck(id).DeregisterCheck(ctx, r, id)
 }
 
 // UpdateCheck implements Registry.
 func (c *Combined) UpdateCheck(ctx context.Context, r Request, h Heartbeat) error {
+	unlock, err := c.lockCheck(ctx, h.CheckID)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	return c.ofCheck(h.CheckID).UpdateCheck(ctx, r, h)
 }
