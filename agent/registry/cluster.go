@@ -6,6 +6,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/clusterreg"
+	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
@@ -86,6 +87,9 @@ func (c *Cluster) DeregisterService(ctx context.Context, r Request, id string) e
 func (c *Cluster) SetMaintenance(ctx context.Context, r Request, m Maintenance) error {
 	change := &catalog.SetMaintenance{Node: clusterreg.Node, ServiceID: m.ServiceID, Enable: m.Enable, Reason: m.Reason}
 	_, err := catalog.SetMaintenanceMethod.Call(ctx, c.Caller, r.header(), change)
+	if err != nil && rpc.CodeOf(err) == rpc.NotFound { // the catalog's error would name the node
+		return errUnknownService(m.ServiceID)
+	}
 	return ExplainOldServers(err)
 }
 
@@ -107,6 +111,13 @@ func (c *Cluster) checkRegistration(ctx context.Context, r Request, d *catalog.C
 	instance := found.Value().Instance
 	if instance == nil {
 		return nil, errNoServiceForCheck(d.ServiceID)
+	}
+	az, err := r.Authorizer()
+	if err != nil {
+		return nil, err
+	}
+	if err := acl.Require(az, acl.Service, instance.Service, acl.Write); err != nil { // as on an agent, before validation
+		return nil, err
 	}
 	if err := validateCheck(d); err != nil {
 		return nil, err

@@ -23,6 +23,10 @@ func newListing() Listing {
 }
 
 func (l Listing) addCheck(c *catalog.Check) {
+	if c.ServiceTags == nil { // the API lists no tags as []
+		c = new(*c)
+		c.ServiceTags = []string{}
+	}
 	owner := checkOwner{c.Node, c.ServiceID}
 	l.checks[owner] = append(l.checks[owner], c)
 }

@@ -164,7 +164,7 @@ func CheckTargetNode(node, expected string) error {
 func (l *Local) authorizeService(r Request, id string) error {
 	instance := l.instance(id)
 	if instance == nil {
-		return rpc.Errorf(rpc.NotFound, "Unknown service ID %q. Ensure that the service ID is passed, not the service name.", id)
+		return errUnknownService(id)
 	}
 	az, err := r.Authorizer()
 	if err != nil {

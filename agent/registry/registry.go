@@ -49,7 +49,7 @@ type Request struct {
 	Token     string // ACL token secret
 	Source    string // see rpc.Header.Source
 	Diagnosis bool   // see rpc.Header.Diagnosis
-	// Authorizer resolves the token on this agent. Operations that the servers authorize do not call it.
+	// Authorizer resolves the token on this agent.
 	Authorizer func() (acl.Authorizer, error)
 }
 
@@ -109,6 +109,11 @@ func validateCheck(d *catalog.CheckDefinition) error {
 
 // errNoService is the error for reading a service that is not registered.
 func errNoService(id string) error { return rpc.Errorf(rpc.NotFound, "unknown service ID: %s", id) }
+
+// errUnknownService is the error for changing a service that is not registered.
+func errUnknownService(id string) error {
+	return rpc.Errorf(rpc.NotFound, "Unknown service ID %q. Ensure that the service ID is passed, not the service name.", id)
+}
 
 // errNoServiceForCheck is the error for a check of a service that is not registered.
 func errNoServiceForCheck(id string) error {
