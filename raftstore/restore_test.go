@@ -161,7 +161,7 @@ func testSupersededSnapshot(t *testing.T, change func(*Config), wantSnapshots in
 			t.Fatal(err)
 		}
 		defer a.Close()
-		if _, err := l.service.prepare(a, func(state.Row) {}); err != nil {
+		if err := l.service.stamp(a, stagedContent{}); err != nil {
 			t.Fatal(err)
 		}
 		snapshotErr := make(chan error, 1)

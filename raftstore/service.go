@@ -39,6 +39,8 @@ type Service struct {
 	// AwaitingRestore, if set, reports whether the cluster has served no client because it waits for its first restore. Leader then
 	// reports no leader, and an import keeps Consul's query indexes.
 	AwaitingRestore func() bool
+	// Carrier, if set, keeps some of the current rows in a restore.
+	Carrier Carrier
 }
 
 // Leader returns the leader's address, or "". It requires no ACL permission, because clients use it as a health check.

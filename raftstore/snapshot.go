@@ -98,9 +98,9 @@ func (s *snapshotter) openLatest() (*raft.SnapshotMeta, io.ReadCloser, error) {
 // maxIndex limits the index of a restored snapshot, so that later log indexes cannot overflow.
 const maxIndex = 1 << 62
 
-// Restore replaces the cluster's state, except Schema.Preserved, with a Lictor or Consul snapshot archive. It verifies the whole
-// archive before changing anything. It works only on the leader and requires acl:write. It returns an import summary for a Consul
-// snapshot, and nil otherwise.
+// Restore replaces the cluster's state, except Schema.Preserved and the Carrier's rows, with a Lictor or Consul snapshot archive.
+// It verifies the whole archive before changing anything. It works only on the leader and requires acl:write. It returns an import
+// summary for a Consul snapshot, and nil otherwise.
 func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (*Imported, error) {
 	if err := acl.Require(az, acl.ACL, "", acl.Write); err != nil {
 		return nil, err
@@ -113,16 +113,21 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if staged.Meta.Index > maxIndex {
 		return nil, fmt.Errorf("failed to restore snapshot: its index %d is out of range", staged.Meta.Index)
 	}
-	var features []string
-	imported, err := s.prepare(staged, func(row state.Row) {
-		if f, ok := row.(*RequireFeature); ok {
-			features = append(features, f.Name)
-		}
-	})
+	content, err := s.inspect(staged)
 	if err != nil {
 		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
 	}
-	if err := s.keepFinalized(staged, features); err != nil {
+	if s.Carrier != nil && (content.carried || s.Carrier.HasRows(s.Node.DB().Read().Unwatched())) {
+		resume, err := s.carry(staged)
+		if err != nil {
+			return nil, fmt.Errorf("failed to restore snapshot: %w", err)
+		}
+		defer resume()
+	}
+	if err := s.stamp(staged, content); err != nil {
+		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
+	}
+	if err := s.keepFinalized(staged, content.features); err != nil {
 		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
 	}
 	if err := s.Node.store.CheckSpace(staged.Meta.Size); err != nil {
@@ -131,7 +136,7 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if !s.Node.IsLeader() {
 		return nil, state.ErrNoLeader
 	}
-	err = s.Features.ifSupported(features, func() error {
+	err = s.Features.ifSupported(content.features, func() error {
 		if err := s.Node.raft.Restore(raftMeta(staged.Meta), staged.State, 0); err != nil {
 			return translateError(err)
 		}
@@ -140,42 +145,56 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if err != nil {
 		return nil, err
 	}
-	return imported, nil
+	return content.imported, nil
 }
 
-// prepare verifies a staged state, converts it if it is in Consul's format, and stamps it with the restore index and this cluster's
-// preserved rows. visit sees the rows of a Lictor snapshot, and the required features of a converted one.
-func (s *Service) prepare(staged *snapshot.Staged, visit func(state.Row)) (*Imported, error) {
+// A stagedContent is what inspect found in a snapshot.
+type stagedContent struct {
+	imported *Imported // nil for a Lictor snapshot
+	features []string  // the server features that it requires
+	carried  bool      // it has rows of the Carrier
+}
+
+// inspect verifies a staged state, and converts it if it is in Consul's format.
+func (s *Service) inspect(staged *snapshot.Staged) (content stagedContent, err error) {
 	head := make([]byte, 16)
 	n, err := io.ReadFull(staged.State, head)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil, err
+		return content, err
 	}
 	if _, err := staged.State.Seek(0, io.SeekStart); err != nil {
-		return nil, err
+		return content, err
 	}
-	var imported *Imported
-	current := s.Node.DB().Read().Unwatched()
 	if consulsnap.HasHeader(head[:n]) {
-		done := gctune.ConserveMemory()
-		imported, err = s.convert(staged, current, visit)
-		done()
-	} else {
-		err = state.VerifyRows(staged.State, visit, s.Node.Schema.Tables...)
+		defer gctune.ConserveMemory()()
+		return s.convert(staged)
 	}
-	if err != nil {
-		return nil, err
-	}
-	index := max(s.Node.raft.LastIndex(), staged.Meta.Index) + 1
-	staged.Meta.Size, err = state.Stamp(staged.State, index, current, s.Node.Schema.Preserved...)
-	if err == nil && imported != nil && s.AwaitingRestore != nil && s.AwaitingRestore() {
+	err = state.VerifyRows(staged.State, func(row state.Row) {
+		if f, ok := row.(*RequireFeature); ok {
+			content.features = append(content.features, f.Name)
+		}
+		content.carried = content.carried || (s.Carrier != nil && s.Carrier.IsRow(row))
+	}, s.Node.Schema.Tables...)
+	return content, err
+}
+
+// restoreIndex returns the lowest index that Raft can give to the restore.
+func (s *Service) restoreIndex(staged *snapshot.Staged) uint64 {
+	return max(s.Node.raft.LastIndex(), staged.Meta.Index) + 1
+}
+
+// stamp adds the restore index and this cluster's preserved rows to a staged state.
+func (s *Service) stamp(staged *snapshot.Staged, content stagedContent) (err error) {
+	index := s.restoreIndex(staged)
+	staged.Meta.Size, err = state.Stamp(staged.State, index, s.Node.DB().Read().Unwatched(), s.Node.Schema.Preserved...)
+	if err == nil && content.imported != nil && s.AwaitingRestore != nil && s.AwaitingRestore() {
 		staged.Meta.Size, err = state.StampContinued(staged.State, index)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	_, err = staged.State.Seek(0, io.SeekStart)
-	return imported, err
+	return err
 }
 
 // keepFinalized appends the cluster's finalization records to a staged state that lacks them, so that a restore does not undo the
@@ -214,35 +233,33 @@ func (s *Service) keepFinalized(staged *snapshot.Staged, required []string) erro
 	return err
 }
 
-// convert replaces the staged state of a Consul snapshot with its equivalent in Lictor's format. It visits only the required features.
-func (s *Service) convert(staged *snapshot.Staged, current *state.Tx, visit func(state.Row)) (*Imported, error) {
+// convert replaces the staged state of a Consul snapshot with its equivalent in Lictor's format.
+func (s *Service) convert(staged *snapshot.Staged) (content stagedContent, err error) {
 	reader, err := consulsnap.NewReader(staged.State)
 	if err != nil {
-		return nil, err
+		return content, err
 	}
 	if reader.LastIndex > maxIndex {
-		return nil, fmt.Errorf("its index %d is out of range", reader.LastIndex)
+		return content, fmt.Errorf("its index %d is out of range", reader.LastIndex)
 	}
 	file, err := snapshot.NewScratchFile(s.Node.Dir)
 	if err != nil {
-		return nil, err
+		return content, err
 	}
 	schema := s.Node.Schema
 	builder := state.Builder{Tables: schema.Tables, Streamed: schema.Streamed, Index: max(reader.LastIndex, staged.Meta.Index, 1)}
-	var imported *Imported
 	size, err := builder.Build(file, func(tx *state.Tx) (err error) {
-		imported, err = schema.Import(tx, current, reader)
-		for f := range RequiredFeatures.All(tx) {
-			visit(f)
-		}
+		content.imported, err = schema.Import(tx, s.Node.DB().Read().Unwatched(), reader)
+		content.features = requiredNames(tx)
+		content.carried = s.Carrier != nil && s.Carrier.HasRows(tx)
 		return err
 	})
 	if err != nil {
-		return nil, errors.Join(err, file.Close())
+		return content, errors.Join(err, file.Close())
 	}
 	staged.State.Close()
 	staged.State, staged.Meta.Size, staged.Meta.Index = file, size, builder.Index
-	return imported, nil
+	return content, nil
 }
 
 func raftMeta(m snapshot.Meta) *raft.SnapshotMeta {

@@ -12,6 +12,7 @@ var unixTimeAllowed = map[string]string{
 	"catalog/timeline/service.go":             "the age of an event must survive restarts and leader changes",
 	"kv/history/service.go":                   "the age of a revision must survive restarts and leader changes",
 	"kv/revision/retention.go":                "converts the timestamp stored in a log entry",
+	"raftstore/carry.go":                      "a health event shows the wall-clock time of a restore",
 	"raftstore/node.go":                       "a KV revision shows the wall-clock time of its write",
 	"raftstore/storage/store.go":              "the timestamp is hashed to identify a log entry",
 	"internal/acl/timestamp.go":               "the API defines token expiration as wall-clock time",
