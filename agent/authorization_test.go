@@ -388,7 +388,7 @@ func addMaintenanceRequest(t *testing.T, s *testAgent) *catalog.MaintenanceReque
 
 // publicMethods need no permission.
 var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.ReadIndex",
-	"Quota.Local", "Operator.ServerSettings",
+	"Quota.Local", "ClusterRegistration.Report", "Operator.ServerSettings",
 	"Raft.Digest", "Raft.PublishVerifyReport", "ServerChecks.Renew", "ServerChecks.Report", // only servers can call them
 	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // the intro token authorizes them
 	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCMethodList", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.TokenLinks", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // bootstrap, login, or only the caller's own token
@@ -452,6 +452,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(clusterreg.RegisterMethod, *clusterreg.NewRegister(clustered, false)))
 	add(method(clusterreg.DeregisterMethod, clusterreg.Deregister{ServiceID: "secret-clustered"}))
 	add(method(clusterreg.HeartbeatMethod, clusterreg.Heartbeat{CheckID: "service:secret-clustered", Status: catalog.Passing}))
+	add(method(clusterreg.ReportMethod, clusterreg.Report{}))
 	add(method(clusterreg.ListMethod, clusterreg.Selection{}))
 	add(query(clusterreg.InstanceQuery, clusterreg.ByID{ServiceID: "secret-clustered"}))
 	add(method(external.RenewMethod, external.Lease{}))

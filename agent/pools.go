@@ -101,6 +101,7 @@ func (gp *gossipPools) tags() gossip.Tags {
 	t := gossip.Tags{
 		Server: gp.Cfg.Server.Server, Datacenter: gp.Cfg.Node.Datacenter, ID: gp.NodeID, Lictor: true, Release: release.Current,
 		Build: gp.build.Version + ":" + gp.build.Revision, ACLs: "0", ReconnectTimeout: gp.Cfg.Join.AdvertiseTimeout,
+		ClusterRegistration: gp.Cfg.ServerChecks.Registration.Enabled,
 	}
 	if gp.Cfg.ACL.Enabled {
 		t.ACLs = "1"

@@ -1,6 +1,9 @@
 package agent
 
-import "lictor/agent/registry"
+import (
+	"lictor/agent/registry"
+	"lictor/catalog/clusterreg"
+)
 
 // newRegistry returns the registry behind the agent endpoints for services and checks.
 func (a *Agent) newRegistry() registry.Registry {
@@ -8,6 +11,8 @@ func (a *Agent) newRegistry() registry.Registry {
 	if !a.Cfg.ServerChecks.Registration.Enabled {
 		return local
 	}
-	cluster := &registry.Cluster{Caller: a.caller, Views: a.views}
+	reporter := clusterreg.NewReporter(a.caller, a.Cfg.Node.Name)
+	a.tasks.Go(func() { reporter.Run(a.ctx) })
+	cluster := &registry.Cluster{Caller: a.caller, Views: a.views, Reporter: reporter}
 	return &registry.Combined{Local: local, Cluster: cluster, Origins: a.local}
 }

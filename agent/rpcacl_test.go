@@ -289,6 +289,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, clusterreg.RegisterMethod, *clustered("kept"), writeClustered)
 	addMethod(d, clusterreg.DeregisterMethod, clusterreg.Deregister{ServiceID: "gone"}, writeClustered)
 	addMethod(d, clusterreg.HeartbeatMethod, clusterreg.Heartbeat{CheckID: "service:kept", Status: catalog.Passing}, writeClustered)
+	addMethod(d, clusterreg.ReportMethod, clusterreg.Report{}, requirement{open: "agents forward heartbeats without a token of their own"})
 	addMethod(d, clusterreg.ListMethod, clusterreg.Selection{}, shown(readClustered, onService("write"), "10.6.6.8"))
 	addQuery(d, clusterreg.InstanceQuery, clusterreg.ByID{ServiceID: "kept"}, requirement{rules: readClustered, insufficient: onService("write")})
 	addMethod(d, external.RenewMethod, external.Lease{}, serversOnly)

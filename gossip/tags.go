@@ -43,6 +43,7 @@ const (
 	tagLegacyReconnect = "rto" // like rc_tm, which Lictor 0.1.0 and 0.2.0 do not read
 	tagTransport       = "wt"
 	tagLictor          = "lictor"
+	tagRegistration    = "cr"
 )
 
 // Protocol versions that every agent of this release speaks.
@@ -73,6 +74,8 @@ type Tags struct {
 	// ReconnectTimeout is how long other members retry this agent after it fails. Zero defers to their configuration.
 	ReconnectTimeout time.Duration
 	Versions         Versions
+	// ClusterRegistration marks an agent of release 0.4.0 or later that has cluster_registration enabled.
+	ClusterRegistration bool
 
 	Ports Ports
 	// Transport is this server's WAN gossip transport.
@@ -108,6 +111,7 @@ func (t Tags) Encode() map[string]string {
 	putInt(m, tagVersionMin, orInt(t.Versions.Min, protocolVersionMin))
 	putInt(m, tagVersionMax, orInt(t.Versions.Max, protocolVersionMax))
 	putBool(m, tagLictor, t.Lictor)
+	putBool(m, tagRegistration, t.ClusterRegistration)
 	t.encodeRelease(m)
 	if t.ClusterID != "" {
 		m[tagClusterID] = t.ClusterID
@@ -124,6 +128,9 @@ func (t Tags) Encode() map[string]string {
 	// The tags of a 0.3.0 server can already reach the limit. The empty segment tag, which no agent needs, makes room for the release.
 	if t.Segment == "" && encodedSize(m) > memberlist.MetaMaxSize {
 		delete(m, tagSegment)
+	}
+	if encodedSize(m) > memberlist.MetaMaxSize { // the leader then treats the agent like one of release 0.3.0
+		delete(m, tagRegistration)
 	}
 	return m
 }
@@ -177,6 +184,8 @@ func ParseTags(m map[string]string) (Tags, bool) {
 		ReadReplica: m[tagReadReplica] == tagYes,
 		TLS:         m[tagTLS] == tagYes,
 		Features:    features(m),
+
+		ClusterRegistration: m[tagRegistration] == tagYes,
 	}
 	if d, err := time.ParseDuration(cmp.Or(m[tagReconnectTimeout], m[tagLegacyReconnect])); err == nil && d > 0 {
 		t.ReconnectTimeout = d
@@ -190,7 +199,7 @@ func publicTags(m map[string]string) map[string]string {
 	out := make(map[string]string, len(m))
 	for k, v := range m {
 		switch k {
-		case tagLictor, tagClusterID, tagLegacyReconnect, tagTransport, tagRelease, tagConfigEntryVersion, tagAdoptsMaintenance:
+		case tagLictor, tagClusterID, tagLegacyReconnect, tagTransport, tagRelease, tagConfigEntryVersion, tagAdoptsMaintenance, tagRegistration:
 		default:
 			out[k] = v
 		}

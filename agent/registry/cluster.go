@@ -13,8 +13,9 @@ import (
 
 // Cluster is the Registry of cluster registrations. It forwards each request to the servers, which authorize it.
 type Cluster struct {
-	Caller rpc.Caller
-	Views  *view.Views
+	Caller   rpc.Caller
+	Views    *view.Views
+	Reporter *clusterreg.Reporter
 }
 
 // List implements Registry.
@@ -133,8 +134,7 @@ func (c *Cluster) DeregisterCheck(ctx context.Context, r Request, id string) err
 
 // UpdateCheck implements Registry. Every heartbeat of a cluster registration is sent here.
 func (c *Cluster) UpdateCheck(ctx context.Context, r Request, h Heartbeat) error {
-	_, err := clusterreg.HeartbeatMethod.Call(ctx, c.Caller, r.header(), &h)
-	return ExplainOldServers(err)
+	return ExplainOldServers(c.Reporter.Heartbeat(ctx, r.header(), &h))
 }
 
 // ExplainOldServers replaces the "unknown method" error of servers that lack external checks and cluster registration.

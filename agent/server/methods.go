@@ -110,6 +110,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, clusterreg.RegisterMethod, s.clusterReg.Register)
 	rpc.Handle(r, clusterreg.DeregisterMethod, s.destructive.deregisterFromCluster)
 	rpc.Handle(r, clusterreg.HeartbeatMethod, s.clusterReg.Heartbeat)
+	rpc.Handle(r, clusterreg.ReportMethod, s.clusterReg.Report)
 	rpc.Handle(r, clusterreg.ListMethod, s.clusterReg.List)
 	rpc.Handle(r, external.RenewMethod, s.external.Renew)
 	rpc.Handle(r, external.ReportMethod, s.external.Report)

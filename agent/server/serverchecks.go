@@ -3,6 +3,7 @@ package server
 import (
 	"lictor/catalog"
 	"lictor/catalog/clusterreg"
+	"lictor/gossip"
 	"lictor/health"
 	"lictor/health/external"
 )
@@ -11,11 +12,22 @@ import (
 // whatever its own configuration, because it may become the leader.
 func (s *Server) newClusterRegistration(entries *catalog.Service) *clusterreg.Service {
 	log, checks := s.Log.With("module", "agent.checks"), &s.Settings.Checks
-	return &clusterreg.Service{Log: entries.Log, Catalog: entries, RequireFeature: entries.RequireFeature,
+	return &clusterreg.Service{Log: entries.Log, Catalog: entries, RequireFeature: entries.RequireFeature, Restores: clusterreg.NewRestores(),
 		Duplicates: &clusterreg.Duplicates{DB: s.Raft.DB(), Logger: log},
-		TTLs: clusterreg.NewTTLs(clusterreg.TTLConfig{Log: s.Raft, Logger: log, Metrics: s.Metrics,
+		TTLs: clusterreg.NewTTLs(clusterreg.TTLConfig{Log: s.Raft, Logger: log, Metrics: s.Metrics, Members: s.registrationMembers,
 			OutputMaxSize: checks.OutputMaxSize, UpdateInterval: checks.UpdateInterval, DiscardOutput: s.discardsCheckOutput,
 			DeregisterMin: max(s.Settings.Internal.DeregisterMin, health.MinReap)})}
+}
+
+// registrationMembers implements clusterreg.TTLConfig.Members.
+func (s *Server) registrationMembers() []clusterreg.Member {
+	var members []clusterreg.Member
+	for _, m := range s.LAN.Members() {
+		if m.Meta.ClusterRegistration {
+			members = append(members, clusterreg.Member{Name: m.Name, Server: m.Meta.Server, Alive: m.Status == gossip.StatusAlive})
+		}
+	}
+	return members
 }
 
 // startExternalChecks runs this server's share of the external checks, if external_checks is enabled.

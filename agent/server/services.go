@@ -58,10 +58,11 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
 	}, ForceLeave: s.forceLeaveServer, CallServer: s.Router.CallServer, Settings: func() map[string]string { return sharedSettings(s.Current()) }}
 	binder := routebinding.New(node, s.Log.With("module", "agent.server"))
+	registrations := s.newClusterRegistration(entries)
 	all := new(services) // the log of destructive operations wraps several of the others
 	*all = services{
 		destructive:   newDestructiveLog(all, node.DB(), s.Log.With("module", "agent.server")),
-		clusterReg:    s.newClusterRegistration(entries),
+		clusterReg:    registrations,
 		external:      checks,
 		peering:       peerings,
 		peerStreams:   peerStreams,
@@ -82,7 +83,8 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		kvReplication: s.newKVReplication(node),
 		query: &preparedquery.Manager{Log: node, Catalog: entries, Datacenter: s.Settings.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
 			RequireFeature: features.Require, Timers: preparedquery.NewTimers(s.Metrics)},
-		raft:  &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: s.nameOf},
+		raft: &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: s.nameOf,
+			Carrier: registrations.Restores},
 		chain: discoverychain.Service{Datacenter: s.Settings.Node.Datacenter},
 		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DefaultDeny: s.Settings.DeniesIntentions(), AfterWrite: binder.EntryWritten,
 			ClusterVersion: func() int { return configEntryVersion(features) }, Logger: s.Log.With("module", "agent.server"),

@@ -53,7 +53,7 @@ func newRegistrar(t *testing.T, finalized bool) registrar {
 		return nil
 	}
 	entries := &catalog.Service{Log: log, Datacenter: "dc1", RunsExternalChecks: func() bool { return true }}
-	return registrar{t, &Service{Log: log, Catalog: entries, RequireFeature: require,
+	return registrar{t, &Service{Log: log, Catalog: entries, RequireFeature: require, Restores: NewRestores(),
 		TTLs: NewTTLs(TTLConfig{Log: log, Logger: logger}), Duplicates: &Duplicates{DB: log.DB(), Logger: logger}}}
 }
 

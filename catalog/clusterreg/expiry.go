@@ -2,138 +2,128 @@ package clusterreg
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/retry"
+	"lictor/catalog/checkrule"
+	"lictor/internal/expiry"
 	"lictor/internal/state"
 )
 
-const (
-	// scanInterval is how often the leader looks for deadlines that have passed.
-	scanInterval = 250 * time.Millisecond
-	// outageThreshold is the longest time between two confirmations of leadership that is not an outage.
-	outageThreshold = time.Second
-	// outageGrace is added to every TTL after an outage or a leader change, while agents and load balancers find the leader.
-	outageGrace = 5 * time.Second
-	// recheckInterval is how often an expired check is compared with the catalog again.
-	recheckInterval = 5 * time.Second
-)
+// This file holds the hooks of the deadline queue. Each check has one deadline there: the next time at which its timer may change.
+
+// outageGrace is added to every TTL after an outage or a leader change, while agents and load balancers find the leader.
+const outageGrace = 5 * time.Second
+
+var errNoAgents = errors.New("no agent forwards heartbeats")
 
 // Run expires TTL checks, deregisters their instances and writes deferred output until ctx is done. Only the leader calls it.
-//
-// A check must never expire because the cluster could not receive its heartbeats. Run therefore confirms its leadership before
-// each scan, and restarts all TTLs if two confirmations lie more than outageThreshold apart. That covers a lost quorum and a
-// paused process. A new leader restarts all TTLs too.
 func (t *TTLs) Run(ctx context.Context) {
-	t.setTimers(map[string]*timer{})
-	defer t.setTimers(nil)
-	var confirmed time.Time // zero at first, which counts as an outage
-	var loaded uint64       // index of the definitions that the timers reflect
-	for retry.Sleep(ctx, scanInterval) == nil {
-		tx := t.Log.DB().Read()
-		if index := WatchDefinitions(tx); index != loaded {
-			loaded = index
-			t.load()
-		}
-		if t.Len() == 0 {
-			_ = tx.Watch().Wait(ctx) // the loop's condition handles ctx
-			confirmed = time.Now()
-			continue
-		}
-		now := time.Now()
-		if t.confirmLeadership(ctx, now) != nil {
-			continue
-		}
-		if time.Since(confirmed) > outageThreshold {
-			t.extendAll()
-		}
-		confirmed = time.Now()
-		t.writeDue(ctx, now)
-	}
+	t.reset(map[string]*timer{})
+	defer t.reset(nil)
+	t.queue.Run(ctx)
 }
 
-func (t *TTLs) setTimers(timers map[string]*timer) {
+func (t *TTLs) reset(timers map[string]*timer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.timers = timers
+	t.timers, t.beating, t.agents, t.membersRead = timers, 0, agents{log: t.Logger}, time.Time{}
 }
 
-// load gives each TTL definition a timer and drops all other timers. The definitions can also change by a snapshot restore.
+// load implements expiry.Hooks.Load. It also finds the definitions that were removed, or replaced by a snapshot restore.
+// It locks mu for one check at a time, so that heartbeats need not wait.
 func (t *TTLs) load() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	now := time.Now()
-	current := make(map[string]*timer, len(t.timers))
+	count := 0
 	for d := range definitions.All(t.Log.DB().Read().Unwatched()) {
-		if !d.IsTTL() {
-			continue
+		if d.IsTTL() {
+			t.loadCheck(key(d.CheckID))
+			count++
 		}
-		e := t.timers[key(d.CheckID)]
-		if e == nil || e.def != d {
-			e = t.renew(d, now.Add(outageGrace))
-			e.criticalSince = time.Time{}
-		}
-		current[key(d.CheckID)] = e
 	}
-	t.timers = current
+	if count == t.Len() {
+		return
+	}
+	t.mu.Lock()
+	ids := slices.Collect(maps.Keys(t.timers))
+	t.mu.Unlock()
+	for _, id := range ids {
+		t.loadCheck(id)
+	}
 }
 
-// confirmLeadership uses the read lease, or asks a quorum if a write is due.
-func (t *TTLs) confirmLeadership(ctx context.Context, now time.Time) error {
-	var opts state.ReadOptions
-	if len(t.due(now)) > 0 {
-		opts.Consistency = state.Consistent
-	}
-	_, err := t.Log.ReadBarrier(ctx, opts)
-	return err
-}
-
-// extendAll restarts every TTL and deregistration delay after an outage.
-func (t *TTLs) extendAll() {
+func (t *TTLs) loadCheck(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	from := time.Now().Add(outageGrace)
-	for _, e := range t.timers {
-		t.renew(e.def, from)
-		if !e.criticalSince.IsZero() {
-			e.criticalSince = from
-		}
-	}
+	t.current(t.Log.DB().Read().Unwatched(), id)
 }
 
-// due returns the timers that may need a write.
-func (t *TTLs) due(now time.Time) []*timer {
+// current returns a check's timer, or nil if the check has no TTL any more. It restarts a timer that is new, outdated, or was dropped
+// from the queue after an outage. The caller holds mu, and must have begun tx under it.
+func (t *TTLs) current(tx *state.Tx, id string) *timer {
+	d, e := definitions.Get(tx, id), t.timers[id]
+	if d == nil || !d.IsTTL() {
+		t.remove(id)
+		return nil
+	}
+	if e != nil && e.def == d && t.queue.Has(id) {
+		return e
+	}
+	now := t.queue.Now()
+	e = t.timerFor(d)
+	e.register(d, now.Add(outageGrace))
+	if row := catalog.FindCheck(tx, Node, id); row != nil && row.Status != catalog.Critical {
+		t.markBeating(e)
+	}
+	t.schedule(e, now)
+	return e
+}
+
+// confirm implements expiry.Hooks.Confirm. The time of all checks stops while no agent can forward a heartbeat.
+func (t *TTLs) confirm(ctx context.Context) error {
+	if err := expiry.Leadership(t.Log)(ctx); err != nil {
+		return err
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var due []*timer
-	for _, e := range t.timers {
-		if passed(e.deadline, now) || passed(e.outputDue, now) || passed(t.deregisterAt(e), now) {
-			due = append(due, e)
-		}
+	now := t.queue.Now()
+	if time.Since(t.membersRead) >= memberInterval {
+		t.membersRead = time.Now()
+		t.agents.setMembers(t.Members(), now)
 	}
-	return due
+	t.agents.update(now)
+	if !t.agents.allSilent {
+		t.agentsSeen = time.Now()
+		return nil
+	}
+	if time.Since(t.agentsSeen) > lostAfter && t.warnings.Allow("no agents") {
+		t.Logger.Warn("no agent with cluster_registration reaches the leader: TTL checks keep their status until one does")
+	}
+	return errNoAgents
 }
 
-// passed reports whether a time is set and not after now.
-func passed(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
-
-// deregisterAt returns when the check's instance is to be deregistered, or zero.
-func (t *TTLs) deregisterAt(e *timer) time.Time {
-	after := time.Duration(e.def.Target.DeregisterCriticalServiceAfter)
-	if after <= 0 || e.criticalSince.IsZero() {
-		return time.Time{}
+// due implements expiry.Hooks.Due.
+func (t *TTLs) due(i expiry.Item) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e, _, ok := t.dueResult(i.Name)
+	if e != nil && !ok {
+		t.schedule(e, t.queue.Now())
 	}
-	return e.criticalSince.Add(max(after, t.DeregisterMin))
+	return ok
 }
 
-// writeDue writes what was due at now. It stops after scanInterval, so that a long backlog is not taken for an outage.
-func (t *TTLs) writeDue(ctx context.Context, now time.Time) {
-	start := time.Now()
-	for due := t.due(now); len(due) > 0 && time.Since(start) < scanInterval; {
-		batch := due[:min(len(due), catalog.MaxCheckResults)]
-		due = due[len(batch):]
-		writes := t.beginWrites(batch, now)
+// expire implements expiry.Hooks.Expire.
+func (t *TTLs) expire(ctx context.Context, items []expiry.Item) error {
+	// A leader that was just cut off still has its read lease. It must not log expiries, which could commit later.
+	if _, err := t.Log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Consistent}); err != nil {
+		return err
+	}
+	for batch := range slices.Chunk(items, catalog.MaxCheckResults) {
+		writes := t.beginWrites(batch)
 		if len(writes) == 0 {
 			continue
 		}
@@ -142,7 +132,7 @@ func (t *TTLs) writeDue(ctx context.Context, now time.Time) {
 			if ctx.Err() == nil {
 				t.Logger.Warn("failed to update the TTL checks of cluster registrations", "checks", len(writes), "error", err)
 			}
-			return
+			return err
 		}
 		for _, r := range applied {
 			if r.Deregister {
@@ -150,54 +140,49 @@ func (t *TTLs) writeDue(ctx context.Context, now time.Time) {
 			}
 		}
 	}
+	return nil
 }
 
-// beginWrites decides what to write for each timer. A heartbeat may have arrived since the timer was found due.
-func (t *TTLs) beginWrites(timers []*timer, now time.Time) []write {
+// beginWrites decides again what to write for each check, because a heartbeat may have arrived since it was found due.
+func (t *TTLs) beginWrites(items []expiry.Item) []write {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	tx := t.Log.DB().Read().Unwatched()
 	var writes []write
-	for _, e := range timers {
-		row := catalog.FindCheck(tx, Node, e.def.CheckID)
-		if row == nil || e.writing != nil || definitions.Get(tx, key(e.def.CheckID)) != e.def {
-			continue
+	for _, i := range items {
+		e, result, ok := t.dueResult(i.Name)
+		if ok {
+			if e.expired && !result.Deregister {
+				t.expired.Inc()
+			}
+			writes = append(writes, e.beginWrite(result))
 		}
-		if r, ok := t.dueResult(e, row, now); ok {
-			writes = append(writes, e.beginWrite(r))
+		if e != nil {
+			t.schedule(e, t.queue.Now())
 		}
 	}
 	return writes
 }
 
-// dueResult advances a timer to now and returns the result to write, if any. The caller holds mu.
-func (t *TTLs) dueResult(e *timer, row *catalog.Check, now time.Time) (r catalog.CheckResult, ok bool) {
-	output := row.Output
-	if !e.outputDue.IsZero() {
-		output = e.output
+// dueResult brings a check's timer up to date, and returns the result to write if ok. The caller holds mu.
+func (t *TTLs) dueResult(id string) (e *timer, result catalog.CheckResult, ok bool) {
+	tx := t.Log.DB().Read().Unwatched()
+	e = t.current(tx, id)
+	row := catalog.FindCheck(tx, Node, id)
+	if e == nil || row == nil || e.writing != nil {
+		return e, result, false
 	}
-	if passed(e.deadline, now) {
-		e.deadline = now.Add(recheckInterval) // in case this write fails or the row is overwritten
-		if e.criticalSince.IsZero() {
-			e.criticalSince = now
-		}
-		if row.Status != catalog.Critical {
-			t.expired.Inc()
-			return row.Result(catalog.Critical, expiredOutput(output)), true
-		}
+	now := t.queue.Now()
+	t.checkDeadline(e, now)
+	t.checkCountdown(e, now)
+	output := e.output.Latest(row.Output)
+	showsExpiry := row.Status == catalog.Critical && (t.DiscardOutput() || strings.HasPrefix(output, checkrule.ExpiredOutput("")))
+	switch {
+	case e.expired && !showsExpiry:
+		return e, row.Result(catalog.Critical, checkrule.StoredOutput(checkrule.ExpiredOutput(output), t.DiscardOutput())), true
+	case reached(t.deregisterAt(e), now) && row.Status == catalog.Critical:
+		result = row.Result(row.Status, "")
+		result.Deregister = true
+		return e, result, true
 	}
-	if passed(t.deregisterAt(e), now) && row.Status == catalog.Critical {
-		r = row.Result(row.Status, "")
-		r.Deregister = true
-		return r, true
-	}
-	return row.Result(row.Status, output), passed(e.outputDue, now)
-}
-
-// expiredOutput returns the same text as an agent.
-func expiredOutput(last string) string {
-	if last == "" {
-		return "TTL expired"
-	}
-	return "TTL expired (last output before timeout follows): " + last
+	return e, row.Result(row.Status, output), e.output.Due(now)
 }

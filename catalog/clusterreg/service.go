@@ -25,13 +25,17 @@ var (
 type Deregister struct{ ServiceID, CheckID string }
 
 // Heartbeat sets the status and output of a TTL check and restarts its TTL.
-type Heartbeat struct{ CheckID, Status, Output string }
+type Heartbeat struct {
+	CheckID, Status, Output string
+	Agent                   string // node name of the agent that received it; "" from release 0.3.0
+}
 
 // A Service serves the RPCs and queries of cluster registration on a server.
 type Service struct {
-	Log     state.Log
-	Catalog *catalog.Service
-	TTLs    *TTLs
+	Log      state.Log
+	Catalog  *catalog.Service
+	TTLs     *TTLs
+	Restores *Restores
 	// Duplicates tells the heartbeats of an instance from those of a refused duplicate.
 	Duplicates *Duplicates
 	// RequireFeature fails unless every Raft peer supports a server feature.
@@ -48,6 +52,11 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, request *Regi
 	if err := s.prepare(r); err != nil {
 		return false, err
 	}
+	end, err := s.Restores.begin()
+	if err != nil {
+		return false, err
+	}
+	defer end()
 	if err := s.RequireFeature(ctx, catalog.ServerChecksFeature); err != nil {
 		return false, err
 	}
@@ -72,6 +81,9 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, request *Regi
 	}
 	for _, c := range r.Checks {
 		s.TTLs.registered(c.Row.CheckID)
+	}
+	if err := s.clearRestored(ctx, r.Instance.ID); err != nil {
+		return false, err
 	}
 	s.Duplicates.registered(r, from)
 	return true, nil
@@ -136,11 +148,17 @@ func (s *Service) prepareCheck(c *Check, i *catalog.Instance) error {
 // isReserved reports whether a check ID has a meaning of its own in the catalog.
 func isReserved(checkID string) bool {
 	id := key(checkID)
-	return id == key(catalog.SerfHealth) || id == catalog.NodeMaintenanceID || strings.HasPrefix(id, catalog.ServiceMaintenancePrefix)
+	return id == key(catalog.SerfHealth) || id == catalog.NodeMaintenanceID ||
+		strings.HasPrefix(id, catalog.ServiceMaintenancePrefix) || strings.HasPrefix(id, restoredPrefix)
 }
 
 // Deregister serves DeregisterMethod. Unlike the catalog's, it fails for an unknown ID.
 func (s *Service) Deregister(ctx context.Context, az acl.Authorizer, d *Deregister) (bool, error) {
+	end, err := s.Restores.begin()
+	if err != nil {
+		return false, err
+	}
+	defer end()
 	tx, err := s.read(ctx)
 	if err != nil {
 		return false, err

@@ -68,11 +68,11 @@ func (z Deregister) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z Heartbeat) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *Heartbeat) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
+	// map header, size 4
 	// string "CheckID"
-	o = append(o, 0x83, 0xa7, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x49, 0x44)
+	o = append(o, 0x84, 0xa7, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x49, 0x44)
 	o = msgp.AppendString(o, z.CheckID)
 	// string "Status"
 	o = append(o, 0xa6, 0x53, 0x74, 0x61, 0x74, 0x75, 0x73)
@@ -80,6 +80,9 @@ func (z Heartbeat) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "Output"
 	o = append(o, 0xa6, 0x4f, 0x75, 0x74, 0x70, 0x75, 0x74)
 	o = msgp.AppendString(o, z.Output)
+	// string "Agent"
+	o = append(o, 0xa5, 0x41, 0x67, 0x65, 0x6e, 0x74)
+	o = msgp.AppendString(o, z.Agent)
 	return
 }
 
@@ -119,6 +122,12 @@ func (z *Heartbeat) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Output")
 				return
 			}
+		case "Agent":
+			z.Agent, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Agent")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -132,7 +141,7 @@ func (z *Heartbeat) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z Heartbeat) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.CheckID) + 7 + msgp.StringPrefixSize + len(z.Status) + 7 + msgp.StringPrefixSize + len(z.Output)
+func (z *Heartbeat) Msgsize() (s int) {
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.CheckID) + 7 + msgp.StringPrefixSize + len(z.Status) + 7 + msgp.StringPrefixSize + len(z.Output) + 6 + msgp.StringPrefixSize + len(z.Agent)
 	return
 }

@@ -7,6 +7,10 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/checkrule"
+	"lictor/internal/acl"
+	"lictor/internal/expiry"
+	"lictor/internal/ratelimit"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
@@ -17,6 +21,7 @@ type TTLConfig struct {
 	Log     state.Log
 	Logger  *slog.Logger
 	Metrics *telemetry.Registry
+	Members func() []Member
 
 	OutputMaxSize  int           // check_output_max_size
 	UpdateInterval time.Duration // check_update_interval: how long a change of output alone may stay unwritten
@@ -25,32 +30,53 @@ type TTLConfig struct {
 }
 
 // TTLs tracks the TTL checks of cluster registrations. Deadlines exist only in the leader's memory, so that a heartbeat needs no
-// Raft entry. It holds one timer for each definition. See expiry.go for what happens when a deadline passes.
+// Raft entry. Time counts against a check only while its heartbeats could have arrived:
+//
+//   - The queue's clock stops while the leader is paused or has no quorum, and while no agent reaches it (confirm).
+//   - The loss of one agent extends the TTLs (checkDeadline).
+//   - An instance is not deregistered while the agents that it uses are lost (checkCountdown).
 type TTLs struct {
 	TTLConfig
 	heartbeats, expired *telemetry.Counter
+	warnings            *ratelimit.Throttle
+	queue               *expiry.Queue
 
-	mu     sync.Mutex        // guards timers and their fields; never held during a Raft write
-	timers map[string]*timer // by key; nil unless Run is active
-}
-
-// A timer is the state of one TTL check.
-type timer struct {
-	def           *Definition
-	deadline      time.Time // when the TTL passes
-	criticalSince time.Time // zero unless the check failed or expired; its initial status does not count
-	output        string    // of the last heartbeat; valid if outputDue is set
-	outputDue     time.Time // when output must be written; zero if the catalog has it
-	// writing is set while a write for the check is in flight, and closed after it. Without it, a heartbeat could find the check
-	// passing and write nothing just before an expiry commits.
-	writing chan struct{}
+	mu          sync.Mutex        // guards the fields below and the timers; taken before the queue's lock, and never held during a Raft write
+	timers      map[string]*timer // one for each TTL definition, by key; nil unless Run is active
+	beating     int               // timers that have had a heartbeat, on this leader or an earlier one
+	lastRequest time.Time         // the last heartbeat or registration of any check, on the queue's clock
+	agents      agents
+	membersRead time.Time // when Members was last called
+	agentsSeen  time.Time // when an agent was last found to report
 }
 
 // NewTTLs returns a tracker that is idle until Run is called.
 func NewTTLs(c TTLConfig) *TTLs {
-	t := &TTLs{TTLConfig: c, heartbeats: c.Metrics.Counter("cluster_registration.heartbeats"), expired: c.Metrics.Counter("cluster_registration.expired")}
+	t := &TTLs{TTLConfig: c, warnings: ratelimit.NewThrottle(time.Minute),
+		heartbeats: c.Metrics.Counter("cluster_registration.heartbeats"), expired: c.Metrics.Counter("cluster_registration.expired")}
+	t.queue = expiry.New(expiry.Hooks{Load: t.load, Confirm: t.confirm, Due: t.due, Expire: t.expire}, c.Logger.With("ttls", "cluster registrations"))
 	c.Metrics.GaugeFunc("cluster_registration.ttl_checks", func() float64 { return float64(t.Len()) })
+	c.Metrics.GaugeFunc("cluster_registration.frozen_checks", func() float64 { return float64(t.frozen()) })
 	return t
+}
+
+// frozen returns the number of checks whose time has stopped because no agent reaches the leader.
+func (t *TTLs) frozen() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.agents.allSilent {
+		return 0
+	}
+	return len(t.timers)
+}
+
+// Report serves ReportMethod.
+func (s *Service) Report(_ context.Context, _ acl.Authorizer, r *Report) (bool, error) {
+	t := s.TTLs
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.agents.report(r, t.queue.Now())
+	return true, nil
 }
 
 // Len returns the number of tracked checks. It is 0 except on the leader.
@@ -60,26 +86,45 @@ func (t *TTLs) Len() int {
 	return len(t.timers)
 }
 
-// renew restarts the TTL of a check and returns its timer. The caller holds mu, and timers is not nil. It must have read
-// d under mu too, or an old definition could replace a newer one.
-func (t *TTLs) renew(d *Definition, from time.Time) *timer {
-	e := t.timers[key(d.CheckID)]
-	if e == nil {
-		e = &timer{}
-		t.timers[key(d.CheckID)] = e
+// timerFor returns the timer of a check, which it creates if necessary. The caller holds mu, and timers is not nil.
+func (t *TTLs) timerFor(d *Definition) *timer {
+	id := key(d.CheckID)
+	if t.timers[id] == nil {
+		t.timers[id] = &timer{def: d}
 	}
-	e.def, e.deadline = d, from.Add(time.Duration(d.Target.TTL))
-	return e
+	return t.timers[id]
 }
 
-// registered restarts the TTL and the deregistration delay of a check that was just registered, perhaps again.
+// markBeating counts a timer in t.beating. The caller holds mu.
+func (t *TTLs) markBeating(e *timer) {
+	if !e.beating {
+		e.beating = true
+		t.beating++
+	}
+}
+
+// remove drops a check's timer, if it has one. The caller holds mu.
+func (t *TTLs) remove(id string) {
+	if e := t.timers[id]; e != nil && e.beating {
+		t.beating--
+	}
+	delete(t.timers, id)
+	t.queue.Remove(id)
+}
+
+// registered restarts the TTL and the deregistration countdown of a check that was just registered, perhaps again.
 func (t *TTLs) registered(checkID string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	d := definitions.Get(t.Log.DB().Read().Unwatched(), key(checkID))
-	if t.timers != nil && d != nil && d.IsTTL() {
-		t.renew(d, time.Now()).criticalSince = time.Time{}
+	if t.timers == nil || d == nil || !d.IsTTL() {
+		t.remove(key(checkID))
+		return
 	}
+	e, now := t.timerFor(d), t.queue.Now()
+	t.lastRequest = now
+	e.register(d, now)
+	t.schedule(e, now)
 }
 
 // heartbeat restarts a TTL. When it returns nil, the catalog has the status.
@@ -128,39 +173,22 @@ func (t *TTLs) record(h *Heartbeat) (heartbeatStep, error) {
 	if d == nil || !d.IsTTL() {
 		return heartbeatStep{}, rpc.Errorf(rpc.Internal, "CheckID %q does not have associated TTL", h.CheckID) // as on an agent
 	}
-	status, output, now := h.Status, t.limitOutput(d, h.Output), time.Now()
-	e := t.renew(d, now)
-	if status != catalog.Critical {
-		e.criticalSince = time.Time{}
-	} else if e.criticalSince.IsZero() {
-		e.criticalSince = now
-	}
-	switch {
-	case e.writing != nil:
+	e, now := t.timerFor(d), t.queue.Now()
+	defer t.schedule(e, now)
+	t.lastRequest = now
+	t.markBeating(e)
+	e.def, e.via = d, t.agents.forwarded(h.Agent, e.via)
+	e.renew(now)
+	e.countdown.Observe(h.Status, now)
+	if e.writing != nil {
 		return heartbeatStep{wait: e.writing}, nil
-	case row.Status == status && row.Output == output:
-		e.output, e.outputDue = "", time.Time{}
-	case row.Status == status && t.UpdateInterval > 0:
-		if e.output = output; e.outputDue.IsZero() {
-			e.outputDue = now.Add(t.UpdateInterval)
-		}
-	default:
-		w := e.beginWrite(row.Result(status, output))
-		return heartbeatStep{write: &w}, nil
 	}
-	return heartbeatStep{}, nil
-}
-
-// limitOutput applies discard_check_output and the size limits.
-func (t *TTLs) limitOutput(d *Definition, output string) string {
-	if t.DiscardOutput() {
-		return ""
+	output := checkrule.StoredOutput(checkrule.HeartbeatOutput(h.Output, t.OutputMaxSize, d.OutputMaxSize), t.DiscardOutput())
+	if e.output.Observe(row, h.Status, output, t.UpdateInterval, now) != checkrule.Write {
+		return heartbeatStep{}, nil
 	}
-	limit := t.OutputMaxSize
-	if d.OutputMaxSize > 0 {
-		limit = min(limit, d.OutputMaxSize)
-	}
-	return catalog.TruncateOutput(output, limit)
+	w := e.beginWrite(row.Result(h.Status, output))
+	return heartbeatStep{write: &w}, nil
 }
 
 // A write is a result whose timer is marked as writing.
@@ -172,7 +200,7 @@ type write struct {
 // beginWrite marks the timer as writing. The caller holds mu, and must pass the result to TTLs.write.
 func (e *timer) beginWrite(r catalog.CheckResult) write {
 	e.writing = make(chan struct{})
-	e.output, e.outputDue = "", time.Time{}
+	e.output.Clear()
 	return write{e, r}
 }
 
@@ -198,9 +226,9 @@ func (t *TTLs) addDeferredOutput(checks []*catalog.Check) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for n, c := range checks {
-		if e := t.timers[key(c.CheckID)]; e != nil && !e.outputDue.IsZero() {
+		if e := t.timers[key(c.CheckID)]; e != nil && e.output.Pending() {
 			row := *c
-			row.Output = e.output
+			row.Output = e.output.Latest(c.Output)
 			checks[n] = &row
 		}
 	}

@@ -271,7 +271,8 @@ func commands() []cli.Command {
 			Example: "lictor snapshot agent", New: snapshot.NewAgent, Files: true},
 		{Name: "snapshot decode", Args: "[flags] FILE", About: "Print a snapshot as JSON, one record per line. The output includes secrets. Use - for standard input.", Example: "lictor snapshot decode backup.snap", New: snapshot.NewDecode, Files: true},
 		{Name: "snapshot inspect", Args: "[flags] FILE", About: "Summarize the contents of a snapshot. FILE may also be a state.bin in a server's data directory.", Example: "lictor snapshot inspect backup.snap", New: snapshot.NewInspect, Files: true},
-		{Name: "snapshot restore", Args: "[flags] FILE", About: "Replace the cluster state with a snapshot.",
+		{Name: "snapshot restore", Args: "[flags] FILE", About: "Replace the cluster state with a snapshot. " +
+			"Current cluster registrations stay, and those that only the snapshot has are critical until they prove to be alive.",
 			Example: "lictor snapshot restore backup.snap", New: snapshot.NewRestore, Files: true},
 		{Name: "snapshot save", Args: "[flags] FILE", About: "Save a snapshot of the cluster state to a file.", Example: "lictor snapshot save backup.snap", New: snapshot.NewSave, Files: true},
 

@@ -71,6 +71,13 @@ groups:
         annotations:
           summary: "No server in {{ $labels.dc }} can run {{ $value }} external checks"
           description: Their status does not reflect their targets. Run lictor operator server-checks.
+      - alert: LictorHeartbeatsInterrupted
+        expr: max by (dc) (consul_cluster_registration_frozen_checks{job="lictor"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No agent in {{ $labels.dc }} forwards heartbeats to the leader"
+          description: Cluster registrations keep their last status. Check the agents that have cluster_registration.
       - alert: LictorRateLimited
         expr: sum by (dc, job, instance) (rate(consul_rpc_rate_limit_exceeded{job="lictor"}[5m])) > 0
         for: 10m

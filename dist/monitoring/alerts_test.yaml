@@ -150,6 +150,20 @@ tests:
             exp_annotations:
               summary: No server in bad can run 3 external checks
               description: Their status does not reflect their targets. Run lictor operator server-checks.
+  - name: HeartbeatsInterrupted
+    interval: 1m
+    input_series:
+      - {series: 'consul_cluster_registration_frozen_checks{job="lictor", dc="bad", instance="a"}', values: 20x60}
+      - {series: 'consul_cluster_registration_frozen_checks{job="lictor", dc="good", instance="a"}', values: 0x29 20 0x30}
+    alert_rule_test:
+      - {alertname: LictorHeartbeatsInterrupted, eval_time: 1m}
+      - alertname: LictorHeartbeatsInterrupted
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad}
+            exp_annotations:
+              summary: No agent in bad forwards heartbeats to the leader
+              description: Cluster registrations keep their last status. Check the agents that have cluster_registration.
   - name: QuotaNearlyFull
     interval: 1m
     input_series:

@@ -227,7 +227,7 @@ func TestRestoredTTLChecksExpire(t *testing.T) {
 		n.putOK("/v1/snapshot", n.Get("/v1/snapshot"))
 		c.Sleep(12 * time.Second)
 		n.expectResponse("GET /v1/health/checks/web", "", 200, "passing")
-		c.Sleep(10 * time.Second)
+		c.Sleep(14 * time.Second)
 		n.expectResponse("GET /v1/health/checks/web", "", 200, "TTL expired")
 	})
 }

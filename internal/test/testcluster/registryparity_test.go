@@ -144,9 +144,6 @@ func withoutNodeDetails(v any) any {
 	case map[string]any:
 		delete(v, "CreateIndex")
 		delete(v, "ModifyIndex")
-		if v["Status"] == "critical" { // the cluster writes nothing when the TTL of a critical check passes
-			delete(v, "Output")
-		}
 		for k := range v {
 			v[k] = withoutNodeDetails(v[k])
 		}
