@@ -54,30 +54,42 @@ func (p *process) kill() {
 
 type server struct {
 	*process
-	http, dns, rpc string
-	client         *api.Client
+	ip, http, dns, rpc string
+	client             *api.Client
 }
 
 // startServers starts three servers with cluster registration and external checks, and waits for a healthy cluster.
 func startServers(t testing.TB) []*server {
-	var servers []*server
-	var firstLAN int
-	for i := range 3 {
-		p := testport.ReserveN(t, 4)
-		if i == 0 {
-			firstLAN = p[3]
-		}
-		config := fmt.Sprintf(`server = true bootstrap_expect = 3 node_name = "s%d" data_dir = %q bind_addr = "127.0.0.1"
-			ports { http = %d dns = %d server = %d serf_lan = %d serf_wan = -1 grpc = -1 grpc_tls = -1 }
-			retry_join = ["127.0.0.1:%d"] retry_interval = "200ms" autopilot { server_stabilization_time = "1s" }
-			cluster_registration { enabled = true } external_checks { enabled = true allowed_cidrs = ["127.0.0.0/8"] }`,
-			i+1, t.TempDir(), p[0], p[1], p[2], p[3], firstLAN)
-		s := &server{http: loopback(p[0]), dns: loopback(p[1]), rpc: loopback(p[2])}
-		s.process, s.client = startProcess(t, "../../../bin/lictor", "agent", "-hcl", config), newClient(t, s.http)
-		servers = append(servers, s)
-	}
-	awaitHealthy(t, servers)
+	servers, _ := startDatacenter(t, "127.0.0.", 0)
 	return servers
+}
+
+// startDatacenter starts three servers and some client agents, on addresses that begin with a prefix. The client agents have cluster
+// registration, or else the servers do. It returns those as balanced.
+func startDatacenter(t testing.TB, prefix string, clients int) (servers, balanced []*server) {
+	var all []*server
+	var join string
+	for i := range 3 + clients {
+		p, ip := testport.ReserveN(t, 4), fmt.Sprint(prefix, i+1)
+		if i == 0 {
+			join = fmt.Sprint(ip, ":", p[3])
+		}
+		config := fmt.Sprintf(`node_name = "n%d" data_dir = %q bind_addr = %q retry_join = [%q] retry_interval = "200ms"
+			ports { http = %d dns = %d server = %d serf_lan = %d serf_wan = -1 grpc = -1 grpc_tls = -1 }
+			cluster_registration { enabled = %t } `, i+1, t.TempDir(), ip, join, p[0], p[1], p[2], p[3], clients == 0 || i >= 3)
+		if i < 3 {
+			config += `server = true bootstrap_expect = 3 autopilot { server_stabilization_time = "1s" }
+				external_checks { enabled = true allowed_cidrs = ["127.0.0.0/8"] }`
+		}
+		s := &server{ip: ip, http: loopback(p[0]), dns: loopback(p[1]), rpc: fmt.Sprint(ip, ":", p[2])}
+		s.process, s.client = startProcess(t, "../../../bin/lictor", "agent", "-hcl", config), newClient(t, s.http)
+		all = append(all, s)
+	}
+	awaitHealthy(t, all)
+	if clients == 0 {
+		return all, all
+	}
+	return all[:3], all[3:]
 }
 
 // awaitHealthy waits until every server reports that the cluster can lose one.
@@ -93,13 +105,14 @@ func awaitHealthy(t testing.TB, servers []*server) {
 	}
 }
 
-// startHAProxy returns the address of a load balancer that sends each request to the next server that is up.
-func startHAProxy(t testing.TB, servers []*server) string {
+// startHAProxy returns the address of a load balancer that sends each request to the next agent that is up.
+func startHAProxy(t testing.TB, agents []*server, settings ...string) string {
 	address := loopback(testport.ReserveN(t, 1)[0])
-	config := []string{"defaults", "mode http", "timeout connect 1s", "timeout client 30s", "timeout server 30s", "retries 3", "option redispatch 1",
+	config := []string{"defaults", "mode http", "timeout connect 1s", "timeout client 30s", "timeout server 30s",
 		"listen lictor", "bind " + address, "balance roundrobin"}
-	for i, s := range servers {
-		config = append(config, fmt.Sprintf("server s%d %s check inter 500ms", i+1, s.http))
+	config = append(config, settings...)
+	for i, s := range agents {
+		config = append(config, fmt.Sprintf("server s%d %s", i+1, s.http))
 	}
 	path := filepath.Join(t.TempDir(), "haproxy.cfg")
 	must(t, os.WriteFile(path, []byte(strings.Join(config, "\n")+"\n"), 0o600))

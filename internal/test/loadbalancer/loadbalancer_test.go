@@ -24,7 +24,7 @@ const (
 
 func TestHealthyInstancesStayInDNS(t *testing.T) {
 	servers := startServers(t)
-	agent := newClient(t, startHAProxy(t, servers)).Agent()
+	agent := newClient(t, startHAProxy(t, servers, "retries 3", "option redispatch 1", "default-server check inter 500ms")).Agent()
 	application := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer application.Close()
 
