@@ -94,7 +94,7 @@ sim: ## simulate a 1,000-member gossip pool and a WAN of 20 datacenters, in one 
 	$(GO) test -count=1 -tags sim -timeout 60m -run TestScale -v ./gossip
 .PHONY: simulate
 SIMULATE_TIME ?= 5m
-simulate: ## run the fixed seeds of the whole-system simulation, then new ones for SIMULATE_TIME; SEED=N repeats one seed, ALL_FEATURES=1 adds the features that are known to fail
+simulate: ## run the fixed seeds of the whole-system simulation, then new ones for SIMULATE_TIME; SEED=N repeats one seed, ALL_FEATURES=1 turns every feature on
 	$(GO) test -v -count=1 -tags $(TAGS) -timeout 0 -run Seeds ./internal/test/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0) $(if $(ALL_FEATURES),-all-features)
 fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
 	$(GO) test -v -tags fleet -bench Fleet -benchtime 1x ./internal/test/fleet
@@ -127,8 +127,8 @@ examples-test: build ## run the programs in docs/examples against each other; ne
 	$(GO) build -o bin/hello-go ./docs/examples/go
 	$(GO) test -v -count=1 -tags examples ./internal/test/examples
 .PHONY: loadbalancer-test heartbeat-bench
-loadbalancer-test: build ## register services through HAProxy while each of three servers is killed; needs Linux and haproxy in PATH
-	$(GO) test -v -count=1 -tags loadbalancer ./internal/test/loadbalancer
+loadbalancer-test: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
+	$(GO) test -v -count=1 -exec 'unshare --map-root-user --net' -tags loadbalancer ./internal/test/loadbalancer
 heartbeat-bench: build ## measure the leader with 50,000 cluster registrations and a heartbeat every 10 s; Linux only
 	$(GO) test -run '^$$' -tags loadbalancer -bench . -benchtime 1x ./internal/test/loadbalancer
 .PHONY: xds-bench

@@ -20,6 +20,8 @@ const (
 	checkDetection = 2*checkInterval + checkTimeout
 	// outageGrace is what a new leader adds to the TTLs of cluster registrations.
 	outageGrace = 5 * time.Second
+	// lossExtension is the most that the loss of agents behind the load balancer adds to a TTL.
+	lossExtension = 2 * (applicationTTL + 20*time.Second)
 	// checkHandover is the time for the checks of a failed server to move to another.
 	checkHandover = 15 * time.Second
 )
@@ -61,8 +63,7 @@ type application struct {
 	// Only the application's goroutine uses the fields below.
 	moves         int
 	listener      net.Listener
-	verb          string    // of its heartbeats: "pass", "fail", or "" for none
-	lastHeartbeat time.Time // that was accepted
+	verb          string // of its heartbeats: "pass", "fail", or "" for none
 	nextHeartbeat time.Time
 	undrain       string // the request that ends its latest maintenance mode
 	unsettled     bool   // a change with an unknown outcome may still arrive
@@ -167,6 +168,9 @@ func (a *application) retry(step string, bounded bool, try func() error) bool {
 		e.bound = time.Hour
 	case a.registry != onAgent:
 		e.timer = applicationTTL + outageGrace
+		if a.registry == inCluster {
+			e.balancer, e.extension = &a.balancer, lossExtension
+		}
 	case !a.ttl:
 		e.bound += checkInterval
 	}
@@ -217,7 +221,10 @@ func (a *application) comeUp() bool {
 }
 
 func (a *application) register() bool {
-	check := fmt.Sprintf(`"TCP": "%s:80", "Interval": %q, "Timeout": %q, "FailuresBeforeCritical": 2`, a.address(), checkInterval, checkTimeout)
+	check := fmt.Sprintf(`"TCP": "%s:80", "Interval": %q, "Timeout": %q`, a.address(), checkInterval, checkTimeout)
+	if a.registry == onAgent { // the servers repeat a failed connection by themselves
+		check += `, "FailuresBeforeCritical": 2`
+	}
 	if a.registry == inCatalog {
 		return a.change("/v1/catalog/register", fmt.Sprintf(`{"Node": %q, "Address": %q, "NodeMeta": {"external-node": "true"},
 			"Service": {"ID": %[1]q, "Service": %[3]q, "Address": %[2]q, "Port": 80},
@@ -234,7 +241,7 @@ func (a *application) register() bool {
 func (a *application) report(verb string) bool {
 	a.verb = ""
 	ok := a.change("/v1/agent/check/"+verb+"/"+a.id(), "", verb == "fail")
-	a.verb, a.lastHeartbeat, a.nextHeartbeat = verb, time.Now(), time.Now().Add(heartbeatInterval)
+	a.verb, a.nextHeartbeat = verb, time.Now().Add(heartbeatInterval)
 	return ok
 }
 
@@ -259,18 +266,11 @@ func (a *application) heartbeatIfDue() {
 	}
 	a.nextHeartbeat = time.Now().Add(heartbeatInterval)
 	r := a.send("/v1/agent/check/"+a.verb+"/"+a.id(), "")
-	if r.ok() {
-		a.lastHeartbeat = time.Now()
-	} else {
+	if !r.ok() {
 		a.history.remark("%s: a heartbeat fails: %v", a.id(), r.err())
 	}
-	gone := r.status == http.StatusNotFound
-	switch {
-	case a.verb != "pass":
-	case gone && a.owner != nil && a.outages.affected(a.owner.Name, a.lastHeartbeat): // its agent could not verify the heartbeats
-		a.expected.Store(nil)
-	default:
-		a.require(staysRegistered, !gone, "the heartbeat of %s (%s) gets %v", a.id(), a.registry, r.err())
+	if a.verb == "pass" {
+		a.require(staysRegistered, r.status != http.StatusNotFound, "the heartbeat of %s (%s) gets %v", a.id(), a.registry, r.err())
 	}
 }
 
@@ -307,7 +307,7 @@ func (a *application) expectDetection() {
 	case a.registry == onAgent:
 		e.bound += checkDetection
 	case a.ttl:
-		e.timer = applicationTTL + outageGrace
+		e.timer, e.extension, e.balancer = applicationTTL+outageGrace, lossExtension, &a.balancer
 	default:
 		e.timer = checkHandover + checkDetection
 	}

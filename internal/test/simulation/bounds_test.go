@@ -2,6 +2,8 @@ package simulation
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -48,8 +50,10 @@ type expectation struct {
 	since         time.Time
 	timer         time.Duration // a timer of the leader, which an election restarts
 	bound         time.Duration
-	owner         *node // an agent that must work too, or nil
-	irreversible  bool  // any outage of the owner or the quorum after since ends the expectation, as for a session
+	owner         *node         // an agent that must work too, or nil
+	irreversible  bool          // any outage of the owner or the quorum after since ends the expectation, as for a session
+	balancer      *balancer     // one of its agents must work too; may be nil
+	extension     time.Duration // added to the timer if any agent has had a fault meanwhile
 }
 
 // outages records when the conditions of the guarantees did not hold. Its keys are the names of agents that had a fault, and of
@@ -91,6 +95,13 @@ func (o *outages) affected(name string, since time.Time) bool {
 	return o.open[name] || o.ended[name].After(since)
 }
 
+// anySince reports whether anything has had an outage since a time.
+func (o *outages) anySince(since time.Time) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.open) > 0 || slices.ContainsFunc(slices.Collect(maps.Values(o.ended)), func(end time.Time) bool { return end.After(since) })
+}
+
 func (o *outages) noteElection() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -107,6 +118,9 @@ func (o *outages) electedSince(t time.Time) bool {
 // expectation's time had passed by then, and its conditions have held for that long. at is nil for any agent.
 func (o *outages) binds(e *expectation, at *node, sent time.Time) bool {
 	start := sent.Add(-e.timer - e.bound)
+	if o.anySince(start) {
+		start = start.Add(-e.extension)
+	}
 	if start.Before(e.since) || (e.timer > 0 && o.electedSince(start)) {
 		return false
 	}
@@ -115,6 +129,9 @@ func (o *outages) binds(e *expectation, at *node, sent time.Time) bool {
 	}
 	if e.irreversible {
 		start = e.since
+	}
+	if e.balancer != nil && !slices.ContainsFunc(e.balancer.members, func(m *balancerBackend) bool { return !o.affected(m.Name, start) }) {
+		return false
 	}
 	return !o.affected(primary, start) && (e.owner == nil || !o.affected(e.owner.Name, start))
 }

@@ -147,8 +147,8 @@ func TestFixedSeedsCoverFeaturesAndFaults(t *testing.T) {
 		}
 	}
 	for _, f := range features {
-		if covered[f.name] == f.broken {
-			t.Errorf("feature %q: in a fixed seed: %t, broken: %t", f.name, covered[f.name], f.broken)
+		if !covered[f.name] {
+			t.Errorf("feature %q is in no fixed seed", f.name)
 		}
 	}
 	for _, f := range faults {

@@ -38,18 +38,17 @@ var features = []feature{
 	{name: defaultQuota, percent: 15, settings: onEveryAgent(fmt.Sprintf(`acl { tokens { dns = %q } }`, dnsToken)),
 		setUp: (*simulation).setUpDefaultQuota, clients: []func(*client){(*client).floodDNS}},
 	{name: rollbacks, percent: 35, needs: kvHistory, clients: []func(*client){(*client).damageAndRollBack}},
-
-	{name: balancedApps, percent: 40, broken: true, needs: clusterRegistration,
+	{name: balancedApps, percent: 40, needs: clusterRegistration,
 		setUp: func(s *simulation) {
 			s.addApplications(clusterTTL, clusterTTL, clusterTTL, clusterTTL, clusterTTL, clusterTCP)
 		}},
-	{name: "locks behind a load balancer", percent: 10, broken: true, needs: clusterRegistration, clients: []func(*client){(*client).holdLocksBehindBalancer}},
-	{name: "allowed_cidrs that differ", percent: 10, broken: true, settings: onOneServer("", `external_checks { allowed_cidrs = ["198.19.0.0/16"] }`),
+	{name: "locks behind a load balancer", percent: 10, needs: clusterRegistration, clients: []func(*client){(*client).holdLocksBehindBalancer}},
+	{name: "allowed_cidrs that differ", percent: 10, settings: onOneServer("", `external_checks { allowed_cidrs = ["198.19.0.0/16"] }`),
 		setUp: func(s *simulation) { s.addApplications(remoteTCP, remoteTCP, remoteTCP) }},
-	{name: "health history off on one server", percent: 10, broken: true, settings: onOneServer(`health_history { enabled = false }`, "")},
-	{name: "a full health history", percent: 10, broken: true, settings: onEveryAgent(`health_history { max_bytes = 131072 }`),
+	{name: "health history off on one server", percent: 10, settings: onOneServer(`health_history { enabled = false }`, "")},
+	{name: "a full health history", percent: 10, settings: onEveryAgent(`health_history { max_bytes = 131072 }`),
 		operations: []operation{{"run a short-lived job", 6, (*client).runJob}}},
-	{name: singletonTokens, percent: 15, broken: true, setUp: (*simulation).setUpSingletonTokens},
+	{name: singletonTokens, percent: 15, setUp: (*simulation).setUpSingletonTokens},
 }
 
 // A feature is a part of the product that a seed turns on, with the clients that use it and check its guarantees.
@@ -57,8 +56,6 @@ type feature struct {
 	name    string
 	percent int    // of the seeds that have it
 	needs   string // another feature, which it turns on
-	// broken marks a feature that violates a guarantee, as docs/reference/guarantees.md lists. Only -all-features draws it.
-	broken bool
 
 	settings   func(rng *rand.Rand) agentSettings
 	setUp      func(s *simulation) // runs before the first fault
@@ -77,8 +74,8 @@ type plan struct {
 	faults   []fault
 }
 
-// newPlan draws the features. The first seed of a group has all that are not broken, and a seed has those that its faults need.
-func newPlan(seed uint64, withBroken bool) *plan {
+// newPlan draws the features. The first seed of a group has all of them, and a seed has those that its faults need.
+func newPlan(seed uint64, all bool) *plan {
 	p := &plan{seed: seed}
 	rng := rand.New(rand.NewPCG(seed, 1))
 	share := shareOfFaults(seed)
@@ -87,8 +84,7 @@ func newPlan(seed uint64, withBroken bool) *plan {
 		wanted[f.needs] = true
 	}
 	for _, f := range slices.Backward(features) {
-		drawn := rng.IntN(100) < f.percent || wanted[f.name] || (seed%groupSize == 0 && !f.broken)
-		if drawn && (withBroken || !f.broken) {
+		if rng.IntN(100) < f.percent || wanted[f.name] || seed%groupSize == 0 || all {
 			p.features = append(p.features, f)
 			wanted[f.needs] = true
 		}
@@ -135,7 +131,7 @@ func (p *plan) String() string {
 
 // command returns the command that repeats the seed.
 func (p *plan) command() string {
-	if slices.ContainsFunc(p.features, func(f feature) bool { return f.broken }) {
+	if len(p.features) == len(features) {
 		return fmt.Sprintf("make simulate SEED=%d ALL_FEATURES=1", p.seed)
 	}
 	return fmt.Sprintf("make simulate SEED=%d", p.seed)

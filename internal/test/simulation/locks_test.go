@@ -16,7 +16,8 @@ const sessionTTL = 15 * time.Second
 // A lockHolder is an application that holds one lock, with a session that has a TTL and depends on the application's check.
 type lockHolder struct {
 	*client
-	owner   *node // nil behind the load balancer
+	owner   *node     // nil behind the load balancer
+	behind  *balancer // nil otherwise
 	send    func(method, path, body string) response
 	name    string // of its service, check and key
 	token   string
@@ -33,7 +34,7 @@ func (c *client) holdLocks() {
 
 func (c *client) holdLocksBehindBalancer() {
 	for c.pause(0, 3*time.Second) {
-		(&lockHolder{client: c, send: c.balancer.request}).run()
+		(&lockHolder{client: c, behind: &c.balancer, send: c.balancer.request}).run()
 	}
 }
 
@@ -78,12 +79,13 @@ func (h *lockHolder) put(path, body string) response {
 }
 
 func (h *lockHolder) expect(g guarantee, session string, since time.Time) *expectation {
-	return &expectation{guarantee: g, subject: "the session on locks/" + h.name, want: session, since: since, owner: h.owner}
+	return &expectation{guarantee: g, subject: "the session on locks/" + h.name, want: session, since: since, owner: h.owner, balancer: h.behind}
 }
 
 // createSession registers the holder's check and creates the session. It returns when it sent the successful request.
 func (h *lockHolder) createSession() (sent time.Time, ok bool) {
-	e := expectation{guarantee: requestsSucceed, subject: "a session on the check " + h.name, bound: propagationBound, owner: h.owner}
+	e := expectation{guarantee: requestsSucceed, subject: "a session on the check " + h.name, bound: propagationBound, owner: h.owner,
+		balancer: h.behind}
 	if h.token == tenantToken && (h.has(rateQuotas) || h.has(defaultQuota)) {
 		e.bound = time.Hour
 	}

@@ -19,12 +19,12 @@ var (
 	duration    = flag.Duration("duration", 0, "run the fixed seeds, then new ones for this long")
 	givenSeed   = flag.Uint64("seed", 0, "repeat this seed in TestNewSeeds")
 	firstSeed   = flag.Uint64("from", 0, "run consecutive seeds from this one in TestNewSeeds, instead of random ones")
-	allFeatures = flag.Bool("all-features", false, "in TestNewSeeds, also draw the features that are marked as broken")
+	allFeatures = flag.Bool("all-features", false, "in TestNewSeeds, turn every feature on")
 )
 
 const (
 	clientCount = 5
-	// firstFixedSeed starts a group of seeds, so the fixed seeds cover every fault and every feature that is not broken.
+	// firstFixedSeed starts a group of seeds, so the fixed seeds cover every fault and every feature.
 	firstFixedSeed = 6
 	// hangLimit is the real time after which a seed counts as hung. Fake time stops while a goroutine waits for a mutex.
 	hangLimit = 10 * time.Minute
