@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -26,6 +27,7 @@ type checkTarget struct {
 	*http.Server
 	mu       sync.Mutex
 	status   int
+	body     string // "" means one that changes with every request
 	requests int
 	callers  map[string]map[string]int // requests by path and host
 }
@@ -52,13 +54,15 @@ func (t *checkTarget) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	t.callers[r.URL.Path][host]++
 	t.requests++
 	w.WriteHeader(t.status)
-	fmt.Fprint(w, "request ", t.requests) // the output changes with every run
+	fmt.Fprint(w, cmp.Or(t.body, fmt.Sprint("request ", t.requests)))
 }
 
-func (t *checkTarget) setStatus(status int) {
+func (t *checkTarget) setStatus(status int) { t.setResponse(status, "") }
+
+func (t *checkTarget) setResponse(status int, body string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.status = status
+	t.status, t.body = status, body
 }
 
 // takeCallers returns the requests since the last call.
