@@ -11,17 +11,15 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/catalog/checkrule"
 )
 
 // Defaults and limits of checks.
 const (
-	MinInterval          = time.Second                  // shorter intervals are raised to it
-	MinReap              = checkrule.MinDeregisterDelay // shortest deregister_critical_service_after
-	DefaultTimeout       = 10 * time.Second             // for network checks
-	DefaultScriptTimeout = 30 * time.Second             // for script and Docker checks
-	DefaultOutputMaxSize = 4096                         // bytes of output retained per run
-	DefaultMaxConcurrent = 1024                         // checks running at once
+	MinInterval          = time.Second      // shorter intervals are raised to it
+	DefaultTimeout       = 10 * time.Second // for network checks
+	DefaultScriptTimeout = 30 * time.Second // for script and Docker checks
+	DefaultOutputMaxSize = 4096             // bytes of output retained per run
+	DefaultMaxConcurrent = 1024             // checks running at once
 )
 
 // Consul-compatible errors for disabled script checks.
@@ -56,7 +54,7 @@ type Config struct {
 	// DockerHost is the Docker daemon's address, as in DOCKER_HOST: unix:///path or tcp://host:port. "" means
 	// unix:///var/run/docker.sock.
 	DockerHost string
-	// DeregisterMin is the shortest deregister_critical_service_after; values below MinReap mean MinReap.
+	// DeregisterMin is the shortest deregister_critical_service_after; see checkrule.DeregisterDelay.
 	DeregisterMin time.Duration
 	// Reap is called on its own goroutine when a service check has been critical for its deregister_critical_service_after,
 	// and again after each further period. It may call any Scheduler method except Stop. Nil disables

@@ -16,7 +16,7 @@ func (s *Server) newClusterRegistration(entries *catalog.Service) *clusterreg.Se
 		Duplicates: &clusterreg.Duplicates{DB: s.Raft.DB(), Logger: log},
 		TTLs: clusterreg.NewTTLs(clusterreg.TTLConfig{Log: s.Raft, Logger: log, Metrics: s.Metrics, Members: s.registrationMembers,
 			OutputMaxSize: checks.OutputMaxSize, UpdateInterval: checks.UpdateInterval, DiscardOutput: s.discardsCheckOutput,
-			DeregisterMin: max(s.Settings.Internal.DeregisterMin, health.MinReap)})}
+			DeregisterMin: s.Settings.Internal.DeregisterMin})}
 }
 
 // registrationMembers implements clusterreg.TTLConfig.Members.
