@@ -23,7 +23,7 @@ func (w *writer) limitBytes() {
 }
 
 // nextToEvict chooses an event of the largest group: the oldest of its longest series, or else its oldest. If that is a current event,
-// the group's past events go first, and then those of services that are gone. Before EvictionFeature no event is marked as current.
+// the group's past events go first, and then those of dispensable groups. Before EvictionFeature no event is marked as current.
 func (w *writer) nextToEvict() *record {
 	largest := groups.Last(w.tx, bySize)
 	if longest := longSeriesTable.LastOf(w.tx, bySize, largest.Key); longest != nil {
@@ -36,8 +36,8 @@ func (w *writer) nextToEvict() *record {
 	if pastBytes := largest.Bytes - largest.CurrentBytes; pastBytes > largest.Bytes/pastShare {
 		return records.First(w.tx, byGroup, largest.Key+pastEvents)
 	}
-	if gone := groups.First(w.tx, byGoneAt, ""); gone != nil {
-		return w.oldestOf(gone)
+	if other := groups.First(w.tx, byDispensable, ""); other != nil {
+		return w.oldestOf(other)
 	}
 	return oldest
 }

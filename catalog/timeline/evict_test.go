@@ -21,6 +21,13 @@ func TestCurrentStatusOutlastsChurn(t *testing.T) {
 	for name, churn := range map[string]func(r *replica){
 		"services":                 func(r *replica) { r.churn("job%d-1", 100) },
 		"instances of one service": func(r *replica) { r.churn("web-job%d", 100) },
+		"services without checks": func(r *replica) {
+			for i := range 100 {
+				reg := registration("a", fmt.Sprintf("job%d-1", i), "passing")
+				reg.Check, reg.Checks = nil, nil
+				r.apply(reg)
+			}
+		},
 		"nodes": func(r *replica) {
 			for i := range 100 {
 				r.apply(nodeCheck(fmt.Sprint("spot", i), "passing", ""))

@@ -74,9 +74,9 @@ const (
 const pastEvents, currentEvents = "p\x00", "c\x00"
 
 const (
-	bySize    = "size"
-	byGoneAt  = "gone"
-	statusKey = "status"
+	bySize        = "size"
+	byDispensable = "dispensable"
+	statusKey     = "status"
 	// settingsIndex is the query index of Status.Settings. The row itself changes with every event.
 	settingsIndex = "health-history/settings"
 )
@@ -88,7 +88,7 @@ var (
 		state.Index[record]{Name: byGroup, Keys: state.One((*record).groupKey)})
 	groups = state.NewTable("health-history-groups", func(g *group) string { return g.Key },
 		state.Index[group]{Name: bySize, Keys: state.One(func(g *group) string { return sortable(uint64(g.Bytes)) })},
-		state.Index[group]{Name: byGoneAt, Keys: (*group).goneKeys})
+		state.Index[group]{Name: byDispensable, Keys: (*group).dispensableKeys})
 	longSeriesTable = state.NewTable("health-history-series", func(s *longSeries) string { return s.Key },
 		state.Index[longSeries]{Name: bySize, Keys: state.One(func(s *longSeries) string { return s.Group + sortable(s.Events) })})
 )
@@ -130,11 +130,16 @@ func (r *record) groupKey() string {
 	return r.group() + pastEvents
 }
 
-func (g *group) goneKeys() []string {
-	if g.GoneAt == 0 {
-		return nil
+// dispensableKeys orders the groups that may make room for a current event: first the services that are gone, the earliest first,
+// and then those that have no current event.
+func (g *group) dispensableKeys() []string {
+	switch {
+	case g.GoneAt != 0:
+		return []string{"0" + sortable(g.GoneAt)}
+	case g.CurrentBytes == 0:
+		return []string{"1" + g.Key}
 	}
-	return []string{sortable(g.GoneAt)}
+	return nil
 }
 
 func (r *record) series() string { return foldKey(r.Node, r.ServiceName, r.ServiceID, r.CheckID) }
