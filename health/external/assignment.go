@@ -59,7 +59,7 @@ func (a *Assignment) place(key string) placement {
 
 // refuses reports whether a server's allow list has refused the target of a check.
 func (a *Assignment) refuses(server, key string) bool {
-	refused := a.Refused[server]
+	refused := a.Refused[server].Hashes
 	if len(refused) == 0 {
 		return false
 	}

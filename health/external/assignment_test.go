@@ -26,7 +26,10 @@ func TestPlacement(t *testing.T) {
 		"every server refuses":     {map[string][]uint64{first: refusal, second: refusal, third: refusal}, placement{order, first, true}},
 		"another check is refused": {map[string][]uint64{first: {hash("other")}, second: nil}, placement{order[:1], first, false}},
 	} {
-		a := Assignment{Servers: servers, Refused: c.refused}
+		a := Assignment{Servers: servers, Refused: map[string]Refusals{}}
+		for server, hashes := range c.refused {
+			a.Refused[server] = Refusals{hashes}
+		}
 		if got := a.place(key); !slices.Equal(got.runners, c.want.runners) || got.owner != c.want.owner || got.refused != c.want.refused {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}

@@ -57,8 +57,13 @@ type Lease struct {
 type Assignment struct {
 	Servers []string `msg:"Servers,allownil"`
 	// Refused has the Lease.Refused of each server that set Lease.TakesOver. A 0.3.0 leader sends neither this nor Index.
-	Refused map[string][]uint64 `msg:"Refused,allownil"`
+	Refused map[string]Refusals `msg:"Refused,allownil"`
 	Index   uint64              // the leader's lastChange
+}
+
+// Refusals holds one server's Lease.Refused.
+type Refusals struct {
+	Hashes []uint64 `msg:"Hashes,allownil"`
 }
 
 // A Report holds results of one server's checks.
@@ -164,10 +169,10 @@ func (c *Coordinator) assignment() *Assignment {
 	if time.Since(c.leading) < settleTime {
 		return &Assignment{}
 	}
-	a := &Assignment{Servers: slices.Sorted(maps.Keys(c.leases)), Refused: map[string][]uint64{}}
+	a := &Assignment{Servers: slices.Sorted(maps.Keys(c.leases)), Refused: map[string]Refusals{}}
 	for id, l := range c.leases {
 		if l.TakesOver {
-			a.Refused[id] = l.Refused
+			a.Refused[id] = Refusals{l.Refused}
 		}
 	}
 	return a

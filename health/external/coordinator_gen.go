@@ -30,9 +30,16 @@ func (z *Assignment) MarshalMsg(b []byte) (o []byte, err error) {
 		o = msgp.AppendMapHeader(o, uint32(len(z.Refused)))
 		for za0002, za0003 := range z.Refused {
 			o = msgp.AppendString(o, za0002)
-			o = msgp.AppendArrayHeader(o, uint32(len(za0003)))
-			for za0004 := range za0003 {
-				o = msgp.AppendUint64(o, za0003[za0004])
+			// map header, size 1
+			// string "Hashes"
+			o = append(o, 0x81, 0xa6, 0x48, 0x61, 0x73, 0x68, 0x65, 0x73)
+			if za0003.Hashes == nil { // allownil: if nil
+				o = msgp.AppendNil(o)
+			} else {
+				o = msgp.AppendArrayHeader(o, uint32(len(za0003.Hashes)))
+				for za0004 := range za0003.Hashes {
+					o = msgp.AppendUint64(o, za0003.Hashes[za0004])
+				}
 			}
 		}
 	}
@@ -96,12 +103,12 @@ func (z *Assignment) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 				if z.Refused == nil {
-					z.Refused = make(map[string][]uint64, zb0003)
+					z.Refused = make(map[string]Refusals, zb0003)
 				} else if len(z.Refused) > 0 {
 					clear(z.Refused)
 				}
 				for zb0003 > 0 {
-					var za0003 []uint64
+					var za0003 Refusals
 					zb0003--
 					var za0002 string
 					za0002, bts, err = msgp.ReadStringBytes(bts)
@@ -110,21 +117,49 @@ func (z *Assignment) UnmarshalMsg(bts []byte) (o []byte, err error) {
 						return
 					}
 					var zb0004 uint32
-					zb0004, bts, err = msgp.ReadArrayHeaderBytes(bts)
+					zb0004, bts, err = msgp.ReadMapHeaderBytes(bts)
 					if err != nil {
 						err = msgp.WrapError(err, "Refused", za0002)
 						return
 					}
-					if cap(za0003) >= int(zb0004) {
-						za0003 = (za0003)[:zb0004]
-					} else {
-						za0003 = make([]uint64, zb0004)
-					}
-					for za0004 := range za0003 {
-						za0003[za0004], bts, err = msgp.ReadUint64Bytes(bts)
+					for zb0004 > 0 {
+						zb0004--
+						field, bts, err = msgp.ReadMapKeyZC(bts)
 						if err != nil {
-							err = msgp.WrapError(err, "Refused", za0002, za0004)
+							err = msgp.WrapError(err, "Refused", za0002)
 							return
+						}
+						switch msgp.UnsafeString(field) {
+						case "Hashes":
+							if msgp.IsNil(bts) {
+								bts = bts[1:]
+								za0003.Hashes = nil
+							} else {
+								var zb0005 uint32
+								zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
+								if err != nil {
+									err = msgp.WrapError(err, "Refused", za0002, "Hashes")
+									return
+								}
+								if za0003.Hashes != nil && cap(za0003.Hashes) >= int(zb0005) {
+									za0003.Hashes = (za0003.Hashes)[:zb0005]
+								} else {
+									za0003.Hashes = make([]uint64, zb0005)
+								}
+								for za0004 := range za0003.Hashes {
+									za0003.Hashes[za0004], bts, err = msgp.ReadUint64Bytes(bts)
+									if err != nil {
+										err = msgp.WrapError(err, "Refused", za0002, "Hashes", za0004)
+										return
+									}
+								}
+							}
+						default:
+							bts, err = msgp.Skip(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Refused", za0002)
+								return
+							}
 						}
 					}
 					z.Refused[za0002] = za0003
@@ -158,7 +193,7 @@ func (z *Assignment) Msgsize() (s int) {
 	if z.Refused != nil {
 		for za0002, za0003 := range z.Refused {
 			_ = za0003
-			s += msgp.StringPrefixSize + len(za0002) + msgp.ArrayHeaderSize + (len(za0003) * (msgp.Uint64Size))
+			s += msgp.StringPrefixSize + len(za0002) + 1 + 7 + msgp.ArrayHeaderSize + (len(za0003.Hashes) * (msgp.Uint64Size))
 		}
 	}
 	s += 6 + msgp.Uint64Size
@@ -293,6 +328,83 @@ func (z *Lease) UnmarshalMsg(bts []byte) (o []byte, err error) {
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Lease) Msgsize() (s int) {
 	s = 1 + 9 + msgp.StringPrefixSize + len(z.ServerID) + 5 + msgp.StringPrefixSize + len(z.Name) + 7 + msgp.IntSize + 10 + msgp.BoolSize + 8 + msgp.ArrayHeaderSize + (len(z.Refused) * (msgp.Uint64Size)) + 7 + msgp.BoolSize + 9 + msgp.BoolSize
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *Refusals) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 1
+	// string "Hashes"
+	o = append(o, 0x81, 0xa6, 0x48, 0x61, 0x73, 0x68, 0x65, 0x73)
+	if z.Hashes == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Hashes)))
+		for za0001 := range z.Hashes {
+			o = msgp.AppendUint64(o, z.Hashes[za0001])
+		}
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Refusals) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Hashes":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Hashes = nil
+			} else {
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Hashes")
+					return
+				}
+				if z.Hashes != nil && cap(z.Hashes) >= int(zb0002) {
+					z.Hashes = (z.Hashes)[:zb0002]
+				} else {
+					z.Hashes = make([]uint64, zb0002)
+				}
+				for za0001 := range z.Hashes {
+					z.Hashes[za0001], bts, err = msgp.ReadUint64Bytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Hashes", za0001)
+						return
+					}
+				}
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Refusals) Msgsize() (s int) {
+	s = 1 + 7 + msgp.ArrayHeaderSize + (len(z.Hashes) * (msgp.Uint64Size))
 	return
 }
 

@@ -24,13 +24,13 @@ var SettingsMethod = rpc.Method[struct{}, Settings]{Name: "Operator.ServerSettin
 
 // Settings are a server's values by configuration key. A key is absent if it has no effect on that server.
 type Settings struct {
-	Values map[string]string
+	Values map[string]string `msg:"Values,allownil"`
 }
 
 // A Difference is a setting on which servers disagree.
 type Difference struct {
 	Setting string
-	Values  map[string]string // by node name
+	Values  map[string]string `msg:"Values,allownil"` // by node name
 }
 
 // String lists each value with its servers, as in `"allow" on s1; "deny" on s2, s3`.

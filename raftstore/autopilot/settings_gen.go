@@ -15,10 +15,14 @@ func (z *Difference) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.Setting)
 	// string "Values"
 	o = append(o, 0xa6, 0x56, 0x61, 0x6c, 0x75, 0x65, 0x73)
-	o = msgp.AppendMapHeader(o, uint32(len(z.Values)))
-	for za0001, za0002 := range z.Values {
-		o = msgp.AppendString(o, za0001)
-		o = msgp.AppendString(o, za0002)
+	if z.Values == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendMapHeader(o, uint32(len(z.Values)))
+		for za0001, za0002 := range z.Values {
+			o = msgp.AppendString(o, za0001)
+			o = msgp.AppendString(o, za0002)
+		}
 	}
 	return
 }
@@ -48,32 +52,37 @@ func (z *Difference) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Values":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Values")
-				return
-			}
-			if z.Values == nil {
-				z.Values = make(map[string]string, zb0002)
-			} else if len(z.Values) > 0 {
-				clear(z.Values)
-			}
-			for zb0002 > 0 {
-				var za0002 string
-				zb0002--
-				var za0001 string
-				za0001, bts, err = msgp.ReadStringBytes(bts)
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Values = nil
+			} else {
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Values")
 					return
 				}
-				za0002, bts, err = msgp.ReadStringBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Values", za0001)
-					return
+				if z.Values == nil {
+					z.Values = make(map[string]string, zb0002)
+				} else if len(z.Values) > 0 {
+					clear(z.Values)
 				}
-				z.Values[za0001] = za0002
+				for zb0002 > 0 {
+					var za0002 string
+					zb0002--
+					var za0001 string
+					za0001, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Values")
+						return
+					}
+					za0002, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Values", za0001)
+						return
+					}
+					z.Values[za0001] = za0002
+				}
 			}
 		default:
 			bts, err = msgp.Skip(bts)
@@ -105,10 +114,14 @@ func (z *Settings) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 1
 	// string "Values"
 	o = append(o, 0x81, 0xa6, 0x56, 0x61, 0x6c, 0x75, 0x65, 0x73)
-	o = msgp.AppendMapHeader(o, uint32(len(z.Values)))
-	for za0001, za0002 := range z.Values {
-		o = msgp.AppendString(o, za0001)
-		o = msgp.AppendString(o, za0002)
+	if z.Values == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendMapHeader(o, uint32(len(z.Values)))
+		for za0001, za0002 := range z.Values {
+			o = msgp.AppendString(o, za0001)
+			o = msgp.AppendString(o, za0002)
+		}
 	}
 	return
 }
@@ -132,32 +145,37 @@ func (z *Settings) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		switch msgp.UnsafeString(field) {
 		case "Values":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Values")
-				return
-			}
-			if z.Values == nil {
-				z.Values = make(map[string]string, zb0002)
-			} else if len(z.Values) > 0 {
-				clear(z.Values)
-			}
-			for zb0002 > 0 {
-				var za0002 string
-				zb0002--
-				var za0001 string
-				za0001, bts, err = msgp.ReadStringBytes(bts)
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Values = nil
+			} else {
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Values")
 					return
 				}
-				za0002, bts, err = msgp.ReadStringBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Values", za0001)
-					return
+				if z.Values == nil {
+					z.Values = make(map[string]string, zb0002)
+				} else if len(z.Values) > 0 {
+					clear(z.Values)
 				}
-				z.Values[za0001] = za0002
+				for zb0002 > 0 {
+					var za0002 string
+					zb0002--
+					var za0001 string
+					za0001, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Values")
+						return
+					}
+					za0002, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Values", za0001)
+						return
+					}
+					z.Values[za0001] = za0002
+				}
 			}
 		default:
 			bts, err = msgp.Skip(bts)
