@@ -61,6 +61,7 @@ type node struct {
 	cluster       *testcluster.Cluster
 	process       atomic.Pointer[process]     // the latest, running or not
 	tokenAccessor string                      // of its config_file_service_registration token
+	deviation     string                      // HCL that differs from the other agents
 	diskFailed    bool                        // so it may exit with a fatal error
 	written       atomic.Uint64               // bytes of the writes that it has received
 	lookups       atomic.Uint64               // DNS queries that it has received
@@ -188,6 +189,11 @@ func (p *process) serve(ctx context.Context, w http.ResponseWriter, r *http.Requ
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
+	defer func() { // net/http would close the connection
+		if cause := recover(); cause != nil && cause != any(http.ErrAbortHandler) {
+			panic(cause)
+		}
+	}()
 	if p.ctx.Err() == nil {
 		p.agent.Handler().ServeHTTP(w, r.WithContext(ctx))
 	}
@@ -299,7 +305,7 @@ func (s *simulation) configureNewToken(n *node) (secret string, ok bool) {
 		return "", false
 	}
 	n.tokenAccessor = created.AccessorID
-	n.Settings = fmt.Sprintf(`acl { tokens { config_file_service_registration = %q } }
+	n.Settings = n.deviation + fmt.Sprintf(`acl { tokens { config_file_service_registration = %q } }
 		service { name = "web" port = 80 checks = [
 			{ id = "web" name = "web" ttl = "24h" status = "passing" }, { id = "steady" name = "steady" ttl = "24h" status = "passing" }] }`, created.SecretID)
 	return created.SecretID, true

@@ -45,7 +45,7 @@ var features = []feature{
 	{name: "locks behind a load balancer", percent: 10, needs: clusterRegistration, clients: []func(*client){(*client).holdLocksBehindBalancer}},
 	{name: "allowed_cidrs that differ", percent: 10, settings: onOneServer("", `external_checks { allowed_cidrs = ["198.19.0.0/16"] }`),
 		setUp: func(s *simulation) { s.addApplications(remoteTCP, remoteTCP, remoteTCP) }},
-	{name: "health history off on one server", percent: 10, settings: onOneServer(`health_history { enabled = false }`, "")},
+	{name: "health history off on one server", percent: 10, setUp: (*simulation).disableHistoryOnOneServer},
 	{name: "a full health history", percent: 10, settings: onEveryAgent(`health_history { max_bytes = 131072 }`),
 		operations: []operation{{"run a short-lived job", 6, (*client).runJob}}},
 	{name: singletonTokens, percent: 15, setUp: (*simulation).setUpSingletonTokens},

@@ -21,6 +21,16 @@ func (c *client) readHealthHistory(p *process, dc string) bool {
 	return true
 }
 
+// disableHistoryOnOneServer restarts a follower without the health history, which has started by then. Faults may elect it.
+func (s *simulation) disableHistoryOnOneServer() {
+	n := pick(s.rng, slices.DeleteFunc(s.servers(primary), func(n *node) bool { return n == s.leader(primary) }))
+	n.stop(n.Shutdown)
+	n.deviation = ` health_history { enabled = false } `
+	n.Settings += n.deviation
+	n.start()
+	s.recover()
+}
+
 // runJob registers and deregisters a service with a name of its own, which leaves events in the health history.
 func (c *client) runJob(p *process, dc string) bool {
 	job := "job-" + c.unique()
