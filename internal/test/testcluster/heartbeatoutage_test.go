@@ -32,7 +32,9 @@ func startSpringApps(first *Node, route func() *Node) (stop func()) {
 	requests.Go(func() {
 		for i := 0; retry.Sleep(ctx, time.Second) == nil; i++ {
 			if n := route(); n != nil {
-				requests.Go(func() { n.requestWithin(10*time.Second, "PUT", fmt.Sprint("/v1/agent/check/pass/service:web-", i%20), "") })
+				requests.Go(func() {
+					n.requestWithin(10*time.Second, "PUT", fmt.Sprint("/v1/agent/check/pass/service:web-", i%20), "")
+				})
 			}
 		}
 	})
