@@ -31,7 +31,7 @@ func (t *TTLs) Run(ctx context.Context) {
 func (t *TTLs) reset(timers map[string]*timer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.timers, t.beating, t.agents, t.membersRead = timers, 0, agents{log: t.Logger}, time.Time{}
+	t.timers, t.sources, t.agents, t.membersRead = timers, sources{}, agents{log: t.Logger}, time.Time{}
 }
 
 // load implements expiry.Hooks.Load. It also finds the definitions that were removed, or replaced by a snapshot restore.
@@ -75,8 +75,8 @@ func (t *TTLs) current(tx *state.Tx, id string) *timer {
 	now := t.queue.Now()
 	e = t.timerFor(d)
 	e.register(d, now.Add(outageGrace))
-	if row := catalog.FindCheck(tx, Node, id); row != nil && row.Status != catalog.Critical {
-		t.markBeating(e)
+	if row := catalog.FindCheck(tx, Node, id); e.from == nil && row != nil && row.Status != catalog.Critical {
+		e.from = t.sources.add("") // an earlier leader got its heartbeats
 	}
 	t.schedule(e, now)
 	return e

@@ -16,18 +16,16 @@ const (
 	// maxExtensions is how often the loss of an agent extends a TTL between two heartbeats. Without a limit, an agent that keeps
 	// crashing would keep dead instances passing.
 	maxExtensions = 2
-	// massSilence is the number of checks from which a stop of all heartbeats is taken for an outage of the load balancer.
-	massSilence = 5
 )
 
 // A timer is the state of one TTL check. Its times are those of the queue's clock.
 type timer struct {
 	def        *Definition
 	via        *agent    // forwarded the last heartbeat; nil if unknown
+	from       *source   // sent the last heartbeat; nil if there was none
 	deadline   time.Time // when the TTL passes, or passed
 	extensions uint8     // of the deadline since the last heartbeat
 	expired    bool
-	beating    bool // it has had a heartbeat; see TTLs.beating
 
 	countdown checkrule.Countdown
 	keepUntil time.Time // the instance is not deregistered before this time, because its heartbeats could not arrive
@@ -81,9 +79,12 @@ func (t *TTLs) checkCountdown(e *timer, now time.Time) {
 	if at.IsZero() {
 		return
 	}
-	// The leader cannot see a load balancer that is down, but many instances rarely die at once and leave none behind.
-	silent := e.expired && t.beating >= massSilence && !t.lastRequest.After(e.deadline)
-	silent = silent && (reached(at, now) || now.Sub(t.lastRequest) >= e.ttl())
+	// Silence since the expiry is enough to postpone the deregistration when that is due. Earlier, it must have lasted a TTL.
+	quietSince := e.deadline
+	if !reached(at, now) && now.Add(-e.ttl()).Before(quietSince) {
+		quietSince = now.Add(-e.ttl())
+	}
+	silent := e.expired && now.Sub(e.deadline) < maxSilence && t.sources.silentSince(e.from, quietSince)
 	if t.agents.reachable(e.via) && !silent {
 		return
 	}

@@ -34,7 +34,7 @@ type TTLConfig struct {
 //
 //   - The queue's clock stops while the leader is paused or has no quorum, and while no agent reaches it (confirm).
 //   - The loss of one agent extends the TTLs (checkDeadline).
-//   - An instance is not deregistered while the agents that it uses are lost (checkCountdown).
+//   - An instance is not deregistered while the agents or the load balancer that it uses are lost (checkCountdown).
 type TTLs struct {
 	TTLConfig
 	heartbeats, expired *telemetry.Counter
@@ -43,8 +43,7 @@ type TTLs struct {
 
 	mu          sync.Mutex        // guards the fields below and the timers; taken before the queue's lock, and never held during a Raft write
 	timers      map[string]*timer // one for each TTL definition, by key; nil unless Run is active
-	beating     int               // timers that have had a heartbeat, on this leader or an earlier one
-	lastRequest time.Time         // the last heartbeat or registration of any check, on the queue's clock
+	sources     sources
 	agents      agents
 	membersRead time.Time // when Members was last called
 	agentsSeen  time.Time // when an agent was last found to report
@@ -95,18 +94,10 @@ func (t *TTLs) timerFor(d *Definition) *timer {
 	return t.timers[id]
 }
 
-// markBeating counts a timer in t.beating. The caller holds mu.
-func (t *TTLs) markBeating(e *timer) {
-	if !e.beating {
-		e.beating = true
-		t.beating++
-	}
-}
-
 // remove drops a check's timer, if it has one. The caller holds mu.
 func (t *TTLs) remove(id string) {
-	if e := t.timers[id]; e != nil && e.beating {
-		t.beating--
+	if e := t.timers[id]; e != nil {
+		t.sources.remove(e.from)
 	}
 	delete(t.timers, id)
 	t.queue.Remove(id)
@@ -122,7 +113,7 @@ func (t *TTLs) registered(checkID string) {
 		return
 	}
 	e, now := t.timerFor(d), t.queue.Now()
-	t.lastRequest = now
+	t.sources.all.lastRequest = now
 	e.register(d, now)
 	t.schedule(e, now)
 }
@@ -131,7 +122,7 @@ func (t *TTLs) registered(checkID string) {
 func (t *TTLs) heartbeat(ctx context.Context, h *Heartbeat) error {
 	t.heartbeats.Inc()
 	for {
-		step, err := t.record(h)
+		step, err := t.record(h, rpc.SourceOf(ctx))
 		switch {
 		case err != nil:
 			return err
@@ -158,8 +149,8 @@ type heartbeatStep struct {
 	write *write
 }
 
-// record stores a heartbeat in memory.
-func (t *TTLs) record(h *Heartbeat) (heartbeatStep, error) {
+// record stores a heartbeat from a client address in memory.
+func (t *TTLs) record(h *Heartbeat, source string) (heartbeatStep, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.timers == nil { // leadership was just won or lost; the caller retries
@@ -175,8 +166,10 @@ func (t *TTLs) record(h *Heartbeat) (heartbeatStep, error) {
 	}
 	e, now := t.timerFor(d), t.queue.Now()
 	defer t.schedule(e, now)
-	t.lastRequest = now
-	t.markBeating(e)
+	if i := catalog.FindInstance(tx, Node, row.ServiceID); i != nil && i.Address == source {
+		source = "" // the instance itself, however many checks it has
+	}
+	e.from = t.sources.heartbeat(source, e.from, now)
 	e.def, e.via = d, t.agents.forwarded(h.Agent, e.via)
 	e.renew(now)
 	e.countdown.Observe(h.Status, now)

@@ -144,7 +144,7 @@ func TestTimeStopsWhileNoAgentForwardsHeartbeats(t *testing.T) {
 
 // The instances expire here, because the leader cannot tell that they are unable to use the agents that still work.
 func TestOutageOfOneHeartbeatPathDeregistersNothing(t *testing.T) {
-	for _, name := range []string{"agent", "load balancer"} {
+	for _, name := range []string{"agent", "load balancer", "all heartbeats"} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 1, 2, clusterRegistrationConfig, func(c *Cluster) {
 				n := c.Node("c1")
@@ -155,9 +155,10 @@ func TestOutageOfOneHeartbeatPathDeregistersNothing(t *testing.T) {
 				if name == "agent" {
 					c.Cut(n)
 				}
-				for i := range 30 {
-					if name == "agent" { // other applications keep working
-						c.Node("c2").registerSpring("other", i)
+				for range 30 {
+					if name != "all heartbeats" { // another application keeps working
+						c.Node("c2").registerSpring("other", 1)
+						c.Node("c2").requestFrom(c.Context(), "192.0.2.77", "PUT", "/v1/agent/check/pass/service:other-1", "")
 					}
 					c.Sleep(10 * time.Second)
 				}
