@@ -73,6 +73,8 @@ func (c *Combined) RegisterService(ctx context.Context, r Request, d *catalog.Se
 		return rpc.Errorf(rpc.Conflict, "Service ID %q is defined in a configuration file of agent %s: choose another ID", id, c.Local.Node)
 	case local.Service != d.Name:
 		return rpc.Errorf(rpc.Conflict, "Service ID %q is already registered with agent %s by another service: choose another ID", id, c.Local.Node)
+	case c.nodeIsCritical(): // a move would put the instance back into service
+		return c.Local.RegisterService(ctx, r, d, replaceChecks)
 	}
 	return c.move(ctx, r, reg)
 }

@@ -44,6 +44,16 @@ func (c *Combined) move(ctx context.Context, r Request, reg *clusterreg.Register
 	return c.Local.Services.DeregisterService(ctx, id)
 }
 
+// nodeIsCritical reports whether this agent's node is in maintenance mode or has a critical check.
+func (c *Combined) nodeIsCritical() bool {
+	for _, check := range c.Local.Checks.Checks() {
+		if check.ServiceID == "" && check.Status == catalog.Critical {
+			return true
+		}
+	}
+	return false
+}
+
 // keepCheck carries one of the agent's checks over to a registration. row is nil if the check was just removed.
 func keepCheck(reg *clusterreg.Register, d *catalog.CheckDefinition, row *catalog.Check) error {
 	if row == nil {

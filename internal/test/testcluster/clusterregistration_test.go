@@ -117,6 +117,26 @@ func TestLocalServiceMovesToTheCluster(t *testing.T) {
 	})
 }
 
+func TestServiceOfDrainedNodeMovesOnlyAfterTheDrain(t *testing.T) {
+	Run(t, 1, 0, "", func(c *Cluster) {
+		n, instance := c.Leader(), webInstance(`"TTL": "1h", "Status": "passing"`)
+		n.putOK("/v1/agent/service/register", instance)
+		n.putOK("/v1/agent/maintenance?enable=true", "")
+		n.Shutdown()
+		n.Settings = clusterRegistrationConfig
+		n.Start()
+		c.Leader().putOK("/v1/agent/service/register", instance)
+		n.putOK("/v1/agent/check/pass/service:web-1", "")
+		c.Sleep(5 * time.Second)
+		if passing := n.Get("/v1/health/service/web?passing"); strings.Contains(passing, "web-1") {
+			t.Errorf("the drained instance is passing: %s", passing)
+		}
+		n.putOK("/v1/agent/maintenance?enable=false", "")
+		n.putOK("/v1/agent/service/register", instance)
+		n.expectResponse("GET /v1/health/service/web?passing", "", 200, "_cluster")
+	})
+}
+
 func TestClusterRegistrationNeedsOnlyTheServiceToken(t *testing.T) {
 	acls := fmt.Sprintf(`acl { enabled = true default_policy = "deny" tokens { initial_management = %[1]q agent = %[1]q default = %[1]q } }`, managementToken)
 	Run(t, 1, 1, clusterRegistrationConfig+acls, func(c *Cluster) {
