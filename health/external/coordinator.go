@@ -121,7 +121,10 @@ func (c *Coordinator) Run(ctx context.Context) {
 	defer c.reset(time.Time{})
 	defer c.unassigned.Set(0)
 	var logged []finding
-	for retry.Sleep(ctx, surveyInterval) == nil {
+	for last := time.Now(); retry.Sleep(ctx, surveyInterval) == nil; last = time.Now() {
+		if time.Since(last) > surveyInterval+leaseTime/2 { // this server was paused, so it has missed the renewals
+			continue
+		}
 		c.countdowns.prune(c.Log.DB())
 		s := newSurvey(c.Log.DB().Read().Unwatched(), c.assignment(), func(string, string) bool { return true })
 		c.unassigned.Set(float64(s.unassigned))
