@@ -110,9 +110,26 @@ func TestReleasedSnapshotRestores(t *testing.T) {
 			delete(want, "backup")
 			delete(want, "server-features")
 			delete(want, "finalized-releases")
+			want.markRestored()
 			f.verifyServer(server, want)
 			server.waitFor(upgradeStatus, `"Finalized":true`)
 		})
+	}
+}
+
+// markRestored applies what a restore does to the cluster registrations that only the snapshot has: their checks become critical,
+// and the health history records that.
+func (all tables) markRestored() {
+	for _, row := range all["checks"] {
+		if row["Node"] != "_cluster" {
+			continue
+		}
+		if _, recorded := all["health-history"]; recorded {
+			all["health-history"] = append(all["health-history"], object{"Node": "_cluster", "From": row["Status"], "To": "critical"})
+		}
+		row["Status"] = "critical"
+		delete(row, "Output")
+		delete(row, "ModifyIndex")
 	}
 }
 
