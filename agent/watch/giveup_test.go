@@ -126,7 +126,9 @@ func TestRetriesEndWithTheLock(t *testing.T) {
 		x := startSingletonTest(t, func(Change) error { attempts++; return ErrUnavailable })
 		defer x.stop()
 		x.sleep(2 * time.Second)
+		x.locks.mu.Lock()
 		x.locks.key.Session = "another agent's"
+		x.locks.mu.Unlock()
 		x.sleep(time.Minute)
 		if attempts != 2 || len(x.locks.key.Value) != 0 {
 			t.Errorf("%d attempts, checkpoint %q", attempts, x.locks.key.Value)
