@@ -1,0 +1,142 @@
+package guides
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// varying lists the values that differ between runs, each with its replacement.
+var varying = []struct {
+	pattern     *regexp.Regexp
+	replacement string
+}{
+	{regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`), "<uuid>"},
+	{regexp.MustCompile(`\b[0-9a-f]{16,}\b`), "<id>"},
+	{regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d| [+-]\d{4} \w+)?`), "<time>"},
+	{regexp.MustCompile(`\b\d+\.\d+(µs|ms|s)\b`), "<duration>"},
+	{regexp.MustCompile(`(?i)(\b(?:create|modify|last)?(?:index|revision)[": =]+)\d+`), "$1<index>"},
+}
+
+var leadingNumber = regexp.MustCompile(`^\d+ `)
+
+// normalize removes the differences that the package comment allows. Each line of the result ends with a newline.
+func normalize(output string) string {
+	var result strings.Builder
+	inIndexTable := false
+	for line := range strings.Lines(output) {
+		line = strings.Join(strings.Fields(line), " ")
+		if line == "" {
+			continue
+		}
+		if inIndexTable {
+			line = leadingNumber.ReplaceAllString(line, "<index> ")
+		}
+		inIndexTable = inIndexTable || strings.HasPrefix(line, "Index ")
+		for _, v := range varying {
+			line = v.pattern.ReplaceAllString(line, v.replacement)
+		}
+		result.WriteString(line + "\n")
+	}
+	return result.String()
+}
+
+// matches reports whether a command printed the output that the page shows.
+func matches(shown, printed string) bool {
+	var pattern strings.Builder
+	for line := range strings.Lines(normalize(shown)) {
+		if line == "...\n" {
+			pattern.WriteString(`(?:.*\n)*`)
+		} else {
+			pattern.WriteString(strings.ReplaceAll(regexp.QuoteMeta(line), `\.\.\.`, `.*`))
+		}
+	}
+	return regexp.MustCompile("^" + pattern.String() + "$").MatchString(normalize(printed))
+}
+
+var (
+	quotedText = regexp.MustCompile(`'[^']*'|"[^"]*"`)
+	// readCommand matches the commands that change nothing. For curl, isRead also checks the options.
+	readCommand = regexp.MustCompile(`^(\w+=\S* )*(curl|dig|cat|grep|jq|sort|head|tail|cut|(bin/)?lictor (members|catalog|health history|` +
+		`kv (get|list|search|diff|history)|acl \S+ (read|list)|operator (raft list-peers|server-checks)))( |$)`)
+	curlMethod = regexp.MustCompile(` (-[a-zA-Z]*[XTF]|--(request|upload-file|form|json))`)
+	curlData   = regexp.MustCompile(` (-[a-zA-Z]*d|--data)`)
+	curlGet    = regexp.MustCompile(` -[a-zA-Z]*G`)
+)
+
+// isRead reports whether command is a pipeline that is known to change nothing, so that it is safe to repeat.
+func isRead(command string) bool {
+	if strings.Contains(command, "$(") || strings.Contains(command, "`") {
+		return false
+	}
+	command = strings.ReplaceAll(quotedText.ReplaceAllString(command, "TEXT"), "\\\n", " ")
+	for part := range strings.SplitSeq(command, "|") {
+		part = strings.TrimSpace(part)
+		if !readCommand.MatchString(part) || strings.ContainsAny(part, ";&>\n") {
+			return false
+		}
+		sendsBody := curlData.MatchString(part) && !curlGet.MatchString(part)
+		if strings.Contains(part, "curl ") && (sendsBody || curlMethod.MatchString(part)) {
+			return false
+		}
+	}
+	return true
+}
+
+func TestMatches(t *testing.T) {
+	for _, c := range []struct {
+		shown, printed string
+		want           bool
+	}{
+		{"a  b\n\n", "a\tb", true},
+		{"", "", true},
+		{"", "error", false},
+		{"a", "a\nb", false},
+		{"a\nb", "b\na", false},
+		{"a.c", "abc", false},
+		{"port 8081", "port 8082", false},
+		{"TTL 15s", "TTL 30s", false},
+		{"took 1.5s", "took 20.25ms", true},
+		{"5ff22bde-a11c-4b34-bc30-e3d7d845b806", "aee1a31b-53ee-4b49-889f-d35caae71854", true},
+		{"5ff22bde-a11c-4b34-bc30-e3d7d845b806", "null", false},
+		{"id: 5d1c0b7e9a34f6c2817be043", "id: c48a21f07d9e5b3360a1d7f2", true},
+		{"2026-03-02T09:14:07Z", "2027-01-01T00:00:00.5+01:00", true},
+		{`{"ModifyIndex":41}`, `{"ModifyIndex":7}`, true},
+		{"X-Consul-Index: 20", "X-Consul-Index: 9", true},
+		{`{"LockIndex":1}`, `{"LockIndex":2}`, false},
+		{"Index Bytes\n12 3", "Index Bytes\n9 3", true},
+		{"Index Bytes\n12 3", "Index Bytes\n12 4", false},
+		{"1 1 8081", "2 1 8081", false},
+		{"a ... d", "a b c d", true},
+		{"a ... d", "a b\nc d", false},
+		{"a\n...\nd", "a\nb\nc\nd", true},
+		{"a\n...\nd", "a\nb", false},
+	} {
+		if got := matches(c.shown, c.printed); got != c.want {
+			t.Errorf("matches(%q, %q) = %v", c.shown, c.printed, got)
+		}
+	}
+}
+
+func TestOnlyReadsAreRepeated(t *testing.T) {
+	for command, want := range map[string]bool{
+		"dig @127.0.0.1 web.service.consul | sort":     true,
+		"curl -s 'h/v1/kv/a?raw&stale' | jq '.[] | .'": true,
+		"curl -sG h/v1/health \\\n  -d passing":        true,
+		"CONSUL_HTTP_TOKEN=$WEB bin/lictor kv get a":   true,
+		"curl -X PUT h/v1/kv/a":                        false,
+		"curl -sXPUT h/v1/kv/a":                        false,
+		"curl h/v1/query -d '{}'":                      false,
+		"lictor kv put a b":                            false,
+		"lictor kv history-config enable a":            false,
+		"lictor kv get a; lictor kv delete a":          false,
+		"lictor kv get a\n  lictor kv delete a":        false,
+		"cat a | lictor kv import -":                   false,
+		`dig "$(lictor kv put a b)"`:                   false,
+		"cat a >> b":                                   false,
+	} {
+		if got := isRead(command); got != want {
+			t.Errorf("isRead(%q) = %v", command, got)
+		}
+	}
+}

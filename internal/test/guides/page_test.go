@@ -1,0 +1,210 @@
+package guides
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+type stepKind int
+
+const (
+	runScript   stepKind = iota // an sh block
+	runCommand                  // one command of a console block
+	runTerminal                 // a block that runs in the background
+	waitUntil
+	saveFile
+)
+
+// A step is one action of a page's reader.
+type step struct {
+	kind   stepKind
+	line   int
+	text   string // the commands, the condition or the file's content
+	output string // the output that the page shows
+	file   string
+}
+
+var (
+	directiveLine = regexp.MustCompile(`^\s*<!--\s*test:\s*(.*?)\s*-->\s*$`)
+	fenceLine     = regexp.MustCompile("^( *)```(\\w*)$")
+	fileComment   = regexp.MustCompile(`^# ([\w/.-]+\.\w+)$`)
+	hereDocument  = regexp.MustCompile(`<<-?\s*['"]?(\w+)['"]?`)
+)
+
+// parsePage returns the steps of a Markdown page in order.
+func parsePage(text string) ([]step, error) {
+	var steps []step
+	var pending string // the directive for the next block
+	lines := strings.Split(text, "\n")
+	for i := 0; i < len(lines); i++ {
+		if m := directiveLine.FindStringSubmatch(lines[i]); m != nil {
+			condition, isWait := strings.CutPrefix(m[1], "wait until ")
+			switch {
+			case pending != "":
+				return nil, fmt.Errorf("line %d: the directive %q has no code block", i+1, pending)
+			case isWait:
+				steps = append(steps, step{kind: waitUntil, line: i + 1, text: condition})
+			case strings.HasPrefix(m[1], "skip "), strings.HasPrefix(m[1], "terminal until "):
+				pending = m[1]
+			case m[1] != "run":
+				return nil, fmt.Errorf("line %d: unknown or incomplete directive %q", i+1, m[1])
+			}
+			continue
+		}
+		m := fenceLine.FindStringSubmatch(lines[i])
+		if m == nil {
+			continue
+		}
+		length := slices.Index(lines[i+1:], m[1]+"```")
+		if length < 1 {
+			return nil, fmt.Errorf("line %d: the code block is empty or not closed", i+1)
+		}
+		var body []string
+		for _, line := range lines[i+1 : i+1+length] {
+			body = append(body, strings.TrimPrefix(line, m[1]))
+		}
+		block, err := parseBlock(m[2], pending, body, i+2)
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", i+1, err)
+		}
+		steps = append(steps, block...)
+		pending = ""
+		i += length + 1
+	}
+	if pending != "" {
+		return nil, fmt.Errorf("the directive %q has no code block", pending)
+	}
+	return steps, nil
+}
+
+// parseBlock returns the steps of a code block whose body starts at the given line.
+func parseBlock(language, directive string, body []string, line int) ([]step, error) {
+	if strings.HasPrefix(directive, "skip ") {
+		return nil, nil
+	}
+	var steps []step
+	text := strings.Join(body, "\n")
+	file := fileComment.FindStringSubmatch(body[0])
+	isConsole := strings.HasPrefix(body[0], "$ ")
+	switch {
+	case isConsole != (language == "console"):
+		return nil, errors.New(`a block must start with "$ " if and only if its language is console`)
+	case isConsole:
+		steps = parseConsole(body, line)
+	case language == "sh", language == "bash", language == "shell":
+		steps = []step{{kind: runScript, line: line, text: text}}
+	case language == "":
+		return nil, errors.New("the code block has no language, so it could hide commands: use sh, console or text")
+	case file != nil && filepath.IsLocal(file[1]):
+		steps = []step{{kind: saveFile, line: line, text: text + "\n", file: file[1]}}
+	}
+	condition, isTerminal := strings.CutPrefix(directive, "terminal until ")
+	if !isTerminal {
+		return steps, nil
+	}
+	if len(steps) != 1 || steps[0].kind == saveFile {
+		return nil, errors.New("a terminal needs an sh block, or a console block with one command")
+	}
+	steps[0].kind = runTerminal
+	return append(steps, step{kind: waitUntil, line: line, text: condition}), nil
+}
+
+// parseConsole splits a console block into commands and their output. The first line must be a command.
+func parseConsole(body []string, firstLine int) []step {
+	var steps []step
+	var delimiter string // ends the open here-document
+	for i, line := range body {
+		command, isCommand := strings.CutPrefix(line, "$ ")
+		if isCommand && delimiter == "" {
+			steps = append(steps, step{kind: runCommand, line: firstLine + i, text: command})
+			if m := hereDocument.FindStringSubmatch(command); m != nil && !strings.Contains(command, "<<<") {
+				delimiter = m[1]
+			}
+			continue
+		}
+		last := &steps[len(steps)-1]
+		isContinuation := last.output == "" && strings.HasPrefix(line, " ")
+		if delimiter != "" || isContinuation {
+			last.text += "\n" + line
+		} else {
+			last.output += line + "\n"
+		}
+		if line == delimiter {
+			delimiter = ""
+		}
+	}
+	return steps
+}
+
+// markdown lets a test write fences as ~~~ in a raw string.
+func markdown(text string) string { return strings.ReplaceAll(text, "~~~", "```") }
+
+func TestParsePage(t *testing.T) {
+	got, err := parsePage(markdown(`<!-- test: run -->
+<!-- test: terminal until ready -->
+~~~sh
+lictor agent -dev
+~~~
+1. Save this:
+   ~~~hcl
+   # web.hcl
+   port = 1
+   ~~~
+~~~ini
+# /etc/dnsmasq.conf
+~~~
+<!-- test: skip needs systemd -->
+~~~sh
+systemctl start lictor
+~~~
+<!-- test: wait until test -e a -->
+~~~console
+$ cat > a <<'END'
+$ text
+END
+$ echo one \
+    two
+one
+  two
+~~~
+~~~sh
+true
+~~~`))
+	want := []step{
+		{kind: runTerminal, line: 4, text: "lictor agent -dev"},
+		{kind: waitUntil, line: 4, text: "ready"},
+		{kind: saveFile, line: 8, text: "# web.hcl\nport = 1\n", file: "web.hcl"},
+		{kind: waitUntil, line: 18, text: "test -e a"},
+		{kind: runCommand, line: 20, text: "cat > a <<'END'\n$ text\nEND"},
+		{kind: runCommand, line: 23, text: "echo one \\\n    two", output: "one\n  two\n"},
+		{kind: runScript, line: 29, text: "true"},
+	}
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
+	}
+}
+
+func TestParsePageRejectsMistakes(t *testing.T) {
+	for page, want := range map[string]string{
+		"<!-- test: skip -->\n~~~sh\ntrue\n~~~":       "incomplete directive",
+		"<!-- test: sleep 3 -->":                      "unknown",
+		"<!-- test: skip why -->":                     "no code block",
+		"<!-- test: skip why -->\n<!-- test: run -->": "no code block",
+		"~~~sh\ntrue":                                 "not closed",
+		"~~~\ntrue\n~~~":                              "no language",
+		"~~~text\n$ true\n~~~":                        "console",
+		"~~~console\ntrue\n~~~":                       "console",
+		"<!-- test: terminal until ready -->\n~~~console\n$ a\n$ b\n~~~": "one command",
+	} {
+		_, err := parsePage(markdown(page))
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got error %v, want %q", page, err, want)
+		}
+	}
+}
