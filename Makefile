@@ -122,6 +122,9 @@ quota-bench: build ## measure one token's p99 while another sends ten times its 
 .PHONY: memory-bench
 memory-bench: build ## check the peak memory of deletes, restores, restarts and a follower's catch-up; needs Linux, and 2 GiB of disk space
 	$(GO) test -v -run '^$$' -tags crash -bench Memory -benchtime 1x -timeout 30m ./internal/test/crash
+.PHONY: guides-test
+guides-test: build ## run the commands of the guides and compare their output; RUN=REGEXP selects pages; needs Linux, curl, dig, ip, jq and python3
+	$(GO) test -v -count=1 -parallel 4 -tags guides -run 'Shell|Pages/($(or $(value RUN),.))' ./internal/test/guides
 .PHONY: examples-test
 examples-test: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
 	$(GO) build -o bin/hello-go ./docs/examples/go
