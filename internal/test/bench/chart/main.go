@@ -1,4 +1,4 @@
-// Chart draws the CPU rows of docs/reference/performance.md as docs/reference/performance.svg. Run it from the repository root.
+// Chart draws the CPU rows beside Consul in docs/reference/performance.md as docs/reference/performance.svg. Run it from the repository root.
 package main
 
 import (
@@ -12,7 +12,7 @@ import (
 )
 
 // The products in the order of the tables' columns.
-var products = []struct{ name, color string }{{"Lictor", "#0b6bcb"}, {"Consul 1.7.3", "#8a8f98"}, {"etcd 3.4", "#d9822b"}}
+var products = []struct{ name, color string }{{"Lictor 0.3.0", "#0b6bcb"}, {"Consul 1.21.4", "#8a8f98"}}
 
 const labelWidth, barWidth, barHeight = 330, 360, 14
 
@@ -21,12 +21,13 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	besideConsul, _, _ := strings.Cut(string(page), "\n## Beside etcd\n")
 	var body strings.Builder
 	for i, p := range products {
 		fmt.Fprintf(&body, `<rect x="%d" y="12" width="12" height="12" fill="%s"/><text x="%d" y="23">%s</text>`+"\n", labelWidth+i*120, p.color, labelWidth+i*120+17, p.name)
 	}
 	y := 44
-	for line := range strings.Lines(string(page)) {
+	for line := range strings.Lines(besideConsul) {
 		if label, values := cpuRow(line); len(values) > 1 {
 			y = drawRow(&body, y, label, values)
 		}
@@ -40,7 +41,7 @@ func main() {
 	}
 }
 
-// cpuRow parses a table row such as "| CPU per KV write | 51 µs | 228 µs |". It stops at the first cell without such a figure.
+// cpuRow parses a table row such as "| CPU per KV write | 87 µs | 223 µs |". It stops at the first cell without such a figure.
 func cpuRow(line string) (label string, values []float64) {
 	row, ok := strings.CutPrefix(line, "| CPU per ")
 	if !ok {
