@@ -63,6 +63,9 @@ ui-check: $(WEB_DEPS) ## type-check and lint the web UI, and fail if its assets 
 	.ci/ui-assets
 ui-test: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or CHROMIUM=/path/to/browser
 	cd $(WEB) && npm test
+.PHONY: ui-pictures
+ui-pictures: build $(WEB_DEPS) ## retake the pictures of the web UI in docs/guides/ui; needs chromium, as ui-test does
+	cd $(WEB) && npx playwright test -c tests/pictures
 $(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
 upgrade-test: build $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) $(LICTOR_LATEST) ## open data written by the releases, upgrade clusters from them and roll back
