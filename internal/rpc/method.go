@@ -74,7 +74,7 @@ const (
 	LeaderBarrier                    // a leader must confirm the token
 )
 
-// A Class is a class of traffic. It decides how token quotas treat a request; see docs/operations/quotas.md.
+// A Class is a class of traffic. It decides how token quotas treat a request; see docs/reference/quotas.md.
 type Class uint8
 
 // The classes. Those from ClassOperator on have an allowance of their own beside the token's quota.
