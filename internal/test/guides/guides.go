@@ -33,6 +33,6 @@
 //
 // The amount of white space within a line does not matter, and neither do empty lines. UUIDs, hexadecimal IDs of 16 or more digits,
 // timestamps, fractional durations and Raft indexes match any value of the same kind. An index is a number after the word "index"
-// or "revision", or the first column of a table that starts with "Index". The LockIndex of a key is compared.
+// or "revision", in a table column with one of those headings, or after the @ in the header of a diff. A LockIndex is compared.
 // In the page, "..." stands for any text within a line, or for any number of lines if it is alone on its line.
 package guides

@@ -2,6 +2,7 @@ package guides
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -16,23 +17,26 @@ var varying = []struct {
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d| [+-]\d{4} \w+)?`), "<time>"},
 	{regexp.MustCompile(`\b\d+\.\d+(µs|ms|s)\b`), "<duration>"},
 	{regexp.MustCompile(`(?i)(\b(?:create|modify|last)?(?:index|revision)[": =]+)\d+`), "$1<index>"},
+	{regexp.MustCompile(`^((?:---|\+\+\+) \S+@)\d+`), "$1<index>"},
 }
 
-var leadingNumber = regexp.MustCompile(`^\d+ `)
+var number = regexp.MustCompile(`^\d+$`)
 
 // normalize removes the differences that the package comment allows. Each line of the result ends with a newline.
 func normalize(output string) string {
 	var result strings.Builder
-	inIndexTable := false
+	indexColumn := -1
 	for line := range strings.Lines(output) {
-		line = strings.Join(strings.Fields(line), " ")
-		if line == "" {
+		fields := strings.Fields(line)
+		if len(fields) == 0 {
 			continue
 		}
-		if inIndexTable {
-			line = leadingNumber.ReplaceAllString(line, "<index> ")
+		if indexColumn < 0 {
+			indexColumn = slices.IndexFunc(fields, func(heading string) bool { return heading == "Index" || heading == "Revision" })
+		} else if indexColumn < len(fields) {
+			fields[indexColumn] = number.ReplaceAllString(fields[indexColumn], "<index>")
 		}
-		inIndexTable = inIndexTable || strings.HasPrefix(line, "Index ")
+		line = strings.Join(fields, " ")
 		for _, v := range varying {
 			line = v.pattern.ReplaceAllString(line, v.replacement)
 		}
@@ -106,6 +110,8 @@ func TestMatches(t *testing.T) {
 		{`{"LockIndex":1}`, `{"LockIndex":2}`, false},
 		{"Index Bytes\n12 3", "Index Bytes\n9 3", true},
 		{"Index Bytes\n12 3", "Index Bytes\n12 4", false},
+		{"Key Revision\na 12", "Key Revision\na 9", true},
+		{"--- a@12 (set)", "--- a@9 (set)", true},
 		{"1 1 8081", "2 1 8081", false},
 		{"a ... d", "a b c d", true},
 		{"a ... d", "a b\nc d", false},
