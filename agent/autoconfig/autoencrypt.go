@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"lictor/agent/router"
-	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/outbound"
 	"lictor/internal/consulwire/transport"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/retry"
@@ -121,7 +121,7 @@ func (ac *Client) callSign(ctx context.Context, pool *rpc.Pool, t rpc.Target, ar
 	if !t.IsConsul() {
 		return pool.Call(ctx, t, h, ca.SignMethod.Name, args)
 	}
-	client := consulwire.Client{Conn: transport.BootstrapConn{Dial: ac.cfg.DialConsul, Target: t}, Server: consulwire.Server{Datacenter: ac.cfg.Datacenter, Version: t.ConsulVersion}}
+	client := outbound.Client{Conn: transport.BootstrapConn{Dial: ac.cfg.DialConsul, Target: t}, Server: outbound.Server{Datacenter: ac.cfg.Datacenter, Version: t.ConsulVersion}}
 	return client.Call(ctx, h, ca.SignMethod.Name, args)
 }
 

@@ -6,8 +6,8 @@ import (
 	"io"
 	"time"
 
-	"lictor/internal/consulwire"
 	"lictor/internal/consulwire/grpcapi"
+	"lictor/internal/consulwire/outbound"
 	"lictor/internal/consulwire/transport"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
@@ -21,7 +21,7 @@ type Pool struct {
 	consul     *transport.Pool
 	consulGRPC grpcapi.Pool // its connections end with those of consul
 	datacenter string       // this agent's
-	defaults   consulwire.Defaults
+	defaults   outbound.Defaults
 	featureOf  func(name string) string
 }
 
@@ -39,9 +39,9 @@ func (p *Pool) connectionsTo(t rpc.Target) connections {
 	return p.lictor
 }
 
-func (p *Pool) consulClient(t rpc.Target) *consulwire.Client {
-	server := consulwire.Server{Datacenter: cmp.Or(t.Datacenter, p.datacenter), Version: t.ConsulVersion}
-	return &consulwire.Client{Conn: p.consul.Conn(t), Subscriber: p.consulGRPC.Subscriber(p.consul, t), Server: server, Defaults: p.defaults,
+func (p *Pool) consulClient(t rpc.Target) *outbound.Client {
+	server := outbound.Server{Datacenter: cmp.Or(t.Datacenter, p.datacenter), Version: t.ConsulVersion}
+	return &outbound.Client{Conn: p.consul.Conn(t), Subscriber: p.consulGRPC.Subscriber(p.consul, t), Server: server, Defaults: p.defaults,
 		FeatureOf: p.featureOf}
 }
 

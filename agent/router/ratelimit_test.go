@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/outbound"
 	"lictor/internal/rpc"
 )
 
 func TestConsulRateLimitIsRetriedOnAnotherServer(t *testing.T) {
 	refusal := func(text string) error {
-		return new(consulwire.Client).TranslateError(consulwire.ServerError(text), true)
+		return new(outbound.Client).TranslateError(consulwire.ServerError(text), true)
 	}
 	elsewhere := refusal("rate limit exceeded, try a different server")
 	synctest.Test(t, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/gossip"
-	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/outbound"
 	"lictor/internal/consulwire/transport"
 	"lictor/internal/ratelimit"
 	"lictor/internal/retry"
@@ -184,8 +184,8 @@ type Config struct {
 	LAN         *gossip.Pool // provides round-trip estimates
 	Dial        DialFunc
 	DialConsul  transport.DialFunc
-	Defaults    consulwire.Defaults
-	FeatureOf   func(name string) string // see consulwire.Client
+	Defaults    outbound.Defaults
+	FeatureOf   func(name string) string // see outbound.Client
 	HoldTimeout time.Duration            // rpc_hold_timeout
 	Limits      *config.Limits
 	RateLimited bool // limits.rpc_rate applies, which it does only on client agents

@@ -44,7 +44,7 @@ type ACLSettings struct {
 	DefaultPolicy, DownPolicy string
 }
 
-func aclReplicationStatus(ctx context.Context, a *Adapter, args *request) (*aclstore.Replication, error) {
+func aclReplicationStatus(ctx context.Context, a *Adapter, args *Request) (*aclstore.Replication, error) {
 	return aclstore.ReplicationMethod.Call(ctx, a.Caller, args.header(), &struct{}{})
 }
 
@@ -56,45 +56,45 @@ func aclDeleteError(kind string, existed bool, err error) error {
 	return err
 }
 
-type aclPolicyRequest struct {
-	queryRequest
+type ACLPolicyRequest struct {
+	QueryRequest
 	PolicyID, PolicyName string
 }
 
-type aclPolicyReply struct {
+type ACLPolicyReply struct {
 	Policy *aclstore.Policy
-	queryMeta
+	QueryMeta
 }
 
-func aclPolicyRead(ctx context.Context, a *Adapter, args *aclPolicyRequest) (aclPolicyReply, error) {
-	policy, meta, err := query(ctx, a, &args.queryRequest, aclstore.PolicyQuery, aclstore.Named{ID: args.PolicyID, Name: args.PolicyName})
-	return aclPolicyReply{policy, meta}, err
+func aclPolicyRead(ctx context.Context, a *Adapter, args *ACLPolicyRequest) (ACLPolicyReply, error) {
+	policy, meta, err := query(ctx, a, &args.QueryRequest, aclstore.PolicyQuery, aclstore.Named{ID: args.PolicyID, Name: args.PolicyName})
+	return ACLPolicyReply{policy, meta}, err
 }
 
-type aclPolicyListReply struct {
+type ACLPolicyListReply struct {
 	Policies []*aclstore.PolicyStub
-	queryMeta
+	QueryMeta
 }
 
-func aclPolicyList(ctx context.Context, a *Adapter, args *queryRequest) (aclPolicyListReply, error) {
+func aclPolicyList(ctx context.Context, a *Adapter, args *QueryRequest) (ACLPolicyListReply, error) {
 	if args.AllowStale {
 		return replicatedPolicyList(ctx, a, args)
 	}
 	policies, meta, err := query(ctx, a, args, aclstore.PoliciesQuery, aclstore.ListPolicies{})
-	return aclPolicyListReply{policies, meta}, err
+	return ACLPolicyListReply{policies, meta}, err
 }
 
-type aclPolicySetRequest struct {
-	request
+type ACLPolicySetRequest struct {
+	Request
 	Policy aclstore.Policy
 }
 
-func aclPolicySet(ctx context.Context, a *Adapter, args *aclPolicySetRequest) (*aclstore.Policy, error) {
+func aclPolicySet(ctx context.Context, a *Adapter, args *ACLPolicySetRequest) (*aclstore.Policy, error) {
 	return aclstore.SetPolicyMethod.Call(ctx, a.Caller, args.header(), &aclstore.PolicyChange{Policy: args.Policy})
 }
 
 // aclPolicyDelete returns the name of the deleted policy.
-func aclPolicyDelete(ctx context.Context, a *Adapter, args *aclPolicyRequest) (name string, err error) {
+func aclPolicyDelete(ctx context.Context, a *Adapter, args *ACLPolicyRequest) (name string, err error) {
 	if old, err := aclPolicyRead(ctx, a, args); err == nil && old.Policy != nil {
 		name = old.Policy.Name
 	}
@@ -102,7 +102,7 @@ func aclPolicyDelete(ctx context.Context, a *Adapter, args *aclPolicyRequest) (n
 	return name, aclDeleteError("policy", existed, err)
 }
 
-type aclRole struct {
+type ACLRole struct {
 	ID, Name, Description    string
 	Policies                 []aclstore.Link
 	ServiceIdentities        []aclstore.ServiceIdentity
@@ -112,15 +112,15 @@ type aclRole struct {
 	CreateIndex, ModifyIndex uint64
 }
 
-func newACLRole(r *aclstore.Role) *aclRole {
+func newACLRole(r *aclstore.Role) *ACLRole {
 	if r == nil {
 		return nil
 	}
-	return &aclRole{r.ID, r.Name, r.Description, r.Policies, r.ServiceIdentities, r.NodeIdentities, r.TemplatedPolicies, r.Hash, r.CreateIndex, r.ModifyIndex}
+	return &ACLRole{r.ID, r.Name, r.Description, r.Policies, r.ServiceIdentities, r.NodeIdentities, r.TemplatedPolicies, r.Hash, r.CreateIndex, r.ModifyIndex}
 }
 
-// stored is the inverse of newACLRole.
-func (r *aclRole) stored() *aclstore.Role {
+// Stored is the inverse of newACLRole.
+func (r *ACLRole) Stored() *aclstore.Role {
 	if r == nil {
 		return nil
 	}
@@ -129,58 +129,58 @@ func (r *aclRole) stored() *aclstore.Role {
 	return &aclstore.Role{ID: r.ID, Name: r.Name, Description: r.Description, Grants: grants, Hash: r.Hash, CreateIndex: r.CreateIndex, ModifyIndex: r.ModifyIndex}
 }
 
-func newACLRoles(roles []*aclstore.Role) (out []*aclRole) {
+func newACLRoles(roles []*aclstore.Role) (out []*ACLRole) {
 	for _, r := range roles {
 		out = append(out, newACLRole(r))
 	}
 	return out
 }
 
-type aclRoleRequest struct {
-	queryRequest
+type ACLRoleRequest struct {
+	QueryRequest
 	RoleID, RoleName string
 }
 
-type aclRoleReply struct {
-	Role *aclRole
-	queryMeta
+type ACLRoleReply struct {
+	Role *ACLRole
+	QueryMeta
 }
 
-func aclRoleRead(ctx context.Context, a *Adapter, args *aclRoleRequest) (aclRoleReply, error) {
-	role, meta, err := query(ctx, a, &args.queryRequest, aclstore.RoleQuery, aclstore.Named{ID: args.RoleID, Name: args.RoleName})
-	return aclRoleReply{newACLRole(role), meta}, err
+func aclRoleRead(ctx context.Context, a *Adapter, args *ACLRoleRequest) (ACLRoleReply, error) {
+	role, meta, err := query(ctx, a, &args.QueryRequest, aclstore.RoleQuery, aclstore.Named{ID: args.RoleID, Name: args.RoleName})
+	return ACLRoleReply{newACLRole(role), meta}, err
 }
 
-type aclRoleListRequest struct {
-	queryRequest
+type ACLRoleListRequest struct {
+	QueryRequest
 	Policy string
 }
 
-type aclRolesReply struct {
-	Roles []*aclRole
-	queryMeta
+type ACLRolesReply struct {
+	Roles []*ACLRole
+	QueryMeta
 }
 
-func aclRoleList(ctx context.Context, a *Adapter, args *aclRoleListRequest) (aclRolesReply, error) {
+func aclRoleList(ctx context.Context, a *Adapter, args *ACLRoleListRequest) (ACLRolesReply, error) {
 	if args.AllowStale && args.Policy == "" {
-		return replicatedRoleList(ctx, a, &args.queryRequest)
+		return replicatedRoleList(ctx, a, &args.QueryRequest)
 	}
-	roles, meta, err := query(ctx, a, &args.queryRequest, aclstore.RolesQuery, aclstore.ListRoles{Policy: args.Policy})
-	return aclRolesReply{newACLRoles(roles), meta}, err
+	roles, meta, err := query(ctx, a, &args.QueryRequest, aclstore.RolesQuery, aclstore.ListRoles{Policy: args.Policy})
+	return ACLRolesReply{newACLRoles(roles), meta}, err
 }
 
-type aclRoleSetRequest struct {
-	request
+type ACLRoleSetRequest struct {
+	Request
 	Role aclstore.Role
 }
 
-func aclRoleSet(ctx context.Context, a *Adapter, args *aclRoleSetRequest) (*aclRole, error) {
+func aclRoleSet(ctx context.Context, a *Adapter, args *ACLRoleSetRequest) (*ACLRole, error) {
 	role, err := aclstore.SetRoleMethod.Call(ctx, a.Caller, args.header(), &aclstore.RoleChange{Role: args.Role})
 	return newACLRole(role), err
 }
 
 // aclRoleDelete returns the name of the deleted role.
-func aclRoleDelete(ctx context.Context, a *Adapter, args *aclRoleRequest) (name string, err error) {
+func aclRoleDelete(ctx context.Context, a *Adapter, args *ACLRoleRequest) (name string, err error) {
 	if old, err := aclRoleRead(ctx, a, args); err == nil && old.Role != nil {
 		name = old.Role.Name
 	}

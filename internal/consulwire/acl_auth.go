@@ -11,7 +11,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-type aclAuthMethod struct {
+type ACLAuthMethod struct {
 	Name, Type, DisplayName, Description string
 	MaxTokenTTL                          time.Duration
 	TokenLocality                        string
@@ -19,8 +19,8 @@ type aclAuthMethod struct {
 	CreateIndex, ModifyIndex             uint64
 }
 
-func newACLAuthMethod(m *aclstore.AuthMethod) (*aclAuthMethod, error) {
-	out := &aclAuthMethod{m.Name, m.Type, m.DisplayName, m.Description, m.MaxTokenTTL, m.TokenLocality, nil, m.CreateIndex, m.ModifyIndex}
+func NewACLAuthMethod(m *aclstore.AuthMethod) (*ACLAuthMethod, error) {
+	out := &ACLAuthMethod{m.Name, m.Type, m.DisplayName, m.Description, m.MaxTokenTTL, m.TokenLocality, nil, m.CreateIndex, m.ModifyIndex}
 	if len(m.Config) > 0 {
 		if err := json.Unmarshal(m.Config, &out.Config); err != nil {
 			return nil, fmt.Errorf("decode Config of auth method %q: %w", m.Name, err)
@@ -29,8 +29,8 @@ func newACLAuthMethod(m *aclstore.AuthMethod) (*aclAuthMethod, error) {
 	return out, nil
 }
 
-// stored is the inverse of newACLAuthMethod.
-func (m *aclAuthMethod) stored() (_ *aclstore.AuthMethod, err error) {
+// Stored is the inverse of NewACLAuthMethod.
+func (m *ACLAuthMethod) Stored() (_ *aclstore.AuthMethod, err error) {
 	out := &aclstore.AuthMethod{Name: m.Name, Type: m.Type, DisplayName: m.DisplayName, Description: m.Description,
 		MaxTokenTTL: m.MaxTokenTTL, TokenLocality: m.TokenLocality, CreateIndex: m.CreateIndex, ModifyIndex: m.ModifyIndex}
 	if m.Config != nil {
@@ -41,50 +41,50 @@ func (m *aclAuthMethod) stored() (_ *aclstore.AuthMethod, err error) {
 	return out, nil
 }
 
-type aclAuthMethodRequest struct {
-	queryRequest
+type ACLAuthMethodRequest struct {
+	QueryRequest
 	AuthMethodName string
 }
 
-type aclAuthMethodReply struct {
-	AuthMethod *aclAuthMethod
-	queryMeta
+type ACLAuthMethodReply struct {
+	AuthMethod *ACLAuthMethod
+	QueryMeta
 }
 
-func aclAuthMethodRead(ctx context.Context, a *Adapter, args *aclAuthMethodRequest) (aclAuthMethodReply, error) {
-	m, meta, err := query(ctx, a, &args.queryRequest, aclstore.AuthMethodQuery, aclstore.Named{Name: args.AuthMethodName})
-	reply := aclAuthMethodReply{queryMeta: meta}
+func aclAuthMethodRead(ctx context.Context, a *Adapter, args *ACLAuthMethodRequest) (ACLAuthMethodReply, error) {
+	m, meta, err := query(ctx, a, &args.QueryRequest, aclstore.AuthMethodQuery, aclstore.Named{Name: args.AuthMethodName})
+	reply := ACLAuthMethodReply{QueryMeta: meta}
 	if m != nil {
-		reply.AuthMethod, err = newACLAuthMethod(m)
+		reply.AuthMethod, err = NewACLAuthMethod(m)
 	}
 	return reply, err
 }
 
-type aclAuthMethodListReply struct {
-	AuthMethods []aclAuthMethod
-	queryMeta
+type ACLAuthMethodListReply struct {
+	AuthMethods []ACLAuthMethod
+	QueryMeta
 }
 
-func aclAuthMethodList(ctx context.Context, a *Adapter, args *queryRequest) (aclAuthMethodListReply, error) {
+func aclAuthMethodList(ctx context.Context, a *Adapter, args *QueryRequest) (ACLAuthMethodListReply, error) {
 	methods, meta, err := query(ctx, a, args, aclstore.AuthMethodsQuery, aclstore.ListAuthMethods{})
-	reply := aclAuthMethodListReply{queryMeta: meta}
+	reply := ACLAuthMethodListReply{QueryMeta: meta}
 	for _, m := range methods {
 		ttl, err := time.ParseDuration(cmp.Or(m.MaxTokenTTL, "0"))
 		if err != nil {
 			return reply, fmt.Errorf("parse MaxTokenTTL of auth method %q: %w", m.Name, err)
 		}
-		reply.AuthMethods = append(reply.AuthMethods, aclAuthMethod{m.Name, m.Type, m.DisplayName, m.Description, ttl, m.TokenLocality, nil, m.CreateIndex, m.ModifyIndex})
+		reply.AuthMethods = append(reply.AuthMethods, ACLAuthMethod{m.Name, m.Type, m.DisplayName, m.Description, ttl, m.TokenLocality, nil, m.CreateIndex, m.ModifyIndex})
 	}
 	return reply, err
 }
 
-type aclAuthMethodSetRequest struct {
-	request
-	AuthMethod aclAuthMethod
+type ACLAuthMethodSetRequest struct {
+	Request
+	AuthMethod ACLAuthMethod
 }
 
-func aclAuthMethodSet(ctx context.Context, a *Adapter, args *aclAuthMethodSetRequest) (*aclAuthMethod, error) {
-	m, err := args.AuthMethod.stored()
+func aclAuthMethodSet(ctx context.Context, a *Adapter, args *ACLAuthMethodSetRequest) (*ACLAuthMethod, error) {
+	m, err := args.AuthMethod.Stored()
 	if err != nil {
 		return nil, err
 	}
@@ -92,64 +92,64 @@ func aclAuthMethodSet(ctx context.Context, a *Adapter, args *aclAuthMethodSetReq
 	if err != nil {
 		return nil, err
 	}
-	return newACLAuthMethod(stored)
+	return NewACLAuthMethod(stored)
 }
 
-func aclAuthMethodDelete(ctx context.Context, a *Adapter, args *aclAuthMethodRequest) (bool, error) {
+func aclAuthMethodDelete(ctx context.Context, a *Adapter, args *ACLAuthMethodRequest) (bool, error) {
 	existed, err := aclstore.DeleteAuthMethodMethod.Call(ctx, a.Caller, args.header(), &aclstore.ByName{Name: args.AuthMethodName})
 	return existed, aclDeleteError("auth method", existed, err)
 }
 
-type aclBindingRuleRequest struct {
-	queryRequest
+type ACLBindingRuleRequest struct {
+	QueryRequest
 	BindingRuleID string
 	AuthMethod    string // filters the list
 }
 
-type aclBindingRuleReply struct {
+type ACLBindingRuleReply struct {
 	BindingRule *aclstore.BindingRule
-	queryMeta
+	QueryMeta
 }
 
-func aclBindingRuleRead(ctx context.Context, a *Adapter, args *aclBindingRuleRequest) (aclBindingRuleReply, error) {
-	rule, meta, err := query(ctx, a, &args.queryRequest, aclstore.BindingRuleQuery, aclstore.Named{ID: args.BindingRuleID})
-	return aclBindingRuleReply{rule, meta}, err
+func aclBindingRuleRead(ctx context.Context, a *Adapter, args *ACLBindingRuleRequest) (ACLBindingRuleReply, error) {
+	rule, meta, err := query(ctx, a, &args.QueryRequest, aclstore.BindingRuleQuery, aclstore.Named{ID: args.BindingRuleID})
+	return ACLBindingRuleReply{rule, meta}, err
 }
 
-type aclBindingRuleListReply struct {
+type ACLBindingRuleListReply struct {
 	BindingRules []*aclstore.BindingRule
-	queryMeta
+	QueryMeta
 }
 
-func aclBindingRuleList(ctx context.Context, a *Adapter, args *aclBindingRuleRequest) (aclBindingRuleListReply, error) {
-	rules, meta, err := query(ctx, a, &args.queryRequest, aclstore.BindingRulesQuery, aclstore.ListBindingRules{AuthMethod: args.AuthMethod})
-	return aclBindingRuleListReply{rules, meta}, err
+func aclBindingRuleList(ctx context.Context, a *Adapter, args *ACLBindingRuleRequest) (ACLBindingRuleListReply, error) {
+	rules, meta, err := query(ctx, a, &args.QueryRequest, aclstore.BindingRulesQuery, aclstore.ListBindingRules{AuthMethod: args.AuthMethod})
+	return ACLBindingRuleListReply{rules, meta}, err
 }
 
-type aclBindingRuleSetRequest struct {
-	request
+type ACLBindingRuleSetRequest struct {
+	Request
 	BindingRule aclstore.BindingRule
 }
 
-func aclBindingRuleSet(ctx context.Context, a *Adapter, args *aclBindingRuleSetRequest) (*aclstore.BindingRule, error) {
+func aclBindingRuleSet(ctx context.Context, a *Adapter, args *ACLBindingRuleSetRequest) (*aclstore.BindingRule, error) {
 	return aclstore.SetBindingRuleMethod.Call(ctx, a.Caller, args.header(), &aclstore.BindingRuleChange{Rule: args.BindingRule})
 }
 
-func aclBindingRuleDelete(ctx context.Context, a *Adapter, args *aclBindingRuleRequest) (bool, error) {
+func aclBindingRuleDelete(ctx context.Context, a *Adapter, args *ACLBindingRuleRequest) (bool, error) {
 	existed, err := aclstore.DeleteBindingRuleMethod.Call(ctx, a.Caller, args.header(), &aclstore.ByID{ID: args.BindingRuleID})
 	return existed, aclDeleteError("binding rule", existed, err)
 }
 
-type aclLoginRequest struct {
+type ACLLoginRequest struct {
 	Datacenter string
 	Auth       aclstore.Login
 }
 
-func aclLogin(ctx context.Context, a *Adapter, args *aclLoginRequest) (*aclToken, error) {
+func aclLogin(ctx context.Context, a *Adapter, args *ACLLoginRequest) (*ACLToken, error) {
 	t, err := aclstore.LoginMethod.Call(ctx, a.Caller, rpc.Header{Datacenter: args.Datacenter}, &args.Auth)
-	return newACLToken(t), err
+	return NewACLToken(t), err
 }
 
-func aclLogout(ctx context.Context, a *Adapter, args *request) (bool, error) {
+func aclLogout(ctx context.Context, a *Adapter, args *Request) (bool, error) {
 	return aclstore.LogoutMethod.Call(ctx, a.Caller, args.header(), &struct{}{})
 }

@@ -12,7 +12,7 @@ import (
 
 // aclTokenLinks reads the request's token with its roles and policies. A token that resolves but is not stored in this
 // datacenter is read from the primary datacenter, because token replication may be disabled or lagging.
-func aclTokenLinks(ctx context.Context, a *Adapter, r queryRequest) (*aclstore.TokenLinks, queryMeta, error) {
+func aclTokenLinks(ctx context.Context, a *Adapter, r QueryRequest) (*aclstore.TokenLinks, QueryMeta, error) {
 	links, meta, err := aclStoredLinks(ctx, a, &r)
 	if errors.Is(err, acl.ErrNoToken) && a.ACL.Primary != "" && cmp.Or(r.Datacenter, a.Datacenter) == a.Datacenter {
 		r.Datacenter = a.ACL.Primary
@@ -26,7 +26,7 @@ func aclTokenLinks(ctx context.Context, a *Adapter, r queryRequest) (*aclstore.T
 	return links, meta, err
 }
 
-func aclStoredLinks(ctx context.Context, a *Adapter, r *queryRequest) (*aclstore.TokenLinks, queryMeta, error) {
+func aclStoredLinks(ctx context.Context, a *Adapter, r *QueryRequest) (*aclstore.TokenLinks, QueryMeta, error) {
 	links, meta, err := query(ctx, a, r, aclstore.LinksQuery, aclstore.Self{})
 	// Under acl.down_policy an unresolved token has no accessor. The client must not cache it as the anonymous token.
 	if err == nil && r.Token != "" && links.Token.SecretID != r.Token {
@@ -52,30 +52,30 @@ func aclLinkedRows[T any](linked map[string]*T, ids []string) ([]*T, error) {
 	return rows, nil
 }
 
-type aclResolveRequest struct {
-	queryRequest
+type ACLResolveRequest struct {
+	QueryRequest
 	PolicyIDs, RoleIDs []string
 }
 
-type aclPoliciesReply struct {
+type ACLPoliciesReply struct {
 	Policies []*aclstore.Policy
-	queryMeta
+	QueryMeta
 }
 
-func aclPolicyResolve(ctx context.Context, a *Adapter, args *aclResolveRequest) (*aclPoliciesReply, error) {
-	links, meta, err := aclTokenLinks(ctx, a, args.queryRequest)
+func aclPolicyResolve(ctx context.Context, a *Adapter, args *ACLResolveRequest) (*ACLPoliciesReply, error) {
+	links, meta, err := aclTokenLinks(ctx, a, args.QueryRequest)
 	if err != nil {
 		return nil, err
 	}
 	policies, err := aclLinkedRows(links.Policies, args.PolicyIDs)
-	return &aclPoliciesReply{policies, meta}, err
+	return &ACLPoliciesReply{policies, meta}, err
 }
 
-func aclRoleResolve(ctx context.Context, a *Adapter, args *aclResolveRequest) (*aclRolesReply, error) {
-	links, meta, err := aclTokenLinks(ctx, a, args.queryRequest)
+func aclRoleResolve(ctx context.Context, a *Adapter, args *ACLResolveRequest) (*ACLRolesReply, error) {
+	links, meta, err := aclTokenLinks(ctx, a, args.QueryRequest)
 	if err != nil {
 		return nil, err
 	}
 	roles, err := aclLinkedRows(links.Roles, args.RoleIDs)
-	return &aclRolesReply{newACLRoles(roles), meta}, err
+	return &ACLRolesReply{newACLRoles(roles), meta}, err
 }

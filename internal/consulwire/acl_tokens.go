@@ -11,7 +11,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-type aclToken struct {
+type ACLToken struct {
 	AccessorID, SecretID, Description string
 	aclstore.Grants
 	Local                    bool
@@ -27,10 +27,10 @@ type aclToken struct {
 	Rules  string `codec:",omitempty"`
 }
 
-func (t *aclToken) isLegacy() bool { return t.Legacy || t.Rules != "" }
+func (t *ACLToken) IsLegacy() bool { return t.Legacy || t.Rules != "" }
 
-// stored is the inverse of newACLToken.
-func (t *aclToken) stored() *aclstore.Token {
+// Stored is the inverse of NewACLToken.
+func (t *ACLToken) Stored() *aclstore.Token {
 	if t == nil {
 		return nil
 	}
@@ -43,11 +43,11 @@ func (t *aclToken) stored() *aclstore.Token {
 	return out
 }
 
-func newACLToken(t *aclstore.Token) *aclToken {
+func NewACLToken(t *aclstore.Token) *ACLToken {
 	if t == nil {
 		return nil
 	}
-	out := &aclToken{AccessorID: t.AccessorID, SecretID: t.SecretID, Description: t.Description, Grants: t.Grants, Local: t.Local,
+	out := &ACLToken{AccessorID: t.AccessorID, SecretID: t.SecretID, Description: t.Description, Grants: t.Grants, Local: t.Local,
 		AuthMethod: t.AuthMethod, CreateTime: t.CreateTime.Time(), Hash: t.Hash, CreateIndex: t.CreateIndex, ModifyIndex: t.ModifyIndex}
 	if t.ExpirationTime != 0 {
 		out.ExpirationTime = new(t.ExpirationTime.Time())
@@ -55,41 +55,41 @@ func newACLToken(t *aclstore.Token) *aclToken {
 	return out
 }
 
-type aclTokenRequest struct {
-	queryRequest
+type ACLTokenRequest struct {
+	QueryRequest
 	TokenID, TokenIDType string
 	Expanded             bool
 }
 
-type aclTokenReply struct {
-	Token            *aclToken
+type ACLTokenReply struct {
+	Token            *ACLToken
 	Redacted         bool
 	SourceDatacenter string // the datacenter in which a local token is valid
 
 	ExpandedPolicies                                           []*aclstore.Policy
-	ExpandedRoles                                              []*aclRole
+	ExpandedRoles                                              []*ACLRole
 	AgentACLDefaultPolicy, AgentACLDownPolicy, ResolvedByAgent string
-	queryMeta
+	QueryMeta
 }
 
-func aclTokenRead(ctx context.Context, a *Adapter, args *aclTokenRequest) (*aclTokenReply, error) {
+func aclTokenRead(ctx context.Context, a *Adapter, args *ACLTokenRequest) (*ACLTokenReply, error) {
 	source := cmp.Or(args.Datacenter, a.Datacenter)
 	if args.TokenIDType == "secret" {
 		if args.TokenID == "" { // clients resolve the anonymous token by its secret
 			return nil, acl.ErrNoToken
 		}
 		args.Token = args.TokenID // knowing the secret is sufficient
-		links, meta, err := aclTokenLinks(ctx, a, args.queryRequest)
+		links, meta, err := aclTokenLinks(ctx, a, args.QueryRequest)
 		if err != nil {
 			return nil, err
 		}
-		return &aclTokenReply{Token: newACLToken(links.Token), SourceDatacenter: source, queryMeta: meta}, nil
+		return &ACLTokenReply{Token: NewACLToken(links.Token), SourceDatacenter: source, QueryMeta: meta}, nil
 	}
-	t, meta, err := query(ctx, a, &args.queryRequest, aclstore.TokenQuery, aclstore.OneToken{AccessorID: args.TokenID, Expanded: args.Expanded})
+	t, meta, err := query(ctx, a, &args.QueryRequest, aclstore.TokenQuery, aclstore.OneToken{AccessorID: args.TokenID, Expanded: args.Expanded})
 	if err != nil {
 		return nil, err
 	}
-	reply := &aclTokenReply{Token: newACLToken(&t.Token), Redacted: t.Redacted(), SourceDatacenter: source, queryMeta: meta}
+	reply := &ACLTokenReply{Token: NewACLToken(&t.Token), Redacted: t.Redacted(), SourceDatacenter: source, QueryMeta: meta}
 	if args.Expanded {
 		reply.ExpandedPolicies, reply.ExpandedRoles = t.ExpandedPolicies, newACLRoles(t.ExpandedRoles)
 		reply.AgentACLDefaultPolicy, reply.AgentACLDownPolicy, reply.ResolvedByAgent = a.ACL.DefaultPolicy, a.ACL.DownPolicy, a.ACL.Node
@@ -97,38 +97,38 @@ func aclTokenRead(ctx context.Context, a *Adapter, args *aclTokenRequest) (*aclT
 	return reply, nil
 }
 
-type aclTokenListRequest struct {
-	queryRequest
+type ACLTokenListRequest struct {
+	QueryRequest
 	aclstore.ListTokens
 	IncludeLocal, IncludeGlobal bool // setting neither selects both
 }
 
-type aclTokenListReply struct {
-	Tokens []*aclToken
-	queryMeta
+type ACLTokenListReply struct {
+	Tokens []*ACLToken
+	QueryMeta
 }
 
-func aclTokenList(ctx context.Context, a *Adapter, args *aclTokenListRequest) (aclTokenListReply, error) {
+func aclTokenList(ctx context.Context, a *Adapter, args *ACLTokenListRequest) (ACLTokenListReply, error) {
 	if args.AllowStale && args.IncludeGlobal && !args.IncludeLocal && args.ListTokens == (aclstore.ListTokens{}) {
-		return replicatedTokenList(ctx, a, &args.queryRequest)
+		return replicatedTokenList(ctx, a, &args.QueryRequest)
 	}
-	tokens, meta, err := query(ctx, a, &args.queryRequest, aclstore.TokensQuery, args.ListTokens)
-	reply := aclTokenListReply{[]*aclToken{}, meta}
+	tokens, meta, err := query(ctx, a, &args.QueryRequest, aclstore.TokensQuery, args.ListTokens)
+	reply := ACLTokenListReply{[]*ACLToken{}, meta}
 	for _, t := range tokens {
 		if args.IncludeLocal == args.IncludeGlobal || t.Local == args.IncludeLocal {
-			reply.Tokens = append(reply.Tokens, newACLToken(t))
+			reply.Tokens = append(reply.Tokens, NewACLToken(t))
 		}
 	}
 	return reply, err
 }
 
-type aclTokenSetRequest struct {
-	request
-	ACLToken aclToken
+type ACLTokenSetRequest struct {
+	Request
+	ACLToken ACLToken
 	Create   bool
 }
 
-func aclTokenSet(ctx context.Context, a *Adapter, args *aclTokenSetRequest) (*aclToken, error) {
+func aclTokenSet(ctx context.Context, a *Adapter, args *ACLTokenSetRequest) (*ACLToken, error) {
 	in := &args.ACLToken
 	change := &aclstore.TokenChange{Create: args.Create || in.AccessorID == "", Token: aclstore.Token{AccessorID: in.AccessorID, SecretID: in.SecretID,
 		Description: in.Description, Grants: in.Grants, Local: in.Local, AuthMethod: in.AuthMethod, ExpirationTTL: in.ExpirationTTL}}
@@ -136,26 +136,26 @@ func aclTokenSet(ctx context.Context, a *Adapter, args *aclTokenSetRequest) (*ac
 		change.Token.ExpirationTime = acl.TimestampOf(*in.ExpirationTime)
 	}
 	t, err := aclstore.SetTokenMethod.Call(ctx, a.Caller, args.header(), change)
-	return newACLToken(t), err
+	return NewACLToken(t), err
 }
 
-func aclTokenClone(ctx context.Context, a *Adapter, args *aclTokenSetRequest) (*aclToken, error) {
+func aclTokenClone(ctx context.Context, a *Adapter, args *ACLTokenSetRequest) (*ACLToken, error) {
 	clone := &aclstore.Clone{AccessorID: args.ACLToken.AccessorID, Description: args.ACLToken.Description}
 	t, err := aclstore.CloneTokenMethod.Call(ctx, a.Caller, args.header(), clone)
-	return newACLToken(t), err
+	return NewACLToken(t), err
 }
 
-func aclTokenDelete(ctx context.Context, a *Adapter, args *aclTokenRequest) (string, error) {
+func aclTokenDelete(ctx context.Context, a *Adapter, args *ACLTokenRequest) (string, error) {
 	existed, err := aclstore.DeleteTokenMethod.Call(ctx, a.Caller, args.header(), &aclstore.ByID{ID: args.TokenID})
 	return args.TokenID, aclDeleteError("token", existed, err)
 }
 
-type aclBootstrapRequest struct{ Datacenter, BootstrapSecret string }
+type ACLBootstrapRequest struct{ Datacenter, BootstrapSecret string }
 
-func aclBootstrap(ctx context.Context, a *Adapter, args *aclBootstrapRequest) (*aclToken, error) {
+func aclBootstrap(ctx context.Context, a *Adapter, args *ACLBootstrapRequest) (*ACLToken, error) {
 	t, err := aclstore.BootstrapMethod.Call(ctx, a.Caller, rpc.Header{Datacenter: args.Datacenter}, &aclstore.Bootstrap{Secret: args.BootstrapSecret})
 	if rpc.CodeOf(err) == rpc.PermissionDenied { // the client adds the prefix to this one error itself
 		err = rpc.Errorf(rpc.PermissionDenied, "%s", strings.Replace(err.Error(), "Permission denied: ACL bootstrap", "ACL bootstrap", 1))
 	}
-	return newACLToken(t), err
+	return NewACLToken(t), err
 }

@@ -1,6 +1,7 @@
-// Package consulwire translates between Consul's RPC methods on port 8300 and Lictor's methods and queries. Adapter serves Consul
-// agents, and Client (client*.go) calls Consul servers. Both use the same wire types. Like httpapi, the package only translates:
-// the server that owns the data authorizes, validates and forwards each request.
+// Package consulwire defines the arguments and replies of Consul's RPC methods on port 8300, and serves those methods to Consul agents
+// with Adapter. Like httpapi, it only translates: the server that owns the data authorizes, validates and forwards each request.
+//
+// The field names of the request and reply types are Consul's wire format. Package outbound uses the same types to call Consul servers.
 package consulwire
 
 import (

@@ -29,7 +29,7 @@ func autoConfigInitial(ctx context.Context, a *Adapter, args *[]byte) ([]byte, e
 	if err := json.Unmarshal([]byte(out.Settings), &settings); err != nil {
 		return nil, fmt.Errorf("decode client agent settings: %w", err)
 	}
-	cert, err := newCAAgentCert(ctx, a, request{}, out.Signed)
+	cert, err := newCAAgentCert(ctx, a, Request{}, out.Signed)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (s *autoConfigSettings) proto(agentToken string) protoMessage {
 		message(8, protoMessage{}.flag(1, s.TLS.RPC.VerifyOutgoing).flag(2, s.TLS.RPC.VerifyHostname).text(4, version))
 }
 
-func (r *caRootsReply) proto() protoMessage {
+func (r *CARootsReply) proto() protoMessage {
 	m := protoMessage{}.text(1, r.ActiveRootID).text(2, r.TrustDomain)
 	for _, root := range r.Roots {
 		m = m.message(3, protoMessage{}.text(1, root.ID).text(2, root.Name).number(3, root.SerialNumber).text(4, root.SigningKeyID).
@@ -100,7 +100,7 @@ func (r *caRootsReply) proto() protoMessage {
 	return m.message(4, protoMessage{}.number(1, r.Index).message(2, nil))
 }
 
-func (c *caIssuedCert) proto() protoMessage {
+func (c *CAIssuedCert) proto() protoMessage {
 	return protoMessage{}.text(1, c.SerialNumber).text(2, c.CertPEM).text(6, c.Agent).text(7, c.AgentURI).
 		timestamp(8, c.ValidAfter).timestamp(9, c.ValidBefore).message(10, nil).
 		message(11, protoMessage{}.number(1, c.CreateIndex).number(2, c.ModifyIndex))

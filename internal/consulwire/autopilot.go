@@ -8,18 +8,18 @@ import (
 	"lictor/raftstore/autopilot"
 )
 
-func autopilotGetConfiguration(ctx context.Context, a *Adapter, args *queryRequest) (autopilot.Config, error) {
+func autopilotGetConfiguration(ctx context.Context, a *Adapter, args *QueryRequest) (autopilot.Config, error) {
 	return autopilot.GetConfigMethod.Call(ctx, a.Caller, args.header(), &args.options().ReadOptions)
 }
 
-type autopilotSetRequest struct {
-	request
+type AutopilotSetRequest struct {
+	Request
 	Config autopilot.Config
 	CAS    bool
 }
 
 // autopilotSetConfiguration replies true only to a successful check-and-set.
-func autopilotSetConfiguration(ctx context.Context, a *Adapter, args *autopilotSetRequest) (bool, error) {
+func autopilotSetConfiguration(ctx context.Context, a *Adapter, args *AutopilotSetRequest) (bool, error) {
 	set := &autopilot.SetConfig{Config: args.Config, CAS: args.CAS, Index: args.Config.ModifyIndex}
 	stored, err := autopilot.SetConfigMethod.Call(ctx, a.Caller, args.header(), set)
 	return stored && args.CAS, err
@@ -47,7 +47,7 @@ type autopilotServerHealth struct {
 	autopilotStability
 }
 
-type autopilotHealthReply struct {
+type AutopilotHealthReply struct {
 	Healthy          bool
 	FailureTolerance int
 	Servers          []autopilotServerHealth
@@ -55,9 +55,9 @@ type autopilotHealthReply struct {
 
 var serfStatusCodes = map[string]int{"alive": 1, "leaving": 2, "left": 3, "failed": 4}
 
-func autopilotHealth(ctx context.Context, a *Adapter, args *request) (autopilotHealthReply, error) {
+func autopilotHealth(ctx context.Context, a *Adapter, args *Request) (AutopilotHealthReply, error) {
 	cluster, err := autopilot.StateMethod.Call(ctx, a.Caller, args.header(), &struct{}{})
-	reply := autopilotHealthReply{Healthy: cluster.Healthy, FailureTolerance: cluster.FailureTolerance}
+	reply := AutopilotHealthReply{Healthy: cluster.Healthy, FailureTolerance: cluster.FailureTolerance}
 	for _, s := range cluster.Servers {
 		reply.Servers = append(reply.Servers, autopilotServerHealth{ID: s.ID, Name: s.Name, Address: s.Address, Version: s.Version,
 			SerfStatus: serfStatusCodes[s.Status], Leader: s.Role == autopilot.RoleLeader, Voter: s.Votes(),
@@ -88,7 +88,7 @@ type autopilotStateReply struct {
 	Servers          map[string]autopilotServerState
 }
 
-func autopilotState(ctx context.Context, a *Adapter, args *queryRequest) (*autopilotStateReply, error) {
+func autopilotState(ctx context.Context, a *Adapter, args *QueryRequest) (*autopilotStateReply, error) {
 	cluster, err := autopilot.StateMethod.Call(ctx, a.Caller, args.header(), &struct{}{})
 	if err != nil {
 		return nil, err

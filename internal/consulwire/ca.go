@@ -23,21 +23,21 @@ var caMethods = map[string]Method{
 	"ConnectCA.SignIntermediate":      writeMethod(caSignIntermediate),
 }
 
-type caRootsReply struct {
+type CARootsReply struct {
 	ActiveRootID, TrustDomain string
 	Roots                     []*ca.Root
-	queryMeta
+	QueryMeta
 }
 
-func caRoots(ctx context.Context, a *Adapter, args *queryRequest) (*caRootsReply, error) {
+func caRoots(ctx context.Context, a *Adapter, args *QueryRequest) (*CARootsReply, error) {
 	roots, meta, err := query(ctx, a, args, ca.RootsQuery, struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	return &caRootsReply{roots.ActiveRootID, roots.TrustDomain, roots.Roots, meta}, nil
+	return &CARootsReply{roots.ActiveRootID, roots.TrustDomain, roots.Roots, meta}, nil
 }
 
-type caConfiguration struct {
+type CAConfiguration struct {
 	ClusterID, Provider      string
 	Config                   map[string]any
 	State                    map[string]string
@@ -45,12 +45,12 @@ type caConfiguration struct {
 	CreateIndex, ModifyIndex uint64
 }
 
-func caConfigurationGet(ctx context.Context, a *Adapter, args *request) (*caConfiguration, error) {
+func caConfigurationGet(ctx context.Context, a *Adapter, args *Request) (*CAConfiguration, error) {
 	settings, err := ca.SettingsMethod.Call(ctx, a.Caller, args.header(), &struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	roots, err := caRoots(ctx, a, &queryRequest{request: *args})
+	roots, err := caRoots(ctx, a, &QueryRequest{Request: *args})
 	if err != nil {
 		return nil, err
 	}
@@ -58,16 +58,16 @@ func caConfigurationGet(ctx context.Context, a *Adapter, args *request) (*caConf
 	if err != nil {
 		return nil, err
 	}
-	reply := &caConfiguration{ClusterID: strings.TrimSuffix(roots.TrustDomain, ".consul")}
+	reply := &CAConfiguration{ClusterID: strings.TrimSuffix(roots.TrustDomain, ".consul")}
 	return reply, json.Unmarshal(public, reply)
 }
 
-type caConfigurationRequest struct {
-	request
-	Config caConfiguration
+type CAConfigurationRequest struct {
+	Request
+	Config CAConfiguration
 }
 
-func caConfigurationSet(ctx context.Context, a *Adapter, args *caConfigurationRequest) (any, error) {
+func caConfigurationSet(ctx context.Context, a *Adapter, args *CAConfigurationRequest) (any, error) {
 	config, err := json.Marshal(args.Config.Config)
 	if err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "invalid CA Config: %v", err)
@@ -77,7 +77,7 @@ func caConfigurationSet(ctx context.Context, a *Adapter, args *caConfigurationRe
 	return nil, err
 }
 
-type caIssuedCert struct {
+type CAIssuedCert struct {
 	SerialNumber, CertPEM    string
 	Service, ServiceURI      string
 	Agent, AgentURI          string
@@ -86,7 +86,7 @@ type caIssuedCert struct {
 	CreateIndex, ModifyIndex uint64
 }
 
-func newCAIssuedCert(chain string, index uint64) (*caIssuedCert, error) {
+func newCAIssuedCert(chain string, index uint64) (*CAIssuedCert, error) {
 	certs, err := tlsconfig.Parse([]byte(chain))
 	if err != nil {
 		return nil, fmt.Errorf("parse signed certificate: %w", err)
@@ -95,7 +95,7 @@ func newCAIssuedCert(chain string, index uint64) (*caIssuedCert, error) {
 		return nil, errors.New("signed certificate has no SPIFFE ID")
 	}
 	leaf, id := certs[0], certs[0].URIs[0]
-	out := &caIssuedCert{SerialNumber: strings.ReplaceAll(fmt.Sprintf("% x", leaf.SerialNumber.Bytes()), " ", ":"), CertPEM: chain,
+	out := &CAIssuedCert{SerialNumber: strings.ReplaceAll(fmt.Sprintf("% x", leaf.SerialNumber.Bytes()), " ", ":"), CertPEM: chain,
 		ValidAfter: leaf.NotBefore, ValidBefore: leaf.NotAfter, CreateIndex: index, ModifyIndex: index}
 	switch subject := ca.SubjectOf(id); {
 	case subject.MeshGateway:
@@ -108,15 +108,15 @@ func newCAIssuedCert(chain string, index uint64) (*caIssuedCert, error) {
 	return out, nil
 }
 
-type caSignRequest struct {
-	request
+type CASignRequest struct {
+	Request
 	CSR string
 }
 
 // errCARateLimited has the text that makes a client back off and keep serving its current certificate.
 var errCARateLimited = rpc.Errorf(rpc.Internal, "Rate limit reached, try again later")
 
-func caSign(ctx context.Context, a *Adapter, args *caSignRequest) (*caIssuedCert, error) {
+func caSign(ctx context.Context, a *Adapter, args *CASignRequest) (*CAIssuedCert, error) {
 	cert, err := ca.SignCSRMethod.Call(ctx, a.Caller, args.header(), &ca.CSRRequest{CSR: args.CSR})
 	switch {
 	case rpc.CodeOf(err) == rpc.Limited:
@@ -127,7 +127,7 @@ func caSign(ctx context.Context, a *Adapter, args *caSignRequest) (*caIssuedCert
 	return newCAIssuedCert(cert.Chain, cert.Index)
 }
 
-func caSignIntermediate(ctx context.Context, a *Adapter, args *caSignRequest) (string, error) {
+func caSignIntermediate(ctx context.Context, a *Adapter, args *CASignRequest) (string, error) {
 	signed, err := ca.SignIntermediateMethod.Call(ctx, a.Caller, args.header(), &ca.CSRRequest{CSR: args.CSR})
 	if err != nil {
 		return "", err
@@ -135,27 +135,27 @@ func caSignIntermediate(ctx context.Context, a *Adapter, args *caSignRequest) (s
 	return signed.Cert, nil
 }
 
-// caAgentCert is a client agent's first certificate with the CAs that the agent must trust.
-type caAgentCert struct {
-	IssuedCert           *caIssuedCert
-	ConnectCARoots       *caRootsReply
+// CAAgentCert is a client agent's first certificate with the CAs that the agent must trust.
+type CAAgentCert struct {
+	IssuedCert           *CAIssuedCert
+	ConnectCARoots       *CARootsReply
 	ManualCARoots        []string
 	VerifyServerHostname bool
 }
 
 // newCAAgentCert gives the certificate the index of the roots, which is lower than that of any renewal.
-func newCAAgentCert(ctx context.Context, a *Adapter, r request, signed *ca.Signed) (*caAgentCert, error) {
-	roots, err := caRoots(ctx, a, &queryRequest{request: r, AllowStale: true})
+func newCAAgentCert(ctx context.Context, a *Adapter, r Request, signed *ca.Signed) (*CAAgentCert, error) {
+	roots, err := caRoots(ctx, a, &QueryRequest{Request: r, AllowStale: true})
 	if err != nil {
 		return nil, err
 	}
-	out := &caAgentCert{ConnectCARoots: roots}
+	out := &CAAgentCert{ConnectCARoots: roots}
 	out.ManualCARoots, out.VerifyServerHostname = a.TLS.ServerTrust()
 	out.IssuedCert, err = newCAIssuedCert(signed.Cert, roots.Index)
 	return out, err
 }
 
-func autoEncryptSign(ctx context.Context, a *Adapter, args *caSignRequest) (*caAgentCert, error) {
+func autoEncryptSign(ctx context.Context, a *Adapter, args *CASignRequest) (*CAAgentCert, error) {
 	if args.Datacenter != "" && args.Datacenter != a.Datacenter { // never forward for a caller without a certificate
 		return nil, rpc.Errorf(rpc.Invalid, "this server is in datacenter %q, not %q", a.Datacenter, args.Datacenter)
 	}
@@ -167,5 +167,5 @@ func autoEncryptSign(ctx context.Context, a *Adapter, args *caSignRequest) (*caA
 	if err != nil {
 		return nil, err
 	}
-	return newCAAgentCert(ctx, a, args.request, signed)
+	return newCAAgentCert(ctx, a, args.Request, signed)
 }

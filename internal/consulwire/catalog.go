@@ -26,22 +26,22 @@ var catalogMethods = map[string]Method{
 	"Internal.AssignManualServiceVIPs": writeMethod(catalogAssignVirtualIPs),
 }
 
-type catalogRegisterRequest struct {
-	request
+type CatalogRegisterRequest struct {
+	Request
 	ID              string
 	Node            string
 	Address         string
 	TaggedAddresses map[string]string
 	NodeMeta        map[string]string
 	Locality        *catalog.Locality
-	Service         *catalogService
-	Check           *catalogCheck
-	Checks          []*catalogCheck
+	Service         *CatalogService
+	Check           *CatalogCheck
+	Checks          []*CatalogCheck
 	SkipNodeUpdate  bool
 	PeerName        string
 }
 
-func catalogRegister(ctx context.Context, a *Adapter, args *catalogRegisterRequest) (struct{}, error) {
+func catalogRegister(ctx context.Context, a *Adapter, args *CatalogRegisterRequest) (struct{}, error) {
 	service, err := args.Service.instance()
 	if err != nil {
 		return struct{}{}, err
@@ -54,123 +54,123 @@ func catalogRegister(ctx context.Context, a *Adapter, args *catalogRegisterReque
 	return struct{}{}, err
 }
 
-type catalogDeregisterRequest struct {
-	request
+type CatalogDeregisterRequest struct {
+	Request
 	Node, ServiceID, CheckID, PeerName string
 }
 
-func catalogDeregister(ctx context.Context, a *Adapter, args *catalogDeregisterRequest) (struct{}, error) {
+func catalogDeregister(ctx context.Context, a *Adapter, args *CatalogDeregisterRequest) (struct{}, error) {
 	_, err := catalog.DeregisterMethod.Call(ctx, a.Caller, args.header(), &catalog.Deregister{
 		Datacenter: args.Datacenter, Node: args.Node, ServiceID: args.ServiceID, CheckID: args.CheckID, PeerName: args.PeerName,
 	})
 	return struct{}{}, err
 }
 
-func catalogListDatacenters(ctx context.Context, a *Adapter, args *request) ([]string, error) {
+func catalogListDatacenters(ctx context.Context, a *Adapter, args *Request) ([]string, error) {
 	return coordinate.NamesMethod.Call(ctx, a.Caller, rpc.Header{Token: args.Token}, &struct{}{})
 }
 
-type catalogNodesReply struct {
-	Nodes []*catalogNode
-	queryMeta
+type CatalogNodesReply struct {
+	Nodes []*CatalogNode
+	QueryMeta
 }
 
-func catalogListNodes(ctx context.Context, a *Adapter, args *catalogRequest) (catalogNodesReply, error) {
-	nodes, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.NodesQuery, args.PeerName), catalog.Nodes{Peer: args.PeerName, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
-	return catalogNodesReply{nodes.Rows, meta}, err
+func catalogListNodes(ctx context.Context, a *Adapter, args *CatalogRequest) (CatalogNodesReply, error) {
+	nodes, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.NodesQuery, args.PeerName), catalog.Nodes{Peer: args.PeerName, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
+	return CatalogNodesReply{nodes.Rows, meta}, err
 }
 
-type catalogServicesReply[T any] struct {
+type CatalogServicesReply[T any] struct {
 	Services T
-	queryMeta
+	QueryMeta
 }
 
-func catalogListServices(ctx context.Context, a *Adapter, args *catalogRequest) (catalogServicesReply[catalog.Lists], error) {
-	services, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.ServicesQuery, args.PeerName), catalog.Services{Peer: args.PeerName, NodeMeta: args.nodeMeta(), Filter: args.Filter})
-	return catalogServicesReply[catalog.Lists]{services.Tags, meta}, err
+func catalogListServices(ctx context.Context, a *Adapter, args *CatalogRequest) (CatalogServicesReply[catalog.Lists], error) {
+	services, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.ServicesQuery, args.PeerName), catalog.Services{Peer: args.PeerName, NodeMeta: args.nodeMeta(), Filter: args.Filter})
+	return CatalogServicesReply[catalog.Lists]{services.Tags, meta}, err
 }
 
-type catalogServiceName struct{ Name string }
+type CatalogServiceName struct{ Name string }
 
-func catalogServiceList(ctx context.Context, a *Adapter, args *catalogRequest) (catalogServicesReply[[]catalogServiceName], error) {
+func catalogServiceList(ctx context.Context, a *Adapter, args *CatalogRequest) (CatalogServicesReply[[]CatalogServiceName], error) {
 	all, err := catalogListServices(ctx, a, args)
-	names := convertRows(slices.Sorted(maps.Keys(all.Services)), func(name string) catalogServiceName { return catalogServiceName{name} })
-	return catalogServicesReply[[]catalogServiceName]{names, all.queryMeta}, err
+	names := ConvertRows(slices.Sorted(maps.Keys(all.Services)), func(name string) CatalogServiceName { return CatalogServiceName{name} })
+	return CatalogServicesReply[[]CatalogServiceName]{names, all.QueryMeta}, err
 }
 
-func catalogGatewayServices(ctx context.Context, a *Adapter, args *catalogServiceRequest) (catalogServicesReply[[]*catalog.GatewayService], error) {
-	services, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.GatewayQuery, catalog.GatewayServices{Gateway: args.ServiceName})
+func catalogGatewayServices(ctx context.Context, a *Adapter, args *CatalogServiceRequest) (CatalogServicesReply[[]*catalog.GatewayService], error) {
+	services, meta, err := catalogQuery(ctx, a, &args.CatalogRequest, catalog.GatewayQuery, catalog.GatewayServices{Gateway: args.ServiceName})
 	// The client passes a nil list on as null.
-	return catalogServicesReply[[]*catalog.GatewayService]{append([]*catalog.GatewayService{}, services.Rows...), meta}, err
+	return CatalogServicesReply[[]*catalog.GatewayService]{append([]*catalog.GatewayService{}, services.Rows...), meta}, err
 }
 
-type catalogServiceNodesReply struct {
-	ServiceNodes []*catalogServiceNode
-	queryMeta
+type CatalogServiceNodesReply struct {
+	ServiceNodes []*CatalogServiceNode
+	QueryMeta
 }
 
-func catalogServiceNodes(ctx context.Context, a *Adapter, args *catalogServiceRequest) (catalogServiceNodesReply, error) {
+func catalogServiceNodes(ctx context.Context, a *Adapter, args *CatalogServiceRequest) (CatalogServiceNodesReply, error) {
 	if args.ServiceAddress != "" {
 		return catalogServicesAtAddress(ctx, a, args)
 	}
 	if err := args.validate(); err != nil {
-		return catalogServiceNodesReply{}, err
+		return CatalogServiceNodesReply{}, err
 	}
 	nodes, meta, err := queryService(ctx, a, args, catalog.ServiceNodesQuery, catalog.ServiceNodes{
 		Service: args.ServiceName, Tags: args.tags(), NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a),
 		Connect: args.Connect, MergeCentralConfig: args.MergeCentralConfig, Peer: args.PeerName, Imported: args.PeerName != "",
 	})
-	return catalogServiceNodesReply{convertRows(nodes.Rows, toCatalogServiceNode), meta}, err
+	return CatalogServiceNodesReply{ConvertRows(nodes.Rows, toCatalogServiceNode), meta}, err
 }
 
 // catalogServicesAtAddress serves a client's reverse DNS lookups.
-func catalogServicesAtAddress(ctx context.Context, a *Adapter, args *catalogServiceRequest) (catalogServiceNodesReply, error) {
-	found, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.AddressQuery, catalog.AtAddress{Address: args.ServiceAddress})
-	reply := catalogServiceNodesReply{queryMeta: meta}
+func catalogServicesAtAddress(ctx context.Context, a *Adapter, args *CatalogServiceRequest) (CatalogServiceNodesReply, error) {
+	found, meta, err := catalogQuery(ctx, a, &args.CatalogRequest, catalog.AddressQuery, catalog.AtAddress{Address: args.ServiceAddress})
+	reply := CatalogServiceNodesReply{QueryMeta: meta}
 	if found != nil {
-		reply.ServiceNodes = convertRows(found.Instances, func(e *catalog.Entry) *catalogServiceNode { return toCatalogServiceNode(e.ServiceNode()) })
+		reply.ServiceNodes = ConvertRows(found.Instances, func(e *catalog.Entry) *CatalogServiceNode { return toCatalogServiceNode(e.ServiceNode()) })
 	}
 	return reply, err
 }
 
-type catalogNodeListReply struct {
+type CatalogNodeListReply struct {
 	NodeServices struct {
-		Node     *catalogNode
-		Services []*catalogService
+		Node     *CatalogNode
+		Services []*CatalogService
 	}
-	queryMeta
+	QueryMeta
 }
 
 // catalogNodeServiceList returns services as they were registered. A client that finds [] where it sent nil, or the
 // reverse, registers the service again on every anti-entropy sync.
-func catalogNodeServiceList(ctx context.Context, a *Adapter, args *catalogNodeRequest) (catalogNodeListReply, error) {
+func catalogNodeServiceList(ctx context.Context, a *Adapter, args *CatalogNodeRequest) (CatalogNodeListReply, error) {
 	if args.Node == "" {
-		return catalogNodeListReply{}, rpc.Errorf(rpc.Invalid, "Must provide node")
+		return CatalogNodeListReply{}, rpc.Errorf(rpc.Invalid, "Must provide node")
 	}
-	found, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.NodeServicesQuery, args.PeerName),
+	found, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.NodeServicesQuery, args.PeerName),
 		catalog.OnNode{Peer: args.PeerName, Node: args.Node, KeepNilTags: true, Filter: args.Filter, MergeCentralConfig: args.MergeCentralConfig})
-	reply := catalogNodeListReply{queryMeta: meta}
+	reply := CatalogNodeListReply{QueryMeta: meta}
 	if found != nil {
-		reply.NodeServices.Node, reply.NodeServices.Services = found.Node, convertRows(found.Services, toCatalogService)
+		reply.NodeServices.Node, reply.NodeServices.Services = found.Node, ConvertRows(found.Services, ToCatalogService)
 	}
 	return reply, err
 }
 
 type catalogServicesByID struct {
-	Node     *catalogNode
-	Services map[string]*catalogService
+	Node     *CatalogNode
+	Services map[string]*CatalogService
 }
 
-type catalogNodeReply struct {
+type CatalogNodeReply struct {
 	NodeServices *catalogServicesByID
-	queryMeta
+	QueryMeta
 }
 
-func catalogNodeServices(ctx context.Context, a *Adapter, args *catalogNodeRequest) (catalogNodeReply, error) {
+func catalogNodeServices(ctx context.Context, a *Adapter, args *CatalogNodeRequest) (CatalogNodeReply, error) {
 	list, err := catalogNodeServiceList(ctx, a, args)
-	reply := catalogNodeReply{queryMeta: list.queryMeta}
+	reply := CatalogNodeReply{QueryMeta: list.QueryMeta}
 	if node := list.NodeServices.Node; node != nil {
-		reply.NodeServices = &catalogServicesByID{node, map[string]*catalogService{}}
+		reply.NodeServices = &catalogServicesByID{node, map[string]*CatalogService{}}
 		for _, service := range list.NodeServices.Services {
 			reply.NodeServices.Services[service.ID] = service
 		}
@@ -178,26 +178,26 @@ func catalogNodeServices(ctx context.Context, a *Adapter, args *catalogNodeReque
 	return reply, err
 }
 
-func catalogVirtualIP(ctx context.Context, a *Adapter, args *catalogServiceRequest) (string, error) {
-	ip, _, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.VirtualAddressQuery, catalog.VirtualAddress{Service: args.ServiceName})
+func catalogVirtualIP(ctx context.Context, a *Adapter, args *CatalogServiceRequest) (string, error) {
+	ip, _, err := catalogQuery(ctx, a, &args.CatalogRequest, catalog.VirtualAddressQuery, catalog.VirtualAddress{Service: args.ServiceName})
 	return ip, err
 }
 
 // The fields of these two types are those of the HTTP endpoint in Consul's API client. No recording has this RPC.
-type manualVirtualIPsRequest struct {
-	request
+type ManualVirtualIPsRequest struct {
+	Request
 	Service    string
 	ManualVIPs []string
 }
 
-type manualVirtualIPsReply struct {
+type ManualVirtualIPsReply struct {
 	Found          bool
-	UnassignedFrom []struct{ ServiceName catalogServiceName }
+	UnassignedFrom []struct{ ServiceName CatalogServiceName }
 }
 
-func catalogAssignVirtualIPs(ctx context.Context, a *Adapter, args *manualVirtualIPsRequest) (manualVirtualIPsReply, error) {
+func catalogAssignVirtualIPs(ctx context.Context, a *Adapter, args *ManualVirtualIPsRequest) (ManualVirtualIPsReply, error) {
 	moved, err := catalog.SetManualMethod.Call(ctx, a.Caller, args.header(), &catalog.SetManual{Service: args.Service, Addresses: args.ManualVIPs})
-	return manualVirtualIPsReply{moved.Found, convertRows(moved.From, func(name string) (s struct{ ServiceName catalogServiceName }) {
+	return ManualVirtualIPsReply{moved.Found, ConvertRows(moved.From, func(name string) (s struct{ ServiceName CatalogServiceName }) {
 		s.ServiceName.Name = name
 		return s
 	})}, err

@@ -8,8 +8,8 @@ import (
 	"lictor/internal/rpc"
 )
 
-// catalogSource identifies the node by whose distance results are sorted.
-type catalogSource struct {
+// CatalogSource identifies the node by whose distance results are sorted.
+type CatalogSource struct {
 	Datacenter  string
 	Node        string
 	Segment     string
@@ -17,32 +17,32 @@ type catalogSource struct {
 	DisableNode bool
 }
 
-// catalogRequest holds the arguments that catalog and health reads share.
-type catalogRequest struct {
-	queryRequest
+// CatalogRequest holds the arguments that catalog and health reads share.
+type CatalogRequest struct {
+	QueryRequest
 	NodeMetaFilters map[string]string
 	PeerName        string
-	Source          catalogSource
+	Source          CatalogSource
 }
 
-func (r *catalogRequest) nodeMeta() catalog.Pairs { return catalog.PairsOf(r.NodeMetaFilters) }
+func (r *CatalogRequest) nodeMeta() catalog.Pairs { return catalog.PairsOf(r.NodeMetaFilters) }
 
 // near returns the node to sort by, or "". Coordinates of different datacenters are not comparable.
-func (r *catalogRequest) near(a *Adapter) string {
+func (r *CatalogRequest) near(a *Adapter) string {
 	if r.Source.DisableNode || r.Source.Datacenter != "" && r.Source.Datacenter != cmp.Or(r.Datacenter, a.Datacenter) {
 		return ""
 	}
 	return r.Source.Node
 }
 
-type catalogNodeRequest struct {
-	catalogRequest
+type CatalogNodeRequest struct {
+	CatalogRequest
 	Node               string
 	MergeCentralConfig bool
 }
 
-type catalogServiceRequest struct {
-	catalogRequest
+type CatalogServiceRequest struct {
+	CatalogRequest
 	ServiceName        string
 	ServiceAddress     string
 	ServiceTag         string // the older form of ServiceTags
@@ -55,7 +55,7 @@ type catalogServiceRequest struct {
 	SamenessGroup      string
 }
 
-func (r *catalogServiceRequest) tags() catalog.List {
+func (r *CatalogServiceRequest) tags() catalog.List {
 	switch {
 	case !r.TagFilter:
 		return catalog.ListOf()
@@ -65,7 +65,7 @@ func (r *catalogServiceRequest) tags() catalog.List {
 	return catalog.ListOf(r.ServiceTags...)
 }
 
-func (r *catalogServiceRequest) validate() error {
+func (r *CatalogServiceRequest) validate() error {
 	switch {
 	case r.ServiceName == "":
 		return rpc.Errorf(rpc.Invalid, "Must provide service name")
@@ -77,8 +77,8 @@ func (r *catalogServiceRequest) validate() error {
 
 // catalogQuery is query, but returns the zero result for a peer, which exports no gateways or addresses. The query
 // still runs, so that it checks the token and blocks.
-func catalogQuery[A comparable, R any](ctx context.Context, a *Adapter, r *catalogRequest, q rpc.Query[A, R], args A) (R, queryMeta, error) {
-	result, meta, err := query(ctx, a, &r.queryRequest, q, args)
+func catalogQuery[A comparable, R any](ctx context.Context, a *Adapter, r *CatalogRequest, q rpc.Query[A, R], args A) (R, QueryMeta, error) {
+	result, meta, err := query(ctx, a, &r.QueryRequest, q, args)
 	if r.PeerName != "" {
 		var none R
 		result, meta.ResultsFilteredByACLs = none, false

@@ -10,12 +10,12 @@ import (
 
 // Nodes and checks have Consul's field names and types. A client takes the fields that they lack for zero.
 type (
-	catalogNode  = catalog.Node
-	catalogCheck = catalog.Check
+	CatalogNode  = catalog.Node
+	CatalogCheck = catalog.Check
 )
 
-// catalogService is a service instance.
-type catalogService struct {
+// CatalogService is a service instance.
+type CatalogService struct {
 	Kind              string
 	ID                string
 	Service           string
@@ -39,21 +39,21 @@ type catalogService struct {
 // catalogConnect omits SidecarService, which has no effect in the catalog.
 type catalogConnect struct{ Native bool }
 
-// healthEntry is an instance with its node and checks.
-type healthEntry struct {
-	Node    *catalogNode
-	Service *catalogService
-	Checks  []*catalogCheck
+// HealthEntry is an instance with its node and checks.
+type HealthEntry struct {
+	Node    *CatalogNode
+	Service *CatalogService
+	Checks  []*CatalogCheck
 }
 
-// catalogServiceNode is an instance and its node in one row. ServiceConnect shadows the embedded field.
-type catalogServiceNode struct {
+// CatalogServiceNode is an instance and its node in one row. ServiceConnect shadows the embedded field.
+type CatalogServiceNode struct {
 	catalog.ServiceNode
 	ServiceConnect catalogConnect
 }
 
-// convertRows converts each row. It returns nil if there are none.
-func convertRows[F, T any](rows []F, convert func(F) T) []T {
+// ConvertRows converts each row. It returns nil if there are none.
+func ConvertRows[F, T any](rows []F, convert func(F) T) []T {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -64,11 +64,11 @@ func convertRows[F, T any](rows []F, convert func(F) T) []T {
 	return converted
 }
 
-func toCatalogService(i *catalog.Instance) *catalogService {
+func ToCatalogService(i *catalog.Instance) *CatalogService {
 	if i == nil {
 		return nil
 	}
-	return &catalogService{
+	return &CatalogService{
 		Kind: i.Kind, ID: i.ID, Service: i.Service, Tags: i.Tags, Address: i.Address, TaggedAddresses: i.TaggedAddresses,
 		Meta: i.Meta, Port: i.Port, Ports: i.Ports, SocketPath: i.SocketPath, Weights: i.Weights, EnableTagOverride: i.EnableTagOverride,
 		Proxy: toCatalogProxy(i.Proxy), Connect: catalogConnect{i.Connect.Native}, PeerName: i.PeerName, Locality: i.Locality,
@@ -83,16 +83,16 @@ func toCatalogProxy(p catalog.Proxy) catalog.Proxy {
 	return p
 }
 
-func toHealthEntry(e *catalog.Entry) healthEntry {
-	service := toCatalogService(e.Service)
+func ToHealthEntry(e *catalog.Entry) HealthEntry {
+	service := ToCatalogService(e.Service)
 	if service != nil && len(service.Tags) == 0 {
 		service.Tags = nil
 	}
-	return healthEntry{e.Node, service, convertRows(e.Checks, toCatalogCheck)}
+	return HealthEntry{e.Node, service, ConvertRows(e.Checks, toCatalogCheck)}
 }
 
 // toCatalogCheck restores the nil tags that queries replace with an empty list for the HTTP API.
-func toCatalogCheck(c *catalog.Check) *catalogCheck {
+func toCatalogCheck(c *catalog.Check) *CatalogCheck {
 	if len(c.ServiceTags) > 0 {
 		return c
 	}
@@ -101,14 +101,14 @@ func toCatalogCheck(c *catalog.Check) *catalogCheck {
 	return &copied
 }
 
-func toCatalogServiceNode(n *catalog.ServiceNode) *catalogServiceNode {
-	row := &catalogServiceNode{*n, catalogConnect{n.ServiceConnect.Native}}
+func toCatalogServiceNode(n *catalog.ServiceNode) *CatalogServiceNode {
+	row := &CatalogServiceNode{*n, catalogConnect{n.ServiceConnect.Native}}
 	row.ServiceProxy = toCatalogProxy(n.ServiceProxy)
 	return row
 }
 
 // instance converts a client's service. It preserves nil and empty lists, which anti-entropy sync distinguishes.
-func (s *catalogService) instance() (*catalog.Instance, error) {
+func (s *CatalogService) instance() (*catalog.Instance, error) {
 	if s == nil {
 		return nil, nil
 	}
@@ -116,15 +116,34 @@ func (s *catalogService) instance() (*catalog.Instance, error) {
 	if _, err := json.Marshal(s.Proxy); err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "invalid proxy configuration of service %q: %v", s.Service, err)
 	}
-	i := fromCatalogService(s)
+	i := FromCatalogService(s)
 	i.CreateIndex = 0
 	return i, nil
 }
 
-func omitZeroBlock[T comparable](block *T) *T {
+func OmitZeroBlock[T comparable](block *T) *T {
 	var zero T
 	if block == nil || *block == zero {
 		return nil
 	}
 	return block
+}
+
+// FromCatalogProxy drops the optional blocks that are empty.
+func FromCatalogProxy(p catalog.Proxy) catalog.Proxy {
+	p.TransparentProxy, p.AccessLogs = OmitZeroBlock(p.TransparentProxy), OmitZeroBlock(p.AccessLogs)
+	return p
+}
+
+// FromCatalogService converts a service of Consul. It returns nil for nil.
+func FromCatalogService(s *CatalogService) *catalog.Instance {
+	if s == nil {
+		return nil
+	}
+	return &catalog.Instance{
+		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: s.Tags, Address: s.Address, TaggedAddresses: s.TaggedAddresses,
+		Meta: s.Meta, Port: s.Port, Ports: s.Ports, SocketPath: s.SocketPath, Weights: s.Weights, EnableTagOverride: s.EnableTagOverride,
+		Proxy: FromCatalogProxy(s.Proxy), Connect: catalog.Connect{Native: s.Connect.Native}, PeerName: s.PeerName, Locality: s.Locality,
+		CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
+	}
 }

@@ -19,8 +19,8 @@ const (
 // Time.MarshalBinary. JSON tags are ignored.
 var handle = newHandle(false)
 
-// canonicalHandle also sorts the keys of maps, so that equal values have equal encodings.
-var canonicalHandle = newHandle(true)
+// CanonicalHandle also sorts the keys of maps, so that equal values have equal encodings.
+var CanonicalHandle = newHandle(true)
 
 func newHandle(canonical bool) *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{}
@@ -50,13 +50,13 @@ func Decode(data []byte, values ...any) error {
 	return decode(data, msgpackcheck.Limits{Depth: maxDepth, Elements: maxElements}, values)
 }
 
-// decodeReply is Decode for a server's reply, which may list a whole catalog.
-func decodeReply(data []byte, values ...any) error {
+// DecodeReply is Decode for a server's reply, which may list a whole catalog.
+func DecodeReply(data []byte, values ...any) error {
 	return decode(data, msgpackcheck.Limits{Depth: maxDepth}, values)
 }
 
-// splitValues returns the consecutive values in packed data.
-func splitValues(data []byte) (values []codec.Raw, err error) {
+// SplitValues returns the consecutive values in packed data.
+func SplitValues(data []byte) (values []codec.Raw, err error) {
 	for len(data) > 0 {
 		rest, err := msgpackcheck.First(data)
 		if err != nil {

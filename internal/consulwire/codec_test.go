@@ -10,7 +10,7 @@ func TestEmbeddedFieldsAreFlat(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got keyRequest
+	var got KeyRequest
 	if err := Decode(data, &got); err != nil || got.Token != "t" || got.MaxQueryTime != 5*time.Microsecond || got.Key != "a" {
 		t.Errorf("decoded %+v, %v", got, err)
 	}

@@ -86,13 +86,13 @@ func configEntryDelete(ctx context.Context, a *Adapter, packed *string) (reply s
 	return reply, err
 }
 
-type configEntryQuery struct {
-	queryRequest
+type ConfigEntryQuery struct {
+	QueryRequest
 	Kind, Name string
 }
 
-func configEntryGet(ctx context.Context, a *Adapter, args *configEntryQuery) ([]byte, error) {
-	found, meta, err := query(ctx, a, &args.queryRequest, configentry.GetQuery, configentry.Get{Kind: args.Kind, Name: args.Name})
+func configEntryGet(ctx context.Context, a *Adapter, args *ConfigEntryQuery) ([]byte, error) {
+	found, meta, err := query(ctx, a, &args.QueryRequest, configentry.GetQuery, configentry.Get{Kind: args.Kind, Name: args.Name})
 	if err != nil {
 		return nil, err
 	}
@@ -106,11 +106,11 @@ func configEntryGet(ctx context.Context, a *Adapter, args *configEntryQuery) ([]
 	return Encode(args.Kind, entry, meta)
 }
 
-func configEntryList(ctx context.Context, a *Adapter, args *configEntryQuery) ([]byte, error) {
+func configEntryList(ctx context.Context, a *Adapter, args *ConfigEntryQuery) ([]byte, error) {
 	if args.Kind == "" { // the reply cannot mix kinds
 		return nil, rpc.Errorf(rpc.Invalid, "invalid config entry kind: a kind is required")
 	}
-	found, meta, err := query(ctx, a, &args.queryRequest, configentry.ListQuery, configentry.List{Kind: args.Kind, Filter: args.Filter})
+	found, meta, err := query(ctx, a, &args.QueryRequest, configentry.ListQuery, configentry.List{Kind: args.Kind, Filter: args.Filter})
 	if err != nil {
 		return nil, err
 	}
@@ -123,19 +123,19 @@ func configEntryList(ctx context.Context, a *Adapter, args *configEntryQuery) ([
 	return Encode(len(entries), args.Kind, struct {
 		Kind    string
 		Entries []any
-		queryMeta
+		QueryMeta
 	}{args.Kind, entries, meta})
 }
 
-type serviceConfigRequest struct {
-	queryRequest
+type ServiceConfigRequest struct {
+	QueryRequest
 	Name, Mode           string
 	MeshGateway          configentry.MeshMode
 	UpstreamServiceNames []serviceconfig.UpstreamID
 }
 
-func resolveServiceConfig(ctx context.Context, a *Adapter, args *serviceConfigRequest) ([]byte, error) {
-	resolved, meta, err := queryMeshDocument[serviceconfig.Resolved](ctx, a, &args.queryRequest, serviceconfig.Query, serviceconfig.Request{
+func resolveServiceConfig(ctx context.Context, a *Adapter, args *ServiceConfigRequest) ([]byte, error) {
+	resolved, meta, err := queryMeshDocument[serviceconfig.Resolved](ctx, a, &args.QueryRequest, serviceconfig.Query, serviceconfig.Request{
 		Service: args.Name, Mode: args.Mode, MeshGateway: args.MeshGateway.Mode, Upstreams: serviceconfig.UpstreamList(args.UpstreamServiceNames),
 	})
 	if err != nil {
@@ -143,12 +143,12 @@ func resolveServiceConfig(ctx context.Context, a *Adapter, args *serviceConfigRe
 	}
 	return Encode(struct {
 		serviceconfig.Resolved
-		queryMeta
+		QueryMeta
 	}{resolved, meta})
 }
 
 // queryMeshDocument runs a query whose result is JSON, and decodes it. An empty document gives the zero value.
-func queryMeshDocument[R any, A comparable](ctx context.Context, a *Adapter, r *queryRequest, q rpc.Query[A, configentry.Document], args A) (result R, meta queryMeta, err error) {
+func queryMeshDocument[R any, A comparable](ctx context.Context, a *Adapter, r *QueryRequest, q rpc.Query[A, configentry.Document], args A) (result R, meta QueryMeta, err error) {
 	document, meta, err := query(ctx, a, r, q, args)
 	if err == nil && document.Text != "" {
 		err = json.Unmarshal([]byte(document.Text), &result)

@@ -14,33 +14,33 @@ var coordinateMethods = map[string]Method{
 	"Coordinate.Node":            readMethod(coordinateNode),
 }
 
-type coordinateUpdateRequest struct {
-	request
+type CoordinateUpdateRequest struct {
+	Request
 	Node    string
 	Segment string
 	Coord   *coordinate.Coordinate
 }
 
-func coordinateUpdate(ctx context.Context, a *Adapter, args *coordinateUpdateRequest) (struct{}, error) {
+func coordinateUpdate(ctx context.Context, a *Adapter, args *CoordinateUpdateRequest) (struct{}, error) {
 	return coordinate.UpdateMethod.Call(ctx, a.Caller, args.header(), &coordinate.Update{Node: args.Node, Segment: args.Segment, Coord: args.Coord})
 }
 
-func coordinateListDatacenters(ctx context.Context, a *Adapter, args *request) ([]coordinate.Datacenter, error) {
+func coordinateListDatacenters(ctx context.Context, a *Adapter, args *Request) ([]coordinate.Datacenter, error) {
 	return coordinate.DatacentersMethod.Call(ctx, a.Caller, rpc.Header{Token: args.Token}, &struct{}{})
 }
 
-type coordinatesReply struct {
+type CoordinatesReply struct {
 	Coordinates []*coordinate.Entry
-	queryMeta
+	QueryMeta
 }
 
-func coordinateListNodes(ctx context.Context, a *Adapter, args *catalogRequest) (coordinatesReply, error) {
+func coordinateListNodes(ctx context.Context, a *Adapter, args *CatalogRequest) (CoordinatesReply, error) {
 	found, meta, err := catalogQuery(ctx, a, args, coordinate.NodesQuery, coordinate.Nodes{})
 	meta.ResultsFilteredByACLs = found.Filtered && args.Token != ""
-	return coordinatesReply{found.Rows, meta}, err
+	return CoordinatesReply{found.Rows, meta}, err
 }
 
-func coordinateNode(ctx context.Context, a *Adapter, args *catalogNodeRequest) (coordinatesReply, error) {
-	found, meta, err := catalogQuery(ctx, a, &args.catalogRequest, coordinate.NodeQuery, coordinate.OneNode{Node: args.Node})
-	return coordinatesReply{found, meta}, err
+func coordinateNode(ctx context.Context, a *Adapter, args *CatalogNodeRequest) (CoordinatesReply, error) {
+	found, meta, err := catalogQuery(ctx, a, &args.CatalogRequest, coordinate.NodeQuery, coordinate.OneNode{Node: args.Node})
+	return CoordinatesReply{found, meta}, err
 }

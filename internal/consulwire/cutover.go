@@ -30,11 +30,11 @@ func SawNoInstances(v *view.Views, datacenter, service string, held uint64) bool
 }
 
 // queryService is query for the instances of a service. A result that has been empty since before the cutover keeps its index.
-func queryService[A comparable, T any](ctx context.Context, a *Adapter, r *catalogServiceRequest, q rpc.Query[A, catalog.Listing[T]], args A) (catalog.Listing[T], queryMeta, error) {
+func queryService[A comparable, T any](ctx context.Context, a *Adapter, r *CatalogServiceRequest, q rpc.Query[A, catalog.Listing[T]], args A) (catalog.Listing[T], QueryMeta, error) {
 	if r.Connect || r.Ingress || r.PeerName != "" || !SawNoInstances(a.Views, r.Datacenter, r.ServiceName, r.MinQueryIndex) {
-		return query(ctx, a, &r.queryRequest, q, args)
+		return query(ctx, a, &r.QueryRequest, q, args)
 	}
-	request := r.queryRequest
+	request := r.QueryRequest
 	request.MinQueryIndex = 0
 	result, meta, err := query(ctx, a, &request, q, args)
 	if err == nil && len(result.Rows) == 0 {

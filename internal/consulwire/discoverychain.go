@@ -11,27 +11,27 @@ var discoveryChainMethods = map[string]Method{
 	"DiscoveryChain.Get": readMethod(discoveryChainGet),
 }
 
-type discoveryChainRequest struct {
-	queryRequest
+type DiscoveryChainRequest struct {
+	QueryRequest
 	discoverychain.Overrides
 	Name                 string
 	EvaluateInDatacenter string
 }
 
-type discoveryChainReply struct {
+type DiscoveryChainReply struct {
 	Chain *discoverychain.Chain
-	queryMeta
+	QueryMeta
 }
 
-func discoveryChainGet(ctx context.Context, a *Adapter, args *discoveryChainRequest) (discoveryChainReply, error) {
+func discoveryChainGet(ctx context.Context, a *Adapter, args *DiscoveryChainRequest) (DiscoveryChainReply, error) {
 	if args.Name == "" {
-		return discoveryChainReply{}, rpc.Errorf(rpc.Invalid, "Must provide service name")
+		return DiscoveryChainReply{}, rpc.Errorf(rpc.Invalid, "Must provide service name")
 	}
 	req := discoverychain.Request{Service: args.Name, Datacenter: args.EvaluateInDatacenter}
 	if err := req.SetOverrides(args.Overrides); err != nil {
-		return discoveryChainReply{}, rpc.Errorf(rpc.Invalid, "%v", err)
+		return DiscoveryChainReply{}, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
-	reply, meta, err := queryMeshDocument[discoveryChainReply](ctx, a, &args.queryRequest, discoverychain.Query, req)
-	reply.queryMeta = meta
+	reply, meta, err := queryMeshDocument[DiscoveryChainReply](ctx, a, &args.QueryRequest, discoverychain.Query, req)
+	reply.QueryMeta = meta
 	return reply, err
 }

@@ -11,21 +11,21 @@ var eventMethods = map[string]Method{
 	"Internal.EventFire": writeMethod(eventFire),
 }
 
-type eventFireRequest struct {
-	request
+type EventFireRequest struct {
+	Request
 	AllowStale bool // any server may broadcast
 	Name       string
 	Payload    []byte // the encoded event, with the ID that the client reports to its caller
 }
 
-func eventFire(ctx context.Context, a *Adapter, args *eventFireRequest) (queryMeta, error) {
+func eventFire(ctx context.Context, a *Adapter, args *EventFireRequest) (QueryMeta, error) {
 	e, err := userevent.Decode(args.Payload)
 	if err != nil {
-		return queryMeta{}, rpc.Errorf(rpc.Invalid, "failed to decode user event: %v", err)
+		return QueryMeta{}, rpc.Errorf(rpc.Invalid, "failed to decode user event: %v", err)
 	}
 	if e.Name != args.Name {
-		return queryMeta{}, rpc.Errorf(rpc.Invalid, "event name %q does not match the name %q in its payload", args.Name, e.Name)
+		return QueryMeta{}, rpc.Errorf(rpc.Invalid, "event name %q does not match the name %q in its payload", args.Name, e.Name)
 	}
 	_, err = userevent.FireMethod.Call(ctx, a.Caller, args.header(), e)
-	return queryMeta{Index: 1, KnownLeader: true}, err
+	return QueryMeta{Index: 1, KnownLeader: true}, err
 }

@@ -22,57 +22,57 @@ var federationMethods = map[string]Method{
 }
 
 // federationApply accepts a secondary's mesh gateways without storing them. An error would make it retry forever.
-func federationApply(context.Context, *Adapter, *request) (bool, error) { return true, nil }
+func federationApply(context.Context, *Adapter, *Request) (bool, error) { return true, nil }
 
 // federationTimeout limits how long a list waits for other datacenters.
 const federationTimeout = 3 * time.Second
 
 type federationState struct {
 	Datacenter                                   string
-	MeshGateways                                 []healthEntry
+	MeshGateways                                 []HealthEntry
 	UpdatedAt                                    time.Time // when the catalog was read
 	PrimaryModifyIndex, CreateIndex, ModifyIndex uint64    // the index of that read
 }
 
-func readFederationState(ctx context.Context, a *Adapter, r *queryRequest) (*federationState, queryMeta, error) {
+func readFederationState(ctx context.Context, a *Adapter, r *QueryRequest) (*federationState, QueryMeta, error) {
 	gateways, meta, err := query(ctx, a, r, summary.MeshGatewaysQuery, struct{}{})
-	return &federationState{Datacenter: cmp.Or(r.Datacenter, a.Datacenter), MeshGateways: convertRows(gateways, toHealthEntry),
+	return &federationState{Datacenter: cmp.Or(r.Datacenter, a.Datacenter), MeshGateways: ConvertRows(gateways, ToHealthEntry),
 		UpdatedAt: time.Now().UTC(), PrimaryModifyIndex: meta.Index, CreateIndex: meta.Index, ModifyIndex: meta.Index}, meta, err
 }
 
 // federationGetRequest asks TargetDatacenter for the state of Datacenter.
 type federationGetRequest struct {
-	queryRequest
+	QueryRequest
 	TargetDatacenter string
 }
 
 type federationGetReply struct {
 	State *federationState // nil for an unknown datacenter
-	queryMeta
+	QueryMeta
 }
 
 func federationGet(ctx context.Context, a *Adapter, args *federationGetRequest) (reply federationGetReply, err error) {
-	target := args.queryRequest
+	target := args.QueryRequest
 	target.Datacenter = args.TargetDatacenter
 	names, err := coordinate.NamesMethod.Call(ctx, a.Caller, target.header(), &struct{}{})
 	switch {
 	case err != nil:
 	case slices.Contains(names, args.Datacenter):
-		reply.State, reply.queryMeta, err = readFederationState(ctx, a, &args.queryRequest)
+		reply.State, reply.QueryMeta, err = readFederationState(ctx, a, &args.QueryRequest)
 	default:
-		_, reply.queryMeta, err = readFederationState(ctx, a, &target)
+		_, reply.QueryMeta, err = readFederationState(ctx, a, &target)
 	}
 	return reply, err
 }
 
 type federationListReply struct {
 	States []*federationState
-	queryMeta
+	QueryMeta
 }
 
-func federationList(ctx context.Context, a *Adapter, args *queryRequest) (federationListReply, error) {
+func federationList(ctx context.Context, a *Adapter, args *QueryRequest) (federationListReply, error) {
 	states, meta, err := readAllDatacenters(ctx, a, args, readFederationState)
-	reply := federationListReply{queryMeta: meta}
+	reply := federationListReply{QueryMeta: meta}
 	for _, name := range slices.Sorted(maps.Keys(states)) {
 		reply.States = append(reply.States, states[name])
 	}
@@ -80,25 +80,25 @@ func federationList(ctx context.Context, a *Adapter, args *queryRequest) (federa
 }
 
 type federationGatewaysReply struct {
-	DatacenterNodes map[string][]healthEntry
-	queryMeta
+	DatacenterNodes map[string][]HealthEntry
+	QueryMeta
 }
 
-func federationListMeshGateways(ctx context.Context, a *Adapter, args *queryRequest) (federationGatewaysReply, error) {
+func federationListMeshGateways(ctx context.Context, a *Adapter, args *QueryRequest) (federationGatewaysReply, error) {
 	gateways, meta, err := readAllDatacenters(ctx, a, args, readMeshGateways)
-	maps.DeleteFunc(gateways, func(_ string, entries []healthEntry) bool { return len(entries) == 0 })
+	maps.DeleteFunc(gateways, func(_ string, entries []HealthEntry) bool { return len(entries) == 0 })
 	return federationGatewaysReply{gateways, meta}, err
 }
 
-func readMeshGateways(ctx context.Context, a *Adapter, r *queryRequest) ([]healthEntry, queryMeta, error) {
+func readMeshGateways(ctx context.Context, a *Adapter, r *QueryRequest) ([]HealthEntry, QueryMeta, error) {
 	dump, meta, err := query(ctx, a, r, summary.ServiceDumpQuery, summary.DumpRequest{Kind: catalog.MeshGatewayKind, UseKind: true, NoGateways: true})
-	return convertRows(dump.Entries, toHealthEntry), meta, err
+	return ConvertRows(dump.Entries, ToHealthEntry), meta, err
 }
 
 // readAllDatacenters runs a possibly blocking read in the requested datacenter, then a stale read in each of the others.
 // It omits another datacenter that is unreachable or rejects the token.
-func readAllDatacenters[T any](ctx context.Context, a *Adapter, r *queryRequest,
-	read func(context.Context, *Adapter, *queryRequest) (T, queryMeta, error)) (map[string]T, queryMeta, error) {
+func readAllDatacenters[T any](ctx context.Context, a *Adapter, r *QueryRequest,
+	read func(context.Context, *Adapter, *QueryRequest) (T, QueryMeta, error)) (map[string]T, QueryMeta, error) {
 	first, meta, err := read(ctx, a, r)
 	if err != nil {
 		return nil, meta, err
@@ -118,7 +118,7 @@ func readAllDatacenters[T any](ctx context.Context, a *Adapter, r *queryRequest,
 			continue
 		}
 		reads.Go(func() {
-			result, remote, err := read(ctx, a, &queryRequest{request: request{Datacenter: name, Token: r.Token}, AllowStale: true})
+			result, remote, err := read(ctx, a, &QueryRequest{Request: Request{Datacenter: name, Token: r.Token}, AllowStale: true})
 			if err != nil {
 				return
 			}

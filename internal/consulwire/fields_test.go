@@ -9,14 +9,14 @@ import (
 
 func TestEveryFieldOfServiceIsSent(t *testing.T) {
 	fieldcheck.Conversion[catalog.Instance]{
-		Convert: func(i *catalog.Instance) any { return toCatalogService(i) },
+		Convert: func(i *catalog.Instance) any { return ToCatalogService(i) },
 		Dropped: map[string]string{"Node": "sent beside the service", "Connect.SidecarService": "has no effect in the catalog"},
 	}.Run(t)
 }
 
 func TestEveryFieldOfServiceIsReceived(t *testing.T) {
-	fieldcheck.Conversion[catalogService]{
-		Convert: func(s *catalogService) any {
+	fieldcheck.Conversion[CatalogService]{
+		Convert: func(s *CatalogService) any {
 			i, err := s.instance()
 			if err != nil {
 				t.Fatal(err)

@@ -20,55 +20,55 @@ const (
 	healthOnlyPassing     = 2
 )
 
-type healthStateRequest struct {
-	catalogRequest
+type HealthStateRequest struct {
+	CatalogRequest
 	State string
 }
 
-type healthChecksReply struct {
-	HealthChecks []*catalogCheck
-	queryMeta
+type HealthChecksReply struct {
+	HealthChecks []*CatalogCheck
+	QueryMeta
 }
 
-func healthChecksInState(ctx context.Context, a *Adapter, args *healthStateRequest) (healthChecksReply, error) {
-	checks, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.ChecksInStateQuery, args.PeerName),
+func healthChecksInState(ctx context.Context, a *Adapter, args *HealthStateRequest) (HealthChecksReply, error) {
+	checks, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.ChecksInStateQuery, args.PeerName),
 		catalog.ChecksInState{Peer: args.PeerName, State: args.State, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
-	return healthChecksReply{convertRows(checks.Rows, toCatalogCheck), meta}, err
+	return HealthChecksReply{ConvertRows(checks.Rows, toCatalogCheck), meta}, err
 }
 
-func healthNodeChecks(ctx context.Context, a *Adapter, args *catalogNodeRequest) (healthChecksReply, error) {
-	checks, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.NodeChecksQuery, args.PeerName),
+func healthNodeChecks(ctx context.Context, a *Adapter, args *CatalogNodeRequest) (HealthChecksReply, error) {
+	checks, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.NodeChecksQuery, args.PeerName),
 		catalog.NodeChecks{Peer: args.PeerName, Node: args.Node, Filter: args.Filter, KeepNilTags: true})
-	return healthChecksReply{checks.Rows, meta}, err
+	return HealthChecksReply{checks.Rows, meta}, err
 }
 
-func healthServiceChecks(ctx context.Context, a *Adapter, args *catalogServiceRequest) (healthChecksReply, error) {
-	checks, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.ServiceChecksQuery, args.PeerName),
+func healthServiceChecks(ctx context.Context, a *Adapter, args *CatalogServiceRequest) (HealthChecksReply, error) {
+	checks, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.ServiceChecksQuery, args.PeerName),
 		catalog.ServiceChecks{Peer: args.PeerName, Service: args.ServiceName, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
-	return healthChecksReply{convertRows(checks.Rows, toCatalogCheck), meta}, err
+	return HealthChecksReply{ConvertRows(checks.Rows, toCatalogCheck), meta}, err
 }
 
-type healthNodesReply struct {
-	Nodes []healthEntry
-	queryMeta
+type HealthNodesReply struct {
+	Nodes []HealthEntry
+	QueryMeta
 }
 
-func healthServiceNodes(ctx context.Context, a *Adapter, args *catalogServiceRequest) (healthNodesReply, error) {
+func healthServiceNodes(ctx context.Context, a *Adapter, args *CatalogServiceRequest) (HealthNodesReply, error) {
 	if err := args.validate(); err != nil {
-		return healthNodesReply{}, err
+		return HealthNodesReply{}, err
 	}
 	entries, meta, err := queryService(ctx, a, args, catalog.ServiceHealthQuery, catalog.ServiceHealth{
 		Service: args.ServiceName, Tags: args.tags(), NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a),
 		Connect: args.Connect, Ingress: args.Ingress, Passing: args.HealthFilterType == healthOnlyPassing,
 		MergeCentralConfig: args.MergeCentralConfig, Peer: args.PeerName, Imported: args.PeerName != "",
 	})
-	nodes := convertRows(entries.Rows, toHealthEntry)
+	nodes := ConvertRows(entries.Rows, ToHealthEntry)
 	if args.HealthFilterType == healthExcludeCritical {
-		nodes = slices.DeleteFunc(nodes, healthEntry.critical)
+		nodes = slices.DeleteFunc(nodes, HealthEntry.critical)
 	}
-	return healthNodesReply{nodes, meta}, err
+	return HealthNodesReply{nodes, meta}, err
 }
 
-func (e healthEntry) critical() bool {
-	return slices.ContainsFunc(e.Checks, func(c *catalogCheck) bool { return c.Status == catalog.Critical })
+func (e HealthEntry) critical() bool {
+	return slices.ContainsFunc(e.Checks, func(c *CatalogCheck) bool { return c.Status == catalog.Critical })
 }

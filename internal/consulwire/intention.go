@@ -35,7 +35,7 @@ func (i *intentionArgs) validate() error {
 
 func checkIntentionTenancy(names ...string) error {
 	for _, name := range names {
-		if name != "" && name != defaultTenancy {
+		if name != "" && name != DefaultTenancy {
 			return rpc.Errorf(rpc.Invalid, "%q: namespaces and partitions are a Consul Enterprise feature", name)
 		}
 	}
@@ -83,23 +83,23 @@ func intentionApply(ctx context.Context, a *Adapter, args *intentionWrite) (id s
 }
 
 type intentionQuery struct {
-	queryRequest
+	QueryRequest
 	IntentionID  string
 	Exact, Check intentionArgs
-	Match        intentionMatchArgs
+	Match        IntentionMatchArgs
 }
 
-type intentionMatchArgs struct {
+type IntentionMatchArgs struct {
 	Type    string
-	Entries []intentionMatchEntry
+	Entries []IntentionMatchEntry
 }
 
-type intentionMatchEntry struct{ Partition, Namespace, Name string }
+type IntentionMatchEntry struct{ Partition, Namespace, Name string }
 
-type intentionsReply struct {
+type IntentionsReply struct {
 	Intentions []*configentry.Intention
 	DataOrigin string
-	queryMeta
+	QueryMeta
 }
 
 // completeIntentions fills in the empty values that Consul sends and JSON omits.
@@ -113,49 +113,49 @@ func completeIntentions(all ...*configentry.Intention) []*configentry.Intention 
 	return all
 }
 
-type intentionListRequest struct {
-	queryRequest
+type IntentionListRequest struct {
+	QueryRequest
 	Legacy *bool // asks for the intentions that are not config entries yet; absent before Consul 1.9
 }
 
-func intentionList(ctx context.Context, a *Adapter, args *intentionListRequest) (intentionsReply, error) {
+func intentionList(ctx context.Context, a *Adapter, args *IntentionListRequest) (IntentionsReply, error) {
 	if args.Legacy == nil {
-		return olderIntentionList(ctx, a, &args.queryRequest)
+		return olderIntentionList(ctx, a, &args.QueryRequest)
 	}
-	reply, err := currentIntentionList(ctx, a, &args.queryRequest)
+	reply, err := currentIntentionList(ctx, a, &args.QueryRequest)
 	if *args.Legacy {
 		reply.Intentions, reply.DataOrigin = nil, "legacy"
 	}
 	return reply, err
 }
 
-func currentIntentionList(ctx context.Context, a *Adapter, args *queryRequest) (intentionsReply, error) {
+func currentIntentionList(ctx context.Context, a *Adapter, args *QueryRequest) (IntentionsReply, error) {
 	all, meta, err := queryMeshDocument[[]*configentry.Intention](ctx, a, args, configentry.ListIntentionsQuery, configentry.ListIntentions{Filter: args.Filter})
-	return intentionsReply{completeIntentions(all...), "config", meta}, err
+	return IntentionsReply{completeIntentions(all...), "config", meta}, err
 }
 
-func intentionGet(ctx context.Context, a *Adapter, args *intentionQuery) (intentionsReply, error) {
+func intentionGet(ctx context.Context, a *Adapter, args *intentionQuery) (IntentionsReply, error) {
 	exact := &args.Exact
 	if err := exact.validate(); err != nil {
-		return intentionsReply{}, err
+		return IntentionsReply{}, err
 	}
-	found, meta, err := queryMeshDocument[*configentry.Intention](ctx, a, &args.queryRequest, configentry.OneIntentionQuery,
+	found, meta, err := queryMeshDocument[*configentry.Intention](ctx, a, &args.QueryRequest, configentry.OneIntentionQuery,
 		configentry.OneIntention{ID: args.IntentionID, Source: exact.SourceName, Peer: exact.SourcePeer, Destination: exact.DestinationName})
 	if err != nil {
-		return intentionsReply{}, err
+		return IntentionsReply{}, err
 	}
 	if found == nil {
-		return intentionsReply{}, rpc.Errorf(rpc.NotFound, "Intention not found")
+		return IntentionsReply{}, rpc.Errorf(rpc.NotFound, "Intention not found")
 	}
-	return intentionsReply{Intentions: completeIntentions(found), queryMeta: meta}, nil
+	return IntentionsReply{Intentions: completeIntentions(found), QueryMeta: meta}, nil
 }
 
-type intentionMatchReply struct {
+type IntentionMatchReply struct {
 	Matches [][]*configentry.Intention // in the order of the request's entries
-	queryMeta
+	QueryMeta
 }
 
-func intentionMatch(ctx context.Context, a *Adapter, args *intentionQuery) (reply intentionMatchReply, err error) {
+func intentionMatch(ctx context.Context, a *Adapter, args *intentionQuery) (reply IntentionMatchReply, err error) {
 	match := &args.Match
 	if match.Type != "source" && match.Type != "destination" {
 		return reply, rpc.Errorf(rpc.Invalid, "invalid intention match type %q: use source or destination", match.Type)
@@ -170,9 +170,9 @@ func intentionMatch(ctx context.Context, a *Adapter, args *intentionQuery) (repl
 		}
 		names = append(names, e.Name)
 	}
-	byName, meta, err := queryMeshDocument[map[string][]*configentry.Intention](ctx, a, &args.queryRequest, configentry.MatchQuery,
+	byName, meta, err := queryMeshDocument[map[string][]*configentry.Intention](ctx, a, &args.QueryRequest, configentry.MatchQuery,
 		configentry.Match{Source: match.Type == "source", Names: catalog.ListOf(names...)})
-	reply.queryMeta = meta
+	reply.QueryMeta = meta
 	for _, name := range names {
 		reply.Matches = append(reply.Matches, completeIntentions(byName[name]...))
 	}
@@ -190,7 +190,10 @@ func intentionCheck(ctx context.Context, a *Adapter, args *intentionQuery) (repl
 	if check.SourceType != "" && check.SourceType != "consul" {
 		return reply, rpc.Errorf(rpc.Invalid, "unsupported SourceType: %q", check.SourceType)
 	}
-	verdict, _, err := query(ctx, a, &args.queryRequest, configentry.CheckQuery, configentry.CheckCall{Source: check.SourceName, Destination: check.DestinationName})
+	verdict, _, err := query(ctx, a, &args.QueryRequest, configentry.CheckQuery, configentry.CheckCall{Source: check.SourceName, Destination: check.DestinationName})
 	reply.Allowed = verdict.Allowed
 	return reply, err
 }
+
+// DefaultTenancy is the only namespace and partition.
+const DefaultTenancy = "default"

@@ -16,8 +16,8 @@ var kvMethods = map[string]Method{
 	"KVS.ListKeys": readMethod(kvListKeys),
 }
 
-// kvEntry is kv.Entry without the TTL, which Consul does not have.
-type kvEntry struct {
+// KVEntry is kv.Entry without the TTL, which Consul does not have.
+type KVEntry struct {
 	Key         string
 	Value       []byte
 	Flags       uint64
@@ -27,28 +27,28 @@ type kvEntry struct {
 	ModifyIndex uint64
 }
 
-func toKVEntry(e *kv.Entry) *kvEntry {
+func toKVEntry(e *kv.Entry) *KVEntry {
 	if e == nil {
 		return nil
 	}
-	return &kvEntry{e.Key, e.Value, e.Flags, e.Session, e.LockIndex, e.CreateIndex, e.ModifyIndex}
+	return &KVEntry{e.Key, e.Value, e.Flags, e.Session, e.LockIndex, e.CreateIndex, e.ModifyIndex}
 }
 
-func (e *kvEntry) checkSize(limit int64) error {
+func (e *KVEntry) checkSize(limit int64) error {
 	if limit > 0 && int64(len(e.Value)) > limit {
 		return rpc.Errorf(rpc.Invalid, "Value for key %q is too large (%d > %d bytes): raise limits.kv_max_value_size on the servers", e.Key, len(e.Value), limit)
 	}
 	return nil
 }
 
-type kvApplyRequest struct {
-	request
+type KVApplyRequest struct {
+	Request
 	Op     string
-	DirEnt kvEntry
+	DirEnt KVEntry
 }
 
 // kvApply reports whether a conditional write took effect. Like Consul, it returns false for unconditional writes.
-func kvApply(ctx context.Context, a *Adapter, args *kvApplyRequest) (bool, error) {
+func kvApply(ctx context.Context, a *Adapter, args *KVApplyRequest) (bool, error) {
 	e := &args.DirEnt
 	if err := e.checkSize(a.MaxValueSize); err != nil {
 		return false, err
@@ -67,39 +67,39 @@ func kvApply(ctx context.Context, a *Adapter, args *kvApplyRequest) (bool, error
 	return false, rpc.Errorf(rpc.Invalid, "unknown KV operation %q", args.Op)
 }
 
-type keyRequest struct {
-	queryRequest
+type KeyRequest struct {
+	QueryRequest
 	Key string
 }
 
-type entriesReply struct {
-	Entries []*kvEntry
-	queryMeta
+type EntriesReply struct {
+	Entries []*KVEntry
+	QueryMeta
 }
 
-func kvGet(ctx context.Context, a *Adapter, args *keyRequest) (entriesReply, error) {
-	entries, meta, err := query(ctx, a, &args.queryRequest, kv.GetQuery, kv.Get{Key: args.Key})
-	return entriesReply{convertRows(entries, toKVEntry), meta}, err
+func kvGet(ctx context.Context, a *Adapter, args *KeyRequest) (EntriesReply, error) {
+	entries, meta, err := query(ctx, a, &args.QueryRequest, kv.GetQuery, kv.Get{Key: args.Key})
+	return EntriesReply{ConvertRows(entries, toKVEntry), meta}, err
 }
 
-func kvList(ctx context.Context, a *Adapter, args *keyRequest) (entriesReply, error) {
-	tree, meta, err := query(ctx, a, &args.queryRequest, kv.ListQuery, kv.List{Prefix: args.Key})
-	return entriesReply{convertRows(tree.Entries, toKVEntry), meta}, err
+func kvList(ctx context.Context, a *Adapter, args *KeyRequest) (EntriesReply, error) {
+	tree, meta, err := query(ctx, a, &args.QueryRequest, kv.ListQuery, kv.List{Prefix: args.Key})
+	return EntriesReply{ConvertRows(tree.Entries, toKVEntry), meta}, err
 }
 
-type kvKeysRequest struct {
-	queryRequest
+type KVKeysRequest struct {
+	QueryRequest
 	Prefix    string
 	Separator string `codec:"Seperator"` // Consul's spelling
 }
 
-type kvKeysReply struct {
+type KVKeysReply struct {
 	Keys []string
-	queryMeta
+	QueryMeta
 }
 
-func kvListKeys(ctx context.Context, a *Adapter, args *kvKeysRequest) (kvKeysReply, error) {
-	list, meta, err := query(ctx, a, &args.queryRequest, kv.KeysQuery, kv.Keys{Prefix: args.Prefix, Separator: args.Separator})
+func kvListKeys(ctx context.Context, a *Adapter, args *KVKeysRequest) (KVKeysReply, error) {
+	list, meta, err := query(ctx, a, &args.QueryRequest, kv.KeysQuery, kv.Keys{Prefix: args.Prefix, Separator: args.Separator})
 	meta.ResultsFilteredByACLs = list.Filtered && args.Token != ""
-	return kvKeysReply{list.Keys, meta}, err
+	return KVKeysReply{list.Keys, meta}, err
 }

@@ -24,57 +24,57 @@ var operatorMethods = map[string]Method{
 	"Operator.Usage":                     readMethod(operatorUsage),
 }
 
-type raftServer struct {
+type RaftServer struct {
 	ID, Node, Address, ProtocolVersion string
 	Leader, Voter                      bool
 	LastIndex                          uint64
 }
 
-type raftConfigurationReply struct {
-	Servers []raftServer
+type RaftConfigurationReply struct {
+	Servers []RaftServer
 	Index   uint64
 }
 
-func raftGetConfiguration(ctx context.Context, a *Adapter, args *queryRequest) (raftConfigurationReply, error) {
+func raftGetConfiguration(ctx context.Context, a *Adapter, args *QueryRequest) (RaftConfigurationReply, error) {
 	h := args.header()
 	h.Direct = args.AllowStale
 	c, err := raftstore.ConfigurationMethod.Call(ctx, a.Caller, h, &struct{}{})
-	reply := raftConfigurationReply{Index: c.Index}
+	reply := RaftConfigurationReply{Index: c.Index}
 	for _, s := range c.Servers {
-		reply.Servers = append(reply.Servers, raftServer{ID: s.ID, Node: cmp.Or(s.Name, "(unknown)"), Address: s.Address,
+		reply.Servers = append(reply.Servers, RaftServer{ID: s.ID, Node: cmp.Or(s.Name, "(unknown)"), Address: s.Address,
 			ProtocolVersion: strconv.Itoa(raftstore.ProtocolVersion), Leader: s.Leader, Voter: s.Voter, LastIndex: s.LastIndex})
 	}
 	return reply, err
 }
 
-type raftPeerRequest struct {
-	request
+type RaftPeerRequest struct {
+	Request
 	ID, Address string
 }
 
-func raftRemovePeerByAddress(ctx context.Context, a *Adapter, args *raftPeerRequest) (struct{}, error) {
+func raftRemovePeerByAddress(ctx context.Context, a *Adapter, args *RaftPeerRequest) (struct{}, error) {
 	return raftstore.RemovePeerMethod.Call(ctx, a.Caller, args.header(), &raftstore.Peer{Address: args.Address})
 }
 
-func raftRemovePeerByID(ctx context.Context, a *Adapter, args *raftPeerRequest) (struct{}, error) {
+func raftRemovePeerByID(ctx context.Context, a *Adapter, args *RaftPeerRequest) (struct{}, error) {
 	return raftstore.RemovePeerMethod.Call(ctx, a.Caller, args.header(), &raftstore.Peer{ID: args.ID})
 }
 
-type usageRequest struct {
-	queryRequest
+type UsageRequest struct {
+	QueryRequest
 	Global bool
 }
 
-type usageReply struct {
+type UsageReply struct {
 	Usage map[string]catalog.Usage
-	queryMeta
+	QueryMeta
 }
 
 // operatorUsage omits unreachable datacenters from a global report.
-func operatorUsage(ctx context.Context, a *Adapter, args *usageRequest) (usageReply, error) {
+func operatorUsage(ctx context.Context, a *Adapter, args *UsageRequest) (UsageReply, error) {
 	first := cmp.Or(args.Datacenter, a.Datacenter)
-	usage, meta, err := query(ctx, a, &args.queryRequest, catalog.UsageQuery, catalog.Count{})
-	reply := usageReply{map[string]catalog.Usage{first: usage}, meta}
+	usage, meta, err := query(ctx, a, &args.QueryRequest, catalog.UsageQuery, catalog.Count{})
+	reply := UsageReply{map[string]catalog.Usage{first: usage}, meta}
 	if err != nil || !args.Global {
 		return reply, err
 	}
@@ -84,28 +84,28 @@ func operatorUsage(ctx context.Context, a *Adapter, args *usageRequest) (usageRe
 		if args.Datacenter == first {
 			continue
 		}
-		if usage, _, err := query(ctx, a, &args.queryRequest, catalog.UsageQuery, catalog.Count{}); err == nil {
+		if usage, _, err := query(ctx, a, &args.QueryRequest, catalog.UsageQuery, catalog.Count{}); err == nil {
 			reply.Usage[args.Datacenter] = usage
 		}
 	}
 	return reply, cmp.Or(err, ctx.Err())
 }
 
-type keyringRequest struct {
-	request
+type KeyringRequest struct {
+	Request
 	gossip.KeyringRequest
 	Forwarded bool // another datacenter runs the operation, and this one covers only its LAN pool
 }
 
-type keyringPool struct {
+type KeyringPool struct {
 	gossip.KeyringResponse
 	Error string
 }
 
-type keyringReply struct{ Responses []keyringPool }
+type KeyringReply struct{ Responses []KeyringPool }
 
 // keyringOperation reports failures to a client as one RPC error, which has the text that it would build from per-pool errors.
-func keyringOperation(ctx context.Context, a *Adapter, args *keyringRequest) (keyringReply, error) {
+func keyringOperation(ctx context.Context, a *Adapter, args *KeyringRequest) (KeyringReply, error) {
 	if args.Forwarded {
 		return forwardedKeyringOperation(ctx, a, args)
 	}
@@ -116,15 +116,15 @@ func keyringOperation(ctx context.Context, a *Adapter, args *keyringRequest) (ke
 }
 
 // forwardedKeyringOperation reports the failures of members in its pool, so that the caller keeps the other datacenters' results.
-func forwardedKeyringOperation(ctx context.Context, a *Adapter, args *keyringRequest) (keyringReply, error) {
+func forwardedKeyringOperation(ctx context.Context, a *Adapter, args *KeyringRequest) (KeyringReply, error) {
 	args.LocalOnly = true
 	pools, err := gossip.KeyringMethod.Call(ctx, a.Caller, rpc.Header{Token: args.Token}, &args.KeyringRequest)
 	if err != nil && rpc.CodeOf(err) == rpc.Internal {
-		return keyringReply{[]keyringPool{{gossip.KeyringResponse{Datacenter: a.Datacenter}, err.Error()}}}, nil
+		return KeyringReply{[]KeyringPool{{gossip.KeyringResponse{Datacenter: a.Datacenter}, err.Error()}}}, nil
 	}
 	return newKeyringReply(pools), err
 }
 
-func newKeyringReply(pools []gossip.KeyringResponse) keyringReply {
-	return keyringReply{convertRows(pools, func(pool gossip.KeyringResponse) keyringPool { return keyringPool{KeyringResponse: pool} })}
+func newKeyringReply(pools []gossip.KeyringResponse) KeyringReply {
+	return KeyringReply{ConvertRows(pools, func(pool gossip.KeyringResponse) KeyringPool { return KeyringPool{KeyringResponse: pool} })}
 }

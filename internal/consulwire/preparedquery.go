@@ -18,13 +18,13 @@ var preparedQueryMethods = map[string]Method{
 	"PreparedQuery.ExecuteRemote": readMethod(preparedQueryExecuteRemote),
 }
 
-type preparedQueryApplyRequest struct {
-	request
+type PreparedQueryApplyRequest struct {
+	Request
 	Op    string
 	Query preparedquery.Query
 }
 
-func preparedQueryApply(ctx context.Context, a *Adapter, args *preparedQueryApplyRequest) (id string, err error) {
+func preparedQueryApply(ctx context.Context, a *Adapter, args *PreparedQueryApplyRequest) (id string, err error) {
 	switch args.Op {
 	case "create":
 		return preparedquery.CreateMethod.Call(ctx, a.Caller, args.header(), &preparedquery.Set{Query: args.Query})
@@ -38,37 +38,37 @@ func preparedQueryApply(ctx context.Context, a *Adapter, args *preparedQueryAppl
 	return args.Query.ID, err
 }
 
-type preparedQueryGetRequest struct {
-	queryRequest
+type PreparedQueryGetRequest struct {
+	QueryRequest
 	QueryID string
 }
 
-type preparedQueriesReply struct {
+type PreparedQueriesReply struct {
 	Queries []*preparedquery.Query
-	queryMeta
+	QueryMeta
 }
 
-func preparedQueryGet(ctx context.Context, a *Adapter, args *preparedQueryGetRequest) (preparedQueriesReply, error) {
-	found, meta, err := query(ctx, a, &args.queryRequest, preparedquery.GetQuery, preparedquery.Get{ID: args.QueryID})
-	return preparedQueriesReply{found.Rows, meta}, err
+func preparedQueryGet(ctx context.Context, a *Adapter, args *PreparedQueryGetRequest) (PreparedQueriesReply, error) {
+	found, meta, err := query(ctx, a, &args.QueryRequest, preparedquery.GetQuery, preparedquery.Get{ID: args.QueryID})
+	return PreparedQueriesReply{found.Rows, meta}, err
 }
 
-func preparedQueryList(ctx context.Context, a *Adapter, args *queryRequest) (preparedQueriesReply, error) {
+func preparedQueryList(ctx context.Context, a *Adapter, args *QueryRequest) (PreparedQueriesReply, error) {
 	found, meta, err := query(ctx, a, args, preparedquery.ListQuery, preparedquery.List{})
-	return preparedQueriesReply{found.Rows, meta}, err
+	return PreparedQueriesReply{found.Rows, meta}, err
 }
 
-type preparedQueryExecuteRequest struct {
-	queryRequest
+type PreparedQueryExecuteRequest struct {
+	QueryRequest
 	QueryIDOrName string
 	Limit         int
 	Connect       bool
-	Source        catalogSource
-	Agent         catalogSource
+	Source        CatalogSource
+	Agent         CatalogSource
 }
 
 // resolvePreparedQuery runs Explain or Execute, neither of which blocks.
-func resolvePreparedQuery[A comparable, R any](ctx context.Context, a *Adapter, r queryRequest, q rpc.Query[A, *R], args A) (*R, queryMeta, error) {
+func resolvePreparedQuery[A comparable, R any](ctx context.Context, a *Adapter, r QueryRequest, q rpc.Query[A, *R], args A) (*R, QueryMeta, error) {
 	r.MinQueryIndex = 0
 	found, meta, err := query(ctx, a, &r, q, args)
 	if err == nil && found == nil {
@@ -77,36 +77,36 @@ func resolvePreparedQuery[A comparable, R any](ctx context.Context, a *Adapter, 
 	return found, meta, err
 }
 
-type preparedQueryExplainReply struct {
+type PreparedQueryExplainReply struct {
 	Query *preparedquery.Query
-	queryMeta
+	QueryMeta
 }
 
-func preparedQueryExplain(ctx context.Context, a *Adapter, args *preparedQueryExecuteRequest) (preparedQueryExplainReply, error) {
-	found, meta, err := resolvePreparedQuery(ctx, a, args.queryRequest, preparedquery.ExplainQuery,
+func preparedQueryExplain(ctx context.Context, a *Adapter, args *PreparedQueryExecuteRequest) (PreparedQueryExplainReply, error) {
+	found, meta, err := resolvePreparedQuery(ctx, a, args.QueryRequest, preparedquery.ExplainQuery,
 		preparedquery.Explain{Name: args.QueryIDOrName, Segment: args.Agent.Segment})
-	return preparedQueryExplainReply{found, meta}, err
+	return PreparedQueryExplainReply{found, meta}, err
 }
 
-type preparedQueryExecuteReply struct {
+type PreparedQueryExecuteReply struct {
 	Service    string
-	Nodes      []healthEntry
+	Nodes      []HealthEntry
 	DNS        preparedquery.DNS
 	Datacenter string
 	PeerName   string
 	Failovers  int
-	queryMeta
+	QueryMeta
 }
 
-func preparedQueryExecute(ctx context.Context, a *Adapter, args *preparedQueryExecuteRequest) (preparedQueryExecuteReply, error) {
+func preparedQueryExecute(ctx context.Context, a *Adapter, args *PreparedQueryExecuteRequest) (PreparedQueryExecuteReply, error) {
 	execute := preparedquery.Execute{Name: args.QueryIDOrName, Agent: args.Agent.Node, Segment: args.Agent.Segment, Connect: args.Connect}
 	if !args.Source.DisableNode {
 		execute.Near = args.Source.Node
 	}
-	found, meta, err := resolvePreparedQuery(ctx, a, args.queryRequest, preparedquery.ExecuteQuery, execute)
+	found, meta, err := resolvePreparedQuery(ctx, a, args.QueryRequest, preparedquery.ExecuteQuery, execute)
 	if err == nil && found.ByIP { // the address is left out at first, so that callers share a cached result
 		execute.IP = args.Source.IP
-		found, meta, err = resolvePreparedQuery(ctx, a, args.queryRequest, preparedquery.ExecuteQuery, execute)
+		found, meta, err = resolvePreparedQuery(ctx, a, args.QueryRequest, preparedquery.ExecuteQuery, execute)
 	}
 	if err == nil && found.FailsOver && len(found.Nodes) == 0 {
 		found, err = preparedquery.FailoverMethod.Call(ctx, a.Caller, args.header(), &preparedquery.FailoverRequest{Execute: execute, Token: args.Token, Limit: args.Limit})
@@ -115,29 +115,29 @@ func preparedQueryExecute(ctx context.Context, a *Adapter, args *preparedQueryEx
 		}
 	}
 	if err != nil {
-		return preparedQueryExecuteReply{}, err
+		return PreparedQueryExecuteReply{}, err
 	}
 	meta.ResultsFilteredByACLs = found.Filtered && args.Token != ""
-	nodes := convertRows(found.Choose(args.Limit), toHealthEntry)
-	return preparedQueryExecuteReply{found.Service, nodes, found.DNS, found.Datacenter, found.PeerName, found.Failovers, meta}, nil
+	nodes := ConvertRows(found.Choose(args.Limit), ToHealthEntry)
+	return PreparedQueryExecuteReply{found.Service, nodes, found.DNS, found.Datacenter, found.PeerName, found.Failovers, meta}, nil
 }
 
-type preparedQueryRemoteRequest struct {
-	queryRequest
+type PreparedQueryRemoteRequest struct {
+	QueryRequest
 	Query   preparedquery.Query // with its template rendered
 	Limit   int
 	Connect bool
 }
 
 // preparedQueryExecuteRemote serves another datacenter's failover.
-func preparedQueryExecuteRemote(ctx context.Context, a *Adapter, args *preparedQueryRemoteRequest) (preparedQueryExecuteReply, error) {
+func preparedQueryExecuteRemote(ctx context.Context, a *Adapter, args *PreparedQueryRemoteRequest) (PreparedQueryExecuteReply, error) {
 	search := &preparedquery.Search{Service: args.Query.Service, DNS: args.Query.DNS, Limit: args.Limit}
 	search.Service.Connect, search.Service.Failover = search.Service.Connect || args.Connect, preparedquery.Failover{}
 	args.Token = cmp.Or(args.Query.Token, args.Token)
 	found, err := preparedquery.SearchMethod.Call(ctx, a.Caller, args.header(), search)
 	if err != nil {
-		return preparedQueryExecuteReply{}, err
+		return PreparedQueryExecuteReply{}, err
 	}
-	meta := queryMeta{Index: 1, KnownLeader: true, ResultsFilteredByACLs: found.Filtered && args.Token != ""}
-	return preparedQueryExecuteReply{found.Service, convertRows(found.Nodes, toHealthEntry), found.DNS, found.Datacenter, found.PeerName, 0, meta}, nil
+	meta := QueryMeta{Index: 1, KnownLeader: true, ResultsFilteredByACLs: found.Filtered && args.Token != ""}
+	return PreparedQueryExecuteReply{found.Service, ConvertRows(found.Nodes, ToHealthEntry), found.DNS, found.Datacenter, found.PeerName, 0, meta}, nil
 }

@@ -37,7 +37,7 @@ type Primary interface {
 
 var (
 	errEmptyPrimary     = rpc.Errorf(rpc.Internal, "the primary datacenter is empty: replication starts after its first write or snapshot restore")
-	errPartialEntryList = rpc.Errorf(rpc.PermissionDenied,
+	ErrPartialEntryList = rpc.Errorf(rpc.PermissionDenied,
 		"Permission denied: replicating config entries needs operator:read, and read access to all services and their intentions")
 )
 
@@ -46,7 +46,7 @@ const emptyPrimaryWait = 5 * time.Second
 
 // prepareReplication makes a secondary's read safe to act on. A lagging server would omit rows, and an empty datacenter may have
 // lost its data.
-func (a *Adapter) prepareReplication(ctx context.Context, r *queryRequest) error {
+func (a *Adapter) prepareReplication(ctx context.Context, r *QueryRequest) error {
 	r.AllowStale = false
 	for end := time.Now().Add(emptyPrimaryWait); isLocal(a.Views, r.Datacenter) && a.Primary.IsEmpty(); {
 		if time.Now().After(end) {
@@ -60,7 +60,7 @@ func (a *Adapter) prepareReplication(ctx context.Context, r *queryRequest) error
 }
 
 // prepareIfFederated is prepareReplication for a read that users make too.
-func (a *Adapter) prepareIfFederated(ctx context.Context, r *queryRequest) error {
+func (a *Adapter) prepareIfFederated(ctx context.Context, r *QueryRequest) error {
 	names, err := coordinate.NamesMethod.Call(ctx, a.Caller, rpc.Header{}, &struct{}{})
 	if err != nil || len(names) < 2 {
 		return err
@@ -70,20 +70,20 @@ func (a *Adapter) prepareIfFederated(ctx context.Context, r *queryRequest) error
 
 // minModifyIndex returns the lowest ModifyIndex for replicated rows. A restore brings back rows with their old indexes, which a
 // secondary would take for unchanged.
-func (a *Adapter) minModifyIndex(r *queryRequest) uint64 {
+func (a *Adapter) minModifyIndex(r *QueryRequest) uint64 {
 	if !isLocal(a.Views, r.Datacenter) {
 		return 0
 	}
 	return a.Views.Log.DB().Read().Floor()
 }
 
-func replicatedPolicyList(ctx context.Context, a *Adapter, args *queryRequest) (aclPolicyListReply, error) {
+func replicatedPolicyList(ctx context.Context, a *Adapter, args *QueryRequest) (ACLPolicyListReply, error) {
 	if err := a.prepareIfFederated(ctx, args); err != nil {
-		return aclPolicyListReply{}, err
+		return ACLPolicyListReply{}, err
 	}
 	policies, meta, err := query(ctx, a, args, aclstore.PoliciesQuery, aclstore.ListPolicies{})
 	floor := a.minModifyIndex(args)
-	return aclPolicyListReply{convertRows(policies, func(p *aclstore.PolicyStub) *aclstore.PolicyStub {
+	return ACLPolicyListReply{ConvertRows(policies, func(p *aclstore.PolicyStub) *aclstore.PolicyStub {
 		stub := *p
 		if stub.ModifyIndex = max(p.ModifyIndex, floor); aclstore.IsBuiltinPolicy(p.ID) {
 			stub.ModifyIndex = 0 // Consul refuses a change of its built-in rules, and with it all other policies
@@ -92,8 +92,8 @@ func replicatedPolicyList(ctx context.Context, a *Adapter, args *queryRequest) (
 	}), meta}, err
 }
 
-func aclPolicyBatchRead(ctx context.Context, a *Adapter, args *aclResolveRequest) (reply aclPoliciesReply, err error) {
-	r := queryRequest{request: args.request}
+func aclPolicyBatchRead(ctx context.Context, a *Adapter, args *ACLResolveRequest) (reply ACLPoliciesReply, err error) {
+	r := QueryRequest{Request: args.Request}
 	for _, id := range args.PolicyIDs {
 		policy, meta, err := query(ctx, a, &r, aclstore.PolicyQuery, aclstore.Named{ID: id})
 		if err != nil {
@@ -103,17 +103,17 @@ func aclPolicyBatchRead(ctx context.Context, a *Adapter, args *aclResolveRequest
 			reply.Policies = append(reply.Policies, policy)
 		}
 		meta.Index = max(meta.Index, reply.Index)
-		reply.queryMeta, r.AllowStale = meta, isLocal(a.Views, r.Datacenter) // the first read has brought this server up to date
+		reply.QueryMeta, r.AllowStale = meta, isLocal(a.Views, r.Datacenter) // the first read has brought this server up to date
 	}
 	return reply, nil
 }
 
-func replicatedRoleList(ctx context.Context, a *Adapter, args *queryRequest) (aclRolesReply, error) {
+func replicatedRoleList(ctx context.Context, a *Adapter, args *QueryRequest) (ACLRolesReply, error) {
 	if err := a.prepareIfFederated(ctx, args); err != nil {
-		return aclRolesReply{}, err
+		return ACLRolesReply{}, err
 	}
 	roles, meta, err := query(ctx, a, args, aclstore.RolesQuery, aclstore.ListRoles{})
-	reply, floor := aclRolesReply{newACLRoles(roles), meta}, a.minModifyIndex(args)
+	reply, floor := ACLRolesReply{newACLRoles(roles), meta}, a.minModifyIndex(args)
 	for _, r := range reply.Roles {
 		r.TemplatedPolicies, r.ModifyIndex = consulexport.WithTemplateVariables(r.TemplatedPolicies), max(r.ModifyIndex, floor)
 	}
@@ -121,15 +121,15 @@ func replicatedRoleList(ctx context.Context, a *Adapter, args *queryRequest) (ac
 }
 
 // replicatedTokenList lists the global tokens.
-func replicatedTokenList(ctx context.Context, a *Adapter, args *queryRequest) (aclTokenListReply, error) {
+func replicatedTokenList(ctx context.Context, a *Adapter, args *QueryRequest) (ACLTokenListReply, error) {
 	if err := a.prepareReplication(ctx, args); err != nil {
-		return aclTokenListReply{}, err
+		return ACLTokenListReply{}, err
 	}
 	tokens, meta, err := query(ctx, a, args, aclstore.TokensQuery, aclstore.ListTokens{})
-	reply, floor := aclTokenListReply{[]*aclToken{}, meta}, a.minModifyIndex(args)
+	reply, floor := ACLTokenListReply{[]*ACLToken{}, meta}, a.minModifyIndex(args)
 	for _, stored := range tokens {
 		if !stored.Local {
-			t := newACLToken(stored)
+			t := NewACLToken(stored)
 			t.TemplatedPolicies, t.ModifyIndex = consulexport.WithTemplateVariables(t.TemplatedPolicies), max(t.ModifyIndex, floor)
 			reply.Tokens = append(reply.Tokens, t)
 		}
@@ -137,49 +137,49 @@ func replicatedTokenList(ctx context.Context, a *Adapter, args *queryRequest) (a
 	return reply, err
 }
 
-type aclTokenBatchRequest struct {
-	queryRequest
+type ACLTokenBatchRequest struct {
+	QueryRequest
 	AccessorIDs []string
 }
 
-type aclTokenBatchReply struct {
-	Tokens   []*aclToken
+type ACLTokenBatchReply struct {
+	Tokens   []*ACLToken
 	Redacted bool // makes the secondary stop, instead of storing the placeholder as a secret
-	queryMeta
+	QueryMeta
 }
 
-func aclTokenBatchRead(ctx context.Context, a *Adapter, args *aclTokenBatchRequest) (aclTokenBatchReply, error) {
+func aclTokenBatchRead(ctx context.Context, a *Adapter, args *ACLTokenBatchRequest) (ACLTokenBatchReply, error) {
 	wanted := map[string]bool{}
 	for _, id := range args.AccessorIDs {
 		wanted[strings.ToLower(id)] = true
 	}
-	all, err := replicatedTokenList(ctx, a, &queryRequest{request: args.request})
-	tokens := slices.DeleteFunc(all.Tokens, func(t *aclToken) bool { return !wanted[strings.ToLower(t.AccessorID)] })
-	return aclTokenBatchReply{tokens, slices.ContainsFunc(tokens, func(t *aclToken) bool { return t.stored().Redacted() }), all.queryMeta}, err
+	all, err := replicatedTokenList(ctx, a, &QueryRequest{Request: args.Request})
+	tokens := slices.DeleteFunc(all.Tokens, func(t *ACLToken) bool { return !wanted[strings.ToLower(t.AccessorID)] })
+	return ACLTokenBatchReply{tokens, slices.ContainsFunc(tokens, func(t *ACLToken) bool { return t.Stored().Redacted() }), all.QueryMeta}, err
 }
 
-type configEntryListAllRequest struct {
-	queryRequest
+type ConfigEntryListAllRequest struct {
+	QueryRequest
 	Kinds []string // those that the caller knows; absent before Consul 1.9
 }
 
 // configEntryListAll sends only kinds that the caller knows. One entry of another kind would make it take none.
-func configEntryListAll(ctx context.Context, a *Adapter, args *configEntryListAllRequest) ([]byte, error) {
-	if err := a.prepareReplication(ctx, &args.queryRequest); err != nil {
+func configEntryListAll(ctx context.Context, a *Adapter, args *ConfigEntryListAllRequest) ([]byte, error) {
+	if err := a.prepareReplication(ctx, &args.QueryRequest); err != nil {
 		return nil, err
 	}
-	found, meta, err := query(ctx, a, &args.queryRequest, configentry.ListQuery, configentry.List{})
+	found, meta, err := query(ctx, a, &args.QueryRequest, configentry.ListQuery, configentry.List{})
 	if err != nil {
 		return nil, err
 	}
 	if found.Filtered {
-		return nil, errPartialEntryList
+		return nil, ErrPartialEntryList
 	}
 	kinds := args.Kinds
 	if len(kinds) == 0 {
 		kinds = a.kindsOfOldSecondaries()
 	}
-	values, floor := []any{nil}, a.minModifyIndex(&args.queryRequest)
+	values, floor := []any{nil}, a.minModifyIndex(&args.QueryRequest)
 	for _, row := range found.Rows {
 		if !slices.Contains(kinds, row.Kind) {
 			continue
@@ -199,18 +199,18 @@ func configEntryListAll(ctx context.Context, a *Adapter, args *configEntryListAl
 // kindsOfOldSecondaries returns the kinds of Consul 1.8 if that is the oldest version in the federation, and otherwise of 1.7.
 func (a *Adapter) kindsOfOldSecondaries() []string {
 	minor := 7
-	if versions := convertRows(a.Primary.ConsulVersions(), MinorVersion); len(versions) > 0 && slices.Min(versions) == 8 {
+	if versions := ConvertRows(a.Primary.ConsulVersions(), MinorVersion); len(versions) > 0 && slices.Min(versions) == 8 {
 		minor = 8
 	}
-	return slices.DeleteFunc(configentry.Kinds(), func(kind string) bool { return kindVersions[kind] > minor })
+	return slices.DeleteFunc(configentry.Kinds(), func(kind string) bool { return KindVersions[kind] > minor })
 }
 
 // olderIntentionList serves agents before Consul 1.9, whose secondaries replicate this list by ID and hash. They know neither
 // peers nor L7 permissions. Like any L4 proxy, they must deny a connection that only such permissions allow.
-func olderIntentionList(ctx context.Context, a *Adapter, args *queryRequest) (intentionsReply, error) {
+func olderIntentionList(ctx context.Context, a *Adapter, args *QueryRequest) (IntentionsReply, error) {
 	if !args.AllowStale { // their secondaries ask the leader
 		if err := a.prepareIfFederated(ctx, args); err != nil {
-			return intentionsReply{}, err
+			return IntentionsReply{}, err
 		}
 	}
 	reply, err := currentIntentionList(ctx, a, args)

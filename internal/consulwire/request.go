@@ -9,26 +9,26 @@ import (
 	"lictor/internal/view"
 )
 
-// request holds the arguments that all methods share.
-type request struct {
+// Request holds the arguments that all methods share.
+type Request struct {
 	Datacenter string
 	Token      string
 }
 
-func (r *request) header() rpc.Header { return rpc.Header{Token: r.Token, Datacenter: r.Datacenter} }
+func (r *Request) header() rpc.Header { return rpc.Header{Token: r.Token, Datacenter: r.Datacenter} }
 
 // TokenOf returns the token in the encoded arguments of any method, or "".
 func TokenOf(args []byte) string {
-	var r request
+	var r Request
 	if Decode(args, &r) != nil {
 		return ""
 	}
 	return r.Token
 }
 
-// queryRequest holds the arguments that all reads share.
-type queryRequest struct {
-	request
+// QueryRequest holds the arguments that all reads share.
+type QueryRequest struct {
+	Request
 	MinQueryIndex     uint64
 	MaxQueryTime      time.Duration
 	AllowStale        bool
@@ -36,7 +36,7 @@ type queryRequest struct {
 	Filter            string
 }
 
-func (r *queryRequest) options() *view.Options {
+func (r *QueryRequest) options() *view.Options {
 	o := &view.Options{Header: r.header(), MinIndex: r.MinQueryIndex, Wait: r.MaxQueryTime}
 	switch {
 	case r.RequireConsistent:
@@ -47,23 +47,23 @@ func (r *queryRequest) options() *view.Options {
 	return o
 }
 
-// queryMeta is embedded in the reply of every read.
-type queryMeta struct {
+// QueryMeta is embedded in the reply of every read.
+type QueryMeta struct {
 	Index                 uint64
 	KnownLeader           bool
 	LastContact           time.Duration
 	ResultsFilteredByACLs bool
 
-	volatile bool // not sent; see view.Response
+	Volatile bool `codec:"-"` // not sent; see view.Response
 }
 
 // query runs a possibly blocking query. The result is shared and must not be modified.
-func query[A comparable, R any](ctx context.Context, a *Adapter, r *queryRequest, q rpc.Query[A, R], args A) (result R, meta queryMeta, err error) {
+func query[A comparable, R any](ctx context.Context, a *Adapter, r *QueryRequest, q rpc.Query[A, R], args A) (result R, meta QueryMeta, err error) {
 	read, err := view.Read(ctx, a.Views, q, r.options(), args)
 	if err != nil {
 		return result, meta, err
 	}
-	return read.Value(), queryMeta{
+	return read.Value(), QueryMeta{
 		Index:       ContinueIndex(a.Views, r.Datacenter, max(read.Index(), 1), r.MinQueryIndex),
 		KnownLeader: read.KnownLeader,
 		LastContact: read.LastContact,

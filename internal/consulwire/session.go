@@ -17,7 +17,7 @@ var sessionMethods = map[string]Method{
 	"Session.NodeSessions": readMethod(sessionsOnNode),
 }
 
-type sessionRow struct {
+type SessionRow struct {
 	ID            string
 	Name          string
 	Node          string
@@ -31,8 +31,8 @@ type sessionRow struct {
 	ModifyIndex   uint64
 }
 
-func toSessionRow(s *session.Session) sessionRow {
-	row := sessionRow{ID: s.ID, Name: s.Name, Node: s.Node, ServiceChecks: s.ServiceChecks, Checks: s.Checks,
+func ToSessionRow(s *session.Session) SessionRow {
+	row := SessionRow{ID: s.ID, Name: s.Name, Node: s.Node, ServiceChecks: s.ServiceChecks, Checks: s.Checks,
 		LockDelay: s.LockDelay, Behavior: s.Behavior, TTL: s.TTL, CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex}
 	if !s.NullNodeChecks {
 		row.NodeChecks = append([]string{}, s.NodeChecks...)
@@ -40,14 +40,14 @@ func toSessionRow(s *session.Session) sessionRow {
 	return row
 }
 
-type sessionApplyRequest struct {
-	request
+type SessionApplyRequest struct {
+	Request
 	Op      string
-	Session sessionRow
+	Session SessionRow
 }
 
 // sessionApply adds no defaults: the client has applied them, so no checks or a zero lock delay are the user's choice.
-func sessionApply(ctx context.Context, a *Adapter, args *sessionApplyRequest) (string, error) {
+func sessionApply(ctx context.Context, a *Adapter, args *SessionApplyRequest) (string, error) {
 	s := &args.Session
 	switch args.Op {
 	case "create":
@@ -62,42 +62,42 @@ func sessionApply(ctx context.Context, a *Adapter, args *sessionApplyRequest) (s
 	return "", rpc.Errorf(rpc.Invalid, "unknown session operation %q", args.Op)
 }
 
-type sessionRequest struct {
-	queryRequest
+type SessionRequest struct {
+	QueryRequest
 	SessionID string
 	Session   string // the older name of SessionID
 }
 
-func (r *sessionRequest) id() string { return cmp.Or(r.SessionID, r.Session) }
+func (r *SessionRequest) id() string { return cmp.Or(r.SessionID, r.Session) }
 
-type sessionsReply struct {
-	Sessions []sessionRow
-	queryMeta
+type SessionsReply struct {
+	Sessions []SessionRow
+	QueryMeta
 }
 
 // sessionRenew returns an empty list for an unknown session, which the client turns into a 404.
-func sessionRenew(ctx context.Context, a *Adapter, args *sessionRequest) (sessionsReply, error) {
+func sessionRenew(ctx context.Context, a *Adapter, args *SessionRequest) (SessionsReply, error) {
 	renewed, err := session.RenewMethod.Call(ctx, a.Caller, args.header(), &session.Renew{ID: args.id()})
 	switch {
 	case err == nil:
-		return sessionsReply{[]sessionRow{toSessionRow(renewed)}, queryMeta{Index: renewed.ModifyIndex}}, nil
+		return SessionsReply{[]SessionRow{ToSessionRow(renewed)}, QueryMeta{Index: renewed.ModifyIndex}}, nil
 	case rpc.CodeOf(err) == rpc.NotFound:
-		return sessionsReply{queryMeta: queryMeta{Index: 1}}, nil
+		return SessionsReply{QueryMeta: QueryMeta{Index: 1}}, nil
 	}
-	return sessionsReply{}, err
+	return SessionsReply{}, err
 }
 
-func sessionGet(ctx context.Context, a *Adapter, args *sessionRequest) (sessionsReply, error) {
-	found, meta, err := query(ctx, a, &args.queryRequest, session.InfoQuery, session.Info{ID: args.id()})
-	return sessionsReply{convertRows(found.Rows, toSessionRow), meta}, err
+func sessionGet(ctx context.Context, a *Adapter, args *SessionRequest) (SessionsReply, error) {
+	found, meta, err := query(ctx, a, &args.QueryRequest, session.InfoQuery, session.Info{ID: args.id()})
+	return SessionsReply{ConvertRows(found.Rows, ToSessionRow), meta}, err
 }
 
-func sessionList(ctx context.Context, a *Adapter, args *queryRequest) (sessionsReply, error) {
+func sessionList(ctx context.Context, a *Adapter, args *QueryRequest) (SessionsReply, error) {
 	found, meta, err := query(ctx, a, args, session.ListQuery, session.List{})
-	return sessionsReply{convertRows(found.Rows, toSessionRow), meta}, err
+	return SessionsReply{ConvertRows(found.Rows, ToSessionRow), meta}, err
 }
 
-func sessionsOnNode(ctx context.Context, a *Adapter, args *catalogNodeRequest) (sessionsReply, error) {
-	found, meta, err := catalogQuery(ctx, a, &args.catalogRequest, session.NodeQuery, session.OnNode{Node: args.Node})
-	return sessionsReply{convertRows(found.Rows, toSessionRow), meta}, err
+func sessionsOnNode(ctx context.Context, a *Adapter, args *CatalogNodeRequest) (SessionsReply, error) {
+	found, meta, err := catalogQuery(ctx, a, &args.CatalogRequest, session.NodeQuery, session.OnNode{Node: args.Node})
+	return SessionsReply{ConvertRows(found.Rows, ToSessionRow), meta}, err
 }

@@ -17,21 +17,21 @@ var summaryMethods = map[string]Method{
 	"Internal.CatalogOverview":    readMethod(summaryOverview),
 }
 
-// summaryNode is a node with its services and checks.
-type summaryNode struct {
+// SummaryNode is a node with its services and checks.
+type SummaryNode struct {
 	ID              string
 	Node            string
 	PeerName        string
 	Address         string
 	TaggedAddresses map[string]string
 	Meta            map[string]string
-	Services        []*catalogService
-	Checks          []*catalogCheck
+	Services        []*CatalogService
+	Checks          []*CatalogCheck
 }
 
-func toSummaryNode(n *summary.Node) summaryNode {
-	return summaryNode{ID: n.ID, Node: n.Node, PeerName: n.PeerName, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Meta: n.Meta,
-		Services: convertRows(n.Services, toCatalogService), Checks: n.Checks}
+func toSummaryNode(n *summary.Node) SummaryNode {
+	return SummaryNode{ID: n.ID, Node: n.Node, PeerName: n.PeerName, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Meta: n.Meta,
+		Services: ConvertRows(n.Services, ToCatalogService), Checks: n.Checks}
 }
 
 // emptyIfFiltered follows Consul, which sends nil for no rows, but an empty list if ACLs removed them all.
@@ -42,77 +42,77 @@ func emptyIfFiltered[T any](rows []T, filtered bool) []T {
 	return rows
 }
 
-type summaryNodesReply struct {
-	Dump []summaryNode
-	queryMeta
+type SummaryNodesReply struct {
+	Dump []SummaryNode
+	QueryMeta
 }
 
-func summaryNodeDump(ctx context.Context, a *Adapter, args *catalogRequest) (summaryNodesReply, error) {
+func summaryNodeDump(ctx context.Context, a *Adapter, args *CatalogRequest) (SummaryNodesReply, error) {
 	return summaryNodes(ctx, a, args, summary.NodesRequest{Filter: args.Filter})
 }
 
-func summaryNodeInfo(ctx context.Context, a *Adapter, args *catalogNodeRequest) (summaryNodesReply, error) {
+func summaryNodeInfo(ctx context.Context, a *Adapter, args *CatalogNodeRequest) (SummaryNodesReply, error) {
 	if args.Node == "" {
-		return summaryNodesReply{}, rpc.Errorf(rpc.Invalid, "Missing node name")
+		return SummaryNodesReply{}, rpc.Errorf(rpc.Invalid, "Missing node name")
 	}
-	return summaryNodes(ctx, a, &args.catalogRequest, summary.NodesRequest{Node: args.Node})
+	return summaryNodes(ctx, a, &args.CatalogRequest, summary.NodesRequest{Node: args.Node})
 }
 
-func summaryNodes(ctx context.Context, a *Adapter, args *catalogRequest, q summary.NodesRequest) (summaryNodesReply, error) {
+func summaryNodes(ctx context.Context, a *Adapter, args *CatalogRequest, q summary.NodesRequest) (SummaryNodesReply, error) {
 	q.Peer = args.PeerName
-	nodes, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(summary.NodesQuery, q.Peer), q)
-	rows := slices.DeleteFunc(convertRows(nodes.Rows, toSummaryNode), func(n summaryNode) bool { return n.PeerName != args.PeerName })
-	return summaryNodesReply{emptyIfFiltered(rows, nodes.Filtered), meta}, err
+	nodes, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(summary.NodesQuery, q.Peer), q)
+	rows := slices.DeleteFunc(ConvertRows(nodes.Rows, toSummaryNode), func(n SummaryNode) bool { return n.PeerName != args.PeerName })
+	return SummaryNodesReply{emptyIfFiltered(rows, nodes.Filtered), meta}, err
 }
 
-type summaryDumpRequest struct {
-	catalogRequest
+type SummaryDumpRequest struct {
+	CatalogRequest
 	ServiceKind    string
 	UseServiceKind bool
 	NodesOnly      bool
 }
 
-type summaryDumpReply struct {
-	Nodes    []healthEntry
+type SummaryDumpReply struct {
+	Nodes    []HealthEntry
 	Gateways []*catalog.GatewayService
-	queryMeta
+	QueryMeta
 }
 
-func summaryServiceDump(ctx context.Context, a *Adapter, args *summaryDumpRequest) (summaryDumpReply, error) {
-	dump, meta, err := query(ctx, a, &args.queryRequest, summary.ServiceDumpQuery, summary.DumpRequest{
+func summaryServiceDump(ctx context.Context, a *Adapter, args *SummaryDumpRequest) (SummaryDumpReply, error) {
+	dump, meta, err := query(ctx, a, &args.QueryRequest, summary.ServiceDumpQuery, summary.DumpRequest{
 		ServicesRequest: summary.ServicesRequest{Filter: args.Filter, Peer: args.PeerName},
 		Kind:            args.ServiceKind, UseKind: args.UseServiceKind, NoGateways: args.NodesOnly,
 	})
-	nodes := convertRows(dump.Entries, toHealthEntry)
-	return summaryDumpReply{emptyIfFiltered(nodes, dump.Filtered), emptyIfFiltered(dump.Gateways, dump.Filtered), meta}, err
+	nodes := ConvertRows(dump.Entries, ToHealthEntry)
+	return SummaryDumpReply{emptyIfFiltered(nodes, dump.Filtered), emptyIfFiltered(dump.Gateways, dump.Filtered), meta}, err
 }
 
 // summaryGatewayRow is an instance behind a gateway. Only GatewayService is set for a service without instances.
 type summaryGatewayRow struct {
-	healthEntry
+	HealthEntry
 	GatewayService *catalog.GatewayService
 }
 
 type summaryGatewayReply struct {
 	Dump []summaryGatewayRow
-	queryMeta
+	QueryMeta
 }
 
-func summaryGatewayDump(ctx context.Context, a *Adapter, args *catalogServiceRequest) (summaryGatewayReply, error) {
-	targets, meta, err := query(ctx, a, &args.queryRequest, summary.GatewayDumpQuery, summary.GatewayRequest{Gateway: args.ServiceName})
+func summaryGatewayDump(ctx context.Context, a *Adapter, args *CatalogServiceRequest) (summaryGatewayReply, error) {
+	targets, meta, err := query(ctx, a, &args.QueryRequest, summary.GatewayDumpQuery, summary.GatewayRequest{Gateway: args.ServiceName})
 	var rows []summaryGatewayRow
 	for _, target := range targets.Rows {
 		if len(target.Entries) == 0 {
 			rows = append(rows, summaryGatewayRow{GatewayService: target.Link})
 		}
 		for _, e := range target.Entries {
-			rows = append(rows, summaryGatewayRow{toHealthEntry(e), target.Link})
+			rows = append(rows, summaryGatewayRow{ToHealthEntry(e), target.Link})
 		}
 	}
 	return summaryGatewayReply{emptyIfFiltered(rows, targets.Filtered), meta}, err
 }
 
-func summaryOverview(ctx context.Context, a *Adapter, args *queryRequest) (summary.Overview, error) {
+func summaryOverview(ctx context.Context, a *Adapter, args *QueryRequest) (summary.Overview, error) {
 	args.MinQueryIndex = 0 // the reply has no index to block on
 	overview, _, err := query(ctx, a, args, summary.OverviewQuery, struct{}{})
 	return overview, err

@@ -14,37 +14,37 @@ var txnMethods = map[string]Method{
 	"Txn.Read":  readMethod(txnRead),
 }
 
-type txnRequest struct {
-	queryRequest
-	Ops []txnOp
+type TxnRequest struct {
+	QueryRequest
+	Ops []TxnOp
 }
 
-type txnOp struct {
-	KV        *txnKVOp
+type TxnOp struct {
+	KV        *TxnKVOp
 	Node      *txn.NodeOp
-	Service   *txnServiceOp
+	Service   *TxnServiceOp
 	Check     *txn.CheckOp
-	Session   *txnSessionOp
+	Session   *TxnSessionOp
 	Intention *struct{}
 }
 
-type txnKVOp struct {
+type TxnKVOp struct {
 	Verb   string
-	DirEnt kvEntry
+	DirEnt KVEntry
 }
 
-type txnServiceOp struct {
+type TxnServiceOp struct {
 	Verb, Node string
-	Service    catalogService
+	Service    CatalogService
 }
 
-type txnSessionOp struct {
+type TxnSessionOp struct {
 	Verb    string
-	Session sessionRow
+	Session SessionRow
 }
 
 // convert rejects what would be skipped, because a skipped operation could be the guard for the others.
-func (o *txnOp) convert(a *Adapter) (txn.Op, error) {
+func (o *TxnOp) convert(a *Adapter) (txn.Op, error) {
 	kinds := 0
 	for _, set := range []bool{o.KV != nil, o.Node != nil, o.Service != nil, o.Check != nil, o.Session != nil} {
 		if set {
@@ -74,7 +74,7 @@ func (o *txnOp) convert(a *Adapter) (txn.Op, error) {
 
 // ops converts the operations and enforces the size limits. Only keys and values count towards txn_max_req_len, so that
 // a request whose JSON passed the client's limit also passes here.
-func (r *txnRequest) ops(a *Adapter) (txn.Ops, error) {
+func (r *TxnRequest) ops(a *Adapter) (txn.Ops, error) {
 	if len(r.Ops) > txn.MaxOps {
 		return nil, rpc.Errorf(rpc.Invalid, "Transaction contains too many operations (%d > %d)", len(r.Ops), txn.MaxOps)
 	}
@@ -96,49 +96,49 @@ func (r *txnRequest) ops(a *Adapter) (txn.Ops, error) {
 }
 
 type txnResult struct {
-	KV      *kvEntry
-	Node    *catalogNode
-	Service *catalogService
-	Check   *catalogCheck
+	KV      *KVEntry
+	Node    *CatalogNode
+	Service *CatalogService
+	Check   *CatalogCheck
 }
 
-type txnReply struct {
+type TxnReply struct {
 	Results []txnResult
 	Errors  []txn.OpError
 }
 
-func toTxnReply(results []txn.Result, failed []txn.OpError) txnReply {
-	reply := txnReply{Errors: failed}
+func toTxnReply(results []txn.Result, failed []txn.OpError) TxnReply {
+	reply := TxnReply{Errors: failed}
 	if len(failed) == 0 {
 		reply.Results = make([]txnResult, 0, len(results))
 	}
 	for _, r := range results {
-		reply.Results = append(reply.Results, txnResult{toKVEntry(r.KV), r.Node, toCatalogService(r.Service), r.Check})
+		reply.Results = append(reply.Results, txnResult{toKVEntry(r.KV), r.Node, ToCatalogService(r.Service), r.Check})
 	}
 	return reply
 }
 
-func txnApply(ctx context.Context, a *Adapter, args *txnRequest) (txnReply, error) {
+func txnApply(ctx context.Context, a *Adapter, args *TxnRequest) (TxnReply, error) {
 	ops, err := args.ops(a)
 	if err != nil {
-		return txnReply{}, err
+		return TxnReply{}, err
 	}
 	response, err := txn.WriteMethod.Call(ctx, a.Caller, args.header(), &ops)
 	return toTxnReply(response.Results, response.Errors), err
 }
 
-type txnReadReply struct {
-	txnReply
-	queryMeta
+type TxnReadReply struct {
+	TxnReply
+	QueryMeta
 }
 
-func txnRead(ctx context.Context, a *Adapter, args *txnRequest) (txnReadReply, error) {
+func txnRead(ctx context.Context, a *Adapter, args *TxnRequest) (TxnReadReply, error) {
 	ops, err := args.ops(a)
 	if err != nil {
-		return txnReadReply{}, err
+		return TxnReadReply{}, err
 	}
 	response, err := txn.ReadMethod.Call(ctx, a.Caller, args.header(), &txn.Read{Ops: ops, ReadOptions: args.options().ReadOptions})
-	return txnReadReply{toTxnReply(response.Results, response.Errors), queryMeta{
+	return TxnReadReply{toTxnReply(response.Results, response.Errors), QueryMeta{
 		Index: response.Index, KnownLeader: response.KnownLeader, LastContact: response.LastContact,
 		ResultsFilteredByACLs: response.ResultsFilteredByACLs && args.Token != "",
 	}}, err

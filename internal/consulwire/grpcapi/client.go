@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/outbound"
 	"lictor/internal/rpc"
 )
 
@@ -41,7 +42,7 @@ type Pool struct {
 }
 
 // Subscriber returns the subscriber for one server.
-func (p *Pool) Subscriber(transport Transport, t rpc.Target) consulwire.Subscriber {
+func (p *Pool) Subscriber(transport Transport, t rpc.Target) outbound.Subscriber {
 	return pooledSubscriber{p, transport, t}
 }
 
@@ -79,8 +80,8 @@ func (s pooledSubscriber) conn(session context.Context) (*grpc.ClientConn, error
 	return conn, nil
 }
 
-// Subscribe implements consulwire.Subscriber. It fails with an rpc.ConnError if the session ends.
-func (s pooledSubscriber) Subscribe(ctx context.Context, to consulwire.Subscription, handle func(*consulwire.HealthEvent) error) error {
+// Subscribe implements outbound.Subscriber. It fails with an rpc.ConnError if the session ends.
+func (s pooledSubscriber) Subscribe(ctx context.Context, to outbound.Subscription, handle func(*outbound.HealthEvent) error) error {
 	session, err := s.transport.Session(ctx, s.target)
 	if err != nil {
 		return err
@@ -100,7 +101,7 @@ func (s pooledSubscriber) Subscribe(ctx context.Context, to consulwire.Subscript
 	return fmt.Errorf("subscription on Consul server %s: %w", s.target.Address, err)
 }
 
-func encodeSubscription(s consulwire.Subscription) message {
+func encodeSubscription(s outbound.Subscription) message {
 	topic := topicHealth
 	if s.Connect {
 		topic = topicConnect
@@ -108,7 +109,7 @@ func encodeSubscription(s consulwire.Subscription) message {
 	return message{}.int(1, topic).string(3, s.Token).string(5, s.Datacenter).nested(10, message{}.string(1, s.Service).string(4, s.Peer))
 }
 
-func receiveEvents(ctx context.Context, conn *grpc.ClientConn, request message, handle func(*consulwire.HealthEvent) error) error {
+func receiveEvents(ctx context.Context, conn *grpc.ClientConn, request message, handle func(*outbound.HealthEvent) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, subscribeMethod)

@@ -7,16 +7,16 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"lictor/catalog"
-	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/outbound"
 )
 
 // The decoders in this file reverse the encoders in events.go and health.go.
 
-func decodeEvent(m message) (*consulwire.HealthEvent, error) {
-	d, e := new(decoder), new(consulwire.HealthEvent)
+func decodeEvent(m message) (*outbound.HealthEvent, error) {
+	d, e := new(decoder), new(outbound.HealthEvent)
 	update := func(m message) error {
 		entry := &catalog.Entry{Node: new(catalog.Node), Service: new(catalog.Instance)}
-		u := consulwire.HealthUpdate{Entry: entry, Size: len(m)}
+		u := outbound.HealthUpdate{Entry: entry, Size: len(m)}
 		err := d.decode(m, fields{1: &u.Deregister, 2: fields{
 			1: d.node(entry.Node), 2: d.service(entry.Service),
 			3: repeated(d, &entry.Checks, func(c **catalog.Check) fields {

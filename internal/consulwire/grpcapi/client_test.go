@@ -20,16 +20,17 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/outbound"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
 
 // flatten converts an event that was parsed by the test's schema.
-func flatten(e *event) *consulwire.HealthEvent {
-	flat := &consulwire.HealthEvent{Index: e.Index, EndOfSnapshot: e.End, NewSnapshot: e.Reset}
+func flatten(e *event) *outbound.HealthEvent {
+	flat := &outbound.HealthEvent{Index: e.Index, EndOfSnapshot: e.End, NewSnapshot: e.Reset}
 	for _, inner := range append(e.Batch.Events, e) {
 		if u := inner.Update; u != nil {
-			flat.Updates = append(flat.Updates, consulwire.HealthUpdate{Deregister: u.Deregister, Entry: u.Entry})
+			flat.Updates = append(flat.Updates, outbound.HealthUpdate{Deregister: u.Deregister, Entry: u.Entry})
 		}
 	}
 	return flat
@@ -41,12 +42,12 @@ func TestClientSendsAndDecodesRecordedMessages(t *testing.T) {
 			continue
 		}
 		q := must(decodeSubscribeRequest(r.Request))
-		s := consulwire.Subscription{Datacenter: q.Datacenter, Token: q.Token, Service: q.service, Peer: q.peer, Connect: q.topic == topicConnect}
+		s := outbound.Subscription{Datacenter: q.Datacenter, Token: q.Token, Service: q.service, Peer: q.peer, Connect: q.topic == topicConnect}
 		if sent := encodeSubscription(s); q.index == 0 && !bytes.Equal(sent, r.Request) {
 			t.Errorf("line %d: sent %x, want %x", r.Line, sent, r.Request)
 		}
 		for _, m := range r.Replies {
-			diff := cmp.Diff(flatten(parseEvent(t, m)), must(decodeEvent(m)), cmpopts.EquateEmpty(), cmpopts.IgnoreFields(consulwire.HealthUpdate{}, "Size"))
+			diff := cmp.Diff(flatten(parseEvent(t, m)), must(decodeEvent(m)), cmpopts.EquateEmpty(), cmpopts.IgnoreFields(outbound.HealthUpdate{}, "Size"))
 			if diff != "" {
 				t.Errorf("line %d (-schema +decoded):\n%s", r.Line, diff)
 			}
@@ -75,7 +76,7 @@ func (r *replay) Call(context.Context, string, []byte) ([]byte, error) {
 	return r.Reply[len(header):], err
 }
 
-func (r *replay) Subscribe(ctx context.Context, _ consulwire.Subscription, handle func(*consulwire.HealthEvent) error) error {
+func (r *replay) Subscribe(ctx context.Context, _ outbound.Subscription, handle func(*outbound.HealthEvent) error) error {
 	for _, m := range r.Replies {
 		if err := handle(must(decodeEvent(m))); err != nil {
 			return err
@@ -97,7 +98,7 @@ func TestRecordedEventsReproduceRecordedReplies(t *testing.T) {
 		r.recording = all[slices.IndexFunc(all, func(c recording) bool { return c.Line == r.Line })]
 		request := must(decodeSubscribeRequest(r.Request))
 		args := must(rpc.Append(nil, &catalog.ServiceHealth{Service: request.service, Connect: request.topic == topicConnect}))
-		c := &consulwire.Client{Conn: r, Subscriber: r, Server: consulwire.Server{Datacenter: "dc1", Version: "1.21.4"}}
+		c := &outbound.Client{Conn: r, Subscriber: r, Server: outbound.Server{Datacenter: "dc1", Version: "1.21.4"}}
 		synctest.Test(t, func(t *testing.T) {
 			unverified := 0
 			err := c.Follow(t.Context(), rpc.Header{}, &view.Request{Query: catalog.ServiceHealthQuery.Name, Args: args}, func(p *view.Response) error {
@@ -133,7 +134,7 @@ func TestSubscriptionEndsWithItsSession(t *testing.T) {
 	session, disconnect := context.WithCancel(f.ctx)
 	defer disconnect()
 	s := new(Pool).Subscriber(plainTransport{session}, rpc.Target{Address: f.conn.Target()[len("passthrough:///"):]})
-	err := s.Subscribe(f.ctx, consulwire.Subscription{Service: "web"}, func(*consulwire.HealthEvent) error {
+	err := s.Subscribe(f.ctx, outbound.Subscription{Service: "web"}, func(*outbound.HealthEvent) error {
 		disconnect()
 		return nil
 	})
@@ -147,7 +148,7 @@ func TestServerWithoutStreamingBackend(t *testing.T) {
 	go server.Serve(l)
 	defer server.Stop()
 	s := new(Pool).Subscriber(plainTransport{t.Context()}, rpc.Target{Address: l.Addr().String()})
-	if err := s.Subscribe(t.Context(), consulwire.Subscription{Service: "web"}, nil); !errors.Is(err, consulwire.ErrStreamingDisabled) {
+	if err := s.Subscribe(t.Context(), outbound.Subscription{Service: "web"}, nil); !errors.Is(err, consulwire.ErrStreamingDisabled) {
 		t.Errorf("got %v", err)
 	}
 }

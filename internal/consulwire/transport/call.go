@@ -50,7 +50,7 @@ type BootstrapConn struct {
 	Target rpc.Target
 }
 
-// Call implements consulwire.Conn.
+// Call implements outbound.Conn.
 func (c BootstrapConn) Call(ctx context.Context, method string, args []byte) ([]byte, error) {
 	conn, release, err := dialOnce(ctx, c.Dial, c.Target, rpc.ProtocolConsulBootstrap)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/yamux"
 
 	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/outbound"
 	"lictor/internal/rpc"
 )
 
@@ -158,7 +159,7 @@ func (p *Pool) acquire(ctx context.Context, t rpc.Target, write bool) (_ *sessio
 }
 
 // Conn returns the connection to a server.
-func (p *Pool) Conn(t rpc.Target) consulwire.Conn { return pooledConn{p, t} }
+func (p *Pool) Conn(t rpc.Target) outbound.Conn { return pooledConn{p, t} }
 
 type pooledConn struct {
 	pool   *Pool

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/outbound"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
@@ -164,7 +165,7 @@ func (p recordedPrimary) Call(_ context.Context, method string, _ []byte) ([]byt
 func callPrimary[A, R any](t *testing.T, p recordedPrimary, m rpc.Method[A, R], args *A) (reply R, err error) {
 	body, err := rpc.Append(nil, args)
 	must(t, err)
-	client := consulwire.Client{Conn: p, Server: consulwire.Server{Datacenter: "dc1", Version: "1.21.4"}}
+	client := outbound.Client{Conn: p, Server: outbound.Server{Datacenter: "dc1", Version: "1.21.4"}}
 	if body, err = client.Call(t.Context(), rpc.Header{}, m.Name, body); err == nil {
 		must(t, rpc.Decode(body, &reply))
 	}

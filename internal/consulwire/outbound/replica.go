@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
@@ -55,7 +56,7 @@ func (c *call) replicatedKind(name string) (replicatedKind, error) {
 	return replicatedKind{}, c.needsLictor("replication of " + name)
 }
 
-// list returns the rows of all lists, and their highest index.
+// nodeServiceList returns the rows of all lists, and their highest index.
 func (k replicatedKind) list(ctx context.Context, c *call) (all []replicator.Row, index uint64, err error) {
 	for _, list := range k.lists {
 		rows, at, err := list(ctx, c)
@@ -91,7 +92,7 @@ func listReplicated(ctx context.Context, c *call, q *replicator.ListRequest) (*r
 			}
 		}
 		if stubs.Same = stubs.Index == q.Kinds[i].Index; !stubs.Same {
-			stubs.Stubs = convertRows(rows, func(r replicator.Row) replicator.Stub { return replicator.Stub{Key: r.Key, Digest: r.Digest} })
+			stubs.Stubs = wire.ConvertRows(rows, func(r replicator.Row) replicator.Stub { return replicator.Stub{Key: r.Key, Digest: r.Digest} })
 		}
 		listing.Kinds[i] = stubs
 	}
@@ -158,11 +159,11 @@ func appendRow(rows []replicator.Row, row replicator.Row, body any) (_ []replica
 
 func listPolicyStubs(ctx context.Context, c *call) ([]replicator.Row, uint64, error) {
 	stubs, meta, err := listPolicies(ctx, c, nil)
-	return convertRows(stubs, func(p *aclstore.PolicyStub) replicator.Row { return aclStub(p.ID, p.Hash, p.ModifyIndex) }), meta.Index, err
+	return wire.ConvertRows(stubs, func(p *aclstore.PolicyStub) replicator.Row { return aclStub(p.ID, p.Hash, p.ModifyIndex) }), meta.Index, err
 }
 
 func fetchPolicies(ctx context.Context, c *call, ids []string) (rows []replicator.Row, err error) {
-	reply, err := invoke[aclPoliciesReply](ctx, c, "ACL.PolicyBatchRead", aclResolveRequest{queryRequest: c.queryRequest, PolicyIDs: ids})
+	reply, err := invoke[wire.ACLPoliciesReply](ctx, c, "ACL.PolicyBatchRead", wire.ACLResolveRequest{QueryRequest: c.QueryRequest, PolicyIDs: ids})
 	for _, p := range reply.Policies {
 		stub := aclStub(p.ID, p.Hash, p.ModifyIndex)
 		p.Adopt()
@@ -186,9 +187,9 @@ func listRoleRows(ctx context.Context, c *call) (rows []replicator.Row, _ uint64
 
 // listTokenStubs omits legacy tokens. Without their rules, they could have more permissions than in the primary.
 func listTokenStubs(ctx context.Context, c *call) (rows []replicator.Row, _ uint64, _ error) {
-	reply, err := invoke[aclTokenListReply](ctx, c, "ACL.TokenList", aclTokenListRequest{queryRequest: c.queryRequest, IncludeGlobal: true})
+	reply, err := invoke[wire.ACLTokenListReply](ctx, c, "ACL.TokenList", wire.ACLTokenListRequest{QueryRequest: c.QueryRequest, IncludeGlobal: true})
 	for _, t := range reply.Tokens {
-		if !t.Local && !t.isLegacy() && !t.stored().Expired(time.Now()) {
+		if !t.Local && !t.IsLegacy() && !t.Stored().Expired(time.Now()) {
 			rows = append(rows, aclStub(t.AccessorID, t.Hash, t.ModifyIndex))
 		}
 	}
@@ -196,9 +197,9 @@ func listTokenStubs(ctx context.Context, c *call) (rows []replicator.Row, _ uint
 }
 
 func fetchTokens(ctx context.Context, c *call, ids []string) (rows []replicator.Row, err error) {
-	reply, err := invoke[aclTokenBatchReply](ctx, c, "ACL.TokenBatchRead", aclTokenBatchRequest{c.queryRequest, ids})
+	reply, err := invoke[wire.ACLTokenBatchReply](ctx, c, "ACL.TokenBatchRead", wire.ACLTokenBatchRequest{QueryRequest: c.QueryRequest, AccessorIDs: ids})
 	for _, t := range reply.Tokens {
-		if rows, err = appendRow(rows, aclStub(t.AccessorID, t.Hash, t.ModifyIndex), t.stored()); err != nil {
+		if rows, err = appendRow(rows, aclStub(t.AccessorID, t.Hash, t.ModifyIndex), t.Stored()); err != nil {
 			break
 		}
 	}
@@ -229,13 +230,13 @@ func listIntentionRows(ctx context.Context, c *call) ([]replicator.Row, uint64, 
 }
 
 // entryRows fails unless the token may read every entry. Consul filters the list instead, and before 1.11 does not say so.
-func entryRows(ctx context.Context, c *call, entries []*configentry.Entry, meta queryMeta) (rows []replicator.Row, err error) {
+func entryRows(ctx context.Context, c *call, entries []*configentry.Entry, meta wire.QueryMeta) (rows []replicator.Row, err error) {
 	az, err := c.authorizer(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if meta.ResultsFilteredByACLs || !az.Allow(acl.Mesh, "", acl.Read) || !az.Allow(acl.Service, "", acl.ReadAll) || !az.Allow(acl.Intention, "", acl.ReadAll) {
-		return nil, errPartialEntryList
+		return nil, wire.ErrPartialEntryList
 	}
 	for _, e := range entries {
 		if rows, err = appendRow(rows, replicator.Row{Key: e.Key()}, e); err != nil {

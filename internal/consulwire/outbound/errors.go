@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"cmp"
@@ -9,20 +9,17 @@ import (
 
 	"lictor/catalog/preparedquery"
 	"lictor/internal/acl"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
-// A ServerError is the error text in a Consul server's reply.
-type ServerError string
-
-func (e ServerError) Error() string { return string(e) }
-
 // Consul's errors are only texts. These lists classify them by their start, or by their end for network errors, because the rest
 // may quote a user's key or name.
 var (
-	sentinels = []error{state.ErrNoLeader, acl.ErrNotFound, acl.ErrNoToken, acl.ErrNotBootstrapped, acl.ErrDisabled, rpc.ErrNoDatacenter, preparedquery.ErrNotFound}
+	sentinels = []error{state.ErrNoLeader, acl.ErrNotFound, acl.ErrNoToken, acl.ErrNotBootstrapped, acl.ErrDisabled, rpc.ErrNoDatacenter,
+		preparedquery.ErrNotFound}
 
 	// The request was not executed, and may succeed later or on another server.
 	notExecutedTexts = []string{"No cluster leader", "Not ready to serve consistent reads", "node is not the leader",
@@ -43,7 +40,7 @@ const forwardedPrefix = "rpc error making call: "
 
 // TranslateError gives a ServerError the code and reason that a Lictor server would have used. It returns other errors unchanged.
 func (c *Client) TranslateError(err error, write bool) error {
-	remote, ok := errors.AsType[ServerError](err)
+	remote, ok := errors.AsType[wire.ServerError](err)
 	if !ok {
 		return err
 	}
@@ -108,7 +105,7 @@ func (c *Client) needsLictor(feature string) error {
 }
 
 // predates reports whether the server is older than Consul 1.minor.
-func (c *Client) predates(minor int) bool { return MinorVersion(c.Server.Version) < minor }
+func (c *Client) predates(minor int) bool { return wire.MinorVersion(c.Server.Version) < minor }
 
 // requireVersion fails if a feature is used and the server is older than Consul 1.minor. Such a server would ignore the argument,
 // and answer another question.

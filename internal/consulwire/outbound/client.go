@@ -1,11 +1,12 @@
-package consulwire
+// Package outbound translates Lictor's methods, queries and streams into RPCs to Consul servers, with the wire types of package consulwire.
+package outbound
 
 import (
 	"context"
 	"fmt"
-	"math"
 
 	"lictor/internal/acl"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -30,15 +31,6 @@ type Client struct {
 type Server struct {
 	Datacenter string
 	Version    string // such as "1.21.4"
-}
-
-// MinorVersion returns x for Consul 1.x. Any other version counts as newer than all of those.
-func MinorVersion(version string) int {
-	var minor int
-	if _, err := fmt.Sscanf(version, "1.%d", &minor); err != nil {
-		return math.MaxInt
-	}
-	return minor
 }
 
 // Defaults are the settings that a Consul server expects its callers to apply themselves.
@@ -68,42 +60,43 @@ func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args []b
 // A call is one Lictor method or query on its way to a Consul server. It may take several RPCs.
 type call struct {
 	*Client
-	queryRequest      // the common arguments of those RPCs
-	direct       bool // see rpc.Header
+	wire.QueryRequest      // the common arguments of those RPCs
+	direct            bool // see rpc.Header
 }
 
 func (c *Client) newCall(h rpc.Header, opts state.ReadOptions) *call {
-	r := request{Datacenter: h.Datacenter, Token: h.Token}
+	r := wire.Request{Datacenter: h.Datacenter, Token: h.Token}
 	if r.Datacenter == "" { // Consul stores it in the nodes that a request registers
 		r.Datacenter = c.Server.Datacenter
 	}
-	return (&call{Client: c, queryRequest: queryRequest{request: r}}).withOptions(opts)
+	return (&call{Client: c, QueryRequest: wire.QueryRequest{Request: r}}).withOptions(opts)
 }
 
 // withOptions returns a copy of the call that does not block, and reads in this consistency mode.
 func (c *call) withOptions(opts state.ReadOptions) *call {
 	copied := *c
-	copied.queryRequest = queryRequest{request: c.request, AllowStale: opts.Consistency == state.Stale, RequireConsistent: opts.Consistency == state.Consistent}
+	copied.QueryRequest = wire.QueryRequest{Request: c.Request, AllowStale: opts.Consistency == state.Stale,
+		RequireConsistent: opts.Consistency == state.Consistent}
 	return &copied
 }
 
 // filtered returns the common arguments of a read with a filter expression.
-func (c *call) filtered(expression string) queryRequest {
-	r := c.queryRequest
+func (c *call) filtered(expression string) wire.QueryRequest {
+	r := c.QueryRequest
 	r.Filter = expression
 	return r
 }
 
 // invoke makes one RPC and decodes its reply.
 func invoke[R any](ctx context.Context, c *call, method string, args any) (reply R, err error) {
-	body, err := Encode(args)
+	body, err := wire.Encode(args)
 	if err != nil {
 		return reply, fmt.Errorf("encode arguments of %s: %w", method, err)
 	}
 	if body, err = c.Conn.Call(ctx, method, body); err != nil {
-		return reply, c.TranslateError(err, Methods[method].Write)
+		return reply, c.TranslateError(err, wire.Methods[method].Write)
 	}
-	if err := decodeReply(body, &reply); err != nil {
+	if err := wire.DecodeReply(body, &reply); err != nil {
 		return reply, undecodable(method, err)
 	}
 	return reply, nil
@@ -116,7 +109,7 @@ func (c *call) send(ctx context.Context, method string, args any) error {
 }
 
 // A translation runs a method or query, given its encoded arguments. It returns a pointer to the result.
-type translation func(ctx context.Context, c *call, args []byte) (result any, meta queryMeta, err error)
+type translation func(ctx context.Context, c *call, args []byte) (result any, meta wire.QueryMeta, err error)
 
 // A namedTranslation is an element of a table of translations.
 type namedTranslation struct {
@@ -141,22 +134,22 @@ func byName(groups ...[]namedTranslation) map[string]translation {
 }
 
 func forMethod[A, R any](m rpc.Method[A, R], run func(context.Context, *call, *A) (R, error)) namedTranslation {
-	return namedTranslation{m.Name, typed(func(ctx context.Context, c *call, args *A) (R, queryMeta, error) {
+	return namedTranslation{m.Name, typed(func(ctx context.Context, c *call, args *A) (R, wire.QueryMeta, error) {
 		reply, err := run(ctx, c, args)
-		return reply, queryMeta{}, err
+		return reply, wire.QueryMeta{}, err
 	})}
 }
 
-func forQuery[A comparable, R any](q rpc.Query[A, R], run func(context.Context, *call, *A) (R, queryMeta, error)) namedTranslation {
+func forQuery[A comparable, R any](q rpc.Query[A, R], run func(context.Context, *call, *A) (R, wire.QueryMeta, error)) namedTranslation {
 	return namedTranslation{q.Name, typed(run)}
 }
 
-func typed[A, R any](run func(context.Context, *call, *A) (R, queryMeta, error)) translation {
-	return func(ctx context.Context, c *call, body []byte) (any, queryMeta, error) {
+func typed[A, R any](run func(context.Context, *call, *A) (R, wire.QueryMeta, error)) translation {
+	return func(ctx context.Context, c *call, body []byte) (any, wire.QueryMeta, error) {
 		args := new(A)
 		if len(body) > 0 { // pings have no arguments
 			if err := rpc.Decode(body, args); err != nil {
-				return nil, queryMeta{}, err
+				return nil, wire.QueryMeta{}, err
 			}
 		}
 		result, meta, err := run(ctx, c, args)

@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -49,8 +50,8 @@ func (s *healthServer) locked(do func()) {
 }
 
 func (s *healthServer) Call(ctx context.Context, method string, body []byte) ([]byte, error) {
-	var args queryRequest
-	if err := Decode(body, &args); err != nil {
+	var args wire.QueryRequest
+	if err := wire.Decode(body, &args); err != nil {
 		return nil, err
 	}
 	if args.MinQueryIndex > 0 {
@@ -72,16 +73,17 @@ func (s *healthServer) Call(ctx context.Context, method string, body []byte) ([]
 		if s.hasEntry {
 			entries = []fields{{"Kind": "ingress-gateway", "Name": "in"}}
 		}
-		packed, err := Encode(len(entries), "ingress-gateway", fields{"Entries": entries, "Index": s.entryIndex, "KnownLeader": true})
+		packed, err := wire.Encode(len(entries), "ingress-gateway", fields{"Entries": entries, "Index": s.entryIndex, "KnownLeader": true})
 		if err != nil {
 			return nil, err
 		}
-		return Encode(packed)
+		return wire.Encode(packed)
 	}
 	if args.MinQueryIndex == 0 {
 		s.reads++
 	}
-	return Encode(healthNodesReply{convertRows(s.instances, toHealthEntry), queryMeta{Index: s.index, KnownLeader: true}})
+	return wire.Encode(wire.HealthNodesReply{Nodes: wire.ConvertRows(s.instances, wire.ToHealthEntry),
+		QueryMeta: wire.QueryMeta{Index: s.index, KnownLeader: true}})
 }
 
 func (s *healthServer) Subscribe(ctx context.Context, _ Subscription, handle func(*HealthEvent) error) error {
@@ -154,7 +156,7 @@ func (s *healthServer) expect(ids string, materialized bool, reads int) {
 	if s.result == nil || s.ended != nil || rpc.Decode(s.result.Body, &result) != nil {
 		s.t.Fatalf("got %+v, and Follow returned %v", s.result, s.ended)
 	}
-	got := strings.Join(convertRows(result.Rows, func(e *catalog.Entry) string { return e.Service.ID }), " ")
+	got := strings.Join(wire.ConvertRows(result.Rows, func(e *catalog.Entry) string { return e.Service.ID }), " ")
 	if got != ids || s.result.Materialized != materialized || s.reads != reads {
 		s.t.Fatalf("got %q, materialized %t, %d reads; want %q, %t, %d", got, s.result.Materialized, s.reads, ids, materialized, reads)
 	}
@@ -279,7 +281,7 @@ func TestServersThatCannotStream(t *testing.T) {
 		s.follow("1.7.3", catalog.ServiceHealth{})
 		s.expect("a b", false, 1)
 	})
-	for name, failure := range map[string]error{"disabled": ErrStreamingDisabled, "refused": io.EOF, "silent": context.DeadlineExceeded} {
+	for name, failure := range map[string]error{"disabled": wire.ErrStreamingDisabled, "refused": io.EOF, "silent": context.DeadlineExceeded} {
 		withHealthServer(t, name, func(s *healthServer) {
 			s.subscribeErr = failure
 			s.follow("1.21.4", catalog.ServiceHealth{})
@@ -287,7 +289,7 @@ func TestServersThatCannotStream(t *testing.T) {
 			s.expect("a b", false, 1)
 			s.locked(func() { s.subscribeErr = nil })
 			time.Sleep(resubscribeInterval)
-			if errors.Is(failure, ErrStreamingDisabled) {
+			if errors.Is(failure, wire.ErrStreamingDisabled) {
 				s.expect("a b", false, 1)
 			} else {
 				s.expect("a b", true, 2)
@@ -300,7 +302,7 @@ func TestSubscriptionNoticesLostLeaderServerOrToken(t *testing.T) {
 	lost := &rpc.ConnError{Err: io.EOF}
 	for want, breakServer := range map[error]func(*healthServer){
 		state.ErrNoLeader: func(s *healthServer) { s.probeReply = fields{"KnownLeader": true, "LastContact": time.Minute} },
-		acl.ErrNotFound:   func(s *healthServer) { s.probeReply = ServerError("ACL not found") },
+		acl.ErrNotFound:   func(s *healthServer) { s.probeReply = wire.ServerError("ACL not found") },
 		lost:              func(s *healthServer) { s.subscribeErr = lost },
 	} {
 		withHealthServer(t, want.Error(), func(s *healthServer) {

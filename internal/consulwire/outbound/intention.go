@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"cmp"
@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"lictor/catalog/summary"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/topology"
 	"lictor/internal/rpc"
 )
 
 var intentionReads = []namedTranslation{
-	forQuery(configentry.ListIntentionsQuery, func(ctx context.Context, c *call, q *configentry.ListIntentions) (configentry.Document, queryMeta, error) {
+	forQuery(configentry.ListIntentionsQuery, func(ctx context.Context, c *call, q *configentry.ListIntentions) (configentry.Document, wire.QueryMeta, error) {
 		all, meta, err := listIntentions(ctx, c, q.Filter)
 		if err != nil {
 			return configentry.Document{}, meta, err
@@ -25,9 +26,6 @@ var intentionReads = []namedTranslation{
 	forQuery(configentry.CheckQuery, checkConnection),
 	forQuery(configentry.RulesQuery, readConnectionRules),
 }
-
-// defaultTenancy is the only namespace and partition.
-const defaultTenancy = "default"
 
 // configIntentionsVersion is the minor version of Consul 1.x from which intentions are config entries.
 const configIntentionsVersion = 9
@@ -74,7 +72,7 @@ func changeIntention(ctx context.Context, c *call, change *configentry.ChangeInt
 }
 
 // findIntention returns the intention with exactly these names, or nil.
-func findIntention(ctx context.Context, c *call, source, destination string) (*configentry.Intention, queryMeta, error) {
+func findIntention(ctx context.Context, c *call, source, destination string) (*configentry.Intention, wire.QueryMeta, error) {
 	matches, meta, err := findMatches(ctx, c, "destination", destination)
 	for _, i := range matches[destination] {
 		if i.SourceName == source && i.DestinationName == destination {
@@ -97,35 +95,36 @@ func applyIntention(ctx context.Context, c *call, change *configentry.ChangeInte
 		i.ID = ""
 	}
 	return invoke[string](ctx, c, "Intention.Apply", struct {
-		request
+		wire.Request
 		Op        string
 		Intention *configentry.Intention
-	}{c.request, change.Verb, i})
+	}{c.Request, change.Verb, i})
 }
 
-func listIntentions(ctx context.Context, c *call, filter string) ([]*configentry.Intention, queryMeta, error) {
+func listIntentions(ctx context.Context, c *call, filter string) ([]*configentry.Intention, wire.QueryMeta, error) {
 	if err := c.requireVersion(filter != "", 8, "a filter on intentions"); err != nil {
-		return nil, queryMeta{}, err
+		return nil, wire.QueryMeta{}, err
 	}
-	reply, err := invoke[intentionsReply](ctx, c, "Intention.List", intentionListRequest{c.filtered(filter), new(false)})
-	return fromIntentions(reply.Intentions), reply.queryMeta, err
+	reply, err := invoke[wire.IntentionsReply](ctx, c, "Intention.List", wire.IntentionListRequest{QueryRequest: c.filtered(filter), Legacy: new(false)})
+	return fromIntentions(reply.Intentions), reply.QueryMeta, err
 }
 
 // intentionLookup is intentionQuery for sending. Consul requires the unused parts to be nil.
 type intentionLookup struct {
-	queryRequest
+	wire.QueryRequest
 	IntentionID  string
 	Exact, Check *configentry.Intention
-	Match        *intentionMatchArgs
+	Match        *wire.IntentionMatchArgs
 }
 
 func intentionBetween(source, destination string) *configentry.Intention {
-	return &configentry.Intention{SourceNS: defaultTenancy, SourceName: source, DestinationNS: defaultTenancy, DestinationName: destination, SourceType: "consul"}
+	return &configentry.Intention{SourceNS: wire.DefaultTenancy, SourceName: source, DestinationNS: wire.DefaultTenancy, DestinationName: destination,
+		SourceType: "consul"}
 }
 
-func readIntention(ctx context.Context, c *call, q *configentry.OneIntention) (configentry.Document, queryMeta, error) {
+func readIntention(ctx context.Context, c *call, q *configentry.OneIntention) (configentry.Document, wire.QueryMeta, error) {
 	if err := c.requirePeering(q.Peer); err != nil {
-		return configentry.Document{}, queryMeta{}, err
+		return configentry.Document{}, wire.QueryMeta{}, err
 	}
 	if q.ID == "" && c.predates(configIntentionsVersion) {
 		i, meta, err := findIntention(ctx, c, q.Source, q.Destination)
@@ -134,42 +133,42 @@ func readIntention(ctx context.Context, c *call, q *configentry.OneIntention) (c
 		}
 		return documentOf(i, meta)
 	}
-	args := intentionLookup{queryRequest: c.queryRequest, IntentionID: q.ID}
+	args := intentionLookup{QueryRequest: c.QueryRequest, IntentionID: q.ID}
 	if q.ID == "" {
 		args.Exact = intentionBetween(q.Source, q.Destination)
 		args.Exact.SourcePeer = q.Peer
 	}
-	reply, err := invoke[intentionsReply](ctx, c, "Intention.Get", args)
+	reply, err := invoke[wire.IntentionsReply](ctx, c, "Intention.Get", args)
 	switch {
 	case rpc.CodeOf(err) == rpc.NotFound, err == nil && len(reply.Intentions) == 0:
 		return configentry.Document{}, volatileMeta, nil
 	case err != nil:
-		return configentry.Document{}, queryMeta{}, err
+		return configentry.Document{}, wire.QueryMeta{}, err
 	}
-	return documentOf(fromIntentions(reply.Intentions)[0], reply.queryMeta)
+	return documentOf(fromIntentions(reply.Intentions)[0], reply.QueryMeta)
 }
 
 // findMatches returns the intentions that match each name, in evaluation order. side is "source" or "destination".
-func findMatches(ctx context.Context, c *call, side string, names ...string) (map[string][]*configentry.Intention, queryMeta, error) {
-	match := &intentionMatchArgs{Type: side}
+func findMatches(ctx context.Context, c *call, side string, names ...string) (map[string][]*configentry.Intention, wire.QueryMeta, error) {
+	match := &wire.IntentionMatchArgs{Type: side}
 	for _, name := range names {
-		match.Entries = append(match.Entries, intentionMatchEntry{defaultTenancy, defaultTenancy, name})
+		match.Entries = append(match.Entries, wire.IntentionMatchEntry{Partition: wire.DefaultTenancy, Namespace: wire.DefaultTenancy, Name: name})
 	}
-	reply, err := invoke[intentionMatchReply](ctx, c, "Intention.Match", intentionLookup{queryRequest: c.queryRequest, Match: match})
+	reply, err := invoke[wire.IntentionMatchReply](ctx, c, "Intention.Match", intentionLookup{QueryRequest: c.QueryRequest, Match: match})
 	if err == nil && len(reply.Matches) != len(names) {
 		err = undecodable("Intention.Match", errTooFewValues)
 	}
 	if err != nil {
-		return nil, queryMeta{}, err
+		return nil, wire.QueryMeta{}, err
 	}
 	byName := map[string][]*configentry.Intention{}
 	for i, name := range names {
 		byName[name] = fromIntentions(reply.Matches[i])
 	}
-	return byName, reply.queryMeta, nil
+	return byName, reply.QueryMeta, nil
 }
 
-func matchIntentions(ctx context.Context, c *call, q *configentry.Match) (configentry.Document, queryMeta, error) {
+func matchIntentions(ctx context.Context, c *call, q *configentry.Match) (configentry.Document, wire.QueryMeta, error) {
 	side := "destination"
 	if q.Source {
 		side = "source"
@@ -181,26 +180,28 @@ func matchIntentions(ctx context.Context, c *call, q *configentry.Match) (config
 	return documentOf(byName, meta)
 }
 
-func listGatewayIntentions(ctx context.Context, c *call, q *summary.GatewayRequest) (configentry.Document, queryMeta, error) {
-	match := &intentionMatchArgs{"destination", []intentionMatchEntry{{defaultTenancy, defaultTenancy, q.Gateway}}}
-	reply, err := invoke[intentionsReply](ctx, c, "Internal.GatewayIntentions", intentionLookup{queryRequest: c.queryRequest, Match: match})
+func listGatewayIntentions(ctx context.Context, c *call, q *summary.GatewayRequest) (configentry.Document, wire.QueryMeta, error) {
+	match := &wire.IntentionMatchArgs{Type: "destination",
+		Entries: []wire.IntentionMatchEntry{{Partition: wire.DefaultTenancy, Namespace: wire.DefaultTenancy, Name: q.Gateway}}}
+	reply, err := invoke[wire.IntentionsReply](ctx, c, "Internal.GatewayIntentions", intentionLookup{QueryRequest: c.QueryRequest, Match: match})
 	if err != nil {
-		return configentry.Document{}, queryMeta{}, err
+		return configentry.Document{}, wire.QueryMeta{}, err
 	}
-	return documentOf(fromIntentions(reply.Intentions), reply.queryMeta)
+	return documentOf(fromIntentions(reply.Intentions), reply.QueryMeta)
 }
 
-func checkConnection(ctx context.Context, c *call, q *configentry.CheckCall) (configentry.Verdict, queryMeta, error) {
+func checkConnection(ctx context.Context, c *call, q *configentry.CheckCall) (configentry.Verdict, wire.QueryMeta, error) {
 	if q.Own {
 		if err := c.requireServiceWrite(ctx, q.Destination); err != nil {
-			return configentry.Verdict{}, queryMeta{}, err
+			return configentry.Verdict{}, wire.QueryMeta{}, err
 		}
 	}
-	reply, err := invoke[struct{ Allowed bool }](ctx, c, "Intention.Check", intentionLookup{queryRequest: c.queryRequest, Check: intentionBetween(q.Source, q.Destination)})
+	reply, err := invoke[struct{ Allowed bool }](ctx, c, "Intention.Check",
+		intentionLookup{QueryRequest: c.QueryRequest, Check: intentionBetween(q.Source, q.Destination)})
 	return configentry.Verdict{Allowed: reply.Allowed, Reason: "Decided by the Consul servers"}, volatileMeta, err
 }
 
-func readConnectionRules(ctx context.Context, c *call, q *configentry.RulesFor) (rules configentry.Rules, _ queryMeta, _ error) {
+func readConnectionRules(ctx context.Context, c *call, q *configentry.RulesFor) (rules configentry.Rules, _ wire.QueryMeta, _ error) {
 	byName, meta, err := findMatches(ctx, c, "destination", q.Destination)
 	switch {
 	case isDenial(err): // without intentions:read, the caller checks each connection

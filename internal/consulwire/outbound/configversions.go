@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"cmp"
@@ -6,16 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	wire "lictor/internal/consulwire"
 	"lictor/internal/mesh/configentry"
 )
-
-// kindVersions has the minor version of Consul 1.x that introduced each kind. The other kinds are in 1.7.
-var kindVersions = map[string]int{
-	configentry.IngressGateway: 8, configentry.TerminatingGateway: 8, configentry.ServiceIntentions: 9, configentry.Mesh: 10,
-	configentry.ExportedServices: 11, configentry.APIGateway: 15, configentry.BoundAPIGateway: 15, configentry.HTTPRoute: 15,
-	configentry.TCPRoute: 15, configentry.InlineCertificate: 15, configentry.SamenessGroup: 16, configentry.JWTProvider: 16,
-	configentry.FileCertificate: 19,
-}
 
 // fieldVersions has the first minor version of Consul 1.x in which every release knows a field. An older server stores the entry
 // without it. A key is a field's name, or "Parent.Name"; the parent of a top-level field is the kind.
@@ -38,7 +31,7 @@ var fieldVersions = map[string]int{
 // freeFormFields are the objects whose keys users choose.
 var freeFormFields = []string{"Meta", "LegacyMeta", "Config", "Subsets", "Arguments", "Add", "Set"}
 
-func (c *call) knowsKind(kind string) bool { return !c.predates(kindVersions[kind]) }
+func (c *call) knowsKind(kind string) bool { return !c.predates(wire.KindVersions[kind]) }
 
 // checkConfigEntry fails if the server does not know the entry's kind, or would drop one of its fields.
 func (c *call) checkConfigEntry(e *configentry.Entry) error {
@@ -47,7 +40,7 @@ func (c *call) checkConfigEntry(e *configentry.Entry) error {
 		return err
 	}
 	_, err := c.checkFields(e.Kind, content)
-	return cmp.Or(c.requireVersion(true, kindVersions[e.Kind], "a config entry of kind "+e.Kind), err)
+	return cmp.Or(c.requireVersion(true, wire.KindVersions[e.Kind], "a config entry of kind "+e.Kind), err)
 }
 
 // checkFields checks the fields below a JSON value, and reports whether the value holds anything but zero values.

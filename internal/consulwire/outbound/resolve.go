@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -54,34 +55,35 @@ func resolveToken(ctx context.Context, c *call, datacenter string) (*aclstore.Re
 
 // readTokenLinks reads the call's token with its roles and policies, and returns the datacenter that stores it.
 func readTokenLinks(ctx context.Context, c *call) (_ *aclstore.TokenLinks, source string, _ error) {
-	args := aclResolveRequest{queryRequest: c.queryRequest}
+	args := wire.ACLResolveRequest{QueryRequest: c.QueryRequest}
 	args.Token = cmp.Or(c.Token, anonymousSecret)
-	found, err := findToken(ctx, c, aclTokenRequest{queryRequest: args.queryRequest, TokenID: args.Token, TokenIDType: "secret"})
+	found, err := findToken(ctx, c, wire.ACLTokenRequest{QueryRequest: args.QueryRequest, TokenID: args.Token, TokenIDType: "secret"})
 	if err != nil {
 		return nil, "", err
 	}
-	if found.Token.isLegacy() {
-		return nil, "", rpc.Errorf(rpc.PermissionDenied, "Permission denied: Lictor agents do not accept legacy tokens from Consul servers; replace the token's rules with a policy")
+	if found.Token.IsLegacy() {
+		return nil, "", rpc.Errorf(rpc.PermissionDenied,
+			"Permission denied: Lictor agents do not accept legacy tokens from Consul servers; replace the token's rules with a policy")
 	}
-	links := &aclstore.TokenLinks{Token: found.Token.stored(), Roles: map[string]*aclstore.Role{}, Policies: map[string]*aclstore.Policy{}}
+	links := &aclstore.TokenLinks{Token: found.Token.Stored(), Roles: map[string]*aclstore.Role{}, Policies: map[string]*aclstore.Policy{}}
 	for _, link := range links.Token.Roles {
 		links.Roles[link.ID] = nil
 	}
 	policies := links.Token.Policies
 	if args.RoleIDs = slices.Sorted(maps.Keys(links.Roles)); len(args.RoleIDs) > 0 {
-		reply, err := invoke[aclRolesReply](ctx, c, "ACL.RoleResolve", args)
+		reply, err := invoke[wire.ACLRolesReply](ctx, c, "ACL.RoleResolve", args)
 		if err != nil {
 			return nil, "", err
 		}
 		for _, role := range reply.Roles {
-			links.Roles[role.ID], policies = role.stored(), slices.Concat(policies, role.Policies)
+			links.Roles[role.ID], policies = role.Stored(), slices.Concat(policies, role.Policies)
 		}
 	}
 	for _, link := range policies {
 		links.Policies[link.ID] = nil
 	}
 	if args.RoleIDs, args.PolicyIDs = nil, slices.Sorted(maps.Keys(links.Policies)); len(args.PolicyIDs) > 0 {
-		reply, err := invoke[aclPoliciesReply](ctx, c, "ACL.PolicyResolve", args)
+		reply, err := invoke[wire.ACLPoliciesReply](ctx, c, "ACL.PolicyResolve", args)
 		if err != nil {
 			return nil, "", err
 		}

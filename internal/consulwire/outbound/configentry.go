@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
+	wire "lictor/internal/consulwire"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/serviceconfig"
@@ -46,11 +47,11 @@ func writeConfigEntry[R any](ctx context.Context, c *call, method, op string, e 
 	if len(omitted) > 0 {
 		return reply, c.needsLictor(strings.Join(slices.Sorted(maps.Keys(omitted)), ", "))
 	}
-	packed, err := Encode(e.Kind, struct {
-		request
+	packed, err := wire.Encode(e.Kind, struct {
+		wire.Request
 		Op    string
 		Entry any
-	}{c.request, op, entry})
+	}{c.Request, op, entry})
 	if err != nil {
 		return reply, err
 	}
@@ -74,7 +75,8 @@ func deleteConfigEntry(ctx context.Context, c *call, d *configentry.Delete) (boo
 	if d.CAS {
 		op = "delete-cas"
 	}
-	reply, err := writeConfigEntry[struct{ Deleted bool }](ctx, c, "ConfigEntry.Delete", op, configentry.Entry{Kind: d.Kind, Name: d.Name, Text: "{}", ModifyIndex: d.Index})
+	reply, err := writeConfigEntry[struct{ Deleted bool }](ctx, c, "ConfigEntry.Delete", op,
+		configentry.Entry{Kind: d.Kind, Name: d.Name, Text: "{}", ModifyIndex: d.Index})
 	return reply.Deleted || !d.CAS, err
 }
 
@@ -82,7 +84,7 @@ func deleteConfigEntry(ctx context.Context, c *call, d *configentry.Delete) (boo
 func fromConfigEntry(kind string, raw codec.Raw) (*configentry.Entry, error) {
 	if kind == configentry.ProxyDefaults { // it is packed once more
 		var inner []byte
-		if err := decodeReply(raw, &inner); err != nil {
+		if err := wire.DecodeReply(raw, &inner); err != nil {
 			return nil, err
 		}
 		raw = inner
@@ -103,12 +105,12 @@ func fromConfigEntry(kind string, raw codec.Raw) (*configentry.Entry, error) {
 
 // readConfigEntries makes a read with a packed reply. unpack is given the reply's values.
 func readConfigEntries(ctx context.Context, c *call, method string, args any,
-	unpack func(values []codec.Raw) ([]*configentry.Entry, queryMeta, error)) (found configentry.Listing, meta queryMeta, err error) {
+	unpack func(values []codec.Raw) ([]*configentry.Entry, wire.QueryMeta, error)) (found configentry.Listing, meta wire.QueryMeta, err error) {
 	packed, err := invoke[[]byte](ctx, c, method, args)
 	if err != nil {
 		return found, meta, err
 	}
-	values, err := splitValues(packed)
+	values, err := wire.SplitValues(packed)
 	if err == nil && len(values) < 2 {
 		err = errTooFewValues
 	}
@@ -125,10 +127,10 @@ func readConfigEntries(ctx context.Context, c *call, method string, args any,
 var errTooFewValues = errors.New("too few values")
 
 // unpackKindsAndEntries reads pairs of a kind and an entry, followed by the metadata.
-func unpackKindsAndEntries(values []codec.Raw) (entries []*configentry.Entry, meta queryMeta, err error) {
+func unpackKindsAndEntries(values []codec.Raw) (entries []*configentry.Entry, meta wire.QueryMeta, err error) {
 	for ; len(values) > 2; values = values[2:] {
 		var kind string
-		if err := decodeReply(values[0], &kind); err != nil {
+		if err := wire.DecodeReply(values[0], &kind); err != nil {
 			return nil, meta, err
 		}
 		e, err := fromConfigEntry(kind, values[1])
@@ -137,54 +139,54 @@ func unpackKindsAndEntries(values []codec.Raw) (entries []*configentry.Entry, me
 		}
 		entries = append(entries, e)
 	}
-	err = decodeReply(values[len(values)-1], &meta)
+	err = wire.DecodeReply(values[len(values)-1], &meta)
 	return entries, meta, err
 }
 
-func getConfigEntry(ctx context.Context, c *call, q *configentry.Get) (configentry.Listing, queryMeta, error) {
+func getConfigEntry(ctx context.Context, c *call, q *configentry.Get) (configentry.Listing, wire.QueryMeta, error) {
 	if !c.knowsKind(q.Kind) {
 		return configentry.Listing{}, volatileMeta, nil
 	}
-	return readConfigEntries(ctx, c, "ConfigEntry.Get", configEntryQuery{c.queryRequest, q.Kind, q.Name}, unpackKindsAndEntries)
+	return readConfigEntries(ctx, c, "ConfigEntry.Get", wire.ConfigEntryQuery{QueryRequest: c.QueryRequest, Kind: q.Kind, Name: q.Name}, unpackKindsAndEntries)
 }
 
-func listConfigEntries(ctx context.Context, c *call, q *configentry.List) (configentry.Listing, queryMeta, error) {
+func listConfigEntries(ctx context.Context, c *call, q *configentry.List) (configentry.Listing, wire.QueryMeta, error) {
 	if err := c.requireVersion(q.Filter != "", 16, "a filter on config entries"); err != nil || !c.knowsKind(q.Kind) {
 		return configentry.Listing{}, volatileMeta, err
 	}
 	if q.Kind == "" && q.Filter == "" {
 		return listAllConfigEntries(ctx, c)
 	}
-	return readConfigEntries(ctx, c, "ConfigEntry.List", configEntryQuery{queryRequest: c.filtered(q.Filter), Kind: q.Kind},
-		func(values []codec.Raw) (entries []*configentry.Entry, _ queryMeta, _ error) { // a count, the kind and the list
+	return readConfigEntries(ctx, c, "ConfigEntry.List", wire.ConfigEntryQuery{QueryRequest: c.filtered(q.Filter), Kind: q.Kind},
+		func(values []codec.Raw) (entries []*configentry.Entry, _ wire.QueryMeta, _ error) { // a count, the kind and the list
 			var list struct {
 				Entries []codec.Raw
-				queryMeta
+				wire.QueryMeta
 			}
-			if err := decodeReply(values[len(values)-1], &list); err != nil {
-				return nil, list.queryMeta, err
+			if err := wire.DecodeReply(values[len(values)-1], &list); err != nil {
+				return nil, list.QueryMeta, err
 			}
 			for _, raw := range list.Entries {
 				e, err := fromConfigEntry(q.Kind, raw)
 				if err != nil {
-					return nil, list.queryMeta, err
+					return nil, list.QueryMeta, err
 				}
 				entries = append(entries, e)
 			}
-			return entries, list.queryMeta, nil
+			return entries, list.QueryMeta, nil
 		})
 }
 
-func listAllConfigEntries(ctx context.Context, c *call) (configentry.Listing, queryMeta, error) {
+func listAllConfigEntries(ctx context.Context, c *call) (configentry.Listing, wire.QueryMeta, error) {
 	kinds := slices.DeleteFunc(configentry.Kinds(), func(kind string) bool { return !c.knowsKind(kind) })
-	return readConfigEntries(ctx, c, "ConfigEntry.ListAll", configEntryListAllRequest{c.queryRequest, kinds},
-		func(values []codec.Raw) ([]*configentry.Entry, queryMeta, error) {
+	return readConfigEntries(ctx, c, "ConfigEntry.ListAll", wire.ConfigEntryListAllRequest{QueryRequest: c.QueryRequest, Kinds: kinds},
+		func(values []codec.Raw) ([]*configentry.Entry, wire.QueryMeta, error) {
 			return unpackKindsAndEntries(values[1:])
 		}) // after a count
 }
 
 // documentOf returns a query result that is JSON.
-func documentOf(value any, meta queryMeta) (configentry.Document, queryMeta, error) {
+func documentOf(value any, meta wire.QueryMeta) (configentry.Document, wire.QueryMeta, error) {
 	text, err := json.Marshal(value)
 	return configentry.Document{Text: string(text), Filtered: meta.ResultsFilteredByACLs}, meta, err
 }
@@ -192,18 +194,19 @@ func documentOf(value any, meta queryMeta) (configentry.Document, queryMeta, err
 // olderUpstreamID names an upstream in ConfigEntry.ResolveServiceConfig before Consul had peering.
 type olderUpstreamID struct{ ID string }
 
-func readServiceConfig(ctx context.Context, c *call, q *serviceconfig.Request) (configentry.Document, queryMeta, error) {
+func readServiceConfig(ctx context.Context, c *call, q *serviceconfig.Request) (configentry.Document, wire.QueryMeta, error) {
 	const method = "ConfigEntry.ResolveServiceConfig"
 	upstreams := serviceconfig.UpstreamIDs(q.Upstreams)
 	packed, err := invoke[[]byte](ctx, c, method, struct {
-		serviceConfigRequest
+		wire.ServiceConfigRequest
 		UpstreamIDs []olderUpstreamID
 	}{
-		serviceConfigRequest{c.queryRequest, q.Service, q.Mode, configentry.MeshMode{Mode: q.MeshGateway}, upstreams},
-		convertRows(upstreams, func(id serviceconfig.UpstreamID) olderUpstreamID { return olderUpstreamID{id.ServiceName.Name} }),
+		wire.ServiceConfigRequest{QueryRequest: c.QueryRequest, Name: q.Service, Mode: q.Mode, MeshGateway: configentry.MeshMode{Mode: q.MeshGateway},
+			UpstreamServiceNames: upstreams},
+		wire.ConvertRows(upstreams, func(id serviceconfig.UpstreamID) olderUpstreamID { return olderUpstreamID{id.ServiceName.Name} }),
 	})
 	if err != nil {
-		return configentry.Document{}, queryMeta{}, err
+		return configentry.Document{}, wire.QueryMeta{}, err
 	}
 	var reply struct {
 		serviceconfig.Resolved
@@ -211,10 +214,10 @@ func readServiceConfig(ctx context.Context, c *call, q *serviceconfig.Request) (
 			Upstream olderUpstreamID
 			Config   map[string]any
 		}
-		queryMeta
+		wire.QueryMeta
 	}
-	if err := decodeReply(packed, &reply); err != nil {
-		return configentry.Document{}, queryMeta{}, undecodable(method, err)
+	if err := wire.DecodeReply(packed, &reply); err != nil {
+		return configentry.Document{}, wire.QueryMeta{}, undecodable(method, err)
 	}
 	for _, older := range reply.UpstreamIDConfigs {
 		upstream := serviceconfig.UpstreamConfig{Config: older.Config}
@@ -224,17 +227,19 @@ func readServiceConfig(ctx context.Context, c *call, q *serviceconfig.Request) (
 	slices.SortStableFunc(reply.UpstreamConfigs, func(a, b serviceconfig.UpstreamConfig) int { // Consul's order is random
 		return cmp.Or(cmp.Compare(a.Upstream.ServiceName.Name, b.Upstream.ServiceName.Name), cmp.Compare(a.Upstream.Peer, b.Upstream.Peer))
 	})
-	return documentOf(reply.Resolved, reply.queryMeta)
+	return documentOf(reply.Resolved, reply.QueryMeta)
 }
 
-func readDiscoveryChain(ctx context.Context, c *call, q *discoverychain.Request) (configentry.Document, queryMeta, error) {
-	overrides := discoverychain.Overrides{OverrideMeshGateway: configentry.MeshMode{Mode: q.MeshGateway}, OverrideProtocol: q.Protocol, OverrideConnectTimeout: q.ConnectTimeout}
-	reply, err := invoke[discoveryChainReply](ctx, c, "DiscoveryChain.Get", struct {
-		discoveryChainRequest
+func readDiscoveryChain(ctx context.Context, c *call, q *discoverychain.Request) (configentry.Document, wire.QueryMeta, error) {
+	overrides := discoverychain.Overrides{OverrideMeshGateway: configentry.MeshMode{Mode: q.MeshGateway}, OverrideProtocol: q.Protocol,
+		OverrideConnectTimeout: q.ConnectTimeout}
+	reply, err := invoke[wire.DiscoveryChainReply](ctx, c, "DiscoveryChain.Get", struct {
+		wire.DiscoveryChainRequest
 		EvaluateInNamespace, EvaluateInPartition string
-	}{discoveryChainRequest{c.queryRequest, overrides, q.Service, cmp.Or(q.Datacenter, c.Datacenter)}, defaultTenancy, defaultTenancy})
+	}{wire.DiscoveryChainRequest{QueryRequest: c.QueryRequest, Overrides: overrides, Name: q.Service,
+		EvaluateInDatacenter: cmp.Or(q.Datacenter, c.Datacenter)}, wire.DefaultTenancy, wire.DefaultTenancy})
 	if err != nil {
-		return configentry.Document{}, queryMeta{}, err
+		return configentry.Document{}, wire.QueryMeta{}, err
 	}
-	return documentOf(struct{ Chain *discoverychain.Chain }{reply.Chain}, reply.queryMeta)
+	return documentOf(struct{ Chain *discoverychain.Chain }{reply.Chain}, reply.QueryMeta)
 }

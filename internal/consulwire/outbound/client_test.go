@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/replicator"
@@ -31,14 +32,14 @@ type fakeServer func(method string, args fields) any
 
 func (f fakeServer) Call(_ context.Context, method string, body []byte) ([]byte, error) {
 	var args fields
-	if err := Decode(body, &args); err != nil {
+	if err := wire.Decode(body, &args); err != nil {
 		return nil, err
 	}
 	reply := f(method, args)
-	if err, ok := reply.(ServerError); ok {
+	if err, ok := reply.(wire.ServerError); ok {
 		return nil, err
 	}
-	return Encode(reply)
+	return wire.Encode(reply)
 }
 
 func clientOf(version string, f fakeServer) *Client {
@@ -70,7 +71,7 @@ func TestErrorCodes(t *testing.T) {
 		"rpc: can't find method Operator.Usage":                              {rpc.NotImplemented, rpc.NotImplemented},
 	} {
 		for i, write := range []bool{false, true} {
-			if got := rpc.CodeOf(new(Client).TranslateError(ServerError(text), write)); got != want[i] {
+			if got := rpc.CodeOf(new(Client).TranslateError(wire.ServerError(text), write)); got != want[i] {
 				t.Errorf("%q, write %t: got %s, want %s", text, write, got, want[i])
 			}
 		}
@@ -121,7 +122,8 @@ func TestConfigEntryFieldsNeedTheirVersion(t *testing.T) {
 
 func TestFollow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		replies := []fields{{"Index": 5, "v": "a"}, {"Index": 5, "v": "a"}, {"Index": 5, "v": "hidden by an ACL change"}, {"Index": 7, "v": "b"}, {"Index": 7, "v": "b", "LastContact": time.Minute}}
+		replies := []fields{{"Index": 5, "v": "a"}, {"Index": 5, "v": "a"}, {"Index": 5, "v": "hidden by an ACL change"}, {"Index": 7, "v": "b"},
+			{"Index": 7, "v": "b", "LastContact": time.Minute}}
 		var asked []any
 		c := clientOf("1.21.4", func(_ string, args fields) any {
 			reply := replies[len(asked)]
@@ -165,7 +167,7 @@ func aclServer(token fields, rules string) fakeServer {
 		case method == "ACL.PolicyResolve":
 			return fields{"Policies": []fields{{"ID": "policy", "Rules": rules}}}
 		case method == "ConfigEntry.ListAll":
-			packed, _ := Encode(0, fields{"Index": 3})
+			packed, _ := wire.Encode(0, fields{"Index": 3})
 			return packed
 		}
 		return fields{"ActiveRootID": "root", "TrustDomain": "t.consul", "KnownLeader": true}
@@ -183,7 +185,8 @@ func TestResolveForSecondary(t *testing.T) {
 		"legacy":  {fields{"Rules": `key "" { policy = "deny" }`}, rpc.PermissionDenied},
 	} {
 		c := clientOf("1.7.3", aclServer(tc.token, `key "k" { policy = "read" }`))
-		reply, err := c.Call(t.Context(), rpc.Header{Token: "secret"}, aclstore.ResolveGlobalMethod.Name, encoded(t, &aclstore.ResolveGlobalRequest{Datacenter: "dc2"}))
+		reply, err := c.Call(t.Context(), rpc.Header{Token: "secret"}, aclstore.ResolveGlobalMethod.Name,
+			encoded(t, &aclstore.ResolveGlobalRequest{Datacenter: "dc2"}))
 		var resolution *aclstore.Resolution
 		switch {
 		case tc.want != "":
@@ -210,7 +213,7 @@ func TestLeafTermsNeedServiceWrite(t *testing.T) {
 // Consul would filter the list, and the secondary would delete the hidden entries.
 func TestReplicationTokenMustReadAllEntries(t *testing.T) {
 	const all = `operator = "write" service_prefix "" { policy = "read" intentions = "read" } `
-	for rules, want := range map[string]error{all: nil, `operator = "write"`: errPartialEntryList, all + `service "db" { policy = "read" intentions = "deny" }`: errPartialEntryList} {
+	for rules, want := range map[string]error{all: nil, `operator = "write"`: wire.ErrPartialEntryList, all + `service "db" { policy = "read" intentions = "deny" }`: wire.ErrPartialEntryList} {
 		list := &replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "config-entries"}}}
 		if _, err := clientOf("1.9.0", aclServer(fields{}, rules)).Call(t.Context(), rpc.Header{Token: "secret"}, replicator.ListMethod.Name, encoded(t, list)); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", rules, err, want)

@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
@@ -36,11 +37,11 @@ func TestDeletingMissingACLObject(t *testing.T) {
 			return existed, err
 		}
 		for _, prefix := range []string{"", forwardedPrefix} {
-			if existed, err := remove(ServerError(prefix + kind + " does not exist: ACL not found")); existed || err != nil {
+			if existed, err := remove(wire.ServerError(prefix + kind + " does not exist: ACL not found")); existed || err != nil {
 				t.Errorf("missing %s: got %t, %v", kind, existed, err)
 			}
 		}
-		if _, err := remove(ServerError("ACL not found")); !errors.Is(err, acl.ErrNotFound) {
+		if _, err := remove(wire.ServerError("ACL not found")); !errors.Is(err, acl.ErrNotFound) {
 			t.Errorf("%s, with an unknown request token: got %v", kind, err)
 		}
 		if existed, err := remove(true); !existed || err != nil {
@@ -70,7 +71,7 @@ func TestNodeIsReadWithNodeServices(t *testing.T) {
 	c := clientOf("1.21.4", func(method string, args fields) any {
 		switch {
 		case method != "Catalog.NodeServices":
-			return ServerError("unexpected " + method)
+			return wire.ServerError("unexpected " + method)
 		case args["Node"] == "n1":
 			return fields{"NodeServices": fields{"Node": fields{"Node": "n1"}, "Services": fields{"web-1": fields{"ID": "web-1", "Service": "web"}}}}
 		}

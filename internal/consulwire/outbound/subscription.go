@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"context"
@@ -15,9 +15,6 @@ type Subscriber interface {
 	// Subscribe passes a snapshot and then each change to handle, until either side fails or ctx ends. It never returns nil.
 	Subscribe(ctx context.Context, s Subscription, handle func(*HealthEvent) error) error
 }
-
-// ErrStreamingDisabled means that the server has no streaming backend, as with rpc.enable_streaming = false.
-var ErrStreamingDisabled = errors.New("the Consul server does not support streaming")
 
 // A Subscription selects the instances of a service, or with Connect its proxies, gateways and native instances.
 type Subscription struct {

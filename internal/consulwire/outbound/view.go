@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
 	"lictor/catalog"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -29,11 +30,11 @@ const (
 )
 
 // volatileMeta is the metadata of a result that comes without any.
-var volatileMeta = queryMeta{Index: 1, KnownLeader: true, volatile: true}
+var volatileMeta = wire.QueryMeta{Index: 1, KnownLeader: true, Volatile: true}
 
 // asVolatile marks a result whose changes do not end a blocking query.
-func (m queryMeta) asVolatile() queryMeta {
-	m.volatile = true
+func asVolatile(m wire.QueryMeta) wire.QueryMeta {
+	m.Volatile = true
 	return m
 }
 
@@ -120,8 +121,8 @@ func (c *call) read(ctx context.Context, q *view.Request, held view.Version) (*v
 }
 
 // newResponse encodes a result, unless the caller holds its version.
-func newResponse(result any, meta queryMeta, held view.Version) (*view.Response, error) {
-	r := &view.Response{Index: max(meta.Index, 1), KnownLeader: meta.KnownLeader, LastContact: meta.LastContact, Volatile: meta.volatile}
+func newResponse(result any, meta wire.QueryMeta, held view.Version) (*view.Response, error) {
+	r := &view.Response{Index: max(meta.Index, 1), KnownLeader: meta.KnownLeader, LastContact: meta.LastContact, Volatile: meta.Volatile}
 	// Consul has no versions of results, and an ACL change alters one without moving its index. So the content names it.
 	hash, err := contentHash(result)
 	if err != nil {
@@ -139,12 +140,12 @@ func newResponse(result any, meta queryMeta, held view.Version) (*view.Response,
 // numbers and the difference between nil and empty.
 func contentHash(result any) (uint64, error) {
 	if health, ok := result.(*catalog.Listing[*catalog.Entry]); ok {
-		text, err := json.Marshal(convertRows(health.Rows, withNonNilMaps))
+		text, err := json.Marshal(wire.ConvertRows(health.Rows, withNonNilMaps))
 		if err == nil { // a proxy's Config may hold a value that JSON lacks
 			result = []any{text, health.Filtered}
 		}
 	}
 	sum := sha256.New()
-	err := codec.NewEncoder(sum, canonicalHandle).Encode(result)
+	err := codec.NewEncoder(sum, wire.CanonicalHandle).Encode(result)
 	return binary.BigEndian.Uint64(sum.Sum(nil)), err
 }

@@ -1,10 +1,11 @@
-package consulwire
+package outbound
 
 import (
 	"cmp"
 	"context"
 	"encoding/json"
 
+	wire "lictor/internal/consulwire"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 )
@@ -13,7 +14,7 @@ var caCalls = []namedTranslation{
 	forMethod(ca.SignMethod, signAgentCert),
 	forMethod(ca.SignLeafMethod, signLeaf),
 	forMethod(ca.SignCSRMethod, func(ctx context.Context, c *call, r *ca.CSRRequest) (*ca.Certificate, error) {
-		cert, err := invoke[caIssuedCert](ctx, c, "ConnectCA.Sign", caSignRequest{c.request, r.CSR})
+		cert, err := invoke[wire.CAIssuedCert](ctx, c, "ConnectCA.Sign", wire.CASignRequest{Request: c.Request, CSR: r.CSR})
 		return &ca.Certificate{Chain: cert.CertPEM, Index: cert.ModifyIndex}, err
 	}),
 	forMethod(ca.SignIntermediateMethod, signIntermediate),
@@ -26,13 +27,13 @@ var caReads = []namedTranslation{
 	forQuery(ca.TermsQuery, readLeafTerms),
 }
 
-func readRoots(ctx context.Context, c *call, _ *struct{}) (*ca.Roots, queryMeta, error) {
-	reply, err := invoke[caRootsReply](ctx, c, "ConnectCA.Roots", c.queryRequest)
-	return &ca.Roots{ActiveRootID: reply.ActiveRootID, TrustDomain: reply.TrustDomain, Roots: reply.Roots}, reply.queryMeta, err
+func readRoots(ctx context.Context, c *call, _ *struct{}) (*ca.Roots, wire.QueryMeta, error) {
+	reply, err := invoke[wire.CARootsReply](ctx, c, "ConnectCA.Roots", c.QueryRequest)
+	return &ca.Roots{ActiveRootID: reply.ActiveRootID, TrustDomain: reply.TrustDomain, Roots: reply.Roots}, reply.QueryMeta, err
 }
 
 // readActiveRoots is readRoots, but fails until the CA is initialized.
-func readActiveRoots(ctx context.Context, c *call) (*ca.Roots, queryMeta, error) {
+func readActiveRoots(ctx context.Context, c *call) (*ca.Roots, wire.QueryMeta, error) {
 	roots, meta, err := readRoots(ctx, c, nil)
 	if err == nil && (roots.ActiveRootID == "" || roots.TrustDomain == "") {
 		err = rpc.Errorf(rpc.NoLeader, "the CA is not initialized yet: try again later")
@@ -41,7 +42,7 @@ func readActiveRoots(ctx context.Context, c *call) (*ca.Roots, queryMeta, error)
 }
 
 // readLeafTerms checks the permission itself, because the agent serves cached private keys on the strength of this query.
-func readLeafTerms(ctx context.Context, c *call, q *ca.ForService) (*ca.Terms, queryMeta, error) {
+func readLeafTerms(ctx context.Context, c *call, q *ca.ForService) (*ca.Terms, wire.QueryMeta, error) {
 	roots, meta, err := readActiveRoots(ctx, c)
 	if err != nil {
 		return nil, meta, err
@@ -61,27 +62,27 @@ func signLeaf(ctx context.Context, c *call, r *ca.LeafRequest) (*ca.Leaf, error)
 	if err != nil {
 		return nil, err
 	}
-	cert, err := invoke[caIssuedCert](ctx, c, "ConnectCA.Sign", caSignRequest{c.request, r.CSR})
+	cert, err := invoke[wire.CAIssuedCert](ctx, c, "ConnectCA.Sign", wire.CASignRequest{Request: c.Request, CSR: r.CSR})
 	return &ca.Leaf{SerialNumber: cert.SerialNumber, CertPEM: cert.CertPEM, Service: cert.Service, ServiceURI: cert.ServiceURI,
 		ValidAfter: cert.ValidAfter.UTC(), ValidBefore: cert.ValidBefore.UTC(), CreateIndex: cert.CreateIndex, ModifyIndex: cert.ModifyIndex,
 		Root: roots.ActiveRootID}, err
 }
 
 func signAgentCert(ctx context.Context, c *call, r *ca.SignRequest) (*ca.Signed, error) {
-	reply, err := invoke[caAgentCert](ctx, c, "AutoEncrypt.Sign", caSignRequest{c.request, r.CSR})
+	reply, err := invoke[wire.CAAgentCert](ctx, c, "AutoEncrypt.Sign", wire.CASignRequest{Request: c.Request, CSR: r.CSR})
 	if err != nil {
 		return nil, err
 	}
 	if reply.IssuedCert == nil || reply.ConnectCARoots == nil {
 		return nil, rpc.Errorf(rpc.Internal, "the reply to AutoEncrypt.Sign has no certificate")
 	}
-	roots := convertRows(reply.ConnectCARoots.Roots, func(root *ca.Root) string { return root.RootCert })
+	roots := wire.ConvertRows(reply.ConnectCARoots.Roots, func(root *ca.Root) string { return root.RootCert })
 	return &ca.Signed{Cert: reply.IssuedCert.CertPEM, ValidBefore: reply.IssuedCert.ValidBefore, Roots: roots}, nil
 }
 
 // signIntermediate reads the roots afterwards. If they rotate in between, the caller's signature check fails and it tries again.
 func signIntermediate(ctx context.Context, c *call, r *ca.CSRRequest) (*ca.Intermediate, error) {
-	cert, err := invoke[string](ctx, c, "ConnectCA.SignIntermediate", caSignRequest{c.request, r.CSR})
+	cert, err := invoke[string](ctx, c, "ConnectCA.SignIntermediate", wire.CASignRequest{Request: c.Request, CSR: r.CSR})
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +104,7 @@ func signIntermediate(ctx context.Context, c *call, r *ca.CSRRequest) (*ca.Inter
 const builtinProvider = "consul"
 
 func readCASettings(ctx context.Context, c *call, _ *struct{}) (*ca.Settings, error) {
-	config, err := invoke[caConfiguration](ctx, c, "ConnectCA.ConfigurationGet", c.request)
+	config, err := invoke[wire.CAConfiguration](ctx, c, "ConnectCA.ConfigurationGet", c.Request)
 	if err != nil {
 		return nil, err
 	}
@@ -115,9 +116,9 @@ func readCASettings(ctx context.Context, c *call, _ *struct{}) (*ca.Settings, er
 }
 
 func setCASettings(ctx context.Context, c *call, change *ca.Change) (bool, error) {
-	config := caConfiguration{Provider: change.Provider, ForceWithoutCrossSigning: change.ForceWithoutCrossSigning}
+	config := wire.CAConfiguration{Provider: change.Provider, ForceWithoutCrossSigning: change.ForceWithoutCrossSigning}
 	if err := json.Unmarshal([]byte(cmp.Or(change.Config, "null")), &config.Config); err != nil {
 		return false, rpc.Errorf(rpc.Invalid, "invalid CA Config: %v", err)
 	}
-	return true, c.send(ctx, "ConnectCA.ConfigurationSet", caConfigurationRequest{c.request, config})
+	return true, c.send(ctx, "ConnectCA.ConfigurationSet", wire.CAConfigurationRequest{Request: c.Request, Config: config})
 }

@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
@@ -49,7 +50,7 @@ func (f *healthFollower) run(ctx context.Context) error {
 	if err := rpc.Decode(f.request.Args, &f.args); err != nil {
 		return err
 	}
-	err := ErrStreamingDisabled
+	err := wire.ErrStreamingDisabled
 	switch {
 	case f.args.Imported && f.args.Peer == "": // always empty
 	case f.args.Ingress:
@@ -64,7 +65,7 @@ func (f *healthFollower) run(ctx context.Context) error {
 		err = f.followWith(ctx, f.watchDeregistrations)
 	}
 	switch {
-	case errors.Is(err, ErrStreamingDisabled), errors.Is(err, errEntriesUnreadable):
+	case errors.Is(err, wire.ErrStreamingDisabled), errors.Is(err, errEntriesUnreadable):
 		return f.followBlocking(ctx, f.header, f.request, f.deliver)
 	case errors.Is(err, errSubscribeFailed): // if the request is at fault, the first read says why
 		return f.followWith(ctx, f.awaitStreaming)

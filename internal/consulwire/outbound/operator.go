@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	"lictor/internal/acl"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/raftstore"
@@ -24,7 +25,7 @@ var operatorCalls = []namedTranslation{
 	forMethod(raftstore.ConfigurationMethod, readRaftConfiguration),
 	forMethod(raftstore.RemovePeerMethod, removeRaftPeer),
 	forMethod(autopilot.GetConfigMethod, func(ctx context.Context, c *call, opts *state.ReadOptions) (autopilot.Config, error) {
-		return invoke[autopilot.Config](ctx, c, "Operator.AutopilotGetConfiguration", c.withOptions(*opts).queryRequest)
+		return invoke[autopilot.Config](ctx, c, "Operator.AutopilotGetConfiguration", c.withOptions(*opts).QueryRequest)
 	}),
 	forMethod(autopilot.SetConfigMethod, setAutopilotConfig),
 	forMethod(autopilot.StateMethod, readAutopilotState),
@@ -35,20 +36,20 @@ var operatorCalls = []namedTranslation{
 // withoutArgs translates a method whose reply needs no conversion.
 func withoutArgs[R any](method string) func(context.Context, *call, *struct{}) (R, error) {
 	return func(ctx context.Context, c *call, _ *struct{}) (R, error) {
-		return invoke[R](ctx, c, method, c.request)
+		return invoke[R](ctx, c, method, c.Request)
 	}
 }
 
 // KnowsLeader reports whether the server's datacenter has a leader, as far as that server knows.
 func (c *Client) KnowsLeader(ctx context.Context) (bool, error) {
 	call := c.newCall(rpc.Header{}, state.ReadOptions{})
-	address, err := invoke[string](ctx, call, "Status.Leader", call.request)
+	address, err := invoke[string](ctx, call, "Status.Leader", call.Request)
 	return address != "", err
 }
 
 func readRaftConfiguration(ctx context.Context, c *call, _ *struct{}) (raftstore.Configuration, error) {
-	reply, err := invoke[raftConfigurationReply](ctx, c, "Operator.RaftGetConfiguration", queryRequest{request: c.request, AllowStale: c.direct})
-	return raftstore.Configuration{Index: reply.Index, Servers: convertRows(reply.Servers, func(s raftServer) raftstore.Server {
+	reply, err := invoke[wire.RaftConfigurationReply](ctx, c, "Operator.RaftGetConfiguration", wire.QueryRequest{Request: c.Request, AllowStale: c.direct})
+	return raftstore.Configuration{Index: reply.Index, Servers: wire.ConvertRows(reply.Servers, func(s wire.RaftServer) raftstore.Server {
 		return raftstore.Server{ID: s.ID, Name: s.Node, Address: s.Address, Voter: s.Voter, Leader: s.Leader, LastIndex: s.LastIndex}
 	})}, err
 }
@@ -58,17 +59,17 @@ func removeRaftPeer(ctx context.Context, c *call, p *raftstore.Peer) (struct{}, 
 	if p.ID != "" {
 		method = "Operator.RaftRemovePeerByID"
 	}
-	return struct{}{}, c.send(ctx, method, raftPeerRequest{c.request, p.ID, p.Address})
+	return struct{}{}, c.send(ctx, method, wire.RaftPeerRequest{Request: c.Request, ID: p.ID, Address: p.Address})
 }
 
 func setAutopilotConfig(ctx context.Context, c *call, s *autopilot.SetConfig) (bool, error) {
 	s.Config.ModifyIndex = s.Index
-	stored, err := invoke[bool](ctx, c, "Operator.AutopilotSetConfiguration", autopilotSetRequest{c.request, s.Config, s.CAS})
+	stored, err := invoke[bool](ctx, c, "Operator.AutopilotSetConfiguration", wire.AutopilotSetRequest{Request: c.Request, Config: s.Config, CAS: s.CAS})
 	return stored || !s.CAS, err
 }
 
 func readAutopilotState(ctx context.Context, c *call, _ *struct{}) (autopilot.State, error) {
-	reply, err := invoke[autopilotHealthReply](ctx, c, "Operator.ServerHealth", c.request)
+	reply, err := invoke[wire.AutopilotHealthReply](ctx, c, "Operator.ServerHealth", c.Request)
 	cluster := autopilot.State{Healthy: reply.Healthy, FailureTolerance: reply.FailureTolerance}
 	for _, s := range reply.Servers {
 		server := autopilot.ServerState{Role: autopilot.RoleNonVoter, Healthy: s.Healthy, StableSince: s.StableSince,
@@ -87,9 +88,9 @@ func readAutopilotState(ctx context.Context, c *call, _ *struct{}) (autopilot.St
 
 // applyKeyring covers the LAN pool alone for a local-only request. For any other, the server asks every datacenter itself.
 func applyKeyring(ctx context.Context, c *call, r *gossip.KeyringRequest) ([]gossip.KeyringResponse, error) {
-	args := keyringRequest{request: c.request, KeyringRequest: *r, Forwarded: r.LocalOnly}
+	args := wire.KeyringRequest{Request: c.Request, KeyringRequest: *r, Forwarded: r.LocalOnly}
 	args.LocalOnly = false // Consul allows it only for lists
-	reply, err := invoke[keyringReply](ctx, c, "Internal.KeyringOperation", args)
+	reply, err := invoke[wire.KeyringReply](ctx, c, "Internal.KeyringOperation", args)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +107,7 @@ func applyKeyring(ctx context.Context, c *call, r *gossip.KeyringRequest) ([]gos
 	if len(failures) > 0 {
 		return nil, gossip.KeyringError(failures)
 	}
-	return convertRows(reply.Responses, func(pool keyringPool) gossip.KeyringResponse { return pool.KeyringResponse }), nil
+	return wire.ConvertRows(reply.Responses, func(pool wire.KeyringPool) gossip.KeyringResponse { return pool.KeyringResponse }), nil
 }
 
 // fireEvent prepares the event as a Lictor server would, and has the Consul server authorize and broadcast it.
@@ -120,5 +121,5 @@ func fireEvent(ctx context.Context, c *call, e *userevent.Event) (userevent.Even
 	if err != nil {
 		return fired, err
 	}
-	return fired, c.send(ctx, "Internal.EventFire", eventFireRequest{request: c.request, AllowStale: true, Name: e.Name, Payload: payload})
+	return fired, c.send(ctx, "Internal.EventFire", wire.EventFireRequest{Request: c.Request, AllowStale: true, Name: e.Name, Payload: payload})
 }

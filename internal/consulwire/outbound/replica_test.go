@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package consulwire
+package outbound
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	wire "lictor/internal/consulwire"
 	"lictor/internal/view"
 )
 
@@ -119,7 +120,7 @@ func (f *healthFollower) deliverChanges(ctx context.Context, events *feed[*Healt
 			}
 		case <-due:
 			due, lastDelivery, set.changed = nil, time.Now(), false
-			response, err := newResponse(set.listing(), queryMeta{Index: set.index, KnownLeader: true}, view.Version{})
+			response, err := newResponse(set.listing(), wire.QueryMeta{Index: set.index, KnownLeader: true}, view.Version{})
 			if err != nil {
 				return err
 			}
@@ -216,7 +217,7 @@ func sortEntries(entries []*catalog.Entry, connect bool) {
 
 // fromStreamedEntry is fromHealthEntry for the entry of an event.
 func fromStreamedEntry(e *catalog.Entry) *catalog.Entry {
-	return withNonNilMaps(fromHealthEntry(healthEntry{e.Node, toCatalogService(e.Service), e.Checks}))
+	return withNonNilMaps(fromHealthEntry(wire.HealthEntry{Node: e.Node, Service: wire.ToCatalogService(e.Service), Checks: e.Checks}))
 }
 
 // withNonNilMaps returns a copy of e whose JSON has no null in place of a map. An event cannot distinguish null from empty.
