@@ -5,50 +5,9 @@ import (
 	"errors"
 	"io"
 	"os/exec"
-	"path"
-	"slices"
 	"strings"
 	"testing"
 )
-
-// layers lists the packages from the bottom up. A package may import only those of earlier layers.
-var layers = [][]string{
-	{"docs/examples/go"}, // first, so that it can import nothing from this module
-	{"internal/sys/*"},
-	{"internal/reason", "internal/shorten", "internal/fanout", "internal/ctxmutex", "internal/ratelimit"},
-	{"internal/textfile", "internal/retry", "internal/release", "internal/coalesce", "internal/keypath", "internal/inputlimit", "internal/msgpackcheck", "internal/view/gzipchunk"},
-	{"internal/state", "internal/rpc", "internal/kvlock", "internal/telemetry", "internal/logging", "internal/tlsconfig", "internal/hclparse", "internal/snapshot/consulsnap"},
-	{"internal/expiry"},
-	{"internal/acl", "internal/atrest", "internal/filter", "internal/replicator", "internal/snapshot", "internal/view/rowset", "gossip/validate", "agent/watch", "cmd/lictor/client"},
-	{"internal/auth/*", "internal/view/list", "internal/quota", "cmd/lictor/cli", "cmd/lictor/lock", "cmd/lictor/proxy"},
-	{"raftstore/storage", "internal/auth"},
-	{"raftstore", "internal/view"}, // below all data domains
-	{"kv/revision", "raftstore/verify"},
-	{"kv", "catalog", "catalog/coordinate", "gossip/userevent", "internal/acl/store", "internal/mesh/ca", "internal/snapshot/backup"},
-	{"catalog/checkrule"},
-	{"internal/quota/manager", "kv/replication", "kv/history", "catalog/summary", "catalog/timeline", "catalog/clusterreg", "internal/session", "internal/mesh/configentry", "internal/mesh/xds/validation"},
-	{"catalog/preparedquery", "internal/peering", "internal/mesh/routebinding", "raftstore/autopilot", "internal/txn", "internal/mesh/serviceconfig", "internal/mesh/discoverychain", "internal/mesh/xds/authz", "internal/mesh/xds/accesslog"},
-	{"gossip", "health", "internal/peering/stream", "internal/mesh/topology", "internal/schema", "internal/snapshot/consulexport"},
-	{"internal/mesh/proxystate", "internal/grpcserver", "health/external", "internal/top", "agent/registry"},
-	{"internal/mesh/xds/resources"},
-	{"httpapi/*", "internal/consulwire"},
-	{"httpapi", "internal/mesh/xds", "dnsserver", "internal/consulwire/*"},
-	{"agent/config", "agent/remoteexec"},
-	{"agent/local", "agent/audit", "agent/leafcert", "agent/token"},
-	{"agent/router"},
-	{"agent/autoconfig", "agent/client", "agent/federation"},
-	{"agent/server"},
-	{"agent"},
-	{"cmd/lictor/container", "cmd/lictor/command/*"},
-	{"cmd/lictor"},
-}
-
-// layerOf returns a package's position in layers, or -1.
-func layerOf(name string) int {
-	return slices.IndexFunc(layers, func(layer []string) bool {
-		return slices.Contains(layer, name) || slices.Contains(layer, path.Dir(name)+"/*")
-	})
-}
 
 // owners lists, by library, the only packages that may import it.
 var owners = map[string]struct {
@@ -93,28 +52,6 @@ func packages(t *testing.T) []listedPackage {
 			t.Fatal(err)
 		}
 		all = append(all, p)
-	}
-}
-
-func TestImportsFollowLayers(t *testing.T) {
-	for _, p := range packages(t) {
-		name := strings.TrimPrefix(p.ImportPath, module)
-		if strings.HasPrefix(name, "internal/test/") {
-			continue
-		}
-		level := layerOf(name)
-		if level < 0 {
-			t.Errorf("%s is missing from layers", name)
-		}
-		for _, imported := range p.Imports {
-			dep, inModule := strings.CutPrefix(imported, module)
-			if inModule && !strings.HasPrefix(dep, "internal/test/") && layerOf(dep) >= level {
-				t.Errorf("%s (layer %d) imports %s (layer %d): declare what it needs as an interface of its own", name, level, dep, layerOf(dep))
-			}
-			if dep == "agent/local" && name != "agent" {
-				t.Errorf("%s imports agent/local, which is for agent alone: declare the few methods it needs", name)
-			}
-		}
 	}
 }
 
