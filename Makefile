@@ -140,5 +140,7 @@ heartbeat-bench: build ## measure the leader with 50,000 cluster registrations a
 .PHONY: xds-bench
 xds-bench: build ## time one endpoint change reaching 1,000 xDS streams; Linux only
 	$(GO) test -v -tags fleet,$(TAGS) -run '^$$' -bench XDS -benchtime 20x ./internal/test/fleet
+api-test: build ## run the tests of Consul's Go client against the agent; RUN=REGEXP selects tests
+	$(GO) test -count=1 -parallel 4 -timeout 20m -tags apisuite -run 'Client/./$(value RUN)' ./internal/test/apisuite
 clean:
 	rm -rf bin
