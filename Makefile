@@ -18,11 +18,15 @@ LICTOR_LATEST ?= bin/lictor-835bec73
 UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' LICTOR_PREVIOUS='$(abspath $(LICTOR_PREVIOUS))' LICTOR_LATEST='$(abspath $(LICTOR_LATEST))' \
 	$(GO) test -v -count=1 -tags upgrade -parallel 4 -timeout 20m ./internal/test/upgrade
 
-.PHONY: install uninstall dist dist-test
-.PHONY: build run cluster federation test race check check-generated ui ui-check ui-test upgrade-test upgrade-fixtures migration-test windows-test bench fuzz crash chaos federation-test soak siege sim fleet clean
+# Every target whose name has no slash or dot is a command, not a file.
+.PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
+
+##@ Build and install
 
 build: ## build a static, stripped binary in bin/
 	CGO_ENABLED=0 $(GO) build -tags $(TAGS) -trimpath -ldflags '$(GO_LDFLAGS)' -o $(BIN) ./cmd/lictor
+help: ## list the targets
+	@awk '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.* ## / { printf "  %-18s %s\n", substr($$1, 1, length($$1) - 1), substr($$0, index($$0, " ## ") + 4) }' Makefile
 # sudo usually drops Go from PATH. In that case, install the binary that `make build` left.
 install: $(if $(shell command -v $(GO) 2>/dev/null),build) ## install the binary, man pages, completions and systemd unit; honours PREFIX and DESTDIR
 	DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX:~/%=$(HOME)/%)' dist/install $(BIN)
@@ -30,117 +34,117 @@ uninstall: ## remove the installed files; keeps configuration and data
 	DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX:~/%=$(HOME)/%)' dist/install -u
 dist: build ## build archives, deb and rpm packages and checksums in bin/dist for PLATFORMS
 	GO='$(GO)' TAGS=$(TAGS) GO_LDFLAGS='$(GO_LDFLAGS)' VERSION='$(VERSION)' dist/release $(PLATFORMS)
-dist-test: dist ## test the release files, and installing the last commit from source; needs dpkg and unzip, and root and rpm for all tests
-	PLATFORMS='$(PLATFORMS)' $(GO) test -v -count=1 -tags dist -timeout 20m ./internal/test/install
+ui: $(WEB_DEPS) ## rebuild the committed web UI assets; needs Node.js 20.19 or later
+	cd $(WEB) && npm run build
+ui-pictures: build $(WEB_DEPS) ## retake the pictures of the web UI in docs/guides/ui; needs chromium, as ui-test does
+	cd $(WEB) && npx playwright test -c tests/pictures
+bench-chart: ## redraw the chart in docs/reference/performance.md from its tables
+	$(GO) run ./internal/test/bench/chart
+upgrade-fixtures: $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) $(LICTOR_LATEST) ## regenerate the upgrade test's fixtures with the releases; Linux only
+	$(UPGRADE_TEST) -run TestGenerateFixtures -generate
+clean: ## remove bin/
+	rm -rf bin
+
+##@ Run on this machine
 run: build ## run an in-memory development server on Consul's ports
 	$(BIN) agent -dev -log-level=info
 cluster: build ## run three servers and a client on loopback
 	dist/cluster $(BIN)
 federation: build ## run two datacenters with a server and a client each on loopback
 	dist/federation $(BIN)
-.PHONY: mesh proxy-bench
 mesh: build ## run two services that talk through built-in sidecar proxies on loopback
 	dist/mesh $(BIN)
-proxy-bench: build ## compare the built-in proxy with HAProxy over mutual TLS: 45 seconds; needs Linux and haproxy in PATH
-	$(GO) test -run '^$$' -tags proxybench -bench . -benchtime 1x ./internal/test/proxybench
+
+##@ Before each commit
 test: ## run the quick tests
 	$(GO) test -tags $(TAGS) -timeout 20m ./...
+check: ## gofmt, vet, staticcheck, errorlint, line length and mixed operators
+	.ci/lint
+check-generated: ## fail if go generate would change a file
+	.ci/generated
+ui-check: $(WEB_DEPS) ## type-check and lint the web UI, and fail if its assets are out of date
+	cd $(WEB) && npm run check
+	.ci/ui-assets
+
+##@ Test suites that CI also runs
 # These tests change a follower's address, which triggers a data race inside hashicorp/raft (docs/internals/raft.md). `make test` runs them.
 RAFT_ADDRESS_TESTS := ServersRestartAtNewAddresses|AllAddressesChange|MovedServerCompletesQuorum|CloneGivesNoSecondLeader|CloneReplacesOriginal|WholeClusterIsCopiedToNewHosts
 race: ## run the quick tests under the race detector; needs a C compiler
 	GO='$(GO)' .ci/race -tags $(TAGS) -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$'
-check: ## gofmt, vet, staticcheck, errorlint, line length and mixed operators
-	.ci/lint
-.PHONY: vulncheck
-vulncheck: ## list known vulnerabilities in Go and the dependencies; needs access to vuln.go.dev, so CI does not run it
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) ./cmd/lictor
-check-generated: ## fail if go generate would change a file
-	.ci/generated
-ui: $(WEB_DEPS) ## rebuild the committed web UI assets; needs Node.js 20.19 or later
-	cd $(WEB) && npm run build
-ui-check: $(WEB_DEPS) ## type-check and lint the web UI, and fail if its assets are out of date
-	cd $(WEB) && npm run check
-	.ci/ui-assets
 ui-test: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or CHROMIUM=/path/to/browser
 	cd $(WEB) && npm test
-.PHONY: ui-pictures
-ui-pictures: build $(WEB_DEPS) ## retake the pictures of the web UI in docs/guides/ui; needs chromium, as ui-test does
-	cd $(WEB) && npx playwright test -c tests/pictures
-$(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
-	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
-upgrade-test: build $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) $(LICTOR_LATEST) ## open data written by the releases, upgrade clusters from them and roll back
-	$(UPGRADE_TEST)
-upgrade-fixtures: $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) $(LICTOR_LATEST) ## regenerate the upgrade test's fixtures with the releases; Linux only
-	$(UPGRADE_TEST) -run TestGenerateFixtures -generate
-bin/lictor-ef655cd bin/lictor-8fc11c4e bin/lictor-835bec73:
-	GO='$(GO)' .ci/build-release $(@:bin/lictor-%=%) $@
-migration-test: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 in PATH, or CONSUL=/path/to/consul
-	$(GO) test -v -count=1 -tags migration -timeout 20m ./internal/test/migration
-windows-test: build ## smoke-test the Windows build; needs Linux amd64 with wine, wine64 and binutils
-	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -tags $(TAGS) -trimpath -ldflags '-s -w' -o bin/lictor.exe ./cmd/lictor
-	$(GO) test -v -count=1 -tags wine -parallel 5 ./internal/test/wine
-bench: ## run the benchmarks
-	$(GO) test -run '^$$' -bench . -benchmem ./...
-fuzz: ## ten seconds for each fuzz test
-	.ci/fuzz 10s
-crash: build ## kill -9 under load: 50 server kills, 200 leader kills, 30 kills in an encrypted cluster; full-disk tests
-	$(GO) test -count=1 -tags crash -timeout 30m ./internal/test/crash
-chaos: build ## five minutes of partitions, pauses, kills and leadership transfers; needs root, iproute2 and iptables
-	$(GO) test -v -count=1 -tags chaos -timeout 60m -run 'Chaos|Network|Sweep' ./internal/test/chaos
-federation-test: build ## test WAN federation with latency, packet loss, partitions and clock skew: six minutes; needs root, iproute2 and TUN devices
-	$(GO) test -v -count=1 -tags chaos -timeout 15m -run Federation ./internal/test/chaos
-soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK_TIME=10m for less
-	$(GO) test -v -count=1 -tags soak -timeout 25h -run TestSoak ./internal/test/soak
-siege: build ## measure client impact while each port is overloaded; tune with SIEGE_RUN, SIEGE_ROUNDS and SIEGE_TIME
-	$(GO) test -v -count=1 -tags siege -timeout 2h ./internal/test/overload
-sim: ## simulate a 1,000-member gossip pool and a WAN of 20 datacenters, in one process: about ten minutes
-	$(GO) test -count=1 -tags sim -timeout 60m -run TestScale -v ./gossip
-.PHONY: simulate
-SIMULATE_TIME ?= 5m
-simulate: ## run the fixed seeds of the whole-system simulation, then new ones for SIMULATE_TIME; SEED=N repeats one seed, ALL_FEATURES=1 turns every feature on
-	$(GO) test -v -count=1 -tags $(TAGS) -timeout 0 -run Seeds ./internal/test/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0) $(if $(ALL_FEATURES),-all-features)
-fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
-	$(GO) test -v -tags fleet -bench Fleet -benchtime 1x ./internal/test/fleet
-.PHONY: container-test conformance xds-conformance release-compat agent-bench
-container-test: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
-	.ci/container
+guides-test: build ## run the commands of the guides and compare their output; RUN=REGEXP selects pages; needs Linux, curl, dig, ip, jq and python3
+	$(GO) test -v -count=1 -parallel 4 -tags guides -run 'Shell|Pages/($(or $(value RUN),.))' ./internal/test/guides
+examples-test: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
+	$(GO) build -o bin/hello-go ./docs/examples/go
+	$(GO) test -v -count=1 -tags examples ./internal/test/examples
+api-test: build ## run the tests of Consul's Go client against the agent; RUN=REGEXP selects tests
+	$(GO) test -count=1 -parallel 4 -timeout 20m -tags apisuite -run 'Client/./$(value RUN)' ./internal/test/apisuite
 conformance: build ## compare HTTP, DNS and CLI responses with recordings of Consul; RUN=REGEXP selects scenarios
 	.ci/conformance '$(value RUN)'
 xds-conformance: build ## compare xDS resources with recordings of Consul; RUN=REGEXP selects scenarios; needs python3
 	.ci/xds '$(value RUN)'
 release-compat: build $(LICTOR_LATEST) ## fail if a conformance request that works on the last release is refused, loses a field or changes a type
 	.ci/release-compat '$(LICTOR_LATEST)'
+upgrade-test: build $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) $(LICTOR_LATEST) ## open data written by the releases, upgrade clusters from them and roll back
+	$(UPGRADE_TEST)
+migration-test: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 in PATH, or CONSUL=/path/to/consul
+	$(GO) test -v -count=1 -tags migration -timeout 20m ./internal/test/migration
+loadbalancer-test: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
+	$(GO) test -v -count=1 -exec 'unshare --map-root-user --net' -tags loadbalancer ./internal/test/loadbalancer
+container-test: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
+	.ci/container
+dist-test: dist ## test the release files, and installing the last commit from source; needs dpkg and unzip, and root and rpm for all tests
+	PLATFORMS='$(PLATFORMS)' $(GO) test -v -count=1 -tags dist -timeout 20m ./internal/test/install
+windows-test: build ## smoke-test the Windows build; needs Linux amd64 with wine, wine64 and binutils
+	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -tags $(TAGS) -trimpath -ldflags '-s -w' -o bin/lictor.exe ./cmd/lictor
+	$(GO) test -v -count=1 -tags wine -parallel 5 ./internal/test/wine
+crash: build ## kill -9 under load: 50 server kills, 200 leader kills, 30 kills in an encrypted cluster; full-disk tests
+	$(GO) test -count=1 -tags crash -timeout 30m ./internal/test/crash
+chaos: build ## five minutes of partitions, pauses, kills and leadership transfers; needs root, iproute2 and iptables
+	$(GO) test -v -count=1 -tags chaos -timeout 60m -run 'Chaos|Network|Sweep' ./internal/test/chaos
+
+##@ Long tests and other checks that CI does not run
+SIMULATE_TIME ?= 5m
+simulate: ## run the fixed seeds of the whole-system simulation, then new ones for SIMULATE_TIME; SEED=N repeats one seed, ALL_FEATURES=1 turns every feature on
+	$(GO) test -v -count=1 -tags $(TAGS) -timeout 0 -run Seeds ./internal/test/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0) $(if $(ALL_FEATURES),-all-features)
+gossip-scale: ## run a 1,000-member gossip pool and a WAN of 20 datacenters, in one process: about ten minutes
+	$(GO) test -count=1 -tags sim -timeout 60m -run TestScale -v ./gossip
+sim: gossip-scale
+federation-test: build ## test WAN federation with latency, packet loss, partitions and clock skew: six minutes; needs root, iproute2 and TUN devices
+	$(GO) test -v -count=1 -tags chaos -timeout 15m -run Federation ./internal/test/chaos
+soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK_TIME=10m for less
+	$(GO) test -v -count=1 -tags soak -timeout 25h -run TestSoak ./internal/test/soak
+fuzz: ## ten seconds for each fuzz test
+	.ci/fuzz 10s
+vulncheck: ## list known vulnerabilities in Go and the dependencies; needs access to vuln.go.dev, so CI does not run it
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) ./cmd/lictor
+
+##@ Benchmarks
+bench: ## run the Go microbenchmarks of all packages; the targets below measure the built binary
+	$(GO) test -run '^$$' -bench . -benchmem ./...
 agent-bench: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects workloads, VS=PATH adds a second binary, ROUNDS and SECONDS set the length; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '$(value RUN)' -vs '$(VS)' -rounds $(or $(ROUNDS),3) -seconds $(or $(SECONDS),4)
-.PHONY: peers-bench bench-chart
 peers-bench: build ## put one load on three servers of Lictor, and of CONSUL=PATH and ETCD=PATH if set: two minutes each; Linux only
 	$(GO) run -C internal/test/bench/peers . agent $(abspath $(BIN))
 	$(if $(CONSUL),$(GO) run -C internal/test/bench/peers . agent $(abspath $(CONSUL)))
 	$(if $(ETCD),$(GO) run -C internal/test/bench/peers . etcd $(abspath $(ETCD)))
-bench-chart: ## redraw the chart in docs/reference/performance.md from its tables
-	$(GO) run ./internal/test/bench/chart
-.PHONY: quota-bench
-quota-bench: build ## measure one token's p99 while another sends ten times its rate quota: one minute; Linux only
-	$(GO) run ./internal/test/bench -bin $(BIN) -run '^quota$$' -seconds 10
-.PHONY: memory-bench
 memory-bench: build ## check the peak memory of deletes, restores, restarts and a follower's catch-up; needs Linux, and 2 GiB of disk space
 	$(GO) test -v -run '^$$' -tags crash -bench Memory -benchtime 1x -timeout 30m ./internal/test/crash
-.PHONY: guides-test
-guides-test: build ## run the commands of the guides and compare their output; RUN=REGEXP selects pages; needs Linux, curl, dig, ip, jq and python3
-	$(GO) test -v -count=1 -parallel 4 -tags guides -run 'Shell|Pages/($(or $(value RUN),.))' ./internal/test/guides
-.PHONY: examples-test
-examples-test: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
-	$(GO) build -o bin/hello-go ./docs/examples/go
-	$(GO) test -v -count=1 -tags examples ./internal/test/examples
-.PHONY: loadbalancer-test heartbeat-bench
-loadbalancer-test: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
-	$(GO) test -v -count=1 -exec 'unshare --map-root-user --net' -tags loadbalancer ./internal/test/loadbalancer
+quota-bench: build ## measure one token's p99 while another sends ten times its rate quota: one minute; Linux only
+	$(GO) run ./internal/test/bench -bin $(BIN) -run '^quota$$' -seconds 10
 heartbeat-bench: build ## measure the leader with 50,000 cluster registrations and a heartbeat every 10 s; Linux only
 	$(GO) test -run '^$$' -tags loadbalancer -bench . -benchtime 1x ./internal/test/loadbalancer
-.PHONY: xds-bench
+proxy-bench: build ## compare the built-in proxy with HAProxy over mutual TLS: 45 seconds; needs Linux and haproxy in PATH
+	$(GO) test -run '^$$' -tags proxybench -bench . -benchtime 1x ./internal/test/proxybench
 xds-bench: build ## time one endpoint change reaching 1,000 xDS streams; Linux only
 	$(GO) test -v -tags fleet,$(TAGS) -run '^$$' -bench XDS -benchtime 20x ./internal/test/fleet
-api-test: build ## run the tests of Consul's Go client against the agent; RUN=REGEXP selects tests
-	$(GO) test -count=1 -parallel 4 -timeout 20m -tags apisuite -run 'Client/./$(value RUN)' ./internal/test/apisuite
-clean:
-	rm -rf bin
+fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
+	$(GO) test -v -tags fleet -bench Fleet -benchtime 1x ./internal/test/fleet
+siege: build ## measure client impact while each port is overloaded; tune with SIEGE_RUN, SIEGE_ROUNDS and SIEGE_TIME
+	$(GO) test -v -count=1 -tags siege -timeout 2h ./internal/test/overload
+
+$(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
+	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
+bin/lictor-ef655cd bin/lictor-8fc11c4e bin/lictor-835bec73:
+	GO='$(GO)' .ci/build-release $(@:bin/lictor-%=%) $@
