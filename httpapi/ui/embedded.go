@@ -3,11 +3,13 @@ package ui
 import (
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"crypto/sha256"
 	"embed"
 	"encoding/json"
 	"fmt"
 	"html"
+	"io"
 	"net/http"
 	"strings"
 
@@ -57,22 +59,32 @@ func serveIndex(w http.ResponseWriter, r *http.Request, page string) {
 	serveContent(w, r, index, []byte(strings.ReplaceAll(page, `"./`, `"./`+strings.Repeat("../", depth))))
 }
 
-// serveAsset compresses on each request. A browser fetches an asset once, so a cache would only cost memory.
+// serveAsset serves a file of _static. They are stored compressed, which is also how browsers request them.
 func serveAsset(w http.ResponseWriter, r *http.Request) {
-	body, err := assets.ReadFile("assets" + r.URL.Path)
+	body, err := assets.ReadFile("assets" + r.URL.Path + ".gz")
 	if err != nil {
 		writeText(w, http.StatusNotFound, errMissing)
+		return
+	}
+	if gzipchunk.Accepted(r.Header) {
+		w.Header().Set("Content-Encoding", "gzip")
+	} else if body, err = gunzip(body); err != nil {
+		writeText(w, http.StatusInternalServerError, "cannot decompress the asset: "+err.Error()+"\n")
 		return
 	}
 	if r.URL.Path != licenses {
 		setDefaultHeader(w, "Cache-Control", "max-age=31536000, immutable")
 	}
 	w.Header().Add("Vary", "Accept-Encoding")
-	if len(body) >= gzipchunk.Threshold && gzipchunk.Accepted(r.Header) {
-		w.Header().Set("Content-Encoding", "gzip")
-		body = gzipchunk.Encode(body)
-	}
 	serveContent(w, r, r.URL.Path, body)
+}
+
+func gunzip(data []byte) ([]byte, error) {
+	r, err := gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(r)
 }
 
 func serveContent(w http.ResponseWriter, r *http.Request, name string, body []byte) {

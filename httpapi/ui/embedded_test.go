@@ -18,12 +18,12 @@ import (
 
 func assetNames(t *testing.T, pattern string) []string {
 	t.Helper()
-	names, err := fs.Glob(assets, "assets/_static/"+pattern)
+	names, err := fs.Glob(assets, "assets/_static/"+pattern+".gz")
 	if len(names) == 0 {
 		t.Fatalf("no asset matches %s: %v", pattern, err)
 	}
 	for i := range names {
-		names[i] = path.Base(names[i])
+		names[i] = strings.TrimSuffix(path.Base(names[i]), ".gz")
 	}
 	return names
 }

@@ -1,1 +1,0 @@
-import{M as e}from"./index-T2ItW1NY.js";function t({share:t,tone:n=``}){return e(`div`,{class:`bar ${n}`,style:{"--share":`${Math.min(t||0,1)*100}%`}})}export{t};

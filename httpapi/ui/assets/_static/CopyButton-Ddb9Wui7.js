@@ -1,1 +1,0 @@
-import{E as e,M as t}from"./index-T2ItW1NY.js";function n({label:n,text:r}){async function i(){try{await navigator.clipboard.writeText(r),e(`Copied ${n}`)}catch{prompt(`Copy ${n}`,r)}}return t(`button`,{type:`button`,class:`small`,"aria-label":`Copy ${n}`,onClick:()=>void i(),children:`Copy`})}export{n as t};

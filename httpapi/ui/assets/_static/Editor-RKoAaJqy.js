@@ -1,2 +1,0 @@
-const __vite__mapDeps=(i,m=__vite__mapDeps,d=(m.f||(m.f=["./CodeMirror-CYYHMvd5.js","./index-T2ItW1NY.js","./index-D7buVMd8.css"])))=>i.map(i=>d[i]);
-import{M as e,d as t,h as n,l as r}from"./index-T2ItW1NY.js";var i=()=>r(()=>import(`./CodeMirror-CYYHMvd5.js`),__vite__mapDeps([0,1,2]),import.meta.url);function a(r){return e(n,{query:t(i),children:({CodeMirror:t})=>e(t,{...r})})}export{a as t};

@@ -1,1 +1,0 @@
-import{M as e}from"./index-T2ItW1NY.js";function t({meta:t}){let n=t?.[`external-source`];return n?e(`p`,{class:`notice warning`,children:[`Managed by `,n,`, which may overwrite changes made here.`]}):null}export{t};

@@ -1,1 +1,0 @@
-var e=new Intl.Collator(void 0,{numeric:!0}).compare;export{e as t};
