@@ -227,7 +227,7 @@ func TestPeeringTokenWorksOnce(t *testing.T) {
 	})
 }
 
-// This covers the Go client's TestAPI_Peering_GenerateToken_Read_Establish_Delete, which .ci/api-tests leaves out.
+// This covers the Go client's TestAPI_Peering_GenerateToken_Read_Establish_Delete, which package apisuite leaves out.
 func TestPeeringLifecycle(t *testing.T) {
 	twoClusters(t, 1, func(a, b *Cluster) {
 		expect := func(c *Cluster, state string) {
