@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,9 +14,12 @@ import (
 	"github.com/miekg/dns"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+
+	"lictor/internal/telemetry"
 )
 
 // Every metric in testdata/metrics.tsv appears with its type after a small workload. Dashboards depend on them.
+// Every metric that appears is declared.
 func TestMetricNames(t *testing.T) {
 	server := start(t, t.TempDir())
 	runWorkload(server)
@@ -99,6 +103,7 @@ func (s *testAgent) checkMetrics(kinds ...string) {
 	for end := time.Now().Add(waitTimeout); ; time.Sleep(50 * time.Millisecond) {
 		missing := s.missing(wanted)
 		if missing == "" {
+			s.checkDeclared()
 			return
 		}
 		if time.Now().After(end) {
@@ -120,6 +125,50 @@ func (s *testAgent) missing(wanted map[string]string) string {
 		}
 	}
 	return strings.Join(missing, " ")
+}
+
+// checkDeclared checks that each metric that the agent reports is declared with its type and labels. It finds the declaration by
+// the HELP text, which is unique.
+func (s *testAgent) checkDeclared() {
+	s.t.Helper()
+	groups, err := telemetry.Declarations()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	byHelp := map[string]telemetry.Declaration{}
+	for _, g := range groups {
+		for _, d := range g.Metrics {
+			byHelp[d.Help()] = d
+		}
+	}
+	prometheusTypes := map[string]string{"counter": "COUNTER", "gauge": "GAUGE", "sample": "SUMMARY", "timer": "SUMMARY"}
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(strings.NewReader(s.get("/v1/agent/metrics?format=prometheus")))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for name, family := range families {
+		if !strings.HasPrefix(name, "consul_") {
+			continue
+		}
+		d, ok := byHelp[family.GetHelp()]
+		if !ok {
+			s.t.Errorf("%s is not declared in internal/telemetry/metrics.tsv", name)
+			continue
+		}
+		if kind := family.GetType().String(); kind != prometheusTypes[d.Type] {
+			s.t.Errorf("%s is a %s, but is declared as a %s", name, kind, d.Type)
+		}
+		for _, series := range family.GetMetric() {
+			var labels []string
+			for _, l := range series.GetLabel() {
+				labels = append(labels, l.GetName())
+			}
+			if !slices.Equal(slices.Sorted(slices.Values(labels)), slices.Sorted(slices.Values(d.Labels))) {
+				s.t.Errorf("%s has the labels %v, but is declared with %v", name, labels, d.Labels)
+			}
+		}
+	}
 }
 
 // An RPC counts as failed even if no server was known.

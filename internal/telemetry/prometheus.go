@@ -17,11 +17,18 @@ import (
 type exporter struct {
 	r        *Registry
 	registry *prometheus.Registry
-	help     func() map[string]string
+	declared func() declarationIndex // parsed on the first scrape
 }
 
 func newExporter(r *Registry) *exporter {
-	e := &exporter{r: r, registry: prometheus.NewRegistry(), help: sync.OnceValue(helpTexts)}
+	e := &exporter{r: r, registry: prometheus.NewRegistry()}
+	e.declared = sync.OnceValue(func() declarationIndex {
+		groups, err := Declarations()
+		if err != nil {
+			r.log.Error("failed to load metric descriptions", "error", err)
+		}
+		return indexDeclarations(groups)
+	})
 	e.registry.MustRegister(e, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return e
 }
@@ -129,9 +136,9 @@ func (e *exporter) describe(id seriesID, name string) (desc *prometheus.Desc, va
 	for i, l := range id.labels {
 		names[i], values[i] = prometheusName(l.Name), strings.ToValidUTF8(l.Value, "�")
 	}
-	help := e.help()[id.name]
-	if help == "" {
-		help = id.name
+	help := id.name
+	if d, ok := e.declared().find(id.name); ok {
+		help = d.Help()
 	}
 	return prometheus.NewDesc(prometheusName(name), help, names, nil), values
 }

@@ -83,7 +83,7 @@ func TestPrometheusText(t *testing.T) {
 		timer.Duration(2 * time.Millisecond)
 	}
 	wantLines(t, scrape(t, r),
-		"# HELP consul_raft_apply raft.apply, a counter of raft transactions / interval",
+		"# HELP consul_raft_apply Commands that this server submitted to the Raft log as the leader. Unit: entries.",
 		"# TYPE consul_raft_apply counter",
 		"consul_raft_apply 5",
 		"# TYPE consul_leader_replication_acl_policies_index gauge",
