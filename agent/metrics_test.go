@@ -184,6 +184,12 @@ func TestFailedCallsAreCounted(t *testing.T) {
 	if status, text := s.call("GET", "/v1/catalog/nodes", ""); status != http.StatusInternalServerError {
 		t.Fatal(status, text)
 	}
+	s.call("GET", "/v1/catalog/datacenters", "")
+	for _, name := range []string{"consul_client_api_catalog_datacenters", "consul_client_rpc_error_catalog_datacenters"} {
+		if n := s.metric(name + `{node="c1"}`); n != 1 {
+			t.Errorf("%s is %v after one failed request", name, n)
+		}
+	}
 	failed, made := s.metric("consul_client_rpc_failed"), s.metric("consul_client_rpc")
 	if failed == 0 || failed > made {
 		t.Errorf("%v of %v RPCs failed", failed, made)

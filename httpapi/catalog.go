@@ -71,13 +71,13 @@ func countedCall[A, R any](s *Server, count *apiCounters, r *http.Request, m rpc
 
 // datacenters handles GET /v1/catalog/datacenters, sorted by round-trip time.
 func (h catalogHandler) datacenters(w http.ResponseWriter, r *http.Request) (any, error) {
+	h.counters.datacenters.countRequest()
 	names, err := coordinate.NamesMethod.Call(r.Context(), h.Caller, rpc.Header{Token: requestToken(r)}, &struct{}{})
+	h.counters.datacenters.countResult(r, err)
 	if err != nil {
 		return nil, err
 	}
 	markCacheable(w, r)
-	h.counters.datacenters.countRequest()
-	h.counters.datacenters.countResult(r, nil)
 	return names, nil
 }
 
