@@ -240,3 +240,13 @@ func TestMetricsHaveConsulLabels(t *testing.T) {
 		s.eventually(name+" has a value", func() bool { return s.metric("consul_"+name) > 0 })
 	}
 }
+
+func TestPreparedQueryWriteIsTimedOnce(t *testing.T) {
+	s := start(t, t.TempDir())
+	if status, text := s.call("POST", "/v1/query", `{"Name": "q", "Service": {"Service": "web"}}`); status != http.StatusOK {
+		t.Fatal(status, text)
+	}
+	if n := s.metric("consul_prepared_query_apply_count"); n != 1 {
+		t.Errorf("one write was timed %v times", n)
+	}
+}

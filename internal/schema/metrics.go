@@ -16,7 +16,7 @@ var operations = map[string][]string{
 // writeMetrics names the write latency timers, by command name.
 var writeMetrics = map[string]string{
 	"kvs": "kvs.apply", "register": "catalog.register", "deregister": "catalog.deregister", "session": "session.apply",
-	"txn": "txn.apply", "prepared-query": "prepared-query.apply",
+	"txn": "txn.apply",
 }
 
 // operationLabel returns the op label of a KV or session command, and "" for other commands.
