@@ -15,6 +15,7 @@ import (
 	"lictor/agent/local"
 	"lictor/agent/server"
 	"lictor/agent/token"
+	"lictor/httpapi"
 	"lictor/internal/atrest"
 	"lictor/internal/rpc"
 	"lictor/internal/sys/atomicfile"
@@ -28,24 +29,6 @@ type keyRotator struct {
 	local   *local.State
 	auto    *autoconfig.Client
 	server  *server.Server // nil on client agents
-}
-
-// An atRestReport counts the stored data by encryption key.
-type atRestReport struct {
-	File    string      // key file path, or ""
-	Writes  string      // ID of the active key; "" is plaintext
-	Under   []atRestUse // keys in use, and plaintext as ""
-	Unused  []string    // keys that can be removed from the file
-	Done    bool        // all data uses the active key
-	Restart bool        // raft.db may hold deleted data until the next start compacts it
-}
-
-// An atRestUse counts the data encrypted with one key.
-type atRestUse struct {
-	Key       string
-	Entries   int // Raft log entries
-	Snapshots int // Raft snapshots
-	Files     int // registrations, tokens, the auto_config response and Raft states that a resync has set aside
 }
 
 // openKeys reads the key file at startup.
@@ -108,16 +91,16 @@ func (k *keyRotator) encryptedFiles() ([]string, error) {
 }
 
 // keyUsage scans the data directory for key usage.
-func (k *keyRotator) keyUsage() (*atRestReport, error) {
+func (k *keyRotator) keyUsage() (*httpapi.AtRestReport, error) {
 	keys := k.keyring.Keys()
-	r := &atRestReport{File: keys.Path(), Done: true, Unused: []string{}, Under: []atRestUse{}}
+	r := &httpapi.AtRestReport{File: keys.Path(), Done: true, Unused: []string{}, Under: []httpapi.AtRestUse{}}
 	if id, ok := keys.PrimaryID(); ok {
 		r.Writes = id.String()
 	}
-	use := map[string]*atRestUse{}
-	entryFor := func(key string) *atRestUse {
+	use := map[string]*httpapi.AtRestUse{}
+	entryFor := func(key string) *httpapi.AtRestUse {
 		if use[key] == nil {
-			use[key] = &atRestUse{Key: key}
+			use[key] = &httpapi.AtRestUse{Key: key}
 		}
 		return use[key]
 	}
@@ -144,7 +127,7 @@ func (k *keyRotator) keyUsage() (*atRestReport, error) {
 		r.Under = append(r.Under, *u)
 		r.Done = r.Done && key == r.Writes
 	}
-	slices.SortFunc(r.Under, func(x, y atRestUse) int { return strings.Compare(x.Key, y.Key) })
+	slices.SortFunc(r.Under, func(x, y httpapi.AtRestUse) int { return strings.Compare(x.Key, y.Key) })
 	for _, id := range keys.IDs() {
 		if key := id.String(); use[key] == nil && key != r.Writes {
 			r.Unused = append(r.Unused, key)

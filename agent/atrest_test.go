@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"lictor/httpapi"
 	"lictor/internal/atrest"
 )
 
@@ -53,7 +54,7 @@ func filesContaining(t *testing.T, dir, text string) (files []string) {
 	return files
 }
 
-func (s *testAgent) rotate() (r atRestReport) {
+func (s *testAgent) rotate() (r httpapi.AtRestReport) {
 	s.t.Helper()
 	status, text := s.call("PUT", "/v1/agent/at-rest/rotate", "")
 	if err := json.Unmarshal([]byte(text), &r); status != http.StatusOK || err != nil {

@@ -27,33 +27,11 @@ import (
 // process adapts the agent to httpapi.Process.
 type process struct{ *Agent }
 
-// self is the response of /v1/agent/self.
-type self struct {
-	Config      selfConfig
-	DebugConfig map[string]any
-	Coord       gossip.Coordinate
-	Member      httpapi.Member
-	Stats       map[string]map[string]string
-	Meta        map[string]string
-	XDS         map[string]any `json:"xDS"`
-}
-
-type selfConfig struct {
-	Datacenter        string
-	PrimaryDatacenter string
-	NodeName          string
-	NodeID            string
-	Revision          string
-	Server            bool
-	Version           string
-	BuildDate         string
-}
-
 // Self implements httpapi.Process.
 func (p process) Self(context.Context) (any, error) {
 	c := p.Cfg
-	out := self{
-		Config: selfConfig{Datacenter: c.Node.Datacenter, PrimaryDatacenter: c.Federate.Primary, NodeName: c.Node.Name,
+	out := httpapi.AgentSelf{
+		Config: httpapi.SelfConfig{Datacenter: c.Node.Datacenter, PrimaryDatacenter: c.Federate.Primary, NodeName: c.Node.Name,
 			NodeID: p.NodeID, Revision: p.Build.Revision, Server: c.Server.Server, Version: p.Build.Version, BuildDate: p.Build.Date},
 		DebugConfig: p.current.Load().Sanitized(),
 		Stats:       p.stats(),

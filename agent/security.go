@@ -12,16 +12,10 @@ import (
 
 	"lictor/agent/config"
 	"lictor/catalog"
+	"lictor/httpapi"
 	"lictor/internal/acl"
 	"lictor/internal/tlsconfig"
 )
-
-// securityFinding is an insecure setting and its fix.
-type securityFinding struct {
-	Key   string // configuration key
-	Text  string // description of the risk
-	Close string // configuration line or command
-}
 
 // securityCheck detects one kind of insecure setting.
 type securityCheck struct {
@@ -91,12 +85,12 @@ func when(insecure bool, text string) string {
 }
 
 // securityFindings runs all security checks.
-func (p process) securityFindings() []securityFinding {
+func (p process) securityFindings() []httpapi.SecurityFinding {
 	c := p.current.Load()
-	all := []securityFinding{}
+	all := []httpapi.SecurityFinding{}
 	for _, i := range securityChecks() {
 		if text := i.detect(p.Agent, c); text != "" {
-			all = append(all, securityFinding{i.key, text, i.fix})
+			all = append(all, httpapi.SecurityFinding{Key: i.key, Text: text, Close: i.fix})
 		}
 	}
 	return all

@@ -9,11 +9,12 @@ import (
 
 	"lictor/agent/config"
 	"lictor/catalog"
+	"lictor/httpapi"
 )
 
 func (s *testAgent) findingKeys() []string {
 	s.t.Helper()
-	var all []securityFinding
+	var all []httpapi.SecurityFinding
 	if err := json.Unmarshal([]byte(s.get("/v1/agent/security")), &all); err != nil {
 		s.t.Fatal(err)
 	}

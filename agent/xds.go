@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"lictor/agent/token"
+	"lictor/httpapi"
 	"lictor/internal/logging"
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/mesh/xds"
@@ -30,7 +31,7 @@ func (a *Agent) newXDS() *xds.Server {
 }
 
 // describe adds the ports that are really open to /v1/agent/self. Nomad schedules mesh jobs on any node that reports one.
-func (p *grpcPorts) describe(out *self) {
+func (p *grpcPorts) describe(out *httpapi.AgentSelf) {
 	preferred := p.plain.number
 	if preferred < 0 {
 		preferred = p.secure.number

@@ -100,7 +100,7 @@ func deleteResponse(existed bool, err error, kind string) (any, error) {
 
 // bootstrap handles PUT /v1/acl/bootstrap. The body may be empty.
 func (h aclHandler) bootstrap(_ http.ResponseWriter, r *http.Request) (any, error) {
-	var body struct{ BootstrapSecret string }
+	var body bootstrapRequest
 	if r.ContentLength != 0 {
 		if err := decodeACL(r, "Request decode failed", &body); err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
@@ -111,10 +111,7 @@ func (h aclHandler) bootstrap(_ http.ResponseWriter, r *http.Request) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	return struct {
-		ID string
-		*aclstore.Token
-	}{t.SecretID, t}, nil
+	return bootstrapToken{t.SecretID, t}, nil
 }
 
 // replication handles GET /v1/acl/replication.

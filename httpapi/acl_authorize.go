@@ -30,10 +30,6 @@ func (h aclHandler) authorize(_ http.ResponseWriter, r *http.Request) (any, erro
 	if len(requested) > maxAuthorizations {
 		return nil, rpc.Errorf(rpc.Invalid, "Refusing to process more than %d authorizations at once", maxAuthorizations)
 	}
-	type decision struct {
-		authorization
-		Allow bool
-	}
 	decisions := []decision{}
 	for _, a := range requested {
 		switch {

@@ -34,10 +34,7 @@ func (d *jsonDuration) UnmarshalJSON(b []byte) error {
 
 // decodeToken decodes an ACL token from the request body.
 func decodeToken(r *http.Request) (aclstore.Token, error) {
-	var body struct {
-		ExpirationTTL jsonDuration
-		aclstore.Token
-	}
+	var body tokenRequest
 	err := decodeACL(r, "Token decoding failed", &body)
 	body.Token.ExpirationTTL = time.Duration(body.ExpirationTTL)
 	return body.Token, err
@@ -75,13 +72,7 @@ func (h tokenHandler) read(w http.ResponseWriter, r *http.Request) (any, error) 
 	if roles == nil {
 		roles = []*aclstore.Role{}
 	}
-	return struct {
-		*aclstore.Token
-		ExpandedPolicies                                           []*aclstore.Policy
-		ExpandedRoles                                              []*aclstore.Role
-		NamespaceDefaultPolicyIDs, NamespaceDefaultRoleIDs         []string
-		AgentACLDefaultPolicy, AgentACLDownPolicy, ResolvedByAgent string
-	}{&found.Token, policies, roles, nil, nil, h.DefaultPolicy, h.DownPolicy, h.Node}, nil
+	return expandedToken{&found.Token, policies, roles, nil, nil, h.DefaultPolicy, h.DownPolicy, h.Node}, nil
 }
 
 // self handles GET /v1/acl/token/self. A valid token that is missing from this datacenter is read from the primary datacenter,
@@ -151,7 +142,7 @@ func (h tokenHandler) setAgentToken(w http.ResponseWriter, r *http.Request) (any
 	if err := h.require(r, acl.Agent, h.Node, acl.Write); err != nil {
 		return nil, err
 	}
-	var body struct{ Token string }
+	var body agentToken
 	if err := decode(r, &body, nil); err != nil {
 		return nil, err
 	}

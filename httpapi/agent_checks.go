@@ -89,7 +89,7 @@ func (h agentCheckHandler) heartbeat(r *http.Request, id, status, output string)
 // update handles PUT /v1/agent/check/update/ID.
 func (h agentCheckHandler) update(w http.ResponseWriter, r *http.Request) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, "/v1/agent/check/update/")
-	var update struct{ Status, Output string }
+	var update checkUpdate
 	if err := decode(r, &update, nil); err != nil {
 		return nil, err
 	}

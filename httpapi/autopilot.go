@@ -87,11 +87,7 @@ func (h operatorHandler) autopilotHealth(w http.ResponseWriter, r *http.Request)
 		w.Header()["Content-Type"] = jsonType
 		w.WriteHeader(http.StatusTooManyRequests)
 	}
-	return struct {
-		Healthy          bool
-		FailureTolerance int
-		Servers          []serverHealth
-	}{cluster.Healthy, cluster.FailureTolerance, servers}, nil
+	return clusterHealth{cluster.Healthy, cluster.FailureTolerance, servers}, nil
 }
 
 // lastContact converts a last-contact time for a response. A negative value, which means no contact, becomes zero.

@@ -14,10 +14,7 @@ type peeredServiceName struct {
 
 // setVirtualIPs handles PUT /v1/internal/service-virtual-ip.
 func (h catalogHandler) setVirtualIPs(_ http.ResponseWriter, r *http.Request) (any, error) {
-	var body struct {
-		Service    string
-		ManualVIPs []string
-	}
+	var body virtualIPRequest
 	if err := decode(r, &body, nil); err != nil {
 		return nil, err
 	}
@@ -28,10 +25,7 @@ func (h catalogHandler) setVirtualIPs(_ http.ResponseWriter, r *http.Request) (a
 	if err != nil {
 		return nil, err
 	}
-	resp := struct {
-		Found          bool
-		UnassignedFrom []peeredServiceName
-	}{Found: assigned.Found}
+	resp := virtualIPResult{Found: assigned.Found}
 	for _, name := range assigned.From {
 		service := peeredServiceName{}
 		service.ServiceName.Name = name

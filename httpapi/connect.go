@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"regexp"
 	"strconv"
@@ -61,13 +60,7 @@ func (h connectHandler) caConfiguration(_ http.ResponseWriter, r *http.Request) 
 
 // caConfigure handles PUT /v1/connect/ca/configuration.
 func (h connectHandler) caConfigure(w http.ResponseWriter, r *http.Request) (any, error) {
-	var body struct {
-		Provider                 string
-		Config                   json.RawMessage
-		State                    json.RawMessage
-		ForceWithoutCrossSigning bool
-		CreateIndex, ModifyIndex uint64
-	}
+	var body caConfiguration
 	if err := decode(r, &body, nil); err != nil {
 		return nil, err
 	}
@@ -101,7 +94,7 @@ var nonServiceID = regexp.MustCompile(`^spiffe://[^/.]+\.[^/]+(/agent/server/dc/
 
 // authorize handles POST /v1/agent/connect/authorize. It is called for every connection, so it uses cached intentions.
 func (h connectHandler) authorize(w http.ResponseWriter, r *http.Request) (any, error) {
-	var body struct{ Target, ClientCertURI, ClientCertSerial string }
+	var body connectionRequest
 	if err := decode(r, &body, nil); err != nil {
 		return nil, err
 	}
@@ -125,10 +118,7 @@ func (h connectHandler) authorize(w http.ResponseWriter, r *http.Request) (any, 
 		return nil, err
 	}
 	setCacheHeaders(w.Header(), hit)
-	return struct {
-		Authorized bool
-		Reason     string
-	}{verdict.Allowed, verdict.Reason}, nil
+	return connectionDecision{verdict.Allowed, verdict.Reason}, nil
 }
 
 // evaluateIntentions applies the target's intentions, which the agent caches once for all sources.

@@ -75,7 +75,7 @@ func (h intentionHandler) writeLegacy(r *http.Request, i *configentry.Intention,
 	if err != nil {
 		return nil, err
 	}
-	return struct{ ID string }{id}, nil
+	return createdID{id}, nil
 }
 
 func intentionID(r *http.Request) string {
@@ -254,5 +254,5 @@ func (h intentionHandler) check(_ http.ResponseWriter, r *http.Request) (any, er
 	if err != nil {
 		return nil, err
 	}
-	return struct{ Allowed bool }{result.Value().Allowed}, nil
+	return intentionCheck{result.Value().Allowed}, nil
 }

@@ -35,10 +35,7 @@ func (h operatorHandler) raftConfiguration(w http.ResponseWriter, r *http.Reques
 		servers = append(servers, raftServer{ID: server.ID, Node: cmp.Or(server.Name, "(unknown)"), Address: server.Address, Leader: server.Leader,
 			ProtocolVersion: strconv.Itoa(raftstore.ProtocolVersion), Voter: server.Voter, LastIndex: server.LastIndex})
 	}
-	return struct {
-		Servers []raftServer
-		Index   uint64
-	}{servers, c.Index}, nil
+	return raftConfiguration{servers, c.Index}, nil
 }
 
 // raftRemovePeer handles DELETE /v1/operator/raft/peer, with ?id or ?address.
@@ -63,5 +60,5 @@ func (h operatorHandler) raftTransferLeader(_ http.ResponseWriter, r *http.Reque
 	if _, err := call(h.Server, r, raftstore.TransferLeaderMethod, &raftstore.Peer{ID: parameters(r).Get("id")}); err != nil {
 		return nil, err
 	}
-	return struct{ Success bool }{true}, nil
+	return transferResult{true}, nil
 }

@@ -72,7 +72,7 @@ func (h peeringHandler) token(w http.ResponseWriter, r *http.Request) (any, erro
 		return nil, err
 	}
 	token, err := call(h.Server, r, peering.TokenMethod, request)
-	return struct{ PeeringToken string }{token}, err
+	return peeringToken{token}, err
 }
 
 // establish handles POST /v1/peering/establish.

@@ -39,7 +39,7 @@ func (h preparedQueryHandler) create(_ http.ResponseWriter, r *http.Request) (an
 		return nil, err
 	}
 	h.warnUnsupported(&set.Query)
-	return struct{ ID string }{id}, nil
+	return createdID{id}, nil
 }
 
 // update handles PUT /v1/query/ID.

@@ -38,7 +38,7 @@ func (h sessionHandler) create(_ http.ResponseWriter, r *http.Request) (any, err
 	if err != nil {
 		return nil, err
 	}
-	return struct{ ID string }{id}, nil
+	return createdID{id}, nil
 }
 
 // decodeSession decodes the request body over the defaults in into. It ignores unknown fields.
