@@ -1,0 +1,106 @@
+package httpapi
+
+import (
+	"lictor/catalog/summary"
+	"lictor/httpapi/spec"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/topology"
+)
+
+const notFederated = "Not implemented: returns 501. There is no WAN federation through mesh gateways."
+
+var noMeshFederation = notImplemented("WAN federation through mesh gateways")
+
+func internalRoutes(s *Server) []route {
+	h := summaryHandler{s}
+	catalogs := catalogHandler{s}
+	peers := peeringHandler{s}
+	return []route{
+		on("/v1/internal/ui/services", bind(get, h.services, spec.Operation{
+			Summary:    "Summarize each service: its instances, tags and check counts.",
+			Permission: discoveryACL,
+			Features:   spec.Read | spec.Filter,
+			Params: []spec.Param{
+				peerParam,
+				spec.Flag("instance-health", "Add `InstanceHealth`, which counts instances by status, including the checks of their sidecars."),
+			},
+			Response: []*summary.ListedService{},
+		})),
+		on("/v1/internal/ui/nodes", bind(get, h.nodes, spec.Operation{
+			Summary:    "List nodes, each with its instances and checks.",
+			Permission: discoveryACL,
+			Features:   spec.Read | spec.Filter,
+			Params:     []spec.Param{peerParam},
+			Response:   []*summary.Node{},
+		})),
+		on("/v1/internal/ui/node/", bind(get, h.node, spec.Operation{
+			Path:       "{node}",
+			Summary:    "Read a node with its instances and checks, or 404.",
+			Permission: discoveryACL,
+			Features:   spec.Read,
+			Params:     []spec.Param{peerParam},
+			Response:   summary.Node{},
+		})),
+		on("/v1/internal/ui/catalog-overview", bind(get, h.overview, spec.Operation{
+			Summary:    "Count the nodes, instances and checks by status.",
+			Permission: "`operator:read`. Only what the token may read is counted.",
+			Features:   spec.Datacenter | spec.Consistency,
+			Response:   summary.Overview{},
+		})),
+		on("/v1/internal/ui/service-topology/", bind(get, h.topology, spec.Operation{
+			Path:       "{service}",
+			Summary:    "List the upstreams and downstreams of a service.",
+			Permission: "`service:read`. The lists are filtered.",
+			Features:   spec.Read,
+			Params:     []spec.Param{spec.String("kind", "Empty for an ordinary service, or `ingress-gateway`.").Required()},
+			Response:   topology.Summary{},
+		})),
+		on("/v1/internal/ui/gateway-services-nodes/", bind(get, h.gatewayServices, spec.Operation{
+			Path:       "{gateway}",
+			Summary:    "Summarize the services that are linked to a gateway.",
+			Permission: "`service:read` on the gateway. The list is filtered.",
+			Features:   spec.Read,
+			Params:     []spec.Param{spec.Flag("instance-health", "Add `InstanceHealth`, which counts instances by status.")},
+			Response:   []*summary.Summary{},
+		})),
+		on("/v1/internal/ui/gateway-intentions/", bind(get, h.gatewayIntentions, spec.Operation{
+			Path:       "{gateway}",
+			Summary:    "List the intentions for the services of a gateway.",
+			Permission: "`service:read` on the gateway. The list is filtered.",
+			Features:   spec.Read,
+			Response:   []*configentry.Intention{},
+		})),
+		on("/v1/internal/ui/exported-services", bind(get, peers.exported, spec.Operation{
+			Summary:    "List the services that are exported to a peer.",
+			Permission: "Filtered by `service:read` and `node:read`. With `mesh:write`, all are listed.",
+			Features:   spec.Read,
+			Params:     []spec.Param{spec.String("peer", "The name of the peer.").Required()},
+			Response:   []*summary.ListedService{},
+		})),
+		on("/v1/internal/service-virtual-ip", bind(put, catalogs.setVirtualIPs, spec.Operation{
+			Summary:    "Replace the manual virtual IPs of a service.",
+			Permission: "`service:write`, also on each service that loses an address.",
+			Features:   spec.Datacenter,
+			Request:    virtualIPRequest{},
+			Response:   virtualIPResult{},
+		})),
+		on("/v1/internal/ui/metrics-proxy/", bind(get, h.metricsProxy, spec.Operation{
+			Path:     "{path}",
+			Summary:  "Not implemented: returns 501, or 404 if the UI is disabled.",
+			Features: spec.NotImplemented,
+		})),
+		on("/v1/internal/federation-state/", bind(get, noMeshFederation, spec.Operation{
+			Path:     "{name}",
+			Summary:  notFederated,
+			Features: spec.NotImplemented,
+		})),
+		on("/v1/internal/federation-states", bind(get, noMeshFederation, spec.Operation{
+			Summary:  notFederated,
+			Features: spec.NotImplemented,
+		})),
+		on("/v1/internal/federation-states/mesh-gateways", bind(get, noMeshFederation, spec.Operation{
+			Summary:  notFederated,
+			Features: spec.NotImplemented,
+		})),
+	}
+}
