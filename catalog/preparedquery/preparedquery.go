@@ -25,7 +25,7 @@ type Query struct {
 
 // A Template makes a query match all names with its Name as a prefix, and enables ${...} interpolation.
 type Template struct {
-	Type            string // PrefixMatch, or "" for a plain query
+	Type            string // "name_prefix_match", or "" for a plain query
 	Regexp          string
 	RemoveEmptyTags bool
 }
@@ -47,7 +47,7 @@ type Service struct {
 	Failover       Failover
 	OnlyPassing    bool
 	IgnoreCheckIDs []string          `msg:"IgnoreCheckIDs,allownil"`
-	Near           string            // a node name, NearAgent or NearIP; "" means random order
+	Near           string            // a node name, "_agent" or "_ip"; "" means random order
 	Tags           []string          `msg:"Tags,allownil"` // required tags; a leading ! excludes the tag
 	NodeMeta       map[string]string `msg:"NodeMeta,allownil"`
 	ServiceMeta    map[string]string `msg:"ServiceMeta,allownil"`

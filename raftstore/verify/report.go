@@ -27,7 +27,7 @@ const (
 
 // A Report is the result of one verification. Before the first one, it has no Time and no Servers.
 type Report struct {
-	Status  string // Different if any server differs, Equal if at least two were compared, or else NotCompared
+	Status  string // "different" if any server differs, "equal" if at least two were compared, or else "not-compared"
 	Index   uint64 // the log index of the compared states
 	Time    *time.Time
 	Servers []Replica `msg:"Servers,allownil"`
