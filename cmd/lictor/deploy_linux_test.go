@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -16,7 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// readDist decodes a file in dist. Of several YAML documents, it decodes the first.
+// readDist decodes a file in dist.
 func readDist(t *testing.T, name string, unmarshal func([]byte, any) error, into any) {
 	t.Helper()
 	data, err := os.ReadFile("../../dist/" + name)
@@ -29,11 +30,21 @@ func readDist(t *testing.T, name string, unmarshal func([]byte, any) error, into
 }
 
 func TestKubernetesAgentConfigIsValid(t *testing.T) {
-	var configMap struct{ Data map[string]string }
-	readDist(t, "kubernetes.yaml", yaml.Unmarshal, &configMap)
+	var config string
+	readDist(t, "kubernetes.yaml", func(data []byte, _ any) error {
+		for decoder := yaml.NewDecoder(bytes.NewReader(data)); config == ""; {
+			var object struct{ Data map[string]string }
+			if err := decoder.Decode(&object); err != nil {
+				return fmt.Errorf("find agent.json: %w", err)
+			}
+			config = object.Data["agent.json"]
+		}
+		return nil
+	}, nil)
 	im := newTestImage(t)
-	im.write("server.hcl", configMap.Data["server.hcl"]+`advertise_addr = "127.0.0.1"`)
-	im.expect(0, "Configuration is valid", "lictor", "validate", "server.hcl")
+	im.write("agent.json", config)
+	im.write("pod.hcl", `advertise_addr = "127.0.0.1"`)
+	im.expect(0, "Configuration is valid", "lictor", "validate", "agent.json", "pod.hcl")
 }
 
 // monitoredMetrics returns the metrics that the alert rules and the dashboard query.

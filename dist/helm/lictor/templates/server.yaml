@@ -1,0 +1,115 @@
+{{- define "lictor.serverFiles" }}{{ include "lictor.configFiles" (list (include "lictor.serverConfig" .) .Values.server.extraConfig) }}{{ end }}
+
+{{- define "lictor.serverSpec" -}}
+{{- $name := .Release.Name }}{{ $labels := include "lictor.labels" $name }}{{ $server := .Values.server -}}
+serviceName: {{ $name }}-server
+replicas: {{ $server.replicas }}
+# The first pod cannot become ready without the others.
+podManagementPolicy: Parallel
+# A RollingUpdate would stop a server while another is down, so {{ $name }}-controller replaces the pods.
+updateStrategy: {type: OnDelete, rollingUpdate: null}
+selector:
+  matchLabels: {{ $labels }}
+template:
+  metadata:
+    labels: {{ $labels }}
+    annotations: {{- merge (dict "lictor/config" (include "lictor.serverFiles" . | sha256sum)) $server.podAnnotations | toYaml | nindent 6 }}
+  spec:
+    {{- include "lictor.pod" (list . $server) | nindent 4 }}
+    automountServiceAccountToken: false
+    terminationGracePeriodSeconds: 30
+    affinity:
+      podAntiAffinity:
+        {{- if eq $server.antiAffinity "required" }}
+        requiredDuringSchedulingIgnoredDuringExecution:
+          - topologyKey: kubernetes.io/hostname
+            labelSelector:
+              matchLabels: {{ $labels }}
+        {{- end }}
+        preferredDuringSchedulingIgnoredDuringExecution:
+          {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+          - weight: 100
+            podAffinityTerm:
+              topologyKey: {{ . }}
+              labelSelector:
+                matchLabels: {{ $labels }}
+          {{- end }}
+    containers:
+      - name: lictor
+        # Setting "command" would bypass the entry point.
+        args: [agent, "-advertise=$(POD_IP)"]
+        {{- include "lictor.container" (list . $server) | nindent 8 }}
+          {{- if .Values.tls.enabled }}
+          {{- include "lictor.tlsEnv" (list "localhost" (include "lictor.serverName" .)) | nindent 10 }}
+          {{- end }}
+        ports:
+          - {name: rpc, containerPort: 8300}
+          - {name: gossip-tcp, containerPort: 8301}
+          - {name: gossip-udp, containerPort: 8301, protocol: UDP}
+          - {name: {{ include "lictor.scheme" . }}, containerPort: {{ include "lictor.port" . }}}
+          - {name: dns-tcp, containerPort: 8600}
+          - {name: dns-udp, containerPort: 8600, protocol: UDP}
+        readinessProbe:
+          # The next eviction must wait until this server has caught up and votes.
+          httpGet: {path: "/v1/agent/ready?voter", port: {{ include "lictor.scheme" . }}, scheme: {{ include "lictor.scheme" . | upper }}}
+          periodSeconds: 5
+          timeoutSeconds: 5
+        {{- include "lictor.agentContainer" . | nindent 8 }}
+    volumes:
+      - name: config
+        projected:
+          defaultMode: 288 # 0440
+          sources:
+            - configMap: {name: {{ quote $name }}}
+            - secret:
+                {{- with .Values.secrets.configSecret }}
+                name: {{ quote . }}
+                items: [{key: secrets.hcl, path: secrets.hcl}]
+                {{- else }}
+                name: {{ $name }}-credentials
+                items: [{key: server.json, path: secrets.json}]
+                {{- end }}
+            {{- with $server.extraConfigSecret }}
+            - secret:
+                name: {{ quote . }}
+                items: [{key: extra.hcl, path: z-extra.hcl}]
+            {{- end }}
+      - name: tmp
+        emptyDir: {}
+      {{- if .Values.tls.enabled }}
+      {{- include "lictor.tlsVolume" (include "lictor.serverTLSSecret" .) | nindent 6 }}
+      {{- end }}
+volumeClaimTemplates:
+  - metadata:
+      name: data
+    spec:
+      accessModes: [ReadWriteOnce]
+      {{- with $server.storageClass }}
+      storageClassName: {{ quote . }}
+      {{- end }}
+      resources:
+        requests: {storage: {{ $server.storage }}}
+{{- end -}}
+
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ quote .Release.Name }}
+data: {{- include "lictor.serverFiles" . | nindent 2 }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ quote .Release.Name }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{ include "lictor.labels" .Release.Name }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ quote .Release.Name }}
+  annotations:
+    lictor/checksum: {{ include "lictor.serverSpec" . | sha256sum | quote }}
+spec: {{- include "lictor.serverSpec" . | nindent 2 }}

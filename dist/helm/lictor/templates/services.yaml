@@ -1,0 +1,61 @@
+{{- $name := .Release.Name }}{{ $labels := include "lictor.labels" $name }}{{ $scheme := include "lictor.scheme" . -}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-server
+  labels: {{ include "lictor.labels" (print $name "-server") }}
+spec:
+  clusterIP: None
+  # Servers must find each other before they can elect a leader and become ready.
+  publishNotReadyAddresses: true
+  selector: {{ $labels }}
+  ports:
+    - {name: rpc, port: 8300}
+    - {name: gossip-tcp, port: 8301}
+    - {name: gossip-udp, port: 8301, protocol: UDP}
+    - {name: {{ $scheme }}, port: {{ include "lictor.port" . }}}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ quote $name }}
+spec:
+  selector: {{ $labels }}
+  ports:
+    - {name: {{ $scheme }}, port: {{ include "lictor.port" . }}, targetPort: {{ $scheme }}}
+    - {name: dns-tcp, port: 53, targetPort: dns-tcp}
+    - {name: dns-udp, port: 53, targetPort: dns-udp, protocol: UDP}
+{{- if .Values.ui.enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-ui
+  {{- with .Values.ui.annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
+spec:
+  type: {{ .Values.ui.type }}
+  selector: {{ $labels }}
+  ports:
+    - {name: {{ $scheme }}, port: {{ ternary 443 80 .Values.tls.enabled }}, targetPort: {{ $scheme }}}
+{{- end }}
+{{- if .Values.dns.enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-dns
+  {{- with .Values.dns.annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
+spec:
+  type: {{ .Values.dns.type }}
+  {{- with .Values.dns.clusterIP }}
+  clusterIP: {{ quote . }}
+  {{- end }}
+  selector: {{ $labels }}
+  ports:
+    - {name: dns-tcp, port: 53, targetPort: dns-tcp}
+    - {name: dns-udp, port: 53, targetPort: dns-udp, protocol: UDP}
+{{- end }}

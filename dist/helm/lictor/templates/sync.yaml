@@ -1,0 +1,121 @@
+{{- if .Values.sync.enabled }}
+{{- $name := print .Release.Name "-sync" }}{{ $labels := include "lictor.labels" $name }}{{ $sync := .Values.sync }}
+{{- $role := printf "%s:%s" .Release.Namespace $name -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ quote $role }}
+rules:
+  - {apiGroups: [""], resources: [services, nodes], verbs: [list, watch]}
+  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
+  - {apiGroups: [""], resources: [namespaces], resourceNames: [kube-system], verbs: [get]}
+  - {apiGroups: [""], resources: [events], verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ quote $role }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $role }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{ $labels }}
+spec:
+  clusterIP: None
+  selector: {{ $labels }}
+  ports:
+    - {name: metrics, port: 8080}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}
+spec:
+  replicas: {{ $sync.replicas }}
+  selector:
+    matchLabels: {{ $labels }}
+  template:
+    metadata:
+      labels: {{ $labels }}
+      {{- with $sync.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      {{- include "lictor.pod" (list . $sync) | nindent 6 }}
+      serviceAccountName: {{ $name }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{ $labels }}
+      containers:
+        - name: sync
+          command: [lictor-k8s, sync]
+          args:
+            - "-listen=[$(POD_IP)]:8080"
+            - -consul-node-name={{ $sync.nodeName }}
+            {{- /* Kubernetes expands $(NAME) in arguments, and $$ escapes it. */}}
+            - {{ print "-consul-k8s-tag=" $sync.tag | replace "$" "$$" | toJson }}
+            - -consul-service-prefix={{ $sync.servicePrefix }}
+            - -add-k8s-namespace-suffix={{ $sync.addNamespaceSuffix }}
+            - -k8s-default-sync={{ $sync.defaultSync }}
+            {{- range $sync.allowNamespaces }}
+            - -allow-k8s-namespace={{ . }}
+            {{- end }}
+            {{- range $sync.denyNamespaces | default (list "") }}
+            - -deny-k8s-namespace={{ . }}
+            {{- end }}
+            - -sync-clusterip-services={{ $sync.syncClusterIPServices }}
+            - -sync-lb-services-endpoints={{ $sync.syncLoadBalancerEndpoints }}
+            - -node-port-sync-type={{ $sync.nodePortSyncType }}
+            - -critical-after={{ $sync.criticalAfter }}
+            - -take-over={{ $sync.takeOver }}
+            {{- range $sync.extraArgs }}
+            - {{ replace "$" "$$" . | toJson }}
+            {{- end }}
+          {{- include "lictor.container" (list . $sync) | nindent 10 }}
+            - {name: CONSUL_HTTP_TOKEN_FILE, value: /consul/token/token}
+            {{- if .Values.tls.enabled }}
+            {{- include "lictor.tlsEnv" (list .Release.Name (include "lictor.serverName" .)) | nindent 12 }}
+            {{- else }}
+            - {name: CONSUL_HTTP_ADDR, value: "http://{{ .Release.Name }}:8500"}
+            {{- end }}
+          ports:
+            - {name: metrics, containerPort: 8080}
+          livenessProbe:
+            httpGet: {path: /health/live, port: metrics}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /health/ready, port: metrics}
+            periodSeconds: 5
+          volumeMounts:
+            - {name: token, mountPath: /consul/token, readOnly: true}
+            {{- if .Values.tls.enabled }}
+            - {name: tls, mountPath: /consul/tls, readOnly: true}
+            {{- end }}
+      volumes:
+        - name: token
+          secret:
+            secretName: {{ .Release.Name }}-credentials
+            defaultMode: 288 # 0440
+            items: [{key: sync-token, path: token}]
+        {{- if .Values.tls.enabled }}
+        - name: tls
+          secret:
+            secretName: {{ include "lictor.serverTLSSecret" . | quote }}
+            items: [{key: ca.crt, path: ca.crt}]
+        {{- end }}
+{{- end }}

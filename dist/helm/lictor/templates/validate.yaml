@@ -1,0 +1,24 @@
+{{- /* Rules that the schema cannot express, or only with an obscure message. */ -}}
+{{- $v := .Values }}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$" .Release.Name) }}
+{{- fail "the release name must start with a letter, and have at most 40 lower-case letters, digits and hyphens" }}
+{{- end }}
+{{- if $v.secrets.configSecret }}
+{{- if or $v.secrets.existingSecret $v.client.enabled $v.sync.enabled $v.serviceMonitor.enabled }}
+{{- fail "secrets.configSecret creates no ACL tokens, so it cannot be combined with secrets.existingSecret, client, sync or serviceMonitor" }}
+{{- end }}
+{{- if and $v.tls.enabled (not $v.tls.existingSecret) }}
+{{- fail "secrets.configSecret generates no certificates: set tls.existingSecret, or tls.enabled=false" }}
+{{- end }}
+{{- end }}
+{{- if and $v.client.enabled (ne (empty $v.tls.existingSecret) (empty $v.tls.existingClientSecret)) }}
+{{- fail "servers and client agents must share a CA: set both tls.existingSecret and tls.existingClientSecret, or neither" }}
+{{- end }}
+{{- if and (not $v.tls.enabled) (or $v.tls.existingSecret $v.tls.existingClientSecret) }}
+{{- fail "tls.existingSecret and tls.existingClientSecret need tls.enabled" }}
+{{- end }}
+{{- range list $v.server.extraConfig $v.client.extraConfig }}
+{{- if or (hasKey . "encrypt") (dig "acl" "tokens" dict .) }}
+{{- fail "extraConfig is stored in a ConfigMap: put encrypt and acl.tokens in secrets.existingSecret or server.extraConfigSecret" }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,126 @@
+# See docs/operations/kubernetes.md. Objects are named after the release.
+
+image:
+  # No image is published: build dist/Dockerfile and push it to your registry.
+  repository: registry.example.com/lictor
+  # Defaults to the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Neither can change after the installation.
+datacenter: dc1
+domain: consul
+
+# The DNS suffix of the Kubernetes cluster, for the names in the servers' certificate.
+clusterDomain: cluster.local
+
+secrets:
+  # A Secret with the keys gossip-key, management-token and recovery-token. If empty, they are generated.
+  existingSecret: ""
+  # A Secret whose key secrets.hcl is loaded by the servers. If set, the chart generates no secrets and creates no ACL tokens,
+  # which rules out client, sync, serviceMonitor and generated certificates.
+  configSecret: ""
+
+acl:
+  defaultPolicy: deny
+
+tls:
+  # Encrypts RPC and Raft, and replaces HTTP on port 8500 with HTTPS on 8501. Changing it later interrupts the cluster.
+  enabled: true
+  # A Secret with ca.crt, tls.crt and tls.key, valid for server.DATACENTER.DOMAIN as both a TLS server and a TLS client.
+  # If empty, a CA and certificates are generated and renewed.
+  existingSecret: ""
+  # The same for client agents, valid for client.DATACENTER.DOMAIN. They need it if existingSecret is set.
+  existingClientSecret: ""
+  # More names for the servers' generated certificate, such as that of an Ingress.
+  extraDNSNames: []
+
+server:
+  replicas: 3
+  # Neither can change after the installation. An empty class means the default one.
+  storage: 10Gi
+  storageClass: ""
+  # "required" needs one node for each server. "preferred" lets servers share a node, and fail together.
+  antiAffinity: required
+  # Agent configuration, which overrides the chart's. It is stored in a ConfigMap: put secrets in extraConfigSecret.
+  extraConfig: {}
+  # A Secret whose key extra.hcl is loaded last.
+  extraConfigSecret: ""
+  resources:
+    requests: {cpu: 500m, memory: 1Gi}
+    limits: {memory: 1Gi}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+# A client agent on every node, with its HTTP API on a host port, which the "baseline" Pod Security level forbids.
+# A replaced pod starts without the services that were registered with it.
+client:
+  enabled: false
+  extraConfig: {}
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 256Mi}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+# The Service RELEASE-ui, on port 443, or 80 without TLS. It also serves the HTTP API.
+ui:
+  enabled: true
+  type: ClusterIP
+  annotations: {}
+
+# The Service RELEASE-dns, on port 53. DNS queries need no token and can resolve every service.
+dns:
+  enabled: true
+  type: ClusterIP
+  # A fixed address keeps the CoreDNS configuration valid after a reinstallation.
+  clusterIP: ""
+  annotations: {}
+
+# Registers Kubernetes Services in the catalog. docs/reference/kubernetes-sync.md describes the settings.
+sync:
+  enabled: false
+  replicas: 2
+  # Each Kubernetes cluster needs its own.
+  nodeName: k8s-sync
+  tag: k8s
+  servicePrefix: ""
+  addNamespaceSuffix: true
+  defaultSync: true
+  allowNamespaces: ["*"]
+  denyNamespaces: [kube-system, kube-public]
+  syncClusterIPServices: true
+  syncLoadBalancerEndpoints: false
+  nodePortSyncType: ExternalFirst
+  # How long no sync may run before its instances become critical. 0s means never.
+  criticalAfter: 0s
+  takeOver: false
+  extraArgs: []
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 512Mi}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+# Generates Secrets and ACL tokens, and replaces outdated server pods.
+controller:
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+    limits: {memory: 128Mi}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+# Needs the Prometheus Operator. Sets the labels that dist/monitoring expects.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
