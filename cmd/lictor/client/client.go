@@ -99,6 +99,7 @@ type Request struct {
 	Method, Path string
 	Query        url.Values
 	Body         io.Reader
+	Token        string // replaces Config.Token, unless it is empty
 	LastEventID  string // resumes an event stream
 	NoRetry      bool   // return a 429 at once, instead of waiting for Retry-After
 }
@@ -110,8 +111,8 @@ func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.config.Token != "" {
-		req.Header.Set("X-Consul-Token", c.config.Token)
+	if token := cmp.Or(r.Token, c.config.Token); token != "" {
+		req.Header.Set("X-Consul-Token", token)
 	}
 	if r.LastEventID != "" {
 		req.Header.Set("Last-Event-ID", r.LastEventID)

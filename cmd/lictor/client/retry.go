@@ -32,7 +32,7 @@ func (c *Client) sendWithRetries(req *http.Request) (*http.Response, error) {
 		if !responded || !canResend {
 			return res, err
 		}
-		delay, ok := status.retryAfter()
+		delay, ok := status.RetryAfter()
 		if !ok || delay > remaining || expiresWithin(ctx, delay) {
 			return nil, status
 		}
@@ -53,8 +53,8 @@ func (c *Client) sendWithRetries(req *http.Request) (*http.Response, error) {
 	}
 }
 
-// retryAfter returns the delay that a 429 response asks for. Health endpoints use 429 for "unhealthy", and send no Retry-After.
-func (s *Status) retryAfter() (delay time.Duration, ok bool) {
+// RetryAfter returns the delay that a 429 response asks for. Health endpoints use 429 for "unhealthy", and send no Retry-After.
+func (s *Status) RetryAfter() (delay time.Duration, ok bool) {
 	if s.Code != http.StatusTooManyRequests {
 		return 0, false
 	}
