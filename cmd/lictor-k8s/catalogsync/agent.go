@@ -1,0 +1,117 @@
+package catalogsync
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"lictor/cmd/lictor/client"
+	"lictor/internal/kvlock"
+	"lictor/internal/textfile"
+)
+
+// readTimeout limits a read of all instances or checks.
+const readTimeout = time.Minute
+
+// An agent sends requests to Lictor's HTTP API. It is safe for concurrent use.
+type agent struct {
+	client    *client.Client
+	tokenFile string
+	timeout   time.Duration // of a small request, and the wait time of a blocking query
+}
+
+func newAgent(o *options) (*agent, error) {
+	c, err := client.New(o.agent)
+	return &agent{client: c, tokenFile: o.tokenFile, timeout: o.sessionTTL}, err
+}
+
+// Do implements client.Doer. It reads the token file for each request, so a new token takes effect at once.
+func (a *agent) Do(ctx context.Context, r client.Request) (*http.Response, error) {
+	if a.tokenFile != "" {
+		token, err := textfile.Read(a.tokenFile)
+		if err != nil {
+			return nil, fmt.Errorf("read the token file: %w", err)
+		}
+		r.Token = strings.TrimSpace(string(token))
+		if r.Token == "" {
+			return nil, fmt.Errorf("the token file %s is empty", a.tokenFile)
+		}
+	}
+	return a.client.Do(ctx, r)
+}
+
+// get makes a consistent read, and reports whether ACLs filtered the result.
+func (a *agent) get(ctx context.Context, path, filter string, out any) (filtered bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	query := url.Values{"consistent": {""}}
+	if filter != "" {
+		query.Set("filter", filter)
+	}
+	res, err := a.Do(ctx, client.Request{Method: http.MethodGet, Path: path, Query: query})
+	if err == nil {
+		defer res.Body.Close()
+		err = json.NewDecoder(res.Body).Decode(out)
+	}
+	if err != nil {
+		return false, fmt.Errorf("read %s: %w", path, err)
+	}
+	return client.Filtered(res, nil), nil
+}
+
+// block runs a blocking query.
+func (a *agent) block(ctx context.Context, path, filter string, index uint64) (client.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*a.timeout)
+	defer cancel()
+	query := url.Values{"consistent": {""}, "wait": {a.timeout.String()}}
+	if filter != "" {
+		query.Set("filter", filter)
+	}
+	answer, err := client.Read(ctx, a, client.Request{Path: path, Query: query}, index)
+	if err != nil {
+		return answer, fmt.Errorf("read %s: %w", path, err)
+	}
+	return answer, nil
+}
+
+// put sends a PUT request. It does not wait for Retry-After.
+func (a *agent) put(ctx context.Context, path string, body []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	res, err := a.Do(ctx, client.Request{Method: http.MethodPut, Path: path, Body: bytes.NewReader(body), NoRetry: true})
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	_, err = io.Copy(io.Discard, res.Body)
+	return err
+}
+
+// createSession creates a session on the node that depends on no check, and whose keys are deleted with it.
+func (a *agent) createSession(ctx context.Context, node, name string, ttl time.Duration) (*kvlock.Session, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	definition := map[string]any{"Node": node, "Name": name, "TTL": ttl.String(), "NodeChecks": []string{}, "LockDelay": "0s", "Behavior": "delete"}
+	session, err := client.CreateSession(ctx, a, definition)
+	if err != nil {
+		return nil, fmt.Errorf("create a session: %w", err)
+	}
+	return session, nil
+}
+
+func (a *agent) destroySession(ctx context.Context, id string) error {
+	return a.put(ctx, "/v1/session/destroy/"+id, nil)
+}
+
+// hasStatus reports whether err is a response with this status code.
+func hasStatus(err error, code int) bool {
+	status, ok := errors.AsType[*client.Status](err)
+	return ok && status.Code == code
+}

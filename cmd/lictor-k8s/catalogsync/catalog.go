@@ -1,0 +1,135 @@
+package catalogsync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"lictor/internal/retry"
+)
+
+const (
+	// After a read, the watcher rests for readRestFactor times its duration, and at least minReadRest. Every write of the sync
+	// also wakes the blocking queries, so this limits the share of time that goes to reading a large node.
+	readRestFactor = 10
+	minReadRest    = 250 * time.Millisecond
+	// rereadInterval catches what wakes no blocking query, such as a changed ACL policy.
+	rereadInterval = time.Minute
+)
+
+var errMarkerChanged = errors.New("the instance " + markerName + " or its check was changed, removed or hidden by ACLs")
+
+type nodeServices struct {
+	Node     *catalogNode
+	Services []*instance
+}
+
+// A listing is the result of reading the node.
+type listing struct {
+	inventory *inventory
+	filtered  bool
+	// writes is the number of transactions that had returned before the read began, and whose effect it therefore has.
+	writes uint64
+}
+
+// A catalogWatcher reads the node whenever it may have changed.
+type catalogWatcher struct {
+	*term
+	listings chan listing
+	changed  chan struct{}
+	writes   atomic.Uint64 // incremented by the reconciler
+}
+
+func newCatalogWatcher(t *term) *catalogWatcher {
+	return &catalogWatcher{term: t, listings: make(chan listing), changed: make(chan struct{}, 1)}
+}
+
+// run sends listings until ctx ends or the term must end.
+func (w *catalogWatcher) run(ctx context.Context) error {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	tasks.Go(func() { w.watch(ctx, "/v1/catalog/node-services/"+w.node, fmt.Sprintf("ID == %q", markerName)) })
+	tasks.Go(func() { w.watch(ctx, "/v1/health/node/"+w.node, fmt.Sprintf("CheckID == %q", markerName)) })
+	for {
+		l, duration, err := w.readWithRetries(ctx)
+		if err != nil {
+			return err
+		}
+		select {
+		case w.listings <- l:
+		case <-ctx.Done():
+		}
+		_ = retry.Sleep(ctx, max(minReadRest, min(readRestFactor*duration, w.sessionTTL)))
+		if !retry.Wait(ctx, w.changed, rereadInterval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// watch signals each change of a query's index, and each failure. The filter only makes the response small.
+func (w *catalogWatcher) watch(ctx context.Context, path, filter string) {
+	var index uint64
+	for ctx.Err() == nil {
+		answer, err := w.agent.block(ctx, path, filter, index)
+		if err != nil || answer.Index != index {
+			notify(w.changed)
+		}
+		index = answer.NextIndex(index)
+		_ = retry.Sleep(ctx, time.Second)
+	}
+}
+
+// readWithRetries also returns the duration of the successful read.
+func (w *catalogWatcher) readWithRetries(ctx context.Context) (listing, time.Duration, error) {
+	backoff := newBackoff(w.renewInterval())
+	for first := time.Now(); ; {
+		began := time.Now()
+		l, err := w.read(ctx)
+		if err == nil || ctx.Err() != nil || errors.Is(err, errMarkerChanged) || time.Since(first) > w.resignAfter() {
+			return l, time.Since(began), err
+		}
+		w.log.Warn("failed to read the catalog", "error", err)
+		_ = backoff.Sleep(ctx)
+	}
+}
+
+func (w *catalogWatcher) read(ctx context.Context) (listing, error) {
+	l := listing{inventory: newInventory(&w.rules), writes: w.writes.Load()}
+	var node nodeServices
+	var checks []struct{ CheckID, ServiceID, Status string }
+	servicesFiltered, err := w.agent.get(ctx, "/v1/catalog/node-services/"+w.node, "", &node)
+	if err != nil {
+		return l, err
+	}
+	checksFiltered, err := w.agent.get(ctx, "/v1/health/node/"+w.node, "", &checks)
+	if err != nil {
+		return l, err
+	}
+	l.filtered = servicesFiltered || checksFiltered
+	for _, i := range node.Services {
+		l.inventory.put(&entry{instance: *i})
+	}
+	markerPasses := false
+	for _, c := range checks {
+		e := l.inventory.all[c.ServiceID]
+		switch {
+		case e == nil || strings.HasPrefix(c.CheckID, "_service_maintenance:"):
+		case c.CheckID == markerName:
+			markerPasses = c.Status == passing && e.Meta[metaCluster] == w.cluster
+		case c.CheckID == readinessID(e.ID):
+			e.status = c.Status
+		default:
+			e.otherChecks = append(e.otherChecks, c.CheckID)
+		}
+	}
+	if !markerPasses {
+		return l, errMarkerChanged
+	}
+	return l, nil
+}

@@ -1,0 +1,174 @@
+package catalogsync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// A source caches the Services, EndpointSlices and Nodes of the cluster, and knows whether the cache is current. It is safe for
+// concurrent use, by one consumer of changes.
+type source struct {
+	*options
+	kube *kube
+	log  *slog.Logger
+	wake chan struct{} // signals a change of the cache or of its state
+
+	mu         sync.Mutex // guards the fields below, and the objects of the watchers
+	services   map[key]*service
+	nodes      map[key]*node
+	slices     map[key]map[key]*endpointSlice // by Service, then by slice
+	changed    map[key]bool                   // Services for takeChanges; nil without a consumer
+	failures   map[string]error               // by resource, for those that are not being watched
+	staleSince time.Time                      // when failures ceased to be empty
+	holdUntil  time.Time                      // end of the grace period after a restore
+	confirmed  map[key]bool                   // Services with a watch event during that period
+}
+
+func newSource(k *kube, o *options, log *slog.Logger) *source {
+	s := &source{options: o, kube: k, log: log, wake: make(chan struct{}, 1), services: map[key]*service{}, nodes: map[key]*node{},
+		slices: map[key]map[key]*endpointSlice{}, failures: map[string]error{}, staleSince: time.Now()}
+	for _, resource := range []string{"services", "endpointslices", "nodes"} {
+		s.failures[resource] = errRelisting
+	}
+	return s
+}
+
+// run updates the cache until ctx ends.
+func (s *source) run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	tasks.Go(func() { newWatcher(s, s.kube.core, "services", stripService, s.services, s.serviceChanged).run(ctx) })
+	tasks.Go(func() { newWatcher(s, s.kube.core, "nodes", stripNode, s.nodes, s.nodeChanged).run(ctx) })
+	newWatcher(s, s.kube.discovery, "endpointslices", stripSlice, map[key]*endpointSlice{}, s.sliceChanged).run(ctx)
+	tasks.Wait()
+}
+
+func (s *source) serviceChanged(k key, _, _ *service, live bool) { s.markChanged(k, live) }
+
+func (s *source) nodeChanged(key, *node, *node, bool) {
+	for k := range s.services {
+		s.markChanged(k, false)
+	}
+}
+
+func (s *source) sliceChanged(k key, before, after *endpointSlice, live bool) {
+	if before != nil {
+		delete(s.slices[before.service], k)
+		if len(s.slices[before.service]) == 0 {
+			delete(s.slices, before.service)
+		}
+		s.markChanged(before.service, live)
+	}
+	if after != nil {
+		if s.slices[after.service] == nil {
+			s.slices[after.service] = map[key]*endpointSlice{}
+		}
+		s.slices[after.service][k] = after
+		s.markChanged(after.service, live)
+	}
+}
+
+// markChanged requires mu. live means that the change came from a watch event, not from a list.
+func (s *source) markChanged(k key, live bool) {
+	if s.changed != nil {
+		s.changed[k] = true
+	}
+	if live && time.Now().Before(s.holdUntil) {
+		s.confirmed[k] = true
+	}
+	notify(s.wake)
+}
+
+// subscribe starts to collect changes, and returns all Services.
+func (s *source) subscribe() []key {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.changed = map[key]bool{}
+	return slices.Collect(maps.Keys(s.services))
+}
+
+func (s *source) unsubscribe() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.changed = nil
+}
+
+// takeChanges returns the Services that have changed since the last call.
+func (s *source) takeChanges() []key {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	keys := slices.Collect(maps.Keys(s.changed))
+	clear(s.changed)
+	return keys
+}
+
+// desired maps a Service, which need not exist, to its instances.
+func (s *source) desired(k key) desired {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var ordered []*endpointSlice
+	for _, name := range slices.SortedFunc(maps.Keys(s.slices[k]), compareKeys) {
+		ordered = append(ordered, s.slices[k][name])
+	}
+	return s.mapService(s.services[k], ordered, s.nodes)
+}
+
+// setFailure records why a resource is not being watched, or nil once it is.
+func (s *source) setFailure(resource string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.failures) == 0 {
+		s.staleSince = time.Now()
+	}
+	if err == nil {
+		delete(s.failures, resource)
+	} else {
+		s.failures[resource] = err
+	}
+	notify(s.wake)
+}
+
+// outage returns why the cache is not current, and for how long. It returns nil if the cache is current.
+func (s *source) outage() (time.Duration, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var errs []error
+	for _, resource := range slices.Sorted(maps.Keys(s.failures)) {
+		errs = append(errs, fmt.Errorf("watch Kubernetes %s: %w", resource, s.failures[resource]))
+	}
+	if errs == nil {
+		return 0, nil
+	}
+	return time.Since(s.staleSince), errors.Join(errs...)
+}
+
+func (s *source) current() bool {
+	_, err := s.outage()
+	return err == nil
+}
+
+// noteRestore starts the grace period. A restored cluster lacks the pods and Services that were created after the backup, although
+// they may still be serving.
+func (s *source) noteRestore() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.holdUntil, s.confirmed = time.Now().Add(s.restoreGrace), map[key]bool{}
+}
+
+// mayRemove reports whether the last result of desired for a Service can be trusted to remove instances.
+func (s *source) mayRemove(k key) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.failures) == 0 && !s.changed[k] && (s.confirmed[k] || !time.Now().Before(s.holdUntil))
+}
+
+func (s *source) removalsPaused() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.failures) > 0 || time.Now().Before(s.holdUntil)
+}
