@@ -25,6 +25,8 @@ UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' LICTOR_PREVIOUS='
 
 build: ## build a static, stripped binary in bin/
 	CGO_ENABLED=0 $(GO) build -tags $(TAGS) -trimpath -ldflags '$(GO_LDFLAGS)' -o $(BIN) ./cmd/lictor
+build-k8s: ## build the Kubernetes catalog sync and chart controller, bin/lictor-k8s
+	CGO_ENABLED=0 $(GO) build -C cmd/lictor-k8s -trimpath -ldflags '$(GO_LDFLAGS)' -o $(abspath bin/lictor-k8s) .
 help: ## list the targets
 	@awk '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.* ## / { printf "  %-18s %s\n", substr($$1, 1, length($$1) - 1), substr($$0, index($$0, " ## ") + 4) }' Makefile
 # sudo usually drops Go from PATH. In that case, install the binary that `make build` left.

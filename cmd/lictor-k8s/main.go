@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"lictor/cmd/lictor-k8s/catalogsync"
+	"lictor/cmd/lictor-k8s/controller"
 )
 
 // lictorVersion is set by the Makefile.
@@ -21,6 +22,7 @@ const usage = `Usage: lictor-k8s COMMAND [OPTIONS]
 
 Commands:
   sync        Register Kubernetes Services in the catalog
+  controller  Manage the Secrets, ACL tokens and server rollouts of the Helm chart
   version     Print the version
 
 Run "lictor-k8s COMMAND -help" for a command's options.
@@ -43,6 +45,8 @@ func run(ctx context.Context, args []string, log *slog.Logger) error {
 	switch args[0] {
 	case "sync":
 		return catalogsync.Run(ctx, args[1:], os.Stderr)
+	case "controller":
+		return controller.Run(ctx, args[1:], log)
 	case "version", "-version", "--version":
 		fmt.Println("lictor-k8s", lictorVersion)
 		return nil
