@@ -22,3 +22,10 @@
 {{- fail "extraConfig is stored in a ConfigMap: put encrypt and acl.tokens in secrets.existingSecret or server.extraConfigSecret" }}
 {{- end }}
 {{- end }}
+{{- /* Kubernetes removes surplus pods all at once. Under "helm template", lookup is empty and this check is skipped. */}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $old := int .spec.replicas }}{{ $new := int $v.server.replicas }}
+{{- if and (lt $new $old) (or (le $new (div $old 2)) (lt (dig "status" "readyReplicas" 0 . | int) $old)) }}
+{{- fail (printf "going from %d to %d servers could lose the quorum: a majority must remain, and all must be ready" $old $new) }}
+{{- end }}
+{{- end }}
