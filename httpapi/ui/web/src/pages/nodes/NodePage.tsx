@@ -9,6 +9,7 @@ import { HistoryList } from '../../catalog/history/HistoryList';
 import { StripDetails } from '../../catalog/history/Strip';
 import { useHistory } from '../../catalog/history/useHistory';
 import { Instances } from '../../catalog/Instances';
+import { SyncStoppedNotices } from '../../catalog/KubernetesSync';
 import { MaintenanceButton, MaintenanceNotices } from '../../catalog/Maintenance';
 import { formatLocality } from '../../catalog/names';
 import { origin, OriginBadge } from '../../catalog/Origin';
@@ -83,6 +84,7 @@ export function NodePage({ name, tab }: { name: string; tab?: string }) {
           row ? (
             <>
               <MaintenanceNotices checks={nodeChecks} />
+              <SyncStoppedNotices nodes={[row.Node]} />
               <Card>
                 <Facts
                   facts={[

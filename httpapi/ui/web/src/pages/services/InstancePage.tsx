@@ -7,6 +7,7 @@ import type { History } from '../../catalog/history/events';
 import { HistoryList } from '../../catalog/history/HistoryList';
 import { StripDetails } from '../../catalog/history/Strip';
 import { useHistory } from '../../catalog/history/useHistory';
+import { SyncStoppedNotices } from '../../catalog/KubernetesSync';
 import { MaintenanceButton, MaintenanceNotices } from '../../catalog/Maintenance';
 import {
   formatWeights,
@@ -141,6 +142,7 @@ export function InstancePage({ name, node, id, tab }: { name: string; node: stri
           entry ? (
             <>
               <MaintenanceNotices checks={entry.Checks} />
+              <SyncStoppedNotices nodes={[entry.Node]} />
               <InstanceFacts entry={entry} history={history} />
               <TabPanels base={instanceHref(entry)} selected={tab} panels={panels(entry, history)} />
             </>

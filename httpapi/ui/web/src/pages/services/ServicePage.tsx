@@ -6,6 +6,7 @@ import { statusOf, tally } from '../../catalog/health';
 import { HistoryList } from '../../catalog/history/HistoryList';
 import { useHistory } from '../../catalog/history/useHistory';
 import { Instances } from '../../catalog/Instances';
+import { SyncStoppedNotices } from '../../catalog/KubernetesSync';
 import { kindTitles } from '../../catalog/names';
 import { OriginBadge } from '../../catalog/Origin';
 import { StatusCounts } from '../../catalog/Status';
@@ -83,6 +84,7 @@ export function ServicePage({ name, tab }: { name: string; tab?: string }) {
       <QueryState query={query}>
         {() => (
           <>
+            <SyncStoppedNotices nodes={instances.map((entry) => entry.Node)} />
             <Card>
               <Facts
                 facts={[
