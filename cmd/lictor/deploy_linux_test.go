@@ -80,6 +80,8 @@ func monitoredMetrics(t *testing.T) map[string]bool {
 		}
 	}
 	delete(names, "up") // Prometheus generates it.
+	// These come from another program.
+	maps.DeleteFunc(names, func(name string, _ bool) bool { return strings.HasPrefix(name, "lictor_k8s_sync_") })
 	return names
 }
 

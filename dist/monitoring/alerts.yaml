@@ -199,3 +199,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses over 80% of its file descriptors"
           description: Raise the limit or find the client that holds the connections.
+      # The second clause covers a sync whose pods are gone. After a deliberate removal, it stops within a day.
+      - alert: LictorKubernetesSyncStopped
+        expr: >-
+          max by (dc, sync_node) (lictor_k8s_sync_leader) == 0
+          or (max by (dc, sync_node) (last_over_time(lictor_k8s_sync_leader[1d])) unless max by (dc, sync_node) (lictor_k8s_sync_leader))
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The Kubernetes services of {{ $labels.sync_node }} in {{ $labels.dc }} are not being updated"
+          description: No replica of lictor-k8s sync is the leader. Check its pods and their logs.
+      - alert: LictorKubernetesSyncUnownedInstances
+        expr: max by (dc, sync_node) (lictor_k8s_sync_unowned_instances) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.sync_node }} in {{ $labels.dc }} has instances that the Kubernetes sync does not update"
+          description: If consul-k8s left them and no other cluster uses this node name, set -take-over=true.

@@ -411,3 +411,37 @@ tests:
             exp_annotations:
               summary: a uses over 80% of its file descriptors
               description: Raise the limit or find the client that holds the connections.
+  - name: KubernetesSyncStopped
+    interval: 1m
+    input_series:
+      - {series: 'lictor_k8s_sync_leader{dc="dc1", sync_node="handover", instance="a"}', values: 1x9 stale}
+      - {series: 'lictor_k8s_sync_leader{dc="dc1", sync_node="handover", instance="b"}', values: 0x10 1x49}
+      - {series: 'lictor_k8s_sync_leader{dc="dc1", sync_node="resigned", instance="a"}', values: 1x9 0x50}
+      - {series: 'lictor_k8s_sync_leader{dc="dc1", sync_node="gone", instance="a"}', values: 1x9 stale}
+    alert_rule_test:
+      - {alertname: LictorKubernetesSyncStopped, eval_time: 11m}
+      - alertname: LictorKubernetesSyncStopped
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: dc1, sync_node: resigned}
+            exp_annotations:
+              summary: The Kubernetes services of resigned in dc1 are not being updated
+              description: No replica of lictor-k8s sync is the leader. Check its pods and their logs.
+          - exp_labels: {severity: critical, dc: dc1, sync_node: gone}
+            exp_annotations:
+              summary: The Kubernetes services of gone in dc1 are not being updated
+              description: No replica of lictor-k8s sync is the leader. Check its pods and their logs.
+  - name: KubernetesSyncUnownedInstances
+    interval: 1m
+    input_series:
+      - {series: 'lictor_k8s_sync_unowned_instances{dc="dc1", sync_node="bad", instance="a"}', values: 3x60}
+      - {series: 'lictor_k8s_sync_unowned_instances{dc="dc1", sync_node="good", instance="a"}', values: 3x9 0x50}
+    alert_rule_test:
+      - {alertname: LictorKubernetesSyncUnownedInstances, eval_time: 20m}
+      - alertname: LictorKubernetesSyncUnownedInstances
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: dc1, sync_node: bad}
+            exp_annotations:
+              summary: bad in dc1 has instances that the Kubernetes sync does not update
+              description: If consul-k8s left them and no other cluster uses this node name, set -take-over=true.
