@@ -111,10 +111,20 @@ func TestArchives(t *testing.T) {
 		}
 		s.run(fmt.Sprintf(unpack, goos, arch) + "; test -s */LICENSE")
 		s.expect("go version -m "+binary+" | grep -oE 'GO(ARCH|OS)=.*'", "GOARCH="+arch+"\nGOOS="+goos)
+		if goos == "linux" {
+			s.expect("go version -m */lictor-k8s | grep -oE 'GO(ARCH|OS)=.*'", "GOARCH="+arch+"\nGOOS=linux")
+		}
 		if goos == runtime.GOOS && arch == runtime.GOARCH {
 			s.checkStamp(binary)
 		}
 	}
+}
+
+func TestChartHasTheReleaseVersion(t *testing.T) {
+	s := newShell(t)
+	s.run(`tar -xf "$DIST"/lictor-*.tgz; test -s lictor/values.schema.json; test -s lictor/templates/server.yaml`)
+	s.run(`version=$(basename "$DIST"/lictor-*.tgz .tgz); version=${version#lictor-}
+		grep -Fx "version: $version" lictor/Chart.yaml; grep -Fx "appVersion: \"$version\"" lictor/Chart.yaml`)
 }
 
 func TestUnpackedDeb(t *testing.T) {
