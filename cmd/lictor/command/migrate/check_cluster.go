@@ -201,12 +201,17 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 	}
 	k.checkProxySettings(inv.unsupported)
 	k.checkDifferences(inv.differences)
-	reportNames(k.block, inv.kubernetesSyncNodes, "Nodes belong to the catalog sync of consul-k8s, which needs a gRPC service that Lictor lacks",
-		"Register these services in another way, then stop the sync and deregister the nodes. Their services would no longer be updated after the cutover.")
+	k.checkKubernetesSync(inv)
 	if k.members != nil {
 		k.checkWorkloads(inv)
 	}
 	return nil
+}
+
+// checkKubernetesSync only warns: the nodes must stay in the catalog for lictor-k8s to take them over without a gap.
+func (k *clusterCheck) checkKubernetesSync(inv *inventory) {
+	reportNames(k.warn, inv.kubernetesSyncNodes, "Nodes belong to the catalog sync of consul-k8s, which cannot connect to Lictor",
+		"After the cutover their services are not updated until you start lictor-k8s sync. See docs/operations/kubernetes.md#take-over-from-consul-k8s.")
 }
 
 // checkWorkloads reports proxies and sessions that depend on a Consul server or on xDS.

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"lictor/catalog"
@@ -14,5 +15,14 @@ func TestInventoryFindsKubernetesSyncNodes(t *testing.T) {
 	got := inventoryOf(t, node("k8s-sync", ""), node("renamed", "kubernetes"), node("lambdas", "aws")).kubernetesSyncNodes
 	if !slices.Equal(got, []string{"k8s-sync", "renamed"}) {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestCheckPointsKubernetesSyncUsersToTheGuide(t *testing.T) {
+	k := clusterCheck{checkReport: &checkReport{}}
+	k.checkKubernetesSync(inventoryOf(t, tableRow{"nodes", &catalog.Node{Node: "other"}}))
+	k.checkKubernetesSync(inventoryOf(t, tableRow{"nodes", &catalog.Node{Node: "k8s-sync"}}))
+	if len(k.Blockers) != 0 || len(k.Warnings) != 1 || !strings.Contains(k.Warnings[0].Remedy, "docs/operations/kubernetes.md") {
+		t.Errorf("got %+v, want one warning that names the guide", k.checkReport)
 	}
 }
