@@ -40,8 +40,11 @@ func (t *throttle) paused(c class) bool { return time.Now().Before(t.until[c]) }
 
 // pause delays a class and all less urgent ones.
 func (t *throttle) pause(from class, d time.Duration) {
+	until := time.Now().Add(d)
 	for c := min(from, recovery); c < classCount; c++ { // a rate quota treats recoveries and registrations alike
-		t.until[c] = time.Now().Add(d)
+		if until.After(t.until[c]) {
+			t.until[c] = until
+		}
 	}
 }
 

@@ -30,8 +30,9 @@ type nodeServices struct {
 
 // A listing is the result of reading the node.
 type listing struct {
-	inventory *inventory
-	filtered  bool
+	inventory    *inventory
+	filtered     bool
+	markerPasses bool
 	// writes is the number of transactions that had returned before the read began, and whose effect it therefore has.
 	writes uint64
 }
@@ -100,14 +101,24 @@ func (w *catalogWatcher) readWithRetries(ctx context.Context) (listing, time.Dur
 }
 
 func (w *catalogWatcher) read(ctx context.Context) (listing, error) {
-	l := listing{inventory: newInventory(&w.rules), writes: w.writes.Load()}
+	writes := w.writes.Load()
+	l, err := w.readNode(ctx)
+	l.writes = writes
+	if err == nil && !l.markerPasses {
+		return l, errMarkerChanged
+	}
+	return l, err
+}
+
+func (s *syncer) readNode(ctx context.Context) (listing, error) {
+	l := listing{inventory: newInventory(&s.rules)}
 	var node nodeServices
 	var checks []struct{ CheckID, ServiceID, Status string }
-	servicesFiltered, err := w.agent.get(ctx, "/v1/catalog/node-services/"+w.node, "", &node)
+	servicesFiltered, err := s.agent.get(ctx, "/v1/catalog/node-services/"+s.node, "", &node)
 	if err != nil {
 		return l, err
 	}
-	checksFiltered, err := w.agent.get(ctx, "/v1/health/node/"+w.node, "", &checks)
+	checksFiltered, err := s.agent.get(ctx, "/v1/health/node/"+s.node, "", &checks)
 	if err != nil {
 		return l, err
 	}
@@ -115,21 +126,17 @@ func (w *catalogWatcher) read(ctx context.Context) (listing, error) {
 	for _, i := range node.Services {
 		l.inventory.put(&entry{instance: *i})
 	}
-	markerPasses := false
 	for _, c := range checks {
 		e := l.inventory.all[c.ServiceID]
 		switch {
 		case e == nil || strings.HasPrefix(c.CheckID, "_service_maintenance:"):
 		case c.CheckID == markerName:
-			markerPasses = c.Status == passing && e.Meta[metaCluster] == w.cluster
+			l.markerPasses = c.Status == passing && e.Meta[metaCluster] == s.cluster
 		case c.CheckID == readinessID(e.ID):
 			e.status = c.Status
 		default:
 			e.otherChecks = append(e.otherChecks, c.CheckID)
 		}
-	}
-	if !markerPasses {
-		return l, errMarkerChanged
 	}
 	return l, nil
 }

@@ -39,7 +39,10 @@ func (r *reconciler) commit(ctx context.Context, b *batch) error {
 	case rolledBack:
 		r.rolledBack(b, failure, number)
 	case limited:
-		r.throttle.pause(b.class, delay)
+		r.throttle.pause(b.class, min(delay, maxRefusalDelay)) // Retry-After can be a day, and an operator may raise the quota sooner
+		if r.notices.Allow("") {
+			r.log.Warn("writes to the catalog are rate limited", "retry_after", delay, "error", err)
+		}
 	case tooLarge && len(b.changes) > 1:
 		r.throttle.maxBytes = b.bytes / 2
 	case tooLarge:

@@ -153,6 +153,10 @@ func (s *syncer) lead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The session makes the marker pass, so a replica that cannot read the catalog must not create one.
+	if _, err := s.readNode(ctx); err != nil {
+		return err
+	}
 	session, err := s.agent.createSession(ctx, s.node, markerName, s.sessionTTL)
 	if err != nil {
 		return err

@@ -1,11 +1,15 @@
 package catalogsync
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"sync"
 	"time"
+
+	"lictor/internal/ratelimit"
+	"lictor/internal/retry"
 )
 
 // tick is how often an otherwise idle reconciler looks for retries that are due.
@@ -41,17 +45,27 @@ type reconciler struct {
 	services  map[key]*tracked
 	unowned   int
 	throttle  throttle
+	notices   *ratelimit.Throttle // of log messages about rate limits
 }
 
 func newReconciler(t *term, catalog *catalogWatcher) *reconciler {
 	r := &reconciler{term: t, catalog: catalog, settled: make(chan struct{}), inventory: newInventory(&t.rules), written: map[string]uint64{},
-		services: map[key]*tracked{}, throttle: throttle{maxBytes: maxTxnBytes, backoff: newBackoff(t.renewInterval())}}
+		services: map[key]*tracked{}, notices: ratelimit.NewThrottle(time.Minute),
+		throttle: throttle{maxBytes: maxTxnBytes, backoff: newBackoff(t.renewInterval())}}
 	r.markSettled = sync.OnceFunc(func() { close(r.settled) })
 	return r
 }
 
 // run returns when ctx ends or the term must end.
 func (r *reconciler) run(ctx context.Context) error {
+	// The cache may be behind that of the previous leader, whose newest instances would then be removed.
+	r.source.refresh()
+	for !r.source.current() {
+		retry.Wait(ctx, r.source.wake, tick)
+		if err := cmp.Or(ctx.Err(), r.checkOutage()); err != nil {
+			return err
+		}
+	}
 	var first listing
 	select {
 	case <-ctx.Done():
@@ -66,8 +80,8 @@ func (r *reconciler) run(ctx context.Context) error {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
-		if duration, err := r.source.outage(); duration > r.resignAfter() {
-			return fmt.Errorf("no current data from the API server for %s: %w", r.resignAfter(), err)
+		if err := r.checkOutage(); err != nil {
+			return err
 		}
 		r.takeChanges()
 		b := r.nextBatch()
@@ -91,6 +105,14 @@ func (r *reconciler) run(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
+}
+
+func (r *reconciler) checkOutage() error {
+	duration, err := r.source.outage()
+	if duration > r.resignAfter() {
+		return fmt.Errorf("no current data from the API server for %s: %w", r.resignAfter(), err)
+	}
+	return nil
 }
 
 // takeChanges plans for what has changed in the catalog or in Kubernetes, without blocking.

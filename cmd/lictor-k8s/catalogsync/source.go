@@ -26,17 +26,45 @@ type source struct {
 	changed    map[key]bool                   // Services for takeChanges; nil without a consumer
 	failures   map[string]error               // by resource, for those that are not being watched
 	staleSince time.Time                      // when failures ceased to be empty
+	relist     chan struct{}                  // closed and replaced by refresh
 	holdUntil  time.Time                      // end of the grace period after a restore
 	confirmed  map[key]bool                   // Services with a watch event during that period
 }
 
 func newSource(k *kube, o *options, log *slog.Logger) *source {
 	s := &source{options: o, kube: k, log: log, wake: make(chan struct{}, 1), services: map[key]*service{}, nodes: map[key]*node{},
-		slices: map[key]map[key]*endpointSlice{}, failures: map[string]error{}, staleSince: time.Now()}
+		slices: map[key]map[key]*endpointSlice{}, failures: map[string]error{}, relist: make(chan struct{})}
+	s.refresh()
+	return s
+}
+
+// refresh marks the cache as not current until every resource has been listed again.
+func (s *source) refresh() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, resource := range []string{"services", "endpointslices", "nodes"} {
 		s.failures[resource] = errRelisting
 	}
-	return s
+	s.staleSince = time.Now()
+	close(s.relist)
+	s.relist = make(chan struct{})
+}
+
+// nextRefresh returns a channel that the next call of refresh closes.
+func (s *source) nextRefresh() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.relist
+}
+
+// setWatching records that a resource is current, unless refresh has closed relist since its list began.
+func (s *source) setWatching(resource string, relist <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if relist == s.relist {
+		delete(s.failures, resource)
+		notify(s.wake)
+	}
 }
 
 // run updates the cache until ctx ends.
@@ -118,19 +146,14 @@ func (s *source) desired(k key) desired {
 	return s.mapService(s.services[k], ordered, s.nodes)
 }
 
-// setFailure records why a resource is not being watched, or nil once it is.
+// setFailure records why a resource is not being watched.
 func (s *source) setFailure(resource string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.failures) == 0 {
 		s.staleSince = time.Now()
 	}
-	if err == nil {
-		delete(s.failures, resource)
-	} else {
-		s.failures[resource] = err
-	}
-	notify(s.wake)
+	s.failures[resource] = err
 }
 
 // outage returns why the cache is not current, and for how long. It returns nil if the cache is current.

@@ -57,7 +57,7 @@ func (w *watcher[In, Out]) run(ctx context.Context) {
 		began := time.Now()
 		err := w.listAndWatch(ctx)
 		w.source.setFailure(w.resource, cmp.Or(err, errRelisting))
-		if err != nil && ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil && !errors.Is(err, errRelisting) {
 			w.source.log.Warn("failed to watch Kubernetes; removals are paused", "resource", w.resource, "error", err)
 		}
 		if time.Since(began) > backoff.Max {
@@ -68,6 +68,7 @@ func (w *watcher[In, Out]) run(ctx context.Context) {
 }
 
 func (w *watcher[In, Out]) listAndWatch(ctx context.Context) error {
+	relist := w.source.nextRefresh()
 	version, err := w.list(ctx)
 	if err != nil {
 		return err
@@ -77,14 +78,14 @@ func (w *watcher[In, Out]) listAndWatch(ctx context.Context) error {
 	defer stop()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	go func() { fail(w.probe(ctx)) }()
+	go func() { fail(w.probe(ctx, relist)) }()
 	stream, err := w.client.Get().Resource(w.resource).Param("watch", "true").Param("resourceVersion", version).
 		Param("timeoutSeconds", strconv.Itoa(int(duration.Seconds()))).Watch(ctx)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	defer stream.Stop()
-	w.source.setFailure(w.resource, nil)
+	w.source.setWatching(w.resource, relist)
 	for event := range stream.ResultChan() {
 		object, ok := event.Object.(In)
 		if !ok {
@@ -166,8 +167,12 @@ func (w *watcher[In, Out]) readPage(ctx context.Context, limit int, next string,
 }
 
 // probe returns once the API server fails to answer, or is behind the watch. In both cases the watch itself may stay open and silent.
-func (w *watcher[In, Out]) probe(ctx context.Context) error {
-	for retry.Sleep(ctx, w.source.renewInterval()) == nil {
+// It also returns once relist is closed.
+func (w *watcher[In, Out]) probe(ctx context.Context, relist <-chan struct{}) error {
+	for retry.Wait(ctx, relist, w.source.renewInterval()) {
+		if relist != w.source.nextRefresh() {
+			return errRelisting
+		}
 		seen := w.version.Load()
 		attempt, cancel := context.WithTimeout(ctx, w.source.sessionTTL)
 		page, err := w.readPage(attempt, 1, "", func(In) {})
