@@ -60,6 +60,7 @@ mesh: build ## run two services that talk through built-in sidecar proxies on lo
 ##@ Before each commit
 test: ## run the quick tests
 	$(GO) test -tags $(TAGS) -timeout 20m ./...
+	$(GO) test -C cmd/lictor-k8s -count=1 -parallel 8 ./...
 check: ## gofmt, vet, staticcheck, errorlint, line length and mixed operators
 	.ci/lint
 check-generated: ## fail if go generate would change a file
@@ -137,6 +138,8 @@ quota-bench: build ## measure one token's p99 while another sends ten times its 
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '^quota$$' -seconds 10
 heartbeat-bench: build ## measure the leader with 50,000 cluster registrations and a heartbeat every 10 s; Linux only
 	$(GO) test -run '^$$' -tags loadbalancer -bench . -benchtime 1x ./internal/test/loadbalancer
+k8s-bench: build build-k8s ## time the first sync of 1,000 Kubernetes Services with 10,000 pods, and measure its memory; Linux only
+	LICTOR_BINARY='$(abspath $(BIN))' LICTOR_K8S_BINARY='$(abspath bin/lictor-k8s)' $(GO) test -C cmd/lictor-k8s -run '^$$' -bench . -benchtime 1x ./catalogsync
 proxy-bench: build ## compare the built-in proxy with HAProxy over mutual TLS: 45 seconds; needs Linux and haproxy in PATH
 	$(GO) test -run '^$$' -tags proxybench -bench . -benchtime 1x ./internal/test/proxybench
 xds-bench: build ## time one endpoint change reaching 1,000 xDS streams; Linux only

@@ -68,7 +68,7 @@ func newWorld(t testing.TB) *world {
 		session_ttl_min = "1s"
 		acl { enabled = true, default_policy = "deny", tokens { initial_management = %q } }`, ports[0], ports[1], ports[2], rootToken)
 	agent := exec.Command(binary, "agent", "-server", "-bootstrap", "-node=server", "-bind=127.0.0.1", "-data-dir", t.TempDir(), "-log-level=error", "-hcl", config)
-	agent.Stdout, agent.Stderr = t.Output(), t.Output()
+	agent.Stderr = t.Output()
 	must(t, agent.Start())
 	t.Cleanup(func() {
 		agent.Process.Kill()
