@@ -43,7 +43,11 @@ type kubeEvent struct {
 	Object   json.RawMessage `json:"object"`
 }
 
-var listKinds = map[string][2]string{"services": {"v1", "ServiceList"}, "nodes": {"v1", "NodeList"}, "endpointslices": {"discovery.k8s.io/v1", "EndpointSliceList"}}
+var listKinds = map[string][2]string{
+	"services":       {"v1", "ServiceList"},
+	"nodes":          {"v1", "NodeList"},
+	"endpointslices": {"discovery.k8s.io/v1", "EndpointSliceList"},
+}
 
 func newFakeKube(t testing.TB, uid string) *fakeKube {
 	k := &fakeKube{uid: uid, kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), changed: make(chan struct{})}

@@ -67,7 +67,7 @@ func newWorld(t testing.TB) *world {
 	config := fmt.Sprintf(`ports { http = %d, server = %d, serf_lan = %d, serf_wan = -1, dns = -1, grpc = -1, grpc_tls = -1 }
 		session_ttl_min = "1s"
 		acl { enabled = true, default_policy = "deny", tokens { initial_management = %q } }`, ports[0], ports[1], ports[2], rootToken)
-	agent := exec.Command(binary, "agent", "-server", "-bootstrap", "-node=server", "-bind=127.0.0.1", "-data-dir", t.TempDir(), "-log-level=error", "-hcl", config)
+	agent := exec.Command(binary, "agent", "-server", "-bootstrap", "-node=server", "-bind=127.0.0.1", "-data-dir", t.TempDir(), "-hcl", config)
 	agent.Stderr = t.Output()
 	must(t, agent.Start())
 	t.Cleanup(func() {
