@@ -95,6 +95,8 @@ migration-test: build ## move a loaded Consul cluster to Lictor and back; needs 
 	$(GO) test -v -count=1 -tags migration -timeout 20m ./internal/test/migration
 loadbalancer-test: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
 	$(GO) test -v -count=1 -exec 'unshare --map-root-user --net' -tags loadbalancer ./internal/test/loadbalancer
+kubernetes-test: build build-k8s ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/kubernetes
+	$(GO) test -v -count=1 -parallel 8 -timeout $(if $(KEEP),0,20m) -tags kubernetes -run '$(value RUN)' ./internal/test/kubernetes $(if $(KEEP),-keep)
 container-test: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
 	.ci/container
 dist-test: dist ## test the release files, and installing the last commit from source; needs dpkg and unzip, and root and rpm for all tests
