@@ -61,7 +61,7 @@ func nextToReplace(servers []server) (*server, error) {
 	}
 	// A single server cannot be updated without an interruption.
 	if peers > 1 && ready-1 < quorum {
-		return nil, fmt.Errorf("raft has %d peers for %d pods, so a restart would lose the quorum: remove the departed servers with \"lictor force-leave -prune\"",
+		return nil, fmt.Errorf("raft has %d peers for %d pods, so a restart would lose the quorum: remove the departed servers with \"lictor force-leave\"",
 			peers, len(servers))
 	}
 	// Replacing the leader last causes only one election.
