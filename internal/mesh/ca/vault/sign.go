@@ -1,0 +1,59 @@
+package vault
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// SignLeaf signs a CSR with an issuer of the intermediate mount and returns the certificate without its chain.
+// Vault copies the names in the CSR, so the caller must validate them. Vault refuses a ttl that outlasts the issuer.
+func (c *Client) SignLeaf(ctx context.Context, issuerID, csrPEM string, ttl time.Duration) (certPEM string, err error) {
+	m := c.config.intermediate()
+	cert, err := c.sign(ctx, m.put("issuer/"+url.PathEscape(issuerID)+"/sign/"+leafRole, map[string]any{"csr": csrPEM, "ttl": seconds(ttl)}))
+	// Vault has no status of its own for an unknown issuer.
+	suspect := hasStatus(err, http.StatusBadRequest) || hasStatus(err, http.StatusNotFound) || hasStatus(err, http.StatusInternalServerError)
+	if suspect && c.issuerIsGone(ctx, issuerID) {
+		return "", fmt.Errorf("%w: %s/issuer/%s was removed", ErrGone, m.path, issuerID)
+	}
+	return cert, err
+}
+
+// SignIntermediate signs a CSR with the root mount's default issuer and returns the certificate without its chain.
+// Vault copies the names and extensions in the CSR, so the caller must validate them. A negative maxPathLen leaves the limit to Vault.
+func (c *Client) SignIntermediate(ctx context.Context, csrPEM string, ttl time.Duration, maxPathLen int) (certPEM string, err error) {
+	body := map[string]any{"csr": csrPEM, "ttl": seconds(ttl), "use_csr_values": true}
+	if maxPathLen >= 0 {
+		body["max_path_length"] = maxPathLen
+	}
+	return c.signAtRoot(ctx, "root/sign-intermediate", body)
+}
+
+// CrossSign signs another CA's self-issued certificate with the root mount's default issuer. The policy must grant sudo for that.
+func (c *Client) CrossSign(ctx context.Context, certPEM string) (crossSignedPEM string, err error) {
+	return c.signAtRoot(ctx, "root/sign-self-issued", map[string]any{"certificate": certPEM})
+}
+
+func (c *Client) signAtRoot(ctx context.Context, path string, body map[string]any) (string, error) {
+	root := c.config.root()
+	if root.path == "" {
+		return "", errNoRootPath
+	}
+	return c.sign(ctx, root.put(path, body))
+}
+
+func (c *Client) sign(ctx context.Context, r request) (string, error) {
+	var response struct {
+		Data issuer `json:"data"`
+	}
+	if err := c.call(ctx, r, &response); err != nil {
+		return "", err
+	}
+	certs := certificates(response.Data.Certificate)
+	if len(certs) == 0 {
+		return "", fmt.Errorf("%w: %s: the response has no certificate", ErrUnavailable, r)
+	}
+	return certs[0], nil
+}
