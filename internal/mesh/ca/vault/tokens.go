@@ -86,9 +86,9 @@ func (s *tokenSource) run(ctx context.Context) {
 // replace logs in, unless the current token is valid. In that case its policy denied the request, and a new token would not help.
 func (s *tokenSource) replace(ctx context.Context) (*token, error) {
 	old := s.current.Load()
-	if old != nil && !old.expired() && s.client.config.AuthMethod != nil {
+	if old != nil && !old.expired() {
 		_, err := s.client.lookup(ctx, old.secret)
-		if !errors.Is(err, ErrRefused) {
+		if !errors.Is(err, ErrRefused) || s.client.config.AuthMethod == nil {
 			return old, err
 		}
 	}
@@ -134,5 +134,5 @@ func (s *tokenSource) nextRenewal() <-chan time.Time {
 	if t.expires.IsZero() {
 		return nil
 	}
-	return time.After(max(time.Until(t.expires)-t.ttl/2, minLoginInterval))
+	return time.After(time.Until(t.expires) - t.ttl/2)
 }
