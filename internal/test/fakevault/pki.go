@@ -176,7 +176,9 @@ func (m *mount) signIntermediate(r request) response {
 	if err != nil {
 		return badRequest(err)
 	}
-	cert := caTemplate(csr, r.duration("ttl"))
+	names := r.names()
+	names.PublicKey, names.RawSubjectPublicKeyInfo = csr.PublicKey, csr.RawSubjectPublicKeyInfo
+	cert := caTemplate(names, r.duration("ttl"))
 	if length, ok := r.body["max_path_length"].(float64); ok {
 		cert.MaxPathLen, cert.MaxPathLenZero = int(length), length == 0
 	}

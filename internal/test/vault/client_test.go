@@ -103,7 +103,7 @@ func leafCSR(t *testing.T) string {
 func newIntermediate(t *testing.T, c *vault.Client, attempt string, ttl time.Duration) (cert, id string) {
 	t.Helper()
 	csr := must(c.IntermediateCSR(t.Context(), caKey(attempt), attempt))(t)
-	cert = must(c.SignIntermediate(t.Context(), csr, ttl, 0))(t)
+	cert = must(c.SignIntermediate(t.Context(), csr, caKey(attempt), ttl, 0))(t)
 	return cert, must(c.InstallIntermediate(t.Context(), cert+must(c.Root(t.Context()))(t)))(t)
 }
 

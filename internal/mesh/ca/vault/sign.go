@@ -12,7 +12,8 @@ import (
 // Vault copies the names in the CSR, so the caller must validate them. Vault refuses a ttl that outlasts the issuer.
 func (c *Client) SignLeaf(ctx context.Context, issuerID, csrPEM string, ttl time.Duration) (certPEM string, err error) {
 	m := c.config.intermediate()
-	cert, err := c.sign(ctx, m.put("issuer/"+url.PathEscape(issuerID)+"/sign/"+leafRole, map[string]any{"csr": csrPEM, "ttl": seconds(ttl)}))
+	body := map[string]any{"csr": csrPEM, "ttl": seconds(ttl), "exclude_cn_from_sans": true}
+	cert, err := c.sign(ctx, m.put("issuer/"+url.PathEscape(issuerID)+"/sign/"+leafRole, body))
 	// Vault has no status of its own for an unknown issuer.
 	suspect := hasStatus(err, http.StatusBadRequest) || hasStatus(err, http.StatusNotFound) || hasStatus(err, http.StatusInternalServerError)
 	if suspect && c.issuerIsGone(ctx, issuerID) {
@@ -22,9 +23,9 @@ func (c *Client) SignLeaf(ctx context.Context, issuerID, csrPEM string, ttl time
 }
 
 // SignIntermediate signs a CSR with the root mount's default issuer and returns the certificate without its chain.
-// Vault copies the names and extensions in the CSR, so the caller must validate them. A negative maxPathLen leaves the limit to Vault.
-func (c *Client) SignIntermediate(ctx context.Context, csrPEM string, ttl time.Duration, maxPathLen int) (certPEM string, err error) {
-	body := map[string]any{"csr": csrPEM, "ttl": seconds(ttl), "use_csr_values": true}
+// The certificate has the names in k, and only the key of the CSR. A negative maxPathLen leaves the limit to Vault.
+func (c *Client) SignIntermediate(ctx context.Context, csrPEM string, k Key, ttl time.Duration, maxPathLen int) (certPEM string, err error) {
+	body := map[string]any{"csr": csrPEM, "ttl": seconds(ttl), "common_name": k.CommonName, "uri_sans": k.URI, "exclude_cn_from_sans": true}
 	if maxPathLen >= 0 {
 		body["max_path_length"] = maxPathLen
 	}
