@@ -7,18 +7,39 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/telemetry"
 	"lictor/internal/view"
+	"lictor/raftstore"
 )
+
+// newCAService builds the CA service.
+func (s *Server) newCAService(node *raftstore.Node, features *raftstore.FeatureGate) *ca.Service {
+	mesh := &s.Settings.Mesh
+	bootstrap, _ := ca.ParseConfigured(mesh.Connect.CAProvider, mesh.Connect.CAConfig) // the Bootstrap retains the error
+	return &ca.Service{Log: node, Enabled: s.Settings.HasCA(), Primary: s.Settings.Primary(), RequireFeature: features.Require,
+		SupportsFeature: features.Supported, PrimaryCA: primaryCA{s}, Bootstrap: bootstrap,
+		Vault: ca.VaultOptions{Logger: s.Log.With("module", "agent.server.connect"), Dial: s.DialCheck, TokenDirs: mesh.TokenDirs,
+			OnFailure: func() { s.Metrics.Counter("mesh.vault.failures").Inc() }}}
+}
+
+// startVault keeps this server logged in to Vault while it is the CA provider. Any server signs for auto_encrypt and auto_config.
+func (s *Server) startVault() {
+	s.Go(func() { s.services.ca.Run(s.Context) })
+	s.Metrics.Collect(func(emit telemetry.Emit) {
+		if expiry, ok := s.services.ca.VaultTokenExpiry(); ok {
+			emit("mesh.vault.token.expiry", time.Until(expiry).Seconds())
+		}
+	})
+}
 
 // newCARenewer returns the leader task that maintains the intermediate CA certificate.
 func (s *Server) newCARenewer() *ca.Renewer {
-	bootstrap, _ := ca.ParseBootstrap(s.Settings.Mesh.Connect.CAConfig) // loading the configuration has reported the error
-	return &ca.Renewer{CA: s.services.ca, Bootstrap: bootstrap, Primary: primaryCA{s}, Supported: s.services.raft.Features.Supported,
+	return &ca.Renewer{CA: s.services.ca, Bootstrap: s.services.ca.Bootstrap, Primary: primaryCA{s}, Supported: s.services.raft.Features.Supported,
 		Logger: s.Log.With("module", "agent.server.connect")}
 }
 
-// ensureCA creates the first root in a primary datacenter. In a secondary, renewCA does, so that leadership does not depend on
-// the primary.
+// ensureCA creates the first built-in root in a primary datacenter. In a secondary and for Vault, renewCA does, so that leadership
+// depends on neither the primary nor Vault.
 func (l *leaderLoop) ensureCA(ctx context.Context) error {
 	if !l.settings.HasCA() || l.settings.Primary() != "" {
 		return nil

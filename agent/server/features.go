@@ -58,6 +58,7 @@ func releases() raftstore.Releases {
 			Version: "0.4.0", Finalizable: true,
 			Explicit: []raftstore.Feature{
 				{Name: preparedquery.ConditionsFeature, Title: "conditions in query templates"},
+				{Name: ca.VaultFeature, Title: "Vault as the CA provider"},
 			},
 			Automatic: []raftstore.Feature{
 				{Name: timeline.ClockFeature, Title: "health history clock correction"},

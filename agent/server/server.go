@@ -157,6 +157,7 @@ func (s *Server) Open() error {
 		Tracer: top.QueryTracer{}, Admit: s.admitQuery, DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
 	s.services.registerQueries(s.Views)
 	s.startMetrics()
+	s.startVault()
 	s.Go(func() { s.services.quotas.Monitor(s.Context) })
 	s.Go(func() { s.Raft.WatchLeader(s.Context, s.leaderChanged) })
 	if s.Settings.Queries.RPC.EnableConsulProtocol {

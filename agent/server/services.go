@@ -50,7 +50,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		Agents: lanAgents{s.LAN, s.Log}, Central: serviceconfig.Central{}, StrictPermissions: s.Settings.ACL.StrictPermissions,
 		RequireFeature: features.Require, PeersSupport: features.PeersSupport,
 		RunsExternalChecks: func() bool { return s.Settings.ServerChecks.External.Enabled || len(checks.Leases()) > 0 }}
-	caService := &ca.Service{Log: node, Enabled: s.Settings.HasCA(), Primary: s.Settings.Primary(), RequireFeature: features.Require}
+	caService := s.newCAService(node, features)
 	quotas := manager.New(manager.Config{Log: node, Logger: s.Log.With("module", "agent.server"), Metrics: s.Metrics,
 		RequireFeature: features.Require, IsLeader: node.IsLeader, Peers: s.peerQuotas, IsSecret: s.isTokenSecret})
 	peerings, peerStreams := s.newPeering(features)

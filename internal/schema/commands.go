@@ -51,6 +51,7 @@ var commands = []raftstore.Command{
 	command[ca.Reconfigure](61, "ca"),
 	command[ca.NumberLeaf](62, "ca.leaf"),
 	command[ca.SetIssuer](68, "ca"),
+	command[ca.SetProvider](102, "ca"),
 	command[aclstore.Initialize](30, "acl.bootstrap"),
 	command[aclstore.SetPolicy](31, "acl.policy"),
 	command[aclstore.DeletePolicy](32, "acl.policy"),

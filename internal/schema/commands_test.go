@@ -15,6 +15,7 @@ import (
 	"lictor/catalog/clusterreg"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
+	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
 	"lictor/internal/state"
@@ -35,6 +36,12 @@ func clearAddedFields(cmd state.Command) bool {
 		c.Ops[0].Session.Session.NullNodeChecks = false
 	case *clusterreg.Register:
 		c.TagsFrom, c.Takeover, c.Digest = "", nil, ""
+	case *ca.Initialize:
+		c.Authority.Credentials = ""
+	case *ca.Reconfigure:
+		c.Settings.Provider = ""
+	case *ca.SetIssuer:
+		c.Settings.Provider = ""
 	case *timeline.Prune:
 		c.Through = 0
 	case *preparedquery.Set:

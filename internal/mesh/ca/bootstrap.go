@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
 
+	"lictor/internal/mesh/ca/vault"
 	"lictor/internal/state"
 )
 
@@ -16,26 +18,66 @@ import (
 type Bootstrap struct {
 	clusterID string
 	config    *providerConfig
+	err       error // why the configuration is invalid; no root is then created
 }
 
 // bootstrapKeys are the built-in provider's keys. Others are dropped: they may hold another provider's credentials.
 var bootstrapKeys = []string{"LeafCertTTL", "IntermediateCertTTL", "RootCertTTL", "CSRMaxPerSecond", "CSRMaxConcurrent",
 	"PrivateKeyType", "PrivateKeyBits", "PrivateKey", "RootCert"}
 
-// ParseBootstrap parses connect.ca_config. With an error it returns the defaults, retaining only cluster_id.
+// ParseConfigured parses connect.ca_provider and connect.ca_config. With an error it returns a Bootstrap that creates no root.
+func ParseConfigured(provider string, config map[string]any) (*Bootstrap, error) {
+	b, err := ParseBootstrap(config)
+	if provider != "" && provider != BuiltinProvider {
+		err = b.useProvider(provider, config)
+	}
+	b.err = err
+	return b, err
+}
+
+func (b *Bootstrap) useProvider(provider string, config map[string]any) error {
+	fields := maps.Clone(config)
+	maps.DeleteFunc(fields, func(name string, _ any) bool { return !vault.IsKey(name) && bootstrapKey(name) == "" })
+	for name, value := range config {
+		if key := bootstrapKey(name); key != "" {
+			delete(fields, name)
+			fields[key] = value
+		}
+	}
+	text, err := json.Marshal(fields)
+	if err != nil {
+		return err
+	}
+	f, err := parseProviderConfig(provider, string(text))
+	if err != nil {
+		return err
+	}
+	b.config = f
+	return f.vault.Validate(false)
+}
+
+// bootstrapKey returns the API's spelling of one of bootstrapKeys, or "".
+func bootstrapKey(name string) string {
+	for _, key := range bootstrapKeys {
+		if strings.EqualFold(strings.ReplaceAll(name, "_", ""), key) {
+			return key
+		}
+	}
+	return ""
+}
+
+// ParseBootstrap parses connect.ca_config for the built-in provider. With an error it returns the defaults, retaining only cluster_id.
 func ParseBootstrap(config map[string]any) (*Bootstrap, error) {
 	id, _ := config["cluster_id"].(string)
 	if len(id) != 36 {
 		id = ""
 	}
-	defaults := &Bootstrap{cmp.Or(id, uuid.NewString()), defaultConfig()}
+	defaults := &Bootstrap{clusterID: cmp.Or(id, uuid.NewString()), config: defaultConfig()}
 	fields := map[string]any{"LeafCertTTL": formatHours(leafTTL), "IntermediateCertTTL": formatHours(intermediateTTL), "RootCertTTL": formatHours(rootTTL)}
 	configured := false
 	for name, value := range config {
-		for _, key := range bootstrapKeys {
-			if strings.EqualFold(strings.ReplaceAll(name, "_", ""), key) {
-				fields[key], configured = value, true
-			}
+		if key := bootstrapKey(name); key != "" {
+			fields[key], configured = value, true
 		}
 	}
 	if !configured {
@@ -49,7 +91,7 @@ func ParseBootstrap(config map[string]any) (*Bootstrap, error) {
 	if err != nil {
 		return defaults, err
 	}
-	b := &Bootstrap{cmp.Or(id, clusterIDOf(f.cert), defaults.clusterID), f}
+	b := &Bootstrap{clusterID: cmp.Or(id, clusterIDOf(f.cert), defaults.clusterID), config: f}
 	if f.key != "" || f.cert != "" {
 		if _, err := f.root(b.clusterID, time.Now()); err != nil {
 			return defaults, err
@@ -68,19 +110,31 @@ func clusterIDOf(rootCert string) string {
 	return ""
 }
 
-// Ensure creates the first root and stores the settings, unless there is a root. It runs on the leader.
+// Ensure creates the built-in provider's first root and stores the settings, unless there is a root. It runs on the leader.
+// It does nothing for an invalid configuration or for Vault, which the Renewer starts.
 func (b *Bootstrap) Ensure(ctx context.Context, log state.Log, now time.Time) error {
+	if b.err != nil || b.config.vault != nil {
+		return nil
+	}
 	for range RootTable.All(log.DB().Read()) {
 		return nil
 	}
+	_, err := b.create(ctx, log, now)
+	return err
+}
+
+// create reports whether it stored the first root.
+func (b *Bootstrap) create(ctx context.Context, log state.Log, now time.Time) (bool, error) {
 	first, err := b.config.root(b.clusterID, now)
 	if err != nil {
-		return err
+		return false, err
 	}
 	stored, err := log.Apply(ctx, first)
-	if err != nil || stored == false || b.config.Written == "" {
-		return err
+	if err != nil || stored == false {
+		return false, err
 	}
-	_, err = log.Apply(ctx, &Reconfigure{Settings: b.config.Settings})
-	return err
+	if b.config.Written != "" {
+		_, err = log.Apply(ctx, &Reconfigure{Settings: b.config.Settings})
+	}
+	return true, err
 }

@@ -1,5 +1,6 @@
-// Package ca is the built-in certificate authority. It stores and rotates the roots, signs certificates for services and client
-// agents, and gives each secondary datacenter an intermediate below the primary datacenter's root.
+// Package ca is the mesh's certificate authority. It stores and rotates the roots, signs certificates for services and client
+// agents, and gives each secondary datacenter an intermediate below the primary datacenter's root. A provider holds the private
+// keys: the built-in one in Raft, or Vault.
 package ca
 
 import (
@@ -32,8 +33,9 @@ type Root struct {
 // An Authority is the CA's private state. Its table has one row.
 type Authority struct {
 	ClusterID   string // the trust domain is ClusterID.consul
-	Provider    string // "consul": keys in the replicated state
-	PrivateKey  string // PEM; of the active root or, in a secondary datacenter, its last intermediate
+	Provider    string // BuiltinProvider or VaultProvider
+	PrivateKey  string // PEM; of the active root or, in a secondary datacenter, its last intermediate; empty for Vault
+	Credentials string `msg:"Credentials,omitempty" json:"-"` // for Vault; see vault.Config.Credentials
 	CreateIndex uint64
 	ModifyIndex uint64
 }

@@ -9,22 +9,40 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Authority) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 5
-	// string "ClusterID"
-	o = append(o, 0x85, 0xa9, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ClusterID)
-	// string "Provider"
-	o = append(o, 0xa8, 0x50, 0x72, 0x6f, 0x76, 0x69, 0x64, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Provider)
-	// string "PrivateKey"
-	o = append(o, 0xaa, 0x50, 0x72, 0x69, 0x76, 0x61, 0x74, 0x65, 0x4b, 0x65, 0x79)
-	o = msgp.AppendString(o, z.PrivateKey)
-	// string "CreateIndex"
-	o = append(o, 0xab, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.CreateIndex)
-	// string "ModifyIndex"
-	o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.ModifyIndex)
+	// check for omitted fields
+	zb0001Len := uint32(6)
+	var zb0001Mask uint8 /* 6 bits */
+	_ = zb0001Mask
+	if z.Credentials == "" {
+		zb0001Len--
+		zb0001Mask |= 0x8
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "ClusterID"
+		o = append(o, 0xa9, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ClusterID)
+		// string "Provider"
+		o = append(o, 0xa8, 0x50, 0x72, 0x6f, 0x76, 0x69, 0x64, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Provider)
+		// string "PrivateKey"
+		o = append(o, 0xaa, 0x50, 0x72, 0x69, 0x76, 0x61, 0x74, 0x65, 0x4b, 0x65, 0x79)
+		o = msgp.AppendString(o, z.PrivateKey)
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "Credentials"
+			o = append(o, 0xab, 0x43, 0x72, 0x65, 0x64, 0x65, 0x6e, 0x74, 0x69, 0x61, 0x6c, 0x73)
+			o = msgp.AppendString(o, z.Credentials)
+		}
+		// string "CreateIndex"
+		o = append(o, 0xab, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.CreateIndex)
+		// string "ModifyIndex"
+		o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.ModifyIndex)
+	}
 	return
 }
 
@@ -64,6 +82,12 @@ func (z *Authority) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "PrivateKey")
 				return
 			}
+		case "Credentials":
+			z.Credentials, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Credentials")
+				return
+			}
 		case "CreateIndex":
 			z.CreateIndex, bts, err = msgp.ReadUint64Bytes(bts)
 			if err != nil {
@@ -90,7 +114,7 @@ func (z *Authority) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Authority) Msgsize() (s int) {
-	s = 1 + 10 + msgp.StringPrefixSize + len(z.ClusterID) + 9 + msgp.StringPrefixSize + len(z.Provider) + 11 + msgp.StringPrefixSize + len(z.PrivateKey) + 12 + msgp.Uint64Size + 12 + msgp.Uint64Size
+	s = 1 + 10 + msgp.StringPrefixSize + len(z.ClusterID) + 9 + msgp.StringPrefixSize + len(z.Provider) + 11 + msgp.StringPrefixSize + len(z.PrivateKey) + 12 + msgp.StringPrefixSize + len(z.Credentials) + 12 + msgp.Uint64Size + 12 + msgp.Uint64Size
 	return
 }
 

@@ -107,7 +107,7 @@ func (s *Signer) authorizeID(az acl.Authorizer, requested *url.URL) (func(domain
 func (s *Signer) validateWorkloadCSR(csr *x509.CertificateRequest, id func(domain string) *url.URL) error {
 	expected := csrDomain(s.Log.DB().Read().Unwatched(), csr.URIs[0].Host)
 	if expected == "" {
-		return errNotInitialized
+		return s.notInitialized()
 	}
 	got, want := csr.URIs[0], id(expected)
 	if got.Scheme != want.Scheme || !strings.EqualFold(got.Host, want.Host) || got.Path != want.Path {

@@ -48,31 +48,27 @@ func (s *Service) SignIntermediate(ctx context.Context, az acl.Authorizer, r *CS
 	if err := s.RequireFeature(ctx, Feature); err != nil {
 		return nil, err
 	}
-	if issuer, err := ActiveIssuer(s.Log.DB().Read().Unwatched()); err == nil && issuer.Intermediate != "" {
+	if issuer, err := ActiveIssuer(s.Log.DB().Read().Unwatched()); err == nil && issuer.Intermediate != "" && issuer.key != nil {
 		if err := s.promote(ctx, issuer); err != nil {
 			return nil, err
 		}
 	}
-	return signIntermediate(s.Log.DB().Read().Unwatched(), csr)
+	return s.signForSecondary(ctx, s.Log.DB().Read().Unwatched(), csr)
 }
 
-func signIntermediate(tx *state.Tx, csr *x509.CertificateRequest) (*Intermediate, error) {
-	issuer, err := ActiveIssuer(tx)
+func (s *Service) signForSecondary(ctx context.Context, tx *state.Tx, csr *x509.CertificateRequest) (*Intermediate, error) {
+	current, err := s.signingState(tx)
 	if err != nil {
 		return nil, err
 	}
-	if issuer.Cert.MaxPathLenZero {
-		return nil, rpc.Errorf(rpc.Invalid, "the root certificate has a path length of 0, which forbids intermediates: rotate the root")
+	issuer := current.issuer
+	if current.config.vault != nil {
+		if issuer, err = current.root.rootIssuer(); err != nil {
+			return nil, err
+		}
 	}
-	clusterID := issuer.root.ExternalTrustDomain
-	t, err := template(csr, &url.URL{Scheme: "spiffe", Host: TrustDomain(clusterID)}, issuer.Cert, settings(tx).IntermediateTTL)
-	if err != nil {
-		return nil, err
-	}
-	t.Subject, t.DNSNames, t.IPAddresses = caName("sec", t.SubjectKeyId, clusterID), nil, nil
-	t.IsCA, t.MaxPathLenZero, t.KeyUsage, t.ExtKeyUsage = true, true, caKeyUsage, nil
 	signed := &Intermediate{Root: *issuer.root}
-	if signed.Cert, err = issuer.sign(t, csr.PublicKey); err != nil {
+	if signed.Cert, err = s.signIntermediate(ctx, current.config, issuer, "sec", csr); err != nil {
 		return nil, err
 	}
 	for r := range RootTable.All(tx) {
@@ -83,10 +79,26 @@ func signIntermediate(tx *state.Tx, csr *x509.CertificateRequest) (*Intermediate
 	return signed, nil
 }
 
+// signIntermediate has a root sign the key of a CSR. role begins the certificate's name.
+func (s *Service) signIntermediate(ctx context.Context, f *providerConfig, root *Issuer, role string, csr *x509.CertificateRequest) (string, error) {
+	if root.Cert.MaxPathLenZero {
+		return "", rpc.Errorf(rpc.Invalid, "the root certificate has a path length of 0, which forbids intermediates: rotate the root")
+	}
+	clusterID := root.root.ExternalTrustDomain
+	t, err := template(csr, &url.URL{Scheme: "spiffe", Host: TrustDomain(clusterID)}, root.Cert, f.IntermediateTTL)
+	if err != nil {
+		return "", err
+	}
+	t.Subject, t.DNSNames, t.IPAddresses = caName(role, t.SubjectKeyId, clusterID), nil, nil
+	t.IsCA, t.MaxPathLenZero, t.KeyUsage, t.ExtKeyUsage = true, true, caKeyUsage, nil
+	return s.provider(f).sign(ctx, root, t, csr)
+}
+
 // needsRenewal reports whether the issuer is an intermediate past half of its lifetime that a renewal would extend.
 func (i *Issuer) needsRenewal(now time.Time) bool {
 	half := i.Cert.NotAfter.Sub(i.Cert.NotBefore) / 2
-	return i.Intermediate != "" && now.After(i.Cert.NotBefore.Add(half)) && i.Cert.NotAfter.Before(i.root.NotAfter)
+	extendable := i.root.NotAfter.Sub(i.Cert.NotAfter) > 2*clockSkew // Vault's intermediates end just before the root
+	return i.Intermediate != "" && now.After(i.Cert.NotBefore.Add(half)) && extendable
 }
 
 // SetIssuer replaces the active root, the signing key and the trust domain together. Earlier roots stay trusted.
@@ -102,7 +114,7 @@ type SetIssuer struct {
 func (c *SetIssuer) Apply(tx *state.Tx) (any, error) {
 	old := activeRoot(tx)
 	if old == nil && c.Replaces != "" || old != nil && old.SigningKeyID != c.Replaces {
-		return nil, rpc.Errorf(rpc.Internal, "the CA changed concurrently: try again")
+		return nil, errConcurrent
 	}
 	put := func(r Root, active bool) {
 		r.Active, r.CreateIndex, r.ModifyIndex = active, tx.Index(), tx.Index()

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"lictor/internal/state"
 )
@@ -108,11 +109,15 @@ type Issuer struct {
 	Cert         *x509.Certificate
 	Intermediate string // Cert in PEM; empty if Cert is the root
 	root         *Root
-	key          crypto.PrivateKey
+	key          crypto.PrivateKey // nil if Vault holds it
 }
 
 // Issuer finds the certificate of a PEM-encoded private key: the root itself, or else the newest matching intermediate.
+// Without a key, it returns the intermediate with which Vault signs.
 func (r *Root) Issuer(key string) (*Issuer, error) {
+	if key == "" {
+		return r.externalIssuer()
+	}
 	pair, err := tls.X509KeyPair([]byte(r.RootCert), []byte(key))
 	if err == nil {
 		return &Issuer{Cert: pair.Leaf, root: r, key: pair.PrivateKey}, nil
@@ -123,6 +128,61 @@ func (r *Root) Issuer(key string) (*Issuer, error) {
 		}
 	}
 	return nil, fmt.Errorf("load CA private key: %w", err)
+}
+
+// externalIssuer returns the intermediate that SigningKeyID names, or else the newest one.
+func (r *Root) externalIssuer() (*Issuer, error) {
+	root, err := parseCert(r.RootCert)
+	if err != nil {
+		return nil, fmt.Errorf("parse the CA root: %w", err)
+	}
+	var newest *Issuer
+	for _, text := range slices.Backward(r.IntermediateCerts) {
+		cert, err := parseCert(text)
+		if err != nil || sameKey(cert, root) {
+			continue
+		}
+		issuer := &Issuer{Cert: cert, Intermediate: text, root: r}
+		if colonHex(cert.SubjectKeyId) == r.SigningKeyID {
+			return issuer, nil
+		}
+		newest = cmp.Or(newest, issuer)
+	}
+	if newest == nil {
+		return nil, errors.New("Vault has not issued an intermediate CA certificate yet")
+	}
+	return newest, nil
+}
+
+func sameKey(a, b *x509.Certificate) bool {
+	return slices.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
+}
+
+// chain returns the certificates that follow a leaf, beginning with its issuer.
+func (i *Issuer) chain() string {
+	chain := withNewline(i.Intermediate)
+	for _, cert := range slices.Backward(i.root.IntermediateCerts) {
+		if cert != i.Intermediate {
+			chain += withNewline(cert)
+		}
+	}
+	return chain
+}
+
+func withNewline(text string) string {
+	if text == "" || strings.HasSuffix(text, "\n") {
+		return text
+	}
+	return text + "\n"
+}
+
+// rootIssuer returns the issuer of intermediates and cross-signed roots for a provider that holds the root's key.
+func (r *Root) rootIssuer() (*Issuer, error) {
+	cert, err := parseCert(r.RootCert)
+	if err != nil {
+		return nil, fmt.Errorf("parse the CA root: %w", err)
+	}
+	return &Issuer{Cert: cert, root: r}, nil
 }
 
 // ActiveIssuer returns the issuer of new certificates. It fails if the CA is not initialized.

@@ -88,7 +88,7 @@ func (s *Signer) Terms(tx *state.Tx, az acl.Authorizer, q *ForService) (*Terms, 
 	index := tx.Changed(RootTable.Name())
 	root := activeRoot(tx.Unwatched())
 	if root == nil {
-		return nil, 0, errNotInitialized
+		return nil, 0, s.notInitialized()
 	}
 	terms := &Terms{URI: ServiceID(TrustDomain(root.ExternalTrustDomain), s.Datacenter, q.Service).String(), Root: root.ID}
 	for r := range RootTable.All(tx.Unwatched()) {
@@ -113,7 +113,7 @@ func (s *Signer) SignLeaf(ctx context.Context, az acl.Authorizer, r *LeafRequest
 	}
 	expected := csrDomain(s.Log.DB().Read().Unwatched(), csr.URIs[0].Host)
 	if expected == "" {
-		return nil, errNotInitialized
+		return nil, s.notInitialized()
 	}
 	id := func(domain string) *url.URL { return ServiceID(domain, s.Datacenter, r.Service) }
 	switch want := id(expected).String(); {
@@ -146,6 +146,6 @@ func (s *Signer) issueIndexed(ctx context.Context, csr *x509.CertificateRequest,
 	if err != nil {
 		return nil, 0, err
 	}
-	signed, err := s.issue(csr, id)
+	signed, err := s.issue(ctx, csr, id)
 	return signed, index.(uint64), err
 }

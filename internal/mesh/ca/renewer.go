@@ -2,12 +2,8 @@ package ca
 
 import (
 	"context"
-	"crypto/rand"
-	"crypto/x509"
 	"fmt"
 	"log/slog"
-	"net/url"
-	"slices"
 	"time"
 
 	"lictor/internal/ratelimit"
@@ -16,12 +12,12 @@ import (
 )
 
 const (
-	bootstrapGrace  = 10 * time.Second // how long a new secondary waits for the primary before it creates its own root
-	minRetry        = 200 * time.Millisecond
-	maxRetry        = 30 * time.Second
-	primaryTimeout  = 2 * time.Minute  // limits one blocking query and the signing request after it
-	warnInterval    = 10 * time.Minute // between identical warnings
-	promoteInterval = 30 * time.Minute // a sixth of the shortest IntermediateCertTTL
+	bootstrapGrace = 10 * time.Second // how long a new secondary waits for the primary before it creates its own root
+	minRetry       = 200 * time.Millisecond
+	maxRetry       = 30 * time.Second
+	primaryTimeout = 2 * time.Minute  // limits one blocking query and the signing request after it
+	warnInterval   = 10 * time.Minute // between identical warnings
+	checkInterval  = time.Minute      // between checks of a primary datacenter's intermediate
 )
 
 // A PrimaryClient reaches the CA of the primary datacenter.
@@ -31,7 +27,8 @@ type PrimaryClient interface {
 	SignIntermediate(ctx context.Context, r *CSRRequest) (*Intermediate, error)
 }
 
-// A Renewer is the leader task that obtains and renews a datacenter's intermediate certificate. All fields are required.
+// A Renewer is the leader task that starts Vault as the provider, and obtains and renews a datacenter's intermediate certificate.
+// All fields are required.
 type Renewer struct {
 	CA        *Service
 	Bootstrap *Bootstrap
@@ -42,6 +39,7 @@ type Renewer struct {
 
 // Run blocks until ctx ends.
 func (r *Renewer) Run(ctx context.Context) {
+	r.warnIfIgnored()
 	if r.CA.Primary == "" {
 		r.runPrimary(ctx)
 		return
@@ -57,7 +55,9 @@ func (r *Renewer) Run(ctx context.Context) {
 			warnings.Reset()
 			continue
 		}
-		if warnings.Allow(err.Error()) {
+		if r.CA.failedToStart(err) {
+			r.logStartError(warnings, err)
+		} else if warnings.Allow(err.Error()) {
 			r.Logger.Warn("failed to sync the CA with the primary datacenter; signing continues with the current certificate",
 				"primary", r.CA.Primary, "error", err)
 		}
@@ -66,16 +66,67 @@ func (r *Renewer) Run(ctx context.Context) {
 	}
 }
 
-// runPrimary replaces an intermediate that is left from the time as a secondary datacenter before it expires.
-func (r *Renewer) runPrimary(ctx context.Context) {
-	for ctx.Err() == nil {
-		if issuer := r.issuer(); issuer != nil && issuer.needsRenewal(time.Now()) {
-			if err := r.CA.promote(ctx, issuer); err != nil && ctx.Err() == nil {
-				r.Logger.Error("failed to replace the intermediate CA certificate with a new root", "error", err)
-			}
-		}
-		retry.Wait(ctx, nil, promoteInterval)
+// warnIfIgnored warns if this server is configured for a provider that the existing CA does not use.
+func (r *Renewer) warnIfIgnored() {
+	current, err := r.CA.state()
+	if err == nil && current.root != nil && current.config.vault == nil && r.Bootstrap.config.vault != nil {
+		r.Logger.Warn("connect.ca_provider is vault, but the existing CA is built in and stores its private key in Raft; " +
+			"change the provider with lictor connect ca set-config")
 	}
+}
+
+func (r *Renewer) logStartError(throttle *ratelimit.Throttle, err error) {
+	if throttle.Allow(err.Error()) {
+		r.Logger.Error("failed to start the CA provider; no certificates are issued until it starts", "error", err)
+	}
+}
+
+func (r *Renewer) runPrimary(ctx context.Context) {
+	failures := ratelimit.NewThrottle(warnInterval)
+	backoff := retry.Backoff{Min: minRetry, Max: maxRetry}
+	for ctx.Err() == nil {
+		err := r.maintainPrimary(ctx)
+		if err == nil || ctx.Err() != nil {
+			backoff.Reset()
+			failures.Reset()
+			retry.Wait(ctx, nil, checkInterval)
+			continue
+		}
+		if r.CA.failedToStart(err) {
+			r.logStartError(failures, err)
+		} else if failures.Allow(err.Error()) {
+			r.Logger.Error("failed to check or renew the intermediate CA certificate", "error", err)
+		}
+		retry.Wait(ctx, nil, backoff.Next())
+	}
+}
+
+// maintainPrimary starts Vault and renews its intermediate. For the built-in provider, it replaces an intermediate that is left
+// from the time as a secondary datacenter with a new root.
+func (r *Renewer) maintainPrimary(ctx context.Context) error {
+	current, err := r.CA.state()
+	switch {
+	case err != nil:
+		return err
+	case current.root == nil && r.Bootstrap.config.vault != nil && r.Bootstrap.err == nil:
+		return r.CA.rotate(ctx, current, &transition{config: r.Bootstrap.config, clusterID: r.Bootstrap.clusterID, configures: true})
+	case current.root == nil:
+		return r.Bootstrap.err
+	case current.config.vault == nil:
+		if current.issuer != nil && current.issuer.needsRenewal(time.Now()) {
+			return r.CA.promote(ctx, current.issuer)
+		}
+		return nil
+	}
+	usable, err := r.CA.canKeepIssuer(ctx, current, current.config)
+	if err != nil || usable {
+		return err
+	}
+	if err := r.CA.rotate(ctx, current, &transition{config: current.config, clusterID: current.root.ExternalTrustDomain}); err != nil {
+		return err
+	}
+	r.Logger.Info("installed a new intermediate CA certificate in Vault")
+	return nil
 }
 
 // issuer returns nil if the datacenter cannot sign.
@@ -86,6 +137,7 @@ func (r *Renewer) issuer() *Issuer {
 
 // initialize creates the CA of a new datacenter. If the primary refuses or stays unreachable, it falls back to a local root so
 // that agents and services get certificates. That root is cross-signed later, like one of an existing datacenter.
+// Only the built-in provider falls back.
 func (r *Renewer) initialize(ctx context.Context) {
 	grace, cancel := context.WithTimeout(ctx, bootstrapGrace)
 	defer cancel()
@@ -119,77 +171,28 @@ func (r *Renewer) sync(ctx context.Context, minIndex uint64) (uint64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("read CA roots: %w", err)
 	}
-	old, spec := r.issuer(), settings(r.CA.Log.DB().Read().Unwatched()).keySpec()
-	if old == nil {
-		spec = r.Bootstrap.config.spec
-	} else if old.Intermediate != "" && old.root.ID == roots.ActiveRootID && !old.needsRenewal(time.Now()) && !spec.excludes(old.Cert.PublicKey) {
-		return index, nil
+	current, err := r.CA.state()
+	if err != nil {
+		return 0, err
+	}
+	next := &transition{config: current.config}
+	if current.root == nil {
+		if r.Bootstrap.err != nil {
+			return 0, r.Bootstrap.err
+		}
+		next = &transition{config: r.Bootstrap.config, configures: r.Bootstrap.config.Written != ""}
+	} else if current.root.ID == roots.ActiveRootID {
+		usable, err := r.CA.canKeepIssuer(ctx, current, current.config)
+		if err != nil || usable {
+			return index, err
+		}
 	}
 	if err := r.Supported(Feature); err != nil {
 		return 0, err
 	}
-	return index, r.renew(ctx, old, spec, roots.TrustDomain)
-}
-
-// renew replaces old, which may be nil, with an intermediate for a new key.
-func (r *Renewer) renew(ctx context.Context, old *Issuer, spec keySpec, domain string) error {
-	key, keyPEM, err := spec.generate()
-	if err != nil {
-		return err
+	if err := r.CA.follow(ctx, current, next, r.Primary, roots); err != nil {
+		return 0, err
 	}
-	csr, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{URIs: []*url.URL{{Scheme: "spiffe", Host: domain}}}, key)
-	if err != nil {
-		return fmt.Errorf("create CSR: %w", err)
-	}
-	signed, err := r.Primary.SignIntermediate(ctx, &CSRRequest{CSR: encodePEM("CERTIFICATE REQUEST", csr)})
-	if err != nil {
-		return fmt.Errorf("request an intermediate certificate with the replication token: %w", err)
-	}
-	change, err := signed.replacing(old, keyPEM)
-	if err != nil {
-		return fmt.Errorf("install the intermediate certificate: %w", err)
-	}
-	if old == nil && r.Bootstrap.config.Written != "" {
-		change.Settings = &r.Bootstrap.config.Settings
-	}
-	if err := r.CA.setIssuer(ctx, change); err != nil {
-		return err
-	}
-	r.Logger.Info("installed an intermediate CA certificate from the primary datacenter",
-		"root", change.Root.ID, "trust_domain", TrustDomain(change.Root.ExternalTrustDomain))
-	return nil
-}
-
-// replacing verifies the intermediate and returns the command that puts it in the place of old, which may be nil.
-func (in *Intermediate) replacing(old *Issuer, key string) (*SetIssuer, error) {
-	change := &SetIssuer{Root: in.Root, Key: key, Retired: in.Retired}
-	links := in.Root.IntermediateCerts
-	if old != nil {
-		change.Replaces = old.root.SigningKeyID
-		if old.root.ID == in.Root.ID {
-			links = old.root.IntermediateCerts
-		} else {
-			crossSigned, err := old.crossSign(&in.Root)
-			if err != nil {
-				return nil, err
-			}
-			links = slices.Concat(links, crossSigned)
-		}
-	}
-	root, err := parseCert(in.Root.RootCert)
-	if err != nil {
-		return nil, err
-	}
-	// Keep only valid cross-signed copies of the root. Leaves carry the intermediate that signed them.
-	links = slices.DeleteFunc(slices.Clone(links), func(text string) bool {
-		cert, err := parseCert(text)
-		return err != nil || time.Now().After(cert.NotAfter) || !slices.Equal(cert.RawSubjectPublicKeyInfo, root.RawSubjectPublicKeyInfo)
-	})
-	change.Root.IntermediateCerts = append(links, in.Cert)
-	next, err := change.Root.Issuer(key)
-	if err != nil {
-		return nil, err
-	}
-	change.Root.SigningKeyID = colonHex(next.Cert.SubjectKeyId)
-	return change, next.Cert.CheckSignatureFrom(root)
+	r.Logger.Info("installed an intermediate CA certificate from the primary datacenter", "root", roots.ActiveRootID, "trust_domain", roots.TrustDomain)
+	return index, nil
 }

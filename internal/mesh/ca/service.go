@@ -2,6 +2,7 @@ package ca
 
 import (
 	"context"
+	"sync/atomic"
 
 	"lictor/internal/acl"
 	"lictor/internal/reason"
@@ -38,8 +39,18 @@ type Service struct {
 	Log     state.Log
 	Enabled bool   // as configured by connect.enabled
 	Primary string // the primary datacenter; empty in the primary itself
-	// RequireFeature fails unless every server supports a feature. Only intermediates need it.
+	// RequireFeature fails unless every server supports a feature. Intermediates and Vault need it.
 	RequireFeature func(ctx context.Context, name string) error
+	// SupportsFeature is RequireFeature without keeping older servers out afterwards. Only Vault needs it.
+	SupportsFeature func(name string) error
+	// PrimaryCA signs a secondary datacenter's intermediate when its provider changes.
+	PrimaryCA PrimaryClient
+	// Bootstrap is this server's connect.ca_provider and connect.ca_config. Nil means the defaults.
+	Bootstrap *Bootstrap
+	Vault     VaultOptions
+
+	clients    vaultClients
+	startError atomic.Pointer[error] // why the configured provider last failed to start
 }
 
 // ErrDisabled means that connect.enabled is false.
@@ -49,6 +60,9 @@ var ErrDisabled = reason.With(rpc.Errorf(rpc.Internal, "Connect must be enabled 
 func (s *Service) Roots(tx *state.Tx, _ acl.Authorizer, _ *struct{}) (*Roots, uint64, error) {
 	if !s.Enabled {
 		return nil, 0, ErrDisabled
+	}
+	if err := s.notStarted(tx); err != nil {
+		return nil, 0, err
 	}
 	roots := &Roots{}
 	for r := range RootTable.All(tx) {

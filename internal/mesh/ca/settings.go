@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/mesh/ca/vault"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -24,13 +25,14 @@ var (
 	SetSettingsMethod = rpc.Method[Change, bool]{Name: "ConnectCA.ConfigurationSet"}
 )
 
-// Settings are the CA configuration, without keys. Their table has one row, or none while the defaults apply.
+// Settings are the CA configuration, without keys and credentials. Their table has one row, or none while the defaults apply.
 type Settings struct {
 	LeafTTL, IntermediateTTL, RootTTL time.Duration
 	SignRate                          float64           // signatures per second; 0 is the default, negative is unlimited
 	Signers                           int               // concurrent signatures; if positive, it replaces SignRate
 	State                             map[string]string `msg:"State,allownil"` // stored only to be returned to clients
 	Written                           string            // the Config as the operator wrote it, in JSON; empty for the defaults
+	Provider                          string            `msg:"Provider,omitempty"` // VaultProvider, or empty for the built-in one
 	CreateIndex, ModifyIndex          uint64
 }
 
@@ -84,7 +86,7 @@ func (s *Settings) MarshalJSON() ([]byte, error) {
 		State                    map[string]string
 		ForceWithoutCrossSigning bool
 		CreateIndex, ModifyIndex uint64
-	}{"consul", config, s.State, false, s.CreateIndex, s.ModifyIndex})
+	}{s.ProviderName(), config, s.State, false, s.CreateIndex, s.ModifyIndex})
 }
 
 // A Change replaces the whole CA configuration; omitted settings revert to their defaults. Config is JSON.
@@ -102,11 +104,14 @@ type Reconfigure struct {
 	Key      string
 }
 
-// Apply returns true. It fails without a change if the CA is not initialized.
+// Apply returns true. It fails without a change if the CA is not initialized, or if Vault has become its provider.
 func (c *Reconfigure) Apply(tx *state.Tx) (any, error) {
 	authority := AuthorityTable.Get(tx, state.Key("authority"))
 	if authority == nil {
 		return nil, errNotInitialized
+	}
+	if authority.Provider == VaultProvider {
+		return nil, errConcurrent
 	}
 	s := c.Settings
 	s.CreateIndex, s.ModifyIndex = authority.CreateIndex, tx.Index()
@@ -128,7 +133,10 @@ func (c *Reconfigure) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
-var errNotInitialized = rpc.Errorf(rpc.NoLeader, "the CA is not initialized yet: try again later")
+var (
+	errNotInitialized = rpc.Errorf(rpc.NoLeader, "the CA is not initialized yet: try again later")
+	errConcurrent     = rpc.Errorf(rpc.Internal, "the CA changed concurrently: try again")
+)
 
 // Settings serves SettingsMethod.
 func (s *Service) Settings(ctx context.Context, az acl.Authorizer, _ *struct{}) (*Settings, error) {
@@ -141,7 +149,11 @@ func (s *Service) Settings(ctx context.Context, az acl.Authorizer, _ *struct{}) 
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
-	return settings(s.Log.DB().Read().Unwatched()), nil
+	tx := s.Log.DB().Read().Unwatched()
+	if err := s.notStarted(tx); err != nil {
+		return nil, err
+	}
+	return settings(tx), nil
 }
 
 // SetSettings serves SetSettingsMethod.
@@ -152,15 +164,20 @@ func (s *Service) SetSettings(ctx context.Context, az acl.Authorizer, c *Change)
 	if !s.Enabled {
 		return false, ErrDisabled
 	}
-	if c.Provider == "vault" || c.Provider == "aws-pca" {
-		return false, rpc.Errorf(rpc.Internal, `could not initialize provider: CA provider %q is not supported: use the built-in provider "consul"`, c.Provider)
+	if err := checkProvider(c.Provider); err != nil {
+		return false, rpc.Errorf(rpc.Internal, "could not initialize provider: %v", err)
 	}
-	if c.Provider != "consul" {
-		return false, rpc.Errorf(rpc.Internal, "could not initialize provider: unknown CA provider %q", c.Provider)
-	}
-	config, err := parseConfig(c.Config)
+	config, err := parseProviderConfig(c.Provider, c.Config)
 	if err != nil {
-		return false, rpc.Errorf(rpc.Internal, "error configuring provider: %v", err)
+		return false, configError(err)
+	}
+	current, err := s.state()
+	if err != nil {
+		return false, err
+	}
+	if current.root == nil || current.config.vault != nil || config.vault != nil {
+		err = s.changeProvider(ctx, current, config, c.ForceWithoutCrossSigning)
+		return err == nil, configError(err)
 	}
 	change := &Reconfigure{Settings: config.Settings}
 	next, err := s.nextRoot(config, !c.ForceWithoutCrossSigning)
@@ -174,11 +191,22 @@ func (s *Service) SetSettings(ctx context.Context, az acl.Authorizer, c *Change)
 	return err == nil, err
 }
 
-// A providerConfig is a parsed Config of the built-in provider.
+// configError describes a failed change of the configuration. It keeps the error's code, which says whether to retry.
+func configError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("error configuring provider: %w", err)
+}
+
+// A providerConfig is a parsed Config.
 type providerConfig struct {
 	Settings
 	key, cert string  // PEM
 	spec      keySpec // of a key to generate
+
+	vault       *vault.Config // nil for the built-in provider
+	credentials string        // of vault, as stored in Authority
 }
 
 func defaultConfig() *providerConfig {
@@ -217,6 +245,8 @@ func parseConfig(text string) (*providerConfig, error) {
 			err = json.Unmarshal(unquoted(value), &f.spec.bits)
 		case "teststate":
 			err = json.Unmarshal(value, &f.State)
+		case "token", "authmethod": // Vault's credentials
+			delete(fields, name)
 		case "privatekey":
 			delete(fields, name)
 			err = json.Unmarshal(value, &f.key)

@@ -193,42 +193,60 @@ func (z *Reconfigure) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Settings) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 9
-	// string "LeafTTL"
-	o = append(o, 0x89, 0xa7, 0x4c, 0x65, 0x61, 0x66, 0x54, 0x54, 0x4c)
-	o = msgp.AppendDuration(o, z.LeafTTL)
-	// string "IntermediateTTL"
-	o = append(o, 0xaf, 0x49, 0x6e, 0x74, 0x65, 0x72, 0x6d, 0x65, 0x64, 0x69, 0x61, 0x74, 0x65, 0x54, 0x54, 0x4c)
-	o = msgp.AppendDuration(o, z.IntermediateTTL)
-	// string "RootTTL"
-	o = append(o, 0xa7, 0x52, 0x6f, 0x6f, 0x74, 0x54, 0x54, 0x4c)
-	o = msgp.AppendDuration(o, z.RootTTL)
-	// string "SignRate"
-	o = append(o, 0xa8, 0x53, 0x69, 0x67, 0x6e, 0x52, 0x61, 0x74, 0x65)
-	o = msgp.AppendFloat64(o, z.SignRate)
-	// string "Signers"
-	o = append(o, 0xa7, 0x53, 0x69, 0x67, 0x6e, 0x65, 0x72, 0x73)
-	o = msgp.AppendInt(o, z.Signers)
-	// string "State"
-	o = append(o, 0xa5, 0x53, 0x74, 0x61, 0x74, 0x65)
-	if z.State == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.State)))
-		for za0001, za0002 := range z.State {
-			o = msgp.AppendString(o, za0001)
-			o = msgp.AppendString(o, za0002)
-		}
+	// check for omitted fields
+	zb0001Len := uint32(10)
+	var zb0001Mask uint16 /* 10 bits */
+	_ = zb0001Mask
+	if z.Provider == "" {
+		zb0001Len--
+		zb0001Mask |= 0x80
 	}
-	// string "Written"
-	o = append(o, 0xa7, 0x57, 0x72, 0x69, 0x74, 0x74, 0x65, 0x6e)
-	o = msgp.AppendString(o, z.Written)
-	// string "CreateIndex"
-	o = append(o, 0xab, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.CreateIndex)
-	// string "ModifyIndex"
-	o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.ModifyIndex)
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "LeafTTL"
+		o = append(o, 0xa7, 0x4c, 0x65, 0x61, 0x66, 0x54, 0x54, 0x4c)
+		o = msgp.AppendDuration(o, z.LeafTTL)
+		// string "IntermediateTTL"
+		o = append(o, 0xaf, 0x49, 0x6e, 0x74, 0x65, 0x72, 0x6d, 0x65, 0x64, 0x69, 0x61, 0x74, 0x65, 0x54, 0x54, 0x4c)
+		o = msgp.AppendDuration(o, z.IntermediateTTL)
+		// string "RootTTL"
+		o = append(o, 0xa7, 0x52, 0x6f, 0x6f, 0x74, 0x54, 0x54, 0x4c)
+		o = msgp.AppendDuration(o, z.RootTTL)
+		// string "SignRate"
+		o = append(o, 0xa8, 0x53, 0x69, 0x67, 0x6e, 0x52, 0x61, 0x74, 0x65)
+		o = msgp.AppendFloat64(o, z.SignRate)
+		// string "Signers"
+		o = append(o, 0xa7, 0x53, 0x69, 0x67, 0x6e, 0x65, 0x72, 0x73)
+		o = msgp.AppendInt(o, z.Signers)
+		// string "State"
+		o = append(o, 0xa5, 0x53, 0x74, 0x61, 0x74, 0x65)
+		if z.State == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.State)))
+			for za0001, za0002 := range z.State {
+				o = msgp.AppendString(o, za0001)
+				o = msgp.AppendString(o, za0002)
+			}
+		}
+		// string "Written"
+		o = append(o, 0xa7, 0x57, 0x72, 0x69, 0x74, 0x74, 0x65, 0x6e)
+		o = msgp.AppendString(o, z.Written)
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "Provider"
+			o = append(o, 0xa8, 0x50, 0x72, 0x6f, 0x76, 0x69, 0x64, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Provider)
+		}
+		// string "CreateIndex"
+		o = append(o, 0xab, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.CreateIndex)
+		// string "ModifyIndex"
+		o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.ModifyIndex)
+	}
 	return
 }
 
@@ -319,6 +337,12 @@ func (z *Settings) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Written")
 				return
 			}
+		case "Provider":
+			z.Provider, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Provider")
+				return
+			}
 		case "CreateIndex":
 			z.CreateIndex, bts, err = msgp.ReadUint64Bytes(bts)
 			if err != nil {
@@ -352,6 +376,6 @@ func (z *Settings) Msgsize() (s int) {
 			s += msgp.StringPrefixSize + len(za0001) + msgp.StringPrefixSize + len(za0002)
 		}
 	}
-	s += 8 + msgp.StringPrefixSize + len(z.Written) + 12 + msgp.Uint64Size + 12 + msgp.Uint64Size
+	s += 8 + msgp.StringPrefixSize + len(z.Written) + 9 + msgp.StringPrefixSize + len(z.Provider) + 12 + msgp.Uint64Size + 12 + msgp.Uint64Size
 	return
 }

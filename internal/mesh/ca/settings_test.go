@@ -37,7 +37,7 @@ func TestSettings(t *testing.T) {
 	for _, c := range []struct{ provider, config, want string }{
 		{"consul", `{"LeafCertTTL": "80h", "root_cert_ttl": 360000000000000000}`, ""},
 		{"odd", `{}`, `could not initialize provider: unknown CA provider "odd"`},
-		{"vault", `{}`, `could not initialize provider: CA provider "vault" is not supported: use the built-in provider "consul"`},
+		{"aws-pca", `{}`, `could not initialize provider: CA provider "aws-pca" is not supported: use "consul" or "vault"`},
 		{"consul", `{"LeafCertTTL": "1s"}`, "error configuring provider: leaf cert TTL must be greater or equal than 1h0m0s"},
 		{"consul", `{"LeafCertTTL": "abc"}`, `error configuring provider: Config.LeafCertTTL: time: invalid duration "abc"`},
 		{"consul", `{"LeafCertTTL": "5000h"}`, "error configuring provider: Intermediate Cert TTL must be greater or equal than 3 * LeafCertTTL (>=15000h0m0s)."},

@@ -64,14 +64,17 @@ const agentPath = "/agent/client/dc/"
 // placeholderDomain is the trust domain in the CSR of an agent that does not know the real one yet.
 const placeholderDomain = "dummy.trustdomain"
 
+// isPlaceholder reports whether a trust domain is the placeholder of Lictor and Consul 1.7.3, or that of Consul 1.21.
+func isPlaceholder(domain string) bool { return domain == placeholderDomain || domain == "unknown" }
+
 // IsAgent reports whether a certificate's only URI is a client agent's SPIFFE ID in this trust domain.
 func IsAgent(c *x509.Certificate, domain string) bool {
 	if len(c.URIs) != 1 || domain == "" {
 		return false
 	}
 	id := c.URIs[0]
-	if id.Host == placeholderDomain { // Consul 1.7.3 copies it from the CSR into the certificate
-		domain = placeholderDomain
+	if isPlaceholder(id.Host) { // Vault and Consul 1.7.3 copy it from the CSR into the certificate
+		domain = id.Host
 	}
 	rest, ok := strings.CutPrefix(id.Path, agentPath)
 	datacenter, node, named := strings.Cut(rest, "/id/")
@@ -133,11 +136,15 @@ func (s *Signer) Sign(ctx context.Context, az acl.Authorizer, r *SignRequest) (*
 		return nil, err
 	}
 	defer release()
-	return s.SignFor(r)
+	return s.signAgent(ctx, r)
 }
 
 // SignFor is Sign without the ACL check, allow_tls and rate limit, for callers that have authenticated the node themselves.
 func (s *Signer) SignFor(r *SignRequest) (*Signed, error) {
+	return s.signAgent(context.Background(), r)
+}
+
+func (s *Signer) signAgent(ctx context.Context, r *SignRequest) (*Signed, error) {
 	if !s.Enabled {
 		return nil, ErrDisabled
 	}
@@ -145,7 +152,7 @@ func (s *Signer) SignFor(r *SignRequest) (*Signed, error) {
 	if err != nil {
 		return nil, err
 	}
-	signed, err := s.issue(csr, func(domain string) *url.URL { return AgentID(domain, s.Datacenter, r.Node) })
+	signed, err := s.issue(ctx, csr, func(domain string) *url.URL { return AgentID(domain, s.Datacenter, r.Node) })
 	if err != nil {
 		return nil, err
 	}
@@ -242,22 +249,28 @@ func activeRoot(tx *state.Tx) *Root {
 }
 
 // issue signs a validated CSR. id builds the certificate's SPIFFE ID from the current trust domain.
-func (s *Signer) issue(csr *x509.CertificateRequest, id func(domain string) *url.URL) (*issued, error) {
+func (s *Signer) issue(ctx context.Context, csr *x509.CertificateRequest, id func(domain string) *url.URL) (*issued, error) {
 	tx := s.Log.DB().Read().Unwatched()
-	issuer, err := ActiveIssuer(tx)
+	current, err := s.signingState(tx)
 	if err != nil {
 		return nil, err
 	}
-	t, err := template(csr, id(TrustDomain(issuer.root.ExternalTrustDomain)), issuer.Cert, settings(tx).LeafTTL)
+	t, err := template(csr, id(TrustDomain(current.root.ExternalTrustDomain)), current.issuer.Cert, current.config.LeafTTL)
 	if err != nil {
 		return nil, err
 	}
-	signed := &issued{Certificate: t, root: issuer.root.ID}
-	if signed.chain, err = issuer.sign(t, csr.PublicKey); err != nil {
+	if current.config.vault != nil {
+		if err := s.adoptNames(tx, t, csr, id); err != nil {
+			return nil, err
+		}
+	}
+	leaf, err := s.provider(current.config).sign(ctx, current.issuer, t, csr)
+	if err != nil {
 		return nil, err
 	}
-	for _, cert := range slices.Backward(issuer.root.IntermediateCerts) { // the leaf's issuer comes first
-		signed.chain += cert
+	signed := &issued{chain: leaf + current.issuer.chain(), root: current.root.ID}
+	if signed.Certificate, err = parseCert(leaf); err != nil {
+		return nil, fmt.Errorf("parse the signed certificate: %w", err)
 	}
 	for r := range RootTable.All(tx) {
 		signed.roots = append(signed.roots, r.RootCert)

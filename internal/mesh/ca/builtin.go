@@ -1,0 +1,47 @@
+package ca
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"fmt"
+	"net/url"
+	"time"
+)
+
+// builtinCA is the provider whose keys are stored in Raft.
+type builtinCA struct{ config *providerConfig }
+
+func (b builtinCA) root(_ context.Context, clusterID string, _ bool) (*Initialize, error) {
+	return b.config.root(clusterID, time.Now())
+}
+
+func (b builtinCA) request(_ context.Context, r *keyRequest) (string, string, error) {
+	key, keyPEM, err := b.config.spec.generate()
+	if err != nil {
+		return "", "", err
+	}
+	public, err := x509.MarshalPKIXPublicKey(key.Public())
+	if err != nil {
+		return "", "", fmt.Errorf("encode a public key: %w", err)
+	}
+	keyID := sha256.Sum256(public)
+	// A Consul primary copies the subject, which a CA certificate must have.
+	t := &x509.CertificateRequest{Subject: caName(r.role, keyID[:], r.clusterID), URIs: []*url.URL{{Scheme: "spiffe", Host: TrustDomain(r.clusterID)}}}
+	csr, err := x509.CreateCertificateRequest(rand.Reader, t, key)
+	if err != nil {
+		return "", "", fmt.Errorf("create CSR: %w", err)
+	}
+	return encodePEM("CERTIFICATE REQUEST", csr), keyPEM, nil
+}
+
+func (builtinCA) install(context.Context, string) error { return nil }
+
+func (builtinCA) sign(_ context.Context, issuer *Issuer, t *x509.Certificate, csr *x509.CertificateRequest) (string, error) {
+	return issuer.sign(t, csr.PublicKey)
+}
+
+func (builtinCA) crossSign(_ context.Context, issuer *Issuer, next *Root) ([]string, error) {
+	return issuer.crossSign(next)
+}

@@ -1,0 +1,186 @@
+package ca
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"time"
+
+	"lictor/internal/mesh/ca/vault"
+	"lictor/internal/rpc"
+)
+
+// vaultCA is the provider whose keys are in two PKI mounts of Vault: one for the root, and one per datacenter for intermediates.
+type vaultCA struct {
+	service *Service
+	config  *providerConfig
+}
+
+// call runs an operation with this server's client, and counts its failure.
+func (v *vaultCA) call(ctx context.Context, operation func(*vaultClient) error) error {
+	client, err := v.service.vaultClient(v.config.vault)
+	if err == nil {
+		err = operation(client)
+	}
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	if v.service.Vault.OnFailure != nil {
+		v.service.Vault.OnFailure()
+	}
+	// Drop the causes: a timeout of Vault must not look like one of the caller's RPC.
+	return rpc.Errorf(rpc.Internal, "%v", err)
+}
+
+// prepareVault checks a transition to Vault and sets up the intermediate mount. It checks the feature first, so that Vault is
+// not changed for a cluster that cannot use it.
+func (s *Service) prepareVault(ctx context.Context, next *transition) error {
+	f := next.config
+	if f.vault == nil {
+		return nil
+	}
+	if err := f.vault.Validate(s.Primary == ""); err != nil {
+		return err
+	}
+	if err := s.SupportsFeature(VaultFeature); err != nil {
+		return err
+	}
+	return (&vaultCA{s, f}).call(ctx, func(c *vaultClient) error { return c.PrepareIntermediate(ctx, f.IntermediateTTL, f.LeafTTL) })
+}
+
+// key describes a key for Vault to generate. Its name is unique per seed, because TLS libraries look up issuers by name.
+func (v *vaultCA) key(role, clusterID, seed string) vault.Key {
+	spec, hash := v.config.spec.effective(), sha256.Sum256([]byte(seed))
+	name := fmt.Sprintf("%s-%.4x.vault.ca.%.8s.consul", role, hash[:], clusterID)
+	return vault.Key{CommonName: name, URI: "spiffe://" + TrustDomain(clusterID), Type: spec.kind, Bits: spec.bits}
+}
+
+func (v *vaultCA) root(ctx context.Context, clusterID string, create bool) (*Initialize, error) {
+	var bundle string
+	err := v.call(ctx, func(c *vaultClient) (err error) {
+		if create {
+			bundle, err = c.PrepareRoot(ctx, v.key("pri", clusterID, rand.Text()), v.config.RootTTL)
+		} else {
+			bundle, err = c.Root(ctx)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	cert, err := parseCert(bundle)
+	if err != nil {
+		return nil, fmt.Errorf("parse the root certificate in Vault: %w", err)
+	}
+	if now := time.Now(); !cert.IsCA || now.After(cert.NotAfter) || now.Add(clockSkew).Before(cert.NotBefore) {
+		return nil, fmt.Errorf("the root in Vault must be a CA certificate that is valid now, but is valid from %s to %s", cert.NotBefore, cert.NotAfter)
+	}
+	selected, err := describeRoot(cert, "", clusterID)
+	if err != nil {
+		return nil, fmt.Errorf("the root in Vault: %w", err)
+	}
+	selected.Root.Name, selected.Root.RootCert = "Vault CA Primary Cert", withNewline(bundle)
+	return selected, nil
+}
+
+func (v *vaultCA) request(ctx context.Context, r *keyRequest) (csr, key string, err error) {
+	err = v.call(ctx, func(c *vaultClient) (err error) {
+		csr, err = c.IntermediateCSR(ctx, v.key(r.role, r.clusterID, r.attempt), r.attempt)
+		return err
+	})
+	return csr, "", err
+}
+
+func (v *vaultCA) install(ctx context.Context, intermediate string) error {
+	return v.call(ctx, func(c *vaultClient) error {
+		_, err := c.InstallIntermediate(ctx, intermediate)
+		return err
+	})
+}
+
+// hasKey asks Vault whether the intermediate mount can sign with the issuer.
+func (v *vaultCA) hasKey(ctx context.Context, issuer *Issuer) (found bool, err error) {
+	err = v.call(ctx, func(c *vaultClient) error {
+		_, err := c.FindIssuer(ctx, issuer.Intermediate)
+		found = err == nil
+		if errors.Is(err, vault.ErrGone) {
+			return nil
+		}
+		return err
+	})
+	return found, err
+}
+
+func (v *vaultCA) sign(ctx context.Context, issuer *Issuer, t *x509.Certificate, csr *x509.CertificateRequest) (cert string, err error) {
+	// Vault refuses a certificate that would outlive its issuer, by Vault's clock.
+	ttl := min(t.NotAfter.Sub(t.NotBefore), time.Until(issuer.Cert.NotAfter)) - clockSkew
+	if ttl < time.Second {
+		return "", fmt.Errorf("the CA's signing certificate in Vault expires at %s", issuer.Cert.NotAfter.Format(time.RFC3339))
+	}
+	text := encodePEM("CERTIFICATE REQUEST", csr.Raw)
+	err = v.call(ctx, func(c *vaultClient) (err error) {
+		if t.IsCA {
+			cert, err = c.SignIntermediate(ctx, text, vault.Key{CommonName: t.Subject.CommonName, URI: t.URIs[0].String()}, ttl.Truncate(time.Second), 0)
+		} else {
+			cert, err = c.signLeaf(ctx, issuer.Intermediate, text, ttl.Truncate(time.Second))
+		}
+		if err != nil {
+			return err
+		}
+		if cert, err = checkIssued(cert, issuer.Cert, t, csr); err != nil {
+			return fmt.Errorf("Vault returned a certificate that differs from the request: %w", err)
+		}
+		return nil
+	})
+	return cert, err
+}
+
+func (v *vaultCA) crossSign(ctx context.Context, issuer *Issuer, next *Root) ([]string, error) {
+	if v.config.vault.RootPKIPath == "" { // a former secondary datacenter
+		return nil, nil
+	}
+	root, err := parseCert(next.RootCert)
+	if err != nil {
+		return nil, fmt.Errorf("parse the new root: %w", err)
+	}
+	text, err := selfIssued(root)
+	if err != nil {
+		return nil, err
+	}
+	err = v.call(ctx, func(c *vaultClient) (err error) {
+		text, err = c.CrossSign(ctx, text)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	cert, err := parseCert(text)
+	if err != nil || !cert.IsCA || !sameKey(cert, root) || cert.CheckSignatureFrom(issuer.Cert) != nil {
+		return nil, fmt.Errorf("Vault did not sign it with the active root, which must be the default issuer of %q", v.config.vault.RootPKIPath)
+	}
+	return []string{encodePEM("CERTIFICATE", cert.Raw)}, nil
+}
+
+// selfIssued returns a root in the form that Vault cross-signs: with itself as the issuer. A root that a company's CA has signed
+// is copied and signed with a temporary key, whose signature Vault replaces.
+func selfIssued(root *x509.Certificate) (string, error) {
+	if string(root.RawIssuer) == string(root.RawSubject) {
+		return encodePEM("CERTIFICATE", root.Raw), nil
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return "", fmt.Errorf("generate a key: %w", err)
+	}
+	t := *root
+	t.SignatureAlgorithm, t.AuthorityKeyId = x509.UnknownSignatureAlgorithm, nil
+	der, err := x509.CreateCertificate(rand.Reader, &t, &x509.Certificate{RawSubject: root.RawSubject}, root.PublicKey, key)
+	if err != nil {
+		return "", fmt.Errorf("copy the new root: %w", err)
+	}
+	return encodePEM("CERTIFICATE", der), nil
+}
