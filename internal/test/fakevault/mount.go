@@ -81,6 +81,9 @@ func (m *mount) handle(operation string, r request) response {
 		if !ok {
 			return response{status: http.StatusNoContent}
 		}
+		if operation == "ca_chain" {
+			return response{http.StatusOK, m.chain(i.cert)}
+		}
 		return response{http.StatusOK, encode("CERTIFICATE", i.cert.Raw)}
 	case len(parts) == 2 && parts[0] == "roles":
 		return m.role(parts[1], r)
@@ -157,4 +160,15 @@ func (m *mount) addIssuer(cert *x509.Certificate) {
 	if m.defaultIssuer == "" && i.keyID != "" {
 		m.defaultIssuer = id
 	}
+}
+
+// chain returns a certificate, followed by the self-signed root in the mount that signed it, if any.
+func (m *mount) chain(cert *x509.Certificate) string {
+	chain := encode("CERTIFICATE", cert.Raw)
+	for _, parent := range m.issuers {
+		if !parent.cert.Equal(cert) && cert.CheckSignatureFrom(parent.cert) == nil && parent.cert.CheckSignatureFrom(parent.cert) == nil {
+			return chain + "\n" + encode("CERTIFICATE", parent.cert.Raw)
+		}
+	}
+	return chain
 }
