@@ -165,12 +165,16 @@ func (v *vaultServer) seal(sealed bool) {
 
 func (v *vaultServer) list(path string) []any { return v.do("LIST", path, nil)["keys"].([]any) }
 
-// Statements of the two policies that Consul documents. ROOT and INT stand for the mount paths.
+// Vault policies. ROOT and INT stand for the mount paths.
 const (
 	tokenPolicy = `
 path "auth/token/renew-self" { capabilities = ["update"] }
 path "auth/token/lookup-self" { capabilities = ["read"] }`
-	// existingMountsPolicy is for mounts that an operator has created.
+	// minimalPolicy is the one in docs/mesh/ca.md.
+	minimalPolicy = tokenPolicy + `
+path "ROOT/root/sign-intermediate" { capabilities = ["update"] }
+path "INT/*" { capabilities = ["create", "read", "update", "list"] }`
+	// existingMountsPolicy is Consul's policy for mounts that an operator has created.
 	existingMountsPolicy = tokenPolicy + `
 path "/sys/mounts/ROOT" { capabilities = ["read"] }
 path "/sys/mounts/INT" { capabilities = ["read"] }
@@ -178,7 +182,7 @@ path "/sys/mounts/INT/tune" { capabilities = ["update"] }
 path "/ROOT/" { capabilities = ["read"] }
 path "/ROOT/root/sign-intermediate" { capabilities = ["update"] }
 path "/INT/*" { capabilities = ["create", "read", "update", "delete", "list"] }`
-	// managedMountsPolicy lets the servers create the mounts.
+	// managedMountsPolicy is Consul's policy that lets the servers create the mounts.
 	managedMountsPolicy = tokenPolicy + `
 path "/sys/mounts/ROOT" { capabilities = ["create", "read", "update", "delete", "list"] }
 path "/sys/mounts/INT" { capabilities = ["create", "read", "update", "delete", "list"] }
@@ -210,6 +214,16 @@ func (v *vaultServer) mount(path string) {
 func (v *vaultServer) mountRoot(path string) string {
 	v.mount(path)
 	return v.do("PUT", path+"/root/generate/internal", object{"common_name": path + " CA", "key_type": "ec", "ttl": "87600h"})["certificate"].(string)
+}
+
+// mountUnderCompany creates a mount with an intermediate of a company's CA, and returns the company's root.
+func (v *vaultServer) mountUnderCompany(path string) string {
+	company := v.mountRoot("company")
+	v.mount(path)
+	csr := v.do("PUT", path+"/intermediate/generate/internal", object{"common_name": "mesh CA", "key_type": "ec"})["csr"]
+	signed := v.do("PUT", "company/root/sign-intermediate", object{"csr": csr, "format": "pem_bundle", "ttl": "43800h", "use_csr_values": true})
+	v.do("PUT", path+"/intermediate/set-signed", object{"certificate": signed["certificate"]})
+	return company
 }
 
 func TestClientWithRealVault(t *testing.T) {
