@@ -12,7 +12,7 @@ import (
 
 // Mesh configures the service mesh.
 type Mesh struct {
-	TokenDirs string `config:"token_dirs" debug:"TokenDirs"` // directories from which the Vault CA provider may read credentials
+	TokenDirs string `config:"token_dirs" debug:"TokenDirs"` // comma-separated directories with files that a Vault CA configuration from the API may name
 
 	Connect       Connect       `config:"connect"`
 	XDS           XDS           `config:"xds"`
@@ -24,8 +24,8 @@ type Mesh struct {
 // Connect configures the service mesh CA.
 type Connect struct {
 	Enabled      bool           `config:"enabled" debug:"ConnectEnabled"`                                                    // run the certificate authority
-	CAProvider   string         `config:"ca_provider" debug:"ConnectCAProvider"`                                             // only consul is supported; vault and aws-pca fall back to it with a warning
-	CAConfig     map[string]any `config:"ca_config" debug:"ConnectCAConfig,secret"`                                          // initial settings of the built-in CA; ignored once the CA exists
+	CAProvider   string         `config:"ca_provider" debug:"ConnectCAProvider"`                                             // provider of a new CA: consul or vault
+	CAConfig     map[string]any `config:"ca_config" debug:"ConnectCAConfig,secret"`                                          // settings of a new CA; ignored once the CA exists
 	WANGateways  bool           `config:"enable_mesh_gateway_wan_federation" debug:"ConnectMeshGatewayWANFederationEnabled"` // reach other datacenters through gateways only
 	DeregisterIn time.Duration  `config:"default_deregister_critical_service_after"`                                         // time before critical gateways and proxies are deregistered
 	TestSpread   time.Duration  `config:"test_ca_leaf_root_change_spread"`                                                   // for tests: period over which leaf certificates are renewed after root rotation
@@ -56,16 +56,23 @@ const entryKinds = `service-defaults proxy-defaults service-router service-split
 	terminating-gateway service-intentions mesh exported-services sameness-group api-gateway bound-api-gateway
 	inline-certificate file-system-certificate http-route tcp-route jwt-provider`
 
+// checkProvider only warns: a datacenter that already has a CA does not use these keys, and must still start.
+func (c *Connect) checkProvider(r *report) {
+	const effect = "a datacenter without a CA signs no certificates, and an existing CA is kept"
+	if c.CAProvider == "aws-pca" {
+		r.warnKey("connect.ca_provider", "%q is not supported, so %s", c.CAProvider, effect)
+		return
+	}
+	if _, err := ca.ParseConfigured(c.CAProvider, c.CAConfig); err != nil {
+		r.warnKey("connect.ca_config", "is invalid, so %s: %v", effect, err)
+	}
+}
+
 func (m *Mesh) check(r *report) {
 	if m.Connect.CAProvider != "" {
 		r.oneOf("connect.ca_provider", m.Connect.CAProvider, "consul", "vault", "aws-pca")
 	}
-	if p := m.Connect.CAProvider; p == "vault" || p == "aws-pca" {
-		r.warnKey("connect.ca_provider", "%q is not supported: the built-in CA signs certificates instead, and stores its private key in Raft", p)
-	}
-	if _, err := ca.ParseBootstrap(m.Connect.CAConfig); err != nil {
-		r.warnKey("connect.ca_config", "is invalid, so a new CA gets the default settings and a generated root: %v", err)
-	}
+	m.Connect.checkProvider(r)
 	if m.Intentions != "" {
 		r.oneOf("default_intention_policy", m.Intentions, "allow", "deny")
 	}
