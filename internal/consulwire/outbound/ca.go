@@ -101,18 +101,25 @@ func signIntermediate(ctx context.Context, c *call, r *ca.CSRRequest) (*ca.Inter
 	return signed, nil
 }
 
-const builtinProvider = "consul"
-
 func readCASettings(ctx context.Context, c *call, _ *struct{}) (*ca.Settings, error) {
 	config, err := invoke[wire.CAConfiguration](ctx, c, "ConnectCA.ConfigurationGet", c.Request)
 	if err != nil {
 		return nil, err
 	}
-	if config.Provider != builtinProvider {
+	settings := &ca.Settings{State: config.State, CreateIndex: config.CreateIndex, ModifyIndex: config.ModifyIndex}
+	if config.Provider != ca.BuiltinProvider && config.Provider != ca.VaultProvider {
 		return nil, rpc.Errorf(rpc.NotImplemented, "Lictor agents cannot show the configuration of CA provider %q: ask a Consul agent", config.Provider)
 	}
 	written, err := json.Marshal(config.Config)
-	return &ca.Settings{Written: string(written), State: config.State, CreateIndex: config.CreateIndex, ModifyIndex: config.ModifyIndex}, err
+	if err != nil {
+		return nil, err
+	}
+	settings.Written = string(written)
+	if config.Provider == ca.VaultProvider { // Consul's servers return the credentials
+		settings.Provider = ca.VaultProvider
+		settings.Written, err = ca.PublicConfig(ca.VaultProvider, settings.Written)
+	}
+	return settings, err
 }
 
 func setCASettings(ctx context.Context, c *call, change *ca.Change) (bool, error) {
