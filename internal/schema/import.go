@@ -118,11 +118,25 @@ func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Impo
 	if err := report.warn(consulsnap.ConnectCA, nil, authority.Finish(tx, current)); err != nil {
 		return nil, err
 	}
-	if issuer, err := ca.ActiveIssuer(tx); err == nil && issuer.Intermediate != "" {
-		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: ca.Feature})
+	if err := requireCAFeature(tx); err != nil {
+		return nil, err
 	}
 	report.indexes.finish(tx)
 	return &report.Imported, nil
+}
+
+// requireCAFeature requires the server feature for Vault, or for a built-in intermediate.
+func requireCAFeature(tx *state.Tx) error {
+	for authority := range ca.AuthorityTable.All(tx) {
+		if authority.Provider == ca.VaultProvider {
+			_, err := (&raftstore.RequireRelease{Feature: ca.VaultFeature, Release: "0.4.0"}).Apply(tx)
+			return err
+		}
+	}
+	if issuer, err := ca.ActiveIssuer(tx); err == nil && issuer.Intermediate != "" {
+		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: ca.Feature})
+	}
+	return nil
 }
 
 func importRow(report *importReport, tx *state.Tx, row *consulsnap.Row, importer rowImporter) error {

@@ -101,14 +101,59 @@ func TestImportOfExternalCAKeepsTrustDomainAndRoot(t *testing.T) {
 	}
 	tx, warnings := importSaved(t,
 		savedRow{consulsnap.ConnectCA, savedFields{"ID": old.Root.ID, "RootCert": old.Root.RootCert, "Active": true}},
-		savedRow{consulsnap.CAConfig, savedFields{"ClusterID": cluster, "Provider": "vault"}})
+		savedRow{consulsnap.CAConfig, savedFields{"ClusterID": cluster, "Provider": "aws-pca"}})
 	roots := slices.Collect(ca.RootTable.All(tx))
-	if len(roots) != 2 || ca.TrustDomainOf(tx) != cluster+".consul" || !strings.Contains(warnings, `"vault"`) {
+	if len(roots) != 2 || ca.TrustDomainOf(tx) != cluster+".consul" || !strings.Contains(warnings, `"aws-pca"`) {
 		t.Fatalf("%d roots, trust domain %q, warnings %q", len(roots), ca.TrustDomainOf(tx), warnings)
 	}
 	for _, root := range roots {
 		if root.Active == (root.ID == old.Root.ID) {
 			t.Errorf("only the new root should be active: %+v", root)
+		}
+	}
+}
+
+func TestImportKeepsVaultAsProvider(t *testing.T) {
+	const cluster = "f4181031-006b-ef0f-3fc9-75a3a8f0abb2"
+	newCert := func() ca.Root {
+		generated, err := ca.Generate(cluster, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return generated.Root
+	}
+	root, primary, own := newCert(), newCert(), newCert()
+	// A secondary of Consul 1.21 lists the primary's intermediate, then its own bundled with the root.
+	rootRow := savedFields{"ID": root.ID, "RootCert": root.RootCert, "Active": true, "SigningKeyID": own.SigningKeyID,
+		"IntermediateCerts": []any{primary.RootCert, own.RootCert + root.RootCert}}
+	login := func(kind string) savedFields {
+		return savedFields{"Type": kind, "Params": savedFields{"role_id": "s3cret"}}
+	}
+	for _, tc := range []struct {
+		config  savedFields
+		warning string
+	}{
+		{savedFields{"Token": "s3cret", "LeafCertTTL": "2h"}, ""},
+		{savedFields{"Token": "", "AuthMethod": login("approle")}, ""},
+		{savedFields{"AuthMethod": login("aws")}, ca.ErrVaultUnusable.Error()},
+		{savedFields{"Token": "s3cret", "LeafCertTTL": "1s"}, "reset to the defaults"},
+	} {
+		tc.config["Address"], tc.config["IntermediatePKIPath"] = "https://vault.test", "dc2"
+		tx, warnings := importSaved(t, savedRow{consulsnap.ConnectCA, rootRow},
+			savedRow{consulsnap.CAConfig, savedFields{"ClusterID": cluster, "Provider": "vault", "Config": tc.config}})
+		if (tc.warning == "") != (warnings == "") || !strings.Contains(warnings, tc.warning) {
+			t.Errorf("%v: warnings %q, want %q", tc.config, warnings, tc.warning)
+		}
+		issuer, err := ca.ActiveIssuer(tx)
+		if err != nil || !strings.HasPrefix(issuer.Intermediate, own.RootCert) || len(slices.Collect(ca.RootTable.All(tx))) != 1 {
+			t.Errorf("%v: want the only root and its own intermediate: %v", tc.config, err)
+		}
+		shown, authority := slices.Collect(ca.SettingsTable.All(tx))[0].Written, slices.Collect(ca.AuthorityTable.All(tx))[0]
+		if !strings.Contains(shown, "vault.test") || strings.Contains(shown+warnings, "s3cret") || !strings.Contains(authority.Credentials, "s3cret") {
+			t.Errorf("%v: shown %s, stored %+v", tc.config, shown, authority)
+		}
+		if raftstore.RequiredFeatures.Get(tx, ca.VaultFeature) == nil {
+			t.Error("the server feature is not required")
 		}
 	}
 }

@@ -4,13 +4,16 @@ import (
 	"cmp"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
 
+	"lictor/internal/mesh/ca/vault"
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
 )
@@ -47,7 +50,7 @@ func (im *Importer) AddConfig(_ *state.Tx, f consulsnap.Fields) error {
 	return nil
 }
 
-// Finish stores the signing key and the configuration. If the snapshot has no active root, the cluster keeps the CA in current.
+// Finish stores the signing key or Vault's credentials, and the configuration. If the snapshot has no active root, the cluster keeps the CA in current.
 func (im *Importer) Finish(tx, current *state.Tx) error {
 	active := activeRoot(tx)
 	if active == nil {
@@ -59,12 +62,16 @@ func (im *Importer) Finish(tx, current *state.Tx) error {
 	if err := uuid.Validate(root.ExternalTrustDomain); err != nil {
 		return fmt.Errorf("%w: CA cluster ID %q: %w", consulsnap.ErrDamaged, root.ExternalTrustDomain, err)
 	}
+	if im.config.String("Provider") == VaultProvider {
+		RootTable.Insert(tx, &root)
+		return im.storeVault(tx, root.ExternalTrustDomain)
+	}
 	key := im.signingKey(&root)
 	if key == "" {
 		return im.replaceRoot(tx, &root)
 	}
 	RootTable.Insert(tx, &root)
-	AuthorityTable.Insert(tx, &Authority{ClusterID: root.ExternalTrustDomain, Provider: "consul", PrivateKey: key,
+	AuthorityTable.Insert(tx, &Authority{ClusterID: root.ExternalTrustDomain, Provider: BuiltinProvider, PrivateKey: key,
 		CreateIndex: im.config.Uint("CreateIndex"), ModifyIndex: im.config.Uint("ModifyIndex")})
 	if err := im.storeSettings(tx); err != nil {
 		return fmt.Errorf("%w CA configuration: reset to the defaults: %w", consulsnap.ErrChanged, err)
@@ -85,21 +92,61 @@ func (im *Importer) signingKey(root *Root) string {
 }
 
 func (im *Importer) storeSettings(tx *state.Tx) error {
-	text, err := json.Marshal(im.config["Config"])
+	f, err := im.commonConfig()
 	if err != nil {
 		return err
 	}
-	f, err := parseConfig(string(text))
-	if err != nil {
-		return err
-	}
-	s := f.Settings
-	s.CreateIndex, s.ModifyIndex = im.config.Uint("CreateIndex"), im.config.Uint("ModifyIndex")
-	SettingsTable.Insert(tx, &s)
+	im.insertSettings(tx, f.Settings)
 	return nil
 }
 
-// replaceRoot generates a root in the same trust domain, because the key of the old one is held by an external provider.
+// commonConfig parses the configuration without Vault's keys, which may remain in that of the built-in provider.
+func (im *Importer) commonConfig() (*providerConfig, error) {
+	config := maps.Clone(im.config.Struct("Config"))
+	maps.DeleteFunc(config, func(key string, _ any) bool { return vault.IsKey(key) })
+	text, err := json.Marshal(config)
+	if err != nil {
+		return nil, err
+	}
+	return parseConfig(string(text))
+}
+
+func (im *Importer) insertSettings(tx *state.Tx, s Settings) {
+	s.CreateIndex, s.ModifyIndex = im.config.Uint("CreateIndex"), im.config.Uint("ModifyIndex")
+	SettingsTable.Insert(tx, &s)
+}
+
+// ErrVaultUnusable is in the warning about an imported Vault configuration with which Lictor cannot log in or sign.
+var ErrVaultUnusable = errors.New("no certificates are signed until it is corrected")
+
+// storeVault stores Vault as the provider without contacting it. Even an unusable configuration keeps the root, so that
+// correcting it needs no rotation.
+func (im *Importer) storeVault(tx *state.Tx, clusterID string) error {
+	f, resetErr := im.commonConfig()
+	if resetErr != nil {
+		f = defaultConfig()
+	}
+	f.Provider = VaultProvider
+	config, unusable := vault.Parse(im.config.Struct("Config"))
+	if err := f.setVault(config); err != nil {
+		return err
+	}
+	im.insertSettings(tx, f.Settings)
+	AuthorityTable.Insert(tx, &Authority{ClusterID: clusterID, Provider: VaultProvider, Credentials: f.credentials,
+		CreateIndex: im.config.Uint("CreateIndex"), ModifyIndex: im.config.Uint("ModifyIndex")})
+	if unusable == nil {
+		unusable = config.Validate(false)
+	}
+	switch {
+	case unusable != nil:
+		return fmt.Errorf("%w CA configuration: %w: %w", consulsnap.ErrChanged, ErrVaultUnusable, unusable)
+	case resetErr != nil:
+		return fmt.Errorf("%w CA configuration: TTLs, limits and key type reset to the defaults: %w", consulsnap.ErrChanged, resetErr)
+	}
+	return nil
+}
+
+// replaceRoot generates a root in the same trust domain, because the key of the old one is held by an unsupported provider.
 // The old root stays trusted.
 func (im *Importer) replaceRoot(tx *state.Tx, old *Root) error {
 	next, err := Generate(old.ExternalTrustDomain, time.Now())

@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/ca/vault"
 	"lictor/internal/snapshot/consulsnap"
 )
 
-// writeCA writes the roots, the built-in provider's private key and the CA configuration.
+// writeCA writes the roots, the CA configuration, and the built-in provider's private key or Vault's credentials.
 func (s *source) writeCA(out *encoder) {
 	if s.authority == nil {
 		return
@@ -37,11 +38,20 @@ func (s *source) writeCA(out *encoder) {
 		settings = &ca.Settings{LeafTTL: 72 * time.Hour, IntermediateTTL: 8760 * time.Hour, RootTTL: 87600 * time.Hour,
 			CreateIndex: s.authority.CreateIndex, ModifyIndex: s.authority.ModifyIndex}
 	}
-	config, err := providerConfig(settings, out.omitted)
+	config, err := providerConfig(settings, s.authority, out.omitted)
 	if err != nil {
 		out.check(fmt.Errorf("CA configuration: %w", err))
 		return
 	}
+	if settings.Provider != ca.VaultProvider {
+		s.writeBuiltinKey(out, active, config)
+	}
+	out.row(consulsnap.CAConfig, fields{"ClusterID": s.authority.ClusterID, "Provider": settings.ProviderName(), "Config": config,
+		"State": settings.State, "CreateIndex": settings.CreateIndex, "ModifyIndex": settings.ModifyIndex})
+}
+
+// writeBuiltinKey writes the signing key, and sets its type in config so that Consul finds it.
+func (s *source) writeBuiltinKey(out *encoder, active *ca.Root, config fields) {
 	keyType, keyBits := active.PrivateKeyType, active.PrivateKeyBits
 	var intermediate string // set in a secondary datacenter
 	if issuer, err := active.Issuer(s.authority.PrivateKey); err == nil && issuer.Intermediate != "" {
@@ -56,8 +66,6 @@ func (s *source) writeCA(out *encoder) {
 	}
 	out.row(consulsnap.CAProviderState, fields{"ID": providerID(keyType, keyBits, intermediate == ""), "PrivateKey": s.authority.PrivateKey,
 		"RootCert": active.RootCert, "IntermediateCert": intermediate, "CreateIndex": s.authority.CreateIndex, "ModifyIndex": s.authority.ModifyIndex})
-	out.row(consulsnap.CAConfig, fields{"ClusterID": s.authority.ClusterID, "Provider": "consul", "Config": config,
-		"State": settings.State, "CreateIndex": settings.CreateIndex, "ModifyIndex": settings.ModifyIndex})
 }
 
 // providerID returns the ID under which Consul stores the private key for a CA configuration without PrivateKey
@@ -71,8 +79,9 @@ func providerID(keyType string, keyBits int, primary bool) string {
 // from starting.
 var providerKeys = []string{"LeafCertTTL", "IntermediateCertTTL", "RootCertTTL", "CSRMaxPerSecond", "CSRMaxConcurrent", "PrivateKeyType", "PrivateKeyBits"}
 
-// providerConfig returns the providerKeys of the configuration that the API shows, in their canonical spelling.
-func providerConfig(settings *ca.Settings, omitted map[string]int) (fields, error) {
+// providerConfig returns the providerKeys of the configuration that the API shows, in their canonical spelling. For Vault it
+// adds that provider's keys, with the credentials.
+func providerConfig(settings *ca.Settings, authority *ca.Authority, omitted map[string]int) (fields, error) {
 	text, err := json.Marshal(settings)
 	if err != nil {
 		return nil, err
@@ -81,8 +90,22 @@ func providerConfig(settings *ca.Settings, omitted map[string]int) (fields, erro
 	if err := json.Unmarshal(text, &shown); err != nil {
 		return nil, err
 	}
+	isVault := settings.Provider == ca.VaultProvider
+	if isVault {
+		full, err := ca.FullConfig(settings, authority)
+		if err != nil {
+			return nil, err
+		}
+		if err := json.Unmarshal([]byte(full), &shown.Config); err != nil {
+			return nil, err
+		}
+	}
 	config := fields{}
 	for key, value := range shown.Config {
+		if isVault && vault.IsKey(key) {
+			config[key] = value
+			continue
+		}
 		key = strings.ReplaceAll(key, "_", "")
 		if i := slices.IndexFunc(providerKeys, func(k string) bool { return strings.EqualFold(k, key) }); i < 0 {
 			omitted["Unused CA configuration keys"]++
