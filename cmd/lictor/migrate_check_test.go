@@ -11,7 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tinylib/msgp/msgp"
+
 	"lictor/internal/snapshot"
+	"lictor/internal/snapshot/consulsnap"
 )
 
 func richConsulSnapshot(version string) string {
@@ -38,7 +41,30 @@ func fakeConsulAPI(t *testing.T, snapshot string, responses map[string]any) stri
 	return server.URL
 }
 
+// snapshotOfVaultLogin returns a Consul snapshot whose CA logs in to Vault with an auth method of this type.
+func snapshotOfVaultLogin(t *testing.T, kind string) string {
+	type fields = map[string]any
+	config := fields{"Address": "https://vault.test", "IntermediatePKIPath": "dc1", "AuthMethod": fields{"Type": kind, "Params": fields{"key": "s3cret"}}}
+	content := []byte("\x81\xa9LastIndex\x01")
+	for kind, row := range map[consulsnap.Kind]fields{
+		consulsnap.ConnectCA: {"ID": "aa", "RootCert": "not parsed", "Active": true},
+		consulsnap.CAConfig:  {"ClusterID": "f4181031-006b-ef0f-3fc9-75a3a8f0abb2", "Provider": "vault", "Config": config},
+	} {
+		var err error
+		if content, err = msgp.AppendIntf(append(content, byte(kind)), row); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var archive strings.Builder
+	meta := snapshot.Meta{Version: 1, Index: 1, Size: int64(len(content))}
+	if err := snapshot.Write(&archive, meta, meta.Size, strings.NewReader(string(content))); err != nil {
+		t.Fatal(err)
+	}
+	return archive.String()
+}
+
 func TestMigrateCheckFindings(t *testing.T) {
+	const vaultWithFile = `{"Provider":"vault","Config":{"AuthMethod":{"Type":"jwt","Params":{"path":"/run/vault/jwt"}}}}`
 	for _, tc := range []struct {
 		path            string
 		response        any
@@ -50,7 +76,11 @@ func TestMigrateCheckFindings(t *testing.T) {
 		{path: "operator/segment", response: `["","dmz"]`, blocker: `segments: ["dmz"]`},
 		{path: "peerings", response: `[{"Name":"east"}]`, blocker: `peerings: ["east"]`},
 		{path: "agent/members", response: `[{"Name":"s1","Status":1,"Tags":{"role":"consul","build":"1.21.4","wanfed":"1"}}]`, blocker: "through mesh gateways"},
-		{path: "connect/ca/configuration", response: `{"Provider":"vault","Config":{"Token":"s3cret"}}`, blocker: `provider "vault"`},
+		{path: "connect/ca/configuration", response: `{"Provider":"vault","Config":{"Token":"s3cret"}}`},
+		{path: "connect/ca/configuration", response: `{"Provider":"aws-pca"}`, blocker: `provider "aws-pca"`},
+		{path: "connect/ca/configuration", response: vaultWithFile, config: `server = true`, blocker: `these files: ["/run/vault/jwt"]`},
+		{path: "connect/ca/configuration", response: vaultWithFile, config: `server = true token_dirs = "/run/vault"`},
+		{path: "snapshot", response: snapshotOfVaultLogin(t, "aws"), blocker: `"aws" is not supported`},
 		{path: "operator/autopilot/health", response: 429, blocker: "unhealthy"},
 		{path: "agent/members", response: `[{"Name":"a","Status":1,"Tags":{"build":"1.6.2:"}}]`, blocker: "before 1.7"},
 		{path: "snapshot", response: 403, blocker: "Failed to check the snapshot"},

@@ -24,35 +24,57 @@ func secretFiles(config vault.Config) []string {
 // address that receives the credentials. So a secret file must be inside token_dirs, or this server's own ca_config must name it
 // for the same address.
 func (s *Service) fileReader(config *vault.Config) func(path string) ([]byte, error) {
-	secret := secretFiles(*config)
-	var own []string
-	if b := s.Bootstrap; b != nil && b.config.vault != nil && b.config.vault.Address == config.Address {
-		own = secretFiles(*b.config.vault)
-	}
+	restricted := restrictedFiles(*config, s.Bootstrap)
 	return func(path string) ([]byte, error) {
-		if slices.Contains(secret, path) && !slices.Contains(own, path) {
+		if slices.Contains(restricted, path) {
 			return readInside(s.Vault.TokenDirs, path)
 		}
 		return vault.ReadFile(path)
 	}
 }
 
-// readInside reads a file in one of the comma-separated directories. It follows no symbolic link that leaves the directory.
-func readInside(dirs, path string) ([]byte, error) {
+// restrictedFiles returns the secret files that must be inside token_dirs on a server with the ca_config own, which may be nil.
+func restrictedFiles(config vault.Config, own *Bootstrap) []string {
+	files := secretFiles(config)
+	if own == nil || own.config.vault == nil || own.config.vault.Address != config.Address {
+		return files
+	}
+	allowed := secretFiles(*own.config.vault)
+	return slices.DeleteFunc(files, func(path string) bool { return slices.Contains(allowed, path) })
+}
+
+// ForbiddenVaultFiles returns the files of a configuration that a server with the ca_config own and these token_dirs would refuse
+// to read. It compares only their paths.
+func ForbiddenVaultFiles(config vault.Config, own *Bootstrap, tokenDirs string) []string {
+	return slices.DeleteFunc(restrictedFiles(config, own), func(path string) bool {
+		dir, _ := locate(tokenDirs, path)
+		return dir != ""
+	})
+}
+
+// locate returns the first of the comma-separated directories that contains path, and the path relative to it. dir is "" if none does.
+func locate(dirs, path string) (dir, name string) {
 	for dir := range strings.SplitSeq(dirs, ",") {
 		dir = strings.TrimSpace(dir)
-		name, err := filepath.Rel(dir, path)
-		if dir == "" || err != nil || !filepath.IsLocal(name) {
-			continue
+		if name, err := filepath.Rel(dir, path); dir != "" && err == nil && filepath.IsLocal(name) {
+			return dir, name
 		}
-		root, err := os.OpenRoot(dir)
-		if err != nil {
-			return nil, err
-		}
-		defer root.Close()
-		return readRegular(root.FS(), filepath.ToSlash(name))
 	}
-	return nil, fmt.Errorf("%s is not inside token_dirs, and this server's connect.ca_config does not name it for this Vault address", path)
+	return "", ""
+}
+
+// readInside reads a file in one of the comma-separated directories. It follows no symbolic link that leaves the directory.
+func readInside(dirs, path string) ([]byte, error) {
+	dir, name := locate(dirs, path)
+	if dir == "" {
+		return nil, fmt.Errorf("%s is not inside token_dirs, and this server's connect.ca_config does not name it for this Vault address", path)
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	return readRegular(root.FS(), filepath.ToSlash(name))
 }
 
 func readRegular(dir fs.FS, name string) ([]byte, error) {

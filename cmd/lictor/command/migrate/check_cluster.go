@@ -11,6 +11,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/mesh/ca"
 	"lictor/internal/reason"
 )
 
@@ -166,18 +167,6 @@ func (k *clusterCheck) checkFeatures(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (k *clusterCheck) checkCA(ctx context.Context) error {
-	var ca struct{ Provider string }
-	if err := k.client.Get(ctx, "/v1/connect/ca/configuration", nil, &ca); err != nil && !reason.Is(err, reason.Disabled) {
-		return err
-	}
-	if ca.Provider != "" && ca.Provider != "consul" {
-		k.block(fmt.Sprintf("The Connect CA uses the external provider %q.", ca.Provider),
-			"Rotate to the built-in provider with consul connect ca set-config, and wait until leaf certificates are renewed.")
-	}
-	return nil
-}
-
 // checkSnapshot runs a trial import.
 func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 	inv, err := fetchInventory(ctx, k.client)
@@ -194,6 +183,10 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 		for _, warning := range changed {
 			if k.federated && strings.Contains(warning, "legacy token") {
 				k.block("Legacy tokens are not replicated between Consul and Lictor. The trial import "+warning, "Replace the token's rules with a policy in Consul.")
+				continue
+			}
+			if strings.Contains(warning, ca.ErrVaultUnusable.Error()) {
+				k.block("The trial import "+warning, "Correct the configuration with consul connect ca set-config.")
 				continue
 			}
 			k.warn("The trial import "+warning, "Review the record after the cutover, or update it in Consul first.")

@@ -9,7 +9,7 @@ import (
 )
 
 // blockingKeys have no effect in Lictor, but a cluster that sets them depends on them.
-var blockingKeys = []string{"connect.ca_provider", "connect.enable_mesh_gateway_wan_federation", "primary_gateways", "segment", "segments"}
+var blockingKeys = []string{"connect.enable_mesh_gateway_wan_federation", "primary_gateways", "segment", "segments"}
 
 // checkConfig loads one agent's configuration as a Lictor agent would. It returns nil if there is no valid one.
 func (r *checkReport) checkConfig(paths []string) *config.Config {
