@@ -239,7 +239,11 @@ func goBack(c *cluster, servers, clients []*agent) {
 // CA key under the ID that it has in a snapshot of 1.7. Everything else stays byte for byte.
 func reduceForConsul17(c *cluster, export, original string) io.Reader {
 	caKeyID := func(rows []consulsnap.Row) []byte {
-		fields, err := rows[slices.IndexFunc(rows, func(r consulsnap.Row) bool { return r.Kind == consulsnap.CAProviderState })].Fields()
+		i := slices.IndexFunc(rows, func(r consulsnap.Row) bool { return r.Kind == consulsnap.CAProviderState })
+		if i < 0 { // Vault has the key
+			return nil
+		}
+		fields, err := rows[i].Fields()
 		c.check(err)
 		return []byte(fields.String("ID"))
 	}
