@@ -93,6 +93,8 @@ upgrade-test: build $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) $(LICTOR_LATEST) ## op
 	$(UPGRADE_TEST)
 migration-test: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path
 	$(GO) test -v -count=1 -tags migration -timeout 20m ./internal/test/migration
+vault-test: build ## sign the mesh with a real Vault through outages and rotations, under traffic; needs Vault in PATH, or VAULT=/path/to/vault
+	$(GO) test -v -count=1 -parallel 12 -tags vault ./internal/test/vault
 loadbalancer-test: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
 	$(GO) test -v -count=1 -exec 'unshare --map-root-user --net' -tags loadbalancer ./internal/test/loadbalancer
 kubernetes-test: build build-k8s ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/kubernetes
