@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/url"
@@ -83,7 +84,9 @@ func parseRoots(_ context.Context, r *roots) error {
 	}
 	r.pool, r.intermediates, r.trustDomains = x509.NewCertPool(), x509.NewCertPool(), []string{strings.ToLower(r.TrustDomain)}
 	for _, root := range r.Roots {
-		if !r.pool.AppendCertsFromPEM([]byte(root.RootCert)) {
+		// RootCert may continue with the chain of a company's CA, which also signs certificates outside the mesh.
+		first, _ := pem.Decode([]byte(root.RootCert))
+		if first == nil || !r.pool.AppendCertsFromPEM(pem.EncodeToMemory(first)) {
 			return errors.New("invalid CA root certificate")
 		}
 		r.intermediates.AppendCertsFromPEM([]byte(strings.Join(root.IntermediateCerts, "\n")))

@@ -43,11 +43,12 @@ func TestVerifyPeer(t *testing.T) {
 		return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 	}
 	const domain, web = "new.consul", "/ns/default/dc/dc1/svc/web"
-	root := issue(nil, domain, "", time.Hour)
+	company := issue(nil, domain, "", time.Hour)
+	root := issue(company, domain, "", time.Hour)
 	listed, unlisted, service := issue(root, domain, "", time.Hour), issue(root, domain, "", time.Hour), issue(root, domain, web, time.Hour)
 	var r roots
 	must(json.Unmarshal(fmt.Appendf(nil, `{"TrustDomain":%q,"Roots":[{"ExternalTrustDomain":"old","RootCert":%q,"IntermediateCerts":[%q]}]}`,
-		domain, encode(root), encode(listed)), &r))
+		domain, append(encode(root), encode(company)...), encode(listed)), &r))
 	must(parseRoots(t.Context(), &r))
 
 	for _, ttl := range []time.Duration{time.Hour, -time.Minute} {
@@ -68,6 +69,7 @@ func TestVerifyPeer(t *testing.T) {
 		"former trust domain":         {certs{issue(root, "old.consul", web, time.Hour)}, ""},
 		"missing intermediate":        {certs{issue(unlisted, domain, web, time.Hour)}, "unknown authority"},
 		"signed by a service":         {certs{issue(service, domain, web, time.Hour), service}, "unknown authority"},
+		"signed by the company's CA":  {certs{issue(company, domain, web, time.Hour)}, "unknown authority"},
 		"foreign trust domain":        {certs{issue(root, "other.consul", web, time.Hour)}, "outside the trust domain"},
 		"expired":                     {certs{issue(root, domain, web, -time.Minute)}, "expired"},
 		"agent certificate":           {certs{issue(root, domain, "/agent/client/dc/dc1/id/web", time.Hour)}, "does not identify one service"},

@@ -81,8 +81,8 @@ func (s *Service) signForSecondary(ctx context.Context, tx *state.Tx, csr *x509.
 
 // signIntermediate has a root sign the key of a CSR. role begins the certificate's name.
 func (s *Service) signIntermediate(ctx context.Context, f *providerConfig, root *Issuer, role string, csr *x509.CertificateRequest) (string, error) {
-	if root.Cert.MaxPathLenZero {
-		return "", rpc.Errorf(rpc.Invalid, "the root certificate has a path length of 0, which forbids intermediates: rotate the root")
+	if !root.root.allowsCAs() {
+		return "", rpc.Errorf(rpc.Invalid, "the root certificate or its chain has a path length that forbids intermediates: rotate the root")
 	}
 	clusterID := root.root.ExternalTrustDomain
 	t, err := template(csr, &url.URL{Scheme: "spiffe", Host: TrustDomain(clusterID)}, root.Cert, f.IntermediateTTL)

@@ -3,7 +3,6 @@ package ca
 import (
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -34,8 +33,15 @@ func (s *Service) nextRoot(f *providerConfig, crossSign bool) (*Initialize, erro
 		return nil, errors.New("PrivateKey and RootCert must be given together")
 	}
 	next, err := f.root(issuer.root.ExternalTrustDomain, time.Now())
-	if err != nil || next.Root.ID == issuer.root.ID && issuer.Intermediate == "" {
+	if err != nil {
 		return nil, err
+	}
+	if next.Root.ID == issuer.root.ID && issuer.Intermediate == "" {
+		if next.Root.RootCert == issuer.root.RootCert {
+			return nil, nil
+		}
+		next.Root.IntermediateCerts = issuer.root.IntermediateCerts // only the chain above the root changes
+		return next, nil
 	}
 	if n := len(slices.Collect(RootTable.All(tx))); n >= maxRoots {
 		return nil, fmt.Errorf("too many CA roots: %d, the limit is %d", n, maxRoots)
@@ -46,28 +52,14 @@ func (s *Service) nextRoot(f *providerConfig, crossSign bool) (*Initialize, erro
 	return next, err
 }
 
-// suppliedRoot validates an operator's root certificate and key.
-func suppliedRoot(certPEM, keyPEM, clusterID string, now time.Time) (*Initialize, error) {
-	pair, err := tls.X509KeyPair([]byte(certPEM), []byte(keyPEM))
-	if err != nil {
-		return nil, fmt.Errorf("PrivateKey and RootCert: %w", err)
-	}
-	switch cert := pair.Leaf; {
-	case !cert.IsCA || cert.CheckSignatureFrom(cert) != nil:
-		return nil, errors.New("RootCert must be a self-signed CA certificate")
-	case now.After(cert.NotAfter) || now.Add(clockSkew).Before(cert.NotBefore):
-		return nil, fmt.Errorf("RootCert must be valid now, but is valid from %s to %s", cert.NotBefore, cert.NotAfter)
-	case len(cert.URIs) != 1 || cert.URIs[0].String() != "spiffe://"+TrustDomain(clusterID):
-		return nil, fmt.Errorf("RootCert must have exactly one URI SAN, spiffe://%s", TrustDomain(clusterID))
-	}
-	return describeRoot(pair.Leaf, keyPEM, clusterID)
-}
-
 // crossSign returns the certificate that links a new root to the issuer's, for peers that trust only the latter. It returns none
 // for an intermediate, whose path length forbids it.
 func (i *Issuer) crossSign(next *Root) ([]string, error) {
 	if i.Intermediate != "" {
 		return nil, nil
+	}
+	if !i.root.allowsCAs() {
+		return nil, errors.New("a path length constraint forbids the active root to cross-sign another: set ForceWithoutCrossSigning")
 	}
 	t, err := parseCert(next.RootCert)
 	if err != nil {

@@ -1,0 +1,166 @@
+package ca
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+)
+
+// maxChain limits the certificates in a supplied RootCert, which every proxy receives.
+const maxChain = 8
+
+// suppliedRoot validates an operator's CA certificate and key. The certificate may be self-signed, or signed by another CA and
+// followed by any part of its chain.
+func suppliedRoot(certPEM, keyPEM, clusterID string, now time.Time) (*Initialize, error) {
+	pair, err := tls.X509KeyPair([]byte(certPEM), []byte(keyPEM))
+	if err != nil {
+		return nil, fmt.Errorf("PrivateKey and RootCert: %w (the key's certificate must come first)", err)
+	}
+	chain, err := parseChain(certPEM)
+	if err == nil {
+		err = checkChain(chain, now)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("RootCert: %w", err)
+	}
+	for _, id := range chain[0].URIs {
+		if want := "spiffe://" + TrustDomain(clusterID); id.Scheme == "spiffe" && id.String() != want {
+			return nil, fmt.Errorf("RootCert has the URI SAN %s, but must have %s or no SPIFFE ID", id, want)
+		}
+	}
+	supplied, err := describeRoot(chain[0], keyPEM, clusterID)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkSignsLeaves(chain, pair.PrivateKey, clusterID); err != nil {
+		return nil, fmt.Errorf("RootCert cannot sign valid service certificates: %w", err)
+	}
+	for _, cert := range chain[1:] {
+		supplied.Root.RootCert += encodePEM("CERTIFICATE", cert.Raw)
+	}
+	supplied.Root.NotAfter = supplied.Root.Expiry()
+	return supplied, nil
+}
+
+// parseChain parses all certificates in a PEM text.
+func parseChain(text string) ([]*x509.Certificate, error) {
+	var chain []*x509.Certificate
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type != "CERTIFICATE" {
+			continue
+		}
+		cert, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, fmt.Errorf("certificate %d: %w", len(chain)+1, err)
+		}
+		chain = append(chain, cert)
+	}
+	return chain, nil
+}
+
+// checkChain requires valid CA certificates, each signed by the next.
+func checkChain(chain []*x509.Certificate, now time.Time) error {
+	if len(chain) > maxChain {
+		return fmt.Errorf("%d certificates, the limit is %d", len(chain), maxChain)
+	}
+	for i, cert := range chain {
+		switch {
+		case !cert.IsCA:
+			return fmt.Errorf("%q is not a CA certificate", cert.Subject)
+		case cert.KeyUsage != 0 && cert.KeyUsage&x509.KeyUsageCertSign == 0:
+			return fmt.Errorf("the key usage of %q does not include certificate signing", cert.Subject)
+		case now.After(cert.NotAfter) || now.Add(clockSkew).Before(cert.NotBefore):
+			return fmt.Errorf("%q must be valid now, but is valid from %s to %s", cert.Subject, cert.NotBefore, cert.NotAfter)
+		case i > 0 && !issues(cert, chain[i-1]):
+			return fmt.Errorf("%q did not sign %q: each certificate must be followed by its issuer", cert.Subject, chain[i-1].Subject)
+		}
+	}
+	if spareDepth(chain) < 0 {
+		return errors.New("a path length constraint in the chain forbids this CA")
+	}
+	return nil
+}
+
+// checkSignsLeaves verifies a trial certificate, which finds name constraints and extended key usages that exclude the mesh.
+func checkSignsLeaves(chain []*x509.Certificate, key crypto.PrivateKey, clusterID string) error {
+	t, err := template(&x509.CertificateRequest{PublicKey: chain[0].PublicKey}, ServiceID(TrustDomain(clusterID), "dc1", "web"), chain[0], minLeafTTL)
+	if err != nil {
+		return err
+	}
+	der, err := x509.CreateCertificate(rand.Reader, t, chain[0], chain[0].PublicKey, key)
+	if err != nil {
+		return err
+	}
+	leaf, err := x509.ParseCertificate(der)
+	if err != nil {
+		return err
+	}
+	opts := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: time.Now().Add(clockSkew)}
+	opts.Roots.AddCert(chain[len(chain)-1])
+	for _, cert := range chain {
+		opts.Intermediates.AddCert(cert)
+	}
+	for _, usage := range t.ExtKeyUsage {
+		opts.KeyUsages = []x509.ExtKeyUsage{usage}
+		if _, err := leaf.Verify(opts); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func issues(issuer, cert *x509.Certificate) bool {
+	return bytes.Equal(cert.RawIssuer, issuer.RawSubject) && cert.CheckSignatureFrom(issuer) == nil
+}
+
+func issuesAny(issuers, certs []*x509.Certificate) bool {
+	return slices.ContainsFunc(issuers, func(issuer *x509.Certificate) bool {
+		return slices.ContainsFunc(certs, func(cert *x509.Certificate) bool { return issues(issuer, cert) })
+	})
+}
+
+// spareDepth returns how many levels of CAs the path length constraints of a chain allow below its first certificate.
+func spareDepth(chain []*x509.Certificate) int {
+	depth := math.MaxInt
+	for below, cert := range chain {
+		if cert.MaxPathLen > 0 || cert.MaxPathLenZero {
+			depth = min(depth, cert.MaxPathLen-below)
+		}
+	}
+	return depth
+}
+
+// allowsCAs reports whether the root may sign an intermediate, or cross-sign another root.
+func (r *Root) allowsCAs() bool {
+	chain, _ := parseChain(r.RootCert)
+	return spareDepth(chain) > 0
+}
+
+// Expiry returns the earliest expiry of the root and the chain above it.
+func (r *Root) Expiry() time.Time {
+	earliest := r.NotAfter
+	chain, _ := parseChain(r.RootCert)
+	for _, cert := range chain {
+		if cert.NotAfter.Before(earliest) {
+			earliest = cert.NotAfter
+		}
+	}
+	return earliest
+}
+
+// hasActive reports whether root is the active root, with the same chain above it.
+func (r *Roots) hasActive(root *Root) bool {
+	otherChain := func(listed *Root) bool {
+		return listed.ID == root.ID && strings.TrimSpace(listed.RootCert) != strings.TrimSpace(root.RootCert)
+	}
+	return r.ActiveRootID == root.ID && !slices.ContainsFunc(r.Roots, otherChain)
+}
