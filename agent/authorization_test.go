@@ -434,6 +434,8 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(query(aclstore.BindingRuleQuery, aclstore.Named{ID: unknownID}))
 	add(query(aclstore.BindingRulesQuery, aclstore.ListBindingRules{}))
 	add(method(ca.SettingsMethod, struct{}{}))
+	add(method(ca.RootStatusMethod, struct{}{}))
+	add(method(ca.RemoveRootMethod, ca.RemoveRootRequest{ID: "none"}))
 	add(method(ca.SetSettingsMethod, ca.Change{Provider: "consul"}))
 	add(method(ca.SignIntermediateMethod, ca.CSRRequest{}))
 	add(method(ca.SignMethod, ca.SignRequest{Node: "secret-node"}))

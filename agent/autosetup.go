@@ -52,9 +52,10 @@ func (a *Agent) load() (*config.Loaded, error) {
 func (a *Agent) startCerts() {
 	switch {
 	case a.server != nil && a.Cfg.SignsAgentCerts():
-		a.tasks.Go(func() { autoconfig.WatchRoots(a.ctx, a.views, a.transport.certs, a.Log) })
+		a.tasks.Go(func() { autoconfig.WatchRoots(a.ctx, a.views, a.Log, a.transport.certs.TrustMeshCA) })
 	case a.Cfg.AutoCert():
 		a.tasks.Go(func() { a.auto.Run(a.ctx, a.route, a.applyAutoSettings) })
+		a.tasks.Go(func() { autoconfig.WatchRoots(a.ctx, a.views, a.Log, a.auto.ObserveRoots) })
 	}
 }
 

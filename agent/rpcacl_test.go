@@ -222,6 +222,8 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 		return requirement{rules: `operator = "` + level + `"`, insufficient: insufficient, fails: fails}
 	}
 	serversOnly := requirement{open: "only servers can call it"}
+	addMethod(d, ca.RootStatusMethod, struct{}{}, operator("read", ""))
+	addMethod(d, ca.RemoveRootMethod, ca.RemoveRootRequest{ID: "none"}, operator("write", "none"))
 	addMethod(d, ca.SettingsMethod, struct{}{}, operator("write", ""))
 	addMethod(d, ca.SetSettingsMethod, ca.Change{Provider: "none"}, operator("write", "none"))
 	addMethod(d, ca.SignIntermediateMethod, ca.CSRRequest{}, operator("write", "CSR must be"))

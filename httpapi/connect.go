@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"regexp"
@@ -67,6 +68,26 @@ func (h connectHandler) caConfigure(w http.ResponseWriter, r *http.Request) (any
 	change := &ca.Change{Provider: body.Provider, Config: string(body.Config), ForceWithoutCrossSigning: body.ForceWithoutCrossSigning}
 	_, err := call(h.Server, r, ca.SetSettingsMethod, change)
 	return emptyResponse(w, err)
+}
+
+// caRootStatus handles GET /v1/operator/ca/roots.
+func (h connectHandler) caRootStatus(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return call(h.Server, r, ca.RootStatusMethod, &struct{}{})
+}
+
+// caRemoveRoot handles DELETE /v1/operator/ca/roots/ID.
+func (h connectHandler) caRemoveRoot(_ http.ResponseWriter, r *http.Request) (any, error) {
+	request := &ca.RemoveRootRequest{ID: strings.TrimPrefix(r.URL.Path, "/v1/operator/ca/roots/")}
+	if request.ID == "" {
+		return nil, badRequest("Missing root ID")
+	}
+	if q := parameters(r); q.Has("force") {
+		var err error
+		if request.Force, err = strconv.ParseBool(cmp.Or(q.Get("force"), "true")); err != nil {
+			return nil, badRequest("Invalid value for force: must be true or false")
+		}
+	}
+	return call(h.Server, r, ca.RemoveRootMethod, request)
 }
 
 // caLeaf handles GET /v1/agent/connect/ca/leaf/SERVICE.

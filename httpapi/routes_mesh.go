@@ -114,6 +114,20 @@ func connectRoutes(s *Server) []route {
 			Features:   spec.Datacenter,
 			Request:    caConfiguration{},
 		})),
+		on("/v1/operator/ca/roots", bind(get, h.caRootStatus, spec.Operation{
+			Summary:    "List the CA roots, and when each can be removed.",
+			Permission: "`operator:read`.",
+			Features:   spec.Datacenter,
+			Response:   ca.RootStatuses{},
+		})),
+		on("/v1/operator/ca/roots/", bind(del, h.caRemoveRoot, spec.Operation{
+			Path:       "{id}",
+			Summary:    "Remove an inactive CA root whose certificates have expired.",
+			Permission: "`operator:write`.",
+			Features:   spec.Datacenter,
+			Params:     []spec.Param{spec.Flag("force", "Remove the root although its certificates may be valid. Connections that use them fail.")},
+			Response:   ca.RootRemoval{},
+		})),
 		on("/v1/agent/connect/ca/leaf/", bind(get, h.caLeaf, spec.Operation{
 			Path:       "{service}",
 			Summary:    "Get a service's certificate and private key. The agent caches and renews them.",

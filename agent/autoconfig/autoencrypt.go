@@ -29,9 +29,9 @@ const (
 )
 
 // authorityOf trusts the built-in CA for agent certificates only, because it also signs service certificates.
-// Besides domain, it accepts the trust domains of the roots, so certificates survive the move to the primary datacenter's root.
-func authorityOf(domain string, roots []*x509.Certificate) tlsconfig.MeshCA {
-	domains := []string{domain}
+// Besides domain, it accepts former trust domains and those of the roots, so certificates survive the move to the primary datacenter's root.
+func authorityOf(domain string, roots []*x509.Certificate, former ...string) tlsconfig.MeshCA {
+	domains := append([]string{domain}, former...)
 	for _, root := range roots {
 		for _, id := range root.URIs {
 			domains = append(domains, id.Host)
@@ -42,14 +42,16 @@ func authorityOf(domain string, roots []*x509.Certificate) tlsconfig.MeshCA {
 	}}
 }
 
-func parseAll(texts []string) ([]*x509.Certificate, error) {
+// parseRoots returns the first certificate of each text. The rest is the chain of a company's CA, which also signs certificates
+// outside the mesh.
+func parseRoots(texts []string) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
 	for _, text := range texts {
 		certs, err := tlsconfig.Parse([]byte(text))
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, certs...)
+		all = append(all, certs[:min(1, len(certs))]...)
 	}
 	return all, nil
 }
@@ -68,10 +70,10 @@ func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.R
 			continue
 		}
 		backoff.Reset()
-		ac.cfg.Certs.SetAutoCert(granted)
+		ac.install(granted)
 		leaf := granted.Pair.Leaf
 		ac.cfg.Log.Info("auto_encrypt: received certificate", "id", leaf.URIs[0].String(), "not_after", leaf.NotAfter.Format(time.RFC3339))
-		retry.Wait(ctx, nil, renewalDelay(leaf, leaf.NotBefore))
+		ac.awaitRenewal(ctx, renewalDelay(leaf, leaf.NotBefore))
 	}
 }
 
@@ -148,7 +150,7 @@ func parseGrant(signed *ca.Signed, key []byte) (*tlsconfig.AutoCert, error) {
 	if len(pair.Leaf.URIs) != 1 {
 		return nil, errors.New("certificate must have exactly one URI SAN")
 	}
-	roots, err := parseAll(signed.Roots)
+	roots, err := parseRoots(signed.Roots)
 	if err != nil {
 		return nil, fmt.Errorf("parse CA roots: %w", err)
 	}

@@ -4,6 +4,7 @@ package autoconfig
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -51,10 +52,16 @@ type ClientConfig struct {
 type Client struct {
 	cfg    ClientConfig
 	fileMu sync.Mutex // serializes writes to the persisted response
+
+	roots     chan []*x509.Certificate // the latest CA roots that awaitRenewal has not seen
+	refused   chan struct{}            // signaled when a server does not trust the certificate
+	refusedAt time.Time                // when that last caused a renewal; used only by awaitRenewal
 }
 
 // NewClient returns a Client. It does nothing until Load or Run is called.
-func NewClient(c ClientConfig) *Client { return &Client{cfg: c} }
+func NewClient(c ClientConfig) *Client {
+	return &Client{cfg: c, roots: make(chan []*x509.Certificate, 1), refused: make(chan struct{}, 1)}
+}
 
 // Load reads the persisted auto_config response or requests a new one. It installs the certificate and returns the settings as JSON.
 func (ac *Client) Load(ctx context.Context) (string, error) {
@@ -229,7 +236,9 @@ func (ac *Client) persist(resp *response) error {
 
 // renewConfig repeats the request before each certificate expires, until ctx is done. Only reloadable settings take effect.
 func (ac *Client) renewConfig(ctx context.Context, pool *rpc.Pool, apply func(settings string)) {
-	for wait := renewalDelay(ac.cfg.Certs.AutoCert().Pair.Leaf, time.Now()); retry.Wait(ctx, nil, wait); {
+	loaded := *ac.cfg.Certs.AutoCert() // by another Client
+	ac.install(&loaded)
+	for wait := renewalDelay(loaded.Pair.Leaf, time.Now()); ac.awaitRenewal(ctx, wait); {
 		resp, err := ac.request(ctx, pool)
 		var next *tlsconfig.AutoCert
 		if err == nil {
@@ -241,7 +250,7 @@ func (ac *Client) renewConfig(ctx context.Context, pool *rpc.Pool, apply func(se
 			continue
 		}
 		wait = renewalDelay(next.Pair.Leaf, next.Pair.Leaf.NotBefore)
-		ac.cfg.Certs.SetAutoCert(next)
+		ac.install(next)
 		apply(string(resp.Settings))
 	}
 }

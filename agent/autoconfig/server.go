@@ -13,10 +13,7 @@ import (
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/auth/jwt"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
-	"lictor/internal/tlsconfig"
-	"lictor/internal/view"
 )
 
 // ServerConfig configures a Server.
@@ -154,26 +151,4 @@ func (h *Server) settingsFor(node string) (string, error) {
 		return "", fmt.Errorf("encode client agent settings: %w", err)
 	}
 	return string(text), nil
-}
-
-// WatchRoots keeps certs trusting the built-in CA's roots until ctx is done.
-func WatchRoots(ctx context.Context, views *view.Views, certs *tlsconfig.Store, log *slog.Logger) {
-	trust := func(result view.Answer[*ca.Roots]) {
-		var texts []string
-		for _, r := range result.Value().Roots {
-			texts = append(texts, r.RootCert)
-		}
-		if roots, err := parseAll(texts); err != nil {
-			log.Error("failed to parse CA roots", "error", err)
-		} else if len(roots) > 0 {
-			certs.TrustMeshCA(authorityOf(result.Value().TrustDomain, roots))
-		}
-	}
-	for ctx.Err() == nil {
-		delay := minBackoff
-		if err := view.Subscribe(ctx, views, ca.RootsQuery, view.Options{Internal: true}, struct{}{}, trust); rpc.CodeOf(err) == rpc.NoLeader {
-			delay /= 10 // auto_encrypt clients cannot connect until the roots are read
-		}
-		retry.Wait(ctx, nil, delay)
-	}
 }

@@ -135,6 +135,8 @@ type entry struct {
 	lifetime   time.Duration // measured from issued
 	renewAfter time.Duration // measured from issued
 	root       string        // ID of the latest root seen
+	askedUnder string        // ID of the active root in the terms with which leaf was requested
+	retired    int           // number of retired roots in the latest terms
 	retryAt    time.Time     // earliest next renewal attempt; zero if there is no limit
 
 	lastErr  error // last failure without a valid certificate, shared with the callers that waited for that attempt
@@ -148,7 +150,9 @@ func (e *entry) usable(terms *ca.Terms) bool {
 	}
 	currentIdentity := e.leaf.ServiceURI == terms.URI
 	signedByRetiredRoot := slices.Contains(terms.Retired, e.leaf.Root)
-	return currentIdentity || signedByRetiredRoot
+	// Terms that have not changed since the request may be older than the certificate's root. Otherwise that root was removed.
+	rootTrusted := e.leaf.Root == terms.Root || e.askedUnder == terms.Root
+	return (currentIdentity && rootTrusted) || signedByRetiredRoot
 }
 
 // current returns the certificate and the time until it is due for renewal, renewing it first if it is due. If renewal fails, it
@@ -161,7 +165,7 @@ func (e *entry) current(ctx context.Context, k *Cache, h rpc.Header, service str
 	defer e.lock.Unlock()
 	valid := e.usable(terms)
 	if valid {
-		e.observeRoot(terms.Root, k.Spread)
+		e.observeRoots(terms, k.Spread)
 		if e.leaf.ServiceURI != terms.URI { // other datacenters do not accept the former trust domain
 			e.renewAfter = 0
 		}
@@ -180,7 +184,7 @@ func (e *entry) current(ctx context.Context, k *Cache, h rpc.Header, service str
 	next, err := k.sign(signCtx, h, service, terms)
 	switch {
 	case err == nil:
-		e.store(next)
+		e.store(next, terms)
 	case ctx.Err() != nil: // the caller has canceled
 		return nil, 0, err
 	case valid:
@@ -196,15 +200,14 @@ func (e *entry) current(ctx context.Context, k *Cache, h rpc.Header, service str
 	return e.leaf, e.untilRenewal(), nil
 }
 
-// observeRoot schedules renewal at a random time within spread if the certificate was signed under another root.
-func (e *entry) observeRoot(root string, spread time.Duration) {
-	if e.root == root {
-		return
-	}
-	e.root = root
-	if e.leaf.Root != root {
+// observeRoots schedules renewal at a random time within spread if the certificate was signed under another root, or if a root was
+// removed, whose cross-signed certificate may be in the chain.
+func (e *entry) observeRoots(terms *ca.Terms, spread time.Duration) {
+	rotated := e.root != terms.Root && e.leaf.Root != terms.Root
+	if rotated || len(terms.Retired) < e.retired {
 		e.renewAfter = min(e.renewAfter, age(e.issued)+rand.N(spread))
 	}
+	e.root, e.retired = terms.Root, len(terms.Retired)
 }
 
 // untilRenewal returns the time until the next renewal attempt.
@@ -212,7 +215,8 @@ func (e *entry) untilRenewal() time.Duration {
 	return max(e.renewAfter-age(e.issued), time.Until(e.retryAt))
 }
 
-func (e *entry) store(l *ca.Leaf) {
+func (e *entry) store(l *ca.Leaf, terms *ca.Terms) {
+	e.askedUnder, e.retired = terms.Root, len(terms.Retired)
 	e.leaf, e.root, e.issued, e.retryAt, e.lastErr = l, l.Root, time.Now(), time.Time{}, nil
 	e.latest.Store(l)
 	e.lifetime = l.ValidBefore.Sub(l.ValidAfter)

@@ -180,3 +180,27 @@ func TestTrustDomainChange(t *testing.T) {
 		}
 	})
 }
+
+// A certificate under a removed root is not served, even if it cannot be replaced.
+func TestRemovedRoot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k, s := newCache(t)
+		first := k.mustLeaf(t, "web", 0)
+		if _, err := s.SetSettings(t.Context(), acl.AllowAll(), &ca.Change{Provider: "consul", Config: `{"PrivateKeyBits": 384}`}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.Log.Apply(t.Context(), &ca.RemoveRoots{IDs: []string{first.Root}}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		down := errors.New("down")
+		s.fail.Store(&down)
+		if _, err := k.Leaf(t.Context(), &view.Options{}, "web"); !errors.Is(err, down) {
+			t.Errorf("while signing fails: %v", err)
+		}
+		s.fail.Store(nil)
+		if next := k.mustLeaf(t, "web", 0); next.Root == first.Root {
+			t.Error("got the certificate under the removed root")
+		}
+	})
+}

@@ -66,6 +66,7 @@ func releases() raftstore.Releases {
 				{Name: clusterreg.RulesFeature, Title: "cluster registration rules"},
 				{Name: schema.TxnCleanupFeature, Title: "check cleanup in transactions"},
 				{Name: timeline.EvictionFeature, Title: "health history eviction order"},
+				{Name: ca.RemovalFeature, Title: "removal of CA roots"},
 			},
 		},
 	}

@@ -72,6 +72,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"maintain the health history", l.maintainHealthHistory},
 		{"take scheduled snapshots", l.gate.whenOpen(l.runBackups)},
 		{"renew the intermediate CA certificate", l.gate.whenOpen(l.whenPrimaryAgreed(l.renewCA))},
+		{"record retired CA roots", l.services.caRoots.Run},
 		{"replicate ACLs", l.whenPrimaryAgreed(l.acls.Run)},
 		{"replicate config entries", l.whenPrimaryAgreed(l.entries.Run)},
 		{"bind API gateway routes", l.bindRoutes},

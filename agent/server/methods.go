@@ -39,6 +39,7 @@ type services struct {
 	acl           *aclstore.Service
 	ca            *ca.Service
 	signer        *ca.Signer
+	caRoots       *ca.RootPruner
 	catalog       *catalog.Service
 	clusterReg    *clusterreg.Service
 	external      *external.Coordinator
@@ -93,7 +94,9 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, aclstore.ResolveGlobalMethod, s.acl.ResolveGlobal)
 	rpc.Handle(r, aclstore.ReplicationMethod, s.acl.Replication)
 	rpc.Handle(r, ca.SettingsMethod, s.ca.Settings)
-	rpc.Handle(r, ca.SetSettingsMethod, s.ca.SetSettings)
+	rpc.Handle(r, ca.SetSettingsMethod, s.caRoots.SetSettings)
+	rpc.Handle(r, ca.RootStatusMethod, s.caRoots.Status)
+	rpc.Handle(r, ca.RemoveRootMethod, s.caRoots.Remove)
 	rpc.Handle(r, ca.SignIntermediateMethod, s.ca.SignIntermediate)
 	rpc.Handle(r, ca.SignMethod, s.signer.Sign)
 	rpc.Handle(r, ca.SignLeafMethod, s.signer.SignLeaf)

@@ -74,6 +74,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		ca:            caService,
 		signer:        ca.NewSigner(caService, s.Settings.Auto.Encrypt.AllowTLS, s.Settings.Node.Datacenter, s.Settings.DNS.Domain, s.Settings.DNS.AltDomain),
 		catalog:       entries,
+		caRoots:       s.newRootPruner(caService, features),
 		coordinate:    s.newCoordinates(node),
 		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
 		gossip:        &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Settings.Node.Datacenter},

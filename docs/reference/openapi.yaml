@@ -4553,6 +4553,54 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: 'Read autopilot''s view of the servers: roles, redundancy zones, upgrade state and differing settings'
       tags: [Operator]
+  /v1/operator/ca/roots:
+    get:
+      description: |-
+        List the CA roots, and when each can be removed.
+
+        Permission: `operator:read`.
+      operationId: getOperatorCaRoots
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/CARootStatuses'}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: List the CA roots, and when each can be removed
+      tags: [Mesh certificates]
+  /v1/operator/ca/roots/{id}:
+    delete:
+      description: |-
+        Remove an inactive CA root whose certificates have expired.
+
+        Permission: `operator:write`.
+      operationId: deleteOperatorCaRootsById
+      parameters:
+        - description: The object's ID.
+          in: path
+          name: id
+          required: true
+          schema: {type: string}
+        - allowEmptyValue: true
+          description: Remove the root although its certificates may be valid. Connections that use them fail.
+          in: query
+          name: force
+          schema:
+            enum: ["", "true"]
+            type: string
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/CARootRemoval'}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Remove an inactive CA root whose certificates have expired
+      tags: [Mesh certificates]
   /v1/operator/keyring:
     delete:
       description: |-
@@ -6418,6 +6466,33 @@ components:
         SigningKeyID:
           description: SHA-256 of the key that signs leaves, in hex with colons
           type: string
+      type: object
+    CARootRemoval:
+      properties:
+        Warnings:
+          description: ways in which certificates under the root may still be accepted
+          items: {type: string}
+          type: [array, "null"]
+      type: object
+    CARootStatus:
+      properties:
+        Active: {type: boolean}
+        ID: {type: string}
+        NotAfter: {format: date-time, type: string}
+        Reason: {description: why it is not removable, type: string}
+        Removable:
+          description: all certificates under the root have expired
+          type: boolean
+        RemovableAfter:
+          description: null for the active root, and for one that only the primary datacenter can remove
+          format: date-time
+          type: [string, "null"]
+      type: object
+    CARootStatuses:
+      properties:
+        Roots:
+          items: {$ref: '#/components/schemas/CARootStatus'}
+          type: [array, "null"]
       type: object
     CARoots:
       properties:

@@ -96,6 +96,8 @@ var commands = []raftstore.Command{
 	command[timeline.Prune](81, "health-history"),
 	command[manager.Set](86, "quota"),
 	command[manager.Delete](87, "quota"),
+	command[ca.RecordRootUse](103, "ca"),
+	command[ca.RemoveRoots](104, "ca"),
 }
 
 func command[T any, P interface {

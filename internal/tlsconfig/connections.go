@@ -224,8 +224,11 @@ func (st *state) clientConfig(m *loadedSettings, name string) *tls.Config {
 	return &tls.Config{
 		// VerifyConnection does the verification. ServerName stays empty because SNI is sent in plaintext.
 		MinVersion: m.version, CipherSuites: m.suites, InsecureSkipVerify: true,
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		GetClientCertificate: func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			if pair := st.pair(RPC); pair != nil {
+				if auto := st.autoCert; auto != nil && auto.Pair == pair && auto.Refused != nil && request.SupportsCertificate(pair) != nil {
+					auto.Refused()
+				}
 				return pair, nil
 			}
 			return &tls.Certificate{}, nil

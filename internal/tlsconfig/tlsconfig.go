@@ -74,6 +74,8 @@ type MeshCA struct {
 type AutoCert struct {
 	Pair   *tls.Certificate
 	MeshCA // its agent certificates are trusted in addition to ca_file and ca_path
+	// Refused, unless nil, is called during a handshake with a server that does not trust Pair's CA. It must not block.
+	Refused func()
 }
 
 // Open loads the configured files. Errors name the configuration key.

@@ -47,7 +47,9 @@ var (
 )
 
 // Tables lists the package's tables.
-func Tables() []state.AnyTable { return []state.AnyTable{RootTable, AuthorityTable, SettingsTable} }
+func Tables() []state.AnyTable {
+	return []state.AnyTable{RootTable, AuthorityTable, SettingsTable, RootUseTable}
+}
 
 // An Initialize stores the first root, unless a root exists.
 type Initialize struct {

@@ -1,6 +1,7 @@
 package ca
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -164,12 +165,17 @@ func (r *Renewer) ensureRoot(ctx context.Context) {
 }
 
 // sync waits for the primary's roots, gets a new intermediate if one is needed, and returns the roots' index.
-func (r *Renewer) sync(ctx context.Context, minIndex uint64) (uint64, error) {
+func (r *Renewer) sync(ctx context.Context, minIndex uint64) (index uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, primaryTimeout)
 	defer cancel()
 	roots, index, err := r.Primary.Roots(ctx, minIndex)
 	if err != nil {
 		return 0, fmt.Errorf("read CA roots: %w", err)
+	}
+	pending, removalErr := r.CA.followRemovals(ctx, r.Logger, roots)
+	defer func() { err = cmp.Or(err, removalErr) }() // a failed removal must not prevent a renewal
+	if pending {
+		index = 0
 	}
 	current, err := r.CA.state()
 	if err != nil {
@@ -181,7 +187,7 @@ func (r *Renewer) sync(ctx context.Context, minIndex uint64) (uint64, error) {
 			return 0, r.Bootstrap.err
 		}
 		next = &transition{config: r.Bootstrap.config, configures: r.Bootstrap.config.Written != ""}
-	} else if current.root.ID == roots.ActiveRootID {
+	} else if roots.hasActive(current.root) {
 		usable, err := r.CA.canKeepIssuer(ctx, current, current.config)
 		if err != nil || usable {
 			return index, err

@@ -189,6 +189,10 @@ func (c *contract) intentions() {
 func (c *contract) certificates() {
 	c.do("PUT /v1/connect/ca/configuration", `{"Provider": "consul", "Config": {"LeafCertTTL": "48h"}}`)
 	c.get("/v1/connect/ca/configuration", "/v1/connect/ca/roots", "/v1/connect/ca/roots?pem=true", "/v1/agent/connect/ca/roots", "/v1/agent/connect/ca/leaf/web")
+	c.save("root", "ActiveRootID", c.do("GET /v1/connect/ca/roots"))
+	c.do("PUT /v1/connect/ca/configuration", `{"Provider": "consul", "Config": {"PrivateKeyBits": 384}}`)
+	c.get("/v1/operator/ca/roots")
+	c.do("DELETE /v1/operator/ca/roots/$root?force")
 }
 
 func (c *contract) peering() {

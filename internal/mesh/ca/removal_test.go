@@ -1,0 +1,165 @@
+package ca_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+)
+
+const year = 8760 * time.Hour
+
+// A pruner changes a datacenter's CA as a server does.
+type pruner struct {
+	*datacenter
+	*ca.RootPruner
+	federated bool
+	rotations int
+}
+
+func newPruner(d *datacenter) *pruner {
+	p := &pruner{datacenter: d}
+	p.RootPruner = &ca.RootPruner{CA: d.ca, Supported: d.supported, Federated: func() bool { return p.federated }, Logger: slog.New(slog.DiscardHandler)}
+	return p
+}
+
+func (p *pruner) set(config string) error {
+	_, err := p.SetSettings(p.t.Context(), acl.AllowAll(), &ca.Change{Provider: "consul", Config: config})
+	return err
+}
+
+func (p *pruner) tryRotate() error {
+	err := p.set(fmt.Sprintf(`{"LeafCertTTL": "1h", "PrivateKeyBits": %d}`, []int{384, 256}[p.rotations%2]))
+	if err == nil {
+		p.rotations++
+	}
+	return err
+}
+
+// rotate returns the ID of the retired root.
+func (p *pruner) rotate() string {
+	p.t.Helper()
+	old := p.roots().ActiveRootID
+	noError(p.t, p.tryRotate())
+	return old
+}
+
+// recordRetirements runs the leader task once.
+func (p *pruner) recordRetirements() {
+	ctx, cancel := context.WithTimeout(p.t.Context(), time.Second)
+	defer cancel()
+	p.Run(ctx)
+}
+
+func (p *pruner) remove(id string, force bool) error {
+	_, err := p.Remove(p.t.Context(), acl.AllowAll(), &ca.RemoveRootRequest{ID: id, Force: force})
+	return err
+}
+
+func wantError(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got the error %v, want %q", err, text)
+	}
+}
+
+func TestRemoveExpiredRoot(t *testing.T) {
+	for name, c := range map[string]struct {
+		config  map[string]any
+		prepare func(p *pruner)
+		wait    time.Duration
+		reason  string
+	}{
+		"default TTL":   {nil, func(*pruner) {}, 72 * time.Hour, "service and agent certificates may still be valid"},
+		"ca_config":     {map[string]any{"leaf_cert_ttl": "100h"}, func(*pruner) {}, 100 * time.Hour, "may still be valid"},
+		"secondaries":   {nil, func(p *pruner) { p.federated = true }, year, "secondary datacenters"},
+		"older release": {nil, func(p *pruner) { p.old.Store(true) }, year, "were not recorded"},
+		"TTL lowered": {nil, func(p *pruner) {
+			noError(p.t, p.set(`{"LeafCertTTL": "500h"}`))
+			noError(p.t, p.set(`{"LeafCertTTL": "1h"}`))
+		}, 500 * time.Hour, "may still be valid"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPruner(newPrimary(t, c.config))
+				p.leaf()
+				c.prepare(p)
+				id := p.rotate()
+				p.old.Store(false)
+				p.recordRetirements()
+				time.Sleep(c.wait)
+				wantError(t, p.remove(id, false), c.reason)
+				time.Sleep(time.Hour)
+				noError(t, p.remove(id, false))
+				wantError(t, p.remove(id, false), "not found")
+				wantError(t, p.remove(p.roots().ActiveRootID, true), "active root")
+				if roots := p.roots().Roots; len(roots) != 1 || len(roots[0].IntermediateCerts) != 0 {
+					t.Errorf("roots: %+v", roots)
+				}
+			})
+		})
+	}
+}
+
+func TestRotationRemovesExpiredRootsAtTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPruner(newPrimary(t, nil))
+		for range 15 {
+			p.rotate()
+		}
+		wantError(t, p.tryRotate(), "too many CA roots")
+		time.Sleep(2 * time.Hour)
+		p.rotate()
+		if n := len(p.roots().Roots); n != 3 { // the first root signed for 72 hours
+			t.Errorf("%d roots", n)
+		}
+	})
+}
+
+func TestForcedRemovalReachesSecondaries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		primary, secondary := newPruner(newPrimary(t, nil)), newPruner(newDatacenter(t, "dc1"))
+		primary.down.Store(true)
+		secondary.follow(primary.datacenter) // creates its own root, which cross-signs the primary's
+		primary.down.Store(false)
+		time.Sleep(time.Minute)
+		leaves := []*ca.Leaf{primary.leaf(), secondary.leaf()}
+		first := primary.rotate()
+		time.Sleep(time.Minute)
+		leaves = append(leaves, primary.leaf(), secondary.leaf())
+		wantError(t, secondary.remove(first, true), "primary datacenter")
+
+		primary.down.Store(true) // the secondary still signs under the second root when it is removed
+		second := primary.rotate()
+		wantError(t, primary.remove(second, true), first+" has cross-signed it")
+		primary.old.Store(true)
+		wantError(t, primary.remove(first, true), "old server")
+		primary.old.Store(false)
+		noError(t, primary.remove(first, true))
+		noError(t, primary.remove(second, true))
+		primary.down.Store(false)
+		time.Sleep(45 * time.Second)
+
+		for _, d := range []*pruner{primary, secondary} {
+			roots := d.roots()
+			if len(roots.Roots) != 1 || roots.ActiveRootID != primary.roots().ActiveRootID {
+				t.Fatalf("roots: %+v", roots)
+			}
+			for i, leaf := range leaves {
+				if verifyLeaf(leaf, roots) == nil {
+					t.Errorf("certificate %d is still accepted", i)
+				}
+			}
+			noError(t, verifyLeaf(d.leaf(), primary.roots()))
+		}
+		if n := strings.Count(primary.leaf().CertPEM+secondary.leaf().CertPEM, "BEGIN"); n != 3 {
+			t.Errorf("two leaves and an intermediate have %d certificates", n)
+		}
+	})
+}
