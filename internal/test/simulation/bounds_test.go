@@ -27,10 +27,14 @@ const (
 	rollbackIsExact  guarantee = "a rollback is exact or says so"
 	operatorWorks    guarantee = "an operator can diagnose and repair"
 	tenantIsBounded  guarantee = "a tenant stays within its bounds"
+	leafIsValid      guarantee = "a leaf certificate verifies in one trust domain"
+	signingResumes   guarantee = "signing resumes under the current roots"
+	vaultIsUnharmed  guarantee = "nothing in Vault is deleted"
 )
 
 var guarantees = []guarantee{requestsSucceed, failedLeaves, deadAgentLeaves, healthyStays, staysRegistered, watcherIsTold, holderKeepsLock,
-	holderLosesLock, oneHandler, handlerRuns, revokedIsRefused, expiredIsRefused, rollbackIsExact, operatorWorks, tenantIsBounded}
+	holderLosesLock, oneHandler, handlerRuns, revokedIsRefused, expiredIsRefused, rollbackIsExact, operatorWorks, tenantIsBounded,
+	leafIsValid, signingResumes, vaultIsUnharmed}
 
 // The bounds of docs/reference/guarantees.md.
 const (

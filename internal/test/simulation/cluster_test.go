@@ -52,6 +52,7 @@ type simulation struct {
 	watching     sync.WaitGroup
 	stopWatching context.CancelFunc
 	idle         idleLevel
+	ca           caModel
 }
 
 // A node is an agent across its restarts.

@@ -17,6 +17,7 @@ var convergence = []struct {
 	{"the catalog matches the agents", (*simulation).catalogMatchesAgents},
 	{"the singleton watch has handled the last change", (*simulation).singletonIsCurrent},
 	{"the servers run their checks", (*simulation).serverChecksFail},
+	{"every datacenter signs under the primary's roots", (*simulation).caHasConverged},
 	{"replicas are equal", (*simulation).replicasAreEqual},
 	{"the health history matches the catalog", (*simulation).healthHistoryMatchesCatalog},
 	{"every watcher has the final state", (*simulation).watchersAreCurrent},

@@ -17,6 +17,7 @@ const (
 	rateQuotas          = "rate quotas with a flooding tenant"
 	defaultQuota        = "a default quota"
 	rollbacks           = "prefix rollbacks"
+	meshCA              = "CA rotations with Vault"
 	singletonTokens     = "singleton watches with tenant tokens"
 )
 
@@ -26,6 +27,8 @@ var features = []feature{
 		clients: []func(*client){(*client).watchElections, (*client).makeProgress, (*client).watchDiscovery, (*client).watchKeys, (*client).watchKeys,
 			(*client).holdLocks, (*client).revokeAccess, (*client).revokeAccess, (*client).triggerSingleton, (*client).diagnose}},
 	{name: "applications on agents", percent: 100, setUp: func(s *simulation) { s.addApplications(agentTTL, agentTTL, agentTTL, agentTCP) }},
+	{name: meshCA, percent: 30, setUp: (*simulation).setUpCA, clients: []func(*client){(*client).manageCA},
+		operations: []operation{{"request a leaf certificate", 3, (*client).requestLeaf}}},
 	{name: federation, percent: 10, settings: federationSettings},
 	{name: "prepared queries", percent: 50, setUp: (*simulation).setUpQueries, operations: []operation{{"execute a query", 4, (*client).executeQuery}}},
 	{name: "verification and snapshots", percent: 50, clients: []func(*client){(*client).verifyAndSave}},
