@@ -22,12 +22,19 @@ func (s *Server) newCAService(node *raftstore.Node, features *raftstore.FeatureG
 			OnFailure: func() { s.Metrics.Counter("mesh.vault.failures").Inc() }}}
 }
 
+func (s *Server) newSigner(service *ca.Service) *ca.Signer {
+	signer := ca.NewSigner(service, s.Settings.Auto.Encrypt.AllowTLS, s.Settings.Node.Datacenter, s.Settings.DNS.Domain, s.Settings.DNS.AltDomain)
+	signer.OnFailure = s.Metrics.Counter("mesh.sign.failures").Inc
+	return signer
+}
+
 // startVault keeps this server logged in to Vault while it is the CA provider. Any server signs for auto_encrypt and auto_config.
 func (s *Server) startVault() {
 	s.Go(func() { s.services.ca.Run(s.Context) })
 	s.Metrics.Collect(func(emit telemetry.Emit) {
 		if expiry, ok := s.services.ca.VaultTokenExpiry(); ok {
 			emit("mesh.vault.token.expiry", time.Until(expiry).Seconds())
+			emit("mesh.vault.token.ttl", s.services.ca.VaultTokenTTL().Seconds())
 		}
 	})
 }

@@ -41,16 +41,17 @@ func (s *Server) startMetrics() {
 	s.Go(func() { s.leaderLoop.reportHealthAsFollower(s.Context) })
 }
 
-// caExpiry emits the seconds until the active CA root and the certificate that signs leaves expire.
+// caExpiry emits the seconds until the active CA root, or its chain, and the certificate that signs leaves expire.
 func (s *Server) caExpiry(emit telemetry.Emit) {
 	tx := s.Raft.DB().Read().Unwatched()
 	for root := range ca.RootTable.All(tx) {
 		if root.Active {
-			emit("mesh.active-root-ca.expiry", time.Until(root.NotAfter).Seconds())
+			emit("mesh.active-root-ca.expiry", time.Until(root.Expiry()).Seconds())
 		}
 	}
 	if issuer, err := ca.ActiveIssuer(tx); err == nil {
 		emit("mesh.active-signing-ca.expiry", time.Until(issuer.Cert.NotAfter).Seconds())
+		emit("mesh.active-signing-ca.lifetime", issuer.Cert.NotAfter.Sub(issuer.Cert.NotBefore).Seconds())
 	}
 }
 

@@ -18,7 +18,6 @@ import (
 	"lictor/health/external"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/auth/jwt"
-	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/routebinding"
@@ -72,7 +71,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		autopilot:     pilot,
 		acl:           s.newACLService(node),
 		ca:            caService,
-		signer:        ca.NewSigner(caService, s.Settings.Auto.Encrypt.AllowTLS, s.Settings.Node.Datacenter, s.Settings.DNS.Domain, s.Settings.DNS.AltDomain),
+		signer:        s.newSigner(caService),
 		catalog:       entries,
 		caRoots:       s.newRootPruner(caService, features),
 		coordinate:    s.newCoordinates(node),

@@ -113,6 +113,34 @@ groups:
         annotations:
           summary: "The mesh root CA of {{ $labels.dc }} expires within 30 days"
           description: Rotate it with lictor connect ca set-config.
+      # An intermediate is renewed at half of its lifetime. One that ends with its root cannot be extended.
+      - alert: LictorIntermediateCAExpiring
+        expr: >-
+          min by (dc) (consul_mesh_active_signing_ca_expiry{job="lictor"}
+          < consul_mesh_active_signing_ca_lifetime{job="lictor"} / 3
+          < consul_mesh_active_root_ca_expiry{job="lictor"} - 3600)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The intermediate mesh CA of {{ $labels.dc }} was not renewed"
+          description: Read the leader's log. Check Vault or the primary datacenter.
+      # A token is renewed at half of its TTL.
+      - alert: LictorVaultTokenExpiring
+        expr: >-
+          min by (dc) (consul_mesh_vault_token_expiry{job="lictor"}
+          < consul_mesh_vault_token_ttl{job="lictor"} / 3 < 30 * 86400)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The Vault token of the mesh CA of {{ $labels.dc }} expires and was not renewed"
+          description: Check Vault, or set new credentials with lictor connect ca set-config.
+      - alert: LictorCertificateSigningFailing
+        expr: sum by (dc) (increase(consul_mesh_sign_failures{job="lictor"}[5m])) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "The mesh CA of {{ $labels.dc }} fails to sign certificates"
+          description: Read the error of a leaf certificate request. Cached certificates work until they expire.
       # The second clause covers a failure before the first scrape.
       - alert: LictorBackupFailing
         expr: >-

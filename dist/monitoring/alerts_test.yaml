@@ -250,6 +250,59 @@ tests:
             exp_annotations:
               summary: The mesh root CA of bad expires within 30 days
               description: Rotate it with lictor connect ca set-config.
+  - name: IntermediateCAExpiring
+    interval: 1m
+    input_series:
+      - {series: 'consul_mesh_active_signing_ca_expiry{job="lictor", dc="bad", instance="a"}', values: 9000000x60}
+      - {series: 'consul_mesh_active_signing_ca_lifetime{job="lictor", dc="bad", instance="a"}', values: 31536000x60}
+      - {series: 'consul_mesh_active_root_ca_expiry{job="lictor", dc="bad", instance="a"}', values: 90000000x60}
+      - {series: 'consul_mesh_active_signing_ca_expiry{job="lictor", dc="renewed", instance="a"}', values: 7200-60x30 10800-60x30}
+      - {series: 'consul_mesh_active_signing_ca_lifetime{job="lictor", dc="renewed", instance="a"}', values: 10800x60}
+      - {series: 'consul_mesh_active_root_ca_expiry{job="lictor", dc="renewed", instance="a"}', values: 90000000x60}
+      - {series: 'consul_mesh_active_signing_ca_expiry{job="lictor", dc="root", instance="a"}', values: 9000000x60}
+      - {series: 'consul_mesh_active_signing_ca_lifetime{job="lictor", dc="root", instance="a"}', values: 315360000x60}
+      - {series: 'consul_mesh_active_root_ca_expiry{job="lictor", dc="root", instance="a"}', values: 9000000x60}
+    alert_rule_test:
+      - {alertname: LictorIntermediateCAExpiring, eval_time: 4m}
+      - alertname: LictorIntermediateCAExpiring
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad}
+            exp_annotations:
+              summary: The intermediate mesh CA of bad was not renewed
+              description: Read the leader's log. Check Vault or the primary datacenter.
+  - name: VaultTokenExpiring
+    interval: 1m
+    input_series:
+      - {series: 'consul_mesh_vault_token_expiry{job="lictor", dc="bad", instance="a"}', values: 2400-60x60}
+      - {series: 'consul_mesh_vault_token_ttl{job="lictor", dc="bad", instance="a"}', values: 3600x60}
+      - {series: 'consul_mesh_vault_token_expiry{job="lictor", dc="renewed", instance="a"}', values: 600-60x5 600-60x5 600-60x5 600-60x5 600-60x5 600-60x5}
+      - {series: 'consul_mesh_vault_token_ttl{job="lictor", dc="renewed", instance="a"}', values: 600x60}
+      - {series: 'consul_mesh_vault_token_expiry{job="lictor", dc="distant", instance="a"}', values: 8640000x60}
+      - {series: 'consul_mesh_vault_token_ttl{job="lictor", dc="distant", instance="a"}', values: 31536000x60}
+    alert_rule_test:
+      - {alertname: LictorVaultTokenExpiring, eval_time: 4m}
+      - alertname: LictorVaultTokenExpiring
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad}
+            exp_annotations:
+              summary: The Vault token of the mesh CA of bad expires and was not renewed
+              description: Check Vault, or set new credentials with lictor connect ca set-config.
+  - name: CertificateSigningFailing
+    interval: 1m
+    input_series:
+      - {series: 'consul_mesh_sign_failures{job="lictor", dc="bad", instance="a"}', values: 0+1x60}
+      - {series: 'consul_mesh_sign_failures{job="lictor", dc="once", instance="a"}', values: 0x22 3x38}
+    alert_rule_test:
+      - {alertname: LictorCertificateSigningFailing, eval_time: 4m}
+      - alertname: LictorCertificateSigningFailing
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad}
+            exp_annotations:
+              summary: The mesh CA of bad fails to sign certificates
+              description: Read the error of a leaf certificate request. Cached certificates work until they expire.
   - name: BackupFailing
     interval: 1m
     input_series:

@@ -11,6 +11,7 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"math/big"
 	"net"
@@ -109,6 +110,7 @@ type Signer struct {
 	Datacenter string
 	Allowed    bool     // as configured by auto_encrypt.allow_tls
 	Domains    []string // the cluster's DNS domains, in which server names are reserved
+	OnFailure  func()   // unless nil, called when the CA fails to sign a valid request
 	limiter    signLimiter
 }
 
@@ -249,7 +251,12 @@ func activeRoot(tx *state.Tx) *Root {
 }
 
 // issue signs a validated CSR. id builds the certificate's SPIFFE ID from the current trust domain.
-func (s *Signer) issue(ctx context.Context, csr *x509.CertificateRequest, id func(domain string) *url.URL) (*issued, error) {
+func (s *Signer) issue(ctx context.Context, csr *x509.CertificateRequest, id func(domain string) *url.URL) (_ *issued, err error) {
+	defer func() {
+		if err != nil && s.OnFailure != nil && rpc.CodeOf(err) != rpc.Invalid && !errors.Is(ctx.Err(), context.Canceled) {
+			s.OnFailure()
+		}
+	}()
 	tx := s.Log.DB().Read().Unwatched()
 	current, err := s.signingState(tx)
 	if err != nil {

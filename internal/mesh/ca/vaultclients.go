@@ -167,3 +167,13 @@ func (s *Service) VaultTokenExpiry() (time.Time, bool) {
 	}
 	return time.Time{}, false
 }
+
+// VaultTokenTTL returns the longest TTL that this server's Vault token has had, or 0.
+func (s *Service) VaultTokenTTL() time.Duration {
+	if config := s.vaultConfig(); config != nil {
+		if c := s.clients.find(config.vault); c != nil {
+			return c.TokenTTL()
+		}
+	}
+	return 0
+}

@@ -90,6 +90,9 @@ func (c *Client) TokenExpiry() (time.Time, bool) {
 	return t.expires, !t.expires.IsZero()
 }
 
+// TokenTTL returns the longest TTL that the latest token has had, or 0. Renewals that its maximum TTL cuts short do not lower it.
+func (c *Client) TokenTTL() time.Duration { return time.Duration(c.tokens.longestTTL.Load()) }
+
 // A request is one call of Vault's HTTP API.
 type request struct {
 	method, namespace string

@@ -18,9 +18,10 @@ const (
 // A tokenSource keeps a client's token valid. Its goroutine makes all logins and renewals, one at a time, until the client is closed.
 // A caller that gives up therefore cannot cancel a login and waste a single-use secret ID.
 type tokenSource struct {
-	client   *Client
-	current  atomic.Pointer[token]
-	requests chan tokenRequest
+	client     *Client
+	current    atomic.Pointer[token]
+	requests   chan tokenRequest
+	longestTTL atomic.Int64 // of the tokens with the current secret
 
 	// Only the goroutine uses these.
 	err       error         // of the last attempt
@@ -111,7 +112,11 @@ func (s *tokenSource) extend(ctx context.Context) (*token, error) {
 // record stores the result of an attempt. A failure keeps the old token, which may still be valid.
 func (s *tokenSource) record(t *token, err error) {
 	if err == nil {
-		s.current.Store(t)
+		longest := int64(t.ttl)
+		if old := s.current.Swap(t); old != nil && old.secret == t.secret {
+			longest = max(longest, s.longestTTL.Load())
+		}
+		s.longestTTL.Store(longest)
 	}
 	changed := err != nil && (s.err == nil || errors.Is(err, ErrRefused) != errors.Is(s.err, ErrRefused))
 	if changed && s.client.closed.Err() == nil {
