@@ -48,7 +48,8 @@ type cluster struct {
 	dir     string
 	kubelet *kubelet
 
-	apiServer, controllerManager *exec.Cmd
+	apiServer   *exec.Cmd
+	controllers []*exec.Cmd
 	// apiInUse is held for reading by each test, and for writing by a test that restarts the API server.
 	apiInUse sync.RWMutex
 }
@@ -78,6 +79,9 @@ func startCluster(dir string) (*cluster, error) {
 		return nil, err
 	}
 	if err := errors.Join(c.createNodes(), c.createVolumes(), c.startControllers()); err != nil {
+		return nil, err
+	}
+	if _, err := c.start("coredns"); err != nil {
 		return nil, err
 	}
 	c.kubelet = startKubelet(c.apiClient, dir)
@@ -112,21 +116,17 @@ func (c *cluster) startAPIServer() (err error) {
 	return err
 }
 
-func (c *cluster) startControllerManager() (err error) {
-	c.controllerManager, err = c.start("kube-controller-manager", "--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0",
-		"--controllers="+controllers, "--root-ca-file=apiserver.crt", "--pvclaimbinder-sync-period=2s", "--flex-volume-plugin-dir=plugins")
-	return err
-}
-
 func (c *cluster) startControllers() error {
-	_, schedulerErr := c.start("kube-scheduler", "--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0")
-	_, dnsErr := c.start("coredns")
-	return errors.Join(c.startControllerManager(), schedulerErr, dnsErr)
+	manager, managerErr := c.start("kube-controller-manager", "--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0",
+		"--controllers="+controllers, "--root-ca-file=apiserver.crt", "--pvclaimbinder-sync-period=2s", "--flex-volume-plugin-dir=plugins")
+	scheduler, schedulerErr := c.start("kube-scheduler", "--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0")
+	c.controllers = []*exec.Cmd{manager, scheduler}
+	return errors.Join(managerErr, schedulerErr)
 }
 
-// killAPIServer also kills the controller manager, which would otherwise back off for over a minute before it watches again.
+// killAPIServer also kills the controllers, which would otherwise back off for over a minute before they watch again.
 func (c *cluster) killAPIServer() {
-	for _, cmd := range []*exec.Cmd{c.apiServer, c.controllerManager} {
+	for _, cmd := range append(c.controllers, c.apiServer) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	}
@@ -139,7 +139,7 @@ func (c *cluster) restartAPIServer() error {
 	if err := retry(pollInterval, func() error { return c.get("/readyz", nil) }); err != nil {
 		return err
 	}
-	return c.startControllerManager()
+	return c.startControllers()
 }
 
 func (c *cluster) start(program string, args ...string) (*exec.Cmd, error) {
