@@ -10,6 +10,8 @@ import (
 	"github.com/google/uuid"
 )
 
+const releasedManifest = "internal/test/kubernetes/testdata/kubernetes-0.3.0.yaml"
+
 // strict makes kubectl fail on unknown fields, and on violations of the namespace's Pod Security Standard.
 var strict = []string{"--validate=strict", "--warnings-as-errors"}
 
@@ -34,7 +36,7 @@ func TestManifestOverReleasedManifest(t *testing.T) {
 	secrets := fmt.Sprintf("encrypt = %q\nacl { tokens { initial_management = %q } }", newGossipKey(), token)
 	must(t, kube.create(r.path("secrets"), object{"metadata": object{"name": "lictor"}, "stringData": object{"secrets.hcl": secrets}}))
 
-	apply("internal/test/kubernetes/testdata/kubernetes-0.3.0.yaml")
+	apply(releasedManifest)
 	r.connect(t, "http://"+r.clusterIP(t, "lictor")+":8500", token, nil)
 	old := r.servers(t)
 	writes := r.startWriter(t)
@@ -44,4 +46,12 @@ func TestManifestOverReleasedManifest(t *testing.T) {
 	waitFor(t, "the rollout", func() error { return r.allReplaced(old) })
 	r.waitForVoters(t)
 	writes.verify(t)
+}
+
+// Server-side apply cannot remove the default rolling update, so docs/operations/upgrade.md gives a patch.
+func TestServerSideApplyOverReleasedManifest(t *testing.T) {
+	r := newRelease(t, "server-side")
+	r.kubectl(t, "", "apply", "--server-side", "--filename="+filepath.Join(repository, releasedManifest))
+	r.kubectl(t, "", "patch", "statefulset", "lictor", "-p", `{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}`)
+	r.kubectl(t, "", "apply", "--server-side", "--dry-run=server", "--filename="+filepath.Join(repository, "dist/kubernetes.yaml"))
 }
