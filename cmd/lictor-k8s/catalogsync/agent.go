@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ const readTimeout = time.Minute
 type agent struct {
 	client    *client.Client
 	tokenFile string
-	timeout   time.Duration // of a small request, and the wait time of a blocking query
+	timeout   time.Duration // of a small request
 }
 
 func newAgent(o *options) (*agent, error) {
@@ -47,8 +48,13 @@ func (a *agent) Do(ctx context.Context, r client.Request) (*http.Response, error
 	return a.client.Do(ctx, r)
 }
 
-// get makes a consistent read, and reports whether ACLs filtered the result.
-func (a *agent) get(ctx context.Context, path, filter string, out any) (filtered bool, err error) {
+type readMeta struct {
+	index    uint64
+	filtered bool // by ACLs
+}
+
+// get makes a consistent read.
+func (a *agent) get(ctx context.Context, path, filter string, out any) (readMeta, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	query := url.Values{"consistent": {""}}
@@ -61,19 +67,20 @@ func (a *agent) get(ctx context.Context, path, filter string, out any) (filtered
 		err = json.NewDecoder(res.Body).Decode(out)
 	}
 	if err != nil {
-		return false, fmt.Errorf("read %s: %w", path, err)
+		return readMeta{}, fmt.Errorf("read %s: %w", path, err)
 	}
-	return client.Filtered(res, nil), nil
+	index, err := strconv.ParseUint(res.Header.Get("X-Consul-Index"), 10, 64)
+	if err != nil {
+		return readMeta{}, fmt.Errorf("read %s: invalid header X-Consul-Index: %w", path, err)
+	}
+	return readMeta{index: index, filtered: client.Filtered(res, nil)}, nil
 }
 
 // block runs a blocking query.
-func (a *agent) block(ctx context.Context, path, filter string, index uint64) (client.Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*a.timeout)
+func (a *agent) block(ctx context.Context, path string, index uint64, wait time.Duration) (client.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, wait+wait/16+a.timeout)
 	defer cancel()
-	query := url.Values{"consistent": {""}, "wait": {a.timeout.String()}}
-	if filter != "" {
-		query.Set("filter", filter)
-	}
+	query := url.Values{"consistent": {""}, "wait": {wait.String()}}
 	answer, err := client.Read(ctx, a, client.Request{Path: path, Query: query}, index)
 	if err != nil {
 		return answer, fmt.Errorf("read %s: %w", path, err)

@@ -3,7 +3,6 @@ package catalogsync
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,7 +13,7 @@ import (
 
 const (
 	// After a read, the watcher rests for readRestFactor times its duration, and at least minReadRest. Every write of the sync
-	// also wakes the blocking queries, so this limits the share of time that goes to reading a large node.
+	// causes another read, so this limits the share of time that goes to reading a large node.
 	readRestFactor = 10
 	minReadRest    = 250 * time.Millisecond
 	// rereadInterval catches what wakes no blocking query, such as a changed ACL policy.
@@ -33,6 +32,7 @@ type listing struct {
 	inventory    *inventory
 	filtered     bool
 	markerPasses bool
+	indexes      map[string]uint64 // by path, for blocking queries
 	// writes is the number of transactions that had returned before the read began, and whose effect it therefore has.
 	writes uint64
 }
@@ -41,7 +41,7 @@ type listing struct {
 type catalogWatcher struct {
 	*term
 	listings chan listing
-	changed  chan struct{}
+	changed  chan struct{} // the reconciler requests another listing
 	writes   atomic.Uint64 // incremented by the reconciler
 }
 
@@ -51,13 +51,7 @@ func newCatalogWatcher(t *term) *catalogWatcher {
 
 // run sends listings until ctx ends or the term must end.
 func (w *catalogWatcher) run(ctx context.Context) error {
-	var tasks sync.WaitGroup
-	defer tasks.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	tasks.Go(func() { w.watch(ctx, "/v1/catalog/node-services/"+w.node, fmt.Sprintf("ID == %q", markerName)) })
-	tasks.Go(func() { w.watch(ctx, "/v1/health/node/"+w.node, fmt.Sprintf("CheckID == %q", markerName)) })
-	for {
+	for ctx.Err() == nil {
 		l, duration, err := w.readWithRetries(ctx)
 		if err != nil {
 			return err
@@ -67,23 +61,32 @@ func (w *catalogWatcher) run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 		_ = retry.Sleep(ctx, max(minReadRest, min(readRestFactor*duration, w.sessionTTL)))
-		if !retry.Wait(ctx, w.changed, rereadInterval) {
-			return ctx.Err()
-		}
+		w.awaitChange(ctx, l.indexes)
 	}
+	return ctx.Err()
 }
 
-// watch signals each change of a query's index, and each failure. The filter only makes the response small.
-func (w *catalogWatcher) watch(ctx context.Context, path, filter string) {
-	var index uint64
-	for ctx.Err() == nil {
-		answer, err := w.agent.block(ctx, path, filter, index)
-		if err != nil || answer.Index != index {
-			notify(w.changed)
-		}
-		index = answer.NextIndex(index)
-		_ = retry.Sleep(ctx, time.Second)
+// awaitChange returns once the node may differ from a listing. The blocking queries have no filter, because they return only when
+// their filtered result changes. For the same reason they can miss a write that someone undoes, so the reconciler signals its own.
+func (w *catalogWatcher) awaitChange(ctx context.Context, indexes map[string]uint64) {
+	select {
+	case <-w.changed:
+		return
+	default:
 	}
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for path, index := range indexes {
+		tasks.Go(func() {
+			defer cancel()
+			if _, err := w.agent.block(ctx, path, index, 2*rereadInterval); err != nil {
+				_ = retry.Sleep(ctx, time.Second)
+			}
+		})
+	}
+	retry.Wait(ctx, w.changed, rereadInterval)
 }
 
 // readWithRetries also returns the duration of the successful read.
@@ -114,15 +117,17 @@ func (s *syncer) readNode(ctx context.Context) (listing, error) {
 	l := listing{inventory: newInventory(&s.rules)}
 	var node nodeServices
 	var checks []struct{ CheckID, ServiceID, Status string }
-	servicesFiltered, err := s.agent.get(ctx, "/v1/catalog/node-services/"+s.node, "", &node)
+	servicesPath, checksPath := "/v1/catalog/node-services/"+s.node, "/v1/health/node/"+s.node
+	servicesMeta, err := s.agent.get(ctx, servicesPath, "", &node)
 	if err != nil {
 		return l, err
 	}
-	checksFiltered, err := s.agent.get(ctx, "/v1/health/node/"+s.node, "", &checks)
+	checksMeta, err := s.agent.get(ctx, checksPath, "", &checks)
 	if err != nil {
 		return l, err
 	}
-	l.filtered = servicesFiltered || checksFiltered
+	l.filtered = servicesMeta.filtered || checksMeta.filtered
+	l.indexes = map[string]uint64{servicesPath: servicesMeta.index, checksPath: checksMeta.index}
 	for _, i := range node.Services {
 		l.inventory.put(&entry{instance: *i})
 	}

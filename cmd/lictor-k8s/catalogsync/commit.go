@@ -27,6 +27,7 @@ func (r *reconciler) commit(ctx context.Context, b *batch) error {
 	if err == nil {
 		r.status.transactions.WithLabelValues("ok").Inc()
 		r.committed(b, number)
+		notify(r.catalog.changed)
 		return nil
 	}
 	r.status.transactions.WithLabelValues("error").Inc()

@@ -60,7 +60,7 @@ type lock struct {
 
 // readLock is a blocking query for the lock. It returns the zero lock if the key is missing.
 func (s *syncer) readLock(ctx context.Context, index uint64) (lock, uint64, error) {
-	answer, err := s.agent.block(ctx, "/v1/kv/"+s.lockKey(), "", index)
+	answer, err := s.agent.block(ctx, "/v1/kv/"+s.lockKey(), index, s.sessionTTL)
 	if err != nil || answer.Missing {
 		return lock{}, 0, err
 	}

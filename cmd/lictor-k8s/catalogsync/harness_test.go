@@ -122,9 +122,9 @@ func (w *world) instances(service string) string {
 	return strings.Join(out, ", ")
 }
 
-// poll returns false if the condition does not become true in time.
+// poll returns false if the condition does not become true in time. It gives up before a periodic read could hide a missed change.
 func poll(condition func() bool) bool {
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(rereadInterval / 2); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		if condition() {
 			return true
 		}
@@ -162,6 +162,7 @@ type replica struct {
 	intercept atomic.Pointer[func(http.ResponseWriter, *http.Request, []byte) bool]
 	writes    atomic.Int64 // requests that can change the agent's state
 	requests  atomic.Int64
+	blocked   atomic.Int64 // open blocking queries for the catalog
 }
 
 func (w *world) start(args ...string) *replica {
@@ -172,6 +173,10 @@ func (w *world) start(args ...string) *replica {
 		body, _ := io.ReadAll(req.Body)
 		req.Body = io.NopCloser(bytes.NewReader(body))
 		r.requests.Add(1)
+		if req.URL.Query().Has("index") && strings.HasSuffix(req.URL.Path, "/k8s-sync") {
+			r.blocked.Add(1)
+			defer r.blocked.Add(-1)
+		}
 		if req.Method != http.MethodGet && !strings.Contains(req.URL.Path, "/renew/") && !bytes.Contains(body, []byte(`"Verb":"get"`)) {
 			r.writes.Add(1)
 		}

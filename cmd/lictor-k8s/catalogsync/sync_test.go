@@ -109,7 +109,8 @@ func TestRestoredKubernetesPostponesRemovals(t *testing.T) {
 
 func TestRepair(t *testing.T) {
 	w := webWorld(t)
-	w.start()
+	r := w.start()
+	awaitIdle := func() { w.eventually("blocking queries", func() bool { return r.blocked.Load() == 2 }) }
 	w.await("web-app", bothPassing)
 	res, err := w.admin.Do(t.Context(), client.Request{Method: http.MethodGet, Path: "/v1/snapshot"})
 	must(t, err)
@@ -120,11 +121,17 @@ func TestRepair(t *testing.T) {
 	w.kube.put(kubeSlice("web", "10.0.0.2 unready", "10.0.0.3"))
 	w.await("web-app", want)
 
+	awaitIdle()
 	w.call("/v1/snapshot", nil, "%s", snapshot)
 	w.await("web-app", want)
 	var found []struct{ ServiceID string }
 	must(t, w.admin.Get(t.Context(), "/v1/catalog/service/web-app", nil, &found))
+	awaitIdle()
 	w.call("/v1/catalog/deregister", nil, `{"Node": "k8s-sync", "ServiceID": %q}`, found[0].ServiceID)
+	w.await("web-app", want)
+	awaitIdle()
+	w.call("/v1/catalog/deregister", nil, `{"Node": "k8s-sync", "CheckID": %q}`, readinessID(found[0].ServiceID))
+	w.call("/v1/catalog/deregister", nil, `{"Node": "k8s-sync", "CheckID": %q}`, readinessID(found[1].ServiceID))
 	w.await("web-app", want)
 	w.call("/v1/catalog/deregister", nil, `{"Node": "k8s-sync"}`)
 	w.await("web-app", want)
