@@ -176,8 +176,9 @@ func (s *source) current() bool {
 }
 
 // noteRestore starts the grace period. A restored cluster lacks the pods and Services that were created after the backup, although
-// they may still be serving.
+// they may still be serving. The watches of the other resources are outdated too.
 func (s *source) noteRestore() {
+	s.refresh()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.holdUntil, s.confirmed = time.Now().Add(s.restoreGrace), map[key]bool{}
