@@ -61,7 +61,7 @@ func (s *Server) forceLeaveServer(m raftstore.Member) {
 	})
 }
 
-// servers lists the servers that the LAN pool knows.
+// servers lists the servers that the LAN pool knows, or has just pruned.
 func (s *Server) servers() []raftstore.Member {
 	var out []raftstore.Member
 	for _, m := range s.LAN.Members() {
@@ -69,7 +69,7 @@ func (s *Server) servers() []raftstore.Member {
 			out = append(out, serverOf(m))
 		}
 	}
-	return out
+	return s.pruned.addTo(out)
 }
 
 func serverOf(m gossip.Member) raftstore.Member {

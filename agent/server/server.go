@@ -56,6 +56,7 @@ type Server struct {
 	leaderLoop   *leaderLoop
 	bootstrapper *bootstrapper
 	lockDelays   session.Delays
+	pruned       prunedServers
 	hasClusterID atomic.Bool // see awaitNewCluster
 }
 
@@ -235,6 +236,7 @@ func (s *Server) StartBootstrap() { s.Go(func() { s.bootstrapper.run(s.Context) 
 // HandleLANEvent notifies autopilot, the reconciler and the federation. If the reconciler's queue is full, its next full pass
 // picks up the change.
 func (s *Server) HandleLANEvent(e gossip.Event) {
+	s.pruned.update(e)
 	s.services.autopilot.MembersChanged()
 	select {
 	case s.leaderLoop.members.events <- e:

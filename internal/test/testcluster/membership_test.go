@@ -146,6 +146,21 @@ func TestForcedServerLeavesBothPools(t *testing.T) {
 	})
 }
 
+// Pruning erases a server from the member list at once, before autopilot can see that it has left.
+func TestPrunedServerLeavesRaft(t *testing.T) {
+	Run(t, 4, 0, `autopilot { cleanup_dead_servers = false }`, func(c *Cluster) {
+		dead := c.Follower()
+		dead.Crash()
+		c.Eventually("the server is marked failed", func() bool { return strings.Contains(c.Leader().Get("/v1/agent/members"), `"Status":4`) })
+		if got := c.Leader().Request("PUT", "/v1/agent/force-leave/"+dead.Name+"?prune", ""); !got.OK() {
+			t.Fatalf("got %v", got)
+		}
+		c.Eventually("Raft has three voters", func() bool { return len(c.Voters()) == 3 })
+		dead.Start()
+		c.Eventually("the server votes again", func() bool { return len(c.Voters()) == 4 })
+	})
+}
+
 // An agent started just before its server joins without waiting a full retry_interval. The early attempts do not use up retry_max.
 func TestAgentsStartedTogetherJoinPromptly(t *testing.T) {
 	Run(t, 0, 0, `retry_interval = "30s" retry_max = 2`, func(c *Cluster) {
