@@ -49,6 +49,10 @@ func nextToReplace(servers []server) (*server, error) {
 			down = append(down, fmt.Errorf("pod %s is not ready", s.name))
 		}
 	}
+	// The kubelet restarts a crashed server, but its replacement would stay down like this one.
+	if stuck := stuckUpdate(servers); stuck != nil && len(outdated) > 0 {
+		return nil, fmt.Errorf("updated pod %s is not running, so no other pod is replaced", stuck.name)
+	}
 	ready, quorum := len(servers)-len(down), peers/2+1
 	for _, s := range outdated {
 		// A server that runs but is not ready may still be part of the majority.
@@ -67,4 +71,19 @@ func nextToReplace(servers []server) (*server, error) {
 	// Replacing the leader last causes only one election.
 	follower := slices.IndexFunc(outdated, func(s *server) bool { return !s.leader })
 	return outdated[max(follower, 0)], nil
+}
+
+// stuckUpdate returns an up-to-date pod, if there is one and none of them is running.
+func stuckUpdate(servers []server) *server {
+	var stuck *server
+	for i, s := range servers {
+		if s.outdated || s.uid == "" {
+			continue
+		}
+		if s.running {
+			return nil
+		}
+		stuck = &servers[i]
+	}
+	return stuck
 }

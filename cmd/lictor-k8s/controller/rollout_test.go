@@ -10,7 +10,7 @@ func TestNextToReplace(t *testing.T) {
 	const wait, done = "wait", "done"
 	for _, test := range []struct {
 		name string
-		// One word per pod: ready, leader, lagging (runs but is not ready) or down. A "*" marks an outdated pod.
+		// One word per pod: ready, leader, lagging (runs but is not ready), down or missing. A "*" marks an outdated pod.
 		pods  string
 		peers int
 		want  string
@@ -26,6 +26,11 @@ func TestNextToReplace(t *testing.T) {
 		{"an unready pod inside the majority", "down lagging* leader*", 3, wait},
 		{"no leader", "lagging* lagging* lagging*", 3, wait},
 		{"all crash", "down* down* down*", 3, "2"},
+		{"a crash while the update cannot start", "leader* down* down", 3, wait},
+		{"an unready pod while the update cannot start", "leader* ready* ready* lagging* down", 5, wait},
+		{"the update starts, and needs a majority", "down* down* lagging", 3, "1"},
+		{"a rollback while another pod is down", "lagging down down*", 3, "2"},
+		{"a missing pod says nothing about the update", "lagging* down* missing", 3, "1"},
 		{"five servers with one down", "down leader* ready* ready* ready*", 5, wait},
 		{"departed servers still count", "leader* ready* ready*", 5, wait},
 		{"one server", "leader*", 1, "0"},
@@ -33,7 +38,10 @@ func TestNextToReplace(t *testing.T) {
 		var servers []server
 		for i, word := range strings.Fields(test.pods) {
 			state, outdated := strings.CutSuffix(word, "*")
-			s := server{name: strconv.Itoa(i), outdated: outdated, running: state != "down", leader: state == "leader"}
+			s := server{name: strconv.Itoa(i), outdated: outdated, leader: state == "leader"}
+			if state != "missing" {
+				s.uid, s.running = "uid", state != "down"
+			}
 			if state == "ready" || state == "leader" {
 				s.voting, s.ready, s.peers = true, true, test.peers
 			}
