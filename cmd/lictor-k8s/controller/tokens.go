@@ -48,9 +48,10 @@ func (c *controller) ensureTokens(ctx context.Context, servers []server, credent
 		if err != nil {
 			return fmt.Errorf("write ACL policy %s with the %s: %w", fullName, managementKey, err)
 		}
-		// A fixed accessor identifies the token to revoke when its secret changes.
-		accessor := sha256.Sum256([]byte(c.kube.namespace + "/" + fullName))
-		want := token{AccessorID: formatUUID(accessor[:]), SecretID: string(credentials[name+"-token"]), Description: aclDescription + ": " + fullName}
+		// A new secret gives a new token. The old one stays valid, because agents use it until they restart.
+		secret := credentials[name+"-token"]
+		accessor := sha256.Sum256(append([]byte("accessor "), secret...))
+		want := token{AccessorID: formatUUID(accessor[:]), SecretID: string(secret), Description: aclDescription + ": " + fullName}
 		if err := ensureToken(ctx, api, want, policy{ID: id, Name: fullName}); err != nil {
 			return fmt.Errorf("write ACL token %s: %w", fullName, err)
 		}
@@ -97,14 +98,10 @@ func ensureToken(ctx context.Context, api *client.Client, want token, link polic
 	}
 	switch {
 	case missing:
-	case have.SecretID != want.SecretID:
-		if err := api.Call(ctx, client.Request{Method: http.MethodDelete, Path: path}, nil); err != nil {
-			return err
-		}
+		return api.Put(ctx, "/v1/acl/token", nil, want)
 	case linked:
 		return nil
 	default:
 		return api.Put(ctx, path, nil, want)
 	}
-	return api.Put(ctx, "/v1/acl/token", nil, want)
 }

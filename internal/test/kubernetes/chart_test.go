@@ -19,6 +19,7 @@ func TestChart(t *testing.T) {
 	t.Run("ACLs", r.testACLs)
 	t.Run("TLS", r.testTLS)
 	t.Run("gossip encryption", r.testGossipEncryption)
+	t.Run("token rotation", r.testTokenRotation)
 	t.Run("upgrade under writes", r.testUpgrade)
 }
 
