@@ -22,10 +22,19 @@
 {{- fail "extraConfig is stored in a ConfigMap: put encrypt and acl.tokens in secrets.existingSecret or server.extraConfigSecret" }}
 {{- end }}
 {{- end }}
-{{- /* Kubernetes removes surplus pods all at once. Under "helm template", lookup is empty and this check is skipped. */}}
+{{- /* Kubernetes removes surplus pods all at once. Under "helm template", lookup is empty and these checks are skipped. */}}
+{{- $new := int $v.server.replicas }}{{ $old := 0 }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
-{{- $old := int .spec.replicas }}{{ $new := int $v.server.replicas }}
+{{- $old = int .spec.replicas }}
 {{- if and (lt $new $old) (or (le $new (div $old 2)) (lt (dig "status" "readyReplicas" 0 . | int) $old)) }}
 {{- fail (printf "going from %d to %d servers could lose the quorum: a majority must remain, and all must be ready" $old $new) }}
+{{- end }}
+{{- end }}
+{{- /* Servers from before a reinstallation or an earlier step may still be Raft peers. With a claim numbered 2N-1, N servers are no majority. */}}
+{{- if or (eq $old 0) (lt $new $old) }}
+{{- $claim := printf "data-%s-%d" .Release.Name (sub (mul 2 $new) 1) }}
+{{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim }}
+{{- $advice := "set server.replicas to the previous number, then remove two at a time with \"lictor force-leave\" and delete their claims" }}
+{{- fail (printf "%d servers could lose the quorum, because the volume claim %s shows that there were more: %s" $new $claim $advice) }}
 {{- end }}
 {{- end }}
