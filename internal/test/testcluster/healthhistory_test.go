@@ -88,9 +88,10 @@ func TestHealthHistoryStartsWithFinalization(t *testing.T) {
 		n.hcl = append(n.hcl, `health_history { enabled = false }`)
 		n.Start()
 		c.WaitStable()
-		if a := n.Request("GET", "/v1/health/history", ""); a.Status != 400 || !strings.Contains(a.Body, "health_history.enabled") {
-			c.Errorf("when disabled: %+v", a)
-		}
+		c.Eventually("the leader has compared the servers' settings and disabled the history", func() bool {
+			a := n.Request("GET", "/v1/health/history", "")
+			return a.Status == 400 && strings.Contains(a.Body, "health_history.enabled")
+		})
 	})
 }
 
