@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"go.yaml.in/yaml/v3"
 )
 
 var update = flag.Bool("update", false, "regenerate "+docsFile)
@@ -83,7 +85,7 @@ func TestAlertsAndDashboardUseDeclaredMetrics(t *testing.T) {
 	}
 }
 
-// TestManualNamesDeclaredMetrics checks each dotted name in code style that starts like a metric and is no configuration key or file.
+// TestManualNamesDeclaredMetrics checks each dotted name in code style that starts like a metric and is no configuration key, chart value or file.
 func TestManualNamesDeclaredMetrics(t *testing.T) {
 	index := indexDeclarations(declaredGroups(t))
 	subjects := map[string]bool{}
@@ -93,6 +95,10 @@ func TestManualNamesDeclaredMetrics(t *testing.T) {
 		}
 	}
 	configKeys := readRepoFile(t, "docs/reference/config.md")
+	var chartValues any
+	if err := yaml.Unmarshal([]byte(readRepoFile(t, "dist/helm/lictor/values.yaml")), &chartValues); err != nil {
+		t.Fatal(err)
+	}
 	dottedName := regexp.MustCompile("`(?:consul\\.)?(([\\w-]+)\\.[a-z*][\\w.*-]*)`")
 	fileTypes := []string{".go", ".db", ".json", ".hcl", ".md", ".pem", ".bin", ".log"}
 	templateVariables := []string{"agent.segment"} // of prepared queries
@@ -106,7 +112,7 @@ func TestManualNamesDeclaredMetrics(t *testing.T) {
 			name, subject := m[1], m[2]
 			isConfigKey := strings.Contains(configKeys, "| "+strings.TrimSuffix(name, "*"))
 			isFile := slices.Contains(fileTypes, filepath.Ext(name))
-			if !subjects[subject] || isConfigKey || isFile || slices.Contains(templateVariables, name) {
+			if !subjects[subject] || isConfigKey || isFile || hasPath(chartValues, name) || slices.Contains(templateVariables, name) {
 				continue
 			}
 			checked++
@@ -118,6 +124,18 @@ func TestManualNamesDeclaredMetrics(t *testing.T) {
 	if checked == 0 {
 		t.Error("found no metric in the manual")
 	}
+}
+
+// hasPath reports whether nested maps have a value at a dotted path.
+func hasPath(value any, path string) bool {
+	for key := range strings.SplitSeq(path, ".") {
+		fields, _ := value.(map[string]any)
+		var found bool
+		if value, found = fields[key]; !found {
+			return false
+		}
+	}
+	return true
 }
 
 // matchesDeclaration reports whether a name, in which * stands for any text, is declared.
