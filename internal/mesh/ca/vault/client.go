@@ -35,6 +35,7 @@ type Client struct {
 	options Options
 	http    *http.Client
 	tokens  *tokenSource
+	lockout lockoutGuard // used only by the goroutine of tokens
 	closed  context.Context
 	cancel  context.CancelFunc
 }

@@ -259,3 +259,25 @@ func TestDeniedRequestsDoNotPostponeRenewal(t *testing.T) {
 		}
 	})
 }
+
+// By default, Vault locks a role for all its users after five invalid logins that are less than 15 minutes apart.
+func TestInvalidSecretIDDoesNotLockTheRole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v, file := fakevault.New(t), filepath.Join(t.TempDir(), "secret-id")
+		writeFile(t, file, "wrong")
+		c := fakeClient(t, v, loginWith("approle", object{"role_id": fakevault.RoleID, "secret_id_file_path": file}))
+		for want := 1; want <= 2; want++ {
+			for range 59 {
+				use(t, c, ErrRefused)
+				time.Sleep(time.Minute)
+			}
+			if attempts := v.Requests("auth/approle/login"); attempts != want {
+				t.Errorf("%d login attempts in %d hours, want one an hour", attempts, want)
+			}
+			time.Sleep(2 * time.Minute)
+		}
+		writeFile(t, file, fakevault.SecretID)
+		time.Sleep(maxLoginInterval)
+		use(t, c, nil)
+	})
+}
