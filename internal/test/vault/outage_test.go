@@ -142,7 +142,6 @@ func TestExpiredToken(t *testing.T) {
 	root := server.activeRoot()
 
 	// Without a valid secret ID, the server's token expires at its maximum TTL.
-	v.do("POST", "sys/auth/approle/tune", object{"user_lockout_config": object{"lockout_disable": true}})
 	v.do("POST", role+"/secret-id/destroy", object{"secret_id": firstSecretID})
 	eventually(t, "the token expires", func() error {
 		if _, err := server.newLeaf(); err == nil || !strings.Contains(err.Error(), "Vault refused") {
