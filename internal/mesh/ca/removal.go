@@ -229,9 +229,15 @@ func (p *RootPruner) Remove(ctx context.Context, az acl.Authorizer, r *RemoveRoo
 			return nil, rpc.Errorf(rpc.Invalid, "removing root %s would not revoke its certificates: %s", root.ID, err)
 		}
 		result.Warnings, cause = revocationWarnings(tx, root), "forced by an operator"
+		if p.CA.Primary == "" && p.Federated() {
+			result.Warnings = append(result.Warnings, secondariesWarning)
+		}
 	}
 	return result, p.CA.removeRoots(ctx, p.Logger, []*Root{root}, cause)
 }
+
+const secondariesWarning = "Secondary datacenters trust the removed root until they reach this one and have finalized Lictor 0.4.0. " +
+	"Check /v1/connect/ca/roots in each."
 
 // checkRevokes fails if certificates under a root would remain valid through another root.
 func checkRevokes(tx *state.Tx, root *Root) error {

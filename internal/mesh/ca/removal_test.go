@@ -163,3 +163,16 @@ func TestForcedRemovalReachesSecondaries(t *testing.T) {
 		}
 	})
 }
+
+func TestForcedRemovalWarnsOfOtherDatacenters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPruner(newPrimary(t, nil))
+		for _, p.federated = range []bool{false, true} {
+			removal, err := p.Remove(t.Context(), acl.AllowAll(), &ca.RemoveRootRequest{ID: p.rotate(), Force: true})
+			noError(t, err)
+			if warned := strings.Contains(strings.Join(removal.Warnings, " "), "Secondary datacenters"); warned != p.federated {
+				t.Errorf("with other datacenters: %t, warnings: %q", p.federated, removal.Warnings)
+			}
+		}
+	})
+}
