@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 
@@ -64,13 +65,22 @@ func listKeyring(ctx context.Context, cl *client.Client, wan bool) (*poolKeyring
 	return keyring, nil
 }
 
+// keyringAttempts limits the queries of the LAN keyring. A query travels by gossip, so a healthy member can miss it, especially
+// while the pool still gossips to members that have just left.
+const keyringAttempts = 3
+
 // keyrings holds the keyrings that the Lictor servers must match. A nil one is not compared.
 type keyrings struct{ LAN, WAN *poolKeyring }
 
 // listKeyrings lists the LAN keyring and, in a federation, the WAN keyring. One unreachable datacenter makes the latter fail.
 // Keyring operations change both alike, so the LAN keyring is then used for both, and warn is called.
 func listKeyrings(ctx context.Context, cl *client.Client, federated bool, warn func(error)) (k keyrings, err error) {
-	k.LAN, err = listKeyring(ctx, cl, false)
+	for range keyringAttempts {
+		k.LAN, err = listKeyring(ctx, cl, false)
+		if status, ok := errors.AsType[*client.Status](err); !ok || status.Code != http.StatusInternalServerError {
+			break
+		}
+	}
 	if err != nil || !federated {
 		return k, err
 	}

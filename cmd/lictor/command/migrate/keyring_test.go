@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"lictor/cmd/lictor/cli"
@@ -142,5 +143,21 @@ func TestCheckNamesKeyringFileThatOverridesEncrypt(t *testing.T) {
 	}
 	if len(check.Blockers) != 1 || !strings.Contains(fmt.Sprint(check.Blockers), keyringFile) {
 		t.Errorf("got %v, want a blocker that names %s", check.Blockers, keyringFile)
+	}
+}
+
+func TestKeyringQueryIsRepeatedIfMembersMissIt(t *testing.T) {
+	var requests atomic.Int32
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var pools []gossip.KeyringResponse
+		if requests.Add(1) > 2 {
+			pools = append(pools, poolWith(false, "aa", ""))
+		}
+		serveKeyrings(w, r, pools)
+	}))
+	t.Cleanup(api.Close)
+	rings, err := listKeyrings(t.Context(), clientOf(t, api.URL), false, nil)
+	if err != nil || len(rings.LAN.Accepted) != 1 {
+		t.Errorf("got %+v, %v", rings.LAN, err)
 	}
 }
