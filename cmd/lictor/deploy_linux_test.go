@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"lictor/internal/test/fakevault"
 )
 
 // readDist decodes a file in dist.
@@ -85,7 +87,7 @@ func monitoredMetrics(t *testing.T) map[string]bool {
 	return names
 }
 
-// startMonitoredCluster runs the compose file's servers, with backups, and a secondary datacenter whose backups fail.
+// startMonitoredCluster runs the compose file's servers, with backups, and a secondary datacenter that uses Vault and whose backups fail.
 func startMonitoredCluster(t *testing.T) []*testImage {
 	var compose struct {
 		Services map[string]struct{ Environment map[string]string }
@@ -106,6 +108,8 @@ func startMonitoredCluster(t *testing.T) []*testImage {
 
 	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
 	t.Cleanup(s3.Close)
+	vault := httptest.NewServer(fakevault.New(t))
+	t.Cleanup(vault.Close)
 	im := newTestImage(t, agents[0].env...)
 	im.expect(0, "", "lictor", "tls", "ca", "create")
 	im.expect(0, "", "lictor", "tls", "cert", "create", "-server", "-dc=dc2")
@@ -113,6 +117,8 @@ func startMonitoredCluster(t *testing.T) []*testImage {
 		acl { enable_token_replication = true tokens { replication = "secret" agent = "secret" } }
 		tls { defaults { cert_file = "dc2-server-consul-0.pem" key_file = "dc2-server-consul-0-key.pem" } }
 		kv_replication { datacenter = "dc1" token = "secret" write_token = "secret" prefix { source = "app/" } }
+		connect { ca_provider = "vault" ca_config { address = "`+vault.URL+`" intermediate_pki_path = "dc2"
+			auth_method { type = "approle" params { role_id = "`+fakevault.RoleID+`" secret_id = "`+fakevault.SecretID+`" } } } }
 		watches = [{ type = "key" key = "app/a" args = ["true"] singleton = true }]
 		snapshot_agent { aws_storage { access_key_id = "id" secret_access_key = "key" s3_region = "test" s3_bucket = "test"
 			s3_force_path_style = true s3_endpoint = "`+s3.URL+`" } }`)
