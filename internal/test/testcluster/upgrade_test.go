@@ -71,7 +71,8 @@ func (n *Node) finalizeUpgrade() {
 }
 
 const (
-	allPending       = "pending=[shared-ca session-checks timeline thresh kv-undo history-clock kv-bounds registrations txn-cleanup history-eviction ca-root-removal]"
+	allPending = "pending=[shared-ca session-checks timeline thresh kv-undo " +
+		"history-clock kv-bounds registrations txn-cleanup history-eviction ca-root-removal]"
 	untouchedUpgrade = "finalized=false oldest=0.1.0 used=[] " + allPending
 	finalizedUpgrade = "finalized=true oldest=0.4.0 used=[{timeline 0.3.0}] pending=[]"
 )
