@@ -40,7 +40,9 @@ func TestMain(m *testing.M) {
 			return path, nil
 		}
 		path := filepath.Join(dir, "lictor")
-		out, err := exec.Command("go", "build", "-C", "../../..", "-tags=disable_pgv,grpcnotrace", "-ldflags=-s -w", "-o", path, "./cmd/lictor").CombinedOutput()
+		build := exec.Command("go", "build", "-C", "../../..", "-tags=disable_pgv,grpcnotrace", "-ldflags=-s -w", "-o", path, "./cmd/lictor")
+		build.Env = append(os.Environ(), "CGO_ENABLED=0") // shares the cache of `make build`, also under the race detector
+		out, err := build.CombinedOutput()
 		if err != nil {
 			return "", fmt.Errorf("build the agent: %w: %s", err, out)
 		}
