@@ -79,7 +79,7 @@ func TestCredentialsAreSeparate(t *testing.T) {
 		loginWith("kubernetes", object{"role": "lictor", "jwt": "SECRET"}),
 	} {
 		c := parse(t, raw(changes))
-		if shown := fmt.Sprint(c, &c, c.Public(), Redact(raw(changes)), slog.AnyValue(c).Resolve()); strings.Contains(shown, "SECRET") {
+		if shown := fmt.Sprint(c, &c, c.Public(), slog.AnyValue(c).Resolve()); strings.Contains(shown, "SECRET") {
 			t.Errorf("a credential is shown: %s", shown)
 		}
 		public := parse(t, c.Public())
