@@ -1,0 +1,210 @@
+//go:build proxybench && linux
+
+package proxybench
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"lictor/internal/test/testport"
+)
+
+const (
+	request = "GET /api/items?id=1 HTTP/1.1\r\nHost: api\r\nUser-Agent: proxybench\r\nAccept: */*\r\n\r\n"
+	body    = "Hello through the mesh\n"
+
+	cpuConns    = 16
+	memoryConns = 1000
+)
+
+// BenchmarkRequests measures small keep-alive HTTP/1.1 requests: first the CPU of both proxies, then the memory of each
+// with 1,000 connections. These are idle after taking turns to make requests, and busy while each has a request in flight.
+func BenchmarkRequests(b *testing.B) {
+	backend, agent := startBackend(b), startAgent(b)
+	cli(b, `Kind = "service-defaults" Name = "http" Protocol = "http"`, "config", "write", "-http-addr", agent, "-")
+	cli(b, `Kind = "service-intentions" Name = "http" Sources = [{ Name = "http-client", Permissions = [
+		{ Action = "deny", HTTP { PathPrefix = "/admin" } }, { Action = "allow", HTTP { PathPrefix = "/api/" } },
+	] }]`, "config", "write", "-http-addr", agent, "-")
+	pairs := []pair{
+		startHAProxy(b, agent, backend, haproxyConfig{name: "haproxy", mode: "http", bufferKiB: 16,
+			inboundRules: "http-request deny if { path_beg /admin }\n  http-request allow if { path_beg /api/ }"}),
+		startSidecars(b, agent, "http", backend, newProfiler(b)),
+		startSidecars(b, agent, "tcp", backend, nil),
+	}
+	for _, p := range pairs {
+		await(b, func() error { return p.expect("/api/", http.StatusOK) })
+	}
+	for _, p := range pairs[:2] {
+		must(b, p.expect("/admin", http.StatusForbidden))
+	}
+
+	totals := make([]struct{ requests, cpu float64 }, len(pairs))
+	for range rounds { // interleaved, so that changing load affects all pairs
+		for i, p := range pairs {
+			conns := p.connect(b, cpuConns)
+			cpu := p.cpuSeconds(b)
+			totals[i].requests += float64(conns.load(b, roundTime))
+			totals[i].cpu += p.cpuSeconds(b) - cpu
+			conns.close()
+		}
+	}
+	pairs[1].profiles.saveCPU(b, pairs[1])
+
+	for i, p := range pairs {
+		conns := p.connect(b, memoryConns)
+		for range 5 {
+			for _, conn := range conns {
+				must(b, conn.roundTrip())
+			}
+		}
+		idle := [2]float64{residentMiB(b, p.pids[0]), residentMiB(b, p.pids[1])}
+		p.profiles.save(b, "heap-idle", "heap?gc=1")
+		conns.load(b, roundTime)
+		busy := [2]float64{residentMiB(b, p.pids[0]), residentMiB(b, p.pids[1])}
+		p.profiles.save(b, "heap-busy", "heap?gc=1")
+		conns.close()
+		cost := totals[i].cpu / totals[i].requests
+		b.Run(p.name, func(b *testing.B) {
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(cost*1e6, "cpu-µs/req")
+			b.ReportMetric(cost/(totals[0].cpu/totals[0].requests), "x-haproxy")
+			b.ReportMetric(totals[i].requests/(rounds*roundTime).Seconds(), "req/s")
+			for j, direction := range directions() {
+				b.ReportMetric(idle[j], "idle-"+direction+"-MiB")
+				b.ReportMetric(busy[j], "busy-"+direction+"-MiB")
+			}
+		})
+	}
+}
+
+func cli(b *testing.B, stdin string, args ...string) {
+	await(b, func() error {
+		cmd := exec.Command(lictor(), args...)
+		cmd.Stdin = strings.NewReader(stdin)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("lictor %s: %w: %s", strings.Join(args, " "), err, out)
+		}
+		return nil
+	})
+}
+
+func startBackend(b *testing.B) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(b, err)
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) })}
+	b.Cleanup(func() { server.Close() })
+	go server.Serve(l)
+	return l.Addr().String()
+}
+
+// startSidecars registers SERVICE and SERVICE-client, and starts their proxies.
+func startSidecars(b *testing.B, agent, service, backend string, profiles *profiler) pair {
+	ports := testport.ReserveN(b, 3)
+	_, backendPort, err := net.SplitHostPort(backend)
+	must(b, err)
+	file := filepath.Join(b.TempDir(), "services.hcl")
+	must(b, os.WriteFile(file, fmt.Appendf(nil, `
+services {
+  name = %[1]q address = "127.0.0.1" port = %[2]s
+  connect { sidecar_service { port = %[3]d check { ttl = "1h" status = "passing" } } }
+}
+services {
+  name = "%[1]s-client" address = "127.0.0.1"
+  connect { sidecar_service { port = %[4]d proxy { upstreams = [{ destination_name = %[1]q, local_bind_port = %[5]d }] } } }
+}`, service, backendPort, ports[0], ports[1], ports[2]), 0o600))
+	cli(b, "", "services", "register", "-http-addr", agent, file)
+	p := pair{name: "lictor-" + service, addr: fmt.Sprint("127.0.0.1:", ports[2]), profiles: profiles}
+	for i, id := range []string{service, service + "-client"} {
+		args := []string{"connect", "proxy", "-http-addr", agent, "-sidecar-for", id}
+		if profiles != nil {
+			args = append(args, "-pprof-addr", profiles.addrs[i])
+		}
+		p.pids[i] = start(b, lictor(), args...)
+	}
+	return p
+}
+
+func (p pair) expect(path string, status int) error {
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 10 * time.Second}
+	response, err := client.Get("http://" + p.addr + path)
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.name, err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != status {
+		return fmt.Errorf("%s: GET %s: got status %d, want %d", p.name, path, response.StatusCode, status)
+	}
+	return nil
+}
+
+type connection struct {
+	net.Conn
+	reader *bufio.Reader
+}
+
+func (c connection) roundTrip() error {
+	if _, err := io.WriteString(c, request); err != nil {
+		return err
+	}
+	response, err := http.ReadResponse(c.reader, nil)
+	if err != nil {
+		return err
+	}
+	got, err := io.ReadAll(response.Body)
+	if err == nil && string(got) != body {
+		return fmt.Errorf("unexpected response: %s: %q", response.Status, got)
+	}
+	return err
+}
+
+type connections []connection
+
+// connect opens n connections and makes a request on each.
+func (p pair) connect(b *testing.B, n int) connections {
+	conns := make(connections, n)
+	for i := range conns {
+		conn, err := net.Dial("tcp", p.addr)
+		must(b, err)
+		conn.SetDeadline(time.Now().Add(time.Minute))
+		conns[i] = connection{conn, bufio.NewReader(conn)}
+		must(b, conns[i].roundTrip())
+	}
+	return conns
+}
+
+// load keeps one request in flight on every connection for d, and returns the number of responses.
+func (conns connections) load(b *testing.B, d time.Duration) int64 {
+	var total atomic.Int64
+	var wg sync.WaitGroup
+	end := time.Now().Add(d)
+	for _, conn := range conns {
+		wg.Go(func() {
+			for time.Now().Before(end) {
+				if err := conn.roundTrip(); err != nil {
+					b.Error(err)
+					return
+				}
+				total.Add(1)
+			}
+		})
+	}
+	wg.Wait()
+	return total.Load()
+}
+
+func (conns connections) close() {
+	for _, conn := range conns {
+		conn.Close()
+	}
+}
