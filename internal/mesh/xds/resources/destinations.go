@@ -2,6 +2,8 @@ package resources
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"maps"
 	"slices"
 	"strconv"
@@ -16,17 +18,28 @@ import (
 	"lictor/internal/mesh/proxystate"
 )
 
-// destinationSNI returns the cluster name and SNI by which sidecars and terminating gateways identify one address of a
-// service-defaults Destination.
-func (g *generator) destinationSNI(service, address string) string {
-	label := strings.NewReplacer(".", "-", ":", "-").Replace(address)
-	return "destination." + label + "." + service + ".default." + g.snap.Datacenter + ".internal." + g.snap.Roots.TrustDomain
+// destinationSNIs returns the cluster name and SNI by which sidecars and terminating gateways identify each address of a
+// service-defaults Destination. Of addresses with one label, such as a.b.test and a-b.test, the first keeps the name that
+// earlier releases and Consul use for it, and the others add a hash of the address.
+func (g *generator) destinationSNIs(service string, addresses []string) (names []string) {
+	owners, dashes := map[string]string{}, strings.NewReplacer(".", "-", ":", "-")
+	for _, address := range addresses {
+		label, host := dashes.Replace(address), strings.ToLower(address)
+		key := strings.ToLower(label) // server names are case-insensitive
+		owners[key] = cmp.Or(owners[key], host)
+		if owners[key] != host {
+			hash := sha256.Sum256([]byte(host))
+			label += "-" + hex.EncodeToString(hash[:4])
+		}
+		names = append(names, "destination."+label+"."+service+".default."+g.snap.Datacenter+".internal."+g.snap.Roots.TrustDomain)
+	}
+	return names
 }
 
 func (g *generator) addDestinationClusters() {
 	for _, d := range g.snap.Destinations {
-		for _, address := range d.Defaults.Destination.Addresses {
-			c := g.serviceCluster(g.destinationSNI(d.Name, address), defaultConnectTimeout, upstreamConfig{Protocol: d.Defaults.Protocol})
+		for _, name := range g.destinationSNIs(d.Name, d.Defaults.Destination.Addresses) {
+			c := g.serviceCluster(name, defaultConnectTimeout, upstreamConfig{Protocol: d.Defaults.Protocol})
 			c.TransportSocket = g.upstreamTLS(c.Name, g.spiffeIDs(g.snap.Datacenter, d.Name))
 			g.addTargetCluster(c, proxystate.Target{Instances: d.Gateways}, false)
 		}
@@ -63,8 +76,9 @@ func (g *generator) destinationChains(port int, destinations []proxystate.Destin
 	seen := map[string]bool{}
 	var hosts []*routev3.VirtualHost
 	for _, d := range destinations {
-		for _, address := range d.Defaults.Destination.Addresses {
-			cluster, ip := g.destinationSNI(d.Name, address), hostRange(address)
+		clusters := g.destinationSNIs(d.Name, d.Defaults.Destination.Addresses)
+		for i, address := range d.Defaults.Destination.Addresses {
+			cluster, ip := clusters[i], hostRange(address)
 			address = cmp.Or(ip.GetAddressPrefix(), strings.ToLower(address))
 			if seen[address] || g.redirected[address] {
 				g.warnf("ignoring address %q of destination %q: another upstream uses it", address, d.Name)

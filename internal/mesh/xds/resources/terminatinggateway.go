@@ -74,9 +74,10 @@ func (g terminatingGateway) addClusters(s *proxystate.LinkedService) (names []st
 		}
 		return c
 	}
-	for _, address := range s.Central.Destination.Addresses {
-		c := configure(g.edsCluster(g.destinationSNI(s.Name, address), connectTimeout(g.config.ConnectTimeoutMs)))
-		g.addCluster(c, []*endpointv3.LbEndpoint{endpointAt(socketAddress(address, s.Central.Destination.Port))})
+	addresses := s.Central.Destination.Addresses
+	for i, name := range g.destinationSNIs(s.Name, addresses) {
+		c := configure(g.edsCluster(name, connectTimeout(g.config.ConnectTimeoutMs)))
+		g.addCluster(c, []*endpointv3.LbEndpoint{endpointAt(socketAddress(addresses[i], s.Central.Destination.Port))})
 	}
 	if s.Link.ServiceKind == "destination" {
 		return names
