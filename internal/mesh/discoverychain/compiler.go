@@ -36,16 +36,18 @@ type compiler struct {
 	entries     *configentry.Lookup
 	req         Request
 	trustDomain string
-	protocol    string          // the service's protocol, ignoring overrides
-	l7          bool            // routers and splitters apply
-	size        int             // bytes charged, excluding entries read
-	flattening  map[string]bool // services whose splitters are being flattened
+	protocol    string            // the service's protocol, ignoring overrides
+	l7          bool              // routers and splitters apply
+	size        int               // bytes charged, excluding entries read
+	flattening  map[string]bool   // services whose splitters are being flattened
+	idOwners    map[string]string // the first service that used each target ID
 	chain       *Chain
 }
 
 // Compile builds the discovery chain of a service. It fails if the entries are inconsistent or exceed MaxSize.
 func Compile(entries *configentry.Lookup, req Request, trustDomain string) (*Chain, error) {
 	c := &compiler{entries: entries, req: req, trustDomain: trustDomain, protocol: entries.Protocol(req.Service), flattening: map[string]bool{}}
+	c.idOwners = map[string]string{}
 	c.l7 = configentry.IsL7(c.protocol) && (req.Protocol == "" || configentry.IsL7(req.Protocol))
 	c.chain = &Chain{ServiceName: req.Service, Namespace: defaultName, Partition: defaultName, Datacenter: req.Datacenter,
 		Protocol: cmp.Or(req.Protocol, c.protocol), Default: true, Nodes: map[string]*Node{}, Targets: map[string]*Target{}}
@@ -229,7 +231,7 @@ func (c *compiler) resolve(at targetKey) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	key := resolverNode + ":" + at.id()
+	key := resolverNode + ":" + c.targetID(at)
 	if c.chain.Nodes[key] != nil {
 		return key, nil
 	}
@@ -237,7 +239,7 @@ func (c *compiler) resolve(at targetKey) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	n := &Node{Type: resolverNode, Name: at.id(), Resolver: &Resolver{Default: isDefault(r), Target: target}}
+	n := &Node{Type: resolverNode, Name: c.targetID(at), Resolver: &Resolver{Default: isDefault(r), Target: target}}
 	connect, request := c.timeouts(r)
 	n.Resolver.ConnectTimeout, n.Resolver.RequestTimeout = connect, configentry.Nanoseconds(request)
 	if r != nil {
@@ -286,7 +288,7 @@ func (c *compiler) failover(at targetKey, r *configentry.Resolver) (*Failover, e
 		to = append(to, at.redirect(f.Service, f.ServiceSubset, "", ""))
 	}
 	var targets []string
-	seen := map[string]bool{at.id(): true}
+	seen := map[string]bool{c.targetID(at): true}
 	for _, next := range to {
 		next, resolver, err := c.follow(next)
 		if err != nil {

@@ -37,7 +37,18 @@ func (p targetKey) normalized() targetKey {
 	return p
 }
 
-// id returns the target's ID in the chain.
+// targetID returns a target's ID in the chain. The service "v1.db" and the subset "v1" of "db" would have the same one, so the
+// second of them adds its service's name.
+func (c *compiler) targetID(at targetKey) string {
+	id := at.id()
+	c.idOwners[id] = cmp.Or(c.idOwners[id], at.service)
+	if c.idOwners[id] != at.service {
+		return id + "~" + at.service
+	}
+	return id
+}
+
+// id returns the ID that a target has unless it collides with another.
 func (p targetKey) id() string {
 	if p.peer != "" {
 		return nodeName(p.service) + ".external." + p.peer
@@ -107,7 +118,7 @@ func (c *compiler) finalize(at targetKey, r *configentry.Resolver) (targetKey, *
 
 // target adds a target if it is missing and returns its ID.
 func (c *compiler) target(at targetKey, r *configentry.Resolver) (string, error) {
-	id := at.id()
+	id := c.targetID(at)
 	if c.chain.Targets[id] != nil {
 		return id, nil
 	}
