@@ -77,7 +77,7 @@ func canSharePort(listeners []*proxystate.APIListener) bool {
 func (g apiGateway) addTCPListener(l *proxystate.APIListener) {
 	for _, s := range l.TCPRoutes[0].Services { // at most one
 		if u := g.snap.API.Backends[s.Name]; u != nil {
-			chain := filterChain(nil, g.tcpProxy(apiStatPrefix(l, chainStatPrefix(u.Chain)), chainCluster(u.Chain)))
+			chain := filterChain(nil, g.tcpProxy(apiStatPrefix(l, chainStatPrefix(u.Chain)), g.chainCluster(u.Chain)))
 			chain.TransportSocket = g.listenerTLS(l)
 			g.addEdgeListeners(s.Name, l.Port, chain.TransportSocket != nil, chain)
 		}

@@ -160,7 +160,7 @@ func statusRoute(status uint32) *routev3.Route {
 
 // backendRoute follows a service's splitter and resolver. The http-route takes the place of its service-router.
 func (g apiGateway) backendRoute(service string) *routev3.Route {
-	routes := chainRoutes(g.snap.API.Backends[service].Chain)
+	routes := g.chainRoutes(g.snap.API.Backends[service].Chain)
 	return routes[len(routes)-1]
 }
 

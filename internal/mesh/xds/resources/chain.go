@@ -24,7 +24,7 @@ func (g *generator) addChain(u *proxystate.Upstream, config upstreamConfig) {
 		if node.Resolver == nil {
 			continue
 		}
-		name, timeout := resolverCluster(u.Chain, node), time.Duration(node.Resolver.ConnectTimeout)
+		name, timeout := g.resolverCluster(u.Chain, node), time.Duration(node.Resolver.ConnectTimeout)
 		add := func(name, target string) {
 			c := g.serviceCluster(name, timeout, config)
 			g.setLoadBalancer(c, node.LoadBalancer)
@@ -85,16 +85,18 @@ func aggregateCluster(name string, timeout time.Duration, members []string) *clu
 	}
 }
 
-func resolverCluster(chain *discoverychain.Chain, node *discoverychain.Node) string {
-	name := chain.Targets[node.Resolver.Target].Name
+// resolverCluster returns the cluster of a resolver node. The service "v1.db" and the subset "v1" of "db" have one target name.
+func (g *generator) resolverCluster(chain *discoverychain.Chain, node *discoverychain.Node) string {
+	target := chain.Targets[node.Resolver.Target]
+	name := target.Name
 	if chain.CustomizationHash != "" {
-		return chain.CustomizationHash + "~" + name
+		name = chain.CustomizationHash + "~" + name
 	}
-	return name
+	return g.clusterNames.distinct(name, target.Service)
 }
 
 // chainCluster returns the cluster for traffic that is not routed per request: that of the default route and first split.
-func chainCluster(chain *discoverychain.Chain) string {
+func (g *generator) chainCluster(chain *discoverychain.Chain) string {
 	node := chain.Nodes[chain.StartNode]
 	if n := len(node.Routes); n > 0 {
 		node = chain.Nodes[node.Routes[n-1].NextNode]
@@ -102,7 +104,7 @@ func chainCluster(chain *discoverychain.Chain) string {
 	if len(node.Splits) > 0 {
 		node = chain.Nodes[node.Splits[0].NextNode]
 	}
-	return resolverCluster(chain, node)
+	return g.resolverCluster(chain, node)
 }
 
 func chainStatPrefix(chain *discoverychain.Chain) string {

@@ -40,7 +40,11 @@ func (g *generator) addExposedPath(path catalog.ExposePath, match *listenerv3.Fi
 	port := cmp.Or(path.LocalPathPort, g.snap.Service.Proxy.LocalServicePort)
 	// The application's cluster speaks HTTP/2 only if the service does.
 	if port != g.snap.Service.Proxy.LocalServicePort || isHTTP2(protocol) && !isHTTP2(g.config.Protocol) {
-		cluster = "exposed_cluster_" + strconv.Itoa(port)
+		version := "http"
+		if isHTTP2(protocol) {
+			version = "http2"
+		}
+		cluster = g.clusterNames.distinct("exposed_cluster_"+strconv.Itoa(port), version)
 		c := g.localCluster(cluster, g.localAddress(port))
 		if isHTTP2(protocol) {
 			useHTTP2(c)

@@ -68,7 +68,7 @@ func ingressLimits(defaults configentry.IngressDefaults, s *configentry.IngressS
 
 func (g ingressGateway) addTCPListener(l *proxystate.IngressListener) (err error) {
 	s := l.Services[0]
-	chain := filterChain(nil, g.tcpProxy(chainStatPrefix(s.Upstream.Chain), chainCluster(s.Upstream.Chain)))
+	chain := filterChain(nil, g.tcpProxy(chainStatPrefix(s.Upstream.Chain), g.chainCluster(s.Upstream.Chain)))
 	if chain.TransportSocket, err = g.listenerTLS(l, orZero(s.TLS).SDS); err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (g ingressGateway) hostRouter(l *proxystate.IngressListener, name string, s
 		if len(s.Hosts) == 0 {
 			s.Hosts = []string{s.Name + ".ingress.*"}
 		}
-		host := &routev3.VirtualHost{Name: s.Name, Domains: claimed.claim(hostDomains(l.Port, s.Hosts...)), Routes: chainRoutes(s.Upstream.Chain)}
+		host := &routev3.VirtualHost{Name: s.Name, Domains: claimed.claim(hostDomains(l.Port, s.Hosts...)), Routes: g.chainRoutes(s.Upstream.Chain)}
 		if len(host.Domains) == 0 {
 			g.warnf("service %q is not served on port %d: other services have all its Hosts", s.Name, l.Port)
 			continue

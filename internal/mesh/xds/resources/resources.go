@@ -3,7 +3,6 @@
 package resources
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -59,10 +58,13 @@ type generator struct {
 	redirects     []*listenerv3.FilterChain // of the transparent proxy listener
 	redirected    map[string]bool           // the addresses that they match
 	valid         map[proto.Message]bool    // resources that have passed validation
+	clusterNames  nameOwners
+	routeNames    nameOwners
 	set           Set
 }
 
 func (g *generator) generate() (Set, error) {
+	g.clusterNames, g.routeNames = nameOwners{}, nameOwners{}
 	g.loadConfig()
 	switch kind := g.snap.Service.Kind; kind {
 	case catalog.ConnectProxy:
@@ -73,15 +75,12 @@ func (g *generator) generate() (Set, error) {
 		return Set{}, fmt.Errorf("cannot generate Envoy configuration for service kind %q", kind)
 	}
 	g.removeInvalid()
-	return Set{
-		Clusters:  uniqueByName(g.set.Clusters, (*clusterv3.Cluster).GetName),
-		Endpoints: uniqueByName(g.set.Endpoints, (*endpointv3.ClusterLoadAssignment).GetClusterName),
-		Listeners: uniqueByName(g.set.Listeners, (*listenerv3.Listener).GetName),
-		Routes:    uniqueByName(g.set.Routes, (*routev3.RouteConfiguration).GetName),
-		Secrets:   uniqueByName(g.set.Secrets, (*tlsv3.Secret).GetName),
-		Warnings:  g.set.Warnings,
-		Errors:    g.set.Errors,
-	}, nil
+	g.set.Clusters = uniqueByName(g, "cluster", g.set.Clusters, (*clusterv3.Cluster).GetName)
+	g.set.Endpoints = uniqueByName(g, "endpoint list", g.set.Endpoints, (*endpointv3.ClusterLoadAssignment).GetClusterName)
+	g.set.Listeners = uniqueByName(g, "listener", g.set.Listeners, (*listenerv3.Listener).GetName)
+	g.set.Routes = uniqueByName(g, "route configuration", g.set.Routes, (*routev3.RouteConfiguration).GetName)
+	g.set.Secrets = uniqueByName(g, "certificate", g.set.Secrets, (*tlsv3.Secret).GetName)
+	return g.set, nil
 }
 
 func (g *generator) warnf(format string, args ...any) {
@@ -97,10 +96,4 @@ func appendNew(all []string, text string) []string {
 		return all
 	}
 	return append(all, text)
-}
-
-// uniqueByName sorts resources and retains the first of each name. Discovery chains that share a target repeat its cluster.
-func uniqueByName[T any](all []T, name func(T) string) []T {
-	slices.SortStableFunc(all, func(a, b T) int { return cmp.Compare(name(a), name(b)) })
-	return slices.CompactFunc(all, func(a, b T) bool { return name(a) == name(b) })
 }

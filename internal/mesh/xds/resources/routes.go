@@ -39,14 +39,14 @@ func catchAllRoute(action *routev3.RouteAction) *routev3.Route {
 }
 
 // chainRoutes returns the HTTP routes of a discovery chain. The last one matches all requests.
-func chainRoutes(chain *discoverychain.Chain) []*routev3.Route {
+func (g *generator) chainRoutes(chain *discoverychain.Chain) []*routev3.Route {
 	start := chain.Nodes[chain.StartNode]
 	if len(start.Routes) == 0 {
-		return []*routev3.Route{nodeRoute(chain, start)}
+		return []*routev3.Route{g.nodeRoute(chain, start)}
 	}
 	var routes []*routev3.Route
 	for _, r := range start.Routes {
-		route := nodeRoute(chain, chain.Nodes[r.NextNode])
+		route := g.nodeRoute(chain, chain.Nodes[r.NextNode])
 		route.Match = routeMatch(orZero(r.Definition.Match).HTTP)
 		applyDestination(route, r.Definition.Destination)
 		routes = append(routes, route)
@@ -55,17 +55,17 @@ func chainRoutes(chain *discoverychain.Chain) []*routev3.Route {
 }
 
 // nodeRoute returns a route that sends all requests to a resolver or splitter node.
-func nodeRoute(chain *discoverychain.Chain, node *discoverychain.Node) *routev3.Route {
+func (g *generator) nodeRoute(chain *discoverychain.Chain, node *discoverychain.Node) *routev3.Route {
 	action := &routev3.RouteAction{HashPolicy: hashPolicies(node.LoadBalancer)}
 	if node.Resolver != nil {
-		action.ClusterSpecifier = &routev3.RouteAction_Cluster{Cluster: resolverCluster(chain, node)}
+		action.ClusterSpecifier = &routev3.RouteAction_Cluster{Cluster: g.resolverCluster(chain, node)}
 		action.Timeout = optionalTimeout(node.Resolver.RequestTimeout)
 		return catchAllRoute(action)
 	}
 	weighted := &routev3.WeightedCluster{}
 	for _, split := range node.Splits {
 		c := &routev3.WeightedCluster_ClusterWeight{
-			Name:   resolverCluster(chain, chain.Nodes[split.NextNode]),
+			Name:   g.resolverCluster(chain, chain.Nodes[split.NextNode]),
 			Weight: wrapperspb.UInt32(uint32(math.Round(float64(split.Weight) * 100))),
 		}
 		c.RequestHeadersToAdd, c.RequestHeadersToRemove = headerChanges(orZero(split.Definition).RequestHeaders)

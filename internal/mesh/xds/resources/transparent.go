@@ -68,7 +68,7 @@ func (g *generator) addPassthrough(u *proxystate.Upstream) {
 		if len(addresses) == 0 || target.Peer != "" {
 			continue
 		}
-		c := originalDstCluster("passthrough~"+target.Name, time.Duration(target.ConnectTimeout))
+		c := originalDstCluster(g.clusterNames.distinct("passthrough~"+target.Name, target.Service), time.Duration(target.ConnectTimeout))
 		c.TransportSocket = g.upstreamTLS(target.SNI, g.spiffeIDs(target.Datacenter, target.Service))
 		g.set.Clusters = append(g.set.Clusters, c)
 		g.redirect(addresses, g.tcpProxy("upstream."+qualifiedName(target.Service, target.Datacenter), c.Name))

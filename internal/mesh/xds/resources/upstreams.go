@@ -91,7 +91,7 @@ func (g *generator) addUpstreamClusters(u *proxystate.Upstream, config upstreamC
 		c = g.upstreamCluster(g.querySNI(u), connectTimeout(config.ConnectTimeoutMs), config)
 	default:
 		g.addChain(u, config)
-		return chainCluster(u.Chain), nil
+		return g.chainCluster(u.Chain), nil
 	}
 	if u.Chain == nil {
 		g.addQueryCluster(c, u)
@@ -135,8 +135,9 @@ func (g *generator) upstreamFilter(u *proxystate.Upstream, protocol, cluster str
 		}
 		useRoutes(m, name, host, route)
 	} else {
-		g.useRDS(m, name)
-		g.addRoutes(name, wildcardHost(name, chainRoutes(u.Chain)...))
+		routes := g.routeNames.distinct(name, u.Chain.CustomizationHash) // a service may be an upstream twice, with different clusters
+		g.useRDS(m, routes)
+		g.addRoutes(routes, wildcardHost(name, g.chainRoutes(u.Chain)...))
 	}
 	return managerFilter(m)
 }
