@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// declarationTable declares every metric that the agent reports. Its header describes the format.
+// declarationTable declares every metric that the agent or the built-in proxy reports. Its header describes the format.
 //
 //go:embed metrics.tsv
 var declarationTable string
@@ -40,7 +40,7 @@ type Group struct {
 	Metrics []Declaration
 }
 
-// Declarations returns all metrics that the agent reports, in the order of the reference.
+// Declarations returns all metrics that the agent or the built-in proxy reports, in the order of the reference.
 func Declarations() ([]Group, error) { return parseDeclarations(declarationTable) }
 
 func parseDeclarations(table string) ([]Group, error) {

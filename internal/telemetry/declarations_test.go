@@ -23,10 +23,10 @@ func TestDeclarationsAreComplete(t *testing.T) {
 			t.Errorf("group %q needs an introduction and metrics", g.Title)
 		}
 		for _, d := range g.Metrics {
-			if !slices.Contains([]string{"counter", "gauge", "sample", "timer", "any"}, d.Type) {
+			if !slices.Contains([]string{"counter", "gauge", "sample", "timer", "histogram", "any"}, d.Type) {
 				t.Errorf("%s has the unknown type %q", d.Name, d.Type)
 			}
-			if d.Type == "timer" && d.Unit != "ms" {
+			if (d.Type == "timer" || d.Type == "histogram") && d.Unit != "ms" {
 				t.Errorf("%s is a timer, so its unit must be ms", d.Name)
 			}
 			if originTitles[d.Origin] == "" {

@@ -69,6 +69,17 @@ func (h histogram) merge(other histogram) histogram {
 	return merged
 }
 
+// countBelow returns the number of values that are less than bound, which must be a power of two.
+func (h histogram) countBelow(bound float64) (count uint64) {
+	end := bucketIndex(bound)
+	for _, b := range h.buckets {
+		if b.index < end {
+			count += b.count
+		}
+	}
+	return count
+}
+
 // quantile estimates the q-quantile. It returns NaN for an empty histogram.
 func (h histogram) quantile(q float64) float64 {
 	if h.count == 0 {

@@ -73,7 +73,11 @@ func (e *exporter) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	for _, s := range e.summaries() {
-		e.summary(ch, s)
+		if e.declared()[s.name].Type == "histogram" {
+			e.histogram(ch, s)
+		} else {
+			e.summary(ch, s)
+		}
 	}
 }
 
@@ -119,6 +123,17 @@ func (e *exporter) summary(ch chan<- prometheus.Metric, s summarySeries) {
 	}
 	desc, values := e.describe(s.seriesID, e.r.fullName(s.name))
 	send(ch, desc)(prometheus.NewConstSummary(desc, s.total.count, s.total.sum, quantiles, values...))
+}
+
+// histogram exports a timer with buckets, which unlike quantiles can be added up across processes. The bounds are the powers of
+// two from 0.25 ms to 65,536 ms, because a Sample counts those exactly.
+func (e *exporter) histogram(ch chan<- prometheus.Metric, s summarySeries) {
+	buckets := map[float64]uint64{}
+	for bound := 0.25; bound <= 65536; bound *= 2 {
+		buckets[bound] = s.total.countBelow(bound)
+	}
+	desc, values := e.describe(s.seriesID, e.r.fullName(s.name))
+	send(ch, desc)(prometheus.NewConstHistogram(desc, s.total.count, s.total.sum, buckets, values...))
 }
 
 // gaugeName includes the hostname only if prometheus_retention_time is set, for compatibility with Consul. Otherwise it is omitted:

@@ -68,7 +68,7 @@ func TestDeclarationsMatchTheSource(t *testing.T) {
 			d, ok := index.find(name)
 			if !ok {
 				t.Errorf("%s reports %s, which metrics.tsv does not declare", path, name)
-			} else if strings.Replace(d.Type, "timer", "sample", 1) != kind {
+			} else if strings.NewReplacer("timer", "sample", "histogram", "sample").Replace(d.Type) != kind {
 				t.Errorf("%s reports %s as a %s, but it is declared as a %s", path, name, kind, d.Type)
 			}
 		}

@@ -20,7 +20,8 @@ type seriesID struct {
 
 // store holds the series of one kind.
 type store[T any] struct {
-	newSeries func(seriesID) *T
+	newSeries  func(seriesID) *T
+	maxPerName int
 
 	// mu guards the rest.
 	mu      sync.RWMutex
@@ -63,7 +64,7 @@ func (s *store[T]) applyLimits(id seriesID) seriesID {
 	if len(s.all) >= maxSeries && s.perName[id.name] == 0 {
 		return seriesID{name: Overflow}
 	}
-	if len(id.labels) == 0 || s.perName[id.name] < maxSeriesPerName {
+	if len(id.labels) == 0 || s.perName[id.name] < s.maxPerName {
 		return id
 	}
 	labels := slices.Clone(id.labels)

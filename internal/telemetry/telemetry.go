@@ -6,6 +6,7 @@
 package telemetry
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -61,6 +62,9 @@ type Config struct {
 	// HostDisk is a path on the file system that the disk gauges describe. Empty means "/".
 	HostDisk string
 
+	// MaxSeriesPerName replaces the limit of 256 label sets for Counter, Gauge and Sample, if the caller has a limit of its own.
+	MaxSeriesPerName int
+
 	// Log receives warnings about collectors. It may be nil.
 	Log *slog.Logger
 }
@@ -70,7 +74,7 @@ func DefaultConfig() Config {
 	return Config{Prefix: "consul", FilterDefault: true, RetryFailedConnection: true}
 }
 
-// Registry holds an agent's metrics. A nil Registry returns nil handles, whose methods do nothing, so telemetry is optional.
+// Registry holds the metrics of an agent or proxy. A nil Registry returns nil handles, whose methods do nothing, so telemetry is optional.
 type Registry struct {
 	cfg     Config
 	log     *slog.Logger
@@ -115,6 +119,8 @@ func New(cfg Config) (*Registry, error) {
 	r.counters.newSeries = func(id seriesID) *Counter { return &Counter{seriesID: id} }
 	r.gauges.newSeries = func(id seriesID) *Gauge { return &Gauge{seriesID: id} }
 	r.samples.newSeries = newSample
+	limit := cmp.Or(cfg.MaxSeriesPerName, maxSeriesPerName)
+	r.counters.maxPerName, r.gauges.maxPerName, r.samples.maxPerName = limit, limit, limit
 	if err := r.SetFilter(cfg.FilterDefault, cfg.PrefixFilter); err != nil {
 		return nil, err
 	}
