@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -18,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/mesh/re2"
 )
 
 const (
@@ -43,7 +42,7 @@ func checkSemantics(m proto.Message) error {
 			return errors.New("must not be negative")
 		}
 	case *matcherv3.RegexMatcher:
-		return checkRegexp(m.Regex)
+		return re2.Check(m.Regex)
 	case *corev3.Pipe:
 		if len(m.Path) > maxSocketPath {
 			return fmt.Errorf("socket path is longer than %d bytes", maxSocketPath)
@@ -134,34 +133,4 @@ func checkJSONFormat(value any) (err error) {
 		}
 	}
 	return err
-}
-
-// checkRegexp accepts the patterns that RE2 compiles. Go has the same syntax, but more names for Unicode classes.
-func checkRegexp(pattern string) error {
-	if _, err := inputlimit.CompileRegexp(pattern); err != nil {
-		return err
-	}
-	for rest := pattern; ; {
-		var escaped bool
-		if _, rest, escaped = strings.Cut(rest, `\`); !escaped {
-			return nil
-		}
-		kind := rest[0] // the pattern compiled, so its escapes are complete
-		switch rest = rest[1:]; kind {
-		case 'Q':
-			_, rest, _ = strings.Cut(rest, `\E`)
-		case 'p', 'P':
-			name := rest[:1]
-			if name == "{" {
-				name, _, _ = strings.Cut(rest[1:], "}")
-			}
-			if !isRE2Class(strings.TrimPrefix(name, "^")) {
-				return fmt.Errorf(`RE2 has no Unicode class %q: use a short category name or a script, such as \p{L} or \p{Greek}`, name)
-			}
-		}
-	}
-}
-
-func isRE2Class(name string) bool {
-	return name == "Any" || unicode.Scripts[name] != nil || unicode.Categories[name] != nil && name != "Cn" && name != "LC"
 }
