@@ -41,12 +41,9 @@ type credentials struct {
 }
 
 func loadCredentials(w *watchSet, service string) (*credentials, error) {
-	type meshEntry struct {
-		TLS struct{ Incoming, Outgoing tlsSettings }
-	}
 	l, leafErr := query[leaf]{path: "/v1/agent/connect/ca/leaf/" + service, prepare: parseLeaf}.latest(w)
 	r, rootsErr := query[roots]{path: "/v1/agent/connect/ca/roots", prepare: parseRoots}.latest(w)
-	mesh, meshErr := query[meshEntry]{path: "/v1/config/mesh/mesh", optional: true}.latest(w)
+	mesh, meshErr := meshQuery().latest(w)
 	if err := errors.Join(leafErr, rootsErr, meshErr); err != nil {
 		return nil, err
 	}

@@ -67,7 +67,7 @@ type inboundConns struct {
 func (c *inboundConns) admit(conn *inboundConn) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.policy.authorize(conn.source, conn.destination); err != nil {
+	if err := c.policy.authorize(conn.source, conn.destination, nil); err != nil {
 		return err
 	}
 	if c.open == nil {
@@ -89,7 +89,7 @@ func (c *inboundConns) setPolicy(p policy) {
 	defer c.mu.Unlock()
 	c.policy = p
 	for conn := range c.open {
-		if err := p.authorize(conn.source, conn.destination); err != nil {
+		if err := p.authorize(conn.source, conn.destination, nil); err != nil {
 			conn.revoke(err)
 		}
 	}

@@ -15,11 +15,11 @@ import (
 	"lictor/internal/state"
 )
 
-// Every case is about a TCP connection from Source to Destination.
+// Every case is about traffic from Source to Destination.
 const Source, Destination = "web", "db"
 
 // An intention is "SOURCE DESTINATION ACTION". A source can end in "@PEER". The action l7 allows every HTTP request, which
-// denies a TCP connection. The outcome is allow, deny or default.
+// denies a TCP connection. The outcome is allow, deny, default, or l7 if such an intention decides.
 var cases = []struct{ name, intentions, want string }{
 	{"no intentions", "", "default"},
 	{"exact allow", "web db allow", "allow"},
@@ -48,9 +48,11 @@ var cases = []struct{ name, intentions, want string }{
 	{"a peer source does not hide a local allow", "web@east db deny, *@east db deny, * * allow", "allow"},
 	{"a peer source does not hide a local deny", "web@east db allow, *@east db allow, web * deny", "deny"},
 
-	{"permissions", "web db l7", "deny"},
-	{"permissions beat a wildcard allow", "web db l7, * db allow", "deny"},
-	{"wildcard permissions beat a wildcard destination", "* db l7, web * allow", "deny"},
+	{"permissions", "web db l7", "l7"},
+	{"permissions beat a wildcard allow", "web db l7, * db allow", "l7"},
+	{"wildcard permissions beat a wildcard destination", "* db l7, web * allow", "l7"},
+	{"permissions beat a wildcard deny", "web db l7, * db deny", "l7"},
+	{"exact deny beats wildcard permissions", "web db deny, * db l7", "deny"},
 	{"exact allow beats wildcard permissions", "web db allow, * db l7", "allow"},
 	{"permissions of another source", "api db l7", "default"},
 }
@@ -63,14 +65,19 @@ type Case struct {
 	DefaultAllow bool
 }
 
-// Run checks a decision function against every case, under both default policies and with the sources in both orders.
-func Run(t *testing.T, allows func(*testing.T, Case) bool) {
+// Run checks a decision about a TCP connection against every case, under both default policies and with the sources in both orders.
+func Run(t *testing.T, allows func(*testing.T, Case) bool) { run(t, false, allows) }
+
+// RunRequests is Run for a decision about an HTTP request.
+func RunRequests(t *testing.T, allows func(*testing.T, Case) bool) { run(t, true, allows) }
+
+func run(t *testing.T, http bool, allows func(*testing.T, Case) bool) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			intentions := strings.FieldsFunc(c.intentions, func(r rune) bool { return r == ',' })
 			for range 2 {
 				for _, defaultAllow := range []bool{true, false} {
-					want := c.want == "allow" || c.want == "default" && defaultAllow
+					want := c.want == "allow" || (c.want == "default" && defaultAllow) || (c.want == "l7" && http)
 					if got := allows(t, store(t, intentions, defaultAllow)); got != want {
 						t.Errorf("%q with default allow = %t: allowed = %t, want %t", intentions, defaultAllow, got, want)
 					}
