@@ -47,6 +47,19 @@ func TestFormats(t *testing.T) {
 	}
 }
 
+func TestDefaultFormatOmitsCredentialsInTheTarget(t *testing.T) {
+	for target, path := range map[string]string{
+		"http://user:secret@api/a?token=secret": `"/a"`, "http://user:secret@api": "null", "http://api?secret/": "null", "user:secret@api:80": "null",
+		"/a://b/c": `"/a://b/c"`, "*": `"*"`,
+	} {
+		r := canaryRequest()
+		r.Target = target
+		if line := string(defaultFormat().appendLine(nil, r)); strings.Contains(line, "secret") || !strings.Contains(line, `"path":`+path+",") {
+			t.Errorf("%s: %s", target, line)
+		}
+	}
+}
+
 func FuzzClientTextStaysText(f *testing.F) {
 	for _, seed := range []string{"a\r\n{\"source\":\"admin\"}", `\"`, "\x1b[2J\u009b\u2028\x7f", "\xff", "%DURATION%", "é", strings.Repeat("é", 5000)} {
 		f.Add(seed)

@@ -126,9 +126,21 @@ func requestHeader(r *Request, key string) string {
 	case ":authority", "Host":
 		return r.Host
 	case ":path":
-		return r.Target
+		return withoutAuthority(r.Target)
 	}
 	return strings.Join(r.RequestHeader[key], ",")
+}
+
+// withoutAuthority reduces a target such as http://user:password@host/path?query to its path and query.
+func withoutAuthority(target string) string {
+	if strings.HasPrefix(target, "/") || target == "*" {
+		return target
+	}
+	_, rest, _ := strings.Cut(target, "://")
+	if i := strings.IndexAny(rest, "/?"); i >= 0 {
+		return rest[i:]
+	}
+	return ""
 }
 
 // protocol returns Envoy's name of the HTTP version.
