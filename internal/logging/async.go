@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -112,3 +114,30 @@ func (w *AsyncWriter) Close() error {
 		return errors.New("timed out writing the last log lines")
 	}
 }
+
+// An asyncOutput is the destination of a Logger's AsyncWriter. It logs the number of dropped lines once a write succeeds.
+type asyncOutput struct {
+	out     io.Writer
+	log     *slog.Logger
+	dropped atomic.Int64
+}
+
+func newAsyncOutput(out io.Writer, log *slog.Logger) *AsyncWriter {
+	o := &asyncOutput{out: out, log: log}
+	return NewAsyncWriter(o, func(lines int) { o.dropped.Add(int64(lines)) })
+}
+
+func (o *asyncOutput) Write(batch []byte) (int, error) {
+	var dropped int64
+	n, err := o.out.Write(batch)
+	if err == nil {
+		dropped = o.dropped.Swap(0)
+	}
+	if dropped > 0 {
+		o.log.Warn("dropped log lines because the output was not accepting writes", "lines", dropped)
+	}
+	return n, err
+}
+
+// Close leaves the output open.
+func (o *asyncOutput) Close() error { return nil }

@@ -84,3 +84,26 @@ func TestAsyncWriterEndsAPartialLine(t *testing.T) {
 		}
 	})
 }
+
+func TestAsyncOutputReportsDroppedLines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &faultyDisk{resume: make(chan struct{}), space: 1 << 30}
+		l, err := New(Config{Output: disk, AsyncOutput: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 5 { // one is in a write, and one fits in the queue
+			l.Slog().Info(strings.Repeat("x", asyncQueueBytes*2/3))
+			synctest.Wait()
+		}
+		close(disk.resume)
+		time.Sleep(time.Second)
+		l.Slog().Info("last")
+		if err := l.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(disk.text, "not accepting writes: lines=3\n") || !strings.HasSuffix(disk.text, "last\n") || disk.closed {
+			t.Errorf("output ends in %q, closed: %t", disk.text[len(disk.text)-200:], disk.closed)
+		}
+	})
+}

@@ -25,6 +25,8 @@ type Config struct {
 	JSON bool
 	// Output is usually standard output. It may be nil.
 	Output io.Writer
+	// AsyncOutput queues lines for Output, and drops them instead of blocking while it hangs.
+	AsyncOutput bool
 
 	// File (log_file) is the log file, or its directory if it ends in a slash. Empty disables file logging.
 	File string
@@ -49,6 +51,8 @@ type Logger struct {
 	// level is the configured level. minLevel is the minimum of level and all subscribers' levels.
 	level    atomic.Int64
 	minLevel atomic.Int64
+
+	async *AsyncWriter // the queue that out refers to, or nil
 
 	// mu guards the outputs and serializes writes.
 	mu     sync.Mutex
@@ -91,6 +95,10 @@ func New(cfg Config) (*Logger, error) {
 		}
 		l.file = file
 	}
+	if cfg.AsyncOutput && cfg.Output != nil {
+		l.async = newAsyncOutput(cfg.Output, l.Slog())
+		l.out = l.async
+	}
 	return l, nil
 }
 
@@ -108,11 +116,14 @@ func (l *Logger) SetLevel(level slog.Level) {
 // Level returns the configured level.
 func (l *Logger) Level() slog.Level { return slog.Level(l.level.Load()) }
 
-// Close closes the file and syslog. Later records go only to Output and subscribers. Close is idempotent.
+// Close closes the file and syslog. Later records go only to subscribers and, without AsyncOutput, to Output. Close is idempotent.
 func (l *Logger) Close() error {
+	var errs []error
+	if l.async != nil {
+		errs = append(errs, l.async.Close()) // without mu, because its goroutine logs
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var errs []error
 	if l.file != nil {
 		errs = append(errs, l.file.close())
 		l.file = nil
