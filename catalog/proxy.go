@@ -22,7 +22,7 @@ type Proxy struct {
 	EnvoyExtensions []EnvoyExtension `json:"EnvoyExtensions,omitempty" config:"envoy_extensions" msg:"EnvoyExtensions,omitempty"`
 }
 
-// AccessLogs configures Envoy's access logs.
+// AccessLogs configures a proxy's access logs.
 type AccessLogs struct {
 	Enabled             bool   `json:"Enabled,omitempty" config:"enabled"`
 	DisableListenerLogs bool   `json:"DisableListenerLogs,omitempty" config:"disable_listener_logs"`

@@ -83,7 +83,7 @@ type AgentServiceConnectProxyConfig struct {
 	Upstreams              []Upstream               `json:",omitempty"`
 	MeshGateway            MeshGatewayConfig
 	Expose                 ExposeConfig
-	AccessLogs             *struct{} `json:",omitempty" bexpr:"-"` // always nil
+	AccessLogs             *catalog.AccessLogs `json:",omitempty" bexpr:"-"` // only with ?access-logs
 }
 
 // TransparentProxyConfig configures transparent proxy mode.
@@ -193,10 +193,16 @@ func toProxyConfig(p *catalog.Proxy) *AgentServiceConnectProxyConfig {
 	return config
 }
 
-// hashService is toAgentService with ContentHash. Consul omits Envoy extensions, but the built-in proxy needs them to fail closed.
-func hashService(instance *catalog.Instance, dc string, withExtensions bool) (*AgentService, error) {
+// proxyExtras selects fields that Consul omits, but that the built-in proxy needs. Without the extensions it cannot fail closed.
+type proxyExtras struct{ extensions, accessLogs bool }
+
+// hashService is toAgentService with ContentHash.
+func hashService(instance *catalog.Instance, dc string, with proxyExtras) (*AgentService, error) {
 	service := toAgentService(instance, dc)
-	if withExtensions && service.Proxy != nil {
+	if with.accessLogs && service.Proxy != nil {
+		service.Proxy.AccessLogs = instance.Proxy.AccessLogs
+	}
+	if with.extensions && service.Proxy != nil {
 		service.Proxy.EnvoyExtensions = instance.Proxy.EnvoyExtensions
 	}
 	hash, err := hashstructure.Hash(service, nil)

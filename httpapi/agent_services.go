@@ -72,10 +72,11 @@ func (h agentServiceHandler) read(w http.ResponseWriter, r *http.Request) (any, 
 		return nil, err
 	}
 	query := parameters(r)
+	extras := proxyExtras{extensions: query.Has("envoy-extensions"), accessLogs: query.Has("access-logs")}
 	var service *AgentService // of the instance that was read last
 	var hashErr error
 	unchanged := func(instance *catalog.Instance) bool {
-		service, hashErr = hashService(instance, h.Datacenter, query.Has("envoy-extensions"))
+		service, hashErr = hashService(instance, h.Datacenter, extras)
 		return hashErr == nil && service.ContentHash == query.Get("hash")
 	}
 	wait := registry.Wait{While: unchanged, Timeout: h.clampWait(opts.Wait)}

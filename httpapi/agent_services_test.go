@@ -140,7 +140,7 @@ func TestContentHash(t *testing.T) {
 		},
 		" ": {Name: "native", Connect: &catalog.ConnectDefinition{Native: true}, Locality: &catalog.Locality{Region: "r"}},
 	} {
-		got, err := hashService(d.Instance("node1"), "dc1", false)
+		got, err := hashService(d.Instance("node1"), "dc1", proxyExtras{})
 		if err != nil {
 			t.Fatal(err)
 		}

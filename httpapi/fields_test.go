@@ -10,7 +10,7 @@ import (
 func TestEveryFieldOfServiceIsShown(t *testing.T) {
 	fieldcheck.Conversion[catalog.Instance]{
 		Convert: func(i *catalog.Instance) any {
-			service, err := hashService(i, "dc1", true)
+			service, err := hashService(i, "dc1", proxyExtras{extensions: true, accessLogs: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -24,7 +24,6 @@ func TestEveryFieldOfServiceIsShown(t *testing.T) {
 			"Connect.SidecarService": "the sidecar is a separate service",
 			"Proxy.MutualTLSMode":    "not in the response type of Consul's API",
 			"Proxy.Expose.Port":      "not in the response type of Consul's API",
-			"Proxy.AccessLogs":       "Consul omits it, and it would change ContentHash",
 		},
 	}.Run(t)
 }

@@ -44,6 +44,7 @@ func agentServiceRoutes(s *Server) []route {
 			Params: []spec.Param{
 				spec.String("hash", "Block while the `X-Consul-ContentHash` header would have this value."),
 				spec.String("wait", "The longest time to block."),
+				spec.Flag("access-logs", "Include the proxy's `AccessLogs`."),
 				spec.Flag("envoy-extensions", "Include the proxy's `EnvoyExtensions`."),
 			},
 			Response: AgentService{},

@@ -1887,6 +1887,13 @@ paths:
           name: wait
           schema: {type: string}
         - allowEmptyValue: true
+          description: Include the proxy's `AccessLogs`.
+          in: query
+          name: access-logs
+          schema:
+            enum: ["", "true"]
+            type: string
+        - allowEmptyValue: true
           description: Include the proxy's `EnvoyExtensions`.
           in: query
           name: envoy-extensions
@@ -6158,9 +6165,8 @@ components:
     AgentServiceConnectProxyConfig:
       properties:
         AccessLogs:
-          description: always null
-          properties: {}
-          type: object
+          $ref: '#/components/schemas/CatalogAccessLogs'
+          description: only with ?access-logs
         Config: {additionalProperties: true, type: object}
         DestinationServiceID: {type: string}
         DestinationServiceName: {type: string}

@@ -66,7 +66,7 @@ func (c *contract) agentRegistrations() {
 	c.do("PUT /v1/agent/service/register", `{"Name": "edge", "Kind": "ingress-gateway", "Port": 8080}`)
 	c.do("PUT /v1/agent/service/register", `{"Name": "old", "Port": 81}`)
 	c.do("PUT /v1/agent/check/register", `{"ID": "disk", "Name": "Disk", "TTL": "1h", "Status": "passing"}`)
-	c.get("/v1/agent/services", "/v1/agent/checks", "/v1/agent/service/web-sidecar-proxy?envoy-extensions")
+	c.get("/v1/agent/services", "/v1/agent/checks", "/v1/agent/service/web-sidecar-proxy?envoy-extensions&access-logs")
 	for _, state := range []struct {
 		request string
 		status  int
