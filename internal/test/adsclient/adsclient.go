@@ -23,6 +23,7 @@ const (
 	Clusters  = "type.googleapis.com/envoy.config.cluster.v3.Cluster"
 	Endpoints = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment"
 	Listeners = "type.googleapis.com/envoy.config.listener.v3.Listener"
+	Routes    = "type.googleapis.com/envoy.config.route.v3.RouteConfiguration"
 )
 
 // Options identify the agent and the proxy.
@@ -51,7 +52,7 @@ func Dial(ctx context.Context, t testing.TB, o Options) *Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	c := &Client{Held: map[string]map[string]string{Clusters: {}, Endpoints: {}, Listeners: {}}}
+	c := &Client{Held: map[string]map[string]string{Clusters: {}, Endpoints: {}, Listeners: {}, Routes: {}}}
 	maps.Copy(c.Held[Listeners], o.Listeners)
 	ctx = metadata.AppendToOutgoingContext(ctx, "x-consul-token", o.Token)
 	if c.stream, c.err = discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx); c.err == nil {
@@ -65,6 +66,13 @@ func Dial(ctx context.Context, t testing.TB, o Options) *Client {
 		c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: Listeners, InitialResourceVersions: o.Listeners})
 	}
 	return c
+}
+
+// SubscribeRoutes also subscribes to a route configuration.
+func (c *Client) SubscribeRoutes(name string) {
+	if c.err == nil {
+		c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: Routes, ResourceNamesSubscribe: []string{name}})
+	}
 }
 
 // Until applies and acknowledges responses until the condition holds or the stream fails.
