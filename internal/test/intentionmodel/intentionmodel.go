@@ -140,7 +140,7 @@ func RandomStorablePolicy(r *rand.Rand) Policy {
 		i.JWT = nil
 		for _, permission := range i.Permissions {
 			permission.JWT = nil
-			for permission.HTTP == nil || meaning(permission.HTTP) == nil {
+			for permission.HTTP == nil || meaning(permission.HTTP) == nil || slices.Contains(permission.HTTP.Methods, "P.T") {
 				permission.HTTP = Pick(r, criteria...).http
 			}
 		}
