@@ -141,6 +141,29 @@ func TestConnectAuthorizeUsesCache(t *testing.T) {
 	}
 }
 
+func TestAuthorizeReportsDefaultPolicyBehindWildcard(t *testing.T) {
+	for policy, wildcard := range map[string]string{"allow": "deny", "deny": "allow"} {
+		log, err := state.NewLocal(1, append(configentry.Tables(), catalog.Tables()...)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		entries := &configentry.Service{Log: log, DefaultDeny: policy == "deny"}
+		change := configentry.ChangeIntention{Verb: configentry.UpsertIntention, Destination: "*", Source: `{"Name": "*", "Action": "` + wildcard + `"}`}
+		if _, err := entries.ChangeIntention(t.Context(), acl.AllowAll(), &change); err != nil {
+			t.Fatal(err)
+		}
+		views := view.New(view.Config{Log: log, Datacenter: "dc1", Resolve: func(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }})
+		t.Cleanup(views.Stop)
+		view.Handle(views, configentry.RulesQuery, entries.Rules)
+		agent := &catalogServer{t: t, http: httptest.NewServer(New(Config{Views: views, Datacenter: "dc1", Log: slog.New(slog.DiscardHandler)}))}
+		t.Cleanup(agent.http.Close)
+		_, header, body := agent.do("POST", "/v1/agent/connect/authorize", `{"Target": "db", "ClientCertURI": "spiffe://x.consul/ns/default/dc/dc1/svc/web"}`)
+		if got := header.Get("X-Lictor-Default-Intention-Policy"); got != policy || !strings.Contains(body, "Matched") {
+			t.Errorf("got %q with %s, want %s", got, body, policy)
+		}
+	}
+}
+
 // servicesOnly allows all access to services and none to intentions.
 type servicesOnly struct{ acl.Authorizer }
 

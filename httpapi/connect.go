@@ -134,26 +134,34 @@ func (h connectHandler) authorize(w http.ResponseWriter, r *http.Request) (any, 
 		return nil, err
 	}
 	opts.MinIndex, opts.Cached = 0, true
-	verdict, hit, err := h.evaluateIntentions(r.Context(), opts, source, body.Target)
+	verdict, err := h.evaluateIntentions(r.Context(), w.Header(), opts, configentry.CheckCall{Source: source, Destination: body.Target, Own: true})
 	if err != nil {
 		return nil, err
 	}
-	setCacheHeaders(w.Header(), hit)
 	return connectionDecision{verdict.Allowed, verdict.Reason}, nil
 }
 
-// evaluateIntentions applies the target's intentions, which the agent caches once for all sources.
-func (h connectHandler) evaluateIntentions(ctx context.Context, opts *view.Options, source, target string) (verdict configentry.Verdict, hit bool, err error) {
-	rules, err := view.Read(ctx, h.Views, configentry.RulesQuery, opts, configentry.RulesFor{Destination: target})
+// evaluateIntentions applies the target's intentions, which the agent caches once for all sources, and sets the response's headers.
+func (h connectHandler) evaluateIntentions(ctx context.Context, header http.Header, opts *view.Options, c configentry.CheckCall) (configentry.Verdict, error) {
+	cached, err := view.Read(ctx, h.Views, configentry.RulesQuery, opts, configentry.RulesFor{Destination: c.Destination})
 	if err != nil {
-		return verdict, false, err
+		return configentry.Verdict{}, err
 	}
-	if len(rules.Value()) > 0 {
-		return rules.Value().Decide(source), rules.Hit, nil
+	if rules := cached.Value(); len(rules) > 0 {
+		// The last rule is the servers' default policy. The built-in proxy needs it for requests that match no permission, and a
+		// wildcard intention hides it from the verdict.
+		policy := configentry.Deny
+		if rules[len(rules)-1].Verdict.Allowed {
+			policy = configentry.Allow
+		}
+		header.Set("X-Lictor-Default-Intention-Policy", policy)
+		setCacheHeaders(header, cached.Hit)
+		return rules.Decide(c.Source), nil
 	}
-	result, err := view.Read(ctx, h.Views, configentry.CheckQuery, opts, configentry.CheckCall{Source: source, Destination: target, Own: true})
+	result, err := view.Read(ctx, h.Views, configentry.CheckQuery, opts, c)
 	if err != nil {
-		return verdict, false, err
+		return configentry.Verdict{}, err
 	}
-	return result.Value(), rules.Hit && result.Hit, nil
+	setCacheHeaders(header, cached.Hit && result.Hit)
+	return result.Value(), nil
 }
