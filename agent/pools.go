@@ -292,7 +292,9 @@ func (gp *gossipPools) Members(wan bool) []httpapi.Member {
 		return out
 	}
 	for _, m := range pool.Members() {
-		out = append(out, member(m))
+		listed := member(m)
+		listed.Release = m.Meta.Release
+		out = append(out, listed)
 	}
 	return out
 }

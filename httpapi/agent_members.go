@@ -23,6 +23,7 @@ type Member struct {
 	DelegateMin uint8
 	DelegateMax uint8
 	DelegateCur uint8
+	Release     string `json:",omitempty" bexpr:"-"` // only with ?releases; omitted for Consul and Lictor 0.1.0
 }
 
 // Pools are the gossip pools of this agent.
@@ -65,6 +66,9 @@ func (h agentHandler) members(w http.ResponseWriter, r *http.Request) (any, erro
 		match, err := filter.Keep(m)
 		if err != nil {
 			return nil, err
+		}
+		if !q.Has("releases") {
+			m.Release = ""
 		}
 		if match {
 			members = append(members, m)

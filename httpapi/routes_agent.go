@@ -183,6 +183,7 @@ func agentRoutes(s *Server) []route {
 			Params: []spec.Param{
 				wanParam,
 				spec.String("segment", "Only `_all` is accepted: there are no network segments."),
+				spec.Flag("releases", "Include each member's Lictor release."),
 			},
 			Response: []Member{},
 		})),

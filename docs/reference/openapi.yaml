@@ -1644,6 +1644,13 @@ paths:
           in: query
           name: segment
           schema: {type: string}
+        - allowEmptyValue: true
+          description: Include each member's Lictor release.
+          in: query
+          name: releases
+          schema:
+            enum: ["", "true"]
+            type: string
         - {$ref: '#/components/parameters/filter'}
       responses:
         "200":
@@ -8438,6 +8445,9 @@ components:
         ProtocolCur: {format: int64, type: integer}
         ProtocolMax: {format: int64, type: integer}
         ProtocolMin: {format: int64, type: integer}
+        Release:
+          description: only with ?releases; omitted for Consul and Lictor 0.1.0
+          type: string
         Status:
           description: 1 alive, 2 leaving, 3 left, 4 failed
           format: int64
