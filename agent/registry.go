@@ -7,7 +7,9 @@ import (
 
 // newRegistry returns the registry behind the agent endpoints for services and checks.
 func (a *Agent) newRegistry() registry.Registry {
-	local := &registry.Local{Node: a.Cfg.Node.Name, Services: a.local, Checks: a.local, StrictPermissions: a.Cfg.ACL.StrictPermissions}
+	local := &registry.Local{
+		Node: a.Cfg.Node.Name, Services: a.local, Checks: a.local, StrictPermissions: a.Cfg.ACL.StrictPermissions, TrackBuiltinProxy: a.local.TrackBuiltinProxy,
+	}
 	if !a.Cfg.ServerChecks.Registration.Enabled {
 		return local
 	}

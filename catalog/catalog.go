@@ -53,6 +53,16 @@ type Instance struct {
 // task.
 const LeaderTaskMeta = "lictor-duty"
 
+// MaxMetaPairs limits the metadata of a service.
+const MaxMetaPairs = 64
+
+// BuiltinProxyMeta is the metadata key that marks a proxy which "lictor connect proxy" runs. The other constants are its values.
+const (
+	BuiltinProxyMeta  = "lictor-builtin-proxy"
+	BuiltinSidecar    = "sidecar"    // set by the agent while a proxy watches the registration
+	BuiltinStandalone = "standalone" // set by a proxy that registers itself, and takes its settings from flags
+)
+
 // The service mesh values of Instance.Kind. Any other kind is a plain service.
 const (
 	ConnectProxy       = "connect-proxy"

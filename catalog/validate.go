@@ -12,7 +12,6 @@ import (
 
 // The limits that Consul documents for metadata and weights.
 const (
-	maxMetaPairs = 64
 	maxMetaKey   = 128
 	maxMetaValue = 512
 	maxWeight    = 65535
@@ -109,8 +108,8 @@ func isUnspecifiedAddress(address string) bool {
 
 // validateMeta checks the metadata of a service of the given kind. Its errors use Consul's texts.
 func validateMeta(kind string, meta map[string]string) error {
-	if len(meta) > maxMetaPairs {
-		return fmt.Errorf("Node metadata cannot contain more than %d key/value pairs", maxMetaPairs)
+	if len(meta) > MaxMetaPairs {
+		return fmt.Errorf("Node metadata cannot contain more than %d key/value pairs", MaxMetaPairs)
 	}
 	for _, k := range slices.Sorted(maps.Keys(meta)) {
 		if kind == MeshGatewayKind && k == federationMeta {

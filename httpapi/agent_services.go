@@ -79,7 +79,7 @@ func (h agentServiceHandler) read(w http.ResponseWriter, r *http.Request) (any, 
 		service, hashErr = hashService(instance, h.Datacenter, extras)
 		return hashErr == nil && service.ContentHash == query.Get("hash")
 	}
-	wait := registry.Wait{While: unchanged, Timeout: h.clampWait(opts.Wait)}
+	wait := registry.Wait{While: unchanged, Timeout: h.clampWait(opts.Wait), BuiltinProxy: query.Has("envoy-extensions")}
 	if _, err := h.Registry.Service(r.Context(), h.registryRequest(r), id, wait); err != nil {
 		return nil, err
 	}

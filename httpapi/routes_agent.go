@@ -45,7 +45,8 @@ func agentServiceRoutes(s *Server) []route {
 				spec.String("hash", "Block while the `X-Consul-ContentHash` header would have this value."),
 				spec.String("wait", "The longest time to block."),
 				spec.Flag("access-logs", "Include the proxy's `AccessLogs`."),
-				spec.Flag("envoy-extensions", "Include the proxy's `EnvoyExtensions`."),
+				spec.Flag("envoy-extensions", "Include the proxy's `EnvoyExtensions`. For the built-in proxy: a blocking query with `service:write` "+
+					"on the destination also marks the sidecar in the catalog with the metadata key `lictor-builtin-proxy`."),
 			},
 			Response: AgentService{},
 		})),

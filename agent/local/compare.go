@@ -80,13 +80,15 @@ func (t *table) markRemoteOnlyCheck(row *catalog.Check) {
 
 func (t *table) compareService(s *service, remote *catalog.Instance) {
 	k := key{serviceKind, s.row.ID}
+	onBothSides := !s.deleted && remote != nil
 	switch {
-	case s.deleted && remote == nil, !s.deleted && remote != nil && sameInstance(s.row, remote):
+	case s.deleted && remote == nil, onBothSides && sameInstance(s.catalogRow(), remote):
 		t.markSynced(k, s.revision)
 	default:
+		s.markOnly = onBothSides && (sameInstance(s.row, remote) || sameInstance(withProxyMark(s.row), remote))
 		t.dirty[k] = struct{}{}
 	}
-	if !s.deleted && remote != nil && s.row.EnableTagOverride {
+	if onBothSides && s.row.EnableTagOverride {
 		t.adoptTags(s, remote.Tags)
 	}
 }

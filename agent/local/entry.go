@@ -29,6 +29,7 @@ type entry struct {
 	deleted    bool   // deregistered here, perhaps not yet in the catalog
 	remoteOnly bool   // in the catalog, but never registered here
 	rejected   bool   // the servers rejected the write of this revision
+	markOnly   bool   // the catalog differs only in the built-in proxy mark
 	failure    error  // why the last write was rejected; nil once the entry is in sync
 }
 
@@ -42,6 +43,7 @@ type service struct {
 	changed chan struct{} // closed when the service changes or is deregistered
 
 	central *serviceconfig.Resolved // merged into row; nil until the servers have responded
+	builtin *builtinProxy           // nil until a built-in proxy has watched the registration
 }
 
 // A check is a registered check. Its row is copy-on-write, so readers may retain it.

@@ -56,6 +56,9 @@ func (t *table) putService(s *service) {
 	inSync := false
 	if old := t.services[s.row.ID]; old != nil {
 		s.checks = old.checks
+		if !old.deleted {
+			s.builtin = old.builtin
+		}
 		inSync = t.inCatalog(k) && reflect.DeepEqual(old.row, s.row)
 		close(old.changed)
 	}
@@ -135,7 +138,7 @@ func (t *table) dropCheck(c *check) {
 func (t *table) markDirty(k key, e *entry) {
 	t.revision++
 	e.revision = t.revision
-	e.rejected = false
+	e.rejected, e.markOnly = false, false
 	t.dirty[k] = struct{}{}
 }
 

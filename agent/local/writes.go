@@ -86,7 +86,8 @@ func (t *table) writes(tokens Tokens) [][]*write {
 // and would show the instance as healthy.
 func (t *table) awaitsNodeDrain(serviceID string) bool {
 	_, dirty := t.dirty[key{serviceKind, serviceID}]
-	return t.drainRejected && dirty && t.service(serviceID) != nil
+	s := t.service(serviceID)
+	return t.drainRejected && dirty && s != nil && !s.markOnly
 }
 
 // deletedChecksByService groups deleted checks by service ID. Deregistering a service removes them too.
@@ -132,7 +133,10 @@ func (t *table) serviceWrite(s *service, tokens Tokens) *write {
 		return w
 	}
 	w.register = t.baseRequest()
-	w.register.Service = copyInstance(s.row)
+	w.register.Service = copyInstance(s.catalogRow())
+	if s.markOnly { // if the servers reject the mark, the checks must still be written
+		return w
+	}
 	for _, id := range sortedKeys(s.checks) {
 		c := s.checks[id]
 		k := key{checkKind, id}

@@ -48,6 +48,8 @@ type Local struct {
 	Services          LocalServices
 	Checks            LocalChecks
 	StrictPermissions bool // acl.enable_strict_permissions
+	// TrackBuiltinProxy marks a sidecar in the catalog as run by a built-in proxy, until done is called. It may be nil.
+	TrackBuiltinProxy func(id string) (done func())
 }
 
 // List implements Registry. It returns everything.
@@ -90,13 +92,27 @@ func (l *Local) Service(ctx context.Context, r Request, id string, w Wait) (*cat
 		if !w.While(instance) {
 			return instance, nil
 		}
+		done := l.trackProxy(az, instance, w)
 		select {
 		case <-changed:
 		case <-acl.Ended(az):
 		case <-ctx.Done():
+		}
+		done()
+		if ctx.Err() != nil {
 			return instance, nil
 		}
 	}
+}
+
+// trackProxy records a built-in proxy's blocking query. That changes the catalog, so the token needs write access to the
+// destination service, as it does for the proxy's certificate.
+func (l *Local) trackProxy(az acl.Authorizer, instance *catalog.Instance, w Wait) (done func()) {
+	isProxy := w.BuiltinProxy && instance.Kind == catalog.ConnectProxy
+	if !isProxy || l.TrackBuiltinProxy == nil || !az.Allow(acl.Service, instance.Proxy.DestinationServiceName, acl.Write) {
+		return func() {}
+	}
+	return l.TrackBuiltinProxy(instance.ID)
 }
 
 // RegisterService implements Registry.

@@ -75,6 +75,8 @@ type (
 type Wait struct {
 	While   func(*catalog.Instance) bool
 	Timeout time.Duration
+	// BuiltinProxy says that the caller is the built-in proxy that runs the instance.
+	BuiltinProxy bool
 }
 
 // Maintenance is a change of a service's maintenance mode.

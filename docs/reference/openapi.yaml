@@ -1901,7 +1901,7 @@ paths:
             enum: ["", "true"]
             type: string
         - allowEmptyValue: true
-          description: Include the proxy's `EnvoyExtensions`.
+          description: 'Include the proxy''s `EnvoyExtensions`. For the built-in proxy: a blocking query with `service:write` on the destination also marks the sidecar in the catalog with the metadata key `lictor-builtin-proxy`.'
           in: query
           name: envoy-extensions
           schema:
