@@ -15,7 +15,7 @@ const (
 	MemberJoin EventType = iota
 	// MemberUpdate means that the member's tags or address changed.
 	MemberUpdate
-	// MemberFail means that the member failed without leaving.
+	// MemberFail means that the member failed. Serf also reports a graceful leave this way if the leave intent is late or lost.
 	MemberFail
 	// MemberLeave means that the member left gracefully or by force-leave.
 	MemberLeave

@@ -29,6 +29,7 @@ type Pool struct {
 type connections interface {
 	Ping(ctx context.Context, t rpc.Target) error
 	Retire(t rpc.Target)
+	RetireSuspect(t rpc.Target)
 	Disconnect(t rpc.Target)
 }
 
@@ -148,6 +149,9 @@ func (p *Pool) SpeaksConsul(ctx context.Context, t rpc.Target) bool { return p.c
 
 // Retire stops using the connection to t, and lets the writes in flight complete.
 func (p *Pool) Retire(t rpc.Target) { p.connectionsTo(t).Retire(t) }
+
+// RetireSuspect is like Retire, but fails the writes in flight if the server does not respond to a ping.
+func (p *Pool) RetireSuspect(t rpc.Target) { p.connectionsTo(t).RetireSuspect(t) }
 
 // Disconnect closes the connection to a server that has left, and fails its calls.
 func (p *Pool) Disconnect(t rpc.Target) { p.connectionsTo(t).Disconnect(t) }

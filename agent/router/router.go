@@ -132,14 +132,18 @@ func (r *Router) countFailure(err error) error {
 	return err
 }
 
-// Disconnect closes connections to removed servers. After a graceful leave, in-flight RPCs may finish.
+// Disconnect closes connections to the servers that an event removed. Writes in flight finish if the server is still running,
+// because they cannot be retried.
 func (r *Router) Disconnect(removed []rpc.Target, eventType gossip.EventType) {
-	end := r.Pool.Disconnect
-	if eventType == gossip.MemberLeave {
-		end = r.Pool.Retire
-	}
 	for _, t := range removed {
-		end(t)
+		switch eventType {
+		case gossip.MemberLeave:
+			r.Pool.Retire(t)
+		case gossip.MemberJoin, gossip.MemberUpdate: // another server has replaced t, as in a cutover from Consul
+			r.Pool.Disconnect(t)
+		default: // t may have failed, or may be leaving gracefully
+			r.Pool.RetireSuspect(t)
+		}
 	}
 }
 

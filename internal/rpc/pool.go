@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
-	"slices"
 	"sync"
 	"time"
 )
@@ -289,58 +287,6 @@ func (p *Pool) remove(entry *poolEntry) {
 		delete(p.entries, entry.target)
 	}
 	delete(p.retired, entry)
-}
-
-// retire makes the next call dial again, while the entry finishes its calls in flight.
-func (p *Pool) retire(entry *poolEntry) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.entries[entry.target] == entry {
-		delete(p.entries, entry.target)
-		p.retired[entry] = true
-	}
-}
-
-// Retire stops using the connection to t, typically because t is leaving. Calls in flight complete, streams end with a ConnError,
-// and the next call dials again.
-func (p *Pool) Retire(t Target) {
-	p.mu.RLock()
-	entry := p.entries[t]
-	p.mu.RUnlock()
-	if entry == nil {
-		return
-	}
-	select {
-	case <-entry.ready:
-		if entry.conn != nil {
-			entry.conn.retire()
-		}
-	default: // Still dialing, so no call is in flight.
-		p.remove(entry)
-		entry.close(errNodeLeft)
-	}
-}
-
-// RetireAll retires every connection, so that new dial settings take effect.
-func (p *Pool) RetireAll() {
-	p.mu.RLock()
-	targets := slices.Collect(maps.Keys(p.entries))
-	p.mu.RUnlock()
-	for _, t := range targets {
-		p.Retire(t)
-	}
-}
-
-// Disconnect closes the connections to a target that has left, and fails their calls. The next call dials again.
-func (p *Pool) Disconnect(t Target) { p.disconnect(t, errNodeLeft) }
-
-// DisconnectUnresponsive is like Disconnect, but the calls' error says that the target is not responding.
-func (p *Pool) DisconnectUnresponsive(t Target) { p.disconnect(t, errDead) }
-
-func (p *Pool) disconnect(t Target, reason error) {
-	for _, pe := range p.removeMatching(func(pe *poolEntry) bool { return pe.target == t }) {
-		pe.close(reason)
-	}
 }
 
 // removeMatching removes and returns the active and retired entries that match.

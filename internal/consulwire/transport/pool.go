@@ -277,6 +277,32 @@ func (p *Pool) Retire(t rpc.Target) {
 	p.retireSession(t, s)
 }
 
+// RetireSuspect is like Retire, for a server that may have failed. Writes in flight fail unless it responds within
+// rpc.SuspectTimeout.
+func (p *Pool) RetireSuspect(t rpc.Target) {
+	p.mu.Lock()
+	s := p.sessions[t]
+	if s != nil && p.ctx.Err() == nil {
+		p.running.Go(s.closeIfSilent)
+	}
+	p.mu.Unlock()
+	p.retireSession(t, s)
+}
+
+// closeIfSilent closes a connected session if a ping fails.
+func (s *session) closeIfSilent() {
+	select {
+	case <-s.ready:
+	case <-s.ctx.Done():
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, rpc.SuspectTimeout)
+	defer cancel()
+	if err := ping(ctx, s.mux); err != nil {
+		s.close(errDisconnected)
+	}
+}
+
 // retireSession retires s, which may be nil, if it is still the session of t.
 func (p *Pool) retireSession(t rpc.Target, s *session) {
 	p.mu.Lock()

@@ -267,6 +267,45 @@ func TestPoolRetireLetsWritesFinish(t *testing.T) {
 	checkConnError(t, (<-read.result).err, false)
 }
 
+func TestPoolRetireSuspectLetsWritesFinishOnLiveServer(t *testing.T) {
+	f := newPoolFixture(t)
+	write, s := f.begin(t.Context(), writeRPC), f.currentSession()
+	f.RetireSuspect(fakeTarget)
+	s.closeIfSilent() // waits for the outcome of a probe
+	f.checkNextCall(2)
+	f.finish(write)
+}
+
+// A lossyConn discards what is written to it once lose is set.
+type lossyConn struct {
+	net.Conn
+	lose *atomic.Bool
+}
+
+func (c lossyConn) Write(b []byte) (int, error) {
+	if c.lose.Load() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func TestPoolRetireSuspectFailsWritesOnSilentServer(t *testing.T) {
+	f := newPoolFixture(t)
+	var lose atomic.Bool
+	dial := f.dial
+	f.dial = func(ctx context.Context, t rpc.Target, protocol byte) (net.Conn, error) {
+		conn, err := dial(ctx, t, protocol)
+		return lossyConn{conn, &lose}, err
+	}
+	write, s := f.begin(t.Context(), writeRPC), f.currentSession()
+	lose.Store(true)
+	f.RetireSuspect(fakeTarget)
+	checkConnError(t, (<-write.result).err, true)
+	if cause := context.Cause(s.ctx); !errors.Is(cause, errDisconnected) {
+		t.Errorf("the session ended with %v, want %v", cause, errDisconnected)
+	}
+}
+
 func TestPoolRejectsOversizedReply(t *testing.T) {
 	f := newPoolFixture(t)
 	for _, method := range []string{writeRPC, readRPC} {

@@ -1,0 +1,92 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+)
+
+// SuspectTimeout is how long a node that may have failed has to respond to a ping, before its calls in flight are failed.
+const SuspectTimeout = time.Second
+
+// retire makes the next call dial again, while the entry finishes its calls in flight.
+func (p *Pool) retire(entry *poolEntry) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.entries[entry.target] == entry {
+		delete(p.entries, entry.target)
+		p.retired[entry] = true
+	}
+}
+
+// Retire stops using the connection to t, typically because t is leaving. Calls in flight complete, streams end with a ConnError,
+// and the next call dials again.
+func (p *Pool) Retire(t Target) {
+	p.mu.RLock()
+	entry := p.entries[t]
+	p.mu.RUnlock()
+	if entry == nil {
+		return
+	}
+	select {
+	case <-entry.ready:
+		if entry.conn != nil {
+			entry.conn.retire()
+		}
+	default: // Still dialing, so no call is in flight.
+		p.remove(entry)
+		entry.close(errNodeLeft)
+	}
+}
+
+// RetireSuspect is like Retire, for a target that may have failed. Calls in flight fail unless it responds within SuspectTimeout.
+func (p *Pool) RetireSuspect(t Target) {
+	p.Retire(t)
+	p.probeRetired(t)
+}
+
+// probeRetired probes each retired connection to t in the background. A new connection would prove nothing, because a draining
+// server refuses it.
+func (p *Pool) probeRetired(t Target) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for entry := range p.retired {
+		if entry.target == t && !p.stopped {
+			p.running.Go(func() { p.closeIfSilent(entry.conn) })
+		}
+	}
+}
+
+// closeIfSilent ends the streams of a retired connection, and closes it if a ping times out.
+func (p *Pool) closeIfSilent(conn *clientConn) {
+	conn.retire() // a connection that the server retired still has its streams
+	ctx, cancel := context.WithTimeout(p.ctx, SuspectTimeout)
+	defer cancel()
+	if err := conn.link.ping(ctx); errors.Is(err, context.DeadlineExceeded) {
+		conn.link.fail(errDead)
+	}
+}
+
+// RetireAll retires every connection, so that new dial settings take effect.
+func (p *Pool) RetireAll() {
+	p.mu.RLock()
+	targets := slices.Collect(maps.Keys(p.entries))
+	p.mu.RUnlock()
+	for _, t := range targets {
+		p.Retire(t)
+	}
+}
+
+// Disconnect closes the connections to a target that has left, and fails their calls. The next call dials again.
+func (p *Pool) Disconnect(t Target) { p.disconnect(t, errNodeLeft) }
+
+// DisconnectUnresponsive is like Disconnect, but the calls' error says that the target is not responding.
+func (p *Pool) DisconnectUnresponsive(t Target) { p.disconnect(t, errDead) }
+
+func (p *Pool) disconnect(t Target, reason error) {
+	for _, pe := range p.removeMatching(func(pe *poolEntry) bool { return pe.target == t }) {
+		pe.close(reason)
+	}
+}
