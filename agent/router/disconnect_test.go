@@ -83,6 +83,21 @@ func TestWriteToRemovedServerCompletes(t *testing.T) {
 	}
 }
 
+// A server that is shutting down fails a probe, because it refuses new connections.
+func TestWriteToDrainingServerSurvivesFailedProbe(t *testing.T) {
+	withPendingWrite(t, func(t *testing.T, w pendingWrite) {
+		go w.server.Drain(t.Context())
+		time.Sleep(time.Second)
+		if w.Ping(w.target) {
+			t.Fatal("the draining server passed a probe")
+		}
+		w.Pool.DisconnectUnresponsive(w.target)
+		if err := <-w.result; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestWriteToDeadServerFailsPromptly(t *testing.T) {
 	for _, event := range []gossip.EventType{gossip.MemberFail, gossip.EventsLost, gossip.MemberUpdate} {
 		t.Run(event.String(), func(t *testing.T) {

@@ -156,7 +156,7 @@ func (p *Pool) RetireSuspect(t rpc.Target) { p.connectionsTo(t).RetireSuspect(t)
 // Disconnect closes the connection to a server that has left, and fails its calls.
 func (p *Pool) Disconnect(t rpc.Target) { p.connectionsTo(t).Disconnect(t) }
 
-// DisconnectUnresponsive is like Disconnect, for a server that is not responding.
+// DisconnectUnresponsive is like Disconnect, for a server that failed a Ping. Writes to a draining server still complete.
 func (p *Pool) DisconnectUnresponsive(t rpc.Target) {
 	p.lictor.DisconnectUnresponsive(t)
 	p.consul.Disconnect(t)

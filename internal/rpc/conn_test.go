@@ -247,7 +247,7 @@ func TestRetire(t *testing.T) {
 		if n := p.network.open(); n != 1 {
 			p.Errorf("%d connections are open", n)
 		}
-		for _, end := range []func(){func() { p.pool.DisconnectUnresponsive(p.target) }, p.pool.Stop} {
+		for _, end := range []func(){func() { p.pool.Disconnect(p.target) }, p.pool.Stop} {
 			caller := p.startWait(p.Context())
 			p.pool.Retire(p.target)
 			assertWithin(p, 0, func() {
@@ -255,6 +255,18 @@ func TestRetire(t *testing.T) {
 				assertConnError(p, <-caller, true)
 			})
 		}
+	})
+}
+
+func TestDisconnectUnresponsive(t *testing.T) {
+	withBlockingHandler(t, setup{}, func(p *pair, _ chan error) {
+		onRetired := p.startWait(p.Context())
+		p.pool.Retire(p.target)
+		onActive := p.startWait(p.Context())
+		p.network.partition()
+		p.pool.DisconnectUnresponsive(p.target)
+		assertWithin(p, 0, func() { assertConnError(p, <-onActive, true) })
+		assertWithin(p, rpc.SuspectTimeout, func() { assertConnError(p, <-onRetired, true) })
 	})
 }
 

@@ -80,13 +80,21 @@ func (p *Pool) RetireAll() {
 }
 
 // Disconnect closes the connections to a target that has left, and fails their calls. The next call dials again.
-func (p *Pool) Disconnect(t Target) { p.disconnect(t, errNodeLeft) }
+func (p *Pool) Disconnect(t Target) {
+	for _, entry := range p.removeMatching(func(e *poolEntry) bool { return e.target == t }) {
+		entry.close(errNodeLeft)
+	}
+}
 
-// DisconnectUnresponsive is like Disconnect, but the calls' error says that the target is not responding.
-func (p *Pool) DisconnectUnresponsive(t Target) { p.disconnect(t, errDead) }
-
-func (p *Pool) disconnect(t Target, reason error) {
-	for _, pe := range p.removeMatching(func(pe *poolEntry) bool { return pe.target == t }) {
-		pe.close(reason)
+// DisconnectUnresponsive closes the connection to a target that failed a Ping. Ping does not use retired connections, so these
+// are closed only if they are silent for SuspectTimeout.
+func (p *Pool) DisconnectUnresponsive(t Target) {
+	p.mu.Lock()
+	entry := p.entries[t]
+	delete(p.entries, t)
+	p.mu.Unlock()
+	p.probeRetired(t)
+	if entry != nil {
+		entry.close(errDead)
 	}
 }
