@@ -24,20 +24,27 @@ func (p *Pool) retire(entry *poolEntry) {
 // Retire stops using the connection to t, typically because t is leaving. Calls in flight complete, streams end with a ConnError,
 // and the next call dials again.
 func (p *Pool) Retire(t Target) {
-	p.mu.RLock()
+	if conn := p.connOrCancelDial(t); conn != nil {
+		conn.retire()
+	}
+}
+
+// connOrCancelDial returns the connection to t. If t is still being dialed, it cancels the dial and returns nil. Holding mu keeps
+// the dial from completing, and calls from starting, between the check and the removal.
+func (p *Pool) connOrCancelDial(t Target) *clientConn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	entry := p.entries[t]
-	p.mu.RUnlock()
 	if entry == nil {
-		return
+		return nil
 	}
 	select {
 	case <-entry.ready:
-		if entry.conn != nil {
-			entry.conn.retire()
-		}
-	default: // Still dialing, so no call is in flight.
-		p.remove(entry)
-		entry.close(errNodeLeft)
+		return entry.conn
+	default:
+		delete(p.entries, t)
+		entry.cancel()
+		return nil
 	}
 }
 

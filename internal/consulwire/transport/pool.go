@@ -110,8 +110,7 @@ func (p *Pool) run(t rpc.Target, s *session) {
 	mux, err := p.connect(s.ctx, t)
 	if err == nil {
 		defer mux.Close()
-		s.mux = mux
-		close(s.ready)
+		p.publish(t, s, mux)
 		select {
 		case <-mux.CloseChan():
 		case <-s.ctx.Done():
@@ -124,6 +123,16 @@ func (p *Pool) run(t rpc.Target, s *session) {
 	}
 	p.mu.Unlock()
 	s.close(err)
+}
+
+// publish wakes the callers that wait for the connection, unless the session was removed and is about to be closed.
+func (p *Pool) publish(t rpc.Target, s *session, mux *yamux.Session) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.sessions[t] == s {
+		s.mux = mux
+		close(s.ready)
+	}
 }
 
 // acquire returns a connected session. For a write, the caller must call its writes.Done.
