@@ -28,6 +28,7 @@ type aclResolver struct {
 	resolve     server.ResolveFunc       // tests may set it before Start
 	datacenters func() []string          // lists the datacenters that a server knows
 	primary     *aclstore.RemoteResolver // set on the servers of a secondary datacenter
+	servers     *aclstore.RemoteResolver // set on client agents
 	outage      tokenOutage
 }
 
@@ -86,13 +87,20 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 			return az, err
 		})
 	}
-	r := ar.newRemote("", func(ctx context.Context, token string) (*aclstore.Resolution, error) {
+	ar.servers = ar.newRemote("", func(ctx context.Context, token string) (*aclstore.Resolution, error) {
 		miss.Add(1)
 		return aclstore.ResolveMethod.Call(ctx, ar.caller, rpc.Header{Token: token}, &struct{}{})
 	})
 	return func(ctx context.Context, token string) (acl.Authorizer, error) {
 		defer took.Since(time.Now())
-		return r.Resolve(ctx, token)
+		return ar.servers.Resolve(ctx, token)
+	}
+}
+
+// rejectToken evicts a token from a client agent's cache.
+func (ar *aclResolver) rejectToken(secret string) {
+	if ar.servers != nil {
+		ar.servers.Reject(secret)
 	}
 }
 

@@ -26,7 +26,8 @@ func (a *Agent) openMode() error {
 		routing.ClientName = a.Cfg.Node.Name
 		registry := new(rpc.Registry[acl.Authorizer])
 		server.DeclareMethods(registry)
-		c := client.New(client.Config{Routing: routing, Registry: registry, DefaultWait: a.Cfg.Queries.DefaultTime, MaxWait: a.Cfg.Queries.MaxTime, OnLeader: triggerSync})
+		c := client.New(client.Config{Routing: routing, Registry: registry, DefaultWait: a.Cfg.Queries.DefaultTime, MaxWait: a.Cfg.Queries.MaxTime,
+			OnLeader: triggerSync, OnUnknownToken: a.acls.rejectToken})
 		a.onStop(func() error { c.Stop(); return nil })
 		a.tasks.Go(func() { c.WatchLeader(a.ctx) })
 		server.DeclareQueries(c.Views)

@@ -23,6 +23,8 @@ type Config struct {
 	DefaultWait time.Duration                 // default_query_time
 	MaxWait     time.Duration                 // max_query_time
 	OnLeader    func()                        // called after each leader change
+	// OnUnknownToken is called when this datacenter's servers refuse a token as unknown, before the caller gets the error.
+	OnUnknownToken func(secret string)
 }
 
 // Client forwards RPCs to the servers and feeds the agent's views from them.
@@ -54,6 +56,15 @@ func (c *Client) Stop() {
 	c.Router.Stop()
 }
 
+// noteRefusal calls OnUnknownToken if err refuses the token of h, and returns err. Another datacenter may not have replicated a
+// valid token yet, so its refusals do not count.
+func (c *Client) noteRefusal(h rpc.Header, err error) error {
+	if errors.Is(err, acl.ErrNotFound) && h.Token != "" && !c.Router.IsRemote(h) {
+		c.cfg.OnUnknownToken(h.Token)
+	}
+	return err
+}
+
 // Call implements rpc.Caller.
 func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
 	traits, ok := c.cfg.Registry.Traits(method)
@@ -66,7 +77,7 @@ func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args, re
 	}
 	encoded, err := c.Router.Call(ctx, h, method, body, traits)
 	if err != nil {
-		return err
+		return c.noteRefusal(h, err)
 	}
 	return rpc.Decode(encoded, reply)
 }
@@ -112,7 +123,7 @@ func (c *Client) Fetch(ctx context.Context, q *view.Request) (*view.Response, er
 		}
 		return rpc.Decode(reply, p)
 	})
-	return p, err
+	return p, c.noteRefusal(q.Header, err)
 }
 
 // Subscribe implements view.Source.
@@ -125,13 +136,14 @@ func (c *Client) Subscribe(ctx context.Context, q *view.Request, deliver func(*v
 	if err != nil {
 		return err
 	}
-	return c.Router.Stream(ctx, t, c.headerFor(q, t), router.FollowMethod, args, func(body []byte) error {
+	err = c.Router.Stream(ctx, t, c.headerFor(q, t), router.FollowMethod, args, func(body []byte) error {
 		p := new(view.Response)
 		if err := rpc.Decode(body, p); err != nil {
 			return err
 		}
 		return deliver(p)
 	})
+	return c.noteRefusal(q.Header, err)
 }
 
 // WatchLeader subscribes to leader changes until ctx is done, switching servers on failure.
@@ -167,10 +179,10 @@ func (c *Client) setLeader(id []byte) error {
 
 // Save implements httpapi.Snapshots.
 func (c *Client) Save(ctx context.Context, h rpc.Header, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
-	return c.Router.SaveSnapshot(ctx, c.choose(h, opts), h, opts, w, before)
+	return c.noteRefusal(h, c.Router.SaveSnapshot(ctx, c.choose(h, opts), h, opts, w, before))
 }
 
 // Restore implements httpapi.Snapshots.
 func (c *Client) Restore(ctx context.Context, h rpc.Header, r io.Reader, report io.Writer) error {
-	return c.Router.RestoreSnapshot(ctx, c.Router.LeaderOrBest, h, r, report)
+	return c.noteRefusal(h, c.Router.RestoreSnapshot(ctx, c.Router.LeaderOrBest, h, r, report))
 }

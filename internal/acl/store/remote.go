@@ -132,9 +132,16 @@ func (r *RemoteResolver) refresh(secret string, old *remoteToken, q *pendingFetc
 	fresh, err := r.fetchInOrder(ctx, secret, old)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	defer close(q.done)
+	if r.pending[secret] != q { // Reject was called meanwhile, so the result is valid only for the callers that were already waiting
+		q.err = err
+		if err == nil {
+			q.reply = fresh.extend()
+		}
+		return
+	}
 	delete(r.pending, secret)
 	delete(r.failed, secret)
-	defer close(q.done)
 	switch code := rpc.CodeOf(err); {
 	case err == nil:
 		r.cache = putBounded(r.cache, secret, fresh)
@@ -155,6 +162,17 @@ func (r *RemoteResolver) refresh(secret string, old *remoteToken, q *pendingFetc
 	default:
 		q.err = err // more informative than a denial
 	}
+}
+
+// Reject evicts a token that the servers reported as unknown in response to another RPC. The next Resolve accepts it only if a
+// server does so after a barrier.
+func (r *RemoteResolver) Reject(secret string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.cache, secret)
+	delete(r.failed, secret)
+	delete(r.pending, secret)
+	r.rejected = putBounded(r.rejected, sha256.Sum256([]byte(secret)), true)
 }
 
 // fetchInOrder resolves a token without going back in time. A lagging server may accept a token that was already rejected,

@@ -64,6 +64,37 @@ func TestRemoteResolverIgnoresStaleResponses(t *testing.T) {
 	})
 }
 
+// Neither a resolution that is in flight nor a lagging server brings a rejected token back. A leader can.
+func TestRejectedTokenNeedsBarrier(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		barrierErr := state.ErrNoLeader
+		r := &RemoteResolver{TTL: time.Minute, Down: acl.DownExtend, Context: t.Context()}
+		r.Barrier = func(context.Context, string) error { return barrierErr }
+		r.Fetch = func(context.Context, string) (*Resolution, error) {
+			time.Sleep(time.Second)
+			return &Resolution{AccessorID: someID}, nil
+		}
+		inFlight := make(chan error)
+		go func() {
+			_, err := r.Resolve(t.Context(), "secret")
+			inFlight <- err
+		}()
+		synctest.Wait()
+		r.Reject("secret")
+		if _, err := r.Resolve(t.Context(), "secret"); !errors.Is(err, acl.ErrNotFound) {
+			t.Errorf("with a lagging server: got %v, want %v", err, acl.ErrNotFound)
+		}
+		<-inFlight
+		if _, cached := r.Cached("secret"); cached {
+			t.Error("the resolution in flight was cached")
+		}
+		barrierErr = nil
+		if _, err := r.Resolve(t.Context(), "secret"); err != nil {
+			t.Errorf("with a leader that accepts the token: %v", err)
+		}
+	})
+}
+
 func TestFullTokenCacheLosesOneEntry(t *testing.T) {
 	var m map[int]bool
 	for i := range maxCacheEntries + 10 {
