@@ -118,7 +118,8 @@ func checkClient(t *testing.T, b backend) {
 	}
 
 	check(t, c.PrepareIntermediate(ctx, 2*time.Hour, time.Hour))
-	_, err = c.DefaultIssuer(ctx)
+	intermediateAsRoot := b.client(t, "inter", "missing") // its Root starts with the default issuer, with which Consul signs
+	_, err = intermediateAsRoot.Root(ctx)
 	wantError(t, err, vault.ErrGone)
 	must(c.IntermediateCSR(ctx, caKey("abandoned"), "first"))(t)
 	first, firstID := newIntermediate(t, c, "first", year)
@@ -129,7 +130,7 @@ func checkClient(t *testing.T, b backend) {
 	if parseChain(t, second)[0].NotAfter.After(parseChain(t, root)[0].NotAfter) {
 		t.Error("the intermediate outlasts the root")
 	}
-	if must(c.DefaultIssuer(ctx))(t) != first || must(c.FindIssuer(ctx, first))(t) != firstID {
+	if !strings.HasPrefix(must(intermediateAsRoot.Root(ctx))(t), first) || must(c.FindIssuer(ctx, first))(t) != firstID {
 		t.Error("a second intermediate displaced the first")
 	}
 	_, err = c.FindIssuer(ctx, root) // it was imported without its key

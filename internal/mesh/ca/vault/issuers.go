@@ -41,11 +41,6 @@ func (c *Client) Root(ctx context.Context) (chainPEM string, err error) {
 	return strings.Join(chain, ""), nil
 }
 
-// DefaultIssuer returns the certificate of the intermediate mount's default issuer, with which Consul signs.
-func (c *Client) DefaultIssuer(ctx context.Context) (certPEM string, err error) {
-	return c.defaultIssuer(ctx, c.config.intermediate())
-}
-
 func (c *Client) defaultIssuer(ctx context.Context, m mount) (string, error) {
 	issuers, err := c.list(ctx, m, "issuers")
 	if err != nil {
