@@ -74,7 +74,7 @@ func (h *Server) Handle(ctx context.Context, _ acl.Authorizer, q *ca.AutoConfigR
 	if err := h.authenticate(ctx, q); err != nil {
 		return nil, err
 	}
-	signed, err := h.Signer.SignFor(&ca.SignRequest{Node: q.Node, CSR: q.CSR})
+	signed, err := h.Signer.SignFor(ctx, &ca.SignRequest{Node: q.Node, CSR: q.CSR})
 	if err != nil {
 		return nil, err
 	}

@@ -121,7 +121,7 @@ func TestRotation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	signed, err := signer.SignFor(&ca.SignRequest{Node: "n", CSR: string(csr)})
+	signed, err := signer.SignFor(t.Context(), &ca.SignRequest{Node: "n", CSR: string(csr)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +178,7 @@ func TestRSARoot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	signed, err := ca.NewSigner(s, true, "dc1").SignFor(&ca.SignRequest{Node: "n", CSR: string(csr)})
+	signed, err := ca.NewSigner(s, true, "dc1").SignFor(t.Context(), &ca.SignRequest{Node: "n", CSR: string(csr)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -138,15 +138,11 @@ func (s *Signer) Sign(ctx context.Context, az acl.Authorizer, r *SignRequest) (*
 		return nil, err
 	}
 	defer release()
-	return s.signAgent(ctx, r)
+	return s.SignFor(ctx, r)
 }
 
 // SignFor is Sign without the ACL check, allow_tls and rate limit, for callers that have authenticated the node themselves.
-func (s *Signer) SignFor(r *SignRequest) (*Signed, error) {
-	return s.signAgent(context.Background(), r)
-}
-
-func (s *Signer) signAgent(ctx context.Context, r *SignRequest) (*Signed, error) {
+func (s *Signer) SignFor(ctx context.Context, r *SignRequest) (*Signed, error) {
 	if !s.Enabled {
 		return nil, ErrDisabled
 	}

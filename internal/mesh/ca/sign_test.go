@@ -139,7 +139,7 @@ func TestInvalidAgentCSRsAreRejected(t *testing.T) {
 	names := func(names ...string) string {
 		return modifiedCSR(func(c *x509.CertificateRequest) { c.DNSNames = names })
 	}
-	if _, err := s.SignFor(&ca.SignRequest{Node: "n1", CSR: names("a.consul")}); err != nil {
+	if _, err := s.SignFor(t.Context(), &ca.SignRequest{Node: "n1", CSR: names("a.consul")}); err != nil {
 		t.Fatal(err)
 	}
 	forged := []byte(names("a"))
@@ -168,7 +168,7 @@ func TestInvalidAgentCSRsAreRejected(t *testing.T) {
 		"nothing":                "",
 		"too much":               strings.Repeat("x", 20<<10),
 	} {
-		if _, err := s.SignFor(&ca.SignRequest{Node: "n1", CSR: csr}); rpc.CodeOf(err) != rpc.Invalid {
+		if _, err := s.SignFor(t.Context(), &ca.SignRequest{Node: "n1", CSR: csr}); rpc.CodeOf(err) != rpc.Invalid {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -184,7 +184,7 @@ func FuzzSign(f *testing.F) {
 	f.Add(block.Bytes)
 	f.Fuzz(func(t *testing.T, der []byte) {
 		text := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))
-		if signed, err := s.SignFor(&ca.SignRequest{Node: "n1", CSR: text}); err == nil {
+		if signed, err := s.SignFor(t.Context(), &ca.SignRequest{Node: "n1", CSR: text}); err == nil {
 			if leaf := leafOf(t, signed); len(leaf.URIs) != 1 || leaf.IsCA {
 				t.Errorf("signed %v", leaf.URIs)
 			}
@@ -223,7 +223,7 @@ func FuzzNames(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, names []byte) {
 		der := request(&x509.CertificateRequest{ExtraExtensions: []pkix.Extension{{Id: subjectAltName, Value: names}}})
-		signed, err := s.SignFor(&ca.SignRequest{Node: "n1", CSR: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))})
+		signed, err := s.SignFor(t.Context(), &ca.SignRequest{Node: "n1", CSR: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))})
 		if err != nil {
 			return
 		}

@@ -1,6 +1,7 @@
 package ca_test
 
 import (
+	"context"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
@@ -112,6 +113,22 @@ func TestVaultRoots(t *testing.T) {
 		if strings.Contains(d.stored(), "PRIVATE") || strings.Contains(fmt.Sprint(d.shownConfig()), config["Token"].(string)) {
 			t.Error("a private key is stored, or the token is shown")
 		}
+	})
+}
+
+func TestSignForStopsWhenCanceled(t *testing.T) {
+	withVault(t, func(t *testing.T, v *fakevault.Vault) {
+		signer := ca.NewSigner(startDatacenter(t, v, nil, "vault", vaultConfig(v, nil)).ca, true, "dc1")
+		csr, _, err := ca.NewRequest("dc1", "n1", nil, nil)
+		noError(t, err)
+		request := &ca.SignRequest{Node: "n1", CSR: string(csr)}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		_, err = signer.SignFor(ctx, request)
+		noError(t, err)
+		cancel()
+		_, err = signer.SignFor(ctx, request)
+		expectError(t, err, "canceled")
 	})
 }
 
