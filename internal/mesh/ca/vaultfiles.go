@@ -2,8 +2,6 @@ package ca
 
 import (
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,8 +9,6 @@ import (
 
 	"lictor/internal/mesh/ca/vault"
 )
-
-const maxVaultFile = 1 << 20
 
 // secretFiles lists the credential and key files of a configuration.
 func secretFiles(config vault.Config) []string {
@@ -74,21 +70,5 @@ func readInside(dirs, path string) ([]byte, error) {
 		return nil, err
 	}
 	defer root.Close()
-	return readRegular(root.FS(), filepath.ToSlash(name))
-}
-
-func readRegular(dir fs.FS, name string) ([]byte, error) {
-	info, err := fs.Stat(dir, name)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() || info.Size() > maxVaultFile {
-		return nil, fmt.Errorf("%s must be a regular file of at most %d bytes", name, maxVaultFile)
-	}
-	f, err := dir.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, maxVaultFile))
+	return vault.ReadFileIn(root, name)
 }

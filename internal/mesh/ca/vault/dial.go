@@ -10,21 +10,6 @@ import (
 	"path/filepath"
 )
 
-// maxFileSize limits a credential, key or certificate file.
-const maxFileSize = 1 << 20
-
-// ReadFile reads a regular file of at most 1 MiB. It refuses pipes and devices, which could block forever.
-func ReadFile(path string) ([]byte, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() || info.Size() > maxFileSize {
-		return nil, fmt.Errorf("%s is not a regular file of at most %d bytes", path, maxFileSize)
-	}
-	return os.ReadFile(path)
-}
-
 // connectContext limits a connection attempt, which net/http continues after its request was canceled.
 func (c *Client) connectContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
