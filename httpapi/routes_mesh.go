@@ -136,7 +136,8 @@ func connectRoutes(s *Server) []route {
 			Response:   ca.Leaf{},
 		})),
 		on("/v1/agent/connect/authorize", bind(post, h.authorize, spec.Operation{
-			Summary:    "Decide by cached intentions whether a client certificate may connect to the `Target` service.",
+			Summary: "Decide by cached intentions whether a client certificate may connect to the `Target` service. " +
+				"If the token can read the target's intentions, the header `X-Lictor-Default-Intention-Policy` is the servers' default: `allow` or `deny`.",
 			Permission: "`service:write` on the target.",
 			Features:   spec.Datacenter,
 			Request:    connectionRequest{},

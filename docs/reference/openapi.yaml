@@ -1332,7 +1332,7 @@ paths:
   /v1/agent/connect/authorize:
     post:
       description: |-
-        Decide by cached intentions whether a client certificate may connect to the `Target` service.
+        Decide by cached intentions whether a client certificate may connect to the `Target` service. If the token can read the target's intentions, the header `X-Lictor-Default-Intention-Policy` is the servers' default: `allow` or `deny`.
 
         Permission: `service:write` on the target.
       operationId: postAgentConnectAuthorize
