@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"net/netip"
 	"reflect"
@@ -56,7 +57,7 @@ type launchConfig struct {
 	EnvoyExtraStaticClustersJSON, EnvoyExtraStaticListenersJSON, EnvoyExtraStatsSinksJSON string
 }
 
-// UpstreamConfig holds the keys of an upstream's opaque Config that affect xDS resources.
+// UpstreamConfig holds the keys of an upstream's opaque Config that proxies use.
 type UpstreamConfig struct {
 	EnvoyListenerJSON          string
 	EnvoyClusterJSON           string
@@ -74,6 +75,9 @@ type KeyError struct {
 
 // Error names the key and the expected type.
 func (e KeyError) Error() string { return e.problem }
+
+// Key returns the key as it was written.
+func (e KeyError) Key() string { return e.key }
 
 // IsAny reports whether the key is a spelling of one of the names.
 func (e KeyError) IsAny(names ...string) bool {
@@ -96,6 +100,30 @@ func DecodeConfig[T any](raw map[string]any) (config T, keyErrs []KeyError) {
 		}
 	}
 	return config, keyErrs
+}
+
+// DecodeUpstreamConfig decodes an upstream's opaque Config after central configuration was merged into it.
+func DecodeUpstreamConfig(raw map[string]any) (UpstreamConfig, []KeyError) {
+	raw = maps.Clone(raw)
+	for _, key := range []string{"limits", "passive_health_check"} {
+		if block, ok := raw[key].(map[string]any); ok {
+			raw[key] = preferRegistered(block)
+		}
+	}
+	config, wrong := DecodeConfig[UpstreamConfig](raw)
+	config.Protocol = strings.ToLower(config.Protocol)
+	return config, wrong
+}
+
+// preferRegistered resolves a block that mixes a registration's snake_case keys with the CamelCase keys of central
+// configuration. As in Consul, the registered block replaces the central one.
+func preferRegistered(block map[string]any) map[string]any {
+	registered := maps.Clone(block)
+	maps.DeleteFunc(registered, func(key string, _ any) bool { return key != strings.ToLower(key) })
+	if len(registered) == 0 {
+		return block
+	}
+	return registered
 }
 
 // SocketMode parses an upstream's LocalBindSocketMode. It returns zero if the mode is not set.

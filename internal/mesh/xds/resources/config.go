@@ -2,7 +2,6 @@ package resources
 
 import (
 	"cmp"
-	"maps"
 	"strings"
 	"time"
 
@@ -63,32 +62,14 @@ func mistypedKey(wrong []configentry.KeyError, names ...string) error {
 
 // loadUpstreamConfig uses the default for a value of the wrong type. It fails for an override, which may restrict access.
 func (g *generator) loadUpstreamConfig(u *proxystate.Upstream) (upstreamConfig, error) {
-	raw := maps.Clone(u.Config)
-	for _, key := range []string{"limits", "passive_health_check"} {
-		if block, ok := raw[key].(map[string]any); ok {
-			raw[key] = preferRegistered(block)
-		}
-	}
-	config, wrong := configentry.DecodeConfig[upstreamConfig](raw)
+	config, wrong := configentry.DecodeUpstreamConfig(u.Config)
 	if err := mistypedKey(wrong, "envoy_listener_json", "envoy_cluster_json"); err != nil {
 		return config, err
 	}
 	for _, err := range wrong {
 		g.warnf("ignoring a key of the Config of upstream %q: %v", upstreamName(u), err)
 	}
-	config.Protocol = strings.ToLower(config.Protocol)
 	return config, nil
-}
-
-// preferRegistered resolves a block that mixes a registration's snake_case keys with the CamelCase keys of central
-// configuration. As in Consul, the registered block replaces the central one.
-func preferRegistered(block map[string]any) map[string]any {
-	registered := maps.Clone(block)
-	maps.DeleteFunc(registered, func(key string, _ any) bool { return key != strings.ToLower(key) })
-	if len(registered) == 0 {
-		return block
-	}
-	return registered
 }
 
 func connectTimeout(ms int) time.Duration {
