@@ -43,8 +43,10 @@ var restrictions = []struct {
 	also     []string // exceptions
 	reason   string
 }{
-	{[]string{"cmd/lictor/cli", "cmd/lictor/client", "cmd/lictor/lock", "cmd/lictor/proxy", "agent/watch"}, "Foundation", []string{"cmd/lictor/client"},
-		"it uses only the HTTP API"},
+	{[]string{"cmd/lictor/cli", "cmd/lictor/client", "cmd/lictor/lock", "agent/watch"}, "Foundation", []string{"cmd/lictor/client"}, "it uses only the HTTP API"},
+	{[]string{"cmd/lictor/proxy"}, "Foundation",
+		[]string{"cmd/lictor/client", "cmd/lictor/proxy", "catalog", "internal/mesh/configentry", "internal/mesh/discoverychain", "internal/mesh/re2"},
+		"it uses only the HTTP API and the types and syntax of its responses"},
 	{[]string{"kv"}, "Core", []string{"kv"}, "sessions and transactions connect KV to the catalog"},
 	{[]string{"catalog"}, "Core", []string{"catalog", "internal/session"}, "other domains build on the catalog"},
 	{[]string{"docs/examples"}, "", nil, "examples use only public clients"},

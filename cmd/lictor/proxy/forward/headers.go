@@ -1,0 +1,74 @@
+package forward
+
+import (
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+)
+
+// ClientCertHeader tells an application who its caller is.
+const ClientCertHeader = "X-Forwarded-Client-Cert"
+
+// hopByHop lists the headers that describe one connection. net/http itself removes Transfer-Encoding from HTTP/1.1 messages.
+var hopByHop = []string{"Connection", "Keep-Alive", "Proxy-Connection", "Te", "Transfer-Encoding", "Upgrade", "Http2-Settings"}
+
+// removeHopByHop removes those headers and the ones that Connection names, and returns them.
+func removeHopByHop(header http.Header) (removed http.Header) {
+	remove := func(name string) {
+		if values, ok := header[name]; ok {
+			if removed == nil {
+				removed = http.Header{}
+			}
+			removed[name] = values
+			delete(header, name)
+		}
+	}
+	for _, value := range header["Connection"] {
+		for name := range strings.SplitSeq(value, ",") {
+			remove(http.CanonicalHeaderKey(strings.TrimSpace(name)))
+		}
+	}
+	for _, name := range hopByHop {
+		remove(name)
+	}
+	return removed
+}
+
+// removeClientCert removes ClientCertHeader, also in spellings such as X_Forwarded_Client_Cert, which CGI cannot tell from it.
+func removeClientCert(header http.Header) {
+	separatorToDash := func(r rune) rune {
+		if (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') {
+			return '-'
+		}
+		return r
+	}
+	maps.DeleteFunc(header, func(name string, _ []string) bool {
+		return len(name) == len(ClientCertHeader) && strings.EqualFold(strings.Map(separatorToDash, name), ClientCertHeader)
+	})
+}
+
+// isWebSocketUpgrade accepts no other protocol: after an upgrade to one such as h2c, requests would bypass intentions.
+func isWebSocketUpgrade(header http.Header) bool {
+	upgrade := header["Upgrade"]
+	return len(upgrade) == 1 && strings.EqualFold(upgrade[0], "websocket") && httpguts.HeaderValuesContainsToken(header["Connection"], "upgrade")
+}
+
+// isGRPC is false for gRPC-Web, which works over HTTP/1.1.
+func isGRPC(header http.Header) bool {
+	rest, ok := strings.CutPrefix(header.Get("Content-Type"), "application/grpc")
+	return ok && (rest == "" || rest[0] == '+' || rest[0] == ';')
+}
+
+func setGRPCStatus(header http.Header, prefix, status, message string) {
+	header[prefix+"Grpc-Status"] = []string{status}
+	header[prefix+"Grpc-Message"] = []string{strings.ReplaceAll(url.PathEscape(message), "%20", " ")}
+}
+
+// trailerNames returns the value of the Trailer header.
+func trailerNames(trailer http.Header) string {
+	return strings.Join(slices.Sorted(maps.Keys(trailer)), ", ")
+}

@@ -1,0 +1,151 @@
+package forward
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"time"
+
+	"lictor/cmd/lictor/proxy/relay"
+)
+
+const (
+	// bufferedResponseBytes is a body size that net/http accepts without writing to the client.
+	bufferedResponseBytes = 2 << 10
+	// abortWriteTimeout is how long an aborted exchange waits for a client that does not read.
+	abortWriteTimeout = time.Second
+)
+
+// copyInformational passes on a 1xx response, such as Early Hints.
+func (x *Exchange) copyInformational(status int, header http.Header) {
+	if status == http.StatusContinue || !x.in.ProtoAtLeast(1, 1) {
+		return
+	}
+	removeHopByHop(header)
+	maps.Copy(x.w.Header(), header)
+	x.w.WriteHeader(status)
+	clear(x.w.Header())
+}
+
+func (x *Exchange) copyResponse(res *http.Response, change func(http.Header)) error {
+	header, control := x.w.Header(), http.NewResponseController(x.w)
+	// A nil value keeps net/http from adding a header of its own.
+	header["Date"], header["Content-Type"] = nil, nil
+	if res.ContentLength != 0 || x.in.ProtoMajor == 2 {
+		header["Content-Length"] = nil
+	}
+	removeHopByHop(res.Header)
+	maps.Copy(header, res.Header)
+	if len(res.Trailer) > 0 {
+		header["Trailer"] = []string{trailerNames(res.Trailer)}
+		if x.in.ProtoMajor == 1 {
+			header["Content-Length"] = nil
+		}
+	}
+	if change != nil {
+		change(header)
+	}
+	x.writeHeader(res.StatusCode)
+
+	if res.ContentLength < 0 || res.ContentLength > bufferedResponseBytes {
+		defer x.onAbort(func() { control.SetWriteDeadline(time.Now().Add(abortWriteTimeout)) })()
+	}
+	// The headers go out with the first data if that is already here. An empty gRPC response must be a single frame.
+	if x.Method != http.MethodHead && res.ContentLength != 0 && !res.Body.(responseBody).ready() {
+		control.Flush()
+	}
+	if err := x.copyBody(res.Body, control); err != nil {
+		return cmp.Or(x.Err(), err)
+	}
+	for name, values := range res.Trailer {
+		header[http.TrailerPrefix+name] = values
+	}
+	x.Record.GRPCStatus = cmp.Or(res.Trailer.Get("Grpc-Status"), x.Record.GRPCStatus)
+	return nil
+}
+
+// A responseBody is the body of a response from a Pool.
+type responseBody interface {
+	io.ReadCloser
+	// ready reports whether Read is known to return data without waiting.
+	ready() bool
+}
+
+func (x *Exchange) copyBody(body io.Reader, control *http.ResponseController) error {
+	buffer := copyBuffers.Get().(*copyBuffer)
+	defer copyBuffers.Put(buffer)
+	for {
+		n, readErr := body.Read(buffer[:])
+		x.timers.active()
+		var writeErr error
+		if n > 0 {
+			_, writeErr = x.w.Write(buffer[:n])
+			x.Record.BytesSent += int64(n)
+		}
+		if !errors.Is(readErr, io.EOF) && writeErr == nil {
+			writeErr = control.Flush()
+		}
+		switch {
+		case writeErr != nil:
+			return &failure{clientClosed, writeErr}
+		case errors.Is(readErr, io.EOF):
+			return nil
+		case readErr != nil:
+			return fmt.Errorf("read the response from %s: %w", x.Record.Instance, readErr)
+		}
+	}
+}
+
+// onAbort calls f if the exchange is aborted. Once stop has returned, f is not running and will not run.
+func (x *Exchange) onAbort(f func()) (stop func()) {
+	done := make(chan struct{})
+	cancel := context.AfterFunc(x.ctx, func() {
+		defer close(done)
+		f()
+	})
+	return func() {
+		if !cancel() {
+			<-done
+		}
+	}
+}
+
+// tunnel completes a WebSocket handshake and relays the connection. The route's timeouts end with the handshake.
+func (x *Exchange) tunnel(res *http.Response, change func(http.Header)) error {
+	service, ok := res.Body.(*http1Body)
+	if !ok || !x.websocket || !isWebSocketUpgrade(res.Header) {
+		return fmt.Errorf("%s switched to a protocol that was not requested", x.Record.Instance)
+	}
+	x.timers.stop()
+	client, buffered, err := http.NewResponseController(x.w).Hijack()
+	if err != nil {
+		return &failure{clientClosed, err}
+	}
+	defer client.Close()
+	defer x.onAbort(func() { client.SetWriteDeadline(time.Now().Add(abortWriteTimeout)) })()
+	if change != nil {
+		change(res.Header)
+	}
+	x.responded, x.Record.Status, x.Record.ResponseHeader = true, res.StatusCode, res.Header
+	buffered.WriteString("HTTP/1.1 101 Switching Protocols\r\n")
+	res.Header.Write(buffered)
+	buffered.WriteString("\r\n")
+	// Either side may have sent data right after its handshake.
+	if err := errors.Join(buffered.Flush(), passBuffered(client, service.reader), passBuffered(service.conn, buffered.Reader)); err != nil {
+		return cmp.Or(x.Err(), err)
+	}
+	service.unwatch() // the relay resets the connection, where this would close it
+	relay.Run(x.ctx, client, service.conn.Conn)
+	return x.Err()
+}
+
+func passBuffered(to net.Conn, from *bufio.Reader) error {
+	_, err := io.CopyN(to, from, int64(from.Buffered()))
+	return err
+}

@@ -1,0 +1,193 @@
+// Package forward is the HTTP data path of the built-in proxy. A Server reads requests, a Handler decides where each one
+// goes, and Exchange.Forward sends it over a Pool of connections and copies the response.
+//
+// Every message is parsed by net/http and written anew, so both sides always agree on where a request ends.
+// http.Transport is not used: it resends requests by itself, and its HTTP/1.1 client needs two goroutines per connection.
+package forward
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"lictor/cmd/lictor/proxy/relay"
+)
+
+const (
+	maxHeaderBytes = 1 << 20
+	// clientIdleTimeout closes a client's connection that has no request.
+	clientIdleTimeout = time.Hour
+	// maxDrainGrace is how long idle connections stay open during a drain.
+	maxDrainGrace = time.Second
+)
+
+// The streams of an HTTP/2 connection share its window, which is large so that a stalled stream does not block the others.
+var http2Settings = &http.HTTP2Config{MaxConcurrentStreams: 1024, MaxReceiveBufferPerStream: 1 << 20, MaxReceiveBufferPerConnection: 64 << 20}
+
+var errNotHTTP = errors.New(`the client sent no valid HTTP request: if the service does not speak HTTP, set its protocol to "tcp"`)
+
+// A Handler serves the requests of one connection.
+type Handler interface {
+	// Begin describes the connection in x.Record. It is called for every request, valid or not.
+	Begin(x *Exchange)
+	// Serve calls x.Forward or x.Redirect, or returns why it does not. The server responds to the error.
+	Serve(x *Exchange) error
+	// End is called once x.Record is complete.
+	End(x *Exchange, err error)
+	// Closed is called once, when the connection has closed. The error is nil unless the client did not speak HTTP.
+	Closed(err error)
+}
+
+// A Server reads HTTP/1.x and HTTP/2 requests from connections that are already accepted and authenticated.
+type Server struct {
+	http      http.Server
+	queue     connQueue
+	draining  atomic.Bool
+	keptBytes atomic.Int64 // of the request bodies that can be resent
+}
+
+type connKey struct{}
+
+// NewServer starts a server. The end of ctx aborts all requests and WebSockets.
+func NewServer(ctx context.Context, log *slog.Logger) *Server {
+	s := &Server{queue: connQueue{conns: make(chan net.Conn), closed: make(chan struct{})}}
+	s.http = http.Server{
+		Handler:     http.HandlerFunc(s.serveHTTP),
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		Protocols:   new(http.Protocols),
+		HTTP2:       http2Settings,
+
+		MaxHeaderBytes:               maxHeaderBytes,
+		IdleTimeout:                  clientIdleTimeout,
+		ReadHeaderTimeout:            clientIdleTimeout,
+		DisableGeneralOptionsHandler: true,
+	}
+	s.http.Protocols.SetHTTP1(true)
+	s.http.Protocols.SetUnencryptedHTTP2(true)
+	go s.http.Serve(&s.queue)
+	return s
+}
+
+// Serve takes over a connection and returns at once. The connection must support CloseWrite.
+func (s *Server) Serve(conn net.Conn, h Handler) {
+	c := &clientConn{Conn: conn, handler: h}
+	select {
+	case s.queue.conns <- c:
+	case <-s.queue.closed:
+		c.Close()
+	}
+}
+
+// Drain asks clients to close their connections, and returns when they have or ctx ends. Closing an idle connection can
+// lose a request that is on its way, so busy clients first get time to see "Connection: close" or GOAWAY.
+func (s *Server) Drain(ctx context.Context, timeout time.Duration) {
+	s.draining.Store(true)
+	select {
+	case <-time.After(min(maxDrainGrace, timeout/2)):
+		s.http.Shutdown(ctx)
+	case <-ctx.Done():
+	}
+}
+
+// Close closes all connections except those of WebSockets.
+func (s *Server) Close() {
+	s.queue.Close()
+	s.http.Close()
+}
+
+func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
+	conn := r.Context().Value(connKey{}).(*clientConn)
+	conn.spokeHTTP.Store(true)
+	x := newExchange(s, w, r)
+	conn.handler.Begin(x)
+	err := x.readRequest()
+	if err == nil {
+		err = conn.handler.Serve(x)
+	}
+	complete := err == nil || x.fail(err)
+	x.finish()
+	conn.handler.End(x, err)
+	if complete {
+		return
+	}
+	// A truncated response must not look complete.
+	switch {
+	case r.ProtoMajor == 2:
+		panic(http.ErrAbortHandler)
+	case r.ProtoMinor == 0: // its end is the end of the connection
+		relay.Reset(conn)
+	default:
+		relay.Socket(conn).Close() // after a panic, net/http would wait for the rest of the request
+	}
+}
+
+// A clientConn hides TLS from net/http, which then recognizes HTTP/2 by its preface. Older proxies and Envoy send no ALPN.
+type clientConn struct {
+	net.Conn
+	handler            Handler
+	spokeHTTP, refused atomic.Bool
+	closing            sync.Once
+}
+
+// Write notices the error response that net/http sends by itself to a first request that it cannot parse.
+func (c *clientConn) Write(p []byte) (int, error) {
+	if !c.spokeHTTP.Load() && bytes.HasPrefix(p, []byte("HTTP/1.1 400 ")) {
+		c.refused.Store(true)
+	}
+	return c.Conn.Write(p)
+}
+
+// NetConn returns the wrapped connection.
+func (c *clientConn) NetConn() net.Conn { return c.Conn }
+
+// CloseWrite half-closes the connection.
+func (c *clientConn) CloseWrite() error {
+	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
+}
+
+// Close closes the connection and tells its handler.
+func (c *clientConn) Close() error {
+	err := c.Conn.Close()
+	c.closing.Do(func() {
+		var reason error
+		if c.refused.Load() {
+			reason = errNotHTTP
+		}
+		c.handler.Closed(reason)
+	})
+	return err
+}
+
+// A connQueue is the listener through which an http.Server receives connections.
+type connQueue struct {
+	conns   chan net.Conn
+	closed  chan struct{}
+	closing sync.Once
+}
+
+// Accept returns the next connection.
+func (q *connQueue) Accept() (net.Conn, error) {
+	select {
+	case conn := <-q.conns:
+		return conn, nil
+	case <-q.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close makes Accept fail.
+func (q *connQueue) Close() error {
+	q.closing.Do(func() { close(q.closed) })
+	return nil
+}
+
+// Addr returns a placeholder.
+func (q *connQueue) Addr() net.Addr { return &net.TCPAddr{} }
