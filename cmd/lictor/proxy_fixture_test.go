@@ -94,11 +94,11 @@ func (m *testMesh) echo(banner string) int {
 	})
 }
 
-// sidecar starts an echo service behind a registered proxy. The ID is also its banner and tag.
+// sidecar starts an echo service behind a registered TCP proxy. The ID is also its banner and tag.
 func (m *testMesh) sidecar(service, id string, flags ...string) (*testProxy, int) {
 	port := testport.Reserve(m.t)
 	m.put("agent/service/register", `{"Name":%q,"ID":%q,"Tags":[%[2]q],"Address":"127.0.0.1","Port":%d,
-		"Connect":{"SidecarService":{"Port":%d,"Check":{"TTL":"1h","Status":"passing"}}}}`, service, id, m.echo(id), port)
+		"Connect":{"SidecarService":{"Port":%d,"Proxy":{"Config":{"protocol":"tcp"}},"Check":{"TTL":"1h","Status":"passing"}}}}`, service, id, m.echo(id), port)
 	return m.proxy(append(flags, "-sidecar-for", id)...).logs("proxy is ready"), port
 }
 
@@ -106,6 +106,14 @@ func (m *testMesh) sidecar(service, id string, flags ...string) (*testProxy, int
 func (m *testMesh) upstream(name string, flags ...string) (*testProxy, string) {
 	addr := testport.Addr(m.t)
 	return m.proxy(append(flags, "-service=web", "-upstream="+name+":"+addr)...).logs("proxy is ready"), addr
+}
+
+// registeredUpstream is like upstream for a registered proxy, whose upstream can have a Config.
+func (m *testMesh) registeredUpstream(name, config string, flags ...string) (*testProxy, string) {
+	port := testport.Reserve(m.t)
+	m.put("agent/service/register", `{"Name":"web","Port":1,"Connect":{"SidecarService":{"Port":%d,
+		"Proxy":{"Upstreams":[{"DestinationName":%q,"LocalBindPort":%d,"Config":{%s}}]}}}}`, testport.Reserve(m.t), name, port, config)
+	return m.proxy(append(flags, "-sidecar-for=web")...).logs("proxy is ready"), fmt.Sprint("127.0.0.1:", port)
 }
 
 type testProxy struct {

@@ -72,7 +72,7 @@ func TestProxyEnforcesIntentions(t *testing.T) {
 	m.entry("service-defaults", "db", `"Protocol":"http"`)
 	m.entry("jwt-provider", "idp", `"JSONWebKeySet":{"Local":{"JWKS":"e30="}}`)
 	db, _ := m.sidecar("db", "db1", token("db"))
-	_, addr := m.upstream("db", token("web"))
+	_, addr := m.registeredUpstream("db", `"protocol":"tcp"`, token("web"))
 	db.refuses(addr, "denied by the default intention policy")
 
 	const allow = `"Sources":[{"Name":"*","Action":"deny"},{"Name":"web","Action":"allow"}]`
@@ -201,7 +201,7 @@ func TestProxyFollowsDiscoveryChain(t *testing.T) {
 	m.entry("service-resolver", "db", `"DefaultSubset":"v1","Failover":{"*":{"Service":"backup"}},
 		"Subsets":{"v1":{"Filter":"v1 in Service.Tags","OnlyPassing":true},"v2":{"Filter":"v2 in Service.Tags"}}`)
 	m.entry("service-resolver", "alias", `"Redirect":{"Service":"db"}`)
-	_, addr := m.upstream("alias")
+	_, addr := m.registeredUpstream("alias", `"protocol":"tcp"`)
 	m.routesTo(addr, "v1")
 	m.put("agent/check/warn/service:v1-sidecar-proxy", "")
 	m.routesTo(addr, "backup")

@@ -9,14 +9,20 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"lictor/cmd/lictor/proxy/forward"
+	"lictor/internal/mesh/configentry"
 )
 
 // proxyConfig holds the keys of a proxy's opaque Config.
 type proxyConfig struct {
+	Protocol            string `json:"protocol"`
 	BindAddress         string `json:"bind_address"`
 	BindPort            number `json:"bind_port"`
 	LocalServiceAddress string `json:"local_service_address"`
 	LocalConnectTimeout number `json:"local_connect_timeout_ms"`
+	LocalRequestTimeout number `json:"local_request_timeout_ms"`
+	LocalIdleTimeout    number `json:"local_idle_timeout_ms"`
 	HandshakeTimeout    number `json:"handshake_timeout_ms"`
 	MaxConnections      number `json:"max_inbound_connections"`
 	EnvoyListener       string `json:"envoy_public_listener_json"`
@@ -34,19 +40,34 @@ func (c *proxyConfig) UnmarshalJSON(text []byte) (err error) {
 
 // upstreamConfig holds the keys of an upstream's opaque Config.
 type upstreamConfig struct {
-	ConnectTimeout number `json:"connect_timeout_ms"`
-	Limits         limits
-	EnvoyListener  string `json:"envoy_listener_json"`
-	EnvoyCluster   string `json:"envoy_cluster_json"`
-
+	configentry.UpstreamConfig
 	mistyped mistypedKeys
 }
 
 // UnmarshalJSON skips values of the wrong type.
-func (c *upstreamConfig) UnmarshalJSON(text []byte) (err error) {
-	type fields upstreamConfig
-	c.mistyped, err = decodeKeys(text, (*fields)(c))
-	return err
+func (c *upstreamConfig) UnmarshalJSON(text []byte) error {
+	var raw map[string]any
+	if err := json.Unmarshal(text, &raw); err != nil {
+		return err
+	}
+	var wrong []configentry.KeyError
+	c.UpstreamConfig, wrong = configentry.DecodeUpstreamConfig(raw)
+	for _, err := range wrong {
+		c.mistyped = append(c.mistyped, strings.ToLower(err.Key()))
+	}
+	return nil
+}
+
+func (c *upstreamConfig) limits() forward.Limits {
+	l := orZero(c.Limits)
+	return forward.Limits{
+		MaxConnections: orZero(l.MaxConnections), MaxPendingRequests: orZero(l.MaxPendingRequests), MaxConcurrentRequests: orZero(l.MaxConcurrentRequests),
+	}
+}
+
+// connectTimeout applies to each attempt.
+func (c *upstreamConfig) connectTimeout(t *target) time.Duration {
+	return cmp.Or(time.Duration(max(c.ConnectTimeoutMs, 0))*time.Millisecond, time.Duration(t.ConnectTimeout), defaultConnectTimeout)
 }
 
 // mistypedKeys lists, in lower case, the keys whose value has the wrong type.
@@ -94,21 +115,3 @@ func (n *number) UnmarshalJSON(text []byte) error {
 }
 
 func (n number) milliseconds() time.Duration { return time.Duration(n) * time.Millisecond }
-
-type limits struct{ maxConnections number }
-
-// UnmarshalJSON accepts the spellings of registrations and config entries, and the list that an HCL block becomes.
-func (l *limits) UnmarshalJSON(text []byte) error {
-	if text[0] != '[' {
-		text = fmt.Appendf(nil, "[%s]", text)
-	}
-	var blocks []struct {
-		Registered number `json:"max_connections"`
-		Central    number `json:"MaxConnections"`
-	}
-	err := json.Unmarshal(text, &blocks)
-	for _, b := range blocks {
-		l.maxConnections = cmp.Or(b.Registered, b.Central)
-	}
-	return err
-}

@@ -13,7 +13,7 @@ func TestMistypedConfigKeysUseDefaults(t *testing.T) {
 		{"DestinationName": "custom", "Config": {"envoy_listener_json": {}}}]}`), &s); err != nil {
 		t.Fatal(err)
 	}
-	if c := s.Upstreams[0].Config; s.Config.BindPort != 99 || s.Config.LocalConnectTimeout != 0 || c.ConnectTimeout != 0 || c.Limits.maxConnections != 5 {
+	if c := s.Upstreams[0].Config; s.Config.BindPort != 99 || s.Config.LocalConnectTimeout != 0 || c.ConnectTimeoutMs != 0 || c.limits().MaxConnections != 5 {
 		t.Errorf("got %+v", s)
 	}
 	snap := &snapshot{settings: &s}

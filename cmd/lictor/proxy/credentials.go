@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -38,7 +39,13 @@ type credentials struct {
 	*leaf
 	roots              *roots
 	incoming, outgoing tlsSettings
+	version            [sha256.Size]byte // changes with anything that an outbound handshake uses
 }
+
+var errCertificateExpired = errors.New("the proxy's certificate has expired: check its agent and ACL token")
+
+// expired limits how long outdated intentions apply. A client need not check it.
+func (c *credentials) expired() bool { return time.Now().After(c.certificate.Leaf.NotAfter) }
 
 func loadCredentials(w *watchSet, service string) (*credentials, error) {
 	l, leafErr := query[leaf]{path: "/v1/agent/connect/ca/leaf/" + service, prepare: parseLeaf}.latest(w)
@@ -47,7 +54,10 @@ func loadCredentials(w *watchSet, service string) (*credentials, error) {
 	if err := errors.Join(leafErr, rootsErr, meshErr); err != nil {
 		return nil, err
 	}
-	return &credentials{l, r, mesh.TLS.Incoming, mesh.TLS.Outgoing}, nil
+	return &credentials{
+		leaf: l, roots: r, incoming: mesh.TLS.Incoming, outgoing: mesh.TLS.Outgoing,
+		version: sha256.Sum256(fmt.Append(nil, l.CertPEM, r.version, mesh.TLS.Outgoing)),
+	}, nil
 }
 
 type leaf struct {
@@ -73,12 +83,14 @@ type roots struct {
 
 	pool, intermediates *x509.CertPool
 	trustDomains        []string // includes a datacenter's former trust domain while its root is listed
+	version             [sha256.Size]byte
 }
 
 func parseRoots(_ context.Context, r *roots) error {
 	if len(r.Roots) == 0 {
 		return errors.New("the CA has no root certificate yet")
 	}
+	r.version = sha256.Sum256(fmt.Append(nil, r.TrustDomain, r.Roots))
 	r.pool, r.intermediates, r.trustDomains = x509.NewCertPool(), x509.NewCertPool(), []string{strings.ToLower(r.TrustDomain)}
 	for _, root := range r.Roots {
 		// RootCert may continue with the chain of a company's CA, which also signs certificates outside the mesh.
@@ -116,9 +128,8 @@ func (c *credentials) serverConfig(source *identity) *tls.Config {
 	config := c.incoming.config(c.certificate)
 	config.ClientAuth = tls.RequireAnyClientCert
 	config.VerifyConnection = func(state tls.ConnectionState) (err error) {
-		// Expiry limits how long outdated intentions apply, and a client need not check it.
-		if time.Now().After(c.certificate.Leaf.NotAfter) {
-			return errors.New("the proxy's certificate has expired: check its agent and ACL token")
+		if c.expired() {
+			return errCertificateExpired
 		}
 		*source, err = c.roots.verify(state.PeerCertificates, x509.ExtKeyUsageClientAuth)
 		return err
@@ -131,11 +142,12 @@ func (c *credentials) clientConfig(t *target) *tls.Config {
 	config := c.outgoing.config(c.certificate)
 	config.ServerName = t.SNI
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &c.certificate, nil }
-	config.InsecureSkipVerify = true // VerifyConnection checks the chain, and the SPIFFE ID in place of a host name
+	config.InsecureSkipVerify = true               // VerifyConnection checks the chain, and the SPIFFE ID in place of a host name
+	service, datacenter := t.Service, t.Datacenter // a connection outlives its snapshot, and must not hold on to the target
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		id, err := c.roots.verify(state.PeerCertificates, x509.ExtKeyUsageServerAuth)
-		if err == nil && (id.service != t.Service || !strings.EqualFold(id.datacenter, t.Datacenter)) {
-			err = fmt.Errorf("expected service %s in %s, but the certificate is for %s", t.Service, t.Datacenter, id)
+		if err == nil && (id.service != service || !strings.EqualFold(id.datacenter, datacenter)) {
+			err = fmt.Errorf("expected service %s in %s, but the certificate is for %s", service, datacenter, id)
 		}
 		return err
 	}

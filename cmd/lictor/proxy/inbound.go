@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"sync"
 	"time"
+
+	"lictor/cmd/lictor/proxy/relay"
 )
 
 const (
@@ -17,80 +17,53 @@ const (
 	defaultLocalConnectTimeout = 5 * time.Second
 )
 
-// serveInbound authenticates and authorizes a connection from the mesh, and forwards it to the local service.
-func (p *proxy) serveInbound(ctx context.Context, s *snapshot, raw net.Conn) error {
+// alpn lists the protocols that the public listener offers, the service's own first.
+var alpn = map[string][]string{"http": {"http/1.1", "h2", "http/1.0"}, "http2": {"h2", "http/1.1", "http/1.0"}, "grpc": {"h2", "http/1.1", "http/1.0"}}
+
+// serveInbound authenticates a connection from the mesh, and then relays it or passes it to the HTTP server.
+func (c *connection) serveInbound(ctx context.Context, s *snapshot) error {
+	config := &s.settings.Config
+	if limit := int(config.MaxConnections); limit > 0 && c.number > limit {
+		return fmt.Errorf("max_inbound_connections (%d) reached", limit)
+	}
 	var source identity
-	remote := newTLSConn(raw, tls.Server, s.credentials.serverConfig(&source))
-	handshake, cancel := context.WithTimeout(ctx, cmp.Or(s.settings.Config.HandshakeTimeout.milliseconds(), defaultHandshakeTimeout))
+	tlsConfig := s.credentials.serverConfig(&source)
+	tlsConfig.NextProtos = alpn[config.Protocol]
+	remote := relay.NewTLSConn(c.Conn, tls.Server, tlsConfig)
+	handshake, cancel := context.WithTimeout(ctx, cmp.Or(config.HandshakeTimeout.milliseconds(), defaultHandshakeTimeout))
 	err := remote.HandshakeContext(handshake)
 	cancel()
-	if errors.Is(err, io.EOF) { // a TCP health check
+	switch {
+	case errors.Is(err, io.EOF): // a TCP health check
+		return nil
+	case err != nil:
+		return fmt.Errorf("TLS handshake: %w", err)
+	case isHTTP(config.Protocol):
+		c.serveHTTP(remote.Conn, newInboundHTTP(c, s, source, remote.ConnectionState().PeerCertificates))
 		return nil
 	}
-	if err != nil {
-		return fmt.Errorf("TLS handshake: %w", err)
-	}
+	return c.relayInbound(ctx, s.settings, source.service, remote)
+}
 
+// relayInbound forwards a connection to the local service for as long as the intentions allow it.
+func (c *connection) relayInbound(ctx context.Context, s *Settings, source string, remote *relay.TLSConn) error {
 	authorized, revoke := context.WithCancelCause(ctx)
 	defer revoke(nil)
-	conn := &inboundConn{source.service, s.settings.DestinationServiceName, revoke}
-	if err := p.inbound.admit(conn); err != nil {
-		return fmt.Errorf("source %s: %w", source.service, err)
+	access := &access{source: source, destination: s.DestinationServiceName, revoke: revoke}
+	if err := c.proxy.inbound.admit(access); err != nil {
+		return fmt.Errorf("source %s: %w", source, err)
 	}
-	defer p.inbound.remove(conn)
+	defer c.proxy.inbound.remove(access)
 
-	dialer := net.Dialer{Timeout: cmp.Or(s.settings.Config.LocalConnectTimeout.milliseconds(), defaultLocalConnectTimeout)}
-	addr := s.settings.localAddress()
-	local, err := dialer.DialContext(authorized, addr.network, addr.name)
+	connecting, cancel := context.WithTimeout(authorized, s.localConnectTimeout())
+	local, err := s.localAddress().dial(connecting)
+	cancel()
 	if err != nil {
 		return fmt.Errorf("connect to the local service: %w", err)
 	}
-	relay(authorized, local, remote)
+	relay.Run(authorized, local, remote)
 	if err := context.Cause(authorized); err != nil {
-		return fmt.Errorf("source %s: %w", source.service, err)
+		return fmt.Errorf("source %s: %w", source, err)
 	}
 	return nil
-}
-
-type inboundConn struct {
-	source, destination string
-	revoke              context.CancelCauseFunc
-}
-
-// inboundConns applies the current policy to new and open connections.
-type inboundConns struct {
-	mu     sync.Mutex // guards both fields, so that no connection misses a policy change
-	policy policy
-	open   map[*inboundConn]bool
-}
-
-func (c *inboundConns) admit(conn *inboundConn) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := c.policy.authorize(conn.source, conn.destination, nil); err != nil {
-		return err
-	}
-	if c.open == nil {
-		c.open = map[*inboundConn]bool{}
-	}
-	c.open[conn] = true
-	return nil
-}
-
-func (c *inboundConns) remove(conn *inboundConn) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.open, conn)
-}
-
-// setPolicy closes the connections that the new policy denies.
-func (c *inboundConns) setPolicy(p policy) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.policy = p
-	for conn := range c.open {
-		if err := p.authorize(conn.source, conn.destination, nil); err != nil {
-			conn.revoke(err)
-		}
-	}
 }

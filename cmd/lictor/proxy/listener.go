@@ -111,29 +111,8 @@ func (p *proxy) accept(ctx context.Context, l *listener) {
 			retry.Wait(ctx, nil, minRetryDelay)
 			continue
 		}
-		p.connections.Go(func() {
-			defer conn.Close()
-			if err := p.serve(ctx, l, conn); err != nil && ctx.Err() == nil && l.logLimit.Allow() {
-				p.Log.Warn("closed connection", "listener", l.addr.name, "client", fmt.Sprint(conn.RemoteAddr()), "error", err)
-			}
-		})
+		p.connections.Add(1)
+		c := &connection{Conn: conn, proxy: p, listener: l, number: int(l.open.Add(1))}
+		go c.serve(ctx)
 	}
-}
-
-func (p *proxy) serve(ctx context.Context, l *listener, conn net.Conn) error {
-	open := number(l.open.Add(1))
-	defer l.open.Add(-1)
-	s := p.current.Load()
-	if l.addr == s.public {
-		if limit := s.settings.Config.MaxConnections; limit > 0 && open > limit {
-			return fmt.Errorf("max_inbound_connections (%d) reached", limit)
-		}
-		return p.serveInbound(ctx, s, conn)
-	}
-	if r := s.upstreams[l.addr]; r != nil {
-		if limit := r.Config.Limits.maxConnections; limit > 0 && open > limit {
-			return fmt.Errorf("upstream %s: max_connections (%d) reached", r.DestinationName, limit)
-		}
-	}
-	return p.serveUpstream(ctx, s, l.addr, conn)
 }

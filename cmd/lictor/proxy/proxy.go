@@ -1,7 +1,7 @@
-// Package proxy is the built-in service mesh proxy: a TCP proxy with mutual TLS, configured through an agent's HTTP API.
+// Package proxy is the built-in service mesh proxy: a TCP and HTTP proxy with mutual TLS, configured through an agent's HTTP API.
 //
-// One goroutine turns the results of blocking queries into an immutable snapshot. Connections read only the current
-// snapshot and never call the agent.
+// One goroutine turns the results of blocking queries into an immutable snapshot. Connections and requests read only the
+// current snapshot and never call the agent.
 package proxy
 
 import (
@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
+	"lictor/cmd/lictor/proxy/forward"
+	"lictor/cmd/lictor/proxy/observe"
 )
 
 // Config configures a proxy. Set either ProxyID or Static.
@@ -22,12 +24,15 @@ type Config struct {
 	Static       *Service      // a fixed configuration
 	Register     bool          // register Static with the agent while the proxy is listening
 	DrainTimeout time.Duration // how long open connections may continue after a stop
+	Observe      observe.Options
 }
 
 type proxy struct {
 	Config
 	current     atomic.Pointer[snapshot]
-	inbound     inboundConns
+	inbound     accessList
+	http        *forward.Server
+	observer    *observe.Observer
 	connections sync.WaitGroup // accept loops and connections
 
 	// Only the goroutine of Run uses these.
@@ -39,13 +44,21 @@ type proxy struct {
 // Run serves until ctx ends, then drains connections. It opens no port before it has loaded certificates and
 // intentions, and fails only if it cannot open the listeners of its first configuration.
 func Run(ctx context.Context, config Config) error {
+	observer, err := observe.New(config.Observe, config.Log)
+	if err != nil {
+		return err
+	}
+	defer observer.Close()
 	serving, abort := context.WithCancel(context.WithoutCancel(ctx))
 	p := &proxy{Config: config, watches: newWatchSet(serving, config.Client, config.Log), listeners: map[address]*listener{}}
+	p.observer, p.http = observer, forward.NewServer(serving, config.Log)
 	var registration sync.WaitGroup
 	defer func() {
 		p.closeListeners()
 		abort()
+		p.http.Close()
 		p.connections.Wait()
+		orZero(p.current.Load()).retained.retireUnused(retained{})
 		p.watches.running.Wait()
 		registration.Wait()
 	}()
@@ -87,6 +100,7 @@ func (p *proxy) refresh() *snapshot {
 	}
 	if old := p.current.Swap(s); old != nil {
 		close(old.replaced)
+		old.retained.retireUnused(s.retained)
 	}
 	p.inbound.setPolicy(s.policy)
 	warned := map[string]bool{}
@@ -105,6 +119,7 @@ func (p *proxy) drain() {
 	p.closeListeners()
 	p.Log.Info("draining connections", "timeout", p.DrainTimeout)
 	ctx, drained := context.WithTimeout(context.Background(), p.DrainTimeout)
+	go p.http.Drain(ctx, p.DrainTimeout)
 	go func() {
 		p.connections.Wait()
 		drained()

@@ -6,84 +6,30 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
-	"time"
 )
 
 var errPeer = errors.New("mesh traffic to cluster peers is not supported")
 
-// A route says where the connections of one upstream go.
-type route struct {
-	*Upstream
-	splits []split
-	err    error // why there are no splits
-}
-
-// A split receives a share of an upstream's connections.
-type split struct {
-	weight  float64
-	targets []*target // in failover order
-}
-
-// A target is a set of instances with one identity. The exported fields come from the discovery chain.
-type target struct {
-	Service, Datacenter, Peer, SNI string
-	ConnectTimeout                 duration
-	MeshGateway                    gatewayMode
-	External                       bool
-	Subset                         struct {
-		Filter      string
-		OnlyPassing bool
-	}
-
-	endpoints []endpoint
-	err       error // why there are no endpoints
-}
-
-type duration struct{ time.Duration }
-
-// UnmarshalText parses a duration such as "5s".
-func (d *duration) UnmarshalText(text []byte) (err error) {
-	d.Duration, err = time.ParseDuration(string(text))
-	return err
-}
-
-type chain struct {
-	StartNode       string
-	EnvoyExtensions []extension
-	Targets         map[string]target
-	Nodes           map[string]struct {
-		Routes, Splits []struct {
-			Weight   float64
-			NextNode string
-		}
-		Resolver struct {
-			Target   string
-			Failover struct{ Targets []string }
-		}
-	}
-}
-
-func chainQuery(service, datacenter string) query[struct{ Chain chain }] {
-	return query[struct{ Chain chain }]{path: "/v1/discovery-chain/" + service, params: url.Values{"compile-dc": {datacenter}}}
-}
-
 // A resolver builds the route of one upstream.
 type resolver struct {
 	watches  *watchSet
+	retainer retainer
 	snapshot *snapshot
 	upstream *Upstream
+	listener address
 }
 
 func (r resolver) route() *route {
-	result := &route{Upstream: r.upstream, err: r.checkSupported()}
+	result := &route{Upstream: r.upstream, protocol: r.upstream.Config.Protocol, targets: map[string][]*target{}, err: r.checkSupported()}
 	switch {
 	case result.err != nil:
 		r.snapshot.warnf("refusing connections to upstream %s: %v", r.upstream.DestinationName, result.err)
 	case r.upstream.DestinationType == PreparedQuery:
-		result.splits, result.err = r.fromPreparedQuery()
+		result.err = r.fromPreparedQuery(result)
 	default:
-		result.splits, result.err = r.fromChain()
+		result.err = r.fromChain(result)
 	}
+	result.limiter = r.retainer.limiter(r.listener, r.upstream.Config.limits())
 	return result
 }
 
@@ -91,16 +37,16 @@ func (r resolver) checkSupported() error {
 	switch u := r.upstream; {
 	case u.DestinationPeer != "":
 		return errPeer
-	case u.Config.EnvoyListener != "":
+	case u.Config.EnvoyListenerJSON != "":
 		return needsEnvoy("envoy_listener_json")
-	case u.Config.EnvoyCluster != "":
+	case u.Config.EnvoyClusterJSON != "":
 		return needsEnvoy("envoy_cluster_json")
 	}
 	return cmp.Or(checkExtensions(r.snapshot.settings.EnvoyExtensions, "outbound"),
 		r.upstream.Config.mistyped.require("envoy_listener_json", "envoy_cluster_json"))
 }
 
-func (r resolver) fromPreparedQuery() ([]split, error) {
+func (r resolver) fromPreparedQuery(into *route) error {
 	type execution struct {
 		Service, Datacenter string
 		Nodes               []instance
@@ -109,11 +55,11 @@ func (r resolver) fromPreparedQuery() ([]split, error) {
 		params: url.Values{"connect": {"true"}, "dc": {r.upstream.Datacenter}}}.latest(r.watches)
 	switch {
 	case err != nil:
-		return nil, err
+		return err
 	case result.Service == "":
-		return nil, errors.New("prepared query not found")
+		return errors.New("prepared query not found")
 	case len(result.Nodes) > 0 && result.Nodes[0].Service.PeerName != "":
-		return nil, errPeer
+		return errPeer
 	}
 	t := &target{Service: result.Service, Datacenter: result.Datacenter,
 		SNI: result.Service + ".default." + result.Datacenter + ".internal." + r.snapshot.credentials.roots.TrustDomain}
@@ -122,40 +68,50 @@ func (r resolver) fromPreparedQuery() ([]split, error) {
 		endpoints = append(endpoints, endpoint{i.address(false), 1})
 	}
 	t.endpoints, t.err = r.viaGateways(t, endpoints)
-	return []split{{1, []*target{t}}}, nil
+	into.rules = []*rule{{splits: []split{{weight: 1}}}}
+	r.addTarget(into, &into.rules[0].splits[0], t.SNI, t)
+	return nil
 }
 
-func (r resolver) fromChain() ([]split, error) {
+func (r resolver) fromChain(into *route) error {
 	response, err := chainQuery(r.upstream.DestinationName, r.upstream.Datacenter).latest(r.watches)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	c, node := &response.Chain, response.Chain.StartNode
-	if routes := c.Nodes[node].Routes; len(routes) > 0 {
-		r.snapshot.warnf("the service-router of %s needs Envoy: using its default route", r.upstream.DestinationName)
-		node = routes[len(routes)-1].NextNode
+	c := &response.Chain
+	into.protocol, into.rules = cmp.Or(into.protocol, c.Protocol), c.rules
+	if isHTTP(into.protocol) {
+		r.snapshot.warnings = append(r.snapshot.warnings, c.warnings...)
+	} else if len(c.rules) > 1 {
+		r.snapshot.warnf("using only the default route of %s: the upstream's protocol is %s", r.upstream.DestinationName, into.protocol)
+		into.rules = []*rule{into.defaultRule()}
 	}
-	var splits []split
-	for _, s := range c.Nodes[node].Splits {
-		if s.Weight > 0 {
-			splits = append(splits, split{s.Weight, r.targets(c, s.NextNode)})
+	for _, rule := range into.rules {
+		for _, split := range rule.splits {
+			if into.targets[split.node] == nil {
+				r.addNode(into, &split, c)
+			}
 		}
 	}
-	if len(splits) == 0 {
-		splits = []split{{1, r.targets(c, node)}}
-	}
-	return splits, nil
+	return nil
 }
 
-// targets resolves the primary and failover targets of a resolver node.
-func (r resolver) targets(c *chain, node string) (targets []*target) {
-	n := c.Nodes[node].Resolver
-	for _, id := range append([]string{n.Target}, n.Failover.Targets...) {
+// addNode resolves the primary and failover targets of a split.
+func (r resolver) addNode(into *route, s *split, c *chain) {
+	node := orZero(c.Nodes[s.node].Resolver)
+	for _, id := range append([]string{node.Target}, orZero(node.Failover).Targets...) {
 		t := c.Targets[id]
 		t.endpoints, t.err = r.endpoints(&t)
-		targets = append(targets, &t)
+		r.addTarget(into, s, id, &t)
 	}
-	return targets
+}
+
+// addTarget prepares for HTTP under any protocol, since a connection that speaks it may outlast a change to TCP.
+func (r resolver) addTarget(into *route, s *split, id string, t *target) {
+	config := &r.upstream.Config
+	t.pools = r.retainer.targetPools(t, r.snapshot.credentials, config.connectTimeout(t))
+	t.balancer = r.retainer.balancer(balancerKey{r.listener, s.node, id}, t, s.loadBalancer, config.PassiveHealthCheck)
+	into.targets[s.node] = append(into.targets[s.node], t)
 }
 
 func (r resolver) endpoints(t *target) ([]endpoint, error) {
@@ -179,8 +135,10 @@ func (r resolver) viaGateways(t *target, endpoints []endpoint) (_ []endpoint, er
 	if local := r.snapshot.credentials.id.datacenter; !t.External && !strings.EqualFold(t.Datacenter, local) {
 		switch cmp.Or(r.upstream.MeshGateway.Mode, r.snapshot.settings.MeshGateway.Mode, t.MeshGateway.Mode) {
 		case "local":
+			t.behind = endpoints
 			endpoints, err = r.gateways(local, false)
 		case "remote":
+			t.behind = endpoints
 			endpoints, err = r.gateways(t.Datacenter, true)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Kind is the service kind of a proxy registration.
@@ -93,6 +94,14 @@ type address struct {
 
 func tcpAddress(host string, port int) address {
 	return address{network: "tcp", name: net.JoinHostPort(host, strconv.Itoa(port))}
+}
+
+func (a address) dial(ctx context.Context) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, a.network, a.name)
+}
+
+func (s *Settings) localConnectTimeout() time.Duration {
+	return cmp.Or(s.Config.LocalConnectTimeout.milliseconds(), defaultLocalConnectTimeout)
 }
 
 func (s *Settings) localAddress() address {

@@ -2,23 +2,41 @@ package proxy
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
+
+	"lictor/cmd/lictor/proxy/forward"
 )
 
-// A snapshot holds everything that a new connection needs. It is immutable once published.
+// A snapshot holds everything that a new connection or request needs. It is immutable once published.
 type snapshot struct {
 	settings    *Settings
 	credentials *credentials
 	public      address // zero without a public listener
+	local       *forward.Pool
 	policy      policy
 	upstreams   map[address]*route
+	retained    retained
 	warnings    []string
 	replaced    chan struct{} // closed when a newer snapshot is published
 }
 
 func (s *snapshot) warnf(format string, args ...any) {
 	s.warnings = append(s.warnings, fmt.Sprintf(format, args...))
+}
+
+// awaitReplacement reports whether a newer snapshot was published before the deadline.
+func (s *snapshot) awaitReplacement(ctx context.Context, deadline time.Time) bool {
+	select {
+	case <-s.replaced:
+		return true
+	case <-time.After(time.Until(deadline)):
+	case <-ctx.Done():
+	}
+	return false
 }
 
 // buildSnapshot returns nil until the registration, certificates and intentions have loaded.
@@ -28,7 +46,7 @@ func (p *proxy) buildSnapshot() *snapshot {
 		return nil
 	}
 	settings := &service.Proxy
-	s := &snapshot{settings: settings, upstreams: map[address]*route{}, replaced: make(chan struct{})}
+	s := &snapshot{settings: settings, retained: newRetained(), upstreams: map[address]*route{}, replaced: make(chan struct{})}
 	var policyErr error
 	if port := cmp.Or(int(settings.Config.BindPort), service.Port); port != 0 {
 		s.public = tcpAddress(cmp.Or(settings.Config.BindAddress, service.Address), port)
@@ -37,9 +55,11 @@ func (p *proxy) buildSnapshot() *snapshot {
 	if s.credentials, err = loadCredentials(p.watches, settings.DestinationServiceName); err != nil || policyErr != nil {
 		return nil
 	}
+	retainer := retainer{orZero(p.current.Load()).retained, s.retained}
+	s.local = retainer.localPool(settings)
 	for _, u := range settings.Upstreams {
 		if addr, ok := u.bindAddress(); ok {
-			r := resolver{p.watches, s, &u}
+			r := resolver{p.watches, retainer, s, &u, addr}
 			s.upstreams[addr] = r.route()
 		}
 	}
@@ -54,13 +74,14 @@ func (p *proxy) service() (_ *Service, err error) {
 			return nil, err
 		}
 	}
-	// The service's own chain lists the central Envoy extensions, which also apply to an unregistered proxy.
+	// The service's own chain has the central protocol and Envoy extensions, which also apply to an unregistered proxy.
 	service := *registered
 	own, err := chainQuery(service.Proxy.DestinationServiceName, "").latest(p.watches)
 	if err != nil {
 		return nil, err
 	}
 	service.Proxy.EnvoyExtensions = slices.Concat(own.Chain.EnvoyExtensions, service.Proxy.EnvoyExtensions)
+	service.Proxy.Config.Protocol = strings.ToLower(cmp.Or(service.Proxy.Config.Protocol, own.Chain.Protocol))
 	return &service, nil
 }
 
@@ -68,6 +89,7 @@ func (s *snapshot) warnUnsupported() {
 	if s.policy.denyAll != nil {
 		s.warnf("denying all inbound connections: %v", s.policy.denyAll)
 	}
+	s.warnings = append(s.warnings, s.policy.warnings...)
 	for _, key := range s.settings.Config.mistyped {
 		s.warnf("ignoring %s in Proxy.Config or proxy-defaults: it has the wrong type", key)
 	}

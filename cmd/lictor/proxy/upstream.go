@@ -1,14 +1,14 @@
 package proxy
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
+
+	"lictor/cmd/lictor/proxy/relay"
 )
 
 const (
@@ -16,43 +16,44 @@ const (
 	attemptsPerTarget     = 3
 )
 
-// serveUpstream forwards a local connection. If the route is still loading, it waits for a newer snapshot.
-func (p *proxy) serveUpstream(ctx context.Context, s *snapshot, addr address, local net.Conn) error {
-	for timeout := time.After(defaultConnectTimeout); ; s = p.current.Load() {
-		r := s.upstreams[addr]
+// serveUpstream relays a local connection, or passes it to the HTTP server. If the route is still loading, it waits for
+// a newer snapshot.
+func (c *connection) serveUpstream(ctx context.Context, s *snapshot) error {
+	for deadline := time.Now().Add(defaultConnectTimeout); ; s = c.proxy.current.Load() {
+		r := s.upstreams[c.listener.addr]
 		if r == nil {
-			return errors.New("the upstream was removed")
+			return errUpstreamRemoved
 		}
-		remote, err := r.dial(ctx, s.credentials)
-		if err == nil {
-			relay(ctx, local, remote)
+		if isHTTP(r.protocol) {
+			c.serveHTTP(c.Conn, &outboundHTTP{c, s.settings.DestinationServiceName, r.DestinationName})
 			return nil
 		}
-		if errors.Is(err, errLoading) {
-			select {
-			case <-s.replaced:
-				continue
-			case <-timeout:
-			case <-ctx.Done():
-			}
+		remote, err := r.dial(ctx, s.credentials, c.number)
+		if err == nil {
+			relay.Run(ctx, c.Conn, remote)
+			return nil
 		}
-		return fmt.Errorf("upstream %s: %w", r.DestinationName, err)
+		if !errors.Is(err, errLoading) || !s.awaitReplacement(ctx, deadline) {
+			return fmt.Errorf("upstream %s: %w", r.DestinationName, err)
+		}
 	}
 }
 
 // dial connects to the first target that has a reachable instance. It does not fail over past a target that is loading.
-func (r *route) dial(ctx context.Context, c *credentials) (*tlsConn, error) {
+func (r *route) dial(ctx context.Context, c *credentials, open int) (*relay.TLSConn, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
+	if limit := r.Config.limits().MaxConnections; limit > 0 && open > limit {
+		return nil, fmt.Errorf("max_connections (%d) reached", limit)
+	}
 	var errs []error
-	for _, t := range r.splits[pickWeighted(r.splits, func(s split) float64 { return s.weight })].targets {
-		timeout := cmp.Or(r.Config.ConnectTimeout.milliseconds(), t.ConnectTimeout.Duration, defaultConnectTimeout)
-		conn, err := t.dial(ctx, c.clientConfig(t), timeout)
+	for _, t := range r.targets[r.defaultRule().pickSplit().node] {
+		conn, err := t.dial(ctx, c.clientConfig(t), r.Config.connectTimeout(t))
 		if err == nil {
 			return conn, nil
 		}
-		errs = append(errs, fmt.Errorf("%s in %s: %w", t.Service, cmp.Or(t.Peer, t.Datacenter), err))
+		errs = append(errs, t.describe(err))
 		if errors.Is(err, errLoading) {
 			break
 		}
@@ -61,14 +62,17 @@ func (r *route) dial(ctx context.Context, c *credentials) (*tlsConn, error) {
 }
 
 // dial tries several endpoints. Retrying is safe because no application data has been sent.
-func (t *target) dial(ctx context.Context, config *tls.Config, timeout time.Duration) (conn *tlsConn, err error) {
+func (t *target) dial(ctx context.Context, config *tls.Config, timeout time.Duration) (conn *relay.TLSConn, err error) {
 	if t.err != nil {
 		return nil, t.err
 	}
 	untried := t.endpoints
 	for range min(len(untried), attemptsPerTarget) {
 		i := pickWeighted(untried, func(e endpoint) float64 { return e.weight })
-		if conn, err = untried[i].dial(ctx, config, timeout); err == nil {
+		attempt, cancel := context.WithTimeout(ctx, timeout)
+		conn, err = untried[i].dialTLS(attempt, config)
+		cancel()
+		if err == nil {
 			break
 		}
 		untried = slices.Concat(untried[:i], untried[i+1:])
@@ -76,14 +80,12 @@ func (t *target) dial(ctx context.Context, config *tls.Config, timeout time.Dura
 	return conn, err
 }
 
-func (e endpoint) dial(ctx context.Context, config *tls.Config, timeout time.Duration) (*tlsConn, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	raw, err := new(net.Dialer).DialContext(ctx, e.network, e.name)
+func (e endpoint) dialTLS(ctx context.Context, config *tls.Config) (*relay.TLSConn, error) {
+	raw, err := e.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
-	conn := newTLSConn(raw, tls.Client, config)
+	conn := relay.NewTLSConn(raw, tls.Client, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		raw.Close()
 		return nil, fmt.Errorf("TLS handshake with %s: %w", e.name, err)
