@@ -80,8 +80,9 @@ func (h *inboundHTTP) Serve(x *forward.Exchange) error {
 		return forward.Denied(err)
 	}
 	defer h.proxy.inbound.remove(access)
-	route := forward.Route{Protocol: config.Protocol, RequestTimeout: config.LocalRequestTimeout.milliseconds(), IdleTimeout: config.LocalIdleTimeout.milliseconds()}
-	return x.Forward(route, forward.Only(s.local))
+	return x.Forward(forward.Route{
+		Protocol: config.Protocol, RequestTimeout: config.LocalRequestTimeout.milliseconds(), IdleTimeout: config.LocalIdleTimeout.milliseconds(),
+	}, forward.Only(s.local))
 }
 
 // stillTrusted reports whether the client's certificate would pass a new handshake. If not, the client has to reconnect

@@ -38,7 +38,8 @@ type testProxy struct {
 }
 
 func newTestProxy(t *testing.T, route Route, services ...string) *testProxy {
-	p := &testProxy{Server: NewServer(t.Context(), slog.New(slog.DiscardHandler)), route: route, records: make(chan observe.Request, 1), closed: make(chan error, 1)}
+	p := &testProxy{Server: NewServer(t.Context(), slog.New(slog.DiscardHandler)), route: route}
+	p.records, p.closed = make(chan observe.Request, 1), make(chan error, 1)
 	t.Cleanup(p.Close)
 	for _, addr := range services {
 		pool := NewPool(addr, patience, func(ctx context.Context, _ bool) (net.Conn, error) {

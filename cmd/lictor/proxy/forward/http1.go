@@ -81,7 +81,7 @@ func (p *Pool) putIdle(c *http1Conn) {
 
 // usable reports whether an idle connection is open and has received nothing, which would be taken for the next response.
 func (c *http1Conn) usable() bool {
-	if c.Conn != c.socket && !c.silentUntil(time.Unix(1, 0)) { // TLS has a buffer of its own
+	if c.Conn != c.socket && !c.silentUntil(time.Now()) { // TLS has a buffer of its own
 		return false
 	}
 	return c.socketIsSilent()
