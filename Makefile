@@ -87,6 +87,8 @@ conformance: build ## compare HTTP, DNS and CLI responses with recordings of Con
 	.ci/conformance '$(value RUN)'
 xds-conformance: build ## compare xDS resources with recordings of Consul; RUN=REGEXP selects scenarios; needs python3
 	.ci/xds '$(value RUN)'
+grpcxds-test: build ## run random intentions and discovery chains through grpc-go's xDS client and the built-in proxy; SEEDS=N sets how many
+	$(GO) test -count=1 -vet=off -parallel 4 -tags $(TAGS),grpcxds ./internal/test/grpcxds $(if $(SEEDS),-timeout 0 -seeds $(SEEDS))
 release-compat: build $(LICTOR_LATEST) ## fail if a conformance request that works on the last release is refused, loses a field or changes a type
 	.ci/release-compat '$(LICTOR_LATEST)'
 upgrade-test: build $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) $(LICTOR_LATEST) ## open data written by the releases, upgrade clusters from them and roll back
