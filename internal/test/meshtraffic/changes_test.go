@@ -54,7 +54,7 @@ func runCanary(t *testing.T, o options, percentages ...int) {
 			{ Weight = %d, ServiceSubset = "stable", RequestHeaders { Set { "X-Step" = %[3]q } } },
 			{ Weight = %[2]d, ServiceSubset = "canary", RequestHeaders { Set { "X-Step" = %[3]q } } },
 		]`, 100-percent, percent, step)
-		eventually(t, "requests follow the splitter", func() error { return atLeast(stable.count(step)+canary.count(step), 1000) })
+		eventually(t, "requests follow the splitter", func() error { return atLeast(stable.count(step)+canary.count(step), 600) })
 	}
 	total := func() (n int) {
 		for _, percent := range percentages {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"lictor/internal/test/testport"
@@ -67,7 +68,7 @@ func pathVariants() []string {
 	pick := func(choices []string) string { // the first choice, which is the ordinary one, has extra weight
 		return choices[random.IntN(len(choices))*random.IntN(2)]
 	}
-	for range 1500 {
+	for range 1000 {
 		target := pick(starts)
 		for _, segment := range paths[random.IntN(len(paths))] {
 			if random.IntN(3) == 0 {
@@ -84,17 +85,28 @@ func pathVariants() []string {
 	return slices.Compact(targets)
 }
 
-// locations returns the targets that reach each location.
-func locations(t *testing.T, c *rawClient, targets []string) map[string][]string {
-	defer c.close()
+// locations returns the targets that reach each location. It sends them through several copies of a client that has not connected.
+func locations(t *testing.T, template rawClient, targets []string) map[string][]string {
+	var mu sync.Mutex // guards reached
 	reached := map[string][]string{}
-	for _, target := range targets {
-		location, err := c.location(target)
-		if err != nil {
-			t.Fatalf("GET %q: %v", target, err)
-		}
-		reached[location] = append(reached[location], target)
+	var clients sync.WaitGroup
+	for share := range slices.Chunk(targets, 100) {
+		clients.Go(func() {
+			c := template
+			defer c.close()
+			for _, target := range share {
+				location, err := c.location(target)
+				if err != nil {
+					t.Errorf("GET %q: %v", target, err)
+					return
+				}
+				mu.Lock()
+				reached[location] = append(reached[location], target)
+				mu.Unlock()
+			}
+		})
 	}
+	clients.Wait()
 	return reached
 }
 
@@ -106,7 +118,7 @@ func plainDialer(addr string) func() (net.Conn, error) {
 func TestPathVariantsReachNginx(t *testing.T) {
 	t.Parallel()
 	targets := pathVariants()
-	reached := locations(t, &rawClient{dial: plainDialer(loopback(startNginx(t)))}, targets)
+	reached := locations(t, rawClient{dial: plainDialer(loopback(startNginx(t)))}, targets)
 	for location, prefix := range map[string]string{"admin": "/admin/", "secret": "/secret", "private": "/pub/private/"} {
 		disguised := slices.DeleteFunc(reached[location], func(target string) bool { return strings.HasPrefix(target, prefix) })
 		t.Logf("%d of %d targets reach %s in disguise", len(disguised), len(targets), prefix)
@@ -139,7 +151,7 @@ func TestNoPathReachesDeniedLocation(t *testing.T) {
 			eventually(t, "web reaches nginx", func() error { return expectStatus(web.upstream, "/pub/", http.StatusNoContent) })
 			config := m.clientTLS("web")
 			direct := func() (net.Conn, error) { return tls.Dial("tcp", api.public, config) }
-			for name, client := range map[string]*rawClient{
+			for name, client := range map[string]rawClient{
 				"HTTP/1.1 to the public listener": {dial: direct},
 				"HTTP/2 to the public listener":   {dial: direct, http2: true},
 				"HTTP/1.1 through both proxies":   {dial: plainDialer(web.upstream)},

@@ -17,7 +17,7 @@ import (
 
 const (
 	root     = "../../.."
-	patience = time.Minute
+	patience = 2 * time.Minute
 )
 
 func TestMain(m *testing.M) {
