@@ -9,6 +9,7 @@ import (
 	"io"
 	"time"
 
+	"lictor/cmd/lictor/proxy/observe"
 	"lictor/cmd/lictor/proxy/relay"
 )
 
@@ -50,7 +51,9 @@ func (c *connection) relayInbound(ctx context.Context, s *Settings, source strin
 	authorized, revoke := context.WithCancelCause(ctx)
 	defer revoke(nil)
 	access := &access{source: source, destination: s.DestinationServiceName, revoke: revoke}
+	observed := observe.Connection{Inbound: true, Source: source, Upstream: s.DestinationServiceName}
 	if err := c.proxy.inbound.admit(access); err != nil {
+		c.proxy.observer.RecordDenial(observed)
 		return fmt.Errorf("source %s: %w", source, err)
 	}
 	defer c.proxy.inbound.remove(access)
@@ -61,8 +64,11 @@ func (c *connection) relayInbound(ctx context.Context, s *Settings, source strin
 	if err != nil {
 		return fmt.Errorf("connect to the local service: %w", err)
 	}
+	closed := c.proxy.observer.RecordRelay(observed)
 	relay.Run(authorized, local, remote)
-	if err := context.Cause(authorized); err != nil {
+	closed()
+	if err := context.Cause(authorized); err != nil && ctx.Err() == nil {
+		c.proxy.observer.RecordDenial(observed)
 		return fmt.Errorf("source %s: %w", source, err)
 	}
 	return nil

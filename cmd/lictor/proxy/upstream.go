@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"lictor/cmd/lictor/proxy/observe"
 	"lictor/cmd/lictor/proxy/relay"
 )
 
@@ -30,7 +31,9 @@ func (c *connection) serveUpstream(ctx context.Context, s *snapshot) error {
 		}
 		remote, err := r.dial(ctx, s.credentials, c.number)
 		if err == nil {
+			closed := c.proxy.observer.RecordRelay(observe.Connection{Source: s.settings.DestinationServiceName, Upstream: r.DestinationName})
 			relay.Run(ctx, c.Conn, remote)
+			closed()
 			return nil
 		}
 		if !errors.Is(err, errLoading) || !s.awaitReplacement(ctx, deadline) {

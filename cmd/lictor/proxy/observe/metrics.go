@@ -15,6 +15,7 @@ const maxGRPCStatus = 16
 type metrics struct {
 	registry     *telemetry.Registry
 	requests     seriesCache[outcome, requestSeries]
+	connections  seriesCache[struct{}, connectionSeries]
 	droppedLines *telemetry.Counter
 }
 
@@ -43,6 +44,7 @@ func newMetrics(log *slog.Logger) (*metrics, error) {
 	}
 	m := &metrics{registry: registry, droppedLines: registry.Counter("mesh.proxy.access_log.dropped")}
 	m.requests.create = m.newRequestSeries
+	m.connections.create = m.newConnectionSeries
 	return m, nil
 }
 

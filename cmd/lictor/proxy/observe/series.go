@@ -31,7 +31,9 @@ func (r route) peerLabels() []telemetry.Label {
 }
 
 func (r route) targetLabels() []telemetry.Label {
-	return []telemetry.Label{{Name: "target_service", Value: r.service}, {Name: "target_subset", Value: r.subset}, {Name: "target_datacenter", Value: r.datacenter}}
+	return []telemetry.Label{
+		{Name: "target_service", Value: r.service}, {Name: "target_subset", Value: r.subset}, {Name: "target_datacenter", Value: r.datacenter},
+	}
 }
 
 func direction(inbound bool) string {
