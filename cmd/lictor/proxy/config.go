@@ -25,6 +25,7 @@ type proxyConfig struct {
 	LocalIdleTimeout    number `json:"local_idle_timeout_ms"`
 	HandshakeTimeout    number `json:"handshake_timeout_ms"`
 	MaxConnections      number `json:"max_inbound_connections"`
+	PrometheusAddr      string `json:"envoy_prometheus_bind_addr"`
 	EnvoyListener       string `json:"envoy_public_listener_json"`
 	EnvoyCluster        string `json:"envoy_local_cluster_json"`
 

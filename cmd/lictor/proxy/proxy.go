@@ -103,6 +103,7 @@ func (p *proxy) refresh() *snapshot {
 		old.retained.retireUnused(s.retained)
 	}
 	p.inbound.setPolicy(s.policy)
+	p.observer.Configure(s.observe)
 	warned := map[string]bool{}
 	for _, warning := range s.warnings {
 		if !p.warned[warning] && !warned[warning] {

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"lictor/catalog"
 )
 
 // Kind is the service kind of a proxy registration.
@@ -29,6 +31,7 @@ type Settings struct {
 	Mode                                         string
 	MeshGateway                                  gatewayMode
 	Upstreams                                    []Upstream
+	AccessLogs                                   catalog.AccessLogs
 	EnvoyExtensions                              []extension
 	Expose                                       struct {
 		Checks bool
@@ -52,7 +55,8 @@ type Upstream struct {
 type gatewayMode struct{ Mode string }
 
 func serviceQuery(id string) query[Service] {
-	return query[Service]{path: "/v1/agent/service/" + id, params: url.Values{"envoy-extensions": {""}}, prepare: func(_ context.Context, s *Service) error {
+	params := url.Values{"access-logs": {""}, "envoy-extensions": {""}}
+	return query[Service]{path: "/v1/agent/service/" + id, params: params, prepare: func(_ context.Context, s *Service) error {
 		if s.Kind != Kind {
 			return fmt.Errorf("service %q is not a %s: use -sidecar-for to run its sidecar", id, Kind)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/proxy/forward"
+	"lictor/cmd/lictor/proxy/observe"
 )
 
 // A snapshot holds everything that a new connection or request needs. It is immutable once published.
@@ -20,6 +21,7 @@ type snapshot struct {
 	policy      policy
 	upstreams   map[address]*route
 	retained    retained
+	observe     observe.Settings
 	warnings    []string
 	replaced    chan struct{} // closed when a newer snapshot is published
 }
@@ -47,12 +49,14 @@ func (p *proxy) buildSnapshot() *snapshot {
 	}
 	settings := &service.Proxy
 	s := &snapshot{settings: settings, retained: newRetained(), upstreams: map[address]*route{}, replaced: make(chan struct{})}
-	var policyErr error
+	var policyErr, observeErr error
+	s.observe, observeErr = p.observeSettings(settings)
 	if port := cmp.Or(int(settings.Config.BindPort), service.Port); port != 0 {
 		s.public = tcpAddress(cmp.Or(settings.Config.BindAddress, service.Address), port)
 		s.policy, policyErr = loadPolicy(p.watches, settings)
 	}
-	if s.credentials, err = loadCredentials(p.watches, settings.DestinationServiceName); err != nil || policyErr != nil {
+	s.credentials, err = loadCredentials(p.watches, settings.DestinationServiceName)
+	if err != nil || policyErr != nil || observeErr != nil {
 		return nil
 	}
 	retainer := retainer{orZero(p.current.Load()).retained, s.retained}

@@ -43,6 +43,9 @@ func NewConnectProxy(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.DurationVar(&o.config.DrainTimeout, "drain-timeout", 5*time.Second, "Maximum `duration` to wait for open connections when stopping.")
 	fs.StringVar(&o.logging.Level, "log-level", "info", "Log `level`: trace, debug, info, warn or error.")
 	fs.BoolVar(&o.logging.JSON, "log-json", false, "Write logs as JSON.")
+	fs.StringVar(&o.config.Observe.AccessLog, "access-log", "", "Log HTTP requests as JSON to this `file`, or - for standard output. Overrides AccessLogs.")
+	fs.StringVar(&o.config.Observe.MetricsAddr, "metrics-addr", "",
+		"Serve Prometheus metrics at /metrics on this `address`, without authentication. Overrides envoy_prometheus_bind_addr.")
 	fs.StringVar(&o.pprofAddr, "pprof-addr", "", "Serve Go profiles on this `address`, without authentication.")
 	return func(ctx context.Context, args []string) error {
 		if err := cli.NoArguments(args); err != nil {
@@ -75,7 +78,9 @@ func (o *builtinProxy) validate() error {
 }
 
 func (o *builtinProxy) run(ctx context.Context, cn *cli.Connection) error {
+	o.config.Observe.Stdout, o.config.Observe.Stderr = cn.Console.Out, cn.Console.Err
 	o.logging.Output = cn.Console.Out
+	o.logging.AsyncOutput = true // a full pipe must not block requests or intention changes
 	logger, err := logging.New(o.logging)
 	if err != nil {
 		return err
