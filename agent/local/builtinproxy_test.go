@@ -75,7 +75,8 @@ func TestRejectedProxyMarkDoesNotDelayHealthChanges(t *testing.T) {
 		b.mem.mu.Lock()
 		b.mem.checks["service:proxy"].Status = catalog.Passing // the next full sync finds that both entries differ
 		b.mem.mu.Unlock()
-		time.Sleep(2 * time.Minute)
+		b.ServersChanged()
+		synctest.Wait()
 		if got := b.mem.check("service:proxy").Status; got != catalog.Critical {
 			t.Errorf("status in the catalog = %s, want critical", got)
 		}
