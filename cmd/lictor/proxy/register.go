@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"lictor/catalog"
 	"lictor/internal/retry"
 )
 
@@ -28,6 +29,7 @@ func (p *proxy) stayRegistered(ctx context.Context) {
 	}
 	definition := map[string]any{
 		"Kind": Kind, "ID": s.ID, "Name": name + "-proxy", "Address": host, "Port": s.Port,
+		"Meta":  map[string]string{catalog.BuiltinProxyMeta: catalog.BuiltinStandalone},
 		"Proxy": map[string]any{"DestinationServiceName": name},
 		"Check": map[string]any{"CheckID": checkID, "Name": "proxy heartbeat", "TTL": checkTTL.String(), "Status": "passing"},
 	}

@@ -9,7 +9,7 @@ import (
 
 // An entryView reads the stored entries with at most one pending write or deletion applied.
 type entryView struct {
-	tx      *state.Tx
+	tx      *state.Tx // nil for LookupOf
 	put     *Entry // pending write, or nil
 	deleted *Entry // pending deletion, or nil
 
@@ -27,7 +27,7 @@ func (s *entryView) find(kind, name string) *Entry {
 	switch {
 	case s.put != nil && k == key(s.put.Kind, s.put.Name):
 		return s.put
-	case s.deleted != nil && k == key(s.deleted.Kind, s.deleted.Name):
+	case s.tx == nil, s.deleted != nil && k == key(s.deleted.Kind, s.deleted.Name):
 		return nil
 	}
 	return Entries.Get(s.tx, k)

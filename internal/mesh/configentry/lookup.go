@@ -9,6 +9,9 @@ type Lookup struct{ entries entryView }
 // NewLookup returns a Lookup that reads from tx.
 func NewLookup(tx *state.Tx) *Lookup { return &Lookup{entryView{tx: tx}} }
 
+// LookupOf returns a Lookup that has only one entry.
+func LookupOf(e *Entry) *Lookup { return &Lookup{entryView{put: e}} }
+
 // Has reports whether an entry exists, without decoding it.
 func (l *Lookup) Has(kind, name string) bool { return l.entries.find(kind, name) != nil }
 

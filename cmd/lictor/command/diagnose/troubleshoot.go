@@ -33,6 +33,11 @@ func (d *diagnosis) ok(format string, args ...any) {
 	d.console.Printf("ok     "+format+"\n", args...)
 }
 
+// note prints something that may be a problem. It does not change the exit code.
+func (d *diagnosis) note(format string, args ...any) {
+	d.console.Printf("note   "+format+"\n", args...)
+}
+
 // finding is a problem and its suggested fix.
 type finding struct{ problem, fix string }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/proxycheck"
 )
 
 // serviceInstance is an entry of /v1/health/service.
@@ -50,6 +51,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	}
 	d.compareChecks(self, instances, agentChecks)
 	d.syncFailures(self)
+	d.builtinProxies(ctx, name)
 	if len(instances) == 0 {
 		if registered {
 			return nil
@@ -74,6 +76,24 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	}
 	d.dns(ctx, self, name, served)
 	return nil
+}
+
+// builtinProxies reports the settings that the service's built-in proxies cannot enforce.
+func (d *diagnosis) builtinProxies(ctx context.Context, name string) {
+	report, err := proxycheck.Service(ctx, d.client, name)
+	if err != nil {
+		d.note("failed to check the sidecars of %s for settings that need Envoy: %s", name, err)
+	}
+	for _, f := range report.Findings {
+		if f.Certain && !f.Ignored {
+			d.report(finding{problem: f.String()})
+		} else {
+			d.note("%s", f)
+		}
+	}
+	if report.Truncated {
+		d.note("the built-in proxy's log lists more settings that need Envoy")
+	}
 }
 
 // unregistered explains why a service is not in the catalog.

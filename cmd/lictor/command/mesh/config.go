@@ -12,6 +12,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
+	"lictor/cmd/lictor/proxycheck"
 	"lictor/internal/hclparse"
 	"lictor/internal/mesh/configentry"
 )
@@ -162,6 +163,13 @@ func NewConfigWrite(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Config entry not updated: %s/%s", e.Kind, e.Name)
 		}
 		c.Printf("Config entry written: %s/%s\n", e.Kind, e.Name)
+		report := proxycheck.Entry(ctx, cl, e)
+		for _, finding := range report.Findings {
+			c.Warnf("Warning: %s\n", finding)
+		}
+		if report.Truncated {
+			c.Warnf("Warning: more settings or proxies may be affected. Check a service with: lictor troubleshoot service NAME\n")
+		}
 		return nil
 	}
 }
