@@ -10,8 +10,8 @@ import (
 // An entryView reads the stored entries with at most one pending write or deletion applied.
 type entryView struct {
 	tx      *state.Tx // nil for LookupOf
-	put     *Entry // pending write, or nil
-	deleted *Entry // pending deletion, or nil
+	put     *Entry    // pending write, or nil
+	deleted *Entry    // pending deletion, or nil
 
 	version0        bool       // set while applying a version 0 command: see CommandVersion
 	strict          bool       // also enforce the rules for new requests; never set in Apply
