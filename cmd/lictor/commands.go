@@ -182,7 +182,7 @@ func commands() []cli.Command {
 			Example: "lictor connect envoy -sidecar-for=web\nlictor connect envoy -gateway=ingress -register -service=edge -bootstrap", New: envoy.NewConnectEnvoy},
 		{Name: "connect expose", Args: "[flags] -service=NAME -ingress-gateway=NAME -port=PORT", About: "Expose a service through an ingress gateway. Also writes an intention that allows the gateway to connect.",
 			Example: "lictor connect expose -service=web -ingress-gateway=edge -port=8080", New: mesh.NewConnectExpose},
-		{Name: "connect proxy", Args: "[flags]", About: "Run the built-in service mesh proxy. It forwards TCP connections over mutual TLS and enforces intentions.",
+		{Name: "connect proxy", Args: "[flags]", About: "Run the built-in service mesh proxy. It forwards TCP, HTTP and gRPC over mutual TLS and enforces intentions.",
 			Example: "lictor connect proxy -sidecar-for=web", New: mesh.NewConnectProxy},
 		{Name: "connect redirect-traffic", Args: "[flags] -proxy-uid=UID", About: "Redirect TCP traffic through a transparent proxy. Requires Linux, iptables and CAP_NET_ADMIN.",
 			Example: "lictor connect redirect-traffic -proxy-uid=1234 -proxy-id=web-sidecar-proxy -netns=/var/run/netns/web", New: envoy.NewRedirectTraffic},
