@@ -52,7 +52,7 @@ func (p *controlPlane) StreamAggregatedResources(stream discoveryv3.AggregatedDi
 	requested, last := map[string][]string{}, map[string][]string{}
 	for nonce := 1; ; nonce++ {
 		req, err := stream.Recv()
-		if err != nil {
+		if err != nil || p.t.Context().Err() != nil { // grpc-go rejects responses while it shuts down
 			return err
 		}
 		if req.ErrorDetail != nil {
