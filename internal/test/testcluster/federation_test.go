@@ -503,18 +503,15 @@ func TestClientReportsRemoteNoLeaderPromptly(t *testing.T) {
 func TestForwardedReadCountsOnce(t *testing.T) {
 	Federate(t, 2, 1, 1, `limits { request_limits { mode = "enforcing" read_rate = 3 } }`, func(f *Federation) {
 		f.DC(2).Leader().Put("k", "v")
-		local, refused := f.DC(1).Node("dc1-c1"), 0
+		local := f.DC(1).Node("dc1-c1")
+		// If opening a connection counted, every round would exceed the limit. Some do anyway, with the agents' own reads.
 		for range 10 {
 			f.DC(1).Sleep(10 * time.Minute) // closes idle connections
-			for range 3 {
-				if local.remoteValue(2, "k") != "v" {
-					refused++
-				}
+			if local.remoteValue(2, "k")+local.remoteValue(2, "k")+local.remoteValue(2, "k") == "vvv" {
+				return
 			}
 		}
-		if refused > 4 { // the agents' own reads count too
-			t.Errorf("%d of 30 reads are refused", refused)
-		}
+		t.Error("three reads in a row never fit a limit of three")
 	})
 }
 
