@@ -24,14 +24,14 @@ var alpn = map[string][]string{"http": {"http/1.1", "h2", "http/1.0"}, "http2": 
 // serveInbound authenticates a connection from the mesh, and then relays it or passes it to the HTTP server.
 func (c *connection) serveInbound(ctx context.Context, s *snapshot) error {
 	config := &s.settings.Config
-	if limit := int(config.MaxConnections); limit > 0 && c.number > limit {
+	if limit := config.MaxInboundConnections; limit > 0 && c.number > limit {
 		return fmt.Errorf("max_inbound_connections (%d) reached", limit)
 	}
 	var source identity
 	tlsConfig := s.credentials.serverConfig(&source)
 	tlsConfig.NextProtos = alpn[config.Protocol]
 	remote := relay.NewTLSConn(c.Conn, tls.Server, tlsConfig)
-	handshake, cancel := context.WithTimeout(ctx, cmp.Or(config.HandshakeTimeout.milliseconds(), defaultHandshakeTimeout))
+	handshake, cancel := context.WithTimeout(ctx, cmp.Or(milliseconds(config.HandshakeTimeoutMs), defaultHandshakeTimeout))
 	err := remote.HandshakeContext(handshake)
 	cancel()
 	switch {

@@ -81,7 +81,9 @@ func (h *inboundHTTP) Serve(x *forward.Exchange) error {
 	}
 	defer h.proxy.inbound.remove(access)
 	return x.Forward(forward.Route{
-		Protocol: config.Protocol, RequestTimeout: config.LocalRequestTimeout.milliseconds(), IdleTimeout: config.LocalIdleTimeout.milliseconds(),
+		Protocol:       config.Protocol,
+		RequestTimeout: milliseconds(orZero(config.LocalRequestTimeoutMs)),
+		IdleTimeout:    milliseconds(orZero(config.LocalIdleTimeoutMs)),
 	}, forward.Only(s.local))
 }
 

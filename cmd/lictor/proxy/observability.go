@@ -21,5 +21,5 @@ func (p *proxy) observeSettings(s *Settings) (observe.Settings, error) {
 	if errors.Is(err, errLoading) {
 		return observe.Settings{}, err
 	}
-	return observe.Settings{PrometheusAddr: s.Config.PrometheusAddr, AccessLogs: cmp.Or(s.AccessLogs, orZero(defaults).AccessLogs)}, nil
+	return observe.Settings{PrometheusAddr: s.Config.EnvoyPrometheusBindAddr, AccessLogs: cmp.Or(s.AccessLogs, orZero(defaults).AccessLogs)}, nil
 }

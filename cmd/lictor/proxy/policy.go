@@ -76,9 +76,9 @@ func newPolicy(s *Settings, intentions *intentionSet, jwt *configentry.JWTRequir
 	switch {
 	case httprule.RequiresJWT(jwt):
 		p.denyAll = needsEnvoy("the JWT requirement of " + name)
-	case s.Config.EnvoyListener != "":
+	case s.Config.EnvoyPublicListenerJSON != "":
 		p.denyAll = needsEnvoy("envoy_public_listener_json")
-	case s.Config.EnvoyCluster != "":
+	case s.Config.EnvoyLocalClusterJSON != "":
 		p.denyAll = needsEnvoy("envoy_local_cluster_json")
 	default:
 		p.denyAll = cmp.Or(checkExtensions(s.EnvoyExtensions, "inbound"),

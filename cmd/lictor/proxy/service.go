@@ -105,7 +105,7 @@ func (a address) dial(ctx context.Context) (net.Conn, error) {
 }
 
 func (s *Settings) localConnectTimeout() time.Duration {
-	return cmp.Or(s.Config.LocalConnectTimeout.milliseconds(), defaultLocalConnectTimeout)
+	return cmp.Or(milliseconds(s.Config.LocalConnectTimeoutMs), defaultLocalConnectTimeout)
 }
 
 func (s *Settings) localAddress() address {

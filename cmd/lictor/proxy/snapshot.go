@@ -51,7 +51,7 @@ func (p *proxy) buildSnapshot() *snapshot {
 	s := &snapshot{settings: settings, retained: newRetained(), upstreams: map[address]*route{}, replaced: make(chan struct{})}
 	var policyErr, observeErr error
 	s.observe, observeErr = p.observeSettings(settings)
-	if port := cmp.Or(int(settings.Config.BindPort), service.Port); port != 0 {
+	if port := cmp.Or(max(settings.Config.BindPort, 0), service.Port); port != 0 {
 		s.public = tcpAddress(cmp.Or(settings.Config.BindAddress, service.Address), port)
 		s.policy, policyErr = loadPolicy(p.watches, settings)
 	}
@@ -95,11 +95,11 @@ func (s *snapshot) warnUnsupported() {
 	}
 	s.warnings = append(s.warnings, s.policy.warnings...)
 	for _, key := range s.settings.Config.mistyped {
-		s.warnf("ignoring %s in Proxy.Config or proxy-defaults: it has the wrong type", key)
+		s.warnf("ignoring %s in Proxy.Config or proxy-defaults: it has the wrong type", key.Key())
 	}
 	for _, u := range s.settings.Upstreams {
 		for _, key := range u.Config.mistyped {
-			s.warnf("ignoring %s in the Config of upstream %s: it has the wrong type", key, u.DestinationName)
+			s.warnf("ignoring %s in the Config of upstream %s: it has the wrong type", key.Key(), u.DestinationName)
 		}
 	}
 	if s.settings.Mode == "transparent" {

@@ -17,7 +17,7 @@ import (
 	"lictor/catalog"
 )
 
-// ProxyConfig holds the keys of a proxy's opaque Config that affect its xDS resources. Other keys are allowed and ignored.
+// ProxyConfig holds the keys of a proxy's opaque Config that shape its listeners and clusters. Other keys are allowed and ignored.
 type ProxyConfig struct {
 	Protocol                  string
 	BindAddress               string
@@ -45,8 +45,8 @@ type ProxyConfig struct {
 	EnvoyGatewayRemoteTCPKeepaliveProbes   int
 }
 
-// launchConfig holds the keys of the same Config that `connect envoy` and `connect proxy` read.
-type launchConfig struct {
+// LaunchConfig holds the keys of the same Config that `connect envoy` and `connect proxy` read.
+type LaunchConfig struct {
 	LocalServiceAddress string
 	HandshakeTimeoutMs  int
 
@@ -158,7 +158,7 @@ func CheckProxy(p *catalog.Proxy) error {
 func checkKeyTypes(raw map[string]any) error {
 	_, keyErrs := DecodeConfig[ProxyConfig](raw)
 	if len(keyErrs) == 0 {
-		_, keyErrs = DecodeConfig[launchConfig](raw)
+		_, keyErrs = DecodeConfig[LaunchConfig](raw)
 	}
 	if len(keyErrs) > 0 {
 		return keyErrs[0]
