@@ -126,11 +126,14 @@ func (p pair) cpuSeconds(b *testing.B) (seconds float64) {
 	return seconds
 }
 
-// residentMiB returns the resident set size of a process, which includes the pages of its executable.
-func residentMiB(b *testing.B, pid int) float64 {
+// residentMiB returns the anonymous resident memory of a process, and its resident pages of files such as its executable,
+// which all processes of that program share.
+func residentMiB(b *testing.B, pid int) (private, shared float64) {
 	statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	must(b, err)
-	pages, err := strconv.Atoi(strings.Fields(string(statm))[1])
+	var size, resident, files float64
+	_, err = fmt.Sscan(string(statm), &size, &resident, &files)
 	must(b, err)
-	return float64(pages*os.Getpagesize()) / (1 << 20)
+	page := float64(os.Getpagesize()) / (1 << 20)
+	return (resident - files) * page, files * page
 }

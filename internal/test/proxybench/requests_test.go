@@ -68,10 +68,10 @@ func BenchmarkRequests(b *testing.B) {
 				must(b, conn.roundTrip())
 			}
 		}
-		idle := [2]float64{residentMiB(b, p.pids[0]), residentMiB(b, p.pids[1])}
+		idle, _ := p.memory(b)
 		p.profiles.save(b, "heap-idle", "heap?gc=1")
 		conns.load(b, roundTime)
-		busy := [2]float64{residentMiB(b, p.pids[0]), residentMiB(b, p.pids[1])}
+		busy, shared := p.memory(b)
 		p.profiles.save(b, "heap-busy", "heap?gc=1")
 		conns.close()
 		cost := totals[i].cpu / totals[i].requests
@@ -80,12 +80,23 @@ func BenchmarkRequests(b *testing.B) {
 			b.ReportMetric(cost*1e6, "cpu-µs/req")
 			b.ReportMetric(cost/(totals[0].cpu/totals[0].requests), "x-haproxy")
 			b.ReportMetric(totals[i].requests/(rounds*roundTime).Seconds(), "req/s")
+			b.ReportMetric(shared, "shared-MiB")
 			for j, direction := range directions() {
 				b.ReportMetric(idle[j], "idle-"+direction+"-MiB")
 				b.ReportMetric(busy[j], "busy-"+direction+"-MiB")
 			}
 		})
 	}
+}
+
+// memory returns the private memory of both proxies, and the larger of their shared memory.
+func (p pair) memory(b *testing.B) (private [2]float64, shared float64) {
+	for i, pid := range p.pids {
+		var files float64
+		private[i], files = residentMiB(b, pid)
+		shared = max(shared, files)
+	}
+	return private, shared
 }
 
 func cli(b *testing.B, stdin string, args ...string) {
