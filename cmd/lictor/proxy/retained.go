@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"lictor/cmd/lictor/proxy/balance"
 	"lictor/cmd/lictor/proxy/forward"
+	"lictor/cmd/lictor/proxy/relay"
 	"lictor/internal/mesh/configentry"
 )
 
@@ -84,7 +86,12 @@ func (r retainer) targetPools(t *target, c *credentials, timeout time.Duration) 
 	for _, e := range t.endpoints {
 		key.address = e.address
 		pools[e.name] = r.pool(key, func(ctx context.Context, isHTTP2 bool) (net.Conn, error) {
-			conn, err := e.dialTLS(ctx, configs[isHTTP2])
+			var conn *relay.TLSConn
+			var err error
+			// A handshake needs a large stack, which the goroutine of a client's connection would keep.
+			var handshake sync.WaitGroup
+			handshake.Go(func() { conn, err = e.dialTLS(ctx, configs[isHTTP2]) })
+			handshake.Wait()
 			if err != nil {
 				return nil, err
 			}

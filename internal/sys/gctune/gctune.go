@@ -19,6 +19,7 @@ import (
 const (
 	ServerHeadroom = 24 << 20 // minimum headroom of a server, in bytes
 	ClientHeadroom = 10 << 20 // minimum headroom of a client agent, which runs on every host
+	proxyHeadroom  = 8 << 20
 
 	smallPercent, smallHeadroom   = 150, 56 << 20 // percent of the live heap, up to this many bytes
 	mediumPercent, mediumHeadroom = 50, 112 << 20
@@ -32,13 +33,18 @@ var global tuner
 
 // Enable tunes the garbage collector now and after each collection, leaving at least minHeadroom bytes for the heap to grow. It
 // does nothing if GOGC is set.
-func Enable(minHeadroom uint64) {
+func Enable(minHeadroom uint64) { enable(minHeadroom, false) }
+
+// EnableForProxy is Enable for a sidecar. One runs beside every service, so its heap grows by half at most.
+func EnableForProxy() { enable(proxyHeadroom, true) }
+
+func enable(minHeadroom uint64, proxy bool) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	global.Lock()
 	first := global.minHeadroom == 0
-	global.minHeadroom = minHeadroom
+	global.minHeadroom, global.proxy = minHeadroom, proxy
 	global.Unlock()
 	global.adjust()
 	if first {
@@ -69,6 +75,7 @@ type tuner struct {
 	sync.Mutex
 	percent     int // last value set; 0 before the first adjustment
 	minHeadroom uint64
+	proxy       bool
 	conserving  int // number of active ConserveMemory calls
 }
 
@@ -88,7 +95,11 @@ func (t *tuner) adjust() {
 	if t.minHeadroom == 0 {
 		return
 	}
-	want := percentFor(readHeap(), t.minHeadroom, t.conserving > 0)
+	h := readHeap()
+	want := percentFor(h, t.minHeadroom, t.conserving > 0)
+	if t.proxy {
+		want = proxyPercentFor(h)
+	}
 	if diff := want - t.percent; diff*10 > t.percent || diff*10 < -t.percent {
 		t.percent = want
 		debug.SetGCPercent(want)
@@ -117,6 +128,10 @@ func readMetric(name string) uint64 {
 // minHeapGoal is the runtime's minimum heap goal at GOGC=100; it scales with GOGC. Assuming a smaller live heap at startup would
 // delay the first collection until 100 MiB.
 const minHeapGoal = 4 << 20
+
+func proxyPercentFor(h heap) int {
+	return max(mediumPercent, int(proxyHeadroom*100/max(h.live, minHeapGoal)))
+}
 
 // percentFor returns the GC percentage for a heap, with at least minHeadroom bytes of headroom.
 func percentFor(h heap, minHeadroom uint64, conserve bool) int {

@@ -56,3 +56,11 @@ func TestConserveMemoryCountsCallers(t *testing.T) {
 		t.Errorf("%d active calls with both done, want 0", global.conserving)
 	}
 }
+
+func TestProxyPercent(t *testing.T) {
+	for live, want := range map[uint64]int{1 << 20: 200, 8 << 20: 100, 16 << 20: 50, 1 << 30: 50} {
+		if got := proxyPercentFor(heap{live, live}); got != want {
+			t.Errorf("%d bytes live: got %d%%, want %d%%", live, got, want)
+		}
+	}
+}

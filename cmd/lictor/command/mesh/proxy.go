@@ -18,6 +18,7 @@ import (
 	"lictor/cmd/lictor/client"
 	"lictor/cmd/lictor/proxy"
 	"lictor/internal/logging"
+	"lictor/internal/sys/gctune"
 )
 
 // builtinProxy holds the flags of "lictor connect proxy".
@@ -108,6 +109,7 @@ func (o *builtinProxy) run(ctx context.Context, cn *cli.Connection) error {
 		}
 		defer server.Close()
 	}
+	gctune.EnableForProxy()
 	return proxy.Run(ctx, o.config)
 }
 
