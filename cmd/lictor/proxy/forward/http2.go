@@ -231,6 +231,10 @@ func (c *http2Conn) roundTrip(x *Exchange) (*http.Response, error) {
 		}
 		return nil, err
 	}
+	if res.ContentLength > 0 && (res.StatusCode == http.StatusNoContent || res.StatusCode == http.StatusNotModified) {
+		res.Body.Close() // net/http would report the body as missing
+		res.Body, res.ContentLength = http.NoBody, 0
+	}
 	// net/http does not notice the end of the context while it waits to send the request body.
 	body := res.Body
 	res.Body = http2Body{body, c, context.AfterFunc(x.ctx, func() { body.Close() })}

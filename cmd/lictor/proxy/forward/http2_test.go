@@ -1,0 +1,53 @@
+package forward
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+)
+
+// rawHTTP2Service answers each request with header blocks, written as "name=value name=value", and a body unless it is empty.
+func rawHTTP2Service(t *testing.T, body string, blocks ...string) string {
+	return listen(t, func(conn net.Conn) {
+		defer conn.Close()
+		io.CopyN(io.Discard, conn, int64(len(http2.ClientPreface)))
+		framer := http2.NewFramer(conn, conn)
+		framer.WriteSettings()
+		for frame, err := framer.ReadFrame(); err == nil; frame, err = framer.ReadFrame() {
+			request, ok := frame.(*http2.HeadersFrame)
+			if !ok {
+				continue
+			}
+			for i, block := range blocks {
+				var encoded bytes.Buffer
+				encoder := hpack.NewEncoder(&encoded)
+				for field := range strings.FieldsSeq(block) {
+					name, value, _ := strings.Cut(field, "=")
+					encoder.WriteField(hpack.HeaderField{Name: name, Value: value, Sensitive: true})
+				}
+				end := body == "" && i == len(blocks)-1
+				framer.WriteHeaders(http2.HeadersFrameParam{StreamID: request.StreamID, BlockFragment: encoded.Bytes(), EndHeaders: true, EndStream: end})
+			}
+			if body != "" {
+				framer.WriteData(request.StreamID, true, []byte(body))
+			}
+		}
+	})
+}
+
+func TestLengthOfResponseWithoutBody(t *testing.T) {
+	for _, status := range []string{"204", "304"} {
+		c := newTestProxy(t, Route{Protocol: "http2"}, rawHTTP2Service(t, "", ":status="+status+" content-length=5")).connect(t)
+		for range 2 {
+			c.send("GET / HTTP/1.1\nHost: h\n\n")
+			if head := c.head(); !strings.HasPrefix(head, "HTTP/1.1 "+status) {
+				t.Errorf("status %s: got %q", status, head)
+			}
+		}
+	}
+}
