@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -212,6 +213,9 @@ func (c *http2Conn) roundTrip(x *Exchange) (*http.Response, error) {
 	trace := &httptrace.ClientTrace{
 		WroteHeaderField: func(string, []string) { sent.Store(true) },
 		Got1xxResponse: func(status int, header textproto.MIMEHeader) error {
+			if status == http.StatusSwitchingProtocols {
+				return errors.New("invalid status 101 in HTTP/2")
+			}
 			informing.Lock()
 			defer informing.Unlock()
 			if !returned {
@@ -224,6 +228,10 @@ func (c *http2Conn) roundTrip(x *Exchange) (*http.Response, error) {
 	informing.Lock()
 	returned = true
 	informing.Unlock()
+	if err == nil && (res.StatusCode < http.StatusOK || res.StatusCode > 999) { // WriteHeader would panic
+		res.Body.Close()
+		err = fmt.Errorf("invalid status %d", res.StatusCode)
+	}
 	if err != nil {
 		c.release()
 		if !sent.Load() || refused(err) {

@@ -51,3 +51,13 @@ func TestLengthOfResponseWithoutBody(t *testing.T) {
 		}
 	}
 }
+
+func TestInvalidHTTP2Status(t *testing.T) {
+	for _, blocks := range [][]string{{":status=99"}, {":status=1000"}, {":status=101", ":status=200"}} {
+		c := newTestProxy(t, Route{Protocol: "http2"}, rawHTTP2Service(t, "", blocks...)).connect(t)
+		c.send("GET / HTTP/1.1\nHost: h\n\n")
+		if head := c.head(); !strings.HasPrefix(head, "HTTP/1.1 502 ") {
+			t.Errorf("%s: got %q", blocks, head)
+		}
+	}
+}
