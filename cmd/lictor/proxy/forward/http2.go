@@ -239,6 +239,9 @@ func (c *http2Conn) roundTrip(x *Exchange) (*http.Response, error) {
 		}
 		return nil, err
 	}
+	if res.ContentLength < 0 {
+		delete(res.Header, "Content-Length") // it is repeated or invalid, and net/http will not check the body against it
+	}
 	if res.ContentLength > 0 && (res.StatusCode == http.StatusNoContent || res.StatusCode == http.StatusNotModified) {
 		res.Body.Close() // net/http would report the body as missing
 		res.Body, res.ContentLength = http.NoBody, 0

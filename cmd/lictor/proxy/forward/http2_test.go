@@ -61,3 +61,11 @@ func TestInvalidHTTP2Status(t *testing.T) {
 		}
 	}
 }
+
+func TestUncheckedLengthIsNotForwarded(t *testing.T) {
+	for _, lengths := range []string{"content-length=5 content-length=2", "content-length=+2"} {
+		c := newTestProxy(t, Route{Protocol: "http2"}, rawHTTP2Service(t, "hello", ":status=200 "+lengths)).connect(t)
+		c.send("GET / HTTP/1.1\nHost: h\n\n")
+		expect(t, lengths, c.head(), "HTTP/1.1 200 OK\nTransfer-Encoding: chunked\n")
+	}
+}
