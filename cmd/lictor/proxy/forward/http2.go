@@ -14,7 +14,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -208,26 +207,19 @@ func (c *http2Conn) release() {
 
 func (c *http2Conn) roundTrip(x *Exchange) (*http.Response, error) {
 	var sent atomic.Bool
-	var informing sync.Mutex // keeps 1xx responses, which arrive on the connection's goroutine, from following the result
-	returned := false
+	var informational informationalQueue
 	trace := &httptrace.ClientTrace{
 		WroteHeaderField: func(string, []string) { sent.Store(true) },
 		Got1xxResponse: func(status int, header textproto.MIMEHeader) error {
 			if status == http.StatusSwitchingProtocols {
 				return errors.New("invalid status 101 in HTTP/2")
 			}
-			informing.Lock()
-			defer informing.Unlock()
-			if !returned {
-				x.copyInformational(status, http.Header(header))
-			}
+			informational.add(func() { x.copyInformational(status, http.Header(header)) })
 			return nil
 		},
 	}
 	res, err := c.client.RoundTrip(x.http2Request().WithContext(httptrace.WithClientTrace(x.ctx, trace)))
-	informing.Lock()
-	returned = true
-	informing.Unlock()
+	informational.close()
 	if err == nil && (res.StatusCode < http.StatusOK || res.StatusCode > 999) { // WriteHeader would panic
 		res.Body.Close()
 		err = fmt.Errorf("invalid status %d", res.StatusCode)

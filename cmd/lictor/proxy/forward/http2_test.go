@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -68,4 +69,27 @@ func TestUncheckedLengthIsNotForwarded(t *testing.T) {
 		c.send("GET / HTTP/1.1\nHost: h\n\n")
 		expect(t, lengths, c.head(), "HTTP/1.1 200 OK\nTransfer-Encoding: chunked\n")
 	}
+}
+
+// stall sends a request from a client that reads nothing and has no socket buffer.
+func (p *testProxy) stall(t *testing.T, path string) {
+	client, server := net.Pipe()
+	t.Cleanup(func() { client.Close() })
+	p.Server.Serve(server, p)
+	newRawConn(client).send("GET " + path + " HTTP/1.1\nHost: h\n\n")
+}
+
+func TestEarlyHintsForStalledClientBlockNoOther(t *testing.T) {
+	hinted := make(chan bool, 1)
+	p := newTestProxy(t, Route{Protocol: "http2"}, service(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/hints" {
+			w.Header().Set("Link", "</style.css>") // with a header, WriteHeader waits until the frame is written
+			w.WriteHeader(http.StatusEarlyHints)
+			hinted <- true
+		}
+	}))
+	p.stall(t, "/hints")
+	receive(t, hinted)
+	res, _ := fetch(t, newClient(t, false), p.request("GET", "/", nil))
+	expect(t, "status", res.StatusCode, 200)
 }
