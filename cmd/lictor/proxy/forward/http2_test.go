@@ -93,3 +93,16 @@ func TestEarlyHintsForStalledClientBlockNoOther(t *testing.T) {
 	res, _ := fetch(t, newClient(t, false), p.request("GET", "/", nil))
 	expect(t, "status", res.StatusCode, 200)
 }
+
+func TestStalledDownloadsBlockNoOther(t *testing.T) {
+	const downloads = 70
+	window, written := make([]byte, http2Settings.MaxReceiveBufferPerStream), make(chan bool, downloads)
+	p := newTestProxy(t, Route{Protocol: "http2"}, service(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Write(window)
+		written <- true
+	}))
+	for range downloads {
+		p.stall(t, "/")
+		receive(t, written)
+	}
+}

@@ -27,8 +27,8 @@ const (
 	maxDrainGrace = time.Second
 )
 
-// The streams of an HTTP/2 connection share its window, which is large so that a stalled stream does not block the others.
-var http2Settings = &http.HTTP2Config{MaxConcurrentStreams: 1024, MaxReceiveBufferPerStream: 1 << 20, MaxReceiveBufferPerConnection: 64 << 20}
+// The streams of an HTTP/2 connection share its window, which covers all of them so that stalled streams do not block the others.
+var http2Settings = &http.HTTP2Config{MaxConcurrentStreams: 1024, MaxReceiveBufferPerStream: 1 << 20, MaxReceiveBufferPerConnection: 1024 << 20}
 
 var errNotHTTP = errors.New(`the client sent no valid HTTP request: if the service does not speak HTTP, set its protocol to "tcp"`)
 
