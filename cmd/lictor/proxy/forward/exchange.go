@@ -78,6 +78,11 @@ func (x *Exchange) readRequest() error {
 	case err != nil:
 		return BadRequest(err)
 	}
+	for name := range r.Trailer {
+		if !httpguts.ValidHeaderFieldName(name) {
+			return BadRequest(fmt.Errorf("invalid trailer name %q", name))
+		}
+	}
 	x.websocket = r.Proto == "HTTP/1.1" && r.Method == http.MethodGet && r.ContentLength == 0 && isWebSocketUpgrade(r.Header)
 	acceptsTrailers := httpguts.HeaderValuesContainsToken(r.Header["Te"], "trailers")
 	expectsContinue := r.ProtoMajor == 1 && httpguts.HeaderValuesContainsToken(r.Header["Expect"], "100-continue")

@@ -283,3 +283,11 @@ func TestOnlyWebSocketsAreTunnelled(t *testing.T) {
 		t.Errorf("a revoked WebSocket: got %v", err)
 	}
 }
+
+func TestInvalidTrailerNameIsTheClientsError(t *testing.T) {
+	c := newTestProxy(t, Route{Protocol: "http2"}, rawHTTP2Service(t, "", ":status=200")).connect(t)
+	c.send("POST / HTTP/1.1\nHost: h\nTransfer-Encoding: chunked\nTrailer: a b\n\n0\n\n")
+	if head := c.head(); !strings.HasPrefix(head, "HTTP/1.1 400 ") {
+		t.Errorf("got %q", head)
+	}
+}
