@@ -291,3 +291,16 @@ func TestInvalidTrailerNameIsTheClientsError(t *testing.T) {
 		t.Errorf("got %q", head)
 	}
 }
+
+func TestCloseDoesNotCompleteHTTP10Response(t *testing.T) {
+	addr, _ := rawService(t, "HTTP/1.1 200 OK\nTransfer-Encoding: chunked\n\n1\na\n")
+	p := newTestProxy(t, Route{Protocol: "http"}, addr)
+	c := p.connect(t)
+	c.send("GET / HTTP/1.0\n\n")
+	c.head()
+	must(c.reader.ReadByte())
+	p.Close()
+	if _, err := io.ReadAll(c.reader); err == nil {
+		t.Error("a truncated response looks complete")
+	}
+}

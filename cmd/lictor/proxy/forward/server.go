@@ -106,6 +106,7 @@ func (s *Server) Close() {
 func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	conn := r.Context().Value(connKey{}).(*clientConn)
 	conn.spokeHTTP.Store(true)
+	conn.resetOnClose.Store(!r.ProtoAtLeast(1, 1))
 	x := newExchange(s, w, r)
 	conn.handler.Begin(x)
 	err := x.readRequest()
@@ -116,6 +117,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	x.finish()
 	conn.handler.End(x, err)
 	if complete {
+		conn.resetOnClose.Store(false)
 		return
 	}
 	// A truncated response must not look complete.
@@ -134,6 +136,7 @@ type clientConn struct {
 	net.Conn
 	handler            Handler
 	spokeHTTP, refused atomic.Bool
+	resetOnClose       atomic.Bool // an HTTP/1.0 response is unfinished, and an orderly close would complete it
 	closing            sync.Once
 }
 
@@ -155,6 +158,9 @@ func (c *clientConn) CloseWrite() error {
 
 // Close closes the connection and tells its handler.
 func (c *clientConn) Close() error {
+	if c.resetOnClose.Load() {
+		relay.Reset(c)
+	}
 	err := c.Conn.Close()
 	c.closing.Do(func() {
 		var reason error
