@@ -11,8 +11,8 @@ import (
 
 // A request can be sent again only while its whole body is kept.
 const (
-	keptForResend = 64 << 10 // enough for a request that an HTTP/2 server leaves unprocessed
-	keptForRetry  = 1 << 20  // on a route with retries
+	keptForResend = 64 << 10 // for an HTTP/1.1 connection that is refused at the end of its TLS handshake
+	keptForRetry  = 1 << 20  // on a route with retries, and for HTTP/2, whose servers may leave a request unprocessed
 	maxKeptBytes  = 64 << 20 // of all requests
 )
 

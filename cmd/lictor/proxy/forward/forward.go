@@ -38,7 +38,7 @@ type Instances interface {
 // Forward sends the request and copies the response.
 func (x *Exchange) Forward(route Route, instances Instances) error {
 	http2 := x.usesHTTP2(route.Protocol)
-	x.startRequest(&route)
+	x.startRequest(&route, http2)
 	if l := route.Limiter; l != nil {
 		if err := l.acquire(x, !http2); err != nil {
 			return err
@@ -72,7 +72,7 @@ func (x *Exchange) usesHTTP2(protocol string) bool {
 }
 
 // startRequest starts the timeouts, and reading a body that is still to come.
-func (x *Exchange) startRequest(route *Route) {
+func (x *Exchange) startRequest(route *Route, http2 bool) {
 	x.timers.abort, x.timers.request, x.timers.idleTimeout = x.cancel, route.RequestTimeout, route.IdleTimeout
 	x.timers.active()
 	if x.stream == nil {
@@ -80,7 +80,7 @@ func (x *Exchange) startRequest(route *Route) {
 		return
 	}
 	x.stream.limit = keptForResend
-	if route.Retry.retries > 0 {
+	if http2 || route.Retry.retries > 0 {
 		x.stream.limit = keptForRetry
 	}
 	if x.stream.expectsContinue {

@@ -2,10 +2,12 @@ package forward
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/net/http2"
@@ -105,4 +107,33 @@ func TestStalledDownloadsBlockNoOther(t *testing.T) {
 		p.stall(t, "/")
 		receive(t, written)
 	}
+}
+
+func TestUploadSurvivesDrain(t *testing.T) {
+	window := http2Settings.MaxReceiveBufferPerStream
+	var gone atomic.Bool
+	draining := listen(t, func(conn net.Conn) {
+		defer conn.Close()
+		if gone.Swap(true) {
+			return
+		}
+		io.CopyN(io.Discard, conn, int64(len(http2.ClientPreface)))
+		framer := http2.NewFramer(conn, conn)
+		framer.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: uint32(window)})
+		framer.WriteWindowUpdate(0, uint32(window))
+		received := 0
+		for frame, err := framer.ReadFrame(); err == nil; frame, err = framer.ReadFrame() {
+			if data, ok := frame.(*http2.DataFrame); ok {
+				received += len(data.Data())
+			}
+			if received == window { // the most that can be in flight when GOAWAY arrives
+				framer.WriteGoAway(0, http2.ErrCodeNo, nil)
+			}
+		}
+	})
+	p := newTestProxy(t, Route{Protocol: "http2"}, draining, service(t, func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, must(io.Copy(io.Discard, r.Body)))
+	}))
+	_, got := fetch(t, newClient(t, false), p.request("POST", "/", bytes.NewReader(make([]byte, 2*window))))
+	expect(t, "bytes received", got, fmt.Sprint(2*window))
 }

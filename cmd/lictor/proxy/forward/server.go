@@ -25,10 +25,15 @@ const (
 	clientIdleTimeout = time.Hour
 	// maxDrainGrace is how long idle connections stay open during a drain.
 	maxDrainGrace = time.Second
+	// streamWindow is less than the calling proxy keeps of a body, so it can resend any request that crosses a GOAWAY.
+	streamWindow = keptForRetry - 2*len(copyBuffer{})
+	maxStreams   = 1024
 )
 
 // The streams of an HTTP/2 connection share its window, which covers all of them so that stalled streams do not block the others.
-var http2Settings = &http.HTTP2Config{MaxConcurrentStreams: 1024, MaxReceiveBufferPerStream: 1 << 20, MaxReceiveBufferPerConnection: 1024 << 20}
+var http2Settings = &http.HTTP2Config{
+	MaxConcurrentStreams: maxStreams, MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: maxStreams * streamWindow,
+}
 
 var errNotHTTP = errors.New(`the client sent no valid HTTP request: if the service does not speak HTTP, set its protocol to "tcp"`)
 
