@@ -289,3 +289,27 @@ func TestDrainAsksClientsToLeave(t *testing.T) {
 	expect(t, "status", res.StatusCode, 200)
 	expect(t, "Connection: close", res.Close, true)
 }
+
+func TestServiceThatClosesAfterRespondingGetsTimeToDoSo(t *testing.T) {
+	conns := make(chan net.Conn, 10)
+	pool := newTestProxy(t, Route{}, listen(t, func(conn net.Conn) { conns <- conn })).pools[0]
+	get := func() *http1Conn { return must(pool.getHTTP1(t.Context())) }
+	justUsed := func(c *http1Conn) {
+		pool.putIdle(c)
+		c.idleSince = time.Now().Add(time.Hour)
+	}
+	first := get()
+	justUsed(first)
+	expect(t, "reused at once", get() == first, true)
+
+	justUsed(first)
+	receive(t, conns).Close()
+	second := get()
+	justUsed(second)
+	third := get()
+	defer third.Close()
+	expect(t, "reused at once after an early close", third == second, false)
+	second.idleSince = time.Now().Add(-settleTime)
+	expect(t, "reused later", get() == second, true)
+	second.Close()
+}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -45,6 +46,7 @@ func (p *Pool) getHTTP1(ctx context.Context) (*http1Conn, error) {
 			return c, nil
 		}
 		c.socket.Close()
+		c.noteClosed()
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
@@ -58,13 +60,23 @@ func (p *Pool) getHTTP1(ctx context.Context) (*http1Conn, error) {
 func (p *Pool) takeIdle() *http1Conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	last := len(p.idle) - 1
-	if last < 0 {
-		return nil
+	now := time.Now()
+	for i, c := range slices.Backward(p.idle) {
+		if now.After(p.settleUntil) || now.Sub(c.idleSince) >= settleTime {
+			p.idle = slices.Delete(p.idle, i, i+1)
+			return c
+		}
 	}
-	c := p.idle[last]
-	p.idle[last], p.idle = nil, p.idle[:last]
-	return c
+	return nil
+}
+
+// noteClosed is called when the instance has closed a connection that could have carried a request.
+func (c *http1Conn) noteClosed() {
+	if time.Since(c.idleSince) < earlyClose {
+		c.pool.mu.Lock()
+		defer c.pool.mu.Unlock()
+		c.pool.settleUntil = time.Now().Add(settlePeriod)
+	}
 }
 
 func (p *Pool) putIdle(c *http1Conn) {

@@ -15,6 +15,9 @@ import (
 const (
 	maxIdleConns    = 1024 // HTTP/1.1, per instance
 	poolIdleTimeout = time.Minute
+	// Some applications close a connection after a response without saying so, and a request sent in between is lost. After
+	// seeing that, a pool for a while reuses only connections that have stayed open for settleTime.
+	earlyClose, settleTime, settlePeriod = time.Second, 20 * time.Millisecond, time.Minute
 	// maxResends limits how often a request is sent again that an HTTP/2 server says it has not processed.
 	maxResends = 3
 )
@@ -28,13 +31,14 @@ type Pool struct {
 	dial    Dialer
 	timeout time.Duration // for connecting
 
-	mu         sync.Mutex
-	idle       []*http1Conn // the most recently used is last
-	shared     []*http2Conn
-	connecting *http2Dial
-	http1Until time.Time   // until when the instance is taken not to speak HTTP/2
-	cleanup    *time.Timer // nil unless closeIdle is due
-	retired    bool
+	mu          sync.Mutex
+	idle        []*http1Conn // the most recently used is last
+	shared      []*http2Conn
+	connecting  *http2Dial
+	http1Until  time.Time // until when the instance is taken not to speak HTTP/2
+	settleUntil time.Time
+	cleanup     *time.Timer // nil unless closeIdle is due
+	retired     bool
 }
 
 // NewPool returns a pool without connections.
@@ -78,7 +82,7 @@ func (p *Pool) closeIdle() {
 
 // scheduleCleanup needs p.mu.
 func (p *Pool) scheduleCleanup() {
-	if p.cleanup == nil && !p.retired && len(p.idle)+len(p.shared) > 0 {
+	if p.cleanup == nil && len(p.idle)+len(p.shared) > 0 {
 		p.cleanup = time.AfterFunc(poolIdleTimeout/2, p.closeIdle)
 	}
 }
@@ -103,6 +107,9 @@ func (p *Pool) roundTrip(x *Exchange, http2 bool) (*http.Response, error) {
 		return nil, p.connectError(err)
 	}
 	res, err := c.roundTrip(x)
+	if err != nil && x.ctx.Err() == nil {
+		c.noteClosed()
+	}
 	if certificateRefused(err) {
 		return nil, p.connectError(err)
 	}
