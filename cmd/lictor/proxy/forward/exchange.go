@@ -14,10 +14,15 @@ import (
 
 	"lictor/cmd/lictor/proxy/httprule"
 	"lictor/cmd/lictor/proxy/observe"
+	"lictor/internal/retry"
 )
 
-// smallBodyBytes is the size up to which a body of known length is read before the request is sent.
-const smallBodyBytes = 16 << 10
+const (
+	// smallBodyBytes is the size up to which a body of known length is read before the request is sent.
+	smallBodyBytes = 16 << 10
+	// halfCloseGrace is how long a request continues after an HTTP/1.x client has closed its side. It may still be reading.
+	halfCloseGrace = time.Second
+)
 
 // An Exchange is one request and its response.
 type Exchange struct {
@@ -27,11 +32,12 @@ type Exchange struct {
 	// CloseConnection asks the client to send no further request on this connection.
 	CloseConnection bool
 
-	server *Server
-	w      http.ResponseWriter
-	in     *http.Request
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	server  *Server
+	w       http.ResponseWriter
+	in      *http.Request
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	unwatch func() bool // stops watching the client
 
 	websocket bool
 	smallBody []byte
@@ -44,8 +50,17 @@ func newExchange(s *Server, w http.ResponseWriter, r *http.Request) *Exchange {
 	x := &Exchange{server: s, w: w, in: r, Record: observe.Request{
 		Client: r.RemoteAddr, Method: r.Method, Host: r.Host, Target: r.RequestURI, Protocol: r.Proto, RequestHeader: r.Header, Start: time.Now(),
 	}}
-	x.ctx, x.cancel = context.WithCancelCause(r.Context())
+	x.ctx, x.cancel = context.WithCancelCause(context.Background())
+	x.unwatch = context.AfterFunc(r.Context(), x.clientDone)
 	return x
+}
+
+// clientDone is called when the client has closed the connection or stream, or the server stops.
+func (x *Exchange) clientDone() {
+	if x.in.ProtoMajor == 1 {
+		retry.Wait(x.server.ctx, x.ctx.Done(), halfCloseGrace)
+	}
+	x.cancel(nil)
 }
 
 // Context ends when the client leaves or the exchange is aborted.
@@ -117,6 +132,9 @@ func (x *Exchange) restoreHeader(name, value string) {
 }
 
 func (x *Exchange) bodyError(err error) error {
+	if x.in.Context().Err() != nil {
+		return cmp.Or[error](x.Err(), &failure{clientClosed, err})
+	}
 	return cmp.Or(x.Err(), BadRequest(fmt.Errorf("read the request body: %w", err)))
 }
 
@@ -201,6 +219,7 @@ func (x *Exchange) fail(err error) (complete bool) {
 }
 
 func (x *Exchange) finish() {
+	x.unwatch()
 	x.cancel(nil)
 	x.timers.stop()
 	x.Record.BytesReceived = int64(len(x.smallBody))

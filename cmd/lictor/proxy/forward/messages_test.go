@@ -2,6 +2,7 @@ package forward
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -303,4 +304,18 @@ func TestCloseDoesNotCompleteHTTP10Response(t *testing.T) {
 	if _, err := io.ReadAll(c.reader); err == nil {
 		t.Error("a truncated response looks complete")
 	}
+}
+
+func TestClientThatHalfClosesGetsItsResponse(t *testing.T) {
+	p := newTestProxy(t, Route{Protocol: "http"})
+	p.pools = []*Pool{NewPool("service", patience, func(ctx context.Context, _ bool) (net.Conn, error) {
+		<-p.current.Load().in.Context().Done() // the proxy has read the end of the client's data
+		addr, _ := rawService(t, "HTTP/1.1 204 No Content\n\n")
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	})}
+	t.Cleanup(p.pools[0].Retire)
+	c := p.connect(t)
+	c.send("GET / HTTP/1.1\nHost: h\n\n")
+	c.Conn.(*net.TCPConn).CloseWrite()
+	expect(t, "response", c.head(), "HTTP/1.1 204 No Content\n")
 }

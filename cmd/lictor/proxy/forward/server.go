@@ -51,6 +51,7 @@ type Handler interface {
 
 // A Server reads HTTP/1.x and HTTP/2 requests from connections that are already accepted and authenticated.
 type Server struct {
+	ctx       context.Context
 	http      http.Server
 	queue     connQueue
 	draining  atomic.Bool
@@ -61,7 +62,7 @@ type connKey struct{}
 
 // NewServer starts a server. The end of ctx aborts all requests and WebSockets.
 func NewServer(ctx context.Context, log *slog.Logger) *Server {
-	s := &Server{queue: connQueue{conns: make(chan net.Conn), closed: make(chan struct{})}}
+	s := &Server{ctx: ctx, queue: connQueue{conns: make(chan net.Conn), closed: make(chan struct{})}}
 	s.http = http.Server{
 		Handler:     http.HandlerFunc(s.serveHTTP),
 		BaseContext: func(net.Listener) context.Context { return ctx },
