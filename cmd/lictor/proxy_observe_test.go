@@ -93,3 +93,16 @@ func TestProxyReportsConnections(t *testing.T) {
 	m.awaitMetrics(inboundMetrics, "tcp_relayed"+inbound+"1", "tcp_open"+inbound+"0", "tcp_denied"+inbound+"2")
 	m.awaitMetrics(outboundMetrics, "tcp_open"+outbound+"0")
 }
+
+func TestDrainingProxyFreesItsMetricsPort(t *testing.T) {
+	t.Parallel()
+	m := newTestMesh(t, "")
+	m.sidecar("db", "db1")
+	metrics := "-metrics-addr=" + testport.Addr(t)
+	old, addr := m.upstream("db", metrics, "-drain-timeout=1m")
+	conn := m.connect(addr, "db1")
+	old.stop()
+	old.logs("draining connections")
+	m.upstream("db", metrics)
+	m.expectOpen(conn)
+}

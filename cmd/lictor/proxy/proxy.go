@@ -118,6 +118,7 @@ func (p *proxy) refresh() *snapshot {
 // drain stops accepting and waits for open connections. Intention changes still apply to them.
 func (p *proxy) drain() {
 	p.closeListeners()
+	p.observer.StopMetrics()
 	p.Log.Info("draining connections", "timeout", p.DrainTimeout)
 	ctx, drained := context.WithTimeout(context.Background(), p.DrainTimeout)
 	go p.http.Drain(ctx, p.DrainTimeout)

@@ -45,7 +45,7 @@ type Settings struct {
 	AccessLogs     catalog.AccessLogs
 }
 
-// An Observer holds one proxy's metrics and access log. One goroutine calls Configure and Close. The other methods are safe for
+// An Observer holds one proxy's metrics and access log. One goroutine calls Configure, StopMetrics and Close. The other methods are safe for
 // concurrent use, also after Close, and never wait for I/O.
 type Observer struct {
 	options   Options
@@ -53,10 +53,11 @@ type Observer struct {
 	metrics   *metrics
 	accessLog atomic.Pointer[accessLog] // nil if disabled
 
-	// Only Configure and Close use these.
-	settings Settings
-	server   *metricsServer // nil if disabled
-	flushing sync.WaitGroup // replaced access logs
+	// Only that goroutine uses these.
+	settings       Settings
+	metricsStopped bool
+	server         *metricsServer // nil if disabled
+	flushing       sync.WaitGroup // replaced access logs
 }
 
 // New returns an Observer, which the caller must close. It fails if the address or file of o cannot be opened.
@@ -81,7 +82,7 @@ func New(o Options, log *slog.Logger) (*Observer, error) {
 
 // Configure applies the settings that have changed. It logs a warning for those that it cannot apply.
 func (o *Observer) Configure(s Settings) {
-	if o.options.MetricsAddr == "" && s.PrometheusAddr != o.settings.PrometheusAddr {
+	if !o.metricsStopped && o.options.MetricsAddr == "" && s.PrometheusAddr != o.settings.PrometheusAddr {
 		o.stopServer()
 		if s.PrometheusAddr != "" {
 			o.server = serveMetricsWithRetries(s.PrometheusAddr, o.metrics.registry.Prometheus(), o.log)
@@ -99,6 +100,12 @@ func (o *Observer) Record(r *Request) {
 	if l := o.accessLog.Load(); l != nil {
 		l.write(r)
 	}
+}
+
+// StopMetrics frees the metrics port for the proxy that replaces this one.
+func (o *Observer) StopMetrics() {
+	o.stopServer()
+	o.metricsStopped = true
 }
 
 // Close stops serving metrics, and waits up to a second for the access log to be written.
