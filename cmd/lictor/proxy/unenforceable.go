@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -42,6 +43,19 @@ func Unenforceable(s *Settings, rules Rules) (problems []Problem) {
 		problems = append(problems, Problem{Text: "ignoring RateLimits in service-defaults: requests are not limited", Ignored: true})
 	}
 	return problems
+}
+
+// UnenforceableRoutes lists the routes that a proxy ignores or fails, given the agent's response with a service's discovery chain.
+func UnenforceableRoutes(service string, response json.RawMessage) (problems []Problem, err error) {
+	var decoded chainResponse
+	if err := json.Unmarshal(response, &decoded); err != nil {
+		return nil, err
+	}
+	err = decoded.Chain.compile(service)
+	for _, text := range decoded.Chain.warnings {
+		problems = append(problems, Problem{Text: text})
+	}
+	return problems, err
 }
 
 func inboundDenials(s *Settings, rules Rules) []string {

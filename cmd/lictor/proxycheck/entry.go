@@ -11,7 +11,7 @@ import (
 )
 
 // Entry reports the settings of a config entry, which has just been written, that built-in proxies cannot enforce. It sends no
-// request unless the entry has a setting that some proxy could fail to enforce. If it cannot see all affected proxies, its findings
+// request unless the entry has routes, or a setting that some proxy could fail to enforce. If it cannot see all affected proxies, its findings
 // are conditional.
 func Entry(ctx context.Context, cl *client.Client, e *configentry.Entry) Report {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -23,6 +23,8 @@ func Entry(ctx context.Context, cl *client.Client, e *configentry.Entry) Report 
 	c := &checker{client: cl}
 	var possible []proxy.Problem
 	switch content := content.(type) {
+	case *configentry.Router, *configentry.Splitter:
+		return c.checkRoutes(ctx, e.Name)
 	case *configentry.Intentions:
 		possible, err = c.checkIntentions(ctx, e.Name, content)
 	case *configentry.ServiceSettings:

@@ -43,5 +43,6 @@ func Service(ctx context.Context, cl *client.Client, service string) (Report, er
 			return Report{}, err
 		}
 	}
+	c.examineUpstreams(ctx, sidecars)
 	return c.report, nil
 }
