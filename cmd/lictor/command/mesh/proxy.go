@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/pprof"
@@ -89,7 +90,9 @@ func (o *builtinProxy) run(ctx context.Context, cn *cli.Connection) error {
 	defer logger.Close()
 	o.config.Log = logger.Slog().With(logging.Module, "proxy")
 
-	local := *cn
+	local, console := *cn, *cn.Console
+	console.Err = logging.Standard(o.config.Log, slog.LevelWarn).Writer() // for notices about rate limits
+	local.Console = &console
 	local.Datacenter = "" // -datacenter applies only to -upstream
 	if o.config.Client, err = local.Client(); err != nil {
 		return err
