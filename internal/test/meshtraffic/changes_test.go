@@ -120,6 +120,24 @@ func TestDrain(t *testing.T) {
 	})
 }
 
+// The instance's health check still passes, so callers learn of the stop only from their connections.
+func TestStopWithoutMaintenance(t *testing.T) {
+	forEachProtocol(t, func(t *testing.T, protocol string) {
+		m := startMesh(t, options{protocol: protocol})
+		m.permit("web", denyAdmin)
+		leaving, staying := startBackend(t, protocol), startBackend(t, protocol)
+		proxy := m.startAPI("leaving", leaving.port)
+		m.startAPI("staying", staying.port)
+		stop := startLoad(t, m.startWeb().upstream, leaving, staying)
+		leaving.serves(t, 100)
+		staying.serves(t, 100)
+		must(t, proxy.Process.Signal(syscall.SIGTERM))
+		must(t, wait(proxy.Cmd))
+		staying.serves(t, 200)
+		stop()
+	})
+}
+
 // New instances make the proxy of web open connections, while its certificate is from the old root and after its renewal.
 func TestCARotation(t *testing.T) {
 	t.Parallel()
