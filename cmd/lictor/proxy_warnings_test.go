@@ -165,7 +165,8 @@ func TestRoutesThatTheProxyFailsAreReported(t *testing.T) {
 	m.awaitProxyMark("web")
 	m.expectWarnings("root", "service-router", "api", `"Routes":[{"Destination":{"RequestHeaders":{"Set":{"share":"100%%"}}}}]`)
 	m.expectWarnings("root", "service-router", "api", variable, "if this entry applies to a built-in proxy: failing requests: route 0 of api")
-	if _, stdout, _ := m.lictor("troubleshoot", "service", "-token=root", "web"); !strings.Contains(stdout, "built-in proxy of web: failing requests: route 0 of api") {
+	_, stdout, _ := m.lictor("troubleshoot", "service", "-token=root", "web")
+	if !strings.Contains(stdout, "built-in proxy of web: failing requests: route 0 of api") {
 		t.Errorf("troubleshoot service:\n%s", stdout)
 	}
 }
