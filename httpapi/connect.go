@@ -134,7 +134,7 @@ func (h connectHandler) authorize(w http.ResponseWriter, r *http.Request) (any, 
 		return nil, err
 	}
 	opts.MinIndex, opts.Cached = 0, true
-	verdict, err := h.evaluateIntentions(r.Context(), w.Header(), opts, configentry.CheckCall{Source: source, Destination: body.Target, Own: true})
+	verdict, err := h.evaluateIntentions(r, w.Header(), opts, configentry.CheckCall{Source: source, Destination: body.Target, Own: true})
 	if err != nil {
 		return nil, err
 	}
@@ -142,8 +142,8 @@ func (h connectHandler) authorize(w http.ResponseWriter, r *http.Request) (any, 
 }
 
 // evaluateIntentions applies the target's intentions, which the agent caches once for all sources, and sets the response's headers.
-func (h connectHandler) evaluateIntentions(ctx context.Context, header http.Header, opts *view.Options, c configentry.CheckCall) (configentry.Verdict, error) {
-	cached, err := view.Read(ctx, h.Views, configentry.RulesQuery, opts, configentry.RulesFor{Destination: c.Destination})
+func (h connectHandler) evaluateIntentions(r *http.Request, header http.Header, opts *view.Options, c configentry.CheckCall) (configentry.Verdict, error) {
+	cached, err := view.Read(r.Context(), h.Views, configentry.RulesQuery, opts, configentry.RulesFor{Destination: c.Destination})
 	if err != nil {
 		return configentry.Verdict{}, err
 	}
@@ -154,11 +154,13 @@ func (h connectHandler) evaluateIntentions(ctx context.Context, header http.Head
 		if rules[len(rules)-1].Verdict.Allowed {
 			policy = configentry.Allow
 		}
-		header.Set("X-Lictor-Default-Intention-Policy", policy)
+		if r.URL.Query().Has("default-policy") {
+			header.Set("X-Lictor-Default-Intention-Policy", policy)
+		}
 		setCacheHeaders(header, cached.Hit)
 		return rules.Decide(c.Source), nil
 	}
-	result, err := view.Read(ctx, h.Views, configentry.CheckQuery, opts, c)
+	result, err := view.Read(r.Context(), h.Views, configentry.CheckQuery, opts, c)
 	if err != nil {
 		return configentry.Verdict{}, err
 	}

@@ -136,8 +136,9 @@ func connectRoutes(s *Server) []route {
 			Response:   ca.Leaf{},
 		})),
 		on("/v1/agent/connect/authorize", bind(post, h.authorize, spec.Operation{
-			Summary: "Decide by cached intentions whether a client certificate may connect to the `Target` service. " +
-				"If the token can read the target's intentions, the header `X-Lictor-Default-Intention-Policy` is the servers' default: `allow` or `deny`.",
+			Summary: "Decide by cached intentions whether a client certificate may connect to the `Target` service.",
+			Params: []spec.Param{spec.Flag("default-policy",
+				"Report the servers' default policy, `allow` or `deny`, in `X-Lictor-Default-Intention-Policy`, if the token can read the target's intentions.")},
 			Permission: "`service:write` on the target.",
 			Features:   spec.Datacenter,
 			Request:    connectionRequest{},

@@ -1332,11 +1332,18 @@ paths:
   /v1/agent/connect/authorize:
     post:
       description: |-
-        Decide by cached intentions whether a client certificate may connect to the `Target` service. If the token can read the target's intentions, the header `X-Lictor-Default-Intention-Policy` is the servers' default: `allow` or `deny`.
+        Decide by cached intentions whether a client certificate may connect to the `Target` service.
 
         Permission: `service:write` on the target.
       operationId: postAgentConnectAuthorize
       parameters:
+        - allowEmptyValue: true
+          description: Report the servers' default policy, `allow` or `deny`, in `X-Lictor-Default-Intention-Policy`, if the token can read the target's intentions.
+          in: query
+          name: default-policy
+          schema:
+            enum: ["", "true"]
+            type: string
         - {$ref: '#/components/parameters/dc'}
       requestBody:
         content:

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"lictor/cmd/lictor/client"
@@ -38,7 +39,9 @@ func probeDefault(ctx context.Context, cl *client.Client, target string) (string
 	if err != nil {
 		return "", err
 	}
-	response, err := cl.Do(ctx, client.Request{Method: http.MethodPost, Path: "/v1/agent/connect/authorize", Body: bytes.NewReader(body)})
+	response, err := cl.Do(ctx, client.Request{
+		Method: http.MethodPost, Path: "/v1/agent/connect/authorize", Query: url.Values{"default-policy": {""}}, Body: bytes.NewReader(body),
+	})
 	if err != nil {
 		return "", err
 	}

@@ -51,7 +51,9 @@ func authorizeClient(t *testing.T, decide decideFunc) *client.Client {
 // reportsDefault is a current agent behind a wildcard intention.
 func reportsDefault(action string) decideFunc {
 	return func(w http.ResponseWriter, _, _ string) (configentry.Verdict, error) {
-		w.Header().Set("X-Lictor-Default-Intention-Policy", action)
+		if r.URL.Query().Has("default-policy") {
+			w.Header().Set("X-Lictor-Default-Intention-Policy", action)
+		}
 		return configentry.Verdict{Allowed: action == "deny", Reason: "Matched L4 intention"}, nil
 	}
 }
