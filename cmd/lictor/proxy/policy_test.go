@@ -33,6 +33,9 @@ func authorizeClient(t *testing.T, decide decideFunc) *client.Client {
 		if err == nil {
 			verdict, err = decide(w, path.Base(request.ClientCertURI), request.Target)
 		}
+		if !r.URL.Query().Has("default-policy") {
+			w.Header().Del("X-Lictor-Default-Intention-Policy")
+		}
 		if err == nil {
 			err = json.NewEncoder(w).Encode(map[string]any{"Authorized": verdict.Allowed, "Reason": verdict.Reason})
 		}
@@ -51,9 +54,7 @@ func authorizeClient(t *testing.T, decide decideFunc) *client.Client {
 // reportsDefault is a current agent behind a wildcard intention.
 func reportsDefault(action string) decideFunc {
 	return func(w http.ResponseWriter, _, _ string) (configentry.Verdict, error) {
-		if r.URL.Query().Has("default-policy") {
-			w.Header().Set("X-Lictor-Default-Intention-Policy", action)
-		}
+		w.Header().Set("X-Lictor-Default-Intention-Policy", action)
 		return configentry.Verdict{Allowed: action == "deny", Reason: "Matched L4 intention"}, nil
 	}
 }
