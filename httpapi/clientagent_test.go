@@ -157,7 +157,8 @@ func TestAuthorizeReportsDefaultPolicyBehindWildcard(t *testing.T) {
 		view.Handle(views, configentry.RulesQuery, entries.Rules)
 		agent := &catalogServer{t: t, http: httptest.NewServer(New(Config{Views: views, Datacenter: "dc1", Log: slog.New(slog.DiscardHandler)}))}
 		t.Cleanup(agent.http.Close)
-		_, header, body := agent.do("POST", "/v1/agent/connect/authorize?default-policy", `{"Target": "db", "ClientCertURI": "spiffe://x.consul/ns/default/dc/dc1/svc/web"}`)
+		_, header, body := agent.do("POST", "/v1/agent/connect/authorize?default-policy",
+			`{"Target": "db", "ClientCertURI": "spiffe://x.consul/ns/default/dc/dc1/svc/web"}`)
 		if got := header.Get("X-Lictor-Default-Intention-Policy"); got != policy || !strings.Contains(body, "Matched") {
 			t.Errorf("got %q with %s, want %s", got, body, policy)
 		}
