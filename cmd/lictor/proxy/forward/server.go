@@ -1,7 +1,7 @@
 // Package forward is the HTTP data path of the built-in proxy. A Server reads requests, a Handler decides where each one
 // goes, and Exchange.Forward sends it over a Pool of connections and copies the response.
 //
-// Every message is parsed by net/http and written anew, so both sides always agree on where a request ends.
+// Every message is parsed by net/http and serialized again, so both sides always agree on where a request ends.
 // http.Transport is not used: it resends requests by itself, and its HTTP/1.1 client needs two goroutines per connection.
 package forward
 

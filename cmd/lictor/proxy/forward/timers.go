@@ -32,7 +32,7 @@ func (t *timers) requestRead() {
 	}
 }
 
-// active starts the idle timeout anew.
+// active resets the idle timeout.
 func (t *timers) active() {
 	if t.idleTimeout <= 0 {
 		return
