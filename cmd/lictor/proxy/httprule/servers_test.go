@@ -42,17 +42,17 @@ var servers = map[string]func(string) string{
 	"merges only":         func(p string) string { return decoded(cleaned(p)) },
 }
 
-// A guard pairs permissions with the locations that they must keep out of reach.
-type guard struct {
+// A denyCase pairs permissions with the locations that they must deny.
+type denyCase struct {
 	permissions *Permissions
 	denies      func(location string) bool
 }
 
-func guards(t testing.TB) []guard {
+func denyCases(t testing.TB) []denyCase {
 	under := func(prefix string) func(string) bool {
 		return func(location string) bool { return strings.HasPrefix(location, prefix) }
 	}
-	return []guard{
+	return []denyCase{
 		{compile(t, `deny {"PathPrefix": "/admin"}`), under("/admin")},
 		{compile(t, `deny {"PathPrefix": "/pub/admin/"}`), under("/pub/admin/")},
 		{compile(t, `deny {"PathPrefix": "/pub/a%3Ab"}`), under("/pub/a:b")},
@@ -65,8 +65,8 @@ func guards(t testing.TB) []guard {
 	}
 }
 
-// checkGuards returns the number of guards that allow the path.
-func checkGuards(t *testing.T, all []guard, path string) (allowed int) {
+// checkDenyCases returns the number of cases that allow the path.
+func checkDenyCases(t *testing.T, all []denyCase, path string) (allowed int) {
 	r := &Request{Method: "GET", Path: path}
 	if _, err := Normalize(r, normalization{}); err != nil {
 		return 0
@@ -78,7 +78,7 @@ func checkGuards(t *testing.T, all []guard, path string) (allowed int) {
 		allowed++
 		for name, locate := range servers {
 			if location := locate(r.Path); g.denies(location) {
-				t.Fatalf("guard %d allows %q, forwarded as %q, which reaches %q in the server %q", i, path, r.Path, location, name)
+				t.Fatalf("case %d allows %q, forwarded as %q, which reaches %q in the server %q", i, path, r.Path, location, name)
 			}
 		}
 	}
@@ -87,9 +87,9 @@ func checkGuards(t *testing.T, all []guard, path string) (allowed int) {
 
 func TestNoPathReachesDeniedLocation(t *testing.T) {
 	const paths = 4000
-	r, all, allowed := rand.New(rand.NewPCG(2, 0)), guards(t), 0
+	r, all, allowed := rand.New(rand.NewPCG(2, 0)), denyCases(t), 0
 	for range paths {
-		allowed += checkGuards(t, all, randomPath(r))
+		allowed += checkDenyCases(t, all, randomPath(r))
 	}
 	if allowed < paths*len(all)/2 {
 		t.Errorf("only %d of %d decisions allowed the request", allowed, paths*len(all))
@@ -97,8 +97,8 @@ func TestNoPathReachesDeniedLocation(t *testing.T) {
 }
 
 func FuzzNoPathReachesDeniedLocation(f *testing.F) {
-	all := guards(f)
+	all := denyCases(f)
 	f.Add("/pub/..%2Fadmin/%0a")
 	f.Add("/pub/x;%5c//..;/a%3Ab")
-	f.Fuzz(func(t *testing.T, path string) { checkGuards(t, all, path) })
+	f.Fuzz(func(t *testing.T, path string) { checkDenyCases(t, all, path) })
 }
