@@ -54,7 +54,9 @@ func (n *Node) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.R
 		defer n.timers.consistentRead.Since(time.Now())
 	}
 	point, err := n.reads.readIndex(ctx, r)
+	var queried *time.Time
 	if errors.Is(err, state.ErrNoLeader) {
+		queried = new(time.Now())
 		point, err = n.reads.queryLeader(ctx, r)
 	}
 	if err != nil {
@@ -62,6 +64,9 @@ func (n *Node) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.R
 	}
 	if err := n.reads.awaitApplied(ctx, point.Index); err != nil {
 		return state.ReadMeta{}, err
+	}
+	if queried != nil {
+		n.stall.current.Store(queried)
 	}
 	if !n.Replayed() {
 		n.reads.replayed.Store(true)

@@ -34,6 +34,7 @@ type stallDetector struct {
 	offered      atomic.Bool                 // the last of them had entries
 	heard        atomic.Pointer[heardLeader] // the last heartbeat, acknowledged or not
 	returned     atomic.Uint64               // 1 + requests when heartbeats resumed after a long silence; 0 once caught up
+	current      atomic.Pointer[time.Time]   // the start of the last read barrier that passed on this server as a follower
 
 	since   atomic.Pointer[time.Time] // when the progress stopped; nil unless stalled
 	changes storage.Progress          // counts the starts and ends of stalls
@@ -152,7 +153,8 @@ func (n *Node) Returning() bool {
 	if returned == 0 {
 		return false
 	}
-	if d.requests.Load() >= returned && n.raft.AppliedIndex() >= d.leaderCommit.Load() {
+	replicated := d.requests.Load() >= returned && n.raft.AppliedIndex() >= d.leaderCommit.Load()
+	if replicated || d.wasCurrentWithin(n.diskTimeout) {
 		d.returned.CompareAndSwap(returned, 0)
 		return false
 	}
@@ -176,6 +178,12 @@ func (n *Node) HeardLeader() string {
 func (d *stallDetector) heardWithin(period time.Duration) bool {
 	heard := d.heard.Load()
 	return heard != nil && time.Since(heard.at) < period
+}
+
+// wasCurrentWithin reports whether a read barrier has shown within a period that this server had applied all committed entries.
+func (d *stallDetector) wasCurrentWithin(period time.Duration) bool {
+	current := d.current.Load()
+	return current != nil && time.Since(*current) < period
 }
 
 // stalledFor returns the time since a stalled server last made progress, or 0.

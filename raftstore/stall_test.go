@@ -153,3 +153,29 @@ func TestMembershipChangeAtHungLeaderEnds(t *testing.T) {
 		}
 	})
 }
+
+// After a restart, the first heartbeat may arrive before or after the entries that a read waits for.
+func TestServerThatCaughtUpServesStaleReadsWithoutLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, func(*Config) {}, "a", "b", "c")
+		c.put("key", "1")
+		id := c.other(c.awaitLeader().ID).ID
+		for downtime := 10 * time.Millisecond; downtime < 300*time.Millisecond; downtime += 10 * time.Millisecond {
+			c.requireConverged()
+			c.kill(id)
+			time.Sleep(downtime)
+			c.start(id)
+			follower := c.server(id)
+			c.await("a read", func() bool {
+				_, err := follower.ReadBarrier(t.Context(), state.ReadOptions{})
+				return err == nil
+			})
+			c.await("a heartbeat", follower.HearsLeader)
+			c.isolate(id, true)
+			if _, err := follower.ReadBarrier(t.Context(), state.ReadOptions{Consistency: state.Stale}); err != nil {
+				t.Errorf("stale read after a downtime of %s: %v", downtime, err)
+			}
+			c.isolate(id, false)
+		}
+	})
+}
