@@ -293,7 +293,9 @@ func TestDrainAsksClientsToLeave(t *testing.T) {
 func TestServiceThatClosesAfterRespondingGetsTimeToDoSo(t *testing.T) {
 	conns := make(chan net.Conn, 10)
 	pool := newTestProxy(t, Route{}, listen(t, func(conn net.Conn) { conns <- conn })).pools[0]
-	get := func() *http1Conn { return must(pool.getHTTP1(t.Context())) }
+	get := func() *http1Conn {
+		return must(pool.getHTTP1(&Exchange{ctx: t.Context(), server: &Server{ctx: t.Context()}}))
+	}
 	justUsed := func(c *http1Conn) {
 		pool.putIdle(c)
 		c.idleSince = time.Now().Add(time.Hour)
@@ -312,4 +314,42 @@ func TestServiceThatClosesAfterRespondingGetsTimeToDoSo(t *testing.T) {
 	second.idleSince = time.Now().Add(-settleTime)
 	expect(t, "reused later", get() == second, true)
 	second.Close()
+}
+
+func TestConnectionAttemptOutlastsItsClient(t *testing.T) {
+	for _, protocol := range []string{"http", "http2"} {
+		for _, reachable := range []bool{false, true} {
+			t.Run(fmt.Sprint(protocol, " reachable ", reachable), func(t *testing.T) {
+				var requests atomic.Int64
+				addr := service(t, func(http.ResponseWriter, *http.Request) { requests.Add(1) })
+				clientCtx, leave := context.WithCancel(t.Context())
+				defer leave()
+				p := newTestProxy(t, Route{Protocol: protocol})
+				var dials atomic.Int64
+				p.pools = []*Pool{NewPool(addr, patience, func(ctx context.Context, _ bool) (net.Conn, error) {
+					if dials.Add(1) == 1 {
+						leave()
+						<-p.current.Load().Context().Done()
+					}
+					if !reachable {
+						return nil, context.DeadlineExceeded
+					}
+					return new(net.Dialer).DialContext(ctx, "tcp", addr)
+				})}
+				t.Cleanup(p.pools[0].Retire)
+				client := newClient(t, true)
+				_, err := client.Do(p.request("POST", "/", nil).WithContext(clientCtx))
+				expect(t, "the client left", errors.Is(err, context.Canceled), true)
+				expect(t, "failure", receive(t, p.records).Failure, "client_closed")
+				if !reachable {
+					expect(t, "reported as failed", receive(t, p.reports), true)
+					return
+				}
+				expect(t, "reports", len(p.reports), 0)
+				fetch(t, client, p.request("POST", "/", nil))
+				expect(t, "requests", requests.Load(), 1)
+				expect(t, "dials", dials.Load(), 1)
+			})
+		}
+	}
 }

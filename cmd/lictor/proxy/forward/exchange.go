@@ -66,6 +66,21 @@ func (x *Exchange) clientDone() {
 // Context ends when the client leaves or the exchange is aborted.
 func (x *Exchange) Context() context.Context { return x.ctx }
 
+// connectContext is like Context, but continues when the client leaves. An unreachable instance would otherwise never count as
+// failed if its clients give up before the connect timeout.
+func (x *Exchange) connectContext() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(x.server.ctx)
+	unwatch := context.AfterFunc(x.ctx, func() {
+		if !ClientLeft(x.Err()) {
+			cancel()
+		}
+	})
+	return ctx, func() {
+		unwatch()
+		cancel()
+	}
+}
+
 // Abort ends the exchange with an error. Any goroutine may call it.
 func (x *Exchange) Abort(cause error) { x.cancel(cause) }
 

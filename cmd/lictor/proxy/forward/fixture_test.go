@@ -35,11 +35,13 @@ type testProxy struct {
 	current atomic.Pointer[Exchange]
 	records chan observe.Request
 	closed  chan error
+	reports chan bool // whether an instance failed
 }
 
 func newTestProxy(t *testing.T, route Route, services ...string) *testProxy {
 	p := &testProxy{Server: NewServer(t.Context(), slog.New(slog.DiscardHandler)), route: route}
 	p.records, p.closed = make(chan observe.Request, 1), make(chan error, 1)
+	p.reports = make(chan bool, 1)
 	t.Cleanup(p.Close)
 	for _, addr := range services {
 		pool := NewPool(addr, patience, func(ctx context.Context, _ bool) (net.Conn, error) {
@@ -60,13 +62,13 @@ func offer[T any](c chan T, value T) {
 }
 
 func (p *testProxy) Begin(x *Exchange)        { p.current.Store(x) }
-func (p *testProxy) Serve(x *Exchange) error  { return x.Forward(p.route, &inOrder{pools: p.pools}) }
+func (p *testProxy) Serve(x *Exchange) error  { return x.Forward(p.route, &inOrder{testProxy: p}) }
 func (p *testProxy) End(x *Exchange, _ error) { offer(p.records, x.Record) }
 func (p *testProxy) Closed(err error)         { offer(p.closed, err) }
 
 type inOrder struct {
-	pools []*Pool
-	next  int
+	*testProxy
+	next int
 }
 
 func (o *inOrder) Next(first bool) (*Pool, error) {
@@ -80,7 +82,7 @@ func (o *inOrder) Next(first bool) (*Pool, error) {
 	return o.pools[o.next-1], nil
 }
 
-func (*inOrder) Report(bool) {}
+func (o *inOrder) Report(failed bool) { offer(o.reports, failed) }
 
 func listen(t *testing.T, handle func(net.Conn)) string {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))

@@ -2,6 +2,7 @@ package forward
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"math/rand/v2"
 	"net/http"
@@ -31,7 +32,7 @@ type Instances interface {
 	// Next returns an instance to connect to, or an error if none is left. After a connection failure it is called
 	// again with first set to false.
 	Next(first bool) (*Pool, error)
-	// Report gives the result of the last instance. A request that its client ended has none.
+	// Report gives the result of the last instance. A request that its client ended has none, unless connecting failed.
 	Report(failed bool)
 }
 
@@ -128,7 +129,8 @@ func (x *Exchange) send(instances Instances, http2 bool) (*http.Response, error)
 			return res, nil
 		}
 		aborted := x.Err()
-		if aborted == nil || kindOf(aborted) == timedOut {
+		unreachable := kindOf(err) == connectFailure && !errors.Is(err, context.Canceled)
+		if aborted == nil || kindOf(aborted) == timedOut || unreachable {
 			instances.Report(true)
 		}
 		if kindOf(err) != connectFailure || !x.rewind() {

@@ -40,7 +40,7 @@ type http1Conn struct {
 	idleSince time.Time
 }
 
-func (p *Pool) getHTTP1(ctx context.Context) (*http1Conn, error) {
+func (p *Pool) getHTTP1(x *Exchange) (*http1Conn, error) {
 	for c := p.takeIdle(); c != nil; c = p.takeIdle() {
 		if c.usable() {
 			return c, nil
@@ -48,13 +48,20 @@ func (p *Pool) getHTTP1(ctx context.Context) (*http1Conn, error) {
 		c.socket.Close()
 		c.noteClosed()
 	}
+	ctx, release := x.connectContext()
+	defer release()
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	conn, err := p.dial(ctx, false)
 	if err != nil {
 		return nil, err
 	}
-	return &http1Conn{Conn: conn, socket: relay.Socket(conn), pool: p}, nil
+	c := &http1Conn{Conn: conn, socket: relay.Socket(conn), pool: p}
+	if x.ctx.Err() != nil {
+		p.putIdle(c)
+		return nil, x.ctx.Err()
+	}
+	return c, nil
 }
 
 func (p *Pool) takeIdle() *http1Conn {

@@ -2,6 +2,7 @@ package forward
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,7 +53,7 @@ type http2Dial struct {
 }
 
 // getHTTP2 reserves a stream. It opens another connection when all are full or closing.
-func (p *Pool) getHTTP2(ctx context.Context) (*http2Conn, error) {
+func (p *Pool) getHTTP2(x *Exchange) (*http2Conn, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for dials := 0; ; dials++ {
@@ -68,14 +69,16 @@ func (p *Pool) getHTTP2(ctx context.Context) (*http2Conn, error) {
 		if dials > maxResends && !slices.ContainsFunc(p.shared, func(c *http2Conn) bool { return c.requests > 0 }) {
 			return nil, errors.New("its HTTP/2 connections accept no requests")
 		}
-		if err := p.awaitDial(ctx); err != nil {
+		if err := p.awaitDial(x); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // awaitDial is called with p.mu held, and releases it while it waits.
-func (p *Pool) awaitDial(ctx context.Context) error {
+func (p *Pool) awaitDial(x *Exchange) error {
+	ctx, release := x.connectContext()
+	defer release()
 	if p.connecting == nil {
 		p.connecting = &http2Dial{done: make(chan struct{})}
 		go p.addHTTP2(p.connecting)
@@ -89,10 +92,10 @@ func (p *Pool) awaitDial(ctx context.Context) error {
 	}
 	p.mu.Lock()
 	d.waiting--
-	if ctx.Err() != nil {
-		return ctx.Err()
+	if d.err != nil && !errors.Is(d.err, errNotHTTP2) {
+		return d.err
 	}
-	return d.err
+	return cmp.Or(ctx.Err(), x.ctx.Err(), d.err)
 }
 
 // addHTTP2 does not depend on the request that started it, which may leave while others wait.

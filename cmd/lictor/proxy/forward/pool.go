@@ -90,7 +90,7 @@ func (p *Pool) scheduleCleanup() {
 // roundTrip sends a request and returns once the response headers have arrived. The body is a responseBody.
 func (p *Pool) roundTrip(x *Exchange, http2 bool) (*http.Response, error) {
 	for resends := 0; http2; resends++ {
-		c, err := p.getHTTP2(x.ctx)
+		c, err := p.getHTTP2(x)
 		if errors.Is(err, errNotHTTP2) {
 			break
 		}
@@ -102,7 +102,7 @@ func (p *Pool) roundTrip(x *Exchange, http2 bool) (*http.Response, error) {
 			return res, p.requestError(err)
 		}
 	}
-	c, err := p.getHTTP1(x.ctx)
+	c, err := p.getHTTP1(x)
 	if err != nil {
 		return nil, p.connectError(err)
 	}
