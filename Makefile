@@ -99,7 +99,7 @@ vault-test: build ## sign the mesh with a real Vault through outages and rotatio
 	$(GO) test -v -count=1 -parallel 12 -tags vault ./internal/test/vault
 loadbalancer-test: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
 	$(GO) test -v -count=1 -exec 'unshare --map-root-user --net' -tags loadbalancer ./internal/test/loadbalancer
-mesh-test: build $(LICTOR_LATEST) ## send real traffic through built-in proxies; needs Linux, iproute2, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
+mesh-test: build $(LICTOR_LATEST) ## send real traffic through built-in proxies; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
 	LICTOR_LATEST='$(abspath $(LICTOR_LATEST))' $(GO) test -v -count=1 -parallel 12 -exec 'unshare --map-root-user --net' -tags meshtraffic,$(TAGS) ./internal/test/meshtraffic
 kubernetes-test: build build-k8s ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/kubernetes
 	$(GO) test -v -count=1 -parallel 8 -timeout $(if $(KEEP),0,20m) -tags kubernetes -run '$(value RUN)' ./internal/test/kubernetes $(if $(KEEP),-keep)

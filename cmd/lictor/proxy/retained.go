@@ -95,6 +95,9 @@ func (r retainer) targetPools(t *target, c *credentials, timeout time.Duration) 
 			if err != nil {
 				return nil, err
 			}
+			if isHTTP2 {
+				_ = detectDeadPeer(conn.Conn) // the connection also works on a system that lacks the socket options
+			}
 			return conn.Conn, nil
 		})
 	}

@@ -27,6 +27,7 @@ type options struct {
 	protocol                 string // of api
 	defaultPolicy            string // deny if empty
 	agent, inbound, outbound string // binaries, the current one if empty
+	withoutPortCheck         bool   // the agent does not connect to the sidecars of api
 }
 
 func startMesh(t *testing.T, o options) *mesh {
@@ -97,10 +98,14 @@ func (m *mesh) startProxy(binary, serviceID string) *process {
 func (m *mesh) startAPI(id string, backendPort int) sidecar {
 	m.t.Helper()
 	port := testport.Reserve(m.t)
+	portCheck := fmt.Sprintf(`{ tcp = %q, interval = "1s" },`, loopback(port))
+	if m.withoutPortCheck {
+		portCheck = ""
+	}
 	m.register(`service {
 		name = "api", id = %[1]q, address = "127.0.0.1", port = %[2]d, meta { version = %[1]q }
-		connect { sidecar_service { port = %[3]d, checks = [{ tcp = "127.0.0.1:%[3]d", interval = "1s" }, { alias_service = %[1]q }] } }
-	}`, id, backendPort, port)
+		connect { sidecar_service { port = %[3]d, checks = [%[4]s { alias_service = %[1]q }] } }
+	}`, id, backendPort, port, portCheck)
 	s := sidecar{process: m.startProxy(m.inbound, id), public: loopback(port)}
 	eventually(m.t, id+" is healthy", func() error {
 		var instances []struct{ Service struct{ Port int } }

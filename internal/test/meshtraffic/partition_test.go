@@ -1,0 +1,63 @@
+//go:build meshtraffic && linux
+
+package meshtraffic
+
+import (
+	"net"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+)
+
+// The instance's health check still passes, and its callers give up before the proxy's connect timeout.
+func TestUnreachableInstanceIsEjected(t *testing.T) {
+	forEachProtocol(t, func(t *testing.T, protocol string) {
+		m := startMesh(t, options{protocol: protocol, withoutPortCheck: true})
+		m.permit("web", denyAdmin)
+		lost, staying := startBackend(t, protocol), startBackend(t, protocol)
+		proxy := m.startAPI("lost", lost.port)
+		listening(t, proxy.public)
+		listening(t, m.startAPI("staying", staying.port).public)
+		web := m.startWeb()
+		startImpatientLoad(t, web.upstream)
+		lost.serves(t, 10)
+		staying.serves(t, 10)
+
+		dropPacketsTo(t, proxy.public)
+		web.expect(t, "ejected an instance")
+		must(t, h2load("http://"+web.upstream+"/", 50, "2xx", "--h1"))
+	})
+}
+
+// startImpatientLoad sends requests that time out after a second, until the test ends. It ignores their results.
+func startImpatientLoad(t *testing.T, addr string) {
+	var clients sync.WaitGroup
+	t.Cleanup(clients.Wait)
+	client := &http.Client{Timeout: time.Second}
+	for range 4 {
+		clients.Go(func() {
+			for t.Context().Err() == nil {
+				response, err := client.Get("http://" + addr + "/")
+				if err == nil {
+					response.Body.Close()
+				}
+				time.Sleep(50 * time.Millisecond)
+			}
+		})
+	}
+}
+
+// dropPacketsTo drops packets on arrival, so that their sender gets no error.
+func dropPacketsTo(t *testing.T, addr string) {
+	t.Helper()
+	_, port, err := net.SplitHostPort(addr)
+	must(t, err)
+	rule := []string{"INPUT", "--wait", "-p", "tcp", "--dport", port, "-j", "DROP"}
+	_, err = run("iptables", append([]string{"-A"}, rule...)...)
+	must(t, err)
+	t.Cleanup(func() {
+		_, err := run("iptables", append([]string{"-D"}, rule...)...)
+		must(t, err)
+	})
+}
