@@ -39,6 +39,7 @@ func (s *intentionSet) UnmarshalJSON(text []byte) error { return json.Unmarshal(
 func intentionsQuery(cl *client.Client, service string) query[intentionSet] {
 	return query[intentionSet]{
 		path: "/v1/connect/intentions/match", params: url.Values{"by": {"destination"}, "name": {service}},
+		probe: true, // callers return as soon as the agent has rejoined, and must not meet outdated intentions
 		prepare: func(ctx context.Context, s *intentionSet) error {
 			list, ok := s.matches[service]
 			if !ok {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,7 @@ import (
 
 const (
 	queryWait     = time.Minute
+	confirmWait   = time.Second // of the blocking query that shows that a failure has ended
 	queryTimeout  = queryWait + 20*time.Second
 	minRetryDelay = 100 * time.Millisecond
 	maxRetryDelay = 3 * time.Second
@@ -36,6 +38,7 @@ type query[T any] struct {
 	params   url.Values
 	optional bool                            // a 404 yields the zero T
 	poll     bool                            // the endpoint does not support blocking queries
+	probe    bool                            // retried without backoff while the agent is disconnected; its success retries the others
 	prepare  func(context.Context, *T) error // validates and completes each result; may be nil
 }
 
@@ -47,6 +50,8 @@ type watchSet struct {
 	changed chan struct{}
 	watches map[string]*watch
 	running sync.WaitGroup
+
+	reconnected atomic.Pointer[chan struct{}] // closed and replaced when a probe succeeds after a disconnection
 }
 
 type watch struct {
@@ -61,7 +66,9 @@ type watchResult struct {
 }
 
 func newWatchSet(ctx context.Context, cl *client.Client, log *slog.Logger) *watchSet {
-	return &watchSet{ctx: ctx, client: cl, log: log, changed: make(chan struct{}, 1), watches: map[string]*watch{}}
+	s := &watchSet{ctx: ctx, client: cl, log: log, changed: make(chan struct{}, 1), watches: map[string]*watch{}}
+	s.reconnected.Store(new(make(chan struct{})))
+	return s
 }
 
 // stopUnused stops the watches that were not read since the previous call.
@@ -109,16 +116,19 @@ type cursor struct {
 
 func (q query[T]) run(ctx context.Context, s *watchSet, w *watch) {
 	limiter := rate.NewLimiter(20, 5)
-	var at cursor
-	var delay time.Duration
 	backoff := retry.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
-	var failure string // the last one logged
-	for retry.Sleep(ctx, delay) == nil && limiter.Wait(ctx) == nil {
-		value, next, err := q.fetch(ctx, s.client, at)
+	var at cursor
+	var lastErr error  // of the previous request
+	var failure string // the last one logged, until a recovery is confirmed
+	for limiter.Wait(ctx) == nil {
+		reconnected, wait := *s.reconnected.Load(), queryWait
+		if failure != "" {
+			wait = confirmWait
+		}
+		value, next, err := q.fetch(ctx, s.client, at, wait)
 		if ctx.Err() != nil {
 			return
 		}
-		at = next
 		if err != nil {
 			if failure != err.Error() {
 				failure = err.Error()
@@ -127,25 +137,45 @@ func (q query[T]) run(ctx context.Context, s *watchSet, w *watch) {
 			if w.result.Load().err != nil {
 				s.publish(w, watchResult{err: err})
 			}
-			delay = backoff.Next()
+			at, lastErr = cursor{}, err
+			delay := backoff.Next()
+			if q.probe && disconnected(err) {
+				delay = minRetryDelay
+			}
+			retry.Wait(ctx, reconnected, delay)
 			continue
 		}
-		if failure != "" {
-			s.log.Info("agent query recovered", "path", q.path)
-		}
 		s.publish(w, watchResult{value: value})
-		failure, delay = "", 0
-		backoff.Reset()
+		if q.probe && disconnected(lastErr) {
+			close(*s.reconnected.Swap(new(make(chan struct{}))))
+		}
+		// An agent without servers may still answer from its cache, but fails a blocking query.
+		if failure != "" && (q.poll || at != cursor{}) {
+			s.log.Info("agent query recovered", "path", q.path)
+			failure = ""
+			backoff.Reset()
+		}
+		at, lastErr = next, nil
 		if q.poll {
-			at, delay = cursor{}, pollInterval
+			at = cursor{}
+			retry.Wait(ctx, nil, pollInterval)
 		}
 	}
 }
 
-func (q query[T]) fetch(ctx context.Context, cl *client.Client, at cursor) (*T, cursor, error) {
+// disconnected reports whether the agent is down or knows no server. A retry then costs the servers nothing.
+func disconnected(err error) bool {
+	if status, ok := errors.AsType[*client.Status](err); ok {
+		return strings.Contains(status.Text, "No known Consul servers")
+	}
+	_, unreachable := errors.AsType[*client.Unreachable](err)
+	return unreachable
+}
+
+func (q query[T]) fetch(ctx context.Context, cl *client.Client, at cursor, wait time.Duration) (*T, cursor, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	params := url.Values{"wait": {queryWait.String()}}
+	params := url.Values{"wait": {wait.String()}}
 	maps.Copy(params, q.params)
 	if at.hash != "" {
 		params.Set("hash", at.hash)
