@@ -28,7 +28,7 @@ func (p *Pool) announceAddress(ctx context.Context, s *serf.Serf) {
 			}
 			until = time.Now().Add(announceDuration)
 		case <-ticker.C:
-			p.pushPull(s)
+			p.pushPull(s) // signals moved again if the member still lists the old address
 			if time.Now().After(until) {
 				ticker.Stop()
 				until = time.Time{}
@@ -40,7 +40,7 @@ func (p *Pool) announceAddress(ctx context.Context, s *serf.Serf) {
 	}
 }
 
-// pushPull exchanges state with a random live member, which signals moved again if that member still lists the old address.
+// pushPull exchanges state with a random live member.
 func (p *Pool) pushPull(s *serf.Serf) {
 	var live []serf.Member
 	for _, m := range s.Members() {
@@ -53,6 +53,6 @@ func (p *Pool) pushPull(s *serf.Serf) {
 	}
 	m := memberOf(live[rand.IntN(len(live))])
 	if _, err := s.Memberlist().Join([]string{m.Name + "/" + m.AddrPort().String()}); err != nil {
-		p.log.Debug("failed to announce new address to member", "member", m.Name, "error", err)
+		p.log.Debug("failed to exchange state with member", "member", m.Name, "error", err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/serf/serf"
 )
@@ -19,7 +20,7 @@ func (p *Pool) Leave(ctx context.Context) error {
 		return nil
 	}
 	alone := p.alone(s, "")
-	return p.await(ctx, func() error {
+	err = p.await(ctx, func() error {
 		if alone {
 			p.conf.LeavePropagateDelay = 0 // in a small pool, only serf's Leave reads this field
 		}
@@ -28,6 +29,24 @@ func (p *Pool) Leave(ctx context.Context) error {
 			err = errors.Join(err, p.rejoinList.remove())
 		}
 		return err
+	})
+	if err == nil && s.Memberlist().NumMembers() == 1 {
+		p.confirmLeave(ctx, s)
+	}
+	return err
+}
+
+// confirmLeaveTimeout limits how much an unreachable member delays a leave.
+const confirmLeaveTimeout = time.Second
+
+// confirmLeave exchanges state with the only other member. Serf discards a leave intent that a push/pull has overtaken, and marks
+// this agent as failed. In a larger pool, a push/pull with any other member corrects that.
+func (p *Pool) confirmLeave(ctx context.Context, s *serf.Serf) {
+	ctx, cancel := context.WithTimeout(ctx, confirmLeaveTimeout)
+	defer cancel()
+	_ = p.await(ctx, func() error { // the leave has been broadcast either way
+		p.pushPull(s)
+		return nil
 	})
 }
 
