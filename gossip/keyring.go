@@ -103,13 +103,9 @@ func (r *KeyringReport) partialError(reason string, n int, err error) error {
 }
 
 func (p *Pool) runKeyOperation(ctx context.Context, opts KeyOptions, op keyOperation) (KeyringReport, error) {
-	s, err := p.running()
-	if err != nil {
-		return KeyringReport{}, err
-	}
 	var report KeyringReport
 	done := make(chan KeyringReport, 1)
-	err = p.await(ctx, func() error {
+	query := func(s *serf.Serf) error {
 		unresponsive := pingMembers(s, opts)
 		resp, err := op(s.KeyManager(), &serf.KeyRequestOptions{RelayFactor: opts.RelayFactor})
 		r := reportOf(resp)
@@ -118,7 +114,8 @@ func (p *Pool) runKeyOperation(ctx context.Context, opts KeyOptions, op keyOpera
 		}
 		done <- r
 		return err
-	})
+	}
+	err := p.await(ctx, func() error { return p.withQueryLock(ctx, query) })
 	select {
 	case report = <-done:
 	default:

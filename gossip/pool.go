@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/serf/serf"
+
+	"lictor/internal/ctxmutex"
 )
 
 // Pool is this agent's membership in a gossip pool. Start forms a pool of one, Join merges it with others, and Stop shuts it down
@@ -36,6 +38,8 @@ type Pool struct {
 	started    chan struct{} // closed once serf runs
 	// joining is a semaphore that is held during an outbound join.
 	joining chan struct{}
+	// queryLock serializes serf queries and tag updates; see withQueryLock.
+	queryLock ctxmutex.Mutex
 	// cancel stops the background goroutines.
 	cancel    context.CancelFunc
 	startTime time.Time
@@ -299,12 +303,13 @@ func (p *Pool) Stats() map[string]string {
 
 // SetTags broadcasts new tags for this agent. It blocks until the broadcast is sent, unless there are no other members.
 func (p *Pool) SetTags(ctx context.Context, tags Tags) error {
-	s, err := p.running()
-	if err != nil {
+	if _, err := p.running(); err != nil {
 		return err
 	}
 	p.admission.setTags(tags)
-	return p.await(ctx, func() error { return s.SetTags(tags.Encode()) })
+	return p.await(ctx, func() error {
+		return p.withQueryLock(ctx, func(s *serf.Serf) error { return s.SetTags(tags.Encode()) })
+	})
 }
 
 // UserEvent broadcasts an event to all members, including this agent. Name and payload together are limited to MaxUserEvent bytes.

@@ -1,6 +1,8 @@
 package gossip
 
 import (
+	"context"
+	"errors"
 	"time"
 
 	"github.com/hashicorp/serf/serf"
@@ -9,15 +11,23 @@ import (
 // syncQuery names the serf query behind RequestSync. Other members only relay it, whichever product they run.
 const syncQuery = "lictor:sync"
 
-// RequestSync asks the named members, or all if none is named, to run anti-entropy now. It does not wait, and the request may be lost.
+// syncRequestWait limits how long a keyring operation or a tag update delays the caller of RequestSync.
+const syncRequestWait = time.Second
+
+// RequestSync asks the named members, or all if none is named, to run anti-entropy now. It does not wait for them, and the request may be lost.
 func (p *Pool) RequestSync(members ...string) error {
-	s, err := p.running()
-	if err != nil {
+	send := func(s *serf.Serf) error {
+		query, err := s.Query(syncQuery, nil, &serf.QueryParam{FilterNodes: members, Timeout: time.Second})
+		if err == nil {
+			query.Close() // there is no response
+		}
 		return err
 	}
-	query, err := s.Query(syncQuery, nil, &serf.QueryParam{FilterNodes: members, Timeout: time.Second})
-	if err == nil {
-		query.Close() // there is no response
+	ctx, cancel := context.WithTimeout(context.Background(), syncRequestWait)
+	defer cancel()
+	err := p.await(ctx, func() error { return p.withQueryLock(context.Background(), send) })
+	if errors.Is(err, context.DeadlineExceeded) {
+		return nil // the request is sent once the lock is free
 	}
 	return err
 }
