@@ -55,10 +55,10 @@ func (p *Pool) PrimaryKey() string {
 // it.
 func (p *Pool) SaveKeyring() error { return p.keys.save() }
 
-// ListKeys queries all members for their keys.
+// ListKeys queries all members for their keys. Concurrent callers may share a report, and must not modify it.
 func (p *Pool) ListKeys(ctx context.Context, opts KeyOptions) (KeyringReport, error) {
-	return p.runKeyOperation(ctx, opts, func(m *serf.KeyManager, o *serf.KeyRequestOptions) (*serf.KeyResponse, error) {
-		return m.ListKeysWithOptions(o)
+	return p.keyLists[min(opts.RelayFactor, MaxRelayFactor)].Do(ctx, func(ctx context.Context) (KeyringReport, error) {
+		return p.runKeyOperation(ctx, opts, (*serf.KeyManager).ListKeysWithOptions)
 	})
 }
 

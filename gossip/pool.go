@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/serf/serf"
 
+	"lictor/internal/coalesce"
 	"lictor/internal/ctxmutex"
 )
 
@@ -40,6 +41,8 @@ type Pool struct {
 	joining chan struct{}
 	// queryLock serializes serf queries and tag updates; see withQueryLock.
 	queryLock ctxmutex.Mutex
+	// keyLists coalesces concurrent calls of ListKeys, by relay factor.
+	keyLists [MaxRelayFactor + 1]coalesce.Group[KeyringReport]
 	// cancel stops the background goroutines.
 	cancel    context.CancelFunc
 	startTime time.Time

@@ -69,3 +69,23 @@ func TestSlowKeyringOperationOnlyDelaysOtherCalls(t *testing.T) {
 		})
 	})
 }
+
+func TestConcurrentKeyListsShareQueries(t *testing.T) {
+	simulate(t, func(s *sim) {
+		p := s.start(0, encrypted(keyA, ""))
+		s.join(s.start(1, encrypted(keyA, "")), 0)
+		start := time.Now()
+		var calls sync.WaitGroup
+		for range 200 {
+			calls.Go(func() {
+				if report, err := p.ListKeys(s.t.Context(), KeyOptions{}); err != nil || report.Keys[keyA] != 2 {
+					s.t.Errorf("keys %v, error %v", report.Keys, err)
+				}
+			})
+		}
+		calls.Wait()
+		if took := time.Since(start); took > 3*time.Second {
+			s.t.Errorf("200 lists took %v of fake time", took)
+		}
+	})
+}
