@@ -40,6 +40,23 @@ type KeyOptions struct {
 // keyOperation is one of the operations of serf's key manager.
 type keyOperation func(*serf.KeyManager, *serf.KeyRequestOptions) (*serf.KeyResponse, error)
 
+// run returns the result of op, or ErrNotRunning once serf shuts down. Serf cannot cancel the query, which ends at its timeout.
+func (op keyOperation) run(s *serf.Serf, opts KeyOptions) (*serf.KeyResponse, error) {
+	var resp *serf.KeyResponse
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		resp, err = op(s.KeyManager(), &serf.KeyRequestOptions{RelayFactor: opts.RelayFactor})
+	}()
+	select {
+	case <-done:
+		return resp, err
+	case <-s.ShutdownCh():
+		return nil, ErrNotRunning
+	}
+}
+
 // Encrypted reports whether the pool has a keyring.
 func (p *Pool) Encrypted() bool { return p.keys.ring != nil }
 
@@ -107,7 +124,7 @@ func (p *Pool) runKeyOperation(ctx context.Context, opts KeyOptions, op keyOpera
 	done := make(chan KeyringReport, 1)
 	query := func(s *serf.Serf) error {
 		unresponsive := pingMembers(s, opts)
-		resp, err := op(s.KeyManager(), &serf.KeyRequestOptions{RelayFactor: opts.RelayFactor})
+		resp, err := op.run(s, opts)
 		r := reportOf(resp)
 		if names := unresponsive(); r.NumResp < r.NumNodes {
 			r.Unresponsive = names

@@ -196,8 +196,8 @@ func (p *Pool) observe(e Event) {
 }
 
 // Stop shuts the pool down. Other members see a failure unless Leave was called first. Stop returns once the sockets are closed,
-// the snapshot is written and this package's goroutines have exited; a memberlist probe in flight ends at its own timeout. Stop may
-// be called at any time, and repeatedly.
+// the snapshot is written and this package's goroutines have exited; a probe or keyring query in flight ends at its own
+// timeout. Stop may be called at any time, and repeatedly.
 func (p *Pool) Stop() error {
 	p.mu.Lock()
 	s := p.serf.Load()

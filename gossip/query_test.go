@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"errors"
 	"runtime"
 	"strconv"
 	"sync"
@@ -86,6 +87,29 @@ func TestConcurrentKeyListsShareQueries(t *testing.T) {
 		calls.Wait()
 		if took := time.Since(start); took > 3*time.Second {
 			s.t.Errorf("200 lists took %v of fake time", took)
+		}
+	})
+}
+
+func TestStopInterruptsKeyringOperations(t *testing.T) {
+	simulate(t, func(s *sim) {
+		p := s.start(0, encrypted(keyA, ""))
+		s.join(s.start(1, encrypted(keyA, "")), 0)
+		s.kill(1)
+		var calls sync.WaitGroup
+		for range 2 { // one in flight and one queued
+			calls.Go(func() {
+				if _, err := p.InstallKey(s.t.Context(), keyB, KeyOptions{}); !errors.Is(err, ErrNotRunning) {
+					s.t.Errorf("got error %v, want %v", err, ErrNotRunning)
+				}
+			})
+		}
+		time.Sleep(time.Millisecond)
+		start := time.Now()
+		s.kill(0)
+		calls.Wait()
+		if took := time.Since(start); took > time.Second {
+			s.t.Errorf("Stop took %v of fake time", took)
 		}
 	})
 }
