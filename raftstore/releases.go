@@ -24,8 +24,8 @@ type Release struct {
 	Automatic []Feature
 	// Unrecorded features are used whenever the peers support them, and are never required. New stored data must not be one.
 	Unrecorded []Feature
-	// Finalizable is set from 0.3.0 on. Such a release has the further feature "v" + Version, and requiring that feature
-	// finalizes the upgrade to it.
+	// Finalizable marks a release, from 0.3.0 on, that changes replicated data without an operator's action. Such a release has
+	// the further feature "v" + Version, and requiring that feature finalizes the upgrade to it.
 	Finalizable bool
 }
 
@@ -47,10 +47,24 @@ func (r Release) features() []Feature {
 	return features
 }
 
-// Releases lists releases, oldest first. The last is the running one.
+// Releases lists releases, oldest first. The last is the running one, and at least one is finalizable.
 type Releases []Release
 
 func (rs Releases) current() Release { return rs[len(rs)-1] }
+
+// finalizable returns the releases that need a finalization, newest first.
+func (rs Releases) finalizable() []Release {
+	var found []Release
+	for _, r := range slices.Backward(rs) {
+		if r.Finalizable {
+			found = append(found, r)
+		}
+	}
+	return found
+}
+
+// finalizationTarget returns the release whose finalization completes an upgrade to the running one.
+func (rs Releases) finalizationTarget() Release { return rs.finalizable()[0] }
 
 // Supports reports whether an agent that runs the release version has a feature. It is the only place that decides this.
 // An empty version has no features, and a version after the running one has all that this release knows.

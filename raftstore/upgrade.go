@@ -55,7 +55,7 @@ func (f *FinalizeUpgrade) requirement() *RequireFeature {
 // UpgradeStatus describes the upgrade of one datacenter.
 type UpgradeStatus struct {
 	Release       string          // of the server that responds
-	Finalized     bool            // for Release
+	Finalized     bool            // true if Release needs no further finalization
 	OldestRelease string          // that the datacenter can roll back to
 	Servers       []ServerRelease `msg:"Servers,allownil"` // the Raft peers, and live servers that are not peers
 	Features      []UsedFeature   `msg:"Features,allownil"`
@@ -107,7 +107,7 @@ func (s *UpgradeService) Status(ctx context.Context, az acl.Authorizer, _ *struc
 	return s.status()
 }
 
-// Finalize serves FinalizeUpgradeMethod. It requires operator:write, and fails unless every server is alive and upgraded.
+// Finalize serves FinalizeUpgradeMethod. It requires operator:write. If a finalization is pending, every server must be alive and support it.
 func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *struct{}) (UpgradeStatus, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Write); err != nil {
 		return UpgradeStatus{}, err
@@ -115,7 +115,7 @@ func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *str
 	if _, err := s.Gate.Node.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return UpgradeStatus{}, err
 	}
-	if err := s.finalize(ctx, s.Gate.Releases.current()); err != nil {
+	if err := s.finalize(ctx, s.Gate.Releases.finalizationTarget()); err != nil {
 		return UpgradeStatus{}, err
 	}
 	if s.AfterFinalize != nil {
@@ -124,20 +124,17 @@ func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *str
 	return s.status()
 }
 
-// FinalizeNewCluster finalizes a new cluster for the release of its oldest server, if that release can be finalized.
+// FinalizeNewCluster finalizes a new cluster for the newest finalizable release that all its servers support, if there is one.
 // A new leader calls it before it gives the cluster an ID.
 func (s *UpgradeService) FinalizeNewCluster(ctx context.Context) error {
 	tx, log := s.Gate.Node.DB().Read().Unwatched(), s.Gate.Node.Log
 	if ClusterID(tx) != "" {
-		if !isFinalized(tx, s.Gate.Releases.current()) {
+		if !isFinalized(tx, s.Gate.Releases.finalizationTarget()) {
 			log.Info("the upgrade is not finalized; once a rollback is no longer needed, run lictor operator upgrade finalize")
 		}
 		return nil
 	}
-	for _, target := range slices.Backward(s.Gate.Releases) {
-		if !target.Finalizable {
-			break
-		}
+	for _, target := range s.Gate.Releases.finalizable() {
 		err := s.finalize(ctx, target)
 		if err == nil || rpc.CodeOf(err) != rpc.Invalid {
 			return err
@@ -204,7 +201,7 @@ func (s *UpgradeService) status() (UpgradeStatus, error) {
 	used := append(requiredNames(tx), s.Unrecorded(tx)...)
 	status := UpgradeStatus{
 		Release:       releases.current().Version,
-		Finalized:     isFinalized(tx, releases.current()),
+		Finalized:     isFinalized(tx, releases.finalizationTarget()),
 		OldestRelease: releases[releases.oldest(used)].Version,
 		Servers:       servers,
 		Pending:       releases.pending(tx),

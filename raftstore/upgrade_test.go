@@ -20,6 +20,7 @@ var testReleases = Releases{
 	{Version: "0.2.0", Explicit: []Feature{{"manual", "Manual"}}, Automatic: []Feature{{"auto2", "Auto 2"}}},
 	{Version: "0.3.0", Automatic: []Feature{{"auto3", "Auto 3"}}, Finalizable: true},
 	{Version: "0.4.0", Explicit: []Feature{{"manual4", "Manual 4"}}, Automatic: []Feature{{"auto4", "Auto 4"}}, Finalizable: true},
+	{Version: "0.5.0"},
 }
 
 // An upgradeTest is a cluster of the servers a, b and c, with a fake gossip pool.
@@ -54,9 +55,9 @@ func (u *upgradeTest) releaseOf(id string) string {
 	return testReleases[u.release[id]-1].Version
 }
 
-// upgradeAll moves every server to the last of testReleases.
+// upgradeAll moves every server to release 4.
 func (u *upgradeTest) upgradeAll() {
-	u.Gate.Releases, u.release = testReleases, map[string]int{"a": 4, "b": 4, "c": 4}
+	u.Gate.Releases, u.release = testReleases[:4], map[string]int{"a": 4, "b": 4, "c": 4}
 }
 
 // expectRequiredReleases checks the features whose rows stop an older server.
@@ -145,6 +146,36 @@ func TestAutomaticFeaturesWaitForFinalization(t *testing.T) {
 		u.release["late"] = 3
 		u.expectError(u.Gate.Check("late"), "does not support")
 	})
+}
+
+func TestReleaseWithoutReplicatedChangesNeedsNoFinalization(t *testing.T) {
+	runUpgrade(t, true, func(u *upgradeTest) {
+		u.upgradeAll()
+		u.expectFinalize("")
+		u.Gate.Releases, u.release = testReleases, map[string]int{"a": 5, "b": 5, "c": 5}
+		u.expectStatus("finalized=true oldest=0.4.0 used=[] pending=[]")
+		u.expectFinalize("")
+		u.expectRequiredReleases("v0.4.0")
+		u.release["late"] = 4
+		u.expectError(u.Gate.Check("late"), "")
+	})
+}
+
+func TestReleaseWithoutReplicatedChangesFinalizesAnEarlierOne(t *testing.T) {
+	for _, upgraded := range []bool{false, true} {
+		runUpgrade(t, upgraded, func(u *upgradeTest) {
+			u.Gate.Releases, u.release = testReleases, map[string]int{"a": 5, "b": 5, "c": 3}
+			u.expectFinalize("upgrade to 0.4.0: the release of server c is 0.3.0")
+			u.release["c"] = 4
+			u.expectError(u.FinalizeNewCluster(u.t.Context()), "")
+			if upgraded {
+				u.expectStatus("finalized=false oldest=0.1.0 used=[] pending=[auto2 auto3 auto4]")
+				u.expectFinalize("")
+			}
+			u.expectStatus("finalized=true oldest=0.4.0 used=[] pending=[]")
+			u.expectRequiredReleases("v0.4.0")
+		})
+	}
 }
 
 func TestExplicitFeatureStopsOlderReleasesWithoutFinalizing(t *testing.T) {

@@ -22,6 +22,9 @@ import (
 
 // releases lists the releases, oldest first, with the features that each introduced: see raftstore.FeatureGate.
 // Agents advertise only their release, so the row of a published release must never change.
+//
+// After 0.4.0, only what an operator turns on is a named feature. Any other change to replicated data makes its release
+// Finalizable, and checks raftstore.FinalizedFor.
 func releases() raftstore.Releases {
 	return raftstore.Releases{
 		{Version: "0.1.0"},
@@ -69,6 +72,7 @@ func releases() raftstore.Releases {
 				{Name: ca.RemovalFeature, Title: "removal of CA roots"},
 			},
 		},
+		{Version: "0.5.0"},
 	}
 }
 

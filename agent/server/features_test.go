@@ -9,8 +9,16 @@ import (
 
 func TestLastReleaseIsTheRunningOne(t *testing.T) {
 	all := releases()
-	if last := all[len(all)-1]; last.Version != release.Current || !last.Finalizable {
-		t.Errorf("the last release is %+v, want a finalizable %s", last, release.Current)
+	if last := all[len(all)-1]; last.Version != release.Current {
+		t.Errorf("the last release is %+v, want %s", last, release.Current)
+	}
+}
+
+func TestNewReleasesNameOnlyExplicitFeatures(t *testing.T) {
+	for _, r := range releases() {
+		if !release.AtLeast("0.4.0", r.Version) && len(r.Automatic)+len(r.Unrecorded) > 0 {
+			t.Errorf("%s has automatic or unrecorded features: make it Finalizable and check raftstore.FinalizedFor instead", r.Version)
+		}
 	}
 }
 
@@ -22,6 +30,9 @@ func TestFeaturesOfPublishedReleasesNeverChange(t *testing.T) {
 	}{
 		{"0.1.0", "0.2.0", []string{"kv-history", "named-ports", "peering", "shared-ca", "config-entries-v1", "proxy-fields"}},
 		{"0.2.0", "0.3.0", []string{"drain", "checks", "quota", "session-checks", "timeline", "thresh", "kv-undo", "v0.3.0"}},
+		{"0.3.0", "0.4.0", []string{
+			"query-conditions", "vault-ca", "history-clock", "kv-bounds", "registrations", "txn-cleanup", "history-eviction", "ca-root-removal", "v0.4.0",
+		}},
 	}
 	for i, want := range published {
 		for _, name := range want.features {

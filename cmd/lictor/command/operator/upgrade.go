@@ -42,7 +42,7 @@ func NewUpgradeFinalize(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Error finalizing the upgrade: %w", err)
 		}
 		return r.Print(status, func() {
-			c.Printf("The upgrade to %s is finalized. Older releases can no longer run as servers of this datacenter.\n", status.Release)
+			c.Printf("The upgrade to %s is finalized. Releases before %s can no longer run as servers of this datacenter.\n", status.Release, status.OldestRelease)
 		})
 	}
 }
