@@ -11,12 +11,13 @@ GO_LDFLAGS = -s -w -funcalign=16 -X main.lictorVersion=$(VERSION) -X main.buildC
 TAGS := disable_pgv,grpcnotrace
 WEB := httpapi/ui/web
 WEB_DEPS := $(WEB)/node_modules/.package-lock.json
-# The releases that upgrades are tested from, 0.1.0, 0.2.0 and 0.3.0. Set the variables to their binaries in a checkout without git history.
-LICTOR_RELEASED ?= bin/lictor-ef655cd
-LICTOR_PREVIOUS ?= bin/lictor-8fc11c4e
-LICTOR_LATEST ?= bin/lictor-835bec73
-UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' LICTOR_PREVIOUS='$(abspath $(LICTOR_PREVIOUS))' LICTOR_LATEST='$(abspath $(LICTOR_LATEST))' \
-	$(GO) test -v -count=1 -tags upgrade -parallel 4 -timeout 20m ./internal/test/upgrade
+# The released binaries, which are built from git history. In a checkout without it, copy them to these paths.
+RELEASE_0_1 := bin/lictor-ef655cd
+RELEASE_0_2 := bin/lictor-8fc11c4e
+RELEASE_0_3 := bin/lictor-835bec73
+RELEASE_0_4 := bin/lictor-86ab8eb5
+RELEASES := $(RELEASE_0_1) $(RELEASE_0_2) $(RELEASE_0_3) $(RELEASE_0_4)
+UPGRADE_TEST = $(GO) test -v -count=1 -tags upgrade -parallel 5 -timeout 20m ./internal/test/upgrade
 
 # Every target whose name has no slash or dot is a command, not a file.
 .PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
@@ -42,8 +43,8 @@ ui-pictures: build $(WEB_DEPS) ## retake the pictures of the web UI in docs/guid
 	cd $(WEB) && npx playwright test -c tests/pictures
 bench-chart: ## redraw the chart in docs/reference/performance.md from its tables
 	$(GO) run ./internal/test/bench/chart
-upgrade-fixtures: $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) $(LICTOR_LATEST) ## regenerate the upgrade test's fixtures with the releases; Linux only
-	$(UPGRADE_TEST) -run TestGenerateFixtures -generate
+upgrade-fixtures: $(RELEASES) ## regenerate the upgrade test's fixtures with the releases; RUN=COMMIT selects one; Linux only
+	$(UPGRADE_TEST) -run 'TestGenerateFixtures/$(value RUN)' -generate
 clean: ## remove bin/
 	rm -rf bin
 
@@ -89,9 +90,9 @@ xds-conformance: build ## compare xDS resources with recordings of Consul; RUN=R
 	.ci/xds '$(value RUN)'
 grpcxds-test: build ## run random intentions and discovery chains through grpc-go's xDS client and the built-in proxy; SEEDS=N sets how many
 	$(GO) test -count=1 -vet=off -parallel 4 -tags $(TAGS),grpcxds ./internal/test/grpcxds $(if $(SEEDS),-timeout 0 -seeds $(SEEDS))
-release-compat: build $(LICTOR_LATEST) ## fail if a conformance request that works on the last release is refused, loses a field or changes a type
-	.ci/release-compat '$(LICTOR_LATEST)'
-upgrade-test: build $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) $(LICTOR_LATEST) ## open data written by the releases, upgrade clusters from them and roll back
+release-compat: build $(RELEASE_0_4) ## fail if a conformance request that works on the last release is refused, loses a field or changes a type
+	.ci/release-compat '$(RELEASE_0_4)'
+upgrade-test: build $(RELEASES) ## open data written by the releases, upgrade clusters from them and roll back
 	$(UPGRADE_TEST)
 migration-test: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path
 	$(GO) test -v -count=1 -tags migration -timeout 20m ./internal/test/migration
@@ -99,8 +100,8 @@ vault-test: build ## sign the mesh with a real Vault through outages and rotatio
 	$(GO) test -v -count=1 -parallel 12 -tags vault ./internal/test/vault
 loadbalancer-test: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
 	$(GO) test -v -count=1 -exec 'unshare --map-root-user --net' -tags loadbalancer ./internal/test/loadbalancer
-mesh-test: build $(LICTOR_LATEST) ## send real traffic through built-in proxies; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
-	LICTOR_LATEST='$(abspath $(LICTOR_LATEST))' $(GO) test -v -count=1 -parallel 12 -exec 'unshare --map-root-user --net' -tags meshtraffic,$(TAGS) ./internal/test/meshtraffic
+mesh-test: build $(RELEASE_0_3) $(RELEASE_0_4) ## send real traffic through built-in proxies; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
+	$(GO) test -v -count=1 -parallel 12 -exec 'unshare --map-root-user --net' -tags meshtraffic,$(TAGS) ./internal/test/meshtraffic
 kubernetes-test: build build-k8s ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/kubernetes
 	$(GO) test -v -count=1 -parallel 8 -timeout $(if $(KEEP),0,20m) -tags kubernetes -run '$(value RUN)' ./internal/test/kubernetes $(if $(KEEP),-keep)
 container-test: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
@@ -159,5 +160,5 @@ siege: build ## measure client impact while each port is overloaded; tune with S
 
 $(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
-bin/lictor-ef655cd bin/lictor-8fc11c4e bin/lictor-835bec73:
-	GO='$(GO)' .ci/build-release $(@:bin/lictor-%=%) $@
+$(RELEASES):
+	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(@:bin/lictor-%=%) $@

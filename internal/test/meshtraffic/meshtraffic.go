@@ -1,6 +1,6 @@
 // Package meshtraffic sends the traffic of real programs through built-in proxies. Run it with `make mesh-test`, which
 // gives it a network namespace with only a loopback interface.
 //
-// It needs ip, iptables, h2load, nginx, grpcurl and traefik in PATH, and the module websockets for /usr/bin/python3. LICTOR_LATEST is the
-// binary of the last release, and LICTOR_BINARY replaces bin/lictor.
+// It needs ip, iptables, h2load, nginx, grpcurl and traefik in PATH, and the module websockets for /usr/bin/python3.
+// It also runs the releases 0.3.0 and 0.4.0 from bin/. LICTOR_BINARY replaces bin/lictor.
 package meshtraffic

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	versions "lictor/internal/release"
 	"lictor/internal/test/testport"
 )
 
@@ -53,16 +54,19 @@ func eventually(t *testing.T, condition func() error) {
 
 func headBinary() string { return cmp.Or(os.Getenv("LICTOR"), "../../../bin/lictor") }
 
-// A release is a version that the tests upgrade from. env is the variable that names its binary.
-type release struct{ version, commit, env string }
+// A release is a version that the tests upgrade from.
+type release struct{ version, commit string }
 
 var (
-	first  = release{"0.1.0", "ef655cd", "LICTOR_RELEASED"}
-	second = release{"0.2.0", "8fc11c4e", "LICTOR_PREVIOUS"}
-	third  = release{"0.3.0", "835bec73", "LICTOR_LATEST"}
+	first  = release{"0.1.0", "ef655cd"}
+	second = release{"0.2.0", "8fc11c4e"}
+	third  = release{"0.3.0", "835bec73"}
+	fourth = release{"0.4.0", "86ab8eb5"}
 )
 
-func (r release) binary() string { return cmp.Or(os.Getenv(r.env), "../../../bin/lictor-"+r.commit) }
+func (r release) binary() string { return "../../../bin/lictor-" + r.commit }
+
+func (r release) atLeast(other release) bool { return versions.AtLeast(r.version, other.version) }
 
 // An agent is a server or client with ACLs and gossip encryption. It keeps its ports and data directory across restarts.
 type agent struct {

@@ -13,13 +13,14 @@ import (
 const (
 	upgradeStatus   = "/v1/operator/upgrade"
 	finalizeUpgrade = "POST /v1/operator/upgrade/finalize"
+	finalized       = `"Finalized":true,"OldestRelease":"0.4.0"`
 )
 
 // finalize retries because gossip takes a moment to spread a restarted server's tags.
 func (a *agent) finalize() {
 	a.t.Helper()
 	eventually(a.t, func() error { _, err := a.try(rootToken, finalizeUpgrade, ""); return err })
-	a.waitFor(upgradeStatus, `"Finalized":true,"OldestRelease":"0.4.0"`)
+	a.waitFor(upgradeStatus, finalized)
 }
 
 // expectFinalizeToFail checks that an old server blocks the finalization. It retries other errors, such as that of an election.
@@ -108,6 +109,18 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	if peers := current.must("GET /v1/operator/raft/configuration", ""); strings.Contains(peers, late.name) {
 		t.Fatalf("an old server was added to the finalized cluster: %s", peers)
 	}
+}
+
+func TestFourthReleaseOpensNewCluster(t *testing.T) {
+	t.Parallel()
+	a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
+	a.start(headBinary())
+	a.waitReady()
+	a.waitFor(upgradeStatus, finalized)
+	load.write(a)
+	a.restart(fourth.binary())
+	a.waitFor(upgradeStatus, finalized)
+	load.verify(a)
 }
 
 // An older release would drop fields that it does not know, and diverge without an error.

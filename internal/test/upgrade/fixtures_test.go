@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -29,6 +30,7 @@ var fixtures = []fixture{
 	{first, "wal", "wal", false}, {first, "boltdb", "boltdb", false}, {first, "encrypted", "wal", true},
 	{second, "wal", "wal", false}, {second, "encrypted", "boltdb", true},
 	{third, "wal", "wal", false}, {third, "encrypted", "wal", true},
+	{fourth, "wal", "wal", false}, {fourth, "encrypted", "wal", true},
 }
 
 func (f fixture) String() string { return f.release.commit + "/" + f.name }
@@ -43,7 +45,10 @@ func (f fixture) load(t *testing.T) (archive, tables) {
 	files := unpack(t, data)
 	state := decodeSnapshot(t, files["state.snap"])
 	check(t, state.complete(f.release))
-	return files, state.stable("server", "client").withoutHolds(inLog)
+	if f.release.atLeast(fourth) { // also holds overwritten values
+		state = state.withoutHolds(inSnapshot.expand("@/history/")).withoutHolds(inLog.expand("@/history/"))
+	}
+	return files, state.stable("server", "client").withoutHolds(inLog.expand("@/held/"))
 }
 
 // agents configures the fixture's agents. The client has no tokens except those persisted in its data directory.
@@ -57,7 +62,7 @@ func (f fixture) agents(t *testing.T, dir, bindAddr string) (server, client *age
 		"raft_logstore":  object{"backend": f.backend, "wal": object{"segment_size_mb": 1}},
 		"kv_replication": []object{{"datacenter": "dc2", "write_token": rootToken, "prefix": []object{{"source": "remote/"}}}},
 	})
-	if f.release == third {
+	if f.release.atLeast(third) {
 		maps.Copy(server.config, thirdReleaseConfig)
 	}
 	client = newAgent(t, dir, "client", common, object{
@@ -75,7 +80,7 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 			server, client := f.agents(t, files.extract(t), "127.0.0.1")
 			server.start(headBinary())
 			f.verifyServer(server, want)
-			server.waitFor(upgradeStatus, `"Finalized":false`)
+			server.waitFor(upgradeStatus, fmt.Sprintf(`"Finalized":%t`, f.release.atLeast(fourth)))
 
 			// The client has to sync its service again, with the token that it persisted.
 			server.must("PUT /v1/catalog/deregister", `{"Node": "client"}`)
@@ -120,6 +125,11 @@ func TestReleasedSnapshotRestores(t *testing.T) {
 // markRestored applies what a restore does to the cluster registrations that only the snapshot has: their checks become critical,
 // and the health history records that.
 func (all tables) markRestored() {
+	for _, event := range all["health-history"] {
+		if event["Node"] == "_cluster" {
+			delete(event, "Current") // no longer the newest event of its check
+		}
+	}
 	for _, row := range all["checks"] {
 		if row["Node"] != "_cluster" {
 			continue
@@ -144,8 +154,11 @@ func (f fixture) verifyServer(server *agent, want tables) {
 		if f.release != first {
 			d.verifyFeatures(server)
 		}
-		if f.release == third {
+		if f.release.atLeast(third) {
 			d.verifyThirdFeatures(server)
+		}
+		if f.release.atLeast(fourth) {
+			d.verifyFourthFeatures(server)
 		}
 	}
 	server.waitFor("/v1/agent/connect/ca/leaf/app", "BEGIN CERTIFICATE")

@@ -50,6 +50,12 @@ func (f fixture) generate(t *testing.T) {
 	server.start(f.release.binary())
 	server.waitReady()
 	f.writeServerData(server, peer, inLog)
+	if f.release.atLeast(fourth) {
+		// A new leader records the retired CA root with the current time. Let that happen before the files are saved.
+		server.kill()
+		server.start(f.release.binary())
+		server.waitReady()
+	}
 	f.writeClientData(server, client)
 	if snapshot, last := server.raftIndexes(); last-snapshot < len(datasetWrites) {
 		t.Fatalf("the log tail is missing: snapshot at %d, log ends at %d", snapshot, last)
@@ -85,7 +91,7 @@ func (f fixture) writeRaftSnapshot(server, peer *agent) {
 	server.waitFor("/v1/connect/ca/roots", "BEGIN CERTIFICATE")
 	addReapedTombstone(server)
 	f.writeServerData(server, peer, inSnapshot)
-	if f.release == third {
+	if f.release.atLeast(third) {
 		extendHolds(server)
 	}
 	eventually(server.t, func() error { return server.tables().complete(f.release) })
@@ -147,8 +153,11 @@ func (f fixture) writeServerData(server, peer *agent, d dataset) {
 	if f.release != first {
 		d.writeFeatures(server, peer)
 	}
-	if f.release == third {
+	if f.release.atLeast(third) {
 		d.writeThirdFeatures(server)
+	}
+	if f.release.atLeast(fourth) {
+		d.writeFourthFeatures(server)
 	}
 	rotateCA(server)
 	for _, w := range [][2]string{

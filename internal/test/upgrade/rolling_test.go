@@ -45,7 +45,7 @@ func TestRollingUpgradeAndRollbackFromSecondRelease(t *testing.T) {
 	c.finalize()
 }
 
-func TestRollingUpgradeAndRollback(t *testing.T) {
+func TestRollingUpgradeAndRollbackFromThirdRelease(t *testing.T) {
 	t.Parallel()
 	c := startReleasedCluster(t, third)
 	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
@@ -81,6 +81,30 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 	before.verifyThirdFeatures(c.servers[0])
 }
 
+// Nothing replicated has changed since 0.4.0, so a rollback works even after the finalize command.
+func TestRollingUpgradeAndRollbackFromFourthRelease(t *testing.T) {
+	t.Parallel()
+	c := startReleasedCluster(t, fourth)
+	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
+	c.upgradeAll()
+	const during dataset = "during"
+	during.writeThirdFeatures(c.servers[0])
+	during.writeFourthFeatures(c.servers[0])
+	for _, s := range []*agent{c.servers[0], c.secondary} {
+		s.waitFor(upgradeStatus, finalized)
+		s.finalize()
+		s.snapshot() // the rollback opens a Raft snapshot of the new binary on these servers, and only its log on the others
+	}
+
+	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2], c.servers[1], c.servers[0], c.clients[1]} {
+		c.restart(a, fourth.binary())
+	}
+	c.verify("all agents rolled back")
+	during.verifyThirdFeatures(c.servers[0])
+	during.verifyFourthFeatures(c.servers[0])
+	c.verifyWrites()
+}
+
 // upgradeAll upgrades one agent at a time, and checks each mix of versions.
 func (c *cluster) upgradeAll() {
 	c.setLeader(c.servers[2])
@@ -91,7 +115,9 @@ func (c *cluster) upgradeAll() {
 	c.servers[0].waitFor(upgradeStatus, fmt.Sprintf(`"Status":"alive","Release":%q`, c.from.version))
 	c.setLeader(c.servers[0])
 	c.verify("new leader, old followers")
-	c.servers[0].expectFinalizeToFail()
+	if !c.from.atLeast(fourth) {
+		c.servers[0].expectFinalizeToFail()
+	}
 	c.upgrade(c.servers[1])
 	c.verify("new leader, one old follower")
 	c.setLeader(c.servers[2])
@@ -112,7 +138,11 @@ func (c *cluster) finalize() {
 	c.secondary.restart(headBinary()) // ends the backoff of the CA sync
 	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
 	c.verify("finalized")
+	c.verifyWrites()
+}
 
+// verifyWrites stops the workloads, and checks that no acknowledged write was lost.
+func (c *cluster) verifyWrites() {
 	var keys []string
 	for _, w := range c.workloads {
 		w.stop()
@@ -152,7 +182,7 @@ func startReleasedCluster(t *testing.T, from release) *cluster {
 			"server": true, "bootstrap_expect": 3, "raft_logstore": object{"wal": object{"segment_size_mb": 1}},
 			"autopilot": object{"server_stabilization_time": "1s", "last_contact_threshold": "5s"},
 		})
-		if from == third {
+		if from.atLeast(third) {
 			maps.Copy(s.config, thirdReleaseConfig)
 		}
 		c.servers, join = append(c.servers, s), append(join, s.serfAddr())

@@ -33,6 +33,9 @@ var thirdTables = []string{
 	"quota-instances", "quota-keys", "quotas",
 }
 
+// fourthTables lists the tables that 0.4.0 added.
+var fourthTables = []string{"cluster-digests", "connect-ca-root-use", "required-releases"}
+
 // tables holds rows by table name. They are decoded without the product's types, so a renamed field shows as a difference.
 type tables map[string][]object
 
@@ -79,8 +82,11 @@ func (all tables) complete(r release) error {
 	if r != first {
 		names = slices.Concat(names, featureTables)
 	}
-	if r == third {
+	if r.atLeast(third) {
 		names = slices.Concat(names, thirdTables)
+	}
+	if r.atLeast(fourth) {
+		names = slices.Concat(names, fourthTables)
 	}
 	for _, name := range names {
 		if len(all[name]) == 0 {

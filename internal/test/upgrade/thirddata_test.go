@@ -5,6 +5,7 @@ package upgrade
 import (
 	"bytes"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -105,20 +106,18 @@ func extendHolds(server *agent) {
 
 func revisionKey(row object) string { return row["Revision"].(object)["Key"].(string) }
 
-// withoutHolds drops the fields that change when the hold on a dataset's deleted keys ends. The time of a delete in a log
-// cannot be edited as extendHolds does, so that happens a day after a fixture was generated.
-func (all tables) withoutHolds(d dataset) tables {
-	drop := func(row object) {
-		maps.DeleteFunc(row, func(field string, _ any) bool { return field == "Pinned" || field == "Class" || field == "HeldBytes" })
-	}
-	for _, row := range all["kv-history"] {
-		if strings.HasPrefix(revisionKey(row), d.expand("@/held/")) {
-			drop(row)
+// withoutHolds drops the fields that change when the holds under a KV history prefix end. Unless extendHolds has edited them,
+// which it cannot do in a log, that happens a day after a fixture was generated.
+func (all tables) withoutHolds(prefix string) tables {
+	for _, row := range slices.Concat(all["kv-history"], all["kv-history-usage"]) {
+		if row["Prefix"] != prefix {
+			continue
 		}
-	}
-	for _, row := range all["kv-history-usage"] {
-		if row["Prefix"] == d.expand("@/held/") {
-			drop(row)
+		for _, field := range []string{"Pinned", "Overwritten", "Class", "HeldBytes"} {
+			delete(row, field)
+		}
+		if row["Bounded"] == true { // from 0.4.0 on, the totals include the overhead of held revisions
+			maps.DeleteFunc(row, func(field string, _ any) bool { return strings.HasSuffix(field, "Bytes") })
 		}
 	}
 	return all
