@@ -90,8 +90,8 @@ xds-conformance: build ## compare xDS resources with recordings of Consul; RUN=R
 	.ci/xds '$(value RUN)'
 grpcxds-test: build ## run random intentions and discovery chains through grpc-go's xDS client and the built-in proxy; SEEDS=N sets how many
 	$(GO) test -count=1 -vet=off -parallel 4 -tags $(TAGS),grpcxds ./internal/test/grpcxds $(if $(SEEDS),-timeout 0 -seeds $(SEEDS))
-release-compat: build $(RELEASE_0_4) ## fail if a conformance request that works on the last release is refused, loses a field or changes a type
-	.ci/release-compat '$(RELEASE_0_4)'
+release-compat: build $(RELEASE_0_4) $(RELEASE_0_3) ## fail if a request, exit code or configuration of a release stops working; needs Linux and iproute2
+	.ci/release-compat $(RELEASE_0_4) $(RELEASE_0_3)
 upgrade-test: build $(RELEASES) ## open data written by the releases, upgrade clusters from them and roll back
 	$(UPGRADE_TEST)
 migration-test: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path

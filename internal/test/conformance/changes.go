@@ -53,11 +53,14 @@ func (c *comparison) report(path, detail string) {
 
 // responses compares two responses to one request. after is the zero value if the step did not run.
 func (c *comparison) responses(before, after response) {
+	// Scripts branch on every exit code: intention check exits with 1 for a denial, and with 2 for an error.
+	exitChanged := before.Exited && before.Outcome != after.Outcome
+	broken := exitChanged || (before.Succeeded && !after.Succeeded)
 	switch {
-	case before.Succeeded && after.Outcome == "":
+	case broken && after.Outcome == "":
 		c.report("status", "was "+before.Outcome+", now not run")
 		return
-	case before.Succeeded && !after.Succeeded:
+	case broken:
 		c.report("status", fmt.Sprintf("was %s, now %s: %s", before.Outcome, after.Outcome, short(after.Body)))
 		return
 	case !before.Succeeded && before.Outcome != after.Outcome:

@@ -23,6 +23,7 @@ type response struct {
 	Request   string
 	Outcome   string // HTTP status, DNS response code, exit status or transport error
 	Succeeded bool
+	Exited    bool              `json:",omitempty"` // Outcome is a command's exit status
 	Headers   map[string]string `json:",omitempty"`
 	// Body is decoded JSON, other output as a string, or DNS records by section and type.
 	Body    any
@@ -39,6 +40,7 @@ func newResponse(request string, res *result) response {
 		out.Body, out.HasBody = res.records, true
 	case res.kind == "cli":
 		out.Outcome, out.Succeeded = fmt.Sprintf("exit %d", res.exit), res.exit == 0
+		out.Exited = true
 		out.Body, out.HasBody = decodeOutput(res.stdout), len(res.stdout) > 0
 	default:
 		out.Outcome, out.Succeeded = fmt.Sprintf("status %d", res.status), res.status < 400
