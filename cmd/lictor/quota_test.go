@@ -19,6 +19,7 @@ func TestQuotaSetCatchesMistakes(t *testing.T) {
 		{"quota set", "-max-keys=2 team", 1, "MaxKeys is already reached (2 of 2)", false},
 		{"quota set", "-max-instances=1 team", 1, "without -service-prefix it applies to all services", false},
 		{"quota list", "", 0, "No quotas", false},
+		{"quota set", "-max-keys=1 -mode=report measured", 0, "keys * in report mode", true},
 		{"quota set", "-max-keys=3 team", 0, "without -key-prefix, quota team applies to all keys", true},
 		{"quota set", "-max-keys=1 team", 0, "keys * in enforce mode", false},
 		{"quota set", "-max-keys=0 -max-instances=1 team", 1, "MaxInstances is already reached", false},

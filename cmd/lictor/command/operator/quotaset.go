@@ -156,6 +156,9 @@ func prefixFlagOf(q *quota.Quota) (name, everything string) {
 // quota in report mode, so that the servers measure the usage: the caller's token may not be allowed to read all keys or services.
 // If the quota is refused, it puts back old, which may be nil.
 func setWithoutPrefix(ctx context.Context, cl *client.Client, q quota.Quota, old *quota.Status) error {
+	if q.Mode == quota.Report { // it refuses no write
+		return putQuota(ctx, cl, q)
+	}
 	trial := q
 	trial.Mode = quota.Report
 	if err := putQuota(ctx, cl, trial); err != nil {
