@@ -315,7 +315,7 @@ func definitionMeanings() map[string]string {
 		"CheckDefinition.TLSSkipVerify":                  "accept any certificate",
 		"CheckDefinition.Interval":                       "interval between runs",
 		"CheckDefinition.Timeout":                        "timeout for each run",
-		"CheckDefinition.OutputMaxSize":                  "maximum output size, in bytes",
+		"CheckDefinition.OutputMaxSize":                  "maximum output size, in bytes; only an agent's TTL check can exceed check_output_max_size",
 		"CheckDefinition.SuccessBeforePassing":           "consecutive successes before the status becomes passing",
 		"CheckDefinition.FailuresBeforeWarning":          "consecutive failures before the status becomes warning",
 		"CheckDefinition.FailuresBeforeCritical":         "consecutive failures before the status becomes critical",

@@ -1,11 +1,11 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"lictor/catalog"
-	"lictor/catalog/checkrule"
 )
 
 // UpdateCheck sets the status and output of a TTL check and restarts its TTL.
@@ -17,7 +17,7 @@ func (s *State) UpdateCheck(ctx context.Context, id, status, output string) erro
 	if d == nil {
 		return UnknownCheck(id)
 	}
-	output = checkrule.HeartbeatOutput(output, s.MaxOutput, d.OutputMaxSize)
+	output = catalog.TruncateOutput(output, cmp.Or(d.OutputMaxSize, s.MaxOutput)) // unlike other checks, it may raise the limit
 	if err := s.Runner.SetTTL(id, status, output); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ func ExpiredOutput(last string) string {
 }
 
 // OutputLimit returns the maximum size of a check's output in bytes. The check's own OutputMaxSize, if set, can only lower
-// check_output_max_size.
+// check_output_max_size. An agent's TTL checks are exempt.
 func OutputLimit(configured, own int) int {
 	if own > 0 {
 		return min(configured, own)
@@ -23,7 +23,7 @@ func OutputLimit(configured, own int) int {
 	return configured
 }
 
-// HeartbeatOutput cuts the output of a heartbeat to OutputLimit. Other check types limit their output while they read it.
+// HeartbeatOutput cuts the output of a cluster registration's heartbeat to OutputLimit. Other check types limit their output while they read it.
 func HeartbeatOutput(output string, configured, own int) string {
 	return catalog.TruncateOutput(output, OutputLimit(configured, own))
 }

@@ -134,9 +134,13 @@ var checkRuleCases = []struct {
 		s.report(catalog.Warning, "slow", 3)
 		s.expect(catalog.Warning, "slow")
 	}},
-	{name: "a check cannot raise the output limit", config: `check_output_max_size = 10`, settings: `, "OutputMaxSize": 100`, run: func(s *ruleSubject) {
+	{name: "only agent TTL raises the output limit", config: `check_output_max_size = 10`, settings: `, "OutputMaxSize": 100`, run: func(s *ruleSubject) {
 		s.report(catalog.Warning, strings.Repeat("#", 50), 3)
-		if output := s.expect(catalog.Warning, ""); strings.Count(output, "#") != 10 {
+		want := 10
+		if s.checkHome.name == "agent TTL" {
+			want = 50
+		}
+		if output := s.expect(catalog.Warning, ""); strings.Count(output, "#") != want {
 			s.Errorf("got %q", output)
 		}
 	}},
