@@ -63,7 +63,9 @@ func (c *Connect) checkProvider(r *report) {
 		r.warnKey("connect.ca_provider", "%q is not supported, so %s", c.CAProvider, effect)
 		return
 	}
-	if _, err := ca.ParseConfigured(c.CAProvider, c.CAConfig); err != nil {
+	if bootstrap, err := ca.ParseConfigured(c.CAProvider, c.CAConfig); err != nil && bootstrap.CreatesRoot() {
+		r.warnKey("connect.ca_config", "is invalid, so a new datacenter uses the default CA settings: %v", err)
+	} else if err != nil {
 		r.warnKey("connect.ca_config", "is invalid, so %s: %v", effect, err)
 	}
 }

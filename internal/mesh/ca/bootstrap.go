@@ -25,14 +25,46 @@ type Bootstrap struct {
 var bootstrapKeys = []string{"LeafCertTTL", "IntermediateCertTTL", "RootCertTTL", "CSRMaxPerSecond", "CSRMaxConcurrent",
 	"PrivateKeyType", "PrivateKeyBits", "PrivateKey", "RootCert"}
 
-// ParseConfigured parses connect.ca_provider and connect.ca_config. With an error it returns a Bootstrap that creates no root.
+// ParseConfigured parses connect.ca_provider and connect.ca_config. With an error it returns a Bootstrap that creates no root,
+// unless the configuration asks for a generated root anyway: that root then has the default settings.
 func ParseConfigured(provider string, config map[string]any) (*Bootstrap, error) {
 	b, err := ParseBootstrap(config)
 	if provider != "" && provider != BuiltinProvider {
 		err = b.useProvider(provider, config)
+	} else if !namesRoot(config) {
+		return b, err
 	}
 	b.err = err
 	return b, err
+}
+
+// CreatesRoot reports whether a new datacenter gets a root with this configuration.
+func (b *Bootstrap) CreatesRoot() bool { return b.err == nil }
+
+// namesRoot reports whether config supplies a key or a certificate, for which a generated root is no substitute.
+func namesRoot(config map[string]any) bool {
+	for name, value := range config {
+		if key := bootstrapKey(name); (key == "PrivateKey" || key == "RootCert") && value != nil && value != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// shortenIntermediate makes equal root and intermediate TTLs valid, as they are in Consul. Every release requires the stored
+// intermediate TTL to be the shorter one.
+func shortenIntermediate(fields map[string]any) {
+	ttl := func(key string, fallback time.Duration) time.Duration {
+		if fields[key] == nil {
+			return fallback
+		}
+		text, _ := json.Marshal(fields[key])
+		d, _ := parseTTL(text) // parseConfig reports an invalid value
+		return d
+	}
+	if root := ttl("RootCertTTL", rootTTL); root > time.Hour && root == ttl("IntermediateCertTTL", intermediateTTL) {
+		fields["IntermediateCertTTL"] = formatHours(root - time.Hour)
+	}
 }
 
 func (b *Bootstrap) useProvider(provider string, config map[string]any) error {
@@ -44,6 +76,7 @@ func (b *Bootstrap) useProvider(provider string, config map[string]any) error {
 			fields[key] = value
 		}
 	}
+	shortenIntermediate(fields)
 	text, err := json.Marshal(fields)
 	if err != nil {
 		return err
@@ -83,6 +116,7 @@ func ParseBootstrap(config map[string]any) (*Bootstrap, error) {
 	if !configured {
 		return defaults, nil
 	}
+	shortenIntermediate(fields)
 	text, err := json.Marshal(fields)
 	if err != nil {
 		return defaults, err
