@@ -49,6 +49,7 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var parts cli.List
 	fs.Var(&parts, "append-filename", "Comma-separated `parts` to append to the file name: version, dc, node or status.")
 	format := fs.String("format", "lictor", "Snapshot `format`: lictor, or consul for a snapshot that Consul 1.21 can restore.")
+	follow := fs.Bool("follow-symlink", false, "If FILE is a symbolic link to an existing backup, overwrite that backup instead of replacing the link.")
 	return func(ctx context.Context, args []string) error {
 		name, err := oneFile(args)
 		if err != nil {
@@ -69,6 +70,10 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 				return err
 			}
 		}
+		name, kept, err := destination(name, *follow)
+		if err != nil {
+			return cli.Failf("Error writing unverified snapshot file: %w", err)
+		}
 		progress := c.StartProgress(cli.Phase{Label: "Creating snapshot"})
 		defer progress.Stop()
 		res, err := cl.Do(ctx, request)
@@ -81,6 +86,9 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		progress.Stop()
 		if err != nil {
 			return err
+		}
+		if kept != "" {
+			c.Warnf("Warning: replaced the symbolic link %s and left %s unchanged. Use -follow-symlink to overwrite a link's target\n", name, kept)
 		}
 		c.Printf("Saved and verified snapshot to index %d\n", index)
 		return printOmitted(c, res.Header)
@@ -114,12 +122,24 @@ func extendName(ctx context.Context, cl *client.Client, name string, parts []str
 	return stem + end, nil
 }
 
+// destination returns the path that a snapshot replaces. A symbolic link is followed only if that overwrites no data, or if
+// follow is set. Otherwise the link itself is replaced, and kept is its target.
+func destination(name string, follow bool) (path, kept string, err error) {
+	target, err := atomicfile.Target(name)
+	if err != nil || follow || target == name {
+		return target, "", err
+	}
+	if info, err := os.Stat(target); errors.Is(err, os.ErrNotExist) || (err == nil && info.Size() == 0) {
+		return target, "", nil
+	}
+	if filepath.Dir(name) == "/dev" { // /dev/stdout is a link
+		return "", "", fmt.Errorf("%s: %w", name, atomicfile.ErrNotRegular)
+	}
+	return name, target, nil
+}
+
 // saveVerified writes a snapshot to a temporary file, verifies it and renames it. It returns the snapshot's Raft index.
 func saveVerified(name, format string, from io.Reader) (index uint64, err error) {
-	name, err = atomicfile.Target(name)
-	if err != nil {
-		return 0, cli.Failf("Error writing unverified snapshot file: %w", err)
-	}
 	temporary := fmt.Sprintf("%s.unverified.tmp%d", name, time.Now().UnixNano())
 	file, err := os.OpenFile(temporary, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
