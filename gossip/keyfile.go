@@ -99,7 +99,7 @@ func readKeyring(path string) ([][]byte, error) {
 		return nil, fmt.Errorf("read gossip keyring: %w", err)
 	}
 	var texts []string
-	if err := json.Unmarshal(data, &texts); err != nil {
+	if err := textfile.ParseJSON(data, &texts); err != nil {
 		return nil, fmt.Errorf("gossip keyring %s: %w", path, err)
 	}
 	if len(texts) == 0 {

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -68,11 +69,12 @@ func parsePeers(content []byte) ([]Server, error) {
 	decoder := json.NewDecoder(bytes.NewReader(content))
 	decoder.DisallowUnknownFields()
 	var entries []peerEntry
+	syntaxErr := textfile.ParseJSON(content, new(json.RawMessage)) // has the line, unlike the decoder's errors
 	if err := decoder.Decode(&entries); err != nil {
-		return nil, fmt.Errorf(`is not a list such as [{"id": "<node id>", "address": "10.0.0.1:8300", "non_voter": false}]: %w`, err)
+		return nil, fmt.Errorf(`is not a list such as [{"id": "<node id>", "address": "10.0.0.1:8300", "non_voter": false}]: %w`, cmp.Or(syntaxErr, err))
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("unexpected data after the list")
+		return nil, fmt.Errorf("unexpected data after the list: %w", syntaxErr)
 	}
 	var servers []Server
 	for _, e := range entries {

@@ -2,11 +2,14 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
+
+	"lictor/internal/textfile"
 )
 
 // maxDepth bounds how deeply values of a file may be nested.
@@ -44,13 +47,9 @@ func (r *jsonReader) problem(err error) *Problem {
 	var discard any
 	if err := json.Unmarshal(r.text, &discard); err != nil {
 		p.summary = err.Error() // json.Unmarshal's wording, which differs from the tokenizer's
+		p.Line = cmp.Or(textfile.SyntaxErrorLine(r.text, err), p.Line)
 	}
-	var syntax *json.SyntaxError
-	switch {
-	case errors.As(err, &syntax):
-		r.line, r.counted = 1, 0
-		p.Line = r.lineAt(min(int(syntax.Offset), len(r.text)))
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		p.Text = "the JSON text ends too early"
 	}
 	return p

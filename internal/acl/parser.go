@@ -18,7 +18,7 @@ const (
 	maxWarnings = 20        // per policy
 )
 
-// ParseRules parses the rules of a new policy, in HCL or JSON. Keywords and levels are case-insensitive. Unknown blocks and
+// ParseRules parses the rules of a policy, in HCL or JSON. Keywords and levels are case-insensitive. Unknown blocks and
 // attributes are accepted, as by Consul, unless they contain a deny; RuleWarnings lists them.
 func ParseRules(text string) ([]Rule, error) {
 	p := parsePolicy(text)
@@ -26,6 +26,17 @@ func ParseRules(text string) ([]Rule, error) {
 		return nil, p.err
 	}
 	return p.rules, nil
+}
+
+// ValidateRules checks new rules. Unlike ParseRules, it refuses every syntax error that could drop or move a rule.
+func ValidateRules(text string) error {
+	p := &parsedPolicy{}
+	if source := []byte(text); strings.TrimSpace(text) != "" && hclparse.Depth(source) <= maxNesting {
+		if _, err := hclparse.Parse(source); err != nil {
+			return p.unreadable("%w", err).err
+		}
+	}
+	return parsePolicy(text).err
 }
 
 // RuleWarnings describes the parts of a policy that are accepted but have no effect.
@@ -52,7 +63,7 @@ func parsePolicy(text string) *parsedPolicy {
 	if hclparse.Depth(source) > maxNesting {
 		return p.unreadable("nested more than %d deep", maxNesting)
 	}
-	file, err := hclparse.Parse(source)
+	file, err := hclparse.ParseLenient(source)
 	if err != nil {
 		return p.unreadable("%w", err)
 	}

@@ -3,6 +3,7 @@ package hclparse
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 
 	"github.com/hashicorp/hcl"
@@ -11,8 +12,9 @@ import (
 	"github.com/hashicorp/hcl/hcl/token"
 )
 
-// Parse parses text and checks that every literal has a valid value. It converts parser panics into errors.
-func Parse(text []byte) (file *ast.File, err error) {
+// ParseLenient parses text and checks that every literal has a valid value. It converts parser panics into errors.
+// It ignores some syntax errors (see Skipped), so use it only for stored text, whose meaning must not change.
+func ParseLenient(text []byte) (file *ast.File, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			file, err = nil, fmt.Errorf("failed to parse HCL: %v", r)
@@ -47,8 +49,12 @@ func evaluate(t token.Token) (err error) {
 	return nil
 }
 
-// Decode parses text and decodes it into the given pointer.
+// Decode decodes HCL or JSON into the given pointer. JSON may have comments and trailing commas. It never goes through the
+// HCL library, which would split a list's objects into one object per key.
 func Decode(into any, text string) error {
+	if isJSON([]byte(text)) || json.Valid([]byte(text)) {
+		return decodeJSON([]byte(text), into)
+	}
 	file, err := Parse([]byte(text))
 	if err != nil {
 		return err

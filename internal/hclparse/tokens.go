@@ -26,7 +26,7 @@ func Depth(text []byte) int {
 	return deepest
 }
 
-// Skipped returns the names and values in text that are missing from file, the result of Parse. The parser drops some
+// Skipped returns the names and values in text that are missing from file, the result of ParseLenient. The parser drops some
 // malformed input without an error: JSON after a missing comma or the closing brace, and a last attribute without a value.
 func Skipped(text []byte, file *ast.File) []string {
 	parsed := map[string]int{}

@@ -17,7 +17,7 @@ func TestDepthAndSkipped(t *testing.T) {
 		{"{\"a\": 1} \x00 {\"a\": 2}", 1, `"a" 2`},
 		{`a = 1 b =`, 0, "b"},
 	} {
-		file, err := Parse([]byte(c.text))
+		file, err := ParseLenient([]byte(c.text))
 		if err != nil {
 			t.Fatalf("%q: %v", c.text, err)
 		}

@@ -285,7 +285,12 @@ func (s *Service) SetPolicy(ctx context.Context, az acl.Authorizer, c *PolicyCha
 	} else if p.ID, err = validatePolicyUpdate(tx, &p); err != nil {
 		return nil, err
 	}
-	if _, err := acl.ParseRules(p.Rules); err != nil {
+	if old := Policies.Get(tx, p.ID); old != nil && old.Rules == p.Rules {
+		_, err = acl.ParseRules(p.Rules) // a stored syntax error does not block a change of the other fields
+	} else {
+		err = acl.ValidateRules(p.Rules)
+	}
+	if err != nil {
 		return nil, errorf("%s", err)
 	}
 	if len(p.Datacenters) == 0 {

@@ -9,6 +9,7 @@ import (
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/textfile"
 )
 
 type methodFlags struct {
@@ -41,7 +42,7 @@ func (f *methodFlags) apply(c *cli.Console, m *aclstore.AuthMethod) error {
 			return cli.Failf("Error loading configuration file: %w", err)
 		}
 		var config json.RawMessage
-		if err := json.Unmarshal([]byte(text), &config); err != nil {
+		if err := textfile.ParseJSON([]byte(text), &config); err != nil {
 			return cli.Failf("Error parsing JSON for auth method config: %w", err)
 		}
 		m.Config = aclstore.Document(text)

@@ -157,18 +157,9 @@ func readTemplates(file string) ([]aclstore.TemplatedPolicy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read templated policies: %w", err)
 	}
-	type uses map[string][]map[string]any
-	var raw struct{ TemplatedPolicies, TemplatedPolicy uses }
-	if json.Unmarshal(text, &raw) != nil {
-		if err := hclparse.Decode(&raw, string(text)); err != nil {
-			return nil, fmt.Errorf("%s: %w", file, err)
-		}
-	}
-	all := uses{}
-	for _, part := range []uses{raw.TemplatedPolicies, raw.TemplatedPolicy} {
-		for name, of := range part {
-			all[name] = append(all[name], of...)
-		}
+	all, err := decodeTemplates(string(text))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	var out []aclstore.TemplatedPolicy
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -188,6 +179,50 @@ func readTemplates(file string) ([]aclstore.TemplatedPolicy, error) {
 		return nil, fmt.Errorf("%s contains no templated policy; expected a block such as TemplatedPolicies \"builtin/service\" { Name = \"web\" }", file)
 	}
 	return out, nil
+}
+
+// decodeTemplates returns the variables of each use of a template, by template name.
+func decodeTemplates(text string) (map[string][]map[string]any, error) {
+	var raw struct{ TemplatedPolicies, TemplatedPolicy templateUses }
+	if err := hclparse.Decode(&raw, text); err != nil {
+		return nil, err
+	}
+	all := templateUses{}
+	for _, part := range []templateUses{raw.TemplatedPolicies, raw.TemplatedPolicy} {
+		for name, uses := range part {
+			all[name] = append(all[name], uses...)
+		}
+	}
+	return all, nil
+}
+
+type templateUses map[string][]map[string]any
+
+// UnmarshalJSON accepts one object or a list of objects at both levels, as the JSON form of HCL does.
+func (u *templateUses) UnmarshalJSON(text []byte) error {
+	var blocks oneOrMany[map[string]oneOrMany[map[string]any]]
+	if err := json.Unmarshal(text, &blocks); err != nil {
+		return err
+	}
+	if *u == nil {
+		*u = templateUses{}
+	}
+	for _, block := range blocks {
+		for name, uses := range block {
+			(*u)[name] = append((*u)[name], uses...)
+		}
+	}
+	return nil
+}
+
+type oneOrMany[T any] []T
+
+// UnmarshalJSON reads an object as a list of one.
+func (l *oneOrMany[T]) UnmarshalJSON(text []byte) error {
+	if text[0] == '{' {
+		text = slices.Concat([]byte("["), text, []byte("]"))
+	}
+	return json.Unmarshal(text, (*[]T)(l))
 }
 
 // mergeGrants appends the added grants to the existing ones, skipping duplicate links.

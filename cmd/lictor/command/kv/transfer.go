@@ -15,6 +15,7 @@ import (
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
 	"lictor/internal/keypath"
+	"lictor/internal/textfile"
 	"lictor/kv"
 )
 
@@ -109,7 +110,7 @@ func NewImport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Error! %w", err)
 		}
 		var entries []exportedEntry
-		if err := json.Unmarshal([]byte(data), &entries); err != nil {
+		if err := textfile.ParseJSON([]byte(data), &entries); err != nil {
 			return cli.Failf("Cannot unmarshal data: %w", err)
 		}
 		values := make([][]byte, len(entries))

@@ -46,12 +46,7 @@ func NewConnectCASetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			Config                   map[string]any
 			ForceWithoutCrossSigning bool
 		}
-		if json.Valid([]byte(text)) {
-			err = json.Unmarshal([]byte(text), &form)
-		} else {
-			err = hclparse.Decode(&form, text)
-		}
-		if err != nil {
+		if err := hclparse.Decode(&form, text); err != nil {
 			return cli.Failf("Error parsing config file: %w", err)
 		}
 		form.ForceWithoutCrossSigning = form.ForceWithoutCrossSigning || *force

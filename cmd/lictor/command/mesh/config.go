@@ -118,12 +118,7 @@ func readEntry(c *cli.Console, file string) (*configentry.Entry, error) {
 		return nil, cli.Failf("Failed to load data: %w", err)
 	}
 	form := configentry.Form{}
-	if json.Valid([]byte(text)) {
-		err = json.Unmarshal([]byte(text), &form)
-	} else {
-		err = hclparse.Decode((*map[string]any)(&form), text)
-	}
-	if err != nil {
+	if err := hclparse.Decode((*map[string]any)(&form), text); err != nil {
 		return nil, cli.Failf("Failed to decode config entry input: %w", err)
 	}
 	e, err := configentry.Parse(form)

@@ -3,7 +3,6 @@ package mesh
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/textfile"
 )
 
 // intentionQuery returns the query that identifies an intention by source and destination.
@@ -81,7 +81,7 @@ func NewIntentionCreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 				}
 				i := &configentry.Intention{}
 				var tenancy configentry.IntentionTenancy
-				if err := cmp.Or(json.Unmarshal([]byte(text), i), json.Unmarshal([]byte(text), &tenancy)); err != nil {
+				if err := cmp.Or(textfile.ParseJSON([]byte(text), i), textfile.ParseJSON([]byte(text), &tenancy)); err != nil {
 					return cli.Failf("File: %s: Error parsing JSON: %w", name, err)
 				}
 				if err := tenancy.Validate(); err != nil {

@@ -1,0 +1,41 @@
+package hclparse
+
+import (
+	"reflect"
+	"testing"
+
+	"lictor/internal/test/typos"
+)
+
+func decodeMap(text string) (m map[string]any, err error) {
+	err = Decode(&m, text)
+	return m, err
+}
+
+func TestTyposInCAConfig(t *testing.T) {
+	type config struct {
+		Provider string
+		Config   map[string]any
+	}
+	decode := func(text string) (c config, err error) {
+		err = Decode(&c, text)
+		return c, err
+	}
+	typos.Check(t, `{"Provider": "vault",
+		"Config": {"Address": "https://v/#a,]", "AuthMethod": {"Params": {"a": [true, [1, 2], null]}}}}`, decode)
+	typos.Check(t, `Provider = "vault"
+		Config { AuthMethod { Params { a = [1, 2] } } }`, decode)
+}
+
+func TestUnambiguousJSONIsAccepted(t *testing.T) {
+	want := map[string]any{"a": []any{"//\t\",]", map[string]any{"b": -1.5}}}
+	for _, text := range []string{
+		`{"a": ["//\t\",]", {"b": -1.5,},],},`,
+		`{"a": [,"//\t\",]" {"b": -1.5},,]} // note`,
+		"# note\n{\"a\": /* note */ [\"//\t\\\",]\", {\"b\": -1.5}]}",
+	} {
+		if got, err := decodeMap(text); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %v, %v", text, got, err)
+		}
+	}
+}
