@@ -66,6 +66,7 @@ type Agent struct {
 	*env
 	started    time.Time
 	sources    config.Sources
+	detection  config.Detection
 	logs       *logging.Logger
 	nodeConfig atomic.Pointer[config.Node] // replaced by Reload
 
@@ -75,6 +76,7 @@ type Agent struct {
 	auto      *autoconfig.Client
 	audit     *auditTrail
 	readiness *readiness
+	address   *addressMonitor
 	watches   *watches
 
 	server    *server.Server // nil on client agents
@@ -110,13 +112,16 @@ func New(c Config) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
+	if loaded.Detection.Err != nil {
+		return nil, loaded.Detection.Err
+	}
 	l := &loaded.Config.Log
 	logs, err := logging.New(logging.Config{Level: l.Level, JSON: l.JSON, Output: c.Output, File: l.File, RotateBytes: l.RotateBytes,
 		RotateDuration: l.RotateDuration, RotateMaxFiles: l.RotateMaxFiles, Syslog: l.Syslog, SyslogFacility: l.Facility})
 	if err != nil {
 		return nil, err
 	}
-	e := &env{Cfg: loaded.Config, lifecycle: lifecycle{Log: logs.Slog(), failed: make(chan error, 1)}}
+	e := &env{lifecycle: lifecycle{Log: logs.Slog(), failed: make(chan error, 1)}}
 	a := &Agent{Config: c, env: e, logs: logs, warned: map[string]bool{}, left: make(chan struct{})}
 	a.transport = &transport{env: e, network: c.Network, certs: new(tlsconfig.Store)}
 	a.pools = &gossipPools{env: e, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, probeConsul: a.probeConsul, awaiting: a.awaitingRestore, clusterIDSet: make(chan struct{})}
@@ -129,11 +134,17 @@ func New(c Config) (*Agent, error) {
 	}
 	a.onStop(logs.Close)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
-	a.sources = loaded.Sources
-	a.current.Store(loaded.Config)
-	a.nodeConfig.Store(&loaded.Config.Node)
+	a.sources, a.detection = loaded.Sources, loaded.Detection
+	a.setStartupConfig(loaded.Config)
 	a.logWarnings(loaded)
 	return a, nil
+}
+
+// setStartupConfig replaces the configuration before the components that use it start.
+func (a *Agent) setStartupConfig(c *config.Config) {
+	a.Cfg = c
+	a.current.Store(c)
+	a.nodeConfig.Store(&c.Node)
 }
 
 // logWarnings logs each configuration warning once.
@@ -157,9 +168,10 @@ func (a *Agent) Start() error {
 	a.started = time.Now()
 	dir := &dataDirectory{a.env}
 	for _, step := range []func() error{
+		func() error { return a.AwaitAddress(a.ctx) },
 		dir.openData, dir.checkRejoinAge, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
 		a.transport.openTLS, a.transport.openMux, a.openGRPC, a.pools.openPools, a.openMode,
-		a.openLocal, a.startPools, a.startRemoteExec, a.startEvents, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
+		a.openLocal, a.startPools, a.startAddressMonitor, a.startRemoteExec, a.startEvents, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
 		func() error { return a.watches.startWatches(a.http, a.Metrics, a.Cfg.Watches.Definitions()) }, dir.trackLastRun,
 	} {
 		if err := step(); err != nil {

@@ -32,10 +32,11 @@ func (a *Agent) autoConfigure() error {
 	if err != nil {
 		return fmt.Errorf("auto_config: apply settings from the servers: %w", err)
 	}
-	a.Cfg = loaded.Config
+	if d := loaded.Detection; d.Err != nil || d.Wait != "" {
+		loaded.Config.Network = a.Cfg.Network // keep the address that was chosen without the servers' join targets
+	}
+	a.setStartupConfig(loaded.Config)
 	a.auto = a.newAutoClient() // renewals use the merged configuration
-	a.current.Store(loaded.Config)
-	a.nodeConfig.Store(&loaded.Config.Node)
 	return nil
 }
 

@@ -64,6 +64,9 @@ func (p process) stats() map[string]map[string]string {
 	if n, example := p.local.SyncFailures(); n > 0 {
 		out["agent"]["sync_failures"], out["agent"]["sync_error"] = count(n), example.Error()
 	}
+	if err := p.address.err(); err != nil {
+		out["agent"]["address_error"] = err.Error()
+	}
 	if p.Cfg.ACL.Enabled {
 		out["consul"]["acl"] = "enabled"
 	}

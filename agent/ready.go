@@ -15,6 +15,9 @@ const readyTimeout = 2 * time.Second
 
 // Ready implements httpapi.Process. A client agent is ready while it reaches a server that knows a leader.
 func (p process) Ready(ctx context.Context, voter bool) error {
+	if err := p.address.err(); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if p.server == nil && voter {

@@ -44,7 +44,7 @@ as "10s" or "5m"; an empty one is not set. Unknown keys, wrong types and invalid
 each is reported with its file and line. ` + "`lictor validate`" + ` runs the same checks without starting an agent.
 
 Addresses may be go-sockaddr templates such as ` + "`{{ GetPrivateIP }}`" + `. If bind_addr is 0.0.0.0, the agent advertises
-its private IPv4 address. If there are several, advertise_addr or bind_addr must be set.
+[one of the host's addresses](../operations/deployment.md#advertise-address).
 
 In the last column, **R** marks keys that may change on reload, and **-** those that are accepted but have no effect.
 Setting such a key causes a warning if it belongs to an unsupported feature.

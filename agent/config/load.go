@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -29,8 +29,11 @@ type Options struct {
 
 	baseJSON string // applied before all other sources; see WithDefaults
 
-	// Interfaces returns the host's addresses. Nil means net.InterfaceAddrs.
-	Interfaces func() ([]net.Addr, error)
+	// Interfaces returns the host's addresses. Nil queries the operating system.
+	Interfaces func() ([]HostAddr, error)
+	// Route returns the source address of the route to a host, preferably of the given IP version, or the zero value. It is called
+	// concurrently. Nil queries DNS and the operating system.
+	Route func(host string, v4 bool) netip.Addr
 
 	// Values from FromFlags, in command-line order. List flags are applied before files, other flags after them.
 	flags, lists []field
@@ -51,6 +54,8 @@ type Loaded struct {
 	Sources  Sources
 	options  Options
 	Origins  map[string]Origin // where each key was set, by dotted key; keys that are not in it have their default
+
+	Detection Detection // check it before starting an agent
 }
 
 // Sources are the files and directories that a configuration is read from.
@@ -312,9 +317,7 @@ func (l *Loaded) finish(r *report, o Options) {
 	c.Node.Name = strings.TrimSpace(c.Node.Name)
 	c.check(r)
 	c.Network.complete(r, c.Server.Server)
-	interfaces := o.Interfaces
-	if interfaces == nil {
-		interfaces = net.InterfaceAddrs
-	}
-	(&resolver{report: r, interfaces: interfaces}).resolve(&c.Network, c.Server.Server)
+	d := newDetector(r, c, o)
+	(&resolver{report: r, detector: d}).resolve(&c.Network, c.Server.Server)
+	l.Detection = d.result
 }

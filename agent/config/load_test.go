@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -17,18 +16,8 @@ import (
 )
 
 // oneInterface is a host with loopback and one private address.
-func oneInterface() ([]net.Addr, error) { return networks("127.0.0.1/8", "10.1.2.3/24", "fe80::1/64") }
-
-func networks(texts ...string) ([]net.Addr, error) {
-	var all []net.Addr
-	for _, text := range texts {
-		ip, network, err := net.ParseCIDR(text)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, &net.IPNet{IP: ip, Mask: network.Mask})
-	}
-	return all, nil
+func oneInterface() ([]HostAddr, error) {
+	return parseHostAddrs("lo=127.0.0.1 eth0=10.1.2.3 eth0=fe80::1"), nil
 }
 
 // write creates files in a new directory and returns its path.

@@ -13,8 +13,8 @@ import (
 
 // A resolver turns the address keys of a configuration into Endpoints.
 type resolver struct {
-	report     *report
-	interfaces func() ([]net.Addr, error)
+	report   *report
+	detector *detector
 }
 
 // resolve evaluates address templates, applies defaults and fills in Endpoints. It replaces each template in n with its result.
@@ -23,10 +23,14 @@ func (s *resolver) resolve(n *Network, server bool) {
 	e := &n.Endpoints
 	e.Bind = s.singleAddr("bind_addr", &n.Bind)
 	e.Client = s.clientAddrs(&n.Client)
+	e.SerfBindLAN = s.gossipBindAddr("serf_lan", &n.SerfLAN, e.Bind)
+	e.SerfBindWAN = s.gossipBindAddr("serf_wan", &n.SerfWAN, e.Bind)
 	if e.Bind.IsValid() {
-		s.advertise(n)
+		s.familyAddrs(n)
+		s.advertise(n, server)
+		s.checkGossipBind("serf_lan", e.SerfBindLAN.Addr(), e.Bind, e.Advertise)
+		s.checkGossipBind("serf_wan", e.SerfBindWAN.Addr(), e.Bind, e.AdvertiseWAN)
 	}
-	s.gossipBindAddrs(n)
 	for _, c := range []struct {
 		key  string
 		text *string
@@ -51,20 +55,33 @@ func (s *resolver) resolve(n *Network, server bool) {
 
 // clientAddrs resolves client_addr, which may yield no address.
 func (s *resolver) clientAddrs(text *string) []netip.Addr {
-	out, err := *text, error(nil)
-	if strings.Contains(out, "{{") {
-		out, err = template.Parse(out)
-	}
-	if err == nil && strings.TrimSpace(out) == "" {
+	if yieldsNothing(*text) {
 		s.report.warnKey("client_addr", "yields no address: HTTP and DNS listen only on addresses set in the addresses block")
 		return nil
 	}
 	return s.addrList("client_addr", text)
 }
 
-// advertise resolves the LAN and WAN advertise addresses.
-func (s *resolver) advertise(n *Network) {
-	e := &n.Endpoints
+// yieldsNothing reports whether text is blank, or a valid template with a blank result.
+func yieldsNothing(text string) bool {
+	var err error
+	if strings.Contains(text, "{{") {
+		text, err = template.Parse(text)
+	}
+	return err == nil && strings.TrimSpace(text) == ""
+}
+
+// hasOptionalAddr reports whether an optional key is set. It clears a template that yields no address.
+func (s *resolver) hasOptionalAddr(key string, text *string) bool {
+	if *text != "" && yieldsNothing(*text) {
+		s.report.warnKey(key, "yields no address on this host, and is ignored")
+		*text = ""
+	}
+	return *text != ""
+}
+
+// familyAddrs resolves the advertise keys that are specific to IPv4 or IPv6.
+func (s *resolver) familyAddrs(n *Network) {
 	for _, key := range []struct {
 		name string
 		text *string
@@ -72,7 +89,7 @@ func (s *resolver) advertise(n *Network) {
 		{"advertise_addr_ipv4", &n.AdvertiseV4}, {"advertise_addr_ipv6", &n.AdvertiseV6},
 		{"advertise_addr_wan_ipv4", &n.AdvertiseWANV4}, {"advertise_addr_wan_ipv6", &n.AdvertiseWANV6},
 	} {
-		if *key.text == "" {
+		if !s.hasOptionalAddr(key.name, key.text) {
 			continue
 		}
 		addr := s.advertiseAddr(key.name, key.text)
@@ -80,56 +97,59 @@ func (s *resolver) advertise(n *Network) {
 			s.report.reject(key.name, "is %s, which is in the wrong address family", addr)
 		}
 	}
+}
+
+// advertise resolves the LAN and WAN advertise addresses.
+func (s *resolver) advertise(n *Network, server bool) {
+	e := &n.Endpoints
 	family := []string{n.AdvertiseV4, n.AdvertiseV6}
 	if !e.Bind.Is4() {
 		family = []string{n.AdvertiseV6, n.AdvertiseV4}
 	}
-	switch {
+	switch lan := firstServed(e.SerfBindLAN.Addr(), family...); {
 	case n.Advertise != "":
 		e.Advertise = s.advertiseAddr("advertise_addr", &n.Advertise)
-	case family[0] != "" || family[1] != "":
-		e.Advertise = firstAddr(family...)
+	case lan.IsValid():
+		e.Advertise = lan
 	case !e.Bind.IsUnspecified():
 		e.Advertise = e.Bind
 	default:
-		e.Advertise = s.detect(e.Bind.Is4())
+		e.Advertise = s.detector.detect(e.Bind.Is4())
 	}
 	e.AdvertiseWAN = e.Advertise
-	if n.AdvertiseWAN != "" {
+	var wanListener netip.Addr // without WAN gossip, the address is only published in the catalog
+	if server && n.Ports.SerfWAN > 0 {
+		wanListener = e.SerfBindWAN.Addr()
+	}
+	if s.hasOptionalAddr("advertise_addr_wan", &n.AdvertiseWAN) {
 		e.AdvertiseWAN = s.advertiseAddr("advertise_addr_wan", &n.AdvertiseWAN)
-	} else if wan := firstAddr(n.AdvertiseWANV4, n.AdvertiseWANV6); wan.IsValid() {
+	} else if wan := firstServed(wanListener, n.AdvertiseWANV4, n.AdvertiseWANV6); wan.IsValid() {
 		e.AdvertiseWAN = wan
 	}
 }
 
-// firstAddr returns the first text that parses as an IP address.
-func firstAddr(texts ...string) netip.Addr {
+// firstServed returns the first text that is an IP address in a family that listener serves. A wildcard serves both.
+func firstServed(listener netip.Addr, texts ...string) netip.Addr {
 	for _, text := range texts {
-		if addr, err := netip.ParseAddr(text); err == nil {
+		if addr, err := netip.ParseAddr(text); err == nil && (!isSpecific(listener) || addr.Unmap().Is4() == listener.Is4()) {
 			return addr
 		}
 	}
 	return netip.Addr{}
 }
 
-// gossipBindAddrs resolves the gossip bind addresses. Endpoints.assemble adds the ports.
-func (s *resolver) gossipBindAddrs(n *Network) {
-	for _, pool := range []struct {
-		key        string
-		text       *string
-		to         *netip.AddrPort
-		advertised netip.Addr
-	}{
-		{"serf_lan", &n.SerfLAN, &n.Endpoints.SerfBindLAN, n.Endpoints.Advertise}, {"serf_wan", &n.SerfWAN, &n.Endpoints.SerfBindWAN, n.Endpoints.AdvertiseWAN},
-	} {
-		addr := n.Endpoints.Bind
-		if *pool.text != "" {
-			addr = s.singleAddr(pool.key, pool.text)
-		}
-		*pool.to = netip.AddrPortFrom(addr, 0)
-		if bind := n.Endpoints.Bind; addr != bind && bind == pool.advertised && isSpecific(addr) && isSpecific(bind) {
-			s.report.warn("%s is %s, but gossip does not listen on the advertised address %s: set advertise_addr or advertise_addr_wan", pool.key, addr, bind)
-		}
+// gossipBindAddr resolves a pool's bind address. Endpoints.assemble adds the port.
+func (s *resolver) gossipBindAddr(key string, text *string, bind netip.Addr) netip.AddrPort {
+	if *text != "" {
+		bind = s.singleAddr(key, text)
+	}
+	return netip.AddrPortFrom(bind, 0)
+}
+
+// checkGossipBind warns about a pool that advertises bind_addr but listens elsewhere.
+func (s *resolver) checkGossipBind(key string, listener, bind, advertised netip.Addr) {
+	if listener != bind && bind == advertised && isSpecific(listener) && isSpecific(bind) {
+		s.report.warn("%s is %s, but gossip does not listen on the advertised address %s: set advertise_addr or advertise_addr_wan", key, listener, bind)
 	}
 }
 
@@ -224,6 +244,9 @@ func (s *resolver) listens(key string, text *string, port int, client []netip.Ad
 	if port <= 0 {
 		return all
 	}
+	if i := slices.IndexFunc(addrs, netip.Addr.IsUnspecified); i >= 0 {
+		addrs = addrs[i : i+1] // a wildcard listens on IPv4 and IPv6, so a second listener would conflict with it
+	}
 	for _, addr := range addrs {
 		l := Listen{Network: "tcp", Address: net.JoinHostPort(addr.String(), strconv.Itoa(port))}
 		if !slices.Contains(all, l) {
@@ -231,56 +254,4 @@ func (s *resolver) listens(key string, text *string, port int, client []netip.Ad
 		}
 	}
 	return all
-}
-
-// detect returns the host's advertise address: its only private IPv4 address or, failing that, its only public one. For IPv6 it
-// prefers a public address. Several candidates are an error; with none, it returns loopback.
-func (s *resolver) detect(v4 bool) netip.Addr {
-	loopback := netip.IPv6Loopback()
-	if v4 {
-		loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	}
-	addrs, err := s.interfaces()
-	if err != nil {
-		s.report.reject("advertise_addr", "must be set: the addresses of this host cannot be found: %v", err)
-		return loopback
-	}
-	candidates := advertiseCandidates(addrs, v4)
-	switch {
-	case len(candidates) == 1:
-		return candidates[0]
-	case len(candidates) == 0:
-		s.report.warn("this host has no routable address: advertise_addr is %s", loopback)
-		return loopback
-	}
-	names := make([]string, len(candidates))
-	for i, addr := range candidates {
-		names[i] = addr.String()
-	}
-	s.report.reject("advertise_addr", "must be set (or bind_addr): this host has several addresses: %s", strings.Join(names, ", "))
-	return loopback
-}
-
-// advertiseCandidates returns the preferred global unicast addresses of one IP version.
-func advertiseCandidates(addrs []net.Addr, v4 bool) []netip.Addr {
-	var preferred, others []netip.Addr
-	for _, a := range addrs {
-		prefix, err := netip.ParsePrefix(a.String())
-		if err != nil {
-			continue
-		}
-		addr := prefix.Addr().Unmap()
-		if addr.Is4() != v4 || !addr.IsGlobalUnicast() {
-			continue
-		}
-		if addr.IsPrivate() == v4 {
-			preferred = append(preferred, addr)
-		} else {
-			others = append(others, addr)
-		}
-	}
-	if len(preferred) > 0 {
-		return preferred
-	}
-	return others
 }

@@ -1,9 +1,6 @@
 package config
 
-import (
-	"net"
-	"testing"
-)
+import "testing"
 
 const loopbackTemplate = `{{ GetAllInterfaces | include \"name\" \"lo\" | include \"type\" \"IPv4\" | attr \"address\" }}`
 
@@ -28,6 +25,11 @@ func TestEndpoints(t *testing.T) {
 			map[string]string{"lan": "1.2.3.4", "lan_ipv4": "1.2.3.4", "wan": "5.6.7.8", "wan_ipv4": "5.6.7.8"}},
 		{`advertise_addr_ipv4 = "1.2.3.4" advertise_addr_ipv6 = "2001:db8::1" tagged_addresses { x = "y" }`, func(e *Endpoints) any { return e.Tagged },
 			map[string]string{"lan": "1.2.3.4", "lan_ipv4": "1.2.3.4", "lan_ipv6": "2001:db8::1", "wan": "1.2.3.4", "wan_ipv4": "1.2.3.4", "x": "y"}},
+		{`client_addr = "127.0.0.1 0.0.0.0 ::"`, func(e *Endpoints) any { return e.DNS }, []Listen{{"tcp", "0.0.0.0:8600"}}},
+		{`server = true bind_addr = "10.0.0.1" advertise_addr_ipv6 = "fd00::1" advertise_addr_wan_ipv6 = "fd00::2"`, func(e *Endpoints) any { return e.Tagged },
+			map[string]string{"lan": "10.0.0.1", "lan_ipv4": "10.0.0.1", "lan_ipv6": "fd00::1", "wan": "10.0.0.1", "wan_ipv4": "10.0.0.1", "wan_ipv6": "fd00::2"}},
+		{`advertise_addr_ipv6 = "fd00::1"`, func(e *Endpoints) any { return e.Advertise.String() }, "fd00::1"},
+		{`advertise_addr_wan = "{{ print }}" advertise_addr_ipv6 = "{{ print }}"`, func(e *Endpoints) any { return e.AdvertiseWAN.String() }, "10.1.2.3"},
 		{`bind_addr = "[::1]"`, func(e *Endpoints) any { return e.RPCAdvertise.String() }, "[::1]:8300"},
 	} {
 		l, err := loadText(t, "a.hcl", row.text+` data_dir = "/x"`)
@@ -36,32 +38,6 @@ func TestEndpoints(t *testing.T) {
 			continue
 		}
 		checkEqual(t, row.text, row.want(&l.Config.Network.Endpoints), row.is)
-	}
-}
-
-func TestDetect(t *testing.T) {
-	for _, row := range []struct {
-		bind  string
-		addrs []string
-		want  string
-		fails string
-	}{
-		{"0.0.0.0", []string{"127.0.0.1/8", "10.0.0.1/8"}, "10.0.0.1", ""},
-		{"0.0.0.0", []string{"8.8.8.8/24", "10.0.0.1/8"}, "10.0.0.1", ""},
-		{"0.0.0.0", []string{"8.8.8.8/24"}, "8.8.8.8", ""},
-		{"0.0.0.0", []string{"10.0.0.1/8", "192.168.0.1/24"}, "", "several addresses: 10.0.0.1, 192.168.0.1"},
-		{"0.0.0.0", []string{"127.0.0.1/8"}, "127.0.0.1", ""},
-		{"::", []string{"127.0.0.1/8", "fe80::1/64", "2001:db8::5/64", "fd00::1/64"}, "2001:db8::5", ""},
-		{"::", []string{"2001:db8::5/64", "2001:db8::6/64"}, "", "several addresses"},
-	} {
-		l, err := Load(Options{
-			Fragments: []string{`data_dir = "/x" bind_addr = "` + row.bind + `"`}, Hostname: "h",
-			Interfaces: func() ([]net.Addr, error) { return networks(row.addrs...) },
-		})
-		checkError(t, row.bind, err, row.fails)
-		if err == nil {
-			checkEqual(t, row.bind, l.Config.Network.Endpoints.Advertise.String(), row.want)
-		}
 	}
 }
 

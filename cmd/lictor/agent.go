@@ -60,6 +60,10 @@ func runAgent(c *cli.Console, load func() (*config.Loaded, error)) error {
 	if err != nil {
 		return explainConfig(err)
 	}
+	if err := awaitAddress(c, a); err != nil {
+		_ = a.Stop() // Only the log is open.
+		return explainConfig(err)
+	}
 	room := uint64(gctune.ServerHeadroom)
 	if !a.IsServer() {
 		room = gctune.ClientHeadroom
@@ -71,6 +75,33 @@ func runAgent(c *cli.Console, load func() (*config.Loaded, error)) error {
 	}
 	a.LogStartup()
 	return serve(c, a)
+}
+
+// awaitAddress waits until the agent has an address to advertise, or a signal stops it.
+func awaitAddress(c *cli.Console, a *agent.Agent) error {
+	if !a.NeedsAddress() {
+		return nil // serve handles any pending signal
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- a.AwaitAddress(ctx) }()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case s := <-c.Signals:
+			if s == syscall.SIGHUP {
+				continue // The wait rereads the configuration anyway.
+			}
+			cancel()
+			<-done
+			if a.LeavesOn(s) {
+				return &cli.ExitError{Code: 0}
+			}
+			return &cli.ExitError{Code: cli.ExitFailure}
+		}
+	}
 }
 
 // explainConfig adds source positions to a configuration error.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -21,7 +22,7 @@ func newValidate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		loaded, err := config.Load(config.Options{Paths: args, Format: *format})
 		if err == nil {
-			err = checkKeyFiles(loaded.Config)
+			err = cmp.Or(loaded.Detection.Err, checkKeyFiles(loaded.Config))
 		}
 		if err != nil {
 			if explained := explainConfig(err).Error(); explained != err.Error() {
@@ -33,6 +34,9 @@ func newValidate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return nil
 		}
 		c.WarnAll(loaded.Warnings)
+		if reason := loaded.Detection.Wait; reason != "" {
+			c.Warnf("an agent would wait at startup: %s\n", reason)
+		}
 		for _, n := range loaded.NoEffect {
 			c.Warnf("%s has no effect in this version: it belongs to %s\n", n.Key, n.Feature)
 		}

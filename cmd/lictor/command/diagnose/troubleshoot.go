@@ -26,6 +26,8 @@ type diagnosis struct {
 	client     *client.Client
 	datacenter string // "" for the local datacenter
 	found      int
+
+	addressReported bool
 }
 
 // ok prints a successful step.
@@ -72,6 +74,7 @@ type agentSelf struct {
 		Agent struct {
 			SyncFailures string `json:"sync_failures"`
 			SyncError    string `json:"sync_error"`
+			AddressError string `json:"address_error"`
 		}
 		Consul struct {
 			NoLeader string `json:"no_leader"`
@@ -94,6 +97,10 @@ func (d *diagnosis) self(ctx context.Context) (agentSelf, error) {
 	}
 	if d.datacenter == self.Config.Datacenter {
 		d.datacenter = ""
+	}
+	if problem := self.Stats.Agent.AddressError; problem != "" && !d.addressReported {
+		d.addressReported = true
+		d.report(finding{problem, "Other agents cannot reach this agent. If bind_addr or advertise_addr is set to that address, change it before the restart."})
 	}
 	return self, nil
 }

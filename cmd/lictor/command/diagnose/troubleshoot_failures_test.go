@@ -89,3 +89,10 @@ func TestLostQuorumSeenFromClient(t *testing.T) {
 		t.Errorf("got:\n%s", got)
 	}
 }
+
+func TestLostAddressIsReportedOnce(t *testing.T) {
+	got := diagnoseAgent(t, (*diagnosis).leader, map[string]string{"/v1/agent/self": `{"Stats": {"agent": {"address_error": "address lost"}}}`})
+	if strings.Count(got, "FOUND  address lost") != 1 {
+		t.Errorf("want one finding about the address in:\n%s", got)
+	}
+}

@@ -18,6 +18,9 @@ func (r *checkReport) checkConfig(paths []string) *config.Config {
 		return nil
 	}
 	loaded, err := config.Load(config.Options{Paths: paths})
+	if err == nil {
+		err = loaded.Detection.Err
+	}
 	if err != nil {
 		problems := config.Problems{{Text: err.Error()}}
 		errors.As(err, &problems)

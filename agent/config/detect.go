@@ -1,0 +1,188 @@
+package config
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// Detection is the outcome of choosing an advertise address when the configuration sets none. It is separate from the error of
+// Load, so that a change of the host's interfaces cannot fail a reload.
+type Detection struct {
+	// Err is an Invalid if the operator has to set the address. An agent must not start.
+	Err error
+	// Wait is the reason why the host has no usable address yet. An agent loads the configuration again until it is empty.
+	Wait string
+	// Loopback reports that loopback was chosen because the host has no other address.
+	Loopback bool
+}
+
+// A detector chooses the advertise address. docs/operations/deployment.md lists its rules.
+type detector struct {
+	report     *report
+	interfaces func() ([]HostAddr, error)
+	route      func(host string, v4 bool) netip.Addr
+	targets    []string // join targets
+	result     Detection
+}
+
+func newDetector(r *report, c *Config, o Options) *detector {
+	d := &detector{report: r, interfaces: o.Interfaces, route: o.Route, targets: c.Join.RetryJoin}
+	if d.interfaces == nil {
+		d.interfaces = hostAddrs
+	}
+	if d.route == nil {
+		d.route = routeSource
+	}
+	if c.Auto.Config.Enabled {
+		d.targets = slices.Concat(d.targets, c.Auto.Config.Servers)
+	}
+	return d
+}
+
+// An addressRank orders the host's addresses from the most to the least suitable.
+type addressRank int
+
+const (
+	rankPreferred addressRank = iota // private IPv4 or public IPv6
+	rankShared                       // 100.64.0.0/10
+	rankBridge                       // a preferred address on a local bridge
+	rankOther                        // public IPv4 or private IPv6
+	rankDown
+)
+
+var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+func (h HostAddr) rank() addressRank {
+	switch {
+	case h.Down:
+		return rankDown
+	case sharedAddressSpace.Contains(h.Addr):
+		return rankShared
+	case h.Addr.IsPrivate() != h.Addr.Is4():
+		return rankOther
+	case h.onLocalBridge():
+		return rankBridge
+	}
+	return rankPreferred
+}
+
+// detect returns the advertise address, or loopback if there is none. d.result then has the reason.
+func (d *detector) detect(v4 bool) netip.Addr {
+	addr := d.choose(v4)
+	switch {
+	case !addr.IsValid() && v4:
+		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	case !addr.IsValid():
+		return netip.IPv6Loopback()
+	case addr.Is4() && !addr.IsPrivate() && !sharedAddressSpace.Contains(addr):
+		d.report.warn("advertise_addr defaults to the public address %s: gossip and RPC may be open to the internet. "+
+			"Enable gossip encryption, TLS and ACLs, and set advertise_addr to confirm the address", addr)
+	}
+	return addr
+}
+
+// choose returns the advertise address, or the zero value. It looks up routes only if the interfaces leave a doubt.
+func (d *detector) choose(v4 bool) netip.Addr {
+	all, err := d.interfaces()
+	if err != nil {
+		d.refuse("must be set: failed to list the addresses of this host: %v", err)
+		return netip.Addr{}
+	}
+	all = advertiseCandidates(all, v4)
+	external := slices.ContainsFunc(all, func(h HostAddr) bool { return !h.Down && !h.onLocalBridge() })
+	private := addrsUpTo(all, rankBridge)
+	hasPrivate := len(addrsUpTo(all, rankShared)) > 0
+	if external && (len(all) == 1 || (hasPrivate && len(private) == 1)) {
+		return all[0].Addr
+	}
+	sources, onLoopback := d.routeSources(v4)
+	if hasPrivate { // a default route must not move the agent to a public address
+		sources = slices.DeleteFunc(sources, func(a netip.Addr) bool { return !slices.Contains(private, a) })
+	}
+	switch {
+	case len(sources) == 1:
+		return sources[0]
+	case len(sources) == 0 && !external && !onLoopback:
+		d.result.Wait = "this host has no address that other hosts can reach, and no route to a join target: check its network, or set advertise_addr"
+	case len(all) > 0:
+		return d.bestRanked(all)
+	case len(sources) > 1:
+		d.refuseSeveral(sources)
+	default:
+		d.result.Loopback = true
+		d.report.warn("this host has no routable address: advertise_addr defaults to loopback, which agents on other hosts cannot reach")
+	}
+	return netip.Addr{}
+}
+
+// bestRanked returns the only address of the best rank, with a warning if other agents may be unable to use it.
+func (d *detector) bestRanked(all []HostAddr) netip.Addr {
+	best := all[0]
+	if tied := addrsUpTo(all, best.rank()); len(tied) > 1 {
+		d.refuseSeveral(tied)
+		return netip.Addr{}
+	}
+	doubt := "but this host has other addresses"
+	if best.Down {
+		doubt = "which is down"
+	} else if best.onLocalBridge() {
+		doubt = "a bridge for local containers or VMs"
+	}
+	d.report.warn("advertise_addr defaults to %s of interface %s, %s: set it if other agents cannot reach that address", best.Addr, best.Interface, doubt)
+	return best.Addr
+}
+
+// routeSources returns the distinct routable source addresses of the routes to the join targets. onLoopback reports that the agent
+// needs no other host: a target is a loopback address, or no target resolves to anything else. One name that resolves to loopback
+// is not enough, because a host's own name often does.
+func (d *detector) routeSources(v4 bool) (sources []netip.Addr, onLoopback bool) {
+	sources = make([]netip.Addr, len(d.targets))
+	var lookups sync.WaitGroup
+	for i, target := range d.targets {
+		if !IsCloudAutoJoin(target) {
+			host := joinHost(target)
+			literal, _ := netip.ParseAddr(host)
+			onLoopback = onLoopback || host == "localhost" || literal.IsLoopback()
+			lookups.Go(func() { sources[i] = d.route(host, v4) })
+		}
+	}
+	lookups.Wait()
+	onLoopback = onLoopback || !slices.ContainsFunc(sources, func(a netip.Addr) bool { return !a.IsLoopback() })
+	sources = slices.DeleteFunc(sources, func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
+	slices.SortFunc(sources, netip.Addr.Compare)
+	return slices.Compact(sources), onLoopback
+}
+
+func (d *detector) refuseSeveral(addrs []netip.Addr) {
+	names := make([]string, len(addrs))
+	for i, addr := range addrs {
+		names[i] = addr.String()
+	}
+	d.refuse("must be set (or bind_addr): this host has several addresses: %s", strings.Join(names, ", "))
+}
+
+func (d *detector) refuse(format string, args ...any) {
+	r := report{origins: d.report.origins}
+	r.reject("advertise_addr", format, args...)
+	d.result.Err = Invalid{r.problems}
+}
+
+// advertiseCandidates returns the global unicast addresses of one IP version, sorted by rank.
+func advertiseCandidates(all []HostAddr, v4 bool) []HostAddr {
+	all = slices.DeleteFunc(slices.Clone(all), func(h HostAddr) bool { return h.Addr.Is4() != v4 || !h.Addr.IsGlobalUnicast() })
+	slices.SortStableFunc(all, func(a, b HostAddr) int { return int(a.rank() - b.rank()) })
+	return all
+}
+
+// addrsUpTo returns the distinct addresses whose rank is limit or better.
+func addrsUpTo(all []HostAddr, limit addressRank) []netip.Addr {
+	var addrs []netip.Addr
+	for _, h := range all {
+		if h.rank() <= limit && !slices.Contains(addrs, h.Addr) {
+			addrs = append(addrs, h.Addr)
+		}
+	}
+	return addrs
+}
