@@ -12,7 +12,7 @@ import (
 	"lictor/internal/sys/subprocess"
 )
 
-// Cloud auto-join ("provider=aws tag_key=role tag_value=consul") runs go-discover's command, because linking the cloud SDKs
+// Cloud auto-join ("provider=aws tag_key=role tag_value=consul") runs cmd/lictor-discover, because linking the cloud SDKs
 // would double the size of the binary.
 
 // Limits on the run time and output of the discover command.
@@ -36,23 +36,46 @@ func discover(ctx context.Context, addresses []string) ([]string, error) {
 	return found, errs
 }
 
-// runDiscover returns the addresses for one cloud auto-join entry.
+// runDiscover returns the addresses for one cloud auto-join entry. The first program that succeeds decides, even if it finds none.
 func runDiscover(ctx context.Context, entry string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
+	programs, errs := config.DiscoverPrograms()
+	for _, program := range programs {
+		found, code, err := runDiscoverProgram(ctx, program, entry)
+		if err == nil {
+			return found, nil
+		}
+		errs = errors.Join(errs, fmt.Errorf("%s: %w", program.Path, err))
+		if code == 0 {
+			break
+		}
+	}
+	return nil, fmt.Errorf("cloud auto-join: %w", errs)
+}
+
+// runDiscoverProgram returns at least one address or an error, and the program's exit code.
+func runDiscoverProgram(ctx context.Context, program config.DiscoverProgram, entry string) ([]string, int, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, discoverTimeout, fmt.Errorf("timed out after %s", discoverTimeout))
 	defer cancel()
 	stdout, stderr := subprocess.NewTail(maxDiscoverOutput), subprocess.NewTail(maxDiscoverOutput)
-	code, err := subprocess.Run(ctx, subprocess.Command{Args: []string{config.DiscoverProgram, "addrs", entry}, Output: stdout, Stderr: stderr})
-	if err != nil {
-		return nil, fmt.Errorf("cloud auto-join: %w", err)
+	command := subprocess.Command{Args: []string{program.Path, "addrs"}, Output: stdout, Stderr: stderr}
+	if program.ReadsStdin {
+		command.Stdin = strings.NewReader(entry)
+	} else {
+		command.Args = append(command.Args, entry)
 	}
-	if stdout.Total() > maxDiscoverOutput {
-		return nil, fmt.Errorf("%s printed more than %d bytes of addresses", config.DiscoverProgram, maxDiscoverOutput)
-	}
+	code, err := subprocess.Run(ctx, command)
 	found := strings.Fields(stdout.Text()) // IP addresses or host names, with or without a port
-	if code != 0 || len(found) == 0 {
-		text := strings.TrimSpace(cmp.Or(stderr.Text(), stdout.Text()))
-		lastLine := text[strings.LastIndexByte(text, '\n')+1:]
-		return nil, fmt.Errorf("%s found no addresses (exit code %d): %s", config.DiscoverProgram, code, lastLine)
+	output := strings.TrimSpace(config.RedactAutoJoinOutput(entry, cmp.Or(stderr.Text(), stdout.Text())))
+	lastLine := output[strings.LastIndexByte(output, '\n')+1:]
+	switch {
+	case err != nil:
+		return nil, code, err
+	case code != 0 && ctx.Err() != nil:
+		return nil, code, fmt.Errorf("%w: %s", context.Cause(ctx), lastLine)
+	case stdout.Total() > maxDiscoverOutput:
+		return nil, code, fmt.Errorf("printed more than %d bytes of addresses", maxDiscoverOutput)
+	case code != 0 || len(found) == 0:
+		return nil, code, fmt.Errorf("found no addresses (exit code %d): %s", code, lastLine)
 	}
-	return found, nil
+	return found, code, nil
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"net"
-	"os/exec"
 	"strconv"
 	"strings"
 	"time"
@@ -36,12 +35,6 @@ func (j *Join) complete(r *report, server bool) {
 	j.RetryJoin = joinAddresses(r, "retry_join", j.RetryJoin)
 }
 
-// DiscoverProgram is the program for cloud auto-join: github.com/hashicorp/go-discover/cmd/discover.
-const DiscoverProgram = "discover"
-
-// IsCloudAutoJoin reports whether a join address is a cloud auto-join query, such as "provider=aws tag_key=role tag_value=consul".
-func IsCloudAutoJoin(address string) bool { return strings.Contains(address, "provider=") }
-
 // joinAddresses expands templates and drops empty entries. An unusable entry is only a warning, because another entry may work.
 func joinAddresses(r *report, key string, texts []string) []string {
 	var all []string
@@ -49,8 +42,8 @@ func joinAddresses(r *report, key string, texts []string) []string {
 		found, err := []string{text}, error(nil)
 		switch {
 		case IsCloudAutoJoin(text):
-			if _, err := exec.LookPath(DiscoverProgram); err != nil {
-				r.warn("%s uses cloud auto-join, which requires the program %q in PATH (github.com/hashicorp/go-discover/cmd/discover): %s", key, DiscoverProgram, err) // omit the query, which may contain secrets
+			if _, err := DiscoverPrograms(); err != nil {
+				r.warn("%s uses cloud auto-join, but %s", key, err) // omit the query, which may contain secrets
 			}
 		case strings.Contains(text, "{{"):
 			if found, err = evaluate(text); err != nil {

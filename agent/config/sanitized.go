@@ -31,6 +31,7 @@ func (c *Config) Sanitized() map[string]any {
 	out["RaftLogStoreConfig"] = debugStruct(reflect.ValueOf(c.Raft.LogStore))
 	out["DNSSOA"] = debugStruct(reflect.ValueOf(c.DNS.Config.SOA))
 	out["ACLResolverSettings"] = c.aclSettings()
+	out["RetryJoinLAN"], out["RetryJoinWAN"] = redactJoinAddresses(c.Join.RetryJoin), redactJoinAddresses(c.Federate.RetryJoin)
 	out["Services"] = redactServices(c.Checks.Services)
 	out["Checks"] = redactChecks(c.Checks.Checks)
 	out["LocalServerName"], out["Logging"] = c.Server.Name, c.debugLogging()
