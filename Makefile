@@ -2,6 +2,7 @@ GO ?= go
 BIN := bin/lictor
 PREFIX ?= /usr/local
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 windows/amd64
+DISCOVER_PLATFORMS ?= $(PLATFORMS)
 VERSION := $(shell sed -n 's/.*lictorVersion = "\(.*\)"/\1/p' cmd/lictor/buildinfo.go)
 COMMIT := $(shell test -e .git && git rev-parse HEAD 2>/dev/null)
 DATE := $(shell test -e .git && git log -1 --no-show-signature --format=%cI 2>/dev/null)
@@ -28,15 +29,17 @@ build: ## build a static, stripped binary in bin/
 	CGO_ENABLED=0 $(GO) build -tags $(TAGS) -trimpath -ldflags '$(GO_LDFLAGS)' -o $(BIN) ./cmd/lictor
 build-k8s: ## build the Kubernetes catalog sync and chart controller, bin/lictor-k8s
 	CGO_ENABLED=0 $(GO) build -C cmd/lictor-k8s -trimpath -ldflags '$(GO_LDFLAGS)' -o $(abspath bin/lictor-k8s) .
+build-discover: ## build the cloud auto-join helper, bin/lictor-discover; the first build takes minutes
+	GO='$(GO)' cmd/lictor-discover/build '$(abspath $(dir $(BIN)))/'
 help: ## list the targets
 	@awk '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.* ## / { printf "  %-18s %s\n", substr($$1, 1, length($$1) - 1), substr($$0, index($$0, " ## ") + 4) }' Makefile
-# sudo usually drops Go from PATH. In that case, install the binary that `make build` left.
-install: $(if $(shell command -v $(GO) 2>/dev/null),build) ## install the binary, man pages, completions and systemd unit; honours PREFIX and DESTDIR
+# sudo usually drops Go from PATH. In that case, install the binaries that `make build build-discover` left.
+install: $(if $(shell command -v $(GO) 2>/dev/null),build build-discover) ## install the binaries, man pages, completions and systemd unit; honours PREFIX and DESTDIR
 	DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX:~/%=$(HOME)/%)' dist/install $(BIN)
 uninstall: ## remove the installed files; keeps configuration and data
 	DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX:~/%=$(HOME)/%)' dist/install -u
-dist: build ## build archives, deb and rpm packages and checksums in bin/dist for PLATFORMS
-	GO='$(GO)' TAGS=$(TAGS) GO_LDFLAGS='$(GO_LDFLAGS)' VERSION='$(VERSION)' dist/release $(PLATFORMS)
+dist: build build-discover ## build archives, deb and rpm packages and checksums in bin/dist for PLATFORMS
+	GO='$(GO)' TAGS=$(TAGS) GO_LDFLAGS='$(GO_LDFLAGS)' VERSION='$(VERSION)' DISCOVER_PLATFORMS='$(DISCOVER_PLATFORMS)' dist/release $(PLATFORMS)
 ui: $(WEB_DEPS) ## rebuild the committed web UI assets; needs Node.js 20.19 or later
 	cd $(WEB) && npm run build
 ui-pictures: build $(WEB_DEPS) ## retake the pictures of the web UI in docs/guides/ui; needs chromium, as ui-test does
@@ -104,10 +107,12 @@ mesh-test: build $(RELEASE_0_3) $(RELEASE_0_4) ## send real traffic through buil
 	$(GO) test -v -count=1 -parallel 12 -exec 'unshare --map-root-user --net' -tags meshtraffic,$(TAGS) ./internal/test/meshtraffic
 kubernetes-test: build build-k8s ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/kubernetes
 	$(GO) test -v -count=1 -parallel 8 -timeout $(if $(KEEP),0,20m) -tags kubernetes -run '$(value RUN)' ./internal/test/kubernetes $(if $(KEEP),-keep)
+autojoin-test: build build-discover ## join agents through mocks of EC2 and the Kubernetes API; needs Linux and iproute2
+	$(GO) test -v -count=1 -parallel 3 -exec 'unshare --map-root-user --net' -tags autojoin ./internal/test/autojoin
 container-test: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
 	.ci/container
 dist-test: dist ## test the release files, and installing the last commit from source; needs dpkg and unzip, and root and rpm for all tests
-	PLATFORMS='$(PLATFORMS)' $(GO) test -v -count=1 -tags dist -timeout 20m ./internal/test/install
+	PLATFORMS='$(PLATFORMS)' DISCOVER_PLATFORMS='$(DISCOVER_PLATFORMS)' $(GO) test -v -count=1 -tags dist -timeout 20m ./internal/test/install
 windows-test: build ## smoke-test the Windows build; needs Linux amd64 with wine, wine64 and binutils
 	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -tags $(TAGS) -trimpath -ldflags '-s -w' -o bin/lictor.exe ./cmd/lictor
 	$(GO) test -v -count=1 -tags wine -parallel 5 ./internal/test/wine
@@ -129,8 +134,11 @@ soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK
 	$(GO) test -v -count=1 -tags soak -timeout 25h -run TestSoak ./internal/test/soak
 fuzz: ## ten seconds for each fuzz test
 	.ci/fuzz 10s
+check-discover: ## like check, and also cmd/lictor-discover; slow, because the linters analyze the cloud SDKs
+	.ci/lint cmd/lictor-discover
 vulncheck: ## list known vulnerabilities in Go and the dependencies; needs access to vuln.go.dev, so CI does not run it
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) ./cmd/lictor
+	$(GO) run -C cmd/lictor-discover golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) .
 
 ##@ Benchmarks
 bench: ## run the Go microbenchmarks of all packages; the targets below measure the built binary

@@ -5,12 +5,13 @@ FROM docker.io/library/golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 COPY cmd/lictor-k8s/go.mod cmd/lictor-k8s/go.sum cmd/lictor-k8s/
-RUN go mod download && go -C cmd/lictor-k8s mod download
+COPY cmd/lictor-discover/go.mod cmd/lictor-discover/go.sum cmd/lictor-discover/
+RUN go mod download && go -C cmd/lictor-k8s mod download && go -C cmd/lictor-discover mod download
 COPY . .
 # The build context has no .git, so `lictor version` gets these from --build-arg.
 ARG COMMIT
 ARG DATE
-RUN make build build-k8s COMMIT="$COMMIT" DATE="$DATE"
+RUN make build build-k8s build-discover COMMIT="$COMMIT" DATE="$DATE" && dist/licenses >THIRD_PARTY_LICENSES
 
 FROM docker.io/library/alpine:3.22
 # Existing volumes and commands depend on user 65532, /data, /etc/lictor.d and /lictor.
@@ -25,6 +26,8 @@ RUN apk add --no-cache ca-certificates curl iptables jq tini \
  && ln -s /lictor /usr/local/bin/lictor-healthcheck
 COPY --from=build /src/bin/lictor /lictor
 COPY --from=build /src/bin/lictor-k8s /usr/local/bin/lictor-k8s
+COPY --from=build /src/bin/lictor-discover /usr/local/bin/lictor-discover
+COPY --from=build /src/LICENSE /src/THIRD_PARTY_LICENSES /usr/share/doc/lictor/
 USER 65532:65532
 VOLUME /data /consul/data
 EXPOSE 8300 8301/tcp 8301/udp 8302/tcp 8302/udp 8500 8600/tcp 8600/udp

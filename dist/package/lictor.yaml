@@ -19,7 +19,7 @@ scripts:
   preremove: preremove
   postremove: postremove
 contents:
-  - {src: usr/bin/lictor, dst: /usr/bin/lictor}
+  - {src: usr/bin/*, dst: /usr/bin/}
   - {src: usr/lib/systemd/system/lictor.service, dst: /usr/lib/systemd/system/lictor.service}
   - {src: usr/share/man/man1/*, dst: /usr/share/man/man1/}
   - {src: usr/share/bash-completion/completions/lictor, dst: /usr/share/bash-completion/completions/lictor}
@@ -27,5 +27,6 @@ contents:
   - {src: usr/share/zsh/site-functions/_lictor, dst: /usr/share/zsh/vendor-completions/_lictor, packager: deb}
   - {src: usr/share/zsh/site-functions/_lictor, dst: /usr/share/zsh/site-functions/_lictor, packager: rpm}
   - {src: LICENSE, dst: /usr/share/doc/lictor/copyright, file_info: {mode: 0644}}
+  - {src: THIRD_PARTY_LICENSES, dst: /usr/share/doc/lictor/THIRD_PARTY_LICENSES}
   - {dst: /etc/lictor.d, type: dir, file_info: {mode: 0750, group: lictor}}
   - {src: 0-defaults.hcl, dst: /etc/lictor.d/0-defaults.hcl, type: config|noreplace, file_info: {mode: 0640, group: lictor}}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -72,6 +73,16 @@ func (s shell) checkStamp(binary string) {
 	s.expect(binary+" version | sed -n 2,3p", "Revision "+commit[:8]+"\nBuild Date "+date)
 }
 
+// checkAutoJoinHelper checks that lictor-discover in dir runs, and that lictor finds it. It runs no query.
+func (s shell) checkAutoJoinHelper(dir string) {
+	s.Helper()
+	s.expect(dir+`/lictor-discover -help | grep -cE 'provider: +"(aws|azure|gce|k8s)"'`, "4")
+	s.run(`echo 'data_dir = "data" bind_addr = "127.0.0.1" retry_join = ["provider=none"]' >join.hcl`)
+	if out := s.run("PATH= " + dir + "/lictor validate join.hcl"); strings.Contains(out, "auto-join") {
+		s.Errorf("lictor does not find the helper: %s", out)
+	}
+}
+
 // checkDiscovery starts an agent, registers a service and resolves it by DNS.
 func (s shell) checkDiscovery(binary, flags string) {
 	s.Helper()
@@ -111,6 +122,10 @@ func TestArchives(t *testing.T) {
 		}
 		s.run(fmt.Sprintf(unpack, goos, arch) + "; test -s */LICENSE")
 		s.expect("go version -m "+binary+" | grep -oE 'GO(ARCH|OS)=.*'", "GOARCH="+arch+"\nGOOS="+goos)
+		s.run(`grep -q '^===== github.com/hashicorp/go-discover@' */THIRD_PARTY_LICENSES`)
+		if slices.Contains(strings.Fields(os.Getenv("DISCOVER_PLATFORMS")), platform) {
+			s.expect("go version -m */lictor-discover* | grep -oE 'GO(ARCH|OS)=.*'", "GOARCH="+arch+"\nGOOS="+goos)
+		}
 		if goos == "linux" {
 			s.expect("go version -m */lictor-k8s | grep -oE 'GO(ARCH|OS)=.*'", "GOARCH="+arch+"\nGOOS=linux")
 		}
@@ -131,6 +146,8 @@ func TestUnpackedDeb(t *testing.T) {
 	s := newShell(t)
 	s.run(`dpkg-deb -x "$DIST"/lictor_*_$ARCH.deb .; test ! -e usr/bin/consul; dpkg-deb -x "$DIST"/lictor-consul_*.deb .`)
 	s.checkStamp("usr/bin/consul")
+	s.checkAutoJoinHelper("usr/bin")
+	s.run(`grep -q "Mozilla Public License" usr/share/doc/lictor/THIRD_PARTY_LICENSES`)
 	s.run(`zgrep recurse usr/share/man/man1/lictor-kv-get.1.gz; test -s usr/share/man/man1/consul.1.gz`)
 	s.run(`for name in lictor consul; do . usr/share/bash-completion/completions/$name; complete -p $name; done`)
 	s.expect(`grep -o '/usr[a-z/]*lictor' usr/lib/systemd/system/lictor.service | uniq`, "/usr/bin/lictor")
@@ -143,6 +160,7 @@ func TestInstallFromClone(t *testing.T) {
 	const variables, binary = ` DESTDIR="$PWD/dest dir" PREFIX=/opt/l`, "dest*/opt/l/bin/lictor"
 	s.run(`git clone --depth=1 "file://$REPO" src; make -C src install VERSION=9.8.7` + variables + "; make -C src clean")
 	s.checkStamp(binary)
+	s.checkAutoJoinHelper("dest*/opt/l/bin")
 	s.expect(binary+" version | sed -n 1p", "Consul v1.21.4 (compatible; this is Lictor v9.8.7)")
 	s.run(`cd dest*/opt/l; grep ^ExecStart=/opt/l/bin/lictor lib/systemd/system/lictor.service; ls share/man/man1/lictor.1; touch bin/other`)
 	s.checkDiscovery(binary, "-server -bootstrap-expect=1 -bind=127.0.0.1")

@@ -46,6 +46,7 @@ func TestPackageLifecycle(t *testing.T) {
 			s.expect(`chroot root /bin/stat -c '%U:%G %a' /var/lib/lictor /etc/lictor.d /etc/lictor.d/0-defaults.hcl /usr/bin/lictor`,
 				"lictor:lictor 700\nroot:lictor 750\nroot:lictor 640\nroot:root 755")
 			s.checkStamp("root/usr/bin/lictor")
+			s.checkAutoJoinHelper("root/usr/bin")
 
 			s.run(`echo data >root/var/lib/lictor/state; cd root/etc/lictor.d; echo edited >0-defaults.hcl; echo added >agent.hcl`)
 			s.run(c.upgrade)

@@ -12,14 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These follow dist/Dockerfile, without tini.
+// These follow dist/Dockerfile, without tini and lictor-discover.
 const (
 	entryPoint = "/usr/local/bin/docker-entrypoint.sh"
 	imageUser  = 65532
 )
 
 var (
-	imageBinary = regexp.MustCompile(`COPY --from=build /src/(bin/\S+) (/\S+)`)
+	imageBinary = regexp.MustCompile(`COPY --from=build /src/(bin/lictor|bin/lictor-k8s) (/\S+)`)
 	imageLink   = regexp.MustCompile(`ln -s (/\S+) (/\S+)`)
 )
 
