@@ -8822,7 +8822,9 @@ components:
         Features:
           items: {$ref: '#/components/schemas/RaftUsedFeature'}
           type: [array, "null"]
-        Finalized: {description: true if Release needs no further finalization, type: boolean}
+        Finalized:
+          description: true if Release needs no further finalization
+          type: boolean
         OldestRelease: {description: that the datacenter can roll back to, type: string}
         Pending:
           description: features that wait for the finalization
