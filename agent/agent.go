@@ -179,7 +179,7 @@ func (a *Agent) Start() error {
 		}
 	}
 	a.advertiseClusterID()
-	a.pools.startJoining()
+	a.startJoining()
 	a.startCerts()
 	if a.server != nil {
 		a.server.StartBootstrap()

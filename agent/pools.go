@@ -7,7 +7,6 @@ import (
 	"iter"
 	"net/netip"
 	"sync/atomic"
-	"time"
 
 	"lictor/agent/config"
 	"lictor/agent/federation"
@@ -15,7 +14,6 @@ import (
 	"lictor/gossip"
 	"lictor/httpapi"
 	"lictor/internal/release"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/telemetry"
 	"lictor/internal/tlsconfig"
@@ -223,62 +221,6 @@ func (a *Agent) watchMembers(events <-chan gossip.Event) {
 			a.server.HandleLANEvent(e)
 		}
 	}
-}
-
-// startJoining starts retry_join and retry_join_wan.
-func (gp *gossipPools) startJoining() {
-	j, f := &gp.Cfg.Join, &gp.Cfg.Federate
-	gp.join(retryJoin{"retry_join", gp.lan, j.RetryJoin, j.RetryInterval, j.RetryMax})
-	if gp.wan != nil {
-		gp.join(retryJoin{"retry_join_wan", gp.wan, f.RetryJoin, f.RetryInterval, f.RetryMax})
-	}
-}
-
-// retryJoin holds the retry join settings of one pool.
-type retryJoin struct {
-	key         string
-	pool        *gossip.Pool
-	addresses   []string
-	interval    time.Duration
-	maxAttempts int // counted in full intervals; 0 means unlimited
-}
-
-// minJoinBackoff is the first retry delay. It doubles up to the retry interval, because agents often start together.
-const minJoinBackoff = time.Second
-
-// join retries a join in the background until it succeeds.
-func (gp *gossipPools) join(j retryJoin) {
-	if len(j.addresses) == 0 {
-		return
-	}
-	gp.tasks.Go(func() {
-		gp.awaitClusterID()
-		start, backoff := time.Now(), retry.Backoff{Min: minJoinBackoff, Max: j.interval}
-		for attempt := 1; ; attempt++ {
-			addresses, discoverErr := discover(gp.ctx, j.addresses)
-			n, err := j.pool.Join(gp.ctx, addresses)
-			err = errors.Join(discoverErr, err)
-			if n > 0 {
-				gp.Log.Info("joined the cluster", "by", j.key, "members", n)
-				if j.pool == gp.lan {
-					gp.joined.Store(true)
-				}
-				return
-			}
-			if gp.ctx.Err() != nil {
-				return
-			}
-			if j.maxAttempts > 0 && attempt >= j.maxAttempts && time.Since(start) >= time.Duration(j.maxAttempts-1)*j.interval {
-				gp.fail(fmt.Errorf("%s: failed to join any of %v after %d attempts: %w", j.key, addresses, attempt, err))
-				return
-			}
-			delay := backoff.Next()
-			gp.Log.Warn("failed to join the cluster, trying again", "by", j.key, "addresses", addresses, "retry_in", delay, "error", err)
-			if retry.Sleep(gp.ctx, delay) != nil {
-				return
-			}
-		}
-	})
 }
 
 // Members implements httpapi.Pools.

@@ -80,6 +80,8 @@ type admission struct {
 	cluster  string            // LAN only: the current cluster ID
 	clusters map[string]string // WAN only: cluster ID by datacenter
 	members  map[string]Member // WAN only: unreaped members by name
+	// otherServers counts the servers in alive, without this agent.
+	otherServers int
 	// routes holds the routes to WAN members, by gossip address.
 	routes atomic.Pointer[map[netip.AddrPort]route]
 	// isolated holds the addresses of live members of another cluster. Nothing is sent to them.
@@ -113,6 +115,9 @@ func (a *admission) observe(e Event) {
 	if old, ok := a.alive[name]; ok && a.nameByID[old.id] == name {
 		delete(a.nameByID, old.id)
 	}
+	if name != a.name && a.alive[name].server {
+		a.otherServers--
+	}
 	delete(a.alive, name)
 	if e.Type == MemberJoin || e.Type == MemberUpdate {
 		a.alive[name] = peerOf(e.Member.AddrPort(), e.Member.Meta)
@@ -122,6 +127,8 @@ func (a *admission) observe(e Event) {
 	}
 	if name == a.name {
 		a.self = a.alive[name]
+	} else if a.alive[name].server {
+		a.otherServers++
 	}
 	a.updateRoutes(e)
 	a.updateClusters()

@@ -166,21 +166,30 @@ func (j *joinCheck) runsConsul(listed Member) bool {
 	return listed.ConsulServer && (!listed.Meta.mayBeUntaggedLictor() || !j.pool.cfg.ProbeServer(j.transport.ctx, listed))
 }
 
-// list returns the live members known at target, or nil if it does not respond. It joins from a temporary memberlist without
-// members, so the target learns nothing.
+// list returns the live members known at target, or nil if it does not respond.
 func (j *joinCheck) list(target string) []Member {
-	lister := &memberLister{netTransport: j.transport}
-	c := j.pool.memberlistConfig(j.transport)
+	members, _ := j.pool.listMembers(j.transport, target, listTimeout)
+	return members
+}
+
+// listMembers returns the live members known at target. It joins from a temporary memberlist without members, so the target
+// learns nothing.
+func (p *Pool) listMembers(transport *netTransport, target string, timeout time.Duration) ([]Member, error) {
+	lister := &memberLister{netTransport: transport}
+	c := p.memberlistConfig(transport)
 	c.Transport, c.Merge, c.Alive = lister, lister, lister
 	c.ProbeInterval, c.GossipInterval, c.PushPullInterval = 0, 0, 0
-	c.TCPTimeout, c.Logger = max(listTimeout, c.ProbeTimeout), log.New(io.Discard, "", 0)
+	c.TCPTimeout, c.Logger = max(timeout, c.ProbeTimeout), log.New(io.Discard, "", 0)
 	m, err := memberlist.Create(c)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	_, _ = m.Join([]string{target}) // always fails: lister refuses the merge
+	_, err = m.Join([]string{target}) // always fails: lister refuses the merge
 	_ = m.Shutdown()
-	return lister.members
+	if lister.members == nil {
+		return nil, err
+	}
+	return lister.members, nil
 }
 
 // memberLister is the dial-only transport and the delegate of a temporary memberlist.

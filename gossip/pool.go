@@ -30,7 +30,8 @@ type Pool struct {
 	keys       *keyStore
 	admission  *admission
 	products   *serverProducts
-	joinCheck  *joinCheck // nil on client agents; set by Start
+	joinCheck  *joinCheck    // nil on client agents; set by Start
+	transport  *netTransport // set by Start
 	rejoinList *rejoinList
 	events     chan Event
 	users      chan UserEvent
@@ -126,6 +127,7 @@ func (p *Pool) Start() error {
 			return errors.Join(fmt.Errorf("%s gossip: %w", p.cfg.Kind, err), transport.Shutdown())
 		}
 	}
+	p.transport = transport
 	in := make(chan serf.Event, serfBacklog)
 	p.conf = p.serfConfig(transport, in)
 	s, err := serf.Create(p.conf)

@@ -10,9 +10,9 @@ type Federate struct {
 	Primary          string        `config:"primary_datacenter" debug:"PrimaryDatacenter"`              // authoritative datacenter for ACLs and config entries; defaults to this one
 	Gateways         []string      `config:"primary_gateways" debug:"PrimaryGateways"`                  // mesh gateways of the primary datacenter
 	GatewaysInterval time.Duration `config:"primary_gateways_interval" debug:"PrimaryGatewaysInterval"` // interval between attempts to reach the primary gateways
-	RetryJoin        []string      `config:"retry_join_wan" debug:"RetryJoinWAN"`                       // servers to join over the WAN, retried until one succeeds
+	RetryJoin        []string      `config:"retry_join_wan" debug:"RetryJoinWAN"`                       // WAN servers to join at startup and after outages
 	RetryInterval    time.Duration `config:"retry_interval_wan" debug:"RetryJoinIntervalWAN"`           // interval between join attempts; the first retries are faster
-	RetryMax         int           `config:"retry_max_wan" debug:"RetryJoinMaxAttemptsWAN"`             // maximum join attempts before the agent exits; 0 means unlimited
+	RetryMax         int           `config:"retry_max_wan" debug:"RetryJoinMaxAttemptsWAN"`             // startup join attempts before the agent exits; 0 means unlimited
 	ReconnectTimeout time.Duration `config:"reconnect_timeout_wan" debug:"ReconnectTimeoutWAN"`         // time before a failed WAN member is reaped
 
 	StateSyncInterval time.Duration `config:"federation_state_anti_entropy_sync_interval" debug:"FederationStateAntiEntropySyncInterval"` // minimum interval between federation state syncs

@@ -9,9 +9,9 @@ import (
 
 // Join configures how the agent joins and leaves the cluster.
 type Join struct {
-	RetryJoin        []string      `config:"retry_join" debug:"RetryJoinLAN"`                               // addresses to join, retried until one succeeds
+	RetryJoin        []string      `config:"retry_join" debug:"RetryJoinLAN"`                               // addresses to join at startup and after outages
 	RetryInterval    time.Duration `config:"retry_interval" debug:"RetryJoinIntervalLAN"`                   // interval between join attempts; the first retries are faster
-	RetryMax         int           `config:"retry_max" debug:"RetryJoinMaxAttemptsLAN"`                     // maximum join attempts before the agent exits; 0 means unlimited
+	RetryMax         int           `config:"retry_max" debug:"RetryJoinMaxAttemptsLAN"`                     // startup join attempts before the agent exits; 0 means unlimited
 	RejoinAfterLeave bool          `config:"rejoin_after_leave" debug:"RejoinAfterLeave"`                   // rejoin at startup even after a graceful leave
 	LeaveOnTerminate bool          `config:"leave_on_terminate" debug:"LeaveOnTerm"`                        // leave the cluster on SIGTERM; defaults to true on clients, false on servers
 	SkipLeaveOnInt   bool          `config:"skip_leave_on_interrupt" debug:"SkipLeaveOnInt"`                // do not leave on SIGINT; defaults to false on clients, true on servers

@@ -48,6 +48,8 @@ type Node struct {
 
 	// Settings is HCL that overrides the rest of the configuration from the next start or reload.
 	Settings string
+	// RetryJoin, unless nil, replaces the addresses of all other agents in retry_join from the next start.
+	RetryJoin []string
 	// Disk injects faults into a server's Raft log, also across restarts.
 	Disk Disk
 }
@@ -130,12 +132,25 @@ func (n *Node) baseConfig() string {
 			text += fmt.Sprintf("\nretry_join_wan = [%q] retry_interval_wan = \"1s\"", other)
 		}
 	}
+	for _, address := range n.RetryJoin {
+		text += fmt.Sprintf("\nretry_join = [%q]", address)
+	}
 	for _, other := range n.cluster.all {
-		if other != n {
+		if other != n && n.RetryJoin == nil {
 			text += fmt.Sprintf("\nretry_join = [%q]", other.Addr)
 		}
 	}
 	return text
+}
+
+// RemoveRejoinList deletes the members that a stopped agent has persisted for a pool: "local" (LAN) or "remote" (WAN).
+func (n *Node) RemoveRejoinList(pool string) {
+	n.cluster.Helper()
+	for _, suffix := range []string{".snapshot", ".members"} {
+		if err := os.RemoveAll(filepath.Join(n.Cfg.DataDir(), "serf", pool+suffix)); err != nil {
+			n.cluster.Fatal(err)
+		}
+	}
 }
 
 // Kill stops an agent like a power failure: its peers are not notified.

@@ -1,0 +1,156 @@
+package testcluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// addJoining starts an agent whose retry_join has exactly the given hosts of 10.0.0.0/24. Agents are numbered from 1.
+func (c *Cluster) addJoining(name string, server bool, hcl string, hosts ...int) *Node {
+	n := c.newNode(name, server, hcl)
+	n.RetryJoin = []string{}
+	for _, host := range hosts {
+		n.RetryJoin = append(n.RetryJoin, fmt.Sprintf("10.0.0.%d", host))
+	}
+	n.Start()
+	return n
+}
+
+func (c *Cluster) checkNoneExited() {
+	for _, n := range c.Running() {
+		select {
+		case err := <-n.Failed():
+			c.Errorf("%s exited: %v", n.Name, err)
+		default:
+		}
+	}
+}
+
+func (n *Node) putEventually(path, body string) {
+	n.cluster.Eventually("PUT "+path+" succeeds", func() bool { return n.Request("PUT", path, body).OK() })
+}
+
+// Two servers first reach only themselves, then only each other. The third never joins anyone.
+func TestRetryJoinContinuesUntilBootstrap(t *testing.T) {
+	Run(t, 0, 0, "bootstrap_expect = 3 retry_max = 1", func(c *Cluster) {
+		c.Net.Isolate("10.0.0.1")
+		first := c.addJoining("s1", true, "", 1, 2, 3)
+		c.addJoining("s2", true, "", 1, 2, 3)
+		c.Sleep(time.Minute)
+		if strings.Contains(first.log.String(), "joined the cluster") {
+			t.Error("a join with itself was logged as a success")
+		}
+		c.Heal()
+		c.Eventually("two servers see each other", func() bool { return first.seesAlive(c.Running()) })
+		c.Sleep(time.Minute)
+		c.addJoining("s3", true, "")
+		c.WaitStable()
+		c.checkNoneExited()
+	})
+}
+
+func TestRetryJoinOfLoneServerIsQuiet(t *testing.T) {
+	Run(t, 0, 0, `bootstrap_expect = 1 retry_max = 1 retry_max_wan = 1 retry_join_wan = ["10.0.0.1"]`, func(c *Cluster) {
+		s := c.addJoining("s1", true, "", 1)
+		c.Sleep(2 * time.Minute)
+		c.checkNoneExited()
+		if !s.IsLeader() || strings.Contains(s.log.String(), "failed to join") {
+			t.Error("want a leader without join warnings")
+		}
+	})
+}
+
+// The second client learns of the new server through gossip.
+func TestRetryJoinFindsReplacedServer(t *testing.T) {
+	for _, stop := range []func(*Node){(*Node).Kill, (*Node).Quit} {
+		Run(t, 0, 0, "retry_max = 2", func(c *Cluster) {
+			old := c.addJoining("s1", true, "bootstrap_expect = 1")
+			c.addJoining("c1", false, "", 1, 4)
+			client := c.addJoining("c2", false, "", 1)
+			c.WaitStable()
+			stop(old)
+			c.Sleep(time.Minute)
+			c.addJoining("s2", true, "bootstrap_expect = 1")
+			client.putEventually("/v1/kv/a", "1")
+			c.checkNoneExited()
+		})
+	}
+}
+
+func TestRetryJoinKeepsServerOutOfNewCluster(t *testing.T) {
+	Run(t, 0, 0, "bootstrap_expect = 1", func(c *Cluster) {
+		old := c.addJoining("s1", true, "", 1, 2)
+		old.putEventually("/v1/kv/a", "old")
+		c.Sleep(30 * time.Second)
+		fresh := c.addJoining("s2", true, "")
+		fresh.putEventually("/v1/kv/a", "new")
+		c.Sleep(time.Minute)
+		for n, want := range map[*Node]string{old: "old", fresh: "new"} {
+			if got := n.Get("/v1/kv/a?raw"); got != want || n.countAlive("/v1/agent/members") != 1 {
+				t.Errorf("%s has %q, want %q and no other member", n.Name, got, want)
+			}
+		}
+	})
+}
+
+func TestRetryJoinRespectsLeave(t *testing.T) {
+	Run(t, 0, 0, "", func(c *Cluster) {
+		server := c.addJoining("s1", true, "bootstrap_expect = 1", 1, 2)
+		client := c.addJoining("c1", false, "", 1)
+		c.WaitStable()
+		c.Sleep(30 * time.Second)
+		staysOut := func(when string) {
+			if c.Sleep(time.Minute); server.countAlive("/v1/agent/members") != 1 {
+				t.Errorf("the client rejoined %s", when)
+			}
+		}
+		if err := client.Leave(c.Context()); err != nil {
+			t.Error(err)
+		}
+		staysOut("after leaving")
+		client.Shutdown()
+		client.RetryJoin = []string{}
+		client.Start()
+		staysOut("after a restart without retry_join")
+	})
+}
+
+func TestRetryJoinWAN(t *testing.T) {
+	const entry = "/v1/config/service-defaults/web"
+	for _, test := range []struct {
+		name, primary string
+		rebuilt       bool
+	}{{"moved primary", "dc1", false}, {"rebuilt primary", "dc1", true}, {"rebuilt independent datacenter", "dc2", true}} {
+		t.Run(test.name, func(t *testing.T) {
+			Run(t, 0, 0, "bootstrap_expect = 1", func(c *Cluster) {
+				local := c.addJoining("b1", true, fmt.Sprintf(`datacenter = "dc2" primary_datacenter = %q
+					retry_join_wan = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]`, test.primary))
+				federated := func() bool { return local.countAlive("/v1/agent/members?wan=1") == 2 }
+				c.Sleep(90 * time.Second)
+				remote := c.addJoining("a1", true, "")
+				c.Eventually("the late datacenter is joined", federated)
+				local.putEventually("/v1/config", `{"Kind": "service-defaults", "Name": "web"}`)
+				c.Sleep(time.Minute)
+				remote.Kill()
+				c.Eventually("the datacenter has failed", func() bool { return !federated() })
+				if test.rebuilt {
+					c.addJoining("a2", true, "")
+				} else {
+					remote.Addr = "10.0.0.3"
+					remote.RemoveRejoinList("remote")
+					remote.Start()
+				}
+				if test.rebuilt && test.primary == "dc1" {
+					c.Sleep(2 * time.Minute)
+					if federated() || !local.Request("GET", entry, "").OK() || !strings.Contains(local.log.String(), "is a new cluster") {
+						t.Error("want the new primary refused with a warning, and the config entry retained")
+					}
+					local.putEventually("/v1/agent/join/10.0.0.3?wan=1", "")
+				}
+				c.Eventually("the datacenter is joined again", federated)
+			})
+		})
+	}
+}
