@@ -37,6 +37,9 @@ var faults = []fault{
 	{name: "save and restore a snapshot through", alone: true, inject: (*simulation).restoreSnapshot},
 	{name: "leave and rejoin with", alone: true, inject: (*simulation).leave},
 	{name: "replace", server: true, alone: true, inject: (*simulation).replaceServer},
+	{name: "change the address of", alone: true, inject: (*simulation).changeAddress},
+	{name: "delay the network at the boot of", server: true, alone: true, inject: (*simulation).startBeforeNetwork},
+	{name: "replace the hosts of all servers beside", server: true, alone: true, inject: (*simulation).replaceServerHosts},
 }
 
 type fault struct {
@@ -236,14 +239,14 @@ func (s *simulation) cutClientsFromServers(n *node) {
 // pauseRepeatedly stops a server for a moment every few seconds, like a busy hypervisor.
 func (s *simulation) pauseRepeatedly(n *node) {
 	s.outages.begin(checkRunners.Name)
-	round := s.heals.Load()
+	round, addr := s.heals.Load(), n.Addr
 	length, interval := between(s.rng, 200*time.Millisecond, 2*time.Second), between(s.rng, 4*time.Second, 20*time.Second)
 	s.clients.Go(func() {
 		for s.heals.Load() == round && s.workload.Err() == nil && n.silence.Load() == nil {
-			s.Net.Pause(n.Addr)
+			s.Net.Pause(addr)
 			time.Sleep(length)
 			if n.silence.Load() == nil {
-				s.Net.Resume(n.Addr)
+				s.Net.Resume(addr)
 			}
 			time.Sleep(interval)
 		}
