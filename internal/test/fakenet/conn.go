@@ -86,7 +86,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 		case sent == len(b):
 			return sent, nil
 		}
-		if free := min(window-c.out.held, len(b)-sent); free > 0 {
+		if free := min(window-c.out.held, len(b)-sent, maxSegment); free > 0 {
 			c.out.send(segment{data: append([]byte(nil), b[sent:sent+free]...)})
 			sent += free
 			continue

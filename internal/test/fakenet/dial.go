@@ -55,7 +55,7 @@ func (h *Host) sendSYN(to netip.AddrPort) (time.Duration, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	peer := h.peer(to)
-	if peer == nil || h.machine.paused || !n.reaches(h.machine, peer) || !n.reaches(peer, h.machine) {
+	if peer == nil || h.machine.paused || !n.reaches(h.machine, peer) || !n.reaches(peer, h.machine) || portBlocked(h.machine, peer, to.Port()) {
 		return 0, false
 	}
 	forward, lost := n.sampleTransit(h.machine, peer)

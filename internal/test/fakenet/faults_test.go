@@ -3,6 +3,7 @@ package fakenet
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"syscall"
@@ -37,6 +38,44 @@ func TestCutOneWayBlocksOneDirection(t *testing.T) {
 		time.Sleep(maxRTO)
 		if err := readByte(p.far); err != nil {
 			p.t.Errorf("read after healing: %v", err)
+		}
+	})
+}
+
+func TestBlockedPortLeavesOtherPortsOpen(t *testing.T) {
+	for _, block := range []func(*Network){func(n *Network) { n.BlockIncoming(ipB, 80) }, func(n *Network) { n.BlockOutgoing(ipA, 80) }} {
+		withFixture(t, func(p *fixture) {
+			block(p.net)
+			p.write(p.far, "b")
+			if err := readByte(p.near); !errors.Is(err, os.ErrDeadlineExceeded) {
+				p.t.Errorf("read on an established connection: %v", err)
+			}
+			if _, err := p.a.Dial(context.Background(), ipB+":80"); !errors.Is(err, syscall.ETIMEDOUT) {
+				p.t.Errorf("dial the blocked port: %v", err)
+			}
+			if _, err := p.a.Dial(context.Background(), ipB+":81"); !errors.Is(err, syscall.ECONNREFUSED) {
+				p.t.Errorf("dial another port: %v", err)
+			}
+			if _, err := p.b.Dial(context.Background(), ipA+":80"); !errors.Is(err, syscall.ECONNREFUSED) {
+				p.t.Errorf("dial in the other direction: %v", err)
+			}
+			p.net.HealAll()
+			time.Sleep(maxRTO)
+			if err := readByte(p.near); err != nil {
+				p.t.Errorf("read after healing: %v", err)
+			}
+		})
+	}
+}
+
+func TestThrottleLimitsThroughput(t *testing.T) {
+	withFixture(t, func(p *fixture) {
+		p.net.Throttle(ipB, 2)
+		start := time.Now()
+		p.write(p.near, "abcd")
+		p.write(p.near, "efgh")
+		if _, err := io.ReadFull(p.far, make([]byte, 8)); err != nil || time.Since(start).Round(time.Second) != 4*time.Second {
+			p.t.Errorf("read 8 bytes in %s: %v", time.Since(start), err)
 		}
 	})
 }

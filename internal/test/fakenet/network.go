@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -50,6 +51,9 @@ type machine struct {
 	poweredOff bool
 	loss       float64
 	delay      time.Duration
+	bandwidth  int      // bytes per second, or 0 for no limit
+	blockedIn  []uint16 // its ports that other hosts cannot reach
+	blockedOut []uint16 // ports of other hosts that it cannot reach
 	nextPort   uint16
 	resumed    *sync.Cond // signaled when a pause may have ended
 }
@@ -132,6 +136,23 @@ func (n *Network) CutOneWay(from, to string) {
 	n.update(func(m []*machine) { n.oneWay[[2]netip.Addr{m[0].addr, m[1].addr}] = true }, from, to)
 }
 
+// BlockIncoming drops all TCP and UDP traffic from other hosts to one port of a host, like a firewall, until HealAll. Established
+// connections to the port hang in both directions. The host's own connections and packets are not affected.
+func (n *Network) BlockIncoming(addr string, port uint16) {
+	n.update(func(m []*machine) { m[0].blockedIn = append(m[0].blockedIn, port) }, addr)
+}
+
+// BlockOutgoing is like BlockIncoming for the traffic from a host to one port of all other hosts.
+func (n *Network) BlockOutgoing(addr string, port uint16) {
+	n.update(func(m []*machine) { m[0].blockedOut = append(m[0].blockedOut, port) }, addr)
+}
+
+// Throttle limits each connection of a host to a number of bytes per second in each direction, so that a bulk transfer is slow
+// while heartbeats on another connection are not. Zero removes the limit. Data in flight keeps its arrival time.
+func (n *Network) Throttle(addr string, bytesPerSecond int) {
+	n.update(func(m []*machine) { m[0].bandwidth = bytesPerSecond }, addr)
+}
+
 // Reset breaks all connections of a host at both ends and drops their data in flight. The process keeps running.
 func (n *Network) Reset(addr string) {
 	n.update(func(m []*machine) {
@@ -186,13 +207,14 @@ func (n *Network) Rejoin(addr string) {
 	n.update(func(m []*machine) { m[0].isolated = false }, addr)
 }
 
-// HealAll removes all cuts, partitions and isolations.
+// HealAll removes all cuts, blocked ports, partitions and isolations.
 func (n *Network) HealAll() {
 	n.update(func([]*machine) {
 		clear(n.cuts)
 		clear(n.oneWay)
 		for _, m := range n.machines {
 			m.partition, m.isolated = 0, false
+			m.blockedIn, m.blockedOut = nil, nil
 		}
 	})
 }
@@ -239,6 +261,21 @@ func (n *Network) reaches(a, b *machine) bool {
 		return false
 	}
 	return a == b || a.partition == b.partition && !a.isolated && !b.isolated && !n.cuts[pair(a, b)] && !n.oneWay[[2]netip.Addr{a.addr, b.addr}]
+}
+
+// portBlocked reports whether a firewall drops the traffic from a to a port of b. The caller holds mu.
+func portBlocked(a, b *machine, port uint16) bool {
+	return a != b && (slices.Contains(a.blockedOut, port) || slices.Contains(b.blockedIn, port))
+}
+
+// transmissionTime returns how long Throttle makes size bytes occupy a connection between a and b. The caller holds mu.
+func transmissionTime(a, b *machine, size int) (d time.Duration) {
+	for _, m := range []*machine{a, b} {
+		if a != b && m.bandwidth > 0 {
+			d = max(d, time.Duration(size)*time.Second/time.Duration(m.bandwidth))
+		}
+	}
+	return d
 }
 
 // sampleTransit draws the transit time from a to b and whether the transmission is lost. The caller holds mu.

@@ -89,7 +89,7 @@ func (n *Network) deliverPacket(p packet, dst *machine, port uint16) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	from := n.machines[p.from.Addr()]
-	if !n.reaches(from, dst) || n.udpBlocked[pair(from, dst)] || dst.host == nil {
+	if !n.reaches(from, dst) || n.udpBlocked[pair(from, dst)] || portBlocked(from, dst, port) || dst.host == nil {
 		return
 	}
 	s := dst.host.sockets[port]

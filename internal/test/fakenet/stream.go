@@ -12,6 +12,8 @@ import (
 const (
 	// window is the maximum number of in-flight and unread bytes per direction.
 	window = 256 << 10
+	// maxSegment makes a large write arrive in parts over a throttled link.
+	maxSegment = 64 << 10
 	// The retransmission timeout starts at minRTO and doubles up to maxRTO. The connection fails after stallTimeout.
 	minRTO       = 200 * time.Millisecond
 	maxRTO       = 2 * time.Minute
@@ -59,10 +61,11 @@ func (s *stream) send(seg segment) {
 	if n := len(s.inFlight); n > 0 && seg.due.Before(s.inFlight[n-1].due) {
 		seg.due = s.inFlight[n-1].due
 	}
+	seg.due = seg.due.Add(transmissionTime(s.src.host.machine, s.dst.host.machine, len(seg.data)))
 	s.held += len(seg.data)
 	s.inFlight = append(s.inFlight, seg)
 	if len(s.inFlight) == 1 {
-		s.timer.Reset(d)
+		s.timer.Reset(seg.due.Sub(now))
 	}
 }
 
@@ -89,8 +92,13 @@ func (s *stream) deliver() {
 }
 
 func (s *stream) deliverable() bool {
-	a, b := s.src.host.machine, s.dst.host.machine
-	return s.net.reaches(a, b) && !a.paused && !b.paused
+	return s.connected() && !s.src.host.machine.paused && !s.dst.host.machine.paused
+}
+
+// connected reports whether the network carries the stream, ignoring pauses.
+func (s *stream) connected() bool {
+	l := s.src.link
+	return s.net.reaches(s.src.host.machine, s.dst.host.machine) && !portBlocked(l.near.host.machine, l.far.host.machine, l.far.local.Port())
 }
 
 // stall records that the first segment is undeliverable. If a network fault is the cause, it fails the connection after
@@ -99,7 +107,7 @@ func (s *stream) stall(now time.Time) {
 	if s.stalled.IsZero() {
 		s.stalled = now
 	}
-	s.cut = s.cut || !s.net.reaches(s.src.host.machine, s.dst.host.machine)
+	s.cut = s.cut || !s.connected()
 	if !s.cut {
 		return
 	}
