@@ -102,6 +102,7 @@ type Node struct {
 	stall     stallDetector
 	snapshots snapshotter
 	batcher   *batcher
+	retainer  *logRetainer
 
 	checkpoints *checkpoints
 
@@ -165,6 +166,7 @@ func (n *Node) start() error {
 	n.lease = newLease(n.ID, readLease)
 	n.failover = newFailover(n)
 	n.reads.heartbeats.group = &n.workers
+	n.retainer = newLogRetainer(n)
 	n.trans = newTransport(n)
 	if n.Config.Bootstrap {
 		if err := n.bootstrap(conf); err != nil {
@@ -183,7 +185,8 @@ func (n *Node) start() error {
 		checkpoints: n.checkpoints, checkSpace: n.store.CheckSpaceFor}
 	n.store.Logs.Halt = n.halt
 	stable := selfVoteGuard{n.store.Stable, n.store, n.trans.EncodePeer(conf.LocalID, n.trans.LocalAddr())}
-	r, err := raft.NewRaft(conf, chunkingFSM{machine, n}, deferringLog{n.store.Logs, &n.applied}, haltingStore{stable, n}, n.store.Snapshots, n.trans)
+	logs := retainingLog{deferringLog{n.store.Logs, &n.applied}, n.retainer}
+	r, err := raft.NewRaft(conf, chunkingFSM{machine, n}, logs, haltingStore{stable, n}, n.store.Snapshots, n.trans)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), n.trans.Close())
 	}
@@ -206,6 +209,7 @@ func (n *Node) start() error {
 	n.trans.startHeartbeats()
 	n.workers.Go(n.reads.catchUp)
 	go n.failover.run()
+	n.workers.Go(n.retainer.run)
 	if n.peers.isSoleVoter() && n.store.Discarded == (storage.Position{}) {
 		n.trans.startElection(n.raft.CurrentTerm()) // a sole voter need not wait for the heartbeat timeout
 	}

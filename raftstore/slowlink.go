@@ -53,7 +53,7 @@ func (g *diskGuard) dialSliding(ctx context.Context, id, address string) (net.Co
 	return &slidingConn{Conn: conn}, nil
 }
 
-// A slidingConn extends its deadline while a large entry or a snapshot is being written. It serves one RPC at a time.
+// A slidingConn extends its deadline while a large entry is being written. It serves one RPC at a time.
 type slidingConn struct {
 	net.Conn
 	deadline time.Time

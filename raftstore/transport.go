@@ -77,7 +77,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	if !t.node.sleep(t.fence.replicationDelay(args.Term)) {
 		return raft.ErrRaftShutdown
 	}
-	return t.clones.replicate(id, args.Term, func() error { return t.NetworkTransport.InstallSnapshot(id, target, args, response, data) })
+	return t.clones.replicate(id, args.Term, func() error { return t.sendSnapshot(id, target, args, response, data) })
 }
 
 // AppendEntries sends entries or a heartbeat to a follower, and records the result in the lease. Only heartbeats bypass the fence.
@@ -88,6 +88,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	*leaderField(args) = extension()
 	sent := time.Now()
 	err := t.clones.replicate(id, args.Term, func() error { return t.appendInChunks(id, target, args, response) })
+	t.node.retainer.followers.observe(id, args, response, err)
 	_, extended := parseExtension(response.Addr)
 	t.node.lease.record(appendResult{
 		id: id, term: args.Term, sent: sent, failed: err != nil && !isDiskFailure(err),
