@@ -387,7 +387,7 @@ func addMaintenanceRequest(t *testing.T, s *testAgent) *catalog.MaintenanceReque
 }
 
 // publicMethods need no permission.
-var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.ReadIndex",
+var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.Probe", "Raft.ReadIndex",
 	"Quota.Local", "ClusterRegistration.Report", "Operator.ServerSettings",
 	"Raft.Digest", "Raft.PublishVerifyReport", "ServerChecks.Renew", "ServerChecks.Report", // only servers can call them
 	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // the intro token authorizes them
@@ -498,6 +498,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(raftstore.LeaderMethod, struct{}{}))
 	add(method(autopilot.SettingsMethod, struct{}{}))
 	add(method(raftstore.LogStatsMethod, struct{}{}))
+	add(method(raftstore.ProbeMethod, raftstore.ProbeRequest{}))
 	add(method(raftstore.ReadIndexMethod, raftstore.ReadIndex{}))
 	add(method(server.InviteMethod, nil))
 	add(method(ca.AutoConfigMethod, ca.AutoConfigRequest{}))

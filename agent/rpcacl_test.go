@@ -247,6 +247,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, server.InviteMethod, nil, serversOnly)
 	addMethod(d, autopilot.SettingsMethod, struct{}{}, serversOnly)
 	addMethod(d, raftstore.LogStatsMethod, struct{}{}, serversOnly)
+	addMethod(d, raftstore.ProbeMethod, raftstore.ProbeRequest{}, serversOnly)
 	addMethod(d, raftstore.ReadIndexMethod, raftstore.ReadIndex{}, serversOnly)
 	addMethod(d, raftstore.LeaderMethod, struct{}{}, requirement{open: "as in Consul"})
 	addMethod(d, raftstore.PeersMethod, struct{}{}, requirement{open: "as in Consul"})

@@ -112,6 +112,7 @@ type AutopilotServer struct {
 	Status         string
 	Meta           map[string]string
 	NodeType       string
+	Degraded       string `json:",omitempty"` // "network" if the server is slow or unreachable, "disk" if its disk is slow or failing
 }
 
 // An AutopilotState is the response of /v1/operator/autopilot/state.
@@ -154,7 +155,7 @@ func (h operatorHandler) autopilotState(_ http.ResponseWriter, r *http.Request) 
 		resp.Servers[server.ID] = AutopilotServer{ID: server.ID, Name: server.Name, Address: server.Address, NodeStatus: server.Status, Version: server.Version,
 			LastContact: lastContact(server.LastContact), LastTerm: server.LastTerm, LastIndex: server.LastIndex, Healthy: server.Healthy, StableSince: server.StableSince.UTC(),
 			RedundancyZone: config.ZoneOf(server), UpgradeVersion: server.Meta[config.UpgradeVersionTag],
-			ReadReplica: server.ReadReplica, Status: server.Role, Meta: server.Meta, NodeType: types[server.ID]}
+			ReadReplica: server.ReadReplica, Status: server.Role, Meta: server.Meta, NodeType: types[server.ID], Degraded: server.Degraded}
 	}
 	return resp, nil
 }

@@ -14,8 +14,8 @@ import (
 )
 
 // A failover starts an election as soon as the leader's process exits. Raft would wait for the heartbeat timeout, one to two
-// seconds at raft_multiplier 1, although the leader's host closes its connections and refuses new ones at once. A leader that is
-// merely slow is never deposed:
+// seconds at raft_multiplier 1, although the leader's host closes its connections and refuses new ones at once. It also replaces a
+// leader that the peerMonitor finds degraded, which below counts as a refused connection.
 //
 //   - A closed connection is only a hint, on which the server dials the leader. A refusal usually means that the process has
 //     exited, but a firewall or a restarting proxy in front of a live leader causes one too. A paused, starved or unreachable
@@ -50,7 +50,7 @@ func newFailover(n *Node) *failover {
 	return &failover{node: n, hints: make(chan struct{}, 1)}
 }
 
-// suspect signals that the leader's process may have exited. It does not block.
+// suspect signals that the leader's process may have exited, or that the leader is degraded. It does not block.
 func (f *failover) suspect() {
 	select {
 	case f.hints <- struct{}{}:
@@ -58,7 +58,7 @@ func (f *failover) suspect() {
 	}
 }
 
-// run starts an election whenever it confirms that the leader's process has exited, until Stop.
+// run starts an election whenever it confirms that the leader has failed, until Stop.
 func (f *failover) run() {
 	defer f.node.workers.Done()
 	for {
@@ -67,7 +67,7 @@ func (f *failover) run() {
 		case <-f.node.ctx.Done():
 			return
 		}
-		if leader, ok := f.currentLeader(); ok && f.leaderExited(leader) {
+		if leader, ok := f.currentLeader(); ok && f.confirmFailure(leader) {
 			f.campaign(leader)
 		}
 	}
@@ -94,12 +94,12 @@ func (f *failover) stillFollows(leader leaderTerm) bool {
 	return ok && current == leader
 }
 
-// leaderExited reports whether the leader's process has exited. An exiting process may still accept connections, so it dials
+// confirmFailure reports whether the leader has failed. An exiting process may still accept connections, so it dials
 // repeatedly until the leader makes contact or the heartbeat timeout passes.
-func (f *failover) leaderExited(leader leaderTerm) bool {
+func (f *failover) confirmFailure(leader leaderTerm) bool {
 	start := time.Now()
 	for delay := 2 * time.Millisecond; time.Since(start) < f.node.HeartbeatTimeout; delay *= 2 {
-		if f.refusesConnections(leader.id) {
+		if f.hasFailed(leader.id) {
 			return true
 		}
 		if !f.node.sleep(delay) || !f.stillFollows(leader) {
@@ -112,10 +112,12 @@ func (f *failover) leaderExited(leader leaderTerm) bool {
 	return false
 }
 
-// refusesConnections reports whether the leader's address refuses connections.
-func (f *failover) refusesConnections(leader raft.ServerID) bool {
-	return errors.Is(f.dialLeader(leader), syscall.ECONNREFUSED)
+// hasFailed reports whether the leader is degraded or refuses connections.
+func (f *failover) hasFailed(leader raft.ServerID) bool {
+	return f.leaderDegraded() || errors.Is(f.dialLeader(leader), syscall.ECONNREFUSED)
 }
+
+func (f *failover) leaderDegraded() bool { return f.node.monitor.leaderDegraded() }
 
 // dialLeader opens and closes a connection to the leader, and returns the dial error.
 func (f *failover) dialLeader(leader raft.ServerID) error {
@@ -132,7 +134,7 @@ func (f *failover) dialLeader(leader raft.ServerID) error {
 	return err
 }
 
-// campaign tries to start an election in this server's turn, until it does, the leader changes, or the leader accepts a connection.
+// campaign tries to start an election in this server's turn, until it does, the leader changes, or the leader works again.
 // Other dial errors, such as a timeout on an overloaded host, do not end it.
 func (f *failover) campaign(leader leaderTerm) {
 	for rank := f.rank(leader); ; rank = 1 + rand.IntN(3) {
@@ -140,7 +142,10 @@ func (f *failover) campaign(leader leaderTerm) {
 		if elapsed := f.sinceLastGrant(); elapsed < grantHoldoff {
 			wait = max(wait, grantHoldoff-elapsed)
 		}
-		if wait > 0 && !f.node.sleep(wait) || !f.stillFollows(leader) || f.tryElection(leader) || f.dialLeader(leader.id) == nil {
+		if wait > 0 && !f.node.sleep(wait) || !f.stillFollows(leader) || f.tryElection(leader) {
+			return
+		}
+		if !f.leaderDegraded() && f.dialLeader(leader.id) == nil {
 			return
 		}
 	}
@@ -163,7 +168,11 @@ func (f *failover) tryElection(leader leaderTerm) bool {
 	if !f.winPreVote(leader) {
 		return false
 	}
-	f.node.Log.Info("leader refuses connections: starting an election", "leader", leader.id, "term", leader.term)
+	if f.leaderDegraded() {
+		f.node.Log.Warn("leader is slow or unreachable: starting an election", "leader", leader.id, "term", leader.term)
+	} else {
+		f.node.Log.Info("leader refuses connections: starting an election", "leader", leader.id, "term", leader.term)
+	}
 	f.node.trans.startElection(leader.term)
 	return true
 }
@@ -224,12 +233,12 @@ func (f *failover) winPreVote(leader leaderTerm) bool {
 	return granted >= members.Quorum() && f.stillFollows(leader)
 }
 
-// handlePreVote responds to a pre-vote request if the leader refuses connections, and reports whether it did. Raft would reject the
+// handlePreVote responds to a pre-vote request if the leader has failed, and reports whether it did. Raft would reject the
 // request, because it still has a leader.
 func (f *failover) handlePreVote(call raft.RPC, request *raft.RequestPreVoteRequest) bool {
 	leader, ok := f.currentLeader()
 	candidate := raft.ServerID(request.ID)
-	if !ok || candidate == leader.id || request.Term <= leader.term || f.node.trans.abstainDelay() > 0 || !f.node.store.Membership().IsVoter(candidate) || !f.refusesConnections(leader.id) || !f.stillFollows(leader) {
+	if !ok || candidate == leader.id || request.Term <= leader.term || f.node.trans.abstainDelay() > 0 || !f.node.store.Membership().IsVoter(candidate) || !f.hasFailed(leader.id) || !f.stillFollows(leader) {
 		return false
 	}
 	index, term := f.node.lastEntry()

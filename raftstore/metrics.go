@@ -61,6 +61,7 @@ func (n *Node) gauges(emit telemetry.Emit) {
 	emit("server.isLeader", isLeader)
 	emit("raft.applied_index", float64(n.raft.AppliedIndex()))
 	emit("raft.last_index", float64(n.raft.LastIndex()))
+	n.monitor.gauges(emit)
 }
 
 // A stopwatch measures consecutive intervals with one clock reading each.

@@ -37,6 +37,9 @@ type Config struct {
 	AddressOf func(id string) (address string, ok bool)
 	// FetchReadIndex calls ReadIndexMethod on the leader. If it is nil, followers serve only stale reads.
 	FetchReadIndex func(ctx context.Context, r ReadIndex) (ReadPoint, error)
+	// SendProbe calls ProbeMethod on a new connection. If the server responds with an error, it returns an empty report and no error.
+	// If it is nil, a slow or unreachable leader is not replaced.
+	SendProbe func(ctx context.Context, id, address string, r *ProbeRequest) (ProbeReport, error)
 
 	Bootstrap bool // create a single-server cluster, unless there is Raft state
 
@@ -90,6 +93,7 @@ type Node struct {
 	lead          leadership
 	lease         *lease
 	failover      *failover
+	monitor       *peerMonitor
 	pendingWrites atomic.Int64           // writes in flight
 	clusterID     atomic.Pointer[string] // nil until known
 	started       time.Time
@@ -165,6 +169,7 @@ func (n *Node) start() error {
 	n.diskTimeout = cmp.Or(n.diskTimeout, defaultDiskTimeout)
 	n.lease = newLease(n.ID, readLease)
 	n.failover = newFailover(n)
+	n.monitor = &peerMonitor{node: n}
 	n.reads.heartbeats.group = &n.workers
 	n.retainer = newLogRetainer(n)
 	n.trans = newTransport(n)
@@ -210,6 +215,9 @@ func (n *Node) start() error {
 	n.workers.Go(n.reads.catchUp)
 	go n.failover.run()
 	n.workers.Go(n.retainer.run)
+	if n.SendProbe != nil {
+		n.workers.Go(n.monitor.run)
+	}
 	if n.peers.isSoleVoter() && n.store.Discarded == (storage.Position{}) {
 		n.trans.startElection(n.raft.CurrentTerm()) // a sole voter need not wait for the heartbeat timeout
 	}

@@ -25,7 +25,7 @@ import (
 //   - A restarted server delays votes until any lease that it supported has expired (see abstainDelay).
 //   - A new leader replicates only after earlier read leases have expired (see fence).
 //   - A voter that may be a clone does not count towards a quorum (see cloneGuard).
-//   - A voter whose leader refuses connections grants pre-votes (see failover).
+//   - A voter whose leader has failed grants pre-votes (see failover). A degraded candidate gets none (see peerMonitor).
 //   - A TimeoutNow, which lets voters disregard their leader, is valid only in its sender's term. Raft's message has no term, and
 //     can arrive after another leader was elected.
 //   - A follower commits only entries that match the leader's log, and reports disk errors (see handleAppendEntries).
@@ -158,6 +158,10 @@ func (t *transport) receive(call raft.RPC) {
 	case *raft.RequestPreVoteRequest:
 		if t.node.store.Behind(storage.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 			call.Respond(nil, errBehind)
+			return
+		}
+		if t.node.monitor.refusesVote(args.ID) {
+			call.Respond(nil, errDegraded)
 			return
 		}
 		t.node.workers.Go(func() {

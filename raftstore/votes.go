@@ -47,6 +47,10 @@ func (t *transport) handleRequestVote(call raft.RPC, args *raft.RequestVoteReque
 		call.Respond(nil, errUnconfirmed) // gossip still has the original
 		return
 	}
+	if !args.LeadershipTransfer && t.node.monitor.refusesVote(args.ID) {
+		call.Respond(nil, errDegraded)
+		return
+	}
 	if !args.LeadershipTransfer && !t.node.sleep(t.node.trans.abstainDelay()) {
 		call.Respond(nil, raft.ErrRaftShutdown)
 		return

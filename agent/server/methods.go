@@ -157,6 +157,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, autopilot.StateMethod, s.autopilot.State)
 	rpc.Handle(r, autopilot.SettingsMethod, s.autopilot.LocalSettings)
 	rpc.Handle(r, raftstore.LogStatsMethod, s.raft.LogStats)
+	rpc.Handle(r, raftstore.ProbeMethod, s.raft.Probe)
 	rpc.Handle(r, raftstore.ReadIndexMethod, s.raft.ReadIndex)
 	rpc.Handle(r, session.CreateMethod, s.session.Create)
 	rpc.Handle(r, session.DestroyMethod, s.session.Destroy)

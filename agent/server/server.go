@@ -124,6 +124,7 @@ func (s *Server) Open() error {
 	conf := s.raftConfig()
 	conf.Listener = CountAccepts(mux.Protocol(rpc.ProtocolRaft), s.Metrics.Counter("rpc.raft_handoff"))
 	conf.FetchReadIndex, conf.Build = s.readIndex, s.Build
+	conf.SendProbe = prober{s.Router.Pool}.send
 	calls := rpc.NewServer(rpc.ServerConfig{Calls: mux.Protocol(rpc.ProtocolCalls), Bulk: mux.Protocol(rpc.ProtocolBulk), Handler: s.Handler,
 		Log: s.Log.With("module", "agent.rpc"), Handshake: l.RPCHandshake, MaxArgs: maxArgs(l)})
 	conf.Lead = func(ctx context.Context, ready func()) {

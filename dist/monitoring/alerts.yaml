@@ -43,6 +43,14 @@ groups:
         annotations:
           summary: "{{ $labels.dc }} lost its leader more than 3 times in 15 minutes"
           description: Check server CPU, disks and network.
+      - alert: LictorServerDegraded
+        # Two servers must agree, because a server with a broken link reports all the others.
+        expr: count by (dc, address, reason) (max_over_time(consul_raft_peer_degraded{job="lictor"}[2m])) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.address }} in {{ $labels.dc }} is slow or unreachable ({{ $labels.reason }})"
+          description: Run lictor troubleshoot leader.
       - alert: LictorSlowCommits
         expr: rate(consul_raft_commitTime_sum{job="lictor"}[5m]) / rate(consul_raft_commitTime_count{job="lictor"}[5m]) > 200
         for: 10m

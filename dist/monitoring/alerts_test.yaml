@@ -89,6 +89,21 @@ tests:
             exp_annotations:
               summary: bad lost its leader more than 3 times in 15 minutes
               description: Check server CPU, disks and network.
+  - name: ServerDegraded
+    interval: 1m
+    input_series:
+      - {series: 'consul_raft_peer_degraded{job="lictor", dc="bad", instance="a", address="c:8300", reason="network"}', values: 1x60}
+      - {series: 'consul_raft_peer_degraded{job="lictor", dc="bad", instance="b", address="c:8300", reason="network"}', values: 1x60}
+      - {series: 'consul_raft_peer_degraded{job="lictor", dc="bad", instance="c", address="a:8300", reason="network"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: LictorServerDegraded, eval_time: 4m}
+      - alertname: LictorServerDegraded
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, address: "c:8300", reason: network}
+            exp_annotations:
+              summary: Server c:8300 in bad is slow or unreachable (network)
+              description: Run lictor troubleshoot leader.
   - name: SlowCommits
     interval: 1m
     input_series:

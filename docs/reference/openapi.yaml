@@ -6296,6 +6296,9 @@ components:
     AutopilotServer:
       properties:
         Address: {type: string}
+        Degraded:
+          description: '"network" if the server is slow or unreachable, "disk" if its disk is slow or failing'
+          type: string
         Healthy: {type: boolean}
         ID: {type: string}
         LastContact:

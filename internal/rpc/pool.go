@@ -104,6 +104,14 @@ func (p *Pool) Call(ctx context.Context, t Target, h Header, method string, args
 	}
 }
 
+// CallUnpooled is like Call on a new connection, which it closes afterwards.
+func (p *Pool) CallUnpooled(ctx context.Context, t Target, h Header, method string, args []byte) ([]byte, error) {
+	single := NewPool(p.config)
+	single.buffers = p.buffers
+	defer single.Stop()
+	return single.Call(ctx, t, h, method, args)
+}
+
 // Stream opens a server stream without waiting for its first message. The stream ends when ctx is done.
 func (p *Pool) Stream(ctx context.Context, t Target, h Header, method string, args []byte) (*Stream, error) {
 	header := requestHeader{Header: h, method: method, window: uint32(p.config.Window)}

@@ -47,6 +47,7 @@ type ServerState struct {
 	Healthy     bool
 	StableSince time.Time         // when Healthy last changed
 	Meta        map[string]string `msg:"Meta,allownil"`
+	Degraded    string            `msg:"Degraded,omitempty"` // see raftstore.Node.Degraded
 
 	configured string // address in the Raft configuration
 	rejection  string // why the server cannot be added, or ""
@@ -167,6 +168,7 @@ func (s *Service) poll(ctx context.Context) (State, Config, error) {
 		s.stable.recordIndex(server.ID, server.LastIndex)
 		server.Healthy = reported[i] != nil && server.Status == aliveStatus && config.withinThresholds(*reported[i], leaderStats)
 		server.StableSince = s.stable.record(server.ID, server.Healthy, now)
+		server.Degraded = s.Node.Degraded(server.ID)
 		if node := catalog.FindNode(tx, server.Name); node != nil {
 			server.Meta = node.Meta
 		}

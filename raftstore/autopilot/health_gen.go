@@ -9,39 +9,57 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *ServerState) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 6
-	// string "Member"
-	o = append(o, 0x86, 0xa6, 0x4d, 0x65, 0x6d, 0x62, 0x65, 0x72)
-	o, err = z.Member.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "Member")
-		return
+	// check for omitted fields
+	zb0001Len := uint32(7)
+	var zb0001Mask uint8 /* 7 bits */
+	_ = zb0001Mask
+	if z.Degraded == "" {
+		zb0001Len--
+		zb0001Mask |= 0x40
 	}
-	// string "LogStats"
-	o = append(o, 0xa8, 0x4c, 0x6f, 0x67, 0x53, 0x74, 0x61, 0x74, 0x73)
-	o, err = z.LogStats.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "LogStats")
-		return
-	}
-	// string "Role"
-	o = append(o, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
-	o = msgp.AppendString(o, z.Role)
-	// string "Healthy"
-	o = append(o, 0xa7, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68, 0x79)
-	o = msgp.AppendBool(o, z.Healthy)
-	// string "StableSince"
-	o = append(o, 0xab, 0x53, 0x74, 0x61, 0x62, 0x6c, 0x65, 0x53, 0x69, 0x6e, 0x63, 0x65)
-	o = msgp.AppendTime(o, z.StableSince)
-	// string "Meta"
-	o = append(o, 0xa4, 0x4d, 0x65, 0x74, 0x61)
-	if z.Meta == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.Meta)))
-		for za0001, za0002 := range z.Meta {
-			o = msgp.AppendString(o, za0001)
-			o = msgp.AppendString(o, za0002)
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Member"
+		o = append(o, 0xa6, 0x4d, 0x65, 0x6d, 0x62, 0x65, 0x72)
+		o, err = z.Member.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Member")
+			return
+		}
+		// string "LogStats"
+		o = append(o, 0xa8, 0x4c, 0x6f, 0x67, 0x53, 0x74, 0x61, 0x74, 0x73)
+		o, err = z.LogStats.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "LogStats")
+			return
+		}
+		// string "Role"
+		o = append(o, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
+		o = msgp.AppendString(o, z.Role)
+		// string "Healthy"
+		o = append(o, 0xa7, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68, 0x79)
+		o = msgp.AppendBool(o, z.Healthy)
+		// string "StableSince"
+		o = append(o, 0xab, 0x53, 0x74, 0x61, 0x62, 0x6c, 0x65, 0x53, 0x69, 0x6e, 0x63, 0x65)
+		o = msgp.AppendTime(o, z.StableSince)
+		// string "Meta"
+		o = append(o, 0xa4, 0x4d, 0x65, 0x74, 0x61)
+		if z.Meta == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.Meta)))
+			for za0001, za0002 := range z.Meta {
+				o = msgp.AppendString(o, za0001)
+				o = msgp.AppendString(o, za0002)
+			}
+		}
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "Degraded"
+			o = append(o, 0xa8, 0x44, 0x65, 0x67, 0x72, 0x61, 0x64, 0x65, 0x64)
+			o = msgp.AppendString(o, z.Degraded)
 		}
 	}
 	return
@@ -128,6 +146,12 @@ func (z *ServerState) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					z.Meta[za0001] = za0002
 				}
 			}
+		case "Degraded":
+			z.Degraded, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Degraded")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -149,6 +173,7 @@ func (z *ServerState) Msgsize() (s int) {
 			s += msgp.StringPrefixSize + len(za0001) + msgp.StringPrefixSize + len(za0002)
 		}
 	}
+	s += 9 + msgp.StringPrefixSize + len(z.Degraded)
 	return
 }
 

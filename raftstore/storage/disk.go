@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +22,10 @@ type DiskMonitor struct {
 	writeStart atomic.Int64 // start of the write in flight, in nanoseconds since epoch, or 0
 	Stalled    atomic.Bool
 	failed     atomic.Pointer[WriteFailure] // of the last write; nil if it succeeded
+
+	mu             sync.Mutex    // guards the fields below
+	last, previous time.Duration // of the last two completed writes
+	completed      time.Time     // when the last one ended
 }
 
 // StoreLog stores one entry.
@@ -61,7 +66,27 @@ func (d *DiskMonitor) WriteTerm(write func() error) error {
 // beginWrite and endWrite enclose a write, including its wait for other changes of the log. Writes are not concurrent.
 func (d *DiskMonitor) beginWrite() { d.writeStart.Store(int64(max(1, time.Since(d.epoch)))) }
 
-func (d *DiskMonitor) endWrite() { d.writeStart.Store(0) }
+func (d *DiskMonitor) endWrite() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.previous, d.last, d.completed = d.last, d.Pending(), time.Now()
+	d.writeStart.Store(0)
+}
+
+// latencyTTL is how long completed writes describe an idle disk.
+const latencyTTL = 20 * time.Second
+
+// Latency returns the duration of the latest write, and the duration that two consecutive writes have reached, which ignores a
+// single slow one. A write in flight counts where it raises a result. Both are 0 for an idle disk.
+func (d *DiskMonitor) Latency() (latest, sustained time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	pending := d.Pending()
+	if pending == 0 && time.Since(d.completed) > latencyTTL {
+		return 0, 0
+	}
+	return max(d.last, pending), min(d.last, max(d.previous, pending))
+}
 
 // Pending returns the age of the write in flight, or 0.
 func (d *DiskMonitor) Pending() time.Duration {

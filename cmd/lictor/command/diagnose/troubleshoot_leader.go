@@ -7,8 +7,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -38,7 +40,7 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 	if leader := d.knownLeader(ctx); leader != "" {
 		if d.probeLeader(ctx, self, leader) {
 			d.autopilot(ctx)
-			d.sharedSettings(ctx)
+			d.autopilotState(ctx)
 			return nil
 		}
 		if d.knownLeader(ctx) != "" {
@@ -103,7 +105,7 @@ func (d *diagnosis) remoteLeader(ctx context.Context, self agentSelf) {
 		d.report(finding{fmt.Sprintf("datacenter %s has no leader", d.datacenter), "Query one of its servers: lictor troubleshoot leader -http-addr=ADDRESS"})
 	case d.probeLeader(ctx, self, leader):
 		d.autopilot(ctx)
-		d.sharedSettings(ctx)
+		d.autopilotState(ctx)
 	}
 }
 
@@ -239,11 +241,22 @@ func NewTroubleshootLeader(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	return diagnose("", (*diagnosis).leader)(fs, c)
 }
 
-// sharedSettings reports the settings that must be the same on all servers, but differ.
-func (d *diagnosis) sharedSettings(ctx context.Context) {
+// autopilotState reports slow or unreachable servers, and the settings that must be the same on all servers, but differ.
+func (d *diagnosis) autopilotState(ctx context.Context) {
 	var state httpapi.AutopilotState
 	if d.client.Get(ctx, "/v1/operator/autopilot/state", nil, &state) != nil {
 		return // autopilot has reported the cause
+	}
+	for _, id := range slices.Sorted(maps.Keys(state.Servers)) {
+		switch s := state.Servers[id]; {
+		case s.NodeStatus != "alive": // already reported as unhealthy
+		case s.Degraded == "disk":
+			d.report(finding{fmt.Sprintf("server %s at %s has a slow or failing disk", s.Name, s.Address),
+				"Its Raft log writes fail or take over a second. Check the disk's latency and free space."})
+		case s.Degraded != "":
+			d.report(finding{fmt.Sprintf("server %s at %s is slow or unreachable", s.Name, s.Address),
+				"It does not respond in time on new connections to its RPC port. Check firewalls, packet loss, the MTU, bandwidth and its CPU load."})
+		}
 	}
 	for _, difference := range state.DifferingSettings {
 		d.report(finding{fmt.Sprintf("servers disagree on %s: %s", difference.Setting, difference),

@@ -1,0 +1,53 @@
+package raftstore
+
+import (
+	"context"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+)
+
+//go:generate go tool msgp -o probe_gen.go -tests=false -io=false
+
+// ProbeMethod tests whether a server can be reached, and returns its view of the other servers. Releases before 0.5.0 lack it.
+var ProbeMethod = rpc.Method[ProbeRequest, ProbeReport]{Name: "Raft.Probe", AnyServer: true, Idempotent: true, ServersOnly: true,
+	ReadOnly: true, BeforeRestore: true}
+
+// ProbeRequest is the request of ProbeMethod.
+type ProbeRequest struct {
+	Padding []byte
+}
+
+// A ProbeReport is the response of ProbeMethod.
+type ProbeReport struct {
+	SlowDisk bool              // log writes fail, or repeatedly take longer than slowWrite
+	CanLead  bool              // the disk is fast and the server is not resyncing
+	Healthy  []string          // IDs of the servers that respond promptly to this one, and can lead
+	Degraded map[string]string // by ID: why this server's probes of another one fail
+	Padding  []byte
+}
+
+const (
+	// probePadding is the size of a probe in each direction. It exceeds a jumbo frame, so that a link that loses large packets fails it.
+	probePadding = 10 << 10
+
+	// The gap between these keeps servers with similar disks from replacing each other.
+	slowWrite = time.Second
+	fastWrite = slowWrite / 2
+)
+
+// Probe serves ProbeMethod. It requires no ACL permission, and does not wait for Raft or the disk.
+func (s *Service) Probe(context.Context, acl.Authorizer, *ProbeRequest) (ProbeReport, error) {
+	report := s.Node.probeReport()
+	report.Padding = make([]byte, probePadding)
+	return report, nil
+}
+
+func (n *Node) probeReport() ProbeReport {
+	latest, sustained := n.store.Disk.Latency()
+	failing := n.disk.canLead() != nil
+	view := n.monitor.view()
+	return ProbeReport{SlowDisk: failing || sustained >= slowWrite, CanLead: !failing && latest < fastWrite && !n.LogStats().Resyncing,
+		Healthy: view.healthy(), Degraded: view.degraded()}
+}
