@@ -20,6 +20,7 @@ type Cluster struct {
 
 // List implements Registry.
 func (c *Cluster) List(ctx context.Context, r Request, s Selection) (Listing, error) {
+	s.Disputes = r.Diagnosis && s.SkipInstances
 	found, err := clusterreg.ListMethod.Call(ctx, c.Caller, r.header(), &s)
 	if err != nil && rpc.CodeOf(err) != rpc.NotImplemented { // a cluster with an older server has no cluster registrations
 		return Listing{}, err

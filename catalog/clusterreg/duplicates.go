@@ -2,6 +2,7 @@ package clusterreg
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"sync"
@@ -17,8 +18,12 @@ import (
 // sweepInterval is how often Duplicates evicts the history of removed checks.
 const sweepInterval = time.Minute
 
-// Duplicates keeps the heartbeats of an instance whose registration was refused from keeping the ID's holder passing. It lives
-// in the leader's memory, with one entry for each TTL check. See dispute.go for the rules.
+// DisputedPrefix and a service ID form the ID of a check that describes a dispute. Such checks are never stored; see
+// Selection.Disputes.
+const DisputedPrefix = "_disputed:"
+
+// Duplicates tracks the IDs that a second instance was refused, and rejects that instance's heartbeats if it can identify them.
+// It lives in the leader's memory, with one entry for each TTL check. See dispute.go for the rules.
 type Duplicates struct {
 	DB     *state.DB
 	Logger *slog.Logger
@@ -82,7 +87,7 @@ func (d *Duplicates) registered(r *Register, from sender) {
 			continue
 		}
 		if h := d.history(c.Row.CheckID); !r.ChecksOnly || !h.isDisputed(i) {
-			h.registered(i, from, time.Now())
+			h.registered(i, from)
 		}
 	}
 }
@@ -106,11 +111,28 @@ func (d *Duplicates) refused(tx *state.Tx, holder *catalog.Instance, address str
 	}
 }
 
-// judge decides about a heartbeat for a TTL check, and records it.
-func (d *Duplicates) judge(def *Definition, row *catalog.Check, from sender) verdict {
+// appendDispute appends a check that describes the dispute over an instance's ID, if there is one.
+func (d *Duplicates) appendDispute(checks []*catalog.Check, tx *state.Tx, i *catalog.Instance) []*catalog.Check {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	b := beat{from: from, at: time.Now(), ttl: time.Duration(def.Target.TTL), critical: row.Status == catalog.Critical}
+	for c := range catalog.ChecksOf(tx, i) {
+		h := d.checks[key(c.CheckID)]
+		if h == nil || !h.isDisputed(i) || time.Since(h.dispute.duplicateSeen) > disputeRetention {
+			continue
+		}
+		output := fmt.Sprintf("service ID %q is disputed: it is registered at %s, and an instance at %s was refused it %s ago",
+			i.ID, i.Address, h.dispute.duplicate.address, time.Since(h.dispute.duplicateSeen).Round(time.Second))
+		return append(checks, &catalog.Check{Node: Node, CheckID: DisputedPrefix + i.ID, Name: "Disputed service ID",
+			Status: catalog.Passing, Output: output, ServiceID: i.ID, ServiceName: i.Service})
+	}
+	return checks
+}
+
+// judge decides about a heartbeat for a TTL check, and records it.
+func (d *Duplicates) judge(def *Definition, from sender, expired bool) verdict {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	b := beat{from: from, at: time.Now(), ttl: time.Duration(def.Target.TTL), expired: expired}
 	return d.history(def.CheckID).judge(b)
 }
 
@@ -121,7 +143,7 @@ func (s *Service) checkSender(ctx context.Context, tx *state.Tx, checkID string,
 	if row == nil || def == nil || !def.IsTTL() {
 		return nil
 	}
-	v := s.Duplicates.judge(def, row, from)
+	v := s.Duplicates.judge(def, from, row.Status == catalog.Critical && s.TTLs.hasExpired(checkID))
 	if v == accept {
 		return nil
 	}
@@ -132,6 +154,6 @@ func (s *Service) checkSender(ctx context.Context, tx *state.Tx, checkID string,
 	if err := s.deregisterUnlessChanged(ctx, row); err != nil {
 		return err
 	}
-	s.Duplicates.Logger.Warn("deregistered service: only a refused duplicate still sends heartbeats for it", "node", Node, "id", row.ServiceID)
+	s.Duplicates.Logger.Warn("deregistered service: its TTL expired while another address claimed its ID", "node", Node, "id", row.ServiceID)
 	return errUnknownCheck(checkID)
 }

@@ -25,6 +25,7 @@ var (
 type Selection struct {
 	ServiceID, Service        string
 	SkipInstances, SkipChecks bool
+	Disputes                  bool // add a check for each disputed ID; see DisputedPrefix
 }
 
 // A Listing holds the selected instances that the token may read, and their checks. It includes the checks of Node itself if any
@@ -77,6 +78,9 @@ func (s *Service) List(ctx context.Context, az acl.Authorizer, q *Selection) (Li
 		}
 		if !q.SkipChecks {
 			l.Checks = slices.AppendSeq(l.Checks, catalog.ChecksOf(tx, i))
+		}
+		if q.Disputes {
+			l.Checks = s.Duplicates.appendDispute(l.Checks, tx, i)
 		}
 	}
 	if listed && !q.SkipChecks {

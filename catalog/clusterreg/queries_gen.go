@@ -313,9 +313,9 @@ func (z *Listing) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Selection) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
+	// map header, size 5
 	// string "ServiceID"
-	o = append(o, 0x84, 0xa9, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x49, 0x44)
+	o = append(o, 0x85, 0xa9, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x49, 0x44)
 	o = msgp.AppendString(o, z.ServiceID)
 	// string "Service"
 	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
@@ -326,6 +326,9 @@ func (z *Selection) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "SkipChecks"
 	o = append(o, 0xaa, 0x53, 0x6b, 0x69, 0x70, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73)
 	o = msgp.AppendBool(o, z.SkipChecks)
+	// string "Disputes"
+	o = append(o, 0xa8, 0x44, 0x69, 0x73, 0x70, 0x75, 0x74, 0x65, 0x73)
+	o = msgp.AppendBool(o, z.Disputes)
 	return
 }
 
@@ -371,6 +374,12 @@ func (z *Selection) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "SkipChecks")
 				return
 			}
+		case "Disputes":
+			z.Disputes, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Disputes")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -385,6 +394,6 @@ func (z *Selection) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Selection) Msgsize() (s int) {
-	s = 1 + 10 + msgp.StringPrefixSize + len(z.ServiceID) + 8 + msgp.StringPrefixSize + len(z.Service) + 14 + msgp.BoolSize + 11 + msgp.BoolSize
+	s = 1 + 10 + msgp.StringPrefixSize + len(z.ServiceID) + 8 + msgp.StringPrefixSize + len(z.Service) + 14 + msgp.BoolSize + 11 + msgp.BoolSize + 9 + msgp.BoolSize
 	return
 }

@@ -126,3 +126,14 @@ func (t *TTLs) schedule(e *timer, now time.Time) {
 
 // reached reports whether a time is set and not after now.
 func reached(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
+
+// hasExpired reports whether a check's TTL ran out although its agents could forward heartbeats. It locks mu.
+func (t *TTLs) hasExpired(checkID string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.timers[key(checkID)]
+	if e == nil || !e.expired || !t.agents.reachable(e.via) || e.keepUntil.After(t.queue.Now()) {
+		return false
+	}
+	return !t.agents.lostUntil(e.via).After(e.deadline)
+}

@@ -28,13 +28,19 @@ func TestReturningInstanceGetsItsID(t *testing.T) {
 		n.putOK("/v1/agent/service/register", webAt("10.9.0.1", check))
 		beat(4)
 		n.expectResponse(registerPath, webAt("10.9.0.2", check), 409, "at address 10.9.0.1")
+		c.Sleep(time.Second) // shifts the holder's heartbeats
 		if r := beat(6); r.Status != 0 {
 			t.Fatalf("the healthy holder's heartbeat: %d %s", r.Status, r.Body)
+		}
+		n.expectResponse("GET /v1/agent/checks?diagnosis", "", 200, "an instance at 10.9.0.2 was refused")
+		if got := n.Get("/v1/agent/checks"); strings.Contains(got, "disputed") {
+			t.Errorf("a plain request lists the dispute: %s", got)
 		}
 
 		c.Sleep(time.Second) // the holder has died, and returns before its TTL has run out
 		n.expectResponse(registerPath, webAt("10.9.0.3", check), 409, "at address 10.9.0.1")
-		if r := beat(4); r.Status != 404 || len(c.checksOf("web")) != 0 {
+		c.Sleep(10 * time.Second)
+		if r := beat(1); r.Status != 404 || len(c.checksOf("web")) != 0 {
 			t.Fatalf("heartbeats keep the dead address: %d %s", r.Status, r.Body)
 		}
 		n.putOK("/v1/agent/service/register", webAt("10.9.0.3", check))

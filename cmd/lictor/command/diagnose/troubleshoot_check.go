@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"lictor/catalog/clusterreg"
 	"lictor/cmd/lictor/cli"
 )
 
@@ -69,7 +70,15 @@ func (d *diagnosis) check(ctx context.Context, id string) error {
 	for _, c := range matching {
 		d.reportCheck(c)
 	}
+	d.disputedID(agentChecks, agentChecks[id].Node, agentChecks[id].ServiceID)
 	return nil
+}
+
+// disputedID notes a cluster registration whose ID was refused to an instance at another address.
+func (d *diagnosis) disputedID(agentChecks map[string]healthCheck, node, serviceID string) {
+	if c, ok := agentChecks[clusterreg.DisputedPrefix+serviceID]; ok && c.Node == node {
+		d.note("%s. The refused instance's heartbeats may keep a dead address passing: give each instance its own ID", c.Output)
+	}
 }
 
 func (d *diagnosis) reportCheck(c healthCheck) {

@@ -65,6 +65,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 				i.Checks[n].Output = o.Output // The catalog's output may be stale.
 			}
 		}
+		d.disputedID(agentChecks, i.Node.Node, i.Service.ID)
 		if d.instance(i, self.DebugConfig.DNSOnlyPassing) {
 			served++
 		}
