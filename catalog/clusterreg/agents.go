@@ -12,6 +12,8 @@ const (
 	lostAfter = 5 * time.Second
 	// failoverTime is how long a load balancer may keep using an agent that fails. HAProxy's default checks take up to 12 s.
 	failoverTime = 15 * time.Second
+	// maxHeartbeatGap limits how long one heartbeat stands in for the missing reports of its agent.
+	maxHeartbeatGap = 10 * time.Minute
 	// memberInterval is how often the leader reads the gossip members.
 	memberInterval = 2 * time.Second
 )
@@ -29,9 +31,11 @@ type agents struct {
 
 	// lossEnd is the latest time at which a heartbeat may have been sent to an agent that lost it.
 	lossEnd time.Time
+	// unnamedUntil is agent.forwardsUntil for all agents of release 0.3.0, which send neither reports nor their name.
+	unnamedUntil time.Time
 	// update sets the remaining fields.
 	overdue     bool // an agent is late with its report, but not lost yet
-	allSilent   bool // there are agents, and none reports
+	allSilent   bool // there are agents, and none reports or forwards heartbeats
 	clientsLost bool // there are client agents, and all are lost
 }
 
@@ -41,6 +45,8 @@ type agent struct {
 	returned time.Time // its first report after it was lost
 	epoch    uint64    // see Report; 0 before the first one
 	lost     bool
+	// forwardsUntil is when the next heartbeat is due at the latest, if heartbeats arrive while the reports do not.
+	forwardsUntil time.Time
 	// alternative is another agent that the same instances use, such as the next one behind a load balancer. It may be nil.
 	alternative *agent
 }
@@ -53,6 +59,9 @@ func (s *agents) setMembers(members []Member, now time.Time) {
 		a := previous[m.Name]
 		if a == nil {
 			a = &agent{reported: now, lost: !m.Alive}
+		}
+		if a.Alive && !m.Alive {
+			a.forwardsUntil = time.Time{}
 		}
 		a.Member = m
 		s.byName[m.Name] = a
@@ -76,13 +85,30 @@ func (s *agents) report(r *Report, now time.Time) {
 	case a.epoch != 0 && a.epoch != r.Epoch:
 		s.recordLoss(now)
 	}
+	if now.Sub(a.reported) <= overdueAfter { // regular reports reveal an outage sooner than heartbeats do
+		a.forwardsUntil = time.Time{}
+	}
 	a.reported, a.epoch = now, r.Epoch
+}
+
+// heartbeatArrived keeps the clock running until the check's next heartbeat is due, if the named agent's reports are missing.
+// The agent still counts as lost, because whatever stops its reports may stop other heartbeats too.
+func (s *agents) heartbeatArrived(name string, ttl time.Duration, now time.Time) {
+	until := now.Add(min(ttl, maxHeartbeatGap) + lostAfter)
+	switch a := s.byName[name]; {
+	case name == "":
+		s.unnamedUntil = latest(s.unnamedUntil, until)
+	case a != nil && (a.lost || now.Sub(a.reported) > overdueAfter):
+		a.forwardsUntil = latest(a.forwardsUntil, until)
+	}
 }
 
 // update finds the agents that are overdue or lost.
 func (s *agents) update(now time.Time) {
 	var overdue, reporting, clients, lostClients int
+	forwardsUntil := s.unnamedUntil
 	for _, a := range s.byName {
+		forwardsUntil = latest(forwardsUntil, a.forwardsUntil)
 		silence := now.Sub(a.reported)
 		if silence > lostAfter {
 			s.lose(a)
@@ -102,7 +128,7 @@ func (s *agents) update(now time.Time) {
 		}
 	}
 	s.overdue = overdue > 0
-	s.allSilent = len(s.byName) > 0 && reporting == 0
+	s.allSilent = len(s.byName) > 0 && reporting == 0 && !forwardsUntil.After(now)
 	s.clientsLost = clients > 0 && lostClients == clients
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 )
 
@@ -75,8 +76,10 @@ func (r *Reporter) Heartbeat(ctx context.Context, h rpc.Header, beat *Heartbeat)
 // isRefusal reports whether the leader received a heartbeat and rejected it.
 func isRefusal(err error) bool {
 	switch rpc.CodeOf(err) {
-	case rpc.Invalid, rpc.NotFound, rpc.Conflict, rpc.PermissionDenied, rpc.Limited, rpc.NotImplemented:
+	case rpc.Invalid, rpc.NotFound, rpc.Conflict, rpc.PermissionDenied, rpc.NotImplemented:
 		return true
+	case rpc.Limited: // other rate limits drop the heartbeats of any instance
+		return quota.IsTokenRefusal(err)
 	case rpc.Internal: // such as a check without a TTL
 		return !errors.Is(err, context.DeadlineExceeded)
 	}

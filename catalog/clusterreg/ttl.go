@@ -171,6 +171,7 @@ func (t *TTLs) record(h *Heartbeat, source string) (heartbeatStep, error) {
 	}
 	e.from = t.sources.heartbeat(source, e.from, now)
 	e.def, e.via = d, t.agents.forwarded(h.Agent, e.via)
+	t.agents.heartbeatArrived(h.Agent, e.ttl(), now)
 	e.renew(now)
 	e.countdown.Observe(h.Status, now)
 	if e.writing != nil {
