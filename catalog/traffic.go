@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -58,6 +59,22 @@ func (c *Check) Withdraws(tx *state.Tx, node string) bool {
 	return Worsens(Passing, status)
 }
 
+// quotaSubject names the stored version of a check that Withdraws, or the owner of a new one.
+func (c *Check) quotaSubject(tx *state.Tx, node string) string {
+	if old := FindCheck(tx, node, cmp.Or(c.CheckID, c.Name)); old != nil {
+		return quota.Versioned("check "+state.FoldKey(node, old.CheckID), old.ModifyIndex)
+	}
+	return "new check " + ownerSubject(tx, node, c.ServiceID)
+}
+
+// ownerSubject names the stored version of an instance or node, which must exist.
+func ownerSubject(tx *state.Tx, node, serviceID string) string {
+	if serviceID == "" {
+		return quota.Versioned(state.FoldKey(node), FindNode(tx, node).CreateIndex)
+	}
+	return quota.Versioned(state.FoldKey(node, serviceID), FindInstance(tx, node, serviceID).CreateIndex)
+}
+
 // exists reports whether the catalog has an instance, or a node if serviceID is "".
 func exists(tx *state.Tx, node, serviceID string) bool {
 	if serviceID == "" {
@@ -76,7 +93,7 @@ func (r *Register) Classify(tx *state.Tx) (rpc.Class, string) {
 		case !c.Withdraws(tx, r.Node):
 			mixed = true
 		case subject == "":
-			subject = state.FoldKey(r.Node, cmp.Or(c.CheckID, c.Name))
+			subject = c.quotaSubject(tx, r.Node)
 		}
 	}
 	switch {
@@ -112,7 +129,7 @@ func (r *Register) changesInstance(tx *state.Tx) bool {
 func (d *Deregister) Classify(tx *state.Tx) (rpc.Class, string) {
 	onlyCheck := d.ServiceID == "" && d.CheckID != ""
 	if !onlyCheck && exists(tx, d.Node, d.ServiceID) {
-		return rpc.ClassWithdrawal, state.FoldKey(d.Node, d.ServiceID)
+		return rpc.ClassWithdrawal, ownerSubject(tx, d.Node, d.ServiceID)
 	}
 	return rpc.ClassTenant, ""
 }
@@ -120,7 +137,7 @@ func (d *Deregister) Classify(tx *state.Tx) (rpc.Class, string) {
 // Classify implements quota.Classifier.
 func (m *SetMaintenance) Classify(tx *state.Tx) (rpc.Class, string) {
 	if c := MaintenanceCheck(m.ServiceID, ""); m.Enable && c.Withdraws(tx, m.Node) {
-		return rpc.ClassWithdrawal, state.FoldKey(m.Node, c.CheckID)
+		return rpc.ClassWithdrawal, c.quotaSubject(tx, m.Node)
 	}
 	return rpc.ClassTenant, ""
 }

@@ -3,6 +3,7 @@ package kv
 import (
 	"strings"
 
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -100,7 +101,7 @@ func (d *Delete) Classify(tx *state.Tx) (rpc.Class, string) {
 	case d.Recurse:
 		return rpc.ClassOperator, ""
 	case Holder(tx, d.Key) != "":
-		return rpc.ClassWithdrawal, d.Key
+		return rpc.ClassWithdrawal, quota.Versioned(d.Key, Entries.Get(tx, d.Key).CreateIndex)
 	}
 	return rpc.ClassTenant, ""
 }

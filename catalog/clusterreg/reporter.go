@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/catalog"
 	"lictor/internal/quota"
 	"lictor/internal/rpc"
 )
@@ -63,10 +64,14 @@ func (r *Reporter) report(ctx context.Context) {
 	_, _ = ReportMethod.Call(ctx, r.caller, rpc.Header{}, &Report{Agent: r.node, Epoch: r.epoch.Load()})
 }
 
-// Heartbeat calls HeartbeatMethod.
+// Heartbeat calls HeartbeatMethod. If a quota refuses the new status of a live instance, it still restarts the TTL.
 func (r *Reporter) Heartbeat(ctx context.Context, h rpc.Header, beat *Heartbeat) error {
 	beat.Agent = r.node
 	_, err := HeartbeatMethod.Call(ctx, r.caller, h, beat)
+	if err != nil && quota.IsTokenRefusal(err) && beat.Status != catalog.Critical {
+		// The client gets the refusal either way.
+		_, _ = HeartbeatMethod.Call(ctx, r.caller, h, &Heartbeat{CheckID: beat.CheckID, Status: statusUnchanged, Agent: r.node})
+	}
 	if err != nil && (ctx.Err() != nil || !isRefusal(err)) {
 		r.epoch.Add(1)
 	}

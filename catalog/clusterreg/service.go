@@ -30,6 +30,10 @@ type Heartbeat struct {
 	Agent                   string // node name of the agent that received it; "" from release 0.3.0
 }
 
+// statusUnchanged in a Heartbeat restarts the TTL and ends the deregistration countdown, but keeps the status and output. Servers
+// before release 0.5.0 reject it.
+const statusUnchanged = "unchanged"
+
 // A Service serves the RPCs and queries of cluster registration on a server.
 type Service struct {
 	Log      state.Log
@@ -183,7 +187,7 @@ func (s *Service) Heartbeat(ctx context.Context, az acl.Authorizer, h *Heartbeat
 	if err := authorizeCheck(tx, az, h.CheckID); err != nil {
 		return false, err
 	}
-	if h.Status == "" || !catalog.ValidStatus(h.Status) {
+	if h.Status == "" || (h.Status != statusUnchanged && !catalog.ValidStatus(h.Status)) {
 		return false, rpc.Errorf(rpc.Invalid, "Invalid check status: %q", h.Status)
 	}
 	if err := s.checkSender(ctx, tx, h.CheckID, senderOf(ctx, az)); err != nil {

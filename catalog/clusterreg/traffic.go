@@ -2,6 +2,7 @@ package clusterreg
 
 import (
 	"lictor/catalog"
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -21,10 +22,13 @@ func (d *Deregister) Classify(tx *state.Tx) (rpc.Class, string) {
 func (h *Heartbeat) Classify(tx *state.Tx) (rpc.Class, string) {
 	c := catalog.FindCheck(tx, Node, h.CheckID)
 	switch {
+	case c != nil && h.Status == statusUnchanged:
 	case c == nil || (c.Status == catalog.Critical && h.Status != catalog.Critical):
 		return rpc.ClassTenant, ""
-	case catalog.Worsens(c.Status, h.Status):
+	case c.Status == catalog.Passing && h.Status == catalog.Warning: // not versioned, because the way back is a heartbeat
 		return rpc.ClassWithdrawal, h.Status + " " + c.CheckID
+	case catalog.Worsens(c.Status, h.Status):
+		return rpc.ClassWithdrawal, quota.Versioned(c.CheckID, c.ModifyIndex)
 	}
 	return rpc.ClassHeartbeat, c.CheckID
 }

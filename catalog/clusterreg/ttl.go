@@ -173,6 +173,10 @@ func (t *TTLs) record(h *Heartbeat, source string) (heartbeatStep, error) {
 	e.def, e.via = d, t.agents.forwarded(h.Agent, e.via)
 	t.agents.heartbeatArrived(h.Agent, e.ttl(), now)
 	e.renew(now)
+	if h.Status == statusUnchanged {
+		e.countdown.Reset()
+		return heartbeatStep{}, nil
+	}
 	e.countdown.Observe(h.Status, now)
 	if e.writing != nil {
 		return heartbeatStep{wait: e.writing}, nil

@@ -16,10 +16,20 @@ import (
 // A Classifier is the argument of a request whose class of traffic depends on what it would change or read. It overrides the class
 // that the method declares.
 type Classifier interface {
-	// Classify returns the class, and the check, instance, session or key whose allowance the request uses, if the class has one for
-	// each. It runs before validation and authorization, and must not change the arguments.
+	// Classify returns the class, and the check, instance, session or key that a withdrawal or heartbeat is about.
+	// It runs before validation and authorization, and must not change the arguments.
 	Classify(tx *state.Tx) (class rpc.Class, subject string)
 }
+
+// A renewal is a Classifier that must be repeated to keep its subject.
+type renewal interface {
+	// RenewalInterval shortens allowance.repeatWindow, unless it is 0.
+	RenewalInterval() time.Duration
+}
+
+// Versioned returns a subject that differs for each Raft index, so that a withdrawal is no repeat if its subject has changed. Use
+// it only if the way back is an ordinary write, which the quota limits.
+func Versioned(subject string, index uint64) string { return fmt.Sprint(index, " ", subject) }
 
 // A Request is what a Limiter knows of an RPC or query.
 type Request struct {
@@ -38,28 +48,31 @@ func Exempt(t *rpc.Traits) bool {
 	return t.ServersOnly || t.Class == rpc.ClassCluster || t.Class == rpc.ClassReplication
 }
 
-// An allowance bounds a class of traffic that must work while a token's quota is used up. It applies to each token and subject.
+// An allowance bounds a class of traffic that must work while a token's quota is used up. It applies to each token.
 type allowance struct {
 	interval time.Duration // between requests, on average
 	burst    int
 	// maxDelay is how long a request may wait when both the allowance and the quota are used up. Waiting slows a flood down, whereas
 	// a refusal could reach the one caller that holds the lock.
 	maxDelay time.Duration
+	// repeatWindow, if set, exempts one request for each subject in that time. A token that floods the allowance with repeats then
+	// cannot block the renewals and failures of its other checks and sessions.
+	repeatWindow time.Duration
 }
 
 // allowanceOf returns the zero value for a class without an allowance.
 func allowanceOf(class rpc.Class) allowance {
 	switch class {
 	case rpc.ClassOperator: // for each method, and one for all reads with Request.Diagnosis
-		return allowance{time.Second / 20, 100, 5 * time.Second}
-	case rpc.ClassWithdrawal: // for each check, instance, session or key
-		return allowance{time.Second / 2, 20, 5 * time.Second}
+		return allowance{time.Second / 20, 100, 5 * time.Second, 0}
+	case rpc.ClassWithdrawal:
+		return allowance{time.Second / 4, 100, 5 * time.Second, 10 * time.Minute}
 	case rpc.ClassMixedWithdrawal:
-		return allowance{time.Second, 10, 0}
-	case rpc.ClassHeartbeat: // for each check, session or key
-		return allowance{time.Second / 5, 20, 5 * time.Second}
+		return allowance{time.Second, 10, 0, 0}
+	case rpc.ClassHeartbeat:
+		return allowance{time.Second / 100, 200, 5 * time.Second, time.Second}
 	case rpc.ClassLockWatch:
-		return allowance{time.Second / 100, 1000, 10 * time.Second}
+		return allowance{time.Second / 100, 1000, 10 * time.Second, 0}
 	}
 	return allowance{}
 }
@@ -126,7 +139,8 @@ func (p *Permit) after(ctx context.Context, delay time.Duration) (*Permit, error
 // A claim names the allowance that a request may use.
 type claim struct {
 	allowanceKey
-	blocking bool
+	blocking     bool
+	repeatWindow time.Duration
 }
 
 type allowanceKey struct {
@@ -149,7 +163,11 @@ func (l *Limiter) claimOf(r *Request, accessor string) claim {
 	if class == rpc.ClassOperator && (r.Blocking || !isOperator(r.Authorizer, r.Write)) {
 		class = rpc.ClassTenant
 	}
-	return claim{allowanceKey{accessor, subject, class}, r.Blocking}
+	window := allowanceOf(class).repeatWindow
+	if args, ok := r.Args.(renewal); ok && args.RenewalInterval() > 0 {
+		window = min(window, args.RenewalInterval())
+	}
+	return claim{allowanceKey{accessor, subject, class}, r.Blocking, window}
 }
 
 func isOperator(az acl.Authorizer, write bool) bool {
@@ -170,6 +188,13 @@ func (l *Limiter) reserve(c claim, maxDelay time.Duration) (_ *Permit, delay tim
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Since(l.started)
+	if c.repeatWindow > 0 {
+		if l.refilled[key] <= now {
+			l.track(key, now+c.repeatWindow, now)
+			return nil, 0, true
+		}
+		key = maphash.Comparable(l.seed, allowanceKey{accessor: c.accessor, class: c.class})
+	}
 	refilled := max(l.refilled[key], now) + a.interval
 	delay = refilled - now - time.Duration(a.burst)*a.interval
 	if delay > maxDelay {
@@ -184,6 +209,12 @@ func (l *Limiter) reserve(c claim, maxDelay time.Duration) (_ *Permit, delay tim
 		watches.blocking++
 		permit = &Permit{l, []*tokenState{watches}}
 	}
+	l.track(key, refilled, now)
+	return permit, delay, true
+}
+
+// track records when an allowance is full again, or a repeat window ends. The caller holds l.mu.
+func (l *Limiter) track(key uint64, refilled, now time.Duration) {
 	if len(l.refilled) >= maxAllowances && now >= l.nextSweep {
 		l.nextSweep = now + time.Second
 		l.dropRefilled(now)
@@ -193,7 +224,6 @@ func (l *Limiter) reserve(c claim, maxDelay time.Duration) (_ *Permit, delay tim
 	} else {
 		l.tally.untracked.Inc()
 	}
-	return permit, delay, true
 }
 
 // lockWatches stands for the quota's name in the state that counts a token's open lock watches. No quota has this name.

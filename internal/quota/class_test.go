@@ -28,7 +28,7 @@ func (f *fixture) admitted(r Request, times int) (n int, took time.Duration) {
 	return n, time.Since(start)
 }
 
-func TestAllowancesAreBoundedForEachSubject(t *testing.T) {
+func TestAllowancesAreBoundedForEachToken(t *testing.T) {
 	withLimiter(t, func(f *fixture) {
 		f.set(Quota{Name: "q", AccessorID: alice, MaxWriteRate: 0.001})
 		f.expect(alice, write, 1)
@@ -37,14 +37,16 @@ func TestAllowancesAreBoundedForEachSubject(t *testing.T) {
 			admitted int
 			took     time.Duration
 		}{
-			{classified{rpc.ClassHeartbeat, "a"}, 30, 2 * time.Second},
-			{classified{rpc.ClassHeartbeat, "b"}, 30, 2 * time.Second},
-			{classified{rpc.ClassWithdrawal, "b"}, 30, 5 * time.Second},
+			{classified{rpc.ClassHeartbeat, "a"}, 101, 0},
+			{classified{rpc.ClassHeartbeat, "b"}, 101, 0},
+			{classified{rpc.ClassHeartbeat, "c"}, 101, time.Second},
+			{classified{rpc.ClassWithdrawal, "a"}, 101, 0},
+			{classified{rpc.ClassWithdrawal, "b"}, 101, 25 * time.Second}, // only the first does not wait
 			{classified{rpc.ClassMixedWithdrawal, ""}, 10, 0},
 			{classified{rpc.ClassOperator, ""}, 0, 0}, // the token lacks the permission
 			{classified{rpc.ClassTenant, ""}, 0, 0},
 		} {
-			if n, took := f.admitted(Request{Demand: write, Args: &c.args}, 30); n != c.admitted || took != c.took {
+			if n, took := f.admitted(Request{Demand: write, Args: &c.args}, 101); n != c.admitted || took != c.took {
 				t.Errorf("%+v: admitted %d in %v", c, n, took)
 			}
 		}

@@ -84,7 +84,7 @@ const (
 	ClassCluster                      // token resolution and status probes, which no quota limits
 	ClassReplication                  // sent by the servers of other datacenters; no quota limits it, and lictor top omits it
 	ClassOperator                     // diagnosis and repair, if the token has operator or acl permission
-	ClassWithdrawal                   // takes an instance out of service, or releases a lock, and changes nothing else
+	ClassWithdrawal                   // takes an instance out of service, releases a lock or restarts its key's TTL, and changes nothing else
 	ClassMixedWithdrawal              // takes an instance out of service, together with other changes
 	ClassHeartbeat                    // keeps a check, session or lock as it is
 	ClassLockWatch                    // reads a lock that is held, or a session

@@ -164,6 +164,9 @@ func (s *Service) Lock(ctx context.Context, az acl.Authorizer, l *Lock) (bool, e
 		return false, err
 	}
 	l.Session = NormalizeID(l.Session)
+	if held, err := s.alreadyHolds(ctx, l); held || err != nil {
+		return held, err
+	}
 	for {
 		attempt := *l
 		if attempt.Seen = DelayIndex(s.Log.DB()); !l.Release && s.Delays.Active(l.Key) {
@@ -180,4 +183,16 @@ func (s *Service) Lock(ctx context.Context, az acl.Authorizer, l *Lock) (bool, e
 			return outcome == Done, nil
 		}
 	}
+}
+
+// alreadyHolds reports whether l would succeed and change nothing, so that it needs no Raft entry.
+func (s *Service) alreadyHolds(ctx context.Context, l *Lock) (bool, error) {
+	repeats := func() bool { return l.repeats(kv.Entries.Get(s.Log.DB().Read().Unwatched(), l.Key)) }
+	if l.TTL != "" || !repeats() {
+		return false, nil
+	}
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Consistent}); err != nil {
+		return false, err
+	}
+	return repeats(), nil
 }

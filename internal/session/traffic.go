@@ -2,7 +2,9 @@ package session
 
 import (
 	"bytes"
+	"time"
 
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/kv"
@@ -18,11 +20,28 @@ func (l *Lock) Classify(tx *state.Tx) (rpc.Class, string) {
 	case e == nil || e.Session == "" || e.Session != NormalizeID(l.Session):
 		return rpc.ClassTenant, ""
 	case l.Release:
-		return rpc.ClassWithdrawal, l.Key
-	case l.Flags == e.Flags && bytes.Equal(l.Value, e.Value):
-		return rpc.ClassHeartbeat, l.Key
+		return rpc.ClassWithdrawal, quota.Versioned(l.Key, e.CreateIndex+e.LockIndex)
+	case !l.repeats(e):
+		return rpc.ClassTenant, ""
+	case l.TTL != "": // a Raft write, which the allowance of heartbeats is too large for
+		return rpc.ClassWithdrawal, "renew " + l.Key
 	}
-	return rpc.ClassTenant, ""
+	return rpc.ClassHeartbeat, l.Key
+}
+
+// RenewalInterval returns how often a quota lets the holder restart the key's TTL, or 0 if l does not do that.
+func (l *Lock) RenewalInterval() time.Duration {
+	ttl, err := time.ParseDuration(l.TTL)
+	if err != nil || l.Release {
+		return 0
+	}
+	return ttl / 3
+}
+
+// repeats reports whether the holder of e, which may be nil, acquires it again unchanged.
+func (l *Lock) repeats(e *kv.Entry) bool {
+	held := e != nil && e.Session != "" && e.Session == NormalizeID(l.Session)
+	return held && !l.Release && l.Flags == e.Flags && l.TTL == e.TTL && bytes.Equal(l.Value, e.Value)
 }
 
 // Classify implements quota.Classifier.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -179,5 +180,67 @@ func TestCertificatesCountAsWrites(t *testing.T) {
 		server.Get("/v1/agent/connect/ca/leaf/second")
 		server.expectResponse("GET /v1/agent/connect/ca/leaf/third", "", 429, "MaxWriteRate")
 		server.Get("/v1/connect/ca/configuration")
+	})
+}
+
+func TestAllowancesDoNotGrowWithChecksAndLocks(t *testing.T) {
+	const subjects, seconds = 40, 30
+	Run(t, 1, 0, clusterRegistrationConfig+"\n"+quotaACLs, func(c *Cluster) {
+		server := c.Leader()
+		tenant, accessor := server.newQuotaToken(1)
+		id := decodeJSON[struct{ ID string }](c, server.putOK("/v1/session/create", `{"TTL": "10s"}`)).ID
+		loops := [][]string{{"/v1/session/renew/" + id + "?"}}
+		for n := range subjects {
+			server.putOK("/v1/agent/service/register",
+				fmt.Sprintf(`{"ID": "w%d", "Name": "web", "Address": "192.0.2.1", "Check": {"TTL": "10s", "Status": "passing"}}`, n))
+			lock, expiring := fmt.Sprintf("/v1/kv/l%d?acquire=%s", n, id), fmt.Sprintf("/v1/kv/t%d?ttl=1h&acquire=%s", n, id)
+			server.putOK(lock, "")
+			server.putOK(expiring, "")
+			check := fmt.Sprintf("/service:w%d?", n)
+			loops = append(loops, []string{lock}, []string{expiring}, []string{"/v1/agent/check/warn" + check, "/v1/agent/check/pass" + check})
+		}
+		c.contain(tenant, accessor)
+		index := func() int {
+			server.Put("index", time.Now().String())
+			return decodeJSON[[]struct{ ModifyIndex int }](c, server.Get("/v1/kv/index"))[0].ModifyIndex
+		}
+		var flood sync.WaitGroup
+		defer flood.Wait()
+		end := time.Now().Add((seconds + 10) * time.Second)
+		for _, paths := range loops {
+			flood.Go(func() {
+				for n := 0; time.Now().Before(end); n++ {
+					server.Request("PUT", paths[n%len(paths)]+"&token="+tenant, "")
+					time.Sleep(time.Second)
+				}
+			})
+		}
+		c.Sleep(9 * time.Second) // the burst is spent
+		before := index()
+		c.Sleep(seconds * time.Second)
+		if rate := (index() - before) / seconds; rate > 10 {
+			t.Errorf("%d writes a second", rate)
+		}
+		if got := server.Get("/v1/health/checks/web"); strings.Contains(got, "critical") {
+			t.Error("a live instance expired")
+		}
+		server.expectResponse("GET /v1/kv/l0", "", 200, id)
+		for n := range subjects {
+			server.putOK(fmt.Sprintf("/v1/agent/check/fail/service:w%d?token=%s", n, tenant), "")
+		}
+	})
+}
+
+func TestRefusedRecoveryPreventsDeregistration(t *testing.T) {
+	Run(t, 1, 1, clusterRegistrationConfig+"\n"+quotaACLs, func(c *Cluster) {
+		client := c.Node("c1")
+		tenant, accessor := client.newQuotaToken(1)
+		client.putOK("/v1/agent/service/register", webInstance(`"TTL": "10s", "DeregisterCriticalServiceAfter": "1m"`))
+		c.contain(tenant, accessor)
+		for range 25 {
+			client.expectResponse("PUT /v1/agent/check/pass/service:web-1?token="+tenant, "", 429, "")
+			c.Sleep(5 * time.Second)
+		}
+		client.expectResponse("GET /v1/health/checks/web", "", 200, "critical")
 	})
 }
