@@ -34,6 +34,7 @@ const (
 	maxSessionTTL = 24 * time.Hour
 	lockDelay     = time.Second
 	retryPause    = 500 * time.Millisecond
+	quotaPause    = 2 * time.Second // well below sessionTTL, because a session is not renewed until it holds the lock
 	// cleanupTimeout limits how long a stopping watch takes to record its last run, and to release the lock.
 	cleanupTimeout = 2 * time.Second
 )
@@ -91,7 +92,7 @@ func (l *lock) acquire(ctx context.Context) ([]byte, error) {
 	for {
 		p, err := l.awaitFree(ctx)
 		if err == nil {
-			err = l.ready(ctx)
+			err = l.retryQuota(ctx, func() error { return l.ready(ctx) })
 		}
 		if err == nil {
 			err = l.createSession(ctx)
@@ -103,7 +104,8 @@ func (l *lock) acquire(ctx context.Context) ([]byte, error) {
 		if p.ModifyIndex == 0 {
 			unchanged = kvOp{Verb: "check-not-exists"}
 		}
-		if err := l.write(ctx, unchanged, p.Value); !errors.Is(err, kvlock.ErrLost) {
+		err = l.retryQuota(ctx, func() error { return l.write(ctx, unchanged, p.Value) })
+		if !errors.Is(err, kvlock.ErrLost) {
 			return p.Value, err
 		}
 		l.release(ctx)
@@ -111,6 +113,20 @@ func (l *lock) acquire(ctx context.Context) ([]byte, error) {
 			return nil, err
 		}
 	}
+}
+
+// retryQuota reports a quota's refusal and repeats the request once. The previous step of acquire may have used up a rate quota,
+// and would do so again in every new attempt.
+func (l *lock) retryQuota(ctx context.Context, request func() error) error {
+	err := request()
+	if !reason.Is(err, reason.Quota) {
+		return err
+	}
+	l.failed(err, quotaPause)
+	if err := retry.Sleep(ctx, quotaPause); err != nil {
+		return err
+	}
+	return request()
 }
 
 // createSession creates a session without checks, so that the holder can tell how long it lasts.

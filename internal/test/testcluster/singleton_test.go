@@ -167,3 +167,27 @@ func TestSingletonWatchWithoutPermission(t *testing.T) {
 		f.expectRuns(20*time.Second, "a")
 	})
 }
+
+func TestSingletonWatchLogsEveryKindOfQuota(t *testing.T) {
+	for _, limit := range []string{
+		`"KeyPrefix": "lictor/", "MaxBytes": 1`, `"KeyPrefix": "lictor/", "MaxBytes": 60`, // refuse the key, and the checkpoint
+		`"MaxWriteRate": 0.001`, `"MaxWriteRate": 1`, `"MaxReadRate": 0.001`, `"MaxReadRate": 1`,
+	} {
+		dir := t.TempDir()
+		Run(t, 1, 1, "", func(c *Cluster) {
+			c.Leader().Put("k", "a")
+			c.Leader().putOK("/v1/operator/quota/team", "{"+limit+"}")
+			f := startSingleton(c, dir, `type = "keyprefix" prefix = "k"`)
+			c.Sleep(15 * time.Second)
+			logged := slices.ContainsFunc(strings.Split(c.Node("c1").log.String(), "\n"), func(line string) bool {
+				return strings.Contains(line, "singleton watch failed") && strings.Contains(line, `quota \"team\"`)
+			})
+			if !logged {
+				t.Errorf("%s: the log does not name the quota", limit)
+			}
+			if strings.HasSuffix(limit, `Rate": 1`) {
+				f.expectRuns(30*time.Second, "a")
+			}
+		})
+	}
+}
