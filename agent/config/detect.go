@@ -24,11 +24,12 @@ type detector struct {
 	interfaces func() ([]HostAddr, error)
 	route      func(host string, v4 bool) netip.Addr
 	targets    []string // join targets
+	standalone bool     // a server in bootstrap mode, which works without its join targets
 	result     Detection
 }
 
 func newDetector(r *report, c *Config, o Options) *detector {
-	d := &detector{report: r, interfaces: o.Interfaces, route: o.Route, targets: c.Join.RetryJoin}
+	d := &detector{report: r, interfaces: o.Interfaces, route: o.Route, targets: c.Join.RetryJoin, standalone: c.Server.Bootstrap}
 	if d.interfaces == nil {
 		d.interfaces = hostAddrs
 	}
@@ -102,9 +103,14 @@ func (d *detector) choose(v4 bool) netip.Addr {
 		sources = slices.DeleteFunc(sources, func(a netip.Addr) bool { return !slices.Contains(private, a) })
 	}
 	switch {
+	case len(sources) == 1 && sharedAddressSpace.Contains(sources[0]) && hasOneRFC1918(all):
+		// A VPN may route both addresses, and the catalog address of a working agent must not change.
+		d.report.warn("advertise_addr defaults to %s, but the route to the join targets uses %s: set it if other agents cannot reach the former",
+			all[0].Addr, sources[0])
+		return all[0].Addr
 	case len(sources) == 1:
 		return sources[0]
-	case len(sources) == 0 && !external && !onLoopback:
+	case len(sources) == 0 && !external && !onLoopback && !d.standalone:
 		d.result.Wait = "this host has no address that other hosts can reach, and no route to a join target: check its network, or set advertise_addr"
 	case len(all) > 0:
 		return d.bestRanked(all)
@@ -115,6 +121,11 @@ func (d *detector) choose(v4 bool) netip.Addr {
 		d.report.warn("this host has no routable address: advertise_addr defaults to loopback, which agents on other hosts cannot reach")
 	}
 	return netip.Addr{}
+}
+
+// hasOneRFC1918 reports whether the first of the sorted IPv4 candidates is preferred, and no other is an RFC 1918 address.
+func hasOneRFC1918(all []HostAddr) bool {
+	return len(all) > 0 && all[0].rank() == rankPreferred && !slices.ContainsFunc(all[1:], func(h HostAddr) bool { return h.Addr.IsPrivate() })
 }
 
 // bestRanked returns the only address of the best rank, with a warning if other agents may be unable to use it.
