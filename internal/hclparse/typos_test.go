@@ -39,3 +39,25 @@ func TestUnambiguousJSONIsAccepted(t *testing.T) {
 		}
 	}
 }
+
+func TestBracesAtTheEnd(t *testing.T) {
+	for text, clean := range map[string]string{ // "" means refused
+		`{"a": {"b": 1}}}`:                      `{"a": {"b": 1}}`,
+		`{"a": 1}];`:                            `{"a": 1}`,
+		`{"a": {"b": 1, "c": 2}, "d": 3` + "\n": `{"a": {"b": 1, "c": 2}, "d": 3}`,
+		`{"a": 1, "b": {"c": {"d": 1}}` + "\n":  `{"a": 1, "b": {"c": {"d": 1}}}`,
+		`{"a": [{"b": 1, "c": 2}]` + "\n":       `{"a": [{"b": 1, "c": 2}]}`,
+		`{"a": {"b": {"c": 1, "d": 2}}` + "\n":  "", // d may belong to a
+		`{"a": {"b": 1` + "\n":                  "",
+		`{"a": 1,` + "\n":                       "",
+		`{"a": 1`:                               "",
+		`{"a": 1}, "b": 2}`:                     "",
+	} {
+		want, _ := decodeMap(clean)
+		got, err := decodeMap(text)
+		_, parseErr := Parse([]byte(text))
+		if ok := clean != ""; (err == nil) != ok || (parseErr == nil) != ok || (ok && !reflect.DeepEqual(got, want)) {
+			t.Errorf("%q: %v, %v, %v", text, got, err, parseErr)
+		}
+	}
+}
