@@ -33,6 +33,7 @@ type Pool struct {
 	joinCheck  *joinCheck    // nil on client agents; set by Start
 	transport  *netTransport // set by Start
 	rejoinList *rejoinList
+	departures departures
 	events     chan Event
 	users      chan UserEvent
 	syncs      chan struct{}
@@ -187,6 +188,7 @@ func (p *Pool) runEventPump(ctx context.Context, in <-chan serf.Event, stopped <
 // observe updates the pool's own state before a member event is delivered.
 func (p *Pool) observe(e Event) {
 	p.admission.observe(e)
+	p.departures.observe(e)
 	p.rejoinList.notify()
 	// A join verifies the gossip key only if plaintext is rejected.
 	keyVerified := e.Type == MemberJoin && e.Member.Name != p.cfg.memberName() && !p.cfg.Encryption.AcceptPlaintext

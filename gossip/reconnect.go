@@ -55,6 +55,9 @@ func (p *Pool) reconnectTo(ctx context.Context, target string, check func([]Memb
 	if err != nil || !p.lacksAny(remote) {
 		return err
 	}
+	if p.cfg.Tags.Server && slices.ContainsFunc(remote, p.departures.contains) {
+		return nil // a join would bring back the whole remote pool
+	}
 	if err := check(remote); err != nil {
 		return fmt.Errorf("join %s: %w", target, err)
 	}
