@@ -36,11 +36,7 @@ func (gp *gossipPools) setClusterID(id string) {
 	first := gp.cluster.Swap(&id) == nil
 	var broadcasts sync.WaitGroup
 	for _, p := range gp.poolsByPort() {
-		broadcasts.Go(func() { // blocks until the update is broadcast
-			if err := p.SetTags(gp.ctx, gp.tags()); err != nil && gp.ctx.Err() == nil {
-				gp.Log.Warn("failed to advertise the cluster ID", "error", err)
-			}
-		})
+		broadcasts.Go(func() { gp.advertiseTags(p) })
 	}
 	gp.tasks.Go(func() {
 		if broadcasts.Wait(); first {

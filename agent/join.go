@@ -34,9 +34,13 @@ type joiner struct {
 // startJoining starts retry_join and retry_join_wan.
 func (a *Agent) startJoining() {
 	gp, lan, wan := a.pools, &a.Cfg.Join, &a.Cfg.Federate
+	if gp.wan != nil {
+		a.tasks.Go(a.advertiseSources)
+	}
+	federated := &wanGoal{pool: gp.wan, config: a.current.Load, hasReplicas: a.mayHaveReplicas}
 	for _, j := range []*joiner{
 		{gp, "retry_join", gp.lan, lanGoal{gp.lan, a.server}, lan.RetryJoin, lan.RetryInterval, lan.RetryMax},
-		{gp, "retry_join_wan", gp.wan, &wanGoal{pool: gp.wan, config: a.current.Load}, wan.RetryJoin, wan.RetryInterval, wan.RetryMax},
+		{gp, "retry_join_wan", gp.wan, federated, wan.RetryJoin, wan.RetryInterval, wan.RetryMax},
 	} {
 		if j.pool != nil && len(j.addresses) > 0 {
 			a.tasks.Go(j.run)

@@ -3,7 +3,9 @@ package agent
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"lictor/agent/config"
 	"lictor/agent/server"
@@ -44,8 +46,10 @@ func (lanGoal) check([]gossip.Member) error { return nil }
 type wanGoal struct {
 	pool   *gossip.Pool
 	config func() *config.Config // with reloads applied
-	// sources has an entry for each datacenter that this one replicates from: its identities when it was last alive.
-	sources map[string][]string
+	// hasReplicas reports whether replication from a datacenter could delete local data.
+	hasReplicas func(source string) bool
+	// known has the identities of each datacenter when it was last alive. An entry ends when its members are reaped.
+	known map[string][]string
 }
 
 // replicationSources returns the primary datacenter and the sources of KV replication.
@@ -53,25 +57,28 @@ func replicationSources(c *config.Config) (datacenters []string) {
 	if primary := c.Primary(); primary != "" {
 		datacenters = append(datacenters, primary)
 	}
-	for _, kv := range c.Replicate.KV {
-		datacenters = append(datacenters, kv.Datacenter)
+	for _, rule := range c.Replicate.KV {
+		datacenters = append(datacenters, rule.Datacenter)
 	}
 	return datacenters
 }
 
-// unmet also records the identities of the sources.
+// unmet also records the identities of the datacenters.
 func (g *wanGoal) unmet() string {
 	members := g.pool.Members()
 	live := clusterIdentities(members)
 	var missing []string
-	sources := map[string][]string{}
 	for _, dc := range replicationSources(g.config()) {
-		if sources[dc] = live[dc]; live[dc] == nil {
-			sources[dc], missing = g.sources[dc], append(missing, dc)
+		if live[dc] == nil {
+			missing = append(missing, dc)
 		}
 	}
-	g.sources = sources
+	previous := g.known
+	g.known = maps.Clone(live)
 	for _, m := range members {
+		if dc := m.Meta.Datacenter; live[dc] == nil {
+			g.known[dc] = previous[dc]
+		}
 		if m.Status == gossip.StatusFailed && live[m.Meta.Datacenter] == nil {
 			missing = append(missing, m.Meta.Datacenter)
 		}
@@ -85,15 +92,42 @@ func (g *wanGoal) unmet() string {
 	return ""
 }
 
-// check refuses a new cluster under the name of a source. Replicating from it before a restore would delete the local replicas.
+// check refuses to connect a datacenter on either side to a replication source that may have been rebuilt. Replicating from it before
+// a restore would delete the replicas.
 func (g *wanGoal) check(remote []gossip.Member) error {
-	for dc, identities := range clusterIdentities(remote) {
-		known := g.sources[dc]
-		if known != nil && !slices.ContainsFunc(identities, func(id string) bool { return slices.Contains(known, id) }) {
-			return fmt.Errorf("datacenter %q is a new cluster, and replicating from it could delete data here: restore its snapshot, then run lictor join -wan", dc)
+	local, own := g.pool.Members(), g.config().Node.Datacenter
+	here, there := clusterIdentities(local), clusterIdentities(remote)
+	for name := range g.pool.Missing() { // members from before a restart, whose sources are unknown
+		local = append(local, gossip.Member{Meta: gossip.Tags{Datacenter: name[strings.LastIndexByte(name, '.')+1:]}})
+	}
+	for source, identities := range there {
+		if here[source] != nil || slices.ContainsFunc(identities, func(id string) bool { return slices.Contains(g.known[source], id) }) {
+			continue
+		}
+		if there[own] == nil && slices.Contains(replicationSources(g.config()), source) && (g.known[source] != nil || g.hasReplicas(source)) {
+			return unconfirmedSource(source, own)
+		}
+		for _, m := range local {
+			if dc := m.Meta.Datacenter; dc != own && there[dc] == nil && m.Status != gossip.StatusLeft && m.Meta.Sources.MayInclude(source) {
+				return unconfirmedSource(source, dc)
+			}
+		}
+	}
+	for source := range here {
+		for _, m := range remote {
+			dc := m.Meta.Datacenter
+			federated := here[dc] != nil || there[source] != nil || (source == own && g.known[dc] != nil)
+			if !federated && m.Meta.Sources.MayInclude(source) {
+				return unconfirmedSource(source, dc)
+			}
 		}
 	}
 	return nil
+}
+
+func unconfirmedSource(source, replica string) error {
+	return fmt.Errorf("if datacenter %q is a new cluster, replicating from it could delete data in %q: "+
+		"check its data or restore its snapshot, then run lictor join -wan", source, replica)
 }
 
 // clusterIdentities returns the cluster IDs of the live servers by datacenter. A server without one, such as a Consul server, is

@@ -33,6 +33,8 @@ type gossipPools struct {
 	clusterIDSet chan struct{}          // closed once the cluster ID has been advertised
 	joined       atomic.Bool            // retry_join has succeeded, possibly with this agent as the only member
 	leaving      atomic.Bool            // a graceful leave has started
+
+	sources atomic.Pointer[gossip.Sources] // set by advertiseSources
 }
 
 // openPools creates the LAN pool, and on servers the WAN pool, without starting them.
@@ -58,7 +60,7 @@ func (gp *gossipPools) openPools() error {
 func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPort) gossip.Config {
 	g := &gp.Cfg.Gossip
 	c := gossip.Config{
-		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tags(), Network: gp.transport.from(bind.Addr()),
+		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tagsOf(kind == gossip.WAN), Network: gp.transport.from(bind.Addr()),
 		ProbeServer: gp.probe, ProbeConsul: gp.probeConsul, AwaitingRestore: gp.awaiting,
 		BindAddr: bind.Addr().String(), BindPort: int(bind.Port()),
 		AdvertiseAddr: advertise.Addr().String(), AdvertisePort: int(advertise.Port()),
@@ -122,6 +124,30 @@ func (gp *gossipPools) tags() gossip.Tags {
 		}
 	}
 	return t
+}
+
+// tagsOf returns the agent's tags in the LAN or WAN pool.
+func (gp *gossipPools) tagsOf(wan bool) gossip.Tags {
+	t := gp.tags()
+	if sources := gp.sources.Load(); wan && sources != nil {
+		t.Sources = *sources
+	} else if wan {
+		t.Sources = gossip.SourcesOf(replicationSources(gp.Cfg))
+	}
+	return t
+}
+
+// advertiseTags blocks until the current tags are broadcast. It repeats if they change meanwhile, so calls may overlap.
+func (gp *gossipPools) advertiseTags(p *gossip.Pool) {
+	for {
+		tags := gp.tagsOf(p == gp.wan)
+		if err := p.SetTags(gp.ctx, tags); err != nil && gp.ctx.Err() == nil {
+			gp.Log.Warn("failed to advertise the cluster ID and replication sources", "error", err)
+		}
+		if now := gp.tagsOf(p == gp.wan); now.ClusterID == tags.ClusterID && now.Sources == tags.Sources {
+			return
+		}
+	}
 }
 
 // probeServer implements gossip.Config.ProbeServer.

@@ -2,7 +2,9 @@ package gossip
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -44,6 +46,7 @@ const (
 	tagTransport       = "wt"
 	tagLictor          = "lictor"
 	tagRegistration    = "cr"
+	tagSources         = "rs"
 )
 
 // Protocol versions that every agent of this release speaks.
@@ -90,6 +93,22 @@ type Tags struct {
 	TLS         bool
 	// Features are the names of Consul's server features, sent as ft_NAME=1.
 	Features []string
+	// Sources is sent only in the WAN pool.
+	Sources Sources
+}
+
+// Sources names the datacenters that a server may hold replicas of, as ",dc1,dc2,". The zero value means unknown, as for Consul
+// and for releases before 0.5.0.
+type Sources string
+
+// SourcesOf returns the Sources for a list of datacenters, which may be empty.
+func SourcesOf(datacenters []string) Sources {
+	return Sources("," + strings.Join(slices.Compact(slices.Sorted(slices.Values(datacenters))), ",") + ",")
+}
+
+// MayInclude reports whether the sources include the datacenter or are unknown.
+func (s Sources) MayInclude(datacenter string) bool {
+	return s == "" || strings.Contains(string(s), ","+datacenter+",")
 }
 
 // Versions are an agent's protocol versions. Encode replaces zero fields with this release's versions.
@@ -131,6 +150,9 @@ func (t Tags) Encode() map[string]string {
 	}
 	if encodedSize(m) > memberlist.MetaMaxSize { // the leader then treats the agent like one of release 0.3.0
 		delete(m, tagRegistration)
+	}
+	if m[tagSources] = string(t.Sources); t.Sources == "" || encodedSize(m) > memberlist.MetaMaxSize {
+		delete(m, tagSources)
 	}
 	return m
 }
@@ -184,6 +206,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 		ReadReplica: m[tagReadReplica] == tagYes,
 		TLS:         m[tagTLS] == tagYes,
 		Features:    features(m),
+		Sources:     Sources(m[tagSources]),
 
 		ClusterRegistration: m[tagRegistration] == tagYes,
 	}
@@ -199,7 +222,7 @@ func publicTags(m map[string]string) map[string]string {
 	out := make(map[string]string, len(m))
 	for k, v := range m {
 		switch k {
-		case tagLictor, tagClusterID, tagLegacyReconnect, tagTransport, tagRelease, tagConfigEntryVersion, tagAdoptsMaintenance, tagRegistration:
+		case tagLictor, tagClusterID, tagLegacyReconnect, tagTransport, tagRelease, tagConfigEntryVersion, tagAdoptsMaintenance, tagRegistration, tagSources:
 		default:
 			out[k] = v
 		}

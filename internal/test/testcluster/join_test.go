@@ -154,3 +154,63 @@ func TestRetryJoinWAN(t *testing.T) {
 		})
 	}
 }
+
+// In each case, only a repeated join could connect the empty primary at 10.0.0.4 to the secondary.
+func TestRetryJoinWANKeepsReplicas(t *testing.T) {
+	const entry, lists = "/v1/config/service-defaults/web", `retry_join_wan = ["10.0.0.1", "10.0.0.2", "10.0.0.4"]`
+	for _, joiner := range []string{"restarted secondary", "primary", "third datacenter"} {
+		t.Run(joiner, func(t *testing.T) {
+			Run(t, 0, 0, "bootstrap_expect = 1", func(c *Cluster) {
+				hcl := map[string]string{joiner: lists}
+				old := c.addJoining("a1", true, "")
+				secondary := c.addJoining("b1", true, `datacenter = "dc2" primary_datacenter = "dc1" `+hcl["restarted secondary"])
+				c.addJoining("c1", true, `datacenter = "dc3" `+hcl["third datacenter"])
+				secondary.putEventually("/v1/agent/join/10.0.0.1?wan=1", "")
+				old.putEventually("/v1/config", `{"Kind": "service-defaults", "Name": "web"}`)
+				c.Eventually("the entry is replicated", func() bool { return secondary.Request("GET", entry, "").OK() })
+				c.Sleep(time.Minute)
+				old.Kill()
+				if joiner == "restarted secondary" {
+					secondary.Kill()
+					secondary.Start()
+				}
+				c.Net.Isolate("10.0.0.4")
+				c.addJoining("a2", true, hcl["primary"])
+				c.Sleep(3 * time.Minute)
+				c.Heal()
+				if c.Sleep(3 * time.Minute); !secondary.Request("GET", entry, "").OK() {
+					t.Error("the replicated config entry was deleted")
+				}
+			})
+		})
+	}
+}
+
+func TestRetryJoinWANFindsLatePrimary(t *testing.T) {
+	Run(t, 0, 0, `bootstrap_expect = 1 primary_datacenter = "dc1"`, func(c *Cluster) {
+		c.addJoining("b1", true, `datacenter = "dc2"`)
+		c.addJoining("c1", true, `datacenter = "dc3" retry_join_wan = ["10.0.0.1", "10.0.0.3"]`)
+		c.Sleep(time.Minute)
+		primary := c.addJoining("a1", true, "")
+		c.Eventually("the federation forms", func() bool { return primary.countAlive("/v1/agent/members?wan=1") == 3 })
+	})
+}
+
+func TestRetryJoinWANRespectsPrune(t *testing.T) {
+	Run(t, 0, 0, "bootstrap_expect = 1", func(c *Cluster) {
+		removed := c.addJoining("b1", true, `datacenter = "dc2"`)
+		local := c.addJoining("a1", true, `retry_join_wan = ["10.0.0.1"]`)
+		federated := func() bool { return local.countAlive("/v1/agent/members?wan=1") == 2 }
+		c.Eventually("the datacenter is joined", federated)
+		c.Sleep(time.Minute)
+		removed.Kill()
+		c.Eventually("the datacenter has failed", func() bool { return !federated() })
+		local.putEventually("/v1/agent/force-leave/b1.dc2?wan=1&prune=1", "")
+		c.Sleep(2 * time.Minute)
+		removed.RemoveRejoinList("remote")
+		removed.Start()
+		if c.Sleep(2 * time.Minute); federated() {
+			t.Error("the removed datacenter was joined again")
+		}
+	})
+}
