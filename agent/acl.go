@@ -5,7 +5,6 @@ import (
 	"crypto/subtle"
 	"errors"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"lictor/agent/server"
@@ -26,67 +25,17 @@ type aclResolver struct {
 	caller      rpc.Caller
 	views       func() *view.Views       // a server creates its views after its resolver
 	resolve     server.ResolveFunc       // tests may set it before Start
+	diagnose    server.ResolveFunc       // see server.Resolvers
 	datacenters func() []string          // lists the datacenters that a server knows
 	primary     *aclstore.RemoteResolver // set on the servers of a secondary datacenter
 	servers     *aclstore.RemoteResolver // set on client agents
 	outage      tokenOutage
 }
 
-// resolver returns the token resolution function. node is nil on client agents.
-func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, token string) (acl.Authorizer, error) {
-	if !ar.Cfg.ACL.Enabled {
-		return allowAll
-	}
-	hit, miss := ar.Metrics.Counter("acl.token.cache_hit"), ar.Metrics.Counter("acl.token.cache_miss")
-	took := ar.Metrics.Sample("acl.ResolveToken")
-	if node != nil {
-		r := ar.newResolver()
-		r.DB, r.Context, r.Hit, r.Miss = node.DB, ar.ctx, func() { hit.Add(1) }, func() { miss.Add(1) }
-		primary, replicationPending := ar.primaryResolver(func() { miss.Add(1) }), ar.awaitsReplication(node)
-		ar.primary = primary
-		return ar.withLogPreview(node, func(ctx context.Context, token string) (acl.Authorizer, error) {
-			defer took.Since(time.Now())
-			az, err := r.Resolve(token)
-			if err == nil && token != "" && !node.Replayed() { // the token may have been revoked after the snapshot
-				if !server.CaughtUp(ctx, node) {
-					return nil, server.ErrNotReplayed
-				}
-				az, err = r.Resolve(token)
-			}
-			if !unknownToken(err) {
-				return az, err
-			}
-			if primary != nil && ar.isCutoverToken(node, token) {
-				return acl.AllowAll(), nil
-			}
-			if primary != nil && !ar.Cfg.ACL.TokenReplication {
-				if cached, ok := primary.Cached(token); ok {
-					return cached, nil
-				}
-			}
-			awaiting := ar.Cfg.Server.AwaitRestore && !server.Populated(node)
-			current := server.CaughtUp(ctx, node)
-			if current { // another server may just have created the token
-				az, err = r.Resolve(token)
-			}
-			if primary != nil && unknownToken(err) && (!ar.Cfg.ACL.TokenReplication || current && replicationPending()) {
-				az, err = primary.Resolve(ctx, token)
-			}
-			if err != nil && ar.isRecoveryToken(token) { // last, as a stored token may have the same secret
-				return acl.Recovery(ar.Cfg.Node.Name), nil
-			}
-			if awaiting && unknownToken(err) { // the snapshot may contain it
-				return nil, server.ErrAwaitingRestore
-			}
-			if !current && rpc.CodeOf(err) == rpc.PermissionDenied { // stale state cannot prove that a token is unknown
-				if !node.Replayed() {
-					return nil, server.ErrNotReplayed
-				}
-				return nil, state.ErrNoLeader
-			}
-			return az, err
-		})
-	}
+// clientResolver returns the token resolver of a client agent.
+func (ar *aclResolver) clientResolver() server.ResolveFunc {
+	ar.Metrics.Counter("acl.token.cache_hit") // reported as zero
+	miss, took := ar.Metrics.Counter("acl.token.cache_miss"), ar.Metrics.Sample("acl.ResolveToken")
 	ar.servers = ar.newRemote("", func(ctx context.Context, token string) (*aclstore.Resolution, error) {
 		miss.Add(1)
 		return aclstore.ResolveMethod.Call(ctx, ar.caller, rpc.Header{Token: token}, &struct{}{})
@@ -157,7 +106,7 @@ func (ar *aclResolver) resolveLocal(ctx context.Context, token string) (acl.Auth
 		return acl.Recovery(ar.Cfg.Node.Name), nil
 	}
 	start := time.Now()
-	az, err := ar.resolve(server.AllowLogPreview(ctx), token)
+	az, err := ar.diagnose(ctx, token)
 	ar.outage.observe(start, ar.resolutionError(az, err))
 	return az, err
 }
@@ -181,18 +130,6 @@ func (ar *aclResolver) primaryResolver(count func()) *aclstore.RemoteResolver {
 		resolution, err := aclstore.ResolveGlobalMethod.Call(ctx, ar.caller, rpc.Header{Token: token, Datacenter: primary}, &aclstore.ResolveGlobalRequest{Datacenter: ar.Cfg.Node.Datacenter})
 		return resolution, server.WrapPrimaryError(ar.Cfg.Primary(), err)
 	})
-}
-
-// awaitsReplication returns a function that reports whether the first token replication is pending. Until then tokens are
-// resolved in the primary datacenter, so that an operator can use one to set the replication token.
-func (ar *aclResolver) awaitsReplication(node *raftstore.Node) func() bool {
-	var replicated atomic.Bool
-	return func() bool {
-		if ar.Cfg.ACL.TokenReplication && !replicated.Load() && aclstore.HasReplicatedTokens(node.DB().Read().Unwatched()) {
-			replicated.Store(true)
-		}
-		return ar.Cfg.ACL.TokenReplication && !replicated.Load()
-	}
 }
 
 // newRemote returns a resolver that fetches tokens from a datacenter ("" is the local one) and caches them for the configured TTL.
@@ -226,10 +163,21 @@ func (p process) agentACLBarrier(ctx context.Context, token string, write bool) 
 }
 
 // open sets up token resolution. node is nil on client agents.
-func (ar *aclResolver) open(caller rpc.Caller, views func() *view.Views, node *raftstore.Node) server.ResolveFunc {
+func (ar *aclResolver) open(caller rpc.Caller, views func() *view.Views, node *raftstore.Node) server.Resolvers {
 	ar.caller, ar.views = caller, views
-	if ar.resolve == nil {
-		ar.resolve = ar.resolver(node)
+	switch {
+	case ar.resolve != nil:
+	case !ar.Cfg.ACL.Enabled:
+		ar.resolve = allowAll
+	case node == nil:
+		ar.resolve = ar.clientResolver()
+	default:
+		ar.primary = ar.primaryResolver(ar.Metrics.Counter("acl.token.cache_miss").Inc)
+		r := newServerResolver(ar, node)
+		ar.resolve, ar.diagnose = r.Resolve, r.Diagnose
 	}
-	return ar.resolve
+	if ar.diagnose == nil {
+		ar.diagnose = ar.resolve
+	}
+	return server.Resolvers{Resolve: ar.resolve, Diagnose: ar.diagnose}
 }

@@ -22,6 +22,7 @@ import (
 	"lictor/gossip"
 	"lictor/httpapi"
 	"lictor/internal/logging"
+	"lictor/raftstore"
 )
 
 // process adapts the agent to httpapi.Process.
@@ -89,7 +90,7 @@ func (p process) stats() map[string]map[string]string {
 				out["serf_wan"]["key_fingerprints"] = strings.Join(p.pools.wan.KeyFingerprints(), " ")
 			}
 		}
-		if p.server.Raft.Stalled() {
+		if p.server.Raft.Status().Phase == raftstore.Stalled {
 			out["consul"]["stalled"] = "true"
 		}
 		if address == "" {

@@ -43,7 +43,7 @@ func (a *Agent) openMode() error {
 		CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
 		Meter:            a.meter,
 		ReplicationToken: func() string { return a.Tokens.Get(token.Replication) },
-		NewResolver: func(node *raftstore.Node) server.ResolveFunc {
+		NewResolver: func(node *raftstore.Node) server.Resolvers {
 			a.acls.datacenters = func() []string { return a.server.Federation.DatacenterNames() }
 			return a.acls.open(a.caller, func() *view.Views { return a.server.Views }, node)
 		},

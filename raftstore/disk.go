@@ -56,7 +56,7 @@ func (g *diskGuard) watch() {
 			n.Log.Info("Raft log writes resumed", "path", n.Dir)
 		}
 		switch {
-		case progressChanged && n.Stalled():
+		case progressChanged && n.stall.stalled():
 			n.Log.Warn("server has stopped applying the Raft log: ending blocking queries and streams, so that clients use another server")
 		case progressChanged:
 			n.Log.Info("server is no longer stalled: serving blocking queries and streams again")

@@ -61,7 +61,7 @@ func (t *transport) heartbeat(call raft.RPC) {
 	if _, leader := t.node.raft.LeaderWithID(); leader == raft.ServerID(args.ID) && t.follows(args.Term) {
 		result.Response = t.acknowledge(args)
 	} else if err := t.node.disk.writable(); err != nil {
-		result.Error = fmt.Errorf("%s%w", diskFails, err) // at once, so that the heartbeats continue; see Node.HearsLeader
+		result.Error = fmt.Errorf("%s%w", diskFails, err) // at once, so that the heartbeats continue; see Status.HearsLeader
 	} else {
 		result = t.dispatchAndWait(raft.RPC{Command: args})
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// WatchLeader calls changed after each change of the leader or of Stalled, and blocks until ctx is done. It is not called when this
-// server becomes ready (see Config.Lead), although that also changes the result of Leader.
+// WatchLeader calls changed after each change of the leader and each start or end of a stall, and blocks until ctx is done.
+// It is not called when this server becomes ready (see Config.Lead), although that also changes the result of Leader.
 func (n *Node) WatchLeader(ctx context.Context, changed func()) {
 	observations := make(chan raft.Observation, 1) // one pending signal is enough: the callback reads the current state
 	observer := raft.NewObserver(observations, false, func(o *raft.Observation) bool {

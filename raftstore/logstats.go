@@ -19,7 +19,7 @@ type LogStats struct {
 	Cluster     string // cluster ID; "" if unknown
 	LastDigest  string // of the entry at LastIndex, set only while Cluster is ""
 	Resyncing   bool   // the server has discarded its log and has not caught up
-	Stalled     bool   // see Node.Stalled; false from releases before 0.4.0
+	Stalled     bool   // see the Phase of that name; false from releases before 0.4.0
 }
 
 // A Member is a server as seen in the gossip pool.
@@ -44,7 +44,7 @@ func (s *Service) LogStats(context.Context, acl.Authorizer, *struct{}) (LogStats
 // LogStats returns this server's log position.
 func (n *Node) LogStats() LogStats {
 	index, term := n.lastEntry()
-	stats := LogStats{LastTerm: term, LastIndex: index, Stalled: n.Stalled(), Resyncing: n.store.Behind(storage.Position{Term: term, Index: index})}
+	stats := LogStats{LastTerm: term, LastIndex: index, Stalled: n.stall.stalled(), Resyncing: n.store.Behind(storage.Position{Term: term, Index: index})}
 	if id := n.clusterID.Load(); id != nil {
 		stats.Cluster = *id
 	} else {

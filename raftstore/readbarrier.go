@@ -42,12 +42,14 @@ func (s *Service) ReadIndex(ctx context.Context, _ acl.Authorizer, r *ReadIndex)
 	return s.Node.reads.readIndex(ctx, *r)
 }
 
-// ReadBarrier implements state.Log. A stalled server does not wait for entries that it lacks, and returns state.ErrStalled.
+// ReadBarrier implements state.Log, without waiting for an election.
+// A stalled server does not wait for entries that it lacks, and returns state.ErrStalled.
 func (n *Node) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
-	if opts.Consistency == state.Stale && n.Replayed() && !n.Returning() {
-		if meta := n.Contact(); opts.MaxStale <= 0 || meta.LastContact <= opts.MaxStale {
-			return meta, nil
-		}
+	switch s := n.Status(); s.Decide(Need{Use: UseRead, ReadOptions: opts}) {
+	case Serve:
+		return s.Meta(), nil
+	case Refuse:
+		return state.ReadMeta{}, s.Refusal()
 	}
 	r := ReadIndex{Consistent: opts.Consistency == state.Consistent}
 	if r.Consistent {
@@ -68,7 +70,7 @@ func (n *Node) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.R
 	if queried != nil {
 		n.stall.current.Store(queried)
 	}
-	if !n.Replayed() {
+	if !n.reads.replayed.Load() {
 		n.reads.replayed.Store(true)
 	}
 	return state.ReadMeta{KnownLeader: true, Refreshed: opts.Consistency == state.Stale}, nil
@@ -80,14 +82,14 @@ type readBarrier struct {
 	leaderChecks                 coalesce.Group[uint64]    // coalesces verifyLeader, and yields the verified term
 	requests, consistentRequests coalesce.Group[ReadPoint] // coalesce RPCs to the leader
 	heartbeats                   heartbeatScheduler
-	replayed                     atomic.Bool // see Node.Replayed
+	replayed                     atomic.Bool // see Status.Replayed
 }
 
 // readIndex returns the read index. It fails with state.ErrNoLeader on a follower.
 func (b *readBarrier) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 	n := b.node
 	if !n.IsLeader() {
-		if n.raft.State() == raft.Leader && !n.Stalled() {
+		if n.raft.State() == raft.Leader && !n.stall.stalled() {
 			n.lead.await(ctx, n.raft.CurrentTerm())
 		}
 		if !n.IsLeader() {

@@ -39,7 +39,7 @@ func TestPartitionedFollower(t *testing.T) {
 		leader := c.awaitLeader().ID
 		c.put("key", "old")
 		f := c.other(leader)
-		c.await("the follower catches up", func() bool { return f.Replayed() && value(f.Node, "key") == "old" })
+		c.await("the follower catches up", func() bool { return f.Status().Replayed && value(f.Node, "key") == "old" })
 		stale := func(opts state.ReadOptions) (state.ReadMeta, error) {
 			opts.Consistency = state.Stale
 			return f.ReadBarrier(t.Context(), opts)

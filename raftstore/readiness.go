@@ -16,7 +16,7 @@ func (n *Node) Ready(ctx context.Context, voter bool) error {
 	if failure := n.store.Disk.LastFailure(); failure != nil || n.store.Disk.Stalled.Load() {
 		return errors.New("this server cannot write its Raft log")
 	}
-	if n.Stalled() {
+	if n.stall.stalled() {
 		return errors.New("this server has stopped applying the Raft log")
 	}
 	if _, err := n.ReadBarrier(ctx, state.ReadOptions{}); err != nil {

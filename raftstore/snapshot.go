@@ -62,7 +62,7 @@ func (s *snapshotter) openLatestUnlessStalled(ctx context.Context) (*raft.Snapsh
 		}
 	}()
 	var stalled <-chan struct{} // without a leader, a server that has already stalled may hold the only copy that responds
-	if !s.node.Stalled() {
+	if s.node.Decide(UseWatch) == Serve {
 		stalled = s.node.stall.serving.context().Done()
 	}
 	select {

@@ -89,17 +89,19 @@ func (d *stallDetector) observe(args *raft.AppendEntriesRequest, currentTerm uin
 // check updates the stall state, and reports whether it changed. One goroutine calls it, checksPerTimeout times per disk timeout.
 func (d *stallDetector) check() (changed bool) {
 	n := d.node
-	n.Returning() // notices that the server has caught up, also if nothing is read
+	if returned := d.returned.Load(); !d.returning() {
+		d.returned.CompareAndSwap(returned, 0)
+	}
 	requests, stored, applied := d.requests.Load(), n.raft.LastIndex(), n.applied.Index()
 	failing := d.offered.Load() && n.store.Disk.LastFailure() != nil // without this server, the commit index may not advance
 	missing := requests == d.seenRequests || stored < d.leaderCommit.Load() || failing
 	d.seenRequests = requests
 	// An outage is no stall, but does not end one either. Nor is the leader's backoff after this server's restart.
-	expected := (d.heardWithin(n.HeartbeatTimeout/3) && n.Replayed()) || d.storing.isStuck()
+	expected := (d.heardWithin(n.HeartbeatTimeout/3) && n.reads.replayed.Load()) || d.storing.isStuck()
 	d.storing.record(stored, missing && expected)
 	d.applying.record(applied, applied < n.store.Observer.LastFSMIndex(n.raft.CommitIndex()))
 	stalled := (n.store.Disk.Stalled.Load() || d.storing.isStuck() || d.applying.isStuck()) && !n.peers.isSoleVoter()
-	if stalled == n.Stalled() {
+	if stalled == d.stalled() {
 		return false
 	}
 	var since *time.Time
@@ -142,30 +144,16 @@ func (n *Node) awaitIndex(ctx context.Context, index uint64) error {
 	}
 }
 
-// Stalled reports whether this server has stopped applying writes that the other servers may commit. It does not block.
-func (n *Node) Stalled() bool { return n.stall.since.Load() != nil }
+func (d *stallDetector) stalled() bool { return d.since.Load() != nil }
 
-// Returning reports whether this server hears a leader again after a long silence, but has not caught up yet. The leader's backoff can
-// delay replication by seconds. Meanwhile the last contact is recent, although the state may be as old as the silence.
-func (n *Node) Returning() bool {
-	d := &n.stall
+// returning reports whether heartbeats have resumed after a long silence, and this server has not caught up since.
+func (d *stallDetector) returning() bool {
 	returned := d.returned.Load()
-	if returned == 0 {
-		return false
-	}
-	replicated := d.requests.Load() >= returned && n.raft.AppliedIndex() >= d.leaderCommit.Load()
-	if replicated || d.wasCurrentWithin(n.diskTimeout) {
-		d.returned.CompareAndSwap(returned, 0)
-		return false
-	}
-	return n.HearsLeader() && !n.Stalled()
+	replicated := d.requests.Load() >= returned && d.node.raft.AppliedIndex() >= d.leaderCommit.Load()
+	return returned != 0 && !replicated && !d.wasCurrentWithin(d.node.diskTimeout)
 }
 
-// HearsLeader reports whether another server has recently sent heartbeats as the leader. Unlike Leader and Contact, it works while
-// Raft's main loop waits for the disk.
-func (n *Node) HearsLeader() bool { return n.stall.heardWithin(n.HeartbeatTimeout) }
-
-// HeardLeader returns the ID of the server that last sent a heartbeat, or "". See HearsLeader.
+// HeardLeader returns the ID of the server that last sent a heartbeat, or "". See Status.HearsLeader.
 func (n *Node) HeardLeader() string {
 	if heard := n.stall.heard.Load(); heard != nil {
 		return heard.id

@@ -34,11 +34,11 @@ func TestFollowerThatStopsApplyingIsOutOfContact(t *testing.T) {
 		hangs.Store(follower.ID)
 		c.put("key", "2")
 		time.Sleep(8 * time.Second)
-		if meta, stats := follower.Contact(), follower.LogStats(); meta.KnownLeader || min(meta.LastContact, stats.LastContact) < 7*time.Second {
+		if meta, stats := follower.Status().Meta(), follower.LogStats(); meta.KnownLeader || min(meta.LastContact, stats.LastContact) < 7*time.Second {
 			t.Errorf("contact: %+v; reported to autopilot: %s", meta, stats.LastContact)
 		}
 		close(release)
-		c.await("contact", func() bool { return follower.Contact().KnownLeader })
+		c.await("contact", func() bool { return follower.Status().Meta().KnownLeader })
 	})
 }
 
@@ -61,7 +61,7 @@ func TestIdleFollowerDoesNotStallAfterRestoreAndRestart(t *testing.T) {
 		c.start(follower)
 		for range 20 {
 			time.Sleep(time.Second)
-			if c.server(follower).Stalled() {
+			if c.server(follower).Status().Phase == Stalled {
 				t.Fatal("an idle follower has stalled")
 			}
 		}
@@ -124,12 +124,12 @@ func TestServerThatHangsWhileStoringItsTermIsStalled(t *testing.T) {
 			t.Error(err)
 		}
 		time.Sleep(8 * time.Second)
-		if !hung.Stalled() || !hung.HearsLeader() {
-			t.Errorf("stalled: %t; hears the leader: %t", hung.Stalled(), hung.HearsLeader())
+		if s := hung.Status(); s.Phase != Stalled || !s.HearsLeader {
+			t.Errorf("status: %+v", s)
 		}
 		close(release)
 		c.requireConverged()
-		c.await("the end of the stall", func() bool { return !hung.Stalled() })
+		c.await("the end of the stall", func() bool { return hung.Status().Phase != Stalled })
 	})
 }
 
@@ -170,7 +170,7 @@ func TestServerThatCaughtUpServesStaleReadsWithoutLeader(t *testing.T) {
 				_, err := follower.ReadBarrier(t.Context(), state.ReadOptions{})
 				return err == nil
 			})
-			c.await("a heartbeat", follower.HearsLeader)
+			c.await("a heartbeat", func() bool { return follower.Status().HearsLeader })
 			c.isolate(id, true)
 			if _, err := follower.ReadBarrier(t.Context(), state.ReadOptions{Consistency: state.Stale}); err != nil {
 				t.Errorf("stale read after a downtime of %s: %v", downtime, err)

@@ -2,14 +2,10 @@ package server
 
 import (
 	"context"
-	"encoding/json"
-	"io"
 
 	"lictor/agent/router"
-	"lictor/gossip"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
-	"lictor/internal/state"
 )
 
 // Call implements rpc.Caller. It executes the RPC locally if this server can, and otherwise forwards it.
@@ -83,7 +79,7 @@ func (s *Server) forwardToLeader(ctx context.Context, r request) (reply []byte, 
 
 // toLeader runs try against the leader, which may be this server, with retries.
 func (s *Server) toLeader(ctx context.Context, idempotent bool, try router.Attempt) error {
-	return s.explainNoLeader(ctx, s.Router.Do(ctx, s.leader, idempotent, try))
+	return s.replica.explainNoLeader(ctx, s.Router.Do(ctx, s.leader, idempotent, try))
 }
 
 // leader returns the Raft leader, preferring its gossip address.
@@ -96,55 +92,4 @@ func (s *Server) leader() (rpc.Target, bool) {
 		return t, true
 	}
 	return rpc.Target{ID: id, Address: address}, true
-}
-
-// Save implements httpapi.Snapshots.
-func (s *Server) Save(ctx context.Context, h rpc.Header, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
-	r := request{Header: h, kind: kindTransfer, traits: &saveTraits}
-	if err := s.receive(ctx, &r); err != nil {
-		return err
-	}
-	if s.Router.IsRemote(h) {
-		return s.Federation.SaveSnapshot(ctx, h, opts, w, before)
-	}
-	return s.run(ctx, &r, func(az acl.Authorizer) error { return s.services.raft.Save(ctx, az, opts, w, before) })
-}
-
-// Restore implements httpapi.Snapshots.
-func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report io.Writer) error {
-	if err := s.receive(ctx, &request{Header: h, kind: kindTransfer, traits: &restoreTraits}); err != nil {
-		return err
-	}
-	h = withSource(ctx, h)
-	if s.Router.IsRemote(h) {
-		return s.Federation.RestoreSnapshot(ctx, h, r, report)
-	}
-	if t, ok := s.leader(); !s.Raft.IsLeader() && !h.Direct && ok && t.ID != s.NodeID {
-		h.Direct = true
-		return s.Router.RestoreSnapshot(ctx, s.leader, h, r, report)
-	}
-	az, err := s.gate.ungated(ctx, h.Token)
-	if err != nil {
-		return err
-	}
-	before := s.services.destructive.sizeFor(az)
-	imported, err := s.services.raft.Restore(ctx, az, r)
-	if err != nil {
-		return err
-	}
-	s.services.destructive.recordRestore(az, h.Source, before)
-	s.syncHealthHistory(ctx)
-	s.HandleLANEvent(gossip.Event{Type: gossip.EventsLost})
-	s.TriggerSync()
-	if err := s.LAN.RequestSync(); err != nil { // the restored catalog may differ from every agent's state
-		s.Log.Warn("failed to ask the agents to sync after a restore", "error", err)
-	}
-	if imported == nil {
-		return nil
-	}
-	s.Log.Warn("restored a Consul snapshot", "index", imported.Index, "imported", imported.TakenOver, "not_supported", imported.NotSupported)
-	for _, warning := range imported.Warnings {
-		s.Log.Warn("Consul snapshot record was not imported as saved", "detail", warning)
-	}
-	return json.NewEncoder(report).Encode(imported)
 }

@@ -8,12 +8,14 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/quota"
 	"lictor/internal/rpc"
+	"lictor/raftstore"
 )
 
 // Every request passes through the chain in this file, whether it comes from this agent's HTTP API or DNS, from another agent, or
 // through Consul's RPC or gRPC. A step decides by the request's traits, never by its name, and costs nothing if its feature is off.
 //
 //	method, snapshot:  receive -> route -> admit -> run
+//	stream:            receive -> admit -> serve
 //	query:             receive -> package view, which calls admit before the read barrier
 //
 // To add a rule for all requests, add a step to receive or admit.
@@ -30,10 +32,10 @@ func (s *Server) receive(ctx context.Context, r *request) error {
 
 // admit holds the steps of the one server that executes a request. The caller must release the permit.
 func (s *Server) admit(ctx context.Context, r *request) (*quota.Permit, error) {
-	if err := s.awaitNewCluster(ctx, r); err != nil {
+	if err := s.replica.awaitNewCluster(ctx, r); err != nil {
 		return nil, err
 	}
-	if err := s.aclBarrier(ctx, r); err != nil {
+	if err := s.replica.barrier(ctx, r); err != nil {
 		return nil, err
 	}
 	return s.applyQuotas(ctx, r)
@@ -87,6 +89,25 @@ func (s *Server) run(ctx context.Context, r *request, do func(az acl.Authorizer)
 	}
 }
 
+// runStream admits a stream that is not a query. One that sends replicated state ends when this server stalls, because even an empty
+// message tells the receiver that it is current.
+func (s *Server) runStream(ctx context.Context, r *request, send func([]byte) error, serve func(send func([]byte) error) error) error {
+	permit, err := s.admit(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer permit.Release()
+	if r.traits.Barrier != rpc.OwnBarrier {
+		return serve(send)
+	}
+	return serve(func(message []byte) error {
+		if err := s.replica.watchable(); err != nil {
+			return err
+		}
+		return send(message)
+	})
+}
+
 // Errors for callers without the required certificate.
 var (
 	errNoCertificate = rpc.Errorf(rpc.PermissionDenied, "Permission denied: this RPC requires a client certificate")
@@ -110,16 +131,15 @@ func (s *Server) authorizer(ctx context.Context, r *request) (acl.Authorizer, er
 	if r.az != nil && acl.Fresh(r.az) {
 		return r.az, nil
 	}
-	token := r.Token
-	if r.traits.Barrier == rpc.Public && !s.Raft.Replayed() {
+	if !r.traits.BeforeRestore && s.gate.closed() {
+		return nil, ErrAwaitingRestore
+	}
+	token, resolve := r.Token, s.resolvers.Resolve
+	if r.traits.Barrier == rpc.Public && s.Raft.Decide(raftstore.UseToken) != raftstore.Serve {
 		token = ""
 	}
-	if r.traits.Stateless && !s.Raft.Replayed() {
-		ctx = AllowLogPreview(ctx)
-	}
-	resolve := s.resolve
-	if r.traits.BeforeRestore {
-		resolve = s.gate.ungated
+	if r.traits.Stateless {
+		resolve = s.resolvers.Diagnose
 	}
 	az, err := resolve(ctx, token)
 	if err != nil {

@@ -69,12 +69,6 @@ func (rh *handler) fetch(ctx context.Context, in *rpc.Request, q *view.Request) 
 	if err != nil {
 		return nil, err
 	}
-	if err := rh.server.refuseIfStalled(in.Header); err != nil {
-		return nil, err
-	}
-	if rh.server.canRetryElsewhere(in, q) {
-		ctx, _ = withFailFast(ctx, true)
-	}
 	p, err := rh.server.Views.Answer(ctx, in.Header, q)
 	if err != nil {
 		return nil, err
@@ -105,8 +99,10 @@ func (rh *handler) Stream(ctx context.Context, in *rpc.Request, send func([]byte
 	case err != nil:
 	case s.Router.IsRemote(in.Header) && (in.Hops > 0 || r.kind != kindQuery):
 		err = s.Federation.Stream(ctx, in.Header, in.Method, in.Args, send)
-	default:
+	case r.kind == kindQuery:
 		err = serve(ctx, in, send)
+	default:
+		err = s.runStream(ctx, &r, send, func(send func([]byte) error) error { return serve(ctx, in, send) })
 	}
 	s.count.finished(ctx, err)
 	return err
@@ -118,14 +114,7 @@ func (rh *handler) streamQuery(ctx context.Context, in *rpc.Request, send func([
 	if err != nil {
 		return err
 	}
-	if err := rh.server.refuseIfStalled(in.Header); err != nil {
-		return err
-	}
-	ctx, failFast := withFailFast(ctx, rh.server.canRetryElsewhere(in, q))
-	return rh.server.Views.Stream(ctx, in.Header, q, func(p *view.Response) error {
-		failFast.Store(true) // only the initial result may wait for a leader
-		return sendResult(p, send)
-	})
+	return rh.server.Views.Stream(ctx, in.Header, q, func(p *view.Response) error { return sendResult(p, send) })
 }
 
 // leaderlessTimeout is how long a server without a leader keeps its subscribers before they must try another server.
@@ -137,8 +126,8 @@ func (rh *handler) streamLeader(ctx context.Context, _ *rpc.Request, send func([
 	for lastID, first := "", true; ; first = false {
 		changed := rh.server.Router.Servers.Changed()
 		_, id := rh.server.Raft.Leader()
-		if rh.server.Raft.Stalled() {
-			return cmp.Or(send(nil), state.ErrStalled) // Router.KnowsLeader reads only the message
+		if err := rh.server.replica.watchable(); err != nil {
+			return cmp.Or(send(nil), err) // Router.KnowsLeader reads only the message
 		}
 		if first || id != lastID {
 			if err := send([]byte(id)); err != nil {
@@ -168,9 +157,9 @@ func (rh *handler) Transfer(ctx context.Context, in *rpc.Request, body io.Reader
 	serve := func() error { return rpc.Unknown("transfer", in.Method) }
 	switch in.Method {
 	case saveTraits.Name:
-		r.traits, serve = &saveTraits, func() error { return rh.serveSave(ctx, in, reply) }
+		r.traits, serve = &saveTraits, func() error { return rh.serveSave(ctx, &r, reply) }
 	case restoreTraits.Name:
-		r.traits, serve = &restoreTraits, func() error { return s.Restore(ctx, in.Header, body, reply) }
+		r.traits, serve = &restoreTraits, func() error { return s.restore(ctx, &r, body, reply) }
 	}
 	err := s.receive(ctx, &r)
 	if t := s.startTrace(ctx, &r); t != nil {
@@ -185,16 +174,13 @@ func (rh *handler) Transfer(ctx context.Context, in *rpc.Request, body io.Reader
 }
 
 // serveSave serves router.SaveMethod.
-func (rh *handler) serveSave(ctx context.Context, r *rpc.Request, reply io.Writer) error {
+func (rh *handler) serveSave(ctx context.Context, r *request, reply io.Writer) error {
 	var opts state.ReadOptions
-	if err := rpc.Decode(r.Args, &opts); err != nil {
-		return err
-	}
-	if err := rh.server.refuseIfStalled(r.Header); err != nil {
+	if err := rpc.Decode(r.encoded, &opts); err != nil {
 		return err
 	}
 	var writeErr error
-	err := rh.server.Save(ctx, r.Header, opts, reply, func(index uint64, meta state.ReadMeta) {
+	err := rh.server.save(ctx, r, opts, reply, func(index uint64, meta state.ReadMeta) {
 		var b [router.SnapshotHeaderSize]byte
 		binary.BigEndian.PutUint64(b[:], index)
 		binary.BigEndian.PutUint64(b[8:], uint64(meta.LastContact))

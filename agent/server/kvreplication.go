@@ -7,7 +7,6 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
-	"lictor/internal/state"
 	"lictor/internal/telemetry"
 	"lictor/kv/replication"
 	"lictor/raftstore"
@@ -16,7 +15,7 @@ import (
 // newKVReplication builds the manager that replicates keys from other datacenters.
 func (s *Server) newKVReplication(node *raftstore.Node) *replication.Manager {
 	m := replication.NewManager(replication.Config{
-		Log: node, Datacenter: s.Settings.Node.Datacenter, Resolve: s.resolve, Logger: s.Log.With("module", "agent.server.kv-replication"),
+		Log: node, Datacenter: s.Settings.Node.Datacenter, Resolve: s.gate.resolve, Logger: s.Log.With("module", "agent.server.kv-replication"),
 		Stream: func(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error {
 			return s.Federation.Stream(ctx, h, replication.FollowMethod, args, deliver)
 		},
@@ -36,17 +35,11 @@ func (rh *handler) streamKV(ctx context.Context, r *rpc.Request, send func([]byt
 	if err := rpc.Decode(r.Args, q); err != nil {
 		return fmt.Errorf("decode KV replication request: %w", err)
 	}
-	if err := rh.server.refuseIfStalled(r.Header); err != nil {
-		return err
-	}
 	rh.server.Views.Metrics.Blocking.Add(1)
 	defer rh.server.Views.Metrics.Blocking.Add(-1)
-	source := &replication.Source{Log: &holdingLog{rh.server.Raft, rh.server}, Cluster: raftstore.ClusterID}
-	authorize := func(ctx context.Context) (acl.Authorizer, error) { return rh.server.resolve(ctx, r.Token) }
+	source := &replication.Source{Log: rh.server.replica, Cluster: raftstore.ClusterID}
+	authorize := func(ctx context.Context) (acl.Authorizer, error) { return rh.server.gate.resolve(ctx, r.Token) }
 	return source.Follow(ctx, authorize, q, func(p *replication.Page) error {
-		if rh.server.Raft.Stalled() { // even an empty page tells the destination that it is current
-			return state.ErrStalled
-		}
 		body, err := p.MarshalMsg(nil)
 		if err != nil {
 			return err

@@ -13,20 +13,20 @@ const newClusterWait = 2 * time.Second
 
 // awaitNewCluster holds a client's RPC until the leader has given the cluster an ID. By then the leader has finalized a new
 // cluster and started its health history, which thus misses no registration. state.ErrNoLeader makes the caller retry.
-func (s *Server) awaitNewCluster(ctx context.Context, r *request) error {
-	if s.hasClusterID.Load() {
+func (p *replica) awaitNewCluster(ctx context.Context, r *request) error {
+	if p.hasClusterID.Load() {
 		return nil
 	}
-	if r.traits.AnyServer || r.traits.ServersOnly || !s.Raft.IsLeader() {
+	if r.traits.AnyServer || r.traits.ServersOnly || !p.IsLeader() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, newClusterWait)
 	defer cancel()
-	for tx := s.Raft.DB().Read(); raftstore.ClusterID(tx) == ""; tx = s.Raft.DB().Read() {
+	for tx := p.DB().Read(); raftstore.ClusterID(tx) == ""; tx = p.DB().Read() {
 		if tx.Watch().Wait(ctx) != nil {
 			return state.ErrNoLeader
 		}
 	}
-	s.hasClusterID.Store(true)
+	p.hasClusterID.Store(true)
 	return nil
 }

@@ -33,20 +33,6 @@ type quorumStatus struct {
 	text string
 }
 
-// explainNoLeader adds the quorum status to a no-leader error.
-func (s *Server) explainNoLeader(ctx context.Context, err error) error {
-	if !router.IsNoLeader(err) || ctx.Err() != nil || s.Router.Removed.Load() {
-		return err
-	}
-	if s.gate.closed() {
-		return ErrAwaitingRestore
-	}
-	if s.Raft.Stalled() {
-		return state.ErrStalled
-	}
-	return s.Quorum.noLeaderError()
-}
-
 // noLeaderError returns Consul's no-leader text followed by the quorum status.
 func (q *quorumStatus) noLeaderError() error {
 	text := q.Describe()

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"net"
 	"path/filepath"
 	"time"
@@ -36,44 +35,6 @@ func logStats(ctx context.Context, route *router.Router, t rpc.Target) (raftstor
 	var stats raftstore.LogStats
 	err := route.CallServer(ctx, t, raftstore.LogStatsMethod.Name, new(struct{}), &stats)
 	return stats, err
-}
-
-// holdingLog makes reads wait up to rpc_hold_timeout for a leader.
-type holdingLog struct {
-	*raftstore.Node
-	server *Server
-}
-
-// errStopHolding ends the router's retries, which state.ErrStalled would not.
-var errStopHolding = errors.New("this server has stalled")
-
-// ReadBarrier implements state.Log. It does not wait while this server is stalled.
-func (h *holdingLog) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
-	if failsFast(ctx) {
-		return h.barrierOrFail(ctx, opts)
-	}
-	if opts.Consistency == state.Stale && !h.Replayed() { // wait for a leader, like a default read
-		opts = state.ReadOptions{}
-	}
-	meta, err := h.Node.ReadBarrier(ctx, opts)
-	if err == nil || opts.Consistency == state.Stale && opts.MaxStale == 0 || !router.IsNoLeader(err) {
-		return meta, err
-	}
-	if h.Stalled() { // no election would help
-		return meta, state.ErrStalled
-	}
-	here := func() (rpc.Target, bool) { return rpc.Target{ID: h.server.NodeID}, true }
-	err = h.server.Router.Do(ctx, here, true, func(ctx context.Context, _ rpc.Target) (err error) {
-		meta, err = h.Node.ReadBarrier(ctx, opts)
-		if router.IsNoLeader(err) && h.Stalled() {
-			return errStopHolding
-		}
-		return err
-	})
-	if errors.Is(err, errStopHolding) {
-		return meta, state.ErrStalled
-	}
-	return meta, h.server.explainNoLeader(ctx, err)
 }
 
 func (s *Server) raftConfig() raftstore.Config {

@@ -44,10 +44,10 @@ const (
 var (
 	fetchTraits    = rpc.Traits{Name: router.FetchMethod, ReadOnly: true, Idempotent: true}
 	followTraits   = rpc.Traits{Name: router.FollowMethod, ReadOnly: true}
-	leaderTraits   = rpc.Traits{Name: router.LeaderMethod, ReadOnly: true, Class: rpc.ClassCluster}
-	followKVTraits = rpc.Traits{Name: replication.FollowMethod, ReadOnly: true, Class: rpc.ClassReplication}
+	leaderTraits   = rpc.Traits{Name: router.LeaderMethod, ReadOnly: true, AnyServer: true, Barrier: rpc.Public, Class: rpc.ClassCluster}
+	followKVTraits = rpc.Traits{Name: replication.FollowMethod, ReadOnly: true, AnyServer: true, Barrier: rpc.OwnBarrier, Class: rpc.ClassReplication}
 	saveTraits     = rpc.Traits{Name: router.SaveMethod, ReadOnly: true, AnyServer: true, Barrier: rpc.OwnBarrier, Class: rpc.ClassOperator}
-	restoreTraits  = rpc.Traits{Name: router.RestoreMethod, Class: rpc.ClassOperator}
+	restoreTraits  = rpc.Traits{Name: router.RestoreMethod, BeforeRestore: true, Class: rpc.ClassOperator}
 	// A name that the caller has made up must not become a label value.
 	unknownTraits = rpc.Traits{Name: top.Unknown, ReadOnly: true}
 )

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"lictor/agent/autoconfig"
@@ -41,7 +40,8 @@ type Server struct {
 	Views        *view.Views
 	Handler      *handler
 	limiter      rateLimiter
-	resolve      ResolveFunc
+	resolvers    Resolvers
+	replica      *replica
 	gate         *restoreGate
 	Raft         *raftstore.Node
 	services     *services
@@ -57,11 +57,18 @@ type Server struct {
 	bootstrapper *bootstrapper
 	lockDelays   session.Delays
 	pruned       prunedServers
-	hasClusterID atomic.Bool // see awaitNewCluster
 }
 
 // ResolveFunc returns the authorizer for a token.
 type ResolveFunc = func(ctx context.Context, token string) (acl.Authorizer, error)
+
+// Resolvers are a server's ways to resolve a token.
+type Resolvers struct {
+	Resolve ResolveFunc
+	// Diagnose is for requests that serve no replicated state. It also works on a restarted server without a leader, so that an
+	// operator can diagnose and end the outage.
+	Diagnose ResolveFunc
+}
 
 // Config configures a Server. The server passes each of its parts only the values that the part needs.
 type Config struct {
@@ -92,7 +99,7 @@ type Config struct {
 
 	CatalogNode func() *catalog.Node // the agent's own node
 	Tags        func() gossip.Tags
-	NewResolver func(*raftstore.Node) ResolveFunc
+	NewResolver func(*raftstore.Node) Resolvers
 	ResolveInTx func(*state.Tx, string) (acl.Authorizer, error) // nil if ACLs are disabled
 
 	ReplicationToken func() string     // the current acl.tokens.replication
@@ -137,15 +144,16 @@ func (s *Server) Open() error {
 	if s.Raft, err = raftstore.Open(conf); err != nil {
 		return err
 	}
-	s.gate = &restoreGate{node: s.Raft, enabled: s.Settings.Server.AwaitRestore, ungated: s.NewResolver(s.Raft)}
-	s.resolve = s.gate.resolve
+	s.resolvers = s.NewResolver(s.Raft)
+	s.gate = &restoreGate{node: s.Raft, enabled: s.Settings.Server.AwaitRestore, ungated: s.resolvers.Resolve}
 	if s.gate.closed() {
 		s.Log.Warn("await_restore is set: in a new cluster, requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
 	}
-	s.services = s.newServices(s.Raft)
-	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
 	s.Quorum = &quorumStatus{ctx: s.Context, nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, lan: s.LAN, node: s.Raft, route: s.Router,
 		nameOf: s.nameOf, sem: make(chan struct{}, 1)}
+	s.replica = &replica{Node: s.Raft, settings: s.Settings, route: s.Router, gate: s.gate, quorum: s.Quorum}
+	s.services = s.newServices(s.Raft)
+	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
 	s.bootstrapper = &bootstrapper{nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, readReplica: s.Settings.Server.ReadReplica,
 		lan: s.LAN, node: s.Raft, route: s.Router, log: s.Log}
 	s.leaderLoop = s.newLeaderLoop()
@@ -154,14 +162,14 @@ func (s *Server) Open() error {
 	rpc.Handle(&s.Registry, ca.AutoConfigMethod, autoConfig.Handle)
 	rpc.Handle(&s.Registry, ca.AgentTokenMethod, autoConfig.AgentToken)
 	s.registerReplication()
-	s.Views = view.New(view.Config{Log: &holdingLog{s.Raft, s}, Source: viewSource{s.Federation, s},
-		Metrics: view.NewMetrics(s.Metrics, true), Resolve: s.resolve, Datacenter: s.Settings.Node.Datacenter,
+	s.Views = view.New(view.Config{Log: s.replica, Source: viewSource{s.Federation, s.replica},
+		Metrics: view.NewMetrics(s.Metrics, true), Resolve: s.gate.resolve, Datacenter: s.Settings.Node.Datacenter,
 		Tracer: top.QueryTracer{}, Admit: s.admitQuery, DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
 	s.services.registerQueries(s.Views)
 	s.startMetrics()
 	s.startVault()
 	s.Go(func() { s.services.quotas.Monitor(s.Context) })
-	s.Go(func() { s.Raft.WatchLeader(s.Context, s.leaderChanged) })
+	s.Go(func() { s.replica.notifyWaiters(s.Context, s.Views) })
 	if s.Settings.Queries.RPC.EnableConsulProtocol {
 		s.serveConsul()
 	}

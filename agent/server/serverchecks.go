@@ -6,6 +6,7 @@ import (
 	"lictor/gossip"
 	"lictor/health"
 	"lictor/health/external"
+	"lictor/raftstore"
 )
 
 // newClusterRegistration builds the service of cluster registration. Every server has it and the coordinator of external checks,
@@ -38,7 +39,7 @@ func (s *Server) startExternalChecks() {
 	}
 	runner := external.NewRunner(external.Config{ServerID: s.NodeID, ServerName: s.Settings.Node.Name, DB: s.Raft.DB(), Caller: s,
 		Log: s.Log.With("module", "agent.checks"), Metrics: s.Metrics,
-		FollowsLog:      func() bool { return s.Raft.Replayed() && !s.Raft.Stalled() && !s.Raft.Returning() },
+		FollowsLog:      func() bool { return s.Raft.Decide(raftstore.UseChecks) == raftstore.Serve },
 		AllowedNetworks: c.AllowedNetworks, Dial: s.DialCheck, AgentTLS: s.CheckTLS,
 		Thresholds: health.Thresholds{SuccessBeforePassing: c.SuccessBeforePassing, FailuresBeforeWarning: c.FailuresBeforeWarning,
 			FailuresBeforeCritical: c.FailuresBeforeCritical},

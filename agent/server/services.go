@@ -39,7 +39,7 @@ import (
 
 // newServices builds the RPC services.
 func (s *Server) newServices(node *raftstore.Node) *services {
-	log := &holdingLog{node, s}
+	log := s.replica
 	keys := kv.NewExpiry(node, s.Log.With("module", "agent.server"))
 	features := &raftstore.FeatureGate{Node: node, ReleaseOf: s.releaseOf, Releases: releases()}
 	checks := external.NewCoordinator(external.CoordinatorConfig{Log: node, Logger: s.Log.With("module", "agent.checks"), Metrics: s.Metrics,

@@ -44,6 +44,7 @@ const (
 type ReadOptions struct {
 	Consistency Consistency
 	MaxStale    time.Duration // for Stale reads; 0 means no limit
+	Caller      Caller        `msg:"-"` // set by the server that receives the read
 }
 
 // ReadMeta describes how current the result of a read is.

@@ -25,6 +25,7 @@ type localWaiter struct {
 	timeout     <-chan time.Time // nil for a stream
 	leaderCheck <-chan time.Time // nil for a blocking query, which outlasts the loss of the leader
 	meta        state.ReadMeta   // of the last leader check
+	caller      state.Caller
 }
 
 // follow passes r and each successor with a higher index to deliver, until that is done or fails. Changes during a call of deliver
@@ -70,7 +71,7 @@ func (e *localEntry) successor(ctx context.Context, w *localWaiter) (*Result, er
 
 // checkLeader records the staleness of local state, and fails if the leader has been gone for too long.
 func (w *localWaiter) checkLeader(ctx context.Context, log state.Log) (err error) {
-	w.meta, err = log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Stale, MaxStale: leaderCheckInterval})
+	w.meta, err = log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Stale, MaxStale: leaderCheckInterval, Caller: w.caller})
 	return err
 }
 

@@ -24,6 +24,7 @@ type Demand struct {
 	Blocking   bool // a blocking query or a stream
 	Consistent bool
 	Resumed    bool // a stream of a result that the agent has already fetched
+	Remote     bool // from another agent
 }
 
 // admit calls Config.Admit for a read of this agent.
@@ -41,7 +42,7 @@ func (v *Views) admitRequest(ctx context.Context, h rpc.Header, q *Request, stre
 	if v.Admit == nil || def == nil { // an unknown query fails later
 		return nil, nil
 	}
-	d := Demand{Blocking: stream, Consistent: q.Consistency == state.Consistent, Resumed: stream && q.CachedVersion != Version{}}
+	d := Demand{Blocking: stream, Consistent: q.Consistency == state.Consistent, Resumed: stream && q.CachedVersion != Version{}, Remote: true}
 	return v.Admit(ctx, Admission{Header: h, Demand: d, Traits: &def.traits, Types: def.types, Encoded: q.Args})
 }
 

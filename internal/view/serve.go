@@ -16,6 +16,7 @@ func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Request) (*Response
 	if v.isRemoteDatacenter(h.Datacenter) {
 		return v.relayOnce(ctx, h, q)
 	}
+	q = q.receivedWith(h)
 	if q.BarrierOnly {
 		_, meta, err := v.prepareRead(ctx, &h, q.ReadOptions)
 		return &Response{LastContact: meta.LastContact, KnownLeader: meta.KnownLeader}, err
@@ -36,6 +37,15 @@ func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Request) (*Response
 		return nil, acl.Reworded(err, az)
 	}
 	return recipientOf(q).update(r, meta, acl.Left(az))
+}
+
+// receivedWith returns a copy of another agent's request that says whether the agent will wait for a leader.
+func (q Request) receivedWith(h rpc.Header) *Request {
+	q.Caller = state.OtherAgent
+	if h.Direct {
+		q.Caller = state.FailFast
+	}
+	return &q
 }
 
 // entryForRequest runs prepareRead for another agent's request and returns its entry.
@@ -61,6 +71,7 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Request, send func(
 	if v.isRemoteDatacenter(h.Datacenter) {
 		return v.relay(ctx, h, q, send)
 	}
+	q = q.receivedWith(h)
 	permit, err := v.admitRequest(ctx, h, q, true)
 	if err != nil {
 		return err
@@ -75,6 +86,7 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Request, send func(
 			return err
 		}
 		q.Consistency = state.Stale // local state only moves forward from the first read
+		q.Caller = state.FailFast   // only the first result may wait for a leader
 	}
 }
 
@@ -102,7 +114,7 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Request, to *subscr
 	if err != nil {
 		return acl.Reworded(err, az)
 	}
-	w := &localWaiter{az: az, leaderCheck: to.leaderCheck, meta: meta}
+	w := &localWaiter{az: az, leaderCheck: to.leaderCheck, meta: meta, caller: state.FailFast}
 	err = e.follow(ctx, w, r, func(r *Result) (done bool, err error) {
 		resp, err := to.update(r, w.meta, acl.Left(az))
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"lictor/internal/retry"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
+	"lictor/raftstore"
 )
 
 // stopGrace lets the report reach an operator whose request went through the server that stops.
@@ -21,7 +22,7 @@ var errStalled = errors.New("it has stalled and is not applying the Raft log; ch
 
 // Digest hashes this server's state at a checkpoint. Only servers may call it.
 func (s *Service) Digest(ctx context.Context, _ acl.Authorizer, r *DigestRequest) (Digest, error) {
-	if s.Node.Stalled() {
+	if s.Node.Decide(raftstore.UseWatch) == raftstore.Refuse {
 		return Digest{}, errStalled
 	}
 	if r.Index == 0 {

@@ -9,22 +9,8 @@ import (
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
+	"lictor/raftstore"
 )
-
-// leaderChanged runs after each leader change, and when this server stalls or recovers.
-func (s *Server) leaderChanged() {
-	s.Views.SetStalled(s.Raft.Stalled())
-	s.Router.Servers.LeaderChanged()
-}
-
-// refuseIfStalled sends another agent's read of this datacenter to another server. Without a leader all servers may be stalled, and
-// stale reads must continue.
-func (s *Server) refuseIfStalled(h rpc.Header) error {
-	if s.Raft.Stalled() && s.Raft.HearsLeader() && !s.Router.IsRemote(h) {
-		return state.ErrStalled
-	}
-	return nil
-}
 
 // forwardTimeout limits a stalled server's search for another server that serves a read. It then uses its own state.
 const forwardTimeout = 2 * time.Second
@@ -32,17 +18,17 @@ const forwardTimeout = 2 * time.Second
 // A viewSource adds to the Source of the other datacenters the fetches that a stalled server forwards within its own.
 type viewSource struct {
 	view.Source
-	server *Server
+	replica *replica
 }
 
 // Fetch implements view.Source. In this datacenter it tries each other server once, the leader first. Without a leader no server
 // has newer data, so it fails at once.
 func (vs viewSource) Fetch(ctx context.Context, q *view.Request) (*view.Response, error) {
-	s := vs.server
-	if s.Router.IsRemote(q.Header) {
+	p := vs.replica
+	if p.route.IsRemote(q.Header) {
 		return vs.Source.Fetch(ctx, q)
 	}
-	if !s.Raft.HearsLeader() {
+	if p.Decide(raftstore.UseForwarding) != raftstore.Forward {
 		return nil, state.ErrStalled
 	}
 	args, err := q.MarshalMsg(nil)
@@ -53,13 +39,13 @@ func (vs viewSource) Fetch(ctx context.Context, q *view.Request) (*view.Response
 	defer cancel()
 	h := q.Header
 	h.Direct = true // the other server must not wait for an election
-	for _, t := range s.otherServers() {
-		reply, err := s.Router.Pool.Call(ctx, t, h, router.FetchMethod, args)
+	for _, t := range p.otherServers() {
+		reply, err := p.route.Pool.Call(ctx, t, h, router.FetchMethod, args)
 		if err == nil {
 			response := new(view.Response)
 			return response, rpc.Decode(reply, response)
 		}
-		if !s.Router.ShouldRetry(err, t, true) {
+		if !p.route.ShouldRetry(err, t, true) {
 			return nil, err
 		}
 	}
@@ -68,9 +54,9 @@ func (vs viewSource) Fetch(ctx context.Context, q *view.Request) (*view.Response
 
 // otherServers returns the other servers of this datacenter, starting with the one that sends heartbeats. A hung disk keeps Raft
 // from learning of a new leader.
-func (s *Server) otherServers() []rpc.Target {
-	others := slices.DeleteFunc(slices.Clone(s.Router.Servers.All()), func(t rpc.Target) bool { return t.ID == s.NodeID })
-	leader := s.Raft.HeardLeader()
+func (p *replica) otherServers() []rpc.Target {
+	others := slices.DeleteFunc(slices.Clone(p.route.Servers.All()), func(t rpc.Target) bool { return t.ID == p.ID })
+	leader := p.HeardLeader()
 	if i := slices.IndexFunc(others, func(t rpc.Target) bool { return t.ID == leader }); i > 0 {
 		others[0], others[i] = others[i], others[0]
 	}

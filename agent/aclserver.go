@@ -1,0 +1,126 @@
+package agent
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"lictor/agent/server"
+	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/retry"
+	"lictor/internal/rpc"
+	"lictor/internal/schema"
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
+	"lictor/raftstore"
+)
+
+// A serverResolver resolves tokens from a server's own state, as far as the server's status allows.
+type serverResolver struct {
+	*aclResolver
+	node       *raftstore.Node
+	stored     *aclstore.Resolver
+	took       *telemetry.Sample
+	replicated atomic.Bool // the first token replication has finished
+
+	provisional *aclstore.Resolver                // reads preview
+	preview     atomic.Pointer[raftstore.Preview] // nil once the server has caught up
+}
+
+func newServerResolver(ar *aclResolver, node *raftstore.Node) *serverResolver {
+	stored := ar.newResolver()
+	stored.DB, stored.Context = node.DB, ar.ctx
+	stored.Hit, stored.Miss = ar.Metrics.Counter("acl.token.cache_hit").Inc, ar.Metrics.Counter("acl.token.cache_miss").Inc
+	r := &serverResolver{aclResolver: ar, node: node, stored: stored, took: ar.Metrics.Sample("acl.ResolveToken"), provisional: ar.newResolver()}
+	r.preview.Store(node.NewPreview(aclstore.CopyTables, schema.WritesACLs))
+	return r
+}
+
+// Resolve implements server.Resolvers.Resolve.
+func (r *serverResolver) Resolve(ctx context.Context, token string) (acl.Authorizer, error) {
+	defer r.took.Since(time.Now())
+	action := r.node.Decide(raftstore.UseToken)
+	if action == raftstore.Serve && r.preview.Load() != nil {
+		r.preview.Store(nil)
+	}
+	az, err := r.stored.Resolve(token)
+	if err == nil && token != "" && action != raftstore.Serve {
+		if !server.CaughtUp(ctx, r.node) {
+			return nil, server.ErrNotReplayed
+		}
+		az, err = r.stored.Resolve(token)
+	}
+	if unknownToken(err) {
+		return r.resolveUnknown(ctx, token, err)
+	}
+	return az, err
+}
+
+// resolveUnknown resolves a token that the local state has refused with err.
+func (r *serverResolver) resolveUnknown(ctx context.Context, token string, err error) (az acl.Authorizer, _ error) {
+	if r.primary != nil && r.isCutoverToken(r.node, token) {
+		return acl.AllowAll(), nil
+	}
+	if r.primary != nil && !r.Cfg.ACL.TokenReplication {
+		if cached, ok := r.primary.Cached(token); ok {
+			return cached, nil
+		}
+	}
+	awaiting := r.Cfg.Server.AwaitRestore && !server.Populated(r.node)
+	current := server.CaughtUp(ctx, r.node)
+	if current { // another server may just have created the token
+		az, err = r.stored.Resolve(token)
+	}
+	if r.primary != nil && unknownToken(err) && (!r.Cfg.ACL.TokenReplication || (current && r.awaitsReplication())) {
+		az, err = r.primary.Resolve(ctx, token)
+	}
+	switch {
+	case err != nil && r.isRecoveryToken(token): // last, as a stored token may have the same secret
+		return acl.Recovery(r.Cfg.Node.Name), nil
+	case awaiting && unknownToken(err): // the snapshot may contain it
+		return nil, server.ErrAwaitingRestore
+	case !current && rpc.CodeOf(err) == rpc.PermissionDenied: // stale state cannot prove that a token is unknown
+		return nil, server.ExplainUnverified(r.node, state.ErrNoLeader)
+	}
+	return az, err
+}
+
+// awaitsReplication reports whether the first token replication is pending. Until then tokens are resolved in the primary
+// datacenter, so that an operator can use one to set the replication token.
+func (r *serverResolver) awaitsReplication() bool {
+	if !r.replicated.Load() && aclstore.HasReplicatedTokens(r.node.DB().Read().Unwatched()) {
+		r.replicated.Store(true)
+	}
+	return !r.replicated.Load()
+}
+
+// Diagnose implements server.Resolvers.Diagnose. A restarted server without a leader resolves the token as of the end of its log,
+// which has every ACL change that it knew before the restart.
+func (r *serverResolver) Diagnose(ctx context.Context, token string) (acl.Authorizer, error) {
+	if p := r.preview.Load(); p != nil && r.needsPreview(ctx, token) {
+		if tx, err := p.Read(ctx); err != nil {
+			r.Log.Debug("cannot resolve ACL tokens from the Raft log", "error", err)
+		} else if az, err := r.provisional.Provisional(tx, token); err == nil {
+			return az, nil
+		}
+	}
+	return r.Resolve(ctx, token) // it may also be a recovery token, or a token of the primary datacenter
+}
+
+// leaderPollInterval is how often needsPreview checks for a leader.
+const leaderPollInterval = 50 * time.Millisecond
+
+// needsPreview waits long enough for a leader to make itself known, except for the anonymous token, which cannot be revoked.
+func (r *serverResolver) needsPreview(ctx context.Context, token string) bool {
+	ctx, cancel := context.WithTimeout(ctx, raftstore.MaxLeaderSilence+2*leaderPollInterval)
+	defer cancel()
+	for {
+		if action := r.node.Decide(raftstore.UseDiagnosis); action != raftstore.Wait || token == "" {
+			return action != raftstore.Serve
+		}
+		if retry.Sleep(ctx, leaderPollInterval) != nil {
+			return false
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+
+	"lictor/gossip"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/raftstore"
+)
+
+// Save implements httpapi.Snapshots.
+func (s *Server) Save(ctx context.Context, h rpc.Header, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
+	r := request{Header: h, kind: kindTransfer, traits: &saveTraits}
+	if err := s.receive(ctx, &r); err != nil {
+		return err
+	}
+	return s.save(ctx, &r, opts, w, before)
+}
+
+// save routes and runs a snapshot request that has passed receive.
+func (s *Server) save(ctx context.Context, r *request, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
+	if s.Router.IsRemote(r.Header) {
+		return s.Federation.SaveSnapshot(ctx, r.Header, opts, w, before)
+	}
+	return s.run(ctx, r, func(az acl.Authorizer) error { return s.services.raft.Save(ctx, az, opts, w, before) })
+}
+
+// Restore implements httpapi.Snapshots.
+func (s *Server) Restore(ctx context.Context, h rpc.Header, body io.Reader, report io.Writer) error {
+	r := request{Header: withSource(ctx, h), kind: kindTransfer, traits: &restoreTraits}
+	if err := s.receive(ctx, &r); err != nil {
+		return err
+	}
+	return s.restore(ctx, &r, body, report)
+}
+
+// restore routes and runs a restore that has passed receive.
+func (s *Server) restore(ctx context.Context, r *request, body io.Reader, report io.Writer) error {
+	h := r.Header
+	if s.Router.IsRemote(h) {
+		return s.Federation.RestoreSnapshot(ctx, h, body, report)
+	}
+	if t, ok := s.leader(); !s.Raft.IsLeader() && !h.Direct && ok && t.ID != s.NodeID {
+		h.Direct = true
+		return s.Router.RestoreSnapshot(ctx, s.leader, h, body, report)
+	}
+	var imported *raftstore.Imported
+	err := s.run(ctx, r, func(az acl.Authorizer) (err error) {
+		before := s.services.destructive.sizeFor(az)
+		if imported, err = s.services.raft.Restore(ctx, az, body); err == nil {
+			s.services.destructive.recordRestore(az, h.Source, before)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	s.syncHealthHistory(ctx)
+	s.HandleLANEvent(gossip.Event{Type: gossip.EventsLost})
+	s.TriggerSync()
+	if err := s.LAN.RequestSync(); err != nil { // the restored catalog may differ from every agent's state
+		s.Log.Warn("failed to ask the agents to sync after a restore", "error", err)
+	}
+	if imported == nil {
+		return nil
+	}
+	s.Log.Warn("restored a Consul snapshot", "index", imported.Index, "imported", imported.TakenOver, "not_supported", imported.NotSupported)
+	for _, warning := range imported.Warnings {
+		s.Log.Warn("Consul snapshot record was not imported as saved", "detail", warning)
+	}
+	return json.NewEncoder(report).Encode(imported)
+}
