@@ -198,8 +198,8 @@ func (a *Agent) Stop() error {
 	notify("STOPPING=1")
 	a.Log.Info("stopping agent")
 	a.watches.stopSingletons()
-	if a.server != nil {
-		a.server.TransferLeadership(context.Background())
+	if a.server != nil && a.server.Departure != nil {
+		a.server.Departure.TransferLeadership(context.Background())
 		a.server.Drain()
 	}
 	a.cancel()

@@ -24,11 +24,11 @@ func (a *Agent) Leave(ctx context.Context) error {
 		defer cancel()
 		a.Log.Info("leaving the cluster")
 		a.watches.stopSingletons() // leaving would invalidate their sessions before they record their last run
-		hasOtherVoters := a.server != nil && a.server.TransferLeadership(ctx)
+		hasOtherVoters := a.server != nil && a.server.Departure.TransferLeadership(ctx)
 		a.local.StopSync()
 		a.leaveErr = a.pools.leavePools(ctx)
 		if hasOtherVoters {
-			a.server.AwaitRemoval(ctx)
+			a.server.Departure.AwaitRemoval(ctx)
 		}
 		close(a.left)
 	})

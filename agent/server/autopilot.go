@@ -61,17 +61,6 @@ func (s *Server) forceLeaveServer(m raftstore.Member) {
 	})
 }
 
-// servers lists the servers that the LAN pool knows, or has just pruned.
-func (s *Server) servers() []raftstore.Member {
-	var out []raftstore.Member
-	for _, m := range s.LAN.Members() {
-		if m.Recognized && m.Meta.Server {
-			out = append(out, serverOf(m))
-		}
-	}
-	return s.pruned.addTo(out)
-}
-
 func serverOf(m gossip.Member) raftstore.Member {
 	version, _, _ := cutBuild(m.Meta.Build)
 	return raftstore.Member{ID: m.Meta.ID, Name: m.Name, Address: net.JoinHostPort(m.Addr.String(), strconv.Itoa(m.Meta.Ports.Server)),

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 
-	"lictor/agent/router"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 )
@@ -38,9 +37,9 @@ func (s *Server) execute(ctx context.Context, r *request) ([]byte, error) {
 	if r.peer == nil {
 		start := s.count.start()
 		err := s.run(ctx, r, func(az acl.Authorizer) error {
-			return r.endpoint.Run(s.attributed(ctx, az, r.Header), az, r.args, r.reply)
+			return r.endpoint.Run(attributed(ctx, s.Raft.DB(), az, r.Header), az, r.args, r.reply)
 		})
-		s.observeCall(r.traits, "internal", start, err)
+		s.count.observeCall(r.traits, "internal", start, err)
 		return nil, err
 	}
 	reply := r.types.NewReply()
@@ -50,7 +49,7 @@ func (s *Server) execute(ctx context.Context, r *request) ([]byte, error) {
 			return err
 		}
 		r.args = nil // the handler may change them, so a retry decodes them again
-		return r.endpoint.Run(s.attributed(ctx, az, r.Header), az, args, reply)
+		return r.endpoint.Run(attributed(ctx, s.Raft.DB(), az, r.Header), az, args, reply)
 	})
 	if err != nil {
 		return nil, err
@@ -60,7 +59,7 @@ func (s *Server) execute(ctx context.Context, r *request) ([]byte, error) {
 
 // forwardToLeader runs a method on the leader, which may become this server, with retries. Its results are those of route.
 func (s *Server) forwardToLeader(ctx context.Context, r request) (reply []byte, err error) {
-	err = s.toLeader(ctx, r.traits.Idempotent, func(ctx context.Context, t rpc.Target) (err error) {
+	err = s.Router.Do(ctx, s.leader, r.traits.Idempotent, func(ctx context.Context, t rpc.Target) (err error) {
 		if t.ID == s.NodeID {
 			reply, err = s.execute(ctx, &r)
 			return err
@@ -74,12 +73,7 @@ func (s *Server) forwardToLeader(ctx context.Context, r request) (reply []byte, 
 		reply, err = s.Router.Pool.Call(ctx, t, h, r.traits.Name, args)
 		return err
 	})
-	return reply, err
-}
-
-// toLeader runs try against the leader, which may be this server, with retries.
-func (s *Server) toLeader(ctx context.Context, idempotent bool, try router.Attempt) error {
-	return s.replica.explainNoLeader(ctx, s.Router.Do(ctx, s.leader, idempotent, try))
+	return reply, s.replica.explainNoLeader(ctx, err)
 }
 
 // leader returns the Raft leader, preferring its gossip address.

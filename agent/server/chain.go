@@ -23,11 +23,11 @@ import (
 // receive holds the steps of each server that a request reaches. A query from this agent skips it, because package view describes
 // the query and the other steps concern only other agents.
 func (s *Server) receive(ctx context.Context, r *request) error {
-	s.describe(ctx, r) // for lictor top
+	r.describe(ctx, s.Views) // for lictor top
 	if err := checkCertificate(r); err != nil {
 		return err
 	}
-	return s.limitRate(r)
+	return s.limiter.limitRate(r)
 }
 
 // admit holds the steps of the one server that executes a request. The caller must release the permit.
@@ -43,7 +43,7 @@ func (s *Server) admit(ctx context.Context, r *request) (*quota.Permit, error) {
 
 // route executes a method here or forwards it. It returns the encoded reply, or nil if it has filled in r.reply.
 func (s *Server) route(ctx context.Context, r *request) ([]byte, error) {
-	if reply, forwarded, err := s.forwardRemote(ctx, r); err != nil || forwarded {
+	if reply, forwarded, err := s.remote.forwardRemote(ctx, r); err != nil || forwarded {
 		return reply, err
 	}
 	if r.Direct && !r.traits.AnyServer { // followers forward to a new leader before its state is current

@@ -26,7 +26,7 @@ func (s *Server) serveConsul() {
 	adapter.MaxValueSize, adapter.MaxTxnSize = int64(limits.KVMaxValueSize), int64(limits.TxnMaxReqLen)
 	s.consul = transport.New(s.Mux, transport.Config{
 		Adapter: adapter, Methods: consulwire.Methods, Snapshots: s, Log: s.Log.With("module", "agent.rpc"),
-		RateLimit: s.receiveConsul, Observe: s.observeConsul, Meter: s.Meter,
+		RateLimit: s.receiveConsul, Observe: s.count.observeConsul, Meter: s.Meter,
 		Handshake: limits.RPCHandshake, MaxArgs: maxArgs(limits), MaxPending: max(rpc.DefaultMaxPending, maxArgs(limits)), MaxCalls: rpc.DefaultMaxCalls,
 	})
 	s.consulGRPC = grpcapi.Start(s.consul.Track(s.Mux.Protocol(rpc.ProtocolConsulGRPC)), grpcapi.Config{
@@ -51,13 +51,13 @@ func (s *Server) receiveConsul(peer rpc.Peer, method string, write bool) error {
 }
 
 // observeConsul records the metrics of an RPC from a Consul agent. method is "" if it is unknown.
-func (s *Server) observeConsul(ctx context.Context, method string, write bool, start time.Time, err error) {
-	s.count.finished(ctx, err)
+func (c *callCounts) observeConsul(ctx context.Context, method string, write bool, start time.Time, err error) {
+	c.finished(ctx, err)
 	traits := &rpc.Traits{Name: method, ReadOnly: !write}
 	if method == "" {
 		traits = &unknownTraits
 	}
-	if s.count.timed.On() {
-		s.observeCall(traits, "net/rpc", start, err)
+	if c.timed.On() {
+		c.observeCall(traits, "net/rpc", start, err)
 	}
 }

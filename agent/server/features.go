@@ -12,7 +12,6 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
 	"lictor/internal/quota"
-	"lictor/internal/release"
 	"lictor/internal/rpc"
 	"lictor/internal/schema"
 	"lictor/internal/state"
@@ -77,7 +76,7 @@ func releases() raftstore.Releases {
 }
 
 // newUpgradeService builds the service behind lictor operator upgrade.
-func (s *Server) newUpgradeService(gate *raftstore.FeatureGate) *raftstore.UpgradeService {
+func (s *Server) newUpgradeService(gate *raftstore.FeatureGate, all *services) *raftstore.UpgradeService {
 	probe := func(ctx context.Context, t rpc.Target) error {
 		_, err := logStats(ctx, s.Router, t)
 		return err
@@ -88,21 +87,13 @@ func (s *Server) newUpgradeService(gate *raftstore.FeatureGate) *raftstore.Upgra
 		}
 		return nil
 	}
-	return &raftstore.UpgradeService{Gate: gate, Members: s.servers, Probe: probe, Unrecorded: unrecorded, AfterFinalize: s.startAutomaticFeatures}
+	return &raftstore.UpgradeService{Gate: gate, Members: s.directory.servers, Probe: probe, Unrecorded: unrecorded, AfterFinalize: all.startAutomaticFeatures}
 }
 
 // startAutomaticFeatures starts the features that waited for the upgrade to be finalized.
-func (s *Server) startAutomaticFeatures(ctx context.Context) {
+func (s *services) startAutomaticFeatures(ctx context.Context) {
 	s.syncHealthHistory(ctx)
-	s.services.kvHistory.Upgrade(ctx)
-}
-
-// releaseOf implements raftstore.FeatureGate.ReleaseOf.
-func (s *Server) releaseOf(id string) string {
-	if id == s.NodeID {
-		return release.Current
-	}
-	return serverRelease(s.LAN.Members(), id)
+	s.kvHistory.Upgrade(ctx)
 }
 
 // configEntryVersion returns the highest version of config entry commands that every Raft peer can apply.

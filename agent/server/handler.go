@@ -42,9 +42,9 @@ func (rh *handler) Call(ctx context.Context, in *rpc.Request) (reply []byte, err
 	default:
 		reply, err = s.route(ctx, &r)
 	}
-	s.countCall(&r, len(in.Args)+len(reply))
+	r.countCall(s.Meter, len(in.Args)+len(reply))
 	s.count.finished(ctx, err)
-	s.observeCall(r.traits, "net/rpc", start, err)
+	s.count.observeCall(r.traits, "net/rpc", start, err)
 	return reply, err
 }
 
@@ -90,7 +90,7 @@ func (rh *handler) Stream(ctx context.Context, in *rpc.Request, send func([]byte
 		r.traits, serve = &followKVTraits, rh.streamKV
 	}
 	err := s.receive(ctx, &r)
-	if t := s.startTrace(ctx, &r); t != nil {
+	if t := r.startTrace(ctx, s.Meter); t != nil {
 		defer t.End()
 		t.Block()
 		send = countingSend(t, send)
@@ -162,7 +162,7 @@ func (rh *handler) Transfer(ctx context.Context, in *rpc.Request, body io.Reader
 		r.traits, serve = &restoreTraits, func() error { return s.restore(ctx, &r, body, reply) }
 	}
 	err := s.receive(ctx, &r)
-	if t := s.startTrace(ctx, &r); t != nil {
+	if t := r.startTrace(ctx, s.Meter); t != nil {
 		defer t.End()
 		body, reply = io.TeeReader(body, t), io.MultiWriter(reply, t)
 	}

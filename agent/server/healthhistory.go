@@ -18,12 +18,12 @@ func (l *leaderLoop) startHealthHistory(ctx context.Context) error {
 }
 
 // syncHealthHistory starts the health history before the response to a finalization or a snapshot restore.
-func (s *Server) syncHealthHistory(ctx context.Context) {
-	_ = s.services.timeline.Sync(ctx) // the leader task reports and retries a failure
+func (s *services) syncHealthHistory(ctx context.Context) {
+	_ = s.timeline.Sync(ctx) // the leader task reports and retries a failure
 }
 
-func (s *Server) healthHistoryGauges(emit telemetry.Emit) {
-	status := timeline.ReadStatus(s.Raft.DB().Read().Unwatched())
+func (g featureGauges) healthHistory(emit telemetry.Emit) {
+	status := timeline.ReadStatus(g.node.DB().Read().Unwatched())
 	emit("health.history.events", float64(status.Events))
 	emit("health.history.bytes", float64(status.Bytes))
 	emit("health.history.recorded", float64(status.Recorded))

@@ -13,21 +13,21 @@ import (
 )
 
 // attributed attaches the caller's address to an RPC, and while KV history is enabled also its token and change note.
-func (s *Server) attributed(ctx context.Context, az acl.Authorizer, h rpc.Header) context.Context {
+func attributed(ctx context.Context, db *state.DB, az acl.Authorizer, h rpc.Header) context.Context {
 	ctx = rpc.WithOrigin(ctx, rpc.Origin{Source: h.Source, Token: h.Token, Agent: h.Agent})
-	if az == nil || !revision.Enabled(s.Raft.DB()) {
+	if az == nil || !revision.Enabled(db) {
 		return ctx
 	}
 	origin := state.Origin{Accessor: az.Accessor()}
-	if raftstore.RequiredFeatures.Get(s.Raft.DB().Read().Unwatched(), history.UndoFeature) != nil { // older servers would not store them
+	if raftstore.RequiredFeatures.Get(db.Read().Unwatched(), history.UndoFeature) != nil { // older servers would not store them
 		origin.Author, origin.Note = revision.Shorten(acl.Describe(az).Description), revision.Shorten(h.Note)
 	}
 	return state.WithOrigin(ctx, origin)
 }
 
-// kvHistoryGauges emits the usage of each prefix with KV history.
-func (s *Server) kvHistoryGauges(emit telemetry.Emit) {
-	tx := s.Raft.DB().Read().Unwatched()
+// kvHistory emits the usage of each prefix with KV history.
+func (g featureGauges) kvHistory(emit telemetry.Emit) {
+	tx := g.node.DB().Read().Unwatched()
 	for _, setting := range revision.Settings(tx) {
 		usage, prefix := setting.WithUsage(tx).Usage, telemetry.Label{Name: "prefix", Value: "/" + setting.Prefix}
 		emit("kv_history.bytes", float64(usage.Bytes), prefix)

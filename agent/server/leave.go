@@ -2,10 +2,13 @@ package server
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
+	"lictor/agent/config"
+	"lictor/agent/router"
 	"lictor/raftstore"
 )
 
@@ -18,22 +21,27 @@ const (
 	removalTimeout = 5 * time.Second
 )
 
+// A Departure takes this server out of Raft gracefully.
+type Departure struct {
+	node     *raftstore.Node
+	route    *router.Router
+	settings *config.Config
+	log      *slog.Logger
+}
+
 // TransferLeadership transfers leadership if this server has it, and reports whether other voters exist.
-func (s *Server) TransferLeadership(ctx context.Context) (others bool) {
-	if s.Raft == nil {
+func (d *Departure) TransferLeadership(ctx context.Context) (others bool) {
+	servers, _, err := d.node.Servers()
+	if err != nil || !hasOtherVoter(servers, d.node.ID) {
 		return false
 	}
-	servers, _, err := s.Raft.Servers()
-	if err != nil || !hasOtherVoter(servers, s.NodeID) {
-		return false
-	}
-	if !s.Raft.IsLeader() {
+	if !d.node.IsLeader() {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
-	if err := s.Raft.StepDown(ctx); err != nil {
-		s.Log.Warn("failed to transfer leadership", "error", err)
+	if err := d.node.StepDown(ctx); err != nil {
+		d.log.Warn("failed to transfer leadership", "error", err)
 	}
 	return true
 }
@@ -63,15 +71,15 @@ func hasOtherVoter(servers []raftstore.Server, id string) bool {
 }
 
 // AwaitRemoval waits until the leader has removed this server from Raft, and for at least leave_drain_time.
-func (s *Server) AwaitRemoval(ctx context.Context) {
-	drained := time.NewTimer(s.Settings.Raft.Performance.LeaveDrainTime)
+func (d *Departure) AwaitRemoval(ctx context.Context) {
+	drained := time.NewTimer(d.settings.Raft.Performance.LeaveDrainTime)
 	defer drained.Stop()
 	waitCtx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
-	err := s.Raft.AwaitRemoval(waitCtx, s.isPeer)
-	s.Router.Removed.Store(true)
+	err := d.node.AwaitRemoval(waitCtx, d.isPeer)
+	d.route.Removed.Store(true)
 	if err != nil {
-		s.Log.Warn("this server has not been removed from the Raft configuration; check lictor operator raft list-peers", "error", err)
+		d.log.Warn("this server has not been removed from the Raft configuration; check lictor operator raft list-peers", "error", err)
 	}
 	select {
 	case <-drained.C:
@@ -83,17 +91,17 @@ func (s *Server) AwaitRemoval(ctx context.Context) {
 const peerQueryTimeout = time.Second
 
 // isPeer queries other servers for whether this one is still a Raft peer, because a removed server is not notified.
-func (s *Server) isPeer(ctx context.Context) (member bool, err error) {
-	for _, t := range s.Router.Servers.All() {
-		if t.ID == s.NodeID {
+func (d *Departure) isPeer(ctx context.Context) (member bool, err error) {
+	for _, t := range d.route.Servers.All() {
+		if t.ID == d.node.ID {
 			continue
 		}
 		var peers []string
 		callCtx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
-		err = s.Router.CallServer(callCtx, t, raftstore.PeersMethod.Name, new(struct{}), &peers)
+		err = d.route.CallServer(callCtx, t, raftstore.PeersMethod.Name, new(struct{}), &peers)
 		cancel()
 		if err == nil && slices.Contains(peers, t.Address) { // ignore servers that are not peers yet
-			return slices.Contains(peers, s.Settings.Network.Endpoints.RPCAdvertise.String()), nil
+			return slices.Contains(peers, d.settings.Network.Endpoints.RPCAdvertise.String()), nil
 		}
 	}
 	return true, err

@@ -25,14 +25,15 @@ func (s *Server) startMetrics() {
 	view.Observe(s.Views, catalog.ServiceNodesQuery, lookups.Count)
 	view.Observe(s.Views, catalog.ServiceHealthQuery, lookups.CountHealth)
 	s.Metrics.Collect((&stateGauges{db: s.Raft.DB(), datacenter: s.Settings.Node.Datacenter}).collect)
-	s.Metrics.Collect(s.caExpiry)
-	s.Metrics.Collect(s.peeringGauges)
+	gauges := featureGauges{s.Raft}
+	s.Metrics.Collect(gauges.caExpiry)
+	s.Metrics.Collect(gauges.peering)
 	s.Metrics.Collect(s.services.quotas.Gauges)
 	s.Metrics.Collect(s.services.verify.Gauges)
 	s.Metrics.Collect(s.services.kvReplicationGauges)
 	s.startBackupMetrics(s.Metrics)
-	s.Metrics.Collect(s.healthHistoryGauges)
-	s.Metrics.Collect(s.kvHistoryGauges)
+	s.Metrics.Collect(gauges.healthHistory)
+	s.Metrics.Collect(gauges.kvHistory)
 	s.Metrics.Collect(func(emit telemetry.Emit) {
 		if tx := s.Raft.DB().Read().Unwatched(); raftstore.RequiredFeatures.Get(tx, catalog.MaintenanceFeature) != nil {
 			emit("catalog.maintenance.pending", float64(catalog.PendingMaintenanceCount(tx)))
@@ -41,9 +42,12 @@ func (s *Server) startMetrics() {
 	s.Go(func() { s.leaderLoop.reportHealthAsFollower(s.Context) })
 }
 
+// featureGauges reads the gauges of single features from the replicated state.
+type featureGauges struct{ node *raftstore.Node }
+
 // caExpiry emits the seconds until the active CA root, or its chain, and the certificate that signs leaves expire.
-func (s *Server) caExpiry(emit telemetry.Emit) {
-	tx := s.Raft.DB().Read().Unwatched()
+func (g featureGauges) caExpiry(emit telemetry.Emit) {
+	tx := g.node.DB().Read().Unwatched()
 	for root := range ca.RootTable.All(tx) {
 		if root.Active {
 			emit("mesh.active-root-ca.expiry", time.Until(root.Expiry()).Seconds())
@@ -77,14 +81,15 @@ func (l countedListener) Accept() (net.Conn, error) {
 
 // callCounts holds the server's RPC metrics.
 type callCounts struct {
+	node             *raftstore.Node
 	requests, failed *telemetry.Counter
 	took             *telemetry.Samples
 	timed            *telemetry.Switch // took is hidden unless prefix_filter enables it
 }
 
-func newCallCounts(r *telemetry.Registry) *callCounts {
+func newCallCounts(node *raftstore.Node, r *telemetry.Registry) *callCounts {
 	const took = "rpc.server.call"
-	return &callCounts{r.Counter("rpc.request"), r.Counter("rpc.request_error"),
+	return &callCounts{node, r.Counter("rpc.request"), r.Counter("rpc.request_error"),
 		r.Samples(took, "method", "errored", "request_type", "rpc_type", "leader"), r.Switch(took)}
 }
 
@@ -105,7 +110,7 @@ func (c *callCounts) finished(ctx context.Context, err error) {
 }
 
 // observeCall records an RPC's duration.
-func (s *Server) observeCall(traits *rpc.Traits, rpcType string, start time.Time, err error) {
+func (c *callCounts) observeCall(traits *rpc.Traits, rpcType string, start time.Time, err error) {
 	if start.IsZero() {
 		return
 	}
@@ -115,7 +120,7 @@ func (s *Server) observeCall(traits *rpc.Traits, rpcType string, start time.Time
 	} else if traits.ReadOnly {
 		requestType = "read"
 	}
-	s.count.took.With(method, strconv.FormatBool(err != nil), requestType, rpcType, strconv.FormatBool(s.Raft.IsLeader())).Since(start)
+	c.took.With(method, strconv.FormatBool(err != nil), requestType, rpcType, strconv.FormatBool(c.node.IsLeader())).Since(start)
 }
 
 // stateGauges reports the size of the replicated state. Counting is expensive, so it runs only after a change and at most 1% of

@@ -2,10 +2,7 @@ package server
 
 import (
 	"context"
-	"net/netip"
-	"slices"
 
-	"lictor/gossip"
 	"lictor/internal/grpcserver"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
@@ -18,8 +15,8 @@ import (
 func (s *Server) newPeering(features *raftstore.FeatureGate) (*peering.Service, *stream.Manager) {
 	dc := s.Settings.Node.Datacenter
 	streams := &stream.Manager{Log: s.Raft, Logger: s.Log.With("module", "agent.server.peering"), Datacenter: dc,
-		Addresses: s.peeringAddresses, Dial: s.DialPeer}
-	return &peering.Service{Log: s.Raft, Enabled: s.Settings.Peering.Enabled, Datacenter: dc, Addresses: s.peeringAddresses,
+		Addresses: s.directory.peeringAddresses, Dial: s.DialPeer}
+	return &peering.Service{Log: s.Raft, Enabled: s.Settings.Peering.Enabled, Datacenter: dc, Addresses: s.directory.peeringAddresses,
 		RequireFeature: features.Require, Dialer: streams}, streams
 }
 
@@ -38,23 +35,12 @@ func (l *leaderLoop) runPeering(ctx context.Context) {
 	}
 }
 
-// peeringAddresses lists the servers' gRPC TLS addresses. It includes failed servers, which may lead by the time a peer dials.
-func (s *Server) peeringAddresses() (addresses []string) {
-	for _, m := range s.LAN.Members() {
-		if port := m.Meta.Ports.GRPCTLS; m.Recognized && m.Meta.Server && port > 0 && m.Status != gossip.StatusLeft {
-			addresses = append(addresses, netip.AddrPortFrom(m.Addr, uint16(port)).String())
-		}
-	}
-	slices.Sort(addresses)
-	return slices.Compact(addresses)
-}
-
-// peeringGauges emits, on the leader, the health and number of exported services of each established peering.
-func (s *Server) peeringGauges(emit telemetry.Emit) {
-	tx := s.Raft.DB().Read().Unwatched()
+// peering emits, on the leader, the health and number of exported services of each established peering.
+func (g featureGauges) peering(emit telemetry.Emit) {
+	tx := g.node.DB().Read().Unwatched()
 	for p := range peering.Peerings.All(tx) {
 		healthy, established := map[string]float64{peering.Active: 1, peering.Failing: 0}[p.State]
-		if !established || !s.Raft.IsLeader() {
+		if !established || !g.node.IsLeader() {
 			continue
 		}
 		labels := []telemetry.Label{{Name: "peer_name", Value: p.Name}, {Name: "peer_id", Value: p.ID}}

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"lictor/agent/config"
 	"lictor/agent/federation"
+	"lictor/agent/router"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/reason"
@@ -17,40 +19,47 @@ import (
 // The primary datacenter owns policies, roles, global tokens, config entries and intentions. Secondary datacenters forward
 // writes to it, replicate from it, and query it for tokens that they do not replicate.
 
+// A remoteForwarder sends method calls to other datacenters.
+type remoteForwarder struct {
+	settings   *config.Config
+	route      *router.Router
+	federation *federation.Federation
+}
+
 // forwardRemote forwards a method call that targets another datacenter or belongs to the primary, and reports whether it did.
-func (s *Server) forwardRemote(ctx context.Context, r *request) (reply []byte, forwarded bool, err error) {
-	moved, err := s.toPrimary(ctx, r)
-	if err != nil || !s.Router.IsRemote(r.Header) {
+func (f *remoteForwarder) forwardRemote(ctx context.Context, r *request) (reply []byte, forwarded bool, err error) {
+	moved, err := f.toPrimary(ctx, r)
+	if err != nil || !f.route.IsRemote(r.Header) {
 		return nil, false, err
 	}
 	args, err := r.encodedArguments()
 	if err != nil {
 		return nil, false, err
 	}
-	reply, err = s.Federation.Call(ctx, r.Header, r.traits.Name, args, *r.traits)
+	reply, err = f.federation.Call(ctx, r.Header, r.traits.Name, args, *r.traits)
 	if moved {
-		err = WrapPrimaryError(s.Settings.Primary(), err)
+		err = WrapPrimaryError(f.settings.Primary(), err)
 	}
 	return reply, true, err
 }
 
 // toPrimary retargets r if the primary datacenter owns the RPC, and reports whether it did. It rejects such an RPC if marked
 // Direct: no server sends that, and executing it here would make the replicas diverge.
-func (s *Server) toPrimary(ctx context.Context, r *request) (bool, error) {
+func (f *remoteForwarder) toPrimary(ctx context.Context, r *request) (bool, error) {
 	h := &r.Header
-	if r.endpoint.ToPrimary == nil || s.Router.IsRemote(*h) { // only a secondary datacenter sets it
+	if r.endpoint.ToPrimary == nil || f.route.IsRemote(*h) { // only a secondary datacenter sets it
 		return false, nil
 	}
 	args, err := r.arguments()
 	if err != nil || !r.endpoint.ToPrimary(ctx, *h, args) {
 		return false, err
 	}
-	method, primary := r.traits.Name, s.Settings.Primary()
+	method, primary := r.traits.Name, f.settings.Primary()
 	if h.Direct {
-		return false, rpc.Errorf(rpc.NoDatacenter, "%s must run in the primary datacenter %q, not in %q", method, primary, s.Settings.Node.Datacenter)
+		return false, rpc.Errorf(rpc.NoDatacenter, "%s must run in the primary datacenter %q, not in %q", method, primary, f.settings.Node.Datacenter)
 	}
 	if h.Hops == federation.HopPrimary {
-		return false, rpc.Errorf(rpc.NoDatacenter, "datacenters disagree on the primary: primary_datacenter of %q is %q; set the same value everywhere", s.Settings.Node.Datacenter, primary)
+		return false, rpc.Errorf(rpc.NoDatacenter, "datacenters disagree on the primary: primary_datacenter of %q is %q; set the same value everywhere", f.settings.Node.Datacenter, primary)
 	}
 	h.Datacenter = primary
 	if h.Hops > 0 {
@@ -119,6 +128,6 @@ func (s *Server) newReplicators() (acls, entries primaryReplicator) {
 }
 
 // hasConsulSecondary implements configentry.Service.HasConsulSecondary.
-func (s *Server) hasConsulSecondary() bool {
-	return s.Settings.Primary() == "" && len(s.Federation.ConsulVersions()) > 0
+func (f *remoteForwarder) hasConsulSecondary() bool {
+	return f.settings.Primary() == "" && len(f.federation.ConsulVersions()) > 0
 }

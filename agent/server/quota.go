@@ -4,17 +4,15 @@ import (
 	"context"
 
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/fanout"
 	"lictor/internal/quota"
-	"lictor/internal/quota/manager"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
 )
 
 // isTokenSecret reports whether this datacenter stores a token with this secret.
-func (s *Server) isTokenSecret(id string) bool {
-	return aclstore.Tokens.First(s.Raft.DB().Read().Unwatched(), "secret", state.Key(id)) != nil
+func isTokenSecret(db *state.DB, id string) bool {
+	return aclstore.Tokens.First(db.Read().Unwatched(), "secret", state.Key(id)) != nil
 }
 
 // applyQuotas applies token quotas. Only the server that executes a request counts it, so a write counts once, at the leader.
@@ -45,25 +43,4 @@ func (s *Server) applyQuotas(ctx context.Context, r *request) (*quota.Permit, er
 // admitQuery implements view.Config.Admit.
 func (s *Server) admitQuery(ctx context.Context, q view.Admission) (*quota.Permit, error) {
 	return s.admit(ctx, &request{Header: q.Header, kind: kindQuery, traits: q.Traits, types: q.Types, args: q.Args, encoded: q.Encoded, demand: q.Demand})
-}
-
-// peerQuotas implements manager.Config.Peers.
-func (s *Server) peerQuotas(ctx context.Context) (lists []manager.List) {
-	peers, _, _ := s.Raft.Servers() // an error leaves only this server's counts
-	var others []rpc.Target
-	for _, p := range peers {
-		if p.ID != s.NodeID {
-			others = append(others, rpc.Target{ID: p.ID, Address: p.Address})
-		}
-	}
-	replies, errs := fanout.Call(others, func(t rpc.Target) (list manager.List, err error) {
-		err = s.Router.CallServer(ctx, t, manager.LocalMethod.Name, &struct{}{}, &list)
-		return list, err
-	})
-	for i, err := range errs {
-		if err == nil {
-			lists = append(lists, replies[i])
-		}
-	}
-	return lists
 }

@@ -1,16 +1,23 @@
 package server
 
 import (
+	"log/slog"
 	"sync/atomic"
 
 	"lictor/agent/config"
+	"lictor/agent/router"
 	"lictor/internal/ratelimit"
 	"lictor/internal/rpc"
 	"lictor/internal/telemetry"
 )
 
 // rateLimiter applies limits.request_limits to RPCs from other agents.
-type rateLimiter struct{ rules atomic.Pointer[rateLimits] }
+type rateLimiter struct {
+	route   *router.Router
+	log     *slog.Logger
+	metrics *telemetry.Registry
+	rules   atomic.Pointer[rateLimits]
+}
 
 type rateLimits struct {
 	active, enforce bool
@@ -36,12 +43,12 @@ func (p *rateLimiter) set(l *config.RequestLimits) {
 }
 
 // limitRate counts and logs an RPC that exceeds the limits, and rejects it in enforcing mode.
-func (s *Server) limitRate(r *request) error {
-	rules := s.limiter.rules.Load()
+func (p *rateLimiter) limitRate(r *request) error {
+	rules := p.rules.Load()
 	if r.peer == nil || !rules.active {
 		return nil
 	}
-	inTransit := r.peer.Server && r.Hops > 0 && s.Router.IsRemote(r.Header)
+	inTransit := r.peer.Server && r.Hops > 0 && p.route.IsRemote(r.Header)
 	if inTransit || r.betweenServers() || r.watchesLeader() || r.kind == kindTransfer {
 		return nil
 	}
@@ -56,9 +63,9 @@ func (s *Server) limitRate(r *request) error {
 	if rules.enforce {
 		mode = "enforcing"
 	}
-	s.Metrics.Counter("rpc.rate_limit.exceeded", telemetry.Label{Name: "limit_type", Value: limitType},
+	p.metrics.Counter("rpc.rate_limit.exceeded", telemetry.Label{Name: "limit_type", Value: limitType},
 		telemetry.Label{Name: "op", Value: r.traits.Name}, telemetry.Label{Name: "mode", Value: mode}).Add(1)
-	rules.log.Exceeded(s.Log, rules.enforce, r.traits.Name, r.peer.Address)
+	rules.log.Exceeded(p.log, rules.enforce, r.traits.Name, r.peer.Address)
 	if !rules.enforce {
 		return nil
 	}

@@ -26,7 +26,7 @@ type request struct {
 	demand   view.Demand                   // of a query
 
 	az          acl.Authorizer // set by Server.authorizer
-	description top.Request    // set by Server.describe if lictor top counts a request from another agent
+	description top.Request    // set by describe if lictor top counts a request from another agent
 }
 
 // A kind is the way in which a request is served.

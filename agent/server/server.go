@@ -39,7 +39,8 @@ type Server struct {
 	Router       *router.Router
 	Views        *view.Views
 	Handler      *handler
-	limiter      rateLimiter
+	limiter      *rateLimiter
+	remote       *remoteForwarder
 	resolvers    Resolvers
 	replica      *replica
 	gate         *restoreGate
@@ -56,7 +57,8 @@ type Server struct {
 	leaderLoop   *leaderLoop
 	bootstrapper *bootstrapper
 	lockDelays   session.Delays
-	pruned       prunedServers
+	directory    *directory
+	Departure    *Departure // nil until Raft has started
 }
 
 // ResolveFunc returns the authorizer for a token.
@@ -109,13 +111,16 @@ type Config struct {
 
 // New returns a server that is ready to Open. The caller must call Stop, even if Open fails.
 func New(c Config) *Server {
-	s := &Server{Config: c, opened: make(chan struct{}), count: newCallCounts(c.Metrics)}
+	s := &Server{Config: c, opened: make(chan struct{})}
+	s.directory = &directory{nodeID: c.NodeID, datacenter: c.Settings.Node.Datacenter, lan: c.LAN, wan: c.WAN}
 	c.Routing.FeatureOf = func(name string) string { return router.FeatureOf(&s.Registry, s.Views, name) }
 	s.Router = router.New(c.Routing, s.leader)
 	s.Federation = federation.New(federation.Config{Context: c.Context, Go: c.Go, NodeID: c.NodeID, NodeName: c.Settings.Node.Name,
 		Datacenter: c.Settings.Node.Datacenter, Router: s.Router, LAN: c.LAN, WAN: c.WAN, Transport: c.Settings.WANTransport(),
 		Log: c.Log, Metrics: c.Metrics, OutboundToken: s.outboundToken, InCutover: s.inCutover})
 	s.Handler = &handler{server: s}
+	s.remote = &remoteForwarder{c.Settings, s.Router, s.Federation}
+	s.limiter = &rateLimiter{route: s.Router, log: c.Log, metrics: c.Metrics}
 	s.limiter.set(&c.Settings.Limits.Requests)
 	return s
 }
@@ -144,13 +149,14 @@ func (s *Server) Open() error {
 	if s.Raft, err = raftstore.Open(conf); err != nil {
 		return err
 	}
+	s.count, s.Departure = newCallCounts(s.Raft, s.Metrics), &Departure{s.Raft, s.Router, s.Settings, s.Log}
 	s.resolvers = s.NewResolver(s.Raft)
 	s.gate = &restoreGate{node: s.Raft, enabled: s.Settings.Server.AwaitRestore, ungated: s.resolvers.Resolve}
 	if s.gate.closed() {
 		s.Log.Warn("await_restore is set: in a new cluster, requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
 	}
 	s.Quorum = &quorumStatus{ctx: s.Context, nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, lan: s.LAN, node: s.Raft, route: s.Router,
-		nameOf: s.nameOf, sem: make(chan struct{}, 1)}
+		nameOf: s.directory.nameOf, sem: make(chan struct{}, 1)}
 	s.replica = &replica{Node: s.Raft, settings: s.Settings, route: s.Router, gate: s.gate, quorum: s.Quorum}
 	s.services = s.newServices(s.Raft)
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
@@ -245,7 +251,7 @@ func (s *Server) StartBootstrap() { s.Go(func() { s.bootstrapper.run(s.Context) 
 // HandleLANEvent notifies autopilot, the reconciler and the federation. If the reconciler's queue is full, its next full pass
 // picks up the change.
 func (s *Server) HandleLANEvent(e gossip.Event) {
-	s.pruned.update(e)
+	s.directory.pruned.update(e)
 	s.services.autopilot.MembersChanged()
 	select {
 	case s.leaderLoop.members.events <- e:

@@ -3,7 +3,6 @@ package server
 import (
 	"lictor/catalog"
 	"lictor/catalog/clusterreg"
-	"lictor/gossip"
 	"lictor/health"
 	"lictor/health/external"
 	"lictor/raftstore"
@@ -15,20 +14,9 @@ func (s *Server) newClusterRegistration(entries *catalog.Service) *clusterreg.Se
 	log, checks := s.Log.With("module", "agent.checks"), &s.Settings.Checks
 	return &clusterreg.Service{Log: entries.Log, Catalog: entries, RequireFeature: entries.RequireFeature, Restores: clusterreg.NewRestores(),
 		Duplicates: &clusterreg.Duplicates{DB: s.Raft.DB(), Logger: log},
-		TTLs: clusterreg.NewTTLs(clusterreg.TTLConfig{Log: s.Raft, Logger: log, Metrics: s.Metrics, Members: s.registrationMembers,
+		TTLs: clusterreg.NewTTLs(clusterreg.TTLConfig{Log: s.Raft, Logger: log, Metrics: s.Metrics, Members: s.directory.registrationMembers,
 			OutputMaxSize: checks.OutputMaxSize, UpdateInterval: checks.UpdateInterval, DiscardOutput: s.discardsCheckOutput,
 			DeregisterMin: s.Settings.Internal.DeregisterMin})}
-}
-
-// registrationMembers implements clusterreg.TTLConfig.Members.
-func (s *Server) registrationMembers() []clusterreg.Member {
-	var members []clusterreg.Member
-	for _, m := range s.LAN.Members() {
-		if m.Meta.ClusterRegistration {
-			members = append(members, clusterreg.Member{Name: m.Name, Server: m.Meta.Server, Alive: m.Status == gossip.StatusAlive})
-		}
-	}
-	return members
 }
 
 // startExternalChecks runs this server's share of the external checks, if external_checks is enabled.

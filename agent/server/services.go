@@ -39,9 +39,9 @@ import (
 
 // newServices builds the RPC services.
 func (s *Server) newServices(node *raftstore.Node) *services {
-	log := s.replica
+	log, reports := s.replica, peerReports{node, s.Router, s.directory}
 	keys := kv.NewExpiry(node, s.Log.With("module", "agent.server"))
-	features := &raftstore.FeatureGate{Node: node, ReleaseOf: s.releaseOf, Releases: releases()}
+	features := &raftstore.FeatureGate{Node: node, ReleaseOf: s.directory.releaseOf, Releases: releases()}
 	checks := external.NewCoordinator(external.CoordinatorConfig{Log: node, Logger: s.Log.With("module", "agent.checks"), Metrics: s.Metrics,
 		DeregisterMin: s.Settings.Internal.DeregisterMin, RequireFeature: features.Require})
 	entries := &catalog.Service{Log: checks.ObserveRegistrations(), Datacenter: s.Settings.Node.Datacenter,
@@ -51,9 +51,9 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		RunsExternalChecks: func() bool { return s.Settings.ServerChecks.External.Enabled || len(checks.Leases()) > 0 }}
 	caService := s.newCAService(node, features)
 	quotas := manager.New(manager.Config{Log: node, Logger: s.Log.With("module", "agent.server"), Metrics: s.Metrics,
-		RequireFeature: features.Require, IsLeader: node.IsLeader, Peers: s.peerQuotas, IsSecret: s.isTokenSecret})
+		RequireFeature: features.Require, IsLeader: node.IsLeader, Peers: reports.peerQuotas, IsSecret: func(id string) bool { return isTokenSecret(node.DB(), id) }})
 	peerings, peerStreams := s.newPeering(features)
-	pilot := &autopilot.Service{Node: node, Features: features, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
+	pilot := &autopilot.Service{Node: node, Features: features, Members: s.directory.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
 	}, ForceLeave: s.forceLeaveServer, CallServer: s.Router.CallServer, Settings: func() map[string]string { return sharedSettings(s.Current()) }}
 	binder := routebinding.New(node, s.Log.With("module", "agent.server"))
@@ -66,7 +66,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		peering:       peerings,
 		peerStreams:   peerStreams,
 		quotas:        quotas,
-		top:           &top.Service{Meter: s.Meter, Peers: s.topPeers, NodeNames: s.nodeNames},
+		top:           &top.Service{Meter: s.Meter, Peers: reports.topPeers, NodeNames: s.directory.nodeNames},
 		verify:        s.newVerifier(),
 		autopilot:     pilot,
 		acl:           s.newACLService(node),
@@ -83,12 +83,12 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		kvReplication: s.newKVReplication(node),
 		query: &preparedquery.Manager{Log: node, Catalog: entries, Datacenter: s.Settings.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
 			RequireFeature: features.Require, Timers: preparedquery.NewTimers(s.Metrics)},
-		raft: &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: s.nameOf,
+		raft: &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: s.directory.nameOf,
 			Carrier: registrations.Restores},
 		chain: discoverychain.Service{Datacenter: s.Settings.Node.Datacenter},
 		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DefaultDeny: s.Settings.DeniesIntentions(), AfterWrite: binder.EntryWritten,
 			ClusterVersion: func() int { return configEntryVersion(features) }, Logger: s.Log.With("module", "agent.server"),
-			StrictPermissions: s.Settings.ACL.StrictPermissions, HasConsulSecondary: s.hasConsulSecondary},
+			StrictPermissions: s.Settings.ACL.StrictPermissions, HasConsulSecondary: s.remote.hasConsulSecondary},
 		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
 			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, RenewTime: s.Metrics.Sample("session.renew"),
@@ -96,20 +96,10 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		summary:  summary.Service{Gateways: configentry.Gateways{}, Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain},
 		timeline: &timeline.Service{Log: node, Logger: s.Log.With("module", "agent.server"), Settings: s.Settings.HealthHistory.Settings(), RequireFeature: features.Require},
 		topology: topology.Service{Datacenter: s.Settings.Node.Datacenter, DefaultAllow: !s.Settings.DeniesIntentions()},
-		upgrade:  s.newUpgradeService(features),
+		upgrade:  s.newUpgradeService(features, all),
 		txn:      &txn.Service{Log: log, Catalog: entries, Delays: &s.lockDelays, Keys: keys, Reads: s.Metrics.Sample("txn.read"), Refused: quotas.CountRefusal},
 	}
 	return all
-}
-
-// nameOf returns the node name of the LAN member with this ID, or "".
-func (s *Server) nameOf(id string) string {
-	for _, m := range s.LAN.Members() {
-		if m.Meta.ID == id {
-			return m.Name
-		}
-	}
-	return ""
 }
 
 // newCoordinates builds the network coordinate service, which batches writes.

@@ -59,7 +59,7 @@ func (s *Server) restore(ctx context.Context, r *request, body io.Reader, report
 	if err != nil {
 		return err
 	}
-	s.syncHealthHistory(ctx)
+	s.services.syncHealthHistory(ctx)
 	s.HandleLANEvent(gossip.Event{Type: gossip.EventsLost})
 	s.TriggerSync()
 	if err := s.LAN.RequestSync(); err != nil { // the restored catalog may differ from every agent's state

@@ -8,6 +8,6 @@ import (
 
 // newVerifier builds the replica verification service.
 func (s *Server) newVerifier() *verify.Service {
-	return verify.New(verify.Config{Node: s.Raft, NameOf: s.nameOf, Call: s.Router.CallServer,
+	return verify.New(verify.Config{Node: s.Raft, NameOf: s.directory.nameOf, Call: s.Router.CallServer,
 		Go: func(task func(context.Context)) { s.Go(func() { task(s.Context) }) }})
 }
