@@ -62,7 +62,7 @@ func (s Status) Decide(n Need) Action {
 	case UseToken, UseDiagnosis:
 		return s.decideToken(n.Use)
 	case UsePermissions:
-		return refuseIf(!s.Replayed || s.leftBehind())
+		return refuseIf(!s.Replayed || s.Phase == Returning || s.leftBehind())
 	case UseAgentWrite: // without a leader it is served, because ending an outage takes writes such as join, force-leave and reload
 		lagging := !s.Leading && s.KnownLeader && s.Silence < n.Waited
 		return refuseIf(lagging || s.leftBehind())

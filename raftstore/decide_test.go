@@ -19,7 +19,7 @@ var statusColumns = []struct {
 	{"No leader", Status{Replayed: true, Silence: time.Minute, Age: time.Minute}},
 	{"Restarted", Status{Phase: Returning, KnownLeader: true, HearsLeader: true}},
 	{"Restarted, no leader", Status{Silence: time.Minute, Age: time.Minute}},
-	{"Returning", Status{Phase: Returning, Replayed: true, KnownLeader: true, HearsLeader: true}},
+	{"Returning", Status{Phase: Returning, Replayed: true, KnownLeader: true, HearsLeader: true, Age: time.Minute}},
 	{"Stalled", Status{Phase: Stalled, Replayed: true, HearsLeader: true, Age: time.Minute}},
 	{"Stalled, no leader", Status{Phase: Stalled, Replayed: true, Silence: time.Minute, Age: time.Minute}},
 }

@@ -57,7 +57,8 @@ func (g *diskGuard) watch() {
 		}
 		switch {
 		case progressChanged && n.stall.stalled():
-			n.Log.Warn("server has stopped applying the Raft log: ending blocking queries and streams, so that clients use another server")
+			n.Log.Warn("server has stopped applying the Raft log: ending blocking queries and streams, so that clients use another server",
+				"behind", n.Status().Age.Round(time.Second))
 		case progressChanged:
 			n.Log.Info("server is no longer stalled: serving blocking queries and streams again")
 		}

@@ -72,7 +72,7 @@ func (l *fakeLeader) run(first bool, change func(*raft.Config)) (stop func() err
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{Config: Config{Dir: l.dir, Log: slog.New(slog.DiscardHandler), Fail: func(error) { l.halted.Store(true) }}, store: l.store, stop: func() {}, ctx: ctx}
 	n.peers.node = n
-	n.Advertise = address("follower")
+	n.Advertise, n.stall.node = address("follower"), n
 	n.trans = &transport{node: n, streams: new(streamLayer), consumer: make(chan raft.RPC), clones: &cloneGuard{node: n}}
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = "follower", hclog.NewNullLogger()

@@ -99,6 +99,13 @@ func (l *lease) quorumTime(m *storage.Membership, fencedOnly bool) time.Time {
 	return times[need-1]
 }
 
+// confirmed returns the latest time at which a quorum is known to have followed this server, or the zero time.
+func (l *lease) confirmed() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.confirmedAt
+}
+
 // holds reports whether the lease of a term is still valid.
 func (l *lease) holds(term uint64) bool {
 	if l.voided.Load() == term || time.Since(l.epoch) >= time.Duration(l.until.Load()) {

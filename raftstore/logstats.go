@@ -52,8 +52,10 @@ func (n *Node) LogStats() LogStats {
 	}
 	if _, id := n.raft.LeaderWithID(); string(id) != n.ID {
 		stats.LastContact = -1
-		if last := n.lastContact(); !last.IsZero() {
-			stats.LastContact = max(time.Since(last), n.stalledFor())
+		if last := n.lastContact(); stats.Stalled {
+			stats.LastContact = n.Status().Age
+		} else if !last.IsZero() { // autopilot's threshold is too low for the age
+			stats.LastContact = time.Since(last)
 		}
 	}
 	return stats

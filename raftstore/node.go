@@ -213,6 +213,7 @@ func (n *Node) start() error {
 	go n.trans.serve()
 	n.trans.startHeartbeats()
 	n.workers.Go(n.reads.catchUp)
+	n.workers.Go(n.reads.refreshAge)
 	go n.failover.run()
 	n.workers.Go(n.retainer.run)
 	if n.SendProbe != nil {

@@ -56,9 +56,7 @@ func (n *Node) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.R
 		defer n.timers.consistentRead.Since(time.Now())
 	}
 	point, err := n.reads.readIndex(ctx, r)
-	var queried *time.Time
 	if errors.Is(err, state.ErrNoLeader) {
-		queried = new(time.Now())
 		point, err = n.reads.queryLeader(ctx, r)
 	}
 	if err != nil {
@@ -66,9 +64,6 @@ func (n *Node) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.R
 	}
 	if err := n.reads.awaitApplied(ctx, point.Index); err != nil {
 		return state.ReadMeta{}, err
-	}
-	if queried != nil {
-		n.stall.current.Store(queried)
 	}
 	if !n.reads.replayed.Load() {
 		n.reads.replayed.Store(true)
@@ -82,7 +77,8 @@ type readBarrier struct {
 	leaderChecks                 coalesce.Group[uint64]    // coalesces verifyLeader, and yields the verified term
 	requests, consistentRequests coalesce.Group[ReadPoint] // coalesce RPCs to the leader
 	heartbeats                   heartbeatScheduler
-	replayed                     atomic.Bool // see Status.Replayed
+	replayed                     atomic.Bool               // see Status.Replayed
+	polled                       atomic.Pointer[ReadPoint] // see commitPolled
 }
 
 // readIndex returns the read index. It fails with state.ErrNoLeader on a follower.
@@ -193,7 +189,7 @@ func (s *heartbeatScheduler) schedule(voter raft.ServerID, send func()) {
 // queryLeader fetches the read index from the leader. Concurrent callers share one RPC.
 func (b *readBarrier) queryLeader(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 	n := b.node
-	if _, leader := n.raft.LeaderWithID(); n.FetchReadIndex == nil || leader == "" || string(leader) == n.ID {
+	if !b.canQueryLeader() {
 		return ReadPoint{}, state.ErrNoLeader
 	}
 	group := &b.requests
@@ -203,7 +199,7 @@ func (b *readBarrier) queryLeader(ctx context.Context, r ReadIndex) (ReadPoint, 
 	point, err := group.Do(ctx, func(callers context.Context) (ReadPoint, error) {
 		ctx, cancel := context.WithTimeout(n.ctx, n.HeartbeatTimeout)
 		defer cancel()
-		point, err := n.FetchReadIndex(ctx, ReadIndex{Consistent: r.Consistent, Sender: n.ID, Term: n.raft.CurrentTerm(), Address: n.Advertise.String()})
+		point, err := b.fetchReadIndex(ctx, r.Consistent)
 		if err == nil {
 			defer context.AfterFunc(callers, cancel)() // the disk may be slower than the callers' deadlines
 			b.advanceCommit(ctx, point)
@@ -213,6 +209,21 @@ func (b *readBarrier) queryLeader(ctx context.Context, r ReadIndex) (ReadPoint, 
 	if err != nil && ctx.Err() == nil {
 		n.Log.Debug("failed to get the read index from the leader", "error", err)
 		return ReadPoint{}, state.ErrNoLeader
+	}
+	return point, err
+}
+
+func (b *readBarrier) canQueryLeader() bool {
+	_, leader := b.node.raft.LeaderWithID()
+	return b.node.FetchReadIndex != nil && leader != "" && string(leader) != b.node.ID
+}
+
+// fetchReadIndex makes one RPC to the leader. Its response also shows how old the local state is.
+func (b *readBarrier) fetchReadIndex(ctx context.Context, consistent bool) (ReadPoint, error) {
+	n, sent := b.node, time.Now()
+	point, err := n.FetchReadIndex(ctx, ReadIndex{Consistent: consistent, Sender: n.ID, Term: n.raft.CurrentTerm(), Address: n.Advertise.String()})
+	if err == nil {
+		n.stall.confirm(commitPoint{point.Index, sent})
 	}
 	return point, err
 }

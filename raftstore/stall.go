@@ -14,43 +14,43 @@ import (
 // checksPerTimeout is how often the disk and the server's progress are checked within one disk timeout.
 const checksPerTimeout = 5
 
-// A stallDetector notices that this server no longer applies the cluster's writes. Leader contact does not show that: heartbeats
+// idleAppendInterval is the longest time that a leader lets pass between a response and its next AppendEntries.
+const idleAppendInterval = 100 * time.Millisecond
+
+// A stallDetector notices that this server does not keep up with the cluster's writes. Leader contact does not show that: heartbeats
 // need no disk and carry no commit index. A server has stalled if one of these has lasted for the disk timeout:
 //
+//   - It hears a leader, and has not applied what was committed at the start of that time.
 //   - A write of the log, the term or the vote is pending.
-//   - It hears heartbeats and stores nothing, although it lacks committed entries, fails to write the entries that it gets, or
-//     gets no AppendEntries. Even an idle leader sends one every 100 ms, unless the last one is unanswered or has failed.
 //   - It has committed entries and applies none.
 //
-// Any progress counts, however slow. A sole voter never stalls, because no write commits without it.
+// A sole voter never stalls, because no write commits without it.
 //
 // It also notices that this server cannot commit writes: its own disk hangs, or it is the leader and has committed none of its pending
 // entries for the disk timeout. Writes in flight then end with an unknown outcome, and new ones are refused.
 type stallDetector struct {
 	node *Node
 
-	requests     atomic.Uint64               // counts AppendEntries other than heartbeats
-	leaderCommit atomic.Uint64               // commit index in the last of them
-	offered      atomic.Bool                 // the last of them had entries
-	heard        atomic.Pointer[heardLeader] // the last heartbeat, acknowledged or not
-	returned     atomic.Uint64               // 1 + requests when heartbeats resumed after a long silence; 0 once caught up
-	current      atomic.Pointer[time.Time]   // the start of the last read barrier that passed on this server as a follower
-
-	since   atomic.Pointer[time.Time] // when the progress stopped; nil unless stalled
-	changes storage.Progress          // counts the starts and ends of stalls
+	fresh   freshness
+	offered atomic.Bool                 // the last AppendEntries had entries
+	heard   atomic.Pointer[heardLeader] // the last heartbeat, acknowledged or not
+	changes storage.Progress            // counts the starts and ends of stalls
 
 	serving    period // ends when this server stalls
 	committing period // ends when this server cannot commit writes
 
+	lastAppend commitPoint // the highest commit index and the last arrival; only transport.serve uses it
+
 	// Only check and checkCommits use these.
-	seenRequests                   uint64
-	storing, applying, replicating stage
+	lagging               bool
+	applying, replicating stage
 }
 
 // A heardLeader is the sender and the arrival time of a heartbeat.
 type heardLeader struct {
-	id string
-	at time.Time
+	id    string
+	at    time.Time
+	since time.Time // when the heartbeats of this leader began, or resumed after the disk timeout
 }
 
 // A stage follows the index that one step of replication has reached.
@@ -72,43 +72,70 @@ func (s *stage) isStuck() bool { return s.idle > checksPerTimeout }
 
 // observe records an AppendEntries request.
 func (d *stallDetector) observe(args *raft.AppendEntriesRequest, currentTerm uint64) {
+	now := time.Now()
 	switch {
 	case args.Term < currentTerm: // from a deposed leader
 	case isHeartbeat(args):
-		if !d.heardWithin(d.node.diskTimeout) {
-			d.returned.Store(1 + d.requests.Load())
+		heard := heardLeader{string(args.ID), now, now}
+		if last := d.heard.Load(); last != nil && last.id == heard.id && now.Sub(last.at) < d.node.diskTimeout {
+			heard.since = last.since
 		}
-		d.heard.Store(&heardLeader{string(args.ID), time.Now()})
+		d.heard.Store(&heard)
 	default:
-		d.leaderCommit.Store(args.LeaderCommitIndex)
-		d.requests.Add(1)
+		// A slow link or a pause may have delayed the request, but the leader sent it after the previous one had arrived.
+		sent := d.lastAppend.at.Add(min(idleAppendInterval, now.Sub(d.lastAppend.at)))
+		d.lastAppend = commitPoint{max(d.lastAppend.index, args.LeaderCommitIndex), now} // a new leader may know a lower index
 		d.offered.Store(len(args.Entries) > 0)
+		d.confirm(commitPoint{d.lastAppend.index, sent})
 	}
+}
+
+// confirm records what the leader had committed at a time. That proves nothing while this server fails to store entries, because
+// the commit index may not advance without it.
+func (d *stallDetector) confirm(point commitPoint) {
+	n := d.node
+	if d.offered.Load() && n.store.Disk.LastFailure() != nil {
+		return
+	}
+	applied := n.applied.Index()
+	d.fresh.record(point, func(index uint64) bool { return index <= applied || n.store.Observer.LastFSMIndex(index) <= applied })
+}
+
+// currentAt returns when the applied state last had every committed write, or when this server started.
+func (d *stallDetector) currentAt() time.Time {
+	if at := d.fresh.currentAt(d.node.applied.Index()); at.After(d.node.started) {
+		return at
+	}
+	return d.node.started
+}
+
+// isLagging reports whether this server is behind a leader that it hears. An outage does not start that, but does not end it either.
+// Nor does the leader's backoff after this server's restart start it.
+func (d *stallDetector) isLagging() bool {
+	timeout, heard := d.node.diskTimeout, d.heard.Load()
+	if d.lagging { // a lower threshold, so that the state does not flap
+		return time.Since(d.currentAt()) > timeout/2
+	}
+	return heard != nil && d.node.reads.replayed.Load() && min(heard.at.Sub(d.currentAt()), heard.at.Sub(heard.since)) > timeout
 }
 
 // check updates the stall state, and reports whether it changed. One goroutine calls it, checksPerTimeout times per disk timeout.
 func (d *stallDetector) check() (changed bool) {
 	n := d.node
-	if returned := d.returned.Load(); !d.returning() {
-		d.returned.CompareAndSwap(returned, 0)
+	if n.IsLeader() {
+		at := n.lease.confirmed()
+		if n.peers.isSoleVoter() {
+			at = time.Now()
+		}
+		d.confirm(commitPoint{n.raft.CommitIndex(), at})
 	}
-	requests, stored, applied := d.requests.Load(), n.raft.LastIndex(), n.applied.Index()
-	failing := d.offered.Load() && n.store.Disk.LastFailure() != nil // without this server, the commit index may not advance
-	missing := requests == d.seenRequests || stored < d.leaderCommit.Load() || failing
-	d.seenRequests = requests
-	// An outage is no stall, but does not end one either. Nor is the leader's backoff after this server's restart.
-	expected := (d.heardWithin(n.HeartbeatTimeout/3) && n.reads.replayed.Load()) || d.storing.isStuck()
-	d.storing.record(stored, missing && expected)
+	applied := n.applied.Index()
 	d.applying.record(applied, applied < n.store.Observer.LastFSMIndex(n.raft.CommitIndex()))
-	stalled := (n.store.Disk.Stalled.Load() || d.storing.isStuck() || d.applying.isStuck()) && !n.peers.isSoleVoter()
+	d.lagging = d.isLagging() && !n.IsLeader()
+	stalled := (d.lagging || n.store.Disk.Stalled.Load() || d.applying.isStuck()) && !n.peers.isSoleVoter()
 	if stalled == d.stalled() {
 		return false
 	}
-	var since *time.Time
-	if stalled {
-		since = new(time.Now().Add(-n.diskTimeout - n.diskTimeout/checksPerTimeout))
-	}
-	d.since.Store(since)
 	d.serving.set(!stalled)
 	d.changes.Set(d.changes.Index() + 1)
 	return true
@@ -144,14 +171,7 @@ func (n *Node) awaitIndex(ctx context.Context, index uint64) error {
 	}
 }
 
-func (d *stallDetector) stalled() bool { return d.since.Load() != nil }
-
-// returning reports whether heartbeats have resumed after a long silence, and this server has not caught up since.
-func (d *stallDetector) returning() bool {
-	returned := d.returned.Load()
-	replicated := d.requests.Load() >= returned && d.node.raft.AppliedIndex() >= d.leaderCommit.Load()
-	return returned != 0 && !replicated && !d.wasCurrentWithin(d.node.diskTimeout)
-}
+func (d *stallDetector) stalled() bool { return d.serving.ended() }
 
 // HeardLeader returns the ID of the server that last sent a heartbeat, or "". See Status.HearsLeader.
 func (n *Node) HeardLeader() string {
@@ -159,25 +179,4 @@ func (n *Node) HeardLeader() string {
 		return heard.id
 	}
 	return ""
-}
-
-// heardWithin reports whether a heartbeat has arrived within a period. A leader sends at least five per heartbeat timeout, or at
-// least one if they fail.
-func (d *stallDetector) heardWithin(period time.Duration) bool {
-	heard := d.heard.Load()
-	return heard != nil && time.Since(heard.at) < period
-}
-
-// wasCurrentWithin reports whether a read barrier has shown within a period that this server had applied all committed entries.
-func (d *stallDetector) wasCurrentWithin(period time.Duration) bool {
-	current := d.current.Load()
-	return current != nil && time.Since(*current) < period
-}
-
-// stalledFor returns the time since a stalled server last made progress, or 0.
-func (n *Node) stalledFor() time.Duration {
-	if since := n.stall.since.Load(); since != nil {
-		return time.Since(*since)
-	}
-	return 0
 }

@@ -47,16 +47,17 @@ func (n *Node) Status() Status {
 		s.KnownLeader = true
 		return s
 	}
+	now, current, heard := time.Now(), n.stall.currentAt(), n.stall.heard.Load()
 	if !stalled || n.raft.State() != raft.Leader {
-		s.Silence = time.Since(cmp.Or(n.lastContact(), n.started))
+		s.Silence = now.Sub(cmp.Or(n.lastContact(), n.started))
 	}
-	s.Age = max(s.Silence, n.stalledFor())
-	s.HearsLeader = n.stall.heardWithin(n.HeartbeatTimeout)
+	s.Age = max(s.Silence, now.Sub(current))
+	s.HearsLeader = heard != nil && now.Sub(heard.at) < n.HeartbeatTimeout // a leader sends at least one in that time
 	s.KnownLeader = !stalled && n.raft.Leader() != ""
 	switch {
 	case stalled:
-		s.Phase = Stalled
-	case s.HearsLeader && n.stall.returning():
+		s.Phase, s.Age = Stalled, max(s.Age, n.store.Disk.Pending())
+	case s.HearsLeader && heard.since.Sub(current) > n.diskTimeout: // the leader's backoff can delay replication by seconds
 		s.Phase = Returning
 	}
 	return s

@@ -185,6 +185,7 @@ func (t *transport) handleAppendEntries(call raft.RPC, args *raft.AppendEntriesR
 	}
 	t.fence.observe(args)
 	t.node.stall.observe(args, t.node.raft.CurrentTerm())
+	t.node.reads.commitPolled()
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 	if t.node.store.Healthy() {
 		if err := t.matchSnapshot(args); err != nil {

@@ -49,7 +49,7 @@ type ReadOptions struct {
 
 // ReadMeta describes how current the result of a read is.
 type ReadMeta struct {
-	LastContact time.Duration // time since the last contact with the leader; 0 on the leader
+	LastContact time.Duration // time since the server last had every committed write; 0 on the leader
 	KnownLeader bool
 	Refreshed   bool // a Stale read exceeded MaxStale and was upgraded to Default
 	// Hit reports that a cached read needed no RPC and no evaluation. The first cached read of a view is never a hit.
