@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"lictor/catalog/clusterreg"
 	"lictor/cmd/lictor/cli"
 )
 
@@ -39,7 +40,10 @@ func (d *diagnosis) compareWithAgent(ctx context.Context, self agentSelf, name s
 			continue
 		}
 		registered = true
-		if !slices.ContainsFunc(instances, func(i serviceInstance) bool { return i.Node.Node == self.Config.NodeName && i.Service.ID == id }) {
+		matches := func(i serviceInstance) bool {
+			return i.Service.ID == id && (i.Node.Node == self.Config.NodeName || i.Node.Node == clusterreg.Node)
+		}
+		if !slices.ContainsFunc(instances, matches) {
 			d.report(finding{fmt.Sprintf("service %s (%s) is registered on this agent but missing from the catalog", name, id), syncAdvice})
 		}
 	}
