@@ -49,7 +49,7 @@ func (p *rateLimiter) limitRate(r *request) error {
 		return nil
 	}
 	inTransit := r.peer.Server && r.Hops > 0 && p.route.IsRemote(r.Header)
-	if inTransit || r.betweenServers() || r.watchesLeader() || r.kind == kindTransfer {
+	if inTransit || r.betweenServers() || r.watchesLeader() || r.reportsToLeader() || r.kind == kindTransfer {
 		return nil
 	}
 	reads := r.traits.ReadOnly

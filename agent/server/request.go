@@ -78,3 +78,8 @@ func (r *request) betweenServers() bool {
 func (r *request) watchesLeader() bool {
 	return r.kind == kindStream && r.traits.Class == rpc.ClassCluster
 }
+
+// reportsToLeader reports whether the request is an agent's periodic report, whose absence the leader would take for an outage.
+func (r *request) reportsToLeader() bool {
+	return r.traits.Class == rpc.ClassCluster && !r.traits.AnyServer
+}
