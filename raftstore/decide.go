@@ -27,6 +27,7 @@ const (
 	UsePermissions            // return permissions that the caller may cache, although a read barrier has failed
 	UseAgentWrite             // authorize a write outside Raft, although a read barrier has failed
 	UseChecks                 // run the external checks that the local state lists
+	UseElection               // start or support an election, although the leader accepts connections or sends heartbeats
 )
 
 // An Action is how a server meets a Need.
@@ -66,6 +67,8 @@ func (s Status) Decide(n Need) Action {
 	case UseAgentWrite: // without a leader it is served, because ending an outage takes writes such as join, force-leave and reload
 		lagging := !s.Leading && s.KnownLeader && s.Silence < n.Waited
 		return refuseIf(lagging || s.leftBehind())
+	case UseElection: // also while stalled, which the leader may have caused
+		return refuseIf(!s.LeaderDegraded)
 	case UseChecks:
 		return refuseIf(!s.Replayed || s.Phase != Following)
 	}

@@ -22,6 +22,7 @@ var statusColumns = []struct {
 	{"Returning", Status{Phase: Returning, Replayed: true, KnownLeader: true, HearsLeader: true, Age: time.Minute}},
 	{"Stalled", Status{Phase: Stalled, Replayed: true, HearsLeader: true, Age: time.Minute}},
 	{"Stalled, no leader", Status{Phase: Stalled, Replayed: true, Silence: time.Minute, Age: time.Minute}},
+	{"Degraded leader", Status{Replayed: true, KnownLeader: true, HearsLeader: true, LeaderDegraded: true}},
 }
 
 func readNeed(mode state.Consistency, maxStale time.Duration, caller state.Caller) Need {
@@ -50,6 +51,7 @@ var needRows = []struct {
 	{"Permissions, after a failed barrier", Need{Use: UsePermissions}},
 	{"Agent write, after a failed barrier", Need{Use: UseAgentWrite, Waited: time.Second}},
 	{"External checks", Need{Use: UseChecks}},
+	{"Replace a live leader", Need{Use: UseElection}},
 }
 
 // The expected decisions are the table in the manual.

@@ -117,7 +117,7 @@ func (f *failover) hasFailed(leader raft.ServerID) bool {
 	return f.leaderDegraded() || errors.Is(f.dialLeader(leader), syscall.ECONNREFUSED)
 }
 
-func (f *failover) leaderDegraded() bool { return f.node.monitor.leaderDegraded() }
+func (f *failover) leaderDegraded() bool { return f.node.Decide(UseElection) == Serve }
 
 // dialLeader opens and closes a connection to the leader, and returns the dial error.
 func (f *failover) dialLeader(leader raft.ServerID) error {

@@ -33,6 +33,8 @@ type Status struct {
 	KnownLeader bool
 	// HearsLeader means that another server has recently sent heartbeats. It stays accurate while Raft waits for the disk.
 	HearsLeader bool
+	// LeaderDegraded means that a quorum of healthy voters, including this one, finds the leader slow or unreachable. See peerMonitor.
+	LeaderDegraded bool
 	// Silence is the time since the last contact with a leader, or since the server started.
 	Silence time.Duration
 	// Age is how long ago the applied state last had every committed write. It is at least Silence.
@@ -54,6 +56,7 @@ func (n *Node) Status() Status {
 	s.Age = max(s.Silence, now.Sub(current))
 	s.HearsLeader = heard != nil && now.Sub(heard.at) < n.HeartbeatTimeout // a leader sends at least one in that time
 	s.KnownLeader = !stalled && n.raft.Leader() != ""
+	s.LeaderDegraded = n.monitor.leaderDegraded()
 	switch {
 	case stalled:
 		s.Phase, s.Age = Stalled, max(s.Age, n.store.Disk.Pending())
