@@ -61,6 +61,7 @@ func (n *Node) gauges(emit telemetry.Emit) {
 	emit("server.isLeader", isLeader)
 	emit("raft.applied_index", float64(n.raft.AppliedIndex()))
 	emit("raft.last_index", float64(n.raft.LastIndex()))
+	emit("raft.applied_age", float64(n.Status().Age.Milliseconds()))
 	n.monitor.gauges(emit)
 }
 
