@@ -60,6 +60,8 @@ type application struct {
 	token    string
 	expected atomic.Pointer[expectation] // its address in discovery, or ""; nil if unknown
 
+	incidentDue atomic.Bool // ends serve early, so that the next incident begins
+
 	// Only the application's goroutine uses the fields below.
 	moves         int
 	listener      net.Listener
@@ -114,6 +116,7 @@ func (s *simulation) startApplications() {
 func (a *application) live() {
 	for a.serve(between(a.rng, 5*time.Second, 150*time.Second)) {
 		a.expected.Store(nil)
+		a.incidentDue.Store(false)
 		pick(a.rng, incidents)(a)
 		a.serve(pick(a.rng, []time.Duration{5 * time.Second, 45 * time.Second, 75 * time.Second, 100 * time.Second}))
 		for a.unsettled && a.outages.anyOpen() && a.serve(time.Second) {
@@ -252,6 +255,9 @@ func (a *application) serve(d time.Duration) bool {
 	for end := time.Now().Add(d); time.Now().Before(end); a.heartbeatIfDue() {
 		if !a.sleep(min(time.Second, time.Until(end))) {
 			return false
+		}
+		if e := a.expected.Load(); e != nil && e.guarantee == healthyStays && a.incidentDue.Load() {
+			break
 		}
 		if now := a.restores.Load(); now != restores && now%2 == 0 && a.registry != inCluster {
 			break

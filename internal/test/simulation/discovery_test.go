@@ -52,7 +52,7 @@ func (c *client) anyService() registry { return pick(c.rng, c.applications).regi
 func (c *client) lookUpApplications(*process, string) bool {
 	service := c.anyService()
 	if c.oneIn(2) {
-		return c.lookUpName(service, string(service)+".service.consul.")
+		return c.lookUpName(c.anyLocalAgent(), service, string(service)+".service.consul.")
 	}
 	n, sent, path := c.anyLocalAgent(), time.Now(), "/v1/health/service/"+string(service)+"?passing&"+pick(c.rng, readModes)
 	var instances []listedInstance
@@ -63,8 +63,8 @@ func (c *client) lookUpApplications(*process, string) bool {
 	return true
 }
 
-func (c *client) lookUpName(service registry, name string) bool {
-	n, sent := c.anyLocalAgent(), time.Now()
+func (s *simulation) lookUpName(n *node, service registry, name string) bool {
+	sent := time.Now()
 	reply, err := n.process.Load().resolve(name, dns.TypeA)
 	if err != nil {
 		return false
@@ -75,7 +75,7 @@ func (c *client) lookUpName(service registry, name string) bool {
 			addresses = append(addresses, a.A.String())
 		}
 	}
-	c.observeDiscovery(service, addresses, n, sent, name)
+	s.observeDiscovery(service, addresses, n, sent, name)
 	return true
 }
 
@@ -126,7 +126,7 @@ func (s *simulation) setUpQueries() {
 func (c *client) executeQuery(*process, string) bool {
 	service := c.anyService()
 	if c.oneIn(2) {
-		return c.lookUpName(service, string(service)+".query.consul.")
+		return c.lookUpName(c.anyLocalAgent(), service, string(service)+".query.consul.")
 	}
 	n, sent, path := c.anyLocalAgent(), time.Now(), "/v1/query/"+string(service)+"/execute?"+pick(c.rng, readModes)
 	var result struct{ Nodes []listedInstance }

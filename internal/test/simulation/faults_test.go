@@ -23,13 +23,16 @@ var faults = []fault{
 	{name: "delay and drop packets of", scope: oneAgent, inject: (*simulation).degradeLink},
 	{name: "hang the disk of", scope: oneAgent, server: true, inject: func(_ *simulation, n *node) { n.Disk.SetHung(true) }},
 	{name: "fill the disk of", scope: oneAgent, server: true, inject: func(_ *simulation, n *node) { n.diskFailed = true; n.Disk.SetFull(true) }},
+	{name: "slow the disk of", scope: oneAgent, server: true, partial: true, inject: (*simulation).slowDisk},
+	{name: "slow the link of", scope: oneAgent, server: true, partial: true, inject: (*simulation).slowLink},
+	{name: "cut one direction of", scope: oneAgent, server: true, partial: true, inject: (*simulation).cutOneDirection},
+	{name: "block the server port of", scope: oneAgent, server: true, partial: true, inject: blockPort(serverPort)},
+	{name: "block the gossip port of", scope: oneAgent, server: true, partial: true, inject: blockPort(gossipPort)},
 	{name: "cut the servers off from all client agents beside", scope: allClients, inject: (*simulation).cutClientsFromServers},
 	{name: "drop packets of all client agents beside", scope: allClients, inject: (*simulation).reorderResponses},
 	{name: "kill all servers and restart only", scope: quorum, server: true, inject: (*simulation).restartWithoutQuorum},
 	{name: "cut the power of all servers in the datacenter of", scope: quorum, inject: (*simulation).powerOffServers},
 	{name: "cut random links one way in the datacenter of", scope: quorum, inject: (*simulation).cutOneWay},
-	// A leader whose disk is slow, but does not count as stalled, delays every write.
-	{name: "slow the disk of", scope: quorum, server: true, inject: func(s *simulation, n *node) { n.Disk.SetDelay(between(s.rng, 0, 7*time.Second)) }},
 	{name: "cut the WAN of", needs: federation, inject: func(s *simulation, _ *node) { s.Partition(1, 2) }},
 	{name: "transfer leadership in the datacenter of", inject: (*simulation).transferLeadership},
 	{name: "reload", inject: func(_ *simulation, n *node) { n.request("PUT", "/v1/agent/reload", "") }},
@@ -43,12 +46,13 @@ var faults = []fault{
 }
 
 type fault struct {
-	name   string
-	scope  scope
-	server bool   // needs a server
-	alone  bool   // an operator's action, which needs a healthy cluster
-	needs  string // a feature
-	inject func(s *simulation, n *node)
+	name    string
+	scope   scope
+	server  bool   // needs a server
+	alone   bool   // an operator's action, which needs a healthy cluster
+	partial bool   // leaves a server working a little, which shows only in a long round
+	needs   string // a feature
+	inject  func(s *simulation, n *node)
 }
 
 // A scope says for whom a fault suspends the guarantees. The zero value is nobody.
@@ -73,22 +77,54 @@ func shareOfFaults(seed uint64) (share []fault) {
 	return share
 }
 
-// injectFaults runs a short round for each fault in the seed's share. Among them is a round that lasts longer than the bounds,
-// with a fault under which the guarantees hold.
+// injectFaults runs a short round for each fault in the seed's share. Among them is a round that lasts longer than the bounds: that of
+// the first partial fault, or else an additional one with any fault under which the guarantees hold.
 func (s *simulation) injectFaults() {
-	long := s.rng.IntN(len(s.faults))
+	long := s.firstPartialFault()
+	if long < 0 {
+		long = s.rng.IntN(len(s.faults))
+	}
 	for i, f := range s.faults {
+		if i == long && f.partial {
+			s.runLongRound(f)
+			continue
+		}
 		if i == long {
-			s.recover()
-			minority := s.pickFault(func(f fault) bool { return f.scope != 0 && f.scope != quorum })
-			s.runRound(minority, between(s.rng, 45*time.Second, 110*time.Second))
-			s.recover()
+			s.runLongRound(s.pickFault(func(f fault) bool { return f.scope != 0 && f.scope != quorum && !f.partial }))
 		}
 		if f.alone || s.rng.IntN(2) == 0 {
 			s.recover()
 		}
 		s.runRound(f, between(s.rng, 0, 14*time.Second))
 	}
+	s.recover()
+}
+
+// firstPartialFault returns an index of p.faults, or -1.
+func (p *plan) firstPartialFault() int {
+	return slices.IndexFunc(p.faults, func(f fault) bool { return f.partial })
+}
+
+// runLongRound revokes a token and fails an application early in the round, so that their bounds can pass while the fault lasts.
+func (s *simulation) runLongRound(f fault) {
+	s.recover()
+	c := s.newClient()
+	s.clients.Go(func() { c.grantAndRevoke(c.localAgents(), false) })
+	victim, round := pick(s.rng, s.applications), s.heals.Load()
+	s.clients.Go(func() {
+		c.sleep(5 * time.Second)
+		victim.incidentDue.Store(true)
+		for c.sleep(5*time.Second) && s.heals.Load() == round {
+			for _, n := range s.localAgents() {
+				s.clients.Go(func() { s.lookUpName(n, victim.registry, string(victim.registry)+".service.consul.") })
+			}
+		}
+	})
+	shortest := 45 * time.Second
+	if f.partial {
+		shortest = backlogTime
+	}
+	s.runRound(f, between(s.rng, shortest, 100*time.Second))
 	s.recover()
 }
 
@@ -101,7 +137,7 @@ func (s *simulation) runRound(first fault, length time.Duration) {
 	n := s.pickNode(first)
 	s.inject(first, n)
 	if !first.alone {
-		if s.rng.IntN(2) == 0 {
+		if s.rng.IntN(2) == 0 && (!first.partial || s.rng.IntN(2) == 0) { // a second fault often hides a partial one
 			isLong := length > propagationBound
 			second := s.pickFault(func(f fault) bool { return !f.alone && (!isLong || f.scope != quorum) })
 			other := s.pickNode(second)
@@ -116,11 +152,11 @@ func (s *simulation) runRound(first fault, length time.Duration) {
 	time.Sleep(between(s.rng, 0, 4*time.Second))
 }
 
-// pickNode prefers the primary datacenter, in which the bounds are checked, and leaders.
+// pickNode prefers the primary datacenter, in which the bounds are checked, and leaders, except for a partial fault.
 func (s *simulation) pickNode(f fault) *node {
 	dc := pick(s.rng, append([]string{primary}, s.datacenters()...))
 	n := pick(s.rng, s.nodesWhere(func(n *node) bool { return n.dc == dc && (n.Server || !f.server) }))
-	if leader := s.leader(dc); leader != nil && n.Server && s.rng.IntN(3) == 0 {
+	if leader := s.leader(dc); leader != nil && n.Server && !f.partial && s.rng.IntN(3) == 0 {
 		return leader
 	}
 	return n
@@ -138,7 +174,11 @@ func (s *simulation) leader(dc string) *node {
 
 func (s *simulation) inject(f fault, n *node) {
 	time.Sleep(between(s.rng, 0, 2*time.Second))
-	s.history.note("%s %s", f.name, n.Name)
+	role := ""
+	if n == s.leader(n.dc) {
+		role = ", the leader"
+	}
+	s.history.note("%s %s%s", f.name, n.Name, role)
 	s.faulty.Store(true)
 	switch f.scope {
 	case oneAgent, silentAgent:
@@ -182,6 +222,7 @@ func (s *simulation) heal() {
 		s.Net.Resume(n.Addr)
 		s.Net.Delay(n.Addr, 0)
 		s.Net.Loss(n.Addr, 0)
+		s.Net.Throttle(n.Addr, 0)
 		n.Disk.SetDelay(0)
 		n.Disk.SetHung(false)
 		n.Disk.SetFull(false)

@@ -157,8 +157,8 @@ func onOneServer(hcl, others string) func(*rand.Rand) agentSettings {
 	}
 }
 
-// coreSettings mostly uses the default Raft timing. Snapshots are frequent and logs short, so that servers restart from snapshots
-// and install them. The limits differ between agents.
+// coreSettings mostly uses the default Raft timing. Snapshots are frequent and logs often short, so that servers restart from
+// snapshots and install them. The limits differ between agents.
 func coreSettings(rng *rand.Rand) agentSettings {
 	multiplier := pick(rng, []int{1, 5, 5})
 	return func(string) string {
@@ -168,7 +168,7 @@ func coreSettings(rng *rand.Rand) agentSettings {
 			locality { region = "r" zone = "z" }
 			dns_config { use_weights = true prefer_locality = true allow_stale = %t }
 			acl { enabled = true default_policy = "deny" token_ttl = %q tokens { initial_management = %[6]q agent = %[6]q default = %[6]q } }`,
-			multiplier, pick(rng, []int{64, 256}), pick(rng, []int{32, 512}), rng.IntN(4) > 0, pick(rng, []string{"30s", "5s"}), managementToken)
+			multiplier, pick(rng, []int{64, 256}), pick(rng, []int{32, 512, 10000, 10000}), rng.IntN(4) > 0, pick(rng, []string{"30s", "5s"}), managementToken)
 	}
 }
 

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"time"
 )
@@ -11,37 +12,40 @@ var guardedPaths = []string{"/v1/kv/guarded?", "/v1/agent/service/web?"}
 
 const guardedRules = `key \"guarded\" { policy = \"read\" } service \"web\" { policy = \"read\" }`
 
-// revokeAccess creates a token, uses it, and ends its access in one of four ways. It keeps using it past the bound.
 func (c *client) revokeAccess() {
 	for c.pause(0, 3*time.Second) {
-		name, expires := "guarded-"+c.unique(), c.oneIn(3)
-		policy, created, ok := c.grantAccess(name, expires)
-		if !ok {
-			continue
-		}
-		users := []*node{pick(c.rng, c.owners()), c.anyLocalAgent()}
-		if expires {
-			c.useAcrossExpiry(created)
-			for time.Since(created.ExpirationTime) < tokenCacheTTL/2 && c.pause(0, 4*time.Second) {
-				n, sent := pick(c.rng, users), time.Now()
-				if path, got := c.tryAccess(n, created.SecretID); sent.After(created.ExpirationTime) {
-					c.require(expiredIsRefused, got != granted, "%s at %s accepts a token %s after it expired", path, n.Name, sent.Sub(created.ExpirationTime))
-				}
+		c.grantAndRevoke([]*node{pick(c.rng, c.owners()), c.anyLocalAgent()}, c.oneIn(3))
+	}
+}
+
+// grantAndRevoke creates a token, uses it, and ends its access in one of four ways. It keeps using it past the bound.
+func (c *client) grantAndRevoke(users []*node, expires bool) {
+	name := "guarded-" + c.unique()
+	policy, created, ok := c.grantAccess(name, expires)
+	if !ok {
+		return
+	}
+	if expires {
+		c.useAcrossExpiry(created)
+		for time.Since(created.ExpirationTime) < tokenCacheTTL/2 && c.pause(0, 4*time.Second) {
+			n, sent := pick(c.rng, users), time.Now()
+			if path, got := c.tryAccess(n, created.SecretID); sent.After(created.ExpirationTime) {
+				c.require(expiredIsRefused, got != granted, "%s at %s accepts a token %s after it expired", path, n.Name, sent.Sub(created.ExpirationTime))
 			}
-			continue
 		}
-		c.useAccess(users, created.SecretID, nil, between(c.rng, 2*time.Second, 15*time.Second))
-		revocation := pick(c.rng, []struct{ method, path, body string }{
-			{"DELETE", "/v1/acl/token/" + created.AccessorID, ""},
-			{"DELETE", "/v1/acl/policy/" + policy, ""},
-			{"PUT", "/v1/acl/policy/" + policy, fmt.Sprintf(`{"Name": %q}`, name)},
-		})
-		if c.anyLocalAgent().request(revocation.method, revocation.path, revocation.body).ok() {
-			c.history.remark("%s: %s %s", name, revocation.method, revocation.path)
-			e := &expectation{guarantee: revokedIsRefused, subject: name, want: denied, since: time.Now(),
-				bound: tokenCacheTTL + propagationBound, irreversible: true}
-			c.useAccess(users, created.SecretID, e, e.bound+15*time.Second)
-		}
+		return
+	}
+	c.useAccess(users, created.SecretID, nil, between(c.rng, 2*time.Second, 15*time.Second))
+	revocation := pick(c.rng, []struct{ method, path, body string }{
+		{"DELETE", "/v1/acl/token/" + created.AccessorID, ""},
+		{"DELETE", "/v1/acl/policy/" + policy, ""},
+		{"PUT", "/v1/acl/policy/" + policy, fmt.Sprintf(`{"Name": %q}`, name)},
+	})
+	if c.anyLocalAgent().request(revocation.method, revocation.path, revocation.body).ok() {
+		c.history.remark("%s: %s %s", name, revocation.method, revocation.path)
+		e := &expectation{guarantee: revokedIsRefused, subject: name, want: denied, since: time.Now(),
+			bound: tokenCacheTTL + propagationBound, irreversible: true}
+		c.useAccess(users, created.SecretID, e, e.bound+15*time.Second)
 	}
 }
 
@@ -74,10 +78,15 @@ func (c *client) grantAccess(name string, expires bool) (policyID string, create
 }
 
 func (c *client) useAccess(users []*node, secret string, e *expectation, d time.Duration) {
-	for end := time.Now().Add(d); time.Now().Before(end) && c.pause(0, 4*time.Second); {
-		n, sent := pick(c.rng, users), time.Now()
-		path, got := c.tryAccess(n, secret)
-		c.observe(e, n, sent, path, got)
+	for end := time.Now().Add(d); time.Now().Before(end) && c.pause(0, 6*time.Second); {
+		for _, n := range users {
+			user := &client{c.simulation, rand.New(rand.NewPCG(c.seed, c.rng.Uint64()))}
+			c.clients.Go(func() { // a faulty agent must not delay the requests to the others
+				sent := time.Now()
+				path, got := user.tryAccess(n, secret)
+				c.observe(e, n, sent, path, got)
+			})
+		}
 	}
 }
 

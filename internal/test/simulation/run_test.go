@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ var (
 	duration    = flag.Duration("duration", 0, "run the fixed seeds, then new ones for this long")
 	givenSeed   = flag.Uint64("seed", 0, "repeat this seed in TestNewSeeds")
 	firstSeed   = flag.Uint64("from", 0, "run consecutive seeds from this one in TestNewSeeds, instead of random ones")
+	onlyFault   = flag.String("fault", "", "in TestNewSeeds, run only the seeds whose long round has a partial fault with this text in its name")
 	allFeatures = flag.Bool("all-features", false, "in TestNewSeeds, turn every feature on")
 )
 
@@ -50,13 +52,17 @@ func TestNewSeeds(t *testing.T) {
 	if *duration == 0 {
 		t.Skip("run with make simulate")
 	}
-	runs, failures, total := uint64(0), 0, newTally()
-	for start := time.Now(); time.Since(start) < *duration; runs++ {
+	runs, failures, total := 0, 0, newTally()
+	for start, drawn := time.Now(), uint64(0); time.Since(start) < *duration; drawn++ {
 		seed := cmp.Or(*givenSeed, 1+rand.Uint64N(1e9))
 		if *firstSeed != 0 {
-			seed = *firstSeed + runs
+			seed = *firstSeed + drawn
 		}
-		if !runSeed(t, newPlan(seed, *allFeatures), total) {
+		p := newPlan(seed, *allFeatures)
+		if i := p.firstPartialFault(); *onlyFault != "" && (i < 0 || !strings.Contains(p.faults[i].name, *onlyFault)) {
+			continue
+		}
+		if runs++; !runSeed(t, p, total) {
 			failures++
 		}
 	}
