@@ -154,7 +154,10 @@ func (c *Client) WatchLeader(ctx context.Context) {
 		changed := route.Servers.Changed()
 		t, ok := route.Servers.Best()
 		if ok {
-			err := route.Stream(ctx, t, rpc.Header{}, router.LeaderMethod, nil, c.setLeader)
+			err := c.watchLeaderAt(ctx, t)
+			if errors.Is(err, context.Canceled) {
+				continue
+			}
 			c.leader.Store(nil)
 			if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
 				c.cfg.Routing.Log.Debug("leader subscription failed", "server", t.Address, "error", err)
@@ -164,17 +167,39 @@ func (c *Client) WatchLeader(ctx context.Context) {
 	}
 }
 
-// setLeader records the leader's ID. An empty ID means no leader.
-func (c *Client) setLeader(id []byte) error {
-	t, ok := c.Router.Servers.Find(string(id))
+// preferenceInterval is how often the leader subscription checks that it uses the preferred server.
+const preferenceInterval = 2 * time.Second
+
+// watchLeaderAt subscribes at one server, and returns context.Canceled once the agent prefers another healthy one. The preferred
+// server gets the stale reads and resolves tokens, and this subscription notices when it loses its leader.
+func (c *Client) watchLeaderAt(ctx context.Context, t rpc.Target) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		for retry.Sleep(ctx, preferenceInterval) == nil {
+			if best, ok := c.Router.Servers.Best(); ok && best != t && !t.IsConsul() && c.Router.Servers.IsHealthy(best.ID) {
+				cancel()
+			}
+		}
+	}()
+	return c.Router.Stream(ctx, t, rpc.Header{}, router.LeaderMethod, nil, func(id []byte) error {
+		c.setLeader(string(id), t)
+		return nil
+	})
+}
+
+// setLeader records the leader's ID, as a server has reported it. An empty ID means no leader.
+func (c *Client) setLeader(id string, reporter rpc.Target) {
+	t, ok := c.Router.Servers.Find(id)
 	if !ok {
 		c.leader.Store(nil)
-		return nil
+		return
 	}
-	c.leader.Store(&t)
-	c.Router.Servers.LeaderChanged()
-	c.cfg.OnLeader()
-	return nil
+	old := c.leader.Swap(&t)
+	c.Router.Servers.LeaderChanged(id, reporter.ID)
+	if old == nil || *old != t {
+		c.cfg.OnLeader()
+	}
 }
 
 // Save implements httpapi.Snapshots.

@@ -85,7 +85,7 @@ func TestNewLeaderIsPreferred(t *testing.T) {
 	if got, _ := r.LeaderOrBest(); got.ID != "id-2" {
 		t.Errorf("chose %s, which recently had no leader", got.ID)
 	}
-	r.Servers.LeaderChanged()
+	r.Servers.LeaderChanged("id-1")
 	if got, _ := r.LeaderOrBest(); got.ID != "id-1" {
 		t.Errorf("chose %s, want the new leader", got.ID)
 	}

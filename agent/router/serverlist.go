@@ -190,12 +190,17 @@ func (r *ServerList) Changed() <-chan struct{} {
 	return r.changed
 }
 
-// LeaderChanged notifies waiters and clears the leaderless marks, which every election causes.
-func (r *ServerList) LeaderChanged() {
+// LeaderChanged notifies waiters and clears the leaderless marks of the servers that are known to have a leader. It rechecks the
+// others: every election causes such marks, but a partitioned server must keep its own.
+func (r *ServerList) LeaderChanged(withLeader ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for id := range r.leaderless {
+	for _, id := range withLeader {
 		clearFailure(r.leaderless, id)
+	}
+	for _, f := range r.leaderless {
+		f.backoff = retry.Backoff{Min: MaxBackoff, Max: maxReprobeDelay}
+		f.timer.Reset(f.backoff.Next())
 	}
 	r.notifyWaiters()
 }
