@@ -390,6 +390,7 @@ func addMaintenanceRequest(t *testing.T, s *testAgent) *catalog.MaintenanceReque
 var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.Probe", "Raft.ReadIndex",
 	"Quota.Local", "ClusterRegistration.Report", "Operator.ServerSettings",
 	"Raft.Digest", "Raft.PublishVerifyReport", "ServerChecks.Renew", "ServerChecks.Report", // only servers can call them
+	"Gossip.PingServers",                                       // only servers can call it
 	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // the intro token authorizes them
 	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCMethodList", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.TokenLinks", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // bootstrap, login, or only the caller's own token
 
@@ -501,6 +502,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(raftstore.ProbeMethod, raftstore.ProbeRequest{}))
 	add(method(raftstore.ReadIndexMethod, raftstore.ReadIndex{}))
 	add(method(server.InviteMethod, nil))
+	add(method(gossip.PingServersMethod, struct{}{}))
 	add(method(ca.AutoConfigMethod, ca.AutoConfigRequest{}))
 	add(method(ca.AgentTokenMethod, ca.AutoConfigRequest{}))
 	add(method(ca.SignCSRMethod, foreignServiceCSR()))

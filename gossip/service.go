@@ -18,6 +18,10 @@ import (
 var KeyringMethod = rpc.Method[KeyringRequest, []KeyringResponse]{Name: "Operator.Keyring", AnyServer: true, Idempotent: true, Stateless: true,
 	Barrier: rpc.WriteBarrier, Class: rpc.ClassOperator}
 
+// PingServersMethod reports whether a server reaches any other server by LAN gossip. Releases before 0.5.0 lack it.
+var PingServersMethod = rpc.Method[struct{}, bool]{Name: "Gossip.PingServers", AnyServer: true, Idempotent: true, ServersOnly: true,
+	ReadOnly: true, BeforeRestore: true}
+
 // KeyringOperation selects the action of a KeyringRequest.
 type KeyringOperation string
 
@@ -56,10 +60,16 @@ func (r *KeyringResponse) PoolName() string {
 	return r.Datacenter + " (LAN)"
 }
 
-// A Service handles KeyringMethod on a server.
+// A Service handles this package's RPC methods on a server.
 type Service struct {
 	LAN, WAN   *Pool // WAN may be nil
 	Datacenter string
+}
+
+// PingServers serves PingServersMethod. It requires no ACL permission.
+func (s *Service) PingServers(context.Context, acl.Authorizer, *struct{}) (bool, error) {
+	others := slices.DeleteFunc(s.LAN.Members(), func(m Member) bool { return !m.IsServer() || m.Status == StatusLeft || m.Name == s.LAN.cfg.NodeName })
+	return len(s.LAN.Responding(others)) > 0, nil
 }
 
 // Keyring applies an operation to the WAN pool and then the LAN pool. If either fails, it returns one error that lists every

@@ -123,6 +123,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, coordinate.DatacentersMethod, s.coordinate.ListDatacenters)
 	rpc.Handle(r, userevent.FireMethod, s.event.Fire)
 	rpc.Handle(r, gossip.KeyringMethod, s.gossip.Keyring)
+	rpc.Handle(r, gossip.PingServersMethod, s.gossip.PingServers)
 	rpc.Handle(r, kv.PutMethod, s.kv.Put)
 	rpc.Handle(r, kv.DeleteMethod, s.destructive.deleteKeys)
 	rpc.Handle(r, kv.SearchMethod, s.kvSearch.Search)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"lictor/agent/federation"
+	"lictor/agent/router"
 	"lictor/catalog"
 	"lictor/gossip"
 	"lictor/internal/retry"
@@ -34,22 +35,25 @@ type reconciler struct {
 	metrics              *telemetry.Registry
 
 	node       raftNode
+	route *router.Router
 	federation *federation.Federation
 	events     chan gossip.Event
 	grace      rejoinGrace     // used only by run
-	disputed   map[string]bool // members that gossip reports as failed, but that respond; used only by run
+	disputed   map[string]bool // members that gossip reports as failed, without confirmation; used only by run
+	steppedDown time.Time // the last attempt; used only by run
 }
 
 func (s *Server) newReconciler() *reconciler {
 	return &reconciler{nodeName: s.Settings.Node.Name, datacenter: s.Settings.Node.Datacenter, advertise: s.Settings.Network.Endpoints.Advertise,
 		started: s.Started, catalogNode: s.CatalogNode, tags: s.Tags, lan: s.LAN, log: s.Log, metrics: s.Metrics,
-		node: s.Raft, federation: s.Federation, events: make(chan gossip.Event, 1024)}
+		node: s.Raft, route: s.Router, federation: s.Federation, events: make(chan gossip.Event, 1024)}
 }
 
 // raftNode is the part of raftstore.Node that the reconciler uses.
 type raftNode interface {
 	state.Log
 	Servers() ([]raftstore.Server, uint64, error)
+	StepDown(ctx context.Context) error
 }
 
 // The check and service texts match Consul.
@@ -166,16 +170,24 @@ func (rc *reconciler) isPassing(node string) bool {
 // confirmFailures marks members as failed unless they respond to a ping. An agent that was cut off declares healthy members
 // failed, and spreads that when it returns. They refute it within moments, but a critical serfHealth would have ended their sessions.
 func (rc *reconciler) confirmFailures(ctx context.Context, failed []gossip.Member) {
-	responding := rc.lan.Responding(failed)
+	before := rc.disputed
+	rc.disputed = map[string]bool{}
+	if len(failed) == 0 {
+		return
+	}
+	voters := rc.otherVoters(rc.lan.Members())
+	responding := rc.lan.Responding(slices.Concat(failed, voters))
+	canJudge := rc.canJudgeMembers(ctx, voters, responding)
 	for _, m := range failed {
-		switch {
-		case !responding[m.Name]:
+		if canJudge && !responding[m.Name] {
 			rc.reconcileMember(ctx, m)
-		case !rc.disputed[m.Name]:
+			continue
+		}
+		rc.disputed[m.Name] = true
+		if responding[m.Name] && !before[m.Name] {
 			rc.log.Info("gossip reports a member as failed, but it responds: leaving it passing", "node", m.Name)
 		}
 	}
-	rc.disputed = responding
 }
 
 // reconcileMember updates the catalog for one member. It ignores members that are neither Lictor nor Consul agents.

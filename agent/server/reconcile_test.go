@@ -30,6 +30,8 @@ func (l *racingLog) Apply(ctx context.Context, cmd state.Command) (any, error) {
 
 func (*racingLog) Servers() ([]raftstore.Server, uint64, error) { return nil, 0, nil }
 
+func (*racingLog) StepDown(context.Context) error { return nil }
+
 func TestReconcilePreservesConcurrentAntiEntropySync(t *testing.T) {
 	const id, otherID = "7f2c5a3e-0000-4000-8000-000000000001", "7f2c5a3e-0000-4000-8000-000000000002"
 	node := func(id, address, zone string) *catalog.Node {

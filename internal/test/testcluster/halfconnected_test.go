@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -29,6 +30,40 @@ func TestClientAvoidsServerWithoutLeader(t *testing.T) {
 			c.Heal()
 			c.WaitStable()
 			c.Sleep(30 * time.Second)
+		}
+	})
+}
+
+func (c *Cluster) blockGossip(n *Node) {
+	c.Net.BlockIncoming(n.Addr, 8301)
+	c.Net.BlockOutgoing(n.Addr, 8301)
+}
+
+// createSessionOn creates a session that ends if the node fails or is deregistered, and returns a function that checks it.
+func (c *Cluster) createSessionOn(n *Node) (expectValid func()) {
+	c.Eventually("a session is created", func() bool {
+		return c.Leader().Request("PUT", "/v1/session/create", fmt.Sprintf(`{"Node": %q}`, n.Name)).OK()
+	})
+	return func() {
+		if !strings.Contains(c.Leader().Get("/v1/session/node/"+n.Name), `"ID"`) {
+			c.Errorf("the healthy node %s lost its session", n.Name)
+		}
+	}
+}
+
+func TestLeaderWithoutGossipFailsNoHealthyNode(t *testing.T) {
+	Run(t, 3, 2, "", func(c *Cluster) {
+		old := c.Leader()
+		defer c.createSessionOn(c.Node("c1"))()
+		defer c.createSessionOn(c.Follower())()
+		c.blockGossip(old)
+		c.Node("c2").Kill()
+		c.Sleep(time.Minute)
+		if !strings.Contains(c.Node("c1").Get("/v1/health/node/c2"), "critical") {
+			c.Error("the dead agent is still passing")
+		}
+		if c.Leader() == old {
+			c.Error("the server without gossip is still the leader")
 		}
 	})
 }
