@@ -109,6 +109,9 @@ func (s *Service) logRejections(cluster State, logged map[string]string) {
 func (s *Service) applyAll(ctx context.Context, changes []change) (changed bool) {
 	log := s.Node.Log
 	for _, c := range changes {
+		if c.action == removeServer && c.server.Status == failedStatus && s.followsLeader(ctx, c.server) {
+			continue
+		}
 		attrs := []any{"server", c.server.ID, "name", c.server.Name, "address", c.server.Address, "reason", c.reason}
 		if err := s.apply(ctx, c); err != nil {
 			if ctx.Err() == nil && rpc.CodeOf(err) != rpc.NoLeader {
@@ -120,6 +123,17 @@ func (s *Service) applyAll(ctx context.Context, changes []change) (changed bool)
 		changed = true
 	}
 	return changed
+}
+
+// followsLeader reports whether a server responds and has recent leader contact, so that it is not dead whatever gossip says.
+func (s *Service) followsLeader(ctx context.Context, x *ServerState) bool {
+	if s.FetchStats == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxInterval)
+	defer cancel()
+	stats, err := s.FetchStats(ctx, x.Member)
+	return err == nil && stats.LastContact >= 0 && stats.LastContact < s.Node.HeartbeatTimeout
 }
 
 // apply executes one change.

@@ -67,3 +67,14 @@ func TestLeaderWithoutGossipFailsNoHealthyNode(t *testing.T) {
 		}
 	})
 }
+
+func TestAutopilotKeepsServerThatFailsOnlyInGossip(t *testing.T) {
+	Run(t, 4, 0, "", func(c *Cluster) {
+		n := c.Follower()
+		c.blockGossip(n)
+		c.Sleep(40 * time.Second)
+		if peers := c.Leader().Get("/v1/status/peers"); !strings.Contains(peers, n.Addr) {
+			c.Errorf("%s was removed although it replicates the log: %s", n.Addr, peers)
+		}
+	})
+}
