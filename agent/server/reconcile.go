@@ -34,13 +34,13 @@ type reconciler struct {
 	log                  *slog.Logger
 	metrics              *telemetry.Registry
 
-	node       raftNode
-	route *router.Router
-	federation *federation.Federation
-	events     chan gossip.Event
-	grace      rejoinGrace     // used only by run
-	disputed   map[string]bool // members that gossip reports as failed, without confirmation; used only by run
-	steppedDown time.Time // the last attempt; used only by run
+	node        raftNode
+	route       *router.Router
+	federation  *federation.Federation
+	events      chan gossip.Event
+	grace       rejoinGrace     // used only by run
+	disputed    map[string]bool // members that gossip reports as failed, without confirmation; used only by run
+	steppedDown time.Time       // the last attempt; used only by run
 }
 
 func (s *Server) newReconciler() *reconciler {
@@ -73,8 +73,7 @@ const (
 func (rc *reconciler) run(ctx context.Context) {
 	tick := time.NewTicker(reconcileEvery)
 	defer tick.Stop()
-	all := func(string) bool { return true }
-	rc.reconcile(ctx, all)
+	rc.reconcile(ctx, nil, true)
 	for {
 		var recheck <-chan time.Time
 		if len(rc.disputed) > 0 {
@@ -82,17 +81,14 @@ func (rc *reconciler) run(ctx context.Context) {
 		}
 		select {
 		case <-recheck:
-			rc.reconcile(ctx, func(string) bool { return false })
+			rc.reconcile(ctx, nil, false)
 		case e := <-rc.events:
 			start := time.Now()
-			if names, lost := rc.drainEvents(e); lost {
-				rc.reconcile(ctx, all)
-			} else {
-				rc.reconcile(ctx, func(name string) bool { return names[name] })
-			}
+			names, lost := rc.drainEvents(e)
+			rc.reconcile(ctx, names, lost)
 			_ = retry.Sleep(ctx, time.Since(start)) // batch events: a pass over thousands of members is slow
 		case <-tick.C:
-			rc.reconcile(ctx, all)
+			rc.reconcile(ctx, nil, true)
 		case <-ctx.Done():
 			return
 		}
@@ -113,8 +109,9 @@ func (rc *reconciler) drainEvents(e gossip.Event) (names map[string]bool, lost b
 	}
 }
 
-// reconcile updates the catalog for the selected and the disputed members, and removes those that gossip has reaped.
-func (rc *reconciler) reconcile(ctx context.Context, selected func(name string) bool) {
+// reconcile updates the catalog for the changed and the disputed members, or for all, and removes those that gossip has reaped.
+func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, all bool) {
+	selected := func(name string) bool { return all || changed[name] }
 	defer rc.metrics.Sample("leader.reconcile").Since(time.Now())
 	members := rc.lan.Members()
 	if len(members) == 0 { // gossip has not started
@@ -152,9 +149,10 @@ func (rc *reconciler) reconcile(ctx context.Context, selected func(name string) 
 	for n := range catalog.AllNodes(tx) {
 		switch check := catalog.FindCheck(tx, n.Node, serfCheckID); {
 		case known[n.Node] || check == nil || check.ServiceID != "" || !selected(n.Node) || rc.grace.waiting[n.Node]:
+		case time.Since(rc.started) < reconcileEvery && (missing[n.Node] || !changed[n.Node]): // it may not have found this server yet
 		case !missing[n.Node]:
 			rc.deregister(ctx, n.Node)
-		case check.Status != catalog.Critical && time.Since(rc.started) >= reconcileEvery:
+		case check.Status != catalog.Critical:
 			if err := rc.markFailed(ctx, n); err != nil && ctx.Err() == nil {
 				rc.log.Warn("failed to mark missing node as failed", "node", n.Node, "error", err)
 			}

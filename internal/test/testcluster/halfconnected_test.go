@@ -78,3 +78,17 @@ func TestAutopilotKeepsServerThatFailsOnlyInGossip(t *testing.T) {
 		}
 	})
 }
+
+func TestRestartedLeaderWaitsForUnknownNodes(t *testing.T) {
+	Run(t, 1, 1, "", func(c *Cluster) {
+		server, client := c.Leader(), c.Node("c1")
+		expectValid := c.createSessionOn(client)
+		server.Kill()
+		client.Kill()
+		server.RemoveRejoinList("local")
+		server.Start()
+		c.Sleep(30 * time.Second)
+		expectValid()
+		c.Eventually("the node is deregistered", func() bool { return !strings.Contains(server.Get("/v1/catalog/nodes"), `"c1"`) })
+	})
+}
