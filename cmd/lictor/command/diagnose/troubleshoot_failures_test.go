@@ -96,3 +96,20 @@ func TestLostAddressIsReportedOnce(t *testing.T) {
 		t.Errorf("want one finding about the address in:\n%s", got)
 	}
 }
+
+func TestDegradedServersAreNamed(t *testing.T) {
+	got := diagnoseAgent(t, (*diagnosis).leader, map[string]string{
+		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+		"/v1/operator/autopilot/health": `{"Healthy": true, "FailureTolerance": 1}`,
+		"/v1/operator/autopilot/state": `{"Servers": {
+			"1": {"Name": "s1", "Address": "10.0.0.1:8300", "NodeStatus": "alive"},
+			"2": {"Name": "s2", "Address": "10.0.0.2:8300", "NodeStatus": "alive", "Degraded": "disk"},
+			"3": {"Name": "s3", "Address": "10.0.0.3:8300", "NodeStatus": "alive", "Degraded": "network"},
+			"4": {"Name": "s4", "Address": "10.0.0.4:8300", "NodeStatus": "failed", "Degraded": "network"}}}`,
+	})
+	for _, want := range []string{"server s2 at 10.0.0.2:8300 has a slow or failing disk", "server s3 at 10.0.0.3:8300 is slow or unreachable"} {
+		if !strings.Contains(got, "FOUND  "+want) || strings.Count(got, "FOUND") != 2 {
+			t.Errorf("want %q and one other finding in:\n%s", want, got)
+		}
+	}
+}
