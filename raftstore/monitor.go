@@ -154,14 +154,5 @@ func (n *Node) Degraded(id string) (reason string) {
 	if id != n.ID {
 		return view.degraded()[id]
 	}
-	reports := 0
-	for _, h := range view {
-		if r := h.report.Degraded[id]; r != "" {
-			reports, reason = reports+1, max(reason, r)
-		}
-	}
-	if 2*reports <= len(view) {
-		return ""
-	}
-	return reason
+	return view.reported(id)
 }

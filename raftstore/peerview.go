@@ -66,6 +66,23 @@ func (v peerView) degraded() map[string]string {
 	return reasons
 }
 
+// reported returns the reason if most servers report that a server is degraded, and otherwise "".
+func (v peerView) reported(id string) (reason string) {
+	majority := 0
+	for _, h := range v {
+		switch r := h.report.Degraded[id]; {
+		case r != "":
+			majority, reason = majority+1, max(reason, r)
+		case h.failures > 0 || h.report.CanLead || len(h.report.Healthy) > 0: // releases before 0.5.0 report nothing
+			majority--
+		}
+	}
+	if majority <= 0 {
+		return ""
+	}
+	return reason
+}
+
 // suspects reports whether the last probe of a server failed, here or repeatedly at another server.
 func (v peerView) suspects(id string) bool {
 	for _, h := range v {

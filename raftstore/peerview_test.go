@@ -60,3 +60,21 @@ func TestReplacementsBackOffUntilLeaderIsStable(t *testing.T) {
 		t.Error("a stable leader did not reset the backoff")
 	}
 }
+
+func TestServerLearnsThatItIsDegraded(t *testing.T) {
+	probed := func(report ProbeReport, err error) peerHealth { return peerHealth{}.after(report, true, err) }
+	blames := probed(ProbeReport{CanLead: true, Degraded: map[string]string{"a": reasonNetwork}}, nil)
+	for name, c := range map[string]struct {
+		other peerHealth
+		want  string
+	}{
+		"agrees":                {blames, reasonNetwork},
+		"disagrees":             {probed(ProbeReport{CanLead: true, Healthy: []string{"a"}}, nil), ""},
+		"is unreachable":        {probed(ProbeReport{}, errUnreachable), ""},
+		"runs an older release": {probed(ProbeReport{}, nil), reasonNetwork},
+	} {
+		if got := (peerView{"b": blames, "c": c.other}).reported("a"); got != c.want {
+			t.Errorf("the third server %s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
