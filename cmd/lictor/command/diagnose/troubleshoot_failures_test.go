@@ -113,3 +113,14 @@ func TestDegradedServersAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentServerHasNoLastContact(t *testing.T) {
+	got := diagnoseAgent(t, (*diagnosis).leader, map[string]string{
+		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+		"/v1/operator/autopilot/health": `{"Servers": [{"Name": "s2", "SerfStatus": "alive", "LastContact": "0s"},
+			{"Name": "s3", "SerfStatus": "alive", "LastContact": "35s", "LastIndex": 42}]}`,
+	})
+	if strings.Contains(got, "0s ago") || !strings.Contains(got, "no contact with the leader") || !strings.Contains(got, "35s ago, last log index 42") {
+		t.Errorf("got:\n%s", got)
+	}
+}

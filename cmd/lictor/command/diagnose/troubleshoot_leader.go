@@ -33,7 +33,7 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 	}
 	if self.Stats.Consul.Stalled == "true" {
 		d.report(finding{"this server has stalled: it is not applying the Raft log, so it cannot tell whether the cluster has a leader",
-			"Check whether its disk is full or hangs. It resumes by itself, also after receiving a snapshot or applying a large write.\n" +
+			"Check its disk and its link to the leader. It resumes by itself, also after receiving a snapshot or applying a large write.\n" +
 				"Query another server: lictor troubleshoot leader -http-addr=ADDRESS"})
 		return nil
 	}
@@ -219,8 +219,12 @@ func (d *diagnosis) autopilot(ctx context.Context) {
 			voters++
 		}
 		if !s.Healthy {
-			d.report(finding{fmt.Sprintf("server %s at %s is unhealthy: gossip status %s, last leader contact %s ago, last log index %d", s.Name, s.Address, s.SerfStatus, s.LastContact, s.LastIndex),
-				"Check its process and disk latency. If it is permanently lost: lictor operator raft remove-peer -id=ID"})
+			contact := fmt.Sprintf("last leader contact %s ago, last log index %d", s.LastContact, s.LastIndex)
+			if s.LastContact == "0s" && s.LastIndex == 0 { // the API's values for a server that did not respond
+				contact = "no contact with the leader"
+			}
+			d.report(finding{fmt.Sprintf("server %s at %s is unhealthy: gossip status %s, %s", s.Name, s.Address, s.SerfStatus, contact),
+				"Check its process, its disk latency and its link to the leader. If it is permanently lost: lictor operator raft remove-peer -id=ID"})
 		}
 	}
 	if health.Healthy {
