@@ -99,7 +99,11 @@ func (q *quorumStatus) describeVoter(ctx context.Context, v raftstore.Server) st
 	if err != nil {
 		return fmt.Sprintf("%s at %s is unreachable", name, t.Address)
 	}
-	return fmt.Sprintf("%s at %s is reachable%s", name, t.Address, voterNote(stats))
+	note := voterNote(stats)
+	if s := q.node.Status(); note == "" && stats.LastContact == 0 && !s.HearsLeader && s.Silence > raftstore.MaxLeaderSilence {
+		note = " (it is the leader, but its heartbeats do not arrive: check this server's RPC port and network)"
+	}
+	return fmt.Sprintf("%s at %s is reachable%s", name, t.Address, note)
 }
 
 // voterNote explains why a running voter may not help to elect a leader.

@@ -60,6 +60,9 @@ func TestDegradedLeaderIsReplaced(t *testing.T) {
 				if !strings.Contains(follower.Get("/v1/agent/metrics"), "raft.peer.degraded") {
 					c.Error("no gauge reports the server")
 				}
+				if name == "blocked RPC port" && !strings.Contains(old.Get("/v1/agent/self"), "it is the leader, but its heartbeats do not arrive") {
+					c.Error("the server does not explain why it has no leader")
+				}
 			})
 		})
 	}
