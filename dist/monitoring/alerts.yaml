@@ -51,6 +51,13 @@ groups:
         annotations:
           summary: "Server {{ $labels.address }} in {{ $labels.dc }} is slow or unreachable ({{ $labels.reason }})"
           description: Run lictor troubleshoot leader.
+      - alert: LictorServerBehind
+        expr: consul_raft_applied_age{job="lictor"} > 5000 and on (dc) max by (dc) (consul_server_isLeader{job="lictor"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.instance }} in {{ $labels.dc }} is more than 5 s behind the leader
+          description: Check its disk and its link to the leader.
       - alert: LictorSlowCommits
         expr: rate(consul_raft_commitTime_sum{job="lictor"}[5m]) / rate(consul_raft_commitTime_count{job="lictor"}[5m]) > 200
         for: 10m

@@ -104,6 +104,23 @@ tests:
             exp_annotations:
               summary: Server c:8300 in bad is slow or unreachable (network)
               description: Run lictor troubleshoot leader.
+  - name: ServerBehind
+    interval: 1m
+    input_series:
+      - {series: 'consul_server_isLeader{job="lictor", dc="bad", instance="a"}', values: 1x60}
+      - {series: 'consul_raft_applied_age{job="lictor", dc="bad", instance="b"}', values: 80x60}
+      - {series: 'consul_raft_applied_age{job="lictor", dc="bad", instance="c"}', values: 36000x60}
+      - {series: 'consul_server_isLeader{job="lictor", dc="leaderless", instance="d"}', values: 0x60}
+      - {series: 'consul_raft_applied_age{job="lictor", dc="leaderless", instance="d"}', values: 36000x60}
+    alert_rule_test:
+      - {alertname: LictorServerBehind, eval_time: 4m}
+      - alertname: LictorServerBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lictor, dc: bad, instance: c}
+            exp_annotations:
+              summary: Server c in bad is more than 5 s behind the leader
+              description: Check its disk and its link to the leader.
   - name: SlowCommits
     interval: 1m
     input_series:
