@@ -139,11 +139,22 @@ func (m *peerMonitor) logChanges(before, after peerView, leader string) {
 	}
 }
 
-// gauges emits one series for each degraded server.
+// gauges emits a series for each other server and reason. It includes zeros, because statsd retains the last value of a gauge.
 func (m *peerMonitor) gauges(emit telemetry.Emit) {
-	for id, reason := range m.view().degraded() {
-		emit("raft.peer.degraded", 1, telemetry.Label{Name: "peer_id", Value: id},
-			telemetry.Label{Name: "address", Value: m.node.peers.address(raft.ServerID(id), "")}, telemetry.Label{Name: "reason", Value: reason})
+	degraded := m.view().degraded()
+	for _, s := range m.node.store.Membership().Servers {
+		id := string(s.ID)
+		if id == m.node.ID {
+			continue
+		}
+		for _, reason := range []string{reasonNetwork, reasonDisk} {
+			value := 0.0
+			if degraded[id] == reason {
+				value = 1
+			}
+			emit("raft.peer.degraded", value, telemetry.Label{Name: "peer_id", Value: id},
+				telemetry.Label{Name: "address", Value: m.node.peers.address(s.ID, "")}, telemetry.Label{Name: "reason", Value: reason})
+		}
 	}
 }
 

@@ -45,7 +45,7 @@ groups:
           description: Check server CPU, disks and network.
       - alert: LictorServerDegraded
         # Two servers must agree, because a server with a broken link reports all the others.
-        expr: count by (dc, address, reason) (max_over_time(consul_raft_peer_degraded{job="lictor"}[2m])) > 1
+        expr: sum by (dc, address, reason) (max_over_time(consul_raft_peer_degraded{job="lictor"}[2m])) > 1
         for: 5m
         labels: {severity: warning}
         annotations:

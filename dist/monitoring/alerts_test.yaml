@@ -95,6 +95,7 @@ tests:
       - {series: 'consul_raft_peer_degraded{job="lictor", dc="bad", instance="a", address="c:8300", reason="network"}', values: 1x60}
       - {series: 'consul_raft_peer_degraded{job="lictor", dc="bad", instance="b", address="c:8300", reason="network"}', values: 1x60}
       - {series: 'consul_raft_peer_degraded{job="lictor", dc="bad", instance="c", address="a:8300", reason="network"}', values: 1x60}
+      - {series: 'consul_raft_peer_degraded{job="lictor", dc="bad", instance="b", address="a:8300", reason="network"}', values: 0x60}
     alert_rule_test:
       - {alertname: LictorServerDegraded, eval_time: 4m}
       - alertname: LictorServerDegraded

@@ -57,7 +57,7 @@ func TestDegradedLeaderIsReplaced(t *testing.T) {
 						c.Errorf("%s is degraded by %q, want %q", s.Name, s.Degraded, want)
 					}
 				}
-				if !strings.Contains(follower.Get("/v1/agent/metrics"), "raft.peer.degraded") {
+				if !strings.Contains(follower.Get("/v1/agent/metrics"), `raft.peer.degraded","Value":1`) {
 					c.Error("no gauge reports the server")
 				}
 				if name == "blocked RPC port" && !strings.Contains(old.Get("/v1/agent/self"), "it is the leader, but its heartbeats do not arrive") {
