@@ -16,16 +16,16 @@ var ProbeMethod = rpc.Method[ProbeRequest, ProbeReport]{Name: "Raft.Probe", AnyS
 
 // ProbeRequest is the request of ProbeMethod.
 type ProbeRequest struct {
-	Padding []byte
+	Padding []byte `msg:"Padding,allownil"`
 }
 
 // A ProbeReport is the response of ProbeMethod.
 type ProbeReport struct {
 	SlowDisk bool              // log writes fail, or repeatedly take longer than slowWrite
 	CanLead  bool              // the disk is fast and the server is not resyncing
-	Healthy  []string          // IDs of the servers that respond promptly to this one, and can lead
-	Degraded map[string]string // by ID: why this server's probes of another one fail
-	Padding  []byte
+	Healthy  []string          `msg:"Healthy,allownil"`  // IDs of the servers that respond promptly to this one, and can lead
+	Degraded map[string]string `msg:"Degraded,allownil"` // by ID: why this server's probes of another one fail
+	Padding  []byte            `msg:"Padding,allownil"`
 }
 
 const (

@@ -18,20 +18,32 @@ func (z *ProbeReport) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendBool(o, z.CanLead)
 	// string "Healthy"
 	o = append(o, 0xa7, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68, 0x79)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Healthy)))
-	for za0001 := range z.Healthy {
-		o = msgp.AppendString(o, z.Healthy[za0001])
+	if z.Healthy == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Healthy)))
+		for za0001 := range z.Healthy {
+			o = msgp.AppendString(o, z.Healthy[za0001])
+		}
 	}
 	// string "Degraded"
 	o = append(o, 0xa8, 0x44, 0x65, 0x67, 0x72, 0x61, 0x64, 0x65, 0x64)
-	o = msgp.AppendMapHeader(o, uint32(len(z.Degraded)))
-	for za0002, za0003 := range z.Degraded {
-		o = msgp.AppendString(o, za0002)
-		o = msgp.AppendString(o, za0003)
+	if z.Degraded == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendMapHeader(o, uint32(len(z.Degraded)))
+		for za0002, za0003 := range z.Degraded {
+			o = msgp.AppendString(o, za0002)
+			o = msgp.AppendString(o, za0003)
+		}
 	}
 	// string "Padding"
 	o = append(o, 0xa7, 0x50, 0x61, 0x64, 0x64, 0x69, 0x6e, 0x67)
-	o = msgp.AppendBytes(o, z.Padding)
+	if z.Padding == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendBytes(o, z.Padding)
+	}
 	return
 }
 
@@ -66,57 +78,75 @@ func (z *ProbeReport) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Healthy":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Healthy")
-				return
-			}
-			if cap(z.Healthy) >= int(zb0002) {
-				z.Healthy = (z.Healthy)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Healthy = nil
 			} else {
-				z.Healthy = make([]string, zb0002)
-			}
-			for za0001 := range z.Healthy {
-				z.Healthy[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Healthy", za0001)
+					err = msgp.WrapError(err, "Healthy")
 					return
+				}
+				if z.Healthy != nil && cap(z.Healthy) >= int(zb0002) {
+					z.Healthy = (z.Healthy)[:zb0002]
+				} else {
+					z.Healthy = make([]string, zb0002)
+				}
+				for za0001 := range z.Healthy {
+					z.Healthy[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Healthy", za0001)
+						return
+					}
 				}
 			}
 		case "Degraded":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Degraded")
-				return
-			}
-			if z.Degraded == nil {
-				z.Degraded = make(map[string]string, zb0003)
-			} else if len(z.Degraded) > 0 {
-				clear(z.Degraded)
-			}
-			for zb0003 > 0 {
-				var za0003 string
-				zb0003--
-				var za0002 string
-				za0002, bts, err = msgp.ReadStringBytes(bts)
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Degraded = nil
+			} else {
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Degraded")
 					return
 				}
-				za0003, bts, err = msgp.ReadStringBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Degraded", za0002)
-					return
+				if z.Degraded == nil {
+					z.Degraded = make(map[string]string, zb0003)
+				} else if len(z.Degraded) > 0 {
+					clear(z.Degraded)
 				}
-				z.Degraded[za0002] = za0003
+				for zb0003 > 0 {
+					var za0003 string
+					zb0003--
+					var za0002 string
+					za0002, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Degraded")
+						return
+					}
+					za0003, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Degraded", za0002)
+						return
+					}
+					z.Degraded[za0002] = za0003
+				}
 			}
 		case "Padding":
-			z.Padding, bts, err = msgp.ReadBytesBytes(bts, z.Padding)
-			if err != nil {
-				err = msgp.WrapError(err, "Padding")
-				return
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Padding = nil
+			} else {
+				z.Padding, bts, err = msgp.ReadBytesBytes(bts, z.Padding)
+				if err != nil {
+					err = msgp.WrapError(err, "Padding")
+					return
+				}
+				if z.Padding == nil {
+					z.Padding = make([]byte, 0)
+				}
 			}
 		default:
 			bts, err = msgp.Skip(bts)
@@ -153,7 +183,11 @@ func (z *ProbeRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 1
 	// string "Padding"
 	o = append(o, 0x81, 0xa7, 0x50, 0x61, 0x64, 0x64, 0x69, 0x6e, 0x67)
-	o = msgp.AppendBytes(o, z.Padding)
+	if z.Padding == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendBytes(o, z.Padding)
+	}
 	return
 }
 
@@ -176,10 +210,18 @@ func (z *ProbeRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		switch msgp.UnsafeString(field) {
 		case "Padding":
-			z.Padding, bts, err = msgp.ReadBytesBytes(bts, z.Padding)
-			if err != nil {
-				err = msgp.WrapError(err, "Padding")
-				return
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Padding = nil
+			} else {
+				z.Padding, bts, err = msgp.ReadBytesBytes(bts, z.Padding)
+				if err != nil {
+					err = msgp.WrapError(err, "Padding")
+					return
+				}
+				if z.Padding == nil {
+					z.Padding = make([]byte, 0)
+				}
 			}
 		default:
 			bts, err = msgp.Skip(bts)
