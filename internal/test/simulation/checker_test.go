@@ -142,8 +142,8 @@ func TestFixedSeedsCoverFeaturesAndFaults(t *testing.T) {
 		for _, f := range p.features {
 			covered[f.name] = true
 		}
-		for _, f := range p.faults {
-			covered[f.name] = true
+		for row, f := range p.faults {
+			covered[f.name] = !f.partial || row == p.firstPartialFault()
 		}
 	}
 	for _, f := range features {
@@ -153,7 +153,7 @@ func TestFixedSeedsCoverFeaturesAndFaults(t *testing.T) {
 	}
 	for _, f := range faults {
 		if !covered[f.name] {
-			t.Errorf("no fixed seed injects the fault %q", f.name)
+			t.Errorf("no fixed seed injects the fault %q, in a long round if it is partial: choose another firstFixedSeed", f.name)
 		}
 	}
 }

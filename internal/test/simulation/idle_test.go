@@ -27,7 +27,9 @@ type idleLevel struct {
 	heap       uint64
 }
 
-func (s *simulation) checksIdleLevel() bool { return s.seed%idleCheckEvery == firstFixedSeed+1 }
+func (s *simulation) checksIdleLevel() bool {
+	return s.seed%idleCheckEvery == (firstFixedSeed+1)%idleCheckEvery
+}
 
 func (s *simulation) measureIdleLevel() idleLevel {
 	if !s.checksIdleLevel() {
