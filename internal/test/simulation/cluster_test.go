@@ -33,6 +33,8 @@ type simulation struct {
 	outages *outages
 	tally   *tally
 	nodes   []*node
+	// quiet holds a client agent that gets no faults and no workload, whose errors would move it away from a lagging server.
+	quiet []*node
 
 	workload     context.Context // ends after the last fault
 	stopWorkload context.CancelFunc
@@ -94,6 +96,11 @@ func newSimulation(f *testcluster.Federation, p *plan, h *history, t *tally, log
 			n.attach()
 			s.nodes = append(s.nodes, n)
 		}
+	}
+	if i := p.firstPartialFault(); i >= 0 && strings.HasPrefix(p.faults[i].name, "slow") {
+		n := &node{Node: f.DC(1).Add("dc1-quiet", false, p.config("dc1-quiet")...), dc: primary, cluster: f.DC(1)}
+		n.attach()
+		s.quiet = append(s.quiet, n)
 	}
 	return s
 }

@@ -109,7 +109,9 @@ func (p *plan) firstPartialFault() int {
 func (s *simulation) runLongRound(f fault) {
 	s.recover()
 	c := s.newClient()
-	s.clients.Go(func() { c.grantAndRevoke(c.localAgents(), false) })
+	s.clients.Go(func() { c.revokeInOneMode("cached") })
+	other := &client{s, rand.New(rand.NewPCG(s.seed, 2))}
+	s.clients.Go(func() { other.revokeInOneMode("stale") })
 	victim, round := pick(s.rng, s.applications), s.heals.Load()
 	s.clients.Go(func() {
 		c.sleep(5 * time.Second)

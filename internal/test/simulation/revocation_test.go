@@ -43,10 +43,39 @@ func (c *client) grantAndRevoke(users []*node, expires bool) {
 	})
 	if c.anyLocalAgent().request(revocation.method, revocation.path, revocation.body).ok() {
 		c.history.remark("%s: %s %s", name, revocation.method, revocation.path)
-		e := &expectation{guarantee: revokedIsRefused, subject: name, want: denied, since: time.Now(),
-			bound: tokenCacheTTL + propagationBound, irreversible: true}
+		e := revocationOf(name)
 		c.useAccess(users, created.SecretID, e, e.bound+15*time.Second)
 	}
+}
+
+// revokeInOneMode deletes a token that all agents use in only one mode, because a refused default read would evict a cached result.
+func (c *client) revokeInOneMode(mode string) {
+	name, path := "guarded-"+c.unique(), guardedPaths[0]+mode
+	_, created, ok := c.grantAccess(name, false)
+	use := func(e *expectation) {
+		for _, n := range append(c.localAgents(), c.quiet...) {
+			c.clients.Go(func() { // a faulty agent must not delay the requests to the others
+				sent := time.Now()
+				c.observe(e, n, sent, path, accessOf(n.request("GET", withToken(path, created.SecretID), "")))
+			})
+		}
+	}
+	for i := 0; i < 2 && ok; i++ {
+		use(nil)
+		ok = c.sleep(2 * time.Second)
+	}
+	if !ok || !c.anyLocalAgent().request("DELETE", "/v1/acl/token/"+created.AccessorID, "").ok() {
+		return
+	}
+	e := revocationOf(name)
+	for time.Since(e.since) < backlogTime && c.sleep(10*time.Second) {
+		use(e)
+	}
+}
+
+// revocationOf returns the expectation for access that has just been revoked.
+func revocationOf(name string) *expectation {
+	return &expectation{guarantee: revokedIsRefused, subject: name, want: denied, since: time.Now(), bound: tokenCacheTTL + propagationBound, irreversible: true}
 }
 
 // useAcrossExpiry uses a token at each server just before it expires, so that it is cached, and just after, before the leader has
