@@ -45,9 +45,9 @@ func (s *Service) Probe(context.Context, acl.Authorizer, *ProbeRequest) (ProbeRe
 }
 
 func (n *Node) probeReport() ProbeReport {
-	latest, sustained := n.store.Disk.Latency()
+	worst, sustained := n.store.Disk.Latency()
 	failing := n.disk.canLead() != nil
 	view := n.monitor.view()
-	return ProbeReport{SlowDisk: failing || sustained >= slowWrite, CanLead: !failing && latest < fastWrite && !n.LogStats().Resyncing,
+	return ProbeReport{SlowDisk: failing || sustained >= slowWrite, CanLead: !failing && worst < fastWrite && !n.LogStats().Resyncing,
 		Healthy: view.healthy(), Degraded: view.degraded()}
 }

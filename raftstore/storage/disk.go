@@ -76,16 +76,16 @@ func (d *DiskMonitor) endWrite() {
 // latencyTTL is how long completed writes describe an idle disk.
 const latencyTTL = 20 * time.Second
 
-// Latency returns the duration of the latest write, and the duration that two consecutive writes have reached, which ignores a
-// single slow one. A write in flight counts where it raises a result. Both are 0 for an idle disk.
-func (d *DiskMonitor) Latency() (latest, sustained time.Duration) {
+// Latency returns the longer and the shorter duration of the last two writes, so that a single write makes a disk neither fast nor
+// slow. A write in flight counts where it raises a result. Both are 0 for an idle disk.
+func (d *DiskMonitor) Latency() (worst, sustained time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	pending := d.Pending()
 	if pending == 0 && time.Since(d.completed) > latencyTTL {
 		return 0, 0
 	}
-	return max(d.last, pending), min(d.last, max(d.previous, pending))
+	return max(d.last, d.previous, pending), min(d.last, max(d.previous, pending))
 }
 
 // Pending returns the age of the write in flight, or 0.
