@@ -3,6 +3,7 @@
 package migration
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
@@ -171,6 +172,13 @@ func startVault(c *cluster) *vaultServer {
 			v.deletions = append(v.deletions, r.Method+" "+r.URL.Path)
 			v.mu.Unlock()
 		}
+		// The server closes the body when the response begins. A transport that has yet to read its end would then abort the response.
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
 		proxy.ServeHTTP(w, r)
 	}))
 	c.Cleanup(front.Close)
