@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"lictor/agent"
 	"lictor/internal/test/testcluster"
@@ -76,7 +77,7 @@ type node struct {
 type process struct {
 	ctx   context.Context
 	kill  context.CancelFunc
-	agent *agent.Agent
+	agent weak.Pointer[agent.Agent] // the history refers to killed processes, whose memory must not count as a leak
 	node  *node
 }
 
@@ -129,7 +130,7 @@ func (s *simulation) stop() {
 // attach directs requests to the agent that has just started.
 func (n *node) attach() {
 	ctx, kill := context.WithCancel(context.Background())
-	n.process.Store(&process{ctx, kill, n.Agent, n})
+	n.process.Store(&process{ctx, kill, weak.Make(n.Agent), n})
 }
 
 func (n *node) running() bool { return n.process.Load().ctx.Err() == nil }
@@ -191,7 +192,18 @@ func (r response) err() error {
 // decode reports whether the request succeeded and its body fits v.
 func (r response) decode(v any) bool { return r.ok() && json.Unmarshal([]byte(r.body), v) == nil }
 
-func (p *process) isLeader() bool { return p.ctx.Err() == nil && p.agent.IsLeader() }
+// liveAgent returns nil once the process is killed.
+func (p *process) liveAgent() *agent.Agent {
+	if p.ctx.Err() != nil {
+		return nil
+	}
+	return p.agent.Value()
+}
+
+func (p *process) isLeader() bool {
+	a := p.liveAgent()
+	return a != nil && a.IsLeader()
+}
 
 func (p *process) serve(ctx context.Context, w http.ResponseWriter, r *http.Request) (completed bool) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -202,8 +214,8 @@ func (p *process) serve(ctx context.Context, w http.ResponseWriter, r *http.Requ
 			panic(cause)
 		}
 	}()
-	if p.ctx.Err() == nil {
-		p.agent.Handler().ServeHTTP(w, r.WithContext(ctx))
+	if a := p.liveAgent(); a != nil {
+		a.Handler().ServeHTTP(w, r.WithContext(ctx))
 	}
 	return p.ctx.Err() == nil && ctx.Err() == nil
 }

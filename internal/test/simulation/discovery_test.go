@@ -86,10 +86,10 @@ func (p *process) resolve(name string, recordType uint16) (*dns.Msg, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, requestTimeout)
 	defer cancel()
 	reply := new(dns.Msg)
-	switch {
+	switch a := p.liveAgent(); {
 	case err != nil:
 		return nil, err
-	case ctx.Err() != nil || reply.Unpack(p.agent.ExchangeDNS(ctx, query)) != nil || ctx.Err() != nil:
+	case a == nil || reply.Unpack(a.ExchangeDNS(ctx, query)) != nil || ctx.Err() != nil:
 		return nil, errors.New("no response")
 	case reply.Rcode == dns.RcodeServerFailure:
 		return nil, errors.New("SERVFAIL")
