@@ -31,7 +31,9 @@ func (s *simulation) serverAddresses(dc string) (addresses []string) {
 func (s *simulation) changeAddress(n *node) {
 	s.beginOutage(n)
 	n.stop(n.Kill)
-	n.Addr = n.nextAddress()
+	if !raceEnabled || !n.Server { // moving a follower triggers a data race inside hashicorp/raft; see docs/internals/raft.md
+		n.Addr = n.nextAddress()
+	}
 }
 
 // startBeforeNetwork starts a server that can join only itself at first. The others do not know its address.
