@@ -8,7 +8,7 @@ import (
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 
-// rulesIndex advances on every policy or role change, which invalidates resolved tokens.
+// rulesIndex advances on every policy or role change. It is the index of results that depend on a token's links.
 const rulesIndex = "acl-rules"
 
 // Initialize creates the built-in policies and the anonymous token. With Token it also bootstraps ACLs.

@@ -35,13 +35,12 @@ func (s Queries) Links(tx *state.Tx, _ acl.Authorizer, q *Self) (*TokenLinks, ui
 	if !s.service.Enabled {
 		return nil, 0, acl.ErrDisabled
 	}
-	tx.Changed(Tokens.Name(), rulesIndex)
-	tx = tx.Unwatched()
 	t := tokenByAccessor(tx, cmp.Or(q.accessor, AnonymousID))
 	unreplicated := s.service.Primary != "" && !s.service.TokenReplication
 	if t == nil || t.Expired(time.Now()) || unreplicated && !t.Local {
 		return nil, 0, acl.ErrNoToken
 	}
+	tx = watchLinks(tx, &t.Grants)
 	links := &TokenLinks{Token: tokenResponse(tx, t), Roles: map[string]*Role{}, Policies: map[string]*Policy{}}
 	policies := slices.Clone(t.Policies)
 	for _, l := range t.Roles {
@@ -55,5 +54,5 @@ func (s Queries) Links(tx *state.Tx, _ acl.Authorizer, q *Self) (*TokenLinks, ui
 	for _, l := range policies {
 		links.Policies[l.ID] = Policies.Get(tx, l.ID)
 	}
-	return links, max(t.ModifyIndex, tx.Changed(rulesIndex)), nil
+	return links, t.linkedIndex(tx), nil
 }

@@ -49,6 +49,14 @@ func (Self) By(accessor string) Self { return Self{accessor} }
 // Named selects a row by Name if set, and otherwise by ID.
 type Named struct{ ID, Name string }
 
+// findNamed returns the policy or role that q selects, or nil.
+func findNamed[T any](tx *state.Tx, table *state.Table[T], q *Named) *T {
+	if q.Name != "" {
+		return table.First(tx, "name", state.FoldKey(q.Name))
+	}
+	return table.Get(tx, strings.ToLower(q.ID))
+}
+
 // ListTokens filters tokens by at most one field.
 type ListTokens struct{ Policy, Role, AuthMethod, ServiceName string }
 
@@ -97,23 +105,27 @@ func (s Queries) Token(tx *state.Tx, az acl.Authorizer, q *OneToken) (*ExpandedT
 	if !uuidPattern.MatchString(q.AccessorID) {
 		return nil, 0, errLookup("token")
 	}
-	tx.Changed(Tokens.Name(), rulesIndex)
-	unwatched := tx.Unwatched()
-	t := tokenByAccessor(unwatched, q.AccessorID)
+	t := tokenByAccessor(tx, q.AccessorID)
 	if t == nil || t.Expired(time.Now()) {
 		return nil, 0, acl.ErrNoToken
 	}
-	out := &ExpandedToken{Token: *tokenResponse(unwatched, t), Expanded: q.Expanded}
+	tx = watchLinks(tx, &t.Grants)
+	out := &ExpandedToken{Token: *tokenResponse(tx, t), Expanded: q.Expanded}
 	if !az.Allow(acl.ACL, "", acl.Write) {
 		out.SecretID = redactedSecret
 	}
 	if q.Expanded {
-		out.ExpandedPolicies = effectivePolicies(unwatched, &t.Grants, s.service.Datacenter)
+		out.ExpandedPolicies = effectivePolicies(tx, &t.Grants, s.service.Datacenter)
 		for _, l := range out.Roles {
-			out.ExpandedRoles = append(out.ExpandedRoles, roleResponse(unwatched, Roles.Get(unwatched, l.ID)))
+			out.ExpandedRoles = append(out.ExpandedRoles, roleResponse(tx, Roles.Get(tx, l.ID)))
 		}
 	}
-	return out, max(t.ModifyIndex, unwatched.Changed(rulesIndex)), nil
+	return out, t.linkedIndex(tx), nil
+}
+
+// linkedIndex returns an index that rises when the token or one of its policies and roles changes or is deleted. It adds no watch.
+func (t *Token) linkedIndex(tx *state.Tx) uint64 {
+	return max(t.ModifyIndex, tx.Unwatched().Changed(rulesIndex))
 }
 
 // Self serves SelfQuery. Any token may read itself, including its secret.
@@ -121,13 +133,11 @@ func (s Queries) Self(tx *state.Tx, _ acl.Authorizer, q *Self) (*Token, uint64, 
 	if !s.service.Enabled {
 		return nil, 0, acl.ErrDisabled
 	}
-	tx.Changed(Tokens.Name(), rulesIndex)
-	unwatched := tx.Unwatched()
-	t := tokenByAccessor(unwatched, q.accessor)
+	t := tokenByAccessor(tx, q.accessor)
 	if q.accessor == "" || t == nil || t.Expired(time.Now()) {
 		return nil, 0, acl.ErrNoToken
 	}
-	return tokenResponse(unwatched, t), max(t.ModifyIndex, unwatched.Changed(rulesIndex)), nil
+	return tokenResponse(watchLinks(tx, &t.Grants), t), t.linkedIndex(tx), nil
 }
 
 // Tokens serves TokensQuery.
@@ -195,14 +205,9 @@ func (s Queries) Policy(tx *state.Tx, az acl.Authorizer, q *Named) (*Policy, uin
 	if q.Name == "" && !uuidPattern.MatchString(q.ID) {
 		return nil, 0, errLookup("policy")
 	}
-	index := tx.Changed(Policies.Name())
-	tx = tx.Unwatched()
-	p := Policies.Get(tx, strings.ToLower(q.ID))
-	if q.Name != "" {
-		p = policyByName(tx, q.Name)
-	}
+	p := findNamed(tx, Policies, q)
 	if p == nil {
-		return nil, index, nil
+		return nil, tx.Unwatched().Changed(Policies.Name()), nil
 	}
 	return p, p.ModifyIndex, nil
 }
@@ -228,16 +233,12 @@ func (s Queries) Role(tx *state.Tx, az acl.Authorizer, q *Named) (*Role, uint64,
 	if q.Name == "" && !uuidPattern.MatchString(q.ID) {
 		return nil, 0, errLookup("role")
 	}
-	index := tx.Changed(rulesIndex)
-	tx = tx.Unwatched()
-	r := Roles.Get(tx, strings.ToLower(q.ID))
-	if q.Name != "" {
-		r = roleByName(tx, q.Name)
-	}
+	index := tx.Unwatched().Changed(rulesIndex)
+	r := findNamed(tx, Roles, q)
 	if r == nil {
 		return nil, index, nil
 	}
-	return roleResponse(tx, r), index, nil
+	return roleResponse(watchLinks(tx, &r.Grants), r), index, nil
 }
 
 // Roles serves RolesQuery.
@@ -264,10 +265,9 @@ func (s Queries) AuthMethod(tx *state.Tx, az acl.Authorizer, q *Named) (*AuthMet
 	if err := s.service.require(az, acl.Read); err != nil {
 		return nil, 0, err
 	}
-	index := tx.Changed(AuthMethods.Name())
-	m := AuthMethods.Get(tx.Unwatched(), strings.ToLower(q.Name))
+	m := AuthMethods.Get(tx, strings.ToLower(q.Name))
 	if m == nil {
-		return nil, index, nil
+		return nil, tx.Unwatched().Changed(AuthMethods.Name()), nil
 	}
 	return m.redacted(), m.ModifyIndex, nil
 }
@@ -312,10 +312,9 @@ func (s Queries) BindingRule(tx *state.Tx, az acl.Authorizer, q *Named) (*Bindin
 	if !uuidPattern.MatchString(q.ID) {
 		return nil, 0, errLookup("binding rule")
 	}
-	index := tx.Changed(BindingRules.Name())
-	r := BindingRules.Get(tx.Unwatched(), strings.ToLower(q.ID))
+	r := BindingRules.Get(tx, strings.ToLower(q.ID))
 	if r == nil {
-		return nil, index, nil
+		return nil, tx.Unwatched().Changed(BindingRules.Name()), nil
 	}
 	return r, r.ModifyIndex, nil
 }

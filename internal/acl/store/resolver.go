@@ -10,8 +10,8 @@ import (
 	"lictor/internal/state"
 )
 
-// A Resolver resolves tokens from a server's state store. It caches each result until the token or any policy or role
-// changes.
+// A Resolver resolves tokens from a server's state store. It caches each result until the token, or a policy or
+// role that it links to, changes.
 type Resolver struct {
 	DB         func() *state.DB
 	Datacenter string
@@ -107,10 +107,8 @@ func (r *Resolver) find(secret string) (acl.Authorizer, error) {
 	if err != nil {
 		return nil, err
 	}
-	tx.Changed(rulesIndex) // watch all policies and roles
-	fresh := &watchedToken{watch: tx.Watch(), done: make(chan struct{})}
+	fresh := &watchedToken{TokenAuthorizer: r.authorizerOf(tx, t), watch: tx.Watch(), done: make(chan struct{})}
 	fresh.ctx, fresh.cancel = context.WithCancel(r.Context)
-	fresh.TokenAuthorizer = r.authorizerOf(tx, t)
 	if t != nil {
 		fresh.expires = t.ExpirationTime.Time()
 	}
@@ -125,16 +123,15 @@ func (r *Resolver) Within(tx *state.Tx, secret string) (acl.Authorizer, error) {
 	if err != nil {
 		return nil, err
 	}
-	tx.Changed(rulesIndex)
 	return new(r.authorizerOf(tx, t)), nil
 }
 
-// authorizerOf returns the permissions of a token, or the defaults if t is nil. It adds no watch to tx.
+// authorizerOf returns the permissions of a token, or the defaults if t is nil. tx watches its policies and roles.
 func (r *Resolver) authorizerOf(tx *state.Tx, t *Token) acl.TokenAuthorizer {
 	var a acl.TokenAuthorizer
 	var policies []*Policy
 	if t != nil {
-		policies = effectivePolicies(tx.Unwatched(), &t.Grants, r.Datacenter)
+		policies = effectivePolicies(watchLinks(tx, &t.Grants), &t.Grants, r.Datacenter)
 		a.Info = acl.TokenInfo{Description: t.Description, CreateTime: t.CreateTime}
 		if t.AccessorID != AnonymousID {
 			a.AccessorID = t.AccessorID
@@ -197,6 +194,25 @@ func (r *Resolver) cacheToken(secret string, fresh *watchedToken) {
 		return true
 	})
 	r.cacheSize.Store(0)
+}
+
+// maxWatchedLinks limits the policies and roles that one token watches individually, because each request checks every watch.
+const maxWatchedLinks = 256
+
+// watchLinks returns the Tx through which to read the policies and roles that g links to, directly or through a role. That is tx,
+// unless they are too many: then tx watches all policies and roles at once.
+func watchLinks(tx *state.Tx, g *Grants) *state.Tx {
+	unwatched, links := tx.Unwatched(), len(g.Policies)+len(g.Roles)
+	for _, l := range g.Roles {
+		if role := Roles.Get(unwatched, l.ID); role != nil {
+			links += len(role.Policies)
+		}
+	}
+	if links <= maxWatchedLinks {
+		return tx
+	}
+	tx.Changed(rulesIndex)
+	return unwatched
 }
 
 // effectivePolicies expands grants into the policies that apply in a datacenter.
