@@ -8,11 +8,11 @@ import (
 // LastOf returns the last row whose key in an index starts with prefix, or nil.
 func (t *Table[T]) LastOf(tx *Tx, index, prefix string) *T {
 	slot, _ := t.indexSlot(tx, index)
-	subtree, deepest := tx.root(slot).seek(prefix)
+	subtree := tx.seek(slot, tx.root(slot), prefix)
 	if subtree == nil {
-		return watchSubtree[T](tx, nil, deepest)
+		return nil
 	}
-	return watchSubtree[T](tx, subtree.last(), deepest)
+	return rowOf[T](subtree.last())
 }
 
 // Backward iterates in descending order over the rows whose key in an index starts with prefix and is less than prefix+end. In a

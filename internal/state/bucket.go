@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// A bucket bursts once it exceeds one of these limits. Each write copies a bucket and wakes all of its watchers, so they are small.
+// A bucket bursts once it exceeds one of these limits. Each write copies a bucket, so they are small.
 const (
 	maxBucketRows  = 32
 	maxBucketBytes = 4 << 10

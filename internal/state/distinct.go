@@ -30,8 +30,12 @@ func (t *Table[T]) recount(tx *Tx, nth int, before, after []string) {
 }
 
 func addCount(tx *Tx, slot int, key string, rows int) {
-	if l, _ := tx.root(slot).find(key); l != nil {
+	l, _ := tx.root(slot).find(key)
+	if l != nil {
 		rows += l.row.(*keyCount).rows
+	}
+	if l == nil || rows == 0 {
+		tx.edit.announce(slot, key)
 	}
 	if rows == 0 {
 		tx.edit.delete(slot, key)
@@ -40,10 +44,12 @@ func addCount(tx *Tx, slot int, key string, rows int) {
 	tx.edit.insert(slot, key, &keyCount{key, rows})
 }
 
-// Distinct returns the keys of a Distinct index that start with prefix, in order. It is not watched.
+// Distinct returns the keys of a Distinct index that start with prefix, in order. Its watch fires only when such a key appears or
+// disappears.
 func (t *Table[T]) Distinct(tx *Tx, index, prefix string) iter.Seq[string] {
 	slot, _ := t.indexSlot(tx, index)
-	subtree, _ := tx.frozenRoot(slot).seek(prefix)
+	subtree, deepest := tx.frozenRoot(slot).seek(prefix)
+	tx.watchKey(keyWatch{slot: slot, key: prefix, prefix: true}, &deepest.changed)
 	return func(yield func(string) bool) {
 		subtree.walk(func(row any) bool { return yield(row.(*keyCount).key) })
 	}

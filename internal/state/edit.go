@@ -20,6 +20,7 @@ type edit struct {
 	conserver  *conserver     // nil during a restore, whose caller decides
 	touched    map[string]uint64
 	pending    []pendingKey      // for the journals
+	announced  []pendingKey      // for the key watches; incomplete if it has maxAnnounced
 	streamed   map[int]rowWriter // by table number: see Builder
 	scratch    []byte            // for packing one row
 }
@@ -54,6 +55,8 @@ func (e *edit) reset() {
 	clear(e.touched)
 	clear(e.pending)
 	e.pending = e.pending[:0]
+	clear(e.announced)
+	e.announced = e.announced[:0]
 	clear(e.replaced)
 	e.replaced = e.replaced[:0]
 }

@@ -6,10 +6,11 @@ import (
 	"sort"
 )
 
-// A journal retains the changed keys of one index up to these limits, and drops its older half when it exceeds one.
 const (
-	journalKeys  = 8192
-	journalBytes = 1 << 20
+	// journalKeys limits the journal of a tracked index.
+	journalKeys = 8192
+	// journalKeyBytes is the average key length up to which a journal can reach its limit of keys.
+	journalKeyBytes = 128
 )
 
 // A Version identifies the state after one commit or restore. It is local to a DB and never zero.
@@ -30,13 +31,15 @@ type journal struct {
 	floor   Version // all changes after this version are listed
 }
 
-func (j *journal) add(c change) {
+// add appends a change. The journal drops its older half when it exceeds maxKeys or the corresponding size.
+func (j *journal) add(c change, maxKeys int) {
+	maxBytes := maxKeys * journalKeyBytes
 	j.changes = append(j.changes, c)
 	j.bytes += len(c.key)
-	if len(j.changes) <= journalKeys && j.bytes <= journalBytes {
+	if len(j.changes) <= maxKeys && j.bytes <= maxBytes {
 		return
 	}
-	for len(j.changes) > journalKeys/2 || j.bytes > journalBytes/2 {
+	for len(j.changes) > maxKeys/2 || j.bytes > maxBytes/2 {
 		j.floor = j.changes[0].version
 		j.bytes -= len(j.changes[0].key)
 		j.changes = j.changes[1:]
@@ -44,7 +47,12 @@ func (j *journal) add(c change) {
 	j.changes = slices.Clone(j.changes)
 }
 
-// A pendingKey is a key that an open transaction has changed in a tracked index.
+// after returns the listed changes that are newer than a version.
+func (j *journal) after(since Version) []change {
+	return j.changes[sort.Search(len(j.changes), func(i int) bool { return j.changes[i].version > since }):]
+}
+
+// A pendingKey is a key that an open transaction has changed.
 type pendingKey struct {
 	slot int
 	key  string
@@ -73,7 +81,7 @@ func (db *DB) publish(changed []pendingKey) {
 	}
 	db.version++
 	for _, c := range changed {
-		db.journals[c.slot].add(change{db.version, c.key})
+		db.journals[c.slot].add(change{db.version, c.key}, journalKeys)
 	}
 }
 
@@ -93,9 +101,8 @@ func (t *Table[T]) Changes(tx *Tx, index string, since Version) (keys iter.Seq[s
 	tx.db.publishMu.RLock()
 	j := tx.db.journals[slot]
 	tx.db.publishMu.RUnlock()
-	first := sort.Search(len(j.changes), func(i int) bool { return j.changes[i].version > since })
 	return func(yield func(string) bool) {
-		for _, c := range j.changes[first:] {
+		for _, c := range j.after(since) {
 			if c.version > tx.version || !yield(c.key) {
 				return
 			}

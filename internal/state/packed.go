@@ -6,8 +6,7 @@ import (
 )
 
 // A PackedTable is a Table for millions of rows. It stores them encoded, several to a bucket, which saves about 200 bytes a row and
-// leaves the garbage collector one pointer to follow. In exchange, each read allocates its row, and a watch also fires when another
-// row of the bucket changes.
+// leaves the garbage collector one pointer to follow. In exchange, each read allocates its row.
 //
 // The primary tree maps prefixes to buckets (a burst trie: Heinz, Zobel and Williams, 2002). The bucket of a node without children
 // holds all keys that start with its prefix. The bucket of any other node holds only the key that equals its prefix.
@@ -46,11 +45,15 @@ func (n *node) cover(key string) (l *leaf, deepest *node, matched int) {
 
 // Get returns the row with the given primary key, or nil.
 func (p *PackedTable[T]) Get(tx *Tx, key string) *T {
-	l, deepest, _ := tx.root(p.table.slot(tx)).cover(key)
-	if b := watchRow[bucket](tx, l, deepest); b != nil {
-		if r, found := b.search(key); found {
-			return p.packing.Unpack(key, r.fields, r.payload)
-		}
+	slot := p.table.slot(tx)
+	l, deepest, _ := tx.root(slot).cover(key)
+	if l == nil {
+		tx.watchKey(keyWatch{slot: slot, key: key}, &deepest.changed)
+		return nil
+	}
+	tx.watchKey(keyWatch{slot: slot, key: key}, &l.changed)
+	if r, found := l.row.(*bucket).search(key); found {
+		return p.packing.Unpack(key, r.fields, r.payload)
 	}
 	return nil
 }
@@ -69,9 +72,7 @@ func (p *PackedTable[T]) Prefix(tx *Tx, index, prefix string) iter.Seq[*T] {
 		return p.table.Prefix(tx, index, prefix)
 	}
 	subtree, deepest := p.buckets(tx, prefix)
-	if tx.watch != nil {
-		tx.watch.add(deepest.changed.channel())
-	}
+	tx.watchKey(keyWatch{slot: p.table.slot(tx), key: prefix, prefix: true}, &deepest.changed)
 	return func(yield func(*T) bool) {
 		subtree.walk(p.rows(func(key string) bool { return strings.HasPrefix(key, prefix) }, yield))
 	}
@@ -93,7 +94,7 @@ func (p *PackedTable[T]) Count(tx *Tx, prefix string) (n int) {
 	return n
 }
 
-// buckets returns the frozen subtree whose buckets hold all keys with a prefix, or nil, and the node to watch for them.
+// buckets returns the frozen subtree whose buckets hold all keys with a prefix, or nil, and a node that changes whenever they do.
 func (p *PackedTable[T]) buckets(tx *Tx, prefix string) (subtree, deepest *node) {
 	root := tx.frozenRoot(p.table.slot(tx))
 	if l, n, _ := root.cover(prefix); l != nil { // the bucket may have a shorter prefix
@@ -160,6 +161,7 @@ func (p *PackedTable[T]) replace(e *edit, slot int, key string, row *T) (old *T)
 	fields, payload := p.packing.Pack(e.scratch[:0], row)
 	e.scratch = appendRecord(fields, key[len(b.prefix):], fields)
 	e.insertBucket(slot, b.splice(r, e.scratch[len(fields):], payload))
+	e.announce(slot, key)
 	return old
 }
 
@@ -188,6 +190,7 @@ func (p *PackedTable[T]) Delete(tx *Tx, row *T) {
 		return
 	}
 	p.table.reindex(tx, key, p.packing.Unpack(key, r.fields, r.payload), nil)
+	e.announce(slot, key)
 	if b.len() == 1 {
 		e.delete(slot, b.prefix)
 	} else {
@@ -209,6 +212,7 @@ func (p *PackedTable[T]) DeleteFunc(tx *Tx, prefix string, remove func(*T) bool)
 			old := p.packing.Unpack(key, r.fields, r.payload)
 			if strings.HasPrefix(key, prefix) && remove(old) {
 				p.table.reindex(tx, key, old, nil)
+				e.announce(slot, key)
 			} else {
 				rest.add(r.suffix, r.fields, r.payload)
 			}

@@ -7,20 +7,35 @@ import (
 
 // Get returns the row with the given primary key, or nil.
 func (t *Table[T]) Get(tx *Tx, key string) *T {
-	l, deepest := tx.root(t.slot(tx)).find(key)
-	return watchRow[T](tx, l, deepest)
+	return rowOf[T](tx.find(t.slot(tx), key))
 }
 
-// watchRow returns l's row and watches l. If l is nil, it watches deepest, where the key would be inserted.
-func watchRow[T any](tx *Tx, l *leaf, deepest *node) *T {
+// find returns the leaf of a key, or nil, and watches that key.
+func (tx *Tx) find(slot int, key string) *leaf {
+	l, deepest := tx.root(slot).find(key)
 	if l == nil {
-		if tx.watch != nil {
-			tx.watch.add(deepest.changed.channel())
-		}
-		return nil
+		tx.watchKey(keyWatch{slot: slot, key: key}, &deepest.changed)
+	} else {
+		tx.watchTrigger(&l.changed)
 	}
-	if tx.watch != nil {
-		tx.watch.add(l.changed.channel())
+	return l
+}
+
+// seek returns the subtree of root that holds the keys with a prefix, or nil, and watches that prefix.
+func (tx *Tx) seek(slot int, root *node, prefix string) *node {
+	subtree, deepest := root.seek(prefix)
+	if subtree == nil {
+		tx.watchKey(keyWatch{slot: slot, key: prefix, prefix: true}, &deepest.changed)
+	} else {
+		tx.watchTrigger(&subtree.changed)
+	}
+	return subtree
+}
+
+// rowOf returns l's row, or nil if l is nil.
+func rowOf[T any](l *leaf) *T {
+	if l == nil {
+		return nil
 	}
 	return l.row.(*T)
 }
@@ -29,30 +44,13 @@ func watchRow[T any](tx *Tx, l *leaf, deepest *node) *T {
 func (t *Table[T]) First(tx *Tx, index, key string) *T {
 	slot, unique := t.indexSlot(tx, index)
 	if unique {
-		l, deepest := tx.root(slot).find(key)
-		return watchRow[T](tx, l, deepest)
+		return rowOf[T](tx.find(slot, key))
 	}
-	subtree, deepest := tx.root(slot).seek(key)
-	return watchSubtree[T](tx, subtree.first(), deepest)
+	return rowOf[T](tx.seek(slot, tx.root(slot), key).first())
 }
 
 // Last returns the last row of an index, or nil.
-func (t *Table[T]) Last(tx *Tx, index string) *T {
-	slot, _ := t.indexSlot(tx, index)
-	root := tx.root(slot)
-	return watchSubtree[T](tx, root.last(), root)
-}
-
-// watchSubtree returns l's row, or nil, and watches everything under deepest.
-func watchSubtree[T any](tx *Tx, l *leaf, deepest *node) *T {
-	if tx.watch != nil {
-		tx.watch.add(deepest.changed.channel())
-	}
-	if l == nil {
-		return nil
-	}
-	return l.row.(*T)
-}
+func (t *Table[T]) Last(tx *Tx, index string) *T { return t.LastOf(tx, index, "") }
 
 // Empty reports whether the table has no committed rows. It neither locks nor allocates.
 func (t *Table[T]) Empty(db *DB) bool {
@@ -69,10 +67,7 @@ func (t *Table[T]) Each(tx *Tx, index, key string) iter.Seq[*T] { return t.Prefi
 // so a write transaction may modify the table meanwhile.
 func (t *Table[T]) Prefix(tx *Tx, index, prefix string) iter.Seq[*T] {
 	slot, _ := t.indexSlot(tx, index)
-	subtree, deepest := tx.frozenRoot(slot).seek(prefix)
-	if tx.watch != nil {
-		tx.watch.add(deepest.changed.channel())
-	}
+	subtree := tx.seek(slot, tx.frozenRoot(slot), prefix)
 	return func(yield func(*T) bool) {
 		subtree.walk(func(row any) bool { return yield(row.(*T)) })
 	}
@@ -105,9 +100,11 @@ func (t *Table[T]) put(tx *Tx, row *T, replace func(e *edit, slot int, key strin
 	t.reindex(tx, key, replace(e, slot, key, row), row)
 }
 
-// replace stores a row in the primary tree and returns the previous one, or nil.
+// replace stores a row in a tree and returns the previous one, or nil.
 func (t *Table[T]) replace(e *edit, slot int, key string, row *T) (old *T) {
-	old, _ = e.insert(slot, key, row).(*T)
+	if old, _ = e.insert(slot, key, row).(*T); old == nil {
+		e.announce(slot, key)
+	}
 	return old
 }
 
@@ -131,7 +128,7 @@ func (t *Table[T]) reindex(tx *Tx, key string, old, row *T) {
 		}
 		for _, k := range after {
 			k = x.treeKey(k, key)
-			tx.edit.insert(slot+nth, k, row)
+			t.replace(tx.edit, slot+nth, k, row)
 			t.record(tx, nth, k)
 		}
 	}

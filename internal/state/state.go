@@ -25,6 +25,8 @@ type DB struct {
 	version   Version
 	applied   uint64    // see Applied
 	journals  []journal // by slot
+	announced []journal // by slot; for the key watches
+	registry  registry
 }
 
 // A generation is the state between two snapshot restores. A restore closes abandoned, which wakes all watchers of the old state.
@@ -54,6 +56,7 @@ func Open(tables ...AnyTable) (*DB, error) {
 	}
 	db.journals = make([]journal, db.numTrees)
 	db.resetJournals()
+	db.announced, db.registry.trees = make([]journal, db.numTrees), make([]waitingKeys, db.numTrees)
 	db.edit = newEdit(&db.lastOwner)
 	db.edit.conserver = new(conserver)
 	db.live.Store(newGeneration(db.emptyRoots()))

@@ -17,8 +17,8 @@ import (
 // A reader holds a root and sees an immutable tree. A writer (edit.go) copies nodes that readers may see, and modifies its own
 // copies in place.
 //
-// A leaf's trigger fires when its row is replaced or removed. A node's trigger fires when the node or any descendant changes. A
-// prefix scan or a lookup of a missing key therefore watches the deepest node on its path.
+// A leaf's trigger fires when its row is replaced or removed. A node's trigger fires when the node or any descendant changes, so a
+// prefix scan watches its subtree. A missing key has neither: see keywatch.go.
 
 // A node is immutable, except for its trigger, once a reader may see it.
 type node struct {

@@ -37,6 +37,7 @@ func (tx *Tx) Commit() {
 	tx.db.applied = tx.index
 	tx.db.publish(e.pending)
 	e.notify(*old)
+	tx.db.notifyKeys(e, *old)
 	tx.db.publishMu.Unlock()
 	tx.finish()
 }

@@ -3,37 +3,41 @@ package state
 import (
 	"context"
 	"reflect"
-	"slices"
 )
 
 // A WatchSet watches everything that a read transaction has read. Once it has fired, it stays fired.
 type WatchSet struct {
-	channels  []<-chan struct{}
+	channels  set[<-chan struct{}]
+	keys      *keySet // nil unless the transaction watches by key; its channel is one of channels
 	abandoned <-chan struct{}
 }
 
-func (w *WatchSet) add(ch <-chan struct{}) {
-	if w != nil && ch != nil && !slices.Contains(w.channels, ch) {
-		w.channels = append(w.channels, ch)
+// watchTrigger watches a node or leaf in a read transaction.
+func (tx *Tx) watchTrigger(t *trigger) {
+	if tx.watch != nil {
+		tx.watch.channels.add(t.channel())
 	}
 }
 
-// Fired reports whether any watched data has changed. It does not block.
+// Fired reports whether any watched data has changed. It does not wait for a change.
 func (w *WatchSet) Fired() bool {
-	for _, ch := range w.channels {
-		select {
-		case <-ch:
+	if w.keys != nil {
+		w.keys.poll()
+	}
+	for _, ch := range w.channels.items {
+		if isClosed(ch) {
 			return true
-		default:
 		}
 	}
 	return w.Abandoned()
 }
 
 // Abandoned reports whether a snapshot restore has replaced the watched state.
-func (w *WatchSet) Abandoned() bool {
+func (w *WatchSet) Abandoned() bool { return isClosed(w.abandoned) }
+
+func isClosed(ch <-chan struct{}) bool {
 	select {
-	case <-w.abandoned:
+	case <-ch:
 		return true
 	default:
 		return false
@@ -42,15 +46,19 @@ func (w *WatchSet) Abandoned() bool {
 
 // Wait blocks until the set fires. It returns ctx.Err() if ctx ends first.
 func (w *WatchSet) Wait(ctx context.Context) error {
-	switch len(w.channels) {
+	if w.keys != nil {
+		w.keys.register()
+		defer w.keys.unregister()
+	}
+	switch ch := w.channels.items; len(ch) {
 	case 0:
 		return w.wait(ctx, nil, nil, nil)
 	case 1:
-		return w.wait(ctx, w.channels[0], nil, nil)
+		return w.wait(ctx, ch[0], nil, nil)
 	case 2:
-		return w.wait(ctx, w.channels[0], w.channels[1], nil)
+		return w.wait(ctx, ch[0], ch[1], nil)
 	case 3:
-		return w.wait(ctx, w.channels[0], w.channels[1], w.channels[2])
+		return w.wait(ctx, ch[0], ch[1], ch[2])
 	}
 	return w.waitMany(ctx)
 }
@@ -69,7 +77,7 @@ func (w *WatchSet) wait(ctx context.Context, a, b, c <-chan struct{}) error {
 
 func (w *WatchSet) waitMany(ctx context.Context) error {
 	cases := []reflect.SelectCase{recv(ctx.Done()), recv(w.abandoned)}
-	for _, ch := range w.channels {
+	for _, ch := range w.channels.items {
 		cases = append(cases, recv(ch))
 	}
 	if chosen, _, _ := reflect.Select(cases); chosen == 0 {

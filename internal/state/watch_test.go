@@ -12,7 +12,7 @@ import (
 	"lictor/internal/state"
 )
 
-// A watch on existing rows fires exactly when they change. A watch on a missing key also fires for neighboring keys.
+// A watch fires exactly when the rows that it covers change, whether they exist or not.
 func TestWatch(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -20,16 +20,15 @@ func TestWatch(t *testing.T) {
 		wakes string // of the changes below, in order
 	}{
 		{"a row", func(z *fixture, tx *state.Tx) { z.pets.Get(tx, state.Key("rex")) }, "change rex, delete rex, restore"},
-		{"a row that is not there, and its neighbours", func(z *fixture, tx *state.Tx) { z.pets.Get(tx, state.Key("zoe")) },
-			"change rex, change tom, add zoe, delete rex, restore"},
+		{"an absent row", func(z *fixture, tx *state.Tx) { z.pets.Get(tx, state.Key("zoe")) }, "add zoe, restore"},
+		{"an empty prefix", func(z *fixture, tx *state.Tx) { z.pets.Prefix(tx, "id", "z") }, "add zoe, restore"},
 		{"an index", func(z *fixture, tx *state.Tx) { z.pets.First(tx, "chip", "7") }, "change rex, delete rex, restore"},
 		{"a prefix", func(z *fixture, tx *state.Tx) { z.pets.Prefix(tx, "id", "r") }, "change rex, delete rex, restore"},
 		{"all", func(z *fixture, tx *state.Tx) { z.pets.All(tx) }, "change rex, change tom, add zoe, delete rex, restore"},
 		{"the last", func(z *fixture, tx *state.Tx) { z.pets.Last(tx, "id") },
 			"change rex, change tom, add zoe, delete rex, restore"},
 		{"an index of the log", func(z *fixture, tx *state.Tx) { tx.Changed("tom") }, "touch tom, forget tom, restore"},
-		{"an index that is not there, and its neighbours", func(z *fixture, tx *state.Tx) { tx.Changed("zoe") },
-			"change rex, change tom, add zoe, delete rex, touch tom, forget tom, restore"},
+		{"an absent index", func(z *fixture, tx *state.Tx) { tx.Changed("zoe") }, "restore"},
 		{"the table's index", func(z *fixture, tx *state.Tx) { tx.Changed("pets") },
 			"change rex, change tom, add zoe, delete rex, restore"},
 		{"without a watch", func(z *fixture, tx *state.Tx) { z.pets.Get(tx.Unwatched(), state.Key("rex")) }, "restore"},

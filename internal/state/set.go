@@ -1,0 +1,30 @@
+package state
+
+import "slices"
+
+// smallSet is the size up to which a set searches its slice.
+const smallSet = 32
+
+// A set is a slice without duplicates.
+type set[T comparable] struct {
+	items []T
+	index map[T]struct{} // nil while the set is small
+}
+
+func (s *set[T]) add(item T) {
+	if s.index == nil {
+		if slices.Contains(s.items, item) {
+			return
+		}
+		if s.items = append(s.items, item); len(s.items) > smallSet {
+			s.index = map[T]struct{}{}
+			for _, item := range s.items {
+				s.index[item] = struct{}{}
+			}
+		}
+		return
+	}
+	if _, found := s.index[item]; !found {
+		s.items, s.index[item] = append(s.items, item), struct{}{}
+	}
+}
