@@ -56,14 +56,22 @@ func (c *call) replicatedKind(name string) (replicatedKind, error) {
 	return replicatedKind{}, c.needsLictor("replication of " + name)
 }
 
-// nodeServiceList returns the rows of all lists, and their highest index.
+// list returns the rows of all lists, and an index up to which they include every write. The lists are separate reads, so a later one may
+// have an index above a write that an earlier one missed. The earlier lists are therefore read again, without raising the index.
 func (k replicatedKind) list(ctx context.Context, c *call) (all []replicator.Row, index uint64, err error) {
 	for _, list := range k.lists {
-		rows, at, err := list(ctx, c)
+		var at uint64
+		if all, at, err = list(ctx, c); err != nil {
+			return nil, 0, err
+		}
+		index = max(index, at, 1)
+	}
+	for _, list := range k.lists[:len(k.lists)-1] {
+		rows, _, err := list(ctx, c)
 		if err != nil {
 			return nil, 0, err
 		}
-		all, index = append(all, rows...), max(index, at, 1)
+		all = append(rows, all...)
 	}
 	return all, index, nil
 }
