@@ -146,6 +146,7 @@ var (
 		state.Index[Instance]{Name: "connect", Keys: state.One(func(i *Instance) string { return optionalKey(i.Destination()) })},
 		state.Index[Instance]{Name: "address", Keys: state.One(func(i *Instance) string { return optionalKey(i.Address) })},
 		state.Index[Instance]{Name: "names", Keys: (*Instance).nameAndTags, Distinct: true},
+		state.Index[Instance]{Name: "roles", Keys: (*Instance).roles, Distinct: true},
 	).Track("service", "connect", "names")
 	checks = state.NewTable("checks", (*Check).key,
 		state.Index[Check]{Name: "status", Keys: state.One(func(c *Check) string { return optionalKey(c.Status) })},

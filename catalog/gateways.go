@@ -42,35 +42,3 @@ func (s *Service) withLinkedVirtualIPs(tx *state.Tx, gateway *Instance) (*Instan
 	}
 	return &result, index
 }
-
-// Presence describes which instances a service has.
-type Presence struct {
-	Registered bool // any instance
-	Plain      bool // an instance that is not a proxy, a gateway, mesh-native or a server
-	Mesh       bool // a sidecar proxy or a mesh-native instance
-}
-
-// PresenceOf returns the Presence of a service and the index of its instances and proxies, which it watches.
-func PresenceOf(tx *state.Tx, service string) (Presence, uint64) {
-	unwatched := tx.Unwatched()
-	p := Presence{Mesh: instances.First(unwatched, "connect", state.FoldKey(service)) != nil}
-	for i := range instances.Each(unwatched, "service", state.FoldKey(service)) {
-		p.Registered = true
-		if p.Plain = i.Kind == "" && !i.Connect.Native && !strings.EqualFold(service, "consul"); p.Plain {
-			break
-		}
-	}
-	return p, max(watchIndex(tx, serviceIndex, service, instances.Name()), watchIndex(tx, connectIndex, service, instances.Name()))
-}
-
-// MeshServiceNames lists the services that have a sidecar proxy or a mesh-native instance, in order, and returns the
-// index at which any instance last changed.
-func MeshServiceNames(tx *state.Tx) ([]string, uint64) {
-	var names []string
-	for i := range instances.Prefix(tx.Unwatched(), "connect", "") {
-		if name := i.Destination(); len(names) == 0 || !strings.EqualFold(name, names[len(names)-1]) {
-			names = append(names, name)
-		}
-	}
-	return names, tx.Changed(instances.Name())
-}

@@ -102,7 +102,7 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 	}
 	result.Node, result.Services = n, []*Instance{}
 	central := s.central(q.MergeCentralConfig)
-	index = max(index, central.Watch(tx))
+	index = max(index, central.Index(tx))
 	merge := central.Merger(tx)
 	for i := range instances.Prefix(tx.Unwatched(), "id", state.FoldKey(n.Node)) {
 		if !az.Allow(acl.Service, i.Service, acl.Read) {
@@ -173,13 +173,14 @@ func (s *Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewaySer
 	if err := acl.Require(az, acl.Service, q.Gateway, acl.Read); err != nil {
 		return l, 0, err
 	}
-	index := watchIndex(tx, serviceIndex, q.Gateway, instances.Name())
+	index := watchIndex(tx.Unwatched(), serviceIndex, q.Gateway, instances.Name())
 	if s.Gateways == nil {
 		return l, index, nil
 	}
 	behind, at := s.Gateways.ServicesOf(tx, q.Gateway)
+	each := NarrowVisibility(tx, az, len(behind))
 	for _, g := range behind {
-		if g.Readable(tx, az) {
+		if g.Readable(each, az) {
 			l.Rows = append(l.Rows, g)
 		} else {
 			l.Filtered = true

@@ -60,18 +60,3 @@ func (l *endpointCounters) count(service string, tagList List, rows int) {
 
 // Changed watches all nodes and instances, and returns the index of their last change.
 func Changed(tx *state.Tx) uint64 { return tx.Changed(nodes.Name(), instances.Name()) }
-
-// ServiceNames returns the sorted names of all services except gateways, proxies and "consul", and the index at which any instance
-// last changed.
-func ServiceNames(tx *state.Tx) ([]string, uint64) {
-	index := tx.Changed(instances.Name())
-	var names []string
-	last := ""
-	for i := range instances.Prefix(tx.Unwatched(), "service", "") {
-		folded := strings.ToLower(i.Service)
-		if i.Kind == "" && folded != last && folded != "consul" {
-			names, last = append(names, i.Service), folded
-		}
-	}
-	return names, index
-}

@@ -35,8 +35,15 @@ func ChecksOf(tx *state.Tx, i *Instance) iter.Seq[*Check] {
 	return checks.Each(tx, "owner", state.FoldKey(i.Node, i.ID))
 }
 
-// MeshInstances iterates over all sidecar proxies and mesh-native instances.
-func MeshInstances(tx *state.Tx) iter.Seq[*Instance] { return instances.Prefix(tx, "connect", "") }
+// InstancesOf iterates over the instances of a service.
+func InstancesOf(tx *state.Tx, service string) iter.Seq[*Instance] {
+	return instances.Each(tx, "service", state.FoldKey(service))
+}
+
+// MeshInstancesOf iterates over the sidecar proxies and mesh-native instances of a service.
+func MeshInstancesOf(tx *state.Tx, service string) iter.Seq[*Instance] {
+	return instances.Each(tx, "connect", state.FoldKey(service))
+}
 
 // AllEntries iterates over every instance with its node and checks, in order of node. It watches nothing.
 func AllEntries(tx *state.Tx) iter.Seq[*Entry] {
@@ -66,7 +73,8 @@ func ProxyEntries(tx *state.Tx, service string) ([]*Entry, uint64) {
 
 // KindEntries is ServiceEntries for the instances of a non-empty kind.
 func KindEntries(tx *state.Tx, kind string) ([]*Entry, uint64) {
-	entries, index := storedEntries(tx, "kind", kind), tx.Changed(instances.Name())
+	instances.First(tx, "kind", state.FoldKey(kind)) // watches all instances of the kind
+	entries, index := storedEntries(tx, "kind", kind), InstancesIndex(tx)
 	for _, e := range entries {
 		index = max(index, watchIndex(tx, serviceIndex, e.Service.Service))
 	}

@@ -54,6 +54,11 @@ func (q *selection) gateways(tx *state.Tx) (kind string, names []string, index u
 // scan visits the instances of a span with their nodes.
 func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n *Node, i *Instance)) {
 	merge := q.catalog.central(q.merge).Merger(tx)
+	q.each(tx, span, func(key string, n *Node, i *Instance) { visit(key, n, merge(i)) })
+}
+
+// each is scan without the central configuration.
+func (q *selection) each(tx *state.Tx, span list.Span, visit func(key string, n *Node, i *Instance)) {
 	emit := func(group string, i *Instance) {
 		n := FindNode(tx, i.Node)
 		if n == nil || (i.PeerName != "") != q.imported || !q.matches(n, i) && q.readable(q.az, n.Node, i) {
@@ -62,7 +67,7 @@ func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n 
 		if i.Kind == TerminatingGateway && q.catalog.Gateways != nil {
 			i, _ = q.catalog.withLinkedVirtualIPs(tx, i)
 		}
-		visit(group+i.key(), n, merge(i))
+		visit(group+i.key(), n, i)
 	}
 	if by, _ := q.indexNames(); !q.ingress {
 		for i := range instances.Prefix(tx, by, state.FoldKey(q.service)+span.Prefix) {
@@ -118,7 +123,11 @@ func markWithin(c *list.Changes, table list.Table, index, prefix string) {
 func (q *selection) index(tx *state.Tx, _ []list.Span, _ uint64) uint64 {
 	_, queryIndex := q.indexNames()
 	_, names, index := q.gateways(tx)
-	index = max(index, watchIndex(tx, queryIndex, q.service, instances.Name()), q.catalog.central(q.merge).Watch(tx))
+	index = max(index, watchIndex(tx, queryIndex, q.service, instances.Name()), q.catalog.central(q.merge).Index(tx))
+	if q.merge { // Scan is not watched, so read the defaults again
+		merge := q.catalog.central(true).Merger(tx)
+		q.each(tx.Unwatched(), list.Span{}, func(_ string, _ *Node, i *Instance) { merge(i) })
+	}
 	for _, name := range names {
 		index = max(index, watchIndex(tx, serviceIndex, name, instances.Name()))
 	}

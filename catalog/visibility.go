@@ -57,7 +57,7 @@ func (g *GatewayService) Readable(tx *state.Tx, az acl.Authorizer) bool {
 }
 
 // OnlyOnHiddenNodes reports whether a service has instances or sidecar proxies, but none on a node that the token may read.
-// It watches nothing.
+// It watches the instances that decide this.
 func OnlyOnHiddenNodes(tx *state.Tx, az acl.Authorizer, service string) bool {
 	if readsAllNodes(az) {
 		return false
@@ -66,10 +66,13 @@ func OnlyOnHiddenNodes(tx *state.Tx, az acl.Authorizer, service string) bool {
 	for _, index := range []string{"service", "connect"} {
 		for i := range instances.Each(tx.Unwatched(), index, state.FoldKey(service)) {
 			if az.Allow(acl.Node, i.Node, acl.Read) {
+				instances.Get(tx, i.key())
 				return false
 			}
 			found = true
 		}
 	}
+	instances.First(tx, "service", state.FoldKey(service))
+	instances.First(tx, "connect", state.FoldKey(service))
 	return found
 }

@@ -42,12 +42,13 @@ func (s *Service) List(tx *state.Tx, az acl.Authorizer, _ *struct{}) (configentr
 // Exported serves ExportedQuery.
 func (s *Service) Exported(tx *state.Tx, az acl.Authorizer, peer *string) (result acl.Listing[*summary.ListedService], index uint64, err error) {
 	all := az.Allow(acl.Mesh, "", acl.Write)
-	if index = tx.Changed(Peerings.Name()); Peerings.Get(tx, *peer) == nil {
+	if index = tx.Unwatched().Changed(Peerings.Name()); Peerings.Get(tx, *peer) == nil {
 		return result, index, nil
 	}
 	names, at, err := configentry.ExportedTo(tx, *peer)
 	if !all {
-		at = max(at, catalog.Changed(tx)) // visibility depends on the nodes of each service
+		at = max(at, catalog.Changed(tx.Unwatched())) // visibility depends on the nodes of each service
+		tx = catalog.NarrowVisibility(tx, az, len(names))
 	}
 	for _, name := range names {
 		if all || az.Allow(acl.Service, name, acl.Read) && !catalog.OnlyOnHiddenNodes(tx, az, name) {

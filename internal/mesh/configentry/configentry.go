@@ -103,13 +103,11 @@ func lowerUnique(names []string) []string {
 
 // Entries is the table of config entries. Names are case-insensitive.
 var Entries = state.NewTable("config-entries", (*Entry).Key,
-	state.Index[Entry]{Name: "mentions", Keys: func(e *Entry) []string {
-		keys := make([]string, len(e.Mentions))
-		for i, m := range e.Mentions {
-			keys[i] = state.Key(m)
-		}
-		return keys
-	}})
+	state.Index[Entry]{Name: "mentions", Keys: (*Entry).mentionKeys},
+	state.Index[Entry]{Name: "destinations", Keys: state.One((*Entry).destinationKey), Unique: true},
+	state.Index[Entry]{Name: "sources", Keys: (*Entry).sourceKeys, Distinct: true},
+	state.Index[Entry]{Name: "intention-ids", Keys: (*Entry).idKeys},
+)
 
 // Key returns the entry's key in the table.
 func (e *Entry) Key() string { return key(e.Kind, e.Name) }

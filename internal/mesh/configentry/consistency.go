@@ -20,6 +20,7 @@ type entryView struct {
 
 	contents  map[string]Content // decoded entries by key; must not be modified
 	bytesRead int                // total size of the entries decoded so far
+	watched   int                // number of watched lookups so far
 }
 
 func (s *entryView) find(kind, name string) *Entry {
@@ -30,7 +31,11 @@ func (s *entryView) find(kind, name string) *Entry {
 	case s.tx == nil, s.deleted != nil && k == key(s.deleted.Kind, s.deleted.Name):
 		return nil
 	}
-	return Entries.Get(s.tx, k)
+	if s.tx.Watch() == nil {
+		return Entries.Get(s.tx, k)
+	}
+	s.watched++
+	return Entries.Get(narrow(s.tx, s.watched, kind), k)
 }
 
 // read decodes an entry's content. It returns nil if there is no such entry.

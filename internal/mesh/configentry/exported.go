@@ -42,9 +42,9 @@ func (s *Service) Exported(tx *state.Tx, az acl.Authorizer, q *Exported) ([]*Exp
 	if err != nil {
 		return nil, 0, err
 	}
-	index := tx.Changed(kindIndex + ExportedServices)
+	index := KindsIndex(tx, ExportedServices)
 	found := exports{}
-	if e := content[Exports](&entryView{tx: tx.Unwatched()}, ExportedServices, defaultName); e != nil {
+	if e := content[Exports](&entryView{tx: tx}, ExportedServices, defaultName); e != nil {
 		for _, service := range e.Services {
 			names := []string{service.Name}
 			if service.Name == wildcard {

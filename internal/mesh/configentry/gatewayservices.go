@@ -43,9 +43,18 @@ func (Gateways) Linked(tx *state.Tx, gateway string) ([]string, uint64) {
 	return nil, q.index
 }
 
+// TerminatingServices watches and returns the services of all terminating gateways.
+func TerminatingServices(tx *state.Tx) (rows []*catalog.GatewayService, index uint64) {
+	q := newGatewayQuery(tx, TerminatingGateway)
+	for _, gateway := range NewLookup(tx).Names(TerminatingGateway) {
+		rows = append(rows, q.terminatingServices(gateway)...)
+	}
+	return rows, q.index
+}
+
 // gatewaysNaming lists the gateways of a kind whose entry contains exactly this service name, ignoring case.
 func gatewaysNaming(tx *state.Tx, kind, service string) (names []string) {
-	for e := range Entries.Each(tx, "mentions", state.Key(strings.ToLower(service))) {
+	for e := range Entries.Prefix(tx, "mentions", state.Key(strings.ToLower(service), kind)) {
 		if e.Kind == kind {
 			names = append(names, e.Name)
 		}
@@ -56,42 +65,42 @@ func gatewaysNaming(tx *state.Tx, kind, service string) (names []string) {
 // A gatewayQuery maps gateways to services. It watches what it reads and tracks the index for blocking queries.
 type gatewayQuery struct {
 	*entryView
-	watched *state.Tx
-	index   uint64
+	index     uint64
+	presences int // number of services looked up so far
 }
 
 func newGatewayQuery(tx *state.Tx, kinds ...string) *gatewayQuery {
-	q := &gatewayQuery{entryView: &entryView{tx: tx.Unwatched()}, watched: tx}
-	q.watch(kinds...)
+	q := &gatewayQuery{entryView: &entryView{tx: tx}}
+	q.dependOn(kinds...)
 	return q
 }
 
-func (q *gatewayQuery) watch(kinds ...string) {
-	for _, kind := range kinds {
-		q.index = max(q.index, q.watched.Changed(kindIndex+kind))
-	}
+// dependOn raises the index to the last change of these kinds.
+func (q *gatewayQuery) dependOn(kinds ...string) {
+	q.index = max(q.index, KindsIndex(q.tx, kinds...))
 }
 
 func (q *gatewayQuery) presence(service string) catalog.Presence {
-	p, index := catalog.PresenceOf(q.watched, service)
+	q.presences++
+	p, index := catalog.PresenceOf(catalog.Narrow(q.tx, q.presences, catalog.WatchPresence), service)
 	q.index = max(q.index, index)
 	return p
 }
 
 func (q *gatewayQuery) names(list func(*state.Tx) ([]string, uint64)) []string {
-	names, index := list(q.watched)
+	names, index := list(q.tx)
 	q.index = max(q.index, index)
 	return names
 }
 
 func (q *gatewayQuery) isDestination(service string) bool {
-	q.watch(ServiceDefaults)
+	q.dependOn(ServiceDefaults)
 	d := content[ServiceSettings](q.entryView, ServiceDefaults, service)
 	return d != nil && d.Destination != nil
 }
 
 func (q *gatewayQuery) hasProtocol(service, protocol string) bool {
-	q.watch(ServiceDefaults, ProxyDefaults)
+	q.dependOn(ServiceDefaults, ProxyDefaults)
 	return q.protocol(service) == protocol
 }
 
@@ -164,11 +173,8 @@ func (q *gatewayQuery) terminatingServices(gateway string) (rows []*catalog.Gate
 
 // expandTerminatingWildcard lists the services and destinations that the wildcard covers and the entry does not name.
 func (q *gatewayQuery) expandTerminatingWildcard(e *Entry) (names []string) {
-	candidates := q.names(catalog.ServiceNames)
-	q.watch(ServiceDefaults)
-	for d := range Entries.Prefix(q.tx, "id", state.Key(ServiceDefaults)) {
-		candidates = append(candidates, d.Name)
-	}
+	candidates := append(q.names(catalog.ServiceNames), ExternalDestinations(q.tx)...)
+	q.dependOn(ServiceDefaults)
 	seen := map[string]bool{}
 	for _, name := range e.Mentions {
 		seen[name] = true

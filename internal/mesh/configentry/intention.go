@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -130,15 +131,22 @@ func matchDestination(tx *state.Tx, service string) ([]*Intention, error) {
 
 // matchSource lists the intentions that match a local source service, in evaluation order.
 func matchSource(tx *state.Tx, service string) ([]*Intention, error) {
-	return collect(tx, func(i *Intention) bool {
+	destinations := slices.Concat(destinationsOf(tx, service, Allow), destinationsOf(tx, service, Deny),
+		destinationsOf(tx, wildcard, Allow), destinationsOf(tx, wildcard, Deny))
+	var entries []*Entry
+	each := narrow(tx, len(destinations), ServiceIntentions)
+	for _, destination := range lowerUnique(destinations) {
+		entries = append(entries, Find(each, ServiceIntentions, destination))
+	}
+	return collect(slices.Values(entries), func(i *Intention) bool {
 		return i.SourcePeer == "" && (i.SourceName == wildcard || i.SourceName == service)
 	})
 }
 
-// collect lists the intentions that match accepts, in evaluation order.
-func collect(tx *state.Tx, match func(*Intention) bool) ([]*Intention, error) {
+// collect lists the intentions of the entries that match accepts, in evaluation order.
+func collect(entries iter.Seq[*Entry], match func(*Intention) bool) ([]*Intention, error) {
 	var all []*Intention
-	for e := range Entries.Prefix(tx, "id", state.Key(ServiceIntentions)) {
+	for e := range entries {
 		intentions, err := intentionsOf(e)
 		if err != nil {
 			return nil, err
@@ -155,8 +163,8 @@ func collect(tx *state.Tx, match func(*Intention) bool) ([]*Intention, error) {
 
 // byID returns the entry that holds the intention with this ID, or nil, and the intention's position in its sources.
 func byID(tx *state.Tx, id string) (*Entry, int, error) {
-	for e := range Entries.Prefix(tx, "id", state.Key(ServiceIntentions)) {
-		if !strings.Contains(e.Text, id) { // avoids decoding the entry
+	for e := range Entries.Each(tx, "intention-ids", state.Key(id)) {
+		if !strings.Contains(e.Text, id) { // Apply has never found an ID that JSON escapes
 			continue
 		}
 		all, err := intentionsOf(e)

@@ -237,22 +237,16 @@ func document(v any, filtered bool) (Document, error) {
 	return Document{string(text), filtered}, err
 }
 
-// watchIntentions watches all service-intentions entries. It returns an unwatched transaction to read them and the index of their
-// last change.
-func watchIntentions(tx *state.Tx) (*state.Tx, uint64) {
-	return tx.Unwatched(), tx.Changed(kindIndex + ServiceIntentions)
-}
-
 // ListIntentions serves ListIntentionsQuery.
 func (s *Service) ListIntentions(tx *state.Tx, az acl.Authorizer, q *ListIntentions) (Document, uint64, error) {
 	filter, err := catalog.NewFilter[*Intention](q.Filter)
 	if err != nil {
 		return Document{}, 0, err
 	}
-	unwatched, index := watchIntentions(tx)
+	index := WatchKinds(tx, ServiceIntentions)
 	filtered := false
 	var filterErr error
-	all, err := collect(unwatched, func(i *Intention) bool {
+	all, err := collect(Entries.Prefix(tx.Unwatched(), "id", state.Key(ServiceIntentions)), func(i *Intention) bool {
 		if !canRead(az, i) {
 			filtered = true
 			return false
@@ -275,7 +269,7 @@ func (s *Service) ListIntentions(tx *state.Tx, az acl.Authorizer, q *ListIntenti
 
 // OneIntention serves OneIntentionQuery.
 func (s *Service) OneIntention(tx *state.Tx, az acl.Authorizer, q *OneIntention) (Document, uint64, error) {
-	unwatched, index := watchIntentions(tx)
+	index := KindsIndex(tx, ServiceIntentions)
 	var found *Intention
 	var err error
 	switch {
@@ -284,14 +278,14 @@ func (s *Service) OneIntention(tx *state.Tx, az acl.Authorizer, q *OneIntention)
 	case q.ID != "":
 		var e *Entry
 		var at int
-		if e, at, err = byID(unwatched, storedID(unwatched, q.ID)); e != nil {
+		if e, at, err = byID(tx, storedID(tx, q.ID)); e != nil {
 			var all []*Intention
 			if all, err = intentionsOf(e); err == nil {
 				found = all[at]
 			}
 		}
 	default:
-		found, err = findExact(unwatched, q.Source, q.Peer, q.Destination)
+		found, err = findExact(tx, q.Source, q.Peer, q.Destination)
 	}
 	if err != nil {
 		return Document{}, 0, err
@@ -312,9 +306,14 @@ func (s *Service) OneIntention(tx *state.Tx, az acl.Authorizer, q *OneIntention)
 
 // Match serves MatchQuery.
 func (s *Service) Match(tx *state.Tx, az acl.Authorizer, q *Match) (Document, uint64, error) {
-	unwatched, index := watchIntentions(tx)
+	index := KindsIndex(tx, ServiceIntentions)
 	matches := map[string][]*Intention{}
-	for _, name := range q.Names.Items() {
+	names := q.Names.Items()
+	if q.Source && len(names) > 1 { // each source can watch many entries
+		WatchKinds(tx, ServiceIntentions)
+		tx = tx.Unwatched()
+	}
+	for _, name := range names {
 		if err := authorize(az, ServiceIntentions, name, acl.Read); err != nil {
 			return Document{}, 0, err
 		}
@@ -322,7 +321,7 @@ func (s *Service) Match(tx *state.Tx, az acl.Authorizer, q *Match) (Document, ui
 		if q.Source {
 			lookup = matchSource
 		}
-		all, err := lookup(unwatched, name)
+		all, err := lookup(tx, name)
 		if err != nil {
 			return Document{}, 0, err
 		}
@@ -341,8 +340,8 @@ func (s *Service) Check(tx *state.Tx, az acl.Authorizer, q *CheckCall) (Verdict,
 	if err := acl.Require(az, acl.Service, q.Destination, access); err != nil {
 		return Verdict{}, 0, err
 	}
-	unwatched, index := watchIntentions(tx)
-	rules, err := rulesFor(unwatched, q.Destination, !s.DefaultDeny)
+	index := KindsIndex(tx, ServiceIntentions)
+	rules, err := rulesFor(tx, q.Destination, !s.DefaultDeny)
 	return rules.Decide(q.Source), index, err
 }
 
@@ -351,10 +350,10 @@ func (s *Service) Rules(tx *state.Tx, az acl.Authorizer, q *RulesFor) (Rules, ui
 	if err := acl.Require(az, acl.Service, q.Destination, acl.Write); err != nil {
 		return nil, 0, err
 	}
-	unwatched, index := watchIntentions(tx)
+	index := KindsIndex(tx, ServiceIntentions)
 	if !az.Allow(acl.Intention, q.Destination, acl.Read) {
 		return nil, index, nil
 	}
-	rules, err := rulesFor(unwatched, q.Destination, !s.DefaultDeny)
+	rules, err := rulesFor(tx, q.Destination, !s.DefaultDeny)
 	return rules, index, err
 }

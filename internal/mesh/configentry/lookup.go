@@ -6,7 +6,8 @@ import "lictor/internal/state"
 // are nil for missing entries. It is not safe for concurrent use.
 type Lookup struct{ entries entryView }
 
-// NewLookup returns a Lookup that reads from tx.
+// NewLookup returns a Lookup that reads from tx. It watches each entry that it looks up, present or absent, and whole kinds only
+// after catalog.MaxWatchedNames lookups.
 func NewLookup(tx *state.Tx) *Lookup { return &Lookup{entryView{tx: tx}} }
 
 // LookupOf returns a Lookup that has only one entry.
@@ -54,6 +55,9 @@ func WatchKinds(tx *state.Tx, kinds ...string) uint64 {
 	}
 	return tx.Changed(names...)
 }
+
+// KindsIndex returns the index at which any entry of the given kinds last changed. It watches nothing.
+func KindsIndex(tx *state.Tx, kinds ...string) uint64 { return WatchKinds(tx.Unwatched(), kinds...) }
 
 // EnvoyExtensions returns the extensions of a service in order of application: those of proxy-defaults come first.
 func (l *Lookup) EnvoyExtensions(service string) (all []Extension) {

@@ -55,6 +55,11 @@ func (c *Request) SetOverrides(o Overrides) error {
 	return nil
 }
 
+// Kinds lists the kinds of config entries that Compile reads.
+func Kinds() []string {
+	return []string{configentry.ProxyDefaults, configentry.ServiceDefaults, configentry.ServiceRouter, configentry.ServiceSplitter, configentry.ServiceResolver}
+}
+
 // Service serves Query on a server.
 type Service struct {
 	Datacenter string // default for Request.Datacenter
@@ -73,8 +78,8 @@ func (s Service) Get(tx *state.Tx, az acl.Authorizer, q *Request) (configentry.D
 	if trustDomain == "" {
 		return configentry.Document{}, 0, ca.ErrDisabled
 	}
-	index := configentry.WatchKinds(tx, configentry.ProxyDefaults, configentry.ServiceDefaults, configentry.ServiceRouter, configentry.ServiceSplitter, configentry.ServiceResolver)
-	chain, err := Compile(configentry.NewLookup(tx.Unwatched()), req, trustDomain)
+	index := configentry.KindsIndex(tx, Kinds()...)
+	chain, err := Compile(configentry.NewLookup(tx), req, trustDomain)
 	if err != nil {
 		return configentry.Document{}, 0, err
 	}

@@ -32,21 +32,21 @@ func Get(tx *state.Tx, az acl.Authorizer, q *Request) (configentry.Document, uin
 	if err := acl.Require(az, acl.Service, q.Service, acl.Read); err != nil {
 		return configentry.Document{}, 0, err
 	}
-	text, err := json.Marshal(Resolve(configentry.NewLookup(tx.Unwatched()), *q))
-	return configentry.Document{Text: string(text)}, Central{}.Watch(tx), err
+	text, err := json.Marshal(Resolve(configentry.NewLookup(tx), *q))
+	return configentry.Document{Text: string(text)}, Central{}.Index(tx), err
 }
 
 // Central implements catalog.CentralConfig.
 type Central struct{}
 
-// Watch implements catalog.CentralConfig.
-func (Central) Watch(tx *state.Tx) uint64 {
-	return configentry.WatchKinds(tx, configentry.ProxyDefaults, configentry.ServiceDefaults)
+// Index implements catalog.CentralConfig.
+func (Central) Index(tx *state.Tx) uint64 {
+	return configentry.KindsIndex(tx, configentry.ProxyDefaults, configentry.ServiceDefaults)
 }
 
 // Merger implements catalog.CentralConfig.
 func (Central) Merger(tx *state.Tx) func(*catalog.Instance) *catalog.Instance {
-	entries, cache := configentry.NewLookup(tx.Unwatched()), map[Request]*Resolved{}
+	entries, cache := configentry.NewLookup(tx), map[Request]*Resolved{}
 	return func(i *catalog.Instance) *catalog.Instance {
 		req, ok := RequestFor(i)
 		if !ok {

@@ -24,25 +24,24 @@ type graph struct {
 	az       acl.Authorizer
 	config   *configentry.Lookup
 	name     string
-	routed   map[string]bool // cached results of reaches
 	index    uint64
 	filtered bool
 }
 
 func newGraph(s Service, tx *state.Tx, az acl.Authorizer, service string) *graph {
-	index := configentry.WatchKinds(tx, configentry.ProxyDefaults, configentry.ServiceDefaults, configentry.ServiceIntentions,
+	index := configentry.KindsIndex(tx, configentry.ProxyDefaults, configentry.ServiceDefaults, configentry.ServiceIntentions,
 		configentry.ServiceRouter, configentry.ServiceSplitter, configentry.ServiceResolver, configentry.IngressGateway)
-	return &graph{Service: s, tx: tx, az: az, config: configentry.NewLookup(tx.Unwatched()), name: service,
-		routed: map[string]bool{}, index: max(index, catalog.Changed(tx))}
+	return &graph{Service: s, tx: tx, az: az, config: configentry.NewLookup(tx), name: service,
+		index: max(index, catalog.Changed(tx.Unwatched()))}
 }
 
 // upstreams also reports whether the service has sidecar proxies that are all transparent.
 func (g *graph) upstreams() (found sources, allTransparent bool) {
 	found = sources{}
 	var native, transparent, direct bool
-	for i := range catalog.MeshInstances(g.tx.Unwatched()) {
+	for i := range catalog.MeshInstancesOf(g.tx, g.name) {
 		switch {
-		case !strings.EqualFold(i.Destination(), g.name) || !g.nodeReadable(i):
+		case !g.nodeReadable(i):
 			continue
 		case i.Kind != catalog.ConnectProxy:
 			native = true
@@ -56,12 +55,7 @@ func (g *graph) upstreams() (found sources, allTransparent bool) {
 		}
 	}
 	if native || transparent {
-		names, _ := serviceNames(g.tx)
-		for _, name := range names {
-			if _, source := g.decide(g.config, g.name, name); source != "" {
-				g.addByIntention(found, name, source)
-			}
-		}
+		g.addByIntention(found)
 	}
 	return found, transparent && !direct
 }
@@ -73,22 +67,28 @@ func (g *graph) nodeReadable(i *catalog.Instance) bool {
 	return readable
 }
 
-// addByIntention adds an upstream that only an intention and the catalog name, unless the token cannot see it in the catalog.
-func (g *graph) addByIntention(found sources, name, source string) {
-	switch {
-	case found[name] != "":
-	case catalog.OnlyOnHiddenNodes(g.tx, g.az, name):
-		g.filtered = true
-	default:
-		found[name] = source
+// addByIntention adds the upstreams that only an intention and the catalog name, unless the token cannot see them in the catalog.
+func (g *graph) addByIntention(found sources) {
+	names := allowedServices(g.tx, configentry.ReachOf(g.tx, g.name, g.DefaultAllow))
+	visibility := catalog.NarrowVisibility(g.tx, g.az, len(names))
+	for _, name := range names {
+		switch {
+		case found[name] != "":
+		case catalog.OnlyOnHiddenNodes(visibility, g.az, name):
+			g.filtered = true
+		default:
+			_, found[name] = g.decide(g.config, g.name, name)
+		}
 	}
 }
 
 // ingressUpstreams also returns the protocol that all listeners share, "tcp" if they differ, or "" if there are none.
 func (g *graph) ingressUpstreams() (found sources, protocol string) {
 	found = sources{}
-	for _, link := range g.ingressLinks(g.name) {
-		if link.FromWildcard && catalog.OnlyOnHiddenNodes(g.tx, g.az, link.Service.Name) {
+	links := g.ingressLinks(g.name)
+	visibility := catalog.NarrowVisibility(g.tx, g.az, len(links))
+	for _, link := range links {
+		if link.FromWildcard && catalog.OnlyOnHiddenNodes(visibility, g.az, link.Service.Name) {
 			g.filtered = true
 			continue
 		}
@@ -107,31 +107,58 @@ func (g *graph) ingressLinks(gateway string) []*catalog.GatewayService {
 }
 
 func (g *graph) downstreams() sources {
-	found := sources{}
-	for i := range catalog.MeshInstances(g.tx.Unwatched()) {
-		switch name := i.Destination(); {
-		case slices.ContainsFunc(g.registeredUpstreams(i), g.reaches):
-			if g.nodeReadable(i) {
-				found[name] = FromRegistration
-			}
-		case found[name] == "" && (i.Connect.Native || g.isTransparent(i)):
-			if _, source := g.decide(g.config, name, g.name); source != "" && g.registered(name) && g.nodeReadable(i) {
-				found[name] = source
+	dependents, gateways := configentry.Dependents(g.tx, g.name)
+	routed := g.routedHere(dependents)
+	reaches := func(upstream string) bool { return routed[strings.ToLower(upstream)] }
+	candidates := g.possibleDownstreams(routed)
+	tx, found := catalog.NarrowInstances(g.tx, len(candidates)), sources{}
+	for _, candidate := range candidates {
+		for i := range catalog.MeshInstancesOf(tx, candidate) {
+			switch name := i.Destination(); {
+			case slices.ContainsFunc(g.registeredUpstreams(i), reaches):
+				if g.nodeReadable(i) {
+					found[name] = FromRegistration
+				}
+			case found[name] == "" && (i.Connect.Native || g.isTransparent(i)):
+				if _, source := g.decide(g.config, name, g.name); source != "" && g.registered(tx, name) && g.nodeReadable(i) {
+					found[name] = source
+				}
 			}
 		}
 	}
-	for _, gateway := range g.config.Names(configentry.IngressGateway) {
-		if slices.ContainsFunc(g.ingressLinks(gateway), func(link *catalog.GatewayService) bool { return g.reaches(link.Service.Name) }) {
+	for _, gateway := range gateways {
+		if slices.ContainsFunc(g.ingressLinks(gateway), func(link *catalog.GatewayService) bool { return reaches(link.Service.Name) }) {
 			found[gateway] = FromRegistration
 		}
 	}
 	return found
 }
 
+// possibleDownstreams lists in lower case the services that register a routed upstream, or that intentions may allow to connect.
+func (g *graph) possibleDownstreams(routed map[string]bool) (names []string) {
+	if _, source := g.decide(g.config, "*", g.name); source != "" || len(routed) > catalog.MaxWatchedNames {
+		names = catalog.MeshDestinations(g.tx)
+	} else {
+		names = g.config.NamedSources(g.name)
+		for upstream := range routed {
+			names = append(names, catalog.RegisteredDownstreams(g.tx, upstream)...)
+		}
+	}
+	for i, name := range names {
+		names[i] = strings.ToLower(name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // registered reports whether a service has an instance, not only a proxy, on a node that the token may read.
-func (g *graph) registered(service string) bool {
-	entries, _ := catalog.ServiceEntries(g.tx.Unwatched(), service)
-	return slices.ContainsFunc(entries, func(e *catalog.Entry) bool { return g.nodeReadable(e.Service) })
+func (g *graph) registered(tx *state.Tx, service string) bool {
+	for i := range catalog.InstancesOf(tx, service) {
+		if g.nodeReadable(i) {
+			return true
+		}
+	}
+	return false
 }
 
 // registeredUpstreams lists the services of this datacenter that a proxy names as upstreams.
@@ -166,25 +193,29 @@ func (g *graph) upstreamSource(upstream string) string {
 	if !g.hasRoutingConfig(upstream) {
 		return FromRegistration
 	}
-	if p, _ := catalog.PresenceOf(g.tx.Unwatched(), upstream); !p.Registered && !p.Mesh || catalog.OnlyOnHiddenNodes(g.tx, g.az, upstream) {
+	tx := g.tx.Unwatched() // edges watches the upstream's instances
+	if p, _ := catalog.PresenceOf(tx, upstream); (!p.Registered && !p.Mesh) || catalog.OnlyOnHiddenNodes(tx, g.az, upstream) {
 		return FromRoutingConfig
 	}
 	return FromRegistration
 }
 
-// reaches reports whether an upstream is the graph's service, or has it as a discovery chain target.
-func (g *graph) reaches(upstream string) bool {
-	reaches, cached := g.routed[upstream]
-	if !cached {
-		reaches = strings.EqualFold(upstream, g.name) || g.hasRoutingConfig(upstream) && g.chainReaches(upstream)
-		g.routed[upstream] = reaches
+// routedHere returns the dependents that are the graph's service, or have it as a discovery chain target.
+func (g *graph) routedHere(dependents []string) map[string]bool {
+	const lookupsPerChain = 8
+	tx := catalog.Narrow(g.tx, lookupsPerChain*len(dependents), func(tx *state.Tx) { configentry.WatchKinds(tx, discoverychain.Kinds()...) })
+	routed := map[string]bool{}
+	for _, name := range dependents {
+		if strings.EqualFold(name, g.name) || g.chainReaches(tx, name) {
+			routed[name] = true
+		}
 	}
-	return reaches
+	return routed
 }
 
-func (g *graph) chainReaches(upstream string) bool {
+func (g *graph) chainReaches(tx *state.Tx, upstream string) bool {
 	// Each chain needs its own Lookup, because the entries read count against the size limit.
-	chain, err := discoverychain.Compile(configentry.NewLookup(g.tx.Unwatched()), discoverychain.Request{Service: upstream, Datacenter: g.Datacenter}, "")
+	chain, err := discoverychain.Compile(configentry.NewLookup(tx), discoverychain.Request{Service: upstream, Datacenter: g.Datacenter}, "")
 	if err != nil {
 		return false // such a chain carries no traffic, and must not break the topology of other services
 	}

@@ -33,41 +33,65 @@ func (s Service) Upstreams(tx *state.Tx, az acl.Authorizer, q *UpstreamsRequest)
 	if err := acl.Require(az, acl.Service, q.Service, acl.Read); err != nil {
 		return result, 0, err
 	}
-	candidates := serviceNames
+	reach := configentry.ReachOf(tx, q.Service, s.DefaultAllow)
+	var names []string
 	if q.Destinations {
-		candidates = destinationNames
+		names, index = allowedDestinations(tx, reach), configentry.KindsIndex(tx, configentry.ServiceDefaults)
+	} else {
+		names, index = allowedServices(tx, reach), catalog.InstancesIndex(tx)
+		tx = catalog.NarrowVisibility(tx, az, len(names))
 	}
-	names, index := candidates(tx)
-	config := configentry.NewLookup(tx.Unwatched())
 	for _, name := range names {
-		switch _, source := s.decide(config, q.Service, name); {
-		case source == "" || strings.EqualFold(name, q.Service):
+		switch {
+		case strings.EqualFold(name, q.Service):
 		case az.Allow(acl.Service, name, acl.Read) && (q.Destinations || !catalog.OnlyOnHiddenNodes(tx, az, name)):
 			result.Rows = append(result.Rows, name)
 		default:
 			result.Filtered = true
 		}
 	}
-	return result, max(index, configentry.WatchKinds(tx, configentry.ServiceIntentions)), nil
+	return result, max(index, configentry.KindsIndex(tx, configentry.ServiceIntentions)), nil
 }
 
-// serviceNames lists the plain services, followed by the services that have only sidecar proxies.
-func serviceNames(tx *state.Tx) ([]string, uint64) {
-	names, index := catalog.ServiceNames(tx)
-	listed := make(map[string]bool, len(names))
-	for _, name := range names {
+// isShort reports whether the allowed names are few enough to look up and watch one by one. Otherwise all names are read.
+func isShort(reach configentry.Reach) bool {
+	return !reach.Open && len(reach.Exceptions) <= catalog.MaxWatchedNames
+}
+
+// allowedServices lists the reachable plain services, followed by the reachable services that have only sidecar proxies.
+func allowedServices(tx *state.Tx, reach configentry.Reach) []string {
+	var plain, proxied []string
+	if isShort(reach) {
+		for _, allowed := range reach.Exceptions {
+			if name := catalog.ServiceName(tx, allowed); name != "" {
+				plain = append(plain, name)
+			} else if name := catalog.MeshServiceName(tx, allowed); name != "" {
+				proxied = append(proxied, name)
+			}
+		}
+		return append(plain, proxied...)
+	}
+	plain, _ = catalog.ServiceNames(tx)
+	listed := make(map[string]bool, len(plain))
+	for _, name := range plain {
 		listed[strings.ToLower(name)] = true
 	}
-	proxied, _ := catalog.MeshServiceNames(tx)
-	return append(names, slices.DeleteFunc(proxied, func(name string) bool { return listed[strings.ToLower(name)] })...), index
+	proxied, _ = catalog.MeshServiceNames(tx)
+	proxied = slices.DeleteFunc(proxied, func(name string) bool { return listed[strings.ToLower(name)] })
+	return slices.DeleteFunc(append(plain, proxied...), func(name string) bool { return !reach.Allows(name) })
 }
 
-func destinationNames(tx *state.Tx) ([]string, uint64) {
-	config := configentry.NewLookup(tx.Unwatched())
-	return slices.DeleteFunc(config.Names(configentry.ServiceDefaults), func(name string) bool {
-		defaults := config.ServiceDefaults(name)
-		return defaults == nil || defaults.Destination == nil
-	}), configentry.WatchKinds(tx, configentry.ServiceDefaults)
+// allowedDestinations lists the reachable external destinations.
+func allowedDestinations(tx *state.Tx, reach configentry.Reach) (names []string) {
+	if !isShort(reach) {
+		return slices.DeleteFunc(configentry.ExternalDestinations(tx), func(name string) bool { return !reach.Allows(name) })
+	}
+	for _, allowed := range reach.Exceptions {
+		if name := configentry.ExternalDestination(tx, allowed); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // GatewayIntentions serves GatewayIntentionsQuery: the intentions whose destination is behind the gateway. Those for the
@@ -79,12 +103,14 @@ func (Service) GatewayIntentions(tx *state.Tx, az acl.Authorizer, q *summary.Gat
 	links, index := configentry.Gateways{}.ServicesOf(tx, q.Gateway)
 	type pair struct{ peer, source, destination string }
 	intentions, seen := []*configentry.Intention{}, map[pair]bool{}
+	visibility := catalog.NarrowVisibility(tx, az, len(links))
+	entries := catalog.Narrow(tx, len(links), func(tx *state.Tx) { configentry.WatchKinds(tx, configentry.ServiceIntentions) })
 	for _, link := range links {
-		if link.FromWildcard && !link.Readable(tx, az) {
+		if link.FromWildcard && !link.Readable(visibility, az) {
 			result.Filtered = true
 			continue
 		}
-		matches, err := configentry.IntentionsTo(tx.Unwatched(), link.Service.Name)
+		matches, err := configentry.IntentionsTo(entries, link.Service.Name)
 		if err != nil {
 			return result, 0, err
 		}
@@ -100,5 +126,5 @@ func (Service) GatewayIntentions(tx *state.Tx, az acl.Authorizer, q *summary.Gat
 	}
 	text, err := json.Marshal(intentions)
 	result.Text = string(text)
-	return result, max(index, configentry.WatchKinds(tx, configentry.ServiceIntentions)), err
+	return result, max(index, configentry.KindsIndex(tx, configentry.ServiceIntentions)), err
 }

@@ -66,13 +66,11 @@ func (e *exporter) round(tx *state.Tx) error {
 	if e.feeds == nil || !slices.Equal(names, e.names) {
 		e.pending.HasServices, e.pending.Services, e.names, e.size = true, names, names, 1
 	}
-	if len(names) > 0 {
-		catalog.WatchAll(tx)
-	}
+	each := catalog.Narrow(tx, len(names), func(tx *state.Tx) { catalog.WatchAll(tx) })
 	feeds := make(map[string]*feed, len(names))
 	for _, name := range names {
 		name = strings.ToLower(name)
-		if feeds[name], err = e.refresh(tx.Unwatched(), name); err != nil {
+		if feeds[name], err = e.refresh(each, name); err != nil {
 			return err
 		}
 	}
@@ -83,7 +81,7 @@ func (e *exporter) round(tx *state.Tx) error {
 	return e.flush()
 }
 
-// refresh queues the changes of one service and returns its feed.
+// refresh watches one service, queues its changes and returns its feed.
 func (e *exporter) refresh(tx *state.Tx, name string) (*feed, error) {
 	f := e.feeds[name]
 	if f == nil {
