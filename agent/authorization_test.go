@@ -593,6 +593,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(query(topology.SummaryQuery, topology.Request{Service: "secret-service"}))
 	add(query(topology.UpstreamsQuery, topology.UpstreamsRequest{Service: "secret-service"}))
 	add(query(topology.GatewayIntentionsQuery, summary.GatewayRequest{Gateway: "secret-service"}))
+	add(query(topology.MeshServicesQuery, struct{}{}))
 	add(query(topology.PeeredServicesQuery, struct{}{}))
 
 	names := s.server.Registry.Names()

@@ -353,6 +353,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addQuery(d, topology.SummaryQuery, topology.Request{Service: "secret-service"}, readService)
 	addQuery(d, topology.UpstreamsQuery, topology.UpstreamsRequest{Service: "secret-service"}, readService)
 	addQuery(d, topology.GatewayIntentionsQuery, gateway, shown(readGateway+intentions("read"), readGateway+intentions("deny"), "secret-caller"))
+	addQuery(d, topology.MeshServicesQuery, struct{}{}, shown(readGateway+onService("read"), readGateway, "secret-service"))
 	addQuery(d, topology.PeeredServicesQuery, struct{}{}, requirement{open: "the list is always empty"})
 
 	addMethod(d, coordinate.UpdateMethod, coordinate.Update{Node: "secret-node", Coord: &coordinate.Coordinate{Vec: make([]float64, 8), Error: 1.5}}, nodeWrite)

@@ -34,7 +34,7 @@ func TestConfigEntries(t *testing.T) {
 		Resolve: func(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }})
 	t.Cleanup(views.Stop)
 	view.Handle(views, configentry.GetQuery, entries.Get)
-	view.Handle(views, configentry.ListQuery, entries.List)
+	view.HandleList(views, configentry.ListQuery, entries.List())
 	view.Handle(views, discoverychain.Query, discoverychain.Service{Datacenter: entries.Datacenter}.Get)
 	s := New(Config{Caller: caller, Views: views, Datacenter: "dc1", Node: "n1", Log: slog.New(slog.DiscardHandler)})
 	for _, c := range []struct {

@@ -212,7 +212,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, catalog.UsageQuery, s.catalog.Usage)
 	view.Handle(v, clusterreg.InstanceQuery, s.clusterReg.Instance)
 	view.Handle(v, configentry.GetQuery, s.entry.Get)
-	view.Handle(v, configentry.ListQuery, s.entry.List)
+	view.HandleList(v, configentry.ListQuery, s.entry.List())
 	view.Handle(v, configentry.ExportedQuery, s.entry.Exported)
 	view.Handle(v, peering.ListQuery, s.peering.List)
 	view.Handle(v, peering.ExportedQuery, s.peering.Exported)
@@ -252,6 +252,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, topology.SummaryQuery, s.topology.Summary)
 	view.Handle(v, topology.UpstreamsQuery, s.topology.Upstreams)
 	view.Handle(v, topology.GatewayIntentionsQuery, s.topology.GatewayIntentions)
+	view.Handle(v, topology.MeshServicesQuery, s.topology.MeshServices)
 	view.Handle(v, topology.PeeredServicesQuery, s.topology.PeeredServices)
 }
 

@@ -107,7 +107,7 @@ var Entries = state.NewTable("config-entries", (*Entry).Key,
 	state.Index[Entry]{Name: "destinations", Keys: state.One((*Entry).destinationKey), Unique: true},
 	state.Index[Entry]{Name: "sources", Keys: (*Entry).sourceKeys, Distinct: true},
 	state.Index[Entry]{Name: "intention-ids", Keys: (*Entry).idKeys},
-)
+).Track("id")
 
 // Key returns the entry's key in the table.
 func (e *Entry) Key() string { return key(e.Kind, e.Name) }

@@ -7,28 +7,34 @@ import (
 	"lictor/internal/filter"
 )
 
-// newFilter compiles a filter expression for entries of a kind. The empty expression keeps all entries.
-func newFilter(kind, expression string) (match func(*Entry) (bool, error), err error) {
-	if expression == "" {
-		return func(*Entry) (bool, error) { return true, nil }, nil
+// An entryFilter is a compiled filter expression for entries of one kind. The zero value keeps all entries.
+type entryFilter struct {
+	filter  *filter.Filter[any]
+	rowType reflect.Type
+}
+
+func newFilter(kind, expression string) (f entryFilter, err error) {
+	if expression != "" {
+		f.rowType = filterRow(kind)
+		f.filter, err = filter.NewFor(expression, reflect.New(f.rowType).Interface())
 	}
-	rowType := filterRow(kind)
-	f, err := filter.NewFor(expression, reflect.New(rowType).Interface())
+	return f, err
+}
+
+func (f entryFilter) keep(e *Entry) (bool, error) {
+	if f.filter == nil {
+		return true, nil
+	}
+	text, err := e.MarshalJSON()
 	if err != nil {
-		return nil, err
+		return false, err
 	}
-	return func(e *Entry) (bool, error) {
-		text, err := e.MarshalJSON()
-		if err != nil {
-			return false, err
-		}
-		row := reflect.New(rowType)
-		if err := json.Unmarshal(text, row.Interface()); err != nil {
-			return false, err
-		}
-		row.Elem().FieldByName("Name").SetString(e.Name) // the JSON of a mesh entry has no name
-		return f.Keep(row.Interface())
-	}, nil
+	row := reflect.New(f.rowType)
+	if err := json.Unmarshal(text, row.Interface()); err != nil {
+		return false, err
+	}
+	row.Elem().FieldByName("Name").SetString(e.Name) // the JSON of a mesh entry has no name
+	return f.filter.Keep(row.Interface())
 }
 
 // filterRow builds the struct that selectors refer to: Kind, Name and the fields of the kind, or only Meta for a list of

@@ -1,12 +1,14 @@
 package configentry
 
 import (
-	"iter"
+	"cmp"
+	"strings"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/view/list"
 )
 
 //go:generate go tool msgp -o queries_gen.go -tests=false -io=false
@@ -46,37 +48,41 @@ func (s *Service) Get(tx *state.Tx, az acl.Authorizer, q *Get) (Listing, uint64,
 	return Listing{Rows: []*Entry{e}}, e.ModifyIndex, nil
 }
 
-// List serves ListQuery.
-func (s *Service) List(tx *state.Tx, az acl.Authorizer, q *List) (Listing, uint64, error) {
-	var l Listing
+// List defines ListQuery.
+func (s *Service) List() catalog.ListQuery[List, *Entry] {
+	return catalog.ListQuery[List, *Entry]{Shape: list.Listing((*Entry).Key), Open: openList}
+}
+
+func openList(q *List) (*list.Source[*Entry], error) {
 	match, err := newFilter(q.Kind, q.Filter)
 	if err != nil {
-		return l, 0, err
+		return nil, err
 	}
-	unwatched := tx.Unwatched()
-	var index uint64
-	var all iter.Seq[*Entry]
-	switch {
-	case q.Kind == "":
-		index, all = tx.Changed(Entries.Name()), Entries.All(unwatched)
-	case KnownKind(q.Kind):
-		index, all = tx.Changed(kindIndex+q.Kind), Entries.Prefix(unwatched, "id", state.Key(q.Kind))
-	default:
-		return l, 0, unknownKind(q.Kind)
+	prefix, index := "", Entries.Name()
+	if q.Kind != "" {
+		if !KnownKind(q.Kind) {
+			return nil, unknownKind(q.Kind)
+		}
+		prefix, index = state.Key(q.Kind), kindIndex+q.Kind
 	}
-	forProxy := q.Kind == JWTProvider && q.ForService != "" && az.Allow(acl.Service, q.ForService, acl.Write)
-	for e := range all {
-		if !forProxy && authorize(az, e.Kind, e.Name, acl.Read) != nil {
-			l.Filtered = true
-			continue
-		}
-		ok, err := match(e)
-		if err != nil {
-			return l, 0, err
-		}
-		if ok {
-			l.Rows = append(l.Rows, e)
-		}
-	}
-	return l, index, nil
+	return &list.Source[*Entry]{
+		FilterSize: match.filter.Size(),
+		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Entry]) {
+			for e := range Entries.Prefix(tx, "id", cmp.Or(span.Prefix, prefix)) {
+				yield(e.Key(), e, list.Verdict(match.keep(e)))
+			}
+		},
+		Changed: func(c *list.Changes) {
+			c.Each(Entries, "id", func(key string) {
+				if strings.HasPrefix(key, prefix) {
+					c.MarkPrefix(key)
+				}
+			})
+		},
+		Index: func(tx *state.Tx, _ []list.Span, _ uint64) uint64 { return tx.Changed(index) },
+		Readable: func(az acl.Authorizer, e *Entry) bool {
+			forProxy := q.Kind == JWTProvider && q.ForService != "" && az.Allow(acl.Service, q.ForService, acl.Write)
+			return forProxy || authorize(az, e.Kind, e.Name, acl.Read) == nil
+		},
+	}, nil
 }

@@ -8,7 +8,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/consul/api"
 
+	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/state"
+	"lictor/internal/view/list"
 )
 
 func TestListFilters(t *testing.T) {
@@ -25,7 +28,7 @@ func TestListFilters(t *testing.T) {
 		cases[List{Kind: kind, Filter: "Name == none and Meta.a == b"}] = ""
 	}
 	for q, want := range cases {
-		l, _, err := s.List(s.Log.DB().Read(), acl.AllowAll(), &q)
+		l, _, err := s.List().Evaluate(s.Log.DB().Read(), acl.AllowAll(), &q)
 		var names []string
 		for _, e := range l.Rows {
 			names = append(names, e.Name)
@@ -34,7 +37,7 @@ func TestListFilters(t *testing.T) {
 			t.Errorf("%v: got %q, %v, want %q", q, got, err, want)
 		}
 	}
-	if _, _, err := s.List(s.Log.DB().Read(), acl.AllowAll(), &List{Kind: ServiceRouter, Filter: "Protocol == http"}); err == nil {
+	if _, _, err := s.List().Evaluate(s.Log.DB().Read(), acl.AllowAll(), &List{Kind: ServiceRouter, Filter: "Protocol == http"}); err == nil {
 		t.Error("a selector of another kind was accepted")
 	}
 }
@@ -68,6 +71,41 @@ func TestCLIJSONMatchesAPIClient(t *testing.T) {
 		}
 		if d := cmp.Diff(decoded(json.Marshal(client)), decoded(CLIJSON(e.Kind, response))); d != "" {
 			t.Errorf("%s: -want +got\n%s", e.Kind, d)
+		}
+	}
+}
+
+func TestListIsMaintainedByKind(t *testing.T) {
+	log, err := state.NewLocal(1, append(Tables(), catalog.Tables()...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	query := new(Service).List()
+	source, err := query.Open(&List{Kind: ServiceResolver})
+	if err != nil {
+		t.Fatal(err)
+	}
+	last := list.Evaluation{Rows: query.Empty()}
+	for _, step := range []struct {
+		command state.Command
+		want    string
+	}{
+		{&Put{Entry: Entry{Kind: ServiceResolver, Name: "web", Text: "{}"}}, "web{}"},
+		{&Put{Entry: Entry{Kind: ServiceDefaults, Name: "db", Text: "{}"}}, "web{}"},
+		{&Put{Entry: Entry{Kind: ServiceResolver, Name: "db", Text: "{}"}}, "db{}web{}"},
+		{&Put{Entry: Entry{Kind: ServiceResolver, Name: "Web", Text: "{ }"}}, "db{}Web{ }"},
+		{&Delete{Kind: ServiceResolver, Name: "db"}, "Web{ }"},
+	} {
+		if _, err := log.Apply(t.Context(), step.command); err != nil {
+			t.Fatal(err)
+		}
+		last = source.Update(log.DB().Read(), last)
+		got := ""
+		for _, e := range query.Result(last.Rows, false).Rows {
+			got += e.Name + e.Text
+		}
+		if got != step.want {
+			t.Errorf("after %+v: got %s, want %s", step.command, got, step.want)
 		}
 	}
 }

@@ -79,8 +79,13 @@ type typedArgs[A comparable, T any] struct{ Args A }
 
 // queryIn is query for any datacenter.
 func queryIn[A comparable, R, T any](b *builder, datacenter string, q rpc.Query[A, R], args A, decode func(R) (T, error)) result[T] {
+	return read[T](b, sourceKey{q.Name, datacenter, b.token, typedArgs[A, T]{args}}, queryFeed(b, datacenter, q, args, decode))
+}
+
+// queryFeed returns the feed that subscribes to a query.
+func queryFeed[A comparable, R, T any](b *builder, datacenter string, q rpc.Query[A, R], args A, decode func(R) (T, error)) feed {
 	views, header := b.watch.manager.Views, b.header(datacenter)
-	return read[T](b, sourceKey{q.Name, datacenter, b.token, typedArgs[A, T]{args}}, func(ctx context.Context, publish func(any)) error {
+	return func(ctx context.Context, publish func(any)) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		cancel(view.Subscribe(ctx, views, q, view.Options{Header: header}, args, func(a view.Answer[R]) {
 			if value, err := decode(a.Value()); err != nil {
@@ -94,7 +99,7 @@ func queryIn[A comparable, R, T any](b *builder, datacenter string, q rpc.Query[
 			return rpc.Errorf(rpc.Internal, "%v", err)
 		}
 		return err
-	})
+	}
 }
 
 func (b *builder) header(datacenter string) rpc.Header {

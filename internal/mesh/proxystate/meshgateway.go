@@ -10,11 +10,16 @@ import (
 	"lictor/catalog/coordinate"
 	"lictor/catalog/summary"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/topology"
 	"lictor/internal/retry"
+	"lictor/internal/rpc"
 )
 
 // datacenterPollInterval applies because the list of datacenters does not support blocking queries.
 const datacenterPollInterval = 5 * time.Second
+
+// upgradeCheckInterval is how often a gateway tries a query again that the servers lacked.
+const upgradeCheckInterval = 5 * time.Minute
 
 // MeshGateway is the state of a mesh gateway.
 type MeshGateway struct {
@@ -38,9 +43,7 @@ type Subset struct {
 }
 
 func buildMeshGateway(b *builder) {
-	req := summary.DumpRequest{}
-	req.Filter = `Service.Kind == "connect-proxy" or Service.Connect.Native == true`
-	for _, name := range query(b, summary.ServiceDumpQuery, req, meshServiceNames).required() {
+	for _, name := range b.meshServices() {
 		if key := (EndpointKey{Datacenter: b.Datacenter, Service: name, Connect: true}); len(b.endpoints(key)) > 0 {
 			b.MeshGateway.Services = append(b.MeshGateway.Services, b.gatewayService(key))
 		}
@@ -58,7 +61,30 @@ func buildMeshGateway(b *builder) {
 	}
 }
 
-// meshServiceNames lists the services with a sidecar, a native instance or a terminating gateway.
+// meshServices lists the services with a sidecar, a native instance or a terminating gateway. Consul servers and those up to 0.4.0
+// cannot list the names, and send all instances instead.
+func (b *builder) meshServices() []string {
+	req := summary.DumpRequest{}
+	req.Filter = `Service.Kind == "connect-proxy" or Service.Connect.Native == true`
+	names := queryFeed(b, b.Datacenter, topology.MeshServicesQuery, struct{}{}, rows)
+	dump := queryFeed(b, b.Datacenter, summary.ServiceDumpQuery, req, meshServiceNames)
+	return read[[]string](b, sourceKey{name: topology.MeshServicesQuery.Name, token: b.token}, func(ctx context.Context, publish func(any)) error {
+		for {
+			if err := names(ctx, publish); rpc.CodeOf(err) != rpc.NotImplemented {
+				return err
+			}
+			untilRetry, cancel := context.WithTimeout(ctx, upgradeCheckInterval)
+			err := dump(untilRetry, publish)
+			expired := untilRetry.Err() != nil
+			cancel()
+			if !expired || ctx.Err() != nil {
+				return err
+			}
+		}
+	}).required()
+}
+
+// meshServiceNames reduces a dump to the result of topology.MeshServicesQuery.
 func meshServiceNames(d summary.Dump) ([]string, error) {
 	names := map[string]bool{}
 	for _, e := range d.Entries {

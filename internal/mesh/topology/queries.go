@@ -20,6 +20,10 @@ var (
 		Feature: "the service topology"}
 )
 
+// MeshServicesQuery lists the sorted names of the services that have a sidecar proxy, a mesh-native instance or a terminating
+// gateway. It omits those that the token may not read. Servers up to 0.4.0 lack it.
+var MeshServicesQuery = rpc.Query[struct{}, acl.Listing[string]]{Name: "Topology.MeshServices", Feature: "the list of mesh services"}
+
 // PeeredServicesQuery lists the services imported from or exported to cluster peers. It requires only a valid token.
 var PeeredServicesQuery = rpc.Query[struct{}, []string]{Name: "Topology.PeeredServices", Feature: "the service topology"}
 

@@ -126,3 +126,14 @@ func TestGatewayIntentionsListsEachPairOnce(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestMeshServices(t *testing.T) {
+	tx := newMesh(t, external, `{"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "api"}, {"Name": "saas"}]}`,
+		`{"Kind": "ingress-gateway", "Name": "in", "Listeners": [{"Port": 80, "Services": [{"Name": "absent"}]}]}`)
+	for want, az := range map[string]acl.Authorizer{"[api db saas web] false": acl.AllowAll(), "[api saas web] true": hideDB{}} {
+		list, _, err := Service{}.MeshServices(tx, az, nil)
+		if got := fmt.Sprint(list.Rows, list.Filtered); err != nil || got != want {
+			t.Errorf("got %s, %v, want %s", got, err, want)
+		}
+	}
+}

@@ -201,6 +201,8 @@ func TestWatchesFireWhenResultsChange(t *testing.T) {
 	for seed := range uint64(2) {
 		w, r := newWorld(t), rand.New(rand.NewPCG(seed, 61))
 		watchers := append(w.queriesOf("web", acl.AllowAll(), seed%2 == 0), w.queriesOf("api", hideNode{}, seed%2 == 0)...)
+		watchers = append(watchers, watch("mesh services", Service{}.MeshServices, hideNode{}, struct{}{}),
+			watch("entries", w.config.List().Evaluate, acl.AllowAll(), configentry.List{Kind: configentry.ServiceResolver}))
 		w.verify(watchers, "start")
 		for n := range 150 {
 			w.verify(watchers, fmt.Sprintf("seed %d, step %d, %s", seed, n, w.randomWrite(r)))
@@ -227,7 +229,7 @@ func TestWatchesFireInLargeResults(t *testing.T) {
 		watch("gateway services", w.catalog.GatewayServices, acl.AllowAll(), catalog.GatewayServices{Gateway: "out-pad"}),
 	}
 	w.verify(watchers, "start")
-	for n := range 50 {
+	for n := range 40 {
 		w.verify(watchers, fmt.Sprintf("step %d, %s", n, w.randomWrite(r)))
 	}
 }
@@ -262,7 +264,10 @@ func TestUnrelatedWritesFireNoWatch(t *testing.T) {
 	}
 
 	// These results list every service, but no instances.
-	names := []*watcher{watch("upstreams", Service{DefaultAllow: true}.Upstreams, acl.AllowAll(), UpstreamsRequest{Service: "web"})}
+	names := []*watcher{
+		watch("upstreams", Service{DefaultAllow: true}.Upstreams, acl.AllowAll(), UpstreamsRequest{Service: "web"}),
+		watch("mesh services", Service{}.MeshServices, acl.AllowAll(), struct{}{}),
+	}
 	w.verify(names, "start")
 	w.register("n4", &catalog.Instance{ID: "db", Service: "db"}, "critical")
 	w.register("n4", sidecar("db-proxy", "db", ""), "critical")

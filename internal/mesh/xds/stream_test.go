@@ -76,7 +76,7 @@ func connectEnvoy(t *testing.T, config map[string]any) *fakeEnvoy {
 	views, entries := view.New(view.Config{Log: log, Datacenter: "dc1"}), &configentry.Service{Log: log}
 	view.Handle(views, ca.RootsQuery, (&ca.Service{Log: log, Enabled: true}).Roots)
 	view.Handle(views, configentry.GetQuery, entries.Get)
-	view.Handle(views, configentry.ListQuery, entries.List)
+	view.HandleList(views, configentry.ListQuery, entries.List())
 	view.Handle(views, configentry.MatchQuery, entries.Match)
 	e := &fakeEnvoy{t: t, requests: make(chan *request), responses: make(chan *response, 100), registered: make(chan struct{}, 1)}
 	e.register(config)

@@ -173,6 +173,26 @@ func TestMeshGateway(t *testing.T) {
 	})
 }
 
+func TestMeshGatewayDuringServerUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newGatewayServer(t)
+		s.olderRelease.Store(true)
+		snapshot := s.watch(catalog.MeshGatewayKind, "")
+		expect := func(listedNames bool) {
+			t.Helper()
+			if got := snapshot().MeshGateway.Services; len(got) != 1 || got[0].Name != "web" || s.listedNames.Load() != listedNames {
+				t.Fatalf("got services %+v, listed by name: %v", got, s.listedNames.Load())
+			}
+		}
+		expect(false)
+		time.Sleep(6 * time.Minute)
+		expect(false)
+		s.olderRelease.Store(false)
+		time.Sleep(6 * time.Minute)
+		expect(true)
+	})
+}
+
 func inlineCertificate(t *testing.T, name string) string {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/mesh/routebinding"
 	"lictor/internal/mesh/serviceconfig"
+	"lictor/internal/mesh/topology"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/test/testca"
@@ -33,6 +35,9 @@ type gatewayServer struct {
 	config *configentry.Service
 	signer *ca.Signer
 	stream acl.Authorizer // the token of the xDS stream
+
+	olderRelease atomic.Bool // the server lacks topology.MeshServicesQuery
+	listedNames  atomic.Bool // it has served that query
 }
 
 func newGatewayServer(t *testing.T, entries ...string) *gatewayServer {
@@ -61,12 +66,21 @@ func newGatewayServer(t *testing.T, entries ...string) *gatewayServer {
 	view.Handle(s.views, catalog.GatewayQuery, services.GatewayServices)
 	view.HandleList(s.views, catalog.ServiceHealthQuery, services.ServiceHealth())
 	view.Handle(s.views, configentry.GetQuery, config.Get)
-	view.Handle(s.views, configentry.ListQuery, config.List)
+	view.HandleList(s.views, configentry.ListQuery, config.List())
 	view.Handle(s.views, configentry.MatchQuery, config.Match)
 	view.Handle(s.views, discoverychain.Query, discoverychain.Service{Datacenter: "dc1"}.Get)
 	view.Handle(s.views, serviceconfig.Query, serviceconfig.Get)
+	view.Handle(s.views, topology.MeshServicesQuery, s.meshServices)
 	view.Handle(s.views, summary.ServiceDumpQuery, summary.Service{Gateways: configentry.Gateways{}, Datacenter: "dc1"}.ServiceDump)
 	return s
+}
+
+func (s *gatewayServer) meshServices(tx *state.Tx, az acl.Authorizer, q *struct{}) (acl.Listing[string], uint64, error) {
+	if s.olderRelease.Load() {
+		return acl.Listing[string]{}, 0, rpc.Unknown("query", topology.MeshServicesQuery.Name)
+	}
+	s.listedNames.Store(true)
+	return topology.Service{}.MeshServices(tx, az, q)
 }
 
 // put writes a config entry.
