@@ -47,8 +47,7 @@ func (s *Service) List(tx *state.Tx, az acl.Authorizer, _ *List) (Listing, uint6
 
 // OnNode serves NodeQuery.
 func (s *Service) OnNode(tx *state.Tx, az acl.Authorizer, q *OnNode) (Listing, uint64, error) {
-	index := tx.Changed(Sessions.Name())
-	return filterReadable(az, Sessions.Each(tx.Unwatched(), "node", state.FoldKey(q.Node))), index, nil
+	return filterReadable(az, Sessions.Each(tx, "node", state.FoldKey(q.Node))), tx.Unwatched().Changed(Sessions.Name()), nil
 }
 
 // filterReadable lists the sessions on whose node the token has session:read.
