@@ -209,7 +209,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, catalog.AddressQuery, s.catalog.AtAddress)
 	view.Handle(v, catalog.PendingMaintenanceQuery, s.catalog.PendingMaintenance)
 	view.Handle(v, catalog.VirtualAddressQuery, s.catalog.VirtualAddress)
-	view.Handle(v, catalog.UsageQuery, s.catalog.Usage)
+	view.HandleThrottled(v, catalog.UsageQuery, s.catalog.Usage)
 	view.Handle(v, clusterreg.InstanceQuery, s.clusterReg.Instance)
 	view.Handle(v, configentry.GetQuery, s.entry.Get)
 	view.HandleList(v, configentry.ListQuery, s.entry.List())
