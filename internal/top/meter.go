@@ -48,9 +48,10 @@ type Meter struct {
 	tokens  tokenCache
 	started time.Time
 
-	mu      sync.Mutex // guards the fields below
-	ring    [slots]slot
-	waiting map[*Request]struct{} // open blocking queries and streams
+	shards [shardCount]shard
+
+	mu   sync.Mutex // guards ring; taken after a shard's
+	ring [slots]slot
 }
 
 type slot struct {
@@ -71,7 +72,7 @@ type Request struct {
 
 // NewMeter returns the meter of the server with this node name. identify is nil if ACLs are disabled.
 func NewMeter(node string, identify Identify) *Meter {
-	return &Meter{node: node, tokens: tokenCache{identify: identify, seed: maphash.MakeSeed()}, started: time.Now(), waiting: map[*Request]struct{}{}}
+	return &Meter{node: node, tokens: tokenCache{identify: identify, seed: maphash.MakeSeed()}, started: time.Now()}
 }
 
 // Count counts a finished request that transferred size bytes.
@@ -89,18 +90,20 @@ func (m *Meter) add(r *Request, c *counts) {
 	}
 	number := m.slotNumber()
 	names, description := m.namesOf(r, number)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	s := &m.ring[number%slots]
-	if s.number < number {
-		*s = slot{number: number}
+	s := m.lockAnyShard()
+	defer s.mu.Unlock()
+	if s.pending.number < number {
+		m.flush(&s.pending)
+		s.pending.number = number
 	}
-	for i, n := range c {
-		s.total[i] += n
-	}
+	s.pending.total.add(c)
 	for d, name := range names {
-		if name != "" {
-			s.sketches[d].add(name, description[d], c)
+		if name == "" {
+			continue
+		}
+		pending := &s.pending.sketches[d]
+		if pending.add(name, description[d], c); len(pending.entries) == shardCapacity {
+			m.flushDimension(&s.pending, d)
 		}
 	}
 }
@@ -127,23 +130,27 @@ func (m *Meter) setWaiting(r *Request, waiting bool) {
 	if m == nil {
 		return
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if waiting {
-		m.waiting[r] = struct{}{}
-	} else {
-		delete(m.waiting, r)
+	s := &m.shards[maphash.Comparable(m.tokens.seed, r)%shardCount]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !waiting {
+		delete(s.waiting, r)
+		return
 	}
+	if s.waiting == nil {
+		s.waiting = map[*Request]struct{}{}
+	}
+	s.waiting[r] = struct{}{}
 }
 
 // read returns the counts of the window, with the blocking queries and streams that are open now.
 func (m *Meter) read() *sums {
-	all := new(sums)
+	all, open := new(sums), m.flushShards()
 	for i := range m.ring {
 		m.readSlot(&m.ring[i], all)
 	}
 	number := m.slotNumber()
-	for _, r := range m.openRequests() {
+	for _, r := range open {
 		names, descriptions := m.namesOf(r, number)
 		all.total.Blocking++
 		for d, name := range names {
@@ -167,16 +174,6 @@ func (m *Meter) readSlot(s *slot, into *sums) {
 			into.add(d, rowOf(e.name, e.description, e.counts))
 		}
 	}
-}
-
-func (m *Meter) openRequests() []*Request {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	open := make([]*Request, 0, len(m.waiting))
-	for r := range m.waiting {
-		open = append(open, r)
-	}
-	return open
 }
 
 func rowOf(name, description string, c counts) Row {

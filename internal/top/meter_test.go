@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,6 +49,51 @@ func TestFloodOfNamesKeepsHeavyHitters(t *testing.T) {
 			if got := report.Sources[0]; got != want || report.Total.Requests != flood+2510 {
 				t.Errorf("by %s: %+v of %d requests, want %+v", order, got, report.Total.Requests, want)
 			}
+		}
+	})
+}
+
+func TestConcurrentCountsAreExact(t *testing.T) {
+	const callers, names, rounds = 2 * shardCount, 3 * shardCapacity, 5
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMeter("s1", nil)
+		var running sync.WaitGroup
+		for range callers {
+			running.Go(func() {
+				for range rounds {
+					for n := range names {
+						m.Count(&Request{Source: fmt.Sprint("source-", n), Write: true}, 2)
+					}
+					m.read()
+					time.Sleep(slotLength / 2)
+				}
+			})
+		}
+		running.Wait()
+		all := m.read()
+		for n := range names {
+			want := Row{Name: fmt.Sprint("source-", n), Requests: callers * rounds, Writes: callers * rounds, Bytes: 2 * callers * rounds}
+			if got := all.rows[sources][want.Name]; got == nil || *got != want {
+				t.Fatalf("got %+v, want %+v", got, want)
+			}
+		}
+		if all.total.Requests != callers*names*rounds {
+			t.Errorf("total: %+v", all.total)
+		}
+	})
+}
+
+// A shard that is rarely used may hold counts for a slot whose place in the ring has been taken since.
+func TestIdleShardDoesNotReviveOldCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMeter("s1", nil)
+		busy := m.lockAnyShard()
+		m.Count(&Request{Source: "old"}, 1)
+		busy.mu.Unlock()
+		time.Sleep(window)
+		m.Count(&Request{Source: "new"}, 1)
+		if all := m.read(); all.total.Requests != 1 || len(all.rows[sources]) != 1 || all.rows[sources]["new"] == nil {
+			t.Errorf("%d requests from %v", all.total.Requests, all.rows[sources])
 		}
 	})
 }
@@ -109,8 +155,8 @@ func TestStreamOutlivesWindow(t *testing.T) {
 		}
 		trace.End()
 		QueryTracer{}.Subscribe(trace, kv.GetQuery.Name, "", kv.Get{Key: "late"})
-		if len(m.waiting) != 0 {
-			t.Errorf("%d streams are open after the request ended", len(m.waiting))
+		if open := m.read().total.Blocking; open != 0 {
+			t.Errorf("%d streams are open after the request ended", open)
 		}
 	})
 }
@@ -148,4 +194,15 @@ func BenchmarkAccounting(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkParallelCount measures lock contention. Run it with -cpu and -mutexprofile.
+func BenchmarkParallelCount(b *testing.B) {
+	m := NewMeter("s1", nil)
+	b.RunParallel(func(pb *testing.PB) {
+		r := &Request{Source: "192.0.2.1", Operation: kv.GetQuery.Name, Subject: KeySubject("app/key")}
+		for pb.Next() {
+			m.Count(r, 200)
+		}
+	})
 }

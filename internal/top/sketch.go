@@ -15,6 +15,12 @@ const (
 
 type counts [measures]uint64
 
+func (c *counts) add(other *counts) {
+	for m, n := range other {
+		c[m] += n
+	}
+}
+
 const (
 	// sketchCapacity limits the names in a sketch.
 	sketchCapacity = 384
@@ -49,11 +55,8 @@ func (s *sketch) add(name, description string, c *counts) {
 		s.index[name] = i
 		s.entries = append(s.entries, sketchEntry{name: name, description: description})
 	}
-	e := &s.entries[i]
-	for m, n := range c {
-		e.counts[m] += n
-		e.scores[m] += n
-	}
+	s.entries[i].counts.add(c)
+	s.entries[i].scores.add(c)
 }
 
 // prune frees at least half of the sketch. For each measure, it subtracts the score that ranks just below sketchRank from all

@@ -14,7 +14,7 @@ type Trace struct {
 	mu      sync.Mutex // guards the fields below
 	request Request    // does not change once it has an Operation
 	size    int        // bytes that are not counted yet
-	waits   []*Request // in meter.waiting; if there are any, the request has been counted
+	waits   []*Request // open in the meter; if there are any, the request has been counted
 	ended   bool
 }
 
