@@ -55,7 +55,8 @@ func agentCommand(fs *flag.FlagSet, c *cli.Console, loadFlags func([]config.Flag
 // runAgent runs an agent until it is signaled, leaves or fails.
 func runAgent(c *cli.Console, load func() (*config.Loaded, error)) error {
 	revision, date := revision()
-	a, err := agent.New(agent.Config{Load: load, Output: c.Out,
+	container.LimitMemory(os.Getenv)
+	a, err := agent.New(agent.Config{Load: load, Output: c.Out, ResultCacheBytes: container.ResultCacheBytes(),
 		Build: agent.Build{Version: consulVersion, Revision: revision, Date: date, LictorVersion: lictorVersion}})
 	if err != nil {
 		return explainConfig(err)
@@ -69,7 +70,6 @@ func runAgent(c *cli.Console, load func() (*config.Loaded, error)) error {
 		room = gctune.ClientHeadroom
 	}
 	gctune.Enable(room)
-	container.LimitMemory(os.Getenv)
 	if err := a.Start(); err != nil {
 		return fmt.Errorf("failed to start the agent: %w", err)
 	}

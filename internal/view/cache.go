@@ -31,8 +31,8 @@ type evictable interface {
 // and evicting a large result in between would make each change cost a full evaluation.
 const watchGrace = time.Minute
 
-// graceFactor limits the results in their grace period to a multiple of MaxBytes.
-const graceFactor = 8
+// graceBytes limits the results in their grace period: to eight times a small MaxBytes, and to MaxBytes itself from 256 MiB on.
+func (v *Views) graceBytes() int64 { return min(8*v.MaxBytes, max(256<<20, v.MaxBytes)) }
 
 const forever = time.Duration(math.MaxInt64)
 
@@ -189,7 +189,7 @@ func (v *Views) pinWatched() (candidates []evictable) {
 	for _, value := range v.entries.Range {
 		item := value.(evictable)
 		size, until := item.footprint(), item.watchedUntil()
-		graceHasRoom := graceCount < v.MaxEntries && graceBytes+size <= graceFactor*v.MaxBytes
+		graceHasRoom := graceCount < v.MaxEntries && graceBytes+size <= v.graceBytes()
 		switch {
 		case until == forever:
 			count, bytes = count+1, bytes+size

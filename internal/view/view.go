@@ -32,7 +32,7 @@ type Config struct {
 	Admit func(ctx context.Context, a Admission) (*quota.Permit, error)
 	// Datacenter is this agent's own.
 	Datacenter string
-	// MaxBytes and MaxEntries limit the cached results that nobody watches; 0 means 32 MiB and 16,384.
+	// MaxBytes and MaxEntries limit the cached results that nobody watches; 0 means 32 MiB, and one entry per 2 KiB but at least 16,384.
 	MaxBytes, MaxEntries int64
 	// MaxIdleStreams limits the subscriptions without waiters, which serve cached reads or remain from finished blocking queries; 0
 	// means 1,024. HoldTimeout is how long blocking queries tolerate a lost stream, and IdleTimeout how long an unused one stays
@@ -114,7 +114,7 @@ func New(c Config) *Views {
 		c.Resolve = func(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }
 	}
 	c.MaxBytes = cmp.Or(c.MaxBytes, 32<<20)
-	c.MaxEntries = cmp.Or(c.MaxEntries, 16384)
+	c.MaxEntries = cmp.Or(c.MaxEntries, max(16384, c.MaxBytes>>11))
 	c.DefaultWait = cmp.Or(c.DefaultWait, 5*time.Minute)
 	c.MaxWait = cmp.Or(c.MaxWait, 10*time.Minute)
 	c.MaxIdleStreams = cmp.Or(c.MaxIdleStreams, 1024)

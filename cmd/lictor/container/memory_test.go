@@ -27,3 +27,24 @@ func TestMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestResultCacheBytes(t *testing.T) {
+	for name, c := range map[string]struct {
+		limit int64
+		host  uint64
+		err   error
+		want  int64
+	}{
+		"small limit":  {limit: 128 << 20, host: 64 << 30, want: 32 << 20},
+		"medium limit": {limit: 4 << 30, host: 64 << 30, want: 256 << 20},
+		"large limit":  {limit: 32 << 30, host: 64 << 30, want: 512 << 20},
+		"small host":   {limit: math.MaxInt64, host: 512 << 20, want: 32 << 20},
+		"medium host":  {limit: math.MaxInt64, host: 1 << 30, want: 64 << 20},
+		"large host":   {limit: math.MaxInt64, host: 64 << 30, want: 128 << 20},
+		"unknown host": {limit: math.MaxInt64, err: memlimit.ErrNoLimit, want: 32 << 20},
+	} {
+		if got := resultCacheBytes(c.limit, func() (uint64, error) { return c.host, c.err }); got != c.want {
+			t.Errorf("%s: %d MiB, want %d", name, got>>20, c.want>>20)
+		}
+	}
+}
