@@ -9,10 +9,6 @@ import (
 	"lictor/internal/state"
 )
 
-// leaderCheckInterval is how often a stream checks for a leader, and how long the server may lack one before it ends the stream, so
-// that the subscriber moves to another server.
-const leaderCheckInterval = 5 * time.Second
-
 // These errors end a wait, and never leave the package.
 var (
 	errTokenChanged = errors.New("ACL token changed") // resolve the token again before delivering another result
@@ -23,7 +19,7 @@ var (
 type localWaiter struct {
 	az          acl.Authorizer
 	timeout     <-chan time.Time // nil for a stream
-	leaderCheck <-chan time.Time // nil for a blocking query, which outlasts the loss of the leader
+	needsLeader bool             // false for a blocking query, which outlasts the loss of the leader
 	meta        state.ReadMeta   // of the last leader check
 	caller      state.Caller
 }
@@ -32,6 +28,10 @@ type localWaiter struct {
 // are coalesced. The caller has joined the entry.
 func (e *localEntry) follow(ctx context.Context, w *localWaiter, r *Result, deliver func(*Result) (done bool, err error)) error {
 	tokenChanged := acl.Ended(w.az)
+	var leaderCheckFailed <-chan struct{}
+	if w.needsLeader {
+		leaderCheckFailed = e.views.leaderCheckFailed()
+	}
 	done, err := deliver(r)
 	for !done && err == nil {
 		select {
@@ -40,8 +40,9 @@ func (e *localEntry) follow(ctx context.Context, w *localWaiter, r *Result, deli
 			if err == nil {
 				done, err = deliver(r)
 			}
-		case <-w.leaderCheck:
-			err = w.checkLeader(ctx, e.views.Log)
+		case <-leaderCheckFailed: // the leader may be back, or this caller may wait for one
+			leaderCheckFailed = e.views.leaderCheckFailed()
+			w.meta, err = e.views.checkLeader(ctx, w.caller)
 		case <-tokenChanged:
 			err = errTokenChanged
 		case <-w.timeout:
@@ -56,23 +57,17 @@ func (e *localEntry) follow(ctx context.Context, w *localWaiter, r *Result, deli
 }
 
 // successor returns the result after a change, provided that the waiter may still have it.
-func (e *localEntry) successor(ctx context.Context, w *localWaiter) (*Result, error) {
-	if w.leaderCheck != nil {
-		if err := w.checkLeader(ctx, e.views.Log); err != nil {
+func (e *localEntry) successor(ctx context.Context, w *localWaiter) (r *Result, err error) {
+	if w.needsLeader {
+		if w.meta, err = e.views.checkLeader(ctx, w.caller); err != nil {
 			return nil, err
 		}
 	}
-	r, err := e.latest()
+	r, err = e.latest()
 	if isClosed(acl.Ended(w.az)) || !acl.Fresh(w.az) { // checked last, because r may be newer than an ACL change
 		return nil, errTokenChanged
 	}
 	return r, err
-}
-
-// checkLeader records the staleness of local state, and fails if the leader has been gone for too long.
-func (w *localWaiter) checkLeader(ctx context.Context, log state.Log) (err error) {
-	w.meta, err = log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Stale, MaxStale: leaderCheckInterval, Caller: w.caller})
-	return err
 }
 
 // wait runs a blocking query: it returns the result once its index exceeds minIndex, or at the timeout. It may return errTokenChanged.

@@ -3,8 +3,6 @@ package view
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
-	"time"
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
@@ -77,9 +75,7 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Request, send func(
 		return err
 	}
 	defer permit.Release()
-	leaderCheck := time.NewTicker(leaderCheckInterval - rand.N(leaderCheckInterval/5))
-	defer leaderCheck.Stop()
-	to := &subscriber{recipientOf(q), q.CachedVersion, leaderCheck.C, send}
+	to := &subscriber{recipientOf(q), q.CachedVersion, send}
 	for {
 		err := v.stream(ctx, h, q, to)
 		if !errors.Is(err, errTokenChanged) {
@@ -93,9 +89,8 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Request, send func(
 // A subscriber is the agent at the other end of a stream.
 type subscriber struct {
 	*recipient
-	newest      Version // the highest version that the agent may hold; a fetch can be ahead of the stream
-	leaderCheck <-chan time.Time
-	send        func(*Response) error
+	newest Version // the highest version that the agent may hold; a fetch can be ahead of the stream
+	send   func(*Response) error
 }
 
 // stream is Stream for one resolution of the token. It may return errTokenChanged.
@@ -114,7 +109,7 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Request, to *subscr
 	if err != nil {
 		return acl.Reworded(err, az)
 	}
-	w := &localWaiter{az: az, leaderCheck: to.leaderCheck, meta: meta, caller: state.FailFast}
+	w := &localWaiter{az: az, needsLeader: true, meta: meta, caller: state.FailFast}
 	err = e.follow(ctx, w, r, func(r *Result) (done bool, err error) {
 		resp, err := to.update(r, w.meta, acl.Left(az))
 		if err != nil {

@@ -3,7 +3,6 @@ package view
 import (
 	"context"
 	"errors"
-	"time"
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
@@ -42,14 +41,12 @@ func (v *Views) subscribe(ctx context.Context, name string, opts Options, args a
 	if v.Stalled() { // the subscriber may have a newer result from another server
 		return state.ErrStalled
 	}
-	leaderCheck := time.NewTicker(leaderCheckInterval)
-	defer leaderCheck.Stop()
 	for {
 		az, _, err := v.prepareRead(ctx, &opts.Header, opts.ReadOptions)
 		if err != nil {
 			return err
 		}
-		err = v.localEntryFor(def, az, args, false).subscribe(ctx, az, leaderCheck.C, deliver)
+		err = v.localEntryFor(def, az, args, false).subscribe(ctx, az, deliver)
 		if !errors.Is(err, errTokenChanged) {
 			return acl.Reworded(err, az)
 		}
@@ -58,14 +55,14 @@ func (v *Views) subscribe(ctx context.Context, name string, opts Options, args a
 }
 
 // subscribe returns errTokenChanged when the token must be resolved again.
-func (e *localEntry) subscribe(ctx context.Context, az acl.Authorizer, leaderCheck <-chan time.Time, deliver func(*Result)) error {
+func (e *localEntry) subscribe(ctx context.Context, az acl.Authorizer, deliver func(*Result)) error {
 	r, err := e.join()
 	e.observe(r)
 	if err != nil {
 		return err
 	}
 	defer e.leave()
-	return e.follow(ctx, &localWaiter{az: az, leaderCheck: leaderCheck}, r, func(r *Result) (done bool, err error) {
+	return e.follow(ctx, &localWaiter{az: az, needsLeader: true}, r, func(r *Result) (done bool, err error) {
 		deliver(r)
 		return false, nil
 	})

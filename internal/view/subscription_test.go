@@ -126,6 +126,38 @@ func (l *leaderless) ReadBarrier(_ context.Context, opts state.ReadOptions) (sta
 	return state.ReadMeta{KnownLeader: true}, nil
 }
 
+func TestIdleStreamsShareOneLeaderCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t, view.Config{})
+		defer s.stop()
+		var checks, lost atomic.Int64
+		s.views.Log = &leaderless{s.log, func() time.Duration {
+			checks.Add(1)
+			return time.Duration(lost.Load())
+		}}
+		const streams = 50
+		for range 2 { // the checks must resume after they have failed
+			lost.Store(0)
+			time.Sleep(10 * time.Second)
+			for n := range streams {
+				s.agentRead(t.Context(), fmt.Sprint(n), cached)
+			}
+			synctest.Wait()
+			checks.Store(0)
+			time.Sleep(30 * time.Second)
+			if open, n := s.link.streams.Load(), checks.Load(); open != streams || n > 7 {
+				t.Errorf("%d streams made %d leader checks in 30 s", open, n)
+			}
+			lost.Store(int64(time.Minute))
+			time.Sleep(5 * time.Second)
+			synctest.Wait()
+			if open := s.link.streams.Load(); open != 0 {
+				t.Errorf("%d streams are open without a leader", open)
+			}
+		}
+	})
+}
+
 // A server without a leader ends its streams after a while, but still serves stale reads.
 func TestServerLosesLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -86,6 +86,8 @@ type Views struct {
 	running                  sync.WaitGroup
 	queries                  map[string]*query // by name; filled before the first read
 
+	leaderCheck leaderCheck
+
 	listsMu   sync.Mutex // guards lists
 	lists     map[key]*sharedList
 	versionMu sync.Mutex // see beginEvaluation
