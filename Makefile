@@ -161,6 +161,10 @@ proxy-bench: build ## compare the built-in proxy with HAProxy over mutual TLS: 9
 	$(GO) test -run '^$$' -tags proxybench -bench '$(or $(value RUN),.)' -benchtime 1x ./internal/test/proxybench
 xds-bench: build ## time one endpoint change reaching 1,000 xDS streams; Linux only
 	$(GO) test -v -tags fleet,$(TAGS) -run '^$$' -bench XDS -benchtime 20x ./internal/test/fleet
+scale-bench: build ## measure server CPU per write, read and UI page at 2,000 and 20,000 nodes; Linux only; tune with SCALE_NODES, SCALE_MESH, SCALE_TOKENS and SCALE_MEMBERS
+	$(GO) test -v -tags fleet,$(TAGS) -run '^$$' -bench Scale -benchtime 1x -timeout 2h ./internal/test/fleet
+reconnect-bench: build ## kill a server while 5,000 simulated client agents stream over TLS: one minute; Linux only; tune as for fleet
+	$(GO) test -v -tags fleet,$(TAGS) -run '^$$' -bench Reconnect -benchtime 1x ./internal/test/fleet
 fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
 	$(GO) test -v -tags fleet -bench Fleet -benchtime 1x ./internal/test/fleet
 siege: build ## measure client impact while each port is overloaded; tune with SIEGE_RUN, SIEGE_ROUNDS and SIEGE_TIME

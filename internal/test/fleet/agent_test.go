@@ -92,33 +92,53 @@ func (s *subscriber) latencies() (delays []time.Duration, err error) {
 	return delays, nil
 }
 
-// subscribe opens the stream and waits for the initial result. Its goroutine ends when the pool stops.
-func (s *subscriber) subscribe(pool *rpc.Pool, to *server, token string) error {
+// open opens the stream and waits for the initial result.
+func (s *subscriber) open(pool *rpc.Pool, to *server, token string) (*rpc.Stream, error) {
 	stream, err := pool.Stream(context.Background(), to.target, rpc.Header{Token: token, Direct: true}, router.FollowMethod, s.topic.request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := s.receive(stream); err != nil {
-		return err
+		stream.Close()
+		return nil, err
 	}
-	go func() {
-		for s.receive(stream) == nil {
-		}
-	}()
-	return nil
+	return stream, nil
 }
 
-// newPool returns the connection pool of one agent, which adds the bytes it reads to received.
-func newPool(b *testing.B, received *atomic.Int64) *rpc.Pool {
-	pool := rpc.NewPool(rpc.PoolConfig{Dial: func(ctx context.Context, t rpc.Target) (net.Conn, error) {
+// drain applies messages until the stream ends.
+func (s *subscriber) drain(stream *rpc.Stream) {
+	defer stream.Close()
+	for s.receive(stream) == nil {
+	}
+}
+
+// subscribe is open with a goroutine that drains the stream. That ends when the pool stops.
+func (s *subscriber) subscribe(pool *rpc.Pool, to *server, token string) error {
+	stream, err := s.open(pool, to, token)
+	if err == nil {
+		go s.drain(stream)
+	}
+	return err
+}
+
+type dialFunc = func(context.Context, rpc.Target) (net.Conn, error)
+
+// newPool returns the connection pool of one agent.
+func newPool(b *testing.B, dial dialFunc) *rpc.Pool {
+	pool := rpc.NewPool(rpc.PoolConfig{Dial: dial, Sentinels: router.Sentinels})
+	b.Cleanup(pool.Stop)
+	return pool
+}
+
+// dialCounting opens connections that add the bytes they read to received.
+func dialCounting(received *atomic.Int64) dialFunc {
+	return func(ctx context.Context, t rpc.Target) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.Address)
 		if err != nil {
 			return nil, err
 		}
 		return countingConn{conn, received}, nil
-	}})
-	b.Cleanup(pool.Stop)
-	return pool
+	}
 }
 
 type countingConn struct {

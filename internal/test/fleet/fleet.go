@@ -1,11 +1,21 @@
-// Package fleet benchmarks the delivery of changes from three server processes to thousands of simulated client agents.
-// Run it on Linux with `make fleet`. It reads these environment variables:
+// Package fleet benchmarks server processes of the built binary against a large simulated fleet. It needs Linux.
+//
+// `make fleet` delivers changes from three servers to simulated client agents, and `make reconnect-bench` kills a follower meanwhile.
+// A simulated agent has one RPC connection, its own ACL token and ten delta streams. It takes no part in gossip.
 //
 //	FLEET_AGENTS   simulated agents (5000)
-//	FLEET_RATE     changes per second (100)
+//	FLEET_RATE     changes per second (100; 20 for reconnect-bench)
 //	FLEET_SECONDS  duration of the write phase (30)
-//	FLEET_PROFILE  directory for CPU and heap profiles of the first server (none)
-//	LICTOR         server binary (bin/lictor)
 //
-// A simulated agent has one RPC connection, its own ACL token and ten delta streams. It takes no part in gossip.
+// `make scale-bench` measures the leader's CPU time per operation for catalogs of several sizes, and marks the missed targets.
+//
+//	SCALE_NODES    catalog sizes, smallest first (2000,20000)
+//	SCALE_MESH     mesh services, each with a simulated transparent sidecar (1000)
+//	SCALE_TOKENS   tokens, each with a blocking query (3000)
+//	SCALE_MEMBERS  simulated gossip members (5000)
+//
+// All benchmarks read these variables:
+//
+//	FLEET_PROFILE  directory for CPU and heap profiles of the leader; scale-bench profiles each row that misses its target (none)
+//	LICTOR         server binary (bin/lictor)
 package fleet

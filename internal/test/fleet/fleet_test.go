@@ -21,26 +21,15 @@ const workers = 64
 
 func BenchmarkFleet(b *testing.B) {
 	agents, rate, seconds := setting(b, "FLEET_AGENTS", 5000, agentsPerPrefix), setting(b, "FLEET_RATE", 100, 1), setting(b, "FLEET_SECONDS", 30, 1)
-	servers, w := startCluster(b), newWorkload(b, agents)
+	servers, w := startCluster(b, 3, ""), newWorkload(b, agents)
 	var received atomic.Int64
 	subscribers := connect(b, servers, w, &received)
 	b.ReportMetric(float64(received.Swap(0))/(1<<20), "initial-MiB")
 
-	if dir := os.Getenv("FLEET_PROFILE"); dir != "" {
-		done := make(chan error, 1)
-		go func() { done <- servers[0].profile(dir) }()
-		defer func() { check(b, <-done) }()
-	}
+	defer servers[0].startProfile(b)()
 	reportUsage, start := measureUsage(b, servers), time.Now()
 	reportLatency(b, "write-", w.run(b, servers, rate, seconds))
-	var delays []time.Duration
-	for _, s := range subscribers {
-		eventually(b, func() error {
-			more, err := s.latencies()
-			delays = append(delays, more...)
-			return err
-		})
-	}
+	delays := awaitDeliveries(b, subscribers)
 	elapsed := time.Since(start).Seconds()
 	reportUsage(elapsed)
 	b.ReportMetric(float64(len(delays))/elapsed, "deliveries/s")
@@ -48,7 +37,19 @@ func BenchmarkFleet(b *testing.B) {
 	b.ReportMetric(float64(received.Load())/(1<<20)/elapsed, "MiB/s")
 	reportLatency(b, "delivery-", delays)
 	b.ReportMetric(0, "ns/op")
-	verify(b, servers[0], subscribers)
+	verify(b, servers[0], newPool(b, dialCounting(&received)), subscribers)
+}
+
+// awaitDeliveries waits until the subscribers have all writes, and returns the delays.
+func awaitDeliveries(b *testing.B, subscribers []*subscriber) (delays []time.Duration) {
+	for _, s := range subscribers {
+		eventually(b, func() error {
+			more, err := s.latencies()
+			delays = append(delays, more...)
+			return err
+		})
+	}
+	return delays
 }
 
 func reportLatency(b *testing.B, prefix string, delays []time.Duration) {
@@ -59,16 +60,11 @@ func reportLatency(b *testing.B, prefix string, delays []time.Duration) {
 }
 
 // connect loads the data set and subscribes the agents, spread evenly over the servers.
-func connect(b *testing.B, servers []*server, w *workload, received *atomic.Int64) (subscribers []*subscriber) {
-	tokens := w.load(b, servers[0])
-	for range tokens {
-		for _, t := range w.nextTopics() {
-			subscribers = append(subscribers, &subscriber{topic: t, current: t.empty})
-		}
-	}
+func connect(b *testing.B, servers []*server, w *workload, received *atomic.Int64) []*subscriber {
+	tokens, subscribers := w.load(b, servers[0]), w.subscribers()
 	start := time.Now()
 	parallel(b, len(tokens), func(agent int) error {
-		pool := newPool(b, received)
+		pool := newPool(b, dialCounting(received))
 		for _, s := range subscribers[agent*subscriptions:][:subscriptions] {
 			if err := s.subscribe(pool, servers[agent%len(servers)], tokens[agent]); err != nil {
 				return err
@@ -98,8 +94,8 @@ func measureUsage(b *testing.B, servers []*server) func(seconds float64) {
 }
 
 // verify compares the rows that each subscriber built from deltas with a full read by the management token.
-func verify(b *testing.B, from *server, subscribers []*subscriber) {
-	pool, want := newPool(b, new(atomic.Int64)), map[*topic]*version{}
+func verify(b *testing.B, from *server, pool *rpc.Pool, subscribers []*subscriber) {
+	want := map[*topic]*version{}
 	for _, s := range subscribers {
 		t := s.topic
 		if want[t] == nil {
@@ -143,7 +139,7 @@ func parallel(b *testing.B, n int, do func(int) error) {
 }
 
 func eventually(b *testing.B, try func() error) {
-	deadline := time.Now().Add(30 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute)
 	for err := try(); err != nil; err = try() {
 		if time.Now().After(deadline) {
 			b.Fatal(err)

@@ -85,6 +85,10 @@ func newWorkload(b *testing.B, agents int) *workload {
 
 func nodeName(node int) string { return fmt.Sprintf("node-%05d", node) }
 
+func nodeAddress(node int) string {
+	return fmt.Sprintf("127.%d.%d.%d", 1+node>>16, node>>8&255, node&255)
+}
+
 // load writes the data set and returns one token per node.
 func (w *workload) load(b *testing.B, s *server) []string {
 	check(b, s.put("/v1/acl/policy", object{"Name": "shared", "Rules": sharedRules}, new(object)))
@@ -100,7 +104,7 @@ func (w *workload) load(b *testing.B, s *server) []string {
 			return err
 		}
 		tokens[node] = token.SecretID
-		return s.put("/v1/catalog/register", object{"Node": nodeName(node), "Address": fmt.Sprintf("127.1.%d.%d", node/256, node%256),
+		return s.put("/v1/catalog/register", object{"Node": nodeName(node), "Address": nodeAddress(node),
 			"Service": object{"Service": w.serviceOf[node].name, "Port": 8080, "Tags": []string{"production", "v1"}},
 			"Check":   w.healthCheck(node, "passing", "initial")}, new(bool))
 	})
@@ -112,6 +116,16 @@ func (w *workload) healthCheck(node int, status, output string) object {
 }
 
 func (w *workload) pick(from []*topic) *topic { return from[w.random.IntN(len(from))] }
+
+// subscribers returns the subscribers of all agents, with those of one agent next to each other.
+func (w *workload) subscribers() (all []*subscriber) {
+	for range w.serviceOf {
+		for _, t := range w.nextTopics() {
+			all = append(all, &subscriber{topic: t, current: t.empty})
+		}
+	}
+	return all
+}
 
 // nextTopics chooses the subscriptions of one agent.
 func (w *workload) nextTopics() []*topic {

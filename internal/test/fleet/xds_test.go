@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -20,7 +19,7 @@ import (
 // with 20 instances.
 func BenchmarkXDS(b *testing.B) {
 	const proxies, services, upstreamCount, instances = 1000, 100, 5, 20
-	s := startCluster(b)[0]
+	s := startCluster(b, 3, "")[0]
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 	defer cancel()
 	register := func(node, address, service string, upstreams []object) {
@@ -59,11 +58,7 @@ func BenchmarkXDS(b *testing.B) {
 	awaitAll(adsclient.Listeners, "public_listener")
 	awaitAll(adsclient.Endpoints, "192.0.2.0")
 
-	if dir := os.Getenv("FLEET_PROFILE"); dir != "" {
-		profiled := make(chan error, 1)
-		go func() { profiled <- s.profile(dir) }()
-		defer func() { check(b, <-profiled) }()
-	}
+	defer s.startProfile(b)()
 	var took []time.Duration
 	cpu := cpuSeconds(b, s.pid)
 	for b.Loop() {
