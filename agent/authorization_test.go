@@ -502,7 +502,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(raftstore.ProbeMethod, raftstore.ProbeRequest{}))
 	add(method(raftstore.ReadIndexMethod, raftstore.ReadIndex{}))
 	add(method(server.InviteMethod, nil))
-	add(method(gossip.PingServersMethod, struct{}{}))
+	add(method(gossip.PingServersMethod, ""))
 	add(method(ca.AutoConfigMethod, ca.AutoConfigRequest{}))
 	add(method(ca.AgentTokenMethod, ca.AutoConfigRequest{}))
 	add(method(ca.SignCSRMethod, foreignServiceCSR()))

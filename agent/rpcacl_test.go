@@ -244,7 +244,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, verify.LastMethod, struct{}{}, operator("read", ""))
 	addMethod(d, verify.DigestMethod, verify.DigestRequest{}, serversOnly)
 	addMethod(d, verify.PublishMethod, verify.Report{}, serversOnly)
-	addMethod(d, gossip.PingServersMethod, struct{}{}, serversOnly)
+	addMethod(d, gossip.PingServersMethod, "", serversOnly)
 	addMethod(d, server.InviteMethod, nil, serversOnly)
 	addMethod(d, autopilot.SettingsMethod, struct{}{}, serversOnly)
 	addMethod(d, raftstore.LogStatsMethod, struct{}{}, serversOnly)

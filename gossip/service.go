@@ -18,8 +18,9 @@ import (
 var KeyringMethod = rpc.Method[KeyringRequest, []KeyringResponse]{Name: "Operator.Keyring", AnyServer: true, Idempotent: true, Stateless: true,
 	Barrier: rpc.WriteBarrier, Class: rpc.ClassOperator}
 
-// PingServersMethod reports whether a server reaches any other server by LAN gossip. Releases before 0.5.0 lack it.
-var PingServersMethod = rpc.Method[struct{}, bool]{Name: "Gossip.PingServers", AnyServer: true, Idempotent: true, ServersOnly: true,
+// PingServersMethod reports whether a server reaches a third server by LAN gossip. Its argument is the node name of the calling
+// server. Releases before 0.5.0 lack it.
+var PingServersMethod = rpc.Method[string, bool]{Name: "Gossip.PingServers", AnyServer: true, Idempotent: true, ServersOnly: true,
 	ReadOnly: true, BeforeRestore: true}
 
 // KeyringOperation selects the action of a KeyringRequest.
@@ -67,8 +68,10 @@ type Service struct {
 }
 
 // PingServers serves PingServersMethod. It requires no ACL permission.
-func (s *Service) PingServers(context.Context, acl.Authorizer, *struct{}) (bool, error) {
-	others := slices.DeleteFunc(s.LAN.Members(), func(m Member) bool { return !m.IsServer() || m.Status == StatusLeft || m.Name == s.LAN.cfg.NodeName })
+func (s *Service) PingServers(_ context.Context, _ acl.Authorizer, caller *string) (bool, error) {
+	others := slices.DeleteFunc(s.LAN.Members(), func(m Member) bool {
+		return !m.IsServer() || m.Status == StatusLeft || m.Name == s.LAN.cfg.NodeName || m.Name == *caller
+	})
 	return len(s.LAN.Responding(others)) > 0, nil
 }
 

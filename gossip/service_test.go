@@ -81,3 +81,19 @@ func TestKeyringWithoutKeysOrPermission(t *testing.T) {
 		}
 	})
 }
+
+// A leader steps down if the other servers reach each other while it reaches none. Reaching the leader must not count, or one lost
+// ping after the death of a follower would cause an election.
+func TestPingServersDoesNotCountCaller(t *testing.T) {
+	simulate(t, func(s *sim) {
+		s.cluster(3, lictorServer)
+		survivor, leader := &Service{LAN: s.pools[1]}, s.pools[0].cfg.NodeName
+		if reached, err := survivor.PingServers(t.Context(), nil, &leader); !reached || err != nil {
+			t.Errorf("with a third server: %v, %v", reached, err)
+		}
+		s.kill(2)
+		if reached, err := survivor.PingServers(t.Context(), nil, &leader); reached || err != nil {
+			t.Errorf("after its death: %v, %v", reached, err)
+		}
+	})
+}

@@ -40,7 +40,7 @@ func (rc *reconciler) canJudgeMembers(ctx context.Context, voters []gossip.Membe
 	reached, errs := fanout.Call(voters, func(m gossip.Member) (reached bool, err error) {
 		ctx, cancel := context.WithTimeout(ctx, remotePingTimeout)
 		defer cancel()
-		err = rc.route.CallServer(ctx, router.TargetOf(m), gossip.PingServersMethod.Name, &struct{}{}, &reached)
+		err = rc.route.CallServer(ctx, router.TargetOf(m), gossip.PingServersMethod.Name, &rc.nodeName, &reached)
 		return reached, err
 	})
 	if !slices.Contains(reached, true) {
