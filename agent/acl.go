@@ -64,7 +64,7 @@ func (ar *aclResolver) isCutoverToken(node *raftstore.Node, secret string) bool 
 }
 
 // inTx returns a function that resolves a stored token within a query's transaction, or nil if ACLs are disabled.
-func (ar *aclResolver) inTx() func(*state.Tx, string) (acl.Authorizer, error) {
+func (ar *aclResolver) inTx() func(*state.Tx, string) (acl.Authorizer, uint64, error) {
 	if !ar.Cfg.ACL.Enabled {
 		return nil
 	}

@@ -77,7 +77,7 @@ func TestImport(t *testing.T) {
 		{"aaaaaaaa-bbbb-cccc-dddd-eeeeeeeeeeee", "other", acl.Read, false},
 		{"", "app/x", acl.Read, false},
 	} {
-		az, err := resolver.Within(tx, c.secret)
+		az, _, err := resolver.Within(tx, c.secret)
 		if err != nil {
 			t.Fatal(err)
 		}

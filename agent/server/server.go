@@ -104,7 +104,7 @@ type Config struct {
 	CatalogNode func() *catalog.Node // the agent's own node
 	Tags        func() gossip.Tags
 	NewResolver func(*raftstore.Node) Resolvers
-	ResolveInTx func(*state.Tx, string) (acl.Authorizer, error) // nil if ACLs are disabled
+	ResolveInTx func(*state.Tx, string) (acl.Authorizer, uint64, error) // nil if ACLs are disabled
 
 	ReplicationToken func() string     // the current acl.tokens.replication
 	TriggerSync      func()            // requests an anti-entropy sync

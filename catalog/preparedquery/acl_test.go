@@ -97,11 +97,11 @@ func TestExecuteUsesStoredToken(t *testing.T) {
 	k.add(t, Query{Name: "plain", Service: Service{Service: "web"}})
 	k.add(t, Query{Name: "connect", Service: Service{Service: "web", Connect: true}})
 	k.add(t, Query{Name: "lost", Token: "deleted", Service: Service{Service: "web"}})
-	k.Resolve = func(_ *state.Tx, token string) (acl.Authorizer, error) {
+	k.Resolve = func(_ *state.Tx, token string) (acl.Authorizer, uint64, error) {
 		if token == "captured" {
-			return fakeAuthorizer{"service web read": true, "node n2 read": true}, nil
+			return fakeAuthorizer{"service web read": true, "node n2 read": true}, 0, nil
 		}
-		return nil, acl.ErrNotFound
+		return nil, 0, acl.ErrNotFound
 	}
 	run := func(az acl.Authorizer, name string) (*Response, error) {
 		r, _, err := k.Execute(k.Log.DB().Read(), az, &Execute{Name: name})

@@ -13,16 +13,11 @@ import (
 // Execute serves ExecuteQuery in the local datacenter. It returns nil if there is no such query.
 func (m *Manager) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Response, uint64, error) {
 	defer m.Timers.Execute.Since(time.Now())
-	index := tx.Changed(Queries.Name())
-	q, err := e.find(tx)
-	if err != nil || q == nil {
-		return nil, index, err
+	p, err := m.plan(tx, e)
+	if err != nil || p.query == nil {
+		return nil, p.index, err
 	}
-	if q.Token != "" && m.Resolve != nil {
-		if az, err = m.Resolve(tx, q.Token); err != nil {
-			return nil, 0, err
-		}
-	}
+	q, az := p.query, p.authorizer(az)
 	r := &Response{DNS: q.DNS, FailsOver: q.Service.Failover.enabled()}
 	near, err := m.resolveNear(tx, az, r, e, q.Service.Near)
 	if err != nil {
@@ -35,12 +30,36 @@ func (m *Manager) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Respons
 	if near != "" && q.Service.Peer == "" { // a peer's nodes have no coordinates
 		m.sortByDistance(tx, r, near)
 	}
-	return r, max(index, at), nil
+	return r, max(p.index, at), nil
+}
+
+// A plan is the query that a request names, and the permissions that it runs with.
+type plan struct {
+	query *Query         // rendered; nil if there is none
+	token acl.Authorizer // nil unless the query has its own token and ACLs are enabled
+	index uint64         // rises when either changes
+}
+
+// plan looks up the requested query and resolves its token. tx watches both.
+func (m *Manager) plan(tx *state.Tx, e *Execute) (p plan, err error) {
+	if p.query, err = e.find(tx); err == nil && p.query != nil && p.query.Token != "" && m.Resolve != nil {
+		p.token, p.index, err = m.Resolve(tx, p.query.Token)
+	}
+	p.index = max(p.index, tx.Unwatched().Changed(Queries.Name()))
+	return p, err
+}
+
+// authorizer returns the permissions with which the query runs for a caller.
+func (p *plan) authorizer(caller acl.Authorizer) acl.Authorizer {
+	if p.token != nil {
+		return p.token
+	}
+	return caller
 }
 
 // find returns the requested query with its template rendered, or nil.
 func (e *Execute) find(tx *state.Tx) (*Query, error) {
-	q, err := resolve(tx.Unwatched(), e.Name, e.Segment)
+	q, err := resolve(tx, e.Name, e.Segment)
 	if err != nil || q == nil || !e.Connect {
 		return q, err
 	}

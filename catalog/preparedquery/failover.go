@@ -92,7 +92,7 @@ func (m *Manager) ExecuteFailover(ctx context.Context, az acl.Authorizer, e *Fai
 func (m *Manager) searchPeer(az acl.Authorizer, token string, s *Search) (r *Response, err error) {
 	tx := m.Log.DB().Read().Unwatched()
 	if token != "" && m.Resolve != nil {
-		if az, err = m.Resolve(tx, token); err != nil {
+		if az, _, err = m.Resolve(tx, token); err != nil {
 			return nil, err
 		}
 	}

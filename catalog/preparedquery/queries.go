@@ -98,7 +98,7 @@ func authorizeRead(az acl.Authorizer, q *Query) error {
 }
 
 // resolve returns the rendered query for an ID or name, or nil. An exact name takes precedence over the template with the longest
-// matching prefix.
+// matching prefix. tx watches the result and any query that could take precedence over it.
 func resolve(tx *state.Tx, name, segment string) (*Query, error) {
 	if name == "" || len(name) > maxName {
 		return nil, nil
@@ -111,7 +111,7 @@ func resolve(tx *state.Tx, name, segment string) (*Query, error) {
 			return q, nil
 		}
 	}
-	q := Queries.First(tx, "name", state.FoldKey(name))
+	q := findIn(tx, "name", state.FoldKey(name))
 	if q == nil {
 		q = longestTemplate(tx, strings.ToLower(name))
 	}
@@ -125,21 +125,32 @@ func resolve(tx *state.Tx, name, segment string) (*Query, error) {
 	return rendered, nil
 }
 
-// longestTemplate returns the template whose name is the longest prefix of name, or nil.
+// longestTemplate returns the template whose name is the longest prefix of name, or nil. Instead of every prefix, tx watches that
+// template and those that share one more byte with name.
 func longestTemplate(tx *state.Tx, name string) *Query {
-	for n := len(name); n >= 0; n-- {
-		if q := Queries.First(tx, "template", state.Key(name[:n])); q != nil {
-			return q
-		}
+	n, unwatched := len(name), tx.Unwatched()
+	for n > 0 && Queries.First(unwatched, "template", state.Key(name[:n])) == nil {
+		n--
 	}
-	return nil
+	if n < len(name) {
+		Queries.Prefix(tx, "template", name[:n+1])
+	}
+	return findIn(tx, "template", state.Key(name[:n]))
+}
+
+// findIn returns the one query with a key in an index, or nil. It watches that query's row, which a similar name does not disturb.
+func findIn(tx *state.Tx, index, key string) *Query {
+	if q := Queries.First(tx.Unwatched(), index, key); q != nil {
+		return Queries.Get(tx, q.ID)
+	}
+	return Queries.First(tx, index, key)
 }
 
 // Explain serves ExplainQuery. An unnamed query requires acl:write, as it does in List.
 func (m *Manager) Explain(tx *state.Tx, az acl.Authorizer, e *Explain) (*Query, uint64, error) {
 	defer m.Timers.Explain.Since(time.Now())
-	index := tx.Changed(Queries.Name())
-	q, err := resolve(tx.Unwatched(), e.Name, e.Segment)
+	index := tx.Unwatched().Changed(Queries.Name())
+	q, err := resolve(tx, e.Name, e.Segment)
 	if err != nil || q == nil {
 		return nil, index, err
 	}

@@ -31,9 +31,9 @@ type Manager struct {
 	Datacenter string
 	// Remotes is used for failover. Nil disables failover.
 	Remotes Remotes
-	// Resolve returns the authorizer for a query's stored token. It reads through tx, so that a change to the token invalidates
-	// cached results. It is nil if ACLs are disabled.
-	Resolve func(tx *state.Tx, token string) (acl.Authorizer, error)
+	// Resolve returns the authorizer for a query's stored token, and an index that rises with its permissions. It reads through tx,
+	// so that a change to the token invalidates cached results. It is nil if ACLs are disabled.
+	Resolve func(tx *state.Tx, token string) (acl.Authorizer, uint64, error)
 	// RequireFeature fails unless every Raft peer supports a server feature.
 	RequireFeature func(ctx context.Context, name string) error
 	Timers         Timers

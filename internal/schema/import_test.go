@@ -214,7 +214,7 @@ func TestImportTranslatesLegacyTokens(t *testing.T) {
 		{"one", acl.Operator, "", true},
 		{"one", acl.ACL, "", false},
 	} {
-		az, err := resolver.Within(tx, c.secret)
+		az, _, err := resolver.Within(tx, c.secret)
 		if err != nil || az.Allow(c.resource, c.name, acl.Write) != c.want {
 			t.Errorf("write access should be %+v: %v", c, err)
 		}

@@ -117,13 +117,17 @@ func (r *Resolver) find(secret string) (acl.Authorizer, error) {
 }
 
 // Within is like Resolve but reads from tx and does not cache the token. It serves queries that depend on a token other
-// than the caller's: tx watches the token, so a change reruns the query.
-func (r *Resolver) Within(tx *state.Tx, secret string) (acl.Authorizer, error) {
+// than the caller's: tx watches the token, so a change reruns the query. The query's index must include the returned one, which rises
+// with the token's permissions, or no waiter gets the new result.
+func (r *Resolver) Within(tx *state.Tx, secret string) (az acl.Authorizer, index uint64, err error) {
 	t, err := r.token(tx, secret)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return new(r.authorizerOf(tx, t)), nil
+	if t != nil {
+		index = t.linkedIndex(tx)
+	}
+	return new(r.authorizerOf(tx, t)), index, nil
 }
 
 // authorizerOf returns the permissions of a token, or the defaults if t is nil. tx watches its policies and roles.
