@@ -545,6 +545,12 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 		})
 	}
 	addNodesOnly(query(preparedquery.ExecuteQuery, preparedquery.Execute{Name: "secret-query"}))
+	name, listInstances := query(preparedquery.InstancesQuery, preparedquery.Instances{Name: "secret-query", Near: true})
+	add(name, func(t *testing.T, s *testAgent, az *denyAll) (any, error) {
+		r, err := listInstances(t, s, az)
+		return r.(catalog.Listing[*preparedquery.Row]).Rows[1:], err // the header has the service name
+	})
+	add(query(preparedquery.OriginQuery, preparedquery.Execute{Name: "secret-query", Near: preparedquery.NearAgent, Agent: "secret-node"}))
 	addNodesOnly(method(preparedquery.FailoverMethod, preparedquery.FailoverRequest{Execute: preparedquery.Execute{Name: "secret-query"}}))
 	addNodesOnly(method(preparedquery.SearchMethod, preparedquery.Search{Service: preparedquery.Service{Service: "secret-service"}}))
 	add(query(ca.RootsQuery, struct{}{}))

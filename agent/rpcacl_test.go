@@ -406,6 +406,9 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addQuery(d, preparedquery.GetQuery, preparedquery.Get{ID: query}, requirement{rules: onQuery("read"), insufficient: onService("write")})
 	addQuery(d, preparedquery.ExplainQuery, preparedquery.Explain{Name: "secret-query"}, requirement{rules: onQuery("read"), insufficient: onService("write")})
 	addQuery(d, preparedquery.ExecuteQuery, preparedquery.Execute{Name: "secret-query"}, found)
+	addQuery(d, preparedquery.InstancesQuery, preparedquery.Instances{Name: "secret-query", Near: true}, found)
+	addQuery(d, preparedquery.OriginQuery, preparedquery.Execute{Name: "secret-query", Near: "secret-node"},
+		shown(onNode("read"), onService("write")+onQuery("write"), "secret-node"))
 	return d.all
 }
 

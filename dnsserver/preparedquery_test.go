@@ -47,13 +47,13 @@ func runQueryTest(t *testing.T, settings Settings, test func(b *queryFixture)) {
 				b.Manager = &preparedquery.Manager{Log: log, Catalog: entries, Datacenter: "dc1", Remotes: b}
 				b.views = view.New(view.Config{Log: log, Datacenter: "dc1"})
 				defer b.views.Stop()
-				view.Handle(b.views, preparedquery.ExecuteQuery, b.Execute)
+				b.handleQueries()
 				if !isServer {
 					source := &fakeServers{Views: b.views}
 					source.connect()
 					b.views = view.New(view.Config{Source: source, Datacenter: "dc1"})
 					defer b.views.Stop()
-					view.Handle(b.views, preparedquery.ExecuteQuery, b.Execute)
+					b.handleQueries()
 				}
 				b.dns = New(Config{Lookup: FromViews(b.views, "n2", b), Datacenter: "dc1", Settings: settings})
 				defer b.dns.Stop()
@@ -61,6 +61,12 @@ func runQueryTest(t *testing.T, settings Settings, test func(b *queryFixture)) {
 			})
 		})
 	}
+}
+
+func (b *queryFixture) handleQueries() {
+	view.Handle(b.views, preparedquery.ExecuteQuery, b.Execute)
+	view.HandleList(b.views, preparedquery.InstancesQuery, b.Instances())
+	view.Handle(b.views, preparedquery.OriginQuery, b.Origin)
 }
 
 func (*queryFixture) Nearest() []string { return []string{"dc2"} }

@@ -16,13 +16,14 @@ import (
 
 // FromViews returns a Lookup that reads the views of the agent on node. It calls servers only for prepared query failover.
 func FromViews(v *view.Views, node string, servers rpc.Caller) Lookup {
-	return &viewLookup{v, node, servers}
+	return &viewLookup{v, node, servers, &preparedquery.Executor{Views: v}}
 }
 
 type viewLookup struct {
 	views   *view.Views
 	node    string
 	servers rpc.Caller
+	queries *preparedquery.Executor
 }
 
 // options returns the view options for a lookup in this scope.
@@ -41,6 +42,13 @@ type viewFreshness struct{ result weak.Pointer[view.Result] }
 func (f viewFreshness) Fresh() bool {
 	r := f.result.Value()
 	return r != nil && r.Reusable()
+}
+
+// allFresh is the Freshness of a result that was built from several views.
+type allFresh []viewFreshness
+
+func (all allFresh) Fresh() bool {
+	return !slices.ContainsFunc(all, func(f viewFreshness) bool { return !f.Fresh() })
 }
 
 // toResult converts a view's response to a Result.
@@ -119,12 +127,16 @@ func ownersOf(h *catalog.AddressOwners) Owner {
 
 func (v *viewLookup) Query(ctx context.Context, scope *Scope, q QueryRequest) (Result[*QueryResult], error) {
 	opts, args := scope.options(), preparedquery.Execute{Name: q.Name, Agent: v.node, IP: q.IP}
-	a, err := view.Read(ctx, v.views, preparedquery.ExecuteQuery, opts, args)
+	a, err := v.queries.Execute(ctx, opts, args)
 	if err != nil {
 		return Result[*QueryResult]{}, err
 	}
-	if r := a.Value(); r == nil || len(r.Nodes) > 0 || !r.FailsOver {
-		return toResult(a, nil, queryResultOf)
+	if r := a.Response; r == nil || len(r.Nodes) > 0 || !r.FailsOver {
+		var freshness allFresh
+		for _, input := range a.Inputs {
+			freshness = append(freshness, viewFreshness{weak.Make(input)})
+		}
+		return Result[*QueryResult]{Value: queryResultOf(r), Freshness: freshness, LastContact: a.LastContact}, nil
 	}
 	r, err := preparedquery.FailoverMethod.Call(ctx, v.servers, opts.Header, &preparedquery.FailoverRequest{Execute: args, Token: scope.Token})
 	if err != nil {

@@ -225,18 +225,23 @@ var (
 
 // writeCatalogMeta is writeMeta plus the cache, consistency and ACL filtering headers of service discovery.
 func writeCatalogMeta[R any](h http.Header, result view.Answer[R], opts *view.Options) {
-	reportCache(h, result.Hit)
-	writeMeta(h, result.Index(), result.ReadMeta)
+	writeDiscoveryMeta(h, result.Index(), result.ReadMeta, opts)
+	if result.Filtered() && opts.Token != "" { // not disclosed to anonymous requests
+		h["X-Consul-Results-Filtered-By-Acls"] = headerTrue
+	}
+}
+
+// writeDiscoveryMeta sets the index, cache and consistency headers.
+func writeDiscoveryMeta(h http.Header, index uint64, meta state.ReadMeta, opts *view.Options) {
+	reportCache(h, meta.Hit)
+	writeMeta(h, index, meta)
 	switch {
 	case opts.Consistency == state.Consistent:
 		h["X-Consul-Effective-Consistency"] = consistencyConsistent
-	case opts.Consistency == state.Stale && !result.Refreshed:
+	case opts.Consistency == state.Stale && !meta.Refreshed:
 		h["X-Consul-Effective-Consistency"] = consistencyStale
 	default:
 		h["X-Consul-Effective-Consistency"] = consistencyLeader
-	}
-	if result.Filtered() && opts.Token != "" { // not disclosed to anonymous requests
-		h["X-Consul-Results-Filtered-By-Acls"] = headerTrue
 	}
 }
 

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"net"
 	"net/http"
 	"net/netip"
@@ -10,7 +11,6 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/preparedquery"
-	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
 )
@@ -119,11 +119,13 @@ func (h preparedQueryHandler) explain(w http.ResponseWriter, r *http.Request, na
 	if err != nil {
 		return nil, err
 	}
-	result, err := readPreparedQuery(h.Server, w, r, opts, preparedquery.ExplainQuery, preparedquery.Explain{Name: name})
-	if err != nil {
-		return nil, err
+	opts.MinIndex = 0
+	result, err := view.Read(r.Context(), h.Views, preparedquery.ExplainQuery, opts, preparedquery.Explain{Name: name})
+	if err != nil || result.Value() == nil {
+		return nil, queryFailed(w, err)
 	}
-	return queryExplanation{result.Value(), newQueryMeta(w, result, false)}, nil
+	writeCatalogMeta(w.Header(), result, opts)
+	return queryExplanation{result.Value(), newQueryMeta(w, result.Index(), result.ReadMeta, false)}, nil
 }
 
 // execute handles GET /v1/query/NAME/execute.
@@ -145,15 +147,17 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 		}
 	}
 	markCacheable(w, r)
-	result, err := readPreparedQuery(h.Server, w, r, opts, preparedquery.ExecuteQuery, args)
-	if err == nil && result.Value().ByIP {
+	opts.MinIndex = 0
+	result, err := h.queries.Execute(r.Context(), opts, args)
+	if err == nil && result.Response != nil && result.Response.ByIP {
 		args.IP = clientIP(r)
-		result, err = readPreparedQuery(h.Server, w, r, opts, preparedquery.ExecuteQuery, args)
+		result, err = h.queries.Execute(r.Context(), opts, args)
 	}
-	if err != nil {
-		return nil, err
+	if err != nil || result.Response == nil {
+		return nil, queryFailed(w, err)
 	}
-	found := result.Value()
+	writeDiscoveryMeta(w.Header(), result.Index, result.ReadMeta, opts)
+	found := result.Response
 	if found.FailsOver && len(found.Nodes) == 0 {
 		reportCache(w.Header(), false)
 		found, err = call(h.Server, r, preparedquery.FailoverMethod, &preparedquery.FailoverRequest{Execute: args, Token: requestToken(r), Limit: limit})
@@ -175,26 +179,17 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 		nodes = editCopies(nodes, setEntryWAN)
 	}
 	return queryResult{Service: found.Service, Nodes: nodes, DNS: found.DNS, Datacenter: found.Datacenter, PeerName: found.PeerName,
-		Failovers: found.Failovers, queryMeta: newQueryMeta(w, result, found.Filtered && requestToken(r) != "")}, nil
+		Failovers: found.Failovers, queryMeta: newQueryMeta(w, result.Index, result.ReadMeta, found.Filtered && requestToken(r) != "")}, nil
 }
 
-// readPreparedQuery runs a non-blocking query and sets the response headers. A nil result becomes ErrNotFound.
-func readPreparedQuery[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Request, opts *view.Options, q rpc.Query[A, *R], args A) (view.Answer[*R], error) {
-	opts.MinIndex = 0
-	result, err := view.Read(r.Context(), s.Views, q, opts, args)
-	if err == nil && result.Value() == nil {
-		err = preparedquery.ErrNotFound
-	}
-	if err != nil {
-		writeMeta(w.Header(), 0, state.ReadMeta{})
-		return result, err
-	}
-	writeCatalogMeta(w.Header(), result, opts)
-	return result, nil
+// queryFailed sets the headers of a failed read of a prepared query. A nil error becomes ErrNotFound.
+func queryFailed(w http.ResponseWriter, err error) error {
+	writeMeta(w.Header(), 0, state.ReadMeta{})
+	return cmp.Or(err, preparedquery.ErrNotFound)
 }
 
-func newQueryMeta[R any](w http.ResponseWriter, result view.Answer[R], filtered bool) queryMeta {
-	return queryMeta{Index: result.Index(), LastContact: result.LastContact.Milliseconds(), KnownLeader: result.KnownLeader,
+func newQueryMeta(w http.ResponseWriter, index uint64, meta state.ReadMeta, filtered bool) queryMeta {
+	return queryMeta{Index: index, LastContact: meta.LastContact.Milliseconds(), KnownLeader: meta.KnownLeader,
 		ConsistencyLevel: w.Header()["X-Consul-Effective-Consistency"][0], ResultsFilteredByACLs: filtered}
 }
 

@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"lictor/agent/registry"
+	"lictor/catalog/preparedquery"
 	"lictor/internal/acl"
 	"lictor/internal/reason"
 	"lictor/internal/rpc"
@@ -80,6 +81,7 @@ type Server struct {
 	mux          *http.ServeMux
 	prefixRoutes map[string]bool // paths of prefix routes, without the trailing slash
 	rules        atomic.Pointer[ruleSet]
+	queries      preparedquery.Executor
 	counters     catalogCounters
 	rateLimited  [4]*telemetry.Counter // see newRateLimitCounters
 
@@ -97,7 +99,7 @@ func New(c Config) *Server {
 	if c.DefaultPolicy == "" {
 		c.DefaultPolicy = "allow"
 	}
-	s := &Server{Config: c, mux: http.NewServeMux(), prefixRoutes: map[string]bool{}}
+	s := &Server{Config: c, mux: http.NewServeMux(), prefixRoutes: map[string]bool{}, queries: preparedquery.Executor{Views: c.Views}}
 	s.counters = s.newCatalogCounters()
 	s.rateLimited = s.newRateLimitCounters()
 	s.Reload(c.Rules)

@@ -236,6 +236,8 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, preparedquery.GetQuery, s.query.Get)
 	view.Handle(v, preparedquery.ExplainQuery, s.query.Explain)
 	view.Handle(v, preparedquery.ExecuteQuery, s.query.Execute)
+	view.HandleList(v, preparedquery.InstancesQuery, s.query.Instances())
+	view.Handle(v, preparedquery.OriginQuery, s.query.Origin)
 	view.Handle(v, session.InfoQuery, s.session.Info)
 	view.Handle(v, session.ListQuery, s.session.List)
 	view.Handle(v, session.NodeQuery, s.session.OnNode)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/internal/state"
+	"lictor/internal/view/list"
 )
 
 //go:generate go tool msgp -o coordinate_gen.go -tests=false -io=false
@@ -61,7 +62,7 @@ type Entry struct {
 	Coord   *Coordinate
 }
 
-var entries = state.NewTable("coordinates", func(e *Entry) string { return key(e.Node) + e.Segment })
+var entries = state.NewTable("coordinates", func(e *Entry) string { return key(e.Node) + e.Segment }).Track("id")
 
 // key returns the key prefix of a node's entries.
 func key(node string) string { return state.Key(strings.ToLower(node)) }
@@ -80,6 +81,22 @@ func Distance(tx *state.Tx, a, b string) (rtt time.Duration, ok bool) {
 		return 0, true
 	}
 	return from.Coord.Distance(to.Coord), true
+}
+
+// Find returns the coordinate of a node, or nil.
+func Find(tx *state.Tx, node string) *Coordinate {
+	if e := find(tx, node); e != nil {
+		return e.Coord
+	}
+	return nil
+}
+
+// Index returns the index of the last change to any coordinate, and watches it.
+func Index(tx *state.Tx) uint64 { return tx.Changed(entries.Name()) }
+
+// MarkMoved schedules the rows of the nodes whose coordinates have changed, in a list whose keys start with the node's state.FoldKey.
+func MarkMoved(c *list.Changes) {
+	c.Each(entries, "id", func(key string) { c.MarkPrefix(key[:strings.IndexByte(key, 0)+1]) })
 }
 
 func find(tx *state.Tx, node string) *Entry {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/coordinate"
 	"lictor/internal/acl"
 	"lictor/internal/state"
 )
@@ -18,8 +19,9 @@ func (m *Manager) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Respons
 		return nil, p.index, err
 	}
 	q, az := p.query, p.authorizer(az)
-	r := &Response{DNS: q.DNS, FailsOver: q.Service.Failover.enabled()}
-	near, err := m.resolveNear(tx, az, r, e, q.Service.Near)
+	r := m.queryResponse(q)
+	r.overrideNear(e.Near)
+	near, _, err := m.resolveNear(tx, az, e, q.Service.Near)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -28,7 +30,11 @@ func (m *Manager) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Respons
 		return nil, 0, err
 	}
 	if near != "" && q.Service.Peer == "" { // a peer's nodes have no coordinates
-		m.sortByDistance(tx, r, near)
+		origin := Origin{Node: near, Coord: coordinate.Find(tx, near)}
+		r.sortByDistance(func(i int) time.Duration {
+			node := r.Nodes[i].Node.Node
+			return origin.distance(node, coordinate.Find(tx, node))
+		})
 	}
 	return r, max(p.index, at), nil
 }
@@ -68,17 +74,40 @@ func (e *Execute) find(tx *state.Tx) (*Query, error) {
 	return &r, nil
 }
 
+// newResponse returns the result of a search, without its instances.
+func (m *Manager) newResponse(s *Service, dns DNS) *Response {
+	if s.Peer != "" {
+		return &Response{Service: s.Service, DNS: dns, PeerName: s.Peer}
+	}
+	return &Response{Service: s.Service, DNS: dns, Datacenter: m.Datacenter}
+}
+
+// queryResponse returns the result of a query, without its instances.
+func (m *Manager) queryResponse(q *Query) *Response {
+	r := m.newResponse(&q.Service, q.DNS)
+	r.FailsOver, r.ByIP = q.Service.Failover.enabled(), q.Service.Near == NearIP
+	return r
+}
+
+// overrideNear sets ByIP for a request that has its own Near.
+func (r *Response) overrideNear(near string) {
+	if near != "" {
+		r.ByIP = near == NearIP
+	}
+}
+
+// health returns the health query whose instances s selects from.
+func (s *Service) health() *catalog.ServiceHealth {
+	return &catalog.ServiceHealth{Service: s.Service, Connect: s.Connect, Peer: s.Peer}
+}
+
 // searchCatalog stores the instances that s selects in r and returns their query index.
 func (m *Manager) searchCatalog(tx *state.Tx, az acl.Authorizer, r *Response, s *Service) (uint64, error) {
-	found, at, err := m.Catalog.Instances(tx, az, &catalog.ServiceHealth{Service: s.Service, Connect: s.Connect,
-		NodeMeta: catalog.PairsOf(s.NodeMeta), Peer: s.Peer})
+	found, at, err := m.Catalog.Instances(tx, az, s.health())
 	if err != nil {
 		return 0, err
 	}
-	r.Service, r.Datacenter, r.Filtered = s.Service, m.Datacenter, found.Filtered
-	if s.Peer != "" {
-		r.Datacenter, r.PeerName = "", s.Peer
-	}
+	r.Filtered = found.Filtered
 	r.Nodes = slices.DeleteFunc(found.Rows, func(i *catalog.Entry) bool { return !s.matches(i) })
 	for _, i := range r.Nodes {
 		nullEmptyLists(i)
@@ -105,7 +134,7 @@ func nullEmptyLists(e *catalog.Entry) {
 
 // matches reports whether an instance meets the query's health, tag and metadata conditions.
 func (s *Service) matches(e *catalog.Entry) bool {
-	return s.healthy(e.Checks) && s.matchesTags(e.Service.Tags) && containsMeta(e.Service.Meta, s.ServiceMeta)
+	return s.healthy(e.Checks) && s.matchesTags(e.Service.Tags) && containsMeta(e.Service.Meta, s.ServiceMeta) && containsMeta(e.Node.Meta, s.NodeMeta)
 }
 
 func (s *Service) healthy(checks []*catalog.Check) bool {

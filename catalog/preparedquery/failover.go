@@ -96,7 +96,7 @@ func (m *Manager) searchPeer(az acl.Authorizer, token string, s *Search) (r *Res
 			return nil, err
 		}
 	}
-	r = &Response{DNS: s.DNS}
+	r = m.newResponse(&s.Service, s.DNS)
 	_, err = m.searchCatalog(tx, az, r, &s.Service)
 	return r, err
 }
@@ -165,7 +165,7 @@ func (m *Manager) Search(ctx context.Context, az acl.Authorizer, s *Search) (*Re
 	if err := acl.Current(az); err != nil {
 		return nil, err
 	}
-	r := &Response{DNS: s.DNS}
+	r := m.newResponse(&s.Service, s.DNS)
 	if _, err := m.searchCatalog(m.Log.DB().Read().Unwatched(), az, r, &s.Service); err != nil {
 		return nil, err
 	}

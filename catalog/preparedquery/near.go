@@ -9,66 +9,87 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/coordinate"
 	"lictor/internal/acl"
 	"lictor/internal/state"
 )
 
-// resolveNear returns the node to sort by, or "". The request's Near overrides near, which is the query's.
-func (m *Manager) resolveNear(tx *state.Tx, az acl.Authorizer, r *Response, e *Execute, near string) (string, error) {
+// resolveNear returns the node to sort by, or "". The request's Near overrides near, which is the query's. The index is 0 unless
+// the node was looked up in the catalog.
+func (m *Manager) resolveNear(tx *state.Tx, az acl.Authorizer, e *Execute, near string) (node string, index uint64, err error) {
 	near = cmp.Or(e.Near, near)
 	switch near {
 	case NearAgent:
-		return e.Agent, nil
+		return e.Agent, 0, nil
 	case NearIP:
-		r.ByIP = true
 		if e.IP == "" {
-			return "", nil
+			return "", 0, nil
 		}
-		owners, _, err := m.Catalog.AtAddress(tx, az, &catalog.AtAddress{Address: e.IP})
+		owners, index, err := m.Catalog.AtAddress(tx, az, &catalog.AtAddress{Address: e.IP})
 		if err != nil || owners == nil || len(owners.Nodes) == 0 {
-			return "", err
+			return "", index, err
 		}
-		return owners.Nodes[0].Node, nil
+		return owners.Nodes[0].Node, index, nil
 	}
 	if near == e.Near && near != e.Agent && !az.Allow(acl.Node, near, acl.Read) {
-		return "", nil // the order would reveal the position of a hidden node
+		return "", 0, nil // the order would reveal the position of a hidden node
 	}
-	return near, nil
+	return near, 0, nil
 }
 
-// sortByDistance orders the instances by their distance from a node, and ranks them. If all are equally far, the result
-// counts as unsorted, so that agents that do not know Ranks shuffle it too.
-func (m *Manager) sortByDistance(tx *state.Tx, r *Response, origin string) {
-	distances := make(map[*catalog.Entry]time.Duration, len(r.Nodes))
-	for _, e := range r.Nodes {
-		distances[e] = m.distance(tx, origin, e.Node.Node)
+// Origin serves OriginQuery. It discloses a coordinate only if the token that the query runs with may read the node, and a name
+// only if the caller has sent it or may read it.
+func (m *Manager) Origin(tx *state.Tx, caller acl.Authorizer, e *Execute) (Origin, uint64, error) {
+	p, err := m.plan(tx, e)
+	if err != nil || p.query == nil {
+		return Origin{}, p.index, err
 	}
-	slices.SortStableFunc(r.Nodes, func(a, b *catalog.Entry) int { return cmp.Compare(distances[a], distances[b]) })
-	ranks, rank := make([]int, len(r.Nodes)), 1
+	az := p.authorizer(caller)
+	node, at, err := m.resolveNear(tx, az, e, p.query.Service.Near)
+	index := max(p.index, at, coordinate.Index(tx.Unwatched()))
+	if err != nil || node == "" {
+		return Origin{}, index, err
+	}
+	knowsName := node == e.Agent || node == e.Near || caller.Allow(acl.Node, node, acl.Read)
+	if !knowsName || !az.Allow(acl.Node, node, acl.Read) {
+		return Origin{Hidden: true}, index, nil
+	}
+	return Origin{Node: node, Coord: coordinate.Find(tx, node)}, index, nil
+}
+
+// distance returns a sort key that puts the origin first, even without a coordinate, and nodes at an unknown distance last.
+func (o *Origin) distance(node string, at *coordinate.Coordinate) time.Duration {
+	switch {
+	case strings.EqualFold(o.Node, node):
+		return math.MinInt64
+	case o.Coord == nil || at == nil:
+		return math.MaxInt64
+	}
+	return o.Coord.Distance(at)
+}
+
+// sortByDistance orders the instances by the distance of each position, and ranks them. If all are equally far, the result
+// counts as unsorted, so that agents that do not know Ranks shuffle it too.
+func (r *Response) sortByDistance(distance func(position int) time.Duration) {
+	type measured struct {
+		entry    *catalog.Entry
+		distance time.Duration
+	}
+	all := make([]measured, len(r.Nodes))
 	for i, e := range r.Nodes {
-		if i > 0 && distances[e] != distances[r.Nodes[i-1]] {
+		all[i] = measured{e, distance(i)}
+	}
+	slices.SortStableFunc(all, func(a, b measured) int { return cmp.Compare(a.distance, b.distance) })
+	ranks, rank := make([]int, len(all)), 1
+	for i, m := range all {
+		if i > 0 && m.distance != all[i-1].distance {
 			rank++
 		}
-		ranks[i] = rank
+		r.Nodes[i], ranks[i] = m.entry, rank
 	}
 	if rank > 1 {
 		r.Sorted, r.Ranks = true, ranks
 	}
-}
-
-// distance returns a sort key that puts the origin first, even without a coordinate, and nodes at an unknown distance last.
-func (m *Manager) distance(tx *state.Tx, origin, node string) time.Duration {
-	if strings.EqualFold(origin, node) {
-		return math.MinInt64
-	}
-	if m.Catalog.Distance == nil {
-		return math.MaxInt64
-	}
-	rtt, known := m.Catalog.Distance(tx, origin, node)
-	if !known {
-		return math.MaxInt64
-	}
-	return rtt
 }
 
 // Rank returns the rank of the instance at a position of Nodes, or 0 if it has none.

@@ -24,7 +24,7 @@ type listQuery struct {
 
 // A rowSource is a list.Source.
 type rowSource interface {
-	Update(tx *state.Tx, last list.Evaluation) list.Evaluation
+	Update(tx *state.Tx, last list.Evaluation) (list.Evaluation, error)
 	Allow(az acl.Authorizer, row rowset.Value) bool
 	Size() int
 }
@@ -103,8 +103,11 @@ func (s *sharedList) refresh(r *Result, az acl.Authorizer) (*rowset.Set, error) 
 	}
 	tx, version := s.views.beginEvaluation() // before the watch is checked, so that the rows are those of tx either way
 	if s.watch == nil || s.watch.Fired() {
-		s.last = s.source.Update(tx, s.last)
-		s.floor, s.watch = tx.Floor(), tx.Watch()
+		next, err := s.source.Update(tx, s.last)
+		if err != nil {
+			return nil, err
+		}
+		s.last, s.floor, s.watch = next, tx.Floor(), tx.Watch()
 		s.rows.Store(s.last.Rows)
 	}
 	r.index, r.version, r.watch = max(s.last.Index, s.floor, 1), version, s.watch

@@ -94,12 +94,16 @@ func queryFeed[A comparable, R, T any](b *builder, datacenter string, q rpc.Quer
 				publish(value)
 			}
 		}))
-		err := context.Cause(ctx)
-		if views.Log != nil && header.Datacenter == "" && rpc.CodeOf(err) == rpc.Internal { // evaluated here, so not a network error
-			return rpc.Errorf(rpc.Internal, "%v", err)
-		}
-		return err
+		return subscriptionError(views, header, context.Cause(ctx))
 	}
+}
+
+// subscriptionError marks the error of a query that this server evaluated as a rejection, because it is not a network error.
+func subscriptionError(views *view.Views, header rpc.Header, err error) error {
+	if views.Log != nil && header.Datacenter == "" && rpc.CodeOf(err) == rpc.Internal {
+		return rpc.Errorf(rpc.Internal, "%v", err)
+	}
+	return err
 }
 
 func (b *builder) header(datacenter string) rpc.Header {

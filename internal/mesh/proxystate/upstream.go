@@ -13,6 +13,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/retry"
+	"lictor/internal/view"
 )
 
 // failoverPollInterval is how often a prepared query without local instances is run in its failover datacenters.
@@ -65,7 +66,11 @@ func (b *builder) target(t *discoverychain.Target) (target Target) {
 func (b *builder) preparedQuery(key EndpointKey) {
 	m, header := b.watch.manager, b.header(key.Datacenter)
 	args := preparedquery.Execute{Name: key.PreparedQuery, Agent: m.Node, Connect: true}
-	r := queryIn(b, key.Datacenter, preparedquery.ExecuteQuery, args, unchanged)
+	local := sourceKey{preparedquery.ExecuteQuery.Name, key.Datacenter, b.token, args}
+	r := read[*preparedquery.Response](b, local, func(ctx context.Context, publish func(any)) error {
+		err := preparedquery.Subscribe(ctx, m.Views, view.Options{Header: header}, args, func(r *preparedquery.Response) { publish(r) })
+		return subscriptionError(m.Views, header, err)
+	})
 	if r.value == nil || !r.value.FailsOver || len(r.value.Nodes) > 0 {
 		b.setEndpoints(key, result[[]*catalog.Entry]{b, queryInstances(r.value), r.ok, r.err})
 		return

@@ -95,7 +95,11 @@ func (e *exporter) refresh(tx *state.Tx, name string) (*feed, error) {
 		return f, nil
 	}
 	old := f.last.Rows
-	f.last = f.source.Update(tx, f.last)
+	next, err := f.source.Update(tx, f.last)
+	if err != nil {
+		return nil, err
+	}
+	f.last = next
 	for change := range f.last.Rows.Diff(old) {
 		if err := e.queue(exportable(change.Old), exportable(change.New)); err != nil {
 			return nil, err

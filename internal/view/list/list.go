@@ -98,6 +98,9 @@ func (q Query[A, T, R]) Evaluate(tx *state.Tx, az acl.Authorizer, args *A) (resu
 	if err != nil {
 		return result, 0, err
 	}
+	if _, err := source.prepare(tx); err != nil {
+		return result, 0, err
+	}
 	var values []T
 	filtered := false
 	for _, row := range source.scan(tx, Span{}) {

@@ -37,6 +37,9 @@ func Verdict(matches bool, err error) error {
 
 // A Source produces the rows of one query with fixed arguments, regardless of the token.
 type Source[T rowset.Value] struct {
+	// Prepare, if set, starts each evaluation. It reads and watches whatever selects the rows, such as a stored definition, and
+	// reports whether that has changed, which rescans all rows. If it fails, it must leave the source as it was.
+	Prepare func(tx *state.Tx) (changed bool, err error)
 	// Scan yields the rows of the zero Span, or of one that Changed marked, in any order. Its tx is not watched.
 	Scan func(tx *state.Tx, span Span, yield Yield[T])
 	// Changed marks every span whose rows may have changed. If it is nil, each change rescans all rows.
@@ -58,10 +61,14 @@ type Evaluation struct {
 }
 
 // Update brings an evaluation up to the state of tx. The first one starts from Shape.Empty.
-func (s *Source[T]) Update(tx *state.Tx, last Evaluation) Evaluation {
+func (s *Source[T]) Update(tx *state.Tx, last Evaluation) (Evaluation, error) {
+	redefined, err := s.prepare(tx)
+	if err != nil {
+		return last, err
+	}
 	// With more changes than rows, a full scan is cheaper.
 	changes := Changes{Tx: tx.Unwatched(), since: last.version, limit: last.Rows.Total() + 16}
-	if changes.all = last.version == 0 || s.Changed == nil; !changes.all {
+	if changes.all = redefined || last.version == 0 || s.Changed == nil; !changes.all {
 		s.Changed(&changes)
 	}
 	if changes.all {
@@ -72,7 +79,14 @@ func (s *Source[T]) Update(tx *state.Tx, last Evaluation) Evaluation {
 	for i, span := range spans {
 		edits[i] = rowset.Edit{Range: span.keys(), Rows: s.scan(tx, span)}
 	}
-	return Evaluation{last.Rows.Update(edits...), s.Index(tx, spans, last.Index), tx.Version()}
+	return Evaluation{last.Rows.Update(edits...), s.Index(tx, spans, last.Index), tx.Version()}, nil
+}
+
+func (s *Source[T]) prepare(tx *state.Tx) (changed bool, err error) {
+	if s.Prepare == nil {
+		return false, nil
+	}
+	return s.Prepare(tx)
 }
 
 // Size estimates the memory of the source's functions and filter, in bytes.
