@@ -26,3 +26,17 @@ func TestIntentionCasesInDecidingSource(t *testing.T) {
 		return c.DefaultAllow
 	})
 }
+
+func TestIntentionCasesInReach(t *testing.T) {
+	intentioncases.Run(t, func(t *testing.T, c intentioncases.Case) bool {
+		reachable := configentry.ReachOf(c.Tx, intentioncases.Source, c.DefaultAllow).Allows(intentioncases.Destination)
+		match, _ := configentry.NewLookup(c.Tx).DecidingSource(intentioncases.Source, intentioncases.Destination)
+		if match == nil || len(match.Permissions) == 0 {
+			return reachable
+		}
+		if !reachable {
+			t.Error("an L7 intention must make its destination reachable")
+		}
+		return false // the cases are connections without a request
+	})
+}
