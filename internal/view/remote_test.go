@@ -357,8 +357,10 @@ func TestTokenChangesBehindAnotherServer(t *testing.T) {
 // The index stays when another server returns the same result at a different index.
 func TestSameAnswerOfAnotherServer(t *testing.T) {
 	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
-		s.agentRead(t.Context(), "none", view.Options{})
-		s.put(t, "b", "1") // raises the index of missing keys
+		s.link.switchTo(1)
+		s.agentRead(t.Context(), "none", stale)
+		s.put(t, "b", "1") // raises the index of missing keys, except on the server that has cached the result
+		s.link.switchTo(0)
 		a, _ := s.agentRead(t.Context(), "none", view.Options{})
 		for i := range 4 {
 			s.link.switchTo(i % 2)
