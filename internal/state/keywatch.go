@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,8 @@ const (
 	maxAnnounced = 8192
 	// maxKeyWatches limits the keys of one WatchSet. It watches the nearest node for any further ones.
 	maxKeyWatches = 16384
+	// keySetSize is the memory of an empty keySet and its channel, in bytes.
+	keySetSize = 180
 )
 
 // A keyWatch watches one key of a tree, or all keys with a prefix.
@@ -62,19 +65,14 @@ func (tx *Tx) watchKey(w keyWatch, near *trigger) {
 	}
 }
 
-// poll fires s if one of its keys has been announced. It takes no lock unless a nearby key has changed.
-func (s *keySet) poll() {
-	if s.waits.Load() > 0 {
-		return
+// poll reports whether one of the keys has been announced. It takes no lock unless a nearby key has changed.
+func (s *keySet) poll() bool {
+	if s.waits.Load() == 0 && slices.ContainsFunc(s.watches.items, func(w keyWatch) bool { return isClosed(w.near) }) {
+		s.db.publishMu.RLock()
+		defer s.db.publishMu.RUnlock()
+		s.catchUp()
 	}
-	for _, w := range s.watches.items {
-		if isClosed(w.near) {
-			s.db.publishMu.RLock()
-			s.catchUp()
-			s.db.publishMu.RUnlock()
-			return
-		}
-	}
+	return s.changed.hasFired()
 }
 
 // catchUp fires s if a key was announced since the last check. The caller holds db.publishMu.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -204,5 +205,24 @@ func TestEveryKeyOfALargeReadIsWatched(t *testing.T) {
 		if z.insert(&pet{Name: fmt.Sprint(written)}); !tx.Watch().Fired() {
 			t.Errorf("key %d did not fire the watch", written)
 		}
+	}
+}
+
+// Each caller of Fired may be the one that fires the watch, and none may return before that is visible.
+func TestConcurrentPollsAllSeeTheChange(t *testing.T) {
+	z := newFixture(t)
+	for i := range 2000 {
+		tx := z.db.Read()
+		z.pets.Get(tx, state.Key(fmt.Sprint(i)))
+		z.insert(&pet{Name: fmt.Sprint(i)})
+		var polls sync.WaitGroup
+		for range 4 {
+			polls.Go(func() {
+				if !tx.Watch().Fired() {
+					t.Error("a watch has not fired after the commit")
+				}
+			})
+		}
+		polls.Wait()
 	}
 }

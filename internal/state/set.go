@@ -1,6 +1,9 @@
 package state
 
-import "slices"
+import (
+	"reflect"
+	"slices"
+)
 
 // smallSet is the size up to which a set searches its slice.
 const smallSet = 32
@@ -9,6 +12,11 @@ const smallSet = 32
 type set[T comparable] struct {
 	items []T
 	index map[T]struct{} // nil while the set is small
+}
+
+// size estimates the bytes of the slice and the map.
+func (s *set[T]) size() int {
+	return (cap(s.items) + 2*len(s.index)) * int(reflect.TypeFor[T]().Size())
 }
 
 func (s *set[T]) add(item T) {

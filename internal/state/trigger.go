@@ -24,6 +24,9 @@ func (t *trigger) channel() <-chan struct{} {
 	return *t.ch.Load()
 }
 
+// hasFired reports whether fire has been called. Unlike the channel, it does not lag while a concurrent call is still closing that.
+func (t *trigger) hasFired() bool { return t.ch.Load() == firedChan }
+
 // fire closes the channel. It is idempotent.
 func (t *trigger) fire() {
 	if ch := t.ch.Swap(firedChan); ch != nil && ch != firedChan {

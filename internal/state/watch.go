@@ -21,8 +21,8 @@ func (tx *Tx) watchTrigger(t *trigger) {
 
 // Fired reports whether any watched data has changed. It does not wait for a change.
 func (w *WatchSet) Fired() bool {
-	if w.keys != nil {
-		w.keys.poll()
+	if w.keys != nil && w.keys.poll() {
+		return true
 	}
 	for _, ch := range w.channels.items {
 		if isClosed(ch) {
@@ -30,6 +30,21 @@ func (w *WatchSet) Fired() bool {
 		}
 	}
 	return w.Abandoned()
+}
+
+// Size estimates the bytes that the watches hold. It is 0 for a nil WatchSet.
+func (w *WatchSet) Size() int {
+	if w == nil {
+		return 0
+	}
+	size := w.channels.size()
+	if w.keys != nil {
+		size += keySetSize + w.keys.watches.size()
+		for _, k := range w.keys.watches.items {
+			size += len(k.key)
+		}
+	}
+	return size
 }
 
 // Abandoned reports whether a snapshot restore has replaced the watched state.

@@ -49,7 +49,7 @@ func (r *Result) countContent() {
 	if r.size.Load() == released {
 		return
 	}
-	bytes := resultSize + r.historySize()
+	bytes := resultSize + r.historySize() + r.watch.Size()
 	if r.list == nil {
 		bytes += heapsize.Of(r.value)
 	}
