@@ -127,6 +127,7 @@ func validRequests(session, query string) map[string]struct{ path, body string }
 		"POST /v1/discovery-chain/":                {"secret-service", `{}`},
 		"PUT /v1/internal/service-virtual-ip":      {"", `{"Service": "secret-service", "ManualVIPs": ["10.6.6.7"]}`},
 		"GET /v1/internal/ui/node/":                {"secret-node", ""},
+		"GET /v1/internal/ui/service/":             {"secret-service?list=instances", ""},
 		"GET /v1/internal/ui/service-topology/":    {"secret-service?kind=", ""},
 		"POST /v1/query":                           {"", `{"Name": "secret-query", "Service": {"Service": "secret-service"}}`},
 		"GET /v1/query/":                           {query, ""},
@@ -589,11 +590,13 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(query(session.ListQuery, session.List{}))
 	add(query(session.NodeQuery, session.OnNode{Node: "secret-node"}))
 	add(query(summary.NodesQuery, summary.NodesRequest{}))
+	add(query(summary.NodePageQuery, summary.PageRequest{}))
+	add(query(summary.DetailsQuery, summary.DetailsRequest{Service: "secret-service", List: "instances"}))
 	add(query(summary.ServicesQuery, summary.ServicesRequest{}))
 	add(query(summary.ServiceDumpQuery, summary.DumpRequest{}))
 	add(query(summary.GatewayServicesQuery, summary.GatewayRequest{Gateway: "secret-service"}))
 	add(query(summary.GatewayDumpQuery, summary.GatewayRequest{Gateway: "secret-service"}))
-	add(query(summary.OverviewQuery, struct{}{}))
+	add(query(summary.OverviewQuery, summary.OverviewRequest{}))
 	add(query(summary.MeshGatewaysQuery, struct{}{}))
 	add(query(topology.DumpQuery, topology.Request{Service: "secret-service"}))
 	add(query(topology.SummaryQuery, topology.Request{Service: "secret-service"}))

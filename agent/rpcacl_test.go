@@ -343,11 +343,14 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	readService := requirement{rules: onService("read"), insufficient: onNode("write")}
 	addQuery(d, timeline.ListQuery, timeline.Request{}, shown(onNode("read")+onService("read"), onNode("write"), "secret-service"))
 	addQuery(d, summary.NodesQuery, summary.NodesRequest{}, shown(onNode("read")+onService("read"), onNode("write"), "secret-service"))
+	addQuery(d, summary.NodePageQuery, summary.PageRequest{}, shown(onNode("read"), onService("write"), "secret-node"))
+	addQuery(d, summary.DetailsQuery, summary.DetailsRequest{Service: "secret-service", List: "instances"},
+		shown(onNode("read")+onService("read"), onService("write"), "secret-service"))
 	addQuery(d, summary.ServicesQuery, summary.ServicesRequest{}, shown(onNode("read")+onService("read"), onService("write"), "secret-service"))
 	addQuery(d, summary.ServiceDumpQuery, summary.DumpRequest{}, shown(onNode("read")+onService("read"), onService("write"), "secret-service"))
 	addQuery(d, summary.GatewayServicesQuery, gateway, behindGateway)
 	addQuery(d, summary.GatewayDumpQuery, gateway, behindGateway)
-	addQuery(d, summary.OverviewQuery, struct{}{}, operator("read", ""))
+	addQuery(d, summary.OverviewQuery, summary.OverviewRequest{}, operator("read", ""))
 	addQuery(d, summary.MeshGatewaysQuery, struct{}{}, operator("read", ""))
 	addQuery(d, topology.DumpQuery, topology.Request{Service: "secret-service"}, readService)
 	addQuery(d, topology.SummaryQuery, topology.Request{Service: "secret-service"}, readService)

@@ -83,10 +83,14 @@ func KindEntries(tx *state.Tx, kind string) ([]*Entry, uint64) {
 
 func storedEntries(tx *state.Tx, index, name string) (entries []*Entry) {
 	tx = tx.Unwatched()
+	var found []*Check
 	for i := range instances.Each(tx, index, state.FoldKey(name)) {
-		if n := FindNode(tx, i.Node); n != nil {
-			nodeChecks := slices.Collect(checks.Each(tx, "owner", state.FoldKey(n.Node, "")))
-			entries = append(entries, &Entry{Node: n, Service: i, Checks: slices.AppendSeq(nodeChecks, checks.Each(tx, "owner", i.key()))})
+		key := i.key()
+		nodeKey := key[:strings.IndexByte(key, 0)+1]
+		if n := nodes.Get(tx, nodeKey); n != nil {
+			found = slices.AppendSeq(found[:0], checks.Each(tx, "owner", nodeKey+"\x00"))
+			found = slices.AppendSeq(found, checks.Each(tx, "owner", key))
+			entries = append(entries, &Entry{Node: n, Service: i, Checks: append([]*Check(nil), found...)})
 		}
 	}
 	return entries

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"lictor/catalog"
 	"lictor/catalog/timeline"
 	"lictor/internal/view"
 )
@@ -43,7 +44,7 @@ func (h healthHandler) history(w http.ResponseWriter, r *http.Request) (any, err
 
 func parseHistoryRequest(q url.Values) (args timeline.Request, err error) {
 	args = timeline.Request{Service: q.Get("service"), Node: q.Get("node"), ServiceID: q.Get("service-id"), CheckID: q.Get("check"),
-		Type: q.Get("type"), Filter: q.Get("filter"), Latest: q.Has("latest")}
+		Type: q.Get("type"), Filter: q.Get("filter"), Latest: q.Has("latest"), Failing: q.Has("failing"), On: catalog.ListOf(q["on"]...)}
 	if q.Get("peer") != "" {
 		return args, badRequest("Health history does not cover services imported from peers")
 	}

@@ -178,6 +178,8 @@ func healthRoutes(s *Server) []route {
 				spec.String("type", "Events of this `Type`."),
 				spec.String("since", "Events from an RFC 3339 time on, or within a duration such as `12h`."),
 				spec.Flag("latest", "For each check, only the event that gave it its status."),
+				spec.Flag("failing", "With `latest`: only critical and warning checks. Servers up to 0.4.0 ignore it."),
+				spec.String("on", "With `latest` and `service`: only the instances on this node. Servers up to 0.4.0 ignore it.").Repeated(),
 				spec.Int("limit", "The page size, at most 1,000. The default is 100, or no limit with `latest`."),
 				spec.Int("cursor", "The `X-Lictor-Next-Cursor` header of the previous page."),
 			},

@@ -11,6 +11,19 @@ const notFederated = "Not implemented: returns 501. There is no WAN federation t
 
 var noMeshFederation = notImplemented("WAN federation through mesh gateways")
 
+const pagedByAgent = " With servers of Consul or up to 0.4.0, the agent builds the page, sends no index and does not block."
+
+// pageParams describes the parameters of a paged list, given the fields that it searches and its sort keys.
+func pageParams(searched, sortKeys string) []spec.Param {
+	return []spec.Param{
+		spec.String("search", "Words that must all occur in a row's "+searched+", ignoring case."),
+		spec.String("status", "Comma-separated: `critical`, `warning`, `maintenance`, `passing` or `empty` (no checks)."),
+		spec.String("sort", "The sort key: "+sortKeys+". A leading `-` reverses it."),
+		spec.Int("offset", "The number of rows to skip."),
+		spec.Int("limit", "The size of the page, from 1 to 500. The default is 50."),
+	}
+}
+
 func internalRoutes(s *Server) []route {
 	h := summaryHandler{s}
 	catalogs := catalogHandler{s}
@@ -33,6 +46,30 @@ func internalRoutes(s *Server) []route {
 			Params:     []spec.Param{peerParam},
 			Response:   []*summary.Node{},
 		})),
+		on("/v1/internal/ui/services/page", bind(get, h.servicePage, spec.Operation{
+			Summary:    "Read one page of the service summaries, the unhealthiest first. `Nodes` is null.",
+			Permission: discoveryACL,
+			Features:   spec.Read,
+			Params: append(pageParams("name, peer, tags or external sources", "`service`, `health` or `instances`"),
+				spec.String("kind", "Comma-separated: `service`, `in-mesh`, `not-in-mesh`, `connect-proxy` or a kind of gateway. By default, all but `connect-proxy`.")),
+			Response: summary.ServicePage{},
+		})),
+		on("/v1/internal/ui/nodes/page", bind(get, h.nodePage, spec.Operation{
+			Summary:    "Read one page of the local nodes with their failing checks, the unhealthiest first." + pagedByAgent,
+			Permission: discoveryACL,
+			Features:   spec.Read,
+			Params:     pageParams("name, address or metadata", "`node`, `health`, `service-checks` or `address`"),
+			Response:   summary.NodePage{},
+		})),
+		on("/v1/internal/ui/service/", bind(get, h.serviceDetails, spec.Operation{
+			Path:       "{service}",
+			Summary:    "Read the totals of a service, and one page of its instances, proxies, tags or upstreams." + pagedByAgent,
+			Permission: discoveryACL,
+			Features:   spec.Read,
+			Params: append(pageParams("names, address, locality, tags or metadata", "for instances and proxies, `instance`, `health`, `node` or `address`"),
+				spec.String("list", "`instances`, `proxies`, `tags` or `upstreams`. Without it, only the totals are returned.")),
+			Response: summary.Details{},
+		})),
 		on("/v1/internal/ui/node/", bind(get, h.node, spec.Operation{
 			Path:       "{node}",
 			Summary:    "Read a node with its instances and checks, or 404.",
@@ -45,7 +82,10 @@ func internalRoutes(s *Server) []route {
 			Summary:    "Count the nodes, instances and checks by status.",
 			Permission: "`operator:read`. Only what the token may read is counted.",
 			Features:   spec.Datacenter | spec.Consistency,
-			Response:   summary.Overview{},
+			Params: []spec.Param{
+				spec.Flag("totals", "Count all instances in one row and omit `Checks`, which is cheaper. Servers of Consul or up to 0.4.0 ignore it."),
+			},
+			Response: summary.Overview{},
 		})),
 		on("/v1/internal/ui/service-topology/", bind(get, h.topology, spec.Operation{
 			Path:       "{service}",

@@ -53,7 +53,8 @@ func (h summaryHandler) overview(w http.ResponseWriter, r *http.Request) (any, e
 	if err != nil {
 		return nil, err
 	}
-	result, err := view.Read(r.Context(), h.Views, summary.OverviewQuery, &view.Options{Header: opts.Header, ReadOptions: opts.ReadOptions}, struct{}{})
+	args := summary.OverviewRequest{Totals: parameters(r).Has("totals")}
+	result, err := view.Read(r.Context(), h.Views, summary.OverviewQuery, &view.Options{Header: opts.Header, ReadOptions: opts.ReadOptions}, args)
 	if err != nil {
 		return nil, err
 	}

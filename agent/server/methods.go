@@ -243,6 +243,8 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, session.NodeQuery, s.session.OnNode)
 	view.HandleThrottled(v, summary.NodesQuery, s.summary.Nodes)
 	view.HandleThrottled(v, catalog.PeerQuery(summary.NodesQuery), s.summary.Nodes)
+	view.HandleThrottled(v, summary.NodePageQuery, s.summary.NodePage)
+	view.HandleThrottled(v, summary.DetailsQuery, s.summary.Details)
 	view.HandleThrottled(v, summary.ServicesQuery, s.summary.Services)
 	view.HandleThrottled(v, summary.ServiceDumpQuery, s.summary.ServiceDump)
 	view.Handle(v, summary.GatewayServicesQuery, s.summary.GatewayServices)

@@ -13,7 +13,7 @@ const ExternalSourceKey = "external-source"
 
 // Of summarizes one service from its instances and sidecar proxies.
 func Of(service string, entries []*catalog.Entry) *Summary {
-	a := newAggregate(service)
+	a := newAggregate(service, &ServicesRequest{})
 	byNode := func(a, b *catalog.Entry) int { return strings.Compare(a.Node.Node, b.Node.Node) }
 	for _, e := range slices.SortedStableFunc(slices.Values(entries), byNode) {
 		if strings.EqualFold(e.Service.Service, service) {
@@ -30,19 +30,23 @@ type aggregate struct {
 	*ListedService
 	lastNode string
 	tags     map[string]bool
+	health   InstanceHealth
+	options  *ServicesRequest
 }
 
-func newAggregate(service string) *aggregate {
-	return &aggregate{ListedService: &ListedService{Summary: Summary{Name: service}}, tags: map[string]bool{}}
+func newAggregate(service string, options *ServicesRequest) *aggregate {
+	return &aggregate{ListedService: &ListedService{Summary: Summary{Name: service}}, tags: map[string]bool{}, options: options}
 }
 
 func (a *aggregate) addInstance(e *catalog.Entry) {
 	a.Kind, a.Datacenter, a.PeerName = e.Service.Kind, e.Node.Datacenter, e.Node.PeerName
 	a.InstanceCount++
-	a.Nodes = append(a.Nodes, e.Node.Node)
+	if !a.options.OmitNodes {
+		a.Nodes = append(a.Nodes, e.Node.Node)
+	}
 	a.ConnectNative = a.ConnectNative || e.Service.Connect.Native
-	for _, tag := range e.Service.Tags {
-		if !a.tags[tag] {
+	for i, tag := range e.Service.Tags {
+		if known := i < len(a.Tags) && a.Tags[i] == tag; !known && !a.tags[tag] { // most instances repeat the tags of the first
 			a.tags[tag] = true
 			a.Tags = append(a.Tags, tag)
 		}
@@ -77,31 +81,66 @@ func (a *aggregate) addChecks(e *catalog.Entry) {
 func (a *aggregate) finish() *ListedService {
 	slices.Sort(a.Nodes)
 	a.Nodes = slices.Compact(a.Nodes)
+	if a.options.InstanceHealth {
+		a.InstanceHealth = new(a.health)
+	}
 	return a.ListedService
 }
 
-// aggregates holds an aggregate per service name.
-type aggregates map[string]*aggregate
+// aggregates holds an aggregate per service name, for the instances of one cluster.
+type aggregates struct {
+	byName  map[string]*aggregate
+	options *ServicesRequest
+}
 
-func (all aggregates) add(e *catalog.Entry) {
-	all.get(e.Service.Service).addInstance(e)
-	if destination := e.Service.Destination(); destination != "" && destination != e.Service.Service {
-		all.get(destination).addProxy(e)
+func newAggregates(options *ServicesRequest) aggregates {
+	return aggregates{map[string]*aggregate{}, options}
+}
+
+// add adds the entries of one or more whole nodes. It does not retain them.
+func (all aggregates) add(entries []*catalog.Entry) {
+	var sidecars map[placement][]*catalog.Entry
+	if all.options.InstanceHealth {
+		sidecars = findSidecars(entries)
+	}
+	for _, e := range entries {
+		a := all.get(e.Service.Service)
+		a.addInstance(e)
+		if all.options.InstanceHealth {
+			a.health.add(e, sidecars[placement{e.Node.Node, e.Service.Service}])
+		}
+		if destination := e.Service.Destination(); destination != "" && destination != e.Service.Service {
+			all.get(destination).addProxy(e)
+		}
+	}
+}
+
+// link records which services are behind which gateways. Call it after adding all entries.
+func (all aggregates) link(links []*catalog.GatewayService) {
+	for _, link := range links {
+		gateway := all.byName[link.Gateway.Name]
+		if gateway == nil || gateway.InstanceCount == 0 {
+			continue
+		}
+		gateway.GatewayConfig.AssociatedServiceCount++
+		if service := all.byName[link.Service.Name]; service != nil && service.InstanceCount > 0 {
+			service.ConnectedWithGateway = true
+		}
 	}
 }
 
 func (all aggregates) get(service string) *aggregate {
-	a := all[service]
+	a := all.byName[service]
 	if a == nil {
-		a = newAggregate(service)
-		all[service] = a
+		a = newAggregate(service, all.options)
+		all.byName[service] = a
 	}
 	return a
 }
 
 func (all aggregates) sorted() (services []*ListedService) {
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		services = append(services, all[name].finish())
+	for _, name := range slices.Sorted(maps.Keys(all.byName)) {
+		services = append(services, all.byName[name].finish())
 	}
 	return services
 }

@@ -8,17 +8,6 @@ import (
 	"lictor/catalog"
 )
 
-// setInstanceHealth sets InstanceHealth in each summary, from the entries of one cluster that it was built from.
-func setInstanceHealth(all aggregates, entries []*catalog.Entry) {
-	sidecars := findSidecars(entries)
-	for _, a := range all {
-		a.InstanceHealth = new(InstanceHealth)
-	}
-	for _, e := range entries {
-		all[e.Service.Service].InstanceHealth.add(e, sidecars[placement{e.Node.Node, e.Service.Service}])
-	}
-}
-
 // instanceHealthOf counts instances that come without their sidecar proxies.
 func instanceHealthOf(instances []*catalog.Entry) *InstanceHealth {
 	h := new(InstanceHealth)
@@ -32,10 +21,12 @@ func instanceHealthOf(instances []*catalog.Entry) *InstanceHealth {
 type placement struct{ node, service string }
 
 // findSidecars groups the sidecar proxies by their node and destination.
-func findSidecars(entries []*catalog.Entry) map[placement][]*catalog.Entry {
-	sidecars := map[placement][]*catalog.Entry{}
+func findSidecars(entries []*catalog.Entry) (sidecars map[placement][]*catalog.Entry) {
 	for _, e := range entries {
 		if destination := e.Service.Destination(); destination != "" && destination != e.Service.Service {
+			if sidecars == nil {
+				sidecars = map[placement][]*catalog.Entry{}
+			}
 			at := placement{e.Node.Node, destination}
 			sidecars[at] = append(sidecars[at], e)
 		}
@@ -43,28 +34,66 @@ func findSidecars(entries []*catalog.Entry) map[placement][]*catalog.Entry {
 	return sidecars
 }
 
-// add counts an instance. A sidecar that names no instance applies to all instances of its destination on the node.
+// servesInstance reports whether a sidecar belongs to an instance of its destination on its node. One that names no instance
+// belongs to all.
+func servesInstance(sidecar, instance *catalog.Instance) bool {
+	id := sidecar.Proxy.DestinationServiceID
+	return id == "" || strings.EqualFold(id, instance.ID)
+}
+
+// add counts an instance, given the sidecars of its service on its node.
 func (h *InstanceHealth) add(instance *catalog.Entry, sidecars []*catalog.Entry) {
 	checks := instance.Checks
 	for _, sidecar := range sidecars {
-		if id := sidecar.Service.Proxy.DestinationServiceID; id == "" || strings.EqualFold(id, instance.Service.ID) {
+		if servesInstance(sidecar.Service, instance.Service) {
 			checks = slices.Concat(checks, sidecar.Checks)
 		}
 	}
-	maintenance := slices.IndexFunc(checks, isMaintenance)
-	switch {
-	case maintenance >= 0:
+	switch healthOf(checks) {
+	case maintenance:
 		h.Maintenance++
-		h.MaintenanceReason = cmp.Or(h.MaintenanceReason, checks[maintenance].Notes)
-	case slices.ContainsFunc(checks, func(c *catalog.Check) bool { return c.Status != catalog.Passing && c.Status != catalog.Warning }):
+		h.MaintenanceReason = cmp.Or(h.MaintenanceReason, checks[slices.IndexFunc(checks, isMaintenance)].Notes)
+	case critical:
 		h.Critical++
-	case slices.ContainsFunc(checks, func(c *catalog.Check) bool { return c.Status == catalog.Warning }):
+	case warning:
 		h.Warning++
-	case len(checks) > 0:
+	case passing:
 		h.Passing++
 	default:
 		h.Unchecked++
 	}
+}
+
+// A health is the status of a node, an instance or a service. Lists show the lowest first.
+type health uint8
+
+const (
+	critical health = iota
+	warning
+	maintenance
+	passing
+	unchecked
+)
+
+// healthNames has the name of each health in the API.
+var healthNames = [...]string{catalog.Critical, catalog.Warning, catalog.Maintenance, catalog.Passing, "empty"}
+
+// healthOf returns the worst status of the checks. Maintenance takes precedence, because checks are expected to fail during it.
+func healthOf(checks []*catalog.Check) health {
+	worst := unchecked
+	for _, c := range checks {
+		switch {
+		case isMaintenance(c):
+			return maintenance
+		case c.Status == catalog.Passing:
+			worst = min(worst, passing)
+		case c.Status == catalog.Warning:
+			worst = min(worst, warning)
+		default:
+			worst = critical
+		}
+	}
+	return worst
 }
 
 func isMaintenance(c *catalog.Check) bool {

@@ -48,13 +48,8 @@ func addPeerServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest, to *ac
 		peers[e.Node.PeerName] = append(peers[e.Node.PeerName], e)
 	}
 	for _, peer := range slices.Sorted(maps.Keys(peers)) {
-		all := aggregates{}
-		for _, e := range peers[peer] {
-			all.add(e)
-		}
-		if q.InstanceHealth {
-			setInstanceHealth(all, peers[peer])
-		}
+		all := newAggregates(q)
+		all.add(peers[peer])
 		to.Rows = append(to.Rows, all.sorted()...)
 	}
 	return catalog.WatchPeers(tx), nil

@@ -22,7 +22,7 @@ var (
 // These queries require operator:read. The overview counts only the rows that the token may read; as in Consul, the mesh
 // gateways of a federation are not filtered.
 var (
-	OverviewQuery     = rpc.Query[struct{}, Overview]{Name: "Summary.Overview"}
+	OverviewQuery     = rpc.Query[OverviewRequest, Overview]{Name: "Summary.Overview"}
 	MeshGatewaysQuery = rpc.Query[struct{}, []*catalog.Entry]{Name: "Summary.MeshGateways"}
 )
 
@@ -51,6 +51,7 @@ type ServicesRequest struct {
 	Peer   string // only instances imported from this peer
 
 	InstanceHealth bool `msg:"InstanceHealth,omitempty"` // set Summary.InstanceHealth
+	OmitNodes      bool `msg:"OmitNodes,omitempty"`      // leave Summary.Nodes nil; servers up to 0.4.0 ignore it
 }
 
 // A Summary aggregates the instances of a service. Check counts include node checks and the checks of sidecar proxies.
@@ -123,6 +124,11 @@ type GatewayRequest struct {
 type GatewayTarget struct {
 	Link    *catalog.GatewayService
 	Entries []*catalog.Entry `msg:"Entries,allownil"`
+}
+
+// An OverviewRequest selects how much an Overview distinguishes.
+type OverviewRequest struct {
+	Totals bool // one count of all instances, and no checks; Consul servers and those up to 0.4.0 ignore it
 }
 
 // An Overview counts nodes, instances by service name and checks by check name.

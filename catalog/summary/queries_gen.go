@@ -188,30 +188,10 @@ func (z *DumpRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 4
 	// string "ServicesRequest"
 	o = append(o, 0x84, 0xaf, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x73, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74)
-	// check for omitted fields
-	zb0002Len := uint32(3)
-	var zb0002Mask uint8 /* 3 bits */
-	_ = zb0002Mask
-	if z.ServicesRequest.InstanceHealth == false {
-		zb0002Len--
-		zb0002Mask |= 0x4
-	}
-	// variable map header, size zb0002Len
-	o = append(o, 0x80|uint8(zb0002Len))
-
-	// skip if no fields are to be emitted
-	if zb0002Len != 0 {
-		// string "Filter"
-		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-		o = msgp.AppendString(o, z.ServicesRequest.Filter)
-		// string "Peer"
-		o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
-		o = msgp.AppendString(o, z.ServicesRequest.Peer)
-		if (zb0002Mask & 0x4) == 0 { // if not omitted
-			// string "InstanceHealth"
-			o = append(o, 0xae, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68)
-			o = msgp.AppendBool(o, z.ServicesRequest.InstanceHealth)
-		}
+	o, err = z.ServicesRequest.MarshalMsg(o)
+	if err != nil {
+		err = msgp.WrapError(err, "ServicesRequest")
+		return
 	}
 	// string "Kind"
 	o = append(o, 0xa4, 0x4b, 0x69, 0x6e, 0x64)
@@ -244,45 +224,10 @@ func (z *DumpRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		switch msgp.UnsafeString(field) {
 		case "ServicesRequest":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
+			bts, err = z.ServicesRequest.UnmarshalMsg(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "ServicesRequest")
 				return
-			}
-			for zb0002 > 0 {
-				zb0002--
-				field, bts, err = msgp.ReadMapKeyZC(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "ServicesRequest")
-					return
-				}
-				switch msgp.UnsafeString(field) {
-				case "Filter":
-					z.ServicesRequest.Filter, bts, err = msgp.ReadStringBytes(bts)
-					if err != nil {
-						err = msgp.WrapError(err, "ServicesRequest", "Filter")
-						return
-					}
-				case "Peer":
-					z.ServicesRequest.Peer, bts, err = msgp.ReadStringBytes(bts)
-					if err != nil {
-						err = msgp.WrapError(err, "ServicesRequest", "Peer")
-						return
-					}
-				case "InstanceHealth":
-					z.ServicesRequest.InstanceHealth, bts, err = msgp.ReadBoolBytes(bts)
-					if err != nil {
-						err = msgp.WrapError(err, "ServicesRequest", "InstanceHealth")
-						return
-					}
-				default:
-					bts, err = msgp.Skip(bts)
-					if err != nil {
-						err = msgp.WrapError(err, "ServicesRequest")
-						return
-					}
-				}
 			}
 		case "Kind":
 			z.Kind, bts, err = msgp.ReadStringBytes(bts)
@@ -316,7 +261,7 @@ func (z *DumpRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *DumpRequest) Msgsize() (s int) {
-	s = 1 + 16 + 1 + 7 + msgp.StringPrefixSize + len(z.ServicesRequest.Filter) + 5 + msgp.StringPrefixSize + len(z.ServicesRequest.Peer) + 15 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Kind) + 8 + msgp.BoolSize + 11 + msgp.BoolSize
+	s = 1 + 16 + z.ServicesRequest.Msgsize() + 5 + msgp.StringPrefixSize + len(z.Kind) + 8 + msgp.BoolSize + 11 + msgp.BoolSize
 	return
 }
 
@@ -1437,15 +1382,71 @@ func (z *Overview) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z ServicesRequest) MarshalMsg(b []byte) (o []byte, err error) {
+func (z OverviewRequest) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 1
+	// string "Totals"
+	o = append(o, 0x81, 0xa6, 0x54, 0x6f, 0x74, 0x61, 0x6c, 0x73)
+	o = msgp.AppendBool(o, z.Totals)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *OverviewRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Totals":
+			z.Totals, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Totals")
+				return
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z OverviewRequest) Msgsize() (s int) {
+	s = 1 + 7 + msgp.BoolSize
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *ServicesRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(3)
-	var zb0001Mask uint8 /* 3 bits */
+	zb0001Len := uint32(4)
+	var zb0001Mask uint8 /* 4 bits */
 	_ = zb0001Mask
 	if z.InstanceHealth == false {
 		zb0001Len--
 		zb0001Mask |= 0x4
+	}
+	if z.OmitNodes == false {
+		zb0001Len--
+		zb0001Mask |= 0x8
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1462,6 +1463,11 @@ func (z ServicesRequest) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "InstanceHealth"
 			o = append(o, 0xae, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68)
 			o = msgp.AppendBool(o, z.InstanceHealth)
+		}
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "OmitNodes"
+			o = append(o, 0xa9, 0x4f, 0x6d, 0x69, 0x74, 0x4e, 0x6f, 0x64, 0x65, 0x73)
+			o = msgp.AppendBool(o, z.OmitNodes)
 		}
 	}
 	return
@@ -1503,6 +1509,12 @@ func (z *ServicesRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "InstanceHealth")
 				return
 			}
+		case "OmitNodes":
+			z.OmitNodes, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "OmitNodes")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1516,8 +1528,8 @@ func (z *ServicesRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z ServicesRequest) Msgsize() (s int) {
-	s = 1 + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Peer) + 15 + msgp.BoolSize
+func (z *ServicesRequest) Msgsize() (s int) {
+	s = 1 + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Peer) + 15 + msgp.BoolSize + 10 + msgp.BoolSize
 	return
 }
 

@@ -20,32 +20,32 @@ func (s Service) Services(tx *state.Tx, az acl.Authorizer, q *ServicesRequest) (
 }
 
 func (s Service) localServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest) (acl.Listing[*ListedService], uint64, error) {
-	dump, index, err := s.ServiceDump(tx, az, &DumpRequest{ServicesRequest: *q})
+	filter, err := catalog.NewFilter[*catalog.Entry](q.Filter)
 	if err != nil {
 		return acl.Listing[*ListedService]{}, 0, err
 	}
-	return dump.Summarize(q.InstanceHealth), index, nil
+	var dump Dump
+	index := max(catalog.WatchAll(tx), s.addGateways(tx, az, &dump))
+	all := newAggregates(q)
+	for rows := range catalog.ScanNodes(tx, catalog.AllNodes(tx.Unwatched())) {
+		entries, filtered := Readable(az, slices.DeleteFunc(rows.Entries, isImported))
+		if entries, err = filter.Rows(entries); err != nil {
+			return acl.Listing[*ListedService]{}, 0, err
+		}
+		all.add(entries)
+		dump.Filtered = dump.Filtered || filtered
+	}
+	all.link(dump.Gateways)
+	return acl.Listing[*ListedService]{Rows: all.sorted(), Filtered: dump.Filtered}, index, nil
 }
 
-// Summarize aggregates the instances by service. instanceHealth sets Summary.InstanceHealth.
-func (d Dump) Summarize(instanceHealth bool) acl.Listing[*ListedService] {
-	all := aggregates{}
-	for _, e := range d.Entries {
-		all.add(e)
-	}
-	if instanceHealth {
-		setInstanceHealth(all, d.Entries)
-	}
-	for _, link := range d.Gateways {
-		gateway := all[link.Gateway.Name]
-		if gateway == nil || gateway.InstanceCount == 0 {
-			continue
-		}
-		gateway.GatewayConfig.AssociatedServiceCount++
-		if service := all[link.Service.Name]; service != nil && service.InstanceCount > 0 {
-			service.ConnectedWithGateway = true
-		}
-	}
+func isImported(e *catalog.Entry) bool { return e.Service.PeerName != "" }
+
+// Summarize aggregates the instances by service. It ignores the filter and the peer of the request.
+func (d Dump) Summarize(q *ServicesRequest) acl.Listing[*ListedService] {
+	all := newAggregates(q)
+	all.add(d.Entries)
+	all.link(d.Gateways)
 	return acl.Listing[*ListedService]{Rows: all.sorted(), Filtered: d.Filtered}
 }
 
@@ -69,8 +69,13 @@ func (s Service) ServiceDump(tx *state.Tx, az acl.Authorizer, q *DumpRequest) (d
 	if dump.Entries, err = filter.Rows(dump.Entries); err != nil || q.NoGateways || q.Peer != "" {
 		return dump, index, err
 	}
-	gateways, at := s.Gateways.Names(tx)
-	index = max(index, at)
+	index = max(index, s.addGateways(tx, az, &dump))
+	return dump, index, nil
+}
+
+// addGateways adds the readable services of all gateways to a dump, and returns the index of their last change.
+func (s Service) addGateways(tx *state.Tx, az acl.Authorizer, dump *Dump) uint64 {
+	gateways, index := s.Gateways.Names(tx)
 	for _, gateway := range gateways {
 		links, at := s.Gateways.ServicesOf(tx, gateway)
 		index = max(index, at)
@@ -82,7 +87,7 @@ func (s Service) ServiceDump(tx *state.Tx, az acl.Authorizer, q *DumpRequest) (d
 			}
 		}
 	}
-	return dump, index, nil
+	return index
 }
 
 // Readable removes the entries that the token may not read, in place, and reports whether it removed any.

@@ -1,5 +1,5 @@
-// Package summary serves catalog-wide reads: node and service dumps, per-service summaries and health totals. They back
-// /v1/internal/ui and the Internal RPC methods of Consul client agents.
+// Package summary serves catalog-wide reads: node and service dumps, per-service summaries, health totals and the paged
+// lists of the web UI. They back /v1/internal/ui and the Internal RPC methods of Consul client agents.
 package summary
 
 import (
@@ -13,6 +13,8 @@ type Gateways interface {
 	Names(tx *state.Tx) ([]string, uint64)
 	// ServicesOf lists the services of a gateway, sorted by name and port.
 	ServicesOf(tx *state.Tx, gateway string) ([]*catalog.GatewayService, uint64)
+	// GatewaysFor lists the gateways of a kind that route to a service.
+	GatewaysFor(tx *state.Tx, kind, service string) ([]string, uint64)
 }
 
 // Service evaluates the package's queries on a server.

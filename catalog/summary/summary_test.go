@@ -1,8 +1,6 @@
 package summary_test
 
 import (
-	"encoding/json"
-	"fmt"
 	"reflect"
 	"testing"
 
@@ -76,24 +74,5 @@ func TestGatewayKindDumpWatchesOnlyGatewayHealth(t *testing.T) {
 	}
 	if register(t, c, "b", gateway, catalog.Critical); !tx.Watch().Fired() {
 		t.Error("the gateway's check did not fire the watch")
-	}
-}
-
-// BenchmarkServices evaluates and encodes the summaries of 2,000 services with 50,000 instances on 5,000 nodes, uncached.
-func BenchmarkServices(b *testing.B) {
-	c := newCatalog(b)
-	for i := range 50_000 {
-		name := fmt.Sprint("service-", i%2000)
-		register(b, c, fmt.Sprint("node-", i/10), catalog.Instance{ID: name, Service: name, Tags: []string{"v1", "blue"}}, catalog.Passing)
-	}
-	b.ReportAllocs()
-	for b.Loop() {
-		list, _, err := service.Services(c.Log.DB().Read(), acl.AllowAll(), &summary.ServicesRequest{})
-		if err != nil || len(list.Rows) != 2000 {
-			b.Fatalf("%d services, %v", len(list.Rows), err)
-		}
-		if _, err := json.Marshal(list); err != nil {
-			b.Fatal(err)
-		}
 	}
 }

@@ -35,9 +35,8 @@ func List(tx *state.Tx, az acl.Authorizer, q *Request) (Page, uint64, error) {
 	var page Page
 	var found []*record
 	var sources []source
-	readsAll := az.Allow(acl.Node, "", acl.ReadAll) && az.Allow(acl.Service, "", acl.ReadAll)
 	for _, from := range q.sources(tx.Unwatched(), az) {
-		if !readsAll { // ACLs come before the other parameters, so that neither the flag nor an error depends on a hidden event
+		if !readsAll(az) { // ACLs come before the other parameters, so that neither the flag nor an error depends on a hidden event
 			page.Filtered = page.Filtered || from.hidesAny(az)
 			from = from.where(func(r *record) bool { return r.readable(az) })
 		}
@@ -63,6 +62,10 @@ func List(tx *state.Tx, az acl.Authorizer, q *Request) (Page, uint64, error) {
 	return page, index, nil
 }
 
+func readsAll(az acl.Authorizer) bool {
+	return az.Allow(acl.Node, "", acl.ReadAll) && az.Allow(acl.Service, "", acl.ReadAll)
+}
+
 func checkEnabled(tx *state.Tx) error {
 	switch settings := ReadStatus(tx).Settings; {
 	case settings.Enabled:
@@ -81,6 +84,12 @@ func (q *Request) validate() error {
 	}
 	if q.Limit < 0 || q.Limit > MaxLimit {
 		return rpc.Errorf(rpc.Invalid, "invalid limit %d: use 1 to %d", q.Limit, MaxLimit)
+	}
+	if q.Failing && !q.Latest {
+		return rpc.Errorf(rpc.Invalid, "failing requires latest")
+	}
+	if q.On != "" && (!q.Latest || q.Service == "") {
+		return rpc.Errorf(rpc.Invalid, "on requires latest and service")
 	}
 	return nil
 }
@@ -157,23 +166,23 @@ func (q *Request) sources(tx *state.Tx, az acl.Authorizer) []source {
 	case q.Latest:
 		var latest []*record
 		for _, c := range q.checks(tx, az) {
+			if q.Failing && c.Status != catalog.Critical && c.Status != catalog.Warning {
+				continue
+			}
 			if r := latestOf(tx, c); r != nil {
 				latest = append(latest, r)
 			}
 		}
 		return []source{sorted(latest)}
 	case q.Service != "":
-		hosts := map[string]bool{}
-		entries, _ := catalog.ServiceEntries(tx, q.Service)
-		for _, e := range entries {
-			if revealsNode(az, e) {
-				hosts[strings.ToLower(e.Node.Node)] = true
-			}
+		// Only hidesAny needs the records that the request does not match.
+		skipEarly := readsAll(az)
+		ofHost := func(r *record) bool {
+			return r.CheckID != "" && (!skipEarly || q.matches(r)) && len(q.instancesOn(tx, az, r.Node)) > 0
 		}
 		var all []source
 		for _, part := range []string{pastEvents, currentEvents} {
-			nodeChecks := indexed(tx, byGroup, foldKey("")+part).where(func(r *record) bool { return r.CheckID != "" && hosts[strings.ToLower(r.Node)] })
-			all = append(all, indexed(tx, byGroup, foldKey(q.Service)+part), nodeChecks)
+			all = append(all, indexed(tx, byGroup, foldKey(q.Service)+part), indexed(tx, byGroup, foldKey("")+part).where(ofHost))
 		}
 		return all
 	case q.Node != "":
@@ -183,32 +192,61 @@ func (q *Request) sources(tx *state.Tx, az acl.Authorizer) []source {
 }
 
 // revealsNode reports whether an instance may bring its node's checks into a result, which shows where the service runs.
-func revealsNode(az acl.Authorizer, e *catalog.Entry) bool {
-	return az.Allow(acl.Service, e.Service.Service, acl.Read)
+func revealsNode(az acl.Authorizer, i *catalog.Instance) bool {
+	return az.Allow(acl.Service, i.Service, acl.Read)
+}
+
+// instancesOn returns the instances of the requested service that reveal a node.
+func (q *Request) instancesOn(tx *state.Tx, az acl.Authorizer, node string) (found []*catalog.Instance) {
+	for i := range catalog.ServiceInstancesOn(tx, q.Service, node) {
+		if revealsNode(az, i) {
+			found = append(found, i)
+		}
+	}
+	return found
 }
 
 // checks returns the existing checks of the requested service, or else node.
 func (q *Request) checks(tx *state.Tx, az acl.Authorizer) []*catalog.Check {
 	var all []*catalog.Check
 	switch {
+	case q.On != "":
+		for _, node := range slices.Compact(slices.Sorted(slices.Values(catalog.List(strings.ToLower(string(q.On))).Items()))) {
+			all = append(all, q.checksOn(tx, az, node)...)
+		}
 	case q.Service != "":
 		entries, _ := catalog.ServiceEntries(tx, q.Service)
 		seen := map[*catalog.Check]bool{} // instances on one node share its checks
 		for _, e := range entries {
 			for _, c := range e.Checks {
-				if !seen[c] && (strings.EqualFold(c.ServiceName, q.Service) || c.ServiceName == "" && revealsNode(az, e)) {
+				if !seen[c] && (strings.EqualFold(c.ServiceName, q.Service) || c.ServiceName == "" && revealsNode(az, e.Service)) {
 					seen[c], all = true, append(all, c)
 				}
 			}
 		}
 	case q.Node != "":
 		all = slices.Collect(catalog.ChecksOn(tx, q.Node))
+	case q.Failing:
+		all, _ = catalog.FailingChecks(tx)
 	default:
 		for n := range catalog.AllNodes(tx) {
 			all = slices.AppendSeq(all, catalog.ChecksOn(tx, n.Node))
 		}
 	}
 	return all
+}
+
+// checksOn returns the checks of the requested service's instances on a node, with the node's checks. It returns only readable
+// checks, because Page.Filtered would otherwise reveal whether the service runs on the node.
+func (q *Request) checksOn(tx *state.Tx, az acl.Authorizer, node string) (found []*catalog.Check) {
+	instances := q.instancesOn(tx, az, node)
+	for _, i := range instances {
+		found = slices.AppendSeq(found, catalog.ChecksOf(tx, i))
+	}
+	if len(instances) > 0 {
+		found = slices.AppendSeq(found, catalog.ChecksOf(tx, &catalog.Instance{Node: node}))
+	}
+	return slices.DeleteFunc(found, func(c *catalog.Check) bool { return !c.Readable(az) })
 }
 
 // indexed returns the records with one key in an index.

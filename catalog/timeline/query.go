@@ -4,9 +4,11 @@ import (
 	"slices"
 	"time"
 
+	"lictor/catalog"
 	"lictor/internal/rpc"
 )
 
+//msgp:shim catalog.List as:string using:string/catalog.List
 //go:generate go tool msgp -o query_gen.go -tests=false -io=false
 
 // ListQuery returns one page of events, newest first.
@@ -27,6 +29,10 @@ type Request struct {
 	Filter string
 	// Latest selects only the event that gave each existing check its status.
 	Latest bool
+	// Failing restricts Latest to the checks that are critical or warning. Servers up to 0.4.0 ignore it.
+	Failing bool `msg:"Failing,omitempty"`
+	// On restricts Latest with Service to the instances on these nodes. Servers up to 0.4.0 ignore it.
+	On catalog.List `msg:"On,omitempty"`
 	// Limit is the size of the page. 0 means DefaultLimit, or with Latest no limit.
 	Limit int
 	// Cursor is Page.Next of the previous page, or 0.

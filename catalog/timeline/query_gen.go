@@ -3,6 +3,8 @@
 package timeline
 
 import (
+	"lictor/catalog"
+
 	"github.com/tinylib/msgp/msgp"
 )
 
@@ -263,34 +265,61 @@ func (z *Page) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 9
-	// string "Service"
-	o = append(o, 0x89, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
-	o = msgp.AppendString(o, z.Service)
-	// string "Node"
-	o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.Node)
-	// string "ServiceID"
-	o = append(o, 0xa9, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ServiceID)
-	// string "CheckID"
-	o = append(o, 0xa7, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x49, 0x44)
-	o = msgp.AppendString(o, z.CheckID)
-	// string "Type"
-	o = append(o, 0xa4, 0x54, 0x79, 0x70, 0x65)
-	o = msgp.AppendString(o, z.Type)
-	// string "Filter"
-	o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Filter)
-	// string "Latest"
-	o = append(o, 0xa6, 0x4c, 0x61, 0x74, 0x65, 0x73, 0x74)
-	o = msgp.AppendBool(o, z.Latest)
-	// string "Limit"
-	o = append(o, 0xa5, 0x4c, 0x69, 0x6d, 0x69, 0x74)
-	o = msgp.AppendInt(o, z.Limit)
-	// string "Cursor"
-	o = append(o, 0xa6, 0x43, 0x75, 0x72, 0x73, 0x6f, 0x72)
-	o = msgp.AppendUint64(o, z.Cursor)
+	// check for omitted fields
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
+	_ = zb0001Mask
+	if z.Failing == false {
+		zb0001Len--
+		zb0001Mask |= 0x80
+	}
+	if z.On == "" {
+		zb0001Len--
+		zb0001Mask |= 0x100
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Service"
+		o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
+		o = msgp.AppendString(o, z.Service)
+		// string "Node"
+		o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.Node)
+		// string "ServiceID"
+		o = append(o, 0xa9, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ServiceID)
+		// string "CheckID"
+		o = append(o, 0xa7, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x49, 0x44)
+		o = msgp.AppendString(o, z.CheckID)
+		// string "Type"
+		o = append(o, 0xa4, 0x54, 0x79, 0x70, 0x65)
+		o = msgp.AppendString(o, z.Type)
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Filter)
+		// string "Latest"
+		o = append(o, 0xa6, 0x4c, 0x61, 0x74, 0x65, 0x73, 0x74)
+		o = msgp.AppendBool(o, z.Latest)
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "Failing"
+			o = append(o, 0xa7, 0x46, 0x61, 0x69, 0x6c, 0x69, 0x6e, 0x67)
+			o = msgp.AppendBool(o, z.Failing)
+		}
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "On"
+			o = append(o, 0xa2, 0x4f, 0x6e)
+			o = msgp.AppendString(o, string(z.On))
+		}
+		// string "Limit"
+		o = append(o, 0xa5, 0x4c, 0x69, 0x6d, 0x69, 0x74)
+		o = msgp.AppendInt(o, z.Limit)
+		// string "Cursor"
+		o = append(o, 0xa6, 0x43, 0x75, 0x72, 0x73, 0x6f, 0x72)
+		o = msgp.AppendUint64(o, z.Cursor)
+	}
 	return
 }
 
@@ -354,6 +383,22 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Latest")
 				return
 			}
+		case "Failing":
+			z.Failing, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Failing")
+				return
+			}
+		case "On":
+			{
+				var zb0002 string
+				zb0002, bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "On")
+					return
+				}
+				z.On = catalog.List(zb0002)
+			}
 		case "Limit":
 			z.Limit, bts, err = msgp.ReadIntBytes(bts)
 			if err != nil {
@@ -380,6 +425,6 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Request) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(z.Node) + 10 + msgp.StringPrefixSize + len(z.ServiceID) + 8 + msgp.StringPrefixSize + len(z.CheckID) + 5 + msgp.StringPrefixSize + len(z.Type) + 7 + msgp.StringPrefixSize + len(z.Filter) + 7 + msgp.BoolSize + 6 + msgp.IntSize + 7 + msgp.Uint64Size
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(z.Node) + 10 + msgp.StringPrefixSize + len(z.ServiceID) + 8 + msgp.StringPrefixSize + len(z.CheckID) + 5 + msgp.StringPrefixSize + len(z.Type) + 7 + msgp.StringPrefixSize + len(z.Filter) + 7 + msgp.BoolSize + 8 + msgp.BoolSize + 3 + msgp.StringPrefixSize + len(string(z.On)) + 6 + msgp.IntSize + 7 + msgp.Uint64Size
 	return
 }

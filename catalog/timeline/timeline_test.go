@@ -137,6 +137,21 @@ func TestSelection(t *testing.T) {
 	r.expect(Request{Node: "A", CheckID: "disk"}, "register a disk passing", diskFailed)
 	r.expect(Request{Service: "web", Latest: true}, "register a web web-2 passing", diskFailed, webWarned)
 	r.expect(Request{Node: "ab", Latest: true}, "register ab db db-1 passing", "register ab disk passing")
+	r.expect(Request{Latest: true, Failing: true}, diskFailed, webWarned)
+	r.expect(Request{Service: "web", Latest: true, Failing: true}, diskFailed, webWarned)
+	onBoth := Request{Service: "web", Latest: true, On: catalog.ListOf("a", "ab", "A", "none")}
+	r.expect(onBoth, "register a web web-2 passing", diskFailed, webWarned)
+	r.expect(Request{Service: "web", Latest: true, On: catalog.ListOf("ab")})
+	for _, hidden := range []string{"web", "a"} {
+		if page := r.page(hiding{acl.AllowAll(), hidden}, onBoth); len(page.Events) > 0 || page.Filtered {
+			t.Errorf("a token that may not read %s learns where the service runs: %+v", hidden, page)
+		}
+	}
+	for _, q := range []Request{{Failing: true}, {Latest: true, On: onBoth.On}} {
+		if _, _, err := List(r.DB().Read(), acl.AllowAll(), &q); err == nil {
+			t.Errorf("%+v was accepted", q)
+		}
+	}
 }
 
 func TestWatchesAreNarrow(t *testing.T) {

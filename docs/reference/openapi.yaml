@@ -3350,6 +3350,19 @@ paths:
           schema:
             enum: ["", "true"]
             type: string
+        - allowEmptyValue: true
+          description: 'With `latest`: only critical and warning checks. Servers up to 0.4.0 ignore it.'
+          in: query
+          name: failing
+          schema:
+            enum: ["", "true"]
+            type: string
+        - description: 'With `latest` and `service`: only the instances on this node. Servers up to 0.4.0 ignore it.'
+          in: query
+          name: on
+          schema:
+            items: {type: string}
+            type: array
         - description: The page size, at most 1,000. The default is 100, or no limit with `latest`.
           in: query
           name: limit
@@ -3709,6 +3722,13 @@ paths:
         Permission: `operator:read`. Only what the token may read is counted.
       operationId: getInternalUiCatalogOverview
       parameters:
+        - allowEmptyValue: true
+          description: Count all instances in one row and omit `Checks`, which is cheaper. Servers of Consul or up to 0.4.0 ignore it.
+          in: query
+          name: totals
+          schema:
+            enum: ["", "true"]
+            type: string
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
@@ -3908,6 +3928,51 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: List nodes, each with its instances and checks
       tags: [Internal endpoints]
+  /v1/internal/ui/nodes/page:
+    get:
+      description: |-
+        Read one page of the local nodes with their failing checks, the unhealthiest first. With servers of Consul or up to 0.4.0, the agent builds the page, sends no index and does not block.
+
+        Permission: Filtered by `node:read` and `service:read`.
+      operationId: getInternalUiNodesPage
+      parameters:
+        - description: Words that must all occur in a row's name, address or metadata, ignoring case.
+          in: query
+          name: search
+          schema: {type: string}
+        - description: 'Comma-separated: `critical`, `warning`, `maintenance`, `passing` or `empty` (no checks).'
+          in: query
+          name: status
+          schema: {type: string}
+        - description: 'The sort key: `node`, `health`, `service-checks` or `address`. A leading `-` reverses it.'
+          in: query
+          name: sort
+          schema: {type: string}
+        - description: The number of rows to skip.
+          in: query
+          name: offset
+          schema: {format: uint64, type: integer}
+        - description: The size of the page, from 1 to 500. The default is 50.
+          in: query
+          name: limit
+          schema: {format: uint64, type: integer}
+        - {$ref: '#/components/parameters/index'}
+        - {$ref: '#/components/parameters/wait'}
+        - {$ref: '#/components/parameters/stale'}
+        - {$ref: '#/components/parameters/max_stale'}
+        - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SummaryNodePage'}
+          description: Success.
+          headers:
+            X-Consul-Index: {$ref: '#/components/headers/Index'}
+        default: {$ref: '#/components/responses/Error'}
+      summary: Read one page of the local nodes with their failing checks, the unhealthiest first
+      tags: [Internal endpoints]
   /v1/internal/ui/oidc-auth-methods:
     get:
       description: |-
@@ -3963,6 +4028,60 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: List the upstreams and downstreams of a service
       tags: [Internal endpoints]
+  /v1/internal/ui/service/{service}:
+    get:
+      description: |-
+        Read the totals of a service, and one page of its instances, proxies, tags or upstreams. With servers of Consul or up to 0.4.0, the agent builds the page, sends no index and does not block.
+
+        Permission: Filtered by `node:read` and `service:read`.
+      operationId: getInternalUiServiceByService
+      parameters:
+        - description: A service name.
+          in: path
+          name: service
+          required: true
+          schema: {type: string}
+        - description: Words that must all occur in a row's names, address, locality, tags or metadata, ignoring case.
+          in: query
+          name: search
+          schema: {type: string}
+        - description: 'Comma-separated: `critical`, `warning`, `maintenance`, `passing` or `empty` (no checks).'
+          in: query
+          name: status
+          schema: {type: string}
+        - description: 'The sort key: for instances and proxies, `instance`, `health`, `node` or `address`. A leading `-` reverses it.'
+          in: query
+          name: sort
+          schema: {type: string}
+        - description: The number of rows to skip.
+          in: query
+          name: offset
+          schema: {format: uint64, type: integer}
+        - description: The size of the page, from 1 to 500. The default is 50.
+          in: query
+          name: limit
+          schema: {format: uint64, type: integer}
+        - description: '`instances`, `proxies`, `tags` or `upstreams`. Without it, only the totals are returned.'
+          in: query
+          name: list
+          schema: {type: string}
+        - {$ref: '#/components/parameters/index'}
+        - {$ref: '#/components/parameters/wait'}
+        - {$ref: '#/components/parameters/stale'}
+        - {$ref: '#/components/parameters/max_stale'}
+        - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SummaryDetails'}
+          description: Success.
+          headers:
+            X-Consul-Index: {$ref: '#/components/headers/Index'}
+        default: {$ref: '#/components/responses/Error'}
+      summary: Read the totals of a service, and one page of its instances, proxies, tags or upstreams
+      tags: [Internal endpoints]
   /v1/internal/ui/services:
     get:
       description: |-
@@ -4001,6 +4120,55 @@ paths:
             X-Consul-Index: {$ref: '#/components/headers/Index'}
         default: {$ref: '#/components/responses/Error'}
       summary: 'Summarize each service: its instances, tags and check counts'
+      tags: [Internal endpoints]
+  /v1/internal/ui/services/page:
+    get:
+      description: |-
+        Read one page of the service summaries, the unhealthiest first. `Nodes` is null.
+
+        Permission: Filtered by `node:read` and `service:read`.
+      operationId: getInternalUiServicesPage
+      parameters:
+        - description: Words that must all occur in a row's name, peer, tags or external sources, ignoring case.
+          in: query
+          name: search
+          schema: {type: string}
+        - description: 'Comma-separated: `critical`, `warning`, `maintenance`, `passing` or `empty` (no checks).'
+          in: query
+          name: status
+          schema: {type: string}
+        - description: 'The sort key: `service`, `health` or `instances`. A leading `-` reverses it.'
+          in: query
+          name: sort
+          schema: {type: string}
+        - description: The number of rows to skip.
+          in: query
+          name: offset
+          schema: {format: uint64, type: integer}
+        - description: The size of the page, from 1 to 500. The default is 50.
+          in: query
+          name: limit
+          schema: {format: uint64, type: integer}
+        - description: 'Comma-separated: `service`, `in-mesh`, `not-in-mesh`, `connect-proxy` or a kind of gateway. By default, all but `connect-proxy`.'
+          in: query
+          name: kind
+          schema: {type: string}
+        - {$ref: '#/components/parameters/index'}
+        - {$ref: '#/components/parameters/wait'}
+        - {$ref: '#/components/parameters/stale'}
+        - {$ref: '#/components/parameters/max_stale'}
+        - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SummaryServicePage'}
+          description: Success.
+          headers:
+            X-Consul-Index: {$ref: '#/components/headers/Index'}
+        default: {$ref: '#/components/responses/Error'}
+      summary: Read one page of the service summaries, the unhealthiest first
       tags: [Internal endpoints]
   /v1/kv-history/apply:
     put:
@@ -9119,6 +9287,59 @@ components:
           description: the service has sidecar proxies, all registered in transparent mode
           type: boolean
       type: object
+    SummaryDetails:
+      properties:
+        Entries:
+          description: instances with their sidecars' checks, or proxies
+          items: {$ref: '#/components/schemas/CatalogEntry'}
+          type: [array, "null"]
+        Health:
+          additionalProperties: {format: int64, type: integer}
+          description: all instances by status, which includes the checks of their sidecars
+          type: [object, "null"]
+        Kind: {type: string}
+        List:
+          description: the requested list, which the remaining fields describe
+          type: string
+        Matches:
+          description: rows after search and status, on all pages
+          format: int64
+          type: integer
+        ProxyCount:
+          description: sidecar proxies and terminating gateways in front of the service
+          format: int64
+          type: integer
+        ProxyFor:
+          description: the destination, if the service is a sidecar proxy
+          type: string
+        Sidecar:
+          description: the service name of its sidecar proxies
+          type: string
+        SidecarCount:
+          description: sidecar proxies among the instances and proxies
+          format: int64
+          type: integer
+        Statuses:
+          additionalProperties: {format: int64, type: integer}
+          description: rows after search, by status
+          type: [object, "null"]
+        SyncedNodes:
+          description: the first 500 of its nodes that a Kubernetes sync registered
+          items: {type: string}
+          type: [array, "null"]
+        Tags:
+          description: tags, then metadata
+          items: {$ref: '#/components/schemas/SummaryTagCount'}
+          type: [array, "null"]
+        Total:
+          description: rows before search and status
+          format: int64
+          type: integer
+        Upstreams:
+          description: the distinct upstreams that the sidecar proxies are registered with
+          items: {$ref: '#/components/schemas/CatalogUpstream'}
+          type: [array, "null"]
+      type: object
     SummaryGatewayConfig:
       properties:
         Addresses:
@@ -9142,6 +9363,17 @@ components:
         Passing: {format: int64, type: integer}
         Unchecked: {format: int64, type: integer}
         Warning: {format: int64, type: integer}
+      type: object
+    SummaryListedNode:
+      properties:
+        Checks:
+          description: the critical and warning checks of the node and its instances
+          items: {$ref: '#/components/schemas/CatalogCheck'}
+          type: [array, "null"]
+        Node:
+          anyOf:
+            - {$ref: '#/components/schemas/CatalogNode'}
+            - {type: "null"}
       type: object
     SummaryListedService:
       properties:
@@ -9191,6 +9423,24 @@ components:
           additionalProperties: {type: string}
           type: [object, "null"]
       type: object
+    SummaryNodePage:
+      properties:
+        Matches:
+          description: rows after search and status, on all pages
+          format: int64
+          type: integer
+        Nodes:
+          items: {$ref: '#/components/schemas/SummaryListedNode'}
+          type: [array, "null"]
+        Statuses:
+          additionalProperties: {format: int64, type: integer}
+          description: rows after search, by status
+          type: [object, "null"]
+        Total:
+          description: rows before search and status
+          format: int64
+          type: integer
+      type: object
     SummaryOverview:
       properties:
         Checks:
@@ -9202,6 +9452,38 @@ components:
         Services:
           items: {$ref: '#/components/schemas/SummaryHealthCount'}
           type: [array, "null"]
+      type: object
+    SummaryServicePage:
+      properties:
+        AllKinds:
+          description: services before the selection by kind, which Total follows
+          format: int64
+          type: integer
+        InstanceCount:
+          description: of the services that Total counts
+          format: int64
+          type: integer
+        Matches:
+          description: rows after search and status, on all pages
+          format: int64
+          type: integer
+        Services:
+          items: {$ref: '#/components/schemas/SummaryListedService'}
+          type: [array, "null"]
+        Statuses:
+          additionalProperties: {format: int64, type: integer}
+          description: rows after search, by status
+          type: [object, "null"]
+        Total:
+          description: rows before search and status
+          format: int64
+          type: integer
+      type: object
+    SummaryTagCount:
+      properties:
+        Instances: {format: int64, type: integer}
+        Meta: {type: boolean}
+        Value: {description: 'the tag, or KEY=VALUE', type: string}
       type: object
     TcpRouteEntry:
       properties:

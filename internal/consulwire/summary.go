@@ -114,6 +114,6 @@ func summaryGatewayDump(ctx context.Context, a *Adapter, args *CatalogServiceReq
 
 func summaryOverview(ctx context.Context, a *Adapter, args *QueryRequest) (summary.Overview, error) {
 	args.MinQueryIndex = 0 // the reply has no index to block on
-	overview, _, err := query(ctx, a, args, summary.OverviewQuery, struct{}{})
+	overview, _, err := query(ctx, a, args, summary.OverviewQuery, summary.OverviewRequest{})
 	return overview, err
 }

@@ -16,7 +16,7 @@ var summaryReads = append(withPeers(summary.NodesQuery, dumpNodes),
 	forQuery(summary.ServiceDumpQuery, dumpServices),
 	forQuery(summary.ServicesQuery, summarizeServices),
 	forQuery(summary.MeshGatewaysQuery, listMeshGateways),
-	forQuery(summary.OverviewQuery, func(ctx context.Context, c *call, _ *struct{}) (summary.Overview, wire.QueryMeta, error) {
+	forQuery(summary.OverviewQuery, func(ctx context.Context, c *call, _ *summary.OverviewRequest) (summary.Overview, wire.QueryMeta, error) {
 		overview, err := invoke[summary.Overview](ctx, c, "Internal.CatalogOverview", c.QueryRequest)
 		return overview, volatileMeta, err
 	}),
@@ -53,7 +53,7 @@ func dumpServices(ctx context.Context, c *call, q *summary.DumpRequest) (summary
 
 func summarizeServices(ctx context.Context, c *call, q *summary.ServicesRequest) (acl.Listing[*summary.ListedService], wire.QueryMeta, error) {
 	dump, meta, err := dumpServices(ctx, c, &summary.DumpRequest{ServicesRequest: *q})
-	return dump.Summarize(q.InstanceHealth), meta, err
+	return dump.Summarize(q), meta, err
 }
 
 func listMeshGateways(ctx context.Context, c *call, _ *struct{}) ([]*catalog.Entry, wire.QueryMeta, error) {

@@ -206,6 +206,7 @@ func (c *contract) peering() {
 }
 
 func (c *contract) internalEndpoints() {
+	c.get("/v1/internal/ui/services/page?sort=-instances", "/v1/internal/ui/nodes/page?search=n1", "/v1/internal/ui/service/web?list=instances&limit=1")
 	c.get("/v1/internal/ui/services?instance-health", "/v1/internal/ui/nodes", "/v1/internal/ui/node/n1", "/v1/internal/ui/catalog-overview",
 		"/v1/internal/ui/service-topology/web?kind=", "/v1/internal/ui/gateway-services-nodes/edge", "/v1/internal/ui/gateway-intentions/edge")
 	c.do("PUT /v1/internal/service-virtual-ip", `{"Service": "db", "ManualVIPs": ["10.0.0.1"]}`)

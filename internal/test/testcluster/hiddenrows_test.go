@@ -112,6 +112,10 @@ func listPaths() (paths []string) {
 			paths = append(paths, "/v1/"+path+selector, "/v1/"+path+selector+"&peer=far")
 		}
 	}
+	for _, path := range []string{"nodes/page?", "services/page?", "service/web?list=instances&", "service/web?list=proxies&", "service/web?list=tags&",
+		"catalog-overview?totals&"} {
+		paths = append(paths, "/v1/internal/ui/"+path, "/v1/internal/ui/"+path+"search=secret")
+	}
 	return paths
 }
 

@@ -1,0 +1,87 @@
+package summary
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"lictor/catalog"
+	"lictor/internal/rpc"
+)
+
+// serviceKinds are the values by which PageServices selects.
+var serviceKinds = []string{"service", "in-mesh", "not-in-mesh",
+	catalog.ConnectProxy, catalog.IngressGateway, catalog.TerminatingGateway, catalog.MeshGatewayKind, catalog.APIGateway}
+
+// PageServices builds a page from the result of ServicesQuery, which it does not modify. All pages and searches thus share one
+// catalog scan. kinds is comma-separated; "" selects all but sidecar proxies, whose checks count towards their services.
+func PageServices(all []*ListedService, kinds string, q *PageRequest) (page ServicePage, err error) {
+	wanted := strings.Split(kinds, ",")
+	for _, kind := range wanted {
+		if kinds != "" && !slices.Contains(serviceKinds, kind) {
+			return page, rpc.Errorf(rpc.Invalid, "invalid kind %q: use %s", kind, strings.Join(serviceKinds, ", "))
+		}
+	}
+	page.AllKinds = len(all)
+	var rows []*ListedService
+	for _, s := range all {
+		if slices.ContainsFunc(wanted, s.hasKind) {
+			rows = append(rows, s)
+			page.InstanceCount += s.InstanceCount
+		}
+	}
+	page.Services, page.PageCounts, err = servicePager.page(rows, q)
+	for i, s := range page.Services {
+		page.Services[i] = new(*s)
+		page.Services[i].Nodes = nil // servers up to 0.4.0 ignore OmitNodes
+	}
+	return page, err
+}
+
+func (s *ListedService) hasKind(kind string) bool {
+	switch {
+	case kind == "":
+		return s.Kind != catalog.ConnectProxy
+	case s.Kind != "":
+		return s.Kind == kind
+	case s.ConnectNative || s.ConnectedWithProxy || s.ConnectedWithGateway:
+		return kind == "service" || kind == "in-mesh"
+	}
+	return kind == "service" || kind == "not-in-mesh"
+}
+
+// health returns the worst status among the instances, or among the checks if the server does not count instances.
+func (s *ListedService) health() health {
+	counts := healthTally{critical: s.ChecksCritical, warning: s.ChecksWarning, passing: s.ChecksPassing}
+	if h := s.InstanceHealth; h != nil {
+		counts = healthTally{critical: h.Critical, warning: h.Warning, maintenance: h.Maintenance, passing: h.Passing}
+	}
+	for h, count := range counts {
+		if count > 0 {
+			return health(h)
+		}
+	}
+	return unchecked
+}
+
+var servicePager = pager[*ListedService]{
+	terms: func(s *ListedService, text *searchText) {
+		text.add(s.Name, s.PeerName)
+		text.add(s.Tags...)
+		text.add(s.ExternalSources...)
+	},
+	statuses: func(s *ListedService) healthSet {
+		if s.InstanceHealth != nil && s.InstanceHealth.Maintenance > 0 {
+			return s.health().set() | maintenance.set()
+		}
+		return s.health().set()
+	},
+	order: func(a, b *ListedService) int {
+		return cmp.Or(cmp.Compare(a.health(), b.health()), compareNames(a.Name, b.Name), strings.Compare(a.PeerName, b.PeerName))
+	},
+	sortKeys: map[string]func(a, b *ListedService) int{
+		"service":   func(a, b *ListedService) int { return compareNames(a.Name, b.Name) },
+		"health":    func(a, b *ListedService) int { return cmp.Compare(a.health(), b.health()) },
+		"instances": func(a, b *ListedService) int { return cmp.Compare(a.InstanceCount, b.InstanceCount) },
+	},
+}
