@@ -1,7 +1,7 @@
 import type { Page, Request } from '@playwright/test';
 import { Agent } from './support/agent';
 import { audit, expect, test } from './support/fixtures';
-import { button, editor, link, putKeys } from './support/kv';
+import { button, editor, putKeys } from './support/kv';
 import { startProxy } from './support/proxy';
 
 const cleanups: (() => unknown)[] = [];
@@ -88,7 +88,7 @@ test('a stream without heartbeats marks the data as old', async ({ page, open, a
   await register(agent, 'silent');
   const proxy = await startProxy(agent.url, { '/': '/' });
   cleanups.push(proxy.stop);
-  await open(`${proxy.url}/ui/dc1/services/silent`);
+  await open(`${proxy.url}/ui/dc1/nodes/silent-host`);
   expect(await suffix(page)).toBe('none');
   proxy.stallStreams();
   await expect(page.getByRole('alert')).toContainText(/Not updated since.*sent nothing/, { timeout: 40_000 });
@@ -98,12 +98,12 @@ test('a stream without heartbeats marks the data as old', async ({ page, open, a
 test('a stream recovers from an error status and from an error event', async ({ page, open }) => {
   const event = 'retry: 1000\n\nevent: error\ndata: {"Status":500,"Error":"as an event"}\n\n';
   await page.route('**/v1/watch*', (route) => route.fulfill({ status: 429, contentType: 'text/plain', body: 'as a status' }));
-  await open('/ui/dc1/nodes');
+  await open('/ui/dc1/nodes/client-1');
   await expect(page.getByRole('alert')).toHaveText('as a status');
   await page.route('**/v1/watch*', (route) => route.fulfill({ contentType: 'text/event-stream', body: event }));
   await expect(page.getByRole('alert')).toHaveText('as an event');
   await page.unrouteAll();
-  await expect(link(page, 'client-1')).toBeVisible();
+  await expect(page.getByText('client-1.node.dc1.consul')).toBeVisible();
   await expect(page.getByRole('alert')).toHaveCount(0);
 });
 

@@ -86,9 +86,12 @@ test('the service list counts instances, and falls back to checks with older ser
   await open('/ui/dc1/services?filter=counted');
   await expect(page.getByRole('table')).toContainText(/Health.*counted1\scritical2\spassing3/);
   expect(JSON.stringify(await agent.api('GET', '/v1/internal/ui/services'))).not.toContain('InstanceHealth');
-  await page.route('**/v1/internal/ui/services*', (route) =>
-    route.continue({ url: route.request().url().replace('instance-health', 'ignored') }),
+  const older = await agent.api<{ Services: { InstanceHealth?: object }[] }>(
+    'GET',
+    '/v1/internal/ui/services/page?search=counted',
   );
+  for (const service of older.Services) delete service.InstanceHealth;
+  await page.route('**/v1/internal/ui/services/page*', (route) => route.fulfill({ json: older }));
   await page.reload();
   await expect(page.getByRole('table')).toContainText(/Checks.*counted2\scritical4\spassing3/);
 });
@@ -138,7 +141,7 @@ test('gateways list their linked services', async ({ page, open, agent }) => {
 });
 
 test('the list works when servers lack the summary query', async ({ page, open }) => {
-  await page.route('**/v1/internal/ui/services*', (route) =>
+  await page.route('**/v1/internal/ui/services/page*', (route) =>
     route.fulfill({ status: 501, body: 'unknown query "Summary.Services"' }),
   );
   await open('/ui/dc1/services');
@@ -195,4 +198,37 @@ test('lists sort by a column, order their tags and keep IDs on one line', async 
   await sortBy('Instance');
   await expect(rows).toHaveText([/^payments-10/, /^payments-6/]);
   for (const Node of nodes) await agent.api('PUT', '/v1/catalog/deregister', { Node });
+});
+
+test('the server pages, searches and sorts long lists', async ({ page, open }) => {
+  const agent = await Agent.start('server', { server: true, bootstrap: true });
+  try {
+    await agent.waitForNodes(1);
+    const names = Array.from({ length: 60 }, (_, i) => `fleet-${i + 1}`);
+    await Promise.all(names.flatMap((name) => [name, 'every'].map((Service) => register(agent, name, { Service }))));
+    const rows = page.locator('tbody tr');
+    const pages = page.getByRole('navigation', { name: 'Pages of' });
+    const click = (name: string) => page.getByRole('button', { name, exact: true }).click();
+    for (const [path, column] of Object.entries({ nodes: 'Node', services: 'Service', 'services/every': 'Node' })) {
+      await open(`${agent.url}/ui/dc1/${path}?filter=fleet&status=unknown&sort=unknown`);
+      await expect(pages).toContainText('1 to 50 of 60');
+      await click('Next');
+      await expect(rows).toHaveText(names.slice(50).map((name) => new RegExp(name)));
+      await click(column);
+      await click(column);
+      await expect(pages).toContainText('1 to 50 of 60');
+      await expect(rows.first()).toContainText('fleet-60');
+      await page.getByRole('searchbox').fill('FLEET-6');
+      await expect(rows).toHaveText([/fleet-60/, /fleet-6/]);
+      await expect(page.getByRole('searchbox')).toBeFocused();
+    }
+    await page.getByRole('searchbox').clear();
+    await click('Next');
+    await expect(rows).toHaveCount(10);
+    await audit(page, 'service-pages');
+    await Promise.all(names.slice(49).map((Node) => agent.api('PUT', '/v1/catalog/deregister', { Node })));
+    await expect(rows).toHaveCount(49);
+  } finally {
+    await agent.stop();
+  }
 });

@@ -1,10 +1,10 @@
-// On HTTP/1.1 a browser opens six connections to a host for all of its windows, so a page holds at most one. Its stream has
-// it if there is one, or else one blocking query at a time. The other queries poll.
+// On HTTP/1.1 a browser opens six connections to a host for all of its windows, so a page holds at most one. Its stream or
+// its main query has it, or else one blocking query at a time. The other queries poll.
 
 let streams = 0;
 let blockingQuery: AbortController | undefined;
 
-/** Runs a stream, and interrupts the blocking query that holds the connection. */
+/** Runs a stream or a main query, and interrupts the blocking query that holds the connection. */
 export async function holdForStream(run: () => Promise<void>) {
   streams++;
   blockingQuery?.abort();

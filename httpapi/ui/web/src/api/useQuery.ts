@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { hasInput } from '../app/router';
 import { send, withParams, type APIError, type Params } from './client';
-import { connectionHeld, holdForQuery, nextRefresh } from './connection';
+import { connectionHeld, holdForQuery, holdForStream, nextRefresh } from './connection';
 import { runWhileVisible, sleep } from './live';
 import { leaderless } from './outage';
 
@@ -21,6 +21,8 @@ export interface QueryOptions<T> {
   params?: Params;
   /** Follow the result: with blocking queries if the page's connection is free, or else by polling. */
   blocking?: boolean;
+  /** With `blocking`, reserve the page's connection for this query. A page with a stream must not set it. */
+  main?: boolean;
   /** Repeat the request at this interval in milliseconds. With `blocking`, the minimum interval. */
   poll?: number;
   /** Turn a 404 into `data: null`. */
@@ -54,38 +56,40 @@ async function read(url: string, optional: boolean | undefined, signal: AbortSig
   };
 }
 
-const mayBlock = (index: number) => index > 0 && !connectionHeld() && !leaderless.peek();
-
 /** Reads a JSON endpoint. A null path sends no request. */
 export function useQuery<T>(
   path: string | null,
-  { params, blocking, poll, optional, parse = JSON.parse }: QueryOptions<T> = {},
+  { params, blocking, main, poll, optional, parse = JSON.parse }: QueryOptions<T> = {},
 ): Query<T> & { reload: () => void } {
   const url = path && withParams(path, params);
   const [state, setState] = useState<Query<T> & { url?: string }>({});
   const [reloads, setReloads] = useState(0);
   useEffect(() => {
     if (!url) return;
-    return runWhileVisible(
-      async (signal) => {
-        for (let index = 0; !signal.aborted;) {
-          const refresh = nextRefresh();
-          const result = await (mayBlock(index)
-            ? holdForQuery(signal, (held) => read(url, optional, held, index))
-            : read(url, optional, signal));
-          if (!result || signal.aborted) continue;
-          const { filtered, nextCursor } = result;
-          setState({ url, data: parse(result.text || 'null'), filtered, nextCursor, updated: Date.now() });
-          if (!blocking && !poll) return;
-          index = blocking ? result.index : 0;
-          await sleep(poll ?? minBlockingInterval, signal);
-          if (blocking && !mayBlock(index))
-            await sleep(pollInterval(result.text.length) - (poll ?? minBlockingInterval), AbortSignal.any([signal, refresh]));
-        }
-      },
-      (error) => setState((last) => failed(last, url, error)),
+    const mayBlock = (index: number) => index > 0 && (main || !connectionHeld()) && !leaderless.peek();
+    const follow = async (signal: AbortSignal) => {
+      for (let index = 0; !signal.aborted;) {
+        const refresh = nextRefresh();
+        const block = (held: AbortSignal) => read(url, optional, held, index);
+        const result = await (!mayBlock(index)
+          ? read(url, optional, signal)
+          : main
+            ? block(signal)
+            : holdForQuery(signal, block));
+        if (!result || signal.aborted) continue;
+        const { filtered, nextCursor } = result;
+        setState({ url, data: parse(result.text || 'null'), filtered, nextCursor, updated: Date.now() });
+        if (!blocking && !poll) return;
+        index = blocking ? result.index : 0;
+        await sleep(poll ?? minBlockingInterval, signal);
+        if (blocking && !mayBlock(index))
+          await sleep(pollInterval(result.text.length) - (poll ?? minBlockingInterval), AbortSignal.any([signal, refresh]));
+      }
+    };
+    return runWhileVisible(main ? (signal) => holdForStream(() => follow(signal)) : follow, (error) =>
+      setState((last) => failed(last, url, error)),
     );
-  }, [url, blocking, poll, optional, parse, reloads]);
+  }, [url, blocking, main, poll, optional, parse, reloads]);
   return { ...(state.url === url ? state : {}), reload: () => setReloads((n) => n + 1) };
 }
 

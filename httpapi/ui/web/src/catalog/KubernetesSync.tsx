@@ -6,13 +6,14 @@ import type { Check, Node } from './types';
 /** The service and the check that lictor-k8s sync registers on its node. The check is critical while no replica leads. */
 const syncName = 'lictor-k8s-sync';
 
-/** Warns about those of the nodes whose Kubernetes sync has stopped. */
-export function SyncStoppedNotices({ nodes }: { nodes: Node[] }) {
-  const synced = nodes.filter((node) => node.Meta?.['external-source'] === 'kubernetes');
+/** Lists the node's name if a Kubernetes sync registered it. */
+export const ifSynced = (node: Node) => (node.Meta?.['external-source'] === 'kubernetes' ? [node.Node] : []);
+
+/** Warns about those of the named nodes whose Kubernetes sync has stopped. */
+export function SyncStoppedNotices({ synced }: { synced: string[] }) {
   const query = useQuery<Check[]>(synced.length ? apiPath`/v1/health/checks/${syncName}` : null, { blocking: true });
   const stopped = (query.data ?? []).filter(
-    (check) =>
-      check.CheckID === syncName && check.Status === 'critical' && synced.some((node) => sameName(node.Node, check.Node)),
+    (check) => check.CheckID === syncName && check.Status === 'critical' && synced.some((node) => sameName(node, check.Node)),
   );
   return (
     <>

@@ -71,6 +71,12 @@ export interface Entry {
   Checks: Check[];
 }
 
+/** A node with its instances by ID. */
+export interface NodeServices {
+  Node: Node;
+  Services: Record<string, Instance> | null;
+}
+
 /** A row of /v1/internal/ui/services. */
 export interface ServiceSummary {
   Kind?: string;

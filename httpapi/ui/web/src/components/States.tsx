@@ -56,6 +56,14 @@ function Outdated({ error, updated }: { error: APIError; updated?: number }) {
   );
 }
 
+export function Loading() {
+  return (
+    <p class="loading" aria-busy="true">
+      Loading…
+    </p>
+  );
+}
+
 /** Renders a query's result, its error or a loading indicator. */
 export function QueryState<T>({ query, children }: { query: Query<T>; children: (data: T) => ComponentChildren }) {
   return (
@@ -65,13 +73,7 @@ export function QueryState<T>({ query, children }: { query: Query<T>; children: 
       ) : (
         <ErrorNotice error={query.error} />
       )}
-      {query.data !== undefined
-        ? children(query.data)
-        : !query.error && (
-            <p class="loading" aria-busy="true">
-              Loading…
-            </p>
-          )}
+      {query.data !== undefined ? children(query.data) : !query.error && <Loading />}
       {query.filtered && <p class="muted">ACLs hide some results from your token.</p>}
     </>
   );

@@ -17,9 +17,9 @@ function useEvents(params: Params | undefined) {
  * Reads the newest page of events. One flapping check can fill it, so it then also reads what the other timelines need to reach
  * further back: the latest event of each check, and the deregistrations.
  */
-function useScope(scope: Params | undefined) {
+function useScope(scope: Params | undefined, on?: string[]) {
   const { events: newest, truncated } = useEvents(scope && { ...scope, limit });
-  const { events: latest } = useEvents(truncated ? { ...scope, latest: true } : undefined);
+  const { events: latest } = useEvents(truncated && on?.length !== 0 ? { ...scope, latest: true, on } : undefined);
   const { events: removed, truncated: moreRemoved } = useEvents(truncated ? { ...scope, type: 'deregister', limit } : undefined);
   return useMemo(() => {
     if (!newest) return undefined;
@@ -34,15 +34,17 @@ interface Scope {
   node?: string;
   /** The name of the sidecar proxies of `service`. */
   sidecar?: string;
+  /** The nodes of the instances of `service` that the page shows. */
+  on?: string[];
 }
 
 /**
  * Follows the history of everything on a page, with a number of requests that does not depend on the number of instances.
  * The result is undefined while it is loading, turned off or possibly out of date.
  */
-export function useHistory({ service, node, sidecar }: Scope) {
-  const own = useScope(service || node ? { service, node } : undefined);
-  const proxy = useScope(sidecar ? { service: sidecar, node } : undefined);
+export function useHistory({ service, node, sidecar, on }: Scope) {
+  const own = useScope(service || node ? { service, node } : undefined, on);
+  const proxy = useScope(sidecar ? { service: sidecar, node } : undefined, on);
   const history = useMemo(() => {
     if (!own || (sidecar && !proxy)) return undefined;
     return toHistory([...own.responses, ...(proxy?.responses ?? [])], Math.max(own.loadedSince, proxy?.loadedSince ?? -Infinity));

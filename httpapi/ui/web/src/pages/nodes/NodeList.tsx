@@ -1,50 +1,44 @@
-import { useMemo } from 'preact/hooks';
-import { useWatch } from '../../api/useWatch';
 import { settings } from '../../app/settings';
 import { Cause } from '../../catalog/Checks';
-import { checkStatus, healthRank, isNodeCheck, statusOf, tally, unhealthyFirst, type Status } from '../../catalog/health';
-import { metaTerms } from '../../catalog/names';
-import { origin, OriginBadge } from '../../catalog/Origin';
-import { SearchTable } from '../../catalog/SearchTable';
+import { checkStatus, isNodeCheck, statusOf, tally } from '../../catalog/health';
+import { OriginBadge } from '../../catalog/Origin';
+import { PagedTable } from '../../catalog/PagedTable';
 import { StatusBadge, StatusCounts } from '../../catalog/Status';
 import type { Check, Node } from '../../catalog/types';
+import { usePage, type PageCounts } from '../../catalog/usePage';
 import { count } from '../../components/format';
 import { NodeLink } from '../../components/NodeLink';
 import { Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
 
-const statusOfFailing = (checks: Check[]): Status => (checks.length ? statusOf(checks) : 'passing');
-
-function toRows(nodes: Node[], failing: Check[]) {
-  const byNode = Map.groupBy(failing, (check) => check.Node.toLowerCase());
-  const rows = nodes.map((node) => {
-    const checks = byNode.get(node.Node.toLowerCase()) ?? [];
-    const nodeChecks = checks.filter(isNodeCheck);
-    const serviceChecks = checks.filter((check) => !isNodeCheck(check));
-    return { ...node, nodeChecks, serviceChecks, status: statusOfFailing(nodeChecks) };
-  });
-  // Within a status, nodes with failing services come first.
-  return unhealthyFirst(rows, (row) => `${row.serviceChecks.length ? 0 : 1} ${row.Node}`);
+interface NodePage extends PageCounts {
+  /** `Checks` has only the critical and warning ones. */
+  Nodes: { Node: Node; Checks: Check[] }[];
 }
 
-/** Reads only nodes and failing checks, so healthy instances cost nothing. */
+function toRow({ Node, Checks }: NodePage['Nodes'][number]) {
+  const nodeChecks = Checks.filter(isNodeCheck);
+  const serviceChecks = Checks.filter((check) => !isNodeCheck(check));
+  return { ...Node, nodeChecks, serviceChecks, status: nodeChecks.length ? statusOf(nodeChecks) : ('passing' as const) };
+}
+
 export function NodeList() {
-  const query = useWatch<{ nodes: Node; checks: Check }>({ nodes: true, checks: ['critical', 'warning'] });
-  const rows = useMemo(() => (query.data ? toRows(query.data.nodes, query.data.checks) : []), [query.data]);
+  const query = usePage<NodePage>('/v1/internal/ui/nodes/page', { sortKeys: ['node', 'health', 'service-checks', 'address'] });
   return (
-    <Page title="Nodes" subtitle={query.data && count(rows.length, 'node')}>
+    <Page title="Nodes" subtitle={query.data && count(query.data.Total, 'node')}>
       <QueryState query={query}>
-        {() => (
-          <SearchTable
+        {(page) => (
+          <PagedTable
             label="Nodes"
-            rows={rows}
+            counts={page}
+            paging={query}
+            rows={page.Nodes.map(toRow)}
             rowKey={(n) => n.Node}
-            terms={(n) => [n.Node, n.Address, origin(n), metaTerms(n.Meta)]}
-            health={(n) => [n.status]}
+            health
             columns={[
               {
                 title: 'Node',
-                sortKey: (n) => n.Node,
+                sortKey: true,
                 cell: (n) => (
                   <>
                     <NodeLink node={n.Node} /> <OriginBadge node={n} />
@@ -53,7 +47,7 @@ export function NodeList() {
               },
               {
                 title: 'Health',
-                sortKey: healthRank,
+                sortKey: true,
                 cell: (n) => (
                   <>
                     <StatusBadge status={n.status} />
@@ -63,7 +57,7 @@ export function NodeList() {
               },
               {
                 title: 'Service checks',
-                sortKey: (n) => healthRank({ status: statusOfFailing(n.serviceChecks) }),
+                sortKey: true,
                 cell: (n) => (
                   <>
                     <StatusCounts counts={tally(n.serviceChecks.map(checkStatus))} none="None failing" />
@@ -71,7 +65,7 @@ export function NodeList() {
                   </>
                 ),
               },
-              { title: 'Address', class: 'wide-only', sortKey: (n) => n.Address, cell: (n) => <code>{n.Address}</code> },
+              { title: 'Address', class: 'wide-only', sortKey: true, cell: (n) => <code>{n.Address}</code> },
             ]}
             empty={
               <Empty title="No nodes">

@@ -9,22 +9,17 @@ import { HistoryList } from '../../catalog/history/HistoryList';
 import { StripDetails } from '../../catalog/history/Strip';
 import { useHistory } from '../../catalog/history/useHistory';
 import { Instances } from '../../catalog/Instances';
-import { SyncStoppedNotices } from '../../catalog/KubernetesSync';
+import { ifSynced, SyncStoppedNotices } from '../../catalog/KubernetesSync';
 import { MaintenanceButton, MaintenanceNotices } from '../../catalog/Maintenance';
 import { formatLocality } from '../../catalog/names';
 import { origin, OriginBadge } from '../../catalog/Origin';
 import { StatusBadge } from '../../catalog/Status';
 import { TabPanels } from '../../catalog/TabPanels';
-import type { Check, Entry, Instance, Node } from '../../catalog/types';
+import type { Check, Entry, NodeServices } from '../../catalog/types';
 import { Card, Facts, Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
 import { RoundTripTimes } from './RoundTripTimes';
 import { Sessions } from './Sessions';
-
-interface NodeServices {
-  Node: Node;
-  Services: Record<string, Instance> | null;
-}
 
 const serviceColumn = {
   title: 'Service',
@@ -84,7 +79,7 @@ export function NodePage({ name, tab }: { name: string; tab?: string }) {
           row ? (
             <>
               <MaintenanceNotices checks={nodeChecks} />
-              <SyncStoppedNotices nodes={[row.Node]} />
+              <SyncStoppedNotices synced={ifSynced(row.Node)} />
               <Card>
                 <Facts
                   facts={[

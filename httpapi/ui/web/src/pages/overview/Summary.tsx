@@ -21,7 +21,10 @@ function Health({ counts }: { counts: HealthCount[] }) {
 }
 
 export function Summary({ autopilot }: { autopilot: Query<AutopilotState> }) {
-  const catalog = useQuery<Record<'Nodes' | 'Services', HealthCount[]>>('/v1/internal/ui/catalog-overview', { poll: 10_000 });
+  const catalog = useQuery<Record<'Nodes' | 'Services', HealthCount[]>>('/v1/internal/ui/catalog-overview', {
+    params: { totals: true },
+    poll: 10_000,
+  });
   return (
     <div class="overview-tiles">
       <QueryCard title="Leader" query={autopilot} needs="operator:read">

@@ -7,17 +7,9 @@ import type { History } from '../../catalog/history/events';
 import { HistoryList } from '../../catalog/history/HistoryList';
 import { StripDetails } from '../../catalog/history/Strip';
 import { useHistory } from '../../catalog/history/useHistory';
-import { SyncStoppedNotices } from '../../catalog/KubernetesSync';
+import { ifSynced, SyncStoppedNotices } from '../../catalog/KubernetesSync';
 import { MaintenanceButton, MaintenanceNotices } from '../../catalog/Maintenance';
-import {
-  formatWeights,
-  hostPort,
-  instanceAddress,
-  instanceHref,
-  instanceLocality,
-  kindTitles,
-  sameName,
-} from '../../catalog/names';
+import { formatWeights, hostPort, instanceAddress, instanceHref, instanceLocality, kindTitles } from '../../catalog/names';
 import { origin, OriginBadge } from '../../catalog/Origin';
 import { StatusBadge } from '../../catalog/Status';
 import { TabPanels } from '../../catalog/TabPanels';
@@ -26,7 +18,7 @@ import { Card, Facts, Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
 import { DashboardLink } from './DashboardLink';
 import { Upstreams } from './Upstreams';
-import { useService, type MeshEntry } from './useService';
+import { useInstance, type MeshEntry } from './useInstance';
 
 function InstanceFacts({ entry, history }: { entry: MeshEntry; history?: History }) {
   const { Node, Service, sidecars } = entry;
@@ -112,9 +104,8 @@ function panels(entry: MeshEntry, history?: History) {
 }
 
 export function InstancePage({ name, node, id, tab }: { name: string; node: string; id: string; tab?: string }) {
-  const { query, instances } = useService(name);
-  const entry = instances.find((e) => sameName(e.Node.Node, node) && sameName(e.Service.ID, id));
-  const history = useHistory({ service: name, node, sidecar: entry?.sidecars[0]?.Service.Service });
+  const { query, entry } = useInstance(name, node, id);
+  const history = useHistory({ service: name, node, sidecar: entry?.sidecars[0]?.Service.Service, on: [node] });
   return (
     <Page
       title={id}
@@ -142,7 +133,7 @@ export function InstancePage({ name, node, id, tab }: { name: string; node: stri
           entry ? (
             <>
               <MaintenanceNotices checks={entry.Checks} />
-              <SyncStoppedNotices nodes={[entry.Node]} />
+              <SyncStoppedNotices synced={ifSynced(entry.Node)} />
               <InstanceFacts entry={entry} history={history} />
               <TabPanels base={instanceHref(entry)} selected={tab} panels={panels(entry, history)} />
             </>

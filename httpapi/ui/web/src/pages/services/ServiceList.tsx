@@ -1,17 +1,22 @@
-import { useMemo } from 'preact/hooks';
-import { useQuery } from '../../api/useQuery';
 import { useQueryParam } from '../../app/router';
 import { kindTitles, serviceHref } from '../../catalog/names';
-import { SearchTable } from '../../catalog/SearchTable';
+import { PagedTable } from '../../catalog/PagedTable';
 import { sortedTags } from '../../catalog/sorting';
 import type { ServiceSummary } from '../../catalog/types';
+import { knownValues, usePage, type PageCounts } from '../../catalog/usePage';
 import { Badge, Tags } from '../../components/Badge';
 import { Select } from '../../components/Form';
 import { count } from '../../components/format';
 import { Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
 import { BasicServiceList, lacksSummaries } from './OldServers';
-import { healthColumn, healthRows, serviceStatuses, withInstanceHealth } from './serviceHealth';
+import { healthColumn, withHealth } from './serviceHealth';
+
+interface ServicePage extends PageCounts {
+  AllKinds: number;
+  InstanceCount: number;
+  Services: ServiceSummary[];
+}
 
 // In a busy cluster every request makes a server scan the catalog.
 const minRefreshInterval = 2000;
@@ -26,40 +31,38 @@ const kinds: [string, string][] = [
   ...Object.entries(kindTitles),
 ];
 
-function hasKind(service: ServiceSummary, kind: string) {
-  if (!kind) return service.Kind !== 'connect-proxy'; // a sidecar's checks count towards its service
-  if (service.Kind) return service.Kind === kind;
-  return kind === 'service' || kind === (inMesh(service) ? 'in-mesh' : 'not-in-mesh');
-}
+const kindValues = kinds.map(([value]) => value).filter(Boolean);
 
 const describe = (s: ServiceSummary) =>
   [kindTitles[s.Kind ?? ''], inMesh(s) && 'In the mesh', ...(s.ExternalSources ?? [])].filter(Boolean).join(' · ');
 
 export function ServiceList() {
-  const services = useQuery<ServiceSummary[]>('/v1/internal/ui/services', {
-    params: withInstanceHealth,
-    blocking: true,
+  const [kind, setKind] = useQueryParam('kind');
+  const query = usePage<ServicePage>('/v1/internal/ui/services/page', {
+    params: { kind: knownValues(kind, kindValues) },
+    sortKeys: ['service', 'health', 'instances'],
     poll: minRefreshInterval,
   });
-  const [kind, setKind] = useQueryParam('kind');
-  const all = useMemo(() => healthRows(services.data), [services.data]);
-  if (lacksSummaries(services)) return <BasicServiceList />;
-  const rows = all.filter((row) => kind.split(',').some((k) => hasKind(row, k)));
-  const instances = rows.reduce((sum, row) => sum + row.InstanceCount, 0);
+  if (lacksSummaries(query)) return <BasicServiceList />;
+  const rows = query.data?.Services.map(withHealth) ?? [];
   return (
-    <Page title="Services" subtitle={services.data && `${count(rows.length, 'service')}, ${count(instances, 'instance')}`}>
-      <QueryState query={services}>
-        {() => (
-          <SearchTable
+    <Page
+      title="Services"
+      subtitle={query.data && `${count(query.data.Total, 'service')}, ${count(query.data.InstanceCount, 'instance')}`}
+    >
+      <QueryState query={query}>
+        {(page) => (
+          <PagedTable
             label="Services"
+            counts={page}
+            paging={query}
             rows={rows}
             rowKey={(s) => serviceHref(s.Name, s.PeerName)}
-            terms={(s) => [s.Name, s.PeerName, s.Tags, s.ExternalSources]}
-            health={serviceStatuses}
+            health
             columns={[
               {
                 title: 'Service',
-                sortKey: (s) => s.Name,
+                sortKey: true,
                 cell: (s) => (
                   <>
                     <a href={serviceHref(s.Name, s.PeerName)}>{s.Name}</a>
@@ -73,17 +76,17 @@ export function ServiceList() {
                   </>
                 ),
               },
-              healthColumn(rows),
+              { ...healthColumn(rows), sortName: 'health' },
               { title: 'Tags', class: 'wide-only', cell: (s) => <Tags tags={abbreviate(sortedTags(s.Tags))} /> },
               {
                 title: 'Instances',
                 class: 'end',
-                sortKey: (s) => s.InstanceCount,
+                sortKey: true,
                 cell: (s) => s.InstanceCount.toLocaleString(),
               },
             ]}
             empty={
-              all.length ? (
+              page.AllKinds ? (
                 <Empty title="No services of this type" />
               ) : (
                 <Empty title="No services">
@@ -93,8 +96,8 @@ export function ServiceList() {
               )
             }
           >
-            {all.length > 0 && <Select compact label="Type" value={kind} onChange={setKind} options={kinds} />}
-          </SearchTable>
+            {page.AllKinds > 0 && <Select compact label="Type" value={kind} onChange={setKind} options={kinds} />}
+          </PagedTable>
         )}
       </QueryState>
     </Page>

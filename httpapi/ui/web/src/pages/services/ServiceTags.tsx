@@ -1,25 +1,20 @@
-import { metaTerms } from '../../catalog/names';
-import { SearchTable } from '../../catalog/SearchTable';
-import type { Entry } from '../../catalog/types';
+import { PagedTable } from '../../catalog/PagedTable';
 import { Empty } from '../../components/States';
-
-const occurrences = (type: string, values: string[]) =>
-  [...Map.groupBy(values.toSorted(), (value) => value)].map(([value, { length }]) => ({ type, value, length }));
+import { instanceCount, type ListProps } from './useService';
 
 /** Shows how many instances have each tag and metadata value, for example during a rollout. */
-export function ServiceTags({ instances }: { instances: Entry[] }) {
-  const tags = instances.flatMap((entry) => [...new Set(entry.Service.Tags)]);
-  const meta = instances.flatMap((entry) => metaTerms(entry.Service.Meta));
+export function ServiceTags({ details, paging }: ListProps) {
   return (
-    <SearchTable
+    <PagedTable
       label="Tags and metadata"
-      rows={[...occurrences('Tag', tags), ...occurrences('Metadata', meta)]}
-      rowKey={(row) => row.type + row.value}
-      terms={(row) => [row.value]}
+      counts={details}
+      paging={paging}
+      rows={details.Tags ?? []}
+      rowKey={(row) => `${row.Meta} ${row.Value}`}
       columns={[
-        { title: 'Value', cell: (row) => <code>{row.value}</code> },
-        { title: 'Type', cell: (row) => row.type },
-        { title: 'Instances', class: 'end', cell: (row) => `${row.length} of ${instances.length}` },
+        { title: 'Value', cell: (row) => <code>{row.Value}</code> },
+        { title: 'Type', cell: (row) => (row.Meta ? 'Metadata' : 'Tag') },
+        { title: 'Instances', class: 'end', cell: (row) => `${row.Instances} of ${instanceCount(details)}` },
       ]}
       empty={<Empty title="No tags or metadata">Set them in the service’s registration.</Empty>}
     />

@@ -6,14 +6,14 @@ import '../../catalog/catalog.css';
 /** The parameters that make a summary endpoint count instances by health. */
 export const withInstanceHealth = { 'instance-health': true };
 
-/** Sorts summaries by health. */
-export function healthRows(services?: ServiceSummary[] | null) {
-  const rows = (services ?? []).map((service) => {
-    const counts = summaryCounts(service);
-    return { ...service, counts, status: worst(counts) };
-  });
-  return unhealthyFirst(rows, (row) => row.Name);
+export function withHealth(service: ServiceSummary) {
+  const counts = summaryCounts(service);
+  return { ...service, counts, status: worst(counts) };
 }
+
+/** Sorts summaries by health. */
+export const healthRows = (services?: ServiceSummary[] | null) =>
+  unhealthyFirst((services ?? []).map(withHealth), (row) => row.Name);
 
 type Row = ReturnType<typeof healthRows>[number];
 

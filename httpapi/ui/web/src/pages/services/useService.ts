@@ -1,32 +1,35 @@
 import { apiPath } from '../../api/client';
-import { useQuery } from '../../api/useQuery';
-import { useWatch } from '../../api/useWatch';
-import { sameName } from '../../catalog/names';
-import type { Entry } from '../../catalog/types';
+import type { Counts } from '../../catalog/health';
+import type { Entry, Upstream } from '../../catalog/types';
+import { usePage, type PageCounts, type Paging } from '../../catalog/usePage';
 
-export interface MeshEntry extends Entry {
-  sidecars: Entry[];
+export type List = 'instances' | 'proxies' | 'tags' | 'upstreams';
+
+/** The result of /v1/internal/ui/service/NAME. Only the rows of `List` are set. */
+export interface Details extends PageCounts {
+  Kind: string;
+  ProxyFor: string;
+  Sidecar: string;
+  Health: Counts;
+  ProxyCount: number;
+  SidecarCount: number;
+  SyncedNodes: string[];
+  List: List | '';
+  Entries: Entry[] | null;
+  Tags: { Value: string; Meta: boolean; Instances: number }[] | null;
+  Upstreams: Upstream[] | null;
 }
 
-/** Follows a service's instances, and the sidecar proxies and terminating gateways in front of them. */
-export function useService(name: string) {
-  const query = useWatch<{ service: Entry }>({ service: name });
-  const mesh = useQuery<Entry[]>(apiPath`/v1/health/connect/${name}`, { blocking: true });
-  const proxies = mesh.data?.filter((entry) => entry.Service.Kind) ?? [];
-  const byNode = Map.groupBy(proxies, (proxy) => proxy.Node.Node);
-  const instances = query.data?.service.map((entry) => withSidecars(entry, byNode.get(entry.Node.Node) ?? [])) ?? [];
-  // The health of an instance includes that of its sidecars, so it is only as recent as both results.
-  const { error, updated } = query.error || mesh.error?.status === 403 ? query : mesh;
-  return { query: { ...query, error, updated }, instances, proxies };
+export interface ListProps {
+  details: Details;
+  paging: Paging;
 }
 
-/** Adds the checks of an instance's sidecars, as the service list does. */
-function withSidecars(entry: Entry, proxiesOnNode: Entry[]): MeshEntry {
-  const id = entry.Service.ID;
-  const sidecars = proxiesOnNode.filter(
-    ({ Service }) =>
-      Service.Kind === 'connect-proxy' && Service.ID !== id && sameName(Service.Proxy?.DestinationServiceID || id, id),
-  );
-  const checks = sidecars.flatMap((sidecar) => sidecar.Checks.filter((check) => check.ServiceID));
-  return { ...entry, sidecars, Checks: [...entry.Checks, ...checks] };
-}
+export const instanceCount = ({ Health }: Details) => Object.values(Health).reduce((sum, count) => sum + count, 0);
+
+const entryKeys = ['instance', 'health', 'node', 'address'];
+const sortKeys: Record<List, string[]> = { instances: entryKeys, proxies: entryKeys, tags: [], upstreams: [] };
+
+/** Follows the totals of a service, and a page of one of its lists. */
+export const useService = (name: string, list?: List) =>
+  usePage<Details>(apiPath`/v1/internal/ui/service/${name}`, { params: { list }, sortKeys: list && sortKeys[list] });
