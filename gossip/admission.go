@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
+	"github.com/tinylib/msgp/msgp"
 
 	"lictor/gossip/validate"
 	"lictor/internal/ratelimit"
@@ -112,7 +113,8 @@ func (a *admission) observe(e Event) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	name := e.Member.Name
-	if old, ok := a.alive[name]; ok && a.nameByID[old.id] == name {
+	old, ok := a.alive[name]
+	if ok && a.nameByID[old.id] == name {
 		delete(a.nameByID, old.id)
 	}
 	if name != a.name && a.alive[name].server {
@@ -131,7 +133,9 @@ func (a *admission) observe(e Event) {
 		a.otherServers++
 	}
 	a.updateRoutes(e)
-	a.updateClusters()
+	if old.cluster != "" || a.alive[name].cluster != "" { // only servers have one; a pass for each client would make a join quadratic
+		a.updateClusters()
+	}
 }
 
 // NotifyMerge implements memberlist.MergeDelegate. An error rejects the whole join; dead members are ignored. A name or ID conflict
@@ -309,9 +313,32 @@ func decodeTags(meta []byte) map[string]string {
 	if len(meta) == 0 || meta[0] != magic {
 		return map[string]string{tagRole: string(meta)}
 	}
-	tags := map[string]string{}
+	if tags, err := decodeStringMap(meta[1:]); err == nil {
+		return tags
+	}
+	tags := map[string]string{} // serf's codec also accepts other types, such as nil and binary
 	if err := validate.Decode(meta[1:], &tags); err != nil {
 		return nil // treat as a member without agent tags
 	}
 	return tags
+}
+
+// decodeStringMap decodes a MessagePack map of strings. It avoids the reflection of serf's codec, because admission decodes the tags of
+// every member in each join and push/pull.
+func decodeStringMap(b []byte) (map[string]string, error) {
+	n, b, err := msgp.ReadMapHeaderBytes(b)
+	if err != nil {
+		return nil, err
+	}
+	m := make(map[string]string, min(n, 32)) // n is untrusted
+	for range n {
+		var key string
+		if key, b, err = msgp.ReadStringBytes(b); err != nil {
+			return nil, err
+		}
+		if m[key], b, err = msgp.ReadStringBytes(b); err != nil {
+			return nil, err
+		}
+	}
+	return m, nil
 }

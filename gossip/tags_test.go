@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"lictor/gossip/validate"
 )
 
 func serverTags() Tags {
@@ -118,4 +120,21 @@ func TestReconnectTimeoutCrossesProductsAndVersions(t *testing.T) {
 			t.Errorf("read %s as %v", tag, got.ReconnectTimeout)
 		}
 	}
+}
+
+// Admission must see the same tags as serf.
+func FuzzDecodeStringMap(f *testing.F) {
+	f.Add(meta(serverTags())[1:])
+	f.Add([]byte("\x82\xa1a\xa1b\xa1a\xa0")) // a repeated key
+	f.Add([]byte("\xdf\xff\xff\xff\xff"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		got, err := decodeStringMap(b)
+		if err != nil {
+			return
+		}
+		want := map[string]string{}
+		if err := validate.Decode(b, &want); err != nil || !cmp.Equal(want, got) {
+			t.Errorf("decoded %q, but serf's codec gives %q, %v", got, want, err)
+		}
+	})
 }

@@ -19,12 +19,15 @@ func checkMsgpack(b []byte) error {
 	return nil
 }
 
+// handle is shared, because a new one rebuilds its type cache. It is safe for concurrent use.
+var handle codec.MsgpackHandle
+
 // Decode decodes untrusted MessagePack with memberlist's codec, after verifying its length prefixes.
 func Decode(b []byte, out any) error {
 	if err := checkMsgpack(b); err != nil {
 		return err
 	}
-	return codec.NewDecoder(bytes.NewReader(b), &codec.MsgpackHandle{}).Decode(out)
+	return codec.NewDecoder(bytes.NewReader(b), &handle).Decode(out)
 }
 
 // streamDecoder reads MessagePack values from a stream. It allocates only for bytes that have arrived.
