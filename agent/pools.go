@@ -71,6 +71,9 @@ func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPo
 		Tuning: tuning(g.LAN), DisableCoordinates: g.NoCoordinates,
 		Logger: gp.Log.With("module", "agent.gossip.lan"),
 	}
+	if !g.FixedRetransmitLAN {
+		c.Tuning.RetransmitMult = 0 // the pool adapts its default to its size
+	}
 	if kind == gossip.WAN {
 		c.AllowedCIDRs, c.Tuning, c.ReconnectTimeout = prefixes(g.AllowedWAN), tuning(g.WAN.Tuning), gp.Cfg.Federate.ReconnectTimeout
 		c.Transport, c.TLS = gp.Cfg.WANTransport(), &gossip.TLSTransport{Listener: gp.transport.mux.Protocol(rpc.ProtocolGossip), Dial: gp.transport.dialGossip}

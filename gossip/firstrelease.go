@@ -3,9 +3,8 @@ package gossip
 // This file holds the special cases for agents of release 0.1.0.
 
 import (
+	"slices"
 	"strings"
-
-	"github.com/hashicorp/serf/serf"
 )
 
 // untaggedVersion is the version in the build tag of Lictor 0.1.0, which has no product tag. Its clients, and its servers until
@@ -19,13 +18,13 @@ func (t Tags) mayBeUntaggedLictor() bool {
 
 // HasLegacyMembers reports whether a member may run Lictor 0.1.0, which cannot read Consul's user event format.
 func (p *Pool) HasLegacyMembers() bool {
-	return p.anyMember(func(_ serf.Member, t Tags) bool { return t.mayBeUntaggedLictor() })
+	return p.counts().maybeLegacy > 0
 }
 
 // IsEventRelay reports whether this agent must translate the user events of Lictor 0.1.0 servers for Consul agents. That falls
 // to the live server with the product tag whose name sorts first.
 func (p *Pool) IsEventRelay() bool {
-	return p.cfg.Tags.Server && !p.anyMember(func(m serf.Member, t Tags) bool {
-		return t.Server && t.Lictor && m.Status == serf.StatusAlive && m.Name < p.cfg.memberName()
-	}) && p.anyMember(func(_ serf.Member, t Tags) bool { return !t.provesLictor() })
+	return p.cfg.Tags.Server && p.counts().maybeConsul > 0 && !slices.ContainsFunc(p.Servers(), func(m Member) bool {
+		return m.Recognized && m.Meta.Lictor && m.Status == StatusAlive && m.Name < p.cfg.memberName()
+	})
 }

@@ -116,7 +116,8 @@ type Encryption struct {
 	SendPlaintext   bool
 }
 
-// Tuning holds the gossip protocol parameters. Zero fields default to DefaultTuning.
+// Tuning holds the gossip protocol parameters. Zero fields default to DefaultTuning. In a LAN pool, the default RetransmitMult
+// falls as the pool grows.
 type Tuning struct {
 	GossipNodes    int
 	GossipInterval time.Duration

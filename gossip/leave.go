@@ -67,21 +67,17 @@ func (p *Pool) ForceLeave(ctx context.Context, name string, prune bool) error {
 	if err != nil {
 		return err
 	}
-	status := StatusNone
-	for _, m := range s.Members() {
-		if m.Name == name {
-			status = Status(m.Status)
-		}
-	}
-	if status == StatusNone {
+	m, known := p.Member(name)
+	if !known {
 		return fmt.Errorf("force leave %q: %w", name, ErrNoMember)
 	}
-	if status == StatusAlive && p.alone(s, name) {
+	if m.Status == StatusAlive && p.alone(s, name) {
 		return nil // serf would not send the intent, so the member could not refute it
 	}
 	// Pruning a live member blocks serf for several seconds.
-	gone := status == StatusFailed || status == StatusLeft
+	gone := m.Status == StatusFailed || m.Status == StatusLeft
 	return p.await(ctx, func() error {
+		defer p.table.noteIntent(name, true)
 		if prune && gone {
 			return s.RemoveFailedNodePrune(name)
 		}

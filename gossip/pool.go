@@ -29,6 +29,8 @@ type Pool struct {
 	log        *slog.Logger
 	keys       *keyStore
 	admission  *admission
+	table      *memberTable
+	servers    serverCache
 	products   *serverProducts
 	joinCheck  *joinCheck    // nil on client agents; set by Start
 	transport  *netTransport // set by Start
@@ -45,8 +47,12 @@ type Pool struct {
 	queryLock ctxmutex.Mutex
 	// keyLists coalesces concurrent calls of ListKeys, by relay factor.
 	keyLists [MaxRelayFactor + 1]coalesce.Group[KeyringReport]
-	// cancel stops the background goroutines.
+	// adaptRetransmits is set if the retransmit multiplier follows the pool's size.
+	adaptRetransmits  bool
+	broadcastsChanged chan struct{}
+	// cancel stops the background goroutines, except the member table's.
 	cancel    context.CancelFunc
+	stopTable context.CancelFunc
 	startTime time.Time
 
 	serf atomic.Pointer[serf.Serf]
@@ -75,6 +81,7 @@ func New(cfg Config) (*Pool, error) {
 	if cfg.ReconnectTimeout == 0 {
 		cfg.ReconnectTimeout = DefaultReconnectTimeout
 	}
+	adaptRetransmits := cfg.Kind == LAN && cfg.Tuning.RetransmitMult == 0
 	cfg.Tuning = cfg.Tuning.withDefaults(DefaultTuning(cfg.Kind))
 	log := cfg.Logger
 	if log == nil {
@@ -89,7 +96,7 @@ func New(cfg Config) (*Pool, error) {
 		cfg: cfg, log: log, keys: k, admission: newAdmission(&cfg, log), rejoinList: newRejoinList(cfg.rejoinListPath()),
 		products: &serverProducts{probe: cfg.ProbeServer, probeConsul: cfg.ProbeConsul, own: cfg.Tags, log: log, confirmed: make(chan *candidate), candidates: map[string]*candidate{}},
 		events:   make(chan Event), users: make(chan UserEvent), done: make(chan struct{}), started: make(chan struct{}), joining: make(chan struct{}, 1),
-		syncs: make(chan struct{}, 1),
+		syncs: make(chan struct{}, 1), table: newMemberTable(), adaptRetransmits: adaptRetransmits, broadcastsChanged: make(chan struct{}, 1),
 	}, nil
 }
 
@@ -129,21 +136,32 @@ func (p *Pool) Start() error {
 		}
 	}
 	p.transport = transport
-	in := make(chan serf.Event, serfBacklog)
-	p.conf = p.serfConfig(transport, in)
+	p.conf = p.serfConfig(transport)
+	// The member table gets serf's events first, because serf's snapshot writer drops events that it cannot forward at once.
+	var serfHandlers chan<- serf.Event
+	p.conf.MemberlistConfig.Transport = hookedTransport{transport, sync.OnceFunc(func() {
+		serfHandlers, p.conf.EventCh = p.conf.EventCh, p.table.in
+		p.conf.MemberlistConfig.Delegate = serfDelegate{p.conf.MemberlistConfig.Delegate, p}
+	})}
 	s, err := serf.Create(p.conf)
 	if err != nil {
 		return errors.Join(fmt.Errorf("%s gossip: %w", p.cfg.Kind, err), transport.Shutdown())
 	}
+	in := make(chan serf.Event, serfBacklog)
+	var ctx, tableCtx context.Context
+	tableCtx, p.stopTable = context.WithCancel(context.Background())
+	go p.table.run(tableCtx, s.ShutdownCh(), serfHandlers, in)
 	local := s.LocalMember()
 	p.addr = netip.AddrPortFrom(addrOf(local.Addr), local.Port)
 	p.admission.observe(Event{Type: MemberJoin, Member: memberOf(local)})
 	p.serf.Store(s)
 	close(p.started)
 	p.state = stateRunning
-	queueSentinel(s.Memberlist(), p.conf.MemberlistConfig.UDPBufferSize)
-	var ctx context.Context
 	ctx, p.cancel = context.WithCancel(context.Background())
+	if queues, ok := queuesOf(s); ok {
+		queues.members.QueueBroadcast(make(sentinelBroadcast, p.conf.MemberlistConfig.UDPBufferSize+1))
+		p.calls.Go(func() { p.manageBroadcasts(ctx, s, queues) })
+	}
 	p.calls.Go(func() { p.announceAddress(ctx, s) })
 	p.calls.Go(func() { p.repairStaleLeaves(ctx, s) })
 	if p.rejoinList.path != "" {
@@ -190,6 +208,7 @@ func (p *Pool) observe(e Event) {
 	p.admission.observe(e)
 	p.departures.observe(e)
 	p.rejoinList.notify()
+	p.checkBroadcasts()
 	// A join verifies the gossip key only if plaintext is rejected.
 	keyVerified := e.Type == MemberJoin && e.Member.Name != p.cfg.memberName() && !p.cfg.Encryption.AcceptPlaintext
 	if keyVerified {
@@ -213,6 +232,8 @@ func (p *Pool) Stop() error {
 	p.cancel()
 	err := s.Shutdown()
 	p.calls.Wait()
+	p.stopTable() // not earlier: a join in flight blocks unless its events are read
+	<-p.table.done
 	<-p.done
 	p.products.probes.Wait()
 	return err
@@ -266,7 +287,8 @@ func (p *Pool) await(ctx context.Context, call func() error) error {
 	}
 }
 
-// Members returns all members, including failed and left ones, sorted by name.
+// Members returns all members, including failed and left ones, sorted by name. It takes milliseconds in a large pool: callers that
+// need only some members use Servers or a lookup.
 func (p *Pool) Members() []Member {
 	s, err := p.running()
 	if err != nil {

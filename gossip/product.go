@@ -3,11 +3,8 @@ package gossip
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
-
-	"github.com/hashicorp/serf/serf"
 
 	"lictor/internal/retry"
 )
@@ -127,13 +124,4 @@ func (s *serverProducts) logIgnored(m Member) {
 	}
 	s.log.Warn("ignoring Consul server: Lictor does not use it for Raft or RPC; stop it if it is still running (see docs/operations/migrating.md)",
 		"server", m.Name, "address", m.AddrPort().String(), "build", m.Meta.Build)
-}
-
-// anyMember reports whether a member that has not left matches.
-func (p *Pool) anyMember(match func(serf.Member, Tags) bool) bool {
-	s, err := p.running()
-	return err == nil && slices.ContainsFunc(s.Members(), func(m serf.Member) bool {
-		t, ok := ParseTags(m.Tags)
-		return ok && m.Status != serf.StatusLeft && match(m, t)
-	})
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -66,33 +67,30 @@ func (r *rejoinList) run(ctx context.Context, members func() []serf.Member, onEr
 	}
 }
 
-// missing returns the addresses of previous members that have not been seen since startup, by name.
-func (r *rejoinList) missing(members []serf.Member) map[string]string {
+// missingAddresses returns the addresses of previous members that have not been seen since startup, by name.
+func (p *Pool) missingAddresses() map[string]string {
+	r := p.rejoinList
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.markSeen(members)
-	return maps.Clone(r.pending)
+	missing := maps.Clone(r.pending)
+	r.mu.Unlock()
+	p.readTable(func(t *memberTable) { // pending lags until the next write
+		maps.DeleteFunc(missing, func(name, _ string) bool { return t.members[name].Name != "" })
+	})
+	return missing
 }
 
 // Missing returns the names of previous members that this agent has not seen since startup and still tries to rejoin. Like failed
 // members, they count only until the reconnect timeout, measured from startup, although a lone agent keeps trying after that.
 func (p *Pool) Missing() map[string]bool {
-	s, err := p.running()
+	_, err := p.running()
 	if err != nil || time.Since(p.startTime) >= max(p.cfg.ReconnectTimeout, p.cfg.ReconnectTimeoutServers) {
 		return nil
 	}
 	missing := map[string]bool{}
-	for name := range p.rejoinList.missing(s.Members()) {
+	for name := range p.missingAddresses() {
 		missing[name] = true
 	}
 	return missing
-}
-
-// markSeen removes members from pending. The caller holds mu.
-func (r *rejoinList) markSeen(members []serf.Member) {
-	for _, m := range members {
-		delete(r.pending, m.Name)
-	}
 }
 
 // giveUp drops the missing members from the list.
@@ -106,15 +104,15 @@ func (r *rejoinList) giveUp() {
 func (r *rejoinList) write(members []serf.Member) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.markSeen(members)
 	var lines []string
 	add := func(name, address string) { lines = append(lines, fmt.Sprintf("alive: %s %s\n", name, address)) }
 	for _, m := range members {
+		delete(r.pending, m.Name)
 		if m.Status == serf.StatusAlive || m.Status == serf.StatusFailed {
-			member := memberOf(m)
-			add(m.Name, member.AddrPort().String())
-			if m.Status == serf.StatusAlive && !member.Meta.Server && !member.Meta.Lictor {
-				lines = append(lines, consulClientLine+member.AddrPort().String()+"\n")
+			address := netip.AddrPortFrom(addrOf(m.Addr), m.Port).String()
+			add(m.Name, address)
+			if m.Status == serf.StatusAlive && !isServer(m) && m.Tags[tagLictor] != tagYes {
+				lines = append(lines, consulClientLine+address+"\n")
 			}
 		}
 	}
@@ -219,7 +217,7 @@ func (p *Pool) rejoin(ctx context.Context, s *serf.Serf) {
 			return
 		}
 		announced = announced || p.announceJoin(ctx, s)
-		missing := p.rejoinList.missing(s.Members()) // excludes failed members, which serf retries, and left ones
+		missing := p.missingAddresses() // excludes failed members, which serf retries, and left ones
 		if len(missing) == 0 && announced {
 			return
 		}

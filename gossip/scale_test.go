@@ -69,8 +69,8 @@ func (c *eventRecorder) spread(key string, n int, limit time.Duration) (first, m
 }
 
 // TestScale measures how long a join and a failure take to reach 1,000 members, and logs the results next to the SWIM and Lifeguard
-// model. The pool grows with a twelfth of the retransmissions and relies on push/pull for the rest, which saves most of the
-// quadratic work.
+// model. The pool grows with a retransmit multiplier of 1 and relies on push/pull for the rest, which saves most of the
+// quadratic work. The measurements use the default, and include a user event that is sent right after the join.
 func TestScale(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(150))
 	wall := time.Now()
@@ -78,14 +78,14 @@ func TestScale(t *testing.T) {
 	n := *simMembers
 	simulate(t, func(s *sim) {
 		c := &eventRecorder{sim: s, received: map[string][]time.Time{}}
-		startPool := func(i int) *Pool {
-			p := s.start(i, func(cfg *Config) { cfg.Tuning.RetransmitMult = 1 })
+		startPool := func(i, retransmitMult int) *Pool {
+			p := s.start(i, func(cfg *Config) { cfg.Tuning.RetransmitMult = retransmitMult })
 			go c.record(p)
 			return p
 		}
 		start := time.Now()
 		for i := range n {
-			p := startPool(i)
+			p := startPool(i, 1)
 			if i > 0 {
 				s.join(p, i/2)
 			}
@@ -99,22 +99,33 @@ func TestScale(t *testing.T) {
 		runtime.ReadMemStats(&heap)
 
 		tuning := DefaultTuning(LAN)
-		tune := func(p *Pool) { broadcastQueue(p.serf.Load().Memberlist()).RetransmitMult = tuning.RetransmitMult }
 		for _, p := range s.pools {
-			tune(p)
+			queues, _ := queuesOf(p.serf.Load())
+			queues.setRetransmitMult(retransmitMultFor(n))
 		}
 		rounds := math.Log(float64(n)) / math.Log(float64(tuning.GossipNodes+1))
 		newcomer := simConfig(n).NodeName
 		c.watch("join " + newcomer)
-		p := startPool(n)
-		tune(p)
+		p := startPool(n, 0)
 		if joined, err := p.Join(context.Background(), []string{simAddr(n / 2).String()}); joined != 1 {
+			t.Fatal(err)
+		}
+		if err := p.UserEvent("deploy", make([]byte, 400)); err != nil {
 			t.Fatal(err)
 		}
 		first, middle, last := c.spread("join "+newcomer, n, time.Minute)
 		t.Logf("a join: known to the first after %.2f s, to half after %.2f s, to all after %.2f s; model: log%d n = %.1f rounds of %v, %.2f s",
 			first.Seconds(), middle.Seconds(), last.Seconds(), tuning.GossipNodes+1, rounds, tuning.GossipInterval,
 			rounds*tuning.GossipInterval.Seconds())
+
+		time.Sleep(5 * time.Second)
+		for _, member := range s.pools {
+			select {
+			case <-member.UserEvents():
+			default:
+				t.Errorf("%s has not received the new member's user event", member.cfg.NodeName)
+			}
+		}
 
 		victim := simConfig(n / 3).NodeName
 		c.watch("fail " + victim)

@@ -46,10 +46,11 @@ func TestSentinelPreventsLostRefutation(t *testing.T) {
 		t.Errorf("%d broadcasts left after pruning, want 1", q.NumQueued())
 	}
 	simulate(t, func(s *sim) {
-		q := broadcastQueue(s.start(1, nil).serf.Load().Memberlist())
-		if q == nil {
-			t.Fatal("memberlist's broadcast queue has moved: see sentinel.go")
+		queues, ok := queuesOf(s.start(1, nil).serf.Load())
+		if !ok {
+			t.Fatal("the broadcast queues have moved: see broadcasts.go")
 		}
+		q := queues.members
 		for len(q.GetBroadcasts(2, 1400)) > 0 { // drain the pool's own alive message
 		}
 		if got := transmitted(q); !got["b lives"] {

@@ -33,11 +33,10 @@ const (
 )
 
 // serfConfig builds serf's configuration from the pool's.
-func (p *Pool) serfConfig(transport *netTransport, events chan<- serf.Event) *serf.Config {
+func (p *Pool) serfConfig(transport *netTransport) *serf.Config {
 	c := serf.DefaultConfig()
 	c.NodeName = p.cfg.memberName()
 	c.Tags = p.cfg.Tags.Encode()
-	c.EventCh = events
 	c.Logger = newLogBridge(p.log)
 	c.ReconnectTimeoutOverride = p.admission
 	c.SnapshotPath = p.cfg.snapshotPath()

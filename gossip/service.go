@@ -69,7 +69,7 @@ type Service struct {
 
 // PingServers serves PingServersMethod. It requires no ACL permission.
 func (s *Service) PingServers(_ context.Context, _ acl.Authorizer, caller *string) (bool, error) {
-	others := slices.DeleteFunc(s.LAN.Members(), func(m Member) bool {
+	others := slices.DeleteFunc(s.LAN.Servers(), func(m Member) bool {
 		return !m.IsServer() || m.Status == StatusLeft || m.Name == s.LAN.cfg.NodeName || m.Name == *caller
 	})
 	return len(s.LAN.Responding(others)) > 0, nil

@@ -26,6 +26,9 @@ func (p *Pool) repairStaleLeaves(ctx context.Context, s *serf.Serf) {
 		case <-ctx.Done():
 			return
 		}
+		if !p.table.leaveSeen.Swap(false) && len(previous) == 0 {
+			continue
+		}
 		leaving := map[string]bool{}
 		for _, m := range s.Members() {
 			if m.Status != serf.StatusLeaving || m.Name == p.cfg.memberName() {
@@ -45,7 +48,6 @@ func (p *Pool) repairStaleLeaves(ctx context.Context, s *serf.Serf) {
 // sendLeaveIntent sends a member a leave intent for itself at the current Lamport time. It does not broadcast, because all
 // agents would then record an unreachable member as left instead of failed, and never reconnect to it.
 func sendLeaveIntent(s *serf.Serf, m serf.Member) error {
-	const leaveIntentType = 0 // in serf's protocol
 	clock, err := strconv.ParseUint(s.Stats()["member_time"], 10, 64)
 	if err != nil {
 		return fmt.Errorf("read Lamport clock: %w", err)

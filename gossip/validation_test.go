@@ -68,7 +68,7 @@ func target(f *testing.F) *netTransport {
 		f.Fatal(err)
 	}
 	f.Cleanup(func() { p.Stop() })
-	return p.conf.MemberlistConfig.Transport.(*netTransport)
+	return p.transport
 }
 
 func FuzzPacket(f *testing.F) {

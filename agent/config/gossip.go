@@ -21,6 +21,8 @@ type Gossip struct {
 
 	NetworksLAN []netip.Prefix `config:"-"` // AllowedLAN, parsed
 	NetworksWAN []netip.Prefix `config:"-"` // AllowedWAN, parsed
+	// FixedRetransmitLAN is set if gossip_lan.retransmit_mult is configured. The default falls as the pool grows.
+	FixedRetransmitLAN bool `config:"-"`
 }
 
 // Tuning holds the gossip timing of one pool.
@@ -30,7 +32,7 @@ type Tuning struct {
 	ProbeInterval  time.Duration `config:"probe_interval" debug:"ProbeInterval"`   // interval between probes of a random member
 	ProbeTimeout   time.Duration `config:"probe_timeout" debug:"ProbeTimeout"`     // timeout for a probe acknowledgement
 	SuspicionMult  int           `config:"suspicion_mult" debug:"SuspicionMult"`   // multiplier for the time before a suspect member is declared failed
-	RetransmitMult int           `config:"retransmit_mult" debug:"RetransmitMult"` // multiplier for the number of gossip retransmissions
+	RetransmitMult int           `config:"retransmit_mult" debug:"RetransmitMult"` // retransmission multiplier; the LAN default falls in large pools
 }
 
 // WANGossip configures the WAN gossip pool.

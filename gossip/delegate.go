@@ -1,0 +1,64 @@
+package gossip
+
+import (
+	"net"
+
+	"github.com/hashicorp/memberlist"
+
+	"lictor/gossip/validate"
+)
+
+// Message types of serf's protocol.
+const (
+	leaveIntentType = 0
+	joinIntentType  = 1
+)
+
+// hookedTransport calls hook when memberlist asks for the advertise address. The first call comes inside serf.Create, after serf
+// has installed its delegate and event channel and before any goroutine uses them. Only then can they be wrapped without a race.
+type hookedTransport struct {
+	*netTransport
+	hook func()
+}
+
+// FinalAdvertiseAddr implements memberlist.Transport.
+func (t hookedTransport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
+	t.hook()
+	return t.netTransport.FinalAdvertiseAddr(ip, port)
+}
+
+// serfDelegate wraps serf's memberlist delegate to observe what serf sends no event for: intents and full packets.
+type serfDelegate struct {
+	memberlist.Delegate
+	pool *Pool
+}
+
+// NotifyMsg implements memberlist.Delegate.
+func (d serfDelegate) NotifyMsg(msg []byte) {
+	d.Delegate.NotifyMsg(msg)
+	if len(msg) == 0 || (msg[0] != leaveIntentType && msg[0] != joinIntentType) {
+		return
+	}
+	var intent struct{ Node string }
+	if validate.Decode(msg[1:], &intent) == nil {
+		d.pool.table.noteIntent(intent.Node, msg[0] == leaveIntentType)
+	}
+}
+
+// MergeRemoteState implements memberlist.Delegate.
+func (d serfDelegate) MergeRemoteState(state []byte, join bool) {
+	d.Delegate.MergeRemoteState(state, join)
+	d.pool.table.notePushPull()
+}
+
+// GetBroadcasts implements memberlist.Delegate. limit is the space that memberlist's own broadcasts leave in a packet.
+func (d serfDelegate) GetBroadcasts(overhead, limit int) [][]byte {
+	msgs := d.Delegate.GetBroadcasts(overhead, limit)
+	for _, msg := range msgs {
+		limit -= overhead + len(msg)
+	}
+	if limit < fullPacketSpace {
+		d.pool.checkBroadcasts()
+	}
+	return msgs
+}
