@@ -65,7 +65,7 @@ func replicationSources(c *config.Config) (datacenters []string) {
 
 // unmet also records the identities of the datacenters.
 func (g *wanGoal) unmet() string {
-	members := g.pool.Members()
+	members := g.pool.Servers()
 	live := clusterIdentities(members)
 	var missing []string
 	for _, dc := range replicationSources(g.config()) {
@@ -95,7 +95,7 @@ func (g *wanGoal) unmet() string {
 // check refuses to connect a datacenter on either side to a replication source that may have been rebuilt. Replicating from it before
 // a restore would delete the replicas.
 func (g *wanGoal) check(remote []gossip.Member) error {
-	local, own := g.pool.Members(), g.config().Node.Datacenter
+	local, own := g.pool.Servers(), g.config().Node.Datacenter
 	here, there := clusterIdentities(local), clusterIdentities(remote)
 	for name := range g.pool.Missing() { // members from before a restart, whose sources are unknown
 		local = append(local, gossip.Member{Meta: gossip.Tags{Datacenter: name[strings.LastIndexByte(name, '.')+1:]}})

@@ -21,7 +21,7 @@ func (a *Agent) advertiseSources() {
 	gp := a.pools
 	for retry.Sleep(a.ctx, sourcesInterval) == nil && !gp.leaving.Load() {
 		sources := gossip.SourcesOf(slices.DeleteFunc(replicationSources(a.current.Load()), func(dc string) bool {
-			return clusterIdentities(gp.wan.Members())[dc] == nil && !a.mayHaveReplicas(dc)
+			return clusterIdentities(gp.wan.Servers())[dc] == nil && !a.mayHaveReplicas(dc)
 		}))
 		if sources != gp.tagsOf(true).Sources {
 			gp.sources.Store(&sources)

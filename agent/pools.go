@@ -198,15 +198,15 @@ func (a *Agent) startPools() error {
 
 // countMembers reports the number of live servers and client agents.
 func (gp *gossipPools) countMembers(emit telemetry.Emit) {
-	count := map[bool]int{}
-	for _, m := range gp.lan.Members() {
+	servers := 0
+	for _, m := range gp.lan.Servers() {
 		if m.Recognized && m.Status == gossip.StatusAlive {
-			count[m.Meta.Server]++
+			servers++
 		}
 	}
 	dc := telemetry.Label{Name: "datacenter", Value: gp.Cfg.Node.Datacenter}
-	emit("members.servers", float64(count[true]), dc)
-	emit("members.clients", float64(count[false]), dc)
+	emit("members.servers", float64(servers), dc)
+	emit("members.clients", float64(gp.lan.NumLiveClients()), dc)
 }
 
 // poolsByPort yields each pool with the configuration key of its port.
@@ -241,7 +241,7 @@ func (a *Agent) watchMembers(events <-chan gossip.Event) {
 	for e := range events {
 		var gone []rpc.Target
 		if e.Type == gossip.EventsLost {
-			gone = a.route.Servers.Set(a.pools.lan.Members())
+			gone = a.route.Servers.Set(a.pools.lan.Servers())
 		} else {
 			gone = a.route.Servers.Update(e)
 		}

@@ -121,8 +121,8 @@ func (h *Server) settingsFor(node string) (string, error) {
 	c := h.cfg.Current()
 	rpcTLS := &c.TLS.InternalRPC
 	var join []string
-	for _, m := range h.cfg.LAN.Members() {
-		if m.Recognized && m.Meta.Server && m.Status == gossip.StatusAlive {
+	for _, m := range h.cfg.LAN.Servers() {
+		if m.Recognized && m.Status == gossip.StatusAlive {
 			join = append(join, m.AddrPort().String())
 		}
 	}

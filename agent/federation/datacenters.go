@@ -18,7 +18,7 @@ func (f *Federation) Datacenters() []coordinate.Datacenter {
 	if f.cfg.WAN == nil {
 		return nil
 	}
-	for _, m := range f.cfg.WAN.Members() {
+	for _, m := range f.cfg.WAN.Servers() {
 		if !m.IsServer() || m.Status == gossip.StatusLeft {
 			continue
 		}
@@ -46,7 +46,7 @@ func (f *Federation) ConsulVersions() (versions []string) {
 	if f.cfg.WAN == nil {
 		return nil
 	}
-	for _, m := range f.cfg.WAN.Members() {
+	for _, m := range f.cfg.WAN.Servers() {
 		if m.ConsulServer && f.isRemoteServer(m) && m.Status != gossip.StatusLeft {
 			versions = append(versions, m.Meta.Build)
 		}

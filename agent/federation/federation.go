@@ -63,12 +63,12 @@ func (f *Federation) WatchWAN(events <-chan gossip.Event) {
 			case !ok:
 				return
 			case e.Type == gossip.EventsLost:
-				f.set(f.cfg.WAN.Members())
+				f.set(f.cfg.WAN.Servers())
 			default:
 				f.update(e)
 			}
 		case <-tick.C:
-			f.set(f.cfg.WAN.Members())
+			f.set(f.cfg.WAN.Servers())
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (f *Federation) HandleLANEvent(e gossip.Event) {
 	self := func(m gossip.Member) bool { return m.Meta.ID == f.cfg.NodeID }
 	switch own := f.cfg.Datacenter; {
 	case e.Type == gossip.EventsLost:
-		f.updateServers(own, e.Type, func(r *router.ServerList) []rpc.Target { return r.Set(slices.DeleteFunc(f.cfg.LAN.Members(), self)) })
+		f.updateServers(own, e.Type, func(r *router.ServerList) []rpc.Target { return r.Set(slices.DeleteFunc(f.cfg.LAN.Servers(), self)) })
 	case !self(e.Member): // Update ignores client agents
 		f.updateServers(own, e.Type, func(r *router.ServerList) []rpc.Target { return r.Update(e) })
 	}
@@ -166,13 +166,13 @@ func (f *Federation) awaitsJoin(name string) bool {
 	if f.cfg.WAN == nil || !f.cfg.InCutover() {
 		return false
 	}
-	joined := slices.ContainsFunc(f.cfg.WAN.Members(), f.isRemoteServer)
+	joined := slices.ContainsFunc(f.cfg.WAN.Servers(), f.isRemoteServer)
 	return !joined || !f.left(name)
 }
 
 // left reports whether all servers of a datacenter have left. Failed servers may still return.
 func (f *Federation) left(name string) bool {
-	return !slices.ContainsFunc(f.cfg.WAN.Members(), func(m gossip.Member) bool {
+	return !slices.ContainsFunc(f.cfg.WAN.Servers(), func(m gossip.Member) bool {
 		return m.IsServer() && m.Meta.Datacenter == name && m.Status != gossip.StatusLeft
 	})
 }

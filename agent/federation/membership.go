@@ -48,7 +48,7 @@ func (f *Federation) RemoveLeftServer(m gossip.Member) {
 	failed := func(member gossip.Member) bool {
 		return member.Status == gossip.StatusFailed && strings.EqualFold(member.Name, m.Name+"."+f.cfg.Datacenter)
 	}
-	if !slices.ContainsFunc(f.cfg.WAN.Members(), failed) {
+	if !slices.ContainsFunc(f.cfg.WAN.Servers(), failed) {
 		return
 	}
 	f.cfg.Go(func() {
@@ -74,10 +74,8 @@ func ForceLeaveWAN(ctx context.Context, wan *gossip.Pool, datacenter, server str
 
 // ForceLeave force-leaves a member, matching its name case-insensitively.
 func ForceLeave(ctx context.Context, pool *gossip.Pool, name string, prune bool) error {
-	for _, m := range pool.Members() {
-		if strings.EqualFold(m.Name, name) {
-			name = m.Name
-		}
+	for _, m := range pool.MembersNamed(name) {
+		name = m.Name
 	}
 	return pool.ForceLeave(ctx, name, prune)
 }

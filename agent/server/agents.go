@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"log/slog"
-	"strings"
 
 	"lictor/catalog"
 	"lictor/gossip"
@@ -18,8 +17,8 @@ type lanAgents struct {
 // Find implements catalog.Agents. If names differ only in case, it prefers a member that has not left.
 func (l lanAgents) Find(node string) *catalog.Agent {
 	var found *catalog.Agent
-	for _, m := range l.pool.Members() {
-		if strings.EqualFold(m.Name, node) && (m.Recognized || m.ConsulServer) && (found == nil || found.Left) {
+	for _, m := range l.pool.MembersNamed(node) {
+		if (m.Recognized || m.ConsulServer) && (found == nil || found.Left) {
 			found = &catalog.Agent{Name: m.Name, ID: m.Meta.ID, Left: m.Status == gossip.StatusLeft, AdoptsMaintenance: adoptsMaintenance(m)}
 		}
 	}

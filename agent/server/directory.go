@@ -20,8 +20,8 @@ type directory struct {
 // servers lists the servers that the LAN pool knows, or has just pruned.
 func (d *directory) servers() []raftstore.Member {
 	var out []raftstore.Member
-	for _, m := range d.lan.Members() {
-		if m.Recognized && m.Meta.Server {
+	for _, m := range d.lan.Servers() {
+		if m.Recognized {
 			out = append(out, serverOf(m))
 		}
 	}
@@ -30,10 +30,8 @@ func (d *directory) servers() []raftstore.Member {
 
 // nameOf returns the node name of the LAN member with this ID, or "".
 func (d *directory) nameOf(id string) string {
-	for _, m := range d.lan.Members() {
-		if m.Meta.ID == id {
-			return m.Name
-		}
+	if members := d.lan.MembersWithID(id); len(members) > 0 {
+		return members[0].Name
 	}
 	return ""
 }
@@ -43,13 +41,13 @@ func (d *directory) releaseOf(id string) string {
 	if id == d.nodeID {
 		return release.Current
 	}
-	return serverRelease(d.lan.Members(), id)
+	return serverRelease(d.lan.Servers(), id)
 }
 
 // peeringAddresses lists the servers' gRPC TLS addresses. It includes failed servers, which may lead by the time a peer dials.
 func (d *directory) peeringAddresses() (addresses []string) {
-	for _, m := range d.lan.Members() {
-		if port := m.Meta.Ports.GRPCTLS; m.Recognized && m.Meta.Server && port > 0 && m.Status != gossip.StatusLeft {
+	for _, m := range d.lan.Servers() {
+		if port := m.Meta.Ports.GRPCTLS; m.Recognized && port > 0 && m.Status != gossip.StatusLeft {
 			addresses = append(addresses, netip.AddrPortFrom(m.Addr, uint16(port)).String())
 		}
 	}
@@ -60,34 +58,26 @@ func (d *directory) peeringAddresses() (addresses []string) {
 // registrationMembers implements clusterreg.TTLConfig.Members.
 func (d *directory) registrationMembers() []clusterreg.Member {
 	var members []clusterreg.Member
-	for _, m := range d.lan.Members() {
-		if m.Meta.ClusterRegistration {
-			members = append(members, clusterreg.Member{Name: m.Name, Server: m.Meta.Server, Alive: m.Status == gossip.StatusAlive})
-		}
-	}
+	d.lan.EachRegisteringMember(func(name string, server, alive bool) {
+		members = append(members, clusterreg.Member{Name: name, Server: server, Alive: alive})
+	})
 	return members
 }
 
-// nodeNames returns the names of the live LAN and WAN members by address. An address that several members share has no name.
-func (d *directory) nodeNames() map[string]string {
-	members := d.lan.Members()
+// nameAt returns the name of the live LAN or WAN member with an IP address. It returns "" if there is none, or several.
+func (d *directory) nameAt(address string) string {
+	ip, err := netip.ParseAddr(address)
+	if err != nil {
+		return ""
+	}
+	members := d.lan.MembersAt(ip)
 	if d.wan != nil {
-		for _, m := range d.wan.Members() {
-			if m.Meta.Datacenter != d.datacenter {
-				members = append(members, m)
-			}
-		}
+		local := func(m gossip.Member) bool { return m.Meta.Datacenter == d.datacenter }
+		members = append(members, slices.DeleteFunc(d.wan.MembersAt(ip), local)...)
 	}
-	names := make(map[string]string, len(members))
-	for _, m := range members {
-		if m.Status != gossip.StatusAlive {
-			continue
-		}
-		address := m.Addr.Unmap().String()
-		if _, shared := names[address]; shared {
-			m.Name = ""
-		}
-		names[address] = m.Name
+	members = slices.DeleteFunc(members, func(m gossip.Member) bool { return m.Status != gossip.StatusAlive })
+	if len(members) != 1 {
+		return ""
 	}
-	return names
+	return members[0].Name
 }

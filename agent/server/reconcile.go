@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -111,29 +113,24 @@ func (rc *reconciler) drainEvents(e gossip.Event) (names map[string]bool, lost b
 
 // reconcile updates the catalog for the changed and the disputed members, or for all, and removes those that gossip has reaped.
 func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, all bool) {
-	selected := func(name string) bool { return all || changed[name] }
 	defer rc.metrics.Sample("leader.reconcile").Since(time.Now())
-	members := rc.lan.Members()
-	if len(members) == 0 { // gossip has not started
+	if rc.lan.NumMembers() == 0 { // gossip has not started
 		return
 	}
+	members := rc.membersToReconcile(changed, all)
 	known := map[string]bool{}
 	holders := map[string]string{} // live member names by node ID
-	ids := map[string]bool{}       // node IDs of the selected members
 	for _, m := range members {
 		known[m.Name] = true
 		if m.Meta.ID != "" && (m.Status == gossip.StatusAlive || m.Status == gossip.StatusLeaving) {
 			holders[m.Meta.ID] = m.Name
-		}
-		if m.Meta.ID != "" && selected(m.Name) {
-			ids[m.Meta.ID] = true
 		}
 	}
 	var newlyFailed []gossip.Member
 	for _, m := range members {
 		name, held := holders[m.Meta.ID]
 		switch renamed := held && name != m.Name; {
-		case renamed || !(selected(m.Name) || ids[m.Meta.ID] || rc.disputed[m.Name]):
+		case renamed:
 		case m.Status == gossip.StatusFailed && rc.isPassing(m.Name):
 			newlyFailed = append(newlyFailed, m)
 		default:
@@ -142,19 +139,60 @@ func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, al
 	}
 	rc.confirmFailures(ctx, newlyFailed)
 	missing := rc.lan.Missing()
+	isMember := func(name string) bool {
+		if !known[name] {
+			_, known[name] = rc.lan.Member(name)
+		}
+		return known[name]
+	}
 	tx := rc.node.DB().Read().Unwatched()
-	if rc.grace.update(tx, func(name string) bool { return known[name] || missing[name] }) {
+	if rc.grace.update(tx, func(name string) bool { return missing[name] || isMember(name) }) {
 		rc.log.Info("waiting for restored nodes to rejoin", "nodes", len(rc.grace.waiting), "grace_period", rejoinGracePeriod)
 	}
-	for n := range catalog.AllNodes(tx) {
+	for n := range nodesToReconcile(tx, changed, all) {
 		switch check := catalog.FindCheck(tx, n.Node, serfCheckID); {
-		case known[n.Node] || check == nil || check.ServiceID != "" || !selected(n.Node) || rc.grace.waiting[n.Node]:
+		case check == nil || check.ServiceID != "" || rc.grace.waiting[n.Node] || isMember(n.Node):
 		case time.Since(rc.started) < reconcileEvery && (missing[n.Node] || !changed[n.Node]): // it may not have found this server yet
 		case !missing[n.Node]:
 			rc.deregister(ctx, n.Node)
 		case check.Status != catalog.Critical:
 			if err := rc.markFailed(ctx, n); err != nil && ctx.Err() == nil {
 				rc.log.Warn("failed to mark missing node as failed", "node", n.Node, "error", err)
+			}
+		}
+	}
+}
+
+// membersToReconcile returns all members, or the changed and disputed ones and those that share their node IDs, sorted by name.
+func (rc *reconciler) membersToReconcile(changed map[string]bool, all bool) []gossip.Member {
+	if all {
+		return rc.lan.Members()
+	}
+	selected := map[string]gossip.Member{}
+	for _, names := range []map[string]bool{changed, rc.disputed} {
+		for name := range names {
+			m, ok := rc.lan.Member(name)
+			if !ok {
+				continue
+			}
+			selected[name] = m
+			for _, other := range rc.lan.MembersWithID(m.Meta.ID) {
+				selected[other.Name] = other
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Values(selected), func(a, b gossip.Member) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+// nodesToReconcile yields all catalog nodes, or those with exactly one of the changed names.
+func nodesToReconcile(tx *state.Tx, changed map[string]bool, all bool) iter.Seq[*catalog.Node] {
+	if all {
+		return catalog.AllNodes(tx)
+	}
+	return func(yield func(*catalog.Node) bool) {
+		for _, name := range slices.Sorted(maps.Keys(changed)) {
+			if n := catalog.FindNode(tx, name); n != nil && n.Node == name && !yield(n) {
+				return
 			}
 		}
 	}
@@ -173,7 +211,7 @@ func (rc *reconciler) confirmFailures(ctx context.Context, failed []gossip.Membe
 	if len(failed) == 0 {
 		return
 	}
-	voters := rc.otherVoters(rc.lan.Members())
+	voters := rc.otherVoters(rc.lan.Servers())
 	responding := rc.lan.Responding(slices.Concat(failed, voters))
 	canJudge := rc.canJudgeMembers(ctx, voters, responding)
 	for _, m := range failed {

@@ -66,7 +66,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		peering:       peerings,
 		peerStreams:   peerStreams,
 		quotas:        quotas,
-		top:           &top.Service{Meter: s.Meter, Peers: reports.topPeers, NodeNames: s.directory.nodeNames},
+		top:           &top.Service{Meter: s.Meter, Peers: reports.topPeers, NodeName: s.directory.nameAt},
 		verify:        s.newVerifier(),
 		autopilot:     pilot,
 		acl:           s.newACLService(node),

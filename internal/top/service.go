@@ -33,8 +33,8 @@ type Service struct {
 	Meter *Meter
 	// Peers returns the other servers of the datacenter.
 	Peers func() []Peer
-	// NodeNames returns the names of known agents by address, for those that do not send their name.
-	NodeNames func() map[string]string
+	// NodeName returns the name of the agent at an address, or "". It is for agents that do not send their name.
+	NodeName func(address string) string
 }
 
 // A Peer is another server.
@@ -93,12 +93,12 @@ func (s *Service) addPeers(ctx context.Context, sort string, all *sums) []Server
 
 // visible returns this server's counts, with the names that az may not read added up as Hidden.
 func (s *Service) visible(az acl.Authorizer) *sums {
-	counted, nodeNames := s.Meter.read(), s.NodeNames()
+	counted := s.Meter.read()
 	shown := &sums{total: counted.total}
 	for d, rows := range counted.rows {
 		for _, r := range rows {
 			if d == agents {
-				r.Name = cmp.Or(nodeNames[r.Name], r.Name)
+				r.Name = cmp.Or(s.NodeName(r.Name), r.Name)
 			}
 			if !mayRead(az, d, r.Name) {
 				r.Name, r.Description = Hidden, ""
