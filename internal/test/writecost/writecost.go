@@ -1,0 +1,9 @@
+// Package writecost checks that a write costs in proportion to the results that it changes.
+//
+// Its test streams every query in the server's table, applies each kind of write, and counts evaluations and bytes in a small and a large
+// datacenter. It fails if an unrelated write evaluates a query without changing its result, if the bytes sent for a change grow with the datacenter,
+// or if a result changes and its stream stays silent.
+//
+// A new query takes part without a change here: its arguments are filled in by field name (arguments_test.go). Add a new kind of write to
+// writes_test.go, and a justified exception to exceptions_test.go.
+package writecost
