@@ -35,7 +35,7 @@ type PageRequest struct {
 type PageCounts struct {
 	Total    int            // rows before search and status
 	Matches  int            // rows after search and status, on all pages
-	Statuses map[string]int // rows after search, by status
+	Statuses map[string]int `msg:"Statuses,allownil"` // rows after search, by status
 }
 
 // A NodePage is one page of the local nodes.
@@ -74,7 +74,7 @@ type Details struct {
 	Kind         string
 	ProxyFor     string         // the destination, if the service is a sidecar proxy
 	Sidecar      string         // the service name of its sidecar proxies
-	Health       map[string]int // all instances by status, which includes the checks of their sidecars
+	Health       map[string]int `msg:"Health,allownil"` // all instances by status, which includes the checks of their sidecars
 	ProxyCount   int            // sidecar proxies and terminating gateways in front of the service
 	SidecarCount int            // sidecar proxies among the instances and proxies
 	SyncedNodes  []string       `msg:"SyncedNodes,allownil"` // the first 500 of its nodes that a Kubernetes sync registered

@@ -23,10 +23,14 @@ func (z *Details) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.Sidecar)
 	// string "Health"
 	o = append(o, 0xa6, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68)
-	o = msgp.AppendMapHeader(o, uint32(len(z.Health)))
-	for za0001, za0002 := range z.Health {
-		o = msgp.AppendString(o, za0001)
-		o = msgp.AppendInt(o, za0002)
+	if z.Health == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendMapHeader(o, uint32(len(z.Health)))
+		for za0001, za0002 := range z.Health {
+			o = msgp.AppendString(o, za0001)
+			o = msgp.AppendInt(o, za0002)
+		}
 	}
 	// string "ProxyCount"
 	o = append(o, 0xaa, 0x50, 0x72, 0x6f, 0x78, 0x79, 0x43, 0x6f, 0x75, 0x6e, 0x74)
@@ -148,32 +152,37 @@ func (z *Details) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Health":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Health")
-				return
-			}
-			if z.Health == nil {
-				z.Health = make(map[string]int, zb0002)
-			} else if len(z.Health) > 0 {
-				clear(z.Health)
-			}
-			for zb0002 > 0 {
-				var za0002 int
-				zb0002--
-				var za0001 string
-				za0001, bts, err = msgp.ReadStringBytes(bts)
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Health = nil
+			} else {
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Health")
 					return
 				}
-				za0002, bts, err = msgp.ReadIntBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Health", za0001)
-					return
+				if z.Health == nil {
+					z.Health = make(map[string]int, zb0002)
+				} else if len(z.Health) > 0 {
+					clear(z.Health)
 				}
-				z.Health[za0001] = za0002
+				for zb0002 > 0 {
+					var za0002 int
+					zb0002--
+					var za0001 string
+					za0001, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Health")
+						return
+					}
+					za0002, bts, err = msgp.ReadIntBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Health", za0001)
+						return
+					}
+					z.Health[za0001] = za0002
+				}
 			}
 		case "ProxyCount":
 			z.ProxyCount, bts, err = msgp.ReadIntBytes(bts)
@@ -722,10 +731,14 @@ func (z *PageCounts) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendInt(o, z.Matches)
 	// string "Statuses"
 	o = append(o, 0xa8, 0x53, 0x74, 0x61, 0x74, 0x75, 0x73, 0x65, 0x73)
-	o = msgp.AppendMapHeader(o, uint32(len(z.Statuses)))
-	for za0001, za0002 := range z.Statuses {
-		o = msgp.AppendString(o, za0001)
-		o = msgp.AppendInt(o, za0002)
+	if z.Statuses == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendMapHeader(o, uint32(len(z.Statuses)))
+		for za0001, za0002 := range z.Statuses {
+			o = msgp.AppendString(o, za0001)
+			o = msgp.AppendInt(o, za0002)
+		}
 	}
 	return
 }
@@ -761,32 +774,37 @@ func (z *PageCounts) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Statuses":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Statuses")
-				return
-			}
-			if z.Statuses == nil {
-				z.Statuses = make(map[string]int, zb0002)
-			} else if len(z.Statuses) > 0 {
-				clear(z.Statuses)
-			}
-			for zb0002 > 0 {
-				var za0002 int
-				zb0002--
-				var za0001 string
-				za0001, bts, err = msgp.ReadStringBytes(bts)
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Statuses = nil
+			} else {
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Statuses")
 					return
 				}
-				za0002, bts, err = msgp.ReadIntBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Statuses", za0001)
-					return
+				if z.Statuses == nil {
+					z.Statuses = make(map[string]int, zb0002)
+				} else if len(z.Statuses) > 0 {
+					clear(z.Statuses)
 				}
-				z.Statuses[za0001] = za0002
+				for zb0002 > 0 {
+					var za0002 int
+					zb0002--
+					var za0001 string
+					za0001, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Statuses")
+						return
+					}
+					za0002, bts, err = msgp.ReadIntBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Statuses", za0001)
+						return
+					}
+					z.Statuses[za0001] = za0002
+				}
 			}
 		default:
 			bts, err = msgp.Skip(bts)
