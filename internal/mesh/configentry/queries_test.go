@@ -99,7 +99,9 @@ func TestListIsMaintainedByKind(t *testing.T) {
 		if _, err := log.Apply(t.Context(), step.command); err != nil {
 			t.Fatal(err)
 		}
-		last = source.Update(log.DB().Read(), last)
+		if last, err = source.Update(log.DB().Read(), last); err != nil {
+			t.Fatal(err)
+		}
 		got := ""
 		for _, e := range query.Result(last.Rows, false).Rows {
 			got += e.Name + e.Text
