@@ -96,7 +96,11 @@ func (b *readBarrier) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, er
 		n.timers.verified.Inc()
 	}
 	term := n.lead.caughtUp.Load()
-	index := n.store.Observer.LastFSMIndex(n.raft.CommitIndex())
+	committed := n.raft.CommitIndex()
+	index := n.store.Observer.LastFSMIndex(committed)
+	if applied := n.applied.Index(); applied > committed { // the leader serves a restored snapshot before that is committed
+		index = applied
+	}
 	switch {
 	case n.store.Membership().IsOnlyVoter(raft.ServerID(n.ID)): // no other server can lead
 	case !r.Consistent && n.lease.holds(term):

@@ -68,6 +68,37 @@ func TestRestoreReachesAllServers(t *testing.T) {
 	})
 }
 
+// The leader serves a restored state before any follower has it. A follower that then served its older state would overwrite the
+// result of a client agent's stream, which does not send it again.
+func TestReadDoesNotGoBackDuringRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, nil, "a", "b", "c")
+		l := c.awaitLeader()
+		l.Dir = t.TempDir()
+		c.put("key", "saved")
+		var archive bytes.Buffer
+		if err := l.service.Save(t.Context(), acl.AllowAll(), state.ReadOptions{}, &archive, func(uint64, state.ReadMeta) {}); err != nil {
+			t.Fatal(err)
+		}
+		c.put("key", "later")
+		time.Sleep(time.Second)
+		var reads sync.WaitGroup
+		for id, s := range c.all() {
+			restored := l.DB().Read().Watch()
+			reads.Go(func() {
+				_ = restored.Wait(t.Context())
+				if got, err := s.read(state.Default, "key"); got != "saved" || err != nil {
+					t.Errorf("%s reads %q after the leader's restore: %v", id, got, err)
+				}
+			})
+		}
+		if _, err := l.service.Restore(t.Context(), acl.AllowAll(), &archive); err != nil {
+			t.Fatal(err)
+		}
+		reads.Wait()
+	})
+}
+
 // A server that catches up from a snapshot serves consistent reads as soon as it has installed it.
 func TestReadAfterSnapshotInstall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
