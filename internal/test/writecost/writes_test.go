@@ -7,14 +7,14 @@ type write struct {
 }
 
 func request(request, body string) func(*datacenter) {
-	return func(d *datacenter) { d.do(request, body) }
+	return func(d *datacenter) { d.do(request, "%s", body) }
 }
 
 // createAndDelete creates an object, and deletes it by its ID.
 func createAndDelete(kind, create, body, remove string) []write {
 	var id string
 	return []write{
-		{kind + " created", func(d *datacenter) { id = d.do(create, body) }},
+		{kind + " created", func(d *datacenter) { id = d.do(create, "%s", body) }},
 		{kind + " deleted", func(d *datacenter) { d.do(remove+id, "") }},
 	}
 }
