@@ -91,16 +91,19 @@ func (d *datacenter) loadCoordinates() {
 	d.awaitRows("/v1/coordinate/nodes", d.nodes)
 }
 
-// awaitRows waits until a list has at least count rows.
+// awaitRows waits until a list has at least count rows, for as long as it grows.
 func (d *datacenter) awaitRows(path string, count int) {
-	eventually(d.b, func() error {
-		var rows []struct{}
-		if err := d.leader.call("GET", path, nil, &rows); err != nil || len(rows) >= count {
-			return err
-		}
-		time.Sleep(time.Second)
-		return fmt.Errorf("%s has %d of %d rows", path, len(rows), count)
-	})
+	for have := 0; have < count; {
+		eventually(d.b, func() error {
+			time.Sleep(3 * time.Second)
+			var rows []struct{}
+			if err := d.leader.call("GET", path, nil, &rows); err != nil || len(rows) > have {
+				have = max(have, len(rows))
+				return err
+			}
+			return fmt.Errorf("%s has %d of %d rows", path, len(rows), count)
+		})
+	}
 }
 
 // setSidecar registers the transparent sidecar of a mesh service.

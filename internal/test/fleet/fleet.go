@@ -13,6 +13,7 @@
 //	SCALE_MESH     mesh services, each with a simulated transparent sidecar (1000)
 //	SCALE_TOKENS   tokens, each with a blocking query (3000)
 //	SCALE_MEMBERS  simulated gossip members (5000)
+//	SCALE_WRITES   if set, skips the reads and the web UI
 //
 // All benchmarks read these variables:
 //

@@ -27,7 +27,7 @@ const scaleConfig = `raft_snapshot_threshold = 10000000 connect { enabled = true
 
 // BenchmarkScale prints the leader's CPU time per operation for each size of the catalog. It marks a missed target, but does not fail.
 func BenchmarkScale(b *testing.B) {
-	smallest := &baseline{values: map[string]float64{}}
+	smallest, writesOnly := &baseline{values: map[string]float64{}}, os.Getenv("SCALE_WRITES") != ""
 	for size := range strings.SplitSeq(cmp.Or(os.Getenv("SCALE_NODES"), "2000,20000"), ",") {
 		nodes, err := strconv.Atoi(size)
 		if err != nil || nodes < serviceSize {
@@ -39,13 +39,17 @@ func BenchmarkScale(b *testing.B) {
 			r := &scaleRun{b: b, smallest: smallest, meter: &costMeter{b: b, server: servers[0]},
 				data: &datacenter{b: b, leader: servers[0], nodes: nodes, mesh: setting(b, "SCALE_MESH", 1000, 2*meshUpstreams)}}
 			r.load()
-			r.measureReads(r.data.reads())
-			r.measureWatchedLists()
+			if !writesOnly {
+				r.measureReads(r.data.reads())
+				r.measureWatchedLists()
+			}
 			r.data.loadMesh()
-			r.data.loadCoordinates()
 			r.data.loadTokens(setting(b, "SCALE_TOKENS", 3000, 6))
-			r.measurePages()
-			r.measureReads(r.data.consulUIReads())
+			if !writesOnly {
+				r.data.loadCoordinates()
+				r.measurePages()
+				r.measureReads(r.data.consulUIReads())
+			}
 			r.measureWrites(servers, setting(b, "SCALE_MEMBERS", 5000, 1))
 			b.ReportMetric(float64(r.missed), "missed-targets")
 			b.ReportMetric(0, "ns/op")
@@ -79,6 +83,9 @@ type row struct {
 
 // report prints a row, and compares it with its limit and with the smallest catalog.
 func (r *scaleRun) report(row row) {
+	if !r.data.leader.isLeader(r.b) {
+		r.b.Fatalf("%s: the measured server is no longer the leader; the machine may be overloaded", row.name)
+	}
 	limit, note := cmp.Or(row.limit, math.Inf(1)), ""
 	if base, ok := r.smallest.values[row.name]; !ok {
 		r.smallest.values[row.name] = row.value

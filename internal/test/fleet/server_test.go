@@ -49,14 +49,18 @@ func startCluster(b *testing.B, count int, extra string) (servers []*server) {
 	for _, s := range servers {
 		eventually(b, func() error { return s.put("/v1/kv/ready", true, new(bool)) })
 	}
-	var leader string
-	check(b, servers[0].call("GET", "/v1/status/leader", nil, &leader))
-	i := slices.IndexFunc(servers, func(s *server) bool { return s.target.Address == leader })
+	i := slices.IndexFunc(servers, func(s *server) bool { return s.isLeader(b) })
 	if i < 0 {
-		b.Fatalf("unknown leader %q", leader)
+		b.Fatal("no server is the leader")
 	}
 	servers[0], servers[i] = servers[i], servers[0]
 	return servers
+}
+
+func (s *server) isLeader(b *testing.B) bool {
+	var leader string
+	check(b, s.call("GET", "/v1/status/leader", nil, &leader))
+	return leader == s.target.Address
 }
 
 func binaryPath(b *testing.B) string {
