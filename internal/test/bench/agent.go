@@ -252,7 +252,7 @@ func freePorts(n int) []int {
 			u.Close()
 			ports = append(ports, p)
 		}
-		l.Close()
+		defer l.Close() // held until the end, so that no port is chosen twice
 	}
 	return ports
 }
