@@ -50,7 +50,7 @@ func oneSpelling(tx *state.Tx, all []string, spelling func(tx *state.Tx, service
 	ambiguous := 0
 	for _, name := range all {
 		switch last := len(names) - 1; {
-		case last < 0 || strings.ToLower(names[last]) != strings.ToLower(name):
+		case last < 0 || state.FoldKey(names[last]) != state.FoldKey(name):
 			names = append(names, name)
 		case names[last] != name:
 			ambiguous++
