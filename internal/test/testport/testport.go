@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"syscall"
-	"testing"
 )
 
 // Ports come from [first, first+count). The lock port of port p is UDP port p+count.
@@ -20,23 +19,38 @@ const (
 	count = 4000
 )
 
-// Reserve returns a port of 127.0.0.1 that is free for TCP and UDP. No other test gets it until t ends, so a server can
-// restart on it.
-func Reserve(t testing.TB) int {
-	t.Helper()
-	var err error
+// TB is the part of testing.TB that this package uses.
+type TB interface {
+	Helper()
+	Cleanup(func())
+	Fatalf(format string, args ...any)
+}
+
+// Acquire returns a port of 127.0.0.1 that is free for TCP and UDP. Nobody else gets it until release is called, so a server can
+// restart on it. The caller must keep release: the reservation also ends when release is garbage collected.
+func Acquire() (port int, release func(), err error) {
 	for i, offset := 0, rand.N(count); i < count; i++ {
-		port := first + (offset+i)%count
-		if err = reserve(t, port); err == nil {
-			return port
+		port = first + (offset+i)%count
+		if release, err = reserve(port); err == nil {
+			return port, release, nil
 		}
 	}
-	t.Fatalf("no free port from %d to %d: %v", first, first+count-1, err)
-	return 0
+	return 0, nil, fmt.Errorf("no free port from %d to %d: %w", first, first+count-1, err)
+}
+
+// Reserve acquires a port until t ends.
+func Reserve(t TB) int {
+	t.Helper()
+	port, release, err := Acquire()
+	if err != nil {
+		t.Fatalf("%v", err)
+	}
+	t.Cleanup(release)
+	return port
 }
 
 // ReserveN reserves n ports.
-func ReserveN(t testing.TB, n int) []int {
+func ReserveN(t TB, n int) []int {
 	t.Helper()
 	ports := make([]int, n)
 	for i := range ports {
@@ -46,21 +60,20 @@ func ReserveN(t testing.TB, n int) []int {
 }
 
 // Addr reserves a port and returns it as "127.0.0.1:port".
-func Addr(t testing.TB) string {
+func Addr(t TB) string {
 	t.Helper()
 	return fmt.Sprintf("127.0.0.1:%d", Reserve(t))
 }
 
-func reserve(t testing.TB, port int) error {
+func reserve(port int) (release func(), err error) {
 	lock, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port + count})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := errors.Join(probe(syscall.SOCK_STREAM, port), probe(syscall.SOCK_DGRAM, port)); err != nil {
-		return errors.Join(err, lock.Close())
+		return nil, errors.Join(err, lock.Close())
 	}
-	t.Cleanup(func() { _ = lock.Close() })
-	return nil
+	return func() { _ = lock.Close() }, nil
 }
 
 // probe checks that a port can be bound. It blocks forks meanwhile, because a child process would keep the port bound until

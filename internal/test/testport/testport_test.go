@@ -32,7 +32,7 @@ func TestPortsAreDistinctAndUsable(t *testing.T) {
 
 func TestReservationExcludesOtherProcesses(t *testing.T) {
 	if port, err := strconv.Atoi(os.Getenv("TESTPORT_RESERVED")); err == nil {
-		if err := reserve(t, port); !errors.Is(err, syscall.EADDRINUSE) {
+		if _, err := reserve(port); !errors.Is(err, syscall.EADDRINUSE) {
 			t.Fatalf("reserving the parent's port: got %v, want EADDRINUSE", err)
 		}
 		return
