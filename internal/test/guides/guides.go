@@ -1,38 +1,10 @@
 // Package guides runs the commands of the manual as written, and compares their output with the output that the page shows.
 // Run it with make guides-test; RUN=REGEXP selects pages by their path, such as RUN=locks.
 //
-// It covers README.md, every page in docs/guides, and any other page in docs that has a directive. Each page gets one bash, its own
-// network and process namespaces, and a temporary directory with links to bin/lictor, Makefile, dist and docs. The binary is also
-// in PATH, and make does not rebuild it.
+// It covers README.md, every page in docs/guides, and any other page in docs that has a directive, except those of the production suite.
+// Each page gets one bash, its own network and process namespaces, and a temporary directory with links to bin/lictor, Makefile, dist and docs.
+// The binary is also in PATH, and make does not rebuild it.
 //
-// # Code blocks
-//
-//   - An sh block runs as a whole. Each of its commands must succeed, and its output is ignored.
-//   - In a console block, "$ " starts a command, which continues over indented lines and a here-document. The lines up to the next
-//     command are its standard output and standard error. A command that shows no output must print nothing and succeed.
-//   - Any other block whose first line is a comment with a relative file name, such as "# web.hcl", is saved as that file.
-//
-// A console command that only reads (see readCommand) is repeated until its output matches, because checks and anti-entropy
-// take time. No other command is ever repeated.
-//
-// # Directives
-//
-// A directive is an HTML comment on a line of its own. The first two apply to the next code block.
-//
-//	<!-- test: skip REASON -->               Do not run the block.
-//	<!-- test: terminal until CONDITION -->  Run the block in the background, as in another terminal, and wait for the condition.
-//	                                         The output that a console block shows is compared at the end of the page.
-//	<!-- test: wait until CONDITION -->      Wait here, as a reader would.
-//	<!-- test: run -->                       Test this page, although it is not a guide and needs no other directive.
-//
-// A condition is a shell command that changes nothing. It is repeated until it succeeds. Two functions are predefined:
-// "ready [PORT]" succeeds once the agent on that HTTP port has a leader and a server is in the catalog, and "printed TEXT" once
-// the latest terminal has printed the text.
-//
-// # Comparison
-//
-// The amount of white space within a line does not matter, and neither do empty lines. UUIDs, hexadecimal IDs of 16 or more digits,
-// timestamps, fractional durations and Raft indexes match any value of the same kind. An index is a number after the word "index"
-// or "revision", in a table column with one of those headings, or after the @ in the header of a diff. A LockIndex is compared.
-// In the page, "..." stands for any text within a line, or for any number of lines if it is alone on its line.
+// Package manual describes the code blocks, the directives and the comparison. In a condition, "ready [PORT]" succeeds once the
+// agent on that HTTP port has a leader and a server is in the catalog.
 package guides

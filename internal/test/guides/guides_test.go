@@ -5,12 +5,15 @@ package guides
 import (
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
-	"time"
+
+	"lictor/internal/test/manual"
 )
 
 func TestPages(t *testing.T) {
@@ -27,95 +30,63 @@ func TestPages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		hasDirective := slices.ContainsFunc(strings.Split(string(text), "\n"), directiveLine.MatchString)
-		if !hasDirective && page != "README.md" && path.Dir(page) != "docs/guides" {
+		isTested := manual.HasDirective(string(text)) || page == "README.md" || path.Dir(page) == "docs/guides"
+		if !isTested || slices.Contains(manual.ProductionPages(), page) {
 			continue
 		}
 		// A slash in the name would start another level of the -run pattern.
 		t.Run(strings.ReplaceAll(page, "/", "."), func(t *testing.T) {
 			t.Parallel()
-			steps, err := parsePage(string(text))
+			parsed, err := manual.Parse(page, string(text))
 			if err != nil {
-				t.Fatalf("%s: %v", page, err)
+				t.Fatal(err)
 			}
-			runPage(startShell(t, repo), page, steps)
+			startShell(t, repo).RunPage(t, parsed)
 		})
 	}
 }
 
-// runPage stops at the first step that fails, because later steps depend on it.
-func runPage(s *shell, page string, steps []step) {
-	type terminal struct {
-		step
-		path string
-	}
-	var terminals []terminal
-	fail := func(failed step, problem, printed string) {
-		for _, term := range terminals {
-			output := s.read(term.path)
-			s.t.Logf("the terminal of line %d ends with:\n%s", term.line, output[max(0, len(output)-1000):])
-		}
-		s.t.Fatalf("%s:%d: %s\n%s\n--- the page shows:\n%s--- it printed:\n%s", page, failed.line, problem, failed.text, failed.output, printed)
-	}
-	for _, next := range steps {
-		switch next.kind {
-		case saveFile:
-			file := filepath.Join(s.dir, next.file)
-			s.check(os.MkdirAll(filepath.Dir(file), 0o755))
-			s.check(os.WriteFile(file, []byte(next.text), 0o644))
-		case runTerminal:
-			terminals = append(terminals, terminal{next, s.background(next.text)})
-		default:
-			printed, ok := runStep(s, next)
-			if !ok {
-				fail(next, "the command failed or its output differs", printed)
-			}
-		}
-	}
-	for _, term := range terminals {
-		if term.output != "" && !eventually(func() bool { return matches(term.output, s.read(term.path)) }) {
-			fail(term.step, "the terminal's output differs", s.read(term.path))
-		}
-	}
+const prelude = `
+ip link set lo up || exit
+make() { command make --old-file=build "$@"; }
+ready() {
+  curl -fsS "localhost:${1:-8500}/v1/agent/ready" || return
+  # With ACLs, the catalog looks empty without a token.
+  curl -sS "localhost:${1:-8500}/v1/catalog/service/consul" "localhost:${1:-8500}/v1/agent/self" | grep -qE '"ServiceID": ?"consul"|Permission denied'
 }
+`
 
-// runStep runs a script, command or condition. It returns the last output, and reports whether the step did what the page says.
-func runStep(s *shell, next step) (printed string, ok bool) {
-	attempt := func() bool {
-		var succeeded bool
-		printed, succeeded = s.run(next.text)
-		if next.kind != runCommand {
-			return succeeded
+// startShell starts a bash in its own network and process namespaces. It is process 1 there, so all its descendants end with it.
+func startShell(t *testing.T, repo string) *manual.Shell {
+	dir, home := t.TempDir(), t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "bin"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	// The Makefile reads the version from cmd.
+	for _, name := range []string{"bin/lictor", "Makefile", "cmd", "dist", "docs"} {
+		if err := os.Symlink(filepath.Join(repo, name), filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
 		}
-		return matches(next.output, printed) && (succeeded || next.output != "")
 	}
-	if next.kind == waitUntil || (next.kind == runCommand && isRead(next.text)) {
-		ok = eventually(attempt)
-	} else {
-		ok = attempt()
+	cmd := exec.Command("bash")
+	cmd.Dir = dir
+	cmd.Env = []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH") + ":/usr/sbin:/sbin", "HOME=" + home, "TMPDIR=" + home, "TZ=UTC"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
+		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
+		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
+		Pdeathsig:   syscall.SIGKILL,
 	}
-	return printed, ok
-}
-
-// eventually reports whether condition became true within stepTimeout.
-func eventually(condition func() bool) bool {
-	deadline := time.Now().Add(stepTimeout)
-	for pause := 50 * time.Millisecond; !condition(); pause = min(2*pause, time.Second) {
-		if time.Now().After(deadline) {
-			return false
-		}
-		time.Sleep(pause)
-	}
-	return true
+	return manual.StartShell(t, cmd, prelude)
 }
 
 func TestShellKeepsStateAndReportsAnyFailure(t *testing.T) {
 	s := startShell(t, t.TempDir())
-	_, ok := s.run("A=1\nfalse\ntrue")
+	_, ok := s.Run(t, "A=1\nfalse\ntrue")
 	if ok {
 		t.Error("a block with a failed command succeeded")
 	}
-	printed, ok := s.run("false || echo $A; echo 2 >&2")
+	printed, ok := s.Run(t, "false || echo $A; echo 2 >&2")
 	if !ok || printed != "1\n2\n" {
 		t.Errorf("got %q, %v", printed, ok)
 	}

@@ -1,14 +1,12 @@
-package guides
+package manual
 
 import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
-	"testing"
 )
 
 type stepKind int
@@ -36,6 +34,57 @@ var (
 	fileComment   = regexp.MustCompile(`^# ([\w/.-]+\.\w+)$`)
 	hereDocument  = regexp.MustCompile(`<<-?\s*['"]?(\w+)['"]?`)
 )
+
+// A Page is a parsed page of the manual.
+type Page struct {
+	// Heading is the heading of a section that Sections returned.
+	Heading string
+
+	name  string
+	text  string
+	steps []step
+}
+
+// Parse parses the Markdown text of a page. The name appears in errors and test failures.
+func Parse(name, text string) (*Page, error) {
+	steps, err := parsePage(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return &Page{name: name, text: text, steps: steps}, nil
+}
+
+// Sections splits a whole page at its second-level headings. The first section has the page's title.
+func (p *Page) Sections() []*Page {
+	var sections []*Page
+	steps := p.steps
+	for i, line := range strings.Split(p.text, "\n") {
+		if i == 0 || strings.HasPrefix(line, "## ") {
+			sections = append(sections, &Page{Heading: strings.TrimLeft(line, "# "), name: p.name})
+		}
+		last := sections[len(sections)-1]
+		for len(steps) > 0 && steps[0].line == i+1 {
+			last.steps, steps = append(last.steps, steps[0]), steps[1:]
+		}
+	}
+	return sections
+}
+
+// Commands returns the text of each sh block and each console command.
+func (p *Page) Commands() []string {
+	var commands []string
+	for _, s := range p.steps {
+		if s.kind != waitUntil && s.kind != saveFile {
+			commands = append(commands, s.text)
+		}
+	}
+	return commands
+}
+
+// HasDirective reports whether the Markdown text has a directive.
+func HasDirective(text string) bool {
+	return slices.ContainsFunc(strings.Split(text, "\n"), directiveLine.MatchString)
+}
 
 // parsePage returns the steps of a Markdown page in order.
 func parsePage(text string) ([]step, error) {
@@ -140,71 +189,4 @@ func parseConsole(body []string, firstLine int) []step {
 		}
 	}
 	return steps
-}
-
-// markdown lets a test write fences as ~~~ in a raw string.
-func markdown(text string) string { return strings.ReplaceAll(text, "~~~", "```") }
-
-func TestParsePage(t *testing.T) {
-	got, err := parsePage(markdown(`<!-- test: run -->
-<!-- test: terminal until ready -->
-~~~sh
-lictor agent -dev
-~~~
-1. Save this:
-   ~~~hcl
-   # web.hcl
-   port = 1
-   ~~~
-~~~ini
-# /etc/dnsmasq.conf
-~~~
-<!-- test: skip needs systemd -->
-~~~sh
-systemctl start lictor
-~~~
-<!-- test: wait until test -e a -->
-~~~console
-$ cat > a <<'END'
-$ text
-END
-$ echo one \
-    two
-one
-  two
-~~~
-~~~sh
-true
-~~~`))
-	want := []step{
-		{kind: runTerminal, line: 4, text: "lictor agent -dev"},
-		{kind: waitUntil, line: 4, text: "ready"},
-		{kind: saveFile, line: 8, text: "# web.hcl\nport = 1\n", file: "web.hcl"},
-		{kind: waitUntil, line: 18, text: "test -e a"},
-		{kind: runCommand, line: 20, text: "cat > a <<'END'\n$ text\nEND"},
-		{kind: runCommand, line: 23, text: "echo one \\\n    two", output: "one\n  two\n"},
-		{kind: runScript, line: 29, text: "true"},
-	}
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
-	}
-}
-
-func TestParsePageRejectsMistakes(t *testing.T) {
-	for page, want := range map[string]string{
-		"<!-- test: skip -->\n~~~sh\ntrue\n~~~":       "incomplete directive",
-		"<!-- test: sleep 3 -->":                      "unknown",
-		"<!-- test: skip why -->":                     "no code block",
-		"<!-- test: skip why -->\n<!-- test: run -->": "no code block",
-		"~~~sh\ntrue":                                 "not closed",
-		"~~~\ntrue\n~~~":                              "no language",
-		"~~~text\n$ true\n~~~":                        "console",
-		"~~~console\ntrue\n~~~":                       "console",
-		"<!-- test: terminal until ready -->\n~~~console\n$ a\n$ b\n~~~": "one command",
-	} {
-		_, err := parsePage(markdown(page))
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got error %v, want %q", page, err, want)
-		}
-	}
 }
