@@ -38,7 +38,7 @@ install: $(if $(shell command -v $(GO) 2>/dev/null),build build-discover) ## ins
 	DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX:~/%=$(HOME)/%)' dist/install $(BIN)
 uninstall: ## remove the installed files; keeps configuration and data
 	DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX:~/%=$(HOME)/%)' dist/install -u
-dist: build build-discover ## build archives, deb and rpm packages and checksums in bin/dist for PLATFORMS
+dist: build build-discover ## build archives, packages, SBOMs and checksums in bin/dist for PLATFORMS; SIGNING_KEY=ID signs the checksums with gpg
 	GO='$(GO)' TAGS=$(TAGS) GO_LDFLAGS='$(GO_LDFLAGS)' VERSION='$(VERSION)' DISCOVER_PLATFORMS='$(DISCOVER_PLATFORMS)' dist/release $(PLATFORMS)
 ui: $(WEB_DEPS) ## rebuild the committed web UI assets; needs Node.js 20.19 or later
 	cd $(WEB) && npm run build
@@ -111,7 +111,7 @@ autojoin-test: build build-discover ## join agents through mocks of EC2 and the 
 	$(GO) test -v -count=1 -parallel 3 -exec 'unshare --map-root-user --net' -tags autojoin ./internal/test/autojoin
 container-test: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
 	.ci/container
-dist-test: dist ## test the release files, and installing the last commit from source; needs dpkg and unzip, and root and rpm for all tests
+dist-test: dist ## test the release files, and installing the last commit from source; needs dpkg, gpg and unzip, and root and rpm for all tests
 	PLATFORMS='$(PLATFORMS)' DISCOVER_PLATFORMS='$(DISCOVER_PLATFORMS)' $(GO) test -v -count=1 -tags dist -timeout 20m ./internal/test/install
 windows-test: build ## smoke-test the Windows build; needs Linux amd64 with wine, wine64 and binutils
 	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -tags $(TAGS) -trimpath -ldflags '-s -w' -o bin/lictor.exe ./cmd/lictor
