@@ -167,7 +167,7 @@ func healthRoutes(s *Server) []route {
 			Response:   []*catalog.Check{},
 		})),
 		on("/v1/health/history", bind(get, h.history, spec.Operation{
-			Summary:    "List the events of the [health history](../guides/health-history.md), newest first. Returns 400 if the history is off.",
+			Summary:    "List the [health history](../guides/health-checks.md#see-when-a-check-changed), newest event first. Returns 400 if the history is off.",
 			Permission: discoveryACL,
 			Features:   spec.Read | spec.Filter,
 			Params: []spec.Param{

@@ -166,7 +166,7 @@ func kvRoutes(s *Server) []route {
 		})),
 		on("/v1/kv-history/plan/", bind(get, revisions.plan, spec.Operation{
 			Path:       "{prefix}",
-			Summary:    "List the changes that would [roll a prefix back](../operations/kv-undo.md). Changes nothing.",
+			Summary:    "List the changes that would [roll a prefix back](../guides/kv-history.md#roll-back-a-prefix). Changes nothing.",
 			Permission: kvListACL,
 			Features:   spec.Datacenter,
 			Params: []spec.Param{

@@ -26,7 +26,7 @@ type outage struct {
 
 const outageLength = 400
 
-// The cases follow the table in docs/reference/cluster-registration.md.
+// The cases follow the table in DESIGN.md.
 func TestOutages(t *testing.T) {
 	const always = outageLength
 	for _, o := range []outage{

@@ -3314,7 +3314,7 @@ paths:
   /v1/health/history:
     get:
       description: |-
-        List the events of the [health history](../guides/health-history.md), newest first. Returns 400 if the history is off.
+        List the [health history](../guides/health-checks.md#see-when-a-check-changed), newest event first. Returns 400 if the history is off.
 
         Permission: Filtered by `node:read` and `service:read`.
       operationId: getHealthHistory
@@ -4232,7 +4232,7 @@ paths:
   /v1/kv-history/plan/{prefix}:
     get:
       description: |-
-        List the changes that would [roll a prefix back](../operations/kv-undo.md). Changes nothing.
+        List the changes that would [roll a prefix back](../guides/kv-history.md#roll-back-a-prefix). Changes nothing.
 
         Permission: Filtered by `key:read`. Needs `key:list` on the prefix if `acl.enable_key_list_policy` is set.
       operationId: getKvHistoryPlanByPrefix
