@@ -139,8 +139,8 @@ func operatorRoutes(s *Server) []route {
 			Response:   usageResponse{},
 		})),
 		on("/v1/operator/top", bind(get, h.top, spec.Operation{
-			Summary: "List the [heaviest callers](../operations/top.md) of the last `WindowSeconds`. A server with an `Error` is missing from the sums. " +
-				"Needs no leader.",
+			Summary: "List the [heaviest callers](../operations/troubleshooting.md#the-servers-are-overloaded) of the last `WindowSeconds`. " +
+				"A server with an `Error` is missing from the sums. Needs no leader.",
 			Permission: "`operator:read`. Names are shown only if the token may read them.",
 			Features:   spec.Datacenter,
 			Params: []spec.Param{

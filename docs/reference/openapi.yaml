@@ -5093,7 +5093,7 @@ paths:
   /v1/operator/top:
     get:
       description: |-
-        List the [heaviest callers](../operations/top.md) of the last `WindowSeconds`. A server with an `Error` is missing from the sums. Needs no leader.
+        List the [heaviest callers](../operations/troubleshooting.md#the-servers-are-overloaded) of the last `WindowSeconds`. A server with an `Error` is missing from the sums. Needs no leader.
 
         Permission: `operator:read`. Names are shown only if the token may read them.
       operationId: getOperatorTop
