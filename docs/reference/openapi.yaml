@@ -3389,7 +3389,7 @@ paths:
           headers:
             X-Consul-Index: {$ref: '#/components/headers/Index'}
         default: {$ref: '#/components/responses/Error'}
-      summary: List the events of the health history, newest first
+      summary: List the health history, newest event first
       tags: [Health]
   /v1/health/ingress/{service}:
     get:
