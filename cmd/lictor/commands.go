@@ -282,7 +282,38 @@ func commands() []cli.Command {
 		{Name: "snapshot save", Args: "[flags] FILE", About: "Save a snapshot of the cluster state to a file.", Example: "lictor snapshot save backup.snap", New: snapshot.NewSave, Files: true},
 
 		{Name: "init", Args: "[flags]", About: "Generate the configuration for a secure cluster. " +
-			"Writes a CA, certificates, a gossip key and a configuration for each agent, with TLS and default-deny ACLs enabled.", Example: "lictor init -servers=3 -clients=2 -address=10.0.0.1 -address=10.0.0.2 -address=10.0.0.3", New: setup.NewInit},
+			"Writes a CA, certificates, a gossip key and a configuration for each agent, with TLS and default-deny ACLs enabled. " +
+			"The subcommands maintain that cluster directory.",
+			Example: "lictor init -production -address=10.0.0.1 -address=10.0.0.2 -address=10.0.0.3 -client-address=10.0.0.11\n" +
+				"lictor init -servers=3 -clients=2 -address=10.0.0.1 -address=10.0.0.2 -address=10.0.0.3", New: setup.NewInit},
+		{Name: "init add", Args: "[flags] -server|-client -address=IP", About: "Write the directory of a new agent. " +
+			"Also updates the Prometheus targets and, for a server, retry_join of the other agents. To replace a host, remove its agent and add a new one.",
+			Example: "lictor init add -server -address=10.0.0.4\nlictor init add -client -name=web-7 -address=10.0.0.17", New: setup.NewAdd},
+		{Name: "init archive", Args: "[flags] AGENT|prometheus", About: "Write the files for one host to standard output, as a tar archive. " +
+			"AGENT is a name or an address. Extract the archive as root in /, after installing the package that creates the owner of the files.",
+			Example: "lictor init archive 10.0.0.1\nlictor init archive prometheus", New: setup.NewArchive},
+		{Name: "init env", Args: "[flags] [AGENT]", About: "Print shell commands that point the CLI at the cluster. " +
+			"They set the CA, the management token, and the address of AGENT or the first server. Run them with eval.",
+			Example: "lictor init env\nlictor init env server-2", New: setup.NewEnv},
+		{Name: "init hosts", Args: "[flags]", About: "List the addresses of the agents, servers first.",
+			Example: "lictor init hosts -servers", New: setup.NewHosts},
+		{Name: "init remove", Args: "[flags] AGENT", About: "Drop an agent from the cluster directory and the Prometheus targets. " +
+			"AGENT is a name or an address. Its files move to removed/, and the next init tokens deletes its token. The command does not stop the agent.",
+			Example: "lictor init remove 10.0.0.3", New: setup.NewRemove},
+		{Name: "init renew", Args: "[flags]", About: "Issue new certificates for all agents and the CLI.",
+			Example: "lictor init renew -days=90", New: setup.NewRenew},
+		{Name: "init rotate-ca", Args: "[flags] trust|switch|finish", About: "Replace the CA in three steps, without an outage. " +
+			"trust adds a new CA, switch issues all certificates from it, and finish drops the old CA. Copy the files to the hosts after each step.",
+			Example: "lictor init rotate-ca trust", New: setup.NewRotateCA},
+		{Name: "init rotate-gossip-key", Args: "[flags]", About: "Replace the gossip key in the running cluster and in the cluster directory. " +
+			"Removes all other keys from the keyring. If it is interrupted, run it again.",
+			Example: "lictor init rotate-gossip-key", New: setup.NewRotateGossipKey},
+		{Name: "init status", Args: "[flags]", About: "Check that each agent serves the certificate in its directory. The exit code is 1 if one does not.",
+			Example: "lictor init status", New: setup.NewStatus},
+		{Name: "init tokens", Args: "[flags]", About: "Bootstrap ACLs and create the standard tokens. " +
+			"Waits for a leader, saves the management token in the cluster directory, and is safe to repeat. " +
+			"It reports a token that has been deleted, and creates it again only with -recreate.",
+			Example: "lictor init tokens\nlictor init tokens -recreate=metrics", New: setup.NewTokens},
 		{Name: "check-security", Args: "[flags]", About: "Report insecure agent settings and how to fix them. The exit code is 1 if any are found.",
 			Example: "lictor check-security", New: diagnose.NewCheckSecurity},
 		{Name: "tls", About: "Create a CA and TLS certificates for agents and the CLI."},

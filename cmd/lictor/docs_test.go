@@ -32,7 +32,7 @@ func TestCLIReference(t *testing.T) {
 	if diff := cmp.Diff(want.String(), string(got)); diff != "" {
 		t.Errorf("docs/reference/cli.md is out of date; run %s (-want +got):\n%s", updateReference, diff)
 	}
-	if n := bytes.Count(got, []byte("| `-http-addr=")); n != 1 {
-		t.Errorf("-http-addr is listed %d times, want once", n)
+	if n := bytes.Count(got, []byte("| `-http-addr=<address>` | Agent HTTP")); n != 1 {
+		t.Errorf("the shared -http-addr is listed %d times, want once", n)
 	}
 }

@@ -19,7 +19,7 @@ func (c *Console) program() string {
 	return "lictor"
 }
 
-// writeHelp prints a command's usage, description, examples, and flags or subcommands.
+// writeHelp prints a command's usage, description, examples, flags and subcommands.
 func writeHelp(w io.Writer, program string, cmd Command, children []*cobra.Command) {
 	usage := strings.TrimSpace(program + " " + cmd.Name)
 	if cmd.New == nil {
@@ -35,6 +35,8 @@ func writeHelp(w io.Writer, program string, cmd Command, children []*cobra.Comma
 	}
 	if cmd.New != nil {
 		writeFlags(w, cmd)
+	}
+	if len(children) == 0 {
 		return
 	}
 	fmt.Fprintf(w, "\nSubcommands:\n\n")

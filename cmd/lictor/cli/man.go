@@ -37,14 +37,14 @@ func writeManBody(w io.Writer, table []Command, cmd Command) {
 		args = "<subcommand>"
 	}
 	fmt.Fprintf(w, ".SH SYNOPSIS\n.B %s\n%s\n.SH DESCRIPTION\n%s\n", roff(strings.TrimSpace("lictor "+cmd.Name)), roff(args), roff(cmd.About))
-	if cmd.New == nil {
-		fmt.Fprintln(w, ".SH COMMANDS")
-		for _, child := range table {
-			if parent, _, _ := CutLast(child.Name); child.Name != "" && parent == cmd.Name {
-				fmt.Fprintf(w, ".TP\n.BR %s (1)\n%s.\n", roff(manName(child.Name)), roff(child.Summary()))
-			}
+	heading := ".SH COMMANDS\n"
+	for _, child := range table {
+		if parent, _, _ := CutLast(child.Name); child.Name != "" && parent == cmd.Name {
+			fmt.Fprintf(w, "%s.TP\n.BR %s (1)\n%s.\n", heading, roff(manName(child.Name)), roff(child.Summary()))
+			heading = ""
 		}
-	} else {
+	}
+	if cmd.New != nil {
 		commandFlags, client := SplitFlags(cmd.Flags())
 		writeManFlags(w, "OPTIONS", commandFlags)
 		writeManFlags(w, "CLIENT OPTIONS", client)

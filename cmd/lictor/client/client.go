@@ -94,6 +94,9 @@ func New(config Config) (*Client, error) {
 	return c, err
 }
 
+// Close closes the idle connections. Only a command that creates many clients needs to call it.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
+
 // A Request is an HTTP API request. Query and Body may be nil.
 type Request struct {
 	Method, Path string

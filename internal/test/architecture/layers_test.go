@@ -33,7 +33,7 @@ var layers = []layer{
 		"dnsserver", "httpapi", "internal/consulwire", "internal/grpcserver", "internal/mesh/proxystate", "internal/mesh/xds", "internal/peering/stream",
 	}},
 	{"Agent", []string{"agent"}},
-	{"Commands", []string{"cmd", "docs/examples"}},
+	{"Commands", []string{"cmd", "dist/monitoring", "docs/examples"}},
 }
 
 // restrictions narrows what some packages may import. Each entry applies to subpackages too.

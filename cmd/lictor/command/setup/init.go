@@ -1,24 +1,17 @@
-// Package setup implements the init and tls commands, which generate files and need no running agent.
+// Package setup implements the tls commands, and the init commands, which create and maintain a cluster directory.
 package setup
 
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"flag"
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"text/template"
-	"time"
-
-	"github.com/google/uuid"
 
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
@@ -30,6 +23,8 @@ type initOptions struct {
 	servers, clients   int
 	datacenter, domain string
 	addresses          cli.List // of the servers
+	clientAddresses    cli.List
+	production         bool
 	days               int
 	configDir, dataDir string // on the hosts
 	primaryDir         string // init directory of the primary datacenter
@@ -47,12 +42,15 @@ type primary struct {
 // NewInit implements "lictor init".
 func NewInit(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var o initOptions
-	fs.StringVar(&o.dir, "dir", "lictor-cluster", "Output `directory`. It must not exist.")
+	fs.StringVar(&o.dir, "dir", defaultDir, "Output `directory`. It must not exist.")
 	fs.IntVar(&o.servers, "servers", 3, "The `number` of servers: 1, 3, 5 or 7.")
 	fs.IntVar(&o.clients, "clients", 0, "The `number` of client agents to generate files for.")
 	fs.StringVar(&o.datacenter, "dc", "dc1", "The `name` of the datacenter.")
 	fs.StringVar(&o.domain, "domain", "consul", "The cluster's `domain`.")
 	fs.Var(&o.addresses, "address", "Server IP `address`, reachable by the other agents. Repeat once per server.")
+	fs.Var(&o.clientAddresses, "client-address", "Client agent IP `address`. Repeat once per client agent. Implies -clients.")
+	fs.BoolVar(&o.production, "production", false, "Serve HTTPS and DNS on each host's address, without client certificates, and enable the web UI and "+
+		"hourly backups. Also generates the standard ACL tokens and a Prometheus configuration.")
 	fs.IntVar(&o.days, "days", 365, "Validity of the agent certificates in `days`. The CA is valid for ten years.")
 	fs.StringVar(&o.configDir, "config-dir", "/etc/lictor.d", "Configuration `directory` on each host.")
 	fs.StringVar(&o.dataDir, "data-dir", "/var/lib/lictor", "The data `directory` on each host.")
@@ -67,7 +65,8 @@ func NewInit(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 				return err
 			}
 		}
-		if err := o.check(); err != nil {
+		o.clients = cmp.Or(o.clients, len(o.clientAddresses))
+		if err := cmp.Or(o.check(), o.checkAddresses()); err != nil {
 			return err
 		}
 		return o.write(c)
@@ -145,79 +144,76 @@ func (o *initOptions) check() error {
 	return cmp.Or(checkNamePart("-dc", o.datacenter), checkNamePart("-domain", o.domain))
 }
 
-// agentPlan is the template data for one agent.
-type agentPlan struct {
-	*initOptions
-	Name          string
-	Server        bool
-	Address       string // "" if unknown
-	Key           string // gossip key
-	RecoveryToken string // different for each agent, so that one host's files give no access to another agent
-}
-
-// The templates call these methods.
-
-func (m *agentPlan) Dir() string        { return m.configDir }
-func (m *agentPlan) DataDir() string    { return m.dataDir }
-func (m *agentPlan) Datacenter() string { return m.datacenter }
-func (m *agentPlan) Domain() string     { return m.domain }
-func (m *agentPlan) Servers() int       { return m.servers }
-func (m *agentPlan) Primary() string    { return m.primary.name }
-func (m *agentPlan) CA() string         { return filepath.Join(m.primaryDir, "ca") }
-func (m *agentPlan) JoinWAN() string    { return quoted(m.primary.servers) }
-func (m *agentPlan) Guessed() bool      { return len(m.addresses) == 0 }
-func (m *agentPlan) Join() string {
-	addresses := m.addresses
-	if len(addresses) == 0 {
-		for i := range m.servers {
-			addresses = append(addresses, placeholderAddress(i))
+// checkAddresses checks the addresses that -production and -client-address need.
+func (o *initOptions) checkAddresses() error {
+	switch {
+	case !o.production && len(o.clientAddresses) == 0:
+		return nil
+	case o.production && len(o.addresses) == 0:
+		return cli.Failf("-production needs the hosts' addresses for their certificates: give -address once for each server")
+	case len(o.clientAddresses) != o.clients:
+		return cli.Failf("-client-address is given %d times for %d clients: give it once for each", len(o.clientAddresses), o.clients)
+	}
+	seen := map[string]bool{}
+	for _, list := range []cli.List{o.addresses, o.clientAddresses} {
+		for i, text := range list {
+			address, err := hostAddress(text)
+			if err != nil {
+				return err
+			}
+			if seen[address] {
+				return cli.Failf("The address %s is given twice: each agent needs its own", address)
+			}
+			list[i], seen[address] = address, true
 		}
 	}
-	return quoted(addresses)
+	return nil
+}
+
+// hostAddress returns the canonical form of an IP address at which other hosts can reach an agent.
+func hostAddress(text string) (string, error) {
+	ip, err := netip.ParseAddr(text)
+	if err != nil || ip.IsUnspecified() || ip.IsMulticast() || ip.Zone() != "" {
+		return "", cli.Failf("%q is not the IP address of a host", text)
+	}
+	return ip.Unmap().String(), nil
 }
 
 // placeholderAddress returns a placeholder for an unknown server address.
 func placeholderAddress(i int) string { return fmt.Sprintf("server-%d.example.com", i+1) }
 
-// quoted formats the elements of an HCL list.
-func quoted(all []string) string {
-	var quoted []string
-	for _, s := range all {
-		quoted = append(quoted, strconv.Quote(s))
+// plan returns the cluster that the flags describe.
+func (o *initOptions) plan() *cluster {
+	cl := &cluster{
+		primaryDir: o.primaryDir, Production: o.production, Datacenter: o.datacenter, Domain: o.domain, ConfigDir: o.configDir, DataDir: o.dataDir,
+		Expect: o.servers, Join: o.addresses, Primary: o.primary.name, JoinWAN: o.primary.servers, GossipKey: cmp.Or(o.primary.gossipKey, newGossipKey()),
 	}
-	return strings.Join(quoted, ", ")
+	add := func(kind string, count int, addresses []string) {
+		for i := range count {
+			a := newAgent(fmt.Sprintf("%s-%d", kind, i+1), kind == "server")
+			if len(addresses) > 0 {
+				a.Address = addresses[i]
+			}
+			cl.agents = append(cl.agents, a)
+		}
+	}
+	add("server", o.servers, o.addresses)
+	add("client", o.clients, o.clientAddresses)
+	for i := len(cl.Join); i < o.servers; i++ {
+		cl.Join = append(cl.Join, placeholderAddress(i))
+	}
+	return cl
 }
 
 // write writes all files into a directory that does not exist yet.
 func (o *initOptions) write(c *cli.Console) error {
-	if err := requireAbsent(o.dir); err != nil {
-		return err
-	}
-	valid, err := validDays(o.days)
+	cl := o.plan()
+	err := createDirectory(o.dir, func(staging string) error {
+		cl.dir = staging
+		return o.fill(cl)
+	})
 	if err != nil {
 		return err
-	}
-	w := &clusterFiles{initOptions: o, ca: o.primary.ca, valid: valid, gossipKey: o.primary.gossipKey}
-	w.directory("")
-	if o.primaryDir == "" {
-		if err := w.generateSecrets(); err != nil {
-			return err
-		}
-	}
-	for i := range o.servers {
-		m := &agentPlan{initOptions: o, Name: fmt.Sprintf("server-%d", i+1), Server: true}
-		if len(o.addresses) > 0 {
-			m.Address = o.addresses[i]
-		}
-		w.agent(m)
-	}
-	for i := range o.clients {
-		w.agent(&agentPlan{initOptions: o, Name: fmt.Sprintf("client-%d", i+1)})
-	}
-	w.commandLine()
-	w.template("NEXT-STEPS.txt", nextSteps, &agentPlan{initOptions: o}, publicMode)
-	if w.err != nil {
-		return w.err
 	}
 	generated := "a CA, a gossip key, and "
 	if o.primaryDir != "" {
@@ -228,85 +224,29 @@ func (o *initOptions) write(c *cli.Console) error {
 	return nil
 }
 
-// clusterFiles writes the generated files and stops at the first error.
-type clusterFiles struct {
-	*initOptions
-	ca        tlsconfig.Pair
-	valid     time.Duration // certificate lifetime
-	gossipKey string
-	err       error
-}
-
-// generateSecrets generates the CA and gossip key, which secondary datacenters share.
-func (w *clusterFiles) generateSecrets() error {
-	ca, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: 3650 * day})
-	if err != nil {
-		return cli.Failf("%w", err)
-	}
-	secret := make([]byte, 32)
-	rand.Read(secret)
-	w.ca, w.gossipKey = ca, base64.StdEncoding.EncodeToString(secret)
-	w.directory("ca")
-	w.file("ca/ca.pem", ca.Cert, publicMode)
-	w.file("ca/ca-key.pem", ca.Key, secretMode)
-	return nil
-}
-
-func (w *clusterFiles) directory(name string) {
-	if w.err == nil {
-		if err := os.Mkdir(filepath.Join(w.dir, name), 0o700); err != nil {
-			w.err = cli.Failf("%w", err)
+// fill writes the files of a new cluster into its empty directory.
+func (o *initOptions) fill(cl *cluster) (err error) {
+	ca := o.primary.ca
+	if o.primaryDir == "" {
+		if ca, err = cl.createCA(currentCA); err != nil {
+			return err
 		}
 	}
-}
-
-func (w *clusterFiles) file(name string, content []byte, mode os.FileMode) {
-	if w.err == nil {
-		w.err = writeNew(filepath.Join(w.dir, name), content, mode)
+	w := &writer{cluster: cl, ca: ca, trusted: ca.Cert, days: o.days}
+	for _, a := range cl.agents {
+		w.agent(cl.path(a.dir), a)
 	}
-}
-
-func (w *clusterFiles) template(name string, t *template.Template, m *agentPlan, mode os.FileMode) {
-	var text strings.Builder
-	if err := t.Execute(&text, m); err != nil && w.err == nil {
-		w.err = cli.Failf("%w", err)
+	w.template(cl.path("cli", "cli.env"), environment, cl, publicMode)
+	w.cliCertificate()
+	steps := nextSteps
+	if cl.Production {
+		steps = productionSteps
+		w.prometheus()
 	}
-	w.file(name, []byte(text.String()), mode)
-}
-
-// pair writes a certificate of one kind and its key.
-func (w *clusterFiles) pair(cert, key, kind string, m *agentPlan) {
-	l := tlsconfig.AgentLeaf(kind, w.datacenter, w.domain)
-	l.Valid = w.valid
-	if kind == "server" {
-		l.Names = append(l.Names, m.Name+"."+l.CommonName)
+	w.template(cl.path("NEXT-STEPS.txt"), steps, cl, publicMode)
+	if w.err != nil || !cl.Production {
+		return w.err
 	}
-	if ip := net.ParseIP(m.Address); ip != nil {
-		l.Addresses = append(l.Addresses, ip)
-	}
-	pair, err := tlsconfig.Issue(w.ca, l)
-	if err != nil && w.err == nil {
-		w.err = cli.Failf("%w", err)
-	}
-	w.file(cert, pair.Cert, publicMode)
-	w.file(key, pair.Key, secretMode)
-}
-
-func (w *clusterFiles) agent(m *agentPlan) {
-	kind := "client"
-	if m.Server {
-		kind = "server"
-	}
-	m.Key, m.RecoveryToken = w.gossipKey, uuid.NewString()
-	w.directory(m.Name)
-	w.file(m.Name+"/ca.pem", w.ca.Cert, publicMode)
-	w.pair(m.Name+"/cert.pem", m.Name+"/key.pem", kind, m)
-	w.template(m.Name+"/lictor.hcl", configuration, m, secretMode)
-}
-
-func (w *clusterFiles) commandLine() {
-	w.directory("cli")
-	w.file("cli/ca.pem", w.ca.Cert, publicMode)
-	w.pair("cli/cli.pem", "cli/cli-key.pem", "cli", &agentPlan{})
-	w.template("cli/cli.env", environment, &agentPlan{initOptions: w.initOptions}, publicMode)
+	_, err = cl.updateTokens(nil)
+	return err
 }
