@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"regexp"
 	"strconv"
 	"sync"
@@ -38,15 +37,12 @@ func writeKinds() []writeKind {
 
 // send sends a PUT request and reports whether it was acknowledged. A connection failure is not an error, because the server may
 // have been killed.
-func send(s *server, path, body string) (bool, []byte, error) {
-	status, resp, err := s.request("PUT", path, body)
-	if err != nil {
-		return false, nil, nil
+func send(s *server, path, body string) (bool, string, error) {
+	r, err := s.Do(context.Background(), "PUT", path, body)
+	if r.Status == 0 {
+		return false, "", nil
 	}
-	if status != http.StatusOK {
-		return false, nil, fmt.Errorf("PUT %s: %d %s", path, status, resp)
-	}
-	return true, resp, nil
+	return err == nil, r.Body, err
 }
 
 func put(s *server, i *item, n int) (bool, error) {
@@ -56,16 +52,16 @@ func put(s *server, i *item, n int) (bool, error) {
 
 func cas(s *server, i *item, n int) (bool, error) {
 	var found []struct{ ModifyIndex uint64 }
-	_, body, err := s.request("GET", "/v1/kv/"+i.name, "")
-	if err != nil {
+	r, _ := s.Do(context.Background(), "GET", "/v1/kv/"+i.name, "")
+	if r.Status == 0 {
 		return false, nil
 	}
 	index := uint64(0)
-	if json.Unmarshal(body, &found) == nil && len(found) == 1 {
+	if json.Unmarshal([]byte(r.Body), &found) == nil && len(found) == 1 {
 		index = found[0].ModifyIndex
 	}
 	acked, resp, err := send(s, fmt.Sprintf("/v1/kv/%s?cas=%d", i.name, index), i.marker(n))
-	if acked && string(resp) != "true\n" && string(resp) != "true" {
+	if acked && resp != "true\n" && resp != "true" {
 		return false, fmt.Errorf("%s has a single writer, but cas=%d was rejected: %s", i.name, index, resp)
 	}
 	return acked, err
@@ -76,8 +72,7 @@ func putAndDelete(s *server, i *item, n int) (bool, error) {
 	if n%2 == 1 {
 		return put(s, i, n)
 	}
-	status, _, err := s.request("DELETE", "/v1/kv/"+i.name, "")
-	return err == nil && status == http.StatusOK, nil
+	return s.Call("DELETE", "/v1/kv/"+i.name, nil, nil) == nil, nil
 }
 
 func serviceJSON(i *item, n int, name string) string {

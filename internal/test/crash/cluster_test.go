@@ -3,11 +3,13 @@
 package crash
 
 import (
+	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // A cluster is a list of servers in one datacenter.
@@ -19,16 +21,14 @@ func newCluster(t testing.TB, dirs ...string) cluster {
 	var servers cluster
 	var join []string
 	for i := range 3 {
-		s := newServer(t)
-		s.name = fmt.Sprintf("s%d", i+1)
-		if len(dirs) > 0 {
-			s.dir = dirs[i]
+		if len(dirs) == i {
+			dirs = append(dirs, t.TempDir())
 		}
-		servers = append(servers, s)
-		join = append(join, fmt.Sprintf("127.0.0.1:%d", s.ports[2]))
+		s := newServer(t, fmt.Sprint("s", i+1), dirs[i])
+		servers, join = append(servers, s), append(join, s.Addr("serf_lan"))
 	}
 	for _, s := range servers {
-		s.join = join
+		s.Set(map[string]any{"bootstrap_expect": 3, "retry_join": join})
 	}
 	return servers
 }
@@ -37,40 +37,25 @@ func newCluster(t testing.TB, dirs ...string) cluster {
 func (servers cluster) start(t testing.TB) {
 	t.Helper()
 	for _, s := range servers {
-		s.start(t)
-		t.Cleanup(s.kill)
+		proccluster.Must(t, s.Start())
 	}
 	for _, s := range servers {
-		if _, err := s.waitReady(time.Now()); err != nil {
-			for _, other := range servers {
-				t.Logf("%s: %s", other.name, other.log)
-			}
-			t.Fatal(s.name, err)
-		}
+		proccluster.Must(t, s.waitWritable())
 	}
 }
 
-// leader waits until a server reports itself as the leader, and returns that server.
-func (servers cluster) leader(t testing.TB) *server {
+// leader waits up to 30 seconds until a server reports itself as the leader, and returns that server.
+func (servers cluster) leader(t testing.TB) (leader *server) {
 	t.Helper()
-	for start := time.Now(); time.Since(start) < 30*time.Second; time.Sleep(5 * time.Millisecond) {
-		for _, s := range servers {
-			if s.isLeader() {
-				return s
+	proccluster.Must(t, proccluster.Poll(30*time.Second, func() error {
+		for _, leader = range servers {
+			if leader.IsLeader() {
+				return nil
 			}
 		}
-	}
-	for _, s := range servers {
-		t.Logf("%s: %s", s.name, s.log)
-	}
-	t.Fatal("no leader elected")
-	return nil
-}
-
-// isLeader reports whether the server considers itself the leader.
-func (s *server) isLeader() bool {
-	status, body, err := s.request("GET", "/v1/status/leader", "")
-	return err == nil && status == http.StatusOK && string(body) == fmt.Sprintf("\"127.0.0.1:%d\"", s.ports[4])
+		return errors.New("no leader elected")
+	}))
+	return leader
 }
 
 // without returns all servers except s.

@@ -6,12 +6,13 @@ import (
 	"context"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // maxTimeToFirstWrite limits the median time from process start to the first accepted write.
@@ -33,25 +34,20 @@ func envUint(t *testing.T, name string, fallback uint64) uint64 {
 // TestNoAcknowledgedWriteIsLost kills and restarts a single server CRASH_ROUNDS times (default 50), with the seed CRASH_SEED
 // (default random). If CRASH_KEYS names a key file, the data is encrypted at rest.
 func TestNoAcknowledgedWriteIsLost(t *testing.T) {
-	if _, err := os.Stat(binaryPath()); err != nil {
-		t.Fatalf("build the server first: %v", err)
-	}
 	seed := envUint(t, "CRASH_SEED", rand.Uint64())
 	t.Logf("CRASH_SEED=%d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
-	s, clients := newServer(t), newClients()
-	s.keyFile = os.Getenv("CRASH_KEYS")
-	dataDir := filepath.Join(s.dir, "data")
+	s, clients := newServer(t, "server", t.TempDir()), newClients()
+	s.useKeyFile(os.Getenv("CRASH_KEYS"))
 	var times []time.Duration
 	writes := 0
 	for round := range int(envUint(t, "CRASH_ROUNDS", 50)) {
 		start := time.Now()
-		s.start(t)
-		t.Cleanup(s.kill)
-		elapsed, err := s.waitReady(start)
-		if err != nil {
+		proccluster.Must(t, s.Start())
+		if err := s.waitWritable(); err != nil {
 			t.Fatalf("round %d: %v", round, err)
 		}
+		elapsed := time.Since(start)
 		times = append(times, elapsed)
 		checkSeqs(t, readSeqs(t, s), clients)
 		if t.Failed() {
@@ -60,7 +56,7 @@ func TestNoAcknowledgedWriteIsLost(t *testing.T) {
 		writes += loadUntilKilled(t, random, s, clients)
 		damage := "unchanged"
 		if random.IntN(2) == 0 {
-			damage = tearTail(t, random, dataDir, clients)
+			damage = tearTail(t, random, s.dataDir(), clients)
 		}
 		t.Logf("round %d: first write after %s, log %s", round, elapsed.Round(time.Millisecond), damage)
 		if round%5 == 4 {
@@ -82,10 +78,10 @@ func loadUntilKilled(t *testing.T, random *rand.Rand, s *server, clients []*clie
 	before := totalWrites(clients)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	kill := time.AfterFunc(time.Duration(20+random.IntN(1200))*time.Millisecond, s.kill)
+	kill := time.AfterFunc(time.Duration(20+random.IntN(1200))*time.Millisecond, s.Kill)
 	defer kill.Stop()
 	load(ctx, t, s, clients)
-	<-s.exited
+	<-s.Exited()
 	return totalWrites(clients) - before
 }
 
@@ -103,20 +99,20 @@ func totalWrites(clients []*client) int {
 // start if the damage is detectable, and otherwise must have all data that precedes the damage.
 func checkDamagedCopy(t *testing.T, random *rand.Rand, s *server) {
 	t.Helper()
-	other := newServer(t)
-	other.keyFile = s.keyFile
-	dataDir := filepath.Join(other.dir, "data")
-	if err := os.CopyFS(dataDir, os.DirFS(filepath.Join(s.dir, "data"))); err != nil {
-		t.Fatal(err)
-	}
-	other.ports = s.ports // the Raft configuration contains the address
-	damage, ok := corruptSegment(t, random, dataDir)
+	other := newServer(t, s.Name, t.TempDir())
+	other.useKeyFile(s.keyFile)
+	other.Ports, other.API = s.Ports, s.API // the Raft configuration contains the address
+	proccluster.Must(t, os.CopyFS(other.dataDir(), os.DirFS(s.dataDir())))
+	damage, ok := corruptSegment(t, random, other.dataDir())
 	if !ok {
 		return
 	}
-	other.start(t)
-	defer other.kill()
-	_, err := other.waitReady(time.Now())
+	proccluster.Must(t, other.Start())
+	defer other.Kill()
+	err := other.waitWritable()
+	if !other.Running() {
+		other.allowExit() // the cases below decide whether the server had to refuse
+	}
 	switch {
 	case damage.detectable && err == nil:
 		t.Errorf("copy %s: server started despite the corruption", damage.description)

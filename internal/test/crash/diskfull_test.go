@@ -4,27 +4,36 @@ package crash
 
 import (
 	"context"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // restartIfExited starts the server again if its process has exited.
 func (s *server) restartIfExited(t *testing.T) {
 	t.Helper()
-	select {
-	case <-s.exited:
-		t.Logf("%s exited: %s", s.name, s.log)
-		s.start(t)
-	default:
+	if !s.Running() {
+		t.Logf("%s exited: %s", s.Name, s.LatestLog())
+		s.allowExit()
+		proccluster.Must(t, s.Start())
 	}
+}
+
+// allowExit accepts that a stopped server exited by itself, as it does on some disk errors. A panic still fails the test.
+func (s *server) allowExit() { _, _ = s.Wait(0) }
+
+// newSmallCluster returns three servers on small disks.
+func newSmallCluster(t *testing.T) cluster {
+	t.Helper()
+	return newCluster(t, proccluster.SmallDisk(t, "24m"), proccluster.SmallDisk(t, "24m"), proccluster.SmallDisk(t, "24m"))
 }
 
 // TestLeaderWithFullDisk fills the leader's disk under load. Another server must take over, and the old leader must log the cause
 // and catch up once space is freed.
 func TestLeaderWithFullDisk(t *testing.T) {
-	servers := newCluster(t, smallDisk(t, "24m"), smallDisk(t, "24m"), smallDisk(t, "24m"))
+	servers := newSmallCluster(t)
 	w := runLeaderDiskFailure(t, servers, func(s *server) string { return s.dir }, func(s *server) { s.restartIfExited(t) })
 	t.Logf("%d writes in %d keys", w.sent, len(w.counters))
 }
@@ -41,32 +50,23 @@ func runLeaderDiskFailure(t *testing.T, servers cluster, fillDir func(*server) s
 	time.Sleep(time.Second)
 
 	victim := servers.leader(t)
-	fillCtx, stop := context.WithCancel(ctx)
-	fillDone := make(chan struct{})
-	go func() { fillDisk(fillCtx, t, fillDir(victim)); close(fillDone) }() // stops when fillCtx is canceled
+	free := proccluster.FillDisk(t, fillDir(victim))
 	others := servers.without(victim)
 	start := time.Now()
-	for !others[0].isLeader() && !others[1].isLeader() {
-		if time.Since(start) > 30*time.Second {
-			t.Fatalf("no failover after the leader's disk failed: %s", victim.log)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+	others.leader(t)
 	elapsed := time.Since(start)
 	a := <-w.nextAck()
-	t.Logf("new leader elected %s after the disk of %s began to fail; first write accepted after %s", elapsed.Round(time.Millisecond), victim.name,
+	t.Logf("new leader elected %s after the disk of %s began to fail; first write accepted after %s", elapsed.Round(time.Millisecond), victim.Name,
 		a.end.Sub(start).Round(time.Millisecond))
 	time.Sleep(3 * time.Second)
 	w.verify(t, others)
-	stop()
-	<-fillDone
-	freeSpace(t, fillDir(victim))
+	free()
 	repair(victim)
 	time.Sleep(time.Second)
 	cancel()
 	<-done
 	w.verify(t, servers)
-	victim.kill()
+	victim.Kill()
 	checkDiskErrorLogged(t, victim)
 	return w
 }
@@ -79,14 +79,14 @@ const (
 // checkDiskErrorLogged checks that a stopped server logged the disk error.
 func checkDiskErrorLogged(t *testing.T, s *server) {
 	t.Helper()
-	if logs := s.allLogs(); !strings.Contains(logs, noSpace) && !strings.Contains(logs, readOnly) {
-		t.Errorf("%s did not log the disk error: %s", s.name, s.allLogs())
+	if log := s.Log(); !strings.Contains(log, noSpace) && !strings.Contains(log, readOnly) {
+		t.Errorf("%s did not log the disk error", s.Name)
 	}
 }
 
 // TestAllDisksFull fills the disk of every server. No acknowledged write may be lost, and writes must resume once space is freed.
 func TestAllDisksFull(t *testing.T) {
-	servers := newCluster(t, smallDisk(t, "24m"), smallDisk(t, "24m"), smallDisk(t, "24m"))
+	servers := newSmallCluster(t)
 	servers.start(t)
 	w := &workload{servers: servers}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -94,21 +94,16 @@ func TestAllDisksFull(t *testing.T) {
 	go func() { w.run(ctx); close(done) }() // stops when ctx is canceled
 	time.Sleep(time.Second)
 
-	fillCtx, stop := context.WithCancel(ctx)
-	fillDone := make(chan struct{}, len(servers))
+	var frees []func()
 	for _, s := range servers {
-		go func() { fillDisk(fillCtx, t, s.dir); fillDone <- struct{}{} }() // stops when fillCtx is canceled
+		frees = append(frees, proccluster.FillDisk(t, s.dir))
 	}
 	time.Sleep(6 * time.Second)
-	if status, body, err := servers[0].request("PUT", "/v1/kv/large", strings.Repeat("x", 500<<10)); err == nil && status == http.StatusOK {
-		t.Errorf("a write of 500 kB was acknowledged although all disks are full: %s", body)
+	if servers[0].Put("large", strings.Repeat("x", 500<<10)) == nil {
+		t.Error("a write of 500 kB was acknowledged although all disks are full")
 	}
-	stop()
-	for range servers {
-		<-fillDone
-	}
-	for _, s := range servers {
-		freeSpace(t, s.dir)
+	for i, s := range servers {
+		frees[i]()
 		s.restartIfExited(t)
 	}
 	start := time.Now()
@@ -116,9 +111,6 @@ func TestAllDisksFull(t *testing.T) {
 	case <-w.nextAck():
 		t.Logf("a write is accepted %s after space was freed", time.Since(start).Round(time.Millisecond))
 	case <-time.After(30 * time.Second):
-		for _, s := range servers {
-			t.Logf("%s: %s", s.name, s.log)
-		}
 		t.Error("no write was accepted within 30 s after space was freed")
 	}
 	cancel()
@@ -126,8 +118,8 @@ func TestAllDisksFull(t *testing.T) {
 	w.verify(t, servers)
 	reported := 0
 	for _, s := range servers {
-		s.kill()
-		if strings.Contains(s.allLogs(), noSpace) {
+		s.Kill()
+		if strings.Contains(s.Log(), noSpace) {
 			reported++
 		}
 	}

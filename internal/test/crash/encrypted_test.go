@@ -7,17 +7,16 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	mathrand "math/rand/v2"
-	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // TestEncryptedClusterLosesNoWrites runs three servers with encryption at rest, TLS and gossip encryption. In each of
@@ -47,16 +46,16 @@ func TestEncryptedClusterLosesNoWrites(t *testing.T) {
 			victim.addKey(t)
 		}
 		go func() { // returns at the latest when the server is killed
-			_, _, _ = victim.request("PUT", "/v1/agent/at-rest/rotate", "")
+			_ = victim.Call("PUT", "/v1/agent/at-rest/rotate", nil, nil)
 			close(rotated)
 		}()
 		time.Sleep(time.Duration(random.IntN(600)) * time.Millisecond)
-		victim.kill()
+		victim.Kill()
 		<-rotated
 		damage := victim.maybeTearTail(t, random)
-		victim.start(t)
-		if _, err := victim.waitReady(time.Now()); err != nil {
-			t.Fatalf("round %d, log %s: %s did not recover: %v", round, damage, victim.name, err)
+		proccluster.Must(t, victim.Start())
+		if err := victim.waitWritable(); err != nil {
+			t.Fatalf("round %d, log %s: %s did not recover: %v", round, damage, victim.Name, err)
 		}
 		if round%5 == 4 {
 			w.verify(t, servers)
@@ -64,7 +63,7 @@ func TestEncryptedClusterLosesNoWrites(t *testing.T) {
 		if t.Failed() {
 			t.Fatalf("round %d, log %s, has failed with CRASH_SEED=%d", round, damage, seed)
 		}
-		t.Logf("round %d: %s killed, log %s", round, victim.name, damage)
+		t.Logf("round %d: %s killed, log %s", round, victim.Name, damage)
 	}
 	cancel()
 	<-done
@@ -73,7 +72,7 @@ func TestEncryptedClusterLosesNoWrites(t *testing.T) {
 		s.removeOldKeys(t)
 	}
 	for _, s := range servers {
-		s.kill()
+		s.Kill()
 	}
 	servers.start(t)
 	w.verify(t, servers)
@@ -88,35 +87,22 @@ func enableEncryption(t *testing.T, servers cluster) (gossipKey string) {
 	t.Helper()
 	dir := t.TempDir()
 	runTLS := func(args ...string) {
-		cmd := exec.Command(absBinaryPath(t), append([]string{"tls"}, args...)...)
-		cmd.Dir = dir
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("lictor %s: %v: %s", strings.Join(cmd.Args[1:], " "), err, out)
-		}
+		_, err := proccluster.Command{Path: proccluster.Binary(), Args: append([]string{"tls"}, args...), Dir: dir}.Run()
+		proccluster.Must(t, err)
 	}
 	runTLS("ca", "create")
 	gossipKey = newKey()
 	for i, s := range servers {
 		runTLS("cert", "create", "-server", "-dc=dc1")
 		leaf := filepath.Join(dir, fmt.Sprintf("dc1-server-consul-%d", i))
-		s.extraConfig = map[string]any{"encrypt": gossipKey, "tls": map[string]any{
+		s.Set(map[string]any{"encrypt": gossipKey, "tls": map[string]any{
 			"defaults":     map[string]any{"ca_file": filepath.Join(dir, "consul-agent-ca.pem"), "cert_file": leaf + ".pem", "key_file": leaf + "-key.pem", "verify_incoming": true, "verify_outgoing": true},
 			"internal_rpc": map[string]any{"verify_server_hostname": true},
-		}}
-		s.keyFile = filepath.Join(s.dir, "keys")
+		}})
+		s.useKeyFile(filepath.Join(s.dir, "keys"))
 		writeFile(t, s.keyFile, []byte(newKey()+"\n"))
 	}
 	return gossipKey
-}
-
-// absBinaryPath returns the absolute path of the binary under test.
-func absBinaryPath(t *testing.T) string {
-	t.Helper()
-	path, err := filepath.Abs(binaryPath())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 func newKey() string {
@@ -136,21 +122,12 @@ func (servers cluster) rotateGossipKey(t *testing.T, old string) string {
 	t.Helper()
 	key := newKey()
 	for _, step := range [][2]string{{"POST", key}, {"PUT", key}, {"DELETE", old}} {
-		var status int
-		var body []byte
-		var err error
-		for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(100 * time.Millisecond) { // retry until all members respond
-			status, body, err = servers[0].request(step[0], "/v1/operator/keyring", fmt.Sprintf(`{"Key": %q}`, step[1]))
-			if err == nil && status == http.StatusOK {
-				break
-			}
-		}
-		if err != nil || status != http.StatusOK {
-			t.Fatalf("%s /v1/operator/keyring: %d %s, %v", step[0], status, body, err)
-		}
+		proccluster.Must(t, proccluster.Poll(time.Minute, func() error { // until all members respond
+			return servers[0].Call(step[0], "/v1/operator/keyring", map[string]string{"Key": step[1]}, nil)
+		}))
 	}
 	for _, s := range servers {
-		s.extraConfig["encrypt"] = key
+		s.Settings["encrypt"] = key
 	}
 	return key
 }
@@ -159,7 +136,7 @@ func (servers cluster) rotateGossipKey(t *testing.T, old string) string {
 // did.
 func (s *server) maybeTearTail(t *testing.T, random *mathrand.Rand) string {
 	t.Helper()
-	names := segmentFiles(t, filepath.Join(s.dir, "data"))
+	names := segmentFiles(t, s.dataDir())
 	name := names[len(names)-1]
 	content := readFile(t, name)
 	batches := parseBatches(content)
@@ -172,21 +149,18 @@ func (s *server) maybeTearTail(t *testing.T, random *mathrand.Rand) string {
 // removeOldKeys re-encrypts the server's data with its newest key and removes the other keys from the key file.
 func (s *server) removeOldKeys(t *testing.T) {
 	t.Helper()
-	if status, body, err := s.request("PUT", "/v1/agent/at-rest/rotate", ""); err != nil || status != http.StatusOK {
-		t.Fatalf("%s: rotate: %d %s, %v", s.name, status, body, err)
-	}
+	proccluster.Must(t, s.Call("PUT", "/v1/agent/at-rest/rotate", nil, nil))
 	var report struct {
 		Done   bool
 		Under  []struct{ Key string }
 		Unused []string
 	}
-	status, body, err := s.request("GET", "/v1/agent/at-rest", "")
-	if err != nil || status != http.StatusOK || json.Unmarshal(body, &report) != nil || !report.Done || len(report.Under) != 1 {
-		t.Fatalf("%s: re-encryption with the newest key is incomplete: %d %s, %v", s.name, status, body, err)
+	if err := s.Call("GET", "/v1/agent/at-rest", nil, &report); err != nil || !report.Done || len(report.Under) != 1 {
+		t.Fatalf("%s: re-encryption with the newest key is incomplete: %+v, %v", s.Name, report, err)
 	}
 	keys := strings.Fields(string(readFile(t, s.keyFile)))
 	if len(report.Unused) != len(keys)-1 {
-		t.Errorf("%s: want all but one of %d keys unused, got %v", s.name, len(keys), report.Unused)
+		t.Errorf("%s: want all but one of %d keys unused, got %v", s.Name, len(keys), report.Unused)
 	}
 	writeFile(t, s.keyFile, []byte(keys[0]+"\n"))
 }
@@ -195,7 +169,7 @@ func (s *server) removeOldKeys(t *testing.T) {
 func (s *server) checkNoPlaintext(t *testing.T, text string) {
 	t.Helper()
 	scanned := 0
-	err := filepath.WalkDir(filepath.Join(s.dir, "data"), func(path string, e fs.DirEntry, err error) error {
+	err := filepath.WalkDir(s.dataDir(), func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return nil // the running server may have removed the file
 		}
@@ -204,11 +178,11 @@ func (s *server) checkNoPlaintext(t *testing.T, text string) {
 			return nil
 		}
 		if scanned++; bytes.Contains(content, []byte(text)) {
-			t.Errorf("%s: found plaintext %q in %s", s.name, text, path)
+			t.Errorf("%s: found plaintext %q in %s", s.Name, text, path)
 		}
 		return nil
 	})
 	if err != nil || scanned == 0 {
-		t.Errorf("%s: %d files: %v", s.name, scanned, err)
+		t.Errorf("%s: %d files: %v", s.Name, scanned, err)
 	}
 }

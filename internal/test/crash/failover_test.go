@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // maxFailover limits the median time from killing the leader to the next accepted write. Each failover that takes longer than
@@ -30,12 +32,12 @@ func TestLeaderKillsLoseNoWrites(t *testing.T) {
 	for round := range int(envUint(t, "CRASH_LEADERS", 200)) {
 		time.Sleep(time.Duration(100+random.IntN(500)) * time.Millisecond)
 		leader := servers.leader(t)
-		leader.kill()
+		leader.Kill()
 		killed := time.Now()
 		times = append(times, w.waitForFailover(t, round, leader, killed))
-		leader.start(t)
-		if _, err := leader.waitReady(time.Now()); err != nil {
-			t.Fatalf("round %d: %s did not recover: %v", round, leader.name, err)
+		proccluster.Must(t, leader.Start())
+		if err := leader.waitWritable(); err != nil {
+			t.Fatalf("round %d: %s did not recover: %v", round, leader.Name, err)
 		}
 		if round%20 == 19 {
 			w.verify(t, servers)
@@ -63,13 +65,12 @@ func (w *workload) waitForFailover(t *testing.T, round int, leader *server, kill
 	case a := <-w.nextAck():
 		elapsed := a.end.Sub(killed)
 		if elapsed > slowFailover {
-			t.Logf("round %d: the next write is accepted %s after %s was killed", round, elapsed.Round(time.Millisecond), leader.name)
+			t.Logf("round %d: the next write is accepted %s after %s was killed", round, elapsed.Round(time.Millisecond), leader.Name)
 			w.dumpLogs(t)
 		}
 		return elapsed
 	case <-time.After(30 * time.Second):
-		w.dumpLogs(t)
-		t.Fatalf("round %d: no write is accepted for 30 s after %s was killed", round, leader.name)
+		t.Fatalf("round %d: no write is accepted for 30 s after %s was killed", round, leader.Name)
 		return 0
 	}
 }
@@ -78,6 +79,6 @@ func (w *workload) waitForFailover(t *testing.T, round int, leader *server, kill
 func (w *workload) dumpLogs(t *testing.T) {
 	t.Helper()
 	for _, s := range w.servers {
-		t.Logf("%s: %s", s.name, s.log)
+		t.Logf("%s: %s", s.Name, s.LatestLog())
 	}
 }

@@ -5,11 +5,12 @@ package crash
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // The benchmarks in this file measure one operation each, whatever b.N is: see `make memory-bench`.
@@ -81,7 +82,7 @@ func BenchmarkMemoryOfFollower(b *testing.B) {
 	}
 	var sender memoryUse
 	receiver := follower.measure(b, func() {
-		follower.kill()
+		follower.Kill()
 		leader.writeLargeLog(b)
 		sender = leader.measure(b, func() { follower.restart(b) })
 	})
@@ -93,13 +94,13 @@ func BenchmarkMemoryOfFollower(b *testing.B) {
 
 // configureForMemory selects the default Raft settings, under which these benchmarks cause no automatic snapshot.
 func (s *server) configureForMemory(backend string) {
-	s.debug, s.client.Timeout = true, 5*time.Minute
-	s.extraConfig = map[string]any{"raft_logstore": map[string]any{"backend": backend}, "raft_snapshot_threshold": 16384,
-		"raft_snapshot_interval": "30s", "raft_trailing_logs": 10240, "performance": map[string]any{"raft_multiplier": 5}}
+	s.HTTP.Timeout = 5 * time.Minute
+	s.Set(map[string]any{"enable_debug": true, "raft_logstore": map[string]any{"backend": backend}, "raft_snapshot_threshold": 16384,
+		"raft_snapshot_interval": "30s", "raft_trailing_logs": 10240, "performance": map[string]any{"raft_multiplier": 5}})
 }
 
 func startForMemory(b *testing.B, backend string) *server {
-	s := newServer(b)
+	s := newServer(b, "server", b.TempDir())
 	s.configureForMemory(backend)
 	cluster{s}.start(b)
 	return s
@@ -120,8 +121,8 @@ func (s *server) measureDelete(b *testing.B, remove func()) {
 	replay := s.measure(b, func() { s.restart(b) })
 	replay.before = use.before
 	replay.check(b, "replay of the delete", replay.limit())
-	if status, _, err := s.request("GET", "/v1/kv/app/?keys&separator=/", ""); status != http.StatusNotFound {
-		b.Errorf("listing the deleted keys: %d, %v", status, err)
+	if err := s.Call("GET", "/v1/kv/app/?keys&separator=/", nil, nil); !notFound(err) {
+		b.Errorf("listing the deleted keys: got %v, want status 404", err)
 	}
 }
 
@@ -135,19 +136,13 @@ func (s *server) writeLargeLog(b *testing.B) {
 
 // restart kills and starts the server, and waits until it has applied the whole log. Only then does it pass the readiness check.
 func (s *server) restart(b *testing.B) {
-	s.kill()
-	s.start(b)
-	for start := time.Now(); time.Since(start) < s.client.Timeout; time.Sleep(50 * time.Millisecond) {
-		if status, _, _ := s.request("GET", "/v1/agent/ready", ""); status == http.StatusOK {
-			return
-		}
-	}
-	b.Fatalf("the server did not apply its log: %s", s.log)
+	proccluster.Must(b, s.Restart())
+	proccluster.Must(b, s.Await(s.HTTP.Timeout, func() error { return s.Call("GET", "/v1/agent/ready", nil, nil) }))
 }
 
 // watch sends a query and returns the index of its result. It may run in any goroutine.
 func (s *server) watch(b *testing.B, path string) string {
-	response, err := s.client.Get(fmt.Sprintf("http://127.0.0.1:%d%s", s.ports[0], path))
+	response, err := s.HTTP.Get(s.URL + path)
 	if err != nil {
 		b.Error(err)
 		return ""
@@ -161,7 +156,5 @@ func (s *server) watch(b *testing.B, path string) string {
 
 func (s *server) mustRequest(b *testing.B, method, path, body string) {
 	b.Helper()
-	if status, response, err := s.request(method, path, body); err != nil || status != http.StatusOK {
-		b.Fatalf("%s %s: %d %.200s, %v", method, path, status, response, err)
-	}
+	proccluster.Must(b, s.Call(method, path, body, nil))
 }

@@ -4,11 +4,12 @@ package crash
 
 import (
 	"fmt"
-	"net/http"
 	"os"
 	"regexp"
 	"strconv"
 	"testing"
+
+	"lictor/internal/test/proccluster"
 )
 
 // A memoryUse is a server's memory around one operation, in bytes. before and after are results of neededMemory.
@@ -35,7 +36,7 @@ func (u memoryUse) check(t testing.TB, operation string, limit int64) {
 func (s *server) measure(t testing.TB, fn func()) memoryUse {
 	t.Helper()
 	before := s.neededMemory(t)
-	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.cmd.Process.Pid), []byte("5"), 0); err != nil { // resets VmHWM
+	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.PID()), []byte("5"), 0); err != nil { // resets VmHWM
 		t.Fatal(err)
 	}
 	fn()
@@ -44,7 +45,7 @@ func (s *server) measure(t testing.TB, fn func()) memoryUse {
 }
 
 // neededMemory collects garbage and returns the resident memory without the free heap that Go has yet to return to the kernel. The
-// server needs debug.
+// server needs enable_debug.
 func (s *server) neededMemory(t testing.TB) int64 {
 	t.Helper()
 	for {
@@ -63,19 +64,16 @@ func (s *server) liveHeap(t testing.TB) int64 {
 	return numberAfter(t, s.heapProfile(t), "# HeapAlloc =")
 }
 
-func (s *server) heapProfile(t testing.TB) []byte {
+func (s *server) heapProfile(t testing.TB) (profile []byte) {
 	t.Helper()
-	status, profile, err := s.request("GET", "/debug/pprof/heap?gc=1&debug=1", "")
-	if err != nil || status != http.StatusOK {
-		t.Fatalf("heap profile: %d, %v", status, err)
-	}
+	proccluster.Must(t, s.Call("GET", "/debug/pprof/heap?gc=1&debug=1", nil, &profile))
 	return profile
 }
 
 // processStatus returns a size in /proc/PID/status, in bytes.
 func (s *server) processStatus(t testing.TB, field string) int64 {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.PID()))
 	if err != nil {
 		t.Fatal(err)
 	}

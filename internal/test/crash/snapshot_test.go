@@ -24,8 +24,8 @@ const million = 1_000_000
 // TestMillionKeys checks peak memory during snapshot operations. It imports a Consul snapshot of a million keys, saves a snapshot,
 // and then restores both snapshots over the existing data.
 func TestMillionKeys(t *testing.T) {
-	s := newServer(t)
-	s.debug, s.client.Timeout = true, 5*time.Minute
+	s := newServer(t, "server", t.TempDir())
+	s.Settings["enable_debug"], s.HTTP.Timeout = true, 5*time.Minute
 	cluster{s}.start(t)
 	consulPath, lictorPath := writeConsulSnapshot(t, million, 100), filepath.Join(t.TempDir(), "ours.snap")
 	imported := s.measure(t, func() { s.restore(t, consulPath) })
@@ -66,11 +66,11 @@ func (s *server) restore(t testing.TB, name string) {
 
 func (s *server) snapshotRequest(t testing.TB, method string, body io.Reader, dst io.Writer) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), method, fmt.Sprintf("http://127.0.0.1:%d/v1/snapshot", s.ports[0]), body)
+	req, err := http.NewRequestWithContext(t.Context(), method, s.URL+"/v1/snapshot", body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	res, err := s.client.Do(req)
+	res, err := s.HTTP.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}

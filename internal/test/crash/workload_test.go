@@ -4,14 +4,15 @@ package crash
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // A workload writes through randomly chosen servers and records which writes were acknowledged. Each writer increments a counter in
@@ -70,9 +71,9 @@ func (w *workload) incrementUntilFailure(ctx context.Context, c *counter) {
 		w.sent++
 		w.mu.Unlock()
 		a := ack{start: time.Now()}
-		status, body, err := s.request("PUT", "/v1/kv/"+c.key, fmt.Sprintf("%d %s", n, strings.Repeat("x", rand.IntN(1500))))
+		r, err := s.Do(context.Background(), "PUT", "/v1/kv/"+c.key, fmt.Sprintf("%d %s", n, strings.Repeat("x", rand.IntN(1500))))
 		a.end = time.Now()
-		if err != nil || status != http.StatusOK || strings.TrimSpace(string(body)) != "true" {
+		if err != nil || strings.TrimSpace(r.Body) != "true" {
 			time.Sleep(2 * time.Millisecond)
 			return
 		}
@@ -114,46 +115,33 @@ func (w *workload) verify(t *testing.T, servers cluster) {
 	}
 	w.mu.Unlock()
 	for _, s := range servers {
-		var mismatches []string
-		for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-			if mismatches = w.compare(s.readCounters(), minValues); len(mismatches) == 0 || time.Since(start) > catchUpTimeout {
-				break
-			}
-		}
-		for _, text := range mismatches {
-			t.Errorf("%s: %s", s.name, text)
-		}
-		if len(mismatches) > 0 {
-			for _, other := range w.servers {
-				t.Logf("%s: %s", other.name, other.log)
-			}
+		err := proccluster.Poll(catchUpTimeout, func() error { return w.compare(s.readCounters(), minValues) })
+		if err != nil {
+			t.Errorf("%s: %v", s.Name, err)
 		}
 	}
 }
 
-// compare describes each counter whose value is below the acknowledged one or above the last one sent.
-func (w *workload) compare(found map[string]int, minValues map[*counter]int) (mismatches []string) {
+// compare reports each counter whose value is below the acknowledged one or above the last one sent.
+func (w *workload) compare(found map[string]int, minValues map[*counter]int) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	var mismatches []error
 	for c, acked := range minValues {
 		if n := found[c.key]; n < acked || n > c.sent {
-			mismatches = append(mismatches, fmt.Sprintf("%s is at %d, but %d was acknowledged and %d was sent last", c.key, n, acked, c.sent))
+			mismatches = append(mismatches, fmt.Errorf("%s is at %d, but %d was acknowledged and %d was sent last", c.key, n, acked, c.sent))
 		}
 	}
-	return mismatches
+	return errors.Join(mismatches...)
 }
 
 // readCounters returns all counters from a stale read of the server, or nil if the read fails.
 func (s *server) readCounters() map[string]int {
-	status, body, err := s.request("GET", "/v1/kv/page/?recurse&stale", "")
-	if err != nil || status != http.StatusOK {
-		return nil
-	}
 	var entries []struct {
 		Key   string
 		Value []byte
 	}
-	if json.Unmarshal(body, &entries) != nil {
+	if s.Call("GET", "/v1/kv/page/?recurse&stale", nil, &entries) != nil {
 		return nil
 	}
 	found := map[string]int{}
