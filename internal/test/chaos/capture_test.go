@@ -4,17 +4,19 @@ package chaos
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"lictor/internal/test/proccluster"
 )
 
 // TestNetworkCapture checks that a cluster configured by `lictor init` sends no data, tokens or node names in plaintext.
@@ -25,10 +27,7 @@ func TestNetworkCapture(t *testing.T) {
 		t.Fatal("failed to send the plaintext control packet")
 	}
 	for _, a := range c.agents {
-		if err := a.start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(a.kill)
+		proccluster.Must(t, a.Start())
 	}
 	c.bootstrap(t)
 	secrets := []string{c.token}
@@ -64,11 +63,6 @@ func TestNetworkCapture(t *testing.T) {
 			t.Errorf("%q was sent in plaintext: %q", word, traffic[max(0, i-40):min(len(traffic), i+40)])
 		}
 	}
-	for _, a := range c.agents {
-		for _, text := range a.unexpectedExits() {
-			t.Error(text)
-		}
-	}
 }
 
 // secureNodeNames are the names that `lictor init` gives to three servers and a client agent.
@@ -94,18 +88,16 @@ func newSecureCluster(t *testing.T) *secureCluster {
 			args = append(args, "-address="+c.hosts[i].address)
 		}
 	}
-	mustRun(t, lictor(), append([]string{"init"}, args...)...)
+	proccluster.Run(t, proccluster.Binary(), append([]string{"init"}, args...)...)
 	for i, name := range secureNodeNames {
 		configDir := filepath.Join(c.files, name)
-		a := &agent{host: c.hosts[i], configFile: filepath.Join(configDir, "lictor.hcl"), log: filepath.Join(c.dir, name+".log")}
-		text, err := os.ReadFile(a.configFile)
-		if err != nil {
-			t.Fatal(err)
-		}
-		config := strings.NewReplacer("/CONFIG", configDir, "/DATA", filepath.Join(c.dir, name)).Replace(string(text))
-		if err := os.WriteFile(a.configFile, []byte(config), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		configFile := filepath.Join(configDir, "lictor.hcl")
+		text, err := os.ReadFile(configFile)
+		proccluster.Must(t, err)
+		a := newHostAgent(t, c.hosts[i], c.dir)
+		a.Name, a.Settings, a.Flags = name, nil, []string{"-config-file=" + configFile}
+		config := strings.NewReplacer("/CONFIG", configDir, "/DATA", filepath.Join(a.WorkDir, "data")).Replace(string(text))
+		proccluster.Must(t, os.WriteFile(configFile, []byte(config), 0o600))
 		c.agents = append(c.agents, a)
 	}
 	return c
@@ -159,9 +151,9 @@ func (c *secureCluster) lictor(t *testing.T, host int, args ...string) string {
 }
 
 func (c *secureCluster) runCLI(host int, args ...string) (string, error) {
-	cmd := exec.Command("ip", append([]string{"netns", "exec", c.hosts[host].namespace, lictor()}, args...)...)
+	cmd := c.agents[host].CLI(args...).Cmd(context.Background())
 	certDir := filepath.Join(c.files, "cli")
-	cmd.Env = append(os.Environ(), "CONSUL_HTTP_ADDR=https://127.0.0.1:8501", "CONSUL_CACERT="+filepath.Join(certDir, "ca.pem"),
+	cmd.Env = proccluster.Environ("CONSUL_HTTP_ADDR=https://127.0.0.1:8501", "CONSUL_CACERT="+filepath.Join(certDir, "ca.pem"),
 		"CONSUL_CLIENT_CERT="+filepath.Join(certDir, "cli.pem"), "CONSUL_CLIENT_KEY="+filepath.Join(certDir, "cli-key.pem"), "CONSUL_HTTP_TOKEN="+c.token)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -175,18 +167,12 @@ func (c *secureCluster) runCLI(host int, args ...string) (string, error) {
 // bootstrap waits for a leader and bootstraps the ACL system.
 func (c *secureCluster) bootstrap(t *testing.T) {
 	t.Helper()
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(50 * time.Millisecond) {
-		out, err := c.runCLI(0, "acl", "bootstrap", "-format=json")
-		if err == nil {
-			var first struct{ SecretID string }
-			if err := json.Unmarshal([]byte(out), &first); err != nil {
-				t.Fatal(err)
-			}
-			c.token = first.SecretID
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatal(err)
-		}
-	}
+	var out string
+	proccluster.Must(t, proccluster.Poll(30*time.Second, func() (err error) {
+		out, err = c.runCLI(0, "acl", "bootstrap", "-format=json")
+		return err
+	}))
+	var first struct{ SecretID string }
+	proccluster.Must(t, json.Unmarshal([]byte(out), &first))
+	c.token = first.SecretID
 }

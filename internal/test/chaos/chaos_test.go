@@ -94,9 +94,6 @@ func TestChaos(t *testing.T) {
 			t.Errorf("%s: %s", d.Description, d.Error)
 		}
 	}
-	for _, text := range append(c.unexpectedExits(), c.crashLogLines()...) {
-		t.Error(text)
-	}
 }
 
 // report checks a history and saves it in dir, along with the injected faults and a visualization of each linearizability

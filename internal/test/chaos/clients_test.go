@@ -115,10 +115,10 @@ func (c *client) value() string {
 
 // do performs an operation at an agent and appends it to the client's history.
 func (c *client) do(httpClient *http.Client, a *agent, o op) {
-	o.Client, o.Agent, o.Process, o.Call = c.id, a.name, a.generation(), c.elapsed()
+	o.Client, o.Agent, o.Process, o.Call = c.id, a.name, a.Starts(), c.elapsed()
 	resp, body, err := sendOp(httpClient, a, &o)
 	o.Return = c.elapsed()
-	if a.generation() != o.Process {
+	if a.Starts() != o.Process {
 		o.Process = 0 // the agent restarted, so either process may have responded
 	}
 	classify(&o, resp, body, err)
@@ -140,7 +140,7 @@ func sendOp(httpClient *http.Client, a *agent, o *op) (*http.Response, []byte, e
 	case o.Mode != defaultMode:
 		query = "?" + o.Mode
 	}
-	r, err := http.NewRequest(method, a.url()+"/v1/kv/"+o.Key+query, strings.NewReader(o.Value))
+	r, err := http.NewRequest(method, a.URL+"/v1/kv/"+o.Key+query, strings.NewReader(o.Value))
 	if err != nil {
 		return nil, nil, err
 	}

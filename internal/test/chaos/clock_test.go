@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // A clock is one host's wall clock, which can be skewed while processes run. The kernel shares its wall clock among namespaces and
@@ -135,14 +137,14 @@ func (c *clock) set(t *testing.T, skew time.Duration) {
 	}
 }
 
-// command returns a command that runs the binary with this clock.
-func (c *clock) command(args ...string) *exec.Cmd {
-	cmd := exec.Command(c.program, args...)
-	cmd.Env = append(os.Environ(), c.env())
-	return cmd
+// run runs the binary in dir with this clock.
+func (c *clock) run(t *testing.T, dir string, args ...string) {
+	t.Helper()
+	_, err := proccluster.Command{Path: c.program, Args: args, Env: c.environ(), Dir: dir}.Run()
+	proccluster.Must(t, err)
 }
 
-func (c *clock) env() string { return clockEnv + "=" + c.file }
+func (c *clock) environ() []string { return proccluster.Environ(clockEnv + "=" + c.file) }
 
 // TestNetworkClock checks that the skewable binary applies the clock's current skew.
 func TestNetworkClock(t *testing.T) {
@@ -150,11 +152,7 @@ func TestNetworkClock(t *testing.T) {
 	for _, skew := range []time.Duration{0, 30 * time.Hour, -30 * time.Hour} {
 		c.set(t, skew)
 		dir := t.TempDir()
-		cmd := c.command("tls", "ca", "create")
-		cmd.Dir = dir
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
+		c.run(t, dir, "tls", "ca", "create")
 		notBefore := readCert(t, filepath.Join(dir, "consul-agent-ca.pem")).NotBefore
 		if off := time.Until(notBefore) - skew; off > 0 || off < -3*time.Minute {
 			t.Errorf("new certificate has NotBefore %s, which is %s off the skew of %s", notBefore, off, skew)

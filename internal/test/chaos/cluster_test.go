@@ -3,15 +3,14 @@
 package chaos
 
 import (
-	"encoding/json"
+	"cmp"
+	"context"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // A cluster is three servers and a client agent.
@@ -36,9 +35,6 @@ type clusterOptions struct {
 
 func startCluster(t *testing.T, dir string, options clusterOptions) *cluster {
 	t.Helper()
-	if _, err := os.Stat(lictor()); err != nil {
-		t.Fatalf("run make build first: %v", err)
-	}
 	n := newNetwork(t)
 	c := &cluster{network: n, dir: dir, http: n.http(2 * time.Second)}
 	var hosts []*host
@@ -54,21 +50,21 @@ func startCluster(t *testing.T, dir string, options clusterOptions) *cluster {
 		if i < options.proxied {
 			p = newProxy(t, h, config)
 		}
-		server := newAgent(t, h, dir, config)
+		server := c.newAgent(t, h, config)
 		server.proxy = p
 		c.servers = append(c.servers, server)
 	}
-	c.client = newAgent(t, n.addHost(t, "c1"), dir, map[string]any{"retry_join": join})
-	for _, a := range c.all() {
-		if err := a.start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(a.kill)
-	}
-	if err := c.ready(30 * time.Second); err != nil {
-		t.Fatal(err)
-	}
+	c.client = c.newAgent(t, n.addHost(t, "c1"), map[string]any{"retry_join": join})
+	c.start(t)
+	proccluster.Must(t, c.ready(30*time.Second))
 	return c
+}
+
+func (c *cluster) start(t *testing.T) {
+	t.Helper()
+	for _, a := range c.all() {
+		proccluster.Must(t, a.Start())
+	}
 }
 
 func (c *cluster) all() []*agent { return append(c.servers[:len(c.servers):len(c.servers)], c.client) }
@@ -77,75 +73,37 @@ func (c *cluster) all() []*agent { return append(c.servers[:len(c.servers):len(c
 func (c *cluster) ready(timeout time.Duration) error {
 	end := time.Now().Add(timeout)
 	for _, a := range c.all() {
-		for {
-			status, body, err := c.call("PUT", a.url()+"/v1/kv/ready", "1")
-			if err == nil && status == http.StatusOK {
-				break
-			}
-			if time.Now().After(end) {
-				return fmt.Errorf("%s accepted no write within %s: %d %s %w", a.name, timeout, status, body, err)
-			}
-			time.Sleep(20 * time.Millisecond)
+		if err := a.Await(time.Until(end), func() error { return a.Put("ready", "1") }); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (c *cluster) call(method, url, body string) (int, []byte, error) {
-	r, err := http.NewRequest(method, url, strings.NewReader(body))
-	if err != nil {
-		return 0, nil, err
-	}
-	resp, err := c.http.Do(r)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(resp.Body)
-	return resp.StatusCode, b, err
-}
-
-// leader returns the first server that reports itself as the leader, or nil if none does.
+// leader returns the first server that reports itself as the leader, or nil if none does. It does not wait long for a paused server.
 func (c *cluster) leader() *agent {
-	quick := *c.http
-	quick.Timeout = 200 * time.Millisecond
 	for _, a := range c.servers {
-		resp, err := quick.Get(a.url() + "/v1/agent/self")
-		if err != nil {
-			continue
-		}
-		var self struct {
-			Stats struct{ Consul map[string]string }
-		}
-		err = json.NewDecoder(resp.Body).Decode(&self)
-		_ = resp.Body.Close()
-		if err == nil && self.Stats.Consul["leader"] == "true" {
+		ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
+		leader, _ := a.stat(ctx, "consul", "leader")
+		cancel()
+		if leader == "true" {
 			return a
 		}
 	}
 	return nil
 }
 
-// unexpectedExits describes each agent process that exited without being killed by the test.
-func (c *cluster) unexpectedExits() (all []string) {
-	for _, a := range c.all() {
-		all = append(all, a.unexpectedExits()...)
+// within fails the test unless condition returns nil within limit, and logs the time taken.
+func within(t *testing.T, description string, limit time.Duration, condition func() error) {
+	t.Helper()
+	start := time.Now()
+	var last error
+	if err := proccluster.Poll(limit, func() error {
+		err := condition()
+		last = cmp.Or(err, last)
+		return err
+	}); err != nil {
+		t.Fatalf("waiting until %s: %v", description, err)
 	}
-	return all
-}
-
-// crashLogLines returns the log lines that indicate a panic, a data race or a stack dump.
-func (c *cluster) crashLogLines() (all []string) {
-	for _, a := range c.all() {
-		content, err := os.ReadFile(a.log)
-		if err != nil {
-			all = append(all, err.Error())
-		}
-		for line := range strings.Lines(string(content)) {
-			if strings.Contains(line, "panic") || strings.Contains(line, "DATA RACE") || strings.Contains(line, "goroutine 1 [") {
-				all = append(all, filepath.Base(a.log)+": "+strings.TrimSpace(line))
-			}
-		}
-	}
-	return all
+	t.Logf("%s: after %s (last error: %v)", description, time.Since(start).Round(time.Millisecond), last)
 }

@@ -4,17 +4,16 @@ package chaos
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"runtime"
 	"strconv"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // TestBusyCores saturates every core for CHAOS_BUSY (for example 10m) while clients write. The leader must not change and no write
@@ -27,7 +26,7 @@ func TestBusyCores(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), envDuration(t, "CHAOS_BUSY", 0))
 	defer cancel()
 	for range runtime.NumCPU() {
-		spin(t)
+		proccluster.StartProcess(t, "busy loop", proccluster.Command{Path: "sh", Args: []string{"-c", "while :; do :; done"}})
 	}
 	leader, term := c.leader(), c.term(t)
 	if leader == nil {
@@ -38,9 +37,6 @@ func TestBusyCores(t *testing.T) {
 	t.Logf("%d writes, %d failed, the longest took %s; elections: %d", written, failed, longest.Round(time.Millisecond), finalTerm-term)
 	if finalLeader != leader || finalTerm != term || failed > 0 {
 		t.Errorf("want a stable leader and no failed writes: %s led term %d, the term is now %d, %d writes failed", leader.name, term, finalTerm, failed)
-	}
-	for _, text := range append(c.unexpectedExits(), c.crashLogLines()...) {
-		t.Error(text)
 	}
 }
 
@@ -71,36 +67,12 @@ func (c *cluster) writeLoad(ctx context.Context) (written, failed int, longest t
 	return written, failed, longest
 }
 
-// spin keeps a core busy until the test ends.
-func spin(t *testing.T) {
-	t.Helper()
-	cmd := exec.Command("sh", "-c", "while :; do :; done")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-}
-
 // term returns the first server's Raft term.
 func (c *cluster) term(t *testing.T) int {
 	t.Helper()
-	var self struct {
-		Stats struct{ Raft map[string]string }
-	}
-	_, body, err := c.call("GET", c.servers[0].url()+"/v1/agent/self", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := json.Unmarshal(body, &self); err != nil {
-		t.Fatal(err)
-	}
-	term, err := strconv.Atoi(self.Stats.Raft["term"])
-	if err != nil {
-		t.Fatal(err)
-	}
+	text, err := c.servers[0].stat(t.Context(), "raft", "term")
+	proccluster.Must(t, err)
+	term, err := strconv.Atoi(text)
+	proccluster.Must(t, err)
 	return term
 }

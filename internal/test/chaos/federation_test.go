@@ -5,18 +5,17 @@ package chaos
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // A federation is a set of datacenters joined by a simulated WAN. Each has one server and one client agent.
@@ -36,9 +35,6 @@ type site struct {
 // newFederation starts count datacenters joined by identical links, and waits until every agent accepts a local write.
 func newFederation(t *testing.T, count int, l link) *federation {
 	t.Helper()
-	if _, err := os.Stat(lictor()); err != nil {
-		t.Fatalf("run make build first: %v", err)
-	}
 	n, dir := newNetwork(t), workDir(t, "federation")
 	f := &federation{cluster: &cluster{network: n, dir: dir, http: n.http(30 * time.Second)}}
 	var hosts [][]*host
@@ -58,17 +54,12 @@ func newFederation(t *testing.T, count int, l link) *federation {
 		server := map[string]any{"datacenter": s.name, "server": true, "bootstrap": true, "retry_join_wan": wanAddrs,
 			"retry_interval_wan": "500ms", "ports": ports(8302)}
 		client := map[string]any{"datacenter": s.name, "retry_join": []string{h[0].address}, "ports": ports(-1)}
-		s.server, s.client = newAgent(t, h[0], dir, server), newAgent(t, h[1], dir, client)
+		s.server, s.client = f.newAgent(t, h[0], server), f.newAgent(t, h[1], client)
 		wanAddrs = append(wanAddrs, h[0].address)
 		f.sites, f.servers = append(f.sites, s), append(f.servers, s.server, s.client)
 	}
 	f.cluster.client, f.servers = f.servers[len(f.servers)-1], f.servers[:len(f.servers)-1]
-	for _, a := range f.all() {
-		if err := a.start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(a.kill)
-	}
+	f.start(t)
 	f.startedAt = time.Now()
 	if err := f.ready(60 * time.Second); err != nil {
 		t.Fatal(err)
@@ -90,9 +81,6 @@ func TestFederation(t *testing.T) {
 			if count > 2 {
 				f.checkSnapshots(t)
 			}
-			for _, text := range append(f.unexpectedExits(), f.crashLogLines()...) {
-				t.Error(text)
-			}
 		})
 	}
 }
@@ -100,10 +88,10 @@ func TestFederation(t *testing.T) {
 // converge waits until every server sees all others in the WAN pool and every agent reaches every datacenter.
 func (f *federation) converge(t *testing.T) {
 	t.Helper()
-	f.await(t, "the servers know each other", time.Minute, func() error {
+	within(t, "the servers know each other", time.Minute, func() error {
 		for _, s := range f.sites {
 			var members []struct{ Status int }
-			if err := f.get(s.server, "/v1/agent/members?wan=1", &members); err != nil {
+			if err := s.server.get("/v1/agent/members?wan=1", &members); err != nil {
 				return err
 			}
 			members = slices.DeleteFunc(members, func(m struct{ Status int }) bool { return m.Status != 1 })
@@ -114,10 +102,10 @@ func (f *federation) converge(t *testing.T) {
 		return nil
 	})
 	t.Logf("%d datacenters: each server knows all others %s after the last start", len(f.sites), time.Since(f.startedAt).Round(time.Millisecond))
-	f.await(t, "each agent reaches each datacenter", time.Minute, func() error {
+	within(t, "each agent reaches each datacenter", time.Minute, func() error {
 		for _, a := range f.all() {
 			for _, s := range f.sites {
-				if err := f.get(a, "/v1/status/leader?dc="+s.name, new(string)); err != nil {
+				if err := a.get("/v1/status/leader?dc="+s.name, new(string)); err != nil {
 					return err
 				}
 			}
@@ -134,9 +122,9 @@ const comparedQuantile = 0.1
 // checkLatency compares the latency of forwarded requests with the link's round-trip time.
 func (f *federation) checkLatency(t *testing.T) {
 	t.Helper()
-	f.put(t, f.sites[0].server, "near")
+	proccluster.Must(t, f.sites[0].server.Put("near", "v"))
 	for _, s := range f.sites[1:] {
-		f.put(t, s.server, "far")
+		proccluster.Must(t, s.server.Put("far", "v"))
 	}
 	link := f.roundTrips(t, f.sites[0].server.host, f.sites[1].server.host, 100)
 	t.Logf("%-34s %s", "round trip of the link", percentiles(link))
@@ -158,31 +146,25 @@ func (f *federation) checkFailover(t *testing.T) {
 	t.Helper()
 	for _, s := range f.sites[1:] {
 		body := `{"Name": "web", "Port": 80}`
-		if status, resp, err := f.call("PUT", s.client.url()+"/v1/agent/service/register", body); err != nil || status != http.StatusOK {
-			t.Fatal(status, string(resp), err)
-		}
+		proccluster.Must(t, s.client.Call("PUT", "/v1/agent/service/register", body, nil))
 	}
 	body := `{"Name": "near", "Service": {"Service": "web", "Failover": {"Datacenters": ["dc2", "dc3"]}}}`
-	if status, resp, err := f.call("POST", f.sites[0].server.url()+"/v1/query", body); err != nil || status != http.StatusOK {
-		t.Fatal(status, string(resp), err)
-	}
+	proccluster.Must(t, f.sites[0].server.Call("POST", "/v1/query", body, nil))
 	lost := f.sites[1]
 	f.awaitQueryResult(t, "a prepared query fails over", time.Minute, lost.client)
-	lost.server.kill()
-	lost.client.kill()
+	lost.server.Kill()
+	lost.client.Kill()
 	var next *agent
 	if len(f.sites) > 2 {
 		next = f.sites[2].client
 	}
 	f.awaitQueryResult(t, "the query stops using the failed datacenter", 2*probeInterval, next)
 	for _, a := range []*agent{lost.server, lost.client} {
-		if err := a.start(); err != nil {
-			t.Fatal(err)
-		}
+		proccluster.Must(t, a.Start())
 	}
-	f.await(t, "the datacenter is back", time.Minute, func() error {
+	within(t, "the datacenter is back", time.Minute, func() error {
 		var found []any
-		if err := f.get(lost.server, "/v1/health/service/web?passing", &found); err != nil || len(found) == 0 {
+		if err := lost.server.get("/v1/health/service/web?passing", &found); err != nil || len(found) == 0 {
 			return fmt.Errorf("%d instances: %v", len(found), err)
 		}
 		return nil
@@ -209,12 +191,12 @@ func (f *federation) awaitQueryResult(t *testing.T, desc string, timeout time.Du
 	if want != nil {
 		addresses = []string{want.address}
 	}
-	f.await(t, desc, timeout, func() error {
+	within(t, desc, timeout, func() error {
 		for _, a := range []*agent{f.sites[0].server, f.sites[0].client} {
 			var got struct {
 				Nodes []struct{ Node struct{ Address string } }
 			}
-			if err := f.get(a, "/v1/query/near/execute", &got); err != nil {
+			if err := a.get("/v1/query/near/execute", &got); err != nil {
 				return err
 			}
 			var httpAddrs []string
@@ -251,11 +233,11 @@ func (f *federation) checkLinkCut(t *testing.T) {
 	local := f.sites[0]
 	f.setCut(1, 2, true)
 	if len(f.sites) == 2 {
-		f.await(t, "a cut link is noticed", 2*probeInterval, func() error {
+		within(t, "a cut link is noticed", 2*probeInterval, func() error {
 			start := time.Now()
-			status, body, err := f.call("GET", local.client.url()+"/v1/kv/far?dc=dc2", "")
-			if err != nil || status != http.StatusInternalServerError || !strings.HasPrefix(string(body), "Remote DC has no server currently reachable") {
-				return fmt.Errorf("%d %s %w", status, body, err)
+			r, err := local.client.request("GET", "/v1/kv/far?dc=dc2", "")
+			if r.Status != http.StatusInternalServerError || !strings.HasPrefix(r.Body, "Remote DC has no server currently reachable") {
+				return fmt.Errorf("%d %s %w", r.Status, r.Body, err)
 			}
 			if took := time.Since(start); took > time.Second {
 				return fmt.Errorf("an error after %s", took)
@@ -263,7 +245,7 @@ func (f *federation) checkLinkCut(t *testing.T) {
 			return nil
 		})
 	} else {
-		f.await(t, "a request is relayed around the cut link", 2*probeInterval, func() error { return f.get(local.client, "/v1/kv/far?dc=dc2", new([]any)) })
+		within(t, "a request is relayed around the cut link", 2*probeInterval, func() error { return local.client.get("/v1/kv/far?dc=dc2", new([]any)) })
 		direct, relayed := f.roundTrips(t, local.server.host, f.sites[2].server.host, 50), f.latencies(t, local.client, "/v1/kv/far?dc=dc2", 50)
 		t.Logf("%-34s %s", "relayed read", percentiles(relayed))
 		if over := quantile(relayed, comparedQuantile) - 2*quantile(direct, comparedQuantile); over > 5*time.Millisecond {
@@ -273,9 +255,9 @@ func (f *federation) checkLinkCut(t *testing.T) {
 	localTimes := f.latencies(t, local.client, "/v1/kv/near", 50)
 	t.Logf("%-34s %s", "local read during the cut", percentiles(localTimes))
 	f.setCut(1, 2, false)
-	f.await(t, "the link is used again", 2*probeInterval, func() error {
+	within(t, "the link is used again", 2*probeInterval, func() error {
 		start := time.Now()
-		if err := f.get(local.client, "/v1/kv/far?dc=dc2", new([]any)); err != nil {
+		if err := local.client.get("/v1/kv/far?dc=dc2", new([]any)); err != nil {
 			return err
 		}
 		if took := time.Since(start); took > 120*time.Millisecond {
@@ -289,19 +271,14 @@ func (f *federation) checkLinkCut(t *testing.T) {
 func (f *federation) checkHang(t *testing.T) {
 	t.Helper()
 	local, stopped := f.sites[0], f.sites[1]
-	signal := func(s syscall.Signal) {
-		for _, a := range []*agent{stopped.server, stopped.client} {
-			if err := a.signal(s); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	signal(syscall.SIGSTOP)
-	defer signal(syscall.SIGCONT)
+	proccluster.Must(t, errors.Join(stopped.server.Freeze(), stopped.client.Freeze()))
 	done := make(chan error, 100) // results of requests blocked on the paused datacenter
 	for i := range cap(done) {
 		go func() {
-			_, _, err := f.call("GET", fmt.Sprintf("%s/v1/kv/far%d?dc=dc2", local.client.url(), i), "")
+			r, err := local.client.request("GET", fmt.Sprintf("/v1/kv/far%d?dc=dc2", i), "")
+			if r.Status != 0 {
+				err = nil // any response will do
+			}
 			done <- err
 		}()
 	}
@@ -323,12 +300,12 @@ func (f *federation) checkHang(t *testing.T) {
 	}
 	t.Logf("%d requests to a hung datacenter returned after %s", cap(done), time.Since(start).Round(time.Millisecond))
 	start = time.Now()
-	status, body, err := f.call("GET", local.client.url()+"/v1/kv/far?dc=dc2", "")
-	if took := time.Since(start); err != nil || status != http.StatusInternalServerError || took > time.Second {
-		t.Errorf("%d %s %v after %s", status, body, err, took)
+	r, err := local.client.request("GET", "/v1/kv/far?dc=dc2", "")
+	if took := time.Since(start); r.Status != http.StatusInternalServerError || took > time.Second {
+		t.Errorf("%d %s %v after %s", r.Status, r.Body, err, took)
 	}
-	signal(syscall.SIGCONT)
-	f.await(t, "dc2 is reachable again", 2*probeInterval, func() error { return f.get(local.client, "/v1/kv/far?dc=dc2", new([]any)) })
+	proccluster.Must(t, errors.Join(stopped.server.Thaw(), stopped.client.Thaw()))
+	within(t, "dc2 is reachable again", 2*probeInterval, func() error { return local.client.get("/v1/kv/far?dc=dc2", new([]any)) })
 }
 
 // checkSnapshots saves and restores a snapshot of a datacenter that is reachable only through a third one, and cuts that route
@@ -339,17 +316,15 @@ func (f *federation) checkSnapshots(t *testing.T) {
 	for i := range 20 {
 		value := make([]byte, 500<<10)
 		_, _ = rand.Read(value)
-		if status, body, err := f.call("PUT", fmt.Sprintf("%s/v1/kv/big%d", remote.server.url(), i), string(value)); err != nil || status != http.StatusOK {
-			t.Fatal(status, string(body), err)
-		}
+		proccluster.Must(t, remote.server.Put(fmt.Sprint("big", i), string(value)))
 	}
 	f.setCut(1, 2, true)
 	defer f.setCut(1, 2, false)
 	complete, partial := filepath.Join(f.dir, "whole.snap"), filepath.Join(f.dir, "half.snap")
-	f.await(t, "a snapshot is saved around the cut link", time.Minute, func() error { return f.cli(local.client, "snapshot", "save", "-datacenter=dc2", complete) })
-	f.put(t, remote.server, "since")
+	within(t, "a snapshot is saved around the cut link", time.Minute, func() error { return f.cli(local.client, "snapshot", "save", "-datacenter=dc2", complete) })
+	proccluster.Must(t, remote.server.Put("since", "v"))
 	for _, args := range [][]string{{"save", "-datacenter=dc2", partial}, {"restore", "-datacenter=dc2", complete}} {
-		f.await(t, "dc2 is reachable", time.Minute, func() error { return f.get(local.client, "/v1/kv/since?dc=dc2", new([]any)) })
+		within(t, "dc2 is reachable", time.Minute, func() error { return local.client.get("/v1/kv/since?dc=dc2", new([]any)) })
 		cut := time.AfterFunc(1500*time.Millisecond, func() { f.setCut(2, 3, true) }) // 10 MB takes much longer over these links
 		start := time.Now()
 		err := f.cli(local.client, append([]string{"snapshot"}, args...)...)
@@ -364,68 +339,30 @@ func (f *federation) checkSnapshots(t *testing.T) {
 	if left, err := filepath.Glob(partial + "*"); err != nil || len(left) > 0 {
 		t.Errorf("partial snapshot files remain: %v %v", left, err)
 	}
-	if err := f.get(remote.server, "/v1/kv/since", new([]any)); err != nil {
+	if err := remote.server.get("/v1/kv/since", new([]any)); err != nil {
 		t.Errorf("a partial snapshot was restored: %v", err)
 	}
-	f.await(t, "a snapshot is restored around the cut link", time.Minute, func() error { return f.cli(local.client, "snapshot", "restore", "-datacenter=dc2", complete) })
-	if err := f.get(remote.server, "/v1/kv/since", new([]any)); err == nil {
+	within(t, "a snapshot is restored around the cut link", time.Minute, func() error { return f.cli(local.client, "snapshot", "restore", "-datacenter=dc2", complete) })
+	if err := remote.server.get("/v1/kv/since", new([]any)); err == nil {
 		t.Error("the snapshot was not restored")
 	}
 }
 
 // cli runs a CLI command against an agent.
 func (f *federation) cli(a *agent, args ...string) error {
-	return runCommand("ip", append([]string{"netns", "exec", f.network.prefix + "net", "env", "CONSUL_HTTP_ADDR=" + a.url(), lictor()}, args...)...)
+	command := a.CLI(args...)
+	command.Wrapper = enter(f.network.prefix + "net")
+	_, err := command.Run()
+	return err
 }
 
-// await polls try until it returns nil and logs the time taken. It fails the test after timeout.
-func (f *federation) await(t *testing.T, desc string, timeout time.Duration, try func() error) {
-	t.Helper()
-	start := time.Now()
-	var last error
-	for err := try(); err != nil; err = try() {
-		if last = err; time.Since(start) > timeout {
-			t.Fatalf("timed out after %s waiting until %s: %v", timeout, desc, err)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	t.Logf("%s: after %s (last error: %v)", desc, time.Since(start).Round(time.Millisecond), last)
-}
-
-// get sends a GET request to an agent and decodes the JSON response.
-func (f *federation) get(a *agent, path string, into any) error {
-	body, err := f.fetch(a, path)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(body, into)
-}
-
-// fetch is like get but does not decode the response, which is slow enough in a process that has just woken to distort latency
-// measurements.
-func (f *federation) fetch(a *agent, path string) ([]byte, error) {
-	status, body, err := f.call("GET", a.url()+path, "")
-	if err == nil && status != http.StatusOK {
-		err = fmt.Errorf("%s at %s: %d %s", path, a.name, status, body)
-	}
-	return body, err
-}
-
-func (f *federation) put(t *testing.T, a *agent, key string) {
-	t.Helper()
-	if status, body, err := f.call("PUT", a.url()+"/v1/kv/"+key, "v"); err != nil || status != http.StatusOK {
-		t.Fatalf("put %s at %s: %d %s %v", key, a.name, status, body, err)
-	}
-}
-
-// latencies times count sequential GET requests.
+// latencies times count sequential GET requests. It does not decode the responses, which is slow enough in a process that has just
+// woken to distort the times.
 func (f *federation) latencies(t *testing.T, a *agent, path string, count int) (samples []time.Duration) {
 	t.Helper()
 	for range count {
 		start := time.Now()
-		if _, err := f.fetch(a, path); err != nil {
-			t.Fatal(err)
-		}
+		proccluster.Must(t, a.get(path, nil))
 		samples = append(samples, time.Since(start))
 	}
 	return samples

@@ -12,7 +12,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
-	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // reaches reports whether packets travel between two hosts in both directions. If they do, a connection to a closed port is refused
@@ -83,22 +84,20 @@ func TestSweep(t *testing.T) {
 	}
 	prefix := fmt.Sprintf("lictor-%d-", dead.Process.Pid)
 	for _, name := range []string{"net", "s1"} {
-		mustRun(t, "ip", "netns", "add", prefix+name)
+		proccluster.Run(t, "ip", "netns", "add", prefix+name)
 	}
-	sleeper := exec.Command("ip", "netns", "exec", prefix+"s1", "sleep", "600")
-	if err := sleeper.Start(); err != nil {
-		t.Fatal(err)
-	}
-	for begin := time.Now(); runCommand("sh", "-c", "ip netns pids $1 | grep -q .", "pids", prefix+"s1") != nil; {
-		if time.Since(begin) > 10*time.Second {
-			t.Fatal("no process in the namespace")
+	sleeper := proccluster.StartProcess(t, "sleeper", proccluster.Command{Wrapper: enter(prefix + "s1"), Path: "sleep", Args: []string{"600"}})
+	proccluster.Eventually(t, "the process is in the namespace", func() error {
+		if proccluster.Run(t, "ip", "netns", "pids", prefix+"s1") == "" {
+			return errors.New("no process")
 		}
-	}
+		return nil
+	})
 	newNetwork(t)
 	if left, _ := filepath.Glob("/run/netns/" + prefix + "*"); len(left) != 0 {
 		t.Errorf("namespaces remain: %v", left)
 	}
-	if err := sleeper.Wait(); err == nil {
+	if code, err := sleeper.Wait(proccluster.Timeout); err != nil || code == 0 {
 		t.Error("sweep did not kill the leftover process")
 	}
 }

@@ -80,7 +80,7 @@ var errUnknown = errors.New("outcome unknown")
 
 func (l *locker) request(method, path, body string) (int, string, error) {
 	agents := l.c.all()
-	r, err := http.NewRequest(method, agents[l.random.IntN(len(agents))].url()+path, strings.NewReader(body))
+	r, err := http.NewRequest(method, agents[l.random.IntN(len(agents))].URL+path, strings.NewReader(body))
 	if err != nil {
 		return 0, "", err
 	}
@@ -190,9 +190,7 @@ const cliExitTimeout = 45 * time.Second
 // destroyed and another client takes the lock. The process must then detect the loss and stop its child command.
 func (l *locker) runLockCLI(ctx context.Context, name string) {
 	const key = "locks/cli"
-	cmd := exec.Command("ip", "netns", "exec", l.c.client.namespace, lictor(), "lock", "-http-addr=127.0.0.1:8500", "-name="+name,
-		"-pass-stdin", "-try=30s", key, "echo held; cat")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd := l.c.client.CLI("lock", "-http-addr=127.0.0.1:8500", "-name="+name, "-pass-stdin", "-try=30s", key, "echo held; cat").Cmd(context.Background())
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		l.t.Error(err)

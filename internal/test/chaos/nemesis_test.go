@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -101,7 +100,7 @@ func partitionPair(c *cluster, victim *agent, random *rand.Rand) (string, func()
 
 // pauseServer stops a server with SIGSTOP.
 func pauseServer(_ *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
-	return "pause " + victim.name, func() error { return victim.signal(syscall.SIGCONT) }, victim.signal(syscall.SIGSTOP)
+	return "pause " + victim.name, victim.Thaw, victim.Freeze()
 }
 
 // kill kills a server or, one time in eight, the client agent.
@@ -109,18 +108,18 @@ func kill(c *cluster, victim *agent, random *rand.Rand) (string, func() error, e
 	if random.IntN(8) == 0 {
 		victim = c.client
 	}
-	victim.kill()
-	return "kill " + victim.name, victim.start, nil
+	victim.Kill()
+	return "kill " + victim.name, victim.Start, nil
 }
 
 // killAll kills all servers.
 func killAll(c *cluster, _ *agent, _ *rand.Rand) (string, func() error, error) {
 	for _, s := range c.servers {
-		s.kill()
+		s.Kill()
 	}
 	return "kill all servers", func() (err error) {
 		for _, s := range c.servers {
-			err = errors.Join(err, s.start())
+			err = errors.Join(err, s.Start())
 		}
 		return err
 	}, nil
@@ -133,8 +132,8 @@ func transfer(c *cluster, _ *agent, _ *rand.Rand) (string, func() error, error) 
 	if l == nil {
 		return "transfer: no leader", noop, nil
 	}
-	status, body, err := c.call("POST", l.url()+"/v1/operator/raft/transfer-leader", "")
-	return fmt.Sprintf("transfer from %s: %d %s %v", l.name, status, body, err), noop, nil
+	r, err := l.request("POST", "/v1/operator/raft/transfer-leader", "")
+	return fmt.Sprintf("transfer from %s: %d %s %v", l.name, r.Status, r.Body, err), noop, nil
 }
 
 // packetLoss drops a random fraction of the packets between a server and the other agents.

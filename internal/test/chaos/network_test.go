@@ -12,12 +12,13 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"lictor/internal/test/proccluster"
 )
 
 // A network is a set of hosts connected by a bridge. Each host is a network namespace, and so is the bridge, from which the test
@@ -53,7 +54,7 @@ func newNetwork(t *testing.T) *network {
 	n.reserve(t)
 	n.startJanitor(t)
 	bridge := n.prefix + "net"
-	mustRun(t, "ip", "netns", "add", bridge)
+	proccluster.Run(t, "ip", "netns", "add", bridge)
 	mustRunIn(t, bridge, "ip", "link", "add", "br0", "type", "bridge")
 	mustRunIn(t, bridge, "ip", "link", "set", "br0", "up")
 	mustRunIn(t, bridge, "ip", "addr", "add", n.address(1)+"/28", "dev", "br0")
@@ -97,7 +98,7 @@ func (n *network) addHost(t *testing.T, name string) *host {
 	t.Helper()
 	n.hosts++
 	h := &host{name: name, namespace: n.prefix + name, address: n.address(1 + n.hosts)}
-	mustRun(t, "ip", "netns", "add", h.namespace)
+	proccluster.Run(t, "ip", "netns", "add", h.namespace)
 	mustRunIn(t, h.namespace, "ip", "link", "set", "lo", "up")
 	mustRunIn(t, h.namespace, "ip", "link", "add", "eth0", "type", "veth", "peer", "name", name, "netns", n.prefix+"net")
 	mustRunIn(t, h.namespace, "ip", "addr", "add", h.address+"/28", "dev", "eth0")
@@ -154,30 +155,21 @@ func httpFrom(namespace *os.File, timeout time.Duration) *http.Client {
 	}}
 }
 
-// mustRun runs a program and fails the test on error.
-func mustRun(t *testing.T, name string, args ...string) {
-	t.Helper()
-	if err := runCommand(name, args...); err != nil {
-		t.Fatal(err)
-	}
+// enter returns the wrapper that runs a program in a network namespace.
+func enter(namespace string) []string { return []string{"ip", "netns", "exec", namespace} }
+
+func runIn(namespace, program string, args ...string) error {
+	_, err := proccluster.Command{Wrapper: enter(namespace), Path: program, Args: args}.Run()
+	return err
 }
 
-func mustRunIn(t *testing.T, namespace string, args ...string) {
+func mustRunIn(t *testing.T, namespace, program string, args ...string) {
 	t.Helper()
-	mustRun(t, "ip", append([]string{"netns", "exec", namespace}, args...)...)
-}
-
-func runCommand(name string, args ...string) error {
-	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, out)
-	}
-	return nil
+	proccluster.Must(t, runIn(namespace, program, args...))
 }
 
 // run runs a program in the host's namespace.
-func (h *host) run(args ...string) error {
-	return runCommand("ip", append([]string{"netns", "exec", h.namespace}, args...)...)
-}
+func (h *host) run(program string, args ...string) error { return runIn(h.namespace, program, args...) }
 
 // dropFrom drops all packets that h receives from src.
 func (h *host) dropFrom(src *host) error {
@@ -247,8 +239,6 @@ func sweep(t *testing.T) {
 		if unix.Kill(pid, 0) == nil {
 			continue
 		}
-		if err := runCommand("sh", "-c", cleanupScript, "sweep", strconv.Itoa(pid)); err != nil {
-			t.Error(err)
-		}
+		proccluster.Run(t, "sh", "-c", cleanupScript, "sweep", strconv.Itoa(pid))
 	}
 }

@@ -4,12 +4,14 @@ package chaos
 
 import (
 	"context"
-	"net/http"
+	"fmt"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // A live leader whose address refuses connections serves no stale default read once another leader accepts writes.
@@ -24,9 +26,7 @@ func TestChaosLeaderRefusesConnections(t *testing.T) {
 			if old == nil {
 				t.Fatal("no leader")
 			}
-			if status, body, err := c.call("PUT", old.url()+"/v1/kv/counter", "0"); status != http.StatusOK {
-				t.Fatalf("write: %d %s %v", status, body, err)
-			}
+			proccluster.Must(t, old.Put("counter", "0"))
 			_, undo, err := fault.begin(c, old, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -46,14 +46,13 @@ func TestChaosLeaderRefusesConnections(t *testing.T) {
 // awaitFailover waits until a follower knows another leader.
 func (c *cluster) awaitFailover(t *testing.T, old *agent) {
 	t.Helper()
-	for start := time.Now(); time.Since(start) < 30*time.Second; time.Sleep(5 * time.Millisecond) {
-		status, body, _ := c.call("GET", c.others(old)[0].url()+"/v1/status/leader?stale", "")
-		if leader := strings.Trim(string(body), "\"\n"); status == http.StatusOK && leader != "" && leader != old.address+":8300" {
-			t.Logf("new leader after %s", time.Since(start).Round(time.Millisecond))
-			return
+	within(t, "a follower knows a new leader", 30*time.Second, func() error {
+		r, err := c.others(old)[0].request("GET", "/v1/status/leader?stale", "")
+		if leader := strings.Trim(r.Body, "\"\n"); err == nil && (leader == "" || leader == old.address+":8300") {
+			err = fmt.Errorf("the leader is %q", leader)
 		}
-	}
-	t.Fatal("no failover")
+		return err
+	})
 }
 
 // checkReadsAfterWrites increments a counter at one server and starts a default read at another after each write.
@@ -67,14 +66,14 @@ func (c *cluster) checkReadsAfterWrites(t *testing.T, writer, reader *agent) {
 		if ctx.Err() != nil {
 			t.Fatalf("only %d writes were acknowledged", next-1)
 		}
-		if status, _, _ := c.call("PUT", writer.url()+"/v1/kv/counter", strconv.Itoa(next)); status != http.StatusOK {
+		if writer.Put("counter", strconv.Itoa(next)) != nil {
 			continue
 		}
 		written := next
 		next++
 		reads.Go(func() {
-			status, body, _ := c.call("GET", reader.url()+"/v1/kv/counter?raw", "")
-			if got, _ := strconv.Atoi(string(body)); status == http.StatusOK && got < written {
+			body, err := reader.Get("counter")
+			if got, _ := strconv.Atoi(body); err == nil && got < written {
 				t.Errorf("stale read at %s: got %s after %d was acknowledged", reader.name, body, written)
 			}
 		})

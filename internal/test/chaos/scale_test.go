@@ -3,13 +3,14 @@
 package chaos
 
 import (
-	"encoding/json"
 	"fmt"
-	"net/http"
 	"os"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // TestManyAgents runs three servers and CHAOS_AGENTS client agents on one host, each client with a service and a check, and logs
@@ -37,13 +38,9 @@ func TestManyAgents(t *testing.T) {
 			named.name = fmt.Sprintf("s%d", i+1)
 			overrides["server"], overrides["bootstrap_expect"] = true, 3
 		}
-		overrides["node_name"] = named.name
-		a := newAgent(t, &named, dir, overrides)
-		a.port = 30000 + i
-		if err := a.start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(a.kill)
+		a := c.newAgent(t, &named, overrides)
+		a.URL = fmt.Sprintf("http://%s:%d", h.address, 30000+i)
+		proccluster.Must(t, a.Start())
 		all = append(all, a)
 		if i == 2 { // wait for the servers before starting clients
 			c.servers, c.client = all[:2], all[2]
@@ -53,68 +50,45 @@ func TestManyAgents(t *testing.T) {
 		}
 	}
 	for _, a := range all[3:] {
-		registerService(t, c, a)
+		registerService(t, a)
 	}
 	t.Logf("%d agents started and registered after %s", len(all), time.Since(begin).Round(time.Millisecond))
-	awaitPassing(t, c, all, begin)
+	awaitPassing(t, all, begin)
 	time.Sleep(20 * time.Second) // let startup work finish
 	measure(t, all, envDuration(t, "CHAOS_TIME", time.Minute))
-	for _, a := range all {
-		for _, text := range a.unexpectedExits() {
-			t.Error(text)
-		}
-	}
 }
 
 // registerService registers a service with a check, retrying until the agent responds.
-func registerService(t *testing.T, c *cluster, a *agent) {
+func registerService(t *testing.T, a *agent) {
 	t.Helper()
-	body := fmt.Sprintf(`{"Name":"web","ID":"web","Port":80,"Check":{"TCP":"%s:%d","Interval":"10s","Timeout":"1s"}}`, a.address, a.port)
-	for begin := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		status, resp, err := c.call("PUT", a.url()+"/v1/agent/service/register", body)
-		if err == nil && status == http.StatusOK {
-			return
-		}
-		if time.Since(begin) > 60*time.Second {
-			t.Fatalf("%s failed to register the service: %d %s %v", a.name, status, resp, err)
-		}
-	}
+	body := fmt.Sprintf(`{"Name":"web","ID":"web","Port":80,"Check":{"TCP":%q,"Interval":"10s","Timeout":"1s"}}`, strings.TrimPrefix(a.URL, "http://"))
+	proccluster.Must(t, a.Await(time.Minute, func() error { return a.Call("PUT", "/v1/agent/service/register", body, nil) }))
 }
 
 // awaitPassing waits until the last agent reports all node and service checks as passing in the catalog.
-func awaitPassing(t *testing.T, c *cluster, all []*agent, since time.Time) {
+func awaitPassing(t *testing.T, all []*agent, since time.Time) {
 	t.Helper()
-	last := all[len(all)-1]
-	for begin := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+	proccluster.Eventually(t, "all checks pass", func() error {
 		var passing []struct{ CheckID string }
-		status, body, err := c.call("GET", last.url()+"/v1/health/state/passing", "")
-		if err == nil && status == http.StatusOK {
-			err = json.Unmarshal(body, &passing)
+		err := all[len(all)-1].get("/v1/health/state/passing", &passing)
+		if err == nil && len(passing) != len(all)+len(all)-3 {
+			err = fmt.Errorf("%d checks pass", len(passing))
 		}
-		if len(passing) == len(all)+len(all)-3 {
-			t.Logf("all are passing in the catalog %s after the start", time.Since(since).Round(time.Millisecond))
-			return
-		}
-		if time.Since(begin) > 2*time.Minute {
-			t.Fatalf("%d checks pass: %d %v", len(passing), status, err)
-		}
-	}
+		return err
+	})
+	t.Logf("all are passing in the catalog %s after the start", time.Since(since).Round(time.Millisecond))
 }
 
 // measure logs the agents' resource usage over an interval.
 func measure(t *testing.T, all []*agent, interval time.Duration) {
 	t.Helper()
-	kinds := map[string][][2]usage{"servers": make([][2]usage, 3), "clients": make([][2]usage, len(all)-3)}
+	kinds := map[string][][2]proccluster.Usage{"servers": make([][2]proccluster.Usage, 3), "clients": make([][2]proccluster.Usage, len(all)-3)}
 	sample := func(slot int) {
 		for i, a := range all {
-			c, err := readUsage(a.pid())
-			if err != nil {
-				t.Fatal(err)
-			}
 			if i < 3 {
-				kinds["servers"][i][slot] = c
+				kinds["servers"][i][slot] = a.Usage()
 			} else {
-				kinds["clients"][i-3][slot] = c
+				kinds["clients"][i-3][slot] = a.Usage()
 			}
 		}
 	}

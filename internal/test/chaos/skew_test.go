@@ -3,9 +3,7 @@
 package chaos
 
 import (
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // A skewedFederation is three datacenters with ACLs and TLS whose clocks are hours apart. The primary, dc1, has three servers and
@@ -56,8 +56,9 @@ func newSkewedFederation(t *testing.T) *skewedFederation {
 		for k, v := range overrides {
 			conf[k] = v
 		}
-		a := newAgent(t, h, dir, conf)
+		a := f.newAgent(t, h, conf)
 		a.clock = newClock(t, program, filepath.Join(dir, h.name+".clock"), skew)
+		a.Path, a.Env = program, a.clock.environ()
 		return a
 	}
 	server := func(h *host, dc string, skew time.Duration, overrides map[string]any) *agent {
@@ -82,14 +83,9 @@ func newSkewedFederation(t *testing.T) *skewedFederation {
 	f.dc3Server = server(hosts[6], "dc3", dc3Skew, map[string]any{"bootstrap": true, "retry_join_wan": join,
 		"kv_replication": []any{map[string]any{"datacenter": "dc1", "token": f.root, "write_token": f.root, "prefix": []any{map[string]any{"source": "copied/"}}}}})
 	f.servers, f.client = append(slices.Clone(f.dc1Servers), f.dc2Server, f.dc3Server, f.behind), f.ahead
+	f.start(t)
 	for _, a := range f.all() {
-		if err := a.start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(a.kill)
-	}
-	for _, a := range f.all() {
-		f.await(t, a.name+" accepts a write", time.Minute, func() error { return f.do(a, "PUT", "/v1/kv/ready?token="+f.root, "1", nil) })
+		within(t, a.name+" accepts a write", time.Minute, func() error { return a.Call("PUT", "/v1/kv/ready?token="+f.root, "1", nil) })
 	}
 	return f
 }
@@ -97,12 +93,7 @@ func newSkewedFederation(t *testing.T) *skewedFederation {
 // runTLS runs `lictor tls` with clock c and returns the path of the newest server certificate, without its extension.
 func (f *skewedFederation) runTLS(t *testing.T, c *clock, args ...string) string {
 	t.Helper()
-	cmd := c.command(append([]string{"tls"}, args...)...)
-	cmd.Dir = f.dir
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	c.run(t, f.dir, append([]string{"tls"}, args...)...)
 	keyFiles, err := filepath.Glob(f.path("*-server-consul-*-key.pem"))
 	if err != nil {
 		t.Fatal(err)
@@ -119,54 +110,24 @@ func (f *skewedFederation) runTLS(t *testing.T, c *clock, args ...string) string
 
 func (f *skewedFederation) path(name string) string { return filepath.Join(f.dir, name) }
 
-// do sends a request and decodes the response unless into is nil. Any status other than 200 is an error.
-func (f *skewedFederation) do(a *agent, method, path, body string, into any) error {
-	status, resp, err := f.call(method, a.url()+path, body)
-	if err != nil {
-		return err
-	}
-	if status != http.StatusOK {
-		return fmt.Errorf("%s %s at %s: %d %s", method, path, a.name, status, resp)
-	}
-	if into == nil {
-		return nil
-	}
-	return json.Unmarshal(resp, into)
-}
-
-// must is like do but fails the test on error.
+// must is like API.Call but fails the test on error.
 func (f *skewedFederation) must(t *testing.T, a *agent, method, path, body string, into any) {
 	t.Helper()
-	if err := f.do(a, method, path, body, into); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// await polls try until it returns nil, and fails the test after timeout.
-func (f *skewedFederation) await(t *testing.T, desc string, timeout time.Duration, try func() error) {
-	t.Helper()
-	start := time.Now()
-	for err := try(); err != nil; err = try() {
-		if time.Since(start) > timeout {
-			t.Fatalf("timed out after %s waiting until %s: %v", timeout, desc, err)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	t.Logf("%s: after %s", desc, time.Since(start).Round(time.Millisecond))
+	proccluster.Must(t, a.Call(method, path, body, into))
 }
 
 // tokenRejected returns an error unless the agent rejects the token with "ACL not found".
 func (f *skewedFederation) tokenRejected(a *agent, secret string) error {
-	status, resp, err := f.call("GET", a.url()+"/v1/kv/ready?token="+secret, "")
-	if err != nil || status != http.StatusForbidden || !strings.Contains(string(resp), "ACL not found") {
-		return fmt.Errorf("%s responded %d %s (%w)", a.name, status, resp, err)
+	r, err := a.request("GET", "/v1/kv/ready?token="+secret, "")
+	if r.Status != http.StatusForbidden || !strings.Contains(r.Body, "ACL not found") {
+		return fmt.Errorf("%s responded %d %s (%w)", a.name, r.Status, r.Body, err)
 	}
 	return nil
 }
 
 // tokenAccepted returns an error unless the agent accepts the token.
 func (f *skewedFederation) tokenAccepted(a *agent, secret string) error {
-	return f.do(a, "GET", "/v1/kv/ready?token="+secret, "", nil)
+	return a.Call("GET", "/v1/kv/ready?token="+secret, "", nil)
 }
 
 // createToken creates a token that expires after ttl.
@@ -180,10 +141,10 @@ func (f *skewedFederation) createToken(t *testing.T, ttl time.Duration) (secret 
 // primaryLeader returns the leader of dc1.
 func (f *skewedFederation) primaryLeader(t *testing.T) *agent {
 	t.Helper()
-	var address string
+	var address string // in JSON
 	f.must(t, f.dc1Servers[0], "GET", "/v1/status/leader?token="+f.root, "", &address)
 	for _, a := range f.dc1Servers {
-		if strings.HasPrefix(address, a.address+":") {
+		if strings.HasPrefix(address, `"`+a.address+":") {
 			return a
 		}
 	}
@@ -220,27 +181,19 @@ func TestFederationClocks(t *testing.T) {
 	}
 	t.Run("requests after clock jumps", f.checkRequests)
 	t.Run("clock outside certificate validity", f.checkInvalidCertificates)
-	for _, text := range append(f.unexpectedExits(), f.crashLogLines()...) {
-		t.Error(text)
-	}
 }
 
 // checkRequests writes to each datacenter through each agent and reads the value back in every consistency mode.
 func (f *skewedFederation) checkRequests(t *testing.T) {
 	for _, a := range f.all() {
 		for _, dc := range []string{"dc1", "dc2", "dc3"} {
-			f.await(t, a.name+" reaches "+dc, 30*time.Second, func() error {
-				return f.do(a, "PUT", "/v1/kv/here?dc="+dc+"&token="+f.root, a.name, nil)
+			within(t, a.name+" reaches "+dc, 30*time.Second, func() error {
+				return a.Call("PUT", "/v1/kv/here?dc="+dc+"&token="+f.root, a.name, nil)
 			})
 			for _, mode := range []string{"", "&consistent", "&stale"} {
-				r, err := f.http.Get(a.url() + "/v1/kv/here?raw&dc=" + dc + "&token=" + f.root + mode)
-				if err != nil {
-					t.Fatal(err)
-				}
-				body, err := io.ReadAll(r.Body)
-				_ = r.Body.Close()
-				if err != nil || r.StatusCode != http.StatusOK || string(body) != a.name && mode != "&stale" {
-					t.Errorf("%s reads %s of %s: %d %q %v", a.name, mode, dc, r.StatusCode, body, err)
+				r, err := a.request("GET", "/v1/kv/here?raw&dc="+dc+"&token="+f.root+mode, "")
+				if err != nil || (r.Body != a.name && mode != "&stale") {
+					t.Errorf("%s reads %s of %s: %d %q %v", a.name, mode, dc, r.Status, r.Body, err)
 				}
 				if ms := r.Header.Get("X-Consul-LastContact"); len(ms) > 4 {
 					t.Errorf("%s reads %s of %s: last contact %s ms ago", a.name, mode, dc, ms)
@@ -250,11 +203,8 @@ func (f *skewedFederation) checkRequests(t *testing.T) {
 	}
 	// A blocking query must return neither early nor late.
 	for _, a := range []*agent{f.behind, f.ahead, f.dc2Server} {
-		r, err := f.http.Get(a.url() + "/v1/kv/ready?dc=dc1&token=" + f.root)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_ = r.Body.Close()
+		r, err := a.request("GET", "/v1/kv/ready?dc=dc1&token="+f.root, "")
+		proccluster.Must(t, err)
 		start := time.Now()
 		f.must(t, a, "GET", "/v1/kv/ready?dc=dc1&wait=1s&index="+r.Header.Get("X-Consul-Index")+"&token="+f.root, "", nil)
 		if took := time.Since(start); took < time.Second || took > 5*time.Second {
@@ -269,22 +219,22 @@ func (f *skewedFederation) checkReplication(t *testing.T) {
 	f.must(t, f.behind, "PUT", "/v1/config?token="+f.root, `{"Kind": "service-defaults", "Name": "web", "Protocol": "http"}`, nil)
 	f.must(t, f.behind, "PUT", "/v1/kv/copied/key?token="+f.root, "value", nil)
 	for _, a := range []*agent{f.dc2Server, f.dc3Server} {
-		f.await(t, a.name+" has the replicated role and config entry", 30*time.Second, func() error {
-			if err := f.do(a, "GET", "/v1/acl/role/name/reader?token="+f.root, "", nil); err != nil {
+		within(t, a.name+" has the replicated role and config entry", 30*time.Second, func() error {
+			if err := a.Call("GET", "/v1/acl/role/name/reader?token="+f.root, "", nil); err != nil {
 				return err
 			}
-			return f.do(a, "GET", "/v1/config/service-defaults/web?token="+f.root, "", nil)
+			return a.Call("GET", "/v1/config/service-defaults/web?token="+f.root, "", nil)
 		})
 	}
-	f.await(t, "the key is replicated", 30*time.Second, func() error { return f.do(f.dc3Server, "GET", "/v1/kv/copied/key?token="+f.root, "", nil) })
+	within(t, "the key is replicated", 30*time.Second, func() error { return f.dc3Server.Call("GET", "/v1/kv/copied/key?token="+f.root, "", nil) })
 }
 
 // checkTokens checks two tokens created in dc1. The short-lived one has already expired by dc2's clock and has hours left by dc3's.
 func (f *skewedFederation) checkTokens(t *testing.T, long, short string, start time.Time) {
 	for _, a := range f.all() {
-		f.await(t, a.name+" accepts the long-lived token", 30*time.Second, func() error { return f.tokenAccepted(a, long) })
+		within(t, a.name+" accepts the long-lived token", 30*time.Second, func() error { return f.tokenAccepted(a, long) })
 		if a != f.dc2Server {
-			f.await(t, a.name+" accepts the short-lived token", 30*time.Second, func() error { return f.tokenAccepted(a, short) })
+			within(t, a.name+" accepts the short-lived token", 30*time.Second, func() error { return f.tokenAccepted(a, short) })
 		}
 	}
 	if err := f.tokenRejected(f.dc2Server, short); err != nil {
@@ -300,11 +250,8 @@ func (f *skewedFederation) checkTokens(t *testing.T, long, short string, start t
 		if status.LastSuccess == "" {
 			t.Errorf("dc2 has not replicated ACLs: %+v", status)
 		}
-		r, err := f.http.Get(f.dc2Server.url() + "/v1/acl/tokens?token=" + f.root)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_ = r.Body.Close()
+		r, err := f.dc2Server.request("GET", "/v1/acl/tokens?token="+f.root, "")
+		proccluster.Must(t, err)
 		_, _ = fmt.Sscan(r.Header.Get("X-Consul-Index"), &last)
 		return last
 	}
@@ -324,7 +271,7 @@ func (f *skewedFederation) checkTokenExpiry(t *testing.T, long, short string, st
 		time.Sleep(left)
 	}
 	for _, a := range f.all() {
-		f.await(t, a.name+" rejects the expired token", 10*time.Second, func() error { return f.tokenRejected(a, short) })
+		within(t, a.name+" rejects the expired token", 10*time.Second, func() error { return f.tokenRejected(a, short) })
 		if err := f.tokenAccepted(a, long); err != nil {
 			t.Error(err)
 		}
@@ -376,8 +323,8 @@ func (f *skewedFederation) checkTTLs(t *testing.T, step func(i int)) {
 		var held []struct{ Session string }
 		f.must(t, f.ahead, "GET", "/v1/kv/left?token="+f.root, "", &held)
 		recordExpiry("session", held[0].Session == "")
-		status, _, err := f.call("GET", f.ahead.url()+"/v1/kv/brief?token="+f.root, "")
-		recordExpiry("key", err == nil && status == http.StatusNotFound)
+		r, _ := f.ahead.request("GET", "/v1/kv/brief?token="+f.root, "")
+		recordExpiry("key", r.Status == http.StatusNotFound)
 		var checks map[string]struct{ Status string }
 		f.must(t, f.behind, "GET", "/v1/agent/checks?token="+f.root, "", &checks)
 		recordExpiry("check", checks["beat"].Status == "critical")
@@ -403,31 +350,19 @@ func (f *skewedFederation) checkTTLs(t *testing.T, step func(i int)) {
 // log the cause, and recover once its clock is corrected.
 func (f *skewedFederation) checkInvalidCertificates(t *testing.T) {
 	for _, a := range []*agent{f.behind, f.ahead} {
-		if n := f.countInLog(t, a, "auto_encrypt: received certificate"); n < 1 || n > 2 {
+		if n := strings.Count(a.Log(), "auto_encrypt: received certificate"); n < 1 || n > 2 {
 			t.Errorf("%s was given %d certificates", a.name, n)
 		}
 	}
-	f.behind.kill()
+	f.behind.Kill()
 	f.behind.clock.set(t, 2*certSkew)
-	if err := f.behind.start(); err != nil {
-		t.Fatal(err)
-	}
-	f.await(t, "the agent logs the certificate error", 30*time.Second, func() error {
-		if f.countInLog(t, f.behind, "certificate has expired or is not yet valid: current time") == 0 {
-			return fmt.Errorf("not in %s", f.behind.log)
+	proccluster.Must(t, f.behind.Start())
+	within(t, "the agent logs the certificate error", 30*time.Second, func() error {
+		if strings.Count(f.behind.Log(), "certificate has expired or is not yet valid: current time") == 0 {
+			return fmt.Errorf("not in %s", f.behind.LogPath)
 		}
 		return nil
 	})
 	f.behind.clock.set(t, 0)
-	f.await(t, "the agent recovers with a correct clock", time.Minute, func() error { return f.do(f.behind, "PUT", "/v1/kv/ready?token="+f.root, "1", nil) })
-}
-
-// countInLog counts the occurrences of text in an agent's log.
-func (f *skewedFederation) countInLog(t *testing.T, a *agent, text string) (n int) {
-	t.Helper()
-	content, err := os.ReadFile(a.log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.Count(string(content), text)
+	within(t, "the agent recovers with a correct clock", time.Minute, func() error { return f.behind.Call("PUT", "/v1/kv/ready?token="+f.root, "1", nil) })
 }

@@ -13,6 +13,7 @@ import (
 type Usage struct {
 	CPU                time.Duration // user and system time of all runs
 	Memory, PeakMemory float64       // resident, in MiB
+	AnonymousMemory    float64       // the part of Memory that no file backs
 	Files              int           // open file descriptors
 	Uptime             time.Duration
 }
@@ -33,6 +34,7 @@ func (p *Process) Usage() (u Usage) {
 		files, _ := os.ReadDir(dir + "fd")
 		u.CPU += cpuTime(string(stat))
 		u.Memory, u.PeakMemory = mebibytes(string(status), "VmRSS:"), mebibytes(string(status), "VmHWM:")
+		u.AnonymousMemory = mebibytes(string(status), "RssAnon:")
 		u.Files, u.Uptime = len(files), time.Since(r.started)
 	}
 	return u
