@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"lictor/internal/test/proccluster"
 )
 
 // An archive is the content of a .tar.gz file, by path. Fixtures and snapshots both have that format.
@@ -22,16 +24,16 @@ type archive map[string][]byte
 func unpack(t *testing.T, data []byte) archive {
 	t.Helper()
 	z, err := gzip.NewReader(bytes.NewReader(data))
-	check(t, err)
+	proccluster.Must(t, err)
 	files := archive{}
 	for r := tar.NewReader(z); ; {
 		header, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			return files
 		}
-		check(t, err)
+		proccluster.Must(t, err)
 		files[header.Name], err = io.ReadAll(r)
-		check(t, err)
+		proccluster.Must(t, err)
 	}
 }
 
@@ -45,11 +47,11 @@ func (a archive) pack(t *testing.T, order ...string) []byte {
 	z := gzip.NewWriter(&out)
 	w := tar.NewWriter(z)
 	for _, name := range order {
-		check(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(a[name]))}))
+		proccluster.Must(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(a[name]))}))
 		_, err := w.Write(a[name])
-		check(t, err)
+		proccluster.Must(t, err)
 	}
-	check(t, errors.Join(w.Close(), z.Close()))
+	proccluster.Must(t, errors.Join(w.Close(), z.Close()))
 	return out.Bytes()
 }
 
@@ -59,8 +61,8 @@ func (a archive) extract(t *testing.T) string {
 	dir := t.TempDir()
 	for name, data := range a {
 		path := filepath.Join(dir, name)
-		check(t, os.MkdirAll(filepath.Dir(path), 0o700))
-		check(t, os.WriteFile(path, data, 0o600))
+		proccluster.Must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		proccluster.Must(t, os.WriteFile(path, data, 0o600))
 	}
 	return dir
 }
@@ -68,7 +70,7 @@ func (a archive) extract(t *testing.T) string {
 func readTree(t *testing.T, dir string) archive {
 	t.Helper()
 	files := archive{}
-	check(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+	proccluster.Must(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
 			files[name], err = os.ReadFile(filepath.Join(dir, name))
 		}

@@ -118,8 +118,8 @@ func (d dataset) verify(a *agent) {
 		a.waitFor(d.expand(r[0]), d.expand(r[1]))
 	}
 	for key, want := range map[string]int{"text": http.StatusOK, "deleted": http.StatusNotFound, "secret": http.StatusForbidden} {
-		if r, err := a.try(d.token(), d.expand("GET /v1/kv/@/"+key), ""); r.status != want {
-			a.t.Errorf("%s: key %s/%s: status %d, want %d (%v)", a.name, d, key, r.status, want, err)
+		if r, err := a.try(d.token(), d.expand("GET /v1/kv/@/"+key), ""); r.Status != want {
+			a.t.Errorf("%s: key %s/%s: status %d, want %d (%v)", a.Name, d, key, r.Status, want, err)
 		}
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"testing"
 
-	"lictor/internal/test/testport"
+	"lictor/internal/test/proccluster"
 )
 
 // startPeer starts the cluster that a fixture's peerings dial. Like the fixture, it has an address that no other test uses.
 func startPeer(t *testing.T, r release) *agent {
 	const addr = "127.0.65.6"
 	peer := newAgent(t, t.TempDir(), "peer", object{"server": true, "bootstrap": true, "bind_addr": addr, "addresses": object{"grpc_tls": addr}})
-	peer.config["ports"].(object)["grpc_tls"] = testport.ReserveN(t, 1)[0]
+	proccluster.Must(t, peer.ReservePorts("grpc_tls"))
 	peer.start(r.binary())
 	peer.waitReady()
 	return peer
@@ -23,7 +23,7 @@ func startPeer(t *testing.T, r release) *agent {
 // writeFeatures adds KV history, named ports and a peering with an imported service to a dataset.
 func (d dataset) writeFeatures(server, peer *agent) {
 	var generated struct{ PeeringToken string }
-	check(peer.t, json.Unmarshal([]byte(peer.must("POST /v1/peering/token", d.expand(`{"PeerName": "@"}`))), &generated))
+	proccluster.Must(peer.t, json.Unmarshal([]byte(peer.must("POST /v1/peering/token", d.expand(`{"PeerName": "@"}`))), &generated))
 	peer.must("PUT /v1/catalog/register", `{"Node": "far", "Address": "192.0.2.6", "Service": {"Service": "exported", "Port": 86}}`)
 	peer.must("PUT /v1/config", fmt.Sprintf(`{"Kind": "exported-services", "Name": "default",
 		"Services": [{"Name": "exported", "Consumers": [{"Peer": %q}, {"Peer": %q}]}]}`, inSnapshot, inLog))

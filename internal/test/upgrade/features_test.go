@@ -5,6 +5,8 @@ package upgrade
 import (
 	"strings"
 	"testing"
+
+	"lictor/internal/test/proccluster"
 )
 
 func TestKVHistoryNeedsEveryServer(t *testing.T) {
@@ -14,7 +16,7 @@ func TestKVHistoryNeedsEveryServer(t *testing.T) {
 	enabled.startUpgraded()
 	mixed.startUpgraded()
 	joinOld := func(name string, leader *agent) *agent {
-		a := newAgent(t, dir, name, object{"server": true, "retry_join": []string{leader.serfAddr()}})
+		a := newAgent(t, dir, name, object{"server": true, "retry_join": []string{leader.Addr("serf_lan")}})
 		a.start(first.binary())
 		return a
 	}
@@ -26,8 +28,8 @@ func TestKVHistoryNeedsEveryServer(t *testing.T) {
 	enabled.get("/v1/acl/token/self", &token)
 	enabled.waitFor(history, token.AccessorID)
 	revisions := enabled.must("GET "+history, "")
-	enabled.kill()
-	enabled.start(headBinary())
+	enabled.Kill()
+	enabled.start(proccluster.Binary())
 	enabled.waitReady()
 	enabled.waitFor(history, revisions)
 
@@ -42,14 +44,14 @@ func TestKVHistoryNeedsEveryServer(t *testing.T) {
 	mixed.must("PUT /v1/kv/a", "replicated")
 	peer.waitFor("/v1/kv/a?raw&stale", "replicated")
 
-	enabled.waitForLog("does not support kv-history")
+	proccluster.Must(t, enabled.WaitLog("does not support kv-history"))
 	if strings.Contains(enabled.must("GET "+peers, ""), `"late"`) {
 		t.Fatal("the old server was added to Raft")
 	}
 	for _, a := range []*agent{peer, late} {
 		a.stop()
-		a.start(headBinary())
+		a.start(proccluster.Binary())
 	}
 	late.waitFor(history, revisions)
-	eventually(t, func() error { _, err := mixed.try(rootToken, enable, ""); return err })
+	proccluster.Eventually(t, "KV history can be enabled", func() error { _, err := mixed.try(rootToken, enable, ""); return err })
 }

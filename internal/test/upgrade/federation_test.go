@@ -3,11 +3,11 @@
 package upgrade
 
 import (
-	"fmt"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"lictor/internal/test/proccluster"
 	"lictor/internal/tlsconfig"
 )
 
@@ -21,7 +21,7 @@ type authority struct {
 
 func newAuthority(t *testing.T) authority {
 	pair, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: 24 * time.Hour})
-	check(t, err)
+	proccluster.Must(t, err)
 	return authority{t, pair}
 }
 
@@ -29,7 +29,7 @@ func newAuthority(t *testing.T) authority {
 func (a authority) config(role, datacenter string) object {
 	name := role + "." + datacenter + ".consul"
 	leaf, err := tlsconfig.Issue(a.pair, tlsconfig.LeafOptions{CommonName: name, Names: []string{name}, Valid: 24 * time.Hour})
-	check(a.t, err)
+	proccluster.Must(a.t, err)
 	dir := archive{"ca": a.pair.Cert, "cert": leaf.Cert, "key": leaf.Key}.extract(a.t)
 	return object{"datacenter": datacenter, "primary_datacenter": "dc1", "tls": object{
 		"defaults": object{"ca_file": filepath.Join(dir, "ca"), "cert_file": filepath.Join(dir, "cert"), "key_file": filepath.Join(dir, "key"),
@@ -42,7 +42,7 @@ func (a authority) config(role, datacenter string) object {
 func newSecondary(dir string, a authority, primaries ...*agent) *agent {
 	var join []string
 	for _, s := range primaries {
-		join = append(join, fmt.Sprintf("%s:%d", s.config["bind_addr"], s.wanPort))
+		join = append(join, s.Addr("serf_wan"))
 	}
 	return newAgent(a.t, dir, "secondary", a.config("server", "dc2"), object{
 		"server": true, "bootstrap": true, "retry_join_wan": join, "retry_interval_wan": "300ms",

@@ -5,9 +5,10 @@ package upgrade
 import (
 	"errors"
 	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
+
+	"lictor/internal/test/proccluster"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 // finalize retries because gossip takes a moment to spread a restarted server's tags.
 func (a *agent) finalize() {
 	a.t.Helper()
-	eventually(a.t, func() error { _, err := a.try(rootToken, finalizeUpgrade, ""); return err })
+	proccluster.Eventually(a.t, "the upgrade is finalized", func() error { _, err := a.try(rootToken, finalizeUpgrade, ""); return err })
 	a.waitFor(upgradeStatus, finalized)
 }
 
@@ -27,12 +28,12 @@ func (a *agent) finalize() {
 func (a *agent) expectFinalizeToFail() {
 	a.t.Helper()
 	const want = "upgrade or remove it first"
-	eventually(a.t, func() error {
+	proccluster.Eventually(a.t, "finalization is refused", func() error {
 		r, err := a.try(rootToken, finalizeUpgrade, "")
 		if err == nil {
-			a.t.Fatalf("the upgrade was finalized with an old server: %s", r.body)
+			a.t.Fatalf("the upgrade was finalized with an old server: %s", r.Body)
 		}
-		if strings.Contains(r.body, want) {
+		if strings.Contains(r.Body, want) {
 			return nil
 		}
 		return fmt.Errorf("want %q: %w", want, err)
@@ -44,7 +45,7 @@ func (a *agent) expectSessionCheck(stored bool) {
 	a.t.Helper()
 	a.must("PUT /v1/catalog/register", `{"Node": "esm", "Address": "192.0.2.5", "Check": {"Name": "esm", "Type": "session", "Definition": {"SessionName": "esm"}}}`)
 	if body := a.must("GET /v1/health/node/esm", ""); strings.Contains(body, "SessionName") != stored {
-		a.t.Fatalf("%s: want the session name stored: %t, got %s", a.name, stored, body)
+		a.t.Fatalf("%s: want the session name stored: %t, got %s", a.Name, stored, body)
 	}
 }
 
@@ -66,9 +67,9 @@ func TestRollbackToFirstRelease(t *testing.T) {
 	own := secondary.trustDomain()
 
 	for _, s := range servers {
-		s.restart(headBinary())
+		s.restart(proccluster.Binary())
 	}
-	secondary.waitForLog("shared-ca is disabled until the upgrade is finalized")
+	proccluster.Must(t, secondary.WaitLog("shared-ca is disabled until the upgrade is finalized"))
 	for _, s := range servers {
 		s.waitFor("/v1/config/tcp-route", `"Bound"`)
 		s.expectSessionCheck(false)
@@ -89,24 +90,24 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	dir := t.TempDir()
 	config := object{"server": true, "bootstrap_expect": 2, "performance": object{"raft_multiplier": 1}}
 	current, old := newAgent(t, dir, "a-current", config), newAgent(t, dir, "b-old", config)
-	old.config["retry_join"] = []string{current.serfAddr()}
-	current.start(headBinary())
+	old.Settings["retry_join"] = []string{current.Addr("serf_lan")}
+	current.start(proccluster.Binary())
 	old.start(second.binary())
 	current.waitReady()
 	old.waitReady()
 	current.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.1.0"`)
-	old.restart(headBinary())
+	old.restart(proccluster.Binary())
 	current.finalize()
 
-	late := newAgent(t, dir, "c-late", object{"server": true, "retry_join": []string{current.serfAddr()}})
+	late := newAgent(t, dir, "c-late", object{"server": true, "retry_join": []string{current.Addr("serf_lan")}})
 	late.start(third.binary())
-	eventually(t, func() error {
-		if !strings.Contains(current.log()+old.log(), "which this cluster has used") {
+	proccluster.Eventually(t, "the old server is refused", func() error {
+		if !strings.Contains(current.Log()+old.Log(), "which this cluster has used") {
 			return errors.New("the leader has not refused the old server")
 		}
 		return nil
 	})
-	if peers := current.must("GET /v1/operator/raft/configuration", ""); strings.Contains(peers, late.name) {
+	if peers := current.must("GET /v1/operator/raft/configuration", ""); strings.Contains(peers, late.Name) {
 		t.Fatalf("an old server was added to the finalized cluster: %s", peers)
 	}
 }
@@ -114,7 +115,7 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 func TestFourthReleaseOpensNewCluster(t *testing.T) {
 	t.Parallel()
 	a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
-	a.start(headBinary())
+	a.start(proccluster.Binary())
 	a.waitReady()
 	a.waitFor(upgradeStatus, finalized)
 	load.write(a)
@@ -143,16 +144,17 @@ func TestOlderReleasesStopOnFinalizedData(t *testing.T) {
 			a.start(tc.release.binary())
 			a.waitReady()
 			old := a.snapshot()
-			a.restart(headBinary())
+			a.restart(proccluster.Binary())
 			a.finalize()
 			tc.prepare(a, old)
 			a.stop()
 			a.start(tc.release.binary())
-			a.waitForLog(tc.want)
-			if err := <-a.exited; err == nil {
-				t.Errorf("the older release exited without an error:\n%s", a.log())
+			proccluster.Must(t, a.WaitLog(tc.want))
+			if code, err := a.Wait(proccluster.Timeout); err != nil || code == 0 {
+				t.Errorf("the older release did not exit with an error: code %d, %v", code, err)
 			}
-			a.start(headBinary())
+			a.IgnoreFailure() // 0.3.0 stops with a panic if it falls back to an older snapshot whose log is gone
+			a.start(proccluster.Binary())
 			a.waitFor(upgradeStatus, `"Finalized":true`)
 		})
 	}
@@ -163,9 +165,8 @@ func TestCLIWarnsWhenRollbackEnds(t *testing.T) {
 	a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
 	a.startUpgraded()
 	for _, warns := range []bool{true, false} {
-		out, err := exec.Command(headBinary(), "kv", "history-config", "enable", "-token="+rootToken,
-			fmt.Sprint("-http-addr=127.0.0.1:", a.httpPort), "app/").CombinedOutput()
-		if err != nil || strings.Contains(string(out), "can no longer be rolled back to 0.1.0") != warns {
+		out, err := a.CLI("kv", "history-config", "enable", "app/").Run()
+		if err != nil || strings.Contains(out, "can no longer be rolled back to 0.1.0") != warns {
 			t.Errorf("want a warning: %t, got %s (%v)", warns, out, err)
 		}
 	}

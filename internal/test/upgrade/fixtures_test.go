@@ -4,11 +4,12 @@ package upgrade
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"lictor/internal/test/proccluster"
 )
 
 const (
@@ -41,10 +42,10 @@ func (f fixture) path() string { return filepath.Join("testdata", f.release.comm
 func (f fixture) load(t *testing.T) (archive, tables) {
 	t.Helper()
 	data, err := os.ReadFile(f.path())
-	check(t, err)
+	proccluster.Must(t, err)
 	files := unpack(t, data)
 	state := decodeSnapshot(t, files["state.snap"])
-	check(t, state.complete(f.release))
+	proccluster.Must(t, state.complete(f.release))
 	if f.release.atLeast(fourth) { // also holds overwritten values
 		state = state.withoutHolds(inSnapshot.expand("@/history/")).withoutHolds(inLog.expand("@/history/"))
 	}
@@ -63,10 +64,10 @@ func (f fixture) agents(t *testing.T, dir, bindAddr string) (server, client *age
 		"kv_replication": []object{{"datacenter": "dc2", "write_token": rootToken, "prefix": []object{{"source": "remote/"}}}},
 	})
 	if f.release.atLeast(third) {
-		maps.Copy(server.config, thirdReleaseConfig)
+		server.Set(thirdReleaseConfig)
 	}
 	client = newAgent(t, dir, "client", common, object{
-		"retry_join": []string{server.serfAddr()},
+		"retry_join": []string{server.Addr("serf_lan")},
 		"acl":        object{"enabled": true, "default_policy": "deny", "enable_token_persistence": true},
 	})
 	return server, client
@@ -78,19 +79,19 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 			t.Parallel()
 			files, want := f.load(t)
 			server, client := f.agents(t, files.extract(t), "127.0.0.1")
-			server.start(headBinary())
+			server.start(proccluster.Binary())
 			f.verifyServer(server, want)
 			server.waitFor(upgradeStatus, fmt.Sprintf(`"Finalized":%t`, f.release.atLeast(fourth)))
 
 			// The client has to sync its service again, with the token that it persisted.
 			server.must("PUT /v1/catalog/deregister", `{"Node": "client"}`)
-			client.start(headBinary())
+			client.start(proccluster.Binary())
 			verifyClient(client, strings.TrimSpace(string(files["client/node-id"])))
 
 			const added dataset = "added"
 			added.write(client)
-			server.kill()
-			server.start(headBinary())
+			server.Kill()
+			server.start(proccluster.Binary())
 			for _, d := range []dataset{inSnapshot, inLog, added} {
 				d.verify(server)
 			}
@@ -107,7 +108,7 @@ func TestReleasedSnapshotRestores(t *testing.T) {
 			t.Parallel()
 			files, want := f.load(t)
 			server, _ := f.agents(t, t.TempDir(), "127.0.0.1")
-			server.start(headBinary())
+			server.start(proccluster.Binary())
 			server.waitReady()
 			server.must("PUT /v1/snapshot", string(files["state.snap"]))
 			// A restore keeps the target cluster's ID, backup status and finalization.
@@ -147,7 +148,7 @@ func (f fixture) verifyServer(server *agent, want tables) {
 	t := server.t
 	t.Helper()
 	server.waitReady()
-	check(t, compare(server.tables().stable("server", "client"), want))
+	proccluster.Must(t, compare(server.tables().stable("server", "client"), want))
 	for _, d := range []dataset{inSnapshot, inLog} {
 		d.verify(server)
 		server.waitFor(d.expand("/v1/kv/@/?keys"), d.expand("@/a//b"))
@@ -176,5 +177,5 @@ func verifyClient(client *agent, nodeID string) {
 		client.waitFor(r[0], r[1])
 	}
 	_, err := client.try("", inSnapshot.expand("GET /v1/kv/@/text"), "") // needs the persisted default token
-	check(client.t, err)
+	proccluster.Must(client.t, err)
 }

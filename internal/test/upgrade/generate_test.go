@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"github.com/tinylib/msgp/msgp"
+
+	"lictor/internal/test/proccluster"
 )
 
 var generate = flag.Bool("generate", false, "rewrite the fixtures with the released binary")
@@ -52,7 +54,7 @@ func (f fixture) generate(t *testing.T) {
 	f.writeServerData(server, peer, inLog)
 	if f.release.atLeast(fourth) {
 		// A new leader records the retired CA root with the current time. Let that happen before the files are saved.
-		server.kill()
+		server.Kill()
 		server.start(f.release.binary())
 		server.waitReady()
 	}
@@ -60,28 +62,28 @@ func (f fixture) generate(t *testing.T) {
 	if snapshot, last := server.raftIndexes(); last-snapshot < len(datasetWrites) {
 		t.Fatalf("the log tail is missing: snapshot at %d, log ends at %d", snapshot, last)
 	}
-	client.kill()
-	server.kill()
+	client.Kill()
+	server.Kill()
 	files := readTree(t, dir)
 
 	server.start(f.release.binary())
 	inLog.verify(server)
 	files["state.snap"] = server.snapshot()
-	check(t, decodeSnapshot(t, files["state.snap"]).complete(f.release))
+	proccluster.Must(t, decodeSnapshot(t, files["state.snap"]).complete(f.release))
 	for name, data := range files {
 		if bytes.Contains(data, []byte(os.TempDir()+"/")) {
 			t.Fatalf("%s contains a temporary path", name)
 		}
 	}
-	check(t, os.MkdirAll(filepath.Dir(f.path()), 0o755))
-	check(t, os.WriteFile(f.path(), files.pack(t), 0o644))
+	proccluster.Must(t, os.MkdirAll(filepath.Dir(f.path()), 0o755))
+	proccluster.Must(t, os.WriteFile(f.path(), files.pack(t), 0o644))
 }
 
 // writeRaftSnapshot runs the server until every table has rows in a Raft snapshot.
 func (f fixture) writeRaftSnapshot(server, peer *agent) {
-	normal := maps.Clone(server.config)
-	defer func() { server.config = normal }()
-	maps.Copy(server.config, object{
+	normal := maps.Clone(server.Settings)
+	defer func() { server.Settings = normal }()
+	server.Set(object{
 		"raft_snapshot_threshold": 1, "raft_snapshot_interval": "200ms", "raft_trailing_logs": 1,
 		// The backup table records this path, so it must not name a directory of the generating machine.
 		"snapshot_agent": object{"local_storage": object{"path": "/proc/self/cwd"}, "snapshot": object{"service": ""}},
@@ -94,9 +96,9 @@ func (f fixture) writeRaftSnapshot(server, peer *agent) {
 	if f.release.atLeast(third) {
 		extendHolds(server)
 	}
-	eventually(server.t, func() error { return server.tables().complete(f.release) })
+	proccluster.Eventually(server.t, "every table has rows", func() error { return server.tables().complete(f.release) })
 	_, last := server.raftIndexes()
-	eventually(server.t, func() error {
+	proccluster.Eventually(server.t, "a Raft snapshot is taken", func() error {
 		if snapshot, _ := server.raftIndexes(); snapshot < last {
 			return fmt.Errorf("snapshot at %d, want %d", snapshot, last)
 		}
@@ -125,7 +127,7 @@ func addReapedTombstone(server *agent) {
 		end := msgp.AppendString(nil, "")
 		state = msgp.AppendString(bytes.TrimSuffix(state, end), "forgotten-tombstones")
 		state, err := msgp.AppendMapStrIntf(state, object{"Index": uint64(3)})
-		check(server.t, err)
+		proccluster.Must(server.t, err)
 		return append(state, end...)
 	})
 }
@@ -136,10 +138,10 @@ func editState(server *agent, edit func(state []byte) []byte) {
 	files := unpack(t, server.snapshot())
 	files["state.bin"] = edit(files["state.bin"])
 	var meta object
-	check(t, json.Unmarshal(files["meta.json"], &meta))
+	proccluster.Must(t, json.Unmarshal(files["meta.json"], &meta))
 	meta["Size"] = len(files["state.bin"])
 	encoded, err := json.Marshal(meta)
-	check(t, err)
+	proccluster.Must(t, err)
 	files["meta.json"] = encoded
 	files["SHA256SUMS"] = fmt.Appendf(nil, "%x  meta.json\n%x  state.bin\n", sha256.Sum256(files["meta.json"]), sha256.Sum256(files["state.bin"]))
 	server.must("PUT /v1/snapshot", string(files.pack(t, "meta.json", "state.bin", "SHA256SUMS")))
@@ -177,16 +179,16 @@ func rotateCA(server *agent) {
 	var roots struct{ TrustDomain string }
 	server.get("/v1/connect/ca/roots", &roots)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	check(t, err)
+	proccluster.Must(t, err)
 	keyDER, err := x509.MarshalECPrivateKey(key)
-	check(t, err)
+	proccluster.Must(t, err)
 	root := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "upgrade test"}, URIs: []*url.URL{{Scheme: "spiffe", Host: roots.TrustDomain}},
 		NotBefore: time.Now().AddDate(-10, 0, 0), NotAfter: time.Now().AddDate(100, 0, 0),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	certDER, err := x509.CreateCertificate(rand.Reader, root, root, key.Public(), key)
-	check(t, err)
+	proccluster.Must(t, err)
 	server.must("PUT /v1/connect/ca/configuration", fmt.Sprintf(`{"Provider": "consul", "Config": {"LeafCertTTL": "48h", "PrivateKey": %q, "RootCert": %q}}`,
 		pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER}), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER})))
 }
@@ -198,7 +200,7 @@ func (f fixture) writeClientData(server, client *agent) {
 	client.must("PUT /v1/agent/token/default", inSnapshot.expand(`{"Token": "$TOKEN"}`))
 	_, err := client.try(inLog.token(), "PUT /v1/agent/service/register",
 		`{"Name": "tail-local", "Port": 80, "Meta": {"owner": "upgrade"}, "Check": {"CheckID": "ttl", "TTL": "`+century+`"}}`)
-	check(client.t, err)
+	proccluster.Must(client.t, err)
 	client.must("PUT /v1/agent/check/update/ttl", `{"Status": "warning", "Output": "persisted output"}`)
 	client.must("PUT /v1/agent/maintenance?enable=true&reason=persisted+maintenance", "")
 	server.must("POST /v1/operator/keyring", `{"Key": "`+installedGossipKey+`"}`)

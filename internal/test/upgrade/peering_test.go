@@ -18,7 +18,7 @@ func TestPeeringNeedsEveryServer(t *testing.T) {
 	leader := newAgent(t, dir, "leader", object{"server": true, "bootstrap": true,
 		"performance": object{"raft_multiplier": 1}, "autopilot": object{"server_stabilization_time": "1h"}})
 	leader.startUpgraded()
-	old := newAgent(t, dir, "old", object{"server": true, "retry_join": []string{leader.serfAddr()}})
+	old := newAgent(t, dir, "old", object{"server": true, "retry_join": []string{leader.Addr("serf_lan")}})
 	old.start(first.binary())
 	leader.waitFor("/v1/operator/raft/configuration", `"old"`)
 
@@ -26,7 +26,7 @@ func TestPeeringNeedsEveryServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, err := json.Marshal(object{"Protocol": peering.Protocol, "CA": []string{string(authority.Cert)}, "ServerAddresses": []string{old.serfAddr()},
+	token, err := json.Marshal(object{"Protocol": peering.Protocol, "CA": []string{string(authority.Cert)}, "ServerAddresses": []string{old.Addr("serf_lan")},
 		"ServerName": "far", "PeerID": "id", "EstablishmentSecret": "secret", "Remote": object{"Datacenter": "dc2"}})
 	if err != nil {
 		t.Fatal(err)

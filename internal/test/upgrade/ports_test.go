@@ -5,6 +5,8 @@ package upgrade
 import (
 	"strings"
 	"testing"
+
+	"lictor/internal/test/proccluster"
 )
 
 func TestNamedPortsNeedEveryServer(t *testing.T) {
@@ -12,8 +14,8 @@ func TestNamedPortsNeedEveryServer(t *testing.T) {
 	leader := newAgent(t, dir, "leader", object{"server": true, "bootstrap": true, "ae_interval": "1s",
 		"performance": object{"raft_multiplier": 1}, "autopilot": object{"server_stabilization_time": "1h"}})
 	leader.startUpgraded()
-	peer := newAgent(t, dir, "peer", object{"server": true, "retry_join": []string{leader.serfAddr()}})
-	client := newAgent(t, dir, "client", object{"retry_join": []string{leader.serfAddr()}})
+	peer := newAgent(t, dir, "peer", object{"server": true, "retry_join": []string{leader.Addr("serf_lan")}})
+	client := newAgent(t, dir, "client", object{"retry_join": []string{leader.Addr("serf_lan")}})
 	peer.start(first.binary())
 	client.start(first.binary())
 	leader.waitFor("/v1/operator/raft/configuration", `"peer"`)
@@ -35,7 +37,7 @@ func TestNamedPortsNeedEveryServer(t *testing.T) {
 	}
 
 	peer.stop()
-	peer.start(headBinary())
+	peer.start(proccluster.Binary())
 	peer.waitFor(health, ports)
 	client.waitFor("/v1/health/service/web", `"Port":80,`)
 	client.waitFor("/v1/catalog/service/web", `"ServicePort":80,`)

@@ -4,10 +4,11 @@ package upgrade
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
+
+	"lictor/internal/test/proccluster"
 )
 
 func TestRollingUpgradeFromFirstRelease(t *testing.T) {
@@ -135,7 +136,7 @@ func (c *cluster) finalize() {
 		s.finalize()
 		s.expectSessionCheck(true)
 	}
-	c.secondary.restart(headBinary()) // ends the backoff of the CA sync
+	c.secondary.restart(proccluster.Binary()) // ends the backoff of the CA sync
 	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
 	c.verify("finalized")
 	c.verifyWrites()
@@ -149,10 +150,10 @@ func (c *cluster) verifyWrites() {
 		keys = append(keys, w.keys()...)
 	}
 	for _, s := range c.servers {
-		eventually(c.t, func() error { return hasKeys(s, keys) })
+		proccluster.Eventually(c.t, "the writes are replicated", func() error { return hasKeys(s, keys) })
 	}
 	c.secondaryLoad.stop()
-	check(c.t, hasKeys(c.secondary, c.secondaryLoad.keys()))
+	proccluster.Must(c.t, hasKeys(c.secondary, c.secondaryLoad.keys()))
 	for _, d := range c.datasets {
 		d.verify(c.clients[0])
 	}
@@ -183,16 +184,16 @@ func startReleasedCluster(t *testing.T, from release) *cluster {
 			"autopilot": object{"server_stabilization_time": "1s", "last_contact_threshold": "5s"},
 		})
 		if from.atLeast(third) {
-			maps.Copy(s.config, thirdReleaseConfig)
+			s.Set(thirdReleaseConfig)
 		}
-		c.servers, join = append(c.servers, s), append(join, s.serfAddr())
+		c.servers, join = append(c.servers, s), append(join, s.Addr("serf_lan"))
 	}
 	for _, name := range clusterNodes[3:] {
 		c.clients = append(c.clients, newAgent(t, dir, name, authority.config("client", "dc1")))
 	}
 	agents := slices.Concat(c.servers, c.clients)
 	for _, a := range agents {
-		a.config["retry_join"] = join
+		a.Settings["retry_join"] = join
 		a.start(from.binary())
 	}
 	for _, a := range agents {
@@ -212,7 +213,7 @@ func startReleasedCluster(t *testing.T, from release) *cluster {
 
 func (c *cluster) upgrade(a *agent) {
 	c.t.Helper()
-	c.restart(a, headBinary())
+	c.restart(a, proccluster.Binary())
 }
 
 // restart replaces an agent's binary, and waits until dc1 can lose another server.
@@ -226,14 +227,14 @@ func (c *cluster) restart(a *agent, binary string) {
 func (c *cluster) setLeader(s *agent) {
 	c.t.Helper()
 	id := s.nodeID()
-	eventually(c.t, func() error {
-		if r, _ := s.try(rootToken, "GET /v1/agent/self", ""); strings.Contains(r.body, `"leader":"true"`) {
+	proccluster.Eventually(c.t, "leadership is transferred", func() error {
+		if r, _ := s.try(rootToken, "GET /v1/agent/self", ""); strings.Contains(r.Body, `"leader":"true"`) {
 			return nil
 		}
 		if _, err := s.try(rootToken, "POST /v1/operator/raft/transfer-leader?id="+id, ""); err != nil {
 			return err
 		}
-		return fmt.Errorf("%s is not the leader", s.name)
+		return fmt.Errorf("%s is not the leader", s.Name)
 	})
 }
 
@@ -249,14 +250,14 @@ func (c *cluster) verify(versions string) {
 	c.secondaryLoad.waitForWrite()
 	c.verifyBlockingQueries()
 	for i, client := range c.clients {
-		d := dataset(fmt.Sprintf("stage%d-%s", c.stage, client.name))
+		d := dataset(fmt.Sprintf("stage%d-%s", c.stage, client.Name))
 		d.write(client)
 		d.verify(c.clients[1-i])
 		c.datasets = append(c.datasets, d)
 	}
 	// The last server is upgraded last and rolled back first, so it never has fields that the others lack.
 	for _, s := range c.servers[:2] {
-		eventually(c.t, func() error { return compare(stateWithoutWorkload(s), stateWithoutWorkload(c.servers[2])) })
+		proccluster.Eventually(c.t, "the servers agree", func() error { return compare(stateWithoutWorkload(s), stateWithoutWorkload(c.servers[2])) })
 	}
 }
 
@@ -273,7 +274,7 @@ func (c *cluster) verifyBlockingQueries() {
 		w.waitForMarker(marker, len(c.clients))
 	}
 	c.secondary.waitFor("/v1/kv/load/marker?raw&dc=dc1", marker)
-	c.clients[0].waitFor("/v1/catalog/nodes?dc=dc2", c.secondary.name)
+	c.clients[0].waitFor("/v1/catalog/nodes?dc=dc2", c.secondary.Name)
 }
 
 func stateWithoutWorkload(server *agent) tables {
@@ -295,7 +296,7 @@ func hasKeys(server *agent, keys []string) error {
 	}
 	for _, key := range keys {
 		if stored[key] != key {
-			return fmt.Errorf("%s lost the acknowledged write of %s", server.name, key)
+			return fmt.Errorf("%s lost the acknowledged write of %s", server.Name, key)
 		}
 	}
 	return nil

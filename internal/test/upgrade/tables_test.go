@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/tinylib/msgp/msgp"
+
+	"lictor/internal/test/proccluster"
 )
 
 // releasedTables lists every table of the first release.
@@ -42,16 +44,16 @@ type tables map[string][]object
 func decodeSnapshot(t *testing.T, snapshot []byte) tables {
 	t.Helper()
 	r := msgp.NewReader(bytes.NewReader(unpack(t, snapshot)["state.bin"]))
-	check(t, errors.Join(r.Skip(), r.Skip())) // magic and version
+	proccluster.Must(t, errors.Join(r.Skip(), r.Skip())) // magic and version
 	all := tables{}
 	for {
 		name, err := r.ReadString()
-		check(t, err)
+		proccluster.Must(t, err)
 		if name == "" {
 			return all
 		}
 		row := object{}
-		check(t, r.ReadMapStrIntf(row))
+		proccluster.Must(t, r.ReadMapStrIntf(row))
 		all[name] = append(all[name], row)
 	}
 }
@@ -65,15 +67,15 @@ func (a *agent) tables() tables {
 // snapshot saves a snapshot. Raft refuses one while a configuration change, such as a new server address, is being applied.
 func (a *agent) snapshot() []byte {
 	a.t.Helper()
-	var r response
-	eventually(a.t, func() (err error) {
+	var r proccluster.Response
+	proccluster.Eventually(a.t, "a snapshot is saved", func() (err error) {
 		r, err = a.try(rootToken, "GET /v1/snapshot?stale", "")
-		if !strings.Contains(r.body, "wait until the configuration entry") {
-			check(a.t, err)
+		if !strings.Contains(r.Body, "wait until the configuration entry") {
+			proccluster.Must(a.t, err)
 		}
 		return err
 	})
-	return []byte(r.body)
+	return []byte(r.Body)
 }
 
 // complete checks that every table of the release has a row.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/tinylib/msgp/msgp"
+
+	"lictor/internal/test/proccluster"
 )
 
 // thirdReleaseConfig is the server configuration that writeThirdFeatures needs.
@@ -83,7 +85,7 @@ func extendHolds(server *agent) {
 			start := rest
 			var err error
 			rest, err = msgp.Skip(rest)
-			check(t, err)
+			proccluster.Must(t, err)
 			return start[:len(start)-len(rest)]
 		}
 		edited := append(bytes.Clone(skip()), skip()...) // magic and version
@@ -91,11 +93,11 @@ func extendHolds(server *agent) {
 			table, row := skip(), skip()
 			if bytes.Equal(table, msgp.AppendString(nil, "kv-history")) {
 				fields, _, err := msgp.ReadMapStrIntfBytes(row, nil)
-				check(t, err)
+				proccluster.Must(t, err)
 				if strings.Contains(revisionKey(fields), "/held/tree/") {
 					fields["Since"] = time.Now().AddDate(100, 0, 0).UnixNano()
 					row, err = msgp.AppendMapStrIntf(nil, fields)
-					check(t, err)
+					proccluster.Must(t, err)
 				}
 			}
 			edited = append(append(edited, table...), row...)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // load is the dataset whose token the workload uses.
@@ -35,7 +37,7 @@ func startWorkload(a *agent) *workload {
 	running.Go(func() {
 		w.watch(ctx, "/v1/kv/load/marker?raw", func(body string) {
 			if body < w.kv {
-				a.t.Errorf("%s: the KV blocking query went back from %s to %s", a.name, w.kv, body)
+				a.t.Errorf("%s: the KV blocking query went back from %s to %s", a.Name, w.kv, body)
 			}
 			w.kv = body
 		})
@@ -46,17 +48,17 @@ func startWorkload(a *agent) *workload {
 
 func (w *workload) write(ctx context.Context) {
 	for n := 0; ctx.Err() == nil; n++ {
-		key := fmt.Sprintf("load/writes/%s/%d", w.agent.name, n)
-		_, err := w.agent.send(ctx, load.token(), "PUT /v1/kv/"+key, key)
+		key := fmt.Sprintf("load/writes/%s/%d", w.agent.Name, n)
+		_, err := w.agent.WithToken(load.token()).Do(ctx, "PUT", "/v1/kv/"+key, key)
 		w.record(err, func() { w.acknowledged = append(w.acknowledged, key) })
 	}
 }
 
-// watch keeps its index across restarts, and waits longer than timeout so that a missed wake-up fails the test.
+// watch keeps its index across restarts, and waits longer than proccluster.Timeout so that a missed wake-up fails the test.
 func (w *workload) watch(ctx context.Context, path string, update func(body string)) {
 	for index := "0"; ctx.Err() == nil; {
-		r, err := w.agent.send(ctx, load.token(), "GET "+path+"&wait=10m&index="+index, "")
-		w.record(err, func() { index = r.index; update(r.body) })
+		r, err := w.agent.WithToken(load.token()).Do(ctx, "GET", path+"&wait=10m&index="+index, "")
+		w.record(err, func() { index = r.Header.Get("X-Consul-Index"); update(r.Body) })
 	}
 }
 
@@ -94,12 +96,12 @@ func (w *workload) waitForMarker(marker string, instances int) {
 
 func (w *workload) wait(what string, done func() bool) {
 	w.agent.t.Helper()
-	eventually(w.agent.t, func() error {
+	proccluster.Eventually(w.agent.t, "the workload proceeds", func() error {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if done() {
 			return nil
 		}
-		return fmt.Errorf("%s: still waiting for %s; KV %q, health %s, last error: %w", w.agent.name, what, w.kv, w.health, w.lastErr)
+		return fmt.Errorf("%s: still waiting for %s; KV %q, health %s, last error: %w", w.agent.Name, what, w.kv, w.health, w.lastErr)
 	})
 }
