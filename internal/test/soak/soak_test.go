@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/consul/api"
+
+	"lictor/internal/test/proccluster"
 )
 
 // A run holds the state of one soak test.
@@ -70,7 +72,7 @@ func (r *run) watchElections(ctx context.Context) {
 	for ; ctx.Err() == nil; sleep(ctx, 500*time.Millisecond) {
 		for _, a := range r.agents {
 			if term := a.term(); a.server && r.observeTerm(term) {
-				r.logEvent(fmt.Sprintf("term %d reported by %s", term, a.name))
+				r.logEvent(fmt.Sprintf("term %d reported by %s", term, a.Name))
 			}
 		}
 	}
@@ -148,10 +150,7 @@ func TestSoak(t *testing.T) {
 	length, killInterval := envDuration(t, "SOAK_TIME", time.Hour), envDuration(t, "SOAK_KILL", time.Minute)
 	r := newRun(t)
 	for _, a := range r.agents {
-		if err := a.start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(a.kill)
+		proccluster.Must(t, a.Start())
 	}
 	if r.waitForWrite(t.Context(), time.Minute) < 0 {
 		t.Fatal("cluster accepted no write within a minute")
@@ -215,10 +214,10 @@ func (r *run) killLeaders(ctx context.Context, interval time.Duration) {
 				continue
 			}
 			r.setLeaderSince(-1)
-			a.kill()
+			a.Kill()
 			gap := r.waitForWrite(ctx, 30*time.Second)
 			r.setLeaderSince(r.elapsed())
-			r.logEvent(fmt.Sprintf("killed %s, writes resumed after %s", a.name, gap.Round(time.Millisecond)))
+			r.logEvent(fmt.Sprintf("killed %s, writes resumed after %s", a.Name, gap.Round(time.Millisecond)))
 			if gap < 0 && ctx.Err() == nil {
 				r.reportViolation("no write was accepted within 30 s after the leader was killed")
 			}
@@ -227,7 +226,7 @@ func (r *run) killLeaders(ctx context.Context, interval time.Duration) {
 			r.counts["longest write outage (ms)"] = max(r.counts["longest write outage (ms)"], int(gap.Milliseconds()))
 			r.mu.Unlock()
 			sleep(ctx, 5*time.Second)
-			if err := a.start(); err != nil {
+			if err := a.Start(); err != nil {
 				r.reportViolation(err.Error())
 			}
 			break
@@ -258,10 +257,10 @@ func (r *run) monitor(ctx context.Context) {
 func (r *run) sampleUsage(elapsed time.Duration) (report []string) {
 	for _, a := range r.agents {
 		values, cores, age := a.usage(elapsed)
-		if a.crashed() {
-			r.reportViolation(a.name + " exited unexpectedly: see its log")
+		if err := a.Err(); err != nil {
+			r.reportViolation(err.Error())
 		}
-		name := a.name
+		name := a.Name
 		if a.isLeader() {
 			name += " (leader)" // a leader uses more, so its samples form a separate series
 		}
@@ -306,10 +305,7 @@ func (r *run) hasViolations() bool {
 // finish stops the agents and clients, reports all violations and saves the history.
 func (r *run) finish(wg *sync.WaitGroup) {
 	for _, a := range r.agents {
-		if a.crashed() {
-			r.reportViolation(a.name + " exited unexpectedly: see its log")
-		}
-		a.kill() // also unblocks pending requests
+		a.Kill() // also unblocks pending requests
 	}
 	wg.Wait()
 	r.mu.Lock()
