@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // An attack is one kind of abusive traffic sent to one port of the test's server.
@@ -45,14 +47,14 @@ var attacks = map[string]func(context.Context, *attack){
 }
 
 // attacksOn returns the attacks to run against server.
-func attacksOn(server *agent) (all []*attack) {
+func attacksOn(server *proccluster.Agent) (all []*attack) {
 	hello := []byte("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03")
 	body := "PUT /v1/kv/giant HTTP/1.1\r\nHost: localhost\r\nContent-Length: 99999999999\r\n\r\n"
 	event := "PUT /v1/event/fire/giant HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nffffffffff\r\n"
 	userMsg := append([]byte{8, 0x81, 0xaa}, "UserMsgLen\xd3\x3f\xff\xff\xff\xff\xff\xff\xff"...) // gossip user message header that claims 2^62 bytes
 	add := func(network, port string, preamble []byte, useTLS bool, names ...string) {
 		for _, name := range names {
-			all = append(all, &attack{name, port, network, server.address(port), preamble, useTLS})
+			all = append(all, &attack{name, port, network, server.Addr(port), preamble, useTLS})
 		}
 	}
 	add("tcp", "http", []byte("GET /v1/kv/well HTTP/1.1\r\nHost: localhost\r\nX: "), false, "slow-loris", "flood", "bad-tls")

@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
-	"syscall"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 // maxSlowdown limits the ratio of p99 latency under attack to the baseline. maxGrowthMiB limits the growth of the server's resident
@@ -29,9 +29,6 @@ const (
 // 3), each with a baseline phase and an attack phase of SIEGE_TIME (default 4s). It fails if a probe fails, or if latency or memory
 // grows too much.
 func TestOverload(t *testing.T) {
-	if _, err := os.Stat(binaryPath()); err != nil {
-		t.Fatalf("build the server first: %v", err)
-	}
 	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("SIEGE_ROUNDS"), "3"))
 	if err != nil {
 		t.Fatalf("SIEGE_ROUNDS: %v", err)
@@ -44,11 +41,8 @@ func TestOverload(t *testing.T) {
 	if err != nil {
 		t.Fatalf("SIEGE_RUN: %v", err)
 	}
-	serverConf, clientConf := tlsConfigs(t)
-	serverConf["server"], serverConf["bootstrap"] = true, true
-	server := startAgent(t, "server", serverConf)
-	clientConf["retry_join"] = []string{server.address("serf_lan")}
-	h := &harness{t, phase, server, newProbes(server, startAgent(t, "client", clientConf))}
+	server, client := startAgents(t)
+	h := &harness{t, phase, server, newProbes(server, client)}
 	for _, a := range attacksOn(server) {
 		if filter.MatchString(a.Name + " " + a.Port) {
 			h.measure(a, rounds)
@@ -59,29 +53,29 @@ func TestOverload(t *testing.T) {
 type harness struct {
 	*testing.T
 	phase  time.Duration
-	server *agent
+	server *proccluster.Agent
 	probes map[string]func() error
 }
 
 // measure logs and checks the effect of an attack on the probes and the server.
 func (h *harness) measure(a *attack, rounds int) {
 	baseline, attacked, recovery := newProbeResults(), newProbeResults(), newProbeResults()
-	before, during := h.server.usage(), resourceUsage{}
+	before, during := h.server.Usage(), proccluster.Usage{}
 	var attackCPU, baselineCPU time.Duration
 	for range rounds {
-		startCPU := h.server.usage().cpu
+		startCPU := h.server.Usage().CPU
 		h.runPhase(baseline)
-		baselineCPU += h.server.usage().cpu - startCPU
+		baselineCPU += h.server.Usage().CPU - startCPU
 		stop := h.startAttacker(a)
-		startCPU = h.server.usage().cpu
+		startCPU = h.server.Usage().CPU
 		h.runPhase(attacked)
-		now := h.server.usage()
+		now := h.server.Usage()
 		stop()
-		attackCPU += now.cpu - startCPU
-		during.memory, during.files = max(during.memory, now.memory), max(during.files, now.files)
+		attackCPU += now.CPU - startCPU
+		during.Memory, during.Files = max(during.Memory, now.Memory), max(during.Files, now.Files)
 	}
 	h.runPhase(recovery) // gives the server time to release the attack's resources
-	after := h.server.usage()
+	after := h.server.Usage()
 	total := time.Duration(rounds) * h.phase
 	slowdown := func(probes ...string) float64 {
 		return float64(attacked.quantile(.99, probes...)) / float64(max(baseline.quantile(.99, probes...), 1))
@@ -96,7 +90,7 @@ func (h *harness) measure(a *attack, rounds int) {
 		line += fmt.Sprintf("%s x%.2f ", probe, slowdown(probe))
 	}
 	h.Logf("%s), CPU %3.0f%% -> %3.0f%%, memory %.0f, %.0f, %.0f MiB, files %d, %d, %d", line, percent(baselineCPU, total), percent(attackCPU, total),
-		before.memory, during.memory, after.memory, before.files, during.files, after.files)
+		before.Memory, during.Memory, after.Memory, before.Files, during.Files, after.Files)
 	for when, t := range map[string]*probeResults{"in the baseline": baseline, "under attack": attacked, "after the attack": recovery} {
 		if len(t.failed) > 0 {
 			h.Errorf("%s: %d requests failed %s; first error: %v", name, len(t.failed), when, t.failed[0])
@@ -105,8 +99,8 @@ func (h *harness) measure(a *attack, rounds int) {
 	if f := slowdown(); f > maxSlowdown {
 		h.Errorf("%s: p99 latency is %.2f times the baseline", name, f)
 	}
-	if after.memory > before.memory+maxGrowthMiB {
-		h.Errorf("%s: server memory grew from %.0f to %.0f MiB", name, before.memory, after.memory)
+	if after.Memory > before.Memory+maxGrowthMiB {
+		h.Errorf("%s: server memory grew from %.0f to %.0f MiB", name, before.Memory, after.Memory)
 	}
 }
 
@@ -127,15 +121,10 @@ func (h *harness) startAttacker(a *attack) (stop func()) {
 	if err != nil {
 		h.Fatal(err)
 	}
-	cmd := exec.Command("nice", "-n", "19", os.Args[0], "-test.run=^TestAttacker$", "-test.timeout=0")
-	cmd.Env = append(os.Environ(), "SIEGE_ATTACK="+string(text), "GOMAXPROCS=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		h.Fatal(err)
-	}
+	attacker := proccluster.StartProcess(h, "attacker", proccluster.Command{
+		Wrapper: []string{"nice", "-n", "19"}, Path: os.Args[0], Args: []string{"-test.run=^TestAttacker$", "-test.timeout=0"},
+		Env: proccluster.Environ("SIEGE_ATTACK="+string(text), "GOMAXPROCS=1"),
+	})
 	time.Sleep(500 * time.Millisecond) // let the attack ramp up
-	return func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	}
+	return attacker.Kill
 }

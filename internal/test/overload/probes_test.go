@@ -15,19 +15,21 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"lictor/internal/test/proccluster"
 )
 
 // probeInterval is the time between requests of each probe.
 const probeInterval = 10 * time.Millisecond
 
 // newProbes returns functions that each send one normal request, by name. A probe is not safe for concurrent use.
-func newProbes(server, client *agent) map[string]func() error {
+func newProbes(server, client *proccluster.Agent) map[string]func() error {
 	return map[string]func() error{
-		"http":    httpProbe(&http.Transport{}, "http://"+server.address("http")),
-		"https":   httpProbe(&http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}, "https://"+server.address("https")),
-		"rpc":     httpProbe(&http.Transport{}, "http://"+client.address("http")),
-		"dns":     dnsProbe("udp", server.address("dns")),
-		"dns-tcp": dnsProbe("tcp", server.address("dns")),
+		"http":    httpProbe(&http.Transport{}, "http://"+server.Addr("http")),
+		"https":   httpProbe(&http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}, "https://"+server.Addr("https")),
+		"rpc":     httpProbe(&http.Transport{}, "http://"+client.Addr("http")),
+		"dns":     dnsProbe("udp", server.Addr("dns")),
+		"dns-tcp": dnsProbe("tcp", server.Addr("dns")),
 	}
 }
 
