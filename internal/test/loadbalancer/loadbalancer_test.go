@@ -15,6 +15,8 @@ import (
 
 	"github.com/hashicorp/consul/api"
 	"github.com/miekg/dns"
+
+	"lictor/internal/test/proccluster"
 )
 
 const (
@@ -23,7 +25,7 @@ const (
 )
 
 func TestHealthyInstancesStayInDNS(t *testing.T) {
-	servers := startServers(t)
+	_, servers := startDatacenter(t, "127.0.0.", 0)
 	agent := newClient(t, startHAProxy(t, servers, "retries 3", "option redispatch 1", "default-server check inter 500ms")).Agent()
 	application := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer application.Close()
@@ -36,7 +38,7 @@ func TestHealthyInstancesStayInDNS(t *testing.T) {
 	defer stopFirst()
 	for i := range instances {
 		id := fmt.Sprint("web-", i)
-		must(t, agent.ServiceRegister(&api.AgentServiceRegistration{ID: id, Name: "web", Address: fmt.Sprint("127.0.1.", i+1), Port: 80,
+		proccluster.Must(t, agent.ServiceRegister(&api.AgentServiceRegistration{ID: id, Name: "web", Address: fmt.Sprint("127.0.1.", i+1), Port: 80,
 			Checks: api.AgentServiceChecks{
 				{CheckID: id, TTL: ttl.String(), Status: api.HealthPassing},
 				{CheckID: id + "-http", HTTP: application.URL, Interval: "1s"},
@@ -56,7 +58,7 @@ func TestHealthyInstancesStayInDNS(t *testing.T) {
 		watchers.Go(func() {
 			for ; watchCtx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 				if n, err := resolve(s); err == nil && n != instances {
-					t.Errorf("%s answers with %d of %d instances", s.dns, n, instances)
+					t.Errorf("%s answers with %d of %d instances", s.Addr("dns"), n, instances)
 					return
 				} else if err == nil {
 					answers.Add(1)
@@ -68,9 +70,9 @@ func TestHealthyInstancesStayInDNS(t *testing.T) {
 		defer watchers.Wait()
 		defer stopWatching()
 		for _, s := range servers { // one of them is the leader
-			s.kill()
+			s.Kill()
 			time.Sleep(2 * ttl)
-			s.start()
+			proccluster.Must(t, s.Start())
 			awaitHealthy(t, servers)
 		}
 	}()
@@ -94,8 +96,8 @@ func sendHeartbeats(ctx context.Context, t *testing.T, agent *api.Agent, id stri
 }
 
 // resolve returns the number of instances in a server's DNS answer. A server that is down or answers SERVFAIL is an error.
-func resolve(s *server) (int, error) {
-	reply, _, err := (&dns.Client{Net: "tcp"}).Exchange(new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeA), s.dns)
+func resolve(s *proccluster.Agent) (int, error) {
+	reply, _, err := (&dns.Client{Net: "tcp"}).Exchange(new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeA), s.Addr("dns"))
 	if err != nil {
 		return 0, err
 	}
@@ -105,13 +107,13 @@ func resolve(s *server) (int, error) {
 	return len(reply.Answer), nil
 }
 
-func awaitInstances(t *testing.T, servers []*server, want int) {
+func awaitInstances(t *testing.T, servers []*proccluster.Agent, want int) {
 	t.Helper()
 	for _, s := range servers {
-		eventually(t, func() error {
+		proccluster.Eventually(t, "DNS has the instances", func() error {
 			n, err := resolve(s)
 			if err == nil && n != want {
-				err = fmt.Errorf("%s answers with %d instances, want %d", s.dns, n, want)
+				err = fmt.Errorf("%s answers with %d instances, want %d", s.Addr("dns"), n, want)
 			}
 			return err
 		})

@@ -5,15 +5,14 @@ package loadbalancer
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/consul/api"
 
 	"lictor/internal/retry"
+	"lictor/internal/test/proccluster"
 )
 
 // The timing of Spring Cloud Consul, which does not retry a heartbeat.
@@ -33,27 +32,27 @@ func TestOutagesWithSpringTiming(t *testing.T) {
 	for i, c := range []struct {
 		name    string
 		clients int // behind the load balancer; 0 puts the servers there
-		fault   func(t *testing.T, servers, balanced []*server) (heal func())
+		fault   func(t *testing.T, dc *proccluster.Cluster) (heal func())
 	}{
-		{"a follower is frozen", 0, func(t *testing.T, servers, _ []*server) func() { return freeze(t, follower(t, servers)) }},
-		{"a follower is partitioned", 0, func(t *testing.T, servers, _ []*server) func() {
-			return partition(t, []*server{follower(t, servers)}, servers)
+		{"a follower is frozen", 0, func(t *testing.T, dc *proccluster.Cluster) func() { return freeze(t, dc.Follower()) }},
+		{"a follower is partitioned", 0, func(t *testing.T, dc *proccluster.Cluster) func() {
+			return partition(t, []*proccluster.Agent{dc.Follower()}, dc.Servers)
 		}},
-		{"a client agent is frozen", 2, func(t *testing.T, _, clients []*server) func() { return freeze(t, clients[0]) }},
-		{"all client agents are partitioned", 2, func(t *testing.T, servers, clients []*server) func() { return partition(t, clients, servers) }},
+		{"a client agent is frozen", 2, func(t *testing.T, dc *proccluster.Cluster) func() { return freeze(t, dc.Client(0)) }},
+		{"all client agents are partitioned", 2, func(t *testing.T, dc *proccluster.Cluster) func() { return partition(t, dc.Clients, dc.Servers) }},
 	} {
 		clusters.Go(func() {
 			t.Run(c.name, func(t *testing.T) {
-				servers, balanced := startDatacenter(t, fmt.Sprint("127.0.", 10+i, "."), c.clients)
+				dc, balanced := startDatacenter(t, fmt.Sprint("127.0.", 10+i, "."), c.clients)
 				agent := newClient(t, startHAProxy(t, balanced, "option httpchk GET /v1/agent/ready", "default-server check")).Agent()
 				defer startSpringApps(t, agent)()
 				time.Sleep(springInterval)
-				heal := c.fault(t, servers, balanced)
+				heal := c.fault(t, dc)
 				time.Sleep(springTTL + 15*time.Second)
 				heal()
-				awaitHealthy(t, servers)
+				awaitHealthy(t, dc.Servers)
 				time.Sleep(springInterval)
-				requireNoFailure(t, servers[0].client)
+				requireNoFailure(t, newClient(t, dc.Server(0).Addr("http")))
 			})
 		})
 	}
@@ -62,7 +61,7 @@ func TestOutagesWithSpringTiming(t *testing.T) {
 // startSpringApps registers instances whose heartbeats are evenly spread.
 func startSpringApps(t *testing.T, agent *api.Agent) (stop func()) {
 	for i := range springApps {
-		must(t, agent.ServiceRegister(&api.AgentServiceRegistration{ID: fmt.Sprint("web-", i), Name: "web", Address: fmt.Sprint("127.0.1.", i+1),
+		proccluster.Must(t, agent.ServiceRegister(&api.AgentServiceRegistration{ID: fmt.Sprint("web-", i), Name: "web", Address: fmt.Sprint("127.0.1.", i+1),
 			Check: &api.AgentServiceCheck{TTL: springTTL.String(), Status: api.HealthPassing, DeregisterCriticalServiceAfter: "1s"}}))
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -79,7 +78,7 @@ func startSpringApps(t *testing.T, agent *api.Agent) (stop func()) {
 
 func requireNoFailure(t *testing.T, client *api.Client) {
 	passing, _, err := client.Health().Service("web", "", true, nil)
-	must(t, err)
+	proccluster.Must(t, err)
 	if len(passing) != springApps {
 		t.Errorf("%d of %d instances are passing", len(passing), springApps)
 	}
@@ -90,38 +89,24 @@ func requireNoFailure(t *testing.T, client *api.Client) {
 	}
 }
 
-func follower(t *testing.T, servers []*server) *server {
-	leader, err := servers[0].client.Status().Leader()
-	must(t, err)
-	if servers[0].rpc == leader {
-		return servers[1]
-	}
-	return servers[0]
-}
-
-func freeze(t *testing.T, s *server) (heal func()) {
-	must(t, s.cmd.Process.Signal(syscall.SIGSTOP))
-	return func() { must(t, s.cmd.Process.Signal(syscall.SIGCONT)) }
+func freeze(t *testing.T, s *proccluster.Agent) (heal func()) {
+	proccluster.Must(t, s.Freeze())
+	return func() { proccluster.Must(t, s.Thaw()) }
 }
 
 // partition drops the packets between two groups of agents. HAProxy still reaches all of them.
-func partition(t *testing.T, side, others []*server) (heal func()) {
+func partition(t *testing.T, side, others []*proccluster.Agent) (heal func()) {
+	ip := func(a *proccluster.Agent) string { return a.Settings["bind_addr"].(string) }
 	rules := func(action string) {
 		for _, a := range side {
 			for _, b := range others {
 				if a != b {
-					run(t, "iptables", "-w", action, "INPUT", "-s", a.ip, "-d", b.ip, "-j", "DROP")
-					run(t, "iptables", "-w", action, "INPUT", "-s", b.ip, "-d", a.ip, "-j", "DROP")
+					proccluster.Run(t, "iptables", "-w", action, "INPUT", "-s", ip(a), "-d", ip(b), "-j", "DROP")
+					proccluster.Run(t, "iptables", "-w", action, "INPUT", "-s", ip(b), "-d", ip(a), "-j", "DROP")
 				}
 			}
 		}
 	}
 	rules("-A")
 	return func() { rules("-D") }
-}
-
-func run(t *testing.T, command ...string) {
-	if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v: %s", command, err, out)
-	}
 }
