@@ -7,44 +7,35 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"lictor/internal/test/testport"
+	"lictor/internal/test/proccluster"
 )
-
-func lictor(t *testing.T) string { return must(filepath.Abs("../../../bin/lictor"))(t) }
-
-func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 // An agent is a real Lictor agent.
 type agent struct {
-	t                   *testing.T
-	name                string
-	args                []string
-	http, rpc, lan, wan string // addresses
-	process             *process
-	earlierLogs         string
+	*proccluster.Agent
+	t *testing.T
 }
 
-// startAgent starts a client agent, or whatever the given settings make of it.
-func startAgent(t *testing.T, name string, settings ...object) *agent {
-	p := testport.ReserveN(t, 4)
-	a := &agent{t: t, name: name, http: loopback(p[0]), rpc: loopback(p[1]), lan: loopback(p[2]), wan: loopback(p[3])}
-	config := object{
-		"node_name": name, "data_dir": t.TempDir(), "bind_addr": "127.0.0.1", "primary_datacenter": "dc1", "log_level": "debug",
-		"ports":          object{"http": p[0], "server": p[1], "serf_lan": p[2], "serf_wan": p[3], "dns": -1, "grpc": -1, "grpc_tls": -1},
-		"retry_interval": "1s", "retry_interval_wan": "1s", "connect": object{"enabled": true},
+// newAgent configures a client agent, or whatever the given settings make of it.
+func newAgent(t *testing.T, name string, settings ...object) *agent {
+	defaults := object{
+		"primary_datacenter": "dc1", "log_level": "debug", "retry_interval_wan": "1s", "connect": object{"enabled": true},
 		// A busy machine must not fail a node, which would remove its services from the mesh.
 		"gossip_lan": object{"suspicion_mult": 30},
 	}
-	a.args = []string{"agent"}
-	for _, file := range append([]object{config}, settings...) {
-		a.args = append(a.args, "-config-file", writeJSON(t, file))
-	}
-	a.start()
+	a := proccluster.NewAgent(t, name, append([]object{defaults}, settings...)...)
+	a.Env = isolatedEnv(t)
+	return &agent{a, t}
+}
+
+func startAgent(t *testing.T, name string, settings ...object) *agent {
+	t.Helper()
+	a := newAgent(t, name, settings...)
+	a.restart()
 	return a
 }
 
@@ -54,38 +45,28 @@ var singleServer = object{"server": true, "bootstrap": true}
 func joins(agents ...*agent) object {
 	var addresses []string
 	for _, a := range agents {
-		addresses = append(addresses, a.lan)
+		addresses = append(addresses, a.Addr("serf_lan"))
 	}
 	return object{"retry_join": addresses}
 }
 
 // vaultCA returns the settings for the Vault provider with the root mount "root".
 func vaultCA(v *vaultServer, intermediate string, credentials object) object {
-	config := object{"address": v.address, "root_pki_path": "root", "intermediate_pki_path": intermediate}
+	config := object{"address": v.URL, "root_pki_path": "root", "intermediate_pki_path": intermediate}
 	maps.Copy(config, credentials)
 	return object{"connect": object{"enabled": true, "ca_provider": "vault", "ca_config": config}}
 }
 
-func (a *agent) start() {
-	a.t.Helper()
-	a.process = start(a.t, a.name, lictor(a.t), a.args...)
-	eventually(a.t, a.name+" listens", func() error { return a.call("GET", "agent/self", nil, nil) })
-}
-
+// restart kills the agent if it is running, starts it and waits until it listens.
 func (a *agent) restart() {
 	a.t.Helper()
-	a.process.kill()
-	a.earlierLogs += a.process.output(a.t)
-	a.start()
-}
-
-func (a *agent) call(method, path string, body, result any) error {
-	return call(method, "http://"+a.http+"/v1/"+path, "", body, result)
+	check(a.t, a.Restart())
+	check(a.t, a.Await(proccluster.Timeout, func() error { return a.Call("GET", "/v1/agent/self", nil, nil) }))
 }
 
 func (a *agent) waitForKV() {
 	a.t.Helper()
-	eventually(a.t, a.name+" can write", func() error { return a.call("PUT", "kv/key", "value", nil) })
+	proccluster.Eventually(a.t, a.Name+" can write", func() error { return a.Put("key", "value") })
 }
 
 type root struct {
@@ -94,12 +75,12 @@ type root struct {
 
 func (a *agent) activeRoot() (active root) {
 	a.t.Helper()
-	eventually(a.t, a.name+" has an active root", func() error {
+	proccluster.Eventually(a.t, a.Name+" has an active root", func() error {
 		var roots struct {
 			ActiveRootID string
 			Roots        []root
 		}
-		if err := a.call("GET", "connect/ca/roots", nil, &roots); err != nil {
+		if err := a.Call("GET", "/v1/connect/ca/roots", nil, &roots); err != nil {
 			return err
 		}
 		for _, active = range roots.Roots {
@@ -115,7 +96,7 @@ func (a *agent) activeRoot() (active root) {
 // leaf returns a service's certificate with its chain.
 func (a *agent) leaf(service string) (string, error) {
 	var leaf struct{ CertPEM string }
-	err := a.call("GET", "agent/connect/ca/leaf/"+service, nil, &leaf)
+	err := a.Call("GET", "/v1/agent/connect/ca/leaf/"+service, nil, &leaf)
 	return leaf.CertPEM, err
 }
 
@@ -128,7 +109,7 @@ func (a *agent) newLeaf() (string, error) { return a.leaf(fmt.Sprint("service", 
 func (a *agent) waitForSigning(rootPEM string) *x509.Certificate {
 	a.t.Helper()
 	var chain string
-	eventually(a.t, a.name+" gets a new certificate", func() (err error) {
+	proccluster.Eventually(a.t, a.Name+" gets a new certificate", func() (err error) {
 		chain, err = a.newLeaf()
 		return err
 	})
@@ -137,20 +118,20 @@ func (a *agent) waitForSigning(rootPEM string) *x509.Certificate {
 
 func (a *agent) setCA(provider string, config object) {
 	a.t.Helper()
-	check(a.t, a.call("PUT", "connect/ca/configuration", object{"Provider": provider, "Config": config}, nil))
+	check(a.t, a.Call("PUT", "/v1/connect/ca/configuration", object{"Provider": provider, "Config": config}, nil))
 }
 
 // checkHides fails if the agent's log or an endpoint that shows configuration contains secret.
 func (a *agent) checkHides(secret string) {
 	a.t.Helper()
-	if strings.Contains(a.earlierLogs+a.process.output(a.t), secret) {
-		a.t.Errorf("the log of %s contains a Vault credential", a.name)
+	if strings.Contains(a.Log(), secret) {
+		a.t.Errorf("the log of %s contains a Vault credential", a.Name)
 	}
 	for _, path := range []string{"agent/self", "connect/ca/configuration", "connect/ca/roots"} {
 		var body []byte
-		check(a.t, a.call("GET", path, nil, &body))
+		check(a.t, a.Call("GET", "/v1/"+path, nil, &body))
 		if strings.Contains(string(body), secret) {
-			a.t.Errorf("/v1/%s on %s contains a Vault credential", path, a.name)
+			a.t.Errorf("/v1/%s on %s contains a Vault credential", path, a.Name)
 		}
 	}
 }

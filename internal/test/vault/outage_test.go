@@ -5,15 +5,15 @@ package vault
 import (
 	"bytes"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"lictor/internal/test/testport"
+	"lictor/internal/test/proccluster"
 )
 
 // inventory describes the issuers, keys and default issuers of mounts.
@@ -51,8 +51,8 @@ func TestLeaderChangeAndRestartUnderCompanyCA(t *testing.T) {
 	}
 	signingKey := client.waitForSigning(root.RootCert).AuthorityKeyId
 
-	leader := leaderOf(client, servers)
-	leader.process.kill()
+	leader := leaderOf(t, servers)
+	leader.Kill()
 	client.waitForKV()
 	if !bytes.Equal(client.waitForSigning(root.RootCert).AuthorityKeyId, signingKey) {
 		t.Error("the new leader signs with another key")
@@ -71,16 +71,11 @@ func TestLeaderChangeAndRestartUnderCompanyCA(t *testing.T) {
 	}
 }
 
-func leaderOf(client *agent, servers []*agent) *agent {
+func leaderOf(t *testing.T, servers []*agent) *agent {
 	position := -1
-	eventually(client.t, "there is a leader", func() error {
-		var address string
-		if err := client.call("GET", "status/leader", nil, &address); err != nil {
-			return err
-		}
-		position = slices.IndexFunc(servers, func(a *agent) bool { return a.rpc == address })
-		if position < 0 {
-			return fmt.Errorf("the leader is %q", address)
+	proccluster.Eventually(t, "there is a leader", func() error {
+		if position = slices.IndexFunc(servers, (*agent).IsLeader); position < 0 {
+			return errors.New("no server is the leader")
 		}
 		return nil
 	})
@@ -143,7 +138,7 @@ func TestExpiredToken(t *testing.T) {
 
 	// Without a valid secret ID, the server's token expires at its maximum TTL.
 	v.do("POST", role+"/secret-id/destroy", object{"secret_id": firstSecretID})
-	eventually(t, "the token expires", func() error {
+	proccluster.Eventually(t, "the token expires", func() error {
 		if _, err := server.newLeaf(); err == nil || !strings.Contains(err.Error(), "Vault refused") {
 			return fmt.Errorf("a new certificate got error %w", err)
 		}
@@ -168,11 +163,7 @@ func TestAutoEncrypt(t *testing.T) {
 	t.Parallel()
 	v, dir := startVault(t), t.TempDir()
 	for _, args := range [][]string{{"tls", "ca", "create"}, {"tls", "cert", "create", "-server"}} {
-		cmd := exec.Command(lictor(t), args...)
-		cmd.Dir, cmd.Env = dir, []string{}
-		if output, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("lictor %v: %v: %s", args, err, output)
-		}
+		must(proccluster.Command{Path: proccluster.Binary(), Args: args, Dir: dir}.Run())(t)
 	}
 	verification := object{"ca_file": filepath.Join(dir, "consul-agent-ca.pem"), "verify_outgoing": true, "verify_server_hostname": true}
 	token := v.token(v.policy(managedMountsPolicy, "root", "inter"))
@@ -180,11 +171,12 @@ func TestAutoEncrypt(t *testing.T) {
 		"cert_file": filepath.Join(dir, "dc1-server-consul-0.pem"), "key_file": filepath.Join(dir, "dc1-server-consul-0-key.pem"),
 		"verify_incoming_rpc": true, "auto_encrypt": object{"allow_tls": true},
 	})
-	https := testport.Reserve(t)
-	client := startAgent(t, "client", joins(server), verification, object{"auto_encrypt": object{"tls": true}, "ports": object{"https": https}})
+	client := newAgent(t, "client", joins(server), verification, object{"auto_encrypt": object{"tls": true}})
+	check(t, client.ReservePorts("https"))
+	client.restart()
 	startTraffic(client).flows() // the server accepts RPCs only with a client certificate
 
-	conn := must(tls.Dial("tcp", loopback(https), &tls.Config{InsecureSkipVerify: true}))(t) // the issuer is checked below
+	conn := must(tls.Dial("tcp", client.Addr("https"), &tls.Config{InsecureSkipVerify: true}))(t) // the issuer is checked below
 	defer conn.Close()
 	intermediate := parseChain(t, v.do("GET", "inter/issuer/default", nil)["certificate"].(string))[0]
 	check(t, conn.ConnectionState().PeerCertificates[0].CheckSignatureFrom(intermediate))

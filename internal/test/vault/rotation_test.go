@@ -6,10 +6,12 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+
+	"lictor/internal/test/proccluster"
 )
 
 func apiConfig(v *vaultServer, intermediate, token string) object {
-	return object{"Address": v.address, "RootPKIPath": "root", "IntermediatePKIPath": intermediate, "Token": token}
+	return object{"Address": v.URL, "RootPKIPath": "root", "IntermediatePKIPath": intermediate, "Token": token}
 }
 
 // checkRotation calls rotate under traffic. Certificates from before and after must work together in both directions.
@@ -18,7 +20,7 @@ func checkRotation(t *testing.T, client *agent, rotate func()) {
 	old, oldKey := client.activeRoot(), parseChain(t, must(client.leaf("web"))(t))[0].AuthorityKeyId
 	rotate()
 	var current root
-	eventually(t, "the client has the new root", func() error {
+	proccluster.Eventually(t, "the client has the new root", func() error {
 		current = client.activeRoot()
 		if current.ID == old.ID {
 			return errors.New("it has the old one")
@@ -26,7 +28,7 @@ func checkRotation(t *testing.T, client *agent, rotate func()) {
 		return nil
 	})
 	var chain string
-	eventually(t, "the client gets certificates from the new root", func() (err error) {
+	proccluster.Eventually(t, "the client gets certificates from the new root", func() (err error) {
 		chain, err = client.newLeaf()
 		if err == nil && bytes.Equal(parseChain(t, chain)[0].AuthorityKeyId, oldKey) {
 			return errors.New("the old key signed")
@@ -39,7 +41,7 @@ func checkRotation(t *testing.T, client *agent, rotate func()) {
 	serve(client, "newdb")
 	all := []*traffic{connect(client, "newweb", "db", ""), connect(client, "web", "newdb", ""), existing}
 	for _, service := range []string{"web", "db"} {
-		eventually(t, service+" is renewed", func() error {
+		proccluster.Eventually(t, service+" is renewed", func() error {
 			chain, err := client.leaf(service)
 			if err == nil && bytes.Equal(parseChain(t, chain)[0].AuthorityKeyId, oldKey) {
 				return errors.New("it has the old certificate")
@@ -71,7 +73,7 @@ func TestRotationFromVault(t *testing.T) {
 	server := startAgent(t, "server", singleServer, vaultCA(v, "inter", object{"token": token}))
 	checkRotation(t, startAgent(t, "client", joins(server)), func() {
 		root, inventory := server.activeRoot(), v.inventory("root", "inter")
-		err := server.call("PUT", "connect/ca/configuration", object{"Provider": "consul", "Config": object{}}, nil)
+		err := server.Call("PUT", "/v1/connect/ca/configuration", object{"Provider": "consul", "Config": object{}}, nil)
 		if err == nil || server.activeRoot() != root {
 			t.Fatalf("without permission to cross-sign, the rotation got error %v", err)
 		}
@@ -104,7 +106,8 @@ func TestSecondaryDatacenter(t *testing.T) {
 	primary.waitForSigning(root)
 	// The secondary's policy has no access to the root mount.
 	credentials := object{"token": v.token(v.policy(minimalPolicy, "none", "inter2"))}
-	secondary := startAgent(t, "secondary", singleServer, vaultCA(v, "inter2", credentials), object{"datacenter": "dc2", "retry_join_wan": []string{primary.wan}})
+	secondary := startAgent(t, "secondary", singleServer, vaultCA(v, "inter2", credentials),
+		object{"datacenter": "dc2", "retry_join_wan": []string{primary.Addr("serf_wan")}})
 	leaf := secondary.waitForSigning(root)
 	check(t, leaf.CheckSignatureFrom(parseChain(t, v.do("GET", "inter2/issuer/default", nil)["certificate"].(string))[0]))
 
@@ -143,8 +146,8 @@ func TestRestoredCopy(t *testing.T) {
 
 	inventory := v.inventory("root", "inter")
 	var snapshot []byte
-	check(t, production.call("GET", "snapshot", nil, &snapshot))
-	check(t, trial.call("PUT", "snapshot", snapshot, nil))
+	check(t, production.Call("GET", "/v1/snapshot", nil, &snapshot))
+	check(t, trial.Call("PUT", "/v1/snapshot", snapshot, nil))
 	trial.restart()
 	trial.waitForKV()
 	if got := trial.waitForSigning(root.RootCert).AuthorityKeyId; !bytes.Equal(got, signingKey) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
 
@@ -32,7 +33,7 @@ func serve(a *agent, service string) {
 			}()
 		}
 	}()
-	start(t, "the proxy of "+service, lictor(t), "connect", "proxy", "-http-addr", a.http, "-service", service,
+	start(t, "the proxy of "+service, a.Path, "connect", "proxy", "-http-addr", a.Addr("http"), "-service", service,
 		"-listen", testport.Addr(t), "-service-addr", listener.Addr().String(), "-register")
 }
 
@@ -48,12 +49,12 @@ func connect(a *agent, source, destination, dc string) *traffic {
 	t.Helper()
 	id := source + "-to-" + destination
 	upstream := object{"DestinationName": destination, "Datacenter": dc, "LocalBindPort": port}
-	check(t, a.call("PUT", "agent/service/register", object{
+	check(t, a.Call("PUT", "/v1/agent/service/register", object{
 		"Kind": "connect-proxy", "Name": id, "Address": "127.0.0.1", "Port": testport.Reserve(t),
 		"Proxy": object{"DestinationServiceName": source, "Upstreams": []object{upstream}},
 	}, nil))
-	start(t, "the proxy of "+source, lictor(t), "connect", "proxy", "-http-addr", a.http, "-proxy-id", id)
-	eventually(t, source+" reaches "+destination, func() error { return echo(port) })
+	start(t, "the proxy of "+source, a.Path, "connect", "proxy", "-http-addr", a.Addr("http"), "-proxy-id", id)
+	proccluster.Eventually(t, source+" reaches "+destination, func() error { return echo(port) })
 
 	tr := &traffic{t: t}
 	ctx, stop := context.WithCancel(context.Background())
@@ -75,13 +76,16 @@ func connect(a *agent, source, destination, dc string) *traffic {
 	return tr
 }
 
+// echoTimeout is long because the machine may be busy.
+const echoTimeout = time.Minute
+
 func echo(port int) error {
-	conn, err := net.DialTimeout("tcp", loopback(port), patience)
+	conn, err := net.DialTimeout("tcp", fmt.Sprint("127.0.0.1:", port), echoTimeout)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(echoTimeout))
 	const sent = "ping"
 	if _, err := io.WriteString(conn, sent); err != nil {
 		return err
@@ -100,7 +104,7 @@ func echo(port int) error {
 func (tr *traffic) flows() {
 	tr.t.Helper()
 	want := tr.connections.Load() + 10
-	eventually(tr.t, "more connections succeed", func() error {
+	proccluster.Eventually(tr.t, "more connections succeed", func() error {
 		if tr.t.Failed() {
 			tr.t.FailNow()
 		}

@@ -3,117 +3,37 @@
 package vault
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
-	"fmt"
-	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"lictor/internal/mesh/ca/vault"
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
 
-// patience limits each wait for a condition. It is long because the machine may be busy.
-const patience = time.Minute
-
 type object = map[string]any
 
-// eventually waits until condition returns nil.
-func eventually(t *testing.T, what string, condition func() error) {
+// isolatedEnv is an environment in which no variable can direct a program off this machine.
+func isolatedEnv(t *testing.T) []string {
+	return []string{"HOME=" + t.TempDir(), "DBUS_SESSION_BUS_ADDRESS=/dev/null"}
+}
+
+// start runs a program until the test ends.
+func start(t *testing.T, name, program string, args ...string) *proccluster.Process {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		err := condition()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("waiting until %s: %v", what, err)
-		}
-	}
-}
-
-// A process is a program that runs until it is stopped or the test ends.
-type process struct {
-	cmd *exec.Cmd
-	log string
-}
-
-// start runs a program with an empty environment, so that no VAULT_*, CONSUL_* or proxy variable can direct it off this machine.
-func start(t *testing.T, name, program string, args ...string) *process {
-	t.Helper()
-	dir := t.TempDir()
-	p := &process{cmd: exec.Command(program, args...), log: filepath.Join(dir, "log")}
-	log := must(os.Create(p.log))(t)
-	defer log.Close()
-	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = []string{"HOME=" + dir, "DBUS_SESSION_BUS_ADDRESS=/dev/null"}, log, log
-	check(t, p.cmd.Start())
-	t.Cleanup(func() {
-		p.kill()
-		if t.Failed() {
-			output := p.output(t)
-			t.Logf("end of the log of %s:\n%s", name, output[max(0, len(output)-2000):])
-		}
-	})
-	return p
-}
-
-func (p *process) kill() {
-	p.cmd.Process.Kill()
-	p.cmd.Wait()
-}
-
-func (p *process) output(t *testing.T) string { return string(must(os.ReadFile(p.log))(t)) }
-
-var httpClient = &http.Client{Timeout: patience, Transport: &http.Transport{}} // without a proxy
-
-// call sends body as JSON, unless it is nil or bytes. It decodes the response into result, unless that is nil or a *[]byte.
-func call(method, url, vaultToken string, body, result any) error {
-	content, raw := body.([]byte)
-	if !raw && body != nil {
-		var err error
-		content, err = json.Marshal(body)
-		if err != nil {
-			return err
-		}
-	}
-	request, err := http.NewRequest(method, url, bytes.NewReader(content))
-	if err != nil {
-		return err
-	}
-	request.Header.Set("X-Vault-Token", vaultToken)
-	response, err := httpClient.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	content, err = io.ReadAll(response.Body)
-	if err != nil {
-		return err
-	}
-	if response.StatusCode >= 300 {
-		return fmt.Errorf("status %d: %s", response.StatusCode, content)
-	}
-	if target, ok := result.(*[]byte); ok {
-		*target = content
-		return nil
-	}
-	if result == nil || len(content) == 0 {
-		return nil
-	}
-	return json.Unmarshal(content, result)
+	return proccluster.StartProcess(t, name, proccluster.Command{Path: program, Args: args, Env: isolatedEnv(t)})
 }
 
 // A vaultServer is a real Vault with in-memory storage.
 type vaultServer struct {
-	t                             *testing.T
-	address, rootToken, unsealKey string
+	*proccluster.API
+	t         *testing.T
+	unsealKey string
 }
 
 func startVault(t *testing.T) *vaultServer {
@@ -122,15 +42,15 @@ func startVault(t *testing.T) *vaultServer {
 		"disable_mlock": true, "disable_clustering": true, "api_addr": "http://" + address, "storage": object{"inmem": object{}},
 		"listener": object{"tcp": object{"address": address, "tls_disable": true}},
 	})
-	start(t, "Vault", cmp.Or(os.Getenv("VAULT"), "vault"), "server", "-config", config)
-	v := &vaultServer{t: t, address: "http://" + address}
-	eventually(t, "Vault listens", func() error { return call("GET", v.address+"/v1/sys/init", "", nil, nil) })
+	process := start(t, "Vault", cmp.Or(os.Getenv("VAULT"), "vault"), "server", "-config", config)
+	v := &vaultServer{API: proccluster.NewAPI("http://"+address, nil), t: t}
+	check(t, process.Await(proccluster.Timeout, func() error { return v.Call("GET", "/v1/sys/init", nil, nil) }))
 	var secrets struct {
 		Keys      []string
 		RootToken string `json:"root_token"`
 	}
-	check(t, call("PUT", v.address+"/v1/sys/init", "", object{"secret_shares": 1, "secret_threshold": 1}, &secrets))
-	v.rootToken, v.unsealKey = secrets.RootToken, secrets.Keys[0]
+	check(t, v.Call("PUT", "/v1/sys/init", object{"secret_shares": 1, "secret_threshold": 1}, &secrets))
+	v.Header, v.unsealKey = http.Header{"X-Vault-Token": {secrets.RootToken}}, secrets.Keys[0]
 	v.seal(false)
 	return v
 }
@@ -145,8 +65,8 @@ func writeJSON(t *testing.T, content object) string {
 func (v *vaultServer) do(method, path string, body any) object {
 	v.t.Helper()
 	var response struct{ Data, Auth object }
-	if err := call(method, v.address+"/v1/"+path, v.rootToken, body, &response); err != nil {
-		v.t.Fatalf("Vault: %s %s: %v", method, path, err)
+	if err := v.Call(method, "/v1/"+path, body, &response); err != nil {
+		v.t.Fatalf("Vault: %v", err)
 	}
 	if response.Auth != nil {
 		return response.Auth
@@ -160,7 +80,7 @@ func (v *vaultServer) seal(sealed bool) {
 		return
 	}
 	v.do("PUT", "sys/unseal", object{"key": v.unsealKey})
-	eventually(v.t, "Vault is active", func() error { return call("GET", v.address+"/v1/sys/health", "", nil, nil) })
+	proccluster.Eventually(v.t, "Vault is active", func() error { return v.Call("GET", "/v1/sys/health", nil, nil) })
 }
 
 func (v *vaultServer) list(path string) []any { return v.do("LIST", path, nil)["keys"].([]any) }
@@ -231,7 +151,7 @@ func TestClientWithRealVault(t *testing.T) {
 	v := startVault(t)
 	token := v.token(v.policy(managedMountsPolicy, "root", "inter"), v.policy(managedMountsPolicy+crossSignPolicy, "old", "missing"))
 	checkClient(t, backend{
-		config:        vault.Config{Address: v.address, Token: token},
+		config:        vault.Config{Address: v.URL, Token: token},
 		keys:          func(mount string) int { return len(v.list(mount + "/keys")) },
 		removeIssuers: func(mount string) { v.do("DELETE", mount+"/root", nil) },
 		seal:          v.seal,
