@@ -5,13 +5,14 @@ package migration
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/hashicorp/consul/api"
+
+	"lictor/internal/test/proccluster"
 )
 
 // TestClientOnConsulServers replaces one client, and then moves the servers while that client keeps running.
@@ -42,25 +43,18 @@ func TestClientOnConsulServers(t *testing.T) {
 
 // try calls the HTTP API with the management token.
 func (a *agent) try(method, path, body string) (status int, response string) {
-	a.c.Helper()
-	r, err := http.NewRequestWithContext(a.c.Context(), method, "http://"+a.addr("http")+path, strings.NewReader(body))
-	a.c.check(err)
-	r.Header.Set("X-Consul-Token", managementToken)
-	res, err := http.DefaultClient.Do(r)
-	if err != nil {
+	r, err := a.Do(a.c.Context(), method, path, body)
+	if r.Status == 0 {
 		return 0, err.Error()
 	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	a.c.check(err)
-	return res.StatusCode, string(text)
+	return r.Status, r.Body
 }
 
 func (a *agent) must(method, path, body string) string {
 	a.c.Helper()
 	status, response := a.try(method, path, body)
 	if status != http.StatusOK {
-		a.c.Fatalf("%s %s on %s: %d %s", method, path, a.name, status, response)
+		a.c.Fatalf("%s %s on %s: %d %s", method, path, a.Name, status, response)
 	}
 	return response
 }
@@ -68,7 +62,7 @@ func (a *agent) must(method, path, body string) string {
 // await repeats a request until it succeeds with the text.
 func (a *agent) await(method, path, body, text string) {
 	a.c.Helper()
-	a.c.eventually(fmt.Sprintf("%q from %s on %s", text, path, a.name), func() error {
+	proccluster.Eventually(a.c, fmt.Sprintf("%s on %s returns %q", path, a.Name, text), func() error {
 		if status, response := a.try(method, path, body); status != http.StatusOK || !strings.Contains(response, text) {
 			return fmt.Errorf("%d %.600s", status, response)
 		}
@@ -110,15 +104,13 @@ func writeThroughLictor(c *cluster, a *agent) {
 // checkSnapshots repeats each request, because Consul 1.7.3 resets some snapshot connections, also those between its own servers.
 func checkSnapshots(c *cluster, a *agent) {
 	for _, args := range [][]string{
-		{"snapshot", "save", "-http-addr=" + a.addr("http"), "through-lictor.snap"},
-		{"snapshot", "save", "-http-addr=" + a.addr("http"), "-format=consul", "exported.snap"},
-		{"migrate", "check", "-http-addr=" + a.addr("http")},
+		{"snapshot", "save", "-http-addr=" + a.Addr("http"), "through-lictor.snap"},
+		{"snapshot", "save", "-http-addr=" + a.Addr("http"), "-format=consul", "exported.snap"},
+		{"migrate", "check", "-http-addr=" + a.Addr("http")},
 	} {
-		c.eventually(strings.Join(args, " "), func() error {
-			if out, err := c.command(c.lictor, args...).CombinedOutput(); err != nil {
-				return fmt.Errorf("%w: %s", err, out)
-			}
-			return nil
+		proccluster.Eventually(c, strings.Join(args, " ")+" succeeds", func() error {
+			_, err := c.command(c.lictor, args...).Run()
+			return err
 		})
 	}
 	c.run(c.consul, "snapshot", "inspect", "through-lictor.snap")

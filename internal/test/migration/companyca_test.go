@@ -20,7 +20,7 @@ func TestCompanyCertificateBack(t *testing.T) {
 	c := newCluster(t)
 	lictor, back := meshServer(c.newServers("new1")), meshServer(c.newServers("back1"))
 	chain, key := newCompanyChain(c)
-	lictor.config["connect"] = object{"enabled": true, "ca_config": object{"root_cert": chain, "private_key": key}}
+	lictor.Settings["connect"] = object{"enabled": true, "ca_config": object{"root_cert": chain, "private_key": key}}
 	lictor.start(c.lictor)
 	back.start(c.consul)
 	lictor.awaitACLs()
@@ -28,9 +28,9 @@ func TestCompanyCertificateBack(t *testing.T) {
 	if got := before.roots.Roots[0].RootCertPEM; got != chain {
 		c.Fatalf("the root is not the company's chain:\n%s", got)
 	}
-	c.run(c.lictor, "snapshot", "save", "-http-addr="+lictor.addr("http"), "-format=consul", "back.snap")
+	c.run(c.lictor, "snapshot", "save", "-http-addr="+lictor.Addr("http"), "-format=consul", "back.snap")
 	back.awaitACLs()
-	c.run(c.lictor, "snapshot", "save", "-http-addr="+back.addr("http"), "empty.snap")
+	c.run(c.lictor, "snapshot", "save", "-http-addr="+back.Addr("http"), "empty.snap")
 	c.check(back.Snapshot().Restore(nil, reduceForConsul17(c, "back.snap", "empty.snap")))
 	back.await("GET", "/v1/connect/ca/roots", "", before.roots.ActiveRootID)
 	checkSameCA(c, before, startMeshService(c, back, "returned"))

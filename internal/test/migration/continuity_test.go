@@ -4,42 +4,43 @@ package migration
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/hashicorp/consul/api"
+
+	"lictor/internal/test/proccluster"
 )
 
 // checkNewServersListedFirst starts a Consul client that lists the servers that await the restore before the old ones.
 func checkNewServersListedFirst(c *cluster, old, servers []*agent) {
 	for _, s := range servers {
-		c.eventually(s.name+" to start", func() error { _, err := s.Agent().Self(); return err })
+		proccluster.Eventually(c, s.Name+" listens", func() error { _, err := s.Agent().Self(); return err })
 	}
 	a := c.newAgent("early", "client")
-	a.config["retry_join"] = addrs(slices.Concat(servers, old), "serf_lan")
+	a.Settings["retry_join"] = addrs(slices.Concat(servers, old), "serf_lan")
 	a.start(c.consul)
 	a.awaitACLs()
-	c.eventually("the service on "+a.name, resolver(a, 2))
+	proccluster.Eventually(c, a.Name+" resolves the service", resolver(a, 2))
 	for _, s := range slices.Concat(servers, old, []*agent{a}) {
 		members, err := s.Agent().Members(false)
 		c.check(err)
 		for _, m := range members {
-			if strings.HasPrefix(m.Name, "new") != strings.HasPrefix(s.name, "new") {
-				c.Errorf("%s has the member %s", s.name, m.Name)
+			if strings.HasPrefix(m.Name, "new") != strings.HasPrefix(s.Name, "new") {
+				c.Errorf("%s has the member %s", s.Name, m.Name)
 			}
 		}
 	}
 	c.check(a.Agent().Leave())
-	<-a.exited
+	c.ok(a.Wait(proccluster.Timeout))
 }
 
 // checkOldServersLeft waits until the clients know that the old servers are gone for good. One that is still suspected is leaving.
 func checkOldServersLeft(c *cluster, clients []*agent) {
 	const leaving, left = 2, 3
 	for _, a := range clients {
-		c.eventually("the old servers to leave on "+a.name, func() error {
+		proccluster.Eventually(c, "the old servers have left on "+a.Name, func() error {
 			members, err := a.Agent().Members(false)
 			for _, m := range members {
 				if strings.HasPrefix(m.Name, "old") && m.Status != leaving && m.Status != left {
@@ -75,8 +76,8 @@ func writeQuietData(c *cluster, a *agent) {
 		{"PUT", "config", `{"Kind":"service-defaults","Name":"db","Protocol":"tcp"}`},
 		{"PUT", "config", `{"Kind":"service-defaults","Name":"web","Protocol":"tcp"}`},
 	} {
-		if response, body := a.request(write[0], write[1], write[2]); response.StatusCode != http.StatusOK {
-			c.Fatalf("%v: %s %s", write, response.Status, body)
+		if response := a.request(write[0], write[1], write[2]); response.Status != http.StatusOK {
+			c.Fatalf("%v: %d %s", write, response.Status, response.Body)
 		}
 	}
 }
@@ -85,9 +86,9 @@ func writeQuietData(c *cluster, a *agent) {
 func quietIndexes(c *cluster, a *agent, previous map[string]string) map[string]string {
 	indexes := map[string]string{}
 	for _, query := range quietQueries {
-		response, body := a.request("GET", query+"wait=10ms&index="+previous[query], "")
+		response := a.request("GET", query+"wait=10ms&index="+previous[query], "")
 		if indexes[query] = response.Header.Get("X-Consul-Index"); indexes[query] == "" {
-			c.Errorf("%s: no index: %s %s", query, response.Status, body)
+			c.Errorf("%s: no index: %d %s", query, response.Status, response.Body)
 		}
 		if previous != nil && indexes[query] != previous[query] {
 			c.Errorf("%s: the index changed from %s to %s", query, previous[query], indexes[query])
@@ -96,14 +97,12 @@ func quietIndexes(c *cluster, a *agent, previous map[string]string) map[string]s
 	return indexes
 }
 
-func (a *agent) request(method, path, body string) (*http.Response, []byte) {
-	r, err := http.NewRequestWithContext(a.c.Context(), method, "http://"+a.addr("http")+"/v1/"+path, strings.NewReader(body))
-	a.c.check(err)
-	r.Header.Set("X-Consul-Token", managementToken)
-	response, err := http.DefaultClient.Do(r)
-	a.c.check(err)
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	a.c.check(err)
-	return response, text
+// request calls the HTTP API with the management token. Any status is a result.
+func (a *agent) request(method, path, body string) proccluster.Response {
+	a.c.Helper()
+	r, err := a.Do(a.c.Context(), method, "/v1/"+path, body)
+	if r.Status == 0 {
+		a.c.check(err)
+	}
+	return r
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/consul/api"
 	"github.com/miekg/dns"
 
-	"lictor/internal/test/testport"
+	"lictor/internal/test/proccluster"
 	"lictor/internal/tlsconfig"
 )
 
@@ -54,11 +54,11 @@ func TestFederationPrimaryFirst(t *testing.T) {
 func (c *cluster) newFederatedServers(dc *datacenter, names ...string) []*agent {
 	servers := c.newServers(names...)
 	for _, s := range servers {
-		s.ports["serf_wan"] = testport.ReserveN(c, 1)[0]
-		s.config["datacenter"], s.config["cert_file"], s.config["key_file"] = dc.name, dc.name+"-server-consul-0.pem", dc.name+"-server-consul-0-key.pem"
-		s.config["performance"] = object{"raft_multiplier": 2}
-		s.config["gossip_wan"] = object{"gossip_interval": "100ms", "probe_interval": "1s", "probe_timeout": "500ms", "suspicion_mult": 4}
-		acls := s.config["acl"].(object)
+		c.check(s.ReservePorts("serf_wan"))
+		s.Settings["datacenter"], s.Settings["cert_file"], s.Settings["key_file"] = dc.name, dc.name+"-server-consul-0.pem", dc.name+"-server-consul-0-key.pem"
+		s.Settings["performance"] = object{"raft_multiplier": 2}
+		s.Settings["gossip_wan"] = object{"gossip_interval": "100ms", "probe_interval": "1s", "probe_timeout": "500ms", "suspicion_mult": 4}
+		acls := s.Settings["acl"].(object)
 		acls["enable_token_replication"], acls["tokens"].(object)["replication"] = dc.hasTokens && dc.name != "dc1", managementToken
 	}
 	return servers
@@ -72,7 +72,7 @@ func startDatacenter(c *cluster, program string, dc, primary *datacenter, names 
 	dc.servers = c.newFederatedServers(dc, names...)
 	for _, s := range dc.servers {
 		if primary != nil {
-			s.config["retry_join_wan"], s.config["retry_interval_wan"] = addrs(primary.servers, "serf_wan"), "1s"
+			s.Settings["retry_join_wan"], s.Settings["retry_interval_wan"] = addrs(primary.servers, "serf_wan"), "1s"
 		}
 		s.start(program)
 	}
@@ -97,21 +97,21 @@ func startFederation(c *cluster) (primary, secondary *datacenter, l *load) {
 	startDatacenter(c, c.consul, secondary, primary, "dc2-old1", "dc2-old2")
 	for _, dc := range []*datacenter{primary, secondary} {
 		dc.agent = c.newAgent(dc.name+"-client", "client")
-		dc.agent.config["datacenter"] = dc.name
+		dc.agent.Settings["datacenter"] = dc.name
 		dc.agent.useServers(dc.servers)
 		dc.agent.start(c.consul)
 	}
 	for _, dc := range []*datacenter{primary, secondary} {
 		dc.agent.awaitACLs()
 		dc.agent.await("PUT", "/v1/agent/service/register", `{"Name": "web", "Port": 80}`, "")
-		c.eventually("the service in "+dc.name, resolver(dc.agent, 1))
+		proccluster.Eventually(c, "the service resolves in "+dc.name, resolver(dc.agent, 1))
 	}
 	checkReplication(c, "before", primary, secondary)
 	l = startLoad(c, nil)
 	for from, to := range map[*datacenter]*datacenter{primary: secondary, secondary: primary} {
 		remote := *from.agent
 		var err error
-		remote.app, err = api.NewClient(&api.Config{Address: "http://" + remote.addr("http"), Token: appToken, Datacenter: to.name})
+		remote.app, err = api.NewClient(&api.Config{Address: "http://" + remote.Addr("http"), Token: appToken, Datacenter: to.name})
 		c.check(err)
 		l.repeat("write to "+to.name, 50*time.Millisecond, l.writer(&remote))
 		l.repeat("watch "+to.name, 50*time.Millisecond, l.watcher(&remote, 1))
@@ -124,7 +124,7 @@ func startFederation(c *cluster) (primary, secondary *datacenter, l *load) {
 
 func remoteResolver(a *agent, name string) func() error {
 	return func() error {
-		reply, err := dns.Exchange(new(dns.Msg).SetQuestion(name+".consul.", dns.TypeSRV), a.addr("dns"))
+		reply, err := dns.Exchange(new(dns.Msg).SetQuestion(name+".consul.", dns.TypeSRV), a.Addr("dns"))
 		switch {
 		case err != nil:
 			return err
@@ -142,18 +142,15 @@ func moveDatacenter(c *cluster, dc, other *datacenter, l *load) {
 	old := dc.servers
 	dc.servers = c.newFederatedServers(dc, dc.name+"-new")
 	dc.servers[0].start(c.lictor, "-await-restore")
-	c.eventually("a check without blockers", func() error { // autopilot's report lags
-		out, err := c.command(c.lictor, "migrate", "check", "-http-addr="+old[0].addr("http"), "-config-file="+dc.name+"-new.json").CombinedOutput()
-		if err != nil {
-			return errors.New(string(out))
-		}
-		return nil
+	proccluster.Eventually(c, "the check finds no blockers", func() error { // autopilot's report lags
+		_, err := c.command(c.lictor, "migrate", "check", "-http-addr="+old[0].Addr("http"), "-config-file="+dc.servers[0].configFile()).Run()
+		return err
 	})
 	c.Log("\n" + c.run(c.lictor, "migrate", "cutover", "-from="+httpAddrs(old), "-to="+httpAddrs(dc.servers), "-stop-command=./stop", "-state-dir=cutover-"+dc.name))
 	c.Logf("longest pauses while %s moved: %s", dc.name, l.awaitProgress())
 	l.verifyRemotes()
 	checkReplicated(c, "before", dc)
-	c.eventually("the old servers to leave the WAN pool in "+other.name, func() error {
+	proccluster.Eventually(c, "the old servers have left the WAN pool in "+other.name, func() error {
 		const left = 3
 		members, err := other.servers[0].Agent().Members(true)
 		for _, m := range members {
@@ -168,15 +165,15 @@ func moveDatacenter(c *cluster, dc, other *datacenter, l *load) {
 // checkOutdatedKeyIsRefused gives a Lictor server the Consul servers' configuration after a key rotation.
 func checkOutdatedKeyIsRefused(c *cluster, dc *datacenter) {
 	target := c.newFederatedServers(dc, "outdated")[0]
-	target.config["encrypt"] = firstGossipKey
+	target.Settings["encrypt"] = firstGossipKey
 	target.start(c.lictor, "-await-restore")
 	defer target.stop()
 	for _, args := range [][]string{
-		{"migrate", "check", "-http-addr=" + dc.servers[0].addr("http"), "-config-file=" + dc.servers[0].name + ".json"},
-		{"migrate", "cutover", "-from=" + httpAddrs(dc.servers), "-to=" + target.addr("http"), "-stop-command=false", "-state-dir=refused"},
+		{"migrate", "check", "-http-addr=" + dc.servers[0].Addr("http"), "-config-file=" + dc.servers[0].configFile()},
+		{"migrate", "cutover", "-from=" + httpAddrs(dc.servers), "-to=" + target.Addr("http"), "-stop-command=false", "-state-dir=refused"},
 	} {
-		out, err := c.command(c.lictor, args...).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "cannot join the LAN gossip pool") || strings.Contains(string(out), "Stopping") {
+		out, err := c.command(c.lictor, args...).Run()
+		if err == nil || !strings.Contains(out, "cannot join the LAN gossip pool") || strings.Contains(out, "Stopping") {
 			c.Fatalf("%v with an outdated gossip key: %v\n%s", args, err, out)
 		}
 	}
@@ -189,8 +186,8 @@ func (l *load) verifyRemotes() {
 	l.mu.Unlock()
 	var stored []string
 	for _, a := range l.remotes {
-		l.c.eventually("a read through "+a.name, func() error {
-			keys, _, err := a.app.KV().Keys("app/data/"+a.name+"/", "", &api.QueryOptions{RequireConsistent: true})
+		proccluster.Eventually(l.c, "a read succeeds through "+a.Name, func() error {
+			keys, _, err := a.app.KV().Keys("app/data/"+a.Name+"/", "", &api.QueryOptions{RequireConsistent: true})
 			stored = append(stored, keys...)
 			return err
 		})
@@ -217,7 +214,7 @@ func checkReplication(c *cluster, name string, primary, secondary *datacenter) {
 	c.check(err)
 	checkReplicated(c, name, primary)
 	checkReplicated(c, name, secondary)
-	c.eventually("the new token in "+secondary.name, func() error {
+	proccluster.Eventually(c, "the new token works in "+secondary.name, func() error {
 		_, err := a.KV().Put(&api.KVPair{Key: name}, &api.WriteOptions{Token: token.SecretID})
 		return err
 	})
@@ -257,7 +254,7 @@ func checkFederation(c *cluster, name string, primary, secondary, third *datacen
 		to.agent.must("PUT", "/v1/agent/service/register", fmt.Sprintf(`{"Name": %q, "Port": 1}`, only))
 		from.agent.must("POST", "/v1/query", fmt.Sprintf(`{"Name": %q, "Service": {"Service": %q, "Failover": {"NearestN": 2}}}`, only, only))
 		from.agent.await("GET", "/v1/query/"+only+"/execute", "", `"Service":"`+only+`","Tags"`)
-		c.eventually("an event in "+to.name, func() error {
+		proccluster.Eventually(c, "an event reaches "+to.name, func() error {
 			from.agent.must("PUT", "/v1/event/fire/"+only+"?dc="+to.name, "")
 			events, _, err := to.agent.Event().List(only, nil)
 			if len(events) == 0 {
@@ -285,7 +282,7 @@ func checkKeyring(c *cluster, datacenters ...*datacenter) {
 	for i, dc := range datacenters {
 		key := strings.Repeat(string(rune('B'+i)), 42) + "A="
 		replaced, c.gossipKey = append(replaced, c.gossipKey), key
-		c.eventually("a key from "+dc.name, func() error { // until gossip has dropped the stopped servers
+		proccluster.Eventually(c, "a key can be read from "+dc.name, func() error { // until gossip has dropped the stopped servers
 			err := dc.servers[0].Operator().KeyringInstall(key, nil)
 			if err != nil {
 				return err
@@ -298,9 +295,9 @@ func checkKeyring(c *cluster, datacenters ...*datacenter) {
 		})
 	}
 	operator := datacenters[0].servers[0].Operator()
-	c.eventually("the new primary key", func() error { return operator.KeyringUse(c.gossipKey, nil) })
+	proccluster.Eventually(c, "the new key is the primary key", func() error { return operator.KeyringUse(c.gossipKey, nil) })
 	for _, key := range replaced {
-		c.eventually("the removal of a key", func() error { return operator.KeyringRemove(key, nil) })
+		proccluster.Eventually(c, "a key is removed", func() error { return operator.KeyringRemove(key, nil) })
 	}
 }
 
@@ -308,7 +305,7 @@ func checkKeyring(c *cluster, datacenters ...*datacenter) {
 func checkTrustDomain(c *cluster, primary, secondary *datacenter) {
 	roots, _, err := primary.agent.Connect().CARoots(nil)
 	c.check(err)
-	c.eventually("a certificate in "+secondary.name, func() error {
+	proccluster.Eventually(c, "a certificate is signed in "+secondary.name, func() error {
 		leaf, _, err := secondary.agent.Agent().ConnectCALeaf("web", nil)
 		if err != nil {
 			return err

@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/consul/api"
 	"github.com/miekg/dns"
+
+	"lictor/internal/test/proccluster"
 )
 
 // errWrong marks an answer that is wrong, as opposed to a request that failed.
@@ -39,10 +41,10 @@ func startLoad(c *cluster, clients []*agent) *load {
 	l.stop = func() { cancel(); l.workers.Wait() }
 	c.Cleanup(l.stop)
 	for _, a := range clients {
-		l.repeat("write "+a.name, 10*time.Millisecond, l.writer(a))
-		l.repeat("lock "+a.name, 200*time.Millisecond, l.lockHolder(a))
-		l.repeat("watch "+a.name, 50*time.Millisecond, l.watcher(a, len(clients)))
-		l.repeat("DNS "+a.name, 50*time.Millisecond, resolver(a, len(clients)))
+		l.repeat("write "+a.Name, 10*time.Millisecond, l.writer(a))
+		l.repeat("lock "+a.Name, 200*time.Millisecond, l.lockHolder(a))
+		l.repeat("watch "+a.Name, 50*time.Millisecond, l.watcher(a, len(clients)))
+		l.repeat("DNS "+a.Name, 50*time.Millisecond, resolver(a, len(clients)))
 	}
 	l.awaitProgress()
 	return l
@@ -75,7 +77,7 @@ func (l *load) succeeded(name string) {
 func (l *load) awaitProgress() (pauses string) {
 	l.c.Helper()
 	since := time.Now().Add(500 * time.Millisecond)
-	l.c.eventually("the load", func() error {
+	proccluster.Eventually(l.c, "every worker succeeds", func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for name, last := range l.lastSuccess {
@@ -94,7 +96,7 @@ func (l *load) writer(a *agent) func() error {
 	n := 0
 	return func() error {
 		n++
-		key := fmt.Sprintf("app/data/%s/%d", a.name, n)
+		key := fmt.Sprintf("app/data/%s/%d", a.Name, n)
 		if _, err := a.app.KV().Put(&api.KVPair{Key: key, Value: []byte(key)}, new(api.WriteOptions).WithContext(l.ctx)); err != nil {
 			return err
 		}
@@ -106,13 +108,13 @@ func (l *load) writer(a *agent) func() error {
 }
 
 func (l *load) lockHolder(a *agent) func() error {
-	key := "app/lock/" + a.name
+	key := "app/lock/" + a.Name
 	var session string
-	l.c.eventually("a session", func() (err error) {
+	proccluster.Eventually(l.c, "a session is created", func() (err error) {
 		session, _, err = a.app.Session().Create(&api.SessionEntry{TTL: "60s"}, nil)
 		return err
 	})
-	l.c.eventually("the lock", func() error {
+	proccluster.Eventually(l.c, "the lock is acquired", func() error {
 		_, _, err := a.app.KV().Acquire(&api.KVPair{Key: key, Session: session}, nil)
 		return err
 	})
@@ -147,7 +149,7 @@ func (l *load) watcher(a *agent, instances int) func() error {
 }
 
 func lookUpWeb(a *agent) (*dns.Msg, error) {
-	return dns.Exchange(new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeSRV), a.addr("dns"))
+	return dns.Exchange(new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeSRV), a.Addr("dns"))
 }
 
 func resolver(a *agent, instances int) func() error {
@@ -172,7 +174,7 @@ func (l *load) verify(a *agent) {
 	acknowledged := slices.Clone(l.acknowledged)
 	l.mu.Unlock()
 	stored := map[string]api.KVPair{}
-	l.c.eventually("a read on "+a.name, func() error {
+	proccluster.Eventually(l.c, "a read succeeds on "+a.Name, func() error {
 		pairs, _, err := a.app.KV().List("app/", &api.QueryOptions{RequireConsistent: true})
 		for _, p := range pairs {
 			stored[p.Key] = *p

@@ -5,6 +5,7 @@ package migration
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
+	"lictor/internal/test/proccluster"
 )
 
 func TestNewHostsAndBack(t *testing.T) {
@@ -32,7 +34,7 @@ func TestNewHostsAndBack(t *testing.T) {
 	writeQuietData(c, old[0])
 	load := startLoad(c, clients)
 	checkAwaitingRestore(c, servers[0])
-	c.run(c.lictor, "migrate", "check", "-http-addr="+old[0].addr("http"), "-config-file=old1.json")
+	c.run(c.lictor, "migrate", "check", "-http-addr="+old[0].Addr("http"), "-config-file="+old[0].configFile())
 
 	cutover := []string{"migrate", "cutover", "-from=" + httpAddrs(old), "-to=" + httpAddrs(servers), "-stop-command=./stop"}
 	indexes := quietIndexes(c, clients[0], nil)
@@ -41,7 +43,7 @@ func TestNewHostsAndBack(t *testing.T) {
 	load.verify(clients[0])
 	quietIndexes(c, clients[0], indexes)
 	checkOldServersLeft(c, clients)
-	c.run(c.lictor, "migrate", "verify", "-http-addr="+servers[0].addr("http"), "-snapshot=lictor-cutover/final.snap")
+	c.run(c.lictor, "migrate", "verify", "-http-addr="+servers[0].Addr("http"), "-snapshot=lictor-cutover/final.snap")
 
 	// Resume as if the command had been killed just before it finished. Writes since the restore must survive.
 	journal := c.path("lictor-cutover/progress.json")
@@ -67,7 +69,7 @@ func TestNewHostsAndBack(t *testing.T) {
 	load.stop()
 	goBack(c, servers, clients)
 	load.verify(clients[0])
-	c.eventually("DNS on Consul", resolver(clients[0], len(clients)))
+	proccluster.Eventually(c, "DNS works on Consul", resolver(clients[0], len(clients)))
 }
 
 // TestInPlace follows the prompts, as an operator would.
@@ -78,7 +80,9 @@ func TestInPlace(t *testing.T) {
 	failAndRollBack(c, servers, clients)
 	load := startLoad(c, clients)
 
-	cmd := c.command(c.lictor, "migrate", "cutover", "-in-place", "-from="+httpAddrs(servers))
+	ctx, cancel := context.WithTimeout(t.Context(), 4*proccluster.Timeout)
+	defer cancel()
+	cmd := c.command(c.lictor, "migrate", "cutover", "-in-place", "-from="+httpAddrs(servers)).Cmd(ctx)
 	in, err := cmd.StdinPipe()
 	c.check(err)
 	out, err := cmd.StdoutPipe()
@@ -92,11 +96,11 @@ func TestInPlace(t *testing.T) {
 			continue
 		}
 		words := strings.Fields(prompt)
-		s := servers[slices.IndexFunc(servers, func(s *agent) bool { return slices.Contains(words, s.name) })]
+		s := servers[slices.IndexFunc(servers, func(s *agent) bool { return slices.Contains(words, s.Name) })]
 		if words[0] == "Stop" {
 			s.stop()
 		} else {
-			s.config["data_dir"] = c.path(s.name + "-lictor")
+			s.Settings["data_dir"] = c.path(s.Name + "-lictor")
 			s.start(c.lictor, words[len(words)-2:]...)
 		}
 		c.ok(io.WriteString(in, "\n"))
@@ -104,30 +108,30 @@ func TestInPlace(t *testing.T) {
 	c.check(cmd.Wait())
 	t.Log("longest pauses in place:", load.awaitProgress())
 	load.verify(clients[0])
-	c.run(c.lictor, "migrate", "verify", "-http-addr="+servers[0].addr("http"), "-snapshot=lictor-cutover/final.snap")
+	c.run(c.lictor, "migrate", "verify", "-http-addr="+servers[0].Addr("http"), "-snapshot=lictor-cutover/final.snap")
 }
 
 // failAndRollBack lets a cutover fail after the final snapshot, and restarts the Consul servers. The state directory stays, so
 // the next run must notice that its snapshot is outdated.
 func failAndRollBack(c *cluster, servers, clients []*agent) {
-	out, err := c.command(c.lictor, "migrate", "cutover", "-in-place", "-from="+httpAddrs(servers), "-stop-command=./stop", "-start-command=false").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "false failed for old1") {
+	out, err := c.command(c.lictor, "migrate", "cutover", "-in-place", "-from="+httpAddrs(servers), "-stop-command=./stop", "-start-command=false").Run()
+	if err == nil || !strings.Contains(out, "false failed for old1") {
 		c.Fatalf("cutover with a failing start command: %v\n%s", err, out)
 	}
 	for _, s := range servers {
-		<-s.exited
+		c.ok(s.Wait(proccluster.Timeout))
 		s.start(c.consul)
 	}
 	for _, a := range slices.Concat(servers, clients) {
 		a.awaitACLs()
-		c.eventually("the service on "+a.name, resolver(a, len(clients)))
+		proccluster.Eventually(c, a.Name+" resolves the service", resolver(a, len(clients)))
 	}
 	awaitHealthy(c, servers[0])
 }
 
 // awaitHealthy waits for three healthy voters. Autopilot updates its report periodically, so it lags behind the election.
 func awaitHealthy(c *cluster, server *agent) {
-	c.eventually("a healthy Raft cluster", func() error {
+	proccluster.Eventually(c, "Raft is healthy", func() error {
 		health, err := server.Operator().AutopilotServerHealth(nil)
 		if err == nil && (!health.Healthy || health.FailureTolerance != 1) {
 			return fmt.Errorf("autopilot reports %+v", health)
@@ -147,9 +151,9 @@ func startConsul(c *cluster) (servers, clients []*agent) {
 	}
 	createTokens(c, servers[0])
 	clients = []*agent{c.newAgent("c1", "client"), c.newAgent("c2", "client")}
-	clients[1].config["auto_encrypt"] = object{"tls": true}
-	delete(clients[1].config, "cert_file")
-	delete(clients[1].config, "key_file")
+	clients[1].Settings["auto_encrypt"] = object{"tls": true}
+	delete(clients[1].Settings, "cert_file")
+	delete(clients[1].Settings, "key_file")
 	for _, a := range clients {
 		a.useServers(servers)
 		a.start(c.consul)
@@ -160,7 +164,7 @@ func startConsul(c *cluster) (servers, clients []*agent) {
 		c.check(a.app.Agent().UpdateTTL("service:web", "", api.HealthPassing))
 	}
 	for _, a := range slices.Concat(servers, clients) {
-		c.eventually("the service on "+a.name, resolver(a, len(clients)))
+		proccluster.Eventually(c, a.Name+" resolves the service", resolver(a, len(clients)))
 	}
 	awaitHealthy(c, servers[0])
 	return servers, clients
@@ -179,13 +183,13 @@ func createTokens(c *cluster, server *agent) {
 }
 
 func checkAwaitingRestore(c *cluster, server *agent) {
-	c.eventually(server.name+" to start", func() error { _, err := server.Agent().Self(); return err })
+	proccluster.Eventually(c, server.Name+" listens", func() error { _, err := server.Agent().Self(); return err })
 	for _, client := range []*api.Client{server.Client, server.app} {
 		if _, _, err := client.Catalog().Services(&api.QueryOptions{AllowStale: true}); err == nil || !strings.Contains(err.Error(), "No cluster leader") {
 			c.Errorf("stale read before the restore: %v", err)
 		}
 	}
-	c.eventually("a DNS answer", func() error {
+	proccluster.Eventually(c, "DNS answers", func() error {
 		reply, err := lookUpWeb(server)
 		if err == nil && reply.Rcode != dns.RcodeServerFailure {
 			c.Errorf("DNS before the restore: %v", reply)
@@ -197,18 +201,18 @@ func checkAwaitingRestore(c *cluster, server *agent) {
 // checkEventAndExec sends from one product to the other. Gossip delivery is best effort, and the stopped servers still use up
 // retransmissions, so both are repeated until they arrive.
 func checkEventAndExec(c *cluster, program string, from, to *agent) {
-	name := "deploy-" + from.name
-	c.eventually("an event on "+to.name, func() error {
+	name := "deploy-" + from.Name
+	proccluster.Eventually(c, "an event reaches "+to.Name, func() error {
 		_, _, err := from.Event().Fire(&api.UserEvent{Name: name, Payload: []byte("v2")}, nil)
 		if events, _, _ := to.Event().List(name, nil); len(events) == 0 || string(events[0].Payload) != "v2" {
 			return errors.Join(err, fmt.Errorf("received %v", events))
 		}
 		return nil
 	})
-	c.eventually("exec on "+to.name, func() error {
-		out, err := c.command(program, "exec", "-http-addr="+from.addr("http"), "-node=^"+to.name+"$", "echo", "hello").CombinedOutput()
-		if !strings.Contains(string(out), to.name+": hello") {
-			return errors.Join(err, errors.New(string(out)))
+	proccluster.Eventually(c, "exec works on "+to.Name, func() error {
+		out, err := c.command(program, "exec", "-http-addr="+from.Addr("http"), "-node=^"+to.Name+"$", "echo", "hello").Run()
+		if !strings.Contains(out, to.Name+": hello") {
+			return errors.Join(err, errors.New(out))
 		}
 		return err
 	})
@@ -216,12 +220,12 @@ func checkEventAndExec(c *cluster, program string, from, to *agent) {
 
 // goBack follows "Going back to Consul" in docs/operations/migrating.md.
 func goBack(c *cluster, servers, clients []*agent) {
-	c.run(c.lictor, "snapshot", "save", "-http-addr="+servers[0].addr("http"), "-format=consul", "back.snap")
+	c.run(c.lictor, "snapshot", "save", "-http-addr="+servers[0].Addr("http"), "-format=consul", "back.snap")
 	for _, a := range slices.Concat(clients, servers) {
 		a.stop()
 	}
 	back := c.newServers("back1")
-	back[0].config["performance"] = object{"raft_multiplier": 1}
+	back[0].Settings["performance"] = object{"raft_multiplier": 1}
 	back[0].start(c.consul)
 	back[0].awaitACLs()
 	createTokens(c, back[0]) // auto_encrypt needs the agent token before the client can join

@@ -25,6 +25,7 @@ import (
 
 	"github.com/hashicorp/consul/api"
 
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
 
@@ -36,8 +37,8 @@ func TestVaultCAAndBack(t *testing.T) {
 	c := newCluster(t)
 	vault, leaks := startVault(c), leakSearch{c}
 	old, moved, back := meshServer(c.newServers("old1")), meshServer(c.newServers("new1")), meshServer(c.newServers("back1"))
-	old.config["connect"] = vault.connect("intermediate")
-	moved.config["connect"] = old.config["connect"]
+	old.Settings["connect"] = vault.connect("intermediate")
+	moved.Settings["connect"] = old.Settings["connect"]
 	recordEverything(moved)
 	old.start(c.consul)
 	moved.start(c.lictor, "-await-restore")
@@ -45,7 +46,7 @@ func TestVaultCAAndBack(t *testing.T) {
 	old.awaitACLs()
 	createTokens(c, old)
 	client := c.newAgent("c1", "client")
-	client.config["acl"].(object)["default_policy"] = "allow"
+	client.Settings["acl"].(object)["default_policy"] = "allow"
 	client.useServers([]*agent{old})
 	client.start(c.consul)
 	lictorClient := c.newAgent("c2", "client")
@@ -58,8 +59,8 @@ func TestVaultCAAndBack(t *testing.T) {
 
 	awaitNoBlockers(c, old)
 	vault.takeDeletions()
-	leaks.run("migrate", "cutover", "-from="+old.addr("http"), "-to="+moved.addr("http"), "-stop-command=./stop", "-writes-stopped")
-	leaks.run("migrate", "verify", "-http-addr="+moved.addr("http"), "-snapshot=lictor-cutover/final.snap")
+	leaks.run("migrate", "cutover", "-from="+old.Addr("http"), "-to="+moved.Addr("http"), "-stop-command=./stop", "-writes-stopped")
+	leaks.run("migrate", "verify", "-http-addr="+moved.Addr("http"), "-snapshot=lictor-cutover/final.snap")
 	defer leaks.searchServer(moved, vault)()
 	leaks.readCAConfig(client)
 	after := startMeshService(c, moved, "after")
@@ -68,7 +69,7 @@ func TestVaultCAAndBack(t *testing.T) {
 		c.Errorf("deleted in Vault: %q", deleted)
 	}
 
-	leaks.run("snapshot", "save", "-http-addr="+moved.addr("http"), "-format=consul", "back.snap")
+	leaks.run("snapshot", "save", "-http-addr="+moved.Addr("http"), "-format=consul", "back.snap")
 	back.awaitACLs()
 	c.check(back.Snapshot().Restore(nil, reduceForConsul17(c, "back.snap", "lictor-cutover/final.snap")))
 	back.await("GET", "/v1/connect/ca/configuration", "", vaultToken)
@@ -91,8 +92,8 @@ func TestVaultCAInSecondary(t *testing.T) {
 	primary := meshServer(c.newFederatedServers(&datacenter{name: "dc1"}, "primary"))
 	old := meshServer(c.newFederatedServers(&datacenter{name: "dc2", hasTokens: true}, "old1"))
 	moved := meshServer(c.newFederatedServers(&datacenter{name: "dc2", hasTokens: true}, "new1"))
-	primary.config["connect"], old.config["connect"] = vault.connect("dc1"), vault.connect("dc2")
-	old.config["retry_join_wan"], old.config["retry_interval_wan"] = []string{primary.addr("serf_wan")}, "1s"
+	primary.Settings["connect"], old.Settings["connect"] = vault.connect("dc1"), vault.connect("dc2")
+	old.Settings["retry_join_wan"], old.Settings["retry_interval_wan"] = []string{primary.Addr("serf_wan")}, "1s"
 	primary.start(c.consul)
 	moved.start(c.lictor, "-await-restore") // without ca_config, so that only the import can give it the Vault configuration
 	primary.awaitACLs()
@@ -103,7 +104,7 @@ func TestVaultCAInSecondary(t *testing.T) {
 	awaitNoBlockers(c, old)
 
 	vault.takeDeletions()
-	c.run(c.lictor, "migrate", "cutover", "-from="+old.addr("http"), "-to="+moved.addr("http"), "-stop-command=./stop", "-writes-stopped")
+	c.run(c.lictor, "migrate", "cutover", "-from="+old.Addr("http"), "-to="+moved.Addr("http"), "-stop-command=./stop", "-writes-stopped")
 	after := startMeshService(c, moved, "after")
 	checkSameCA(c, remote, after)
 	if err := before.call(after); err != nil {
@@ -117,21 +118,18 @@ func TestVaultCAInSecondary(t *testing.T) {
 
 // awaitNoBlockers repeats migrate check, because autopilot's report lags.
 func awaitNoBlockers(c *cluster, server *agent) {
-	c.eventually("a check without blockers", func() error {
-		out, err := c.command(c.lictor, "migrate", "check", "-http-addr="+server.addr("http"), "-config-file="+server.name+".json").CombinedOutput()
-		leakSearch{c}.scan("migrate check", string(out))
-		if err != nil {
-			return errors.New(string(out))
-		}
-		return nil
+	proccluster.Eventually(c, "the check finds no blockers", func() error {
+		out, err := c.command(c.lictor, "migrate", "check", "-http-addr="+server.Addr("http"), "-config-file="+server.configFile()).Run()
+		leakSearch{c}.scan("migrate check", out)
+		return err
 	})
 }
 
 // meshServer configures the only server of a datacenter.
 func meshServer(servers []*agent) *agent {
 	s := servers[0]
-	s.config["performance"] = object{"raft_multiplier": 1}
-	s.config["acl"].(object)["default_policy"] = "allow" // in place of intentions, which an export to Consul 1.7 loses
+	s.Settings["performance"] = object{"raft_multiplier": 1}
+	s.Settings["acl"].(object)["default_policy"] = "allow" // in place of intentions, which an export to Consul 1.7 loses
 	return s
 }
 
@@ -149,21 +147,18 @@ func startVault(c *cluster) *vaultServer {
 	if err != nil {
 		c.Fatalf("set VAULT to the absolute path of Vault: %v", err)
 	}
-	listen := fmt.Sprintf("127.0.0.1:%d", testport.ReserveN(c, 1)[0])
+	listen := testport.Addr(c)
 	c.check(os.WriteFile(c.path("vault.hcl"), []byte("disable_clustering = true\n"), 0o600)) // or Vault also takes the next port
 	cmd := c.command(program, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id="+vaultToken, "-dev-listen-address="+listen, "-config=vault.hcl")
 	cmd.Env = append(cmd.Env, "HOME="+c.dir)
-	c.check(cmd.Start())
-	c.Cleanup(func() { _ = cmd.Wait() })
+	proccluster.StartProcess(c, "Vault", cmd)
 	v := &vaultServer{run: func(args ...string) error {
 		cli := c.command(program, args...)
 		cli.Env = append(cli.Env, "HOME="+c.dir, "VAULT_ADDR=http://"+listen, "VAULT_TOKEN="+vaultToken)
-		if out, err := cli.CombinedOutput(); err != nil {
-			return fmt.Errorf("vault %v: %w: %s", args, err, out)
-		}
-		return nil
+		_, err := cli.Run()
+		return err
 	}}
-	c.eventually("Vault", func() error { return v.run("token", "lookup") })
+	proccluster.Eventually(c, "Vault is ready", func() error { return v.run("token", "lookup") })
 
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: listen})
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -211,8 +206,8 @@ type meshService struct {
 func startMeshService(c *cluster, a *agent, name string) *meshService {
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, name) }))
 	c.Cleanup(app.Close)
-	s := &meshService{name: name, address: fmt.Sprintf("127.0.0.1:%d", testport.ReserveN(c, 1)[0])}
-	c.eventually("a certificate for "+name, func() error {
+	s := &meshService{name: name, address: testport.Addr(c)}
+	proccluster.Eventually(c, "a certificate is signed for "+name, func() error {
 		leaf, _, err := a.Agent().ConnectCALeaf(name, nil)
 		if err != nil {
 			return err
@@ -223,15 +218,10 @@ func startMeshService(c *cluster, a *agent, name string) *meshService {
 		s.roots, _, err = a.Connect().CARoots(nil)
 		return err
 	})
-	program := c.consul
-	if a.isLictor() {
-		program = c.lictor
-	}
-	proxy := c.command(program, "connect", "proxy", "-http-addr="+a.addr("http"), "-service="+name, "-listen="+s.address,
+	proxy := c.command(a.Path, "connect", "proxy", "-http-addr="+a.Addr("http"), "-service="+name, "-listen="+s.address,
 		"-service-addr="+app.Listener.Addr().String())
-	c.check(proxy.Start())
-	c.Cleanup(func() { _ = proxy.Wait() })
-	c.eventually("the proxy of "+name, func() error { return s.call(s) })
+	c.ignoreConsul(proccluster.StartProcess(c, "the proxy of "+name, proxy))
+	proccluster.Eventually(c, "the proxy of "+name+" answers", func() error { return s.call(s) })
 	return s
 }
 
@@ -249,12 +239,12 @@ func (s *meshService) call(to *meshService) error {
 		return err
 	}
 	config := &tls.Config{Certificates: []tls.Certificate{s.cert}, InsecureSkipVerify: true, VerifyConnection: verify}
-	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: patience}, "tcp", to.address, config)
+	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: proccluster.Timeout}, "tcp", to.address, config)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(proccluster.Timeout)); err != nil {
 		return err
 	}
 	if _, err := io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n"); err != nil {

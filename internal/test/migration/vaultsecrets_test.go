@@ -3,11 +3,12 @@
 package migration
 
 import (
-	"bytes"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"lictor/internal/test/proccluster"
 )
 
 // rejectedSecret is a credential in CA configurations that are refused.
@@ -34,23 +35,20 @@ func (s leakSearch) run(args ...string) {
 // readCAConfig reads the configuration through an agent. With servers of the other product, that uses Consul's RPC protocol.
 func (s leakSearch) readCAConfig(a *agent) {
 	a.await("GET", "/v1/connect/ca/configuration", "", `"Provider":"vault"`)
-	s.scan("the CA configuration on "+a.name, a.must("GET", "/v1/connect/ca/configuration", ""))
+	s.scan("the CA configuration on "+a.Name, a.must("GET", "/v1/connect/ca/configuration", ""))
 }
 
 // recordEverything makes a Lictor server write the most detailed log and an audit log.
 func recordEverything(server *agent) {
 	sink := object{"type": "file", "format": "json", "path": server.c.path("audit/audit.json"), "delivery_guarantee": "best-effort", "rotate_duration": "24h"}
 	server.c.check(os.Mkdir(server.c.path("audit"), 0o700))
-	server.config["log_level"], server.config["audit"] = "trace", object{"enabled": true, "sink": object{"all": sink}}
+	server.Settings["log_level"], server.Settings["audit"] = "trace", object{"enabled": true, "sink": object{"all": sink}}
 }
 
 // searchServer exercises a server that records everything. The function that it returns waits for a debug bundle and searches the files.
 func (s leakSearch) searchServer(server *agent, vault *vaultServer) (finish func()) {
-	c, address := s.c, "-http-addr="+server.addr("http")
-	var output bytes.Buffer
-	debug := c.command(c.lictor, "debug", address, "-duration=10s", "-interval=5s", "-archive=false", "-output=bundle")
-	debug.Stdout, debug.Stderr = &output, &output
-	c.check(debug.Start())
+	c, address := s.c, "-http-addr="+server.Addr("http")
+	debug := proccluster.StartProcess(c, "debug", c.command(c.lictor, "debug", address, "-duration=10s", "-interval=5s", "-archive=false", "-output=bundle"))
 
 	server.must("PUT", "/v1/connect/ca/configuration", server.must("GET", "/v1/connect/ca/configuration", "")) // keeps the token
 	for _, login := range []string{
@@ -61,26 +59,26 @@ func (s leakSearch) searchServer(server *agent, vault *vaultServer) (finish func
 	} {
 		body := `{"Provider": "vault", "Config": {"Address": "` + vault.address + `", "RootPKIPath": "root", "IntermediatePKIPath": "intermediate", ` +
 			strings.ReplaceAll(login, "SECRET", rejectedSecret) + `}}`
-		response, text := server.request("PUT", "connect/ca/configuration", body)
-		if response.StatusCode < 400 {
-			c.Errorf("%s: %s", login, response.Status)
+		response := server.request("PUT", "connect/ca/configuration", body)
+		if response.Status < 400 {
+			c.Errorf("%s: status %d", login, response.Status)
 		}
-		s.scan("the response to "+login, string(text))
+		s.scan("the response to "+login, response.Body)
 	}
 	for _, path := range []string{"agent/self", "agent/metrics", "connect/ca/configuration", "connect/ca/roots"} {
 		s.scan(path, server.must("GET", "/v1/"+path, ""))
 	}
 	s.run("connect", "ca", "get-config", address)
-	s.run("validate", server.name+".json")
+	s.run("validate", server.configFile())
 	s.run("snapshot", "save", address, "lictor.snap")
 	s.run("snapshot", "inspect", "-kvdetails", "lictor.snap")
 	s.run("snapshot", "inspect", "lictor-cutover/final.snap")
 
 	return func() {
-		if err := debug.Wait(); err != nil {
-			c.Errorf("debug: %v\n%s", err, &output)
+		if code, err := debug.Wait(proccluster.Timeout); code != 0 || err != nil {
+			c.Errorf("debug: exit code %d, %v", code, err)
 		}
-		for _, name := range []string{"bundle", "audit", server.name + ".log", "lictor-cutover/progress.json"} {
+		for _, name := range []string{"bundle", "audit", server.Name + ".log", "lictor-cutover/progress.json"} {
 			s.searchFiles(name)
 		}
 	}
