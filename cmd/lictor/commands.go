@@ -14,6 +14,7 @@ import (
 	"lictor/cmd/lictor/command/setup"
 	"lictor/cmd/lictor/command/snapshot"
 	"lictor/cmd/lictor/command/top"
+	"lictor/cmd/lictor/command/upgrade"
 )
 
 // commands returns the command table. Each group must precede its subcommands.
@@ -223,7 +224,12 @@ func commands() []cli.Command {
 			Example: "lictor operator raft transfer-leader", New: operator.NewRaftTransferLeader},
 		{Name: "operator server-checks", Args: "[flags]", About: "Show which servers run the checks of external nodes and cluster registrations.",
 			Example: "lictor operator server-checks", New: operator.NewServerChecks},
-		{Name: "operator upgrade", About: "Inspect and finalize an upgrade of the servers."},
+		{Name: "operator upgrade", About: "Check, inspect and finalize an upgrade."},
+		{Name: "operator upgrade check", Args: "[flags]", About: "Print the upgrade notes that apply to a running cluster. " +
+			"Run it with the new binary and a token that can read everything. It changes nothing. It also reports whether the cluster can spare a server, " +
+			"and whether the given configuration is valid. The exit code is the highest that fits: 0 if no note is known to apply, 1 for an error, " +
+			"2 if notes apply, 3 if something could not be checked, and 4 if something blocks the upgrade.",
+			Example: "lictor operator upgrade check -config-dir=/etc/lictor.d", New: upgrade.NewCheck(validateConfig)},
 		{Name: "operator upgrade finalize", Args: "[flags]", About: "Enable the features that wait for the end of an upgrade. " +
 			"This cannot be undone: older releases can no longer run as servers of the datacenter.", Example: "lictor operator upgrade finalize -datacenter=dc2", New: operator.NewUpgradeFinalize},
 		{Name: "operator upgrade status", Args: "[flags]", About: "Show each server's release, the features in use, and the oldest release that the datacenter can roll back to.",

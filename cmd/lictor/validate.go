@@ -20,10 +20,7 @@ func newValidate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if len(args) == 0 {
 			return cli.Failf("Must specify at least one config file or directory")
 		}
-		loaded, err := config.Load(config.Options{Paths: args, Format: *format})
-		if err == nil {
-			err = cmp.Or(loaded.Detection.Err, checkKeyFiles(loaded.Config))
-		}
+		loaded, err := validateConfig(config.Options{Paths: args, Format: *format})
 		if err != nil {
 			if explained := explainConfig(err).Error(); explained != err.Error() {
 				c.Printf("%s\n\n", explained)
@@ -43,6 +40,15 @@ func newValidate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		c.Printf("Configuration is valid!\n")
 		return nil
 	}
+}
+
+// validateConfig loads a configuration, and fails unless an agent could start with it.
+func validateConfig(options config.Options) (*config.Loaded, error) {
+	loaded, err := config.Load(options)
+	if err != nil {
+		return nil, err
+	}
+	return loaded, cmp.Or(loaded.Detection.Err, checkKeyFiles(loaded.Config))
 }
 
 // checkKeyFiles reads the TLS files and encryption keys that an agent needs to start.

@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"flag"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -68,4 +69,14 @@ func JoinPairs(m map[string]string) string {
 		all = append(all, k+"="+m[k])
 	}
 	return strings.Join(all, ", ")
+}
+
+// QuoteNames formats the first few of the distinct names, in sorted order.
+func QuoteNames(names []string) string {
+	const limit = 10
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if len(names) > limit {
+		return fmt.Sprintf("%q and %d more", names[:limit], len(names)-limit)
+	}
+	return fmt.Sprintf("%q", names)
 }

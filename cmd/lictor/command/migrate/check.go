@@ -3,8 +3,6 @@ package migrate
 import (
 	"context"
 	"flag"
-	"fmt"
-	"slices"
 
 	"lictor/cmd/lictor/cli"
 )
@@ -54,14 +52,4 @@ func (r *checkReport) print(c *cli.Console) {
 		c.Printf("WARNING %s\n    fix: %s\n", f.Problem, f.Remedy)
 	}
 	c.Printf("Blockers: %d. Warnings: %d.\n", len(r.Blockers), len(r.Warnings))
-}
-
-// quoteNames formats the first few of the distinct names, in sorted order.
-func quoteNames(names []string) string {
-	const limit = 10
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	if len(names) > limit {
-		return fmt.Sprintf("%q and %d more", names[:limit], len(names)-limit)
-	}
-	return fmt.Sprintf("%q", names)
 }

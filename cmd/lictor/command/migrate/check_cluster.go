@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/agent/config"
+	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/reason"
@@ -94,7 +95,7 @@ func (k *clusterCheck) checkMembers(ctx context.Context) error {
 // reportNames adds a finding unless names is empty.
 func reportNames(add func(problem, remedy string), names []string, problem, remedy string) {
 	if len(names) > 0 {
-		add(problem+": "+quoteNames(names)+".", remedy)
+		add(problem+": "+cli.QuoteNames(names)+".", remedy)
 	}
 }
 

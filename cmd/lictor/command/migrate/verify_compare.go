@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"lictor/cmd/lictor/cli"
 )
 
 // The results of comparing one object.
@@ -66,7 +68,7 @@ func compareInventories(consul, lictor *inventory) *verifyReport {
 		report.Warnings = append(report.Warnings, "no snapshot has been restored into this Lictor cluster")
 	}
 	if retired := slices.DeleteFunc(slices.Collect(maps.Keys(consul.servers)), func(node string) bool { return !c.isRetired(node) }); len(retired) > 0 {
-		report.Warnings = append(report.Warnings, "the Consul servers "+quoteNames(retired)+" were deregistered with their services, checks and sessions")
+		report.Warnings = append(report.Warnings, "the Consul servers "+cli.QuoteNames(retired)+" were deregistered with their services, checks and sessions")
 	}
 	for _, record := range dropped {
 		report.add(difference{Result: resultLost, Kind: "unsupported record", Reason: record})

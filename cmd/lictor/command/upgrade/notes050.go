@@ -1,0 +1,22 @@
+package upgrade
+
+func notesOf050() []area {
+	return []area{
+		{"Configuration files", []note{
+			{"validate-files", before, nil,
+				"Run the new `lictor validate` on every agent's configuration. Configuration files and config entries are now refused if a missing value, comma " +
+					"or bracket could drop a setting."},
+			{"entries-from-invalid-json", after, nil,
+				"Write config entries again that came from invalid JSON, such as a file with a trailing comma. They may have been stored with split routes or " +
+					"missing fields."},
+		}},
+		{"ACLs", []note{
+			{"policy-syntax", after, policies("policies that would be refused", hasInvalidSyntax),
+				"Correct ACL rules with a missing value, comma or bracket before you write them again: they are now refused. Stored policies keep their meaning."},
+		}},
+		{"Snapshots", []note{
+			{"snapshot-follow-symlink", after, nil,
+				"Add `-follow-symlink` where `snapshot save` must overwrite the backup behind a symbolic link."},
+		}},
+	}
+}

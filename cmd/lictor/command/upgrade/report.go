@@ -1,0 +1,161 @@
+package upgrade
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/release"
+)
+
+// Exit codes. The highest one that fits is used.
+const (
+	exitNotesApply = 2
+	exitUnchecked  = 3
+	exitBlocked    = 4
+)
+
+// Values of report.Files.
+const (
+	filesNotGiven = "not given"
+	filesAccepted = "accepted"
+	filesRejected = "rejected"
+)
+
+// A finding is an upgrade note, or another subject of the check, with what was found out about it.
+type finding struct {
+	ID       string
+	Release  string `json:",omitempty"` // that made the change
+	Area     string
+	When     string
+	Text     string
+	Triggers []string `json:",omitempty"` // the settings and objects that make the note apply
+	Error    string   `json:",omitempty"` // why the check is incomplete
+}
+
+// A report is the output of the command.
+type report struct {
+	From, To       string
+	Datacenter     string
+	Agent          string
+	Members        map[string]int // by release
+	CanSpareServer *bool          // nil if it could not be checked
+	Files          string
+	ConfigWarnings []string
+	Blockers       []string
+	Applies        []finding
+	Unchecked      []finding
+	Manual         []finding // notes that no data can decide
+	NotApplicable  []string  // IDs
+}
+
+func newReport(k *cluster) *report {
+	return &report{
+		To: release.Current, Datacenter: k.self.Config.Datacenter, Agent: k.self.Config.NodeName, Members: map[string]int{}, Files: filesNotGiven,
+		ConfigWarnings: []string{}, Blockers: []string{}, Applies: []finding{}, Unchecked: []finding{}, Manual: []finding{}, NotApplicable: []string{},
+	}
+}
+
+func (r *report) exitError() error {
+	switch {
+	case len(r.Blockers) > 0:
+		return &cli.ExitError{Code: exitBlocked}
+	case len(r.Unchecked) > 0 || slices.ContainsFunc(r.Applies, func(f finding) bool { return f.Error != "" }):
+		return &cli.ExitError{Code: exitUnchecked}
+	case len(r.Applies) > 0:
+		return &cli.ExitError{Code: exitNotesApply}
+	}
+	return nil
+}
+
+func (r *report) print(c *cli.Console) {
+	c.Printf("Upgrade from %s to %s\n", r.From, r.To)
+	c.Columns([][]string{
+		{"Datacenter:", cli.Printable(r.Datacenter)}, {"Members:", r.describeMembers()},
+		{"Can spare a server:", r.describeServers()}, {"Configuration:", r.describeFiles()},
+	})
+	section(c, "Blockers", r.Blockers, func(text string) { c.Printf("- %s\n", cli.Printable(text)) })
+	section(c, "Configuration warnings", r.ConfigWarnings, func(text string) { c.Printf("- %s\n", cli.Printable(text)) })
+	section(c, "Notes that apply", byTime(r.Applies), func(f finding) { f.print(c, f.Text) })
+	section(c, "Could not check", byTime(r.Unchecked), func(f finding) { f.print(c, f.Text) })
+	section(c, "Decide for yourself (CHANGELOG.md and -format=json have the full text)", byTime(r.Manual), func(f finding) {
+		sentence, _, _ := strings.Cut(f.Text, ". ")
+		f.print(c, strings.TrimSuffix(sentence, ".")+".")
+	})
+	if !release.AtLeast(r.From, lastWithMixedLimits) {
+		c.Printf("\nCHANGELOG.md lists the limits of mixed versions under \"While agents run %s\" and in later releases.\n", r.From)
+	}
+	c.Printf("\nBlockers: %d. Notes that apply: %d. Not checked: %d. To decide: %d. Not applicable: %d.\n",
+		len(r.Blockers), len(r.Applies), len(r.Unchecked), len(r.Manual), len(r.NotApplicable))
+}
+
+func section[T any](c *cli.Console, title string, items []T, printItem func(T)) {
+	if len(items) > 0 {
+		c.Printf("\n%s:\n", title)
+	}
+	for _, item := range items {
+		printItem(item)
+	}
+}
+
+// byTime returns the findings in the order in which the operator acts on them.
+func byTime(all []finding) []finding {
+	order := []string{before, during, after}
+	return slices.SortedStableFunc(slices.Values(all), func(a, b finding) int { return slices.Index(order, a.When) - slices.Index(order, b.When) })
+}
+
+func (f finding) print(c *cli.Console, text string) {
+	c.Printf("- %s (%s): %s\n", f.When, strings.TrimSpace(f.Release+" "+f.Area), text)
+	for _, trigger := range f.Triggers {
+		c.Printf("    found: %s\n", cli.Printable(trigger))
+	}
+	if f.Error != "" {
+		c.Printf("    could not check: %s\n", cli.Printable(f.Error))
+	}
+}
+
+func (r *report) describeMembers() string {
+	var counts []string
+	for _, version := range slices.Sorted(maps.Keys(r.Members)) {
+		counts = append(counts, fmt.Sprintf("%d on %s", r.Members[version], version))
+	}
+	if len(counts) == 0 {
+		return "could not check"
+	}
+	return strings.Join(counts, ", ")
+}
+
+func (r *report) describeServers() string {
+	switch {
+	case r.CanSpareServer == nil:
+		return "could not check"
+	case *r.CanSpareServer:
+		return "yes"
+	}
+	return "no"
+}
+
+func (r *report) describeFiles() string {
+	if r.Files == filesAccepted {
+		return "the files are valid. Other agents' settings were not checked"
+	}
+	return fmt.Sprintf("files %s, so only the settings that the agent %q shows were checked", r.Files, r.Agent)
+}
+
+var markdownLink = regexp.MustCompile(`\[([^\]]+)\]\(([^)]+)\)`)
+
+// plainText converts the Markdown of a note for a terminal. The targets of its links follow the text.
+func plainText(markdown string) string {
+	var pages []string
+	for _, link := range markdownLink.FindAllStringSubmatch(markdown, -1) {
+		pages = append(pages, link[2])
+	}
+	text := strings.ReplaceAll(markdownLink.ReplaceAllString(markdown, "$1"), "**", "")
+	if len(pages) > 0 {
+		text += " See " + strings.Join(pages, " and ")
+	}
+	return text
+}
