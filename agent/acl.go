@@ -77,14 +77,6 @@ func (ar *aclResolver) newResolver() *aclstore.Resolver {
 	return &aclstore.Resolver{Datacenter: ar.Cfg.Node.Datacenter, Defaults: ar.Cfg.ACLDefaults(), Secondary: secondary, LocalOnly: secondary && !ar.Cfg.ACL.TokenReplication}
 }
 
-// forDNS returns the token resolver for DNS queries, or nil if ACLs are disabled.
-func (ar *aclResolver) forDNS() func(context.Context, string) (acl.Authorizer, error) {
-	if !ar.Cfg.ACL.Enabled {
-		return nil
-	}
-	return ar.resolve
-}
-
 // forTop returns the function that names tokens for lictor top, or nil if ACLs are disabled. Unlike resolve, it never waits.
 func (ar *aclResolver) forTop(db func() *state.DB) top.Identify {
 	if !ar.Cfg.ACL.Enabled {

@@ -175,7 +175,7 @@ func (a *Agent) httpConfig() httpapi.Config {
 	c := httpapi.Config{
 		Caller: a.caller, Views: a.views, Resolve: a.acls.resolveLocal, ACLBarrier: process{a}.agentACLBarrier, DefaultToken: func() string { return a.Tokens.Get(token.Default) }, SetToken: process{a}.setToken,
 		ACLs: a.Cfg.ACL.Enabled, DefaultPolicy: defaultPolicy(a.Cfg), DownPolicy: a.Cfg.ACL.DownPolicy, Datacenter: a.Cfg.Node.Datacenter, Primary: a.Cfg.Primary(), Node: a.Cfg.Node.Name, TranslateWAN: a.Cfg.Network.TranslateWAN,
-		Log: a.Log.With("module", "agent.http"), Process: process{a}, Security: func() any { return process{a}.securityFindings() }, Pools: a.pools, Metrics: a.Metrics, Snapshots: a.snapshots, Monitor: process{a}.monitor, Shutdown: a.ctx.Done(),
+		Log: a.Log.With("module", "agent.http"), Process: process{a}, Security: process{a}.securityFindings, Pools: a.pools, Metrics: a.Metrics, Snapshots: a.snapshots, Monitor: process{a}.monitor, Shutdown: a.ctx.Done(),
 		MaxValueSize: int64(a.Cfg.Limits.KVMaxValueSize), MaxTxnSize: int64(a.Cfg.Limits.TxnMaxReqLen), DiscoveryMaxStale: a.Cfg.Queries.DiscoveryMaxStale,
 		ResponseHeaders: a.Cfg.HTTP.Config.ResponseHeaders, AllowUnprintable: a.Cfg.HTTP.NoFilter,
 		Registry: a.newRegistry(), SetNodeMaintenance: a.local.SetNodeMaintenance, Events: a.events, Rules: httpRules(a.audit, a.Cfg),

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io/fs"
 	"net"
@@ -84,14 +85,17 @@ func when(insecure bool, text string) string {
 	return ""
 }
 
-// securityFindings runs all security checks.
-func (p process) securityFindings() []httpapi.SecurityFinding {
+// securityFindings runs all security checks. Warnings are opt-in, because older clients treat every entry as a failure.
+func (p process) securityFindings(ctx context.Context, warnings bool) []httpapi.SecurityFinding {
 	c := p.current.Load()
 	all := []httpapi.SecurityFinding{}
 	for _, i := range securityChecks() {
 		if text := i.detect(p.Agent, c); text != "" {
 			all = append(all, httpapi.SecurityFinding{Key: i.key, Text: text, Close: i.fix})
 		}
+	}
+	if warnings {
+		all = append(all, p.dnsTokenWarnings(ctx)...)
 	}
 	return all
 }

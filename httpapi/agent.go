@@ -59,7 +59,7 @@ func (h agentHandler) security(w http.ResponseWriter, r *http.Request) (any, err
 	if err := h.require(r, acl.Agent, h.Node, acl.Read); err != nil {
 		return nil, err
 	}
-	return h.Security(), nil
+	return h.Security(r.Context(), parameters(r).Has("warnings")), nil
 }
 
 // version handles GET /v1/agent/version. It requires no token.

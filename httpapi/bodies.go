@@ -115,7 +115,8 @@ type AtRestUse struct {
 
 // SecurityFinding is an insecure setting and its fix.
 type SecurityFinding struct {
-	Key   string // configuration key
-	Text  string // description of the risk
-	Close string // configuration line or command
+	Key     string // configuration key
+	Text    string // description of the risk
+	Close   string // configuration line or command
+	Warning bool   `json:",omitempty"` // the setting is secure, but breaks a feature; only with warnings
 }

@@ -157,6 +157,7 @@ func agentRoutes(s *Server) []route {
 		on("/v1/agent/security", bind(get, h.security, spec.Operation{
 			Summary:    "List insecure settings and their fixes.",
 			Permission: "`agent:read`.",
+			Params:     []spec.Param{spec.Flag("warnings", "Also list ACL settings that keep DNS from resolving services.")},
 			Response:   []SecurityFinding{},
 		})),
 		on("/v1/agent/at-rest", bind(get, h.atRest, spec.Operation{

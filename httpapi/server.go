@@ -39,7 +39,7 @@ type Config struct {
 	Snapshots          Snapshots
 	ScratchDir         string // for the temporary file of a snapshot export; "" is the system default
 	Process            Process
-	Security           func() any // returns the insecure settings and how to fix them
+	Security           func(ctx context.Context, warnings bool) []SecurityFinding // returns the insecure settings and, if requested, the warnings
 	Pools              Pools
 	Metrics            *telemetry.Registry
 	Meter              *top.Meter // counts requests for lictor top; nil on client agents

@@ -1778,6 +1778,14 @@ paths:
 
         Permission: `agent:read`.
       operationId: getAgentSecurity
+      parameters:
+        - allowEmptyValue: true
+          description: Also list ACL settings that keep DNS from resolving services.
+          in: query
+          name: warnings
+          schema:
+            enum: ["", "true"]
+            type: string
       responses:
         "200":
           content:
@@ -9038,6 +9046,9 @@ components:
         Close: {description: configuration line or command, type: string}
         Key: {description: configuration key, type: string}
         Text: {description: description of the risk, type: string}
+        Warning:
+          description: the setting is secure, but breaks a feature; only with warnings
+          type: boolean
       type: object
     SelfConfig:
       properties:

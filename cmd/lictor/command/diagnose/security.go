@@ -3,12 +3,17 @@ package diagnose
 import (
 	"context"
 	"flag"
+	"net/url"
+	"slices"
 
 	"lictor/cmd/lictor/cli"
 )
 
 // securityFinding is an insecure setting, from /v1/agent/security.
-type securityFinding struct{ Key, Text, Close string }
+type securityFinding struct {
+	Key, Text, Close string
+	Warning          bool `json:",omitempty"` // secure, but it breaks a feature
+}
 
 // NewCheckSecurity implements "lictor check-security".
 func NewCheckSecurity(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
@@ -19,9 +24,15 @@ func NewCheckSecurity(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var all []securityFinding
-		if err := cl.Get(ctx, "/v1/agent/security", nil, &all); err != nil {
+		if err := cl.Get(ctx, "/v1/agent/security", url.Values{"warnings": {""}}, &all); err != nil {
 			return cli.Failf("Error querying agent: %w", err)
 		}
+		for _, f := range all {
+			if f.Warning {
+				c.Warnf("Warning: %s: %s\n    fix: %s\n", f.Key, f.Text, f.Close)
+			}
+		}
+		all = slices.DeleteFunc(all, func(f securityFinding) bool { return f.Warning })
 		if err := r.Print(all, func() { printFindings(c, all) }); err != nil {
 			return err
 		}

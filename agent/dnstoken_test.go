@@ -1,0 +1,32 @@
+package agent
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+)
+
+// The log and check-security explain why DNS finds no service, but only clients that ask for warnings get one.
+func TestMissingDNSTokenIsExplained(t *testing.T) {
+	s := newACLAgent(t)
+	for _, c := range []struct{ secret, want string }{
+		{"", "DNS has no token"},
+		{unknownID, "the token for DNS queries does not exist"},
+		{management, ""},
+	} {
+		s.must("PUT", "/v1/agent/token/dns", `{"Token": "`+c.secret+`"}`)
+		s.dig("consul.service.consul.", dns.TypeA)
+		s.dig("web.service.consul.", dns.TypeA)
+		report := s.must("GET", "/v1/agent/security?warnings", "")
+		if !strings.Contains(report, c.want) || strings.Contains(report, "acl.tokens.dns") != (c.want != "") {
+			t.Errorf("with the token %q, the report is %s", c.secret, report)
+		}
+		if report := s.must("GET", "/v1/agent/security", ""); strings.Contains(report, "acl.tokens.dns") {
+			t.Errorf("a warning that was not requested: %s", report)
+		}
+		if n := strings.Count(s.log.String(), c.want); c.want != "" && n != 1 {
+			t.Errorf("%q is logged %d times, want once", c.want, n)
+		}
+	}
+}
