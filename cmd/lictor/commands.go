@@ -302,15 +302,19 @@ func commands() []cli.Command {
 			"They set the CA, the management token, and the address of AGENT or the first server. Run them with eval.",
 			Example: "lictor init env\nlictor init env server-2", New: setup.NewEnv},
 		{Name: "init hosts", Args: "[flags]", About: "List the addresses of the agents, servers first.",
-			Example: "lictor init hosts -servers", New: setup.NewHosts},
+			Example: "lictor init hosts -server", New: setup.NewHosts},
 		{Name: "init remove", Args: "[flags] AGENT", About: "Drop an agent from the cluster directory and the Prometheus targets. " +
 			"AGENT is a name or an address. Its files move to removed/, and the next init tokens deletes its token. The command does not stop the agent.",
 			Example: "lictor init remove 10.0.0.3", New: setup.NewRemove},
 		{Name: "init renew", Args: "[flags]", About: "Issue new certificates for all agents and the CLI.",
 			Example: "lictor init renew -days=90", New: setup.NewRenew},
-		{Name: "init rotate-ca", Args: "[flags] trust|switch|finish", About: "Replace the CA in three steps, without an outage. " +
-			"trust adds a new CA, switch issues all certificates from it, and finish drops the old CA. Copy the files to the hosts after each step.",
-			Example: "lictor init rotate-ca trust", New: setup.NewRotateCA},
+		{Name: "init rotate-ca", About: "Replace the CA without an outage. Run trust, switch and finish, and copy the files to the hosts after each."},
+		{Name: "init rotate-ca trust", Args: "[flags]", About: "Create a new CA, and trust it beside the current one.",
+			Example: "lictor init rotate-ca trust", New: setup.NewRotateCATrust},
+		{Name: "init rotate-ca switch", Args: "[flags]", About: "Issue all certificates from the new CA, once every agent trusts it.",
+			Example: "lictor init rotate-ca switch", New: setup.NewRotateCASwitch},
+		{Name: "init rotate-ca finish", Args: "[flags]", About: "Stop trusting the old CA, once every agent has a certificate from the new one.",
+			Example: "lictor init rotate-ca finish", New: setup.NewRotateCAFinish},
 		{Name: "init rotate-gossip-key", Args: "[flags]", About: "Replace the gossip key in the running cluster and in the cluster directory. " +
 			"Removes all other keys from the keyring. If it is interrupted, run it again.",
 			Example: "lictor init rotate-gossip-key", New: setup.NewRotateGossipKey},
@@ -320,7 +324,8 @@ func commands() []cli.Command {
 			"Waits for a leader, saves the management token in the cluster directory, and is safe to repeat. " +
 			"It reports a token that has been deleted, and creates it again only with -recreate.",
 			Example: "lictor init tokens\nlictor init tokens -recreate=metrics", New: setup.NewTokens},
-		{Name: "check-security", Args: "[flags]", About: "Report insecure agent settings and how to fix them. The exit code is 1 if any are found.",
+		{Name: "check-security", Args: "[flags]", About: "Report insecure agent settings and how to fix them. The exit code is 1 if any are found. " +
+			"It also warns if ACLs keep DNS from resolving services.",
 			Example: "lictor check-security", New: diagnose.NewCheckSecurity},
 		{Name: "tls", About: "Create a CA and TLS certificates for agents and the CLI."},
 		{Name: "tls ca", About: "Create a certificate authority (CA)."},

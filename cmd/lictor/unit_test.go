@@ -77,6 +77,9 @@ func TestUnitKeepsRestartingAndAllowsDocumentedPaths(t *testing.T) {
 			t.Errorf("%s is %q: ProtectSystem makes the documented directory read-only", name, got)
 		}
 	}
+	if got := unitValues(serviceSection, "ReadWritePaths"); !slices.Equal(got, []string{"-/var/backups/lictor"}) {
+		t.Errorf("ReadWritePaths is %q: the backups of lictor init -production need their directory, which client agents lack", got)
+	}
 }
 
 // unitValues returns the values of a unit file's setting, in order.

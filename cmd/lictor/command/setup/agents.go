@@ -207,8 +207,8 @@ func (cl *cluster) retire(name string) (string, error) {
 func NewHosts(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var d dirFlags
 	d.declare(fs)
-	servers := fs.Bool("servers", false, "List the servers.")
-	clients := fs.Bool("clients", false, "List the client agents.")
+	servers := fs.Bool("server", false, "List the servers.")
+	clients := fs.Bool("client", false, "List the client agents.")
 	return func(_ context.Context, args []string) error {
 		cl, err := d.load(args)
 		if err != nil {
