@@ -6,7 +6,7 @@ import (
 	"sync"
 	"unsafe"
 
-	metrics "github.com/hashicorp/go-metrics/compat"
+	metrics "github.com/armon/go-metrics"
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
 

@@ -1,6 +1,6 @@
 package gossip
 
-import metrics "github.com/hashicorp/go-metrics/compat"
+import metrics "github.com/armon/go-metrics"
 
 // metricLabels returns the label that distinguishes LAN from WAN metrics.
 func (p *Pool) metricLabels() []metrics.Label {

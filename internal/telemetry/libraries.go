@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
+	armon "github.com/armon/go-metrics"
 	hashicorp "github.com/hashicorp/go-metrics"
-	compat "github.com/hashicorp/go-metrics/compat"
 )
 
 // libraryLabel matches the Label types of both go-metrics modules.
@@ -21,16 +21,16 @@ type librarySink[L libraryLabel] struct{ r *Registry }
 
 // installation records the go-metrics globals that Install set.
 type installation struct {
-	compat    *compat.Metrics
+	armon     *armon.Metrics
 	hashicorp *hashicorp.Metrics
 }
 
 // Install routes the metrics of raft, raft-wal, serf and memberlist to r until Stop. These libraries report only to the global sink
-// of go-metrics, which exists in two modules: raft-wal uses the older one, and the others choose by build tag. If a process runs
-// several agents, the last to call Install receives the library metrics of all. Call it before opening the libraries, because
-// raft-wal captures the global at that point.
+// of go-metrics, which exists in two modules: the current releases of the libraries use armon's, and later ones hashicorp's.
+// If a process runs several agents, the last to call Install receives the library metrics of all. Call it before opening the
+// libraries, because raft-wal captures the global at that point.
 func (r *Registry) Install() error {
-	older, err := compat.NewGlobal(&compat.Config{FilterDefault: true, TimerGranularity: 1e6}, librarySink[compat.Label]{r})
+	older, err := armon.NewGlobal(&armon.Config{FilterDefault: true, TimerGranularity: 1e6}, librarySink[armon.Label]{r})
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (r *Registry) Install() error {
 	if err != nil {
 		return err
 	}
-	r.installed = &installation{compat: older, hashicorp: newer}
+	r.installed = &installation{armon: older, hashicorp: newer}
 	return nil
 }
 
@@ -46,8 +46,8 @@ func (r *Registry) uninstall() {
 	if r.installed == nil {
 		return
 	}
-	if compat.Default() == r.installed.compat {
-		_, _ = compat.NewGlobal(&compat.Config{}, &compat.BlackholeSink{}) // cannot fail, as it starts nothing
+	if armon.Default() == r.installed.armon {
+		_, _ = armon.NewGlobal(&armon.Config{}, &armon.BlackholeSink{}) // cannot fail, as it starts nothing
 	}
 	if hashicorp.Default() == r.installed.hashicorp {
 		_, _ = hashicorp.NewGlobal(&hashicorp.Config{}, &hashicorp.BlackholeSink{})
