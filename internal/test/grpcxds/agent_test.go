@@ -3,31 +3,24 @@
 package grpcxds
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"math/rand/v2"
-	"net/http"
 	"net/url"
-	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
 	"lictor/internal/test/adsclient"
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
 
-const (
-	binary = "../../../bin/lictor"
-	// patience limits each wait for a marker or a response. Only a failing test reaches it.
-	patience = 30 * time.Second
-)
+// patience limits each wait for a response or a stream. Only a failing test reaches it.
+const patience = 30 * time.Second
 
 var (
 	seeds     = flag.Uint64("seeds", 15, "how many random configurations each agent gets")
@@ -61,71 +54,16 @@ func toJSON(v any) string {
 	return string(text)
 }
 
-// eventually polls until the condition holds.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	deadline, poll := time.After(patience), time.Tick(5*time.Millisecond)
-	for !holds() {
-		select {
-		case <-poll:
-		case <-deadline:
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}
-
-// start runs the binary until the test ends, and prints the end of its output if the test fails.
-func start(t *testing.T, args ...string) {
-	var output bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), binary, args...)
-	cmd.Stdout, cmd.Stderr = &output, &output
-	check(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Wait() // killed with the context
-		if t.Failed() {
-			t.Logf("output of lictor %s:\n%s", args[0], output.Bytes()[max(0, output.Len()-2000):])
-		}
-	})
-}
-
 // An agent is a development server.
-type agent struct{ http, grpc string }
+type agent struct{ *proccluster.Agent }
 
 func startAgent(t *testing.T, defaultPolicy string) *agent {
-	p := testport.ReserveN(t, 5)
-	a := &agent{http: fmt.Sprint("127.0.0.1:", p[0]), grpc: fmt.Sprint("127.0.0.1:", p[1])}
-	start(t, "agent", "-dev", "-log-level=warn", "-hcl", fmt.Sprintf(`
-		ports { http = %d, grpc = %d, server = %d, serf_lan = %d, serf_wan = %d, dns = -1, grpc_tls = -1 }
+	a := proccluster.NewDevAgent(t, fmt.Sprintf(`
 		connect { ca_config { csr_max_per_second = 0 } }
-		default_intention_policy = %q`, p[0], p[1], p[2], p[3], p[4], defaultPolicy))
-	eventually(t, "the agent signs certificates", func() bool { return a.request("GET", "agent/connect/ca/leaf/probe", nil, nil) == nil })
-	return a
-}
-
-func (a *agent) request(method, path string, body, result any) error {
-	var content io.Reader
-	if body != nil {
-		content = strings.NewReader(toJSON(body))
-	}
-	req, err := http.NewRequest(method, "http://"+a.http+"/v1/"+path, content)
-	if err != nil {
-		return err
-	}
-	resp, err := (&http.Client{Timeout: patience}).Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	switch {
-	case err != nil:
-		return err
-	case resp.StatusCode != http.StatusOK:
-		return fmt.Errorf("%s %s %s: %s: %s", method, path, toJSON(body), resp.Status, text)
-	case result == nil:
-		return nil
-	}
-	return json.Unmarshal(text, result)
+		default_intention_policy = %q`, defaultPolicy))
+	check(t, a.ReservePorts("grpc"))
+	check(t, a.StartWithCA())
+	return &agent{a}
 }
 
 // writeConfig writes a config entry. Its content is anything that encodes as a JSON object.
@@ -133,19 +71,21 @@ func (a *agent) writeConfig(t *testing.T, kind, name string, content any) {
 	t.Helper()
 	entry := object{"Kind": kind, "Name": name}
 	check(t, json.Unmarshal([]byte(toJSON(content)), &entry))
-	check(t, a.request("PUT", "config", entry, nil))
+	if err := a.Call("PUT", "/v1/config", entry, nil); err != nil {
+		t.Fatalf("write %s: %v", toJSON(entry), err)
+	}
 }
 
 func (a *agent) deleteConfig(t *testing.T, kind, name string) {
 	t.Helper()
-	check(t, a.request("DELETE", "config/"+kind+"/"+url.PathEscape(name), nil, nil))
+	check(t, a.Call("DELETE", "/v1/config/"+kind+"/"+url.PathEscape(name), nil, nil))
 }
 
 // tlsConfig presents a service's leaf certificate. It verifies no peer, because TLS is not under test.
 func (a *agent) tlsConfig(t *testing.T, service string) *tls.Config {
 	t.Helper()
 	var leaf struct{ CertPEM, PrivateKeyPEM string }
-	check(t, a.request("GET", "agent/connect/ca/leaf/"+url.PathEscape(service), nil, &leaf))
+	check(t, a.Call("GET", "/v1/agent/connect/ca/leaf/"+url.PathEscape(service), nil, &leaf))
 	cert, err := tls.X509KeyPair([]byte(leaf.CertPEM), []byte(leaf.PrivateKeyPEM))
 	check(t, err)
 	return &tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2"}, ClientAuth: tls.RequireAnyClientCert, InsecureSkipVerify: true}
@@ -156,9 +96,9 @@ const sidecarID = "sidecar"
 // startSidecar registers a sidecar, runs the built-in proxy for it, and returns the address of its public listener.
 func (a *agent) startSidecar(t *testing.T, proxy object) string {
 	port := testport.Reserve(t)
-	check(t, a.request("PUT", "agent/service/register",
+	check(t, a.Call("PUT", "/v1/agent/service/register",
 		object{"Kind": "connect-proxy", "Name": sidecarID, "Address": "127.0.0.1", "Port": port, "Proxy": proxy}, nil))
-	start(t, "connect", "proxy", "-http-addr", a.http, "-proxy-id", sidecarID)
+	proccluster.StartProcess(t, "proxy", a.CLI("connect", "proxy", "-proxy-id", sidecarID))
 	return fmt.Sprint("127.0.0.1:", port)
 }
 
@@ -170,7 +110,7 @@ type envoy struct {
 
 func (a *agent) connectEnvoy(t *testing.T) envoy {
 	ctx, cancel := context.WithCancel(t.Context())
-	return envoy{adsclient.Dial(ctx, t, adsclient.Options{Target: a.grpc, ID: sidecarID}), cancel}
+	return envoy{adsclient.Dial(ctx, t, adsclient.Options{Target: a.Addr("grpc"), ID: sidecarID}), cancel}
 }
 
 // await receives resources until the condition holds.

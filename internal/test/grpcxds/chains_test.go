@@ -19,6 +19,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/test/adsclient"
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
 
@@ -54,12 +55,12 @@ func TestDiscoveryChains(t *testing.T) {
 			checkRouting(t, stream.dialRoutes(t, upstream, identity), m, calls)
 		})
 		t.Run("proxy", func(t *testing.T) {
-			eventually(t, "the proxy has the chain", func() bool {
+			proccluster.Eventually(t, "the proxy has the chain", proccluster.True(func() bool {
 				conn := dial(t, proxy, nil)
 				defer conn.Close()
 				backend, _ := call{path: "/marker/" + marker}.send(t, conn)
 				return backend == markerInstance.id()
-			})
+			}))
 			checkRouting(t, dial(t, proxy, nil), m, calls)
 		})
 		if t.Failed() {
@@ -71,7 +72,7 @@ func TestDiscoveryChains(t *testing.T) {
 // startInstance starts a backend that speaks mutual TLS itself, and registers it.
 func (a *agent) startInstance(t *testing.T, i instance) {
 	port := startBackend(t, i.id(), grpc.Creds(credentials.NewTLS(a.tlsConfig(t, i.service))))
-	check(t, a.request("PUT", "catalog/register", object{
+	check(t, a.Call("PUT", "/v1/catalog/register", object{
 		"Node": "backends", "Address": "127.0.0.1",
 		"Service": object{"ID": i.id(), "Service": i.service, "Port": port, "Meta": object{"version": i.version}, "Connect": object{"Native": true}},
 		"Check":   object{"Name": i.id(), "ServiceID": i.id(), "Status": i.status},

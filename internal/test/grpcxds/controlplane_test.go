@@ -29,6 +29,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"lictor/internal/test/adsclient"
+	"lictor/internal/test/proccluster"
 )
 
 // A controlPlane serves fixed resources over state-of-the-world ADS, and fails the test if grpc-go rejects one.
@@ -159,7 +160,7 @@ func startRBACServer(t *testing.T, filters []*hcmv3.HttpFilter, config *tls.Conf
 	check(t, err)
 	go server.Serve(l)
 	t.Cleanup(server.Stop)
-	eventually(t, "grpc-go has its listener", func() bool { return len(modes) > 0 || t.Failed() })
+	proccluster.Eventually(t, "grpc-go has its listener", proccluster.True(func() bool { return len(modes) > 0 || t.Failed() }))
 	if t.Failed() || (<-modes).Mode != connectivity.ServingModeServing {
 		t.Fatal("grpc-go is not serving")
 	}

@@ -17,6 +17,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/test/adsclient"
 	"lictor/internal/test/intentionmodel"
+	"lictor/internal/test/proccluster"
 )
 
 const callsPerPolicy = 40
@@ -71,7 +72,8 @@ func testIntentions(t *testing.T, protocol, defaultPolicy string) {
 				return status.Code(err)
 			}
 			// Earlier intentions treat both sources alike.
-			eventually(t, "the proxy has the intentions", func() bool { return probe(allowed) == codes.OK && probe(denied) == proxyDenial })
+			proccluster.Eventually(t, "the proxy has the intentions",
+				proccluster.True(func() bool { return probe(allowed) == codes.OK && probe(denied) == proxyDenial }))
 			a.checkCalls(t, enforcer{proxy, proxyDenial}, calls, want)
 		})
 		if t.Failed() {
@@ -113,7 +115,7 @@ func (a *agent) checkConnections(t *testing.T, policy intentionmodel.Policy, cal
 		checked = append(checked, c.Source)
 		var result struct{ Allowed bool }
 		query := url.Values{"source": {c.Source}, "destination": {intentionmodel.Destination}}
-		check(t, a.request("GET", "connect/intentions/check?"+query.Encode(), nil, &result))
+		check(t, a.Call("GET", "/v1/connect/intentions/check?"+query.Encode(), nil, &result))
 		if result.Allowed != policy.Allows(false, c) {
 			t.Errorf("source %q: allowed = %t", c.Source, result.Allowed)
 		}
