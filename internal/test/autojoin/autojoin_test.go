@@ -8,102 +8,63 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 const accessKey, secret = "AKIDAUTOJOINTEST", "autojoin-test-secret"
 
 // TestMain requires a new network namespace, so that no SDK can reach a cloud or an instance metadata service.
 func TestMain(m *testing.M) {
-	interfaces, err := net.Interfaces()
-	if err != nil {
-		log.Fatal(err)
-	}
-	for _, i := range interfaces {
-		if i.Flags&net.FlagUp != 0 {
-			log.Fatalf("%s is up, so this is not a new network namespace: run make autojoin-test", i.Name)
-		}
-	}
-	if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		log.Fatalf("enable loopback: %v: %s", err, out)
+	if err := proccluster.EnableLoopback(); err != nil {
+		log.Fatalf("%v: run make autojoin-test", err)
 	}
 	m.Run()
 }
 
 type agent struct {
-	*testing.T
-	address, logFile string
+	*proccluster.Agent
+	t *testing.T
 }
 
 // startAgent runs the agent through a symbolic link and with an empty PATH, so it must find the helper beside the link's target.
 func startAgent(t *testing.T, address string, flags ...string) agent {
-	dir := t.TempDir()
-	binary, err := filepath.Abs("../../../bin/lictor")
-	must(t, err)
-	must(t, os.Symlink(binary, dir+"/consul"))
-	output, err := os.Create(dir + "/log")
-	must(t, err)
-	defer output.Close()
-	cmd := exec.CommandContext(t.Context(), dir+"/consul", "agent", "-node="+strings.ReplaceAll(address, ".", "-"),
-		"-bind="+address, "-client="+address, "-data-dir="+dir+"/data", "-log-level=trace", "-retry-interval=1s")
-	cmd.Args = append(cmd.Args, flags...)
-	cmd.Env = []string{"PATH=", "HOME=" + dir, "AWS_EC2_METADATA_DISABLED=true"}
-	cmd.Stdout, cmd.Stderr = output, output
-	must(t, cmd.Start())
-	t.Cleanup(func() { cmd.Wait() })
-	return agent{t, address, output.Name()}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func (a agent) log() string {
-	text, err := os.ReadFile(a.logFile)
-	must(a.T, err)
-	return string(text)
+	a := proccluster.NewAgent(t, strings.ReplaceAll(address, ".", "-"))
+	link := filepath.Join(a.WorkDir, "consul")
+	proccluster.Must(t, os.Symlink(a.Path, link))
+	a.Path, a.URL, a.Settings = link, "http://"+address+":8500", nil
+	a.Flags = append([]string{"-node=" + a.Name, "-bind=" + address, "-client=" + address, "-data-dir=" + a.WorkDir + "/data",
+		"-log-level=trace", "-retry-interval=1s"}, flags...)
+	a.Env = []string{"PATH=", "HOME=" + a.WorkDir, "AWS_EC2_METADATA_DISABLED=true"}
+	proccluster.Must(t, a.Start())
+	return agent{a, t}
 }
 
 // get returns the response body, or "" if the agent is not listening.
 func (a agent) get(path string) string {
-	response, err := (&http.Client{Timeout: 30 * time.Second}).Get("http://" + a.address + ":8500" + path)
-	if err != nil {
-		return ""
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	must(a.T, err)
-	return string(body)
+	response, _ := a.Do(a.t.Context(), "GET", path, "")
+	return response.Body
 }
 
 func (a agent) members() string { return a.get("/v1/agent/members") }
 func (a agent) self() string    { return a.get("/v1/agent/self") }
 
 func (a agent) await(read func() string, want string) {
-	a.Helper()
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(read(), want); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			a.Fatalf("timed out waiting for %q:\n%s", want, a.log())
-		}
-	}
+	a.t.Helper()
+	proccluster.Must(a.t, a.Await(proccluster.Timeout, proccluster.Contains(read, want)))
 }
 
 func (a agent) checkNoCredentials(text string) {
-	a.Helper()
+	a.t.Helper()
 	if strings.Contains(text, secret) || strings.Contains(text, accessKey) {
-		a.Errorf("found a credential in:\n%s", text)
+		a.t.Errorf("found a credential in:\n%s", text)
 	}
 }
 
@@ -130,13 +91,13 @@ func TestAWS(t *testing.T) {
 	client := startAgent(t, "127.0.1.2", "-retry-join", fmt.Sprintf(
 		`provider=aws region=eu-west-1 endpoint=%s access_key_id=%s secret_access_key=%s tag_key=role tag_value="my server"`, ec2.URL, accessKey, secret))
 
-	client.await(client.log, "UnauthorizedOperation: denied: hidden")
+	client.await(client.Log, "UnauthorizedOperation: denied: hidden")
 	instances.Store(new(""))
-	client.await(client.log, "matches the query")
+	client.await(client.Log, "matches the query")
 	instances.Store(new("<item><instanceId>i-1</instanceId><privateIpAddress>127.0.1.1</privateIpAddress></item>"))
 	client.await(client.members, "127-0-1-1")
 	client.await(client.self, "secret_access_key=hidden")
-	client.checkNoCredentials(client.log() + client.self())
+	client.checkNoCredentials(client.Log() + client.self())
 }
 
 // The server's pod names its gossip port in an annotation.
@@ -155,7 +116,7 @@ func TestKubernetes(t *testing.T) {
 	t.Cleanup(api.Close)
 	ca := base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: api.Certificate().Raw}))
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
-	must(t, os.WriteFile(kubeconfig, fmt.Appendf(nil, `
+	proccluster.Must(t, os.WriteFile(kubeconfig, fmt.Appendf(nil, `
 current-context: test
 contexts: [{name: test, context: {cluster: test, user: test}}]
 clusters: [{name: test, cluster: {server: %q, certificate-authority-data: %q}}]
@@ -164,13 +125,13 @@ users: [{name: test, user: {token: %q}}]`, api.URL, ca, secret), 0o600))
 	client := startAgent(t, "127.0.2.2", "-retry-join", fmt.Sprintf(`provider=k8s kubeconfig=%q namespace=infra label_selector="app=lictor"`, kubeconfig))
 
 	client.await(client.members, "127-0-2-1")
-	client.checkNoCredentials(client.log())
+	client.checkNoCredentials(client.Log())
 }
 
 func TestInvalidQueries(t *testing.T) {
 	t.Parallel()
 	client := startAgent(t, "127.0.3.1", "-retry-join", "provider=missing", "-retry-join", "provider=missing password=unquoted "+secret)
-	client.await(client.log, "unknown provider missing")
-	client.await(client.log, "invalid query")
-	client.checkNoCredentials(client.log())
+	client.await(client.Log, "unknown provider missing")
+	client.await(client.Log, "invalid query")
+	client.checkNoCredentials(client.Log())
 }
