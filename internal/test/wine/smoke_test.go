@@ -7,13 +7,15 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
+
+	"lictor/internal/test/proccluster"
 )
 
 func TestWindows(t *testing.T) {
@@ -38,7 +40,7 @@ func startDev(t *testing.T, w prefix, name, extra string) agent {
 func startLinuxServer(t *testing.T, w prefix, name string) agent {
 	// A long probe interval keeps the failure detector out of these tests.
 	a := w.configure(t, name, `gossip_lan { probe_interval = "10s", probe_timeout = "5s" }`)
-	start(t, exec.Command("../../../bin/lictor", "agent", "-dev", "-config-file="+w.path(name+".hcl")))
+	start(t, proccluster.Command{Path: proccluster.Binary(), Args: []string{"agent", "-dev", "-config-file=" + w.path(name+".hcl")}})
 	a.await(t, "health/state/passing", "serfHealth")
 	return a
 }
@@ -54,7 +56,7 @@ func testDev(t *testing.T, w prefix) {
 	for _, network := range []string{"udp", "tcp"} {
 		client := dns.Client{Net: network, Timeout: timeout}
 		response, _, err := client.Exchange(new(dns.Msg).SetQuestion("dev.node.consul.", dns.TypeA), a.dns)
-		must(t, err)
+		proccluster.Must(t, err)
 		if !strings.Contains(fmt.Sprint(response.Answer), "127.0.0.1") {
 			t.Errorf("DNS over %s: %v", network, response)
 		}
@@ -68,9 +70,9 @@ func testCommands(t *testing.T, w prefix) {
 	a := startDev(t, w, "commands", `watches = [{ type = "nodes", handler = "echo \"a b\"> \"C:\\watch out\"" }]`)
 	await(t, `"a b"`, func() string { return w.read("watch out") })
 	w.start(t, exe, "lock", a.flag(), "lock", `echo "held=%CONSUL_LOCK_HELD%"`).expect(t, 0, `"held=true"`)
-	script := w.command("wine", exe, "exec", a.flag(), "-wait=10s", "-")
-	script.Stdin = strings.NewReader("@echo %OS%\r\n")
-	for _, p := range []*process{start(t, script), w.start(t, exe, "exec", a.flag(), "-wait=10s", "echo %OS%")} {
+	w.write(t, "script", "@echo %OS%\r\n")
+	script := w.command("wine", exe, "exec", a.flag(), "-wait=10s", "-").WithInput(w.path("script"))
+	for _, p := range []process{start(t, script), w.start(t, exe, "exec", a.flag(), "-wait=10s", "echo %OS%")} {
 		p.expect(t, 0, "Windows_NT")
 	}
 
@@ -79,24 +81,25 @@ func testCommands(t *testing.T, w prefix) {
 	}, func() {
 		a.put(t, "agent/check/deregister/hang", "")
 	})
+	var lock process
 	expectTreeKilled(t, func(line string) {
-		w.start(t, exe, "lock", a.flag(), "lost", line)
+		lock = w.start(t, exe, "lock", a.flag(), "lost", line)
 	}, func() {
-		_, err := a.request(http.MethodDelete, "kv/lost?recurse", "")
-		must(t, err)
+		proccluster.Must(t, a.Call(http.MethodDelete, "/v1/kv/lost?recurse", nil, nil))
 	})
+	lock.wait(t)
 }
 
 // expectTreeKilled gives run a shell command that hangs on a connection, and expects stop to kill it.
 func expectTreeKilled(t *testing.T, run func(line string), stop func()) {
 	t.Helper()
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	must(t, err)
+	proccluster.Must(t, err)
 	defer l.Close()
 	run(fmt.Sprintf("%s kv get -http-addr=%s key", exe, l.Addr()))
-	must(t, l.SetDeadline(time.Now().Add(timeout)))
+	proccluster.Must(t, l.SetDeadline(time.Now().Add(timeout)))
 	conn, err := l.Accept()
-	must(t, err)
+	proccluster.Must(t, err)
 	defer conn.Close()
 	if countProcesses(l.Addr().String()) < 2 {
 		t.Fatal("found no shell with a child process")
@@ -122,7 +125,7 @@ func testClient(t *testing.T, w prefix) {
 	a := w.configure(t, "client", fmt.Sprintf(`data_dir = "C:\\client data", retry_join = [%q]`, server.serf))
 	args := []string{exe, "agent", `-config-file=C:\client.hcl`}
 	client := w.start(t, args...)
-	await(t, "agent running", client.output)
+	proccluster.Must(t, client.WaitLog("agent running"))
 
 	// The ID is not a valid file name. The second registration replaces the persisted file.
 	w.write(t, "check.cmd", "@if exist C:\\healthy (echo recovered& exit 0)\r\n@echo degraded\r\n@exit 1\r\n")
@@ -136,14 +139,14 @@ func testClient(t *testing.T, w prefix) {
 	if id == "" {
 		t.Fatal("the node ID was not persisted")
 	}
-	client.kill()
+	client.Kill()
 	w.write(t, "healthy", "")
 	client = w.start(t, args...)
 	a.await(t, "agent/self", id)
 	a.await(t, "agent/services", "second")
 	server.await(t, "health/state/passing", "recovered")
 
-	must(t, client.cmd.Process.Signal(os.Interrupt)) // Wine delivers it as Ctrl+C
+	proccluster.Must(t, client.Signal(syscall.SIGINT)) // Wine delivers it as Ctrl+C
 	client.expect(t, 0, "")
 	server.await(t, "agent/members?pretty", statusLeft)
 }

@@ -6,11 +6,12 @@ package wine
 import (
 	"bytes"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 const (
@@ -48,14 +49,14 @@ func (w prefix) installProcessPrng(t *testing.T) {
 		return
 	}
 	w.write(t, "prng.def", "LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n")
-	start(t, exec.Command("ld", "-m", "i386pep", "--shared", "--entry=0", "-o", dll, w.path("prng.def"))).expect(t, 0, "")
+	proccluster.Run(t, "ld", "-m", "i386pep", "--shared", "--entry=0", "-o", dll, w.path("prng.def"))
 }
 
 // installLictor copies the binary and changes one constant in package net. Wine 8 rejects SIO_UDP_NETRESET, without which
 // Go opens no UDP socket, so the copy sends SIO_UDP_CONNRESET a second time instead.
 func (w prefix) installLictor(t *testing.T) {
-	binary, err := os.ReadFile("../../../bin/lictor.exe")
-	must(t, err)
+	binary, err := os.ReadFile(proccluster.Bin("lictor.exe"))
+	proccluster.Must(t, err)
 	const netReset, connReset = "\xbb\x0f\x00\x00\x98", "\xbb\x0c\x00\x00\x98" // MOVL $code, BX
 	if n := bytes.Count(binary, []byte(netReset)); n != 1 {
 		t.Fatalf("found SIO_UDP_NETRESET %d times in lictor.exe, want 1; adapt installLictor to this Go version", n)
@@ -68,7 +69,7 @@ func (w prefix) path(name string) string { return filepath.Join(string(w), "driv
 
 func (w prefix) write(t *testing.T, name, content string) {
 	t.Helper()
-	must(t, os.WriteFile(w.path(name), []byte(content), 0o700))
+	proccluster.Must(t, os.WriteFile(w.path(name), []byte(content), 0o700))
 }
 
 // read returns the content of a file on drive C, or "" if it does not exist yet.
@@ -77,91 +78,40 @@ func (w prefix) read(name string) string {
 	return string(content)
 }
 
-func (w prefix) command(name string, args ...string) *exec.Cmd {
-	cmd := exec.Command(name, args...)
+func (w prefix) command(name string, args ...string) proccluster.Command {
 	// The overrides skip the Mono and Gecko downloads and the desktop menu entries.
-	cmd.Env = append(os.Environ(), "WINEPREFIX="+string(w), "WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe=", "DISPLAY=")
-	return cmd
+	env := proccluster.Environ("WINEPREFIX="+string(w), "WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe=", "DISPLAY=")
+	return proccluster.Command{Path: name, Args: args, Env: env}
 }
 
-func (w prefix) start(t *testing.T, args ...string) *process {
+func (w prefix) start(t *testing.T, args ...string) process {
 	t.Helper()
 	return start(t, w.command("wine", args...))
 }
 
-type process struct {
-	cmd    *exec.Cmd
-	log    string
-	exited chan struct{}
-}
+type process struct{ *proccluster.Process }
 
-// start runs a command until the test ends. Output goes to a file, because Wine's daemons would keep a pipe open.
-func start(t *testing.T, cmd *exec.Cmd) *process {
+func start(t *testing.T, command proccluster.Command) process {
 	t.Helper()
-	log, err := os.CreateTemp("", "lictor-wine-")
-	must(t, err)
-	defer log.Close()
-	t.Cleanup(func() { _ = os.Remove(log.Name()) })
-	cmd.Stdout, cmd.Stderr = log, log
-	must(t, cmd.Start())
-	p := &process{cmd, log.Name(), make(chan struct{})}
-	go func() {
-		_ = cmd.Wait() // wait returns the exit code
-		close(p.exited)
-	}()
-	t.Cleanup(func() {
-		p.kill()
-		if t.Failed() {
-			t.Logf("%s:\n%s", cmd, p.output())
-		}
-	})
-	return p
+	return process{proccluster.StartProcess(t, command.Path+" "+strings.Join(command.Args, " "), command)}
 }
 
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill()
-	<-p.exited
-}
-
-func (p *process) output() string {
-	text, _ := os.ReadFile(p.log)
-	return string(text)
-}
-
-func (p *process) wait(t *testing.T) int {
+func (p process) wait(t *testing.T) int {
 	t.Helper()
-	select {
-	case <-p.exited:
-	case <-time.After(timeout):
-		t.Fatalf("%s did not exit", p.cmd)
-	}
-	return p.cmd.ProcessState.ExitCode()
+	code, err := p.Wait(timeout)
+	proccluster.Must(t, err)
+	return code
 }
 
-func (p *process) expect(t *testing.T, code int, text string) {
+func (p process) expect(t *testing.T, code int, text string) {
 	t.Helper()
-	if got := p.wait(t); got != code || !strings.Contains(p.output(), text) {
-		t.Fatalf("%s: exit code %d, want %d and output with %q", p.cmd, got, code, text)
+	if got := p.wait(t); got != code || !strings.Contains(p.Log(), text) {
+		t.Fatalf("%s: exit code %d, want %d and output with %q", p.Name, got, code, text)
 	}
 }
 
 // await polls get until its result contains want.
 func await(t *testing.T, want string, get func() string) {
 	t.Helper()
-	for deadline := time.Now().Add(timeout); ; time.Sleep(100 * time.Millisecond) {
-		got := get()
-		if strings.Contains(got, want) {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %q in: %s", want, got)
-		}
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	proccluster.Must(t, proccluster.Poll(timeout, proccluster.Contains(get, want)))
 }
