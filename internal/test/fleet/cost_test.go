@@ -35,7 +35,7 @@ type costMeter struct {
 	calls  int
 }
 
-func (m *costMeter) cpuMillis() float64 { return 1000 * cpuSeconds(m.b, m.server.pid) }
+func (m *costMeter) cpuMillis() float64 { return 1000 * cpuSeconds(m.b, m.server.PID()) }
 
 // cost returns the median CPU time, in milliseconds, of an operation and of the work that it leaves behind. That includes the
 // server's background work during calmPeriod. The median leaves out garbage collections, unless most samples have one.
@@ -76,7 +76,7 @@ func (m *costMeter) settle() {
 }
 
 func (m *costMeter) runnable() bool {
-	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", m.server.pid))
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", m.server.PID()))
 	check(m.b, err)
 	return slices.ContainsFunc(threads, func(path string) bool {
 		stat, _ := os.ReadFile(path) // the thread may have ended
@@ -94,10 +94,10 @@ func (m *costMeter) idle() float64 {
 
 // allocatedMiB returns all that the server has allocated on its heap since it started, including by earlier calls.
 func (m *costMeter) allocatedMiB() (total float64) {
-	profile, err := m.server.request("GET", "/debug/pprof/heap?debug=1", nil)
-	check(m.b, err)
-	_, rest, _ := bytes.Cut(profile, []byte("# TotalAlloc = "))
-	_, err = fmt.Sscan(string(rest), &total)
+	var profile string
+	check(m.b, m.server.Call("GET", "/debug/pprof/heap?debug=1", nil, &profile))
+	_, rest, _ := strings.Cut(profile, "# TotalAlloc = ")
+	_, err := fmt.Sscan(rest, &total)
 	check(m.b, err)
 	return total / (1 << 20)
 }
@@ -128,6 +128,5 @@ func (m *costMeter) profile(name string, op operation) {
 }
 
 func collectGarbage(b *testing.B, s *server) {
-	_, err := s.request("GET", "/debug/pprof/heap?gc=1", nil)
-	check(b, err)
+	check(b, s.Call("GET", "/debug/pprof/heap?gc=1", nil, nil))
 }

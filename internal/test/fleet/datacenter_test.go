@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/internal/test/adsclient"
+	"lictor/internal/test/proccluster"
 )
 
 const (
@@ -94,10 +95,10 @@ func (d *datacenter) loadCoordinates() {
 // awaitRows waits until a list has at least count rows, for as long as it grows.
 func (d *datacenter) awaitRows(path string, count int) {
 	for have := 0; have < count; {
-		eventually(d.b, func() error {
+		proccluster.Eventually(d.b, "the list grows", func() error {
 			time.Sleep(3 * time.Second)
 			var rows []struct{}
-			if err := d.leader.call("GET", path, nil, &rows); err != nil || len(rows) > have {
+			if err := d.leader.Call("GET", path, nil, &rows); err != nil || len(rows) > have {
 				have = max(have, len(rows))
 				return err
 			}
@@ -180,7 +181,7 @@ func (d *datacenter) connectSidecars() *sidecars {
 	all := new(sidecars)
 	clients := make([]*adsclient.Client, d.mesh)
 	parallel(d.b, d.mesh, func(n int) error {
-		c := adsclient.Dial(d.b.Context(), d.b, adsclient.Options{Target: d.leader.grpc, ID: d.meshName(n) + "-sidecar-proxy",
+		c := adsclient.Dial(d.b.Context(), d.b, adsclient.Options{Target: d.leader.Addr("grpc"), ID: d.meshName(n) + "-sidecar-proxy",
 			Node: nodeName(n % d.nodes), Token: d.sidecarTokens[n]})
 		clients[n] = c
 		return c.Until(func() bool {

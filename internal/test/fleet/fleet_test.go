@@ -14,6 +14,7 @@ import (
 
 	"lictor/agent/router"
 	"lictor/internal/rpc"
+	"lictor/internal/test/proccluster"
 )
 
 // workers is the number of concurrent requests during setup.
@@ -43,7 +44,7 @@ func BenchmarkFleet(b *testing.B) {
 // awaitDeliveries waits until the subscribers have all writes, and returns the delays.
 func awaitDeliveries(b *testing.B, subscribers []*subscriber) (delays []time.Duration) {
 	for _, s := range subscribers {
-		eventually(b, func() error {
+		proccluster.Eventually(b, "a subscriber has all writes", func() error {
 			more, err := s.latencies()
 			delays = append(delays, more...)
 			return err
@@ -80,7 +81,7 @@ func connect(b *testing.B, servers []*server, w *workload, received *atomic.Int6
 func measureUsage(b *testing.B, servers []*server) func(seconds float64) {
 	pids, before := map[string]int{"agents": os.Getpid()}, map[string]float64{}
 	for _, s := range servers {
-		pids[s.name] = s.pid
+		pids[s.Name] = s.PID()
 	}
 	for name, pid := range pids {
 		before[name] = cpuSeconds(b, pid)
@@ -136,16 +137,6 @@ func parallel(b *testing.B, n int, do func(int) error) {
 	}
 	group.Wait()
 	check(b, cmp.Or(errs...))
-}
-
-func eventually(b *testing.B, try func() error) {
-	deadline := time.Now().Add(2 * time.Minute)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(deadline) {
-			b.Fatal(err)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
 }
 
 func check(b *testing.B, err error) {

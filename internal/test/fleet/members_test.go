@@ -41,7 +41,7 @@ func joinMembers(b *testing.B, servers []*server, count int) {
 	state := gossipmsg.PushPull(count, 0, members...)
 	serveMembers(b, fmt.Sprint("127.0.0.1:", port), state)
 	for _, s := range servers {
-		conn, err := net.Dial("tcp", s.gossip)
+		conn, err := net.Dial("tcp", s.Addr("serf_lan"))
 		check(b, err)
 		check(b, pushPull(conn, state))
 	}

@@ -51,8 +51,8 @@ func (d *datacenter) healthPaths() (paths []string) {
 
 func (d *datacenter) lookup(name string, kind uint16) func(int) error {
 	return func(int) error {
-		client := dns.Client{Timeout: d.leader.client.Timeout}
-		response, _, err := client.Exchange(new(dns.Msg).SetQuestion(name, kind), d.leader.dns)
+		client := dns.Client{Timeout: d.leader.HTTP.Timeout}
+		response, _, err := client.Exchange(new(dns.Msg).SetQuestion(name, kind), d.leader.Addr("dns"))
 		if err == nil && len(response.Answer) == 0 {
 			return fmt.Errorf("no record for %s", name)
 		}
@@ -67,7 +67,7 @@ func (d *datacenter) unrelatedWrites() []operation {
 	check(d.b, d.txn(setInstance(node, service, 8080), setCheck(node, service, 0)))
 	name := func(n int) string { return fmt.Sprint(service, "-", n) }
 	send := func(method, path string, body func(n int) object) func(int) error {
-		return func(n int) error { return d.leader.call(method, path, body(n), nil) }
+		return func(n int) error { return d.leader.Call(method, path, body(n), nil) }
 	}
 	return []operation{
 		{name: "KV", run: func(n int) error { return d.leader.put("/v1/kv/config/"+name(n), n, nil) }},

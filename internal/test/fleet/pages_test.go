@@ -54,12 +54,12 @@ func (s *server) openPage(paths []string) (err error) {
 
 // readUntilSynced reads the initial rows of an event stream.
 func (s *server) readUntilSynced(path string) error {
-	req, err := http.NewRequest("GET", s.url+path, nil)
+	req, err := http.NewRequest("GET", s.URL+path, nil)
 	if err != nil {
 		return err
 	}
 	req.Header.Set("X-Consul-Token", managementToken)
-	resp, err := s.client.Do(req)
+	resp, err := s.HTTP.Do(req)
 	if err != nil {
 		return err
 	}

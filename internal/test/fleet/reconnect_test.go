@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
@@ -20,6 +19,7 @@ import (
 	"lictor/agent/router"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
+	"lictor/internal/test/proccluster"
 )
 
 // reconnectTarget is the time in which all streams must be back.
@@ -43,9 +43,10 @@ func BenchmarkReconnect(b *testing.B) {
 
 	defer servers[0].startProfile(b)()
 	reportUsage, start := measureUsage(b, survivors), time.Now()
-	check(b, syscall.Kill(victim.pid, syscall.SIGKILL))
+	check(b, victim.Signal(syscall.SIGKILL)) // Kill would delay the writes until the process is gone
+	defer victim.Wait(proccluster.Timeout)
 	reportLatency(b, "write-", w.run(b, survivors, rate, seconds))
-	eventually(b, func() error {
+	proccluster.Eventually(b, "all streams are back", func() error {
 		if open := streams.open.Load(); open != int64(len(subscribers)) {
 			return fmt.Errorf("%d of %d streams are open", open, len(subscribers))
 		}
@@ -72,18 +73,18 @@ func BenchmarkReconnect(b *testing.B) {
 func reportIdle(b *testing.B, s *server) {
 	const period = 5 * time.Second
 	collectGarbage(b, s)
-	before := cpuSeconds(b, s.pid)
+	before := cpuSeconds(b, s.PID())
 	time.Sleep(period)
-	b.ReportMetric((cpuSeconds(b, s.pid)-before)/period.Seconds(), "idle-cores")
+	b.ReportMetric((cpuSeconds(b, s.PID())-before)/period.Seconds(), "idle-cores")
 }
 
 func raftTerm(b *testing.B, s *server) string {
 	var self struct {
 		Stats struct{ Raft struct{ Term string } }
 	}
-	check(b, s.call("GET", "/v1/agent/self", nil, &self))
+	check(b, s.Call("GET", "/v1/agent/self", nil, &self))
 	if self.Stats.Raft.Term == "" {
-		b.Fatalf("%s reports no Raft term", s.name)
+		b.Fatalf("%s reports no Raft term", s.Name)
 	}
 	return self.Stats.Raft.Term
 }
@@ -168,11 +169,8 @@ func dialTLS(config *tls.Config, n int) dialFunc {
 func createCertificates(b *testing.B) (string, *tls.Config) {
 	dir := b.TempDir()
 	for _, args := range [][]string{{"tls", "ca", "create"}, {"tls", "cert", "create", "-server"}, {"tls", "cert", "create", "-client"}} {
-		cmd := exec.Command(binaryPath(b), args...)
-		cmd.Dir = dir
-		if out, err := cmd.CombinedOutput(); err != nil {
-			b.Fatalf("%v: %v: %s", args, err, out)
-		}
+		_, err := proccluster.Command{Path: proccluster.Binary(), Args: args, Dir: dir}.Run()
+		check(b, err)
 	}
 	file := func(name string) string { return filepath.Join(dir, name+".pem") }
 	certificate, err := tls.LoadX509KeyPair(file("dc1-client-consul-0"), file("dc1-client-consul-0-key"))

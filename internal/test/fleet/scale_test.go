@@ -83,7 +83,7 @@ type row struct {
 
 // report prints a row, and compares it with its limit and with the smallest catalog.
 func (r *scaleRun) report(row row) {
-	if !r.data.leader.isLeader(r.b) {
+	if !r.data.leader.IsLeader() {
 		r.b.Fatalf("%s: the measured server is no longer the leader; the machine may be overloaded", row.name)
 	}
 	limit, note := cmp.Or(row.limit, math.Inf(1)), ""
@@ -115,7 +115,7 @@ func (r *scaleRun) load() {
 }
 
 func (r *scaleRun) reportMemory(name string) {
-	r.report(row{name: name, unit: "MiB", value: procField(r.b, r.data.leader.pid, "status", "VmRSS:", 0) / 1024})
+	r.report(row{name: name, unit: "MiB", value: procField(r.b, r.data.leader.PID(), "status", "VmRSS:", 0) / 1024})
 }
 
 // measureReads leaves out the first read of each operation, which fills the cache.

@@ -15,7 +15,7 @@ import (
 
 // fetch reads a path with gzip, discards the body and returns its index. A missing key is no error.
 func (s *server) fetch(ctx context.Context, client *http.Client, path, token string) (index string, err error) {
-	req, err := http.NewRequestWithContext(ctx, "GET", s.url+path, nil)
+	req, err := http.NewRequestWithContext(ctx, "GET", s.URL+path, nil)
 	if err != nil {
 		return "", err
 	}
@@ -37,7 +37,7 @@ func (s *server) fetch(ctx context.Context, client *http.Client, path, token str
 // read is fetch with the management token.
 func (s *server) read(paths ...string) error {
 	for _, path := range paths {
-		if _, err := s.fetch(context.Background(), s.client, path, managementToken); err != nil {
+		if _, err := s.fetch(context.Background(), s.HTTP, path, managementToken); err != nil {
 			return err
 		}
 	}

@@ -93,7 +93,7 @@ func nodeAddress(node int) string {
 func (w *workload) load(b *testing.B, s *server) []string {
 	check(b, s.put("/v1/acl/policy", object{"Name": "shared", "Rules": sharedRules}, new(object)))
 	parallel(b, len(w.prefixes)*smallSize, func(i int) error {
-		return s.put(fmt.Sprint("/v1/kv/", w.prefixes[i/smallSize].name, i%smallSize), "initial", new(bool))
+		return s.put(fmt.Sprint("/v1/kv/", w.prefixes[i/smallSize].name, i%smallSize), `"initial"`, new(bool))
 	})
 	tokens := make([]string, len(w.serviceOf))
 	parallel(b, len(tokens), func(node int) error {
@@ -106,7 +106,7 @@ func (w *workload) load(b *testing.B, s *server) []string {
 		tokens[node] = token.SecretID
 		return s.put("/v1/catalog/register", object{"Node": nodeName(node), "Address": nodeAddress(node),
 			"Service": object{"Service": w.serviceOf[node].name, "Port": 8080, "Tags": []string{"production", "v1"}},
-			"Check":   w.healthCheck(node, "passing", "initial")}, new(bool))
+			"Check":   w.healthCheck(node, "passing", `"initial"`)}, new(bool))
 	})
 	return tokens
 }

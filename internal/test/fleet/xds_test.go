@@ -43,7 +43,7 @@ func BenchmarkXDS(b *testing.B) {
 		for i := range proxies / services {
 			node := fmt.Sprint(name, "-", i)
 			register(node, "198.51.100.1", name, upstreams)
-			clients = append(clients, adsclient.Dial(ctx, b, adsclient.Options{Target: s.grpc, ID: "proxy", Node: node, Token: token.SecretID}))
+			clients = append(clients, adsclient.Dial(ctx, b, adsclient.Options{Target: s.Addr("grpc"), ID: "proxy", Node: node, Token: token.SecretID}))
 		}
 	}
 	awaitAll := func(typeURL, text string) {
@@ -60,7 +60,7 @@ func BenchmarkXDS(b *testing.B) {
 
 	defer s.startProfile(b)()
 	var took []time.Duration
-	cpu := cpuSeconds(b, s.pid)
+	cpu := cpuSeconds(b, s.PID())
 	for b.Loop() {
 		start, address := time.Now(), fmt.Sprint("203.0.113.", 100+len(took)%100)
 		register("db0-0", address, "db0", nil)
@@ -70,6 +70,6 @@ func BenchmarkXDS(b *testing.B) {
 	slices.Sort(took)
 	b.ReportMetric(float64(took[len(took)/2].Milliseconds()), "median-ms")
 	b.ReportMetric(float64(took[len(took)-1].Milliseconds()), "max-ms")
-	b.ReportMetric(1000*(cpuSeconds(b, s.pid)-cpu)/float64(len(took)), "server-cpu-ms/op")
-	b.ReportMetric(peakMiB(b, s.pid), "server-MiB")
+	b.ReportMetric(1000*(cpuSeconds(b, s.PID())-cpu)/float64(len(took)), "server-cpu-ms/op")
+	b.ReportMetric(peakMiB(b, s.PID()), "server-MiB")
 }
