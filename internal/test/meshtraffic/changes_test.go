@@ -101,7 +101,7 @@ func TestDrain(t *testing.T) {
 			staying.serves(t, 200)
 			return atLeast(last, leaving.count(""))
 		})
-		must(t, proxy.Process.Signal(syscall.SIGTERM))
+		must(t, proxy.Signal(syscall.SIGTERM))
 		eventually(t, "the proxy closes its listener", func() error {
 			conn, err := net.Dial("tcp", proxy.public)
 			if err != nil {
@@ -111,7 +111,7 @@ func TestDrain(t *testing.T) {
 		})
 		close(leaving.release)
 		must(t, <-held)
-		must(t, wait(proxy.Cmd))
+		expectCleanExit(t, proxy.Process)
 		staying.serves(t, 200)
 		stop()
 		if leaving.count("") != last {
@@ -131,8 +131,8 @@ func TestStopWithoutMaintenance(t *testing.T) {
 		stop := startLoad(t, m.startWeb().upstream, leaving, staying)
 		leaving.serves(t, 100)
 		staying.serves(t, 100)
-		must(t, proxy.Process.Signal(syscall.SIGTERM))
-		must(t, wait(proxy.Cmd))
+		must(t, proxy.Signal(syscall.SIGTERM))
+		expectCleanExit(t, proxy.Process)
 		staying.serves(t, 200)
 		stop()
 	})

@@ -5,13 +5,15 @@ package meshtraffic
 import (
 	"strings"
 	"testing"
+
+	"lictor/internal/test/proccluster"
 )
 
 // The script of `make mesh` uses fixed ports, so it gets its own namespaces.
 func TestDemo(t *testing.T) {
 	t.Parallel()
-	output, err := run("unshare", "--net", "--pid", "--fork", "--kill-child",
-		"sh", "-c", `ip link set lo up && ONCE=1 DIR=$1 "$2" "$3"`, "sh", t.TempDir(), root+"/dist/mesh", currentBinary())
+	output, err := command("unshare", "--net", "--pid", "--fork", "--kill-child",
+		"sh", "-c", `ip link set lo up && ONCE=1 DIR=$1 "$2" "$3"`, "sh", t.TempDir(), root+"/dist/mesh", proccluster.Binary()).Run()
 	must(t, err)
 	_, counts, _ := strings.Cut(output, "requests:\n")
 	if !strings.Contains(output, "403") || !strings.Contains(counts, "Hello from v1") {

@@ -8,7 +8,10 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -17,6 +20,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/reflection"
 	"google.golang.org/grpc/status"
+
+	"lictor/internal/test/proccluster"
 )
 
 const grpcService = "grpc.testing.TestService/"
@@ -65,7 +70,7 @@ func startGRPCBackend(t *testing.T) (port int) {
 
 // grpcurl gets the schema by reflection, which is itself a bidirectional stream.
 func grpcurl(addr, method, request, want string) error {
-	output, err := run("grpcurl", "-plaintext", "-v", "-d", request, addr, grpcService+method)
+	output, err := command("grpcurl", "-plaintext", "-v", "-d", request, addr, grpcService+method).Run()
 	if !strings.Contains(output, want) {
 		return errors.Join(fmt.Errorf("%s %s: want %q in:\n%s", method, request, want, output), err)
 	}
@@ -78,14 +83,16 @@ func grpcurl(addr, method, request, want string) error {
 func payload(base64 string) string { return `{"payload": {"body": "` + base64 + `"}}` }
 
 // openStream returns a call on which two messages have each been echoed before the next was sent.
-func openStream(t *testing.T, addr string) (*process, io.WriteCloser) {
-	cmd := command("grpcurl", "-plaintext", "-d", "@", addr, grpcService+"FullDuplexCall")
-	input, err := cmd.StdinPipe()
+func openStream(t *testing.T, addr string) (*proccluster.Process, io.WriteCloser) {
+	pipe := filepath.Join(t.TempDir(), "input")
+	must(t, syscall.Mkfifo(pipe, 0o600))
+	input, err := os.OpenFile(pipe, os.O_RDWR, 0) // does not wait for a reader
 	must(t, err)
-	call := start(t, cmd)
+	t.Cleanup(func() { input.Close() })
+	call := proccluster.StartProcess(t, "grpcurl", command("grpcurl", "-plaintext", "-d", "@", addr, grpcService+"FullDuplexCall").WithInput(pipe))
 	for _, body := range []string{"AAAA", "BBBB"} {
 		fmt.Fprintln(input, payload(body))
-		call.expect(t, body)
+		must(t, call.WaitLog(body))
 	}
 	return call, input
 }
@@ -109,7 +116,7 @@ func TestGRPC(t *testing.T) {
 		must(t, grpcurl(addr, "HalfDuplexCall", "{}", "Code: Unimplemented"))
 		call, input := openStream(t, addr)
 		must(t, input.Close())
-		must(t, wait(call.Cmd))
+		expectCleanExit(t, call)
 		if !enforced {
 			return
 		}
@@ -120,7 +127,7 @@ func TestGRPC(t *testing.T) {
 		eventually(t, "the new intention applies", func() error { return grpcurl(addr, "EmptyCall", "{}", "received 1 response") })
 		fmt.Fprintln(input, payload("CCCC"))
 		input.Close()
-		if wait(call.Cmd) == nil || strings.Contains(call.output(t), "CCCC") {
+		if exitCode(t, call) == 0 || strings.Contains(call.Log(), "CCCC") {
 			t.Error("a stream continued after an intention had denied it")
 		}
 	})

@@ -93,7 +93,7 @@ func h2loadModes() map[string][]string {
 
 // h2load sends n requests, and fails unless all get a status of the class, such as "2xx".
 func h2load(url string, n int, class string, flags ...string) error {
-	output, err := run("h2load", append([]string{fmt.Sprint("-n", n), url}, flags...)...)
+	output, err := command("h2load", append([]string{fmt.Sprint("-n", n), url}, flags...)...).Run()
 	if err != nil {
 		return err
 	}

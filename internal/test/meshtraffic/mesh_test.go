@@ -5,22 +5,19 @@ package meshtraffic
 import (
 	"cmp"
 	"crypto/tls"
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"testing"
 
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
-
-func currentBinary() string { return cmp.Or(os.Getenv("LICTOR_BINARY"), root+"/bin/lictor") }
 
 // A mesh is an agent on which the service web calls the service api. Its options are in effect when a process starts.
 type mesh struct {
 	options
-	t    *testing.T
-	addr string // the agent's HTTP API
+	*proccluster.Agent
+	t *testing.T
 }
 
 type options struct {
@@ -31,37 +28,21 @@ type options struct {
 }
 
 func startMesh(t *testing.T, o options) *mesh {
-	ports := testport.ReserveN(t, 3)
-	m := &mesh{o, t, loopback(ports[0])}
-	start(t, command(cmp.Or(o.agent, currentBinary()), "agent", "-dev", "-log-level=warn", "-hcl", fmt.Sprintf(`
-		ports { http = %d, server = %d, serf_lan = %d, serf_wan = -1, dns = -1, grpc = -1, grpc_tls = -1 }
-		default_intention_policy = %q`, ports[0], ports[1], ports[2], cmp.Or(o.defaultPolicy, "deny"))))
-	eventually(t, "the CA signs certificates", func() error { return m.get("agent/connect/ca/leaf/web", new(any)) })
+	a := proccluster.NewDevAgent(t, fmt.Sprintf("default_intention_policy = %q", cmp.Or(o.defaultPolicy, "deny")))
+	a.Path = cmp.Or(o.agent, a.Path)
+	must(t, a.StartWithCA())
+	m := &mesh{o, a, t}
 	m.write(`Kind = "service-defaults", Name = "api", Protocol = %q`, o.protocol)
 	return m
 }
 
-func (m *mesh) get(path string, result any) error {
-	client := http.Client{Timeout: patience}
-	response, err := client.Get("http://" + m.addr + "/v1/" + path)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("GET %s: %s", path, response.Status)
-	}
-	return json.NewDecoder(response.Body).Decode(result)
-}
-
+// cli runs a command of the current binary, whichever the agent runs.
 func (m *mesh) cli(args ...string) {
 	m.t.Helper()
-	cmd := command(currentBinary(), args...)
-	cmd.Env = append(cmd.Env, "CONSUL_HTTP_ADDR="+m.addr)
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		m.t.Fatalf("%s: %v: %s", cmd, err, out)
-	}
+	cmd := m.CLI(args...)
+	cmd.Path = proccluster.Binary()
+	_, err := cmd.Run()
+	must(m.t, err)
 }
 
 // write stores a config entry.
@@ -85,13 +66,14 @@ func (m *mesh) register(format string, args ...any) {
 }
 
 type sidecar struct {
-	*process
+	*proccluster.Process
 	public   string // the address of the public listener
 	upstream string // for web, the address at which it reaches api
 }
 
-func (m *mesh) startProxy(binary, serviceID string) *process {
-	return start(m.t, command(cmp.Or(binary, currentBinary()), "connect", "proxy", "-http-addr", m.addr, "-sidecar-for", serviceID, "-drain-timeout=1m"))
+func (m *mesh) startProxy(binary, serviceID string) *proccluster.Process {
+	return proccluster.StartProcess(m.t, "the proxy of "+serviceID,
+		command(cmp.Or(binary, proccluster.Binary()), "connect", "proxy", "-http-addr", m.Addr("http"), "-sidecar-for", serviceID, "-drain-timeout=1m"))
 }
 
 // startAPI adds an instance of api, whose ID is also its metadata "version". It returns once the instance is healthy.
@@ -106,10 +88,10 @@ func (m *mesh) startAPI(id string, backendPort int) sidecar {
 		name = "api", id = %[1]q, address = "127.0.0.1", port = %[2]d, meta { version = %[1]q }
 		connect { sidecar_service { port = %[3]d, checks = [%[4]s { alias_service = %[1]q }] } }
 	}`, id, backendPort, port, portCheck)
-	s := sidecar{process: m.startProxy(m.inbound, id), public: loopback(port)}
+	s := sidecar{Process: m.startProxy(m.inbound, id), public: loopback(port)}
 	eventually(m.t, id+" is healthy", func() error {
 		var instances []struct{ Service struct{ Port int } }
-		err := m.get("health/connect/api?passing", &instances)
+		err := m.Call("GET", "/v1/health/connect/api?passing", nil, &instances)
 		for _, i := range instances {
 			if i.Service.Port == port {
 				return nil
@@ -128,7 +110,7 @@ func (m *mesh) startWeb() sidecar {
 		connect { sidecar_service { port = %d, proxy { upstreams = [{ destination_name = "api", local_bind_port = %d }] } } }
 	}`, ports[0], ports[1], ports[2])
 	s := sidecar{m.startProxy(m.outbound, "web"), loopback(ports[1]), loopback(ports[2])}
-	listening(m.t, s.upstream)
+	must(m.t, s.WaitListening(s.upstream))
 	return s
 }
 
@@ -136,7 +118,7 @@ func (m *mesh) startWeb() sidecar {
 func (m *mesh) clientTLS(service string) *tls.Config {
 	m.t.Helper()
 	var leaf struct{ CertPEM, PrivateKeyPEM string }
-	must(m.t, m.get("agent/connect/ca/leaf/"+service, &leaf))
+	must(m.t, m.Call("GET", "/v1/agent/connect/ca/leaf/"+service, nil, &leaf))
 	certificate, err := tls.X509KeyPair([]byte(leaf.CertPEM), []byte(leaf.PrivateKeyPEM))
 	must(m.t, err)
 	return &tls.Config{Certificates: []tls.Certificate{certificate}, InsecureSkipVerify: true}

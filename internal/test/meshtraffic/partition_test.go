@@ -17,15 +17,16 @@ func TestUnreachableInstanceIsEjected(t *testing.T) {
 		m.permit("web", denyAdmin)
 		lost, staying := startBackend(t, protocol), startBackend(t, protocol)
 		proxy := m.startAPI("lost", lost.port)
-		listening(t, proxy.public)
-		listening(t, m.startAPI("staying", staying.port).public)
+		for _, s := range []sidecar{proxy, m.startAPI("staying", staying.port)} {
+			must(t, s.WaitListening(s.public))
+		}
 		web := m.startWeb()
 		startImpatientLoad(t, web.upstream)
 		lost.serves(t, 10)
 		staying.serves(t, 10)
 
 		dropPacketsTo(t, proxy.public)
-		web.expect(t, "ejected an instance")
+		must(t, web.WaitLog("ejected an instance"))
 		must(t, h2load("http://"+web.upstream+"/", 50, "2xx", "--h1"))
 	})
 }
@@ -54,10 +55,10 @@ func dropPacketsTo(t *testing.T, addr string) {
 	_, port, err := net.SplitHostPort(addr)
 	must(t, err)
 	rule := []string{"INPUT", "--wait", "-p", "tcp", "--dport", port, "-j", "DROP"}
-	_, err = run("iptables", append([]string{"-A"}, rule...)...)
+	_, err = command("iptables", append([]string{"-A"}, rule...)...).Run()
 	must(t, err)
 	t.Cleanup(func() {
-		_, err := run("iptables", append([]string{"-D"}, rule...)...)
+		_, err := command("iptables", append([]string{"-D"}, rule...)...).Run()
 		must(t, err)
 	})
 }

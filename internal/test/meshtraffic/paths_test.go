@@ -29,8 +29,8 @@ func startNginx(t *testing.T) (port int) {
 	for location, name := range map[string]string{"/": "other", "/pub/": "public", "/pub/private/": "private", "/admin/": "admin", "= /secret": "secret"} {
 		fmt.Fprintf(&config, "location %s { add_header X-Location %s; return 204; }\n", location, name)
 	}
-	start(t, command("nginx", "-e", "stderr", "-p", t.TempDir(), "-c", writeFile(t, "nginx.conf", config.String()+"} }")))
-	listening(t, loopback(port))
+	nginx := start(t, "nginx", "-e", "stderr", "-p", t.TempDir(), "-c", writeFile(t, "nginx.conf", config.String()+"} }"))
+	must(t, nginx.WaitListening(loopback(port)))
 	return port
 }
 

@@ -34,7 +34,7 @@ func TestTraefikIngress(t *testing.T) {
 	app, ingress := startBackend(t, "http"), testport.Addr(t)
 	m.cli("services", "register", fromManual(t, "api.hcl", map[string]string{"8081": fmt.Sprint(app.port)}))
 	m.startProxy("", "api")
-	start(t, command("traefik", "--configFile", fromManual(t, "traefik.yaml", map[string]string{":8000": ingress, "127.0.0.1:8500": m.addr})))
+	start(t, "traefik", "--configFile", fromManual(t, "traefik.yaml", map[string]string{":8000": ingress, "127.0.0.1:8500": m.Addr("http")}))
 
 	checkRequests(t, ingress)
 	checkDenial(t, ingress)

@@ -18,28 +18,29 @@ func TestWebSocket(t *testing.T) {
 			m.permit("web", denyAdmin)
 		}
 		port := testport.Reserve(t)
-		start(t, command(peer, "serve", strconv.Itoa(port)))
+		server := start(t, peer, "serve", strconv.Itoa(port))
 		m.startAPI("api", port)
 		url := "ws://" + m.startWeb().upstream
-		listening(t, loopback(port))
-		_, err := run(peer, "echo", url+"/chat")
+		must(t, server.WaitListening(loopback(port)))
+		_, err := command(peer, "echo", url+"/chat").Run()
 		must(t, err)
 		if !enforced {
 			return
 		}
 
-		output, _ := run(peer, "echo", url+"/admin")
+		output, _ := command(peer, "echo", url+"/admin").Run()
 		if !strings.Contains(output, "HTTP 403") {
 			t.Errorf("want status 403 for a denied path, got:\n%s", output)
 		}
-		denied, allowed := start(t, command(peer, "hold", url+"/chat")), start(t, command(peer, "hold", url+"/news"))
-		denied.expect(t, "open")
-		allowed.expect(t, "open")
+		denied, allowed := start(t, peer, "hold", url+"/chat"), start(t, peer, "hold", url+"/news")
+		must(t, denied.WaitLog("open"))
+		must(t, allowed.WaitLog("open"))
 		m.permit("web", `{ Action = "allow", HTTP { PathPrefix = "/news" } }`)
-		denied.expect(t, "closed")
-		_, err = run(peer, "echo", url+"/news")
+		must(t, denied.WaitLog("closed"))
+		exitCode(t, denied)
+		_, err = command(peer, "echo", url+"/news").Run()
 		must(t, err)
-		if strings.Contains(allowed.output(t), "closed") {
+		if strings.Contains(allowed.Log(), "closed") {
 			t.Error("the new intention closed a WebSocket that it allows")
 		}
 	})
