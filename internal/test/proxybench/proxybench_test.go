@@ -3,18 +3,13 @@
 package proxybench
 
 import (
-	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strconv"
-	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
 
@@ -23,13 +18,10 @@ const (
 	roundTime = 2 * time.Second
 )
 
-// lictor returns the path of the binary under test.
-func lictor() string { return cmp.Or(os.Getenv("LICTOR_BINARY"), "../../../bin/lictor") }
-
 // A pair is an inbound and an outbound proxy process, in that order, in front of a backend.
 type pair struct {
 	name, addr string
-	pids       [2]int
+	proxies    [2]*proccluster.Process
 	profiles   *profiler
 }
 
@@ -42,30 +34,10 @@ func must(b *testing.B, err error) {
 	}
 }
 
-func await(b *testing.B, try func() error) {
-	b.Helper()
-	deadline := time.Now().Add(20 * time.Second)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(deadline) {
-			b.Fatal(err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
-func start(b *testing.B, program string, args ...string) (pid int) {
-	cmd := exec.CommandContext(b.Context(), program, args...)
-	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(b, cmd.Start())
-	b.Cleanup(func() { cmd.Wait() })
-	return cmd.Process.Pid
-}
-
-func startAgent(b *testing.B) string {
-	p := testport.ReserveN(b, 4)
-	start(b, lictor(), "agent", "-dev", "-hcl",
-		fmt.Sprintf("ports { http = %d server = %d serf_lan = %d serf_wan = %d dns = -1 grpc = -1 grpc_tls = -1 }", p[0], p[1], p[2], p[3]))
-	return fmt.Sprint("127.0.0.1:", p[0])
+func startAgent(b *testing.B) *proccluster.Agent {
+	agent := proccluster.NewDevAgent(b, "")
+	must(b, agent.StartWithCA())
+	return agent
 }
 
 type haproxyConfig struct {
@@ -75,9 +47,7 @@ type haproxyConfig struct {
 }
 
 // startHAProxy uses the same certificates, TLS version and cipher as the built-in proxy.
-func startHAProxy(b *testing.B, agent, backend string, config haproxyConfig) pair {
-	cl, err := client.New(client.Config{Address: agent})
-	must(b, err)
+func startHAProxy(b *testing.B, agent *proccluster.Agent, backend string, config haproxyConfig) pair {
 	write := func(text string) string {
 		path := filepath.Join(b.TempDir(), "file")
 		must(b, os.WriteFile(path, []byte(text), 0o600))
@@ -86,13 +56,13 @@ func startHAProxy(b *testing.B, agent, backend string, config haproxyConfig) pai
 	mutualTLS := func(service string) string {
 		var roots struct{ Roots []struct{ RootCert string } }
 		var leaf struct{ CertPEM, PrivateKeyPEM string }
-		must(b, cl.Get(b.Context(), "/v1/agent/connect/ca/roots", nil, &roots))
-		must(b, cl.Get(b.Context(), "/v1/agent/connect/ca/leaf/"+service, nil, &leaf))
+		must(b, agent.Call("GET", "/v1/agent/connect/ca/roots", nil, &roots))
+		must(b, agent.Call("GET", "/v1/agent/connect/ca/leaf/"+service, nil, &leaf))
 		return fmt.Sprintf(" ssl crt %s ca-file %s verify required ssl-min-ver TLSv1.3 ciphersuites TLS_AES_128_GCM_SHA256",
 			write(leaf.CertPEM+leaf.PrivateKeyPEM), write(roots.Roots[0].RootCert))
 	}
-	haproxy := func(bind, server, rules string) int {
-		return start(b, "haproxy", "-db", "-f", write(fmt.Sprintf(`global
+	haproxy := func(bind, server, rules string) *proccluster.Process {
+		file := write(fmt.Sprintf(`global
   maxconn 2500
   tune.bufsize %d
 listen proxy
@@ -103,27 +73,19 @@ listen proxy
   bind %s
   server next %s
   %s
-`, config.bufferKiB<<10, config.mode, bind, server, rules)))
+`, config.bufferKiB<<10, config.mode, bind, server, rules))
+		return proccluster.StartProcess(b, "haproxy", proccluster.Command{Path: "haproxy", Args: []string{"-db", "-f", file}})
 	}
 	addr, public := testport.Addr(b), testport.Addr(b)
-	return pair{name: config.name, addr: addr, pids: [2]int{
+	return pair{name: config.name, addr: addr, proxies: [2]*proccluster.Process{
 		haproxy(public+mutualTLS("db"), backend, config.inboundRules),
 		haproxy(addr, public+mutualTLS("web"), ""),
 	}}
 }
 
 // cpuSeconds sums the user and system time of both processes.
-func (p pair) cpuSeconds(b *testing.B) (seconds float64) {
-	for _, pid := range p.pids {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		must(b, err)
-		for _, field := range strings.Fields(string(stat))[13:15] {
-			ticks, err := strconv.ParseFloat(field, 64)
-			must(b, err)
-			seconds += ticks / 100
-		}
-	}
-	return seconds
+func (p pair) cpuSeconds() float64 {
+	return (p.proxies[0].Usage().CPU + p.proxies[1].Usage().CPU).Seconds()
 }
 
 // residentMiB returns the anonymous resident memory of a process, and its resident pages of files such as its executable,

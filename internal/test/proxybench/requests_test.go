@@ -9,14 +9,13 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
 
@@ -32,10 +31,10 @@ const (
 // with 1,000 connections. These are idle after taking turns to make requests, and busy while each has a request in flight.
 func BenchmarkRequests(b *testing.B) {
 	backend, agent := startBackend(b), startAgent(b)
-	cli(b, `Kind = "service-defaults" Name = "http" Protocol = "http"`, "config", "write", "-http-addr", agent, "-")
-	cli(b, `Kind = "service-intentions" Name = "http" Sources = [{ Name = "http-client", Permissions = [
+	cli(b, agent, `Kind = "service-defaults" Name = "http" Protocol = "http"`, "config", "write")
+	cli(b, agent, `Kind = "service-intentions" Name = "http" Sources = [{ Name = "http-client", Permissions = [
 		{ Action = "deny", HTTP { PathPrefix = "/admin" } }, { Action = "allow", HTTP { PathPrefix = "/api/" } },
-	] }]`, "config", "write", "-http-addr", agent, "-")
+	] }]`, "config", "write")
 	pairs := []pair{
 		startHAProxy(b, agent, backend, haproxyConfig{name: "haproxy", mode: "http", bufferKiB: 16,
 			inboundRules: "http-request deny if { path_beg /admin }\n  http-request allow if { path_beg /api/ }"}),
@@ -43,7 +42,7 @@ func BenchmarkRequests(b *testing.B) {
 		startSidecars(b, agent, "tcp", backend, nil),
 	}
 	for _, p := range pairs {
-		await(b, func() error { return p.expect("/api/", http.StatusOK) })
+		proccluster.Eventually(b, p.name+" forwards requests", func() error { return p.expect("/api/", http.StatusOK) })
 	}
 	for _, p := range pairs[:2] {
 		must(b, p.expect("/admin", http.StatusForbidden))
@@ -53,9 +52,9 @@ func BenchmarkRequests(b *testing.B) {
 	for range rounds { // interleaved, so that changing load affects all pairs
 		for i, p := range pairs {
 			conns := p.connect(b, cpuConns)
-			cpu := p.cpuSeconds(b)
+			cpu := p.cpuSeconds()
 			totals[i].requests += float64(conns.load(b, roundTime))
-			totals[i].cpu += p.cpuSeconds(b) - cpu
+			totals[i].cpu += p.cpuSeconds() - cpu
 			conns.close()
 		}
 	}
@@ -91,23 +90,20 @@ func BenchmarkRequests(b *testing.B) {
 
 // memory returns the private memory of both proxies, and the larger of their shared memory.
 func (p pair) memory(b *testing.B) (private [2]float64, shared float64) {
-	for i, pid := range p.pids {
+	for i, proxy := range p.proxies {
 		var files float64
-		private[i], files = residentMiB(b, pid)
+		private[i], files = residentMiB(b, proxy.PID())
 		shared = max(shared, files)
 	}
 	return private, shared
 }
 
-func cli(b *testing.B, stdin string, args ...string) {
-	await(b, func() error {
-		cmd := exec.Command(lictor(), args...)
-		cmd.Stdin = strings.NewReader(stdin)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("lictor %s: %w: %s", strings.Join(args, " "), err, out)
-		}
-		return nil
-	})
+// cli runs a command whose last argument is a file with the given HCL.
+func cli(b *testing.B, agent *proccluster.Agent, hcl string, args ...string) {
+	file := filepath.Join(b.TempDir(), "input.hcl")
+	must(b, os.WriteFile(file, []byte(hcl), 0o600))
+	_, err := agent.CLI(append(args, file)...).Run()
+	must(b, err)
 }
 
 func startBackend(b *testing.B) string {
@@ -120,12 +116,11 @@ func startBackend(b *testing.B) string {
 }
 
 // startSidecars registers SERVICE and SERVICE-client, and starts their proxies.
-func startSidecars(b *testing.B, agent, service, backend string, profiles *profiler) pair {
+func startSidecars(b *testing.B, agent *proccluster.Agent, service, backend string, profiles *profiler) pair {
 	ports := testport.ReserveN(b, 3)
 	_, backendPort, err := net.SplitHostPort(backend)
 	must(b, err)
-	file := filepath.Join(b.TempDir(), "services.hcl")
-	must(b, os.WriteFile(file, fmt.Appendf(nil, `
+	cli(b, agent, fmt.Sprintf(`
 services {
   name = %[1]q address = "127.0.0.1" port = %[2]s
   connect { sidecar_service { port = %[3]d check { ttl = "1h" status = "passing" } } }
@@ -133,15 +128,14 @@ services {
 services {
   name = "%[1]s-client" address = "127.0.0.1"
   connect { sidecar_service { port = %[4]d proxy { upstreams = [{ destination_name = %[1]q, local_bind_port = %[5]d }] } } }
-}`, service, backendPort, ports[0], ports[1], ports[2]), 0o600))
-	cli(b, "", "services", "register", "-http-addr", agent, file)
+}`, service, backendPort, ports[0], ports[1], ports[2]), "services", "register")
 	p := pair{name: "lictor-" + service, addr: fmt.Sprint("127.0.0.1:", ports[2]), profiles: profiles}
 	for i, id := range []string{service, service + "-client"} {
-		args := []string{"connect", "proxy", "-http-addr", agent, "-sidecar-for", id}
+		args := []string{"connect", "proxy", "-sidecar-for", id}
 		if profiles != nil {
 			args = append(args, "-pprof-addr", profiles.addrs[i])
 		}
-		p.pids[i] = start(b, lictor(), args...)
+		p.proxies[i] = proccluster.StartProcess(b, "the proxy of "+id, agent.CLI(args...))
 	}
 	return p
 }

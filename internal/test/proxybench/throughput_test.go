@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
 
@@ -28,10 +29,10 @@ func BenchmarkThroughput(b *testing.B) {
 		totals := make([]struct{ bytes, seconds, cpu float64 }, len(pairs))
 		for range rounds { // interleaved, so that changing load affects all pairs
 			for i, p := range pairs {
-				cpu, began := p.cpuSeconds(b), time.Now()
+				cpu, began := p.cpuSeconds(), time.Now()
 				totals[i].bytes += float64(p.load(b, conns))
 				totals[i].seconds += time.Since(began).Seconds()
-				totals[i].cpu += p.cpuSeconds(b) - cpu
+				totals[i].cpu += p.cpuSeconds() - cpu
 			}
 		}
 		for i, t := range totals {
@@ -44,11 +45,11 @@ func BenchmarkThroughput(b *testing.B) {
 	}
 }
 
-func startBuiltin(b *testing.B, agent, sink string) pair {
+func startBuiltin(b *testing.B, agent *proccluster.Agent, sink string) pair {
 	addr := testport.Addr(b)
-	return pair{name: "lictor", addr: addr, pids: [2]int{
-		start(b, lictor(), "connect", "proxy", "-http-addr", agent, "-service=db", "-register", "-listen", testport.Addr(b), "-service-addr", sink),
-		start(b, lictor(), "connect", "proxy", "-http-addr", agent, "-service=web", "-upstream=db:"+addr),
+	return pair{name: "lictor", addr: addr, proxies: [2]*proccluster.Process{
+		proccluster.StartProcess(b, "the proxy of db", agent.CLI("connect", "proxy", "-service=db", "-register", "-listen", testport.Addr(b), "-service-addr", sink)),
+		proccluster.StartProcess(b, "the proxy of web", agent.CLI("connect", "proxy", "-service=web", "-upstream=db:"+addr)),
 	}}
 }
 
@@ -79,7 +80,7 @@ func startSink(b *testing.B) string {
 }
 
 func (p pair) ready(b *testing.B) pair {
-	await(b, func() error {
+	proccluster.Eventually(b, p.name+" forwards data", func() error {
 		_, err := p.send(0)
 		return err
 	})
