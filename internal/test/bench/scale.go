@@ -28,7 +28,7 @@ const (
 
 // procField reads one number from a "name: value" file below /proc/PID.
 func (a *agent) procField(file, name string) float64 {
-	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", a.cmd.Process.Pid, file))
+	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", a.PID(), file))
 	for _, l := range strings.Split(string(b), "\n") {
 		if f := strings.Fields(l); len(f) > 1 && f[0] == name+":" {
 			v, _ := strconv.ParseFloat(f[1], 64)
@@ -38,7 +38,7 @@ func (a *agent) procField(file, name string) float64 {
 	return 0
 }
 
-func (a *agent) peakRSS() float64 { return a.procField("status", "VmHWM") / 1024 }
+func (a *agent) peakRSS() float64 { return a.Usage().PeakMemory }
 
 // getGzip is a request as Go, Python and Java clients send it by default.
 func getGzip(buf []byte, path string) []byte {
@@ -75,8 +75,8 @@ func putInstance(a *agent, node int, service string, id int, status, output stri
 func follow(ctx context.Context, a *agent, path string, bodies chan<- []byte) {
 	defer close(bodies)
 	for index := "0"; ; {
-		req, _ := http.NewRequestWithContext(ctx, "GET", "http://"+a.http+path+"&wait=50s&index="+index, nil)
-		resp, err := plain.Do(req)
+		req, _ := http.NewRequestWithContext(ctx, "GET", a.URL+path+"&wait=50s&index="+index, nil)
+		resp, err := a.HTTP.Do(req)
 		if err != nil {
 			return
 		}
@@ -151,8 +151,8 @@ func flip(i int) string { return []string{"warning", "passing"}[i%2] }
 
 // joinClient starts a client agent of the server.
 func joinClient(server *agent, name string, o options) (*agent, error) {
-	c, err := start(server.bin, name, map[string]any{"server": false,
-		"retry_join": []string{fmt.Sprintf("127.0.0.1:%d", server.lan)}, "retry_interval": "1s"}, o.extra)
+	c, err := start(server.Path, name, map[string]any{"server": false,
+		"retry_join": []string{server.Addr("serf_lan")}, "retry_interval": "1s"}, o.extra)
 	if err != nil {
 		return nil, err
 	}
@@ -276,9 +276,9 @@ func millionKeys(bin string, o options, r *report) error {
 	}
 	r.add("million", "recurse", time.Since(begin).Seconds(), "s", "lower")
 	r.add("million", "peak memory", s.peakRSS(), "MiB", "lower")
-	s.kill()
+	s.Kill()
 	begin = time.Now()
-	if err := s.boot(); err != nil {
+	if err := s.Start(); err != nil {
 		return err
 	}
 	if err := s.ready(5 * time.Minute); err != nil {

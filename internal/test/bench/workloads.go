@@ -397,9 +397,9 @@ func state(bin string, o options, r *report) error {
 		return fmt.Errorf("recurse: %d %v, %d keys", code, err, bytes.Count(b, []byte(`"Key"`)))
 	}
 	r.add("state", "recurse 100k keys", time.Since(begin).Seconds()*1000, "ms", "lower")
-	a.kill()
+	a.Kill()
 	begin = time.Now()
-	if err := a.boot(); err != nil {
+	if err := a.Start(); err != nil {
 		return err
 	}
 	if err := a.ready(120 * time.Second); err != nil {
@@ -474,7 +474,10 @@ func failover(bin string, o options, r *report) error {
 		}
 		time.Sleep(2 * time.Second)
 		begin := time.Now()
-		lead.cmd.Process.Signal(syscall.SIGKILL)
+		if err := lead.Signal(syscall.SIGKILL); err != nil { // Kill would delay the first write until the process is gone
+			return err
+		}
+		defer lead.Wait(time.Minute)
 		for {
 			if follow.put("/v1/kv/after", "x") == nil {
 				break
@@ -496,15 +499,11 @@ func failover(bin string, o options, r *report) error {
 
 func clientAgent(bin string, o options, r *report) error {
 	return withCluster(bin, o, func(as []*agent, lead, follow *agent) error {
-		c, err := start(bin, "c1", map[string]any{"server": false,
-			"retry_join": []string{fmt.Sprintf("127.0.0.1:%d", lead.lan)}, "retry_interval": "1s"}, o.extra)
+		c, err := joinClient(lead, "c1", o)
 		if err != nil {
 			return err
 		}
 		defer c.stop()
-		if err := c.ready(60 * time.Second); err != nil {
-			return err
-		}
 		r.add("client", "idle memory", c.rss(), "MiB", "lower")
 		if err := register(c, "web", 5); err != nil {
 			return err
