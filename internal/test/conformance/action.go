@@ -44,7 +44,7 @@ func (r *run) action(s *Step) error {
 	case "interrupt":
 		a.stop(syscall.SIGINT)
 	case "hup":
-		return a.cmd.Process.Signal(syscall.SIGHUP)
+		return a.process.Signal(syscall.SIGHUP)
 	case "restart":
 		a.stop(syscall.SIGINT)
 		if err := a.start(); err != nil {
@@ -53,19 +53,15 @@ func (r *run) action(s *Step) error {
 		return a.waitReady(40 * time.Second)
 	case "reconfigure": // merge into the agent's configuration file
 		merge(a.conf, r.expandMap(s.Merge))
-		_, err := a.writeConfig()
-		return err
+		return a.writeConfig()
 	case "helper": // arg "status N": what the helper's /switch answers from now on
 		setSwitch(s.Arg)
 	case "verify": // arg "CHAIN ROOT": names of saved certificates
 		chain, root, _ := strings.Cut(s.Arg, " ")
 		return verifyChain(r.vars[chain], r.vars[root])
 	case "exited":
-		select {
-		case <-a.exited:
-		case <-time.After(20 * time.Second):
-			return fmt.Errorf("agent %s still runs", a.Name)
-		}
+		_, err := a.process.Wait(20 * time.Second)
+		return err
 	default:
 		return fmt.Errorf("unknown action %q", s.Action)
 	}

@@ -4,12 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"os"
-	"os/exec"
 	"regexp"
 	"sort"
 	"strconv"
 	"strings"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 var spaceRE = regexp.MustCompile(`[ \t]+`)
@@ -31,7 +32,7 @@ func (r *run) prepareCLI(s *Step) func() *result {
 	for _, x := range s.Run {
 		args = append(args, r.expand(x))
 	}
-	env := append(cleanEnv(), "CONSUL_HTTP_ADDR="+a.httpAddr(), "HOME="+r.dir, "TERM=dumb", "BIN="+a.bin)
+	env := proccluster.Environ("CONSUL_HTTP_ADDR="+a.httpAddr(), "HOME="+r.dir, "TERM=dumb", "BIN="+a.bin)
 	tok := r.sc.Token
 	if s.Token != "" {
 		tok = r.expand(s.Token)
@@ -53,8 +54,7 @@ func (r *run) prepareCLI(s *Step) func() *result {
 	return func() *result {
 		ctx, cancel := context.WithTimeout(context.Background(), limit)
 		defer cancel()
-		cmd := exec.CommandContext(ctx, a.bin, args...)
-		cmd.Env, cmd.Dir = env, r.dir
+		cmd := proccluster.Command{Path: a.bin, Args: args, Env: env, Dir: r.dir}.Cmd(ctx)
 		cmd.Stdin = strings.NewReader(stdin)
 		so, se := &syncBuf{}, &syncBuf{}
 		cmd.Stdout, cmd.Stderr = so, se

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -61,11 +60,13 @@ func runScenario(sc *Scenario) (o *outcome) {
 	}
 	defer func() {
 		for _, a := range r.agents {
-			if a.external == "" {
-				a.stop(syscall.SIGKILL)
-				liveMu.Lock()
-				delete(live, a)
-				liveMu.Unlock()
+			if a.process == nil {
+				continue
+			}
+			a.process.Kill()
+			if err := a.process.Err(); err != nil {
+				o.fail++
+				fmt.Fprintf(&r.out, "  %v\n", err)
 			}
 		}
 		if *keepFlag {
@@ -154,8 +155,8 @@ func (r *run) setup() error {
 		var self struct {
 			Config struct{ NodeName, NodeID string }
 		}
-		if st, err := a.get("/v1/agent/self", &self); err != nil || st != 200 {
-			return fmt.Errorf("agent at %s: status %d, %v", *addrFlag, st, err)
+		if err := a.get("/v1/agent/self", &self); err != nil {
+			return fmt.Errorf("agent at %s: %w", *addrFlag, err)
 		}
 		a.Name, a.ID = self.Config.NodeName, self.Config.NodeID
 		r.agents["node1"] = a
@@ -170,9 +171,6 @@ func (r *run) setup() error {
 	if n, ok := first.conf["node_name"].(string); ok {
 		first.Name = n
 	}
-	liveMu.Lock()
-	live[first] = true
-	liveMu.Unlock()
 	if err := first.start(); err != nil {
 		return err
 	}
@@ -188,9 +186,6 @@ func (r *run) setup() error {
 		r.agents[spec.Name] = a
 		r.baseVars()
 		merge(a.conf, r.expandMap(spec.Config))
-		liveMu.Lock()
-		live[a] = true
-		liveMu.Unlock()
 		if spec.Manual {
 			continue
 		}
