@@ -72,14 +72,13 @@ func runAll(ctx context.Context, o options) (passed, failed int, err error) {
 		wg    sync.WaitGroup
 		mu    sync.Mutex // guards the counts and the output
 		slots = make(chan struct{}, max(o.jobs, 1))
-		ports = newPortPool()
 	)
 	for _, s := range scenarios {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
 			start := time.Now()
-			err := runScenario(ctx, o, s, ports)
+			err := runScenario(ctx, o, s)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
