@@ -158,7 +158,7 @@ quota-bench: build ## measure one token's p99 while another sends ten times its 
 heartbeat-bench: build ## measure the leader with 50,000 cluster registrations and a heartbeat every 10 s; Linux only
 	$(GO) test -run '^$$' -tags loadbalancer -bench . -benchtime 1x ./internal/test/loadbalancer
 k8s-bench: build build-k8s ## time the first sync of 1,000 Kubernetes Services with 10,000 pods, and measure its memory; Linux only
-	LICTOR_BINARY='$(abspath $(BIN))' LICTOR_K8S_BINARY='$(abspath bin/lictor-k8s)' $(GO) test -C cmd/lictor-k8s -run '^$$' -bench . -benchtime 1x ./catalogsync
+	LICTOR='$(abspath $(BIN))' LICTOR_K8S_BINARY='$(abspath bin/lictor-k8s)' $(GO) test -C cmd/lictor-k8s -run '^$$' -bench . -benchtime 1x ./catalogsync
 proxy-bench: build ## compare the built-in proxy with HAProxy over mutual TLS: 90 seconds; RUN=Requests or RUN=Throughput selects half; needs Linux and haproxy
 	$(GO) test -run '^$$' -tags proxybench -bench '$(or $(value RUN),.)' -benchtime 1x ./internal/test/proxybench
 xds-bench: build ## time one endpoint change reaching 1,000 xDS streams; Linux only

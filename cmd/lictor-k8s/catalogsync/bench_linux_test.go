@@ -3,14 +3,12 @@ package catalogsync
 import (
 	"fmt"
 	"os"
-	"os/exec"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
 
@@ -35,11 +33,10 @@ func BenchmarkFirstSync(b *testing.B) {
 		put(service, "")
 	}
 	r := &replica{world: w, listen: testport.Addr(b)}
-	program := exec.Command(binary, "sync", "-kubeconfig", w.kube.kubeconfig, "-http-addr", w.address, "-token-file", w.tokenFile, "-listen", r.listen)
+	program := proccluster.NewProcess(b, "sync", proccluster.Command{Path: binary,
+		Args: []string{"sync", "-kubeconfig", w.kube.kubeconfig, "-http-addr", w.address, "-token-file", w.tokenFile, "-listen", r.listen}})
 	began := time.Now()
 	must(b, program.Start())
-	defer program.Wait()
-	defer program.Process.Kill()
 	r.awaitMetric("instances 10000")
 	b.ReportMetric(time.Since(began).Seconds(), "first-sync-s")
 
@@ -56,10 +53,5 @@ func BenchmarkFirstSync(b *testing.B) {
 	slices.Sort(delays)
 	b.ReportMetric(delays[len(delays)/2].Seconds()*1000, "unready-median-ms")
 	b.ReportMetric(slices.Max(delays).Seconds()*1000, "unready-max-ms")
-
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", program.Process.Pid))
-	must(b, err)
-	peak, err := strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]), 64)
-	must(b, err)
-	b.ReportMetric(peak/1024, "peak-MiB")
+	b.ReportMetric(program.Usage().PeakMemory, "peak-MiB")
 }

@@ -21,12 +21,13 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
 
 const rootToken = "5f2c7a9e-6d0b-4f0e-9a51-3c8b1d7e2a40"
 
-// agentBinary returns the path of the agent: that in LICTOR_BINARY, or one that it builds on first use.
+// agentBinary returns the path of the agent: that in LICTOR, or one that it builds on first use.
 var agentBinary func() (string, error)
 
 func TestMain(m *testing.M) {
@@ -36,8 +37,8 @@ func TestMain(m *testing.M) {
 	}
 	defer os.RemoveAll(dir)
 	agentBinary = sync.OnceValues(func() (string, error) {
-		if path := os.Getenv("LICTOR_BINARY"); path != "" {
-			return path, nil
+		if os.Getenv("LICTOR") != "" {
+			return proccluster.Binary(), nil
 		}
 		path := filepath.Join(dir, "lictor")
 		build := exec.Command("go", "build", "-C", "../../..", "-tags=disable_pgv,grpcnotrace", "-ldflags=-s -w", "-o", path, "./cmd/lictor")
@@ -64,21 +65,14 @@ func newWorld(t testing.TB) *world {
 	binary, err := agentBinary()
 	must(t, err)
 	w := &world{TB: t, kube: newFakeKube(t, "east"), tokenFile: filepath.Join(t.TempDir(), "token")}
-	ports := testport.ReserveN(t, 3)
-	w.address = fmt.Sprintf("127.0.0.1:%d", ports[0])
-	config := fmt.Sprintf(`ports { http = %d, server = %d, serf_lan = %d, serf_wan = -1, dns = -1, grpc = -1, grpc_tls = -1 }
-		session_ttl_min = "1s"
-		acl { enabled = true, default_policy = "deny", tokens { initial_management = %q } }`, ports[0], ports[1], ports[2], rootToken)
-	agent := exec.Command(binary, "agent", "-server", "-bootstrap", "-node=server", "-bind=127.0.0.1", "-data-dir", t.TempDir(), "-hcl", config)
-	agent.Stderr = t.Output()
+	agent := proccluster.NewAgent(t, "server", map[string]any{"server": true, "bootstrap": true, "session_ttl_min": "1s"})
+	agent.Path, agent.Token = binary, rootToken
+	agent.HCL = fmt.Sprintf(`acl { enabled = true, default_policy = "deny", tokens { initial_management = %q } }`, rootToken)
 	must(t, agent.Start())
-	t.Cleanup(func() {
-		agent.Process.Kill()
-		agent.Wait()
-	})
+	w.address = agent.Addr("http")
 	w.admin, err = client.New(client.Config{Address: w.address, Token: rootToken})
 	must(t, err)
-	w.eventually("the agent to start", func() bool { return w.admin.Get(t.Context(), "/v1/acl/token/self", nil, nil) == nil })
+	must(t, agent.Await(proccluster.Timeout, func() error { return agent.Call("GET", "/v1/acl/token/self", nil, nil) }))
 	w.grant("")
 	return w
 }
@@ -126,12 +120,7 @@ func (w *world) instances(service string) string {
 
 // poll returns false if the condition does not become true in time. It gives up before a periodic read could hide a missed change.
 func poll(condition func() bool) bool {
-	for deadline := time.Now().Add(rereadInterval / 2); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if condition() {
-			return true
-		}
-	}
-	return false
+	return proccluster.Poll(rereadInterval/2, proccluster.Every(20*time.Millisecond, proccluster.True(condition))) == nil
 }
 
 func (w *world) eventually(what string, condition func() bool) {
