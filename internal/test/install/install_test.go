@@ -12,10 +12,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/miekg/dns"
 
+	"lictor/internal/test/proccluster"
 	"lictor/internal/test/testport"
 )
 
@@ -56,15 +56,6 @@ func (s shell) expect(script, want string) {
 	}
 }
 
-func (s shell) eventually(what string, ok func() bool) {
-	s.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !ok(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.Fatalf("timed out waiting for %s:\n%s", what, s.run("cat agent.log"))
-		}
-	}
-}
-
 // checkStamp checks that the binary reports the commit and date of the checkout.
 func (s shell) checkStamp(binary string) {
 	s.Helper()
@@ -87,20 +78,17 @@ func (s shell) checkAutoJoinHelper(dir string) {
 func (s shell) checkDiscovery(binary, flags string) {
 	s.Helper()
 	p := testport.ReserveN(s, 4)
-	agent := s.command(fmt.Sprintf(`exec %s agent %s -node=test -data-dir=data \
-		-hcl='ports { http=%d dns=%d server=%d serf_lan=%d serf_wan=-1 grpc=-1 grpc_tls=-1 }' >agent.log 2>&1`, binary, flags, p[0], p[1], p[2], p[3]))
-	if err := agent.Start(); err != nil {
-		s.Fatal(err)
-	}
-	defer agent.Wait()
-	defer agent.Process.Kill()
-	s.eventually("the registration", func() bool {
-		return s.command(fmt.Sprintf("%s services register -http-addr=127.0.0.1:%d -name=web -address=127.0.0.7", binary, p[0])).Run() == nil
+	script := s.command(fmt.Sprintf(`exec %s agent %s -node=test -data-dir=data \
+		-hcl='ports { http=%d dns=%d server=%d serf_lan=%d serf_wan=-1 grpc=-1 grpc_tls=-1 }'`, binary, flags, p[0], p[1], p[2], p[3]))
+	agent := proccluster.StartProcess(s, "agent", proccluster.Command{Path: script.Path, Args: script.Args[1:], Env: script.Env, Dir: script.Dir})
+	defer agent.Kill()
+	proccluster.Eventually(s, "the service is registered", func() error {
+		return s.command(fmt.Sprintf("%s services register -http-addr=127.0.0.1:%d -name=web -address=127.0.0.7", binary, p[0])).Run()
 	})
-	s.eventually("the DNS record", func() bool {
+	proccluster.Eventually(s, "DNS has the service", proccluster.True(func() bool {
 		r, err := dns.Exchange(new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeA), fmt.Sprint("127.0.0.1:", p[1]))
 		return err == nil && len(r.Answer) == 1 && dns.Field(r.Answer[0], 1) == "127.0.0.7"
-	})
+	}))
 }
 
 func TestChecksums(t *testing.T) {
