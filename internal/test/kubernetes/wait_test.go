@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"lictor/internal/test/proccluster"
 )
 
 const (
@@ -18,17 +20,7 @@ const (
 
 // retry calls try until it succeeds, and returns its last error if the deadline passes first.
 func retry(interval time.Duration, try func() error) error {
-	start := time.Now()
-	for {
-		err := try()
-		if err == nil {
-			return nil
-		}
-		if time.Since(start) > deadline {
-			return fmt.Errorf("after %s: %w", deadline, err)
-		}
-		time.Sleep(interval)
-	}
+	return proccluster.Poll(deadline, proccluster.Every(interval, try))
 }
 
 func waitFor(t *testing.T, what string, condition func() error) {
