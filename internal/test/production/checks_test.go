@@ -26,8 +26,9 @@ func (s *site) agents(t *testing.T) []string {
 	return addrs
 }
 
-// checkPrometheus checks that Prometheus scrapes exactly the cluster's agents, and evaluates every alert of dist/monitoring.
-func (s *site) checkPrometheus(t *testing.T) {
+// checkPrometheus checks that Prometheus scrapes exactly the cluster's agents, and has loaded every alert of dist/monitoring.
+// An alert's health is "unknown" for up to a minute, until its first evaluation.
+func (s *site) checkPrometheus(t *testing.T, alertHealth ...string) {
 	prometheus := proccluster.NewAPI("http://"+prometheusAddr+":9090", nil)
 	var wantTargets, wantAlerts []string
 	for _, addr := range s.agents(t) {
@@ -51,9 +52,9 @@ func (s *site) checkPrometheus(t *testing.T) {
 	shipped, err := os.ReadFile(repo + "/dist/monitoring/alerts.yaml")
 	proccluster.Must(t, err)
 	for _, match := range regexp.MustCompile(`(?m)^\s*- alert: (\w+)`).FindAllStringSubmatch(string(shipped), -1) {
-		wantAlerts = append(wantAlerts, match[1]+" ok")
+		wantAlerts = append(wantAlerts, match[1])
 	}
-	proccluster.Eventually(t, "Prometheus evaluates every alert", func() error {
+	proccluster.Eventually(t, "Prometheus has every alert", func() error {
 		var rules struct {
 			Data struct {
 				Groups []struct {
@@ -65,7 +66,10 @@ func (s *site) checkPrometheus(t *testing.T) {
 		var got []string
 		for _, group := range rules.Data.Groups {
 			for _, rule := range group.Rules {
-				got = append(got, rule.Name+" "+rule.Health+rule.LastError)
+				if !slices.Contains(alertHealth, rule.Health) {
+					return fmt.Errorf("the health of %s is %q: %s", rule.Name, rule.Health, rule.LastError)
+				}
+				got = append(got, rule.Name)
 			}
 		}
 		return errors.Join(err, sameElements(got, wantAlerts))

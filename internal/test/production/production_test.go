@@ -41,7 +41,7 @@ func TestManual(t *testing.T) {
 	}
 	desktop := s.addHost(t, "10.0.0.101")
 	buildPackage(t, proccluster.Bin(previousRelease), filepath.Join(s.dir, "previous"))
-	t.Run("Prometheus", s.checkPrometheus)
+	t.Run("Prometheus", func(t *testing.T) { s.checkPrometheus(t, "ok", "unknown") })
 	t.Run("Browser", func(t *testing.T) { s.checkBrowser(t, desktop) })
 	t.Run("ScheduledBackup", s.checkScheduledBackup)
 
@@ -64,7 +64,7 @@ func TestManual(t *testing.T) {
 		}
 	}
 	t.Logf("%d DNS lookups, of which %d went to a second agent while the client agent restarted", l.lookups, l.fallbacks)
-	t.Run("PrometheusAfterTasks", s.checkPrometheus)
+	t.Run("PrometheusAfterTasks", func(t *testing.T) { s.checkPrometheus(t, "ok") })
 }
 
 // A task is a section of a page, with what the test does around it.
