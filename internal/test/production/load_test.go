@@ -24,7 +24,7 @@ const (
 )
 
 // A load sends DNS lookups and KV writes to the client agent at a steady rate. A lookup is one UDP packet, and is not repeated.
-// Only while systemctl restarts the client agent does it go on to a second agent, as a resolver does after a timeout or SERVFAIL.
+// Only if systemctl restarted the agent meanwhile does it go on to the other agent, as a resolver does after a timeout or SERVFAIL.
 type load struct {
 	site *site
 	stop func() // waits for the requests in flight
@@ -72,13 +72,23 @@ func lookup(agent string) (tryNext bool, err error) {
 	return false, nil
 }
 
+// query sends one lookup to an agent. It reports whether the lookup failed during a restart of that agent, and may go to another.
+func (l *load) query(agent string) (fallback bool, err error) {
+	restarts := &l.site.hosts[agent].systemd.restarts
+	before := restarts.Load()
+	tryNext, err := lookup(agent)
+	return tryNext && (before%2 == 1 || restarts.Load() != before), err
+}
+
 func (l *load) resolve() {
-	restarts := &l.site.hosts[clientAddr].systemd.restarts
-	started, before := time.Now(), restarts.Load()
-	tryNext, err := lookup(clientAddr)
-	fallback := tryNext && (before%2 == 1 || restarts.Load() != before)
+	started := time.Now()
+	fallback, err := l.query(clientAddr)
 	if fallback {
-		_, err = lookup(secondResolver)
+		// After a timeout, the upgrade may have moved on to the second agent. The client agent is then running again.
+		var again bool
+		if again, err = l.query(secondResolver); again {
+			_, err = lookup(clientAddr)
+		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
