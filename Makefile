@@ -84,6 +84,8 @@ guides-test: build ## run the commands of the guides and compare their output; R
 	$(GO) test -v -count=1 -parallel 4 -tags guides -run 'Shell|Pages/($(or $(value RUN),.))' ./internal/test/guides
 production-test: build $(RELEASE_0_4) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
 	$(GO) test -v -count=1 -tags production -timeout 30m -skip TestPrograms ./internal/test/production
+programs-test: build ## run Nomad, Vault, Patroni, Traefik and Prometheus against the production cluster; needs Linux, root and what .ci/programs installs
+	$(GO) test -v -count=1 -tags production -timeout 20m -run TestPrograms ./internal/test/production
 examples-test: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
 	$(GO) build -o bin/hello-go ./docs/examples/go
 	$(GO) test -v -count=1 -tags examples ./internal/test/examples
