@@ -100,7 +100,7 @@ func (r *report) checkReleases(k *cluster, from string) {
 	r.From = cmp.Or(from, oldest)
 	if err != nil && from == "" {
 		r.From = firstRelease
-		r.Unchecked = append(r.Unchecked, finding{ID: "releases", Area: "Members", When: before,
+		r.Unchecked = append(r.Unchecked, finding{ID: releasesID, Area: "Members", When: before,
 			Text: "The oldest release is assumed to be " + firstRelease + ". If you know it, pass -from.", Error: err.Error()})
 	}
 }

@@ -74,6 +74,7 @@ func TestExitCodes(t *testing.T) {
 		"denied":             {route("/v1/acl/policies", "403"), []string{token, from}, exitUnchecked, "could not check: GET /v1/acl/policies"},
 		"filtered":           {route("/v1/catalog/services "+isSidecar, "~{}"), []string{token}, exitUnchecked, "ACLs hide some results"},
 		"anonymous":          {fixture{}, []string{from}, exitUnchecked, "without a token"},
+		"members hidden":     {route("/v1/agent/members", "~[]"), []string{token}, exitUnchecked, "Upgrade from 0.1.0 (assumed) to"},
 		"invalid response":   {route("/v1/acl/policies", "<html>"), []string{token, from}, exitUnchecked, "invalid response"},
 		"servers unknown":    {route(state, "500"), []string{token, from}, exitUnchecked, "Can spare a server:  could not check"},
 		"single server":      {route(state, `{"Healthy":true}`), []string{token, from}, exitBlocked, "loses the quorum"},

@@ -25,6 +25,9 @@ const (
 	filesRejected = "rejected"
 )
 
+// releasesID identifies the finding that the oldest release among the members is unknown.
+const releasesID = "releases"
+
 // A finding is an upgrade note, or another subject of the check, with what was found out about it.
 type finding struct {
 	ID       string
@@ -72,7 +75,11 @@ func (r *report) exitError() error {
 }
 
 func (r *report) print(c *cli.Console) {
-	c.Printf("Upgrade from %s to %s\n", r.From, r.To)
+	from := r.From
+	if slices.ContainsFunc(r.Unchecked, func(f finding) bool { return f.ID == releasesID }) {
+		from += " (assumed)"
+	}
+	c.Printf("Upgrade from %s to %s\n", from, r.To)
 	c.Columns([][]string{
 		{"Datacenter:", cli.Printable(r.Datacenter)}, {"Members:", r.describeMembers()},
 		{"Can spare a server:", r.describeServers()}, {"Configuration:", r.describeFiles()},
