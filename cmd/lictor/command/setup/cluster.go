@@ -16,6 +16,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/textfile"
+	"lictor/internal/tlsconfig"
 )
 
 const (
@@ -84,6 +85,14 @@ func (cl *cluster) Beside() string {
 }
 
 func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+
+// shellWord quotes s only if a shell would interpret it.
+func shellWord(s string) string {
+	if regexp.MustCompile(`^[\w./-]+$`).MatchString(s) {
+		return s
+	}
+	return shellQuote(s)
+}
 
 // endpoint returns the agent's HTTPS address. Without -production, it is reachable only on the agent's host.
 func (cl *cluster) endpoint(a agent) string {
@@ -210,7 +219,7 @@ func (cl *cluster) readSettings(t configText) error {
 		}
 	}
 	cl.Production = strings.Contains(string(t), productionHeader)
-	cl.Datacenter, cl.Domain, cl.GossipKey = t.value("datacenter"), t.value("domain"), t.value("encrypt")
+	cl.Datacenter, cl.Domain, cl.GossipKey = t.value("datacenter"), tlsconfig.Domain(t.value("domain")), t.value("encrypt")
 	cl.ConfigDir, cl.DataDir = path.Dir(t.value("ca_file")), t.value("data_dir")
 	cl.Expect, _ = strconv.Atoi(t.value("bootstrap_expect"))
 	cl.Join, cl.JoinWAN = t.list("retry_join"), t.list("retry_join_wan")

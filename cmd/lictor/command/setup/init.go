@@ -65,6 +65,7 @@ func NewInit(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 				return err
 			}
 		}
+		o.domain = tlsconfig.Domain(o.domain)
 		o.clients = cmp.Or(o.clients, len(o.clientAddresses))
 		if err := cmp.Or(o.check(), o.checkAddresses()); err != nil {
 			return err
@@ -106,7 +107,7 @@ func (o *initOptions) loadPrimary() error {
 		}
 		o.primary.servers = append(o.primary.servers, address)
 	}
-	o.domain = strings.TrimSuffix(c.DNS.Domain, ".")
+	o.domain = c.DNS.Domain
 	if o.primary.ca, err = readPair(filepath.Join(dir, "ca", "ca.pem"), filepath.Join(dir, "ca", "ca-key.pem")); err != nil {
 		return cli.Failf("-beside: cannot load the CA to sign certificates: %w", err)
 	}
@@ -127,6 +128,8 @@ func (o *initOptions) check() error {
 		return cli.Failf("-config-dir is %q: it must be an absolute path", o.configDir)
 	case !filepath.IsAbs(o.dataDir) || strings.ContainsAny(o.dataDir, "\"\n$\\"):
 		return cli.Failf("-data-dir is %q: it must be an absolute path", o.dataDir)
+	case strings.Contains(o.domain, `"`) || strings.Contains(o.domain, "${"):
+		return cli.Failf("-domain is %q: it must be a DNS name", o.domain)
 	}
 	for _, a := range o.addresses {
 		if _, err := netip.ParseAddr(a); err != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 func newTemplate(text string) *template.Template {
-	return template.Must(template.New("").Funcs(template.FuncMap{"list": hclList}).Parse(text))
+	return template.Must(template.New("").Funcs(template.FuncMap{"list": hclList, "shell": shellWord}).Parse(text))
 }
 
 // hclList formats a list of strings.
@@ -118,11 +118,11 @@ acl {
 }
 `)
 
-var environment = newTemplate(`# CLI settings for a cluster host. Load them with: . {{.ConfigDir}}/cli.env
+var environment = newTemplate(`# CLI settings for a cluster host. Load them with: . {{shell .ConfigDir}}/cli.env
 export CONSUL_HTTP_ADDR=https://127.0.0.1:8501
-export CONSUL_CACERT={{.ConfigDir}}/ca.pem
-export CONSUL_CLIENT_CERT={{.ConfigDir}}/cli.pem
-export CONSUL_CLIENT_KEY={{.ConfigDir}}/cli-key.pem
+export CONSUL_CACERT={{shell .ConfigDir}}/ca.pem
+export CONSUL_CLIENT_CERT={{shell .ConfigDir}}/cli.pem
+export CONSUL_CLIENT_KEY={{shell .ConfigDir}}/cli-key.pem
 `)
 
 var nextSteps = newTemplate(`How to start this cluster
@@ -142,7 +142,7 @@ Its API and DNS listen only on loopback. For a cluster with the web UI, Promethe
 
 4. Start the agents, servers first, in any order:
 
-     lictor agent -config-dir {{.ConfigDir}}
+     lictor agent -config-dir {{shell .ConfigDir}}
 
    The servers elect a leader when all {{.Expect}} have joined.
 
@@ -156,12 +156,12 @@ Its API and DNS listen only on loopback. For a cluster with the web UI, Promethe
 
    Set it on each server here. Until then they resolve tokens in {{.Primary}}, so use a management token from there:
 
-     . {{.ConfigDir}}/cli.env
+     . {{shell .ConfigDir}}/cli.env
      export CONSUL_HTTP_TOKEN=...
      lictor acl set-agent-token replication ...the SecretID that was printed
 {{else}}5. Bootstrap ACLs once, on any server. This creates a management token: protect it like the CA key.
 
-     . {{.ConfigDir}}/cli.env
+     . {{shell .ConfigDir}}/cli.env
      lictor acl bootstrap
      export CONSUL_HTTP_TOKEN=...the SecretID that was printed
 {{end}}
@@ -210,7 +210,7 @@ Run the commands below in it. docs/operations/production.md explains them.
      for host in $(lictor init hosts -dir=.); do ssh $host sudo systemctl enable --now --no-block lictor; done
 
    With other tools, copy the agent's directory (server-1 and so on) to {{.ConfigDir}}, readable only by the agent's user.
-   On servers, create ` + backupDir + ` for that user. Then run lictor agent -config-dir {{.ConfigDir}}
+   On servers, create ` + backupDir + ` for that user. Then run lictor agent -config-dir {{shell .ConfigDir}}
 {{if .Primary}}
    The servers of both datacenters must reach each other on ports 8300 (TCP) and 8302 (TCP and UDP).
 {{end}}
