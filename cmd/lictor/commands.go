@@ -322,7 +322,8 @@ func commands() []cli.Command {
 			Example: "lictor init status", New: setup.NewStatus},
 		{Name: "init tokens", Args: "[flags]", About: "Bootstrap ACLs and create the standard tokens. " +
 			"Waits for a leader, saves the management token in the cluster directory, and is safe to repeat. " +
-			"It reports a token that has been deleted, and creates it again only with -recreate.",
+			"It reports a token that has been deleted, and creates it again only with -recreate. " +
+			"After a snapshot restore, it deletes the tokens of removed agents and the replaced tokens again.",
 			Example: "lictor init tokens\nlictor init tokens -recreate=metrics", New: setup.NewTokens},
 		{Name: "check-security", Args: "[flags]", About: "Report insecure agent settings and how to fix them. The exit code is 1 if any are found. " +
 			"It also warns if ACLs keep DNS from resolving services.",

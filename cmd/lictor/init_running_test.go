@@ -134,6 +134,26 @@ func TestInitTokens(t *testing.T) {
 	}
 }
 
+func TestInitTokensDeletesRestoredTokens(t *testing.T) {
+	c := newRunningCluster(t, "-production")
+	c.run("add -client -address=10.0.0.11", 0, "")
+	c.run("tokens", 0, "")
+	removed, replaced := c.accessor("client-1"), c.accessor("ui")
+	snapshot := filepath.Join(t.TempDir(), "snapshot")
+	c.lictor(2, "snapshot", "save", snapshot)
+	c.run("remove client-1", 0, "")
+	c.lictor(3, "acl", "token", "delete", "-accessor-id="+replaced)
+	c.run("tokens -recreate=ui", 0, "Deleted the token of the removed agent client-1")
+	c.run("add -client -address=10.0.0.11 -name=client-1", 0, "")
+
+	c.lictor(2, "snapshot", "restore", snapshot)
+	c.run("tokens -recreate=ui", 0, "Deleted an earlier token of client-1")
+	got := c.lictor(3, "acl", "token", "list")
+	if strings.Contains(got, removed) || strings.Contains(got, replaced) || !strings.Contains(got, c.accessor("client-1")) {
+		t.Errorf("want neither %s nor %s, but the new token of client-1:\n%s", removed, replaced, got)
+	}
+}
+
 // Without -production, the command writes the secrets for the operator to copy. It never guesses at a cluster that is already bootstrapped.
 func TestInitTokensWithoutProduction(t *testing.T) {
 	c := newRunningCluster(t)

@@ -30,11 +30,20 @@ const (
 type tokenRecord struct {
 	AccessorID, SecretID string
 	Created              bool `json:",omitempty"` // it has existed in the cluster, so a missing token was deleted
-	Removed              bool `json:",omitempty"` // lictor init remove has dropped its agent
+	Removed              bool `json:",omitempty"` // it must not exist: lictor init remove has dropped its agent, or it is retired
 }
 
 // tokenRecords is the content of recordsFile, by token name.
 type tokenRecords map[string]*tokenRecord
+
+// retire frees a token's name. It retains the record as NAME/ACCESSOR, because a snapshot restore can bring the token back.
+func (records tokenRecords) retire(name string) {
+	if r := records[name]; r != nil {
+		r.Removed = true
+		records[name+"/"+r.AccessorID] = r
+		delete(records, name)
+	}
+}
 
 // tokenNames lists the tokens that the cluster needs.
 func (cl *cluster) tokenNames() []string {
@@ -94,6 +103,7 @@ func (cl *cluster) updateTokens(replace []string) (changed []string, err error) 
 	}
 	for _, name := range cl.tokenNames() {
 		if records[name] == nil || slices.Contains(replace, name) {
+			records.retire(name)
 			records[name] = &tokenRecord{AccessorID: uuid.NewString(), SecretID: uuid.NewString()}
 		}
 		records[name].Removed = false // an operator has moved the agent's directory back

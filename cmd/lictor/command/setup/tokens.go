@@ -228,20 +228,27 @@ func (t *tokensCommand) create(ctx context.Context, name string, r *tokenRecord)
 	return t.api.Put(ctx, "/v1/acl/token", nil, token)
 }
 
-// deleteRemoved deletes the tokens of the agents that lictor init remove has dropped.
+// deleteRemoved deletes the tokens of the agents that lictor init remove has dropped, and the retired tokens that have come back.
 func (t *tokensCommand) deleteRemoved(ctx context.Context, records tokenRecords) error {
-	for _, name := range slices.Sorted(maps.Keys(records)) {
-		r := records[name]
+	for _, key := range slices.Sorted(maps.Keys(records)) {
+		r := records[key]
 		if !r.Removed {
 			continue
 		}
+		name, retired := strings.CutSuffix(key, "/"+r.AccessorID)
+		subject := "the token of the removed agent " + name
+		if retired {
+			subject = "an earlier token of " + name + ", which a snapshot had restored"
+		}
 		if t.existing[r.AccessorID] {
 			if err := t.api.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/acl/token/" + r.AccessorID}, nil); err != nil {
-				return cli.Failf("Error deleting the token of the removed agent %s: %w", name, err)
+				return cli.Failf("Error deleting %s: %w", subject, err)
 			}
-			t.console.Printf("==> Deleted the token of the removed agent %s\n", name)
+			t.console.Printf("==> Deleted %s\n", subject)
 		}
-		delete(records, name)
+		if !retired {
+			records.retire(name)
+		}
 	}
 	return t.cluster.saveTokens(records)
 }
