@@ -243,3 +243,16 @@ func TestInitProductionBeside(t *testing.T) {
 		t.Error("the secondary does not trust both CAs")
 	}
 }
+
+func TestInitBesideChangedPrimary(t *testing.T) {
+	one := newProductionDir(t)
+	one.run("remove server-1", 0, "")
+	one.run("rotate-ca trust", 0, "both CAs")
+	two := newClusterDir(t, "-production", "-servers=1", "-address=10.1.0.1", "-dc=dc2", "-beside="+one.dir)
+	if got := two.config("server-1").Federate.RetryJoin; !slices.Equal(got, []string{"10.0.0.2", "10.0.0.3"}) {
+		t.Errorf("retry_join_wan is %v", got)
+	}
+	if two.read("server-1/ca.pem") != one.read("server-2/ca.pem") {
+		t.Error("the secondary does not trust the same CAs as the primary")
+	}
+}

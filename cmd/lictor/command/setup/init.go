@@ -37,6 +37,7 @@ type primary struct {
 	servers   []string // addresses for retry_join_wan
 	gossipKey string
 	ca        tlsconfig.Pair
+	trusted   []byte // two CAs during a rotation
 }
 
 // NewInit implements "lictor init".
@@ -81,7 +82,14 @@ func (o *initOptions) loadPrimary() error {
 		return cli.Failf("-beside: %w", err)
 	}
 	o.primaryDir = dir
-	file := filepath.Join(dir, "server-1", "lictor.hcl")
+	file := filepath.Join(dir, "server-1", configFile)
+	if !exists(file) { // server-1 has been removed
+		p, err := loadCluster(dir)
+		if err != nil {
+			return cli.Failf("-beside: %w", err)
+		}
+		file = p.path(p.agents[0].dir, configFile)
+	}
 	loaded, err := config.Load(config.Options{Paths: []string{file}})
 	if err != nil {
 		return cli.Failf("-beside: %w", err)
@@ -111,7 +119,8 @@ func (o *initOptions) loadPrimary() error {
 	if o.primary.ca, err = readPair(filepath.Join(dir, "ca", "ca.pem"), filepath.Join(dir, "ca", "ca-key.pem")); err != nil {
 		return cli.Failf("-beside: cannot load the CA to sign certificates: %w", err)
 	}
-	return nil
+	o.primary.trusted, err = (&cluster{dir: dir}).trustedCAs()
+	return err
 }
 
 const maxClients = 1000
@@ -229,13 +238,14 @@ func (o *initOptions) write(c *cli.Console) error {
 
 // fill writes the files of a new cluster into its empty directory.
 func (o *initOptions) fill(cl *cluster) (err error) {
-	ca := o.primary.ca
+	ca, trusted := o.primary.ca, o.primary.trusted
 	if o.primaryDir == "" {
 		if ca, err = cl.createCA(currentCA); err != nil {
 			return err
 		}
+		trusted = ca.Cert
 	}
-	w := &writer{cluster: cl, ca: ca, trusted: ca.Cert, days: o.days}
+	w := &writer{cluster: cl, ca: ca, trusted: trusted, days: o.days}
 	for _, a := range cl.agents {
 		w.agent(cl.path(a.dir), a)
 	}
