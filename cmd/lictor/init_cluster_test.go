@@ -256,3 +256,20 @@ func TestInitBesideChangedPrimary(t *testing.T) {
 		t.Error("the secondary does not trust the same CAs as the primary")
 	}
 }
+
+// Adding and removing servers leaves bootstrap_expect as it is, which matters when the cluster is rebuilt.
+func TestInitTokensExplainsBootstrapExpect(t *testing.T) {
+	const tokens, hint = "tokens -wait=0s -http-addr=127.0.0.1:0", "set bootstrap_expect = 2"
+	c := newProductionDir(t)
+	if text := c.run(tokens, 1, "reported a leader"); strings.Contains(text, "bootstrap_expect") {
+		t.Error(text)
+	}
+	c.run("remove server-3", 0, "")
+	c.refuses(tokens, hint)
+
+	c = newClusterDir(t, "-production", "-servers=1", "-address=10.0.0.1")
+	c.run("add -server -address=10.0.0.2", 0, "")
+	c.run("add -server -address=10.0.0.3", 0, "")
+	c.run("remove server-1", 0, "")
+	c.refuses(tokens, hint)
+}

@@ -86,6 +86,9 @@ func (f *connectionFlags) connect(ctx context.Context, cl *cluster, token string
 	if !cl.Production {
 		hint = "Without -production, agents listen only on loopback: forward a port with ssh -L 8501:127.0.0.1:8501 SERVER."
 	}
+	if n := len(cl.serverAddresses()); n > 0 && (cl.Expect == 0 || cl.Expect > n) {
+		hint += fmt.Sprintf("\nIf all servers have empty data directories, set bootstrap_expect = %d in each one's %s, and restart them.", n, configFile)
+	}
 	return nil, cli.Failf("No server of %s reported a leader within %s:\n%w\n%s", cl.Datacenter, f.wait, err, hint)
 }
 
