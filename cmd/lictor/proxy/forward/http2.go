@@ -128,7 +128,7 @@ func (p *Pool) dialHTTP2() (*http2Conn, error) {
 	c := &http2Conn{socket: relay.Socket(conn), pool: p, idleSince: time.Now()}
 	greeted := &greetingConn{Conn: conn, result: make(chan error, 1)}
 	transport := &http.Transport{
-		DialContext: func(context.Context, string, string) (net.Conn, error) { return greeted, nil },
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return http2Budget.Client(greeted), nil },
 		Protocols:   new(http.Protocols), HTTP2: http2Settings, DisableCompression: true, MaxResponseHeaderBytes: maxHeaderBytes,
 	}
 	transport.Protocols.SetUnencryptedHTTP2(true)

@@ -98,15 +98,17 @@ func TestEarlyHintsForStalledClientBlockNoOther(t *testing.T) {
 
 func TestStalledDownloadsBlockNoOther(t *testing.T) {
 	const downloads = 70
-	window, written := make([]byte, http2Settings.MaxReceiveBufferPerStream), make(chan bool, downloads)
+	window, started := make([]byte, http2Settings.MaxReceiveBufferPerStream), make(chan bool, downloads+1)
 	p := newTestProxy(t, Route{Protocol: "http2"}, service(t, func(w http.ResponseWriter, _ *http.Request) {
+		started <- true
 		w.Write(window)
-		written <- true
 	}))
 	for range downloads {
 		p.stall(t, "/")
-		receive(t, written)
+		receive(t, started)
 	}
+	_, got := fetch(t, newClient(t, false), p.request("GET", "/", nil))
+	expect(t, "bytes received", len(got), len(window))
 }
 
 func TestUploadSurvivesDrain(t *testing.T) {

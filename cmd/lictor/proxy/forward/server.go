@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/cmd/lictor/proxy/h2conn"
 	"lictor/cmd/lictor/proxy/relay"
 )
 
@@ -33,7 +34,11 @@ const (
 // The streams of an HTTP/2 connection share its window, which covers all of them so that stalled streams do not block the others.
 var http2Settings = &http.HTTP2Config{
 	MaxConcurrentStreams: maxStreams, MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: maxStreams * streamWindow,
+	MaxReadFrameSize: 64 << 10, // net/http keeps a buffer of this size for each connection, and a calling proxy for each upload
 }
+
+// http2Budget limits the unread data of all HTTP/2 streams of the process.
+var http2Budget = h2conn.NewBudget(32<<20, streamWindow)
 
 var errNotHTTP = errors.New(`the client sent no valid HTTP request: if the service does not speak HTTP, set its protocol to "tcp"`)
 
@@ -84,7 +89,7 @@ func NewServer(ctx context.Context, log *slog.Logger) *Server {
 
 // Serve takes over a connection and returns at once. The connection must support CloseWrite.
 func (s *Server) Serve(conn net.Conn, h Handler) {
-	c := &clientConn{Conn: conn, handler: h}
+	c := &clientConn{Conn: http2Budget.Accept(conn), handler: h}
 	select {
 	case s.queue.conns <- c:
 	case <-s.queue.closed:
