@@ -32,12 +32,10 @@ func newProfiler(b *testing.B) *profiler {
 }
 
 // saveCPU profiles an extra round, so that profiling does not affect the CPU results.
-func (p *profiler) saveCPU(b *testing.B, proxies pair) {
+func (p *profiler) saveCPU(b *testing.B, conns connections) {
 	if p == nil {
 		return
 	}
-	conns := proxies.connect(b, cpuConns)
-	defer conns.close()
 	var wg sync.WaitGroup
 	wg.Go(func() { conns.load(b, 5*time.Second) })
 	p.save(b, "cpu", "profile?seconds=5")

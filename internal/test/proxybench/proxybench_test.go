@@ -44,6 +44,7 @@ type haproxyConfig struct {
 	name, mode   string
 	bufferKiB    int
 	inboundRules string
+	proto        string // for all listeners and servers
 }
 
 // startHAProxy uses the same certificates, TLS version and cipher as the built-in proxy.
@@ -73,7 +74,7 @@ listen proxy
   bind %s
   server next %s
   %s
-`, config.bufferKiB<<10, config.mode, bind, server, rules))
+`, config.bufferKiB<<10, config.mode, bind+config.proto, server+config.proto, rules))
 		return proccluster.StartProcess(b, "haproxy", proccluster.Command{Path: "haproxy", Args: []string{"-db", "-f", file}})
 	}
 	addr, public := testport.Addr(b), testport.Addr(b)

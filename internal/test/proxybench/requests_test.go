@@ -23,6 +23,8 @@ const (
 	request = "GET /api/items?id=1 HTTP/1.1\r\nHost: api\r\nUser-Agent: proxybench\r\nAccept: */*\r\n\r\n"
 	body    = "Hello through the mesh\n"
 
+	haproxyRules = "http-request deny if { path_beg /admin }\n  http-request allow if { path_beg /api/ }"
+
 	cpuConns    = 16
 	memoryConns = 1000
 )
@@ -31,13 +33,9 @@ const (
 // with 1,000 connections. These are idle after taking turns to make requests, and busy while each has a request in flight.
 func BenchmarkRequests(b *testing.B) {
 	backend, agent := startBackend(b), startAgent(b)
-	cli(b, agent, `Kind = "service-defaults" Name = "http" Protocol = "http"`, "config", "write")
-	cli(b, agent, `Kind = "service-intentions" Name = "http" Sources = [{ Name = "http-client", Permissions = [
-		{ Action = "deny", HTTP { PathPrefix = "/admin" } }, { Action = "allow", HTTP { PathPrefix = "/api/" } },
-	] }]`, "config", "write")
+	configure(b, agent, "http")
 	pairs := []pair{
-		startHAProxy(b, agent, backend, haproxyConfig{name: "haproxy", mode: "http", bufferKiB: 16,
-			inboundRules: "http-request deny if { path_beg /admin }\n  http-request allow if { path_beg /api/ }"}),
+		startHAProxy(b, agent, backend, haproxyConfig{name: "haproxy", mode: "http", bufferKiB: 16, inboundRules: haproxyRules}),
 		startSidecars(b, agent, "http", backend, newProfiler(b)),
 		startSidecars(b, agent, "tcp", backend, nil),
 	}
@@ -58,7 +56,9 @@ func BenchmarkRequests(b *testing.B) {
 			conns.close()
 		}
 	}
-	pairs[1].profiles.saveCPU(b, pairs[1])
+	profiled := pairs[1].connect(b, cpuConns)
+	pairs[1].profiles.saveCPU(b, profiled)
+	profiled.close()
 
 	for i, p := range pairs {
 		conns := p.connect(b, memoryConns)
@@ -88,6 +88,14 @@ func BenchmarkRequests(b *testing.B) {
 	}
 }
 
+// configure gives the service that is named after a protocol that protocol, and the equivalent of haproxyRules.
+func configure(b *testing.B, agent *proccluster.Agent, protocol string) {
+	cli(b, agent, fmt.Sprintf(`Kind = "service-defaults" Name = %[1]q Protocol = %[1]q`, protocol), "config", "write")
+	cli(b, agent, fmt.Sprintf(`Kind = "service-intentions" Name = %[1]q Sources = [{ Name = "%[1]s-client", Permissions = [
+		{ Action = "deny", HTTP { PathPrefix = "/admin" } }, { Action = "allow", HTTP { PathPrefix = "/api/" } },
+	] }]`, protocol), "config", "write")
+}
+
 // memory returns the private memory of both proxies, and the larger of their shared memory.
 func (p pair) memory(b *testing.B) (private [2]float64, shared float64) {
 	for i, proxy := range p.proxies {
@@ -106,10 +114,24 @@ func cli(b *testing.B, agent *proccluster.Agent, hcl string, args ...string) {
 	must(b, err)
 }
 
+// respond answers a POST like a unary gRPC call.
+func respond(w http.ResponseWriter, r *http.Request) {
+	if r.Method != http.MethodPost {
+		io.WriteString(w, body)
+		return
+	}
+	io.Copy(io.Discard, r.Body)
+	w.Header()["Content-Type"], w.Header()["Content-Length"] = []string{"application/grpc"}, nil
+	io.WriteString(w, body)
+	w.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")
+}
+
 func startBackend(b *testing.B) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(b, err)
-	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) })}
+	server := &http.Server{Handler: http.HandlerFunc(respond), Protocols: new(http.Protocols)}
+	server.Protocols.SetHTTP1(true)
+	server.Protocols.SetUnencryptedHTTP2(true)
 	b.Cleanup(func() { server.Close() })
 	go server.Serve(l)
 	return l.Addr().String()
@@ -166,6 +188,10 @@ func (c connection) roundTrip() error {
 	if err != nil {
 		return err
 	}
+	return checkBody(response)
+}
+
+func checkBody(response *http.Response) error {
 	got, err := io.ReadAll(response.Body)
 	if err == nil && string(got) != body {
 		return fmt.Errorf("unexpected response: %s: %q", response.Status, got)
@@ -173,7 +199,11 @@ func (c connection) roundTrip() error {
 	return err
 }
 
-type connections []connection
+// connections are HTTP/1.1 connections, or slots for one stream each on an HTTP/2 connection.
+type connections []interface {
+	roundTrip() error
+	Close() error
+}
 
 // connect opens n connections and makes a request on each.
 func (p pair) connect(b *testing.B, n int) connections {
