@@ -9,6 +9,7 @@ import (
 	"io"
 	"time"
 
+	"lictor/cmd/lictor/proxy/forward"
 	"lictor/cmd/lictor/proxy/observe"
 	"lictor/cmd/lictor/proxy/relay"
 )
@@ -18,8 +19,12 @@ const (
 	defaultLocalConnectTimeout = 5 * time.Second
 )
 
-// alpn lists the protocols that the public listener offers, the service's own first.
-var alpn = map[string][]string{"http": {"http/1.1", "h2", "http/1.0"}, "http2": {"h2", "http/1.1", "http/1.0"}, "grpc": {"h2", "http/1.1", "http/1.0"}}
+// alpn lists the protocols that the public listener offers: that of built-in proxies, and then the service's own.
+var alpn = map[string][]string{
+	"http":  {forward.ALPN, "http/1.1", "h2", "http/1.0"},
+	"http2": {forward.ALPN, "h2", "http/1.1", "http/1.0"},
+	"grpc":  {forward.ALPN, "h2", "http/1.1", "http/1.0"},
+}
 
 // serveInbound authenticates a connection from the mesh, and then relays it or passes it to the HTTP server.
 func (c *connection) serveInbound(ctx context.Context, s *snapshot) error {

@@ -29,7 +29,6 @@ func (r resolver) route() *route {
 	default:
 		result.err = r.fromChain(result)
 	}
-	result.limiter = r.retainer.limiter(r.listener, r.upstream.Config.limits())
 	return result
 }
 
@@ -111,6 +110,7 @@ func (r resolver) addTarget(into *route, s *split, id string, t *target) {
 	config := &r.upstream.Config
 	t.pools = r.retainer.targetPools(t, r.snapshot.credentials, config.connectTimeout(t))
 	t.balancer = r.retainer.balancer(balancerKey{r.listener, s.node, id}, t, s.loadBalancer, config.PassiveHealthCheck)
+	t.limiter = r.retainer.limiter(limiterKey{r.listener, id, config.limits()})
 	into.targets[s.node] = append(into.targets[s.node], t)
 }
 

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"lictor/cmd/lictor/proxy/balance"
@@ -22,6 +23,7 @@ type retained struct {
 	pools     map[poolKey]*forward.Pool
 	balancers map[balancerKey]*balance.Balancer
 	limiters  map[limiterKey]*forward.Limiter
+	departed  map[address]*atomic.Bool // set once no pool has the address
 }
 
 // A poolKey has everything that went into a pool's connections. When any of it changes, requests move to new ones.
@@ -39,15 +41,19 @@ type balancerKey struct {
 
 type limiterKey struct {
 	listener address
+	target   string
 	limits   forward.Limits
 }
 
 func newRetained() retained {
-	return retained{map[poolKey]*forward.Pool{}, map[balancerKey]*balance.Balancer{}, map[limiterKey]*forward.Limiter{}}
+	return retained{map[poolKey]*forward.Pool{}, map[balancerKey]*balance.Balancer{}, map[limiterKey]*forward.Limiter{}, map[address]*atomic.Bool{}}
 }
 
 // retireUnused retires the pools that the next snapshot does not have.
 func (r retained) retireUnused(next retained) {
+	for addr, departed := range r.departed {
+		departed.Store(next.departed[addr] == nil)
+	}
 	for key, pool := range r.pools {
 		if next.pools[key] != pool {
 			pool.Retire()
@@ -59,9 +65,12 @@ func (r retained) retireUnused(next retained) {
 type retainer struct{ previous, next retained }
 
 func (r retainer) pool(key poolKey, dial forward.Dialer) *forward.Pool {
+	departed := cmp.Or(r.next.departed[key.address], r.previous.departed[key.address], new(atomic.Bool))
+	r.next.departed[key.address] = departed
 	pool := cmp.Or(r.next.pools[key], r.previous.pools[key])
 	if pool == nil {
 		pool = forward.NewPool(key.address.name, key.timeout, dial)
+		pool.Departed, pool.Gateway = departed, key.behind != [sha256.Size]byte{}
 	}
 	r.next.pools[key] = pool
 	return pool
@@ -80,7 +89,7 @@ func (r retainer) targetPools(t *target, c *credentials, timeout time.Duration) 
 	}
 	http1 := c.clientConfig(t)
 	http2 := http1.Clone()
-	http2.NextProtos = []string{"h2"}
+	http1.NextProtos, http2.NextProtos = []string{forward.ALPN, "http/1.1"}, []string{forward.ALPN, "h2"}
 	configs := map[bool]*tls.Config{false: http1, true: http2}
 	pools := make(map[string]*forward.Pool, len(t.endpoints))
 	for _, e := range t.endpoints {
@@ -94,9 +103,6 @@ func (r retainer) targetPools(t *target, c *credentials, timeout time.Duration) 
 			handshake.Wait()
 			if err != nil {
 				return nil, err
-			}
-			if isHTTP2 {
-				_ = detectDeadPeer(conn.Conn) // the connection also works on a system that lacks the socket options
 			}
 			return conn.Conn, nil
 		})
@@ -113,8 +119,7 @@ func (r retainer) balancer(key balancerKey, t *target, lb *configentry.LoadBalan
 	return r.next.balancers[key]
 }
 
-func (r retainer) limiter(listener address, limits forward.Limits) *forward.Limiter {
-	key := limiterKey{listener, limits}
-	r.next.limiters[key] = cmp.Or(r.previous.limiters[key], forward.NewLimiter(limits))
+func (r retainer) limiter(key limiterKey) *forward.Limiter {
+	r.next.limiters[key] = cmp.Or(r.next.limiters[key], r.previous.limiters[key], forward.NewLimiter(key.limits))
 	return r.next.limiters[key]
 }

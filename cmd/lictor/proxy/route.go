@@ -18,8 +18,7 @@ type route struct {
 	protocol string
 	rules    []*rule              // the last one is the default, and the only one for TCP
 	targets  map[string][]*target // by the node of a split, in failover order
-	limiter  *forward.Limiter
-	err      error // why there are no rules
+	err      error                // why there are no rules
 }
 
 // A target is a set of instances with one identity. The exported fields come from the discovery chain.
@@ -39,6 +38,7 @@ type target struct {
 
 	// For HTTP requests.
 	balancer *balance.Balancer
+	limiter  *forward.Limiter
 	pools    map[string]*forward.Pool // by address
 }
 

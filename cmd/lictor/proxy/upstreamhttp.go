@@ -3,9 +3,7 @@ package proxy
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"net/http"
-	"slices"
 
 	"lictor/cmd/lictor/proxy/balance"
 	"lictor/cmd/lictor/proxy/forward"
@@ -48,7 +46,7 @@ func (h *outboundHTTP) describe(x *forward.Exchange, s *snapshot, r *route) {
 }
 
 func (h *outboundHTTP) forward(x *forward.Exchange, r *route, rule *rule, split *split) error {
-	instances := &attempts{handler: h, exchange: x, node: split.node, targets: r.targets[split.node]}
+	instances := &attempts{handler: h, exchange: x, route: r, node: split.node}
 	defer instances.end()
 	var cookies []*http.Cookie
 	instances.key, cookies = balance.HashRequest(split.loadBalancer, &x.Request, x.Record.Client)
@@ -59,7 +57,7 @@ func (h *outboundHTTP) forward(x *forward.Exchange, r *route, rule *rule, split 
 	split.requestHeaders.Apply(x.Header)
 	rule.requestHeaders.Apply(x.Header)
 	return x.Forward(forward.Route{
-		Protocol: r.protocol, Limiter: r.limiter, Retry: rule.retry,
+		Protocol: r.protocol, Retry: rule.retry,
 		RequestTimeout: cmp.Or(rule.requestTimeout, split.requestTimeout), IdleTimeout: rule.idleTimeout,
 		ChangeResponse: func(header http.Header) {
 			split.responseHeaders.Apply(header)
@@ -69,85 +67,4 @@ func (h *outboundHTTP) forward(x *forward.Exchange, r *route, rule *rule, split 
 			}
 		},
 	}, instances)
-}
-
-// attempts chooses the instances for one request: from the first target that has a reachable one, and for a retry
-// another one if there is any.
-type attempts struct {
-	handler  *outboundHTTP
-	exchange *forward.Exchange
-	node     string
-	targets  []*target
-	key      balance.Key
-
-	current     *balance.Instance
-	tried       []*balance.Instance
-	unreachable []*balance.Instance // since the last retry
-}
-
-// Next implements forward.Instances.
-func (a *attempts) Next(first bool) (*forward.Pool, error) {
-	if a.current != nil {
-		a.tried, a.unreachable = append(a.tried, a.current), append(a.unreachable, a.current)
-	}
-	if first {
-		a.unreachable = nil
-	}
-	a.end()
-	// An instance may have left while the request waited.
-	if r := a.handler.proxy.current.Load().upstreams[a.handler.listener.addr]; r != nil && r.loaded(a.node) {
-		a.targets = r.targets[a.node]
-	}
-	for _, includeEjected := range []bool{false, true} {
-		for _, t := range a.targets {
-			if errors.Is(t.err, errLoading) {
-				break
-			}
-			if a.current = a.pick(t, includeEjected); a.current != nil {
-				a.current.Begin()
-				record := &a.exchange.Record
-				record.Service, record.Subset, record.Datacenter = t.Service, t.ServiceSubset, t.Datacenter
-				return t.pools[a.current.Address], nil
-			}
-		}
-	}
-	var errs []error
-	for _, t := range a.targets {
-		errs = append(errs, t.describe(cmp.Or(t.err, errors.New("no instance is reachable"))))
-	}
-	return nil, errors.Join(errs...)
-}
-
-func (a *attempts) pick(t *target, includeEjected bool) *balance.Instance {
-	failures := 0
-	for _, instance := range a.unreachable {
-		if t.pools[instance.Address] != nil {
-			failures++
-		}
-	}
-	if t.err != nil || failures >= attemptsPerTarget {
-		return nil
-	}
-	if instance := t.balancer.Pick(a.key, a.tried, includeEjected); instance != nil || slices.Equal(a.tried, a.unreachable) {
-		return instance
-	}
-	return t.balancer.Pick(a.key, a.unreachable, includeEjected)
-}
-
-// Report implements forward.Instances.
-func (a *attempts) Report(failed bool) {
-	if a.current.Report(failed) {
-		a.handler.proxy.Log.Warn("ejected an instance after consecutive failures", "upstream", a.exchange.Record.Upstream, "address", a.current.Address)
-	}
-}
-
-func (a *attempts) end() {
-	if a.current != nil {
-		a.current.End()
-		a.current = nil
-	}
-}
-
-func (t *target) describe(err error) error {
-	return fmt.Errorf("%s in %s: %w", t.Service, cmp.Or(t.Peer, t.Datacenter), err)
 }

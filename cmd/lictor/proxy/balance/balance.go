@@ -33,8 +33,9 @@ type Balancer struct {
 
 // A pool is the state that a balancer passes on to its successors.
 type pool struct {
-	turn   atomic.Uint64 // position of round_robin
-	random atomic.Uint64 // state of the random number generator
+	turn    atomic.Uint64 // position of round_robin
+	random  atomic.Uint64 // state of the random number generator
+	answers atomic.Uint64 // how many requests have succeeded
 
 	mu     sync.Mutex // guards latest, and serializes ejections
 	latest *Balancer
@@ -49,10 +50,15 @@ type Instance struct {
 	active   atomic.Int64             // requests in flight
 	failures atomic.Uint32            // consecutive
 	ejection atomic.Pointer[ejection] // the most recent one, or nil
+	answered atomic.Uint64            // pool.answers after its last success
+	mayDeny  atomic.Bool
 }
 
-// Begin counts a request in flight, for least_request. Call End when the response is complete.
-func (i *Instance) Begin() { i.active.Add(1) }
+// Begin counts a request in flight, for least_request. Call End when the response is complete. The result is for Silent.
+func (i *Instance) Begin() (answers uint64) {
+	i.active.Add(1)
+	return i.pool.answers.Load()
+}
 
 // End reverses Begin.
 func (i *Instance) End() { i.active.Add(-1) }

@@ -70,10 +70,10 @@ func (i *Instance) isEjected() bool {
 	return e != nil && time.Until(e.until) > 0
 }
 
-// Report records the outcome of a request, and reports whether that ejects the instance. A failure is a 5xx response,
-// a connection failure or a timeout. Failures during an ejection do not count.
+// Report records the outcome of a request, and reports whether that ejects the instance. Failures during an ejection do not count.
 func (i *Instance) Report(failed bool) (ejected bool) {
 	if !failed {
+		i.answered.Store(i.pool.answers.Add(1))
 		if i.failures.Load() != 0 {
 			i.failures.Store(0)
 		}
@@ -108,4 +108,19 @@ func (b *Balancer) canEjectAnother() bool {
 	}
 	percent := int(b.ejection.maxPercent)
 	return percent > 0 && ejected < max(len(b.instances)*percent/100, 1)
+}
+
+// Silent reports whether the instance has answered no request since Begin returned answers, and another instance has
+// answered more recently. Without that comparison, clients that give up on long polls would eject healthy instances.
+func (i *Instance) Silent(answers uint64) bool {
+	last := i.answered.Load()
+	return last <= answers && last < i.pool.answers.Load()
+}
+
+// SetMayDeny records whether the instance's last result could have been a denial.
+func (i *Instance) SetMayDeny(may bool) { i.mayDeny.Store(may) }
+
+// MayDeny reports whether that is so for any instance.
+func (b *Balancer) MayDeny() bool {
+	return slices.ContainsFunc(b.instances, func(i *Instance) bool { return i.mayDeny.Load() })
 }

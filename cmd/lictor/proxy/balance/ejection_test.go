@@ -146,3 +146,22 @@ func TestChangingTheCheckEndsEjections(t *testing.T) {
 	}
 	checkShares(t, second, nil, 0.5, 0.5)
 }
+
+func TestSilentNeedsAnotherInstanceThatAnswers(t *testing.T) {
+	b := New(nil, []Endpoint{{"a", 1}, {"b", 1}}, nil, nil)
+	frozen, other := b.instances[0], b.instances[1]
+	frozen.Report(false)
+	began := frozen.Begin()
+	if frozen.Silent(began) {
+		t.Error("silent although no other instance has answered, as with long polls")
+	}
+	other.Report(false)
+	if !frozen.Silent(began) {
+		t.Error("not silent although only the other instance answers")
+	}
+	frozen.Report(false)
+	other.Report(false)
+	if frozen.Silent(began) {
+		t.Error("silent although it has answered since the request began")
+	}
+}

@@ -59,6 +59,11 @@ func (f filter) allows(i *Instance) bool {
 	return !slices.Contains(f.excluded, i) && (f.includeEjected || !i.isEjected())
 }
 
+// CanPick reports whether Pick would find an instance, without taking a turn.
+func (b *Balancer) CanPick(tried []*Instance, includeEjected bool) bool {
+	return slices.ContainsFunc(b.instances, filter{tried, includeEjected}.allows)
+}
+
 // Pick returns an instance that is not in tried, or nil if none is left. Tried may hold instances of other balancers.
 // Only ring_hash and maglev use the key. Without a valid key they choose at random.
 func (b *Balancer) Pick(key Key, tried []*Instance, includeEjected bool) *Instance {

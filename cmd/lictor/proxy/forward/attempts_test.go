@@ -48,13 +48,15 @@ func TestRetryConditions(t *testing.T) {
 		{res: status(200, "Grpc-Status", "8"), want: "resource-exhausted"},
 		{res: status(200, "Grpc-Status", "13"), want: "internal"},
 		{res: status(200, "Grpc-Status", "14"), want: "unavailable"},
+		{res: status(502, "Grpc-Status", "14"), err: &failure{lostResponse, io.EOF}, want: "5xx gateway-error reset unavailable"},
+		{res: status(504), err: &failure{timedOut, io.EOF}, want: "5xx gateway-error"},
 		{err: io.EOF, want: "5xx gateway-error reset"},
-		{err: errUnprocessed, want: "5xx gateway-error refused-stream reset"},
+		{err: &failure{refusedStream, io.EOF}, want: "5xx gateway-error refused-stream reset"},
 		{err: &failure{connectFailure, io.EOF}, want: "5xx connect-failure gateway-error reset"},
 	} {
 		var got []string
 		for _, condition := range all {
-			if policy := retryOn(1, condition); policy.allows(c.res, c.err) {
+			if policy := retryOn(1, condition); policy.allows(outcome{c.res, c.err}) {
 				got = append(got, condition)
 			}
 		}
@@ -255,10 +257,11 @@ func TestLimits(t *testing.T) {
 		const requests = 5
 		started, finish, statuses := make(chan bool, requests), make(chan bool), make(chan int, requests)
 		limiter := NewLimiter(c.limits)
-		p := newTestProxy(t, Route{Protocol: c.protocol, Limiter: limiter}, service(t, func(http.ResponseWriter, *http.Request) {
+		p := newTestProxy(t, Route{Protocol: c.protocol}, service(t, func(http.ResponseWriter, *http.Request) {
 			started <- true
 			<-finish
 		}))
+		p.limiter = limiter
 		client := newClient(t, false)
 		for range requests {
 			go func() { statuses <- must(client.Do(p.request("GET", "/", nil))).StatusCode }()
@@ -342,10 +345,10 @@ func TestConnectionAttemptOutlastsItsClient(t *testing.T) {
 				expect(t, "the client left", errors.Is(err, context.Canceled), true)
 				expect(t, "failure", receive(t, p.records).Failure, "client_closed")
 				if !reachable {
-					expect(t, "reported as failed", receive(t, p.reports), true)
+					expect(t, "reported as failed", receive(t, p.reports), Failed)
 					return
 				}
-				expect(t, "reports", len(p.reports), 0)
+				expect(t, "verdict", receive(t, p.reports), Inconclusive)
 				fetch(t, client, p.request("POST", "/", nil))
 				expect(t, "requests", requests.Load(), 1)
 				expect(t, "dials", dials.Load(), 1)

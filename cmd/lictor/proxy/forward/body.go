@@ -11,7 +11,7 @@ import (
 
 // A request can be sent again only while its whole body is kept.
 const (
-	keptForResend = 64 << 10 // for an HTTP/1.1 connection that is refused at the end of its TLS handshake
+	keptForResend = 64 << 10 // for HTTP/1.1, until the request is known to be delivered
 	keptForRetry  = 1 << 20  // on a route with retries, and for HTTP/2, whose servers may leave a request unprocessed
 	maxKeptBytes  = 64 << 20 // of all requests
 )
@@ -35,8 +35,9 @@ type bodyStream struct {
 	changed  sync.Cond
 	data     []byte // the body from its start if kept is true, and else the latest part
 	kept     bool
-	limit    int // for keeping
-	counted  int // bytes in allKept
+	held     bool // the attempt gets no more than can be kept, until it confirms delivery
+	limit    int  // for keeping
+	counted  int  // bytes in allKept
 	received int64
 	err      error // io.EOF after the whole body
 	trailer  http.Header
@@ -93,7 +94,7 @@ func (s *bodyStream) add(part []byte, err error) bool {
 		removeClientCert(s.trailer)
 	}
 	s.changed.Broadcast()
-	for !s.closed && (s.current == nil || s.current.offset < len(s.data)) {
+	for !s.closed && (s.current == nil || s.current.offset < len(s.data) || (s.held && s.limit == 0)) {
 		s.changed.Wait()
 	}
 	if !s.closed && s.limit == 0 && len(s.data) > 0 {
@@ -130,10 +131,19 @@ func (s *bodyStream) rewind() bool {
 func (s *bodyStream) stopKeeping() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.limit = 0
+	s.limit, s.held = 0, false
 	if s.current != nil && s.current.offset == len(s.data) {
 		s.discard()
 	}
+	s.changed.Broadcast()
+}
+
+// confirm is called when the request has reached an application.
+func (s *bodyStream) confirm() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held = false
+	s.changed.Broadcast()
 }
 
 // complete reports whether the client has sent the whole body.
@@ -160,10 +170,11 @@ type bodyReader struct {
 	trailer http.Header // gets its values before Read returns io.EOF
 }
 
-// newReader starts the first attempt, or the one after a rewind.
-func (s *bodyStream) newReader() *bodyReader {
+// newReader starts the first attempt, or the one after a rewind. confirms says that the attempt will call confirm.
+func (s *bodyStream) newReader(confirms bool) *bodyReader {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.held = confirms
 	s.current = &bodyReader{stream: s, trailer: http.Header{}}
 	maps.Copy(s.current.trailer, s.declared)
 	return s.current

@@ -12,20 +12,23 @@ type failure struct {
 }
 
 type failureKind struct {
-	reason     string // in metrics and access logs
-	status     int
-	grpcStatus string
-	text       string // the response, for callers who are not told the cause
+	reason      string // in metrics and access logs
+	status      int
+	grpcStatus  string
+	text        string // the response, for callers who are not told the cause
+	undelivered bool   // no application has received the request
 }
 
 var (
-	badRequest     = &failureKind{"bad_request", http.StatusBadRequest, "13", ""}
-	denied         = &failureKind{"denied", http.StatusForbidden, "7", "RBAC: access denied"} // Envoy's text
-	lostResponse   = &failureKind{"reset", http.StatusBadGateway, "14", "the service sent no valid response"}
-	noInstance     = &failureKind{"no_instance", http.StatusServiceUnavailable, "14", "the service is unavailable"}
-	connectFailure = &failureKind{"connect_failure", http.StatusServiceUnavailable, "14", "cannot connect to the service"}
-	overflow       = &failureKind{"overflow", http.StatusServiceUnavailable, "14", "too many requests"}
-	timedOut       = &failureKind{"timeout", http.StatusGatewayTimeout, "4", "the service did not respond in time"}
+	badRequest     = &failureKind{"bad_request", http.StatusBadRequest, "13", "", false}
+	tooLarge       = &failureKind{"bad_request", http.StatusRequestHeaderFieldsTooLarge, "8", "the headers exceed the service's limit", false}
+	denied         = &failureKind{"denied", http.StatusForbidden, "7", "RBAC: access denied", false} // Envoy's text
+	lostResponse   = &failureKind{"reset", http.StatusBadGateway, "14", "the service sent no valid response", false}
+	refusedStream  = &failureKind{"reset", http.StatusBadGateway, "14", "the service sent no valid response", true}
+	noInstance     = &failureKind{"no_instance", http.StatusServiceUnavailable, "14", "the service is unavailable", true}
+	connectFailure = &failureKind{"connect_failure", http.StatusServiceUnavailable, "14", "cannot connect to the service", true}
+	overflow       = &failureKind{"overflow", http.StatusServiceUnavailable, "14", "too many requests", false}
+	timedOut       = &failureKind{"timeout", http.StatusGatewayTimeout, "4", "the service did not respond in time", false}
 	clientClosed   = &failureKind{reason: "client_closed"}
 )
 

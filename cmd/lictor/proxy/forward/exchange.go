@@ -39,12 +39,23 @@ type Exchange struct {
 	cancel  context.CancelCauseFunc
 	unwatch func() bool // stops watching the client
 
+	fromProxy bool // the client is a proxy that speaks ALPN
 	websocket bool
 	smallBody []byte
 	stream    *bodyStream // nil if the body is in smallBody
 	timers    timers
-	responded bool // the status has been sent
+	http2     bool     // for the next hop
+	limiter   *Limiter // nil unless a target has admitted the request
+
+	responded     bool // the status has been sent
+	unread        bool // the HTTP/1.x response began before the end of the request
+	trailerStatus string
+	failed        *failureKind      // nil unless the proxy responds by itself
+	changeFailure func(http.Header) // for a failure of the receiving proxy; may be nil
 }
+
+// Responded reports whether a response to the client has begun.
+func (x *Exchange) Responded() bool { return x.responded }
 
 func newExchange(s *Server, w http.ResponseWriter, r *http.Request) *Exchange {
 	x := &Exchange{server: s, w: w, in: r, Record: observe.Request{
@@ -191,13 +202,17 @@ func (x *Exchange) Redirect() {
 func (x *Exchange) writeHeader(status int) {
 	header := x.w.Header()
 	// Where an HTTP/1.x body has not been read, the next request cannot be found.
-	unread := x.in.ProtoMajor == 1 && x.stream != nil && !x.stream.complete()
-	if unread || x.CloseConnection || x.server.draining.Load() {
+	x.unread = x.in.ProtoMajor == 1 && x.stream != nil && !x.stream.complete()
+	if x.unread || x.CloseConnection || x.server.draining.Load() {
 		header.Set("Connection", "close") // GOAWAY in HTTP/2
 	}
-	if unread {
+	if x.unread {
 		http.NewResponseController(x.w).EnableFullDuplex()
 	}
+	if x.changeFailure != nil {
+		x.changeFailure(header)
+	}
+	x.setMark(header)
 	x.responded, x.Record.Status, x.Record.ResponseHeader = true, status, header
 	x.Record.GRPCStatus = header.Get("Grpc-Status")
 	x.w.WriteHeader(status)
@@ -206,7 +221,7 @@ func (x *Exchange) writeHeader(status int) {
 // fail tells the client about an error, and reports whether that makes a complete response.
 func (x *Exchange) fail(err error) (complete bool) {
 	kind, header := kindOf(err), x.w.Header()
-	x.Record.Failure = kind.reason
+	x.failed, x.Record.Failure = kind, kind.reason
 	text := err.Error()
 	if x.Record.Inbound { // intentions and local addresses are not the caller's business
 		text = cmp.Or(kind.text, text)
@@ -222,7 +237,12 @@ func (x *Exchange) fail(err error) (complete bool) {
 	case isGRPC(x.in.Header):
 		header.Set("Content-Type", "application/grpc")
 		setGRPCStatus(header, "", kind.grpcStatus, text)
-		x.writeHeader(kind.status)
+		status := http.StatusOK // as gRPC requires
+		if x.Record.Inbound {   // a calling proxy of 0.4.0 ejects instances only by this status, and newer ones replace it
+			status = kind.status
+		}
+		x.writeHeader(status)
+		x.Record.Status = kind.status
 	default:
 		header.Set("Content-Type", "text/plain; charset=utf-8")
 		header.Set("X-Content-Type-Options", "nosniff")

@@ -35,13 +35,14 @@ type testProxy struct {
 	current atomic.Pointer[Exchange]
 	records chan observe.Request
 	closed  chan error
-	reports chan bool // whether an instance failed
+	limiter *Limiter
+	reports chan Verdict
 }
 
 func newTestProxy(t *testing.T, route Route, services ...string) *testProxy {
 	p := &testProxy{Server: NewServer(t.Context(), slog.New(slog.DiscardHandler)), route: route}
 	p.records, p.closed = make(chan observe.Request, 1), make(chan error, 1)
-	p.reports = make(chan bool, 1)
+	p.reports, p.limiter = make(chan Verdict, 16), NewLimiter(Limits{})
 	t.Cleanup(p.Close)
 	for _, addr := range services {
 		pool := NewPool(addr, patience, func(ctx context.Context, _ bool) (net.Conn, error) {
@@ -61,14 +62,17 @@ func offer[T any](c chan T, value T) {
 	}
 }
 
-func (p *testProxy) Begin(x *Exchange)        { p.current.Store(x) }
-func (p *testProxy) Serve(x *Exchange) error  { return x.Forward(p.route, &inOrder{testProxy: p}) }
+func (p *testProxy) Begin(x *Exchange) { p.current.Store(x) }
+func (p *testProxy) Serve(x *Exchange) error {
+	return x.Forward(p.route, &inOrder{testProxy: p, exchange: x})
+}
 func (p *testProxy) End(x *Exchange, _ error) { offer(p.records, x.Record) }
 func (p *testProxy) Closed(err error)         { offer(p.closed, err) }
 
 type inOrder struct {
 	*testProxy
-	next int
+	exchange *Exchange
+	next     int
 }
 
 func (o *inOrder) Next(first bool) (*Pool, error) {
@@ -76,13 +80,16 @@ func (o *inOrder) Next(first bool) (*Pool, error) {
 		o.next = 0
 	}
 	if o.next == len(o.pools) {
-		return nil, errors.New("none left")
+		return nil, Unavailable(errors.New("none left"))
+	}
+	if _, err := o.exchange.Admit(o.limiter); err != nil {
+		return nil, err
 	}
 	o.next++
 	return o.pools[o.next-1], nil
 }
 
-func (o *inOrder) Report(failed bool) { offer(o.reports, failed) }
+func (o *inOrder) Report(verdict Verdict) { offer(o.reports, verdict) }
 
 func listen(t *testing.T, handle func(net.Conn)) string {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))

@@ -1,8 +1,6 @@
 package forward
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"math/rand/v2"
 	"net/http"
@@ -23,34 +21,35 @@ type Route struct {
 	RequestTimeout time.Duration
 	IdleTimeout    time.Duration
 	Retry          RetryPolicy
-	Limiter        *Limiter          // may be nil
 	ChangeResponse func(http.Header) // may be nil
 }
 
 // Instances chooses where the attempts of one request go.
 type Instances interface {
-	// Next returns an instance to connect to, or an error if none is left. After a connection failure it is called
-	// again with first set to false.
+	// Next returns an instance to connect to, or an error if none is left. It may call Exchange.Admit. If the request
+	// was not delivered, it is called again with first set to false.
 	Next(first bool) (*Pool, error)
-	// Report gives the result of the last instance. A request that its client ended has none, unless connecting failed.
-	Report(failed bool)
+	// Report is called once for each instance, when its attempt has ended.
+	Report(Verdict)
 }
 
 // Forward sends the request and copies the response.
 func (x *Exchange) Forward(route Route, instances Instances) error {
-	http2 := x.usesHTTP2(route.Protocol)
-	x.startRequest(&route, http2)
-	if l := route.Limiter; l != nil {
-		if err := l.acquire(x, !http2); err != nil {
-			return err
+	x.http2 = x.usesHTTP2(route.Protocol)
+	x.startRequest(&route)
+	defer x.releaseLimiter()
+	o := x.sendWithRetries(&route.Retry, instances)
+	if o.err != nil {
+		if o.response != nil {
+			x.changeFailure = route.ChangeResponse
 		}
-		defer l.release(!http2)
+		return o.err
 	}
-	res, err := x.sendWithRetries(&route.Retry, instances, http2)
-	if err != nil {
-		return err
-	}
-	defer res.Body.Close()
+	res := o.response
+	defer func() {
+		res.Body.Close()
+		instances.Report(x.verdict(o))
+	}()
 	if x.stream != nil {
 		x.stream.stopKeeping()
 	}
@@ -73,7 +72,7 @@ func (x *Exchange) usesHTTP2(protocol string) bool {
 }
 
 // startRequest starts the timeouts, and reading a body that is still to come.
-func (x *Exchange) startRequest(route *Route, http2 bool) {
+func (x *Exchange) startRequest(route *Route) {
 	x.timers.abort, x.timers.request, x.timers.idleTimeout = x.cancel, route.RequestTimeout, route.IdleTimeout
 	x.timers.active()
 	if x.stream == nil {
@@ -81,7 +80,7 @@ func (x *Exchange) startRequest(route *Route, http2 bool) {
 		return
 	}
 	x.stream.limit = keptForResend
-	if http2 || route.Retry.retries > 0 {
+	if x.http2 || route.Retry.retries > 0 {
 		x.stream.limit = keptForRetry
 	}
 	if x.stream.expectsContinue {
@@ -95,48 +94,57 @@ func (x *Exchange) rewind() bool {
 	return x.ctx.Err() == nil && (x.stream == nil || x.stream.rewind())
 }
 
-func (x *Exchange) sendWithRetries(policy *RetryPolicy, instances Instances, http2 bool) (*http.Response, error) {
+// sendWithRetries returns the last outcome. It has been reported, unless it is the application's response.
+func (x *Exchange) sendWithRetries(policy *RetryPolicy, instances Instances) outcome {
+	o := x.send(instances)
 	pause := minRetryPause
-	for left := policy.retries; ; left-- {
-		res, err := x.send(instances, http2)
-		if left == 0 || !policy.allows(res, err) || !x.rewind() {
-			return res, err
+	for left := policy.retries; left > 0 && policy.allows(o); left-- {
+		budget := x.limiter
+		if x.Record.RetryRefused = !budget.startRetry(); x.Record.RetryRefused {
+			break
 		}
-		if res != nil {
-			res.Body.Close()
+		if !x.rewind() {
+			budget.endRetry()
+			break
 		}
-		if retry.Sleep(x.ctx, rand.N(pause)) != nil {
-			return nil, x.Err()
+		if o.err == nil {
+			o.response.Body.Close()
+			instances.Report(x.verdict(o))
 		}
+		if retry.Sleep(x.ctx, rand.N(pause)) == nil {
+			o = x.send(instances)
+		} else {
+			o = outcome{err: x.Err()}
+		}
+		budget.endRetry()
 		pause = min(2*pause, maxRetryPause)
 	}
+	return o
 }
 
-// send tries instances until it has a connection. That needs no retry policy, because nothing was sent to the others.
-func (x *Exchange) send(instances Instances, http2 bool) (*http.Response, error) {
-	var connectErr error
-	for {
-		pool, err := instances.Next(connectErr == nil)
+// send tries instances until an application may have received the request. That needs no retry policy and no budget.
+func (x *Exchange) send(instances Instances) (o outcome) {
+	for first := true; ; first = false {
+		pool, err := instances.Next(first)
 		if err != nil {
-			return nil, cmp.Or(connectErr, Unavailable(err))
+			if first || kindOf(err) != noInstance {
+				return outcome{err: err}
+			}
+			return o
 		}
 		x.Record.Attempts++
 		x.Record.Instance = pool.address
-		res, err := pool.roundTrip(x, http2)
-		if err == nil {
+		if o = pool.roundTrip(x); o.err == nil {
 			x.timers.active()
-			instances.Report(res.StatusCode >= http.StatusInternalServerError)
-			return res, nil
+			return o
 		}
-		aborted := x.Err()
-		unreachable := kindOf(err) == connectFailure && !errors.Is(err, context.Canceled)
-		if aborted == nil || kindOf(aborted) == timedOut || unreachable {
-			instances.Report(true)
+		instances.Report(x.verdict(o))
+		if aborted := x.Err(); aborted != nil {
+			return outcome{err: aborted}
 		}
-		if kindOf(err) != connectFailure || !x.rewind() {
-			return nil, cmp.Or(aborted, err)
+		if !o.undelivered() || !x.rewind() {
+			return o
 		}
-		connectErr = err
 	}
 }
 
@@ -145,7 +153,7 @@ func Only(pool *Pool) Instances { return onlyPool{pool} }
 
 type onlyPool struct{ pool *Pool }
 
-var errNoOtherInstance = errors.New("no other instance")
+var errNoOtherInstance = Unavailable(errors.New("no other instance"))
 
 // Next returns the pool once.
 func (o onlyPool) Next(first bool) (*Pool, error) {
@@ -156,4 +164,4 @@ func (o onlyPool) Next(first bool) (*Pool, error) {
 }
 
 // Report does nothing.
-func (onlyPool) Report(bool) {}
+func (onlyPool) Report(Verdict) {}

@@ -5,7 +5,9 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/net/http/httpguts"
 )
@@ -71,4 +73,20 @@ func setGRPCStatus(header http.Header, prefix, status, message string) {
 // trailerNames returns the value of the Trailer header.
 func trailerNames(trailer http.Header) string {
 	return strings.Join(slices.Sorted(maps.Keys(trailer)), ", ")
+}
+
+// keepAliveLimit returns how long a connection can be reused after a response, or 0 if the response does not say. It leaves a
+// margin, because a request that meets the server's timeout is lost.
+func keepAliveLimit(header http.Header) time.Duration {
+	for parameter := range strings.SplitSeq(header.Get("Keep-Alive"), ",") {
+		name, value, _ := strings.Cut(parameter, "=")
+		if !strings.EqualFold(strings.TrimSpace(name), "timeout") {
+			continue
+		}
+		if seconds, err := strconv.ParseUint(strings.Trim(value, ` "`), 10, 31); err == nil {
+			timeout := time.Duration(seconds) * time.Second
+			return timeout - min(timeout/2, time.Second)
+		}
+	}
+	return 0
 }

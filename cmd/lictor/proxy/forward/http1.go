@@ -36,12 +36,18 @@ type http1Conn struct {
 	net.Conn
 	socket    net.Conn // closing it never blocks
 	pool      *Pool
+	peer      peerKind
 	readLimit int64
-	idleSince time.Time
+	idleSince time.Time     // zero until it has been idle
+	maxIdle   time.Duration // from the Keep-Alive header, or 0
 }
 
 func (p *Pool) getHTTP1(x *Exchange) (*http1Conn, error) {
 	for c := p.takeIdle(); c != nil; c = p.takeIdle() {
+		if c.maxIdle > 0 && time.Since(c.idleSince) >= c.maxIdle {
+			c.socket.Close()
+			continue
+		}
 		if c.usable() {
 			return c, nil
 		}
@@ -56,7 +62,8 @@ func (p *Pool) getHTTP1(x *Exchange) (*http1Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &http1Conn{Conn: conn, socket: relay.Socket(conn), pool: p}
+	c := &http1Conn{Conn: conn, socket: relay.Socket(conn), pool: p, peer: peerOf(conn)}
+	detectDeadPeer(conn)
 	if x.ctx.Err() != nil {
 		p.putIdle(c)
 		return nil, x.ctx.Err()
@@ -126,6 +133,7 @@ func (c *http1Conn) Read(p []byte) (int, error) {
 func (c *http1Conn) roundTrip(x *Exchange) (*http.Response, error) {
 	body := &http1Body{conn: c, reader: readers.Get().(*bufio.Reader)}
 	body.reader.Reset(c)
+	c.setBusy(true)
 	body.unwatch = context.AfterFunc(x.ctx, func() { c.socket.Close() })
 	w := writers.Get().(*bufio.Writer)
 	w.Reset(c.Conn)
@@ -135,7 +143,8 @@ func (c *http1Conn) roundTrip(x *Exchange) (*http.Response, error) {
 		w.Write(x.smallBody)
 		body.writeErr = flushAndRelease(w)
 	} else {
-		body.request, body.written = x.stream.newReader(), make(chan error, 1)
+		limitUnacknowledged(c.Conn, 0)
+		body.request, body.written = x.stream.newReader(c.peer == markingPeer), make(chan error, 1)
 		go func() { body.written <- errors.Join(writeRequestBody(w, body.request), flushAndRelease(w)) }()
 	}
 	res, err := c.readResponse(x, body.reader)
@@ -146,7 +155,18 @@ func (c *http1Conn) roundTrip(x *Exchange) (*http.Response, error) {
 	body.content, res.Body = res.Body, body
 	body.keepAlive = !res.Close && res.StatusCode != http.StatusSwitchingProtocols
 	body.complete = body.content == http.NoBody
+	c.maxIdle = keepAliveLimit(res.Header)
 	return res, nil
+}
+
+func (c *http1Conn) setBusy(busy bool) {
+	c.pool.mu.Lock()
+	defer c.pool.mu.Unlock()
+	if busy {
+		c.pool.busy[c] = true
+	} else {
+		delete(c.pool.busy, c)
+	}
 }
 
 func flushAndRelease(w *bufio.Writer) error {
@@ -227,6 +247,8 @@ func (c *http1Conn) readResponse(x *Exchange, r *bufio.Reader) (*http.Response, 
 		case res.StatusCode >= http.StatusOK || res.StatusCode == http.StatusSwitchingProtocols:
 			c.readLimit = math.MaxInt64
 			return res, nil
+		case res.StatusCode == http.StatusContinue && x.stream != nil:
+			x.stream.confirm()
 		}
 		x.copyInformational(res.StatusCode, res.Header)
 	}
@@ -247,6 +269,8 @@ type http1Body struct {
 
 func (b *http1Body) ready() bool { return b.complete || b.reader.Buffered() > 0 }
 
+func (b *http1Body) avoidConnection() { b.keepAlive = false }
+
 // Read reads the content.
 func (b *http1Body) Read(p []byte) (int, error) {
 	n, err := b.content.Read(p)
@@ -262,8 +286,12 @@ func (b *http1Body) Close() error {
 	}
 	b.reader.Reset(nil)
 	readers.Put(b.reader)
+	b.conn.setBusy(false)
 	if !reusable {
 		return b.conn.socket.Close()
+	}
+	if b.request != nil {
+		limitUnacknowledged(b.conn.Conn, deadPeerTimeout)
 	}
 	b.conn.pool.putIdle(b.conn)
 	return nil

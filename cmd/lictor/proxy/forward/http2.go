@@ -26,23 +26,19 @@ import (
 // http1Fallback is how long an instance that does not speak HTTP/2 gets HTTP/1.1 before it is asked again.
 const http1Fallback = time.Minute
 
-var (
-	errNotHTTP2    = errors.New("the service does not speak HTTP/2")
-	errUnprocessed = errors.New("the request was not processed")
-)
-
-// unprocessed reports whether the application is certain not to have seen a request.
-func unprocessed(err error) bool { return errors.Is(err, errUnprocessed) }
+var errNotHTTP2 = errors.New("the service does not speak HTTP/2")
 
 // An http2Conn is an HTTP/2 connection to an instance, shared by requests.
 type http2Conn struct {
 	client *http.ClientConn
 	socket net.Conn
 	pool   *Pool
+	peer   peerKind
 
 	// The pool's mutex guards these.
 	requests  int
 	idleSince time.Time
+	avoided   bool // it gets no further requests
 }
 
 // An http2Dial is a connection attempt that several requests wait for.
@@ -61,7 +57,7 @@ func (p *Pool) getHTTP2(x *Exchange) (*http2Conn, error) {
 			return nil, errNotHTTP2
 		}
 		for _, c := range p.shared {
-			if c.client.Reserve() == nil {
+			if !c.avoided && c.client.Reserve() == nil {
 				c.requests++
 				return c, nil
 			}
@@ -125,7 +121,8 @@ func (p *Pool) dialHTTP2() (*http2Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &http2Conn{socket: relay.Socket(conn), pool: p, idleSince: time.Now()}
+	c := &http2Conn{socket: relay.Socket(conn), pool: p, peer: peerOf(conn), idleSince: time.Now()}
+	detectDeadPeer(conn)
 	greeted := &greetingConn{Conn: conn, result: make(chan error, 1)}
 	transport := &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return http2Budget.Client(greeted), nil },
@@ -142,7 +139,7 @@ func (p *Pool) dialHTTP2() (*http2Conn, error) {
 	}
 	if err != nil {
 		c.socket.Close()
-		return nil, err
+		return nil, c.peer.explainClose(err)
 	}
 	return c, nil
 }
@@ -202,7 +199,7 @@ func (c *http2Conn) release() {
 	defer p.mu.Unlock()
 	c.requests--
 	c.idleSince = time.Now()
-	if c.requests == 0 && (p.retired || c.client.Err() != nil) {
+	if c.requests == 0 && (p.retired || c.avoided || c.client.Err() != nil) {
 		c.socket.Close()
 		p.shared = slices.DeleteFunc(p.shared, func(other *http2Conn) bool { return other == c })
 	}
@@ -229,8 +226,11 @@ func (c *http2Conn) roundTrip(x *Exchange) (*http.Response, error) {
 	}
 	if err != nil {
 		c.release()
-		if !sent.Load() || refused(err) {
-			err = errors.Join(errUnprocessed, err)
+		switch {
+		case strings.Contains(err.Error(), "request header list larger than peer's advertised limit"): // net/http does not export it
+			err = &failure{tooLarge, err}
+		case !sent.Load() || refused(err):
+			err = &failure{refusedStream, err}
 		}
 		return nil, err
 	}
@@ -264,7 +264,7 @@ func (x *Exchange) http2Request() *http.Request {
 	}
 	switch {
 	case x.stream != nil:
-		body := x.stream.newReader()
+		body := x.stream.newReader(false)
 		r.Body, r.ContentLength = body, x.stream.length
 		if len(body.trailer) > 0 {
 			r.Trailer = body.trailer
@@ -282,6 +282,12 @@ type http2Body struct {
 }
 
 func (http2Body) ready() bool { return false }
+
+func (b http2Body) avoidConnection() {
+	b.conn.pool.mu.Lock()
+	defer b.conn.pool.mu.Unlock()
+	b.conn.avoided = true
+}
 
 // Close must be called once.
 func (b http2Body) Close() error {

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -27,12 +27,17 @@ type Dialer func(ctx context.Context, http2 bool) (net.Conn, error)
 
 // A Pool holds the connections to one instance.
 type Pool struct {
+	// Set these before the first request.
+	Gateway  bool         // each connection may lead to another instance
+	Departed *atomic.Bool // whether the address has left the healthy instances; may be nil
+
 	address string
 	dial    Dialer
 	timeout time.Duration // for connecting
 
 	mu          sync.Mutex
 	idle        []*http1Conn // the most recently used is last
+	busy        map[*http1Conn]bool
 	shared      []*http2Conn
 	connecting  *http2Dial
 	http1Until  time.Time // until when the instance is taken not to speak HTTP/2
@@ -43,7 +48,7 @@ type Pool struct {
 
 // NewPool returns a pool without connections.
 func NewPool(address string, connectTimeout time.Duration, dial Dialer) *Pool {
-	return &Pool{address: address, dial: dial, timeout: connectTimeout}
+	return &Pool{address: address, dial: dial, timeout: connectTimeout, busy: map[*http1Conn]bool{}}
 }
 
 // Retire closes each connection as soon as it is unused. Requests that have already chosen the pool still work.
@@ -55,6 +60,9 @@ func (p *Pool) Retire() {
 	}
 	p.mu.Unlock()
 	p.closeIdle()
+	if p.Departed != nil {
+		time.AfterFunc(probeInterval, p.watchDeparture)
+	}
 }
 
 // closeIdle closes the connections that have been unused for too long.
@@ -88,32 +96,43 @@ func (p *Pool) scheduleCleanup() {
 }
 
 // roundTrip sends a request and returns once the response headers have arrived. The body is a responseBody.
-func (p *Pool) roundTrip(x *Exchange, http2 bool) (*http.Response, error) {
-	for resends := 0; http2; resends++ {
+func (p *Pool) roundTrip(x *Exchange) outcome {
+	for resends := 0; x.http2; resends++ {
 		c, err := p.getHTTP2(x)
 		if errors.Is(err, errNotHTTP2) {
 			break
 		}
 		if err != nil {
-			return nil, p.connectError(err)
+			return p.connectError(err)
 		}
+		x.confirmDelivery()
 		res, err := c.roundTrip(x)
-		if !unprocessed(err) || resends == maxResends || !x.rewind() {
-			return res, p.requestError(err)
+		if err == nil {
+			return p.readMark(res, c.peer)
+		}
+		if kindOf(err) != refusedStream || resends == maxResends || !x.rewind() {
+			return p.requestError(err)
 		}
 	}
 	c, err := p.getHTTP1(x)
 	if err != nil {
-		return nil, p.connectError(err)
+		return p.connectError(err)
 	}
+	x.confirmDelivery()
 	res, err := c.roundTrip(x)
-	if err != nil && x.ctx.Err() == nil {
+	if err == nil {
+		return p.readMark(res, c.peer)
+	}
+	if x.ctx.Err() == nil {
 		c.noteClosed()
 	}
 	if certificateRefused(err) {
-		return nil, p.connectError(err)
+		return p.connectError(err)
 	}
-	return res, p.requestError(err)
+	if c.idleSince.IsZero() {
+		err = c.peer.explainClose(err)
+	}
+	return p.requestError(err)
 }
 
 // certificateRefused recognizes the end of a failed TLS 1.3 handshake, which a client sees only when it first reads.
@@ -122,13 +141,10 @@ func certificateRefused(err error) bool {
 	return ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate")
 }
 
-func (p *Pool) connectError(err error) error {
-	return &failure{connectFailure, fmt.Errorf("connect to %s: %w", p.address, err)}
+func (p *Pool) connectError(err error) outcome {
+	return outcome{err: &failure{connectFailure, fmt.Errorf("connect to %s: %w", p.address, err)}}
 }
 
-func (p *Pool) requestError(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("no response from %s: %w", p.address, err)
+func (p *Pool) requestError(err error) outcome {
+	return outcome{err: fmt.Errorf("no response from %s: %w", p.address, err)}
 }

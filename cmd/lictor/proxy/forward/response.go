@@ -66,7 +66,8 @@ func (x *Exchange) copyResponse(res *http.Response, change func(http.Header)) er
 	for name, values := range res.Trailer {
 		header[http.TrailerPrefix+name] = values
 	}
-	x.Record.GRPCStatus = cmp.Or(res.Trailer.Get("Grpc-Status"), x.Record.GRPCStatus)
+	x.trailerStatus = res.Trailer.Get("Grpc-Status")
+	x.Record.GRPCStatus = cmp.Or(x.trailerStatus, x.Record.GRPCStatus)
 	return nil
 }
 
@@ -75,6 +76,8 @@ type responseBody interface {
 	io.ReadCloser
 	// ready reports whether Read is known to return data without waiting.
 	ready() bool
+	// avoidConnection keeps later requests off the response's connection.
+	avoidConnection()
 }
 
 func (x *Exchange) copyBody(body io.Reader, control *http.ResponseController) error {
@@ -132,6 +135,7 @@ func (x *Exchange) tunnel(res *http.Response, change func(http.Header)) error {
 	if change != nil {
 		change(res.Header)
 	}
+	x.setMark(res.Header)
 	x.responded, x.Record.Status, x.Record.ResponseHeader = true, res.StatusCode, res.Header
 	buffered.WriteString("HTTP/1.1 101 Switching Protocols\r\n")
 	res.Header.Write(buffered)

@@ -34,16 +34,24 @@ func (p *RetryPolicy) has(conditions ...string) bool {
 	return slices.ContainsFunc(conditions, func(c string) bool { return slices.Contains(p.conditions, c) })
 }
 
-// allows reports whether an attempt's response or error meets a condition.
-func (p *RetryPolicy) allows(res *http.Response, err error) bool {
-	switch kind := kindOf(err); {
-	case kind == connectFailure:
+// allows reports whether an outcome meets a condition. A failure of the receiving proxy can also do so by its status.
+func (p *RetryPolicy) allows(o outcome) bool {
+	return p.allowsFailure(kindOf(o.err)) || (o.response != nil && p.allowsResponse(o.response))
+}
+
+func (p *RetryPolicy) allowsFailure(kind *failureKind) bool {
+	switch kind {
+	case connectFailure:
 		return p.has("connect-failure", "reset", "gateway-error", "5xx")
-	case kind == lostResponse:
-		return p.has("reset", "gateway-error", "5xx") || (p.has("refused-stream") && unprocessed(err))
-	case err != nil:
-		return false
+	case refusedStream:
+		return p.has("refused-stream", "reset", "gateway-error", "5xx")
+	case lostResponse:
+		return p.has("reset", "gateway-error", "5xx")
 	}
+	return false
+}
+
+func (p *RetryPolicy) allowsResponse(res *http.Response) bool {
 	status := res.StatusCode
 	grpcCondition, failedCall := grpcConditions[res.Header.Get("Grpc-Status")]
 	switch {

@@ -89,7 +89,7 @@ func NewServer(ctx context.Context, log *slog.Logger) *Server {
 
 // Serve takes over a connection and returns at once. The connection must support CloseWrite.
 func (s *Server) Serve(conn net.Conn, h Handler) {
-	c := &clientConn{Conn: http2Budget.Accept(conn), handler: h}
+	c := &clientConn{Conn: http2Budget.Accept(conn), handler: h, ctx: s.ctx, fromProxy: peerOf(conn) == markingPeer}
 	select {
 	case s.queue.conns <- c:
 	case <-s.queue.closed:
@@ -119,6 +119,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	conn.spokeHTTP.Store(true)
 	conn.resetOnClose.Store(!r.ProtoAtLeast(1, 1))
 	x := newExchange(s, w, r)
+	x.fromProxy = conn.fromProxy
 	conn.handler.Begin(x)
 	err := x.readRequest()
 	if err == nil {
@@ -129,6 +130,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	conn.handler.End(x, err)
 	if complete {
 		conn.resetOnClose.Store(false)
+		conn.lingerOnClose.Store(x.unread)
 		return
 	}
 	// A truncated response must not look complete.
@@ -145,7 +147,10 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 // A clientConn hides TLS from net/http, which then recognizes HTTP/2 by its preface. Older proxies and Envoy send no ALPN.
 type clientConn struct {
 	net.Conn
+	ctx                context.Context // the server's
 	handler            Handler
+	fromProxy          bool
+	lingerOnClose      atomic.Bool // the client may still be sending a body
 	spokeHTTP, refused atomic.Bool
 	resetOnClose       atomic.Bool // an HTTP/1.0 response is unfinished, and an orderly close would complete it
 	closing            sync.Once
@@ -167,19 +172,32 @@ func (c *clientConn) CloseWrite() error {
 	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 }
 
-// Close closes the connection and tells its handler.
-func (c *clientConn) Close() error {
+// Close closes the connection and tells its handler. It does not wait for a client that is still sending.
+func (c *clientConn) Close() (err error) {
+	c.closing.Do(func() {
+		if !c.lingerOnClose.Load() {
+			err = c.closeNow()
+			return
+		}
+		go func() {
+			c.CloseWrite()
+			linger(c.ctx, relay.Socket(c))
+			c.closeNow()
+		}()
+	})
+	return err
+}
+
+func (c *clientConn) closeNow() error {
 	if c.resetOnClose.Load() {
 		relay.Reset(c)
 	}
 	err := c.Conn.Close()
-	c.closing.Do(func() {
-		var reason error
-		if c.refused.Load() {
-			reason = errNotHTTP
-		}
-		c.handler.Closed(reason)
-	})
+	var reason error
+	if c.refused.Load() {
+		reason = errNotHTTP
+	}
+	c.handler.Closed(reason)
 	return err
 }
 

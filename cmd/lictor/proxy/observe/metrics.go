@@ -28,8 +28,8 @@ type outcome struct {
 
 // requestSeries holds the series that a request updates. Those that do not apply to its outcome are nil.
 type requestSeries struct {
-	requests, retries, failures, grpcResponses *telemetry.Counter
-	duration                                   *telemetry.Sample
+	requests, retries, refusedRetries, failures, grpcResponses *telemetry.Counter
+	duration                                                   *telemetry.Sample
 }
 
 func newMetrics(log *slog.Logger) (*metrics, error) {
@@ -55,6 +55,9 @@ func (m *metrics) record(r *Request) {
 	s.failures.Inc()
 	s.grpcResponses.Inc()
 	s.retries.Add(float64(r.Attempts - 1))
+	if r.RetryRefused {
+		s.refusedRetries.Inc()
+	}
 	s.duration.Duration(r.Duration)
 }
 
@@ -69,6 +72,7 @@ func (m *metrics) newRequestSeries(r route, o outcome) *requestSeries {
 	}
 	if !r.inbound {
 		s.retries = m.registry.Counter("mesh.proxy.retries", labels...)
+		s.refusedRetries = m.registry.Counter("mesh.proxy.retries_refused", labels...)
 	}
 	if o.failure != "" {
 		s.failures = m.registry.Counter("mesh.proxy.failures", with("reason", o.failure)...)

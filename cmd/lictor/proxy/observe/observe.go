@@ -29,6 +29,7 @@ type Request struct {
 	Duration                 time.Duration
 	BytesReceived, BytesSent int64
 	Attempts                 int
+	RetryRefused             bool   // by the retry budget
 	Failure                  string // "" or one of: denied, bad_request, no_instance, connect_failure, overflow, timeout, reset, client_closed
 }
 
