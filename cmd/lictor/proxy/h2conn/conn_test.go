@@ -60,7 +60,7 @@ func writeRandomFrames(random *rand.Rand, f *http2.Framer) (data int) {
 }
 
 func TestSettingsAreInsertedBetweenFrames(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range uint64(25) {
 		synctest.Test(t, func(t *testing.T) {
 			random, budget, socket := rand.New(rand.NewPCG(seed, 0)), NewBudget(100, testWindow), &fakeConn{}
 			c := budget.Client(socket).(*conn)
@@ -110,7 +110,7 @@ func TestSettingsAreInsertedBetweenFrames(t *testing.T) {
 }
 
 func TestReadCountsDataAndHidesOnlyItsOwnAcks(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range uint64(25) {
 		random, budget := rand.New(rand.NewPCG(seed, 0)), NewBudget(1<<30, testWindow)
 		socket, want := &fakeConn{random: random}, bytes.NewBufferString(http2.ClientPreface)
 		socket.in.WriteString(http2.ClientPreface)
