@@ -161,7 +161,7 @@ heartbeat-bench: build ## measure the leader with 50,000 cluster registrations a
 	$(GO) test -run '^$$' -tags loadbalancer -bench . -benchtime 1x ./internal/test/loadbalancer
 k8s-bench: build build-k8s ## time the first sync of 1,000 Kubernetes Services with 10,000 pods, and measure its memory; Linux only
 	LICTOR='$(abspath $(BIN))' LICTOR_K8S_BINARY='$(abspath bin/lictor-k8s)' $(GO) test -C cmd/lictor-k8s -run '^$$' -bench . -benchtime 1x ./catalogsync
-proxy-bench: build ## compare the built-in proxy with HAProxy over mutual TLS: 90 seconds; RUN=Requests or RUN=Throughput selects half; needs Linux and haproxy
+proxy-bench: build ## compare the built-in proxy with HAProxy over mutual TLS: 2 minutes; RUN=Requests, HTTP2 or Throughput selects a part; needs Linux and haproxy
 	$(GO) test -run '^$$' -tags proxybench -bench '$(or $(value RUN),.)' -benchtime 1x ./internal/test/proxybench
 xds-bench: build ## time one endpoint change reaching 1,000 xDS streams; Linux only
 	$(GO) test -v -tags fleet,$(TAGS) -run '^$$' -bench XDS -benchtime 20x ./internal/test/fleet
