@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -34,6 +35,7 @@ type http2Conn struct {
 	socket net.Conn
 	pool   *Pool
 	peer   peerKind
+	local  syscall.Conn // the socket of a connection without TLS, which leads to the local application
 
 	// The pool's mutex guards these.
 	requests  int
@@ -57,7 +59,7 @@ func (p *Pool) getHTTP2(x *Exchange) (*http2Conn, error) {
 			return nil, errNotHTTP2
 		}
 		for _, c := range p.shared {
-			if !c.avoided && c.client.Reserve() == nil {
+			if !c.avoided && !c.applicationClosed() && c.client.Reserve() == nil {
 				c.requests++
 				return c, nil
 			}
@@ -70,6 +72,10 @@ func (p *Pool) getHTTP2(x *Exchange) (*http2Conn, error) {
 		}
 	}
 }
+
+// applicationClosed asks the kernel, because the connection's reader may not have run since the application stopped.
+// A request sent meanwhile would count as reset, and could not go to another instance.
+func (c *http2Conn) applicationClosed() bool { return c.local != nil && peerClosed(c.local) }
 
 // awaitDial is called with p.mu held, and releases it while it waits.
 func (p *Pool) awaitDial(x *Exchange) error {
@@ -122,6 +128,7 @@ func (p *Pool) dialHTTP2() (*http2Conn, error) {
 		return nil, err
 	}
 	c := &http2Conn{socket: relay.Socket(conn), pool: p, peer: peerOf(conn), idleSince: time.Now()}
+	c.local, _ = conn.(syscall.Conn)
 	detectDeadPeer(conn)
 	greeted := &greetingConn{Conn: conn, result: make(chan error, 1)}
 	transport := &http.Transport{
