@@ -107,8 +107,8 @@ vault-test: build ## sign the mesh with a real Vault through outages and rotatio
 	$(GO) test -v -count=1 -parallel 12 -tags vault ./internal/test/vault
 loadbalancer-test: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
 	$(GO) test -v -count=1 -exec 'unshare --map-root-user --net' -tags loadbalancer ./internal/test/loadbalancer
-mesh-test: build $(RELEASE_0_3) $(RELEASE_0_4) ## send real traffic through built-in proxies; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
-	$(GO) test -v -count=1 -parallel 12 -exec 'unshare --map-root-user --net' -tags meshtraffic,$(TAGS) ./internal/test/meshtraffic
+mesh-test: build $(RELEASE_0_3) $(RELEASE_0_4) ## send real traffic through built-in proxies; takes RUN=REGEXP and SEED=N; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
+	$(GO) test -v -count=1 -parallel 12 -exec 'unshare --map-root-user --net' -tags meshtraffic,$(TAGS) -run '$(value RUN)' ./internal/test/meshtraffic -seed $(or $(SEED),0)
 kubernetes-test: build build-k8s ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/kubernetes
 	$(GO) test -v -count=1 -parallel 8 -timeout $(if $(KEEP),0,20m) -tags kubernetes -run '$(value RUN)' ./internal/test/kubernetes $(if $(KEEP),-keep)
 autojoin-test: build build-discover ## join agents through mocks of EC2 and the Kubernetes API; needs Linux and iproute2

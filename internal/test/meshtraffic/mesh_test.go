@@ -79,19 +79,24 @@ func (m *mesh) startProxy(binary, serviceID string) *proccluster.Process {
 // startAPI adds an instance of api, whose ID is also its metadata "version". It returns once the instance is healthy.
 func (m *mesh) startAPI(id string, backendPort int) sidecar {
 	m.t.Helper()
+	return m.startInstance("api", id, backendPort)
+}
+
+func (m *mesh) startInstance(service, id string, backendPort int) sidecar {
+	m.t.Helper()
 	port := testport.Reserve(m.t)
 	portCheck := fmt.Sprintf(`{ tcp = %q, interval = "1s" },`, loopback(port))
 	if m.withoutPortCheck {
 		portCheck = ""
 	}
 	m.register(`service {
-		name = "api", id = %[1]q, address = "127.0.0.1", port = %[2]d, meta { version = %[1]q }
+		name = %[5]q, id = %[1]q, address = "127.0.0.1", port = %[2]d, meta { version = %[1]q }
 		connect { sidecar_service { port = %[3]d, checks = [%[4]s { alias_service = %[1]q }] } }
-	}`, id, backendPort, port, portCheck)
+	}`, id, backendPort, port, portCheck, service)
 	s := sidecar{Process: m.startProxy(m.inbound, id), public: loopback(port)}
 	eventually(m.t, id+" is healthy", func() error {
 		var instances []struct{ Service struct{ Port int } }
-		err := m.Call("GET", "/v1/health/connect/api?passing", nil, &instances)
+		err := m.Call("GET", "/v1/health/connect/"+service+"?passing", nil, &instances)
 		for _, i := range instances {
 			if i.Service.Port == port {
 				return nil

@@ -25,7 +25,7 @@ func TestUnreachableInstanceIsEjected(t *testing.T) {
 		lost.serves(t, 10)
 		staying.serves(t, 10)
 
-		dropPacketsTo(t, proxy.public)
+		dropPackets(t, "--dport", proxy.public)
 		must(t, web.WaitLog("ejected an instance"))
 		must(t, h2load("http://"+web.upstream+"/", 50, "2xx", "--h1"))
 	})
@@ -49,16 +49,20 @@ func startImpatientLoad(t *testing.T, addr string) {
 	}
 }
 
-// dropPacketsTo drops packets on arrival, so that their sender gets no error.
-func dropPacketsTo(t *testing.T, addr string) {
+// dropPackets drops packets to (--dport) or from (--sport) an address until restore is called or the test ends.
+// It drops them on arrival, so that their sender gets no error.
+func dropPackets(t *testing.T, direction, addr string) (restore func()) {
 	t.Helper()
 	_, port, err := net.SplitHostPort(addr)
 	must(t, err)
-	rule := []string{"INPUT", "--wait", "-p", "tcp", "--dport", port, "-j", "DROP"}
+	rule := []string{"INPUT", "--wait", "-p", "tcp", direction, port, "-j", "DROP"}
 	_, err = command("iptables", append([]string{"-A"}, rule...)...).Run()
 	must(t, err)
-	t.Cleanup(func() {
-		_, err := command("iptables", append([]string{"-D"}, rule...)...).Run()
-		must(t, err)
+	restore = sync.OnceFunc(func() {
+		if _, err := command("iptables", append([]string{"-D"}, rule...)...).Run(); err != nil {
+			t.Error(err)
+		}
 	})
+	t.Cleanup(restore)
+	return restore
 }

@@ -19,6 +19,9 @@ const (
 )
 
 func TestMain(m *testing.M) {
+	if len(os.Args) == 4 && os.Args[1] == applicationCommand {
+		log.Fatal(runApplication(os.Args[2], os.Args[3]))
+	}
 	if err := proccluster.EnableLoopback(); err != nil {
 		log.Fatalf("%v: run make mesh-test", err)
 	}
