@@ -35,7 +35,7 @@ func (c *connection) serve(ctx context.Context) {
 // serveHTTP passes the connection, or the TLS connection on top of it, to the HTTP server, which calls Closed.
 func (c *connection) serveHTTP(conn net.Conn, h forward.Handler) {
 	c.http = true
-	c.proxy.http.Serve(conn, h)
+	c.listener.group.http.Serve(conn, h)
 }
 
 // Closed logs why the connection ended, and stops counting it.
@@ -44,7 +44,7 @@ func (c *connection) Closed(err error) {
 		c.warn("closed connection", "error", err)
 	}
 	c.listener.open.Add(-1)
-	c.proxy.connections.Done()
+	c.listener.group.connections.Done()
 }
 
 // End records an HTTP request.

@@ -8,36 +8,51 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"golang.org/x/time/rate"
 
+	"lictor/cmd/lictor/proxy/forward"
 	"lictor/internal/retry"
 )
 
+// A listenerGroup is the public listener or all upstream listeners. Each group drains separately.
+type listenerGroup struct {
+	http        *forward.Server
+	connections sync.WaitGroup // accept loops and connections
+}
+
 type listener struct {
 	net.Listener
+	group    *listenerGroup
 	addr     address
 	open     atomic.Int64  // connections
 	logLimit *rate.Limiter // keeps clients from flooding the log
 }
 
 // syncListeners opens and closes listeners to match a snapshot. Closing a listener leaves its connections open.
-func (p *proxy) syncListeners(ctx context.Context, s *snapshot) error {
+func (p *proxy) syncListeners(ctx context.Context, s *snapshot) []error {
 	wanted := map[address]string{}
 	for addr, r := range s.upstreams {
 		wanted[addr] = "upstream " + r.DestinationName
 	}
 	if s.public != (address{}) {
 		if name := wanted[s.public]; name != "" {
-			return fmt.Errorf("%s and the public listener both use %s", name, s.public.name)
+			return []error{fmt.Errorf("%s and the public listener both use %s", name, s.public.name)}
 		}
 		wanted[s.public] = "public listener"
 	}
+	group := func(addr address) *listenerGroup {
+		if addr == s.public {
+			return &p.public
+		}
+		return &p.upstream
+	}
 	for addr, l := range p.listeners {
-		if wanted[addr] == "" {
+		if wanted[addr] == "" || l.group != group(addr) {
 			l.Close()
 			delete(p.listeners, addr)
 			p.Log.Info("closed listener", "address", addr.name)
@@ -53,19 +68,21 @@ func (p *proxy) syncListeners(ctx context.Context, s *snapshot) error {
 			errs = append(errs, fmt.Errorf("%s: %w", name, err))
 			continue
 		}
-		l := &listener{Listener: socket, addr: addr, logLimit: rate.NewLimiter(10, 100)}
+		l := &listener{Listener: socket, group: group(addr), addr: addr, logLimit: rate.NewLimiter(10, 100)}
 		p.listeners[addr] = l
-		p.connections.Go(func() { p.accept(ctx, l) })
+		l.group.connections.Go(func() { p.accept(ctx, l) })
 		p.Log.Info("listening", "name", name, "address", addr.name)
 	}
-	return errors.Join(errs...)
+	return errs
 }
 
-func (p *proxy) closeListeners() {
-	for _, l := range p.listeners {
-		l.Close()
+func (p *proxy) closeListeners(g *listenerGroup) {
+	for addr, l := range p.listeners {
+		if l.group == g {
+			l.Close()
+			delete(p.listeners, addr)
+		}
 	}
-	clear(p.listeners)
 }
 
 func (a address) listen() (net.Listener, error) {
@@ -111,7 +128,7 @@ func (p *proxy) accept(ctx context.Context, l *listener) {
 			retry.Wait(ctx, nil, minRetryDelay)
 			continue
 		}
-		p.connections.Add(1)
+		l.group.connections.Add(1)
 		c := &connection{Conn: conn, proxy: p, listener: l, number: int(l.open.Add(1))}
 		go c.serve(ctx)
 	}

@@ -29,11 +29,10 @@ type Config struct {
 
 type proxy struct {
 	Config
-	current     atomic.Pointer[snapshot]
-	inbound     accessList
-	http        *forward.Server
-	observer    *observe.Observer
-	connections sync.WaitGroup // accept loops and connections
+	current          atomic.Pointer[snapshot]
+	inbound          accessList
+	observer         *observe.Observer
+	public, upstream listenerGroup
 
 	// Only the goroutine of Run uses these.
 	watches   *watchSet
@@ -51,36 +50,42 @@ func Run(ctx context.Context, config Config) error {
 	defer observer.Close()
 	serving, abort := context.WithCancel(context.WithoutCancel(ctx))
 	p := &proxy{Config: config, watches: newWatchSet(serving, config.Client, config.Log), listeners: map[address]*listener{}}
-	p.observer, p.http = observer, forward.NewServer(serving, config.Log)
-	var registration sync.WaitGroup
+	p.observer = observer
+	p.public.http, p.upstream.http = forward.NewServer(serving, config.Log), forward.NewServer(serving, config.Log)
+	ctx, stop := context.WithCancel(ctx)
+	var background sync.WaitGroup
 	defer func() {
-		p.closeListeners()
+		stop()
 		abort()
-		p.http.Close()
-		p.connections.Wait()
+		for _, g := range []*listenerGroup{&p.public, &p.upstream} {
+			p.closeListeners(g)
+			g.http.Close()
+		}
+		p.public.connections.Wait()
+		p.upstream.connections.Wait()
 		orZero(p.current.Load()).retained.retireUnused(retained{})
 		p.watches.running.Wait()
-		registration.Wait()
+		background.Wait()
 	}()
-	for started := false; ; {
+	register := sync.OnceFunc(func() { background.Go(func() { p.stayRegistered(ctx) }) })
+	var start startup
+	for s := p.refresh(); ; {
 		var rebind <-chan time.Time
-		if s := p.refresh(); s != nil {
-			switch err := p.syncListeners(serving, s); {
-			case err != nil && !started:
+		if s != nil {
+			delay, err := p.listen(serving, s, &start)
+			if err != nil {
 				return err
-			case err != nil:
-				p.Log.Error("failed to open listener, retrying", "error", err)
-				rebind = time.After(maxRetryDelay)
-			case !started:
-				started = true
-				p.Log.Info("proxy is ready", "identity", s.credentials.id)
-				if p.Register {
-					registration.Go(func() { p.stayRegistered(ctx) })
-				}
+			}
+			if delay > 0 {
+				rebind = time.After(delay)
+			}
+			if p.Register {
+				register()
 			}
 		}
 		select {
 		case <-p.watches.changed:
+			s = p.refresh()
 		case <-rebind:
 		case <-ctx.Done():
 			p.drain()
@@ -113,25 +118,4 @@ func (p *proxy) refresh() *snapshot {
 	}
 	p.warned = warned
 	return s
-}
-
-// drain stops accepting and waits for open connections. Intention changes still apply to them.
-func (p *proxy) drain() {
-	p.closeListeners()
-	p.observer.StopMetrics()
-	p.Log.Info("draining connections", "timeout", p.DrainTimeout)
-	ctx, drained := context.WithTimeout(context.Background(), p.DrainTimeout)
-	go p.http.Drain(ctx, p.DrainTimeout)
-	go func() {
-		p.connections.Wait()
-		drained()
-	}()
-	for {
-		select {
-		case <-p.watches.changed:
-			p.refresh()
-		case <-ctx.Done():
-			return
-		}
-	}
 }
