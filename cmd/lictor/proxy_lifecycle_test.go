@@ -3,8 +3,13 @@ package main
 import (
 	"fmt"
 	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
+	"lictor/cmd/lictor/client"
 	"lictor/internal/test/testport"
 )
 
@@ -40,4 +45,67 @@ func TestUpstreamsWorkWhileInboundConnectionsDrain(t *testing.T) {
 	<-old.done
 	next.logs("proxy is ready")
 	m.routesTo(cache, "spare1")
+}
+
+const meshACLs = `acl { enabled = true default_policy = "deny" tokens { initial_management = "root" agent = "root" } }`
+
+type meshToken struct{ AccessorID, SecretID string }
+
+func (m *testMesh) serviceToken(service string) (token meshToken) {
+	body := strings.NewReader(`{"ServiceIdentities":[{"ServiceName":"` + service + `"}]}`)
+	m.must(m.api.Call(m.t.Context(), client.Request{Method: http.MethodPut, Path: "/v1/acl/token", Body: body}, &token))
+	return token
+}
+
+func TestProxyFollowsItsTokenFile(t *testing.T) {
+	t.Parallel()
+	m := newTestMesh(t, meshACLs)
+	dir, token := t.TempDir(), m.serviceToken("db")
+	file := filepath.Join(dir, "token")
+	write := func(path, text string) { m.must(os.WriteFile(path, []byte(text), 0o600)) }
+	write(file, token.SecretID)
+	db := m.proxy("-service=db", "-listen", testport.Addr(t), fmt.Sprint("-service-addr=:", m.echo("db")), "-register", "-token-file", file)
+	_, addr := m.upstream("db", "-token=root")
+	expectIntentionsApply := func() {
+		m.entry("service-intentions", "db", `"Sources":[{"Name":"web","Action":"allow"}]`)
+		conn := m.connect(addr, "db")
+		m.entry("service-intentions", "db", `"Sources":[{"Name":"web","Action":"deny"}]`)
+		m.expectClosed(conn)
+	}
+	expectIntentionsApply()
+
+	for _, bad := range [][2]string{{"", "the file is empty"}, {token.SecretID[:9], "ACL not found"}, {m.serviceToken("web").SecretID, "Permission denied"}} {
+		write(file, bad[0])
+		db.logs(bad[1])
+	}
+	m.must(os.Remove(file))
+	db.logs("open " + file)
+	expectIntentionsApply()
+
+	for _, replace := range []func(secret string){
+		func(secret string) { write(file, secret+"\n") },
+		func(secret string) {
+			write(file+".new", secret)
+			m.must(os.Rename(file+".new", file))
+		},
+		func(secret string) {
+			write(file+".target", secret)
+			m.must(os.Symlink(file+".target", file+".new"))
+			m.must(os.Rename(file+".new", file))
+		},
+	} {
+		old := token
+		token = m.serviceToken("db")
+		replace(token.SecretID)
+		m.call(http.MethodDelete, "acl/token/"+old.AccessorID, "")
+		expectIntentionsApply()
+	}
+
+	// The agent can still update the proxy's check in the catalog.
+	eventually(t, "the catalog has the check's new status", func() bool {
+		m.put("agent/check/warn/db-proxy-ttl", "")
+		var checks []struct{ Status string }
+		m.must(m.api.Get(t.Context(), "/v1/health/checks/db-proxy", nil, &checks))
+		return len(checks) == 1 && checks[0].Status == "warning"
+	})
 }

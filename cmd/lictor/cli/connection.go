@@ -96,11 +96,7 @@ func (c *Console) warnRateLimited(status *client.Status) {
 // Token returns the ACL token. Flags override the environment; within each, a non-empty token file overrides a literal
 // token.
 func (cn *Connection) Token() (string, error) {
-	env := cn.Console.Getenv
-	file, token := cn.tokenFile, cmp.Or(cn.token, env("CONSUL_HTTP_TOKEN"))
-	if file == "" && cn.token == "" {
-		file = env("CONSUL_HTTP_TOKEN_FILE")
-	}
+	file, token := cn.TokenFile(), cmp.Or(cn.token, cn.Console.Getenv("CONSUL_HTTP_TOKEN"))
 	if file == "" {
 		return token, nil
 	}
@@ -109,6 +105,14 @@ func (cn *Connection) Token() (string, error) {
 		return "", Failf("Error connecting to Consul agent: Error loading token file %s : %w", file, err)
 	}
 	return cmp.Or(strings.TrimSpace(string(content)), token), nil
+}
+
+// TokenFile returns the path of the file that Token reads, or "".
+func (cn *Connection) TokenFile() string {
+	if cn.tokenFile == "" && cn.token == "" {
+		return cn.Console.Getenv("CONSUL_HTTP_TOKEN_FILE")
+	}
+	return cn.tokenFile
 }
 
 // hint returns advice for an unreachable agent, or "" if -http-addr was given.

@@ -16,6 +16,7 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"lictor/internal/ratelimit"
@@ -53,6 +54,7 @@ type Client struct {
 	config Config
 	base   url.URL
 	http   *http.Client
+	token  atomic.Pointer[string]
 
 	retryNotices *ratelimit.Throttle
 }
@@ -60,6 +62,7 @@ type Client struct {
 // New returns a Client. It loads the configured certificates but does not connect.
 func New(config Config) (*Client, error) {
 	c := &Client{config: config, http: &http.Client{}, retryNotices: ratelimit.NewThrottle(retryNoticeInterval)}
+	c.SetToken(config.Token)
 	dialer := &net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
 	transport := &http.Transport{DialContext: dialer.DialContext, Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
 	c.http.Transport = cmp.Or[http.RoundTripper](config.Transport, transport)
@@ -94,6 +97,12 @@ func New(config Config) (*Client, error) {
 	return c, err
 }
 
+// Token returns the ACL token of requests that have none of their own.
+func (c *Client) Token() string { return *c.token.Load() }
+
+// SetToken replaces the ACL token for later requests.
+func (c *Client) SetToken(token string) { c.token.Store(&token) }
+
 // Close closes the idle connections. Only a command that creates many clients needs to call it.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
@@ -114,7 +123,7 @@ func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if token := cmp.Or(r.Token, c.config.Token); token != "" {
+	if token := cmp.Or(r.Token, c.Token()); token != "" {
 		req.Header.Set("X-Consul-Token", token)
 	}
 	if r.LastEventID != "" {

@@ -19,6 +19,7 @@ import (
 // Config configures a proxy. Set either ProxyID or Static.
 type Config struct {
 	Client       *client.Client
+	TokenFile    string // the source of Client's token, which is read again while the proxy runs; may be empty
 	Log          *slog.Logger
 	ProxyID      string        // the registration to watch on the local agent
 	Static       *Service      // a fixed configuration
@@ -67,6 +68,7 @@ func Run(ctx context.Context, config Config) error {
 		p.watches.running.Wait()
 		background.Wait()
 	}()
+	background.Go(func() { p.watchTokenFile(serving) })
 	register := sync.OnceFunc(func() { background.Go(func() { p.stayRegistered(ctx) }) })
 	var start startup
 	for s := p.refresh(); ; {

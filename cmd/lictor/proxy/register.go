@@ -33,14 +33,17 @@ func (p *proxy) stayRegistered(ctx context.Context) {
 		"Proxy": map[string]any{"DestinationServiceName": name},
 		"Check": map[string]any{"CheckID": checkID, "Name": "proxy heartbeat", "TTL": checkTTL.String(), "Status": "passing"},
 	}
-	for registered := false; ctx.Err() == nil; retry.Wait(ctx, nil, checkTTL/3) {
-		if registered && put("/v1/agent/check/pass/"+checkID, nil) == nil {
-			continue
+	for registered := false; ctx.Err() == nil; {
+		token := p.watches.token.Load()
+		if !registered || put("/v1/agent/check/pass/"+checkID, nil) != nil {
+			err := put("/v1/agent/service/register", definition)
+			if registered = err == nil; !registered {
+				p.Log.Warn("failed to register the proxy, retrying", "id", s.ID, "error", err)
+			}
 		}
-		err := put("/v1/agent/service/register", definition)
-		if registered = err == nil; !registered {
-			p.Log.Warn("failed to register the proxy, retrying", "id", s.ID, "error", err)
-		}
+		retry.Wait(ctx, token.Done(), checkTTL/3)
+		// The agent updates the catalog with the token of the registration.
+		registered = registered && token.Err() == nil
 	}
 	if err := put("/v1/agent/service/deregister/"+s.ID, nil); err != nil {
 		p.Log.Warn("failed to deregister the proxy", "id", s.ID, "error", err)

@@ -52,6 +52,18 @@ type watchSet struct {
 	running sync.WaitGroup
 
 	reconnected atomic.Pointer[chan struct{}] // closed and replaced when a probe succeeds after a disconnection
+	token       atomic.Pointer[tokenContext]
+}
+
+// A tokenContext ends when the client's ACL token is replaced.
+type tokenContext struct {
+	context.Context
+	cancel context.CancelFunc
+}
+
+func newTokenContext() *tokenContext {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &tokenContext{ctx, cancel}
 }
 
 type watch struct {
@@ -68,8 +80,12 @@ type watchResult struct {
 func newWatchSet(ctx context.Context, cl *client.Client, log *slog.Logger) *watchSet {
 	s := &watchSet{ctx: ctx, client: cl, log: log, changed: make(chan struct{}, 1), watches: map[string]*watch{}}
 	s.reconnected.Store(new(make(chan struct{})))
+	s.token.Store(newTokenContext())
 	return s
 }
+
+// restart makes all watches read again with the client's new token. Any goroutine may call it.
+func (s *watchSet) restart() { s.token.Swap(newTokenContext()).cancel() }
 
 // stopUnused stops the watches that were not read since the previous call.
 func (s *watchSet) stopUnused() {
@@ -100,7 +116,16 @@ func (q query[T]) latest(s *watchSet) (*T, error) {
 		w = &watch{stop: stop}
 		w.result.Store(&watchResult{err: errLoading})
 		s.watches[key] = w
-		s.running.Go(func() { q.run(ctx, s, w) })
+		s.running.Go(func() {
+			// Each token starts without an index, because its permissions may yield another result at the same index.
+			for ctx.Err() == nil {
+				ctx, cancel := context.WithCancel(ctx)
+				release := context.AfterFunc(s.token.Load().Context, cancel)
+				q.run(ctx, s, w)
+				release()
+				cancel()
+			}
+		})
 	}
 	w.used = true
 	result := w.result.Load()

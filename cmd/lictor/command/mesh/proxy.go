@@ -97,6 +97,7 @@ func (o *builtinProxy) run(ctx context.Context, cn *cli.Connection) error {
 	if o.config.Client, err = local.Client(); err != nil {
 		return err
 	}
+	o.config.TokenFile = cn.TokenFile()
 	if o.service != "" {
 		o.config.Static, err = o.staticService(cn.Datacenter)
 	} else if o.config.ProxyID == "" {
