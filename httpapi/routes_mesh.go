@@ -132,6 +132,7 @@ func connectRoutes(s *Server) []route {
 			Path:       "{service}",
 			Summary:    "Get a service's certificate and private key. The agent caches and renews them.",
 			Permission: "`service:write`.",
+			Params:     []spec.Param{spec.Flag("stale", "Return a cached certificate even if there is no leader.")},
 			Features:   spec.Datacenter | spec.Blocking,
 			Response:   ca.Leaf{},
 		})),

@@ -20,6 +20,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
+	"lictor/internal/state"
 	"lictor/internal/view"
 )
 
@@ -59,7 +60,11 @@ func New(c Config) *Cache {
 // Leaf returns a service's certificate if the token may register the service. The result is shared and must not be modified. If
 // opts.MinIndex is the certificate's index, Leaf blocks until the certificate is replaced or opts.Wait has passed.
 func (k *Cache) Leaf(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error) {
-	termsOpts := &view.Options{Header: opts.Header, Cached: true}
+	var mode state.ReadOptions
+	if opts.Consistency == state.Stale { // lets a server without a leader return a cached certificate
+		mode = opts.ReadOptions
+	}
+	termsOpts := &view.Options{Header: opts.Header, ReadOptions: mode, Cached: true}
 	deadline := time.Now().Add(min(cmp.Or(max(opts.Wait, 0), k.Views.DefaultWait), k.Views.MaxWait))
 	for {
 		terms, err := view.Read(ctx, k.Views, ca.TermsQuery, termsOpts, ca.ForService{Service: service})
@@ -74,7 +79,7 @@ func (k *Cache) Leaf(ctx context.Context, opts *view.Options, service string) (*
 		if opts.MinIndex == 0 || l.ModifyIndex != opts.MinIndex || remaining <= 0 {
 			return l, nil
 		}
-		termsOpts = &view.Options{Header: opts.Header, MinIndex: terms.Index(), Wait: min(remaining, max(left, minWait))}
+		termsOpts = &view.Options{Header: opts.Header, ReadOptions: mode, MinIndex: terms.Index(), Wait: min(remaining, max(left, minWait))}
 	}
 }
 

@@ -1381,6 +1381,13 @@ paths:
           name: service
           required: true
           schema: {type: string}
+        - allowEmptyValue: true
+          description: Return a cached certificate even if there is no leader.
+          in: query
+          name: stale
+          schema:
+            enum: ["", "true"]
+            type: string
         - {$ref: '#/components/parameters/index'}
         - {$ref: '#/components/parameters/wait'}
         - {$ref: '#/components/parameters/dc'}
