@@ -82,7 +82,8 @@ func monitoredMetrics(t *testing.T) map[string]bool {
 		}
 	}
 	delete(names, "up") // Prometheus generates it.
-	// These come from another program.
+	// These come from other programs.
+	delete(names, "consul_mesh_proxy_outdated")
 	maps.DeleteFunc(names, func(name string, _ bool) bool { return strings.HasPrefix(name, "lictor_k8s_sync_") })
 	return names
 }

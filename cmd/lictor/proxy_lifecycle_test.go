@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -52,7 +53,7 @@ const meshACLs = `acl { enabled = true default_policy = "deny" tokens { initial_
 type meshToken struct{ AccessorID, SecretID string }
 
 func (m *testMesh) serviceToken(service string) (token meshToken) {
-	body := strings.NewReader(`{"ServiceIdentities":[{"ServiceName":"` + service + `"}]}`)
+	body := strings.NewReader(fmt.Sprintf(`{"ServiceIdentities":[{"ServiceName":"%s"},{"ServiceName":"%[1]s-proxy"}]}`, service))
 	m.must(m.api.Call(m.t.Context(), client.Request{Method: http.MethodPut, Path: "/v1/acl/token", Body: body}, &token))
 	return token
 }
@@ -108,4 +109,57 @@ func TestProxyFollowsItsTokenFile(t *testing.T) {
 		m.must(m.api.Get(t.Context(), "/v1/health/checks/db-proxy", nil, &checks))
 		return len(checks) == 1 && checks[0].Status == "warning"
 	})
+}
+
+func TestProxiesStartWithoutALeader(t *testing.T) {
+	t.Parallel()
+	server := newTestMesh(t, meshACLs)
+	join := fmt.Sprintf(`%s retry_join = [%q] `, meshACLs, server.lan)
+	server.put("operator/autopilot/configuration", `{"ServerStabilizationTime":"1ms","LastContactThreshold":"10s","MaxTrailingLogs":250}`)
+	agent := &testMesh{realAgent: newRealAgent(t, join+`node_name = "client"`)}
+	var err error
+	agent.api, err = client.New(client.Config{Address: agent.HTTPAddrs()[0].String(), Token: "root"})
+	server.must(err)
+	eventually(t, "the client has joined", func() bool { return agent.api.Get(t.Context(), "/v1/agent/connect/ca/leaf/web", nil, nil) == nil })
+
+	var restarts []func()
+	for name, m := range map[string]*testMesh{"on-server": server, "on-client": agent} {
+		server.entry("service-intentions", name, `"Sources":[{"Name":"web","Action":"allow"}]`)
+		own, caller := "-token="+server.serviceToken(name).SecretID, "-token="+server.serviceToken("web").SecretID
+		sidecar, _ := m.sidecar(name, name, own)
+		web, addr := m.upstream(name, caller)
+		m.connect(addr, name)
+		restarts = append(restarts, func() {
+			sidecar.stop()
+			web.stop()
+			<-sidecar.done
+			metrics := testport.Addr(t)
+			m.proxy(own, "-sidecar-for", name, "-metrics-addr", metrics).logs("proxy is ready").logs("using stale data")
+			_, addr := m.upstream(name, caller)
+			m.connect(addr, name)
+			res, err := http.Get("http://" + metrics + "/metrics")
+			m.must(err)
+			defer res.Body.Close()
+			const series = `consul_mesh_proxy_outdated{data="rules"} `
+			if text, _ := io.ReadAll(res.Body); !strings.Contains(string(text), series) || strings.Contains(string(text), series+"0\n") {
+				t.Errorf("%s: the metrics do not show outdated rules:\n%s", name, text)
+			}
+		})
+	}
+
+	// One of two voters is no quorum.
+	second := newRealAgent(t, join+`node_name = "second" server = true`)
+	eventually(t, "both servers vote", func() bool {
+		var raft struct{ Servers []struct{ Voter bool } }
+		err := agent.api.Get(t.Context(), "/v1/operator/raft/configuration", nil, &raft)
+		return err == nil && len(raft.Servers) == 2 && raft.Servers[0].Voter && raft.Servers[1].Voter
+	})
+	server.must(second.Stop())
+	eventually(t, "there is no leader", func() bool {
+		var leader string
+		return server.api.Get(t.Context(), "/v1/status/leader", nil, &leader) == nil && leader == ""
+	})
+	for _, restart := range restarts {
+		restart()
+	}
 }

@@ -259,3 +259,9 @@ groups:
         annotations:
           summary: "{{ $labels.sync_node }} in {{ $labels.dc }} has instances that the Kubernetes sync does not update"
           description: If consul-k8s left them and no other cluster uses this node name, set -take-over=true.
+      - alert: LictorProxyRulesOutdated
+        expr: consul_mesh_proxy_outdated{data="rules"} > 120
+        labels: {severity: critical}
+        annotations:
+          summary: "The built-in proxy {{ $labels.instance }} may enforce outdated intentions or routes"
+          description: Search its log for "agent query failed". Check its ACL token, its agent and the leader.

@@ -531,3 +531,18 @@ tests:
             exp_annotations:
               summary: bad in dc1 has instances that the Kubernetes sync does not update
               description: If consul-k8s left them and no other cluster uses this node name, set -take-over=true.
+  - name: ProxyRulesOutdated
+    interval: 1m
+    input_series:
+      - {series: 'consul_mesh_proxy_outdated{data="rules", instance="revoked"}', values: 0+60x10}
+      - {series: 'consul_mesh_proxy_outdated{data="rules", instance="election"}', values: 0 20 0x8}
+      - {series: 'consul_mesh_proxy_outdated{data="instances", instance="election"}', values: 0+60x10}
+    alert_rule_test:
+      - {alertname: LictorProxyRulesOutdated, eval_time: 2m}
+      - alertname: LictorProxyRulesOutdated
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, data: rules, instance: revoked}
+            exp_annotations:
+              summary: The built-in proxy revoked may enforce outdated intentions or routes
+              description: Search its log for "agent query failed". Check its ACL token, its agent and the leader.

@@ -39,8 +39,10 @@ func probeDefault(ctx context.Context, cl *client.Client, target string) (string
 	if err != nil {
 		return "", err
 	}
+	params := url.Values{"default-policy": {""}}
+	allowStale(ctx, params)
 	response, err := cl.Do(ctx, client.Request{
-		Method: http.MethodPost, Path: "/v1/agent/connect/authorize", Query: url.Values{"default-policy": {""}}, Body: bytes.NewReader(body),
+		Method: http.MethodPost, Path: "/v1/agent/connect/authorize", Query: params, Body: bytes.NewReader(body),
 	})
 	if err != nil {
 		return "", err

@@ -52,6 +52,7 @@ func Run(ctx context.Context, config Config) error {
 	serving, abort := context.WithCancel(context.WithoutCancel(ctx))
 	p := &proxy{Config: config, watches: newWatchSet(serving, config.Client, config.Log), listeners: map[address]*listener{}}
 	p.observer = observer
+	observer.ReportOutdated(p.watches.outdated.longest)
 	p.public.http, p.upstream.http = forward.NewServer(serving, config.Log), forward.NewServer(serving, config.Log)
 	ctx, stop := context.WithCancel(ctx)
 	var background sync.WaitGroup

@@ -29,6 +29,7 @@ const (
 
 var (
 	errLoading  = errors.New("not loaded from the agent yet")
+	errOlder    = errors.New("a server without a leader returned older data than the proxy has seen")
 	errNotFound = errors.New("not found")
 )
 
@@ -44,12 +45,14 @@ type query[T any] struct {
 
 // A watchSet runs the queries that the last snapshot used. One goroutine owns it.
 type watchSet struct {
-	ctx     context.Context // stops all watches
-	client  *client.Client
-	log     *slog.Logger
-	changed chan struct{}
-	watches map[string]*watch
-	running sync.WaitGroup
+	ctx      context.Context // stops all watches
+	client   *client.Client
+	log      *slog.Logger
+	changed  chan struct{}
+	watches  map[string]*watch
+	stopped  map[string]uint64 // the last index of each stopped watch
+	running  sync.WaitGroup
+	outdated outdatedWatches
 
 	reconnected atomic.Pointer[chan struct{}] // closed and replaced when a probe succeeds after a disconnection
 	token       atomic.Pointer[tokenContext]
@@ -67,18 +70,21 @@ func newTokenContext() *tokenContext {
 }
 
 type watch struct {
-	stop   context.CancelFunc
-	used   bool
-	result atomic.Pointer[watchResult]
+	stop      context.CancelFunc
+	used      bool
+	instances bool          // it reads instances, possibly in another datacenter
+	index     atomic.Uint64 // of the last result
+	result    atomic.Pointer[watchResult]
 }
 
 type watchResult struct {
 	value any
 	err   error
+	stale bool // no leader has confirmed the value
 }
 
 func newWatchSet(ctx context.Context, cl *client.Client, log *slog.Logger) *watchSet {
-	s := &watchSet{ctx: ctx, client: cl, log: log, changed: make(chan struct{}, 1), watches: map[string]*watch{}}
+	s := &watchSet{ctx: ctx, client: cl, log: log, changed: make(chan struct{}, 1), watches: map[string]*watch{}, stopped: map[string]uint64{}}
 	s.reconnected.Store(new(make(chan struct{})))
 	s.token.Store(newTokenContext())
 	return s
@@ -92,6 +98,7 @@ func (s *watchSet) stopUnused() {
 	for key, w := range s.watches {
 		if !w.used {
 			w.stop()
+			s.stopped[key] = w.index.Load()
 			delete(s.watches, key)
 		}
 		w.used = false
@@ -113,10 +120,18 @@ func (q query[T]) latest(s *watchSet) (*T, error) {
 	w := s.watches[key]
 	if w == nil {
 		ctx, stop := context.WithCancel(s.ctx)
-		w = &watch{stop: stop}
+		w = &watch{stop: stop, instances: q.params.Has("dc")}
+		w.index.Store(s.stopped[key])
+		delete(s.stopped, key)
 		w.result.Store(&watchResult{err: errLoading})
 		s.watches[key] = w
+		s.outdated.set(w, true)
+		leaderless := s.hasStaleRules()
 		s.running.Go(func() {
+			defer s.outdated.set(w, false)
+			if leaderless { // a normal read would fail only after rpc_hold_timeout
+				q.loadStale(ctx, s, w)
+			}
 			// Each token starts without an index, because its permissions may yield another result at the same index.
 			for ctx.Err() == nil {
 				ctx, cancel := context.WithCancel(ctx)
@@ -150,7 +165,7 @@ func (q query[T]) run(ctx context.Context, s *watchSet, w *watch) {
 		if failure != "" {
 			wait = confirmWait
 		}
-		value, next, err := q.fetch(ctx, s.client, at, wait)
+		result, next, err := q.fetch(ctx, s.client, w, at, wait)
 		if ctx.Err() != nil {
 			return
 		}
@@ -159,7 +174,8 @@ func (q query[T]) run(ctx context.Context, s *watchSet, w *watch) {
 				failure = err.Error()
 				s.log.Warn("agent query failed, retrying", "path", q.path, "error", err)
 			}
-			if w.result.Load().err != nil {
+			s.outdated.set(w, true)
+			if w.result.Load().err != nil && (!client.IsServerError(err) || !q.loadStale(ctx, s, w)) {
 				s.publish(w, watchResult{err: err})
 			}
 			at, lastErr = cursor{}, err
@@ -170,7 +186,7 @@ func (q query[T]) run(ctx context.Context, s *watchSet, w *watch) {
 			retry.Wait(ctx, reconnected, delay)
 			continue
 		}
-		s.publish(w, watchResult{value: value})
+		s.publish(w, result)
 		if q.probe && disconnected(lastErr) {
 			close(*s.reconnected.Swap(new(make(chan struct{}))))
 		}
@@ -180,6 +196,7 @@ func (q query[T]) run(ctx context.Context, s *watchSet, w *watch) {
 			failure = ""
 			backoff.Reset()
 		}
+		s.outdated.set(w, failure != "" || result.stale)
 		at, lastErr = next, nil
 		if q.poll {
 			at = cursor{}
@@ -197,18 +214,23 @@ func disconnected(err error) bool {
 	return unreachable
 }
 
-func (q query[T]) fetch(ctx context.Context, cl *client.Client, at cursor, wait time.Duration) (*T, cursor, error) {
+func (q query[T]) fetch(ctx context.Context, cl *client.Client, w *watch, at cursor, wait time.Duration) (watchResult, cursor, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	params := url.Values{"wait": {wait.String()}}
 	maps.Copy(params, q.params)
+	stale := allowStale(ctx, params)
 	if at.hash != "" {
 		params.Set("hash", at.hash)
 	}
 	response, err := client.Read(ctx, cl, client.Request{Path: q.path, Query: params}, at.index)
+	// The agent's own endpoints may repeat the header of a cached response long after an election.
+	stale = stale || (response.NoLeader && !strings.HasPrefix(q.path, "/v1/agent/"))
 	value := new(T)
 	switch {
 	case err != nil:
+	case stale && response.Index < w.index.Load():
+		err = errOlder
 	case !response.Missing:
 		err = json.Unmarshal(response.Body, value)
 	case !q.optional:
@@ -218,7 +240,8 @@ func (q query[T]) fetch(ctx context.Context, cl *client.Client, at cursor, wait 
 		err = q.prepare(ctx, value)
 	}
 	if err != nil {
-		return nil, cursor{}, err
+		return watchResult{}, cursor{}, err
 	}
-	return value, cursor{max(response.NextIndex(at.index), 1), response.Hash}, nil
+	w.index.Store(response.Index)
+	return watchResult{value: value, stale: stale}, cursor{max(response.NextIndex(at.index), 1), response.Hash}, nil
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"time"
 
 	"lictor/internal/telemetry"
 )
@@ -46,6 +47,15 @@ func newMetrics(log *slog.Logger) (*metrics, error) {
 	m.requests.create = m.newRequestSeries
 	m.connections.create = m.newConnectionSeries
 	return m, nil
+}
+
+// ReportOutdated exports how long the proxy has been unable to update its data. Each scrape calls durations.
+func (o *Observer) ReportOutdated(durations func() (rules, instances time.Duration)) {
+	o.metrics.registry.Collect(func(emit telemetry.Emit) {
+		rules, instances := durations()
+		emit("mesh.proxy.outdated", rules.Seconds(), telemetry.Label{Name: "data", Value: "rules"})
+		emit("mesh.proxy.outdated", instances.Seconds(), telemetry.Label{Name: "data", Value: "instances"})
+	})
 }
 
 func (m *metrics) record(r *Request) {
