@@ -54,6 +54,7 @@ func Run(ctx context.Context, config Config) error {
 	p.observer = observer
 	observer.ReportOutdated(p.watches.outdated.longest)
 	p.public.http, p.upstream.http = forward.NewServer(serving, config.Log), forward.NewServer(serving, config.Log)
+	p.upstream.http.ShareLimits(p.public.http)
 	ctx, stop := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	defer func() {

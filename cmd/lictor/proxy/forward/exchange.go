@@ -141,7 +141,7 @@ func (x *Exchange) readRequest() error {
 		x.restoreHeader("Te", "trailers")
 	}
 	if r.ContentLength < 0 || r.ContentLength > smallBodyBytes || len(r.Trailer) > 0 || expectsContinue {
-		x.stream = newBodyStream(r, expectsContinue && r.ProtoMinor > 0, &x.server.keptBytes)
+		x.stream = newBodyStream(r, expectsContinue && r.ProtoMinor > 0, x.server.keptBytes)
 		return nil
 	}
 	x.smallBody = make([]byte, r.ContentLength)

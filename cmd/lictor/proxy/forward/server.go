@@ -60,14 +60,14 @@ type Server struct {
 	http      http.Server
 	queue     connQueue
 	draining  atomic.Bool
-	keptBytes atomic.Int64 // of the request bodies that can be resent
+	keptBytes *atomic.Int64 // of the request bodies that can be resent
 }
 
 type connKey struct{}
 
 // NewServer starts a server. The end of ctx aborts all requests and WebSockets.
 func NewServer(ctx context.Context, log *slog.Logger) *Server {
-	s := &Server{ctx: ctx, queue: connQueue{conns: make(chan net.Conn), closed: make(chan struct{})}}
+	s := &Server{ctx: ctx, keptBytes: new(atomic.Int64), queue: connQueue{conns: make(chan net.Conn), closed: make(chan struct{})}}
 	s.http = http.Server{
 		Handler:     http.HandlerFunc(s.serveHTTP),
 		BaseContext: func(net.Listener) context.Context { return ctx },
@@ -86,6 +86,9 @@ func NewServer(ctx context.Context, log *slog.Logger) *Server {
 	go s.http.Serve(&s.queue)
 	return s
 }
+
+// ShareLimits makes s count its buffered bytes towards the limits of other. Call it before Serve.
+func (s *Server) ShareLimits(other *Server) { s.keptBytes = other.keptBytes }
 
 // Serve takes over a connection and returns at once. The connection must support CloseWrite.
 func (s *Server) Serve(conn net.Conn, h Handler) {
