@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"time"
 
 	"lictor/cmd/lictor/proxy/forward"
@@ -45,14 +46,14 @@ func (c *connection) serveInbound(ctx context.Context, s *snapshot) error {
 	case err != nil:
 		return fmt.Errorf("TLS handshake: %w", err)
 	case isHTTP(config.Protocol):
-		c.serveHTTP(remote.Conn, newInboundHTTP(c, s, source, remote.ConnectionState().PeerCertificates))
+		c.serveHTTP(remote.Conn, newInboundHTTP(c, s, source, remote))
 		return nil
 	}
 	return c.relayInbound(ctx, s.settings, source.service, remote)
 }
 
 // relayInbound forwards a connection to the local service for as long as the intentions allow it.
-func (c *connection) relayInbound(ctx context.Context, s *Settings, source string, remote *relay.TLSConn) error {
+func (c *connection) relayInbound(ctx context.Context, s *Settings, source string, remote net.Conn) error {
 	authorized, revoke := context.WithCancelCause(ctx)
 	defer revoke(nil)
 	access := &access{source: source, destination: s.DestinationServiceName, revoke: revoke}
@@ -68,6 +69,9 @@ func (c *connection) relayInbound(ctx context.Context, s *Settings, source strin
 	cancel()
 	if err != nil {
 		return fmt.Errorf("connect to the local service: %w", err)
+	}
+	if guard, ok := remote.(*relay.Guard); ok {
+		local = guard.Watch(local)
 	}
 	closed := c.proxy.observer.RecordRelay(observed)
 	relay.Run(authorized, local, remote)

@@ -1,30 +1,36 @@
 package proxy
 
 import (
+	"cmp"
+	"context"
 	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"lictor/cmd/lictor/proxy/forward"
 	"lictor/cmd/lictor/proxy/httprule"
+	"lictor/cmd/lictor/proxy/relay"
 )
 
 // An inboundHTTP serves the requests of one authenticated connection from the mesh.
 type inboundHTTP struct {
 	*connection
+	remote              *relay.TLSConn
 	source, destination string
 	clientCert          string // the value of forward.ClientCertHeader
 	chain               []*x509.Certificate
 	verifiedBy          atomic.Pointer[roots]
 }
 
-func newInboundHTTP(c *connection, s *snapshot, source identity, chain []*x509.Certificate) *inboundHTTP {
+func newInboundHTTP(c *connection, s *snapshot, source identity, remote *relay.TLSConn) *inboundHTTP {
+	chain := remote.ConnectionState().PeerCertificates
 	h := &inboundHTTP{
-		connection: c, source: source.service, destination: s.settings.DestinationServiceName, chain: chain,
+		connection: c, remote: remote, source: source.service, destination: s.settings.DestinationServiceName, chain: chain,
 		clientCert: clientCertValue(s.credentials.certificate.Leaf, chain[0]),
 	}
 	h.verifiedBy.Store(s.credentials.roots)
@@ -64,18 +70,23 @@ func (h *inboundHTTP) Serve(x *forward.Exchange) error {
 	}
 	x.CloseConnection = !isHTTP(config.Protocol) || h.listener.addr != s.public || !h.stillTrusted(s.credentials.roots)
 
-	redirect, err := httprule.Normalize(&x.Request, s.policy.normalization)
-	if err != nil {
-		return forward.BadRequest(err)
-	}
-	if redirect {
-		x.Redirect()
-		return nil
+	if x.Method != http.MethodConnect { // it has no path
+		redirect, err := httprule.Normalize(&x.Request, s.policy.normalization)
+		if err != nil {
+			return forward.BadRequest(err)
+		}
+		if redirect {
+			x.Redirect()
+			return nil
+		}
 	}
 	if !s.policy.sanitizeClientCert {
 		x.Header[forward.ClientCertHeader] = []string{h.clientCert}
 	}
 	access := &access{source: h.source, destination: h.destination, request: &x.Request, revoke: func(err error) { x.Abort(forward.Denied(err)) }}
+	if x.LeavesHTTP() {
+		access.request = nil
+	}
 	if err := h.proxy.inbound.admit(access); err != nil {
 		return forward.Denied(err)
 	}
@@ -85,6 +96,19 @@ func (h *inboundHTTP) Serve(x *forward.Exchange) error {
 		RequestTimeout: milliseconds(orZero(config.LocalRequestTimeoutMs)),
 		IdleTimeout:    milliseconds(orZero(config.LocalIdleTimeoutMs)),
 	}, forward.Only(s.local))
+}
+
+// OtherProtocol implements forward.Handler. Another protocol passes if the source could open a TCP connection.
+func (h *inboundHTTP) OtherProtocol() forward.Relay {
+	s := h.proxy.current.Load()
+	if s.credentials.expired() || s.policy.authorize(h.source, h.destination, nil) != nil {
+		return nil
+	}
+	return func(ctx context.Context, received []byte) error {
+		guard := relay.NewGuard(relay.Unread(h.remote, received))
+		err := h.relayInbound(ctx, s.settings, h.source, guard)
+		return cmp.Or(err, guard.Err())
+	}
 }
 
 // stillTrusted reports whether the client's certificate would pass a new handshake. If not, the client has to reconnect

@@ -10,7 +10,10 @@ import (
 	"lictor/cmd/lictor/proxy/httprule"
 )
 
-var errUpstreamRemoved = errors.New("the upstream was removed")
+var (
+	errUpstreamRemoved = errors.New("the upstream was removed")
+	errRouted          = errors.New("a service-router applies, so the client must speak HTTP")
+)
 
 // A route says where the connections or requests of one upstream go.
 type route struct {
@@ -47,6 +50,8 @@ func isHTTP(protocol string) bool {
 }
 
 func (r *route) defaultRule() *rule { return r.rules[len(r.rules)-1] }
+
+func (r *route) hasRouter() bool { return len(r.rules) > 1 }
 
 // choose returns the first rule that matches a request, and one of its splits.
 func (r *route) choose(request *httprule.Request) (*rule, *split, error) {

@@ -17,22 +17,29 @@ const (
 	attemptsPerTarget     = 3
 )
 
-// serveUpstream relays a local connection, or passes it to the HTTP server. If the route is still loading, it waits for
-// a newer snapshot.
 func (c *connection) serveUpstream(ctx context.Context, s *snapshot) error {
+	return c.relayUpstream(ctx, s, nil)
+}
+
+// relayUpstream relays a local connection, or passes it to the HTTP server. If the route is still loading, it waits for
+// a newer snapshot. received is nil unless that server has returned the connection, because it speaks another protocol.
+func (c *connection) relayUpstream(ctx context.Context, s *snapshot, received []byte) error {
 	for deadline := time.Now().Add(defaultConnectTimeout); ; s = c.proxy.current.Load() {
 		r := s.upstreams[c.listener.addr]
 		if r == nil {
 			return errUpstreamRemoved
 		}
-		if isHTTP(r.protocol) {
+		if r.hasRouter() && received != nil {
+			return errRouted
+		}
+		if isHTTP(r.protocol) && received == nil {
 			c.serveHTTP(c.Conn, &outboundHTTP{c, s.settings.DestinationServiceName, r.DestinationName})
 			return nil
 		}
 		remote, err := r.dial(ctx, s.credentials, c.number)
 		if err == nil {
 			closed := c.proxy.observer.RecordRelay(observe.Connection{Source: s.settings.DestinationServiceName, Upstream: r.DestinationName})
-			relay.Run(ctx, c.Conn, remote)
+			relay.Run(ctx, relay.Unread(c.Conn, received), remote)
 			closed()
 			return nil
 		}

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net/http"
 
@@ -29,6 +30,9 @@ func (h *outboundHTTP) Serve(x *forward.Exchange) error {
 			return forward.Unavailable(errUpstreamRemoved)
 		}
 		h.describe(x, s, r)
+		if x.LeavesHTTP() && r.hasRouter() { // it has loaded since the request arrived
+			return forward.BadRequest(errRouted)
+		}
 		rule, split, err := r.choose(&x.Request)
 		if err == nil {
 			return h.forward(x, r, rule, split)
@@ -36,6 +40,16 @@ func (h *outboundHTTP) Serve(x *forward.Exchange) error {
 		if !errors.Is(err, errLoading) || !s.awaitReplacement(x.Context(), x.Record.Start.Add(defaultConnectTimeout)) {
 			return cmp.Or(x.Err(), forward.Unavailable(err))
 		}
+	}
+}
+
+// OtherProtocol implements forward.Handler. Another protocol passes unless a service-router applies.
+func (h *outboundHTTP) OtherProtocol() forward.Relay {
+	if r := h.proxy.current.Load().upstreams[h.listener.addr]; r == nil || r.hasRouter() {
+		return nil
+	}
+	return func(ctx context.Context, received []byte) error {
+		return h.relayUpstream(ctx, h.proxy.current.Load(), received)
 	}
 }
 

@@ -33,19 +33,20 @@ type Exchange struct {
 	CloseConnection bool
 
 	server  *Server
+	handler Handler
 	w       http.ResponseWriter
 	in      *http.Request
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	unwatch func() bool // stops watching the client
 
-	fromProxy bool // the client is a proxy that speaks ALPN
-	websocket bool
-	smallBody []byte
-	stream    *bodyStream // nil if the body is in smallBody
-	timers    timers
-	http2     bool     // for the next hop
-	limiter   *Limiter // nil unless a target has admitted the request
+	fromProxy  bool // the client is a proxy that speaks ALPN
+	tunnelKind tunnelKind
+	smallBody  []byte
+	stream     *bodyStream // nil if the body is in smallBody
+	timers     timers
+	http2      bool     // for the next hop
+	limiter    *Limiter // nil unless a target has admitted the request
 
 	responded     bool // the status has been sent
 	unread        bool // the HTTP/1.x response began before the end of the request
@@ -108,9 +109,12 @@ func (x *Exchange) Err() error {
 func (x *Exchange) readRequest() error {
 	r := x.in
 	path, query, err := splitTarget(r)
+	if x.tunnelKind = x.requestedTunnel(); x.tunnelKind == connect {
+		path, query, err = r.RequestURI, "", nil
+	}
 	switch {
-	case r.Method == http.MethodConnect:
-		return BadRequest(errors.New("the method CONNECT is not supported"))
+	case r.Method == http.MethodConnect && x.tunnelKind != connect:
+		return BadRequest(errors.New("the method CONNECT needs HTTP/1.x, and is refused where an L7 intention, a denial or a service-router applies"))
 	// net/http checks the method and host only for HTTP/1.x.
 	case !httpguts.ValidHeaderFieldName(r.Method):
 		return BadRequest(errors.New("invalid method"))
@@ -124,7 +128,6 @@ func (x *Exchange) readRequest() error {
 			return BadRequest(fmt.Errorf("invalid trailer name %q", name))
 		}
 	}
-	x.websocket = r.Proto == "HTTP/1.1" && r.Method == http.MethodGet && r.ContentLength == 0 && isWebSocketUpgrade(r.Header)
 	acceptsTrailers := httpguts.HeaderValuesContainsToken(r.Header["Te"], "trailers")
 	expectsContinue := r.ProtoMajor == 1 && httpguts.HeaderValuesContainsToken(r.Header["Expect"], "100-continue")
 	x.Request = httprule.Request{Method: r.Method, Host: cmp.Or(r.Host, "localhost"), Path: path, Query: query, Header: r.Header}
@@ -133,9 +136,13 @@ func (x *Exchange) readRequest() error {
 	delete(r.Header, "Expect")
 	removeClientCert(r.Header)
 	removeClientCert(x.Removed)
-	if x.websocket {
+	switch x.tunnelKind {
+	case webSocket:
 		x.restoreHeader("Connection", "Upgrade")
 		x.restoreHeader("Upgrade", "websocket")
+	case otherUpgrade:
+		x.restoreHeader("Connection", "Upgrade")
+		x.restoreHeader("Upgrade", strings.Join(x.Removed["Upgrade"], ", "))
 	}
 	if acceptsTrailers {
 		x.restoreHeader("Te", "trailers")

@@ -36,6 +36,7 @@ type testProxy struct {
 	records chan observe.Request
 	closed  chan error
 	limiter *Limiter
+	other   Relay
 	reports chan Verdict
 }
 
@@ -67,6 +68,7 @@ func (p *testProxy) Serve(x *Exchange) error {
 	return x.Forward(p.route, &inOrder{testProxy: p, exchange: x})
 }
 func (p *testProxy) End(x *Exchange, _ error) { offer(p.records, x.Record) }
+func (p *testProxy) OtherProtocol() Relay     { return p.other }
 func (p *testProxy) Closed(err error)         { offer(p.closed, err) }
 
 type inOrder struct {

@@ -53,7 +53,7 @@ func (x *Exchange) Forward(route Route, instances Instances) error {
 	if x.stream != nil {
 		x.stream.stopKeeping()
 	}
-	if res.StatusCode == http.StatusSwitchingProtocols {
+	if x.opensTunnel(res) {
 		return x.tunnel(res, route.ChangeResponse)
 	}
 	return x.copyResponse(res, route.ChangeResponse)
@@ -61,7 +61,7 @@ func (x *Exchange) Forward(route Route, instances Instances) error {
 
 func (x *Exchange) usesHTTP2(protocol string) bool {
 	switch {
-	case x.websocket:
+	case x.tunnelKind != noTunnel:
 		return false
 	case protocol == "http2" || protocol == "grpc":
 		return true

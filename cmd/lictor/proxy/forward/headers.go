@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/net/http/httpguts"
 )
 
 // ClientCertHeader tells an application who its caller is.
@@ -51,12 +49,6 @@ func removeClientCert(header http.Header) {
 	maps.DeleteFunc(header, func(name string, _ []string) bool {
 		return len(name) == len(ClientCertHeader) && strings.EqualFold(strings.Map(separatorToDash, name), ClientCertHeader)
 	})
-}
-
-// isWebSocketUpgrade accepts no other protocol: after an upgrade to one such as h2c, requests would bypass intentions.
-func isWebSocketUpgrade(header http.Header) bool {
-	upgrade := header["Upgrade"]
-	return len(upgrade) == 1 && strings.EqualFold(upgrade[0], "websocket") && httpguts.HeaderValuesContainsToken(header["Connection"], "upgrade")
 }
 
 // isGRPC is false for gRPC-Web, which works over HTTP/1.1.

@@ -238,6 +238,7 @@ func (c *http1Conn) readResponse(x *Exchange, r *bufio.Reader) (*http.Response, 
 		if _, err := r.Peek(1); err != nil { // ReadResponse would hide the cause
 			return nil, err
 		}
+		repaired := repairHead(r)
 		res, err := http.ReadResponse(r, x.in)
 		switch {
 		case err != nil:
@@ -246,6 +247,7 @@ func (c *http1Conn) readResponse(x *Exchange, r *bufio.Reader) (*http.Response, 
 			return nil, errors.New("invalid status " + res.Status)
 		case res.StatusCode >= http.StatusOK || res.StatusCode == http.StatusSwitchingProtocols:
 			c.readLimit = math.MaxInt64
+			res.Close = res.Close || repaired // the application may frame its responses differently
 			return res, nil
 		case res.StatusCode == http.StatusContinue && x.stream != nil:
 			x.stream.confirm()

@@ -1,18 +1,14 @@
 package forward
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"time"
-
-	"lictor/cmd/lictor/proxy/relay"
 )
 
 const (
@@ -117,39 +113,4 @@ func (x *Exchange) onAbort(f func()) (stop func()) {
 			<-done
 		}
 	}
-}
-
-// tunnel completes a WebSocket handshake and relays the connection. The route's timeouts end with the handshake.
-func (x *Exchange) tunnel(res *http.Response, change func(http.Header)) error {
-	service, ok := res.Body.(*http1Body)
-	if !ok || !x.websocket || !isWebSocketUpgrade(res.Header) {
-		return fmt.Errorf("%s switched to a protocol that was not requested", x.Record.Instance)
-	}
-	x.timers.stop()
-	client, buffered, err := http.NewResponseController(x.w).Hijack()
-	if err != nil {
-		return &failure{clientClosed, err}
-	}
-	defer client.Close()
-	defer x.onAbort(func() { client.SetWriteDeadline(time.Now().Add(abortWriteTimeout)) })()
-	if change != nil {
-		change(res.Header)
-	}
-	x.setMark(res.Header)
-	x.responded, x.Record.Status, x.Record.ResponseHeader = true, res.StatusCode, res.Header
-	buffered.WriteString("HTTP/1.1 101 Switching Protocols\r\n")
-	res.Header.Write(buffered)
-	buffered.WriteString("\r\n")
-	// Either side may have sent data right after its handshake.
-	if err := errors.Join(buffered.Flush(), passBuffered(client, service.reader), passBuffered(service.conn, buffered.Reader)); err != nil {
-		return cmp.Or(x.Err(), err)
-	}
-	service.unwatch() // the relay resets the connection, where this would close it
-	relay.Run(x.ctx, client, service.conn.Conn)
-	return x.Err()
-}
-
-func passBuffered(to net.Conn, from *bufio.Reader) error {
-	_, err := io.CopyN(to, from, int64(from.Buffered()))
-	return err
 }

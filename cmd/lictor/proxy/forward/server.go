@@ -6,9 +6,7 @@
 package forward
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -40,8 +38,6 @@ var http2Settings = &http.HTTP2Config{
 // http2Budget limits the unread data of all HTTP/2 streams of the process.
 var http2Budget = h2conn.NewBudget(32<<20, streamWindow)
 
-var errNotHTTP = errors.New(`the client sent no valid HTTP request: if the service does not speak HTTP, set its protocol to "tcp"`)
-
 // A Handler serves the requests of one connection.
 type Handler interface {
 	// Begin describes the connection in x.Record. It is called for every request, valid or not.
@@ -50,7 +46,9 @@ type Handler interface {
 	Serve(x *Exchange) error
 	// End is called once x.Record is complete.
 	End(x *Exchange, err error)
-	// Closed is called once, when the connection has closed. The error is nil unless the client did not speak HTTP.
+	// OtherProtocol returns nil if the client must speak HTTP. Otherwise it may also use CONNECT and upgrades other than WebSocket.
+	OtherProtocol() Relay
+	// Closed is called once, when the connection has closed. The error is nil if the client spoke HTTP.
 	Closed(err error)
 }
 
@@ -92,7 +90,9 @@ func (s *Server) ShareLimits(other *Server) { s.keptBytes = other.keptBytes }
 
 // Serve takes over a connection and returns at once. The connection must support CloseWrite.
 func (s *Server) Serve(conn net.Conn, h Handler) {
-	c := &clientConn{Conn: http2Budget.Accept(conn), handler: h, ctx: s.ctx, fromProxy: peerOf(conn) == markingPeer}
+	detecting := &detectingConn{Conn: conn, handler: h}
+	c := &clientConn{Conn: http2Budget.Accept(detecting), detecting: detecting, handler: h, ctx: s.ctx, fromProxy: peerOf(conn) == markingPeer}
+	detecting.decided = c.fromProxy // on a relayed connection, the application could mark its responses
 	select {
 	case s.queue.conns <- c:
 	case <-s.queue.closed:
@@ -122,7 +122,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	conn.spokeHTTP.Store(true)
 	conn.resetOnClose.Store(!r.ProtoAtLeast(1, 1))
 	x := newExchange(s, w, r)
-	x.fromProxy = conn.fromProxy
+	x.handler, x.fromProxy = conn.handler, conn.fromProxy
 	conn.handler.Begin(x)
 	err := x.readRequest()
 	if err == nil {
@@ -145,63 +145,6 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		relay.Socket(conn).Close() // after a panic, net/http would wait for the rest of the request
 	}
-}
-
-// A clientConn hides TLS from net/http, which then recognizes HTTP/2 by its preface. Older proxies and Envoy send no ALPN.
-type clientConn struct {
-	net.Conn
-	ctx                context.Context // the server's
-	handler            Handler
-	fromProxy          bool
-	lingerOnClose      atomic.Bool // the client may still be sending a body
-	spokeHTTP, refused atomic.Bool
-	resetOnClose       atomic.Bool // an HTTP/1.0 response is unfinished, and an orderly close would complete it
-	closing            sync.Once
-}
-
-// Write notices the error response that net/http sends by itself to a first request that it cannot parse.
-func (c *clientConn) Write(p []byte) (int, error) {
-	if !c.spokeHTTP.Load() && bytes.HasPrefix(p, []byte("HTTP/1.1 400 ")) {
-		c.refused.Store(true)
-	}
-	return c.Conn.Write(p)
-}
-
-// NetConn returns the wrapped connection.
-func (c *clientConn) NetConn() net.Conn { return c.Conn }
-
-// CloseWrite half-closes the connection.
-func (c *clientConn) CloseWrite() error {
-	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
-}
-
-// Close closes the connection and tells its handler. It does not wait for a client that is still sending.
-func (c *clientConn) Close() (err error) {
-	c.closing.Do(func() {
-		if !c.lingerOnClose.Load() {
-			err = c.closeNow()
-			return
-		}
-		go func() {
-			c.CloseWrite()
-			linger(c.ctx, relay.Socket(c))
-			c.closeNow()
-		}()
-	})
-	return err
-}
-
-func (c *clientConn) closeNow() error {
-	if c.resetOnClose.Load() {
-		relay.Reset(c)
-	}
-	err := c.Conn.Close()
-	var reason error
-	if c.refused.Load() {
-		reason = errNotHTTP
-	}
-	c.handler.Closed(reason)
-	return err
 }
 
 // A connQueue is the listener through which an http.Server receives connections.

@@ -1,4 +1,4 @@
-// Package relay copies bytes between two connections: those of a TCP service, or of a WebSocket.
+// Package relay copies bytes between two connections: those of a TCP service, or of a tunnel such as a WebSocket.
 package relay
 
 import (
@@ -54,11 +54,11 @@ func Run(ctx context.Context, a, b net.Conn) {
 // Socket returns the connection below TLS and other wrappers.
 func Socket(conn net.Conn) net.Conn {
 	for {
-		wrapper, ok := conn.(interface{ NetConn() net.Conn })
+		outer, ok := conn.(interface{ NetConn() net.Conn })
 		if !ok {
 			return conn
 		}
-		conn = wrapper.NetConn()
+		conn = outer.NetConn()
 	}
 }
 

@@ -1,0 +1,91 @@
+package forward
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"regexp"
+	"sync/atomic"
+)
+
+const maxDetectBytes = 4 << 10
+
+var (
+	requestLine = regexp.MustCompile("^[-!#$%&'*+.^_`|~0-9A-Za-z]+ +(/|.*(?i:HTTP/))")
+	methods     = []string{"GET ", "HEAD ", "POST ", "PUT ", "PATCH ", "DELETE ", "OPTIONS ", "CONNECT ", "TRACE ", "PRI "}
+)
+
+// startsHTTP tells HTTP from other protocols by a client's first bytes. It waits for more only while they could start a
+// request with a standard method, because the client of another protocol may be waiting for a response.
+func startsHTTP(received []byte) (isHTTP, decided bool) {
+	line, _, complete := bytes.Cut(bytes.TrimLeft(received, "\r\n"), []byte("\n"))
+	if requestLine.Match(line) {
+		return true, true
+	}
+	for _, method := range methods {
+		if n := min(len(line), len(method)); !complete && string(line[:n]) == method[:n] {
+			return true, false
+		}
+	}
+	return false, true
+}
+
+// A Relay forwards a connection that does not speak HTTP, starting with the bytes that were received. It returns when the connection has ended.
+type Relay func(ctx context.Context, received []byte) error
+
+// A detectingConn ends for net/http if its client speaks another protocol that the handler relays.
+type detectingConn struct {
+	net.Conn
+	handler  Handler
+	decided  bool
+	received []byte
+	relay    atomic.Pointer[Relay] // received no longer changes once this is set
+}
+
+// Read returns nothing until the protocol is known.
+func (c *detectingConn) Read(p []byte) (int, error) {
+	if !c.decided {
+		if err := c.detect(); err != nil {
+			return 0, err
+		}
+	}
+	if c.relay.Load() != nil {
+		return 0, io.EOF
+	}
+	if c.received == nil {
+		return c.Conn.Read(p)
+	}
+	n := copy(p, c.received)
+	if c.received = c.received[n:]; len(c.received) == 0 {
+		c.received = nil
+	}
+	return n, nil
+}
+
+func (c *detectingConn) detect() error {
+	buffer, isHTTP := make([]byte, maxDetectBytes), true
+	for !c.decided && len(c.received) < maxDetectBytes {
+		n, err := c.Conn.Read(buffer)
+		if n == 0 && err != nil {
+			return err
+		}
+		c.received = append(c.received, buffer[:n]...)
+		isHTTP, c.decided = startsHTTP(c.received)
+	}
+	c.decided = true
+	if !isHTTP {
+		if relay := c.handler.OtherProtocol(); relay != nil {
+			c.relay.Store(&relay)
+		}
+	}
+	return nil
+}
+
+// NetConn returns the wrapped connection.
+func (c *detectingConn) NetConn() net.Conn { return c.Conn }
+
+// CloseWrite half-closes the connection.
+func (c *detectingConn) CloseWrite() error {
+	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
+}
