@@ -98,7 +98,7 @@ func notesOf040() []area {
 			{"builtin-proxy-protocol", before, allOf(services("sidecar proxies", isSidecar), hasL7Services),
 				"[Built-in proxies](docs/mesh/proxy.md) now parse the traffic of `http`, `http2` and `grpc` services. **Set the protocol to `tcp` before you " +
 					"upgrade the proxies of a service that speaks something else, or uses `CONNECT` or upgrades other than WebSocket,** and those of its callers. " +
-					"Also check services that get their protocol from `proxy-defaults`."},
+					"From 0.5.0 on, that is needed only if its server speaks first or it has a router. Also check services that get their protocol from `proxy-defaults`."},
 			{"builtin-proxy-settings", before, services("sidecar proxies", isSidecar),
 				"Review the settings that built-in proxies ignored and now apply: routers, retries, timeouts, limits, load balancing, passive health checks (on " +
 					"by default), path normalization, `AccessLogs`, and `envoy_prometheus_bind_addr`, which opens a port. An intention with `Permissions` used to " +

@@ -14,6 +14,10 @@ func notesOf050() []area {
 			{"policy-syntax", after, policies("policies that would be refused", hasInvalidSyntax),
 				"Correct ACL rules with a missing value, comma or bracket before you write them again: they are now refused. Stored policies keep their meaning."},
 		}},
+		{"Service mesh", []note{
+			{"builtin-proxy-limits", before, allOf(services("sidecar proxies", isSidecar), hasL7Services),
+				"Review the `Limits` of upstreams with several targets, such as subsets. Built-in proxies now apply them to each target, as Envoy does."},
+		}},
 		{"Snapshots", []note{
 			{"snapshot-follow-symlink", after, nil,
 				"Add `-follow-symlink` where `snapshot save` must overwrite the backup behind a symbolic link."},
