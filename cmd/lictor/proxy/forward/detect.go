@@ -39,6 +39,7 @@ type detectingConn struct {
 	net.Conn
 	handler  Handler
 	decided  bool
+	invalid  bool // the first line is complete, and is no request line
 	received []byte
 	relay    atomic.Pointer[Relay] // received no longer changes once this is set
 }
@@ -50,7 +51,8 @@ func (c *detectingConn) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
-	if c.relay.Load() != nil {
+	// net/http would wait for as many bytes as start an HTTP/2 preface before it refuses a short line.
+	if c.relay.Load() != nil || (c.invalid && c.received == nil) {
 		return 0, io.EOF
 	}
 	if c.received == nil {
@@ -75,6 +77,7 @@ func (c *detectingConn) detect() error {
 	}
 	c.decided = true
 	if !isHTTP {
+		c.invalid = bytes.Contains(bytes.TrimLeft(c.received, "\r\n"), []byte("\n"))
 		if relay := c.handler.OtherProtocol(); relay != nil {
 			c.relay.Store(&relay)
 		}
