@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"errors"
+	"os"
 	"syscall"
 	"time"
 
@@ -36,7 +37,8 @@ func (p *Pool) unresponsive() bool {
 	if err == nil {
 		conn.Close()
 	}
-	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
+	timeout := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+	return timeout || errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
 }
 
 func (p *Pool) resetConnections() {

@@ -8,8 +8,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -279,14 +281,23 @@ func TestRejectedUploadGetsItsResponse(t *testing.T) {
 }
 
 func TestRequestsToADepartedInstance(t *testing.T) {
-	for _, c := range []struct{ departed, responds, ended bool }{{false, false, false}, {true, true, false}, {true, false, true}} {
+	for _, c := range []struct {
+		dialErr         error
+		departed, ended bool
+	}{
+		{context.DeadlineExceeded, false, false},
+		{syscall.ECONNREFUSED, true, false}, // a proxy that drains
+		{context.DeadlineExceeded, true, true},
+		{os.ErrDeadlineExceeded, true, true}, // the socket's deadline can pass before the context's
+		{syscall.EHOSTUNREACH, true, true},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			pool := NewPool("instance", time.Second, func(ctx context.Context, _ bool) (net.Conn, error) {
-				if c.responds {
-					return nil, net.ErrClosed // a proxy that drains refuses connections
+				err := &net.OpError{Op: "dial", Err: c.dialErr}
+				if err.Timeout() {
+					<-ctx.Done()
 				}
-				<-ctx.Done()
-				return nil, ctx.Err()
+				return nil, err
 			})
 			pool.Departed = new(atomic.Bool)
 			socket, _ := net.Pipe()
