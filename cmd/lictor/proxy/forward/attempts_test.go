@@ -114,6 +114,23 @@ func TestBodiesAreNotKeptOverTheTotalLimit(t *testing.T) {
 	expect(t, "attempts", receive(t, p.records).Attempts, 1)
 }
 
+// The receiving proxy reads a small body before it connects, so it confirms nothing.
+func TestSmallBodyIsNotHeldOverTheTotalLimit(t *testing.T) {
+	p := caller(t, Route{Protocol: "http"}, service(t, countBody))
+	p.keptBytes.Store(maxKeptBytes)
+	c := p.connect(t)
+	c.send("POST / HTTP/1.1\nHost: h\nContent-Length: 2\nExpect: 100-continue\n\na")
+	expect(t, "first response", strings.HasPrefix(c.head(), "HTTP/1.1 100 "), true)
+	stream := p.current.Load().stream
+	stream.mu.Lock()
+	for stream.received == 0 {
+		stream.changed.Wait()
+	}
+	stream.mu.Unlock()
+	c.send("b")
+	expect(t, "second response", strings.HasPrefix(c.head(), "HTTP/1.1 200 "), true)
+}
+
 func TestRetryWhileClientSendsNothing(t *testing.T) {
 	eachVersion(t, func(t *testing.T, client *http.Client, protocol string) {
 		var calls atomic.Int32

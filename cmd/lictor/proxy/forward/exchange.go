@@ -105,6 +105,8 @@ func (x *Exchange) Err() error {
 	return cause
 }
 
+func isSmall(length int64) bool { return length >= 0 && length <= smallBodyBytes }
+
 // readRequest fills x.Request with what the next hop will receive.
 func (x *Exchange) readRequest() error {
 	r := x.in
@@ -147,7 +149,7 @@ func (x *Exchange) readRequest() error {
 	if acceptsTrailers {
 		x.restoreHeader("Te", "trailers")
 	}
-	if r.ContentLength < 0 || r.ContentLength > smallBodyBytes || len(r.Trailer) > 0 || expectsContinue {
+	if !isSmall(r.ContentLength) || len(r.Trailer) > 0 || expectsContinue {
 		x.stream = newBodyStream(r, expectsContinue && r.ProtoMinor > 0, x.server.keptBytes)
 		return nil
 	}

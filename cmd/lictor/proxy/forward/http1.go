@@ -144,7 +144,8 @@ func (c *http1Conn) roundTrip(x *Exchange) (*http.Response, error) {
 		body.writeErr = flushAndRelease(w)
 	} else {
 		limitUnacknowledged(c.Conn, 0)
-		body.request, body.written = x.stream.newReader(c.peer == markingPeer), make(chan error, 1)
+		confirms := c.peer == markingPeer && !isSmall(x.stream.length) // the peer reads a small body before it connects
+		body.request, body.written = x.stream.newReader(confirms), make(chan error, 1)
 		go func() { body.written <- errors.Join(writeRequestBody(w, body.request), flushAndRelease(w)) }()
 	}
 	res, err := c.readResponse(x, body.reader)

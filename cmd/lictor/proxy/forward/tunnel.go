@@ -32,7 +32,7 @@ var httpUpgrade = regexp.MustCompile(`(?i)(^|,)\s*(h2|http|tls)`)
 func (x *Exchange) requestedTunnel() tunnelKind {
 	r := x.in
 	switch {
-	case r.ProtoMajor != 1 || r.ContentLength < 0 || r.ContentLength > smallBodyBytes:
+	case r.ProtoMajor != 1 || !isSmall(r.ContentLength):
 		return noTunnel
 	case r.ProtoMinor > 0 && r.Method == http.MethodGet && r.ContentLength == 0 && isWebSocketUpgrade(r.Header):
 		return webSocket
