@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
@@ -104,7 +105,8 @@ func (m *Mux) route(conn net.Conn) {
 	a, err := m.negotiate(conn)
 	m.untrack(conn)
 	if err != nil {
-		if errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errGossip) || errors.Is(err, errConsul) {
+		_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
+		if unverified || errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errGossip) || errors.Is(err, errConsul) {
 			m.warnRefused(conn.RemoteAddr(), err)
 		} else {
 			m.log.Debug("failed to read RPC connection preamble", "from", conn.RemoteAddr(), "error", err)
