@@ -87,7 +87,7 @@ func (k *keyRotator) encryptedFiles() ([]string, error) {
 		return nil, err
 	}
 	files = slices.DeleteFunc(files, func(path string) bool { return strings.HasSuffix(path, atomicfile.Temporary) })
-	return append(files, filepath.Join(k.dataDir, "acl-tokens.json"), autoconfig.Path(k.dataDir)), nil
+	return append(files, filepath.Join(k.dataDir, "acl-tokens.json"), autoconfig.Path(k.dataDir), autoconfig.CertPath(k.dataDir)), nil
 }
 
 // keyUsage scans the data directory for key usage.

@@ -6,7 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -56,8 +56,29 @@ func parseRoots(texts []string) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-// renewCert obtains and renews the certificate until ctx is done.
+// persistedCert returns the certificate from before a restart, if it is valid and matches the configuration.
+func (ac *Client) persistedCert(now time.Time) (*tlsconfig.AutoCert, error) {
+	_, cert, err := ac.readPersisted(now)
+	switch {
+	case err != nil:
+		return nil, err
+	case now.Before(cert.Pair.Leaf.NotBefore):
+		return nil, errors.New("persisted certificate is not valid yet")
+	case !ac.matches(cert.Pair.Leaf):
+		return nil, errors.New("the node name, datacenter or SANs have changed")
+	}
+	return cert, nil
+}
+
+// renewCert obtains and renews the certificate until ctx is done. The persisted certificate is used only until the first request
+// succeeds, because the cluster or its CA may have been replaced while the agent was down.
 func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.Router) {
+	if cert, err := ac.persistedCert(time.Now()); err == nil {
+		ac.install(cert)
+		ac.cfg.Log.Info("auto_encrypt: using the persisted certificate until a new one is issued", "not_after", cert.Pair.Leaf.NotAfter.Format(time.RFC3339))
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		ac.cfg.Log.Warn("auto_encrypt: ignoring the persisted certificate", "error", err)
+	}
 	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff, Jitter: true}
 	for ctx.Err() == nil {
 		changed := route.Servers.Changed()
@@ -89,32 +110,37 @@ func renewalDelay(leaf *x509.Certificate, now time.Time) time.Duration {
 	return max(at.Sub(now), minBackoff)
 }
 
-// requestCert requests a certificate from the preferred server.
+// requestCert requests a certificate and persists it.
 func (ac *Client) requestCert(ctx context.Context, pool *rpc.Pool, route *router.Router) (*tlsconfig.AutoCert, error) {
 	t, ok := route.Servers.Best()
 	if !ok {
 		return nil, router.ErrNoServers
 	}
-	csr, key, err := ac.certRequest(ac.cfg.Auto.Encrypt.DNSSAN, ac.cfg.Auto.Encrypt.IPSAN)
+	resp, err := ac.obtain(func(csr string) (*response, error) {
+		args, err := rpc.Append(nil, &ca.SignRequest{Node: ac.cfg.NodeName, CSR: csr})
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(ctx, ac.cfg.Timeout)
+		defer cancel()
+		reply, err := ac.callSign(ctx, pool, t, args)
+		if err != nil {
+			route.ShouldRetry(err, t, true)
+			return nil, err
+		}
+		var signed *ca.Signed
+		if err := rpc.Decode(reply, &signed); err != nil || signed == nil {
+			return nil, fmt.Errorf("decode certificate response: %w", err)
+		}
+		return &response{Cert: signed.Cert, Roots: signed.Roots}, nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	args, err := rpc.Append(nil, &ca.SignRequest{Node: ac.cfg.NodeName, CSR: string(csr)})
-	if err != nil {
-		return nil, err
+	if err := ac.persist(resp); err != nil {
+		ac.cfg.Log.Warn("auto_encrypt: failed to persist the certificate", "error", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, ac.cfg.Timeout)
-	defer cancel()
-	reply, err := ac.callSign(ctx, pool, t, args)
-	if err != nil {
-		route.ShouldRetry(err, t, true)
-		return nil, err
-	}
-	var signed *ca.Signed
-	if err := rpc.Decode(reply, &signed); err != nil || signed == nil {
-		return nil, fmt.Errorf("decode certificate response: %w", err)
-	}
-	return parseGrant(signed, key)
+	return resp.granted()
 }
 
 // callSign calls ca.SignMethod in the server's protocol.
@@ -125,16 +151,6 @@ func (ac *Client) callSign(ctx context.Context, pool *rpc.Pool, t rpc.Target, ar
 	}
 	client := outbound.Client{Conn: transport.BootstrapConn{Dial: ac.cfg.DialConsul, Target: t}, Server: outbound.Server{Datacenter: ac.cfg.Datacenter, Version: t.ConsulVersion}}
 	return client.Call(ctx, h, ca.SignMethod.Name, args)
-}
-
-// certRequest generates a private key and a CSR with additional SANs.
-func (ac *Client) certRequest(names, addresses []string) (csr, key []byte, err error) {
-	ips := []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
-	for _, text := range addresses {
-		ips = append(ips, net.ParseIP(text))
-	}
-	dc := ac.cfg.Datacenter
-	return ca.NewRequest(dc, ac.cfg.NodeName, append([]string{"localhost", "client." + dc + "." + tlsconfig.Domain(ac.cfg.Domain)}, names...), ips)
 }
 
 func parseGrant(signed *ca.Signed, key []byte) (*tlsconfig.AutoCert, error) {

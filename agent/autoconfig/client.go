@@ -65,7 +65,7 @@ func NewClient(c ClientConfig) *Client {
 
 // Load reads the persisted auto_config response or requests a new one. It installs the certificate and returns the settings as JSON.
 func (ac *Client) Load(ctx context.Context) (string, error) {
-	resp, err := ac.readPersisted()
+	resp, _, err := ac.readPersisted(time.Now())
 	var missing *atrest.MissingKey
 	if errors.As(err, &missing) {
 		return "", err
@@ -100,9 +100,9 @@ func (ac *Client) Run(ctx context.Context, route *router.Router, apply func(sett
 // With auto_config, a client agent exchanges an intro token for a certificate and its settings, including the gossip key. It
 // persists them so that it can restart while the servers are down.
 
-// response is the persisted result of an auto_config request.
+// response is the persisted result of an auto_config or auto_encrypt request.
 type response struct {
-	Settings json.RawMessage // agent configuration
+	Settings json.RawMessage `json:",omitempty"` // agent configuration; only with auto_config
 	Cert     string          // PEM, like Key and Roots
 	Key      string
 	Roots    []string
@@ -115,27 +115,32 @@ func (resp *response) granted() (*tlsconfig.AutoCert, error) {
 	return parseGrant(&ca.Signed{Cert: resp.Cert, Roots: resp.Roots}, []byte(resp.Key))
 }
 
-// readPersisted reads the stored response. It fails if the certificate has expired.
-func (ac *Client) readPersisted() (*response, error) {
+// path returns the file of the persisted response.
+func (ac *Client) path() string {
+	if ac.cfg.Auto.Config.Enabled {
+		return Path(ac.cfg.DataDir)
+	}
+	return CertPath(ac.cfg.DataDir)
+}
+
+// readPersisted reads the stored response. It fails if the certificate has expired, and with fs.ErrNotExist if there is none.
+func (ac *Client) readPersisted(now time.Time) (*response, *tlsconfig.AutoCert, error) {
 	if ac.cfg.DataDir == "" {
-		return nil, errors.New("no data directory")
+		return nil, nil, fmt.Errorf("no data directory: %w", fs.ErrNotExist)
 	}
-	text, err := ac.cfg.Keyring.ReadFile(Path(ac.cfg.DataDir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("no persisted configuration")
-	}
+	text, err := ac.cfg.Keyring.ReadFile(ac.path())
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	resp := new(response)
 	if err := json.Unmarshal(text, resp); err != nil {
-		return nil, fmt.Errorf("parse %s: %w", Path(ac.cfg.DataDir), err)
+		return nil, nil, fmt.Errorf("parse %s: %w", ac.path(), err)
 	}
-	g, err := resp.granted()
-	if err == nil && time.Now().After(g.Pair.Leaf.NotAfter) {
+	cert, err := resp.granted()
+	if err == nil && now.After(cert.Pair.Leaf.NotAfter) {
 		err = errors.New("persisted certificate has expired")
 	}
-	return resp, err
+	return resp, cert, err
 }
 
 // requestWithRetry repeats request until it succeeds or ctx is done.
@@ -161,21 +166,13 @@ func (ac *Client) request(ctx context.Context, pool *rpc.Pool) (*response, error
 	if err != nil {
 		return nil, err
 	}
-	c := &ac.cfg.Auto.Config
-	csr, key, err := ac.certRequest(c.DNSSANs, c.IPSANs)
-	if err != nil {
-		return nil, err
-	}
-	request := &ca.AutoConfigRequest{Node: ac.cfg.NodeName, Datacenter: ac.cfg.Datacenter, JWT: token, CSR: string(csr)}
-	args, err := rpc.Append(nil, request)
-	if err != nil {
-		return nil, err
-	}
 	var errs []error
-	for _, server := range c.Servers {
-		resp, err := ac.requestFrom(ctx, pool, serverAddress(server, ac.cfg.ServerPort), args)
+	for _, server := range ac.cfg.Auto.Config.Servers {
+		resp, err := ac.obtain(func(csr string) (*response, error) {
+			request := &ca.AutoConfigRequest{Node: ac.cfg.NodeName, Datacenter: ac.cfg.Datacenter, JWT: token, CSR: csr}
+			return ac.requestFrom(ctx, pool, serverAddress(server, ac.cfg.ServerPort), request)
+		})
 		if err == nil {
-			resp.Key = string(key)
 			return resp, ac.persist(resp)
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", server, err))
@@ -191,7 +188,11 @@ func serverAddress(text string, port int) string {
 	return net.JoinHostPort(strings.Trim(text, "[]"), strconv.Itoa(port))
 }
 
-func (ac *Client) requestFrom(ctx context.Context, pool *rpc.Pool, address string, args []byte) (*response, error) {
+func (ac *Client) requestFrom(ctx context.Context, pool *rpc.Pool, address string, request *ca.AutoConfigRequest) (*response, error) {
+	args, err := rpc.Append(nil, request)
+	if err != nil {
+		return nil, err
+	}
 	reply, err := pool.Call(ctx, rpc.Target{Address: address}, rpc.Header{}, ca.AutoConfigMethod.Name, args)
 	if err != nil {
 		return nil, err
@@ -226,9 +227,9 @@ func (ac *Client) persist(resp *response) error {
 	}
 	text, err := json.Marshal(resp)
 	if err != nil {
-		return fmt.Errorf("encode auto_config response: %w", err)
+		return fmt.Errorf("encode the response: %w", err)
 	}
-	path := Path(ac.cfg.DataDir)
+	path := ac.path()
 	ac.fileMu.Lock()
 	defer ac.fileMu.Unlock()
 	return atomicfile.Replace(path, ac.cfg.Keyring.Encrypt(path, text), 0o600)
@@ -238,7 +239,11 @@ func (ac *Client) persist(resp *response) error {
 func (ac *Client) renewConfig(ctx context.Context, pool *rpc.Pool, apply func(settings string)) {
 	loaded := *ac.cfg.Certs.AutoCert() // by another Client
 	ac.install(&loaded)
-	for wait := renewalDelay(loaded.Pair.Leaf, time.Now()); ac.awaitRenewal(ctx, wait); {
+	wait := renewalDelay(loaded.Pair.Leaf, time.Now())
+	if verify(&loaded) != nil { // 0.4.0 persisted certificates that violate name constraints
+		wait = minBackoff
+	}
+	for ac.awaitRenewal(ctx, wait) {
 		resp, err := ac.request(ctx, pool)
 		var next *tlsconfig.AutoCert
 		if err == nil {
@@ -260,10 +265,14 @@ func (ac *Client) unauthenticatedPool() *rpc.Pool {
 	return rpc.NewPool(rpc.PoolConfig{Log: ac.cfg.Log.With("module", "agent.rpc"), Sentinels: router.Sentinels, Dial: ac.cfg.Dial})
 }
 
-// Reencrypt rewrites the persisted response with the active encryption key.
+// Reencrypt rewrites the persisted responses with the active encryption key.
 func (ac *Client) Reencrypt() error {
 	ac.fileMu.Lock()
 	defer ac.fileMu.Unlock()
+	// An older release may have rotated the keys without this file. The agent can do without it.
+	if err := ac.cfg.Keyring.Reencrypt(CertPath(ac.cfg.DataDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		ac.cfg.Log.Warn("auto_encrypt: failed to re-encrypt the persisted certificate", "error", err)
+	}
 	err := ac.cfg.Keyring.Reencrypt(Path(ac.cfg.DataDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -19,3 +19,7 @@ func Path(dataDir string) string {
 	}
 	return usual
 }
+
+// CertPath returns the file that caches the auto_encrypt certificate. It differs from Path, so that an agent that changes to
+// auto_config does not take it for a response without settings.
+func CertPath(dataDir string) string { return filepath.Join(dataDir, "auto-encrypt.json") }

@@ -62,11 +62,11 @@ func AgentID(domain, datacenter, node string) *url.URL {
 
 const agentPath = "/agent/client/dc/"
 
-// placeholderDomain is the trust domain in the CSR of an agent that does not know the real one yet.
-const placeholderDomain = "dummy.trustdomain"
+// PlaceholderDomain is the trust domain in the CSR of an agent that does not know the real one yet.
+const PlaceholderDomain = "dummy.trustdomain"
 
 // isPlaceholder reports whether a trust domain is the placeholder of Lictor and Consul 1.7.3, or that of Consul 1.21.
-func isPlaceholder(domain string) bool { return domain == placeholderDomain || domain == "unknown" }
+func isPlaceholder(domain string) bool { return domain == PlaceholderDomain || domain == "unknown" }
 
 // IsAgent reports whether a certificate's only URI is a client agent's SPIFFE ID in this trust domain.
 func IsAgent(c *x509.Certificate, domain string) bool {
@@ -84,7 +84,12 @@ func IsAgent(c *x509.Certificate, domain string) bool {
 
 // NewRequest generates a client agent's private key and CSR, both in PEM.
 func NewRequest(datacenter, node string, names []string, addresses []net.IP) (csr, key []byte, err error) {
-	return newRequest(&x509.CertificateRequest{URIs: []*url.URL{AgentID(placeholderDomain, datacenter, node)}, DNSNames: names, IPAddresses: addresses})
+	return NewRequestIn(PlaceholderDomain, datacenter, node, names, addresses)
+}
+
+// NewRequestIn is NewRequest for an agent that knows the trust domain.
+func NewRequestIn(domain, datacenter, node string, names []string, addresses []net.IP) (csr, key []byte, err error) {
+	return newRequest(&x509.CertificateRequest{URIs: []*url.URL{AgentID(domain, datacenter, node)}, DNSNames: names, IPAddresses: addresses})
 }
 
 func newRequest(t *x509.CertificateRequest) (csr, key []byte, err error) {
