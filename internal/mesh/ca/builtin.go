@@ -13,8 +13,8 @@ import (
 // builtinCA is the provider whose keys are stored in Raft.
 type builtinCA struct{ config *providerConfig }
 
-func (b builtinCA) root(_ context.Context, clusterID string, _ bool) (*Initialize, error) {
-	return b.config.root(clusterID, time.Now())
+func (b builtinCA) root(_ context.Context, _ *caState, next *transition) (*Initialize, error) {
+	return b.config.root(next.clusterID, time.Now())
 }
 
 func (b builtinCA) request(_ context.Context, r *keyRequest) (string, string, error) {

@@ -16,8 +16,8 @@ const (
 
 // A provider holds the CA's private keys. It stores nothing in Raft: its caller does, once every step has succeeded.
 type provider interface {
-	// root returns the root that the configuration selects. Vault generates a missing one only if create is set.
-	root(ctx context.Context, clusterID string, create bool) (*Initialize, error)
+	// root returns the root that the configuration selects. Vault generates a missing one only for a new configuration.
+	root(ctx context.Context, current *caState, next *transition) (*Initialize, error)
 	// request returns the CSR for an intermediate, and its key unless the provider holds it. Both are in PEM.
 	request(ctx context.Context, r *keyRequest) (csr, key string, err error)
 	// install lets the provider sign with an intermediate that was issued for its CSR.

@@ -73,7 +73,7 @@ func (s *Service) rotate(ctx context.Context, current *caState, next *transition
 	if err := s.prepareVault(ctx, next); err != nil {
 		return err
 	}
-	selected, err := s.provider(next.config).root(ctx, next.clusterID, next.configures)
+	selected, err := s.provider(next.config).root(ctx, current, next)
 	if err != nil {
 		return err
 	}

@@ -60,14 +60,39 @@ func (v *vaultCA) key(role, clusterID, seed string) vault.Key {
 	return vault.Key{CommonName: name, URI: "spiffe://" + TrustDomain(clusterID), Type: spec.kind, Bits: spec.bits}
 }
 
-func (v *vaultCA) root(ctx context.Context, clusterID string, create bool) (*Initialize, error) {
+// selectRoot returns the root for a transition, with its chain. A new default issuer replaces the stored root only if it renews that
+// root, if the mount no longer has that root, or if the operator forces the rotation.
+func (v *vaultCA) selectRoot(ctx context.Context, c *vaultClient, current *caState, next *transition) (string, error) {
+	config := v.config.vault
+	if ref := config.RootPKIIssuer; ref != "" {
+		if !next.configures {
+			return current.root.RootCert, nil
+		}
+		bundle, err := c.RootIssuer(ctx, ref)
+		if err != nil {
+			return "", fmt.Errorf("read RootPKIIssuer: %w", err)
+		}
+		return bundle, nil
+	}
+	if old := current.config.vault; old != nil && current.root != nil && old.SameRootMount(*config) && !next.force {
+		id, err := c.FindRoot(ctx, current.root.RootCert)
+		if id != "" {
+			return current.root.RootCert, nil
+		}
+		if err != nil && !errors.Is(err, vault.ErrGone) {
+			return "", err
+		}
+	}
+	if next.configures {
+		return c.PrepareRoot(ctx, v.key("pri", next.clusterID, rand.Text()), v.config.RootTTL)
+	}
+	return c.Root(ctx)
+}
+
+func (v *vaultCA) root(ctx context.Context, current *caState, next *transition) (*Initialize, error) {
 	var bundle string
 	err := v.call(ctx, func(c *vaultClient) (err error) {
-		if create {
-			bundle, err = c.PrepareRoot(ctx, v.key("pri", clusterID, rand.Text()), v.config.RootTTL)
-		} else {
-			bundle, err = c.Root(ctx)
-		}
+		bundle, err = v.selectRoot(ctx, c, current, next)
 		return err
 	})
 	if err != nil {
@@ -80,7 +105,7 @@ func (v *vaultCA) root(ctx context.Context, clusterID string, create bool) (*Ini
 	if now := time.Now(); !cert.IsCA || now.After(cert.NotAfter) || now.Add(clockSkew).Before(cert.NotBefore) {
 		return nil, fmt.Errorf("the root in Vault must be a CA certificate that is valid now, but is valid from %s to %s", cert.NotBefore, cert.NotAfter)
 	}
-	selected, err := describeRoot(cert, "", clusterID)
+	selected, err := describeRoot(cert, "", next.clusterID)
 	if err != nil {
 		return nil, fmt.Errorf("the root in Vault: %w", err)
 	}
@@ -125,7 +150,8 @@ func (v *vaultCA) sign(ctx context.Context, issuer *Issuer, t *x509.Certificate,
 	text := encodePEM("CERTIFICATE REQUEST", csr.Raw)
 	err = v.call(ctx, func(c *vaultClient) (err error) {
 		if t.IsCA {
-			cert, err = c.SignIntermediate(ctx, text, vault.Key{CommonName: t.Subject.CommonName, URI: t.URIs[0].String()}, ttl.Truncate(time.Second), 0)
+			names := vault.Key{CommonName: t.Subject.CommonName, URI: t.URIs[0].String(), Root: issuer.root.RootCert}
+			cert, err = c.SignIntermediate(ctx, text, names, ttl.Truncate(time.Second), 0)
 		} else {
 			cert, err = c.signLeaf(ctx, issuer.Intermediate, text, ttl.Truncate(time.Second))
 		}
@@ -153,7 +179,7 @@ func (v *vaultCA) crossSign(ctx context.Context, issuer *Issuer, next *Root) ([]
 		return nil, err
 	}
 	err = v.call(ctx, func(c *vaultClient) (err error) {
-		text, err = c.CrossSign(ctx, text)
+		text, err = c.CrossSign(ctx, issuer.root.RootCert, text)
 		return err
 	})
 	if err != nil {
@@ -161,7 +187,7 @@ func (v *vaultCA) crossSign(ctx context.Context, issuer *Issuer, next *Root) ([]
 	}
 	cert, err := parseCert(text)
 	if err != nil || !cert.IsCA || !sameKey(cert, root) || cert.CheckSignatureFrom(issuer.Cert) != nil {
-		return nil, fmt.Errorf("Vault did not sign it with the active root, which must be the default issuer of %q", v.config.vault.RootPKIPath)
+		return nil, fmt.Errorf("Vault did not sign it with the active root in %q", v.config.vault.RootPKIPath)
 	}
 	return []string{encodePEM("CERTIFICATE", cert.Raw)}, nil
 }

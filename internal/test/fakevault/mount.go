@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"strings"
+	"time"
 )
 
 // A mount is a PKI secrets engine. The Vault's mutex guards it.
@@ -15,6 +16,7 @@ type mount struct {
 	issuers       map[string]issuer
 	roles         map[string]object
 	defaultIssuer string
+	maxRootTTL    time.Duration // 0 is unlimited
 }
 
 type key struct {
@@ -100,9 +102,11 @@ func (m *mount) handle(operation string, r request) response {
 	case operation == "root/generate/internal":
 		return m.generateRoot(r)
 	case operation == "root/sign-intermediate":
-		return m.signIntermediate(r)
+		return m.signIntermediate(m.defaultIssuer, r)
 	case operation == "root/sign-self-issued":
-		return m.signSelfIssued(r)
+		return m.signSelfIssued(m.defaultIssuer, r)
+	case len(parts) == 3 && parts[0] == "issuer":
+		return m.handleIssuer(parts[1], parts[2], r)
 	case operation == "intermediate/generate/internal" || operation == "intermediate/generate/existing":
 		return m.generateCSR(r)
 	case operation == "intermediate/set-signed":

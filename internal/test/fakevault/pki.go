@@ -2,6 +2,7 @@ package fakevault
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -108,7 +109,7 @@ func (m *mount) generateRoot(r request) response {
 	if err != nil {
 		return badRequest(err)
 	}
-	root := caTemplate(names, r.duration("ttl"))
+	root := caTemplate(names, min(r.duration("ttl"), cmp.Or(m.maxRootTTL, r.duration("ttl"))))
 	der, err := x509.CreateCertificate(rand.Reader, root, root, signer.Public(), signer)
 	if err != nil {
 		return badRequest(err)
@@ -171,7 +172,7 @@ func (m *mount) signLeaf(issuerID, roleName string, r request) response {
 	return m.sign(issuerID, leaf)
 }
 
-func (m *mount) signIntermediate(r request) response {
+func (m *mount) signIntermediate(issuerID string, r request) response {
 	csr, err := r.csr()
 	if err != nil {
 		return badRequest(err)
@@ -182,13 +183,13 @@ func (m *mount) signIntermediate(r request) response {
 	if length, ok := r.body["max_path_length"].(float64); ok {
 		cert.MaxPathLen, cert.MaxPathLenZero = int(length), length == 0
 	}
-	if i, ok := m.issuers[m.defaultIssuer]; ok && cert.NotAfter.After(i.cert.NotAfter) {
+	if i, ok := m.issuers[issuerID]; ok && cert.NotAfter.After(i.cert.NotAfter) {
 		cert.NotAfter = i.cert.NotAfter
 	}
-	return m.sign(m.defaultIssuer, cert)
+	return m.sign(issuerID, cert)
 }
 
-func (m *mount) signSelfIssued(r request) response {
+func (m *mount) signSelfIssued(issuerID string, r request) response {
 	cert, err := x509.ParseCertificate(r.der("certificate"))
 	if err != nil {
 		return badRequest(err)
@@ -197,7 +198,7 @@ func (m *mount) signSelfIssued(r request) response {
 		return failure(http.StatusBadRequest, "given certificate is not a self-issued CA certificate")
 	}
 	cert.SignatureAlgorithm = x509.UnknownSignatureAlgorithm
-	return m.sign(m.defaultIssuer, cert)
+	return m.sign(issuerID, cert)
 }
 
 func (m *mount) sign(issuerID string, cert *x509.Certificate) response {

@@ -148,7 +148,7 @@ func checkClient(t *testing.T, b backend) {
 
 	old := b.client(t, "old", "inter")
 	oldRoot := must(old.PrepareRoot(ctx, vault.Key{CommonName: "old", URI: "spiffe://example.consul", Type: "rsa", Bits: 2048}, year))(t)
-	verify(t, leaf+second+must(old.CrossSign(ctx, root))(t), oldRoot)
+	verify(t, leaf+second+must(old.CrossSign(ctx, oldRoot, root))(t), oldRoot)
 
 	b.seal(true)
 	_, err = c.SignLeaf(ctx, secondID, csr, time.Hour)

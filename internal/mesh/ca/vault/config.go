@@ -17,6 +17,7 @@ import (
 type Config struct {
 	Address                                               string
 	RootPKIPath, IntermediatePKIPath                      string
+	RootPKIIssuer                                         string // ID or name of the root in RootPKIPath
 	Namespace, RootPKINamespace, IntermediatePKINamespace string
 	CAFile, CAPath, CertFile, KeyFile, TLSServerName      string
 	TLSSkipVerify                                         bool
@@ -36,7 +37,7 @@ func (c *Config) stringFields() map[string]*string {
 		"Address": &c.Address, "RootPKIPath": &c.RootPKIPath, "IntermediatePKIPath": &c.IntermediatePKIPath,
 		"Namespace": &c.Namespace, "RootPKINamespace": &c.RootPKINamespace, "IntermediatePKINamespace": &c.IntermediatePKINamespace,
 		"CAFile": &c.CAFile, "CAPath": &c.CAPath, "CertFile": &c.CertFile, "KeyFile": &c.KeyFile, "TLSServerName": &c.TLSServerName,
-		"Token": &c.Token,
+		"Token": &c.Token, "RootPKIIssuer": &c.RootPKIIssuer,
 	}
 }
 

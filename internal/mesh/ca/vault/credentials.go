@@ -110,7 +110,7 @@ func (c Config) KeepCredentials(old Config) Config {
 }
 
 func (c Config) loginSettings() map[string]any {
-	c.RootPKIPath, c.IntermediatePKIPath, c.RootPKINamespace, c.IntermediatePKINamespace = "", "", "", ""
+	c.RootPKIPath, c.IntermediatePKIPath, c.RootPKINamespace, c.IntermediatePKINamespace, c.RootPKIIssuer = "", "", "", "", ""
 	return c.Public()
 }
 

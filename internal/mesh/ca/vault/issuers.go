@@ -1,10 +1,8 @@
 package vault
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
-	"crypto/x509"
 	"encoding/hex"
 	"encoding/pem"
 	"errors"
@@ -12,7 +10,6 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strings"
 )
 
 var errNoRootPath = fmt.Errorf("%w: RootPKIPath is not set", ErrRefused)
@@ -31,14 +28,7 @@ func (c *Client) Root(ctx context.Context) (chainPEM string, err error) {
 	if err := c.call(ctx, root.get("ca_chain"), &rest); err != nil {
 		return "", err
 	}
-	chain := certificates(rest)
-	if len(chain) == 0 {
-		return cert, nil
-	}
-	if chain[0] != cert {
-		chain = slices.Insert(slices.DeleteFunc(chain, func(other string) bool { return other == cert }), 0, cert)
-	}
-	return strings.Join(chain, ""), nil
+	return withChain(cert, rest), nil
 }
 
 func (c *Client) defaultIssuer(ctx context.Context, m mount) (string, error) {
@@ -103,13 +93,9 @@ func (c *Client) InstallIntermediate(ctx context.Context, certPEM string) (issue
 
 // FindIssuer returns the ID of the intermediate mount's issuer that has the first certificate in certPEM and its key.
 func (c *Client) FindIssuer(ctx context.Context, certPEM string) (issuerID string, err error) {
-	block, _ := pem.Decode([]byte(certPEM))
-	if block == nil {
-		return "", fmt.Errorf("%w: the intermediate certificate is not PEM", ErrRefused)
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
+	cert, err := firstCertificate(certPEM)
 	if err != nil {
-		return "", fmt.Errorf("%w: parse intermediate certificate: %w", ErrRefused, err)
+		return "", err
 	}
 	m := c.config.intermediate()
 	issuers, err := c.list(ctx, m, "issuers")
@@ -118,8 +104,7 @@ func (c *Client) FindIssuer(ctx context.Context, certPEM string) (issuerID strin
 	}
 	for _, id := range slices.Sorted(maps.Keys(issuers)) {
 		// Consul leaves many issuers behind. Their serial numbers save a request for each.
-		serial, err := hex.DecodeString(strings.ReplaceAll(issuers[id].SerialNumber, ":", ""))
-		if err == nil && len(serial) > 0 && !bytes.Equal(bytes.TrimLeft(serial, "\x00"), cert.SerialNumber.Bytes()) {
+		if !issuers[id].mayBe(cert) {
 			continue
 		}
 		found, err := c.readIssuer(ctx, id)

@@ -37,12 +37,14 @@ type Key struct {
 	CommonName, URI string
 	Type            string // "ec" or "rsa"
 	Bits            int
+	Root            string // for SignIntermediate: the root that signs, in PEM; empty for the default issuer
 }
 
 // An entry is an issuer or a key in a list.
 type entry struct {
-	SerialNumber string `json:"serial_number"` // of an issuer; older versions of Vault omit it
-	KeyName      string `json:"key_name"`
+	SerialNumber string  `json:"serial_number"` // of an issuer; older versions of Vault omit it
+	KeyID        *string `json:"key_id"`        // likewise; empty for an issuer without a key
+	KeyName      string  `json:"key_name"`
 }
 
 var errNotMounted = fmt.Errorf("%w: no PKI secrets engine is mounted", ErrGone)

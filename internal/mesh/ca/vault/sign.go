@@ -22,27 +22,19 @@ func (c *Client) SignLeaf(ctx context.Context, issuerID, csrPEM string, ttl time
 	return cert, err
 }
 
-// SignIntermediate signs a CSR with the root mount's default issuer and returns the certificate without its chain.
+// SignIntermediate signs a CSR with k.Root and returns the certificate without its chain.
 // The certificate has the names in k, and only the key of the CSR. A negative maxPathLen leaves the limit to Vault.
 func (c *Client) SignIntermediate(ctx context.Context, csrPEM string, k Key, ttl time.Duration, maxPathLen int) (certPEM string, err error) {
 	body := map[string]any{"csr": csrPEM, "ttl": seconds(ttl), "common_name": k.CommonName, "uri_sans": k.URI, "exclude_cn_from_sans": true}
 	if maxPathLen >= 0 {
 		body["max_path_length"] = maxPathLen
 	}
-	return c.signAtRoot(ctx, "root/sign-intermediate", body)
+	return c.signAtRoot(ctx, k.Root, "sign-intermediate", body)
 }
 
-// CrossSign signs another CA's self-issued certificate with the root mount's default issuer. The policy must grant sudo for that.
-func (c *Client) CrossSign(ctx context.Context, certPEM string) (crossSignedPEM string, err error) {
-	return c.signAtRoot(ctx, "root/sign-self-issued", map[string]any{"certificate": certPEM})
-}
-
-func (c *Client) signAtRoot(ctx context.Context, path string, body map[string]any) (string, error) {
-	root := c.config.root()
-	if root.path == "" {
-		return "", errNoRootPath
-	}
-	return c.sign(ctx, root.put(path, body))
+// CrossSign signs another CA's self-issued certificate with rootPEM. For the default issuer, the policy must grant sudo.
+func (c *Client) CrossSign(ctx context.Context, rootPEM, certPEM string) (crossSignedPEM string, err error) {
+	return c.signAtRoot(ctx, rootPEM, "sign-self-issued", map[string]any{"certificate": certPEM})
 }
 
 func (c *Client) sign(ctx context.Context, r request) (string, error) {
