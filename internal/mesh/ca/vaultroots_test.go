@@ -2,11 +2,14 @@ package ca_test
 
 import (
 	"encoding/json"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/ca/vault"
 	"lictor/internal/test/fakevault"
 )
 
@@ -64,5 +67,39 @@ func TestPolicyAllowsOnlyTheDefaultIssuer(t *testing.T) {
 			t.Error("ForceWithoutCrossSigning did not rotate to the default issuer")
 		}
 		noError(t, verifyLeaf(d.leaf(), d.onlyActiveRoot()))
+	})
+}
+
+func TestRootMountAwaitsCertificate(t *testing.T) {
+	withVault(t, func(t *testing.T, v *fakevault.Vault) {
+		v.MountWithLimit("root", 0)
+		c, err := vault.New(vault.Config{Address: fakevault.Address, Token: v.Token(), IntermediatePKIPath: "root"}, vault.Options{Dial: v.Dial})
+		noError(t, err)
+		defer c.Close()
+		_, err = c.IntermediateCSR(t.Context(), vault.Key{CommonName: "mesh", Type: "ec"}, "company")
+		noError(t, err)
+		d := startDatacenter(t, v, nil, "consul", nil)
+		expectError(t, d.setProvider("vault", vaultConfig(v, nil)), "root/intermediate/set-signed")
+		if v.Issuers("root") != 0 {
+			t.Error("a root was generated")
+		}
+	})
+}
+
+func TestMountShortensGeneratedRoot(t *testing.T) {
+	withVault(t, func(t *testing.T, v *fakevault.Vault) {
+		for mount, limit := range map[string]time.Duration{"short": 768 * time.Hour, "long": 10 * year} {
+			v.MountWithLimit(mount, limit)
+			var log strings.Builder
+			config := vault.Config{Address: fakevault.Address, Token: v.Token(), RootPKIPath: mount, IntermediatePKIPath: "int"}
+			c, err := vault.New(config, vault.Options{Dial: v.Dial, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			noError(t, err)
+			_, err = c.PrepareRoot(t.Context(), vault.Key{CommonName: "mesh", Type: "ec"}, 10*year)
+			c.Close()
+			noError(t, err)
+			if strings.Contains(log.String(), "max_lease_ttl") != (mount == "short") {
+				t.Errorf("log for the mount %s: %q", mount, log.String())
+			}
+		}
 	})
 }

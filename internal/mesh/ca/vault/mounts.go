@@ -85,7 +85,7 @@ func (c *Client) ensureMount(ctx context.Context, m mount, description string, m
 	return true, c.call(ctx, request{method: http.MethodPost, namespace: m.namespace, path: "sys/mounts/" + m.path, body: body}, nil)
 }
 
-// PrepareRoot returns the same as Root. It first creates the root mount if it is missing, and a root if the mount has no issuer.
+// PrepareRoot returns the same as Root. It first creates the root mount if it is missing, and a root if the mount is empty.
 func (c *Client) PrepareRoot(ctx context.Context, k Key, ttl time.Duration) (chainPEM string, err error) {
 	root := c.config.root()
 	if root.path == "" {
@@ -96,8 +96,7 @@ func (c *Client) PrepareRoot(ctx context.Context, k Key, ttl time.Duration) (cha
 		return "", err
 	}
 	if empty {
-		body := map[string]any{"common_name": k.CommonName, "uri_sans": k.URI, "key_type": k.Type, "key_bits": k.Bits, "ttl": seconds(ttl)}
-		if err := c.call(ctx, root.put("root/generate/internal", body), nil); err != nil {
+		if err := c.generateRoot(ctx, k, ttl); err != nil {
 			return "", err
 		}
 	}

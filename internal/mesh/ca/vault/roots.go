@@ -13,10 +13,35 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 )
 
 // SameRootMount reports whether both configurations have the same root path and namespace.
 func (c Config) SameRootMount(other Config) bool { return c.root() == other.root() }
+
+// generateRoot generates a self-signed root in a mount without issuers.
+func (c *Client) generateRoot(ctx context.Context, k Key, ttl time.Duration) error {
+	root := c.config.root()
+	keys, err := c.list(ctx, root, "keys")
+	if err != nil && !hasStatus(err, http.StatusForbidden) { // a policy need not allow the list
+		return err
+	}
+	if len(keys) > 0 {
+		return fmt.Errorf("%w: %s has a key without a certificate: import the signed certificate with %[2]s/intermediate/set-signed, "+
+			"or delete the key to have a self-signed root generated", ErrGone, root.path)
+	}
+	body := map[string]any{"common_name": k.CommonName, "uri_sans": k.URI, "key_type": k.Type, "key_bits": k.Bits, "ttl": seconds(ttl)}
+	text, err := c.sign(ctx, root.put("root/generate/internal", body))
+	if err != nil {
+		return fmt.Errorf("%w (%s has no CA certificate)", err, root.path)
+	}
+	cert, err := firstCertificate(text)
+	if err == nil && cert.NotAfter.Sub(cert.NotBefore) < ttl-ttl/10 {
+		c.options.Logger.Warn("Vault generated a root that is shorter than root_cert_ttl; raise the mount's max_lease_ttl and rotate the root",
+			"mount", root.path, "requested", ttl, "expires", cert.NotAfter)
+	}
+	return err
+}
 
 // RootIssuer returns the root mount's issuer with this ID or name, followed by the rest of its chain. Vault requires no policy for that.
 func (c *Client) RootIssuer(ctx context.Context, ref string) (chainPEM string, err error) {
