@@ -46,10 +46,23 @@ func (s *Service) nextRoot(f *providerConfig, crossSign bool) (*Initialize, erro
 	if n := len(slices.Collect(RootTable.All(tx))); n >= maxRoots {
 		return nil, fmt.Errorf("too many CA roots: %d, the limit is %d", n, maxRoots)
 	}
-	if crossSign {
+	if issuer.root.renewedBy(&next.Root, 0) {
+		next.Root.IntermediateCerts = issuer.root.crossSigned()
+	} else if crossSign {
 		next.Root.IntermediateCerts, err = issuer.crossSign(&next.Root)
 	}
 	return next, err
+}
+
+// renewedBy reports whether peers that trust only r accept the certificates that next issues through depth intermediates, so that
+// no cross-signature is needed. OpenSSL finds an issuer by its subject and key ID.
+func (r *Root) renewedBy(next *Root, depth int) bool {
+	chain, _ := parseChain(r.RootCert)
+	cert, err := parseCert(next.RootCert)
+	if err != nil || len(chain) == 0 || spareDepth(chain) < depth {
+		return false
+	}
+	return sameKey(chain[0], cert) && slices.Equal(chain[0].RawSubject, cert.RawSubject) && slices.Equal(chain[0].SubjectKeyId, cert.SubjectKeyId)
 }
 
 // crossSign returns the certificate that links a new root to the issuer's, for peers that trust only the latter. It returns none

@@ -117,6 +117,9 @@ func (s *Service) linkRoots(ctx context.Context, current *caState, next *transit
 	if next.config.vault != nil {
 		depth++
 	}
+	if current.root.renewedBy(root, depth-1) {
+		return current.root.crossSigned(), nil
+	}
 	links, err := s.crossSign(ctx, current, root, depth)
 	if err != nil {
 		return nil, fmt.Errorf("the old root cannot cross-sign the new one (ForceWithoutCrossSigning skips this, "+

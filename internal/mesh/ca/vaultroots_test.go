@@ -1,7 +1,10 @@
 package ca_test
 
 import (
+	"crypto/rand"
+	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"log/slog"
 	"strings"
 	"testing"
@@ -102,4 +105,50 @@ func TestMountShortensGeneratedRoot(t *testing.T) {
 			}
 		}
 	})
+}
+
+// checkRenewal requires a new active root, and that leaves from before and after verify under either root alone.
+func checkRenewal(t *testing.T, d *datacenter, renew func() error) {
+	t.Helper()
+	old, oldLeaf := d.onlyActiveRoot(), d.leaf()
+	noError(t, renew())
+	if d.activeRoot().ID == old.Roots[0].ID {
+		t.Fatal("the renewed certificate is not the active root")
+	}
+	for _, leaf := range []*ca.Leaf{oldLeaf, d.leaf()} {
+		for _, roots := range []*ca.Roots{old, d.onlyActiveRoot()} {
+			noError(t, verifyLeaf(leaf, roots))
+			verifyWithOpenSSL(t, leaf, roots)
+		}
+	}
+}
+
+func TestVaultRootRenewedWithSameKey(t *testing.T) {
+	withVault(t, func(t *testing.T, v *fakevault.Vault) {
+		mountBelowCompany(t, v, "root", 1)
+		d := startDatacenter(t, v, nil, "consul", nil)
+		builtin := d.onlyActiveRoot()
+		noError(t, d.setProvider("vault", vaultConfig(v, nil)))
+		noError(t, v.RenewRoot("root", "company"))
+		v.Deny("sign-self-issued", true)
+		checkRenewal(t, d, func() error { return d.setProvider("vault", vaultConfig(v, nil)) })
+		noError(t, verifyLeaf(d.leaf(), builtin))
+	})
+}
+
+func TestBuiltinRootRenewedWithSameKey(t *testing.T) {
+	company := newCompanyCA(t, "company", nil)
+	mesh := newCompanyCA(t, "mesh", company, func(c *x509.Certificate) { c.MaxPathLenZero = true })
+	d := newPrimary(t, nil)
+	noError(t, d.configure(mesh.config(company.pem)))
+	renew := func() error {
+		mesh.cert.SerialNumber = nil
+		der, err := x509.CreateCertificate(rand.Reader, mesh.cert, company.cert, mesh.key.Public(), company.key)
+		noError(t, err)
+		mesh.pem = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+		return d.configure(mesh.config(company.pem))
+	}
+	checkRenewal(t, d, renew)
+	mesh.cert.SubjectKeyId = []byte("another ID") // OpenSSL would not find the old root for new leaves
+	expectError(t, renew(), "ForceWithoutCrossSigning")
 }
