@@ -158,6 +158,11 @@ func (m *mount) signLeaf(issuerID, roleName string, r request) response {
 	if err != nil {
 		return badRequest(err)
 	}
+	for _, name := range csr.DNSNames {
+		if role["enforce_hostnames"] != false && strings.Contains(name, "_") {
+			return failure(http.StatusBadRequest, "subject alternate name "+name+" not allowed by this role")
+		}
+	}
 	ttl := r.duration("ttl")
 	if limit, _ := role["max_ttl"].(float64); limit > 0 {
 		ttl = min(ttl, time.Duration(limit)*time.Second)

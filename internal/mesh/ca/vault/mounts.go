@@ -117,7 +117,8 @@ func (c *Client) PrepareIntermediate(ctx context.Context, intermediateTTL, leafT
 	role := response.Data
 	switch maxTTL, _ := role["max_ttl"].(float64); {
 	case hasStatus(err, http.StatusNotFound):
-		role = map[string]any{"allow_any_name": true, "allowed_uri_sans": "spiffe://*", "key_type": "any", "no_store": true, "require_cn": false}
+		role = map[string]any{"allow_any_name": true, "allowed_uri_sans": "spiffe://*", "key_type": "any", "no_store": true, "require_cn": false,
+			"enforce_hostnames": false} // the caller validates names, and allows underscores
 	case err != nil:
 		return err
 	case maxTTL == 0 || maxTTL >= leafTTL.Truncate(time.Second).Seconds():

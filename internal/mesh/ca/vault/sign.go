@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -14,6 +15,10 @@ func (c *Client) SignLeaf(ctx context.Context, issuerID, csrPEM string, ttl time
 	m := c.config.intermediate()
 	body := map[string]any{"csr": csrPEM, "ttl": seconds(ttl), "exclude_cn_from_sans": true}
 	cert, err := c.sign(ctx, m.put("issuer/"+url.PathEscape(issuerID)+"/sign/"+leafRole, body))
+	if hasStatus(err, http.StatusBadRequest) && strings.Contains(err.Error(), "not allowed by this role") {
+		return "", fmt.Errorf("%w; if the name is not a host name, such as one with an underscore, set enforce_hostnames=false on the role %s/roles/%s",
+			err, m.path, leafRole)
+	}
 	// Vault has no status of its own for an unknown issuer.
 	suspect := hasStatus(err, http.StatusBadRequest) || hasStatus(err, http.StatusNotFound) || hasStatus(err, http.StatusInternalServerError)
 	if suspect && c.issuerIsGone(ctx, issuerID) {
