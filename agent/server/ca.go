@@ -19,7 +19,7 @@ func (s *Server) newCAService(node *raftstore.Node, features *raftstore.FeatureG
 	return &ca.Service{Log: node, Enabled: s.Settings.HasCA(), Primary: s.Settings.Primary(), RequireFeature: features.Require,
 		SupportsFeature: features.Supported, PrimaryCA: primaryCA{s}, Bootstrap: bootstrap,
 		Vault: ca.VaultOptions{Logger: s.Log.With("module", "agent.server.connect"), Dial: s.DialCheck, TokenDirs: mesh.TokenDirs,
-			OnFailure: func() { s.Metrics.Counter("mesh.vault.failures").Inc() }}}
+			DataDir: s.Settings.DataDir(), OnFailure: func() { s.Metrics.Counter("mesh.vault.failures").Inc() }}}
 }
 
 func (s *Server) newSigner(service *ca.Service) *ca.Signer {

@@ -50,6 +50,7 @@ type Service struct {
 	Vault     VaultOptions
 
 	clients    vaultClients
+	grants     grantHistory
 	startError atomic.Pointer[error] // why the configured provider last failed to start
 }
 

@@ -176,6 +176,7 @@ func (s *Service) SetSettings(ctx context.Context, az acl.Authorizer, c *Change)
 		return false, err
 	}
 	if current.root == nil || current.config.vault != nil || config.vault != nil {
+		s.retryLogin(current.config, config)
 		err = s.changeProvider(ctx, current, config, c.ForceWithoutCrossSigning)
 		return err == nil, configError(err)
 	}

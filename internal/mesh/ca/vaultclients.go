@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,7 @@ type VaultOptions struct {
 	Logger    *slog.Logger
 	Dial      func(ctx context.Context, network, address string) (net.Conn, error) // nil for TCP
 	TokenDirs string                                                               // as configured by token_dirs
+	DataDir   string                                                               // where the server records the files that its ca_config has named; empty for nowhere
 	OnFailure func()                                                               // called for each failed operation
 }
 
@@ -127,16 +129,44 @@ func (s *Service) vaultClient(config *vault.Config) (*vaultClient, error) {
 		return c, nil
 	}
 	logger := cmp.Or(s.Vault.Logger, slog.New(slog.DiscardHandler))
-	client, err := vault.New(*config, vault.Options{Logger: logger, Dial: s.Vault.Dial, ReadFile: s.fileReader(config)})
+	client, err := vault.New(*config, vault.Options{Logger: logger, Dial: s.Vault.Dial, ReadFile: s.fileReader(config),
+		Trusted: func() bool { return len(s.grantsFor(config)) > 0 }, LoginHint: func() string { return s.loginHint(config) }})
 	if err != nil {
 		return nil, fmt.Errorf("configure the Vault client: %w", err)
 	}
 	return s.clients.add(config, client)
 }
 
+// loginHint explains that an edit of ca_config has not replaced the stored credentials, if config is stored and has other ones.
+func (s *Service) loginHint(config *vault.Config) string {
+	own, stored := s.Bootstrap.vaultConfig(), s.vaultConfig()
+	if own == nil || stored == nil || own.Address != config.Address || identityOf(stored.vault) != identityOf(config) {
+		return ""
+	}
+	if own.Token == config.Token && reflect.DeepEqual(own.AuthMethod, config.AuthMethod) {
+		return ""
+	}
+	return "this server's connect.ca_config has other credentials than the stored CA configuration: to use them, run lictor connect ca set-config"
+}
+
+// retryLogin keeps an earlier failure to log in from deciding a change of the configuration.
+func (s *Service) retryLogin(current, next *providerConfig) {
+	if next.vault == nil {
+		return
+	}
+	config := *next.vault
+	if current.vault != nil {
+		config = config.KeepCredentials(*current.vault)
+	}
+	if c := s.clients.find(&config); c != nil {
+		c.RetryLogin()
+	}
+}
+
 // Run keeps this server logged in while Vault is the provider, and closes its clients when ctx ends. Every server runs it.
 func (s *Service) Run(ctx context.Context) {
 	defer s.clients.sweep(true)
+	s.pastGrants()
 	for retry.Sleep(ctx, loginInterval) == nil {
 		if config := s.vaultConfig(); config != nil {
 			// The failure is counted here. The client and the Renewer log it.

@@ -18,11 +18,12 @@ func secretFiles(config vault.Config) []string {
 
 // fileReader returns the function with which Vault's client reads files. Whoever can set the CA configuration also chooses the
 // address that receives the credentials. So a secret file must be inside token_dirs, or this server's own ca_config must name it
-// for the same address.
+// for the same address. For the stored configuration, an earlier ca_config also counts.
 func (s *Service) fileReader(config *vault.Config) func(path string) ([]byte, error) {
-	restricted := restrictedFiles(*config, s.Bootstrap)
+	secret := secretFiles(*config)
 	return func(path string) ([]byte, error) {
-		if slices.Contains(restricted, path) {
+		granted := func(g grant) bool { return slices.Contains(g.Files, path) }
+		if slices.Contains(secret, path) && !slices.ContainsFunc(s.grantsFor(config), granted) {
 			return readInside(s.Vault.TokenDirs, path)
 		}
 		return vault.ReadFile(path)
@@ -32,7 +33,7 @@ func (s *Service) fileReader(config *vault.Config) func(path string) ([]byte, er
 // restrictedFiles returns the secret files that must be inside token_dirs on a server with the ca_config own, which may be nil.
 func restrictedFiles(config vault.Config, own *Bootstrap) []string {
 	files := secretFiles(config)
-	if own == nil || own.config.vault == nil || own.config.vault.Address != config.Address {
+	if own.vaultConfig() == nil || own.config.vault.Address != config.Address {
 		return files
 	}
 	allowed := secretFiles(*own.config.vault)

@@ -70,6 +70,13 @@ func (v *Vault) ExpireTokens() {
 	}
 }
 
+// HideRole makes logins fail as they do before the role is created.
+func (v *Vault) HideRole(hidden bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.roleHidden = hidden
+}
+
 // Logins counts the successful logins.
 func (v *Vault) Logins() int {
 	v.mu.Lock()
@@ -81,6 +88,12 @@ func (v *Vault) handleAuth(r request) response {
 	t := v.tokens[r.token]
 	switch {
 	case strings.HasSuffix(r.path, "/login"):
+		if v.roleHidden {
+			return failure(http.StatusBadRequest, "invalid role or secret ID")
+		}
+		if r.text("role_id") == RoleID && r.text("secret_id") == "" {
+			return failure(http.StatusBadRequest, "missing secret_id")
+		}
 		if r.text("jwt") != JWT && (r.text("role_id") != RoleID || r.text("secret_id") != SecretID) {
 			return failure(http.StatusBadRequest, "invalid credentials")
 		}

@@ -29,6 +29,7 @@ type Vault struct {
 	destructive []string
 	lastID      int
 	logins      int
+	roleHidden  bool
 	tokens      map[string]*token
 	mounts      map[string]*mount
 }

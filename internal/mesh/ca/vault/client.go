@@ -1,17 +1,20 @@
 package vault
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
+
+	"github.com/hashicorp/vault/api"
 )
 
 // Limits of one HTTP request.
@@ -27,13 +30,19 @@ type Options struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// ReadFile reads credentials at each login, and certificates and keys for each connection. The default is ReadFile.
 	ReadFile func(path string) ([]byte, error)
+	// Trusted reports whether this server's own configuration chose the address. Only then may it be a Unix socket, or be shown the
+	// environment's client certificate. The default is false.
+	Trusted func() bool
+	// LoginHint returns advice to add to the error when Vault refuses the credentials, or "".
+	LoginHint func() string
 }
 
 // A Client calls Vault. It is safe for concurrent use.
 type Client struct {
 	config  Config
 	options Options
-	http    *http.Client
+	api     *api.Client
+	routes  *routes
 	tokens  *tokenSource
 	lockout lockoutGuard // used only by the goroutine of tokens
 	closed  context.Context
@@ -52,17 +61,17 @@ func New(config Config, options Options) (*Client, error) {
 	if options.ReadFile == nil {
 		options.ReadFile = ReadFile
 	}
+	if options.Trusted == nil {
+		options.Trusted = func() bool { return false }
+	}
 	c := &Client{config: config, options: options}
-	if _, err := c.tlsConfig(); err != nil {
+	if _, err := c.tlsConfig(environment{}); err != nil {
 		return nil, configError("%w", err)
 	}
-	c.http = &http.Client{
-		Transport: &http.Transport{
-			DialContext: c.dial, DialTLSContext: c.dialTLS,
-			MaxConnsPerHost: 32, MaxIdleConnsPerHost: 8, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: 64 << 10,
-		},
-		// A redirect would take the token, or the body of a login, to a server that the operator did not configure.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	c.routes = &routes{client: c, direct: c.newTransport(environment{})}
+	var err error
+	if c.api, c.routes.env, err = newAPIClient(c.routes, options.Logger); err != nil {
+		return nil, configError("%w", err)
 	}
 	c.closed, c.cancel = context.WithCancel(context.Background())
 	c.tokens = &tokenSource{client: c, requests: make(chan tokenRequest)}
@@ -73,8 +82,11 @@ func New(config Config, options Options) (*Client, error) {
 // Close cancels the calls in flight and stops renewing the token. It does not wait, and does not revoke the token.
 func (c *Client) Close() {
 	c.cancel()
-	c.http.CloseIdleConnections()
+	c.routes.closeIdle()
 }
+
+// RetryLogin lets the next call log in at once after a failure, unless that could make Vault lock the role.
+func (c *Client) RetryLogin() { c.tokens.retry.Store(true) }
 
 // Login returns nil if the client has a token or can get one.
 func (c *Client) Login(ctx context.Context) error {
@@ -151,35 +163,34 @@ func (c *Client) send(ctx context.Context, r request, token string, result any) 
 	return nil
 }
 
+// url returns the URL of a path after /v1/.
+func (c *Client) url(path string) string {
+	if c.config.socket() != "" {
+		return "http://localhost/v1/" + path
+	}
+	return strings.TrimRight(c.config.Address, "/") + "/v1/" + path
+}
+
+// roundTrip sends r with Vault's client, which follows one redirect of a standby.
 func (c *Client) roundTrip(ctx context.Context, r request, token string) (status int, body []byte, err error) {
+	target, err := url.Parse(c.url(r.path))
+	if err != nil {
+		return 0, nil, err
+	}
+	// Client.NewRequest would add VAULT_TOKEN, VAULT_WRAP_TTL and VAULT_HEADERS.
+	req := &api.Request{Method: r.method, URL: target, Params: target.Query(), ClientToken: token,
+		Headers: http.Header{api.RequestHeaderName: {"true"}}} // Vault Proxy can require it
 	if r.body != nil {
-		body, err = json.Marshal(r.body)
-		if err != nil {
+		if err := req.SetJSONBody(r.body); err != nil {
 			return 0, nil, err
 		}
 	}
-	req, err := http.NewRequestWithContext(ctx, r.method, strings.TrimRight(c.config.Address, "/")+"/v1/"+r.path, bytes.NewReader(body))
-	if err != nil {
-		return 0, nil, err
-	}
-	req.Header.Set("X-Vault-Request", "true") // Vault Proxy can require it
-	if token != "" {
-		req.Header.Set("X-Vault-Token", token)
-	}
-	if r.namespace != "" {
-		req.Header.Set("X-Vault-Namespace", r.namespace)
-	}
-	response, err := c.http.Do(req)
-	if err != nil {
+	//lint:ignore SA1019 The replacements take the token from the client, and quote responses in their errors.
+	response, err := c.api.WithNamespace(r.namespace).RawRequestWithContext(ctx, req)
+	if _, refused := errors.AsType[*api.ResponseError](err); err != nil && !refused {
 		return 0, nil, err
 	}
 	defer response.Body.Close()
-	body, err = io.ReadAll(io.LimitReader(response.Body, maxResponseSize+1))
-	if err != nil {
-		return 0, nil, fmt.Errorf("%s: %w", r, err)
-	}
-	if len(body) > maxResponseSize {
-		return 0, nil, fmt.Errorf("%s: the response is larger than %d bytes", r, maxResponseSize)
-	}
-	return response.StatusCode, body, nil
+	body, err = io.ReadAll(response.Body)
+	return response.StatusCode, body, err
 }

@@ -1,5 +1,5 @@
 // Package vault is a client for the parts of Vault's HTTP API that the mesh CA uses: login, token renewal and the PKI secrets engine.
-// It needs Vault 1.11 or later. It never deletes or unmounts anything, and it does not read the environment.
+// It needs Vault 1.11 or later. It never deletes or unmounts anything.
 package vault
 
 import (
@@ -173,14 +173,22 @@ func asObject(value any) (map[string]any, error) {
 	return nil, errors.New("must be one object")
 }
 
+// socket returns the path of a unix:// address, or "".
+func (c Config) socket() string {
+	if path, ok := strings.CutPrefix(c.Address, "unix://"); ok {
+		return path
+	}
+	return ""
+}
+
 // Validate checks that the configuration is complete. Only a primary datacenter needs RootPKIPath.
 func (c Config) Validate(primary bool) error {
 	address, err := url.Parse(c.Address)
 	switch {
 	case c.Address == "":
 		return configError("Address is required")
-	case err != nil || address.Hostname() == "" || (address.Scheme != "http" && address.Scheme != "https"):
-		return configError("Address must be a URL such as https://vault.example.com:8200")
+	case err != nil || (c.socket() == "" && (address.Hostname() == "" || (address.Scheme != "http" && address.Scheme != "https"))):
+		return configError("Address must be a URL such as https://vault.example.com:8200 or unix:///run/vault.sock")
 	case address.User != nil || strings.ContainsAny(c.Address, "?#"):
 		return configError("Address must not contain a user, password, query or fragment")
 	case (c.CertFile == "") != (c.KeyFile == ""):

@@ -1,9 +1,11 @@
 package vault
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -23,14 +25,20 @@ func (c *Client) connectContext(ctx context.Context) (context.Context, context.C
 func (c *Client) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	ctx, cancel := c.connectContext(ctx)
 	defer cancel()
+	if socket := c.config.socket(); socket != "" {
+		if !c.options.Trusted() {
+			return nil, errors.New("a Unix socket must be the address in this server's connect.ca_config")
+		}
+		network, address = "unix", socket
+	}
 	return c.options.Dial(ctx, network, address)
 }
 
 // dialTLS reads the TLS files for each connection, so that renewed certificates are used without a restart.
-func (c *Client) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+func (c *Client) dialTLS(ctx context.Context, env environment, network, address string) (net.Conn, error) {
 	ctx, cancel := c.connectContext(ctx)
 	defer cancel()
-	config, err := c.tlsConfig()
+	config, err := c.tlsConfig(env)
 	if err != nil {
 		return nil, err
 	}
@@ -49,20 +57,28 @@ func (c *Client) dialTLS(ctx context.Context, network, address string) (net.Conn
 	return conn, nil
 }
 
-func (c *Client) tlsConfig() (*tls.Config, error) {
-	roots, err := c.trustedCAs()
+// tlsConfig takes from env only the settings that the configuration lacks.
+func (c *Client) tlsConfig(env environment) (*tls.Config, error) {
+	if c.config.CAFile != "" || c.config.CAPath != "" {
+		env.caFile, env.caPath, env.caPEM = c.config.CAFile, c.config.CAPath, ""
+	}
+	if c.config.CertFile != "" || !c.options.Trusted() {
+		env.certFile, env.keyFile = c.config.CertFile, c.config.KeyFile
+	}
+	roots, err := c.trustedCAs(env)
 	if err != nil {
 		return nil, err
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, ServerName: c.config.TLSServerName, InsecureSkipVerify: c.config.TLSSkipVerify}
-	if c.config.CertFile == "" {
+	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, ServerName: cmp.Or(c.config.TLSServerName, env.serverName),
+		InsecureSkipVerify: c.config.TLSSkipVerify}
+	if env.certFile == "" {
 		return config, nil
 	}
-	cert, err := c.options.ReadFile(c.config.CertFile)
+	cert, err := c.options.ReadFile(env.certFile)
 	if err != nil {
 		return nil, fmt.Errorf("CertFile: %w", err)
 	}
-	key, err := c.options.ReadFile(c.config.KeyFile)
+	key, err := c.options.ReadFile(env.keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("KeyFile: %w", err)
 	}
@@ -74,18 +90,23 @@ func (c *Client) tlsConfig() (*tls.Config, error) {
 	return config, nil
 }
 
-// trustedCAs returns the certificates in CAFile, or else those in CAPath, or else nil for the system's.
-func (c *Client) trustedCAs() (*x509.CertPool, error) {
-	source, files := c.config.CAFile, []string{c.config.CAFile}
+// trustedCAs returns the certificates of the first source that is set, or else nil for the system's.
+func (c *Client) trustedCAs(env environment) (*x509.CertPool, error) {
+	pool := x509.NewCertPool()
+	if env.caFile == "" && pool.AppendCertsFromPEM([]byte(env.caPEM)) {
+		return pool, nil
+	}
+	source := cmp.Or(env.caFile, env.caPath)
 	if source == "" {
-		if c.config.CAPath == "" {
-			return nil, nil
-		}
-		entries, err := os.ReadDir(c.config.CAPath)
+		return nil, nil
+	}
+	files := []string{source}
+	if info, err := os.Stat(source); env.caFile == "" && err == nil && info.IsDir() {
+		entries, err := os.ReadDir(source)
 		if err != nil {
 			return nil, fmt.Errorf("CAPath: %w", err)
 		}
-		source, files = c.config.CAPath, nil
+		files = nil
 		for _, entry := range entries {
 			file := filepath.Join(source, entry.Name())
 			info, err := os.Stat(file)
@@ -94,7 +115,7 @@ func (c *Client) trustedCAs() (*x509.CertPool, error) {
 			}
 		}
 	}
-	pool, found := x509.NewCertPool(), false
+	found := false
 	for _, file := range files {
 		content, err := c.options.ReadFile(file)
 		if err != nil {

@@ -52,7 +52,7 @@ func hasStatus(err error, status int) bool {
 // errorFromResponse describes a failed request. It quotes only Vault's own error list, without the request's secrets.
 func errorFromResponse(r request, status int, body []byte) error {
 	if status >= 300 && status < 400 {
-		return fmt.Errorf("%w: %s: status %d: redirects are not followed; use the active node's address or enable request forwarding", ErrUnavailable, r, status)
+		return fmt.Errorf("%w: %s: status %d: only one redirect is followed; use the active node's address or enable request forwarding", ErrUnavailable, r, status)
 	}
 	var decoded struct{ Errors []string }
 	if json.Unmarshal(body, &decoded) != nil || decoded.Errors == nil {

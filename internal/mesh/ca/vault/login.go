@@ -133,13 +133,13 @@ func (c *Client) login(ctx context.Context) (*token, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.lockout.check(r); err != nil {
+	if err := c.checkLockout(ctx, r); err != nil {
 		return nil, err
 	}
 	var response authResponse
 	start := time.Now()
 	if err := c.send(ctx, r, "", &response); err != nil {
-		return nil, c.lockout.record(c.config.AuthMethod.Type, r, err)
+		return nil, c.recordFailedLogin(ctx, r, err)
 	}
 	if response.Auth.ClientToken == "" {
 		return nil, fmt.Errorf("%w: %s: the response has no token", ErrRefused, r)

@@ -22,6 +22,7 @@ type tokenSource struct {
 	current    atomic.Pointer[token]
 	requests   chan tokenRequest
 	longestTTL atomic.Int64 // of the tokens with the current secret
+	retry      atomic.Bool  // set by Client.RetryLogin
 
 	// Only the goroutine uses these.
 	err       error         // of the last attempt
@@ -67,15 +68,18 @@ func (s *tokenSource) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case r := <-s.requests:
+			forced := s.retry.Swap(false)
 			if s.usable(r.denied) {
 				r.result <- nil
 				continue
 			}
-			if time.Now().Before(s.notBefore) {
+			if !forced && time.Now().Before(s.notBefore) {
 				r.result <- s.err
 				continue
 			}
+			s.client.lockout.forced = forced
 			s.record(s.replace(ctx))
+			s.client.lockout.forced = false
 			r.result <- s.err
 		case <-renewal:
 			s.record(s.extend(ctx))
@@ -117,6 +121,11 @@ func (s *tokenSource) record(t *token, err error) {
 			longest = max(longest, s.longestTTL.Load())
 		}
 		s.longestTTL.Store(longest)
+	}
+	if hint := s.client.options.LoginHint; hint != nil && errors.Is(err, ErrRefused) {
+		if text := hint(); text != "" {
+			err = fmt.Errorf("%w; %s", err, text)
+		}
 	}
 	changed := err != nil && (s.err == nil || errors.Is(err, ErrRefused) != errors.Is(s.err, ErrRefused))
 	if changed && s.client.closed.Err() == nil {
