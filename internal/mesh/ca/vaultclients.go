@@ -23,7 +23,7 @@ type VaultOptions struct {
 	Logger    *slog.Logger
 	Dial      func(ctx context.Context, network, address string) (net.Conn, error) // nil for TCP
 	TokenDirs string                                                               // as configured by token_dirs
-	DataDir   string                                                               // where the server records the files that its ca_config has named; empty for nowhere
+	DataDir   string                                                               // for grantsFile; may be empty
 	OnFailure func()                                                               // called for each failed operation
 }
 
