@@ -175,6 +175,7 @@ func validRequests(session, query string) map[string]struct{ path, body string }
 		"DELETE /v1/connect/intentions/exact":      {"?source=secret-caller&destination=secret-service", ""},
 		"GET /v1/connect/intentions/match":         {"?by=destination&name=secret-service", ""},
 		"PUT /v1/connect/ca/configuration":         {"", `{"Provider": "consul"}`},
+		"POST /v1/operator/ca/trial":               {"", `{}`},
 		"POST /v1/agent/connect/authorize":         {"", `{"Target": "secret-service", "ClientCertURI": "spiffe://x.consul/ns/default/dc/dc1/svc/x"}`},
 		"GET /v1/agent/connect/ca/leaf/":           {"secret-service", ""},
 		"PUT /v1/coordinate/update":                {"", `{"Node": "secret-node", "Coord": {"Vec": [0,0,0,0,0,0,0,0], "Error": 1.5}}`},

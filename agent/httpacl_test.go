@@ -68,6 +68,7 @@ func permissionCases(session string) []permissionCase {
 		{"PUT /v1/operator/autopilot/configuration", `{}`, `operator = "write"`, `operator = "read"`, ""},
 		{"GET /v1/acl/tokens", "", `acl = "read"`, `operator = "write"`, ""},
 		{"PUT /v1/acl/policy", `{"Name": "more"}`, `acl = "write"`, `acl = "read"`, ""},
+		{"POST /v1/operator/ca/trial", "{}", `acl = "write"`, `acl = "read" operator = "write"`, ""},
 		{"GET /v1/snapshot", "", `acl = "write"`, `acl = "read" operator = "write"`, ""},
 		{"PUT /v1/config", `{"Kind": "service-defaults", "Name": "secret-service", "Protocol": "http"}`, service("write"), service("read"), ""},
 		// Permission on a name in another letter case grants nothing.

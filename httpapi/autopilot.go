@@ -128,6 +128,7 @@ type AutopilotState struct {
 	Upgrade                    *autopilot.Upgrade         `json:",omitempty"`
 	DifferingSettings          []autopilot.Difference     `json:",omitempty"`
 	SettingsUnknown            []string                   `json:",omitempty"` // names of the servers that did not report their settings
+	SigningErrors              map[string]string          `json:",omitempty"` // why servers cannot sign mesh certificates, by node name
 }
 
 // autopilotState handles GET /v1/operator/autopilot/state.
@@ -142,7 +143,7 @@ func (h operatorHandler) autopilotState(_ http.ResponseWriter, r *http.Request) 
 	}
 	resp := AutopilotState{Healthy: cluster.Healthy, FailureTolerance: cluster.FailureTolerance, OptimisticFailureTolerance: cluster.OptimisticFailureTolerance(&config),
 		Servers: map[string]AutopilotServer{}, Leader: cluster.Leader, Voters: []string{}, RedundancyZones: cluster.Zones(&config), Upgrade: cluster.Upgrade(&config, time.Now())}
-	resp.DifferingSettings, resp.SettingsUnknown = cluster.DifferingSettings, cluster.SettingsUnknown
+	resp.DifferingSettings, resp.SettingsUnknown, resp.SigningErrors = cluster.DifferingSettings, cluster.SettingsUnknown, cluster.SigningErrors
 	types := cluster.Types(&config)
 	for i := range cluster.Servers {
 		server := &cluster.Servers[i]

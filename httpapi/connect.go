@@ -90,6 +90,25 @@ func (h connectHandler) caRemoveRoot(_ http.ResponseWriter, r *http.Request) (an
 	return call(h.Server, r, ca.RemoveRootMethod, request)
 }
 
+// CATester is the part of Snapshots with which a server tests the CA of a snapshot before the restore.
+type CATester interface {
+	// TryCA returns why this server could not sign with the candidate. It stores nothing.
+	TryCA(ctx context.Context, token string, candidate *ca.Candidate) error
+}
+
+// caTrial handles POST /v1/operator/ca/trial.
+func (h connectHandler) caTrial(w http.ResponseWriter, r *http.Request) (any, error) {
+	server, ok := h.Snapshots.(CATester)
+	if !ok || parameters(r).Has("dc") {
+		return nil, badRequest("A trial of the CA is not forwarded: send it to a server, without the dc parameter")
+	}
+	var candidate ca.Candidate
+	if err := decode(r, &candidate, nil); err != nil {
+		return nil, err
+	}
+	return emptyResponse(w, server.TryCA(r.Context(), rpcHeader(r).Token, &candidate))
+}
+
 // caLeaf handles GET /v1/agent/connect/ca/leaf/SERVICE.
 func (h connectHandler) caLeaf(w http.ResponseWriter, r *http.Request) (any, error) {
 	service := strings.TrimPrefix(r.URL.Path, "/v1/agent/connect/ca/leaf/")

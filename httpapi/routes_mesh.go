@@ -128,6 +128,11 @@ func connectRoutes(s *Server) []route {
 			Params:     []spec.Param{spec.Flag("force", "Remove the root although its certificates may be valid. Connections that use them fail.")},
 			Response:   ca.RootRemoval{},
 		})),
+		on("/v1/operator/ca/trial", bind(post, h.caTrial, spec.Operation{
+			Summary:    "Sign trial certificates on this server with a snapshot's CA, for `migrate cutover`. A body without a CA passes.",
+			Permission: "`acl:write`.",
+			Request:    ca.Candidate{},
+		})),
 		on("/v1/agent/connect/ca/leaf/", bind(get, h.caLeaf, spec.Operation{
 			Path:       "{service}",
 			Summary:    "Get a service's certificate and private key. The agent caches and renews them.",

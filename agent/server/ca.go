@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -18,6 +19,8 @@ func (s *Server) newCAService(node *raftstore.Node, features *raftstore.FeatureG
 	bootstrap, _ := ca.ParseConfigured(mesh.Connect.CAProvider, mesh.Connect.CAConfig) // the Bootstrap retains the error
 	return &ca.Service{Log: node, Enabled: s.Settings.HasCA(), Primary: s.Settings.Primary(), RequireFeature: features.Require,
 		SupportsFeature: features.Supported, PrimaryCA: primaryCA{s}, Bootstrap: bootstrap,
+		Subjects: ca.Subjects{Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain,
+			Agents: s.Settings.Auto.Encrypt.AllowTLS || s.Settings.Auto.Config.Authorization.Enabled},
 		Vault: ca.VaultOptions{Logger: s.Log.With("module", "agent.server.connect"), Dial: s.DialCheck, TokenDirs: mesh.TokenDirs,
 			DataDir: s.Settings.DataDir(), OnFailure: func() { s.Metrics.Counter("mesh.vault.failures").Inc() }}}
 }
@@ -28,15 +31,41 @@ func (s *Server) newSigner(service *ca.Service) *ca.Signer {
 	return signer
 }
 
-// startVault keeps this server logged in to Vault while it is the CA provider. Any server signs for auto_encrypt and auto_config.
-func (s *Server) startVault() {
+// monitorCA checks that this server can sign, and keeps it logged in to Vault while that is the CA provider. Any server signs for
+// auto_encrypt and auto_config, and can become the leader.
+func (s *Server) monitorCA() {
 	s.Go(func() { s.services.ca.Run(s.Context) })
 	s.Metrics.Collect(func(emit telemetry.Emit) {
+		if health := s.services.ca.Health(); health != nil && health.Err == nil {
+			emit("mesh.ca.healthy", 1)
+		} else if health != nil {
+			emit("mesh.ca.healthy", 0)
+		}
 		if expiry, ok := s.services.ca.VaultTokenExpiry(); ok {
 			emit("mesh.vault.token.expiry", time.Until(expiry).Seconds())
 			emit("mesh.vault.token.ttl", s.services.ca.VaultTokenTTL().Seconds())
 		}
 	})
+}
+
+// signingError returns why this server failed its last trial of the CA, or "".
+func signingError(service *ca.Service) string {
+	if health := service.Health(); health != nil && health.Err != nil {
+		return health.Err.Error()
+	}
+	return ""
+}
+
+// TryCA implements httpapi.CATester. Like a restore, it requires acl:write and works while the server awaits its first snapshot.
+func (s *Server) TryCA(ctx context.Context, token string, candidate *ca.Candidate) error {
+	az, err := s.gate.ungated(ctx, token)
+	if err != nil {
+		return err
+	}
+	if err := acl.Require(az, acl.ACL, "", acl.Write); err != nil {
+		return err
+	}
+	return s.services.ca.Try(ctx, candidate)
 }
 
 // newCARenewer returns the leader task that maintains the intermediate CA certificate.

@@ -175,7 +175,7 @@ func (s *Server) Open() error {
 		Tracer: top.QueryTracer{}, Admit: s.admitQuery, DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
 	s.services.registerQueries(s.Views)
 	s.startMetrics()
-	s.startVault()
+	s.monitorCA()
 	s.Go(func() { s.services.quotas.Monitor(s.Context) })
 	s.Go(func() { s.replica.notifyWaiters(s.Context, s.Views) })
 	if s.Settings.Queries.RPC.EnableConsulProtocol {

@@ -149,6 +149,20 @@ groups:
         annotations:
           summary: "The Vault token of the mesh CA of {{ $labels.dc }} expires and was not renewed"
           description: Check Vault, or set new credentials with lictor connect ca set-config.
+      - alert: LictorCAUnhealthy
+        expr: consul_mesh_ca_healthy{job="lictor"} == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The server {{ $labels.instance }} cannot sign mesh certificates"
+          description: Run lictor troubleshoot leader, which gives the reason.
+      - alert: LictorVaultFailing
+        expr: increase(consul_mesh_vault_failures{job="lictor"}[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests from {{ $labels.instance }} to Vault keep failing"
+          description: Run lictor troubleshoot leader, and read the server's log.
       - alert: LictorCertificateSigningFailing
         expr: sum by (dc) (increase(consul_mesh_sign_failures{job="lictor"}[5m])) > 0
         for: 10m

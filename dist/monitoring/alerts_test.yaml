@@ -322,6 +322,34 @@ tests:
             exp_annotations:
               summary: The Vault token of the mesh CA of bad expires and was not renewed
               description: Check Vault, or set new credentials with lictor connect ca set-config.
+  - name: CAUnhealthy
+    interval: 1m
+    input_series:
+      - {series: 'consul_mesh_ca_healthy{job="lictor", dc="bad", instance="a"}', values: 0x60}
+      - {series: 'consul_mesh_ca_healthy{job="lictor", dc="bad", instance="b"}', values: 1x26 0x3 1x30}
+    alert_rule_test:
+      - {alertname: LictorCAUnhealthy, eval_time: 4m}
+      - alertname: LictorCAUnhealthy
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lictor, dc: bad, instance: a}
+            exp_annotations:
+              summary: The server a cannot sign mesh certificates
+              description: Run lictor troubleshoot leader, which gives the reason.
+  - name: VaultFailing
+    interval: 1m
+    input_series:
+      - {series: 'consul_mesh_vault_failures{job="lictor", dc="bad", instance="a"}', values: 0+1x60}
+      - {series: 'consul_mesh_vault_failures{job="lictor", dc="once", instance="a"}', values: 0x26 3x34}
+    alert_rule_test:
+      - {alertname: LictorVaultFailing, eval_time: 10m}
+      - alertname: LictorVaultFailing
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lictor, dc: bad, instance: a}
+            exp_annotations:
+              summary: Requests from a to Vault keep failing
+              description: Run lictor troubleshoot leader, and read the server's log.
   - name: CertificateSigningFailing
     interval: 1m
     input_series:

@@ -4805,6 +4805,23 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: Remove an inactive CA root whose certificates have expired
       tags: [Mesh certificates]
+  /v1/operator/ca/trial:
+    post:
+      description: |-
+        Sign trial certificates on this server with a snapshot's CA, for `migrate cutover`. A body without a CA passes.
+
+        Permission: `acl:write`.
+      operationId: postOperatorCaTrial
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/CACandidate'}
+        required: true
+      responses:
+        "200": {description: Success.}
+        default: {$ref: '#/components/responses/Error'}
+      summary: Sign trial certificates on this server with a snapshot's CA, for `migrate cutover`
+      tags: [Mesh certificates]
   /v1/operator/keyring:
     delete:
       description: |-
@@ -6526,6 +6543,10 @@ components:
           description: names of the servers that did not report their settings
           items: {type: string}
           type: array
+        SigningErrors:
+          additionalProperties: {type: string}
+          description: why servers cannot sign mesh certificates, by node name
+          type: object
         Upgrade: {$ref: '#/components/schemas/AutopilotUpgrade'}
         Voters:
           items: {type: string}
@@ -6631,6 +6652,18 @@ components:
         ModifyIndex: {format: uint64, type: integer}
         Name: {type: string}
         Services: {additionalProperties: true, type: object}
+      type: object
+    CACandidate:
+      properties:
+        Authority:
+          format: byte
+          type: [string, "null"]
+        Root:
+          format: byte
+          type: [string, "null"]
+        Settings:
+          format: byte
+          type: [string, "null"]
       type: object
     CALeaf:
       properties:

@@ -65,8 +65,9 @@ type State struct {
 	Servers          []ServerState `msg:"Servers,allownil"` // by ID
 
 	// Only StateMethod sets these: see Comparison.
-	DifferingSettings []Difference `msg:"DifferingSettings,omitempty"`
-	SettingsUnknown   []string     `msg:"SettingsUnknown,omitempty"`
+	DifferingSettings []Difference      `msg:"DifferingSettings,omitempty"`
+	SettingsUnknown   []string          `msg:"SettingsUnknown,omitempty"`
+	SigningErrors     map[string]string `msg:"SigningErrors,omitempty"`
 }
 
 // stability tracks when each server's health last changed.
@@ -130,6 +131,7 @@ func (s *Service) State(ctx context.Context, az acl.Authorizer, _ *struct{}) (St
 	cluster, _, err := s.poll(ctx)
 	comparing.Wait()
 	cluster.DifferingSettings, cluster.SettingsUnknown = settings.Differences(), settings.Unknown()
+	cluster.SigningErrors = settings.SigningErrors()
 	return cluster, err
 }
 

@@ -181,8 +181,8 @@ func (z *ServerState) Msgsize() (s int) {
 func (z *State) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(6)
-	var zb0001Mask uint8 /* 6 bits */
+	zb0001Len := uint32(7)
+	var zb0001Mask uint8 /* 7 bits */
 	_ = zb0001Mask
 	if z.DifferingSettings == nil {
 		zb0001Len--
@@ -191,6 +191,10 @@ func (z *State) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.SettingsUnknown == nil {
 		zb0001Len--
 		zb0001Mask |= 0x20
+	}
+	if z.SigningErrors == nil {
+		zb0001Len--
+		zb0001Mask |= 0x40
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -238,6 +242,15 @@ func (z *State) MarshalMsg(b []byte) (o []byte, err error) {
 			o = msgp.AppendArrayHeader(o, uint32(len(z.SettingsUnknown)))
 			for za0003 := range z.SettingsUnknown {
 				o = msgp.AppendString(o, z.SettingsUnknown[za0003])
+			}
+		}
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "SigningErrors"
+			o = append(o, 0xad, 0x53, 0x69, 0x67, 0x6e, 0x69, 0x6e, 0x67, 0x45, 0x72, 0x72, 0x6f, 0x72, 0x73)
+			o = msgp.AppendMapHeader(o, uint32(len(z.SigningErrors)))
+			for za0004, za0005 := range z.SigningErrors {
+				o = msgp.AppendString(o, za0004)
+				o = msgp.AppendString(o, za0005)
 			}
 		}
 	}
@@ -342,6 +355,34 @@ func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "SigningErrors":
+			var zb0005 uint32
+			zb0005, bts, err = msgp.ReadMapHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "SigningErrors")
+				return
+			}
+			if z.SigningErrors == nil {
+				z.SigningErrors = make(map[string]string, zb0005)
+			} else if len(z.SigningErrors) > 0 {
+				clear(z.SigningErrors)
+			}
+			for zb0005 > 0 {
+				var za0005 string
+				zb0005--
+				var za0004 string
+				za0004, bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "SigningErrors")
+					return
+				}
+				za0005, bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "SigningErrors", za0004)
+					return
+				}
+				z.SigningErrors[za0004] = za0005
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -367,6 +408,13 @@ func (z *State) Msgsize() (s int) {
 	s += 16 + msgp.ArrayHeaderSize
 	for za0003 := range z.SettingsUnknown {
 		s += msgp.StringPrefixSize + len(z.SettingsUnknown[za0003])
+	}
+	s += 14 + msgp.MapHeaderSize
+	if z.SigningErrors != nil {
+		for za0004, za0005 := range z.SigningErrors {
+			_ = za0005
+			s += msgp.StringPrefixSize + len(za0004) + msgp.StringPrefixSize + len(za0005)
+		}
 	}
 	return
 }

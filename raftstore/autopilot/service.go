@@ -29,6 +29,8 @@ type Service struct {
 	ForceLeave func(server raftstore.Member)
 	// Settings returns this server's values of the settings that must be the same on all servers. If it is nil, none are compared.
 	Settings func() map[string]string
+	// SigningError returns why this server cannot sign mesh certificates, or "". It may be nil.
+	SigningError func() string
 	// CallServer sends an RPC to one server. Settings requires it.
 	CallServer func(ctx context.Context, t rpc.Target, method string, args, reply any) error
 

@@ -25,6 +25,8 @@ var SettingsMethod = rpc.Method[struct{}, Settings]{Name: "Operator.ServerSettin
 // Settings are a server's values by configuration key. A key is absent if it has no effect on that server.
 type Settings struct {
 	Values map[string]string `msg:"Values,allownil"`
+	// SigningError is why the server cannot sign mesh certificates. Releases before 0.5.0 do not report it.
+	SigningError string `msg:"SigningError,omitempty"`
 }
 
 // A Difference is a setting on which servers disagree.
@@ -57,11 +59,20 @@ type serverSettings struct {
 	voter  bool
 	values map[string]string
 	err    error // why there are no values
+
+	signingError string
 }
 
 // LocalSettings serves SettingsMethod. It requires no ACL permission, because only servers may call it.
 func (s *Service) LocalSettings(context.Context, acl.Authorizer, *struct{}) (Settings, error) {
-	return Settings{s.Settings()}, nil
+	return s.withSigningError(s.Settings()), nil
+}
+
+func (s *Service) withSigningError(values map[string]string) Settings {
+	if s.SigningError == nil {
+		return Settings{Values: values}
+	}
+	return Settings{Values: values, SigningError: s.SigningError()}
 }
 
 // CompareSettings queries all servers for their settings. It takes at most minFetchTimeout.
@@ -76,13 +87,14 @@ func (s *Service) CompareSettings(ctx context.Context) Comparison {
 	servers = slices.DeleteFunc(servers, func(x ServerState) bool { return x.Role == RoleNone })
 	replies, errs := fanout.Call(servers, func(x ServerState) (reply Settings, err error) {
 		if x.ID == s.Node.ID {
-			return Settings{c.own}, nil
+			return s.withSigningError(c.own), nil
 		}
 		err = s.CallServer(ctx, rpc.Target{ID: x.ID, Address: x.Address}, SettingsMethod.Name, new(struct{}), &reply)
 		return reply, err
 	})
 	for i, x := range servers {
-		c.servers = append(c.servers, serverSettings{name: cmp.Or(x.Name, x.ID), voter: x.Votes(), values: replies[i].Values, err: errs[i]})
+		c.servers = append(c.servers, serverSettings{name: cmp.Or(x.Name, x.ID), voter: x.Votes(), values: replies[i].Values, err: errs[i],
+			signingError: replies[i].SigningError})
 	}
 	return c
 }
@@ -118,6 +130,21 @@ func (c Comparison) Unknown() []string {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// SigningErrors returns why servers cannot sign mesh certificates, by node name.
+func (c Comparison) SigningErrors() map[string]string {
+	var reasons map[string]string
+	for _, x := range c.servers {
+		if x.signingError == "" {
+			continue
+		}
+		if reasons == nil {
+			reasons = map[string]string{}
+		}
+		reasons[x.name] = x.signingError
+	}
+	return reasons
 }
 
 // Reported returns the values of each server that responded, and whether all did.

@@ -104,18 +104,7 @@ func checkSignsLeaves(chain []*x509.Certificate, key crypto.PrivateKey, clusterI
 	if err != nil {
 		return err
 	}
-	opts := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: time.Now().Add(clockSkew)}
-	opts.Roots.AddCert(chain[len(chain)-1])
-	for _, cert := range chain {
-		opts.Intermediates.AddCert(cert)
-	}
-	for _, usage := range t.ExtKeyUsage {
-		opts.KeyUsages = []x509.ExtKeyUsage{usage}
-		if _, err := leaf.Verify(opts); err != nil {
-			return err
-		}
-	}
-	return nil
+	return verifyAsPeer([]*x509.Certificate{leaf}, chain)
 }
 
 func issues(issuer, cert *x509.Certificate) bool {

@@ -52,13 +52,22 @@ type caState struct {
 }
 
 func loadState(tx *state.Tx) (*caState, error) {
-	stored := settings(tx)
-	current := &caState{root: activeRoot(tx), config: &providerConfig{Settings: *stored, spec: stored.keySpec()}}
-	current.issuer, _ = ActiveIssuer(tx)
+	current, err := newState(activeRoot(tx), AuthorityTable.Get(tx, state.Key("authority")), settings(tx))
+	if err != nil {
+		return nil, err
+	}
 	for range RootTable.All(tx) {
 		current.roots++
 	}
-	authority := AuthorityTable.Get(tx, state.Key("authority"))
+	return current, nil
+}
+
+// newState assembles a state from its rows. root and authority may be nil.
+func newState(root *Root, authority *Authority, stored *Settings) (*caState, error) {
+	current := &caState{root: root, config: &providerConfig{Settings: *stored, spec: stored.keySpec()}}
+	if root != nil && authority != nil {
+		current.issuer, _ = root.Issuer(authority.PrivateKey)
+	}
 	if authority == nil || authority.Provider != VaultProvider {
 		return current, nil
 	}

@@ -100,5 +100,8 @@ func (s *Service) promote(ctx context.Context, old *Issuer) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkChange(ctx, &caState{}, &transition{config: &providerConfig{Settings: *current}}, &next.Root, next.Authority.PrivateKey); err != nil {
+		return err
+	}
 	return s.setIssuer(ctx, &SetIssuer{Replaces: old.root.SigningKeyID, Root: next.Root, Key: next.Authority.PrivateKey})
 }

@@ -48,10 +48,13 @@ type Service struct {
 	// Bootstrap is this server's connect.ca_provider and connect.ca_config. Nil means the defaults.
 	Bootstrap *Bootstrap
 	Vault     VaultOptions
+	Subjects  Subjects
 
 	clients    vaultClients
 	grants     grantHistory
 	startError atomic.Pointer[error] // why the configured provider last failed to start
+	health     atomic.Pointer[Health]
+	pending    atomic.Pointer[pendingIntermediate]
 }
 
 // ErrDisabled means that connect.enabled is false.

@@ -32,8 +32,11 @@ func (c *SetProvider) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
-// commit stores the root and signing key in change, with the configuration of the transition.
+// commit stores the root and signing key in change, with the configuration of the transition, if they pass a trial.
 func (s *Service) commit(ctx context.Context, current *caState, next *transition, change *SetIssuer) error {
+	if err := s.checkChange(ctx, current, next, &change.Root, change.Key); err != nil {
+		return err
+	}
 	change.Replaces = current.signingKeyID()
 	if next.configures {
 		change.Settings = &next.config.Settings

@@ -187,6 +187,9 @@ func (s *Service) SetSettings(ctx context.Context, az acl.Authorizer, c *Change)
 	}
 	if next != nil {
 		change.Root, change.Key = &next.Root, next.Authority.PrivateKey
+		if err := s.checkChange(ctx, current, &transition{config: config, configures: true}, change.Root, change.Key); err != nil {
+			return false, configError(err)
+		}
 	}
 	_, err = s.Log.Apply(ctx, change)
 	return err == nil, err

@@ -263,6 +263,12 @@ func (s *Signer) issue(ctx context.Context, csr *x509.CertificateRequest, id fun
 	if err != nil {
 		return nil, err
 	}
+	return s.issueWith(ctx, tx, current, csr, id)
+}
+
+// issueWith is issue for a given state of the CA, which need not be the one in tx.
+func (s *Signer) issueWith(ctx context.Context, tx *state.Tx, current *caState, csr *x509.CertificateRequest,
+	id func(domain string) *url.URL) (*issued, error) {
 	t, err := template(csr, id(TrustDomain(current.root.ExternalTrustDomain)), current.issuer.Cert, current.config.LeafTTL)
 	if err != nil {
 		return nil, err

@@ -120,7 +120,7 @@ func (s *Service) linkRoots(ctx context.Context, current *caState, next *transit
 	if current.root.renewedBy(root, depth-1) {
 		return current.root.crossSigned(), nil
 	}
-	links, err := s.crossSign(ctx, current, root, depth)
+	links, err := s.crossSign(ctx, s.withWorkingLogin(ctx, current, next.config), root, depth)
 	if err != nil {
 		return nil, fmt.Errorf("the old root cannot cross-sign the new one (ForceWithoutCrossSigning skips this, "+
 			"but connections fail until proxies have both roots): %w", err)
@@ -164,14 +164,17 @@ func (s *Service) addIntermediate(ctx context.Context, current *caState, next *t
 	if err != nil {
 		return err
 	}
-	cert, err := s.signIntermediate(ctx, next.config, issuer, "pri", csr)
+	signed, err := s.obtainIntermediate(ctx, next.config, csr.RawSubjectPublicKeyInfo, root.ID, func() (*Intermediate, error) {
+		cert, err := s.signIntermediate(ctx, next.config, issuer, "pri", csr)
+		if err != nil {
+			return nil, err
+		}
+		return &Intermediate{Cert: cert, Root: *root}, nil
+	})
 	if err != nil {
 		return err
 	}
-	if err := root.appendIntermediate(cert, csr.RawSubjectPublicKeyInfo); err != nil {
-		return err
-	}
-	return p.install(ctx, cert)
+	return root.appendIntermediate(signed.Cert, csr.RawSubjectPublicKeyInfo)
 }
 
 // canKeepIssuer reports whether the provider with this configuration can go on signing with the current intermediate.
@@ -183,7 +186,7 @@ func (s *Service) canKeepIssuer(ctx context.Context, current *caState, f *provid
 	if f.vault == nil || current.config.vault == nil {
 		return f.vault == nil && current.config.vault == nil, nil
 	}
-	return (&vaultCA{s, f}).hasKey(ctx, issuer)
+	return (&vaultCA{s, f}).canKeep(ctx, current.root, issuer)
 }
 
 // changeSecondary applies an operator's configuration in a secondary datacenter.
@@ -225,16 +228,24 @@ func (s *Service) follow(ctx context.Context, current *caState, next *transition
 	if err != nil {
 		return err
 	}
-	signed, err := primary.SignIntermediate(ctx, &CSRRequest{CSR: text})
+	signed, err := s.obtainIntermediate(ctx, next.config, csr.RawSubjectPublicKeyInfo, roots.ActiveRootID, func() (*Intermediate, error) {
+		signed, err := primary.SignIntermediate(ctx, &CSRRequest{CSR: text})
+		if err != nil {
+			return nil, fmt.Errorf("request an intermediate certificate with the replication token: %w", err)
+		}
+		return signed, nil
+	})
 	if err != nil {
-		return fmt.Errorf("request an intermediate certificate with the replication token: %w", err)
+		return err
 	}
 	change, err := signed.replacing(current, csr.RawSubjectPublicKeyInfo)
-	if err == nil {
-		err = p.install(ctx, signed.Cert)
-	}
 	if err != nil {
 		return fmt.Errorf("install the intermediate certificate: %w", err)
+	}
+	if signed.Root.ID == roots.ActiveRootID { // a reused response may list roots that have since been removed
+		change.Retired = slices.DeleteFunc(slices.Clone(change.Retired), func(retired Root) bool {
+			return !slices.ContainsFunc(roots.Roots, func(r *Root) bool { return r.ID == retired.ID })
+		})
 	}
 	change.Key = key
 	return s.commit(ctx, current, next, change)

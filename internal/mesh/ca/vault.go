@@ -147,7 +147,7 @@ func (v *vaultCA) sign(ctx context.Context, issuer *Issuer, t *x509.Certificate,
 	if ttl < time.Second {
 		return "", fmt.Errorf("the CA's signing certificate in Vault expires at %s", issuer.Cert.NotAfter.Format(time.RFC3339))
 	}
-	text := encodePEM("CERTIFICATE REQUEST", csr.Raw)
+	text, responded := encodePEM("CERTIFICATE REQUEST", csr.Raw), false
 	err = v.call(ctx, func(c *vaultClient) (err error) {
 		if t.IsCA {
 			names := vault.Key{CommonName: t.Subject.CommonName, URI: t.URIs[0].String(), Root: issuer.root.RootCert}
@@ -155,6 +155,7 @@ func (v *vaultCA) sign(ctx context.Context, issuer *Issuer, t *x509.Certificate,
 		} else {
 			cert, err = c.signLeaf(ctx, issuer.Intermediate, text, ttl.Truncate(time.Second))
 		}
+		responded = err == nil || vault.IsBadRequest(err)
 		if err != nil {
 			return err
 		}
@@ -163,6 +164,9 @@ func (v *vaultCA) sign(ctx context.Context, issuer *Issuer, t *x509.Certificate,
 		}
 		return nil
 	})
+	if err != nil && responded {
+		return "", unusableError{err}
+	}
 	return cert, err
 }
 

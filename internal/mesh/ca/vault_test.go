@@ -54,6 +54,7 @@ func startDatacenter(t *testing.T, v *fakevault.Vault, primary *datacenter, prov
 	go d.ca.Run(t.Context())
 	go (&ca.Renewer{CA: d.ca, Bootstrap: b, Primary: primary, Supported: d.supported, Logger: slog.New(slog.DiscardHandler)}).Run(t.Context())
 	time.Sleep(time.Minute)
+	synctest.Wait() // for the trials that are due now
 	return d
 }
 

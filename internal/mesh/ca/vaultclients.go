@@ -39,6 +39,7 @@ type vaultClient struct {
 	identity string                      // its configuration, including the credentials
 	used     time.Time                   // guarded by vaultClients.mu
 	issuer   atomic.Pointer[vaultIssuer] // the last one that signed a leaf
+	trials   trialResults
 }
 
 // A vaultIssuer is Vault's ID of an intermediate certificate.
@@ -163,7 +164,8 @@ func (s *Service) retryLogin(current, next *providerConfig) {
 	}
 }
 
-// Run keeps this server logged in while Vault is the provider, and closes its clients when ctx ends. Every server runs it.
+// Run checks the health of the CA, keeps this server logged in while Vault is the provider, and closes its clients when ctx ends.
+// Every server runs it.
 func (s *Service) Run(ctx context.Context) {
 	defer s.clients.sweep(true)
 	s.pastGrants()
@@ -172,6 +174,7 @@ func (s *Service) Run(ctx context.Context) {
 			// The failure is counted here. The client and the Renewer log it.
 			_ = (&vaultCA{s, config}).call(ctx, func(c *vaultClient) error { return c.Login(ctx) })
 		}
+		s.checkHealth(ctx)
 		s.clients.sweep(false)
 	}
 }

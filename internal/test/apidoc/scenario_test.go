@@ -192,6 +192,7 @@ func (c *contract) certificates() {
 	c.save("root", "ActiveRootID", c.do("GET /v1/connect/ca/roots"))
 	c.do("PUT /v1/connect/ca/configuration", `{"Provider": "consul", "Config": {"PrivateKeyBits": 384}}`)
 	c.get("/v1/operator/ca/roots")
+	c.do("POST /v1/operator/ca/trial", `{}`)
 	c.do("DELETE /v1/operator/ca/roots/$root?force")
 }
 

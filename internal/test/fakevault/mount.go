@@ -17,6 +17,7 @@ type mount struct {
 	roles         map[string]object
 	defaultIssuer string
 	maxRootTTL    time.Duration // 0 is unlimited
+	stored        int           // leaf certificates
 }
 
 type key struct {
@@ -25,8 +26,9 @@ type key struct {
 }
 
 type issuer struct {
-	cert  *x509.Certificate
-	keyID string // empty for a certificate that was imported as part of a chain
+	cert    *x509.Certificate
+	keyID   string // empty for a certificate that was imported as part of a chain
+	revoked bool
 }
 
 // Keys counts the keys in a mount.
@@ -94,7 +96,7 @@ func (m *mount) handle(operation string, r request) response {
 		if !ok {
 			return unknownIssuer(parts[1])
 		}
-		return data(object{"certificate": encode("CERTIFICATE", i.cert.Raw) + "\n", "key_id": i.keyID})
+		return data(object{"certificate": encode("CERTIFICATE", i.cert.Raw) + "\n", "key_id": i.keyID, "revoked": i.revoked})
 	case len(parts) == 4 && parts[0] == "issuer" && parts[2] == "sign":
 		return m.signLeaf(parts[1], parts[3], r)
 	case len(parts) == 2 && parts[0] == "sign":

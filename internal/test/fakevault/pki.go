@@ -174,6 +174,9 @@ func (m *mount) signLeaf(issuerID, roleName string, r request) response {
 	if i, ok := m.issuers[issuerID]; ok && leaf.NotAfter.After(i.cert.NotAfter) {
 		return failure(http.StatusBadRequest, "cannot satisfy request: the TTL would end after the CA certificate expires")
 	}
+	if role["no_store"] != true {
+		m.stored++
+	}
 	return m.sign(issuerID, leaf)
 }
 
@@ -210,6 +213,9 @@ func (m *mount) sign(issuerID string, cert *x509.Certificate) response {
 	i := m.issuers[issuerID]
 	if i.keyID == "" {
 		return unknownIssuer(issuerID)
+	}
+	if i.revoked {
+		return failure(http.StatusInternalServerError, "requested usage issuing-certificates for issuer "+issuerID+" but only had usage read-only")
 	}
 	der, err := x509.CreateCertificate(rand.Reader, cert, i.cert, cert.PublicKey, m.keys[i.keyID].signer)
 	if err != nil {

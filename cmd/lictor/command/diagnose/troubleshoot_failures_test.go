@@ -124,3 +124,14 @@ func TestSilentServerHasNoLastContact(t *testing.T) {
 		t.Errorf("got:\n%s", got)
 	}
 }
+
+func TestServersThatCannotSignAreNamed(t *testing.T) {
+	got := diagnoseAgent(t, (*diagnosis).leader, map[string]string{
+		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+		"/v1/operator/autopilot/health": `{"Healthy": true, "FailureTolerance": 1}`,
+		"/v1/operator/autopilot/state":  `{"SigningErrors": {"s2": "Vault is sealed"}}`,
+	})
+	if !strings.Contains(got, "FOUND  server s2 cannot sign mesh certificates: Vault is sealed") {
+		t.Errorf("got:\n%s", got)
+	}
+}

@@ -245,7 +245,7 @@ func NewTroubleshootLeader(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	return diagnose("", (*diagnosis).leader)(fs, c)
 }
 
-// autopilotState reports slow or unreachable servers, and the settings that must be the same on all servers, but differ.
+// autopilotState reports servers that are slow, unreachable or cannot sign, and the settings that must be the same on all servers, but differ.
 func (d *diagnosis) autopilotState(ctx context.Context) {
 	var state httpapi.AutopilotState
 	if d.client.Get(ctx, "/v1/operator/autopilot/state", nil, &state) != nil {
@@ -261,6 +261,10 @@ func (d *diagnosis) autopilotState(ctx context.Context) {
 			d.report(finding{fmt.Sprintf("server %s at %s is slow or unreachable", s.Name, s.Address),
 				"It does not respond in time on new connections to its RPC port. Check firewalls, packet loss, the MTU, bandwidth and its CPU load."})
 		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(state.SigningErrors)) {
+		d.report(finding{fmt.Sprintf("server %s cannot sign mesh certificates: %s", name, state.SigningErrors[name]),
+			"Correct the cause before issued certificates expire, in Vault or with lictor connect ca set-config. Each server checks again within a minute."})
 	}
 	for _, difference := range state.DifferingSettings {
 		d.report(finding{fmt.Sprintf("servers disagree on %s: %s", difference.Setting, difference),

@@ -45,3 +45,26 @@ func (k *clusterCheck) checkVault(shown map[string]any) {
 	reportNames(k.block, ca.ForbiddenVaultFiles(config, own, mesh.TokenDirs), "The Vault CA provider would not be allowed to read these files",
 		"Name them in connect.ca_config of the Lictor servers, or add their directories to token_dirs.")
 }
+
+// checkSigning signs trial certificates with the imported CA. For Vault that depends on the host, so it needs a server's configuration.
+func (k *clusterCheck) checkSigning(ctx context.Context, imported *ca.Candidate) {
+	if !imported.Exists() {
+		return
+	}
+	if k.config == nil || !k.config.Server.Server {
+		if imported.UsesVault() {
+			k.warn("Signing with Vault was not checked.", "Run again on each server, with its configuration.")
+		}
+		return
+	}
+	c := k.config
+	if !c.HasCA() {
+		return
+	}
+	own, _ := ca.ParseConfigured(c.Mesh.Connect.CAProvider, c.Mesh.Connect.CAConfig) // checkConfig has reported the error
+	subjects := ca.Subjects{Datacenter: c.Node.Datacenter, Domain: c.DNS.Domain, Agents: c.Auto.Encrypt.AllowTLS || c.Auto.Config.Authorization.Enabled}
+	if err := ca.TryHere(ctx, imported, subjects, own, c.Mesh.TokenDirs); err != nil {
+		k.block(fmt.Sprintf("The CA could not sign on this server after the migration: %v", err),
+			"Correct the cause in Vault or with consul connect ca set-config. Run this command with the server's user and environment variables.")
+	}
+}

@@ -192,6 +192,7 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 			}
 			k.warn("The trial import "+warning, "Review the record after the cutover, or update it in Consul first.")
 		}
+		k.checkSigning(ctx, &inv.ca)
 	}
 	k.checkProxySettings(inv.unsupported)
 	k.checkDifferences(inv.differences)

@@ -23,6 +23,7 @@ type cutover struct {
 	stopCommand, startCommand string
 	inPlace, writesStopped    bool
 	skipKeyringCheck          bool
+	skipCACheck               bool
 	timeout                   time.Duration
 
 	from, to []*serverAPI
@@ -47,6 +48,7 @@ func NewCutover(fs *flag.FlagSet, console *cli.Console) cli.RunFunc {
 	fs.StringVar(&c.journal.dir, "state-dir", "lictor-cutover", "The `directory` for snapshots and progress. Use the same one to resume.")
 	fs.BoolVar(&c.writesStopped, "writes-stopped", false, "Confirm that you have blocked all writes. Required for a single Consul server, which cannot be fenced.")
 	fs.BoolVar(&c.skipKeyringCheck, "skip-keyring-check", false, "Do not compare the Lictor servers' gossip keys with Consul's keyrings.")
+	fs.BoolVar(&c.skipCACheck, "skip-ca-check", false, "Do not sign trial certificates with the mesh CA before stopping Consul.")
 	fs.DurationVar(&c.timeout, "timeout", 2*time.Minute, "How long to wait for servers to stop, start or elect a leader.")
 	return func(ctx context.Context, args []string) (err error) {
 		if err := cli.NoArguments(args); err != nil {
@@ -86,7 +88,7 @@ func (c *cutover) run(ctx context.Context) error {
 		c.progress("The cutover recorded in %s is already complete", c.journal.dir)
 		return nil
 	}
-	steps := []func(context.Context, *cutover) error{checkHooks, planCutover, checkTargets, fenceAndSave}
+	steps := []func(context.Context, *cutover) error{checkHooks, planCutover, checkTargets, checkTargetCA, fenceAndSave}
 	if c.inPlace {
 		steps = append(steps, stopLastServer, startTargets, restoreTargets)
 	} else { // the last Consul server answers stale reads, such as DNS lookups, during the restore

@@ -168,6 +168,7 @@ func (m *cutoverModel) run(interrupt func(event string) bool, flags ...string) e
 	})
 	fs := flag.NewFlagSet("cutover", flag.ContinueOnError)
 	run := NewCutover(fs, &cli.Console{In: strings.NewReader(strings.Repeat("\n", m.lictor)), Out: m, Err: m, Getenv: func(string) string { return "" }})
+	flags = append(flags, "-skip-ca-check") // the model's snapshots hold no state
 	if err := fs.Parse(append([]string{"-from=" + strings.Join(m.addresses[:m.lictor], ","), "-to=" + m.addresses[m.lictor], "-state-dir=" + m.dir}, flags...)); err != nil {
 		m.t.Fatal(err)
 	}

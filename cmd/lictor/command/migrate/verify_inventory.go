@@ -14,6 +14,7 @@ import (
 
 	"lictor/cmd/lictor/client"
 	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
 	"lictor/internal/schema"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
@@ -88,6 +89,7 @@ type inventory struct {
 	tombstones map[string]uint64   // by KV key
 	reaped     uint64              // tombstones up to this index are gone
 	imported   *raftstore.Imported // nil for a Lictor snapshot
+	ca         ca.Candidate
 
 	servers     map[string]bool // the nodes that have the service "consul"
 	lockHolders map[string]bool // by session ID
@@ -164,7 +166,7 @@ func (inv *inventory) readState(content io.Reader) error {
 		if err != nil {
 			return err
 		}
-		return inv.add(table, row)
+		return errors.Join(inv.ca.Add(table, raw), inv.add(table, row))
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 )
 
 var errNoRootPath = fmt.Errorf("%w: RootPKIPath is not set", ErrRefused)
@@ -112,6 +113,9 @@ func (c *Client) FindIssuer(ctx context.Context, certPEM string) (issuerID strin
 			return "", err
 		}
 		if found.KeyID != "" && slices.Contains(certificates(found.Certificate), encodeCertificate(cert.Raw)) {
+			if found.disabled() {
+				return "", fmt.Errorf("%w: %s/issuer/%s is revoked or may not issue certificates", ErrGone, m.path, id)
+			}
 			return id, nil
 		}
 	}
@@ -121,6 +125,12 @@ func (c *Client) FindIssuer(ctx context.Context, certPEM string) (issuerID strin
 type issuer struct {
 	Certificate string `json:"certificate"`
 	KeyID       string `json:"key_id"`
+	Revoked     bool   `json:"revoked"`
+	Usage       string `json:"usage"` // separated by commas
+}
+
+func (i issuer) disabled() bool {
+	return i.Revoked || (i.Usage != "" && !strings.Contains(i.Usage, "issuing-certificates"))
 }
 
 func (c *Client) readIssuer(ctx context.Context, id string) (issuer, error) {
@@ -131,14 +141,17 @@ func (c *Client) readIssuer(ctx context.Context, id string) (issuer, error) {
 	return response.Data, err
 }
 
-// issuerIsGone reports whether Vault confirms that the intermediate mount no longer has the issuer.
+// issuerIsGone reports whether Vault confirms that the intermediate mount no longer has the issuer, or that it is disabled.
 func (c *Client) issuerIsGone(ctx context.Context, id string) bool {
 	issuers, err := c.list(ctx, c.config.intermediate(), "issuers")
 	if err != nil {
 		return errors.Is(err, ErrGone)
 	}
-	_, ok := issuers[id]
-	return !ok
+	if _, ok := issuers[id]; !ok {
+		return true
+	}
+	found, err := c.readIssuer(ctx, id)
+	return err == nil && found.disabled()
 }
 
 // certificates splits a bundle into PEM certificates. Each ends in a newline, which Vault may omit.

@@ -22,7 +22,7 @@ func (c *Client) SignLeaf(ctx context.Context, issuerID, csrPEM string, ttl time
 	// Vault has no status of its own for an unknown issuer.
 	suspect := hasStatus(err, http.StatusBadRequest) || hasStatus(err, http.StatusNotFound) || hasStatus(err, http.StatusInternalServerError)
 	if suspect && c.issuerIsGone(ctx, issuerID) {
-		return "", fmt.Errorf("%w: %s/issuer/%s was removed", ErrGone, m.path, issuerID)
+		return "", fmt.Errorf("%w: %s/issuer/%s was removed or revoked", ErrGone, m.path, issuerID)
 	}
 	return cert, err
 }
