@@ -161,14 +161,11 @@ func TestExpiredToken(t *testing.T) {
 
 func TestAutoEncrypt(t *testing.T) {
 	t.Parallel()
-	v, dir := startVault(t), t.TempDir()
-	for _, args := range [][]string{{"tls", "ca", "create"}, {"tls", "cert", "create", "-server"}} {
-		must(proccluster.Command{Path: proccluster.Binary(), Args: args, Dir: dir}.Run())(t)
-	}
-	verification := object{"ca_file": filepath.Join(dir, "consul-agent-ca.pem"), "verify_outgoing": true, "verify_server_hostname": true}
+	v, files := startVault(t), newTLSFiles(t)
+	verification := object{"ca_file": files.ca, "verify_outgoing": true, "verify_server_hostname": true}
 	token := v.token(v.policy(managedMountsPolicy, "root", "inter"))
 	server := startAgent(t, "server", singleServer, vaultCA(v, "inter", object{"token": token}), verification, object{
-		"cert_file": filepath.Join(dir, "dc1-server-consul-0.pem"), "key_file": filepath.Join(dir, "dc1-server-consul-0-key.pem"),
+		"cert_file": files.cert, "key_file": files.key,
 		"verify_incoming_rpc": true, "auto_encrypt": object{"allow_tls": true},
 	})
 	client := newAgent(t, "client", joins(server), verification, object{"auto_encrypt": object{"tls": true}})

@@ -45,14 +45,19 @@ func startVault(t *testing.T) *vaultServer {
 	process := start(t, "Vault", cmp.Or(os.Getenv("VAULT"), "vault"), "server", "-config", config)
 	v := &vaultServer{API: proccluster.NewAPI("http://"+address, nil), t: t}
 	check(t, process.Await(proccluster.Timeout, func() error { return v.Call("GET", "/v1/sys/init", nil, nil) }))
+	v.initialize()
+	return v
+}
+
+// initialize also unseals Vault.
+func (v *vaultServer) initialize() {
 	var secrets struct {
 		Keys      []string
 		RootToken string `json:"root_token"`
 	}
-	check(t, v.Call("PUT", "/v1/sys/init", object{"secret_shares": 1, "secret_threshold": 1}, &secrets))
+	check(v.t, v.Call("PUT", "/v1/sys/init", object{"secret_shares": 1, "secret_threshold": 1}, &secrets))
 	v.Header, v.unsealKey = http.Header{"X-Vault-Token": {secrets.RootToken}}, secrets.Keys[0]
 	v.seal(false)
-	return v
 }
 
 func writeJSON(t *testing.T, content object) string {
@@ -80,6 +85,10 @@ func (v *vaultServer) seal(sealed bool) {
 		return
 	}
 	v.do("PUT", "sys/unseal", object{"key": v.unsealKey})
+	v.waitUntilActive()
+}
+
+func (v *vaultServer) waitUntilActive() {
 	proccluster.Eventually(v.t, "Vault is active", func() error { return v.Call("GET", "/v1/sys/health", nil, nil) })
 }
 
