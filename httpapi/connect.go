@@ -99,8 +99,8 @@ type CATester interface {
 // caTrial handles POST /v1/operator/ca/trial.
 func (h connectHandler) caTrial(w http.ResponseWriter, r *http.Request) (any, error) {
 	server, ok := h.Snapshots.(CATester)
-	if !ok || parameters(r).Has("dc") {
-		return nil, badRequest("A trial of the CA is not forwarded: send it to a server, without the dc parameter")
+	if !ok {
+		return nil, badRequest("A trial of the CA is not forwarded: send it to a server")
 	}
 	var candidate ca.Candidate
 	if err := decode(r, &candidate, nil); err != nil {
