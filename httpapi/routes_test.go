@@ -59,7 +59,7 @@ func TestHandlersReadTheDeclaredParameters(t *testing.T) {
 				}
 			}
 			for name := range declared {
-				if !scan.read[name] && name != "note" && name != "wait" { // rpcHeader and readOptions read these
+				if !scan.read[name] && name != "note" && name != "wait" && name != "stale" { // rpcHeader and readOptions read these
 					t.Errorf("%s %s declares ?%s, but does not read it", b.method, rt.path, name)
 				}
 			}
