@@ -16,6 +16,16 @@ import (
 // diagnoseAgent runs a diagnosis against an agent with fixed responses. Other paths fail for lack of a leader.
 func diagnoseAgent(t *testing.T, run func(*diagnosis, context.Context, string) error, responses map[string]string) string {
 	t.Helper()
+	out, failed := runDiagnosis(t, run, responses)
+	if !failed {
+		t.Errorf("want findings, got:\n%s", out)
+	}
+	return out
+}
+
+// runDiagnosis returns the output, and whether the command would exit with 1.
+func runDiagnosis(t *testing.T, run func(*diagnosis, context.Context, string) error, responses map[string]string) (string, bool) {
+	t.Helper()
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if body, ok := responses[r.URL.Path]; ok {
 			io.WriteString(w, body)
@@ -30,10 +40,10 @@ func diagnoseAgent(t *testing.T, run func(*diagnosis, context.Context, string) e
 	}
 	var out bytes.Buffer
 	d := &diagnosis{console: &cli.Console{Out: &out, Err: &out}, client: cl}
-	if err := run(d, t.Context(), "shop"); err != nil || d.result() == nil {
-		t.Errorf("want findings and no error, got error %v and:\n%s", err, &out)
+	if err := run(d, t.Context(), "shop"); err != nil {
+		t.Errorf("got error %v and:\n%s", err, &out)
 	}
-	return out.String()
+	return out.String(), d.result() != nil
 }
 
 func TestLeaderIsProbed(t *testing.T) {
@@ -126,12 +136,12 @@ func TestSilentServerHasNoLastContact(t *testing.T) {
 }
 
 func TestServersThatCannotSignAreNamed(t *testing.T) {
-	got := diagnoseAgent(t, (*diagnosis).leader, map[string]string{
+	got, failed := runDiagnosis(t, (*diagnosis).leader, map[string]string{
 		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
 		"/v1/operator/autopilot/health": `{"Healthy": true, "FailureTolerance": 1}`,
 		"/v1/operator/autopilot/state":  `{"SigningErrors": {"s2": "Vault is sealed"}}`,
 	})
-	if !strings.Contains(got, "FOUND  server s2 cannot sign mesh certificates: Vault is sealed") {
+	if failed || !strings.Contains(got, "note   server s2 cannot sign mesh certificates: Vault is sealed") {
 		t.Errorf("got:\n%s", got)
 	}
 }

@@ -263,8 +263,8 @@ func (d *diagnosis) autopilotState(ctx context.Context) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(state.SigningErrors)) {
-		d.report(finding{fmt.Sprintf("server %s cannot sign mesh certificates: %s", name, state.SigningErrors[name]),
-			"Correct the cause before issued certificates expire, in Vault or with lictor connect ca set-config. Each server checks again within a minute."})
+		d.note("server %s cannot sign mesh certificates: %s\n       %s", name, state.SigningErrors[name],
+			"Correct the cause before issued certificates expire, in Vault or with lictor connect ca set-config. Each server checks again within a minute.")
 	}
 	for _, difference := range state.DifferingSettings {
 		d.report(finding{fmt.Sprintf("servers disagree on %s: %s", difference.Setting, difference),
