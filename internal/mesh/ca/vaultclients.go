@@ -130,8 +130,10 @@ func (s *Service) vaultClient(config *vault.Config) (*vaultClient, error) {
 		return c, nil
 	}
 	logger := cmp.Or(s.Vault.Logger, slog.New(slog.DiscardHandler))
+	own := s.Bootstrap.vaultConfig()
 	client, err := vault.New(*config, vault.Options{Logger: logger, Dial: s.Vault.Dial, ReadFile: s.fileReader(config),
-		Trusted: func() bool { return len(s.grantsFor(config)) > 0 }, LoginHint: func() string { return s.loginHint(config) }})
+		MustVerify: own != nil && own.RequiresVerification(),
+		Trusted:    func() bool { return len(s.grantsFor(config)) > 0 }, LoginHint: func() string { return s.loginHint(config) }})
 	if err != nil {
 		return nil, fmt.Errorf("configure the Vault client: %w", err)
 	}

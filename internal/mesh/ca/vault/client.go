@@ -33,6 +33,8 @@ type Options struct {
 	// Trusted reports whether this server's own configuration chose the address. Only then may it be a Unix socket, or be shown the
 	// environment's client certificate. The default is false.
 	Trusted func() bool
+	// MustVerify makes the client ignore VAULT_SKIP_VERIFY.
+	MustVerify bool
 	// LoginHint returns advice to add to the error when Vault refuses the credentials, or "".
 	LoginHint func() string
 }

@@ -23,6 +23,13 @@ type Config struct {
 	TLSSkipVerify                                         bool
 	Token                                                 string
 	AuthMethod                                            *AuthMethod
+
+	explicitVerify bool // TLSSkipVerify was set to false. This is not stored
+}
+
+// RequiresVerification reports whether the configuration names a CA or sets TLSSkipVerify to false.
+func (c Config) RequiresVerification() bool {
+	return c.CAFile != "" || c.CAPath != "" || c.explicitVerify
 }
 
 // An AuthMethod describes a login. MountPath defaults to Type.
@@ -76,6 +83,7 @@ func Parse(raw map[string]any) (Config, error) {
 		switch fold(key) {
 		case "tlsskipverify":
 			c.TLSSkipVerify, err = asBool(raw[key])
+			c.explicitVerify = !c.TLSSkipVerify
 		case "authmethod":
 			c.AuthMethod, err = parseAuthMethod(raw[key])
 		default:

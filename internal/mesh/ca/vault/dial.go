@@ -70,7 +70,7 @@ func (c *Client) tlsConfig(env environment) (*tls.Config, error) {
 		return nil, err
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, ServerName: cmp.Or(c.config.TLSServerName, env.serverName),
-		InsecureSkipVerify: c.config.TLSSkipVerify}
+		InsecureSkipVerify: c.config.TLSSkipVerify || env.skipVerify}
 	if env.certFile == "" {
 		return config, nil
 	}

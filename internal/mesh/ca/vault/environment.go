@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -14,10 +15,11 @@ import (
 )
 
 // An environment holds the variables that say how to connect to Vault. Those that choose the server, the namespace or the token
-// are not used, and neither is VAULT_SKIP_VERIFY: they are often set for the vault command, and would break or weaken the CA.
+// are not used: they are often set for the vault command, and would break the CA.
 type environment struct {
 	caFile, caPEM, caPath         string
 	certFile, keyFile, serverName string
+	skipVerify                    bool
 	proxy                         httpproxy.Config
 }
 
@@ -30,6 +32,7 @@ func readEnvironment() environment {
 		certFile: os.Getenv(api.EnvVaultClientCert), keyFile: os.Getenv(api.EnvVaultClientKey), serverName: os.Getenv(api.EnvVaultTLSServerName),
 		proxy: *httpproxy.FromEnvironment(),
 	}
+	env.skipVerify, _ = strconv.ParseBool(os.Getenv(api.EnvVaultSkipVerify)) // an invalid value is false
 	if proxy := cmp.Or(os.Getenv(api.EnvVaultProxyAddr), os.Getenv(api.EnvHTTPProxy)); proxy != "" {
 		env.proxy = httpproxy.Config{HTTPProxy: proxy, HTTPSProxy: proxy}
 	}
@@ -41,10 +44,8 @@ func newAPIClient(transport http.RoundTripper, logger *slog.Logger) (*api.Client
 	environmentMu.Lock()
 	defer environmentMu.Unlock()
 	env := readEnvironment()
-	for name, key := range map[string]string{api.EnvVaultNamespace: "namespace", api.EnvVaultSkipVerify: "tls_skip_verify"} {
-		if os.Getenv(name) != "" {
-			logger.Warn("the Vault CA provider ignores an environment variable; use the CA configuration", "variable", name, "key", key)
-		}
+	if os.Getenv(api.EnvVaultNamespace) != "" {
+		logger.Warn("the Vault CA provider ignores an environment variable; use the CA configuration", "variable", api.EnvVaultNamespace, "key", "namespace")
 	}
 	config := &api.Config{
 		Address: "http://localhost", // each request has its own URL

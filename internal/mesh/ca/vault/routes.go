@@ -74,6 +74,7 @@ func (rs *routes) choose(req *http.Request) (*http.Transport, error) {
 		return chosen, nil
 	}
 	env := rs.env
+	env.skipVerify = env.skipVerify && !rs.client.options.MustVerify && !rs.client.config.RequiresVerification()
 	proxyFor := env.proxy.ProxyFunc()
 	proxy, _ := proxyFor(req.URL) // an invalid proxy is none
 	env.proxy = environment{}.proxy
@@ -100,6 +101,9 @@ func (rs *routes) choose(req *http.Request) (*http.Transport, error) {
 	if err := rs.probe(req, transport); err != nil {
 		transport.CloseIdleConnections()
 		return rs.direct, err
+	}
+	if env.skipVerify && req.URL.Scheme == "https" {
+		rs.client.options.Logger.Warn("Vault's TLS certificate is not verified because VAULT_SKIP_VERIFY is set; set ca_file in the CA configuration")
 	}
 	rs.chosen.Store(transport)
 	return transport, nil

@@ -6,6 +6,8 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"io"
+	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -49,8 +51,36 @@ func TestEnvironmentCA(t *testing.T) {
 			use(t, newClient(t, appRoleAt(server.URL), Options{}), nil)
 		})
 	}
-	t.Setenv("VAULT_SKIP_VERIFY", "true")
-	use(t, newClient(t, appRoleAt(server.URL), Options{}), ErrUnavailable)
+}
+
+func TestEnvironmentSkipVerify(t *testing.T) {
+	server := httptest.NewTLSServer(fakevault.New(t))
+	defer server.Close()
+	for _, c := range []struct {
+		name, value string
+		settings    object
+		mustVerify  bool
+		want        error
+	}{
+		{name: "set", value: "1"},
+		{name: "false", value: "false", want: ErrUnavailable},
+		{name: "invalid", value: "other", want: ErrUnavailable},
+		{name: "CAFile", value: "true", settings: object{"CAFile": serverCA(t, server), "TLSServerName": "other"}, want: ErrUnavailable},
+		{name: "CAPath", value: "true", settings: object{"CAPath": serverCA(t, server), "TLSServerName": "other"}, want: ErrUnavailable},
+		{name: "tls_skip_verify", value: "true", settings: object{"tls_skip_verify": false}, want: ErrUnavailable},
+		{name: "ca_config", value: "true", mustVerify: true, want: ErrUnavailable},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Setenv("VAULT_SKIP_VERIFY", c.value)
+			settings := appRoleAt(server.URL)
+			maps.Copy(settings, c.settings)
+			var log strings.Builder
+			use(t, newClient(t, settings, Options{MustVerify: c.mustVerify, Logger: slog.New(slog.NewTextHandler(&log, nil))}), c.want)
+			if warned := strings.Contains(log.String(), "VAULT_SKIP_VERIFY"); warned != (c.want == nil) {
+				t.Errorf("log: %s", &log)
+			}
+		})
+	}
 }
 
 func TestEnvironmentCannotBreakConfiguration(t *testing.T) {
