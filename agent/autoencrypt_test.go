@@ -14,7 +14,7 @@ import (
 func TestServiceCertificateIsRejectedForAgentTraffic(t *testing.T) {
 	v := newTestCerts(t)
 	s, address := startSecure(t, v, "auto_encrypt { allow_tls = true }")
-	csr, key, err := ca.NewRequest("dc1", "c1", []string{"localhost"}, nil)
+	csr, key, err := ca.NewRequest(ca.PlaceholderDomain, "dc1", "c1", []string{"localhost"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func TestAgentCertificateSurvivesTrustDomainChange(t *testing.T) {
 	v := newTestCerts(t)
 	s, _ := startSecure(t, v, "auto_encrypt { allow_tls = true }")
 	newAgent := func() *tls.Config {
-		csr, key, err := ca.NewRequest("dc1", "c1", nil, nil)
+		csr, key, err := ca.NewRequest(ca.PlaceholderDomain, "dc1", "c1", nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -75,7 +75,7 @@ func (ac *Client) obtain(sign signFunc) (*response, error) {
 // obtainIn requests a certificate for a new private key in a trust domain.
 func (ac *Client) obtainIn(domain string, sign signFunc) (*response, *tlsconfig.AutoCert, error) {
 	names, ips := ac.sans()
-	csr, key, err := ca.NewRequestIn(domain, ac.cfg.Datacenter, ac.cfg.NodeName, names, ips)
+	csr, key, err := ca.NewRequest(domain, ac.cfg.Datacenter, ac.cfg.NodeName, names, ips)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -117,7 +117,7 @@ func TestRotation(t *testing.T) {
 		t.Fatalf("%+v", after)
 	}
 	signer := ca.NewSigner(s, true, "dc1")
-	csr, _, err := ca.NewRequest("dc1", "n", nil, nil)
+	csr, _, err := ca.NewRequest(ca.PlaceholderDomain, "dc1", "n", nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +174,7 @@ func TestRSARoot(t *testing.T) {
 	if r := after.Roots[i]; r.PrivateKeyType != "rsa" || r.PrivateKeyBits != 2048 {
 		t.Errorf("%+v", r)
 	}
-	csr, _, err := ca.NewRequest("dc1", "n", nil, nil)
+	csr, _, err := ca.NewRequest(ca.PlaceholderDomain, "dc1", "n", nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

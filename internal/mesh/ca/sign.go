@@ -83,12 +83,8 @@ func IsAgent(c *x509.Certificate, domain string) bool {
 }
 
 // NewRequest generates a client agent's private key and CSR, both in PEM.
-func NewRequest(datacenter, node string, names []string, addresses []net.IP) (csr, key []byte, err error) {
-	return NewRequestIn(PlaceholderDomain, datacenter, node, names, addresses)
-}
-
-// NewRequestIn is NewRequest for an agent that knows the trust domain.
-func NewRequestIn(domain, datacenter, node string, names []string, addresses []net.IP) (csr, key []byte, err error) {
+// An agent that does not know the trust domain passes PlaceholderDomain.
+func NewRequest(domain, datacenter, node string, names []string, addresses []net.IP) (csr, key []byte, err error) {
 	return newRequest(&x509.CertificateRequest{URIs: []*url.URL{AgentID(domain, datacenter, node)}, DNSNames: names, IPAddresses: addresses})
 }
 

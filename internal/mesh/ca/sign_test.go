@@ -46,7 +46,8 @@ func leafOf(t *testing.T, s *ca.Signed) *x509.Certificate {
 
 func TestSign(t *testing.T) {
 	s := newSigner(t)
-	csr, _, err := ca.NewRequest("dc1", "n1", []string{"localhost", "client.dc1.consul", "web.example.com"}, []net.IP{net.IPv4(10, 0, 0, 1)})
+	csr, _, err := ca.NewRequest(ca.PlaceholderDomain, "dc1", "n1", []string{"localhost", "client.dc1.consul", "web.example.com"},
+		[]net.IP{net.IPv4(10, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +177,7 @@ func TestInvalidAgentCSRsAreRejected(t *testing.T) {
 
 func FuzzSign(f *testing.F) {
 	s := newSigner(f)
-	csr, _, err := ca.NewRequest("dc1", "n1", nil, nil)
+	csr, _, err := ca.NewRequest(ca.PlaceholderDomain, "dc1", "n1", nil, nil)
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -120,7 +120,7 @@ func TestVaultRoots(t *testing.T) {
 func TestSignForStopsWhenCanceled(t *testing.T) {
 	withVault(t, func(t *testing.T, v *fakevault.Vault) {
 		signer := ca.NewSigner(startDatacenter(t, v, nil, "vault", vaultConfig(v, nil)).ca, true, "dc1")
-		csr, _, err := ca.NewRequest("dc1", "n1", nil, nil)
+		csr, _, err := ca.NewRequest(ca.PlaceholderDomain, "dc1", "n1", nil, nil)
 		noError(t, err)
 		request := &ca.SignRequest{Node: "n1", CSR: string(csr)}
 		ctx, cancel := context.WithCancel(t.Context())

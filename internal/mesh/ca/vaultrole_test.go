@@ -15,7 +15,7 @@ func TestAgentNameWithUnderscore(t *testing.T) {
 	withVault(t, func(t *testing.T, v *fakevault.Vault) {
 		config := vaultConfig(v, nil)
 		signer := ca.NewSigner(startDatacenter(t, v, nil, "vault", config).ca, true, "dc1", "consul")
-		csr, _, err := ca.NewRequest("dc1", "n", []string{"my_host.example.com"}, nil)
+		csr, _, err := ca.NewRequest(ca.PlaceholderDomain, "dc1", "n", []string{"my_host.example.com"}, nil)
 		noError(t, err)
 		request := &ca.SignRequest{Node: "n", CSR: string(csr)}
 		_, err = signer.Sign(t.Context(), acl.AllowAll(), request)

@@ -202,7 +202,7 @@ func (f *authzFixture) meshRows() []authzRow {
 	domain := f.create("GET", "connect/ca/roots", "", "TrustDomain")
 	serviceCSR, _, err := ca.NewLeafRequest("spiffe://" + domain + "/ns/default/dc/dc1/svc/billing")
 	must(f.t, err)
-	agentCSR, _, err := ca.NewRequest("dc1", "n1", nil, nil)
+	agentCSR, _, err := ca.NewRequest(ca.PlaceholderDomain, "dc1", "n1", nil, nil)
 	must(f.t, err)
 	match := func(name string) Map {
 		return Map{"Match": Map{"Type": "destination", "Entries": []any{Map{"Name": name, "Namespace": "default"}}}}

@@ -117,7 +117,7 @@ func TestTransportBootstrapAllowsTwoMethods(t *testing.T) {
 func TestTransportTrustsImportedCA(t *testing.T) {
 	c := newTransportCA(t)
 	old, fresh := c.start(true), c.start(true)
-	csr, key, err := ca.NewRequest("dc1", "c1", nil, nil)
+	csr, key, err := ca.NewRequest(ca.PlaceholderDomain, "dc1", "c1", nil, nil)
 	must(t, err)
 	var signed struct{ IssuedCert struct{ CertPEM string } }
 	Eventually(t, "the CA signs", func() bool {
