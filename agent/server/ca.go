@@ -22,7 +22,7 @@ func (s *Server) newCAService(node *raftstore.Node, features *raftstore.FeatureG
 		Subjects: ca.Subjects{Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain,
 			Agents: s.Settings.Auto.Encrypt.AllowTLS || s.Settings.Auto.Config.Authorization.Enabled},
 		Vault: ca.VaultOptions{Logger: s.Log.With("module", "agent.server.connect"), Dial: s.DialCheck, TokenDirs: mesh.TokenDirs,
-			DataDir: s.Settings.DataDir(), OnFailure: func() { s.Metrics.Counter("mesh.vault.failures").Inc() }}}
+			DataDir: s.Settings.DataDir(), OnFailure: s.Metrics.Counter("mesh.vault.failures").Inc}}
 }
 
 func (s *Server) newSigner(service *ca.Service) *ca.Signer {
