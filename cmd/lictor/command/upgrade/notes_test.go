@@ -205,7 +205,7 @@ func noteCases() []noteCase {
 			route("/v1/config/service-defaults", `[{"Name":"db","Protocol":"grpc"}]`)},
 		{"builtin-proxy-protocol", "global", sidecars.with(defaults, `[{"Name":"global","Config":{"Protocol":"http"}}]`),
 			sidecars.with(defaults, `[{"Name":"global","Config":{"protocol":"tcp"}}]`)},
-		{"builtin-proxy-protocol", "n1/p", proxied("http"), proxied("tcp")},
+		{"builtin-proxy-protocol builtin-proxy-limits", "n1/p", proxied("http"), proxied("tcp")},
 		{"builtin-proxy-settings builtin-proxy-metadata", "web", sidecars, none},
 		{"ca-settings", "vault", setting(`"ConnectCAProvider":"vault"`), none},
 		{"ca-settings", "ca_config", files(`connect { ca_config { private_key = "a" } }`), files(`connect { ca_config { leaf_cert_ttl = "72h" } }`)},
