@@ -23,7 +23,6 @@ import (
 const (
 	busyInterval = time.Second
 	idleInterval = 5 * time.Second
-	passTimeout  = 30 * time.Second
 )
 
 // config is the file that the chart writes.
@@ -128,27 +127,4 @@ func (c *controller) loop(ctx context.Context, ready *atomic.Bool) {
 		case <-time.After(interval):
 		}
 	}
-}
-
-// reconcile makes one pass. It returns nil if nothing remains to be done.
-func (c *controller) reconcile(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, passTimeout)
-	defer cancel()
-	set, err := c.readStatefulSet(ctx)
-	if err != nil {
-		return err
-	}
-	credentials, err := c.ensureSecrets(ctx, set, time.Now())
-	if err != nil {
-		// A replaced pod could not start without its Secrets.
-		return err
-	}
-	if err := c.loadCA(ctx); err != nil {
-		return err
-	}
-	servers, err := c.observe(ctx, set)
-	if err != nil {
-		return err
-	}
-	return errors.Join(c.ensureTokens(ctx, servers, credentials), c.rollOut(ctx, servers))
 }
