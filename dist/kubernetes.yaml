@@ -13,7 +13,7 @@ spec:
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: lictor-controller
+  name: "lictor-controller"
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -22,7 +22,7 @@ metadata:
 data:
   controller.json: |
     {
-      "Checksum": "d03059268fb9879d75d8f137d4377532c9787a4e2a7bf230c170eedf3eb264ee",
+      "Checksum": "dec42013a9fdc5aad0b4153b6ddb97bcb364ba6ef7a583a323ceeae590791c5c",
       "Port": 8500,
       "StatefulSet": "lictor"
     }
@@ -73,7 +73,7 @@ metadata:
   name: lictor-controller
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: lictor-controller}
 subjects:
-  - {kind: ServiceAccount, name: lictor-controller}
+  - {kind: ServiceAccount, name: "lictor-controller"}
 ---
 apiVersion: v1
 kind: Service
@@ -124,20 +124,21 @@ spec:
     matchLabels: {app.kubernetes.io/name: "lictor-controller"}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: "lictor-controller"}
+      labels: {"app.kubernetes.io/name":"lictor-controller"}
       # Any change of the servers starts a new controller, which becomes ready when their rollout is complete.
       annotations:
-        lictor/config: 9721969b5953d0d670ee6811f4d0d1385bd0d1ae2408d8ec05587787cd17f43d
+        lictor/config: 3046ab722ac2ba9493692a81129a99feacbc40ca69aace1776e6bb6ed9997301
     spec:
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      serviceAccountName: lictor-controller
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: "lictor-controller"
       containers:
         - name: controller
           command: [lictor-k8s, controller, -config=/etc/lictor-controller/controller.json, "-listen=[$(POD_IP)]:8080"]
@@ -151,8 +152,10 @@ spec:
               memory: 32Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           env:
             - name: POD_IP
               valueFrom:
@@ -171,7 +174,7 @@ kind: StatefulSet
 metadata:
   name: "lictor"
   annotations:
-    lictor/checksum: "d03059268fb9879d75d8f137d4377532c9787a4e2a7bf230c170eedf3eb264ee"
+    lictor/checksum: "dec42013a9fdc5aad0b4153b6ddb97bcb364ba6ef7a583a323ceeae590791c5c"
 spec:
   serviceName: lictor-server
   replicas: 3
@@ -183,18 +186,19 @@ spec:
     matchLabels: {app.kubernetes.io/name: "lictor"}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: "lictor"}
+      labels: {"app.kubernetes.io/name":"lictor"}
       annotations:
         lictor/config: c80d702cfec5cbfc5f16aed3c39ec48a488d32648de4575f544f9e4dcc880d44
     spec:
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 30
       affinity:
@@ -228,8 +232,10 @@ spec:
               memory: 1Gi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           env:
             - name: POD_IP
               valueFrom:

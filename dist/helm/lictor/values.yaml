@@ -1,4 +1,10 @@
-# See docs/operations/kubernetes.md. Objects are named after the release.
+# See docs/operations/kubernetes.md.
+
+# Objects are named after the release, unless this is set, as in a subchart. It cannot change after the installation.
+fullnameOverride: ""
+
+# The user and group of all pods. "auto" sets none, for a platform that assigns them and an fsGroup, such as OpenShift.
+userID: 65532
 
 image:
   # No image is published: build dist/Dockerfile and push it to your registry.
@@ -54,6 +60,19 @@ server:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  # These values exist for client, sync and controller too. Lists and maps have the format of the Kubernetes API.
+  podLabels: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  topologySpreadConstraints: []
+  # A podAntiAffinity replaces the chart's, and with it antiAffinity.
+  affinity: {}
+  # Each key replaces the same key of the chart's context.
+  podSecurityContext: {}
+  containerSecurityContext: {}
+  # The name defaults to RELEASE-COMPONENT. With neither create nor a name, agents use the namespace's default account.
+  serviceAccount: {create: false, name: "", annotations: {}}
 
 # A client agent on every node, with its HTTP API on a host port, which the "baseline" Pod Security level forbids.
 # A replaced pod starts without the services that were registered with it.
@@ -67,12 +86,29 @@ client:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  podLabels: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  topologySpreadConstraints: []
+  affinity: {}
+  podSecurityContext: {}
+  containerSecurityContext: {}
+  serviceAccount: {create: false, name: "", annotations: {}}
 
 # The Service RELEASE-ui, on port 443, or 80 without TLS. It also serves the HTTP API.
 ui:
   enabled: true
   type: ClusterIP
   annotations: {}
+  ingress:
+    enabled: false
+    className: ""
+    hosts: []
+    # A Secret with the certificate for these hosts.
+    tlsSecret: ""
+    # With tls.enabled, tell the ingress controller here that the backend uses HTTPS.
+    annotations: {}
 
 # The Service RELEASE-dns, on port 53. DNS queries need no token and can resolve every service.
 dns:
@@ -108,6 +144,15 @@ sync:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  podLabels: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  topologySpreadConstraints: []
+  affinity: {}
+  podSecurityContext: {}
+  containerSecurityContext: {}
+  serviceAccount: {create: true, name: "", annotations: {}}
 
 # Generates Secrets and ACL tokens, and replaces outdated server pods.
 controller:
@@ -118,6 +163,15 @@ controller:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  podLabels: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  topologySpreadConstraints: []
+  affinity: {}
+  podSecurityContext: {}
+  containerSecurityContext: {}
+  serviceAccount: {create: true, name: "", annotations: {}}
 
 # Needs the Prometheus Operator. Sets the labels that dist/monitoring expects.
 serviceMonitor:

@@ -7,7 +7,7 @@ data_dir: /consul/data
 client_addr: 0.0.0.0
 retry_join:
   {{- range splitList " " (include "lictor.serverPods" .) }}
-  - {{ . }}.{{ $.Release.Name }}-server
+  - {{ . }}.{{ include "lictor.name" $ }}-server
   {{- end }}
 acl:
   enabled: true
@@ -75,7 +75,7 @@ sync:
 {{- end }}
 
 {{- define "lictor.controllerConfig" -}}
-{{- $name := .Release.Name -}}
+{{- $name := include "lictor.name" . -}}
 StatefulSet: {{ quote $name }}
 Checksum: {{ include "lictor.serverSpec" . | sha256sum | quote }}
 Port: {{ include "lictor.port" . }}

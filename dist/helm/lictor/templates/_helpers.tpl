@@ -7,32 +7,26 @@
 {{- define "lictor.port" }}{{ ternary 8501 8500 .Values.tls.enabled }}{{ end }}
 {{- define "lictor.serverName" }}server.{{ .Values.datacenter }}.{{ .Values.domain }}{{ end }}
 {{- define "lictor.clientName" }}client.{{ .Values.datacenter }}.{{ .Values.domain }}{{ end }}
-{{- define "lictor.serverTLSSecret" }}{{ .Values.tls.existingSecret | default (print .Release.Name "-tls") }}{{ end }}
-{{- define "lictor.clientTLSSecret" }}{{ .Values.tls.existingClientSecret | default (print .Release.Name "-client-tls") }}{{ end }}
+{{- define "lictor.serverTLSSecret" }}{{ .Values.tls.existingSecret | default (print (include "lictor.name" .) "-tls") }}{{ end }}
+{{- define "lictor.clientTLSSecret" }}{{ .Values.tls.existingClientSecret | default (print (include "lictor.name" .) "-client-tls") }}{{ end }}
 
 {{/* lictor.serverPods returns the names of the server pods, separated by spaces. */}}
 {{- define "lictor.serverPods" }}
-{{- range $i := until (int .Values.server.replicas) }}{{ if $i }} {{ end }}{{ $.Release.Name }}-{{ $i }}{{ end }}
+{{- range $i := until (int .Values.server.replicas) }}{{ if $i }} {{ end }}{{ include "lictor.name" $ }}-{{ $i }}{{ end }}
 {{- end }}
 
 {{/* lictor.pod returns the common fields of a pod spec. It takes the root context and the component's values. */}}
 {{- define "lictor.pod" -}}
 {{- $root := first . }}{{ $values := last . -}}
 enableServiceLinks: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  fsGroup: 65532
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
+securityContext: {{- include "lictor.override" (list (include "lictor.podSecurityContext" $root) $values.podSecurityContext) | nindent 2 }}
 {{- with $root.Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
   - name: {{ quote . }}
   {{- end }}
 {{- end }}
-{{- range $key := list "nodeSelector" "tolerations" "priorityClassName" }}
+{{- range $key := list "nodeSelector" "tolerations" "priorityClassName" "topologySpreadConstraints" }}
 {{- with get $values $key }}
 {{ $key }}: {{ toJson . }}
 {{- end }}
@@ -45,14 +39,12 @@ imagePullSecrets:
 image: {{ printf "%s:%s" $image.repository ($image.tag | default $root.Chart.AppVersion) | quote }}
 imagePullPolicy: {{ $image.pullPolicy }}
 resources: {{- toYaml (last .).resources | nindent 2 }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
+securityContext: {{- include "lictor.override" (list (include "lictor.containerSecurityContext" $root) (last .).containerSecurityContext) | nindent 2 }}
 env:
   - name: POD_IP
     valueFrom:
       fieldRef: {fieldPath: status.podIP}
+  {{- include "lictor.items" (last .).extraEnv | indent 2 }}
 {{- end }}
 
 {{/* lictor.tlsEnv returns the variables with which commands reach an agent. It takes the host and the name in its certificate. */}}

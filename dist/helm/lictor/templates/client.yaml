@@ -1,17 +1,19 @@
 {{- if .Values.client.enabled }}
-{{- $name := print .Release.Name "-client" }}{{ $labels := include "lictor.labels" $name }}
+{{- $name := print (include "lictor.name" .) "-client" }}{{ $labels := include "lictor.labels" $name }}
 {{- $scheme := include "lictor.scheme" . }}{{ $port := include "lictor.port" . }}
 {{- $files := include "lictor.configFiles" (list (include "lictor.agentConfig" .) .Values.client.extraConfig) -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
 data: {{- $files | nindent 2 }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{ $labels }}
 spec:
   clusterIP: None
@@ -23,16 +25,21 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
 spec:
   selector:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ $labels }}
+      labels: {{ include "lictor.podLabels" (list $labels .Values.client) }}
       annotations: {{- merge (dict "lictor/config" (sha256sum $files)) .Values.client.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "lictor.pod" (list . .Values.client) | nindent 6 }}
+      {{ include "lictor.agentServiceAccount" (list $name .Values.client) }}
       automountServiceAccountToken: false
+      {{- with .Values.client.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
       containers:
         - name: lictor
           args: [agent, "-advertise=$(POD_IP)", "-node=$(NODE_NAME)"]
@@ -52,14 +59,16 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           {{- include "lictor.agentContainer" . | nindent 10 }}
+            {{- include "lictor.items" .Values.client.extraVolumeMounts | indent 12 }}
       volumes:
+        {{- include "lictor.items" .Values.client.extraVolumes | indent 8 }}
         - name: config
           projected:
             defaultMode: 288 # 0440
             sources:
               - configMap: {name: {{ $name }}}
               - secret:
-                  name: {{ .Release.Name }}-credentials
+                  name: {{ include "lictor.name" . }}-credentials
                   items: [{key: client.json, path: secrets.json}]
         - name: data
           emptyDir: {}

@@ -1,17 +1,14 @@
-{{- $name := print .Release.Name "-controller" }}{{ $labels := include "lictor.labels" $name }}
+{{- $name := print (include "lictor.name" .) "-controller" }}{{ $labels := include "lictor.labels" $name }}
 {{- $config := include "lictor.controllerConfig" . | fromYaml }}
 {{- $pods := splitList " " (include "lictor.serverPods" .) -}}
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: {{ $name }}
----
+{{ include "lictor.serviceAccount" (list . $name .Values.controller) }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
 rules:
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote .Release.Name }}], verbs: [get]}
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote (include "lictor.name" .) }}], verbs: [get]}
   - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get, delete]}
   - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $pods }}, verbs: [create]}
   {{- with list $config.CASecret $config.ExistingSecret | compact }}
@@ -30,14 +27,16 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}}
+  - {kind: ServiceAccount, name: {{ include "lictor.serviceAccountName" (list $name .Values.controller) }}}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
 data:
   controller.json: | {{- toPrettyJson $config | nindent 4 }}
 ---
@@ -45,6 +44,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
 spec:
   replicas: 1
   strategy: {type: Recreate}
@@ -53,12 +53,15 @@ spec:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ $labels }}
+      labels: {{ include "lictor.podLabels" (list $labels .Values.controller) }}
       # Any change of the servers starts a new controller, which becomes ready when their rollout is complete.
       annotations: {{- merge (dict "lictor/config" (toJson $config | sha256sum)) .Values.controller.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "lictor.pod" (list . .Values.controller) | nindent 6 }}
-      serviceAccountName: {{ $name }}
+      serviceAccountName: {{ include "lictor.serviceAccountName" (list $name .Values.controller) }}
+      {{- with .Values.controller.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
       containers:
         - name: controller
           command: [lictor-k8s, controller, -config=/etc/lictor-controller/controller.json, "-listen=[$(POD_IP)]:8080"]
@@ -68,6 +71,8 @@ spec:
             periodSeconds: 2
           volumeMounts:
             - {name: config, mountPath: /etc/lictor-controller, readOnly: true}
+            {{- include "lictor.items" .Values.controller.extraVolumeMounts | indent 12 }}
       volumes:
+        {{- include "lictor.items" .Values.controller.extraVolumes | indent 8 }}
         - name: config
           configMap: {name: {{ $name }}}

@@ -1,7 +1,7 @@
 {{- define "lictor.serverFiles" }}{{ include "lictor.configFiles" (list (include "lictor.serverConfig" .) .Values.server.extraConfig) }}{{ end }}
 
 {{- define "lictor.serverSpec" -}}
-{{- $name := .Release.Name }}{{ $labels := include "lictor.labels" $name }}{{ $server := .Values.server -}}
+{{- $name := include "lictor.name" . }}{{ $labels := include "lictor.labels" $name }}{{ $server := .Values.server -}}
 serviceName: {{ $name }}-server
 replicas: {{ $server.replicas }}
 # The first pod cannot become ready without the others.
@@ -12,13 +12,18 @@ selector:
   matchLabels: {{ $labels }}
 template:
   metadata:
-    labels: {{ $labels }}
+    labels: {{ include "lictor.podLabels" (list $labels $server) }}
     annotations: {{- merge (dict "lictor/config" (include "lictor.serverFiles" . | sha256sum)) $server.podAnnotations | toYaml | nindent 6 }}
   spec:
     {{- include "lictor.pod" (list . $server) | nindent 4 }}
+    {{ include "lictor.agentServiceAccount" (list (print $name "-server") $server) }}
     automountServiceAccountToken: false
     terminationGracePeriodSeconds: 30
     affinity:
+      {{- range $key, $value := $server.affinity }}
+      {{ $key }}: {{ toJson $value }}
+      {{- end }}
+      {{- if not (dig "affinity" "podAntiAffinity" "" $server) }}
       podAntiAffinity:
         {{- if eq $server.antiAffinity "required" }}
         requiredDuringSchedulingIgnoredDuringExecution:
@@ -34,6 +39,7 @@ template:
               labelSelector:
                 matchLabels: {{ $labels }}
           {{- end }}
+      {{- end }}
     containers:
       - name: lictor
         # Setting "command" would bypass the entry point.
@@ -55,7 +61,9 @@ template:
           periodSeconds: 5
           timeoutSeconds: 5
         {{- include "lictor.agentContainer" . | nindent 8 }}
+          {{- include "lictor.items" $server.extraVolumeMounts | indent 10 }}
     volumes:
+      {{- include "lictor.items" $server.extraVolumes | indent 6 }}
       - name: config
         projected:
           defaultMode: 288 # 0440
@@ -94,22 +102,25 @@ volumeClaimTemplates:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ quote (include "lictor.name" .) }}
+  namespace: {{ quote $.Release.Namespace }}
 data: {{- include "lictor.serverFiles" . | nindent 2 }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ quote (include "lictor.name" .) }}
+  namespace: {{ quote $.Release.Namespace }}
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{ include "lictor.labels" .Release.Name }}
+    matchLabels: {{ include "lictor.labels" (include "lictor.name" .) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ quote (include "lictor.name" .) }}
+  namespace: {{ quote $.Release.Namespace }}
   annotations:
     lictor/checksum: {{ include "lictor.serverSpec" . | sha256sum | quote }}
 spec: {{- include "lictor.serverSpec" . | nindent 2 }}

@@ -1,12 +1,13 @@
 {{- if .Values.serviceMonitor.enabled }}
 {{- range $component := list "server" "client" "sync" }}
 {{- if or (eq $component "server") (get $.Values $component).enabled }}
-{{- $name := printf "%s-%s" $.Release.Name $component }}
+{{- $name := printf "%s-%s" (include "lictor.name" $) $component }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{ toJson $.Values.serviceMonitor.labels }}
 spec:
   selector:
@@ -27,7 +28,7 @@ spec:
       path: /v1/agent/metrics
       params: {format: [prometheus]}
       authorization:
-        credentials: {name: {{ $.Release.Name }}-credentials, key: metrics-token}
+        credentials: {name: {{ include "lictor.name" $ }}-credentials, key: metrics-token}
       {{- if $.Values.tls.enabled }}
       tlsConfig:
         serverName: {{ include (printf "lictor.%sName" $component) $ }}

@@ -1,8 +1,9 @@
-{{- $name := .Release.Name }}{{ $labels := include "lictor.labels" $name }}{{ $scheme := include "lictor.scheme" . -}}
+{{- $name := include "lictor.name" . }}{{ $labels := include "lictor.labels" $name }}{{ $scheme := include "lictor.scheme" . -}}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-server
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{ include "lictor.labels" (print $name "-server") }}
 spec:
   clusterIP: None
@@ -19,6 +20,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ quote $name }}
+  namespace: {{ quote $.Release.Namespace }}
 spec:
   selector: {{ $labels }}
   ports:
@@ -31,6 +33,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-ui
+  namespace: {{ quote $.Release.Namespace }}
   {{- with .Values.ui.annotations }}
   annotations: {{ toJson . }}
   {{- end }}
@@ -46,6 +49,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-dns
+  namespace: {{ quote $.Release.Namespace }}
   {{- with .Values.dns.annotations }}
   annotations: {{ toJson . }}
   {{- end }}

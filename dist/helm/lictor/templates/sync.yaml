@@ -1,11 +1,7 @@
 {{- if .Values.sync.enabled }}
-{{- $name := print .Release.Name "-sync" }}{{ $labels := include "lictor.labels" $name }}{{ $sync := .Values.sync }}
+{{- $name := print (include "lictor.name" .) "-sync" }}{{ $labels := include "lictor.labels" $name }}{{ $sync := .Values.sync }}
 {{- $role := printf "%s:%s" .Release.Namespace $name -}}
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: {{ $name }}
----
+{{ include "lictor.serviceAccount" (list . $name $sync) }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -22,12 +18,13 @@ metadata:
   name: {{ quote $role }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $role }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "lictor.serviceAccountName" (list $name $sync) }}, namespace: {{ quote .Release.Namespace }}}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{ $labels }}
 spec:
   clusterIP: None
@@ -39,20 +36,25 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
 spec:
   replicas: {{ $sync.replicas }}
   selector:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ $labels }}
+      labels: {{ include "lictor.podLabels" (list $labels $sync) }}
       {{- with $sync.podAnnotations }}
       annotations: {{ toJson . }}
       {{- end }}
     spec:
       {{- include "lictor.pod" (list . $sync) | nindent 6 }}
-      serviceAccountName: {{ $name }}
+      serviceAccountName: {{ include "lictor.serviceAccountName" (list $name $sync) }}
       affinity:
+        {{- range $key, $value := $sync.affinity }}
+        {{ $key }}: {{ toJson $value }}
+        {{- end }}
+        {{- if not (dig "affinity" "podAntiAffinity" "" $sync) }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
@@ -60,6 +62,7 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {{ $labels }}
+        {{- end }}
       containers:
         - name: sync
           command: [lictor-k8s, sync]
@@ -88,9 +91,9 @@ spec:
           {{- include "lictor.container" (list . $sync) | nindent 10 }}
             - {name: CONSUL_HTTP_TOKEN_FILE, value: /consul/token/token}
             {{- if .Values.tls.enabled }}
-            {{- include "lictor.tlsEnv" (list .Release.Name (include "lictor.serverName" .)) | nindent 12 }}
+            {{- include "lictor.tlsEnv" (list (include "lictor.name" .) (include "lictor.serverName" .)) | nindent 12 }}
             {{- else }}
-            - {name: CONSUL_HTTP_ADDR, value: "http://{{ .Release.Name }}:8500"}
+            - {name: CONSUL_HTTP_ADDR, value: "http://{{ include "lictor.name" . }}:8500"}
             {{- end }}
           ports:
             - {name: metrics, containerPort: 8080}
@@ -106,10 +109,12 @@ spec:
             {{- if .Values.tls.enabled }}
             - {name: tls, mountPath: /consul/tls, readOnly: true}
             {{- end }}
+            {{- include "lictor.items" $sync.extraVolumeMounts | indent 12 }}
       volumes:
+        {{- include "lictor.items" $sync.extraVolumes | indent 8 }}
         - name: token
           secret:
-            secretName: {{ .Release.Name }}-credentials
+            secretName: {{ include "lictor.name" . }}-credentials
             defaultMode: 288 # 0440
             items: [{key: sync-token, path: token}]
         {{- if .Values.tls.enabled }}

@@ -1,7 +1,7 @@
 {{- /* Rules that the schema cannot express, or only with an obscure message. */ -}}
 {{- $v := .Values }}
-{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$" .Release.Name) }}
-{{- fail "the release name must start with a letter, and have at most 40 lower-case letters, digits and hyphens" }}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$" (include "lictor.name" $)) }}
+{{- fail "the release name, or fullnameOverride, must start with a letter, and have at most 40 lower-case letters, digits and hyphens" }}
 {{- end }}
 {{- if $v.secrets.configSecret }}
 {{- if or $v.secrets.existingSecret $v.client.enabled $v.sync.enabled $v.serviceMonitor.enabled }}
@@ -24,7 +24,7 @@
 {{- end }}
 {{- /* Kubernetes removes surplus pods all at once. Under "helm template", lookup is empty and these checks are skipped. */}}
 {{- $new := int $v.server.replicas }}{{ $old := 0 }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "lictor.name" $) }}
 {{- $old = int .spec.replicas }}
 {{- if and (lt $new $old) (or (le $new (div $old 2)) (lt (dig "status" "readyReplicas" 0 . | int) $old)) }}
 {{- fail (printf "going from %d to %d servers could lose the quorum: a majority must remain, and all must be ready" $old $new) }}
@@ -32,7 +32,7 @@
 {{- end }}
 {{- /* Servers from before a reinstallation or an earlier step may still be Raft peers. With a claim numbered 2N-1, N servers are no majority. */}}
 {{- if or (eq $old 0) (lt $new $old) }}
-{{- $claim := printf "data-%s-%d" .Release.Name (sub (mul 2 $new) 1) }}
+{{- $claim := printf "data-%s-%d" (include "lictor.name" $) (sub (mul 2 $new) 1) }}
 {{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim }}
 {{- $advice := "set server.replicas to the previous number, then remove two at a time with \"lictor force-leave\" and delete their claims" }}
 {{- fail (printf "%d servers could lose the quorum, because the volume claim %s shows that there were more: %s" $new $claim $advice) }}
