@@ -22,7 +22,7 @@ metadata:
 data:
   controller.json: |
     {
-      "Checksum": "dec42013a9fdc5aad0b4153b6ddb97bcb364ba6ef7a583a323ceeae590791c5c",
+      "Checksum": "0ff57ef7d8274573103f2609a258f97e6dd77a2a016942bec630d84c2d93fd37",
       "Port": 8500,
       "StatefulSet": "lictor"
     }
@@ -127,7 +127,7 @@ spec:
       labels: {"app.kubernetes.io/name":"lictor-controller"}
       # Any change of the servers starts a new controller, which becomes ready when their rollout is complete.
       annotations:
-        lictor/config: 3046ab722ac2ba9493692a81129a99feacbc40ca69aace1776e6bb6ed9997301
+        lictor/config: eb5a690dc6cec8d627e3458c161d5dd7b63cdcc2051f8b80d7dc0c1242df83be
     spec:
       enableServiceLinks: false
       securityContext:
@@ -160,6 +160,12 @@ spec:
             - name: POD_IP
               valueFrom:
                 fieldRef: {fieldPath: status.podIP}
+            - name: HOST_IP
+              valueFrom:
+                fieldRef: {fieldPath: status.hostIP}
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
           readinessProbe:
             httpGet: {path: /ready, port: 8080}
             periodSeconds: 2
@@ -174,7 +180,7 @@ kind: StatefulSet
 metadata:
   name: "lictor"
   annotations:
-    lictor/checksum: "dec42013a9fdc5aad0b4153b6ddb97bcb364ba6ef7a583a323ceeae590791c5c"
+    lictor/checksum: "0ff57ef7d8274573103f2609a258f97e6dd77a2a016942bec630d84c2d93fd37"
 spec:
   serviceName: lictor-server
   replicas: 3
@@ -221,7 +227,9 @@ spec:
       containers:
         - name: lictor
           # Setting "command" would bypass the entry point.
-          args: [agent, "-advertise=$(POD_IP)"]
+          args:
+            - agent
+            - "-advertise=$(POD_IP)"
           image: "registry.example.com/lictor:VERSION"
           imagePullPolicy: IfNotPresent
           resources:
@@ -240,6 +248,12 @@ spec:
             - name: POD_IP
               valueFrom:
                 fieldRef: {fieldPath: status.podIP}
+            - name: HOST_IP
+              valueFrom:
+                fieldRef: {fieldPath: status.hostIP}
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
           ports:
             - {name: rpc, containerPort: 8300}
             - {name: gossip-tcp, containerPort: 8301}

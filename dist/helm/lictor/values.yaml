@@ -42,8 +42,30 @@ tls:
   # More names for the servers' generated certificate, such as that of an Ingress.
   extraDNSNames: []
 
+# Runs only the sync or client agents. datacenter, domain, acl and tls.enabled must match the servers.
+externalServers:
+  enabled: false
+  # The HTTP API, for the sync: a name or a load balancer that leads to any server. The port defaults to 8501, or 8500 without TLS.
+  host: ""
+  port: 0
+  # The name in the API's certificate, if it is not the host.
+  tlsServerName: ""
+  # A Secret with ca.crt. If empty, the sync trusts public CAs.
+  caSecret: ""
+  # A Secret with the key token.
+  syncTokenSecret: ""
+  # The client agents' retry_join.
+  join: []
+  # A Secret whose key secrets.hcl is loaded by client agents, with encrypt and acl.tokens.
+  clientSecret: ""
+  # Client agents get their certificates from the servers, instead of tls.existingClientSecret.
+  autoEncrypt: false
+
 server:
   replicas: 3
+  # For agents that have no route to pods, "hostPort" and "hostNetwork" advertise the node's address, with ports 8300 to 8302.
+  # "hostNetwork" also opens the HTTP API and DNS there. The "baseline" Pod Security level forbids both.
+  network: pod
   # Neither can change after the installation. An empty class means the default one.
   storage: 10Gi
   storageClass: ""
@@ -75,9 +97,13 @@ server:
   serviceAccount: {create: false, name: "", annotations: {}}
 
 # A client agent on every node, with its HTTP API on a host port, which the "baseline" Pod Security level forbids.
-# A replaced pod starts without the services that were registered with it.
 client:
   enabled: false
+  # As for servers. Gossip uses port 8301 of the node, or 8311 if server.network is not "pod" either.
+  network: pod
+  # A directory of the node, in which an init container that runs as root creates the data directory.
+  # If empty, a replaced pod starts without the services that were registered with it.
+  dataHostPath: ""
   extraConfig: {}
   resources:
     requests: {cpu: 50m, memory: 128Mi}

@@ -20,6 +20,10 @@
 {{- $root := first . }}{{ $values := last . -}}
 enableServiceLinks: false
 securityContext: {{- include "lictor.override" (list (include "lictor.podSecurityContext" $root) $values.podSecurityContext) | nindent 2 }}
+{{- if eq (toString $values.network) "hostNetwork" }}
+hostNetwork: true
+dnsPolicy: ClusterFirstWithHostNet
+{{- end }}
 {{- with $root.Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
@@ -44,6 +48,12 @@ env:
   - name: POD_IP
     valueFrom:
       fieldRef: {fieldPath: status.podIP}
+  - name: HOST_IP
+    valueFrom:
+      fieldRef: {fieldPath: status.hostIP}
+  - name: POD_NAME
+    valueFrom:
+      fieldRef: {fieldPath: metadata.name}
   {{- include "lictor.items" (last .).extraEnv | indent 2 }}
 {{- end }}
 

@@ -1,7 +1,8 @@
 {{- if .Values.client.enabled }}
 {{- $name := print (include "lictor.name" .) "-client" }}{{ $labels := include "lictor.labels" $name }}
 {{- $scheme := include "lictor.scheme" . }}{{ $port := include "lictor.port" . }}
-{{- $files := include "lictor.configFiles" (list (include "lictor.agentConfig" .) .Values.client.extraConfig) -}}
+{{- $gossip := include "lictor.clientGossipPort" . }}{{ $autoEncrypt := and (include "lictor.external" .) .Values.externalServers.autoEncrypt }}
+{{- $files := include "lictor.configFiles" (list (include "lictor.clientConfig" .) .Values.client.extraConfig) -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -40,9 +41,34 @@ spec:
       {{- with .Values.client.affinity }}
       affinity: {{ toJson . }}
       {{- end }}
+      {{- if .Values.client.dataHostPath }}
+      {{- $user := dig "podSecurityContext" "runAsUser" (include "lictor.userID" .) .Values.client }}
+      {{- $user = dig "containerSecurityContext" "runAsUser" $user .Values.client }}
+      {{- if not (toString $user) }}{{ fail "client.dataHostPath needs a fixed user: set userID or client.podSecurityContext.runAsUser" }}{{ end }}
+      {{- $container := include "lictor.container" (list . .Values.client) | fromYaml }}
+      # Kubernetes does not apply fsGroup to a hostPath.
+      initContainers:
+        - name: own-data
+          command: [chown, -hR, "{{ int64 $user }}", /consul/data]
+          {{- pick $container "image" "imagePullPolicy" "resources" | toYaml | nindent 10 }}
+          securityContext:
+            runAsNonRoot: false
+            runAsUser: 0
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL], add: [CHOWN, DAC_OVERRIDE]}
+          volumeMounts:
+            - {name: data, mountPath: /consul/data}
+      {{- end }}
       containers:
         - name: lictor
-          args: [agent, "-advertise=$(POD_IP)", "-node=$(NODE_NAME)"]
+          args:
+            - agent
+            - {{ include "lictor.advertise" .Values.client }}
+            - -node=$(NODE_NAME)
+            {{- if $autoEncrypt }}
+            - '-hcl=auto_encrypt { ip_san = ["$(HOST_IP)"] }'
+            {{- end }}
           {{- include "lictor.container" (list . .Values.client) | nindent 10 }}
             - name: NODE_NAME
               valueFrom:
@@ -51,8 +77,8 @@ spec:
             {{- include "lictor.tlsEnv" (list "localhost" (include "lictor.clientName" .)) | nindent 12 }}
             {{- end }}
           ports:
-            - {name: gossip-tcp, containerPort: 8301}
-            - {name: gossip-udp, containerPort: 8301, protocol: UDP}
+            - {name: gossip-tcp, containerPort: {{ $gossip }}{{ include "lictor.hostPort" (list .Values.client $gossip) }}}
+            - {name: gossip-udp, containerPort: {{ $gossip }}, protocol: UDP{{ include "lictor.hostPort" (list .Values.client $gossip) }}}
             - {name: {{ $scheme }}, containerPort: {{ $port }}, hostPort: {{ $port }}}
           readinessProbe:
             httpGet: {path: /v1/agent/ready, port: {{ $scheme }}, scheme: {{ upper $scheme }}}
@@ -67,14 +93,27 @@ spec:
             defaultMode: 288 # 0440
             sources:
               - configMap: {name: {{ $name }}}
+              {{- if not (include "lictor.external" .) }}
               - secret:
                   name: {{ include "lictor.name" . }}-credentials
                   items: [{key: client.json, path: secrets.json}]
+              {{- else if .Values.externalServers.clientSecret }}
+              - secret:
+                  name: {{ quote .Values.externalServers.clientSecret }}
+                  items: [{key: secrets.hcl, path: secrets.hcl}]
+              {{- end }}
         - name: data
+          {{- with .Values.client.dataHostPath }}
+          # The init container changes the owner, so the directory must be the chart's own.
+          hostPath: {path: "{{ clean . }}/{{ $.Release.Namespace }}_{{ $name }}", type: DirectoryOrCreate}
+          {{- else }}
           emptyDir: {}
+          {{- end }}
         - name: tmp
           emptyDir: {}
-        {{- if .Values.tls.enabled }}
+        {{- if $autoEncrypt }}
+        {{- include "lictor.externalVolume" (list "tls" .Values.externalServers.caSecret "ca.crt") | nindent 8 }}
+        {{- else if .Values.tls.enabled }}
         {{- include "lictor.tlsVolume" (include "lictor.clientTLSSecret" .) | nindent 8 }}
         {{- end }}
 {{- end }}

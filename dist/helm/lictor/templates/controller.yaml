@@ -1,3 +1,4 @@
+{{- if not (include "lictor.external" .) }}
 {{- $name := print (include "lictor.name" .) "-controller" }}{{ $labels := include "lictor.labels" $name }}
 {{- $config := include "lictor.controllerConfig" . | fromYaml }}
 {{- $pods := splitList " " (include "lictor.serverPods" .) -}}
@@ -76,3 +77,4 @@ spec:
         {{- include "lictor.items" .Values.controller.extraVolumes | indent 8 }}
         - name: config
           configMap: {name: {{ $name }}}
+{{- end }}

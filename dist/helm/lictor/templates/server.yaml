@@ -43,15 +43,25 @@ template:
     containers:
       - name: lictor
         # Setting "command" would bypass the entry point.
-        args: [agent, "-advertise=$(POD_IP)"]
+        args:
+          - agent
+          - {{ include "lictor.advertise" $server }}
+          {{- if eq (toString $server.network) "hostNetwork" }}
+          # The host name is that of the node.
+          - -node=$(POD_NAME)
+          {{- end }}
         {{- include "lictor.container" (list . $server) | nindent 8 }}
           {{- if .Values.tls.enabled }}
           {{- include "lictor.tlsEnv" (list "localhost" (include "lictor.serverName" .)) | nindent 10 }}
           {{- end }}
         ports:
-          - {name: rpc, containerPort: 8300}
-          - {name: gossip-tcp, containerPort: 8301}
-          - {name: gossip-udp, containerPort: 8301, protocol: UDP}
+          - {name: rpc, containerPort: 8300{{ include "lictor.hostPort" (list $server 8300) }}}
+          - {name: gossip-tcp, containerPort: 8301{{ include "lictor.hostPort" (list $server 8301) }}}
+          - {name: gossip-udp, containerPort: 8301, protocol: UDP{{ include "lictor.hostPort" (list $server 8301) }}}
+          {{- if include "lictor.onHost" $server }}
+          - {name: wan-tcp, containerPort: 8302, hostPort: 8302}
+          - {name: wan-udp, containerPort: 8302, protocol: UDP, hostPort: 8302}
+          {{- end }}
           - {name: {{ include "lictor.scheme" . }}, containerPort: {{ include "lictor.port" . }}}
           - {name: dns-tcp, containerPort: 8600}
           - {name: dns-udp, containerPort: 8600, protocol: UDP}
@@ -99,6 +109,7 @@ volumeClaimTemplates:
         requests: {storage: {{ $server.storage }}}
 {{- end -}}
 
+{{- if not (include "lictor.external" .) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -124,3 +135,4 @@ metadata:
   annotations:
     lictor/checksum: {{ include "lictor.serverSpec" . | sha256sum | quote }}
 spec: {{- include "lictor.serverSpec" . | nindent 2 }}
+{{- end }}

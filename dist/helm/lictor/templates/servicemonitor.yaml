@@ -1,5 +1,6 @@
 {{- if .Values.serviceMonitor.enabled }}
-{{- range $component := list "server" "client" "sync" }}
+{{- /* With external servers the chart has no token for the metrics of agents. */}}
+{{- range $component := ternary (list "server" "client" "sync") (list "sync") (empty (include "lictor.external" .)) }}
 {{- if or (eq $component "server") (get $.Values $component).enabled }}
 {{- $name := printf "%s-%s" (include "lictor.name" $) $component }}
 ---

@@ -1,3 +1,4 @@
+{{- if not (include "lictor.external" .) }}
 {{- $name := include "lictor.name" . }}{{ $labels := include "lictor.labels" $name }}{{ $scheme := include "lictor.scheme" . -}}
 apiVersion: v1
 kind: Service
@@ -62,4 +63,5 @@ spec:
   ports:
     - {name: dns-tcp, port: 53, targetPort: dns-tcp}
     - {name: dns-udp, port: 53, targetPort: dns-udp, protocol: UDP}
+{{- end }}
 {{- end }}

@@ -89,11 +89,15 @@ spec:
             - {{ replace "$" "$$" . | toJson }}
             {{- end }}
           {{- include "lictor.container" (list . $sync) | nindent 10 }}
+            {{- if include "lictor.external" . }}
+            {{- include "lictor.externalSyncEnv" . | nindent 12 }}
+            {{- else }}
             - {name: CONSUL_HTTP_TOKEN_FILE, value: /consul/token/token}
             {{- if .Values.tls.enabled }}
             {{- include "lictor.tlsEnv" (list (include "lictor.name" .) (include "lictor.serverName" .)) | nindent 12 }}
             {{- else }}
             - {name: CONSUL_HTTP_ADDR, value: "http://{{ include "lictor.name" . }}:8500"}
+            {{- end }}
             {{- end }}
           ports:
             - {name: metrics, containerPort: 8080}
@@ -112,6 +116,10 @@ spec:
             {{- include "lictor.items" $sync.extraVolumeMounts | indent 12 }}
       volumes:
         {{- include "lictor.items" $sync.extraVolumes | indent 8 }}
+        {{- if include "lictor.external" . }}
+        {{- include "lictor.externalVolume" (list "token" .Values.externalServers.syncTokenSecret "token") | nindent 8 }}
+        {{- include "lictor.externalVolume" (list "tls" .Values.externalServers.caSecret "ca.crt") | nindent 8 }}
+        {{- else }}
         - name: token
           secret:
             secretName: {{ include "lictor.name" . }}-credentials
@@ -122,5 +130,6 @@ spec:
           secret:
             secretName: {{ include "lictor.serverTLSSecret" . | quote }}
             items: [{key: ca.crt, path: ca.crt}]
+        {{- end }}
         {{- end }}
 {{- end }}

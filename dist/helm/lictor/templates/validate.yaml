@@ -11,7 +11,7 @@
 {{- fail "secrets.configSecret generates no certificates: set tls.existingSecret, or tls.enabled=false" }}
 {{- end }}
 {{- end }}
-{{- if and $v.client.enabled (ne (empty $v.tls.existingSecret) (empty $v.tls.existingClientSecret)) }}
+{{- if and $v.client.enabled (not (include "lictor.external" .)) (ne (empty $v.tls.existingSecret) (empty $v.tls.existingClientSecret)) }}
 {{- fail "servers and client agents must share a CA: set both tls.existingSecret and tls.existingClientSecret, or neither" }}
 {{- end }}
 {{- if and (not $v.tls.enabled) (or $v.tls.existingSecret $v.tls.existingClientSecret) }}
@@ -19,9 +19,10 @@
 {{- end }}
 {{- range list $v.server.extraConfig $v.client.extraConfig }}
 {{- if or (hasKey . "encrypt") (dig "acl" "tokens" dict .) }}
-{{- fail "extraConfig is stored in a ConfigMap: put encrypt and acl.tokens in secrets.existingSecret or server.extraConfigSecret" }}
+{{- fail "extraConfig is stored in a ConfigMap: put encrypt and acl.tokens in secrets.existingSecret, server.extraConfigSecret or externalServers.clientSecret" }}
 {{- end }}
 {{- end }}
+{{- if not (include "lictor.external" .) }}
 {{- /* Kubernetes removes surplus pods all at once. Under "helm template", lookup is empty and these checks are skipped. */}}
 {{- $new := int $v.server.replicas }}{{ $old := 0 }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "lictor.name" $) }}
@@ -36,5 +37,6 @@
 {{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim }}
 {{- $advice := "set server.replicas to the previous number, then remove two at a time with \"lictor force-leave\" and delete their claims" }}
 {{- fail (printf "%d servers could lose the quorum, because the volume claim %s shows that there were more: %s" $new $claim $advice) }}
+{{- end }}
 {{- end }}
 {{- end }}
