@@ -14,6 +14,7 @@ import (
 const (
 	// hostIP is the address of the test and the control plane on the pods' bridge.
 	hostIP       = "10.244.0.1"
+	nodeRange    = "10.245.0.0/24"
 	serviceRange = "10.96.0.0/16"
 	// lictorDNSIP is where CoreDNS forwards .consul. Kubernetes allocates the lowest addresses of the range last.
 	lictorDNSIP = "10.96.0.53"
@@ -26,6 +27,7 @@ func createBridge() error {
 		"link add pods address 02:00:00:00:00:01 type bridge",
 		"address add "+hostIP+"/16 dev pods",
 		"link set pods up",
+		"route add "+nodeRange+" dev pods",
 		"route add local "+serviceRange+" dev lo",
 	)
 }
@@ -68,6 +70,7 @@ func newSandbox(id int, hostname string) (*sandbox, error) {
 			"link add eth0 type veth peer name "+link+" netns 1",
 			"address add "+s.ip+"/16 dev eth0",
 			"link set eth0 up",
+			"route add "+nodeRange+" dev eth0",
 			"route add default via "+hostIP,
 		)
 	})

@@ -62,8 +62,8 @@ type container struct {
 	Command, Args []string
 	Env           []envVar
 	Ports         []struct {
-		Name          string
-		ContainerPort int
+		Name                    string
+		ContainerPort, HostPort int
 	}
 	VolumeMounts                                []struct{ Name, MountPath, SubPath string }
 	StartupProbe, LivenessProbe, ReadinessProbe *probe

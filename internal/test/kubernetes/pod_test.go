@@ -60,6 +60,9 @@ func (w *podWorker) runContainers(ctx context.Context) (err error) {
 		return err
 	}
 	defer w.sandbox.close()
+	if err := w.publishHostPorts(); err != nil {
+		return err
+	}
 	w.logf("pod %s has address %s on %s", w.pod.Metadata.UID, w.sandbox.ip, spec.NodeName)
 	w.setStatus("Pending", stopped)
 
@@ -114,4 +117,14 @@ func (w *podWorker) nodeIP() string {
 		}
 	}
 	return ""
+}
+
+// publishHostPorts gives the node's address to a server with host ports. The scheduler puts at most one such pod on a node.
+func (w *podWorker) publishHostPorts() error {
+	for _, port := range w.pod.Spec.Containers[0].Ports {
+		if port.HostPort == 8300 {
+			return w.sandbox.do(func() error { return runIP("address add " + w.nodeIP() + "/32 dev eth0") })
+		}
+	}
+	return nil
 }
