@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -30,6 +31,10 @@ type fakeKube struct {
 	failing map[string]bool
 	events  []corev1.Event
 	stalls  int
+	closes  int
+	lists   int           // requests for a first page, without probes
+	delay   time.Duration // of such a request
+	oldest  int           // a watch from an earlier resource version has expired
 }
 
 type kubeState struct {
@@ -141,6 +146,13 @@ func (k *fakeKube) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		out.Encode(event)
 	case r.FormValue("watch") == "true":
 		k.watch(w, r, resource)
+	case r.FormValue("limit") != "1" && r.FormValue("continue") == "":
+		k.lists++
+		delay := k.delay
+		k.mu.Unlock()
+		time.Sleep(delay)
+		k.mu.Lock()
+		fallthrough
 	default:
 		out.Encode(k.page(r, resource))
 	}
@@ -166,8 +178,12 @@ func (k *fakeKube) page(r *http.Request, resource string) any {
 // watch is called with mu held, and releases it while it waits.
 func (k *fakeKube) watch(w http.ResponseWriter, r *http.Request, resource string) {
 	next, _ := strconv.Atoi(r.FormValue("resourceVersion"))
-	stalls := k.stalls
-	for r.Context().Err() == nil && !k.failing[resource] {
+	if next < k.oldest {
+		fmt.Fprintln(w, `{"type": "ERROR", "object": {"apiVersion": "v1", "kind": "Status", "status": "Failure", "reason": "Expired", "code": 410}}`)
+		return
+	}
+	stalls, closes := k.stalls, k.closes
+	for r.Context().Err() == nil && !k.failing[resource] && k.closes == closes {
 		for ; next < len(k.state.history); next++ {
 			if event := k.state.history[next]; event.resource == resource && k.stalls == stalls {
 				json.NewEncoder(w).Encode(event)

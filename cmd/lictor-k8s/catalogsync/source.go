@@ -25,7 +25,7 @@ type source struct {
 	slices     map[key]map[key]*endpointSlice // by Service, then by slice
 	changed    map[key]bool                   // Services for takeChanges; nil without a consumer
 	failures   map[string]error               // by resource, for those that are not being watched
-	staleSince time.Time                      // when failures ceased to be empty
+	staleSince time.Time                      // when failing became true
 	relist     chan struct{}                  // closed and replaced by refresh
 	holdUntil  time.Time                      // end of the grace period after a restore
 	confirmed  map[key]bool                   // Services with a watch event during that period
@@ -45,7 +45,6 @@ func (s *source) refresh() {
 	for _, resource := range []string{"services", "endpointslices", "nodes"} {
 		s.failures[resource] = errRelisting
 	}
-	s.staleSince = time.Now()
 	close(s.relist)
 	s.relist = make(chan struct{})
 }
@@ -150,13 +149,24 @@ func (s *source) desired(k key) desired {
 func (s *source) setFailure(resource string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.failures) == 0 {
+	if !s.failing() {
 		s.staleSince = time.Now()
 	}
 	s.failures[resource] = err
 }
 
-// outage returns why the cache is not current, and for how long. It returns nil if the cache is current.
+// failing reports whether a resource is not being watched for another reason than a list in progress. It requires mu.
+func (s *source) failing() bool {
+	for _, err := range s.failures {
+		if !errors.Is(err, errRelisting) {
+			return true
+		}
+	}
+	return false
+}
+
+// outage returns why the cache is not current, or nil, and for how long requests have been failing. A slow list is not a failure,
+// because the next leader would have to list too.
 func (s *source) outage() (time.Duration, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -164,8 +174,8 @@ func (s *source) outage() (time.Duration, error) {
 	for _, resource := range slices.Sorted(maps.Keys(s.failures)) {
 		errs = append(errs, fmt.Errorf("watch Kubernetes %s: %w", resource, s.failures[resource]))
 	}
-	if errs == nil {
-		return 0, nil
+	if !s.failing() {
+		return 0, errors.Join(errs...)
 	}
 	return time.Since(s.staleSince), errors.Join(errs...)
 }
