@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // A class orders changes by urgency. A transaction has changes of one class, because rate quotas admit a transaction that only
@@ -48,19 +49,27 @@ type planner struct {
 func (p planner) diff(d desired) plan {
 	owned := sortedEntries(p.inventory.owned[p.service])
 	matches, unmatched := match(d.targets, owned)
+	if d.invalid != nil && len(owned) > 0 && len(unmatched) == len(owned) {
+		// The last instance holds the only valid definition, so it stays, as critical, until a new pod has a copy.
+		p.update(unmatched[0], target{instance: unmatched[0].instance})
+		unmatched = unmatched[1:]
+	}
 	for _, e := range unmatched {
 		p.add(withdrawal, change{remove: e.ID})
 	}
+	legacy := p.matchInvalid(d)
 	for i, t := range d.targets {
 		e := matches[i]
 		switch {
+		case legacy[i] != nil && (e == nil || e.Port == legacy[i].Port):
+			p.adopt(legacy[i], p.claim(legacy[i], t.ready), e)
 		case (d.invalid != nil || t.portUnknown) && e != nil:
 			p.update(e, target{instance: e.instance, ready: t.ready})
 		case d.invalid != nil && len(owned) > 0:
 			p.create(copyFor(t, owned[0]))
 		case d.invalid != nil || t.portUnknown:
 		case len(p.inventory.legacy[t.legacyKey()]) > 0:
-			p.adopt(t, e)
+			p.adopt(sortedEntries(p.inventory.legacy[t.legacyKey()])[0], t, e)
 		case e != nil:
 			p.update(e, t)
 		default:
@@ -131,14 +140,37 @@ func (p *planner) create(t target) {
 
 // adopt takes over an instance from consul-k8s under its ID, which a running consul-k8s therefore does not delete. Its checks would
 // never be updated again, and are removed. So is duplicate, which may be nil.
-func (p *planner) adopt(t target, duplicate *entry) {
-	legacy := sortedEntries(p.inventory.legacy[t.legacyKey()])[0]
+func (p *planner) adopt(legacy *entry, t target, duplicate *entry) {
 	c := change{id: legacy.ID, put: t.withID(legacy.ID), status: t.status(), removeChecks: legacy.otherChecks}
 	if duplicate != nil {
 		p.update(duplicate, target{instance: duplicate.instance, ready: t.ready}) // in case the adoption is refused
 		c.remove = duplicate.ID
 	}
 	p.add(registration, c)
+}
+
+// matchInvalid pairs each target of a Service whose annotations are invalid with an instance from consul-k8s, or nil. The port may be
+// unknown, so the namespace, name and address suffice.
+func (p *planner) matchInvalid(d desired) []*entry {
+	candidates := map[string]*entry{}
+	if d.invalid != nil && len(d.targets) > 0 {
+		name := strings.ToLower(d.targets[0].Service)
+		for k, entries := range p.inventory.legacy {
+			if k.namespace == p.service.Namespace && k.service == name {
+				maps.Copy(candidates, entries)
+			}
+		}
+	}
+	matches, _ := match(d.targets, sortedEntries(candidates))
+	return matches
+}
+
+// claim returns the definition of an instance from consul-k8s, with the metadata that makes it this Service's.
+func (p *planner) claim(e *entry, ready bool) target {
+	t := target{instance: e.instance, ready: ready}
+	t.Meta = maps.Clone(e.Meta)
+	t.Meta[metaCluster], t.Meta[metaService] = p.inventory.rules.cluster, p.service.Name
+	return t
 }
 
 // copyFor defines a new target like an existing instance, for a Service whose annotations are invalid.

@@ -77,6 +77,9 @@ func TestConvergence(t *testing.T) {
 		if d.invalid != nil && len(owned) == 0 {
 			continue
 		}
+		if d.invalid != nil && len(d.targets) == 0 && len(owned) == 1 && owned[0].status == critical {
+			continue // holds the definition
+		}
 		if len(owned) != len(d.targets) {
 			t.Fatalf("seed %d: %d instances for %d targets", seed, len(owned), len(d.targets))
 		}
@@ -100,5 +103,27 @@ func TestRenamedPortRemovesNothing(t *testing.T) {
 	p := planner{service: webKey, inventory: inv}.diff(mapObjects(r, s, slice))
 	if !p.empty() {
 		t.Errorf("got the plan %+v, want none", p)
+	}
+}
+
+func TestInvalidServiceIsAdopted(t *testing.T) {
+	r := testRules(t)
+	inv := newInventory(r)
+	for id, address := range map[string]string{"web-1": "10.0.0.1", "web-unmatched": "10.9.0.1"} {
+		meta := map[string]string{metaNamespace: "app"}
+		inv.put(&entry{instance: instance{ID: id, Service: "web-app", Tags: []string{"k8s"}, Address: address, Port: 81, Meta: meta}})
+	}
+	for _, address := range []string{"10.0.0.1", "10.0.0.2"} {
+		d := mapObjects(r, kubeService("web", "service-port=grpc"), kubeSlice("web", address))
+		for range 5 { // like the reconciler, apply the most urgent change and plan again
+			p := planner{service: webKey, inventory: inv}.diff(d)
+			if !p.empty() {
+				inv.apply(slices.Concat(p[:]...)[0])
+			}
+		}
+		owned := sortedEntries(inv.owned[webKey])
+		if len(owned) != 1 || owned[0].Address != address || owned[0].Port != 81 || len(inv.all) != 2 || inv.all["web-unmatched"] == nil {
+			t.Fatalf("with a pod at %s, the sync owns %v of %v", address, owned, inv.all)
+		}
 	}
 }
