@@ -52,7 +52,7 @@ func (r *rules) mapService(s *service, endpointSlices []*endpointSlice, nodes ma
 		port    int
 	}
 	seen := map[location]int{}
-	for _, b := range r.backends(s, mergeEndpoints(s, endpointSlices, nodes), nodes) {
+	for _, b := range r.backends(s, endpointSlices, nodes) {
 		t := set.target(b, len(s.ports) > 0)
 		at := location{t.Address, t.Port}
 		i, repeated := seen[at]
@@ -67,13 +67,15 @@ func (r *rules) mapService(s *service, endpointSlices []*endpointSlice, nodes ma
 	return d
 }
 
-func (r *rules) backends(s *service, pods []pod, nodes map[key]*node) []backend {
+func (r *rules) backends(s *service, endpointSlices []*endpointSlice, nodes map[key]*node) []backend {
+	pods := mergeEndpoints(s, endpointSlices, nodes)
 	anyReady := slices.ContainsFunc(pods, func(p pod) bool { return p.ready })
 	switch {
 	case s.kind == corev1.ServiceTypeExternalName:
 		return fixedBackends(s, []string{s.externalName}, true)
 	case len(s.externalIPs) > 0:
-		return fixedBackends(s, s.externalIPs, anyReady)
+		// Without a selector or an EndpointSlice, the Service only names an outside address, whose health Kubernetes does not know.
+		return fixedBackends(s, s.externalIPs, anyReady || (!s.hasSelector && len(endpointSlices) == 0))
 	case s.kind == corev1.ServiceTypeLoadBalancer && !r.loadBalancerPod:
 		return fixedBackends(s, s.ingress, anyReady)
 	case s.kind == corev1.ServiceTypeNodePort:

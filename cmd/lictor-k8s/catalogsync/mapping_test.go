@@ -130,3 +130,21 @@ func TestInvalidOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestExternalIPWithoutEndpoints(t *testing.T) {
+	s := kubeService("web")
+	s.Spec.ExternalIPs = []string{"203.0.113.7"}
+	ready := func(in ...*discoveryv1.EndpointSlice) bool {
+		return mapObjects(testRules(t), s, in...).targets[0].ready
+	}
+	if !ready() {
+		t.Error("an address outside the cluster is critical")
+	}
+	if ready(kubeSlice("web")) || ready(kubeSlice("web", "10.0.0.1 unready")) {
+		t.Error("passing with an EndpointSlice that has no ready endpoint")
+	}
+	s.Spec.Selector = map[string]string{"app": "web"}
+	if ready() {
+		t.Error("passing with a selector and no pods")
+	}
+}

@@ -23,6 +23,7 @@ type service struct {
 	ports        []port
 	nodePorts    []port
 	family       string // the primary IP family
+	hasSelector  bool
 	externalIPs  []string
 	ingress      []string
 	externalName string
@@ -52,7 +53,7 @@ type node struct {
 
 func stripService(in *corev1.Service) *service {
 	s := &service{key: key{Namespace: in.Namespace, Name: in.Name}, uid: in.UID, annotations: map[string]string{}, kind: in.Spec.Type,
-		externalIPs: in.Spec.ExternalIPs, externalName: strings.TrimSuffix(in.Spec.ExternalName, ".")}
+		hasSelector: len(in.Spec.Selector) > 0, externalIPs: in.Spec.ExternalIPs, externalName: strings.TrimSuffix(in.Spec.ExternalName, ".")}
 	for name, value := range in.Annotations {
 		if short, ok := strings.CutPrefix(name, annotationPrefix); ok {
 			s.annotations[short] = value
