@@ -69,7 +69,7 @@ client:
 sync:
   node: { {{- quote .Values.sync.nodeName }}: {policy: write}}
   session: { {{- quote .Values.sync.nodeName }}: {policy: write}}
-  key_prefix: {"lictor-k8s/sync/{{ .Values.sync.nodeName }}/": {policy: write}}
+  key_prefix: {"lictor-k8s/sync/{{ lower .Values.sync.nodeName }}/": {policy: write}}
   service_prefix: {"": {policy: write}}
 {{- end }}
 {{- end }}
