@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"lictor/cmd/lictor/client"
@@ -23,17 +26,56 @@ const readTimeout = time.Minute
 
 // An agent sends requests to Lictor's HTTP API. It is safe for concurrent use.
 type agent struct {
-	client    *client.Client
+	config    client.Config
 	tokenFile string
 	timeout   time.Duration // of a small request
+	log       *slog.Logger
+
+	mu       sync.Mutex // guards the fields below
+	client   *client.Client
+	tlsFiles [3]string // their content at the last attempt to create the client
 }
 
-func newAgent(o *options) (*agent, error) {
-	c, err := client.New(o.agent)
-	return &agent{client: c, tokenFile: o.tokenFile, timeout: o.sessionTTL}, err
+func newAgent(o *options, log *slog.Logger) (*agent, error) {
+	a := &agent{config: o.agent, tokenFile: o.tokenFile, timeout: o.sessionTTL, log: log}
+	a.tlsFiles = a.readTLSFiles()
+	var err error
+	a.client, err = client.New(a.config)
+	return a, err
 }
 
-// Do implements client.Doer. It reads the token file for each request, so a new token takes effect at once.
+func (a *agent) readTLSFiles() (contents [3]string) {
+	for i, path := range []string{a.config.TLS.CAFile, a.config.TLS.CertFile, a.config.TLS.KeyFile} {
+		if path != "" {
+			data, _ := os.ReadFile(path) // client.New reports the error
+			contents[i] = string(data)
+		}
+	}
+	return contents
+}
+
+// currentClient replaces the client if a TLS file has changed. It keeps the client while the files are invalid, as they are when
+// only one of a certificate and its key has been written.
+func (a *agent) currentClient() *client.Client {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	files := a.readTLSFiles()
+	if files == a.tlsFiles {
+		return a.client
+	}
+	a.tlsFiles = files
+	c, err := client.New(a.config)
+	if err != nil {
+		a.log.Warn("failed to reload the TLS files; using the previous ones", "error", err)
+		return a.client
+	}
+	a.log.Info("reloaded the TLS files")
+	a.client.Close()
+	a.client = c
+	return c
+}
+
+// Do implements client.Doer. It reads the token file and the TLS files for each request, so a change takes effect at once.
 func (a *agent) Do(ctx context.Context, r client.Request) (*http.Response, error) {
 	if a.tokenFile != "" {
 		token, err := textfile.Read(a.tokenFile)
@@ -45,7 +87,7 @@ func (a *agent) Do(ctx context.Context, r client.Request) (*http.Response, error
 			return nil, fmt.Errorf("the token file %s is empty", a.tokenFile)
 		}
 	}
-	return a.client.Do(ctx, r)
+	return a.currentClient().Do(ctx, r)
 }
 
 type readMeta struct {

@@ -65,7 +65,7 @@ func newSyncer(o *options, out io.Writer) (*syncer, error) {
 		s.log = slog.New(slog.NewJSONHandler(out, logOptions))
 	}
 	var err error
-	s.agent, err = newAgent(o)
+	s.agent, err = newAgent(o, s.log)
 	if err != nil {
 		return nil, err
 	}
