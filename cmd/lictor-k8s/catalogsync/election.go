@@ -18,6 +18,9 @@ import (
 // follows the session, so it is critical while no sync runs.
 const markerName = "lictor-k8s-sync"
 
+// registeredFlag is the KV flags value of the lock once its holder has written every Service, or was refused.
+const registeredFlag = 1
+
 // releaseTimeout limits how long a stopping leader tries to destroy its session.
 const releaseTimeout = 3 * time.Second
 
@@ -26,9 +29,10 @@ var (
 	errLostElection = errors.New("another replica acquired the lock")
 )
 
-func (s *syncer) lockKey() string {
-	return "lictor-k8s/sync/" + strings.ToLower(s.node) + "/" + s.cluster
-}
+// lockPrefix is in lower case, because node names ignore case. A cluster ID follows it.
+func lockPrefix(node string) string { return "lictor-k8s/sync/" + strings.ToLower(node) + "/" }
+
+func (s *syncer) lockKey() string { return lockPrefix(s.node) + s.cluster }
 
 // campaign alternates between standby and leader until ctx ends.
 func (s *syncer) campaign(ctx context.Context) {
@@ -54,8 +58,9 @@ func (s *syncer) campaign(ctx context.Context) {
 }
 
 type lock struct {
-	Session string
-	Value   []byte
+	Key, Session string
+	Value        []byte
+	Flags        uint64
 }
 
 // readLock is a blocking query for the lock. It returns the zero lock if the key is missing.
@@ -158,6 +163,9 @@ func (s *syncer) lead(ctx context.Context) error {
 		return err
 	}
 	session, err := s.agent.createSession(ctx, s.node, markerName, s.sessionTTL)
+	if err != nil && strings.Contains(err.Error(), "Invalid Session TTL") {
+		return fmt.Errorf("-session-ttl=%s is below the servers' session_ttl_min; raise the flag or lower that setting: %w", s.sessionTTL, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -182,6 +190,7 @@ func (s *syncer) lead(ctx context.Context) error {
 	tasks.Go(func() { session.KeepAlive(ctx, renewal, resign) })
 	tasks.Go(func() { resign(t.monitorLock(ctx)) })
 	tasks.Go(func() { resign(catalog.run(ctx)) })
+	tasks.Go(func() { t.flagRegistered(ctx, reconciler.settled) })
 	tasks.Go(func() { t.maintainExpiry(ctx, reconciler.settled) })
 	resign(reconciler.run(ctx))
 	tasks.Wait()
@@ -210,6 +219,24 @@ func (t *term) write(ctx context.Context, ops ...op) error {
 		return fmt.Errorf("%w: %s", kvlock.ErrLost, r.Errors[0].What)
 	}
 	return err
+}
+
+// flagRegistered sets registeredFlag on the lock once settled is closed.
+func (t *term) flagRegistered(ctx context.Context, settled <-chan struct{}) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-settled:
+	}
+	backoff := newBackoff(time.Minute)
+	for ctx.Err() == nil {
+		err := t.write(ctx, op{KV: &kvOp{Verb: "lock", Key: t.lockKey(), Session: t.session, Value: []byte(t.identity), Flags: registeredFlag}})
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		t.log.Warn("failed to flag the lock after the first sync", "error", err)
+		_ = backoff.Sleep(ctx)
+	}
 }
 
 // monitorLock returns once the lock is lost. It outlasts failed reads, such as those during an election among the servers.

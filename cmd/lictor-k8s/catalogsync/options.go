@@ -71,7 +71,7 @@ func (o *options) flags() *flag.FlagSet {
 	fs.StringVar(&o.nodeAddress, "node-port-sync-type", externalFirst, "Node address for NodePort Services: ExternalFirst, ExternalOnly or InternalOnly.")
 	fs.StringVar(&o.cluster, "cluster-id", "", "Identity of this Kubernetes cluster. (default the UID of the namespace kube-system)")
 	fs.BoolVar(&o.takeOver, "take-over", false, "Remove consul-k8s's instances with this node and tag that match no endpoint of this cluster.")
-	fs.DurationVar(&o.sessionTTL, "session-ttl", 10*time.Second, "TTL of the leader's session. Failover after a crash takes up to twice as long.")
+	fs.DurationVar(&o.sessionTTL, "session-ttl", 10*time.Second, "TTL of the leader's session, at least session_ttl_min. Failover takes up to twice as long.")
 	fs.DurationVar(&o.criticalAfter, "critical-after", 0, "Make the node critical once no sync has run for this long. 0 means never.")
 	fs.DurationVar(&o.restoreGrace, "restore-grace", 5*time.Minute, "How long to postpone removals after Kubernetes was restored from a backup.")
 	fs.StringVar(&o.kubeconfig, "kubeconfig", "", "Path of a kubeconfig file. (default KUBECONFIG, or else the pod's service account)")

@@ -52,6 +52,7 @@ func TestLifecycleAndIdleness(t *testing.T) {
 	r = w.start("-session-ttl=4s")
 	r.awaitMetric("instances 2")
 	w.expect(markerName, passing)
+	w.awaitRegistered()
 	writes, requests := r.writes.Load(), r.requests.Load()
 	w.eventually("some idle time", func() bool { return r.requests.Load() > requests+8 })
 	r.awaitMetric(`transactions_total{result="ok"} 0`)
@@ -296,6 +297,7 @@ func TestWithdrawalsPassARateQuota(t *testing.T) {
 	accessor := w.grant("")
 	r := w.start()
 	w.await("web-app", bothPassing)
+	w.awaitRegistered()
 	w.call("/v1/operator/quota/rate", nil, `{"AccessorID": %q, "MaxWriteRate": 0.001}`, accessor)
 	w.kube.put(kubeService("a"), kubeSlice("a", "10.0.1.1"))
 	w.await("a-app", "10.0.1.1 passing") // uses the burst

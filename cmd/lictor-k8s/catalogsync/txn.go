@@ -27,6 +27,7 @@ type op struct {
 type kvOp struct {
 	Verb, Key, Session string
 	Value              []byte `json:",omitempty"`
+	Flags              uint64 `json:",omitempty"`
 }
 
 type nodeOp struct {

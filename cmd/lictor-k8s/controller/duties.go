@@ -30,6 +30,7 @@ func (c *controller) duties() []duty {
 		{"StatefulSet", c.checkStatefulSet},
 		{"Secrets", c.maintainSecrets},
 		{"servers", c.observeServers},
+		{"sync node", c.removeRenamedSyncNodes},
 		{"ACL tokens", c.maintainTokens},
 		{"rollout", c.replaceServers},
 	}

@@ -1,0 +1,88 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"lictor/cmd/lictor-k8s/catalogsync"
+	"lictor/cmd/lictor/client"
+)
+
+// removeRenamedSyncNodes records each sync.nodeName of this release in the KV store, and removes the instances of the earlier ones.
+// It must run before the ACL policies are rewritten, because the sync's policy is the only record that release 0.4.0 left.
+func (c *controller) removeRenamedSyncNodes(ctx context.Context, p *pass) error {
+	current := syncNode(c.Policies["sync"])
+	i := slices.IndexFunc(p.servers, func(s server) bool { return s.voting })
+	if current == "" || i < 0 || p.credentials == nil {
+		return nil
+	}
+	api, err := c.connect(p.servers[i], string(p.credentials[managementKey]))
+	if err != nil {
+		return err
+	}
+	prefix := "lictor-k8s/releases/" + c.kube.namespace + "/" + c.StatefulSet + "/sync-nodes/"
+	nodes, err := c.recordSyncNodes(ctx, api, prefix, current)
+	if err != nil {
+		return fmt.Errorf("record the sync's node: %w", err)
+	}
+	var errs []error
+	for _, node := range nodes {
+		if node == current {
+			continue
+		}
+		done, err := catalogsync.RemovePreviousNode(ctx, api, node, current)
+		if done {
+			c.log.Info("removed the sync's instances from its previous node", "node", node)
+			err = api.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + prefix + node}, nil)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("remove the previous node %s: %w", node, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// recordSyncNodes adds the current node and that of the stored ACL policy to the keys under prefix. It returns all recorded nodes.
+func (c *controller) recordSyncNodes(ctx context.Context, api *client.Client, prefix, current string) ([]string, error) {
+	var nodes []string
+	if err := api.Get(ctx, "/v1/kv/"+prefix, url.Values{"keys": {""}}, &nodes); err != nil && !client.NotFound(err) {
+		return nil, err
+	}
+	for i, key := range nodes {
+		nodes[i] = strings.TrimPrefix(key, prefix)
+	}
+	var stored policy
+	if err := api.Get(ctx, "/v1/acl/policy/name/"+c.StatefulSet+"-sync", nil, &stored); err != nil && !client.NotFound(err) {
+		return nil, err
+	}
+	used := []string{current}
+	if node := syncNode([]byte(stored.Rules)); node != "" && stored.Description == aclDescription {
+		used = append(used, node)
+	}
+	for _, node := range used {
+		if !slices.Contains(nodes, node) {
+			if err := api.Put(ctx, "/v1/kv/"+prefix+node, nil, nil); err != nil {
+				return nil, err
+			}
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes, nil
+}
+
+// syncNode returns the node of a sync policy that the chart wrote, or "". It is in lower case, because node names ignore case.
+func syncNode(rules []byte) string {
+	var parsed struct{ Session map[string]json.RawMessage }
+	if json.Unmarshal(rules, &parsed) == nil && len(parsed.Session) == 1 {
+		for node := range parsed.Session {
+			return strings.ToLower(node)
+		}
+	}
+	return ""
+}
