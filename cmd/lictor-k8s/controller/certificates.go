@@ -28,8 +28,9 @@ const (
 
 // A certificate is an agent certificate that the controller issues into a Secret. Agents reload the files without a restart.
 type certificate struct {
-	Secret   string
-	DNSNames []string
+	Secret      string
+	DNSNames    []string
+	IPAddresses []net.IP // besides 127.0.0.1
 }
 
 // renewCA creates or renews the CA in the credentials. A renewal keeps the key and the subject, so that the old and the new
@@ -67,7 +68,9 @@ func (c certificate) renew(data, credentials secretData, now time.Time) error {
 	}
 	data[caCertKey] = credentials[caCertKey]
 	old, _, err := parsePair(data[corev1.TLSCertKey], data[corev1.TLSPrivateKeyKey])
-	if err == nil && !dueForRenewal(old, now) && slices.Equal(old.DNSNames, c.DNSNames) && old.CheckSignatureFrom(ca) == nil {
+	addresses := append([]net.IP{net.IPv4(127, 0, 0, 1)}, c.IPAddresses...)
+	if err == nil && !dueForRenewal(old, now) && slices.Equal(old.DNSNames, c.DNSNames) &&
+		slices.EqualFunc(old.IPAddresses, addresses, net.IP.Equal) && old.CheckSignatureFrom(ca) == nil {
 		return nil
 	}
 	key, keyPEM, err := generateKey()
@@ -78,7 +81,7 @@ func (c certificate) renew(data, credentials secretData, now time.Time) error {
 		Subject:   pkix.Name{CommonName: c.Secret},
 		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(certificateLifetime),
 		DNSNames:    c.DNSNames,
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		IPAddresses: addresses,
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}

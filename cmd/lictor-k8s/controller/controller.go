@@ -36,7 +36,9 @@ type config struct {
 
 	Credentials    string // the Secret to generate; empty if the user manages secrets and ACLs
 	ExistingSecret string // supplies the rootKeys, if set
+	PublicCASecret string // gets a copy of the ca.crt, if set
 	Certificates   []certificate
+	Consumers      []consumer
 	Policies       map[string]json.RawMessage // ACL rules by token name
 }
 

@@ -17,6 +17,9 @@ type pass struct {
 	credentials secretData   // nil if the user manages ACLs
 	mountable   bool         // the Secrets that pods mount exist
 	servers     []server
+
+	claims       claimAnnotations
+	bootstrapped bool // the management token has been created in this cluster
 }
 
 // A duty is one part of a pass. It returns nil if nothing remains to be done.
@@ -31,7 +34,9 @@ func (c *controller) duties() []duty {
 		{"Secrets", c.maintainSecrets},
 		{"servers", c.observeServers},
 		{"sync node", c.removeRenamedSyncNodes},
+		{"CA certificate", c.publishCA},
 		{"ACL tokens", c.maintainTokens},
+		{"credentials", c.publishCredentials},
 		{"rollout", c.replaceServers},
 	}
 }
@@ -62,7 +67,7 @@ func (c *controller) maintainSecrets(ctx context.Context, p *pass) (err error) {
 	if p.set == nil {
 		return nil
 	}
-	p.credentials, err = c.ensureSecrets(ctx, *p.set, time.Now())
+	err = c.ensureSecrets(ctx, p, time.Now())
 	p.mountable = err == nil
 	return err
 }
@@ -88,7 +93,7 @@ func (c *controller) maintainTokens(ctx context.Context, p *pass) error {
 	if p.servers == nil || p.credentials == nil {
 		return nil
 	}
-	return c.ensureTokens(ctx, p.servers, p.credentials)
+	return c.ensureTokens(ctx, p)
 }
 
 func (c *controller) replaceServers(ctx context.Context, p *pass) error {

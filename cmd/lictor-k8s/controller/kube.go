@@ -45,7 +45,7 @@ func inCluster() (*kube, error) {
 // call sends a request for a path such as "secrets/NAME". Both in and out may be nil. For a 404, the error wraps errNotFound.
 func (k *kube) call(ctx context.Context, method, path string, in, out any) error {
 	group := "/api/v1"
-	if strings.HasPrefix(path, "statefulsets/") {
+	if strings.HasPrefix(path, "statefulsets/") || strings.HasPrefix(path, "daemonsets/") {
 		group = "/apis/apps/v1"
 	}
 	var body []byte

@@ -28,6 +28,8 @@ const (
 	managedBy      = "lictor-controller"
 	// volumeAnnotation marks a server's volume claim as depending on the credentials.
 	volumeAnnotation = "lictor/credentials"
+	// bootstrapAnnotation marks a server's volume claim as belonging to a cluster in which the management token was created.
+	bootstrapAnnotation = "lictor/acl-bootstrapped"
 )
 
 // secretData is the content of a Secret.
@@ -36,18 +38,16 @@ type secretData map[string][]byte
 // rootKeys are generated only for a new cluster, because the servers store their values.
 func rootKeys() []string { return []string{gossipKey, managementKey, recoveryKey} }
 
-// ensureSecrets creates or updates the generated Secrets, and returns the credentials. The Secrets have no owner, so that they
-// outlive the release, like the volumes.
-func (c *controller) ensureSecrets(ctx context.Context, set statefulSet, now time.Time) (secretData, error) {
-	if c.Credentials == "" {
-		return nil, nil
-	}
-	used, unmarked, err := c.readVolumes(ctx, set)
+// ensureCredentials creates or updates the root Secret. Generated Secrets have no owner, so that they outlive the release,
+// like the volumes.
+func (c *controller) ensureCredentials(ctx context.Context, p *pass, now time.Time) (err error) {
+	p.claims, err = c.readClaims(ctx, *p.set)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	credentials, err := c.updateSecret(ctx, c.Credentials, func(data secretData) error {
-		if err := c.fillRootKeys(ctx, data, used); err != nil {
+	p.bootstrapped = anyMarked(p.claims, bootstrapAnnotation)
+	p.credentials, err = c.updateSecret(ctx, c.Credentials, func(data secretData) error {
+		if err := c.fillRootKeys(ctx, data, anyMarked(p.claims, volumeAnnotation)); err != nil {
 			return err
 		}
 		if len(c.Certificates) > 0 {
@@ -58,39 +58,63 @@ func (c *controller) ensureSecrets(ctx context.Context, set statefulSet, now tim
 		return c.fillTokens(data)
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for _, path := range unmarked {
-		patch := map[string]any{"metadata": map[string]any{"annotations": map[string]string{volumeAnnotation: c.Credentials}}}
-		if err := c.kube.call(ctx, http.MethodPatch, path, patch, nil); err != nil {
-			return nil, err
-		}
-	}
-	for _, cert := range c.Certificates {
-		if _, err := c.updateSecret(ctx, cert.Secret, func(data secretData) error { return cert.renew(data, credentials, now) }); err != nil {
-			return nil, err
-		}
-	}
-	return credentials, nil
+	return c.markClaims(ctx, p.claims, volumeAnnotation, c.Credentials)
 }
 
-// readVolumes reports whether any server's volume claim has the volumeAnnotation, and returns the paths of those that lack it.
-func (c *controller) readVolumes(ctx context.Context, set statefulSet) (used bool, unmarked []string, err error) {
+// ensureSecrets maintains the root Secret and the certificates.
+func (c *controller) ensureSecrets(ctx context.Context, p *pass, now time.Time) error {
+	if c.Credentials == "" {
+		return nil
+	}
+	err := c.ensureCredentials(ctx, p, now)
+	if p.credentials == nil {
+		return err
+	}
+	for _, cert := range c.Certificates {
+		_, certErr := c.updateSecret(ctx, cert.Secret, func(data secretData) error { return cert.renew(data, p.credentials, now) })
+		err = errors.Join(err, certErr)
+	}
+	return err
+}
+
+// claimAnnotations holds the annotations of the servers' volume claims by path.
+type claimAnnotations map[string]map[string]string
+
+func (c *controller) readClaims(ctx context.Context, set statefulSet) (claimAnnotations, error) {
+	claims := claimAnnotations{}
 	for i := range set.Spec.Replicas {
 		path := "persistentvolumeclaims/data-" + set.podName(i)
 		var claim corev1.PersistentVolumeClaim
 		err := c.kube.get(ctx, path, &claim)
-		switch {
-		case errors.Is(err, errNotFound):
-		case err != nil:
-			return false, nil, err
-		case claim.Annotations[volumeAnnotation] == "":
-			unmarked = append(unmarked, path)
-		default:
-			used = true
+		if err == nil {
+			claims[path] = claim.Annotations
+		} else if !errors.Is(err, errNotFound) {
+			return nil, err
 		}
 	}
-	return used, unmarked, nil
+	return claims, nil
+}
+
+func anyMarked(claims claimAnnotations, key string) bool {
+	for _, annotations := range claims {
+		if annotations[key] != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// markClaims annotates the claims that lack the key.
+func (c *controller) markClaims(ctx context.Context, claims claimAnnotations, key, value string) error {
+	var errs []error
+	for path, annotations := range claims {
+		if annotations[key] == "" {
+			errs = append(errs, c.kube.call(ctx, http.MethodPatch, path, annotationPatch(key, value), nil))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 func (c *controller) fillRootKeys(ctx context.Context, data secretData, volumesUsed bool) error {
@@ -120,31 +144,22 @@ func (c *controller) fillRootKeys(ctx context.Context, data secretData, volumesU
 	return nil
 }
 
-// fillTokens generates missing tokens, and derives the agents' configuration files.
+// fillTokens generates missing tokens, and derives the files that pods of chart 0.4.0 mount during an upgrade or a rollback.
 func (c *controller) fillTokens(data secretData) error {
 	for name := range c.Policies {
 		if len(data[name+"-token"]) == 0 {
 			data[name+"-token"] = []byte(formatUUID(randomBytes(16)))
 		}
 	}
-	// Client agents run on every node, so they get neither the management token nor the servers' recovery token.
-	files := map[string]map[string]string{
-		"server.json": {"agent": "server-token", "dns": "dns-token", "agent_recovery": recoveryKey, "initial_management": managementKey},
-		"client.json": {"agent": "client-token", "dns": "dns-token"},
-	}
-	for file, keys := range files {
-		if len(data[keys["agent"]]) == 0 {
+	for _, role := range []string{"server", "client"} {
+		if len(data[role+"-token"]) == 0 {
 			continue // Without the file, pods wait for their token instead of starting without it.
 		}
-		tokens := map[string]string{}
-		for kind, key := range keys {
-			tokens[kind] = string(data[key])
-		}
-		text, err := json.Marshal(map[string]any{"encrypt": string(data[gossipKey]), "acl": map[string]any{"tokens": tokens}})
+		text, err := json.Marshal(map[string]any{"encrypt": string(data[gossipKey]), "acl": map[string]any{"tokens": agentTokens(role, data)}})
 		if err != nil {
 			return err
 		}
-		data[file] = text
+		data[role+".json"] = text
 	}
 	return nil
 }

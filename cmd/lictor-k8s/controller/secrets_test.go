@@ -66,7 +66,7 @@ func ensure(t *testing.T, c *controller, now time.Time, wantError string) {
 	t.Helper()
 	var set statefulSet
 	set.Metadata.Name, set.Spec.Replicas = "lictor", 3
-	_, err := c.ensureSecrets(t.Context(), set, now)
+	err := c.ensureSecrets(t.Context(), &pass{set: &set}, now)
 	if (err == nil) != (wantError == "") || (err != nil && !strings.Contains(err.Error(), wantError)) {
 		t.Fatalf("got error %v, want %q", err, wantError)
 	}

@@ -41,6 +41,9 @@ tls:
   existingClientSecret: ""
   # More names for the servers' generated certificate, such as that of an Ingress.
   extraDNSNames: []
+  # More names and addresses for the client agents' generated certificate, such as those of the nodes.
+  extraClientDNSNames: []
+  extraClientIPAddresses: []
 
 # Runs only the sync or client agents. datacenter, domain, acl and tls.enabled must match the servers.
 externalServers:

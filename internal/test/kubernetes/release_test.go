@@ -72,20 +72,32 @@ func (r *release) helm(t *testing.T, command string, args ...string) string {
 func (r *release) install(t *testing.T, args ...string) {
 	t.Helper()
 	r.helm(t, "install", append(args, "--wait")...)
+	r.useSecrets(t)
+	r.waitForVoters(t)
+}
+
+// useSecrets sets the client up with the generated CA and management token.
+func (r *release) useSecrets(t *testing.T) {
+	t.Helper()
 	secrets := r.secrets(t)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(secrets["lictor-tls"]["ca.crt"])
 	token := string(secrets["lictor-credentials"]["management-token"])
-	r.connect(t, "https://"+r.clusterIP(t, "lictor")+":8501", token, &tls.Config{RootCAs: roots, ServerName: "server.dc1.consul"})
+	r.setClient(t, "https://"+r.clusterIP(t, "lictor")+":8501", token, &tls.Config{RootCAs: roots, ServerName: "server.dc1.consul"})
 }
 
 func (r *release) connect(t *testing.T, address, token string, tlsConfig *tls.Config) {
+	t.Helper()
+	r.setClient(t, address, token, tlsConfig)
+	r.waitForVoters(t)
+}
+
+func (r *release) setClient(t *testing.T, address, token string, tlsConfig *tls.Config) {
 	t.Helper()
 	// Each request has its own connection, so that it goes to a pod that is ready now.
 	client := &http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true}}
 	r.config = api.Config{Address: address, Token: token, HttpClient: client}
 	r.lictor = newClient(t, r.config)
-	r.waitForVoters(t)
 }
 
 func newClient(t *testing.T, config api.Config) *api.Client {

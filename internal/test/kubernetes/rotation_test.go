@@ -15,7 +15,7 @@ func (r *release) testTokenRotation(t *testing.T) {
 		_, _, err := newClient(t, config).ACL().TokenReadSelf(nil)
 		return err
 	}
-	old := r.secrets(t)["lictor-credentials"]["dns-token"]
+	old, servers := r.secrets(t)["lictor-credentials"]["dns-token"], r.servers(t)
 	must(t, kube.patch(r.path("secrets/lictor-credentials"), object{"data": object{"dns-token": nil}}))
 	waitFor(t, "the new token", func() error {
 		token := r.secrets(t)["lictor-credentials"]["dns-token"]
@@ -27,4 +27,6 @@ func (r *release) testTokenRotation(t *testing.T) {
 	if err := readSelf(old); err != nil {
 		t.Errorf("the token that the servers still use: %v", err)
 	}
+	waitFor(t, "the restart of the servers", func() error { return r.allReplaced(servers) })
+	r.waitForVoters(t)
 }

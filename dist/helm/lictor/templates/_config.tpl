@@ -87,6 +87,18 @@ CASecret: {{ include "lictor.serverTLSSecret" . | quote }}
 Credentials: {{ $name }}-credentials
 ExistingSecret: {{ quote .Values.secrets.existingSecret }}
 Policies: {{- include "lictor.policies" . | nindent 2 }}
+{{- if .Values.tls.enabled }}
+PublicCASecret: {{ $name }}-ca-cert
+{{- end }}
+Consumers:
+  - {Name: server, Secret: {{ $name }}-server-credentials, Workload: statefulsets/{{ $name }}}
+  - {Name: metrics, Secret: {{ $name }}-metrics-credentials}
+  {{- if .Values.client.enabled }}
+  - {Name: client, Secret: {{ $name }}-client-credentials, Workload: daemonsets/{{ $name }}-client}
+  {{- end }}
+  {{- if .Values.sync.enabled }}
+  - {Name: sync, Secret: {{ $name }}-sync-credentials}
+  {{- end }}
 {{- end }}
 {{- if and .Values.tls.enabled (not .Values.tls.existingSecret) }}
 Certificates:
@@ -105,7 +117,16 @@ Certificates:
       {{- end }}
   {{- if .Values.client.enabled }}
   - Secret: {{ $name }}-client-tls
-    DNSNames: [{{ include "lictor.clientName" . }}, localhost]
+    DNSNames:
+      - {{ include "lictor.clientName" . }}
+      - localhost
+      {{- range .Values.tls.extraClientDNSNames }}
+      {{- if eq (trimSuffix "." . | replace "*" "server") (include "lictor.serverName" $ | lower) }}
+      {{- fail (printf "tls.extraClientDNSNames: %s would let client agents pose as servers" .) }}
+      {{- end }}
+      - {{ quote . }}
+      {{- end }}
+    IPAddresses: {{ .Values.tls.extraClientIPAddresses | default list | toJson }}
   {{- end }}
 {{- end }}
 {{- end }}

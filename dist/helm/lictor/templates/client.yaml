@@ -95,8 +95,8 @@ spec:
               - configMap: {name: {{ $name }}}
               {{- if not (include "lictor.external" .) }}
               - secret:
-                  name: {{ include "lictor.name" . }}-credentials
-                  items: [{key: client.json, path: secrets.json}]
+                  name: {{ include "lictor.name" . }}-client-credentials
+                  items: [{key: gossip.json, path: gossip.json}, {key: tokens.json, path: tokens.json}]
               {{- else if .Values.externalServers.clientSecret }}
               - secret:
                   name: {{ quote .Values.externalServers.clientSecret }}

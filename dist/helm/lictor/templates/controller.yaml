@@ -16,7 +16,13 @@ rules:
   - {apiGroups: [""], resources: [secrets], resourceNames: {{ toJson . }}, verbs: [get]}
   {{- end }}
   {{- if $config.Credentials }}
-  {{- $secrets := list $config.Credentials }}{{ range $config.Certificates }}{{ $secrets = append $secrets .Secret }}{{ end }}
+  {{- $secrets := list $config.Credentials $config.PublicCASecret | compact }}
+  {{- range concat $config.Consumers ($config.Certificates | default list) }}
+  {{- $secrets = append $secrets .Secret }}
+  {{- with .Workload }}
+  - {apiGroups: [apps], resources: [{{ dir . }}], resourceNames: [{{ base . | quote }}], verbs: [patch]}
+  {{- end }}
+  {{- end }}
   {{- $claims := list }}{{ range $pods }}{{ $claims = append $claims (print "data-" .) }}{{ end }}
   - {apiGroups: [""], resources: [secrets], resourceNames: {{ toJson $secrets }}, verbs: [get, update]}
   # RBAC cannot limit "create" to names.

@@ -84,8 +84,8 @@ template:
                 name: {{ quote . }}
                 items: [{key: secrets.hcl, path: secrets.hcl}]
                 {{- else }}
-                name: {{ $name }}-credentials
-                items: [{key: server.json, path: secrets.json}]
+                name: {{ $name }}-server-credentials
+                items: [{key: gossip.json, path: gossip.json}, {key: tokens.json, path: tokens.json}]
                 {{- end }}
             {{- with $server.extraConfigSecret }}
             - secret:

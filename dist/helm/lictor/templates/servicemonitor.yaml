@@ -29,12 +29,12 @@ spec:
       path: /v1/agent/metrics
       params: {format: [prometheus]}
       authorization:
-        credentials: {name: {{ include "lictor.name" $ }}-credentials, key: metrics-token}
+        credentials: {name: {{ include "lictor.name" $ }}-metrics-credentials, key: token}
       {{- if $.Values.tls.enabled }}
       tlsConfig:
         serverName: {{ include (printf "lictor.%sName" $component) $ }}
         ca:
-          secret: {name: {{ include (printf "lictor.%sTLSSecret" $component) $ | quote }}, key: ca.crt}
+          secret: {name: {{ include "lictor.name" $ }}-ca-cert, key: ca.crt}
       {{- end }}
       {{- end }}
 {{- end }}

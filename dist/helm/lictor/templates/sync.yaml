@@ -122,13 +122,13 @@ spec:
         {{- else }}
         - name: token
           secret:
-            secretName: {{ include "lictor.name" . }}-credentials
+            secretName: {{ include "lictor.name" . }}-sync-credentials
             defaultMode: 288 # 0440
-            items: [{key: sync-token, path: token}]
+            items: [{key: token, path: token}]
         {{- if .Values.tls.enabled }}
         - name: tls
           secret:
-            secretName: {{ include "lictor.serverTLSSecret" . | quote }}
+            secretName: {{ include "lictor.name" . }}-ca-cert
             items: [{key: ca.crt, path: ca.crt}]
         {{- end }}
         {{- end }}
