@@ -17,6 +17,8 @@ RELEASE_0_1 := bin/lictor-ef655cd
 RELEASE_0_2 := bin/lictor-8fc11c4e
 RELEASE_0_3 := bin/lictor-835bec73
 RELEASE_0_4 := bin/lictor-86ab8eb5
+RELEASE_0_4_K8S := bin/lictor-k8s-86ab8eb5
+RELEASE_0_4_CHART := bin/chart-86ab8eb5.tgz
 RELEASES := $(RELEASE_0_1) $(RELEASE_0_2) $(RELEASE_0_3) $(RELEASE_0_4)
 UPGRADE_TEST = $(GO) test -v -count=1 -tags upgrade -parallel 5 -timeout 20m ./internal/test/upgrade
 
@@ -109,7 +111,7 @@ loadbalancer-test: build ## register services through HAProxy while agents are k
 	$(GO) test -v -count=1 -exec 'unshare --map-root-user --net' -tags loadbalancer ./internal/test/loadbalancer
 mesh-test: build $(RELEASE_0_3) $(RELEASE_0_4) ## send real traffic through built-in proxies; takes RUN=REGEXP and SEED=N; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
 	$(GO) test -v -count=1 -parallel 12 -exec 'unshare --map-root-user --net' -tags meshtraffic,$(TAGS) -run '$(value RUN)' ./internal/test/meshtraffic -seed $(or $(SEED),0)
-kubernetes-test: build build-k8s ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/kubernetes
+kubernetes-test: build build-k8s $(RELEASE_0_4) $(RELEASE_0_4_K8S) $(RELEASE_0_4_CHART) ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/kubernetes
 	$(GO) test -v -count=1 -parallel 8 -timeout $(if $(KEEP),0,20m) -tags kubernetes -run '$(value RUN)' ./internal/test/kubernetes $(if $(KEEP),-keep)
 autojoin-test: build build-discover ## join agents through mocks of EC2 and the Kubernetes API; needs Linux and iproute2
 	$(GO) test -v -count=1 -parallel 3 -exec 'unshare --map-root-user --net' -tags autojoin ./internal/test/autojoin
@@ -178,3 +180,7 @@ $(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
 $(RELEASES):
 	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(@:bin/lictor-%=%) $@
+$(RELEASE_0_4_K8S):
+	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(@:bin/lictor-k8s-%=%) $@ cmd/lictor-k8s
+$(RELEASE_0_4_CHART):
+	mkdir -p bin && git archive --prefix=lictor/ -o $@ $(@:bin/chart-%.tgz=%):dist/helm/lictor

@@ -45,7 +45,7 @@ func (w *podWorker) createRoot(c container) (string, error) {
 		errs = append(errs, w.sandbox.do(func() error { return bindMount(source, root+target) }))
 	}
 	for _, binary := range imageBinary.FindAllStringSubmatch(string(dockerfile), -1) {
-		mount(filepath.Join(repository, binary[1]), binary[2])
+		mount(filepath.Join(repository, binary[1]+imageSuffix(c.Image)), binary[2])
 	}
 	for _, path := range []string{"/proc", "/dev/null", "/dev/urandom"} {
 		mount(path, path)
