@@ -3,6 +3,7 @@ package container
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,7 +23,8 @@ const healthTimeout = 4 * time.Second
 // A healthTarget is the listener that the health check probes.
 type healthTarget struct {
 	config.Listen
-	HTTP bool // false: only connect, because HTTPS may require a client certificate
+	HTTP bool
+	TLS  bool // with neither, the check only connects
 }
 
 // targetFiles lists where the agent records its listener. /dev/shm is writable even with a read-only root file system.
@@ -36,7 +38,7 @@ func (im Image) RecordListener(e *config.Endpoints) error {
 	if len(e.HTTP) > 0 {
 		target = healthTarget{Listen: e.HTTP[0], HTTP: true}
 	} else if len(e.HTTPS) > 0 {
-		target.Listen = e.HTTPS[0]
+		target = healthTarget{Listen: e.HTTPS[0], TLS: true}
 	}
 	data, err := json.Marshal(target)
 	if err != nil {
@@ -66,7 +68,7 @@ func (im Image) target() healthTarget {
 		return healthTarget{Listen: config.Listen{Network: "unix", Address: path}, HTTP: true}
 	}
 	addr, https := strings.CutPrefix(strings.TrimPrefix(addr, "http://"), "https://")
-	return healthTarget{Listen: config.Listen{Network: "tcp", Address: strings.TrimSuffix(addr, "/")}, HTTP: !https}
+	return healthTarget{Listen: config.Listen{Network: "tcp", Address: strings.TrimSuffix(addr, "/")}, HTTP: !https, TLS: https}
 }
 
 // CheckHealth returns nil if the agent responds. It needs no token and no leader: a restart does not restore a quorum.
@@ -79,7 +81,10 @@ func (im Image) CheckHealth(ctx context.Context) error {
 		return err
 	}
 	defer conn.Close()
-	if !target.HTTP {
+	if target.TLS {
+		// No secret is sent, and the certificate need not name this address.
+		conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
+	} else if !target.HTTP {
 		return nil
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/", nil)
@@ -88,6 +93,10 @@ func (im Image) CheckHealth(ctx context.Context) error {
 	}
 	transport := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }}
 	resp, err := transport.RoundTrip(req)
+	if target.TLS && err != nil && ctx.Err() == nil {
+		// An agent that requires a client certificate responds by ending the connection, with an alert or a reset.
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("no HTTP response from %s: %w", target.Listen, err)
 	}

@@ -1,12 +1,16 @@
 package container
 
 import (
+	"context"
+	"crypto/tls"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"lictor/agent/config"
 )
@@ -36,5 +40,27 @@ func TestHealthCheckFindsListener(t *testing.T) {
 				t.Errorf("got error %v, want healthy = %t", err, want)
 			}
 		})
+	}
+}
+
+func TestHealthCheckUnderTLS(t *testing.T) {
+	check := func(ctx context.Context, l net.Listener) error {
+		return Image{Root: t.TempDir(), Getenv: func(string) string { return "https://" + l.Addr().String() }}.CheckHealth(ctx)
+	}
+	for _, auth := range []tls.ClientAuthType{tls.NoClientCert, tls.RequireAnyClientCert} {
+		server := httptest.NewUnstartedServer(http.NotFoundHandler())
+		defer server.Close()
+		server.TLS = &tls.Config{ClientAuth: auth}
+
+		// Like a frozen agent, the listener accepts connections and nothing responds.
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if check(ctx, server.Listener) == nil {
+			t.Errorf("%s: a frozen agent is healthy", auth)
+		}
+		server.StartTLS()
+		if err := check(t.Context(), server.Listener); err != nil {
+			t.Errorf("%s: %v", auth, err)
+		}
 	}
 }
