@@ -67,7 +67,7 @@ func TestAddressMonitor(t *testing.T) {
 			if m.err() == nil {
 				continue
 			}
-			if err := (process{&Agent{address: m}}).Ready(t.Context(), false); err == nil || !strings.Contains(log.String(), err.Error()) {
+			if err := (process{&Agent{address: m}}).Ready(t.Context(), false, false); err == nil || !strings.Contains(log.String(), err.Error()) {
 				t.Errorf("%s: readiness: %v, log:\n%s", row.name, err, log)
 			}
 		}

@@ -103,6 +103,7 @@ type Agent struct {
 	warned       map[string]bool // configuration warnings already logged
 
 	cancel   context.CancelFunc
+	wasReady atomic.Bool // a readiness check with ?leaderless has passed
 	leaving  sync.Once
 	leaveErr error
 	left     chan struct{} // closed when the agent has left the cluster

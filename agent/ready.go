@@ -14,10 +14,34 @@ import (
 const readyTimeout = 2 * time.Second
 
 // Ready implements httpapi.Process. A client agent is ready while it reaches a server that knows a leader.
-func (p process) Ready(ctx context.Context, voter bool) error {
+func (p process) Ready(ctx context.Context, voter, leaderless bool) error {
 	if err := p.address.err(); err != nil {
 		return err
 	}
+	err := p.checkCaughtUp(ctx, voter)
+	if p.server == nil || !leaderless {
+		return err
+	}
+	if err == nil {
+		p.wasReady.Store(true)
+		return nil
+	}
+	// A server that has just started has no leader either, but its data may be incomplete.
+	if p.wasReady.Load() && p.Cfg.DNS.Config.AllowStale && lacksLeader(err, p.server.Raft.Status()) {
+		return nil
+	}
+	return err
+}
+
+// lacksLeader reports whether a readiness check failed because no leader responds. Raft remembers a dead leader for several seconds.
+func lacksLeader(err error, s raftstore.Status) bool {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return s.Silence >= readyTimeout
+	}
+	return errors.Is(err, state.ErrNoLeader) || (!s.KnownLeader && !s.HearsLeader)
+}
+
+func (p process) checkCaughtUp(ctx context.Context, voter bool) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if p.server == nil && voter {

@@ -16,7 +16,7 @@ type Process interface {
 	// Version returns the response of /v1/agent/version.
 	Version() any
 	// Ready returns an error if the agent cannot serve current data. With voter, the agent must also be a voting server.
-	Ready(ctx context.Context, voter bool) error
+	Ready(ctx context.Context, voter, leaderless bool) error
 	// Reload reloads the configuration.
 	Reload() error
 	// AtRest reports which encryption keys protect the stored data.
@@ -32,7 +32,8 @@ type agentHandler struct{ *Server }
 
 // ready handles GET /v1/agent/ready, for readiness probes. It needs no token.
 func (h agentHandler) ready(w http.ResponseWriter, r *http.Request) (any, error) {
-	if err := h.Process.Ready(r.Context(), parameters(r).Has("voter")); err != nil {
+	q := parameters(r)
+	if err := h.Process.Ready(r.Context(), q.Has("voter"), q.Has("leaderless")); err != nil {
 		return nil, &statusError{http.StatusServiceUnavailable, err.Error()}
 	}
 	return true, nil

@@ -151,7 +151,11 @@ func agentRoutes(s *Server) []route {
 		on("/v1/agent/ready", bind(get, h.ready, spec.Operation{
 			Summary: "Report readiness: 200, or 503 with the reason. A server must be a Raft peer that has applied all committed entries and can write its" +
 				" log. A client agent must reach a server that knows a leader.",
-			Params:   []spec.Param{spec.Flag("voter", "Also require this agent to be a voting server.")},
+			Params: []spec.Param{
+				spec.Flag("voter", "Also require this agent to be a voting server."),
+				spec.Flag("leaderless", "Also pass for a server without a leader that can answer DNS: it has passed this check since it started, and"+
+					" `dns_config.allow_stale` is on."),
+			},
 			Response: true,
 		})),
 		on("/v1/agent/security", bind(get, h.security, spec.Operation{

@@ -1757,6 +1757,13 @@ paths:
           schema:
             enum: ["", "true"]
             type: string
+        - allowEmptyValue: true
+          description: 'Also pass for a server without a leader that can answer DNS: it has passed this check since it started, and `dns_config.allow_stale` is on.'
+          in: query
+          name: leaderless
+          schema:
+            enum: ["", "true"]
+            type: string
       responses:
         "200":
           content:
