@@ -6,9 +6,10 @@ kind: PodDisruptionBudget
 metadata:
   name: "lictor"
 spec:
+  # The controller sets 0 while the cluster cannot spare a server.
   maxUnavailable: 1
   selector:
-    matchLabels: {app.kubernetes.io/name: "lictor"}
+    matchLabels: {"app.kubernetes.io/name":"lictor","lictor/server":"lictor"}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -22,7 +23,7 @@ metadata:
 data:
   controller.json: |
     {
-      "Checksum": "0ff57ef7d8274573103f2609a258f97e6dd77a2a016942bec630d84c2d93fd37",
+      "Checksum": "0ee61918426ed86f4ba94a4c4c0b4da4be273a5739858d09e919c38aa72b274f",
       "Port": 8500,
       "StatefulSet": "lictor"
     }
@@ -47,12 +48,14 @@ data:
       "data_dir": "/consul/data",
       "datacenter": "dc1",
       "domain": "consul",
+      "pid_file": "/tmp/lictor.pid",
       "retry_join": [
         "lictor-0.lictor-server",
         "lictor-1.lictor-server",
         "lictor-2.lictor-server"
       ],
       "server": true,
+      "skip_leave_on_interrupt": false,
       "ui_config": {
         "enabled": true
       }
@@ -64,8 +67,17 @@ metadata:
   name: lictor-controller
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: ["lictor"], verbs: [get]}
-  - {apiGroups: [""], resources: [pods], resourceNames: ["lictor-0","lictor-1","lictor-2"], verbs: [get, delete]}
+  - {apiGroups: [""], resources: [pods], resourceNames: ["lictor-0","lictor-1","lictor-2"], verbs: [get, patch, delete]}
+  - {apiGroups: [policy], resources: [poddisruptionbudgets], resourceNames: ["lictor"], verbs: [get, patch]}
   - {apiGroups: [""], resources: [pods/eviction], resourceNames: ["lictor-0","lictor-1","lictor-2"], verbs: [create]}
+---
+# The servers' preStop hook reads the number of replicas.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: lictor-pre-stop
+rules:
+  - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: ["lictor"], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -74,6 +86,14 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: lictor-controller}
 subjects:
   - {kind: ServiceAccount, name: "lictor-controller"}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: lictor-pre-stop
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: lictor-pre-stop}
+subjects:
+  - {kind: ServiceAccount, name: "default"}
 ---
 apiVersion: v1
 kind: Service
@@ -84,7 +104,7 @@ spec:
   clusterIP: None
   # Servers must find each other before they can elect a leader and become ready.
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/name: "lictor"}
+  selector: {"app.kubernetes.io/name":"lictor","lictor/server":"lictor"}
   ports:
     - {name: rpc, port: 8300}
     - {name: gossip-tcp, port: 8301}
@@ -96,7 +116,7 @@ kind: Service
 metadata:
   name: "lictor"
 spec:
-  selector: {app.kubernetes.io/name: "lictor"}
+  selector: {"app.kubernetes.io/name":"lictor","lictor/server":"lictor","lictor/serving":"true"}
   ports:
     - {name: http, port: 8500, targetPort: http}
     - {name: dns-tcp, port: 53, targetPort: dns-tcp}
@@ -108,7 +128,7 @@ metadata:
   name: lictor-ui
 spec:
   type: ClusterIP
-  selector: {app.kubernetes.io/name: "lictor"}
+  selector: {"app.kubernetes.io/name":"lictor","lictor/server":"lictor","lictor/serving":"true"}
   ports:
     - {name: http, port: 80, targetPort: http}
 ---
@@ -127,7 +147,7 @@ spec:
       labels: {"app.kubernetes.io/name":"lictor-controller"}
       # Any change of the servers starts a new controller, which becomes ready when their rollout is complete.
       annotations:
-        lictor/config: eb5a690dc6cec8d627e3458c161d5dd7b63cdcc2051f8b80d7dc0c1242df83be
+        lictor/config: 5a35f0885d2da37ffa911dce36b8fe9ffe582b3e986c2a2eaaf57567c9a8e619
     spec:
       enableServiceLinks: false
       securityContext:
@@ -180,7 +200,7 @@ kind: StatefulSet
 metadata:
   name: "lictor"
   annotations:
-    lictor/checksum: "0ff57ef7d8274573103f2609a258f97e6dd77a2a016942bec630d84c2d93fd37"
+    lictor/checksum: "0ee61918426ed86f4ba94a4c4c0b4da4be273a5739858d09e919c38aa72b274f"
 spec:
   serviceName: lictor-server
   replicas: 3
@@ -192,9 +212,9 @@ spec:
     matchLabels: {app.kubernetes.io/name: "lictor"}
   template:
     metadata:
-      labels: {"app.kubernetes.io/name":"lictor"}
+      labels: {"app.kubernetes.io/name":"lictor","lictor/server":"lictor","lictor/serving":"true"}
       annotations:
-        lictor/config: c80d702cfec5cbfc5f16aed3c39ec48a488d32648de4575f544f9e4dcc880d44
+        lictor/config: c3900e29b1a5a1ff81ec2bd412059eb6a6d7be36b1ba583a25071e18e527c604
     spec:
       enableServiceLinks: false
       securityContext:
@@ -205,8 +225,9 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
-      automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 30
+      # The preStop hook needs the token, and surplus servers leave one after another.
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 180
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -261,9 +282,13 @@ spec:
             - {name: http, containerPort: 8500}
             - {name: dns-tcp, containerPort: 8600}
             - {name: dns-udp, containerPort: 8600, protocol: UDP}
+          lifecycle:
+            preStop:
+              exec:
+                command: [lictor-k8s, pre-stop, -statefulset=lictor, -port=8500, -pid-file=/tmp/lictor.pid]
           readinessProbe:
-            # The next eviction must wait until this server has caught up and votes.
-            httpGet: {path: "/v1/agent/ready?voter", port: http, scheme: HTTP}
+            # The next eviction must wait until this server has caught up and votes. Without a leader, it still answers DNS.
+            httpGet: {path: "/v1/agent/ready?voter&leaderless", port: http, scheme: HTTP}
             periodSeconds: 5
             timeoutSeconds: 5
           startupProbe:
@@ -276,6 +301,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30
           volumeMounts:
             - {name: data, mountPath: /consul/data}
             - {name: config, mountPath: /consul/config, readOnly: true}

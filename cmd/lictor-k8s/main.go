@@ -23,6 +23,7 @@ const usage = `Usage: lictor-k8s COMMAND [OPTIONS]
 Commands:
   sync        Register Kubernetes Services in the catalog
   controller  Manage the Secrets, ACL tokens and server rollouts of the Helm chart
+  pre-stop    Make a surplus server of the Helm chart leave Raft
   version     Print the version
 
 Run "lictor-k8s COMMAND -help" for a command's options.
@@ -47,6 +48,8 @@ func run(ctx context.Context, args []string, log *slog.Logger) error {
 		return catalogsync.Run(ctx, args[1:], os.Stderr)
 	case "controller":
 		return controller.Run(ctx, args[1:], log)
+	case "pre-stop":
+		return controller.PreStop(ctx, args[1:], log)
 	case "version", "-version", "--version":
 		fmt.Println("lictor-k8s", lictorVersion)
 		return nil

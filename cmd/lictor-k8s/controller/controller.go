@@ -18,6 +18,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 )
 
 const (
@@ -47,6 +49,8 @@ type controller struct {
 	config
 	kube *kube
 	log  *slog.Logger
+
+	nodeIDs map[types.UID]string // by pod
 
 	ca           []byte          // the certificates that transport trusts
 	transport    *http.Transport // to the servers

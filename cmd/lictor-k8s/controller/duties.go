@@ -20,6 +20,7 @@ type pass struct {
 
 	claims       claimAnnotations
 	bootstrapped bool // the management token has been created in this cluster
+	peersHealthy bool // Raft has peers outside this release, and all peers are healthy
 }
 
 // A duty is one part of a pass. It returns nil if nothing remains to be done.
@@ -33,10 +34,13 @@ func (c *controller) duties() []duty {
 		{"StatefulSet", c.checkStatefulSet},
 		{"Secrets", c.maintainSecrets},
 		{"servers", c.observeServers},
+		{"pod labels", c.labelServers},
 		{"sync node", c.removeRenamedSyncNodes},
 		{"CA certificate", c.publishCA},
 		{"ACL tokens", c.maintainTokens},
 		{"credentials", c.publishCredentials},
+		{"Raft peers", c.maintainPeers},
+		{"disruption budget", c.maintainBudget},
 		{"rollout", c.replaceServers},
 	}
 }

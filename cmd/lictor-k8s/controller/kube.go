@@ -47,6 +47,8 @@ func (k *kube) call(ctx context.Context, method, path string, in, out any) error
 	group := "/api/v1"
 	if strings.HasPrefix(path, "statefulsets/") || strings.HasPrefix(path, "daemonsets/") {
 		group = "/apis/apps/v1"
+	} else if strings.HasPrefix(path, "poddisruptionbudgets/") {
+		group = "/apis/policy/v1"
 	}
 	var body []byte
 	if in != nil {

@@ -17,12 +17,12 @@ func (c *controller) rollOut(ctx context.Context, servers []server) error {
 		return err
 	}
 	options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &next.uid}}
-	if next.running {
+	if next.running && !next.isolated {
 		// The disruption budget serializes this with node drains.
 		eviction := map[string]any{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": map[string]string{"name": next.name}, "deleteOptions": options}
 		err = c.kube.call(ctx, http.MethodPost, "pods/"+next.name+"/eviction", eviction, nil)
 	} else {
-		// The budget would refuse if several pods are down, and the update may be their fix.
+		// The budget would refuse if several pods are down or this one is isolated, and the update may be their fix.
 		err = c.kube.call(ctx, http.MethodDelete, "pods/"+next.name, options, nil)
 	}
 	if err != nil {
@@ -65,7 +65,7 @@ func nextToReplace(servers []server) (*server, error) {
 	}
 	// A single server cannot be updated without an interruption.
 	if peers > 1 && ready-1 < quorum {
-		return nil, fmt.Errorf("raft has %d peers for %d pods, so a restart would lose the quorum: remove the departed servers with \"lictor force-leave\"",
+		return nil, fmt.Errorf("raft has %d peers for %d pods, so a restart could lose the quorum: if departed servers remain, run \"lictor force-leave\"",
 			peers, len(servers))
 	}
 	// Replacing the leader last causes only one election.

@@ -35,6 +35,7 @@ type statefulSet struct {
 	Status   struct {
 		ObservedGeneration int64
 		UpdateRevision     string
+		Replicas           int // includes terminating pods
 	}
 }
 
@@ -47,10 +48,12 @@ type server struct {
 	name     string
 	uid      types.UID
 	ip       string
+	labels   map[string]string
 	outdated bool // needs replacing, and is not yet terminating
 	running  bool // may take part in Raft
 	voting   bool // has just reported that it is a voter and has caught up
 	ready    bool // voting, and Kubernetes also considers it ready
+	isolated bool // Kubernetes considers it ready, but it is not voting
 	leader   bool
 	peers    int   // size of the Raft configuration, if voting
 	problem  error // why the server is not voting, if it was queried
@@ -93,7 +96,7 @@ func (c *controller) observePod(ctx context.Context, name, revision string) (ser
 	if err != nil {
 		return s, err
 	}
-	s.uid, s.ip = pod.UID, pod.Status.PodIP
+	s.uid, s.ip, s.labels = pod.UID, pod.Status.PodIP, pod.Labels
 	s.outdated = pod.Labels[revisionLabel] != revision
 	stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(status corev1.ContainerStatus) bool {
 		return status.Name == "lictor" && status.State.Running == nil
@@ -102,9 +105,10 @@ func (c *controller) observePod(ctx context.Context, name, revision string) (ser
 	if s.ip != "" {
 		c.probe(ctx, &s)
 	}
-	s.ready = s.voting && slices.ContainsFunc(pod.Status.Conditions, func(condition corev1.PodCondition) bool {
+	podReady := slices.ContainsFunc(pod.Status.Conditions, func(condition corev1.PodCondition) bool {
 		return condition.Type == corev1.PodReady && condition.Status == corev1.ConditionTrue
 	})
+	s.ready, s.isolated = podReady && s.voting, podReady && !s.voting
 	return s, nil
 }
 

@@ -138,10 +138,15 @@ func (r *release) servers(t *testing.T) []pod {
 	return servers
 }
 
-// waitForVoters waits until three pods are ready, and the Raft configuration has exactly their addresses, as voters.
 func (r *release) waitForVoters(t *testing.T) {
 	t.Helper()
-	waitFor(t, "three ready voters", func() error {
+	r.waitForPeers(t, 3)
+}
+
+// waitForPeers waits until n pods are ready, and the Raft configuration has exactly their addresses, as voters.
+func (r *release) waitForPeers(t *testing.T, n int) {
+	t.Helper()
+	waitFor(t, fmt.Sprint(n, " ready voters"), func() error {
 		raft, err := r.lictor.Operator().RaftGetConfiguration(nil)
 		if err != nil {
 			return err
@@ -157,7 +162,7 @@ func (r *release) waitForVoters(t *testing.T) {
 				ready = append(ready, p.Status.PodIP+":8300")
 			}
 		}
-		if len(raft.Servers) != 3 || len(ready) != 3 || !sameElements(voters, ready) {
+		if len(raft.Servers) != n || len(ready) != n || !sameElements(voters, ready) {
 			return fmt.Errorf("of %d servers %v vote, and %v are ready", len(raft.Servers), voters, ready)
 		}
 		return nil

@@ -10,7 +10,7 @@ import (
 )
 
 // Removed servers may still be Raft peers. Their volume claims are all that the chart can see of them.
-func TestScalingDownCountsRemovedServers(t *testing.T) {
+func TestReinstallCountsRemovedServers(t *testing.T) {
 	r := newRelease(t, "scale")
 	for i := range 7 {
 		must(t, kube.create(r.path("persistentvolumeclaims"), object{

@@ -18,6 +18,11 @@ func notesOf050() []area {
 			{"builtin-proxy-limits", before, allOf(services("sidecar proxies", isSidecar), hasL7Services),
 				"Review the `Limits` of upstreams with several targets, such as subsets. Built-in proxies now apply them to each target, as Envoy does."},
 		}},
+		{"Kubernetes Services", []note{
+			{"kubernetes-server-labels", before, nil,
+				"With `helm template` or `dist/kubernetes.yaml`, run `kubectl label pods -l app.kubernetes.io/name=lictor lictor/server=lictor " +
+					"lictor/serving=true`, with your release's name. Otherwise the Services are empty until the new controller has started."},
+		}},
 		{"Snapshots", []note{
 			{"snapshot-follow-symlink", after, nil,
 				"Add `-follow-symlink` where `snapshot save` must overwrite the backup behind a symbolic link."},

@@ -28,6 +28,9 @@ tls:
 {{- define "lictor.serverConfig" -}}
 {{ include "lictor.agentConfig" . }}
 server: true
+# The preStop hook interrupts a surplus server.
+pid_file: /tmp/lictor.pid
+skip_leave_on_interrupt: false
 bootstrap_expect: {{ .Values.server.replicas }}
 autopilot: {min_quorum: {{ .Values.server.replicas }}}
 ui_config: {enabled: {{ .Values.ui.enabled }}}

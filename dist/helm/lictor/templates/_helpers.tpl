@@ -76,6 +76,7 @@ livenessProbe:
   periodSeconds: 10
   timeoutSeconds: 5
   failureThreshold: 6
+  terminationGracePeriodSeconds: 30
 volumeMounts:
   - {name: data, mountPath: /consul/data}
   - {name: config, mountPath: /consul/config, readOnly: true}

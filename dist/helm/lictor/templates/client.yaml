@@ -18,7 +18,7 @@ metadata:
   labels: {{ $labels }}
 spec:
   clusterIP: None
-  selector: {{ $labels }}
+  selector: {{ include "lictor.componentSelector" (list $ "DaemonSet" $name) }}
   ports:
     - {name: {{ $scheme }}, port: {{ $port }}}
 ---
@@ -32,7 +32,7 @@ spec:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ include "lictor.podLabels" (list $labels .Values.client) }}
+      labels: {{ include "lictor.podLabels" (list (include "lictor.componentLabels" $name) .Values.client) }}
       annotations: {{- merge (dict "lictor/config" (sha256sum $files)) .Values.client.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "lictor.pod" (list . .Values.client) | nindent 6 }}

@@ -10,7 +10,8 @@ metadata:
   namespace: {{ quote $.Release.Namespace }}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote (include "lictor.name" .) }}], verbs: [get]}
-  - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get, delete]}
+  - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get, patch, delete]}
+  - {apiGroups: [policy], resources: [poddisruptionbudgets], resourceNames: [{{ quote $config.StatefulSet }}], verbs: [get, patch]}
   - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $pods }}, verbs: [create]}
   {{- with list $config.CASecret $config.ExistingSecret | compact }}
   - {apiGroups: [""], resources: [secrets], resourceNames: {{ toJson . }}, verbs: [get]}

@@ -12,13 +12,14 @@ selector:
   matchLabels: {{ $labels }}
 template:
   metadata:
-    labels: {{ include "lictor.podLabels" (list $labels $server) }}
+    labels: {{ include "lictor.podLabels" (list (include "lictor.serverPodLabels" $name) $server) }}
     annotations: {{- merge (dict "lictor/config" (include "lictor.serverFiles" . | sha256sum)) $server.podAnnotations | toYaml | nindent 6 }}
   spec:
     {{- include "lictor.pod" (list . $server) | nindent 4 }}
     {{ include "lictor.agentServiceAccount" (list (print $name "-server") $server) }}
-    automountServiceAccountToken: false
-    terminationGracePeriodSeconds: 30
+    # The preStop hook needs the token, and surplus servers leave one after another.
+    automountServiceAccountToken: true
+    terminationGracePeriodSeconds: 180
     affinity:
       {{- range $key, $value := $server.affinity }}
       {{ $key }}: {{ toJson $value }}
@@ -65,9 +66,10 @@ template:
           - {name: {{ include "lictor.scheme" . }}, containerPort: {{ include "lictor.port" . }}}
           - {name: dns-tcp, containerPort: 8600}
           - {name: dns-udp, containerPort: 8600, protocol: UDP}
+        lifecycle: {{- include "lictor.preStop" . | nindent 10 }}
         readinessProbe:
-          # The next eviction must wait until this server has caught up and votes.
-          httpGet: {path: "/v1/agent/ready?voter", port: {{ include "lictor.scheme" . }}, scheme: {{ include "lictor.scheme" . | upper }}}
+          # The next eviction must wait until this server has caught up and votes. Without a leader, it still answers DNS.
+          httpGet: {path: "/v1/agent/ready?voter&leaderless", port: {{ include "lictor.scheme" . }}, scheme: {{ include "lictor.scheme" . | upper }}}
           periodSeconds: 5
           timeoutSeconds: 5
         {{- include "lictor.agentContainer" . | nindent 8 }}
@@ -123,9 +125,10 @@ metadata:
   name: {{ quote (include "lictor.name" .) }}
   namespace: {{ quote $.Release.Namespace }}
 spec:
+  # The controller sets 0 while the cluster cannot spare a server.
   maxUnavailable: 1
   selector:
-    matchLabels: {{ include "lictor.labels" (include "lictor.name" .) }}
+    matchLabels: {{ include "lictor.serverSelector" (list . false) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet

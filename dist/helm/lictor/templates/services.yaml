@@ -1,5 +1,5 @@
 {{- if not (include "lictor.external" .) }}
-{{- $name := include "lictor.name" . }}{{ $labels := include "lictor.labels" $name }}{{ $scheme := include "lictor.scheme" . -}}
+{{- $name := include "lictor.name" . }}{{ $serving := include "lictor.serverSelector" (list . true) }}{{ $scheme := include "lictor.scheme" . -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,7 +10,7 @@ spec:
   clusterIP: None
   # Servers must find each other before they can elect a leader and become ready.
   publishNotReadyAddresses: true
-  selector: {{ $labels }}
+  selector: {{ include "lictor.serverSelector" (list . false) }}
   ports:
     - {name: rpc, port: 8300}
     - {name: gossip-tcp, port: 8301}
@@ -23,7 +23,7 @@ metadata:
   name: {{ quote $name }}
   namespace: {{ quote $.Release.Namespace }}
 spec:
-  selector: {{ $labels }}
+  selector: {{ $serving }}
   ports:
     - {name: {{ $scheme }}, port: {{ include "lictor.port" . }}, targetPort: {{ $scheme }}}
     - {name: dns-tcp, port: 53, targetPort: dns-tcp}
@@ -40,7 +40,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.ui.type }}
-  selector: {{ $labels }}
+  selector: {{ $serving }}
   ports:
     - {name: {{ $scheme }}, port: {{ ternary 443 80 .Values.tls.enabled }}, targetPort: {{ $scheme }}}
 {{- end }}
@@ -59,7 +59,7 @@ spec:
   {{- with .Values.dns.clusterIP }}
   clusterIP: {{ quote . }}
   {{- end }}
-  selector: {{ $labels }}
+  selector: {{ $serving }}
   ports:
     - {name: dns-tcp, port: 53, targetPort: dns-tcp}
     - {name: dns-udp, port: 53, targetPort: dns-udp, protocol: UDP}

@@ -28,7 +28,7 @@ metadata:
   labels: {{ $labels }}
 spec:
   clusterIP: None
-  selector: {{ $labels }}
+  selector: {{ include "lictor.componentSelector" (list $ "Deployment" $name) }}
   ports:
     - {name: metrics, port: 8080}
 ---
@@ -43,7 +43,7 @@ spec:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ include "lictor.podLabels" (list $labels $sync) }}
+      labels: {{ include "lictor.podLabels" (list (include "lictor.componentLabels" $name) $sync) }}
       {{- with $sync.podAnnotations }}
       annotations: {{ toJson . }}
       {{- end }}

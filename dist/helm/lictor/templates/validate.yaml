@@ -23,19 +23,23 @@
 {{- end }}
 {{- end }}
 {{- if not (include "lictor.external" .) }}
-{{- /* Kubernetes removes surplus pods all at once. Under "helm template", lookup is empty and these checks are skipped. */}}
+{{- /* Pods of 0.4.0 have no preStop hook, so they stop without leaving Raft. Under "helm template", lookup is empty and these checks are skipped. */}}
 {{- $new := int $v.server.replicas }}{{ $old := 0 }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "lictor.name" $) }}
 {{- $old = int .spec.replicas }}
-{{- if and (lt $new $old) (or (le $new (div $old 2)) (lt (dig "status" "readyReplicas" 0 . | int) $old)) }}
-{{- fail (printf "going from %d to %d servers could lose the quorum: a majority must remain, and all must be ready" $old $new) }}
+{{- range untilStep $new $old 1 }}
+{{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" (include "lictor.name" $) .) }}
+{{- if not (first .spec.containers).lifecycle }}
+{{- fail (printf "going from %d to %d servers could lose the quorum: first upgrade the chart with %[1]d servers, and wait for the rollout" $old $new) }}
 {{- end }}
 {{- end }}
-{{- /* Servers from before a reinstallation or an earlier step may still be Raft peers. With a claim numbered 2N-1, N servers are no majority. */}}
-{{- if or (eq $old 0) (lt $new $old) }}
+{{- end }}
+{{- end }}
+{{- /* Servers from before a reinstallation may still be Raft peers. With a claim numbered 2N-1, N servers are no majority. */}}
+{{- if eq $old 0 }}
 {{- $claim := printf "data-%s-%d" (include "lictor.name" $) (sub (mul 2 $new) 1) }}
 {{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim }}
-{{- $advice := "set server.replicas to the previous number, then remove two at a time with \"lictor force-leave\" and delete their claims" }}
+{{- $advice := "install the previous number of servers and then scale down, or delete the claims of servers that have left" }}
 {{- fail (printf "%d servers could lose the quorum, because the volume claim %s shows that there were more: %s" $new $claim $advice) }}
 {{- end }}
 {{- end }}
