@@ -48,6 +48,7 @@ type server struct {
 	name     string
 	uid      types.UID
 	ip       string
+	hostIP   string // the server advertises this instead of ip if it has host ports
 	labels   map[string]string
 	outdated bool // needs replacing, and is not yet terminating
 	running  bool // may take part in Raft
@@ -96,7 +97,7 @@ func (c *controller) observePod(ctx context.Context, name, revision string) (ser
 	if err != nil {
 		return s, err
 	}
-	s.uid, s.ip, s.labels = pod.UID, pod.Status.PodIP, pod.Labels
+	s.uid, s.ip, s.hostIP, s.labels = pod.UID, pod.Status.PodIP, pod.Status.HostIP, pod.Labels
 	s.outdated = pod.Labels[revisionLabel] != revision
 	stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(status corev1.ContainerStatus) bool {
 		return status.Name == "lictor" && status.State.Running == nil
@@ -131,7 +132,8 @@ func (c *controller) probe(ctx context.Context, s *server) {
 		return
 	}
 	leaderIP, _, _ := net.SplitHostPort(leader) // empty without a leader
-	s.running, s.voting, s.leader, s.peers = true, true, leaderIP == s.ip, len(peers)
+	s.leader = leaderIP != "" && (leaderIP == s.ip || leaderIP == s.hostIP)
+	s.running, s.voting, s.peers = true, true, len(peers)
 }
 
 func (c *controller) connect(s server, token string) (*client.Client, error) {
