@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"time"
 )
@@ -123,7 +124,11 @@ func (w *podWorker) nodeIP() string {
 func (w *podWorker) publishHostPorts() error {
 	for _, port := range w.pod.Spec.Containers[0].Ports {
 		if port.HostPort == 8300 {
-			return w.sandbox.do(func() error { return runIP("address add " + w.nodeIP() + "/32 dev eth0") })
+			// The MAC address belongs to the node too. Otherwise ARP caches would lead to a replaced pod for up to a minute.
+			mac := append(net.HardwareAddr{2, 0}, net.ParseIP(w.nodeIP()).To4()...)
+			return w.sandbox.do(func() error {
+				return runIP("link set eth0 address "+mac.String(), "address add "+w.nodeIP()+"/32 dev eth0")
+			})
 		}
 	}
 	return nil
