@@ -55,4 +55,20 @@ func TestDeletedTokensAndEmptiedCluster(t *testing.T) {
 	if _, _, err := r.lictor.ACL().Bootstrap(); err == nil {
 		t.Error("anyone can bootstrap a management token")
 	}
+
+	// The reference's way to recover a deleted management token.
+	token, err = readSelf([]byte(management))
+	must(t, err)
+	clone, _, err := r.lictor.ACL().TokenClone(token.AccessorID, "", nil)
+	must(t, err)
+	_, err = r.lictor.ACL().TokenDelete(token.AccessorID, &api.WriteOptions{Token: clone.SecretID})
+	must(t, err)
+	r.kubectl(t, "", "annotate", "pvc", "--selector=app.kubernetes.io/name=lictor", "lictor/acl-bootstrapped-")
+	waitFor(t, "the recreated management token", func() error {
+		current, err := readSelf([]byte(management))
+		if err != nil {
+			return err
+		}
+		return expect("recreated", current.AccessorID != token.AccessorID, true)
+	})
 }
