@@ -2,8 +2,10 @@ package forward
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -53,5 +55,20 @@ func TestResponsesThatClientsTolerate(t *testing.T) {
 		}))
 		res, body := fetch(t, newClient(t, false), p.request("GET", "/", nil))
 		expect(t, response, res.Header.Get("A")+body, "1ok")
+	}
+}
+
+func TestTrailersThatNetHTTPRefuses(t *testing.T) {
+	want := http.Header{"Grpc-Status": {"16"}, "Other": {strings.Repeat("^", 300)}}
+	for _, name := range strings.Fields("Www-Authenticate Authorization Cache-Control If-Match Range Realm") {
+		want[name] = []string{"first " + name, "second"}
+	}
+	var trailers strings.Builder
+	want.Write(&trailers)
+	addr, _ := rawService(t, "HTTP/1.1 200 OK\nTransfer-Encoding: chunked\n\n1\na\n0\n"+strings.ReplaceAll(trailers.String(), "\r", "")+"\n")
+	p, client := caller(t, Route{Protocol: "http2"}, addr), newClient(t, true)
+	for range 3 { // later responses refer to the table of header compression
+		res, _ := fetch(t, client, p.request("GET", "/", nil))
+		expect(t, "trailers", fmt.Sprint(res.Trailer), fmt.Sprint(want))
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"net/http"
 	"time"
+
+	"lictor/cmd/lictor/proxy/h2conn"
 )
 
 const (
@@ -58,6 +60,9 @@ func (x *Exchange) copyResponse(res *http.Response, change func(http.Header)) er
 	}
 	if err := x.copyBody(res.Body, control); err != nil {
 		return cmp.Or(x.Err(), err)
+	}
+	if x.in.ProtoMajor == 2 {
+		h2conn.AliasTrailers(res.Trailer)
 	}
 	for name, values := range res.Trailer {
 		header[http.TrailerPrefix+name] = values

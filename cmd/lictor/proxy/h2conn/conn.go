@@ -1,5 +1,5 @@
 // Package h2conn wraps the HTTP/2 connections of net/http to add what it lacks: a limit on the data that all connections
-// buffer together, and one system call for the frames of concurrent streams.
+// buffer together, one system call for the frames of concurrent streams, and the trailers that its server drops.
 //
 // It follows the frame headers in both directions, and leaves parsing and validation to net/http. The data that a connection
 // buffers is what it received in DATA frames, less what net/http has returned in WINDOW_UPDATE frames for the connection.
@@ -36,6 +36,7 @@ func uint31(b []byte) uint32 { return binary.BigEndian.Uint32(b) &^ (1 << 31) }
 type conn struct {
 	net.Conn
 	budget *Budget
+	server bool
 
 	// Only the reader uses these.
 	reader *bufio.Reader
@@ -47,6 +48,7 @@ type conn struct {
 	written   sync.Cond // wakes Write
 	out       outgoing
 	pending   *writeBuffer // nil if empty
+	trailers  []byte       // an incomplete header block, of at most one frame
 	writing   bool
 	err       error // of writing
 	closed    bool
@@ -61,6 +63,7 @@ func (b *Budget) Client(c net.Conn) net.Conn { return b.newConn(c, len(http2.Cli
 
 func (b *Budget) newConn(inner net.Conn, prefaceBytes int) *conn {
 	c := &conn{Conn: inner, budget: b, reader: bufio.NewReaderSize(inner, readBufferSize), out: outgoing{remaining: prefaceBytes}}
+	c.server = prefaceBytes == 0
 	c.queued.L, c.written.L = &c.mu, &c.mu
 	b.register(c)
 	go c.writeLoop()

@@ -26,6 +26,7 @@ type outgoing struct {
 	sentSettings  bool
 	sentGoAway    bool
 	inHeaderBlock bool
+	endsStream    bool // the current frame is a whole header block that ends its stream, such as trailers
 }
 
 // betweenFrames reports whether the protocol allows another frame at this point.
@@ -49,6 +50,7 @@ func (o *outgoing) advance(p []byte) (n, returned int) {
 		return n, 0
 	}
 	h := parseHeader(o.start[:])
+	o.endsStream = h.Type == http2.FrameHeaders && h.Flags == http2.FlagHeadersEndStream|http2.FlagHeadersEndHeaders
 	switch h.Type {
 	case http2.FrameWindowUpdate:
 		if o.have == headerSize {
@@ -80,8 +82,13 @@ func (c *conn) Write(p []byte) (int, error) {
 			continue
 		}
 		part := p[total:min(len(p), total+c.space())]
+		trailers := c.server && c.out.endsStream && c.out.remaining > 0
 		n, returned := c.out.advance(part)
-		c.enqueue(part[:n])
+		if trailers {
+			c.addTrailers(part[:n])
+		} else {
+			c.enqueue(part[:n])
+		}
 		total += n
 		c.setBuffered(c.buffered - returned)
 		c.updateWindow()
@@ -90,6 +97,15 @@ func (c *conn) Write(p []byte) (int, error) {
 		c.written.Wait()
 	}
 	return total, c.err
+}
+
+// addTrailers collects a header block, and queues it once it is complete.
+func (c *conn) addTrailers(p []byte) {
+	if c.trailers = append(c.trailers, p...); c.out.remaining == 0 {
+		restoreNames(c.trailers)
+		c.enqueue(c.trailers)
+		c.trailers = c.trailers[:0]
+	}
 }
 
 func (c *conn) space() int {
