@@ -101,7 +101,11 @@ func TestManualNamesDeclaredMetrics(t *testing.T) {
 	}
 	dottedName := regexp.MustCompile("`(?:consul\\.)?(([\\w-]+)\\.[a-z*][\\w.*-]*)`")
 	fileTypes := []string{".go", ".db", ".json", ".hcl", ".md", ".pem", ".bin", ".log"}
-	templateVariables := []string{"agent.segment"} // of prepared queries
+	otherNames := []string{
+		"agent.segment", // a template variable of prepared queries
+		// Values of the consul-k8s chart.
+		"server.serverCert", "server.exposeGossipAndRPCPorts", "client.join", "client.exposeGossipPorts", "client.dataDirectoryHostPath",
+	}
 	checked := 0
 	walkRepo(t, ".md", func(path, text string) {
 		isManual := path == "README.md" || strings.HasPrefix(path, "docs/")
@@ -112,7 +116,7 @@ func TestManualNamesDeclaredMetrics(t *testing.T) {
 			name, subject := m[1], m[2]
 			isConfigKey := strings.Contains(configKeys, "| "+strings.TrimSuffix(name, "*"))
 			isFile := slices.Contains(fileTypes, filepath.Ext(name))
-			if !subjects[subject] || isConfigKey || isFile || hasPath(chartValues, name) || slices.Contains(templateVariables, name) {
+			if !subjects[subject] || isConfigKey || isFile || hasPath(chartValues, name) || slices.Contains(otherNames, name) {
 				continue
 			}
 			checked++
