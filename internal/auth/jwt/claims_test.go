@@ -54,6 +54,18 @@ func signed(t testing.TB, method jwt.SigningMethod, key any, c jwt.MapClaims) st
 	return text
 }
 
+// flipSignatureBit changes the decoded signature. Overwriting its text with a constant would sometimes leave the same bytes.
+func flipSignatureBit(t testing.TB, token string) string {
+	t.Helper()
+	start := strings.LastIndex(token, ".") + 1
+	signature, err := base64.RawURLEncoding.DecodeString(token[start:])
+	if err != nil {
+		t.Fatal(err)
+	}
+	signature[len(signature)-1] ^= 1
+	return token[:start] + base64.RawURLEncoding.EncodeToString(signature)
+}
+
 func TestCheck(t *testing.T) {
 	key, public := newKey(t)
 	other, _ := newKey(t)
@@ -94,7 +106,7 @@ func TestCheck(t *testing.T) {
 		"another group":       with(func(c jwt.MapClaims) { c["groups"] = []string{"n1"} }),
 		"no node":             with(func(c jwt.MapClaims) { delete(c, "sub") }),
 		"non-scalar node":     with(func(c jwt.MapClaims) { c["sub"] = map[string]any{"a": "b"} }),
-		"tampered":            good[:len(good)-2] + "xx",
+		"tampered":            flipSignatureBit(t, good),
 		"truncated":           good[:20],
 		"empty":               "",
 		"too long":            strings.Repeat("x", MaxToken+1),
