@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,7 +15,7 @@ var errNotHTTP = errors.New("the client sent no valid HTTP request: other protoc
 
 // A clientConn hides TLS from net/http, which then recognizes HTTP/2 by its preface. Older proxies and Envoy send no ALPN.
 type clientConn struct {
-	net.Conn
+	relay.Wrapper
 	ctx                context.Context // the server's
 	detecting          *detectingConn  // below Conn
 	handler            Handler
@@ -33,14 +32,6 @@ func (c *clientConn) Write(p []byte) (int, error) {
 		c.refused.Store(true)
 	}
 	return c.Conn.Write(p)
-}
-
-// NetConn returns the wrapped connection.
-func (c *clientConn) NetConn() net.Conn { return c.Conn }
-
-// CloseWrite half-closes the connection.
-func (c *clientConn) CloseWrite() error {
-	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 }
 
 // Close closes the connection and tells its handler. It does not wait for a client that is still sending, or that is relayed.

@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"net"
 	"regexp"
 	"sync/atomic"
+
+	"lictor/cmd/lictor/proxy/relay"
 )
 
 const maxDetectBytes = 4 << 10
@@ -36,7 +37,7 @@ type Relay func(ctx context.Context, received []byte) error
 
 // A detectingConn ends for net/http if its client speaks another protocol that the handler relays.
 type detectingConn struct {
-	net.Conn
+	relay.Wrapper
 	handler  Handler
 	decided  bool
 	invalid  bool // the first line is complete, and is no request line
@@ -78,17 +79,9 @@ func (c *detectingConn) detect() error {
 	c.decided = true
 	if !isHTTP {
 		c.invalid = bytes.Contains(bytes.TrimLeft(c.received, "\r\n"), []byte("\n"))
-		if relay := c.handler.OtherProtocol(); relay != nil {
-			c.relay.Store(&relay)
+		if run := c.handler.OtherProtocol(); run != nil {
+			c.relay.Store(&run)
 		}
 	}
 	return nil
-}
-
-// NetConn returns the wrapped connection.
-func (c *detectingConn) NetConn() net.Conn { return c.Conn }
-
-// CloseWrite half-closes the connection.
-func (c *detectingConn) CloseWrite() error {
-	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 }

@@ -90,8 +90,9 @@ func (s *Server) ShareLimits(other *Server) { s.keptBytes = other.keptBytes }
 
 // Serve takes over a connection and returns at once. The connection must support CloseWrite.
 func (s *Server) Serve(conn net.Conn, h Handler) {
-	detecting := &detectingConn{Conn: conn, handler: h}
-	c := &clientConn{Conn: http2Budget.Accept(detecting), detecting: detecting, handler: h, ctx: s.ctx, fromProxy: peerOf(conn) == markingPeer}
+	detecting := &detectingConn{Wrapper: relay.Wrapper{Conn: conn}, handler: h}
+	c := &clientConn{Wrapper: relay.Wrapper{Conn: http2Budget.Accept(detecting)}, detecting: detecting, handler: h, ctx: s.ctx,
+		fromProxy: peerOf(conn) == markingPeer}
 	detecting.decided = c.fromProxy // on a relayed connection, the application could mark its responses
 	select {
 	case s.queue.conns <- c:

@@ -6,15 +6,17 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/net/http2"
+
+	"lictor/cmd/lictor/proxy/relay"
 )
 
 // Accept wraps a connection for an HTTP server. Unless it starts with the HTTP/2 preface, all calls pass through.
 func (b *Budget) Accept(c net.Conn) net.Conn {
-	return &acceptedConn{Conn: c, budget: b, preface: http2.ClientPreface}
+	return &acceptedConn{Wrapper: relay.Wrapper{Conn: c}, budget: b, preface: http2.ClientPreface}
 }
 
 type acceptedConn struct {
-	net.Conn
+	relay.Wrapper
 	budget  *Budget
 	preface string // the part that is still expected; empty once the protocol is known
 	http2   atomic.Pointer[conn]
@@ -66,11 +68,3 @@ func (a *acceptedConn) Close() error {
 	}
 	return a.Conn.Close()
 }
-
-// CloseWrite half-closes the connection. net/http does that only for HTTP/1.x.
-func (a *acceptedConn) CloseWrite() error {
-	return a.Conn.(interface{ CloseWrite() error }).CloseWrite()
-}
-
-// NetConn returns the wrapped connection.
-func (a *acceptedConn) NetConn() net.Conn { return a.Conn }

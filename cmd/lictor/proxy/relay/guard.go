@@ -7,25 +7,16 @@ import (
 	"sync/atomic"
 )
 
-// A wrapper changes how a connection is read.
-type wrapper struct{ net.Conn }
-
-// NetConn returns the wrapped connection.
-func (w wrapper) NetConn() net.Conn { return w.Conn }
-
-// CloseWrite half-closes the connection.
-func (w wrapper) CloseWrite() error { return w.Conn.(halfCloser).CloseWrite() }
-
 // Unread returns a connection that yields data first.
 func Unread(conn net.Conn, data []byte) net.Conn {
 	if len(data) == 0 {
 		return conn
 	}
-	return &unreadConn{wrapper{conn}, data}
+	return &unreadConn{Wrapper{conn}, data}
 }
 
 type unreadConn struct {
-	wrapper
+	Wrapper
 	data []byte
 }
 
@@ -47,14 +38,14 @@ var errGuarded = errors.New("the client sent HTTP that could forge X-Forwarded-C
 // A Guard is a client's connection to an application that may trust X-Forwarded-Client-Cert. Relayed bytes are not parsed, and
 // a lenient application may take them for a request, so reading fails before they could forge that header.
 type Guard struct {
-	wrapper
+	Wrapper
 	folded  []byte // the end of the previous data, and then the current data
 	lifted  atomic.Bool
 	tripped atomic.Bool
 }
 
 // NewGuard guards a client's connection.
-func NewGuard(client net.Conn) *Guard { return &Guard{wrapper: wrapper{client}} }
+func NewGuard(client net.Conn) *Guard { return &Guard{Wrapper: Wrapper{client}} }
 
 // Read fails instead of completing a guarded text.
 func (g *Guard) Read(p []byte) (int, error) {
@@ -97,11 +88,11 @@ func (g *Guard) Err() error {
 
 // Watch wraps the application's connection, and lifts the guard if its first response is not HTTP.
 func (g *Guard) Watch(application net.Conn) net.Conn {
-	return &watchedConn{wrapper: wrapper{application}, guard: g, expected: []byte("HTTP/")}
+	return &watchedConn{Wrapper: Wrapper{application}, guard: g, expected: []byte("HTTP/")}
 }
 
 type watchedConn struct {
-	wrapper
+	Wrapper
 	guard    *Guard
 	expected []byte // the rest of the start of an HTTP response
 }
