@@ -16,6 +16,8 @@ type ACL struct {
 	Tokens              Tokens        `config:"tokens"`
 	Persistence         bool          `config:"enable_token_persistence" debug:"ACLEnableTokenPersistence"` // persist agent tokens set through the API
 	MSPDisableBootstrap bool          `config:"msp_disable_bootstrap"`                                      // refuse to bootstrap ACLs over the API
+
+	NoInitialBootstrap bool `config:"disable_initial_bootstrap"` // refuse the first ACL bootstrap, but allow a bootstrap reset
 }
 
 // Tokens are the tokens that the agent uses for its own requests.

@@ -71,7 +71,7 @@ func (user consumer) fill(data, credentials secretData, bootstrapped bool) (err 
 		// Every new leader would recreate a deleted initial_management token. Without that token, anyone could bootstrap
 		// servers that have lost their data.
 		delete(tokens, "initial_management")
-		acl["msp_disable_bootstrap"] = true
+		acl["disable_initial_bootstrap"] = true
 	}
 	file, err := json.Marshal(map[string]any{"acl": acl})
 	if err != nil {

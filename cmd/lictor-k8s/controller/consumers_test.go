@@ -23,7 +23,7 @@ func TestServersRestartOnlyForChangedTokens(t *testing.T) {
 		}
 		// Servers that have no initial management token must refuse to bootstrap.
 		file := string(api.secret(t, "server")[tokensFileKey])
-		if strings.Contains(file, string(credentials[managementKey])) == bootstrapped || strings.Contains(file, "disable_bootstrap") != bootstrapped {
+		if strings.Contains(file, string(credentials[managementKey])) == bootstrapped || strings.Contains(file, "disable_initial_bootstrap") != bootstrapped {
 			t.Fatalf("bootstrapped: %t, but the file is %s", bootstrapped, file)
 		}
 	}

@@ -104,8 +104,8 @@ type Service struct {
 	// ResetIndex returns the operator's bootstrap reset index, or 0. ClearResetIndex removes it after use.
 	ResetIndex      func() uint64
 	ClearResetIndex func()
-	// NoBootstrap disables the bootstrap RPC.
-	NoBootstrap bool
+	// NoBootstrap disables the bootstrap RPC. NoInitialBootstrap limits it to bootstrap resets.
+	NoBootstrap, NoInitialBootstrap bool
 	// Keys caches the JWKS of auth methods.
 	Keys jwt.Keys
 }
@@ -220,7 +220,10 @@ func (s *Service) Bootstrap(ctx context.Context, _ acl.Authorizer, b *Bootstrap)
 	if s.ResetIndex != nil {
 		cmd.Reset = s.ResetIndex()
 	}
-	if at := BootstrapIndex(tx); at > 0 && cmd.Reset != at { // fail without a Raft write
+	switch at := BootstrapIndex(tx); {
+	case at == 0 && s.NoInitialBootstrap:
+		return nil, rpc.Errorf(rpc.PermissionDenied, "Permission denied: acl.disable_initial_bootstrap is set")
+	case at > 0 && cmd.Reset != at: // fail without a Raft write
 		return nil, errAlreadyBootstrapped(at)
 	}
 	secret := uuid.NewString()

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -39,8 +40,8 @@ func (r *release) testACLs(t *testing.T) {
 			return err
 		})
 	}
-	if _, _, err := r.lictor.ACL().Bootstrap(); err == nil {
-		t.Error("anyone can bootstrap a management token")
+	if _, _, err := r.lictor.ACL().Bootstrap(); err == nil || !strings.Contains(err.Error(), "reset index") {
+		t.Errorf("bootstrap: got %v, want an error with the reset index", err)
 	}
 }
 
