@@ -25,6 +25,7 @@ func (p *Pool) watchDeparture() {
 		return
 	}
 	if p.Departed.Load() && p.unresponsive() {
+		p.gone.Store(true)
 		p.resetConnections()
 	}
 	time.AfterFunc(probeInterval, p.watchDeparture)

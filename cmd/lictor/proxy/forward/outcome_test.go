@@ -308,6 +308,8 @@ func TestRequestsToADepartedInstance(t *testing.T) {
 			pool.Departed.Store(c.departed)
 			time.Sleep(30 * time.Second)
 			expect(t, fmt.Sprintf("ended in %+v", c), socket.SetDeadline(time.Time{}) != nil, c.ended)
+			reason := pool.requestError(net.ErrClosed).err.Error()
+			expect(t, "departure named in "+reason, strings.Contains(reason, "no longer a healthy instance"), c.ended)
 			conn.setBusy(false)
 			time.Sleep(time.Minute)
 		})

@@ -35,6 +35,8 @@ type Pool struct {
 	dial    Dialer
 	timeout time.Duration // for connecting
 
+	gone atomic.Bool // watchDeparture has reset the connections
+
 	mu          sync.Mutex
 	idle        []*http1Conn // the most recently used is last
 	busy        map[*http1Conn]bool
@@ -146,5 +148,8 @@ func (p *Pool) connectError(err error) outcome {
 }
 
 func (p *Pool) requestError(err error) outcome {
+	if p.gone.Load() {
+		err = fmt.Errorf("it is no longer a healthy instance, and does not answer new connections: %w", err)
+	}
 	return outcome{err: fmt.Errorf("no response from %s: %w", p.address, err)}
 }
