@@ -3,6 +3,7 @@
 package crash
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
@@ -123,7 +124,9 @@ func tearTail(t *testing.T, random *rand.Rand, dataDir string, clients []*client
 // appendTorn writes an incomplete batch after the last complete one and returns a description of it.
 func appendTorn(t *testing.T, random *rand.Rand, name string, content []byte, last batch) string {
 	t.Helper()
-	torn := content[last.start : last.start+1+random.IntN(last.end-last.start-1)]
+	// Omit at least one byte that is not zero, because the zeros that follow in the file could complete the batch's CRC.
+	significant := len(bytes.TrimRight(content[last.start:last.end], "\x00"))
+	torn := content[last.start : last.start+1+random.IntN(significant-1)]
 	grown := append(append([]byte(nil), content[:last.end]...), torn...)
 	if rest := last.end + len(torn); rest < len(content) {
 		grown = append(grown, content[rest:]...)
