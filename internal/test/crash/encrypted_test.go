@@ -77,7 +77,7 @@ func TestEncryptedClusterLosesNoWrites(t *testing.T) {
 	servers.start(t)
 	w.verify(t, servers)
 	for _, s := range servers {
-		s.checkNoPlaintext(t, "page/")
+		s.checkNoPlaintext(t, counterPrefix)
 	}
 	t.Logf("%d writes in %d keys", w.sent, len(w.counters))
 }

@@ -39,6 +39,9 @@ type counter struct {
 
 const writers = 6
 
+// counterPrefix starts every counter's key. It is long enough not to occur in encrypted files by chance.
+const counterPrefix = "page-counter/"
+
 // run runs all writers until ctx is canceled.
 func (w *workload) run(ctx context.Context) {
 	var wg sync.WaitGroup
@@ -56,7 +59,7 @@ func (w *workload) run(ctx context.Context) {
 func (w *workload) newCounter(writer int) *counter {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	c := &counter{key: fmt.Sprintf("page/%d/%d", writer, len(w.counters))}
+	c := &counter{key: fmt.Sprintf("%s%d/%d", counterPrefix, writer, len(w.counters))}
 	w.counters = append(w.counters, c)
 	return c
 }
@@ -141,7 +144,7 @@ func (s *server) readCounters() map[string]int {
 		Key   string
 		Value []byte
 	}
-	if s.Call("GET", "/v1/kv/page/?recurse&stale", nil, &entries) != nil {
+	if s.Call("GET", "/v1/kv/"+counterPrefix+"?recurse&stale", nil, &entries) != nil {
 		return nil
 	}
 	found := map[string]int{}
