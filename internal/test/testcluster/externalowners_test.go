@@ -45,7 +45,8 @@ func TestServerThatDoesNotFollowTheLogGivesUpItsChecks(t *testing.T) {
 			Run(t, 3, 0, externalConfig, func(c *Cluster) {
 				target := c.startCheckTarget()
 				defer target.Close()
-				c.registerDatabases(24, httpProbe)
+				const count = 40 // node IDs are random, and a server owns no check with a probability of (2/3)^count
+				c.registerDatabases(count, httpProbe)
 				c.Sleep(10 * time.Second)
 				victim := c.Follower()
 				fault(&victim.Disk, true)
@@ -54,10 +55,10 @@ func TestServerThatDoesNotFollowTheLogGivesUpItsChecks(t *testing.T) {
 				c.Sleep(4 * time.Second)
 				target.setStatus(200)
 				c.Sleep(11 * time.Second)
-				c.expectChecks("15 s after the fault", catalog.Passing, 24)
+				c.expectChecks("15 s after the fault", catalog.Passing, count)
 				target.setStatus(500)
 				c.Sleep(4 * time.Second)
-				c.expectChecks("after the target failed", catalog.Critical, 24)
+				c.expectChecks("after the target failed", catalog.Critical, count)
 				fault(&victim.Disk, false)
 				c.Eventually("the server has checks again", func() bool { return target.takeCallers()["/"][victim.Addr] > 0 })
 			})
