@@ -32,6 +32,7 @@ type fakeKube struct {
 	events  []corev1.Event
 	stalls  int
 	closes  int
+	watches int           // that have been opened
 	lists   int           // requests for a first page, without probes
 	delay   time.Duration // of such a request
 	oldest  int           // a watch from an earlier resource version has expired
@@ -182,6 +183,7 @@ func (k *fakeKube) watch(w http.ResponseWriter, r *http.Request, resource string
 		fmt.Fprintln(w, `{"type": "ERROR", "object": {"apiVersion": "v1", "kind": "Status", "status": "Failure", "reason": "Expired", "code": 410}}`)
 		return
 	}
+	k.watches++
 	stalls, closes := k.stalls, k.closes
 	for r.Context().Err() == nil && !k.failing[resource] && k.closes == closes {
 		for ; next < len(k.state.history); next++ {

@@ -11,6 +11,12 @@ func (k *fakeKube) listCount() int {
 	return k.lists
 }
 
+func (k *fakeKube) watchCount() int {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.watches
+}
+
 func TestClosedWatchResumes(t *testing.T) {
 	w := webWorld(t)
 	r := w.start()
@@ -18,9 +24,11 @@ func TestClosedWatchResumes(t *testing.T) {
 	before := w.kube.listCount()
 	for _, address := range []string{"10.0.0.3", "10.0.0.4", "10.0.0.5"} {
 		time.Sleep(1100 * time.Millisecond) // the reflector treats a watch that ends within a second as failed
+		watches := w.kube.watchCount()
 		w.kube.update(func() { w.kube.closes++ })
 		w.kube.put(kubeSlice("web", address))
 		w.await("web-app", address+" passing")
+		w.eventually("all watches to resume", func() bool { return w.kube.watchCount() >= watches+len(listKinds) })
 		r.awaitMetric("ready 1")
 	}
 	if lists := w.kube.listCount() - before; lists != 0 {
