@@ -23,6 +23,7 @@ const (
 	keepalive   = 10 * time.Second // between pings
 	// maxSessionCalls limits the RPCs in flight to one server, including canceled ones whose reply is outstanding.
 	maxSessionCalls = 32768
+	emptyMap        = "\x80" // in MessagePack
 )
 
 var (
@@ -206,6 +207,9 @@ func (c pooledConn) Call(ctx context.Context, method string, args []byte) ([]byt
 		defer context.AfterFunc(ctx, func() { stream.SetDeadline(time.Now().Add(messageTimeout)) })()
 		if err = ctx.Err(); err == nil {
 			reply, err = roundTrip(stream, c.target, method, args)
+		} else {
+			// Consul closes the whole connection if a stream ends before its first request, which would fail all other calls.
+			_, _ = roundTrip(stream, c.target, "Status.Ping", []byte(emptyMap))
 		}
 		done <- err
 	}()

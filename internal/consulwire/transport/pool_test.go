@@ -219,6 +219,48 @@ func TestPoolCanceledCallDoesNotAffectNextCall(t *testing.T) {
 	f.checkNextCall(1)
 }
 
+// A hookedConn calls the function in onWrite, if any, before each write.
+type hookedConn struct {
+	net.Conn
+	onWrite *atomic.Pointer[context.CancelFunc]
+}
+
+func (c hookedConn) Write(b []byte) (int, error) {
+	if hook := c.onWrite.Load(); hook != nil {
+		(*hook)()
+	}
+	return c.Conn.Write(b)
+}
+
+// Like Consul, the fake server closes the connection if a stream ends before its first request.
+func TestPoolCallCanceledWhileOpeningStreamKeepsConnection(t *testing.T) {
+	f := newPoolFixture(t)
+	var onWrite atomic.Pointer[context.CancelFunc]
+	dial := f.dial
+	f.dial = func(ctx context.Context, t rpc.Target, protocol byte) (net.Conn, error) {
+		conn, err := dial(ctx, t, protocol)
+		return hookedConn{conn, &onWrite}, err
+	}
+	other := f.begin(t.Context(), writeRPC)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	onWrite.Store(&cancel)
+	if _, err := f.Conn(fakeTarget).Call(ctx, writeRPC, []byte("\xa4args")); !errors.Is(err, context.Canceled) {
+		t.Fatalf("got %v, want %v", err, context.Canceled)
+	}
+	select {
+	case r := <-f.requests:
+		if consulwire.Methods[r.header.ServiceMethod].Write {
+			t.Errorf("the server got %s after its cancellation", r.header.ServiceMethod)
+		}
+		f.respond(r, "", "\x80")
+	case got := <-other.result:
+		t.Fatalf("another write failed: %v", got.err)
+	}
+	f.finish(other)
+	f.checkNextCall(1)
+}
+
 func TestPoolRedialsAfterConnectionEnds(t *testing.T) {
 	for name, end := range map[string]func(*poolFixture, *pendingRPC){
 		"closed by the server": func(_ *poolFixture, r *pendingRPC) { r.stream.Session().Close() },
