@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -163,5 +164,14 @@ func updateMinQuorum(ctx context.Context, api *client.Client, previous, replicas
 		return err
 	}
 	config["MinQuorum"] = json.RawMessage(strconv.Itoa(replicas))
-	return api.Put(ctx, path, nil, config)
+	body, err := json.Marshal(config)
+	if err != nil {
+		return err
+	}
+	request := client.Request{Method: http.MethodPut, Path: path, Query: url.Values{"cas": {string(config["ModifyIndex"])}}, Body: bytes.NewReader(body)}
+	var written bool
+	if err := api.Call(ctx, request, &written); err != nil || written {
+		return err
+	}
+	return errors.New("the configuration changed during the update")
 }

@@ -1,8 +1,15 @@
 package controller
 
 import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
+	"strconv"
 	"testing"
+
+	"lictor/cmd/lictor/client"
 )
 
 // threeVoters returns a pass over a healthy cluster.
@@ -60,5 +67,37 @@ func TestCannotSpare(t *testing.T) {
 		if err := cannotSpare(p); (err != nil) != test.blocked {
 			t.Errorf("%s: got %v, want blocked = %t", test.name, err, test.blocked)
 		}
+	}
+}
+
+func TestUpdateMinQuorumKeepsConcurrentChange(t *testing.T) {
+	var stored struct{ MinQuorum, MaxTrailingLogs, ModifyIndex int }
+	stored.MinQuorum, stored.MaxTrailingLogs, stored.ModifyIndex = 3, 250, 7
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet {
+			_ = json.NewEncoder(w).Encode(stored)
+			if stored.ModifyIndex == 7 { // an operator writes after the first read
+				stored.MaxTrailingLogs, stored.ModifyIndex = 500, 8
+			}
+			return
+		}
+		cas := r.URL.Query().Get("cas")
+		fmt.Fprint(w, (cas == "" || cas == strconv.Itoa(stored.ModifyIndex)) && json.NewDecoder(r.Body).Decode(&stored) == nil)
+	}))
+	defer server.Close()
+	api, err := client.New(client.Config{Address: server.Listener.Addr().String()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer api.Close()
+	if err := updateMinQuorum(t.Context(), api, 3, 5); err == nil {
+		t.Error("the first pass succeeded, so it would not be repeated")
+	}
+	if err := updateMinQuorum(t.Context(), api, 3, 5); err != nil {
+		t.Errorf("second pass: %v", err)
+	}
+	server.Close() // waits for the handlers
+	if stored.MinQuorum != 5 || stored.MaxTrailingLogs != 500 {
+		t.Errorf("the configuration is %+v, want MinQuorum 5 and MaxTrailingLogs 500", stored)
 	}
 }
