@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
+	"lictor/internal/retry"
 )
 
 // turnTimeout is how long a surplus pod waits for each pod with a higher number, which may be stuck on a failed node.
@@ -68,7 +69,7 @@ func PreStop(ctx context.Context, args []string, log *slog.Logger) error {
 		if errors.Is(err, errNotFound) {
 			return nil
 		}
-		if attempt == 3 || !pause(ctx) {
+		if attempt == 3 || retry.Sleep(ctx, busyInterval) != nil {
 			return err
 		}
 	}
@@ -80,8 +81,8 @@ func PreStop(ctx context.Context, args []string, log *slog.Logger) error {
 			log.Info("leaving the cluster", "replicas", size.Spec.Replicas)
 			return interruptAgent(ctx, *pidFile)
 		}
-		if !pause(ctx) {
-			return ctx.Err()
+		if err := retry.Sleep(ctx, busyInterval); err != nil {
+			return err
 		}
 		if err := read(); err != nil {
 			log.Warn("failed to read the number of replicas again", "error", err)
@@ -131,19 +132,9 @@ func interruptAgent(ctx context.Context, pidFile string) error {
 		return err
 	}
 	for agent.Signal(syscall.Signal(0)) == nil {
-		if !pause(ctx) {
-			return ctx.Err()
+		if err := retry.Sleep(ctx, busyInterval); err != nil {
+			return err
 		}
 	}
 	return nil
-}
-
-// pause waits for busyInterval. It returns false if ctx ends first.
-func pause(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(busyInterval):
-		return true
-	}
 }
