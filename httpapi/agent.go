@@ -16,6 +16,7 @@ type Process interface {
 	// Version returns the response of /v1/agent/version.
 	Version() any
 	// Ready returns an error if the agent cannot serve current data. With voter, the agent must also be a voting server.
+	// With leaderless, a server that has been ready before also passes without a leader, if it can answer DNS from stale data.
 	Ready(ctx context.Context, voter, leaderless bool) error
 	// Reload reloads the configuration.
 	Reload() error
