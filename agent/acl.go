@@ -56,7 +56,7 @@ func (ar *aclResolver) rejectToken(secret string) {
 // isCutoverToken reports whether a secondary datacenter with await_restore must accept its initial_management token. Only the
 // primary can verify that token, and the cutover needs it to restore the snapshot and to join the primary.
 func (ar *aclResolver) isCutoverToken(node *raftstore.Node, secret string) bool {
-	initial := ar.Cfg.ACL.Tokens.InitialManagement
+	initial := ar.current.Load().ACL.Tokens.InitialManagement
 	if !ar.Cfg.Server.AwaitRestore || initial == "" || subtle.ConstantTimeCompare([]byte(initial), []byte(secret)) != 1 {
 		return false
 	}

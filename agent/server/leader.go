@@ -121,7 +121,7 @@ func (l *leaderLoop) establish(ctx context.Context) error {
 		return err
 	}
 	if l.settings.ACL.Enabled {
-		if err := l.services.acl.Initialize(ctx, l.settings.ACL.Tokens.InitialManagement); err != nil {
+		if err := l.services.acl.Initialize(ctx, l.current().ACL.Tokens.InitialManagement); err != nil {
 			l.log.Error("failed to initialize ACLs", "error", err)
 			return err
 		}
