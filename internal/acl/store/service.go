@@ -222,7 +222,7 @@ func (s *Service) Bootstrap(ctx context.Context, _ acl.Authorizer, b *Bootstrap)
 	}
 	switch at := BootstrapIndex(tx); {
 	case at == 0 && s.NoInitialBootstrap:
-		return nil, rpc.Errorf(rpc.PermissionDenied, "Permission denied: acl.disable_initial_bootstrap is set")
+		return nil, rpc.Errorf(rpc.PermissionDenied, "Permission denied: acl.disable_initial_bootstrap is set; start the servers with acl.tokens.initial_management")
 	case at > 0 && cmd.Reset != at: // fail without a Raft write
 		return nil, errAlreadyBootstrapped(at)
 	}
