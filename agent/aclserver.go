@@ -8,11 +8,11 @@ import (
 	"lictor/agent/server"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/schema"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 	"lictor/raftstore"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/gossip"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 const (

@@ -28,10 +28,10 @@ import (
 	"lictor/health"
 	"lictor/httpapi"
 	"lictor/httpapi/listener"
-	"lictor/internal/logging"
+	"lictor/internal/foundation/logging"
+	"lictor/internal/foundation/telemetry"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
-	"lictor/internal/telemetry"
-	"lictor/internal/tlsconfig"
 	"lictor/internal/top"
 	"lictor/internal/view"
 )

@@ -16,9 +16,9 @@ import (
 	"lictor/agent/server"
 	"lictor/agent/token"
 	"lictor/httpapi"
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/sys/atomicfile"
 	"lictor/internal/rpc"
-	"lictor/internal/sys/atomicfile"
 )
 
 // keyRotator reports and rotates the keys that encrypt the data directory.

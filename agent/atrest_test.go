@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"lictor/httpapi"
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 )
 
 // writeKeyFile writes a key file with the given lines.

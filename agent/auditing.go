@@ -13,7 +13,7 @@ import (
 	"lictor/httpapi"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/logging"
+	"lictor/internal/foundation/logging"
 )
 
 // auditTrail writes HTTP requests, DNS queries and local operations to the audit log.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"lictor/catalog/coordinate"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
 

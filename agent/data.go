@@ -13,9 +13,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/shirou/gopsutil/v4/host"
 
-	"lictor/internal/sys/atomicfile"
-	"lictor/internal/sys/filelock"
-	"lictor/internal/textfile"
+	"lictor/internal/foundation/sys/atomicfile"
+	"lictor/internal/foundation/sys/filelock"
+	"lictor/internal/foundation/textfile"
 	"lictor/raftstore/storage"
 )
 

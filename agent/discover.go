@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"lictor/agent/config"
-	"lictor/internal/sys/subprocess"
+	"lictor/internal/foundation/sys/subprocess"
 )
 
 // Cloud auto-join ("provider=aws tag_key=role tag_value=consul") runs cmd/lictor-discover, because linking the cloud SDKs

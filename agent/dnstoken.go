@@ -6,7 +6,7 @@ import (
 
 	"lictor/httpapi"
 	"lictor/internal/acl"
-	"lictor/internal/ratelimit"
+	"lictor/internal/foundation/ratelimit"
 )
 
 const (

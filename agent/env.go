@@ -10,8 +10,8 @@ import (
 
 	"lictor/agent/config"
 	"lictor/agent/token"
-	"lictor/internal/atrest"
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/telemetry"
 )
 
 // lifecycle ties a component's goroutines and resources to the agent's shutdown.

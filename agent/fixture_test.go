@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"lictor/agent/config"
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 // waitTimeout limits every wait in the tests. Only a failing test reaches it.

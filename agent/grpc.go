@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"lictor/agent/config"
+	"lictor/internal/foundation/logging"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/grpcserver"
-	"lictor/internal/logging"
-	"lictor/internal/tlsconfig"
 )
 
 // grpcPorts holds the listeners of ports.grpc and ports.grpc_tls.

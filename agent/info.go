@@ -21,7 +21,7 @@ import (
 	"lictor/catalog"
 	"lictor/gossip"
 	"lictor/httpapi"
-	"lictor/internal/logging"
+	"lictor/internal/foundation/logging"
 	"lictor/raftstore"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"lictor/gossip"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 const (

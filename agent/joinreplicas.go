@@ -7,8 +7,8 @@ import (
 
 	"lictor/gossip"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/configentry"
-	"lictor/internal/retry"
 	"lictor/internal/state"
 	"lictor/kv"
 )

@@ -19,9 +19,9 @@ import (
 	"lictor/agent/config"
 	"lictor/httpapi"
 	"lictor/httpapi/listener"
-	"lictor/internal/logging"
-	"lictor/internal/sys/socket"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/logging"
+	"lictor/internal/foundation/sys/socket"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // startHTTP listens for HTTP.

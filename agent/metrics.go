@@ -5,7 +5,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/agent/local"
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/telemetry"
 )
 
 // declareMetrics exports the libraries' metrics as 0 from startup, so that alerts can refer to them before the first event.

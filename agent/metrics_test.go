@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/telemetry"
 )
 
 // Every metric in testdata/metrics.tsv appears with its type after a small workload. Dashboards depend on them.
@@ -153,7 +153,7 @@ func (s *testAgent) checkDeclared() {
 		}
 		d, ok := byHelp[family.GetHelp()]
 		if !ok {
-			s.t.Errorf("%s is not declared in internal/telemetry/metrics.tsv", name)
+			s.t.Errorf("%s is not declared in internal/foundation/telemetry/metrics.tsv", name)
 			continue
 		}
 		if kind := family.GetType().String(); kind != prometheusTypes[d.Type] {

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 const (

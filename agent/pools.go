@@ -13,10 +13,10 @@ import (
 	"lictor/agent/router"
 	"lictor/gossip"
 	"lictor/httpapi"
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
+	"lictor/internal/foundation/telemetry"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
-	"lictor/internal/telemetry"
-	"lictor/internal/tlsconfig"
 )
 
 // gossipPools manages the agent's membership in the LAN and WAN pools.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 const (

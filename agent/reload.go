@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"lictor/agent/config"
-	"lictor/internal/logging"
+	"lictor/internal/foundation/logging"
 )
 
 // Reload rereads the configuration and applies the reloadable settings. An invalid configuration changes nothing.

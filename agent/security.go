@@ -15,7 +15,7 @@ import (
 	"lictor/catalog"
 	"lictor/httpapi"
 	"lictor/internal/acl"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // securityCheck detects one kind of insecure setting.

@@ -12,8 +12,8 @@ import (
 	"lictor/dnsserver"
 	"lictor/health"
 	"lictor/httpapi"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/quota"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"lictor/agent/watch"
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/telemetry"
 )
 
 // singletonLocks counts the singleton watches of this agent by lock key, for a metric.

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 
 	"lictor/gossip"
-	"lictor/internal/sys/socket"
+	"lictor/internal/foundation/sys/socket"
 )
 
 // boundSockets is the host's network with a source address for outbound connections, which lets a firewall admit agents by

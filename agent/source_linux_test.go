@@ -8,7 +8,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/gossip"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // Only Linux has all of 127.0.0.0/8 without setup.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"lictor/agent/config"
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 func startConfig(t *testing.T, more string) (Config, []int) {

@@ -19,8 +19,8 @@ import (
 
 	"lictor/agent/server"
 	"lictor/gossip"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
-	"lictor/internal/tlsconfig"
 )
 
 // testCerts holds the CA and certificate files of a test agent.

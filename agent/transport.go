@@ -11,9 +11,9 @@ import (
 	"lictor/agent/config"
 	"lictor/agent/server"
 	"lictor/gossip"
+	"lictor/internal/foundation/telemetry"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
-	"lictor/internal/telemetry"
-	"lictor/internal/tlsconfig"
 )
 
 // transport opens and accepts connections between agents and manages their certificates.

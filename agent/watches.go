@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"lictor/agent/watch"
-	"lictor/internal/sys/subprocess"
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/sys/subprocess"
+	"lictor/internal/foundation/telemetry"
 )
 
 // watches holds the running watches. A reload keeps unchanged ones, so that no result is delivered twice.

@@ -5,7 +5,7 @@ import (
 
 	"lictor/agent/token"
 	"lictor/httpapi"
-	"lictor/internal/logging"
+	"lictor/internal/foundation/logging"
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/mesh/xds"
 )

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"lictor/internal/test/adsclient"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/tlsconfig"
+	"lictor/internal/test/kit/adsclient"
 )
 
 const xdsRootToken, xdsWebToken = "00000000-aaaa-4aaa-8aaa-000000000001", "00000000-aaaa-4aaa-8aaa-000000000002"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"lictor/internal/test/adsclient"
+	"lictor/internal/test/kit/adsclient"
 )
 
 const xdsAsRoot = "?token=" + xdsRootToken

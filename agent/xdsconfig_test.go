@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/test/adsclient"
+	"lictor/internal/test/kit/adsclient"
 )
 
 func TestMistypedProxyConfigIsAccepted(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	"google.golang.org/protobuf/proto"
 
-	"lictor/internal/test/adsclient"
+	"lictor/internal/test/kit/adsclient"
 )
 
 // registerExternal adds a service to the catalog, on a node without an agent that is named after its address.

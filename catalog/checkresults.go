@@ -3,7 +3,7 @@ package catalog
 import (
 	"fmt"
 
-	"lictor/internal/shorten"
+	"lictor/internal/foundation/shorten"
 	"lictor/internal/state"
 )
 

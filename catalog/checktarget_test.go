@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"lictor/internal/rpc"
-	"lictor/internal/test/fieldcheck"
+	"lictor/internal/test/kit/fieldcheck"
 )
 
 func TestEveryFieldOfCheckTargetIsRun(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
-	"lictor/internal/test/fieldcheck"
+	"lictor/internal/test/kit/fieldcheck"
 )
 
 func TestEveryFieldOfServiceDefinitionReachesCatalog(t *testing.T) {

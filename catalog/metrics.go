@@ -3,8 +3,8 @@ package catalog
 import (
 	"strings"
 
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 // LookupCounters counts service lookups by service name. Clients choose the names, so the registry limits the number of series.

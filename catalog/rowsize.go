@@ -1,6 +1,6 @@
 package catalog
 
-import "lictor/internal/sys/heapsize"
+import "lictor/internal/foundation/sys/heapsize"
 
 // The rows of list queries refer to nodes, instances and checks of the state. These methods implement rowset.StateBacked, so that the
 // result cache counts only what a query allocated.

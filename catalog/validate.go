@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 	"lictor/internal/rpc"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 // faultyRecursor answers with one address. Over UDP, mangle changes the encoded response.

@@ -15,7 +15,7 @@ import (
 	"github.com/miekg/dns"
 
 	"lictor/internal/acl"
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/top"
 )
 

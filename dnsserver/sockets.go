@@ -14,7 +14,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 
-	"lictor/internal/sys/socket"
+	"lictor/internal/foundation/sys/socket"
 )
 
 const (

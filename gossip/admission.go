@@ -14,7 +14,7 @@ import (
 	"github.com/tinylib/msgp/msgp"
 
 	"lictor/gossip/validate"
-	"lictor/internal/ratelimit"
+	"lictor/internal/foundation/ratelimit"
 )
 
 // Reasons for rejecting a member.

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"lictor/internal/test/gossipmsg"
+	"lictor/internal/test/kit/gossipmsg"
 )
 
 // lockedBuffer is a buffer that is safe for concurrent use.

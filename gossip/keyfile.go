@@ -16,8 +16,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"lictor/internal/sys/atomicfile"
-	"lictor/internal/textfile"
+	"lictor/internal/foundation/sys/atomicfile"
+	"lictor/internal/foundation/textfile"
 )
 
 // ParseKey decodes the base64 form of a gossip key and checks that it has 16, 24 or 32 bytes.

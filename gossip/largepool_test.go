@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/internal/test/fakenet"
-	"lictor/internal/test/gossipmsg"
+	"lictor/internal/test/kit/fakenet"
+	"lictor/internal/test/kit/gossipmsg"
 )
 
 // serveStandIns answers joins on a host with a list of n client agents. It returns the join address.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // Packet-over-TCP framing. The sender dials one connection per destination and starts with a byte that starts no memberlist

@@ -16,8 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/internal/test/fakenet"
-	"lictor/internal/test/gossipmsg"
+	"lictor/internal/test/kit/fakenet"
+	"lictor/internal/test/kit/gossipmsg"
 )
 
 // senderFixture runs packetSenders on a fake network and records the packets that each receiver gets.

@@ -18,8 +18,8 @@ import (
 
 	"github.com/hashicorp/serf/serf"
 
-	"lictor/internal/coalesce"
-	"lictor/internal/ctxmutex"
+	"lictor/internal/foundation/coalesce"
+	"lictor/internal/foundation/ctxmutex"
 )
 
 // Pool is this agent's membership in a gossip pool. Start forms a pool of one, Join merges it with others, and Stop shuts it down

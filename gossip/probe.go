@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"lictor/internal/fanout"
+	"lictor/internal/foundation/fanout"
 )
 
 // Responding pings members directly, all at once, and returns the names of those that respond within the probe timeout.

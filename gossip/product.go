@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // Backoff between probes of a server whose tags fit both products.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/internal/test/fakenet"
+	"lictor/internal/test/kit/fakenet"
 )
 
 func TestConcurrentQueriesAndTagUpdates(t *testing.T) {

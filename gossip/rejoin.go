@@ -17,7 +17,7 @@ import (
 
 	"github.com/hashicorp/serf/serf"
 
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 // A rejoinList persists the members to rejoin after a restart: live and failed members, and those of the previous run that are

@@ -3,7 +3,7 @@ package gossip
 import (
 	"strings"
 
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
 )
 
 // An agent advertises its release as the last word of the tag sf:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
 )
 
 // The value of sf on the servers of earlier releases.

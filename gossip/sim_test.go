@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"lictor/internal/test/fakenet"
+	"lictor/internal/test/kit/fakenet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/netip"
 
-	"lictor/internal/sys/socket"
+	"lictor/internal/foundation/sys/socket"
 )
 
 // Network opens sockets. Tests substitute an in-memory implementation. Listening on port 0 selects a free port.

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/internal/test/gossipmsg"
+	"lictor/internal/test/kit/gossipmsg"
 )
 
 // A member that still lists a rejoined node as left passes that on in a push/pull. The receiver must not show the node as

@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"lictor/gossip/validate"
-	"lictor/internal/sys/socket"
+	"lictor/internal/foundation/sys/socket"
 )
 
 const (

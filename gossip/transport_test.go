@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/internal/test/gossipmsg"
+	"lictor/internal/test/kit/gossipmsg"
 )
 
 // realPool runs a pool on loopback.

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"lictor/gossip/validate"
-	"lictor/internal/test/fakenet"
-	"lictor/internal/test/gossipmsg"
+	"lictor/internal/test/kit/fakenet"
+	"lictor/internal/test/kit/gossipmsg"
 )
 
 func TestJoinResponsesAreValidated(t *testing.T) {

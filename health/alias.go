@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // Output texts of alias checks, and their retry backoff.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/sys/subprocess"
+	"lictor/internal/foundation/sys/subprocess"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/checkrule"
-	"lictor/internal/sys/subprocess"
+	"lictor/internal/foundation/sys/subprocess"
 )
 
 // An environment holds the configuration and resources that all checks share.

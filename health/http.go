@@ -12,7 +12,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/checkrule"
-	"lictor/internal/sys/httpheader"
+	"lictor/internal/foundation/sys/httpheader"
 )
 
 // Default User-Agent and Accept headers of HTTP checks.

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 // check builds the prober for a definition and runs it once.

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"lictor/catalog"
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 func off() *bool { return new(bool) }

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/sys/subprocess"
-	"lictor/internal/sys/winservice"
+	"lictor/internal/foundation/sys/subprocess"
+	"lictor/internal/foundation/sys/winservice"
 )
 
 // An osServiceProber passes while a systemd unit is active or a Windows service is running.

@@ -3,7 +3,7 @@ package health
 import (
 	"io"
 
-	"lictor/internal/sys/subprocess"
+	"lictor/internal/foundation/sys/subprocess"
 )
 
 // maxBodySize limits how much of a response is read, so that an endless body does not use a core until the timeout.

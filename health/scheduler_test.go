@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // probeFunc adapts a function to the prober interface.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/sys/subprocess"
+	"lictor/internal/foundation/sys/subprocess"
 )
 
 // A scriptProber runs a command. Exit code 0 is passing, 1 is warning, and anything else is critical.

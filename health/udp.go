@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/sys/socket"
+	"lictor/internal/foundation/sys/socket"
 )
 
 // udpPayload is the datagram that a UDP check sends. The server need not understand it.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"lictor/internal/acl"
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/telemetry"
 )
 
 // metrics handles GET /v1/agent/metrics. The response is JSON unless the client requests the Prometheus format.

@@ -20,7 +20,7 @@ import (
 	"lictor/agent/registry"
 	"lictor/catalog"
 	"lictor/internal/acl"
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/telemetry"
 )
 
 // A fakeRegistry implements registry.LocalServices and registry.LocalChecks in memory and records the calls.

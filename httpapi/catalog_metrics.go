@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/telemetry"
 )
 
 // apiCounters count the requests that this agent receives for one catalog endpoint. A nil value counts nothing.

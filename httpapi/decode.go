@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"strings"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 )
 
 // maxBody limits request bodies that have no configurable limit, in bytes.

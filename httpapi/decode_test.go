@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 )
 
 func TestBodiesThatExpandAreRefused(t *testing.T) {

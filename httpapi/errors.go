@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"lictor/httpapi/eventstream"
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 )
 

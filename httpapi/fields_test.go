@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"lictor/catalog"
-	"lictor/internal/test/fieldcheck"
+	"lictor/internal/test/kit/fieldcheck"
 )
 
 func TestEveryFieldOfServiceIsShown(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/telemetry"
 )
 
 func TestHome(t *testing.T) {

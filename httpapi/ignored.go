@@ -12,7 +12,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 	"lictor/internal/session"
 	"lictor/internal/txn"
 )

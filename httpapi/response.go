@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"lictor/httpapi/listener"
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"

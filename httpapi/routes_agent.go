@@ -4,7 +4,7 @@ import (
 	"lictor/catalog"
 	"lictor/gossip/userevent"
 	"lictor/httpapi/spec"
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/telemetry"
 )
 
 const checkACL = "`service:write` for a service check, or `node:write` for a node check."

@@ -15,7 +15,7 @@ import (
 	"lictor/httpapi/spec"
 )
 
-// sharedParameters are the functions that read the parameters of docs/reference/api.md. Package internal/test/apidoc checks the
+// sharedParameters are the functions that read the parameters of docs/reference/api.md. Package internal/test/integration/apidoc checks the
 // features that stand for them. The values of rowParameters count only where a handler uses them.
 var sharedParameters = map[string]bool{
 	"readOptions": true, "rpcHeader": true, "requestToken": true, "wantsPretty": true, "wantsCached": true, "writeResult": true,

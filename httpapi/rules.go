@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/internal/ratelimit"
+	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
-	"lictor/internal/telemetry"
 )
 
 // Consul's error texts for requests that the configuration forbids.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"lictor/internal/ratelimit"
+	"lictor/internal/foundation/ratelimit"
 )
 
 func TestRateLimitLogsTheSource(t *testing.T) {

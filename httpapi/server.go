@@ -16,9 +16,9 @@ import (
 	"lictor/agent/registry"
 	"lictor/catalog/preparedquery"
 	"lictor/internal/acl"
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
-	"lictor/internal/telemetry"
 	"lictor/internal/top"
 	"lictor/internal/view"
 )

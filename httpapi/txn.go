@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"strings"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/state"
 	"lictor/internal/txn"
 )

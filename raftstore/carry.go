@@ -6,9 +6,9 @@ import (
 	"io"
 	"time"
 
+	"lictor/internal/foundation/sys/gctune"
 	"lictor/internal/snapshot"
 	"lictor/internal/state"
-	"lictor/internal/sys/gctune"
 )
 
 // A Carrier keeps rows that describe running processes across a snapshot restore. It edits the snapshot before Raft installs it,

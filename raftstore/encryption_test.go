@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 	"lictor/internal/snapshot"
 	"lictor/internal/state"
 	"lictor/raftstore/storage"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/internal/ctxmutex"
+	"lictor/internal/foundation/ctxmutex"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )

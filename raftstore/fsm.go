@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"lictor/internal/foundation/sys/gctune"
 	"lictor/internal/state"
-	"lictor/internal/sys/gctune"
 	"lictor/raftstore/storage"
 )
 

@@ -19,7 +19,7 @@ import (
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
-	"lictor/internal/test/testca"
+	"lictor/internal/test/kit/testca"
 	"lictor/kv"
 )
 

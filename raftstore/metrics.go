@@ -3,8 +3,8 @@ package raftstore
 import (
 	"time"
 
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 // timers holds the package's metrics. The FSM timers are on the path of every write, which takes tens of microseconds in all. They

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/telemetry"
 )
 
 const (

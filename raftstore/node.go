@@ -16,9 +16,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 	"lictor/raftstore/storage"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/internal/ctxmutex"
+	"lictor/internal/foundation/ctxmutex"
 	"lictor/internal/state"
 	"lictor/raftstore/storage"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"lictor/internal/rpc"
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 	"lictor/kv"
 )
 

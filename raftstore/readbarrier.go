@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"lictor/internal/acl"
-	"lictor/internal/coalesce"
+	"lictor/internal/foundation/coalesce"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )

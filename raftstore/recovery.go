@@ -15,9 +15,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"lictor/internal/foundation/sys/atomicfile"
+	"lictor/internal/foundation/textfile"
 	"lictor/internal/state"
-	"lictor/internal/sys/atomicfile"
-	"lictor/internal/textfile"
 	"lictor/raftstore/storage"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )

@@ -3,7 +3,7 @@ package raftstore
 import (
 	"fmt"
 
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
 	"lictor/internal/state"
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/tinylib/msgp/msgp"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/sys/gctune"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
-	"lictor/internal/sys/gctune"
 )
 
 // Save writes a snapshot archive of the state to w, after the read barrier that opts requires. It calls before with the snapshot's

@@ -3,7 +3,7 @@ package raftstore
 import (
 	"testing"
 
-	"lictor/internal/test/typos"
+	"lictor/internal/test/kit/typos"
 )
 
 func TestTyposInPeersFile(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )

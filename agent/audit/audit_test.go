@@ -16,7 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"lictor/internal/logging"
+	"lictor/internal/foundation/logging"
 )
 
 func file(path string) Sink {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/internal/logging"
+	"lictor/internal/foundation/logging"
 )
 
 // The types of sinks.

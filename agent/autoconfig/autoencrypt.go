@@ -13,10 +13,10 @@ import (
 	"lictor/agent/router"
 	"lictor/internal/consulwire/outbound"
 	"lictor/internal/consulwire/transport"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
-	"lictor/internal/tlsconfig"
 )
 
 // With auto_encrypt.tls, a client agent requests its certificate over TLS without a client certificate, and renews it well

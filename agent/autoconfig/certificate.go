@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/tlsconfig"
 )
 
 // sans returns the DNS and IP SANs to request.

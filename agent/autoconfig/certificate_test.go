@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 )
 
 const testDomain = "11111111-2222-3333-4444-555555555555.consul"

@@ -19,14 +19,14 @@ import (
 
 	"lictor/agent/config"
 	"lictor/agent/router"
-	"lictor/internal/atrest"
 	"lictor/internal/consulwire/transport"
+	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/sys/atomicfile"
+	"lictor/internal/foundation/textfile"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
-	"lictor/internal/sys/atomicfile"
-	"lictor/internal/textfile"
-	"lictor/internal/tlsconfig"
 )
 
 // ClientConfig configures a Client.

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
-	"lictor/internal/tlsconfig"
 	"lictor/internal/view"
 )
 

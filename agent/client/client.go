@@ -10,7 +10,7 @@ import (
 
 	"lictor/agent/router"
 	"lictor/internal/acl"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"

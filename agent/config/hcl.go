@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/hcl/hcl/parser"
 	"github.com/hashicorp/hcl/hcl/token"
 
-	"lictor/internal/hclparse"
+	"lictor/internal/foundation/hclparse"
 )
 
 // parseHCL reads the text of an HCL file into an object.

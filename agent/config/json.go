@@ -9,7 +9,7 @@ import (
 	"io"
 	"strconv"
 
-	"lictor/internal/textfile"
+	"lictor/internal/foundation/textfile"
 )
 
 // maxDepth bounds how deeply values of a file may be nested.

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/internal/textfile"
+	"lictor/internal/foundation/textfile"
 )
 
 // Options are the sources of a configuration.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // TLS configures certificates and verification for each protocol.

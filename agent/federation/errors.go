@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 )
 

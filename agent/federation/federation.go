@@ -12,9 +12,9 @@ import (
 
 	"lictor/agent/router"
 	"lictor/gossip"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 	"lictor/internal/view"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"lictor/agent/router"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
 

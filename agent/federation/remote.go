@@ -9,9 +9,9 @@ import (
 
 	"lictor/agent/router"
 	"lictor/catalog/coordinate"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
-	"lictor/internal/telemetry"
 )
 
 // remoteDC holds the routing state for one datacenter. Concurrency limits keep a slow datacenter from affecting others.

@@ -16,9 +16,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/internal/ctxmutex"
+	"lictor/internal/foundation/ctxmutex"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"

@@ -16,7 +16,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/test/testca"
+	"lictor/internal/test/kit/testca"
 	"lictor/internal/view"
 )
 

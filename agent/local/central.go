@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/serviceconfig"
-	"lictor/internal/retry"
 )
 
 // CentralConfig reads the central configuration of proxies from the servers.

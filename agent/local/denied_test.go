@@ -11,7 +11,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 )
 

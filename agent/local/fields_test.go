@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"lictor/catalog"
-	"lictor/internal/test/fieldcheck"
+	"lictor/internal/test/kit/fieldcheck"
 )
 
 const setByServers, identifiesRow = "set by the servers", "identifies the rows that are compared"

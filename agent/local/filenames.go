@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 // path returns the file for an ID in a subdirectory of the store.

@@ -14,7 +14,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/health"
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 	"lictor/internal/rpc"
 )
 

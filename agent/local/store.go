@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"lictor/internal/atrest"
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 // A store persists registrations in the data directory, one JSON file each, named by the hash of the ID:

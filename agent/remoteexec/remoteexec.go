@@ -20,7 +20,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/internal/sys/subprocess"
+	"lictor/internal/foundation/sys/subprocess"
 )
 
 // Job limits.

@@ -13,7 +13,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/consulwire/transport"
 	"lictor/internal/rpc"
-	"lictor/internal/test/fakenet"
+	"lictor/internal/test/kit/fakenet"
 )
 
 // slowHandler responds to each call after 20 s, which exceeds every probe and keepalive timeout.

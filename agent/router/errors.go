@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"lictor/internal/acl"
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )

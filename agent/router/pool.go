@@ -9,7 +9,7 @@ import (
 	"lictor/internal/consulwire/grpcapi"
 	"lictor/internal/consulwire/outbound"
 	"lictor/internal/consulwire/transport"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"

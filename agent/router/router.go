@@ -16,11 +16,11 @@ import (
 	"lictor/gossip"
 	"lictor/internal/consulwire/outbound"
 	"lictor/internal/consulwire/transport"
-	"lictor/internal/ratelimit"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 // Router sends RPCs to the servers of one datacenter. It retries for up to rpc_hold_timeout, which hides leader elections from

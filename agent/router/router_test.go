@@ -12,9 +12,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"lictor/gossip"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 const holdTime = 7 * time.Second

@@ -3,7 +3,7 @@ package router
 import (
 	"testing"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 )
 
 func TestEachSentinelHasItsOwnReason(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"lictor/catalog/coordinate"
 	"lictor/gossip"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
 

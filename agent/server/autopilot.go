@@ -10,7 +10,7 @@ import (
 	"lictor/agent/federation"
 	"lictor/catalog"
 	"lictor/gossip"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
 )

@@ -12,11 +12,11 @@ import (
 	"lictor/agent/config"
 	"lictor/catalog"
 	"lictor/internal/acl"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/schema"
 	"lictor/internal/snapshot/backup"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 	"lictor/raftstore"
 )
 

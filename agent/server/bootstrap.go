@@ -12,7 +12,7 @@ import (
 	"lictor/agent/router"
 	"lictor/gossip"
 	"lictor/internal/acl"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/raftstore"
 )

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 	"lictor/internal/view"
 	"lictor/raftstore"
 )

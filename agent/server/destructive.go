@@ -10,7 +10,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/clusterreg"
 	"lictor/internal/acl"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/txn"

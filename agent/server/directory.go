@@ -6,7 +6,7 @@ import (
 
 	"lictor/catalog/clusterreg"
 	"lictor/gossip"
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
 	"lictor/raftstore"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"lictor/gossip"
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
 )
 
 func TestLastReleaseIsTheRunningOne(t *testing.T) {

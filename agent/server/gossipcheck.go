@@ -8,7 +8,7 @@ import (
 
 	"lictor/agent/router"
 	"lictor/gossip"
-	"lictor/internal/fanout"
+	"lictor/internal/foundation/fanout"
 	"lictor/internal/rpc"
 	"lictor/raftstore"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"lictor/catalog/timeline"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
-	"lictor/internal/telemetry"
 )
 
 // startHealthHistory is a step of establishing leadership. A Raft peer that lacks the feature must not leave the cluster without

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 	"lictor/kv/history"
 	"lictor/kv/revision"
 	"lictor/raftstore"

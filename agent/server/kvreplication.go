@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
-	"lictor/internal/telemetry"
 	"lictor/kv/replication"
 	"lictor/raftstore"
 )

@@ -11,9 +11,9 @@ import (
 	"lictor/agent/config"
 	"lictor/agent/router"
 	"lictor/gossip"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/retry"
-	"lictor/internal/telemetry"
 	"lictor/kv"
 	"lictor/raftstore"
 )

@@ -3,11 +3,11 @@ package server
 import (
 	"context"
 
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/grpcserver"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
 	"lictor/internal/peering/stream"
-	"lictor/internal/telemetry"
 	"lictor/raftstore"
 )
 

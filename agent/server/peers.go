@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"lictor/agent/router"
-	"lictor/internal/fanout"
+	"lictor/internal/foundation/fanout"
 	"lictor/internal/quota/manager"
 	"lictor/internal/rpc"
 	"lictor/internal/top"

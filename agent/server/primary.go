@@ -10,8 +10,8 @@ import (
 	"lictor/agent/federation"
 	"lictor/agent/router"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/mesh/configentry"
-	"lictor/internal/reason"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 )

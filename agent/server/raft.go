@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"lictor/agent/router"
-	"lictor/internal/logging"
+	"lictor/internal/foundation/logging"
 	"lictor/internal/rpc"
 	"lictor/internal/schema"
 	"lictor/internal/state"

@@ -6,9 +6,9 @@ import (
 
 	"lictor/agent/config"
 	"lictor/agent/router"
-	"lictor/internal/ratelimit"
+	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
-	"lictor/internal/telemetry"
 )
 
 // rateLimiter applies limits.request_limits to RPCs from other agents.

@@ -18,9 +18,9 @@ import (
 	"lictor/agent/router"
 	"lictor/catalog"
 	"lictor/gossip"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 	"lictor/internal/txn"
 	"lictor/raftstore"
 )

@@ -11,7 +11,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/catalog/timeline"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // The shared settings that leader tasks compare before they delete data.

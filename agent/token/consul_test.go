@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"lictor/agent/config"
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 )
 
 func TestLegacyRecoveryToken(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"lictor/agent/config"
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 )
 
 func TestRotationInConfigurationAfterAPI(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"sync/atomic"
 
 	"lictor/agent/config"
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/sys/atomicfile"
 	"lictor/internal/rpc"
-	"lictor/internal/sys/atomicfile"
 )
 
 // Store holds the agent tokens. A token set through the API overrides the configured one.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"lictor/agent/config"
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 )
 
 // A token set through the API overrides the configured one, with a warning, until it is cleared.

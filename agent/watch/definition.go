@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"lictor/internal/keypath"
+	"lictor/internal/foundation/keypath"
 )
 
 // A Definition is a watch from the configuration: a query, its request options and a handler.

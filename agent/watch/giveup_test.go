@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 )
 
 // A pollingSource serves the watched key. Its blocking queries last a second.

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"lictor/internal/sys/httpheader"
-	"lictor/internal/sys/subprocess"
+	"lictor/internal/foundation/sys/httpheader"
+	"lictor/internal/foundation/sys/subprocess"
 )
 
 // A Handler is invoked for each change.

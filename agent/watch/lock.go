@@ -11,9 +11,9 @@ import (
 	"net/url"
 	"time"
 
-	"lictor/internal/kvlock"
-	"lictor/internal/reason"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/kvlock"
+	"lictor/internal/foundation/reason"
+	"lictor/internal/foundation/retry"
 )
 
 // A LockAPI sends the lock requests of a singleton watch to an agent, for the agent's own datacenter.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 )
 
 // A fakeLocks serves one lock key and the watched key "k". It fails some transactions.

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"lictor/internal/keypath"
-	"lictor/internal/reason"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/keypath"
+	"lictor/internal/foundation/reason"
+	"lictor/internal/foundation/retry"
 )
 
 // LockPrefix is the prefix of the lock keys that derive from definitions.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // A Source sends HTTP API requests to an agent.

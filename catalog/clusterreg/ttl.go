@@ -10,10 +10,10 @@ import (
 	"lictor/catalog/checkrule"
 	"lictor/internal/acl"
 	"lictor/internal/expiry"
-	"lictor/internal/ratelimit"
+	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 // TTLConfig configures TTLs.

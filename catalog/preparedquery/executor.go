@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"

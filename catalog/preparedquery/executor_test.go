@@ -18,7 +18,7 @@ import (
 	"lictor/catalog/coordinate"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"

@@ -7,9 +7,9 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/sys/heapsize"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/sys/heapsize"
 	"lictor/internal/view/list"
 )
 

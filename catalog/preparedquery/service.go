@@ -10,11 +10,11 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 // The write RPCs. CreateMethod returns the new query's ID, and the others return true.

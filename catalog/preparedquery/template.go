@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 )
 
 // ConditionsFeature is the server feature that storing a template with conditions, operators or literals requires.

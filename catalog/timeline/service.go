@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"lictor/internal/ctxmutex"
+	"lictor/internal/foundation/ctxmutex"
 	"lictor/internal/state"
 	"lictor/raftstore"
 )

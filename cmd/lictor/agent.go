@@ -15,7 +15,7 @@ import (
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/container"
-	"lictor/internal/sys/gctune"
+	"lictor/internal/foundation/sys/gctune"
 )
 
 // newAgentCommand implements "lictor agent".

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 // A testImage is the image's file system in a temporary directory. The test binary stands in for lictor: see TestMain.

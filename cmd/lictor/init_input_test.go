@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 func TestInitDomainWithTrailingDot(t *testing.T) {

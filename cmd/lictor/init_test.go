@@ -12,7 +12,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // init writes a loadable, secure configuration with matching certificates. Only the owner can read its secrets.

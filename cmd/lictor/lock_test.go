@@ -23,7 +23,7 @@ import (
 	"lictor/agent"
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 // freePorts reserves n ports, as arguments for fmt.Sprintf.

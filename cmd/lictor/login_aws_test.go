@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/test/fakeaws"
+	"lictor/internal/test/kit/fakeaws"
 )
 
 func TestLoginWithAWS(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/test/fakeoidc"
+	"lictor/internal/test/kit/fakeoidc"
 )
 
 const managementToken = "11111111-1111-4111-8111-111111111111"

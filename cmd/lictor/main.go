@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/sys/signals"
-	"lictor/internal/sys/winservice"
+	"lictor/internal/foundation/sys/signals"
+	"lictor/internal/foundation/sys/winservice"
 )
 
 func main() {

@@ -18,7 +18,7 @@ import (
 )
 
 func richConsulSnapshot(version string) string {
-	return "../../internal/test/testcluster/testdata/consul-" + version + "-rich.snap"
+	return "../../internal/test/integration/testcluster/testdata/consul-" + version + "-rich.snap"
 }
 
 // fakeConsulAPI serves a snapshot file and fixed responses, and returns its URL. An int is an error status.

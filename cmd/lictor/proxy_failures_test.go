@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 func TestProxyFindsTheOneRunningApplication(t *testing.T) {

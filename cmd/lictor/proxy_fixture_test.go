@@ -16,20 +16,20 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/test/testport"
+	"lictor/internal/apiclient"
+	"lictor/internal/test/kit/testport"
 )
 
 // testMesh is a server with helpers to run built-in proxies and services on loopback.
 type testMesh struct {
 	*realAgent
-	api *client.Client
+	api *apiclient.Client
 }
 
 func newTestMesh(t *testing.T, hcl string) *testMesh {
 	m := &testMesh{realAgent: newRealAgent(t, `server = true bootstrap = true connect { test_ca_leaf_root_change_spread = "1ms" } `+hcl)}
 	var err error
-	m.api, err = client.New(client.Config{Address: m.HTTPAddrs()[0].String(), Token: "root"})
+	m.api, err = apiclient.New(apiclient.Config{Address: m.HTTPAddrs()[0].String(), Token: "root"})
 	m.must(err)
 	eventually(t, "the CA is ready", func() bool { return m.api.Get(t.Context(), "/v1/agent/connect/ca/leaf/web", nil, nil) == nil })
 	return m
@@ -44,7 +44,7 @@ func (m *testMesh) must(err error) {
 
 func (m *testMesh) call(method, path, body string) {
 	m.t.Helper()
-	m.must(m.api.Call(m.t.Context(), client.Request{Method: method, Path: "/v1/" + path, Body: strings.NewReader(body)}, nil))
+	m.must(m.api.Call(m.t.Context(), apiclient.Request{Method: method, Path: "/v1/" + path, Body: strings.NewReader(body)}, nil))
 }
 
 func (m *testMesh) put(path, format string, args ...any) {

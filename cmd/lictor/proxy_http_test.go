@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 // seen is what an instance reports about a request.

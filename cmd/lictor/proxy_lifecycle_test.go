@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/test/testport"
+	"lictor/internal/apiclient"
+	"lictor/internal/test/kit/testport"
 )
 
 func TestUpstreamsWorkWhileInboundConnectionsDrain(t *testing.T) {
@@ -54,7 +54,7 @@ type meshToken struct{ AccessorID, SecretID string }
 
 func (m *testMesh) serviceToken(service string) (token meshToken) {
 	body := strings.NewReader(fmt.Sprintf(`{"ServiceIdentities":[{"ServiceName":"%s"},{"ServiceName":"%[1]s-proxy"}]}`, service))
-	m.must(m.api.Call(m.t.Context(), client.Request{Method: http.MethodPut, Path: "/v1/acl/token", Body: body}, &token))
+	m.must(m.api.Call(m.t.Context(), apiclient.Request{Method: http.MethodPut, Path: "/v1/acl/token", Body: body}, &token))
 	return token
 }
 
@@ -118,7 +118,7 @@ func TestProxiesStartWithoutALeader(t *testing.T) {
 	server.put("operator/autopilot/configuration", `{"ServerStabilizationTime":"1ms","LastContactThreshold":"10s","MaxTrailingLogs":250}`)
 	agent := &testMesh{realAgent: newRealAgent(t, join+`node_name = "client"`)}
 	var err error
-	agent.api, err = client.New(client.Config{Address: agent.HTTPAddrs()[0].String(), Token: "root"})
+	agent.api, err = apiclient.New(apiclient.Config{Address: agent.HTTPAddrs()[0].String(), Token: "root"})
 	server.must(err)
 	eventually(t, "the client has joined", func() bool { return agent.api.Get(t.Context(), "/v1/agent/connect/ca/leaf/web", nil, nil) == nil })
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 // awaitMetrics waits until the proxy's metrics have all the given lines, without their prefix.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 // otherProtocols maps the first bytes of a connection to the start of the response that opens it.

@@ -24,8 +24,8 @@ import (
 	"testing"
 	"time"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/test/testport"
+	"lictor/internal/apiclient"
+	"lictor/internal/test/kit/testport"
 )
 
 func TestProxyStreamsHalfClosesAndDrains(t *testing.T) {
@@ -43,7 +43,7 @@ func TestProxyStreamsHalfClosesAndDrains(t *testing.T) {
 	m.expectClosed(cut)
 
 	db.stop()
-	eventually(t, "the proxy deregisters", func() bool { return client.NotFound(registration()) })
+	eventually(t, "the proxy deregisters", func() bool { return apiclient.NotFound(registration()) })
 	web.refuses(addr, "no healthy instances")
 	source := mathrand.NewChaCha8([32]byte{})
 	data, random := make([]byte, 8<<20), mathrand.New(source)
@@ -66,7 +66,7 @@ func TestProxyEnforcesIntentions(t *testing.T) {
 	token := func(service string) string {
 		var created struct{ SecretID string }
 		body := strings.NewReader(`{"ServiceIdentities":[{"ServiceName":"` + service + `"}]}`)
-		m.must(m.api.Call(t.Context(), client.Request{Method: http.MethodPut, Path: "/v1/acl/token", Body: body}, &created))
+		m.must(m.api.Call(t.Context(), apiclient.Request{Method: http.MethodPut, Path: "/v1/acl/token", Body: body}, &created))
 		return "-token=" + created.SecretID
 	}
 	m.entry("service-defaults", "db", `"Protocol":"http"`)

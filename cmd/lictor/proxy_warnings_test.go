@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"lictor/catalog"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/test/testport"
+	"lictor/internal/apiclient"
+	"lictor/internal/test/kit/testport"
 )
 
 const requireJWT = `"JWT":{"Providers":[{"Name":"idp"}]}`
@@ -48,7 +48,7 @@ func (m *testMesh) tokenWithRules(name, rules string) string {
 	m.put("acl/policy", `{"Name":%q,"Rules":%q}`, name, rules)
 	var created struct{ SecretID string }
 	body := strings.NewReader(fmt.Sprintf(`{"Policies":[{"Name":%q}]}`, name))
-	m.must(m.api.Call(m.t.Context(), client.Request{Method: http.MethodPut, Path: "/v1/acl/token", Body: body}, &created))
+	m.must(m.api.Call(m.t.Context(), apiclient.Request{Method: http.MethodPut, Path: "/v1/acl/token", Body: body}, &created))
 	return created.SecretID
 }
 
@@ -136,7 +136,7 @@ func TestReadOnlyTokenCannotMarkASidecar(t *testing.T) {
 		}
 		for blocked := false; !blocked; { // central configuration may still change the registration
 			query.Set("hash", read.ContentHash)
-			request := client.Request{Method: http.MethodGet, Path: "/v1/agent/service/" + service + "-sidecar-proxy", Query: query, Token: token}
+			request := apiclient.Request{Method: http.MethodGet, Path: "/v1/agent/service/" + service + "-sidecar-proxy", Query: query, Token: token}
 			m.must(m.api.Call(t.Context(), request, &read))
 			blocked = read.ContentHash == query.Get("hash")
 		}

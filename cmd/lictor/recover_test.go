@@ -14,7 +14,7 @@ import (
 	"lictor/agent"
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/command/operator"
-	"lictor/internal/logging"
+	"lictor/internal/foundation/logging"
 	"lictor/internal/rpc"
 	"lictor/internal/schema"
 	"lictor/kv"

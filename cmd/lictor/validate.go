@@ -9,7 +9,7 @@ import (
 	"lictor/agent"
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 )
 
 // newValidate implements "lictor validate".

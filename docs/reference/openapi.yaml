@@ -1,4 +1,4 @@
-# Generated from the route table in httpapi by `go test ./internal/test/apidoc -run TestReference -update`. Do not edit.
+# Generated from the route table in httpapi by `go test ./internal/test/integration/apidoc -run TestReference -update`. Do not edit.
 openapi: 3.1.0
 info:
   description: The HTTP API of a Lictor agent. [api.md](api.md) explains tokens, blocking queries, consistency modes, caching, filters and errors. Later releases may add fields to responses.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // relayDelay is how long a Relay waits for another server's copy of an event. After a restart or partition, gossip replays an

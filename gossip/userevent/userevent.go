@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 )
 
 //go:generate go tool msgp -o userevent_gen.go -tests=false -io=false

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/tinylib/msgp/msgp"
 
-	"lictor/internal/msgpackcheck"
+	"lictor/internal/foundation/msgpackcheck"
 )
 
 // checkMsgpack verifies that b starts with a complete MessagePack value, so that its length prefixes can be trusted.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"lictor/internal/test/gossipmsg"
+	"lictor/internal/test/kit/gossipmsg"
 )
 
 func TestRejectsMalformedMessages(t *testing.T) {

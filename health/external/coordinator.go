@@ -12,10 +12,10 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/clusterreg"
 	"lictor/internal/acl"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 //msgp:ignore Coordinator CoordinatorConfig

@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"lictor/health"
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/telemetry"
 )
 
 // errNotAllowed means that the allow list refused every address of a target.

@@ -11,10 +11,10 @@ import (
 
 	"lictor/catalog"
 	"lictor/health"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/internal/ratelimit"
+	"lictor/internal/foundation/ratelimit"
 )
 
 // ConnLimiter limits connections per client address.

@@ -1,5 +1,5 @@
 // Package spec defines how a route of the HTTP API describes itself. The descriptions do not affect how a request is served.
-// Package internal/test/apidoc generates the reference and the OpenAPI file from them, and tests them against a running agent.
+// Package internal/test/integration/apidoc generates the reference and the OpenAPI file from them, and tests them against a running agent.
 package spec
 
 // An Operation describes one method on one path. Texts are Markdown, with links relative to docs/reference.

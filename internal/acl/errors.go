@@ -3,7 +3,7 @@ package acl
 import (
 	"errors"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 )
 

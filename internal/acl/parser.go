@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/hcl/hcl/ast"
 	"github.com/hashicorp/hcl/hcl/token"
 
-	"lictor/internal/hclparse"
+	"lictor/internal/foundation/hclparse"
 )
 
 const (

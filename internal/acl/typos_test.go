@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"lictor/internal/test/typos"
+	"lictor/internal/test/kit/typos"
 )
 
 func TestTyposInRules(t *testing.T) {

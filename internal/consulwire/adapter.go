@@ -8,8 +8,8 @@ import (
 	"context"
 	"maps"
 
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
-	"lictor/internal/tlsconfig"
 	"lictor/internal/view"
 )
 

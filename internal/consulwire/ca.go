@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
-	"lictor/internal/tlsconfig"
 )
 
 var caMethods = map[string]Method{

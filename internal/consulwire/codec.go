@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
-	"lictor/internal/msgpackcheck"
+	"lictor/internal/foundation/msgpackcheck"
 )
 
 // Limits on the shape of a message. Elements are limited because an element of one byte may decode into a whole struct.

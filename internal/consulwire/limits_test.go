@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/msgpackcheck"
+	"lictor/internal/foundation/msgpackcheck"
 )
 
 func TestDecodeChecksBounds(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 
 	"lictor/catalog/coordinate"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/configentry"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/snapshot/consulexport"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // The outage rule: time counts against an item only while the leader could have received its renewal.

@@ -14,7 +14,7 @@ import (
 	"reflect"
 	"unicode/utf8"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 	"lictor/internal/rpc"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/go-bexpr/grammar"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 )
 
 // A match is one comparison: a selector, an operator and, except for "is empty", a value.

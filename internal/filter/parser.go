@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"strings"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 )
 
 // A parser parses the Boolean structure of an expression by recursive descent:

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/net/http2"
 
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 func must[T any](value T, err error) T {

@@ -12,7 +12,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )

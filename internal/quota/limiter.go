@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/internal/ratelimit"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/state"
 )
 

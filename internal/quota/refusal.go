@@ -3,7 +3,7 @@ package quota
 import (
 	"strconv"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"lictor/internal/ratelimit"
-	"lictor/internal/telemetry"
+	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/telemetry"
 )
 
 // logInterval is the minimum time between two log lines about requests that exceed one quota.

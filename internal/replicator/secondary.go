@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 // A Replicator replicates rows from the primary datacenter. It runs on the leader of a secondary datacenter.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 func TestWritesOnlyDifferencesInDependencyOrder(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 )
 

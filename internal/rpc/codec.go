@@ -7,7 +7,7 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
-	"lictor/internal/msgpackcheck"
+	"lictor/internal/foundation/msgpackcheck"
 )
 
 // Arguments and replies are encoded as MessagePack. Structs use generated msgp code. Codecs for slices, pointers, maps and scalars

@@ -9,8 +9,8 @@ import (
 	"math"
 	"time"
 
-	"lictor/internal/reason"
-	"lictor/internal/shorten"
+	"lictor/internal/foundation/reason"
+	"lictor/internal/foundation/shorten"
 )
 
 // Error codes of the transport.

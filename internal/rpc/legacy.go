@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 )
 
 // Before versionReason, an error frame has no reason:

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 )
 
 func sendError(t *testing.T, err error, version uint16) error {

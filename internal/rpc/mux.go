@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/internal/ratelimit"
+	"lictor/internal/foundation/ratelimit"
 )
 
 // Limits restricts the resources that unauthenticated clients can hold in a Mux. Zero values select the defaults.

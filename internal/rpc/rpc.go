@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 )
 
 // A Header is sent with every request.

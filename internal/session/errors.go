@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 )
 

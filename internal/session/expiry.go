@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"lictor/internal/expiry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 // Expiry invalidates sessions that are not renewed in time. Deadlines exist only in the leader's memory, and a new leader or an outage

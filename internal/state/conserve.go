@@ -3,7 +3,7 @@ package state
 import (
 	"time"
 
-	"lictor/internal/sys/gctune"
+	"lictor/internal/foundation/sys/gctune"
 )
 
 // largeCommand is how many nodes and leaves a command replaces before its transaction conserves memory. A recursive delete of about

@@ -6,7 +6,7 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 )
 
 //msgp:ignore Command Isolated Log logError

@@ -10,7 +10,7 @@ import (
 
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/fanout"
+	"lictor/internal/foundation/fanout"
 	"lictor/internal/rpc"
 )
 

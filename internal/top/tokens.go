@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/shorten"
+	"lictor/internal/foundation/shorten"
 	"lictor/internal/state"
 )
 

@@ -3,7 +3,7 @@ package txn
 import (
 	"cmp"
 
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 )
 
 func newOpError(index int, err error) OpError {

@@ -8,10 +8,10 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 	"lictor/kv"
 )
 

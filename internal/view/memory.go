@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"lictor/internal/sys/heapsize"
+	"lictor/internal/foundation/sys/heapsize"
 )
 
 // The fixed memory of each object, with its channels, watches and map slots, in bytes. TestCacheCountsWhatItHolds compares the sums

@@ -3,7 +3,7 @@ package view
 import (
 	"sync/atomic"
 
-	"lictor/internal/coalesce"
+	"lictor/internal/foundation/coalesce"
 	"lictor/internal/rpc"
 )
 

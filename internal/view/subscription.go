@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/quota"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/quota"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 // Config configures Views. Servers need Log, and client agents Source. With both, Source serves the other datacenters, and the

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"lictor/internal/ratelimit"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/state"
 	"lictor/kv/revision"
 )

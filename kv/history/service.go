@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"lictor/internal/acl"
-	"lictor/internal/ctxmutex"
+	"lictor/internal/foundation/ctxmutex"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/quota"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/kv"

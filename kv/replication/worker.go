@@ -13,7 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"lictor/internal/acl"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/kv"

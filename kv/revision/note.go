@@ -3,7 +3,7 @@ package revision
 import (
 	"strings"
 
-	"lictor/internal/shorten"
+	"lictor/internal/foundation/shorten"
 )
 
 // MaxNote limits the author and the note of a revision, in bytes.

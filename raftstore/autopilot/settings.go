@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"lictor/internal/acl"
-	"lictor/internal/fanout"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/fanout"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"lictor/internal/atrest"
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 // A resync sets the old state aside as a Raft directory of its own, which an outage recovery can open. Encrypted data stays encrypted.

@@ -14,8 +14,8 @@ import (
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"lictor/internal/atrest"
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 // Encryption at rest sits directly above the backends, so conversions copy ciphertext and file checksums cover it. Plaintext

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 )
 
 // newKeyring returns a keyring with one key.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 // fileSnapshots is Raft's file snapshot store with two changes:

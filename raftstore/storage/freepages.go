@@ -7,7 +7,7 @@ import (
 
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 )
 
 // BoltDB does not erase the pages of deleted log entries. So raft.db is compacted at the first start after the encryption key

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 )
 
 // KeyUsage counts stored items by encryption key ID, with "" for plaintext.

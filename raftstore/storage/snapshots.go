@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 // metaSnapshots opens snapshots as SnapshotReaders.

@@ -24,8 +24,8 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"go.etcd.io/bbolt"
 
-	"lictor/internal/atrest"
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 // PeersFile requests an outage recovery. While it exists in Dir, a scheduled resync discards nothing.

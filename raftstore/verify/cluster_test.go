@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/internal/test/testcluster"
+	"lictor/internal/test/integration/testcluster"
 	"lictor/raftstore/verify"
 )
 

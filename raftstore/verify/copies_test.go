@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/internal/test/testcluster"
+	"lictor/internal/test/integration/testcluster"
 	"lictor/raftstore/verify"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/state"
 )
 

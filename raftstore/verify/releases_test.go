@@ -60,7 +60,7 @@ func openFixture(t *testing.T, archive string) *storage.Store {
 func TestSnapshotRoundTripsKeepTheHashOfReleasedData(t *testing.T) {
 	for _, release := range []string{"ef655cd", "8fc11c4e", "835bec73", "86ab8eb5"} {
 		t.Run(release, func(t *testing.T) {
-			store := openFixture(t, filepath.Join("../../internal/test/upgrade/testdata", release, "wal.tar.gz"))
+			store := openFixture(t, filepath.Join("../../internal/test/e2e/upgrade/testdata", release, "wal.tar.gz"))
 			snapshots, err := store.Snapshots.List()
 			check(t, err)
 			machine := schema.New(new(session.Delays))

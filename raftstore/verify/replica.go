@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"lictor/internal/acl"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 	"lictor/raftstore"
 )
 

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"lictor/internal/acl"
-	"lictor/internal/ctxmutex"
-	"lictor/internal/fanout"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/ctxmutex"
+	"lictor/internal/foundation/fanout"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/raftstore"

@@ -16,9 +16,9 @@ import (
 	"sync"
 	"time"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/kvlock"
-	"lictor/internal/textfile"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/kvlock"
+	"lictor/internal/foundation/textfile"
 )
 
 // readTimeout limits a read of all instances or checks.
@@ -26,13 +26,13 @@ const readTimeout = time.Minute
 
 // An agent sends requests to Lictor's HTTP API. It is safe for concurrent use.
 type agent struct {
-	config    client.Config
+	config    apiclient.Config
 	tokenFile string
 	timeout   time.Duration // of a small request
 	log       *slog.Logger
 
 	mu       sync.Mutex // guards the fields below
-	client   *client.Client
+	client   *apiclient.Client
 	tlsFiles [3]string // their content at the last attempt to create the client
 }
 
@@ -40,7 +40,7 @@ func newAgent(o *options, log *slog.Logger) (*agent, error) {
 	a := &agent{config: o.agent, tokenFile: o.tokenFile, timeout: o.sessionTTL, log: log}
 	a.tlsFiles = a.readTLSFiles()
 	var err error
-	a.client, err = client.New(a.config)
+	a.client, err = apiclient.New(a.config)
 	return a, err
 }
 
@@ -56,7 +56,7 @@ func (a *agent) readTLSFiles() (contents [3]string) {
 
 // currentClient replaces the client if a TLS file has changed. It keeps the client while the files are invalid, as they are when
 // only one of a certificate and its key has been written.
-func (a *agent) currentClient() *client.Client {
+func (a *agent) currentClient() *apiclient.Client {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	files := a.readTLSFiles()
@@ -64,7 +64,7 @@ func (a *agent) currentClient() *client.Client {
 		return a.client
 	}
 	a.tlsFiles = files
-	c, err := client.New(a.config)
+	c, err := apiclient.New(a.config)
 	if err != nil {
 		a.log.Warn("failed to reload the TLS files; using the previous ones", "error", err)
 		return a.client
@@ -76,7 +76,7 @@ func (a *agent) currentClient() *client.Client {
 }
 
 // Do implements client.Doer. It reads the token file and the TLS files for each request, so a change takes effect at once.
-func (a *agent) Do(ctx context.Context, r client.Request) (*http.Response, error) {
+func (a *agent) Do(ctx context.Context, r apiclient.Request) (*http.Response, error) {
 	if a.tokenFile != "" {
 		token, err := textfile.Read(a.tokenFile)
 		if err != nil {
@@ -103,7 +103,7 @@ func (a *agent) get(ctx context.Context, path, filter string, out any) (readMeta
 	if filter != "" {
 		query.Set("filter", filter)
 	}
-	res, err := a.Do(ctx, client.Request{Method: http.MethodGet, Path: path, Query: query})
+	res, err := a.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: path, Query: query})
 	if err == nil {
 		defer res.Body.Close()
 		err = json.NewDecoder(res.Body).Decode(out)
@@ -115,15 +115,15 @@ func (a *agent) get(ctx context.Context, path, filter string, out any) (readMeta
 	if err != nil {
 		return readMeta{}, fmt.Errorf("read %s: invalid header X-Consul-Index: %w", path, err)
 	}
-	return readMeta{index: index, filtered: client.Filtered(res, nil)}, nil
+	return readMeta{index: index, filtered: apiclient.Filtered(res, nil)}, nil
 }
 
 // block runs a blocking query.
-func (a *agent) block(ctx context.Context, path string, index uint64, wait time.Duration) (client.Answer, error) {
+func (a *agent) block(ctx context.Context, path string, index uint64, wait time.Duration) (apiclient.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+wait/16+a.timeout)
 	defer cancel()
 	query := url.Values{"consistent": {""}, "wait": {wait.String()}}
-	answer, err := client.Read(ctx, a, client.Request{Path: path, Query: query}, index)
+	answer, err := apiclient.Read(ctx, a, apiclient.Request{Path: path, Query: query}, index)
 	if err != nil {
 		return answer, fmt.Errorf("read %s: %w", path, err)
 	}
@@ -134,7 +134,7 @@ func (a *agent) block(ctx context.Context, path string, index uint64, wait time.
 func (a *agent) put(ctx context.Context, path string, body []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	res, err := a.Do(ctx, client.Request{Method: http.MethodPut, Path: path, Body: bytes.NewReader(body), NoRetry: true})
+	res, err := a.Do(ctx, apiclient.Request{Method: http.MethodPut, Path: path, Body: bytes.NewReader(body), NoRetry: true})
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (a *agent) createSession(ctx context.Context, node, name string, ttl time.D
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	definition := map[string]any{"Node": node, "Name": name, "TTL": ttl.String(), "NodeChecks": []string{}, "LockDelay": "0s", "Behavior": "delete"}
-	session, err := client.CreateSession(ctx, a, definition)
+	session, err := apiclient.CreateSession(ctx, a, definition)
 	if err != nil {
 		return nil, fmt.Errorf("create a session: %w", err)
 	}
@@ -161,6 +161,6 @@ func (a *agent) destroySession(ctx context.Context, id string) error {
 
 // hasStatus reports whether err is a response with this status code.
 func hasStatus(err error, code int) bool {
-	status, ok := errors.AsType[*client.Status](err)
+	status, ok := errors.AsType[*apiclient.Status](err)
 	return ok && status.Code == code
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // A suspect is a Service that made a transaction fail. It gets transactions of its own until its changes are written.

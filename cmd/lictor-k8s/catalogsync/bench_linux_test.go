@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"lictor/internal/test/proccluster"
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/proccluster"
+	"lictor/internal/test/kit/testport"
 )
 
 // BenchmarkFirstSync runs the program in LICTOR_K8S_BINARY against 1,000 Services with ten pods each. It then makes pods unready,

@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"time"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/kvlock"
-	"lictor/internal/reason"
-	"lictor/internal/retry"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/kvlock"
+	"lictor/internal/foundation/reason"
+	"lictor/internal/foundation/retry"
 )
 
 // The delays before a refused change is tried again.
@@ -56,7 +56,7 @@ func (r *reconciler) commit(ctx context.Context, b *batch) error {
 }
 
 func retryAfter(err error) (time.Duration, bool) {
-	if status, ok := errors.AsType[*client.Status](err); ok {
+	if status, ok := errors.AsType[*apiclient.Status](err); ok {
 		return status.RetryAfter()
 	}
 	return 0, false

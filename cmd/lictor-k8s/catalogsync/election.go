@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/kvlock"
-	"lictor/internal/retry"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/kvlock"
+	"lictor/internal/foundation/retry"
 )
 
 // markerName names the leader's session, the instance that claims the node for one cluster, and that instance's check. The check
@@ -185,7 +185,7 @@ func (s *syncer) lead(ctx context.Context) error {
 	t := &term{syncer: s, session: session.ID}
 	catalog := newCatalogWatcher(t)
 	reconciler := newReconciler(t, catalog)
-	renewal := kvlock.Renewal{TTL: s.sessionTTL, Interval: s.renewInterval(), Retry: s.sessionTTL / 20, Timeout: s.renewInterval(), IsGone: client.NotFound}
+	renewal := kvlock.Renewal{TTL: s.sessionTTL, Interval: s.renewInterval(), Retry: s.sessionTTL / 20, Timeout: s.renewInterval(), IsGone: apiclient.NotFound}
 	var tasks sync.WaitGroup
 	tasks.Go(func() { session.KeepAlive(ctx, renewal, resign) })
 	tasks.Go(func() { resign(t.monitorLock(ctx)) })

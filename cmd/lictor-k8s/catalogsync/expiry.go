@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/retry"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/retry"
 )
 
 // expiryName names the node check of -critical-after, and the sessions that it follows. A leader never destroys its own expiry
@@ -41,7 +41,7 @@ func (t *term) maintainExpiry(ctx context.Context, settled <-chan struct{}) {
 func (t *term) renewExpirySession(ctx context.Context, id string) (string, error) {
 	if id != "" {
 		err := t.agent.put(ctx, "/v1/session/renew/"+id, nil)
-		if !client.NotFound(err) {
+		if !apiclient.NotFound(err) {
 			return id, err
 		}
 	}

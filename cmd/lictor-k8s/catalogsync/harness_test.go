@@ -20,9 +20,9 @@ import (
 	"testing"
 	"time"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/test/proccluster"
-	"lictor/internal/test/testport"
+	"lictor/internal/apiclient"
+	"lictor/internal/test/kit/proccluster"
+	"lictor/internal/test/kit/testport"
 )
 
 const rootToken = "5f2c7a9e-6d0b-4f0e-9a51-3c8b1d7e2a40"
@@ -57,7 +57,7 @@ type world struct {
 	testing.TB
 	kube      *fakeKube
 	address   string
-	admin     *client.Client
+	admin     *apiclient.Client
 	tokenFile string
 }
 
@@ -70,7 +70,7 @@ func newWorld(t testing.TB) *world {
 	agent.HCL = fmt.Sprintf(`acl { enabled = true, default_policy = "deny", tokens { initial_management = %q } }`, rootToken)
 	must(t, agent.Start())
 	w.address = agent.Addr("http")
-	w.admin, err = client.New(client.Config{Address: w.address, Token: rootToken})
+	w.admin, err = apiclient.New(apiclient.Config{Address: w.address, Token: rootToken})
 	must(t, err)
 	must(t, agent.Await(proccluster.Timeout, func() error { return agent.Call("GET", "/v1/acl/token/self", nil, nil) }))
 	w.grant("")
@@ -96,7 +96,7 @@ func (w *world) grant(rules string) string {
 func (w *world) call(path string, out any, format string, args ...any) {
 	w.Helper()
 	body := strings.NewReader(fmt.Sprintf(format, args...))
-	must(w, w.admin.Call(w.Context(), client.Request{Method: http.MethodPut, Path: path, Body: body}, out))
+	must(w, w.admin.Call(w.Context(), apiclient.Request{Method: http.MethodPut, Path: path, Body: body}, out))
 }
 
 // instances lists a service as "ADDRESS STATUS", with the worst status of its checks and those of the node.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // The values of -node-port-sync-type.
@@ -43,7 +43,7 @@ type options struct {
 	criticalAfter time.Duration
 	restoreGrace  time.Duration
 
-	agent      client.Config
+	agent      apiclient.Config
 	tokenFile  string
 	kubeconfig string
 	listen     string

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"lictor/internal/ratelimit"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/retry"
 )
 
 // tick is how often an otherwise idle reconciler looks for retries that are due.

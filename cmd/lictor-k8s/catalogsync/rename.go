@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // RemovePreviousNode removes what a sync registered on the node previous, before it was configured with the node current. It reports
 // whether nothing is left to do. It changes nothing until the sync has registered its Services on current, or while any sync holds
 // a lock of previous. Instances of other clusters and other tools stay, and so does a node that has some.
-func RemovePreviousNode(ctx context.Context, api *client.Client, previous, current string) (done bool, err error) {
+func RemovePreviousNode(ctx context.Context, api *apiclient.Client, previous, current string) (done bool, err error) {
 	a := &agent{client: api, timeout: readTimeout}
 	successors, err := a.heldLocks(ctx, current)
 	if err != nil || len(successors) != 1 || successors[0].Flags != registeredFlag {
@@ -67,7 +67,7 @@ func RemovePreviousNode(ctx context.Context, api *client.Client, previous, curre
 func (a *agent) heldLocks(ctx context.Context, node string) ([]lock, error) {
 	var locks []lock
 	err := a.client.Get(ctx, "/v1/kv/"+lockPrefix(node), url.Values{"recurse": {""}, "consistent": {""}}, &locks)
-	if client.NotFound(err) {
+	if apiclient.NotFound(err) {
 		return nil, nil
 	}
 	return slices.DeleteFunc(locks, func(l lock) bool { return l.Session == "" }), err

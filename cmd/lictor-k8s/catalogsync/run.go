@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // A syncer holds the parts of one replica.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // webWorld returns a world with the Service web, which has two ready pods.
@@ -113,7 +113,7 @@ func TestRepair(t *testing.T) {
 	r := w.start()
 	awaitIdle := func() { w.eventually("blocking queries", func() bool { return r.blocked.Load() == 2 }) }
 	w.await("web-app", bothPassing)
-	res, err := w.admin.Do(t.Context(), client.Request{Method: http.MethodGet, Path: "/v1/snapshot"})
+	res, err := w.admin.Do(t.Context(), apiclient.Request{Method: http.MethodGet, Path: "/v1/snapshot"})
 	must(t, err)
 	defer res.Body.Close()
 	snapshot, err := io.ReadAll(res.Body)
@@ -199,7 +199,7 @@ func TestFrozenLeaderCannotWrite(t *testing.T) {
 	w.kube.put(kubeSlice("web", "10.0.0.1", "10.0.0.2"))
 	w.start().awaitMetric("leader 1")
 	frozen.awaitMetric("leader 0")
-	err := w.admin.Call(t.Context(), client.Request{Method: http.MethodPut, Path: "/v1/txn", Body: bytes.NewReader(stale)}, nil)
+	err := w.admin.Call(t.Context(), apiclient.Request{Method: http.MethodPut, Path: "/v1/txn", Body: bytes.NewReader(stale)}, nil)
 	if !hasStatus(err, http.StatusConflict) {
 		t.Errorf("the former leader's transaction returned %v, want 409", err)
 	}

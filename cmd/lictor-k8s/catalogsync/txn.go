@@ -6,8 +6,8 @@ import (
 	"errors"
 	"net/http"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/reason"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/reason"
 )
 
 // The limits of a transaction. The size is half of the default txn_max_req_len.
@@ -101,7 +101,7 @@ func (a *agent) transact(ctx context.Context, ops ...op) error {
 		return err
 	}
 	err = a.put(ctx, "/v1/txn", body)
-	if status, ok := errors.AsType[*client.Status](err); ok && status.Code == http.StatusConflict {
+	if status, ok := errors.AsType[*apiclient.Status](err); ok && status.Code == http.StatusConflict {
 		r := &rollback{}
 		r.reason, _ = reason.Get(err)
 		if json.Unmarshal([]byte(status.Text), r) == nil && len(r.Errors) > 0 {

@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // peersAnnotation holds a peerRecord. It is on the disruption budget, the one object of the chart that the controller updates anyway.
@@ -141,8 +141,8 @@ func (r peerRecord) stalePeers(p *pass, ids []string, peers []raftPeer) []raftPe
 }
 
 // removePeer also removes a surplus server from the gossip pool. The name of a replaced one belongs to its successor.
-func (c *controller) removePeer(ctx context.Context, api *client.Client, peer raftPeer, surplus bool) error {
-	request := client.Request{Method: http.MethodDelete, Path: "/v1/operator/raft/peer", Query: url.Values{"id": {peer.ID}}}
+func (c *controller) removePeer(ctx context.Context, api *apiclient.Client, peer raftPeer, surplus bool) error {
+	request := apiclient.Request{Method: http.MethodDelete, Path: "/v1/operator/raft/peer", Query: url.Values{"id": {peer.ID}}}
 	if err := api.Call(ctx, request, nil); err != nil {
 		return fmt.Errorf("remove Raft peer %s: %w", peer.ID, err)
 	}
@@ -154,7 +154,7 @@ func (c *controller) removePeer(ctx context.Context, api *client.Client, peer ra
 }
 
 // updateMinQuorum follows a change of the replicas, because min_quorum only configures a new cluster. It keeps a value that an operator has set.
-func updateMinQuorum(ctx context.Context, api *client.Client, previous, replicas int) error {
+func updateMinQuorum(ctx context.Context, api *apiclient.Client, previous, replicas int) error {
 	if previous == 0 || previous == replicas {
 		return nil
 	}
@@ -168,7 +168,7 @@ func updateMinQuorum(ctx context.Context, api *client.Client, previous, replicas
 	if err != nil {
 		return err
 	}
-	request := client.Request{Method: http.MethodPut, Path: path, Query: url.Values{"cas": {string(config["ModifyIndex"])}}, Body: bytes.NewReader(body)}
+	request := apiclient.Request{Method: http.MethodPut, Path: path, Query: url.Values{"cas": {string(config["ModifyIndex"])}}, Body: bytes.NewReader(body)}
 	var written bool
 	if err := api.Call(ctx, request, &written); err != nil || written {
 		return err

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // threeVoters returns a pass over a healthy cluster.
@@ -85,7 +85,7 @@ func TestUpdateMinQuorumKeepsConcurrentChange(t *testing.T) {
 		fmt.Fprint(w, (cas == "" || cas == strconv.Itoa(stored.ModifyIndex)) && json.NewDecoder(r.Body).Decode(&stored) == nil)
 	}))
 	defer server.Close()
-	api, err := client.New(client.Config{Address: server.Listener.Addr().String()})
+	api, err := apiclient.New(apiclient.Config{Address: server.Listener.Addr().String()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/retry"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/retry"
 )
 
 // turnTimeout is how long a surplus pod waits for each pod with a higher number, which may be stuck on a failed node.
@@ -96,10 +96,10 @@ func majorityVotes(ctx context.Context, name string, port, replicas int) bool {
 	ca := os.Getenv("CONSUL_CACERT")
 	voting := 0
 	for i := range replicas {
-		api, err := client.New(client.Config{
+		api, err := apiclient.New(apiclient.Config{
 			Address: fmt.Sprintf("%s-%d.%[1]s-server:%[3]d", name, i, port),
 			Secure:  ca != "",
-			TLS:     client.TLS{CAFile: ca, ServerName: os.Getenv("CONSUL_TLS_SERVER_NAME")},
+			TLS:     apiclient.TLS{CAFile: ca, ServerName: os.Getenv("CONSUL_TLS_SERVER_NAME")},
 		})
 		if err != nil {
 			return false

@@ -19,7 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 const (
@@ -136,9 +136,9 @@ func (c *controller) probe(ctx context.Context, s *server) {
 	s.running, s.voting, s.peers = true, true, len(peers)
 }
 
-func (c *controller) connect(s server, token string) (*client.Client, error) {
+func (c *controller) connect(s server, token string) (*apiclient.Client, error) {
 	address := net.JoinHostPort(s.ip, strconv.Itoa(c.Port))
-	return client.New(client.Config{Address: address, Secure: c.ServerName != "", Token: token, Transport: c.transport})
+	return apiclient.New(apiclient.Config{Address: address, Secure: c.ServerName != "", Token: token, Transport: c.transport})
 }
 
 // loadCA updates the transport if the servers' CA has changed. The Secret cannot be mounted, because this pod creates it.

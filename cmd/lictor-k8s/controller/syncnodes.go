@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor-k8s/catalogsync"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // removeRenamedSyncNodes records each sync.nodeName of this release in the KV store, and removes the instances of the earlier ones.
@@ -39,7 +39,7 @@ func (c *controller) removeRenamedSyncNodes(ctx context.Context, p *pass) error 
 		done, err := catalogsync.RemovePreviousNode(ctx, api, node, current)
 		if done {
 			c.log.Info("removed the sync's instances from its previous node", "node", node)
-			err = api.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + prefix + node}, nil)
+			err = api.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: "/v1/kv/" + prefix + node}, nil)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("remove the previous node %s: %w", node, err))
@@ -49,16 +49,16 @@ func (c *controller) removeRenamedSyncNodes(ctx context.Context, p *pass) error 
 }
 
 // recordSyncNodes adds the current node and that of the stored ACL policy to the keys under prefix. It returns all recorded nodes.
-func (c *controller) recordSyncNodes(ctx context.Context, api *client.Client, prefix, current string) ([]string, error) {
+func (c *controller) recordSyncNodes(ctx context.Context, api *apiclient.Client, prefix, current string) ([]string, error) {
 	var nodes []string
-	if err := api.Get(ctx, "/v1/kv/"+prefix, url.Values{"keys": {""}}, &nodes); err != nil && !client.NotFound(err) {
+	if err := api.Get(ctx, "/v1/kv/"+prefix, url.Values{"keys": {""}}, &nodes); err != nil && !apiclient.NotFound(err) {
 		return nil, err
 	}
 	for i, key := range nodes {
 		nodes[i] = strings.TrimPrefix(key, prefix)
 	}
 	var stored policy
-	if err := api.Get(ctx, "/v1/acl/policy/name/"+c.StatefulSet+"-sync", nil, &stored); err != nil && !client.NotFound(err) {
+	if err := api.Get(ctx, "/v1/acl/policy/name/"+c.StatefulSet+"-sync", nil, &stored); err != nil && !apiclient.NotFound(err) {
 		return nil, err
 	}
 	used := []string{current}

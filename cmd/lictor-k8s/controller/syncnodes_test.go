@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 func TestSyncNodeOfStoredPolicyIsRecorded(t *testing.T) {
@@ -28,7 +28,7 @@ func TestSyncNodeOfStoredPolicyIsRecorded(t *testing.T) {
 		})
 		server := httptest.NewServer(mux)
 		defer server.Close()
-		api, err := client.New(client.Config{Address: server.URL})
+		api, err := apiclient.New(apiclient.Config{Address: server.URL})
 		if err != nil {
 			t.Fatal(err)
 		}

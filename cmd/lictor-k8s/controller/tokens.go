@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // tokenInterval is how often tokens are checked again, which replaces those that a deletion or a snapshot restore has removed.
@@ -63,7 +63,7 @@ func (c *controller) ensureTokens(ctx context.Context, p *pass) error {
 	return err
 }
 
-func verifyManagementToken(ctx context.Context, api *client.Client) error {
+func verifyManagementToken(ctx context.Context, api *apiclient.Client) error {
 	err := api.Get(ctx, "/v1/acl/token/self", nil, nil)
 	if isForbidden(err) {
 		return fmt.Errorf("the servers reject the %s: store a valid one, or remove the annotation %s from all volume claims to have it created: %w",
@@ -73,13 +73,13 @@ func verifyManagementToken(ctx context.Context, api *client.Client) error {
 }
 
 func isForbidden(err error) bool {
-	var status *client.Status
+	var status *apiclient.Status
 	return errors.As(err, &status) && status.Code == http.StatusForbidden
 }
 
 // ensureComponentToken never creates the same token twice, because a deletion cannot be told from a snapshot restore.
 // It replaces a missing token's secret instead.
-func (c *controller) ensureComponentToken(ctx context.Context, api *client.Client, name string, p *pass) error {
+func (c *controller) ensureComponentToken(ctx context.Context, api *apiclient.Client, name string, p *pass) error {
 	fullName := c.StatefulSet + "-" + name
 	id, err := ensurePolicy(ctx, api, policy{Name: fullName, Description: aclDescription, Rules: string(c.Policies[name])})
 	if err != nil {
@@ -124,10 +124,10 @@ func (c *controller) storeCredential(ctx context.Context, p *pass, key, value st
 }
 
 // ensurePolicy returns the policy's ID.
-func ensurePolicy(ctx context.Context, api *client.Client, want policy) (string, error) {
+func ensurePolicy(ctx context.Context, api *apiclient.Client, want policy) (string, error) {
 	var have policy
 	err := api.Get(ctx, "/v1/acl/policy/name/"+want.Name, nil, &have)
-	if client.NotFound(err) {
+	if apiclient.NotFound(err) {
 		if err := api.Put(ctx, "/v1/acl/policy", nil, want); err != nil {
 			return "", err
 		}
@@ -145,7 +145,7 @@ func ensurePolicy(ctx context.Context, api *client.Client, want policy) (string,
 
 // ensureToken links the token to the policy. It keeps other policies that an operator has linked.
 // It returns errRevoked for a missing token that was issued before.
-func ensureToken(ctx context.Context, api *client.Client, want token, link policy, issued bool) error {
+func ensureToken(ctx context.Context, api *apiclient.Client, want token, link policy, issued bool) error {
 	path := "/v1/acl/token/" + want.AccessorID
 	var have token
 	err := api.Get(ctx, path, nil, &have)

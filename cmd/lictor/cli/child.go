@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"lictor/internal/sys/subprocess"
+	"lictor/internal/foundation/sys/subprocess"
 )
 
 // ChildCommand describes a child process.

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/textfile"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/textfile"
 )
 
 // Connection holds a command's HTTP client flags. Empty values fall back to the environment.
@@ -32,7 +32,7 @@ type Connection struct {
 // ClientFlags declares the flags shared by all commands that call the HTTP API.
 func (c *Console) ClientFlags(fs *flag.FlagSet) *Connection {
 	cn := &Connection{Console: c}
-	fs.StringVar(&cn.addr, "http-addr", "", "Agent HTTP `address`: host:port, http://host:port, https://host:port or unix://PATH. Environment: CONSUL_HTTP_ADDR. Default: "+client.DefaultAddress+".")
+	fs.StringVar(&cn.addr, "http-addr", "", "Agent HTTP `address`: host:port, http://host:port, https://host:port or unix://PATH. Environment: CONSUL_HTTP_ADDR. Default: "+apiclient.DefaultAddress+".")
 	fs.StringVar(&cn.token, "token", "", "ACL `token` for the request. Environment: CONSUL_HTTP_TOKEN.")
 	fs.StringVar(&cn.tokenFile, "token-file", "", "Read the ACL token from this `file`. Environment: CONSUL_HTTP_TOKEN_FILE.")
 	fs.StringVar(&cn.caFile, "ca-file", "", "CA certificate `file` for verifying the agent. Environment: CONSUL_CACERT.")
@@ -48,14 +48,14 @@ func (c *Console) ClientFlags(fs *flag.FlagSet) *Connection {
 }
 
 // Client builds an API client from the flags and the environment.
-func (cn *Connection) Client() (*client.Client, error) {
+func (cn *Connection) Client() (*apiclient.Client, error) {
 	env := cn.Console.Getenv
 	token, err := cn.Token()
 	if err != nil {
 		return nil, err
 	}
 	caFile, caPath := cn.CA()
-	config := client.Config{
+	config := apiclient.Config{
 		Address:    cmp.Or(cn.addr, env("CONSUL_HTTP_ADDR")),
 		Token:      token,
 		Namespace:  cmp.Or(cn.namespace, env("CONSUL_NAMESPACE")),
@@ -63,7 +63,7 @@ func (cn *Connection) Client() (*client.Client, error) {
 		Datacenter: cn.Datacenter,
 		Stale:      cn.Stale,
 		Diagnosis:  cn.Diagnosis,
-		TLS: client.TLS{
+		TLS: apiclient.TLS{
 			CAFile:     caFile,
 			CAPath:     caPath,
 			CertFile:   cmp.Or(cn.clientCert, env("CONSUL_CLIENT_CERT")),
@@ -77,7 +77,7 @@ func (cn *Connection) Client() (*client.Client, error) {
 	config.User, config.Password, _ = strings.Cut(env("CONSUL_HTTP_AUTH"), ":")
 	config.Secure = cn.Console.boolEnv("CONSUL_HTTP_SSL", false)
 	config.TLS.SkipVerify = !cn.Console.boolEnv("CONSUL_HTTP_SSL_VERIFY", true)
-	cl, err := client.New(config)
+	cl, err := apiclient.New(config)
 	if err != nil {
 		return nil, Failf("Error connecting to Consul agent: %w", err)
 	}
@@ -85,12 +85,12 @@ func (cn *Connection) Client() (*client.Client, error) {
 }
 
 // warnRateLimited tells the user why the command is waiting.
-func (c *Console) warnRateLimited(status *client.Status) {
+func (c *Console) warnRateLimited(status *apiclient.Status) {
 	lineStart := ""
 	if asTerminal(c.Err) != nil {
 		lineStart = "\r" // overwrite the status line of a Progress
 	}
-	c.Warnf("%sRate limited (429); waiting and retrying for up to %.0f s per request: %s\n", lineStart, client.MaxRetryWait.Seconds(), Printable(status.Text))
+	c.Warnf("%sRate limited (429); waiting and retrying for up to %.0f s per request: %s\n", lineStart, apiclient.MaxRetryWait.Seconds(), Printable(status.Text))
 }
 
 // Token returns the ACL token. Flags override the environment; within each, a non-empty token file overrides a literal
@@ -123,7 +123,7 @@ func (cn *Connection) hint() string {
 	case addr != "":
 		return fmt.Sprintf("The address %s is from CONSUL_HTTP_ADDR. Check that an agent is running there, or override it with -http-addr.", addr)
 	default:
-		return "Is an agent running at " + client.DefaultAddress + "? Start one with 'lictor agent', or set another address with -http-addr or CONSUL_HTTP_ADDR."
+		return "Is an agent running at " + apiclient.DefaultAddress + "? Start one with 'lictor agent', or set another address with -http-addr or CONSUL_HTTP_ADDR."
 	}
 }
 

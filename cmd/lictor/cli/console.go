@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // Console is a command's interface to its process: standard streams, environment, signals and network.
@@ -111,7 +111,7 @@ func (c *Console) reportError(err error, help func(io.Writer)) int {
 	if text := err.Error(); text != "" {
 		c.Warnf("%s\n", text)
 	}
-	var unreachable *client.Unreachable
+	var unreachable *apiclient.Unreachable
 	if errors.As(err, &unreachable) && unreachable.Hint != "" {
 		c.Warnf("%s\n", unreachable.Hint)
 	}

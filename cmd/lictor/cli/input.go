@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"lictor/internal/textfile"
+	"lictor/internal/foundation/textfile"
 )
 
 // ReadText reads a text file, or standard input if the name is "-".

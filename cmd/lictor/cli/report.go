@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/inputlimit"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/inputlimit"
 )
 
 // Report holds the client flags and -format for commands that print a response as text or JSON.
@@ -27,7 +27,7 @@ func (c *Console) ReportFlags(fs *flag.FlagSet) *Report {
 }
 
 // Open rejects positional arguments, validates -format and returns an API client.
-func (r *Report) Open(args []string) (*client.Client, error) {
+func (r *Report) Open(args []string) (*apiclient.Client, error) {
 	if err := NoArguments(args); err != nil {
 		return nil, err
 	}

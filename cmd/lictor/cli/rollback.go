@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // rollbackCheckTimeout keeps a cluster without a leader from delaying the command.
@@ -13,7 +13,7 @@ const rollbackCheckTimeout = time.Second
 // WatchRollback is for commands that can use a server feature for the first time. Call the returned function after the command
 // succeeded: it warns if the command ended the rollback to an older release. It stays silent if the upgrade status is
 // unavailable, as without operator:read.
-func (c *Console) WatchRollback(ctx context.Context, cl *client.Client) (warn func()) {
+func (c *Console) WatchRollback(ctx context.Context, cl *apiclient.Client) (warn func()) {
 	before := oldestRelease(ctx, cl)
 	return func() {
 		if before == "" {
@@ -26,7 +26,7 @@ func (c *Console) WatchRollback(ctx context.Context, cl *client.Client) (warn fu
 }
 
 // oldestRelease returns the oldest release that the datacenter can roll back to, or "" if that is unknown.
-func oldestRelease(ctx context.Context, cl *client.Client) string {
+func oldestRelease(ctx context.Context, cl *apiclient.Client) string {
 	ctx, cancel := context.WithTimeout(ctx, rollbackCheckTimeout)
 	defer cancel()
 	var status struct{ OldestRelease string }

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // fakeAgent implements the KV and session endpoints in memory, so that tests can use fake time.
@@ -35,7 +35,7 @@ func newFakeAgent() *fakeAgent {
 	return &fakeAgent{index: 1, changed: make(chan struct{}), keys: map[string]pair{}, sessions: map[string]newSession{}, delays: map[string]time.Time{}}
 }
 
-func (a *fakeAgent) Do(ctx context.Context, r client.Request) (*http.Response, error) {
+func (a *fakeAgent) Do(ctx context.Context, r apiclient.Request) (*http.Response, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -85,7 +85,7 @@ func (a *fakeAgent) read(ctx context.Context, key string, q url.Values) (*http.R
 	return a.respond(found)
 }
 
-func (a *fakeAgent) write(r client.Request, key string) (*http.Response, error) {
+func (a *fakeAgent) write(r apiclient.Request, key string) (*http.Response, error) {
 	old, exists := a.keys[key]
 	ok := true
 	if cas := r.Query.Get("cas"); cas != "" {
@@ -118,7 +118,7 @@ func (a *fakeAgent) write(r client.Request, key string) (*http.Response, error) 
 	return a.respond(ok)
 }
 
-func (a *fakeAgent) session(r client.Request) (*http.Response, error) {
+func (a *fakeAgent) session(r apiclient.Request) (*http.Response, error) {
 	verb, id, _ := strings.Cut(strings.TrimPrefix(r.Path, "/v1/session/"), "/")
 	_, alive := a.sessions[id]
 	switch {
@@ -135,7 +135,7 @@ func (a *fakeAgent) session(r client.Request) (*http.Response, error) {
 		a.kill(id)
 		return a.respond(true)
 	case !alive:
-		return nil, &client.Status{Code: http.StatusNotFound}
+		return nil, &apiclient.Status{Code: http.StatusNotFound}
 	}
 	a.renewals++
 	return a.respond([]newSession{})

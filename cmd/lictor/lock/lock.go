@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/kvlock"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/kvlock"
 )
 
 // Errors returned by Acquire.
@@ -29,7 +29,7 @@ var (
 
 // Config describes the lock to acquire.
 type Config struct {
-	Agent client.Doer
+	Agent apiclient.Doer
 	// Prefix is the KV prefix of the lock's keys.
 	Prefix string
 	// Limit is the maximum number of holders. A limit above 1 selects a semaphore instead of a mutex.
@@ -73,7 +73,7 @@ func Acquire(ctx context.Context, c Config) (*Held, error) {
 		h.scheme = semaphore{store: s, prefix: c.Prefix, key: key, limit: c.Limit}
 		behavior = "delete" // removes the contender key with the session
 	}
-	session, err := client.CreateSession(ctx, c.Agent, newSession{Name: c.Session, Node: c.Node, TTL: sessionTTL.String(), Behavior: behavior})
+	session, err := apiclient.CreateSession(ctx, c.Agent, newSession{Name: c.Session, Node: c.Node, TTL: sessionTTL.String(), Behavior: behavior})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
@@ -127,7 +127,7 @@ func unlessLimited(ctx context.Context, remove func(context.Context) error) erro
 	limited, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
 	err := remove(limited)
-	var status *client.Status
+	var status *apiclient.Status
 	if limited.Err() != nil || (errors.As(err, &status) && status.Code == http.StatusTooManyRequests) {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -118,7 +118,7 @@ func TestLoss(t *testing.T) {
 		"session destroyed": func(a *fakeAgent, h *Held) { a.kill(h.session.ID) },
 		"key deleted":       func(a *fakeAgent, _ *Held) { delete(a.keys, "p/.lock") },
 		"key overwritten":   func(a *fakeAgent, _ *Held) { a.keys["p/.lock"] = pair{Key: "p/.lock", ModifyIndex: a.index} },
-		"agent refuses":     func(a *fakeAgent, _ *Held) { a.failing = &client.Status{Code: http.StatusForbidden} },
+		"agent refuses":     func(a *fakeAgent, _ *Held) { a.failing = &apiclient.Status{Code: http.StatusForbidden} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			forEachScheme(t, func(t *testing.T, c Config) {
@@ -148,7 +148,7 @@ func TestShortOutagesAreTolerated(t *testing.T) {
 		a := c.Agent.(*fakeAgent)
 		h := mustAcquire(t, c)
 		synctest.Wait()
-		noLeader := &client.Status{Code: http.StatusInternalServerError, Text: "No cluster leader"}
+		noLeader := &apiclient.Status{Code: http.StatusInternalServerError, Text: "No cluster leader"}
 		a.do(func() { a.failing = noLeader })
 		time.Sleep(2500 * time.Millisecond)
 		a.do(func() { a.failing = nil })
@@ -304,7 +304,7 @@ func TestReleaseSucceedsWhenAQuotaRefusesTheCleanup(t *testing.T) {
 // A limitedAgent refuses reads while no session holds a key.
 type limitedAgent struct{ *fakeAgent }
 
-func (a limitedAgent) Do(ctx context.Context, r client.Request) (*http.Response, error) {
+func (a limitedAgent) Do(ctx context.Context, r apiclient.Request) (*http.Response, error) {
 	held := false
 	a.do(func() {
 		for _, p := range a.keys {
@@ -312,7 +312,7 @@ func (a limitedAgent) Do(ctx context.Context, r client.Request) (*http.Response,
 		}
 	})
 	if r.Method == http.MethodGet && !held {
-		return nil, &client.Status{Code: http.StatusTooManyRequests}
+		return nil, &apiclient.Status{Code: http.StatusTooManyRequests}
 	}
 	return a.fakeAgent.Do(ctx, r)
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"lictor/internal/kvlock"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/kvlock"
+	"lictor/internal/foundation/retry"
 )
 
 // A mutex is a key that one session at a time holds.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"path"
 
-	"lictor/internal/kvlock"
+	"lictor/internal/foundation/kvlock"
 )
 
 // A semaphore is a key that lists the holding sessions and changes only by check-and-set. Each contender also locks a key of its

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"time"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/kvlock"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/kvlock"
 )
 
 const (
@@ -30,16 +30,16 @@ type newSession struct {
 
 // keepAlive renews a session until ctx ends. It calls lost if the session is gone, or no renewal has succeeded for sessionTTL.
 func keepAlive(ctx context.Context, session *kvlock.Session, lost func()) {
-	renewal := kvlock.Renewal{TTL: sessionTTL, Interval: renewInterval, Retry: renewRetry, Timeout: sessionTTL, IsGone: client.NotFound}
+	renewal := kvlock.Renewal{TTL: sessionTTL, Interval: renewInterval, Retry: renewRetry, Timeout: sessionTTL, IsGone: apiclient.NotFound}
 	session.KeepAlive(ctx, renewal, func(error) { lost() })
 }
 
-func put(ctx context.Context, agent client.Doer, r client.Request) ([]byte, error) {
+func put(ctx context.Context, agent apiclient.Doer, r apiclient.Request) ([]byte, error) {
 	r.Method = http.MethodPut
 	return send(ctx, agent, r)
 }
 
-func send(ctx context.Context, agent client.Doer, r client.Request) (_ []byte, err error) {
+func send(ctx context.Context, agent apiclient.Doer, r apiclient.Request) (_ []byte, err error) {
 	res, err := agent.Do(ctx, r)
 	if err != nil {
 		return nil, err

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/retry"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/retry"
 )
 
 // lockName is the name of the lock key under the prefix.
@@ -33,7 +33,7 @@ const (
 
 // store reads and writes keys.
 type store struct {
-	agent   client.Doer
+	agent   apiclient.Doer
 	retries int
 }
 
@@ -64,7 +64,7 @@ func (s store) read(ctx context.Context, q query) ([]pair, uint64, error) {
 		values.Set("consistent", "")
 	}
 	for left := s.retries; ; left-- {
-		res, err := client.Read(ctx, s.agent, client.Request{Path: "/v1/kv/" + q.key, Query: values}, q.index)
+		res, err := apiclient.Read(ctx, s.agent, apiclient.Request{Path: "/v1/kv/" + q.key, Query: values}, q.index)
 		if err == nil {
 			return decode(res, q.index)
 		}
@@ -81,7 +81,7 @@ func (s store) read(ctx context.Context, q query) ([]pair, uint64, error) {
 	}
 }
 
-func decode(res client.Answer, old uint64) ([]pair, uint64, error) {
+func decode(res apiclient.Answer, old uint64) ([]pair, uint64, error) {
 	var all []pair
 	if !res.Missing {
 		if err := json.Unmarshal(res.Body, &all); err != nil {
@@ -93,7 +93,7 @@ func decode(res client.Answer, old uint64) ([]pair, uint64, error) {
 
 // isTransient reports whether a request is worth retrying, which is true for every error but an HTTP status below 500.
 func isTransient(err error) bool {
-	var s *client.Status
+	var s *apiclient.Status
 	return !errors.As(err, &s) || s.Code >= http.StatusInternalServerError
 }
 
@@ -110,7 +110,7 @@ type change struct {
 func (s store) write(ctx context.Context, c change) (bool, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
 	defer cancel()
-	body, err := put(ctx, s.agent, client.Request{Path: "/v1/kv/" + c.key, Body: bytes.NewReader(c.body),
+	body, err := put(ctx, s.agent, apiclient.Request{Path: "/v1/kv/" + c.key, Body: bytes.NewReader(c.body),
 		Query: url.Values{c.verb: {c.value}, "flags": {strconv.FormatUint(c.flags, 10)}}})
 	return string(bytes.TrimSpace(body)) == "true", err
 }
@@ -123,7 +123,7 @@ func (s store) remove(ctx context.Context, key string, index uint64) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
 	defer cancel()
-	_, err := send(ctx, s.agent, client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + key, Query: q})
+	_, err := send(ctx, s.agent, apiclient.Request{Method: http.MethodDelete, Path: "/v1/kv/" + key, Query: q})
 	return err
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/auth/awsiam"
-	"lictor/internal/test/fakeaws"
+	"lictor/internal/test/kit/fakeaws"
 )
 
 func TestLoginByAWS(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/test/fakeoidc"
+	"lictor/internal/test/kit/fakeoidc"
 )
 
 // Servers generate the login key, preserve it across updates and never return it.

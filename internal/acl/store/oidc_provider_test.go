@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"lictor/internal/auth/jwt"
-	"lictor/internal/test/fakeoidc"
+	"lictor/internal/test/kit/fakeoidc"
 )
 
 // page serves a fixed body and content type.

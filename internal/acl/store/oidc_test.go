@@ -11,7 +11,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"lictor/internal/test/fakeoidc"
+	"lictor/internal/test/kit/fakeoidc"
 )
 
 const redirectURI = "http://localhost:8550/oidc/callback"

@@ -19,10 +19,10 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/auth/jwt"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 // A replica is a secondary datacenter with a fake RPC connection to its primary.

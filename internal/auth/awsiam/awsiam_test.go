@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/internal/test/fakeaws"
+	"lictor/internal/test/kit/fakeaws"
 )
 
 const role = "arn:aws:iam::123456789012:role/web"

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // A client sends signed requests.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"lictor/internal/ctxmutex"
+	"lictor/internal/foundation/ctxmutex"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"lictor/catalog/preparedquery"
 	"lictor/internal/acl"
 	wire "lictor/internal/consulwire"
-	"lictor/internal/reason"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )

@@ -9,8 +9,8 @@ import (
 
 	"lictor/catalog"
 	wire "lictor/internal/consulwire"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/configentry"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"

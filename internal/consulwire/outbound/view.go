@@ -11,7 +11,7 @@ import (
 
 	"lictor/catalog"
 	wire "lictor/internal/consulwire"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"

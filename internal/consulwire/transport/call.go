@@ -7,7 +7,7 @@ import (
 	"net"
 
 	"lictor/internal/consulwire"
-	"lictor/internal/msgpackcheck"
+	"lictor/internal/foundation/msgpackcheck"
 	"lictor/internal/rpc"
 )
 

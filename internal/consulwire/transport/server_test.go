@@ -12,7 +12,7 @@ import (
 	"lictor/internal/consulwire"
 	"lictor/internal/consulwire/transport"
 	"lictor/internal/rpc"
-	"lictor/internal/test/consulrpc"
+	"lictor/internal/test/integration/consulrpc"
 )
 
 // fixture is a server whose methods Read and Write block until released or canceled.

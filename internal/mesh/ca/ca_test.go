@@ -11,7 +11,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/state"
-	"lictor/internal/test/testca"
+	"lictor/internal/test/kit/testca"
 )
 
 const cluster = "11111111-2222-4333-8444-555555555555"

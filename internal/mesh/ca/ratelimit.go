@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"lictor/internal/ratelimit"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/rpc"
 )
 

@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"time"
 
-	"lictor/internal/ratelimit"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
 

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/retry"
 	"lictor/internal/state"
-	"lictor/internal/tlsconfig"
 )
 
 // A datacenter is a CA that also acts as the ca.PrimaryClient of others.

@@ -17,7 +17,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/state"
-	"lictor/internal/test/testca"
+	"lictor/internal/test/kit/testca"
 )
 
 func newCA(t *testing.T) (*ca.Service, *state.Local) {

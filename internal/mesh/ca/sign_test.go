@@ -20,7 +20,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/test/testca"
+	"lictor/internal/test/kit/testca"
 )
 
 func newSigner(t testing.TB) *ca.Signer {

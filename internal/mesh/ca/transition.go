@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // A transition is a change of the CA's provider, configuration or signing certificate. All its steps with the providers precede

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // trialName is the service and node name in trial certificates. Their private keys are discarded.

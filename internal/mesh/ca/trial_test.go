@@ -7,7 +7,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/test/fakevault"
+	"lictor/internal/test/kit/fakevault"
 )
 
 func (d *datacenter) expectHealth(want string) {

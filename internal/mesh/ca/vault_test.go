@@ -17,7 +17,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/state"
-	"lictor/internal/test/fakevault"
+	"lictor/internal/test/kit/fakevault"
 )
 
 type object = map[string]any

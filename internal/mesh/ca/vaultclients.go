@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/ca/vault"
-	"lictor/internal/retry"
 )
 
 // VaultOptions say how a server reaches Vault. The zero value is valid.

@@ -7,7 +7,7 @@ import (
 
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/ca/vault"
-	"lictor/internal/test/fakevault"
+	"lictor/internal/test/kit/fakevault"
 )
 
 // mountBelowCompany puts a CA in a mount that the root in the mount "company" has signed.

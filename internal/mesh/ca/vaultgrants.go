@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
+	"lictor/internal/foundation/sys/atomicfile"
 	"lictor/internal/mesh/ca/vault"
-	"lictor/internal/sys/atomicfile"
 )
 
 const (

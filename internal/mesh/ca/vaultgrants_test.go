@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"lictor/internal/mesh/ca"
-	"lictor/internal/test/fakevault"
+	"lictor/internal/test/kit/fakevault"
 )
 
 // restartWith replaces the service with one that has the same state, and another ca_config.

@@ -16,7 +16,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
-	"lictor/internal/test/fakevault"
+	"lictor/internal/test/kit/fakevault"
 )
 
 func csrFor(t *testing.T, uri string, request *x509.CertificateRequest) string {

@@ -8,7 +8,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/test/fakevault"
+	"lictor/internal/test/kit/fakevault"
 )
 
 func TestAgentNameWithUnderscore(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/ca/vault"
-	"lictor/internal/test/fakevault"
+	"lictor/internal/test/kit/fakevault"
 )
 
 // onlyActiveRoot returns the roots of a peer that trusts nothing else.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/state"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/inputlimit"
-	"lictor/internal/shorten"
+	"lictor/internal/foundation/inputlimit"
+	"lictor/internal/foundation/shorten"
 	"lictor/internal/snapshot/consulsnap"
 )
 

@@ -3,7 +3,7 @@ package configentry
 import (
 	"fmt"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 )
 
 // An errorList collects validation errors and formats them as Consul does.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 )
 
 func TestOversizedEntriesAreRefusedButStillApplyFromTheLog(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/mesh/configentry"
-	"lictor/internal/test/intentioncases"
+	"lictor/internal/test/kit/intentioncases"
 )
 
 func TestIntentionCasesInCheck(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/filter"
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 )
 
 // maxEntryRegexps limits the total compiled size of an entry's regular expressions, in instructions.

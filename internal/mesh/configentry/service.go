@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"lictor/internal/acl"
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )

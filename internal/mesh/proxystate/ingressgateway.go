@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
 )
 

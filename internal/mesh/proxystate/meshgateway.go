@@ -9,9 +9,9 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/summary"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/topology"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
 

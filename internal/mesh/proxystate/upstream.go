@@ -10,9 +10,9 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/preparedquery"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
-	"lictor/internal/retry"
 	"lictor/internal/view"
 )
 

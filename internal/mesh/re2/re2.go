@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"lictor/internal/inputlimit"
+	"lictor/internal/foundation/inputlimit"
 )
 
 // Check accepts the patterns that RE2 compiles. Go has the same syntax, but more names for Unicode classes.

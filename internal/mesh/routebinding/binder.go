@@ -9,9 +9,9 @@ import (
 	"log/slog"
 	"time"
 
-	"lictor/internal/ctxmutex"
+	"lictor/internal/foundation/ctxmutex"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/configentry"
-	"lictor/internal/retry"
 	"lictor/internal/state"
 )
 

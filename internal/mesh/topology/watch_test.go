@@ -16,7 +16,7 @@ import (
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/state"
-	"lictor/internal/test/testca"
+	"lictor/internal/test/kit/testca"
 )
 
 // A world is a catalog and config entries that a test changes while it watches queries.

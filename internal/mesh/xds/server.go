@@ -17,10 +17,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/grpcserver"
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/rpc"
-	"lictor/internal/telemetry"
 )
 
 const (

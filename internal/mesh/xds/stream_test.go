@@ -19,7 +19,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/state"
-	"lictor/internal/test/testca"
+	"lictor/internal/test/kit/testca"
 	"lictor/internal/view"
 )
 

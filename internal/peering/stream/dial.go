@@ -10,8 +10,8 @@ import (
 	"net"
 	"time"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/peering"
-	"lictor/internal/retry"
 	"lictor/internal/rpc"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
-	"lictor/internal/retry"
 	"lictor/internal/state"
 	"lictor/internal/view/list"
 	"lictor/internal/view/rowset"

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/peering"
-	"lictor/internal/retry"
 )
 
 // A session is an authenticated stream. It is the same on the dialer and the acceptor.

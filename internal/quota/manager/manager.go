@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/telemetry"
 )
 
 // The quota RPCs. Set and Delete return true. LocalMethod returns the quotas with the requests that one server has counted.

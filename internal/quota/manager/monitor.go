@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/quota"
-	"lictor/internal/retry"
-	"lictor/internal/telemetry"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"lictor/internal/auth/awsiam"
-	"lictor/internal/textfile"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/textfile"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // BucketConfig configures an S3 destination. Empty strings select the S3 defaults.

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 // A Directory is a Store in an existing local directory. Only the owner can read its files.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"lictor/internal/test/proccluster"
+	"lictor/internal/test/kit/proccluster"
 )
 
 // An agent is one running process of the binary under measurement.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
-	"lictor/internal/sys/heapsize"
+	"lictor/internal/foundation/sys/heapsize"
 	"lictor/internal/view/gzipchunk"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sort"
 
-	"lictor/internal/sys/heapsize"
+	"lictor/internal/foundation/sys/heapsize"
 )
 
 // chunkSize is the target size of a chunk in bytes. Larger chunks compress better; smaller ones make a change cheaper.

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/apiclient"
 )
 
 // command holds the connection and output flags that the ACL commands share.
 type command struct {
 	*cli.Report
-	client *client.Client
+	client *apiclient.Client
 	meta   bool
 }
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/textfile"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/textfile"
 )
 
 type methodFlags struct {
@@ -110,7 +110,7 @@ func NewMethodRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var m aclstore.AuthMethod
-		if err := a.client.Get(ctx, "/v1/acl/auth-method/"+*name, nil, &m); client.NotFound(err) {
+		if err := a.client.Get(ctx, "/v1/acl/auth-method/"+*name, nil, &m); apiclient.NotFound(err) {
 			return cli.Failf("Auth method not found with name %q", *name)
 		} else if err != nil {
 			return cli.Failf("Error reading auth method %q: %w", *name, err)
@@ -145,7 +145,7 @@ func NewMethodUpdate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var m aclstore.AuthMethod
-		if err := a.client.Get(ctx, "/v1/acl/auth-method/"+*name, nil, &m); client.NotFound(err) {
+		if err := a.client.Get(ctx, "/v1/acl/auth-method/"+*name, nil, &m); apiclient.NotFound(err) {
 			return cli.Failf("Auth method not found with name %q", *name)
 		} else if err != nil {
 			return cli.Failf("Error when retrieving current auth method: %w", err)

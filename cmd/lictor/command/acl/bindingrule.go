@@ -6,8 +6,8 @@ import (
 	"net/url"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/apiclient"
 )
 
 type ruleFlags struct {
@@ -78,7 +78,7 @@ func NewRuleRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var r aclstore.BindingRule
-		if err := a.client.Get(ctx, "/v1/acl/binding-rule/"+fullID, nil, &r); client.NotFound(err) {
+		if err := a.client.Get(ctx, "/v1/acl/binding-rule/"+fullID, nil, &r); apiclient.NotFound(err) {
 			return cli.Failf("Binding rule not found with ID %q", fullID)
 		} else if err != nil {
 			return cli.Failf("Error reading binding rule %q: %w", fullID, err)
@@ -117,7 +117,7 @@ func NewRuleUpdate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var r aclstore.BindingRule
-		if err := a.client.Get(ctx, "/v1/acl/binding-rule/"+fullID, nil, &r); client.NotFound(err) {
+		if err := a.client.Get(ctx, "/v1/acl/binding-rule/"+fullID, nil, &r); apiclient.NotFound(err) {
 			return cli.Failf("Binding rule not found with ID %q", fullID)
 		} else if err != nil {
 			return cli.Failf("Error when retrieving current binding rule: %w", err)

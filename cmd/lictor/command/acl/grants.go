@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/hclparse"
-	"lictor/internal/textfile"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/hclparse"
+	"lictor/internal/foundation/textfile"
 )
 
 // grantFlags collects the policies, roles and identities to link to a token or role.
@@ -74,7 +74,7 @@ func (g *grantFlags) none() bool {
 }
 
 // resolve expands policy and role ID prefixes to full IDs.
-func (g *grantFlags) resolve(ctx context.Context, cl *client.Client) error {
+func (g *grantFlags) resolve(ctx context.Context, cl *apiclient.Client) error {
 	if err := policyResource.resolveAll(ctx, cl, g.policyIDs); err != nil {
 		return err
 	}

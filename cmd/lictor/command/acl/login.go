@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/sys/atomicfile"
-	"lictor/internal/textfile"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/sys/atomicfile"
+	"lictor/internal/foundation/textfile"
 )
 
 type loginFlags struct {
@@ -76,7 +76,7 @@ func (f *loginFlags) exchange(ctx context.Context, cn *cli.Connection, bearer st
 }
 
 // saveToken requests an ACL token and writes it to the sink file.
-func (f *loginFlags) saveToken(ctx context.Context, cn *cli.Connection, cl *client.Client, path string, credentials any) error {
+func (f *loginFlags) saveToken(ctx context.Context, cn *cli.Connection, cl *apiclient.Client, path string, credentials any) error {
 	var token aclstore.Token
 	if err := cli.Send(ctx, cl, http.MethodPost, path, credentials, &token); err != nil {
 		return cli.Failf("Error logging in: %w", err)
@@ -91,7 +91,7 @@ func (f *loginFlags) saveToken(ctx context.Context, cn *cli.Connection, cl *clie
 func logout(ctx context.Context, cn *cli.Connection, token string) error {
 	cl, err := cn.WithToken(token).Client()
 	if err == nil {
-		err = cl.Call(ctx, client.Request{Method: http.MethodPost, Path: "/v1/acl/logout"}, nil)
+		err = cl.Call(ctx, apiclient.Request{Method: http.MethodPost, Path: "/v1/acl/logout"}, nil)
 	}
 	if err != nil {
 		return cli.Failf("Error destroying the unsaved token: %w", err)
@@ -110,7 +110,7 @@ func NewLogout(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		if err := cl.Call(ctx, client.Request{Method: http.MethodPost, Path: "/v1/acl/logout"}, nil); err != nil {
+		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodPost, Path: "/v1/acl/logout"}, nil); err != nil {
 			return cli.Failf("Error destroying token: %w", err)
 		}
 		return nil

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/apiclient"
 )
 
 // NewPolicyCreate implements "lictor acl policy create".
@@ -81,7 +81,7 @@ func NewPolicyRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			path = "/v1/acl/policy/" + ref
 		}
 		var p aclstore.Policy
-		if err := a.client.Get(ctx, path, nil, &p); n.id == "" && client.NotFound(err) {
+		if err := a.client.Get(ctx, path, nil, &p); n.id == "" && apiclient.NotFound(err) {
 			return cli.Failf("Error policy not found: %s", ref)
 		} else if err != nil {
 			return cli.Failf("Error reading policy %q: %w", ref, err)

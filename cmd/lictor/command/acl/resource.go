@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/apiclient"
 )
 
 // resource describes one type of ACL object and implements the operations that all types share.
@@ -65,7 +65,7 @@ func printer[T, J any](toJSON func(*T) J, pretty func(*formatter, *T)) func(*com
 func (r resource[T]) title() string { return strings.ToUpper(r.noun[:1]) + r.noun[1:] }
 
 // resolve returns the full ID for an ID, a unique ID prefix or a name.
-func (r resource[T]) resolve(ctx context.Context, cl *client.Client, ref objectRef) (string, error) {
+func (r resource[T]) resolve(ctx context.Context, cl *apiclient.Client, ref objectRef) (string, error) {
 	id, err := r.lookup(ctx, cl, ref)
 	if err != nil {
 		return "", cli.Failf("Error determining %s ID: %w", r.noun, err)
@@ -73,7 +73,7 @@ func (r resource[T]) resolve(ctx context.Context, cl *client.Client, ref objectR
 	return id, nil
 }
 
-func (r resource[T]) lookup(ctx context.Context, cl *client.Client, ref objectRef) (string, error) {
+func (r resource[T]) lookup(ctx context.Context, cl *apiclient.Client, ref objectRef) (string, error) {
 	const uuidLength = 36
 	if id := cmp.Or(r.builtin[ref.id], ref.id); len(id) == uuidLength {
 		return id, nil
@@ -103,7 +103,7 @@ func (r resource[T]) lookup(ctx context.Context, cl *client.Client, ref objectRe
 }
 
 // resolveAll expands ID prefixes in place.
-func (r resource[T]) resolveAll(ctx context.Context, cl *client.Client, ids []string) (err error) {
+func (r resource[T]) resolveAll(ctx context.Context, cl *apiclient.Client, ids []string) (err error) {
 	for i, id := range ids {
 		if ids[i], err = r.resolve(ctx, cl, objectRef{id: id}); err != nil {
 			return err
@@ -141,7 +141,7 @@ func (r resource[T]) delete(ctx context.Context, cn *cli.Connection, ref objectR
 			return err
 		}
 	}
-	if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: r.path + "/" + id}, nil); err != nil {
+	if err := cl.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: r.path + "/" + id}, nil); err != nil {
 		return cli.Failf("Error deleting %s %q: %w", r.noun, id, err)
 	}
 	cn.Console.Printf("%s %q deleted successfully\n", r.title(), id)

@@ -5,8 +5,8 @@ import (
 	"flag"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/apiclient"
 )
 
 // NewRoleCreate implements "lictor acl role create".
@@ -61,7 +61,7 @@ func NewRoleRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			path, ref, missing = "/v1/acl/role/"+id, id, cli.Failf("Role not found with ID %q", id)
 		}
 		var r aclstore.Role
-		if err := a.client.Get(ctx, path, nil, &r); client.NotFound(err) {
+		if err := a.client.Get(ctx, path, nil, &r); apiclient.NotFound(err) {
 			return missing
 		} else if err != nil {
 			return cli.Failf("Error reading role %q: %w", ref, err)
@@ -106,7 +106,7 @@ func NewRoleUpdate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var r aclstore.Role
-		if err := a.client.Get(ctx, "/v1/acl/role/"+id, nil, &r); client.NotFound(err) {
+		if err := a.client.Get(ctx, "/v1/acl/role/"+id, nil, &r); apiclient.NotFound(err) {
 			return cli.Failf("Role not found with ID %q", id)
 		} else if err != nil {
 			return cli.Failf("Error when retrieving current role: %w", err)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"lictor/internal/test/typos"
+	"lictor/internal/test/kit/typos"
 )
 
 func TestTyposInTemplatedPolicies(t *testing.T) {

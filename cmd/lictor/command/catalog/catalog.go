@@ -11,7 +11,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // NewDatacenters implements "lictor catalog datacenters".
@@ -69,7 +69,7 @@ func NewNodes(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-func (q nodeQuery) read(ctx context.Context, cl *client.Client) ([]catalog.Node, error) {
+func (q nodeQuery) read(ctx context.Context, cl *apiclient.Client) ([]catalog.Node, error) {
 	params := url.Values{}
 	if q.filter != "" {
 		params.Set("filter", q.filter)
@@ -89,7 +89,7 @@ func (q nodeQuery) read(ctx context.Context, cl *client.Client) ([]catalog.Node,
 }
 
 // nodesOf returns the distinct nodes that run a service.
-func nodesOf(ctx context.Context, cl *client.Client, service string, params url.Values) ([]catalog.Node, error) {
+func nodesOf(ctx context.Context, cl *apiclient.Client, service string, params url.Values) ([]catalog.Node, error) {
 	var instances []struct {
 		ID, Node, Address, Datacenter string
 		TaggedAddresses, NodeMeta     map[string]string
@@ -165,7 +165,7 @@ func NewServices(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // readServices maps names of services to their tags.
-func readServices(ctx context.Context, cl *client.Client, node string, meta cli.Pairs) (map[string][]string, error) {
+func readServices(ctx context.Context, cl *apiclient.Client, node string, meta cli.Pairs) (map[string][]string, error) {
 	params := url.Values{}
 	for k, v := range meta {
 		params.Add("node-meta", k+":"+v)
@@ -177,7 +177,7 @@ func readServices(ctx context.Context, cl *client.Client, node string, meta cli.
 	}
 	var on *struct{ Services map[string]catalog.Instance }
 	if err := cl.Get(ctx, "/v1/catalog/node/"+node, params, &on); err != nil || on == nil {
-		if client.NotFound(err) {
+		if apiclient.NotFound(err) {
 			err = nil
 		}
 		return nil, err

@@ -14,7 +14,7 @@ import (
 
 	"lictor/catalog/timeline"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // NewHealthHistory implements "lictor health history".
@@ -47,7 +47,7 @@ func NewHealthHistory(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			q.Set("latest", "")
 		}
 		events, err := readEvents(ctx, cl, q, *limit)
-		if client.NotFound(err) {
+		if apiclient.NotFound(err) {
 			return cli.Failf("Error! The agent does not support health history: upgrade it, or use -http-addr to reach a newer agent")
 		} else if err != nil {
 			return cli.Failf("Error reading health history: %w", err)
@@ -57,7 +57,7 @@ func NewHealthHistory(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // readEvents follows the pages until it has limit events. 0 means no limit.
-func readEvents(ctx context.Context, cl *client.Client, q url.Values, limit int) ([]timeline.Event, error) {
+func readEvents(ctx context.Context, cl *apiclient.Client, q url.Values, limit int) ([]timeline.Event, error) {
 	events := []timeline.Event{}
 	for limit == 0 || len(events) < limit {
 		size := timeline.MaxLimit
@@ -65,7 +65,7 @@ func readEvents(ctx context.Context, cl *client.Client, q url.Values, limit int)
 			size = min(size, limit-len(events))
 		}
 		q.Set("limit", strconv.Itoa(size))
-		res, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/health/history", Query: q})
+		res, err := cl.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/health/history", Query: q})
 		if err != nil {
 			return nil, err
 		}

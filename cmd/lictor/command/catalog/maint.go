@@ -12,8 +12,8 @@ import (
 
 	"lictor/catalog"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/reason"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/reason"
 )
 
 // NewMaint implements "lictor maint".
@@ -56,7 +56,7 @@ func NewMaint(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-func showMaintenance(ctx context.Context, c *cli.Console, cl *client.Client) error {
+func showMaintenance(ctx context.Context, c *cli.Console, cl *apiclient.Client) error {
 	// Without this permission check, ACL filtering would silently hide the checks.
 	if err := cl.Get(ctx, "/v1/agent/self", nil, nil); err != nil {
 		return cli.Failf("Error querying Consul agent: %w", err)
@@ -72,7 +72,7 @@ func showMaintenance(ctx context.Context, c *cli.Console, cl *client.Client) err
 }
 
 // showNodeMaintenance lists the maintenance state of a node according to the catalog.
-func showNodeMaintenance(ctx context.Context, c *cli.Console, cl *client.Client, node string) error {
+func showNodeMaintenance(ctx context.Context, c *cli.Console, cl *apiclient.Client, node string) error {
 	var entry *struct{ Node catalog.Node }
 	if err := cl.Get(ctx, "/v1/catalog/node/"+node, nil, &entry); err != nil {
 		return cli.Failf("Error getting node: %w", err)
@@ -114,7 +114,7 @@ type maintenance struct {
 	reason  string
 }
 
-func setMaintenance(ctx context.Context, cl *client.Client, m maintenance) error {
+func setMaintenance(ctx context.Context, cl *apiclient.Client, m maintenance) error {
 	q := url.Values{"enable": {strconv.FormatBool(m.enable)}}
 	if m.enable {
 		q.Set("reason", m.reason)
@@ -134,7 +134,7 @@ func setMaintenance(ctx context.Context, cl *client.Client, m maintenance) error
 		state, verb = "enabled", "enabling"
 	}
 	if err := cl.Put(ctx, path, q, nil); err != nil {
-		if m.node != "" && client.NotFound(err) && reason.Is(err, reason.UnknownPath) {
+		if m.node != "" && apiclient.NotFound(err) && reason.Is(err, reason.UnknownPath) {
 			return cli.Failf("-node needs an agent of Lictor 0.3.0 or later: choose another with -http-addr, or omit -node on node %q", m.node)
 		}
 		return cli.Failf("Error %s %s maintenance: %w", verb, strings.ToLower(subject), err)

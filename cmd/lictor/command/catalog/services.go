@@ -11,7 +11,7 @@ import (
 	"lictor/agent/config"
 	"lictor/catalog"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // NewServicesRegister implements "lictor services register".
@@ -140,7 +140,7 @@ func NewServicesDeregister(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // deregister removes a service by its id.
-func deregister(ctx context.Context, cl *client.Client, s *catalog.ServiceDefinition) error {
+func deregister(ctx context.Context, cl *apiclient.Client, s *catalog.ServiceDefinition) error {
 	if err := cl.Put(ctx, "/v1/agent/service/deregister/"+s.ID, nil, nil); err != nil {
 		return cli.Failf("Error deregistering service %q: %w", s.Name, err)
 	}

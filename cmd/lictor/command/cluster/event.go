@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // eventFilter selects the nodes that receive an event.
@@ -38,7 +38,7 @@ func NewEvent(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var fired struct{ ID string }
-		r := client.Request{Method: http.MethodPut, Path: "/v1/event/fire/" + *name, Query: f.query(), Body: strings.NewReader(strings.Join(args, ""))}
+		r := apiclient.Request{Method: http.MethodPut, Path: "/v1/event/fire/" + *name, Query: f.query(), Body: strings.NewReader(strings.Join(args, ""))}
 		if err := cl.Call(ctx, r, &fired); err != nil {
 			return cli.Failf("Error firing event: %w", err)
 		}

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/kvlock"
-	"lictor/internal/retry"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/kvlock"
+	"lictor/internal/foundation/retry"
 )
 
 type execOptions struct {
@@ -74,7 +74,7 @@ func (o *execOptions) check() error {
 // execution is one remote execution job. It lasts as long as its session.
 type execution struct {
 	console    *cli.Console
-	client     *client.Client
+	client     *apiclient.Client
 	options    execOptions
 	datacenter string // "" for the local datacenter
 
@@ -153,7 +153,7 @@ func (x *execution) createSession(ctx context.Context) error {
 		}
 		request["Node"] = node
 	}
-	session, err := client.CreateSession(ctx, x.client, request)
+	session, err := apiclient.CreateSession(ctx, x.client, request)
 	if err != nil {
 		return cli.Failf("Failed to create session: %w", err)
 	}
@@ -169,7 +169,7 @@ func (x *execution) renewSession(ctx context.Context, abort func(error)) {
 	for {
 		select {
 		case <-tick.C:
-			if err := x.session.Renew(ctx); client.NotFound(err) {
+			if err := x.session.Renew(ctx); apiclient.NotFound(err) {
 				abort(cli.Failf("The job was canceled because its session was invalidated"))
 				return
 			}
@@ -189,7 +189,7 @@ func (x *execution) publish(ctx context.Context) error {
 		return err
 	}
 	var done bool
-	r := client.Request{Method: http.MethodPut, Path: "/v1/kv/" + x.base() + "job",
+	r := apiclient.Request{Method: http.MethodPut, Path: "/v1/kv/" + x.base() + "job",
 		Query: url.Values{"acquire": {x.session.ID}}, Body: strings.NewReader(string(text))}
 	if err := x.client.Call(ctx, r, &done); err != nil || !done {
 		return x.stepError(ctx, "Failed to create job file", err)
@@ -203,7 +203,7 @@ func (x *execution) publish(ctx context.Context) error {
 		return err
 	}
 	var fired struct{ ID string }
-	r = client.Request{Method: http.MethodPut, Path: "/v1/event/fire/_rexec", Query: x.options.query(), Body: strings.NewReader(string(call))}
+	r = apiclient.Request{Method: http.MethodPut, Path: "/v1/event/fire/_rexec", Query: x.options.query(), Body: strings.NewReader(string(call))}
 	if err := x.client.Call(ctx, r, &fired); err != nil {
 		return x.stepError(ctx, "Failed to fire event", err)
 	}
@@ -228,7 +228,7 @@ func (x *execution) stepError(ctx context.Context, step string, err error) error
 // clean destroys the session and deletes the job's keys.
 func (x *execution) clean(ctx context.Context) error {
 	err := x.session.Destroy(ctx)
-	r := client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + x.base(), Query: url.Values{"recurse": {""}}}
+	r := apiclient.Request{Method: http.MethodDelete, Path: "/v1/kv/" + x.base(), Query: url.Values{"recurse": {""}}}
 	if failed := x.client.Call(ctx, r, nil); err == nil {
 		err = failed
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/kv"
 )
 
@@ -66,7 +66,7 @@ func (x *execution) collect(ctx context.Context) error {
 // pollResults reads the job's keys with a blocking query.
 func (x *execution) pollResults(ctx context.Context, index uint64, wait time.Duration) ([]kv.Entry, uint64, error) {
 	q := url.Values{"recurse": {""}, "wait": {max(wait, 10*time.Millisecond).String()}}
-	a, err := client.Read(ctx, x.client, client.Request{Path: "/v1/kv/" + x.base(), Query: q}, index)
+	a, err := apiclient.Read(ctx, x.client, apiclient.Request{Path: "/v1/kv/" + x.base(), Query: q}, index)
 	if err != nil {
 		return nil, 0, err
 	}

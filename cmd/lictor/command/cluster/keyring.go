@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // NewKeygen implements "lictor keygen".
@@ -81,7 +81,7 @@ func (o keyringOptions) check() error {
 }
 
 // do announces the operation, which can be slow in a large cluster, and runs it.
-func (o keyringOptions) do(ctx context.Context, c *cli.Console, cl *client.Client) error {
+func (o keyringOptions) do(ctx context.Context, c *cli.Console, cl *apiclient.Client) error {
 	switch {
 	case o.install != "":
 		c.Printf("==> Installing new gossip encryption key...\n")
@@ -111,9 +111,9 @@ func (o keyringOptions) query() url.Values {
 	return q
 }
 
-func (o keyringOptions) change(ctx context.Context, cl *client.Client, method, key string) error {
+func (o keyringOptions) change(ctx context.Context, cl *apiclient.Client, method, key string) error {
 	body := fmt.Sprintf("{\"Key\": %q}", key)
-	return cl.Call(ctx, client.Request{Method: method, Path: "/v1/operator/keyring", Query: o.query(), Body: strings.NewReader(body)}, nil)
+	return cl.Call(ctx, apiclient.Request{Method: method, Path: "/v1/operator/keyring", Query: o.query(), Body: strings.NewReader(body)}, nil)
 }
 
 // poolKeys is the keyring of one gossip pool, from /v1/operator/keyring.
@@ -125,7 +125,7 @@ type poolKeys struct {
 	NumNodes          int
 }
 
-func (o keyringOptions) show(ctx context.Context, c *cli.Console, cl *client.Client) error {
+func (o keyringOptions) show(ctx context.Context, c *cli.Console, cl *apiclient.Client) error {
 	var pools []poolKeys
 	if err := cl.Get(ctx, "/v1/operator/keyring", o.query(), &pools); err != nil {
 		return err

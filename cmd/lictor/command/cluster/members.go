@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // NewMembers implements "lictor members".
@@ -40,15 +40,15 @@ func NewMembers(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var members []client.Member
+		var members []apiclient.Member
 		if err := cl.Get(ctx, "/v1/agent/members", q, &members); err != nil {
 			return cli.Failf("Error retrieving members: %w", err)
 		}
-		members = slices.DeleteFunc(members, func(m client.Member) bool { return !state.MatchString(m.State()) })
+		members = slices.DeleteFunc(members, func(m apiclient.Member) bool { return !state.MatchString(m.State()) })
 		if len(members) == 0 {
 			return &cli.ExitError{Code: cli.ExitNoMatch}
 		}
-		slices.SortFunc(members, func(a, b client.Member) int {
+		slices.SortFunc(members, func(a, b apiclient.Member) int {
 			return cmp.Or(cmp.Compare(a.Tags["dc"], b.Tags["dc"]), cmp.Compare(a.Segment(), b.Segment()), cmp.Compare(a.Name, b.Name))
 		})
 		if *detailed {
@@ -63,7 +63,7 @@ func NewMembers(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 
 // warnLeaderless prints the voters' status if there is no leader. It uses standard error, because scripts parse the table,
 // and prints nothing if the query fails.
-func warnLeaderless(ctx context.Context, c *cli.Console, cl *client.Client) {
+func warnLeaderless(ctx context.Context, c *cli.Console, cl *apiclient.Client) {
 	var self struct{ Stats map[string]map[string]string }
 	if cl.Get(ctx, "/v1/agent/self", nil, &self) != nil {
 		return
@@ -81,7 +81,7 @@ func warnLeaderless(ctx context.Context, c *cli.Console, cl *client.Client) {
 	}
 }
 
-func memberTable(members []client.Member) [][]string {
+func memberTable(members []apiclient.Member) [][]string {
 	table := [][]string{{"Node", "Address", "Status", "Type", "Build", "Protocol", "DC", "Partition", "Segment"}}
 	for _, m := range members {
 		kind := m.Tags["role"]
@@ -103,7 +103,7 @@ func memberTable(members []client.Member) [][]string {
 	return table
 }
 
-func detailedMembers(members []client.Member) [][]string {
+func detailedMembers(members []apiclient.Member) [][]string {
 	table := [][]string{{"Node", "Address", "Status", "Tags"}}
 	for _, m := range members {
 		tags := map[string]string{"ap": "default"}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // nodeCoordinate is a node's entry in the coordinate API.
@@ -81,7 +81,7 @@ func NewRTT(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-func localName(ctx context.Context, cl *client.Client, wan bool) (string, error) {
+func localName(ctx context.Context, cl *apiclient.Client, wan bool) (string, error) {
 	var self struct {
 		Config struct{ NodeName, Datacenter string }
 	}
@@ -95,7 +95,7 @@ func localName(ctx context.Context, cl *client.Client, wan bool) (string, error)
 }
 
 // lanCoordinates returns the LAN coordinates by node name.
-func lanCoordinates(ctx context.Context, cl *client.Client) (map[string]*coordinate, error) {
+func lanCoordinates(ctx context.Context, cl *apiclient.Client) (map[string]*coordinate, error) {
 	var nodes []nodeCoordinate
 	err := cl.Get(ctx, "/v1/coordinate/nodes", nil, &nodes)
 	coordinates := map[string]*coordinate{}
@@ -106,7 +106,7 @@ func lanCoordinates(ctx context.Context, cl *client.Client) (map[string]*coordin
 }
 
 // wanCoordinates returns the WAN coordinates by node.datacenter.
-func wanCoordinates(ctx context.Context, cl *client.Client) (map[string]*coordinate, error) {
+func wanCoordinates(ctx context.Context, cl *apiclient.Client) (map[string]*coordinate, error) {
 	var datacenters []struct {
 		Datacenter  string
 		Coordinates []nodeCoordinate

@@ -13,8 +13,8 @@ import (
 
 	"lictor/agent/watch"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/inputlimit"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/inputlimit"
 )
 
 // NewWatch implements "lictor watch".
@@ -85,7 +85,7 @@ func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err != nil && !client.IsServerError(err) {
+		if err != nil && !apiclient.IsServerError(err) {
 			return cli.Failf("Error querying Consul agent: %w", err)
 		}
 		handle := func(change watch.Change) error {
@@ -102,16 +102,16 @@ func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // apiSource runs watch queries over the HTTP API.
-type apiSource struct{ client *client.Client }
+type apiSource struct{ client *apiclient.Client }
 
 // Get implements watch.Source.
 func (s apiSource) Get(ctx context.Context, q watch.Request) (watch.Response, error) {
-	r := client.Request{Path: q.Path + q.Name, Query: url.Values{}}
+	r := apiclient.Request{Path: q.Path + q.Name, Query: url.Values{}}
 	maps.Copy(r.Query, q.Query)
 	if q.Hash != "" {
 		r.Query.Set("hash", q.Hash)
 	}
-	a, err := client.Read(ctx, s.client, r, q.Index)
+	a, err := apiclient.Read(ctx, s.client, r, q.Index)
 	return watch.Response{Body: a.Body, Missing: a.Missing, Index: a.Index, Hash: a.Hash}, err
 }
 

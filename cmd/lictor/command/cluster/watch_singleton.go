@@ -9,18 +9,18 @@ import (
 
 	"lictor/agent/watch"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // Put implements watch.LockAPI.
 func (s apiSource) Put(ctx context.Context, path string, body []byte) ([]byte, error) {
 	var out json.RawMessage
-	err := s.client.Call(ctx, client.Request{Method: http.MethodPut, Path: path, Body: bytes.NewReader(body)}, &out)
+	err := s.client.Call(ctx, apiclient.Request{Method: http.MethodPut, Path: path, Body: bytes.NewReader(body)}, &out)
 	return out, err
 }
 
 // runSingleton runs the handler for each change while this process holds the watch's lock.
-func runSingleton(ctx context.Context, c *cli.Console, cl *client.Client, d watch.Definition, command cli.ChildCommand) error {
+func runSingleton(ctx context.Context, c *cli.Console, cl *apiclient.Client, d watch.Definition, command cli.ChildCommand) error {
 	d.Handler = &watch.Script{Args: command.Args}
 	s := &watch.Singleton{Source: apiSource{cl}, Locks: apiSource{cl}, Query: d.Query, Key: d.LockKey()}
 	s.Handle = func(held context.Context, change watch.Change) error {

@@ -12,8 +12,8 @@ import (
 
 	"lictor/agent/watch"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/retry"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/retry"
 )
 
 const (
@@ -63,18 +63,18 @@ func streamQuery(q watch.Query, selectors []string) (url.Values, error) {
 
 // runStream prints events until ctx ends or the agent refuses the request. After any other failure it reconnects, unless
 // it has never reached the agent.
-func runStream(ctx context.Context, c *cli.Console, cl *client.Client, query url.Values) error {
+func runStream(ctx context.Context, c *cli.Console, cl *apiclient.Client, query url.Values) error {
 	p := eventPrinter{out: json.NewEncoder(c.Out), backoff: retry.Backoff{Min: minReconnectDelay, Max: maxReconnectDelay, Jitter: true}}
 	for reached := false; ; {
-		err := cl.Events(ctx, client.Request{Path: "/v1/watch", Query: query, LastEventID: p.lastID}, p.print)
-		status, responded := errors.AsType[*client.Status](err)
+		err := cl.Events(ctx, apiclient.Request{Path: "/v1/watch", Query: query, LastEventID: p.lastID}, p.print)
+		status, responded := errors.AsType[*apiclient.Status](err)
 		reached = reached || responded || p.lastID != ""
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case p.err != nil:
 			return cli.Failf("Error printing event: %w", p.err)
-		case client.NotFound(err):
+		case apiclient.NotFound(err):
 			return cli.Failf("The agent does not support /v1/watch; upgrade it or omit -stream: %w", err)
 		case !reached, responded && status.Code < http.StatusInternalServerError && status.Code != http.StatusTooManyRequests:
 			return cli.Failf("Error streaming events: %w", err)
@@ -95,7 +95,7 @@ type eventPrinter struct {
 	err     error         // of printing
 }
 
-func (p *eventPrinter) print(e client.Event) error {
+func (p *eventPrinter) print(e apiclient.Event) error {
 	p.lastID = cmp.Or(e.ID, p.lastID)
 	switch e.Name {
 	case "heartbeat":
@@ -108,7 +108,7 @@ func (p *eventPrinter) print(e client.Event) error {
 		if err := json.Unmarshal([]byte(e.Data), &failure); err != nil {
 			return err
 		}
-		return &client.Status{Code: failure.Status, Text: failure.Error}
+		return &apiclient.Status{Code: failure.Status, Text: failure.Error}
 	case "synced":
 		p.backoff.Reset()
 	}

@@ -10,7 +10,7 @@ import (
 
 	"lictor/agent/watch"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 func TestStreamResumesUntilRefused(t *testing.T) {
@@ -28,7 +28,7 @@ func TestStreamResumesUntilRefused(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	cl, err := client.New(client.Config{Address: server.URL})
+	cl, err := apiclient.New(apiclient.Config{Address: server.URL})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,13 +17,13 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // bundle is one debug capture. It writes to a temporary directory and archives that at the end.
 type bundle struct {
 	options debugOptions
-	client  *client.Client
+	client  *apiclient.Client
 	console *cli.Console
 	dir     string
 
@@ -94,7 +94,7 @@ func (b *bundle) captureOnce(ctx context.Context) {
 		{"host", "/v1/agent/host"},
 	} {
 		if b.options.wants(once.target) {
-			r := client.Request{Method: http.MethodGet, Path: once.path}
+			r := apiclient.Request{Method: http.MethodGet, Path: once.path}
 			b.failed(once.target, b.fetch(ctx, once.target+".json", r))
 		}
 	}
@@ -138,11 +138,11 @@ func (b *bundle) captureIntervals(ctx context.Context, over <-chan struct{}, pro
 	defer tick.Stop()
 	for n := 1; ; n++ {
 		if b.options.wants("metrics") {
-			b.failed("metrics", b.append(ctx, "metrics.json", client.Request{Method: http.MethodGet, Path: "/v1/agent/metrics"}))
+			b.failed("metrics", b.append(ctx, "metrics.json", apiclient.Request{Method: http.MethodGet, Path: "/v1/agent/metrics"}))
 		}
 		if profiles {
 			for _, kind := range []string{"heap", "goroutine"} {
-				r := client.Request{Method: http.MethodGet, Path: "/debug/pprof/" + kind}
+				r := apiclient.Request{Method: http.MethodGet, Path: "/debug/pprof/" + kind}
 				b.failed(kind, b.fetch(ctx, filepath.Join(strconv.Itoa(n), kind+".prof"), r))
 			}
 		}
@@ -156,7 +156,7 @@ func (b *bundle) captureIntervals(ctx context.Context, over <-chan struct{}, pro
 
 // mayProfile checks access to pprof with its cheapest endpoint.
 func (b *bundle) mayProfile(ctx context.Context) error {
-	res, err := b.client.Do(ctx, client.Request{Method: http.MethodGet, Path: "/debug/pprof/cmdline"})
+	res, err := b.client.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: "/debug/pprof/cmdline"})
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (b *bundle) mayProfile(ctx context.Context) error {
 // profile captures one profile that spans the whole duration.
 func (b *bundle) profile(ctx context.Context, kind, name string) error {
 	seconds := strconv.Itoa(int(b.options.duration.Seconds()))
-	return b.fetch(ctx, name, client.Request{Method: http.MethodGet, Path: "/debug/pprof/" + kind, Query: url.Values{"seconds": {seconds}}})
+	return b.fetch(ctx, name, apiclient.Request{Method: http.MethodGet, Path: "/debug/pprof/" + kind, Query: url.Values{"seconds": {seconds}}})
 }
 
 func (b *bundle) logs(ctx context.Context) error {
@@ -177,15 +177,15 @@ func (b *bundle) logs(ctx context.Context) error {
 	return errors.Join(copyLog(ctx, b.client, logRequest{to: file, level: "TRACE"}), file.Close())
 }
 
-func (b *bundle) fetch(ctx context.Context, name string, r client.Request) error {
+func (b *bundle) fetch(ctx context.Context, name string, r apiclient.Request) error {
 	return b.save(ctx, name, r, os.O_TRUNC)
 }
 
-func (b *bundle) append(ctx context.Context, name string, r client.Request) error {
+func (b *bundle) append(ctx context.Context, name string, r apiclient.Request) error {
 	return b.save(ctx, name, r, os.O_APPEND)
 }
 
-func (b *bundle) save(ctx context.Context, name string, r client.Request, mode int) error {
+func (b *bundle) save(ctx context.Context, name string, r apiclient.Request, mode int) error {
 	// A full-length profile arrives shortly after the duration has elapsed.
 	ctx, cancel := context.WithTimeout(ctx, b.options.duration+minDebugInterval)
 	defer cancel()

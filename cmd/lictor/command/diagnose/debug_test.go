@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // notifyWriter is a writer that closes seen on the first write.
@@ -116,7 +116,7 @@ func record(ctx context.Context, t *testing.T, o debugOptions) (stdout, stderr s
 }
 
 func recordFrom(ctx context.Context, t *testing.T, agent string, o debugOptions) (stdout, stderr string) {
-	cl, err := client.New(client.Config{Address: agent})
+	cl, err := apiclient.New(apiclient.Config{Address: agent})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func TestDebugArchive(t *testing.T) {
 // An interrupt stops the capture, including profiles, and saves the partial results.
 func TestDebugInterrupted(t *testing.T) {
 	at := filepath.Join(t.TempDir(), "bundle")
-	cl, err := client.New(client.Config{Address: streamingAgent(t).URL})
+	cl, err := apiclient.New(apiclient.Config{Address: streamingAgent(t).URL})
 	if err != nil {
 		t.Fatal(err)
 	}

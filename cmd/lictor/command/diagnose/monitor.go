@@ -8,7 +8,7 @@ import (
 	"net/url"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // NewMonitor implements "lictor monitor".
@@ -40,12 +40,12 @@ type logRequest struct {
 }
 
 // copyLog streams the agent's log until ctx is canceled or the agent closes the stream.
-func copyLog(ctx context.Context, cl *client.Client, l logRequest) error {
+func copyLog(ctx context.Context, cl *apiclient.Client, l logRequest) error {
 	q := url.Values{"loglevel": {l.level}}
 	if l.json {
 		q.Set("logjson", "true")
 	}
-	res, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/agent/monitor", Query: q})
+	res, err := cl.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/agent/monitor", Query: q})
 	if err != nil {
 		return err
 	}

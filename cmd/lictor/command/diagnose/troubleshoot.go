@@ -16,14 +16,14 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/shorten"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/shorten"
 )
 
 // diagnosis is one troubleshooting run. It queries the agent and prints findings as it goes.
 type diagnosis struct {
 	console    *cli.Console
-	client     *client.Client
+	client     *apiclient.Client
 	datacenter string // "" for the local datacenter
 	found      int
 
@@ -87,7 +87,7 @@ type agentSelf struct {
 func (d *diagnosis) self(ctx context.Context) (agentSelf, error) {
 	var self agentSelf
 	err := d.client.Get(ctx, "/v1/agent/self", nil, &self)
-	var status *client.Status
+	var status *apiclient.Status
 	switch {
 	case errors.As(err, &status) && status.Code == http.StatusInternalServerError:
 		return self, cli.Failf("Error querying agent: %w\nThe agent is running but cannot resolve the ACL token. "+

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // diagnoseAgent runs a diagnosis against an agent with fixed responses. Other paths fail for lack of a leader.
@@ -34,7 +34,7 @@ func runDiagnosis(t *testing.T, run func(*diagnosis, context.Context, string) er
 		}
 	}))
 	defer agent.Close()
-	cl, err := client.New(client.Config{Address: agent.URL})
+	cl, err := apiclient.New(apiclient.Config{Address: agent.URL})
 	if err != nil {
 		t.Fatal(err)
 	}

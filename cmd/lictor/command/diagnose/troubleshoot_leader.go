@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	"lictor/httpapi"
+	"lictor/internal/apiclient"
 )
 
 // leader diagnoses a missing leader or unhealthy servers.
@@ -50,7 +50,7 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 			self = now
 		}
 	}
-	var members []client.Member
+	var members []apiclient.Member
 	if err := d.client.Get(ctx, "/v1/agent/members", nil, &members); err != nil {
 		d.report(finding{fmt.Sprintf("no leader, and the members cannot be listed: %s", err), "Query a server: lictor troubleshoot leader -http-addr=ADDRESS"})
 		return nil
@@ -79,7 +79,7 @@ func (d *diagnosis) probeLeader(ctx context.Context, self agentSelf, leader stri
 	defer cancel()
 	var node json.RawMessage // ACLs filter this result rather than deny it
 	err := d.client.Get(probeCtx, "/v1/catalog/node/"+self.Config.NodeName, url.Values{"consistent": {""}}, &node)
-	var status *client.Status
+	var status *apiclient.Status
 	switch {
 	case err == nil:
 		d.ok("the server at %s is the leader", cmp.Or(d.knownLeader(ctx), leader)) // the read may have waited for an election
@@ -109,8 +109,8 @@ func (d *diagnosis) remoteLeader(ctx context.Context, self agentSelf) {
 	}
 }
 
-func serversOf(members []client.Member) []client.Member {
-	var out []client.Member
+func serversOf(members []apiclient.Member) []apiclient.Member {
+	var out []apiclient.Member
 	for _, m := range members {
 		if m.Tags["role"] == "consul" {
 			out = append(out, m)
@@ -120,7 +120,7 @@ func serversOf(members []client.Member) []client.Member {
 }
 
 // noServers reports unknown, failed or unbootstrapped servers, and returns whether it found a problem.
-func (d *diagnosis) noServers(self agentSelf, servers []client.Member) bool {
+func (d *diagnosis) noServers(self agentSelf, servers []apiclient.Member) bool {
 	alive, expect := 0, self.DebugConfig.BootstrapExpect
 	var address string // of a live server
 	for _, m := range servers {
@@ -158,14 +158,14 @@ func (d *diagnosis) noServers(self agentSelf, servers []client.Member) bool {
 }
 
 // noQuorum reports unreachable voters.
-func (d *diagnosis) noQuorum(self agentSelf, servers []client.Member) {
+func (d *diagnosis) noQuorum(self agentSelf, servers []apiclient.Member) {
 	if text := self.Stats.Consul.NoLeader; text != "" {
 		d.report(finding{"no leader: " + text,
 			"A quorum needs more than half of the voters. Start the unreachable servers, or restore access to their RPC port (default 8300).\n" +
 				"If they are permanently lost, stop the remaining servers and see lictor operator raft recover -help"})
 		return
 	}
-	var down []client.Member
+	var down []apiclient.Member
 	for _, m := range servers {
 		if m.State() != "alive" {
 			down = append(down, m)
@@ -180,7 +180,7 @@ func (d *diagnosis) noQuorum(self agentSelf, servers []client.Member) {
 		"A quorum needs more than half of the servers. Start them or, if they are permanently lost, see lictor operator raft recover -help"})
 }
 
-func formatMembers(members []client.Member) string {
+func formatMembers(members []apiclient.Member) string {
 	var texts []string
 	for _, m := range members {
 		texts = append(texts, fmt.Sprintf("%s at %s (%s)", m.Name, m.Address(), m.State()))
@@ -199,8 +199,8 @@ func (d *diagnosis) autopilot(ctx context.Context) {
 			Healthy, Voter                         bool
 		}
 	}
-	res, err := d.client.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/operator/autopilot/health"})
-	var status *client.Status
+	res, err := d.client.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/operator/autopilot/health"})
+	var status *apiclient.Status
 	switch {
 	case err == nil:
 		defer res.Body.Close()

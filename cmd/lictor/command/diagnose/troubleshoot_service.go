@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/proxycheck"
+	"lictor/internal/proxy/proxycheck"
 )
 
 // serviceInstance is an entry of /v1/health/service.

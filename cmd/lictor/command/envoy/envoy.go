@@ -16,7 +16,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 type command struct {
@@ -145,7 +145,7 @@ func (cmd *command) generate(ctx context.Context) ([]byte, error) {
 	return b.render()
 }
 
-func (cmd *command) loadProxy(ctx context.Context, cl *client.Client) (*service, error) {
+func (cmd *command) loadProxy(ctx context.Context, cl *apiclient.Client) (*service, error) {
 	id, err := cmd.resolveProxyID(ctx, cl)
 	if err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ func (cmd *command) loadProxy(ctx context.Context, cl *client.Client) (*service,
 	return proxy, err
 }
 
-func (cmd *command) resolveProxyID(ctx context.Context, cl *client.Client) (string, error) {
+func (cmd *command) resolveProxyID(ctx context.Context, cl *apiclient.Client) (string, error) {
 	switch g := &cmd.gateway; {
 	case g.register:
 		id, err := g.registerService(ctx, cl, cmd.proxyID)

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-sockaddr/template"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 const (
@@ -73,7 +73,7 @@ func (g *gatewayFlags) check() error {
 }
 
 // registerService registers the gateway and returns its ID, which defaults to its name.
-func (g *gatewayFlags) registerService(ctx context.Context, cl *client.Client, id string) (string, error) {
+func (g *gatewayFlags) registerService(ctx context.Context, cl *apiclient.Client, id string) (string, error) {
 	name := cmp.Or(g.name, g.kind)
 	id = cmp.Or(id, name)
 	tagged := map[string]gatewayAddress{}

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/textfile"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/textfile"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // xdsServer is the agent's gRPC listener.
@@ -28,7 +28,7 @@ func (g *grpcFlags) declare(fs *flag.FlagSet) {
 	fs.StringVar(&g.caPath, "grpc-ca-path", "", "CA certificate `directory` for verifying the agent's gRPC port. Environment: CONSUL_GRPC_CAPATH. Default: -ca-path.")
 }
 
-func (g *grpcFlags) resolve(ctx context.Context, cn *cli.Connection, cl *client.Client) (server xdsServer, err error) {
+func (g *grpcFlags) resolve(ctx context.Context, cn *cli.Connection, cl *apiclient.Client) (server xdsServer, err error) {
 	env := cn.Console.Getenv
 	caFile, caPath := cmp.Or(g.caFile, env("CONSUL_GRPC_CACERT")), cmp.Or(g.caPath, env("CONSUL_GRPC_CAPATH"))
 	hasGRPCCA := caFile != "" || caPath != ""
@@ -60,7 +60,7 @@ func (g *grpcFlags) resolve(ctx context.Context, cn *cli.Connection, cl *client.
 	return server, err
 }
 
-func discoverGRPC(ctx context.Context, c *cli.Console, cl *client.Client, preferTLS bool) (string, error) {
+func discoverGRPC(ctx context.Context, c *cli.Console, cl *apiclient.Client, preferTLS bool) (string, error) {
 	var self struct {
 		XDS struct{ Ports struct{ Plaintext, TLS int } }
 	}

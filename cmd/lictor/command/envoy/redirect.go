@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 const defaultOutboundPort = 15001
@@ -78,7 +78,7 @@ func (r *redirection) checkFlags() error {
 }
 
 // loadPorts reads the proxy's ports, and excludes those that serve clients outside the mesh.
-func (r *redirection) loadPorts(ctx context.Context, cl *client.Client, c *cli.Console) error {
+func (r *redirection) loadPorts(ctx context.Context, cl *apiclient.Client, c *cli.Console) error {
 	s, err := readProxy(ctx, cl, r.nodeName, r.proxyID)
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func (r *redirection) loadPorts(ctx context.Context, cl *client.Client, c *cli.C
 	return nil
 }
 
-func exposedCheckPorts(ctx context.Context, cl *client.Client, serviceID string) ([]int, error) {
+func exposedCheckPorts(ctx context.Context, cl *apiclient.Client, serviceID string) ([]int, error) {
 	var checks map[string]struct {
 		ServiceID   string
 		ExposedPort int

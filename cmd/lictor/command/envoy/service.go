@@ -13,7 +13,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // service is a proxy's registration with central configuration merged in.
@@ -27,9 +27,9 @@ type service struct {
 func (s *service) sourceService() string { return cmp.Or(s.Proxy.DestinationServiceName, s.Service) }
 
 // loadAccessLogs reads AccessLogs from proxy-defaults, because the agent's service endpoints omit them.
-func (s *service) loadAccessLogs(ctx context.Context, cl *client.Client) error {
+func (s *service) loadAccessLogs(ctx context.Context, cl *apiclient.Client) error {
 	var defaults struct{ AccessLogs *catalog.AccessLogs }
-	if err := cl.Get(ctx, "/v1/config/proxy-defaults/global", nil, &defaults); err != nil && !client.NotFound(err) {
+	if err := cl.Get(ctx, "/v1/config/proxy-defaults/global", nil, &defaults); err != nil && !apiclient.NotFound(err) {
 		return err
 	}
 	s.Proxy.AccessLogs = cmp.Or(s.Proxy.AccessLogs, defaults.AccessLogs)
@@ -37,7 +37,7 @@ func (s *service) loadAccessLogs(ctx context.Context, cl *client.Client) error {
 }
 
 // readProxy reads a proxy from the agent, or from the catalog if node is set.
-func readProxy(ctx context.Context, cl *client.Client, node, id string) (*service, error) {
+func readProxy(ctx context.Context, cl *apiclient.Client, node, id string) (*service, error) {
 	s, err := readService(ctx, cl, node, id)
 	if err != nil {
 		return nil, cli.Failf("Failed to fetch proxy %q: %w", id, err)
@@ -48,7 +48,7 @@ func readProxy(ctx context.Context, cl *client.Client, node, id string) (*servic
 	return s, nil
 }
 
-func readService(ctx context.Context, cl *client.Client, node, id string) (*service, error) {
+func readService(ctx context.Context, cl *apiclient.Client, node, id string) (*service, error) {
 	if node == "" {
 		s := new(service)
 		return s, cl.Get(ctx, "/v1/agent/service/"+id, nil, s)
@@ -70,7 +70,7 @@ func readService(ctx context.Context, cl *client.Client, node, id string) (*serv
 }
 
 // findProxy returns the ID of the agent's only matching service.
-func findProxy(ctx context.Context, cl *client.Client, description string, match func(*service) bool) (string, error) {
+func findProxy(ctx context.Context, cl *apiclient.Client, description string, match func(*service) bool) (string, error) {
 	var services map[string]*service
 	if err := cl.Get(ctx, "/v1/agent/services", nil, &services); err != nil {
 		return "", cli.Failf("Failed to list the agent's services: %w", err)

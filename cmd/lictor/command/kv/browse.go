@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/kv"
 )
 
@@ -22,7 +22,7 @@ const searchPage = 1000
 
 // browseError wraps the error of a request to which only an older agent responds 404.
 func browseError(action string, err error) error {
-	if client.NotFound(err) {
+	if apiclient.NotFound(err) {
 		return cli.Failf("Error! The agent does not support this command: upgrade it, or use -http-addr to reach a newer agent")
 	}
 	return cli.Failf("Error %s: %w", action, err)
@@ -66,7 +66,7 @@ func NewSearch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // search requests pages until it has q.Limit matches, the keys end or the deadline has passed.
-func search(ctx context.Context, cl *client.Client, q kv.Search, deadline time.Time) (kv.SearchResult, error) {
+func search(ctx context.Context, cl *apiclient.Client, q kv.Search, deadline time.Time) (kv.SearchResult, error) {
 	all := kv.SearchResult{Matches: []kv.Match{}, Next: q.After}
 	for {
 		var page kv.SearchResult

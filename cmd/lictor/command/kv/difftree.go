@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/kv"
 )
 
@@ -47,14 +47,14 @@ func (t *tree) label(name string) string {
 }
 
 // readEntries returns the entries under a prefix, and whether ACLs hid any. An empty datacenter means the client's.
-func readEntries(ctx context.Context, cl *client.Client, prefix, datacenter string) (entries []kv.Entry, filtered bool, err error) {
+func readEntries(ctx context.Context, cl *apiclient.Client, prefix, datacenter string) (entries []kv.Entry, filtered bool, err error) {
 	q := url.Values{"recurse": {""}}
 	if datacenter != "" {
 		q.Set("dc", datacenter)
 	}
-	res, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/kv/" + prefix, Query: q})
-	filtered = client.Filtered(res, err)
-	if client.NotFound(err) {
+	res, err := cl.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/kv/" + prefix, Query: q})
+	filtered = apiclient.Filtered(res, err)
+	if apiclient.NotFound(err) {
 		return nil, filtered, nil
 	}
 	if err != nil {
@@ -66,7 +66,7 @@ func readEntries(ctx context.Context, cl *client.Client, prefix, datacenter stri
 }
 
 // load reads the entries. It warns if ACLs hide some, which would otherwise look like missing keys.
-func (t *tree) load(ctx context.Context, cl *client.Client, c *cli.Console) error {
+func (t *tree) load(ctx context.Context, cl *apiclient.Client, c *cli.Console) error {
 	entries, filtered, err := readEntries(ctx, cl, t.prefix, t.datacenter)
 	switch {
 	case err != nil:
@@ -84,7 +84,7 @@ func (t *tree) load(ctx context.Context, cl *client.Client, c *cli.Console) erro
 }
 
 // run compares the prefixes in args. One prefix is enough for two datacenters.
-func (d *treeDiff) run(ctx context.Context, cl *client.Client, c *cli.Console, args []string) error {
+func (d *treeDiff) run(ctx context.Context, cl *apiclient.Client, c *cli.Console, args []string) error {
 	if len(args) == 1 && d.fromDC != d.toDC {
 		args = []string{args[0], args[0]}
 	}

@@ -9,13 +9,13 @@ import (
 	"unicode/utf8"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/kv"
 	"lictor/kv/history"
 )
 
 // plan returns the changes that make the prefix equal to the saved one, including those of live keys.
-func (s *savedTree) plan(ctx context.Context, cl *client.Client) (*history.Plan, error) {
+func (s *savedTree) plan(ctx context.Context, cl *apiclient.Client) (*history.Plan, error) {
 	listed, filtered, err := readEntries(ctx, cl, s.prefix, "")
 	if err != nil {
 		return nil, cli.Failf("Error reading the current keys: %w", err)
@@ -57,7 +57,7 @@ func changeBetween(now, was *kv.Entry) history.Change {
 
 // byName returns the listed entries by their real names. JSON replaces the bytes of a name that are not UTF-8, so each name that
 // may have been altered is read on its own. unnamed has the listed keys whose real name is unknown.
-func (s *savedTree) byName(ctx context.Context, cl *client.Client, listed []kv.Entry) (entries map[string]*kv.Entry, unnamed []string, err error) {
+func (s *savedTree) byName(ctx context.Context, cl *apiclient.Client, listed []kv.Entry) (entries map[string]*kv.Entry, unnamed []string, err error) {
 	entries = map[string]*kv.Entry{}
 	candidates := map[string]bool{}
 	unmatched := map[string]int{} // by listed name
@@ -77,7 +77,7 @@ func (s *savedTree) byName(ctx context.Context, cl *client.Client, listed []kv.E
 	for key := range candidates {
 		var found []*kv.Entry
 		err := cl.Get(ctx, "/v1/kv/"+key, nil, &found)
-		if err != nil && !client.NotFound(err) {
+		if err != nil && !apiclient.NotFound(err) {
 			return nil, nil, err
 		}
 		if len(found) == 1 {

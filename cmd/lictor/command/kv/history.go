@@ -17,7 +17,7 @@ import (
 	"github.com/aymanbagabas/go-udiff"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/kv/history"
 	"lictor/kv/revision"
 )
@@ -26,7 +26,7 @@ const historyUnsupported = "Error! The agent does not support KV history: upgrad
 
 // historyError wraps the error of a request to which only an agent without KV history responds 404.
 func historyError(action string, err error) error {
-	if client.NotFound(err) {
+	if apiclient.NotFound(err) {
 		return cli.Failf(historyUnsupported)
 	}
 	return cli.Failf("Error %s: %w", action, err)
@@ -44,7 +44,7 @@ func keyArgument(args []string, limit int) (string, error) {
 }
 
 // readHistory returns the history of a key. As in other commands, a//b means a/b unless the literal name is in use.
-func readHistory(ctx context.Context, cl *client.Client, key string) (*history.Key, error) {
+func readHistory(ctx context.Context, cl *apiclient.Client, key string) (*history.Key, error) {
 	var body json.RawMessage
 	if err := cl.Get(ctx, "/v1/kv/"+key, url.Values{"history": {""}}, &body); err != nil {
 		return nil, historyError("reading KV history", err)
@@ -64,7 +64,7 @@ func readHistory(ctx context.Context, cl *client.Client, key string) (*history.K
 }
 
 // readRevisions returns the history of the key in the first of at most limit arguments. It has at least one revision.
-func readRevisions(ctx context.Context, cl *client.Client, args []string, limit int) (*history.Key, error) {
+func readRevisions(ctx context.Context, cl *apiclient.Client, args []string, limit int) (*history.Key, error) {
 	key, err := keyArgument(args, limit)
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func NewHistory(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-func listDeleted(ctx context.Context, cl *client.Client, report *cli.Report, args []string) error {
+func listDeleted(ctx context.Context, cl *apiclient.Client, report *cli.Report, args []string) error {
 	if len(args) > 1 {
 		return cli.Failf("Too many arguments (expected 1, got %d)", len(args))
 	}
@@ -248,7 +248,7 @@ func NewRollback(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			q.Set("note", *note)
 		}
 		var done bool
-		if err := cl.Call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/kv-history/rollback/" + h.Key, Query: q}, &done); err != nil {
+		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/kv-history/rollback/" + h.Key, Query: q}, &done); err != nil {
 			return cli.Failf("Error rolling back %s: %w", h.Key, err)
 		}
 		if !done {
@@ -284,7 +284,7 @@ func NewPurge(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			}
 			key, q = h.Key, nil
 		}
-		if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/kv-history/revisions/" + key, Query: q}, nil); err != nil {
+		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: "/v1/kv-history/revisions/" + key, Query: q}, nil); err != nil {
 			return historyError("purging KV history", err)
 		}
 		c.Printf("Success! Purged the history of: %s\n", args[0])

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/kv/history"
 	"lictor/kv/revision"
 )
@@ -16,7 +16,7 @@ import (
 const settingsPath = "/v1/kv-history/settings"
 
 // openPrefix returns an API client and the prefix in the only argument. It rejects "", which may be an unset shell variable.
-func openPrefix(cn *cli.Connection, args []string) (*client.Client, string, error) {
+func openPrefix(cn *cli.Connection, args []string) (*apiclient.Client, string, error) {
 	if len(args) != 1 || args[0] == "" {
 		return nil, "", cli.Failf("Error! Expected one PREFIX argument; use / for all keys")
 	}
@@ -64,7 +64,7 @@ func NewHistoryDisable(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, settingsPath, nil, &settings); err != nil {
 			return historyError("reading KV history settings", err)
 		}
-		if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: settingsPath + "/" + prefix}, nil); err != nil {
+		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: settingsPath + "/" + prefix}, nil); err != nil {
 			return cli.Failf("Error disabling KV history: %w", err)
 		}
 		c.Printf("Success! Removed the KV history setting and revisions of prefix: %s\n", args[0])

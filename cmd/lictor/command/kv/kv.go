@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/kv"
 )
 
@@ -69,10 +69,10 @@ type entryView struct {
 	keys             bool // without values
 }
 
-func (v *entryView) names(ctx context.Context, cl *client.Client, prefix, separator string) error {
+func (v *entryView) names(ctx context.Context, cl *apiclient.Client, prefix, separator string) error {
 	var names []string
 	err := cl.Get(ctx, "/v1/kv/"+prefix, url.Values{"keys": {""}, "separator": {separator}}, &names)
-	if err != nil && !client.NotFound(err) {
+	if err != nil && !apiclient.NotFound(err) {
 		return cli.Failf("Error querying Consul agent: %w", err)
 	}
 	for _, name := range names {
@@ -81,7 +81,7 @@ func (v *entryView) names(ctx context.Context, cl *client.Client, prefix, separa
 	return nil
 }
 
-func (v *entryView) tree(ctx context.Context, cl *client.Client, prefix string) error {
+func (v *entryView) tree(ctx context.Context, cl *apiclient.Client, prefix string) error {
 	entries, err := readTree(ctx, cl, prefix)
 	if err != nil {
 		return err
@@ -100,20 +100,20 @@ func (v *entryView) tree(ctx context.Context, cl *client.Client, prefix string) 
 	return nil
 }
 
-func readTree(ctx context.Context, cl *client.Client, prefix string) ([]kv.Entry, error) {
+func readTree(ctx context.Context, cl *apiclient.Client, prefix string) ([]kv.Entry, error) {
 	var entries []kv.Entry
 	err := cl.Get(ctx, "/v1/kv/"+prefix, url.Values{"recurse": {""}}, &entries)
-	if err != nil && !client.NotFound(err) {
+	if err != nil && !apiclient.NotFound(err) {
 		return nil, cli.Failf("Error querying Consul agent: %w", err)
 	}
 	return entries, nil
 }
 
-func (v *entryView) one(ctx context.Context, cl *client.Client, key string) error {
+func (v *entryView) one(ctx context.Context, cl *apiclient.Client, key string) error {
 	var entries []kv.Entry
 	err := cl.Get(ctx, "/v1/kv/"+key, nil, &entries)
 	switch {
-	case client.NotFound(err) || err == nil && len(entries) == 0:
+	case apiclient.NotFound(err) || err == nil && len(entries) == 0:
 		return cli.Failf("Error! No key exists at: %s", key)
 	case err != nil:
 		return cli.Failf("Error querying Consul agent: %w", err)
@@ -223,7 +223,7 @@ func (o putOptions) value(c *cli.Console, args []string) (string, error) {
 	return string(plain), nil
 }
 
-func (o putOptions) put(ctx context.Context, cl *client.Client, key, value string) error {
+func (o putOptions) put(ctx context.Context, cl *apiclient.Client, key, value string) error {
 	q := url.Values{}
 	if o.flags != 0 {
 		q.Set("flags", strconv.FormatUint(o.flags, 10))
@@ -259,7 +259,7 @@ func (o putOptions) put(ctx context.Context, cl *client.Client, key, value strin
 		return err
 	}
 	var done bool
-	r := client.Request{Method: http.MethodPut, Path: "/v1/kv/" + key, Query: q, Body: strings.NewReader(value)}
+	r := apiclient.Request{Method: http.MethodPut, Path: "/v1/kv/" + key, Query: q, Body: strings.NewReader(value)}
 	if err := cl.Call(ctx, r, &done); err != nil {
 		return cli.Failf("Error! Failed writing data: %w", err)
 	}
@@ -312,7 +312,7 @@ func NewDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			q.Set("note", *note)
 		}
 		var done bool
-		err = cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + stored, Query: q}, &done)
+		err = cl.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: "/v1/kv/" + stored, Query: q}, &done)
 		switch {
 		case err != nil && *cas:
 			return cli.Failf("Error! Did not delete key %s: %w", key, err)

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	"lictor/cmd/lictor/lock"
-	"lictor/internal/keypath"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/keypath"
 )
 
 type lockOptions struct {
@@ -63,7 +63,7 @@ func NewLock(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // sessionNode returns the node for the session: "" for the local node, or a server's node in a remote datacenter.
-func sessionNode(ctx context.Context, cl *client.Client, datacenter string) (string, error) {
+func sessionNode(ctx context.Context, cl *apiclient.Client, datacenter string) (string, error) {
 	if datacenter == "" {
 		return "", nil
 	}
@@ -110,7 +110,7 @@ func (o *lockOptions) sessionName(args []string) string {
 // lockRunner runs a command while it holds a lock.
 type lockRunner struct {
 	console *cli.Console
-	client  *client.Client
+	client  *apiclient.Client
 	options lockOptions
 	child   []string
 	config  lock.Config

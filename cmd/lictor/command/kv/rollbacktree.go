@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/kv/history"
 )
 
@@ -204,7 +204,7 @@ func confirmRollback(ctx context.Context, c *cli.Console) bool {
 // A restorer sends the changes of a plan.
 type restorer struct {
 	console *cli.Console
-	client  *client.Client
+	client  *apiclient.Client
 	note    string
 }
 
@@ -226,7 +226,7 @@ func (r *restorer) apply(ctx context.Context, changes []history.Change) (conflic
 			return nil, err
 		}
 		var result history.Restored
-		if err := r.client.Call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/kv-history/apply", Query: q, Body: bytes.NewReader(body)}, &result); err != nil {
+		if err := r.client.Call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/kv-history/apply", Query: q, Body: bytes.NewReader(body)}, &result); err != nil {
 			return nil, browseError("after "+strconv.Itoa(done)+" keys", err)
 		}
 		conflicts = append(conflicts, result.Conflicts...)

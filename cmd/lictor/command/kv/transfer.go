@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/keypath"
-	"lictor/internal/textfile"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/keypath"
+	"lictor/internal/foundation/textfile"
 	"lictor/kv"
 )
 
@@ -58,7 +58,7 @@ func NewExport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		entries, err := downloadTree(ctx, c, cl, prefix)
-		if err != nil && !client.NotFound(err) {
+		if err != nil && !apiclient.NotFound(err) {
 			return cli.Failf("Error querying Consul agent: %w", err)
 		}
 		exported := make([]exportedEntry, len(entries))
@@ -75,10 +75,10 @@ func NewExport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // downloadTree reads the entries under a prefix and shows its progress.
-func downloadTree(ctx context.Context, c *cli.Console, cl *client.Client, prefix string) ([]kv.Entry, error) {
+func downloadTree(ctx context.Context, c *cli.Console, cl *apiclient.Client, prefix string) ([]kv.Entry, error) {
 	progress := c.StartProgress(cli.Phase{Label: "Downloading keys", Unit: cli.Bytes})
 	defer progress.Stop()
-	r := client.Request{Method: http.MethodGet, Path: "/v1/kv/" + prefix, Query: url.Values{"recurse": {""}}}
+	r := apiclient.Request{Method: http.MethodGet, Path: "/v1/kv/" + prefix, Query: url.Values{"recurse": {""}}}
 	res, err := cl.Do(ctx, r)
 	if err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func NewImport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 
 // resolveImport replaces the key of each entry with the name to write, below prefix. A key is resolved as for kv put,
 // unless it would then overwrite another entry or leave the prefix.
-func resolveImport(ctx context.Context, c *cli.Console, cl *client.Client, prefix string, entries []exportedEntry) error {
+func resolveImport(ctx context.Context, c *cli.Console, cl *apiclient.Client, prefix string, entries []exportedEntry) error {
 	if strings.HasPrefix(prefix, "/") {
 		return cli.Failf("Error! Invalid prefix: it must not begin with a '/': %s", prefix)
 	}
@@ -175,7 +175,7 @@ func resolveImport(ctx context.Context, c *cli.Console, cl *client.Client, prefi
 	return nil
 }
 
-func importEntry(ctx context.Context, cl *client.Client, e *exportedEntry, value []byte) error {
+func importEntry(ctx context.Context, cl *apiclient.Client, e *exportedEntry, value []byte) error {
 	q := url.Values{}
 	if e.Flags != 0 {
 		q.Set("flags", strconv.FormatUint(e.Flags, 10))
@@ -183,7 +183,7 @@ func importEntry(ctx context.Context, cl *client.Client, e *exportedEntry, value
 	if e.TTL != "" {
 		q.Set("ttl", e.TTL)
 	}
-	r := client.Request{Method: http.MethodPut, Path: "/v1/kv/" + e.Key, Query: q, Body: bytes.NewReader(value)}
+	r := apiclient.Request{Method: http.MethodPut, Path: "/v1/kv/" + e.Key, Query: q, Body: bytes.NewReader(value)}
 	if err := cl.Call(ctx, r, nil); err != nil {
 		return cli.Failf("Error! Failed writing data for key %s: %w", e.Key, err)
 	}

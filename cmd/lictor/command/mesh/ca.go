@@ -6,7 +6,7 @@ import (
 	"flag"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/hclparse"
+	"lictor/internal/foundation/hclparse"
 )
 
 // NewConnectCAGetConfig implements "lictor connect ca get-config".

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 type rootStatus struct {
@@ -64,7 +64,7 @@ func NewConnectCARemoveRoot(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		request := client.Request{Method: http.MethodDelete, Path: "/v1/operator/ca/roots/" + args[0]}
+		request := apiclient.Request{Method: http.MethodDelete, Path: "/v1/operator/ca/roots/" + args[0]}
 		if *force {
 			request.Query = url.Values{"force": {"true"}}
 		}

@@ -11,10 +11,10 @@ import (
 	"net/url"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/cmd/lictor/proxycheck"
-	"lictor/internal/hclparse"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/hclparse"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/proxy/proxycheck"
 )
 
 type entryName struct{ kind, name string }
@@ -150,7 +150,7 @@ func NewConfigWrite(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var done bool
-		err = cl.Call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/config", Query: f.query(), Body: bytes.NewReader(body)}, &done)
+		err = cl.Call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/config", Query: f.query(), Body: bytes.NewReader(body)}, &done)
 		switch {
 		case err != nil:
 			return cli.Failf("Error writing config entry %s/%s: %w", e.Kind, e.Name, err)
@@ -202,7 +202,7 @@ func NewConfigDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var response any
-		err = cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: e.path(), Query: f.query()}, &response)
+		err = cl.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: e.path(), Query: f.query()}, &response)
 		switch {
 		case err != nil:
 			return cli.Failf("Error deleting config entry %s/%s: %w", e.kind, e.name, err)

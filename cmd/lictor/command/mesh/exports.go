@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/internal/mesh/configentry"
 )
 
@@ -51,13 +51,13 @@ func NewServicesExport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // exportService adds any missing peers to the consumers of a service.
-func exportService(ctx context.Context, cl *client.Client, service string, peers []string) error {
+func exportService(ctx context.Context, cl *apiclient.Client, service string, peers []string) error {
 	var entry struct {
 		Kind, Name string
 		configentry.Exports
 		ModifyIndex uint64
 	}
-	if err := cl.Get(ctx, exportsPath, nil, &entry); err != nil && !client.NotFound(err) {
+	if err := cl.Get(ctx, exportsPath, nil, &entry); err != nil && !apiclient.NotFound(err) {
 		return err
 	}
 	if !addConsumers(&entry.Exports, service, peers) {
@@ -68,13 +68,13 @@ func exportService(ctx context.Context, cl *client.Client, service string, peers
 }
 
 // replaceEntry writes a config entry with check-and-set. Index 0 requires that the entry does not exist.
-func replaceEntry(ctx context.Context, cl *client.Client, kind, name string, index uint64, entry any) error {
+func replaceEntry(ctx context.Context, cl *apiclient.Client, kind, name string, index uint64, entry any) error {
 	body, err := json.Marshal(entry)
 	if err != nil {
 		return err
 	}
 	var done bool
-	err = cl.Call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/config", Query: url.Values{"cas": {fmt.Sprint(index)}},
+	err = cl.Call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/config", Query: url.Values{"cas": {fmt.Sprint(index)}},
 		Body: bytes.NewReader(body)}, &done)
 	if err == nil && !done {
 		err = fmt.Errorf("config entry %s/%s was modified concurrently: try again", kind, name)

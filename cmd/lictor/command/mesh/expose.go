@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/internal/mesh/configentry"
 )
 
@@ -57,14 +57,14 @@ func NewConnectExpose(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // addListener adds the service to the gateway's listener if it is missing.
-func (x *exposure) addListener(ctx context.Context, cl *client.Client) error {
+func (x *exposure) addListener(ctx context.Context, cl *apiclient.Client) error {
 	var entry struct {
 		Kind, Name string
 		configentry.Ingress
 		ModifyIndex uint64
 	}
 	err := cl.Get(ctx, "/v1/config/"+configentry.IngressGateway+"/"+x.gateway, nil, &entry)
-	if err != nil && !client.NotFound(err) {
+	if err != nil && !apiclient.NotFound(err) {
 		return err
 	}
 	changed, err := x.addTo(&entry.Ingress)
@@ -101,7 +101,7 @@ func (x *exposure) addTo(in *configentry.Ingress) (changed bool, err error) {
 }
 
 // allow ensures that an intention allows the gateway to reach the service. It preserves L7 intentions and intention IDs.
-func (x *exposure) allow(ctx context.Context, cl *client.Client) error {
+func (x *exposure) allow(ctx context.Context, cl *apiclient.Client) error {
 	i, err := exactIntention(ctx, cl, x.gateway, x.service)
 	if err != nil || i != nil && i.Action != configentry.Deny {
 		return err

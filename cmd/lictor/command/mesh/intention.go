@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/textfile"
 	"lictor/internal/mesh/configentry"
-	"lictor/internal/textfile"
 )
 
 // intentionQuery returns the query that identifies an intention by source and destination.
@@ -41,10 +41,10 @@ func intentionSummary(i *configentry.Intention) string {
 }
 
 // exactIntention reads the intention between two services; nil if there is none.
-func exactIntention(ctx context.Context, cl *client.Client, source, destination string) (*configentry.Intention, error) {
+func exactIntention(ctx context.Context, cl *apiclient.Client, source, destination string) (*configentry.Intention, error) {
 	var i configentry.Intention
 	err := cl.Get(ctx, "/v1/connect/intentions/exact", intentionQuery(source, destination), &i)
-	var status *client.Status
+	var status *apiclient.Status
 	if errors.As(err, &status) && status.Code == http.StatusNotFound {
 		return nil, nil
 	}
@@ -107,7 +107,7 @@ func NewIntentionCreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-func createIntention(ctx context.Context, c *cli.Console, cl *client.Client, i *configentry.Intention, replace bool) error {
+func createIntention(ctx context.Context, c *cli.Console, cl *apiclient.Client, i *configentry.Intention, replace bool) error {
 	summary := intentionSummary(i)
 	if replace {
 		old, err := exactIntention(ctx, cl, i.SourceName, i.DestinationName)
@@ -130,7 +130,7 @@ func createIntention(ctx context.Context, c *cli.Console, cl *client.Client, i *
 
 // replaceIntention updates an intention by ID if it has one. A write by name would clear the IDs of all intentions with
 // the same destination.
-func replaceIntention(ctx context.Context, cl *client.Client, id string, i *configentry.Intention) error {
+func replaceIntention(ctx context.Context, cl *apiclient.Client, id string, i *configentry.Intention) error {
 	if id != "" {
 		return cl.Put(ctx, "/v1/connect/intentions/"+id, nil, i)
 	}
@@ -165,7 +165,7 @@ func NewIntentionCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 func NewIntentionDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
 	return func(ctx context.Context, args []string) error {
-		r := client.Request{Method: http.MethodDelete, Path: "/v1/connect/intentions/exact"}
+		r := apiclient.Request{Method: http.MethodDelete, Path: "/v1/connect/intentions/exact"}
 		switch len(args) {
 		case 1:
 			r.Path = "/v1/connect/intentions/" + args[0]
@@ -285,7 +285,7 @@ func NewIntentionMatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // matchIntentions returns the intentions that match a service as source or destination.
-func matchIntentions(ctx context.Context, cl *client.Client, by, service string) ([]*configentry.Intention, error) {
+func matchIntentions(ctx context.Context, cl *apiclient.Client, by, service string) ([]*configentry.Intention, error) {
 	response := map[string][]*configentry.Intention{}
 	err := cl.Get(ctx, "/v1/connect/intentions/match", url.Values{"by": {by}, "name": {service}}, &response)
 	return slices.Concat(slices.Collect(maps.Values(response))...), err

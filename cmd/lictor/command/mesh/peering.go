@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/internal/peering"
 )
 
 // openPeering is Report.Open with the message that Consul's peering commands print for an invalid -format.
-func openPeering(r *cli.Report, fs *flag.FlagSet, args []string) (*client.Client, error) {
+func openPeering(r *cli.Report, fs *flag.FlagSet, args []string) (*apiclient.Client, error) {
 	if format := fs.Lookup("format").Value.String(); format != "pretty" && format != "json" {
 		return nil, cli.Failf("Invalid format, valid formats are {json|pretty}")
 	}
@@ -63,7 +63,7 @@ func NewPeeringList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // readPeerings returns both the decoded and the raw response.
-func readPeerings[T any](ctx context.Context, cl *client.Client, path string) (value T, raw json.RawMessage, err error) {
+func readPeerings[T any](ctx context.Context, cl *apiclient.Client, path string) (value T, raw json.RawMessage, err error) {
 	if err = cl.Get(ctx, path, nil, &raw); err == nil {
 		err = json.Unmarshal(raw, &value)
 	}
@@ -84,7 +84,7 @@ func onePeering(c *cli.Console, fs *flag.FlagSet, print func(r *cli.Report, p *p
 		}
 		p, raw, err := readPeerings[peering.Peering](ctx, cl, "/v1/peering/"+*name)
 		switch {
-		case client.NotFound(err):
+		case apiclient.NotFound(err):
 			return cli.Failf("No peering with name %s found.", *name)
 		case err != nil:
 			return cli.Failf("Error reading peering: %w", err)
@@ -148,7 +148,7 @@ func NewPeeringDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/peering/" + *name}, nil); err != nil {
+		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: "/v1/peering/" + *name}, nil); err != nil {
 			return cli.Failf("Error deleting peering for %s: %w", *name, err)
 		}
 		c.Printf("Successfully submitted peering connection, %s, for deletion\n", *name)

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/cmd/lictor/proxy"
-	"lictor/internal/logging"
-	"lictor/internal/sys/gctune"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/logging"
+	"lictor/internal/foundation/sys/gctune"
+	"lictor/internal/proxy"
 )
 
 // builtinProxy holds the flags of "lictor connect proxy".
@@ -117,7 +117,7 @@ func (o *builtinProxy) run(ctx context.Context, cn *cli.Connection) error {
 	return proxy.Run(ctx, o.config)
 }
 
-func (o *builtinProxy) sidecarID(ctx context.Context, cl *client.Client) (string, error) {
+func (o *builtinProxy) sidecarID(ctx context.Context, cl *apiclient.Client) (string, error) {
 	var services map[string]struct {
 		Kind  string
 		Proxy struct{ DestinationServiceID string }

@@ -6,7 +6,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/mesh/configentry"
-	"lictor/internal/test/typos"
+	"lictor/internal/test/kit/typos"
 )
 
 func TestTyposInConfigEntries(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"lictor/internal/foundation/reason"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/ca/vault"
-	"lictor/internal/reason"
 )
 
 func (k *clusterCheck) checkCA(ctx context.Context) error {

@@ -11,17 +11,17 @@ import (
 
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/reason"
 )
 
 // clusterCheck inspects a live Consul cluster with read-only requests.
 type clusterCheck struct {
 	*checkReport
-	client  *client.Client
-	config  *config.Config           // nil if none was given
-	members map[string]client.Member // by node name
+	client  *apiclient.Client
+	config  *config.Config              // nil if none was given
+	members map[string]apiclient.Member // by node name
 
 	federated, encrypted bool
 }
@@ -56,11 +56,11 @@ func (k *clusterCheck) run(ctx context.Context) error {
 }
 
 func (k *clusterCheck) checkMembers(ctx context.Context) error {
-	var members []client.Member
+	var members []apiclient.Member
 	if err := k.client.Get(ctx, "/v1/agent/members", nil, &members); err != nil {
 		return err
 	}
-	k.members = map[string]client.Member{}
+	k.members = map[string]apiclient.Member{}
 	var failed, old, newer, legacyACLs, gatewayFederation []string
 	for _, m := range members {
 		if m.State() == "left" {
@@ -150,7 +150,7 @@ func (k *clusterCheck) checkFeatures(ctx context.Context) error {
 		var items []any
 		err := k.client.Get(ctx, feature.path, nil, &items)
 		// A Lictor client cannot list the peerings of Consul servers. The trial import reports them.
-		if err != nil && !client.NotFound(err) && !reason.Is(err, reason.Disabled) && !reason.Is(err, reason.NeedsLictor) {
+		if err != nil && !apiclient.NotFound(err) && !reason.Is(err, reason.Disabled) && !reason.Is(err, reason.NeedsLictor) {
 			errs = append(errs, fmt.Errorf("list %s: %w", feature.name, err))
 		}
 		var names []string
@@ -237,6 +237,6 @@ func (k *clusterCheck) checkWorkloads(inv *inventory) {
 }
 
 func hasStatus(err error, code int) bool {
-	var status *client.Status
+	var status *apiclient.Status
 	return errors.As(err, &status) && status.Code == code
 }

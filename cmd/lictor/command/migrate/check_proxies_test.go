@@ -42,7 +42,7 @@ func TestCheckWarnsOfUnsupportedProxySettings(t *testing.T) {
 }
 
 func TestOrdinaryMeshHasNoUnsupportedProxySettings(t *testing.T) {
-	archive, err := os.ReadFile("../../../../internal/test/testcluster/testdata/consul-1.21-rich.snap")
+	archive, err := os.ReadFile("../../../../internal/test/integration/testcluster/testdata/consul-1.21-rich.snap")
 	if err != nil {
 		t.Fatal(err)
 	}

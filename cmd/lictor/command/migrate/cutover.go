@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // cutover holds the flags and the state of one run of "lictor migrate cutover".

@@ -13,14 +13,14 @@ import (
 	"path/filepath"
 	"time"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/sys/atomicfile"
 	"lictor/internal/snapshot"
-	"lictor/internal/sys/atomicfile"
 )
 
 // serverAPI is the HTTP API of one Consul or Lictor server.
 type serverAPI struct {
-	*client.Client
+	*apiclient.Client
 	address string
 }
 
@@ -68,7 +68,7 @@ func (s *serverStatus) isLeader() bool   { return s.Stats.Raft.State == "Leader"
 func (s *serverStatus) isRestored() bool { return s.Stats.Consul.AwaitingRestore == "false" }
 
 // call makes a short request.
-func (s *serverAPI) call(ctx context.Context, r client.Request, out any) error {
+func (s *serverAPI) call(ctx context.Context, r apiclient.Request, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
 	if err := s.Call(ctx, r, out); err != nil {
@@ -78,7 +78,7 @@ func (s *serverAPI) call(ctx context.Context, r client.Request, out any) error {
 }
 
 func (s *serverAPI) read(ctx context.Context, path string, out any) error {
-	return s.call(ctx, client.Request{Method: http.MethodGet, Path: path}, out)
+	return s.call(ctx, apiclient.Request{Method: http.MethodGet, Path: path}, out)
 }
 
 func (s *serverAPI) status(ctx context.Context) (*serverStatus, error) {
@@ -86,8 +86,8 @@ func (s *serverAPI) status(ctx context.Context) (*serverStatus, error) {
 	return status, s.read(ctx, "/v1/agent/self", status)
 }
 
-func (s *serverAPI) wanMembers(ctx context.Context) (members []client.Member, err error) {
-	err = s.call(ctx, client.Request{Method: http.MethodGet, Path: "/v1/agent/members", Query: url.Values{"wan": {"1"}}}, &members)
+func (s *serverAPI) wanMembers(ctx context.Context) (members []apiclient.Member, err error) {
+	err = s.call(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/agent/members", Query: url.Values{"wan": {"1"}}}, &members)
 	return members, err
 }
 

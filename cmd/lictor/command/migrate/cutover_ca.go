@@ -10,7 +10,7 @@ import (
 	"os"
 	"slices"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/internal/mesh/ca"
 )
 
@@ -50,8 +50,8 @@ func tryCAOnTargets(ctx context.Context, c *cutover, imported *ca.Candidate) err
 		return err
 	}
 	for _, api := range c.to {
-		err := api.call(ctx, client.Request{Method: http.MethodPost, Path: "/v1/operator/ca/trial", Body: bytes.NewReader(body)}, nil)
-		if client.NotFound(err) {
+		err := api.call(ctx, apiclient.Request{Method: http.MethodPost, Path: "/v1/operator/ca/trial", Body: bytes.NewReader(body)}, nil)
+		if apiclient.NotFound(err) {
 			c.console.Warnf("Warning: %s runs a release that cannot check the CA.\n", api.address)
 		} else if err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"slices"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // fenceAndSave stops all Consul servers except the leader, waits until it steps down and saves its state.
@@ -58,7 +58,7 @@ type runningServer struct {
 func probeOldServer(ctx context.Context, c *cutover, s *oldServer) (*serverStatus, error) {
 	status, err := s.api.status(ctx)
 	// A Lictor server on the same address cannot resolve tokens until its cluster has formed.
-	replaced := err == nil && status.isLictor() || c.inPlace && c.journal.StartRequested && client.IsServerError(err)
+	replaced := err == nil && status.isLictor() || c.inPlace && c.journal.StartRequested && apiclient.IsServerError(err)
 	switch {
 	case s.StopRequested && (isDown(err) || replaced):
 		return nil, nil
@@ -120,7 +120,7 @@ func confirmLeader(ctx context.Context, c *cutover, running []runningServer) err
 	for _, s := range running {
 		if raft := s.Stats.Raft; s.isLeader() && raft.Term > j.Term {
 			// A write shows that a new leader has applied the entries of earlier terms. No key has index 1, so it deletes nothing.
-			barrier := client.Request{Method: http.MethodDelete, Path: "/v1/kv/lictor-cutover-barrier", Query: url.Values{"cas": {"1"}}}
+			barrier := apiclient.Request{Method: http.MethodDelete, Path: "/v1/kv/lictor-cutover-barrier", Query: url.Values{"cas": {"1"}}}
 			if err := s.api.call(ctx, barrier, nil); err != nil {
 				return err
 			}

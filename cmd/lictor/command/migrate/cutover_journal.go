@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 // Files in -state-dir.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"slices"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // planCutover checks the Consul servers, records the cluster's members and saves a backup. It changes nothing in the cluster.
@@ -35,7 +35,7 @@ func planCutover(ctx context.Context, c *cutover) error {
 	if err := checkRaftPeers(ctx, c); err != nil {
 		return err
 	}
-	var members []client.Member
+	var members []apiclient.Member
 	if err := c.from[0].read(ctx, "/v1/agent/members", &members); err != nil {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/retry"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/retry"
 )
 
 // retireOldServers marks the Consul servers as left and deregisters them.
@@ -32,7 +32,7 @@ func retireOldServers(ctx context.Context, c *cutover) error {
 		if err != nil {
 			return err
 		}
-		if err := c.to[0].call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/catalog/deregister", Body: bytes.NewReader(body)}, nil); err != nil {
+		if err := c.to[0].call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/catalog/deregister", Body: bytes.NewReader(body)}, nil); err != nil {
 			return err
 		}
 	}
@@ -42,7 +42,7 @@ func retireOldServers(ctx context.Context, c *cutover) error {
 // announceLeft broadcasts a force-leave in the LAN and WAN pools. A plain force-leave would fail for a server that the Lictor
 // servers never learned of, because it was already suspected when they joined.
 func announceLeft(ctx context.Context, c *cutover, s *oldServer) error {
-	return c.to[0].call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/agent/force-leave/" + s.Name, Query: url.Values{"announce": {""}}}, nil)
+	return c.to[0].call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/force-leave/" + s.Name, Query: url.Values{"announce": {""}}}, nil)
 }
 
 // wanLeaveInterval is the time between rounds of force-leaves in the WAN pool.

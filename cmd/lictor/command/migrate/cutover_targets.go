@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // probeTargets returns the status of each Lictor server, and rejects servers that must not receive the snapshot.
@@ -22,7 +22,7 @@ func probeTargets(ctx context.Context, c *cutover) ([]*serverStatus, error) {
 	for _, api := range c.to {
 		status, err := api.status(ctx)
 		switch {
-		case client.IsServerError(err):
+		case apiclient.IsServerError(err):
 			return nil, fmt.Errorf("%w; the servers must have joined each other and have your token as acl.tokens.initial_management", err)
 		case err != nil:
 			return nil, err
@@ -134,10 +134,10 @@ func sendFinalSnapshot(ctx context.Context, c *cutover, leader *serverAPI) error
 	if err := c.journal.save(); err != nil {
 		return permanentError{err}
 	}
-	res, err := leader.Do(ctx, client.Request{Method: http.MethodPut, Path: "/v1/snapshot", Query: url.Values{"initial": {""}}, Body: file})
+	res, err := leader.Do(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/snapshot", Query: url.Values{"initial": {""}}, Body: file})
 	if err != nil {
 		err = fmt.Errorf("restore the snapshot on %s: %w", leader.address, err)
-		if status := new(client.Status); errors.As(err, &status) && status.Code != http.StatusConflict {
+		if status := new(apiclient.Status); errors.As(err, &status) && status.Code != http.StatusConflict {
 			return permanentError{err}
 		}
 		return err
@@ -167,7 +167,7 @@ func joinEach(ctx context.Context, c *cutover, what string, members []string, qu
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			next++
-			return api.call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/agent/join/" + members[next%len(members)], Query: query}, nil)
+			return api.call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/join/" + members[next%len(members)], Query: query}, nil)
 		})
 		if err != nil {
 			return err

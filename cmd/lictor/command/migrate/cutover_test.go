@@ -19,7 +19,7 @@ import (
 	"lictor/cmd/lictor/cli"
 	"lictor/gossip"
 	"lictor/internal/snapshot"
-	"lictor/internal/test/testport"
+	"lictor/internal/test/kit/testport"
 )
 
 // cutoverModel simulates Consul servers, one Lictor server and the operator. Each request commits a write while Consul has a

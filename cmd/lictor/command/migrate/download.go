@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // downloadAttempts limits the downloads of one snapshot. A Consul server sometimes resets the connection after sending it, which
@@ -15,9 +15,9 @@ import (
 const downloadAttempts = 3
 
 // downloadSnapshot passes a snapshot archive to read, and starts over with a new snapshot if the transfer fails.
-func downloadSnapshot(ctx context.Context, cl *client.Client, query url.Values, read func(io.Reader) error) error {
+func downloadSnapshot(ctx context.Context, cl *apiclient.Client, query url.Values, read func(io.Reader) error) error {
 	for attempt := 1; ; attempt++ {
-		response, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/snapshot", Query: query})
+		response, err := cl.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/snapshot", Query: query})
 		if err == nil {
 			err = read(response.Body)
 			response.Body.Close()

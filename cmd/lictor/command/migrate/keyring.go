@@ -8,8 +8,8 @@ import (
 	"net/url"
 	"slices"
 
-	"lictor/cmd/lictor/client"
 	"lictor/gossip"
+	"lictor/internal/apiclient"
 )
 
 // keyringRemedy applies to every error of poolKeyring.accepts.
@@ -36,7 +36,7 @@ func (p *poolKeyring) accepts(keys []string) error {
 }
 
 // listKeyring queries every member of the LAN or the WAN pool. For the WAN pool, Consul also queries all other datacenters.
-func listKeyring(ctx context.Context, cl *client.Client, wan bool) (*poolKeyring, error) {
+func listKeyring(ctx context.Context, cl *apiclient.Client, wan bool) (*poolKeyring, error) {
 	query := url.Values{"local-only": {"true"}}
 	if wan {
 		query = nil
@@ -74,10 +74,10 @@ type keyrings struct{ LAN, WAN *poolKeyring }
 
 // listKeyrings lists the LAN keyring and, in a federation, the WAN keyring. One unreachable datacenter makes the latter fail.
 // Keyring operations change both alike, so the LAN keyring is then used for both, and warn is called.
-func listKeyrings(ctx context.Context, cl *client.Client, federated bool, warn func(error)) (k keyrings, err error) {
+func listKeyrings(ctx context.Context, cl *apiclient.Client, federated bool, warn func(error)) (k keyrings, err error) {
 	for range keyringAttempts {
 		k.LAN, err = listKeyring(ctx, cl, false)
-		if status, ok := errors.AsType[*client.Status](err); !ok || status.Code != http.StatusInternalServerError {
+		if status, ok := errors.AsType[*apiclient.Status](err); !ok || status.Code != http.StatusInternalServerError {
 			break
 		}
 	}

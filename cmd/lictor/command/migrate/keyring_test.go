@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	"lictor/gossip"
+	"lictor/internal/apiclient"
 )
 
 func rawKey(name rune) []byte { return bytes.Repeat([]byte{byte(name)}, 16) }
@@ -85,7 +85,7 @@ func TestCheckComparesEncryptWithKeyrings(t *testing.T) {
 	}
 }
 
-func clientOf(t *testing.T, address string) *client.Client {
+func clientOf(t *testing.T, address string) *apiclient.Client {
 	t.Helper()
 	console := &cli.Console{Getenv: func(string) string { return "" }}
 	cl, err := console.ClientFlags(flag.NewFlagSet("", flag.ContinueOnError)).WithAddress(address).Client()

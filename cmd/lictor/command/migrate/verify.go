@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/textfile"
+	"lictor/internal/foundation/textfile"
 )
 
 // Exit code 1 means that a command could not run.

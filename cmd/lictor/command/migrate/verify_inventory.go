@@ -12,8 +12,8 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
-	"lictor/cmd/lictor/client"
 	"lictor/internal/acl"
+	"lictor/internal/apiclient"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/schema"
 	"lictor/internal/snapshot"
@@ -106,7 +106,7 @@ func newInventory() *inventory {
 }
 
 // fetchInventory takes a snapshot of a live cluster. Nothing is written to disk.
-func fetchInventory(ctx context.Context, cl *client.Client) (inv *inventory, err error) {
+func fetchInventory(ctx context.Context, cl *apiclient.Client) (inv *inventory, err error) {
 	err = downloadSnapshot(ctx, cl, nil, func(archive io.Reader) (err error) {
 		inv, err = readInventory(archive)
 		return err

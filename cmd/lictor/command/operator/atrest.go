@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // atRest is the response of /v1/agent/at-rest.
@@ -24,16 +24,16 @@ type atRest struct {
 
 // NewAtRestStatus implements "lictor operator at-rest status".
 func NewAtRestStatus(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	return atRestCommand(fs, c, client.Request{Method: http.MethodGet, Path: "/v1/agent/at-rest"})
+	return atRestCommand(fs, c, apiclient.Request{Method: http.MethodGet, Path: "/v1/agent/at-rest"})
 }
 
 // NewAtRestRotate implements "lictor operator at-rest rotate".
 func NewAtRestRotate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	return atRestCommand(fs, c, client.Request{Method: http.MethodPut, Path: "/v1/agent/at-rest/rotate"})
+	return atRestCommand(fs, c, apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/at-rest/rotate"})
 }
 
 // atRestCommand sends r and prints the encryption status. An incomplete rotation is an error.
-func atRestCommand(fs *flag.FlagSet, c *cli.Console, r client.Request) cli.RunFunc {
+func atRestCommand(fs *flag.FlagSet, c *cli.Console, r apiclient.Request) cli.RunFunc {
 	cn := c.ClientFlags(fs)
 	return func(ctx context.Context, args []string) error {
 		if err := cli.NoArguments(args); err != nil {

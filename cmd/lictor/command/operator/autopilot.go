@@ -15,8 +15,8 @@ import (
 
 	"lictor/catalog"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	"lictor/httpapi"
+	"lictor/internal/apiclient"
 )
 
 const autopilotPath = "/v1/operator/autopilot/configuration"
@@ -116,12 +116,12 @@ func (ch *autopilotChange) apply(a *autopilotConfig) {
 }
 
 // casAutopilot writes the configuration with check-and-set and reports whether it succeeded.
-func casAutopilot(ctx context.Context, cl *client.Client, a autopilotConfig) (done bool, err error) {
+func casAutopilot(ctx context.Context, cl *apiclient.Client, a autopilotConfig) (done bool, err error) {
 	body, err := json.Marshal(a)
 	if err != nil {
 		return false, err
 	}
-	r := client.Request{Method: http.MethodPut, Path: autopilotPath, Body: strings.NewReader(string(body)),
+	r := apiclient.Request{Method: http.MethodPut, Path: autopilotPath, Body: strings.NewReader(string(body)),
 		Query: url.Values{"cas": {strconv.FormatUint(a.ModifyIndex, 10)}}}
 	err = cl.Call(ctx, r, &done)
 	return done, err

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/internal/quota"
 )
 
@@ -26,13 +26,13 @@ func quotaName(args []string) (string, error) {
 
 // quotaError wraps the error of a request to which only an agent without quotas responds 404.
 func quotaError(action string, err error) error {
-	if client.NotFound(err) {
+	if apiclient.NotFound(err) {
 		return cli.Failf("The agent does not support quotas: upgrade it, or use -http-addr to reach a newer agent")
 	}
 	return cli.Failf("Error %s: %w", action, err)
 }
 
-func listQuotas(ctx context.Context, cl *client.Client) (all []quota.Status, err error) {
+func listQuotas(ctx context.Context, cl *apiclient.Client) (all []quota.Status, err error) {
 	if err := cl.Get(ctx, quotaPath, nil, &all); err != nil {
 		return nil, quotaError("reading quotas", err)
 	}
@@ -40,7 +40,7 @@ func listQuotas(ctx context.Context, cl *client.Client) (all []quota.Status, err
 }
 
 // findQuota returns nil if the quota does not exist.
-func findQuota(ctx context.Context, cl *client.Client, name string) (*quota.Status, error) {
+func findQuota(ctx context.Context, cl *apiclient.Client, name string) (*quota.Status, error) {
 	all, err := listQuotas(ctx, cl)
 	for i := range all {
 		if all[i].Name == name {
@@ -58,7 +58,7 @@ func NewQuotaDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: quotaPath + s.Name}, nil); err != nil {
+		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: quotaPath + s.Name}, nil); err != nil {
 			return quotaError("deleting the quota", err)
 		}
 		c.Printf("Quota %s deleted\n", s.Name)
@@ -67,7 +67,7 @@ func NewQuotaDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // openQuota returns the existing quota that args names.
-func openQuota(ctx context.Context, open func() (*client.Client, error), args []string) (*client.Client, *quota.Status, error) {
+func openQuota(ctx context.Context, open func() (*apiclient.Client, error), args []string) (*apiclient.Client, *quota.Status, error) {
 	name, err := quotaName(args)
 	if err != nil {
 		return nil, nil, err
@@ -87,7 +87,7 @@ func openQuota(ctx context.Context, open func() (*client.Client, error), args []
 func NewQuotaRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	r := c.ReportFlags(fs)
 	return func(ctx context.Context, args []string) error {
-		_, s, err := openQuota(ctx, func() (*client.Client, error) { return r.Open(nil) }, args)
+		_, s, err := openQuota(ctx, func() (*apiclient.Client, error) { return r.Open(nil) }, args)
 		if err != nil {
 			return err
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
 	"lictor/internal/acl"
 	"lictor/internal/acl/store"
+	"lictor/internal/apiclient"
 	"lictor/internal/quota"
 )
 
@@ -134,7 +134,7 @@ func NewQuotaSet(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-func putQuota(ctx context.Context, cl *client.Client, q quota.Quota) error {
+func putQuota(ctx context.Context, cl *apiclient.Client, q quota.Quota) error {
 	if err := cli.Send(ctx, cl, http.MethodPut, quotaPath+q.Name, q, nil); err != nil {
 		return quotaError("setting the quota", err)
 	}
@@ -155,7 +155,7 @@ func prefixFlagOf(q *quota.Quota) (name, everything string) {
 // setWithoutPrefix sets a size quota whose prefix may have been forgotten, unless its limit is already reached. It first sets the
 // quota in report mode, so that the servers measure the usage: the caller's token may not be allowed to read all keys or services.
 // If the quota is refused, it puts back old, which may be nil.
-func setWithoutPrefix(ctx context.Context, cl *client.Client, q quota.Quota, old *quota.Status) error {
+func setWithoutPrefix(ctx context.Context, cl *apiclient.Client, q quota.Quota, old *quota.Status) error {
 	if q.Mode == quota.Report { // it refuses no write
 		return putQuota(ctx, cl, q)
 	}
@@ -174,7 +174,7 @@ func setWithoutPrefix(ctx context.Context, cl *client.Client, q quota.Quota, old
 	if old != nil {
 		err = putQuota(ctx, cl, old.Quota)
 	} else {
-		err = cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: quotaPath + q.Name}, nil)
+		err = cl.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: quotaPath + q.Name}, nil)
 	}
 	if err != nil {
 		return cli.Failf("%w\nQuota %s may remain in report mode, because undoing it failed: %w", refusal, q.Name, err)
@@ -183,7 +183,7 @@ func setWithoutPrefix(ctx context.Context, cl *client.Client, q quota.Quota, old
 }
 
 // checkNotFull returns an error unless the stored quota is below all of its limits.
-func checkNotFull(ctx context.Context, cl *client.Client, q *quota.Quota) error {
+func checkNotFull(ctx context.Context, cl *apiclient.Client, q *quota.Quota) error {
 	s, err := findQuota(ctx, cl, q.Name)
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func checkNotFull(ctx context.Context, cl *client.Client, q *quota.Quota) error 
 
 // warnAboutTokens warns if a token quota limits every token, or none. Call it only after the servers accepted the quota: they
 // refuse a secret ID, which must not appear in a URL.
-func warnAboutTokens(ctx context.Context, c *cli.Console, cl *client.Client, q *quota.Quota) {
+func warnAboutTokens(ctx context.Context, c *cli.Console, cl *apiclient.Client, q *quota.Quota) {
 	if cmp.Or(q.AccessorID, "*") == "*" {
 		if q.Mode == quota.Enforce {
 			c.Warnf("Warning: a default limits every token that has no quota of its own, including management tokens and the anonymous token\n")
@@ -216,7 +216,7 @@ func warnAboutTokens(ctx context.Context, c *cli.Console, cl *client.Client, q *
 		return
 	}
 	err := cl.Get(ctx, "/v1/acl/token/"+strings.ToLower(q.AccessorID), nil, nil)
-	status, responded := errors.AsType[*client.Status](err)
+	status, responded := errors.AsType[*apiclient.Status](err)
 	switch {
 	case err == nil:
 	case responded && strings.Contains(status.Text, acl.ErrNotFound.Error()): // as in Consul, a 403 like any other

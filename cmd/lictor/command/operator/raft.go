@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // raftServer is a peer in /v1/operator/raft/configuration.
@@ -85,7 +85,7 @@ func NewRaftRemovePeer(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if *address != "" {
 			q, peer = url.Values{"address": {*address}}, fmt.Sprintf("address %q", *address)
 		}
-		r := client.Request{Method: http.MethodDelete, Path: "/v1/operator/raft/peer", Query: q}
+		r := apiclient.Request{Method: http.MethodDelete, Path: "/v1/operator/raft/peer", Query: q}
 		if err := cl.Call(ctx, r, nil); err != nil {
 			return cli.Failf("Error removing peer: %w", err)
 		}
@@ -111,7 +111,7 @@ func NewRaftTransferLeader(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			q.Set("id", *id)
 		}
 		var done struct{ Success bool }
-		r := client.Request{Method: http.MethodPost, Path: "/v1/operator/raft/transfer-leader", Query: q}
+		r := apiclient.Request{Method: http.MethodPost, Path: "/v1/operator/raft/transfer-leader", Query: q}
 		if err := cl.Call(ctx, r, &done); err != nil {
 			return cli.Failf("Error transfering leadership: Failed to transfer leadership: %w", err)
 		}

@@ -15,10 +15,10 @@ import (
 	"lictor/agent"
 	"lictor/agent/audit"
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/atrest"
-	"lictor/internal/logging"
+	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/logging"
+	"lictor/internal/foundation/textfile"
 	"lictor/internal/schema"
-	"lictor/internal/textfile"
 	"lictor/raftstore"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // serverChecks is the response of /v1/operator/server-checks.
@@ -31,7 +31,7 @@ func NewServerChecks(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var status serverChecks
-		if err := cl.Call(ctx, client.Request{Method: http.MethodGet, Path: "/v1/operator/server-checks"}, &status); err != nil {
+		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/operator/server-checks"}, &status); err != nil {
 			return cli.Failf("Error reading the server checks: %w", err)
 		}
 		return r.Print(status, func() { printServerChecks(c, &status) })

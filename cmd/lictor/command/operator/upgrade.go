@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/raftstore"
 )
 
@@ -38,7 +38,7 @@ func NewUpgradeFinalize(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var status raftstore.UpgradeStatus
-		if err := cl.Call(ctx, client.Request{Method: http.MethodPost, Path: "/v1/operator/upgrade/finalize"}, &status); err != nil {
+		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodPost, Path: "/v1/operator/upgrade/finalize"}, &status); err != nil {
 			return cli.Failf("Error finalizing the upgrade: %w", err)
 		}
 		return r.Print(status, func() {

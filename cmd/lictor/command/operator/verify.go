@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // verifyReport is the response of /v1/operator/verify.
@@ -43,7 +43,7 @@ func NewVerify(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		request := client.Request{Method: http.MethodPost, Path: "/v1/operator/verify"}
+		request := apiclient.Request{Method: http.MethodPost, Path: "/v1/operator/verify"}
 		if *last {
 			request.Method = http.MethodGet
 		}

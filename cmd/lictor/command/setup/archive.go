@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/sys/atomicfile"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/sys/atomicfile"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // prometheusDir is where dist/monitoring/prometheus.yaml expects its files.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/textfile"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/textfile"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // Directories of CAs. Only currentCA signs certificates, and agents trust all that exist.

@@ -15,8 +15,8 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/textfile"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/textfile"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 const (

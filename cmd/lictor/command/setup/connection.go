@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/retry"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/retry"
 )
 
 const (
@@ -50,7 +50,7 @@ func (f *connectionFlags) token(primary *cluster) (string, error) {
 }
 
 // connect waits until one of the cluster's servers knows a leader, and returns a client for it.
-func (f *connectionFlags) connect(ctx context.Context, cl *cluster, token string) (*client.Client, error) {
+func (f *connectionFlags) connect(ctx context.Context, cl *cluster, token string) (*apiclient.Client, error) {
 	var addresses []string
 	for _, a := range cl.agents {
 		if a.Server && !slices.Contains(addresses, cl.endpoint(a)) {
@@ -60,11 +60,11 @@ func (f *connectionFlags) connect(ctx context.Context, cl *cluster, token string
 	if f.address != "" && cl.Primary == "" {
 		addresses = []string{f.address}
 	}
-	config := client.Config{Address: addresses[0], Secure: true, Transport: f.console.Transport, TLS: client.TLS{CAFile: cl.path("cli", "ca.pem")}}
+	config := apiclient.Config{Address: addresses[0], Secure: true, Transport: f.console.Transport, TLS: apiclient.TLS{CAFile: cl.path("cli", "ca.pem")}}
 	if !cl.Production {
 		config.TLS.CertFile, config.TLS.KeyFile = cl.path("cli", "cli.pem"), cl.path("cli", "cli-key.pem")
 	}
-	if _, err := client.New(config); err != nil { // waiting would not help
+	if _, err := apiclient.New(config); err != nil { // waiting would not help
 		return nil, cli.Failf("%w", err)
 	}
 	err := poll(ctx, f.wait, func() error {
@@ -80,7 +80,7 @@ func (f *connectionFlags) connect(ctx context.Context, cl *cluster, token string
 	})
 	if err == nil {
 		config.Token = token
-		return client.New(config)
+		return apiclient.New(config)
 	}
 	hint := "Check that the servers are running and can reach each other."
 	if !cl.Production {
@@ -92,8 +92,8 @@ func (f *connectionFlags) connect(ctx context.Context, cl *cluster, token string
 	return nil, cli.Failf("No server of %s reported a leader within %s:\n%w\n%s", cl.Datacenter, f.wait, err, hint)
 }
 
-func checkLeader(ctx context.Context, config client.Config) error {
-	api, err := client.New(config)
+func checkLeader(ctx context.Context, config apiclient.Config) error {
+	api, err := apiclient.New(config)
 	if err != nil {
 		return err
 	}
@@ -117,8 +117,8 @@ func poll(ctx context.Context, limit time.Duration, try func() error) error {
 }
 
 // members returns the gossip members that have not left.
-func members(ctx context.Context, api *client.Client) ([]client.Member, error) {
-	var all, present []client.Member
+func members(ctx context.Context, api *apiclient.Client) ([]apiclient.Member, error) {
+	var all, present []apiclient.Member
 	if err := api.Get(ctx, "/v1/agent/members", nil, &all); err != nil {
 		return nil, fmt.Errorf("Error listing members: %w", err)
 	}

@@ -15,7 +15,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 type initOptions struct {

@@ -6,8 +6,8 @@ import (
 	"flag"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/textfile"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/textfile"
 )
 
 // NewRotateCATrust implements "lictor init rotate-ca trust".
@@ -137,7 +137,7 @@ func (r *caRotation) checkPreviousStep(ctx context.Context, p *cluster, step str
 				return err
 			}
 		}
-		return r.checkMembers(ctx, func(cl *cluster, m client.Member) error {
+		return r.checkMembers(ctx, func(cl *cluster, m apiclient.Member) error {
 			if _, err := cl.find(m.Name); err != nil {
 				return cli.Failf("The member %q of %s has no directory in %s, so it would miss the new CA", m.Name, cl.Datacenter, cl.dir)
 			}

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/textfile"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/textfile"
 )
 
 func newGossipKey() string {
@@ -29,7 +29,7 @@ func NewRotateGossipKey(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		err := r.unlessForced(func() error {
-			return r.checkMembers(ctx, func(cl *cluster, m client.Member) error {
+			return r.checkMembers(ctx, func(cl *cluster, m apiclient.Member) error {
 				if m.State() == "failed" {
 					return cli.Failf("The member %q of %s is failed, and would miss the new key. Start it, or remove it with lictor force-leave",
 						m.Name, cl.Datacenter)
@@ -52,7 +52,7 @@ func NewRotateGossipKey(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // replaceGossipKey saves the new key before any member has it, and deletes that file when no other key is left.
-func (r *rotation) replaceGossipKey(ctx context.Context, api *client.Client) error {
+func (r *rotation) replaceGossipKey(ctx context.Context, api *apiclient.Client) error {
 	w := &writer{cluster: r.clusters[0]}
 	pending := w.path("gossip-key.next")
 	if !exists(pending) {
@@ -86,11 +86,11 @@ func (r *rotation) replaceGossipKey(ctx context.Context, api *client.Client) err
 
 const keyringPath = "/v1/operator/keyring"
 
-func changeKeyring(ctx context.Context, api *client.Client, method, key string) error {
+func changeKeyring(ctx context.Context, api *apiclient.Client, method, key string) error {
 	return cli.Send(ctx, api, method, keyringPath, map[string]string{"Key": key}, nil)
 }
 
-func removeOtherKeys(ctx context.Context, api *client.Client, keep string) error {
+func removeOtherKeys(ctx context.Context, api *apiclient.Client, keep string) error {
 	var pools []struct{ Keys map[string]int }
 	if err := api.Get(ctx, keyringPath, nil, &pools); err != nil {
 		return err

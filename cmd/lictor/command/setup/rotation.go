@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // A rotation replaces a secret that all datacenters share.
@@ -49,7 +49,7 @@ func (r *rotation) load(args []string) error {
 	return nil
 }
 
-func (r *rotation) connectTo(ctx context.Context, cl *cluster) (*client.Client, error) {
+func (r *rotation) connectTo(ctx context.Context, cl *cluster) (*apiclient.Client, error) {
 	token, err := r.token(r.clusters[0])
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func (r *rotation) connectTo(ctx context.Context, cl *cluster) (*client.Client, 
 }
 
 // checkMembers checks that each datacenter's directory was given, and passes its members to check.
-func (r *rotation) checkMembers(ctx context.Context, check func(*cluster, client.Member) error) error {
+func (r *rotation) checkMembers(ctx context.Context, check func(*cluster, apiclient.Member) error) error {
 	for _, cl := range r.clusters {
 		if !cl.Production && cl.Primary != "" {
 			return cli.Failf("Cannot check the agents of %s: without -production, they listen only on loopback", cl.dir)

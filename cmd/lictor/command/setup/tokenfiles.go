@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/textfile"
+	"lictor/internal/foundation/textfile"
 )
 
 // Names of the standard tokens. An agent's token has the agent's name.

@@ -13,8 +13,8 @@ import (
 	"github.com/google/uuid"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/reason"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/reason"
 )
 
 // policyRules returns the rules of a standard token that has a policy of its own, or "".
@@ -42,7 +42,7 @@ type tokensCommand struct {
 	connectionFlags
 	recreate cli.List
 	cluster  *cluster
-	api      *client.Client
+	api      *apiclient.Client
 	existing map[string]bool // accessor IDs of the tokens in the cluster
 }
 
@@ -93,7 +93,7 @@ func (t *tokensCommand) open(ctx context.Context) error {
 		}
 		err = t.list(ctx)
 	}
-	if err == nil || client.IsServerError(err) {
+	if err == nil || apiclient.IsServerError(err) {
 		return err
 	}
 	return cli.Failf("Error listing tokens: %w\nIf ACLs were bootstrapped in another way, give a management token with -token-file. "+
@@ -104,7 +104,7 @@ func (t *tokensCommand) open(ctx context.Context) error {
 func (t *tokensCommand) list(ctx context.Context) (err error) {
 	var all []struct{ AccessorID string }
 	transient := poll(ctx, t.wait, func() error {
-		if err = t.api.Get(ctx, "/v1/acl/tokens", map[string][]string{"consistent": {""}}, &all); client.IsServerError(err) {
+		if err = t.api.Get(ctx, "/v1/acl/tokens", map[string][]string{"consistent": {""}}, &all); apiclient.IsServerError(err) {
 			return fmt.Errorf("Error listing tokens: %w", err)
 		}
 		return nil
@@ -241,7 +241,7 @@ func (t *tokensCommand) deleteRemoved(ctx context.Context, records tokenRecords)
 			subject = "an earlier token of " + name + ", which a snapshot had restored"
 		}
 		if t.existing[r.AccessorID] {
-			if err := t.api.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/acl/token/" + r.AccessorID}, nil); err != nil {
+			if err := t.api.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: "/v1/acl/token/" + r.AccessorID}, nil); err != nil {
 				return cli.Failf("Error deleting %s: %w", subject, err)
 			}
 			t.console.Printf("==> Deleted %s\n", subject)

@@ -14,9 +14,9 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/dist/monitoring"
-	"lictor/internal/sys/atomicfile"
-	"lictor/internal/textfile"
-	"lictor/internal/tlsconfig"
+	"lictor/internal/foundation/sys/atomicfile"
+	"lictor/internal/foundation/textfile"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 const backupFile = "backup.hcl"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
-	"lictor/internal/atrest"
+	"lictor/internal/foundation/atrest"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 )

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/sys/atomicfile"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/sys/atomicfile"
 )
 
 // oneFile returns the single FILE argument.
@@ -55,7 +55,7 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		request := client.Request{Method: http.MethodGet, Path: "/v1/snapshot"}
+		request := apiclient.Request{Method: http.MethodGet, Path: "/v1/snapshot"}
 		if *format == "consul" {
 			request.Query = url.Values{"format": {*format}}
 		} else if *format != "lictor" {
@@ -96,7 +96,7 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // extendName inserts agent attributes before the file extension.
-func extendName(ctx context.Context, cl *client.Client, name string, parts []string) (string, error) {
+func extendName(ctx context.Context, cl *apiclient.Client, name string, parts []string) (string, error) {
 	var self struct {
 		Config struct{ NodeName, Datacenter, Version string }
 		Stats  map[string]map[string]string
@@ -190,7 +190,7 @@ func NewRestore(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			io.Reader
 			io.Closer
 		}{progress.Reader(file, cli.Phase{Label: "Restoring snapshot"}), file}
-		res, err := cl.Do(ctx, client.Request{Method: http.MethodPut, Path: "/v1/snapshot", Body: body})
+		res, err := cl.Do(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/snapshot", Body: body})
 		progress.Stop()
 		if err != nil {
 			return cli.Failf("Error restoring snapshot: %w", err)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 	"lictor/internal/top"
 )
 
@@ -49,7 +49,7 @@ func New(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			report := new(top.Report)
 			query := url.Values{"sort": {sort}, "limit": {strconv.Itoa(*limit)}}
 			// The live view shows a 429 itself, and tries again at its next refresh.
-			return report, cl.Call(ctx, client.Request{Method: http.MethodGet, Path: "/v1/operator/top", Query: query, NoRetry: live}, report)
+			return report, cl.Call(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/operator/top", Query: query, NoRetry: live}, report)
 		}
 		report, err := fetch(ctx, *sort)
 		if err != nil {

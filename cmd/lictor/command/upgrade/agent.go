@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"lictor/agent/config"
+	"lictor/internal/foundation/release"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/release"
 )
 
 // These predicates inspect the agent's configuration, the members and the datacenters.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
 )
 
 var update = flag.Bool("update", false, "regenerate the upgrade notes in CHANGELOG.md")

@@ -12,7 +12,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
 )
 
 // A Validator loads a configuration, and fails unless an agent could start with it.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"lictor/agent/config"
-	"lictor/cmd/lictor/client"
-	"lictor/internal/release"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/release"
 )
 
 // Limits of the reads. A read that exceeds one makes its notes unchecked.
@@ -29,10 +29,10 @@ var (
 )
 
 // fetch sends a GET request. With errFiltered or errAnonymous it also returns the body.
-func fetch(ctx context.Context, cl *client.Client, path string, query url.Values) ([]byte, error) {
+func fetch(ctx context.Context, cl *apiclient.Client, path string, query url.Values) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	res, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: path, Query: query})
+	res, err := cl.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: path, Query: query})
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func fetch(ctx context.Context, cl *client.Client, path string, query url.Values
 		return nil, err
 	case len(body) > maxResponseSize:
 		return nil, fmt.Errorf("the response exceeds %d MiB", maxResponseSize>>20)
-	case client.Filtered(res, nil):
+	case apiclient.Filtered(res, nil):
 		return body, errFiltered
 	case res.Request.Header.Get("X-Consul-Token") == "": // agents do not tell such a caller that they filtered
 		return body, errAnonymous
@@ -73,7 +73,7 @@ type cluster struct {
 type agentSelf struct {
 	Config      struct{ Datacenter, NodeName, Version string }
 	DebugConfig settings
-	Member      client.Member
+	Member      apiclient.Member
 	Stats       struct{ Build struct{ Lictor string } }
 }
 
@@ -150,7 +150,7 @@ func get[T any](k *cluster, path string, query url.Values) (value T, err error) 
 func getFeature[T any](k *cluster, since, path string) (T, error) {
 	value, err := get[T](k, path, nil)
 	switch {
-	case !client.NotFound(err):
+	case !apiclient.NotFound(err):
 		return value, err
 	case k.hasServerBefore(since):
 		return value, nil

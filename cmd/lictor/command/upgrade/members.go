@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/cmd/lictor/client"
-	"lictor/internal/release"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/release"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 
 // A member is a gossip member with its release, which is empty if it is unknown.
 type member struct {
-	client.Member
+	apiclient.Member
 	Release string
 }
 

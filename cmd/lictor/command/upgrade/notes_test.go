@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"lictor/agent/config"
-	"lictor/cmd/lictor/client"
+	"lictor/internal/apiclient"
 )
 
 // A fixture is an agent of 0.3.0 in a datacenter that uses no feature, with changes.
@@ -49,7 +49,7 @@ func (f fixture) open(t *testing.T, denied bool) (k *cluster, reads *int) {
 	k, err := connect(func(path string, query url.Values) ([]byte, error) {
 		if path != "/v1/agent/self" {
 			if *reads++; denied {
-				return nil, &client.Status{Code: http.StatusForbidden, Text: "Permission denied"}
+				return nil, &apiclient.Status{Code: http.StatusForbidden, Text: "Permission denied"}
 			}
 		}
 		return []byte(f.body(path, query)), nil

@@ -6,7 +6,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
 )
 
 // A predicate describes the settings and objects that make a note apply. An error means that there may be others.

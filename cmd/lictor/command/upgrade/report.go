@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/release"
+	"lictor/internal/foundation/release"
 )
 
 // Exit codes. The highest one that fits is used.

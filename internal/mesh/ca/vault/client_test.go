@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/internal/test/fakevault"
+	"lictor/internal/test/kit/fakevault"
 )
 
 func newClient(t *testing.T, changes object, options Options) *Client {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"lictor/internal/retry"
+	"lictor/internal/foundation/retry"
 )
 
 // By default, Vault locks a role for all its users after five invalid logins, and resets the count after 15 minutes without one.

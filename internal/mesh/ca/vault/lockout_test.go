@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/internal/test/fakevault"
+	"lictor/internal/test/kit/fakevault"
 )
 
 func TestRoleCreatedLater(t *testing.T) {

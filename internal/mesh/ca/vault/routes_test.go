@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"lictor/internal/test/fakevault"
+	"lictor/internal/test/kit/fakevault"
 )
 
 func trusted() bool { return true }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"lictor/internal/mesh/ca"
-	"lictor/internal/test/intentioncases"
+	"lictor/internal/test/kit/intentioncases"
 )
 
 func TestIntentionCasesInRBAC(t *testing.T) {

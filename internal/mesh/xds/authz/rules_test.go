@@ -8,7 +8,7 @@ import (
 
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
-	"lictor/internal/test/intentionmodel"
+	"lictor/internal/test/kit/intentionmodel"
 )
 
 // policyOf adds the trust domains and the JWT providers that the model assumes.

@@ -23,7 +23,7 @@ import (
 	"lictor/internal/mesh/topology"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/test/testca"
+	"lictor/internal/test/kit/testca"
 	"lictor/internal/view"
 )
 

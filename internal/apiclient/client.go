@@ -1,0 +1,277 @@
+// Package apiclient is the CLI's client for the agent's HTTP API. It handles addresses (TCP, TLS, Unix sockets), tokens, common query
+// parameters, error responses and Retry-After, and has the requests that several commands share, such as creating a session.
+// It reads neither flags nor the environment.
+package apiclient
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"lictor/internal/foundation/ratelimit"
+)
+
+// DefaultAddress is the agent's default HTTP address.
+const DefaultAddress = "127.0.0.1:8500"
+
+// Config configures a Client. The zero value connects to DefaultAddress.
+type Config struct {
+	// Address is host:port with an optional http:// or https:// scheme, or unix:// followed by a socket path.
+	Address string
+	// Token is sent with every request unless it is empty.
+	Token string
+	// User and Password are sent as basic authentication unless User is empty.
+	User, Password string
+	// Namespace, Partition, Datacenter and Stale become the query parameters ns, partition, dc and stale of every request.
+	Namespace, Partition, Datacenter string
+	Stale                            bool
+	// Diagnosis adds the query parameter diagnosis, with which an operator's reads work above a rate quota.
+	Diagnosis bool
+	// Secure selects HTTPS even if Address begins with http://. Unix sockets always use plaintext.
+	Secure bool
+	TLS    TLS
+	// Hint is advice for the user if the agent is unreachable: see Unreachable.
+	Hint string
+	// OnRateLimit, unless it is nil, is called before a request waits for Retry-After, at most once in 30 seconds.
+	OnRateLimit func(*Status)
+	// Transport replaces the network connection, unless it is nil.
+	Transport http.RoundTripper
+}
+
+// A Client sends requests to one agent. It is safe for concurrent use.
+type Client struct {
+	config Config
+	base   url.URL
+	http   *http.Client
+	token  atomic.Pointer[string]
+
+	retryNotices *ratelimit.Throttle
+}
+
+// New returns a Client. It loads the configured certificates but does not connect.
+func New(config Config) (*Client, error) {
+	c := &Client{config: config, http: &http.Client{}, retryNotices: ratelimit.NewThrottle(retryNoticeInterval)}
+	c.SetToken(config.Token)
+	dialer := &net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
+	transport := &http.Transport{DialContext: dialer.DialContext, Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
+	c.http.Transport = cmp.Or[http.RoundTripper](config.Transport, transport)
+
+	scheme, rest, found := strings.Cut(config.Address, "://")
+	if !found {
+		scheme, rest = "http", config.Address
+	}
+	switch {
+	case scheme == "http" && config.Secure:
+		scheme = "https" // never fall back to plaintext
+	case scheme == "unix":
+		socket := rest
+		transport.Proxy = nil
+		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return dialer.DialContext(ctx, "unix", socket)
+		}
+		scheme, rest = "http", "unix-socket"
+	case scheme != "http" && scheme != "https":
+		return nil, fmt.Errorf("unknown scheme %q in agent address %q: use http, https or unix", scheme, config.Address)
+	}
+	if rest == "" {
+		rest = DefaultAddress
+	}
+	host, prefix, _ := strings.Cut(rest, "/")
+	c.base = url.URL{Scheme: scheme, Host: host}
+	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+		c.base.Path = "/" + prefix
+	}
+	var err error
+	transport.TLSClientConfig, err = config.TLS.clientConfig()
+	return c, err
+}
+
+// Token returns the ACL token of requests that have none of their own.
+func (c *Client) Token() string { return *c.token.Load() }
+
+// SetToken replaces the ACL token for later requests.
+func (c *Client) SetToken(token string) { c.token.Store(&token) }
+
+// Close closes the idle connections. Only a command that creates many clients needs to call it.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// A Request is an HTTP API request. Query and Body may be nil.
+type Request struct {
+	Method, Path string
+	Query        url.Values
+	Body         io.Reader
+	Token        string // replaces Config.Token, unless it is empty
+	LastEventID  string // resumes an event stream
+	NoRetry      bool   // return a 429 at once, instead of waiting for Retry-After
+}
+
+// Do sends a request and returns the response, whose body the caller closes. It returns a *Status error for any status but 200, and
+// an *Unreachable error if it cannot connect. After a 429 with Retry-After it waits and tries again, for up to MaxRetryWait.
+func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, r.Method, c.url(r), r.Body)
+	if err != nil {
+		return nil, err
+	}
+	if token := cmp.Or(r.Token, c.Token()); token != "" {
+		req.Header.Set("X-Consul-Token", token)
+	}
+	if r.LastEventID != "" {
+		req.Header.Set("Last-Event-ID", r.LastEventID)
+	}
+	if c.config.User != "" {
+		req.SetBasicAuth(c.config.User, c.config.Password)
+	}
+	if r.NoRetry {
+		return c.send(req)
+	}
+	return c.sendWithRetries(req)
+}
+
+// send sends a request once.
+func (c *Client) send(req *http.Request) (*http.Response, error) {
+	res, err := c.http.Do(req)
+	if err != nil {
+		return nil, c.addHint(err)
+	}
+	if res.StatusCode == http.StatusOK {
+		return res, nil
+	}
+	defer res.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(res.Body, 1<<20))
+	return nil, &Status{Code: res.StatusCode, Text: strings.TrimSpace(string(text)), header: res.Header}
+}
+
+// addHint wraps a connection error in an *Unreachable with advice for the user.
+func (c *Client) addHint(err error) error {
+	var op *net.OpError
+	if errors.As(err, &op) && op.Op == "dial" {
+		return &Unreachable{Err: err, Hint: c.config.Hint}
+	}
+	if c.base.Scheme == "http" && strings.Contains(err.Error(), "malformed HTTP response") {
+		return &Unreachable{Err: err, Hint: "This may be a TLS port: use an https:// address, or set CONSUL_HTTP_SSL=true."}
+	}
+	return err
+}
+
+// url builds a request's URL. Segments that an HTTP server's path cleaning would change are percent-encoded.
+func (c *Client) url(r Request) string {
+	u := c.base
+	u.Path = c.base.Path + r.Path
+	u.RawPath = escapePath(u.Path)
+	q := url.Values{}
+	for k, v := range r.Query {
+		q[k] = v
+	}
+	if c.config.Datacenter != "" && !q.Has("dc") {
+		q.Set("dc", c.config.Datacenter)
+	}
+	if c.config.Namespace != "" {
+		q.Set("ns", c.config.Namespace)
+	}
+	if p := c.config.Partition; p != "" && p != "default" {
+		q.Set("partition", p)
+	}
+	if c.config.Stale {
+		q.Set("stale", "")
+	}
+	if c.config.Diagnosis {
+		q.Set("diagnosis", "")
+	}
+	u.RawQuery = q.Encode()
+	return u.String()
+}
+
+// escapePath encodes the slashes and dots of a KV path with empty or dot segments, so that the server does not clean them. It
+// returns "" for clean paths.
+func escapePath(p string) string {
+	if clean := path.Clean(p); clean == p || clean+"/" == p {
+		return ""
+	}
+	head, key := p, ""
+	if at := strings.Index(p, "/kv/"); at >= 0 {
+		head, key = p[:at+len("/kv/")], p[at+len("/kv/"):]
+	}
+	return (&url.URL{Path: head}).EscapedPath() + strings.ReplaceAll(url.PathEscape(key), ".", "%2E")
+}
+
+// Get sends a GET request and decodes the JSON response into out.
+func (c *Client) Get(ctx context.Context, path string, query url.Values, out any) error {
+	return c.Call(ctx, Request{Method: http.MethodGet, Path: path, Query: query}, out)
+}
+
+// Put sends in as JSON, or an empty body if it is nil.
+func (c *Client) Put(ctx context.Context, path string, query url.Values, in any) error {
+	r := Request{Method: http.MethodPut, Path: path, Query: query}
+	if in != nil {
+		body, err := json.Marshal(in)
+		if err != nil {
+			return err
+		}
+		r.Body = bytes.NewReader(body)
+	}
+	return c.Call(ctx, r, nil)
+}
+
+// Call sends a request and decodes the JSON response into out. A nil out discards the response.
+func (c *Client) Call(ctx context.Context, r Request, out any) error {
+	res, err := c.Do(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if out == nil {
+		_, err = io.Copy(io.Discard, res.Body)
+		return err
+	}
+	if err := json.NewDecoder(res.Body).Decode(out); err != nil {
+		return fmt.Errorf("invalid response from %s: %w", r.Path, err)
+	}
+	return nil
+}
+
+// A Status is a response with a status other than 200.
+type Status struct {
+	Code int
+	Text string // the body, with surrounding space trimmed
+
+	header http.Header
+}
+
+// Error formats the status and body as Consul's clients do.
+func (s *Status) Error() string {
+	return fmt.Sprintf("Unexpected response code: %d (%s)", s.Code, s.Text)
+}
+
+// NotFound reports whether err is a 404 response.
+func NotFound(err error) bool {
+	var s *Status
+	return errors.As(err, &s) && s.Code == http.StatusNotFound
+}
+
+// IsServerError reports whether err is a 5xx response, which may be temporary, such as a missing leader or an unreachable datacenter.
+func IsServerError(err error) bool {
+	var s *Status
+	return errors.As(err, &s) && s.Code >= http.StatusInternalServerError
+}
+
+// Unreachable means that the connection to the agent failed. Its message omits Hint, which is advice for the user.
+type Unreachable struct {
+	Err  error
+	Hint string
+}
+
+func (u *Unreachable) Error() string { return u.Err.Error() }
+
+// Unwrap returns the connection error.
+func (u *Unreachable) Unwrap() error { return u.Err }

@@ -1,0 +1,134 @@
+package proxycheck
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"lictor/catalog"
+	"lictor/catalog/clusterreg"
+	"lictor/internal/foundation/release"
+)
+
+const (
+	everyService = "*"
+
+	// markingRelease is the first release whose agents set catalog.BuiltinProxyMeta.
+	markingRelease = "0.4.0"
+)
+
+// A sidecar is a row of /v1/catalog/service or /v1/catalog/connect.
+type sidecar struct {
+	Node, Datacenter, ServiceKind string
+	ServiceMeta                   map[string]string
+	ServiceProxy                  catalog.Proxy
+}
+
+func (s sidecar) service() string { return s.ServiceProxy.DestinationServiceName }
+
+func (s sidecar) isMarked() bool { return s.ServiceMeta[catalog.BuiltinProxyMeta] != "" }
+
+// effective returns the part of p that the proxy reads. A standalone proxy takes everything but extensions from its flags.
+func (s sidecar) effective(p catalog.Proxy) catalog.Proxy {
+	if s.ServiceMeta[catalog.BuiltinProxyMeta] == catalog.BuiltinStandalone {
+		return catalog.Proxy{DestinationServiceName: p.DestinationServiceName, EnvoyExtensions: p.EnvoyExtensions}
+	}
+	return p
+}
+
+// agents describes the agents in the datacenter of the agent that the command talks to.
+type agents struct {
+	datacenter string          // "" if their releases are unknown
+	notMarking map[string]bool // by node name, in lower case
+}
+
+// readAgents treats a failure like an agent that does not report releases: any sidecar may then be a built-in proxy.
+func (c *checker) readAgents(ctx context.Context) *agents {
+	if c.agents != nil {
+		return c.agents
+	}
+	c.agents = &agents{notMarking: map[string]bool{}}
+	var members []struct {
+		Name, Release string
+		Tags          map[string]string
+	}
+	filtered := c.filtered
+	err := c.get(ctx, "/v1/agent/members", url.Values{"releases": {""}}, &members)
+	c.filtered = filtered // the catalog hides the sidecars of hidden nodes too
+	if err != nil {
+		return c.agents
+	}
+	for _, m := range members {
+		if release.AtLeast(m.Release, markingRelease) {
+			c.agents.datacenter = m.Tags["dc"]
+		} else {
+			c.agents.notMarking[strings.ToLower(m.Name)] = true
+		}
+	}
+	return c.agents
+}
+
+// wouldMark reports whether a sidecar would be marked if a built-in proxy ran it. A node without an agent can run none.
+func (a *agents) wouldMark(s sidecar) bool {
+	knownAgent := a.datacenter != "" && strings.EqualFold(s.Datacenter, a.datacenter) && !a.notMarking[strings.ToLower(s.Node)]
+	return knownAgent && s.Node != clusterreg.Node && len(s.ServiceMeta) < catalog.MaxMetaPairs
+}
+
+// sidecarsAt reads catalog rows, and returns the sidecars that are or may be built-in proxies.
+func (c *checker) sidecarsAt(ctx context.Context, path string) (rows []sidecar, err error) {
+	if err := c.get(ctx, path, nil, &rows); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(rows, func(s sidecar) bool {
+		return s.ServiceKind != catalog.ConnectProxy || (!s.isMarked() && c.readAgents(ctx).wouldMark(s))
+	}), nil
+}
+
+// sidecarsOf returns the sidecars of a service that are or may be built-in proxies. For everyService it reads at most maxServices
+// services, beginning with the marked ones.
+func (c *checker) sidecarsOf(ctx context.Context, service string) (all []sidecar, err error) {
+	if service != everyService {
+		return c.sidecarsAt(ctx, "/v1/catalog/connect/"+service)
+	}
+	names, err := c.proxyNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c.report.Truncated = len(names) > maxServices
+	for _, name := range names[:min(len(names), maxServices)] {
+		sidecars, err := c.sidecarsAt(ctx, "/v1/catalog/service/"+name)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, sidecars...)
+	}
+	return all, nil
+}
+
+// proxyNames lists the proxy services that have a marked instance. The others follow, unless every agent marks its sidecars.
+func (c *checker) proxyNames(ctx context.Context) ([]string, error) {
+	isProxy := fmt.Sprintf("ServiceKind == %q", catalog.ConnectProxy)
+	marked, err := c.serviceNames(ctx, fmt.Sprintf("%s and (%q in ServiceMeta or Node == %q)", isProxy, catalog.BuiltinProxyMeta, clusterreg.Node))
+	if err != nil {
+		return nil, err
+	}
+	others := isProxy
+	if a := c.readAgents(ctx); a.datacenter != "" && len(a.notMarking) == 0 {
+		others += fmt.Sprintf(" and Datacenter != %q", a.datacenter) // matches only with -datacenter
+	}
+	unmarked, err := c.serviceNames(ctx, others)
+	unmarked = slices.DeleteFunc(unmarked, func(name string) bool {
+		_, found := slices.BinarySearch(marked, name)
+		return found
+	})
+	return append(marked, unmarked...), err
+}
+
+func (c *checker) serviceNames(ctx context.Context, filter string) ([]string, error) {
+	var services map[string][]string
+	err := c.get(ctx, "/v1/catalog/services", url.Values{"filter": {filter}}, &services)
+	return slices.Sorted(maps.Keys(services)), err
+}

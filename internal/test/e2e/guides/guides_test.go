@@ -1,0 +1,93 @@
+//go:build guides && linux
+
+package guides
+
+import (
+	"io/fs"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"lictor/internal/test/kit/manual"
+)
+
+func TestPages(t *testing.T) {
+	repo, err := filepath.Abs("../../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages, err := fs.Glob(os.DirFS(repo), "docs/*/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("found no pages: %v", err)
+	}
+	for _, page := range append(pages, "README.md") {
+		text, err := os.ReadFile(filepath.Join(repo, page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		isTested := manual.HasDirective(string(text)) || page == "README.md" || path.Dir(page) == "docs/guides"
+		if !isTested || slices.Contains(manual.ProductionPages(), page) {
+			continue
+		}
+		// A slash in the name would start another level of the -run pattern.
+		t.Run(strings.ReplaceAll(page, "/", "."), func(t *testing.T) {
+			t.Parallel()
+			parsed, err := manual.Parse(page, string(text))
+			if err != nil {
+				t.Fatal(err)
+			}
+			startShell(t, repo).RunPage(t, parsed)
+		})
+	}
+}
+
+const prelude = `
+ip link set lo up || exit
+make() { command make --old-file=build "$@"; }
+ready() {
+  curl -fsS "localhost:${1:-8500}/v1/agent/ready" || return
+  # With ACLs, the catalog looks empty without a token.
+  curl -sS "localhost:${1:-8500}/v1/catalog/service/consul" "localhost:${1:-8500}/v1/agent/self" | grep -qE '"ServiceID": ?"consul"|Permission denied'
+}
+`
+
+// startShell starts a bash in its own network and process namespaces. It is process 1 there, so all its descendants end with it.
+func startShell(t *testing.T, repo string) *manual.Shell {
+	dir, home := t.TempDir(), t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "bin"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	// The Makefile reads the version from cmd.
+	for _, name := range []string{"bin/lictor", "Makefile", "cmd", "dist", "docs"} {
+		if err := os.Symlink(filepath.Join(repo, name), filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd := exec.Command("bash")
+	cmd.Dir = dir
+	cmd.Env = []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH") + ":/usr/sbin:/sbin", "HOME=" + home, "TMPDIR=" + home, "TZ=UTC"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
+		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
+		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
+		Pdeathsig:   syscall.SIGKILL,
+	}
+	return manual.StartShell(t, cmd, prelude)
+}
+
+func TestShellKeepsStateAndReportsAnyFailure(t *testing.T) {
+	s := startShell(t, t.TempDir())
+	_, ok := s.Run(t, "A=1\nfalse\ntrue")
+	if ok {
+		t.Error("a block with a failed command succeeded")
+	}
+	printed, ok := s.Run(t, "false || echo $A; echo 2 >&2")
+	if !ok || printed != "1\n2\n" {
+		t.Errorf("got %q, %v", printed, ok)
+	}
+}

@@ -1,0 +1,221 @@
+//go:build production && linux
+
+package production
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"lictor/internal/test/kit/proccluster"
+)
+
+const programsPage = "../../../../docs/operations/programs.md"
+
+// A programHost is the client agent's host, as one program's subtest uses it.
+type programHost struct {
+	*testing.T
+	host   *host
+	agent  *proccluster.API // the client agent, with the management token
+	caFile string
+	// dir holds the program's files.
+	dir string
+	// leaderChange returns once every program has called it, the leader is killed, and another server leads.
+	leaderChange func()
+}
+
+// documented returns the code block of the manual's page that starts with the comment "# file".
+func (h *programHost) documented(file string) string {
+	h.Helper()
+	return h.fromPage("(?s)```\\w+\n# " + regexp.QuoteMeta(file) + "\n(.*?)```")
+}
+
+// fromPage returns the first group of a pattern's match in the manual's page.
+func (h *programHost) fromPage(pattern string) string {
+	h.Helper()
+	page, err := os.ReadFile(programsPage)
+	proccluster.Must(h, err)
+	match := regexp.MustCompile(pattern).FindSubmatch(page)
+	if match == nil {
+		h.Fatalf("%s has no match for %q", programsPage, pattern)
+	}
+	return string(match[1])
+}
+
+// settings creates a token that has only the documented policy of a program, and returns the documented settings with that token.
+func (h *programHost) settings(file string) string {
+	h.Helper()
+	name := strings.TrimSuffix(file, filepath.Ext(file))
+	policy := map[string]string{"Name": name, "Rules": h.documented(name + "-policy.hcl")}
+	proccluster.Must(h, h.agent.Call("PUT", "/v1/acl/policy", policy, nil))
+	var token struct{ SecretID string }
+	proccluster.Must(h, h.agent.Call("PUT", "/v1/acl/token", map[string]any{"Policies": []any{map[string]string{"Name": name}}}, &token))
+	return strings.NewReplacer("TOKEN", token.SecretID, "/etc/ssl/lictor-ca.pem", h.caFile).Replace(h.documented(file))
+}
+
+func (h *programHost) eventually(description string, condition func() error) {
+	h.Helper()
+	proccluster.Eventually(h, description, condition)
+}
+
+// write creates a file in the program's directory, and returns its path.
+func (h *programHost) write(name, content string) string {
+	h.Helper()
+	path := filepath.Join(h.dir, name)
+	proccluster.Must(h, os.MkdirAll(filepath.Dir(path), 0o700))
+	proccluster.Must(h, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+// command returns a command that runs in the host's network namespace, which has no route to other networks.
+func (h *programHost) command(program string, args ...string) proccluster.Command {
+	command := h.host.command(program, args...)
+	command.Dir, command.Env = h.dir, proccluster.Environ("HOME="+h.dir, "CHECKPOINT_DISABLE=1", "LC_ALL=C")
+	return command
+}
+
+// sandboxInit is the first process of a sandbox. It hides the cgroups, so that Nomad cannot create any, and runs the program as a
+// user other than root, which PostgreSQL requires. When it exits, Linux kills every process in the sandbox.
+const sandboxInit = `
+trap exit TERM
+mount -t tmpfs none /sys/fs/cgroup || exit
+setsid unshare --map-user=65534 --map-group=65534 "$@" &
+wait $!
+`
+
+// A daemon is a program in its own PID, mount and IPC namespaces, so that it leaves no process, mount or shared memory behind.
+type daemon struct{ *proccluster.Process }
+
+// start starts a daemon that runs until the subtest ends.
+func (h *programHost) start(name, program string, args ...string) daemon {
+	h.Helper()
+	command := h.command(program, args...)
+	sandbox := []string{"unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "--ipc", "sh", "-c", sandboxInit, "sh"}
+	command.Wrapper = slices.Concat(command.Wrapper, sandbox)
+	d := daemon{proccluster.NewProcess(h, name, command)}
+	d.Group = true
+	proccluster.Must(h, d.Start())
+	h.Cleanup(func() {
+		if d.Running() {
+			proccluster.Must(h, d.crash())
+		}
+	})
+	return d
+}
+
+// crash ends the program and all its descendants with SIGKILL. Unlike Kill, it waits for the descendants.
+func (d daemon) crash() error {
+	_, err := d.StopWith(syscall.SIGTERM, proccluster.Timeout)
+	return err
+}
+
+// await waits for a condition that needs the daemon.
+func (h *programHost) await(d daemon, description string, condition func() error) {
+	h.Helper()
+	if err := d.Await(proccluster.Timeout, condition); err != nil {
+		h.Fatalf("waiting until %s: %v", description, err)
+	}
+}
+
+// api returns a client for a program's HTTP port.
+func (h *programHost) api(port int) *proccluster.API {
+	return proccluster.NewAPI(fmt.Sprintf("http://%s:%d", clientAddr, port), nil)
+}
+
+// startInstance starts a web server that serves its ID at /id and a metric at /metrics.txt, and registers it with a passing check.
+func (h *programHost) startInstance(service string, port int, tags ...string) (id string) {
+	h.Helper()
+	id = fmt.Sprintf("%s-%d", service, port)
+	h.write(id+"/id", id)
+	h.write(id+"/metrics.txt", fmt.Sprintf("instance_port %d\n", port))
+	server := h.start(id, "python3", "-m", "http.server", "--directory="+id, fmt.Sprint(port))
+	h.await(server, id+" listens", func() error { return hasBody(h.api(port), "/id", id) })
+	proccluster.Must(h, h.agent.Call("PUT", "/v1/agent/service/register", map[string]any{
+		"ID": id, "Name": service, "Port": port, "Tags": tags,
+		"Check": map[string]string{"TTL": "1h", "Status": "passing"},
+	}, nil))
+	return id
+}
+
+// awaitPassing waits until the IDs of a service's passing instances with a tag match the patterns, in order.
+func (h *programHost) awaitPassing(service, tag string, patterns ...string) {
+	h.Helper()
+	want := regexp.MustCompile("^" + strings.Join(patterns, " ") + "$")
+	h.eventually(fmt.Sprintf("the passing instances of %s.%s match %q", tag, service, patterns), func() error {
+		var entries []struct{ Service struct{ ID string } }
+		if err := h.agent.Call("GET", "/v1/health/service/"+service+"?passing&tag="+tag, nil, &entries); err != nil {
+			return err
+		}
+		var ids []string
+		for _, entry := range entries {
+			ids = append(ids, entry.Service.ID)
+		}
+		if slices.Sort(ids); !want.MatchString(strings.Join(ids, " ")) {
+			return fmt.Errorf("they are %q", ids)
+		}
+		return nil
+	})
+}
+
+// A lockState changes when a lock is released, even if the same session acquires it again.
+type lockState struct {
+	Session   string
+	LockIndex uint64
+}
+
+// heldLock waits until a key is locked.
+func (h *programHost) heldLock(key string) lockState {
+	h.Helper()
+	var entries []lockState
+	h.eventually(key+" is locked", func() error {
+		entries = nil
+		if err := h.agent.Call("GET", "/v1/kv/"+key+"?consistent", nil, &entries); err != nil {
+			return err
+		}
+		if len(entries) != 1 || entries[0].Session == "" {
+			return errors.New("no session holds it")
+		}
+		return nil
+	})
+	return entries[0]
+}
+
+// retainsLock changes the leader, and fails the test unless the same session holds a lock for twice its TTL afterwards. By then
+// the new leader has invalidated any session that was not renewed.
+func (h *programHost) retainsLock(key string) {
+	h.Helper()
+	before := h.heldLock(key)
+	var sessions []struct{ TTL string }
+	proccluster.Must(h, h.agent.Call("GET", "/v1/session/info/"+before.Session, nil, &sessions))
+	if len(sessions) != 1 {
+		h.Fatalf("session %s of %s does not exist", before.Session, key)
+	}
+	ttl, err := time.ParseDuration(sessions[0].TTL)
+	proccluster.Must(h, err)
+
+	h.leaderChange()
+	for end := time.Now().Add(2*ttl + 2*time.Second); time.Now().Before(end); time.Sleep(time.Second) {
+		if after := h.heldLock(key); after != before {
+			h.Fatalf("the lock on %s changed from %+v to %+v after the leader change", key, before, after)
+		}
+	}
+}
+
+// hasBody fails unless a GET request returns a text.
+func hasBody(api *proccluster.API, path, want string) error {
+	var body string
+	if err := api.Call("GET", path, nil, &body); err != nil {
+		return err
+	}
+	if body != want {
+		return fmt.Errorf("%s%s is %q, want %q", api.URL, path, body, want)
+	}
+	return nil
+}

@@ -1,0 +1,181 @@
+//go:build upgrade
+
+package upgrade
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"lictor/internal/test/kit/proccluster"
+)
+
+const (
+	inSnapshot dataset = "compacted"
+	inLog      dataset = "tail"
+
+	installedGossipKey = "dXBncmFkZS10ZXN0LWdvc3NpcC1rZXktMDAwMDAwMDI="
+	atRestKey          = "dXBncmFkZS10ZXN0LWF0LXJlc3Qta2V5LTAwMDAwMDE="
+	century            = "876000h"
+)
+
+type fixture struct {
+	release       release
+	name, backend string
+	encrypted     bool
+}
+
+var fixtures = []fixture{
+	{first, "wal", "wal", false}, {first, "boltdb", "boltdb", false}, {first, "encrypted", "wal", true},
+	{second, "wal", "wal", false}, {second, "encrypted", "boltdb", true},
+	{third, "wal", "wal", false}, {third, "encrypted", "wal", true},
+	{fourth, "wal", "wal", false}, {fourth, "encrypted", "wal", true},
+}
+
+func (f fixture) String() string { return f.release.commit + "/" + f.name }
+
+func (f fixture) path() string { return filepath.Join("testdata", f.release.commit, f.name+".tar.gz") }
+
+// load returns the fixture's files and the state that they hold.
+func (f fixture) load(t *testing.T) (archive, tables) {
+	t.Helper()
+	data, err := os.ReadFile(f.path())
+	proccluster.Must(t, err)
+	files := unpack(t, data)
+	state := decodeSnapshot(t, files["state.snap"])
+	proccluster.Must(t, state.complete(f.release))
+	if f.release.atLeast(fourth) { // also holds overwritten values
+		state = state.withoutHolds(inSnapshot.expand("@/history/")).withoutHolds(inLog.expand("@/history/"))
+	}
+	return files, state.stable("server", "client").withoutHolds(inLog.expand("@/held/"))
+}
+
+// agents configures the fixture's agents. The client has no tokens except those persisted in its data directory.
+func (f fixture) agents(t *testing.T, dir, bindAddr string) (server, client *agent) {
+	common := object{"bind_addr": bindAddr}
+	if f.encrypted {
+		common["encryption_at_rest"] = object{"key_file": filepath.Join(archive{"key": []byte(atRestKey + "\n")}.extract(t), "key")}
+	}
+	server = newAgent(t, dir, "server", common, object{
+		"server": true, "bootstrap": true,
+		"raft_logstore":  object{"backend": f.backend, "wal": object{"segment_size_mb": 1}},
+		"kv_replication": []object{{"datacenter": "dc2", "write_token": rootToken, "prefix": []object{{"source": "remote/"}}}},
+	})
+	if f.release.atLeast(third) {
+		server.Set(thirdReleaseConfig)
+	}
+	client = newAgent(t, dir, "client", common, object{
+		"retry_join": []string{server.Addr("serf_lan")},
+		"acl":        object{"enabled": true, "default_policy": "deny", "enable_token_persistence": true},
+	})
+	return server, client
+}
+
+func TestReleasedDataDirectoriesOpen(t *testing.T) {
+	for _, f := range fixtures {
+		t.Run(f.String(), func(t *testing.T) {
+			t.Parallel()
+			files, want := f.load(t)
+			server, client := f.agents(t, files.extract(t), "127.0.0.1")
+			server.start(proccluster.Binary())
+			f.verifyServer(server, want)
+			server.waitFor(upgradeStatus, fmt.Sprintf(`"Finalized":%t`, f.release.atLeast(fourth)))
+
+			// The client has to sync its service again, with the token that it persisted.
+			server.must("PUT /v1/catalog/deregister", `{"Node": "client"}`)
+			client.start(proccluster.Binary())
+			verifyClient(client, strings.TrimSpace(string(files["client/node-id"])))
+
+			const added dataset = "added"
+			added.write(client)
+			server.Kill()
+			server.start(proccluster.Binary())
+			for _, d := range []dataset{inSnapshot, inLog, added} {
+				d.verify(server)
+			}
+		})
+	}
+}
+
+func TestReleasedSnapshotRestores(t *testing.T) {
+	for _, f := range fixtures {
+		if f.name != "wal" {
+			continue
+		}
+		t.Run(f.String(), func(t *testing.T) {
+			t.Parallel()
+			files, want := f.load(t)
+			server, _ := f.agents(t, t.TempDir(), "127.0.0.1")
+			server.start(proccluster.Binary())
+			server.waitReady()
+			server.must("PUT /v1/snapshot", string(files["state.snap"]))
+			// A restore keeps the target cluster's ID, backup status and finalization.
+			delete(want, "cluster")
+			delete(want, "backup")
+			delete(want, "server-features")
+			delete(want, "finalized-releases")
+			want.markRestored()
+			f.verifyServer(server, want)
+			server.waitFor(upgradeStatus, `"Finalized":true`)
+		})
+	}
+}
+
+// markRestored applies what a restore does to the cluster registrations that only the snapshot has: their checks become critical,
+// and the health history records that.
+func (all tables) markRestored() {
+	for _, event := range all["health-history"] {
+		if event["Node"] == "_cluster" {
+			delete(event, "Current") // no longer the newest event of its check
+		}
+	}
+	for _, row := range all["checks"] {
+		if row["Node"] != "_cluster" {
+			continue
+		}
+		if _, recorded := all["health-history"]; recorded {
+			all["health-history"] = append(all["health-history"], object{"Node": "_cluster", "From": row["Status"], "To": "critical"})
+		}
+		row["Status"] = "critical"
+		delete(row, "Output")
+		delete(row, "ModifyIndex")
+	}
+}
+
+func (f fixture) verifyServer(server *agent, want tables) {
+	t := server.t
+	t.Helper()
+	server.waitReady()
+	proccluster.Must(t, compare(server.tables().stable("server", "client"), want))
+	for _, d := range []dataset{inSnapshot, inLog} {
+		d.verify(server)
+		server.waitFor(d.expand("/v1/kv/@/?keys"), d.expand("@/a//b"))
+		if f.release != first {
+			d.verifyFeatures(server)
+		}
+		if f.release.atLeast(third) {
+			d.verifyThirdFeatures(server)
+		}
+		if f.release.atLeast(fourth) {
+			d.verifyFourthFeatures(server)
+		}
+	}
+	server.waitFor("/v1/agent/connect/ca/leaf/app", "BEGIN CERTIFICATE")
+}
+
+func verifyClient(client *agent, nodeID string) {
+	client.t.Helper()
+	for _, r := range [][2]string{
+		{"/v1/catalog/node/client", `"ID":"` + nodeID + `"`},
+		{"/v1/agent/service/tail-local", `"owner":"upgrade"`},
+		{"/v1/health/service/tail-local", "persisted output"},
+		{"/v1/health/node/client", "persisted maintenance"},
+		{"/v1/operator/keyring?local-only=true", `"` + installedGossipKey + `":2`},
+	} {
+		client.waitFor(r[0], r[1])
+	}
+	_, err := client.try("", inSnapshot.expand("GET /v1/kv/@/text"), "") // needs the persisted default token
+	proccluster.Must(client.t, err)
+}

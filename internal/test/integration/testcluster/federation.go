@@ -1,0 +1,137 @@
+package testcluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/internal/test/kit/fakenet"
+)
+
+// A Federation is a set of WAN-federated datacenters: dc1, dc2 and so on.
+type Federation struct {
+	testing.TB
+	Net *fakenet.Network
+	All []*Cluster
+}
+
+// Federate is like Run for several datacenters, each with the given number of servers and clients. Agent names start with the
+// datacenter, as in dc2-s1.
+func Federate(t *testing.T, datacenters, servers, clients int, extra string, scenario func(f *Federation)) {
+	t.Helper()
+	FederateWith(t, datacenters, servers, clients, func(string) []string { return []string{extra} }, scenario)
+}
+
+// FederateWith is like Federate, but takes the HCL for each agent from a function of its name.
+func FederateWith(t *testing.T, datacenters, servers, clients int, hcl func(name string) []string, scenario func(f *Federation)) {
+	t.Helper()
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		f := &Federation{TB: t, Net: fakenet.New(uint64(len(t.Name())))}
+		var wanSeeds []string
+		defer func() { // stop all datacenters before draining, because probes cross datacenters
+			for _, c := range f.All {
+				c.stopAgents()
+			}
+			time.Sleep(probeDrainTime)
+		}()
+		for i := range datacenters {
+			name := fmt.Sprintf("dc%d", i+1)
+			c := &Cluster{TB: t, Net: f.Net, dir: dir, extra: fmt.Sprintf("datacenter = %q", name), site: i + 1, wan: slices.Clone(wanSeeds)}
+			f.All = append(f.All, c)
+			for k := range servers {
+				server := fmt.Sprintf("%s-s%d", name, k+1)
+				c.Add(server, true, append([]string{fmt.Sprintf("bootstrap_expect = %d", servers)}, hcl(server)...)...)
+			}
+			for k := range clients {
+				client := fmt.Sprintf("%s-c%d", name, k+1)
+				c.Add(client, false, hcl(client)...)
+			}
+			wanSeeds = append(wanSeeds, c.all[0].Addr)
+		}
+		f.WaitStable()
+		scenario(f)
+		f.Net.HealAll()
+		f.WaitStable()
+		for _, c := range f.All {
+			c.checkReplicas()
+		}
+	})
+}
+
+// WaitStable waits until each datacenter is stable and all servers see each other in the WAN pool.
+func (f *Federation) WaitStable() {
+	f.Helper()
+	want := 0
+	for _, c := range f.All {
+		c.WaitStable()
+		want += len(c.servers())
+	}
+	f.All[0].Eventually("the servers of all datacenters see each other", func() bool {
+		for _, c := range f.All {
+			for _, n := range c.servers() {
+				if n.countAlive("/v1/agent/members?wan=1") != want || len(n.Datacenters()) != len(f.All) {
+					return false
+				}
+			}
+		}
+		return true
+	})
+}
+
+// DC returns a datacenter by its number, starting at 1.
+func (f *Federation) DC(number int) *Cluster { return f.All[number-1] }
+
+// Partition cuts all links between two datacenters until Net.HealAll.
+func (f *Federation) Partition(a, b int) {
+	for _, x := range f.DC(a).all {
+		for _, y := range f.DC(b).all {
+			f.Net.Cut(x.Addr, y.Addr)
+		}
+	}
+}
+
+// BlockUDP drops all UDP traffic between datacenters.
+func (f *Federation) BlockUDP() {
+	for i, a := range f.All {
+		for _, b := range f.All[:i] {
+			for _, x := range a.all {
+				for _, y := range b.all {
+					f.Net.BlockUDP(x.Addr, y.Addr)
+				}
+			}
+		}
+	}
+}
+
+// Datacenters returns the datacenters that the agent knows.
+func (n *Node) Datacenters() []string {
+	var names []string
+	if json.Unmarshal([]byte(n.Get("/v1/catalog/datacenters")), &names) != nil {
+		return nil
+	}
+	return names
+}
+
+// servers returns the running servers.
+func (c *Cluster) servers() []*Node {
+	return slices.DeleteFunc(c.Running(), func(n *Node) bool { return !n.Server })
+}
+
+// countAlive returns the number of live members listed at path, or -1 on error.
+func (n *Node) countAlive(path string) int {
+	var members []peer
+	if json.Unmarshal([]byte(n.Get(path)), &members) != nil {
+		return -1
+	}
+	return len(slices.DeleteFunc(members, func(m peer) bool { return m.Status != alive }))
+}
+
+// remoteValue reads a key in another datacenter. On failure it returns the error text.
+func (n *Node) remoteValue(dc int, key string) string {
+	return strings.TrimSpace(n.Get(fmt.Sprintf("/v1/kv/%s?raw&dc=dc%d", key, dc)))
+}
