@@ -1,4 +1,4 @@
-//go:build sim
+//go:build e2e
 
 package gossip
 

@@ -17,7 +17,7 @@ import (
 func BenchmarkFirstSync(b *testing.B) {
 	binary := os.Getenv("LICTOR_K8S_BINARY")
 	if binary == "" {
-		b.Skip("run make k8s-bench")
+		b.Skip("run make bench SUITE=k8s")
 	}
 	w := newWorld(b)
 	put := func(service int, firstPod string) {

@@ -1,4 +1,4 @@
-//go:build fleet && linux
+//go:build bench && linux
 
 package fleet
 

@@ -1,13 +1,13 @@
 // Package fleet benchmarks server processes of the built binary against a large simulated fleet. It needs Linux.
 //
-// `make fleet` delivers changes from three servers to simulated client agents, and `make reconnect-bench` kills a follower meanwhile.
+// `make bench SUITE=fleet` delivers changes from three servers to simulated client agents, and `make bench SUITE=reconnect` kills a follower meanwhile.
 // A simulated agent has one RPC connection, its own ACL token and ten delta streams. It takes no part in gossip.
 //
 //	FLEET_AGENTS   simulated agents (5000)
 //	FLEET_RATE     changes per second (100; 20 for reconnect-bench)
 //	FLEET_SECONDS  duration of the write phase (30)
 //
-// `make scale-bench` measures the leader's CPU time per operation for catalogs of several sizes, and marks the missed targets.
+// `make bench SUITE=scale` measures the leader's CPU time per operation for catalogs of several sizes, and marks the missed targets.
 //
 //	SCALE_NODES    catalog sizes, smallest first (2000,20000)
 //	SCALE_MESH     mesh services, each with a simulated transparent sidecar (1000)

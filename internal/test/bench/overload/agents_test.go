@@ -1,4 +1,4 @@
-//go:build siege
+//go:build bench
 
 package overload
 

@@ -1,4 +1,4 @@
-// Package overload contains an overload test (build tag siege, `make siege`). Unauthenticated clients attack each port of a server
+// Package overload contains an overload test (build tag bench, `make bench SUITE=siege`). Unauthenticated clients attack each port of a server
 // while probes send normal requests. For each attack, the test prints probe latency against a baseline, and the server's memory,
 // open files and CPU time. The package exports nothing.
 //

@@ -1,4 +1,4 @@
-//go:build proxybench && linux
+//go:build bench && linux
 
 package proxybench
 

@@ -1,4 +1,4 @@
-//go:build apisuite && unix
+//go:build e2e && unix
 
 package apisuite
 

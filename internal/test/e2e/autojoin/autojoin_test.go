@@ -1,4 +1,4 @@
-//go:build autojoin
+//go:build e2e
 
 package autojoin
 
@@ -24,7 +24,7 @@ const accessKey, secret = "AKIDAUTOJOINTEST", "autojoin-test-secret"
 // TestMain requires a new network namespace, so that no SDK can reach a cloud or an instance metadata service.
 func TestMain(m *testing.M) {
 	if err := proccluster.EnableLoopback(); err != nil {
-		log.Fatalf("%v: run make autojoin-test", err)
+		log.Fatalf("%v: run make e2e SUITE=autojoin", err)
 	}
 	m.Run()
 }

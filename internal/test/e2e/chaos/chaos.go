@@ -1,4 +1,4 @@
-// Package chaos contains black-box fault injection tests (build tag chaos, `make chaos`) and exports nothing. The tests run
+// Package chaos contains black-box fault injection tests (build tag e2e, `make e2e SUITE=chaos`) and exports nothing. The tests run
 // each agent as a real process in its own network namespace. While clients read and write, they partition, pause and kill
 // servers, transfer leadership, reset TCP connections and restart proxies at random, then check the clients' history.
 //

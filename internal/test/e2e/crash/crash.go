@@ -1,4 +1,4 @@
-// Package crash contains black-box durability tests (build tag crash, `make crash`). They kill real servers with SIGKILL under
+// Package crash contains black-box durability tests (build tag e2e, `make e2e SUITE=crash`). They kill real servers with SIGKILL under
 // load, corrupt the write-ahead log (WAL) or fill the disk, and verify that every acknowledged write survives. They use only a
 // server's API, process and files. The package exports nothing.
 //

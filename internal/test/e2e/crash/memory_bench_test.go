@@ -1,4 +1,4 @@
-//go:build crash
+//go:build e2e
 
 package crash
 
@@ -13,7 +13,7 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-// The benchmarks in this file measure one operation each, whatever b.N is: see `make memory-bench`.
+// The benchmarks in this file measure one operation each, whatever b.N is: see `make bench SUITE=memory`.
 
 // Small values are the worst case for a delete, because the tombstones take nearly as much memory as the keys.
 const smallValue = 8 // bytes

@@ -1,4 +1,4 @@
-//go:build crash
+//go:build e2e
 
 package crash
 

@@ -1,4 +1,4 @@
-//go:build examples
+//go:build e2e
 
 package examples
 

@@ -1,4 +1,4 @@
-//go:build grpcxds
+//go:build e2e
 
 package grpcxds
 

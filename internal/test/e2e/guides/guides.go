@@ -1,5 +1,5 @@
 // Package guides runs the commands of the manual as written, and compares their output with the output that the page shows.
-// Run it with make guides-test; RUN=REGEXP selects pages by their path, such as RUN=locks.
+// Run it with make e2e SUITE=guides; RUN=REGEXP selects pages by their path, such as RUN=locks.
 //
 // It covers README.md, every page in docs/guides, and any other page in docs that has a directive, except those of the production suite.
 // Each page gets one bash, its own network and process namespaces, and a temporary directory with links to bin/lictor, Makefile, dist and docs.

@@ -1,4 +1,4 @@
-//go:build guides && linux
+//go:build e2e && linux
 
 package guides
 

@@ -1,4 +1,4 @@
-//go:build dist
+//go:build e2e
 
 package install
 
@@ -99,7 +99,7 @@ func TestChecksums(t *testing.T) {
 func TestArchives(t *testing.T) {
 	platforms := strings.Fields(os.Getenv("PLATFORMS"))
 	if len(platforms) == 0 {
-		t.Fatal("PLATFORMS is empty: run make dist-test")
+		t.Fatal("PLATFORMS is empty: run make e2e SUITE=dist")
 	}
 	for _, platform := range platforms {
 		s := newShell(t)

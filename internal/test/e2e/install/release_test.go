@@ -1,4 +1,4 @@
-//go:build dist
+//go:build e2e
 
 package install
 

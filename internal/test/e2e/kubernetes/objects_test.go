@@ -1,4 +1,4 @@
-//go:build kubernetes && linux
+//go:build e2e && linux
 
 package kubernetes
 

@@ -1,4 +1,4 @@
-//go:build loadbalancer && linux
+//go:build e2e && linux
 
 package loadbalancer
 

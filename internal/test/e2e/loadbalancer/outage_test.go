@@ -1,4 +1,4 @@
-//go:build loadbalancer && linux
+//go:build e2e && linux
 
 package loadbalancer
 
@@ -25,7 +25,7 @@ const (
 // TestOutagesWithSpringTiming has HAProxy's default health checks, which use a failed agent for up to 12 s.
 func TestOutagesWithSpringTiming(t *testing.T) {
 	if !inOwnNetwork {
-		t.Skip("needs a network namespace of its own: run make loadbalancer-test")
+		t.Skip("needs a network namespace of its own: run make e2e SUITE=loadbalancer")
 	}
 	var clusters sync.WaitGroup // unlike t.Parallel, not limited to the number of processors
 	defer clusters.Wait()

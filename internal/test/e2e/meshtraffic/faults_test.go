@@ -1,4 +1,4 @@
-//go:build meshtraffic && linux
+//go:build e2e && linux
 
 package meshtraffic
 
@@ -145,7 +145,7 @@ func shuffledFaults(random *rand.Rand) []fault {
 func TestRandomFaults(t *testing.T) {
 	t.Parallel()
 	seed := cmp.Or(*seedFlag, rand.Uint64())
-	t.Logf("to repeat this run: make mesh-test RUN=TestRandomFaults SEED=%d", seed)
+	t.Logf("to repeat this run: make e2e SUITE=mesh RUN=TestRandomFaults SEED=%d", seed)
 	for protocol, newSender := range map[string]func(*testing.T, string) sender{"http": httpSender, "grpc": grpcSender} {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()

@@ -1,4 +1,4 @@
-//go:build meshtraffic && linux
+//go:build e2e && linux
 
 package meshtraffic
 

@@ -1,4 +1,4 @@
-//go:build meshtraffic && linux
+//go:build e2e && linux
 
 package meshtraffic
 
@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 		log.Fatal(runApplication(os.Args[2], os.Args[3]))
 	}
 	if err := proccluster.EnableLoopback(); err != nil {
-		log.Fatalf("%v: run make mesh-test", err)
+		log.Fatalf("%v: run make e2e SUITE=mesh", err)
 	}
 	os.Exit(m.Run())
 }

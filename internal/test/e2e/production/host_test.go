@@ -1,4 +1,4 @@
-//go:build production && linux
+//go:build e2e && linux
 
 package production
 

@@ -1,5 +1,5 @@
 // Package production runs the production walkthrough and the task pages of the manual as written, in one administrator's shell.
-// Run it with make production-test, as root on Linux. It needs curl, dig, dpkg, ip, jq, chromium, node and prometheus in PATH.
+// Run it with make e2e SUITE=production, as root on Linux. It needs curl, dig, dpkg, ip, jq, chromium, node and prometheus in PATH.
 //
 // The test binary starts again in network, mount and process namespaces of its own, where it has the administrator's address,
 // 10.0.0.100. Each host is a network and mount namespace on a bridge, with in-memory overlays over /etc, /usr and /var.

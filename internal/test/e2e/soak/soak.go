@@ -1,4 +1,4 @@
-// Package soak contains a black-box soak test (build tag soak, `make soak`). It runs three servers and a client agent for an hour
+// Package soak contains a black-box soak test (build tag e2e, `make e2e SUITE=soak`). It runs three servers and a client agent for an hour
 // (SOAK_TIME) under a lock and session workload, and kills the leader every minute. It uses only the agents' processes and their
 // API, through Consul's Go client. The package exports nothing.
 //

@@ -1,4 +1,4 @@
-//go:build upgrade
+//go:build e2e
 
 package upgrade
 

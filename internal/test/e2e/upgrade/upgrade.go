@@ -1,4 +1,4 @@
-// Package upgrade tests upgrades from every release, using only the binaries. Run it with `make upgrade-test`.
+// Package upgrade tests upgrades from every release, using only the binaries. Run it with `make e2e SUITE=upgrade`.
 //
 // The fixture tests open data directories and a snapshot written by a release and compare the state row by row. The rolling
 // upgrade tests replace the agents of two datacenters one at a time, with TLS and under writes and blocking queries. They start

@@ -1,4 +1,4 @@
-//go:build vault
+//go:build e2e
 
 package vault
 

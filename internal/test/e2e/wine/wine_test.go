@@ -1,6 +1,6 @@
-//go:build wine
+//go:build e2e
 
-// Package wine smoke-tests bin/lictor.exe under Wine. Run it with `make windows-test`.
+// Package wine smoke-tests bin/lictor.exe under Wine. Run it with `make e2e SUITE=windows`.
 package wine
 
 import (

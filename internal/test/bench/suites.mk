@@ -1,0 +1,30 @@
+# The benchmarks. `make bench SUITE=NAME` runs the target bench-NAME.
+
+bench-micro: ## run the Go microbenchmarks of all packages; the other suites measure the built binary
+	$(GO_TEST) -run '^$$' -bench . -benchmem ./...
+bench-agent: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects workloads, VS=PATH adds a second binary, ROUNDS and SECONDS set the length; Linux only
+	$(GO) run ./internal/test/bench -bin $(BIN) -run '$(value RUN)' -vs '$(VS)' -rounds $(or $(ROUNDS),3) -seconds $(or $(SECONDS),4)
+bench-fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
+	$(GO_TEST) -v -tags $(TAGS),bench -bench Fleet -benchtime 1x ./internal/test/bench/fleet
+bench-heartbeat: build ## measure the leader with 50,000 cluster registrations and a heartbeat every 10 s; Linux only
+	$(GO_TEST) -run '^$$' -tags $(TAGS),e2e -bench . -benchtime 1x ./internal/test/e2e/loadbalancer
+bench-k8s: build build-k8s ## time the first sync of 1,000 Kubernetes Services with 10,000 pods, and measure its memory; Linux only
+	LICTOR='$(abspath $(BIN))' LICTOR_K8S_BINARY='$(abspath bin/lictor-k8s)' $(GO) test -C cmd/lictor-k8s -run '^$$' -bench . -benchtime 1x ./catalogsync
+bench-memory: build ## check the peak memory of deletes, restores, restarts and a follower's catch-up; needs Linux, and 2 GiB of disk space
+	$(GO_TEST) -v -run '^$$' -tags $(TAGS),e2e -bench Memory -benchtime 1x -timeout 30m ./internal/test/e2e/crash
+bench-peers: build ## put one load on three servers of Lictor, and of CONSUL=PATH and ETCD=PATH if set: two minutes each; Linux only
+	$(GO) run -C internal/test/bench/peers . agent $(abspath $(BIN))
+	$(if $(CONSUL),$(GO) run -C internal/test/bench/peers . agent $(abspath $(CONSUL)))
+	$(if $(ETCD),$(GO) run -C internal/test/bench/peers . etcd $(abspath $(ETCD)))
+bench-proxy: build ## compare the built-in proxy with HAProxy over mutual TLS: 2 minutes; RUN=Requests, HTTP2 or Throughput selects a part; needs Linux and haproxy
+	$(GO_TEST) -run '^$$' -tags $(TAGS),bench -bench '$(or $(value RUN),.)' -benchtime 1x ./internal/test/bench/proxybench
+bench-quota: build ## measure one token's p99 while another sends ten times its rate quota: one minute; Linux only
+	$(GO) run ./internal/test/bench -bin $(BIN) -run '^quota$$' -seconds 10
+bench-reconnect: build ## kill a server while 5,000 simulated client agents stream over TLS: one minute; Linux only; tune as for fleet
+	$(GO_TEST) -v -tags $(TAGS),bench -run '^$$' -bench Reconnect -benchtime 1x ./internal/test/bench/fleet
+bench-scale: build ## measure server CPU per write, read and UI page at 2,000 and 20,000 nodes; Linux only; tune with SCALE_NODES, SCALE_MESH, SCALE_TOKENS and SCALE_MEMBERS
+	$(GO_TEST) -v -tags $(TAGS),bench -run '^$$' -bench Scale -benchtime 1x -timeout 2h ./internal/test/bench/fleet
+bench-siege: build ## measure client impact while each port is overloaded; tune with SIEGE_RUN, SIEGE_ROUNDS and SIEGE_TIME
+	$(GO_TEST) -v -count=1 -tags $(TAGS),bench -timeout 2h ./internal/test/bench/overload
+bench-xds: build ## time one endpoint change reaching 1,000 xDS streams; Linux only
+	$(GO_TEST) -v -tags $(TAGS),bench -run '^$$' -bench XDS -benchtime 20x ./internal/test/bench/fleet

@@ -1,0 +1,56 @@
+# The end-to-end suites. `make e2e SUITE=NAME` runs the target e2e-NAME.
+E2E = $(GO_TEST) -v -count=1 -tags $(TAGS),e2e -run '$(value RUN)'
+UPGRADE_TEST = $(E2E) -parallel 5 -timeout 20m ./internal/test/e2e/upgrade
+
+e2e-api: build ## run the tests of Consul's Go client against the agent; RUN=REGEXP selects tests
+	$(E2E) -parallel 4 -timeout 20m -run 'Client/./$(value RUN)' ./internal/test/e2e/apisuite
+e2e-autojoin: build build-discover ## join agents through mocks of EC2 and the Kubernetes API; needs Linux and iproute2
+	$(E2E) -parallel 3 -exec 'unshare --map-root-user --net' ./internal/test/e2e/autojoin
+e2e-chaos: build ## five minutes of partitions, pauses, kills and leadership transfers; needs root, iproute2 and iptables
+	$(E2E) -timeout 60m -run 'Chaos|Network|Sweep' ./internal/test/e2e/chaos
+e2e-conformance: build ## compare HTTP, DNS and CLI responses with recordings of Consul; RUN=REGEXP selects scenarios
+	.ci/conformance '$(value RUN)'
+e2e-container: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
+	.ci/container
+e2e-crash: build ## kill -9 under load: 50 server kills, 200 leader kills, 30 kills in an encrypted cluster; full-disk tests
+	$(E2E) -timeout 30m ./internal/test/e2e/crash
+e2e-dist: dist ## test the release files, and installing the last commit from source; needs dpkg, gpg and unzip, and root and rpm for all tests
+	PLATFORMS='$(PLATFORMS)' DISCOVER_PLATFORMS='$(DISCOVER_PLATFORMS)' $(E2E) -timeout 20m ./internal/test/e2e/install
+e2e-examples: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
+	$(GO) build -o bin/hello-go ./docs/examples/go
+	$(E2E) ./internal/test/e2e/examples
+e2e-federation: build ## test WAN federation with latency, packet loss, partitions and clock skew: six minutes; needs root, iproute2 and TUN devices
+	$(E2E) -timeout 15m -run Federation ./internal/test/e2e/chaos
+e2e-gossip-scale: ## run a 1,000-member gossip pool and a WAN of 20 datacenters, in one process: about ten minutes
+	$(E2E) -timeout 60m -run TestScale -v ./gossip
+e2e-grpcxds: build ## run random intentions and discovery chains through grpc-go's xDS client and the built-in proxy; SEEDS=N sets how many
+	$(E2E) -parallel 4 ./internal/test/e2e/grpcxds $(if $(SEEDS),-timeout 0 -seeds $(SEEDS))
+e2e-guides: build ## run the commands of the guides and compare their output; RUN=REGEXP selects pages; needs Linux, curl, dig, ip, jq and python3
+	$(E2E) -parallel 4 -run 'Shell|Pages/($(or $(value RUN),.))' ./internal/test/e2e/guides
+e2e-kubernetes: build build-k8s $(RELEASE_0_4) $(RELEASE_0_4_K8S) $(RELEASE_0_4_CHART) ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/e2e/kubernetes
+	$(E2E) -parallel 8 -timeout $(if $(KEEP),0,20m) ./internal/test/e2e/kubernetes $(if $(KEEP),-keep)
+e2e-loadbalancer: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
+	$(E2E) -exec 'unshare --map-root-user --net' ./internal/test/e2e/loadbalancer
+e2e-mesh: build $(RELEASE_0_3) $(RELEASE_0_4) ## send real traffic through built-in proxies; takes RUN=REGEXP and SEED=N; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
+	$(E2E) -parallel 12 -exec 'unshare --map-root-user --net' ./internal/test/e2e/meshtraffic -seed $(or $(SEED),0)
+e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path
+	$(E2E) -timeout 20m ./internal/test/e2e/migration
+e2e-production: build $(RELEASE_0_4) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
+	$(E2E) -timeout 30m -skip TestPrograms ./internal/test/e2e/production
+e2e-programs: build ## run Nomad, Vault, Patroni, Traefik and Prometheus against the production cluster; needs Linux, root and what .ci/programs installs
+	$(E2E) -timeout 20m -run TestPrograms ./internal/test/e2e/production
+e2e-release-compat: build $(RELEASE_0_4) $(RELEASE_0_3) ## fail if a request, exit code or configuration of a release stops working; needs Linux and iproute2
+	.ci/release-compat $(RELEASE_0_4) $(RELEASE_0_3)
+e2e-soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK_TIME=10m for less
+	$(E2E) -timeout 25h -run TestSoak ./internal/test/e2e/soak
+e2e-ui: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or CHROMIUM=/path/to/browser
+	cd $(WEB) && npm test
+e2e-upgrade: build $(RELEASES) ## open data written by the releases, upgrade clusters from them and roll back
+	$(UPGRADE_TEST)
+e2e-vault: build ## sign the mesh with a real Vault through outages and rotations, under traffic; needs Vault in PATH, or VAULT=/path/to/vault
+	$(E2E) -parallel 12 ./internal/test/e2e/vault
+e2e-windows: build ## smoke-test the Windows build; needs Linux amd64 with wine, wine64 and binutils
+	GOOS=windows GOARCH=amd64 $(GO) build -ldflags '-s -w' -o bin/lictor.exe ./cmd/lictor
+	$(E2E) -parallel 5 ./internal/test/e2e/wine
+e2e-xds: build ## compare xDS resources with recordings of Consul; RUN=REGEXP selects scenarios; needs python3
+	.ci/xds '$(value RUN)'
