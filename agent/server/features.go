@@ -72,6 +72,7 @@ func releases() raftstore.Releases {
 			},
 		},
 		{Version: "0.5.0"},
+		{Version: "0.6.0"},
 	}
 }
 

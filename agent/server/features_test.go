@@ -33,6 +33,7 @@ func TestFeaturesOfPublishedReleasesNeverChange(t *testing.T) {
 		{"0.3.0", "0.4.0", []string{
 			"query-conditions", "vault-ca", "history-clock", "kv-bounds", "registrations", "txn-cleanup", "history-eviction", "ca-root-removal", "v0.4.0",
 		}},
+		{"0.4.0", "0.5.0", nil},
 	}
 	for i, want := range published {
 		for _, name := range want.features {
