@@ -14,6 +14,9 @@ const (
 	joinIntentType  = 1
 )
 
+// fullPacketSpace is the size of the largest alive message. A packet with less free space may have left broadcasts behind.
+const fullPacketSpace = 750
+
 // hookedTransport calls hook when memberlist asks for the advertise address. The first call comes inside serf.Create, after serf
 // has installed its delegate and event channel and before any goroutine uses them. Only then can they be wrapped without a race.
 type hookedTransport struct {
@@ -41,14 +44,14 @@ func (d serfDelegate) NotifyMsg(msg []byte) {
 	}
 	var intent struct{ Node string }
 	if validate.Decode(msg[1:], &intent) == nil {
-		d.pool.table.noteIntent(intent.Node, msg[0] == leaveIntentType)
+		d.pool.table.NoteIntent(intent.Node, msg[0] == leaveIntentType)
 	}
 }
 
 // MergeRemoteState implements memberlist.Delegate.
 func (d serfDelegate) MergeRemoteState(state []byte, join bool) {
 	d.Delegate.MergeRemoteState(state, join)
-	d.pool.table.notePushPull()
+	d.pool.table.NotePushPull()
 }
 
 // GetBroadcasts implements memberlist.Delegate. limit is the space that memberlist's own broadcasts leave in a packet.
@@ -58,7 +61,7 @@ func (d serfDelegate) GetBroadcasts(overhead, limit int) [][]byte {
 		limit -= overhead + len(msg)
 	}
 	if limit < fullPacketSpace {
-		d.pool.checkBroadcasts()
+		d.pool.broadcasts.Wake()
 	}
 	return msgs
 }

@@ -18,13 +18,13 @@ func (t Tags) mayBeUntaggedLictor() bool {
 
 // HasLegacyMembers reports whether a member may run Lictor 0.1.0, which cannot read Consul's user event format.
 func (p *Pool) HasLegacyMembers() bool {
-	return p.counts().maybeLegacy > 0
+	return p.table.Counts().MaybeLegacy > 0
 }
 
 // IsEventRelay reports whether this agent must translate the user events of Lictor 0.1.0 servers for Consul agents. That falls
 // to the live server with the product tag whose name sorts first.
 func (p *Pool) IsEventRelay() bool {
-	return p.cfg.Tags.Server && p.counts().maybeConsul > 0 && !slices.ContainsFunc(p.Servers(), func(m Member) bool {
+	return p.cfg.Tags.Server && p.table.Counts().MaybeConsul > 0 && !slices.ContainsFunc(p.Servers(), func(m Member) bool {
 		return m.Recognized && m.Meta.Lictor && m.Status == StatusAlive && m.Name < p.cfg.memberName()
 	})
 }

@@ -13,6 +13,8 @@ import (
 	"net/netip"
 	"path/filepath"
 	"time"
+
+	"lictor/gossip/broadcast"
 )
 
 // Kind identifies a pool as LAN or WAN.
@@ -127,16 +129,12 @@ type Tuning struct {
 	RetransmitMult int
 }
 
-// lanRetransmitMult is three times memberlist's default. With the default, a member of a small pool with 30% packet loss is
-// sometimes declared dead because every copy of its refutation is lost. See DESIGN.md.
-const lanRetransmitMult = 12
-
 // DefaultTuning returns the default protocol parameters for a kind of pool.
 func DefaultTuning(k Kind) Tuning {
 	if k == WAN {
 		return Tuning{4, 500 * time.Millisecond, 5 * time.Second, 3 * time.Second, 6, 4}
 	}
-	return Tuning{3, 200 * time.Millisecond, time.Second, 500 * time.Millisecond, 4, lanRetransmitMult}
+	return Tuning{3, 200 * time.Millisecond, time.Second, 500 * time.Millisecond, 4, broadcast.SmallPoolRetransmitMult}
 }
 
 // withDefaults returns t with its zero fields taken from d.

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"lictor/gossip/broadcast"
 	"lictor/internal/test/kit/fakenet"
 	"lictor/internal/test/kit/gossipmsg"
 )
@@ -85,8 +86,8 @@ func TestJoinIntoLargePool(t *testing.T) {
 		go p.InstallKey(ctx, keyB, KeyOptions{}) // waits for the stand-ins until its timeout
 		s.until(time.Second, "the key is installed", func() bool { return len(peer.keys.ring.GetKeys()) == 2 })
 
-		queues, _ := queuesOf(p.serf.Load())
-		if n := queues.members.NumQueued(); n < standIns {
+		queues, _ := broadcast.QueuesOf(p.serf.Load())
+		if n := queues.Members.NumQueued(); n < standIns {
 			s.t.Errorf("the backlog has only %d broadcasts", n)
 		}
 		if live, _ := p.Live(); live != standIns+2 {
@@ -108,8 +109,8 @@ func TestRetransmissionsFollowPoolSize(t *testing.T) {
 				s.t.Fatal(err)
 			}
 			time.Sleep(time.Minute)
-			queues, _ := queuesOf(p.serf.Load())
-			for i, q := range queues.all() {
+			queues, _ := broadcast.QueuesOf(p.serf.Load())
+			for i, q := range queues.All() {
 				q.Reset()
 				q.QueueBroadcast(&namedBroadcast{"a", "text"})
 				sent := 0

@@ -77,7 +77,7 @@ func (p *Pool) ForceLeave(ctx context.Context, name string, prune bool) error {
 	// Pruning a live member blocks serf for several seconds.
 	gone := m.Status == StatusFailed || m.Status == StatusLeft
 	return p.await(ctx, func() error {
-		defer p.table.noteIntent(name, true)
+		defer p.table.NoteIntent(name, true)
 		if prune && gone {
 			return s.RemoveFailedNodePrune(name)
 		}

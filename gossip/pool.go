@@ -18,6 +18,8 @@ import (
 
 	"github.com/hashicorp/serf/serf"
 
+	"lictor/gossip/broadcast"
+	"lictor/gossip/membertable"
 	"lictor/internal/foundation/coalesce"
 	"lictor/internal/foundation/ctxmutex"
 )
@@ -29,7 +31,8 @@ type Pool struct {
 	log        *slog.Logger
 	keys       *keyStore
 	admission  *admission
-	table      *memberTable
+	table      *membertable.Table
+	broadcasts *broadcast.Manager
 	servers    serverCache
 	products   *serverProducts
 	joinCheck  *joinCheck    // nil on client agents; set by Start
@@ -47,12 +50,8 @@ type Pool struct {
 	queryLock ctxmutex.Mutex
 	// keyLists coalesces concurrent calls of ListKeys, by relay factor.
 	keyLists [MaxRelayFactor + 1]coalesce.Group[KeyringReport]
-	// adaptRetransmits is set if the retransmit multiplier follows the pool's size.
-	adaptRetransmits  bool
-	broadcastsChanged chan struct{}
 	// cancel stops the background goroutines, except the member table's.
 	cancel    context.CancelFunc
-	stopTable context.CancelFunc
 	startTime time.Time
 
 	serf atomic.Pointer[serf.Serf]
@@ -92,12 +91,23 @@ func New(cfg Config) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Pool{
+	p := &Pool{
 		cfg: cfg, log: log, keys: k, admission: newAdmission(&cfg, log), rejoinList: newRejoinList(cfg.rejoinListPath()),
 		products: &serverProducts{probe: cfg.ProbeServer, probeConsul: cfg.ProbeConsul, own: cfg.Tags, log: log, confirmed: make(chan *candidate), candidates: map[string]*candidate{}},
 		events:   make(chan Event), users: make(chan UserEvent), done: make(chan struct{}), started: make(chan struct{}), joining: make(chan struct{}, 1),
-		syncs: make(chan struct{}, 1), table: newMemberTable(), adaptRetransmits: adaptRetransmits, broadcastsChanged: make(chan struct{}, 1),
-	}, nil
+		syncs: make(chan struct{}, 1), table: membertable.New(serfBacklog, traitsOf),
+	}
+	p.broadcasts = broadcast.NewManager(broadcast.Config{
+		Self:             cfg.memberName(),
+		Members:          p.table,
+		GossipNodes:      cfg.Tuning.GossipNodes,
+		GossipInterval:   cfg.Tuning.GossipInterval,
+		RetransmitMult:   cfg.Tuning.RetransmitMult,
+		AdaptRetransmits: adaptRetransmits,
+		MetricLabels:     p.metricLabels(),
+		Logger:           log,
+	})
+	return p, nil
 }
 
 // Start binds the pool's port and forms a pool of one. Previously known members are rejoined in the background. A pool can be
@@ -140,7 +150,7 @@ func (p *Pool) Start() error {
 	// The member table gets serf's events first, because serf's snapshot writer drops events that it cannot forward at once.
 	var serfHandlers chan<- serf.Event
 	p.conf.MemberlistConfig.Transport = hookedTransport{transport, sync.OnceFunc(func() {
-		serfHandlers, p.conf.EventCh = p.conf.EventCh, p.table.in
+		serfHandlers, p.conf.EventCh = p.conf.EventCh, p.table.EventCh()
 		p.conf.MemberlistConfig.Delegate = serfDelegate{p.conf.MemberlistConfig.Delegate, p}
 	})}
 	s, err := serf.Create(p.conf)
@@ -148,19 +158,18 @@ func (p *Pool) Start() error {
 		return errors.Join(fmt.Errorf("%s gossip: %w", p.cfg.Kind, err), transport.Shutdown())
 	}
 	in := make(chan serf.Event, serfBacklog)
-	var ctx, tableCtx context.Context
-	tableCtx, p.stopTable = context.WithCancel(context.Background())
-	go p.table.run(tableCtx, s.ShutdownCh(), serfHandlers, in)
+	p.table.Start(s, serfHandlers, in)
 	local := s.LocalMember()
 	p.addr = netip.AddrPortFrom(addrOf(local.Addr), local.Port)
 	p.admission.observe(Event{Type: MemberJoin, Member: memberOf(local)})
 	p.serf.Store(s)
 	close(p.started)
 	p.state = stateRunning
-	ctx, p.cancel = context.WithCancel(context.Background())
-	if queues, ok := queuesOf(s); ok {
-		queues.members.QueueBroadcast(make(sentinelBroadcast, p.conf.MemberlistConfig.UDPBufferSize+1))
-		p.calls.Go(func() { p.manageBroadcasts(ctx, s, queues) })
+	ctx, cancel := context.WithCancel(context.Background())
+	p.cancel = cancel
+	if queues, ok := broadcast.QueuesOf(s); ok {
+		broadcast.AddSentinel(queues.Members, p.conf.MemberlistConfig.UDPBufferSize)
+		p.calls.Go(func() { p.broadcasts.Run(ctx, s, queues) })
 	}
 	p.calls.Go(func() { p.announceAddress(ctx, s) })
 	p.calls.Go(func() { p.repairStaleLeaves(ctx, s) })
@@ -208,7 +217,7 @@ func (p *Pool) observe(e Event) {
 	p.admission.observe(e)
 	p.departures.observe(e)
 	p.rejoinList.notify()
-	p.checkBroadcasts()
+	p.broadcasts.Wake()
 	// A join verifies the gossip key only if plaintext is rejected.
 	keyVerified := e.Type == MemberJoin && e.Member.Name != p.cfg.memberName() && !p.cfg.Encryption.AcceptPlaintext
 	if keyVerified {
@@ -232,8 +241,7 @@ func (p *Pool) Stop() error {
 	p.cancel()
 	err := s.Shutdown()
 	p.calls.Wait()
-	p.stopTable() // not earlier: a join in flight blocks unless its events are read
-	<-p.table.done
+	p.table.Stop() // not earlier: a join in flight blocks unless its events are read
 	<-p.done
 	p.products.probes.Wait()
 	return err

@@ -73,9 +73,7 @@ func (p *Pool) missingAddresses() map[string]string {
 	r.mu.Lock()
 	missing := maps.Clone(r.pending)
 	r.mu.Unlock()
-	p.readTable(func(t *memberTable) { // pending lags until the next write
-		maps.DeleteFunc(missing, func(name, _ string) bool { return t.members[name].Name != "" })
-	})
+	p.table.OmitKnown(missing) // pending lags until the next write
 	return missing
 }
 

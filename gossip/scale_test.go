@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"lictor/gossip/broadcast"
 )
 
 var simMembers = flag.Int("members", 1000, "members of the pool in TestScale")
@@ -100,8 +102,8 @@ func TestScale(t *testing.T) {
 
 		tuning := DefaultTuning(LAN)
 		for _, p := range s.pools {
-			queues, _ := queuesOf(p.serf.Load())
-			queues.setRetransmitMult(retransmitMultFor(n))
+			queues, _ := broadcast.QueuesOf(p.serf.Load())
+			queues.SetRetransmitMult(broadcast.RetransmitMultFor(n))
 		}
 		rounds := math.Log(float64(n)) / math.Log(float64(tuning.GossipNodes+1))
 		newcomer := simConfig(n).NodeName

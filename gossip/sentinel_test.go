@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/memberlist"
+
+	"lictor/gossip/broadcast"
 )
 
 // namedBroadcast is a broadcast about one member.
@@ -34,10 +36,10 @@ func TestSentinelPreventsLostRefutation(t *testing.T) {
 		return &memberlist.TransmitLimitedQueue{RetransmitMult: 4, NumNodes: func() int { return 3 }}
 	}
 	if got := transmitted(queue()); got["b lives"] {
-		t.Error("memberlist no longer drops the refutation: remove sentinel.go")
+		t.Error("memberlist no longer drops the refutation: remove broadcast/sentinel.go")
 	}
 	q := queue()
-	q.QueueBroadcast(make(sentinelBroadcast, 1401))
+	broadcast.AddSentinel(q, 1400)
 	if got := transmitted(q); !got["b lives"] || !got["c lives"] || len(got) != 2 {
 		t.Errorf("with the sentinel, sent %v", got)
 	}
@@ -46,11 +48,11 @@ func TestSentinelPreventsLostRefutation(t *testing.T) {
 		t.Errorf("%d broadcasts left after pruning, want 1", q.NumQueued())
 	}
 	simulate(t, func(s *sim) {
-		queues, ok := queuesOf(s.start(1, nil).serf.Load())
+		queues, ok := broadcast.QueuesOf(s.start(1, nil).serf.Load())
 		if !ok {
-			t.Fatal("the broadcast queues have moved: see broadcasts.go")
+			t.Fatal("the broadcast queues have moved: see broadcast/queues.go")
 		}
-		q := queues.members
+		q := queues.Members
 		for len(q.GetBroadcasts(2, 1400)) > 0 { // drain the pool's own alive message
 		}
 		if got := transmitted(q); !got["b lives"] {

@@ -26,7 +26,7 @@ func (p *Pool) repairStaleLeaves(ctx context.Context, s *serf.Serf) {
 		case <-ctx.Done():
 			return
 		}
-		if !p.table.leaveSeen.Swap(false) && len(previous) == 0 {
+		if !p.table.TakeLeaveSeen() && len(previous) == 0 {
 			continue
 		}
 		leaving := map[string]bool{}

@@ -1,6 +1,11 @@
-package gossip
+package broadcast
 
 import "github.com/hashicorp/memberlist"
+
+// AddSentinel queues a broadcast that stays in q for as long as packets have at most packetSize bytes.
+func AddSentinel(q *memberlist.TransmitLimitedQueue, packetSize int) {
+	q.QueueBroadcast(make(sentinelBroadcast, packetSize+1))
+}
 
 // sentinelBroadcast keeps memberlist's broadcast queue from emptying. It is larger than a packet, so it is never sent.
 //

@@ -1,0 +1,209 @@
+// Package membertable indexes serf's members by name, node ID and address, because serf can only copy them all.
+package membertable
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/serf/serf"
+)
+
+// Traits are the facts in a member's tags that the table indexes or counts.
+type Traits struct {
+	ID                  string
+	Server              bool
+	Client              bool
+	ClusterRegistration bool
+	MaybeLegacy         bool // the member may run Lictor 0.1.0
+	MaybeConsul         bool
+}
+
+// A Table is maintained by serf's events. Serf sends no event when a member starts or stops leaving, so the table lists such a
+// member as alive. It is empty before Start, keeps its content after Stop, and is safe for concurrent use.
+type Table struct {
+	traitsOf func(serf.Member) Traits
+	in       chan serf.Event // serf's events, and the barriers of readers
+	done     chan struct{}   // closed when run returns
+	cancel   context.CancelFunc
+	serf     atomic.Pointer[serf.Serf] // nil before Start
+
+	serversChanged atomic.Bool
+	leaveSeen      atomic.Bool
+
+	mu          sync.Mutex // guards the fields below
+	members     map[string]entry
+	index       map[indexKey][]string // sorted member names
+	registering map[string]bool       // names of the members with cluster_registration
+	counts      Counts
+}
+
+type entry struct {
+	serf.Member
+	server bool
+}
+
+// An indexKey has exactly one field set.
+type indexKey struct{ foldedName, id, addr string }
+
+// A barrier is closed once the events that were queued before it are applied.
+type barrier chan struct{}
+
+func (barrier) EventType() serf.EventType { return serf.EventQuery }
+
+func (barrier) String() string { return "barrier" }
+
+// New returns a table that queues up to backlog events. traitsOf must depend only on the member's tags.
+func New(backlog int, traitsOf func(serf.Member) Traits) *Table {
+	return &Table{
+		traitsOf:    traitsOf,
+		in:          make(chan serf.Event, backlog),
+		done:        make(chan struct{}),
+		members:     map[string]entry{},
+		index:       map[indexKey][]string{},
+		registering: map[string]bool{},
+	}
+}
+
+// EventCh returns the channel to which serf must send its events.
+func (t *Table) EventCh() chan<- serf.Event { return t.in }
+
+// Start applies the events of s in the background until Stop. Until s shuts down, it also forwards them to each channel in
+// next. The readers of those channels must not query the table, because it may be waiting for them.
+func (t *Table) Start(s *serf.Serf, next ...chan<- serf.Event) {
+	ctx, cancel := context.WithCancel(context.Background())
+	t.cancel = cancel
+	go t.run(ctx, s.ShutdownCh(), next)
+	t.serf.Store(s)
+}
+
+// Stop ends the goroutine of a started table and waits for it. Serf must have shut down. Stop may be called repeatedly.
+func (t *Table) Stop() {
+	t.cancel()
+	<-t.done
+}
+
+// Sync waits until the table has applied every event that serf has sent so far. Every query calls it first.
+func (t *Table) Sync() {
+	if s := t.serf.Load(); s == nil || s.State() == serf.SerfShutdown {
+		return
+	}
+	applied := make(barrier)
+	select {
+	case t.in <- applied:
+	case <-t.done:
+	}
+	select {
+	case <-applied:
+	case <-t.done:
+	}
+}
+
+func (t *Table) run(ctx context.Context, stopped <-chan struct{}, next []chan<- serf.Event) {
+	defer close(t.done)
+	for {
+		var event serf.Event
+		select {
+		case event = <-t.in:
+		case <-ctx.Done():
+			return
+		}
+		switch e := event.(type) {
+		case barrier:
+			close(e)
+			continue
+		case serf.MemberEvent:
+			t.apply(e)
+		}
+		for _, out := range next {
+			select {
+			case out <- event:
+			case <-stopped:
+			}
+		}
+	}
+}
+
+func (t *Table) apply(e serf.MemberEvent) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, m := range e.Members {
+		if old, ok := t.members[m.Name]; ok {
+			delete(t.members, m.Name)
+			t.reindex(old.Member, t.traitsOf(old.Member), -1)
+		}
+		if e.Type == serf.EventMemberReap {
+			continue
+		}
+		if m.Status == serf.StatusLeaving {
+			m.Status = serf.StatusAlive
+			t.leaveSeen.Store(true)
+		}
+		traits := t.traitsOf(m)
+		t.members[m.Name] = entry{Member: m, server: traits.Server}
+		t.reindex(m, traits, +1)
+	}
+}
+
+// reindex adds a member to the indexes and counts if delta is +1, and removes it if delta is -1. The caller holds mu.
+func (t *Table) reindex(m serf.Member, traits Traits, delta int) {
+	addr, _ := netip.AddrFromSlice(m.Addr)
+	for _, key := range []indexKey{{foldedName: strings.ToLower(m.Name)}, {id: traits.ID}, {addr: addr.Unmap().String()}} {
+		names := t.index[key]
+		switch at, _ := slices.BinarySearch(names, m.Name); {
+		case key == indexKey{}:
+		case delta > 0:
+			t.index[key] = slices.Insert(names, at, m.Name)
+		case len(names) > 1:
+			t.index[key] = slices.Delete(names, at, at+1)
+		default:
+			delete(t.index, key)
+		}
+	}
+	if delta > 0 && traits.ClusterRegistration {
+		t.registering[m.Name] = true
+	} else {
+		delete(t.registering, m.Name)
+	}
+	count := func(n *int, matches bool) {
+		if matches {
+			*n += delta
+		}
+	}
+	live := m.Status == serf.StatusAlive
+	present := m.Status != serf.StatusLeft
+	count(&t.counts.Live, live)
+	count(&t.counts.LiveClients, live && traits.Client)
+	count(&t.counts.MaybeLegacy, present && traits.MaybeLegacy)
+	count(&t.counts.MaybeConsul, present && traits.MaybeConsul)
+	if traits.Server {
+		t.serversChanged.Store(true)
+	}
+}
+
+// NoteIntent records that serf has processed a join or leave intent for a member.
+func (t *Table) NoteIntent(name string, leave bool) {
+	if leave {
+		t.leaveSeen.Store(true)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.members[name].server {
+		t.serversChanged.Store(true)
+	}
+}
+
+// NotePushPull records that serf has merged another member's state, which holds an intent for every member.
+func (t *Table) NotePushPull() {
+	t.leaveSeen.Store(true)
+	t.serversChanged.Store(true)
+}
+
+// TakeServersChanged reports whether a server may have changed since the previous call.
+func (t *Table) TakeServersChanged() bool { return t.serversChanged.Swap(false) }
+
+// TakeLeaveSeen reports whether a member may have started leaving since the previous call.
+func (t *Table) TakeLeaveSeen() bool { return t.leaveSeen.Swap(false) }
