@@ -27,8 +27,8 @@ type idleLevel struct {
 	heap       uint64
 }
 
-func (s *simulation) checksIdleLevel() bool {
-	return s.seed%idleCheckEvery == (firstFixedSeed+1)%idleCheckEvery
+func (p *plan) checksIdleLevel() bool {
+	return p.seed%idleCheckEvery == (firstFixedSeed+1)%idleCheckEvery
 }
 
 func (s *simulation) measureIdleLevel() idleLevel {

@@ -42,11 +42,17 @@ func TestFixedSeeds(t *testing.T) {
 	if *givenSeed != 0 {
 		t.Skip("repeating one seed")
 	}
-	total := newTally()
 	for i := range uint64(groupSize) {
-		runSeed(t, newPlan(firstFixedSeed+i, false), total)
+		p := newPlan(firstFixedSeed+i, false)
+		t.Run(fmt.Sprint("seed=", p.seed), func(t *testing.T) {
+			if !p.checksIdleLevel() { // that check measures the whole process
+				t.Parallel()
+			}
+			checks := newTally()
+			runSeed(t, p, checks)
+			t.Log(checks)
+		})
 	}
-	t.Log(total)
 }
 
 func TestNewSeeds(t *testing.T) {
@@ -63,30 +69,29 @@ func TestNewSeeds(t *testing.T) {
 		if i := p.firstPartialFault(); *onlyFault != "" && (i < 0 || !strings.Contains(p.faults[i].name, *onlyFault)) {
 			continue
 		}
-		if runs++; !runSeed(t, p, total) {
+		runs++
+		if !t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runSeed(t, p, total) }) {
 			failures++
 		}
 	}
 	t.Logf("%d runs, %d failed\n%s", runs, failures, total)
 }
 
-func runSeed(t *testing.T, p *plan, total *tally) bool {
-	return t.Run(fmt.Sprint("seed=", p.seed), func(t *testing.T) {
-		defer time.AfterFunc(hangLimit, func() { panic(fmt.Sprintf("seed %d hangs", p.seed)) }).Stop()
-		logs := filepath.Join(os.TempDir(), fmt.Sprintf("lictor-simulation-%d-%d", p.seed, time.Now().UnixNano()))
-		h := new(history)
-		t.Cleanup(func() {
-			if t.Failed() {
-				t.Logf("features: %s\nfaults:\n%s\nrepeat with: %s", p, excerpt(h.where(isFault), 40), p.command())
-				t.Log(h.save(logs))
-			}
-		})
-		clear(total.invalid)
-		testcluster.FederateWith(t, len(p.datacenters()), 3, 1, p.config, func(f *testcluster.Federation) {
-			s := newSimulation(f, p, h, total, logs)
-			defer s.stop()
-			s.run()
-		})
+func runSeed(t *testing.T, p *plan, total *tally) {
+	defer time.AfterFunc(hangLimit, func() { panic(fmt.Sprintf("seed %d hangs", p.seed)) }).Stop()
+	logs := filepath.Join(os.TempDir(), fmt.Sprintf("lictor-simulation-%d-%d", p.seed, time.Now().UnixNano()))
+	h := new(history)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("features: %s\nfaults:\n%s\nrepeat with: %s", p, excerpt(h.where(isFault), 40), p.command())
+			t.Log(h.save(logs))
+		}
+	})
+	clear(total.invalid)
+	testcluster.FederateWith(t, len(p.datacenters()), 3, 1, p.config, func(f *testcluster.Federation) {
+		s := newSimulation(f, p, h, total, logs)
+		defer s.stop()
+		s.run()
 	})
 }
 

@@ -15,6 +15,7 @@ const aclDenyConfig = `acl { enabled = true default_policy = "deny" tokens { ini
 
 // A new token is valid on every agent immediately, although followers apply the log later.
 func TestNewTokenIsValidOnEveryAgent(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, aclDenyConfig, func(c *Cluster) {
 		leader := c.Leader()
 		c.Eventually("ACLs are initialized", func() bool { return leader.Request("GET", "/v1/acl/tokens", "").OK() })
@@ -44,6 +45,7 @@ func TestNewTokenIsValidOnEveryAgent(t *testing.T) {
 // A blocking query fails immediately when its token is revoked or loses the permission: on servers, on client agents and across
 // datacenters. Cached results are not served afterwards.
 func TestBlockingQueryEndsWhenPermissionIsLost(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 2, 1, aclDenyConfig, func(f *Federation) {
 		remote := f.DC(2).Leader()
 		put := func(path, body, field string) string {
@@ -108,6 +110,7 @@ func TestBlockingQueryEndsWhenPermissionIsLost(t *testing.T) {
 
 // A server that has not yet applied a token's deletion still denies read-only transactions and snapshots.
 func TestLaggingServerRejectsRevokedToken(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, aclDenyConfig, func(c *Cluster) {
 		leader := c.Leader()
 		leader.PutWithRetry("k", "1")

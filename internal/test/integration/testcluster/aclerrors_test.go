@@ -11,6 +11,7 @@ import (
 
 // A client agent recognizes an unknown token in a server's response.
 func TestClientRecognizesUnknownToken(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "audit.json")
 	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
 		client := c.Add("c1", false, fmt.Sprintf(`audit { enabled = true sink "all" { type = "file" format = "json" path = %q } }`, path))
@@ -34,6 +35,7 @@ func TestClientRecognizesUnknownToken(t *testing.T) {
 
 // A client agent that has relayed the servers' refusal of a deleted token no longer accepts it from its token cache.
 func TestClientEvictsRefusedToken(t *testing.T) {
+	t.Parallel()
 	runWithDeployToken(t, func(c *Cluster, _, _ string) {
 		client := c.Node("c1")
 		for _, request := range []string{"PUT /v1/kv/a?", "GET /v1/kv/a?", "GET /v1/catalog/nodes?cached&", "GET /v1/snapshot?", "PUT /v1/snapshot?"} {

@@ -19,6 +19,7 @@ func (n *Node) awaitLog(text string) {
 }
 
 func TestAutoEncryptClientRestartsWhileVaultIsSealed(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		o, v := newCertIssuer(c), serveVault(c, c.Net)
 		o.Add("s1", true, "bootstrap_expect = 1 auto_encrypt { allow_tls = true }", vaultHCL("int"), o.issue("s1", "server", "dc1"))
@@ -40,6 +41,7 @@ func TestAutoEncryptClientRestartsWhileVaultIsSealed(t *testing.T) {
 
 // A persisted certificate that is useless does not delay a new one.
 func TestAutoEncryptReplacesPersistedCertificate(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		o := newCertIssuer(c)
 		server := o.Add("s1", true, "bootstrap_expect = 1 auto_encrypt { allow_tls = true }", o.issue("s1", "server", "dc1"))
@@ -75,6 +77,7 @@ func TestAutoEncryptReplacesPersistedCertificate(t *testing.T) {
 
 // The server says why it rejects a client certificate.
 func TestUnverifiedClientCertificateIsLogged(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		o := newCertIssuer(c)
 		o.startCluster(1, 0)

@@ -19,6 +19,7 @@ func runWithDeployToken(t *testing.T, scenario func(c *Cluster, accessor, withTo
 }
 
 func TestRevisionsKeepTheirAuthorAndNote(t *testing.T) {
+	t.Parallel()
 	runWithDeployToken(t, func(c *Cluster, accessor, withToken string) {
 		n := c.Node("c1")
 		n.putOK("/v1/kv-history/settings/app/", "")
@@ -37,6 +38,7 @@ func TestRevisionsKeepTheirAuthorAndNote(t *testing.T) {
 }
 
 func TestDestructiveOperationsAreLogged(t *testing.T) {
+	t.Parallel()
 	runWithDeployToken(t, func(c *Cluster, accessor, withToken string) {
 		n := c.Node("c1")
 		for i := range 24 {
@@ -66,6 +68,7 @@ func TestDestructiveOperationsAreLogged(t *testing.T) {
 }
 
 func TestDefaultQuotaLeavesTheOperatorInControl(t *testing.T) {
+	t.Parallel()
 	runWithDeployToken(t, func(c *Cluster, accessor, withToken string) {
 		n := c.Node("c1")
 		secret := strings.TrimPrefix(withToken, "token=")

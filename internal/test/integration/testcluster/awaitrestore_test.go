@@ -7,6 +7,7 @@ import (
 )
 
 func TestAwaitRestore(t *testing.T) {
+	t.Parallel()
 	const root, unknown = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"
 	for name, acls := range map[string]string{
 		"open": "",

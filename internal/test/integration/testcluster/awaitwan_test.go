@@ -9,6 +9,7 @@ import (
 
 // DNS answers NXDOMAIN for "No path to datacenter", and resolvers cache that.
 func TestOtherDatacentersAreUnreachableUntilTheCutoverJoinsTheWAN(t *testing.T) {
+	t.Parallel()
 	const unreachable, unknown = "Remote DC has no server currently reachable", "No path to datacenter"
 	var snapshot string
 	Run(t, 1, 0, "", func(c *Cluster) { snapshot = c.Leader().Get("/v1/snapshot") })

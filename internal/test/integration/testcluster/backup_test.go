@@ -12,6 +12,7 @@ import (
 
 // A leader change neither repeats nor skips a backup, moves the consul-snapshot service, and expires no key early.
 func TestBackupScheduleAndKeyTTLSurviveLeaderChange(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	hcl := fmt.Sprintf(`snapshot_agent { snapshot { interval = "10m" } local_storage { path = %q } }`, dir)
 	count := func() int {
@@ -54,6 +55,7 @@ func TestBackupScheduleAndKeyTTLSurviveLeaderChange(t *testing.T) {
 
 // A new leader keeps reporting backup failures, and retries immediately.
 func TestNewLeaderReportsFailingBackups(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "backups")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -103,6 +105,7 @@ func snapshotOfOtherCluster(t *testing.T, hcl string) (snapshot string) {
 // A cluster that restores another cluster's snapshot keeps its own identity, even with the same server names. Its agents stay
 // members, and neither this leader nor the next deletes the other cluster's backups.
 func TestRestoredClusterKeepsItsIdentity(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	hcl := fmt.Sprintf(`snapshot_agent { snapshot { interval = "10m" retain = 1 } local_storage { path = %q } }`, dir)
 	backups := func() []string {
@@ -143,6 +146,7 @@ func TestRestoredClusterKeepsItsIdentity(t *testing.T) {
 
 // After all servers are lost, the remaining clients use a new server that was restored from a snapshot.
 func TestRestoredClusterReplacesLostCluster(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, "", func(c *Cluster) {
 		lost, client := c.Leader(), c.Node("c1")
 		client.Put("k", "saved")
@@ -168,6 +172,7 @@ func TestRestoredClusterReplacesLostCluster(t *testing.T) {
 
 // increase() and rate() miss the first event of a series that starts at 1.
 func TestAlertCountersStartAtZero(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, "", func(c *Cluster) {
 		metrics := c.Leader().Get("/v1/agent/metrics?format=prometheus")
 		for _, name := range []string{"snapshot_agent_failures", "kv_replication_failures", "fsm_panics", "client_rpc_failed", "audit_lost"} {

@@ -11,6 +11,7 @@ import (
 
 // After a forced removal, client agents replace their auto_encrypt certificates, also one that was cut off and can no longer connect.
 func TestRemovedRootRenewsAgentCertificates(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		o := newCertIssuer(c)
 		server := o.Add("s1", true, "bootstrap_expect = 1 auto_encrypt { allow_tls = true }", o.issue("s1", "server", "dc1"))

@@ -157,6 +157,7 @@ var checkRuleCases = []struct {
 }
 
 func TestCheckRulesHoldInEveryHome(t *testing.T) {
+	t.Parallel()
 	for _, rule := range checkRuleCases {
 		for _, home := range checkHomes {
 			if rule.ttlOnly && !home.ttl {

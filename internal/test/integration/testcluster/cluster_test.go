@@ -14,6 +14,7 @@ import (
 var freshModes = []string{"", "consistent"}
 
 func TestWritesAndReadsEverywhere(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 2, "", func(c *Cluster) {
 		for i, n := range c.Running() {
 			key := fmt.Sprintf("k%d", i)
@@ -31,6 +32,7 @@ func TestWritesAndReadsEverywhere(t *testing.T) {
 
 // A stale read that would exceed max_stale is served as a default read, and the response header says so.
 func TestMaxStaleFallsBackToLeader(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, "", func(c *Cluster) {
 		f := c.Follower()
 		for limit, want := range map[string]string{"1m": "stale", "1ns": "leader"} {
@@ -43,6 +45,7 @@ func TestMaxStaleFallsBackToLeader(t *testing.T) {
 }
 
 func TestLeaderCutOff(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		old := c.Leader()
 		old.Put("a", "1")
@@ -74,6 +77,7 @@ func TestLeaderCutOff(t *testing.T) {
 }
 
 func TestClientFailsOver(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		client.Put("a", "1")
@@ -92,6 +96,7 @@ func TestClientFailsOver(t *testing.T) {
 
 // A client agent that cannot reach one healthy server uses the others.
 func TestClientAvoidsUnreachableServer(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		for _, unreachable := range c.Running()[:3] {
@@ -113,6 +118,7 @@ func TestClientAvoidsUnreachableServer(t *testing.T) {
 
 // A client agent avoids a server that is partitioned from its peers.
 func TestClientAvoidsLeaderlessServer(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		for _, isolated := range c.servers() {
@@ -131,6 +137,7 @@ func TestClientAvoidsLeaderlessServer(t *testing.T) {
 
 // A single datacenter works with the WAN pool disabled.
 func TestClusterWithoutWANPool(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, `ports { serf_wan = -1 }`, func(c *Cluster) {
 		c.Node("c1").Put("k", "v")
 		if a := c.Node("c1").Request("GET", "/v1/kv/k?dc=dc2", ""); a.OK() || !strings.Contains(a.Body, "No path to datacenter") {
@@ -140,6 +147,7 @@ func TestClusterWithoutWANPool(t *testing.T) {
 }
 
 func TestRollingRestart(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		for i, name := range []string{"s1", "s2", "s3"} {
@@ -156,6 +164,7 @@ func TestRollingRestart(t *testing.T) {
 }
 
 func TestServersRestartAtNewAddresses(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, "", func(c *Cluster) {
 		c.Leader().Put("a", "1")
 		for _, n := range c.Running() {
@@ -176,6 +185,7 @@ func TestServersRestartAtNewAddresses(t *testing.T) {
 }
 
 func TestServerReplaced(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, `autopilot { server_stabilization_time = "1s" }`, func(c *Cluster) {
 		dead := c.Follower()
 		dead.Kill()
@@ -188,6 +198,7 @@ func TestServerReplaced(t *testing.T) {
 }
 
 func TestGrowAndShrink(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, `autopilot { server_stabilization_time = "1s" }`, func(c *Cluster) {
 		c.Add("s4", true)
 		c.Add("s5", true)
@@ -201,6 +212,7 @@ func TestGrowAndShrink(t *testing.T) {
 }
 
 func TestLossyNodeStaysAlive(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 2, "", func(c *Cluster) {
 		c.Net.Loss(c.Node("c2").Addr, 0.3)
 		leader := c.Leader()
@@ -217,6 +229,7 @@ func TestLossyNodeStaysAlive(t *testing.T) {
 }
 
 func TestOtherClusterIsRefused(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, "", func(c *Cluster) {
 		other := c.Add("s9", true, "bootstrap_expect = 1", "retry_join = []")
 		c.Eventually("another cluster", other.IsLeader)
@@ -228,6 +241,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 }
 
 func TestMismatchedBootstrapExpect(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		c.Add("s1", true, "bootstrap_expect = 3")
 		c.Add("s2", true, "bootstrap_expect = 2")
@@ -250,6 +264,7 @@ func TestMismatchedBootstrapExpect(t *testing.T) {
 
 // The bootstrapping server starts an election immediately, not after the heartbeat timeout (5 to 10 s here).
 func TestNewClusterElectsLeaderPromptly(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "performance { raft_multiplier = 5 }", func(c *Cluster) {
 		for i := range 3 {
 			c.Add(fmt.Sprintf("s%d", i+1), true, "bootstrap_expect = 3")
@@ -263,6 +278,7 @@ func TestNewClusterElectsLeaderPromptly(t *testing.T) {
 
 // With more servers than bootstrap_expect, exactly one bootstraps and all become voters.
 func TestMoreServersThanExpected(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, `autopilot { server_stabilization_time = "1s" }`, func(c *Cluster) {
 		for i := range 5 {
 			c.Add(fmt.Sprintf("s%d", i+1), true, "bootstrap_expect = 3")
@@ -280,6 +296,7 @@ func TestMoreServersThanExpected(t *testing.T) {
 }
 
 func TestEventsReachMatchingNodes(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 2, "", func(c *Cluster) {
 		if a := c.Node("c1").Request("PUT", "/v1/event/fire/deploy?node=^s", "now"); !a.OK() {
 			t.Fatalf("%d %s", a.Status, a.Body)
@@ -295,6 +312,7 @@ func TestEventsReachMatchingNodes(t *testing.T) {
 
 // A blocking query survives a leader change and returns the next write.
 func TestBlockingQuerySurvivesLeaderChange(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		client.Put("a", "1")
@@ -313,6 +331,7 @@ func TestBlockingQuerySurvivesLeaderChange(t *testing.T) {
 
 // A client agent's service is discoverable only while the agent is alive.
 func TestServicesOfClients(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 2, "", func(c *Cluster) {
 		for _, name := range []string{"c1", "c2"} {
 			if a := c.Node(name).Request("PUT", "/v1/agent/service/register", `{"Name": "web", "Port": 80}`); !a.OK() {
@@ -334,6 +353,7 @@ func TestServicesOfClients(t *testing.T) {
 
 // The endpoints that Consul documents as agent-cached are served while the servers are down, with an Age header.
 func TestAgentCacheServesDuringServerOutage(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, "", func(c *Cluster) {
 		client, server := c.Node("c1"), c.Node("s1")
 		if a := client.Request("POST", "/v1/query", `{"Name": "q", "Service": {"Service": "consul"}}`); !a.OK() {

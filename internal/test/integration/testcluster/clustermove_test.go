@@ -16,6 +16,7 @@ func (n *Node) enableClusterRegistration() {
 }
 
 func TestMoveKeepsChecksStatusAndTags(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, "", func(c *Cluster) {
 		n := c.Leader()
 		n.putOK("/v1/agent/service/register", taggedWeb("replica"))
@@ -49,6 +50,7 @@ func TestMoveKeepsChecksStatusAndTags(t *testing.T) {
 }
 
 func TestServiceWithSidecarStaysOnItsAgent(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, "", func(c *Cluster) {
 		n := c.Leader()
 		n.putOK("/v1/agent/service/register", `{"ID": "web-1", "Name": "web", "Port": 80, "Connect": {"SidecarService": {}}}`)

@@ -26,6 +26,7 @@ func (n *Node) expectResponse(request, body string, status int, text string) {
 }
 
 func TestEveryAgentServesClusterRegistrations(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 2, clusterRegistrationConfig, func(c *Cluster) {
 		c.Node("c1").putOK("/v1/agent/service/register", webInstance(`"TTL": "1h"`))
 		c.Node("c1").Quit()
@@ -70,6 +71,7 @@ func TestEveryAgentServesClusterRegistrations(t *testing.T) {
 }
 
 func TestClusterRegistrationRefusals(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, clusterRegistrationConfig+`service { name = "file" check { id = "file" name = "file" ttl = "1h" } }`, func(c *Cluster) {
 		n := c.Leader()
 		n.putOK("/v1/agent/service/register", webInstance(`"TTL": "1h", "Status": "passing"`))
@@ -101,6 +103,7 @@ func TestClusterRegistrationRefusals(t *testing.T) {
 }
 
 func TestLocalServiceMovesToTheCluster(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, "", func(c *Cluster) {
 		n := c.Leader()
 		n.putOK("/v1/agent/service/register", webInstance(`"TTL": "1h"`))
@@ -118,6 +121,7 @@ func TestLocalServiceMovesToTheCluster(t *testing.T) {
 }
 
 func TestServiceOfDrainedNodeMovesOnlyAfterTheDrain(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, "", func(c *Cluster) {
 		n, instance := c.Leader(), webInstance(`"TTL": "1h", "Status": "passing"`)
 		n.putOK("/v1/agent/service/register", instance)
@@ -138,6 +142,7 @@ func TestServiceOfDrainedNodeMovesOnlyAfterTheDrain(t *testing.T) {
 }
 
 func TestClusterRegistrationNeedsOnlyTheServiceToken(t *testing.T) {
+	t.Parallel()
 	acls := fmt.Sprintf(`acl { enabled = true default_policy = "deny" tokens { initial_management = %[1]q agent = %[1]q default = %[1]q } }`, managementToken)
 	Run(t, 1, 1, clusterRegistrationConfig+acls, func(c *Cluster) {
 		n := c.Node("c1")
@@ -163,6 +168,7 @@ func TestClusterRegistrationNeedsOnlyTheServiceToken(t *testing.T) {
 }
 
 func TestHeartbeatsWriteOnlyChanges(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, clusterRegistrationConfig+`check_update_interval = "1m"`, func(c *Cluster) {
 		n := c.Leader()
 		n.putOK("/v1/agent/service/register", webInstance(`"TTL": "10s", "DeregisterCriticalServiceAfter": "30s"`))
@@ -196,6 +202,7 @@ func TestHeartbeatsWriteOnlyChanges(t *testing.T) {
 }
 
 func TestHeartbeatDuringExpiryWins(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, clusterRegistrationConfig, func(c *Cluster) {
 		n := c.Leader()
 		c.Sleep(time.Second)
@@ -213,6 +220,7 @@ func TestHeartbeatDuringExpiryWins(t *testing.T) {
 }
 
 func TestOutageDoesNotExpireClusterRegistrations(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, clusterRegistrationConfig, func(c *Cluster) {
 		n, servers := c.Node("c1"), []*Node{c.Node("s1"), c.Node("s2"), c.Node("s3")}
 		n.putOK("/v1/agent/service/register", webInstance(`"TTL": "5s", "Status": "passing", "DeregisterCriticalServiceAfter": "1s"`))
@@ -240,6 +248,7 @@ func TestOutageDoesNotExpireClusterRegistrations(t *testing.T) {
 }
 
 func TestRestoredTTLChecksExpire(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, clusterRegistrationConfig, func(c *Cluster) {
 		n := c.Leader()
 		n.putOK("/v1/agent/service/register", webInstance(`"TTL": "10s", "Status": "passing"`))
@@ -253,6 +262,7 @@ func TestRestoredTTLChecksExpire(t *testing.T) {
 }
 
 func TestServersRunNetworkChecksOfClusterRegistrations(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, clusterRegistrationConfig+externalConfig, func(c *Cluster) {
 		target := c.startCheckTarget()
 		defer target.Close()

@@ -13,6 +13,7 @@ const denyByDefaultConfig = `acl { enabled = true default_policy = "deny" tokens
 	`" agent = "` + managementToken + `" default = "` + managementToken + `" } }`
 
 func TestSessionOnClusterCheckOutlivesItsAgent(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 2, clusterRegistrationConfig+denyByDefaultConfig, func(c *Cluster) {
 		first, second := c.Node("c1"), c.Node("c2")
 		own := "?token=" + c.tokenWith(`service "web" { policy = "write" } session_prefix "c" { policy = "write" }`)

@@ -17,6 +17,7 @@ func (n *Node) overrideTag(node, tag string) {
 }
 
 func TestTagOverrideOnAgentAndCluster(t *testing.T) {
+	t.Parallel()
 	for node, config := range map[string]string{"s1": "", "_cluster": clusterRegistrationConfig} {
 		Run(t, 1, 0, config, func(c *Cluster) {
 			n := c.Leader()

@@ -13,6 +13,7 @@ func webAt(address, check string) string {
 }
 
 func TestReturningInstanceGetsItsID(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, clusterRegistrationConfig, func(c *Cluster) {
 		n := c.Node("c1")
 		const check, heartbeat = `"TTL": "10s", "Status": "passing"`, "/v1/agent/check/pass/service:web-1"
@@ -61,6 +62,7 @@ func TestReturningInstanceGetsItsID(t *testing.T) {
 }
 
 func TestDuplicateWithItsOwnTokenCannotSendHeartbeats(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, clusterRegistrationConfig+denyByDefaultConfig, func(c *Cluster) {
 		n := c.Node("c1")
 		holder, duplicate := "?token="+c.tokenWith(`service "web" { policy = "write" }`), "?token="+c.tokenWith(`service "web" { policy = "write" }`)

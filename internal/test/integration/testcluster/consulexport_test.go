@@ -9,6 +9,7 @@ import (
 )
 
 func TestConsulExportThroughEveryAgent(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 1, "", func(f *Federation) {
 		for i, query := range []string{"", "&dc=dc2"} {
 			dc := f.DC(i + 1)

@@ -79,6 +79,7 @@ func flattenJSON(into map[string]any, path string, v any) {
 }
 
 func TestConsulImportMatchesRecordedContents(t *testing.T) {
+	t.Parallel()
 	const common = `^/v1/(config|connect/intentions).*\.Hash$` + // Lictor computes its own hashes
 		`|^/v1/acl/(policies\.[45]|policy/00000000-.*)\.(Hash|Rules)$` + // and has its own text for built-in policies
 		`|^/v1/query/.*\.Index$` // the response's index is above the snapshot's
@@ -134,6 +135,7 @@ func compareFlattened(c *Cluster, got, want map[string]any, differ *regexp.Regex
 
 // A proxy that trusts any one of Consul's roots, even the rotated one, accepts certificates signed after the import.
 func TestConsulImportSignsWithConsulCA(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{"1.21", "1.7"} {
 		runImported(t, version, 1, func(c *Cluster, _ []string) {
 			contents := decodeJSON[map[string]json.RawMessage](c, readRecording(c, version, "contents.json"))
@@ -162,6 +164,7 @@ func TestConsulImportSignsWithConsulCA(t *testing.T) {
 }
 
 func TestConsulImportKeepsLegacyTokenPermissions(t *testing.T) {
+	t.Parallel()
 	runImported(t, "1.7", 1, func(c *Cluster, _ []string) {
 		for request, want := range map[string]int{"GET app/a": http.StatusOK, "PUT app/a": http.StatusForbidden, "GET secret/s": http.StatusForbidden} {
 			method, key, _ := strings.Cut(request, " ")
@@ -173,6 +176,7 @@ func TestConsulImportKeepsLegacyTokenPermissions(t *testing.T) {
 }
 
 func TestConsulImportGracePeriodSurvivesLeaderChange(t *testing.T) {
+	t.Parallel()
 	runImported(t, "1.21", 3, func(c *Cluster, _ []string) {
 		expect := func(path, text string, want bool) {
 			c.Helper()

@@ -40,6 +40,7 @@ func (n *Node) writeFor(d time.Duration) (outage time.Duration) {
 }
 
 func TestDegradedLeaderIsReplaced(t *testing.T) {
+	t.Parallel()
 	for name, fault := range degradations {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 3, 0, defaultRaftTiming, func(c *Cluster) {
@@ -69,6 +70,7 @@ func TestDegradedLeaderIsReplaced(t *testing.T) {
 }
 
 func TestLeaderStaysIfNoServerIsBetter(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"low bandwidth", "slow disk"} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 3, 0, defaultRaftTiming, func(c *Cluster) {

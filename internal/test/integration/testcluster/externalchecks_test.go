@@ -99,6 +99,7 @@ func (c *Cluster) checksIndex() uint64 {
 }
 
 func TestExternalChecksSpreadAndMove(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, externalConfig, func(c *Cluster) {
 		target := c.startCheckTarget()
 		defer target.Close()
@@ -148,6 +149,7 @@ func TestExternalChecksSpreadAndMove(t *testing.T) {
 }
 
 func TestCutOffServerReportsNothing(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, externalConfig, func(c *Cluster) {
 		target := c.startCheckTarget()
 		defer target.Close()
@@ -172,6 +174,7 @@ func TestCutOffServerReportsNothing(t *testing.T) {
 }
 
 func TestExternalCheckThresholdsAndDeregistration(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, externalConfig+`external_checks { failures_before_critical = 2 }`, func(c *Cluster) {
 		target := c.startCheckTarget()
 		defer target.Close()
@@ -214,6 +217,7 @@ func TestExternalCheckThresholdsAndDeregistration(t *testing.T) {
 
 // A token for one service can register a check with any ID on an existing node.
 func TestServiceCheckNamedSerfHealthDoesNotRemoveItsNode(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, "", func(c *Cluster) {
 		c.Leader().putOK("/v1/catalog/register", `{"Node": "ext", "Address": "192.0.2.7", "Service": {"Service": "db"},
 			"Check": {"CheckID": "serfHealth", "ServiceID": "db", "Status": "passing"}}`)
@@ -225,6 +229,7 @@ func TestServiceCheckNamedSerfHealthDoesNotRemoveItsNode(t *testing.T) {
 }
 
 func TestRegisteringAnExternalServiceAgain(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, externalConfig, func(c *Cluster) {
 		target := c.startCheckTarget()
 		defer target.Close()
@@ -244,6 +249,7 @@ func TestRegisteringAnExternalServiceAgain(t *testing.T) {
 }
 
 func TestAgentsSyncAfterARestore(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, "", func(c *Cluster) {
 		n := c.Node("c1")
 		n.putOK("/v1/agent/service/register", `{"Name": "web"}`)

@@ -40,6 +40,7 @@ func (c *Cluster) expectWarning(text string) {
 }
 
 func TestServerThatDoesNotFollowTheLogGivesUpItsChecks(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(d *Disk, on bool){"full": (*Disk).SetFull, "hung": (*Disk).SetHung} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 3, 0, externalConfig, func(c *Cluster) {
@@ -67,6 +68,7 @@ func TestServerThatDoesNotFollowTheLogGivesUpItsChecks(t *testing.T) {
 }
 
 func TestChecksGoToAServerThatMayReachTheirTarget(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, `external_checks { enabled = true allowed_cidrs = ["198.51.100.0/24"] }`, func(c *Cluster) {
 		target := c.startCheckTarget()
 		defer target.Close()
@@ -94,6 +96,7 @@ func TestChecksGoToAServerThatMayReachTheirTarget(t *testing.T) {
 }
 
 func TestShortOutageOfAServerFailsNoCheck(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, externalConfig, func(c *Cluster) {
 		target := c.startCheckTarget()
 		defer target.Close()
@@ -119,6 +122,7 @@ func TestShortOutageOfAServerFailsNoCheck(t *testing.T) {
 }
 
 func TestWarningsAboutChecksThatNothingRuns(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, "", func(c *Cluster) {
 		n := c.Leader()
 		n.registerExternal("db0", httpProbe)

@@ -12,6 +12,7 @@ import (
 
 // A prepared query fails over to other datacenters from any agent, and returns to local instances once there are some.
 func TestPreparedQueriesFailOver(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		register := func(dc int, service, node string) {
 			t.Helper()
@@ -75,6 +76,7 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 // When a whole datacenter loses power, prepared queries fail over before DNS clients time out, regardless of the number of servers
 // and possible relays. They fail back within two WAN gossip probes.
 func TestFailoverWithinTwoProbes(t *testing.T) {
+	t.Parallel()
 	const probes = 2 * 5 * time.Second
 	for _, servers := range []int{1, 3} {
 		t.Run(fmt.Sprint(servers, " servers each"), func(t *testing.T) {
@@ -145,6 +147,7 @@ const (
 
 // A cross-datacenter blocking query moves to another server as soon as a probe of its server times out.
 func TestStreamLeavesUnresponsiveServer(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 3, 1, "", func(f *Federation) {
 		remote := f.DC(2)
 		remote.Leader().Put("k", "0")
@@ -190,6 +193,7 @@ func TestStreamLeavesUnresponsiveServer(t *testing.T) {
 
 // A blocking query to a datacenter that has lost power fails once the search for a relay has ended.
 func TestBlockingQueryToLostDatacenterFails(t *testing.T) {
+	t.Parallel()
 	for _, servers := range []int{1, 3} {
 		Federate(t, 3, servers, 1, "", func(f *Federation) {
 			remote := f.DC(2)

@@ -12,6 +12,7 @@ import (
 // An agent that is cut off declares the others failed. If it returns before it has finished gossiping that, everyone believes it
 // until the accused agent refutes it.
 func TestReturningAgentFailsNoHealthyNode(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 3, "", func(c *Cluster) {
 		returning := c.Node("c3")
 		healthy := slices.DeleteFunc(c.Running(), func(n *Node) bool { return n == returning })

@@ -13,6 +13,7 @@ import (
 
 // Every agent can send reads, writes, events and snapshot requests to another datacenter.
 func TestAgentsReachOtherDatacenters(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 2, 1, "", func(f *Federation) {
 		for i, n := range f.DC(1).Running() {
 			key := "from-" + n.Name
@@ -60,6 +61,7 @@ func TestAgentsReachOtherDatacenters(t *testing.T) {
 
 // A cross-datacenter blocking query returns when its result changes.
 func TestBlockingQueryAcrossDatacenters(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 1, "", func(f *Federation) {
 		remote := f.DC(2).Leader()
 		remote.Put("k", "1")
@@ -85,6 +87,7 @@ func TestBlockingQueryAcrossDatacenters(t *testing.T) {
 
 // A coordinate update goes to the datacenter in ?dc. WAN coordinates are served locally regardless of ?dc.
 func TestCoordinatesAcrossDatacenters(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 1, "", func(f *Federation) {
 		if a := f.DC(2).Leader().Request("PUT", "/v1/catalog/register", `{"Node":"other","Address":"10.9.9.9"}`); !a.OK() {
 			t.Fatal(a.Body)
@@ -109,6 +112,7 @@ func TestCoordinatesAcrossDatacenters(t *testing.T) {
 
 // A forwarded read takes little more than one round trip, even if it fails remotely.
 func TestForwardedReadCostsOneRoundTrip(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 1, "", func(f *Federation) {
 		f.DC(2).Leader().Put("k", "v")
 		f.Net.Delay(f.DC(2).Leader().Addr, 39*time.Millisecond) // the network adds 1 ms, and up to 10% of jitter
@@ -140,6 +144,7 @@ func TestForwardedReadCostsOneRoundTrip(t *testing.T) {
 
 // A cut link is detected, does not slow other requests, and is used again after it heals.
 func TestWANLinkCutAndHealed(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		for i := range 3 {
 			f.DC(i+1).Leader().Put("k", "v")
@@ -183,6 +188,7 @@ func TestWANLinkCutAndHealed(t *testing.T) {
 
 // A lost datacenter is reachable again after its server restarts at another address.
 func TestLostDatacenterReturnsAtNewAddress(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 0, "", func(f *Federation) {
 		local, remote := f.DC(1).Leader(), f.DC(2).Leader()
 		remote.Put("k", "v")
@@ -225,6 +231,7 @@ func TestLostDatacenterReturnsAtNewAddress(t *testing.T) {
 
 // Force-leave removes a failed remote server by its WAN name, with or without ?wan.
 func TestForceLeaveRemoteServer(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 0, "", func(f *Federation) {
 		local, dead := f.DC(1).Leader(), f.DC(2).Leader()
 		for _, query := range []string{"", "?wan"} {
@@ -242,6 +249,7 @@ func TestForceLeaveRemoteServer(t *testing.T) {
 
 // While one remote server is down, requests go to the others.
 func TestRequestsSkipCrashedRemoteServer(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 3, 0, "", func(f *Federation) {
 		local := f.DC(1).Leader()
 		f.DC(2).Leader().Put("k", "v")
@@ -263,6 +271,7 @@ func TestRequestsSkipCrashedRemoteServer(t *testing.T) {
 // With UDP blocked between datacenters, gossip over TCP recovers from a partition, marks no live server as failed, and still
 // detects a failure promptly.
 func TestFederationWithoutUDP(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 2, 0, `gossip_wan { transport = "tcp" }`, func(f *Federation) {
 		f.BlockUDP()
 		f.Partition(1, 2)
@@ -294,6 +303,7 @@ func TestFederationWithoutUDP(t *testing.T) {
 
 // Excess requests to a slow datacenter are shed immediately, and other requests stay fast.
 func TestSlowDatacenterDoesNotDelayOthers(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 0, "", func(f *Federation) {
 		local, slow := f.DC(1).Leader(), f.DC(2).Leader()
 		f.DC(3).Leader().Put("k", "v")
@@ -328,6 +338,7 @@ func TestSlowDatacenterDoesNotDelayOthers(t *testing.T) {
 
 // With translate_wan_addrs, HTTP responses show the WAN addresses of remote nodes and services.
 func TestWANAddressesOfOtherDatacenters(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 1, "translate_wan_addrs = true", func(f *Federation) {
 		remote := f.DC(2).Leader()
 		body := `{"Node": "ext", "Address": "10.9.9.9", "TaggedAddresses": {"wan": "1.2.3.4"}, "Service": {"Service": "web", "Port": 80,
@@ -364,6 +375,7 @@ func TestWANAddressesOfOtherDatacenters(t *testing.T) {
 
 // A prepared query without healthy local instances fails over, on every agent.
 func TestPreparedQueryFailsOverFromCriticalInstances(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		for i, n := range []*Node{f.DC(1).Leader(), f.DC(3).Leader()} {
 			status := []string{"critical", "passing"}[i]
@@ -394,6 +406,7 @@ func TestPreparedQueryFailsOverFromCriticalInstances(t *testing.T) {
 
 // Requests are relayed through a third datacenter when the direct link is cut.
 func TestRequestIsRelayedAroundCutLink(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		remote := f.DC(3).Leader()
 		remote.Put("k", "v")
@@ -423,6 +436,7 @@ func TestRequestIsRelayedAroundCutLink(t *testing.T) {
 // After a local or remote restart, a server finds a relay before the direct attempt times out. DNS resolvers would not wait that
 // long.
 func TestFirstRequestIsRelayedPromptly(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 0, "", func(f *Federation) {
 		local, remote := f.DC(1).Leader(), f.DC(3).Leader()
 		remote.Put("k", "v")
@@ -443,6 +457,7 @@ func TestFirstRequestIsRelayedPromptly(t *testing.T) {
 
 // A server that is alive in gossip but unreachable by RPC is avoided, even if callers cancel before its RPCs time out.
 func TestShortTimeoutsAvoidUnreachableRemoteServer(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 2, 0, "", func(f *Federation) {
 		local := f.DC(1).Node("dc1-s1")
 		for _, unreachable := range f.DC(2).Running() {
@@ -460,6 +475,7 @@ func TestShortTimeoutsAvoidUnreachableRemoteServer(t *testing.T) {
 
 // A relayed request to a leaderless datacenter is tried once and fails with "No cluster leader".
 func TestNoLeaderErrorThroughRelay(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 0, `autopilot { server_stabilization_time = "1s" }`, func(f *Federation) {
 		remote := f.DC(3)
 		second := remote.Add("dc3-s2", true)
@@ -481,6 +497,7 @@ func TestNoLeaderErrorThroughRelay(t *testing.T) {
 
 // A client agent reports a leaderless remote datacenter as promptly as a server does.
 func TestClientReportsRemoteNoLeaderPromptly(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 2, 1, "", func(f *Federation) {
 		remote, local := f.DC(2), f.DC(1).Node("dc1-c1")
 		remote.Leader().Put("k", "v")
@@ -501,6 +518,7 @@ func TestClientReportsRemoteNoLeaderPromptly(t *testing.T) {
 
 // A cross-datacenter read counts once against a server's rate limit, even if it has to open a connection.
 func TestForwardedReadCountsOnce(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 1, `limits { request_limits { mode = "enforcing" read_rate = 3 } }`, func(f *Federation) {
 		f.DC(2).Leader().Put("k", "v")
 		local := f.DC(1).Node("dc1-c1")
@@ -517,6 +535,7 @@ func TestForwardedReadCountsOnce(t *testing.T) {
 
 // If only one local server can reach another datacenter, it relays for the others.
 func TestLocalServerRelaysForOthers(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 3, 1, "", func(f *Federation) {
 		local, remote := f.DC(1), f.DC(2)
 		remote.Leader().Put("k", "v")
@@ -549,6 +568,7 @@ func TestLocalServerRelaysForOthers(t *testing.T) {
 
 // Cross-datacenter requests avoid a server that is partitioned from its peers.
 func TestRequestsAvoidLeaderlessRemoteServer(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 3, 0, "", func(f *Federation) {
 		local, remote := f.DC(1).Leader(), f.DC(2)
 		remote.Leader().Put("k", "v")
@@ -570,6 +590,7 @@ func TestRequestsAvoidLeaderlessRemoteServer(t *testing.T) {
 // A restarted server does not treat a high-latency datacenter as unreachable just because a relay responds sooner. Requests that
 // were already forwarded to it cannot be relayed on to the primary datacenter.
 func TestHighLatencyDatacenterIsReachableAfterRestart(t *testing.T) {
+	t.Parallel()
 	const token = "11111111-2222-3333-4444-555555555555"
 	acl := fmt.Sprintf(`primary_datacenter = "dc3"
 acl { enabled = true default_policy = "allow" enable_token_replication = true tokens { initial_management = %[1]q replication = %[1]q default = %[1]q } }`, token)
@@ -593,6 +614,7 @@ acl { enabled = true default_policy = "allow" enable_token_replication = true to
 
 // Requests from all other agents keep succeeding while a datacenter's servers are replaced one at a time.
 func TestRollingReplacementOfRemoteServers(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 1, `autopilot { server_stabilization_time = "1s" }`, func(f *Federation) {
 		remote := f.DC(2)
 		remote.Add("dc2-s2", true)
@@ -634,6 +656,7 @@ func TestRollingReplacementOfRemoteServers(t *testing.T) {
 
 // A prepared query fails over from a datacenter that has lost power, and fails back when it returns.
 func TestPreparedQueryFailsOverFromLostDatacenter(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		for i := range f.All[1:] {
 			body := fmt.Sprintf(`{"Node": "ext%d", "Address": "10.9.9.9", "Service": {"Service": "web", "Port": 80}}`, i+2)
@@ -672,6 +695,7 @@ func TestPreparedQueryFailsOverFromLostDatacenter(t *testing.T) {
 
 // While a datacenter is unreachable, a gossip key is installed in the others, but cannot be made primary or removed.
 func TestKeyringWithUnreachableDatacenter(t *testing.T) {
+	t.Parallel()
 	const old, fresh = "cg8StVXbQJ0gPvMd9o7yrg==", "4leC33rgtXKIVUr9Nr0snQ=="
 	Federate(t, 3, 1, 0, `encrypt = "`+old+`"`, func(f *Federation) {
 		local := f.DC(1).Leader()

@@ -7,6 +7,7 @@ import (
 )
 
 func TestAutopilotGaugesAreCurrentOnEveryServer(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, `autopilot { cleanup_dead_servers = false }`, func(c *Cluster) {
 		expect := func(value int) {
 			for _, n := range c.Running() {

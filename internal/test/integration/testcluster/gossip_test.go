@@ -12,6 +12,7 @@ const gossipKey = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="
 
 // Gossip encryption can be enabled in three rolling restarts without losing a member.
 func TestEnableGossipEncryptionByRollingRestart(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		client.Put("a", "0")

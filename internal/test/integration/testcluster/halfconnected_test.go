@@ -9,6 +9,7 @@ import (
 )
 
 func TestClientAvoidsServerWithoutLeader(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, strings.Replace(aclDenyConfig, "tokens {", `token_ttl = "2s" tokens {`, 1), func(c *Cluster) {
 		client := c.Node("c1")
 		for _, n := range c.servers() { // the client prefers one of them
@@ -52,6 +53,7 @@ func (c *Cluster) createSessionOn(n *Node) (expectValid func()) {
 }
 
 func TestLeaderWithoutGossipFailsNoHealthyNode(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 2, "", func(c *Cluster) {
 		old := c.Leader()
 		defer c.createSessionOn(c.Node("c1"))()
@@ -69,6 +71,7 @@ func TestLeaderWithoutGossipFailsNoHealthyNode(t *testing.T) {
 }
 
 func TestAutopilotKeepsServerThatFailsOnlyInGossip(t *testing.T) {
+	t.Parallel()
 	Run(t, 4, 0, "", func(c *Cluster) {
 		n := c.Follower()
 		c.blockGossip(n)
@@ -80,6 +83,7 @@ func TestAutopilotKeepsServerThatFailsOnlyInGossip(t *testing.T) {
 }
 
 func TestRestartedLeaderWaitsForUnknownNodes(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, "", func(c *Cluster) {
 		server, client := c.Leader(), c.Node("c1")
 		expectValid := c.createSessionOn(client)

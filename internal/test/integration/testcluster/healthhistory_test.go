@@ -32,6 +32,7 @@ func (n *Node) expectHealthHistory(query string, want ...string) {
 }
 
 func TestHealthHistoryRecordsEveryPath(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, `health_history { max_age = "2m" }`, func(c *Cluster) {
 		client := c.Node("c1")
 		client.expectHealthHistory("node=c1", "register", "register serfHealth passing")
@@ -70,6 +71,7 @@ func TestHealthHistoryRecordsEveryPath(t *testing.T) {
 }
 
 func TestHealthHistoryStartsWithFinalization(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, "", func(c *Cluster) {
 		n := c.Leader()
 		n.restartAsUpgraded("")
@@ -97,6 +99,7 @@ func TestHealthHistoryStartsWithFinalization(t *testing.T) {
 
 // A slow disk widens the time between the first election and the start of the history.
 func TestHealthHistoryHasTheFirstRegistration(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		n := c.Add("s1", true, "bootstrap = true")
 		n.Disk.SetDelay(50 * time.Millisecond)

@@ -69,6 +69,7 @@ func (c *Cluster) expectNoFailure(service string) {
 }
 
 func TestLossOfAnAgentExpiresNoHealthyInstance(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(*Cluster, *Node){
 		"partition":     (*Cluster).Cut,
 		"frozen":        func(c *Cluster, n *Node) { c.Net.Pause(n.Addr) },
@@ -103,6 +104,7 @@ func TestLossOfAnAgentExpiresNoHealthyInstance(t *testing.T) {
 }
 
 func TestAgentThatKeepsCrashingKeepsNoDeadInstance(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, clusterRegistrationConfig, func(c *Cluster) {
 		c.Leader().registerSpring("dead", 1)
 		for range 14 {
@@ -117,6 +119,7 @@ func TestAgentThatKeepsCrashingKeepsNoDeadInstance(t *testing.T) {
 }
 
 func TestTimeStopsWhileNoAgentForwardsHeartbeats(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, "", func(c *Cluster) {
 		n := c.Add("c1", false, clusterRegistrationConfig)
 		c.WaitStable()
@@ -144,6 +147,7 @@ func TestTimeStopsWhileNoAgentForwardsHeartbeats(t *testing.T) {
 
 // The instances expire here, because the leader cannot tell that they are unable to use the agents that still work.
 func TestOutageOfOneHeartbeatPathDeregistersNothing(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"agent", "load balancer", "all heartbeats"} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 1, 2, clusterRegistrationConfig, func(c *Cluster) {
@@ -174,6 +178,7 @@ func TestOutageOfOneHeartbeatPathDeregistersNothing(t *testing.T) {
 }
 
 func TestRestoreKeepsCurrentClusterRegistrations(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, clusterRegistrationConfig, func(c *Cluster) {
 		n := c.Follower()
 		const bare = `{"Name": "bare", "Address": "10.9.1.1"}`

@@ -134,6 +134,7 @@ func (n *Node) requestWithN1First(path string) Response {
 
 // Adding hidden rows changes no body, and changing their content does not even change the "filtered by ACLs" header.
 func TestHiddenRowsDoNotShowInAnyList(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, aclDenyConfig+"\nports { grpc_tls = 8503 }", func(c *Cluster) {
 		far := c.otherCluster(1, 1)
 		defer far.stopAgents()
@@ -205,6 +206,7 @@ func TestHiddenRowsDoNotShowInAnyList(t *testing.T) {
 }
 
 func TestServiceListFollowsNodeRules(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, aclDenyConfig, func(c *Cluster) {
 		path := "/v1/catalog/services?token=" + c.tokenWith(`service_prefix "" { policy = "read" } node "n1" { policy = "read" }`)
 		c.registerLabeled("n1", "web", "open", "")
@@ -231,6 +233,7 @@ func TestServiceListFollowsNodeRules(t *testing.T) {
 }
 
 func TestAgentHealthListsNodeChecksOnlyWithNodeRead(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
 		token := c.tokenWith(`service "web" { policy = "read" }`)
 		c.atLeader("PUT", "/v1/agent/service/register", `{"Name": "web"}`)

@@ -7,6 +7,7 @@ import (
 )
 
 func TestDeletedInitialManagementTokenStaysDeletedAfterReload(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, aclDenyConfig, func(c *Cluster) {
 		var initial, replacement struct{ AccessorID, SecretID string }
 		must := func(method, path, body string, result any) {
@@ -29,6 +30,7 @@ func TestDeletedInitialManagementTokenStaysDeletedAfterReload(t *testing.T) {
 }
 
 func TestSecondaryAwaitingRestoreRefusesReplacedInitialManagementToken(t *testing.T) {
+	t.Parallel()
 	const replacement = "3c9f7b0e-65f5-4a3e-9c0c-0a4f2d6c7d12"
 	Run(t, 0, 0, "", func(c *Cluster) {
 		s := c.Add("s1", true, `datacenter = "dc2" primary_datacenter = "dc1" bootstrap_expect = 1 await_restore = true`, aclDenyConfig)

@@ -34,6 +34,7 @@ func (n *Node) putEventually(path, body string) {
 
 // Two servers first reach only themselves, then only each other. The third never joins anyone.
 func TestRetryJoinContinuesUntilBootstrap(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "bootstrap_expect = 3 retry_max = 1", func(c *Cluster) {
 		c.Net.Isolate("10.0.0.1")
 		first := c.addJoining("s1", true, "", 1, 2, 3)
@@ -52,6 +53,7 @@ func TestRetryJoinContinuesUntilBootstrap(t *testing.T) {
 }
 
 func TestRetryJoinOfLoneServerIsQuiet(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, `bootstrap_expect = 1 retry_max = 1 retry_max_wan = 1 retry_join_wan = ["10.0.0.1"]`, func(c *Cluster) {
 		s := c.addJoining("s1", true, "", 1)
 		c.Sleep(2 * time.Minute)
@@ -64,6 +66,7 @@ func TestRetryJoinOfLoneServerIsQuiet(t *testing.T) {
 
 // The second client learns of the new server through gossip.
 func TestRetryJoinFindsReplacedServer(t *testing.T) {
+	t.Parallel()
 	for _, stop := range []func(*Node){(*Node).Kill, (*Node).Quit} {
 		Run(t, 0, 0, "retry_max = 2", func(c *Cluster) {
 			old := c.addJoining("s1", true, "bootstrap_expect = 1")
@@ -80,6 +83,7 @@ func TestRetryJoinFindsReplacedServer(t *testing.T) {
 }
 
 func TestRetryJoinKeepsServerOutOfNewCluster(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "bootstrap_expect = 1", func(c *Cluster) {
 		old := c.addJoining("s1", true, "", 1, 2)
 		old.putEventually("/v1/kv/a", "old")
@@ -96,6 +100,7 @@ func TestRetryJoinKeepsServerOutOfNewCluster(t *testing.T) {
 }
 
 func TestRetryJoinRespectsLeave(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		server := c.addJoining("s1", true, "bootstrap_expect = 1", 1, 2)
 		client := c.addJoining("c1", false, "", 1)
@@ -118,6 +123,7 @@ func TestRetryJoinRespectsLeave(t *testing.T) {
 }
 
 func TestRetryJoinWAN(t *testing.T) {
+	t.Parallel()
 	const entry = "/v1/config/service-defaults/web"
 	for _, test := range []struct {
 		name, primary string
@@ -157,6 +163,7 @@ func TestRetryJoinWAN(t *testing.T) {
 
 // In each case, only a repeated join could connect the empty primary at 10.0.0.4 to the secondary.
 func TestRetryJoinWANKeepsReplicas(t *testing.T) {
+	t.Parallel()
 	const entry, lists = "/v1/config/service-defaults/web", `retry_join_wan = ["10.0.0.1", "10.0.0.2", "10.0.0.4"]`
 	for _, joiner := range []string{"restarted secondary", "primary", "third datacenter"} {
 		t.Run(joiner, func(t *testing.T) {
@@ -187,6 +194,7 @@ func TestRetryJoinWANKeepsReplicas(t *testing.T) {
 }
 
 func TestRetryJoinWANFindsLatePrimary(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, `bootstrap_expect = 1 primary_datacenter = "dc1"`, func(c *Cluster) {
 		c.addJoining("b1", true, `datacenter = "dc2"`)
 		c.addJoining("c1", true, `datacenter = "dc3" retry_join_wan = ["10.0.0.1", "10.0.0.3"]`)
@@ -197,6 +205,7 @@ func TestRetryJoinWANFindsLatePrimary(t *testing.T) {
 }
 
 func TestRetryJoinWANRespectsPrune(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "bootstrap_expect = 1", func(c *Cluster) {
 		removed := c.addJoining("b1", true, `datacenter = "dc2"`)
 		local := c.addJoining("a1", true, `retry_join_wan = ["10.0.0.1"]`)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestKVHistoryRecordsEveryKindOfWrite(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		must := func(method, path, body string) string {

@@ -65,6 +65,7 @@ func (c *Cluster) keys(prefix string) []string {
 // KV replication follows writes and deletions through a partition, a leader change on either side, and a snapshot restore at the
 // source.
 func TestKVReplicationSurvivesFaults(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 3, 0, "", func(f *Federation) {
 		source, replica := f.DC(1), f.DC(2)
 		request := func(method, path, body string) Response {
@@ -120,6 +121,7 @@ func TestKVReplicationSurvivesFaults(t *testing.T) {
 
 // A replication cycle among three datacenters is detected, and no keys are replicated until it is broken.
 func TestKVReplicationCycleIsDetected(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 0, "", func(f *Federation) {
 		f.DC(1).Leader().Put("g/a", "1")
 		f.DC(2).configure(kvReplicationConfig(1, "g/", "g/"))

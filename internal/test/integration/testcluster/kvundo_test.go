@@ -9,6 +9,7 @@ import (
 )
 
 func TestRecursiveDeleteLogsTheIndexBeforeIt(t *testing.T) {
+	t.Parallel()
 	runWithDeployToken(t, func(c *Cluster, _, _ string) {
 		n := c.Leader()
 		for round := range 6 {
@@ -34,6 +35,7 @@ func TestRecursiveDeleteLogsTheIndexBeforeIt(t *testing.T) {
 }
 
 func TestLossOfKVHistoryIsLogged(t *testing.T) {
+	t.Parallel()
 	runWithDeployToken(t, func(c *Cluster, accessor, withToken string) {
 		n := c.Node("c1")
 		n.putOK("/v1/kv-history/settings/app/", "")

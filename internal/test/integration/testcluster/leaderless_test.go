@@ -32,6 +32,7 @@ func (n *Node) newOperator(name string) (policy, role, token aclObject) {
 }
 
 func TestLeaderlessRestartedServerAuthorizesFromItsLog(t *testing.T) {
+	t.Parallel()
 	for _, snapshot := range []bool{true, false} {
 		t.Run(fmt.Sprint("snapshot=", snapshot), func(t *testing.T) {
 			Run(t, 3, 0, aclDenyConfig, func(c *Cluster) {
@@ -93,6 +94,7 @@ func TestLeaderlessRestartedServerAuthorizesFromItsLog(t *testing.T) {
 
 // The log of a restarted server lacks the revocations that it missed.
 func TestRestartedServerWaitsForLeaderBeforeTrustingItsLog(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, aclDenyConfig, func(c *Cluster) {
 		leader, follower := c.Leader(), c.Follower()
 		secret, revoke := revocableToken(t, leader, follower)

@@ -14,6 +14,7 @@ import (
 
 // An OIDC login can be completed on any agent, even after a leader change.
 func TestOIDCLoginSurvivesLeaderChange(t *testing.T) {
+	t.Parallel()
 	const redirectURI = "http://localhost:8550/oidc/callback"
 	p := fakeoidc.New(t) // the provider runs in real time, the servers in fake time
 	Run(t, 3, 1, aclDenyConfig, func(c *Cluster) {

@@ -36,6 +36,7 @@ func (c *Cluster) expectMaintenance(owner *Node, check string, want bool, query 
 }
 
 func TestLocalAndRemoteMaintenanceAreOneState(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, "", func(c *Cluster) {
 		server, owner := c.Node("s1"), c.Node("c1")
 		const remote, local = "/v1/catalog/maintenance/c1?service=web&enable=", "/v1/agent/service/maintenance/web?enable="
@@ -60,6 +61,7 @@ func TestLocalAndRemoteMaintenanceAreOneState(t *testing.T) {
 }
 
 func TestDrainWhileOwnerIsDown(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, "", func(c *Cluster) {
 		server, owner := c.Node("s1"), c.Node("c1")
 		owner.putOK("/v1/agent/service/register", `{"Name": "web"}`)
@@ -105,6 +107,7 @@ func TestDrainWhileOwnerIsDown(t *testing.T) {
 }
 
 func TestDrainWithoutAgentToken(t *testing.T) {
+	t.Parallel()
 	const root = "00000000-aaaa-4aaa-8aaa-000000000001"
 	Run(t, 1, 1, fmt.Sprintf(`acl { enabled = true default_policy = "deny" tokens { initial_management = %q default = %[1]q } }`, root), func(c *Cluster) {
 		server, owner := c.Node("s1"), c.Node("c1")

@@ -14,6 +14,7 @@ import (
 // Two servers that each bootstrapped a cluster never merge, whichever joins the other. Raft would mistake their logs for the same
 // log.
 func TestBootstrappedServersDoNotMerge(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, `autopilot { server_stabilization_time = "1s" }`, func(c *Cluster) {
 		c.Add("s1", true, "bootstrap = true", `retry_join = ["10.0.0.2"]`)
 		c.Add("s2", true, "bootstrap = true", `retry_join = ["10.0.0.1"]`)
@@ -28,6 +29,7 @@ func TestBootstrappedServersDoNotMerge(t *testing.T) {
 
 // A server with another cluster's Raft log is not added as a voter.
 func TestForeignLogIsRefused(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, `autopilot { server_stabilization_time = "1s" }`, func(c *Cluster) {
 		other := c.Add("s9", true, "bootstrap_expect = 1", "retry_join = []")
 		c.Eventually("another cluster", other.IsLeader)
@@ -45,6 +47,7 @@ func TestForeignLogIsRefused(t *testing.T) {
 // A new leader reconciles against current membership, not the events it saw as a follower. A node that left and rejoined keeps its
 // catalog entry and sessions.
 func TestNewLeaderKeepsRejoinedNode(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		registered := func() bool { return strings.Contains(c.Leader().Get("/v1/catalog/nodes"), `"Node":"c1"`) }
@@ -70,6 +73,7 @@ func TestNewLeaderKeepsRejoinedNode(t *testing.T) {
 
 // An agent that restarts under a new name keeps its catalog node, although gossip still lists the old name as failed.
 func TestRenamedAgentKeepsItsNode(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		old := c.Node("c1")
 		old.Crash()
@@ -90,6 +94,7 @@ func TestRenamedAgentKeepsItsNode(t *testing.T) {
 
 // An agent that restarts immediately without its data replaces its old catalog node.
 func TestAgentWithoutDataReplacesItsNode(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		node := func() string { return c.Leader().Get("/v1/catalog/nodes?filter=Node==c1") }
@@ -109,6 +114,7 @@ func TestAgentWithoutDataReplacesItsNode(t *testing.T) {
 
 // A server that restarts at the same address without its data replaces its old Raft peer and becomes a voter.
 func TestServerWithoutDataReplacesItsPeer(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, "", func(c *Cluster) {
 		lost := c.Follower()
 		name := lost.Name
@@ -126,6 +132,7 @@ func TestServerWithoutDataReplacesItsPeer(t *testing.T) {
 
 // Force-leave removes a failed server from both gossip pools, even through a client agent, which is only in the LAN pool.
 func TestForcedServerLeavesBothPools(t *testing.T) {
+	t.Parallel()
 	Run(t, 4, 1, `autopilot { cleanup_dead_servers = false }`, func(c *Cluster) {
 		pools := []string{"/v1/agent/members", "/v1/agent/members?wan=1"}
 		c.Eventually("all servers are in the WAN pool", func() bool { return strings.Count(c.Leader().Get(pools[1]), `"Status":1`) == 4 })
@@ -148,6 +155,7 @@ func TestForcedServerLeavesBothPools(t *testing.T) {
 
 // Pruning erases a server from the member list at once, before autopilot can see that it has left.
 func TestPrunedServerLeavesRaft(t *testing.T) {
+	t.Parallel()
 	Run(t, 4, 0, `autopilot { cleanup_dead_servers = false }`, func(c *Cluster) {
 		dead := c.Follower()
 		dead.Crash()
@@ -163,6 +171,7 @@ func TestPrunedServerLeavesRaft(t *testing.T) {
 
 // An agent started just before its server joins without waiting a full retry_interval. The early attempts do not use up retry_max.
 func TestAgentsStartedTogetherJoinPromptly(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, `retry_interval = "30s" retry_max = 2`, func(c *Cluster) {
 		client := c.Add("c1", false, `retry_join = ["10.0.0.2"]`)
 		c.Sleep(2 * time.Second)
@@ -185,6 +194,7 @@ func TestAgentsStartedTogetherJoinPromptly(t *testing.T) {
 
 // A read replica with bootstrap_expect waits for the voting servers to bootstrap.
 func TestReplicaWaitsForTheServers(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, `autopilot { server_stabilization_time = "1s" } bootstrap_expect = 3`, func(c *Cluster) {
 		c.Add("r", true, "read_replica = true", `node_id = "00000000-0000-4000-8000-000000000001"`)
 		for i := range 3 {
@@ -197,6 +207,7 @@ func TestReplicaWaitsForTheServers(t *testing.T) {
 
 // A restarted server has no gossip state yet. Live nodes keep their sessions, and a node that failed meanwhile is detected.
 func TestRestartedServerKeepsLiveNodes(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 2, "", func(c *Cluster) {
 		server := c.Node("s1")
 		var session string

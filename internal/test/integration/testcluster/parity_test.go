@@ -61,6 +61,7 @@ var (
 )
 
 func TestAllAgentsReturnSameResponses(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		populate(t, c.Node("s1"))
 		leader := c.Leader()

@@ -86,6 +86,7 @@ func (c *Cluster) awaitImported(nodes ...string) {
 }
 
 func TestPeeringSurvivesLeaderChanges(t *testing.T) {
+	t.Parallel()
 	twoClusters(t, 3, func(a, b *Cluster) {
 		peerClusters(a, b)
 		var nodes []string
@@ -106,6 +107,7 @@ func TestPeeringSurvivesLeaderChanges(t *testing.T) {
 }
 
 func TestPeeringResyncsAfterCutRestartAndRestore(t *testing.T) {
+	t.Parallel()
 	twoClusters(t, 1, func(a, b *Cluster) {
 		peerClusters(a, b)
 		for _, pair := range [][2]*Cluster{{a, b}, {b, a}} {
@@ -135,6 +137,7 @@ func TestPeeringResyncsAfterCutRestartAndRestore(t *testing.T) {
 }
 
 func TestPeeringDeletionReachesAnUnreachablePeer(t *testing.T) {
+	t.Parallel()
 	twoClusters(t, 1, func(a, b *Cluster) {
 		for _, pair := range [][2]*Cluster{{a, b}, {b, a}} {
 			from, to := pair[0], pair[1]
@@ -153,6 +156,7 @@ func TestPeeringDeletionReachesAnUnreachablePeer(t *testing.T) {
 }
 
 func TestPeeringShowsOnlyExportedData(t *testing.T) {
+	t.Parallel()
 	twoClusters(t, 1, func(a, b *Cluster) {
 		b.registerOn("n1", "web")
 		b.registerOn("n1", "private")
@@ -185,6 +189,7 @@ func TestPeeringShowsOnlyExportedData(t *testing.T) {
 }
 
 func TestPeeringTokenWorksOnce(t *testing.T) {
+	t.Parallel()
 	twoClusters(t, 1, func(a, b *Cluster) {
 		c := a.otherCluster(2, 1)
 		defer c.stopAgents()
@@ -229,6 +234,7 @@ func TestPeeringTokenWorksOnce(t *testing.T) {
 
 // This covers the Go client's TestAPI_Peering_GenerateToken_Read_Establish_Delete, which package apisuite leaves out.
 func TestPeeringLifecycle(t *testing.T) {
+	t.Parallel()
 	twoClusters(t, 1, func(a, b *Cluster) {
 		expect := func(c *Cluster, state string) {
 			c.Helper()

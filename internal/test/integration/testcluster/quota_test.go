@@ -35,6 +35,7 @@ func countAdmitted(c *Cluster, nodes []*Node, times, refusal int, method string,
 }
 
 func TestSizeQuotas(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		client.expectResponse("GET /v1/operator/quota", "", 200, "[]")
@@ -79,6 +80,7 @@ func (n *Node) newQuotaToken(number int) (secret, accessor string) {
 }
 
 func TestTokenRateQuotas(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, quotaACLs, func(c *Cluster) {
 		client, follower := c.Node("c1"), c.Follower()
 		tenant, accessor := client.newQuotaToken(1)
@@ -122,6 +124,7 @@ func TestTokenRateQuotas(t *testing.T) {
 }
 
 func TestBlockingQueryQuota(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, quotaACLs, func(c *Cluster) {
 		server, client := c.Leader(), c.Node("c1")
 		tenant, _ := client.newQuotaToken(1)
@@ -152,6 +155,7 @@ func TestBlockingQueryQuota(t *testing.T) {
 }
 
 func TestQuotasApplyAcrossDatacenters(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 1, "", func(f *Federation) {
 		client := f.DC(1).Node("dc1-c1")
 		client.putOK("/v1/operator/quota/q?dc=dc2", `{"MaxWriteRate": 0.01, "MaxBlockingQueries": 1}`)

@@ -22,6 +22,7 @@ func (c *Cluster) contain(secret, accessor string) {
 }
 
 func TestQuotaDoesNotKeepAFailedInstanceInService(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, quotaACLs, func(c *Cluster) {
 		client := c.Node("c1")
 		tenant, accessor := client.newQuotaToken(1)
@@ -51,6 +52,7 @@ func TestQuotaDoesNotKeepAFailedInstanceInService(t *testing.T) {
 }
 
 func TestQuotaDoesNotDeposeALockHolder(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, quotaACLs, func(c *Cluster) {
 		client := c.Node("c1")
 		tenant, accessor := client.newQuotaToken(1)
@@ -84,6 +86,7 @@ func TestQuotaDoesNotDeposeALockHolder(t *testing.T) {
 }
 
 func TestQuotaDoesNotStopHeartbeats(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, clusterRegistrationConfig+"\n"+quotaACLs, func(c *Cluster) {
 		server := c.Leader()
 		tenant, accessor := server.newQuotaToken(1)
@@ -100,6 +103,7 @@ func TestQuotaDoesNotStopHeartbeats(t *testing.T) {
 }
 
 func TestDefaultQuotaSparesOperatorsAndAgents(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, quotaACLs, func(c *Cluster) {
 		client := c.Node("c1")
 		c.contain("root", "*")
@@ -121,6 +125,7 @@ func TestDefaultQuotaSparesOperatorsAndAgents(t *testing.T) {
 }
 
 func TestOnlyAnOperatorsDiagnosisWorksAboveTheQuota(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, aclDenyConfig, func(c *Cluster) {
 		tenant := decodeJSON[struct{ SecretID string }](c, c.Leader().Request("PUT", "/v1/acl/token", "{}").Body).SecretID
 		c.Leader().putOK("/v1/operator/quota/q", `{"MaxWriteRate": 0.0001, "MaxReadRate": 0.0001}`)
@@ -147,6 +152,7 @@ func TestOnlyAnOperatorsDiagnosisWorksAboveTheQuota(t *testing.T) {
 }
 
 func TestOnlyAQuotaThatNamesItsTokenLimitsDNS(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, "", func(c *Cluster) {
 		lookUp := func(n *Node, service string) int {
 			query, _ := new(dns.Msg).SetQuestion(service+".service.consul.", dns.TypeA).Pack()
@@ -173,6 +179,7 @@ func TestOnlyAQuotaThatNamesItsTokenLimitsDNS(t *testing.T) {
 }
 
 func TestCertificatesCountAsWrites(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, "connect { enabled = true }", func(c *Cluster) {
 		server := c.Leader()
 		c.Eventually("the CA signs", func() bool { return server.Request("GET", "/v1/agent/connect/ca/leaf/first", "").OK() })
@@ -184,6 +191,7 @@ func TestCertificatesCountAsWrites(t *testing.T) {
 }
 
 func TestAllowancesDoNotGrowWithChecksAndLocks(t *testing.T) {
+	t.Parallel()
 	const subjects, seconds = 40, 30
 	Run(t, 1, 0, clusterRegistrationConfig+"\n"+quotaACLs, func(c *Cluster) {
 		server := c.Leader()
@@ -232,6 +240,7 @@ func TestAllowancesDoNotGrowWithChecksAndLocks(t *testing.T) {
 }
 
 func TestRefusedRecoveryPreventsDeregistration(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, clusterRegistrationConfig+"\n"+quotaACLs, func(c *Cluster) {
 		client := c.Node("c1")
 		tenant, accessor := client.newQuotaToken(1)

@@ -8,6 +8,7 @@ import (
 )
 
 func TestReadiness(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, aclDenyConfig, func(c *Cluster) {
 		expect := func(n *Node, query string, status int, body string) {
 			t.Helper()

@@ -30,6 +30,7 @@ type paritySide struct {
 // Random requests get the same responses from an ordinary agent and from the cluster, and leave the same state. The requests avoid
 // what the cluster refuses by design: each ID has one name and address, and each check ID has one instance.
 func TestClusterRegistrationMatchesAnAgent(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			Run(t, 1, 1, denyByDefaultConfig+` check_update_interval = "0s"`, func(c *Cluster) {

@@ -73,6 +73,7 @@ func (n *Node) replication() replicationStatus {
 // Creations, updates and deletions in the primary datacenter are replicated. Unchanged rows are not rewritten, even after a leader
 // change.
 func TestSecondaryReplicatesPrimary(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 2, 1, replicationConfig(true, ""), func(f *Federation) {
 		primary, secondary := f.DC(1).Leader(), f.DC(2)
 		accessor, secret := primary.newToken("writers", false)
@@ -134,6 +135,7 @@ func TestSecondaryReplicatesPrimary(t *testing.T) {
 
 // A new policy or config entry is replicated within 300 ms.
 func TestReplicationIsPrompt(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 0, replicationConfig(true, ""), func(f *Federation) {
 		primary, secondary := f.DC(1).Leader(), f.DC(2).Leader()
 		f.DC(2).Sleep(time.Minute)
@@ -154,6 +156,7 @@ func TestReplicationIsPrompt(t *testing.T) {
 // A secondary forwards writes of replicated data to the primary datacenter. Local tokens are valid only in the datacenter that
 // created them.
 func TestWritesInSecondary(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 1, replicationConfig(true, ""), func(f *Federation) {
 		primary, secondary := f.DC(1).Leader(), f.DC(2).Leader()
 		for _, n := range f.DC(2).Running() {
@@ -218,6 +221,7 @@ func TestWritesInSecondary(t *testing.T) {
 // Without token replication, tokens are resolved in the primary datacenter. The down policy applies during a partition, and a token
 // revoked meanwhile is denied within one TTL after the link heals.
 func TestGlobalTokensWithoutTokenReplication(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		policy           string
 		cached, uncached int // expected status for tokens that were and were not resolved before the partition
@@ -292,6 +296,7 @@ func TestGlobalTokensWithoutTokenReplication(t *testing.T) {
 // A token revocation or policy change in the primary datacenter takes effect in the secondary within the TTL, with or without token
 // replication. Blocking queries that use the token fail.
 func TestRevocationReachesTheSecondary(t *testing.T) {
+	t.Parallel()
 	const ttl = 10 * time.Second
 	for _, replicateTokens := range []bool{true, false} {
 		t.Run(fmt.Sprint("token replication ", replicateTokens), func(t *testing.T) {
@@ -333,6 +338,7 @@ func TestRevocationReachesTheSecondary(t *testing.T) {
 // Replication resumes after a partition, a leader change in the primary, a snapshot restore in either datacenter, and a restart of
 // the secondary.
 func TestReplicationResumesAfterFaults(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 2, 0, replicationConfig(true, ""), func(f *Federation) {
 		secondary := f.DC(2)
 		awaitPolicy := func(description, name string) {
@@ -400,6 +406,7 @@ func TestReplicationResumesAfterFaults(t *testing.T) {
 // Without acl:write, policies and roles are replicated but tokens are not, and the status says why. The placeholder for a redacted
 // secret is not a valid token.
 func TestReplicationTokenWithoutWrite(t *testing.T) {
+	t.Parallel()
 	extra := `primary_datacenter = "dc1" acl { enabled = true default_policy = "allow" enable_token_replication = true tokens { initial_management = "` + managementToken + `" } }`
 	Federate(t, 2, 1, 0, extra, func(f *Federation) {
 		primary, secondary := f.DC(1).Leader(), f.DC(2).Leader()
@@ -423,6 +430,7 @@ func TestReplicationTokenWithoutWrite(t *testing.T) {
 // Until a new secondary has replicated tokens, it resolves them in the primary datacenter, so an operator can set its replication
 // token. Afterwards it uses only the replicated tokens.
 func TestSetReplicationTokenInNewSecondary(t *testing.T) {
+	t.Parallel()
 	extra := `primary_datacenter = "dc1" acl { enabled = true default_policy = "deny" enable_token_replication = true tokens { initial_management = "` + managementToken + `" default = "` + managementToken + `" } }`
 	Federate(t, 2, 3, 1, extra, func(f *Federation) {
 		f.DC(2).Eventually("the status names the token that is refused", func() bool {

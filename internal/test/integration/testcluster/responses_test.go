@@ -23,6 +23,7 @@ func (c *Cluster) exchange(all []exchange) {
 
 // The expected values are those of Consul 1.21.4, unless a comment says otherwise.
 func TestResponseDetails(t *testing.T) {
+	t.Parallel()
 	const register, config = "PUT /v1/catalog/register", "PUT /v1/config"
 	const node = `"Node": "n1", "Address": "10.0.0.1", "ID": "aaaaaaa1-0000-4000-8000-000000000001"`
 	const hostPattern = `^[\pL0-9-]{1,253}$`
@@ -103,6 +104,7 @@ func TestResponseDetails(t *testing.T) {
 
 // A blocking query misses a change unless the index rises, also when the checks themselves are older.
 func TestNodeChecksIndexRisesWhenTheIDMoves(t *testing.T) {
+	t.Parallel()
 	const id = "aaaaaaa1-0000-4000-8000-000000000001"
 	Run(t, 1, 0, "", func(c *Cluster) {
 		c.Sleep(10 * time.Second)
@@ -125,6 +127,7 @@ func TestNodeChecksIndexRisesWhenTheIDMoves(t *testing.T) {
 }
 
 func TestWildcardIntentionsAreReadableWithOneService(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
 		web, none := "token="+c.tokenWith(`service "web" { policy = "read" }`), "token="+c.tokenWith(`node_prefix "" { policy = "read" }`)
 		c.exchange([]exchange{
@@ -142,6 +145,7 @@ func TestWildcardIntentionsAreReadableWithOneService(t *testing.T) {
 }
 
 func TestConnectLookupWithoutServiceReadRevealsNothing(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
 		token := c.tokenWith(`node_prefix "" { policy = "read" }`)
 		c.registerLabeled("n1", "web-proxy", "open", sidecarOf("web", "direct", "db"))

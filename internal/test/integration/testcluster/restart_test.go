@@ -12,6 +12,7 @@ import (
 
 // A graceful leader shutdown completes the accepted writes, so no write fails or stalls.
 func TestStoppedLeadersLoseNoWrites(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		c.Net.Latency(5 * time.Millisecond)
 		client := c.Node("c1")
@@ -45,6 +46,7 @@ func TestStoppedLeadersLoseNoWrites(t *testing.T) {
 // Restarted servers may lack tokens until they have a leader, so they report "No cluster leader" instead of "ACL not found".
 // Secondary datacenters apply their down policy.
 func TestRestartedServersDoNotDenyFromStaleState(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 3, 1, replicationConfig(false, ""), func(f *Federation) {
 		primary, secondary := f.DC(1), f.DC(2)
 		_, secret := primary.Leader().newToken("writers", false)

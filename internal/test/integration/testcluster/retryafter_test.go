@@ -25,6 +25,7 @@ func (n *Node) expectRetryAfter(method, path string, seconds int) {
 }
 
 func TestRetryAfterIsTheWaitForAllQuotas(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		c.Leader().Put("a", "")
 		c.Leader().putOK("/v1/operator/quota/a", `{"MaxWriteRate": 0.5, "MaxReadRate": 0.25}`)
@@ -40,6 +41,7 @@ func TestRetryAfterIsTheWaitForAllQuotas(t *testing.T) {
 }
 
 func TestRetryAfterIsTheWaitForRequestLimits(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, `limits { request_limits { mode = "enforcing" write_rate = 0.2 source_write_rate = 0.125 } }`, func(c *Cluster) {
 		c.Leader().expectRetryAfter("PUT", "/v1/kv/a", 8)
 	})

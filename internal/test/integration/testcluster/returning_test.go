@@ -7,6 +7,7 @@ import (
 
 // After a long partition, heartbeats resume at once, but replication only after the leader's backoff.
 func TestReturningServerServesNoOldStaleRead(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, "", func(c *Cluster) {
 		leader, follower := c.Leader(), c.Follower()
 		for _, partition := range []time.Duration{70 * time.Second, 77 * time.Second, 84 * time.Second} {

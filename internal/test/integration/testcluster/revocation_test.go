@@ -27,6 +27,7 @@ func revocableToken(t *testing.T, leader, n *Node) (secret string, revoke func()
 }
 
 func TestFollowerRejectsRevokedToken(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, aclDenyConfig, func(c *Cluster) {
 		leader, follower := c.Leader(), c.Follower()
 		for _, request := range []string{"PUT /v1/event/fire/e?", "GET /v1/event/list?", "GET /v1/agent/self?", "GET /v1/agent/services?",
@@ -42,6 +43,7 @@ func TestFollowerRejectsRevokedToken(t *testing.T) {
 }
 
 func TestTokensAtServerWithoutLeader(t *testing.T) {
+	t.Parallel()
 	for policy, write := range map[string]int{"extend-cache": 200, "deny": 500} {
 		t.Run(policy, func(t *testing.T) {
 			config := strings.Replace(aclDenyConfig, "tokens {", `down_policy = "`+policy+`" tokens { agent_recovery = "rescue"`, 1)

@@ -17,6 +17,7 @@ func (n *Node) snapshotNow() {
 }
 
 func TestRestartedServerDoesNotServeItsSnapshot(t *testing.T) {
+	t.Parallel()
 	config := strings.Replace(aclDenyConfig, "tokens {", `tokens { agent_recovery = "rescue"`, 1)
 	Run(t, 3, 1, config, func(c *Cluster) {
 		leader, first, client := c.Leader(), c.Follower(), c.Node("c1")
@@ -68,6 +69,7 @@ func TestRestartedServerDoesNotServeItsSnapshot(t *testing.T) {
 
 // The leader backs off from a follower that is down, so heartbeats reach it seconds before the log does.
 func TestRestartedFollowerDoesNotRewind(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, "", func(c *Cluster) {
 		leader, follower := c.Leader(), c.Follower()
 		leader.Put("color", "old")
@@ -91,6 +93,7 @@ func TestRestartedFollowerDoesNotRewind(t *testing.T) {
 
 // A server catches up by itself, so it serves stale reads in a later outage even if nothing was read before.
 func TestIdleRestartedServerServesStaleReadsInOutage(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, "", func(c *Cluster) {
 		leader, follower := c.Leader(), c.Follower()
 		leader.Put("color", "new")
@@ -107,6 +110,7 @@ func TestIdleRestartedServerServesStaleReadsInOutage(t *testing.T) {
 
 // A client agent's stale read moves on at once from a restarted server to one that has kept running.
 func TestStaleReadSkipsRestartedServer(t *testing.T) {
+	t.Parallel()
 	Run(t, 5, 1, "", func(c *Cluster) {
 		client, servers := c.Node("c1"), c.servers()
 		for i, survivor := range servers {

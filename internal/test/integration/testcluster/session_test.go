@@ -64,6 +64,7 @@ func (n *Node) awaitSessionEnd(session string, start time.Time) time.Duration {
 
 // A new leader restarts every session's TTL timer, and expires the session at most a second late.
 func TestTTLAcrossLeaders(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client, ttl := c.Node("c1"), 10*time.Second
 		for _, change := range []struct {
@@ -112,6 +113,7 @@ func TestTTLAcrossLeaders(t *testing.T) {
 
 // Renewals work through any agent and across a leader change.
 func TestRenewalsThroughAnyAgent(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		by := map[string]func() *Node{"leader": c.Leader, "follower": c.Follower, "client": func() *Node { return client }}
@@ -141,6 +143,7 @@ func TestRenewalsThroughAnyAgent(t *testing.T) {
 
 // A partitioned holder loses its lock, the next holder waits for the lock delay, and the old holder's writes under the lock fail.
 func TestHolderCutOff(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 2, "", func(c *Cluster) {
 		old, next := c.Node("c1"), c.Node("c2")
 		first := old.session(`{"TTL": "60s", "LockDelay": "5s"}`)
@@ -175,6 +178,7 @@ func TestHolderCutOff(t *testing.T) {
 
 // A node failure releases or deletes its locked keys in one commit, and the lock delay survives a leader change.
 func TestNodeDeathWithLockDelay(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 2, "", func(c *Cluster) {
 		dying, other := c.Node("c1"), c.Node("c2")
 		release := dying.session(`{"LockDelay": "20s"}`)
@@ -220,6 +224,7 @@ func TestNodeDeathWithLockDelay(t *testing.T) {
 
 // On every agent, read-only transactions honor the consistency mode, and failed transactions write nothing.
 func TestTransactionsEverywhere(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		read := `[{"KV": {"Verb": "get", "Key": "a"}}, {"KV": {"Verb": "get-tree", "Key": "a"}}]`
 		for i, n := range c.Running() {

@@ -25,6 +25,7 @@ func (n *Node) leafVerifies(service, roots string) bool {
 
 // Without a replication token the secondary uses its own root. With one, it moves to the primary's.
 func TestSecondaryMovesToThePrimaryCA(t *testing.T) {
+	t.Parallel()
 	extra := fmt.Sprintf(`primary_datacenter = "dc1"
 		acl { enabled = true default_policy = "deny" tokens { initial_management = %[1]q agent = %[1]q default = %[1]q } }`, managementToken)
 	Federate(t, 2, 2, 1, extra, func(f *Federation) {

@@ -37,6 +37,7 @@ func (n *Node) autopilotState() httpapi.AutopilotState {
 }
 
 func TestOneServersSettingsDeleteNoHealthHistory(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, "", func(c *Cluster) {
 		const settings = `health_history { enabled = false max_age = "1s" max_bytes = 65536 }`
 		s1, s2, s3 := c.Node("s1"), c.Node("s2"), c.Node("s3")
@@ -68,6 +69,7 @@ func TestOneServersSettingsDeleteNoHealthHistory(t *testing.T) {
 }
 
 func TestOneServersSettingsPruneNoBackups(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	Run(t, 3, 0, fmt.Sprintf(`snapshot_agent { snapshot { interval = "5s" } local_storage { path = %q } }`, dir), func(c *Cluster) {
 		s3 := c.Node("s3")
@@ -80,6 +82,7 @@ func TestOneServersSettingsPruneNoBackups(t *testing.T) {
 }
 
 func TestOneServersSettingsStartNoReplication(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 3, 0, "", func(f *Federation) {
 		c := f.DC(2)
 		odd := c.Follower()

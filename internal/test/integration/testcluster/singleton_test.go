@@ -76,6 +76,7 @@ func (f singletonFixture) expectRuns(after time.Duration, want ...string) {
 }
 
 func TestSingletonWatchTakeover(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	Run(t, 1, 3, "", func(c *Cluster) {
 		server := c.Node("s1")
@@ -113,6 +114,7 @@ func TestSingletonWatchTakeover(t *testing.T) {
 }
 
 func TestSingletonEventWatch(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	Run(t, 1, 2, "", func(c *Cluster) {
 		f := startSingleton(c, dir, `type = "event"`)
@@ -126,6 +128,7 @@ func TestSingletonEventWatch(t *testing.T) {
 }
 
 func TestSingletonWatchReportsFullQuota(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	Run(t, 1, 1, "", func(c *Cluster) {
 		server, client := c.Node("s1"), c.Node("c1")
@@ -149,6 +152,7 @@ func TestSingletonWatchReportsFullQuota(t *testing.T) {
 }
 
 func TestSingletonWatchWithoutPermission(t *testing.T) {
+	t.Parallel()
 	const root = "00000000-aaaa-4aaa-8aaa-000000000001"
 	dir := t.TempDir()
 	Run(t, 1, 1, fmt.Sprintf(`session_ttl_min = "15s" acl { enabled = true default_policy = "deny" tokens { initial_management = %q default = %[1]q } }`, root), func(c *Cluster) {
@@ -169,6 +173,7 @@ func TestSingletonWatchWithoutPermission(t *testing.T) {
 }
 
 func TestSingletonWatchLogsEveryKindOfQuota(t *testing.T) {
+	t.Parallel()
 	for _, limit := range []string{
 		`"KeyPrefix": "lictor/", "MaxBytes": 1`, `"KeyPrefix": "lictor/", "MaxBytes": 60`, // refuse the key, and the checkpoint
 		`"MaxWriteRate": 0.001`, `"MaxWriteRate": 1`, `"MaxReadRate": 0.001`, `"MaxReadRate": 1`,

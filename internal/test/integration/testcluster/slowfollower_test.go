@@ -16,6 +16,7 @@ func fallBehind(leader, follower *Node) {
 }
 
 func TestSlowFollowerServesNoOldData(t *testing.T) {
+	t.Parallel()
 	const accessor, secret = "aaaaaaaa-0000-4000-8000-000000000001", "bbbbbbbb-0000-4000-8000-000000000001"
 	Run(t, 3, 4, aclDenyConfig, func(c *Cluster) {
 		leader, slow := c.Leader(), c.Follower()
@@ -53,6 +54,7 @@ func TestSlowFollowerServesNoOldData(t *testing.T) {
 }
 
 func TestClusterServesWhileAllFollowersAreSlow(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 3, "", func(c *Cluster) {
 		defer c.repairDisks()
 		leader := c.Leader()

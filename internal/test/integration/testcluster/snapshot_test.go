@@ -15,6 +15,7 @@ import (
 
 // Snapshot saves and restores are relayed through a third datacenter when the direct link is cut.
 func TestSnapshotIsRelayedAroundCutLink(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		remote := f.DC(3).Leader()
 		f.Partition(1, 3)
@@ -50,6 +51,7 @@ func TestSnapshotIsRelayedAroundCutLink(t *testing.T) {
 
 // If a link is cut during a snapshot transfer, a save is aborted and a restore changes nothing.
 func TestLinkCutDuringSnapshotTransfer(t *testing.T) {
+	t.Parallel()
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		remote, local := f.DC(3).Leader(), f.DC(1).Node("dc1-c1")
 		for i := range 8 {

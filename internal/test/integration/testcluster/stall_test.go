@@ -43,6 +43,7 @@ func requireStalled(n *Node) {
 }
 
 func TestClientsLeaveStalledServer(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]struct {
 		leader bool
 		set    func(*Disk)
@@ -120,6 +121,7 @@ func TestClientsLeaveStalledServer(t *testing.T) {
 }
 
 func TestBlockingQueriesSurviveWithoutStall(t *testing.T) {
+	t.Parallel()
 	for name, setup := range map[string]struct {
 		servers int
 		delay   time.Duration
@@ -156,6 +158,7 @@ func TestBlockingQueriesSurviveWithoutStall(t *testing.T) {
 
 // Stale reads, and so DNS, must survive a hang of shared storage.
 func TestStaleReadsWhileAllServersAreStalled(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		client.Put("key", "old")
@@ -184,6 +187,7 @@ func TestStaleReadsWhileAllServersAreStalled(t *testing.T) {
 }
 
 func TestNoLeaderErrorNamesStalledVoter(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, "", func(c *Cluster) {
 		stalled, follower := c.Leader(), c.Follower()
 		servers := c.Running()

@@ -8,6 +8,7 @@ import (
 
 // A stalled server never applies a revocation, so it must not accept or resolve a token that the other servers have deleted.
 func TestStalledServersAcceptNoRevokedToken(t *testing.T) {
+	t.Parallel()
 	const accessor, secret = "aaaaaaaa-0000-4000-8000-000000000001", "bbbbbbbb-0000-4000-8000-000000000001"
 	for name, fault := range diskFaults {
 		t.Run(name, func(t *testing.T) {

@@ -40,6 +40,7 @@ func (n *Node) requireResponse(limit time.Duration, request string, status int, 
 }
 
 func TestWritesAtHungLeaderEndWithUnknownOutcome(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		defer c.repairDisks()
 		c.Leader().Disk.SetDelay(hang)
@@ -63,6 +64,7 @@ func TestWritesAtHungLeaderEndWithUnknownOutcome(t *testing.T) {
 }
 
 func TestFailedCheckIsSyncedWhileLeaderDiskHangs(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		defer c.repairDisks()
 		client, follower := c.Node("c1"), c.Follower()
@@ -79,6 +81,7 @@ func TestFailedCheckIsSyncedWhileLeaderDiskHangs(t *testing.T) {
 }
 
 func TestWritesFailWhileNoFollowerCanStore(t *testing.T) {
+	t.Parallel()
 	for name, fault := range diskFaults {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 3, 0, "", func(c *Cluster) {
@@ -106,6 +109,7 @@ func TestWritesFailWhileNoFollowerCanStore(t *testing.T) {
 }
 
 func TestVerifyNamesStalledServer(t *testing.T) {
+	t.Parallel()
 	for name, fault := range diskFaults {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 3, 0, "", func(c *Cluster) {
@@ -131,6 +135,7 @@ func TestVerifyNamesStalledServer(t *testing.T) {
 }
 
 func TestReadinessRespondsQuicklyOnSlowDisk(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, "performance { raft_multiplier = 5 }", func(c *Cluster) {
 		defer c.repairDisks()
 		slow, leader := c.Follower(), c.Leader()
@@ -147,6 +152,7 @@ func TestReadinessRespondsQuicklyOnSlowDisk(t *testing.T) {
 }
 
 func TestSnapshotAtHungLeaderFails(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		defer c.repairDisks()
 		leader, client := c.Leader(), c.Node("c1")

@@ -23,6 +23,7 @@ func resolves(n *Node, name string) bool {
 }
 
 func TestStalledServerForwardsReads(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]struct {
 		leader bool
 		set    func(*Disk)
@@ -68,6 +69,7 @@ func TestStalledServerForwardsReads(t *testing.T) {
 }
 
 func TestCutOffStalledServerFailsReadsAtOnce(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, "", func(c *Cluster) {
 		defer c.repairDisks()
 		defer c.Heal()

@@ -68,10 +68,12 @@ func expectDelivery(c *Cluster, queries map[*Node]<-chan Response, limit time.Du
 }
 
 func TestStreamsSpreadOverServers(t *testing.T) {
+	t.Parallel()
 	runWithStreams(t, func(c *Cluster, queries map[*Node]<-chan Response) { expectDelivery(c, queries, 20*time.Millisecond) })
 }
 
 func TestStreamsLeaveFailedServer(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		fail         func(*Node)
 		stream, read time.Duration

@@ -56,6 +56,7 @@ func overrideRequests() (requests [][2]string) {
 }
 
 func TestEnvoyOverridesNeedMeshWriteOnlyWithStrictPermissions(t *testing.T) {
+	t.Parallel()
 	for _, config := range []string{aclDenyConfig, strictACLConfig} {
 		Run(t, 1, 0, config, func(c *Cluster) {
 			web, mesh := tokenWithRules(c, "web", webRules), tokenWithRules(c, "mesh", webRules+` mesh = "write"`)
@@ -78,6 +79,7 @@ func TestEnvoyOverridesNeedMeshWriteOnlyWithStrictPermissions(t *testing.T) {
 
 // Agents merge the central defaults into their proxies and sync the result with the service's token.
 func TestStrictPermissionsAllowStoredAndCentralOverrides(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, strictACLConfig, func(c *Cluster) {
 		web, server := tokenWithRules(c, "web", webRules), c.Leader()
 		put := func(token, path, body string) {
@@ -110,6 +112,7 @@ func TestStrictPermissionsAllowStoredAndCentralOverrides(t *testing.T) {
 }
 
 func TestStrictPermissionsProtectTheIDOfAFailedNode(t *testing.T) {
+	t.Parallel()
 	const id = `"ID": "aaaaaaaa-0000-4000-8000-000000000001", "Address": "10.1.1.1"`
 	for config, want := range map[string]int{aclDenyConfig: http.StatusOK, strictACLConfig: http.StatusForbidden} {
 		Run(t, 1, 0, config, func(c *Cluster) {

@@ -75,6 +75,7 @@ func (o *certIssuer) startCluster(servers, clients int) {
 
 // A cluster with mutual TLS keeps working through a CA rotation.
 func TestEncryptedCluster(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		o := newCertIssuer(c)
 		o.startCluster(3, 1)
@@ -109,6 +110,7 @@ func TestEncryptedCluster(t *testing.T) {
 
 // An agent without a server certificate of this datacenter cannot join Raft, although gossip admits it.
 func TestNoServerWithoutItsCertificate(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		o := newCertIssuer(c)
 		o.startCluster(3, 0)
@@ -138,6 +140,7 @@ func TestNoServerWithoutItsCertificate(t *testing.T) {
 
 // With auto_encrypt, a client agent that has only the CA certificate gets its own certificate from the servers.
 func TestAutoEncrypt(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		o := newCertIssuer(c)
 		for i := range 3 {
@@ -166,6 +169,7 @@ func TestAutoEncrypt(t *testing.T) {
 // With auto_config, a client agent that has only the CA certificate, a server address and an intro token joins a cluster with
 // gossip encryption. It restarts from the persisted configuration.
 func TestAutoConfig(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		o := newCertIssuer(c)
 		secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

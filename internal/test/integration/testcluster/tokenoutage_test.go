@@ -8,6 +8,7 @@ import (
 
 // An agent that restarts while it is cut off has no cached token, so it refuses heartbeats.
 func TestRefusedHeartbeatsDeregisterNothing(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		downPolicy string
 		outage     time.Duration

@@ -47,6 +47,7 @@ func (c *Cluster) expectTopRow(rows []top.Row, name string, requests, writes, bl
 }
 
 func TestTopCountsEachRequestOnce(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		for i, n := range []*Node{client, c.Follower(), c.Leader()} {
@@ -85,6 +86,7 @@ func TestTopCountsEachRequestOnce(t *testing.T) {
 }
 
 func TestTopCountsForeignRequestsInBothDatacenters(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 3, 1, "", func(f *Federation) {
 		f.DC(1).Follower().requestFrom(f.DC(1).Context(), "198.51.100.1", "PUT", "/v1/kv/far/key?dc=dc2", "x")
 		f.DC(1).Follower().requestFrom(f.DC(1).Context(), "198.51.100.1", "GET", "/v1/kv/far/key?dc=dc2", "")
@@ -96,6 +98,7 @@ func TestTopCountsForeignRequestsInBothDatacenters(t *testing.T) {
 }
 
 func TestTopAndGaugeCountStreams(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 1, "", func(f *Federation) {
 		c := f.DC(1)
 		server, client := c.Leader(), c.Running()[1]
@@ -135,6 +138,7 @@ func TestTopAndGaugeCountStreams(t *testing.T) {
 }
 
 func TestTopShowsOnlyReadableNames(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, aclDenyConfig, func(c *Cluster) {
 		viewer := c.tokenWith(`operator = "read" key_prefix "open/" { policy = "read" } service "web" { policy = "read" } node "c1" { policy = "read" }`)
 		other := c.tokenWith(`key_prefix "" { policy = "read" }`)
@@ -184,6 +188,7 @@ func TestTopShowsOnlyReadableNames(t *testing.T) {
 }
 
 func TestTopWorksWithoutLeader(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 0, aclDenyConfig, func(c *Cluster) {
 		c.tokenWith(`operator = "read"`) // waits for the ACL system
 		survivor := c.Follower()

@@ -10,6 +10,7 @@ import (
 // A server that restarts during a WAN outage does not know the primary datacenter, and so cannot resolve global tokens. That says
 // nothing about the names of its own datacenter, and resolvers would cache an NXDOMAIN.
 func TestUnknownPrimaryIsNotAnUnknownDNSName(t *testing.T) {
+	t.Parallel()
 	const token = "3c9f7b0e-65f5-4a3e-9c0c-0a4f2d6c7d11"
 	config := fmt.Sprintf(`primary_datacenter = "dc1" acl { enabled = true default_policy = "deny"
 		tokens { initial_management = %[1]q agent = %[1]q default = %[1]q replication = %[1]q } }`, token)

@@ -78,6 +78,7 @@ const (
 )
 
 func TestNewClusterStartsFinalized(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		for _, n := range c.Running() {
 			n.expectUpgradeStatus(finalizedUpgrade)
@@ -91,6 +92,7 @@ func TestNewClusterStartsFinalized(t *testing.T) {
 }
 
 func TestImportedClusterIsFinalized(t *testing.T) {
+	t.Parallel()
 	runImported(t, "1.21", 1, func(c *Cluster, _ []string) {
 		if status := c.Leader().Get("/v1/operator/upgrade"); !strings.Contains(status, `"Finalized":true`) {
 			c.Error(status)
@@ -99,6 +101,7 @@ func TestImportedClusterIsFinalized(t *testing.T) {
 }
 
 func TestSharedCAWaitsForBothDatacenters(t *testing.T) {
+	t.Parallel()
 	for _, first := range []int{0, 1} {
 		Federate(t, 2, 1, 0, "", func(f *Federation) {
 			servers := []*Node{f.DC(1).Leader(), f.DC(2).Leader()}
@@ -126,6 +129,7 @@ func TestSharedCAWaitsForBothDatacenters(t *testing.T) {
 }
 
 func TestOnlyExplicitActionsEndRollback(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, "", func(c *Cluster) {
 		n := c.Leader()
 		n.restartAsUpgraded("")

@@ -63,6 +63,7 @@ func (n *Node) expectVaultError(path string) {
 }
 
 func TestVaultOutage(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, vaultHCL("int"), func(c *Cluster) {
 		client := c.Node("c1")
 		client.Put("k", "works before Vault does")
@@ -114,6 +115,7 @@ func TestVaultOutage(t *testing.T) {
 }
 
 func TestVaultInTwoDatacenters(t *testing.T) {
+	t.Parallel()
 	hcl := func(name string) []string { return []string{`primary_datacenter = "dc1"`, vaultHCL(name[:3])} }
 	FederateWith(t, 2, 1, 0, hcl, func(f *Federation) {
 		primary, secondary := f.DC(1).Leader(), f.DC(2).Leader()
@@ -134,6 +136,7 @@ func TestVaultInTwoDatacenters(t *testing.T) {
 
 // A cluster that ignored ca_provider in an earlier release keeps its root, and can be rolled back until an operator moves to Vault.
 func TestBuiltinRootOutlivesVaultSetting(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 0, "", func(c *Cluster) {
 		n, v := c.Leader(), serveVault(c, c.Net)
 		roots := n.Get(rootsPEMPath)
@@ -155,6 +158,7 @@ func TestBuiltinRootOutlivesVaultSetting(t *testing.T) {
 }
 
 func TestAutoEncryptWithVault(t *testing.T) {
+	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		o, v := newCertIssuer(c), serveVault(c, c.Net)
 		for _, name := range []string{"s1", "s2"} {

@@ -83,6 +83,7 @@ const watchedInstance = `{"Node": "N", "Address": "10.9.0.1", "TaggedAddresses":
 	"Check": {"CheckID": "c", "Name": "c", "ServiceID": "web/1", "Status": "passing"}}`
 
 func TestWatchStreamACLs(t *testing.T) {
+	t.Parallel()
 	Run(t, 2, 1, aclDenyConfig, func(c *Cluster) {
 		leader := c.Leader()
 		leader.PutWithRetry("a", "1")
@@ -126,6 +127,7 @@ func TestWatchStreamACLs(t *testing.T) {
 }
 
 func TestWatchStreamCatalogAcrossDatacenters(t *testing.T) {
+	t.Parallel()
 	Federate(t, 2, 1, 1, "translate_wan_addrs = true", func(f *Federation) {
 		leader := f.DC(2).Leader()
 		for _, n := range append(f.DC(1).Running(), f.DC(2).Running()...) {
@@ -153,6 +155,7 @@ func TestWatchStreamCatalogAcrossDatacenters(t *testing.T) {
 }
 
 func TestWatchStreamEndsInPartitionAndResumes(t *testing.T) {
+	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		c.Leader().Put("unchanged", "1")
 		for _, n := range c.Running() {
@@ -180,6 +183,7 @@ func TestWatchStreamEndsInPartitionAndResumes(t *testing.T) {
 }
 
 func TestWatchStreamFollowsSnapshotRestore(t *testing.T) {
+	t.Parallel()
 	Run(t, 1, 1, "", func(c *Cluster) {
 		leader := c.Leader()
 		leader.Put("a", "1")
