@@ -12,28 +12,37 @@ import (
 	"testing"
 )
 
-// releasedCommit is release 0.4.0. The Makefile builds its chart and binaries, and pods run them if this is their image's tag.
-const releasedCommit = "86ab8eb5"
+// releasedCommits maps releases to commits. The Makefile builds their charts and binaries, and pods run those if the commit is their image's tag.
+var releasedCommits = map[string]string{"0.4.0": "86ab8eb5", "0.5.0": "04431816"}
 
 // imageSuffix returns what follows the names of an image's binaries in bin/.
 func imageSuffix(image string) string {
-	if strings.HasSuffix(image, ":"+releasedCommit) {
-		return "-" + releasedCommit
+	for _, commit := range releasedCommits {
+		if strings.HasSuffix(image, ":"+commit) {
+			return "-" + commit
+		}
 	}
 	return ""
 }
 
 func TestUpgradeFromReleaseAndRollback(t *testing.T) {
-	r := newRelease(t, "upgrade")
+	t.Parallel()
+	for version, commit := range releasedCommits {
+		t.Run(version, func(t *testing.T) { upgradeAndRollBack(t, commit) })
+	}
+}
+
+func upgradeAndRollBack(t *testing.T, commit string) {
+	r := newRelease(t, "upgrade-"+commit)
 	r.allowHostPorts(t)
 	helm := func(args ...string) {
 		t.Helper()
 		_, err := kube.run("", "helm", append(args, "--namespace="+r.namespace, "--wait", "--timeout="+(2*deadline).String())...)
 		must(t, err)
 	}
-	helm("install", "lictor", filepath.Join(repository, "bin/chart-"+releasedCommit+".tgz"),
-		"--values="+filepath.Join(repository, "internal/test/e2e/kubernetes/testdata/values.yaml"), "--set-string=image.tag="+releasedCommit,
-		"--set=client.enabled=true,sync.enabled=true,sync.replicas=1,sync.allowNamespaces={upgrade}", r.reserveClientNode(t))
+	helm("install", "lictor", filepath.Join(repository, "bin/chart-"+commit+".tgz"),
+		"--values="+filepath.Join(repository, "internal/test/e2e/kubernetes/testdata/values.yaml"), "--set-string=image.tag="+commit,
+		"--set=client.enabled=true,sync.enabled=true,sync.replicas=1,sync.allowNamespaces={"+r.namespace+"}", r.reserveClientNode(t))
 	r.useSecrets(t)
 	r.waitForVoters(t)
 	secrets := r.secrets(t)

@@ -24,14 +24,18 @@ import (
 const (
 	release030 = root + "/bin/lictor-835bec73" // the old proxy, which relays bytes without parsing HTTP
 	release040 = root + "/bin/lictor-86ab8eb5"
+	release050 = root + "/bin/lictor-04431816"
 )
 
-func TestProxiesWorkWithLastRelease(t *testing.T) {
+func TestProxiesWorkWithRelease(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]options{
-		"outbound": {protocol: "http", outbound: release040},
-		"inbound":  {protocol: "http", inbound: release040},
-		"agent":    {protocol: "http", agent: release040},
+		"0.4.0-outbound": {protocol: "http", outbound: release040},
+		"0.4.0-inbound":  {protocol: "http", inbound: release040},
+		"0.4.0-agent":    {protocol: "http", agent: release040},
+		"0.5.0-outbound": {protocol: "http", outbound: release050},
+		"0.5.0-inbound":  {protocol: "http", inbound: release050},
+		"0.5.0-agent":    {protocol: "http", agent: release050},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -183,15 +187,23 @@ func failureResults(t *testing.T, o options) map[result]bool {
 	return results
 }
 
-func TestFailuresAreUnchangedWithLastRelease(t *testing.T) {
+// The results are a success and the application's two errors. 0.4.0 adds the proxy's error for the stopped application,
+// whereas later releases send that request to the other instance.
+func TestFailuresAreUnchangedWithRelease(t *testing.T) {
+	t.Parallel()
+	t.Run("0.4.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release040, 4) })
+	t.Run("0.5.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release050, 3) })
+}
+
+func checkFailuresAreUnchanged(t *testing.T, release string, results int) {
 	forEachProtocol(t, func(t *testing.T, protocol string) {
-		want := failureResults(t, options{protocol: protocol, inbound: release040, outbound: release040})
-		if len(want) != 4 {
-			t.Fatalf("want a success, the application's two errors and the proxy's error from 0.4.0, got %+v", want)
+		want := failureResults(t, options{protocol: protocol, inbound: release, outbound: release})
+		if len(want) != results {
+			t.Fatalf("want %d distinct results from the release, got %+v", results, want)
 		}
 		for name, o := range map[string]options{
-			"old-outbound": {protocol: protocol, outbound: release040},
-			"old-inbound":  {protocol: protocol, inbound: release040},
+			"old-outbound": {protocol: protocol, outbound: release},
+			"old-inbound":  {protocol: protocol, inbound: release},
 		} {
 			t.Run(name, func(t *testing.T) {
 				if got := failureResults(t, o); !maps.Equal(got, want) {
@@ -208,8 +220,10 @@ func TestForgedFailureCausesNoSecondDelivery(t *testing.T) {
 			"new":            {},
 			"0.3.0-inbound":  {inbound: release030},
 			"0.4.0-inbound":  {inbound: release040},
+			"0.5.0-inbound":  {inbound: release050},
 			"0.3.0-outbound": {outbound: release030},
 			"0.4.0-outbound": {outbound: release040},
+			"0.5.0-outbound": {outbound: release050},
 		} {
 			t.Run(name, func(t *testing.T) {
 				o.protocol = protocol

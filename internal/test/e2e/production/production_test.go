@@ -3,6 +3,7 @@
 package production
 
 import (
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -13,8 +14,11 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-// previousRelease is the file in bin to which the upgrade page rolls back.
-const previousRelease = "lictor-86ab8eb5"
+// A release is a version to which the upgrade page rolls back, and its file in bin.
+type release struct{ version, binary string }
+
+// The names of a release's tasks start with its version, so RUN='/^([^0]|0\.5\.0)' leaves out the other releases.
+var releases = []release{{"0.5.0", "lictor-04431816"}, {"0.4.0", "lictor-86ab8eb5"}}
 
 func TestWalkthroughHasAtMostTenCommands(t *testing.T) {
 	sections := readPage(t, manual.ProductionPages()[0]).Sections()
@@ -40,15 +44,15 @@ func TestManual(t *testing.T) {
 		s.addHost(t, addr)
 	}
 	desktop := s.addHost(t, "10.0.0.101")
-	buildPackage(t, proccluster.Bin(previousRelease), filepath.Join(s.dir, "previous"))
 	t.Run("Prometheus", func(t *testing.T) { s.checkPrometheus(t, "ok", "unknown") })
 	t.Run("Browser", func(t *testing.T) { s.checkBrowser(t, desktop) })
 	t.Run("ScheduledBackup", s.checkScheduledBackup)
 
 	l := startLoad(t, s)
 	for _, task := range tasks(t, s, l) {
-		completed := false
+		aborted := false
 		t.Run(task.name, func(t *testing.T) {
+			aborted = true
 			defer l.report(t)
 			if task.before != nil {
 				task.before(t)
@@ -57,9 +61,9 @@ func TestManual(t *testing.T) {
 			if task.after != nil {
 				task.after(t)
 			}
-			completed = true
+			aborted = false
 		})
-		if !completed {
+		if aborted {
 			t.FailNow() // later tasks depend on this one
 		}
 	}
@@ -96,10 +100,13 @@ func tasks(t *testing.T, s *site, l *load) []task {
 	all[index("servers.md/Replace a server")].before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
 	all[index("servers.md/Remove a server")].before = func(t *testing.T) { s.makeLeader(t, "10.0.0.2") }
 
-	// The cluster starts with the current build, so the first upgrade changes no binary. Repeat it after the rollback.
+	// The cluster starts with the current build, so the first upgrade changes no binary. Repeat it after each rollback.
 	rollback := index("upgrade.md/Roll back")
-	all = slices.Insert(all, rollback+1, slices.Clone(all[index("upgrade.md/Check"):rollback])...)
-	all[rollback].after = func(t *testing.T) { s.checkBinary(t, proccluster.Bin(previousRelease)) }
+	var cycles []task
+	for _, r := range releases {
+		cycles = append(cycles, r.tasks(s, all[rollback], all[index("upgrade.md/Check"):rollback])...)
+	}
+	all = slices.Replace(all, rollback, rollback+1, cycles...)
 	all[index("backup.md/Save a snapshot")].before = func(t *testing.T) {
 		s.checkBinary(t, proccluster.Binary())
 		l.checkWrites(t) // a restore discards writes
@@ -107,5 +114,21 @@ func tasks(t *testing.T, s *site, l *load) []task {
 
 	// A rebuild starts from the loss of all servers.
 	all[index("backup.md/Rebuild from a snapshot")].before = func(*testing.T) { l.stop() }
+	return all
+}
+
+// tasks returns the tasks that roll back to the release and upgrade from it.
+func (r release) tasks(s *site, rollback task, upgrade []task) []task {
+	rollback.before = func(t *testing.T) {
+		s.checkBinary(t, proccluster.Binary())
+		dir := filepath.Join(s.dir, "previous")
+		proccluster.Must(t, os.RemoveAll(dir))
+		buildPackage(t, proccluster.Bin(r.binary), dir)
+	}
+	rollback.after = func(t *testing.T) { s.checkBinary(t, proccluster.Bin(r.binary)) }
+	all := append([]task{rollback}, upgrade...)
+	for i := range all {
+		all[i].name = r.version + "/" + all[i].name
+	}
 	return all
 }

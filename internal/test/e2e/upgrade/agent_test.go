@@ -31,6 +31,7 @@ var (
 	second = release{"0.2.0", "8fc11c4e"}
 	third  = release{"0.3.0", "835bec73"}
 	fourth = release{"0.4.0", "86ab8eb5"}
+	fifth  = release{"0.5.0", "04431816"}
 )
 
 func (r release) binary() string { return proccluster.Bin("lictor-" + r.commit) }

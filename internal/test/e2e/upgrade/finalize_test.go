@@ -112,14 +112,18 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	}
 }
 
-func TestFourthReleaseOpensNewCluster(t *testing.T) {
+func TestFourthReleaseOpensNewCluster(t *testing.T) { openNewClusterWith(t, fourth) }
+
+func TestFifthReleaseOpensNewCluster(t *testing.T) { openNewClusterWith(t, fifth) }
+
+func openNewClusterWith(t *testing.T, r release) {
 	t.Parallel()
 	a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
 	a.start(proccluster.Binary())
 	a.waitReady()
 	a.waitFor(upgradeStatus, finalized)
 	load.write(a)
-	a.restart(fourth.binary())
+	a.restart(r.binary())
 	a.waitFor(upgradeStatus, finalized)
 	load.verify(a)
 }

@@ -32,6 +32,7 @@ var fixtures = []fixture{
 	{second, "wal", "wal", false}, {second, "encrypted", "boltdb", true},
 	{third, "wal", "wal", false}, {third, "encrypted", "wal", true},
 	{fourth, "wal", "wal", false}, {fourth, "encrypted", "wal", true},
+	{fifth, "wal", "wal", false}, {fifth, "encrypted", "wal", true},
 }
 
 func (f fixture) String() string { return f.release.commit + "/" + f.name }

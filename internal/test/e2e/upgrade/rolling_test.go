@@ -82,10 +82,18 @@ func TestRollingUpgradeAndRollbackFromThirdRelease(t *testing.T) {
 	before.verifyThirdFeatures(c.servers[0])
 }
 
-// Nothing replicated has changed since 0.4.0, so a rollback works even after the finalize command.
 func TestRollingUpgradeAndRollbackFromFourthRelease(t *testing.T) {
+	upgradeFinalizeAndRollBack(t, fourth)
+}
+
+func TestRollingUpgradeAndRollbackFromFifthRelease(t *testing.T) {
+	upgradeFinalizeAndRollBack(t, fifth)
+}
+
+// Nothing replicated has changed since 0.4.0, so a rollback works even after the finalize command.
+func upgradeFinalizeAndRollBack(t *testing.T, from release) {
 	t.Parallel()
-	c := startReleasedCluster(t, fourth)
+	c := startReleasedCluster(t, from)
 	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
 	c.upgradeAll()
 	const during dataset = "during"
@@ -98,7 +106,7 @@ func TestRollingUpgradeAndRollbackFromFourthRelease(t *testing.T) {
 	}
 
 	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2], c.servers[1], c.servers[0], c.clients[1]} {
-		c.restart(a, fourth.binary())
+		c.restart(a, from.binary())
 	}
 	c.verify("all agents rolled back")
 	during.verifyThirdFeatures(c.servers[0])
