@@ -4,48 +4,92 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"lictor/internal/foundation/release"
 )
 
-var update = flag.Bool("update", false, "regenerate the upgrade notes in CHANGELOG.md")
+var update = flag.Bool("update", false, "regenerate the upgrade notes in docs/changelog")
 
-const changelogPath = "../../../../CHANGELOG.md"
+const repository = "../../../../"
 
-// TestChangelog verifies that each "Upgrading from" section of the changelog has the notes of its step.
-func TestChangelog(t *testing.T) {
-	have, err := os.ReadFile(changelogPath)
+// changelogHeadings are the sections of every release's page. An empty section says "None."
+var changelogHeadings = []string{
+	"Security", "Upgrading", "Servers", "Agents, health checks and DNS", "KV", "ACLs and HTTP API", "Quotas",
+	"Service mesh", "Certificates", "Kubernetes", "Migration from Consul", "Web UI", "Metrics and logs", "Configuration, CLI and packages",
+}
+
+func changelogPage(version string) string { return "docs/changelog/" + version + ".md" }
+
+func readPage(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(repository + name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := string(have)
+	return string(text)
+}
+
+func TestChangelogPagesAreIndexedAndHaveTheSameHeadings(t *testing.T) {
+	pages := []string{changelogPage(firstRelease)}
 	for _, s := range steps() {
-		heading := "\n### Upgrading from " + s.from + "\n"
-		head, section, hasHeading := strings.Cut(want, heading)
-		_, tail, hasNext := strings.Cut(section, "\n### ")
-		if !hasHeading || !hasNext {
-			t.Fatalf("the entry of %s needs the heading %q, followed by another section", s.to, strings.TrimSpace(heading))
-		}
-		want = head + heading + changelogSection(s) + "\n### " + tail
+		pages = append(pages, changelogPage(s.to))
 	}
-	if *update {
-		if err := os.WriteFile(changelogPath, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
+	index := readPage(t, "CHANGELOG.md")
+	for _, page := range pages {
+		if !strings.Contains(index, "]("+page+")") {
+			t.Errorf("CHANGELOG.md has no link to %s", page)
 		}
-	} else if string(have) != want {
-		t.Error("CHANGELOG.md does not match the notes; run: go test ./cmd/lictor/command/upgrade -run TestChangelog -update")
+		var headings []string
+		for line := range strings.Lines(readPage(t, page)) {
+			if heading, ok := strings.CutPrefix(line, "## "); ok {
+				headings = append(headings, strings.TrimSpace(heading))
+			} else if strings.HasPrefix(line, "###") && (len(headings) == 0 || headings[len(headings)-1] != "Upgrading") {
+				t.Errorf("%s: found %q, but only Upgrading may have subsections", page, line)
+			}
+		}
+		if !slices.Equal(headings, changelogHeadings) {
+			t.Errorf("%s has the headings %q, want %q", page, headings, changelogHeadings)
+		}
+	}
+}
+
+// TestChangelog verifies that each "Upgrading from" section of the changelog has the notes of its step.
+func TestChangelog(t *testing.T) {
+	nextHeading := regexp.MustCompile(`\n###? `)
+	for _, s := range steps() {
+		page, heading := changelogPage(s.to), "\n### Upgrading from "+s.from+"\n"
+		have := readPage(t, page)
+		head, rest, _ := strings.Cut(have, heading)
+		next := nextHeading.FindStringIndex(rest)
+		if next == nil {
+			t.Fatalf("%s needs the heading %q, followed by another section", page, strings.TrimSpace(heading))
+		}
+		want := head + heading + changelogSection(s) + rest[next[0]:]
+		if *update {
+			if err := os.WriteFile(repository+page, []byte(want), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		} else if have != want {
+			t.Errorf("%s does not match the notes; run: go test ./cmd/lictor/command/upgrade -run TestChangelog -update", page)
+		}
 	}
 }
 
 func changelogSection(s step) string {
+	if len(s.areas) == 0 {
+		return "\n<!-- Generated from cmd/lictor/command/upgrade/notes.go. -->\n\nThere are no upgrade notes.\n"
+	}
+	relativeLinks := strings.NewReplacer("](docs/", "](../", "](", "](../../")
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n<!-- Generated from cmd/lictor/command/upgrade/notes%s.go. -->\n", strings.ReplaceAll(s.to, ".", ""))
 	for _, a := range s.areas {
 		fmt.Fprintf(&b, "\n#### %s\n\n", a.title)
 		for _, n := range a.notes {
-			fmt.Fprintf(&b, "- *%s:* %s\n", n.when, n.text)
+			fmt.Fprintf(&b, "- *%s:* %s\n", n.when, relativeLinks.Replace(n.text))
 		}
 	}
 	return b.String()

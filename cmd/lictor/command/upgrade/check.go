@@ -1,5 +1,5 @@
 // Package upgrade implements "lictor operator upgrade check". It holds the upgrade notes of each release, with the conditions under
-// which they apply. The "Upgrading from" sections of CHANGELOG.md are generated from them.
+// which they apply. The "Upgrading from" sections in docs/changelog are generated from them.
 package upgrade
 
 import (

@@ -10,6 +10,16 @@ func notesOf050() []area {
 				"Write config entries again that came from invalid JSON, such as a file with a trailing comma. They may have been stored with split routes or " +
 					"missing fields."},
 		}},
+		{"Changed defaults", []note{
+			{"lan-retransmit-default", before, nil,
+				"With 100 or more members on a lossy network, set `gossip_lan.retransmit_mult = 12` to keep the previous default. " +
+					"The default now falls as the pool grows."},
+			{"result-cache-size", before, nil,
+				"Leave memory on servers for a [result cache](docs/operations/deployment.md#result-cache) of up to 512 MiB instead of 32. " +
+					"Its size follows the memory limit."},
+			{"auto-encrypt-key-file", before, nil,
+				"With `auto_encrypt`, protect the data directories of client agents and their backups. They now hold the agent's private key, in `auto-encrypt.json`."},
+		}},
 		{"ACLs", []note{
 			{"policy-syntax", after, policies("policies that would be refused", hasInvalidSyntax),
 				"Correct ACL rules with a missing value, comma or bracket before you write them again: they are now refused. Stored policies keep their meaning."},

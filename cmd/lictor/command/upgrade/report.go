@@ -88,12 +88,12 @@ func (r *report) print(c *cli.Console) {
 	section(c, "Configuration warnings", r.ConfigWarnings, func(text string) { c.Printf("- %s\n", cli.Printable(text)) })
 	section(c, "Notes that apply", byTime(r.Applies), func(f finding) { f.print(c, f.Text) })
 	section(c, "Could not check", byTime(r.Unchecked), func(f finding) { f.print(c, f.Text) })
-	section(c, "Decide for yourself (CHANGELOG.md and -format=json have the full text)", byTime(r.Manual), func(f finding) {
+	section(c, "Decide for yourself (docs/changelog and -format=json have the full text)", byTime(r.Manual), func(f finding) {
 		sentence, _, _ := strings.Cut(f.Text, ". ")
 		f.print(c, strings.TrimSuffix(sentence, ".")+".")
 	})
 	if !release.AtLeast(r.From, lastWithMixedLimits) {
-		c.Printf("\nCHANGELOG.md lists the limits of mixed versions under \"While agents run %s\" and in later releases.\n", r.From)
+		c.Printf("\ndocs/changelog lists the limits of mixed versions under \"While agents run %s\" and in later releases.\n", r.From)
 	}
 	c.Printf("\nBlockers: %d. Notes that apply: %d. Not checked: %d. To decide: %d. Not applicable: %d.\n",
 		len(r.Blockers), len(r.Applies), len(r.Unchecked), len(r.Manual), len(r.NotApplicable))

@@ -48,7 +48,7 @@ func TestManifestOverReleasedManifest(t *testing.T) {
 	writes.verify(t)
 }
 
-// Server-side apply cannot remove the default rolling update, so CHANGELOG.md gives a patch.
+// Server-side apply cannot remove the default rolling update, so docs/changelog/0.4.0.md gives a patch.
 func TestServerSideApplyOverReleasedManifest(t *testing.T) {
 	r := newRelease(t, "server-side")
 	r.kubectl(t, "", "apply", "--server-side", "--filename="+filepath.Join(repository, releasedManifest))
