@@ -1,7 +1,9 @@
 package architecture
 
 import (
+	"go/version"
 	"os/exec"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -23,5 +25,15 @@ func TestRaftAndGossipLibrariesHaveReviewedVersions(t *testing.T) {
 		if used := strings.TrimSpace(string(out)); used != library.reviewed {
 			t.Errorf("%s is %s, but %s was reviewed: work through %s, then update this test", library.path, used, library.reviewed, library.review)
 		}
+	}
+}
+
+// The built-in proxy relies on how net/http frames and encodes HTTP/2, which depends on the toolchain and not on go.mod.
+func TestGoHasReviewedMinorVersion(t *testing.T) {
+	const reviewed = "go1.26"
+	toolchain, _, _ := strings.Cut(runtime.Version(), " ") // experiments may follow the version
+	if version.Lang(toolchain) != reviewed {
+		t.Errorf("Go is %s, but %s was reviewed: work through %q in docs/internals/architecture.md, then update this test",
+			runtime.Version(), reviewed, "Code underneath libraries")
 	}
 }
