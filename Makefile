@@ -74,24 +74,43 @@ mesh: build ## run a canary release through built-in proxies on loopback
 	dist/mesh $(BIN)
 
 ##@ Test (see docs/internals/testing.md)
-test: ## run the quick tests
-	$(GO_TEST) -timeout 20m ./...
-	cd cmd/lictor-k8s && $(GO_TEST) -count=1 -parallel 8 ./...
+# Many tests wait for timers, so more packages run at once than there are cores.
+PACKAGES_AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
+# Naming the slowest packages first lets the others run beside them.
+ALL_PACKAGES := ./internal/test/integration/testcluster ./raftstore ./internal/test/integration/simulation ./...
+K8S_TEST = cd cmd/lictor-k8s && LICTOR='$(abspath $(BIN))' $(GO_TEST) -parallel 8
+test: build ## run unit, property and smoke tests
+	$(GO_TEST) $(PACKAGES_AT_ONCE) -short ./...
+	$(K8S_TEST) -short ./...
+	$(GO_TEST) -count=1 -tags $(TAGS),e2e ./internal/test/e2e/smoke
+test-all: build ## run unit, property and integration tests, also the slow ones
+	$(GO_TEST) $(PACKAGES_AT_ONCE) -timeout 30m $(ALL_PACKAGES)
+	$(K8S_TEST) -count=1 ./...
 e2e: $(SUITE:%=e2e-%) ## run the end-to-end suite SUITE=NAME, or list the suites
 	@$(if $(SUITE),:,$(call list,e2e-) internal/test/e2e/suites.mk)
 bench: $(SUITE:%=bench-%) ## run the benchmark SUITE=NAME, or list the benchmarks
 	@$(if $(SUITE),:,$(call list,bench-) internal/test/bench/suites.mk)
-# These tests change a follower's address, which triggers a data race inside hashicorp/raft (docs/internals/raft.md). `make test` runs them.
+# These tests change a follower's address, which triggers a data race inside hashicorp/raft (docs/internals/raft.md). `make test-all` runs them.
 RAFT_ADDRESS_TESTS := ServersRestartAtNewAddresses|AllAddressesChange|MovedServerCompletesQuorum|CloneGivesNoSecondLeader|CloneReplacesOriginal|WholeClusterIsCopiedToNewHosts
-race: ## run the Go tests under the race detector
-	GO='$(GO)' .ci/race -tags $(TAGS) -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$'
+RACE_FLAGS = -vet=off $(PACKAGES_AT_ONCE) -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$'
+race: ## run quick tests, raftstore and agent with the race detector
+	GO='$(GO)' .ci/race ./... $(RACE_FLAGS) -short
+	GO='$(GO)' .ci/race './raftstore ./agent' $(RACE_FLAGS)
+	export CGO_ENABLED=1 && $(K8S_TEST) -race -short ./...
+race-all: build
+	GO='$(GO)' .ci/race '$(ALL_PACKAGES)' $(RACE_FLAGS)
+	export CGO_ENABLED=1 && $(K8S_TEST) -race -count=1 ./...
 SIMULATE_TIME ?= 5m
 simulate: ## run the simulation with new seeds, or with SEED=N
-	$(GO_TEST) -v -count=1 -timeout 0 -run Seeds ./internal/test/integration/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0) $(if $(ALL_FEATURES),-all-features)
+	$(GO_TEST) -v -count=1 -timeout 0 -run NewSeeds ./internal/test/integration/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0) -from $(or $(FIRST_SEED),0) $(if $(ALL_FEATURES),-all-features)
 fuzz: ## run each fuzz test for ten seconds
 	.ci/fuzz 10s
 check: ## run gofmt, vet, the linters and the style rules
 	.ci/lint
+check-scripts:
+	.ci/lint-scripts
+check-size: build
+	@test $$(wc -c <$(BIN)) -le $$((52 << 20)) || { echo "$(BIN) has $$(wc -c <$(BIN)) bytes, more than 52 MiB"; exit 1; }
 check-generated:
 	.ci/generated
 check-discover:

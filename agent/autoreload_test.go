@@ -11,6 +11,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 
 	"lictor/agent/config"
+	"lictor/internal/test/kit/tier"
 )
 
 func TestAutoReload(t *testing.T) {
@@ -36,6 +37,7 @@ func TestAutoReload(t *testing.T) {
 
 // Auto-reload also detects changes through unusual file names, empty directories and symbolic links.
 func TestAutoReloadFileLayouts(t *testing.T) {
+	tier.Slow(t)
 	const before, after = `service { name = "before" }`, `service { name = "after" }`
 	for name, setup := range map[string]func(t *testing.T, dir string) (config.Options, func()){
 		"an unknown extension": func(t *testing.T, dir string) (config.Options, func()) {

@@ -290,9 +290,6 @@ func TestMalformedParameters(t *testing.T) {
 
 // Clients that send headers slowly time out and do not delay others.
 func TestSlowHeaders(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the header timeout")
-	}
 	t.Parallel()
 	s := start(t, t.TempDir())
 	conns := make([]net.Conn, 100)

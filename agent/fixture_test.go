@@ -19,6 +19,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/internal/test/kit/testport"
+	"lictor/internal/test/kit/tier"
 )
 
 // waitTimeout limits every wait in the tests. Only a failing test reaches it.
@@ -74,6 +75,7 @@ func serverHCL(t testing.TB, dir string) string {
 
 // newTestAgent creates an agent from HCL fragments without starting it.
 func newTestAgent(t testing.TB, hcl ...string) (*testAgent, error) {
+	tier.Slow(t)
 	s := &testAgent{t: t, log: &logBuffer{}, hcl: hcl, http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitTimeout}}
 	var err error
 	s.Agent, err = New(Config{Output: s.log, Build: Build{Version: "1.21.4", LictorVersion: "0"}, Load: func() (*config.Loaded, error) {

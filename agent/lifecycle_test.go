@@ -15,7 +15,7 @@ import (
 	"github.com/shirou/gopsutil/v4/host"
 )
 
-func TestServesKVAndDNS(t *testing.T) {
+func TestSmokeServesKVAndDNS(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir())
 	s.put("/v1/kv/a", "1")
@@ -86,7 +86,7 @@ func TestStopClosesOpenRequests(t *testing.T) {
 	}
 }
 
-func TestRestart(t *testing.T) {
+func TestSmokeRestart(t *testing.T) {
 	noLeaks(t)
 	dir := t.TempDir()
 	first := start(t, dir)

@@ -15,6 +15,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
+	"lictor/internal/test/kit/tier"
 	"lictor/internal/view"
 )
 
@@ -29,6 +30,7 @@ func protocol() (methods, queries map[string]rpc.Types) {
 
 // Every argument and reply survives an encoding round trip, including fields that JSON omits.
 func TestRPCTypesRoundTrip(t *testing.T) {
+	tier.Slow(t)
 	methods, queries := protocol()
 	all := maps.Clone(methods)
 	maps.Copy(all, queries)

@@ -8,6 +8,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/tier"
 )
 
 // agentList is a fixed list of gossip members.
@@ -156,6 +157,7 @@ func TestMaintenanceRequestLifetime(t *testing.T) {
 }
 
 func TestMaintenanceRequestLimit(t *testing.T) {
+	tier.Slow(t)
 	f := newMaintenanceFixture(t)
 	f.set("left", "", true, "evicted first")
 	for i := range maxMaintenanceRequests {

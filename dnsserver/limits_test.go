@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"lictor/catalog"
+	"lictor/internal/test/kit/tier"
 )
 
 // largeService returns a catalog with n instances of the service "big". Node names are padded by nameLen, and every fifth node has
@@ -39,6 +40,7 @@ func largeService(n, nameLen int, serviceAddresses bool) *memory {
 // TestLimits checks across types, transports, EDNS sizes and instance counts that a response is within the size limit, has TC set
 // exactly if records were dropped, and has at least one answer.
 func TestLimits(t *testing.T) {
+	tier.Slow(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{0, 1, 2, 3, 4, 5, 7, 8, 9, 15, 16, 40, 100, 400, 1500} {
 		for _, nameLen := range []int{0, 20, 58} {
@@ -243,6 +245,7 @@ func TestNegativeCacheIsBounded(t *testing.T) {
 }
 
 func TestPositiveCacheIsBounded(t *testing.T) {
+	tier.Slow(t)
 	s := New(Config{Lookup: largeService(200, 0, false), Datacenter: "dc1", Settings: Defaults(), MaxCacheEntries: 256, MaxCacheBytes: 1 << 20})
 	for size := range uint16(2000) {
 		q := question("big.service.consul", "A")

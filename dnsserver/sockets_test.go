@@ -13,6 +13,8 @@ import (
 
 	"github.com/miekg/dns"
 	"go.uber.org/goleak"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // startServer starts a Server and returns its loopback address. Cleanup stops it and checks for leaked goroutines.
@@ -225,6 +227,7 @@ func TestRecursors(t *testing.T) {
 
 // Catalog lookups succeed while maxRecursing queries wait for an unresponsive recursor.
 func TestSilentRecursor(t *testing.T) {
+	tier.Slow(t)
 	p, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"lictor/catalog"
+	"lictor/internal/test/kit/tier"
 )
 
 type weighted struct {
@@ -68,6 +69,7 @@ func firstShares(t *testing.T, s *Server, qtype string, cached bool, answers int
 }
 
 func TestWeightsDecideTheFirstAddress(t *testing.T) {
+	tier.Slow(t)
 	const pass, warn = catalog.Passing, catalog.Warning
 	nineToOne := []weighted{{"10.0.0.1", pass, 9, 1}, {"10.0.0.2", pass, 1, 1}}
 	for name, tc := range map[string]struct {
@@ -113,6 +115,7 @@ func TestWeightsDecideTheFirstAddress(t *testing.T) {
 
 // A client chooses among the SRV records that it received, in proportion to their weights (RFC 2782).
 func TestTruncatedSRVResponsesKeepTheTrafficShares(t *testing.T) {
+	tier.Slow(t)
 	instances := []weighted{{"10.0.0.1", catalog.Passing, 171, 1}}
 	for i := range 19 {
 		instances = append(instances, weighted{fmt.Sprint("10.0.1.", i), catalog.Passing, 1, 1})

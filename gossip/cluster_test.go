@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // server configures a server with the given cluster ID.
@@ -163,6 +165,7 @@ func TestWANIsolatesLateDuplicateDatacenter(t *testing.T) {
 
 // All servers of a datacenter are wiped and restarted before other datacenters detect a failure.
 func TestWANAdmitsRebuiltDatacenter(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, func(s *sim) {
 		other := s.start(9, wanServer("dc2", "three"))
 		for i := range 3 {

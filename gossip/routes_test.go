@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 const simRPCPort = 8300
@@ -65,6 +67,7 @@ func (s *sim) joinWAN(p, other *Pool) {
 
 // With UDP blocked, a WAN over TCP or TLS keeps members alive and detects failures, partitions and recovery.
 func TestWANWithoutUDP(t *testing.T) {
+	tier.Slow(t)
 	for _, transports := range [][]Transport{{OverTCP, OverTCP, OverTCP}, {OverTLS, OverTLS, OverTLS}, {OverTLS, OverTCP, OverUDP}} {
 		simulate(t, func(s *sim) {
 			s.noPackets(3)

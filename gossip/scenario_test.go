@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"lictor/internal/test/kit/tier"
 )
 
 func TestKeyRotation(t *testing.T) {
@@ -184,6 +186,7 @@ func TestAllRestartAtOnce(t *testing.T) {
 
 // A member with 30% packet loss in each direction for ten minutes is never declared failed.
 func TestLossyMemberIsNotDeclaredFailed(t *testing.T) {
+	tier.Slow(t)
 	for _, n := range []int{3, 10} {
 		simulate(t, func(s *sim) {
 			s.cluster(n, nil)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/internal/test/kit/gossipmsg"
+	"lictor/internal/test/kit/tier"
 )
 
 // realPool runs a pool on loopback.
@@ -48,6 +49,7 @@ func eventually(t *testing.T, desc string, cond func() bool) {
 }
 
 func TestRealSockets(t *testing.T) {
+	tier.Slow(t)
 	for name, change := range map[string]func(*Config){
 		"plain":     nil,
 		"encrypted": encrypted(keyA, ""),
@@ -122,6 +124,7 @@ func TestAllowedNetworks(t *testing.T) {
 }
 
 func TestMalformedTraffic(t *testing.T) {
+	tier.Slow(t)
 	for name, change := range map[string]func(*Config){
 		"plain":     nil,
 		"encrypted": encrypted(keyA, ""),

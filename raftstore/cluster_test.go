@@ -18,6 +18,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/tier"
 	"lictor/kv"
 	"lictor/raftstore/storage"
 )
@@ -47,6 +48,7 @@ var errUnreachable = errors.New("unreachable")
 // newCluster starts and bootstraps the servers.
 func newCluster(t *testing.T, configure func(*Config), ids ...string) *cluster {
 	t.Helper()
+	tier.Slow(t)
 	c := &cluster{t: t, net: newNetwork(), servers: map[string]*testServer{}, configure: configure, lifecycle: make(chan bool, 1)}
 	t.Cleanup(c.stop)
 	var first []Server

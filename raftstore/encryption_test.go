@@ -18,6 +18,7 @@ import (
 	"lictor/internal/foundation/atrest"
 	"lictor/internal/snapshot"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/tier"
 	"lictor/raftstore/storage"
 )
 
@@ -156,6 +157,7 @@ func reencryptAndRestart(t *testing.T, n *Node, change func(*Config)) *Node {
 
 // Enabling encryption, rotating the key and disabling encryption each leave no data in the previous form.
 func TestEnableRotateAndDisableEncryption(t *testing.T) {
+	tier.Slow(t)
 	for _, backend := range []string{storage.BackendWAL, storage.BackendBolt} {
 		t.Run(backend, func(t *testing.T) {
 			dir, ring := t.TempDir(), new(atrest.Keyring)

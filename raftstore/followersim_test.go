@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"lictor/internal/test/kit/tier"
 	"lictor/raftstore/storage"
 
 	"github.com/hashicorp/raft"
@@ -194,6 +195,7 @@ func (l *followerSim) catchUp() {
 // A follower with intermittent disk errors loses no acknowledged entry and catches up once the disk works, across leader changes,
 // truncations, compactions, snapshots and retransmissions.
 func TestFollowerWithRandomFaults(t *testing.T) {
+	tier.Slow(t)
 	forEachBackend(t, func(t *testing.T, backend string) {
 		for seed := range uint64(25) {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -12,11 +12,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"lictor/internal/state"
+	"lictor/internal/test/kit/tier"
 )
 
 // A re-elected leader serves reads only after it has caught up in its new term, even if the leader tasks of its previous term are
 // slow to stop.
 func TestReelectedLeaderCatchesUp(t *testing.T) {
+	tier.Slow(t)
 	release := make(chan struct{})
 	first := make(chan struct{}, 10)
 	a := open(t, func(c *Config) {

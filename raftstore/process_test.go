@@ -20,6 +20,7 @@ import (
 
 	"lictor/internal/rpc"
 	"lictor/internal/test/kit/testport"
+	"lictor/internal/test/kit/tier"
 	"lictor/kv"
 )
 
@@ -141,6 +142,7 @@ func writeToLeader(t testing.TB, all []*process, key, value string) *process {
 
 // A killed leader is replaced quickly and no write is lost, with real processes, sockets and disks.
 func TestKilledLeader(t *testing.T) {
+	tier.Slow(t)
 	all := startProcesses(t, "a", "b", "c")
 	writeToLeader(t, all, "start", "1")
 	var times []time.Duration

@@ -14,7 +14,7 @@ import (
 	"lictor/raftstore/storage"
 )
 
-func TestFollowersServeLinearizableReads(t *testing.T) {
+func TestSmokeFollowersServeLinearizableReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nil, "a", "b", "c")
 		c.awaitLeader()
@@ -103,7 +103,7 @@ func TestReadIndexSenderCompletesQuorum(t *testing.T) {
 }
 
 // A partitioned leader stops serving reads when its lease expires.
-func TestPartitionedLeader(t *testing.T) {
+func TestSmokePartitionedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nil, "a", "b", "c")
 		old := c.awaitLeader()

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 const session = "8f5a2c1e-0000-4000-8000-123456789abc"
@@ -140,6 +142,7 @@ func TestNoJob(t *testing.T) {
 
 // A job and its child processes are killed when the session is invalidated or the agent stops.
 func TestJobsEnd(t *testing.T) {
+	tier.Slow(t)
 	for _, by := range []string{"session", "agent"} {
 		t.Run(by, func(t *testing.T) {
 			pid := filepath.Join(t.TempDir(), "pid")

@@ -15,6 +15,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/tier"
 	"lictor/raftstore"
 )
 
@@ -407,6 +408,7 @@ func (r *replica) checkConsistency() {
 }
 
 func TestHeapStaysNearMaxBytes(t *testing.T) {
+	tier.Slow(t)
 	const maxBytes = 2 << 20
 	heap := func() int64 {
 		var stats runtime.MemStats

@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"lictor/internal/test/kit/fakevault"
+	"lictor/internal/test/kit/tier"
 )
 
 // readDist decodes a file in dist.
@@ -128,6 +129,7 @@ func startMonitoredCluster(t *testing.T) []*testImage {
 }
 
 func TestMonitoredMetricsExist(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	missing := monitoredMetrics(t)
 	agents := startMonitoredCluster(t)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"lictor/internal/test/kit/testport"
+	"lictor/internal/test/kit/tier"
 )
 
 // A testImage is the image's file system in a temporary directory. The test binary stands in for lictor: see TestMain.
@@ -159,6 +160,7 @@ func TestEntrypointConfigPrecedence(t *testing.T) {
 }
 
 func TestEntrypointRejectsUnusableEnvironment(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	im := newTestImage(t)
 	for _, env := range []string{

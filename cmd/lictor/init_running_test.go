@@ -11,6 +11,7 @@ import (
 
 	"lictor/agent"
 	"lictor/agent/config"
+	"lictor/internal/test/kit/tier"
 )
 
 // runningCluster is a cluster directory whose only server runs in the test.
@@ -23,6 +24,7 @@ type runningCluster struct {
 
 func newRunningCluster(t *testing.T, flags ...string) *runningCluster {
 	t.Helper()
+	tier.Slow(t)
 	c := &runningCluster{host: t.TempDir(), ports: freePorts(t, 5)}
 	c.clusterDir = newClusterDir(t, append(flags, "-servers=1", "-address=127.0.0.1", "-config-dir="+c.host)...)
 	c.write("server-1/lictor.hcl", strings.Replace(c.read("server-1/lictor.hcl"), "= 8501", fmt.Sprint("= ", c.ports[0]), 1))

@@ -24,6 +24,7 @@ import (
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/test/kit/testport"
+	"lictor/internal/test/kit/tier"
 )
 
 // freePorts reserves n ports, as arguments for fmt.Sprintf.
@@ -39,6 +40,7 @@ func freePorts(t *testing.T, n int) []any {
 // startAgent runs an agent until the test ends, and returns its address and a Consul API client for it.
 func startAgent(t *testing.T) (string, *api.Client) {
 	t.Helper()
+	tier.Slow(t)
 	hcl := fmt.Sprintf("ports { http = %d dns = -1 serf_lan = %d serf_wan = %d server = %d grpc_tls = -1 }\n", freePorts(t, 4)...) +
 		fmt.Sprintf(`node_name = "n1" server = true bootstrap = true bind_addr = "127.0.0.1" data_dir = %q performance { raft_multiplier = 1 }`, t.TempDir())
 	a, err := agent.New(agent.Config{Output: io.Discard, Load: func() (*config.Loaded, error) {
@@ -157,6 +159,7 @@ func TestLockExcludesGoClient(t *testing.T) {
 
 // A timeout before the session exists is not reported as contention for the lock.
 func TestLockTimeoutNamesItsCause(t *testing.T) {
+	tier.Slow(t)
 	for leader, want := range map[string]string{
 		`""`:               "The cluster has no leader",
 		`"10.0.0.1:8300"`:  "Could not create a session within 50ms",
@@ -380,6 +383,7 @@ func TestWatchRunsItsHandler(t *testing.T) {
 
 // A watch that starts while its datacenter is unreachable or has no leader keeps retrying.
 func TestWatchStartsDuringOutage(t *testing.T) {
+	tier.Slow(t)
 	requests := atomic.Int32{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if requests.Add(1) <= 2 {

@@ -10,6 +10,7 @@ import (
 	"lictor/agent"
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/test/kit/tier"
 )
 
 // realAgent is an in-process agent on loopback.
@@ -23,6 +24,7 @@ type realAgent struct {
 // newRealAgent runs an agent on free ports, with extra HCL configuration, until the test ends.
 func newRealAgent(t *testing.T, hcl string) *realAgent {
 	t.Helper()
+	tier.Slow(t)
 	ports := freePorts(t, 5)
 	text := fmt.Sprintf(`ports { http = %d dns = %d serf_lan = %d serf_wan = %d server = %d grpc_tls = -1 } bind_addr = "127.0.0.1" data_dir = %q
 		limits { http_max_conns_per_client = 10000 } performance { raft_multiplier = 1 rpc_hold_timeout = "1s" } %s`, ports[0], ports[1], ports[2], ports[3], ports[4], t.TempDir(), hcl)

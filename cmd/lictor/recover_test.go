@@ -17,6 +17,7 @@ import (
 	"lictor/internal/foundation/logging"
 	"lictor/internal/rpc"
 	"lictor/internal/schema"
+	"lictor/internal/test/kit/tier"
 	"lictor/kv"
 	"lictor/raftstore"
 )
@@ -47,6 +48,7 @@ func openRecovered(t *testing.T, dir string) *raftstore.Node {
 }
 
 func TestRecoverRequiresConfirmation(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "node-id"), []byte(recoveredID), 0o600); err != nil {
 		t.Fatal(err)

@@ -22,6 +22,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/tier"
 	"lictor/internal/view"
 	"lictor/internal/view/list"
 	"lictor/internal/view/rowset"
@@ -198,6 +199,7 @@ func compare[A comparable, T rowset.Value, R any](d *deployment, q rpc.Query[A, 
 }
 
 func TestIncrementalResultsEqualFreshEvaluation(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(3) {
 		synctest.Test(t, func(t *testing.T) {
 			d, rack := newDeployment(t, seed), catalog.PairsOf(map[string]string{"rack": "1"})

@@ -11,6 +11,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/tier"
 	"lictor/internal/view"
 	"lictor/internal/view/rowset"
 	"lictor/kv"
@@ -84,6 +85,7 @@ func (f *memoryFixture) usage() (counted, live int64) {
 }
 
 func TestCacheCountsWhatItHolds(t *testing.T) {
+	tier.Slow(t)
 	notID := func(i int) string { return fmt.Sprintf(`Service.ID != "%d"`, i) }
 	health := func(f *memoryFixture, filter string, i int) {
 		serve(f, catalog.ServiceHealthQuery, "", catalog.ServiceHealth{Service: "web", Filter: filter}, i)

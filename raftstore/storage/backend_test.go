@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"lictor/internal/test/kit/tier"
 )
 
 var errKilled = errors.New("killed")
@@ -54,6 +56,7 @@ func checkFilled(t *testing.T, log raft.LogStore) {
 
 // After an interrupted conversion, either backend opens the whole log.
 func TestConversion(t *testing.T) {
+	tier.Slow(t)
 	for _, from := range []string{BackendWAL, BackendBolt} {
 		for _, next := range []string{BackendWAL, BackendBolt} {
 			for _, kill := range []string{"batch", "copied", "owned", "emptied", "never"} {

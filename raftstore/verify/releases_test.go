@@ -19,6 +19,7 @@ import (
 	"lictor/internal/schema"
 	"lictor/internal/session"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/tier"
 	"lictor/raftstore"
 	"lictor/raftstore/storage"
 )
@@ -58,6 +59,7 @@ func openFixture(t *testing.T, archive string) *storage.Store {
 
 // Two replicas load a release's snapshot and apply its log. One also restarts from a snapshot of its own after every entry.
 func TestSnapshotRoundTripsKeepTheHashOfReleasedData(t *testing.T) {
+	tier.Slow(t)
 	for _, release := range []string{"ef655cd", "8fc11c4e", "835bec73", "86ab8eb5", "04431816"} {
 		t.Run(release, func(t *testing.T) {
 			store := openFixture(t, filepath.Join("../../internal/test/e2e/upgrade/testdata", release, "wal.tar.gz"))

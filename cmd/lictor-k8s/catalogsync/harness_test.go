@@ -23,11 +23,12 @@ import (
 	"lictor/internal/apiclient"
 	"lictor/internal/test/kit/proccluster"
 	"lictor/internal/test/kit/testport"
+	"lictor/internal/test/kit/tier"
 )
 
 const rootToken = "5f2c7a9e-6d0b-4f0e-9a51-3c8b1d7e2a40"
 
-// agentBinary returns the path of the agent: that in LICTOR, or one that it builds on first use.
+// agentBinary returns the path of the agent: that in LICTOR, which make sets, or one that it builds on first use.
 var agentBinary func() (string, error)
 
 func TestMain(m *testing.M) {
@@ -42,7 +43,7 @@ func TestMain(m *testing.M) {
 		}
 		path := filepath.Join(dir, "lictor")
 		build := exec.Command("go", "build", "-C", "../../..", "-tags=disable_pgv,grpcnotrace", "-ldflags=-s -w", "-o", path, "./cmd/lictor")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0") // shares the cache of `make build`, also under the race detector
+		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		out, err := build.CombinedOutput()
 		if err != nil {
 			return "", fmt.Errorf("build the agent: %w: %s", err, out)
@@ -62,6 +63,7 @@ type world struct {
 }
 
 func newWorld(t testing.TB) *world {
+	tier.Slow(t)
 	binary, err := agentBinary()
 	must(t, err)
 	w := &world{TB: t, kube: newFakeKube(t, "east"), tokenFile: filepath.Join(t.TempDir(), "token")}

@@ -7,12 +7,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // Contenders acquire and release a lock at random. The limit on holders is never exceeded, and the lock keeps changing hands. Mutex
 // sessions are also invalidated at random: the lock delay holds off the next holder until the previous one notices. Semaphores have
 // no lock delay.
 func TestNeverTooManyHolders(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(3) {
 		forEachScheme(t, func(t *testing.T, c Config) {
 			a := c.Agent.(*fakeAgent)

@@ -16,6 +16,7 @@ import (
 
 	"lictor/internal/auth/jwt"
 	"lictor/internal/test/kit/fakeoidc"
+	"lictor/internal/test/kit/tier"
 )
 
 // page serves a fixed body and content type.
@@ -28,6 +29,7 @@ func page(kind, body string) http.HandlerFunc {
 
 // Any malformed provider response fails the login with a short, specific error.
 func TestMalformedProviderResponses(t *testing.T) {
+	tier.Slow(t)
 	const discovery, html = "/.well-known/openid-configuration", "<!DOCTYPE html><title>Maintenance</title>"
 	padding := strings.Repeat(" ", 2<<20)
 	broken := func(w http.ResponseWriter, _ *http.Request) { http.Error(w, html, http.StatusBadGateway) }

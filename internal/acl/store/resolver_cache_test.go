@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"lictor/internal/acl"
+	"lictor/internal/test/kit/tier"
 )
 
 // Evicting a watched token makes its streams resolve it again, which fills the cache again.
 func TestResolverRetainsWatchedTokens(t *testing.T) {
+	tier.Slow(t)
 	h := newFixture(t)
 	unwatched := h.resolve(h.token(Token{}).SecretID)
 	var secrets []string

@@ -8,6 +8,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/tier"
 )
 
 func numberedID(n int) string { return fmt.Sprintf("aaaaaaaa-0000-4000-8000-%012d", n) }
@@ -42,6 +43,7 @@ func randomWrite(rng *rand.Rand) state.Command {
 }
 
 func TestResolvedTokenEndsWhenPermissionsChange(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(4) {
 		h, rng := newFixture(t), rand.New(rand.NewPCG(seed, 0))
 		h.resolver.Secondary = seed%2 == 1

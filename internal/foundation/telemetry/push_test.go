@@ -15,6 +15,7 @@ import (
 
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/test/kit/testport"
+	"lictor/internal/test/kit/tier"
 )
 
 // receive reads until all wanted lines have arrived.
@@ -99,6 +100,7 @@ func TestStatsd(t *testing.T) {
 }
 
 func TestDogstatsd(t *testing.T) {
+	tier.Slow(t)
 	want := []string{"consul.rpc.query:3.000000|c|#env:test,a:b,method:GET", "consul.raft.peers:5.000000|g|#env:test,a:b",
 		"consul.fsm.kvs:4.000000|ms|@0.166666666|#env:test,a:b"}
 	socket := filepath.Join(t.TempDir(), "dog.sock")

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"lictor/internal/test/kit/tier"
 )
 
 const repoRoot = "../../.."
@@ -52,6 +54,7 @@ var libraryKeys = map[string][]string{
 
 // TestDeclarationsMatchTheSource compares metrics.tsv with the source of Lictor and of its libraries, in both directions.
 func TestDeclarationsMatchTheSource(t *testing.T) {
+	tier.Slow(t)
 	index := indexDeclarations(declaredGroups(t))
 	used := map[string]bool{}
 	for _, name := range libraryMetrics(t) {

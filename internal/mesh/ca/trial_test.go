@@ -8,6 +8,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/test/kit/fakevault"
+	"lictor/internal/test/kit/tier"
 )
 
 func (d *datacenter) expectHealth(want string) {
@@ -67,6 +68,7 @@ func TestLeaderRepairsIssuerAndRole(t *testing.T) {
 }
 
 func TestFailuresDoNotReplaceIssuer(t *testing.T) {
+	tier.Slow(t)
 	withVault(t, func(t *testing.T, v *fakevault.Vault) {
 		d := startDatacenter(t, v, nil, "vault", vaultConfig(v, nil))
 		before := d.stored()

@@ -18,6 +18,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/state"
 	"lictor/internal/test/kit/fakevault"
+	"lictor/internal/test/kit/tier"
 )
 
 type object = map[string]any
@@ -134,6 +135,7 @@ func TestSignForStopsWhenCanceled(t *testing.T) {
 }
 
 func TestVaultRenewsIntermediates(t *testing.T) {
+	tier.Slow(t)
 	withVault(t, func(t *testing.T, v *fakevault.Vault) {
 		primary := startDatacenter(t, v, nil, "vault", vaultConfig(v, nil))
 		secondary := startDatacenter(t, v, primary, "vault", vaultConfig(v, object{"IntermediatePKIPath": "int2"}))

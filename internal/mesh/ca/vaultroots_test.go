@@ -14,12 +14,14 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/ca/vault"
 	"lictor/internal/test/kit/fakevault"
+	"lictor/internal/test/kit/tier"
 )
 
 // onlyActiveRoot returns the roots of a peer that trusts nothing else.
 func (d *datacenter) onlyActiveRoot() *ca.Roots { return &ca.Roots{Roots: []*ca.Root{d.activeRoot()}} }
 
 func TestRootRotatedInItsMount(t *testing.T) {
+	tier.Slow(t)
 	withVault(t, func(t *testing.T, v *fakevault.Vault) {
 		d := startDatacenter(t, v, nil, "vault", vaultConfig(v, nil))
 		old, signingKey := d.onlyActiveRoot(), d.activeRoot().SigningKeyID

@@ -9,6 +9,7 @@ import (
 
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/test/kit/tier"
 )
 
 // list joins n copies of format with commas, replacing # with each copy's index.
@@ -31,6 +32,7 @@ func allocated(do func()) uint64 {
 
 // Small entries that expand to huge chains stay cheap to apply and to compile, and do not block changes to other entries.
 func TestEntriesThatWouldMakeLargeChains(t *testing.T) {
+	tier.Slow(t)
 	long := strings.Repeat("x", 200_000)
 	line := func(n int, format string) (all []string) { // each entry leads to the next
 		for i := range n {

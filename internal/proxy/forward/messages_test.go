@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"lictor/internal/test/kit/tier"
 )
 
 func TestRequestHeadIsForwarded(t *testing.T) {
@@ -236,6 +238,7 @@ func TestEarlyResponseAndContinue(t *testing.T) {
 }
 
 func TestClientThatLeavesCancelsItsRequest(t *testing.T) {
+	tier.Slow(t)
 	for _, protocol := range []string{"http", "http2"} {
 		events := make(chan string, 2)
 		p := newTestProxy(t, Route{Protocol: protocol}, service(t, func(_ http.ResponseWriter, r *http.Request) {

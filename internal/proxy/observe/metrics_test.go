@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // An output collects text from several goroutines.
@@ -208,6 +210,7 @@ func TestMetricsFlag(t *testing.T) {
 }
 
 func TestMetricsAddressFollowsTheSetting(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	o, log := newObserver(t, Options{})
 	o.Configure(Settings{PrometheusAddr: "127.0.0.1:0"})

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"lictor/internal/snapshot/backup"
+	"lictor/internal/test/kit/tier"
 )
 
 const (
@@ -226,6 +227,7 @@ func openBucket(t *testing.T, url, secret string) *backup.Bucket {
 
 // A snapshot of at least one part is sent as a multipart upload and can be read back.
 func TestBucketMultipartUpload(t *testing.T) {
+	tier.Slow(t)
 	const part = 16 << 20
 	for size, parts := range map[int64]int{0: 0, 1: 0, part - 1: 0, part: 1, part + 1: 2, 2 * part: 2} {
 		f, s := startS3(t)

@@ -20,6 +20,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/snapshot"
 	"lictor/internal/test/kit/testport"
+	"lictor/internal/test/kit/tier"
 )
 
 // cutoverModel simulates Consul servers, one Lictor server and the operator. Each request commits a write while Consul has a
@@ -196,6 +197,7 @@ func (m *cutoverModel) wantFailure(err error, text string, restores int) {
 }
 
 func TestCutoverResumesAfterEveryStep(t *testing.T) {
+	tier.Slow(t)
 	for step, interrupted := 1, true; interrupted; step++ {
 		m, events := newCutoverModel(t), 0
 		_ = m.run(func(string) bool { events++; return events == step })
@@ -270,6 +272,7 @@ func TestCutoverChecksBeforeStopping(t *testing.T) {
 }
 
 func TestCutoverRepeatsTheForceLeaveOnTheWAN(t *testing.T) {
+	tier.Slow(t)
 	m := newCutoverModel(t)
 	m.locked(func() { m.federated = true })
 	m.finish()

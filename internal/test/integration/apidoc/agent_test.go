@@ -12,6 +12,7 @@ import (
 	"lictor/agent"
 	"lictor/agent/config"
 	"lictor/internal/test/kit/testport"
+	"lictor/internal/test/kit/tier"
 )
 
 // waitTimeout limits every wait. Only a failing test reaches it.
@@ -26,6 +27,7 @@ type server struct {
 
 func startServer(t *testing.T, hcl string) *server {
 	t.Helper()
+	tier.Slow(t)
 	ports := map[string]int{}
 	hcl += fmt.Sprintf(`
 		server = true bootstrap = true bind_addr = "127.0.0.1" data_dir = %q

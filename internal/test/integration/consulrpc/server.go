@@ -15,6 +15,7 @@ import (
 	"lictor/agent"
 	"lictor/agent/config"
 	"lictor/internal/test/kit/testport"
+	"lictor/internal/test/kit/tier"
 )
 
 // ManagementToken is the initial management token of the recordings.
@@ -59,6 +60,7 @@ func launchWith(t testing.TB, dev bool, hcl ...string) *Server {
 // launchAgent starts an agent of either mode, without a Client.
 func launchAgent(t testing.TB, dev bool, hcl ...string) *Server {
 	t.Helper()
+	tier.Slow(t)
 	ports := testport.ReserveN(t, 3)
 	base := fmt.Sprintf(`node_name = "s1" bind_addr = "127.0.0.1" log_level = "info"
 		ports { http = -1 dns = -1 grpc = -1 grpc_tls = -1 server = %d serf_lan = %d serf_wan = %d }`, ports[0], ports[1], ports[2])

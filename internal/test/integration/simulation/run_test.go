@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	duration    = flag.Duration("duration", 0, "run the fixed seeds, then new ones for this long")
+	duration    = flag.Duration("duration", 0, "run new seeds for this long")
 	givenSeed   = flag.Uint64("seed", 0, "repeat this seed in TestNewSeeds")
 	firstSeed   = flag.Uint64("from", 0, "run consecutive seeds from this one in TestNewSeeds, instead of random ones")
 	onlyFault   = flag.String("fault", "", "in TestNewSeeds, run only the seeds whose long round has a partial fault with this text in its name")

@@ -19,6 +19,7 @@ import (
 	"lictor/agent"
 	"lictor/agent/config"
 	"lictor/internal/test/kit/fakenet"
+	"lictor/internal/test/kit/tier"
 )
 
 // A Cluster is the agents of one datacenter.
@@ -59,6 +60,7 @@ type Node struct {
 // neither waits nor checks.
 func Run(t *testing.T, servers, clients int, extra string, scenario func(c *Cluster)) {
 	t.Helper()
+	tier.Slow(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		c := &Cluster{TB: t, Net: fakenet.New(uint64(len(t.Name()))), dir: dir, extra: extra}

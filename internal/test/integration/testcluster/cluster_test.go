@@ -13,7 +13,7 @@ import (
 // freshModes are the consistency modes that return the latest state.
 var freshModes = []string{"", "consistent"}
 
-func TestWritesAndReadsEverywhere(t *testing.T) {
+func TestSmokeWritesAndReadsEverywhere(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 2, "", func(c *Cluster) {
 		for i, n := range c.Running() {
@@ -44,7 +44,7 @@ func TestMaxStaleFallsBackToLeader(t *testing.T) {
 	})
 }
 
-func TestLeaderCutOff(t *testing.T) {
+func TestSmokeLeaderCutOff(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		old := c.Leader()
@@ -76,7 +76,7 @@ func TestLeaderCutOff(t *testing.T) {
 	})
 }
 
-func TestClientFailsOver(t *testing.T) {
+func TestSmokeClientFailsOver(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
@@ -146,7 +146,7 @@ func TestClusterWithoutWANPool(t *testing.T) {
 	})
 }
 
-func TestRollingRestart(t *testing.T) {
+func TestSmokeRollingRestart(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
@@ -295,7 +295,7 @@ func TestMoreServersThanExpected(t *testing.T) {
 	})
 }
 
-func TestEventsReachMatchingNodes(t *testing.T) {
+func TestSmokeEventsReachMatchingNodes(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 2, "", func(c *Cluster) {
 		if a := c.Node("c1").Request("PUT", "/v1/event/fire/deploy?node=^s", "now"); !a.OK() {
@@ -311,7 +311,7 @@ func TestEventsReachMatchingNodes(t *testing.T) {
 }
 
 // A blocking query survives a leader change and returns the next write.
-func TestBlockingQuerySurvivesLeaderChange(t *testing.T) {
+func TestSmokeBlockingQuerySurvivesLeaderChange(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
@@ -330,7 +330,7 @@ func TestBlockingQuerySurvivesLeaderChange(t *testing.T) {
 }
 
 // A client agent's service is discoverable only while the agent is alive.
-func TestServicesOfClients(t *testing.T) {
+func TestSmokeServicesOfClients(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 2, "", func(c *Cluster) {
 		for _, name := range []string{"c1", "c2"} {

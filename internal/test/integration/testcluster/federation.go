@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/internal/test/kit/fakenet"
+	"lictor/internal/test/kit/tier"
 )
 
 // A Federation is a set of WAN-federated datacenters: dc1, dc2 and so on.
@@ -29,6 +30,7 @@ func Federate(t *testing.T, datacenters, servers, clients int, extra string, sce
 // FederateWith is like Federate, but takes the HCL for each agent from a function of its name.
 func FederateWith(t *testing.T, datacenters, servers, clients int, hcl func(name string) []string, scenario func(f *Federation)) {
 	t.Helper()
+	tier.Slow(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		f := &Federation{TB: t, Net: fakenet.New(uint64(len(t.Name())))}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -37,11 +38,15 @@ type listedPackage struct {
 
 const module = "lictor/"
 
-func packages(t *testing.T) []listedPackage {
-	t.Helper()
+var listPackages = sync.OnceValues(func() ([]byte, error) {
 	cmd := exec.Command("go", "list", "-json=ImportPath,Imports", "./...")
 	cmd.Dir = "../../../.."
-	out, err := cmd.Output()
+	return cmd.Output()
+})
+
+func packages(t *testing.T) []listedPackage {
+	t.Helper()
+	out, err := listPackages()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
