@@ -1,21 +1,30 @@
-# The end-to-end suites. `make e2e SUITE=NAME` runs the target e2e-NAME.
+# The end-to-end suites. `make e2e SUITE=NAME` runs the target e2e-NAME. In most, RUN=REGEXP selects tests.
 E2E = $(GO_TEST) -v -count=1 -tags $(TAGS),e2e -run '$(value RUN)'
 UPGRADE_TEST = $(E2E) -parallel 5 -timeout 20m ./internal/test/e2e/upgrade
 COMPAT ?= 0.5 0.4 0.3
 COMPAT_RELEASES = $(foreach v,$(COMPAT),$(or $(RELEASE_$(subst .,_,$v)),$(error COMPAT: unknown release $v)))
 
+# Downloads and builds what the suites share, so that they can run at the same time and without a network.
+e2e-prepare: build build-k8s build-discover $(WEB_DEPS) $(RELEASES) $(RELEASE_0_4_K8S) $(RELEASE_0_5_K8S)
+	for module in . cmd/lictor-k8s cmd/lictor-discover dist/tools internal/test/bench/peers; do $(GO) mod download -C $$module || exit; done
+	$(E2E) -run 'Client/./^$$' ./internal/test/e2e/apisuite
+
 e2e-api: build ## run the tests of Consul's Go client against the agent; RUN=REGEXP selects tests
 	$(E2E) -parallel 4 -timeout 20m -run 'Client/./$(value RUN)' ./internal/test/e2e/apisuite
 e2e-autojoin: build build-discover ## join agents through mocks of EC2 and the Kubernetes API; needs Linux and iproute2
 	$(E2E) -parallel 3 -exec 'unshare --map-root-user --net' ./internal/test/e2e/autojoin
+	.ci/lint-discover
 e2e-chaos: build ## five minutes of partitions, pauses, kills and leadership transfers; needs root, iproute2 and iptables
-	$(E2E) -timeout 60m -run 'Chaos|Network|Sweep' ./internal/test/e2e/chaos
+	$(E2E) -timeout 60m -skip Federation ./internal/test/e2e/chaos
 e2e-conformance: build ## compare HTTP, DNS and CLI responses with recordings of Consul; RUN=REGEXP selects scenarios
 	.ci/conformance '$(value RUN)'
 e2e-container: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
 	.ci/container
 e2e-crash: build ## kill -9 under load: 50 server kills, 200 leader kills, 30 kills in an encrypted cluster; full-disk tests
 	$(E2E) -timeout 30m ./internal/test/e2e/crash
+e2e-deploy: build ## validate the monitoring, Compose and Kubernetes files in dist; needs promtool, docker-compose, helm, python3 and tini
+	.ci/deploy
+	dist/helm/manifest | diff dist/kubernetes.yaml - || { echo "run: dist/helm/manifest >dist/kubernetes.yaml"; exit 1; }
 e2e-dist: dist ## test the release files, and installing the last commit from source; needs dpkg, gpg and unzip, and root and rpm for all tests
 	PLATFORMS='$(PLATFORMS)' DISCOVER_PLATFORMS='$(DISCOVER_PLATFORMS)' $(E2E) -timeout 20m ./internal/test/e2e/install
 e2e-examples: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
@@ -24,7 +33,7 @@ e2e-examples: build ## run the programs in docs/examples against each other; nee
 e2e-federation: build ## test WAN federation with latency, packet loss, partitions and clock skew: six minutes; needs root, iproute2 and TUN devices
 	$(E2E) -timeout 15m -run Federation ./internal/test/e2e/chaos
 e2e-gossip-scale: ## run a 1,000-member gossip pool and a WAN of 20 datacenters, in one process: about ten minutes
-	$(E2E) -timeout 60m -run TestScale -v ./gossip
+	$(E2E) -timeout 60m -run TestScale ./gossip
 e2e-grpcxds: build ## run random intentions and discovery chains through grpc-go's xDS client and the built-in proxy; SEEDS=N sets how many
 	$(E2E) -parallel 4 ./internal/test/e2e/grpcxds $(if $(SEEDS),-timeout 0 -seeds $(SEEDS))
 e2e-guides: build ## run the commands of the guides and compare their output; RUN=REGEXP selects pages; needs Linux, curl, dig, ip, jq and python3
@@ -40,7 +49,7 @@ e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs C
 e2e-production: build $(RELEASE_0_4) $(RELEASE_0_5) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
 	$(E2E) -timeout 30m -skip TestPrograms ./internal/test/e2e/production
 e2e-programs: build ## run Nomad, Vault, Patroni, Traefik and Prometheus against the production cluster; needs Linux, root and what .ci/programs installs
-	$(E2E) -timeout 20m -run TestPrograms ./internal/test/e2e/production
+	$(E2E) -timeout 20m -run 'TestPrograms/$(value RUN)' ./internal/test/e2e/production
 e2e-release-compat: build $(COMPAT_RELEASES) ## fail if a request, exit code or configuration of a release stops working; COMPAT=0.5 selects releases; needs Linux and iproute2
 	.ci/release-compat $(COMPAT_RELEASES)
 e2e-soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK_TIME=10m for less

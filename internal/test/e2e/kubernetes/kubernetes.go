@@ -1,6 +1,6 @@
 // Package kubernetes tests the Helm chart, dist/kubernetes.yaml and `lictor-k8s sync` against a real Kubernetes control plane.
 // Run it as root with `make e2e SUITE=kubernetes`. It needs ip, etcd, kube-apiserver, kube-controller-manager, kube-scheduler,
-// kubectl, helm and coredns in PATH; the step `kubernetes` in .ci/run names the conda-forge packages.
+// kubectl, helm and coredns in PATH; .ci/install names the conda-forge packages.
 //
 // There is no container runtime. A stand-in for the kubelet runs bin/lictor and bin/lictor-k8s in a chroot, with the pod's
 // network namespace, user, environment, volumes, probes, preStop hook and grace period. It leaves pods of other images to the test.
