@@ -1,0 +1,2 @@
+// Package tiers checks that every Go test runs in some tier, by comparing the tests in the source with the commands of .ci/steps.
+package tiers
