@@ -78,9 +78,11 @@ mesh: build ## run a canary release through built-in proxies on loopback
 PACKAGES_AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 # Naming the slowest packages first lets the others run beside them.
 ALL_PACKAGES := ./internal/test/integration/testcluster ./raftstore ./internal/test/integration/simulation ./...
+# Each integration package links the whole agent, and only testcluster has smoke tests.
+QUICK_PACKAGES = $$($(GO) list ./... | grep -v /test/integration/ | xargs) ./internal/test/integration/testcluster
 K8S_TEST = cd cmd/lictor-k8s && LICTOR='$(abspath $(BIN))' $(GO_TEST) -parallel 8
 test: build ## run unit, property and smoke tests
-	$(GO_TEST) $(PACKAGES_AT_ONCE) -short ./...
+	$(GO_TEST) $(PACKAGES_AT_ONCE) -short $(QUICK_PACKAGES)
 	$(K8S_TEST) -short ./...
 	$(GO_TEST) -count=1 -tags $(TAGS),e2e ./internal/test/e2e/smoke
 test-all: build ## run unit, property and integration tests, also the slow ones
@@ -94,7 +96,7 @@ bench: $(SUITE:%=bench-%) ## run the benchmark SUITE=NAME, or list the benchmark
 RAFT_ADDRESS_TESTS := ServersRestartAtNewAddresses|AllAddressesChange|MovedServerCompletesQuorum|CloneGivesNoSecondLeader|CloneReplacesOriginal|WholeClusterIsCopiedToNewHosts
 RACE_FLAGS = -vet=off $(PACKAGES_AT_ONCE) -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$'
 race: ## run quick tests, raftstore and agent with the race detector
-	GO='$(GO)' .ci/race ./... $(RACE_FLAGS) -short
+	GO='$(GO)' .ci/race "$(QUICK_PACKAGES)" $(RACE_FLAGS) -short
 	GO='$(GO)' .ci/race './raftstore ./agent' $(RACE_FLAGS)
 	export CGO_ENABLED=1 && $(K8S_TEST) -race -short ./...
 race-all: build

@@ -1,0 +1,2 @@
+// Package replicaverify tests package raftstore/verify on whole clusters.
+package replicaverify
