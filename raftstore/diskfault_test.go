@@ -148,6 +148,7 @@ func (l *fakeLeader) mustReject(term, prevIndex, prevTerm uint64, entries []*raf
 
 // install sends an empty snapshot and reports whether it was accepted.
 func (l *fakeLeader) install(term, lastIndex, lastTerm uint64) (bool, error) {
+	time.Sleep(time.Millisecond) // Raft names a snapshot by its position and the millisecond
 	var response raft.InstallSnapshotResponse
 	content := []byte{0x90} // as a MockFSM writes it
 	err := l.trans.InstallSnapshot("follower", "follower", &raft.InstallSnapshotRequest{
