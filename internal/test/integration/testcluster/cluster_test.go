@@ -69,9 +69,16 @@ func TestSmokeLeaderCutOff(t *testing.T) {
 			t.Errorf("stale: %q, known leader: %s", a.Body, a.Header.Get("X-Consul-Knownleader"))
 		}
 		c.Heal()
-		c.WaitStable()
-		if v, err := old.Value("a", ""); v != "2" || err != nil {
-			t.Errorf("after healing: %q, %v", v, err)
+		healed := time.Now()
+		// Gossip can recover before the RPC connection to the leader does, so a read may need the retries of guarantee 1.
+		var value string
+		c.Eventually("the old leader serves reads", func() bool {
+			var err error
+			value, err = old.Value("a", "")
+			return err == nil
+		})
+		if elapsed := time.Since(healed); value != "2" || elapsed > 30*time.Second {
+			c.Errorf("the first read returned %q, %s after healing", value, elapsed)
 		}
 	})
 }
