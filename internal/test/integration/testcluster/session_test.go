@@ -166,6 +166,7 @@ func TestHolderCutOff(t *testing.T) {
 		}
 		c.Heal()
 		c.WaitStable()
+		c.Eventually("the old agent reaches the leader", func() bool { return old.Request("GET", "/v1/kv/k", "").OK() })
 		write := fmt.Sprintf(`[{"KV": {"Verb": "check-session", "Key": "k", "Session": %q}}, {"KV": {"Verb": "set", "Key": "register", "Value": "eA=="}}]`, first)
 		if a := old.Request("PUT", "/v1/txn", write); a.Status != http.StatusConflict || !strings.Contains(a.Body, "failed session check") {
 			t.Errorf("%d %s", a.Status, a.Body)
