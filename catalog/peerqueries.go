@@ -78,13 +78,14 @@ func peerServiceList(az acl.Authorizer, q *Services, filter *Filter[*ServiceNode
 	readable := func(t *TaggedService, az acl.Authorizer) bool {
 		return !t.hidden && az.Allow(acl.Service, t.Name, acl.ReadImported)
 	}
+	query := newTagQuery(az, q, filter)
 	source := peerSource(readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*TaggedService]) {
 		services := map[string][]Entry{}
 		for e := range PeerEntries(tx, q.Peer) {
 			services[e.Service.Service] = append(services[e.Service.Service], *e)
 		}
 		for name, entries := range services {
-			tagQuery{az, q.NodeMeta, filter}.scan(name, slices.Values(entries), yield)
+			query.scan(name, slices.Values(entries), yield)
 		}
 	})
 	source.FilterSize = filter.Size()

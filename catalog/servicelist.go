@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"hash/maphash"
 	"iter"
 	"maps"
 	"slices"
@@ -18,7 +19,8 @@ type TaggedService struct {
 	Name string
 	Tags []string `msg:"Tags,allownil"`
 
-	hidden bool // the row represents the service's instances on nodes that the token may not read
+	hidden   bool // the row represents the service's instances on nodes that the token may not read
+	revision uint64
 }
 
 func (t *TaggedService) key() string { return state.Key(t.Name) }
@@ -72,20 +74,25 @@ func openServices(az acl.Authorizer, q *Services) (*list.Source[*TaggedService],
 	if byInstance {
 		tables = append(tables, nodes.Name())
 	}
+	query := newTagQuery(az, q, filter)
 	return &list.Source[*TaggedService]{
 		FilterSize: filter.Size(),
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*TaggedService]) {
 			for _, row := range indexedServices(tx, span.Prefix) {
 				if byInstance && az.Allow(acl.Service, row.Name, acl.Read) {
-					tagQuery{az, q.NodeMeta, filter}.scan(row.Name, namedEntries(tx, row.Name), yield)
+					query.scan(row.Name, namedEntries(tx, row.Name), yield)
 				} else {
+					// This saves reading the instances. Check results move this index too, but cause no scan.
+					row.revision = watchIndex(tx, serviceIndex, row.Name)
 					yield(row.key(), row, nil)
 				}
 			}
 		},
 		Changed: func(c *list.Changes) {
+			marked := map[string]bool{} // many instances of one service must not cause a scan of all services
 			c.Each(instances, "names", func(key string) {
-				if strings.IndexByte(key, 0) == len(key)-1 {
+				if strings.IndexByte(key, 0) == len(key)-1 && !marked[key] {
+					marked[key] = true
 					c.MarkPrefix(key)
 				}
 			})
@@ -135,6 +142,11 @@ type tagQuery struct {
 	az     acl.Authorizer
 	meta   Pairs
 	filter *Filter[*ServiceNode]
+	seed   maphash.Seed // for revisions
+}
+
+func newTagQuery(az acl.Authorizer, q *Services, filter *Filter[*ServiceNode]) tagQuery {
+	return tagQuery{az, q.NodeMeta, filter, maphash.MakeSeed()}
 }
 
 // scan yields the row of a service with the tags of its readable, matching instances. If others are hidden, it also yields
@@ -143,6 +155,7 @@ func (q tagQuery) scan(service string, entries iter.Seq[Entry], yield list.Yield
 	tags := map[string]bool{}
 	var hidden, matched bool
 	var failure error
+	var revision uint64
 	for e := range entries {
 		if !e.Readable(q.az) {
 			hidden = true
@@ -150,12 +163,13 @@ func (q tagQuery) scan(service string, entries iter.Seq[Entry], yield list.Yield
 			failure = err
 		} else if keep {
 			matched = true
+			revision += e.Service.definitionHash(q.seed)
 			for _, tag := range e.Service.Tags {
 				tags[tag] = true
 			}
 		}
 	}
-	row := &TaggedService{Name: service, Tags: slices.AppendSeq([]string{}, maps.Keys(tags))}
+	row := &TaggedService{Name: service, Tags: slices.AppendSeq([]string{}, maps.Keys(tags)), revision: revision}
 	slices.Sort(row.Tags)
 	yield(row.key(), row, list.Verdict(matched, failure))
 	if hidden {

@@ -45,7 +45,12 @@ func (t Tree) FilteredByACLs() bool { return t.Filtered }
 type KeyList struct {
 	Keys     []string `msg:"Keys,allownil"`
 	Filtered bool     // ACLs removed at least one key
+
+	revision uint64 // a hash of the ModifyIndex of each readable key
 }
+
+// Revision implements view.Revised. It changes when a readable key below the prefix is written or deleted.
+func (l KeyList) Revision() uint64 { return l.revision }
 
 // MarshalJSON encodes only the keys.
 func (l KeyList) MarshalJSON() ([]byte, error) { return json.Marshal(l.Keys) }
@@ -126,6 +131,8 @@ func (s *Service) Keys(tx *state.Tx, az acl.Authorizer, q *Keys) (KeyList, uint6
 	if err := authorizeList(az, q.Prefix); err != nil {
 		return KeyList{}, 0, err
 	}
+	const multiplier = 0x9e3779b97f4a7c15 // large and odd
+	var revision uint64
 	var keys []string
 	filtered := false
 	index := walkPrefix(tx, q.Prefix, func(e *Entry) {
@@ -133,12 +140,13 @@ func (s *Service) Keys(tx *state.Tx, az acl.Authorizer, q *Keys) (KeyList, uint6
 			filtered = true
 			return
 		}
+		revision = revision*multiplier + e.ModifyIndex
 		k, _ := q.folderOf(e.Key)
 		if n := len(keys); n == 0 || keys[n-1] != k {
 			keys = append(keys, k)
 		}
 	})
-	return KeyList{keys, filtered}, index, nil
+	return KeyList{keys, filtered, revision}, index, nil
 }
 
 // folderOf truncates a key after the first separator that follows the prefix, and reports whether there is one.

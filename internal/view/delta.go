@@ -76,10 +76,21 @@ type recipient struct {
 	fields  bool // it understands field diffs
 	hasRows bool // it holds its result as rows
 	summary *rowset.Summary
+
+	indexUpdates bool   // Request.IndexUpdates
+	digest       uint64 // of the body that it holds
 }
 
 func recipientOf(q *Request) *recipient {
-	return &recipient{heldResult: heldResult{version: q.CachedVersion}, deltas: q.Deltas, fields: q.FieldDiffs, hasRows: q.CachedRows, summary: q.Summary}
+	return &recipient{
+		heldResult:   heldResult{version: q.CachedVersion},
+		deltas:       q.Deltas,
+		fields:       q.FieldDiffs,
+		hasRows:      q.CachedRows,
+		summary:      q.Summary,
+		indexUpdates: q.IndexUpdates,
+		digest:       q.CachedDigest,
+	}
 }
 
 // update returns the message that brings the recipient to r, and records that.
@@ -93,6 +104,7 @@ func (to *recipient) update(r *Result, meta state.ReadMeta, tokenTTL time.Durati
 		p.Unchanged = true
 	case r.list == nil || !to.deltas:
 		p.Body, err = r.rpcBody()
+		to.omitKnownBody(p, r)
 		to.hasRows = false
 	default:
 		p.Delta, err = to.delta(r)

@@ -17,6 +17,7 @@ func (e *remoteEntry) newRequest(opts state.ReadOptions, cached *Result) *Reques
 	req.Subscribed = e.snapshot.Load().state != inactive || e.watchedUntil() > e.views.clock()
 	if cached != nil {
 		req.CachedVersion, req.CachedRows = cached.version, cached.list != nil
+		req.CachedDigest = cached.digest.Load()
 	}
 	return &req
 }

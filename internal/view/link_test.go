@@ -139,6 +139,7 @@ func (l *link) sendRequest(q *view.Request) *view.Request {
 	q = roundTrip(q)
 	if l.legacy.Load() {
 		q.Deltas, q.CachedRows, q.Summary = false, false, nil
+		q.IndexUpdates = false
 	}
 	return q
 }

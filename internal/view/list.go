@@ -32,6 +32,7 @@ type rowSource interface {
 // HandleList is Handle for a list query. Its result is maintained row by row, once for all tokens, and sent as deltas.
 func HandleList[A comparable, T rowset.Value, R any](v *Views, q rpc.Query[A, R], definition list.Query[A, T, R]) {
 	Handle(v, q, nil)
+	_, v.queries[q.Name].summary = any(*new(T)).(rowset.Revised)
 	v.queries[q.Name].list = &listQuery{
 		empty: definition.Empty(),
 		authorize: func(az acl.Authorizer, args any) error {

@@ -153,7 +153,7 @@ func (e *remoteEntry) resultOf(resp *Response, rows *rowList, from basis) (r *Re
 	}
 	r.applied.Store(resp.Applied)
 	if rows == nil {
-		r.value, err = e.query.decode(resp.Body)
+		err = r.receiveBody(resp, from.result, e.snapshot.Load().result)
 	}
 	return r, err
 }

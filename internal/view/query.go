@@ -36,6 +36,7 @@ type query struct {
 	recent  *recentKeys // set by HandleLookup
 
 	throttled bool // set by HandleThrottled
+	summary   bool // see Revised
 }
 
 // Handle registers a query. It panics if the name is taken or the types have no RPC encoding. Client agents register their queries
@@ -51,6 +52,7 @@ func Handle[A comparable, R any](v *Views, q rpc.Query[A, R], eval Evaluator[A, 
 	if _, ok := any(*new(A)).(Personal[A]); ok {
 		def.personalize = func(args any, accessor string) any { return args.(Personal[A]).By(accessor) }
 	}
+	_, def.summary = any(*new(R)).(Revised)
 	def.encodeArgs, def.decodeArgs = encodeAs[A], decodeAs[A]
 	def.encode, def.decode = encodeAs[R], decodeAs[R]
 	v.queries[q.Name] = def

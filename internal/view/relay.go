@@ -33,14 +33,17 @@ func (v *Views) relay(ctx context.Context, h rpc.Header, q *Request, send func(*
 		return err
 	}
 	defer e.leave()
+	var content contentFilter
 	for to := recipientOf(q); ; {
-		p, err := to.update(out.result, out.meta, e.tokenTTL())
-		if err != nil {
-			return err
-		}
-		p.Materialized = e.snapshot.Load().materialized
-		if err := send(p); err != nil || p.Resync {
-			return err
+		if to.indexUpdates || !content.repeats(out.result) {
+			p, err := to.update(out.result, out.meta, e.tokenTTL())
+			if err != nil {
+				return err
+			}
+			p.Materialized = e.snapshot.Load().materialized
+			if err := send(p); err != nil || p.Resync {
+				return err
+			}
 		}
 		out = e.await(ctx, &Options{MinIndex: out.result.index}, nil)
 		if out.err != nil {

@@ -22,6 +22,7 @@ type Result struct {
 	remote *remoteOrigin   // if a server sent it
 
 	bodies  bodies
+	digest  atomic.Uint64 // of Response.Body, once a query that uses digests has sent or received it
 	history deltaHistory
 }
 
@@ -62,15 +63,15 @@ func (r *Result) Fresh() bool {
 	return r.watch != nil && !r.watch.Fired()
 }
 
-// continueIndex keeps the index of a local result from going back. If there are waiters and the content is identical, the index
-// stays, so that none wakes. A snapshot restore always raises it.
+// continueIndex keeps the index of a local result from going back. If there are waiters and the content and revision are
+// identical, the index stays, so that none wakes. A snapshot restore always raises it.
 func (r *Result) continueIndex(old *Result, hasWaiters bool) {
 	if old.watch != nil && old.watch.Abandoned() {
 		r.index = max(r.index, old.index+1)
 		return
 	}
 	r.index = max(r.index, old.index)
-	if r.index == old.index || (hasWaiters && r.same(old)) {
+	if r.index == old.index || (hasWaiters && r.revision() == old.revision() && r.same(old)) {
 		r.keepIndex(old)
 	}
 }
@@ -80,10 +81,13 @@ func (r *Result) keepIndex(old *Result) { r.index, r.changed = old.index, old.ch
 
 // continueRemoteIndex is continueIndex for a result from a server. If the server's index is not above old's, as after a restore or
 // on a lagging server, the index rises only if the content differs. With waiters the content always decides: permissions may have
-// changed at an equal server index, and equal content at a higher one must wake no blocking query.
+// changed at an equal server index, and equal content at a higher one must wake no blocking query. The exception is a summary,
+// whose index rises with the server's.
 func (r *Result) continueRemoteIndex(old *Result, hasWaiters bool) {
 	serverIsAhead := r.remote.serverIndex > old.index
 	switch {
+	case r.revisedSince(old):
+		r.index = max(r.index, old.index+1)
 	case !hasWaiters && r.remote.serverIndex == old.remote.serverIndex:
 		r.keepIndex(old)
 	case !hasWaiters && serverIsAhead:

@@ -110,7 +110,11 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Request, to *subscr
 		return acl.Reworded(err, az)
 	}
 	w := &localWaiter{az: az, needsLeader: true, meta: meta, caller: state.FailFast}
+	var content contentFilter
 	err = e.follow(ctx, w, r, func(r *Result) (done bool, err error) {
+		if !to.indexUpdates && content.repeats(r) {
+			return false, nil
+		}
 		resp, err := to.update(r, w.meta, acl.Left(az))
 		if err != nil {
 			return false, err

@@ -35,6 +35,9 @@ type Request struct {
 	FieldDiffs bool            `msg:"f,omitempty"` // it also understands changes to single fields of a row
 	CachedRows bool            `msg:"r,omitempty"` // the caller can apply a delta to its cached result
 	Summary    *rowset.Summary `msg:"s,omitempty"` // of that result, after a Resync
+	// IndexUpdates asks for the changes of only the index, which a summary has (see Revised). The caller understands Response.Digest.
+	IndexUpdates bool   `msg:"i,omitempty"`
+	CachedDigest uint64 `msg:"g,omitempty"` // of the Body of the cached result
 	// BarrierOnly says that the caller discards the result. The server need not evaluate the query, and token quotas do not apply.
 	BarrierOnly bool `msg:"b,omitempty"`
 	// Subscribed tells the Source that the result is streamed. It should send such requests to one server, which then recognizes
@@ -54,6 +57,7 @@ type Response struct {
 	Unchanged   bool          `msg:"u"`           // the caller's cached result is current; there is no Body
 	Body        []byte        `msg:"b,omitempty"` // the result, as package rpc encodes it; shared, must not be changed
 	Delta       *Delta        `msg:"d,omitempty"` // replaces Body for a list
+	Digest      uint64        `msg:"g,omitempty"` // replaces a Body that the caller holds under another version
 	Resync      bool          `msg:"s,omitempty"` // there is no result: repeat the request with a Summary
 	Volatile    bool          `msg:"v,omitempty"` // the result can change without notice: streams poll it, and it must not be served from a cache
 	// Materialized is set in a stream that is built from the events of a Consul server. A fetch would transfer the whole result, so

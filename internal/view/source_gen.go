@@ -122,8 +122,8 @@ func (z *Delta) Msgsize() (s int) {
 func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(9)
-	var zb0001Mask uint16 /* 9 bits */
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
 	_ = zb0001Mask
 	if z.Deltas == false {
 		zb0001Len--
@@ -141,9 +141,17 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 		zb0001Len--
 		zb0001Mask |= 0x80
 	}
-	if z.BarrierOnly == false {
+	if z.IndexUpdates == false {
 		zb0001Len--
 		zb0001Mask |= 0x100
+	}
+	if z.CachedDigest == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x200
+	}
+	if z.BarrierOnly == false {
+		zb0001Len--
+		zb0001Mask |= 0x400
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -198,6 +206,16 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 			}
 		}
 		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "i"
+			o = append(o, 0xa1, 0x69)
+			o = msgp.AppendBool(o, z.IndexUpdates)
+		}
+		if (zb0001Mask & 0x200) == 0 { // if not omitted
+			// string "g"
+			o = append(o, 0xa1, 0x67)
+			o = msgp.AppendUint64(o, z.CachedDigest)
+		}
+		if (zb0001Mask & 0x400) == 0 { // if not omitted
 			// string "b"
 			o = append(o, 0xa1, 0x62)
 			o = msgp.AppendBool(o, z.BarrierOnly)
@@ -298,6 +316,18 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "i":
+			z.IndexUpdates, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "IndexUpdates")
+				return
+			}
+		case "g":
+			z.CachedDigest, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "CachedDigest")
+				return
+			}
 		case "b":
 			z.BarrierOnly, bts, err = msgp.ReadBoolBytes(bts)
 			if err != nil {
@@ -324,7 +354,7 @@ func (z *Request) Msgsize() (s int) {
 	} else {
 		s += z.Summary.Msgsize()
 	}
-	s += 2 + msgp.BoolSize
+	s += 2 + msgp.BoolSize + 2 + msgp.Uint64Size + 2 + msgp.BoolSize
 	return
 }
 
@@ -332,8 +362,8 @@ func (z *Request) Msgsize() (s int) {
 func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(13)
-	var zb0001Mask uint16 /* 13 bits */
+	zb0001Len := uint32(14)
+	var zb0001Mask uint16 /* 14 bits */
 	_ = zb0001Mask
 	if z.Applied == 0 {
 		zb0001Len--
@@ -355,17 +385,21 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 		zb0001Len--
 		zb0001Mask |= 0x200
 	}
-	if z.Resync == false {
+	if z.Digest == 0 {
 		zb0001Len--
 		zb0001Mask |= 0x400
 	}
-	if z.Volatile == false {
+	if z.Resync == false {
 		zb0001Len--
 		zb0001Mask |= 0x800
 	}
-	if z.Materialized == false {
+	if z.Volatile == false {
 		zb0001Len--
 		zb0001Mask |= 0x1000
+	}
+	if z.Materialized == false {
+		zb0001Len--
+		zb0001Mask |= 0x2000
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -424,16 +458,21 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 			}
 		}
 		if (zb0001Mask & 0x400) == 0 { // if not omitted
+			// string "g"
+			o = append(o, 0xa1, 0x67)
+			o = msgp.AppendUint64(o, z.Digest)
+		}
+		if (zb0001Mask & 0x800) == 0 { // if not omitted
 			// string "s"
 			o = append(o, 0xa1, 0x73)
 			o = msgp.AppendBool(o, z.Resync)
 		}
-		if (zb0001Mask & 0x800) == 0 { // if not omitted
+		if (zb0001Mask & 0x1000) == 0 { // if not omitted
 			// string "v"
 			o = append(o, 0xa1, 0x76)
 			o = msgp.AppendBool(o, z.Volatile)
 		}
-		if (zb0001Mask & 0x1000) == 0 { // if not omitted
+		if (zb0001Mask & 0x2000) == 0 { // if not omitted
 			// string "m"
 			o = append(o, 0xa1, 0x6d)
 			o = msgp.AppendBool(o, z.Materialized)
@@ -546,6 +585,12 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "g":
+			z.Digest, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Digest")
+				return
+			}
 		case "s":
 			z.Resync, bts, err = msgp.ReadBoolBytes(bts)
 			if err != nil {
@@ -584,7 +629,7 @@ func (z *Response) Msgsize() (s int) {
 	} else {
 		s += z.Delta.Msgsize()
 	}
-	s += 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize
+	s += 2 + msgp.Uint64Size + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize
 	return
 }
 

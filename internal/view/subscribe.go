@@ -11,11 +11,17 @@ import (
 
 // Subscribe delivers a query's result, and again whenever the data or the token's permissions change it. Changes during a
 // call of deliver are coalesced, and a result may repeat. Only the header, the consistency mode and Internal of opts apply.
+// A summary is not delivered again if only its index has changed.
 //
 // It always returns an error: ctx ended, the query failed, the token was refused, or the result can no longer be kept
 // current because the leader or the servers are unreachable, or this server has stalled.
 func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R], opts Options, args A, deliver func(Answer[R])) error {
-	return v.subscribe(ctx, q.Name, opts, args, func(r *Result) { deliver(Answer[R]{Result: r}) })
+	var content contentFilter
+	return v.subscribe(ctx, q.Name, opts, args, func(r *Result) {
+		if !content.repeats(r) {
+			deliver(Answer[R]{Result: r})
+		}
+	})
 }
 
 func (v *Views) subscribe(ctx context.Context, name string, opts Options, args any, deliver func(*Result)) error {

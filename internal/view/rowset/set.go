@@ -69,7 +69,16 @@ func (r *Row) measure() {
 }
 
 func (r *Row) equal(other *Row) bool {
-	return r == other || errors.Is(r.Excluded, other.Excluded) && reflect.DeepEqual(r.Value, other.Value)
+	if r == other {
+		return true
+	}
+	if !errors.Is(r.Excluded, other.Excluded) {
+		return false
+	}
+	if value, ok := r.Value.(Revised); ok {
+		return value.SameContent(other.Value)
+	}
+	return reflect.DeepEqual(r.Value, other.Value)
 }
 
 // A Format describes the rows of one query.
@@ -82,12 +91,13 @@ type Format struct {
 
 // A chunk is a non-empty run of consecutive rows.
 type chunk struct {
-	rows    []*Row
-	length  int // rows that are not excluded
-	size    int // estimated encoded size of all rows
-	memory  Memory
-	err     error // first filter error
-	derived bool  // built from another chunk, so its rows are likely to be encoded again
+	rows     []*Row
+	length   int    // rows that are not excluded
+	size     int    // estimated encoded size of all rows
+	revision uint64 // see Set.Revision
+	memory   Memory
+	err      error // first filter error
+	derived  bool  // built from another chunk, so its rows are likely to be encoded again
 
 	json        atomic.Pointer[[]byte]
 	compressed  atomic.Pointer[gzipchunk.Chunk]
@@ -100,6 +110,7 @@ func (c *chunk) add(r *Row) {
 	c.memory.add(r.memory)
 	if r.Excluded == nil {
 		c.length++
+		c.revision += r.revision()
 	} else if c.err == nil && !errors.Is(r.Excluded, ErrNoMatch) {
 		c.err = r.Excluded
 	}

@@ -46,7 +46,7 @@ type Change struct{ Old, New *Row }
 func (c Change) Key() string { return cmp.Or(c.New, c.Old).Key }
 
 // Update applies edits, which are sorted and do not overlap. A row that equals its replacement stays, with its cached
-// encodings. If no row differs, Update returns s.
+// encodings, unless its revision differs. If no row differs, Update returns s.
 func (s *Set) Update(edits ...Edit) *Set {
 	var changes []Change
 	for _, e := range edits {
@@ -92,6 +92,9 @@ func (s *Set) appendChanges(changes []Change, e Edit) []Change {
 			changes = append(changes, Change{New: row})
 		} else if was := old.next(); !was.equal(row) {
 			row.replaces = was.id
+			row.measure()
+			changes = append(changes, Change{was, row})
+		} else if was.revision() != row.revision() {
 			row.measure()
 			changes = append(changes, Change{was, row})
 		}

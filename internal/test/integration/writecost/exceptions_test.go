@@ -22,7 +22,7 @@ const (
 var wastedEvaluations = []exception{
 	{"ACL.TokenList ACL.RoleList ACL.BindingRuleList", "policy|role|token|binding rule",
 		"only operators list these, and their rows contain the names of policies and roles"},
-	{"Catalog.Services PeerCatalog.Services", "instance changed", "all callers share one evaluation, which reads only the changed service"},
+	{"Catalog.Services PeerCatalog.Services", "instance changed", "the index follows the instances; all callers share one evaluation, and get no rows"},
 	{"PreparedQuery.Instances", "coordinate|node deleted", "with Near, all callers share one evaluation, which reads only the nodes that moved"},
 	{"HealthHistory.List", "node", "the history of a service includes the events of its nodes; it is throttled"},
 	{"Catalog.Usage Summary.Overview Summary.Services Summary.ServiceDump Summary.NodePage", catalogWrites,

@@ -68,6 +68,7 @@ func (c connection) openWatch(ctx context.Context, query string, args reflect.Va
 	}
 	q := w.request
 	q.Deltas, q.FieldDiffs = true, true
+	q.IndexUpdates = true
 	stream, err := c.pool.Stream(ctx, c.target(), rpc.Header{Token: watcherToken}, router.FollowMethod, c.encode(&q))
 	if err != nil {
 		return nil, err

@@ -88,7 +88,7 @@ func TestWriteCostsOnlyWhatItChanges(t *testing.T) {
 		if (c.isWaste() || small[at].isWaste()) && slices.ContainsFunc(unrelated, func(w write) bool { return w.name == at.write }) {
 			wasted.add(at)
 		}
-		if c.changed && c.bytes > small[at].bytes+slackBytes {
+		if c.bytes > small[at].bytes+slackBytes {
 			growing.add(at)
 		}
 	}
