@@ -168,7 +168,7 @@ func (c *Client) addHint(err error) error {
 func (c *Client) url(r Request) string {
 	u := c.base
 	u.Path = c.base.Path + r.Path
-	u.RawPath = escapePath(u.Path)
+	u.RawPath = c.base.EscapedPath() + escapePath(r.Path)
 	q := url.Values{}
 	for k, v := range r.Query {
 		q[k] = v
@@ -192,17 +192,23 @@ func (c *Client) url(r Request) string {
 	return u.String()
 }
 
-// escapePath encodes the slashes and dots of a KV path with empty or dot segments, so that the server does not clean them. It
-// returns "" for clean paths.
+// escapePath encodes a path so that the server does not clean the empty and dot segments of a key, name or ID.
 func escapePath(p string) string {
+	escaped := (&url.URL{Path: p}).EscapedPath()
 	if clean := path.Clean(p); clean == p || clean+"/" == p {
-		return ""
+		return escaped
 	}
-	head, key := p, ""
-	if at := strings.Index(p, "/kv/"); at >= 0 {
-		head, key = p[:at+len("/kv/")], p[at+len("/kv/"):]
+	if key, ok := strings.CutPrefix(p, "/v1/kv/"); ok {
+		return "/v1/kv/" + strings.ReplaceAll(url.PathEscape(key), ".", "%2E")
 	}
-	return (&url.URL{Path: head}).EscapedPath() + strings.ReplaceAll(url.PathEscape(key), ".", "%2E")
+	// Where the name begins is unknown, so only a slash that follows another is encoded.
+	segments := strings.SplitAfter(strings.ReplaceAll(escaped, ".", "%2E"), "/")
+	for i, segment := range segments {
+		if i > 0 && segment == "/" {
+			segments[i] = "%2F"
+		}
+	}
+	return strings.Join(segments, "")
 }
 
 // Get sends a GET request and decodes the JSON response into out.

@@ -159,6 +159,12 @@ func TestPaths(t *testing.T) {
 		"/v1/kv/a//b":     "/v1/kv/a%2F%2Fb",
 		"/v1/kv/a/../b":   "/v1/kv/a%2F%2E%2E%2Fb",
 		"/v1/kv/a b?c#d%": "/v1/kv/a%20b%3Fc%23d%25",
+
+		"/v1/agent/check/pass/https://a/kv/b": "/v1/agent/check/pass/https:/%2Fa/kv/b",
+		"/v1/agent/check/pass///a b":          "/v1/agent/check/pass/%2F%2Fa%20b",
+		"/v1/agent/check/pass//":              "/v1/agent/check/pass/%2F",
+		"/v1/config/service-defaults/./a/..":  "/v1/config/service-defaults/%2E/a/%2E%2E",
+		"/v1/kv-history/revisions/a//b/":      "/v1/kv-history/revisions/a/%2Fb/",
 	} {
 		if got := strings.TrimPrefix(c.url(Request{Path: path}), "http://"+DefaultAddress); got != want {
 			t.Errorf("%s: %s", path, got)

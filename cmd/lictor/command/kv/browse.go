@@ -71,7 +71,7 @@ func search(ctx context.Context, cl *apiclient.Client, q kv.Search, deadline tim
 	for {
 		var page kv.SearchResult
 		params := url.Values{"q": {q.Text}, "after": {all.Next}, "limit": {strconv.Itoa(min(q.Limit-len(all.Matches), searchPage))}}
-		if err := cl.Get(ctx, "/v1/kv-search/"+q.Prefix, params, &page); err != nil {
+		if err := cl.Get(ctx, prefixPath("/v1/kv-search", q.Prefix), params, &page); err != nil {
 			return all, err
 		}
 		all.Matches, all.Next = append(all.Matches, page.Matches...), page.Next
@@ -125,7 +125,7 @@ func NewList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			q.Set("separator", "/")
 		}
 		var rows []kv.Details
-		if err := cl.Get(ctx, "/v1/kv-list/"+strings.TrimPrefix(strings.Join(args, ""), "/"), q, &rows); err != nil {
+		if err := cl.Get(ctx, prefixPath("/v1/kv-list", strings.Join(args, "")), q, &rows); err != nil {
 			return browseError("listing keys", err)
 		}
 		slices.SortStableFunc(rows, order)

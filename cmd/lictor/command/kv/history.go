@@ -133,7 +133,7 @@ func listDeleted(ctx context.Context, cl *apiclient.Client, report *cli.Report, 
 		return cli.Failf("Too many arguments (expected 1, got %d)", len(args))
 	}
 	var deletions []*revision.Revision
-	if err := cl.Get(ctx, "/v1/kv-history/deleted/"+strings.TrimPrefix(strings.Join(args, ""), "/"), nil, &deletions); err != nil {
+	if err := cl.Get(ctx, prefixPath("/v1/kv-history/deleted", strings.Join(args, "")), nil, &deletions); err != nil {
 		return historyError("listing deleted keys", err)
 	}
 	return printRevisions(report, deletions)
@@ -276,15 +276,17 @@ func NewPurge(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		q := url.Values{"recurse": {""}}
+		const endpoint = "/v1/kv-history/revisions"
+		request := apiclient.Request{Method: http.MethodDelete, Path: prefixPath(endpoint, key), Query: url.Values{"recurse": {""}}}
 		if !*recurse {
 			h, err := readHistory(ctx, cl, key)
 			if err != nil {
 				return err
 			}
-			key, q = h.Key, nil
+			key = h.Key
+			request = apiclient.Request{Method: http.MethodDelete, Path: endpoint + "/" + key}
 		}
-		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: "/v1/kv-history/revisions/" + key, Query: q}, nil); err != nil {
+		if err := cl.Call(ctx, request, nil); err != nil {
 			return historyError("purging KV history", err)
 		}
 		c.Printf("Success! Purged the history of: %s\n", args[0])

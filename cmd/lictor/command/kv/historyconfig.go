@@ -43,7 +43,7 @@ func NewHistoryEnable(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		s.Prefix = prefix
 		warn := c.WatchRollback(ctx, cl)
-		if err := cl.Put(ctx, settingsPath+"/"+prefix, nil, s); err != nil {
+		if err := cl.Put(ctx, prefixPath(settingsPath, prefix), nil, s); err != nil {
 			return historyError("enabling KV history", err)
 		}
 		c.Printf("Success! Enabled KV history for prefix: %s\n", args[0])
@@ -64,7 +64,7 @@ func NewHistoryDisable(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, settingsPath, nil, &settings); err != nil {
 			return historyError("reading KV history settings", err)
 		}
-		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: settingsPath + "/" + prefix}, nil); err != nil {
+		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodDelete, Path: prefixPath(settingsPath, prefix)}, nil); err != nil {
 			return cli.Failf("Error disabling KV history: %w", err)
 		}
 		c.Printf("Success! Removed the KV history setting and revisions of prefix: %s\n", args[0])

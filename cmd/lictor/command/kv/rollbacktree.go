@@ -152,7 +152,7 @@ func (t *treeRollback) planFromHistory(ctx context.Context, r *restorer, prefix 
 	all := new(history.Plan)
 	for {
 		var page history.Plan
-		if err := r.client.Get(ctx, "/v1/kv-history/plan/"+prefix, q, &page); err != nil {
+		if err := r.client.Get(ctx, prefixPath("/v1/kv-history/plan", prefix), q, &page); err != nil {
 			return nil, browseError("planning the rollback", err)
 		}
 		all.Index, all.Incomplete = page.Index, all.Incomplete || page.Incomplete
