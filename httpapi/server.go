@@ -79,7 +79,8 @@ type Config struct {
 type Server struct {
 	Config
 	mux          *http.ServeMux
-	prefixRoutes map[string]bool // paths of prefix routes, without the trailing slash
+	prefixRoutes map[string]bool         // paths of prefix routes, without the trailing slash
+	literalIDs   map[string]http.Handler // see literalIDHandlers
 	rules        atomic.Pointer[ruleSet]
 	queries      preparedquery.Executor
 	counters     catalogCounters
@@ -111,6 +112,7 @@ func New(c Config) *Server {
 	for _, rt := range routes {
 		delete(s.prefixRoutes, rt.path)
 	}
+	s.literalIDs = s.literalIDHandlers(routes)
 	s.mux.HandleFunc("/v1/", s.unknownEndpoint)
 	s.mux.HandleFunc("/v1", s.home)
 	s.mux.HandleFunc("/", s.home)
@@ -134,7 +136,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer traced.end()
 		w, r = traced, traced.request
 	}
-	if s.reject(w, r) || s.redirect(w, r) {
+	if s.reject(w, r) {
+		return
+	}
+	if s.redirectTarget(r.URL.EscapedPath()) != "" {
+		s.serveNonCanonical(w, r)
 		return
 	}
 	s.mux.ServeHTTP(w, r)
@@ -142,9 +148,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // reject writes an error response if the request must not reach a handler, and reports whether it did.
 func (s *Server) reject(w http.ResponseWriter, r *http.Request) bool {
-	if !s.AllowUnprintable && hasUnprintable(r.URL.Path) {
+	if !s.AllowUnprintable && hasUnprintable(r.URL.Path) && !acceptsUnprintable(r) {
 		s.setConfiguredHeaders(w.Header())
-		w.WriteHeader(http.StatusBadRequest)
+		if strings.HasPrefix(r.URL.Path, "/v1/kv/") { // Consul's recorded response has no body
+			w.WriteHeader(http.StatusBadRequest)
+		} else {
+			writeText(w, http.StatusBadRequest, "Invalid URL path: it contains an unprintable character, such as a carriage return\n")
+		}
 		return true
 	}
 	err := s.admit(w, r)
@@ -155,18 +165,14 @@ func (s *Server) reject(w http.ResponseWriter, r *http.Request) bool {
 	return err != nil
 }
 
-// redirect redirects a request whose path is not canonical, and reports whether it did.
-func (s *Server) redirect(w http.ResponseWriter, r *http.Request) bool {
+// redirect redirects a request whose path is not canonical.
+func (s *Server) redirect(w http.ResponseWriter, r *http.Request) {
 	target := s.redirectTarget(r.URL.EscapedPath())
-	if target == "" {
-		return false
-	}
 	if r.URL.RawQuery != "" {
 		target += "?" + r.URL.RawQuery
 	}
 	s.setConfiguredHeaders(w.Header())
 	http.Redirect(w, r, target, http.StatusTemporaryRedirect) // clients follow a 301 with GET, which loses a write
-	return true
 }
 
 // redirectTarget returns the canonical form of a path that has extra slashes or dots, or lacks the trailing slash of a prefix
