@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -142,7 +143,7 @@ func NewServicesDeregister(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 // deregister removes a service by its id.
 func deregister(ctx context.Context, cl *apiclient.Client, s *catalog.ServiceDefinition) error {
 	if err := cl.Put(ctx, "/v1/agent/service/deregister/"+s.ID, nil, nil); err != nil {
-		return cli.Failf("Error deregistering service %q: %w", s.Name, err)
+		return cli.Failf("Error deregistering service %q: %w", cmp.Or(s.Name, s.ID), err)
 	}
 	return nil
 }
