@@ -38,6 +38,10 @@ func (p process) Self(context.Context) (any, error) {
 		Stats:       p.stats(),
 		Meta:        p.node().Meta,
 	}
+	out.DebugConfig["NodeID"] = p.NodeID
+	out.DebugConfig["Version"] = p.Build.Version
+	out.DebugConfig["Revision"] = p.Build.Revision
+	out.DebugConfig["BuildDate"] = p.Build.Date
 	p.grpc.describe(&out)
 	out.Coord, _ = p.pools.lan.Coordinate()
 	if m, ok := p.pools.lan.Local(); ok {
