@@ -153,6 +153,13 @@ func (s *bodyStream) complete() bool {
 	return errors.Is(s.err, io.EOF)
 }
 
+// bytesReceived returns how much of the body has been read from the client.
+func (s *bodyStream) bytesReceived() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.received
+}
+
 // close ends the stream and returns the number of bytes received.
 func (s *bodyStream) close() int64 {
 	s.mu.Lock()

@@ -87,6 +87,9 @@ func (x *Exchange) startRequest(route *Route) {
 		x.w.WriteHeader(http.StatusContinue)
 	}
 	go x.stream.readFromClient(x)
+	if x.in.ProtoMajor == 1 {
+		go x.watchUpload()
+	}
 }
 
 // rewind reports whether the request can be sent again.

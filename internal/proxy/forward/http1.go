@@ -134,7 +134,7 @@ func (c *http1Conn) roundTrip(x *Exchange) (*http.Response, error) {
 	body := &http1Body{conn: c, reader: readers.Get().(*bufio.Reader)}
 	body.reader.Reset(c)
 	c.setBusy(true)
-	body.unwatch = context.AfterFunc(x.ctx, func() { c.socket.Close() })
+	body.unwatch = context.AfterFunc(x.ctx, func() { c.abort(x) })
 	w := writers.Get().(*bufio.Writer)
 	w.Reset(c.Conn)
 	writeRequestHead(w, x)
@@ -158,6 +158,15 @@ func (c *http1Conn) roundTrip(x *Exchange) (*http.Response, error) {
 	body.complete = body.content == http.NoBody
 	c.maxIdle = keepAliveLimit(res.Header)
 	return res, nil
+}
+
+// abort closes the connection. It resets an unfinished upload, because an orderly close would queue behind the unsent data.
+func (c *http1Conn) abort(x *Exchange) {
+	if x.stream != nil && !x.stream.complete() {
+		relay.Reset(c.socket)
+		return
+	}
+	c.socket.Close()
 }
 
 func (c *http1Conn) setBusy(busy bool) {
