@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/internal/foundation/kvlock"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/reason"
 	"lictor/internal/foundation/retry"
 )
@@ -214,9 +215,14 @@ func (l *lock) renew(ctx context.Context, lost func(error)) {
 }
 
 // monitor calls lost if the lock is taken away, as by destroying the session. It returns then, or when ctx is done.
+// It reports a quota's refusals once a minute.
 func (l *lock) monitor(ctx context.Context, lost func(error)) {
+	reports := ratelimit.NewThrottle(time.Minute)
 	lost(kvlock.Monitor(ctx, retryPause, func(ctx context.Context, index uint64) (bool, uint64, error) {
 		p, next, err := l.read(ctx, index)
+		if reason.Is(err, reason.Quota) && reports.Allow("") {
+			l.failed(err, retryPause)
+		}
 		unknown := err != nil || next == 0 // renew decides how long to tolerate that
 		return unknown || p.Session == l.session.ID, next, nil
 	}))

@@ -97,3 +97,33 @@ func TestSingletonTellsQuotaRefusalFromLostRace(t *testing.T) {
 		})
 	}
 }
+
+// A limitedLocks refuses blocking queries, as a quota does.
+type limitedLocks struct{ *fakeLocks }
+
+func (l limitedLocks) Get(ctx context.Context, q Request) (Response, error) {
+	if q.Index != 0 {
+		return Response{}, reason.WithSubject(errors.New("status 429"), reason.Quota, "team")
+	}
+	return l.fakeLocks.Get(ctx, q)
+}
+
+func TestSingletonReportsQuotaThatBlocksLockMonitoring(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := &fakeLocks{index: 1, fail: func(int) error { return nil }}
+		var failures []string
+		s := &Singleton{Source: api, Locks: limitedLocks{api}, Key: "lock", Query: Query{Type: "key", Key: "k"},
+			Handle: func(context.Context, Change) error { return nil },
+			Failed: func(err error, _ time.Duration) { failures = append(failures, err.Error()) },
+			Held:   func(bool) {},
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+		defer cancel()
+		if err := s.Run(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatal(err)
+		}
+		if len(failures) != 1 || !strings.Contains(failures[0], `quota "team"`) {
+			t.Errorf("reported %q", failures)
+		}
+	})
+}

@@ -83,7 +83,7 @@ type Singleton struct {
 	// Handle runs the handler. Its context ends if the lock is lost. After ErrUnavailable it is called again, for a limited
 	// time. A change counts as handled unless the error is context.Canceled. Any other error ends Run.
 	Handle func(context.Context, Change) error
-	// Failed is called with each error that Run retries, and the delay.
+	// Failed is called with each error that Run retries, and the delay. Calls may be concurrent.
 	Failed func(error, time.Duration)
 	// Held is called when the lock is acquired or given up.
 	Held func(bool)
