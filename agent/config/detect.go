@@ -84,7 +84,7 @@ func (d *detector) detect(v4 bool) netip.Addr {
 	return addr
 }
 
-// choose returns the advertise address, or the zero value. It looks up routes only if the interfaces leave a doubt.
+// choose returns the advertise address, or the zero value.
 func (d *detector) choose(v4 bool) netip.Addr {
 	all, err := d.interfaces()
 	if err != nil {
@@ -92,7 +92,37 @@ func (d *detector) choose(v4 bool) netip.Addr {
 		return netip.Addr{}
 	}
 	all = advertiseCandidates(all, v4)
-	external := slices.ContainsFunc(all, func(h HostAddr) bool { return !h.Down && !h.onLocalBridge() })
+	if late := d.lateInterfaces(all); len(late) == 1 {
+		return d.bestRanked(late)
+	}
+	addr := d.chooseAmong(all, v4)
+	// Virtual addresses only lose a tie, because a routed host may have its own address on lo.
+	others := slices.DeleteFunc(slices.Clone(all), HostAddr.virtual)
+	if d.result.Err != nil && len(others) < len(all) && slices.ContainsFunc(others, HostAddr.external) {
+		d.result.Err = nil
+		return d.chooseAmong(others, v4)
+	}
+	return addr
+}
+
+// lateInterfaces returns the private IPv4 addresses that are down and share a subnet with a join target, if only public addresses
+// are up. The default route leads to such a target only until the interface comes up.
+func (d *detector) lateInterfaces(all []HostAddr) []HostAddr {
+	if len(all) == 0 || !all[0].Addr.Is4() || all[0].rank() != rankOther {
+		return nil
+	}
+	var late []HostAddr
+	for _, h := range all {
+		if h.Addr.IsPrivate() && !h.onLocalBridge() && slices.ContainsFunc(d.targets, h.sharesSubnet) {
+			late = append(late, h)
+		}
+	}
+	return late
+}
+
+// chooseAmong is choose for the sorted candidates. It looks up routes only if the interfaces leave a doubt.
+func (d *detector) chooseAmong(all []HostAddr, v4 bool) netip.Addr {
+	external := slices.ContainsFunc(all, HostAddr.external)
 	private := addrsUpTo(all, rankBridge)
 	hasPrivate := len(addrsUpTo(all, rankShared)) > 0
 	if external && (len(all) == 1 || (hasPrivate && len(private) == 1)) {
@@ -111,6 +141,9 @@ func (d *detector) choose(v4 bool) netip.Addr {
 	case len(sources) == 1:
 		return sources[0]
 	case len(sources) == 0 && !external && !onLoopback && !d.standalone:
+		if uplink := d.defaultRouteAddrs(all, v4); len(uplink) > 0 {
+			return d.bestRanked(uplink)
+		}
 		d.result.Wait = "this host has no address that other hosts can reach, and no route to a join target: check its network, or set advertise_addr"
 	case len(all) > 0:
 		return d.bestRanked(all)
@@ -121,6 +154,16 @@ func (d *detector) choose(v4 bool) netip.Addr {
 		d.report.warn("this host has no routable address: advertise_addr defaults to loopback, which agents on other hosts cannot reach")
 	}
 	return netip.Addr{}
+}
+
+// defaultRouteAddrs returns the candidates that are the source of the default route. A bridge among them is the host's uplink.
+func (d *detector) defaultRouteAddrs(all []HostAddr, v4 bool) []HostAddr {
+	target := "2001:db8::1" // addresses for documentation have no route of their own
+	if v4 {
+		target = "192.0.2.1"
+	}
+	source := d.route(target, v4)
+	return slices.DeleteFunc(slices.Clone(all), func(h HostAddr) bool { return h.Addr != source })
 }
 
 // hasOneRFC1918 reports whether the first of the sorted IPv4 candidates is preferred, and no other is an RFC 1918 address.

@@ -33,6 +33,17 @@ func TestDetect(t *testing.T) {
 		{"loopback names", join, "", "s1=127.0.0.1 s2=::1", "127.0.0.1", "loopback"},
 		{"no network", join, "eth0=169.254.0.1", "s1=127.0.0.1", "wait", ""},
 		{"bridge before network", join, "docker0=172.17.0.1 down=10.0.0.1", "", "wait", ""},
+		{"virtual address", "", "lo=10.0.0.100 eth0=10.0.0.1", "", "10.0.0.1", ""},
+		{"virtual addresses and public", "", "lo=10.0.0.100 kube-ipvs0=10.96.0.1 eth0=8.8.8.8", "", "8.8.8.8", "public"},
+		{"virtual address as a target", join, "lo=10.0.0.100 eth0=10.0.0.1", "s1=10.0.0.100 s2=10.0.0.1", "10.0.0.1", ""},
+		{"virtual IPv6 address", `bind_addr = "::"`, "lo0=2001:db8::5 eth0=2001:db8::6", "", "2001:db8::6", ""},
+		{"virtual address and several", "", "lo=10.0.0.100 eth0=10.0.0.1 eth1=10.1.0.1", "", "several addresses: 10.0.0.1, 10.1.0.1", ""},
+		{"only address on lo", join, "lo=10.0.0.100", "", "10.0.0.100", ""},
+		{"routed from lo", join, "lo=10.0.0.100 eth0=10.1.0.1", "s1=10.0.0.100", "10.0.0.100", ""},
+		{"bridge as uplink", join, "virbr0=10.0.0.1", "192.0.2.1=10.0.0.1", "10.0.0.1", "a bridge"},
+		{"bridge as uplink, cloud query", `retry_join = ["provider=aws"]`, "docker0=172.17.0.1 virbr0=10.0.0.1", "192.0.2.1=10.0.0.1", "10.0.0.1", "a bridge"},
+		{"target's interface down", `retry_join = ["10.0.0.9:8301"]`, "eth0=8.8.8.8 down=10.0.0.1", "10.0.0.9=8.8.8.8", "10.0.0.1", "which is down"},
+		{"other interface down", `retry_join = ["10.1.0.9"]`, "eth0=8.8.8.8 down=10.0.0.1", "10.1.0.9=8.8.8.8", "8.8.8.8", "public"},
 		{"NAT", join + ` advertise_addr = "8.8.8.8"`, "", "", "8.8.8.8", ""},
 		{"IPv6 only", join, "eth0=fd00::1", "s1=fd00::1", "fd00::1", ""},
 		{"IPv6", `bind_addr = "::"`, "eth0=fe80::1 eth0=fd00::1 eth0=2001:db8::5", "", "2001:db8::5", ""},
@@ -61,12 +72,12 @@ func TestDetect(t *testing.T) {
 	}
 }
 
-// parseHostAddrs parses words of the form interface=address. The interface named "down" is down.
+// parseHostAddrs parses words of the form interface=address. The interface named "down" is down. Subnets have 24 bits.
 func parseHostAddrs(text string) []HostAddr {
 	var all []HostAddr
 	for word := range strings.FieldsSeq(text) {
 		name, addr, _ := strings.Cut(word, "=")
-		all = append(all, HostAddr{Addr: netip.MustParseAddr(addr), Interface: name, Down: name == "down"})
+		all = append(all, HostAddr{Addr: netip.MustParseAddr(addr), PrefixBits: 24, Interface: name, Down: name == "down"})
 	}
 	return all
 }

@@ -11,9 +11,10 @@ import (
 
 // A HostAddr is an IP address of one of the host's network interfaces.
 type HostAddr struct {
-	Addr      netip.Addr
-	Interface string
-	Down      bool
+	Addr       netip.Addr
+	PrefixBits int // of its subnet
+	Interface  string
+	Down       bool
 }
 
 // localBridgeName matches the bridges that container and VM runtimes create for their guests.
@@ -21,6 +22,21 @@ var localBridgeName = regexp.MustCompile(`^((docker|podman|cni-podman|cni|virbr|
 
 // onLocalBridge reports whether the address is usually reachable only from this host and its guests.
 func (h HostAddr) onLocalBridge() bool { return localBridgeName.MatchString(h.Interface) }
+
+// external reports whether other hosts can usually reach the address now.
+func (h HostAddr) external() bool { return !h.Down && !h.onLocalBridge() }
+
+// virtualInterfaceName matches loopback and dummy interfaces.
+var virtualInterfaceName = regexp.MustCompile(`^(lo|dummy|kube-ipvs)\d*$`)
+
+// virtual reports whether the address may be one that several hosts share, as for anycast or direct server return.
+func (h HostAddr) virtual() bool { return virtualInterfaceName.MatchString(h.Interface) }
+
+// sharesSubnet reports whether a join target is an IP address in the address's subnet.
+func (h HostAddr) sharesSubnet(target string) bool {
+	addr, err := netip.ParseAddr(joinHost(target))
+	return err == nil && netip.PrefixFrom(h.Addr, h.PrefixBits).Contains(addr)
+}
 
 // hostAddrs is the default of Options.Interfaces.
 func hostAddrs() ([]HostAddr, error) {
@@ -36,7 +52,7 @@ func hostAddrs() ([]HostAddr, error) {
 		}
 		for _, a := range addrs {
 			if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-				all = append(all, HostAddr{Addr: prefix.Addr().Unmap(), Interface: i.Name, Down: i.Flags&net.FlagUp == 0})
+				all = append(all, HostAddr{Addr: prefix.Addr().Unmap(), PrefixBits: prefix.Bits(), Interface: i.Name, Down: i.Flags&net.FlagUp == 0})
 			}
 		}
 	}
