@@ -6,6 +6,9 @@ func notesOf050() []area {
 			{"validate-files", before, nil,
 				"Run the new `lictor validate` on every agent's configuration. Configuration files and config entries are now refused if a missing value, comma " +
 					"or bracket could drop a setting."},
+			{"malformed-json", before, nil,
+				"Check the JSON policies and config entries that your scripts write, for example with `jq`. Text after the last brace is now refused. " +
+					"So is a missing or surplus last brace, if a field could be misplaced or cut off."},
 			{"entries-from-invalid-json", after, nil,
 				"Write config entries again that came from invalid JSON, such as a file with a trailing comma. They may have been stored with split routes or " +
 					"missing fields."},
@@ -19,6 +22,11 @@ func notesOf050() []area {
 					"Its size follows the memory limit."},
 			{"auto-encrypt-key-file", before, nil,
 				"With `auto_encrypt`, protect the data directories of client agents and their backups. They now hold the agent's private key, in `auto-encrypt.json`."},
+		}},
+		{"Advertise addresses", []note{
+			{"advertise-local-bridge", before, nil,
+				"Set `advertise_addr` where an agent must advertise the address of a bridge such as `lxdbr0` or `virbr0`, or of an interface that comes up late. " +
+					"Otherwise it may [choose a public address, or wait](docs/operations/deployment.md#advertise-address)."},
 		}},
 		{"ACLs", []note{
 			{"policy-syntax", after, policies("policies that would be refused", hasInvalidSyntax),
@@ -34,8 +42,9 @@ func notesOf050() []area {
 					"lictor/serving=true`, with your release's name. Otherwise the Services are empty until the new controller has started."},
 		}},
 		{"Snapshots", []note{
-			{"snapshot-follow-symlink", after, nil,
-				"Add `-follow-symlink` where `snapshot save` must overwrite the backup behind a symbolic link."},
+			{"snapshot-follow-symlink", before, nil,
+				"If a job runs `snapshot save` on a symbolic link, pass it the link's target instead, or that backup stops being updated. " +
+					"The command now replaces the link, warns and exits with 0. After the upgrade, you can also restore the link and add `-follow-symlink`."},
 		}},
 	}
 }
