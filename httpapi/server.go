@@ -150,11 +150,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *Server) reject(w http.ResponseWriter, r *http.Request) bool {
 	if !s.AllowUnprintable && hasUnprintable(r.URL.Path) && !acceptsUnprintable(r) {
 		s.setConfiguredHeaders(w.Header())
-		if strings.HasPrefix(r.URL.Path, "/v1/kv/") { // Consul's recorded response has no body
-			w.WriteHeader(http.StatusBadRequest)
-		} else {
-			writeText(w, http.StatusBadRequest, "Invalid URL path: it contains an unprintable character, such as a carriage return\n")
-		}
+		w.WriteHeader(http.StatusBadRequest)
 		return true
 	}
 	err := s.admit(w, r)
