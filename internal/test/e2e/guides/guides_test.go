@@ -62,8 +62,8 @@ func startShell(t *testing.T, repo string) *manual.Shell {
 	if err := os.Mkdir(filepath.Join(dir, "bin"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	// The Makefile reads the version from cmd.
-	for _, name := range []string{"bin/lictor", "Makefile", "cmd", "dist", "docs"} {
+	// The Makefile reads the version from cmd, and the suites from internal.
+	for _, name := range []string{"bin/lictor", "Makefile", "cmd", "dist", "docs", "internal"} {
 		if err := os.Symlink(filepath.Join(repo, name), filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
 		}
