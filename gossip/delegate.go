@@ -2,9 +2,11 @@ package gossip
 
 import (
 	"net"
+	"sync/atomic"
 
 	"github.com/hashicorp/memberlist"
 
+	"lictor/gossip/broadcast"
 	"lictor/gossip/validate"
 )
 
@@ -33,7 +35,8 @@ func (t hookedTransport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, e
 // serfDelegate wraps serf's memberlist delegate to observe what serf sends no event for: intents and full packets.
 type serfDelegate struct {
 	memberlist.Delegate
-	pool *Pool
+	pool   *Pool
+	queues *atomic.Pointer[broadcast.Queues] // set once serf runs
 }
 
 // NotifyMsg implements memberlist.Delegate.
@@ -57,6 +60,9 @@ func (d serfDelegate) MergeRemoteState(state []byte, join bool) {
 // GetBroadcasts implements memberlist.Delegate. limit is the space that memberlist's own broadcasts leave in a packet.
 func (d serfDelegate) GetBroadcasts(overhead, limit int) [][]byte {
 	msgs := d.Delegate.GetBroadcasts(overhead, limit)
+	if queues := d.queues.Load(); queues != nil && len(msgs) > 0 {
+		queues.AdvanceIDs()
+	}
 	for _, msg := range msgs {
 		limit -= overhead + len(msg)
 	}

@@ -148,10 +148,11 @@ func (p *Pool) Start() error {
 	p.transport = transport
 	p.conf = p.serfConfig(transport)
 	// The member table gets serf's events first, because serf's snapshot writer drops events that it cannot forward at once.
+	var shared atomic.Pointer[broadcast.Queues]
 	var serfHandlers chan<- serf.Event
 	p.conf.MemberlistConfig.Transport = hookedTransport{transport, sync.OnceFunc(func() {
 		serfHandlers, p.conf.EventCh = p.conf.EventCh, p.table.EventCh()
-		p.conf.MemberlistConfig.Delegate = serfDelegate{p.conf.MemberlistConfig.Delegate, p}
+		p.conf.MemberlistConfig.Delegate = serfDelegate{p.conf.MemberlistConfig.Delegate, p, &shared}
 	})}
 	s, err := serf.Create(p.conf)
 	if err != nil {
@@ -168,6 +169,7 @@ func (p *Pool) Start() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.cancel = cancel
 	if queues, ok := broadcast.QueuesOf(s); ok {
+		shared.Store(&queues)
 		broadcast.AddSentinel(queues.Members, p.conf.MemberlistConfig.UDPBufferSize)
 		p.calls.Go(func() { p.broadcasts.Run(ctx, s, queues) })
 	}

@@ -60,3 +60,20 @@ func TestSentinelPreventsLostRefutation(t *testing.T) {
 		}
 	})
 }
+
+// A packet with room for one event gives the second event the transmit count of the first.
+func TestEventsOfEqualLengthStayQueued(t *testing.T) {
+	simulate(t, func(s *sim) {
+		p := s.start(1, nil)
+		space := 1400
+		for _, name := range []string{"a", "b"} {
+			if err := p.UserEvent(name, nil); err != nil {
+				t.Fatal(err)
+			}
+			space = len(p.conf.MemberlistConfig.Delegate.GetBroadcasts(0, space)[0])
+		}
+		if queued := p.Stats()["event_queue"]; queued != "2" {
+			t.Errorf("%s events are queued, want 2", queued)
+		}
+	})
+}

@@ -108,7 +108,9 @@ func (m *Manager) sendOverflow(s *serf.Serf, q Queues) {
 		}
 		to := &memberlist.Node{Name: peer.Name, Addr: peer.Addr, Port: peer.Port, PMax: peer.ProtocolMax}
 		for _, queue := range []*memberlist.TransmitLimitedQueue{q.Intents, q.Queries, q.Events} {
-			for _, msg := range queue.GetBroadcasts(overflowOverhead, overflowBytes) {
+			msgs := queue.GetBroadcasts(overflowOverhead, overflowBytes)
+			q.AdvanceIDs()
+			for _, msg := range msgs {
 				metrics.AddSampleWithLabels([]string{"serf", "msgs", "sent"}, float32(len(msg)), m.cfg.MetricLabels)
 				if err := s.Memberlist().SendBestEffort(to, msg); err != nil {
 					m.cfg.Logger.Debug("failed to send broadcast", "member", peer.Name, "error", err)

@@ -14,6 +14,8 @@ import (
 // Queues are the queues of memberlist and serf, in the order in which they fill a packet. Neither library exports them.
 type Queues struct {
 	Members, Intents, Queries, Events *memberlist.TransmitLimitedQueue
+
+	ids []*idCounter // of serf's queues
 }
 
 // QueuesOf returns the queues of s. It reports false if a library upgrade has changed the unexported fields. Tests then fail.
@@ -24,12 +26,18 @@ func QueuesOf(s *serf.Serf) (q Queues, ok bool) {
 		}
 		return nil
 	}
-	q = Queues{find(s.Memberlist(), "broadcasts"), find(s, "broadcasts"), find(s, "queryBroadcasts"), find(s, "eventBroadcasts")}
+	q = Queues{
+		Members: find(s.Memberlist(), "broadcasts"),
+		Intents: find(s, "broadcasts"),
+		Queries: find(s, "queryBroadcasts"),
+		Events:  find(s, "eventBroadcasts"),
+	}
 	for _, queue := range q.All() {
-		if queue == nil || lockOf(queue) == nil {
+		if queue == nil || lockOf(queue) == nil || idCounterOf(queue).last == nil {
 			return q, false
 		}
 	}
+	q.ids = []*idCounter{idCounterOf(q.Intents), idCounterOf(q.Queries), idCounterOf(q.Events)}
 	return q, true
 }
 
