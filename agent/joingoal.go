@@ -10,6 +10,7 @@ import (
 	"lictor/agent/config"
 	"lictor/agent/server"
 	"lictor/gossip"
+	"lictor/raftstore"
 )
 
 // A joinGoal is the membership that a joiner maintains.
@@ -21,14 +22,15 @@ type joinGoal interface {
 	check(remote []gossip.Member) error
 }
 
-// lanGoal is to see another server. A server also needs a leader, or a group without a quorum would stop looking for the rest.
+// lanGoal is to see a server. A server needs a leader, or a group without a quorum would stop looking for the rest. It needs
+// another server only if it has Raft peers.
 type lanGoal struct {
 	pool   *gossip.Pool
 	server *server.Server // nil on client agents
 }
 
 func (g lanGoal) unmet() string {
-	if _, servers := g.pool.Live(); servers == 0 {
+	if _, servers := g.pool.Live(); servers == 0 && !g.isSingleServer() {
 		return "no other server is alive"
 	}
 	if g.server != nil {
@@ -39,8 +41,32 @@ func (g lanGoal) unmet() string {
 	return ""
 }
 
-// check accepts every pool, because member admission compares the cluster IDs.
-func (lanGoal) check([]gossip.Member) error { return nil }
+func (g lanGoal) isSingleServer() bool {
+	if g.server == nil {
+		return false
+	}
+	peers, _, err := g.server.Raft.Servers()
+	return err == nil && len(peers) == 1 && peers[0].ID == g.server.Raft.ID
+}
+
+// check keeps a server that has a cluster away from unknown servers that have none yet, because its leader would make them voters.
+// Member admission refuses those of another cluster.
+func (g lanGoal) check(remote []gossip.Member) error {
+	i := slices.IndexFunc(remote, gossip.Member.IsServer)
+	if g.server == nil || i < 0 {
+		return nil
+	}
+	peers, _, err := g.server.Raft.Servers()
+	if err != nil || len(peers) == 0 {
+		return err
+	}
+	for _, m := range remote {
+		if m.Meta.ClusterID != "" || slices.ContainsFunc(peers, func(peer raftstore.Server) bool { return peer.ID == m.Meta.ID }) {
+			return nil
+		}
+	}
+	return fmt.Errorf("server %q is not a Raft peer of this cluster: to add it, set its retry_join or run lictor join", remote[i].Name)
+}
 
 // wanGoal is to see a server of another datacenter, of each replication source, and of each datacenter with failed servers.
 type wanGoal struct {
@@ -49,7 +75,8 @@ type wanGoal struct {
 	// hasReplicas reports whether replication from a datacenter could delete local data.
 	hasReplicas func(source string) bool
 	// known has the identities of each datacenter when it was last alive. An entry ends when its members are reaped.
-	known map[string][]string
+	known     map[string][]string
+	federated federatedDatacenters
 }
 
 // replicationSources returns the primary datacenter and the sources of KV replication.
@@ -67,6 +94,7 @@ func replicationSources(c *config.Config) (datacenters []string) {
 func (g *wanGoal) unmet() string {
 	members := g.pool.Servers()
 	live := clusterIdentities(members)
+	g.federated.update(members, g.config().Node.Datacenter, g.pool.HasLeft)
 	var missing []string
 	for _, dc := range replicationSources(g.config()) {
 		if live[dc] == nil {
@@ -93,7 +121,7 @@ func (g *wanGoal) unmet() string {
 }
 
 // check refuses to connect a datacenter on either side to a replication source that may have been rebuilt. Replicating from it before
-// a restore would delete the replicas.
+// a restore would delete the replicas. It also refuses an unrelated federation.
 func (g *wanGoal) check(remote []gossip.Member) error {
 	local, own := g.pool.Servers(), g.config().Node.Datacenter
 	here, there := clusterIdentities(local), clusterIdentities(remote)
@@ -122,7 +150,7 @@ func (g *wanGoal) check(remote []gossip.Member) error {
 			}
 		}
 	}
-	return nil
+	return g.federated.check(there, append(replicationSources(g.config()), own))
 }
 
 func unconfirmedSource(source, replica string) error {

@@ -33,3 +33,6 @@ func (d *departures) contains(m Member) bool {
 	defer d.mu.Unlock()
 	return m.Meta.Server && slices.Contains(d.ids, m.Meta.ID)
 }
+
+// HasLeft reports whether a server has left or was force-left since this agent started, even if it is no longer listed.
+func (p *Pool) HasLeft(server Member) bool { return p.departures.contains(server) }

@@ -366,7 +366,12 @@ func (p *Pool) UserEvent(name string, payload []byte) error {
 // Join merges this pool with the pools at addrs, each of the form host, host:port or name/host:port. It returns the number of
 // addresses joined, and an error only if that is zero.
 func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
-	s, err := p.running()
+	return p.join(ctx, addrs, true)
+}
+
+// join implements Join. skipEvents discards the user events that were fired in the remote pool before.
+func (p *Pool) join(ctx context.Context, addrs []string, skipEvents bool) (int, error) {
+	_, err := p.running()
 	if err != nil {
 		return 0, err
 	}
@@ -388,7 +393,7 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 			return ctx.Err()
 		}
 		defer func() { <-p.joining }()
-		n, err := s.Join(targets, true)
+		n, err := p.serf.Load().Join(targets, skipEvents)
 		joined <- n
 		if n > 0 && refused != nil {
 			p.log.Warn("skipped join addresses", "error", refused)

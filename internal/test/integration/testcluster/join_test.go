@@ -223,3 +223,79 @@ func TestRetryJoinWANRespectsPrune(t *testing.T) {
 		}
 	})
 }
+
+func TestRetryJoinWANIgnoresReusedAddress(t *testing.T) {
+	t.Parallel()
+	for _, datacenter := range []string{"dc2", "dc3"} {
+		Run(t, 0, 0, "bootstrap_expect = 1", func(c *Cluster) {
+			removed := c.addJoining("b1", true, `datacenter = "dc2"`)
+			local := c.addJoining("a1", true, `retry_join_wan = ["10.0.0.1", "10.0.0.3"]`)
+			federated := func() bool { return local.countAlive("/v1/agent/members?wan=1") == 2 }
+			c.Eventually("the datacenter is joined", federated)
+			c.Sleep(time.Minute)
+			removed.Kill()
+			c.Eventually("the datacenter has failed", func() bool { return !federated() })
+			local.putEventually("/v1/agent/force-leave/b1.dc2?wan=1&prune=1", "")
+			c.Sleep(time.Minute)
+			c.addJoining("x1", true, fmt.Sprintf("datacenter = %q", datacenter))
+			if c.Sleep(time.Minute); federated() {
+				t.Errorf("an unrelated %s was joined", datacenter)
+			}
+		})
+	}
+}
+
+func TestRetryJoinTakesNoNewServers(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{1, 2} { // a leader, and a server that has lost its quorum
+		Run(t, 0, 0, "", func(c *Cluster) {
+			for i := range size {
+				c.addJoining(fmt.Sprintf("s%d", i+1), true, fmt.Sprintf("bootstrap_expect = %d", size), 1, 2, 3)
+			}
+			c.Sleep(time.Minute)
+			for _, n := range c.all[1:] {
+				n.Kill()
+			}
+			fresh := c.addJoining("new", true, "bootstrap_expect = 3")
+			if c.Sleep(time.Minute); fresh.countAlive("/v1/agent/members") != 1 {
+				t.Errorf("a cluster of %d joined the new server", size)
+			}
+		})
+	}
+}
+
+func TestRetryJoinIgnoresServerThatLeft(t *testing.T) {
+	t.Parallel()
+	Run(t, 0, 0, "", func(c *Cluster) {
+		server := c.addJoining("s1", true, "bootstrap_expect = 1")
+		removed := c.addJoining("s2", true, "", 1)
+		client := c.addJoining("c1", false, "", 1, 2)
+		c.Sleep(30 * time.Second)
+		removed.Quit()
+		c.Sleep(time.Minute)
+		removed.RetryJoin = []string{}
+		removed.Start()
+		c.Net.Cut(client.Addr, server.Addr)
+		c.Sleep(time.Minute)
+		c.Heal()
+		client.putEventually("/v1/kv/a", "1")
+		if removed.countAlive("/v1/agent/members") != 1 {
+			t.Error("the client brought back the server that left")
+		}
+	})
+}
+
+func TestRetryJoinDeliversMissedEvents(t *testing.T) {
+	t.Parallel()
+	Run(t, 0, 0, "", func(c *Cluster) {
+		server := c.addJoining("s1", true, "bootstrap_expect = 1")
+		client := c.addJoining("c1", false, "", 1)
+		c.addJoining("c2", false, "", 1)
+		c.Sleep(10 * time.Second)
+		c.Cut(client)
+		server.putEventually("/v1/event/fire/deploy", "")
+		c.Sleep(100 * time.Second)
+		c.Heal()
+		c.Eventually("the event arrives", func() bool { return strings.Contains(client.Get("/v1/event/list"), "deploy") })
+	})
+}
