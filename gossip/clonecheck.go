@@ -56,13 +56,13 @@ func (e *echoDetector) detected() bool {
 var errCloneCheckBusy = errors.New("a check for a duplicate of this agent's node name and ID is in progress; try again")
 
 // hasClone reports whether another agent with this agent's name responds at addr. It blocks until the pool has started.
-func (p *Pool) hasClone(t *netTransport, addr netip.AddrPort) (bool, error) {
-	select {
-	case <-p.started:
-	case <-t.ctx.Done():
-		return false, t.ctx.Err()
+func (p *Pool) hasClone(addr netip.AddrPort) (bool, error) {
+	<-p.started
+	current := p.instance.Load()
+	if current == nil {
+		return false, ErrNotRunning
 	}
-	return t.pingClone(p.serf.Load(), p.cfg.memberName(), addr, len(p.joining) > 0)
+	return current.transport.pingClone(current.serf, p.cfg.memberName(), addr, len(p.joining) > 0)
 }
 
 func (t *netTransport) pingClone(s *serf.Serf, name string, addr netip.AddrPort, outbound bool) (bool, error) {

@@ -56,7 +56,7 @@ const (
 )
 
 // eventPump forwards serf's events to the pool's channels through bounded queues. It never waits for a reader, because serf holds
-// locks while it delivers an event. It closes both channels when serf shuts down.
+// locks while it delivers an event. It closes both channels when the pool stops.
 type eventPump struct {
 	in      <-chan serf.Event
 	stopped <-chan struct{}

@@ -86,7 +86,7 @@ func TestJoinIntoLargePool(t *testing.T) {
 		go p.InstallKey(ctx, keyB, KeyOptions{}) // waits for the stand-ins until its timeout
 		s.until(time.Second, "the key is installed", func() bool { return len(peer.keys.ring.GetKeys()) == 2 })
 
-		queues, _ := broadcast.QueuesOf(p.serf.Load())
+		queues, _ := broadcast.QueuesOf(p.instance.Load().serf)
 		if n := queues.Members.NumQueued(); n < standIns {
 			s.t.Errorf("the backlog has only %d broadcasts", n)
 		}
@@ -109,7 +109,7 @@ func TestRetransmissionsFollowPoolSize(t *testing.T) {
 				s.t.Fatal(err)
 			}
 			time.Sleep(time.Minute)
-			queues, _ := broadcast.QueuesOf(p.serf.Load())
+			queues, _ := broadcast.QueuesOf(p.instance.Load().serf)
 			for i, q := range queues.All() {
 				q.Reset()
 				q.QueueBroadcast(&namedBroadcast{"a", "text"})

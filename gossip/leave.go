@@ -22,7 +22,7 @@ func (p *Pool) Leave(ctx context.Context) error {
 	alone := p.alone(s, "")
 	err = p.await(ctx, func() error {
 		if alone {
-			p.conf.LeavePropagateDelay = 0 // in a small pool, only serf's Leave reads this field
+			p.instance.Load().conf.LeavePropagateDelay = 0 // in a small pool, only serf's Leave reads this field
 		}
 		err := s.Leave()
 		if p.rejoinList.path != "" && !p.cfg.RejoinAfterLeave {
@@ -91,5 +91,5 @@ func (p *Pool) AnnounceLeft(ctx context.Context, name string) error {
 	if err := p.ForceLeave(ctx, name, false); !errors.Is(err, ErrNoMember) {
 		return err
 	}
-	return p.await(ctx, func() error { return p.serf.Load().RemoveFailedNode(name) })
+	return p.await(ctx, func() error { return p.instance.Load().serf.RemoveFailedNode(name) })
 }

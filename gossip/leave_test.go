@@ -21,7 +21,7 @@ func TestLeaveSurvivesConcurrentStateSync(t *testing.T) {
 			time.Sleep(10*time.Second + time.Millisecond)
 			left := make(chan error)
 			go func() { left <- s.pools[0].Leave(context.Background()) }()
-			for s.pools[0].serf.Load().State() == serf.SerfAlive {
+			for s.pools[0].instance.Load().serf.State() == serf.SerfAlive {
 				time.Sleep(time.Microsecond)
 			}
 			s.join(s.pools[1], 0)

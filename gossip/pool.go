@@ -35,33 +35,31 @@ type Pool struct {
 	broadcasts *broadcast.Manager
 	servers    serverCache
 	products   *serverProducts
-	joinCheck  *joinCheck    // nil on client agents; set by Start
-	transport  *netTransport // set by Start
 	rejoinList *rejoinList
 	departures departures
+	serfEvents chan serf.Event // from the member table to the event pump
 	events     chan Event
 	users      chan UserEvent
 	syncs      chan struct{}
 	done       chan struct{}
-	started    chan struct{} // closed once serf runs
+	started    chan struct{} // closed once serf runs, or has failed to start
 	// joining is a semaphore that is held during an outbound join.
 	joining chan struct{}
 	// queryLock serializes serf queries and tag updates; see withQueryLock.
 	queryLock ctxmutex.Mutex
 	// keyLists coalesces concurrent calls of ListKeys, by relay factor.
 	keyLists [MaxRelayFactor + 1]coalesce.Group[KeyringReport]
-	// cancel stops the background goroutines, except the member table's.
+	// cancel stops the event pump and the keyring's goroutine.
 	cancel    context.CancelFunc
 	startTime time.Time
 
-	serf atomic.Pointer[serf.Serf]
+	instance atomic.Pointer[instance] // nil before Start
 
-	// mu guards state, conf and addr. It is never held across a blocking serf call.
+	// mu guards state, addr and writes to instance. It is never held across a blocking serf call.
 	mu    sync.Mutex
 	state int
-	conf  *serf.Config
 	addr  netip.AddrPort
-	// calls tracks the background goroutines and blocking serf calls. Stop waits for them.
+	// calls tracks the keyring's goroutine and blocking serf calls. Stop waits for them.
 	calls sync.WaitGroup
 }
 
@@ -95,7 +93,7 @@ func New(cfg Config) (*Pool, error) {
 		cfg: cfg, log: log, keys: k, admission: newAdmission(&cfg, log), rejoinList: newRejoinList(cfg.rejoinListPath()),
 		products: &serverProducts{probe: cfg.ProbeServer, probeConsul: cfg.ProbeConsul, own: cfg.Tags, log: log, confirmed: make(chan *candidate), candidates: map[string]*candidate{}},
 		events:   make(chan Event), users: make(chan UserEvent), done: make(chan struct{}), started: make(chan struct{}), joining: make(chan struct{}, 1),
-		syncs: make(chan struct{}, 1), table: membertable.New(serfBacklog, traitsOf),
+		syncs: make(chan struct{}, 1), table: membertable.New(traitsOf), serfEvents: make(chan serf.Event, serfBacklog),
 	}
 	p.broadcasts = broadcast.NewManager(broadcast.Config{
 		Self:             cfg.memberName(),
@@ -130,85 +128,28 @@ func (p *Pool) Start() error {
 		return fmt.Errorf("%s gossip: read rejoin list: %w", p.cfg.Kind, err)
 	}
 	p.rejoinList.pending = maps.Clone(previous)
-	transport, err := p.openTransport()
+	if p.cfg.Kind == LAN {
+		p.admission.hasClone = p.hasClone
+	}
+	err = p.startInstance(len(previous) > 0)
+	close(p.started)
 	if err != nil {
 		return fmt.Errorf("%s gossip: %w", p.cfg.Kind, err)
 	}
-	if err := p.checkOwnAddress(transport); err != nil {
-		return errors.Join(fmt.Errorf("%s gossip: %w", p.cfg.Kind, err), transport.Shutdown())
-	}
-	if p.cfg.Kind == LAN {
-		p.admission.hasClone = func(at netip.AddrPort) (bool, error) { return p.hasClone(transport, at) }
-	}
-	if p.joinCheck = transport.joinCheck; p.joinCheck != nil {
-		if err := p.joinCheck.checkRejoin(); err != nil {
-			return errors.Join(fmt.Errorf("%s gossip: %w", p.cfg.Kind, err), transport.Shutdown())
-		}
-	}
-	p.transport = transport
-	p.conf = p.serfConfig(transport)
-	// The member table gets serf's events first, because serf's snapshot writer drops events that it cannot forward at once.
-	var shared atomic.Pointer[broadcast.Queues]
-	var serfHandlers chan<- serf.Event
-	p.conf.MemberlistConfig.Transport = hookedTransport{transport, sync.OnceFunc(func() {
-		serfHandlers, p.conf.EventCh = p.conf.EventCh, p.table.EventCh()
-		p.conf.MemberlistConfig.Delegate = serfDelegate{p.conf.MemberlistConfig.Delegate, p, &shared}
-	})}
-	s, err := serf.Create(p.conf)
-	if err != nil {
-		return errors.Join(fmt.Errorf("%s gossip: %w", p.cfg.Kind, err), transport.Shutdown())
-	}
-	in := make(chan serf.Event, serfBacklog)
-	p.table.Start(s, serfHandlers, in)
-	local := s.LocalMember()
-	p.addr = netip.AddrPortFrom(addrOf(local.Addr), local.Port)
-	p.admission.observe(Event{Type: MemberJoin, Member: memberOf(local)})
-	p.serf.Store(s)
-	close(p.started)
 	p.state = stateRunning
 	ctx, cancel := context.WithCancel(context.Background())
 	p.cancel = cancel
-	if queues, ok := broadcast.QueuesOf(s); ok {
-		shared.Store(&queues)
-		broadcast.AddSentinel(queues.Members, p.conf.MemberlistConfig.UDPBufferSize)
-		p.calls.Go(func() { p.broadcasts.Run(ctx, s, queues) })
-	}
-	p.calls.Go(func() { p.announceAddress(ctx, s) })
-	p.calls.Go(func() { p.repairStaleLeaves(ctx, s) })
-	if p.rejoinList.path != "" {
-		p.calls.Go(func() {
-			p.rejoinList.run(ctx, s.Members, func(err error) { p.log.Error("failed to persist rejoin list", "error", err) })
-		})
-	}
-	if len(previous) > 0 {
-		p.calls.Go(func() { p.rejoin(ctx, s) })
-	}
 	if p.keys.ring != nil && p.keys.path != "" {
 		p.calls.Go(func() { p.keys.runSync(ctx, p.log) })
 	}
-	go p.runEventPump(ctx, in, s.ShutdownCh())
+	go p.runEventPump(ctx)
 	return nil
 }
 
-// checkOwnAddress rejects an advertise address outside AllowedCIDRs, on which serf would crash.
-func (p *Pool) checkOwnAddress(t *netTransport) error {
-	ip, _, err := t.FinalAdvertiseAddr(p.cfg.AdvertiseAddr, p.cfg.AdvertisePort)
-	if err != nil || len(p.cfg.AllowedCIDRs) == 0 {
-		return err
-	}
-	own := addrOf(ip)
-	for _, allowed := range p.cfg.AllowedCIDRs {
-		if allowed.Contains(own) {
-			return nil
-		}
-	}
-	return fmt.Errorf("this agent's address %s is outside the allowed networks %v", own, p.cfg.AllowedCIDRs)
-}
-
-// runEventPump runs until Stop shuts serf down.
-func (p *Pool) runEventPump(ctx context.Context, in <-chan serf.Event, stopped <-chan struct{}) {
+// runEventPump runs until ctx ends.
+func (p *Pool) runEventPump(ctx context.Context) {
 	defer close(p.done)
-	q := &eventPump{in: in, stopped: stopped, members: p.events, users: p.users, syncs: p.syncs, observe: p.observe, log: p.log}
+	q := &eventPump{in: p.serfEvents, stopped: ctx.Done(), members: p.events, users: p.users, syncs: p.syncs, observe: p.observe, log: p.log}
 	q.confirmed, q.confirm = p.products.confirmed, p.products.confirm
 	q.classify = func(e Event) Event { return p.products.observe(ctx, e) }
 	q.run()
@@ -234,14 +175,14 @@ func (p *Pool) observe(e Event) {
 // timeout. Stop may be called at any time, and repeatedly.
 func (p *Pool) Stop() error {
 	p.mu.Lock()
-	s := p.serf.Load()
+	current := p.instance.Load()
 	p.state = stateStopped
 	p.mu.Unlock()
-	if s == nil {
+	if current == nil {
 		return nil
 	}
+	err := current.stop()
 	p.cancel()
-	err := s.Shutdown()
 	p.calls.Wait()
 	p.table.Stop() // not earlier: a join in flight blocks unless its events are read
 	<-p.done
@@ -267,11 +208,11 @@ func (p *Pool) Events() <-chan Event { return p.events }
 func (p *Pool) UserEvents() <-chan UserEvent { return p.users }
 
 func (p *Pool) running() (*serf.Serf, error) {
-	s := p.serf.Load()
-	if s == nil || s.State() == serf.SerfShutdown {
+	current := p.instance.Load()
+	if current == nil || current.serf.State() == serf.SerfShutdown {
 		return nil, ErrNotRunning
 	}
-	return s, nil
+	return current.serf, nil
 }
 
 // await runs a blocking serf call and returns its error, or ctx.Err() if ctx ends first. An abandoned call keeps running until it
@@ -382,8 +323,8 @@ func (p *Pool) join(ctx context.Context, addrs []string, skipEvents bool) (int, 
 	joined := make(chan int, 1)
 	err = p.await(ctx, func() error {
 		var refused error
-		if p.joinCheck != nil {
-			if targets, refused = p.joinCheck.filter(targets); len(targets) == 0 {
+		if check := p.instance.Load().transport.joinCheck; check != nil {
+			if targets, refused = check.filter(targets); len(targets) == 0 {
 				return refused
 			}
 		}
@@ -393,7 +334,7 @@ func (p *Pool) join(ctx context.Context, addrs []string, skipEvents bool) (int, 
 			return ctx.Err()
 		}
 		defer func() { <-p.joining }()
-		n, err := p.serf.Load().Join(targets, skipEvents)
+		n, err := p.instance.Load().serf.Join(targets, skipEvents)
 		joined <- n
 		if n > 0 && refused != nil {
 			p.log.Warn("skipped join addresses", "error", refused)

@@ -278,8 +278,8 @@ func TestMemberWithoutAgentTagsIsTolerated(t *testing.T) {
 	simulate(t, func(s *sim) {
 		a := s.start(1, nil)
 		b := s.start(2, nil)
-		b.conf.Tags = map[string]string{"colour": "red"}
-		if err := b.serf.Load().SetTags(b.conf.Tags); err != nil {
+		b.instance.Load().conf.Tags = map[string]string{"colour": "red"}
+		if err := b.instance.Load().serf.SetTags(b.instance.Load().conf.Tags); err != nil {
 			t.Fatal(err)
 		}
 		s.join(b, 1)

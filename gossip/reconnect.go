@@ -57,7 +57,7 @@ func (p *Pool) Reconnect(ctx context.Context, addrs []string, check func([]Membe
 }
 
 func (p *Pool) reconnectTo(ctx context.Context, target string, check func([]Member) error) error {
-	remote, err := p.listMembers(p.transport, target, reconnectListTimeout)
+	remote, err := p.listMembers(p.instance.Load().transport, target, reconnectListTimeout)
 	if err != nil || !p.lacksAny(remote) {
 		return err
 	}

@@ -102,7 +102,7 @@ func TestScale(t *testing.T) {
 
 		tuning := DefaultTuning(LAN)
 		for _, p := range s.pools {
-			queues, _ := broadcast.QueuesOf(p.serf.Load())
+			queues, _ := broadcast.QueuesOf(p.instance.Load().serf)
 			queues.SetRetransmitMult(broadcast.RetransmitMultFor(n))
 		}
 		rounds := math.Log(float64(n)) / math.Log(float64(tuning.GossipNodes+1))

@@ -48,7 +48,7 @@ func TestSentinelPreventsLostRefutation(t *testing.T) {
 		t.Errorf("%d broadcasts left after pruning, want 1", q.NumQueued())
 	}
 	simulate(t, func(s *sim) {
-		queues, ok := broadcast.QueuesOf(s.start(1, nil).serf.Load())
+		queues, ok := broadcast.QueuesOf(s.start(1, nil).instance.Load().serf)
 		if !ok {
 			t.Fatal("the broadcast queues have moved: see broadcast/queues.go")
 		}
@@ -70,7 +70,7 @@ func TestEventsOfEqualLengthStayQueued(t *testing.T) {
 			if err := p.UserEvent(name, nil); err != nil {
 				t.Fatal(err)
 			}
-			space = len(p.conf.MemberlistConfig.Delegate.GetBroadcasts(0, space)[0])
+			space = len(p.instance.Load().conf.MemberlistConfig.Delegate.GetBroadcasts(0, space)[0])
 		}
 		if queued := p.Stats()["event_queue"]; queued != "2" {
 			t.Errorf("%s events are queued, want 2", queued)

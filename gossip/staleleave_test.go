@@ -84,5 +84,5 @@ func deliverJoinIntent(t *testing.T, from, to *Pool) {
 		t.Fatal(err)
 	}
 	intent := gossipmsg.Encode(joinIntentType, map[string]any{"LTime": clock - 1, "Node": from.cfg.memberName()})
-	to.conf.MemberlistConfig.Delegate.NotifyMsg(intent)
+	to.instance.Load().conf.MemberlistConfig.Delegate.NotifyMsg(intent)
 }

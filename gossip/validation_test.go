@@ -68,7 +68,7 @@ func target(f *testing.F) *netTransport {
 		f.Fatal(err)
 	}
 	f.Cleanup(func() { p.Stop() })
-	return p.transport
+	return p.instance.Load().transport
 }
 
 func FuzzPacket(f *testing.F) {

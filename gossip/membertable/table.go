@@ -26,10 +26,7 @@ type Traits struct {
 // member as alive. It is empty before Start, keeps its content after Stop, and is safe for concurrent use.
 type Table struct {
 	traitsOf func(serf.Member) Traits
-	in       chan serf.Event // serf's events, and the barriers of readers
-	done     chan struct{}   // closed when run returns
-	cancel   context.CancelFunc
-	serf     atomic.Pointer[serf.Serf] // nil before Start
+	source   atomic.Pointer[source] // nil before Start
 
 	serversChanged atomic.Bool
 	leaveSeen      atomic.Bool
@@ -39,6 +36,14 @@ type Table struct {
 	index       map[indexKey][]string // sorted member names
 	registering map[string]bool       // names of the members with cluster_registration
 	counts      Counts
+}
+
+// A source is the serf whose events the table applies.
+type source struct {
+	serf   *serf.Serf
+	in     chan serf.Event // serf's events, and the barriers of readers
+	done   chan struct{}   // closed when run returns
+	cancel context.CancelFunc
 }
 
 type entry struct {
@@ -56,58 +61,67 @@ func (barrier) EventType() serf.EventType { return serf.EventQuery }
 
 func (barrier) String() string { return "barrier" }
 
-// New returns a table that queues up to backlog events. traitsOf must depend only on the member's tags.
-func New(backlog int, traitsOf func(serf.Member) Traits) *Table {
+// New returns an empty table. traitsOf must depend only on the member's tags.
+func New(traitsOf func(serf.Member) Traits) *Table {
 	return &Table{
 		traitsOf:    traitsOf,
-		in:          make(chan serf.Event, backlog),
-		done:        make(chan struct{}),
 		members:     map[string]entry{},
 		index:       map[indexKey][]string{},
 		registering: map[string]bool{},
 	}
 }
 
-// EventCh returns the channel to which serf must send its events.
-func (t *Table) EventCh() chan<- serf.Event { return t.in }
-
-// Start applies the events of s in the background until Stop. Until s shuts down, it also forwards them to each channel in
+// Start applies the events that s sends to in, until Stop. Until s shuts down, it also forwards them to each channel in
 // next. The readers of those channels must not query the table, because it may be waiting for them.
-func (t *Table) Start(s *serf.Serf, next ...chan<- serf.Event) {
+func (t *Table) Start(s *serf.Serf, in chan serf.Event, next ...chan<- serf.Event) {
 	ctx, cancel := context.WithCancel(context.Background())
-	t.cancel = cancel
-	go t.run(ctx, s.ShutdownCh(), next)
-	t.serf.Store(s)
+	src := &source{serf: s, in: in, done: make(chan struct{}), cancel: cancel}
+	go t.run(ctx, src, next)
+	t.source.Store(src)
 }
 
 // Stop ends the goroutine of a started table and waits for it. Serf must have shut down. Stop may be called repeatedly.
 func (t *Table) Stop() {
-	t.cancel()
-	<-t.done
+	src := t.source.Load()
+	src.cancel()
+	<-src.done
+}
+
+// Clear empties a stopped table, which may then be started again. It returns the event that reaps the members.
+func (t *Table) Clear() serf.MemberEvent {
+	reap := serf.MemberEvent{Type: serf.EventMemberReap}
+	t.mu.Lock()
+	for _, e := range t.members {
+		reap.Members = append(reap.Members, e.Member)
+	}
+	t.mu.Unlock()
+	t.apply(reap)
+	return reap
 }
 
 // Sync waits until the table has applied every event that serf has sent so far. Every query calls it first.
 func (t *Table) Sync() {
-	if s := t.serf.Load(); s == nil || s.State() == serf.SerfShutdown {
+	src := t.source.Load()
+	if src == nil || src.serf.State() == serf.SerfShutdown {
 		return
 	}
 	applied := make(barrier)
 	select {
-	case t.in <- applied:
-	case <-t.done:
+	case src.in <- applied:
+	case <-src.done:
 	}
 	select {
 	case <-applied:
-	case <-t.done:
+	case <-src.done:
 	}
 }
 
-func (t *Table) run(ctx context.Context, stopped <-chan struct{}, next []chan<- serf.Event) {
-	defer close(t.done)
+func (t *Table) run(ctx context.Context, src *source, next []chan<- serf.Event) {
+	defer close(src.done)
 	for {
 		var event serf.Event
 		select {
-		case event = <-t.in:
+		case event = <-src.in:
 		case <-ctx.Done():
 			return
 		}
@@ -121,7 +135,7 @@ func (t *Table) run(ctx context.Context, stopped <-chan struct{}, next []chan<- 
 		for _, out := range next {
 			select {
 			case out <- event:
-			case <-stopped:
+			case <-src.serf.ShutdownCh():
 			}
 		}
 	}

@@ -1,0 +1,109 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/serf/serf"
+
+	"lictor/gossip/broadcast"
+)
+
+// An instance is one run of serf, with its sockets and goroutines. Serf cannot join after a leave, so a pool then needs a new one.
+type instance struct {
+	serf      *serf.Serf
+	conf      *serf.Config
+	transport *netTransport
+	queues    atomic.Pointer[broadcast.Queues]
+	cancel    context.CancelFunc // ends tasks
+	tasks     sync.WaitGroup
+}
+
+// startInstance binds the port and starts serf and the member table. The caller holds mu.
+func (p *Pool) startInstance(rejoin bool) error {
+	transport, err := p.openTransport()
+	if err != nil {
+		return err
+	}
+	in := &instance{transport: transport, conf: p.serfConfig(transport)}
+	if err := in.createSerf(p); err != nil {
+		return errors.Join(err, transport.Shutdown())
+	}
+	local := in.serf.LocalMember()
+	p.addr = netip.AddrPortFrom(addrOf(local.Addr), local.Port)
+	p.admission.observe(Event{Type: MemberJoin, Member: memberOf(local)})
+	p.instance.Store(in)
+	in.startTasks(p, rejoin)
+	return nil
+}
+
+func (in *instance) createSerf(p *Pool) (err error) {
+	if err := p.checkOwnAddress(in.transport); err != nil {
+		return err
+	}
+	if check := in.transport.joinCheck; check != nil {
+		if err := check.checkRejoin(); err != nil {
+			return err
+		}
+	}
+	// The member table gets serf's events first, because serf's snapshot writer drops events that it cannot forward at once.
+	events := make(chan serf.Event, serfBacklog)
+	var serfHandlers chan<- serf.Event
+	in.conf.MemberlistConfig.Transport = hookedTransport{in.transport, sync.OnceFunc(func() {
+		serfHandlers = in.conf.EventCh
+		in.conf.EventCh = events
+		in.conf.MemberlistConfig.Delegate = serfDelegate{in.conf.MemberlistConfig.Delegate, p, &in.queues}
+	})}
+	if in.serf, err = serf.Create(in.conf); err != nil {
+		return err
+	}
+	p.table.Start(in.serf, events, serfHandlers, p.serfEvents)
+	return nil
+}
+
+func (in *instance) startTasks(p *Pool, rejoin bool) {
+	ctx, cancel := context.WithCancel(context.Background())
+	in.cancel = cancel
+	if queues, ok := broadcast.QueuesOf(in.serf); ok {
+		in.queues.Store(&queues)
+		broadcast.AddSentinel(queues.Members, in.conf.MemberlistConfig.UDPBufferSize)
+		in.tasks.Go(func() { p.broadcasts.Run(ctx, in.serf, queues) })
+	}
+	in.tasks.Go(func() { p.announceAddress(ctx, in.serf) })
+	in.tasks.Go(func() { p.repairStaleLeaves(ctx, in.serf) })
+	if p.rejoinList.path != "" {
+		in.tasks.Go(func() {
+			p.rejoinList.run(ctx, in.serf.Members, func(err error) { p.log.Error("failed to persist rejoin list", "error", err) })
+		})
+	}
+	if rejoin {
+		in.tasks.Go(func() { p.rejoin(ctx, in.serf) })
+	}
+}
+
+// stop closes the sockets and waits for the tasks. It may be called repeatedly.
+func (in *instance) stop() error {
+	in.cancel()
+	err := in.serf.Shutdown()
+	in.tasks.Wait()
+	return err
+}
+
+// checkOwnAddress rejects an advertise address outside AllowedCIDRs, on which serf would crash.
+func (p *Pool) checkOwnAddress(t *netTransport) error {
+	ip, _, err := t.FinalAdvertiseAddr(p.cfg.AdvertiseAddr, p.cfg.AdvertisePort)
+	if err != nil || len(p.cfg.AllowedCIDRs) == 0 {
+		return err
+	}
+	own := addrOf(ip)
+	for _, allowed := range p.cfg.AllowedCIDRs {
+		if allowed.Contains(own) {
+			return nil
+		}
+	}
+	return fmt.Errorf("this agent's address %s is outside the allowed networks %v", own, p.cfg.AllowedCIDRs)
+}
