@@ -31,11 +31,15 @@ type joiner struct {
 	maxAttempts int // counted in full intervals; 0 means unlimited
 }
 
-// startJoining starts retry_join and retry_join_wan.
+// startJoining starts retry_join, retry_join_wan and a client agent's search for its former cluster.
 func (a *Agent) startJoining() {
 	gp, lan, wan := a.pools, &a.Cfg.Join, &a.Cfg.Federate
 	if gp.wan != nil {
 		a.tasks.Go(a.advertiseSources)
+	}
+	if a.server == nil {
+		r := &returner{gossipPools: gp, route: a.route, former: gossip.FormerClusters{Pool: gp.lan}}
+		a.tasks.Go(r.run)
 	}
 	federated := &wanGoal{pool: gp.wan, config: a.current.Load, hasReplicas: a.mayHaveReplicas}
 	for _, j := range []*joiner{
@@ -127,7 +131,9 @@ func (j *joiner) logFailure(addresses []string, delay time.Duration, err error) 
 	j.Log.Warn("failed to join the cluster, trying again", "by", j.key, "addresses", addresses, "retry_in", delay.Round(time.Millisecond), "error", err)
 }
 
-func (j *joiner) active() bool { return j.ctx.Err() == nil && !j.leaving.Load() }
+func (gp *gossipPools) active() bool { return gp.ctx.Err() == nil && !gp.leaving.Load() }
 
 // sleep waits for d and reports whether the agent should still join.
-func (j *joiner) sleep(d time.Duration) bool { return retry.Sleep(j.ctx, d) == nil && j.active() }
+func (gp *gossipPools) sleep(d time.Duration) bool {
+	return retry.Sleep(gp.ctx, d) == nil && gp.active()
+}

@@ -64,7 +64,7 @@ func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPo
 		ProbeServer: gp.probe, ProbeConsul: gp.probeConsul, AwaitingRestore: gp.awaiting,
 		BindAddr: bind.Addr().String(), BindPort: int(bind.Port()),
 		AdvertiseAddr: advertise.Addr().String(), AdvertisePort: int(advertise.Port()),
-		AllowedCIDRs: prefixes(g.AllowedLAN), DataDir: gp.Cfg.DataDir(),
+		AllowedCIDRs: prefixes(g.AllowedLAN), DataDir: gp.Cfg.DataDir(), RetryJoin: gp.Cfg.Join.RetryJoin,
 		RejoinAfterLeave: gp.Cfg.Join.RejoinAfterLeave, ReconnectTimeout: gp.Cfg.Join.ReconnectTimeout,
 		Encryption: gossip.Encryption{Key: g.EncryptKey, DisableFile: gp.Cfg.Node.DisableKeyring,
 			AcceptPlaintext: !g.VerifyIncoming, SendPlaintext: !g.VerifyOutgoing},
@@ -279,8 +279,11 @@ func (gp *gossipPools) Join(ctx context.Context, address string, wan bool) error
 	if pool == nil {
 		return fmt.Errorf("this agent is not in the WAN pool: only servers are")
 	}
-	_, err := pool.Join(ctx, []string{address})
-	return err
+	if _, err := pool.Join(ctx, []string{address}); err != nil {
+		return err
+	}
+	gossip.FormerClusters{Pool: pool}.Forget()
+	return nil
 }
 
 // ForceLeave implements httpapi.Pools. It removes a server from both pools unless only the WAN pool is requested. A name

@@ -7,8 +7,8 @@ import (
 )
 
 // Servers advertise their cluster ID in a tag. An agent without that tag (a client, or a server that is still joining) adopts the
-// ID of most live LAN servers, and then rejects agents of other clusters. It does not persist the ID, so the ID cannot outlive the
-// cluster.
+// ID of most live LAN servers, and then rejects agents of other clusters. Without live servers it admits any cluster; see
+// FormerClusters for the way back.
 //
 // In the WAN pool, a datacenter name belongs to the cluster whose live members were seen first; the local name belongs to the local
 // cluster. Other clusters with that name are rejected, or RPCs would reach either at random. A rebuilt datacenter is admitted once
@@ -20,6 +20,19 @@ func (p *Pool) ClusterID() string {
 	p.admission.mu.Lock()
 	defer p.admission.mu.Unlock()
 	return p.admission.cluster
+}
+
+// clusterServers returns the LAN pool's cluster ID, and the sorted addresses of the live servers that advertise it.
+func (a *admission) clusterServers() (id string, addresses []string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, p := range a.alive {
+		if p.server && p.cluster == a.cluster {
+			addresses = append(addresses, p.addr.String())
+		}
+	}
+	slices.Sort(addresses)
+	return a.cluster, addresses
 }
 
 // clusterOf returns the cluster ID of a datacenter, or "" if it is unknown.

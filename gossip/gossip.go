@@ -81,6 +81,8 @@ type Config struct {
 
 	// DataDir holds the serf snapshot, rejoin list and keyring in its "serf" subdirectory. Empty disables persistence.
 	DataDir string
+	// RetryJoin is the agent's retry_join. The pool only compares it: a change since the last run drops the former clusters.
+	RetryJoin []string
 	// RejoinAfterLeave rejoins from the snapshot even after a graceful leave.
 	RejoinAfterLeave bool
 	// ReconnectTimeout is how long a failed member is retried before it is reaped; 0 means DefaultReconnectTimeout. A nonzero

@@ -12,6 +12,10 @@ import (
 // Leave broadcasts a graceful leave and blocks until it has had time to propagate or ctx ends. It returns immediately if no other
 // member is alive. The pool keeps running until Stop.
 func (p *Pool) Leave(ctx context.Context) error {
+	if err := p.leaveLock.Lock(ctx); err != nil {
+		return err
+	}
+	defer p.leaveLock.Unlock()
 	s, err := p.running()
 	if err != nil {
 		return err
@@ -19,6 +23,7 @@ func (p *Pool) Leave(ctx context.Context) error {
 	if s.State() == serf.SerfLeft {
 		return nil
 	}
+	FormerClusters{p}.Forget()
 	alone := p.alone(s, "")
 	err = p.await(ctx, func() error {
 		if alone {

@@ -45,6 +45,8 @@ type Pool struct {
 	started    chan struct{} // closed once serf runs, or has failed to start
 	// joining is a semaphore that is held during an outbound join.
 	joining chan struct{}
+	// leaveLock serializes Leave and the replacement of the instance. It is taken after joining.
+	leaveLock ctxmutex.Mutex
 	// queryLock serializes serf queries and tag updates; see withQueryLock.
 	queryLock ctxmutex.Mutex
 	// keyLists coalesces concurrent calls of ListKeys, by relay factor.
@@ -128,6 +130,10 @@ func (p *Pool) Start() error {
 		return fmt.Errorf("%s gossip: read rejoin list: %w", p.cfg.Kind, err)
 	}
 	p.rejoinList.pending = maps.Clone(previous)
+	if !p.cfg.Tags.Server {
+		text, _ := os.ReadFile(p.cfg.rejoinListPath()) // previousMembers has reported any error except a missing file
+		p.rejoinList.history.load(&p.cfg, string(text))
+	}
 	if p.cfg.Kind == LAN {
 		p.admission.hasClone = p.hasClone
 	}
@@ -159,6 +165,9 @@ func (p *Pool) runEventPump(ctx context.Context) {
 func (p *Pool) observe(e Event) {
 	p.admission.observe(e)
 	p.departures.observe(e)
+	if e.Member.Meta.Server && !p.cfg.Tags.Server {
+		p.rejoinList.history.record(p.admission.clusterServers())
+	}
 	p.rejoinList.notify()
 	p.broadcasts.Wake()
 	// A join verifies the gossip key only if plaintext is rejected.

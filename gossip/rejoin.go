@@ -26,6 +26,7 @@ import (
 type rejoinList struct {
 	path    string // empty disables persistence
 	changed chan struct{}
+	history clusterHistory // empty on servers
 
 	mu      sync.Mutex        // guards the fields below and the file
 	pending map[string]string // addresses of previous members not seen since startup, by name
@@ -118,7 +119,7 @@ func (r *rejoinList) write(members []serf.Member) error {
 		add(name, address)
 	}
 	slices.Sort(lines)
-	text := strings.Join(lines, "")
+	text := strings.Join(lines, "") + r.history.encode()
 	if r.left || text == r.text {
 		return nil
 	}
