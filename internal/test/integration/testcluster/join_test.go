@@ -294,7 +294,7 @@ func TestRetryJoinDeliversMissedEvents(t *testing.T) {
 		c.Sleep(10 * time.Second)
 		c.Cut(client)
 		server.putEventually("/v1/event/fire/deploy", "")
-		c.Sleep(100 * time.Second)
+		c.Sleep(85 * time.Second) // ends between two of serf's own reconnects, which also deliver events
 		c.Heal()
 		c.Eventually("the event arrives", func() bool { return strings.Contains(client.Get("/v1/event/list"), "deploy") })
 	})
