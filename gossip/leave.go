@@ -12,10 +12,12 @@ import (
 // Leave broadcasts a graceful leave and blocks until it has had time to propagate or ctx ends. It returns immediately if no other
 // member is alive. The pool keeps running until Stop.
 func (p *Pool) Leave(ctx context.Context) error {
-	if err := p.leaveLock.Lock(ctx); err != nil {
-		return err
+	if !p.cfg.Tags.Server { // only client agents replace their instance
+		if err := p.leaveLock.Lock(ctx); err != nil {
+			return err
+		}
+		defer p.leaveLock.Unlock()
 	}
-	defer p.leaveLock.Unlock()
 	s, err := p.running()
 	if err != nil {
 		return err
