@@ -59,8 +59,14 @@ func startAlias(s *Scheduler, e *entry) error {
 func (s *Scheduler) runAlias(e *entry) {
 	q := AliasQuery{Node: e.Definition.AliasNode, Service: e.Definition.AliasService, Token: e.Definition.Token, Check: e.ID}
 	backoff := retry.Backoff{Min: aliasRetryMin, Max: aliasRetryMax}
+	retained, started := e.Resume.Retained, time.Now()
 	for e.ctx.Err() == nil {
 		state, err := s.conf.Alias.Aliased(e.ctx, q)
+		if err != nil && retained && time.Since(started) < aliasGrace {
+			_ = retry.Sleep(e.ctx, aliasRetryMin) // the loop condition handles cancellation
+			continue
+		}
+		retained = false
 		if err != nil {
 			s.reportAlias(e, failed(err))
 			_ = backoff.Sleep(e.ctx) // the loop condition handles cancellation

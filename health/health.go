@@ -79,6 +79,8 @@ type Check struct {
 	Output     string                   // initial output, which a TTL check quotes when it expires
 	// Remaining is the time until a TTL check first expires, for restoring its state after a restart. 0 means the full TTL.
 	Remaining time.Duration
+	// Resume is set for a check that the agent loads at its start.
+	Resume Resume
 	// Report receives each result. Calls for one check never overlap. It must not call Stop, or SetTTL for this check.
 	Report func(status, output string)
 	// Admit, if set, is called after each run of a periodic check. If it returns false, the result is dropped before the thresholds

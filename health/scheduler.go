@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -43,6 +42,7 @@ type entry struct {
 	handler  StatusHandler
 	status   string    // last reported
 	output   string    // last reported
+	spread   bool      // the early run after a restart has been scheduled
 	deadline time.Time // when a TTL check expires
 
 	reaper reaper
@@ -103,6 +103,9 @@ func (s *Scheduler) add(c Check, start func(*Scheduler, *entry) error) error {
 		c.Status = catalog.Critical
 	}
 	e := &entry{Check: c, status: c.Status, output: c.Output, handler: StatusHandler{Thresholds: thresholds(c.Definition)}}
+	if c.Resume.WasHealthy {
+		e.handler.successes = max(0, e.handler.SuccessBeforePassing-1)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped {
@@ -163,7 +166,7 @@ func (s *Scheduler) scheduleFirst(e *entry) {
 	if s.conf.MaxFirstDelay > 0 {
 		within = min(within, s.conf.MaxFirstDelay)
 	}
-	e.timer = time.AfterFunc(rand.N(within), func() { s.runOrQueue(e) })
+	e.timer = time.AfterFunc(e.Resume.firstDelay(within), func() { s.runOrQueue(e) })
 }
 
 // reschedule resets an entry's timer, unless the check was removed.
@@ -215,7 +218,8 @@ func (s *Scheduler) dequeue() *entry {
 // run probes a check, applies its thresholds and schedules its next run.
 func (s *Scheduler) run(e *entry) {
 	d, started := e.Definition, time.Now()
-	defer s.reschedule(e, interval(d))
+	next := interval(d)
+	defer func() { s.reschedule(e, next) }()
 	r := e.prober.probe(e.ctx)
 	if e.Admit != nil && !e.Admit(Run{started, r.err}) {
 		e.reaper.reset()
@@ -226,7 +230,10 @@ func (s *Scheduler) run(e *entry) {
 	defer e.reportMu.Unlock()
 	if status, ok := e.handler.Next(e.status, r.status); ok {
 		s.report(e, status, output)
+	} else if e.Resume.Retained && r.status == e.status { // confirming a status needs no threshold
+		s.report(e, r.status, output)
 	}
+	next = e.nextDelay(r.status)
 }
 
 // RunNow runs a periodic check without waiting for its interval. It does nothing if the check is unknown, running or queued.
