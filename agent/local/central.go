@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"lictor/catalog"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/serviceconfig"
 )
@@ -73,18 +74,52 @@ func (w centralWatcher) watch(ctx context.Context, e *service) {
 		}
 		index, failing = max(next, 1), false
 		backoff.Reset()
-		proxy := resolved.Merge(registered.Proxy)
-		w.registerMu.Lock()
-		w.mu.Lock()
+		w.apply(e, resolved, true)
+	}
+}
+
+// apply merges central configuration into a registration. Unless overwrite is set, an earlier result stays in effect.
+func (w centralWatcher) apply(e *service, resolved *serviceconfig.Resolved, overwrite bool) {
+	w.registerMu.Lock()
+	defer w.registerMu.Unlock()
+	w.mu.Lock()
+	if overwrite || e.central == nil {
 		e.central = resolved
-		if w.table.service(registered.ID) == e && !sameProxy(&proxy, &e.row.Proxy) {
-			w.table.setProxy(e, proxy)
-			w.exposer.track(e.row)
-			signal(w.syncer.wake)
-		}
+	}
+	proxy := e.central.Merge(instanceOf(e.def, w.Node.Node).Proxy)
+	if w.table.service(e.row.ID) == e && !sameProxy(&proxy, &e.row.Proxy) {
+		w.table.setProxy(e, proxy)
+		w.exposer.track(e.row)
+		signal(w.syncer.wake)
+	}
+	w.mu.Unlock()
+	w.exposer.reconcile()
+}
+
+// resolveTimeout limits how long resolveMissing delays the first sync.
+const resolveTimeout = 5 * time.Second
+
+// resolveMissing reads the configuration of those instances whose watches have no result yet. The watches log and retry failures.
+func (w centralWatcher) resolveMissing(ctx context.Context, instances []*catalog.Instance) {
+	if w.Central == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	tokens := w.Tokens()
+	for _, row := range instances {
+		w.mu.Lock()
+		e := w.table.service(row.ID)
+		missing := e != nil && e.row.Kind != "" && e.central == nil
 		w.mu.Unlock()
-		w.exposer.reconcile()
-		w.registerMu.Unlock()
+		if !missing || ctx.Err() != nil {
+			continue
+		}
+		if req, ok := serviceconfig.RequestFor(instanceOf(e.def, w.Node.Node)); ok {
+			if resolved, _, err := w.Central.Resolve(ctx, firstOf(tokens.forEntry(&e.entry), tokens.Default), req, 0); err == nil {
+				w.apply(e, resolved, false)
+			}
+		}
 	}
 }
 

@@ -92,11 +92,15 @@ func stopTimer(t **time.Timer) {
 	}
 }
 
-// handleResult records a result from the runner, unless the check has been replaced or removed.
-func (s *State) handleResult(c *check, status, output string) {
+// handleResult records a result from the runner, unless the check has been replaced, restarted or removed.
+func (s *State) handleResult(c *check, generation uint64, status, output string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.table.check(c.row.CheckID) == c {
+	if s.table.check(c.row.CheckID) == c && c.generation == generation {
+		if c.resumed.pending {
+			c.resumed = resumption{}
+			signal(s.checkpointer.changed)
+		}
 		s.setCheckState(c, status, output)
 	}
 }
@@ -108,6 +112,9 @@ func (s *State) setCheckState(c *check, status, output string) {
 	action := checkrule.ActionFor(c.row, status, output, s.settings.CheckUpdateInterval)
 	if action == checkrule.Skip {
 		return
+	}
+	if status != c.row.Status {
+		signal(s.checkpointer.changed)
 	}
 	row := *c.row
 	row.Status, row.Output = status, output

@@ -51,9 +51,12 @@ type check struct {
 	entry
 	def         *catalog.CheckDefinition
 	row         *catalog.Check
-	standalone  bool        // not part of its service's definition
-	moved       bool        // the catalog has it under another service or the node, and it must be removed there first
-	registered  time.Time   // when it was last registered
+	standalone  bool      // not part of its service's definition
+	moved       bool      // the catalog has it under another service or the node, and it must be removed there first
+	registered  time.Time // when it was last registered
+	hash        []byte    // see definitionHash
+	resumed     resumption
+	generation  uint64      // increases when a status is adopted, to discard the results in flight
 	outputTimer *time.Timer // set while the sync of an output change is deferred
 }
 

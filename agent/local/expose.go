@@ -137,13 +137,20 @@ func (x *exposer) assignPorts(planned map[string]exposure) {
 	for id := range planned {
 		used[x.checks[id].path.ListenerPort] = true
 	}
+	previous := map[string]int{} // ports from before a restart, on which the proxy still listens
+	for id := range planned {
+		port := x.state.table.checks[id].resumed.exposedPort
+		if port != 0 && port >= x.state.ExposePorts.Min && port <= x.state.ExposePorts.Max && !used[port] {
+			previous[id], used[port] = port, true
+		}
+	}
 	free := x.state.ExposePorts.Min
 	for _, id := range sortedKeys(planned) {
 		for used[free] {
 			free++
 		}
 		e := planned[id]
-		if port := x.checks[id].path.ListenerPort; port != 0 && !explicit[port] {
+		if port := cmp.Or(x.checks[id].path.ListenerPort, previous[id]); port != 0 && !explicit[port] {
 			e.path.ListenerPort = port
 		} else if free <= x.state.ExposePorts.Max {
 			e.path.ListenerPort, used[free] = free, true

@@ -206,7 +206,7 @@ func (s *State) persistCheck(d *catalog.CheckDefinition, row *catalog.Check, tok
 // The caller holds mu.
 func (s *State) putCheck(c *check) *check {
 	inSync := false
-	c.registered = time.Now()
+	c.registered, c.hash = time.Now(), definitionHash(c)
 	c.row.ExposedPort = s.exposer.checks[c.row.CheckID].path.ListenerPort
 	old := s.table.check(c.row.CheckID)
 	if old == nil || old.def.DeregisterCriticalServiceAfter != c.def.DeregisterCriticalServiceAfter {
@@ -216,6 +216,7 @@ func (s *State) putCheck(c *check) *check {
 		same := old.row.Type == c.row.Type
 		if same {
 			c.row.Status, c.row.Output = old.row.Status, old.row.Output
+			c.resumed = old.resumed
 		}
 		inSync = s.table.inCatalog(key{checkKind, c.row.CheckID}) && old.outputTimer == nil && reflect.DeepEqual(old.row, c.row)
 		if same && c.row.Type != catalog.TypeTTL && reflect.DeepEqual(old.def, c.def) { // leave it running
@@ -228,12 +229,16 @@ func (s *State) putCheck(c *check) *check {
 		stopTimer(&old.outputTimer)
 	}
 	s.table.putCheck(c, inSync)
+	signal(s.checkpointer.changed)
 	return c
 }
 
 // startChecks starts checks, replacing those with the same IDs. A check that fails to start is deregistered. The caller holds
 // registerMu, not mu.
 func (s *State) startChecks(checks []*check) error {
+	if s.startup != nil {
+		return nil // finishStartup starts them
+	}
 	s.exposer.reconcile()
 	var firstErr error
 	for _, c := range checks {
@@ -243,6 +248,8 @@ func (s *State) startChecks(checks []*check) error {
 		if err := s.runCheck(c, 0); err != nil {
 			firstErr = cmp.Or(firstErr, rpc.Errorf(rpc.Invalid, "Invalid check: %v", err))
 			firstErr = cmp.Or(firstErr, s.removeCheck(c.def.ID))
+		} else {
+			s.persistInitialTTL(c)
 		}
 	}
 	return firstErr
@@ -252,13 +259,17 @@ func (s *State) startChecks(checks []*check) error {
 func (s *State) runCheck(c *check, remaining time.Duration) error {
 	s.mu.Lock()
 	row, def := c.row, s.exposer.checks[c.row.CheckID].reroute(c.def)
+	resume, output, generation := c.resumed.Resume, row.Output, c.generation
+	if row.Type == catalog.TypeAlias {
+		output = "" // an alias check reports only changes, and its first result must arrive
+	}
 	s.mu.Unlock()
 	if row.Type == maintenanceType {
 		return nil
 	}
 	return s.Runner.Add(health.Check{
-		ID: row.CheckID, ServiceID: row.ServiceID, Definition: def, Status: row.Status, Output: row.Output,
-		Remaining: remaining, Report: func(status, output string) { s.handleResult(c, status, output) },
+		ID: row.CheckID, ServiceID: row.ServiceID, Definition: def, Status: row.Status, Output: output, Resume: resume,
+		Remaining: remaining, Report: func(status, output string) { s.handleResult(c, generation, status, output) },
 	})
 }
 

@@ -3,6 +3,7 @@ package local
 import (
 	"fmt"
 	"reflect"
+	"time"
 
 	"lictor/catalog"
 	"lictor/internal/rpc"
@@ -61,6 +62,7 @@ func (s *State) SetNode(node *catalog.Node) {
 // load registers the initial definitions and the persisted registrations. Persisted services come first: their sidecars keep their
 // ports, and checks in the configuration may refer to them.
 func (l loader) load(d Definitions) error {
+	l.startup = &startup{saved: l.checkpointer.load(), now: l.HostTime(), remaining: map[string]time.Duration{}}
 	p, err := l.plan(d)
 	if err != nil {
 		return err
@@ -73,7 +75,11 @@ func (l loader) load(d Definitions) error {
 	if err := l.restoreChecks(); err != nil {
 		return err
 	}
-	return l.restoreStates()
+	l.resumeChecks()
+	if err := l.restoreStates(); err != nil {
+		return err
+	}
+	return l.finishStartup()
 }
 
 // removeUndefined removes file registrations that are not in the plan.

@@ -64,7 +64,7 @@ func (l loader) restoreCheck(f *checkFile) error {
 	if c.row.Type == maintenanceType {
 		return l.installCheck(c)
 	}
-	c.row.Status = catalog.Critical // the persisted status may be out of date
+	c.row.Status = catalog.Critical // the file has only the initial status
 	err := c.def.Validate()
 	if err == nil {
 		err = l.admitCheck(c.def, API)
@@ -86,11 +86,8 @@ func (l loader) restoreStates() error {
 	}
 	for _, f := range states {
 		if c, remaining := l.restoreState(f); c != nil {
-			err = l.runCheck(c, remaining)
-		} else {
-			err = l.disk.remove(l.disk.statePath(f.CheckID))
-		}
-		if err != nil {
+			l.startup.remaining[f.CheckID] = remaining
+		} else if err := l.disk.remove(l.disk.statePath(f.CheckID)); err != nil {
 			return err
 		}
 	}
@@ -107,6 +104,7 @@ func (l loader) restoreState(f *stateFile) (*check, time.Duration) {
 	if c == nil || c.row.Type != catalog.TypeTTL || remaining <= 0 || f.Status == "" || !catalog.ValidStatus(f.Status) {
 		return nil, 0
 	}
+	c.resumed = resumption{}
 	l.setCheckState(c, f.Status, f.Output)
 	return c, remaining
 }

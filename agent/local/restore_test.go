@@ -58,7 +58,6 @@ func TestRegistrationsSurviveCrash(t *testing.T) {
 		checks := b.Checks()
 		checks["service:a/b c:2"].Status, checks["service:a/b c:2"].Output = catalog.Critical, "" // until it runs
 		checks["service:a/b c:3"].Status, checks["service:a/b c:3"].Output = catalog.Critical, "" // expired
-		checks["mem"].Status = catalog.Critical                                                   // never updated
 		if diff := cmp.Diff(checks, c.Checks()); diff != "" {
 			t.Error(diff)
 		}

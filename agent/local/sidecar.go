@@ -106,11 +106,15 @@ func (set portSet) addDefinition(d *catalog.ServiceDefinition) {
 	}
 }
 
-// sidecarPort returns the port that a sidecar already has. Otherwise it adds the lowest free port of the range to used and
-// returns that.
+// sidecarPort returns the port that a sidecar already has, or had before a restart. Otherwise it adds the lowest free port of the
+// range to used and returns that.
 func (s *State) sidecarPort(id string, used portSet) (int, error) {
 	if row, _ := s.Service(id); row != nil && row.Port >= s.SidecarPorts.Min && row.Port <= s.SidecarPorts.Max {
 		return row.Port, nil
+	}
+	if port := s.startup.sidecarPort(id); port != 0 && port >= s.SidecarPorts.Min && port <= s.SidecarPorts.Max && !used[port] {
+		used[port] = true
+		return port, nil
 	}
 	for port := s.SidecarPorts.Min; port <= s.SidecarPorts.Max; port++ {
 		if !used[port] {

@@ -38,6 +38,8 @@ type Config struct {
 	// HeartbeatsRefused reports whether the agent cannot verify a token now, or could not verify some token within the given time.
 	// It may block for seconds. Nil means never.
 	HeartbeatsRefused func(token string, within time.Duration) bool
+	// HostTime reads the clocks that decide whether a restart retains check statuses. Nil means the operating system's.
+	HostTime func() HostTime
 	// ClusterSize returns the number of members, which scales the sync interval. Nil means 1.
 	ClusterSize  func() int
 	SyncInterval time.Duration // between full syncs in a small cluster; 0 means a minute
@@ -93,6 +95,8 @@ type State struct {
 
 	registerMu sync.Mutex // serializes registrations, so that disk, runner and table agree; taken before mu
 
+	startup *startup // nil once New has returned
+
 	maintenanceChanges atomic.Uint64 // counts local changes of maintenance mode; incremented under registerMu
 
 	mu       sync.Mutex // guards the fields below and the table's entries
@@ -103,9 +107,10 @@ type State struct {
 
 	proxiesChanged chan struct{} // wakes the centralWatcher
 
-	exposer *exposer
-	syncer  *syncer
-	running sync.WaitGroup
+	checkpointer *checkpointer
+	exposer      *exposer
+	syncer       *syncer
+	running      sync.WaitGroup
 }
 
 // New returns a State with the configured and persisted registrations. It fails if the data directory is unreadable or a definition
@@ -116,6 +121,9 @@ func New(c Config) (*State, error) {
 	}
 	if c.ClusterSize == nil {
 		c.ClusterSize = func() int { return 1 }
+	}
+	if c.HostTime == nil {
+		c.HostTime = readHostTime
 	}
 	if c.SyncInterval == 0 {
 		c.SyncInterval = time.Minute
@@ -131,6 +139,7 @@ func New(c Config) (*State, error) {
 		settings: c.Settings, proxiesChanged: make(chan struct{}, 1),
 	}
 	s.exposer = &exposer{state: s, proxies: map[string]bool{}}
+	s.checkpointer = &checkpointer{state: s, changed: make(chan struct{}, 1), stop: func() {}}
 	s.syncer = newSyncer(s)
 	if s.Runner == nil {
 		s.scheduler = s.newScheduler()
@@ -155,7 +164,7 @@ func (s *State) newScheduler() *health.Scheduler {
 	return health.New(c)
 }
 
-// Reencrypt rewrites all registration files with the active key.
+// Reencrypt rewrites all registration files and the checkpoint with the active key.
 func (s *State) Reencrypt() error {
 	if s.DataDir == "" {
 		return nil
@@ -166,17 +175,21 @@ func (s *State) Reencrypt() error {
 	for _, path := range files {
 		err = errors.Join(err, s.AtRest.Reencrypt(path))
 	}
-	return err
+	return errors.Join(err, s.checkpointer.save())
 }
 
-// Files returns the paths of all registration files.
+// Files returns the paths of all registration files and the checkpoint.
 func (s *State) Files() ([]string, error) {
 	if s.DataDir == "" {
 		return nil, nil
 	}
 	s.registerMu.Lock()
 	defer s.registerMu.Unlock()
-	return s.disk.files()
+	files, err := s.disk.files()
+	if path := s.checkpointer.path(); s.disk.has(path) {
+		files = append(files, path)
+	}
+	return files, err
 }
 
 // Services returns the registered services by ID. The rows are shared and must not be modified.

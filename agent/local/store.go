@@ -21,7 +21,7 @@ import (
 //	checks/<hash>            checks registered through the HTTP API, and maintenance mode
 //	checks/state/<hash>      the last state of a TTL check
 //
-// A store without a directory persists nothing. It is not safe for concurrent use.
+// A store without a directory persists nothing. Callers serialize the access to each file.
 type store struct {
 	dir    string
 	log    *slog.Logger

@@ -45,6 +45,7 @@ type syncer struct {
 	resync    chan struct{} // signaled to request a full sync
 	round     *round        // current or next round; guarded by State.mu
 	failure   error         // error of the last round; guarded by State.mu
+	resumed   bool          // the catalog has been read once; used only by the loop
 	lateUntil time.Time     // until when a write with an unknown outcome may be applied; guarded by State.mu
 }
 
@@ -59,6 +60,7 @@ func (s *State) Start() {
 	s.mu.Lock()
 	s.stop = stop
 	s.mu.Unlock()
+	s.checkpointer.start()
 	if s.Central != nil {
 		s.running.Go(func() { centralWatcher{s}.run(ctx) })
 	}
@@ -81,6 +83,7 @@ func (s *State) Stop() {
 		s.scheduler.Stop()
 	}
 	s.StopSync()
+	s.checkpointer.stop()
 	s.running.Wait()
 }
 
@@ -169,6 +172,10 @@ func (s *syncer) compareAll(ctx context.Context) error {
 		s.Log.Warn("failed to adopt maintenance requests; they remain in effect in the catalog", "error", err)
 	}
 	remote, err := s.Catalog.Registered(ctx, s.agentToken())
+	if err == nil && !s.resumed {
+		s.resumed = true
+		s.resumeFromCatalog(ctx, remote)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {

@@ -26,6 +26,19 @@ func (s *State) UpdateCheck(ctx context.Context, id, status, output string) erro
 	return s.disk.write(s.disk.statePath(id), &file, false)
 }
 
+// persistInitialTTL saves the TTL that a registration through the API has started, as if it were a heartbeat. The caller holds
+// registerMu, not mu.
+func (s *State) persistInitialTTL(c *check) {
+	row := s.CheckRow(c.def.ID)
+	if c.source != API || row.Type != catalog.TypeTTL || row.Status == catalog.Critical {
+		return
+	}
+	file := stateFile{CheckID: row.CheckID, Status: row.Status, Output: row.Output, Expires: c.registered.Add(time.Duration(c.def.TTL)).Unix()}
+	if err := s.disk.write(s.disk.statePath(row.CheckID), &file, false); err != nil {
+		s.Log.Warn("failed to save the status of a TTL check; a restart may reset it", "check", row.CheckID, "error", err)
+	}
+}
+
 // definition returns a check's definition, or nil if it is not registered.
 func (s *State) definition(id string) *catalog.CheckDefinition {
 	s.mu.Lock()

@@ -1,0 +1,176 @@
+package local
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"lictor/catalog"
+	"lictor/catalog/checkrule"
+	"lictor/health"
+)
+
+// A resumption is the state of a check between the agent's start and the check's first result. It is zero otherwise.
+type resumption struct {
+	health.Resume
+	pending     bool
+	asOf        time.Duration // see savedCheck.AsOf
+	exposedPort int           // before the restart
+}
+
+// A startup holds the checkpoint while the State loads. No check runs during that time, so no alias check sees a partial state.
+type startup struct {
+	saved     checkpoint
+	now       HostTime
+	remaining map[string]time.Duration // of restored TTLs, by check ID
+}
+
+// isRecent reports whether state that was current at an uptime of the checkpoint's boot may be retained.
+func (u *startup) isRecent(asOf time.Duration) bool {
+	return u.now.sameBoot(u.saved.Time) && u.now.Uptime-asOf < maxStatusAge
+}
+
+// sidecarPort returns the port that a sidecar had just before the restart, or 0. u may be nil.
+func (u *startup) sidecarPort(id string) int {
+	if u == nil || !u.isRecent(u.saved.Time.Uptime) {
+		return 0
+	}
+	return u.saved.SidecarPorts[id]
+}
+
+// resume applies the checkpoint to a check whose row is not shared yet.
+func (u *startup) resume(c *check) {
+	saved := u.saved.Checks[c.row.CheckID]
+	if saved.Status == "" || !catalog.ValidStatus(saved.Status) {
+		return
+	}
+	asOf := cmp.Or(saved.AsOf, u.saved.Time.Uptime)
+	retain := u.isRecent(asOf) && bytes.Equal(saved.Definition, c.hash)
+	failed := saved.Status == catalog.Critical
+	if c.row.Type == catalog.TypeTTL {
+		if retain && failed { // the definition's initial status must not revive it
+			c.row.Status = catalog.Critical
+		}
+		return
+	}
+	c.resumed.WasHealthy = saved.WasHealthy || saved.Status == catalog.Passing
+	if retain || failed {
+		c.row.Status = saved.Status
+	}
+	if retain {
+		c.resumed.Retained, c.resumed.asOf, c.resumed.exposedPort = true, asOf, saved.ExposedPort
+	}
+}
+
+// firstRunWindow returns the time over which the first runs of the checks are spread.
+func firstRunWindow(checks int) time.Duration {
+	return min(max(5*time.Second, time.Duration(checks)*2*time.Millisecond), 20*time.Second)
+}
+
+// resumeChecks applies the checkpoint to all checks.
+func (l loader) resumeChecks() {
+	if l.DataDir == "" {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range l.table.checks {
+		if c.row.Type != maintenanceType {
+			c.resumed.pending, c.resumed.Within = true, firstRunWindow(len(l.table.checks))
+			l.startup.resume(c)
+		}
+	}
+}
+
+// finishStartup starts the loaded checks.
+func (l loader) finishStartup() error {
+	remaining := l.startup.remaining
+	l.startup = nil
+	l.exposer.reconcile()
+	for _, id := range sortedKeys(l.Checks()) {
+		l.mu.Lock()
+		c := l.table.check(id)
+		l.mu.Unlock()
+		err := l.runCheck(c, remaining[id])
+		if err != nil && c.source == API {
+			l.Log.Warn("skipping persisted check that can no longer run", "check", id, "error", err)
+			err = l.removeCheck(id)
+		}
+		if err != nil {
+			return fmt.Errorf("check %q: %w", id, err)
+		}
+	}
+	return nil
+}
+
+// resumeFromCatalog completes the restored state before the first sync, which would otherwise remove check output, proxy defaults
+// and built-in proxy marks from the catalog for a moment.
+func (s *syncer) resumeFromCatalog(ctx context.Context, remote *Remote) {
+	centralWatcher{s.State}.resolveMissing(ctx, remote.Services)
+	for _, row := range remote.Services {
+		if row.Meta[catalog.BuiltinProxyMeta] == catalog.BuiltinSidecar {
+			s.TrackBuiltinProxy(row.ID)() // starts the grace period
+		}
+	}
+	for _, c := range s.adoptResults(remote.Checks) {
+		s.rerunCheck(c)
+	}
+}
+
+// adoptResults copies the catalog's output to checks that have had no result yet. It also copies a status that is worse than a
+// retained one, because a crash or a failing disk can leave the checkpoint behind the catalog. It returns the checks to restart.
+func (s *syncer) adoptResults(remote []*catalog.Check) (changed []*check) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, row := range remote {
+		c := s.table.check(row.CheckID)
+		switch {
+		case c == nil || c.row.Type != row.Type || c.row.ServiceID != row.ServiceID:
+		case s.isBehind(c, row):
+			c.generation++
+			c.resumed.WasHealthy = false
+			s.adoptResult(c, row)
+			changed = append(changed, c)
+		case c.resumed.pending && row.Status == c.row.Status:
+			s.adoptResult(c, row)
+		}
+	}
+	return changed
+}
+
+// isBehind reports whether the catalog may know of a failure that a check does not. A local alias always has a result, but that
+// derives from restored checks, so it must be computed again before it is synced. The caller holds mu.
+func (s *syncer) isBehind(c *check, remote *catalog.Check) bool {
+	if c.row.Type == catalog.TypeAlias && s.isLocalNode(c.def.AliasNode) {
+		return remote.Status != catalog.Passing && severity(remote.Status) >= severity(c.row.Status)
+	}
+	return c.resumed.Retained && severity(remote.Status) > severity(c.row.Status)
+}
+
+// adoptResult copies a status and output from the catalog. The caller holds mu.
+func (s *syncer) adoptResult(c *check, remote *catalog.Check) {
+	row := *c.row
+	row.Status, row.Output = remote.Status, checkrule.StoredOutput(remote.Output, s.settings.DiscardCheckOutput)
+	c.row = &row
+	s.table.checksChanged(row.ServiceID)
+	signal(s.checkpointer.changed)
+}
+
+// rerunCheck restarts a check, so that the runner continues from its adopted status.
+func (s *syncer) rerunCheck(c *check) {
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
+	if s.definition(c.def.ID) != c.def {
+		return // replaced or removed
+	}
+	if err := s.runCheck(c, 0); err != nil {
+		s.Log.Error("failed to restart check", "check", c.def.ID, "error", err)
+	}
+}
+
+func severity(status string) int {
+	return slices.Index([]string{catalog.Passing, catalog.Warning, catalog.Critical}, status)
+}
