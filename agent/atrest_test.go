@@ -73,6 +73,7 @@ func TestEncryptionAtRest(t *testing.T) {
 			{"/v1/kv/key", "confidential"},
 			{"/v1/agent/service/register", `{"Name":"web","Meta":{"m":"confidential"},"Check":{"CheckID":"ttl","TTL":"1h"}}`},
 			{"/v1/agent/check/update/ttl", `{"Status":"passing","Output":"confidential"}`},
+			{"/v1/agent/check/register", `{"Name":"confidential","AliasService":"web"}`}, // its ID is in check-status.json
 			{"/v1/agent/token/replication", `{"Token":"confidential"}`},
 		} {
 			if status, text := s.call("PUT", w.path, w.body); status != http.StatusOK {
