@@ -147,7 +147,7 @@ func (l *Loaded) read(d *decoder, o Options) {
 func (l *Loaded) readFlags(d *decoder, flags []field) {
 	for _, f := range flags {
 		d.file = "-" + f.name
-		l.queue(d, f.value)
+		l.queue(d, f.value.clone()) // queue removes deprecated keys, and the options may be used again
 	}
 }
 

@@ -36,6 +36,20 @@ type field struct {
 	value *value
 }
 
+// clone returns a deep copy.
+func (v *value) clone() *value {
+	c := *v
+	c.list, c.fields = nil, nil
+	for _, item := range v.list {
+		c.list = append(c.list, item.clone())
+	}
+	for _, f := range v.fields {
+		f.value = f.value.clone()
+		c.fields = append(c.fields, f)
+	}
+	return &c
+}
+
 // extract removes and returns the values at a dotted path. It also removes parent objects that become empty.
 func (v *value) extract(path string) []field {
 	head, rest, nested := strings.Cut(path, ".")
