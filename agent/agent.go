@@ -52,6 +52,10 @@ type Config struct {
 	Disk func(step string) error
 	// DialCheck opens the connections of network checks; nil means the operating system's network.
 	DialCheck health.DialFunc
+	// CheckRestart returns an error if the process cannot be replaced; nil refuses all restarts. See Agent.Restarting.
+	CheckRestart func(ctx context.Context, atStartup *config.Loaded, h *Handoff) error
+	// Handoff is the result of the previous agent's StopForRestart, or zero.
+	Handoff Handoff
 }
 
 // Build is a version of the program.
@@ -106,6 +110,7 @@ type Agent struct {
 	wasReady atomic.Bool // a readiness check with ?leaderless has passed
 	leaving  sync.Once
 	leaveErr error
+	restart  restartState
 	left     chan struct{} // closed when the agent has left the cluster
 }
 
@@ -126,6 +131,10 @@ func New(c Config) (*Agent, error) {
 	}
 	e := &env{lifecycle: lifecycle{Log: logs.Slog(), failed: make(chan error, 1)}}
 	a := &Agent{Config: c, env: e, logs: logs, warned: map[string]bool{}, left: make(chan struct{})}
+	a.restart.accepted, a.restart.loaded = make(chan struct{}), loaded
+	if c.Handoff.DataDir != loaded.Config.DataDir() {
+		a.Handoff = Handoff{}
+	}
 	a.transport = &transport{env: e, network: c.Network, certs: new(tlsconfig.Store)}
 	a.pools = &gossipPools{env: e, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, probeConsul: a.probeConsul, awaiting: a.awaitingRestore, clusterIDSet: make(chan struct{})}
 	a.acls = &aclResolver{env: e}
@@ -174,7 +183,7 @@ func (a *Agent) Start() error {
 		func() error { return a.AwaitAddress(a.ctx) },
 		dir.openData, dir.checkRejoinAge, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
 		a.transport.openTLS, a.transport.openMux, a.openGRPC, a.pools.openPools, a.openMode,
-		a.openLocal, a.startPools, a.startAddressMonitor, a.startRemoteExec, a.startEvents, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
+		a.openLocal, a.startPools, a.startAddressMonitor, a.startRemoteExec, a.startEvents, a.resume, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
 		func() error { return a.watches.startWatches(a.http, a.Metrics, a.Cfg.Watches.Definitions()) }, dir.trackLastRun,
 	} {
 		if err := step(); err != nil {
@@ -200,11 +209,20 @@ func (a *Agent) Stop() error {
 	}
 	notify("STOPPING=1")
 	a.Log.Info("stopping agent")
+	a.transferWork()
+	return a.stopComponents()
+}
+
+// transferWork passes singleton watches, leadership and RPCs to other agents.
+func (a *Agent) transferWork() {
 	a.watches.stopSingletons()
 	if a.server != nil && a.server.Departure != nil {
 		a.server.Departure.TransferLeadership(context.Background())
 		a.server.Drain()
 	}
+}
+
+func (a *Agent) stopComponents() error {
 	a.cancel()
 	err := a.runCleanups()
 	a.tasks.Wait()
@@ -341,7 +359,10 @@ func (p process) setToken(name, value string) error {
 
 func (a *Agent) openTokens() (err error) {
 	a.Tokens, err = token.Open(a.Cfg, a.Cfg.DataDir(), &a.keyring, a.Log)
-	return err
+	if err != nil {
+		return err
+	}
+	return a.Tokens.Restore(a.Handoff.Tokens)
 }
 
 // node returns the agent's catalog node.

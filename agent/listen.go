@@ -14,6 +14,7 @@ import (
 	"os/user"
 	"runtime"
 	"strconv"
+	"sync"
 	"time"
 
 	"lictor/agent/config"
@@ -50,15 +51,27 @@ func (a *Agent) startHTTP() error {
 			}
 		})
 	}
-	a.onStop(func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		a.views.Stop() // ends blocking queries, so that their connections become idle
-		if server.Shutdown(ctx) != nil {
-			return server.Close()
+	closeHTTP := sync.OnceValue(func() error {
+		if a.restart.isAccepted() {
+			return drainHTTP(server, restartDrainTimeout)
 		}
-		return nil
+		return drainHTTP(server, time.Second)
 	})
+	a.restart.closeHTTP = func() { _ = closeHTTP() } // the cleanup reports the error
+	a.onStop(func() error {
+		a.views.Stop() // ends blocking queries, so that their connections become idle
+		return closeHTTP()
+	})
+	return nil
+}
+
+// drainHTTP closes the listeners, and all connections once they are idle or the timeout has passed.
+func drainHTTP(server *http.Server, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	if server.Shutdown(ctx) != nil {
+		return server.Close()
+	}
 	return nil
 }
 

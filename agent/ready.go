@@ -15,6 +15,9 @@ const readyTimeout = 2 * time.Second
 
 // Ready implements httpapi.Process. A client agent is ready while it reaches a server that knows a leader.
 func (p process) Ready(ctx context.Context, voter, leaderless bool) error {
+	if p.restart.isAccepted() { // "lictor restart" must not mistake this agent for its successor
+		return errRestarting
+	}
 	if err := p.address.err(); err != nil {
 		return err
 	}

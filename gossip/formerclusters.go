@@ -25,11 +25,8 @@ func (f FormerClusters) Exist() bool { return len(f.Pool.rejoinList.history.form
 // Forget makes the current cluster, if any, the agent's own.
 func (f FormerClusters) Forget() {
 	p := f.Pool
-	if !p.rejoinList.history.retain(p.ClusterID()) || p.rejoinList.path == "" {
-		return
-	}
-	if err := p.rejoinList.write(p.instance.Load().serf.Members()); err != nil {
-		p.log.Error("failed to persist rejoin list", "error", err)
+	if p.rejoinList.history.retain(p.ClusterID()) {
+		p.SaveRejoinList()
 	}
 }
 

@@ -68,6 +68,16 @@ func (r *rejoinList) run(ctx context.Context, members func() []serf.Member, onEr
 	}
 }
 
+// SaveRejoinList persists the members and former clusters of a started pool without the usual delay. It logs a failure.
+func (p *Pool) SaveRejoinList() {
+	if p.rejoinList.path == "" {
+		return
+	}
+	if err := p.rejoinList.write(p.instance.Load().serf.Members()); err != nil {
+		p.log.Error("failed to persist rejoin list", "error", err)
+	}
+}
+
 // missingAddresses returns the addresses of previous members that have not been seen since startup, by name.
 func (p *Pool) missingAddresses() map[string]string {
 	r := p.rejoinList

@@ -20,6 +20,8 @@ type Process interface {
 	Ready(ctx context.Context, voter, leaderless bool) error
 	// Reload reloads the configuration.
 	Reload() error
+	// Restart validates a restart in place. If it succeeds, the agent is no longer ready, and is about to be replaced.
+	Restart(ctx context.Context) error
 	// AtRest reports which encryption keys protect the stored data.
 	AtRest() (any, error)
 	// RotateAtRest re-encrypts all stored data with the active key, and returns the same report as AtRest.
@@ -75,6 +77,15 @@ func (h agentHandler) reload(w http.ResponseWriter, r *http.Request) (any, error
 		return nil, err
 	}
 	return emptyResponse(w, h.Process.Reload())
+}
+
+// restart handles PUT /v1/agent/restart. The caller chooses neither the binary nor its arguments, so the permission for a reload
+// or a leave is enough.
+func (h agentHandler) restart(w http.ResponseWriter, r *http.Request) (any, error) {
+	if err := h.require(r, acl.Agent, h.Node, acl.Write); err != nil {
+		return nil, err
+	}
+	return emptyResponse(w, h.Process.Restart(r.Context()))
 }
 
 // atRest handles GET /v1/agent/at-rest.

@@ -178,6 +178,11 @@ func agentRoutes(s *Server) []route {
 			Summary:    "Reload the configuration.",
 			Permission: "`agent:write`.",
 		})),
+		on("/v1/agent/restart", bind(put, h.restart, spec.Operation{
+			Summary: "Restart with the installed binary, without leaving the cluster. After a 200, `/v1/agent/ready` fails until the new agent serves." +
+				" A 409 gives the reason for a refusal, such as an invalid configuration, and the agent keeps running.",
+			Permission: "`agent:write`.",
+		})),
 		on("/v1/agent/leave", bind(put, h.leave, spec.Operation{
 			Summary:    "Leave the cluster gracefully, then shut down.",
 			Permission: "`agent:write`.",

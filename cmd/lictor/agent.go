@@ -15,6 +15,7 @@ import (
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/container"
+	"lictor/cmd/lictor/reexec"
 	"lictor/internal/foundation/sys/gctune"
 )
 
@@ -48,15 +49,23 @@ func agentCommand(fs *flag.FlagSet, c *cli.Console, loadFlags func([]config.Flag
 			return cli.Failf("Unexpected extra arguments: %v", args)
 		}
 		load := func() (*config.Loaded, error) { return loadFlags(given) }
-		return runAgent(c, load)
+		return runAgent(c, given, load)
 	}
 }
 
-// runAgent runs an agent until it is signaled, leaves or fails.
-func runAgent(c *cli.Console, load func() (*config.Loaded, error)) error {
+// runAgent runs an agent until it is signaled, leaves, restarts or fails.
+func runAgent(c *cli.Console, flags []config.FlagValue, load func() (*config.Loaded, error)) error {
 	revision, date := revision()
 	container.LimitMemory(os.Getenv)
-	a, err := agent.New(agent.Config{Load: load, Output: c.Out, ResultCacheBytes: container.ResultCacheBytes(),
+	binary := reexec.Installed()
+	handoff, err := reexec.Inherited()
+	if err != nil {
+		c.Warnf("Warning: failed to read the state from before the restart: %v\n", err)
+	}
+	checkRestart := func(ctx context.Context, loaded *config.Loaded, h *agent.Handoff) error {
+		return binary.Check(ctx, flags, loaded, h)
+	}
+	a, err := agent.New(agent.Config{Load: load, Output: c.Out, ResultCacheBytes: container.ResultCacheBytes(), CheckRestart: checkRestart, Handoff: handoff,
 		Build: agent.Build{Version: consulVersion, Revision: revision, Date: date, LictorVersion: lictorVersion}})
 	if err != nil {
 		return explainConfig(err)
@@ -74,7 +83,7 @@ func runAgent(c *cli.Console, load func() (*config.Loaded, error)) error {
 		return fmt.Errorf("failed to start the agent: %w", err)
 	}
 	a.LogStartup()
-	return serve(c, a)
+	return serve(c, a, binary)
 }
 
 // awaitAddress waits until the agent has an address to advertise, or a signal stops it.
@@ -114,7 +123,7 @@ func explainConfig(err error) error {
 }
 
 // serve handles signals until the agent has to stop, then stops it.
-func serve(c *cli.Console, a *agent.Agent) error {
+func serve(c *cli.Console, a *agent.Agent, binary *reexec.Binary) error {
 	dumps := make(chan os.Signal, 1)
 	cli.NotifyMetricsDump(dumps)
 	defer signal.Stop(dumps)
@@ -128,12 +137,29 @@ func serve(c *cli.Console, a *agent.Agent) error {
 				continue
 			}
 			return end(c, a, a.LeavesOn(s))
+		case <-a.Restarting():
+			return restart(c, a, binary)
 		case <-a.Left():
 			return a.Stop()
 		case err := <-a.Failed():
 			return errors.Join(err, a.Stop())
 		}
 	}
+}
+
+// restart replaces the process, unless a signal asks it to exit while the agent stops.
+func restart(c *cli.Console, a *agent.Agent, binary *reexec.Binary) error {
+	handoff, err := a.StopForRestart()
+	if err != nil {
+		c.Warnf("Warning: restarting after an incomplete shutdown: %v\n", err)
+	}
+	signal.Reset(os.Interrupt, syscall.SIGTERM) // a signal that is only queued would be lost
+	for len(c.Signals) > 0 {
+		if <-c.Signals != syscall.SIGHUP {
+			return &cli.ExitError{Code: cli.ExitFailure}
+		}
+	}
+	return binary.Exec(handoff)
 }
 
 // gracePeriod is the timeout for a graceful leave.

@@ -39,6 +39,9 @@ func commands() []cli.Command {
 			Example: "lictor force-leave -prune node2", New: cluster.NewForceLeave},
 		{Name: "leave", Args: "[flags]", About: "Gracefully leave the cluster and stop the agent.", Example: "lictor leave", New: cluster.NewLeave},
 		{Name: "reload", Args: "[flags]", About: "Reload the agent's configuration files.", Example: "lictor reload", New: cluster.NewReload},
+		{Name: "restart", Args: "[flags]", About: "Restart the agent with the installed binary, without leaving the cluster. " +
+			"The agent keeps running if that binary rejects its configuration. The command waits until the new agent is ready.",
+			Example: "lictor restart", New: cluster.NewRestart},
 		{Name: "maint", Args: "[flags]", About: "Show, enable or disable maintenance mode for a node or service. Instances in maintenance are excluded from DNS results.",
 			Example: "lictor maint -enable -service=web1 -reason='new disk'\nlictor maint -node=n2 -disable", New: catalog.NewMaint},
 		{Name: "monitor", Args: "[flags]", About: "Stream the agent's log until interrupted.",

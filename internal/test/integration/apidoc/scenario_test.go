@@ -315,6 +315,7 @@ func (c *contract) agentLifecycle() {
 		"/v1/agent/members?releases", "/v1/agent/metrics", "/v1/agent/metrics?format=prometheus", "/v1/agent/monitor?loglevel=debug&logjson")
 	c.do("PUT /v1/agent/at-rest/rotate")
 	c.do("PUT /v1/agent/reload")
+	c.expect(http.StatusConflict, c.request("PUT /v1/agent/restart"))
 	c.do("PUT /v1/agent/join/" + c.gossip)
 	c.do("PUT /v1/agent/force-leave/gone?announce")
 	c.do("PUT /v1/agent/leave")

@@ -1,0 +1,156 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"lictor/agent/config"
+	"lictor/internal/rpc"
+)
+
+// Together, these timeouts leave the new agent time to start within the three retries of "lictor lock".
+const (
+	// restartDrainTimeout is the time for HTTP requests in flight. Blocking queries and streams are then disconnected.
+	restartDrainTimeout = 250 * time.Millisecond
+	// restartStopTimeout limits the wait for the other components. Stored data survives an interruption, as it does a crash.
+	restartStopTimeout = 1500 * time.Millisecond
+)
+
+var (
+	errRestarting = errors.New("the agent is restarting")
+	errLeaving    = errors.New("the agent is leaving the cluster")
+)
+
+// restartState tracks a restart in place. The program that runs the agent replaces the process.
+type restartState struct {
+	loaded    *config.Loaded // at startup; the new agent has the same sources
+	checking  sync.Mutex     // held while a request is validated
+	accepted  chan struct{}  // closed when a request has passed
+	closeHTTP func()         // set by startHTTP
+}
+
+func (r *restartState) isAccepted() bool {
+	select {
+	case <-r.accepted:
+		return true
+	default:
+		return false
+	}
+}
+
+// Restarting is closed when the agent has accepted a restart. The caller must call StopForRestart and replace the process.
+func (a *Agent) Restarting() <-chan struct{} { return a.restart.accepted }
+
+// Restart implements httpapi.Process.
+func (p process) Restart(ctx context.Context) error {
+	if err := p.acceptRestart(ctx); err != nil {
+		p.Log.Warn("restart refused", "error", err)
+		return rpc.Errorf(rpc.Conflict, "restart refused: %s", err)
+	}
+	return nil
+}
+
+func (p process) acceptRestart(ctx context.Context) error {
+	switch {
+	case p.Cfg.Node.DevMode:
+		return errors.New("an agent started with -dev would lose all its data")
+	case p.CheckRestart == nil:
+		return errors.New("this agent is embedded in another program")
+	case p.pools.leaving.Load():
+		return errLeaving
+	case p.restart.isAccepted() || !p.restart.checking.TryLock():
+		return errors.New("another restart is in progress")
+	}
+	defer p.restart.checking.Unlock()
+	if err := p.CheckRestart(ctx, p.restart.loaded, p.handoff()); err != nil {
+		return err
+	}
+	if err := p.checkStartup(); err != nil {
+		return err
+	}
+	p.leaving.Do(func() { // a leave and a restart exclude each other
+		p.leaveErr = errRestarting
+		close(p.restart.accepted)
+	})
+	if !p.restart.isAccepted() {
+		return errLeaving
+	}
+	return nil
+}
+
+// checkStartup looks for causes of a failed start that "lictor validate" does not report.
+func (p process) checkStartup() error {
+	p.reload.Lock()
+	defer p.reload.Unlock()
+	loaded, err := p.load()
+	if err != nil {
+		p.Log.Info("only the installed binary can load the configuration; skipping the remaining restart checks", "error", err)
+		return nil
+	}
+	if reason := loaded.Detection.Wait; reason != "" {
+		return fmt.Errorf("the agent would wait at startup: %s", reason)
+	}
+	old, next := p.Cfg, loaded.Config
+	if err := checkNewPorts(&old.Network.Endpoints, &next.Network.Endpoints); err != nil {
+		return err
+	}
+	if old.Checks.Scripts != next.Checks.Scripts || old.Checks.LocalScripts != next.Checks.LocalScripts || old.Network.Ports != next.Network.Ports {
+		return nil // the definitions may need the new settings
+	}
+	return p.local.ValidateReload(definitionsOf(next))
+}
+
+// checkNewPorts fails if the agent cannot bind a TCP port that it does not use yet.
+func checkNewPorts(current, next *config.Endpoints) error {
+	own := tcpAddresses(current, current.GRPC, current.GRPCTLS) // a gRPC port that is taken does not stop the start
+	for _, address := range tcpAddresses(next) {
+		if !address.IsValid() || slices.ContainsFunc(own, func(a netip.AddrPort) bool { return a.Port() == address.Port() }) {
+			continue
+		}
+		l, err := net.Listen("tcp", address.String())
+		if err != nil {
+			return portError("ports", err)
+		}
+		l.Close()
+	}
+	return nil
+}
+
+func tcpAddresses(e *config.Endpoints, more ...[]config.Listen) []netip.AddrPort {
+	addresses := []netip.AddrPort{e.SerfBindLAN, e.SerfBindWAN, e.RPCBind}
+	for _, l := range slices.Concat(append(more, e.HTTP, e.HTTPS, e.DNS)...) {
+		address, _ := netip.ParseAddrPort(l.Address) // invalid for a Unix socket
+		addresses = append(addresses, address)
+	}
+	return addresses
+}
+
+// StopForRestart stops the agent without leaving, and returns the Config.Handoff of its successor. HTTP and DNS close first, so
+// that clients get no errors from stopped components. Some components may still be stopping when it returns.
+func (a *Agent) StopForRestart() (*Handoff, error) {
+	a.readiness.notifyReload("RELOADING=1") // after STOPPING=1, systemd would kill the new agent
+	a.Log.Info("restarting agent")
+	hadLeader := a.server != nil && a.server.Raft.Status().KnownLeader
+	a.transferWork()
+	a.restart.closeHTTP()
+	a.dns.Stop()
+	handoff := a.handoff()
+	handoff.HadLeader = hadLeader
+	stopped := make(chan error, 1)
+	go func() { // ends with the process at the latest
+		a.pools.lan.SaveRejoinList()
+		stopped <- a.stopComponents()
+	}()
+	select {
+	case err := <-stopped:
+		return handoff, err
+	case <-time.After(restartStopTimeout):
+		return handoff, fmt.Errorf("shutdown did not finish within %s", restartStopTimeout)
+	}
+}

@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"time"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/retry"
+)
+
+// restartPoll is the interval between readiness checks.
+const restartPoll = 100 * time.Millisecond
+
+// NewRestart implements "lictor restart".
+func NewRestart(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	timeout := fs.Duration("timeout", time.Minute, "Maximum `duration` to wait until the restarted agent is ready.")
+	return func(ctx context.Context, args []string) error {
+		switch {
+		case len(args) > 0:
+			return cli.Failf("Unexpected arguments: %v. Select the agent with -http-addr.", args)
+		case *timeout <= 0:
+			return cli.Failf("-timeout must be positive")
+		}
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(ctx, *timeout)
+		defer cancel()
+		switch err := cl.Put(ctx, "/v1/agent/restart", nil, nil); {
+		case apiclient.NotFound(err):
+			return cli.Failf("This agent cannot restart in place, which needs Lictor 0.6.0 or later. " +
+				"Restart it through its supervisor: see \"Older agents\" in docs/operations/upgrade.md.")
+		case err != nil:
+			return cli.Failf("Error restarting: %w", err)
+		}
+		if err := awaitRestart(ctx, cl); err != nil {
+			return err
+		}
+		c.Printf("Agent restarted\n")
+		return nil
+	}
+}
+
+// awaitRestart waits until the agent is ready. The old agent stopped being ready when it accepted the restart.
+func awaitRestart(ctx context.Context, cl *apiclient.Client) error {
+	var cause error
+	for ctx.Err() == nil {
+		err := cl.Get(ctx, "/v1/agent/ready", nil, nil)
+		if err == nil || apiclient.NotFound(err) { // releases before 0.3.0 lack the route
+			return nil
+		}
+		if ctx.Err() == nil {
+			cause = err
+		}
+		retry.Wait(ctx, nil, restartPoll)
+	}
+	var status *apiclient.Status
+	if errors.As(cause, &status) {
+		return cli.Failf("The agent accepted the restart, but is not ready: %s", status.Text)
+	}
+	if cause == nil {
+		cause = ctx.Err()
+	}
+	return cli.Failf("The agent accepted the restart, but does not respond: %s\nCheck its log, and whether its address or TLS settings have changed.",
+		cause.Error())
+}

@@ -1,0 +1,5 @@
+//go:build !unix
+
+package reexec
+
+func replaceProcess(string, []byte) error { return errUnsupported }
