@@ -24,7 +24,7 @@ const (
 )
 
 // A load sends DNS lookups and KV writes to the client agent at a steady rate. A lookup is one UDP packet, and is not repeated.
-// Only if systemctl restarted the agent meanwhile does it go on to the other agent, as a resolver does after a timeout or SERVFAIL.
+// Only if the agent restarted meanwhile does it go on to the other agent, as a resolver does after a timeout or SERVFAIL.
 type load struct {
 	site *site
 	stop func() // waits for the requests in flight
@@ -74,10 +74,15 @@ func lookup(agent string) (tryNext bool, err error) {
 
 // query sends one lookup to an agent. It reports whether the lookup failed during a restart of that agent, and may go to another.
 func (l *load) query(agent string) (fallback bool, err error) {
-	restarts := &l.site.hosts[agent].systemd.restarts
-	before := restarts.Load()
+	systemd := l.site.hosts[agent].systemd
+	before := systemd.restarts.Load()
+	restarted := func() bool { return before%2 == 1 || systemd.restarts.Load() != before }
 	tryNext, err := lookup(agent)
-	return tryNext && (before%2 == 1 || restarts.Load() != before), err
+	// The agent's notification may still be in the socket.
+	for end := time.Now().Add(time.Second); tryNext && systemd.inPlace.Load() && !restarted() && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+	return tryNext && restarted(), err
 }
 
 func (l *load) resolve() {

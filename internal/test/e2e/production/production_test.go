@@ -54,6 +54,9 @@ func TestManual(t *testing.T) {
 		t.Run(task.name, func(t *testing.T) {
 			aborted = true
 			defer l.report(t)
+			for _, h := range s.hosts {
+				h.systemd.inPlace.Store(strings.Contains(task.name, "upgrade.md/"))
+			}
 			if task.before != nil {
 				task.before(t)
 			}
@@ -100,11 +103,14 @@ func tasks(t *testing.T, s *site, l *load) []task {
 	all[index("servers.md/Replace a server")].before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
 	all[index("servers.md/Remove a server")].before = func(t *testing.T) { s.makeLeader(t, "10.0.0.2") }
 
-	// The cluster starts with the current build, so the first upgrade changes no binary. Repeat it after each rollback.
+	// The cluster starts with the current build, so the first upgrade changes no binary. The steps for older agents follow each rollback.
+	older := index("upgrade.md/Older agents")
+	upgrade := []task{all[index("upgrade.md/Check")], all[older], all[index("upgrade.md/Finalize")]}
+	all = slices.Delete(all, older, older+1)
 	rollback := index("upgrade.md/Roll back")
 	var cycles []task
 	for _, r := range releases {
-		cycles = append(cycles, r.tasks(s, all[rollback], all[index("upgrade.md/Check"):rollback])...)
+		cycles = append(cycles, r.tasks(s, all[rollback], upgrade)...)
 	}
 	all = slices.Replace(all, rollback, rollback+1, cycles...)
 	all[index("backup.md/Save a snapshot")].before = func(t *testing.T) {

@@ -29,6 +29,8 @@ type systemd struct {
 	ready     atomic.Int64                    // counts READY=1 notifications
 	// restarts is incremented when a restart of a unit begins and when it ends, so it is odd in between.
 	restarts atomic.Int64
+	// inPlace makes a reload count as a restart, because lictor restart sends the same notifications.
+	inPlace atomic.Bool
 
 	mu sync.Mutex // serializes commands
 }
@@ -51,13 +53,19 @@ func startSystemd(t *testing.T, h *host) *systemd {
 	proccluster.Must(t, os.Chmod(h.path(notifySocket), 0o777))
 	go func() {
 		message := make([]byte, 4096)
+		restarting := false
 		for {
 			n, _, err := notifications.ReadFrom(message)
 			if err != nil {
 				return
 			}
-			if strings.Contains(string(message[:n]), "READY=1") {
+			ready := strings.Contains(string(message[:n]), "READY=1")
+			if ready {
 				s.ready.Add(1)
+			}
+			if (restarting && ready) || (!restarting && s.inPlace.Load() && string(message[:n]) == "RELOADING=1") {
+				restarting = !restarting
+				s.restarts.Add(1)
 			}
 		}
 	}()
