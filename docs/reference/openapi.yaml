@@ -1785,6 +1785,18 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: Reload the configuration
       tags: [Agent]
+  /v1/agent/restart:
+    put:
+      description: |-
+        Restart with the installed binary, without leaving the cluster. After a 200, `/v1/agent/ready` fails until the new agent serves. A 409 gives the reason for a refusal, such as an invalid configuration, and the agent keeps running.
+
+        Permission: `agent:write`.
+      operationId: putAgentRestart
+      responses:
+        "200": {description: Success.}
+        default: {$ref: '#/components/responses/Error'}
+      summary: Restart with the installed binary, without leaving the cluster
+      tags: [Agent]
   /v1/agent/security:
     get:
       description: |-
