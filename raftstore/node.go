@@ -50,6 +50,7 @@ type Config struct {
 	SnapshotThreshold uint64
 	SnapshotInterval  time.Duration
 	TrailingLogs      uint64
+	Explicit          ExplicitRetention
 	SegmentSize       int // WAL segment size in bytes; 0 means 64 MiB
 	NoFreelistSync    bool
 	DisableLogCache   bool // read recent log entries from disk too
@@ -70,9 +71,10 @@ type Config struct {
 	// DiskFault lets tests delay or fail disk operations; see storage.Config.Fault. It may be nil.
 	DiskFault func(step string) error
 
-	diskTimeout time.Duration   // for tests; 0 means defaultDiskTimeout
-	memory      *storage.Memory // for tests: storage that outlives a Node without Dir; may be nil
-	preserveLog bool            // see storage.Config.PreserveLog
+	diskTimeout time.Duration        // for tests; 0 means defaultDiskTimeout
+	memory      *storage.Memory      // for tests: storage that outlives a Node without Dir; may be nil
+	freeSpace   func() (int64, bool) // for tests; see storage.Config.FreeSpace
+	preserveLog bool                 // see storage.Config.PreserveLog
 
 	// Lead runs in its own goroutine once this server is the leader and has applied all entries of earlier terms. It must return
 	// soon after ctx is canceled, which happens when the leadership ends. Node.Leader reports this server only after Lead has
@@ -107,6 +109,7 @@ type Node struct {
 	snapshots snapshotter
 	batcher   *batcher
 	retainer  *logRetainer
+	limiter   logLimiter
 
 	checkpoints *checkpoints
 
@@ -133,10 +136,14 @@ func Open(c Config) (*Node, error) {
 	n.stall.serving.begin()
 	n.stall.committing.begin()
 	n.ctx, n.stop = context.WithCancel(context.Background())
-	if n.store, err = storage.Open(n.Config.storageConfig()); err != nil {
+	n.limiter.node = n
+	n.limiter.explicit.Store(&c.Explicit)
+	storeConfig := n.Config.storageConfig()
+	storeConfig.CommitIndex = n.commitIndex
+	if n.store, err = storage.Open(storeConfig); err != nil {
 		return nil, err
 	}
-	if err := n.store.CheckComplete(n.Config.storageConfig()); err != nil {
+	if err := n.store.CheckComplete(storeConfig); err != nil {
 		n.stop()
 		return nil, errors.Join(err, n.store.Close())
 	}
@@ -198,8 +205,8 @@ func (n *Node) start() error {
 	if err := n.store.Logs.Fenced(); err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), r.Shutdown().Error(), n.trans.Close())
 	}
-	n.store.Observer.Started.Store(true)
 	n.raft = r
+	n.store.Observer.Started.Store(true)
 	r.RegisterObserver(raft.NewObserver(nil, false, n.lead.observe))
 	if err := n.trans.clones.recordAddress(); err != nil {
 		n.Log.Error("failed to update the address history", "error", err)
@@ -216,6 +223,7 @@ func (n *Node) start() error {
 	n.workers.Go(n.reads.refreshAge)
 	go n.failover.run()
 	n.workers.Go(n.retainer.run)
+	n.workers.Go(n.limiter.run)
 	if n.SendProbe != nil {
 		n.workers.Go(n.monitor.run)
 	}
@@ -223,6 +231,14 @@ func (n *Node) start() error {
 		n.trans.startElection(n.raft.CurrentTerm()) // a sole voter need not wait for the heartbeat timeout
 	}
 	return nil
+}
+
+// commitIndex returns Raft's commit index, or 0 before Raft has started.
+func (n *Node) commitIndex() uint64 {
+	if !n.store.Observer.Started.Load() {
+		return 0
+	}
+	return n.raft.CommitIndex()
 }
 
 // Stop shuts down Raft and closes the store. The state stays readable. A leader should call StepDown first, so that the cluster
@@ -246,6 +262,7 @@ func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.limiter.awaitSpace(ctx)
 	if n.Schema.NeedsOrigin != nil && n.Schema.NeedsOrigin(n.db, cmd) {
 		origin := state.OriginOf(ctx)
 		origin.Time = time.Now().UnixNano()
@@ -328,6 +345,6 @@ func (n *Node) DB() *state.DB { return n.db }
 func (c *Config) storageConfig() *storage.Config {
 	return &storage.Config{
 		Dir: c.Dir, Backend: c.Backend, SegmentSize: c.SegmentSize, NoFreelistSync: c.NoFreelistSync, DisableLogCache: c.DisableLogCache,
-		AtRest: c.AtRest, PreserveLog: c.preserveLog, Memory: c.memory, Log: c.Log, RaftLog: c.RaftLog, Fault: c.DiskFault,
+		AtRest: c.AtRest, PreserveLog: c.preserveLog, Memory: c.memory, Log: c.Log, RaftLog: c.RaftLog, Fault: c.DiskFault, FreeSpace: c.freeSpace,
 	}
 }

@@ -6,15 +6,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"lictor/raftstore/storage"
 )
 
-// Retention controls snapshots and log compaction. Zero fields keep their current values.
+// Retention controls snapshots and log compaction. Zero numbers keep their current values.
 type Retention struct {
 	Threshold uint64        // entries between snapshots
 	Interval  time.Duration // how often Threshold is checked
 	Trailing  uint64        // entries retained after a snapshot, for lagging followers
+	Explicit  ExplicitRetention
 }
 
 // SetRetention applies new retention settings.
@@ -23,13 +22,14 @@ func (n *Node) SetRetention(r Retention) error {
 	setIfNonZero(&c.SnapshotThreshold, r.Threshold)
 	setIfNonZero(&c.SnapshotInterval, r.Interval)
 	setIfNonZero(&c.TrailingLogs, r.Trailing)
-	return n.raft.ReloadConfig(c)
+	if err := n.raft.ReloadConfig(c); err != nil {
+		return err
+	}
+	n.limiter.explicit.Store(&r.Explicit)
+	return nil
 }
 
-const (
-	retentionInterval = time.Second // between checks of the followers and the disk budget
-	compactionStep    = 8192        // entries deleted at once; appends wait meanwhile
-)
+const retentionInterval = time.Second // between checks of the followers and the disk budget
 
 // A logRetainer postpones log compaction for followers that catch up from a snapshot, within a disk budget.
 type logRetainer struct {
@@ -37,10 +37,7 @@ type logRetainer struct {
 	followers catchUps
 	postponed atomic.Uint64 // the index up to which Raft asked to compact, or 0
 	wake      chan struct{}
-
-	// Only run uses these.
-	sizes  storage.SizeCache
-	budget func(retained int64) int64
+	budget    func(retained int64) int64
 }
 
 func newLogRetainer(n *Node) *logRetainer {
@@ -76,7 +73,6 @@ func (r *logRetainer) run() {
 			}
 			if done || err != nil {
 				r.postponed.CompareAndSwap(target, 0)
-				r.sizes = storage.SizeCache{}
 			}
 		}
 		if active || r.postponed.Load() != 0 {
@@ -85,11 +81,16 @@ func (r *logRetainer) run() {
 	}
 }
 
-// compact deletes the entries up to target that no follower needs, and reports whether that was all of them.
+// compact is release for a compaction that Raft asked for.
 func (r *logRetainer) compact(target uint64) (done bool, err error) {
 	n := r.node
 	last, trailing := n.raft.LastIndex(), n.raft.ReloadableConfig().TrailingLogs // a reload may have raised it
-	target = min(target, last-min(last, trailing))
+	return r.release(min(target, last-min(last, trailing)))
+}
+
+// release deletes the entries up to target that no follower needs, and reports whether that was all of them.
+func (r *logRetainer) release(target uint64) (done bool, err error) {
+	n := r.node
 	first, err := n.store.Logs.FirstIndex()
 	if err != nil || first == 0 || first > target {
 		return true, err
@@ -100,21 +101,12 @@ func (r *logRetainer) compact(target uint64) (done bool, err error) {
 			upTo = min(upTo, c.index-1) // Raft reads the term of the follower's last entry
 		}
 	}
-	for ; first <= upTo && n.ctx.Err() == nil; first += compactionStep {
-		if err := n.store.Logs.Compact(min(upTo, first+compactionStep-1)); err != nil {
-			return false, err
-		}
-	}
-	return upTo == target, nil
+	return upTo == target, n.store.Compact(n.ctx, first, upTo)
 }
 
 // fits reports whether the entries that a follower needs are within the disk budget, and logs why not.
 func (r *logRetainer) fits(id raft.ServerID, from, to uint64) bool {
-	size, err := r.sizes.Measure(r.node.ctx, r.node.store.Logs, from, to)
-	if err != nil {
-		r.node.Log.Warn("failed to measure the Raft log retained for a follower", "follower", id, "error", err)
-		return false
-	}
+	size := r.node.store.Sizes.Between(from, to)
 	budget := r.budget(size)
 	if size > budget {
 		r.node.Log.Warn("Raft log retained for a follower exceeds the disk budget: free disk space, fix the follower's link or disk, or raise raft_trailing_logs",

@@ -94,6 +94,7 @@ func (c *Config) applyDevDefaults() {
 // check validates each section and fills in derived values.
 func (c *Config) check(r *report) {
 	c.Gossip.FixedRetransmitLAN = r.isSet("gossip_lan.retransmit_mult") && c.Gossip.LAN.RetransmitMult > 0 // before 0 becomes the default
+	c.Raft.recordExplicit(r)
 	c.applyFallbacks(r)
 	c.Node.check(r)
 	c.Server.check(r, &c.Node)

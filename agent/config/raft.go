@@ -7,10 +7,24 @@ type Raft struct {
 	Performance       Performance   `config:"performance"`
 	LogStore          LogStore      `config:"raft_logstore"`
 	Protocol          int           `config:"raft_protocol" debug:"RaftProtocol"`                    // version of the Raft protocol; only 3
-	SnapshotThreshold int           `config:"raft_snapshot_threshold" debug:"RaftSnapshotThreshold"` // log entries after which a snapshot is taken
+	SnapshotThreshold int           `config:"raft_snapshot_threshold" debug:"RaftSnapshotThreshold"` // log entries between snapshots; if unset, size counts too
 	SnapshotInterval  time.Duration `config:"raft_snapshot_interval" debug:"RaftSnapshotInterval"`   // how often to check whether a snapshot is due
-	TrailingLogs      int           `config:"raft_trailing_logs" debug:"RaftTrailingLogs"`           // log entries to retain after a snapshot
+	TrailingLogs      int           `config:"raft_trailing_logs" debug:"RaftTrailingLogs"`           // entries kept after a snapshot; if unset, size counts too
 	PreVoteDisabled   bool          `config:"raft_prevote_disabled" debug:"RaftPreVoteDisabled"`     // disable the Raft pre-vote phase
+
+	Explicit ExplicitRetention `config:"-"`
+}
+
+// ExplicitRetention records which of raft_snapshot_threshold, raft_snapshot_interval and raft_trailing_logs are configured.
+type ExplicitRetention struct{ Threshold, Interval, Trailing bool }
+
+// recordExplicit must run before values that are not positive become the defaults.
+func (c *Raft) recordExplicit(r *report) {
+	c.Explicit = ExplicitRetention{
+		Threshold: r.isSet("raft_snapshot_threshold") && c.SnapshotThreshold > 0,
+		Interval:  r.isSet("raft_snapshot_interval") && c.SnapshotInterval > 0,
+		Trailing:  r.isSet("raft_trailing_logs") && c.TrailingLogs > 0,
+	}
 }
 
 // Performance configures Raft, RPC and gRPC timeouts.

@@ -67,6 +67,7 @@ func (c *Config) Reloaded(next *Config) *Config {
 		}
 	})
 	out.Telemetry.Allowed, out.Telemetry.Blocked = next.Telemetry.Allowed, next.Telemetry.Blocked
+	out.Raft.Explicit = next.Raft.Explicit
 	return &out
 }
 

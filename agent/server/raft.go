@@ -46,7 +46,7 @@ func (s *Server) raftConfig() raftstore.Config {
 		HeartbeatTimeout: scale * timing.HeartbeatTimeout, ElectionTimeout: scale * timing.ElectionTimeout, LeaseTimeout: scale * timing.LeaseTimeout,
 		SnapshotThreshold: uint64(r.SnapshotThreshold), SnapshotInterval: r.SnapshotInterval, TrailingLogs: uint64(r.TrailingLogs),
 		SegmentSize: r.LogStore.WAL.SegmentSizeMB << 20, NoFreelistSync: r.LogStore.BoltDB.NoFreelistSync,
-		DisableLogCache: r.LogStore.DisableLogCache, PreVoteDisabled: r.PreVoteDisabled,
+		DisableLogCache: r.LogStore.DisableLogCache, PreVoteDisabled: r.PreVoteDisabled, Explicit: raftstore.ExplicitRetention(r.Explicit),
 		Log: s.Log.With("module", "agent.server"), RaftLog: logging.Hclog(s.Log, "agent.server.raft"), Metrics: s.Metrics,
 		Schema: schema.New(&s.lockDelays), AtRest: s.Keyring, Fail: s.Fail, DiskFault: s.DiskFault,
 	}

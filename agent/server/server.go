@@ -234,7 +234,9 @@ func (s *Server) Reload(fresh *config.Config) error {
 	s.limiter.set(&fresh.Limits.Requests)
 	s.services.kvReplication.Configure(fresh.Replicate.Feeds())
 	r := &fresh.Raft
-	err := s.Raft.SetRetention(raftstore.Retention{Threshold: uint64(r.SnapshotThreshold), Interval: r.SnapshotInterval, Trailing: uint64(r.TrailingLogs)})
+	err := s.Raft.SetRetention(raftstore.Retention{
+		Threshold: uint64(r.SnapshotThreshold), Interval: r.SnapshotInterval, Trailing: uint64(r.TrailingLogs), Explicit: raftstore.ExplicitRetention(r.Explicit),
+	})
 	if err != nil {
 		return fmt.Errorf("raft_snapshot_threshold, raft_snapshot_interval, raft_trailing_logs: %w", err)
 	}

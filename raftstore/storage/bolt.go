@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"os"
 	"reflect"
 	"sync/atomic"
 
@@ -59,6 +60,42 @@ func (l *boltLog) DeleteRange(from, to uint64) error {
 	err := l.BoltStore.DeleteRange(from, to)
 	l.accessed(maxMappedBytes)
 	return err
+}
+
+// reusable returns the bytes of free pages, which BoltDB fills before it grows the file.
+func (l *boltLog) reusable() int64 {
+	if l.db == nil {
+		return 0
+	}
+	stats := l.db.Stats()
+	return int64(stats.FreePageN+stats.PendingPageN) * int64(os.Getpagesize())
+}
+
+// used returns the bytes of the pages that hold data, or 0 if that is unknown.
+func (l *boltLog) used() (bytes int64) {
+	if l.db != nil {
+		_ = l.db.View(func(tx *bbolt.Tx) error { bytes = tx.Size(); return nil }) // fails only after Close
+	}
+	return max(0, bytes-l.reusable())
+}
+
+// shouldRewrite reports whether to rewrite raft.db without its free pages: after a change of the encryption key, or if they hold
+// most of the disk's unused space. The rewrite waits for a start at which the copy fits.
+func (s *Store) shouldRewrite(c *Config, bolt *boltdb.BoltStore) (bool, error) {
+	scheduled, err := isSet(bolt, compactKey)
+	if err != nil {
+		return false, err
+	}
+	log := newBoltLog(bolt)
+	free, _ := s.volume.refresh()
+	if !scheduled && log.reusable() <= max(free, emptyBoltSize) {
+		return false, nil
+	}
+	if needed := log.used()*5/4 + snapshotMargin; needed > free {
+		c.Log.Warn("not enough disk space to rewrite raft.db without its deleted entries; the next start retries", "needed_bytes", needed, "free_bytes", free)
+		return false, nil
+	}
+	return true, nil
 }
 
 func (l *boltLog) accessed(bytes int) {

@@ -2,34 +2,74 @@ package storage
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"math"
-
-	"github.com/hashicorp/raft"
 )
 
 const (
 	baseRetention    = 1 << 30   // bytes of log that may be retained, however small the snapshot
 	retentionReserve = 128 << 20 // free space for new entries: two WAL segments
-	sizeBlock        = 256       // entries per cached size
+	smallLogLimit    = 16 << 20  // bytes of log on a disk that lacks the retentionReserve
+	minLogLimit      = 1 << 20
+
+	// The most that one step of a compaction deletes.
+	compactionEntries = 8192
+	compactionBytes   = 64 << 20
 )
 
 // RetentionBudget returns how many bytes of log may be retained for followers, given that retained bytes are on the disk already.
-func (s *Store) RetentionBudget(retained int64) int64 {
+func (s *Store) RetentionBudget(retained int64) int64 { return retentionBudget(s.capacity(retained)) }
+
+// LogLimit returns the size at which the log is compacted, given its current size.
+func (s *Store) LogLimit(size int64) int64 { return logLimit(s.capacity(size)) }
+
+// NeededSpace returns the free bytes that compaction tries to preserve for snapshots and new entries.
+func (s *Store) NeededSpace() int64 {
 	if s.files == nil {
-		return baseRetention
+		return 0
 	}
-	available := int64(math.MaxInt64)
-	if free, known := freeSpace(s.files.dir); known {
-		available = free + retained
+	return neededSpace(s.files.expectedSize.Load())
+}
+
+func neededSpace(snapshot int64) int64 { return 2*snapshot + retentionReserve }
+
+// capacity returns the expected size of a snapshot, and the free space that the disk would have without used bytes.
+func (s *Store) capacity(used int64) (snapshot, available int64) {
+	if s.files == nil {
+		return 0, math.MaxInt64
 	}
-	return retentionBudget(s.files.expectedSize.Load(), available)
+	available, known := s.volume.refresh()
+	if known {
+		available += used
+	}
+	return s.files.expectedSize.Load(), available
+}
+
+// logLimit leaves space for the followers' budget, and for a state that grows by the whole log. The lower bounds keep a server on a
+// nearly full disk from taking a snapshot after every write.
+func logLimit(snapshot, available int64) int64 {
+	return max(retentionBudget(snapshot, available)/2, min(smallLogLimit, available/8), snapshot/8, minLogLimit)
 }
 
 // retentionBudget grows with the snapshot, whose transfer then takes longer. It leaves space for snapshots and new entries.
 func retentionBudget(snapshot, available int64) int64 {
-	return max(0, min(max(baseRetention, 4*snapshot), (available-2*snapshot-retentionReserve)/2))
+	return max(0, min(max(baseRetention, 4*snapshot), (available-neededSpace(snapshot))/2))
+}
+
+// Compact is Log.Compact in steps, so that appends need not wait long and BoltDB needs little space for each transaction.
+// It stops early if ctx ends.
+func (s *Store) Compact(ctx context.Context, first, upTo uint64) error {
+	defer s.volume.refresh()
+	for first <= upTo && ctx.Err() == nil {
+		end := min(upTo, first+compactionEntries-1)
+		for end > first && s.Sizes.Between(first, end) > compactionBytes {
+			end = first + (end-first)/2
+		}
+		if err := s.Logs.Compact(end); err != nil {
+			return err
+		}
+		first = end + 1
+	}
+	return nil
 }
 
 // Compact deletes the entries up to an index, as far as a snapshot covers them. Unlike DeleteRange it never deletes the last
@@ -53,41 +93,4 @@ func (r *Log) Compact(upTo uint64) error {
 		return err
 	}
 	return r.LogStore.DeleteRange(first, upTo)
-}
-
-// A SizeCache measures ranges of committed entries, and reads each entry once. It takes four bytes per entry until the log is
-// compacted. The zero value is empty. It is not safe for concurrent use.
-type SizeCache struct {
-	blocks map[uint64]*[sizeBlock]uint32 // by index / sizeBlock; 0 means not read
-}
-
-// Measure returns the approximate bytes on disk of the entries from one index to another, inclusive.
-func (c *SizeCache) Measure(ctx context.Context, log raft.LogStore, from, to uint64) (total int64, err error) {
-	first, err := log.FirstIndex()
-	if err != nil {
-		return 0, err
-	}
-	if c.blocks == nil {
-		c.blocks = map[uint64]*[sizeBlock]uint32{}
-	}
-	maps.DeleteFunc(c.blocks, func(number uint64, _ *[sizeBlock]uint32) bool { return number < first/sizeBlock })
-	for number := from / sizeBlock; number <= to/sizeBlock && ctx.Err() == nil; number++ {
-		block := c.blocks[number]
-		if block == nil {
-			block = new([sizeBlock]uint32)
-			c.blocks[number] = block
-		}
-		for i := max(from, number*sizeBlock); i <= to && i/sizeBlock == number; i++ {
-			size := &block[i%sizeBlock]
-			if *size == 0 {
-				var e raft.Log
-				if err := log.GetLog(i, &e); err != nil {
-					return 0, fmt.Errorf("read Raft log entry %d: %w", i, err)
-				}
-				*size = uint32(len(e.Data) + len(e.Extensions) + entryOverhead)
-			}
-			total += int64(*size)
-		}
-	}
-	return total, ctx.Err()
 }

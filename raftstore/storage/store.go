@@ -44,10 +44,16 @@ type Config struct {
 	Log             *slog.Logger
 	RaftLog         hclog.Logger
 
-	// Fault and WrapBackend let tests inject disk errors. Both may be nil.
+	// CommitIndex returns Raft's commit index, or 0 if it is unknown. If it is nil, no space is reserved; see Store.CheckReserve.
+	CommitIndex func() uint64
+
+	// These let tests inject disk errors and a small disk. All may be nil.
+	FreeSpace   func() (bytes int64, known bool)
 	Fault       func(step string) error
 	WrapBackend func(raft.LogStore) raft.LogStore
 }
+
+func (c *Config) segmentSize() int { return cmp.Or(c.SegmentSize, wal.DefaultSegmentSize) }
 
 func (c *Config) wrap(backend raft.LogStore) raft.LogStore {
 	if c.WrapBackend == nil {
@@ -65,12 +71,17 @@ type Store struct {
 	Logs      *Log
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
+	Sizes     *LogSizes      // the layer below Disk
 	Disk      *DiskMonitor   // the layer below Observer
 	Observer  *LogObserver   // the layer below Logs
 	encrypted *encryptedLog  // the layer above the backend; nil without Dir
 	files     *fileSnapshots // the layer below Snapshots; nil without Dir
 	wal       *reopeningWAL  // nil without Dir and with BoltDB
+	bolt      *boltLog       // nil without Dir and with the WAL
 	closers   []func() error // called last to first
+
+	volume      *volume
+	commitIndex func() uint64 // see Config.CommitIndex
 
 	Discarded Position // end of the log that a resync discarded, or zero
 }
@@ -83,16 +94,16 @@ const retainedSnapshots = 2
 
 // Open opens or creates a store and repairs it after a crash. The caller closes it.
 func Open(c *Config) (*Store, error) {
+	s := &Store{volume: newVolume(c), commitIndex: c.CommitIndex}
 	if c.Dir == "" {
 		m := c.Memory
 		if m == nil {
 			m = NewMemory()
 		}
-		s := &Store{Stable: m.InmemStore, Snapshots: metaSnapshots{m.snapshots}}
+		s.Stable, s.Snapshots = m.InmemStore, metaSnapshots{m.snapshots}
 		s.addLayers(m.InmemStore, c)
-		return s, nil
+		return s, s.Sizes.load(m.InmemStore)
 	}
-	s := &Store{}
 	if err := s.open(c); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -125,7 +136,7 @@ func (s *Store) open(c *Config) error {
 	s.files = &fileSnapshots{FileSnapshotStore: snapshots, dir: filepath.Join(c.Dir, "snapshots"), log: c.Log}
 	s.Snapshots = metaSnapshots{encryptedSnapshots{s.files, encryption}}
 	backends := &backends{bolt: bolt, snapshots: s.Snapshots, walDir: filepath.Join(c.Dir, "wal"), log: c.Log, fault: c.Fault}
-	backends.openWAL = func() (raft.LogStore, func() error, error) { return openWAL(c, backends.walDir) }
+	backends.openWAL = func() (raft.LogStore, func() error, error) { return openWAL(c, backends.walDir, s.volume) }
 	backend := cmp.Or(c.Backend, BackendWAL)
 	owner, err := backends.owner()
 	if err != nil {
@@ -148,6 +159,7 @@ func (s *Store) open(c *Config) error {
 		return err
 	}
 	s.closers = append(s.closers, closer)
+	s.bolt, _ = logs.(*boltLog)
 	if s.wal, _ = logs.(*reopeningWAL); s.wal == nil {
 		logs = c.wrap(logs)
 	}
@@ -165,13 +177,14 @@ func (s *Store) open(c *Config) error {
 	if !c.DisableLogCache {
 		logs = newCache(logs)
 	}
-	s.addLayers(logs, c)
-	return s.files.cacheList()
+	s.addLayers(&reservingLog{LogStore: logs, store: s}, c)
+	return errors.Join(s.Sizes.load(s.encrypted.LogStore), s.files.cacheList())
 }
 
 // addLayers adds the upper layers to a log.
 func (s *Store) addLayers(logs raft.LogStore, c *Config) {
-	s.Disk = &DiskMonitor{LogStore: logs, fault: c.Fault, epoch: time.Now()}
+	s.Sizes = newLogSizes(logs)
+	s.Disk = &DiskMonitor{LogStore: s.Sizes, fault: c.Fault, epoch: time.Now()}
 	s.Observer = newLogObserver(s.Disk)
 	s.Logs = &Log{LogStore: s.Observer, snapshots: s.Snapshots, disk: s.Disk, writes: make(chan struct{}, 1)}
 	s.Snapshots = observedSnapshots{s.Snapshots, s.Logs}
@@ -250,7 +263,7 @@ func (s *Store) openBolt(c *Config) (*boltdb.BoltStore, error) {
 	if err != nil {
 		return nil, err
 	}
-	if due, err := isSet(bolt, compactKey); err != nil || due {
+	if due, err := s.shouldRewrite(c, bolt); err != nil || due {
 		if err := errors.Join(err, bolt.Close()); err != nil {
 			return nil, err
 		}
@@ -277,8 +290,8 @@ func (s *Store) openBolt(c *Config) (*boltdb.BoltStore, error) {
 }
 
 // openWAL opens the write-ahead log in dir.
-func openWAL(c *Config, dir string) (raft.LogStore, func() error, error) {
-	log, err := newReopeningWAL(c.Log, func() (raft.LogStore, func() error, error) { return openFiles(c, dir) })
+func openWAL(c *Config, dir string, v *volume) (raft.LogStore, func() error, error) {
+	log, err := newReopeningWAL(c.Log, func() (raft.LogStore, func() error, error) { return openFiles(c, dir, v) })
 	if err != nil {
 		return nil, nil, err
 	}
@@ -287,27 +300,24 @@ func openWAL(c *Config, dir string) (raft.LogStore, func() error, error) {
 			if err := c.Fault("reopen"); err != nil {
 				return nil, nil, err
 			}
-			return openFiles(c, dir)
+			return openFiles(c, dir, v)
 		}
 	}
 	return log, log.Close, nil
 }
 
 // openFiles repairs the last segment and opens the WAL.
-func openFiles(c *Config, dir string) (raft.LogStore, func() error, error) {
+func openFiles(c *Config, dir string, v *volume) (raft.LogStore, func() error, error) {
 	if err := makeDir(dir); err != nil {
 		return nil, nil, err
 	}
-	size := c.SegmentSize
-	if size == 0 {
-		size = wal.DefaultSegmentSize
-	}
+	size := c.segmentSize()
 	meta := &metadb.BoltMetaDB{} // the WAL does not close it
 	tail := &tail{dir: dir, meta: meta, size: size, log: c.Log}
 	if err := tail.repair(); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("open the log in %s: %w", dir, err), meta.Close())
 	}
-	files := &walFS{FS: walfs.New(), fault: c.Fault}
+	files := &walFS{FS: walfs.New(), volume: v, fault: c.Fault}
 	log, err := wal.Open(dir, wal.WithSegmentSize(size), wal.WithSegmentFiler(segment.NewFiler(dir, files)), wal.WithMetaStore(meta), wal.WithLogger(c.RaftLog.Named("wal")),
 		wal.WithMetricsCollector(walmetrics.NewGoMetricsCollector([]string{"raft", "wal"}, nil, nil)))
 	if err != nil {

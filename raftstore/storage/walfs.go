@@ -22,8 +22,9 @@ import (
 // because it starts with the index and term as nonzero varints.
 type walFS struct {
 	*walfs.FS
-	open  atomic.Bool             // false during recovery, which reads whole batches
-	fault func(step string) error // see Config.Fault
+	volume *volume
+	open   atomic.Bool             // false during recovery, which reads whole batches
+	fault  func(step string) error // see Config.Fault
 }
 
 const (
@@ -31,8 +32,13 @@ const (
 	shortRead = 1 << 10
 )
 
-// Create creates a file and removes it on failure.
+// Create creates a file and removes it on failure. On a nearly full disk the file is not preallocated: that would fail, or take the
+// space for the snapshot that lets the server compact its log.
 func (f *walFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	if free, _ := f.volume.refresh(); free < 2*int64(size) {
+		size = 0
+	}
+	f.volume.preallocated.Store(size > 0)
 	file, err := f.FS.Create(dir, name, size)
 	if err == nil && f.fault != nil {
 		if err = f.fault("create"); err != nil {
@@ -55,6 +61,8 @@ func (f *walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if err := atomicfile.SyncDir(dir); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
+	info, err := os.Stat(filepath.Join(dir, name))
+	f.volume.preallocated.Store(err == nil && info.Size() >= f.volume.segment)
 	return &walFile{WritableFile: file, fs: f}, nil
 }
 

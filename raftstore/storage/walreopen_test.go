@@ -21,7 +21,7 @@ func TestSegmentCreationFails(t *testing.T) {
 		}
 		return nil
 	}
-	log, closer, err := openWAL(c, c.Dir)
+	log, closer, err := openWAL(c, c.Dir, newVolume(c))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestSegmentCreationFails(t *testing.T) {
 func TestDroppedEntries(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 { // in the first and in a later segment
-		log, closer, err := openWAL(testConfig(dir), dir)
+		log, closer, err := openWAL(testConfig(dir), dir, newVolume(testConfig(dir)))
 		if err != nil {
 			t.Fatal(err)
 		}

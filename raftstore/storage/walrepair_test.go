@@ -43,7 +43,7 @@ func lastSegment(t *testing.T, dir string) string {
 // writeBatches writes batches of n entries, and returns the last segment's content and the end offsets of its batches.
 func writeBatches(t *testing.T, dir string, batches, n, size int) (content []byte, ends []int) {
 	t.Helper()
-	log, closer, err := openWAL(testConfig(dir), dir)
+	log, closer, err := openWAL(testConfig(dir), dir, newVolume(testConfig(dir)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func writeBatches(t *testing.T, dir string, batches, n, size int) (content []byt
 // checkAndAppend checks that the WAL has the entries 1 to want, and appends one more.
 func checkAndAppend(t *testing.T, dir string, want int) {
 	t.Helper()
-	log, closer, err := openWAL(testConfig(dir), dir)
+	log, closer, err := openWAL(testConfig(dir), dir, newVolume(testConfig(dir)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +154,7 @@ func TestDamagedMiddle(t *testing.T) {
 		if err := os.WriteFile(lastSegment(t, dir), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, _, err := openWAL(testConfig(dir), dir)
+		_, _, err := openWAL(testConfig(dir), dir, newVolume(testConfig(dir)))
 		if err == nil || !strings.Contains(err.Error(), "is damaged at byte") || !strings.Contains(err.Error(), lastSegment(t, dir)) {
 			t.Fatalf("byte %d: %v", at, err)
 		}
@@ -173,7 +173,7 @@ func TestCrashDuringSegmentRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	name := lastSegment(t, dir)
-	log, closer, err := openWAL(testConfig(dir), dir)
+	log, closer, err := openWAL(testConfig(dir), dir, newVolume(testConfig(dir)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -237,7 +237,7 @@ func TestReadsOfAllSizes(t *testing.T) {
 	dir := t.TempDir()
 	c := testConfig(dir)
 	c.SegmentSize = 512 << 10
-	log, closer, err := openWAL(c, dir)
+	log, closer, err := openWAL(c, dir, newVolume(c))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -263,7 +263,7 @@ func TestReadsOfAllSizes(t *testing.T) {
 		if err := closer(); err != nil {
 			t.Fatal(err)
 		}
-		if log, closer, err = openWAL(c, dir); err != nil {
+		if log, closer, err = openWAL(c, dir, newVolume(c)); err != nil {
 			t.Fatal(err)
 		}
 	}
