@@ -52,7 +52,7 @@ func (t *timers) observeApply(id byte, cmd state.Command, elapsed time.Duration)
 	t.entry.Duration(elapsed)
 }
 
-// gauges emits the leadership status and the log indexes.
+// gauges emits the leadership status, the log indexes and the disk usage.
 func (n *Node) gauges(emit telemetry.Emit) {
 	isLeader := 0.0
 	if n.IsLeader() {
@@ -62,6 +62,11 @@ func (n *Node) gauges(emit telemetry.Emit) {
 	emit("raft.applied_index", float64(n.raft.AppliedIndex()))
 	emit("raft.last_index", float64(n.raft.LastIndex()))
 	emit("raft.applied_age", float64(n.Status().Age.Milliseconds()))
+	emit("raft.log.bytes", float64(n.store.Sizes.Between(0, n.raft.LastIndex())))
+	if free, known := n.store.FreeSpace(); known {
+		emit("raft.disk.free_bytes", float64(free))
+		emit("raft.disk.needed_bytes", float64(n.store.NeededSpace()))
+	}
 	n.monitor.gauges(emit)
 }
 

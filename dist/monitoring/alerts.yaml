@@ -58,6 +58,13 @@ groups:
         annotations:
           summary: Server {{ $labels.instance }} in {{ $labels.dc }} is more than 5 s behind the leader
           description: Check its disk and its link to the leader.
+      - alert: LictorDiskSpaceLow
+        expr: consul_raft_disk_free_bytes{job="lictor"} < 2 * consul_raft_disk_needed_bytes{job="lictor"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.instance }} in {{ $labels.dc }} is running out of disk space for Raft snapshots
+          description: Free space or enlarge the volume. Check raft_trailing_logs and raft_snapshot_threshold if they are set.
       - alert: LictorSlowCommits
         expr: rate(consul_raft_commitTime_sum{job="lictor"}[5m]) / rate(consul_raft_commitTime_count{job="lictor"}[5m]) > 200
         for: 10m

@@ -122,6 +122,22 @@ tests:
             exp_annotations:
               summary: Server c in bad is more than 5 s behind the leader
               description: Check its disk and its link to the leader.
+  - name: DiskSpaceLow
+    interval: 1m
+    input_series:
+      - {series: 'consul_raft_disk_free_bytes{job="lictor", dc="bad", instance="a"}', values: 900000000x20}
+      - {series: 'consul_raft_disk_needed_bytes{job="lictor", dc="bad", instance="a"}', values: 500000000x20}
+      - {series: 'consul_raft_disk_free_bytes{job="lictor", dc="good", instance="a"}', values: 900000000x8 100000000x2 900000000x8}
+      - {series: 'consul_raft_disk_needed_bytes{job="lictor", dc="good", instance="a"}', values: 140000000x20}
+    alert_rule_test:
+      - {alertname: LictorDiskSpaceLow, eval_time: 4m}
+      - alertname: LictorDiskSpaceLow
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lictor, dc: bad, instance: a}
+            exp_annotations:
+              summary: Server a in bad is running out of disk space for Raft snapshots
+              description: Free space or enlarge the volume. Check raft_trailing_logs and raft_snapshot_threshold if they are set.
   - name: SlowCommits
     interval: 1m
     input_series:
