@@ -8,6 +8,16 @@ import (
 // The cluster ID keeps two clusters from merging their LAN pools or appearing as one datacenter in the WAN pool. Servers read
 // it from the replicated state. Client agents learn it through gossip from the servers that they join.
 
+// loadClusterID puts a restarted server's cluster ID into its first gossip tags. Without it, another cluster would admit the server.
+func (a *Agent) loadClusterID() {
+	if a.server == nil {
+		return
+	}
+	if id := a.server.Raft.LogStats().Cluster; id != "" {
+		a.pools.cluster.Store(&id)
+	}
+}
+
 // advertiseClusterID publishes the cluster ID as soon as this server knows it.
 func (a *Agent) advertiseClusterID() {
 	if a.server != nil {
@@ -33,7 +43,8 @@ func (gp *gossipPools) awaitClusterID() {
 
 // setClusterID stores the cluster ID and advertises it in the gossip tags.
 func (gp *gossipPools) setClusterID(id string) {
-	first := gp.cluster.Swap(&id) == nil
+	gp.cluster.Store(&id)
+	first := !gp.advertised.Swap(true)
 	var broadcasts sync.WaitGroup
 	for _, p := range gp.poolsByPort() {
 		broadcasts.Go(func() { gp.advertiseTags(p) })

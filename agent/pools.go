@@ -31,6 +31,7 @@ type gossipPools struct {
 	lan, wan     *gossip.Pool           // wan is nil on client agents
 	cluster      atomic.Pointer[string] // cluster ID, nil until known
 	clusterIDSet chan struct{}          // closed once the cluster ID has been advertised
+	advertised   atomic.Bool            // setClusterID has been called
 	joined       atomic.Bool            // retry_join has succeeded, possibly with this agent as the only member
 	leaving      atomic.Bool            // a graceful leave has started
 
@@ -70,6 +71,9 @@ func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPo
 			AcceptPlaintext: !g.VerifyIncoming, SendPlaintext: !g.VerifyOutgoing},
 		Tuning: tuning(g.LAN), DisableCoordinates: g.NoCoordinates,
 		Logger: gp.Log.With("module", "agent.gossip.lan"),
+	}
+	if gp.Cfg.Server.Server {
+		c.ClusterID = func() string { return gp.tags().ClusterID }
 	}
 	if !g.FixedRetransmitLAN {
 		c.Tuning.RetransmitMult = 0 // the pool adapts its default to its size
@@ -178,6 +182,7 @@ func (a *Agent) awaitingRestore() bool { return a.server != nil && a.server.Awai
 
 // startPools starts the gossip pools.
 func (a *Agent) startPools() error {
+	a.loadClusterID()
 	for key, p := range a.pools.poolsByPort() {
 		if err := p.Start(); err != nil {
 			return portError(key, err)

@@ -102,6 +102,8 @@ type Config struct {
 	// AwaitingRestore reports whether this server must not admit client agents yet. It must not block or call the pool, and
 	// requires ProbeServer. It may be nil.
 	AwaitingRestore func() bool
+	// ClusterID replaces Tags.ClusterID when the pool starts, for a server that opens its data after New. It may be nil.
+	ClusterID func() string
 
 	// Logger receives the logs of the pool, serf and memberlist. Nil discards them.
 	Logger *slog.Logger

@@ -30,6 +30,12 @@ func (p *Pool) startInstance(rejoin bool) error {
 		return err
 	}
 	in := &instance{transport: transport, conf: p.serfConfig(transport)}
+	if p.cfg.ClusterID != nil { // before serf rejoins its previous members, which may be in another cluster by now
+		tags := p.cfg.Tags
+		tags.ClusterID = p.cfg.ClusterID()
+		p.admission.setTags(tags)
+		in.conf.Tags = tags.Encode()
+	}
 	if err := in.createSerf(p); err != nil {
 		return errors.Join(err, transport.Shutdown())
 	}
