@@ -54,7 +54,7 @@ func (a *Agent) startJoining() {
 
 func (j *joiner) run() {
 	j.awaitClusterID()
-	if !j.joinAtStart() {
+	if !j.awaitRejoin() && !j.joinAtStart() {
 		return
 	}
 	if j.pool == j.lan {
@@ -69,6 +69,24 @@ func (j *joiner) run() {
 			}
 		}
 	}
+}
+
+// awaitRejoin lets a client agent with a former cluster rejoin its previous members first, and reports whether it found a server.
+// retry_join may lead to both clusters. Each would admit a lone agent, which would then connect their gossip pools.
+func (j *joiner) awaitRejoin() bool {
+	const (
+		timeout  = 3 * time.Second // covers the first round of the pool's rejoin list
+		interval = 100 * time.Millisecond
+	)
+	if !(gossip.FormerClusters{Pool: j.pool}).Exist() {
+		return false
+	}
+	for start := time.Now(); j.goal.unmet() != ""; {
+		if time.Since(start) >= timeout || !j.sleep(interval) {
+			return false
+		}
+	}
+	return true
 }
 
 // joinAtStart retries until any address responds, and reports whether one did. Only this phase is subject to retry_max, so that

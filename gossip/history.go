@@ -80,6 +80,18 @@ func (h *clusterHistory) former() []knownCluster {
 	return slices.Clone(h.clusters[:max(0, len(h.clusters)-1)])
 }
 
+// isFormerServer reports whether an address was last used by a server of a former cluster.
+func (h *clusterHistory) isFormerServer(address string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i, c := range slices.Backward(h.clusters) {
+		if slices.Contains(c.servers, address) {
+			return i < len(h.clusters)-1
+		}
+	}
+	return false
+}
+
 // retain drops all other clusters, and reports whether there were any.
 func (h *clusterHistory) retain(id string) bool {
 	h.mu.Lock()

@@ -133,6 +133,7 @@ func (p *Pool) Start() error {
 	if !p.cfg.Tags.Server {
 		text, _ := os.ReadFile(p.cfg.rejoinListPath()) // previousMembers has reported any error except a missing file
 		p.rejoinList.history.load(&p.cfg, string(text))
+		maps.DeleteFunc(p.rejoinList.pending, func(_, address string) bool { return p.rejoinList.history.isFormerServer(address) })
 	}
 	if p.cfg.Kind == LAN {
 		p.admission.hasClone = p.hasClone

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/gossip"
 )
 
 func (n *Node) readsFrom(cluster string) bool {
@@ -45,6 +47,12 @@ func TestClientsReturnToFormerCluster(t *testing.T) {
 			s.misled.Crash()
 			s.misled.Start()
 		},
+		"server rejoins during its start": func(s strayed) { s.Net.Latency(0) },
+		"failed join": func(s strayed) {
+			if s.misled.Request("PUT", "/v1/agent/join/10.0.0.1", "").OK() {
+				s.Error("the client joined a stopped server")
+			}
+		},
 		"other cluster is down": func(s strayed) {
 			s.testServer.Kill()
 			s.testClient.Kill()
@@ -81,6 +89,52 @@ func TestClientFindsFormerClusterAtNewAddress(t *testing.T) {
 	})
 }
 
+func TestRestartedClientKeepsPoolsApart(t *testing.T) {
+	t.Parallel()
+	runStrayed(t, func(s strayed) {
+		s.follower.putEventually("/v1/agent/join/10.0.0.4", "")
+		s.misled.Shutdown()
+		s.server.Start()
+		s.Sleep(time.Second)
+		s.Net.Delay(s.misled.Addr, 20*time.Millisecond) // concurrent joins overlap
+		s.misled.Start()
+		s.Eventually("the client returns", func() bool { return s.misled.readsFrom("production") })
+		s.Sleep(90 * time.Second)
+		if members := s.server.Get("/v1/agent/members"); strings.Contains(members, `"t2"`) || !strings.Contains(s.testServer.log.String(), "Leave: c1") {
+			s.Errorf("the client did not leave the test cluster, or took others along: %s", members)
+		}
+	})
+}
+
+// cutOverAndBack replaces the test server for a while with a member that has the tags of a Consul server.
+func (s strayed) cutOverAndBack() {
+	const address = "10.0.0.20"
+	s.testServer.Kill()
+	s.Sleep(30 * time.Second)
+	consul, err := gossip.New(gossip.Config{
+		Kind: gossip.LAN, NodeName: "consul", Network: s.Net.Host(address), BindAddr: address, BindPort: 8301,
+		Tags: gossip.Tags{Server: true, Datacenter: "dc1", ID: "consul", Build: "1.20.0:", Ports: gossip.Ports{Server: 8300}},
+	})
+	if err == nil {
+		err = consul.Start()
+	}
+	if err != nil {
+		s.Fatal(err)
+	}
+	defer consul.Stop()
+	if _, err := consul.Join(s.Context(), []string{s.misled.Addr}); err != nil {
+		s.Fatal(err)
+	}
+	for _, name := range []string{"s1", "t1"} { // clients use no Consul server while a Lictor server may return
+		s.misled.putEventually("/v1/agent/force-leave/"+name, "")
+	}
+	s.Sleep(30 * time.Second)
+	if err := consul.Leave(s.Context()); err != nil {
+		s.Fatal(err)
+	}
+	s.testServer.Start()
+}
+
 func TestClientStaysInNewCluster(t *testing.T) {
 	t.Parallel()
 	for name, meanwhile := range map[string]func(strayed){
@@ -93,6 +147,15 @@ func TestClientStaysInNewCluster(t *testing.T) {
 			s.misled.Quit()
 			s.misled.Start()
 		},
+		"leave with rejoin_after_leave": func(s strayed) {
+			s.misled.Shutdown()
+			s.misled.Settings = "rejoin_after_leave = true"
+			s.misled.Start()
+			s.Sleep(5 * time.Second)
+			s.misled.Quit()
+			s.misled.Start()
+		},
+		"cutover": strayed.cutOverAndBack,
 		"changed retry_join": func(s strayed) {
 			s.misled.Crash()
 			s.misled.RetryJoin = []string{"10.0.0.4"}
