@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"lictor/gossip"
 )
 
 // Detection is the outcome of choosing an advertise address when the configuration sets none. It is separate from the error of
@@ -23,13 +25,15 @@ type detector struct {
 	report     *report
 	interfaces func() ([]HostAddr, error)
 	route      func(host string, v4 bool) netip.Addr
-	targets    []string // join targets
-	standalone bool     // a server in bootstrap mode, which works without its join targets
+	recorded   func() (own, others []netip.Addr) // see gossip.RecordedAddrs
+	targets    []string                          // join targets
+	standalone bool                              // a server in bootstrap mode, which works without its join targets
 	result     Detection
 }
 
 func newDetector(r *report, c *Config, o Options) *detector {
 	d := &detector{report: r, interfaces: o.Interfaces, route: o.Route, targets: c.Join.RetryJoin, standalone: c.Server.Bootstrap}
+	d.recorded = func() (own, others []netip.Addr) { return gossip.RecordedAddrs(c.DataDir(), c.Node.Name) }
 	if d.interfaces == nil {
 		d.interfaces = hostAddrs
 	}
@@ -77,7 +81,7 @@ func (d *detector) detect(v4 bool) netip.Addr {
 		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	case !addr.IsValid():
 		return netip.IPv6Loopback()
-	case addr.Is4() && !addr.IsPrivate() && !sharedAddressSpace.Contains(addr):
+	case isPublicV4(addr):
 		d.report.warn("advertise_addr defaults to the public address %s: gossip and RPC may be open to the internet. "+
 			"Enable gossip encryption, TLS and ACLs, and set advertise_addr to confirm the address", addr)
 	}
@@ -102,7 +106,7 @@ func (d *detector) choose(v4 bool) netip.Addr {
 		d.result.Err = nil
 		return d.chooseAmong(others, v4)
 	}
-	return addr
+	return d.keepPrevious(all, addr)
 }
 
 // lateInterfaces returns the private IPv4 addresses that are down and share a subnet with a join target, if only public addresses
