@@ -122,8 +122,8 @@ func extendName(ctx context.Context, cl *apiclient.Client, name string, parts []
 	return stem + end, nil
 }
 
-// destination returns the path that a snapshot replaces. A symbolic link is followed only if that overwrites no data, or if
-// follow is set. Otherwise the link itself is replaced, and kept is its target.
+// destination returns the path that a snapshot replaces. A symbolic link is followed only if that overwrites no data, if it leads
+// into a backup volume, or if follow is set. Otherwise the link itself is replaced, and kept is its target.
 func destination(name string, follow bool) (path, kept string, err error) {
 	target, err := atomicfile.Target(name)
 	if err != nil || follow || target == name {
@@ -135,7 +135,17 @@ func destination(name string, follow bool) (path, kept string, err error) {
 	if filepath.Dir(name) == "/dev" { // /dev/stdout is a link
 		return "", "", fmt.Errorf("%s: %w", name, atomicfile.ErrNotRegular)
 	}
+	if isVolumeLink(name) && retainOriginal(target) {
+		return target, "", nil
+	}
 	return name, target, nil
+}
+
+// retainOriginal gives the first backup that a link overwrites a second name, because the link's purpose is only inferred. It reports
+// whether that name exists.
+func retainOriginal(target string) bool {
+	err := os.Link(target, target+".orig")
+	return err == nil || errors.Is(err, os.ErrExist)
 }
 
 // saveVerified writes a snapshot to a temporary file, verifies it and renames it. It returns the snapshot's Raft index.
