@@ -33,13 +33,15 @@ func (s Service) GatewayDump(tx *state.Tx, az acl.Authorizer, q *GatewayRequest)
 }
 
 // GatewayServices serves GatewayServicesQuery.
-func (s Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewayRequest) (acl.Listing[*Summary], uint64, error) {
+func (s Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewayRequest) (Listing[*Summary], uint64, error) {
 	dump, index, err := s.GatewayDump(tx, az, q)
-	result := acl.Listing[*Summary]{Filtered: dump.Filtered}
+	var result Listing[*Summary]
+	result.Filtered = dump.Filtered
 	var service *Summary
 	for _, target := range dump.Rows { // a service has one row per listener
 		if name := target.Link.Service.Name; service == nil || !strings.EqualFold(service.Name, name) {
 			service = Of(name, target.Entries)
+			result.revision.add(target.Entries)
 			if q.InstanceHealth {
 				service.InstanceHealth = instanceHealthOf(target.Entries)
 			}

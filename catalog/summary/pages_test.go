@@ -79,7 +79,7 @@ func TestScanEqualsDump(t *testing.T) {
 	eachRandomCatalog(t, func(r *rand.Rand, tx *state.Tx, az acl.Authorizer) {
 		q := &summary.ServicesRequest{Filter: pick(r, "", "blue in Service.Tags"), InstanceHealth: pick(r, true, false), OmitNodes: pick(r, true, false)}
 		dump := must(service.ServiceDump(tx, az, &summary.DumpRequest{ServicesRequest: *q}))
-		if got, want := must(service.Services(tx, az, q)), dump.Summarize(q); !reflect.DeepEqual(got, want) {
+		if got, want := must(service.Services(tx, az, q)).Listing, dump.Summarize(q); !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v: got %+v, want %+v", q, got, want)
 		}
 		want := map[string]summary.HealthCount{}

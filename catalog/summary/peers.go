@@ -33,7 +33,7 @@ func addPeerNodes(tx *state.Tx, az acl.Authorizer, q *NodesRequest, to *acl.List
 }
 
 // addPeerServices appends a summary of each service imported from the requested peer, or from all peers.
-func addPeerServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest, to *acl.Listing[*ListedService]) (uint64, error) {
+func addPeerServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest, to *Listing[*ListedService]) (uint64, error) {
 	filter, err := catalog.NewFilter[*catalog.Entry](q.Filter)
 	if err != nil {
 		return 0, err
@@ -43,6 +43,7 @@ func addPeerServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest, to *ac
 	if entries, err = filter.Rows(entries); err != nil {
 		return 0, err
 	}
+	to.revision.add(entries)
 	peers := map[string][]*catalog.Entry{}
 	for _, e := range entries {
 		peers[e.Node.PeerName] = append(peers[e.Node.PeerName], e)

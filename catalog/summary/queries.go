@@ -12,9 +12,9 @@ import (
 // The gateway queries also require service:read on the gateway.
 var (
 	NodesQuery           = rpc.Query[NodesRequest, acl.Listing[*Node]]{Name: "Summary.Nodes"}
-	ServicesQuery        = rpc.Query[ServicesRequest, acl.Listing[*ListedService]]{Name: "Summary.Services"}
+	ServicesQuery        = rpc.Query[ServicesRequest, Listing[*ListedService]]{Name: "Summary.Services"}
 	ServiceDumpQuery     = rpc.Query[DumpRequest, Dump]{Name: "Summary.ServiceDump"}
-	GatewayServicesQuery = rpc.Query[GatewayRequest, acl.Listing[*Summary]]{Name: "Summary.GatewayServices",
+	GatewayServicesQuery = rpc.Query[GatewayRequest, Listing[*Summary]]{Name: "Summary.GatewayServices",
 		Feature: "the summary of a gateway's services"}
 	GatewayDumpQuery = rpc.Query[GatewayRequest, acl.Listing[*GatewayTarget]]{Name: "Summary.GatewayDump"}
 )
@@ -51,7 +51,7 @@ type ServicesRequest struct {
 	Peer   string // only instances imported from this peer
 
 	InstanceHealth bool `msg:"InstanceHealth,omitempty"` // set Summary.InstanceHealth
-	OmitNodes      bool `msg:"OmitNodes,omitempty"`      // leave Summary.Nodes nil; servers up to 0.4.0 ignore it
+	OmitNodes      bool `msg:"OmitNodes,omitempty"`      // leave Summary.Nodes nil, and follow only the content; servers up to 0.4.0 ignore it
 }
 
 // A Summary aggregates the instances of a service. Check counts include node checks and the checks of sidecar proxies.

@@ -9,34 +9,41 @@ import (
 )
 
 // Services serves ServicesQuery. Imported services follow the local ones.
-func (s Service) Services(tx *state.Tx, az acl.Authorizer, q *ServicesRequest) (result acl.Listing[*ListedService], index uint64, err error) {
+func (s Service) Services(tx *state.Tx, az acl.Authorizer, q *ServicesRequest) (result Listing[*ListedService], index uint64, err error) {
 	if q.Peer == "" {
 		if result, index, err = s.localServices(tx, az, q); err != nil {
 			return result, 0, err
 		}
 	}
 	at, err := addPeerServices(tx, az, q, &result)
+	if q.OmitNodes { // a page of the web UI would reload after each check result
+		result.revision = 0
+	}
 	return result, max(index, at), err
 }
 
-func (s Service) localServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest) (acl.Listing[*ListedService], uint64, error) {
+func (s Service) localServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest) (Listing[*ListedService], uint64, error) {
 	filter, err := catalog.NewFilter[*catalog.Entry](q.Filter)
 	if err != nil {
-		return acl.Listing[*ListedService]{}, 0, err
+		return Listing[*ListedService]{}, 0, err
 	}
 	var dump Dump
+	var result Listing[*ListedService]
 	index := max(catalog.WatchAll(tx), s.addGateways(tx, az, &dump))
 	all := newAggregates(q)
 	for rows := range catalog.ScanNodes(tx, catalog.AllNodes(tx.Unwatched())) {
 		entries, filtered := Readable(az, slices.DeleteFunc(rows.Entries, isImported))
 		if entries, err = filter.Rows(entries); err != nil {
-			return acl.Listing[*ListedService]{}, 0, err
+			return Listing[*ListedService]{}, 0, err
 		}
 		all.add(entries)
+		result.revision.add(entries)
 		dump.Filtered = dump.Filtered || filtered
 	}
 	all.link(dump.Gateways)
-	return acl.Listing[*ListedService]{Rows: all.sorted(), Filtered: dump.Filtered}, index, nil
+	result.Rows = all.sorted()
+	result.Filtered = dump.Filtered
+	return result, index, nil
 }
 
 func isImported(e *catalog.Entry) bool { return e.Service.PeerName != "" }

@@ -51,9 +51,9 @@ func dumpServices(ctx context.Context, c *call, q *summary.DumpRequest) (summary
 	return dump, reply.QueryMeta, err
 }
 
-func summarizeServices(ctx context.Context, c *call, q *summary.ServicesRequest) (acl.Listing[*summary.ListedService], wire.QueryMeta, error) {
+func summarizeServices(ctx context.Context, c *call, q *summary.ServicesRequest) (summary.Listing[*summary.ListedService], wire.QueryMeta, error) {
 	dump, meta, err := dumpServices(ctx, c, &summary.DumpRequest{ServicesRequest: *q})
-	return dump.Summarize(q), meta, err
+	return summary.Listing[*summary.ListedService]{Listing: dump.Summarize(q)}, meta, err
 }
 
 func listMeshGateways(ctx context.Context, c *call, _ *struct{}) ([]*catalog.Entry, wire.QueryMeta, error) {
