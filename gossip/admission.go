@@ -87,6 +87,7 @@ type admission struct {
 	routes atomic.Pointer[map[netip.AddrPort]route]
 	// isolated holds the addresses of live members of another cluster. Nothing is sent to them.
 	isolated atomic.Pointer[map[netip.AddrPort]bool]
+	failed   failedServers
 }
 
 func newAdmission(cfg *Config, log *slog.Logger) *admission {
@@ -95,6 +96,7 @@ func newAdmission(cfg *Config, log *slog.Logger) *admission {
 		moved: make(chan struct{}, 1),
 		alive: map[string]peer{}, nameByID: map[string]string{}, conflictLog: ratelimit.NewThrottle(conflictLogInterval),
 		members: map[string]Member{},
+		failed:  failedServers{byName: map[string]peer{}},
 	}
 	a.updateClusters()
 	return a
@@ -135,6 +137,9 @@ func (a *admission) observe(e Event) {
 	a.updateRoutes(e)
 	if old.cluster != "" || a.alive[name].cluster != "" { // only servers have one; a pass for each client would make a join quadratic
 		a.updateClusters()
+	}
+	if a.kind == LAN {
+		a.failed.observe(e, a.alive, a.cluster)
 	}
 }
 

@@ -193,14 +193,14 @@ func (t *netTransport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return t.WriteToAddress(b, memberlist.Address{Addr: addr})
 }
 
-// WriteToAddress sends one packet over the member's route. Packets to isolated members are dropped.
+// WriteToAddress sends one packet over the member's route. Packets to members of another cluster are dropped.
 func (t *netTransport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	to, err := netip.ParseAddrPort(a.Addr)
 	if err != nil {
 		return time.Time{}, err
 	}
 	now := time.Now()
-	if t.admission.isIsolated(to) {
+	if t.admission.isIsolated(to) || t.admission.failed.isForeign(to) {
 		return now, nil
 	}
 	if r := t.admission.routeTo(to, a.Name); r.transport != OverUDP {
