@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -81,43 +80,14 @@ func (h *programHost) command(program string, args ...string) proccluster.Comman
 	return command
 }
 
-// sandboxInit is the first process of a sandbox. It hides the cgroups, so that Nomad cannot create any, and runs the program as a
-// user other than root, which PostgreSQL requires. When it exits, Linux kills every process in the sandbox.
-const sandboxInit = `
-trap exit TERM
-mount -t tmpfs none /sys/fs/cgroup || exit
-setsid unshare --map-user=65534 --map-group=65534 "$@" &
-wait $!
-`
-
-// A daemon is a program in its own PID, mount and IPC namespaces, so that it leaves no process, mount or shared memory behind.
-type daemon struct{ *proccluster.Process }
-
 // start starts a daemon that runs until the subtest ends.
-func (h *programHost) start(name, program string, args ...string) daemon {
+func (h *programHost) start(name, program string, args ...string) proccluster.Daemon {
 	h.Helper()
-	command := h.command(program, args...)
-	sandbox := []string{"unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "--ipc", "sh", "-c", sandboxInit, "sh"}
-	command.Wrapper = slices.Concat(command.Wrapper, sandbox)
-	d := daemon{proccluster.NewProcess(h, name, command)}
-	d.Group = true
-	proccluster.Must(h, d.Start())
-	h.Cleanup(func() {
-		if d.Running() {
-			proccluster.Must(h, d.crash())
-		}
-	})
-	return d
-}
-
-// crash ends the program and all its descendants with SIGKILL. Unlike Kill, it waits for the descendants.
-func (d daemon) crash() error {
-	_, err := d.StopWith(syscall.SIGTERM, proccluster.Timeout)
-	return err
+	return proccluster.StartDaemon(h, name, h.command(program, args...))
 }
 
 // await waits for a condition that needs the daemon.
-func (h *programHost) await(d daemon, description string, condition func() error) {
+func (h *programHost) await(d proccluster.Daemon, description string, condition func() error) {
 	h.Helper()
 	if err := d.Await(proccluster.Timeout, condition); err != nil {
 		h.Fatalf("waiting until %s: %v", description, err)

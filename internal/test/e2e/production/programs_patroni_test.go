@@ -6,42 +6,25 @@ import (
 	"fmt"
 	"strings"
 
+	"lictor/internal/test/kit/patroni"
 	"lictor/internal/test/kit/proccluster"
 )
 
-// patroniMember takes the member's name, its directory, and the ports of the REST API and of PostgreSQL. The primary demotes itself
-// if it cannot reach Lictor for retry_timeout. The watchdog is off, because it would reset the machine.
-const patroniMember = `
-scope: postgres
-name: %[1]s
-restapi: {listen: "127.0.0.1:%[3]d", connect_address: "127.0.0.1:%[3]d"}
-watchdog: {mode: "off"}
-bootstrap:
-  dcs: {ttl: 40, loop_wait: 2, retry_timeout: 18}
-  initdb: [no-sync, {auth: trust}]
-postgresql:
-  listen: 127.0.0.1:%[4]d
-  connect_address: 127.0.0.1:%[4]d
-  data_dir: %[2]s/%[1]s
-  pgpass: %[2]s/%[1]s.pgpass
-  authentication:
-    superuser: {username: postgres}
-    replication: {username: replicator}
-  basebackup: [no-sync, {checkpoint: fast}]
-  parameters: {unix_socket_directories: "", dynamic_shared_memory_type: mmap, fsync: "off"}
-`
+// The primary demotes itself if it cannot reach Lictor for retry_timeout.
+const patroniTiming = "ttl: 40, loop_wait: 2, retry_timeout: 18"
 
 type patroniNode struct {
-	daemon
-	port int // of PostgreSQL
+	proccluster.Daemon
+	member patroni.Member
 }
 
 func testPatroni(h *programHost) {
 	settings := h.settings("patroni.yaml")
 	start := func(name string, index int, role string) patroniNode {
 		h.Helper()
-		config := h.write(name+".yaml", fmt.Sprintf(patroniMember, name, h.dir, 8008+index, 5432+index)+settings)
-		node := patroniNode{h.start(name, "patroni", config), 5432 + index}
+		member := patroni.Member{Name: name, Index: index}
+		config := h.write(name+".yaml", member.Config(h.dir, patroniTiming)+settings)
+		node := patroniNode{h.start(name, "patroni", config), member}
 		h.awaitPassing("postgres", role, "postgres/"+name)
 		return node
 	}
@@ -50,7 +33,7 @@ func testPatroni(h *programHost) {
 	primary.execute(h, "CREATE TABLE events (id serial, name text); INSERT INTO events (name) VALUES ('before')")
 	replica.awaitEvents(h, "before")
 
-	h.retainsLock("service/postgres/leader")
+	h.retainsLock(patroni.LeaderKey)
 	if strings.Contains(strings.ToLower(primary.Log()), "demot") {
 		h.Error("the primary demoted itself")
 	}
@@ -58,7 +41,7 @@ func testPatroni(h *programHost) {
 	primary.execute(h, "INSERT INTO events (name) VALUES ('after')")
 	replica.awaitEvents(h, "before after")
 
-	proccluster.Must(h, primary.crash())
+	proccluster.Must(h, primary.Crash())
 	h.awaitPassing("postgres", "primary", "postgres/second")
 	// The service has its tag as soon as the promotion is requested.
 	replica.await(h, "SELECT pg_is_in_recovery()", "f")
@@ -67,7 +50,7 @@ func testPatroni(h *programHost) {
 }
 
 func (n patroniNode) query(h *programHost, sql string) (string, error) {
-	out, err := h.command("psql", "-XAtq", fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres", n.port), "-c", sql).Run()
+	out, err := h.command("psql", n.member.QueryArgs(sql)...).Run()
 	return strings.TrimSpace(out), err
 }
 
@@ -80,7 +63,7 @@ func (n patroniNode) execute(h *programHost, sql string) {
 // await waits until a query has a result.
 func (n patroniNode) await(h *programHost, sql, want string) {
 	h.Helper()
-	h.await(n.daemon, fmt.Sprintf("%q returns %q", sql, want), func() error {
+	h.await(n.Daemon, fmt.Sprintf("%q returns %q", sql, want), func() error {
 		got, err := n.query(h, sql)
 		if err == nil && got != want {
 			return fmt.Errorf("it returns %q", got)

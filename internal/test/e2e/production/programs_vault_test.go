@@ -22,7 +22,7 @@ listener "tcp" {
 `
 
 type vaultNode struct {
-	daemon
+	proccluster.Daemon
 	api *proccluster.API
 	id  string // of its service
 }
@@ -33,7 +33,7 @@ func testVault(h *programHost) {
 		name, addr := fmt.Sprintf("vault-%d", port), fmt.Sprintf("%s:%d", clientAddr, port)
 		config := h.write(name+".hcl", fmt.Sprintf(vaultServer, addr)+settings)
 		node := vaultNode{h.start(name, "vault", "server", "-config="+config), h.api(port), "vault:" + addr}
-		h.await(node.daemon, "Vault listens", func() error { return node.api.Call("GET", "/v1/sys/seal-status", nil, nil) })
+		h.await(node.Daemon, "Vault listens", func() error { return node.api.Call("GET", "/v1/sys/seal-status", nil, nil) })
 		return node
 	}
 	active, standby := start(8200), start(8210)
@@ -51,7 +51,7 @@ func testVault(h *programHost) {
 	}
 	unseal(active, "active")
 	unseal(standby, "standby")
-	h.await(active.daemon, "the secrets engine is mounted", func() error { return active.api.Call("POST", "/v1/sys/mounts/secret", `{"type": "kv"}`, nil) })
+	h.await(active.Daemon, "the secrets engine is mounted", func() error { return active.api.Call("POST", "/v1/sys/mounts/secret", `{"type": "kv"}`, nil) })
 	active.write(h, "before")
 	standby.read(h, "before")
 
@@ -63,7 +63,7 @@ func testVault(h *programHost) {
 	active.read(h, "before")
 	active.write(h, "after")
 
-	proccluster.Must(h, active.crash())
+	proccluster.Must(h, active.Crash())
 	h.awaitPassing("vault", "active", standby.id)
 	standby.read(h, "before")
 	standby.read(h, "after")
@@ -73,13 +73,13 @@ func testVault(h *programHost) {
 // write stores a secret whose value is its name.
 func (n vaultNode) write(h *programHost, name string) {
 	h.Helper()
-	h.await(n.daemon, "Vault stores a secret", func() error { return n.api.Call("PUT", "/v1/secret/"+name, map[string]string{"value": name}, nil) })
+	h.await(n.Daemon, "Vault stores a secret", func() error { return n.api.Call("PUT", "/v1/secret/"+name, map[string]string{"value": name}, nil) })
 }
 
 func (n vaultNode) read(h *programHost, name string) {
 	h.Helper()
 	var secret struct{ Data struct{ Value string } }
-	h.await(n.daemon, "Vault returns a secret", func() error { return n.api.Call("GET", "/v1/secret/"+name, nil, &secret) })
+	h.await(n.Daemon, "Vault returns a secret", func() error { return n.api.Call("GET", "/v1/secret/"+name, nil, &secret) })
 	if secret.Data.Value != name {
 		h.Errorf("secret %s is %q on %s", name, secret.Data.Value, n.Name)
 	}
