@@ -97,6 +97,9 @@ func (p process) checkStartup() error {
 		return fmt.Errorf("the agent would wait at startup: %s", reason)
 	}
 	old, next := p.Cfg, loaded.Config
+	if _, err := p.keyRotator().newKeys(next); err != nil && next.DataDir() == old.DataDir() {
+		return err
+	}
 	if err := checkNewPorts(&old.Network.Endpoints, &next.Network.Endpoints); err != nil {
 		return err
 	}

@@ -87,6 +87,22 @@ func TestRestart(t *testing.T) {
 	server.expectNow("GET", "/v1/session/node/c?stale&token=secret", "", `"held"`)
 }
 
+func TestRestartNeedsTheKeysInUse(t *testing.T) {
+	tier.Slow(t)
+	im := newTestImage(t, `CONSUL_LOCAL_CONFIG={"encryption_at_rest": {"key_file": "keys"}}`)
+	setKeys := func(keys string) { im.must(os.WriteFile(im.path("keys"), []byte(keys), 0o600)) }
+	old, next := strings.Repeat("E", 43)+"=\n", strings.Repeat("I", 43)+"=\n"
+	setKeys(old)
+	defer im.start(entrypointName, "agent", "-server", "-bootstrap", "-node=s", "-bind=127.0.0.1")()
+	im.await("PUT", "/v1/kv/a", "value", "200 ")
+
+	setKeys(next)
+	im.restart(1, "still in use but missing", "-timeout=1s")
+	setKeys(next + old)
+	im.restart(0, "Agent restarted")
+	im.await("GET", "/v1/kv/a?raw", "", "200 value")
+}
+
 func TestRestartFailures(t *testing.T) {
 	tier.Slow(t)
 	im := newTestImage(t)
