@@ -1,0 +1,119 @@
+package fairqueue
+
+import (
+	"context"
+	"time"
+)
+
+// Costs for Work.Count, in bytes or their equivalent.
+const (
+	RowCost    = 256 // reading, filtering, decoding or encoding a row of unknown size
+	LookupCost = 32  // a lookup by key, or a permission check
+	// FreeCost is what work may cost before it takes turns, and also the cost between two looks at the clock.
+	FreeCost = 256 * RowCost
+)
+
+// turnLength is how long work keeps its seat.
+const turnLength = time.Millisecond
+
+// Work is one call of Queue.Do. Only the goroutine of that call may use it. A nil Work counts nothing.
+type Work struct {
+	queue  *Queue
+	ctx    context.Context
+	caller Caller
+
+	cost      int       // since the last checkpoint
+	held      *Mutex    // the one that was locked last
+	turnStart time.Time // valid while seated
+	waitTime  time.Duration
+
+	started, seated, waited, finished bool
+}
+
+// unwind is the panic value that ends an attempt. An iterator that merely stopped would make a truncated result look complete.
+type unwind struct{}
+
+// Count reports progress. It may wait for a turn or unwind the work (see Queue.Do), so the caller must not hold a sync.Mutex or run
+// within a sync.Once.
+func (w *Work) Count(cost int) {
+	if w == nil {
+		return
+	}
+	if w.cost += cost; w.cost > FreeCost {
+		w.checkpoint()
+	}
+}
+
+// Waited returns how long the work has waited for turns and mutexes, and whether it has waited at all.
+func (w *Work) Waited() (time.Duration, bool) { return w.waitTime, w.waited }
+
+func (w *Work) checkpoint() {
+	w.cost = 0
+	if w.caller.Lane == Exempt || w.finished {
+		return
+	}
+	if w.ctx.Err() != nil && !w.held.hasWaiters() {
+		panic(unwind{})
+	}
+	w.started = w.started || w.queue.starts[w.caller.Lane].TryAcquire(w.caller, 1)
+	if !w.started && (w.held != nil || w.awaitStart() != nil) {
+		panic(unwind{})
+	}
+	if w.seated {
+		if time.Since(w.turnStart) < turnLength {
+			return
+		}
+		w.leaveSeat()
+	}
+	w.takeSeat()
+}
+
+// attempt calls fn, and reports whether a checkpoint unwound it.
+func (w *Work) attempt(fn func(*Work) error) (unwound bool, err error) {
+	defer func() {
+		cause := recover()
+		if _, unwound = cause.(unwind); cause != nil && !unwound {
+			panic(cause)
+		}
+	}()
+	return false, fn(w)
+}
+
+func (w *Work) awaitStart() error {
+	defer w.recordWait(time.Now())
+	err := w.queue.starts[w.caller.Lane].Acquire(w.ctx, w.caller, 1)
+	w.started = err == nil
+	return err
+}
+
+// takeSeat starts a turn. The wait needs no cancellation, because only started work competes for the seats.
+func (w *Work) takeSeat() {
+	if !w.queue.seats.TryAcquire(w.caller, 1) {
+		start := time.Now()
+		_ = w.queue.seats.Acquire(context.Background(), w.caller, 1) // fails only with its context
+		w.recordWait(start)
+	}
+	w.waitTime += w.queue.yielder.yieldIfDue()
+	w.seated, w.turnStart = true, time.Now()
+}
+
+func (w *Work) leaveSeat() {
+	if w.seated {
+		w.seated = false
+		w.queue.yielder.add(time.Since(w.turnStart))
+		w.queue.seats.Release(w.caller, 1)
+	}
+}
+
+func (w *Work) recordWait(start time.Time) {
+	w.waited = true
+	w.waitTime += time.Since(start)
+}
+
+func (w *Work) finish() {
+	w.finished = true
+	w.leaveSeat()
+	if w.started {
+		w.queue.starts[w.caller.Lane].Release(w.caller, 1)
+	}
+}
