@@ -14,7 +14,7 @@ import (
 
 // attributed attaches the caller's address to an RPC, and while KV history is enabled also its token and change note.
 func attributed(ctx context.Context, db *state.DB, az acl.Authorizer, h rpc.Header) context.Context {
-	ctx = rpc.WithOrigin(ctx, rpc.Origin{Source: h.Source, Token: h.Token, Agent: h.Agent})
+	ctx = rpc.WithOrigin(ctx, h.Origin())
 	if az == nil || !revision.Enabled(db) {
 		return ctx
 	}

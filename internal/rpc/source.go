@@ -3,6 +3,8 @@ package rpc
 import (
 	"context"
 	"net/netip"
+
+	"lictor/internal/foundation/fairqueue"
 )
 
 // An Origin says on whose behalf a method runs. The fields are those of the request's Header.
@@ -10,6 +12,18 @@ type Origin struct {
 	Source, Token string
 	Agent         bool
 }
+
+// Caller returns whose turn the request's work takes.
+func (o Origin) Caller() fairqueue.Caller {
+	c := fairqueue.Caller{Token: o.Token, Source: o.Source}
+	if o.Agent {
+		c.Lane = fairqueue.Agents
+	}
+	return c
+}
+
+// Origin returns on whose behalf the request is made.
+func (h Header) Origin() Origin { return Origin{Source: h.Source, Token: h.Token, Agent: h.Agent} }
 
 // originContext carries an Origin in one allocation.
 type originContext struct {

@@ -31,7 +31,7 @@ func (t *Table[T]) Backward(tx *Tx, index, prefix, end string) iter.Seq[*T] {
 			pos, _ := n.edge(key[0])
 			n = n.edges[pos].node
 		}
-		subtree.walkBelow(key, func(row any) bool { return yield(row.(*T)) })
+		subtree.walkBelow(key, func(row any) bool { return yield(counted[T](tx.work, row)) })
 	}
 }
 

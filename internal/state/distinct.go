@@ -51,6 +51,6 @@ func (t *Table[T]) Distinct(tx *Tx, index, prefix string) iter.Seq[string] {
 	subtree, deepest := tx.frozenRoot(slot).seek(prefix)
 	tx.watchKey(keyWatch{slot: slot, key: prefix, prefix: true}, &deepest.changed)
 	return func(yield func(string) bool) {
-		subtree.walk(func(row any) bool { return yield(row.(*keyCount).key) })
+		subtree.walk(func(row any) bool { return yield(counted[keyCount](tx.work, row).key) })
 	}
 }

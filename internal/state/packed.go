@@ -3,6 +3,8 @@ package state
 import (
 	"iter"
 	"strings"
+
+	"lictor/internal/foundation/fairqueue"
 )
 
 // A PackedTable is a Table for millions of rows. It stores them encoded, several to a bucket, which saves about 200 bytes a row and
@@ -74,7 +76,7 @@ func (p *PackedTable[T]) Prefix(tx *Tx, index, prefix string) iter.Seq[*T] {
 	subtree, deepest := p.buckets(tx, prefix)
 	tx.watchKey(keyWatch{slot: p.table.slot(tx), key: prefix, prefix: true}, &deepest.changed)
 	return func(yield func(*T) bool) {
-		subtree.walk(p.rows(func(key string) bool { return strings.HasPrefix(key, prefix) }, yield))
+		subtree.walk(p.rows(tx.work, func(key string) bool { return strings.HasPrefix(key, prefix) }, yield))
 	}
 }
 
@@ -83,6 +85,7 @@ func (p *PackedTable[T]) Count(tx *Tx, prefix string) (n int) {
 	subtree, _ := p.buckets(tx, prefix)
 	subtree.walk(func(row any) bool {
 		b := row.(*bucket)
+		tx.work.Count(fairqueue.RowCost)
 		rest := prefix[min(len(prefix), len(b.prefix)):] // empty unless the bucket has a shorter prefix
 		for r := range b.all() {
 			if len(r.suffix) >= len(rest) && string(r.suffix[:len(rest)]) == rest {
@@ -110,16 +113,21 @@ func (p *PackedTable[T]) From(tx *Tx, from string) iter.Seq[*T] {
 		start = from[:matched]
 	}
 	return func(yield func(*T) bool) {
-		root.walkFrom(start, p.rows(func(key string) bool { return key >= from }, yield))
+		root.walkFrom(start, p.rows(tx.work, func(key string) bool { return key >= from }, yield))
 	}
 }
 
 // rows returns a visitor of buckets that yields the rows with matching keys.
-func (p *PackedTable[T]) rows(match func(key string) bool, yield func(*T) bool) func(any) bool {
+func (p *PackedTable[T]) rows(w *fairqueue.Work, match func(key string) bool, yield func(*T) bool) func(any) bool {
 	return func(row any) bool {
 		b := row.(*bucket)
 		for r := range b.all() {
-			if key := b.prefix + string(r.suffix); match(key) && !yield(p.packing.Unpack(key, r.fields, r.payload)) {
+			key := b.prefix + string(r.suffix)
+			if !match(key) {
+				continue
+			}
+			w.Count(max(fairqueue.RowCost, len(r.payload)))
+			if !yield(p.packing.Unpack(key, r.fields, r.payload)) {
 				return false
 			}
 		}
@@ -128,7 +136,7 @@ func (p *PackedTable[T]) rows(match func(key string) bool, yield func(*T) bool) 
 }
 
 func (p *PackedTable[T]) walk(root *node, visit func(row any) bool) {
-	root.walk(p.rows(func(string) bool { return true }, func(row *T) bool { return visit(row) }))
+	root.walk(p.rows(nil, func(string) bool { return true }, func(row *T) bool { return visit(row) }))
 }
 
 // Insert adds a row, or replaces the one with the same key, and touches the table's index.

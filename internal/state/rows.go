@@ -3,6 +3,8 @@ package state
 import (
 	"fmt"
 	"iter"
+
+	"lictor/internal/foundation/fairqueue"
 )
 
 // Get returns the row with the given primary key, or nil.
@@ -40,6 +42,12 @@ func rowOf[T any](l *leaf) *T {
 	return l.row.(*T)
 }
 
+// counted returns a row that an iterator has reached, and counts it towards w.
+func counted[T any](w *fairqueue.Work, row any) *T {
+	w.Count(fairqueue.RowCost)
+	return row.(*T)
+}
+
 // First returns the first row with the given key in an index, or nil. For a non-unique index, key must come from Key.
 func (t *Table[T]) First(tx *Tx, index, key string) *T {
 	slot, unique := t.indexSlot(tx, index)
@@ -69,7 +77,7 @@ func (t *Table[T]) Prefix(tx *Tx, index, prefix string) iter.Seq[*T] {
 	slot, _ := t.indexSlot(tx, index)
 	subtree := tx.seek(slot, tx.frozenRoot(slot), prefix)
 	return func(yield func(*T) bool) {
-		subtree.walk(func(row any) bool { return yield(row.(*T)) })
+		subtree.walk(func(row any) bool { return yield(counted[T](tx.work, row)) })
 	}
 }
 
@@ -77,7 +85,7 @@ func (t *Table[T]) Prefix(tx *Tx, index, prefix string) iter.Seq[*T] {
 func (t *Table[T]) From(tx *Tx, key string) iter.Seq[*T] {
 	root := tx.frozenRoot(t.slot(tx))
 	return func(yield func(*T) bool) {
-		root.walkFrom(key, func(row any) bool { return yield(row.(*T)) })
+		root.walkFrom(key, func(row any) bool { return yield(counted[T](tx.work, row)) })
 	}
 }
 

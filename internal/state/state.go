@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"lictor/internal/foundation/fairqueue"
 )
 
 // A DB is a set of tables with snapshot isolation: each reader sees the state as of the start of its Tx, and there is one writer at
@@ -89,11 +91,15 @@ func (db *DB) IsEmpty() bool {
 }
 
 // Read starts a read transaction on the current state. It does not block writers and need not be closed.
-func (db *DB) Read() *Tx {
+func (db *DB) Read() *Tx { return db.ReadFor(nil) }
+
+// ReadFor is Read on behalf of a caller. Each lookup and row counts towards w, and so may wait for a turn or unwind: see
+// fairqueue.Queue.Do.
+func (db *DB) ReadFor(w *fairqueue.Work) *Tx {
 	db.publishMu.RLock()
 	defer db.publishMu.RUnlock()
 	g := db.live.Load()
-	return &Tx{db: db, roots: *g.roots.Load(), version: db.version, applied: db.applied, watch: &WatchSet{abandoned: g.abandoned}}
+	return &Tx{db: db, roots: *g.roots.Load(), version: db.version, applied: db.applied, watch: &WatchSet{abandoned: g.abandoned}, work: w}
 }
 
 // Applied returns the log index of the last commit. After Restore it is the highest index that the snapshot records.

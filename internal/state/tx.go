@@ -1,5 +1,7 @@
 package state
 
+import "lictor/internal/foundation/fairqueue"
+
 // A Tx is a read or write transaction. A read transaction records everything it reads in a WatchSet. A Tx is not safe for
 // concurrent use.
 type Tx struct {
@@ -11,7 +13,12 @@ type Tx struct {
 	watch   *WatchSet   // read transactions only
 	edit    *edit       // write transactions only; nil once finished
 	live    *generation // write transactions only
+
+	work *fairqueue.Work // counts the rows that are read; nil unless the Tx is from ReadFor
 }
+
+// Work returns the work to which the transaction's reads count, or nil.
+func (tx *Tx) Work() *fairqueue.Work { return tx.work }
 
 // Index returns the log index of the current command in a write transaction.
 func (tx *Tx) Index() uint64 { return tx.index }
@@ -66,7 +73,7 @@ func (tx *Tx) Unwatched() *Tx {
 	if tx.edit != nil {
 		return tx
 	}
-	return &Tx{db: tx.db, roots: tx.roots, version: tx.version, applied: tx.applied, index: tx.index}
+	return &Tx{db: tx.db, roots: tx.roots, version: tx.version, applied: tx.applied, index: tx.index, work: tx.work}
 }
 
 // writing returns the transaction's edit. It panics unless tx is an open write transaction.
@@ -82,6 +89,7 @@ func (tx *Tx) root(slot int) *node {
 	if tx.edit != nil {
 		return tx.edit.trees[slot].root
 	}
+	tx.work.Count(fairqueue.LookupCost)
 	return tx.roots[slot]
 }
 
@@ -90,5 +98,6 @@ func (tx *Tx) frozenRoot(slot int) *node {
 	if tx.edit != nil {
 		return tx.edit.freeze(slot)
 	}
+	tx.work.Count(fairqueue.LookupCost)
 	return tx.roots[slot]
 }

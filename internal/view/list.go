@@ -1,10 +1,10 @@
 package view
 
 import (
-	"sync"
 	"sync/atomic"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view/list"
@@ -58,7 +58,7 @@ type sharedList struct {
 	key  key
 	refs atomic.Int64 // changed under Views.listsMu
 
-	mu     sync.Mutex // guards the fields below
+	mu     fairqueue.Mutex // guards the fields below
 	source rowSource
 	last   list.Evaluation
 	floor  uint64
@@ -92,9 +92,9 @@ func (s *sharedList) unref() {
 }
 
 // refresh applies the commits since the last call. It sets the index, version and watch of r, and returns the rows.
-func (s *sharedList) refresh(r *Result, az acl.Authorizer) (*rowset.Set, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *sharedList) refresh(w *fairqueue.Work, r *Result, az acl.Authorizer) (*rowset.Set, error) {
+	s.mu.Lock(w)
+	defer s.mu.Unlock(w)
 	if s.source == nil {
 		source, err := r.query.list.open(az, s.key.args)
 		if err != nil {
@@ -102,7 +102,7 @@ func (s *sharedList) refresh(r *Result, az acl.Authorizer) (*rowset.Set, error) 
 		}
 		s.source = source
 	}
-	tx, version := s.views.beginEvaluation() // before the watch is checked, so that the rows are those of tx either way
+	tx, version := s.views.beginEvaluation(w) // before the watch is checked, so that the rows are those of tx either way
 	if s.watch == nil || s.watch.Fired() {
 		next, err := s.source.Update(tx, s.last)
 		if err != nil {
@@ -122,17 +122,20 @@ func (s *sharedList) recount() {
 	s.countRows(sharedListSize + s.source.Size() + rows.Footprint() + rows.Memory().Private)
 }
 
-// evaluateList fills in r with the shared rows that the entry's readers may see. The caller holds e.mu.
-func (e *localEntry) evaluateList(r *Result) error {
+// evaluateList fills in r with the shared rows that the entry's readers may see. The caller holds e.evaluating.
+func (e *localEntry) evaluateList(w *fairqueue.Work, r *Result) error {
 	s := e.shared
 	if err := e.query.list.authorize(e.az, s.key.args); err != nil {
 		return err
 	}
-	all, err := s.refresh(r, e.az)
+	all, err := s.refresh(w, r, e.az)
 	if err != nil {
 		return err
 	}
-	e.visible = e.visible.Next(all, func(row rowset.Value) bool { return s.source.Allow(e.az, row) })
+	e.visible = e.visible.Next(all, func(row rowset.Value) bool {
+		w.Count(fairqueue.LookupCost)
+		return s.source.Allow(e.az, row)
+	})
 	rows := e.visible.Rows
 	r.list = &rowList{set: rows, length: rows.Len(), filtered: e.visible.Partial(), shared: s, selection: e.visible}
 	r.recount()

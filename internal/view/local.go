@@ -3,8 +3,10 @@ package view
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/view/rowset"
 )
 
@@ -17,11 +19,15 @@ type localEntry struct {
 	oneOff     bool           // the entry serves one read and is never cached
 	cachedRead atomic.Bool    // a cached read has used the entry; affects only Answer.Hit
 
-	// slot.mu guards changes of these fields, and is held during an evaluation.
+	evaluating fairqueue.Mutex  // held during an evaluation; guards visible
+	visible    rowset.Selection // the rows of shared that az may read
+	pins       atomic.Int32     // readers that evaluate or wait for their turn, which prevents eviction
+
+	// slot.mu guards changes of these fields. Only the holder of evaluating changes current.
 	current atomic.Pointer[Result] // nil before the first evaluation and after the watcher's has failed
-	visible rowset.Selection       // the rows of shared that az may read
-	err     error                  // of the last evaluation, if that had waiters
+	err     error                  // of the watcher's evaluation, until another one succeeds
 	cancel  context.CancelFunc     // stops the watcher; nil unless it runs
+	owner   fairqueue.Caller       // the latest waiter, whose turns the watcher takes
 }
 
 // localEntryFor returns the entry of a query, and creates it if needed. plain means that the caller will not wait.
@@ -52,24 +58,6 @@ func (v *Views) localEntryFor(def *query, az acl.Authorizer, args any, plain boo
 	return winner
 }
 
-// fresh returns the result, and evaluates the query first if its inputs have changed.
-func (e *localEntry) fresh() (*Result, error) {
-	if r := e.current.Load(); r != nil && r.Fresh() {
-		return r, nil
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	r, err := e.refresh()
-	if err == nil && e.oneOff {
-		// If the query was cached meanwhile, use that entry: its index may be lower, and the client's next read must not see the
-		// index go back.
-		if other, ok := e.views.entries.Load(e.key); ok {
-			return other.(*localEntry).fresh()
-		}
-	}
-	return r, err
-}
-
 // cachedResult returns the result that the entry holds for cached reads, which is nil for the first of them.
 func (e *localEntry) cachedResult() *Result {
 	if !e.cachedRead.Load() {
@@ -77,78 +65,6 @@ func (e *localEntry) cachedResult() *Result {
 		return nil
 	}
 	return e.current.Load()
-}
-
-// refresh evaluates the query unless the result is fresh. The caller holds e.mu.
-func (e *localEntry) refresh() (*Result, error) {
-	old := e.current.Load()
-	if old != nil && old.Fresh() {
-		return old, nil
-	}
-	return e.evaluate(old)
-}
-
-// evaluate replaces old, which may be nil, with a new result. The caller holds e.mu.
-func (e *localEntry) evaluate(old *Result) (*Result, error) {
-	r := &Result{meter: meter{views: e.views}, query: e.query, changed: make(chan struct{})}
-	if e.evicted {
-		r.release()
-	}
-	var err error
-	if e.shared != nil {
-		err = e.evaluateList(r)
-	} else {
-		err = e.evaluateWhole(r)
-	}
-	e.err = nil
-	if err != nil {
-		if e.waiters > 0 { // nobody else needs it, and its text may quote a long filter
-			e.err = err
-		}
-		r.release()
-		return nil, err
-	}
-	if old != nil {
-		r.continueIndex(old, e.waiters > 0)
-		r.inheritHistory(old)
-	}
-	e.current.Store(r)
-	e.startWatcher()
-	if old != nil {
-		old.retire(r)
-	}
-	r.countContent()
-	if !e.oneOff {
-		e.views.countOutdated()
-	}
-	return r, nil
-}
-
-// evaluateWhole fills in r for a query that is not a list. A one-off result is never fresh, and leaves no watch channel in the state.
-func (e *localEntry) evaluateWhole(r *Result) error {
-	tx, version := e.views.beginEvaluation()
-	if e.oneOff {
-		tx = tx.Unwatched()
-	}
-	value, index, err := e.query.eval(tx, e.az, e.key.args)
-	r.value, r.index, r.watch, r.version = value, max(index, tx.Floor(), 1), tx.Watch(), version
-	r.applied.Store(tx.Applied())
-	return err
-}
-
-// newerThan returns r, or a new evaluation if the client holds a later version from this server. That version was made for the
-// token's previous permissions, and the client would prefer it to r.
-func (e *localEntry) newerThan(clientVersion Version, r *Result) (*Result, error) {
-	if clientVersion.Server != r.version.Server || clientVersion.Seq <= r.version.Seq {
-		return r, nil
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	current := e.current.Load()
-	if current != nil && current.version.Seq > clientVersion.Seq && current.Fresh() {
-		return current, nil
-	}
-	return e.evaluate(current)
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -161,26 +77,30 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 // latest returns the current result, or the error of the evaluation that dropped it.
-func (e *localEntry) latest() (*Result, error) {
+func (e *localEntry) latest(ctx context.Context, by reader) (*Result, error) {
 	if r := e.current.Load(); r != nil {
 		return r, nil
 	}
 	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.err != nil {
-		return nil, e.err
-	}
-	return e.refresh()
-}
-
-// join adds a waiter and returns a fresh result. Unless it fails, the caller must call leave.
-func (e *localEntry) join() (*Result, error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	r, err := e.refresh()
+	err := e.err
+	e.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
+	return e.fresh(ctx, by)
+}
+
+// join adds a waiter and returns a fresh result. Unless it fails, the caller must call leave. It may return errTokenChanged.
+func (e *localEntry) join(ctx context.Context, by reader) (*Result, error) {
+	e.pins.Add(1)
+	defer e.pins.Add(-1)
+	r, err := e.fresh(ctx, by)
+	if err != nil {
+		return nil, err
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.owner = by.caller
 	e.addWaiters(1)
 	e.views.Metrics.Blocking.Add(1)
 	e.startWatcher()
@@ -193,13 +113,14 @@ func (e *localEntry) leave() {
 	e.views.Metrics.Blocking.Add(-1)
 	e.addWaiters(-1)
 	if e.waiters == 0 {
+		e.owner = fairqueue.Caller{} // its strings may be part of a long request
 		e.stopWatcher()
 	}
 }
 
-// startWatcher starts the watcher if there are waiters and it is not running. The caller holds e.mu.
+// startWatcher starts the watcher if there are waiters and a result, and it is not running. The caller holds e.mu.
 func (e *localEntry) startWatcher() {
-	if e.waiters == 0 || e.cancel != nil {
+	if e.waiters == 0 || e.cancel != nil || e.current.Load() == nil {
 		return
 	}
 	ctx, cancel := context.WithCancel(e.views.ctx)
@@ -225,31 +146,43 @@ func (e *localEntry) watch(ctx context.Context) {
 		if r == nil || r.watch.Wait(ctx) != nil {
 			return
 		}
+		e.mu.Lock()
+		caller := forWatch(e.owner)
+		e.mu.Unlock()
 		start := e.views.clock()
-		if !e.advance(ctx) {
+		var waited time.Duration
+		err := e.views.Queue.Do(ctx, caller, func(w *fairqueue.Work) error {
+			err := e.advance(ctx, w)
+			waited, _ = w.Waited()
+			return err
+		})
+		if err != nil {
 			return
 		}
-		e.query.throttle(ctx, e.views.clock()-start)
+		e.query.throttle(ctx, e.views.clock()-start-waited)
 	}
 }
 
-// advance refreshes the result for the watcher, and reports whether that should continue. An error goes to all waiters.
-func (e *localEntry) advance(ctx context.Context) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if ctx.Err() != nil {
-		return false
+// advance refreshes the result for the watcher. An error of the query goes to all waiters.
+func (e *localEntry) advance(ctx context.Context, w *fairqueue.Work) error {
+	e.evaluating.Lock(w)
+	defer e.evaluating.Unlock(w)
+	if err := ctx.Err(); err != nil {
+		return err
 	}
-	if _, err := e.refresh(); err == nil {
-		return true
+	_, err := e.refresh(w, 0)
+	if err != nil {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.err = err
+		e.stopWatcher()
+		e.current.Swap(nil).retire(nil) // it may be newer than the watched result
 	}
-	e.stopWatcher()
-	e.current.Swap(nil).retire(nil) // it may be newer than the watched result
-	return false
+	return err
 }
 
 func (e *localEntry) evict() bool {
-	if !e.mu.TryLock() {
+	if e.pins.Load() > 0 || !e.mu.TryLock() {
 		return false
 	}
 	defer e.mu.Unlock()

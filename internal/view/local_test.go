@@ -37,7 +37,7 @@ func TestEvictedResultsDoNotCount(t *testing.T) {
 	e := found.(*localEntry) // a reader looks up the entry,
 	e.evict()                // a trim evicts it,
 	log.Apply(t.Context(), &kv.Put{Key: "a", Value: make([]byte, 2000)})
-	r, err := e.fresh() // and the reader continues
+	r, err := e.fresh(t.Context(), reader{}) // and the reader continues
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ var (
 
 // A localWaiter is a blocking query or a stream that waits on a localEntry.
 type localWaiter struct {
-	az          acl.Authorizer
+	by          reader
 	timeout     <-chan time.Time // nil for a stream
 	needsLeader bool             // false for a blocking query, which outlasts the loss of the leader
 	meta        state.ReadMeta   // of the last leader check
@@ -27,7 +27,7 @@ type localWaiter struct {
 // follow passes r and each successor with a higher index to deliver, until that is done or fails. Changes during a call of deliver
 // are coalesced. The caller has joined the entry.
 func (e *localEntry) follow(ctx context.Context, w *localWaiter, r *Result, deliver func(*Result) (done bool, err error)) error {
-	tokenChanged := acl.Ended(w.az)
+	tokenChanged := acl.Ended(w.by.az)
 	var leaderCheckFailed <-chan struct{}
 	if w.needsLeader {
 		leaderCheckFailed = e.views.leaderCheckFailed()
@@ -63,26 +63,26 @@ func (e *localEntry) successor(ctx context.Context, w *localWaiter) (r *Result, 
 			return nil, err
 		}
 	}
-	r, err = e.latest()
-	if isClosed(acl.Ended(w.az)) || !acl.Fresh(w.az) { // checked last, because r may be newer than an ACL change
+	r, err = e.latest(ctx, w.by)
+	if isClosed(acl.Ended(w.by.az)) || !acl.Fresh(w.by.az) { // checked last, because r may be newer than an ACL change
 		return nil, errTokenChanged
 	}
 	return r, err
 }
 
 // wait runs a blocking query: it returns the result once its index exceeds minIndex, or at the timeout. It may return errTokenChanged.
-func (e *localEntry) wait(ctx context.Context, az acl.Authorizer, minIndex uint64, timeout <-chan time.Time) (*Result, error) {
-	r, err := e.join()
+func (e *localEntry) wait(ctx context.Context, by reader, minIndex uint64, timeout <-chan time.Time) (*Result, error) {
+	r, err := e.join(ctx, by)
 	if err != nil {
 		return nil, err
 	}
 	defer e.leave()
-	err = e.follow(ctx, &localWaiter{az: az, timeout: timeout}, r, func(next *Result) (done bool, err error) {
+	err = e.follow(ctx, &localWaiter{by: by, timeout: timeout}, r, func(next *Result) (done bool, err error) {
 		r = next
 		return r.index > minIndex, nil
 	})
 	if errors.Is(err, errWaitTimeout) {
-		return e.fresh()
+		return e.fresh(ctx, by)
 	}
 	if err != nil {
 		return nil, err

@@ -11,10 +11,10 @@ import (
 // The fixed memory of each object, with its channels, watches and map slots, in bytes. TestCacheCountsWhatItHolds compares the sums
 // with the heap.
 const (
-	localEntrySize  = 450
+	localEntrySize  = 650
 	remoteEntrySize = 1100
 	resultSize      = 600
-	sharedListSize  = 600
+	sharedListSize  = 740
 )
 
 // outdatedCheckInterval is the least time between runs of countOutdated.

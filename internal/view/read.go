@@ -20,7 +20,7 @@ type Options struct {
 	// Cached serves the read from the agent's cache without an RPC, and keeps the result subscribed. For a server's own datacenter
 	// it affects only Answer.Hit.
 	Cached bool
-	// Internal exempts a read of local state from token quotas, because the server makes it for itself.
+	// Internal exempts a read of local state from token quotas and the queue, because the server makes it for itself.
 	Internal bool
 }
 
@@ -75,12 +75,13 @@ func (v *Views) readLocal(ctx context.Context, def *query, opts *Options, args a
 	}
 	defer permit.Release()
 	var timeout <-chan time.Time
-	for { // repeats if the token changes while a blocking query waits
+	for { // repeats if the token changes while the read waits
 		az, meta, err := v.prepareRead(ctx, &opts.Header, opts.ReadOptions)
 		if err != nil {
 			return outcome{err: err}
 		}
 		e := v.localEntryFor(def, az, args, !blocking)
+		by := reader{az, opts.caller()}
 		var cached, r *Result
 		if opts.Cached {
 			cached = e.cachedResult()
@@ -89,12 +90,12 @@ func (v *Views) readLocal(ctx context.Context, def *query, opts *Options, args a
 			if timeout == nil {
 				timeout = time.After(v.waitTimeout(opts.Wait))
 			}
-			r, err = e.wait(ctx, az, opts.MinIndex, timeout)
-			if errors.Is(err, errTokenChanged) {
-				continue
-			}
+			r, err = e.wait(ctx, by, opts.MinIndex, timeout)
 		} else {
-			r, err = e.fresh()
+			r, err = e.fresh(ctx, by)
+		}
+		if errors.Is(err, errTokenChanged) {
+			continue
 		}
 		e.observe(r)
 		v.Metrics.Local.Inc()

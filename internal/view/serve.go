@@ -22,13 +22,24 @@ func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Request) (*Response
 	if _, err := v.admitRequest(ctx, h, q, false); err != nil {
 		return nil, err
 	}
+	for {
+		p, err := v.answer(ctx, h, q)
+		if !errors.Is(err, errTokenChanged) {
+			return p, err
+		}
+	}
+}
+
+// answer is Answer for one resolution of the token. It may return errTokenChanged.
+func (v *Views) answer(ctx context.Context, h rpc.Header, q *Request) (*Response, error) {
 	e, az, meta, err := v.entryForRequest(ctx, h, q, true)
 	if err != nil {
 		return nil, err
 	}
-	r, err := e.fresh()
+	by := reader{az, h.Origin().Caller()}
+	r, err := e.fresh(ctx, by)
 	if err == nil {
-		r, err = e.newerThan(q.CachedVersion, r)
+		r, err = e.newerThan(ctx, by, q.CachedVersion, r)
 	}
 	e.observe(r)
 	if err != nil {
@@ -99,17 +110,18 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Request, to *subscr
 	if err != nil {
 		return err
 	}
-	r, err := e.join()
+	by := reader{az, h.Origin().Caller()}
+	r, err := e.join(ctx, by)
 	e.observe(r)
 	if err != nil {
 		return acl.Reworded(err, az)
 	}
 	defer e.leave()
-	r, err = e.newerThan(to.newest, r)
+	r, err = e.newerThan(ctx, by, to.newest, r)
 	if err != nil {
 		return acl.Reworded(err, az)
 	}
-	w := &localWaiter{az: az, needsLeader: true, meta: meta, caller: state.FailFast}
+	w := &localWaiter{by: by, needsLeader: true, meta: meta, caller: state.FailFast}
 	var content contentFilter
 	err = e.follow(ctx, w, r, func(r *Result) (done bool, err error) {
 		if !to.indexUpdates && content.repeats(r) {

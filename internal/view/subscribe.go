@@ -52,7 +52,7 @@ func (v *Views) subscribe(ctx context.Context, name string, opts Options, args a
 		if err != nil {
 			return err
 		}
-		err = v.localEntryFor(def, az, args, false).subscribe(ctx, az, deliver)
+		err = v.localEntryFor(def, az, args, false).subscribe(ctx, reader{az, opts.caller()}, deliver)
 		if !errors.Is(err, errTokenChanged) {
 			return acl.Reworded(err, az)
 		}
@@ -61,14 +61,14 @@ func (v *Views) subscribe(ctx context.Context, name string, opts Options, args a
 }
 
 // subscribe returns errTokenChanged when the token must be resolved again.
-func (e *localEntry) subscribe(ctx context.Context, az acl.Authorizer, deliver func(*Result)) error {
-	r, err := e.join()
+func (e *localEntry) subscribe(ctx context.Context, by reader, deliver func(*Result)) error {
+	r, err := e.join(ctx, by)
 	e.observe(r)
 	if err != nil {
 		return err
 	}
 	defer e.leave()
-	return e.follow(ctx, &localWaiter{az: az, needsLeader: true}, r, func(r *Result) (done bool, err error) {
+	return e.follow(ctx, &localWaiter{by: by, needsLeader: true}, r, func(r *Result) (done bool, err error) {
 		deliver(r)
 		return false, nil
 	})

@@ -42,7 +42,6 @@ func TestThrottledQueryCoalescesChanges(t *testing.T) {
 			t.Errorf("%d evaluations in 10s, want one per second", n)
 		}
 
-		synctest.Wait() // let the watcher exit: blocked on the entry's mutex, it would stop the fake clock
 		b.put(t, "a", "newest")
 		if got, err := view.Read(t.Context(), b.views, slow, &view.Options{}, key); err != nil || got.Index() != last.Index()+1 {
 			t.Errorf("a new request missed the latest write: %v", err)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/quota"
 	"lictor/internal/state"
@@ -30,6 +31,8 @@ type Config struct {
 	// Admit may refuse a read of local state, and may be nil. It runs once per request, before the read barrier and before the request
 	// joins a shared result, so a refusal is cheap and reaches no other caller.
 	Admit func(ctx context.Context, a Admission) (*quota.Permit, error)
+	// Queue is where the agent's expensive work takes turns; nil means a new one.
+	Queue *fairqueue.Queue
 	// Datacenter is this agent's own.
 	Datacenter string
 	// MaxBytes and MaxEntries limit the cached results that nobody watches; 0 means 32 MiB, and one entry per 2 KiB but at least 16,384.
@@ -104,16 +107,20 @@ type Views struct {
 
 // beginEvaluation takes the state and the version together, so that a higher version never has older state, even among evaluations
 // that share no entry.
-func (v *Views) beginEvaluation() (*state.Tx, Version) {
+func (v *Views) beginEvaluation(w *fairqueue.Work) (*state.Tx, Version) {
 	v.versionMu.Lock()
 	defer v.versionMu.Unlock()
-	return v.Log.DB().Read(), Version{v.server, v.seq.Add(1)}
+	seq := v.seq.Add(1) // first, so that the state is newer than any load of a lower Views.seq
+	return v.Log.DB().ReadFor(w), Version{v.server, seq}
 }
 
 // New returns Views without queries. Register them with Handle before the first Read.
 func New(c Config) *Views {
 	if c.Resolve == nil {
 		c.Resolve = func(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }
+	}
+	if c.Queue == nil {
+		c.Queue = fairqueue.New(0)
 	}
 	c.MaxBytes = cmp.Or(c.MaxBytes, 32<<20)
 	c.MaxEntries = cmp.Or(c.MaxEntries, max(16384, c.MaxBytes>>11))

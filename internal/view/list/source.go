@@ -35,7 +35,8 @@ func Verdict(matches bool, err error) error {
 	return err
 }
 
-// A Source produces the rows of one query with fixed arguments, regardless of the token.
+// A Source produces the rows of one query with fixed arguments, regardless of the token. Any read of the state may unwind an
+// evaluation (see state.DB.ReadFor), so only Prepare may change the source, and only after its last read.
 type Source[T rowset.Value] struct {
 	// Prepare, if set, starts each evaluation. It reads and watches whatever selects the rows, such as a stored definition, and
 	// reports whether that has changed, which rescans all rows. If it fails, it must leave the source as it was.
@@ -51,6 +52,8 @@ type Source[T rowset.Value] struct {
 	Readable func(az acl.Authorizer, row T) bool
 	// FilterSize is the memory of the compiled filter that Scan retains, in bytes.
 	FilterSize int
+
+	redefined bool // Prepare has reported a change, and no Update has completed since
 }
 
 // An Evaluation is the rows of a Source at one version of the state.
@@ -66,9 +69,10 @@ func (s *Source[T]) Update(tx *state.Tx, last Evaluation) (Evaluation, error) {
 	if err != nil {
 		return last, err
 	}
+	s.redefined = s.redefined || redefined
 	// With more changes than rows, a full scan is cheaper.
 	changes := Changes{Tx: tx.Unwatched(), since: last.version, limit: last.Rows.Total() + 16}
-	if changes.all = redefined || last.version == 0 || s.Changed == nil; !changes.all {
+	if changes.all = s.redefined || last.version == 0 || s.Changed == nil; !changes.all {
 		s.Changed(&changes)
 	}
 	if changes.all {
@@ -79,7 +83,9 @@ func (s *Source[T]) Update(tx *state.Tx, last Evaluation) (Evaluation, error) {
 	for i, span := range spans {
 		edits[i] = rowset.Edit{Range: span.keys(), Rows: s.scan(tx, span)}
 	}
-	return Evaluation{last.Rows.Update(edits...), s.Index(tx, spans, last.Index), tx.Version()}, nil
+	next := Evaluation{last.Rows.Update(edits...), s.Index(tx, spans, last.Index), tx.Version()}
+	s.redefined = false
+	return next, nil
 }
 
 func (s *Source[T]) prepare(tx *state.Tx) (changed bool, err error) {

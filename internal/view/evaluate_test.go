@@ -1,0 +1,125 @@
+package view_test
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
+	"lictor/kv"
+)
+
+const queuedRows = 1000
+
+// A queuedServer has one seat and enough keys that a list needs it.
+type queuedServer struct{ *testServer }
+
+func withQueue(t *testing.T, c view.Config, test func(*testing.T, queuedServer)) {
+	synctest.Test(t, func(t *testing.T) {
+		c.Queue = fairqueue.New(1)
+		s := queuedServer{start(t, c)}
+		defer s.views.Stop()
+		for i := range queuedRows {
+			s.put(t, strconv.Itoa(i), "v")
+		}
+		test(t, s)
+	})
+}
+
+// occupy holds the only start permit of the token "busy" for a second.
+func (s queuedServer) occupy(t *testing.T) {
+	go s.views.Queue.Do(t.Context(), fairqueue.Caller{Token: "busy"}, func(w *fairqueue.Work) error {
+		for range 1000 {
+			w.Count(fairqueue.FreeCost + 1)
+			time.Sleep(time.Millisecond)
+		}
+		return nil
+	})
+	t.Cleanup(func() { time.Sleep(time.Second) })
+	synctest.Wait()
+}
+
+func (s queuedServer) list(ctx context.Context, token string) (rows int, err error) {
+	answer, err := view.Read(ctx, s.views, kv.ListQuery, &view.Options{Header: rpc.Header{Token: token}}, kv.List{})
+	if err != nil {
+		return 0, err
+	}
+	return answer.Len(), nil
+}
+
+func TestQueuedReadDelaysNoOtherReader(t *testing.T) {
+	withQueue(t, view.Config{}, func(t *testing.T, s queuedServer) {
+		s.occupy(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		queued := make(chan error)
+		go func() {
+			_, err := s.list(ctx, "busy")
+			queued <- err
+		}()
+		synctest.Wait()
+		started := time.Now()
+		if rows, err := s.list(t.Context(), "other"); rows != queuedRows || time.Since(started) > 10*time.Millisecond {
+			t.Errorf("got %d rows after %v: %v", rows, time.Since(started), err)
+		}
+		cancel()
+		if err := <-queued; !errors.Is(err, context.Canceled) {
+			t.Errorf("the queued read returned %v", err)
+		}
+	})
+}
+
+func TestCanceledEvaluationPublishesNothing(t *testing.T) {
+	withQueue(t, view.Config{}, func(t *testing.T, s queuedServer) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		count, visited := rpc.Query[kv.Get, []*kv.Entry]{Name: "All"}, 0
+		view.Handle(s.views, count, func(tx *state.Tx, _ acl.Authorizer, _ *kv.Get) (all []*kv.Entry, _ uint64, _ error) {
+			for e := range kv.Entries.All(tx) {
+				if all, visited = append(all, e), visited+1; visited == 300 {
+					cancel()
+				}
+			}
+			return all, 1, nil
+		})
+		if _, err := view.Read(ctx, s.views, count, &view.Options{}, kv.Get{}); !errors.Is(err, context.Canceled) || visited > 600 {
+			t.Errorf("the canceled read visited %d rows: %v", visited, err)
+		}
+		if rows := len(must(view.Read(t.Context(), s.views, count, &view.Options{}, kv.Get{})).Value()); rows != queuedRows {
+			t.Errorf("the next read got %d rows", rows)
+		}
+	})
+}
+
+type deletableToken struct {
+	acl.Authorizer
+	deleted *atomic.Bool
+}
+
+func (d deletableToken) Fresh() bool { return !d.deleted.Load() }
+
+func (deletableToken) Ended() <-chan struct{} { return nil }
+
+func TestTokenDeletedWhileReadIsQueued(t *testing.T) {
+	var deleted atomic.Bool
+	resolve := func(context.Context, string) (acl.Authorizer, error) {
+		if deleted.Load() {
+			return nil, acl.ErrNotFound
+		}
+		return deletableToken{Authorizer: acl.AllowAll(), deleted: &deleted}, nil
+	}
+	withQueue(t, view.Config{Resolve: resolve}, func(t *testing.T, s queuedServer) {
+		s.occupy(t)
+		time.AfterFunc(time.Second/2, func() { deleted.Store(true) })
+		if rows, err := s.list(t.Context(), "busy"); !errors.Is(err, acl.ErrNotFound) {
+			t.Errorf("got %d rows: %v", rows, err)
+		}
+	})
+}
