@@ -62,6 +62,7 @@ func TestRestart(t *testing.T) {
 	client.write("etc/lictor.d/new.hcl", `domain = "changed" leave_on_terminate = false`) // without retry_join
 	for script, reason := range map[string]string{
 		"exit 3":                      "exit code 3",
+		"kill -9 $$":                  "a signal ended it",
 		"exit 0":                      "not a Lictor binary",
 		`echo " agent"`:               "put them in acl.tokens",
 		`printf " agent\n restart\n"`: "does not know the agent's flag -config-dir",

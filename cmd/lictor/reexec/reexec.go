@@ -114,6 +114,8 @@ func (b *Binary) run(ctx context.Context, args ...string) (string, error) {
 	switch {
 	case ctx.Err() != nil:
 		return "", ctx.Err()
+	case err == nil && code < 0:
+		return "", errors.New("a signal ended it; the file may be truncated, or the host out of memory")
 	case err == nil && code != 0:
 		return "", fmt.Errorf("exit code %d: %s", code, strings.TrimSpace(output.Text()))
 	}

@@ -49,23 +49,25 @@ func NewRestart(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 // awaitRestart waits until the agent is ready. The old agent stopped being ready when it accepted the restart.
 func awaitRestart(ctx context.Context, cl *apiclient.Client) error {
 	var cause error
+	var status *apiclient.Status
 	for ctx.Err() == nil {
+		sent := time.Now()
 		err := cl.Get(ctx, "/v1/agent/ready", nil, nil)
 		if err == nil || apiclient.NotFound(err) { // releases before 0.3.0 lack the route
 			return nil
 		}
-		if ctx.Err() == nil {
+		// A request that hangs until the timeout outdates an earlier connection error.
+		if ctx.Err() == nil || (time.Since(sent) > restartPoll && !errors.As(cause, &status)) {
 			cause = err
 		}
 		retry.Wait(ctx, nil, restartPoll)
 	}
-	var status *apiclient.Status
 	if errors.As(cause, &status) {
 		return cli.Failf("The agent accepted the restart, but is not ready: %s", status.Text)
 	}
 	if cause == nil {
 		cause = ctx.Err()
 	}
-	return cli.Failf("The agent accepted the restart, but does not respond: %s\nCheck its log, and whether its address or TLS settings have changed.",
-		cause.Error())
+	return cli.Failf("The agent accepted the restart, but does not respond: %s\n"+
+		"Check its log. It may be waiting for the servers, or its address or TLS settings may have changed.", cause.Error())
 }
