@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sync/semaphore"
 
+	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
@@ -23,16 +25,20 @@ const maxWriteBytes = 8 << 20
 // be interrupted, so callers can give up.
 type batcher struct {
 	enqueue  func(entry []byte, wait time.Duration) raft.ApplyFuture
-	busy     func() bool         // reports whether Raft's queue may be full
-	inFlight *semaphore.Weighted // bytes, up to maxWriteBytes
-	flushes  *sync.WaitGroup     // counts the batches' goroutines, which end when Raft has completed their writes
+	busy     func() bool          // reports whether Raft's queue may be full
+	inFlight *fairqueue.Semaphore // bytes, up to maxWriteBytes
+	flushes  *sync.WaitGroup      // counts the batches' goroutines, which end when Raft has completed their writes
+	arrivals atomic.Uint64
 
-	mu      sync.Mutex // guards pending
+	mu      sync.Mutex // guards the fields below
+	orders  map[fairqueue.Caller]*writeOrder
 	pending []*submission
 }
 
 // A submission is one caller's write.
 type submission struct {
+	caller   fairqueue.Caller // zero for leader tasks
+	size     int64            // its share of maxWriteBytes
 	entry    []byte
 	deadline time.Time       // for entering Raft's queue; zero means none
 	abandon  context.Context // the caller stops waiting when it ends
@@ -41,29 +47,41 @@ type submission struct {
 	done     chan struct{} // closed once future and err are final
 }
 
-// size returns the write's share of maxWriteBytes.
-func (s *submission) size() int64 { return min(int64(len(s.entry)), maxWriteBytes) }
+// A writeOrder detects that one write of a caller has overtaken another.
+type writeOrder struct {
+	writes int    // in flight that had to wait
+	newest uint64 // the highest arrival number that has joined a batch
+}
 
 // errAbandoned means that a caller stopped waiting for a write that Raft may still commit.
 var errAbandoned = fmt.Errorf("%w: a disk hangs, or too few servers can store the log; the write may or may not be applied", state.ErrOutcomeUnknown)
 
 func newBatcher(enqueue func([]byte, time.Duration) raft.ApplyFuture, busy func() bool, flushes *sync.WaitGroup) *batcher {
-	return &batcher{enqueue: enqueue, busy: busy, inFlight: semaphore.NewWeighted(maxWriteBytes), flushes: flushes}
+	return &batcher{enqueue: enqueue, busy: busy, inFlight: fairqueue.NewSemaphore(maxWriteBytes, 0), flushes: flushes,
+		orders: map[fairqueue.Caller]*writeOrder{}}
 }
 
-// apply writes an entry and blocks until Raft returns its result or abandon ends. In the latter case it returns errAbandoned, or
-// raft.ErrNotLeader if the write has not joined a batch.
-func (b *batcher) apply(abandon context.Context, entry []byte, deadline time.Time) (any, error) {
-	s := &submission{entry: entry, deadline: deadline, abandon: abandon, done: make(chan struct{})}
-	if err := b.reserve(s); err != nil {
-		return nil, err
+// WriteBacklogs returns the callers whose writes wait to enter Raft, in no order. Leader tasks have the zero Caller.
+func (n *Node) WriteBacklogs() []fairqueue.Backlog { return n.batcher.inFlight.Backlogs() }
+
+// apply writes an entry for the caller of ctx, and blocks until Raft returns its result or abandon ends. In the latter case it returns
+// errAbandoned, or raft.ErrNotLeader if the write has not joined a batch. stamp, which may be nil, completes the entry on its turn.
+func (b *batcher) apply(ctx, abandon context.Context, entry []byte, stamp func([]byte) []byte) (any, error) {
+	s := &submission{caller: rpc.OriginOf(ctx).Caller(), entry: entry, size: int64(len(entry)), abandon: abandon, done: make(chan struct{})}
+	s.deadline, _ = ctx.Deadline()
+	arrival := b.arrivals.Add(1)
+	if !b.inFlight.TryAcquire(s.caller, s.size) {
+		defer b.trackOrder(s.caller)()
+		if err := b.reserve(s); err != nil {
+			return nil, err
+		}
 	}
-	b.mu.Lock()
-	b.pending = append(b.pending, s)
-	first := len(b.pending) == 1
-	b.mu.Unlock()
-	if first {
-		b.flushes.Go(b.flush)
+	if stamp != nil {
+		s.entry = stamp(entry)
+	}
+	if err := b.join(ctx, s, arrival); err != nil {
+		b.inFlight.Release(s.caller, s.size)
+		return nil, err
 	}
 	select {
 	case <-s.done:
@@ -76,18 +94,51 @@ func (b *batcher) apply(abandon context.Context, entry []byte, deadline time.Tim
 	return s.future.Response(), nil
 }
 
-// reserve waits, in order of arrival, until a write fits in maxWriteBytes.
-func (b *batcher) reserve(s *submission) error {
-	if b.inFlight.TryAcquire(s.size()) {
-		return nil
+// trackOrder maintains a caller's writeOrder until stop is called.
+func (b *batcher) trackOrder(caller fairqueue.Caller) (stop func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	order := b.orders[caller]
+	if order == nil {
+		order = new(writeOrder)
+		b.orders[caller] = order
 	}
+	order.writes++
+	return func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if order.writes--; order.writes == 0 {
+			delete(b.orders, caller)
+		}
+	}
+}
+
+// join adds a write to the next batch. It drops a canceled write that a later one of the same caller has overtaken: otherwise
+// a PUT that timed out could undo the DELETE that followed it.
+func (b *batcher) join(ctx context.Context, s *submission, arrival uint64) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if order := b.orders[s.caller]; order != nil {
+		if order.newest > arrival && ctx.Err() != nil {
+			return ctx.Err()
+		}
+		order.newest = max(order.newest, arrival)
+	}
+	if b.pending = append(b.pending, s); len(b.pending) == 1 {
+		b.flushes.Go(b.flush)
+	}
+	return nil
+}
+
+// reserve waits until a write fits in maxWriteBytes. Waiting callers get equal shares, and small writes overtake large ones.
+func (b *batcher) reserve(s *submission) error {
 	ctx := s.abandon
 	if !s.deadline.IsZero() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, s.deadline)
 		defer cancel()
 	}
-	switch err := b.inFlight.Acquire(ctx, s.size()); {
+	switch err := b.inFlight.Acquire(ctx, s.caller, s.size); {
 	case err == nil:
 		return nil
 	case s.abandon.Err() != nil:
@@ -111,7 +162,7 @@ func (b *batcher) flush() {
 		if s.err == nil {
 			s.err = s.future.Error()
 		}
-		b.inFlight.Release(s.size())
+		b.inFlight.Release(s.caller, s.size)
 		close(s.done)
 	}
 }

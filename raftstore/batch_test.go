@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
@@ -42,7 +44,7 @@ func TestBatcherReturnsEachResult(t *testing.T) {
 		for i := range 100 {
 			callers.Go(func() {
 				entry := fmt.Sprint(i)
-				result, err := g.apply(t.Context(), []byte(entry), time.Time{})
+				result, err := g.apply(t.Context(), t.Context(), []byte(entry), nil)
 				switch entry[0] {
 				case '7':
 					if !errors.Is(err, bad) || result != nil {
@@ -69,8 +71,8 @@ func TestBatcherGroupsPendingWrites(t *testing.T) {
 		return f
 	}, func() bool { return false }, new(sync.WaitGroup))
 	for _, entry := range []string{"a", "b", "c"} {
-		g.pending = append(g.pending, &submission{entry: []byte(entry), abandon: t.Context(), done: make(chan struct{})})
-		g.inFlight.TryAcquire(1)
+		g.pending = append(g.pending, &submission{entry: []byte(entry), size: 1, abandon: t.Context(), done: make(chan struct{})})
+		g.inFlight.TryAcquire(fairqueue.Caller{}, 1)
 	}
 	g.flush()
 	if fmt.Sprint(entries) != "[a b c]" || g.pending != nil {
@@ -92,15 +94,15 @@ func TestBatcherHonorsDeadline(t *testing.T) {
 			return f
 		}, func() bool { return busy }, new(sync.WaitGroup))
 		now := time.Now()
-		if _, err := g.apply(t.Context(), nil, now.Add(time.Second)); err != nil {
+		if _, err := g.apply(contextUntil(t, now.Add(time.Second)), t.Context(), nil, nil); err != nil {
 			t.Error(err)
 		}
 		busy = true
-		if _, err := g.apply(t.Context(), nil, now.Add(time.Second)); err != nil {
+		if _, err := g.apply(contextUntil(t, now.Add(time.Second)), t.Context(), nil, nil); err != nil {
 			t.Error(err)
 		}
 		time.Sleep(time.Second)
-		if _, err := g.apply(t.Context(), nil, now.Add(time.Second)); !errors.Is(err, raft.ErrEnqueueTimeout) {
+		if _, err := g.apply(contextUntil(t, now.Add(time.Second)), t.Context(), nil, nil); !errors.Is(err, raft.ErrEnqueueTimeout) {
 			t.Errorf("write after the deadline: %v", err)
 		}
 		if puts != 2 {
@@ -119,7 +121,7 @@ func TestWritesInFlightAreLimitedByBytes(t *testing.T) {
 		}, func() bool { return false }, new(sync.WaitGroup))
 		var callers sync.WaitGroup
 		write := func(entry []byte) {
-			if _, err := b.apply(t.Context(), entry, time.Time{}); err != nil {
+			if _, err := b.apply(t.Context(), t.Context(), entry, nil); err != nil {
 				t.Error(err)
 			}
 		}
@@ -131,7 +133,7 @@ func TestWritesInFlightAreLimitedByBytes(t *testing.T) {
 		if enqueued.Load() != maxWriteBytes {
 			t.Errorf("Raft has %d bytes, want %d", enqueued.Load(), maxWriteBytes)
 		}
-		if _, err := b.apply(t.Context(), entry, time.Now().Add(time.Second)); !errors.Is(translateError(err), context.DeadlineExceeded) {
+		if _, err := b.apply(contextUntil(t, time.Now().Add(time.Second)), t.Context(), entry, nil); !errors.Is(translateError(err), context.DeadlineExceeded) {
 			t.Errorf("a write that waits past its deadline returns %v", err)
 		}
 		close(future.done)
@@ -148,7 +150,7 @@ func TestAbandonedWritesHaveUnknownOutcomeOnlyIfSubmitted(t *testing.T) {
 		ctx, abandon := context.WithCancel(t.Context())
 		for _, want := range []error{state.ErrOutcomeUnknown, state.ErrNoLeader} { // the second write waits for the first one's bytes
 			go func() {
-				if _, err := b.apply(ctx, make([]byte, maxWriteBytes), time.Time{}); !errors.Is(translateError(err), want) {
+				if _, err := b.apply(t.Context(), ctx, make([]byte, maxWriteBytes), nil); !errors.Is(translateError(err), want) {
 					t.Errorf("got %v, want %v", err, want)
 				}
 			}()
@@ -156,13 +158,65 @@ func TestAbandonedWritesHaveUnknownOutcomeOnlyIfSubmitted(t *testing.T) {
 		}
 		abandon()
 		synctest.Wait()
-		if b.inFlight.TryAcquire(1) {
+		if b.inFlight.TryAcquire(fairqueue.Caller{}, 1) {
 			t.Error("the bytes of an abandoned write were released while Raft holds it")
 		}
 		close(future.done)
 		flushes.Wait()
-		if !b.inFlight.TryAcquire(maxWriteBytes) {
+		if !b.inFlight.TryAcquire(fairqueue.Caller{}, maxWriteBytes) {
 			t.Error("the bytes of a completed write were not released")
+		}
+	})
+}
+
+func contextUntil(t *testing.T, deadline time.Time) context.Context {
+	ctx, cancel := context.WithDeadline(t.Context(), deadline)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func TestWaitingWritesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		entered := make(chan byte, 32)
+		b := newBatcher(func(entry []byte, _ time.Duration) raft.ApplyFuture {
+			if entered <- entry[0]; int(entry[1]) != time.Now().Second() {
+				t.Errorf("write %c was stamped before its turn", entry[0])
+			}
+			f := &fakeFuture{done: make(chan struct{})}
+			time.AfterFunc(time.Second, func() { close(f.done) })
+			return f
+		}, func() bool { return false }, new(sync.WaitGroup))
+		var callers sync.WaitGroup
+		write := func(token string, name byte, size int, want error) context.CancelFunc {
+			ctx, cancel := context.WithCancel(rpc.WithOrigin(t.Context(), rpc.Origin{Token: token}))
+			stamp := func([]byte) []byte { return []byte{name, byte(time.Now().Second())} }
+			callers.Go(func() {
+				if _, err := b.apply(ctx, t.Context(), make([]byte, size), stamp); !errors.Is(err, want) {
+					t.Errorf("write %c: got %v, want %v", name, err, want)
+				}
+			})
+			synctest.Wait()
+			return cancel
+		}
+		for _, name := range []byte("123") {
+			write("busy", name, maxWriteBytes, nil)
+		}
+		write("busy", 'x', maxWriteBytes, context.Canceled)() // canceled, and then overtaken by its own caller
+		if got := (&Node{batcher: b}).WriteBacklogs(); len(got) != 1 || got[0].Token != "busy" || got[0].Requests != 3 {
+			t.Errorf("backlogs: %+v", got)
+		}
+		write("other", 'o', maxWriteBytes, nil)() // canceled by a half-closed connection
+		write("busy", 's', 1, nil)
+		callers.Wait()
+		var order []byte
+		for len(entered) > 0 {
+			order = append(order, <-entered)
+		}
+		if want := "1so23"; string(order) != want {
+			t.Errorf("writes entered Raft in the order %s, want %s", order, want)
+		}
+		if len(b.orders) > 0 || !b.inFlight.TryAcquire(fairqueue.Caller{}, maxWriteBytes) {
+			t.Error("completed writes still hold resources")
 		}
 	})
 }

@@ -256,18 +256,14 @@ func (n *Node) Stop() error {
 }
 
 // Apply implements state.Log. Canceling ctx does not abort a write, because a client that has half-closed its connection still
-// waits for the response. A write ends with an unknown outcome if this server can no longer commit (see stallDetector).
+// waits for the response; batcher.join has the one exception. A write ends with an unknown outcome if this server can no longer
+// commit (see stallDetector).
 func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	entry, err := n.codec.Encode(cmd)
 	if err != nil {
 		return nil, err
 	}
 	n.limiter.awaitSpace(ctx)
-	if n.Schema.NeedsOrigin != nil && n.Schema.NeedsOrigin(n.db, cmd) {
-		origin := state.OriginOf(ctx)
-		origin.Time = time.Now().UnixNano()
-		entry = appendOrigin(entry, origin)
-	}
 	n.pendingWrites.Add(1) // Count this write before checking the flag, so a leadership transfer waits for it.
 	defer n.pendingWrites.Add(-1)
 	committing := n.stall.committing.context()
@@ -286,12 +282,22 @@ func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
 		return nil, state.ErrStopped
 	}
 	defer n.inFlight.Done()
-	response, err := n.batcher.apply(committing, entry, deadline)
+	response, err := n.batcher.apply(ctx, committing, entry, func(entry []byte) []byte { return n.stampOrigin(ctx, cmd, entry) })
 	if err != nil {
 		return nil, translateError(err)
 	}
 	result := response.(applyResult)
 	return result.value, result.err
+}
+
+// stampOrigin appends the origin to an entry that needs one. It runs on the write's turn, so that timestamps follow the log order.
+func (n *Node) stampOrigin(ctx context.Context, cmd state.Command, entry []byte) []byte {
+	if n.Schema.NeedsOrigin == nil || !n.Schema.NeedsOrigin(n.db, cmd) {
+		return entry
+	}
+	origin := state.OriginOf(ctx)
+	origin.Time = time.Now().UnixNano()
+	return appendOrigin(entry, origin)
 }
 
 // awaitFuture submits a request to Raft's main loop and waits for its result. Stop waits for it.
