@@ -51,12 +51,15 @@ func (all allFresh) Fresh() bool {
 	return !slices.ContainsFunc(all, func(f viewFreshness) bool { return !f.Fresh() })
 }
 
-// toResult converts a view's response to a Result.
-func toResult[R, T any](a view.Answer[R], err error, value func(R) T) (Result[T], error) {
+// toResult converts a view's response to a Result. It retains the response for outages only if the name exists, so that lookups
+// of unknown names cannot evict other answers.
+func toResult[R, T any](a view.Answer[R], err error, convert func(R) (value T, exists bool)) (Result[T], error) {
 	if err != nil {
 		return Result[T]{}, err
 	}
-	return Result[T]{Value: value(a.Value()), Freshness: viewFreshness{weak.Make(a.Result)}, LastContact: a.LastContact}, nil
+	value, exists := convert(a.Value())
+	a.Retain(exists)
+	return Result[T]{Value: value, Freshness: viewFreshness{weak.Make(a.Result)}, LastContact: a.LastContact}, nil
 }
 
 func (v *viewLookup) Service(ctx context.Context, scope *Scope, q ServiceRequest) (Result[[]Instance], error) {
@@ -65,7 +68,7 @@ func (v *viewLookup) Service(ctx context.Context, scope *Scope, q ServiceRequest
 		args.Tags = catalog.ListOf(q.Tag)
 	}
 	a, err := view.Read(ctx, v.views, catalog.ServiceHealthQuery, scope.options(), args)
-	return toResult(a, err, instancesOf)
+	return toResult(a, err, func(l catalog.Listing[*catalog.Entry]) ([]Instance, bool) { return instancesOf(l), len(l.Rows) > 0 })
 }
 
 func instancesOf(l catalog.Listing[*catalog.Entry]) []Instance {
@@ -96,11 +99,11 @@ func (v *viewLookup) Node(ctx context.Context, scope *Scope, name string) (Resul
 	if scope.Peer != "" && rpc.IsUnknown(err) { // a cluster with a 0.1.0 server has no peerings
 		return Result[*catalog.Node]{}, nil
 	}
-	return toResult(a, err, func(n *catalog.NodeServices) *catalog.Node {
+	return toResult(a, err, func(n *catalog.NodeServices) (*catalog.Node, bool) {
 		if n == nil {
-			return nil
+			return nil, false
 		}
-		return n.Node
+		return n.Node, n.Node != nil
 	})
 }
 
@@ -109,10 +112,9 @@ func (v *viewLookup) Address(ctx context.Context, scope *Scope, addr netip.Addr)
 	return toResult(a, err, ownersOf)
 }
 
-func ownersOf(h *catalog.AddressOwners) Owner {
-	var o Owner
+func ownersOf(h *catalog.AddressOwners) (o Owner, exists bool) {
 	if h == nil {
-		return o
+		return o, false
 	}
 	for _, n := range h.Nodes {
 		o.Nodes = append(o.Nodes, n.Node)
@@ -122,7 +124,7 @@ func ownersOf(h *catalog.AddressOwners) Owner {
 			o.Services = append(o.Services, s)
 		}
 	}
-	return o
+	return o, len(o.Nodes)+len(o.Services) > 0
 }
 
 func (v *viewLookup) Query(ctx context.Context, scope *Scope, q QueryRequest) (Result[*QueryResult], error) {
@@ -130,6 +132,9 @@ func (v *viewLookup) Query(ctx context.Context, scope *Scope, q QueryRequest) (R
 	a, err := v.queries.Execute(ctx, opts, args)
 	if err != nil {
 		return Result[*QueryResult]{}, err
+	}
+	for _, input := range a.Inputs {
+		input.Retain(a.Response != nil && len(a.Response.Nodes) > 0)
 	}
 	if r := a.Response; r == nil || len(r.Nodes) > 0 || !r.FailsOver {
 		var freshness allFresh
@@ -155,8 +160,8 @@ func queryResultOf(r *preparedquery.Response) *QueryResult {
 
 func (v *viewLookup) Virtual(ctx context.Context, scope *Scope, service string) (Result[netip.Addr], error) {
 	a, err := view.Read(ctx, v.views, catalog.VirtualAddressQuery, scope.options(), catalog.VirtualAddress{Service: service})
-	return toResult(a, err, func(address string) netip.Addr {
+	return toResult(a, err, func(address string) (netip.Addr, bool) {
 		addr, _ := netip.ParseAddr(address)
-		return addr
+		return addr, addr.IsValid()
 	})
 }

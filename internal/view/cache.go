@@ -21,7 +21,8 @@ type quotaMarks struct{ agent, diagnosis bool }
 
 // An evictable is a localEntry or a remoteEntry.
 type evictable interface {
-	takeUnused() bool
+	priority() priority
+	markUsed()
 	watchedUntil() time.Duration
 	evict() bool      // removes the entry unless it is locked or in use, and reports whether it did
 	footprint() int64 // its share of the cache size
@@ -44,8 +45,8 @@ type slot struct {
 	keySize int64 // bytes counted for the entry and its key
 
 	// trim reads these eviction hints without mu.
-	used    atomic.Bool  // looked up since the last trim
-	watched atomic.Int64 // see watchedUntil
+	lastUsed atomic.Uint64 // Views.useClock at the last lookup
+	watched  atomic.Int64  // see watchedUntil
 
 	mu      sync.Mutex // guards the fields below and the mutable fields of the entry
 	waiters int        // blocking queries and streams
@@ -53,13 +54,12 @@ type slot struct {
 }
 
 func (s *slot) markUsed() {
-	if !s.used.Load() { // a store on each read would contend
-		s.used.Store(true)
+	if now := s.views.useClock.Load(); s.lastUsed.Load() != now { // a store on each read would contend
+		s.lastUsed.Store(now)
 	}
 }
 
-// takeUnused reports whether the entry has not been looked up since the last call.
-func (s *slot) takeUnused() bool { return !s.used.Swap(false) }
+func (s *slot) priority() priority { return priority{lastUsed: s.lastUsed.Load()} }
 
 // watchedUntil is forever while there are waiters, and then the end of the grace period by Views.clock.
 func (s *slot) watchedUntil() time.Duration { return time.Duration(s.watched.Load()) }
@@ -136,74 +136,18 @@ func (m *meter) bytes() int64 { return max(0, m.size.Load()) }
 
 // add caches an item, unless another one has the key already, and returns the cached one.
 func (v *Views) add(k key, item evictable, size int64) evictable {
-	if existing, loaded := v.entries.LoadOrStore(k, item); loaded {
-		return existing.(evictable)
-	}
 	v.count.Add(1)
 	v.bytes.Add(size)
-	v.trimIfFull()
+	v.trimIfFull() // first, so that it cannot evict the new item
+	item.markUsed()
+	v.useClock.Add(1)
+	if existing, loaded := v.entries.LoadOrStore(k, item); loaded {
+		v.count.Add(-1)
+		v.bytes.Add(-size)
+		return existing.(evictable)
+	}
+	if size > v.MaxBytes { // it can never fit
+		item.evict()
+	}
 	return item
-}
-
-// exceeds reports whether the results that nobody watches take more than a percentage of a limit.
-func (v *Views) exceeds(percent int64) bool {
-	return (v.count.Load()-v.pinnedCount.Load())*100 > v.MaxEntries*percent || (v.bytes.Load()-v.pinnedBytes.Load())*100 > v.MaxBytes*percent
-}
-
-func (v *Views) trimIfFull() {
-	if v.exceeds(100) {
-		v.trim()
-	}
-}
-
-// trim evicts unwatched results until they take three quarters of the limits, first those not read since the last trim.
-func (v *Views) trim() {
-	if !v.trimMu.TryLock() {
-		return
-	}
-	defer v.trimMu.Unlock()
-	candidates := v.pinWatched()
-	for range 2 { // the first round may only find that all were used
-		for _, item := range candidates {
-			if v.exceeds(75) && item.takeUnused() {
-				item.evict()
-			}
-		}
-		if !v.exceeds(100) {
-			break
-		}
-	}
-	if v.pinnedCount.Load() > 0 && v.ctx.Err() == nil && !v.trimScheduled.Swap(true) {
-		time.AfterFunc(watchGrace, func() { // the watchers may have left by then
-			v.trimScheduled.Store(false)
-			v.trim()
-		})
-	}
-}
-
-// pinWatched exempts from the cache limits the entries with waiters and, within a budget, those in their grace period. It returns
-// the rest as eviction candidates, but evicts one above MaxBytes at once, so that it does not push out all others.
-func (v *Views) pinWatched() (candidates []evictable) {
-	var count, bytes, graceCount, graceBytes int64
-	now := v.clock()
-	for _, value := range v.entries.Range {
-		item := value.(evictable)
-		size, until := item.footprint(), item.watchedUntil()
-		graceHasRoom := graceCount < v.MaxEntries && graceBytes+size <= v.graceBytes()
-		switch {
-		case until == forever:
-			count, bytes = count+1, bytes+size
-		case until > now && graceHasRoom:
-			graceCount, graceBytes = graceCount+1, graceBytes+size
-		case size > v.MaxBytes:
-			if !item.evict() {
-				count, bytes = count+1, bytes+size
-			}
-		default:
-			candidates = append(candidates, item)
-		}
-	}
-	v.pinnedCount.Store(count + graceCount)
-	v.pinnedBytes.Store(bytes + graceBytes)
-	return candidates
 }

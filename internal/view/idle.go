@@ -114,18 +114,28 @@ func (v *Views) admitIdleStream() bool {
 }
 
 // closeIdleStreams ends the idle subscriptions without a recent cached read besides the one that started them, so that keys
-// that are read once do not displace those that are read repeatedly. The caller may hold an entry's mutex.
+// that are read once do not displace those that are read repeatedly. It ends those of retained results only if there are no
+// others. The caller may hold an entry's mutex.
 func (v *Views) closeIdleStreams() {
 	last, now := v.lastIdleSweep.Load(), int64(v.clock())
 	if now-last < int64(idleSweepInterval) || !v.lastIdleSweep.CompareAndSwap(last, now) {
 		return
 	}
+	if !v.closeUnread(false) {
+		v.closeUnread(true)
+	}
+}
+
+// closeUnread is one pass of closeIdleStreams, over the retained results or the others. It reports whether it ended a subscription.
+func (v *Views) closeUnread(retained bool) (closed bool) {
 	for _, value := range v.entries.Range {
-		if e, ok := value.(*remoteEntry); ok && e.mu.TryLock() {
-			if e.waiters == 0 && !e.snapshot.Load().recentlyRead {
+		if e, ok := value.(*remoteEntry); ok && e.retained.Load() == retained && e.mu.TryLock() {
+			if e.sub.countedIdle && !e.snapshot.Load().recentlyRead {
 				e.unsubscribe(nil)
+				closed = true
 			}
 			e.mu.Unlock()
 		}
 	}
+	return closed
 }

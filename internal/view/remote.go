@@ -17,6 +17,9 @@ type remoteEntry struct {
 	source  atomic.Pointer[string]     // Header.Source of the latest reader, on whose behalf the next request is sent
 	fetches [3]coalesce.Group[outcome] // by consistency mode
 
+	retained atomic.Bool  // see Result.Retain
+	pins     atomic.Int32 // readers that wait for a first result which they may retain; prevents eviction
+
 	snapshot     atomic.Pointer[snapshot] // never nil; replaced only by publish
 	freshness    freshness
 	sub          subscription
@@ -96,8 +99,14 @@ func (e *remoteEntry) isCurrent(r *Result) bool {
 	return s.state.established() && s.result == r
 }
 
+func (e *remoteEntry) priority() priority {
+	s := e.snapshot.Load()
+	hasResult := s.result != nil
+	return priority{retained: hasResult && e.retained.Load(), subscribed: hasResult && s.state != inactive, lastUsed: e.lastUsed.Load()}
+}
+
 func (e *remoteEntry) evict() bool {
-	if !e.mu.TryLock() {
+	if e.pins.Load() > 0 || !e.mu.TryLock() {
 		return false
 	}
 	defer e.mu.Unlock()

@@ -25,6 +25,10 @@ func (v *Views) readRemote(ctx context.Context, def *query, opts *Options, args 
 	if opts.MinIndex > 0 {
 		return e.readBlocking(ctx, opts)
 	}
+	if opts.Agent && opts.Cached && e.snapshot.Load().result == nil {
+		e.pins.Add(1)
+		defer e.pins.Add(-1)
+	}
 	return e.read(ctx, opts)
 }
 
@@ -55,16 +59,16 @@ func (e *remoteEntry) readCached(ctx context.Context, opts state.ReadOptions) ou
 			if r, age := e.fallback(opts.MaxStale); r != nil && !e.datacenterLeft(s.stateErr, age) {
 				return outcome{result: r, meta: state.ReadMeta{LastContact: age, Hit: true}}
 			}
-			return e.fetch(ctx, opts)
+			return e.fetchUnlessDone(ctx, opts)
 		case inactive:
 			if !first && quota.IsTokenRefusal(s.stateErr) { // a plain read needs no stream
-				return e.fetch(ctx, opts)
+				return e.fetchOrRetained(ctx, opts)
 			}
 			if !first && s.stateErr != nil {
 				return outcome{err: s.stateErr}
 			}
 			if !e.trySubscribe() {
-				return e.fetch(ctx, opts)
+				return e.fetchOrRetained(ctx, opts)
 			}
 		case connecting:
 			if staleTimeout == nil && opts.Consistency == state.Stale {
@@ -73,9 +77,9 @@ func (e *remoteEntry) readCached(ctx context.Context, opts state.ReadOptions) ou
 			select {
 			case <-s.stateChanged:
 			case <-staleTimeout:
-				return e.fetch(ctx, opts)
+				return e.fetchOrRetained(ctx, opts)
 			case <-ctx.Done():
-				return outcome{err: ctx.Err()}
+				return e.fetchOrRetained(ctx, opts)
 			case <-e.views.ctx.Done():
 				return outcome{err: state.ErrStopped}
 			}

@@ -89,6 +89,8 @@ type Views struct {
 	running                  sync.WaitGroup
 	queries                  map[string]*query // by name; filled before the first read
 
+	useClock atomic.Uint64 // orders lookups for eviction; only a new entry advances it, so that cache hits need not write
+
 	leaderCheck leaderCheck
 
 	listsMu   sync.Mutex // guards lists
