@@ -28,6 +28,7 @@ func (t *resolution) addAlias(target string, ttl uint32) {
 	}
 	r := t.chase(target, t.qtype)
 	t.reply.dependOn(r)
+	t.reply.shed = r.shed
 	t.reply.groups = append(t.reply.groups, r.groups...)
 	t.reply.cnames += r.cnames
 	// Keep the order of the target's records, but do not inherit its exemption from record limits.

@@ -9,7 +9,7 @@ import (
 )
 
 // A Lookup is the server's source of catalog data. It must be safe for concurrent use, omit results that the token may not read,
-// and return errors with rpc codes.
+// and return errors with rpc codes. If the context has ended, it still returns results that need no waiting.
 type Lookup interface {
 	// Service returns the instances of a service, regardless of health.
 	Service(ctx context.Context, scope *Scope, q ServiceRequest) (Result[[]Instance], error)

@@ -24,6 +24,7 @@ type recordGroup struct {
 type reply struct {
 	rcode      int
 	external   bool // the server is not authoritative for the name
+	shed       bool // the answer needed a server, and no lookup slot was free
 	groups     []recordGroup
 	cnames     int     // number of leading groups that form a CNAME chain; they are never shuffled
 	keepOrder  bool    // do not shuffle the groups

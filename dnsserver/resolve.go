@@ -16,7 +16,10 @@ import (
 // reverseTimeout limits the catalog lookup of a reverse query that recursors could answer. Resolvers give up after 5 s.
 const reverseTimeout = 2 * time.Second
 
-var errNoServers = errors.New("no known servers")
+var (
+	errNoServers = errors.New("no known servers")
+	errNoSlot    = errors.New("too many DNS queries are waiting for a server")
+)
 
 // staleAfter is the LastContact above which a query counts in dns.stale_queries.
 const staleAfter = 5 * time.Second
@@ -46,6 +49,16 @@ func (s *Server) resolve(ctx context.Context, settings *Settings, q *query, toke
 		var cancel context.CancelFunc
 		t.ctx, cancel = t.lookupContext(ctx)
 		defer cancel()
+		slots := s.udpLookups
+		if q.tcp {
+			slots = s.tcpLookups
+		}
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		default:
+			t.ctx = withoutSlot(t.ctx)
+		}
 		t.reply.authorizer = s.authorizer(t.ctx, token) // resolved first, so that the permissions are never newer than the records
 	}
 	t.run()
@@ -61,6 +74,13 @@ func (t *resolution) lookupContext(ctx context.Context) (context.Context, contex
 		return context.WithTimeout(ctx, reverseTimeout)
 	}
 	return ctx, func() {}
+}
+
+// withoutSlot returns a canceled context, with which a lookup returns only what the agent already has.
+func withoutSlot(ctx context.Context) context.Context {
+	ctx, cancel := context.WithCancelCause(ctx)
+	cancel(errNoSlot)
+	return ctx
 }
 
 // run fills the reply.
@@ -128,6 +148,7 @@ func (t *resolution) fail(err error) {
 	default:
 		t.Log.Warn("failed to resolve DNS query", "name", t.owner, "error", cmp.Or(context.Cause(t.ctx), err))
 		t.reply.rcode = dns.RcodeServerFailure
+		t.reply.shed = errors.Is(context.Cause(t.ctx), errNoSlot)
 	}
 	t.reply.noCache = true
 }

@@ -58,11 +58,13 @@ func NewMetrics(r *telemetry.Registry, nodeName string) Metrics {
 // A Server serves DNS over UDP and TCP between Start and Stop.
 type Server struct {
 	Config
-	domains   []string
-	settings  atomic.Pointer[Settings]
-	cache     *responseCache
-	inFlight  chan struct{} // semaphore for uncached UDP queries
-	recursing chan struct{} // semaphore for recursor queries
+	domains    []string
+	settings   atomic.Pointer[Settings]
+	cache      *responseCache
+	inFlight   chan struct{} // semaphore for uncached UDP queries
+	udpLookups chan struct{} // semaphore for UDP queries that may wait for a server
+	tcpLookups chan struct{} // the same for TCP
+	recursing  chan struct{} // semaphore for recursor queries
 
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -74,10 +76,17 @@ type Server struct {
 }
 
 const (
-	// maxInFlight limits concurrent uncached UDP queries. Excess queries are dropped.
-	maxInFlight = 1024
-	// maxRecursing limits concurrent recursor queries. It is below maxInFlight, so slow recursors cannot starve catalog lookups.
+	// maxUDPLookups and maxTCPLookups limit the queries that may wait for a server. Further queries use only cached results.
+	maxUDPLookups = 1024
+	maxTCPLookups = maxConns - maxRecursing - reservedForCached
+	// maxRecursing limits concurrent recursor queries.
 	maxRecursing = 512
+	// reservedForCached is the part of maxInFlight and of maxConns that queries waiting for a server or recursor cannot take.
+	reservedForCached = 512
+	// maxInFlight limits concurrent UDP queries that miss the response cache. Excess queries are dropped.
+	maxInFlight = maxUDPLookups + maxRecursing + reservedForCached
+	// tokenTimeout limits the wait for a token's permissions, which only expire cached responses. The Lookup enforces ACLs.
+	tokenTimeout = 250 * time.Millisecond
 )
 
 // New returns a Server that is not yet listening.
@@ -98,6 +107,7 @@ func New(c Config) *Server {
 	s := &Server{
 		Config: c, cache: newResponseCache(c.MaxCacheEntries, c.MaxCacheBytes), conns: map[net.Conn]bool{},
 		inFlight: make(chan struct{}, maxInFlight), recursing: make(chan struct{}, maxRecursing),
+		udpLookups: make(chan struct{}, maxUDPLookups), tcpLookups: make(chan struct{}, maxTCPLookups),
 	}
 	s.domains = []string{normalizeDomain(c.Domain, "consul.")}
 	if c.AltDomain != "" {
@@ -218,6 +228,9 @@ func (s *Server) respond(ctx context.Context, packet []byte, tcp bool) []byte {
 	if r.external && len(settings.Recursors) > 0 {
 		return s.forward(ctx, settings, &m, q)
 	}
+	if r.shed && !tcp {
+		return nil // the client retries
+	}
 	out := s.encode(&w, q, settings, r)
 	if w.plain && out != nil && r.cacheable() && settings.cacheEnabled() {
 		s.cacheResponse(&w, tcp, &cacheEntry{reply: r, query: *q, settings: settings, token: token}, out)
@@ -231,9 +244,11 @@ func (s *Server) authorizer(ctx context.Context, token string) acl.Authorizer {
 	if s.Resolve == nil {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
+	defer cancel()
 	az, err := s.Resolve(ctx, token)
 	if err != nil {
-		return nil // the lookup reports the same error
+		return nil // the lookup reports an invalid token
 	}
 	return az
 }
