@@ -24,7 +24,8 @@ func TestMistypedProxyConfigIsAccepted(t *testing.T) {
 		{"/v1/agent/service/register", upstream(`"LocalBindPort": 1, "Config": {"connect_timeout_ms": "2s"}`)},
 		{"/v1/agent/service/register", upstream(`"LocalBindSocketPath": "/db", "LocalBindSocketMode": "0o660"`)},
 		{"/v1/catalog/register", `{"Node": "n", "Address": "192.0.2.1", "Service": ` + instance + `}`},
-		{"/v1/txn", `[{"Service": {"Verb": "set", "Node": "n", "Service": ` + instance + `}}]`},
+		{"/v1/catalog/register", `{"Node": "n", "Address": "192.0.2.1", "Service": ` + instance + `}`}, // throttled
+		{"/v1/txn", `[{"Service": {"Verb": "set", "Node": "n", "Service": ` + strings.Replace(instance, `"p"`, `"q"`, 1) + `}}]`},
 	} {
 		if status, body := s.call("PUT", c.path, c.body); status != http.StatusOK {
 			t.Errorf("%s %s: got %v %s, want 200", c.path, c.body, status, body)

@@ -29,7 +29,7 @@ func (s *Server) forward(ctx context.Context, settings *Settings, m *dns.Msg, q 
 	r.Truncate(q.limit())
 	out, err := r.Pack()
 	if err != nil {
-		s.Log.Warn("failed to encode DNS recursor response", "name", q.name, "error", err)
+		s.warn("", "failed to encode DNS recursor response", "name", q.name, "error", err)
 		return nil
 	}
 	return out
@@ -56,7 +56,7 @@ func (s *Server) recurse(ctx context.Context, settings *Settings, m *dns.Msg, tc
 		}
 		r, err := exchange(ctx, &client, m, server)
 		if err != nil {
-			s.Log.Warn("recursor failed", "recursor", server, "error", err)
+			s.warn(server, "recursor failed", "recursor", server, "error", err)
 			continue
 		}
 		if r.Rcode == dns.RcodeSuccess || r.Rcode == dns.RcodeNameError {

@@ -146,7 +146,7 @@ func (t *resolution) fail(err error) {
 	case code == rpc.PermissionDenied, code == rpc.NotFound, errors.Is(err, rpc.ErrNoDatacenter):
 		t.nameError()
 	default:
-		t.Log.Warn("failed to resolve DNS query", "name", t.owner, "error", cmp.Or(context.Cause(t.ctx), err))
+		t.warn(string(code), "failed to resolve DNS query", "name", t.owner, "error", cmp.Or(context.Cause(t.ctx), err))
 		t.reply.rcode = dns.RcodeServerFailure
 		t.reply.shed = errors.Is(context.Cause(t.ctx), errNoSlot)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/miekg/dns"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/top"
 )
@@ -61,6 +62,7 @@ type Server struct {
 	domains    []string
 	settings   atomic.Pointer[Settings]
 	cache      *responseCache
+	warnings   *ratelimit.Throttle
 	inFlight   chan struct{} // semaphore for uncached UDP queries
 	udpLookups chan struct{} // semaphore for UDP queries that may wait for a server
 	tcpLookups chan struct{} // the same for TCP
@@ -106,7 +108,7 @@ func New(c Config) *Server {
 	c.Datacenter = strings.ToLower(c.Datacenter)
 	s := &Server{
 		Config: c, cache: newResponseCache(c.MaxCacheEntries, c.MaxCacheBytes), conns: map[net.Conn]bool{},
-		inFlight: make(chan struct{}, maxInFlight), recursing: make(chan struct{}, maxRecursing),
+		inFlight: make(chan struct{}, maxInFlight), recursing: make(chan struct{}, maxRecursing), warnings: ratelimit.NewThrottle(warningInterval),
 		udpLookups: make(chan struct{}, maxUDPLookups), tcpLookups: make(chan struct{}, maxTCPLookups),
 	}
 	s.domains = []string{normalizeDomain(c.Domain, "consul.")}
@@ -257,7 +259,7 @@ func (s *Server) authorizer(ctx context.Context, token string) acl.Authorizer {
 func (s *Server) encode(w *wireQuery, q *query, settings *Settings, r *reply) []byte {
 	out, err := r.pack(q, settings)
 	if err != nil {
-		s.Log.Warn("failed to encode DNS response", "name", q.name, "error", err)
+		s.warn("", "failed to encode DNS response", "name", q.name, "error", err)
 		return errorResponse(w.packet, dns.RcodeServerFailure)
 	}
 	w.patch(out)

@@ -177,7 +177,7 @@ func (s *Server) accept(l net.Listener) {
 			if s.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			s.Log.Warn("failed to accept a DNS connection", "error", err)
+			s.warn("", "failed to accept a DNS connection", "error", err)
 			select {
 			case <-time.After(50 * time.Millisecond):
 				continue

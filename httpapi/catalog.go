@@ -47,7 +47,7 @@ func (h catalogHandler) register(_ http.ResponseWriter, r *http.Request) (any, e
 
 // warnOfProxySettings logs the first invalid setting of a proxy, which may be nil. Call it only for an authorized registration.
 func (s *Server) warnOfProxySettings(service string, proxy *catalog.Proxy) {
-	if err := configentry.CheckProxy(proxy); err != nil {
+	if err := configentry.CheckProxy(proxy); err != nil && s.allowWarning("proxy", service, err.Error()) {
 		s.Log.Warn("service registration has an invalid proxy setting", "service", service, "error", err)
 	}
 }
@@ -291,7 +291,9 @@ func (h catalogHandler) addUsage(ctx context.Context, usage map[string]catalog.U
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case err != nil:
-			h.Log.Warn("omitting datacenter from usage report", "datacenter", name, "error", err)
+			if h.allowWarning("usage", name) {
+				h.Log.Warn("omitting datacenter from usage report", "datacenter", name, "error", err)
+			}
 			failures[name] = err.Error()
 		default:
 			usage[name] = result.Value()

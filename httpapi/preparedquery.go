@@ -58,7 +58,7 @@ func (h preparedQueryHandler) update(w http.ResponseWriter, r *http.Request) (an
 
 // warnUnsupported logs the parts of a stored prepared query that cannot return instances.
 func (h preparedQueryHandler) warnUnsupported(q *preparedquery.Query) {
-	if slices.Contains(q.Service.Failover.Targets, preparedquery.Target{}) {
+	if slices.Contains(q.Service.Failover.Targets, preparedquery.Target{}) && h.allowWarning("failover", q.Name) {
 		h.Log.Warn("prepared query has an empty failover target, which is skipped", "query", q.Name)
 	}
 }

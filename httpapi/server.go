@@ -4,6 +4,7 @@ package httpapi
 
 import (
 	"context"
+	"crypto/sha256"
 	"log/slog"
 	"net/http"
 	"path"
@@ -16,6 +17,7 @@ import (
 	"lictor/agent/registry"
 	"lictor/catalog/preparedquery"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/reason"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
@@ -87,6 +89,7 @@ type Server struct {
 	rateLimited  [4]*telemetry.Counter // see newRateLimitCounters
 
 	warnedFields sync.Map // ignored body fields that have been logged
+	warnings     *ratelimit.Throttle
 }
 
 // New returns a Server with all routes registered.
@@ -101,6 +104,7 @@ func New(c Config) *Server {
 		c.DefaultPolicy = "allow"
 	}
 	s := &Server{Config: c, mux: http.NewServeMux(), prefixRoutes: map[string]bool{}, queries: preparedquery.Executor{Views: c.Views}}
+	s.warnings = ratelimit.NewThrottle(time.Minute)
 	s.counters = s.newCatalogCounters()
 	s.rateLimited = s.newRateLimitCounters()
 	s.Reload(c.Rules)
@@ -118,6 +122,12 @@ func New(c Config) *Server {
 	s.mux.HandleFunc("/", s.home)
 	s.registerPprof()
 	return s
+}
+
+// allowWarning reports whether to log a warning now. Clients control the length of key, so the throttle stores its hash.
+func (s *Server) allowWarning(key ...string) bool {
+	hash := sha256.Sum256([]byte(strings.Join(key, "\x00")))
+	return s.warnings.Allow(string(hash[:]))
 }
 
 // Reload applies rules to all later requests.
