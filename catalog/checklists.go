@@ -12,22 +12,20 @@ func (c *Check) key() string { return state.FoldKey(c.Node, c.CheckID) }
 func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
 	return listQuery((*Check).key, nil, func(az acl.Authorizer, q *NodeChecks) (*list.Source[*Check], error) {
 		if q.Peer != "" {
-			return peerChecks{peer: q.Peer, node: q.Node}.source(az, q.Filter)
+			return peerChecks{peer: q.Peer, node: q.Node}.source(az), nil
 		}
-		filter, err := NewFilter[*Check](q.Filter)
 		return &list.Source[*Check]{
-			FilterSize: filter.Size(),
 			Scan: func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
 				for c := range checks.Prefix(tx, "id", state.FoldKey(q.nodeName(tx))) {
 					if !q.KeepNilTags {
 						c = c.withNonNilTags()
 					}
-					yield(c.key(), c, list.Verdict(filter.Keep(c)))
+					yield(c.key(), c, nil)
 				}
 			},
 			Index:    func(tx *state.Tx, _ []list.Span, _ uint64) uint64 { return q.index(tx) },
 			Readable: checkReadable,
-		}, err
+		}, nil
 	})
 }
 
@@ -61,11 +59,11 @@ func (s *Service) ServiceChecks() ListQuery[ServiceChecks, *Check] {
 	}
 	return listQuery((*Check).key, perToken, func(az acl.Authorizer, q *ServiceChecks) (*list.Source[*Check], error) {
 		if q.Peer != "" {
-			return peerChecks{peer: q.Peer, service: q.Service, meta: q.NodeMeta}.source(az, q.Filter)
+			return peerChecks{peer: q.Peer, service: q.Service, meta: q.NodeMeta}.source(az), nil
 		}
 		index := func(tx *state.Tx) uint64 { return watchIndex(tx, serviceChecksIndex, q.Service, checks.Name()) }
-		source, err := checkGroup{"service", state.FoldKey(q.Service), index}.source(az, q.NodeMeta, q.Filter)
-		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), checkNode, source), err
+		source := checkGroup{"service", state.FoldKey(q.Service), index}.source(az, q.NodeMeta)
+		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), checkNode, source), nil
 	})
 }
 
@@ -76,14 +74,14 @@ func (s *Service) ChecksInState() ListQuery[ChecksInState, *Check] {
 	}
 	return listQuery((*Check).key, perToken, func(az acl.Authorizer, q *ChecksInState) (*list.Source[*Check], error) {
 		if q.Peer != "" {
-			return peerChecks{peer: q.Peer, status: q.State, meta: q.NodeMeta}.source(az, q.Filter)
+			return peerChecks{peer: q.Peer, status: q.State, meta: q.NodeMeta}.source(az), nil
 		}
 		group := checkGroup{"status", state.FoldKey(q.State), func(tx *state.Tx) uint64 { return watchIndex(tx, statusIndex, q.State, checks.Name()) }}
 		if q.State == AnyState {
 			group = checkGroup{"id", "", func(tx *state.Tx) uint64 { return tx.Changed(checks.Name()) }}
 		}
-		source, err := group.source(az, q.NodeMeta, q.Filter)
-		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), checkNode, source), err
+		source := group.source(az, q.NodeMeta)
+		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), checkNode, source), nil
 	})
 }
 
@@ -95,15 +93,13 @@ type checkGroup struct {
 
 func checkNode(c *Check) string { return c.Node }
 
-func (group checkGroup) source(az acl.Authorizer, meta Pairs, expression string) (*list.Source[*Check], error) {
-	filter, err := NewFilter[*Check](expression)
+func (group checkGroup) source(az acl.Authorizer, meta Pairs) *list.Source[*Check] {
 	return &list.Source[*Check]{
-		FilterSize: filter.Size(),
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Check]) {
 			for c := range checks.Prefix(tx, group.by, group.key+span.Prefix) {
 				if meta.empty() || nodeHasMeta(tx, c.Node, meta) || !c.Readable(az) {
 					c = c.withNonNilTags()
-					yield(c.key(), c, list.Verdict(filter.Keep(c)))
+					yield(c.key(), c, nil)
 				}
 			}
 		},
@@ -120,7 +116,7 @@ func (group checkGroup) source(az acl.Authorizer, meta Pairs, expression string)
 			return max(group.index(tx), tx.Changed(nodes.Name()))
 		},
 		Readable: checkReadable,
-	}, err
+	}
 }
 
 // nodeHasMeta reports whether the named node has the metadata.

@@ -35,19 +35,17 @@ func (s *Service) healthQuery() ListQuery[ServiceHealth, *Entry] {
 }
 
 func (s *Service) openHealth(az acl.Authorizer, q *ServiceHealth) (*list.Source[*Entry], error) {
-	filter, err := NewFilter[*Entry](q.Filter)
 	found := &selection{catalog: s, az: az, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, merge: q.MergeCentralConfig, connect: q.Connect, ingress: q.Ingress}
 	if q.Peer != "" {
-		return peerHealth(q, found, filter), err
+		return peerHealth(q, found), nil
 	}
 	return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), func(e *Entry) string { return e.Node.Node }, &list.Source[*Entry]{
-		FilterSize: filter.Size(),
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Entry]) {
 			found.scan(tx, span, func(key string, n *Node, i *Instance) {
 				if e := newEntry(tx, n, i); q.Passing && !e.passing() {
 					yield(key, e, rowset.ErrNoMatch)
 				} else {
-					yield(key, e, list.Verdict(filter.Keep(e)))
+					yield(key, e, nil)
 				}
 			})
 		},
@@ -57,7 +55,7 @@ func (s *Service) openHealth(az acl.Authorizer, q *ServiceHealth) (*list.Source[
 		},
 		Index:    found.index,
 		Readable: func(az acl.Authorizer, e *Entry) bool { return found.readable(az, e.Node.Node, e.Service) },
-	}), err
+	}), nil
 }
 
 // ownerPrefix maps a check's key in the "owner" index to the instances whose health it affects: its own instance, or all

@@ -22,9 +22,9 @@ type ListQuery[A any, T rowset.Value] = list.Query[A, T, Listing[T]]
 
 // listQuery defines a query whose rows are shared by all tokens, except those for which perToken is true. For the shared
 // rows, open gets an authorizer that allows everything.
-func listQuery[A any, T rowset.Value](key func(T) string, perToken func(acl.Authorizer, *A) bool, open func(acl.Authorizer, *A) (*list.Source[T], error)) ListQuery[A, T] {
+func listQuery[A filterable[A], T rowset.Value](key func(T) string, perToken func(acl.Authorizer, *A) bool, open func(acl.Authorizer, *A) (*list.Source[T], error)) ListQuery[A, T] {
 	return ListQuery[A, T]{
-		Shape: list.Listing(key), PerToken: perToken, OpenFor: open,
+		Shape: list.Listing(key), PerToken: perToken, OpenFor: open, CutFilter: A.cutFilter, Compile: compileFilter[A, T],
 		Open: func(q *A) (*list.Source[T], error) { return open(acl.AllowAll(), q) },
 	}
 }

@@ -19,23 +19,21 @@ func (s *Service) Nodes() ListQuery[Nodes, *Node] {
 		return selectsHidden(az, "", q.NodeMeta) || nearHidden(az, q.Near, q.NearNamed)
 	}
 	return listQuery((*Node).key, perToken, func(az acl.Authorizer, q *Nodes) (*list.Source[*Node], error) {
-		filter, err := NewFilter[*Node](q.Filter)
 		if q.Peer != "" {
-			return peerNodeList(az, q, filter), err
+			return peerNodeList(az, q), nil
 		}
 		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), func(n *Node) string { return n.Node }, &list.Source[*Node]{
-			FilterSize: filter.Size(),
 			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Node]) {
 				for n := range nodes.Prefix(tx, "id", span.Prefix) {
 					if q.NodeMeta.subsetOf(n.Meta) || !az.Allow(acl.Node, n.Node, acl.Read) {
-						yield(n.key(), n, list.Verdict(filter.Keep(n)))
+						yield(n.key(), n, nil)
 					}
 				}
 			},
 			Changed:  func(c *list.Changes) { c.Each(nodes, "id", c.MarkPrefix) },
 			Index:    func(tx *state.Tx, _ []list.Span, _ uint64) uint64 { return tx.Changed(nodes.Name()) },
 			Readable: func(az acl.Authorizer, n *Node) bool { return az.Allow(acl.Node, n.Node, acl.Read) },
-		}), err
+		}), nil
 	})
 }
 
@@ -142,20 +140,17 @@ func (s *Service) ServiceNodes() ListQuery[ServiceNodes, *ServiceNode] {
 		return selectsHidden(az, q.Tags, q.NodeMeta) || nearHidden(az, q.Near, q.NearNamed) || denied(az, q)
 	}
 	return listQuery(key, perToken, func(az acl.Authorizer, q *ServiceNodes) (*list.Source[*ServiceNode], error) {
-		filter, err := NewFilter[*ServiceNode](q.Filter)
 		if denied(az, q) { // the response must not reveal whether the service is in the mesh
-			return noRows[*ServiceNode](), err
+			return noRows[*ServiceNode](), nil
 		}
 		found := &selection{catalog: s, az: az, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, merge: q.MergeCentralConfig, connect: q.Connect}
 		if q.Peer != "" {
-			return peerServiceNodes(q.Peer, found, filter), err
+			return peerServiceNodes(q.Peer, found), nil
 		}
 		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), func(row *ServiceNode) string { return row.Node }, &list.Source[*ServiceNode]{
-			FilterSize: filter.Size(),
 			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*ServiceNode]) {
 				found.scan(tx, span, func(key string, n *Node, i *Instance) {
-					row := serviceNode(n, i)
-					yield(key, row, list.Verdict(filter.Keep(row)))
+					yield(key, serviceNode(n, i), nil)
 				})
 			},
 			Changed: found.changed,
@@ -163,7 +158,7 @@ func (s *Service) ServiceNodes() ListQuery[ServiceNodes, *ServiceNode] {
 			Readable: func(az acl.Authorizer, row *ServiceNode) bool {
 				return found.readable(az, row.Node, &Instance{Kind: row.ServiceKind, Service: row.ServiceName, Proxy: row.ServiceProxy, Connect: row.ServiceConnect})
 			},
-		}), err
+		}), nil
 	})
 }
 

@@ -38,40 +38,33 @@ func peerInstances[T rowset.Value](peer string, q *selection, readable func(T, a
 	return source
 }
 
-func peerHealth(q *ServiceHealth, found *selection, filter *Filter[*Entry]) *list.Source[*Entry] {
-	source := peerInstances(q.Peer, found, (*Entry).Readable, func(stored *Entry) (*Entry, error) {
+func peerHealth(q *ServiceHealth, found *selection) *list.Source[*Entry] {
+	return peerInstances(q.Peer, found, (*Entry).Readable, func(stored *Entry) (*Entry, error) {
 		e := &Entry{Node: stored.Node, Service: stored.Service, Checks: append([]*Check{}, stored.Checks...)}
 		if q.Passing && !e.passing() {
 			return e, rowset.ErrNoMatch
 		}
-		return e, list.Verdict(filter.Keep(e))
+		return e, nil
 	})
-	source.FilterSize = filter.Size()
-	return source
 }
 
-func peerServiceNodes(peer string, found *selection, filter *Filter[*ServiceNode]) *list.Source[*ServiceNode] {
+func peerServiceNodes(peer string, found *selection) *list.Source[*ServiceNode] {
 	readable := func(row *ServiceNode, az acl.Authorizer) bool {
 		return az.Allow(acl.Node, row.Node, acl.ReadImported) && az.Allow(acl.Service, row.ServiceName, acl.ReadImported)
 	}
-	source := peerInstances(peer, found, readable, func(e *Entry) (*ServiceNode, error) {
-		row := e.ServiceNode()
-		return row, list.Verdict(filter.Keep(row))
+	return peerInstances(peer, found, readable, func(e *Entry) (*ServiceNode, error) {
+		return e.ServiceNode(), nil
 	})
-	source.FilterSize = filter.Size()
-	return source
 }
 
-func peerNodeList(az acl.Authorizer, q *Nodes, filter *Filter[*Node]) *list.Source[*Node] {
-	source := peerSource((*Node).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Node]) {
+func peerNodeList(az acl.Authorizer, q *Nodes) *list.Source[*Node] {
+	return peerSource((*Node).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Node]) {
 		for _, group := range PeerNodes(tx, q.Peer, "") {
 			if n := group[0].Node; q.NodeMeta.subsetOf(n.Meta) || !n.Readable(az) {
-				yield(n.key(), n, list.Verdict(filter.Keep(n)))
+				yield(n.key(), n, nil)
 			}
 		}
 	})
-	source.FilterSize = filter.Size()
-	return source
 }
 
 func peerServiceList(az acl.Authorizer, q *Services, filter *Filter[*ServiceNode]) *list.Source[*TaggedService] {
@@ -85,7 +78,7 @@ func peerServiceList(az acl.Authorizer, q *Services, filter *Filter[*ServiceNode
 			services[e.Service.Service] = append(services[e.Service.Service], *e)
 		}
 		for name, entries := range services {
-			query.scan(name, slices.Values(entries), yield)
+			query.scan(tx.Work(), name, slices.Values(entries), yield)
 		}
 	})
 	source.FilterSize = filter.Size()
@@ -98,23 +91,20 @@ type peerChecks struct {
 	meta                        Pairs
 }
 
-func (q peerChecks) source(az acl.Authorizer, expression string) (*list.Source[*Check], error) {
-	filter, err := NewFilter[*Check](expression)
+func (q peerChecks) source(az acl.Authorizer) *list.Source[*Check] {
 	index, prefix := "id", state.FoldKey(q.peer)+optionalKey(q.service)
 	if q.node != "" {
 		index, prefix = "node", state.FoldKey(q.peer, q.node)
 	}
-	source := peerSource((*Check).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
+	return peerSource((*Check).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
 		for e := range peerEntries.Prefix(tx, index, prefix) {
 			for _, c := range e.Checks {
 				if (q.meta.subsetOf(e.Node.Meta) || !c.Readable(az)) && (q.status == "" || q.status == AnyState || strings.EqualFold(c.Status, q.status)) {
-					yield(c.key(), c, list.Verdict(filter.Keep(c)))
+					yield(c.key(), c, nil)
 				}
 			}
 		}
 	})
-	source.FilterSize = filter.Size()
-	return source, err
 }
 
 func peerNodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode, filter *Filter[*Instance]) (*NodeServiceList, uint64, error) {

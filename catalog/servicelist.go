@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/state"
 	"lictor/internal/view/list"
 )
@@ -80,7 +81,7 @@ func openServices(az acl.Authorizer, q *Services) (*list.Source[*TaggedService],
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*TaggedService]) {
 			for _, row := range indexedServices(tx, span.Prefix) {
 				if byInstance && az.Allow(acl.Service, row.Name, acl.Read) {
-					query.scan(row.Name, namedEntries(tx, row.Name), yield)
+					query.scan(tx.Work(), row.Name, namedEntries(tx, row.Name), yield)
 				} else {
 					// This saves reading the instances. Check results move this index too, but cause no scan.
 					row.revision = watchIndex(tx, serviceIndex, row.Name)
@@ -151,15 +152,16 @@ func newTagQuery(az acl.Authorizer, q *Services, filter *Filter[*ServiceNode]) t
 
 // scan yields the row of a service with the tags of its readable, matching instances. If others are hidden, it also yields
 // a row that no token may read, which sets the "filtered by ACLs" flag.
-func (q tagQuery) scan(service string, entries iter.Seq[Entry], yield list.Yield[*TaggedService]) {
+func (q tagQuery) scan(w *fairqueue.Work, service string, entries iter.Seq[Entry], yield list.Yield[*TaggedService]) {
 	tags := map[string]bool{}
 	var hidden, matched bool
 	var failure error
 	var revision uint64
 	for e := range entries {
+		w.Count(fairqueue.LookupCost)
 		if !e.Readable(q.az) {
 			hidden = true
-		} else if keep, err := q.keep(&e); err != nil {
+		} else if keep, err := q.keep(w, &e); err != nil {
 			failure = err
 		} else if keep {
 			matched = true
@@ -177,9 +179,9 @@ func (q tagQuery) scan(service string, entries iter.Seq[Entry], yield list.Yield
 	}
 }
 
-func (q tagQuery) keep(e *Entry) (bool, error) {
+func (q tagQuery) keep(w *fairqueue.Work, e *Entry) (bool, error) {
 	if found := q.meta.subsetOf(e.Node.Meta); !found || q.filter == nil {
 		return found, nil
 	}
-	return q.filter.Keep(e.ServiceNode())
+	return q.filter.KeepFor(w, e.ServiceNode())
 }

@@ -14,6 +14,7 @@ import (
 	"reflect"
 	"unicode/utf8"
 
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/inputlimit"
 	"lictor/internal/rpc"
 )
@@ -105,6 +106,12 @@ func (f *Filter[T]) Keep(row T) (bool, error) {
 		return false, fmt.Errorf("cannot apply a filter for %v to %T", f.rowType, row)
 	}
 	return f.matches(reflect.ValueOf(row)), nil
+}
+
+// KeepFor is Keep, and counts the evaluation towards w. A longer expression costs more.
+func (f *Filter[T]) KeepFor(w *fairqueue.Work, row T) (bool, error) {
+	w.Count(f.Size() / 4)
+	return f.Keep(row)
 }
 
 // Rows returns the rows that match. It does not modify rows.

@@ -214,7 +214,8 @@ func TestIncrementalResultsEqualFreshEvaluation(t *testing.T) {
 				catalog.ServiceHealth{Service: "web", Passing: true, Filter: "Service.Port == 1"}, catalog.ServiceHealth{Service: "web", Connect: true, NodeMeta: rack})
 			compare(d, catalog.NodeChecksQuery, s.NodeChecks(), catalog.NodeChecks{Node: "n1"})
 			compare(d, catalog.ServiceChecksQuery, s.ServiceChecks(), catalog.ServiceChecks{Service: "web"})
-			compare(d, catalog.ChecksInStateQuery, s.ChecksInState(), catalog.ChecksInState{State: "any"}, catalog.ChecksInState{State: "passing", NodeMeta: rack})
+			compare(d, catalog.ChecksInStateQuery, s.ChecksInState(), catalog.ChecksInState{State: "any"},
+				catalog.ChecksInState{State: "any", Filter: "Status == critical"}, catalog.ChecksInState{State: "passing", NodeMeta: rack})
 			d.write(200)
 			for i := range 50 {
 				step := fmt.Sprintf("seed %d, step %d (%s)", seed, i, d.disturb())

@@ -17,6 +17,8 @@ type listQuery struct {
 	authorize func(az acl.Authorizer, args any) error
 	shared    func(az acl.Authorizer, args any) bool
 	open      func(az acl.Authorizer, args any) (rowSource, error)
+	cutFilter func(args any) any
+	filter    func(w *fairqueue.Work, args any) (*rowset.Filter, error)
 	join      func(rows *rowset.Set, filtered bool) any
 	split     func(result any) *rowset.Set
 	length    func(result any) int
@@ -29,7 +31,7 @@ type rowSource interface {
 	Size() int
 }
 
-// HandleList is Handle for a list query. Its result is maintained row by row, once for all tokens, and sent as deltas.
+// HandleList is Handle for a list query. Its result is maintained row by row, once for all tokens and filters, and sent as deltas.
 func HandleList[A comparable, T rowset.Value, R any](v *Views, q rpc.Query[A, R], definition list.Query[A, T, R]) {
 	Handle(v, q, nil)
 	_, v.queries[q.Name].summary = any(*new(T)).(rowset.Revised)
@@ -41,6 +43,15 @@ func HandleList[A comparable, T rowset.Value, R any](v *Views, q rpc.Query[A, R]
 			}
 			return definition.Authorize(az, new(args.(A)))
 		},
+		cutFilter: func(args any) any {
+			if definition.CutFilter != nil {
+				if rest, expression := definition.CutFilter(args.(A)); expression != "" {
+					return rest
+				}
+			}
+			return args
+		},
+		filter: func(w *fairqueue.Work, args any) (*rowset.Filter, error) { return definition.Filter(w, args.(A)) },
 		shared: func(az acl.Authorizer, args any) bool { return definition.Shared(az, new(args.(A))) },
 		open:   func(az acl.Authorizer, args any) (rowSource, error) { return definition.Source(az, new(args.(A))) },
 		join:   func(rows *rowset.Set, filtered bool) any { return definition.Result(rows, filtered) },
@@ -52,22 +63,25 @@ func HandleList[A comparable, T rowset.Value, R any](v *Views, q rpc.Query[A, R]
 	}
 }
 
-// A sharedList is the rows of a list query before ACLs. It lives as long as the entry of any token refers to it.
+// A sharedList is the rows of a list query before ACLs and the filter. It lives as long as any entry refers to it.
 type sharedList struct {
 	meter
 	key  key
 	refs atomic.Int64 // changed under Views.listsMu
 
-	mu     fairqueue.Mutex // guards the fields below
+	outdated atomic.Bool // countOutdated found the rows to be older than the state
+
+	mu     fairqueue.Mutex // guards changes of the fields below
 	source rowSource
 	last   list.Evaluation
 	floor  uint64
-	watch  *state.WatchSet
-	rows   atomic.Pointer[rowset.Set] // last.Rows, for readers without mu
+	watch  atomic.Pointer[state.WatchSet] // nil until rows is set
+	rows   atomic.Pointer[rowset.Set]     // last.Rows, for readers without mu
 }
 
 // acquireList returns the shared list for an entry's key. The caller must call its unref.
 func (v *Views) acquireList(q *listQuery, az acl.Authorizer, k key) *sharedList {
+	k.args = q.cutFilter(k.args)
 	if q.shared(az, k.args) {
 		k.reader = ""
 	}
@@ -103,41 +117,60 @@ func (s *sharedList) refresh(w *fairqueue.Work, r *Result, az acl.Authorizer) (*
 		s.source = source
 	}
 	tx, version := s.views.beginEvaluation(w) // before the watch is checked, so that the rows are those of tx either way
-	if s.watch == nil || s.watch.Fired() {
+	if watch := s.watch.Load(); watch == nil || watch.Fired() {
 		next, err := s.source.Update(tx, s.last)
 		if err != nil {
 			return nil, err
 		}
-		s.last, s.floor, s.watch = next, tx.Floor(), tx.Watch()
+		if s.refs.Load() > 1 {
+			s.views.supersededBytes.Add(int64(s.last.Rows.SizeNotIn(next.Rows)))
+		}
+		s.last, s.floor = next, tx.Floor()
 		s.rows.Store(s.last.Rows)
+		s.watch.Store(tx.Watch())
+		s.outdated.Store(false)
+		s.recount() // the rows stay even if this reader leaves or its filter fails
 	}
-	r.index, r.version, r.watch = max(s.last.Index, s.floor, 1), version, s.watch
+	r.index, r.version, r.watch = max(s.last.Index, s.floor, 1), version, s.watch.Load()
 	r.applied.Store(tx.Applied())
 	return s.last.Rows, nil
 }
 
-// recount updates the list's share of the cache size. It omits what the rows share with the state: see countOutdated.
+// recount updates the list's share of the cache size. What the rows share with the state counts only once they are outdated.
 func (s *sharedList) recount() {
 	rows := s.rows.Load()
-	s.countRows(sharedListSize + s.source.Size() + rows.Footprint() + rows.Memory().Private)
+	bytes := rows.Memory().Private
+	if s.outdated.Load() {
+		bytes = rows.Memory().Total
+	}
+	s.countRows(sharedListSize + s.source.Size() + rows.Footprint() + bytes)
 }
 
-// evaluateList fills in r with the shared rows that the entry's readers may see. The caller holds e.evaluating.
+// evaluateList fills in r with the shared rows that pass the entry's ACLs and filter. The caller holds e.evaluating.
 func (e *localEntry) evaluateList(w *fairqueue.Work, r *Result) error {
 	s := e.shared
 	if err := e.query.list.authorize(e.az, s.key.args); err != nil {
 		return err
 	}
+	visible := e.visible // the entry retains the filter only with a result, which counts its memory
+	if visible.Rows == nil {
+		filter, err := e.query.list.filter(w, e.key.args)
+		if err != nil {
+			return err
+		}
+		visible.Filter = filter
+	}
 	all, err := s.refresh(w, r, e.az)
 	if err != nil {
 		return err
 	}
-	e.visible = e.visible.Next(all, func(row rowset.Value) bool {
-		w.Count(fairqueue.LookupCost)
-		return s.source.Allow(e.az, row)
-	})
+	visible, err = visible.Next(w, all, func(row rowset.Value) bool { return s.source.Allow(e.az, row) })
+	if err != nil {
+		return err
+	}
+	e.visible = visible
 	rows := e.visible.Rows
-	r.list = &rowList{set: rows, length: rows.Len(), filtered: e.visible.Partial(), shared: s, selection: e.visible}
+	r.list = &rowList{set: rows, length: rows.Len(), filtered: e.visible.Hidden(), shared: s, selection: e.visible}
 	r.recount()
 	return rows.Err()
 }

@@ -20,7 +20,7 @@ type localEntry struct {
 	cachedRead atomic.Bool    // a cached read has used the entry; affects only Answer.Hit
 
 	evaluating fairqueue.Mutex  // held during an evaluation; guards visible
-	visible    rowset.Selection // the rows of shared that az may read
+	visible    rowset.Selection // the rows of shared that az may read and that match the filter
 	pins       atomic.Int32     // readers that evaluate or wait for their turn, which prevents eviction
 
 	// slot.mu guards changes of these fields. Only the holder of evaluating changes current.

@@ -11,13 +11,13 @@ import (
 // The fixed memory of each object, with its channels, watches and map slots, in bytes. TestCacheCountsWhatItHolds compares the sums
 // with the heap.
 const (
-	localEntrySize  = 650
+	localEntrySize  = 670
 	remoteEntrySize = 1100
-	resultSize      = 600
+	resultSize      = 620
 	sharedListSize  = 740
 )
 
-// outdatedCheckInterval is the least time between runs of countOutdated.
+// outdatedCheckInterval is the time between runs of countOutdated, unless Views.supersededBytes exceeds an eighth of the cache size.
 const outdatedCheckInterval = 10 * time.Second
 
 // detached returns a copy of the key that has its own strings. Those of a request may be small parts of a long URL, all of which
@@ -60,23 +60,26 @@ func (r *Result) countContent() {
 // waiters is about to be replaced. It runs after evaluations, because only those make the cache grow.
 func (v *Views) countOutdated() {
 	last, now := v.lastOutdatedCheck.Load(), int64(v.clock())
-	if now-last < int64(outdatedCheckInterval) || !v.lastOutdatedCheck.CompareAndSwap(last, now) {
+	due := now-last >= int64(outdatedCheckInterval) || v.supersededBytes.Load() > v.bytes.Load()/8
+	if !due || !v.lastOutdatedCheck.CompareAndSwap(last, now) {
 		return
 	}
+	v.supersededBytes.Store(0)
 	for _, value := range v.entries.Range {
 		e, ok := value.(*localEntry)
 		if !ok || e.shared == nil || e.watchedUntil() == forever {
 			continue
 		}
-		r := e.current.Load()
-		if r == nil || r.Fresh() {
-			continue
+		s := e.shared
+		if watch := s.watch.Load(); watch != nil {
+			if outdated := watch.Fired(); s.outdated.Swap(outdated) != outdated {
+				s.recount()
+			}
 		}
-		rows := r.list.selection.From()
-		bytes := rows.Memory().Total - rows.Memory().Private
-		if latest := e.shared.rows.Load(); latest != rows { // another token has updated the shared list, which counts only its own version
-			bytes = rows.Memory().Total + rows.Footprint()
+		// Another token or filter may have updated the shared list, which counts only its own version.
+		if r := e.current.Load(); r != nil {
+			bytes := r.list.selection.Retained(s.rows.Load())
+			r.count(bytes - int(r.list.outdatedBytes.Swap(int64(bytes))))
 		}
-		r.count(bytes - int(r.list.outdatedBytes.Swap(int64(bytes))))
 	}
 }

@@ -151,3 +151,28 @@ func TestCacheCountsWhatItHolds(t *testing.T) {
 		}
 	}
 }
+
+func TestFilteredResultDoesNotHoldTheList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newMemoryFixture(t)
+		f.reader = f.server
+		const instances, reads = 500, 50
+		for i := range instances {
+			f.register(i, "")
+		}
+		read := func(i int) {
+			f.register(i, "changed") // outdates the earlier results
+			time.Sleep(time.Minute)
+			serve(f, catalog.ServiceHealthQuery, "", catalog.ServiceHealth{Service: "web", Filter: fmt.Sprintf(`Service.ID == "web-%d"`, i)}, 0)
+		}
+		read(reads)
+		countedBefore, liveBefore := f.usage()
+		for i := range reads {
+			read(i)
+		}
+		counted, live := f.usage()
+		if counted, live = (counted-countedBefore)/reads, (live-liveBefore)/reads; max(counted, live) > 16<<10 {
+			t.Errorf("a result of one row adds %d bytes to the heap and %d to the cache size", live, counted)
+		}
+	})
+}

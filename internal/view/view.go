@@ -105,6 +105,7 @@ type Views struct {
 	lastIdleSweep atomic.Int64  // when closeIdleStreams last ran, by clock
 
 	lastOutdatedCheck atomic.Int64 // when countOutdated last ran, by clock
+	supersededBytes   atomic.Int64 // dropped by shared lists since that check; other entries may still hold them
 }
 
 // beginEvaluation takes the state and the version together, so that a higher version never has older state, even among evaluations

@@ -5,26 +5,33 @@ import (
 	"reflect"
 
 	"lictor/internal/filter"
+	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/view/rowset"
 )
 
-// An entryFilter is a compiled filter expression for entries of one kind. The zero value keeps all entries.
+// An entryFilter is a compiled filter expression for entries of one kind.
 type entryFilter struct {
 	filter  *filter.Filter[any]
 	rowType reflect.Type
 }
 
-func newFilter(kind, expression string) (f entryFilter, err error) {
-	if expression != "" {
-		f.rowType = filterRow(kind)
-		f.filter, err = filter.NewFor(expression, reflect.New(f.rowType).Interface())
-	}
-	return f, err
+func (q List) cutFilter() (rest List, expression string) {
+	expression, q.Filter = q.Filter, ""
+	return q, expression
 }
 
-func (f entryFilter) keep(e *Entry) (bool, error) {
-	if f.filter == nil {
-		return true, nil
+func compileFilter(q List, expression string) (*rowset.Filter, error) {
+	rowType := filterRow(q.Kind)
+	compiled, err := filter.NewFor(expression, reflect.New(rowType).Interface())
+	if err != nil {
+		return nil, err
 	}
+	return &rowset.Filter{Keep: entryFilter{compiled, rowType}.keep, Size: compiled.Size()}, nil
+}
+
+func (f entryFilter) keep(w *fairqueue.Work, value rowset.Value) (bool, error) {
+	e := value.(*Entry)
+	w.Count(2 * (fairqueue.RowCost + len(e.Text))) // for encoding and decoding
 	text, err := e.MarshalJSON()
 	if err != nil {
 		return false, err
@@ -34,7 +41,7 @@ func (f entryFilter) keep(e *Entry) (bool, error) {
 		return false, err
 	}
 	row.Elem().FieldByName("Name").SetString(e.Name) // the JSON of a mesh entry has no name
-	return f.filter.Keep(row.Interface())
+	return f.filter.KeepFor(w, row.Interface())
 }
 
 // filterRow builds the struct that selectors refer to: Kind, Name and the fields of the kind, or only Meta for a list of

@@ -50,14 +50,10 @@ func (s *Service) Get(tx *state.Tx, az acl.Authorizer, q *Get) (Listing, uint64,
 
 // List defines ListQuery.
 func (s *Service) List() catalog.ListQuery[List, *Entry] {
-	return catalog.ListQuery[List, *Entry]{Shape: list.Listing((*Entry).Key), Open: openList}
+	return catalog.ListQuery[List, *Entry]{Shape: list.Listing((*Entry).Key), Open: openList, CutFilter: List.cutFilter, Compile: compileFilter}
 }
 
 func openList(q *List) (*list.Source[*Entry], error) {
-	match, err := newFilter(q.Kind, q.Filter)
-	if err != nil {
-		return nil, err
-	}
 	prefix, index := "", Entries.Name()
 	if q.Kind != "" {
 		if !KnownKind(q.Kind) {
@@ -66,10 +62,9 @@ func openList(q *List) (*list.Source[*Entry], error) {
 		prefix, index = state.Key(q.Kind), kindIndex+q.Kind
 	}
 	return &list.Source[*Entry]{
-		FilterSize: match.filter.Size(),
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Entry]) {
 			for e := range Entries.Prefix(tx, "id", cmp.Or(span.Prefix, prefix)) {
-				yield(e.Key(), e, list.Verdict(match.keep(e)))
+				yield(e.Key(), e, nil)
 			}
 		},
 		Changed: func(c *list.Changes) {

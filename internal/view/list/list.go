@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/state"
 	"lictor/internal/view/rowset"
 )
@@ -23,6 +24,24 @@ type Query[A any, T rowset.Value, R any] struct {
 	// or order of rows. OpenFor then replaces Open, and only tokens with equal permissions share the rows.
 	PerToken func(az acl.Authorizer, args *A) bool
 	OpenFor  func(az acl.Authorizer, args *A) (*Source[T], error)
+	// CutFilter, if set, separates the filter expression from the other arguments. All filters then share the rows of one source,
+	// which must ignore the expression. Compile compiles one that is not empty.
+	CutFilter func(args A) (rest A, expression string)
+	Compile   func(args A, expression string) (*rowset.Filter, error)
+}
+
+// Filter returns the filter to apply to the source's readable rows, or nil.
+func (q Query[A, T, R]) Filter(w *fairqueue.Work, args A) (*rowset.Filter, error) {
+	if q.CutFilter == nil {
+		return nil, nil
+	}
+	rest, expression := q.CutFilter(args)
+	if expression == "" {
+		return nil, nil
+	}
+	const parseCost = 64 // per byte
+	w.Count(parseCost * len(expression))
+	return q.Compile(rest, expression)
 }
 
 // Shared reports whether a token reads the rows that Open produces for all tokens.
@@ -94,6 +113,10 @@ func (q Query[A, T, R]) Evaluate(tx *state.Tx, az acl.Authorizer, args *A) (resu
 			return result, 0, err
 		}
 	}
+	filter, err := q.Filter(tx.Work(), *args)
+	if err != nil {
+		return result, 0, err
+	}
 	source, err := q.Source(az, args)
 	if err != nil {
 		return result, 0, err
@@ -104,11 +127,18 @@ func (q Query[A, T, R]) Evaluate(tx *state.Tx, az acl.Authorizer, args *A) (resu
 	var values []T
 	filtered := false
 	for _, row := range source.scan(tx, Span{}) {
+		tx.Work().Count(fairqueue.LookupCost)
 		switch value := row.Value.(T); {
 		case !source.Readable(az, value):
 			filtered = true
-		case row.Excluded == nil:
+		case row.Excluded == nil && filter == nil:
 			values = append(values, value)
+		case row.Excluded == nil:
+			if keep, err := filter.Keep(tx.Work(), value); err != nil {
+				return result, 0, err
+			} else if keep {
+				values = append(values, value)
+			}
 		case !errors.Is(row.Excluded, rowset.ErrNoMatch):
 			return result, 0, row.Excluded
 		}

@@ -50,7 +50,7 @@ type Source[T rowset.Value] struct {
 	Index func(tx *state.Tx, scanned []Span, previous uint64) uint64
 	// Readable reports whether a token may read a row.
 	Readable func(az acl.Authorizer, row T) bool
-	// FilterSize is the memory of the compiled filter that Scan retains, in bytes.
+	// FilterSize is the memory of the compiled filter that Scan retains, in bytes. It is 0 with Query.CutFilter.
 	FilterSize int
 
 	redefined bool // Prepare has reported a change, and no Update has completed since
@@ -83,7 +83,7 @@ func (s *Source[T]) Update(tx *state.Tx, last Evaluation) (Evaluation, error) {
 	for i, span := range spans {
 		edits[i] = rowset.Edit{Range: span.keys(), Rows: s.scan(tx, span)}
 	}
-	next := Evaluation{last.Rows.Update(edits...), s.Index(tx, spans, last.Index), tx.Version()}
+	next := Evaluation{last.Rows.UpdateFor(tx.Work(), edits...), s.Index(tx, spans, last.Index), tx.Version()}
 	s.redefined = false
 	return next, nil
 }

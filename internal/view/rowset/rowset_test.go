@@ -85,7 +85,7 @@ func TestSetMatchesModel(t *testing.T) {
 				}
 			}
 			before := visible.Rows
-			visible = visible.Next(set, allow)
+			visible = must(visible.Next(nil, set, allow))
 			follower = must(follower.Apply(must(visible.Rows.PatchFrom(before, step%4 > 0))))
 			sets := map[string]*rowset.Set{"selection": visible.Rows, "delta": follower}
 			if step%3 == 0 {
@@ -105,10 +105,10 @@ func TestSetMatchesModel(t *testing.T) {
 func TestChangeCostsOneChunk(t *testing.T) {
 	old, checked := filled(10000), 0
 	allow := func(rowset.Value) bool { checked++; return true }
-	visible := rowset.Selection{}.Next(old, allow)
+	visible := must(rowset.Selection{}.Next(nil, old, allow))
 	change := put(&kv.Entry{Key: "005000"})
 	set := old.Update(change)
-	if checked = 0; visible.Next(set, allow).Rows != set || checked != 1 {
+	if checked = 0; must(visible.Next(nil, set, allow)).Rows != set || checked != 1 {
 		t.Errorf("checked %d rows, or did not share the set", checked)
 	}
 	if set.Update(put(&kv.Entry{Key: "005000"})) != set {

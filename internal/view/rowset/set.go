@@ -20,7 +20,7 @@ import (
 // A Value is the content of a row: a pointer to a struct with generated MessagePack code.
 type Value = msgp.MarshalSizer
 
-// ErrNoMatch marks a row that the query's filter rejected.
+// ErrNoMatch marks a row that the query's arguments reject, such as a failing instance with ?passing.
 var ErrNoMatch = errors.New("row does not match the filter")
 
 // A Row is one element of a list result. It must not be changed once it is in a Set.
@@ -36,8 +36,9 @@ type Row struct {
 	digest atomic.Uint64
 	// id is random and not zero. replaces is the id of the row that Update found to differ from this one, which saves each
 	// subscriber the comparison. A collision only reports an equal row as changed.
-	id, replaces uint32
-	memory       Memory // set by Update
+	id, replaces   uint32
+	total, private uint32 // see Memory; set by Update
+	generation     uint64 // of the first set with this row; 0 in a Selection's copy
 }
 
 // Memory estimates the heap that rows take, without their encodings.
@@ -57,14 +58,16 @@ type StateBacked interface {
 	PrivateSize() int
 }
 
-// measure sets r.memory.
+// jsonSliceSize is the size of the slice that points to a row's part of its chunk's JSON.
+const jsonSliceSize = 24
+
+// measure sets r.total and r.private.
 func (r *Row) measure() {
-	const jsonSlice = 24 // points to the row's part of the chunk's JSON
-	own := heapsize.Shallow[Row]() + heapsize.Block(len(r.Key)) + jsonSlice
-	r.memory.Total = own + heapsize.Of(r.Value)
-	r.memory.Private = r.memory.Total
+	own := heapsize.Shallow[Row]() + heapsize.Block(len(r.Key)) + jsonSliceSize
+	r.total = uint32(own + heapsize.Of(r.Value))
+	r.private = r.total
 	if value, ok := r.Value.(StateBacked); ok {
-		r.memory.Private = own + value.PrivateSize()
+		r.private = uint32(own + value.PrivateSize())
 	}
 }
 
@@ -99,6 +102,8 @@ type chunk struct {
 	err      error // first filter error
 	derived  bool  // built from another chunk, so its rows are likely to be encoded again
 
+	generation uint64 // of the first set with this chunk; 0 if a Selection made it
+
 	json        atomic.Pointer[[]byte]
 	compressed  atomic.Pointer[gzipchunk.Chunk]
 	compressing sync.Mutex // lets requests that wake together share one compression
@@ -107,7 +112,7 @@ type chunk struct {
 func (c *chunk) add(r *Row) {
 	c.rows = append(c.rows, r)
 	c.size += r.Value.Msgsize()
-	c.memory.add(r.memory)
+	c.memory.add(Memory{int(r.total), int(r.private)})
 	if r.Excluded == nil {
 		c.length++
 		c.revision += r.revision()
@@ -141,6 +146,8 @@ type Set struct {
 	size   int
 	memory Memory
 	err    error
+
+	generation uint64 // how many updates led to this version
 
 	body     weakBytes // the uncompressed JSON, if it fits in one Part
 	snapshot atomic.Pointer[Patch]

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/sys/heapsize"
 )
 
@@ -47,16 +48,19 @@ func (c Change) Key() string { return cmp.Or(c.New, c.Old).Key }
 
 // Update applies edits, which are sorted and do not overlap. A row that equals its replacement stays, with its cached
 // encodings, unless its revision differs. If no row differs, Update returns s.
-func (s *Set) Update(edits ...Edit) *Set {
+func (s *Set) Update(edits ...Edit) *Set { return s.UpdateFor(nil, edits...) }
+
+// UpdateFor is Update that counts its cost in w. If w unwinds, s remains valid.
+func (s *Set) UpdateFor(w *fairqueue.Work, edits ...Edit) *Set {
 	var changes []Change
 	for _, e := range edits {
-		changes = s.appendChanges(changes, e)
+		changes = s.appendChanges(w, changes, e)
 	}
 	if len(changes) == 0 {
 		return s
 	}
 	s.snapshot.Store(nil) // new subscribers get the next version, and a history that retains s must not retain this too
-	next := &Set{format: s.format, chunks: make([]*chunk, 0, len(s.chunks)+1)}
+	next := &Set{format: s.format, chunks: make([]*chunk, 0, len(s.chunks)+1), generation: s.generation + 1}
 	open := &chunk{} // rows that are not yet in next
 	for i, c := range s.chunks {
 		n := len(changes)
@@ -67,23 +71,24 @@ func (s *Set) Update(edits ...Edit) *Set {
 			next.add(c)
 			continue
 		}
-		open.merge(c.rows, changes[:n])
+		open.merge(w, c.rows, changes[:n])
 		if changes = changes[n:]; open.size >= chunkSize/4 { // a smaller one absorbs its neighbour
-			next.addSplit(open)
+			next.addSplit(w, open)
 			open = &chunk{}
 		}
 	}
-	open.merge(nil, changes)
-	next.addSplit(open)
+	open.merge(w, nil, changes)
+	next.addSplit(w, open)
 	return next
 }
 
 // appendChanges reduces an edit to the rows that differ.
-func (s *Set) appendChanges(changes []Change, e Edit) []Change {
+func (s *Set) appendChanges(w *fairqueue.Work, changes []Change, e Edit) []Change {
 	changes = slices.Grow(changes, max(0, len(e.Rows)-s.total)) // at least that many rows are new
 	old := s.seek(e.From)
 	for _, row := range e.Rows {
-		row.id = rand.Uint32() | 1
+		w.Count(fairqueue.RowCost / 2) // for comparing and measuring
+		row.id, row.generation = rand.Uint32()|1, s.generation+1
 		for old.valid() && old.key() < row.Key {
 			changes = append(changes, Change{Old: old.next()})
 		}
@@ -106,9 +111,10 @@ func (s *Set) appendChanges(changes []Change, e Edit) []Change {
 }
 
 // merge adds rows with changes applied.
-func (c *chunk) merge(rows []*Row, changes []Change) {
+func (c *chunk) merge(w *fairqueue.Work, rows []*Row, changes []Change) {
 	c.derived = c.derived || len(rows) > 0
 	for _, change := range changes {
+		w.Count(fairqueue.LookupCost)
 		for ; len(rows) > 0 && rows[0].Key < change.Key(); rows = rows[1:] {
 			c.add(rows[0])
 		}
@@ -125,17 +131,19 @@ func (c *chunk) merge(rows []*Row, changes []Change) {
 }
 
 // addSplit adds a chunk, divided evenly if it has twice the target size.
-func (s *Set) addSplit(c *chunk) {
+func (s *Set) addSplit(w *fairqueue.Work, c *chunk) {
+	c.generation = s.generation
 	if c.size < 2*chunkSize {
 		s.add(c)
 		return
 	}
 	target := c.size / (c.size / chunkSize)
-	piece := &chunk{derived: c.derived}
+	piece := &chunk{derived: c.derived, generation: s.generation}
 	for _, r := range c.rows {
+		w.Count(fairqueue.LookupCost)
 		if piece.add(r); piece.size >= target {
 			s.add(piece)
-			piece = &chunk{derived: c.derived}
+			piece = &chunk{derived: c.derived, generation: s.generation}
 		}
 	}
 	s.add(piece)
@@ -183,8 +191,8 @@ func (s *Set) SizeNotIn(newer *Set) int {
 				bytes += a.chunks[0].footprint()
 			}
 			r := a.next()
-			if !b.pass(r) {
-				bytes += r.memory.Total
+			if b.find(r.Key) != r {
+				bytes += int(r.total)
 			}
 		}
 	}
