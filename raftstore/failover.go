@@ -67,11 +67,22 @@ func (f *failover) run() {
 		case <-f.node.ctx.Done():
 			return
 		}
-		if leader, ok := f.currentLeader(); ok && f.confirmFailure(leader) {
-			f.campaign(leader)
+		if leader, ok := f.currentLeader(); ok {
+			if cause := f.confirmFailure(leader); cause != noFailure {
+				f.campaign(leader, cause)
+			}
 		}
 	}
 }
+
+// A leaderFailure is the reason for a failover.
+type leaderFailure int
+
+const (
+	noFailure leaderFailure = iota
+	refusesConnections
+	failsProbes
+)
 
 // A leaderTerm identifies a leader and its term.
 type leaderTerm struct {
@@ -94,38 +105,44 @@ func (f *failover) stillFollows(leader leaderTerm) bool {
 	return ok && current == leader
 }
 
-// confirmFailure reports whether the leader has failed. An exiting process may still accept connections, so it dials
+// confirmFailure returns how the leader has failed, if it has. An exiting process may still accept connections, so it dials
 // repeatedly until the leader makes contact or the heartbeat timeout passes.
-func (f *failover) confirmFailure(leader leaderTerm) bool {
+func (f *failover) confirmFailure(leader leaderTerm) leaderFailure {
 	start := time.Now()
 	for delay := 2 * time.Millisecond; time.Since(start) < f.node.HeartbeatTimeout; delay *= 2 {
-		if f.hasFailed(leader.id) {
-			return true
+		if cause := f.failureOf(leader.id); cause != noFailure {
+			return cause
 		}
 		if !f.node.sleep(delay) || !f.stillFollows(leader) {
-			return false
+			return noFailure
 		}
 		if time.Since(start) >= exitGrace && f.node.lastContact().After(start) {
-			return false
+			return noFailure
 		}
 	}
-	return false
+	return noFailure
 }
 
-// hasFailed reports whether the leader is degraded or refuses connections.
-func (f *failover) hasFailed(leader raft.ServerID) bool {
-	return f.leaderDegraded() || errors.Is(f.dialLeader(leader), syscall.ECONNREFUSED)
+// failureOf checks once whether the leader is degraded or refuses connections.
+func (f *failover) failureOf(leader raft.ServerID) leaderFailure {
+	switch {
+	case f.leaderDegraded():
+		return failsProbes
+	case errors.Is(f.dialLeader(leader, leaderDialTimeout), syscall.ECONNREFUSED):
+		return refusesConnections
+	}
+	return noFailure
 }
 
 func (f *failover) leaderDegraded() bool { return f.node.Decide(UseElection) == Serve }
 
 // dialLeader opens and closes a connection to the leader, and returns the dial error.
-func (f *failover) dialLeader(leader raft.ServerID) error {
+func (f *failover) dialLeader(leader raft.ServerID, timeout time.Duration) error {
 	address := f.node.peers.address(leader, "")
 	if address == "" {
 		return errNoAddress
 	}
-	ctx, cancel := context.WithTimeout(f.node.ctx, leaderDialTimeout)
+	ctx, cancel := context.WithTimeout(f.node.ctx, timeout)
 	defer cancel()
 	conn, err := f.node.Dial(ctx, string(leader), address)
 	if err == nil {
@@ -135,24 +152,29 @@ func (f *failover) dialLeader(leader raft.ServerID) error {
 }
 
 // campaign tries to start an election in this server's turn, until it does, the leader changes, or the leader works again.
-// Other dial errors, such as a timeout on an overloaded host, do not end it.
-func (f *failover) campaign(leader leaderTerm) {
-	for rank := f.rank(leader); ; rank = 1 + rand.IntN(3) {
+// Other dial errors, such as a timeout on an overloaded host, do not end it. A degraded leader gets only a few attempts per round of
+// probes, because each voter that disagrees dials it, which adds to its load.
+func (f *failover) campaign(leader leaderTerm, cause leaderFailure) {
+	const attemptsPerRound = 2
+	for rank, attempt := f.rank(leader), 1; ; rank, attempt = 1+rand.IntN(3), attempt+1 {
 		wait := time.Duration(rank) * campaignStagger
 		if elapsed := f.sinceLastGrant(); elapsed < grantHoldoff {
 			wait = max(wait, grantHoldoff-elapsed)
 		}
-		if wait > 0 && !f.node.sleep(wait) || !f.stillFollows(leader) || f.tryElection(leader) {
+		if wait > 0 && !f.node.sleep(wait) || !f.stillFollows(leader) || f.tryElection(leader, cause) {
 			return
 		}
-		if !f.leaderDegraded() && f.dialLeader(leader.id) == nil {
+		if cause == failsProbes && (attempt == attemptsPerRound || !f.leaderDegraded()) {
+			return
+		}
+		if cause == refusesConnections && f.dialLeader(leader.id, leaderDialTimeout) == nil {
 			return
 		}
 	}
 }
 
 // tryElection starts an election if a quorum grants pre-votes, and reports whether it did.
-func (f *failover) tryElection(leader leaderTerm) bool {
+func (f *failover) tryElection(leader leaderTerm, cause leaderFailure) bool {
 	f.mu.Lock()
 	f.campaigning = time.Since(f.lastGrant) >= grantHoldoff
 	allowed := f.campaigning
@@ -168,7 +190,7 @@ func (f *failover) tryElection(leader leaderTerm) bool {
 	if !f.winPreVote(leader) {
 		return false
 	}
-	if f.leaderDegraded() {
+	if cause == failsProbes {
 		f.node.Log.Warn("leader is slow or unreachable: starting an election", "leader", leader.id, "term", leader.term)
 	} else {
 		f.node.Log.Info("leader refuses connections: starting an election", "leader", leader.id, "term", leader.term)
@@ -238,7 +260,7 @@ func (f *failover) winPreVote(leader leaderTerm) bool {
 func (f *failover) handlePreVote(call raft.RPC, request *raft.RequestPreVoteRequest) bool {
 	leader, ok := f.currentLeader()
 	candidate := raft.ServerID(request.ID)
-	if !ok || candidate == leader.id || request.Term <= leader.term || f.node.trans.abstainDelay() > 0 || !f.node.store.Membership().IsVoter(candidate) || !f.hasFailed(leader.id) || !f.stillFollows(leader) {
+	if !ok || candidate == leader.id || request.Term <= leader.term || f.node.trans.abstainDelay() > 0 || !f.node.store.Membership().IsVoter(candidate) || f.failureOf(leader.id) == noFailure || !f.stillFollows(leader) {
 		return false
 	}
 	index, term := f.node.lastEntry()

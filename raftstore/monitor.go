@@ -3,6 +3,7 @@ package raftstore
 import (
 	"context"
 	"errors"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,7 @@ type peerMonitor struct {
 	node    *Node
 	last    atomic.Pointer[probeRound] // nil before the first round
 	backoff replacementBackoff         // only run uses it
+	hold    overloadHold               // only run uses it
 }
 
 // A probeRound is the result of probing the servers once.
@@ -70,7 +72,8 @@ func (m *peerMonitor) run() {
 		}
 		suspected := leader == "" || round.view.suspects(leader)
 		m.backoff.observe(start, suspected)
-		if round.view.outperforms(n.ID, leader, n.store.Membership()) && m.backoff.allow(start, term) {
+		m.hold.observe(start, suspected)
+		if m.shouldReplace(start, leaderTerm{id, term}, round.view) {
 			round.replaceTerm = term
 		}
 		m.last.Store(round)
@@ -82,6 +85,31 @@ func (m *peerMonitor) run() {
 			next = start.Add(m.timeout())
 		}
 	}
+}
+
+// shouldReplace decides whether this server supports replacing the leader, and records that.
+func (m *peerMonitor) shouldReplace(now time.Time, leader leaderTerm, view peerView) bool {
+	n, id := m.node, string(leader.id)
+	if !view.outperforms(n.ID, id, n.store.Membership()) {
+		return false
+	}
+	if view[id].reason == reasonDisk || !m.acceptsConnections(leader.id) {
+		return m.backoff.allow(now, leader.term)
+	}
+	if m.hold.detect(now, view) {
+		n.Log.Warn("not replacing the slow leader, because the load follows the leadership; find its source with lictor top, or add CPU", "leader", id)
+	}
+	if m.hold.active(now) || !m.backoff.allow(now, leader.term) {
+		return false
+	}
+	m.hold.replaced = id
+	return true
+}
+
+// acceptsConnections reports whether the leader's host completes a TCP handshake, which its kernel does even for a busy process.
+func (m *peerMonitor) acceptsConnections(leader raft.ServerID) bool {
+	err, ok := errors.AsType[*net.OpError](m.node.failover.dialLeader(leader, m.timeout()/promptFraction))
+	return !ok || err.Op != "dial"
 }
 
 // targets returns the IDs of the servers to probe. While no server is suspected, a follower probes only the leader.

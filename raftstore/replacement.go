@@ -6,10 +6,11 @@ const (
 	minReplacementDelay = time.Minute
 	maxReplacementDelay = time.Hour
 	stableLeaderTime    = 30 * time.Second // of passed probes, after which the backoff is reset
+	overloadEndTime     = 10 * time.Minute // of passed probes, after which an overloadHold ends
 )
 
-// A replacementBackoff ends a series of elections whose cause moves with the leadership, such as overload. Two degraded leaders in a
-// row are replaced at once, and further ones after a growing delay.
+// A replacementBackoff limits a series of replacements, whatever their cause. Two degraded leaders in a row
+// are replaced at once, and further ones after a growing delay.
 type replacementBackoff struct {
 	term      uint64        // the last term whose leader could be replaced
 	notBefore time.Time     // of the next replacement
@@ -34,3 +35,34 @@ func (b *replacementBackoff) allow(now time.Time, term uint64) bool {
 	}
 	return term == b.term
 }
+
+// An overloadHold suspends the replacement of slow leaders once the load has followed the leadership: the replaced leader has
+// recovered, and its successor is slow before it was ever stable. Two separate faults can look the same, so the hold expires.
+type overloadHold struct {
+	replaced  string    // the ID of the slow leader that was last replaced; "" once a successor is stable
+	until     time.Time // the end of the hold
+	suspected time.Time // when the leader was last missing or suspected
+}
+
+// observe records a round of probes.
+func (h *overloadHold) observe(now time.Time, leaderSuspected bool) {
+	switch stable := now.Sub(h.suspected); {
+	case leaderSuspected:
+		h.suspected = now
+	case stable >= overloadEndTime:
+		*h = overloadHold{}
+	case stable >= stableLeaderTime:
+		h.replaced = ""
+	}
+}
+
+// detect is called while the leader is slow. It starts the hold if the replaced leader has recovered, and reports whether it did.
+func (h *overloadHold) detect(now time.Time, view peerView) bool {
+	if !view[h.replaced].isHealthy() {
+		return false
+	}
+	h.replaced, h.until = "", now.Add(maxReplacementDelay)
+	return true
+}
+
+func (h *overloadHold) active(now time.Time) bool { return now.Before(h.until) }
