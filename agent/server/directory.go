@@ -81,3 +81,12 @@ func (d *directory) nameAt(address string) string {
 	}
 	return members[0].Name
 }
+
+// hasServerAt reports whether a server of any datacenter has this IP address. Failed servers count, because they may be restarting.
+func (d *directory) hasServerAt(address string) bool {
+	ip, err := netip.ParseAddr(address)
+	if err != nil {
+		return false
+	}
+	return slices.ContainsFunc(d.lan.MembersAt(ip), gossip.Member.IsServer) || (d.wan != nil && len(d.wan.MembersAt(ip)) > 0)
+}

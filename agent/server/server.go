@@ -181,6 +181,7 @@ func (s *Server) Open() error {
 	if s.Settings.Queries.RPC.EnableConsulProtocol {
 		s.serveConsul()
 	}
+	mux.QueueHandshakes(s.Views.Queue, s.directory.hasServerAt)
 	mux.Serve()
 	calls.Serve()
 	s.calls = calls

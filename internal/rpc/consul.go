@@ -77,7 +77,7 @@ func isConsul(first byte, conn *peekedConn) (bool, error) {
 func isSmallMap(b byte) bool { return b&0xf0 == 0x80 }
 
 // negotiateConsul applies the TLS policy to a connection from a Consul agent. The peer never counts as a server.
-func (m *Mux) negotiateConsul(first byte, conn net.Conn) (*acceptedConn, error) {
+func (m *Mux) negotiateConsul(ctx context.Context, first byte, conn net.Conn) (*acceptedConn, error) {
 	s := &m.limits.Security
 	if m.listeners[ProtocolConsulRPC] == nil {
 		return nil, errConsulDisabled
@@ -88,14 +88,14 @@ func (m *Mux) negotiateConsul(first byte, conn net.Conn) (*acceptedConn, error) 
 		if s.Unauthenticated == nil || m.listeners[ProtocolConsulBootstrap] == nil {
 			return nil, errConsulBootstrap
 		}
-		secure := tls.Server(conn, s.Unauthenticated)
-		if err := secure.Handshake(); err != nil {
+		secure, err := m.handshakes.handshake(ctx, conn, s.Unauthenticated)
+		if err != nil {
 			return nil, fmt.Errorf("%w: TLS: %w", errConsul, err)
 		}
 		a.conn, a.protocol, a.peer.Encrypted, a.peer.Unauthenticated = secure, ProtocolConsulBootstrap, true, true
 		return a, nil
 	case first == consulTLS && s.Incoming != nil:
-		if _, err := a.encrypt(s.Incoming); err != nil {
+		if _, err := a.encrypt(ctx, m.handshakes, s.Incoming); err != nil {
 			return nil, fmt.Errorf("%w: TLS: %w", errConsul, err)
 		}
 		a.peer.Encrypted = true

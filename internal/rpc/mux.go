@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"log/slog"
@@ -26,18 +27,19 @@ const defaultHandshake = 5 * time.Second
 
 // A Mux shares one listener between several protocols. It closes connections that request an unknown protocol or another node ID.
 type Mux struct {
-	listener  net.Listener
-	id        string
-	log       *slog.Logger
-	limits    Limits
-	listeners map[byte]*protocolListener
-	clients   connCounter
-	warnings  *ratelimit.Throttle
-	mu        sync.Mutex // guards pending
-	pending   pendingConns
-	running   sync.WaitGroup
-	closed    chan struct{}
-	once      sync.Once
+	listener   net.Listener
+	id         string
+	log        *slog.Logger
+	limits     Limits
+	listeners  map[byte]*protocolListener
+	clients    connCounter
+	handshakes *handshakeQueue // nil without QueueHandshakes
+	warnings   *ratelimit.Throttle
+	mu         sync.Mutex // guards pending
+	pending    pendingConns
+	running    sync.WaitGroup
+	closed     chan struct{}
+	once       sync.Once
 }
 
 // NewMux returns a Mux that owns l and accepts connections for the given node ID. Register all protocols, then call Serve.
@@ -98,12 +100,15 @@ func accept(l net.Listener, log *slog.Logger, stop <-chan struct{}, handle func(
 // route reads the preamble and passes the connection to its protocol's listener.
 func (m *Mux) route(conn net.Conn) {
 	defer m.running.Done()
-	if !m.track(conn) {
+	ctx, cancel := context.WithTimeout(context.Background(), m.limits.Handshake)
+	defer cancel()
+	pending := &cancelingConn{Conn: conn, cancel: cancel}
+	if !m.track(pending) {
 		return
 	}
 	conn.SetDeadline(time.Now().Add(m.limits.Handshake))
-	a, err := m.negotiate(conn)
-	m.untrack(conn)
+	a, err := m.negotiate(ctx, conn)
+	m.untrack(pending)
 	if err != nil {
 		_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
 		if unverified || errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errGossip) || errors.Is(err, errConsul) {

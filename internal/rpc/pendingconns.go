@@ -44,3 +44,14 @@ func (p *pendingConns) close() {
 		}
 	}
 }
+
+// A cancelingConn ends its wait in the handshakeQueue when it is closed.
+type cancelingConn struct {
+	net.Conn
+	cancel func()
+}
+
+func (c *cancelingConn) Close() error {
+	c.cancel()
+	return c.Conn.Close()
+}

@@ -52,7 +52,7 @@ type acceptedConn struct {
 }
 
 // negotiate reads the preamble, performs the TLS handshake if requested, and applies the TLS policy. The caller sets the deadline.
-func (m *Mux) negotiate(conn net.Conn) (*acceptedConn, error) {
+func (m *Mux) negotiate(ctx context.Context, conn net.Conn) (*acceptedConn, error) {
 	s := &m.limits.Security
 	first, err := readProtocol(conn)
 	if err != nil {
@@ -62,16 +62,16 @@ func (m *Mux) negotiate(conn net.Conn) (*acceptedConn, error) {
 	if consul, err := isConsul(first, peeked); err != nil {
 		return nil, err
 	} else if consul {
-		return m.negotiateConsul(first, peeked)
+		return m.negotiateConsul(ctx, first, peeked)
 	}
 	a := &acceptedConn{conn: peeked, protocol: first}
 	var state *tls.ConnectionState
 	switch {
 	case first == protocolTLS && s.Incoming != nil:
-		state, err = a.encrypt(s.Incoming)
+		state, err = a.encrypt(ctx, m.handshakes, s.Incoming)
 	case first == protocolUnauthenticated && s.Unauthenticated != nil:
 		a.peer.Unauthenticated = true
-		state, err = a.encrypt(s.Unauthenticated)
+		state, err = a.encrypt(ctx, m.handshakes, s.Unauthenticated)
 	case s.required():
 		return nil, errPlaintext
 	}
@@ -114,12 +114,11 @@ func (m *Mux) negotiate(conn net.Conn) (*acceptedConn, error) {
 func (s *Security) required() bool { return s.Required != nil && s.Required() }
 
 // encrypt performs the server's TLS handshake and reads the protocol byte inside TLS.
-func (a *acceptedConn) encrypt(c *tls.Config) (*tls.ConnectionState, error) {
-	conn := tls.Server(a.conn, c)
-	if err := conn.Handshake(); err != nil {
+func (a *acceptedConn) encrypt(ctx context.Context, queue *handshakeQueue, c *tls.Config) (*tls.ConnectionState, error) {
+	conn, err := queue.handshake(ctx, a.conn, c)
+	if err != nil {
 		return nil, err
 	}
-	var err error
 	if a.protocol, err = readProtocol(conn); err != nil {
 		return nil, err
 	}
