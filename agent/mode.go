@@ -31,6 +31,7 @@ func (a *Agent) openMode() error {
 		a.onStop(func() error { c.Stop(); return nil })
 		a.tasks.Go(func() { c.WatchLeader(a.ctx) })
 		server.DeclareQueries(c.Views)
+		a.Metrics.Collect(top.Queues{Work: c.Views.Queue.Backlogs}.Gauges)
 		a.route, a.views, a.caller, a.snapshots = c.Router, c.Views, c, c
 		a.acls.open(c, func() *view.Views { return c.Views }, nil)
 		return nil

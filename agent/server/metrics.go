@@ -29,6 +29,7 @@ func (s *Server) startMetrics() {
 	s.Metrics.Collect(gauges.caExpiry)
 	s.Metrics.Collect(gauges.peering)
 	s.Metrics.Collect(s.services.quotas.Gauges)
+	s.Metrics.Collect(s.services.top.Queues.Gauges)
 	s.Metrics.Collect(s.services.verify.Gauges)
 	s.Metrics.Collect(s.services.kvReplicationGauges)
 	s.startBackupMetrics(s.Metrics)

@@ -67,7 +67,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		peering:       peerings,
 		peerStreams:   peerStreams,
 		quotas:        quotas,
-		top:           &top.Service{Meter: s.Meter, Peers: reports.topPeers, NodeName: s.directory.nameAt},
+		top:           &top.Service{Meter: s.Meter, Queues: s.queues(), Peers: reports.topPeers, NodeName: s.directory.nameAt},
 		verify:        s.newVerifier(),
 		autopilot:     pilot,
 		acl:           s.newACLService(node),

@@ -4,10 +4,16 @@ import (
 	"cmp"
 	"context"
 
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/top"
 	"lictor/internal/view"
 )
+
+// queues may be called before s.Views is set.
+func (s *Server) queues() top.Queues {
+	return top.Queues{Work: func() []fairqueue.Backlog { return s.Views.Queue.Backlogs() }, Writes: s.Raft.WriteBacklogs}
+}
 
 // describe names a request for lictor top. The API layer that has received a request of this process has started its trace, and a
 // request from another agent is counted by the handler.

@@ -9591,6 +9591,19 @@ components:
           items: {$ref: '#/components/schemas/ConfigLinkedService'}
           type: array
       type: object
+    TopBacklog:
+      properties:
+        Description: {description: of the token, type: string}
+        Kind: {description: 'request, watch, agent or write', type: string}
+        LongestWaitMs:
+          description: how long the oldest request has waited, in milliseconds
+          format: int64
+          type: integer
+        Requests: {format: int64, type: integer}
+        Server: {type: string}
+        Source: {description: empty for a server's own work, type: string}
+        Token: {description: the accessor ID, type: string}
+      type: object
     TopReport:
       properties:
         Agents:
@@ -9601,6 +9614,10 @@ components:
           type: [array, "null"]
         Operations:
           items: {$ref: '#/components/schemas/TopRow'}
+          type: [array, "null"]
+        Queued:
+          description: the callers whose work waits now, most requests first; null from a server before 0.6.0
+          items: {$ref: '#/components/schemas/TopBacklog'}
           type: [array, "null"]
         Servers:
           items: {$ref: '#/components/schemas/TopServer'}
@@ -9615,6 +9632,10 @@ components:
           items: {$ref: '#/components/schemas/TopRow'}
           type: [array, "null"]
         Total: {$ref: '#/components/schemas/TopRow'}
+        TotalQueued:
+          description: requests that wait now, including those beyond the limit of rows
+          format: int64
+          type: integer
         WindowSeconds: {format: int64, type: integer}
       type: object
     TopRow:

@@ -38,6 +38,7 @@ const (
 	Unknown   = "(unknown)"   // tokens that do not exist, and operations that the server does not have
 	Anonymous = "(anonymous)" // every token while ACLs are disabled
 	Refused   = "(refused)"   // HTTP requests that a rate limit or an access rule refused before routing
+	Internal  = "(internal)"  // queued work that a server does for itself
 	AllKeys   = "(all keys)"  // the empty key prefix
 	LongName  = "(long name)" // names over maxName bytes
 )

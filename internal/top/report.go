@@ -21,6 +21,19 @@ type Report struct {
 	KeyPrefixes   []Row    `msg:"KeyPrefixes,allownil"`
 	Services      []Row    `msg:"Services,allownil"`
 	Total         Row
+	Queued        []Backlog `msg:"Queued,allownil"` // the callers whose work waits now, most requests first; null from a server before 0.6.0
+	TotalQueued   int       // requests that wait now, including those beyond the limit of rows
+}
+
+// A Backlog is the work of one caller that waits on one server.
+type Backlog struct {
+	Server        string
+	Token         string // the accessor ID
+	Description   string // of the token
+	Source        string // empty for a server's own work
+	Kind          string // request, watch, agent or write
+	Requests      int
+	LongestWaitMs int64 // how long the oldest request has waited, in milliseconds
 }
 
 // A Server is one source of a Report. If it has an Error, its requests are missing from the report.

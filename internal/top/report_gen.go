@@ -7,6 +7,112 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
+func (z *Backlog) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 7
+	// string "Server"
+	o = append(o, 0x87, 0xa6, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72)
+	o = msgp.AppendString(o, z.Server)
+	// string "Token"
+	o = append(o, 0xa5, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+	o = msgp.AppendString(o, z.Token)
+	// string "Description"
+	o = append(o, 0xab, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x70, 0x74, 0x69, 0x6f, 0x6e)
+	o = msgp.AppendString(o, z.Description)
+	// string "Source"
+	o = append(o, 0xa6, 0x53, 0x6f, 0x75, 0x72, 0x63, 0x65)
+	o = msgp.AppendString(o, z.Source)
+	// string "Kind"
+	o = append(o, 0xa4, 0x4b, 0x69, 0x6e, 0x64)
+	o = msgp.AppendString(o, z.Kind)
+	// string "Requests"
+	o = append(o, 0xa8, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74, 0x73)
+	o = msgp.AppendInt(o, z.Requests)
+	// string "LongestWaitMs"
+	o = append(o, 0xad, 0x4c, 0x6f, 0x6e, 0x67, 0x65, 0x73, 0x74, 0x57, 0x61, 0x69, 0x74, 0x4d, 0x73)
+	o = msgp.AppendInt64(o, z.LongestWaitMs)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Backlog) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Server":
+			z.Server, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Server")
+				return
+			}
+		case "Token":
+			z.Token, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Token")
+				return
+			}
+		case "Description":
+			z.Description, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Description")
+				return
+			}
+		case "Source":
+			z.Source, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Source")
+				return
+			}
+		case "Kind":
+			z.Kind, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Kind")
+				return
+			}
+		case "Requests":
+			z.Requests, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Requests")
+				return
+			}
+		case "LongestWaitMs":
+			z.LongestWaitMs, bts, err = msgp.ReadInt64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "LongestWaitMs")
+				return
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Backlog) Msgsize() (s int) {
+	s = 1 + 7 + msgp.StringPrefixSize + len(z.Server) + 6 + msgp.StringPrefixSize + len(z.Token) + 12 + msgp.StringPrefixSize + len(z.Description) + 7 + msgp.StringPrefixSize + len(z.Source) + 5 + msgp.StringPrefixSize + len(z.Kind) + 9 + msgp.IntSize + 14 + msgp.Int64Size
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
 func (z Query) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 3
@@ -79,9 +185,9 @@ func (z Query) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Report) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 9
+	// map header, size 11
 	// string "WindowSeconds"
-	o = append(o, 0x89, 0xad, 0x57, 0x69, 0x6e, 0x64, 0x6f, 0x77, 0x53, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x73)
+	o = append(o, 0x8b, 0xad, 0x57, 0x69, 0x6e, 0x64, 0x6f, 0x77, 0x53, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x73)
 	o = msgp.AppendInt(o, z.WindowSeconds)
 	// string "Servers"
 	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
@@ -190,6 +296,23 @@ func (z *Report) MarshalMsg(b []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Total")
 		return
 	}
+	// string "Queued"
+	o = append(o, 0xa6, 0x51, 0x75, 0x65, 0x75, 0x65, 0x64)
+	if z.Queued == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Queued)))
+		for za0008 := range z.Queued {
+			o, err = z.Queued[za0008].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Queued", za0008)
+				return
+			}
+		}
+	}
+	// string "TotalQueued"
+	o = append(o, 0xab, 0x54, 0x6f, 0x74, 0x61, 0x6c, 0x51, 0x75, 0x65, 0x75, 0x65, 0x64)
+	o = msgp.AppendInt(o, z.TotalQueued)
 	return
 }
 
@@ -420,6 +543,36 @@ func (z *Report) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Total")
 				return
 			}
+		case "Queued":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Queued = nil
+			} else {
+				var zb0010 uint32
+				zb0010, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Queued")
+					return
+				}
+				if z.Queued != nil && cap(z.Queued) >= int(zb0010) {
+					z.Queued = (z.Queued)[:zb0010]
+				} else {
+					z.Queued = make([]Backlog, zb0010)
+				}
+				for za0008 := range z.Queued {
+					bts, err = z.Queued[za0008].UnmarshalMsg(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Queued", za0008)
+						return
+					}
+				}
+			}
+		case "TotalQueued":
+			z.TotalQueued, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "TotalQueued")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -462,7 +615,11 @@ func (z *Report) Msgsize() (s int) {
 	for za0007 := range z.Services {
 		s += z.Services[za0007].Msgsize()
 	}
-	s += 6 + z.Total.Msgsize()
+	s += 6 + z.Total.Msgsize() + 7 + msgp.ArrayHeaderSize
+	for za0008 := range z.Queued {
+		s += z.Queued[za0008].Msgsize()
+	}
+	s += 12 + msgp.IntSize
 	return
 }
 

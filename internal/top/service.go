@@ -30,7 +30,8 @@ const serverTimeout = 2 * time.Second
 
 // A Service serves Method.
 type Service struct {
-	Meter *Meter
+	Meter  *Meter
+	Queues Queues
 	// Peers returns the other servers of the datacenter.
 	Peers func() []Peer
 	// NodeName returns the name of the agent at an address, or "". It is for agents that do not send their name.
@@ -95,6 +96,7 @@ func (s *Service) addPeers(ctx context.Context, sort string, all *sums) []Server
 func (s *Service) visible(az acl.Authorizer) *sums {
 	counted := s.Meter.read()
 	shown := &sums{total: counted.total}
+	shown.queued, shown.totalQueued = s.visibleBacklogs(az)
 	for d, rows := range counted.rows {
 		for _, r := range rows {
 			if d == agents {

@@ -10,6 +10,9 @@ import (
 type sums struct {
 	total Row
 	rows  [dimensions]map[string]*Row
+
+	queued      []Backlog
+	totalQueued int
 }
 
 func (s *sums) add(dimension int, r Row) {
@@ -34,6 +37,8 @@ func (r *Row) add(other Row) {
 
 func (s *sums) addReport(r *Report) {
 	s.total.add(r.Total)
+	s.queued = append(s.queued, r.Queued...)
+	s.totalQueued += r.TotalQueued
 	for d, table := range r.tables() {
 		for _, row := range *table {
 			s.add(d, row)
@@ -59,7 +64,7 @@ var sortOrders = map[string]measure{
 
 // report returns up to limit rows per dimension.
 func (s *sums) report(by measure, limit int) Report {
-	report := Report{WindowSeconds: int(window.Seconds()), Total: s.total}
+	report := Report{WindowSeconds: int(window.Seconds()), Total: s.total, Queued: largestBacklogs(s.queued, limit), TotalQueued: s.totalQueued}
 	for d, table := range report.tables() {
 		rows := make([]*Row, 0, len(s.rows[d]))
 		for _, r := range s.rows[d] {

@@ -1,8 +1,11 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
+	"text/tabwriter"
+	"time"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/top"
@@ -64,4 +67,21 @@ func missingServers(r *top.Report) (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// queueTable returns a heading and a line for each backlog, or nil if no work waits.
+func queueTable(backlogs []top.Backlog) []string {
+	if len(backlogs) == 0 {
+		return nil
+	}
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	const format = "%10s %9s\t%s\t%s\t%s\t%s\n"
+	fmt.Fprintf(w, format, "QUEUED", "LONGEST", "KIND", "SERVER", "SOURCE", tokenTitle)
+	for _, b := range backlogs {
+		fmt.Fprintf(w, format, cli.Items(int64(b.Requests)), time.Duration(b.LongestWaitMs)*time.Millisecond, cli.Printable(b.Kind),
+			cli.Printable(b.Server), cli.Printable(cmp.Or(b.Source, "-")), cli.Printable(strings.TrimSpace(b.Token+"  "+b.Description)))
+	}
+	_ = w.Flush() // a strings.Builder cannot fail
+	return strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
 }

@@ -100,8 +100,9 @@ func (v *liveView) frame(width, height int) string {
 	for i := range lines {
 		lines[i] = cut(lines[i], width)
 	}
+	lines = append(lines, queueLines(v.report.Queued, width, height)...)
 	for _, t := range fit(tablesOf(v.report), height-len(lines)) {
-		lines = append(lines, reverseVideo+cut(t.heading(v.sort)+strings.Repeat(" ", width), width)+plainText)
+		lines = append(lines, highlight(t.heading(v.sort), width))
 		for _, row := range t.rows {
 			if t.title == tokenTitle {
 				row = shortenAccessorID(row, width)
@@ -111,6 +112,29 @@ func (v *liveView) frame(width, height int) string {
 	}
 	lines = append(lines, make([]string, max(0, height-len(lines)))...)[:height]
 	return cursorHome + clearLine + strings.Join(lines, "\r\n"+clearLine)
+}
+
+func highlight(heading string, width int) string {
+	return reverseVideo + cut(heading+strings.Repeat(" ", width), width) + plainText
+}
+
+// queueLines draws the largest backlogs in about a fifth of the screen. It shortens the accessor IDs of tokens with a description.
+func queueLines(backlogs []top.Backlog, width, height int) []string {
+	backlogs = slices.Clone(backlogs[:min(len(backlogs), max(1, height/5))])
+	for i, b := range backlogs {
+		if b.Description != "" && len(b.Token) > shortIDLength {
+			backlogs[i].Token = cut(b.Token, shortIDLength) + "…"
+		}
+	}
+	lines := queueTable(backlogs)
+	for i, line := range lines {
+		if i == 0 {
+			lines[i] = highlight(line, width)
+		} else {
+			lines[i] = cut(line, width)
+		}
+	}
+	return lines
 }
 
 // shortenAccessorID makes room for a token's description if its row is wider than width.

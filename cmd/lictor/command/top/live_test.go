@@ -18,6 +18,9 @@ func TestFrameFitsTerminal(t *testing.T) {
 		rows = append(rows, top.Row{Name: fmt.Sprint("name-", i, "\x1b]0;title\a\n", strings.Repeat("é", 200))})
 	}
 	v := &liveView{sort: "bytes", report: &top.Report{Tokens: rows, Sources: rows[:1], Agents: rows, Operations: rows, KeyPrefixes: rows, Services: rows}}
+	for _, row := range rows[1:] {
+		v.report.Queued = append(v.report.Queued, top.Backlog{Server: row.Name, Token: row.Name, Description: row.Name, Source: row.Name})
+	}
 	plain := strings.NewReplacer(cursorHome, "", clearLine, "", reverseVideo, "", plainText, "")
 	for _, size := range [][2]int{{1, 1}, {40, 10}, {80, 24}, {200, 300}} {
 		frame := plain.Replace(v.frame(size[0], size[1]))
@@ -40,6 +43,19 @@ func TestFrameKeepsTokenDescriptions(t *testing.T) {
 		if frame := v.frame(width, 24); !strings.Contains(frame, want) || !strings.Contains(frame, id+"\r\n") {
 			t.Errorf("width %d: want %q and a whole ID in %q", width, want, frame)
 		}
+	}
+}
+
+func TestFrameShowsQueuedWork(t *testing.T) {
+	v := &liveView{sort: "bytes", report: &top.Report{}}
+	if frame := v.frame(80, 24); strings.Contains(frame, "QUEUED") {
+		t.Errorf("nothing is queued: %q", frame)
+	}
+	v.report.Queued = []top.Backlog{
+		{Server: "s1", Token: "6a1253d2-1785", Description: "inventory", Source: "10.0.0.7", Kind: "request", Requests: 148, LongestWaitMs: 2500}}
+	const want = "148      2.5s  request  s1      10.0.0.7  6a1253d2…  inventory"
+	if frame := v.frame(80, 24); !strings.Contains(frame, want) {
+		t.Errorf("want %q in %q", want, frame)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"lictor/cmd/lictor/cli"
@@ -70,5 +71,8 @@ func printReport(c *cli.Console, report *top.Report, sort string) {
 		for _, row := range t.rows {
 			c.Printf("%s\n", formatRow(row))
 		}
+	}
+	if lines := queueTable(report.Queued); lines != nil {
+		c.Printf("\n%s\n", strings.Join(lines, "\n"))
 	}
 }
