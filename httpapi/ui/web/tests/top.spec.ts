@@ -22,11 +22,22 @@ test('top names a heavy caller, sorts, pauses and leads to a quota', async ({ pa
   await audit(page, 'top');
   await auditNarrow(page, 'top');
 
-  const report = await agent.api<{ Servers: object[] }>('GET', '/v1/operator/top?sort=bytes');
+  const report = await agent.api<{ Servers: object[]; Queued: object[]; TotalQueued: number }>(
+    'GET',
+    '/v1/operator/top?sort=bytes',
+  );
   report.Servers.push({ Name: 'server-4', Error: 'connection refused' });
+  const queue = page.getByRole('table', { name: 'Queued work' });
+  await expect(queue).toBeHidden();
+  const backlog = { Server: 'server-1', Source: '10.0.0.7', Kind: 'request', Requests: 74, LongestWaitMs: 2500 };
+  report.Queued.push({ ...backlog, Token: token.AccessorID, Description: markup }, { ...backlog, Token: '(hidden)' });
+  report.TotalQueued = 148;
   await page.route('**/v1/operator/top*', (route) => route.fulfill({ json: report }));
   await button(page, 'Resume').click();
   await expect(page.getByRole('alert')).toContainText('server-4: connection refused');
+  await expect(page.getByText('148 requests are waiting')).toBeVisible();
+  await expect(queue.getByRole('link')).toHaveAttribute('href', `/ui/dc1/acls/tokens/${token.AccessorID}`);
+  await expect(queue.getByRole('row').filter({ hasText: markup })).toContainText(/10\.0\.0\.7.*server-1.*request.*74.*2,500 ms/);
 
   await page.getByRole('link', { name: `Create quota for ${token.AccessorID}` }).click();
   await page.getByLabel('Name', { exact: true }).fill('from-top');

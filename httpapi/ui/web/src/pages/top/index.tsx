@@ -6,6 +6,7 @@ import { count, formatTime } from '../../components/format';
 import { Card, Facts, Page } from '../../components/Page';
 import { QueryState } from '../../components/States';
 import type { Quota } from '../quotas/quotas';
+import { QueueCard } from './QueueCard';
 import { RankingCard } from './RankingCard';
 import { measures, rankings, type Report } from './report';
 import './top.css';
@@ -82,6 +83,7 @@ export default function Top() {
         {(report) => (
           <div class="stack top">
             <Summary report={report} />
+            <QueueCard report={report} />
             {rankings.map((ranking) => (
               <RankingCard key={ranking.field} {...{ ranking, report, quotas, sortedBy }} onSort={({ sort }) => sortBy(sort)} />
             ))}

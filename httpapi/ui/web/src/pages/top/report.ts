@@ -12,6 +12,17 @@ export interface Row {
   Blocking: number;
 }
 
+/** The work of one caller that waits on one server. */
+export interface Backlog {
+  Server: string;
+  Token: string;
+  Description: string;
+  Source: string;
+  Kind: string;
+  Requests: number;
+  LongestWaitMs: number;
+}
+
 type Dimension = 'Tokens' | 'Sources' | 'Agents' | 'Operations' | 'KeyPrefixes' | 'Services';
 
 /** The response of /v1/operator/top. */
@@ -20,6 +31,9 @@ export interface Report extends Record<Dimension, Row[]> {
   /** A server with an Error is missing from the sums. */
   Servers: { Name: string; Error?: string }[];
   Total: Row;
+  /** Null if the server that responds is older than 0.6.0. */
+  Queued: Backlog[] | null;
+  TotalQueued: number;
 }
 
 const formatCount = (n: number) => n.toLocaleString();
@@ -58,4 +72,4 @@ export const rankings: Ranking[] = [
 ];
 
 /** Reports whether a row stands for no single object, as "(hidden)" does. */
-export const isPlaceholder = ({ Name }: Row) => /^(\(.*\))?$/.test(Name);
+export const isPlaceholder = ({ Name }: Pick<Row, 'Name'>) => /^(\(.*\))?$/.test(Name);
