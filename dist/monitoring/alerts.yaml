@@ -65,6 +65,13 @@ groups:
         annotations:
           summary: Server {{ $labels.instance }} in {{ $labels.dc }} is running out of disk space for Raft snapshots
           description: Free space or enlarge the volume. Check raft_trailing_logs and raft_snapshot_threshold if they are set.
+      - alert: LictorRequestsQueued
+        expr: max without (kind) (consul_queue_longest_wait{job="lictor"}) > 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Requests wait more than 1 s for their turn on {{ $labels.instance }} in {{ $labels.dc }}
+          description: Run lictor top to see whose work waits on the servers. Reduce that load, set a quota, or add CPU. If writes wait, check the disks.
       - alert: LictorSlowCommits
         expr: rate(consul_raft_commitTime_sum{job="lictor"}[5m]) / rate(consul_raft_commitTime_count{job="lictor"}[5m]) > 200
         for: 10m

@@ -138,6 +138,21 @@ tests:
             exp_annotations:
               summary: Server a in bad is running out of disk space for Raft snapshots
               description: Free space or enlarge the volume. Check raft_trailing_logs and raft_snapshot_threshold if they are set.
+  - name: RequestsQueued
+    interval: 1m
+    input_series:
+      - {series: 'consul_queue_longest_wait{job="lictor", dc="bad", instance="a", kind="request"}', values: 4000x20}
+      - {series: 'consul_queue_longest_wait{job="lictor", dc="bad", instance="a", kind="write"}', values: 2000x20}
+      - {series: 'consul_queue_longest_wait{job="lictor", dc="good", instance="a", kind="request"}', values: 200x8 9000x2 0x8}
+    alert_rule_test:
+      - {alertname: LictorRequestsQueued, eval_time: 4m}
+      - alertname: LictorRequestsQueued
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lictor, dc: bad, instance: a}
+            exp_annotations:
+              summary: Requests wait more than 1 s for their turn on a in bad
+              description: Run lictor top to see whose work waits on the servers. Reduce that load, set a quota, or add CPU. If writes wait, check the disks.
   - name: SlowCommits
     interval: 1m
     input_series:
