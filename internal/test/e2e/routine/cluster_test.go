@@ -22,11 +22,19 @@ const (
 	client role = "client"
 )
 
+type aclMode bool
+
+const (
+	withACLs    aclMode = true
+	withoutACLs aclMode = false
+)
+
 // A cluster is a running datacenter. Call its methods from the test's goroutine.
 type cluster struct {
 	t                *testing.T
 	dir              string
 	caFile           string
+	acls             aclMode
 	token            string // the management token
 	servers, clients []*agent
 	created          map[role]int
@@ -73,8 +81,11 @@ func (c *cluster) newAPI(a *agent, token string) *proccluster.API {
 	return proccluster.NewAPI("https://"+a.addr+":8501", &tls.Config{RootCAs: roots}).WithToken(token)
 }
 
-// newToken creates a token with a policy of its own, and returns its secret.
+// newToken creates a token with a policy of its own, and returns its secret. Without ACLs, it returns "".
 func (c *cluster) newToken(name string, rules ...string) string {
+	if !c.acls {
+		return ""
+	}
 	policy := map[string]string{"Name": name, "Rules": strings.Join(rules, "\n")}
 	proccluster.Must(c.t, c.servers[0].Call("PUT", "/v1/acl/policy", policy, nil))
 	var token struct{ SecretID string }

@@ -38,6 +38,8 @@ type instance struct {
 	server *http.Server
 	proxy  *proccluster.Process
 	called atomic.Bool // by anything but its health check
+
+	unhealthy atomic.Bool // fails its health check, but no other request
 }
 
 func startDeployment(c *cluster) *deployment {
@@ -91,6 +93,9 @@ func (d *deployment) serve(a *agent, port, status int) *instance {
 		if r.URL.Path != "/health" {
 			i.called.Store(true)
 			time.Sleep(requestInterval) // so that a request is always in flight
+		} else if i.unhealthy.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
 		}
 		w.WriteHeader(status)
 	})}

@@ -24,6 +24,7 @@ var operations = []struct {
 	{"the replacement of the leader", replaceLeader},
 	{"a backup", backUp},
 	{"a second deploy", deploy},
+	{"a drain beside a busy application", drainBesideBusyApplication},
 }
 
 // deploy replaces each instance of api with a new one on the same host.

@@ -7,6 +7,8 @@
 //   - applications_test.go lists the applications. They run throughout, and report every disturbance.
 //   - operations_test.go lists the operations, which run in order. After each, no application may have reported anything.
 //
+// busy_test.go runs the same applications beside one that saturates a server.
+//
 // The suite's own clients have no retry loops. The only tolerated error is a failed connection to an agent while that agent
 // restarts. An HTTP error status, SERVFAIL or a wrong response fails the test even then.
 //

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestRoutine(t *testing.T) {
-	s := startScenario(t)
+	s := startScenario(t, withACLs)
 	defer s.stop()
 	s.expectUndisturbed("the start")
 	for _, operation := range operations {
@@ -41,7 +41,7 @@ func TestRoutine(t *testing.T) {
 }
 
 func TestApplicationsNoticeDisturbances(t *testing.T) {
-	s := startScenario(t)
+	s := startScenario(t, withACLs)
 	s.expectUndisturbed("the start")
 	first := s.clients[0]
 	notice := func(names ...string) {
@@ -77,8 +77,8 @@ type scenario struct {
 	observers map[string]*observer // by application
 }
 
-func startScenario(t *testing.T) *scenario {
-	s := &scenario{cluster: startCluster(t), observers: map[string]*observer{}}
+func startScenario(t *testing.T, acls aclMode) *scenario {
+	s := &scenario{cluster: startCluster(t, acls), observers: map[string]*observer{}}
 	s.api = startDeployment(s.cluster)
 	for _, application := range applications {
 		o := newObserver()

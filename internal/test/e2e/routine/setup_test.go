@@ -12,8 +12,8 @@ import (
 )
 
 // startCluster starts three servers and two client agents from the files of lictor init -production.
-func startCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, dir: t.TempDir(), created: map[role]int{}}
+func startCluster(t *testing.T, acls aclMode) *cluster {
+	c := &cluster{t: t, acls: acls, dir: t.TempDir(), created: map[role]int{}}
 	args := []string{"init", "-production"}
 	for range 3 {
 		args = append(args, "-address="+c.newAgent(server).addr)
@@ -26,8 +26,10 @@ func startCluster(t *testing.T) *cluster {
 	for _, a := range c.agents() {
 		c.install(a)
 	}
-	c.admin("init", "tokens")
-	c.token = strings.TrimSpace(c.read(filepath.Join(c.dir, "lictor-cluster/management.token")))
+	if acls {
+		c.admin("init", "tokens")
+		c.token = strings.TrimSpace(c.read(filepath.Join(c.dir, "lictor-cluster/management.token")))
+	}
 	for _, a := range c.agents() {
 		c.connect(a)
 	}
@@ -68,6 +70,9 @@ func (c *cluster) install(a *agent) {
 	proccluster.Must(c.t, err)
 	for _, file := range files {
 		c.write(filepath.Join(a.configDir, filepath.Base(file)), relocate.Replace(c.read(file)))
+	}
+	if !c.acls {
+		c.write(filepath.Join(a.configDir, "tokens.hcl"), "acl { enabled = false }") // overrides lictor.hcl
 	}
 	proccluster.Must(c.t, a.Start())
 }
