@@ -4,6 +4,8 @@ bench-micro: ## run the Go microbenchmarks of all packages; the other suites mea
 	$(GO_TEST) -run '^$$' -bench . -benchmem ./...
 bench-agent: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects workloads, VS=PATH adds a second binary, ROUNDS and SECONDS set the length; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '$(value RUN)' -vs '$(VS)' -rounds $(or $(ROUNDS),3) -seconds $(or $(SECONDS),4)
+bench-busy: build ## measure a bystander's p99 beside 150 workers that scan the catalog; VS=PATH adds a second binary: 30 s each; Linux only
+	$(GO) run ./internal/test/bench -bin $(BIN) -run '^busy$$' -vs '$(VS)' -rounds $(or $(ROUNDS),1)
 bench-fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
 	$(GO_TEST) -v -tags $(TAGS),bench -bench Fleet -benchtime 1x ./internal/test/bench/fleet
 bench-heartbeat: build ## measure the leader with 50,000 cluster registrations and a heartbeat every 10 s; Linux only

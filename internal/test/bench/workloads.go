@@ -38,6 +38,7 @@ var workloads = []workload{
 	{"churn", "one row changes in a result that four client agents watch: 200 and 2,000 instances, 10,000 keys", churnThroughClients},
 	{"fleet", "50,000 instances on 5,000 nodes: memory, spread reads with gzip, catalog-wide watches", fleet},
 	{"quota", "latency of one token on one server while another sends ten times its rate quota; Lictor only", quotaFlood},
+	{"busy", "latency of a bystander on three servers while 150 workers scan 20,000 checks, and the throughput of the scans", busyApplication},
 	{"million", "1,000,000 keys of 255 bytes: memory, random reads, a full listing, restart", millionKeys},
 }
 
