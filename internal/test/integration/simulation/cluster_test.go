@@ -302,6 +302,7 @@ func (s *simulation) setUpCore() {
 	for _, dc := range s.datacenters() {
 		s.mustRequest(first, "PUT", "/v1/catalog/register", externalRegistration(dc, "stable", checkTarget))
 	}
+	s.setUpLargePrefix()
 	s.setUpTenant()
 	for _, n := range s.nodes {
 		if _, ok := s.configureNewToken(n); !ok {

@@ -36,6 +36,7 @@ var coreOperations = []operation{
 	{"race reads of a new service with a write", 1, (*client).raceOnNewService},
 	{"read a key", 20, (*client).readKey},
 	{"list keys", 10, (*client).listKeys},
+	{"list a large prefix", 1, (*client).listLargePrefix},
 	{"register a service", 2, (*client).registerService},
 	{"deregister a service", 1, (*client).deregisterService},
 	{"update a check", 3, (*client).updateCheck},
