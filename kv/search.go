@@ -11,6 +11,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/state/scan"
 )
 
 //msgp:ignore Searcher
@@ -26,7 +27,6 @@ const (
 	maxSearchLimit     = 1000
 	maxSearchText      = 1024 // bytes
 	searchTime         = time.Second
-	maxSearches        = 2  // on one server at a time; the others wait
 	excerptMargin      = 40 // characters on each side of a match
 )
 
@@ -57,31 +57,24 @@ type Match struct {
 type Searcher struct {
 	log       state.Log
 	timeLimit time.Duration
-	slots     chan struct{}
 }
 
 // NewSearcher returns a Searcher that reads from log.
 func NewSearcher(log state.Log) *Searcher {
-	return &Searcher{log: log, timeLimit: searchTime, slots: make(chan struct{}, maxSearches)}
+	return &Searcher{log: log, timeLimit: searchTime}
 }
 
 // Search serves SearchMethod. It needs the permissions of a recursive read.
 func (s *Searcher) Search(ctx context.Context, az acl.Authorizer, q *Search) (SearchResult, error) {
-	select {
-	case s.slots <- struct{}{}:
-		defer func() { <-s.slots }()
-	case <-ctx.Done():
-		return SearchResult{}, ctx.Err()
+	if _, err := s.log.ReadBarrier(ctx, q.ReadOptions); err != nil {
+		return SearchResult{}, err
 	}
-	var result SearchResult
-	_, err := state.Read(ctx, s.log, q.ReadOptions, func(tx *state.Tx) error {
+	return scan.Value(ctx, s.log.DB(), az, func(tx *state.Tx) (SearchResult, error) {
 		if err := cmp.Or(acl.Current(az), authorizeList(az, q.Prefix), q.validate()); err != nil {
-			return err
+			return SearchResult{}, err
 		}
-		result = q.run(tx.Unwatched(), az, time.Now().Add(s.timeLimit))
-		return nil
+		return q.run(tx, az, time.Now().Add(s.timeLimit)), nil
 	})
-	return result, err
 }
 
 func (q *Search) validate() error {
@@ -110,7 +103,8 @@ func (q *Search) run(tx *state.Tx, az acl.Authorizer, deadline time.Time) Search
 			continue
 		}
 		m, found := e.match(text)
-		if last == previous && last != "" && (found && len(result.Matches) >= q.Limit || !time.Now().Before(deadline)) {
+		waited, _ := tx.Work().Waited() // time in the queue extends the deadline
+		if last == previous && last != "" && (found && len(result.Matches) >= q.Limit || !time.Now().Before(deadline.Add(waited))) {
 			result.Next = last
 			break
 		}

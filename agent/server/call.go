@@ -37,7 +37,7 @@ func (s *Server) execute(ctx context.Context, r *request) ([]byte, error) {
 	if r.peer == nil {
 		start := s.count.start()
 		err := s.run(ctx, r, func(az acl.Authorizer) error {
-			return r.endpoint.Run(attributed(ctx, s.Raft.DB(), az, r.Header), az, r.args, r.reply)
+			return r.endpoint.Run(attributed(ctx, s, az, r.Header), az, r.args, r.reply)
 		})
 		s.count.observeCall(r.traits, "internal", start, err)
 		return nil, err
@@ -49,7 +49,7 @@ func (s *Server) execute(ctx context.Context, r *request) ([]byte, error) {
 			return err
 		}
 		r.args = nil // the handler may change them, so a retry decodes them again
-		return r.endpoint.Run(attributed(ctx, s.Raft.DB(), az, r.Header), az, args, reply)
+		return r.endpoint.Run(attributed(ctx, s, az, r.Header), az, args, reply)
 	})
 	if err != nil {
 		return nil, err

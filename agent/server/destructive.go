@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"log/slog"
 	"sync"
@@ -171,7 +172,7 @@ func (d *destructiveLog) deregisterFromCluster(ctx context.Context, az acl.Autho
 func (d *destructiveLog) transact(ctx context.Context, az acl.Authorizer, ops *txn.Ops) (txn.Response, error) {
 	before := d.db.Read().Unwatched()
 	response, err := d.services.txn.Write(ctx, az, ops)
-	if err != nil || len(response.Errors) > 0 {
+	if committed := err == nil || errors.Is(err, txn.ErrResultsDropped); !committed || len(response.Errors) > 0 {
 		return response, err
 	}
 	for _, removal := range response.Removals {
@@ -186,7 +187,7 @@ func (d *destructiveLog) transact(ctx context.Context, az acl.Authorizer, ops *t
 			d.recordInstance(callerOf(ctx, az), before, op.Service.Node, op.Service.Service.ID)
 		}
 	}
-	return response, nil
+	return response, err
 }
 
 func (d *destructiveLog) recordNode(by caller, before *state.Tx, node string) {

@@ -12,9 +12,11 @@ import (
 	"lictor/raftstore"
 )
 
-// attributed attaches the caller's address to an RPC, and while KV history is enabled also its token and change note.
-func attributed(ctx context.Context, db *state.DB, az acl.Authorizer, h rpc.Header) context.Context {
-	ctx = rpc.WithOrigin(ctx, h.Origin())
+// attributed attaches the caller and the fair queue to an RPC, and while KV history is enabled also its token and change note.
+func attributed(ctx context.Context, s *Server, az acl.Authorizer, h rpc.Header) context.Context {
+	db, from := s.Raft.DB(), h.Origin()
+	from.Queue = s.Views.Queue
+	ctx = rpc.WithOrigin(ctx, from)
 	if az == nil || !revision.Enabled(db) {
 		return ctx
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -113,9 +114,10 @@ func (d *Duplicates) refused(tx *state.Tx, holder *catalog.Instance, address str
 
 // appendDispute appends a check that describes the dispute over an instance's ID, if there is one.
 func (d *Duplicates) appendDispute(checks []*catalog.Check, tx *state.Tx, i *catalog.Instance) []*catalog.Check {
+	own := slices.Collect(catalog.ChecksOf(tx, i)) // may wait for a turn, and heartbeats need mu
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for c := range catalog.ChecksOf(tx, i) {
+	for _, c := range own {
 		h := d.checks[key(c.CheckID)]
 		if h == nil || !h.isDisputed(i) || time.Since(h.dispute.duplicateSeen) > disputeRetention {
 			continue

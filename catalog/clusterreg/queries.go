@@ -9,6 +9,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/state/scan"
 )
 
 //go:generate go tool msgp -o queries_gen.go -tests=false -io=false
@@ -58,10 +59,13 @@ func (s *Service) Instance(tx *state.Tx, az acl.Authorizer, q *ByID) (Found, uin
 
 // List serves ListMethod. A selection by ID fails without service:read. The others omit what the token may not read.
 func (s *Service) List(ctx context.Context, az acl.Authorizer, q *Selection) (Listing, error) {
-	tx, err := s.read(ctx)
-	if err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return Listing{}, err
 	}
+	return scan.Value(ctx, s.Log.DB(), az, func(tx *state.Tx) (Listing, error) { return s.list(tx, az, q) })
+}
+
+func (s *Service) list(tx *state.Tx, az acl.Authorizer, q *Selection) (Listing, error) {
 	var l Listing
 	listed := false
 	for i := range q.instances(tx) {

@@ -9,6 +9,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/state/scan"
 )
 
 //go:generate go tool msgp -o failover_gen.go -tests=false -io=false
@@ -55,14 +56,16 @@ func (f *Failover) enabled() bool {
 // result from a failover target. Unknown and failing targets are skipped. Failover runs on servers, so that a query's token never
 // reaches a client agent.
 func (m *Manager) ExecuteFailover(ctx context.Context, az acl.Authorizer, e *FailoverRequest) (*Response, error) {
-	tx := m.Log.DB().Read().Unwatched()
-	r, _, err := m.Execute(tx, az, &e.Execute)
-	if err != nil || r == nil || len(r.Nodes) > 0 || m.Remotes == nil {
+	var q *Query // set only if the query must fail over
+	r, err := scan.Value(ctx, m.Log.DB(), az, func(tx *state.Tx) (*Response, error) {
+		r, _, err := m.Execute(tx, az, &e.Execute)
+		if err == nil && r != nil && len(r.Nodes) == 0 && m.Remotes != nil {
+			q, err = e.Execute.find(tx)
+		}
 		return r, err
-	}
-	q, err := e.Execute.find(tx)
+	})
 	if err != nil || q == nil {
-		return nil, err
+		return r, err
 	}
 	token := e.Token
 	if q.Token != "" {
@@ -74,12 +77,16 @@ func (m *Manager) ExecuteFailover(ctx context.Context, az acl.Authorizer, e *Fai
 	found, tried := searchEach(ctx, targets, func(ctx context.Context, t Target) (*Response, error) {
 		s := &Search{service, q.DNS, e.Limit}
 		if s.Service.Peer = t.Peer; t.Peer != "" {
-			return m.searchPeer(az, q.Token, s)
+			// No authorizer, because a failed target is skipped. The token is checked again below.
+			return scan.Value(ctx, m.Log.DB(), nil, func(tx *state.Tx) (*Response, error) { return m.searchPeer(tx, az, q.Token, s) })
 		}
 		return m.Remotes.Search(ctx, t.Datacenter, token, s)
 	})
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
+	}
+	if found != nil && found.PeerName != "" && !acl.Fresh(az) {
+		return nil, acl.ErrOutdated
 	}
 	if found != nil {
 		r = found
@@ -89,8 +96,7 @@ func (m *Manager) ExecuteFailover(ctx context.Context, az acl.Authorizer, e *Fai
 }
 
 // searchPeer searches the instances imported from a peer, with the query's own token if it has one.
-func (m *Manager) searchPeer(az acl.Authorizer, token string, s *Search) (r *Response, err error) {
-	tx := m.Log.DB().Read().Unwatched()
+func (m *Manager) searchPeer(tx *state.Tx, az acl.Authorizer, token string, s *Search) (r *Response, err error) {
 	if token != "" && m.Resolve != nil {
 		if az, _, err = m.Resolve(tx, token); err != nil {
 			return nil, err
@@ -165,12 +171,14 @@ func (m *Manager) Search(ctx context.Context, az acl.Authorizer, s *Search) (*Re
 	if err := acl.Current(az); err != nil {
 		return nil, err
 	}
-	r := m.newResponse(&s.Service, s.DNS)
-	if _, err := m.searchCatalog(m.Log.DB().Read().Unwatched(), az, r, &s.Service); err != nil {
-		return nil, err
-	}
-	r.Nodes = r.Choose(s.Limit)
-	return r, nil
+	return scan.Value(ctx, m.Log.DB(), az, func(tx *state.Tx) (*Response, error) {
+		r := m.newResponse(&s.Service, s.DNS)
+		if _, err := m.searchCatalog(tx, az, r, &s.Service); err != nil {
+			return nil, err
+		}
+		r.Nodes = r.Choose(s.Limit)
+		return r, nil
+	})
 }
 
 // order lists the failover targets, each once: the nearest datacenters, then the named datacenters and peers. It skips

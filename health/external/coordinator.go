@@ -16,6 +16,7 @@ import (
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/state/scan"
 )
 
 //msgp:ignore Coordinator CoordinatorConfig
@@ -233,13 +234,16 @@ func (c *Coordinator) Status(ctx context.Context, az acl.Authorizer, _ *struct{}
 	if _, err := c.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return Status{}, err
 	}
-	tx := c.Log.DB().Read().Unwatched()
 	leases, a := c.Leases(), c.assignment()
 	if len(a.Servers) == 0 { // a new leader may have leases that it has not assigned checks to yet
 		for _, l := range leases {
 			a.Servers = append(a.Servers, l.ServerID)
 		}
 	}
+	return scan.Value(ctx, c.Log.DB(), az, func(tx *state.Tx) (Status, error) { return surveyStatus(tx, az, leases, a), nil })
+}
+
+func surveyStatus(tx *state.Tx, az acl.Authorizer, leases []Lease, a *Assignment) Status {
 	s := newSurvey(tx, a, func(node, service string) bool {
 		return az.Allow(acl.Node, node, acl.Read) && (service == "" || az.Allow(acl.Service, service, acl.Read))
 	})
@@ -252,5 +256,5 @@ func (c *Coordinator) Status(ctx context.Context, az acl.Authorizer, _ *struct{}
 			status.Heartbeats++
 		}
 	}
-	return status, nil
+	return status
 }

@@ -7,10 +7,19 @@ import (
 	"lictor/internal/foundation/fairqueue"
 )
 
-// An Origin says on whose behalf a method runs. The fields are those of the request's Header.
+// An Origin says on whose behalf a method runs. Source, Token and Agent are those of the request's Header.
 type Origin struct {
 	Source, Token string
 	Agent         bool
+	Queue         *fairqueue.Queue // of the server that runs the method; nil for the server's own work
+}
+
+// Do runs fn on the caller's turns: see fairqueue.Queue.Do. Without a queue, fn gets a nil Work and never waits.
+func (o Origin) Do(ctx context.Context, fn func(*fairqueue.Work) error) error {
+	if o.Queue == nil {
+		return fn(nil)
+	}
+	return o.Queue.Do(ctx, o.Caller(), fn)
 }
 
 // Caller returns whose turn the request's work takes.

@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/kv"
 )
 
@@ -26,13 +27,14 @@ func (o *output) addTree(entries iter.Seq[*kv.Entry]) {
 }
 
 // expand returns all results in order. It leaves out the entries of trees that az may not read, and reports whether there were any.
-func (o output) expand(az acl.Authorizer) (results []Result, filtered bool) {
+func (o output) expand(w *fairqueue.Work, az acl.Authorizer) (results []Result, filtered bool) {
 	results = make([]Result, 0, len(o.results))
 	next := 0
 	for _, t := range o.trees {
 		results = append(results, o.results[next:t.position]...)
 		next = t.position
 		for e := range t.entries {
+			w.Count(max(fairqueue.RowCost, len(e.Value)))
 			if az.Allow(acl.Key, e.Key, acl.Read) {
 				results = append(results, Result{KV: e})
 			} else {

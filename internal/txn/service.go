@@ -8,10 +8,12 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
+	"lictor/internal/state/scan"
 	"lictor/kv"
 )
 
@@ -93,9 +95,30 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 				s.Keys.Reset(op.Key)
 			}
 		}
-		results, _ := result.(output).expand(az)
-		return Response{Results: filterReadable(az, results), Removals: result.(output).removals}, nil
+		return result.(output).response(ctx, az)
 	}
+}
+
+// ErrResultsDropped means that a transaction has committed, but its request ended while its get-tree results were being read.
+var ErrResultsDropped = rpc.Errorf(rpc.Internal, "the transaction was committed, but the request ended before its results were read")
+
+// response reads the results of a committed transaction in the fair queue. It does not check the token again, because the
+// transaction must not run twice, and its results are from before the wait. With ErrResultsDropped, it still returns the removals.
+func (o output) response(ctx context.Context, az acl.Authorizer) (Response, error) {
+	var results []Result
+	expand := func(w *fairqueue.Work) error {
+		results, _ = o.expand(w, az)
+		results = filterReadable(az, results)
+		return nil
+	}
+	origin := rpc.OriginOf(ctx)
+	if len(o.trees) == 0 {
+		origin.Queue = nil // saves an allocation
+	}
+	if origin.Do(ctx, expand) != nil {
+		return Response{Removals: o.removals}, ErrResultsDropped
+	}
+	return Response{Results: results, Removals: o.removals}, nil
 }
 
 // filterReadable removes the KV results that the token may not read. Apply cannot do that, because the log entry carries no token.
@@ -126,29 +149,24 @@ func (s *Service) Read(ctx context.Context, az acl.Authorizer, q *Read) (ReadRes
 	if !q.Ops.ReadOnly() {
 		return ReadResponse{}, rpc.Errorf(rpc.Invalid, "a read-only transaction cannot contain write operations")
 	}
-	var r runner
-	var skipped bool
-	var errs []OpError
-	meta, err := state.Read(ctx, s.Log, q.ReadOptions, func(tx *state.Tx) error {
-		if err := acl.Current(az); err != nil {
-			return err
-		}
-		var ops Ops
-		ops, skipped = s.skipUnreadable(az, q.Ops)
-		if errs = s.validateAndAuthorize(az, ops); errs != nil {
-			return nil
-		}
-		r = runner{tx: tx.Unwatched()}
-		r.applyAll(ops)
-		return nil
-	})
+	meta, err := s.Log.ReadBarrier(ctx, q.ReadOptions)
 	if err != nil {
 		return ReadResponse{}, err
 	}
-	if errs != nil {
+	return scan.Value(ctx, s.Log.DB(), az, func(tx *state.Tx) (ReadResponse, error) { return s.read(tx, az, q.Ops, meta) })
+}
+
+func (s *Service) read(tx *state.Tx, az acl.Authorizer, ops Ops, meta state.ReadMeta) (ReadResponse, error) {
+	if err := acl.Current(az); err != nil {
+		return ReadResponse{}, err
+	}
+	ops, skipped := s.skipUnreadable(az, ops)
+	if errs := s.validateAndAuthorize(az, ops); errs != nil {
 		return ReadResponse{Errors: errs}, nil
 	}
-	results, filtered := r.expand(az)
+	r := runner{tx: tx}
+	r.applyAll(ops)
+	results, filtered := r.expand(nil, az) // tx counts the entries
 	response := ReadResponse{Errors: r.errors, Index: r.index(), KnownLeader: meta.KnownLeader, LastContact: meta.LastContact,
 		ResultsFilteredByACLs: skipped || filtered}
 	if r.errors == nil {

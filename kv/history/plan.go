@@ -14,6 +14,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/state/scan"
 	"lictor/kv"
 	"lictor/kv/revision"
 )
@@ -64,7 +65,7 @@ func (s *Service) Plan(ctx context.Context, az acl.Authorizer, q *PlanRequest) (
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return Plan{}, err
 	}
-	return q.plan(s.Log.DB().Read().Unwatched(), az)
+	return scan.Value(ctx, s.Log.DB(), az, func(tx *state.Tx) (Plan, error) { return q.plan(tx, az) })
 }
 
 func (q *PlanRequest) plan(tx *state.Tx, az acl.Authorizer) (Plan, error) {

@@ -18,6 +18,8 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/auth"
 	"lictor/internal/auth/jwt"
+	"lictor/internal/state"
+	"lictor/internal/state/scan"
 )
 
 //msgp:ignore oidcVerifier loginState
@@ -207,12 +209,16 @@ func (s *Service) oidcMethod(ctx context.Context, name string) (*AuthMethod, *oi
 }
 
 // ListOIDC returns the names of the OIDC auth methods for a login form. It requires no permission.
-func (s *Service) ListOIDC(context.Context, acl.Authorizer, *struct{}) ([]*OIDCMethodName, error) {
+func (s *Service) ListOIDC(ctx context.Context, _ acl.Authorizer, _ *struct{}) ([]*OIDCMethodName, error) {
 	if !s.Enabled {
 		return nil, acl.ErrDisabled
 	}
+	return scan.Value(ctx, s.Log.DB(), nil, oidcMethodNames)
+}
+
+func oidcMethodNames(tx *state.Tx) ([]*OIDCMethodName, error) {
 	names := []*OIDCMethodName{}
-	for m := range AuthMethods.All(s.Log.DB().Read().Unwatched()) {
+	for m := range AuthMethods.All(tx) {
 		if m.Type == "oidc" {
 			names = append(names, &OIDCMethodName{m.Name, m.DisplayName})
 		}

@@ -45,7 +45,12 @@ func (w *Work) Count(cost int) {
 }
 
 // Waited returns how long the work has waited for turns and mutexes, and whether it has waited at all.
-func (w *Work) Waited() (time.Duration, bool) { return w.waitTime, w.waited }
+func (w *Work) Waited() (time.Duration, bool) {
+	if w == nil {
+		return 0, false
+	}
+	return w.waitTime, w.waited
+}
 
 func (w *Work) checkpoint() {
 	w.cost = 0

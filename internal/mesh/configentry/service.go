@@ -8,6 +8,7 @@ import (
 	"lictor/internal/foundation/inputlimit"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/state/scan"
 )
 
 //msgp:ignore Service
@@ -77,13 +78,8 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	if err := p.Entry.setContent(c); err != nil {
 		return false, err
 	}
-	if tx := s.Log.DB().Read().Unwatched(); !p.Missing && !p.conflicts(Find(tx, p.Entry.Kind, p.Entry.Name)) {
-		if err := (&entryView{tx: tx, put: &p.Entry}).admitChange(&p.Entry); err != nil {
-			return false, err
-		}
-		if err := s.admitForConsul(entryView{tx: tx, put: &p.Entry}, &p.Entry); err != nil {
-			return false, err
-		}
+	if err := scan.Run(ctx, s.Log.DB(), az, func(tx *state.Tx) error { return s.admitPut(tx, p) }); err != nil {
+		return false, err
 	}
 	p.Version = s.commandVersion()
 	result, err := s.apply(ctx, p.Entry.Kind, p)
@@ -96,25 +92,42 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	return result.(bool), nil
 }
 
+// admitPut checks a write against the entries that it affects, which may be all discovery chains.
+func (s *Service) admitPut(tx *state.Tx, p *Put) error {
+	if p.Missing || p.conflicts(Find(tx, p.Entry.Kind, p.Entry.Name)) {
+		return nil
+	}
+	if err := (&entryView{tx: tx, put: &p.Entry}).admitChange(&p.Entry); err != nil {
+		return err
+	}
+	return s.admitForConsul(entryView{tx: tx, put: &p.Entry}, &p.Entry)
+}
+
+// admitDelete is admitPut for a deletion.
+func (s *Service) admitDelete(tx *state.Tx, d *Delete) error {
+	if err := (&entryView{tx: tx}).checkDeletable(d.Kind, d.Name); err != nil {
+		return err
+	}
+	old := Find(tx, d.Kind, d.Name)
+	if old == nil || (d.CAS && d.Index != old.ModifyIndex) {
+		return nil
+	}
+	if err := (&entryView{tx: tx, deleted: old}).admitChange(old); err != nil {
+		return err
+	}
+	return s.admitForConsul(entryView{tx: tx, deleted: old}, old)
+}
+
 // Delete removes an entry.
 func (s *Service) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (bool, error) {
 	if !KnownKind(d.Kind) {
 		return false, unknownKind(d.Kind)
 	}
-	tx := s.Log.DB().Read()
-	if err := authorizeStored(tx, az, d.Kind, d.Name, acl.Write); err != nil {
+	if err := authorizeStored(s.Log.DB().Read(), az, d.Kind, d.Name, acl.Write); err != nil {
 		return false, err
 	}
-	if err := (&entryView{tx: tx.Unwatched()}).checkDeletable(d.Kind, d.Name); err != nil {
+	if err := scan.Run(ctx, s.Log.DB(), az, func(tx *state.Tx) error { return s.admitDelete(tx, d) }); err != nil {
 		return false, err
-	}
-	if old := Find(tx, d.Kind, d.Name); old != nil && (!d.CAS || d.Index == old.ModifyIndex) {
-		if err := (&entryView{tx: tx.Unwatched(), deleted: old}).admitChange(old); err != nil {
-			return false, err
-		}
-		if err := s.admitForConsul(entryView{tx: tx.Unwatched(), deleted: old}, old); err != nil {
-			return false, err
-		}
 	}
 	d.Version = s.commandVersion()
 	result, err := s.apply(ctx, d.Kind, d)
