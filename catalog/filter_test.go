@@ -125,7 +125,7 @@ func FuzzFilter(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if _, err := filter.Rows(rows); err != nil {
+		if _, err := filter.Rows(nil, rows); err != nil {
 			t.Logf("%q: %v", expression, err)
 		}
 	})

@@ -112,7 +112,7 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 		}
 		result.Services = append(result.Services, i)
 	}
-	matching, err := filter.Rows(result.Services)
+	matching, err := filter.Rows(tx.Work(), result.Services)
 	if matching == nil {
 		matching = []*Instance{}
 	}

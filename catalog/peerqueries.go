@@ -121,6 +121,6 @@ func peerNodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode, filter *Filter
 			filtered = true
 		}
 	}
-	services, err := filter.Rows(services)
+	services, err := filter.Rows(tx.Work(), services)
 	return &NodeServiceList{Node: groups[0][0].Node, Services: append([]*Instance{}, services...), Filtered: filtered}, index, err
 }

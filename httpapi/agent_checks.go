@@ -7,6 +7,7 @@ import (
 	"lictor/agent/registry"
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 )
 
 // agentCheckHandler serves the checks of the Registry.
@@ -26,21 +27,24 @@ func (h agentCheckHandler) list(w http.ResponseWriter, r *http.Request) (any, er
 	if err != nil {
 		return nil, err
 	}
-	checks := map[string]*catalog.Check{}
-	for id, check := range all.ChecksByID() {
-		if registry.RequireCheckAccess(az, check.Node, check.ServiceName, acl.Read) != nil {
-			markFiltered(w, r)
-			continue
+	return compute(h.Server, r, func(work *fairqueue.Work) (any, error) {
+		checks := map[string]*catalog.Check{}
+		for id, check := range all.ChecksByID() {
+			work.Count(fairqueue.RowCost)
+			if registry.RequireCheckAccess(az, check.Node, check.ServiceName, acl.Read) != nil {
+				markFiltered(w, r)
+				continue
+			}
+			keep, err := filter.KeepFor(work, check)
+			if err != nil {
+				return nil, err
+			}
+			if keep {
+				checks[id] = check
+			}
 		}
-		keep, err := filter.Keep(check)
-		if err != nil {
-			return nil, err
-		}
-		if keep {
-			checks[id] = check
-		}
-	}
-	return checks, nil
+		return checks, nil
+	})
 }
 
 // register handles PUT /v1/agent/check/register.

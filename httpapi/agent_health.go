@@ -9,6 +9,7 @@ import (
 	"lictor/agent/registry"
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 )
 
 // A serviceHealth is one service instance in a response of /v1/agent/health/service.
@@ -94,20 +95,27 @@ func (h agentServiceHandler) healthByName(w http.ResponseWriter, r *http.Request
 	if err != nil {
 		return nil, err
 	}
-	instances := []*serviceHealth{}
-	status := catalog.Passing
-	for _, instance := range all.Services {
-		if instance.Service == name {
-			health := h.aggregateHealth(az, instance, all.ChecksOf(instance))
-			status = worseStatus(status, health.AggregatedStatus)
-			instances = append(instances, health)
+	resp, err := compute(h.Server, r, func(work *fairqueue.Work) (healthResponse, error) {
+		instances := []*serviceHealth{}
+		status := catalog.Passing
+		for _, instance := range all.Services {
+			if instance.Service == name {
+				work.Count(fairqueue.RowCost)
+				health := h.aggregateHealth(az, instance, all.ChecksOf(instance))
+				status = worseStatus(status, health.AggregatedStatus)
+				instances = append(instances, health)
+			}
 		}
+		if len(instances) == 0 {
+			return healthResponse{http.StatusNotFound, "ServiceName " + name + " Not Found", instances}, nil
+		}
+		slices.SortFunc(instances, func(a, b *serviceHealth) int { return cmp.Compare(a.Service.ID, b.Service.ID) })
+		return healthResponse{healthStatusCodes[status], status, instances}, nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	if len(instances) == 0 {
-		return h.writeHealth(w, r, healthResponse{http.StatusNotFound, "ServiceName " + name + " Not Found", instances})
-	}
-	slices.SortFunc(instances, func(a, b *serviceHealth) int { return cmp.Compare(a.Service.ID, b.Service.ID) })
-	return h.writeHealth(w, r, healthResponse{healthStatusCodes[status], status, instances})
+	return h.writeHealth(w, r, resp)
 }
 
 // A healthResponse holds the HTTP status, the plain-text reason and the JSON body of a health response.

@@ -8,6 +8,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 )
 
 // A Member is a gossip pool member in a response of /v1/agent/members.
@@ -61,20 +62,23 @@ func (h agentHandler) members(w http.ResponseWriter, r *http.Request) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	members := []Member{}
-	for _, m := range visible {
-		match, err := filter.Keep(m)
-		if err != nil {
-			return nil, err
+	return compute(h.Server, r, func(work *fairqueue.Work) (any, error) {
+		members := []Member{}
+		for _, m := range visible {
+			work.Count(fairqueue.RowCost)
+			match, err := filter.KeepFor(work, m)
+			if err != nil {
+				return nil, err
+			}
+			if !q.Has("releases") {
+				m.Release = ""
+			}
+			if match {
+				members = append(members, m)
+			}
 		}
-		if !q.Has("releases") {
-			m.Release = ""
-		}
-		if match {
-			members = append(members, m)
-		}
-	}
-	return members, nil
+		return members, nil
+	})
 }
 
 // join handles PUT /v1/agent/join/ADDRESS, with ?wan.

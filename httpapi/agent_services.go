@@ -11,6 +11,7 @@ import (
 	"lictor/agent/registry"
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 )
 
 // registryRequest identifies the client of an agent endpoint. These endpoints ignore ?dc.
@@ -46,22 +47,25 @@ func (h agentServiceHandler) list(w http.ResponseWriter, r *http.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
-	services := map[string]*AgentService{}
-	for id, instance := range all.Services {
-		if !az.Allow(acl.Service, instance.Service, acl.Read) {
-			markFiltered(w, r)
-			continue
+	return compute(h.Server, r, func(work *fairqueue.Work) (any, error) {
+		services := map[string]*AgentService{}
+		for id, instance := range all.Services {
+			work.Count(fairqueue.RowCost)
+			if !az.Allow(acl.Service, instance.Service, acl.Read) {
+				markFiltered(w, r)
+				continue
+			}
+			service := toAgentService(instance, h.Datacenter)
+			keep, err := filter.KeepFor(work, service)
+			if err != nil {
+				return nil, err
+			}
+			if keep {
+				services[id] = service
+			}
 		}
-		service := toAgentService(instance, h.Datacenter)
-		keep, err := filter.Keep(service)
-		if err != nil {
-			return nil, err
-		}
-		if keep {
-			services[id] = service
-		}
-	}
-	return services, nil
+		return services, nil
+	})
 }
 
 // read handles GET /v1/agent/service/ID. With ?hash and ?wait it is a blocking query.

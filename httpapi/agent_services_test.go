@@ -21,6 +21,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/telemetry"
+	"lictor/internal/view"
 )
 
 // A fakeRegistry implements registry.LocalServices and registry.LocalChecks in memory and records the calls.
@@ -108,6 +109,7 @@ func (r *fakeRegistry) UpdateCheck(_ context.Context, id, status, output string)
 // newAgentServer returns a Server for r. The token "none" is denied everything, and any other is allowed everything.
 func newAgentServer(r *fakeRegistry) *Server {
 	return New(Config{
+		Views:    view.New(view.Config{}),
 		Registry: &registry.Local{Node: "node1", Services: r, Checks: r}, Datacenter: "dc1", Node: "node1", Log: slog.New(slog.DiscardHandler),
 		SetNodeMaintenance: r.SetNodeMaintenance,
 		Resolve: func(_ context.Context, token string) (acl.Authorizer, error) {

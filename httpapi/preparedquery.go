@@ -11,6 +11,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/preparedquery"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/state"
 	"lictor/internal/view"
 )
@@ -171,12 +172,20 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 	if found.Filtered {
 		markFiltered(w, r)
 	}
-	nodes := found.Choose(limit)
+	nodes, err := compute(h.Server, r, func(work *fairqueue.Work) ([]*catalog.Entry, error) {
+		work.Count(len(found.Nodes) * fairqueue.LookupCost)
+		nodes := found.Choose(limit)
+		work.Count(len(nodes) * fairqueue.RowCost)
+		if h.useWAN(found.Datacenter) { // after a failover, this is not the datacenter in the request
+			nodes = editCopies(nodes, setEntryWAN)
+		}
+		return nodes, nil
+	})
+	if err != nil {
+		return nil, err
+	}
 	if nodes == nil {
 		nodes = []*catalog.Entry{}
-	}
-	if h.useWAN(found.Datacenter) { // after a failover, this is not the datacenter in the request
-		nodes = editCopies(nodes, setEntryWAN)
 	}
 	return queryResult{Service: found.Service, Nodes: nodes, DNS: found.DNS, Datacenter: found.Datacenter, PeerName: found.PeerName,
 		Failovers: found.Failovers, queryMeta: newQueryMeta(w, result.Index, result.ReadMeta, found.Filtered && requestToken(r) != "")}, nil

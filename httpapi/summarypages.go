@@ -11,6 +11,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/summary"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
@@ -22,7 +23,7 @@ func (h summaryHandler) servicePage(w http.ResponseWriter, r *http.Request) (any
 	if err != nil {
 		return nil, err
 	}
-	if _, err := summary.PageServices(nil, p.Get("kind"), &args); err != nil { // refuse bad parameters before scanning or blocking
+	if _, err := summary.PageServices(nil, nil, p.Get("kind"), &args); err != nil { // refuse bad parameters before scanning or blocking
 		return nil, err
 	}
 	result, err := readSummary(h.Server, w, r, summary.ServicesQuery, summary.ServicesRequest{InstanceHealth: true, OmitNodes: true})
@@ -30,7 +31,9 @@ func (h summaryHandler) servicePage(w http.ResponseWriter, r *http.Request) (any
 		return nil, err
 	}
 	writeSummaryMeta(w, r, result)
-	return summary.PageServices(result.Value().Rows, p.Get("kind"), &args)
+	return compute(h.Server, r, func(work *fairqueue.Work) (summary.ServicePage, error) {
+		return summary.PageServices(work, result.Value().Rows, p.Get("kind"), &args)
+	})
 }
 
 // nodePage handles GET /v1/internal/ui/nodes/page.
@@ -55,7 +58,7 @@ func pageNodesOnAgent(ctx context.Context, lists *wholeLists, q *summary.PageReq
 		}
 		failing = append(failing, checks...)
 	}
-	return summary.PageNodes(nodes, failing, q)
+	return compute(lists.server, lists.request, func(w *fairqueue.Work) (summary.NodePage, error) { return summary.PageNodes(w, nodes, failing, q) })
 }
 
 // serviceDetails handles GET /v1/internal/ui/service/NAME.
@@ -84,7 +87,7 @@ func detailsOnAgent(ctx context.Context, lists *wholeLists, q *summary.DetailsRe
 	proxies := slices.DeleteFunc(slices.Clone(mesh), func(e *catalog.Entry) bool {
 		return e.Service.Kind != catalog.ConnectProxy && e.Service.Kind != catalog.TerminatingGateway
 	})
-	return summary.DetailsOf(instances, proxies, q)
+	return compute(lists.server, lists.request, func(w *fairqueue.Work) (summary.Details, error) { return summary.DetailsOf(w, instances, proxies, q) })
 }
 
 // A pagedQuery is a request for a page, with a function that builds the same page on the agent.
@@ -109,7 +112,7 @@ func servePage[A comparable, R any](w http.ResponseWriter, r *http.Request, s *S
 	if rpc.CodeOf(err) != rpc.NotImplemented {
 		return nil, err
 	}
-	lists := &wholeLists{views: s.Views, options: view.Options{Header: opts.Header, ReadOptions: opts.ReadOptions}}
+	lists := &wholeLists{server: s, request: r, options: view.Options{Header: opts.Header, ReadOptions: opts.ReadOptions}}
 	page, err := q.onAgent(r.Context(), lists, &q.args)
 	if err == nil && lists.filtered {
 		markFiltered(w, r)
@@ -119,14 +122,15 @@ func servePage[A comparable, R any](w http.ResponseWriter, r *http.Request, s *S
 
 // wholeLists reads the catalog lists for one request, and records whether ACLs filtered any of them.
 type wholeLists struct {
-	views    *view.Views
+	server   *Server
+	request  *http.Request
 	options  view.Options
 	filtered bool
 }
 
 // readWholeList returns shared rows, which must not be modified.
 func readWholeList[A comparable, T any](ctx context.Context, lists *wholeLists, q rpc.Query[A, catalog.Listing[T]], args A) ([]T, error) {
-	result, err := view.Read(ctx, lists.views, q, &lists.options, args)
+	result, err := view.Read(ctx, lists.server.Views, q, &lists.options, args)
 	if err != nil {
 		return nil, err
 	}

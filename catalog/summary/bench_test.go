@@ -76,7 +76,7 @@ func BenchmarkPages(b *testing.B) {
 		}},
 		{"services", func(tx *state.Tx) any {
 			all := must(service.Services(tx, az, &summary.ServicesRequest{InstanceHealth: true, OmitNodes: true}))
-			page, err := summary.PageServices(all.Rows, "", &summary.PageRequest{})
+			page, err := summary.PageServices(nil, all.Rows, "", &summary.PageRequest{})
 			return must(page, 0, err)
 		}},
 		{"service", func(tx *state.Tx) any {

@@ -9,6 +9,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -24,7 +25,7 @@ func (s Service) Details(tx *state.Tx, az acl.Authorizer, q *DetailsRequest) (De
 	}
 	instances, hiddenInstances := Readable(az, slices.DeleteFunc(instances, isImported))
 	proxies, hiddenProxies := Readable(az, slices.DeleteFunc(proxies, isImported))
-	details, err := DetailsOf(instances, proxies, q)
+	details, err := DetailsOf(tx.Work(), instances, proxies, q)
 	details.Filtered = hiddenInstances || hiddenProxies
 	return details, index, err
 }
@@ -44,7 +45,8 @@ func (s Service) proxiesOf(tx *state.Tx, service string) ([]*catalog.Entry, uint
 
 // DetailsOf builds the details of a service from its readable instances, and the sidecar proxies and terminating gateways in front
 // of them. It does not modify its arguments.
-func DetailsOf(instances, proxies []*catalog.Entry, q *DetailsRequest) (d Details, err error) {
+func DetailsOf(w *fairqueue.Work, instances, proxies []*catalog.Entry, q *DetailsRequest) (d Details, err error) {
+	w.Count((len(instances) + len(proxies)) * fairqueue.RowCost)
 	d = Details{List: q.List, ProxyCount: len(proxies)}
 	if len(instances) > 0 {
 		d.Kind, d.ProxyFor = instances[0].Service.Kind, instances[0].Service.Proxy.DestinationServiceName
@@ -62,14 +64,14 @@ func DetailsOf(instances, proxies []*catalog.Entry, q *DetailsRequest) (d Detail
 	case "":
 		d.Statuses = map[string]int{}
 	case "instances":
-		d.Entries, d.PageCounts, err = pageInstances(rows, &q.Page)
+		d.Entries, d.PageCounts, err = pageInstances(w, rows, &q.Page)
 	case "proxies":
 		rows, _ = instanceRows(proxies, nil)
-		d.Entries, d.PageCounts, err = pageInstances(rows, &q.Page)
+		d.Entries, d.PageCounts, err = pageInstances(w, rows, &q.Page)
 	case "tags":
-		d.Tags, d.PageCounts, err = tagPager.page(countTags(instances), &q.Page)
+		d.Tags, d.PageCounts, err = tagPager.page(w, countTags(instances), &q.Page)
 	case "upstreams":
-		d.Upstreams, d.PageCounts, err = upstreamPager.page(distinctUpstreams(sidecars), &q.Page)
+		d.Upstreams, d.PageCounts, err = upstreamPager.page(w, distinctUpstreams(sidecars), &q.Page)
 	default:
 		err = rpc.Errorf(rpc.Invalid, "invalid list %q: use instances, proxies, tags or upstreams", q.List)
 	}
@@ -127,13 +129,13 @@ func withServiceChecks(e, sidecar *catalog.Entry) *catalog.Entry {
 	return &catalog.Entry{Node: e.Node, Service: e.Service, Checks: checks}
 }
 
-func pageInstances(rows []instanceRow, q *PageRequest) ([]*catalog.Entry, PageCounts, error) {
+func pageInstances(w *fairqueue.Work, rows []instanceRow, q *PageRequest) ([]*catalog.Entry, PageCounts, error) {
 	if q.Search != "" || q.Sort != "" {
 		for i, row := range rows {
 			rows[i].address = cmp.Or(row.Service.SocketPath, hostPort(cmp.Or(row.Service.Address, row.Node.Address), row.Service.Port))
 		}
 	}
-	rows, counts, err := instancePager.page(rows, q)
+	rows, counts, err := instancePager.page(w, rows, q)
 	entries := make([]*catalog.Entry, len(rows))
 	for i, row := range rows {
 		entries[i] = &catalog.Entry{Node: row.Node, Service: row.Service, Checks: append([]*catalog.Check{}, row.Checks...)}

@@ -7,6 +7,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/state"
 )
 
@@ -17,13 +18,13 @@ func (Service) NodePage(tx *state.Tx, az acl.Authorizer, q *PageRequest) (NodePa
 	stored := len(nodes) + len(failing)
 	nodes = slices.DeleteFunc(nodes, func(n *catalog.Node) bool { return !n.Readable(az) })
 	failing = slices.DeleteFunc(failing, func(c *catalog.Check) bool { return !c.Readable(az) })
-	page, err := PageNodes(nodes, failing, q)
+	page, err := PageNodes(tx.Work(), nodes, failing, q)
 	page.Filtered = len(nodes)+len(failing) < stored
 	return page, max(index, catalog.WatchNodes(tx)), err
 }
 
 // PageNodes builds a page from all readable nodes and their critical and warning checks. It does not modify its arguments.
-func PageNodes(nodes []*catalog.Node, failing []*catalog.Check, q *PageRequest) (NodePage, error) {
+func PageNodes(w *fairqueue.Work, nodes []*catalog.Node, failing []*catalog.Check, q *PageRequest) (NodePage, error) {
 	byNode := map[string][]*catalog.Check{}
 	for _, c := range failing {
 		node := strings.ToLower(c.Node)
@@ -31,9 +32,10 @@ func PageNodes(nodes []*catalog.Node, failing []*catalog.Check, q *PageRequest) 
 	}
 	rows := make([]nodeRow, len(nodes))
 	for i, n := range nodes {
+		w.Count(fairqueue.LookupCost)
 		rows[i] = newNodeRow(n, byNode[strings.ToLower(n.Node)])
 	}
-	rows, counts, err := nodePager.page(rows, q)
+	rows, counts, err := nodePager.page(w, rows, q)
 	page := NodePage{PageCounts: counts, Nodes: make([]ListedNode, len(rows))}
 	for i, row := range rows {
 		page.Nodes[i] = ListedNode{Node: row.Node, Checks: append([]*catalog.Check{}, byNode[strings.ToLower(row.Node.Node)]...)}

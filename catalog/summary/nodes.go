@@ -45,7 +45,7 @@ func (Service) Nodes(tx *state.Tx, az acl.Authorizer, q *NodesRequest) (result a
 	if q.Peer != "" || q.Node == "" {
 		index = max(index, addPeerNodes(tx, az, q, &result))
 	}
-	result.Rows, err = filter.Rows(result.Rows)
+	result.Rows, err = filter.Rows(tx.Work(), result.Rows)
 	return result, index, err
 }
 

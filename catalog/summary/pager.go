@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 )
 
@@ -27,7 +28,7 @@ type healthSet uint8
 func (h health) set() healthSet { return 1 << h }
 
 // page returns the requested rows, which are not nil. It overwrites rows, and its result does not refer to that array.
-func (p pager[T]) page(rows []T, q *PageRequest) ([]T, PageCounts, error) {
+func (p pager[T]) page(w *fairqueue.Work, rows []T, q *PageRequest) ([]T, PageCounts, error) {
 	wanted, statusErr := q.statuses()
 	compare, sortErr := p.comparison(q.Sort)
 	if err := cmp.Or(q.validate(), statusErr, sortErr); err != nil {
@@ -38,6 +39,7 @@ func (p pager[T]) page(rows []T, q *PageRequest) ([]T, PageCounts, error) {
 	var text searchText
 	words := bytes.Fields([]byte(strings.ToLower(q.Search)))
 	rows = slices.DeleteFunc(rows, func(row T) bool {
+		w.Count(fairqueue.LookupCost * (1 + len(words)))
 		if len(words) > 0 {
 			text = text[:0]
 			if p.terms(row, &text); !text.containsAll(words) {
@@ -53,7 +55,11 @@ func (p pager[T]) page(rows []T, q *PageRequest) ([]T, PageCounts, error) {
 	})
 	counts.Matches, counts.Statuses = len(rows), tally.byName()
 	start := min(q.Offset, len(rows))
-	return append([]T{}, lowest(rows, start+cmp.Or(q.Limit, DefaultLimit), compare)[start:]...), counts, nil
+	counted := func(a, b T) int {
+		w.Count(fairqueue.LookupCost)
+		return compare(a, b)
+	}
+	return append([]T{}, lowest(rows, start+cmp.Or(q.Limit, DefaultLimit), counted)[start:]...), counts, nil
 }
 
 // lowest returns the first n rows in an order, and overwrites rows. Most rows of a long list cost only one comparison.

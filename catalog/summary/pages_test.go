@@ -219,7 +219,7 @@ func TestServicePagesEqualTheUnpagedList(t *testing.T) {
 				map[string]int{"service": number(s.Name), "health": worst, "instances": s.InstanceCount}})
 		}
 		comparePages(t, r, rows, []string{"service", "health", "instances"}, func(q summary.PageRequest) (ids []string, _ summary.PageCounts) {
-			page, err := summary.PageServices(all, kind, &q)
+			page, err := summary.PageServices(nil, all, kind, &q)
 			for _, s := range must(page, 0, err).Services {
 				ids = append(ids, s.Name)
 			}

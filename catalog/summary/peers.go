@@ -40,7 +40,7 @@ func addPeerServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest, to *Li
 	}
 	entries, filtered := Readable(az, slices.Collect(catalog.PeerEntries(tx.Unwatched(), q.Peer)))
 	to.Filtered = to.Filtered || filtered
-	if entries, err = filter.Rows(entries); err != nil {
+	if entries, err = filter.Rows(tx.Work(), entries); err != nil {
 		return 0, err
 	}
 	to.revision.add(entries)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 )
 
@@ -15,7 +16,7 @@ var serviceKinds = []string{"service", "in-mesh", "not-in-mesh",
 
 // PageServices builds a page from the result of ServicesQuery, which it does not modify. All pages and searches thus share one
 // catalog scan. kinds is comma-separated; "" selects all but sidecar proxies, whose checks count towards their services.
-func PageServices(all []*ListedService, kinds string, q *PageRequest) (page ServicePage, err error) {
+func PageServices(w *fairqueue.Work, all []*ListedService, kinds string, q *PageRequest) (page ServicePage, err error) {
 	wanted := strings.Split(kinds, ",")
 	for _, kind := range wanted {
 		if kinds != "" && !slices.Contains(serviceKinds, kind) {
@@ -25,12 +26,13 @@ func PageServices(all []*ListedService, kinds string, q *PageRequest) (page Serv
 	page.AllKinds = len(all)
 	var rows []*ListedService
 	for _, s := range all {
+		w.Count(fairqueue.LookupCost * len(wanted))
 		if slices.ContainsFunc(wanted, s.hasKind) {
 			rows = append(rows, s)
 			page.InstanceCount += s.InstanceCount
 		}
 	}
-	page.Services, page.PageCounts, err = servicePager.page(rows, q)
+	page.Services, page.PageCounts, err = servicePager.page(w, rows, q)
 	for i, s := range page.Services {
 		page.Services[i] = new(*s)
 		page.Services[i].Nodes = nil // servers up to 0.4.0 ignore OmitNodes

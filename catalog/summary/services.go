@@ -33,7 +33,7 @@ func (s Service) localServices(tx *state.Tx, az acl.Authorizer, q *ServicesReque
 	all := newAggregates(q)
 	for rows := range catalog.ScanNodes(tx, catalog.AllNodes(tx.Unwatched())) {
 		entries, filtered := Readable(az, slices.DeleteFunc(rows.Entries, isImported))
-		if entries, err = filter.Rows(entries); err != nil {
+		if entries, err = filter.Rows(tx.Work(), entries); err != nil {
 			return Listing[*ListedService]{}, 0, err
 		}
 		all.add(entries)
@@ -73,7 +73,7 @@ func (s Service) ServiceDump(tx *state.Tx, az acl.Authorizer, q *DumpRequest) (d
 		return q.UseKind && e.Service.Kind != q.Kind || e.Service.PeerName != q.Peer
 	})
 	dump.Entries, dump.Filtered = Readable(az, dump.Entries)
-	if dump.Entries, err = filter.Rows(dump.Entries); err != nil || q.NoGateways || q.Peer != "" {
+	if dump.Entries, err = filter.Rows(tx.Work(), dump.Entries); err != nil || q.NoGateways || q.Peer != "" {
 		return dump, index, err
 	}
 	index = max(index, s.addGateways(tx, az, &dump))

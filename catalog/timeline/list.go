@@ -10,6 +10,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -40,7 +41,7 @@ func List(tx *state.Tx, az acl.Authorizer, q *Request) (Page, uint64, error) {
 			page.Filtered = page.Filtered || from.hidesAny(az)
 			from = from.where(func(r *record) bool { return r.readable(az) })
 		}
-		matching, err := q.take(from, cmp.Or(q.Cursor, math.MaxUint64), limit+1)
+		matching, err := q.take(tx.Work(), from, cmp.Or(q.Cursor, math.MaxUint64), limit+1)
 		if err != nil {
 			return Page{}, index, err
 		}
@@ -48,7 +49,7 @@ func List(tx *state.Tx, az acl.Authorizer, q *Request) (Page, uint64, error) {
 	}
 	slices.SortFunc(found, newestFirst)
 	if len(found) > limit {
-		latest, err := q.latestDated(sources, found[limit], ReadStatus(tx.Unwatched()).SteppedBack)
+		latest, err := q.latestDated(tx.Work(), sources, found[limit], ReadStatus(tx.Unwatched()).SteppedBack)
 		if err != nil {
 			return Page{}, index, err
 		}
@@ -110,13 +111,13 @@ func (q *Request) watch(tx *state.Tx) {
 
 // latestDated returns the record with the latest time among next and the matching records before it. That is next, unless the
 // leader's clock has gone back.
-func (q *Request) latestDated(sources []source, next *record, steppedBack uint64) (*record, error) {
+func (q *Request) latestDated(w *fairqueue.Work, sources []source, next *record, steppedBack uint64) (*record, error) {
 	if steppedBack == 0 {
 		return next, nil
 	}
 	latest := next
 	for _, from := range sources {
-		unordered, err := q.take(from, min(steppedBack, next.Seq), math.MaxInt)
+		unordered, err := q.take(w, from, min(steppedBack, next.Seq), math.MaxInt)
 		if err != nil {
 			return nil, err
 		}
@@ -130,7 +131,7 @@ func (q *Request) latestDated(sources []source, next *record, steppedBack uint64
 }
 
 // take returns the first count records of a source that are below a cursor and match the request.
-func (q *Request) take(from source, cursor uint64, count int) ([]*record, error) {
+func (q *Request) take(w *fairqueue.Work, from source, cursor uint64, count int) ([]*record, error) {
 	filter, err := catalog.NewFilter[Event](q.Filter)
 	if err != nil {
 		return nil, err
@@ -139,7 +140,7 @@ func (q *Request) take(from source, cursor uint64, count int) ([]*record, error)
 	for r := range from(cursor) {
 		keep := q.matches(r)
 		if keep && q.Filter != "" {
-			if keep, err = filter.Keep(r.event()); err != nil {
+			if keep, err = filter.KeepFor(w, r.event()); err != nil {
 				return nil, err
 			}
 		}

@@ -114,14 +114,14 @@ func (f *Filter[T]) KeepFor(w *fairqueue.Work, row T) (bool, error) {
 	return f.Keep(row)
 }
 
-// Rows returns the rows that match. It does not modify rows.
-func (f *Filter[T]) Rows(rows []T) ([]T, error) {
+// Rows returns the rows that match, and counts towards w. It does not modify rows.
+func (f *Filter[T]) Rows(w *fairqueue.Work, rows []T) ([]T, error) {
 	if f == nil {
 		return rows, nil
 	}
 	var matched []T
 	for _, row := range rows {
-		ok, err := f.Keep(row)
+		ok, err := f.KeepFor(w, row)
 		if err != nil {
 			return nil, err
 		}

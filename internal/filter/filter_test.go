@@ -53,7 +53,7 @@ func TestRows(t *testing.T) {
 			t.Errorf("%s: %v", expression, err)
 			continue
 		}
-		rows, err := f.Rows(services)
+		rows, err := f.Rows(nil, services)
 		var names []string
 		for _, s := range rows {
 			names = append(names, s.Name)

@@ -55,7 +55,7 @@ func (s *Service) Exported(tx *state.Tx, az acl.Authorizer, q *Exported) ([]*Exp
 			found.add(names, service.Consumers)
 		}
 	}
-	rows, err := filter.Rows(found.rows())
+	rows, err := filter.Rows(tx.Work(), found.rows())
 	if rows == nil {
 		rows = []*Export{}
 	}

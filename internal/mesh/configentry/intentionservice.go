@@ -9,6 +9,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -247,11 +248,12 @@ func (s *Service) ListIntentions(tx *state.Tx, az acl.Authorizer, q *ListIntenti
 	filtered := false
 	var filterErr error
 	all, err := collect(Entries.Prefix(tx.Unwatched(), "id", state.Key(ServiceIntentions)), func(i *Intention) bool {
+		tx.Work().Count(fairqueue.RowCost) // one entry may hold thousands
 		if !canRead(az, i) {
 			filtered = true
 			return false
 		}
-		matched, err := filter.Keep(i)
+		matched, err := filter.KeepFor(tx.Work(), i)
 		if err != nil {
 			filterErr = err
 		}
