@@ -26,7 +26,7 @@ func (s *Server) serveConsul() {
 	adapter.MaxValueSize, adapter.MaxTxnSize = int64(limits.KVMaxValueSize), int64(limits.TxnMaxReqLen)
 	s.consul = transport.New(s.Mux, transport.Config{
 		Adapter: adapter, Methods: consulwire.Methods, Snapshots: s, Log: s.Log.With("module", "agent.rpc"),
-		RateLimit: s.receiveConsul, Observe: s.count.observeConsul, Meter: s.Meter,
+		RateLimit: s.receiveConsul, Observe: s.count.observeConsul, Meter: s.Meter, Queue: s.Views.Queue,
 		Handshake: limits.RPCHandshake, MaxArgs: maxArgs(limits), MaxPending: max(rpc.DefaultMaxPending, maxArgs(limits)), MaxCalls: rpc.DefaultMaxCalls,
 	})
 	s.consulGRPC = grpcapi.Start(s.consul.Track(s.Mux.Protocol(rpc.ProtocolConsulGRPC)), grpcapi.Config{

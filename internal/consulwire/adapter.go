@@ -28,7 +28,8 @@ type Adapter struct {
 
 // A Method is one of Consul's RPC methods.
 type Method struct {
-	Write bool // counts against the write rate limit
+	Write  bool // counts against the write rate limit
+	Exempt bool // resolves a token, so even a large reply never waits in the fair queue
 	// Serve takes the MessagePack arguments and returns the reply, ready for Encode.
 	Serve func(ctx context.Context, a *Adapter, args []byte) (any, error)
 }
@@ -72,6 +73,11 @@ func readMethod[A, R any](serve func(context.Context, *Adapter, *A) (R, error)) 
 		}
 		return serve(ctx, a, args)
 	}}
+}
+
+func exempt(m Method) Method {
+	m.Exempt = true
+	return m
 }
 
 func writeMethod[A, R any](serve func(context.Context, *Adapter, *A) (R, error)) Method {

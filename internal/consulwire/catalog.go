@@ -1,6 +1,7 @@
 package consulwire
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -120,7 +121,8 @@ func catalogServiceNodes(ctx context.Context, a *Adapter, args *CatalogServiceRe
 		Service: args.ServiceName, Tags: args.tags(), NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a),
 		Connect: args.Connect, MergeCentralConfig: args.MergeCentralConfig, Peer: args.PeerName, Imported: args.PeerName != "",
 	})
-	return CatalogServiceNodesReply{ConvertRows(nodes.Rows, toCatalogServiceNode), meta}, err
+	rows, canceled := convertInTurn(ctx, args.Token, nodes.Rows, toCatalogServiceNode)
+	return CatalogServiceNodesReply{rows, meta}, cmp.Or(err, canceled)
 }
 
 // catalogServicesAtAddress serves a client's reverse DNS lookups.

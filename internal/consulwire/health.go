@@ -1,6 +1,7 @@
 package consulwire
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -33,7 +34,8 @@ type HealthChecksReply struct {
 func healthChecksInState(ctx context.Context, a *Adapter, args *HealthStateRequest) (HealthChecksReply, error) {
 	checks, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.ChecksInStateQuery, args.PeerName),
 		catalog.ChecksInState{Peer: args.PeerName, State: args.State, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
-	return HealthChecksReply{ConvertRows(checks.Rows, toCatalogCheck), meta}, err
+	rows, canceled := convertInTurn(ctx, args.Token, checks.Rows, toCatalogCheck)
+	return HealthChecksReply{rows, meta}, cmp.Or(err, canceled)
 }
 
 func healthNodeChecks(ctx context.Context, a *Adapter, args *CatalogNodeRequest) (HealthChecksReply, error) {
@@ -45,7 +47,8 @@ func healthNodeChecks(ctx context.Context, a *Adapter, args *CatalogNodeRequest)
 func healthServiceChecks(ctx context.Context, a *Adapter, args *CatalogServiceRequest) (HealthChecksReply, error) {
 	checks, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.ServiceChecksQuery, args.PeerName),
 		catalog.ServiceChecks{Peer: args.PeerName, Service: args.ServiceName, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
-	return HealthChecksReply{ConvertRows(checks.Rows, toCatalogCheck), meta}, err
+	rows, canceled := convertInTurn(ctx, args.Token, checks.Rows, toCatalogCheck)
+	return HealthChecksReply{rows, meta}, cmp.Or(err, canceled)
 }
 
 type HealthNodesReply struct {
@@ -62,11 +65,11 @@ func healthServiceNodes(ctx context.Context, a *Adapter, args *CatalogServiceReq
 		Connect: args.Connect, Ingress: args.Ingress, Passing: args.HealthFilterType == healthOnlyPassing,
 		MergeCentralConfig: args.MergeCentralConfig, Peer: args.PeerName, Imported: args.PeerName != "",
 	})
-	nodes := ConvertRows(entries.Rows, ToHealthEntry)
+	nodes, canceled := convertInTurn(ctx, args.Token, entries.Rows, ToHealthEntry)
 	if args.HealthFilterType == healthExcludeCritical {
 		nodes = slices.DeleteFunc(nodes, HealthEntry.critical)
 	}
-	return HealthNodesReply{nodes, meta}, err
+	return HealthNodesReply{nodes, meta}, cmp.Or(err, canceled)
 }
 
 func (e HealthEntry) critical() bool {

@@ -1,6 +1,7 @@
 package consulwire
 
 import (
+	"cmp"
 	"context"
 
 	"lictor/internal/rpc"
@@ -84,7 +85,8 @@ func kvGet(ctx context.Context, a *Adapter, args *KeyRequest) (EntriesReply, err
 
 func kvList(ctx context.Context, a *Adapter, args *KeyRequest) (EntriesReply, error) {
 	tree, meta, err := query(ctx, a, &args.QueryRequest, kv.ListQuery, kv.List{Prefix: args.Key})
-	return EntriesReply{ConvertRows(tree.Entries, toKVEntry), meta}, err
+	rows, canceled := convertInTurn(ctx, args.Token, tree.Entries, toKVEntry)
+	return EntriesReply{rows, meta}, cmp.Or(err, canceled)
 }
 
 type KVKeysRequest struct {

@@ -118,8 +118,8 @@ func preparedQueryExecute(ctx context.Context, a *Adapter, args *PreparedQueryEx
 		return PreparedQueryExecuteReply{}, err
 	}
 	meta.ResultsFilteredByACLs = found.Filtered && args.Token != ""
-	nodes := ConvertRows(found.Choose(args.Limit), ToHealthEntry)
-	return PreparedQueryExecuteReply{found.Service, nodes, found.DNS, found.Datacenter, found.PeerName, found.Failovers, meta}, nil
+	nodes, err := convertInTurn(ctx, args.Token, found.Choose(args.Limit), ToHealthEntry)
+	return PreparedQueryExecuteReply{found.Service, nodes, found.DNS, found.Datacenter, found.PeerName, found.Failovers, meta}, err
 }
 
 type PreparedQueryRemoteRequest struct {
@@ -139,5 +139,6 @@ func preparedQueryExecuteRemote(ctx context.Context, a *Adapter, args *PreparedQ
 		return PreparedQueryExecuteReply{}, err
 	}
 	meta := QueryMeta{Index: 1, KnownLeader: true, ResultsFilteredByACLs: found.Filtered && args.Token != ""}
-	return PreparedQueryExecuteReply{found.Service, ConvertRows(found.Nodes, ToHealthEntry), found.DNS, found.Datacenter, found.PeerName, 0, meta}, nil
+	nodes, err := convertInTurn(ctx, args.Token, found.Nodes, ToHealthEntry)
+	return PreparedQueryExecuteReply{found.Service, nodes, found.DNS, found.Datacenter, found.PeerName, 0, meta}, err
 }

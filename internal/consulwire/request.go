@@ -59,7 +59,9 @@ type QueryMeta struct {
 
 // query runs a possibly blocking query. The result is shared and must not be modified.
 func query[A comparable, R any](ctx context.Context, a *Adapter, r *QueryRequest, q rpc.Query[A, R], args A) (result R, meta QueryMeta, err error) {
-	read, err := view.Read(ctx, a.Views, q, r.options(), args)
+	opts := r.options()
+	opts.Source = rpc.SourceOf(ctx)
+	read, err := view.Read(ctx, a.Views, q, opts, args)
 	if err != nil {
 		return result, meta, err
 	}

@@ -89,15 +89,18 @@ func sessionRenew(ctx context.Context, a *Adapter, args *SessionRequest) (Sessio
 
 func sessionGet(ctx context.Context, a *Adapter, args *SessionRequest) (SessionsReply, error) {
 	found, meta, err := query(ctx, a, &args.QueryRequest, session.InfoQuery, session.Info{ID: args.id()})
-	return SessionsReply{ConvertRows(found.Rows, ToSessionRow), meta}, err
+	rows, canceled := convertInTurn(ctx, args.Token, found.Rows, ToSessionRow)
+	return SessionsReply{rows, meta}, cmp.Or(err, canceled)
 }
 
 func sessionList(ctx context.Context, a *Adapter, args *QueryRequest) (SessionsReply, error) {
 	found, meta, err := query(ctx, a, args, session.ListQuery, session.List{})
-	return SessionsReply{ConvertRows(found.Rows, ToSessionRow), meta}, err
+	rows, canceled := convertInTurn(ctx, args.Token, found.Rows, ToSessionRow)
+	return SessionsReply{rows, meta}, cmp.Or(err, canceled)
 }
 
 func sessionsOnNode(ctx context.Context, a *Adapter, args *CatalogNodeRequest) (SessionsReply, error) {
 	found, meta, err := catalogQuery(ctx, a, &args.CatalogRequest, session.NodeQuery, session.OnNode{Node: args.Node})
-	return SessionsReply{ConvertRows(found.Rows, ToSessionRow), meta}, err
+	rows, canceled := convertInTurn(ctx, args.Token, found.Rows, ToSessionRow)
+	return SessionsReply{rows, meta}, cmp.Or(err, canceled)
 }

@@ -1,6 +1,7 @@
 package consulwire
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -61,7 +62,9 @@ func summaryNodeInfo(ctx context.Context, a *Adapter, args *CatalogNodeRequest) 
 func summaryNodes(ctx context.Context, a *Adapter, args *CatalogRequest, q summary.NodesRequest) (SummaryNodesReply, error) {
 	q.Peer = args.PeerName
 	nodes, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(summary.NodesQuery, q.Peer), q)
-	rows := slices.DeleteFunc(ConvertRows(nodes.Rows, toSummaryNode), func(n SummaryNode) bool { return n.PeerName != args.PeerName })
+	rows, canceled := convertInTurn(ctx, args.Token, nodes.Rows, toSummaryNode)
+	err = cmp.Or(err, canceled)
+	rows = slices.DeleteFunc(rows, func(n SummaryNode) bool { return n.PeerName != args.PeerName })
 	return SummaryNodesReply{emptyIfFiltered(rows, nodes.Filtered), meta}, err
 }
 
@@ -83,7 +86,8 @@ func summaryServiceDump(ctx context.Context, a *Adapter, args *SummaryDumpReques
 		ServicesRequest: summary.ServicesRequest{Filter: args.Filter, Peer: args.PeerName},
 		Kind:            args.ServiceKind, UseKind: args.UseServiceKind, NoGateways: args.NodesOnly,
 	})
-	nodes := ConvertRows(dump.Entries, ToHealthEntry)
+	nodes, canceled := convertInTurn(ctx, args.Token, dump.Entries, ToHealthEntry)
+	err = cmp.Or(err, canceled)
 	return SummaryDumpReply{emptyIfFiltered(nodes, dump.Filtered), emptyIfFiltered(dump.Gateways, dump.Filtered), meta}, err
 }
 

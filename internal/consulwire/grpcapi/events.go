@@ -1,10 +1,13 @@
 package grpcapi
 
 import (
+	"context"
 	"slices"
 	"strings"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/rpc"
 	"lictor/internal/view/rowset"
 )
 
@@ -20,12 +23,17 @@ const (
 // maxBatchSize stays below the 4 MiB that a gRPC client accepts by default.
 const maxBatchSize = 1 << 20
 
+// chunkLength limits the encoded instances that wait to be sent.
+const chunkLength = 512
+
 // An eventWriter turns successive versions of a health result into events. It has no queue: a slow subscriber gets the
 // difference between the version it has and the latest one.
 type eventWriter struct {
 	send    func(message) error
 	peer    string
-	resumed bool // the client holds instances from an earlier stream
+	ctx     context.Context // of the stream
+	origin  rpc.Origin      // whose turns the encoding takes
+	resumed bool            // the client holds instances from an earlier stream
 
 	rows  *rowset.Set // the client's version; nil before the snapshot
 	index uint64
@@ -75,14 +83,49 @@ func (w *eventWriter) writeSnapshot() error {
 			return err
 		}
 	}
+	var chunk []update
 	for row := range w.rows.All() {
 		if e := w.entry(row); e != nil {
-			if err := w.writeUpdates([]update{{entry: e}}, w.index); err != nil {
+			chunk = append(chunk, update{entry: e})
+		}
+		if len(chunk) == chunkLength {
+			if err := w.writeEach(chunk); err != nil {
 				return err
 			}
+			chunk = chunk[:0]
 		}
 	}
+	if err := w.writeEach(chunk); err != nil {
+		return err
+	}
 	return w.send(message{}.uint(eventIndex, w.index).bool(eventEndOfSnapshot, true))
+}
+
+// writeEach sends each update of a snapshot as an event of its own.
+func (w *eventWriter) writeEach(updates []update) error {
+	return w.encodeEach(updates, func(encoded message) error { return w.send(encodeEvent(w.index, encoded)) })
+}
+
+// encodeEach encodes chunks of updates in the fair queue. It calls use between turns, so a slow subscriber holds no seat.
+func (w *eventWriter) encodeEach(updates []update, use func(message) error) error {
+	for chunk := range slices.Chunk(updates, chunkLength) {
+		encoded := make([]message, len(chunk))
+		err := w.origin.Do(w.ctx, func(work *fairqueue.Work) (err error) {
+			work.Count(len(chunk) * fairqueue.RowCost)
+			for i := 0; i < len(chunk) && err == nil; i++ {
+				encoded[i], err = chunk[i].encode()
+				work.Count(max(0, len(encoded[i])-fairqueue.RowCost))
+			}
+			return err
+		})
+		for i := 0; i < len(chunk) && err == nil; i++ {
+			err = use(encoded[i])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // diff puts registrations before deregistrations, so that a split batch never empties the client's view midway. The
@@ -120,11 +163,7 @@ func foldedID(e *catalog.Entry) [2]string {
 func (w *eventWriter) writeUpdates(updates []update, index uint64) error {
 	var batch []message
 	size := 0
-	for _, u := range updates {
-		encoded, err := u.encode()
-		if err != nil {
-			return err
-		}
+	err := w.encodeEach(updates, func(encoded message) error {
 		if size += len(encoded); size > maxBatchSize && len(batch) > 0 {
 			if err := w.send(encodeEvent(w.index, batch...)); err != nil {
 				return err
@@ -132,6 +171,10 @@ func (w *eventWriter) writeUpdates(updates []update, index uint64) error {
 			batch, size = nil, len(encoded)
 		}
 		batch = append(batch, encoded)
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	w.index = index
 	return w.send(encodeEvent(index, batch...))

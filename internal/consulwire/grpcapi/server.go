@@ -111,7 +111,7 @@ func (s *Server) serve(stream grpc.ServerStream) error {
 	if p, ok := peer.FromContext(stream.Context()); ok {
 		from.Address, _, _ = net.SplitHostPort(p.Addr.String())
 	}
-	trace := s.config.Meter.Start(stream.Context(), from.Address, from.Address)
+	trace := s.config.Meter.Start(rpc.WithSource(stream.Context(), from.Address), from.Address, from.Address)
 	defer trace.End()
 	defer trace.Describe(path.Base(name), tokenOf(stream.Context()), m.write, top.Subject{}) // unless an RPC or query has
 	stream = tracedStream{stream, trace}

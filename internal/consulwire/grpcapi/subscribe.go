@@ -62,10 +62,12 @@ func subscribe(c *Config, stream grpc.ServerStream, body message) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	opts := view.Options{Header: r.Header}
+	opts.Source = rpc.SourceOf(ctx)
 	if opts.Consistency, err = snapshotConsistency(ctx, c.Views, r.Datacenter); err != nil {
 		return err
 	}
-	w := eventWriter{send: func(m message) error { return stream.SendMsg(m) }, peer: r.peer, resumed: r.index != 0}
+	w := eventWriter{send: func(m message) error { return stream.SendMsg(m) }, peer: r.peer, resumed: r.index != 0,
+		ctx: ctx, origin: rpc.Origin{Source: opts.Source, Token: opts.Token, Queue: c.Views.Queue}}
 	args := catalog.ServiceHealth{Service: r.service, Connect: r.topic == topicConnect, Peer: r.peer, Imported: r.peer != ""}
 	args.FilterDenied = args.Connect // one unreadable upstream must not fail a sidecar's watch
 	sawNone := !args.Connect && !args.Imported && consulwire.SawNoInstances(c.Views, r.Datacenter, r.service, r.index)

@@ -42,7 +42,7 @@ func queryOptions(ctx context.Context) (opts *view.Options, err error) {
 		}
 		return ""
 	}
-	opts = &view.Options{Header: rpc.Header{Token: header("x-consul-token")}}
+	opts = &view.Options{Header: rpc.Header{Token: header("x-consul-token"), Source: rpc.SourceOf(ctx)}}
 	if header("allow-stale") == "true" {
 		opts.Consistency = state.Stale
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/internal/consulwire"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/top"
 )
@@ -22,7 +23,8 @@ type Config struct {
 	Snapshots Snapshots
 	Log       *slog.Logger
 
-	Meter *top.Meter // may be nil
+	Meter *top.Meter       // may be nil
+	Queue *fairqueue.Queue // where large replies are converted and encoded; may be nil
 
 	// RateLimit returns an error if the RPC must be rejected.
 	RateLimit func(peer rpc.Peer, method string, write bool) error

@@ -70,7 +70,7 @@ func (s *stream) serveCall() bool {
 	if s.Methods[h.ServiceMethod].Write {
 		parent = s.ctx
 	}
-	ctx, cancel := context.WithCancel(rpc.WithSource(parent, s.peer.Address))
+	ctx, cancel := context.WithCancel(rpc.WithOrigin(parent, rpc.Origin{Source: s.peer.Address, Queue: s.Queue}))
 	var handler sync.WaitGroup
 	defer handler.Wait()
 	defer cancel()
@@ -176,7 +176,11 @@ func (c *connection) execute(ctx context.Context, h header, args []byte) (_ []by
 	if err != nil {
 		return nil, err
 	}
-	return consulwire.Encode(header{Seq: h.Seq, ServiceMethod: name}, reply)
+	h = header{Seq: h.Seq, ServiceMethod: name}
+	if method.Exempt {
+		return consulwire.Encode(h, reply)
+	}
+	return consulwire.EncodeReply(ctx, args, h, reply)
 }
 
 // recoverPanic, when deferred, turns a panic into an error.
