@@ -1,0 +1,247 @@
+//go:build !race
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"lictor/httpapi"
+	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/test/kit/busycaller"
+	"lictor/kv"
+)
+
+// largeTable is the number of rows in each table of the large state.
+const largeTable = 1024
+
+// unqueuedRoutes lists the routes that TestEveryRouteCountsItsWork does not request, each with the reason.
+var unqueuedRoutes = map[string]string{
+	"PUT /v1/agent/leave":             "stops the agent",
+	"PUT /v1/agent/restart":           "stops the agent",
+	"PUT /v1/agent/reload":            "the agent's own work",
+	"PUT /v1/agent/join/":             "would look up a host name",
+	"GET /v1/agent/monitor":           "an endless stream that reads no state",
+	"GET /v1/agent/metrics/stream":    "an endless stream that reads no state",
+	"PUT /v1/kv-history/settings/":    "the FSM does the work, and it needs operator:write",
+	"DELETE /v1/kv-history/settings/": "the FSM does the work, and it needs operator:write",
+	"GET /v1/watch":                   "an endless stream, so it is in expensiveRequests",
+	"GET /v1/snapshot":                "backups must work under overload, and need acl:write",
+}
+
+type workRequest struct{ method, target, body string }
+
+// expensiveRequests must wait. The route table does not describe them, or they allocate too little for routeRequests to notice.
+var expensiveRequests = []workRequest{
+	{"GET", "/v1/kv/big?recurse", ""},
+	{"GET", "/v1/watch?services", ""},
+	{"GET", "/v1/kv-search/big?q=absent", ""},
+	{"GET", "/v1/agent/checks?filter=Name==absent", ""},
+	{"GET", "/v1/operator/server-checks", ""},
+	{"PUT", "/v1/txn", `[{"KV": {"Verb": "get-tree", "Key": "big"}}]`},
+	{"PUT", "/v1/txn", `[{"KV": {"Verb": "set", "Key": "small"}}, {"KV": {"Verb": "get-tree", "Key": "big"}}]`},
+	{"PUT", "/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http"}}`},
+}
+
+// routeRequests returns a request for each operation in the route table, and one for each flag of a read. Every name is "big".
+func routeRequests() (all []workRequest) {
+	values := strings.NewReplacer("{state}", "any", "{kind}", "service-resolver", "kind=big", "kind=", "to=big", "to=1", "by=big", "by=destination")
+	placeholder := regexp.MustCompile(`\{\w+\}`)
+	for _, e := range httpapi.Endpoints() {
+		for _, method := range e.Methods {
+			if unqueuedRoutes[method+" "+e.Path] != "" {
+				continue
+			}
+			for _, o := range e.Operations[method] {
+				target, flags := e.Path+o.Path+"?", []string{""}
+				for _, p := range o.Params {
+					if p.IsRequired {
+						target += p.Name + "=big&"
+					} else if p.Type == "flag" && method == "GET" {
+						flags = append(flags, p.Name)
+					}
+				}
+				for _, flag := range flags {
+					all = append(all, workRequest{method, placeholder.ReplaceAllString(values.Replace(target), "big") + flag, ""})
+				}
+			}
+		}
+	}
+	return all
+}
+
+// While a caller has no turn, each of its requests must either wait, or allocate about as much in a large state as in an empty one.
+// The race detector changes allocations, so it excludes this file.
+func TestEveryRouteCountsItsWork(t *testing.T) {
+	s := newACLAgent(t)
+	s.http = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 32, DisableCompression: true}}
+	defer s.http.CloseIdleConnections()
+	requests, baseline := routeRequests(), map[workRequest]allocations{}
+	for _, r := range requests {
+		baseline[r] = allocationsOf(func() { s.discard(timeoutCtx(t), r) })
+	}
+	session := s.fillLargeState()
+	caller := fairqueue.Caller{Token: management, Source: "127.0.0.1"}
+	busy := busycaller.New(t, s.views.Queue, caller)
+
+	for _, r := range expensiveRequests {
+		if !s.waits(busy, r) {
+			t.Errorf("%v does not wait for its turn", r)
+		}
+	}
+	waited := 0
+	for _, r := range requests {
+		waits := false
+		if used, grows := outgrows(baseline[r], func() bool { waits = s.waits(busy, r); return waits }); grows {
+			t.Errorf("%v allocates %+v outside the queue, and %+v in an empty state: use scan.Run or compute", r, used, baseline[r])
+		} else if waits {
+			waited++
+		}
+	}
+	t.Logf("%d of %d requests waited", waited, len(requests))
+	uncounted := func() bool { return len(slices.Collect(kv.Entries.All(s.server.Raft.DB().Read()))) == 0 }
+	if _, grows := outgrows(allocations{}, uncounted); !grows {
+		t.Error("the test does not notice a scan outside the queue")
+	}
+
+	// The busy caller's small requests succeed meanwhile.
+	s.must("PUT", "/v1/session/renew/"+session, "")
+	s.must("PUT", "/v1/agent/check/pass/service:local0", "")
+	s.must("PUT", "/v1/kv/small", "x")
+	s.must("GET", "/v1/acl/token/self", "")
+
+	// A cached result does not exempt what a handler does with it.
+	for _, target := range []string{"/v1/internal/ui/services/page?search=a+b+c", "/v1/query/big/execute"} {
+		busy.Release()
+		s.must("GET", target, "")
+		if busy = busycaller.New(t, s.views.Queue, caller); !s.waits(busy, workRequest{"GET", target, ""}) {
+			t.Errorf("%s does not wait with a cached result", target)
+		}
+	}
+}
+
+func TestMethodChecksItsTokenAfterWaiting(t *testing.T) {
+	s := newACLAgent(t)
+	s.must("PUT", "/v1/kv/big", strings.Repeat("x", 2*fairqueue.FreeCost))
+	secret, accessor := s.token(`key_prefix "" { policy = "read" }`, 0)
+	busy := busycaller.New(t, s.views.Queue, fairqueue.Caller{Token: secret, Source: "127.0.0.1"})
+	var revoker sync.WaitGroup
+	done := make(chan struct{})
+	defer revoker.Wait()
+	defer close(done)
+	revoker.Go(func() {
+		defer busy.Release()
+		if busy.WaitsBefore(done) {
+			s.discard(t.Context(), workRequest{"DELETE", "/v1/acl/token/" + accessor, ""})
+		}
+	})
+	if status, text := s.callAs(secret, "GET", "/v1/kv-search/?q=x", ""); status != http.StatusForbidden {
+		t.Errorf("a token that was revoked during the wait got %d %.100s", status, text)
+	}
+}
+
+type allocations struct{ objects, bytes uint64 }
+
+func allocationsOf(fn func()) allocations {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	fn()
+	runtime.ReadMemStats(&after)
+	return allocations{after.Mallocs - before.Mallocs, after.TotalAlloc - before.TotalAlloc}
+}
+
+// outgrows reports whether work that does not wait allocates an object or a row's bytes for each row of a large table. Background
+// work only adds allocations, so the cheapest run counts.
+func outgrows(baseline allocations, work func() (waits bool)) (used allocations, grows bool) {
+	for range 10 {
+		waits := false
+		used = allocationsOf(func() { waits = work() })
+		if waits || (used.objects < baseline.objects+largeTable && used.bytes < baseline.bytes+largeTable*fairqueue.RowCost) {
+			return used, false
+		}
+	}
+	return used, true
+}
+
+// discard sends a request with the management token, and returns its status, or 0 if ctx is canceled first.
+func (r *aclAgent) discard(ctx context.Context, w workRequest) int {
+	request, err := http.NewRequestWithContext(ctx, w.method, r.url(w.target), strings.NewReader(w.body))
+	if err != nil {
+		r.t.Error(err)
+		return 0
+	}
+	request.Header.Set("X-Consul-Token", management)
+	resp, err := r.http.Do(request)
+	if err == nil {
+		defer resp.Body.Close()
+		_, err = io.Copy(io.Discard, resp.Body)
+	}
+	if err != nil {
+		if !errors.Is(err, context.Canceled) {
+			r.t.Errorf("%v: %v", w, err)
+		}
+		return 0
+	}
+	return resp.StatusCode
+}
+
+// waits reports whether a request waits for its turn. If so, it must leave the queue when its client does.
+func (r *aclAgent) waits(busy *busycaller.Caller, w workRequest) bool {
+	ctx, cancel := context.WithCancel(timeoutCtx(r.t))
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		r.discard(ctx, w)
+	}()
+	waits := busy.WaitsBefore(done)
+	cancel()
+	<-done
+	r.eventually(w.target+" leaves the queue", func() bool { return !busy.Waits() })
+	return waits
+}
+
+// fillLargeState fills the tables that applications can grow, and returns a session. The prefix, service and node "big" are large.
+func (r *aclAgent) fillLargeState() (session string) {
+	r.must("PUT", "/v1/kv-history/settings/big", "{}")
+	r.must("PUT", "/v1/catalog/register", `{"Node": "big", "Address": "127.0.0.1"}`)
+	r.must("POST", "/v1/query", `{"Name": "big", "Service": {"Service": "big"}}`)
+	fill := func(rows int, method, target, body string) {
+		const writers = 32
+		var group sync.WaitGroup
+		for first := range writers {
+			group.Go(func() {
+				for i := first; i < rows; i += writers {
+					w := workRequest{method, target, strings.ReplaceAll(body, "#", fmt.Sprint(i))}
+					if status := r.discard(r.t.Context(), w); status != http.StatusOK {
+						r.t.Errorf("%v: status %d", w, status)
+						return
+					}
+				}
+			})
+		}
+		group.Wait()
+	}
+	const fewest = fairqueue.FreeCost/fairqueue.RowCost + 1 // for rows that are slow to write
+	fill(fewest, "PUT", "/v1/agent/service/register", `{"ID": "local#", "Name": "big", "Check": {"TTL": "1h"}}`)
+	fill(largeTable, "PUT", "/v1/config", `{"Kind": "service-resolver", "Name": "s#"}`)
+	fill(fewest, "PUT", "/v1/config", `{"Kind": "service-intentions", "Name": "s#", "Sources": [{"Name": "big", "Action": "allow"}]}`)
+	fill(largeTable, "PUT", "/v1/txn", `[{"KV": {"Verb": "set", "Key": "big/#", "Value": "dg=="}},
+		{"Node": {"Verb": "set", "Node": {"Node": "n#", "Address": "127.0.0.1"}}},
+		{"Service": {"Verb": "set", "Node": "n#", "Service": {"ID": "big", "Service": "big"}}},
+		{"Service": {"Verb": "set", "Node": "big", "Service": {"ID": "s#", "Service": "s#"}}},
+		{"Check": {"Verb": "set", "Check": {"Node": "big", "CheckID": "c#", "Name": "c", "ServiceID": "s#", "Status": "passing"}}}]`)
+	fill(largeTable, "PUT", "/v1/session/create", `{"Node": "big", "NodeChecks": []}`)
+	fill(largeTable, "PUT", "/v1/acl/token", `{}`)
+	fill(largeTable, "PUT", "/v1/acl/policy", `{"Name": "policy#"}`)
+	fill(largeTable, "POST", "/v1/query", `{"Name": "q#", "Service": {"Service": "big"}}`)
+	return r.fields(r.must("PUT", "/v1/session/create", `{"TTL": "1h"}`))["ID"].(string)
+}
