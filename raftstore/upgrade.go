@@ -11,6 +11,7 @@ import (
 	"lictor/internal/foundation/release"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/state/scan"
 )
 
 //msgp:ignore UpgradeService
@@ -104,7 +105,11 @@ func (s *UpgradeService) Status(ctx context.Context, az acl.Authorizer, _ *struc
 	if _, err := s.Gate.Node.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return UpgradeStatus{}, err
 	}
-	return s.status()
+	unrecorded, err := scan.Value(ctx, s.Gate.Node.DB(), az, func(tx *state.Tx) ([]string, error) { return s.Unrecorded(tx), nil })
+	if err != nil {
+		return UpgradeStatus{}, err
+	}
+	return s.status(unrecorded)
 }
 
 // Finalize serves FinalizeUpgradeMethod. It requires operator:write. If a finalization is pending, every server must be alive and support it.
@@ -121,7 +126,7 @@ func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *str
 	if s.AfterFinalize != nil {
 		s.AfterFinalize(ctx)
 	}
-	return s.status()
+	return s.status(s.Unrecorded(s.Gate.Node.DB().Read().Unwatched()))
 }
 
 // FinalizeNewCluster finalizes a new cluster for the newest finalizable release that all its servers support, if there is one.
@@ -192,13 +197,13 @@ func (s *UpgradeService) checkRunning(ctx context.Context, server ServerRelease)
 	return nil
 }
 
-func (s *UpgradeService) status() (UpgradeStatus, error) {
+func (s *UpgradeService) status(unrecorded []string) (UpgradeStatus, error) {
 	tx, releases := s.Gate.Node.DB().Read().Unwatched(), s.Gate.Releases
 	servers, err := s.servers()
 	if err != nil {
 		return UpgradeStatus{}, err
 	}
-	used := append(requiredNames(tx), s.Unrecorded(tx)...)
+	used := append(requiredNames(tx), unrecorded...)
 	status := UpgradeStatus{
 		Release:       releases.current().Version,
 		Finalized:     isFinalized(tx, releases.finalizationTarget()),
