@@ -26,16 +26,19 @@ const largeTable = 1024
 
 // unqueuedRoutes lists the routes that TestEveryRouteCountsItsWork does not request, each with the reason.
 var unqueuedRoutes = map[string]string{
-	"PUT /v1/agent/leave":             "stops the agent",
-	"PUT /v1/agent/restart":           "stops the agent",
-	"PUT /v1/agent/reload":            "the agent's own work",
-	"PUT /v1/agent/join/":             "would look up a host name",
-	"GET /v1/agent/monitor":           "an endless stream that reads no state",
-	"GET /v1/agent/metrics/stream":    "an endless stream that reads no state",
-	"PUT /v1/kv-history/settings/":    "the FSM does the work, and it needs operator:write",
-	"DELETE /v1/kv-history/settings/": "the FSM does the work, and it needs operator:write",
-	"GET /v1/watch":                   "an endless stream, so it is in expensiveRequests",
-	"GET /v1/snapshot":                "backups must work under overload, and need acl:write",
+	"PUT /v1/agent/leave":                "stops the agent",
+	"PUT /v1/agent/restart":              "stops the agent",
+	"PUT /v1/agent/reload":               "the agent's own work",
+	"PUT /v1/agent/join/":                "would look up a host name",
+	"GET /v1/agent/monitor":              "an endless stream that reads no state",
+	"GET /v1/agent/metrics/stream":       "an endless stream that reads no state",
+	"PUT /v1/kv-history/settings/":       "the FSM does the work, and it needs operator:write",
+	"DELETE /v1/kv-history/settings/":    "the FSM does the work, and it needs operator:write",
+	"GET /v1/watch":                      "an endless stream, so it is in expensiveRequests",
+	"GET /v1/agent/at-rest":              "reads the data directory, and a seat must not wait for the disk",
+	"PUT /v1/agent/at-rest/rotate":       "reads the data directory, and a seat must not wait for the disk",
+	"POST /v1/operator/upgrade/finalize": "an operator's write, once for each upgrade",
+	"GET /v1/snapshot":                   "backups must work under overload, and need acl:write",
 }
 
 type workRequest struct{ method, target, body string }
