@@ -28,21 +28,31 @@ type Caller struct {
 	Lane   Lane
 }
 
-// A Queue shares the processors of one agent. It is safe for concurrent use.
+// A Queue shares the processors and the memory of one agent. It is safe for concurrent use.
 type Queue struct {
+	// A request takes grants in this order, so that no wait forms a cycle.
+	Uploads *Budget // HTTP request bodies
+	Results *Budget // results from servers, until the response is written
+	Replies *Budget // encodings, until they are sent
+
 	starts  [Exempt]*Semaphore // by lane
 	seats   *Semaphore
 	yielder yielder
 }
 
 // New returns a queue that runs at most this many pieces of expensive work at a time. 0 means three quarters of GOMAXPROCS, rounded up.
-func New(seats int) *Queue {
+func New(seats int) *Queue { return NewWithBudget(seats, 0) }
+
+// NewWithBudget is New with the capacity of each Budget in bytes. It is at least 16 MiB.
+func NewWithBudget(seats int, budget int64) *Queue {
 	if seats == 0 {
 		procs := runtime.GOMAXPROCS(0)
 		seats = procs - procs/4
 	}
 	const spareStarts = 6 // for other callers, beside two that use all their permits
 	q := &Queue{seats: NewSemaphore(int64(seats), 0)}
+	budget = max(budget, minBudget)
+	q.Uploads, q.Results, q.Replies = newBudget(budget), newBudget(budget), newBudget(budget)
 	for lane := range q.starts {
 		q.starts[lane] = NewSemaphore(int64(2*seats+spareStarts), int64(seats))
 	}
@@ -70,10 +80,13 @@ func (q *Queue) Do(ctx context.Context, caller Caller, fn func(*Work) error) err
 	}
 }
 
-// Backlogs returns the callers whose work waits to start.
+// Backlogs returns the callers whose work waits to start or for memory. A caller appears once for each thing that it waits for.
 func (q *Queue) Backlogs() (all []Backlog) {
 	for _, s := range q.starts {
 		all = append(all, s.Backlogs()...)
+	}
+	for _, b := range []*Budget{q.Uploads, q.Results, q.Replies} {
+		all = append(all, b.bytes.Backlogs()...)
 	}
 	return all
 }

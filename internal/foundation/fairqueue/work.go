@@ -60,7 +60,7 @@ func (w *Work) checkpoint() {
 	if w.ctx.Err() != nil && !w.held.hasWaiters() {
 		panic(unwind{})
 	}
-	w.started = w.started || w.queue.starts[w.caller.Lane].TryAcquire(w.caller, 1)
+	w.started = w.started || (!w.queue.Replies.hasBacklog(w.caller) && w.queue.starts[w.caller.Lane].TryAcquire(w.caller, 1))
 	if !w.started && (w.held != nil || w.awaitStart() != nil) {
 		panic(unwind{})
 	}
@@ -87,8 +87,11 @@ func (w *Work) attempt(fn func(*Work) error) (unwound bool, err error) {
 func (w *Work) awaitStart() error {
 	defer w.recordWait(time.Now())
 	err := w.queue.starts[w.caller.Lane].Acquire(w.ctx, w.caller, 1)
-	w.started = err == nil
-	return err
+	if err != nil {
+		return err
+	}
+	w.started = true
+	return w.queue.Replies.awaitBacklog(w.ctx, w.caller) // or results would pile up faster than they are sent
 }
 
 // takeSeat starts a turn. The wait needs no cancellation, because only started work competes for the seats.
