@@ -6,9 +6,18 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"lictor/internal/foundation/fairqueue"
 )
 
 const msgReplyTooLarge = "RPC response is too large"
+
+// Calls with more than smallArgs bytes of arguments wait while maxLargeArgs are in flight. The rest of the server's limit is for
+// small calls, streams, and canceled calls that the server still counts.
+const (
+	smallArgs    = 16 << 10
+	maxLargeArgs = DefaultMaxPending / 2
+)
 
 // errConnUnusable means that the connection was closed or retired before the request was queued. The pool then uses a new one.
 var errConnUnusable = errors.New("connection closed before the RPC was sent")
@@ -18,6 +27,7 @@ type clientConn struct {
 	pool  *Pool
 	entry *poolEntry
 	link  *link
+	args  *fairqueue.Semaphore // bytes of large arguments in flight
 
 	mu          sync.Mutex // guards the fields below
 	calls       map[uint64]*pendingCall
@@ -41,7 +51,7 @@ type pendingCall struct {
 }
 
 func newClientConn(p *Pool, entry *poolEntry, conn net.Conn, frames *frameReader) *clientConn {
-	c := &clientConn{pool: p, entry: entry, calls: map[uint64]*pendingCall{}}
+	c := &clientConn{pool: p, entry: entry, calls: map[uint64]*pendingCall{}, args: fairqueue.NewSemaphore(maxLargeArgs, 0)}
 	c.link = newLink(conn, frames, newSendQueue(conn, p.buffers), p.config.Keepalive, c)
 	return c
 }
@@ -69,6 +79,13 @@ func (h *requestHeader) setTimeout(ctx context.Context) error {
 // call sends a request and blocks until the response arrives or ctx is done. It returns errConnUnusable if the request must go over
 // another connection.
 func (c *clientConn) call(ctx context.Context, h *requestHeader, args []byte) ([]byte, error) {
+	if size := int64(len(args)); size > smallArgs {
+		caller := h.Origin().Caller()
+		if err := c.args.Acquire(ctx, caller, size); err != nil {
+			return nil, err
+		}
+		defer c.args.Release(caller, size)
+	}
 	if err := h.setTimeout(ctx); err != nil {
 		return nil, err
 	}

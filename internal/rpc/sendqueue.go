@@ -13,6 +13,10 @@ const (
 	queueHardLimit  = 4 << 20   // queued bytes beyond which control frames fail, because the peer has stopped reading
 	maxInlineBytes  = 4 << 10   // inline writes stop once this many bytes were written since the last read
 	maxPooledBuffer = 2*maxFrameSize + queueSoftLimit
+
+	// At most maxPartialHuge messages above hugeMessage bytes are partly sent, because the receiver buffers them until they are complete.
+	hugeMessage    = 1 << 20
+	maxPartialHuge = 2
 )
 
 // A queueState is the stage of a sendQueue's life. It only increases.
@@ -75,6 +79,8 @@ type largeMessage struct {
 	call uint64
 	rest []byte        // not yet passed to the connection
 	done chan struct{} // closed on removal from sendQueue.large, after which the bytes are not read again
+
+	partialHuge bool // counts towards maxPartialHuge
 }
 
 // A receipt identifies a queued request for wasSent. The zero value stands for a request that was never queued.
@@ -291,13 +297,15 @@ func (q *sendQueue) writeBatchLocked() {
 	}
 }
 
-// appendLargeFrameLocked appends the next frame of the first large message to b, and moves that message to the back.
+// appendLargeFrameLocked appends the next frame of a large message to b, and moves that message to the back.
 func (q *sendQueue) appendLargeFrameLocked(b []byte) []byte {
 	if len(q.large) == 0 {
 		return b
 	}
-	m := q.large[0]
-	q.large = slices.Delete(q.large, 0, 1)
+	i := q.nextLargeLocked()
+	m := q.large[i]
+	m.partialHuge = m.partialHuge || len(m.rest) > hugeMessage
+	q.large = slices.Delete(q.large, i, i+1)
 	n := min(len(m.rest), maxPayload)
 	b = appendFrame(b, m.kind, n < len(m.rest), m.call, m.rest[:n])
 	if m.rest = m.rest[n:]; len(m.rest) > 0 {
@@ -306,6 +314,19 @@ func (q *sendQueue) appendLargeFrameLocked(b []byte) []byte {
 		close(m.done)
 	}
 	return b
+}
+
+// nextLargeLocked returns the index of the first large message that may send a frame.
+func (q *sendQueue) nextLargeLocked() int {
+	partial := 0
+	for _, m := range q.large {
+		if m.partialHuge {
+			partial++
+		}
+	}
+	return slices.IndexFunc(q.large, func(m *largeMessage) bool {
+		return partial < maxPartialHuge || m.partialHuge || len(m.rest) <= hugeMessage
+	})
 }
 
 // waitForSpaceLocked blocks, with mu released, until batch is below the soft limit. It returns errClosed if the queue is closed or
