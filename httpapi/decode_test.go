@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"lictor/internal/foundation/inputlimit"
+	"lictor/internal/view"
 )
 
 func TestBodiesThatExpandAreRefused(t *testing.T) {
 	deep := `{"a":` + strings.Repeat("[", 100) + strings.Repeat("]", 100) + "}"
 	long := `{"a":[` + strings.Repeat("1,", inputlimit.MaxElements) + "1]}"
-	s := New(Config{Log: slog.New(slog.DiscardHandler), MaxTxnSize: 1 << 20})
+	s := New(Config{Views: view.New(view.Config{}), Log: slog.New(slog.DiscardHandler), MaxTxnSize: 1 << 20})
 	for value, want := range map[string]string{deep: "nested more than 64 levels", long: "more than 131072 array elements"} {
 		for path, body := range map[string]string{
 			"/v1/catalog/register":         `{"Node":"n","Service":{"Proxy":{"Upstreams":[{"Config":VALUE}]}}}`,

@@ -14,6 +14,7 @@ import (
 	"lictor/gossip/userevent"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
+	"lictor/internal/view"
 )
 
 // An eventServer delivers fired events to its own inbox.
@@ -42,7 +43,7 @@ func newEventServer() *Server {
 		_, err := s.inbox.Receive(name, payload, s.fired)
 		return err
 	}}).Fire)
-	return New(Config{Caller: s, Events: s.inbox, Datacenter: "dc1", Log: slog.New(slog.DiscardHandler),
+	return New(Config{Views: view.New(view.Config{}), Caller: s, Events: s.inbox, Datacenter: "dc1", Log: slog.New(slog.DiscardHandler),
 		Resolve: func(_ context.Context, token string) (acl.Authorizer, error) {
 			if token == "deploy" {
 				return onlyDeploy{acl.AllowAll()}, nil

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"lictor/internal/rpc"
+	"lictor/internal/view"
 	"lictor/internal/view/gzipchunk"
 )
 
@@ -25,7 +26,7 @@ func (trueCaller) Call(_ context.Context, _ rpc.Header, _ string, _, reply any) 
 
 // BenchmarkPut measures the HTTP cost of a KV write, without Raft and with a minimal client.
 func BenchmarkPut(b *testing.B) {
-	srv := httptest.NewServer(New(Config{Caller: trueCaller{}, Datacenter: "dc1", Log: slog.New(slog.DiscardHandler)}))
+	srv := httptest.NewServer(New(Config{Views: view.New(view.Config{}), Caller: trueCaller{}, Datacenter: "dc1", Log: slog.New(slog.DiscardHandler)}))
 	defer srv.Close()
 	conn, err := net.Dial("tcp", srv.Listener.Addr().String())
 	if err != nil {

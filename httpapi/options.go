@@ -63,7 +63,7 @@ func readOptions(r *http.Request) (*view.Options, error) {
 	if _, err := parseCacheControl(r.Header); err != nil {
 		return nil, err
 	}
-	opts := &view.Options{}
+	opts := &view.Options{HoldsResult: true}
 	opts.Token, opts.Source = requestToken(r), clientSource(r)
 	if r.URL.RawQuery == "" {
 		return opts, nil

@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"lictor/httpapi/listener"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/inputlimit"
+	"lictor/internal/foundation/sys/heapsize"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -52,22 +54,14 @@ func writeResult[R any](s *Server, w http.ResponseWriter, r *http.Request, resul
 			return written, nil
 		}
 	}
-	if !wantsPretty(r) {
-		return written, streamResult(w, r, result.Result)
-	}
-	body, err := result.JSON()
-	if err != nil {
-		return nil, err
-	}
-	s.writeBody(w, r, body)
-	return written, nil
+	return written, streamResult(w, r, result.Result)
 }
 
 // streamResult writes a result from its cached encodings, in several parts if it is large. It returns an error only if nothing was
 // written.
 func streamResult(w http.ResponseWriter, r *http.Request, result *view.Result) error {
 	started := false
-	err := result.WriteJSON(gzipchunk.Accepted(r.Header), func(part rowset.Part) error {
+	write := func(part rowset.Part) error {
 		if !started {
 			started = true
 			w.Header()["Content-Type"] = jsonType
@@ -77,7 +71,16 @@ func streamResult(w http.ResponseWriter, r *http.Request, result *view.Result) e
 		}
 		_, err := w.Write(part.Data)
 		return err
-	})
+	}
+	var err error
+	switch gzip := gzipchunk.Accepted(r.Header); {
+	case wantsPretty(r):
+		err = result.SendPretty(r.Context(), budgetCaller(r), gzip, write)
+	case result.EncodedSize() > fairqueue.FreeCost:
+		err = result.SendJSON(r.Context(), budgetCaller(r), gzip, write)
+	default:
+		err = result.WriteJSON(gzip, write)
+	}
 	if started { // a truncated body is not valid JSON, so the client notices
 		return nil
 	}
@@ -105,29 +108,75 @@ func (s *Server) writeJSON(w http.ResponseWriter, r *http.Request, value any) {
 		s.writeBody(w, r, strconv.AppendBool(nil, b))
 		return
 	}
-	body, err := json.Marshal(value)
-	if err != nil {
+	if err := s.writeValue(w, r, value); err != nil {
 		s.fail(w, r, err)
-		return
 	}
-	s.writeBody(w, r, body)
 }
 
-// writeBody writes an encoded JSON body, indented if the request has ?pretty.
-func (s *Server) writeBody(w http.ResponseWriter, r *http.Request, body []byte) {
+// writeValue encodes and writes a value. A large one waits for memory and for its turn. It returns an error only if nothing was written.
+func (s *Server) writeValue(w http.ResponseWriter, r *http.Request, value any) error {
+	size := heapsize.Of(value)
+	if size <= fairqueue.FreeCost {
+		body, err := json.Marshal(value)
+		if err == nil {
+			s.writeBody(w, r, body)
+		}
+		return err
+	}
 	if wantsPretty(r) {
-		body = append(slices.Clip(inputlimit.Indent(body)), '\n') // body may be shared
+		size *= 2
 	}
+	var part rowset.Part
+	grant, err := s.Views.Queue.Encode(r.Context(), budgetCaller(r), size, func(work *fairqueue.Work) error {
+		body, err := json.Marshal(value)
+		work.Count(len(body))
+		body = indented(r, body)
+		work.Count(len(body))
+		part = compressed(r, body)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer grant.Release()
 	w.Header()["Content-Type"] = jsonType
-	sendBody(w, r, body)
+	sendPart(w, r, part)
+	return nil
 }
 
-// sendBody writes a body, compressed if it is large and the client accepts gzip.
-func sendBody(w http.ResponseWriter, r *http.Request, body []byte) {
+// writeBody writes an encoded JSON body.
+func (s *Server) writeBody(w http.ResponseWriter, r *http.Request, body []byte) {
+	w.Header()["Content-Type"] = jsonType
+	sendBody(w, r, indented(r, body))
+}
+
+// indented indents a JSON body if the request has ?pretty.
+func indented(r *http.Request, body []byte) []byte {
+	if !wantsPretty(r) {
+		return body
+	}
+	text := inputlimit.Indent(body)
+	if len(text) == len(body) { // it may be body itself, which may be shared
+		text = slices.Clip(text)
+	}
+	return append(text, '\n')
+}
+
+// compressed compresses a body if it is large and the client accepts gzip.
+func compressed(r *http.Request, body []byte) rowset.Part {
 	part := rowset.Part{Data: body, Last: true, Gzip: len(body) >= gzipchunk.Threshold && gzipchunk.Accepted(r.Header)}
 	if part.Gzip {
 		part.Data = gzipchunk.Encode(body)
 	}
-	setBodyHeaders(w.Header(), part)
-	_ = listener.WriteBody(w, r, part.Data) // the client has gone
+	return part
+}
+
+// sendBody writes a body, compressed if that is worthwhile.
+func sendBody(w http.ResponseWriter, r *http.Request, body []byte) {
+	sendPart(w, r, compressed(r, body))
+}
+
+func sendPart(w http.ResponseWriter, r *http.Request, whole rowset.Part) {
+	setBodyHeaders(w.Header(), whole)
+	_ = listener.WriteBody(w, r, whole.Data) // the client has gone
 }

@@ -255,7 +255,7 @@ func (s *Server) wrap(rt *route) http.HandlerFunc {
 		var value any
 		err := rt.validate(r)
 		if err == nil {
-			value, err = handle(w, r)
+			value, err = s.handleWithinBudget(handle, w, r)
 		}
 		if err != nil {
 			s.fail(w, r, err)

@@ -54,7 +54,7 @@ func (s *Server) execute(ctx context.Context, r *request) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return rpc.Append(nil, reply)
+	return s.encodeReply(ctx, r, reply)
 }
 
 // forwardToLeader runs a method on the leader, which may become this server, with retries. Its results are those of route.

@@ -19,7 +19,7 @@ import (
 type handler struct{ server *Server }
 
 func incoming(in *rpc.Request, k kind, traits *rpc.Traits) request {
-	return request{Header: in.Header, kind: k, traits: traits, peer: &in.Peer, encoded: in.Args}
+	return request{Header: in.Header, kind: k, traits: traits, peer: &in.Peer, call: in, encoded: in.Args}
 }
 
 // Call implements rpc.Handler.
@@ -69,6 +69,7 @@ func (rh *handler) fetch(ctx context.Context, in *rpc.Request, q *view.Request) 
 	if err != nil {
 		return nil, err
 	}
+	q.Call = in
 	p, err := rh.server.Views.Answer(ctx, in.Header, q)
 	if err != nil {
 		return nil, err

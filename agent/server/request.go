@@ -14,7 +14,8 @@ type request struct {
 	rpc.Header
 	kind   kind
 	traits *rpc.Traits
-	peer   *rpc.Peer // nil for a caller in this process
+	peer   *rpc.Peer    // nil for a caller in this process
+	call   *rpc.Request // the RPC of another Lictor agent
 
 	types   rpc.Types
 	args    any    // nil until arguments has decoded those of another agent

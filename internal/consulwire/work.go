@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
 	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/foundation/sys/heapsize"
 	"lictor/internal/rpc"
 )
 
@@ -35,20 +36,23 @@ func convertInTurn[F, T any](ctx context.Context, token string, rows []F, conver
 }
 
 // EncodeReply is Encode for the reply to a request with these arguments. A reply that proves large is encoded again in the fair
-// queue, so that a small one does not pay for decoding the token.
-func EncodeReply(ctx context.Context, args []byte, values ...any) ([]byte, error) {
+// queue, so that a small one does not pay for decoding the token. The Origin of ctx must have a queue. The caller must release
+// the grant once the reply is sent.
+func EncodeReply(ctx context.Context, args []byte, values ...any) ([]byte, *fairqueue.Grant, error) {
 	var b replyBuffer
 	if err := b.encode(values); !b.large {
-		return b.data, err
+		return b.data, nil, err
 	}
-	err := inTurn(ctx, TokenOf(args), func(w *fairqueue.Work) error {
+	origin := rpc.OriginOf(ctx)
+	origin.Token = TokenOf(args)
+	grant, err := origin.Queue.Encode(ctx, origin.Caller(), fairqueue.FreeCost+heapsize.Of(values), func(w *fairqueue.Work) error {
 		b = replyBuffer{data: b.data[:0], queued: true, work: w}
 		return b.encode(values)
 	})
 	if err != nil {
-		return nil, cmp.Or(ctx.Err(), err) // the codec turns the panic that unwinds canceled work into an error
+		return nil, nil, cmp.Or(ctx.Err(), err) // the codec turns the panic that unwinds canceled work into an error
 	}
-	return b.data, nil
+	return b.data, grant, nil
 }
 
 var errLargeReply = errors.New("reply is too large to encode outside the queue")

@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"lictor/internal/foundation/fairqueue"
 )
 
 // A Request is an incoming RPC.
@@ -15,6 +17,8 @@ type Request struct {
 	Method string
 	Args   []byte // valid until the handler returns
 	Peer   Peer   // the caller
+	// Grant may be set by Handler.Call. It is released once the response is sent or dropped.
+	Grant *fairqueue.Grant
 }
 
 // A Handler serves RPCs concurrently. The context ends at the caller's deadline, on cancellation and when the connection breaks,

@@ -40,6 +40,7 @@ func newServerCall(c *serverConn, id uint64, h *requestHeader) *serverCall {
 func (call *serverCall) serve() {
 	defer call.conn.running.Done()
 	reply, err := call.handle()
+	defer call.request.Grant.Release()
 	c := call.conn
 	c.mu.Lock()
 	wanted := !call.abandoned && !(call.stopped && errors.Is(err, context.Canceled))

@@ -1,11 +1,13 @@
 package view
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"time"
 	"weak"
 
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view/rowset"
@@ -72,6 +74,7 @@ func (r *Result) historySize() (bytes int) {
 // A recipient is the agent at the other end of a fetch or stream.
 type recipient struct {
 	heldResult
+	caller  fairqueue.Caller
 	deltas  bool // it understands Delta
 	fields  bool // it understands field diffs
 	hasRows bool // it holds its result as rows
@@ -81,9 +84,10 @@ type recipient struct {
 	digest       uint64 // of the body that it holds
 }
 
-func recipientOf(q *Request) *recipient {
+func recipientOf(h rpc.Header, q *Request) *recipient {
 	return &recipient{
 		heldResult:   heldResult{version: q.CachedVersion},
+		caller:       h.Origin().Caller(),
 		deltas:       q.Deltas,
 		fields:       q.FieldDiffs,
 		hasRows:      q.CachedRows,
@@ -93,12 +97,68 @@ func recipientOf(q *Request) *recipient {
 	}
 }
 
-// update returns the message that brings the recipient to r, and records that.
-func (to *recipient) update(r *Result, meta state.ReadMeta, tokenTTL time.Duration) (p *Response, err error) {
-	p = &Response{
+// respond returns the response to a fetch. A large one waits for memory and for its turn, unless the caller wants only its size.
+func (to *recipient) respond(ctx context.Context, q *Request, r *Result, p *Response) (*Response, error) {
+	size := to.updateSize(r)
+	if q.MaxSize > 0 && size > q.MaxSize {
+		return &Response{Deferred: size}, nil
+	}
+	grant, err := to.update(ctx, r, p, size)
+	if q.Call != nil {
+		q.Call.Grant = grant
+	} else {
+		grant.Release()
+	}
+	return p, err
+}
+
+// push completes p and sends it on a stream.
+func (to *recipient) push(ctx context.Context, r *Result, p *Response, send func(*Response) error) error {
+	grant, err := to.update(ctx, r, p, to.updateSize(r))
+	if err != nil {
+		return err
+	}
+	defer grant.Release()
+	to.caller = forWatch(to.caller)
+	return send(p)
+}
+
+// newResponse returns a response without content. It is made before any wait, while the token's permissions are known to be current.
+func newResponse(r *Result, meta state.ReadMeta, tokenTTL time.Duration) *Response {
+	return &Response{
 		Index: r.index, Applied: r.appliedIndex(), Version: r.version, Volatile: r.isVolatile(),
 		LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, TokenTTL: tokenTTL,
 	}
+}
+
+// updateSize estimates the uncompressed size of the message that brings the recipient to r.
+func (to *recipient) updateSize(r *Result) int {
+	switch {
+	case r.version == to.version, to.indexUpdates && to.digest != 0 && to.digest == r.digest.Load():
+		return 0
+	case r.list == nil || !to.deltas || !to.hasRows || r.EncodedSize() <= fairqueue.FreeCost:
+		return r.EncodedSize()
+	}
+	if base := to.base(r); base != nil {
+		return r.list.rows().ChangedSize(base.rows())
+	}
+	if to.summary == nil { // it is asked for one, or the result is small
+		return 0
+	}
+	return r.EncodedSize()
+}
+
+// update calls fill through the queue. The caller must release the grant.
+func (to *recipient) update(ctx context.Context, r *Result, p *Response, size int) (*fairqueue.Grant, error) {
+	if p.TokenTTL > 0 {
+		expires := time.Now().Add(p.TokenTTL)
+		defer func() { p.TokenTTL = max(1, time.Until(expires)) }()
+	}
+	return r.views.Queue.Encode(ctx, to.caller, size, func(w *fairqueue.Work) error { return to.fill(w, r, p) })
+}
+
+// fill adds to p the content that brings the recipient to r, and records that.
+func (to *recipient) fill(w *fairqueue.Work, r *Result, p *Response) (err error) {
 	switch {
 	case r.version == to.version:
 		p.Unchanged = true
@@ -107,20 +167,20 @@ func (to *recipient) update(r *Result, meta state.ReadMeta, tokenTTL time.Durati
 		to.omitKnownBody(p, r)
 		to.hasRows = false
 	default:
-		p.Delta, err = to.delta(r)
+		p.Delta, err = to.delta(w, r)
 		p.Resync = p.Delta == nil
 		if p.Resync {
-			return p, err
+			return err
 		}
 		r.history.sent.Store(true)
 		to.hasRows = true
 	}
 	to.heldResult, to.summary = heldResult{r.version, r.list}, nil
-	return p, err
+	return err
 }
 
 // delta returns nil if the recipient should send a summary.
-func (to *recipient) delta(r *Result) (d *Delta, err error) {
+func (to *recipient) delta(w *fairqueue.Work, r *Result) (d *Delta, err error) {
 	d = &Delta{Filtered: r.list.filtered}
 	rows := r.list.rows()
 	switch base := to.base(r); {
@@ -132,7 +192,7 @@ func (to *recipient) delta(r *Result) (d *Delta, err error) {
 		return nil, nil
 	default:
 		d.Full = true
-		d.Patch, err = rows.Snapshot()
+		d.Patch, err = rows.Snapshot(w)
 		r.recount()
 	}
 	return d, err
@@ -186,7 +246,11 @@ func (e *remoteEntry) receiveRows(p *Response, base *rowList) (*rowList, error) 
 	if !d.Full {
 		from = base.rows()
 	}
-	set, err := from.Apply(d.Patch)
+	var set *rowset.Set
+	err := e.views.Queue.Compute(e.views.ctx, e.caller(), p.decodedSize(), func(w *fairqueue.Work) (err error) {
+		set, err = from.ApplyFor(w, d.Patch)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -22,20 +23,28 @@ func (e *remoteEntry) newRequest(opts state.ReadOptions, cached *Result) *Reques
 	return &req
 }
 
-// fetch reads from a server. Concurrent fetches with the same consistency mode and no MaxStale are coalesced.
+// fetch reads from a server.
 func (e *remoteEntry) fetch(ctx context.Context, opts state.ReadOptions) outcome {
-	if opts.MaxStale != 0 || int(opts.Consistency) >= len(e.fetches) {
-		return e.fetchOnce(ctx, opts)
+	return e.fetchPlanned(ctx, fetchPlan{ReadOptions: opts})
+}
+
+// fetchCoalesced coalesces concurrent fetches with the same consistency mode and no MaxStale. It may return a deferredError.
+func (e *remoteEntry) fetchCoalesced(ctx context.Context, plan fetchPlan) outcome {
+	if plan.MaxStale != 0 || int(plan.Consistency) >= len(e.fetches) {
+		return e.fetchUngranted(ctx, plan)
 	}
-	out, err := e.fetches[opts.Consistency].Do(ctx, func(ctx context.Context) (outcome, error) { return e.fetchOnce(ctx, opts), nil })
+	out, err := e.fetches[plan.Consistency].Do(ctx, func(ctx context.Context) (outcome, error) { return e.fetchUngranted(ctx, plan), nil })
 	if err != nil {
 		return outcome{err: err}
 	}
 	return out
 }
 
-// fetchOnce makes one request, which Views.Stop cancels, and applies the response or rejection to the cache.
-func (e *remoteEntry) fetchOnce(ctx context.Context, opts state.ReadOptions) outcome {
+// fetchOnce makes one request, which Views.Stop cancels, and applies the response or rejection to the cache. It takes over the
+// plan's grant. Without one, it may return a deferredError.
+func (e *remoteEntry) fetchOnce(ctx context.Context, plan fetchPlan) outcome {
+	defer func() { plan.grant.Release() }()
+	opts := plan.ReadOptions
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(e.views.ctx, cancel)()
@@ -43,11 +52,18 @@ func (e *remoteEntry) fetchOnce(ctx context.Context, opts state.ReadOptions) out
 	var resp *Response
 	var rows *rowList
 	err := withResync(e.newRequest(opts, from.result), from.result, func(req *Request) (err error) {
-		if resp, err = e.views.Source.Fetch(ctx, req); err == nil {
+		req.MaxSize = plan.maxSize
+		if resp, err = e.views.Source.Fetch(ctx, req); err != nil {
+			return err
+		}
+		if err = e.admitResponse(resp, &plan); err == nil {
 			rows, err = e.receiveRows(resp, listOf(from.result))
 		}
 		return err
 	})
+	if _, deferred := errors.AsType[deferredError](err); deferred {
+		return outcome{err: err}
+	}
 	if err != nil {
 		e.views.Metrics.Failed.Inc()
 		if e.views.ctx.Err() != nil {
@@ -64,7 +80,12 @@ func (e *remoteEntry) fetchOnce(ctx context.Context, opts state.ReadOptions) out
 	e.moveStreamTo(resp.Version.Server)
 	r, err := e.accept(resp, rows, from)
 	if errors.Is(err, errBehind) {
+		plan.grant.Release()
 		return e.fetchBehind(ctx, opts, resp.KnownLeader)
+	}
+	if plan.holder != nil && resp.decodedSize() > fairqueue.FreeBytes {
+		plan.grant.ReleaseAfter(plan.holder)
+		plan.grant = nil
 	}
 	return outcome{result: r, meta: resp.meta(), err: err}
 }

@@ -3,6 +3,7 @@ package view
 import (
 	"context"
 
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 )
 
@@ -153,7 +154,9 @@ func (e *remoteEntry) resultOf(resp *Response, rows *rowList, from basis) (r *Re
 	}
 	r.applied.Store(resp.Applied)
 	if rows == nil {
-		err = r.receiveBody(resp, from.result, e.snapshot.Load().result)
+		err = e.views.Queue.Compute(e.views.ctx, e.caller(), len(resp.Body), func(*fairqueue.Work) error {
+			return r.receiveBody(resp, from.result, e.snapshot.Load().result)
+		})
 	}
 	return r, err
 }

@@ -16,7 +16,7 @@ func (v *Views) relayOnce(ctx context.Context, h rpc.Header, q *Request) (*Respo
 	if out.err != nil {
 		return nil, out.err
 	}
-	return recipientOf(q).update(out.result, out.meta, e.tokenTTL())
+	return recipientOf(h, q).respond(ctx, q, out.result, newResponse(out.result, out.meta, e.tokenTTL()))
 }
 
 // relay serves another agent's stream for a remote datacenter. All subscribers of a result share one upstream stream.
@@ -34,14 +34,11 @@ func (v *Views) relay(ctx context.Context, h rpc.Header, q *Request, send func(*
 	}
 	defer e.leave()
 	var content contentFilter
-	for to := recipientOf(q); ; {
+	for to := recipientOf(h, q); ; {
 		if to.indexUpdates || !content.repeats(out.result) {
-			p, err := to.update(out.result, out.meta, e.tokenTTL())
-			if err != nil {
-				return err
-			}
+			p := newResponse(out.result, out.meta, e.tokenTTL())
 			p.Materialized = e.snapshot.Load().materialized
-			if err := send(p); err != nil || p.Resync {
+			if err := to.push(ctx, out.result, p, send); err != nil || p.Resync {
 				return err
 			}
 		}
@@ -56,7 +53,7 @@ func (v *Views) relay(ctx context.Context, h rpc.Header, q *Request, send func(*
 // under the token's previous permissions. The client would prefer that version, so the remote server is made to evaluate a newer
 // one (see localEntry.newerThan).
 func (e *remoteEntry) fetchForRelay(ctx context.Context, q *Request) outcome {
-	out := e.fetch(ctx, q.ReadOptions)
+	out := e.fetchFor(ctx, &Options{ReadOptions: q.ReadOptions, HoldsResult: q.Call != nil})
 	if out.err != nil || out.result.version.Server != q.CachedVersion.Server || out.result.version.Seq >= q.CachedVersion.Seq {
 		return out
 	}

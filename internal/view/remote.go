@@ -20,6 +20,8 @@ type remoteEntry struct {
 	retained atomic.Bool  // see Result.Retain
 	pins     atomic.Int32 // readers that wait for a first result which they may retain; prevents eviction
 
+	transfers transfers
+
 	snapshot     atomic.Pointer[snapshot] // never nil; replaced only by publish
 	freshness    freshness
 	sub          subscription

@@ -45,7 +45,7 @@ func (v *Views) answer(ctx context.Context, h rpc.Header, q *Request) (*Response
 	if err != nil {
 		return nil, acl.Reworded(err, az)
 	}
-	return recipientOf(q).update(r, meta, acl.Left(az))
+	return recipientOf(h, q).respond(ctx, q, r, newResponse(r, meta, acl.Left(az)))
 }
 
 // receivedWith returns a copy of another agent's request that says whether the agent will wait for a leader.
@@ -86,7 +86,7 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Request, send func(
 		return err
 	}
 	defer permit.Release()
-	to := &subscriber{recipientOf(q), q.CachedVersion, send}
+	to := &subscriber{recipientOf(h, q), q.CachedVersion, send}
 	for {
 		err := v.stream(ctx, h, q, to)
 		if !errors.Is(err, errTokenChanged) {
@@ -127,11 +127,9 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Request, to *subscr
 		if !to.indexUpdates && content.repeats(r) {
 			return false, nil
 		}
-		resp, err := to.update(r, w.meta, acl.Left(az))
-		if err != nil {
-			return false, err
-		}
-		return resp.Resync, to.send(resp)
+		resp := newResponse(r, w.meta, acl.Left(az))
+		err = to.push(ctx, r, resp, to.send)
+		return resp.Resync, err
 	})
 	to.newest = to.version
 	if current := e.current.Load(); current != nil {

@@ -43,6 +43,10 @@ type Request struct {
 	// Subscribed tells the Source that the result is streamed. It should send such requests to one server, which then recognizes
 	// the cached version, and spread its agents over all servers.
 	Subscribed bool `msg:"-"`
+	// MaxSize, if set, makes a fetch return Response.Deferred instead of more bytes than this. Servers up to 0.5.0 ignore it.
+	MaxSize int `msg:"x,omitempty"`
+	// Call is the RPC that carried a fetch. If it is set, Answer leaves the grant for the response to it.
+	Call *rpc.Request `msg:"-"`
 }
 
 // A Response is the wire form of a result.
@@ -63,6 +67,8 @@ type Response struct {
 	// Materialized is set in a stream that is built from the events of a Consul server. A fetch would transfer the whole result, so
 	// blocking queries start from the stream's.
 	Materialized bool `msg:"m,omitempty"`
+	// Deferred is the estimated size of a result that exceeds Request.MaxSize. No other field is set.
+	Deferred int `msg:"x,omitempty"`
 }
 
 // A Delta carries the rows of a list result.

@@ -122,8 +122,8 @@ func (z *Delta) Msgsize() (s int) {
 func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(11)
-	var zb0001Mask uint16 /* 11 bits */
+	zb0001Len := uint32(12)
+	var zb0001Mask uint16 /* 12 bits */
 	_ = zb0001Mask
 	if z.Deltas == false {
 		zb0001Len--
@@ -152,6 +152,10 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.BarrierOnly == false {
 		zb0001Len--
 		zb0001Mask |= 0x400
+	}
+	if z.MaxSize == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x800
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -219,6 +223,11 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "b"
 			o = append(o, 0xa1, 0x62)
 			o = msgp.AppendBool(o, z.BarrierOnly)
+		}
+		if (zb0001Mask & 0x800) == 0 { // if not omitted
+			// string "x"
+			o = append(o, 0xa1, 0x78)
+			o = msgp.AppendInt(o, z.MaxSize)
 		}
 	}
 	return
@@ -334,6 +343,12 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "BarrierOnly")
 				return
 			}
+		case "x":
+			z.MaxSize, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "MaxSize")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -354,7 +369,7 @@ func (z *Request) Msgsize() (s int) {
 	} else {
 		s += z.Summary.Msgsize()
 	}
-	s += 2 + msgp.BoolSize + 2 + msgp.Uint64Size + 2 + msgp.BoolSize
+	s += 2 + msgp.BoolSize + 2 + msgp.Uint64Size + 2 + msgp.BoolSize + 2 + msgp.IntSize
 	return
 }
 
@@ -362,8 +377,8 @@ func (z *Request) Msgsize() (s int) {
 func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(14)
-	var zb0001Mask uint16 /* 14 bits */
+	zb0001Len := uint32(15)
+	var zb0001Mask uint16 /* 15 bits */
 	_ = zb0001Mask
 	if z.Applied == 0 {
 		zb0001Len--
@@ -400,6 +415,10 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.Materialized == false {
 		zb0001Len--
 		zb0001Mask |= 0x2000
+	}
+	if z.Deferred == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x4000
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -476,6 +495,11 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "m"
 			o = append(o, 0xa1, 0x6d)
 			o = msgp.AppendBool(o, z.Materialized)
+		}
+		if (zb0001Mask & 0x4000) == 0 { // if not omitted
+			// string "x"
+			o = append(o, 0xa1, 0x78)
+			o = msgp.AppendInt(o, z.Deferred)
 		}
 	}
 	return
@@ -609,6 +633,12 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Materialized")
 				return
 			}
+		case "x":
+			z.Deferred, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Deferred")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -629,7 +659,7 @@ func (z *Response) Msgsize() (s int) {
 	} else {
 		s += z.Delta.Msgsize()
 	}
-	s += 2 + msgp.Uint64Size + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize
+	s += 2 + msgp.Uint64Size + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.IntSize
 	return
 }
 

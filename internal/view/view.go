@@ -92,6 +92,7 @@ type Views struct {
 	useClock atomic.Uint64 // orders lookups for eviction; only a new entry advances it, so that cache hits need not write
 
 	leaderCheck leaderCheck
+	fetching    atomic.Int64 // see fetchUngranted
 
 	listsMu   sync.Mutex // guards lists
 	lists     map[key]*sharedList
@@ -123,7 +124,7 @@ func New(c Config) *Views {
 		c.Resolve = func(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }
 	}
 	if c.Queue == nil {
-		c.Queue = fairqueue.New(0)
+		c.Queue = fairqueue.NewWithBudget(0, c.MaxBytes/2)
 	}
 	c.MaxBytes = cmp.Or(c.MaxBytes, 32<<20)
 	c.MaxEntries = cmp.Or(c.MaxEntries, max(16384, c.MaxBytes>>11))

@@ -24,7 +24,7 @@ type Config struct {
 	Log       *slog.Logger
 
 	Meter *top.Meter       // may be nil
-	Queue *fairqueue.Queue // where large replies are converted and encoded; may be nil
+	Queue *fairqueue.Queue // where large replies are converted and encoded; nil means a new one
 
 	// RateLimit returns an error if the RPC must be rejected.
 	RateLimit func(peer rpc.Peer, method string, write bool) error
@@ -50,6 +50,9 @@ type Server struct {
 
 // New registers a server with a Mux that is not serving yet. It runs until Stop.
 func New(mux *rpc.Mux, c Config) *Server {
+	if c.Queue == nil {
+		c.Queue = fairqueue.New(0)
+	}
 	s := &Server{config: c, conns: map[*connection]bool{}}
 	s.accept(mux.Protocol(rpc.ProtocolConsulRPC), (*connection).serveSession)
 	s.accept(mux.Protocol(rpc.ProtocolConsulBootstrap), (*connection).serveBootstrap)

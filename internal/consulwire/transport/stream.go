@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"lictor/internal/consulwire"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/top"
 )
@@ -139,7 +140,9 @@ func (s *stream) respond(ctx context.Context, h header, args []byte) {
 	err := s.beginCall()
 	if err == nil {
 		defer s.endCall()
-		reply, err = s.execute(trace, h, args)
+		var grant *fairqueue.Grant
+		reply, grant, err = s.execute(trace, h, args)
+		defer grant.Release()
 	}
 	if !trace.Described() { // it was refused, or needed no RPC or query
 		trace.Describe(cmp.Or(name, top.Unknown), consulwire.TokenOf(args), method.Write, top.Subject{})
@@ -158,27 +161,28 @@ func (s *stream) respond(ctx context.Context, h header, args []byte) {
 	}
 }
 
-// execute runs an RPC and returns the encoded header and reply.
-func (c *connection) execute(ctx context.Context, h header, args []byte) (_ []byte, err error) {
+// execute runs an RPC and returns the encoded header and reply. The caller must release the grant once they are sent.
+func (c *connection) execute(ctx context.Context, h header, args []byte) (encoded []byte, grant *fairqueue.Grant, err error) {
 	name := h.ServiceMethod
 	defer c.recoverPanic(name, &err)
 	if c.peer.Unauthenticated && !bootstrapMethods[name] {
-		return nil, errNoCertificate
+		return nil, nil, errNoCertificate
 	}
 	method, ok := c.Methods[name]
 	if !ok {
-		return nil, rpc.Errorf(rpc.NotImplemented, "rpc: can't find method %.100s: Lictor does not support it", name)
+		return nil, nil, rpc.Errorf(rpc.NotImplemented, "rpc: can't find method %.100s: Lictor does not support it", name)
 	}
 	if err := c.RateLimit(c.peer, name, method.Write); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	reply, err := method.Serve(ctx, c.Adapter, args)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	h = header{Seq: h.Seq, ServiceMethod: name}
 	if method.Exempt {
-		return consulwire.Encode(h, reply)
+		encoded, err = consulwire.Encode(h, reply)
+		return encoded, nil, err
 	}
 	return consulwire.EncodeReply(ctx, args, h, reply)
 }

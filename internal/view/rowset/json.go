@@ -3,8 +3,10 @@ package rowset
 import (
 	"bytes"
 	"encoding/json"
+	"iter"
 	"sync"
 
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/view/gzipchunk"
 )
 
@@ -12,6 +14,8 @@ const (
 	partSize = 256 << 10 // a larger body is written in parts
 	// cacheLimit is how much of one body stays cached. The rest is encoded again for each response, one chunk at a time.
 	cacheLimit = 32 << 20
+	// PreparedSize is how much of Set.Size PrepareJSON covers. The JSON of that many bytes normally fits in cacheLimit.
+	PreparedSize = cacheLimit / 2
 )
 
 // A Part is a piece of an HTTP body. Data is valid only during the call that receives it.
@@ -74,6 +78,43 @@ func (s *Set) WriteJSON(acceptGzip bool, write func(Part) error) error {
 		s.body.store(bytes.Clone(w.out))
 	}
 	return write(Part{Data: w.out, Gzip: w.gzip, Last: true})
+}
+
+// unprepared returns the chunks within PreparedSize whose encoding is not cached.
+func (s *Set) unprepared(gzip bool) iter.Seq[*chunk] {
+	return func(yield func(*chunk) bool) {
+		size := 0
+		for _, c := range s.chunks {
+			cached := (gzip && c.compressed.Load() != nil) || (!gzip && c.json.Load() != nil)
+			if size > PreparedSize || (c.length > 0 && !cached && !yield(c)) {
+				return
+			}
+			size += c.size
+		}
+	}
+}
+
+// UnpreparedSize estimates the bytes that PrepareJSON has to encode.
+func (s *Set) UnpreparedSize(gzip bool) (bytes int) {
+	for c := range s.unprepared(gzip) {
+		bytes += c.size * c.length / len(c.rows)
+	}
+	return bytes
+}
+
+// PrepareJSON caches the encodings that WriteJSON needs, so that they do not depend on how fast the first client reads.
+func (s *Set) PrepareJSON(work *fairqueue.Work, gzip bool) error {
+	w := writers.Get().(*bodyWriter)
+	defer writers.Put(w)
+	*w = bodyWriter{format: s.format, out: w.out, scratch: w.scratch, gzip: gzip}
+	for c := range s.unprepared(gzip) {
+		w.out = w.out[:0]
+		if err := w.chunk(c); err != nil {
+			return err
+		}
+		work.Count(c.size)
+	}
+	return nil
 }
 
 // worthCompressing reports whether the body reaches the compression threshold.

@@ -8,6 +8,7 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/tinylib/msgp/msgp"
 
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 )
 
@@ -31,6 +32,7 @@ type patchWriter struct {
 	patch         Patch
 	block, packed []byte
 	err           error
+	work          *fairqueue.Work // may be nil
 }
 
 func (w *patchWriter) edit(keys Range) {
@@ -77,6 +79,7 @@ func (w *patchWriter) replace(s *Set, keys Range) {
 func (w *patchWriter) flush(atLeast int) {
 	if len(w.block) >= atLeast {
 		w.patch = append(w.patch, append([]byte(nil), s2.EncodeSnappy(nil, w.block)...))
+		w.work.Count(len(w.block))
 		w.block = w.block[:0]
 	}
 }
@@ -86,14 +89,14 @@ func (w *patchWriter) finish() (Patch, error) {
 	return w.patch, w.err
 }
 
-// Snapshot returns a patch that turns any set into s. It is encoded once and shared.
-func (s *Set) Snapshot() (Patch, error) {
-	s.encoding.Lock()
-	defer s.encoding.Unlock()
+// Snapshot returns a patch that turns any set into s. It is encoded once and shared. work may be nil.
+func (s *Set) Snapshot(work *fairqueue.Work) (Patch, error) {
+	s.encoding.Lock(work)
+	defer s.encoding.Unlock(work)
 	if cached := s.snapshot.Load(); cached != nil {
 		return *cached, nil
 	}
-	w := patchWriter{block: make([]byte, 0, min(s.size, blockSize))}
+	w := patchWriter{block: make([]byte, 0, min(s.size, blockSize)), work: work}
 	w.replace(s, Range{})
 	patch, err := w.finish()
 	if err == nil {
@@ -106,6 +109,29 @@ func (s *Set) Snapshot() (Patch, error) {
 func PatchSize(patch Patch) (bytes int) {
 	for _, block := range patch {
 		bytes += len(block)
+	}
+	return bytes
+}
+
+// DecodedSize returns the size of a patch without compression.
+func DecodedSize(patch Patch) (bytes int) {
+	for _, block := range patch {
+		n, _ := s2.DecodedLen(block) // Apply reports a malformed block
+		bytes += min(n, maxExpansion*len(block))
+	}
+	return bytes
+}
+
+// ChangedSize estimates the bytes that PatchFrom has to encode.
+func (s *Set) ChangedSize(old *Set) (bytes int) {
+	if cached := s.delta.Load(); cached != nil && cached.from.Value() == old {
+		return 0
+	}
+	for c := range s.Diff(old) {
+		bytes += len(c.Key())
+		if c.New != nil {
+			bytes += c.New.Value.Msgsize()
+		}
 	}
 	return bytes
 }
@@ -159,9 +185,13 @@ func (r *Row) fieldsSince(old *Row, packed []byte) []byte {
 }
 
 // Apply returns s with a patch from another agent applied. A malformed patch is an error.
-func (s *Set) Apply(patch Patch) (*Set, error) {
+func (s *Set) Apply(patch Patch) (*Set, error) { return s.ApplyFor(nil, patch) }
+
+// ApplyFor is Apply as a part of work, which may be nil.
+func (s *Set) ApplyFor(work *fairqueue.Work, patch Patch) (*Set, error) {
 	r := patchReader{base: s}
 	for _, block := range patch {
+		work.Count(blockSize)
 		if err := r.block(block); err != nil {
 			return nil, fmt.Errorf("decode result delta: %w", err)
 		}

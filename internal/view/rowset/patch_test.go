@@ -25,7 +25,7 @@ func TestConcurrentSubscribersShareOneSnapshot(t *testing.T) {
 	var subscribers sync.WaitGroup
 	for range 20 {
 		subscribers.Go(func() {
-			if _, err := set.Snapshot(); err != nil {
+			if _, err := set.Snapshot(nil); err != nil {
 				t.Error(err)
 			}
 		})

@@ -90,7 +90,7 @@ func TestSetMatchesModel(t *testing.T) {
 			sets := map[string]*rowset.Set{"selection": visible.Rows, "delta": follower}
 			if step%3 == 0 {
 				resyncing = must(resyncing.Apply(must(visible.Rows.PatchFor(must(resyncing.Summary())))))
-				sets["resync"], sets["snapshot"] = resyncing, must(empty.Apply(must(visible.Rows.Snapshot())))
+				sets["resync"], sets["snapshot"] = resyncing, must(empty.Apply(must(visible.Rows.Snapshot(nil))))
 			}
 			want := string(must(json.Marshal(rows)))
 			for name, s := range sets {
@@ -114,7 +114,7 @@ func TestChangeCostsOneChunk(t *testing.T) {
 	if set.Update(put(&kv.Entry{Key: "005000"})) != set {
 		t.Error("an equal row made a new version")
 	}
-	full := rowset.PatchSize(must(set.Snapshot()))
+	full := rowset.PatchSize(must(set.Snapshot(nil)))
 	delta, resync := rowset.PatchSize(must(set.PatchFrom(old, true))), rowset.PatchSize(must(set.PatchFor(must(old.Summary()))))
 	if delta > 200 || resync > full/20 {
 		t.Errorf("delta: %d bytes, resync: %d, full: %d", delta, resync, full)
@@ -143,7 +143,7 @@ func TestInvalidSummary(t *testing.T) {
 }
 
 func FuzzPatch(f *testing.F) {
-	f.Add(must(s2.Decode(nil, must(filled(2).Snapshot())[0])))
+	f.Add(must(s2.Decode(nil, must(filled(2).Snapshot(nil))[0])))
 	f.Add(must(s2.Decode(nil, must(filled(1).PatchFrom(filled(3), true))[0])))
 	f.Add([]byte("\xa1b\xa1c\xa1a\xc4\x01\x80"))
 	f.Fuzz(func(t *testing.T, records []byte) {
@@ -173,7 +173,7 @@ func BenchmarkChangeAndCompress(b *testing.B) {
 func TestSupersededSetDropsItsSnapshot(t *testing.T) {
 	old := filled(100)
 	bare := old.Footprint()
-	must(old.Snapshot())
+	must(old.Snapshot(nil))
 	old.Update(put(&kv.Entry{Key: "new"}))
 	if got := old.Footprint(); got != bare {
 		t.Errorf("the old version takes %d bytes, want %d", got, bare)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/sys/heapsize"
 	"lictor/internal/view/gzipchunk"
 )
@@ -152,7 +153,7 @@ type Set struct {
 	body     weakBytes // the uncompressed JSON, if it fits in one Part
 	snapshot atomic.Pointer[Patch]
 	delta    atomic.Pointer[cachedPatch] // the last small result of PatchFrom
-	encoding sync.Mutex                  // lets agents that subscribe together share one snapshot
+	encoding fairqueue.Mutex             // lets agents that subscribe together share one snapshot
 }
 
 // Empty returns a set without rows.
