@@ -31,6 +31,7 @@ var unqueuedRoutes = map[string]string{
 	"PUT /v1/agent/reload":               "the agent's own work",
 	"PUT /v1/agent/join/":                "would look up a host name",
 	"GET /v1/agent/monitor":              "an endless stream that reads no state",
+	"GET /v1/agent/metrics":              "grows with the metrics of the last interval, not with the state",
 	"GET /v1/agent/metrics/stream":       "an endless stream that reads no state",
 	"PUT /v1/kv-history/settings/":       "the FSM does the work, and it needs operator:write",
 	"DELETE /v1/kv-history/settings/":    "the FSM does the work, and it needs operator:write",
