@@ -18,6 +18,7 @@ func TestMistypedProxyConfigIsAccepted(t *testing.T) {
 	}
 	for _, c := range []struct{ path, body string }{
 		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"local_idle_timeout_ms": "30s"}}`},
+		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"local_idle_timeout_ms": "30s"}}`}, // throttled
 		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"envoy_tracing_json": {"http": {}}}}`},
 		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"local_idle_timeout_ms": "30000", "own": {"a": [1]}}}`},
 		{"/v1/agent/service/register", `{"Name": "web", "Port": 1, "Connect": {"SidecarService": {"Proxy": ` + proxy + `}}}`},

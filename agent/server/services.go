@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"lictor/catalog"
 	"lictor/catalog/clusterreg"
@@ -18,6 +19,7 @@ import (
 	"lictor/health/external"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/auth/jwt"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/textfile"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
@@ -89,7 +91,8 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		chain: discoverychain.Service{Datacenter: s.Settings.Node.Datacenter},
 		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DefaultDeny: s.Settings.DeniesIntentions(), AfterWrite: binder.EntryWritten,
 			ClusterVersion: func() int { return configEntryVersion(features) }, Logger: s.Log.With("module", "agent.server"),
-			StrictPermissions: s.Settings.ACL.StrictPermissions, HasConsulSecondary: s.remote.hasConsulSecondary},
+			StrictPermissions: s.Settings.ACL.StrictPermissions, HasConsulSecondary: s.remote.hasConsulSecondary,
+			Warnings: ratelimit.NewThrottle(time.Minute)},
 		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
 			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, RenewTime: s.Metrics.Sample("session.renew"),

@@ -79,6 +79,7 @@ func (m *Mux) Serve() {
 // accept passes connections to handle until l is closed. After an error, such as running out of file descriptors, it pauses and
 // tries again unless stop is closed.
 func accept(l net.Listener, log *slog.Logger, stop <-chan struct{}, handle func(net.Conn)) {
+	warnings := ratelimit.NewThrottle(10 * time.Second)
 	for {
 		conn, err := l.Accept()
 		if err == nil {
@@ -88,7 +89,9 @@ func accept(l net.Listener, log *slog.Logger, stop <-chan struct{}, handle func(
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		log.Warn("failed to accept RPC connection", "error", err)
+		if warnings.Allow("") {
+			log.Warn("failed to accept RPC connection", "error", err)
+		}
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-stop:

@@ -2,10 +2,13 @@ package configentry
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"log/slog"
 
 	"lictor/internal/acl"
 	"lictor/internal/foundation/inputlimit"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/state/scan"
@@ -33,6 +36,8 @@ type Service struct {
 	HasConsulSecondary func() bool
 	// Logger receives warnings about accepted entries. Nil discards them.
 	Logger *slog.Logger
+	// Warnings throttles repeated warnings. It must be set if Logger is.
+	Warnings *ratelimit.Throttle
 	// AfterWrite, if set, runs after Put or Delete is applied and before it returns.
 	AfterWrite func(ctx context.Context, kind string)
 }
@@ -87,7 +92,10 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 		return false, err
 	}
 	if w := warnings(p.Entry.Name, c); len(w) > 0 && s.Logger != nil {
-		s.Logger.Warn("config entry has suspicious settings", "kind", p.Entry.Kind, "name", p.Entry.Name, "first", w[0], "more", len(w) > 1)
+		key := sha256.Sum256(fmt.Appendln(nil, p.Entry.Kind, p.Entry.Name, w[0])) // clients control the length
+		if s.Warnings.Allow(string(key[:])) {
+			s.Logger.Warn("config entry has suspicious settings", "kind", p.Entry.Kind, "name", p.Entry.Name, "first", w[0], "more", len(w) > 1)
+		}
 	}
 	return result.(bool), nil
 }
