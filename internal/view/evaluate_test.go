@@ -123,3 +123,35 @@ func TestTokenDeletedWhileReadIsQueued(t *testing.T) {
 		}
 	})
 }
+
+// handleSlowScan registers a query that takes two seconds, and whose index never changes.
+func (s queuedServer) handleSlowScan() rpc.Query[kv.Get, []*kv.Entry] {
+	q := rpc.Query[kv.Get, []*kv.Entry]{Name: "SlowScan"}
+	view.Handle(s.views, q, func(tx *state.Tx, _ acl.Authorizer, _ *kv.Get) ([]*kv.Entry, uint64, error) {
+		for range kv.Entries.All(tx) {
+			time.Sleep(2 * time.Second / queuedRows)
+		}
+		return nil, 1, nil
+	})
+	return q
+}
+
+func TestBlockingQueryTimesOutIfTokenChangesInQueue(t *testing.T) {
+	var changed atomic.Bool
+	resolve := func(context.Context, string) (acl.Authorizer, error) {
+		if changed.Load() {
+			return acl.DenyAll(), nil
+		}
+		return deletableToken{Authorizer: acl.AllowAll(), deleted: &changed}, nil
+	}
+	withQueue(t, view.Config{Resolve: resolve}, func(t *testing.T, s queuedServer) {
+		q := s.handleSlowScan()
+		time.AfterFunc(3*time.Second, func() { s.put(t, "0", "changed") }) // the timeout falls within the next evaluation
+		time.AfterFunc(4500*time.Millisecond, func() { changed.Store(true) })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := view.Read(ctx, s.views, q, &view.Options{MinIndex: 1 << 40, Wait: 4 * time.Second}, kv.Get{}); err != nil {
+			t.Errorf("the query outlasted its wait time: %v", err)
+		}
+	})
+}

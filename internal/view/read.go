@@ -76,7 +76,7 @@ func (v *Views) readLocal(ctx context.Context, def *query, opts *Options, args a
 		return outcome{err: err}
 	}
 	defer permit.Release()
-	var timeout <-chan time.Time
+	var deadline time.Time
 	for { // repeats if the token changes while the read waits
 		az, meta, err := v.prepareRead(ctx, &opts.Header, opts.ReadOptions)
 		if err != nil {
@@ -89,10 +89,10 @@ func (v *Views) readLocal(ctx context.Context, def *query, opts *Options, args a
 			cached = e.cachedResult()
 		}
 		if blocking {
-			if timeout == nil {
-				timeout = time.After(v.waitTimeout(opts.Wait))
+			if deadline.IsZero() {
+				deadline = time.Now().Add(v.waitTimeout(opts.Wait))
 			}
-			r, err = e.wait(ctx, by, opts.MinIndex, timeout)
+			r, err = e.wait(ctx, by, opts.MinIndex, time.After(time.Until(deadline)))
 		} else {
 			r, err = e.fresh(ctx, by)
 		}
