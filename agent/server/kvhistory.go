@@ -7,6 +7,7 @@ import (
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/state/scan"
 	"lictor/kv/history"
 	"lictor/kv/revision"
 	"lictor/raftstore"
@@ -17,6 +18,9 @@ func attributed(ctx context.Context, s *Server, az acl.Authorizer, h rpc.Header)
 	db, from := s.Raft.DB(), h.Origin()
 	from.Queue = s.Views.Queue
 	ctx = rpc.WithOrigin(ctx, from)
+	if acl.Leased(az) {
+		ctx = scan.WithResolver(ctx, s.Views.Resolve)
+	}
 	if az == nil || !revision.Enabled(db) {
 		return ctx
 	}

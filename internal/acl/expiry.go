@@ -79,3 +79,14 @@ func (s *Lease) Ended() <-chan struct{} {
 	s.once.Do(func() { time.AfterFunc(time.Until(s.end), func() { close(s.done) }) })
 	return s.done
 }
+
+func (*Lease) leased() {}
+
+// Leased reports whether az has a Lease, and so stops being Fresh even if its token does not change.
+func Leased(az Authorizer) bool {
+	_, ok := az.(interface{ leased() })
+	return ok
+}
+
+// Equivalent reports whether two authorizers have the same token and permissions.
+func Equivalent(a, b Authorizer) bool { return a.ID() == b.ID() && a.Accessor() == b.Accessor() }

@@ -10,6 +10,7 @@ import (
 // A reader is the request for which a local entry is evaluated.
 type reader struct {
 	az     acl.Authorizer
+	token  string
 	caller fairqueue.Caller
 }
 
@@ -63,6 +64,7 @@ func (e *localEntry) refreshInTurn(ctx context.Context, by reader, after uint64)
 		by.caller = forWatch(by.caller)
 	}
 	arrived := max(after, e.views.seq.Load())
+	var waited bool
 	err = e.views.Queue.Do(ctx, by.caller, func(w *fairqueue.Work) (err error) {
 		if !e.oneOff {
 			e.evaluating.Lock(w)
@@ -72,15 +74,25 @@ func (e *localEntry) refreshInTurn(ctx context.Context, by reader, after uint64)
 		if r = e.current.Load(); r == nil || r.version.Seq <= arrived {
 			r, err = e.refresh(w, after)
 		}
-		if _, waited := w.Waited(); waited && !acl.Fresh(by.az) {
-			return errTokenChanged
-		}
+		_, waited = w.Waited()
 		return err
 	})
+	if waited && !acl.Fresh(by.az) && !e.renewLease(ctx, by) {
+		return nil, errTokenChanged
+	}
 	if err != nil {
 		return nil, err
 	}
 	return r, nil
+}
+
+// renewLease reports whether only the token's lease has ended. A retry could outlast the next lease too.
+func (e *localEntry) renewLease(ctx context.Context, by reader) bool {
+	if !acl.Leased(by.az) {
+		return false
+	}
+	az, err := e.views.Resolve(ctx, by.token)
+	return err == nil && acl.Equivalent(az, by.az)
 }
 
 // refresh evaluates the query, unless the result is fresh and its Version.Seq is above after. The caller holds e.evaluating.

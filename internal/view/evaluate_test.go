@@ -136,6 +136,21 @@ func (s queuedServer) handleSlowScan() rpc.Query[kv.Get, []*kv.Entry] {
 	return q
 }
 
+func TestQueuedReadOutlastsTokenLease(t *testing.T) {
+	resolve := func(context.Context, string) (acl.Authorizer, error) {
+		return acl.NewDownAuthorizer(acl.AllowAll(), nil), nil
+	}
+	withQueue(t, view.Config{Resolve: resolve}, func(t *testing.T, s queuedServer) {
+		q := s.handleSlowScan()
+		s.occupy(t)
+		time.AfterFunc(time.Second/2, func() { s.put(t, "0", "changed") })
+		started := time.Now()
+		if _, err := view.Read(t.Context(), s.views, q, &view.Options{}, kv.Get{}); err != nil || time.Since(started) > 3*time.Second {
+			t.Errorf("the read took %v, want one evaluation: %v", time.Since(started), err)
+		}
+	})
+}
+
 func TestBlockingQueryTimesOutIfTokenChangesInQueue(t *testing.T) {
 	var changed atomic.Bool
 	resolve := func(context.Context, string) (acl.Authorizer, error) {

@@ -83,7 +83,7 @@ func (v *Views) readLocal(ctx context.Context, def *query, opts *Options, args a
 			return outcome{err: err}
 		}
 		e := v.localEntryFor(def, az, args, !blocking)
-		by := reader{az, opts.caller()}
+		by := reader{az, opts.Token, opts.caller()}
 		var cached, r *Result
 		if opts.Cached {
 			cached = e.cachedResult()

@@ -36,7 +36,7 @@ func (v *Views) answer(ctx context.Context, h rpc.Header, q *Request) (*Response
 	if err != nil {
 		return nil, err
 	}
-	by := reader{az, h.Origin().Caller()}
+	by := reader{az, h.Token, h.Origin().Caller()}
 	r, err := e.fresh(ctx, by)
 	if err == nil {
 		r, err = e.newerThan(ctx, by, q.CachedVersion, r)
@@ -110,7 +110,7 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Request, to *subscr
 	if err != nil {
 		return err
 	}
-	by := reader{az, h.Origin().Caller()}
+	by := reader{az, h.Token, h.Origin().Caller()}
 	r, err := e.join(ctx, by)
 	e.observe(r)
 	if err != nil {

@@ -52,7 +52,7 @@ func (v *Views) subscribe(ctx context.Context, name string, opts Options, args a
 		if err != nil {
 			return err
 		}
-		err = v.localEntryFor(def, az, args, false).subscribe(ctx, reader{az, opts.caller()}, deliver)
+		err = v.localEntryFor(def, az, args, false).subscribe(ctx, reader{az, opts.Token, opts.caller()}, deliver)
 		if !errors.Is(err, errTokenChanged) {
 			return acl.Reworded(err, az)
 		}
