@@ -20,6 +20,7 @@ import (
 	"lictor/agent/config"
 	"lictor/httpapi"
 	"lictor/httpapi/listener"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/logging"
 	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/foundation/tlsconfig"
@@ -36,6 +37,7 @@ func (a *Agent) startHTTP() error {
 	}
 	a.conns = listener.NewConnLimiter(a.Cfg.Limits.HTTPMaxConns, a.Log.With(logging.Module, "agent.http"))
 	server.ConnState, server.ConnContext = a.conns.ConnState, listener.ConnContext
+	server.BaseContext = func(net.Listener) context.Context { return fairqueue.AllowHalfClose(context.Background()) }
 	server.TLSConfig = a.transport.certs.Incoming(tlsconfig.HTTPS) // enables HTTP/2
 	if len(a.Cfg.Network.Endpoints.HTTPS) > 0 && !a.transport.certs.HasCertificate(tlsconfig.HTTPS) && !a.Cfg.AutoCert() {
 		a.Log.Warn("ports.https is enabled without a certificate: set cert_file and key_file in tls.https or tls.defaults")

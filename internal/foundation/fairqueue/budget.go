@@ -75,11 +75,7 @@ func (b *Budget) newGrant(c Caller, size int) *Grant {
 }
 
 // hasBacklog reports whether a request of c waits for a grant.
-func (b *Budget) hasBacklog(c Caller) bool {
-	b.bytes.mu.Lock()
-	defer b.bytes.mu.Unlock()
-	return b.bytes.waiting[c] != nil
-}
+func (b *Budget) hasBacklog(c Caller) bool { return b.bytes.hasBacklog(c) }
 
 // awaitBacklog blocks until the requests of c that wait now have their grants, or ctx ends.
 func (b *Budget) awaitBacklog(ctx context.Context, c Caller) error {

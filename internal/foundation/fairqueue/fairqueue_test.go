@@ -103,6 +103,30 @@ func TestWorkEndsWithItsLastCaller(t *testing.T) {
 	}
 }
 
+func TestHalfClosedWork(t *testing.T) {
+	for name, c := range map[string]struct {
+		rival         Caller
+		length, limit time.Duration
+		want          error
+	}{
+		"completes":                 {other, time.Second, 2 * time.Second, nil},
+		"outlasts the grace period": {other, time.Minute, halfCloseGrace + turnLength, context.Canceled},
+		"delays its caller's work":  {busy, time.Second, 12 * turnLength, context.Canceled},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			q, start := New(1), time.Now()
+			defer time.Sleep(time.Second)
+			ctx, cancel := context.WithCancel(AllowHalfClose(t.Context()))
+			cancel()
+			time.AfterFunc(10*turnLength, func() { q.Do(t.Context(), c.rival, func(w *Work) error { return compute(w, turnLength) }) })
+			err := q.Do(ctx, busy, func(w *Work) error { return compute(w, c.length) })
+			if !errors.Is(err, c.want) || time.Since(start) > c.limit {
+				t.Errorf("%s: got %v after %v", name, err, time.Since(start))
+			}
+		})
+	}
+}
+
 func TestPanicReleasesSeat(t *testing.T) {
 	q := New(1)
 	defer func() {

@@ -22,10 +22,11 @@ type Work struct {
 	ctx    context.Context
 	caller Caller
 
-	cost      int       // since the last checkpoint
-	held      *Mutex    // the one that was locked last
-	turnStart time.Time // valid while seated
-	waitTime  time.Duration
+	cost       int       // since the last checkpoint
+	held       *Mutex    // the one that was locked last
+	turnStart  time.Time // valid while seated
+	waitTime   time.Duration
+	canceledAt time.Time // when halfCloseGrace began
 
 	started, seated, waited, finished bool
 }
@@ -57,7 +58,7 @@ func (w *Work) checkpoint() {
 	if w.caller.Lane == Exempt || w.finished {
 		return
 	}
-	if w.ctx.Err() != nil && !w.held.hasWaiters() {
+	if w.abandoned() && !w.held.hasWaiters() {
 		panic(unwind{})
 	}
 	w.started = w.started || (!w.queue.Replies.hasBacklog(w.caller) && w.queue.starts[w.caller.Lane].TryAcquire(w.caller, 1))
