@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"context"
 	"io"
 	"net/http"
+	"time"
 
 	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
@@ -13,16 +15,32 @@ func budgetCaller(r *http.Request) fairqueue.Caller {
 	return rpc.Origin{Token: requestToken(r), Source: clientSource(r)}.Caller()
 }
 
+// uploadResolveTimeout limits the delay that uploadCaller adds while no server responds.
+const uploadResolveTimeout = time.Second
+
+// uploadCaller is budgetCaller for a request that is not authorized yet. All unknown tokens of an address get one share.
+func (s *Server) uploadCaller(r *http.Request) fairqueue.Caller {
+	caller := budgetCaller(r)
+	if s.ACLs {
+		ctx, cancel := context.WithTimeout(r.Context(), uploadResolveTimeout)
+		defer cancel()
+		if _, err := s.Resolve(ctx, caller.Token); err != nil {
+			caller.Token = ""
+		}
+	}
+	return caller
+}
+
 // handleWithinBudget runs a handler once there is memory for the request's body. Until then, the body stays in the socket.
 func (s *Server) handleWithinBudget(handle handler, w http.ResponseWriter, r *http.Request) (any, error) {
 	switch {
 	case r.ProtoMajor > 1: // unread bodies would fill the window that all requests of the connection share
 	case r.ContentLength < 0:
 		r = r.WithContext(r.Context()) // net/http inspects the body of the original
-		r.Body = &chunkedBody{ReadCloser: r.Body, request: r, budget: s.Views.Queue.Uploads}
+		r.Body = &chunkedBody{ReadCloser: r.Body, request: r, server: s}
 	case r.ContentLength > fairqueue.FreeBytes:
 		size := min(r.ContentLength, max(maxBody, s.MaxValueSize, s.MaxTxnSize)) // a larger body is refused or streamed
-		grant, err := s.Views.Queue.Uploads.Acquire(r.Context(), budgetCaller(r), int(size))
+		grant, err := s.Views.Queue.Uploads.Acquire(r.Context(), s.uploadCaller(r), int(size))
 		if err != nil {
 			return nil, err
 		}
@@ -38,14 +56,14 @@ const chunkedBodySize = 1 << 20
 type chunkedBody struct {
 	io.ReadCloser
 	request *http.Request
-	budget  *fairqueue.Budget
+	server  *Server
 	read    int64
 	granted bool
 }
 
 func (b *chunkedBody) Read(p []byte) (int, error) {
 	if b.read > fairqueue.FreeBytes && !b.granted {
-		grant, err := b.budget.Acquire(b.request.Context(), budgetCaller(b.request), chunkedBodySize)
+		grant, err := b.server.Views.Queue.Uploads.Acquire(b.request.Context(), b.server.uploadCaller(b.request), chunkedBodySize)
 		if err != nil {
 			return 0, err
 		}
