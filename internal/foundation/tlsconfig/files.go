@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"lictor/internal/foundation/textfile"
 )
@@ -50,6 +51,15 @@ func loadSettings(s *Settings) (*loadedSettings, error) {
 		return nil, fmt.Errorf("tls_cipher_suites: %w", err)
 	}
 	return m, nil
+}
+
+// checkReplaces refuses to replace a certificate that has not expired with one that has.
+func (m *loadedSettings) checkReplaces(inUse *tls.Certificate) error {
+	now := time.Now()
+	if m.pair == nil || inUse == nil || now.Before(m.pair.Leaf.NotAfter) || !now.Before(inUse.Leaf.NotAfter) {
+		return nil
+	}
+	return fmt.Errorf("cert_file: %s expired at %s: replace it before the agent restarts", m.CertFile, m.pair.Leaf.NotAfter.UTC().Format(time.RFC3339))
 }
 
 // LoadKeyPair is tls.LoadX509KeyPair for PEM files in any encoding that package textfile reads.

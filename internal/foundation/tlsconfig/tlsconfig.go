@@ -101,6 +101,9 @@ func (s *Store) load(c Config) error {
 	var errs []error
 	for p := range numProtocols {
 		m, err := loadSettings(&c.Protocols[p])
+		if prev := s.current.Load(); err == nil && prev != nil {
+			err = m.checkReplaces(prev.byProtocol[p].pair)
+		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("tls.%s.%w", Protocol(p), err))
 			continue

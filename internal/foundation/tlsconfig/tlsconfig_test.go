@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -360,4 +361,22 @@ func FuzzParse(f *testing.F) {
 			t.Error("Parse returned neither certificates nor an error")
 		}
 	})
+}
+
+func TestExpiredCertificateDoesNotReplaceValidOne(t *testing.T) {
+	var old Pair
+	synctest.Test(t, func(*testing.T) { old = issue(newTestCA(), "server", "dc1") }) // the fake clock is in the year 2000
+	ca := newTestCA()
+	expired := testConfig(writeFiles(t, t.TempDir(), ca, old))
+	valid := testConfig(writeFiles(t, t.TempDir(), ca, issue(ca, "server", "dc1")))
+	s := must(Open(expired))
+	for _, c := range []Config{expired, valid} { // an agent whose certificate has expired can still reload
+		if err := s.Load(c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	err := s.Load(expired)
+	if at, _ := s.Expires(); err == nil || at.Before(time.Now()) {
+		t.Errorf("the error is %v, and the certificate in use expires at %s", err, at)
+	}
 }
