@@ -30,6 +30,7 @@ type aclResolver struct {
 	primary     *aclstore.RemoteResolver // set on the servers of a secondary datacenter
 	servers     *aclstore.RemoteResolver // set on client agents
 	outage      tokenOutage
+	dnsToken    dnsTokenState
 }
 
 // clientResolver returns the token resolver of a client agent.

@@ -318,6 +318,10 @@ func (a *Agent) startDNS() error {
 	if err := a.dns.Start(addresses...); err != nil {
 		return portError("ports.dns", err)
 	}
+	a.Metrics.GaugeFunc("dns.token_missing", a.acls.dnsToken.gauge)
+	if a.Cfg.ACL.Enabled && len(addresses) > 0 {
+		a.tasks.Go(func() { a.acls.watchDNSToken(a.ctx) })
+	}
 	a.onStop(func() error { a.dns.Stop(); return nil })
 	return nil
 }

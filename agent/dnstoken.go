@@ -2,18 +2,21 @@ package agent
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"lictor/httpapi"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/retry"
 )
 
 const (
 	dnsTokenFix = "run lictor init tokens, or create a token with -templated-policy=builtin/dns and set it with lictor acl set-agent-token dns"
 
-	dnsTokenLogInterval  = 10 * time.Minute
-	dnsTokenCheckTimeout = 2 * time.Second // check-security must also work without servers
+	dnsTokenCheckInterval = time.Minute
+	dnsTokenLogInterval   = 10 * time.Minute
+	dnsTokenCheckTimeout  = 2 * time.Second // check-security must also work without servers
 )
 
 // dnsTokenProblem explains why ACLs hide services from DNS, given the result of resolving its token. It returns "" for a token
@@ -28,6 +31,42 @@ func (ar *aclResolver) dnsTokenProblem(secret string, az acl.Authorizer, err err
 	return ""
 }
 
+// dnsTokenState is the last conclusive result of resolving the DNS token.
+type dnsTokenState struct{ missing atomic.Bool }
+
+// record takes the result of dnsTokenProblem and the resolver's error. It writes only a change, because each query calls it.
+func (s *dnsTokenState) record(problem string, err error) {
+	missing := problem != ""
+	if (missing || err == nil) && s.missing.Load() != missing {
+		s.missing.Store(missing)
+	}
+}
+
+func (s *dnsTokenState) gauge() float64 {
+	if s.missing.Load() {
+		return 1
+	}
+	return 0
+}
+
+// watchDNSToken keeps dnsToken current between queries, until ctx ends. An agent that gets no queries needs no token.
+func (ar *aclResolver) watchDNSToken(ctx context.Context) {
+	for retry.Wait(ctx, nil, dnsTokenCheckInterval) {
+		if ar.Tokens.DNS() != "" || ar.dnsToken.missing.Load() {
+			ar.dnsToken.record(ar.checkDNSToken(ctx))
+		}
+	}
+}
+
+// checkDNSToken resolves the DNS token, and returns the result of dnsTokenProblem and the resolver's error.
+func (ar *aclResolver) checkDNSToken(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, dnsTokenCheckTimeout)
+	defer cancel()
+	secret := ar.Tokens.DNS()
+	az, err := ar.resolve(ctx, secret)
+	return ar.dnsTokenProblem(secret, az, err), err
+}
+
 // forDNS returns the token resolver for DNS queries, or nil if ACLs are disabled. It logs why queries find nothing.
 func (ar *aclResolver) forDNS() func(context.Context, string) (acl.Authorizer, error) {
 	if !ar.Cfg.ACL.Enabled {
@@ -36,7 +75,9 @@ func (ar *aclResolver) forDNS() func(context.Context, string) (acl.Authorizer, e
 	throttle := ratelimit.NewThrottle(dnsTokenLogInterval)
 	return func(ctx context.Context, secret string) (acl.Authorizer, error) {
 		az, err := ar.resolve(ctx, secret)
-		if problem := ar.dnsTokenProblem(secret, az, err); problem != "" && throttle.Allow(problem) {
+		problem := ar.dnsTokenProblem(secret, az, err)
+		ar.dnsToken.record(problem, err)
+		if problem != "" && throttle.Allow(problem) {
 			ar.Log.Warn(problem, "fix", dnsTokenFix)
 		}
 		return az, err
@@ -48,11 +89,7 @@ func (p process) dnsTokenWarnings(ctx context.Context) []httpapi.SecurityFinding
 	if !p.Cfg.ACL.Enabled || len(p.Cfg.Network.Endpoints.DNS) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, dnsTokenCheckTimeout)
-	defer cancel()
-	secret := p.Tokens.DNS()
-	az, err := p.acls.resolve(ctx, secret)
-	if problem := p.acls.dnsTokenProblem(secret, az, err); problem != "" {
+	if problem, _ := p.acls.checkDNSToken(ctx); problem != "" {
 		return []httpapi.SecurityFinding{{Key: "acl.tokens.dns", Text: problem, Close: dnsTokenFix, Warning: true}}
 	}
 	return nil

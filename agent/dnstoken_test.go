@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -18,6 +19,10 @@ func TestMissingDNSTokenIsExplained(t *testing.T) {
 		s.must("PUT", "/v1/agent/token/dns", `{"Token": "`+c.secret+`"}`)
 		s.dig("consul.service.consul.", dns.TypeA)
 		s.dig("web.service.consul.", dns.TypeA)
+		gauge := regexp.MustCompile(`dns\.token_missing",\s*"Value":\s*(\d)`).FindStringSubmatch(s.must("GET", "/v1/agent/metrics", ""))
+		if gauge == nil || (gauge[1] == "1") != (c.want != "") {
+			t.Errorf("with the token %q, the gauge is %q", c.secret, gauge)
+		}
 		report := s.must("GET", "/v1/agent/security?warnings", "")
 		if !strings.Contains(report, c.want) || strings.Contains(report, "acl.tokens.dns") != (c.want != "") {
 			t.Errorf("with the token %q, the report is %s", c.secret, report)

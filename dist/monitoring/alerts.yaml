@@ -93,6 +93,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot sync services or checks to the catalog"
           description: Failed services may still be reported as healthy. Run lictor troubleshoot service NAME on that node.
+      - alert: LictorDNSTokenMissing
+        expr: consul_dns_token_missing{job="lictor"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "DNS on {{ $labels.instance }} has no valid ACL token"
+          description: Services are NXDOMAIN. Run lictor check-security against that agent.
       - alert: LictorExternalChecksUnassigned
         expr: max by (dc) (consul_external_checks_unassigned{job="lictor"}) > 0
         for: 2m

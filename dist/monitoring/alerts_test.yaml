@@ -185,6 +185,20 @@ tests:
             exp_annotations:
               summary: Over 5% of RPCs from a fail
               description: Check the agent log and its connections to the servers.
+  - name: DNSTokenMissing
+    interval: 1m
+    input_series:
+      - {series: 'consul_dns_token_missing{job="lictor", dc="bad", instance="a"}', values: 1x60}
+      - {series: 'consul_dns_token_missing{job="lictor", dc="good", instance="a"}', values: 0x60}
+    alert_rule_test:
+      - {alertname: LictorDNSTokenMissing, eval_time: 1m}
+      - alertname: LictorDNSTokenMissing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: DNS on a has no valid ACL token
+              description: Services are NXDOMAIN. Run lictor check-security against that agent.
   - name: SyncFailing
     interval: 1m
     input_series:
