@@ -59,6 +59,9 @@ type Client struct {
 	retryNotices *ratelimit.Throttle
 }
 
+// socketHost is the host in the URL of a request to a Unix socket.
+const socketHost = "unix-socket"
+
 // New returns a Client. It loads the configured certificates but does not connect.
 func New(config Config) (*Client, error) {
 	c := &Client{config: config, http: &http.Client{}, retryNotices: ratelimit.NewThrottle(retryNoticeInterval)}
@@ -80,7 +83,7 @@ func New(config Config) (*Client, error) {
 		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return dialer.DialContext(ctx, "unix", socket)
 		}
-		scheme, rest = "http", "unix-socket"
+		scheme, rest = "http", socketHost
 	case scheme != "http" && scheme != "https":
 		return nil, fmt.Errorf("unknown scheme %q in agent address %q: use http, https or unix", scheme, config.Address)
 	}
@@ -105,6 +108,14 @@ func (c *Client) SetToken(token string) { c.token.Store(&token) }
 
 // Close closes the idle connections. Only a command that creates many clients needs to call it.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// Host returns the host name or IP address of the agent, or "" for a Unix socket.
+func (c *Client) Host() string {
+	if c.base.Host == socketHost {
+		return ""
+	}
+	return c.base.Hostname()
+}
 
 // A Request is an HTTP API request. Query and Body may be nil.
 type Request struct {

@@ -155,20 +155,16 @@ func (d *diagnosis) dns(ctx context.Context, self agentSelf, name string, served
 	if !dnsName.MatchString(name) {
 		d.report(finding{fmt.Sprintf("%q is not a valid DNS label", name), "Use at most 63 letters, digits and hyphens. Some resolvers reject other names."})
 	}
-	at := ""
-	for _, address := range self.DebugConfig.DNSAddrs {
-		if udp, ok := strings.CutPrefix(address, "udp://"); ok && at == "" {
-			at = udp
-		}
-	}
-	if at == "" {
+	if len(self.DebugConfig.DNSAddrs) == 0 {
 		d.report(finding{"DNS is disabled on this agent", "Set ports.dns on this agent, for example to 8600."})
 		return
 	}
-	host, port, err := net.SplitHostPort(at)
-	if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {
-		at = net.JoinHostPort("127.0.0.1", port)
+	at := dnsAddress(self.DebugConfig.DNSAddrs, d.client.Host(), isLocalHost(ctx, d.client.Host()))
+	if at == "" {
+		d.note("DNS was not checked, because it listens only on the agent's loopback address: run this command on its host")
+		return
 	}
+	host, port, _ := net.SplitHostPort(at)
 	resolver := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, network, at)
 	}}
