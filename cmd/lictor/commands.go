@@ -296,13 +296,14 @@ func commands() []cli.Command {
 			Example: "lictor init -production -address=10.0.0.1 -address=10.0.0.2 -address=10.0.0.3 -client-address=10.0.0.11\n" +
 				"lictor init -servers=3 -clients=2 -address=10.0.0.1 -address=10.0.0.2 -address=10.0.0.3", New: setup.NewInit},
 		{Name: "init add", Args: "[flags] -server|-client -address=IP", About: "Write the directory of a new agent. " +
+			"Copies the files and settings that all agents of its kind share, and names those that it leaves out. " +
 			"Also updates the Prometheus targets and, for a server, retry_join of the other agents. To replace a host, remove its agent and add a new one.",
 			Example: "lictor init add -server -address=10.0.0.4\nlictor init add -client -name=web-7 -address=10.0.0.17", New: setup.NewAdd},
 		{Name: "init archive", Args: "[flags] AGENT|prometheus", About: "Write the files for one host to standard output, as a tar archive. " +
 			"AGENT is a name or an address. Extract the archive as root in /, after installing the package that creates the owner of the files.",
 			Example: "lictor init archive 10.0.0.1\nlictor init archive prometheus", New: setup.NewArchive},
 		{Name: "init env", Args: "[flags] [AGENT]", About: "Print shell commands that point the CLI at the cluster. " +
-			"They set the CA, the management token, and the address of AGENT or the first server. Run them with eval.",
+			"They set the CA, the management token, and the address of AGENT or the first server that responds. Run them with eval.",
 			Example: "lictor init env\nlictor init env server-2", New: setup.NewEnv},
 		{Name: "init hosts", Args: "[flags]", About: "List the addresses of the agents, servers first.",
 			Example: "lictor init hosts -server", New: setup.NewHosts},
@@ -321,12 +322,14 @@ func commands() []cli.Command {
 		{Name: "init rotate-gossip-key", Args: "[flags]", About: "Replace the gossip key in the running cluster and in the cluster directory. " +
 			"Removes all other keys from the keyring. If it is interrupted, run it again.",
 			Example: "lictor init rotate-gossip-key", New: setup.NewRotateGossipKey},
-		{Name: "init status", Args: "[flags]", About: "Check that each agent serves the certificate in its directory. The exit code is 1 if one does not.",
+		{Name: "init status", Args: "[flags]", About: "Compare the cluster directory with the running cluster. " +
+			"The exit code is 1 if an agent does not serve its certificate, a token is missing, or this copy of the directory is outdated. " +
+			"Other members, removed servers in retry_join and overridden settings cause warnings.",
 			Example: "lictor init status", New: setup.NewStatus},
 		{Name: "init tokens", Args: "[flags]", About: "Bootstrap ACLs and create the standard tokens. " +
 			"Waits for a leader, saves the management token in the cluster directory, and is safe to repeat. " +
 			"It reports a token that has been deleted, and creates it again only with -recreate. " +
-			"After a snapshot restore, it deletes the tokens of removed agents and the replaced tokens again.",
+			"After a snapshot restore, it creates the newer tokens with their secrets, and deletes the removed and replaced ones again.",
 			Example: "lictor init tokens\nlictor init tokens -recreate=metrics", New: setup.NewTokens},
 		{Name: "check-security", Args: "[flags]", About: "Report insecure agent settings and how to fix them. The exit code is 1 if any are found. " +
 			"It also warns if ACLs keep DNS from resolving services.",

@@ -31,16 +31,22 @@ func NewAdd(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.StringVar(&o.address, "address", "", "The host's IP `address`, reachable by the other agents.")
 	fs.StringVar(&o.name, "name", "", "The node `name`. Default: server-N or client-N, with a number that has not been used.")
 	daysFlag(fs, &o.days)
-	return func(_ context.Context, args []string) error {
-		cl, err := o.load(args)
+	force := forceFlag(fs)
+	return func(ctx context.Context, args []string) error {
+		var held locks
+		defer held.release()
+		cl, err := held.load(ctx, c, o.dirFlags, args)
 		if err != nil {
+			return err
+		}
+		if err := cl.requireCurrent(ctx, c, *force, (*liveCluster).checkGossipKey); err != nil {
 			return err
 		}
 		a, err := o.agent(cl)
 		if err != nil {
 			return err
 		}
-		if err := cl.add(a, o.days); err != nil {
+		if err := cl.add(c, a, o.days); err != nil {
 			return err
 		}
 		c.Printf("==> Wrote the files for %s (%s) to %s\n", a.Name, a.Address, cl.path(a.dir))
@@ -93,7 +99,7 @@ func (cl *cluster) unusedName(server bool) string {
 }
 
 // add writes a new agent's directory, and updates the files that list agents.
-func (cl *cluster) add(a agent, days int) error {
+func (cl *cluster) add(c *cli.Console, a agent, days int) error {
 	if cl.Guessed() {
 		return cli.Failf("%s has no server addresses: set retry_join", cl.path(cl.agents[0].dir, configFile))
 	}
@@ -111,14 +117,23 @@ func (cl *cluster) add(a agent, days int) error {
 	if cl.Expect == 1 {
 		cl.Expect = 0 // the new server would start a cluster of its own
 	}
+	inherited := &inheritance{writer: w, added: a}
 	err = createDirectory(cl.path(a.dir), func(staging string) error {
 		w.agent(staging, a)
+		inherited.staging = staging
+		inherited.run()
 		return w.err
 	})
 	if err != nil {
 		return err
 	}
-	if err := cl.setAgents(append(slices.Clone(cl.agents), a)); err != nil || len(records) == 0 {
+	for _, subject := range inherited.copied {
+		c.Warnf("==> Copied %s\n", subject)
+	}
+	for _, subject := range inherited.omitted {
+		c.Warnf("Warning: did not copy %s, which may be specific to a host. Check whether %s needs the same\n", subject, a.Name)
+	}
+	if err := cl.setAgents(c, append(slices.Clone(cl.agents), inherited.added)); err != nil || len(records) == 0 {
 		return err
 	}
 	_, err = cl.updateTokens(nil)
@@ -126,18 +141,18 @@ func (cl *cluster) add(a agent, days int) error {
 }
 
 // setAgents updates the Prometheus targets, and each retry_join that lists exactly the previous servers.
-func (cl *cluster) setAgents(agents []agent) error {
+func (cl *cluster) setAgents(c *cli.Console, agents []agent) error {
 	before := slices.Sorted(slices.Values(cl.serverAddresses()))
 	cl.agents = agents
 	cl.sortAgents()
 	w := &writer{cluster: cl}
 	w.targets()
-	w.editConfigurations(func(t configText) configText {
-		if len(before) == 0 || !slices.Equal(slices.Sorted(slices.Values(t.list("retry_join"))), before) {
-			return t
-		}
-		return t.with("retry_join", hclList(cl.serverAddresses()))
+	changed := w.setWhere("retry_join", hclList(cl.serverAddresses()), func(s settings) bool {
+		return len(before) > 0 && slices.Equal(slices.Sorted(slices.Values(s.list("retry_join"))), before)
 	})
+	if w.err == nil && len(changed) > 0 {
+		c.Warnf("==> Updated retry_join. Copy the files of these agents to their hosts before they restart: %s\n", strings.Join(changed, ", "))
+	}
 	return w.err
 }
 
@@ -145,19 +160,25 @@ func (cl *cluster) setAgents(agents []agent) error {
 func NewRemove(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var d dirFlags
 	d.declare(fs)
-	return func(_ context.Context, args []string) error {
+	force := forceFlag(fs)
+	return func(ctx context.Context, args []string) error {
 		if len(args) != 1 {
 			return cli.Usagef("Expected one AGENT argument, got %d", len(args))
 		}
-		cl, err := d.load(nil)
+		var held locks
+		defer held.release()
+		cl, err := held.load(ctx, c, d, nil)
 		if err != nil {
+			return err
+		}
+		if err := cl.requireCurrent(ctx, c, *force); err != nil {
 			return err
 		}
 		a, err := cl.find(args[0])
 		if err != nil {
 			return err
 		}
-		moved, err := cl.remove(a)
+		moved, err := cl.remove(c, a)
 		if err != nil {
 			return err
 		}
@@ -168,7 +189,7 @@ func NewRemove(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // remove drops an agent, and returns where its files are now. It moves them last, so that it can be repeated after an error.
-func (cl *cluster) remove(a agent) (string, error) {
+func (cl *cluster) remove(c *cli.Console, a agent) (string, error) {
 	others := slices.DeleteFunc(slices.Clone(cl.agents), func(other agent) bool { return other == a })
 	if len(others) == 0 || !others[0].Server {
 		return "", cli.Failf("%s is the last server: add another one first", a.Name)
@@ -177,7 +198,7 @@ func (cl *cluster) remove(a agent) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := cl.setAgents(others); err != nil {
+	if err := cl.setAgents(c, others); err != nil {
 		return "", err
 	}
 	if r := records[a.Name]; r != nil {
@@ -233,7 +254,7 @@ func NewHosts(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 func NewEnv(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var d dirFlags
 	d.declareWithPrimary(fs)
-	return func(_ context.Context, args []string) error {
+	return func(ctx context.Context, args []string) error {
 		cl, err := d.load(args[min(1, len(args)):])
 		if err != nil {
 			return err
@@ -242,6 +263,10 @@ func NewEnv(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if len(args) > 0 {
 			if a, err = cl.find(args[0]); err != nil {
 				return err
+			}
+		} else if p, err := cl.primary(); err == nil && cl.Production && exists(p.path(managementFile)) {
+			if server, err := cl.firstResponding(ctx, c); err == nil {
+				a = server
 			}
 		}
 		return cl.printEnvironment(c, a)

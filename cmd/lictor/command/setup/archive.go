@@ -24,7 +24,8 @@ const prometheusDir = "/etc/prometheus/lictor"
 func NewArchive(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var d dirFlags
 	d.declare(fs)
-	return func(_ context.Context, args []string) error {
+	force := forceFlag(fs)
+	return func(ctx context.Context, args []string) error {
 		if len(args) != 1 {
 			return cli.Usagef("Expected one argument, an agent or prometheus, got %d", len(args))
 		}
@@ -32,12 +33,15 @@ func NewArchive(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
+		if err := cl.requireCurrent(ctx, c, *force); err != nil {
+			return err
+		}
 		var whole bytes.Buffer // so that an error leaves no partial archive to extract
 		out := archive{tar.NewWriter(&whole)}
 		if args[0] == "prometheus" {
 			err = out.prometheus(cl)
 		} else {
-			err = out.agent(cl, args[0])
+			err = out.agent(c, cl, args[0])
 		}
 		if err == nil {
 			err = out.Close()
@@ -58,7 +62,7 @@ type access struct {
 	mode        fs.FileMode
 }
 
-func (ar archive) agent(cl *cluster, name string) error {
+func (ar archive) agent(c *cli.Console, cl *cluster, name string) error {
 	a, err := cl.find(name)
 	if err != nil {
 		return err
@@ -66,8 +70,12 @@ func (ar archive) agent(cl *cluster, name string) error {
 	if _, err := tlsconfig.LoadKeyPair(cl.path(a.dir, "cert.pem"), cl.path(a.dir, "key.pem")); err != nil {
 		return cli.Failf("Error loading the certificate of %s: %w. lictor init renew issues a new one", a.Name, err)
 	}
+	if cert, err := readCertificate(cl.path(a.dir, "cert.pem")); err == nil && time.Now().After(cert.NotAfter) {
+		return cli.Failf("The certificate of %s has expired. Use the current copy of %s, or run lictor init renew", a.Name, cl.dir)
+	}
+	cl.warnOverridden(c, a)
 	// Only the default directory is created: an entry for an operator's path could change the owner of a shared one.
-	if backup, _ := os.ReadFile(cl.path(a.dir, backupFile)); configText(backup).value("path") == backupDir {
+	if backup, _ := readSettings(cl.path(a.dir, backupFile)); backup.value("snapshot_agent.local_storage.path") == backupDir {
 		if err := ar.directory(backupDir, access{"lictor", "lictor", 0o700}); err != nil {
 			return err
 		}

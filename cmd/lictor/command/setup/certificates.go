@@ -104,9 +104,15 @@ func NewRenew(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var days int
 	d.declareWithPrimary(fs)
 	daysFlag(fs, &days)
-	return func(_ context.Context, args []string) error {
-		cl, err := d.load(args)
+	force := forceFlag(fs)
+	return func(ctx context.Context, args []string) error {
+		var held locks
+		defer held.release()
+		cl, err := held.load(ctx, c, d, args)
 		if err != nil {
+			return err
+		}
+		if err := cl.requireCurrent(ctx, c, *force); err != nil {
 			return err
 		}
 		if err := cl.renew(days); err != nil {
@@ -129,22 +135,6 @@ func readCertificate(file string) (*x509.Certificate, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	return all[0], nil
-}
-
-// NewStatus implements "lictor init status".
-func NewStatus(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	var d dirFlags
-	d.declare(fs)
-	wait := fs.Duration("wait", 30*time.Second, "The `duration` to wait for agents to load their certificates.")
-	return func(ctx context.Context, args []string) error {
-		cl, err := d.load(args)
-		if err != nil {
-			return err
-		}
-		rows, err := cl.awaitCertificates(ctx, *wait)
-		c.Columns(rows)
-		return err
-	}
 }
 
 // awaitCertificates waits until each agent serves the certificate in its directory, and returns a table of the results.
@@ -190,7 +180,11 @@ func serves(ctx context.Context, dialer *tls.Dialer, address string, want *x509.
 		return err
 	}
 	defer conn.Close()
-	if !conn.(*tls.Conn).ConnectionState().PeerCertificates[0].Equal(want) {
+	served := conn.(*tls.Conn).ConnectionState().PeerCertificates[0]
+	if served.NotBefore.After(want.NotBefore) {
+		return errors.New("not in use: the agent serves a newer certificate, so this copy of the directory may be outdated")
+	}
+	if !served.Equal(want) {
 		return errors.New("not in use: the agent serves another certificate")
 	}
 	return nil

@@ -15,7 +15,6 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
-	"lictor/internal/foundation/textfile"
 	"lictor/internal/foundation/tlsconfig"
 )
 
@@ -34,6 +33,7 @@ const (
 //	removed/           the directories of removed agents, and replaced CAs
 //	tokens.json        the standard tokens; see tokenRecord
 //	management.token
+//	.lock              held by a command that changes the directory
 //
 // There is no list of agents or settings. They are read from the agents' configuration files, which operators edit.
 // Templates use the exported fields.
@@ -68,6 +68,10 @@ func newAgent(name string, server bool) agent {
 
 func (cl *cluster) path(elements ...string) string {
 	return filepath.Join(cl.dir, filepath.Join(elements...))
+}
+
+func (cl *cluster) targetsFile(datacenter string) string {
+	return cl.path("prometheus", "targets-"+datacenter+".json")
 }
 
 // Guessed reports whether retry_join has placeholders.
@@ -178,21 +182,23 @@ func loadCluster(dir string) (*cluster, error) {
 		return nil, cli.Failf("Error reading the cluster directory: %w. Give the directory that lictor init wrote with -dir", err)
 	}
 	cl := &cluster{dir: dir}
-	configs := map[string]configText{}
+	configs := map[string]settings{}
 	for _, e := range entries {
 		if !e.IsDir() || strings.HasPrefix(e.Name(), ".") {
 			continue
 		}
-		text, err := textfile.Read(cl.path(e.Name(), configFile))
+		t, err := readSettings(cl.path(e.Name(), configFile))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
-			return nil, cli.Failf("%w", err)
+			return nil, err
 		}
-		t := configText(text)
-		a := agent{dir: e.Name(), port: cmp.Or(t.value("https"), httpsPort), Name: t.value("node_name"), Server: t.value("server") == "true"}
+		if strings.HasPrefix(strings.TrimSpace(t.text), "{") { // the JSON parser gives no positions to edit at
+			return nil, cli.Failf("%s must be HCL, not JSON", cl.path(e.Name(), configFile))
+		}
+		a := agent{dir: e.Name(), port: cmp.Or(t.value("ports.https"), httpsPort), Name: t.value("node_name"), Server: t.value("server") == "true"}
 		a.Address, _ = hostAddress(t.value("bind_addr"))
-		if a.Name == "" || configs[a.Name] != "" {
+		if a.Name == "" || configs[a.Name].text != "" {
 			return nil, cli.Failf("%s must set a node_name that no other agent has", cl.path(a.dir, configFile))
 		}
 		cl.agents, configs[a.Name] = append(cl.agents, a), t
@@ -201,7 +207,7 @@ func loadCluster(dir string) (*cluster, error) {
 	if len(cl.agents) == 0 || !cl.agents[0].Server {
 		return nil, cli.Failf("%s has no server's directory. Give the directory that lictor init wrote with -dir", dir)
 	}
-	return cl, cl.readSettings(configs[cl.agents[0].Name])
+	return cl, cl.applySettings(configs[cl.agents[0].Name])
 }
 
 // sortAgents puts servers first, and server-2 before server-10.
@@ -212,15 +218,19 @@ func (cl *cluster) sortAgents() {
 	})
 }
 
-func (cl *cluster) readSettings(t configText) error {
-	for _, key := range []string{"datacenter", "domain", "data_dir", "ca_file", "encrypt"} {
+func (cl *cluster) applySettings(t settings) error {
+	caFile := cmp.Or(t.value("tls.defaults.ca_file"), t.value("tls.internal_rpc.ca_file"), t.value("tls.https.ca_file"), t.value("ca_file"))
+	if caFile == "" {
+		return cli.Failf("%s does not set tls.defaults.ca_file", cl.path(cl.agents[0].dir, configFile))
+	}
+	for _, key := range []string{"datacenter", "domain", "data_dir", "encrypt"} {
 		if t.value(key) == "" {
-			return cli.Failf("%s does not set %s on a line of its own", cl.path(cl.agents[0].dir, configFile), key)
+			return cli.Failf("%s does not set %s", cl.path(cl.agents[0].dir, configFile), key)
 		}
 	}
-	cl.Production = strings.Contains(string(t), productionHeader)
+	cl.Production = exists(cl.targetsFile(t.value("datacenter"))) || strings.Contains(t.text, productionHeader)
 	cl.Datacenter, cl.Domain, cl.GossipKey = t.value("datacenter"), tlsconfig.Domain(t.value("domain")), t.value("encrypt")
-	cl.ConfigDir, cl.DataDir = path.Dir(t.value("ca_file")), t.value("data_dir")
+	cl.ConfigDir, cl.DataDir = path.Dir(caFile), t.value("data_dir")
 	cl.Expect, _ = strconv.Atoi(t.value("bootstrap_expect"))
 	cl.Join, cl.JoinWAN = t.list("retry_join"), t.list("retry_join_wan")
 	if primary := t.value("primary_datacenter"); primary != cl.Datacenter {
@@ -232,49 +242,4 @@ func (cl *cluster) readSettings(t configText) error {
 		}
 	}
 	return nil
-}
-
-// configText is a generated lictor.hcl, in which each setting begins a line. It is not loaded with package config, which
-// inspects the local host, and it is edited as text, which preserves an operator's changes and comments.
-type configText string
-
-const quotedPattern = `"(?:[^"\\\n]|\\.)*"`
-
-// span returns the position of a setting's value: a string, a word or a list of strings. It is empty if there is none.
-func (t configText) span(key string) (start, end int) {
-	setting := regexp.MustCompile(`(?m)^[ \t]*` + key + `[ \t]*=[ \t]*(` + quotedPattern + `|\w+|\[(?:[\s,]|` + quotedPattern + `)*\])`)
-	if at := setting.FindStringSubmatchIndex(string(t)); at != nil {
-		return at[2], at[3]
-	}
-	return 0, 0
-}
-
-func (t configText) value(key string) string {
-	start, end := t.span(key)
-	return unquote(string(t[start:end]))
-}
-
-func (t configText) list(key string) []string {
-	start, end := t.span(key)
-	all := regexp.MustCompile(quotedPattern).FindAllString(string(t[start:end]), -1)
-	for i := range all {
-		all[i] = unquote(all[i])
-	}
-	return all
-}
-
-// with returns the text with another value for a setting that it has.
-func (t configText) with(key, literal string) configText {
-	start, end := t.span(key)
-	if start == end {
-		return t
-	}
-	return t[:start] + configText(literal) + t[end:]
-}
-
-func unquote(s string) string {
-	if text, err := strconv.Unquote(s); err == nil {
-		return text
-	}
-	return s
 }

@@ -60,10 +60,7 @@ func (f *connectionFlags) connect(ctx context.Context, cl *cluster, token string
 	if f.address != "" && cl.Primary == "" {
 		addresses = []string{f.address}
 	}
-	config := apiclient.Config{Address: addresses[0], Secure: true, Transport: f.console.Transport, TLS: apiclient.TLS{CAFile: cl.path("cli", "ca.pem")}}
-	if !cl.Production {
-		config.TLS.CertFile, config.TLS.KeyFile = cl.path("cli", "cli.pem"), cl.path("cli", "cli-key.pem")
-	}
+	config := cl.clientConfig(f.console, addresses[0])
 	if _, err := apiclient.New(config); err != nil { // waiting would not help
 		return nil, cli.Failf("%w", err)
 	}
@@ -92,6 +89,15 @@ func (f *connectionFlags) connect(ctx context.Context, cl *cluster, token string
 	return nil, cli.Failf("No server of %s reported a leader within %s:\n%w\n%s", cl.Datacenter, f.wait, err, hint)
 }
 
+// clientConfig returns the settings for calling an agent without a token.
+func (cl *cluster) clientConfig(c *cli.Console, address string) apiclient.Config {
+	config := apiclient.Config{Address: address, Secure: true, Transport: c.Transport, TLS: apiclient.TLS{CAFile: cl.path("cli", "ca.pem")}}
+	if !cl.Production {
+		config.TLS.CertFile, config.TLS.KeyFile = cl.path("cli", "cli.pem"), cl.path("cli", "cli-key.pem")
+	}
+	return config
+}
+
 func checkLeader(ctx context.Context, config apiclient.Config) error {
 	api, err := apiclient.New(config)
 	if err != nil {
@@ -116,19 +122,14 @@ func poll(ctx context.Context, limit time.Duration, try func() error) error {
 	}
 }
 
-// members returns the gossip members that have not left.
+// members returns the gossip members, including those that have left.
 func members(ctx context.Context, api *apiclient.Client) ([]apiclient.Member, error) {
-	var all, present []apiclient.Member
+	var all []apiclient.Member
 	if err := api.Get(ctx, "/v1/agent/members", nil, &all); err != nil {
 		return nil, fmt.Errorf("Error listing members: %w", err)
 	}
 	if len(all) == 0 {
 		return nil, errors.New("Error listing members: the token may not read any node. Give a management token with -token-file")
 	}
-	for _, m := range all {
-		if m.State() == "alive" || m.State() == "failed" {
-			present = append(present, m)
-		}
-	}
-	return present, nil
+	return all, nil
 }

@@ -251,6 +251,7 @@ func (o *initOptions) fill(cl *cluster) (err error) {
 	}
 	w.template(cl.path("cli", "cli.env"), environment, cl, publicMode)
 	w.cliCertificate()
+	w.file(cl.path(lockFile), nil, secretMode)
 	steps := nextSteps
 	if cl.Production {
 		steps = productionSteps

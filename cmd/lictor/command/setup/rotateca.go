@@ -47,7 +47,8 @@ func (r *caRotation) step(change func(context.Context, *cluster) error, done, ne
 		if _, err := validDays(r.days); err != nil {
 			return err
 		}
-		if err := r.load(args); err != nil {
+		defer r.held.release()
+		if err := r.load(ctx, args); err != nil {
 			return err
 		}
 		if err := change(ctx, r.clusters[0]); err != nil {
@@ -137,9 +138,11 @@ func (r *caRotation) checkPreviousStep(ctx context.Context, p *cluster, step str
 				return err
 			}
 		}
-		return r.checkMembers(ctx, func(cl *cluster, m apiclient.Member) error {
-			if _, err := cl.find(m.Name); err != nil {
-				return cli.Failf("The member %q of %s has no directory in %s, so it would miss the new CA", m.Name, cl.Datacenter, cl.dir)
+		return r.checkMembers(ctx, func(cl *cluster, all []apiclient.Member) error {
+			for _, m := range all {
+				if _, err := cl.find(m.Name); err != nil && (m.State() == "alive" || m.State() == "failed") {
+					return cli.Failf("The member %q of %s has no directory in %s, so it would miss the new CA", m.Name, cl.Datacenter, cl.dir)
+				}
 			}
 			return nil
 		})

@@ -25,18 +25,11 @@ func newGossipKey() string {
 func NewRotateGossipKey(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	r := newRotation(fs, c)
 	return func(ctx context.Context, args []string) error {
-		if err := r.load(args); err != nil {
+		defer r.held.release()
+		if err := r.load(ctx, args); err != nil {
 			return err
 		}
-		err := r.unlessForced(func() error {
-			return r.checkMembers(ctx, func(cl *cluster, m apiclient.Member) error {
-				if m.State() == "failed" {
-					return cli.Failf("The member %q of %s is failed, and would miss the new key. Start it, or remove it with lictor force-leave",
-						m.Name, cl.Datacenter)
-				}
-				return nil
-			})
-		})
+		err := r.unlessForced(func() error { return r.checkMembers(ctx, r.checkAllRunning) })
 		if err != nil {
 			return err
 		}
@@ -49,6 +42,33 @@ func NewRotateGossipKey(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		return nil
 	}
+}
+
+// checkAllRunning fails if an agent would miss the new key. Its keyring file would override the key in its new configuration.
+func (r *rotation) checkAllRunning(cl *cluster, all []apiclient.Member) error {
+	states := map[string]string{}
+	for _, m := range all {
+		states[m.Name] = m.State()
+		if m.State() == "failed" {
+			return cli.Failf("The member %q of %s is failed, and would miss the new key. Start it, or remove it with lictor force-leave", m.Name, cl.Datacenter)
+		}
+	}
+	records, err := cl.readTokens()
+	if err != nil {
+		return err
+	}
+	for _, a := range cl.agents {
+		// The cluster forgets members that have left, so a production agent with a token counts as deployed.
+		deployed := states[a.Name] != "" || (cl.Production && records[a.Name] != nil && records[a.Name].Created)
+		switch {
+		case states[a.Name] == "alive":
+		case deployed:
+			return cli.Failf("The agent %s of %s is not running, and would miss the new key. Start it, or drop it with lictor init remove", a.Name, cl.Datacenter)
+		default:
+			r.console.Warnf("Warning: %s is not a member of %s. If it has run before, delete serf/*.keyring from its data directory\n", a.Name, cl.Datacenter)
+		}
+	}
+	return nil
 }
 
 // replaceGossipKey saves the new key before any member has it, and deletes that file when no other key is left.
@@ -71,7 +91,7 @@ func (r *rotation) replaceGossipKey(ctx context.Context, api *apiclient.Client) 
 		return err
 	}
 	for _, w.cluster = range r.clusters {
-		w.editConfigurations(func(t configText) configText { return t.with("encrypt", strconv.Quote(key)) })
+		w.setWhere("encrypt", strconv.Quote(key), func(s settings) bool { return s.value("encrypt") != "" })
 	}
 	if w.err != nil {
 		return w.err

@@ -15,6 +15,7 @@ type rotation struct {
 	dirs        dirFlags
 	secondaries cli.List
 	force       bool
+	held        locks
 	clusters    []*cluster // the primary first
 }
 
@@ -27,8 +28,9 @@ func newRotation(fs *flag.FlagSet, c *cli.Console) *rotation {
 	return r
 }
 
-func (r *rotation) load(args []string) error {
-	primary, err := r.dirs.load(args)
+// load locks and loads the directories. The caller must release r.held.
+func (r *rotation) load(ctx context.Context, args []string) error {
+	primary, err := r.held.load(ctx, r.console, r.dirs, args)
 	if err != nil {
 		return err
 	}
@@ -37,7 +39,7 @@ func (r *rotation) load(args []string) error {
 	}
 	r.clusters = []*cluster{primary}
 	for _, dir := range r.secondaries {
-		cl, err := (&dirFlags{dir: dir, beside: primary.dir}).load(nil)
+		cl, err := r.held.load(ctx, r.console, dirFlags{dir: dir, beside: primary.dir}, nil)
 		if err != nil {
 			return err
 		}
@@ -45,6 +47,11 @@ func (r *rotation) load(args []string) error {
 			return err
 		}
 		r.clusters = append(r.clusters, cl)
+	}
+	for _, cl := range r.clusters {
+		if err := cl.requireCurrent(ctx, r.console, r.force); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -58,7 +65,7 @@ func (r *rotation) connectTo(ctx context.Context, cl *cluster) (*apiclient.Clien
 }
 
 // checkMembers checks that each datacenter's directory was given, and passes its members to check.
-func (r *rotation) checkMembers(ctx context.Context, check func(*cluster, apiclient.Member) error) error {
+func (r *rotation) checkMembers(ctx context.Context, check func(*cluster, []apiclient.Member) error) error {
 	for _, cl := range r.clusters {
 		if !cl.Production && cl.Primary != "" {
 			return cli.Failf("Cannot check the agents of %s: without -production, they listen only on loopback", cl.dir)
@@ -76,9 +83,9 @@ func (r *rotation) checkMembers(ctx context.Context, check func(*cluster, apicli
 				return cli.Failf("The datacenter %s shares the CA and the gossip key: give its directory with -secondary", dc)
 			}
 		}
-		present, err := members(ctx, api)
-		for i := 0; err == nil && i < len(present); i++ {
-			err = check(cl, present[i])
+		all, err := members(ctx, api)
+		if err == nil {
+			err = check(cl, all)
 		}
 		if err != nil {
 			return err

@@ -19,10 +19,11 @@ func hclList(all []string) string {
 	return "[" + strings.Join(quoted, ", ") + "]"
 }
 
-// productionHeader begins the configuration of each agent of a production cluster, and identifies such a cluster.
+// productionHeader begins the configuration of each agent of a production cluster. It identifies such a cluster
+// to 0.5.0, and if the Prometheus targets have been deleted.
 const productionHeader = "# Written by lictor init -production."
 
-var configuration = newTemplate(`{{if .Production}}` + productionHeader + ` The init commands read this line.
+var configuration = newTemplate(`{{if .Production}}` + productionHeader + `
 #{{else}}# Written by lictor init.{{end}} Traffic is encrypted and verified, and ACLs deny by default.
 node_name  = "{{.Name}}"
 datacenter = "{{.Datacenter}}"

@@ -29,6 +29,7 @@ const (
 // an agent's files from the start, and an interrupted command loses nothing.
 type tokenRecord struct {
 	AccessorID, SecretID string
+	Serial               int  `json:",omitempty"` // the order of generation; see serialFormat
 	Created              bool `json:",omitempty"` // it has existed in the cluster, so a missing token was deleted
 	Removed              bool `json:",omitempty"` // it must not exist: lictor init remove has dropped its agent, or it is retired
 }
@@ -104,7 +105,7 @@ func (cl *cluster) updateTokens(replace []string) (changed []string, err error) 
 	for _, name := range cl.tokenNames() {
 		if records[name] == nil || slices.Contains(replace, name) {
 			records.retire(name)
-			records[name] = &tokenRecord{AccessorID: uuid.NewString(), SecretID: uuid.NewString()}
+			records[name] = &tokenRecord{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), Serial: records.lastSerial() + 1}
 		}
 		records[name].Removed = false // an operator has moved the agent's directory back
 	}

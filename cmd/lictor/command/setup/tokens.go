@@ -43,6 +43,8 @@ type tokensCommand struct {
 	recreate cli.List
 	cluster  *cluster
 	api      *apiclient.Client
+	force    *bool
+	listed   []listedToken
 	existing map[string]bool // accessor IDs of the tokens in the cluster
 }
 
@@ -52,10 +54,13 @@ func NewTokens(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var t tokensCommand
 	d.declareWithPrimary(fs)
 	t.declare(fs, c)
+	t.force = forceFlag(fs)
 	fs.Var(&t.recreate, "recreate", "Replace the deleted token with this `name` by one with a new secret: dns, metrics, ui, replication or an agent's name. "+
 		"May be repeated.")
 	return func(ctx context.Context, args []string) (err error) {
-		if t.cluster, err = d.load(args); err != nil {
+		var held locks
+		defer held.release()
+		if t.cluster, err = held.load(ctx, c, d, args); err != nil {
 			return err
 		}
 		for _, name := range t.recreate {
@@ -97,20 +102,19 @@ func (t *tokensCommand) open(ctx context.Context) error {
 		return err
 	}
 	return cli.Failf("Error listing tokens: %w\nIf ACLs were bootstrapped in another way, give a management token with -token-file. "+
-		"If you did not do that, somebody else controls this cluster.", err)
+		"After restoring another cluster's snapshot, that is the other cluster's token. If you did neither, somebody else controls this cluster.", err)
 }
 
 // list reads the tokens. It waits out an election.
 func (t *tokensCommand) list(ctx context.Context) (err error) {
-	var all []struct{ AccessorID string }
 	transient := poll(ctx, t.wait, func() error {
-		if err = t.api.Get(ctx, "/v1/acl/tokens", map[string][]string{"consistent": {""}}, &all); apiclient.IsServerError(err) {
+		if err = t.api.Get(ctx, "/v1/acl/tokens", map[string][]string{"consistent": {""}}, &t.listed); apiclient.IsServerError(err) {
 			return fmt.Errorf("Error listing tokens: %w", err)
 		}
 		return nil
 	})
 	t.existing = map[string]bool{}
-	for _, token := range all {
+	for _, token := range t.listed {
 		t.existing[token.AccessorID] = true
 	}
 	return cmp.Or(transient, err)
@@ -155,6 +159,9 @@ func (t *tokensCommand) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := t.syncSerial(ctx, records); err != nil {
+		return cli.Failf("Error recording the token serial: %w. It is safe to run the command again", err)
+	}
 	var deleted []string
 	for _, name := range t.cluster.tokenNames() {
 		switch r := records[name]; {
@@ -189,6 +196,9 @@ func (t *tokensCommand) updateFiles() (tokenRecords, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := t.cluster.checkTokensKnown(records, t.listed); err != nil && !*t.force {
+		return nil, refuseOutdated(err)
+	}
 	for _, name := range t.recreate {
 		if r := records[name]; r != nil && t.existing[r.AccessorID] {
 			return nil, cli.Failf("The token %s still exists. To replace it, first run lictor acl token delete -accessor-id=%s", name, r.AccessorID)
@@ -207,7 +217,7 @@ func (t *tokensCommand) updateFiles() (tokenRecords, error) {
 func (t *tokensCommand) create(ctx context.Context, name string, r *tokenRecord) error {
 	type object = map[string]string
 	dc := t.cluster.Datacenter
-	token := map[string]any{"AccessorID": r.AccessorID, "SecretID": r.SecretID, "Description": fmt.Sprintf("lictor init: %s in %s", name, dc)}
+	token := map[string]any{"AccessorID": r.AccessorID, "SecretID": r.SecretID, "Description": descriptionPrefix + name + " in " + dc}
 	switch rules := policyRules(name); {
 	case rules != "":
 		policy := "lictor-" + name

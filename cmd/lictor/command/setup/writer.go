@@ -15,7 +15,6 @@ import (
 	"lictor/cmd/lictor/cli"
 	"lictor/dist/monitoring"
 	"lictor/internal/foundation/sys/atomicfile"
-	"lictor/internal/foundation/textfile"
 	"lictor/internal/foundation/tlsconfig"
 )
 
@@ -118,7 +117,7 @@ func (w *writer) agentCertificate(dir string, a agent) {
 	l := tlsconfig.AgentLeaf("client", w.Datacenter, w.Domain)
 	if a.Server {
 		l = tlsconfig.AgentLeaf("server", w.Datacenter, w.Domain)
-		l.Names = append(l.Names, a.Name+"."+l.CommonName)
+		l.Names = append(l.Names, a.Name+"."+l.CommonName, "consul.service."+w.Domain, "consul.service."+w.Datacenter+"."+w.Domain)
 	}
 	if ip := net.ParseIP(a.Address); ip != nil {
 		l.Addresses = append(l.Addresses, ip)
@@ -173,14 +172,24 @@ func (w *writer) targets() {
 		all = append(all, w.endpoint(a))
 	}
 	group := map[string]any{"targets": all, "labels": map[string]string{"dc": w.Datacenter}}
-	w.json(w.path("prometheus", "targets-"+w.Datacenter+".json"), []any{group}, publicMode)
+	w.json(w.targetsFile(w.Datacenter), []any{group}, publicMode)
 }
 
-// editConfigurations applies a change to the lictor.hcl of each agent.
-func (w *writer) editConfigurations(edit func(configText) configText) {
+// setWhere sets a key in each lictor.hcl that matches, and returns the names of the agents whose file changed.
+func (w *writer) setWhere(key, literal string, match func(settings) bool) (changed []string) {
 	for _, a := range w.agents {
-		text, err := textfile.Read(w.path(a.dir, configFile))
+		file := w.path(a.dir, configFile)
+		before, err := readSettings(file)
 		w.fail(err)
-		w.file(w.path(a.dir, configFile), []byte(edit(configText(text))), secretMode)
+		if w.err != nil || !match(before) {
+			continue
+		}
+		after, err := before.with(key, literal)
+		w.fail(err)
+		if len(before.differences(after)) > 0 {
+			w.file(file, []byte(after.text), secretMode)
+			changed = append(changed, a.Name)
+		}
 	}
+	return changed
 }
