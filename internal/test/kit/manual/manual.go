@@ -41,5 +41,6 @@ func ProductionPages() []string {
 		"docs/operations/rotation.md",
 		"docs/operations/upgrade.md",
 		"docs/operations/backup.md",
+		"docs/operations/encryption-at-rest.md",
 	}
 }
