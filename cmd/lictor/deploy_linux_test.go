@@ -70,7 +70,7 @@ func monitoredMetrics(t *testing.T) map[string]bool {
 		queries = append(queries, p.Targets...)
 	}
 	// Every word that is not a label, range, function or operator is a metric.
-	syntax := regexp.MustCompile(`\{.*?\}|\[.*?\]|\b(\w+ by|on) \(.*?\)|\w+\(|\b(and|or|unless|offset \w+)\b`)
+	syntax := regexp.MustCompile(`\{.*?\}|\[.*?\]|\b(\w+ by|\w+ without|on) \(.*?\)|\w+\(|\b(and|or|unless|offset \w+)\b`)
 	word := regexp.MustCompile(`[a-zA-Z_]\w*`)
 	names := map[string]bool{}
 	for _, q := range queries {
