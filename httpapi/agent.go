@@ -93,7 +93,7 @@ func (h agentHandler) atRest(_ http.ResponseWriter, r *http.Request) (any, error
 	if err := h.require(r, acl.Agent, h.Node, acl.Read); err != nil {
 		return nil, err
 	}
-	return h.Process.AtRest()
+	return h.atRestReports.Do(r.Context(), func(context.Context) (any, error) { return h.Process.AtRest() })
 }
 
 // rotateAtRest handles PUT /v1/agent/at-rest/rotate.

@@ -17,6 +17,7 @@ import (
 	"lictor/agent/registry"
 	"lictor/catalog/preparedquery"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/coalesce"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/reason"
 	"lictor/internal/foundation/telemetry"
@@ -90,6 +91,8 @@ type Server struct {
 
 	warnedFields sync.Map // ignored body fields that have been logged
 	warnings     *ratelimit.Throttle
+
+	atRestReports coalesce.Group[any] // one at a time, because each reads the whole Raft log
 }
 
 // New returns a Server with all routes registered.
