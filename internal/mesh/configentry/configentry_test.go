@@ -12,11 +12,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/state"
 )
 
@@ -26,7 +28,7 @@ func newService(t testing.TB) *Service {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Service{Log: log}
+	return &Service{Log: log, Warnings: ratelimit.NewThrottle(time.Minute)}
 }
 
 // write writes an entry as a client would and returns the error text.
