@@ -58,7 +58,9 @@ type Store struct {
 // A state is an immutable snapshot of a Store.
 type state struct {
 	Config
-	byProtocol [numProtocols]loadedSettings
+	fromFiles  [numProtocols]loadedSettings
+	enrolled   Enrolled
+	byProtocol [numProtocols]loadedSettings // see merge
 	autoCert   *AutoCert
 	meshCA     MeshCA // set on servers that issue client agent certificates
 }
@@ -96,7 +98,7 @@ func (s *Store) load(c Config) error {
 	next := &state{Config: c}
 	s.watched = statFiles(c.files()) // before reading, so that Refresh detects a concurrent change
 	if prev := s.current.Load(); prev != nil {
-		next.autoCert, next.meshCA = prev.autoCert, prev.meshCA
+		next.autoCert, next.meshCA, next.enrolled = prev.autoCert, prev.meshCA, prev.enrolled
 	}
 	var errs []error
 	for p := range numProtocols {
@@ -108,11 +110,12 @@ func (s *Store) load(c Config) error {
 			errs = append(errs, fmt.Errorf("tls.%s.%w", Protocol(p), err))
 			continue
 		}
-		next.byProtocol[p] = *m
+		next.fromFiles[p] = *m
 	}
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+	next.merge()
 	s.current.Store(next)
 	return nil
 }
@@ -163,8 +166,9 @@ func (s *Store) Leaves() []Leaf {
 		}
 	}
 	for p := range numProtocols {
-		add("tls."+Protocol(p).String()+".cert_file", st.byProtocol[p].pair)
+		add("tls."+Protocol(p).String()+".cert_file", st.fromFiles[p].pair)
 	}
+	add("enrollment", st.enrolled.Pair)
 	if st.autoCert != nil {
 		add("auto_encrypt", st.autoCert.Pair)
 	}

@@ -1,0 +1,35 @@
+package tlsconfig
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"slices"
+)
+
+// Enrolled holds the certificate and roots from enrollment. The certificate stands in for cert_file where that is unset. The roots
+// stand in for ca_file, or for RPC add to it, so unlike those of an AutoCert they can identify a server.
+type Enrolled struct {
+	Pair  *tls.Certificate
+	Roots []*x509.Certificate
+}
+
+// SetEnrolled installs the credentials from enrollment. They survive Load, which must have been called before.
+func (s *Store) SetEnrolled(e Enrolled) {
+	s.update(func(next *state) {
+		next.enrolled = e
+		next.merge()
+	})
+}
+
+// merge derives byProtocol from the files and the enrolled credentials.
+func (st *state) merge() {
+	for p, m := range st.fromFiles {
+		if m.pair == nil {
+			m.pair = st.enrolled.Pair
+		}
+		if m.roots == nil || Protocol(p) == RPC {
+			m.roots = slices.Concat(m.roots, st.enrolled.Roots)
+		}
+		st.byProtocol[p] = m
+	}
+}
