@@ -1,0 +1,202 @@
+package enrollment
+
+import (
+	"cmp"
+	"crypto/x509"
+	"iter"
+	"slices"
+
+	"lictor/catalog"
+	"lictor/gossip"
+	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+// An admission decides whether a request gets its node name and role.
+type admission struct {
+	tx      *state.Tx
+	cluster *Cluster
+	request *Request
+	address string
+	old     *Host          // the record with the requested name, or nil
+	member  *gossip.Member // the member with that name, or nil
+
+	credential string
+	change     Change
+}
+
+const byAgentToken = "agent token"
+
+var errCredentials = denied("the host is not enrolled, and its join token is missing, unknown or revoked: " +
+	"run lictor cluster join with a token from lictor cluster token create")
+
+func denied(format string, args ...any) error {
+	return rpc.Errorf(rpc.PermissionDenied, "Permission denied: "+format, args...)
+}
+
+func newAdmission(tx *state.Tx, c *Cluster, r *Request, source string) *admission {
+	if r.Role == RoleServer { // a server can sign any address itself
+		source = cmp.Or(canonicalIP(r.Address), source)
+	}
+	return &admission{tx: tx, cluster: c, request: r, address: source, old: FindHost(tx, r.Node)}
+}
+
+// admit returns the host's new record.
+func (a *admission) admit() (*Host, error) {
+	r := a.request
+	if Removals.Get(a.tx, hash(r.AgentToken)) != nil {
+		return nil, denied("this host was removed from the cluster: run lictor cluster remove -free %s, and then lictor cluster join on the host", r.Node)
+	}
+	token := aclstore.FindSecret(a.tx, r.AgentToken)
+	if a.old != nil && token != nil && a.old.TokenHash == hash(r.AgentToken) {
+		a.credential = byAgentToken
+		return a.renew()
+	}
+	h, err := a.authenticate(token)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.checkName(); err != nil {
+		return nil, err
+	}
+	if a.old != nil {
+		a.change.DeleteHosts = []string{a.old.Node}
+	} else if count(Hosts.All(a.tx)) >= maxHosts {
+		return nil, rpc.Errorf(rpc.Conflict, "the cluster has %d hosts: delete records with lictor cluster remove -free", maxHosts)
+	}
+	h.Node, h.Role, h.Address = r.Node, r.Role, a.address
+	return h, nil
+}
+
+func (a *admission) renew() (*Host, error) {
+	h := *a.old
+	if h.Role != a.request.Role || h.Node != a.request.Node {
+		return nil, denied("this host is enrolled as the %s %s: to change that, run lictor cluster remove -free %[2]s and join again", h.Role, h.Node)
+	}
+	h.Renewed = true
+	switch {
+	case a.address == "" || a.address == h.Address:
+	case !isAlive(a.member) || a.member.Addr.String() == a.address:
+		h.Address = a.address
+	case a.member.Addr.String() == canonicalIP(a.request.Address): // behind NAT; the recorded address stays
+	default:
+		return nil, rpc.Errorf(rpc.Conflict, "%s is alive at %s: if this host is a copy, delete its data directory and join under another name",
+			h.Node, a.member.Addr)
+	}
+	return &h, nil
+}
+
+// authenticate checks the credentials of a host without a valid record. token is its agent token, or nil.
+func (a *admission) authenticate(token *aclstore.Token) (*Host, error) {
+	if a.cluster.Adopted || a.cluster.RebuildTime != 0 {
+		switch cert := a.request.provenCertificate(&a.cluster.Authority); {
+		case cert == nil:
+		case a.isAdoptable(token):
+			a.credential = "agent token and certificate"
+			h := a.hostFrom(cert)
+			h.AgentAccessor = token.AccessorID
+			return h, nil
+		case a.isNewerThanBackup(cert):
+			a.credential = "certificate"
+			return a.hostFrom(cert), nil
+		}
+	}
+	return a.useJoinToken()
+}
+
+// isAdoptable reports whether lictor init could have created the token for this node.
+func (a *admission) isAdoptable(t *aclstore.Token) bool {
+	identity := []aclstore.NodeIdentity{{NodeName: a.request.Node, Datacenter: a.cluster.Authority.Settings.Datacenter}}
+	return a.cluster.Adopted && a.old == nil && t != nil && t.ExpirationTime == 0 && slices.Equal(t.NodeIdentities, identity)
+}
+
+// isNewerThanBackup reports whether the lost cluster issued the certificate to this client agent.
+func (a *admission) isNewerThanBackup(cert *x509.Certificate) bool {
+	issued := acl.TimestampOf(cert.NotBefore.Add(backdate))
+	for removal := range removalsOf(a.tx, a.request.Node) {
+		if removal.Time >= issued {
+			return false
+		}
+	}
+	return a.request.Role == RoleClient && issued <= a.cluster.RebuildTime && slices.Equal(cert.Subject.OrganizationalUnit, []string{a.request.Node})
+}
+
+// hostFrom returns a record that keeps the additional names of a certificate.
+func (a *admission) hostFrom(cert *x509.Certificate) *Host {
+	h := new(Host)
+	for _, name := range cert.DNSNames {
+		if name = foldName(name); name != "localhost" && !inDomain(name, a.cluster.Authority.Settings.Domain) && len(h.DNSNames) < maxNames {
+			h.DNSNames = append(h.DNSNames, name)
+		}
+	}
+	for _, ip := range cert.IPAddresses {
+		if !ip.IsLoopback() && ip.String() != a.address && len(h.IPAddresses) < maxNames {
+			h.IPAddresses = append(h.IPAddresses, ip.String())
+		}
+	}
+	return h
+}
+
+func (a *admission) useJoinToken() (*Host, error) {
+	stored := JoinTokens.Get(a.tx, tokenID(a.request.JoinSecret))
+	if stored == nil || stored.Hash != hash(a.request.JoinSecret) {
+		return nil, errCredentials
+	}
+	t := *stored
+	a.credential = "join token " + t.ID
+	repeated := a.old != nil && a.old.JoinTokenID == t.ID && !a.old.Renewed // the response may have been lost
+	switch {
+	case t.Role != a.request.Role:
+		return nil, denied("the join token is for the role %s, not %s", t.Role, a.request.Role)
+	case t.expired():
+		return nil, denied("the join token has expired: get another from lictor cluster token create")
+	case t.usedUp() && !repeated:
+		return nil, denied("the join token has no uses left: get another from lictor cluster token create")
+	case !repeated:
+		t.Uses++
+		a.change.JoinTokens = []TokenRecord{t}
+	}
+	return &Host{JoinTokenID: t.ID, DNSNames: expandNames(t.DNSNames, a.request.Node), IPAddresses: t.IPAddresses}, nil
+}
+
+// checkName returns an error if the name belongs to another host.
+func (a *admission) checkName() error {
+	node, client := a.request.Node, a.request.Role == RoleClient
+	conflict := func(reason, remedy string) error {
+		return rpc.Errorf(rpc.Conflict, "the node name %s %s: choose another name, or %s", node, reason, remedy)
+	}
+	free := "run lictor cluster remove -free " + node
+	for removal := range removalsOf(a.tx, node) {
+		if removal.Blocked {
+			return conflict("was removed and is blocked", free)
+		}
+	}
+	switch {
+	case a.old != nil && isAlive(a.member):
+		return conflict("belongs to a live agent", "stop that agent and "+free)
+	case a.old != nil && (a.old.Address != a.address || a.old.Role != a.request.Role):
+		return conflict("belongs to the "+a.old.Role+" at "+a.old.Address, free)
+	case a.old != nil:
+		return nil
+	case isAlive(a.member) && (a.member.Addr.String() != a.address || (client && a.member.IsServer())):
+		return conflict("belongs to a live agent", "stop that agent")
+	}
+	// The agent token could write to an external node, or to that of a stopped agent that has not enrolled.
+	if n := catalog.FindNode(a.tx, node); client && n != nil && n.Address != a.address {
+		return conflict("is in the catalog with another address", "deregister that node")
+	}
+	return nil
+}
+
+func removalsOf(tx *state.Tx, node string) iter.Seq[*Removal] {
+	return Removals.Each(tx, "node", state.FoldKey(node))
+}
+
+func count[T any](rows iter.Seq[T]) (n int) {
+	for range rows {
+		n++
+	}
+	return n
+}

@@ -1,0 +1,167 @@
+package enrollment
+
+import (
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+)
+
+//go:generate go tool msgp -o methods_gen.go -tests=false -io=false
+
+// The RPCs. The leader executes all methods.
+var (
+	// EnrollMethod joins a host or renews its certificate. The credentials are in the Request: leave the header's token empty.
+	// A refusal has the code PermissionDenied, Conflict or Invalid. Other errors are temporary.
+	EnrollMethod = rpc.Method[Request, *Response]{Name: "Enrollment.Enroll", Unauthenticated: true, Idempotent: true, Class: rpc.ClassAgent, Feature: Feature}
+	// RootsQuery needs no permission. Its result is empty in a cluster without enrollment.
+	RootsQuery = rpc.Query[struct{}, Roots]{Name: "Enrollment.Roots", Class: rpc.ClassAgent, Feature: Feature}
+
+	StatusMethod       = operatorRead[Status]("Enrollment.Status")
+	TargetsMethod      = operatorRead[[]TargetGroup]("Enrollment.Targets")
+	ListTokensMethod   = operatorRead[[]TokenRecord]("Enrollment.ListTokens")
+	CreateTokenMethod  = operatorWrite[TokenRequest, CreatedToken]("Enrollment.CreateToken")
+	RevokeTokenMethod  = operatorWrite[string, bool]("Enrollment.RevokeToken")
+	RemoveMethod       = operatorWrite[RemoveRequest, Removed]("Enrollment.Remove")
+	RotateCAMethod     = operatorWrite[RotateRequest, Rotated]("Enrollment.RotateCA")
+	RotateGossipMethod = operatorWrite[struct{}, bool]("Enrollment.RotateGossipKey")
+	AdoptMethod        = operatorWrite[AdoptRequest, bool]("Enrollment.Adopt")
+)
+
+func operatorRead[R any](name string) rpc.Method[struct{}, R] {
+	return rpc.Method[struct{}, R]{Name: name, ReadOnly: true, Idempotent: true, Class: rpc.ClassOperator, Feature: Feature}
+}
+
+func operatorWrite[A, R any](name string) rpc.Method[A, R] {
+	return rpc.Method[A, R]{Name: name, Class: rpc.ClassOperator, Feature: Feature}
+}
+
+// A Request carries every credential that the agent has. The leader tries the agent token, the certificate, then the join token.
+type Request struct {
+	Node       string
+	Datacenter string
+	Role       string
+	Address    string // the advertised IP address, if it is known
+	HTTPSPort  int    // for Prometheus; 0 or less if HTTPS is off
+	CSR        string // see NewKey; only its public key is used
+
+	AgentToken  string
+	JoinSecret  string // JoinToken.Secret
+	Certificate string // set by Prove
+	Proof       []byte
+}
+
+// A Response is what an agent needs to run. It never has the signing key, which servers receive through Raft.
+type Response struct {
+	Certificate string   // PEM
+	Roots       []string // PEM; the active root is first
+	// Chain is set for servers. They present it after Certificate to unauthenticated agents: see VerifyServer.
+	Chain      []string
+	Revision   string
+	GossipKeys []string // base64; the primary key is first
+	AgentToken string
+	DNSToken   string
+	ClusterID  string
+	Servers    []ServerAddress
+}
+
+// A ServerAddress holds the host:port addresses of a live server.
+type ServerAddress struct{ RPC, Gossip string }
+
+// Roots are the CA certificates that agents trust.
+type Roots struct {
+	Roots    []string `msg:"Roots,allownil"` // PEM; the active root is first
+	Revision string   // changes with each step of a rotation
+}
+
+// Status describes an enrolled cluster.
+type Status struct {
+	Datacenter          string
+	Domain              string
+	CertificateLifetime string   // a duration
+	ServerNames         []string `json:",omitempty"` // DNS names in every server's certificate
+	Domains             []string `json:",omitempty"` // the active CA's name constraint
+	CAHash              string   // SHA-256 of the active CA's public key
+	CANotAfter          acl.Timestamp
+	Rotation            string `json:",omitempty"` // the last step of an unfinished CA rotation: `trust` or `switch`
+	Voters              int
+	Hosts               []HostStatus `msg:"Hosts,allownil"`
+	Unenrolled          []string     `json:",omitempty"` // members that have not enrolled
+	Blocked             []string     `json:",omitempty"` // names of removed hosts
+}
+
+// A HostStatus is a host with its state in gossip.
+type HostStatus struct {
+	Host
+	Status  string // `alive`, `failed`, `left`, or `absent` if it is not a member
+	Current bool   // it has received the last step of the CA rotation
+}
+
+// A TargetGroup is an agent in the format of Prometheus's HTTP service discovery.
+type TargetGroup struct {
+	Targets []string          `json:"targets"`
+	Labels  map[string]string `json:"labels"`
+}
+
+// A TokenRequest describes a new join token.
+type TokenRequest struct {
+	Role        string // `server` or `client`
+	Description string
+	TTL         string   // a duration, or `0` for no expiry; the default is `24h` for servers and no expiry for clients
+	MaxUses     int      // 0 means unlimited
+	DNSNames    []string // additional certificate names; `*.example.com` stands for the node's name in that domain
+	IPAddresses []string // additional certificate addresses
+}
+
+// A CreatedToken is a new join token.
+type CreatedToken struct {
+	TokenRecord
+	Token string // the content of a join token file; it cannot be read again
+}
+
+// A RemoveRequest removes a host.
+type RemoveRequest struct {
+	Node  string
+	Free  bool // let another host take the name; also works after an earlier removal
+	Force bool // remove a server that is alive
+}
+
+// Removed is the result of a removal.
+type Removed struct {
+	Host      *Host        `json:",omitempty"` // absent if the host had been removed before
+	JoinToken *TokenRecord `json:",omitempty"` // the token that it joined with, if that is still valid
+	Blocked   bool         // no host can take the name
+}
+
+// A RotateRequest is a step of a CA rotation.
+type RotateRequest struct {
+	Step        string   // `trust`, `switch` or `finish`
+	Force       bool     // do not wait for live hosts that lack the previous step
+	ServerNames []string // with `trust`: DNS names to add to every server's certificate
+	Domains     []string // with `trust`: domains to add to the name constraint
+}
+
+// Rotated is the result of a step.
+type Rotated struct {
+	Roots     []string      // PEM; the active root is first
+	OldTokens []TokenRecord `json:",omitempty"` // after `finish`: valid join tokens that pin a former CA
+}
+
+// An AdoptRequest hands the CA of lictor init to the servers.
+type AdoptRequest struct {
+	CACert              string // PEM
+	CAKey               string // PEM
+	CertificateLifetime string // a duration; the default is `720h`
+}
+
+// A Founding is the record from which the first server creates or rebuilds a cluster. Persist it with MarshalMsg.
+type Founding struct {
+	Authority       Authority
+	Node            string
+	Rebuild         bool
+	ManagementToken string
+	AgentToken      string
+	DNSToken        string
+	UIToken         string // not created in a rebuild, whose snapshot has one
+	GossipKey       string
+	ServerToken     string // join tokens, as in their files
+	ClientToken     string
+}

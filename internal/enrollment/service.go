@@ -1,0 +1,137 @@
+package enrollment
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"time"
+
+	"lictor/gossip"
+	"lictor/internal/acl"
+	"lictor/internal/foundation/ctxmutex"
+	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+// Pool is the LAN gossip pool.
+type Pool interface {
+	Members() []gossip.Member
+	MembersNamed(name string) []gossip.Member
+	Servers() []gossip.Member
+	Keys() []string
+	ForceLeave(ctx context.Context, name string, prune bool) error
+}
+
+// An Attempt is the audit record of an enrollment request.
+type Attempt struct {
+	Node, Source string
+	Credential   string // which one was accepted; never a secret
+	Accessor     string // of the host's agent token
+	Err          error
+}
+
+// Config configures a Service.
+type Config struct {
+	Log                state.Log
+	Logger             *slog.Logger
+	Datacenter, Domain string
+	LAN                Pool
+	Keyring            func(context.Context, acl.Authorizer, *gossip.KeyringRequest) ([]gossip.KeyringResponse, error)
+	RequireFeature     func(ctx context.Context, name string) error
+	BootstrapACLs      func(ctx context.Context, secret string) error
+	CheckAdoption      func(root string) error // returns why this cluster cannot adopt enrollment with that CA
+	Voters             func() int
+	Audit              func(Attempt)
+}
+
+// A Service serves the enrollment RPCs on the leader.
+type Service struct {
+	cfg       Config
+	perSource *ratelimit.Limiter
+	issued    *ratelimit.Limiter // counts only authenticated requests, so that others cannot use it up
+	refusals  *ratelimit.Throttle
+	writing   ctxmutex.Mutex // held from reading the tables until the Change is applied, and during a restore
+	rotating  ctxmutex.Mutex // held during a gossip key rotation
+}
+
+// Enrollment requests per second.
+const (
+	sourceRate = 20
+	issueRate  = 200
+)
+
+// New returns a Service.
+func New(c Config) *Service {
+	return &Service{cfg: c, perSource: ratelimit.New(ratelimit.Rates{SourceWrite: sourceRate}), issued: ratelimit.New(ratelimit.Rates{Write: issueRate}),
+		refusals: ratelimit.NewThrottle(time.Minute)}
+}
+
+var errDisabled = rpc.Errorf(rpc.Invalid, "this cluster does not use enrollment: see lictor cluster create and lictor cluster adopt")
+
+// requireAdmin checks the permissions for operations that decide who can act as a server.
+func requireAdmin(az acl.Authorizer) error {
+	return cmp.Or(acl.Require(az, acl.ACL, "", acl.Write), acl.Require(az, acl.Operator, "", acl.Write))
+}
+
+// read returns the current state of an enrolled cluster.
+func (s *Service) read(ctx context.Context) (*state.Tx, *Cluster, error) {
+	if _, err := s.cfg.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
+		return nil, nil, err
+	}
+	tx := s.cfg.Log.DB().Read().Unwatched()
+	if c := ClusterOf(tx); c != nil {
+		return tx, c, nil
+	}
+	return nil, nil, errDisabled
+}
+
+// write applies the Change that plan returns, if any. It calls plan again if an abandoned write was applied meanwhile.
+func (s *Service) write(ctx context.Context, plan func(*state.Tx) (*Change, error)) error {
+	if err := s.writing.Lock(ctx); err != nil {
+		return err
+	}
+	defer s.writing.Unlock()
+	for range 3 {
+		if _, err := s.cfg.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
+			return err
+		}
+		tx := s.cfg.Log.DB().Read().Unwatched()
+		change, err := plan(tx)
+		if err != nil || change == nil {
+			return err
+		}
+		if err := s.cfg.RequireFeature(ctx, Feature); err != nil {
+			return err
+		}
+		change.Version = version(tx)
+		result, err := s.cfg.Log.Apply(ctx, change)
+		if applied, _ := result.(bool); applied || err != nil {
+			return err
+		}
+	}
+	return rpc.Errorf(rpc.Limited, "the enrollment records changed during the request: try again")
+}
+
+// update is write for an enrolled cluster. plan gets a shallow copy of its row.
+func (s *Service) update(ctx context.Context, plan func(*state.Tx, *Cluster) (*Change, error)) error {
+	return s.write(ctx, func(tx *state.Tx) (*Change, error) {
+		c := ClusterOf(tx)
+		if c == nil {
+			return nil, errDisabled
+		}
+		return plan(tx, new(*c))
+	})
+}
+
+// member returns the gossip member with this name in any letter case, preferring a live one, or nil.
+func (s *Service) member(node string) (found *gossip.Member) {
+	for _, m := range s.cfg.LAN.MembersNamed(node) {
+		if !isAlive(found) {
+			found = &m
+		}
+	}
+	return found
+}
+
+func isAlive(m *gossip.Member) bool { return m != nil && m.Status == gossip.StatusAlive }

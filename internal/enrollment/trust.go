@@ -1,0 +1,54 @@
+package enrollment
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+)
+
+// Trust is what an agent knows of its cluster's CA. Either field is sufficient, and the zero value trusts nothing.
+type Trust struct {
+	CAHash string   // from a join token
+	Roots  []string // PEM, from the last Response
+}
+
+// CAHash returns the SHA-256 of a CA's public key, which cross-signing does not change.
+func CAHash(ca *x509.Certificate) string { return hash(string(ca.RawSubjectPublicKeyInfo)) }
+
+// VerifyServer checks that the certificates from a TLS handshake name a server, and lead to a trusted CA.
+func VerifyServer(chain []*x509.Certificate, serverName string, t Trust) error {
+	if len(chain) == 0 || serverName == "" {
+		return errors.New("the server's certificate or its expected name is missing")
+	}
+	if err := verify(chain, serverName, t); err != nil {
+		return fmt.Errorf("verify the server against the cluster's CA: %w", err)
+	}
+	return nil
+}
+
+func verify(chain []*x509.Certificate, name string, t Trust) error {
+	opts := x509.VerifyOptions{DNSName: name, Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
+	for _, text := range t.Roots {
+		root, err := parseCertificate(text)
+		if err != nil {
+			return err
+		}
+		opts.Roots.AddCert(unconstrained(root))
+	}
+	for _, ca := range chain[1:] {
+		if CAHash(ca) == t.CAHash {
+			opts.Roots.AddCert(unconstrained(ca))
+		} else {
+			opts.Intermediates.AddCert(unconstrained(ca))
+		}
+	}
+	_, err := chain[0].Verify(opts)
+	return err
+}
+
+// unconstrained drops a CA's name constraint. A later CA may have added domains, and only the name of the role matters here.
+func unconstrained(ca *x509.Certificate) *x509.Certificate {
+	c := *ca
+	c.PermittedDNSDomains = nil
+	return &c
+}
