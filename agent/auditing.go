@@ -13,7 +13,9 @@ import (
 	"lictor/httpapi"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/enrollment"
 	"lictor/internal/foundation/logging"
+	"lictor/internal/rpc"
 )
 
 // auditTrail writes HTTP requests, DNS queries and local operations to the audit log.
@@ -108,4 +110,17 @@ func (t *auditTrail) auditBootstrapReset(path string) {
 	if t.sinks != nil {
 		t.sinks.Record(audit.Local, &audit.Auth{Description: "user of the host"}, audit.Request{Operation: "acl bootstrap reset", Endpoint: path}, audit.Response{Status: "used"})
 	}
+}
+
+// auditEnrollment records a host's request to join or to renew its certificate.
+func (t *auditTrail) auditEnrollment(a enrollment.Attempt) {
+	if t.sinks == nil {
+		return
+	}
+	outcome := audit.Response{Status: "issued"}
+	if a.Err != nil {
+		outcome = audit.Response{Status: "refused", Error: string(rpc.CodeOf(a.Err))}
+	}
+	request := audit.Request{Operation: "enroll", Endpoint: a.Node, RemoteAddr: a.Source}
+	t.sinks.Record(audit.Enrollment, &audit.Auth{Accessor: a.Accessor, Description: a.Credential}, request, outcome)
 }

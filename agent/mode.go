@@ -42,6 +42,7 @@ func (a *Agent) openMode() error {
 		Log: a.Log, Metrics: a.Metrics, Keyring: &a.keyring, DiskFault: a.Disk, DialCheck: a.DialCheck, CheckTLS: a.transport.checkTLS(),
 		LAN: a.pools.lan, WAN: a.pools.wan, Mux: a.transport.mux, TLS: a.transport.certs, Routing: routing, DialRaft: a.transport.dialRaft, DialPeer: a.transport.wan().Dial,
 		CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
+		OnEnroll:         a.audit.auditEnrollment,
 		Meter:            a.meter,
 		ResultCacheBytes: a.ResultCacheBytes,
 		ReplicationToken: func() string { return a.Tokens.Get(token.Replication) },

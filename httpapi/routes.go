@@ -30,6 +30,7 @@ var families = []struct {
 	{"Cluster peering", peeringRoutes},
 	{"Status and snapshots", statusRoutes},
 	{"Operator", operatorRoutes},
+	{"Enrollment", enrollmentRoutes},
 	{"Internal endpoints", internalRoutes},
 }
 

@@ -12,6 +12,8 @@ const (
 	HTTP  = "HTTPEvent"
 	DNS   = "DNSEvent"   // a DNS query that used the agent's DNS token
 	Local = "LocalEvent" // an action on the host, outside the API
+
+	Enrollment = "EnrollmentEvent" // a host's request to join or to renew its certificate
 )
 
 // The stages of an operation.

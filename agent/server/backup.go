@@ -12,6 +12,7 @@ import (
 	"lictor/agent/config"
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/enrollment"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/schema"
@@ -121,7 +122,12 @@ func (k *backupScheduler) due(now time.Time) time.Time {
 
 // next returns the time of the next scheduled snapshot.
 func (k *backupScheduler) next(now time.Time) time.Time {
-	return backup.Due(backup.Newest(k.node.DB().Read().Unwatched()), k.conf.Snapshot.Interval, now)
+	tx := k.node.DB().Read().Unwatched()
+	last := backup.Newest(tx)
+	if c := enrollment.ClusterOf(tx); c != nil && last != nil && last.Index < c.AuthorityIndex { // a rebuild needs the current agent CA
+		return now
+	}
+	return backup.Due(last, k.conf.Snapshot.Interval, now)
 }
 
 func (k *backupScheduler) lastBackup() backup.Last {

@@ -27,6 +27,9 @@ func (s *Server) receive(ctx context.Context, r *request) error {
 	if err := checkCertificate(r); err != nil {
 		return err
 	}
+	if err := restrictUnauthenticated(r); err != nil {
+		return err
+	}
 	return s.limiter.limitRate(r)
 }
 
@@ -123,6 +126,22 @@ func checkCertificate(r *request) error {
 	case r.traits.ServersOnly && !r.peer.Server:
 		return ErrNotServer
 	}
+	return nil
+}
+
+// maxUnauthenticatedArgs limits what a server decodes or forwards for a caller that may have no credentials.
+const maxUnauthenticatedArgs = 1 << 20
+
+// restrictUnauthenticated guards the methods that issue an agent's credentials. They decide by the source address, so only a
+// server may report one.
+func restrictUnauthenticated(r *request) error {
+	if !r.traits.Unauthenticated || r.peer == nil || r.peer.Server {
+		return nil
+	}
+	if len(r.encoded) > maxUnauthenticatedArgs {
+		return rpc.Errorf(rpc.Invalid, "the request is larger than %d bytes", maxUnauthenticatedArgs)
+	}
+	r.Source = r.peer.Address
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
 	"lictor/gossip"
+	"lictor/internal/enrollment"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
@@ -72,7 +73,7 @@ func releases() raftstore.Releases {
 			},
 		},
 		{Version: "0.5.0"},
-		{Version: "0.6.0"},
+		{Version: "0.6.0", Explicit: []raftstore.Feature{{Name: enrollment.Feature, Title: "enrollment"}}},
 	}
 }
 

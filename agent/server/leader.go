@@ -11,6 +11,7 @@ import (
 	"lictor/agent/config"
 	"lictor/agent/router"
 	"lictor/gossip"
+	"lictor/internal/enrollment"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/mesh/ca"
@@ -24,6 +25,7 @@ type leaderLoop struct {
 	current     func() *config.Config // with reloads applied
 	lan, wan    *gossip.Pool          // wan is nil if WAN gossip is disabled
 	triggerSync func()
+	founding    func() *enrollment.Founding
 	log         *slog.Logger
 	metrics     *telemetry.Registry
 
@@ -40,7 +42,7 @@ func (s *Server) newLeaderLoop() *leaderLoop {
 	acls, entries := s.newReplicators()
 	return &leaderLoop{settings: s.Settings, current: s.Current, lan: s.LAN, wan: s.WAN, triggerSync: s.TriggerSync, log: s.Log, metrics: s.Metrics,
 		node: s.Raft, route: s.Router, services: s.services, caRenewer: s.newCARenewer(), members: s.newReconciler(), gate: s.gate,
-		acls: acls, entries: entries}
+		acls: acls, entries: entries, founding: s.Founding}
 }
 
 // leaderTask runs for as long as this server is the leader.
@@ -64,6 +66,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"detect duplicates of cluster registrations", l.services.clusterReg.Duplicates.Run},
 		{"assign external checks", l.services.external.Run},
 		{"remove expired tokens", l.services.acl.Reap},
+		{"prune departed hosts", l.services.enrollment.Prune},
 		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.log) }},
 		{"lint config entries for Consul secondaries", l.services.entry.LintForConsul},
 		{"log mass deregistrations", l.services.destructive.run},
@@ -114,6 +117,10 @@ func (l *leaderLoop) establish(ctx context.Context) error {
 	}
 	if err := l.startHealthHistory(ctx); err != nil {
 		l.log.Error("failed to start the health history", "error", err)
+		return err
+	}
+	if err := l.found(ctx); err != nil { // RPCs wait for the cluster ID, so nobody else can bootstrap ACLs
+		l.log.Error("failed to store the enrollment CA and tokens", "error", err)
 		return err
 	}
 	if _, err := l.services.raft.EnsureCluster(ctx, uuid.NewString); err != nil {

@@ -12,6 +12,7 @@ import (
 	"lictor/health/external"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/enrollment"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
@@ -44,6 +45,7 @@ type services struct {
 	clusterReg    *clusterreg.Service
 	external      *external.Coordinator
 	coordinate    *coordinate.Service
+	enrollment    *enrollment.Service
 	entry         *configentry.Service
 	routeBinder   *routebinding.Binder
 	chain         discoverychain.Service
@@ -121,6 +123,16 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, coordinate.UpdateMethod, s.coordinate.Update)
 	rpc.Handle(r, coordinate.NamesMethod, s.coordinate.ListNames)
 	rpc.Handle(r, coordinate.DatacentersMethod, s.coordinate.ListDatacenters)
+	rpc.Handle(r, enrollment.EnrollMethod, s.enrollment.Enroll)
+	rpc.Handle(r, enrollment.StatusMethod, s.enrollment.Status)
+	rpc.Handle(r, enrollment.TargetsMethod, s.enrollment.Targets)
+	rpc.Handle(r, enrollment.ListTokensMethod, s.enrollment.ListTokens)
+	rpc.Handle(r, enrollment.CreateTokenMethod, s.enrollment.CreateToken)
+	rpc.Handle(r, enrollment.RevokeTokenMethod, s.enrollment.RevokeToken)
+	rpc.Handle(r, enrollment.RemoveMethod, s.enrollment.Remove)
+	rpc.Handle(r, enrollment.RotateCAMethod, s.enrollment.RotateCA)
+	rpc.Handle(r, enrollment.RotateGossipMethod, s.enrollment.RotateGossipKey)
+	rpc.Handle(r, enrollment.AdoptMethod, s.enrollment.Adopt)
 	rpc.Handle(r, userevent.FireMethod, s.event.Fire)
 	rpc.Handle(r, gossip.KeyringMethod, s.gossip.Keyring)
 	rpc.Handle(r, gossip.PingServersMethod, s.gossip.PingServers)
@@ -225,6 +237,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, configentry.RulesQuery, s.entry.Rules)
 	view.Handle(v, coordinate.NodesQuery, s.coordinate.Nodes)
 	view.Handle(v, coordinate.NodeQuery, s.coordinate.Node)
+	view.Handle(v, enrollment.RootsQuery, enrollment.ReadRoots)
 	view.HandleLookup(v, kv.GetQuery, s.kv.Get)
 	view.HandleList(v, kv.ListQuery, s.kv.List())
 	view.Handle(v, kv.KeysQuery, s.kv.Keys)

@@ -21,6 +21,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/consulwire/grpcapi"
 	"lictor/internal/consulwire/transport"
+	"lictor/internal/enrollment"
 	"lictor/internal/foundation/atrest"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/foundation/tlsconfig"
@@ -109,6 +110,9 @@ type Config struct {
 	ReplicationToken func() string     // the current acl.tokens.replication
 	TriggerSync      func()            // requests an anti-entropy sync
 	OnBootstrapReset func(path string) // called when an ACL bootstrap reset file is used
+
+	OnEnroll func(enrollment.Attempt)    // audits an enrollment request
+	Founding func() *enrollment.Founding // the record of lictor cluster create; the function and its result may be nil
 }
 
 // New returns a server that is ready to Open. The caller must call Stop, even if Open fails.

@@ -19,6 +19,7 @@ import (
 	"lictor/health/external"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/auth/jwt"
+	"lictor/internal/enrollment"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/textfile"
 	"lictor/internal/mesh/configentry"
@@ -61,6 +62,8 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		SigningError: func() string { return signingError(caService) }}
 	binder := routebinding.New(node, s.Log.With("module", "agent.server"))
 	registrations := s.newClusterRegistration(entries)
+	keyring := &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Settings.Node.Datacenter}
+	hosts := s.newEnrollment(features, keyring)
 	all := new(services) // the log of destructive operations wraps several of the others
 	*all = services{
 		destructive:   newDestructiveLog(all, node.DB(), s.Log.With("module", "agent.server")),
@@ -79,7 +82,8 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		caRoots:       s.newRootPruner(caService, features),
 		coordinate:    s.newCoordinates(node),
 		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
-		gossip:        &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Settings.Node.Datacenter},
+		gossip:        keyring,
+		enrollment:    hosts,
 		kv:            &kv.Service{Log: node, Expiry: keys},
 		kvSearch:      kv.NewSearcher(log),
 		kvHistory:     &history.Service{Log: node, Logger: s.Log.With("module", "agent.server"), RequireFeature: features.Require},
@@ -87,7 +91,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		query: &preparedquery.Manager{Log: node, Catalog: entries, Datacenter: s.Settings.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
 			RequireFeature: features.Require, Timers: preparedquery.NewTimers(s.Metrics)},
 		raft: &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: s.directory.nameOf,
-			Carrier: registrations.Restores},
+			Carrier: carriers{registrations.Restores, enrollment.Carrier{Service: hosts}}},
 		chain: discoverychain.Service{Datacenter: s.Settings.Node.Datacenter},
 		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DefaultDeny: s.Settings.DeniesIntentions(), AfterWrite: binder.EntryWritten,
 			ClusterVersion: func() int { return configEntryVersion(features) }, Logger: s.Log.With("module", "agent.server"),

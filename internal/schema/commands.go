@@ -7,6 +7,7 @@ import (
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/enrollment"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
@@ -98,6 +99,7 @@ var commands = []raftstore.Command{
 	command[manager.Delete](87, "quota"),
 	command[ca.RecordRootUse](103, "ca"),
 	command[ca.RemoveRoots](104, "ca"),
+	command[enrollment.Change](105, "enrollment"),
 }
 
 func command[T any, P interface {

@@ -12,6 +12,7 @@ import (
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/enrollment"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
@@ -67,5 +68,6 @@ func Tables() []state.AnyTable {
 		clusterreg.Tables(),
 		[]state.AnyTable{quota.Table},
 		[]state.AnyTable{raftstore.RequiredReleases},
+		enrollment.Tables(),
 	)
 }

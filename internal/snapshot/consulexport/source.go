@@ -105,6 +105,11 @@ func (s *source) handlers(out *encoder) map[string]rowHandler {
 		"health-history-status": internal,
 		"health-history-groups": internal,
 		"health-history-series": internal,
+
+		"enrollment":          func([]byte) error { out.omitted["Agent CA of enrollment"]++; return nil },
+		"enrollment-hosts":    func([]byte) error { out.omitted["Enrolled hosts"]++; return nil },
+		"enrollment-tokens":   func([]byte) error { out.omitted["Join tokens"]++; return nil },
+		"enrollment-removals": internal,
 	}
 }
 

@@ -11,7 +11,9 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
+	"lictor/internal/enrollment"
 	"lictor/internal/foundation/atrest"
+	"lictor/internal/rpc"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 )
@@ -50,6 +52,7 @@ var kinds = map[string]string{"kvs": "KVS", "index": "Index", "nodes": "Register
 	"peerings": "Peering", "peering-secrets": "PeeringSecrets", "peering-identity": "PeeringIdentity", "peer-services": "PeerService",
 	"health-history": "HealthHistory", "health-history-status": "HealthHistoryStatus", "health-history-groups": "HealthHistoryGroup", "health-history-series": "HealthHistorySeries",
 	"kv-history": "KVHistory", "kv-history-settings": "KVHistorySetting", "kv-history-usage": "KVHistoryUsage", "server-features": "ServerFeature",
+	"enrollment": "Enrollment", "enrollment-hosts": "EnrolledHost", "enrollment-tokens": "JoinToken", "enrollment-removals": "HostRemoval",
 	"finalized-releases": "FinalizedRelease", "required-releases": "RequiredRelease"}
 
 // readRecords visits each record of a Lictor or Consul state file.
@@ -67,6 +70,12 @@ func readRecords(from io.Reader, visit func(record) error) error {
 			v, _, err := msgp.ReadIntfBytes(raw)
 			return v, err
 		}}
+		if table == enrollment.Clusters.Name() { // the type's JSON omits the signing keys
+			r.value = func() (any, error) {
+				c := new(enrollment.Cluster)
+				return c, rpc.Decode(raw, c)
+			}
+		}
 		if table == "kvs" {
 			if key := msgp.Locate("Key", raw); len(key) > 0 {
 				r.key, _, _ = msgp.ReadStringBytes(key)
