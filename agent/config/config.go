@@ -36,6 +36,7 @@ type Config struct {
 
 	ServerChecks  ServerChecks  `config:",inline"`
 	HealthHistory HealthHistory `config:"health_history"`
+	Enrollment    Enrollment    `config:"enrollment"`
 }
 
 // Default returns the default configuration, without derived values.
@@ -66,6 +67,7 @@ func Default() *Config {
 		AtRest:    AtRest{Enabled: true},
 
 		HealthHistory: defaultHealthHistory(),
+		Enrollment:    Enrollment{PublicDir: EnrollmentPublicDir},
 	}
 }
 
@@ -112,7 +114,7 @@ func (c *Config) check(r *report) {
 	c.Log.check(r)
 	c.Telemetry.check(r)
 	c.ACL.check(r)
-	c.TLS.check(r, c.Auto.Encrypt.TLS || c.Auto.Config.Enabled)
+	c.TLS.check(r, c.AutoCert() || c.Enrollment.Enabled)
 	c.Auto.check(r, c.Server.Server)
 	c.Mesh.check(r)
 	c.Watches.check(r)

@@ -43,6 +43,7 @@ func newDetector(r *report, c *Config, o Options) *detector {
 	if c.Auto.Config.Enabled {
 		d.targets = slices.Concat(d.targets, c.Auto.Config.Servers)
 	}
+	d.targets = slices.Concat(d.targets, c.Enrollment.Servers)
 	return d
 }
 

@@ -234,7 +234,7 @@ func (l *Loaded) skipFile(d *decoder, file string) {
 }
 
 // securityPrefixes match the top-level keys, current and deprecated, that restrict access or enable encryption.
-var securityPrefixes = []string{"acl", "auto_config", "auto_encrypt", "default_intention_policy", "encrypt", "http_config", "tls", "verify_"}
+var securityPrefixes = []string{"acl", "auto_config", "auto_encrypt", "default_intention_policy", "encrypt", "enrollment", "http_config", "tls", "verify_"}
 
 // securitySetting returns the first security setting in a file, or "" if it has none or is not valid HCL or JSON.
 func securitySetting(file string) string {
@@ -315,9 +315,11 @@ func (l *Loaded) finish(r *report, o Options) {
 		}
 	}
 	c.Node.Name = strings.TrimSpace(c.Node.Name)
+	c.Enrollment.applyDefaults(r, c)
 	c.check(r)
 	c.Network.complete(r, c.Server.Server)
+	c.Enrollment.check(r, c)
 	d := newDetector(r, c, o)
-	(&resolver{report: r, detector: d}).resolve(&c.Network, c.Server.Server)
+	(&resolver{report: r, detector: d, serveAdvertised: c.Enrollment.Enabled && !r.isSet("client_addr")}).resolve(&c.Network, c.Server.Server)
 	l.Detection = d.result
 }

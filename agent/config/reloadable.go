@@ -17,6 +17,8 @@ func reloadable() []string {
 		"dns_config",
 		"enable_debug",
 		"encryption_at_rest",
+		"enrollment.server_addresses",
+		"enrollment.token_file",
 		"http_config.allow_write_http_from",
 		"http_config.block_endpoints",
 		"kv_replication",

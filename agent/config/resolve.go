@@ -15,6 +15,8 @@ import (
 type resolver struct {
 	report   *report
 	detector *detector
+	// serveAdvertised adds the address at which other hosts reach the agent to client_addr.
+	serveAdvertised bool
 }
 
 // resolve evaluates address templates, applies defaults and fills in Endpoints. It replaces each template in n with its result.
@@ -28,6 +30,7 @@ func (s *resolver) resolve(n *Network, server bool) {
 	if e.Bind.IsValid() {
 		s.familyAddrs(n)
 		s.advertise(n, server)
+		s.extendClientAddrs(n)
 		s.checkGossipBind("serf_lan", e.SerfBindLAN.Addr(), e.Bind, e.Advertise)
 		s.checkGossipBind("serf_wan", e.SerfBindWAN.Addr(), e.Bind, e.AdvertiseWAN)
 	}
@@ -60,6 +63,25 @@ func (s *resolver) clientAddrs(text *string) []netip.Addr {
 		return nil
 	}
 	return s.addrList("client_addr", text)
+}
+
+// extendClientAddrs applies serveAdvertised. Behind NAT the advertise address cannot be bound, so bind_addr takes its place.
+func (s *resolver) extendClientAddrs(n *Network) {
+	if !s.serveAdvertised {
+		return
+	}
+	e := &n.Endpoints
+	addr := e.Bind
+	if addr.IsUnspecified() {
+		host, _ := s.detector.interfaces() // without the list, bind_addr is the only address known to work
+		if e.Advertise.IsLoopback() || slices.ContainsFunc(host, func(h HostAddr) bool { return h.Addr == e.Advertise }) {
+			addr = e.Advertise
+		}
+	}
+	if !slices.Contains(e.Client, addr) {
+		e.Client = append(e.Client, addr)
+		n.Client += " " + addr.String()
+	}
 }
 
 // yieldsNothing reports whether text is blank, or a valid template with a blank result.
