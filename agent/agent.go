@@ -16,6 +16,7 @@ import (
 
 	"lictor/agent/autoconfig"
 	"lictor/agent/config"
+	"lictor/agent/enroll"
 	"lictor/agent/local"
 	"lictor/agent/remoteexec"
 	"lictor/agent/router"
@@ -80,6 +81,8 @@ type Agent struct {
 	pools     *gossipPools
 	acls      *aclResolver
 	auto      *autoconfig.Client
+	renewer   *enroll.Renewer // nil without enrollment
+	founder   founderMode
 	audit     *auditTrail
 	readiness *readiness
 	address   *addressMonitor
@@ -181,8 +184,8 @@ func (a *Agent) Start() error {
 	dir := &dataDirectory{a.env}
 	for _, step := range []func() error{
 		func() error { return a.AwaitAddress(a.ctx) },
-		dir.openData, dir.checkRejoinAge, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
-		a.transport.openTLS, a.transport.openMux, a.openGRPC, a.pools.openPools, a.openMode,
+		dir.openData, a.openEnrollment, dir.checkRejoinAge, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
+		a.transport.openTLS, a.installCredentials, a.transport.openMux, a.openGRPC, a.pools.openPools, a.openMode,
 		a.openLocal, a.startPools, a.startAddressMonitor, a.startRemoteExec, a.startEvents, a.resume, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
 		func() error { return a.watches.startWatches(a.http, a.Metrics, a.Cfg.Watches.Definitions()) }, dir.trackLastRun,
 	} {
@@ -193,12 +196,13 @@ func (a *Agent) Start() error {
 	a.advertiseClusterID()
 	a.startJoining()
 	a.startCerts()
+	a.startRenewal()
 	if a.server != nil {
 		a.server.StartBootstrap()
 	}
 	a.startCoordinateUpdates()
 	a.startAutoReload()
-	a.readiness.notifyReady(a.started, len(a.Cfg.Join.RetryJoin) > 0)
+	a.readiness.notifyReady(a.started, len(a.lanJoinAddresses()) > 0)
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"lictor/agent/autoconfig"
 	"lictor/agent/config"
+	"lictor/agent/enroll"
 	"lictor/agent/local"
 	"lictor/agent/server"
 	"lictor/agent/token"
@@ -28,6 +29,7 @@ type keyRotator struct {
 	tokens  *token.Store
 	local   *local.State
 	auto    *autoconfig.Client
+	host    *enroll.Host   // nil without enrollment
 	server  *server.Server // nil on client agents
 }
 
@@ -87,7 +89,7 @@ func (k *keyRotator) encryptedFiles() ([]string, error) {
 		return nil, err
 	}
 	files = slices.DeleteFunc(files, func(path string) bool { return strings.HasSuffix(path, atomicfile.Temporary) })
-	return append(files, filepath.Join(k.dataDir, "acl-tokens.json"), autoconfig.Path(k.dataDir), autoconfig.CertPath(k.dataDir)), nil
+	return append(files, filepath.Join(k.dataDir, "acl-tokens.json"), autoconfig.Path(k.dataDir), autoconfig.CertPath(k.dataDir), enroll.Path(k.dataDir)), nil
 }
 
 // keyUsage scans the data directory for key usage.
@@ -208,6 +210,11 @@ func (k *keyRotator) reencrypt(ctx context.Context) error {
 	if err := k.auto.Reencrypt(); err != nil {
 		return err
 	}
+	if k.host != nil {
+		if err := k.host.Reencrypt(); err != nil {
+			return err
+		}
+	}
 	if k.server == nil {
 		return nil
 	}
@@ -218,5 +225,5 @@ func (k *keyRotator) reencrypt(ctx context.Context) error {
 }
 
 func (a *Agent) keyRotator() *keyRotator {
-	return &keyRotator{dataDir: a.Cfg.DataDir(), keyring: &a.keyring, tokens: a.Tokens, local: a.local, auto: a.auto, server: a.server}
+	return &keyRotator{dataDir: a.Cfg.DataDir(), keyring: &a.keyring, tokens: a.Tokens, local: a.local, auto: a.auto, host: a.enrolled, server: a.server}
 }

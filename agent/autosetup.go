@@ -43,6 +43,9 @@ func (a *Agent) autoConfigure() error {
 // load reads the configuration. Settings from auto_config have the lowest precedence.
 func (a *Agent) load() (*config.Loaded, error) {
 	loaded, err := a.Load()
+	if err == nil {
+		a.founder.apply(loaded.Config)
+	}
 	if err != nil || a.autoSettings == "" {
 		return loaded, err
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"lictor/agent/config"
+	"lictor/agent/enroll"
 	"lictor/agent/token"
 	"lictor/internal/foundation/atrest"
 	"lictor/internal/foundation/telemetry"
@@ -55,4 +56,6 @@ type env struct {
 	Metrics *telemetry.Registry
 	Tokens  *token.Store
 	keyring atrest.Keyring // keys for encryption at rest
+
+	enrolled *enroll.Host // nil without enrollment
 }

@@ -26,7 +26,7 @@ type joiner struct {
 	key         string
 	pool        *gossip.Pool
 	goal        joinGoal
-	addresses   []string
+	addresses   func() []string
 	interval    time.Duration
 	maxAttempts int // counted in full intervals; 0 means unlimited
 }
@@ -37,16 +37,16 @@ func (a *Agent) startJoining() {
 	if gp.wan != nil {
 		a.tasks.Go(a.advertiseSources)
 	}
-	if a.server == nil {
+	if a.server == nil && a.enrolled == nil { // an enrolled agent has the gossip key of one cluster only
 		r := &returner{gossipPools: gp, route: a.route, former: gossip.FormerClusters{Pool: gp.lan}}
 		a.tasks.Go(r.run)
 	}
 	federated := &wanGoal{pool: gp.wan, config: a.current.Load, hasReplicas: a.mayHaveReplicas}
 	for _, j := range []*joiner{
-		{gp, "retry_join", gp.lan, lanGoal{gp.lan, a.server}, lan.RetryJoin, lan.RetryInterval, lan.RetryMax},
-		{gp, "retry_join_wan", gp.wan, federated, wan.RetryJoin, wan.RetryInterval, wan.RetryMax},
+		{gp, "retry_join", gp.lan, lanGoal{gp.lan, a.server}, a.lanJoinAddresses, lan.RetryInterval, lan.RetryMax},
+		{gp, "retry_join_wan", gp.wan, federated, func() []string { return wan.RetryJoin }, wan.RetryInterval, wan.RetryMax},
 	} {
-		if j.pool != nil && len(j.addresses) > 0 {
+		if j.pool != nil && len(j.addresses()) > 0 {
 			a.tasks.Go(j.run)
 		}
 	}
@@ -94,7 +94,7 @@ func (j *joiner) awaitRejoin() bool {
 func (j *joiner) joinAtStart() bool {
 	start, backoff := time.Now(), j.newBackoff()
 	for attempt := 1; ; attempt++ {
-		addresses, discoverErr := discover(j.ctx, j.addresses)
+		addresses, discoverErr := discover(j.ctx, j.addresses())
 		n, err := j.pool.Join(j.ctx, addresses)
 		if n > 0 || !j.active() {
 			return n > 0
@@ -123,7 +123,7 @@ func (j *joiner) joinUntilMet() bool {
 				j.Log.Info("looking for servers to join", "by", j.key, "reason", reason)
 				logged = reason
 			}
-			addresses, err := discover(j.ctx, j.addresses)
+			addresses, err := discover(j.ctx, j.addresses())
 			err = errors.Join(err, j.pool.Reconnect(j.ctx, addresses, j.goal.check))
 			delay := backoff.Next()
 			if err != nil && j.active() && j.goal.unmet() != "" {

@@ -43,6 +43,7 @@ func (a *Agent) openMode() error {
 		LAN: a.pools.lan, WAN: a.pools.wan, Mux: a.transport.mux, TLS: a.transport.certs, Routing: routing, DialRaft: a.transport.dialRaft, DialPeer: a.transport.wan().Dial,
 		CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
 		OnEnroll:         a.audit.auditEnrollment,
+		Founding:         a.founding,
 		Meter:            a.meter,
 		ResultCacheBytes: a.ResultCacheBytes,
 		ReplicationToken: func() string { return a.Tokens.Get(token.Replication) },

@@ -45,6 +45,9 @@ func (gp *gossipPools) openPools() error {
 	if gp.lan, err = gossip.New(gp.poolConfig(gossip.LAN, endpoints.SerfBindLAN, endpoints.SerfAdvertiseLAN)); err != nil {
 		return fmt.Errorf("LAN gossip: %w", err)
 	}
+	if gp.enrolled != nil { // it has no WAN pool
+		return gp.lan.ReplaceKeys(gp.enrolled.GossipKeys())
+	}
 	if !gp.Cfg.Server.Server || !endpoints.SerfBindWAN.IsValid() {
 		return nil
 	}
@@ -74,6 +77,9 @@ func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPo
 	}
 	if gp.Cfg.Server.Server {
 		c.ClusterID = func() string { return gp.tags().ClusterID }
+	}
+	if gp.enrolled != nil { // it saves the keys itself, encrypted at rest
+		c.Encryption.Key, c.Encryption.DisableFile = gp.enrolled.GossipKeys()[0], true
 	}
 	if !g.FixedRetransmitLAN {
 		c.Tuning.RetransmitMult = 0 // the pool adapts its default to its size
@@ -280,6 +286,9 @@ func (gp *gossipPools) Join(ctx context.Context, address string, wan bool) error
 	pool := gp.lan
 	if wan {
 		pool = gp.wan
+	}
+	if pool == nil && gp.enrolled != nil {
+		return rpc.Errorf(rpc.Invalid, "a cluster with enrollment does not support WAN federation: use cluster peering")
 	}
 	if pool == nil {
 		return fmt.Errorf("this agent is not in the WAN pool: only servers are")

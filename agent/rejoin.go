@@ -22,7 +22,7 @@ const (
 // checkRejoinAge refuses to start a server that was down for longer than server_rejoin_age_max, because it may have been
 // decommissioned. A single-server cluster is exempt.
 func (d *dataDirectory) checkRejoinAge() error {
-	if !d.Cfg.Server.Server || d.Cfg.DataDir() == "" {
+	if !d.Cfg.Server.Server || d.Cfg.DataDir() == "" || (d.enrolled != nil && d.enrolled.OnlyServer()) {
 		return nil
 	}
 	path, maxAge := filepath.Join(d.Cfg.DataDir(), metadataFile), d.Cfg.Server.RejoinAgeMax

@@ -82,6 +82,9 @@ func (a *Agent) applyReload() error {
 			return err
 		}
 	}
+	if a.renewer != nil {
+		a.renewer.Renew()
+	}
 	a.Log.Info("configuration reloaded")
 	return nil
 }

@@ -100,6 +100,9 @@ func (p process) checkStartup() error {
 	if _, err := p.keyRotator().newKeys(next); err != nil && next.DataDir() == old.DataDir() {
 		return err
 	}
+	if err := checkEnrolled(next); err != nil {
+		return err
+	}
 	if err := checkNewPorts(&old.Network.Endpoints, &next.Network.Endpoints); err != nil {
 		return err
 	}
@@ -107,6 +110,18 @@ func (p process) checkStartup() error {
 		return nil // the definitions may need the new settings
 	}
 	return p.local.ValidateReload(definitionsOf(next))
+}
+
+// checkEnrolled fails if the new agent could not start from saved credentials.
+func checkEnrolled(c *config.Config) error {
+	if !c.Enrollment.Enabled {
+		return refuseEnrolledData(c)
+	}
+	host, err := OpenEnrollment(c, nil)
+	if err == nil && !host.Enrolled() {
+		return errors.New("enrollment is enabled, but this host has no saved credentials: run lictor cluster join first")
+	}
+	return err
 }
 
 // checkNewPorts fails if the agent cannot bind a TCP port that it does not use yet.

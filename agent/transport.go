@@ -117,7 +117,7 @@ func (tr *transport) rpcSecurity() rpc.Security {
 		Server:   tr.certs.VerifyServer,
 		Gossip:   tr.certs.VerifyGossip,
 	}
-	if tr.Cfg.SignsAgentCerts() {
+	if tr.Cfg.SignsAgentCerts() || tr.Cfg.Enrollment.Enabled {
 		s.Unauthenticated = tr.certs.IncomingUnauthenticated()
 	}
 	return s

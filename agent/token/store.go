@@ -31,6 +31,7 @@ type Store struct {
 	mu         sync.Mutex        // guards the fields below and writes to current
 	fromConfig map[string]string // by token name
 	fromAPI    map[string]string // by token name
+	enrolled   map[string]string // by token name
 }
 
 // Token names in the HTTP API.
@@ -113,7 +114,15 @@ func (s *Store) Configure(t *config.Tokens) {
 	s.publish()
 }
 
-// publish merges both sources into current. The caller holds s.mu.
+// SetEnrolled sets the tokens from enrollment, by name. They apply where neither the configuration nor the API sets one.
+func (s *Store) SetEnrolled(tokens map[string]string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.enrolled = tokens
+	s.publish()
+}
+
+// publish merges all sources into current. The caller holds s.mu.
 func (s *Store) publish() {
 	all := map[string]string{}
 	for name, value := range s.fromConfig {
@@ -121,6 +130,9 @@ func (s *Store) publish() {
 	}
 	for name, value := range s.fromAPI {
 		all[name] = value
+	}
+	for name, value := range s.enrolled {
+		all[name] = cmp.Or(all[name], value)
 	}
 	s.current.Store(&all)
 }

@@ -229,6 +229,9 @@ func (st *state) clientConfig(m *loadedSettings, name string) *tls.Config {
 				if auto := st.autoCert; auto != nil && auto.Pair == pair && auto.Refused != nil && request.SupportsCertificate(pair) != nil {
 					auto.Refused()
 				}
+				if e := st.enrolled; e.RPCPair == pair && e.Distrusted != nil && request.SupportsCertificate(pair) != nil {
+					e.Distrusted()
+				}
 				return pair, nil
 			}
 			return &tls.Certificate{}, nil

@@ -1,0 +1,224 @@
+package enroll
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"lictor/agent/token"
+	"lictor/gossip"
+	"lictor/internal/enrollment"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/telemetry"
+	"lictor/internal/foundation/tlsconfig"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
+)
+
+const (
+	pollInterval = time.Second
+	minBackoff   = time.Second
+	maxBackoff   = 30 * time.Second
+	// delayPerMember limits the retries of a whole pool to about 100 a second.
+	delayPerMember = 20 * time.Millisecond
+)
+
+// RenewerConfig holds the parts of an agent that use its credentials.
+type RenewerConfig struct {
+	Certs   *tlsconfig.Store
+	Tokens  *token.Store
+	Metrics *telemetry.Registry
+	Log     *slog.Logger
+}
+
+// Cluster is a running agent's connection to its servers.
+type Cluster struct {
+	LAN    *gossip.Pool
+	Caller rpc.Caller
+	Views  *view.Views
+	// Connected reports whether the agent sees a live server, and on a server also a leader.
+	Connected func() bool
+	// Rejoin joins the gossip pool at the servers' addresses.
+	Rejoin func(context.Context, []string) error
+	// TokenChanged reports a new agent token.
+	TokenChanged func()
+	// State reads the replicated state. It is nil on client agents.
+	State func() *state.Tx
+}
+
+// A Renewer keeps the credentials of a running agent current.
+type Renewer struct {
+	cfg       RenewerConfig
+	host      *Host
+	cluster   Cluster
+	wake      chan struct{} // ends a backoff
+	requested time.Time     // start of the last request; used only by requestLoop
+
+	wanted     atomic.Bool               // a request is due regardless of the certificate's age
+	distrusted atomic.Bool               // a TLS handshake suggests that the agent has missed a step of a CA rotation
+	revision   atomic.Pointer[string]    // of the servers' roots, if it has changed since the last request
+	notAfter   atomic.Pointer[time.Time] // of the installed certificate
+	failing    atomic.Pointer[time.Time] // when the leader began to refuse this agent
+	unsaved    atomic.Pointer[time.Time] // when the record began to differ from the file
+
+	mu       sync.Mutex      // serializes changes of the host's record, and guards the fields below; never held during a request
+	disputed []string        // see applyKeys
+	problems map[string]bool // see report
+}
+
+// NewRenewer installs the saved credentials, even if they have expired. A server first signs a new certificate if it needs one.
+func NewRenewer(h *Host, c RenewerConfig) (*Renewer, error) {
+	r := &Renewer{cfg: c, host: h, problems: map[string]bool{}, wake: make(chan struct{}, 1)}
+	r.wanted.Store(true)
+	for name, secret := range h.state.Load().Superseded {
+		if c.Tokens.Get(name) == secret {
+			if err := c.Tokens.Set(name, ""); err != nil {
+				return nil, err
+			}
+		}
+	}
+	r.install()
+	r.signIfDue()
+	c.Metrics.GaugeFunc("agent.enrollment.renewal_overdue", func() float64 { return r.overdue().Seconds() })
+	c.Metrics.GaugeFunc("agent.enrollment.cert.expiry", func() float64 { return time.Until(*r.notAfter.Load()).Seconds() })
+	return r, nil
+}
+
+// overdue returns for how long a renewal has been due, refused or impossible to save.
+func (r *Renewer) overdue() (longest time.Duration) {
+	for _, since := range []*time.Time{&r.host.state.Load().RenewAt, r.failing.Load(), r.unsaved.Load()} {
+		if since != nil {
+			longest = max(longest, time.Since(*since))
+		}
+	}
+	return longest
+}
+
+// Renew schedules a request to the servers.
+func (r *Renewer) Renew() {
+	r.wanted.Store(true)
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run blocks until ctx is done. Requests have their own goroutine, so that unreachable servers cannot delay the local work.
+func (r *Renewer) Run(ctx context.Context, c Cluster) {
+	r.cluster = c
+	var tasks sync.WaitGroup
+	tasks.Go(func() { r.requestLoop(ctx) })
+	tasks.Go(func() { r.watchRoots(ctx) })
+	for retry.Sleep(ctx, pollInterval) == nil {
+		r.maintain()
+	}
+	tasks.Wait()
+	r.maintain()
+}
+
+func (r *Renewer) watchRoots(ctx context.Context) {
+	backoff := retry.Backoff{Min: minBackoff, Max: 5 * minBackoff, Jitter: true}
+	for ctx.Err() == nil {
+		options := view.Options{Internal: true, Header: rpc.Header{Agent: true}}
+		// The RPC layer logs the outage that ends a subscription.
+		_ = view.Subscribe(ctx, r.cluster.Views, enrollment.RootsQuery, options, struct{}{}, func(roots view.Answer[enrollment.Roots]) {
+			r.revision.Store(new(roots.Value().Revision))
+		})
+		retry.Wait(ctx, nil, backoff.Next())
+	}
+}
+
+func (r *Renewer) requestLoop(ctx context.Context) {
+	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff, Jitter: true}
+	for ; ctx.Err() == nil; retry.Wait(ctx, nil, pollInterval/2+rand.N(pollInterval)) {
+		if !r.isDue() {
+			backoff.Reset()
+			continue
+		}
+		r.requested = time.Now()
+		err := r.renew(ctx)
+		if err == nil && !r.cluster.Connected() {
+			_ = r.cluster.Rejoin(ctx, r.host.savedGossipAddresses()) // the agent's join loop retries, and logs failures
+		}
+		if ctx.Err() != nil || (err == nil && r.cluster.Connected()) {
+			backoff.Reset()
+			continue
+		}
+		members, _ := r.cluster.LAN.Live()
+		delay := backoff.Next() + rand.N(time.Duration(members+1)*delayPerMember)
+		if err != nil {
+			r.wanted.Store(true)
+			r.cfg.Log.Warn("failed to renew the agent's credentials; keeping the current ones", "error", err,
+				"not_after", r.notAfter.Load().Format(time.RFC3339), "retry_in", delay.Round(time.Second))
+		}
+		retry.Wait(ctx, r.wake, delay)
+	}
+}
+
+// isDue reports whether to send a request now, and clears the reasons that are events.
+func (r *Renewer) isDue() bool {
+	saved := r.host.state.Load()
+	if saved.Founding != nil {
+		return false
+	}
+	revision := r.revision.Swap(nil)
+	rotated := revision != nil && *revision != saved.Response.Revision
+	rotated = rotated || (time.Since(r.requested) > maxBackoff && r.distrusted.Swap(false))
+	return r.wanted.Swap(false) || rotated || time.Now().After(saved.RenewAt) || !r.cluster.Connected()
+}
+
+// renew requests, saves and installs new credentials.
+func (r *Renewer) renew(ctx context.Context) error {
+	saved, keys := r.host.state.Load(), r.cluster.LAN.Keys()
+	q, resp, err := r.request(ctx, saved)
+	if isRefusal(err) {
+		r.failing.CompareAndSwap(nil, new(time.Now()))
+	}
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.host.state.Load().Response.AgentToken != saved.Response.AgentToken {
+		return nil // lictor cluster join has replaced the identity meanwhile
+	}
+	next, err := r.host.accept(resp, q)
+	if err != nil {
+		return err
+	}
+	r.failing.Store(nil)
+	r.distrusted.Store(false)
+	r.host.state.Store(next)
+	r.markUnsaved()
+	r.apply(saved, keys)
+	r.persist()
+	r.cfg.Log.Info("renewed the agent's credentials", "not_after", r.notAfter.Load().Format(time.RFC3339))
+	return nil
+}
+
+// request uses the agent's RPC connections if they can work. It always sends the agent token, by which the servers recognize a
+// removed host.
+func (r *Renewer) request(ctx context.Context, saved *record) (*request, *enrollment.Response, error) {
+	h := r.host
+	q, err := h.newRequest(saved, "")
+	if err != nil {
+		return nil, nil, err
+	}
+	if r.cluster.Connected() && time.Now().Before(*r.notAfter.Load()) {
+		call, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		if resp, err := enrollment.EnrollMethod.Call(call, r.cluster.Caller, rpc.Header{}, new(q.args)); err == nil {
+			return q, resp, nil
+		}
+	}
+	joinToken, _ := h.cfg.Settings().Enrollment.JoinToken() // an enrolled host may have deleted or replaced the file
+	if withToken, err := h.newRequest(saved, joinToken); err == nil {
+		q = withToken
+	}
+	resp, err := h.send(ctx, q, h.savedServers, h.configuredServers)
+	return q, resp, err
+}

@@ -1,0 +1,193 @@
+package enroll
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"lictor/agent/router"
+	"lictor/internal/enrollment"
+	"lictor/internal/rpc"
+)
+
+const (
+	callTimeout      = 10 * time.Second // for one server, which holds the request while it has no leader
+	dialTimeout      = 3 * time.Second
+	lookupTimeout    = 5 * time.Second
+	maxResponseBytes = 1 << 20
+	maxServers       = 16 // addresses that are saved, and configured addresses that one attempt tries
+)
+
+// A request is one attempt to get credentials for a new private key.
+type request struct {
+	args     enrollment.Request
+	key      string
+	roots    []string // empty on a host that is not enrolled
+	pin      string   // the join token's CA hash
+	needsPin bool     // fail, instead of omitting the join token, at a server that pin does not verify
+	// client is set in an adoption, because servers that have not enrolled yet accept only agents with a certificate.
+	client []tls.Certificate
+}
+
+// newRequest returns a request with every credential in r, and with the join token unless that is empty.
+func (h *Host) newRequest(r *record, joinToken string) (*request, error) {
+	c := h.cfg.Settings()
+	key, csr, err := enrollment.NewKey()
+	if err != nil {
+		return nil, err
+	}
+	q := &request{key: key, roots: r.Response.Roots, args: enrollment.Request{
+		Node: c.Node.Name, Datacenter: c.Node.Datacenter, Role: enrollment.RoleClient, CSR: csr,
+		Address: c.Network.Endpoints.Advertise.String(), HTTPSPort: c.Network.Ports.HTTPS, AgentToken: r.Response.AgentToken,
+	}}
+	if c.Server.Server {
+		q.args.Role = enrollment.RoleServer
+	}
+	if joinToken != "" {
+		t, err := enrollment.ParseJoinToken(joinToken)
+		if err != nil {
+			return nil, err
+		}
+		if t.Role != q.args.Role || t.Datacenter != q.args.Datacenter {
+			return nil, fmt.Errorf("the join token is for a %s in %s, but this agent is a %s in %s", t.Role, t.Datacenter, q.args.Role, q.args.Datacenter)
+		}
+		q.args.JoinSecret, q.pin = t.Secret, t.CAHash
+	}
+	if r.Key == "" {
+		return q, nil
+	}
+	return q, q.args.Prove(r.Response.Certificate, r.Key)
+}
+
+// isRefusal reports whether the leader has decided against a request, so that another server would give the same response.
+func isRefusal(err error) bool {
+	return err != nil && slices.Contains([]rpc.Code{rpc.PermissionDenied, rpc.Conflict, rpc.Invalid}, rpc.CodeOf(err))
+}
+
+// An addressSource lists RPC addresses. On error it also returns the partial result.
+type addressSource func(context.Context) ([]string, error)
+
+// send tries each address once, until one gives a response or a refusal. It evaluates a source only if the earlier ones fail.
+func (h *Host) send(ctx context.Context, q *request, sources ...addressSource) (*enrollment.Response, error) {
+	var errs error
+	tried := map[string]bool{}
+	for _, source := range sources {
+		addresses, err := source(ctx)
+		errs = errors.Join(errs, err)
+		rand.Shuffle(len(addresses), func(i, j int) { addresses[i], addresses[j] = addresses[j], addresses[i] })
+		for _, address := range addresses[:min(len(addresses), maxServers)] {
+			if tried[address] {
+				continue
+			}
+			tried[address] = true
+			resp, err := h.sendTo(ctx, q, address)
+			if err == nil || isRefusal(err) {
+				return resp, err
+			}
+			if errs = errors.Join(errs, fmt.Errorf("%s: %w", address, err)); ctx.Err() != nil {
+				return nil, errs
+			}
+		}
+	}
+	if errs == nil {
+		errs = errors.New("no server address is known: set enrollment.server_addresses")
+	}
+	return nil, errs
+}
+
+// sendTo verifies a server in the TLS handshake, and only then encodes and sends the request.
+func (h *Host) sendTo(ctx context.Context, q *request, address string) (resp *enrollment.Response, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	args := q.args
+	conn, pinned, err := h.connect(ctx, q, address)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	if !pinned {
+		if q.needsPin {
+			return nil, errors.New("the join token belongs to another cluster than this host and that server")
+		}
+		args.JoinSecret = ""
+	}
+	encoded, err := rpc.Append(nil, &args)
+	if err != nil {
+		return nil, err
+	}
+	pool := rpc.NewPool(rpc.PoolConfig{Sentinels: router.Sentinels, MaxReply: maxResponseBytes,
+		Dial: func(context.Context, rpc.Target) (net.Conn, error) { return conn, nil }})
+	defer pool.Stop()
+	reply, err := pool.Call(ctx, rpc.Target{Address: address}, rpc.Header{}, enrollment.EnrollMethod.Name, encoded)
+	if err == nil {
+		err = rpc.Decode(reply, &resp)
+	}
+	return resp, err
+}
+
+// connect opens a TLS connection to a server that the request's roots verify, or without roots the join token. pinned reports
+// whether the join token verifies it.
+func (h *Host) connect(ctx context.Context, q *request, address string) (_ net.Conn, pinned bool, err error) {
+	id := h.cfg.Settings().Identity()
+	name := enrollment.ServerName(id.Datacenter, id.Domain)
+	verify := func(s tls.ConnectionState) error {
+		err := enrollment.VerifyServer(s.PeerCertificates, name, enrollment.Trust{CAHash: q.pin})
+		if pinned = err == nil; len(q.roots) == 0 {
+			return err
+		}
+		err = enrollment.VerifyServer(s.PeerCertificates, name, enrollment.Trust{Roots: q.roots})
+		if err != nil && pinned {
+			return fmt.Errorf("this host is enrolled in another cluster, or under a CA that the servers do not have; to join anyway, erase %s", h.dataDir())
+		}
+		return err
+	}
+	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := h.cfg.Dial(dialing, address)
+	if err != nil {
+		return nil, false, err
+	}
+	c := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, VerifyConnection: verify, Certificates: q.client}
+	secure, err := rpc.Encrypt(ctx, conn, c, q.client == nil)
+	if err != nil {
+		conn.Close()
+		return nil, false, err
+	}
+	return secure, pinned, nil
+}
+
+// savedServers is the addressSource of the last known servers.
+func (h *Host) savedServers(context.Context) (addresses []string, _ error) {
+	for _, s := range h.state.Load().Response.Servers {
+		addresses = append(addresses, s.RPC)
+	}
+	return addresses, nil
+}
+
+// configuredServers is the addressSource of enrollment.server_addresses. It resolves names, because a dial would always end at
+// the first host that accepts connections, which may have no leader.
+func (h *Host) configuredServers(ctx context.Context) (addresses []string, _ error) {
+	c := h.cfg.Settings()
+	entries, errs := h.cfg.Discover(ctx, c.Enrollment.Servers)
+	for _, entry := range entries {
+		host, port, err := net.SplitHostPort(entry)
+		if err != nil {
+			host, port = strings.Trim(entry, "[]"), strconv.Itoa(c.Network.Ports.Server)
+		}
+		lookup, cancel := context.WithTimeout(ctx, lookupTimeout)
+		ips, err := net.DefaultResolver.LookupHost(lookup, host)
+		cancel()
+		errs = errors.Join(errs, err)
+		for _, ip := range ips {
+			addresses = append(addresses, net.JoinHostPort(ip, port))
+		}
+	}
+	return addresses, errs
+}

@@ -1,0 +1,137 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"lictor/agent/config"
+	"lictor/agent/enroll"
+	"lictor/gossip"
+	"lictor/internal/enrollment"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/state"
+)
+
+// OpenEnrollment opens the enrollment files of a configuration without starting an agent. A nil network means the operating system's.
+func OpenEnrollment(c *config.Config, network gossip.Network) (*enroll.Host, error) {
+	if !c.Enrollment.Enabled {
+		return nil, errors.New("enrollment.enabled is not set")
+	}
+	e := &env{Cfg: c}
+	e.current.Store(c)
+	if err := (&dataDirectory{e}).openKeys(); err != nil {
+		return nil, err
+	}
+	if network == nil {
+		network = gossip.Sockets()
+	}
+	return (&transport{env: e, network: network}).openHost()
+}
+
+func (tr *transport) openHost() (*enroll.Host, error) {
+	return enroll.Open(enroll.Config{Settings: tr.current.Load, Keyring: &tr.keyring, Dial: tr.lan().Dial, Discover: discover})
+}
+
+// openEnrollment loads the saved credentials, or waits for the first ones.
+func (a *Agent) openEnrollment() (err error) {
+	if !a.Cfg.Enrollment.Enabled {
+		return refuseEnrolledData(a.Cfg)
+	}
+	if a.enrolled, err = a.transport.openHost(); err == nil {
+		err = extendingStartTimeout(func() error { return a.enrolled.JoinAtStart(a.ctx, a.Log) })
+	}
+	if err != nil {
+		return fmt.Errorf("enrollment: %w", err)
+	}
+	if f := a.enrolled.Founding(); f != nil {
+		a.founder = founderMode{bootstrap: true, awaitRestore: f.Rebuild}
+		a.founder.apply(a.Cfg)
+	}
+	return nil
+}
+
+// refuseEnrolledData keeps a server whose enrollment block is lost from serving the cluster's data and signing key without ACLs.
+func refuseEnrolledData(c *config.Config) error {
+	if _, err := os.Stat(enroll.Path(c.DataDir())); err == nil && c.DataDir() != "" && !c.ACL.Enabled {
+		return fmt.Errorf("%s belongs to an enrolled agent, but enrollment.enabled is not set: restore that setting, or erase the directory", c.DataDir())
+	}
+	return nil
+}
+
+// founderMode holds the settings that a founding record implies until the agent stops.
+type founderMode struct{ bootstrap, awaitRestore bool }
+
+func (m founderMode) apply(c *config.Config) {
+	if m.bootstrap {
+		c.Server.Bootstrap, c.Server.AwaitRestore = true, m.awaitRestore
+	}
+}
+
+// founding implements server.Config.Founding.
+func (e *env) founding() *enrollment.Founding {
+	if e.enrolled == nil {
+		return nil
+	}
+	return e.enrolled.Founding()
+}
+
+// installCredentials runs before the agent accepts or opens a connection.
+func (a *Agent) installCredentials() (err error) {
+	if a.enrolled != nil {
+		a.renewer, err = enroll.NewRenewer(a.enrolled, enroll.RenewerConfig{Certs: a.transport.certs, Tokens: a.Tokens, Metrics: a.Metrics,
+			Log: a.Log.With("module", "agent.enrollment")})
+	}
+	return err
+}
+
+// startRenewal runs the renewer. It stops first, while the agent still has the lock of the data directory.
+func (a *Agent) startRenewal() {
+	if a.renewer == nil {
+		return
+	}
+	goal := lanGoal{a.pools.lan, a.server}
+	c := enroll.Cluster{LAN: a.pools.lan, Caller: a.caller, Views: a.views, TokenChanged: a.local.ServersChanged,
+		Connected: func() bool { return a.pools.leaving.Load() || goal.unmet() == "" },
+		Rejoin: func(ctx context.Context, addresses []string) error {
+			return a.pools.lan.Reconnect(ctx, addresses, goal.check)
+		},
+	}
+	if a.server != nil {
+		c.State = func() *state.Tx { return a.server.Raft.DB().Read().Unwatched() }
+	}
+	var running sync.WaitGroup
+	running.Go(func() { a.renewer.Run(a.ctx, c) })
+	a.onStop(func() error { running.Wait(); return nil })
+	if a.founder.awaitRestore {
+		a.tasks.Go(a.restoreRebuild)
+	}
+}
+
+// restoreRebuild restores the snapshot of lictor cluster create -from-snapshot.
+func (a *Agent) restoreRebuild() {
+	backoff := retry.Backoff{Min: time.Second, Max: time.Minute}
+	for f := a.founding(); f != nil && a.server.AwaitingRestore() && a.pools.sleep(joinPoll); {
+		if !a.IsLeader() || enrollment.ClusterOf(a.server.Raft.DB().Read().Unwatched()) == nil {
+			continue
+		}
+		err := a.enrolled.ReadSnapshot(func(r io.Reader) error { return a.server.RestoreInitial(a.ctx, f.ManagementToken, r, io.Discard) })
+		if err != nil && a.server.AwaitingRestore() {
+			a.Log.Error("failed to restore the snapshot of the rebuild, retrying", "error", err)
+			a.pools.sleep(backoff.Next())
+		}
+	}
+}
+
+// lanJoinAddresses returns retry_join, and the servers that enrollment knows.
+func (e *env) lanJoinAddresses() []string {
+	if e.enrolled == nil {
+		return e.Cfg.Join.RetryJoin
+	}
+	return slices.Concat(e.enrolled.GossipAddresses(), e.Cfg.Join.RetryJoin)
+}
