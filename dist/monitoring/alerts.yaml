@@ -128,15 +128,29 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} sheds requests to another datacenter"
           description: Check the WAN link and the remote servers.
+      - alert: LictorRenewalFailing
+        expr: consul_agent_enrollment_renewal_overdue{job="lictor"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails to renew its certificate"
+          description: Read the agent's log, and run lictor cluster status.
+      # The last clause of the next two rules exempts a short-lived certificate that enrollment renews on time.
       - alert: LictorCertificateExpiring
-        expr: consul_agent_tls_cert_expiry{job="lictor"} < 6 * 3600
+        expr: >-
+          consul_agent_tls_cert_expiry{job="lictor"} < 6 * 3600
+          unless (consul_agent_enrollment_cert_expiry{job="lictor"} - consul_agent_tls_cert_expiry{job="lictor"} < 60
+          and consul_agent_enrollment_renewal_overdue{job="lictor"} == 0)
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "The TLS certificate of {{ $labels.instance }} expires within 6 hours"
           description: Renew the certificate and reload the agent.
       - alert: LictorServerCertificateExpiring
-        expr: consul_agent_tls_cert_expiry{job="lictor"} < 14 * 86400 and on (dc, instance) consul_server_isLeader{job="lictor"}
+        expr: >-
+          consul_agent_tls_cert_expiry{job="lictor"} < 14 * 86400 and on (dc, instance) consul_server_isLeader{job="lictor"}
+          unless (consul_agent_enrollment_cert_expiry{job="lictor"} - consul_agent_tls_cert_expiry{job="lictor"} < 60
+          and consul_agent_enrollment_renewal_overdue{job="lictor"} == 0)
         for: 5m
         labels: {severity: warning}
         annotations:

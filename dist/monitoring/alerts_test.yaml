@@ -285,6 +285,25 @@ tests:
             exp_annotations:
               summary: a sheds requests to another datacenter
               description: Check the WAN link and the remote servers.
+  - name: RenewalFailing
+    interval: 1m
+    input_series:
+      - {series: 'consul_agent_enrollment_renewal_overdue{job="lictor", dc="bad", instance="a"}', values: 1+60x60}
+      - {series: 'consul_agent_enrollment_renewal_overdue{job="lictor", dc="good", instance="a"}', values: 0x60}
+      - {series: 'consul_agent_enrollment_cert_expiry{job="lictor", dc="good", instance="a"}', values: 3000x60}
+      - {series: 'consul_agent_tls_cert_expiry{job="lictor", dc="good", instance="a"}', values: 3000x60}
+      - {series: 'consul_server_isLeader{job="lictor", dc="good", instance="a"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: LictorRenewalFailing, eval_time: 9m}
+      - {alertname: LictorCertificateExpiring, eval_time: 30m}
+      - {alertname: LictorServerCertificateExpiring, eval_time: 30m}
+      - alertname: LictorRenewalFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: a fails to renew its certificate
+              description: Read the agent's log, and run lictor cluster status.
   - name: CertificateExpiring
     interval: 1m
     input_series:
