@@ -112,9 +112,7 @@ func (n *Node) tryStart() error {
 	a, err := agent.New(agent.Config{Output: n.log, Build: agent.Build{Version: "1.21.4", LictorVersion: "0"}, Network: host,
 		DialCheck: func(ctx context.Context, _, address string) (net.Conn, error) { return host.Dial(ctx, address) },
 		Disk:      n.Disk.fault,
-		Load: func() (*config.Loaded, error) {
-			return config.Load(config.Options{Fragments: slices.Concat([]string{n.baseConfig(), n.cluster.extra}, n.hcl, []string{n.Settings})})
-		}})
+		Load:      n.load})
 	if err != nil {
 		return err
 	}
@@ -122,6 +120,10 @@ func (n *Node) tryStart() error {
 	err = a.Start()
 	n.running = err == nil
 	return err
+}
+
+func (n *Node) load() (*config.Loaded, error) {
+	return config.Load(config.Options{Fragments: slices.Concat([]string{n.baseConfig(), n.cluster.extra}, n.hcl, []string{n.Settings})})
 }
 
 func (n *Node) baseConfig() string {
