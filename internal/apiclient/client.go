@@ -68,7 +68,7 @@ func New(config Config) (*Client, error) {
 	c.SetToken(config.Token)
 	dialer := &net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
 	transport := &http.Transport{DialContext: dialer.DialContext, Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
-	c.http.Transport = cmp.Or[http.RoundTripper](config.Transport, transport)
+	c.http.Transport = cmp.Or[http.RoundTripper](config.Transport, newReloadingTransport(transport, config.TLS))
 
 	scheme, rest, found := strings.Cut(config.Address, "://")
 	if !found {
