@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/foundation/sys/signals"
 	"lictor/internal/foundation/sys/winservice"
@@ -16,6 +17,9 @@ import (
 func main() {
 	os.Exit(winservice.Run(signals.Received(), func(stdout, stderr io.Writer) int {
 		c := &cli.Console{Name: filepath.Base(os.Args[0]), In: os.Stdin, Out: stdout, Err: stderr, Getenv: os.Getenv, Signals: signals.Received()}
+		if filepath.IsAbs(config.EnrollmentPublicDir) { // not on Windows, where any user could create it
+			c.PublicDir = config.EnrollmentPublicDir
+		}
 		return run(context.Background(), c, os.Args[1:])
 	}))
 }

@@ -11,7 +11,7 @@ import (
 	"lictor/internal/foundation/textfile"
 )
 
-// Connection holds a command's HTTP client flags. Empty values fall back to the environment.
+// Connection holds a command's HTTP client flags. Empty values fall back to the environment, then to the host's enrolled agent.
 type Connection struct {
 	Console    *Console
 	addr       string
@@ -32,10 +32,10 @@ type Connection struct {
 // ClientFlags declares the flags shared by all commands that call the HTTP API.
 func (c *Console) ClientFlags(fs *flag.FlagSet) *Connection {
 	cn := &Connection{Console: c}
-	fs.StringVar(&cn.addr, "http-addr", "", "Agent HTTP `address`: host:port, http://host:port, https://host:port or unix://PATH. Environment: CONSUL_HTTP_ADDR. Default: "+apiclient.DefaultAddress+".")
+	fs.StringVar(&cn.addr, "http-addr", "", "Agent HTTP `address`: host:port, http://host:port, https://host:port or unix://PATH. Environment: CONSUL_HTTP_ADDR. Default: the enrolled agent that /run/lictor (or LICTOR_PUBLIC_DIR) names, or else "+apiclient.DefaultAddress+".")
 	fs.StringVar(&cn.token, "token", "", "ACL `token` for the request. Environment: CONSUL_HTTP_TOKEN.")
 	fs.StringVar(&cn.tokenFile, "token-file", "", "Read the ACL token from this `file`. Environment: CONSUL_HTTP_TOKEN_FILE.")
-	fs.StringVar(&cn.caFile, "ca-file", "", "CA certificate `file` for verifying the agent. Environment: CONSUL_CACERT.")
+	fs.StringVar(&cn.caFile, "ca-file", "", "CA certificate `file` for verifying the agent. Environment: CONSUL_CACERT. Default: the enrolled agent's.")
 	fs.StringVar(&cn.caPath, "ca-path", "", "CA certificate `directory` for verifying the agent. Environment: CONSUL_CAPATH.")
 	fs.StringVar(&cn.clientCert, "client-cert", "", "Client certificate `file` for mutual TLS. Environment: CONSUL_CLIENT_CERT.")
 	fs.StringVar(&cn.clientKey, "client-key", "", "Private key `file` for -client-cert. Environment: CONSUL_CLIENT_KEY.")
@@ -56,7 +56,7 @@ func (cn *Connection) Client() (*apiclient.Client, error) {
 	}
 	caFile, caPath := cn.CA()
 	config := apiclient.Config{
-		Address:    cmp.Or(cn.addr, env("CONSUL_HTTP_ADDR")),
+		Address:    cn.address(),
 		Token:      token,
 		Namespace:  cmp.Or(cn.namespace, env("CONSUL_NAMESPACE")),
 		Partition:  cn.partition,
@@ -82,6 +82,11 @@ func (cn *Connection) Client() (*apiclient.Client, error) {
 		return nil, Failf("Error connecting to Consul agent: %w", err)
 	}
 	return cl, nil
+}
+
+// address returns the agent's address, or "" for the default.
+func (cn *Connection) address() string {
+	return cmp.Or(cn.addr, cn.Console.Getenv("CONSUL_HTTP_ADDR"), cn.Console.findLocalAgent().address)
 }
 
 // warnRateLimited tells the user why the command is waiting.
@@ -117,11 +122,13 @@ func (cn *Connection) TokenFile() string {
 
 // hint returns advice for an unreachable agent, or "" if -http-addr was given.
 func (cn *Connection) hint() string {
-	switch addr := cn.Console.Getenv("CONSUL_HTTP_ADDR"); {
+	switch addr, local := cn.Console.Getenv("CONSUL_HTTP_ADDR"), cn.Console.findLocalAgent(); {
 	case cn.addr != "":
 		return ""
 	case addr != "":
 		return fmt.Sprintf("The address %s is from CONSUL_HTTP_ADDR. Check that an agent is running there, or override it with -http-addr.", addr)
+	case local.address != "":
+		return fmt.Sprintf("The address %s is from %s. Check that this host's agent is running, or override it with -http-addr.", local.address, local.source)
 	default:
 		return "Is an agent running at " + apiclient.DefaultAddress + "? Start one with 'lictor agent', or set another address with -http-addr or CONSUL_HTTP_ADDR."
 	}
@@ -158,5 +165,9 @@ func (cn *Connection) WithAddress(address string) *Connection {
 
 // CA returns the CA certificate file and directory that Client uses.
 func (cn *Connection) CA() (file, directory string) {
-	return cmp.Or(cn.caFile, cn.Console.Getenv("CONSUL_CACERT")), cmp.Or(cn.caPath, cn.Console.Getenv("CONSUL_CAPATH"))
+	file, directory = cmp.Or(cn.caFile, cn.Console.Getenv("CONSUL_CACERT")), cmp.Or(cn.caPath, cn.Console.Getenv("CONSUL_CAPATH"))
+	if file == "" && directory == "" {
+		file = cn.Console.findLocalAgent().caFile
+	}
+	return file, directory
 }

@@ -25,6 +25,8 @@ type Console struct {
 	Signals <-chan os.Signal
 	// Transport carries requests to the agent. If it is nil, the connection flags select one.
 	Transport http.RoundTripper
+	// PublicDir is where an enrolled agent publishes its address and CA, unless LICTOR_PUBLIC_DIR is set. It may be empty.
+	PublicDir string
 }
 
 // Printf writes to standard output.
