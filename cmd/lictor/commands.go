@@ -6,6 +6,7 @@ import (
 	"lictor/cmd/lictor/command/catalog"
 	"lictor/cmd/lictor/command/cluster"
 	"lictor/cmd/lictor/command/diagnose"
+	"lictor/cmd/lictor/command/enroll"
 	"lictor/cmd/lictor/command/envoy"
 	"lictor/cmd/lictor/command/kv"
 	"lictor/cmd/lictor/command/mesh"
@@ -289,6 +290,44 @@ func commands() []cli.Command {
 			"Current cluster registrations stay, and those that only the snapshot has are critical until they prove to be alive.",
 			Example: "lictor snapshot restore backup.snap", New: snapshot.NewRestore, Files: true},
 		{Name: "snapshot save", Args: "[flags] FILE", About: "Save a snapshot of the cluster state to a file.", Example: "lictor snapshot save backup.snap", New: snapshot.NewSave, Files: true},
+
+		{Name: "cluster", About: "Create and maintain a cluster with enrollment. Its servers give each agent its certificate, gossip keys and ACL tokens."},
+		{Name: "cluster adopt", Args: "[flags]", About: "Turn on enrollment in a cluster from lictor init, by giving its CA to the servers. " +
+			"This ends rollback to 0.5.0. Then run lictor cluster join -adopt on each host.",
+			Example: "lictor cluster adopt -yes", New: enroll.NewAdopt},
+		{Name: "cluster ca", Args: "[flags]", About: "Print the CA certificates that verify the agents. During a rotation there are two.",
+			Example: "lictor cluster ca", New: enroll.NewCA},
+		{Name: "cluster create", Args: "[flags]", About: "Create a cluster with this host as its first server, and start the service. " +
+			"Writes the management token, a read-only token for the web UI, two join tokens and the CA certificate to files. It is safe to repeat.",
+			Example: "lictor cluster create -dns-name=lictor.example.com\nlictor cluster create -from-snapshot=backup.snap", New: enroll.NewCreate},
+		{Name: "cluster join", Args: "[flags] ADDRESS...", About: "Enroll this host in a cluster, and start the service. " +
+			"The join token decides whether it is a server or a client agent. ADDRESS is a server's IP address, DNS name or cloud auto-join query. " +
+			"On an enrolled host, the command replaces the addresses and needs no token.",
+			Example: "lictor cluster join -token-file=client.token lictor.example.com\nlictor cluster join -adopt", New: enroll.NewJoin},
+		{Name: "cluster prometheus", Args: "[flags] [HOST[:PORT]...]", About: "Write a Prometheus configuration to standard output, as a tar archive. " +
+			"Extract it as root in /. It includes the CA, the alert rules and an ACL token, which the first run creates. " +
+			"Prometheus discovers the agents through each HOST. The default is the servers' DNS names, or else their addresses.",
+			Example: "lictor cluster prometheus lictor.example.com", New: enroll.NewPrometheus},
+		{Name: "cluster remove", Args: "[flags] NODE", About: "Delete a host's ACL tokens and block its name. Stop its agent first, with lictor leave.",
+			Example: "lictor cluster remove web-7\nlictor cluster remove -free web-7", New: enroll.NewRemove},
+		{Name: "cluster rotate-ca", About: "Replace the agents' CA without an outage. Run trust, switch and finish. Each step is safe to repeat."},
+		{Name: "cluster rotate-ca trust", Args: "[flags]", About: "Create a new CA, and trust it beside the current one.",
+			Example: "lictor cluster rotate-ca trust", New: enroll.NewRotateCATrust},
+		{Name: "cluster rotate-ca switch", Args: "[flags]", About: "Issue all certificates from the new CA.",
+			Example: "lictor cluster rotate-ca switch", New: enroll.NewRotateCASwitch},
+		{Name: "cluster rotate-ca finish", Args: "[flags]", About: "Stop trusting the old CA.",
+			Example: "lictor cluster rotate-ca finish", New: enroll.NewRotateCAFinish},
+		{Name: "cluster rotate-gossip-key", Args: "[flags]", About: "Replace the gossip key. A stopped agent gets the new key when it starts.",
+			Example: "lictor cluster rotate-gossip-key", New: enroll.NewRotateGossipKey},
+		{Name: "cluster status", Args: "[flags]", About: "List the enrolled hosts and their certificates. " +
+			"Warns of fewer than three voters, differing server settings, overdue renewals and an unfinished CA rotation. Warnings leave the exit code at 0.",
+			Example: "lictor cluster status", New: enroll.NewStatus},
+		{Name: "cluster token", About: "Manage join tokens."},
+		{Name: "cluster token create", Args: "[flags] -role=server|client", About: "Create a join token and print it. It cannot be read again.",
+			Example: "lictor cluster token create -role=server -ttl=1h -max-uses=1", New: enroll.NewTokenCreate},
+		{Name: "cluster token list", Args: "[flags]", About: "List the join tokens.", Example: "lictor cluster token list", New: enroll.NewTokenList},
+		{Name: "cluster token revoke", Args: "[flags] ID", About: "Revoke a join token. Hosts that joined with it stay enrolled.",
+			Example: "lictor cluster token revoke 3f9c1b2a7d40", New: enroll.NewTokenRevoke},
 
 		{Name: "init", Args: "[flags]", About: "Generate the configuration for a secure cluster. " +
 			"Writes a CA, certificates, a gossip key and a configuration for each agent, with TLS and default-deny ACLs enabled. " +

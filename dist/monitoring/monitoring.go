@@ -1,4 +1,4 @@
-// Package monitoring embeds the Prometheus files of this directory, which lictor init copies into a cluster directory.
+// Package monitoring embeds the Prometheus files of this directory, for lictor init and lictor cluster prometheus.
 package monitoring
 
 import _ "embed"

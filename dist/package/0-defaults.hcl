@@ -1,5 +1,5 @@
 # The agent loads the files in this directory in alphabetical order, so later files override this one.
-# Check them with `lictor validate /etc/lictor.d`. `lictor init` generates a cluster with TLS and ACLs.
+# Check them with `lictor validate /etc/lictor.d`. `lictor cluster create` and `lictor cluster join` set up a cluster with TLS and ACLs.
 data_dir = "/var/lib/lictor"
 
 # For a single server on loopback:

@@ -1,0 +1,195 @@
+package enroll
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"lictor/agent/config"
+	"lictor/agent/enroll"
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/enrollment"
+	"lictor/internal/schema"
+)
+
+type createCommand struct {
+	*host
+	names     nameFlags
+	lifetime  time.Duration
+	outputDir string
+	snapshot  string
+	authority *enrollment.Authority // from the snapshot, or nil
+}
+
+// nameFlags add DNS names to a new CA.
+type nameFlags struct{ servers, domains cli.List }
+
+func (n *nameFlags) declare(fs *flag.FlagSet) {
+	fs.Var(&n.servers, "dns-name", "Add a DNS `name` to every server's certificate. May be repeated.")
+	fs.Var(&n.domains, "dns-domain", "Let the CA sign host names in this `domain`, if their join token allows them. May be repeated.")
+}
+
+const lifetimeHelp = "The `duration` for which an agent's certificate is valid. Default: 720h."
+
+// NewCreate implements "lictor cluster create".
+func NewCreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cmd := &createCommand{host: newHost(fs, c)}
+	cmd.names.declare(fs)
+	fs.StringVar(&cmd.requested.Datacenter, "datacenter", "", "The datacenter's `name`. Default: the configured one, or dc1.")
+	fs.StringVar(&cmd.requested.Domain, "domain", "", "The cluster's DNS `domain`. Default: the configured one, or consul.")
+	fs.DurationVar(&cmd.lifetime, "cert-lifetime", 0, lifetimeHelp)
+	fs.StringVar(&cmd.outputDir, "output-dir", ".", "The `directory` for the tokens and the CA certificate. No file is overwritten.")
+	fs.StringVar(&cmd.snapshot, "from-snapshot", "", "Rebuild a lost cluster from this snapshot `file`, with its CA, hosts and data.")
+	return func(ctx context.Context, args []string) error {
+		if err := cli.NoArguments(args); err != nil {
+			return err
+		}
+		if err := cmd.readSnapshot(); err != nil {
+			return err
+		}
+		r := &cmd.requested
+		r.Server, r.Datacenter, r.Domain = new(true), strings.ToLower(r.Datacenter), strings.ToLower(strings.Trim(r.Domain, "."))
+		err := cmd.load(cmd.configDir)
+		if err == nil {
+			err = cmd.update(cmd.prepare)
+		}
+		if err != nil {
+			return hostError("creating the cluster", err)
+		}
+		return cmd.start(ctx)
+	}
+}
+
+// readSnapshot takes the CA and the cluster's settings from -from-snapshot, if that is set.
+func (cmd *createCommand) readSnapshot() error {
+	if cmd.snapshot == "" {
+		return nil
+	}
+	if cmd.requested.Datacenter != "" || cmd.requested.Domain != "" || cmd.lifetime != 0 || len(cmd.names.servers)+len(cmd.names.domains) > 0 {
+		return cli.Failf("-from-snapshot cannot be combined with -datacenter, -domain, -dns-name, -dns-domain or -cert-lifetime: the snapshot sets them")
+	}
+	file, err := os.Open(cmd.snapshot)
+	if err != nil {
+		return cli.Failf("Error opening snapshot file: %w", err)
+	}
+	defer file.Close()
+	if cmd.authority, err = schema.ReadAuthority(file); err != nil {
+		return cli.Failf("Error reading %s: %w", cmd.snapshot, err)
+	}
+	cmd.requested.Datacenter, cmd.requested.Domain = cmd.authority.Settings.Datacenter, cmd.authority.Settings.Domain
+	return nil
+}
+
+// prepare saves a founding record, or continues with that of an earlier run.
+func (cmd *createCommand) prepare(state *enroll.Host) error {
+	switch pending := state.Founding(); {
+	case pending != nil && pending.Rebuild == (cmd.snapshot != ""):
+		cmd.console.Printf("==> Continuing with the cluster that an earlier run prepared in %s\n", cmd.config.DataDir())
+		return cmd.writeOutputs(pending)
+	case pending == nil && !state.Enrolled():
+		return cmd.enrollFirst(cmd.found)
+	case cmd.snapshot != "":
+		return fmt.Errorf("%s already belongs to a cluster, so nothing was restored. Use lictor snapshot restore, or an empty data directory",
+			cmd.config.DataDir())
+	}
+	cmd.console.Printf("==> This host already belongs to a cluster. Its CA, certificate settings and tokens are unchanged\n")
+	return nil
+}
+
+func (cmd *createCommand) found(state *enroll.Host) error {
+	founding, err := cmd.newFounding()
+	if err != nil {
+		return err
+	}
+	if err := cmd.checkOutputs(founding); err != nil {
+		return err
+	}
+	if founding.Rebuild {
+		err = cmd.rebuild(state, founding)
+	} else {
+		err = state.Found(founding)
+	}
+	if err != nil {
+		return err
+	}
+	return cmd.writeOutputs(founding)
+}
+
+func (cmd *createCommand) newFounding() (founding *enrollment.Founding, err error) {
+	id, authority := cmd.config.Identity(), cmd.authority
+	if authority == nil {
+		authority, err = enrollment.NewAuthority(enrollment.Settings{
+			Datacenter: id.Datacenter, Domain: id.Domain, Lifetime: cmd.lifetime, ServerNames: cmd.names.servers, Domains: cmd.names.domains,
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if founding, err = enrollment.NewFounding(authority, id.Node); err == nil {
+		founding.Rebuild = cmd.snapshot != ""
+	}
+	return founding, err
+}
+
+func (cmd *createCommand) rebuild(state *enroll.Host, founding *enrollment.Founding) error {
+	file, err := os.Open(cmd.snapshot)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := state.Rebuild(founding, file); err != nil {
+		return err
+	}
+	cmd.console.Warnf("Warning: hosts that were removed and tokens that were revoked after the snapshot are valid again. Remove and revoke them again.\n")
+	return nil
+}
+
+// An output is a file that create writes for the operator.
+type output struct {
+	name, content string
+	mode          os.FileMode
+}
+
+func outputs(f *enrollment.Founding) []output {
+	return []output{
+		{"management.token", f.ManagementToken + "\n", 0o600},
+		{"ui.token", f.UIToken + "\n", 0o600},
+		{"server.token", f.ServerToken + "\n", 0o600},
+		{"client.token", f.ClientToken + "\n", 0o600},
+		{"ca.pem", strings.Join(f.Authority.Roots(), ""), 0o644},
+	}
+}
+
+// checkOutputs protects existing files, which may have the only copy of another cluster's management token.
+func (cmd *createCommand) checkOutputs(f *enrollment.Founding) error {
+	for _, o := range outputs(f) {
+		path := filepath.Join(cmd.outputDir, o.name)
+		if present, _ := os.ReadFile(path); exists(path) && string(present) != o.content {
+			return fmt.Errorf("%s already exists: move it, or choose another -output-dir", path)
+		}
+	}
+	return sudoUser(cmd.console).createDir(filepath.Clean(cmd.outputDir))
+}
+
+func (cmd *createCommand) writeOutputs(f *enrollment.Founding) error {
+	if err := cmd.checkOutputs(f); err != nil {
+		return err
+	}
+	var paths []string
+	for _, o := range outputs(f) {
+		path := filepath.Join(cmd.outputDir, o.name)
+		if err := sudoUser(cmd.console).replace(path, []byte(o.content), o.mode); err != nil {
+			return err
+		}
+		paths = append(paths, path)
+	}
+	cmd.console.Printf("==> Wrote %s\n", strings.Join(paths, ", "))
+	address := strings.TrimSuffix(cmd.config.Network.Endpoints.RPCAdvertise.String(), fmt.Sprint(":", config.Default().Network.Ports.Server))
+	cmd.console.Printf("==> Add hosts with: lictor cluster join -token-file=FILE %s. The servers' join token expires in %.0f hours\n",
+		address, enrollment.DefaultServerTokenTTL.Hours())
+	return nil
+}

@@ -1,0 +1,110 @@
+package enroll
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/agent/enroll"
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/enrollment"
+	"lictor/internal/foundation/retry"
+	"lictor/internal/rpc"
+)
+
+// NewJoin implements "lictor cluster join".
+func NewJoin(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	h := newHost(fs, c)
+	tokenFile := fs.String("token-file", "", "Read the join token from this `file`, or from standard input if it is -.")
+	adopt := fs.Bool("adopt", false, "Enroll an agent from lictor init with its token and certificate, retire those settings, and restart it in place. "+
+		"ADDRESS defaults to retry_join.")
+	return func(ctx context.Context, args []string) error {
+		h.requested.Enrollment.Servers = args
+		switch {
+		case slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }):
+			return cli.Failf("Flags must come before the addresses")
+		case slices.ContainsFunc(args, isJoinToken): // it would be sent to a DNS resolver
+			return cli.Failf("An argument is a join token. Pass it with -token-file")
+		case *adopt && *tokenFile != "":
+			return cli.Failf("-adopt uses the agent's own token: omit -token-file")
+		case *adopt:
+			return h.adopt(ctx)
+		case len(args) == 0:
+			return cli.Usagef("Expected the address of a server")
+		}
+		token, err := h.readJoinToken(*tokenFile)
+		if err != nil {
+			return cli.Failf("Error reading the join token: %w", err)
+		}
+		if err := h.join(ctx, token); err != nil {
+			return hostError("joining the cluster", err)
+		}
+		return h.start(ctx)
+	}
+}
+
+func isJoinToken(text string) bool {
+	_, err := enrollment.ParseJoinToken(text)
+	return err == nil
+}
+
+// readJoinToken returns the token in a file, if one is named, and requests its role, datacenter and domain.
+func (h *host) readJoinToken(file string) (string, error) {
+	if file == "" {
+		return "", nil
+	}
+	if isJoinToken(file) {
+		return "", errors.New("-token-file takes the name of a file, not the token")
+	}
+	text, err := h.console.ReadText(file)
+	if err != nil {
+		return "", err
+	}
+	text = strings.TrimSpace(text)
+	token, err := enrollment.ParseJoinToken(text)
+	h.requested.Server, h.requested.Datacenter, h.requested.Domain = new(token.Role == enrollment.RoleServer), token.Datacenter, token.Domain
+	return text, err
+}
+
+func (h *host) join(ctx context.Context, token string) error {
+	if err := h.load(h.configDir); err != nil {
+		return err
+	}
+	join := func(state *enroll.Host) error {
+		return h.callServers(ctx, func(ctx context.Context) error { return state.Join(ctx, token) })
+	}
+	return h.update(func(state *enroll.Host) error {
+		switch {
+		case state.Enrolled():
+			return join(state)
+		case token == "":
+			return errors.New("this host is not enrolled yet: give a join token with -token-file")
+		}
+		return h.enrollFirst(join)
+	})
+}
+
+// callServers retries a call for up to -wait while the servers are unreachable, rate-limited or without a leader.
+func (h *host) callServers(ctx context.Context, call func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, h.wait)
+	defer cancel()
+	err := call(ctx)
+	if isTemporary(err) {
+		h.console.Warnf("Warning: retrying for up to %s: %v\n", h.wait, err)
+	}
+	backoff := retry.Backoff{Min: pollInterval, Max: 5 * time.Second, Jitter: true}
+	for isTemporary(err) && backoff.Sleep(ctx) == nil {
+		err = call(ctx)
+	}
+	return err
+}
+
+func isTemporary(err error) bool {
+	_, unreachable := errors.AsType[*net.OpError](err)
+	_, unresolved := errors.AsType[*net.DNSError](err)
+	return unreachable || unresolved || rpc.CodeOf(err) == rpc.NoLeader || rpc.CodeOf(err) == rpc.Limited
+}

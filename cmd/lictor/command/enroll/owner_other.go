@@ -1,0 +1,5 @@
+//go:build !unix
+
+package enroll
+
+func ownerOf(string) *owner { return nil }

@@ -1,0 +1,80 @@
+package enroll
+
+import (
+	"context"
+	"flag"
+	"net/http"
+	"strings"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
+	"lictor/internal/enrollment"
+)
+
+// NewRotateGossipKey implements "lictor cluster rotate-gossip-key".
+func NewRotateGossipKey(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	return withClient(c.ClientFlags(fs), func(ctx context.Context, api *apiclient.Client) error {
+		if err := api.Put(ctx, clusterPath+"/rotate-gossip-key", nil, nil); err != nil {
+			return cli.Failf("Error rotating the gossip key: %w", err)
+		}
+		c.Printf("==> Replaced the gossip key\n")
+		return nil
+	})
+}
+
+// NewCA implements "lictor cluster ca".
+func NewCA(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	return withClient(c.ClientFlags(fs), func(ctx context.Context, api *apiclient.Client) error {
+		roots, err := readRoots(ctx, api)
+		c.Printf("%s", roots)
+		return err
+	})
+}
+
+// readRoots returns the trusted CA certificates as PEM.
+func readRoots(ctx context.Context, api *apiclient.Client) (string, error) {
+	var roots enrollment.Roots
+	if err := api.Get(ctx, clusterPath+"/ca", nil, &roots); err != nil {
+		return "", cli.Failf("Error reading the CA: %w", err)
+	}
+	return strings.Join(roots.Roots, ""), nil
+}
+
+// NewRotateCATrust implements "lictor cluster rotate-ca trust".
+func NewRotateCATrust(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	return newCAStep(fs, c, enrollment.StepTrust, "==> Created a new CA. The agents trust both CAs\n"+
+		"==> Give the output of lictor cluster ca to everything that has a copy of the CA, then run lictor cluster rotate-ca switch\n")
+}
+
+// NewRotateCASwitch implements "lictor cluster rotate-ca switch".
+func NewRotateCASwitch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	return newCAStep(fs, c, enrollment.StepSwitch, "==> The new CA issues all certificates. Next, run lictor cluster rotate-ca finish\n")
+}
+
+// NewRotateCAFinish implements "lictor cluster rotate-ca finish".
+func NewRotateCAFinish(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	return newCAStep(fs, c, enrollment.StepFinish, "==> The agents trust only the new CA\n")
+}
+
+func newCAStep(fs *flag.FlagSet, c *cli.Console, step, done string) cli.RunFunc {
+	var names nameFlags
+	var force bool
+	if step == enrollment.StepTrust {
+		names.declare(fs)
+	} else {
+		fs.BoolVar(&force, "force", false, "Continue although live agents have not received the previous step.")
+	}
+	return withClient(c.ClientFlags(fs), func(ctx context.Context, api *apiclient.Client) error {
+		request := enrollment.RotateRequest{Step: step, Force: force, ServerNames: names.servers, Domains: names.domains}
+		var rotated enrollment.Rotated
+		if err := cli.Send(ctx, api, http.MethodPut, clusterPath+"/rotate-ca", request, &rotated); err != nil {
+			return cli.Failf("Error rotating the CA: %w", err)
+		}
+		c.Printf("%s", done)
+		if len(rotated.OldTokens) > 0 {
+			c.Printf("==> These join tokens still work, but pin a former CA. If its key may have leaked, revoke and replace them:\n")
+			printTokens(c, rotated.OldTokens)
+		}
+		return nil
+	})
+}
