@@ -52,7 +52,7 @@ e2e-programs: build ## run Nomad, Vault, Patroni, Traefik and Prometheus against
 	$(E2E) -timeout 20m -run 'TestPrograms/$(value RUN)' ./internal/test/e2e/production
 e2e-release-compat: build $(COMPAT_RELEASES) ## fail if a request, exit code or configuration of a release stops working; COMPAT=0.5 selects releases; needs Linux and iproute2
 	.ci/release-compat $(COMPAT_RELEASES)
-e2e-routine: build ## deploy, reload, restart, replace a server and back up, unnoticed by applications; needs Linux, iproute2, and Patroni and PostgreSQL from .ci/programs
+e2e-routine: build ## deploy, reload, rotate keys, restart, autoscale, replace the servers and back up, unnoticed by applications; needs Linux, iproute2, and Patroni and PostgreSQL from .ci/programs
 	$(E2E) -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/routine
 e2e-soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK_TIME=10m for less
 	$(E2E) -timeout 25h -run TestSoak ./internal/test/e2e/soak

@@ -22,6 +22,7 @@ var applications = []struct {
 	{"health watcher", startHealthWatchers},
 	{"lictor watch", startWatchCommands},
 	{"KV client", startKVClients},
+	{"new HTTPS connections", startHandshakes},
 	{"mesh traffic", startMeshTraffic},
 }
 
@@ -45,6 +46,19 @@ func startKVClients(s *scenario, o *observer) {
 			return cmp.Or(err, expect(response.Body == fmt.Sprint(counter), "read %q after writing %d", response.Body, counter))
 		}))
 	}
+}
+
+// startHandshakes verifies a client agent's certificate continuously. The other applications reuse connections, and would miss an expiry.
+func startHandshakes(s *scenario, o *observer) {
+	a := s.clients[0]
+	o.loop(via(a, func() error {
+		conn, err := a.dialHTTPS(o.ctx)
+		if err != nil {
+			return connectionError{err}
+		}
+		conn.Close()
+		return nil
+	}))
 }
 
 // startMeshTraffic calls api through the sidecar of web, on reused and on new connections. No restart excuses a failure.

@@ -3,10 +3,14 @@
 package routine
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net"
+	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -33,7 +37,6 @@ const (
 type cluster struct {
 	t                *testing.T
 	dir              string
-	caFile           string
 	acls             aclMode
 	token            string // the management token
 	servers, clients []*agent
@@ -45,6 +48,8 @@ type agent struct {
 	*proccluster.Agent
 	addr      string
 	configDir string
+	publicDir string // where the CLI finds the CA
+	caFile    string // the roots that applications on this host trust
 	// restarts is incremented when a restart begins and when it ends, so it is odd in between.
 	restarts atomic.Int64
 }
@@ -56,7 +61,9 @@ func (c *cluster) newAgent(r role) *agent {
 		Agent:     proccluster.NewAgent(c.t, fmt.Sprintf("%s-%d", r, c.created[r])),
 		addr:      fmt.Sprint("127.0.1.", c.created[server]+c.created[client]),
 		configDir: c.t.TempDir(),
+		publicDir: c.t.TempDir(),
 	}
+	a.caFile, a.Env = filepath.Join(a.publicDir, "ca.pem"), proccluster.Environ("LICTOR_PUBLIC_DIR="+a.publicDir)
 	a.Settings, a.Flags = nil, []string{"-config-dir=" + a.configDir}
 	if r == server {
 		c.servers = append(c.servers, a)
@@ -66,19 +73,36 @@ func (c *cluster) newAgent(r role) *agent {
 	return a
 }
 
+func (a *agent) dataDir() string { return filepath.Join(a.WorkDir, "data") }
+
 func (c *cluster) agents() []*agent { return slices.Concat(c.servers, c.clients) }
 
 // connect sets up the API and CLI of a started agent, and waits until the agent is ready.
 func (c *cluster) connect(a *agent) {
-	a.API, a.Env = c.newAPI(a, c.token), proccluster.Environ("CONSUL_CACERT="+c.caFile)
+	a.API = c.newAPI(a, c.token)
 	proccluster.Must(c.t, a.WaitReady())
 }
 
 // newAPI returns an HTTPS client with its own connections.
 func (c *cluster) newAPI(a *agent, token string) *proccluster.API {
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(c.read(c.caFile)))
-	return proccluster.NewAPI("https://"+a.addr+":8501", &tls.Config{RootCAs: roots}).WithToken(token)
+	api := proccluster.NewAPI("https://"+a.addr+":8501", nil)
+	api.HTTP.Transport.(*http.Transport).DialTLSContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return a.dialHTTPS(ctx) }
+	return api.WithToken(token)
+}
+
+// dialHTTPS verifies the agent with the present content of its CA file.
+func (a *agent) dialHTTPS(ctx context.Context) (*tls.Conn, error) {
+	pem, err := os.ReadFile(a.caFile)
+	if err != nil {
+		return nil, err
+	}
+	dialer := tls.Dialer{Config: &tls.Config{RootCAs: x509.NewCertPool()}}
+	dialer.Config.RootCAs.AppendCertsFromPEM(pem)
+	conn, err := dialer.DialContext(ctx, "tcp", a.addr+":8501")
+	if err != nil {
+		return nil, err
+	}
+	return conn.(*tls.Conn), nil
 }
 
 // newToken creates a token with a policy of its own, and returns its secret. Without ACLs, it returns "".

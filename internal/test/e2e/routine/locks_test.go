@@ -38,7 +38,7 @@ func startPatroni(s *scenario, o *observer) {
 	for i, tag := range []string{"primary", "replica"} {
 		a := s.clients[i]
 		member, config := patroni.Member{Name: a.Name, Index: i}, filepath.Join(dir, a.Name+".yaml")
-		s.write(config, member.Config(dir, "")+fmt.Sprintf("consul: {url: %q, cacert: %q, token: %q, register_service: true}", a.URL, s.caFile, token))
+		s.write(config, member.Config(dir, "")+fmt.Sprintf("consul: {url: %q, cacert: %q, token: %q, register_service: true}", a.URL, a.caFile, token))
 		command := proccluster.Command{Path: "patroni", Args: []string{config}, Dir: dir, Env: proccluster.Environ("HOME="+dir, "LC_ALL=C")}
 		p := proccluster.StartDaemon(s.t, "Patroni on "+a.Name, command)
 		s.awaitInstance("/v1/health/service/postgres?passing&tag="+tag, member.Port())

@@ -1,4 +1,5 @@
-// Package routine checks that applications notice nothing of routine operations on a secure cluster with default timing.
+// Package routine checks that applications notice nothing of routine operations on an enrolled cluster.
+// Its timing is the default, except that certificates are valid for a minute.
 // Run it with make e2e SUITE=routine, on Linux. It needs ip, patroni, postgres and psql in PATH.
 //
 // The suite has three parts:
@@ -6,6 +7,7 @@
 //   - setup_test.go creates the cluster, and adds and removes hosts. Each agent has its own loopback address.
 //   - applications_test.go lists the applications. They run throughout, and report every disturbance.
 //   - operations_test.go lists the operations, which run in order. After each, no application may have reported anything.
+//     enrollment_test.go has those that change hosts, keys and certificates.
 //
 // busy_test.go runs the same applications beside one that saturates a server.
 //

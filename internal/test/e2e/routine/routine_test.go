@@ -36,7 +36,9 @@ func TestRoutine(t *testing.T) {
 		operation.run(s)
 		s.expectUndisturbed(operation.name)
 	}
+	awaitRenewals := s.expectRenewals()
 	time.Sleep(sessionExpiry)
+	awaitRenewals()
 	s.expectUndisturbed("the wait for session expiry")
 }
 
@@ -63,7 +65,7 @@ func TestApplicationsNoticeDisturbances(t *testing.T) {
 	proccluster.Must(t, first.Stop())
 	notice("DNS", "service list watcher", "health watcher", "lictor watch", "lictor lock", "Patroni")
 	first.restarts.Add(1) // the agent is still down
-	notice("KV client")
+	notice("KV client", "new HTTPS connections")
 	for _, i := range s.api.instances {
 		i.proxy.Kill()
 	}
@@ -75,6 +77,9 @@ type scenario struct {
 	*cluster
 	api       *deployment
 	observers map[string]*observer // by application
+
+	spare       *agent    // a client agent that misses the rotations
+	spareExpiry time.Time // by when its certificate has expired
 }
 
 func startScenario(t *testing.T, acls aclMode) *scenario {

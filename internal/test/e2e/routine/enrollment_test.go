@@ -1,0 +1,158 @@
+//go:build e2e && linux
+
+package routine
+
+import (
+	"cmp"
+	"crypto/x509"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"lictor/internal/test/kit/proccluster"
+)
+
+// An autoscaling group starts scalingWaves times scalingGroupSize hosts.
+const scalingWaves, scalingGroupSize = 4, 5
+
+// stopSpare adds a client agent without applications, and turns it off.
+func stopSpare(s *scenario) {
+	s.spare = s.add(client)[0]
+	s.drop(s.spare)
+	proccluster.Must(s.t, s.spare.Stop())
+	s.spareExpiry = time.Now().Add(certificateLifetime)
+}
+
+// startSpare requires that the stopped agent catches up by itself, with an expired certificate, a retired CA and a retired gossip key.
+func startSpare(s *scenario) {
+	time.Sleep(time.Until(s.spareExpiry))
+	proccluster.Must(s.t, s.spare.Start())
+	s.awaitDiscovery(s.spare)
+	proccluster.Must(s.t, expect(s.read(s.spare.caFile) == s.read(s.servers[0].caFile), "%s trusts other roots than the servers", s.spare.Name))
+	s.gossipKey()
+}
+
+// rebootSpare requires that an agent rejoins after leaving, although the only server in its configuration is gone.
+func rebootSpare(s *scenario) {
+	proccluster.Must(s.t, s.spare.Stop())
+	proccluster.Must(s.t, s.spare.Start())
+	s.awaitDiscovery(s.spare)
+}
+
+// awaitDiscovery waits until a started agent serves HTTPS, is alive in the catalog and resolves a service.
+func (c *cluster) awaitDiscovery(a *agent) {
+	c.t.Helper()
+	c.connect(a)
+	proccluster.Eventually(c.t, a.Name+" resolves api", func() error {
+		ports, err := lookup(a, "api")
+		return cmp.Or(err, expect(len(ports) > 0, "the response is empty"))
+	})
+}
+
+func rotateGossipKey(s *scenario) {
+	old := s.gossipKey()
+	s.run(s.servers[0].CLI("cluster", "rotate-gossip-key"))
+	proccluster.Must(s.t, expect(s.gossipKey() != old, "the gossip key is unchanged"))
+}
+
+// gossipKey waits until all members have the same single key, and returns it.
+func (c *cluster) gossipKey() (key string) {
+	c.t.Helper()
+	proccluster.Eventually(c.t, "the members have one gossip key", func() error {
+		var pools []struct{ Keys map[string]int }
+		err := c.servers[0].Call("GET", "/v1/operator/keyring", nil, &pools)
+		keys := map[string]bool{}
+		for _, pool := range pools {
+			for key = range pool.Keys {
+				keys[key] = true
+			}
+		}
+		return cmp.Or(err, expect(len(keys) == 1, "they have %d", len(keys)))
+	})
+	return key
+}
+
+// rotateCA copies nothing: the applications use the CA file that their agent maintains.
+func rotateCA(s *scenario) {
+	old := s.read(s.servers[0].caFile)
+	for _, step := range []string{"trust", "switch", "finish"} {
+		s.run(s.servers[0].CLI("cluster", "rotate-ca", step))
+	}
+	for _, a := range s.agents() {
+		proccluster.Eventually(s.t, a.Name+" drops the old root", proccluster.True(func() bool { return !strings.Contains(s.read(a.caFile), old) }))
+		s.certificate(a)
+	}
+}
+
+// certificate returns the verified certificate that an agent serves.
+func (c *cluster) certificate(a *agent) *x509.Certificate {
+	c.t.Helper()
+	conn, err := a.dialHTTPS(c.t.Context())
+	proccluster.Must(c.t, err)
+	defer conn.Close()
+	return conn.ConnectionState().PeerCertificates[0]
+}
+
+// expectRenewals returns a function that waits until every agent has replaced its present certificate. None may expire meanwhile.
+func (c *cluster) expectRenewals() (wait func()) {
+	before := map[*agent]time.Time{}
+	for _, a := range c.agents() {
+		before[a] = c.certificate(a).NotAfter
+	}
+	return func() {
+		for a, expiry := range before {
+			proccluster.Eventually(c.t, a.Name+" renews its certificate", proccluster.True(func() bool { return c.certificate(a).NotAfter.After(expiry) }))
+		}
+	}
+}
+
+// autoscale replaces a group of hosts several times. They join from an image's configuration file, without a command.
+// The join token is older than both rotations.
+func autoscale(s *scenario) {
+	var stopping []*agent
+	for range scalingWaves {
+		var group []*agent
+		for range scalingGroupSize {
+			group = append(group, s.bootImage())
+		}
+		for _, a := range group {
+			s.awaitDiscovery(a)
+			proccluster.Must(s.t, a.Signal(syscall.SIGTERM))
+		}
+		stopping = append(stopping, group...)
+	}
+	for _, a := range stopping {
+		_, err := a.Wait(proccluster.Timeout)
+		proccluster.Must(s.t, err)
+	}
+	proccluster.Eventually(s.t, "the stopped hosts leave the catalog", func() error {
+		var nodes []struct{ Node string }
+		err := s.servers[0].Call("GET", "/v1/catalog/nodes", nil, &nodes)
+		return cmp.Or(err, expect(len(nodes) == len(s.agents()), "it has %v", nodes))
+	})
+}
+
+func (c *cluster) bootImage() *agent {
+	a := c.newAgent(client)
+	c.drop(a)
+	c.relocate(a)
+	c.write(filepath.Join(a.configDir, "image.hcl"),
+		fmt.Sprintf("enrollment { enabled = true server_addresses = [%q] token_file = %q }", c.servers[0].addr, c.joinTokenFile(client)))
+	a.Flags = append(a.Flags, "-node="+a.Name, "-bind="+a.addr, "-data-dir="+a.dataDir())
+	proccluster.Must(c.t, a.Start())
+	return a
+}
+
+// replaceServers adds three servers with a new join token, and then removes the old ones, beginning with the leader.
+func replaceServers(s *scenario) {
+	s.write(s.joinTokenFile(server), s.run(s.servers[0].CLI("cluster", "token", "create", "-role=server")))
+	leader := s.awaitHealthy()
+	followers := slices.DeleteFunc(slices.Clone(s.servers), func(a *agent) bool { return a == leader })
+	s.add(server, server, server)
+	for _, a := range append([]*agent{leader}, followers...) {
+		s.remove(a)
+	}
+}
