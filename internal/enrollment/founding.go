@@ -58,7 +58,7 @@ func (s *Service) Found(ctx context.Context, f *Founding) error {
 	}
 	change, err := f.change(db.Read().Unwatched(), aclstore.Link{ID: policy.Policy.ID, Name: policy.Policy.Name})
 	if err == nil {
-		_, err = s.cfg.Log.Apply(ctx, change) // not through write: the read barrier waits for this function
+		_, err = s.cfg.Log.Apply(ctx, change)
 	}
 	return err
 }

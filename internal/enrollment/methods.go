@@ -134,7 +134,7 @@ type Removed struct {
 // A RotateRequest is a step of a CA rotation.
 type RotateRequest struct {
 	Step        string   // `trust`, `switch` or `finish`
-	Force       bool     // do not wait for live hosts that lack the previous step
+	Force       bool     // skip the checks for agents that are behind, unenrolled or removed
 	ServerNames []string // with `trust`: DNS names to add to every server's certificate
 	Domains     []string // with `trust`: domains to add to the name constraint
 }

@@ -81,8 +81,11 @@ func (a Authority) rotate(r *RotateRequest) (_ *Authority, err error) {
 
 // checkHosts returns an error if the step would cut off agents, and those of them that will catch up by themselves.
 func (s *Service) checkHosts(tx *state.Tx, c *Cluster, r *RotateRequest) (behind []string, err error) {
-	if r.Step == StepTrust || r.Force {
+	if r.Force {
 		return nil, nil
+	}
+	if r.Step == StepTrust {
+		return nil, s.checkRemovedServers(tx)
 	}
 	if names := s.unenrolled(tx); len(names) > 0 {
 		return nil, rpc.Errorf(rpc.Invalid, "these agents have not enrolled, and would be cut off: %s. Run lictor cluster join on them", listNames(names))
@@ -98,6 +101,16 @@ func (s *Service) checkHosts(tx *state.Tx, c *Cluster, r *RotateRequest) (behind
 			c.Authority.step(), listNames(behind))
 	}
 	return behind, err
+}
+
+// checkRemovedServers returns an error if Raft could replicate a new signing key to a removed server.
+func (s *Service) checkRemovedServers(tx *state.Tx) error {
+	for _, m := range s.cfg.LAN.Servers() {
+		if !hasDeparted(&m) && FindHost(tx, m.Name) == nil && count(removalsOf(tx, m.Name)) > 0 {
+			return rpc.Errorf(rpc.Invalid, "the removed server %s would receive the new CA: stop it, and run lictor force-leave %[1]s", m.Name)
+		}
+	}
+	return nil
 }
 
 func listNames(names []string) string {
