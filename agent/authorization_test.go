@@ -26,6 +26,7 @@ import (
 	"lictor/httpapi"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/enrollment"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
@@ -230,6 +231,9 @@ func validRequests(session, query string) map[string]struct{ path, body string }
 		"POST /v1/operator/keyring":                {"", `{"Key": "MDEyMzQ1Njc4OWFiY2RlZg=="}`},
 		"PUT /v1/operator/quota/":                  {"q", `{"MaxKeys": 1000000}`},
 		"DELETE /v1/operator/quota/":               {"q", ""},
+		"PUT /v1/operator/cluster/token":           {"", "{}"},
+		"PUT /v1/operator/cluster/rotate-ca":       {"", "{}"},
+		"PUT /v1/operator/cluster/adopt":           {"", "{}"},
 		"PUT /v1/operator/keyring":                 {"", `{"Key": "MDEyMzQ1Njc4OWFiY2RlZg=="}`},
 		"DELETE /v1/operator/keyring":              {"", `{"Key": "MDEyMzQ1Njc4OWFiY2RlZg=="}`},
 		"GET /v1/agent/metrics/stream":             {"", ""},
@@ -255,6 +259,7 @@ var publicPaths = map[string]string{
 	"PUT /v1/acl/bootstrap":           "succeeds only once",
 	"GET /v1/acl/token/self":          "concerns only the caller's token",
 	"GET /v1/connect/ca/roots":        "root certificates are public",
+	"GET /v1/operator/cluster/ca":     "root certificates are public",
 	"GET /v1/agent/connect/ca/roots":  "root certificates are public",
 	"GET /v1/agent/version":           "the version is public, as Consul documents",
 
@@ -391,6 +396,7 @@ func addMaintenanceRequest(t *testing.T, s *testAgent) *catalog.MaintenanceReque
 // publicMethods need no permission.
 var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.Probe", "Raft.ReadIndex",
 	"Quota.Local", "ClusterRegistration.Report", "Operator.ServerSettings",
+	"Enrollment.Enroll", "Enrollment.Roots",
 	"Raft.Digest", "Raft.PublishVerifyReport", "ServerChecks.Renew", "ServerChecks.Report", // only servers can call them
 	"Gossip.PingServers",                                       // only servers can call it
 	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // the intro token authorizes them
@@ -556,6 +562,17 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	addNodesOnly(method(preparedquery.FailoverMethod, preparedquery.FailoverRequest{Execute: preparedquery.Execute{Name: "secret-query"}}))
 	addNodesOnly(method(preparedquery.SearchMethod, preparedquery.Search{Service: preparedquery.Service{Service: "secret-service"}}))
 	add(query(ca.RootsQuery, struct{}{}))
+	add(query(enrollment.RootsQuery, struct{}{}))
+	add(method(enrollment.EnrollMethod, enrollment.Request{}))
+	add(method(enrollment.StatusMethod, struct{}{}))
+	add(method(enrollment.TargetsMethod, struct{}{}))
+	add(method(enrollment.ListTokensMethod, struct{}{}))
+	add(method(enrollment.CreateTokenMethod, enrollment.TokenRequest{}))
+	add(method(enrollment.RevokeTokenMethod, "none"))
+	add(method(enrollment.RemoveMethod, enrollment.RemoveRequest{}))
+	add(method(enrollment.RotateCAMethod, enrollment.RotateRequest{}))
+	add(method(enrollment.RotateGossipMethod, struct{}{}))
+	add(method(enrollment.AdoptMethod, enrollment.AdoptRequest{}))
 	add(query(catalog.NodesQuery, catalog.Nodes{}))
 	add(query(catalog.NodeQuery, catalog.OnNode{Node: "secret-node"}))
 	add(query(catalog.NodeServicesQuery, catalog.OnNode{Node: "secret-node"}))

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"lictor/httpapi"
+	"lictor/internal/enrollment"
 	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/test/kit/busycaller"
 	"lictor/kv"
@@ -40,6 +41,8 @@ var unqueuedRoutes = map[string]string{
 	"PUT /v1/agent/at-rest/rotate":       "reads the data directory, and a seat must not wait for the disk",
 	"POST /v1/operator/upgrade/finalize": "an operator's write, once for each upgrade",
 	"GET /v1/snapshot":                   "backups must work under overload, and need acl:write",
+
+	"PUT /v1/operator/cluster/rotate-gossip-key": "waits for gossip, and reads one row",
 }
 
 type workRequest struct{ method, target, body string }
@@ -51,6 +54,8 @@ var expensiveRequests = []workRequest{
 	{"GET", "/v1/kv-search/big?q=absent", ""},
 	{"GET", "/v1/agent/checks?filter=Name==absent", ""},
 	{"GET", "/v1/operator/server-checks", ""},
+	{"GET", "/v1/operator/cluster", ""},
+	{"GET", "/v1/operator/cluster/targets", ""},
 	{"PUT", "/v1/txn", `[{"KV": {"Verb": "get-tree", "Key": "big"}}]`},
 	{"PUT", "/v1/txn", `[{"KV": {"Verb": "set", "Key": "small"}}, {"KV": {"Verb": "get-tree", "Key": "big"}}]`},
 	{"PUT", "/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http"}}`},
@@ -215,6 +220,11 @@ func (r *aclAgent) waits(busy *busycaller.Caller, w workRequest) bool {
 
 // fillLargeState fills the tables that applications can grow, and returns a session. The prefix, service and node "big" are large.
 func (r *aclAgent) fillLargeState() (session string) {
+	hosts := make([]enrollment.Host, largeTable)
+	for i := range hosts {
+		hosts[i] = enrollment.Host{Node: fmt.Sprint("n", i), Role: enrollment.RoleClient}
+	}
+	r.storeAgentCA(hosts...)
 	r.must("PUT", "/v1/kv-history/settings/big", "{}")
 	r.must("PUT", "/v1/catalog/register", `{"Node": "big", "Address": "127.0.0.1"}`)
 	r.must("POST", "/v1/query", `{"Name": "big", "Service": {"Service": "big"}}`)

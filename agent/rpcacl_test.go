@@ -328,6 +328,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addQuery(d, configentry.ListQuery, configentry.List{}, shown(onService("read"), onNode("write"), "secret-service"))
 	addQuery(d, configentry.ExportedQuery, configentry.Exported{}, requirement{rules: `mesh = "read"`, insufficient: `mesh = "deny" operator = "write"`})
 	r.addPeeringRequirements(d)
+	r.addEnrollmentRequirements(d)
 	addQuery(d, configentry.ListIntentionsQuery, configentry.ListIntentions{}, shown(intentions("read"), intentions("deny"), "secret-caller"))
 	addQuery(d, configentry.OneIntentionQuery, configentry.OneIntention{Source: "secret-caller", Destination: "secret-service"}, readIntentions)
 	addQuery(d, configentry.MatchQuery, configentry.Match{Names: catalog.ListOf("secret-service")}, readIntentions)

@@ -29,6 +29,7 @@ tags:
   - {name: Cluster peering}
   - {name: Status and snapshots}
   - {name: Operator}
+  - {name: Enrollment}
   - {name: Internal endpoints}
 paths:
   /v1/acl/auth-method:
@@ -4841,6 +4842,236 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: Sign trial certificates on this server with a snapshot's CA, for `migrate cutover`
       tags: [Mesh certificates]
+  /v1/operator/cluster:
+    get:
+      description: |-
+        Read the certificate settings and the enrolled hosts. Returns 400 in a cluster without enrollment.
+
+        Permission: `operator:read`. Nodes are filtered by `node:read`.
+      operationId: getOperatorCluster
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/EnrollmentStatus'}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Read the certificate settings and the enrolled hosts
+      tags: [Enrollment]
+  /v1/operator/cluster/adopt:
+    put:
+      description: |-
+        Turn on enrollment with the CA that the agents already trust. This ends rollback to 0.5.0.
+
+        Permission: `acl:write` and `operator:write`.
+      operationId: putOperatorClusterAdopt
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/EnrollmentAdoptRequest'}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {type: boolean}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Turn on enrollment with the CA that the agents already trust
+      tags: [Enrollment]
+  /v1/operator/cluster/ca:
+    get:
+      description: |-
+        Read the CA certificates that agents trust. The list is empty in a cluster without enrollment.
+
+        Permission: None.
+      operationId: getOperatorClusterCa
+      parameters:
+        - {$ref: '#/components/parameters/index'}
+        - {$ref: '#/components/parameters/wait'}
+        - {$ref: '#/components/parameters/stale'}
+        - {$ref: '#/components/parameters/max_stale'}
+        - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/EnrollmentRoots'}
+          description: Success.
+          headers:
+            X-Consul-Index: {$ref: '#/components/headers/Index'}
+        default: {$ref: '#/components/responses/Error'}
+      summary: Read the CA certificates that agents trust
+      tags: [Enrollment]
+  /v1/operator/cluster/host/{node}:
+    delete:
+      description: |-
+        Delete a host's record and ACL tokens, and block its name. A failed member is also forced to leave.
+
+        Permission: `acl:write` and `operator:write`.
+      operationId: deleteOperatorClusterHostByNode
+      parameters:
+        - description: A node name.
+          in: path
+          name: node
+          required: true
+          schema: {type: string}
+        - allowEmptyValue: true
+          description: Let another host take the name. Also works after an earlier removal.
+          in: query
+          name: free
+          schema:
+            enum: ["", "true"]
+            type: string
+        - allowEmptyValue: true
+          description: Remove a server that is alive.
+          in: query
+          name: force
+          schema:
+            enum: ["", "true"]
+            type: string
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/EnrollmentRemoved'}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Delete a host's record and ACL tokens, and block its name
+      tags: [Enrollment]
+  /v1/operator/cluster/rotate-ca:
+    put:
+      description: |-
+        Run a step of the agent CA's rotation. Returns 409 if live agents still lack the previous step after 20 seconds.
+
+        Permission: `acl:write` and `operator:write`.
+      operationId: putOperatorClusterRotateCa
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/EnrollmentRotateRequest'}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/EnrollmentRotated'}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Run a step of the agent CA's rotation
+      tags: [Enrollment]
+  /v1/operator/cluster/rotate-gossip-key:
+    put:
+      description: |-
+        Install a new gossip key, make it the primary key, and remove all others.
+
+        Permission: `keyring:write`.
+      operationId: putOperatorClusterRotateGossipKey
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {type: boolean}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Install a new gossip key, make it the primary key, and remove all others
+      tags: [Enrollment]
+  /v1/operator/cluster/targets:
+    get:
+      description: |-
+        List the servers, and the client agents that have not left, for Prometheus's `http_sd_configs`.
+
+        Permission: Filtered by `agent:read`, which the token needs for at least one agent.
+      operationId: getOperatorClusterTargets
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items: {$ref: '#/components/schemas/EnrollmentTargetGroup'}
+                type: array
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: List the servers, and the client agents that have not left, for Prometheus's `http_sd_configs`
+      tags: [Enrollment]
+  /v1/operator/cluster/token:
+    put:
+      description: |-
+        Create a join token.
+
+        Permission: `acl:write` and `operator:write`.
+      operationId: putOperatorClusterToken
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/EnrollmentTokenRequest'}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/EnrollmentCreatedToken'}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Create a join token
+      tags: [Enrollment]
+  /v1/operator/cluster/token/{id}:
+    delete:
+      description: |-
+        Revoke a join token. Hosts that used it stay enrolled.
+
+        Permission: `acl:write` and `operator:write`.
+      operationId: deleteOperatorClusterTokenById
+      parameters:
+        - description: The object's ID.
+          in: path
+          name: id
+          required: true
+          schema: {type: string}
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {type: boolean}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Revoke a join token
+      tags: [Enrollment]
+  /v1/operator/cluster/tokens:
+    get:
+      description: |-
+        List the join tokens, without their secrets.
+
+        Permission: `operator:read`.
+      operationId: getOperatorClusterTokens
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items: {$ref: '#/components/schemas/EnrollmentTokenRecord'}
+                type: array
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: List the join tokens, without their secrets
+      tags: [Enrollment]
   /v1/operator/keyring:
     delete:
       description: |-
@@ -8196,6 +8427,210 @@ components:
         ServiceSubset: {type: string}
         Subset: {$ref: '#/components/schemas/ConfigSubset'}
         TransparentProxy: {$ref: '#/components/schemas/ConfigTransparentProxy'}
+      type: object
+    EnrollmentAdoptRequest:
+      properties:
+        CACert: {description: PEM, type: string}
+        CAKey: {description: PEM, type: string}
+        CertificateLifetime: {description: a duration; the default is `720h`, type: string}
+      type: object
+    EnrollmentCreatedToken:
+      properties:
+        CAHash: {description: the CA that the token pins, type: string}
+        CreateTime: {format: date-time, type: string}
+        DNSNames:
+          description: additional certificate names; `*.example.com` stands for the node's name in that domain
+          items: {type: string}
+          type: array
+        Description: {type: string}
+        ExpirationTime: {format: date-time, type: string}
+        ID: {type: string}
+        IPAddresses:
+          description: additional certificate addresses
+          items: {type: string}
+          type: array
+        MaxUses: {description: 0 means unlimited, format: int64, type: integer}
+        Role: {description: '`server` or `client`', type: string}
+        Token:
+          description: the content of a join token file; it cannot be read again
+          type: string
+        Uses: {format: int64, type: integer}
+      type: object
+    EnrollmentHost:
+      properties:
+        Address: {description: the source address of its requests, type: string}
+        AgentAccessor: {description: accessor ID of its agent token, type: string}
+        DNSAccessor: {description: accessor ID of its DNS token, type: string}
+        DNSNames:
+          description: additional names from its join token
+          items: {type: string}
+          type: array
+        HTTPSPort: {format: int64, type: integer}
+        IPAddresses:
+          description: additional addresses from its join token
+          items: {type: string}
+          type: array
+        JoinTokenID: {type: string}
+        Node: {type: string}
+        NotAfter:
+          description: when that certificate expires
+          format: date-time
+          type: string
+        Revision:
+          description: of the CA when the host last received a certificate
+          type: string
+        Role: {description: '`server` or `client`', type: string}
+      type: object
+    EnrollmentHostStatus:
+      properties:
+        Address: {description: the source address of its requests, type: string}
+        AgentAccessor: {description: accessor ID of its agent token, type: string}
+        Current:
+          description: it has received the last step of the CA rotation
+          type: boolean
+        DNSAccessor: {description: accessor ID of its DNS token, type: string}
+        DNSNames:
+          description: additional names from its join token
+          items: {type: string}
+          type: array
+        HTTPSPort: {format: int64, type: integer}
+        IPAddresses:
+          description: additional addresses from its join token
+          items: {type: string}
+          type: array
+        JoinTokenID: {type: string}
+        Node: {type: string}
+        NotAfter:
+          description: when that certificate expires
+          format: date-time
+          type: string
+        Revision:
+          description: of the CA when the host last received a certificate
+          type: string
+        Role: {description: '`server` or `client`', type: string}
+        Status:
+          description: '`alive`, `failed`, `left`, or `absent` if it is not a member'
+          type: string
+      type: object
+    EnrollmentRemoved:
+      properties:
+        Blocked: {description: no host can take the name, type: boolean}
+        Host:
+          $ref: '#/components/schemas/EnrollmentHost'
+          description: absent if the host had been removed before
+        JoinToken:
+          $ref: '#/components/schemas/EnrollmentTokenRecord'
+          description: the token that it joined with, if that is still valid
+      type: object
+    EnrollmentRoots:
+      properties:
+        Revision: {description: changes with each step of a rotation, type: string}
+        Roots:
+          description: PEM; the active root is first
+          items: {type: string}
+          type: [array, "null"]
+      type: object
+    EnrollmentRotateRequest:
+      properties:
+        Domains:
+          description: 'with `trust`: domains to add to the name constraint'
+          items: {type: string}
+          type: [array, "null"]
+        Force:
+          description: skip the checks for agents that are behind, unenrolled or removed
+          type: boolean
+        ServerNames:
+          description: 'with `trust`: DNS names to add to every server''s certificate'
+          items: {type: string}
+          type: [array, "null"]
+        Step: {description: '`trust`, `switch` or `finish`', type: string}
+      type: object
+    EnrollmentRotated:
+      properties:
+        OldTokens:
+          description: 'after `finish`: valid join tokens that pin a former CA'
+          items: {$ref: '#/components/schemas/EnrollmentTokenRecord'}
+          type: array
+        Roots:
+          description: PEM; the active root is first
+          items: {type: string}
+          type: [array, "null"]
+      type: object
+    EnrollmentStatus:
+      properties:
+        Blocked:
+          description: names of removed hosts
+          items: {type: string}
+          type: array
+        CAHash: {description: SHA-256 of the active CA's public key, type: string}
+        CANotAfter: {format: date-time, type: string}
+        CertificateLifetime: {description: a duration, type: string}
+        Datacenter: {type: string}
+        Domain: {type: string}
+        Domains:
+          description: the active CA's name constraint
+          items: {type: string}
+          type: array
+        Hosts:
+          items: {$ref: '#/components/schemas/EnrollmentHostStatus'}
+          type: [array, "null"]
+        Rotation:
+          description: 'the last step of an unfinished CA rotation: `trust` or `switch`'
+          type: string
+        ServerNames:
+          description: DNS names in every server's certificate
+          items: {type: string}
+          type: array
+        Unenrolled:
+          description: members that have not enrolled
+          items: {type: string}
+          type: array
+        Voters: {format: int64, type: integer}
+      type: object
+    EnrollmentTargetGroup:
+      properties:
+        labels:
+          additionalProperties: {type: string}
+          type: [object, "null"]
+        targets:
+          items: {type: string}
+          type: [array, "null"]
+      type: object
+    EnrollmentTokenRecord:
+      properties:
+        CAHash: {description: the CA that the token pins, type: string}
+        CreateTime: {format: date-time, type: string}
+        DNSNames:
+          description: additional certificate names; `*.example.com` stands for the node's name in that domain
+          items: {type: string}
+          type: array
+        Description: {type: string}
+        ExpirationTime: {format: date-time, type: string}
+        ID: {type: string}
+        IPAddresses:
+          description: additional certificate addresses
+          items: {type: string}
+          type: array
+        MaxUses: {description: 0 means unlimited, format: int64, type: integer}
+        Role: {description: '`server` or `client`', type: string}
+        Uses: {format: int64, type: integer}
+      type: object
+    EnrollmentTokenRequest:
+      properties:
+        DNSNames:
+          description: additional certificate names; `*.example.com` stands for the node's name in that domain
+          items: {type: string}
+          type: [array, "null"]
+        Description: {type: string}
+        IPAddresses:
+          description: additional certificate addresses
+          items: {type: string}
+          type: [array, "null"]
+        MaxUses: {description: 0 means unlimited, format: int64, type: integer}
+        Role: {description: '`server` or `client`', type: string}
+        TTL:
+          description: a duration, or `0` for no expiry; the default is `24h` for servers and no expiry for clients
+          type: string
       type: object
     ExpandedToken:
       properties:

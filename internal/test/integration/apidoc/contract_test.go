@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/httpapi/spec"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // unexercised lists the operations that the scenario never completes, each with the reason.
@@ -19,12 +20,15 @@ var unexercised = map[string]string{
 	"PUT /v1/agent/restart":                  "replaces the process; only its permission and its error are checked",
 	"DELETE /v1/operator/raft/peer":          "needs a second server; only its permission and its error are checked",
 	"POST /v1/operator/raft/transfer-leader": "needs a second server; only its permission and its error are checked",
+
+	"DELETE /v1/operator/cluster/host/{node}": "needs an enrolled host; only its permission and its error are checked",
 }
 
 // Every operation behaves as the route table declares, and its requests and responses match the OpenAPI file.
 func TestOperationsMatchTheirDeclarations(t *testing.T) {
+	ca, trust := trustedCA(t)
 	c := &contract{
-		server: startServer(t, serverConfig), validator: newValidator(t),
+		server: startServer(t, serverConfig+trust), ca: ca, validator: newValidator(t),
 		vars: map[string]string{}, tokens: map[string]string{}, completed: map[string]bool{},
 	}
 	c.runScenario()
@@ -42,6 +46,7 @@ func TestOperationsMatchTheirDeclarations(t *testing.T) {
 type contract struct {
 	*server
 	validator *validator
+	ca        tlsconfig.Pair    // the server trusts it
 	vars      map[string]string // for $name in requests
 	tokens    map[string]string // secrets, by the rules of their policy
 	completed map[string]bool   // by operation

@@ -40,6 +40,7 @@ func (c *contract) runScenario() {
 	c.tokensAndPolicies()
 	c.logins()
 	c.operator()
+	c.enrollment()
 	c.agentLifecycle()
 }
 

@@ -1,0 +1,40 @@
+package apidoc
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"lictor/internal/foundation/tlsconfig"
+)
+
+// trustedCA returns a CA and the configuration that trusts it.
+func trustedCA(t *testing.T) (tlsconfig.Pair, string) {
+	file := filepath.Join(t.TempDir(), "ca.pem")
+	ca, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour})
+	if err == nil {
+		err = os.WriteFile(file, ca.Cert, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ca, fmt.Sprintf("\ntls { internal_rpc { ca_file = %q } }", file)
+}
+
+func (c *contract) enrollment() {
+	adopt := func(ca tlsconfig.Pair) request {
+		return c.request("PUT /v1/operator/cluster/adopt", fmt.Sprintf(`{"CACert": %q, "CAKey": %q}`, ca.Cert, ca.Key))
+	}
+	other, _ := trustedCA(c.t)
+	c.expect(http.StatusBadRequest, adopt(other))
+	c.expect(http.StatusOK, adopt(c.ca))
+	c.save("joinToken", "ID", c.do("PUT /v1/operator/cluster/token", `{"Role": "server", "MaxUses": 1}`))
+	c.get("/v1/operator/cluster", "/v1/operator/cluster/ca", "/v1/operator/cluster/targets", "/v1/operator/cluster/tokens")
+	c.do("DELETE /v1/operator/cluster/token/$joinToken")
+	c.do("PUT /v1/operator/cluster/rotate-ca", `{"Step": "trust"}`)
+	c.do("PUT /v1/operator/cluster/rotate-gossip-key")
+	c.expect(http.StatusNotFound, c.request("DELETE /v1/operator/cluster/host/unknown?free"))
+}
