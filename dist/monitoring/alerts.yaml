@@ -9,6 +9,13 @@ groups:
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.instance }}"
           description: Check the agent and the scrape token.
+      - alert: LictorNoTargets
+        expr: absent(up{job="lictor"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus knows no Lictor agent, so no other alert can fire
+          description: Check that the cluster has a leader, and the address, CA and token of the service discovery.
       - alert: LictorNoLeader
         expr: max by (dc) (consul_server_isLeader{job="lictor"}) == 0
         for: 1m

@@ -16,6 +16,19 @@ tests:
             exp_annotations:
               summary: Prometheus cannot scrape a
               description: Check the agent and the scrape token.
+  - name: NoTargets
+    interval: 1m
+    input_series:
+      - {series: 'up{job="lictor", dc="bad", instance="a"}', values: 0x10 stale}
+    alert_rule_test:
+      - {alertname: LictorNoTargets, eval_time: 14m}
+      - alertname: LictorNoTargets
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lictor}
+            exp_annotations:
+              summary: Prometheus knows no Lictor agent, so no other alert can fire
+              description: Check that the cluster has a leader, and the address, CA and token of the service discovery.
   - name: NoLeader
     interval: 1m
     input_series:
