@@ -201,7 +201,7 @@ Later:
 var productionSteps = newTemplate(`How to start this cluster
 
 This directory holds every secret of the cluster. Keep it off the agents' hosts, and keep an encrypted copy.
-Run the commands below in it. docs/operations/production.md explains them.
+Run the commands below in it. docs/operations/cluster-directory.md explains them.
 
 1. Install Lictor's package on each host.
 

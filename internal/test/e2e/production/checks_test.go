@@ -13,17 +13,52 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"lictor/internal/test/kit/proccluster"
 )
 
-// agents returns the addresses of the agents in the administrator's cluster directory.
+// agents returns the addresses of the hosts on which an agent is running.
 func (s *site) agents(t *testing.T) []string {
-	addrs := strings.Fields(s.admin(t, "lictor init hosts"))
+	var addrs []string
+	for addr, h := range s.hosts {
+		if h.agent().Running() {
+			addrs = append(addrs, addr)
+		}
+	}
 	if len(addrs) < 4 {
 		t.Fatalf("the cluster has only the agents %q", addrs)
 	}
 	return addrs
+}
+
+// checkAgents checks that exactly these hosts run agents and are live members, and that their certificates and tokens work.
+// Each agent resolves a new service, because it could answer for an older one from its cache.
+func (s *site) checkAgents(t *testing.T, addrs ...string) {
+	proccluster.Must(t, sameElements(s.agents(t), addrs))
+	proccluster.Eventually(t, "the agents are the live members", func() error {
+		members, _ := s.shell.Run(t, "lictor members -status=alive | awk 'NR > 1 { print $2 }' | cut -d: -f1")
+		return sameElements(strings.Fields(members), addrs)
+	})
+	for _, addr := range addrs {
+		api, name := s.api(t, addr), fmt.Sprint("probe-", time.Now().UnixNano())
+		// The agent registers the service with the caller's token, but deregisters it with its own.
+		proccluster.Eventually(t, addr+" registers a service", func() error {
+			return api.Call("PUT", "/v1/agent/service/register", map[string]string{"Name": name}, nil)
+		})
+		proccluster.Eventually(t, addr+" resolves its service", func() error {
+			_, err := lookup(addr, name)
+			return err
+		})
+		proccluster.Must(t, api.Call("PUT", "/v1/agent/service/deregister/"+name, nil, nil))
+		proccluster.Eventually(t, addr+" deregisters its service", func() error {
+			var instances []any
+			if err := api.Call("GET", "/v1/catalog/service/"+name, nil, &instances); err != nil || len(instances) == 0 {
+				return err
+			}
+			return errors.New("it is still in the catalog")
+		})
+	}
 }
 
 // checkPrometheus checks that Prometheus scrapes exactly the cluster's agents, and has loaded every alert of dist/monitoring.
@@ -32,19 +67,22 @@ func (s *site) checkPrometheus(t *testing.T, alertHealth ...string) {
 	prometheus := proccluster.NewAPI("http://"+prometheusAddr+":9090", nil)
 	var wantTargets, wantAlerts []string
 	for _, addr := range s.agents(t) {
-		wantTargets = append(wantTargets, "https://"+addr+":8501 up")
+		wantTargets = append(wantTargets, "https://"+addr+":8501 dc1 up")
 	}
 	proccluster.Eventually(t, "Prometheus scrapes every agent", func() error {
 		var targets struct {
 			Data struct {
-				ActiveTargets []struct{ ScrapeURL, Health, LastError string }
+				ActiveTargets []struct {
+					ScrapeURL, Health, LastError string
+					Labels                       map[string]string
+				}
 			}
 		}
 		err := prometheus.Call("GET", "/api/v1/targets", nil, &targets)
 		var got []string
 		for _, target := range targets.Data.ActiveTargets {
 			agent, _, _ := strings.Cut(target.ScrapeURL, "/v1/")
-			got = append(got, agent+" "+target.Health+target.LastError)
+			got = append(got, agent+" "+target.Labels["dc"]+" "+target.Health+target.LastError)
 		}
 		return errors.Join(err, sameElements(got, wantTargets))
 	})
@@ -84,7 +122,8 @@ func sameElements(got, want []string) error {
 }
 
 // checkBrowser follows the walkthrough's steps for the web UI. A Chromium policy on the desktop imports the CA.
-func (s *site) checkBrowser(t *testing.T, desktop *host) {
+func (s *site) checkBrowser(t *testing.T) {
+	desktop := startHost(t, "10.0.0.101", s.hostsFile)
 	ca, err := os.ReadFile(s.caFile)
 	proccluster.Must(t, err)
 	certificate, _ := pem.Decode(ca)
@@ -97,7 +136,7 @@ func (s *site) checkBrowser(t *testing.T, desktop *host) {
 	playwright.Dir, err = filepath.Abs(repo + "/httpapi/ui/web")
 	proccluster.Must(t, err)
 	playwright.Path = filepath.Join(playwright.Dir, playwright.Path)
-	playwright.Env = proccluster.Environ("HOME=/var/home", "UI_URL=https://10.0.0.1:8501/ui/", "UI_TOKEN="+s.admin(t, "cat lictor-cluster/ui.token"))
+	playwright.Env = proccluster.Environ("HOME=/var/home", "UI_URL=https://"+serversName+":8501/ui/", "UI_TOKEN="+s.admin(t, "cat lictor-admin/ui.token"))
 	_, err = playwright.Run()
 	proccluster.Must(t, err)
 }

@@ -4,6 +4,7 @@ package production
 
 import (
 	"fmt"
+	"net/netip"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -36,12 +37,24 @@ func ip(t *testing.T, args string) {
 	proccluster.Run(t, "ip", strings.Fields(args)...)
 }
 
+// hostName returns the manual's name for a host: 10.0.0.1 is server-1, and 10.0.0.11 is client-1.
+func hostName(addr string) string {
+	switch n := netip.MustParseAddr(addr).As4()[3]; {
+	case n <= 10:
+		return fmt.Sprint("server-", n)
+	case n < 20:
+		return fmt.Sprint("client-", n-10)
+	default:
+		return fmt.Sprint("host-", n)
+	}
+}
+
 // startHost boots an empty host on the bridge. It exists until the test ends.
-func startHost(t *testing.T, addr string) *host {
+func startHost(t *testing.T, addr, hostsFile string) *host {
 	boot := proccluster.StartProcess(t, "host "+addr, proccluster.Command{
 		Wrapper: []string{"unshare", "--net", "--mount", "--uts"},
 		Path:    "testdata/boot",
-		Args:    []string{"host-" + strings.ReplaceAll(addr, ".", "-"), t.TempDir()},
+		Args:    []string{hostName(addr), t.TempDir(), hostsFile},
 	})
 	proccluster.Must(t, boot.WaitLog("booted"))
 	h := &host{addr: addr, pid: strconv.Itoa(boot.PID())}

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	loadName = "load.service.consul."
+	loadName = "load"
 	// secondResolver is a server that no task removes.
 	secondResolver = "10.0.0.1"
 	lookupTimeout  = 10 * time.Second
@@ -42,7 +42,7 @@ func startLoad(t *testing.T, s *site) *load {
 		proccluster.Must(t, s.api(t, addr).Call("PUT", "/v1/agent/service/register", `{"Name": "load", "Port": 80}`, nil))
 	}
 	proccluster.Eventually(t, "the load's service resolves", func() error {
-		_, err := lookup(clientAddr)
+		_, err := lookup(clientAddr, loadName)
 		return err
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -59,10 +59,10 @@ func startLoad(t *testing.T, s *site) *load {
 	return l
 }
 
-// lookup fails unless the agent returns an address. It reports whether a resolver would try its next server.
-func lookup(agent string) (tryNext bool, err error) {
+// lookup fails unless the agent returns an address of the service. It reports whether a resolver would try its next server.
+func lookup(agent, service string) (tryNext bool, err error) {
 	client := dns.Client{Timeout: lookupTimeout}
-	response, _, err := client.Exchange(new(dns.Msg).SetQuestion(loadName, dns.TypeA), agent+":8600")
+	response, _, err := client.Exchange(new(dns.Msg).SetQuestion(service+".service.consul.", dns.TypeA), agent+":8600")
 	if err != nil {
 		return true, err
 	}
@@ -77,7 +77,7 @@ func (l *load) query(agent string) (fallback bool, err error) {
 	systemd := l.site.hosts[agent].systemd
 	before := systemd.restarts.Load()
 	restarted := func() bool { return before%2 == 1 || systemd.restarts.Load() != before }
-	tryNext, err := lookup(agent)
+	tryNext, err := lookup(agent, loadName)
 	// The agent's notification may still be in the socket.
 	for end := time.Now().Add(time.Second); tryNext && systemd.inPlace.Load() && !restarted() && time.Now().Before(end); {
 		time.Sleep(time.Millisecond)
@@ -92,7 +92,7 @@ func (l *load) resolve() {
 		// After a timeout, the upgrade may have moved on to the second agent. The client agent is then running again.
 		var again bool
 		if again, err = l.query(secondResolver); again {
-			_, err = lookup(clientAddr)
+			_, err = lookup(clientAddr, loadName)
 		}
 	}
 	l.mu.Lock()

@@ -3,25 +3,16 @@
 package production
 
 import (
-	"os"
-	"path"
-	"path/filepath"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"lictor/internal/test/kit/manual"
-	"lictor/internal/test/kit/proccluster"
 )
 
-// A release is a version to which the upgrade page rolls back, and its file in bin.
-type release struct{ version, binary string }
-
-// The names of a release's tasks start with its version, so RUN='/^([^0]|0\.5\.0)' leaves out the other releases.
-var releases = []release{{"0.5.0", "lictor-04431816"}, {"0.4.0", "lictor-86ab8eb5"}}
-
 func TestWalkthroughHasAtMostTenCommands(t *testing.T) {
-	sections := readPage(t, manual.ProductionPages()[0]).Sections()
+	sections := readPage(t, "production.md").Sections()
 	end := slices.IndexFunc(sections, func(p *manual.Page) bool { return p.Heading == "Check that it works" })
 	var commands []string
 	for _, section := range sections[:max(end, 0)] {
@@ -38,103 +29,105 @@ func TestWalkthroughHasAtMostTenCommands(t *testing.T) {
 	}
 }
 
+// TestManual runs the pages for a cluster with enrollment.
 func TestManual(t *testing.T) {
 	s := startSite(t)
-	for _, addr := range []string{"10.0.0.4", "10.0.0.5", "10.0.0.12"} {
-		s.addHost(t, addr)
-	}
-	desktop := s.addHost(t, "10.0.0.101")
 	t.Run("Prometheus", func(t *testing.T) { s.checkPrometheus(t, "ok", "unknown") })
-	t.Run("Browser", func(t *testing.T) { s.checkBrowser(t, desktop) })
+	t.Run("Browser", s.checkBrowser)
 	t.Run("ScheduledBackup", s.checkScheduledBackup)
-
-	l := startLoad(t, s)
-	for _, task := range tasks(t, s, l) {
-		aborted := false
-		t.Run(task.name, func(t *testing.T) {
-			aborted = true
-			defer l.report(t)
-			for _, h := range s.hosts {
-				h.systemd.inPlace.Store(strings.Contains(task.name, "upgrade.md/"))
-			}
-			if task.before != nil {
-				task.before(t)
-			}
-			s.shell.RunPage(t, task.section)
-			if task.after != nil {
-				task.after(t)
-			}
-			aborted = false
-		})
-		if aborted {
-			t.FailNow() // later tasks depend on this one
-		}
-	}
-	t.Logf("%d DNS lookups, of which %d went to a second agent while the client agent restarted", l.lookups, l.fallbacks)
-	t.Run("PrometheusAfterTasks", func(t *testing.T) { s.checkPrometheus(t, "ok") })
+	t.Run("HostCLI", s.checkHostCLI)
+	t.Run("Tasks", func(t *testing.T) {
+		s.addHosts(t, "10.0.0.4", "10.0.0.5", "10.0.0.6", "10.0.0.7", "10.0.0.8", namedClient, imageClient, newerClient)
+		l := startLoad(t, s)
+		// An enrolled cluster cannot run older releases. TestDirectory runs the rest of the upgrade page.
+		upgrade := readTasks(t, "upgrade.md").only(t, "Check", "Prepare", "Upgrade")
+		slices.Concat(hostTasks(t, s), readTasks(t, "encryption-at-rest.md"), rotationTasks(t, s), upgrade, backupTasks(t, s, l)).run(t, s, l)
+		s.checkPrometheus(t, "ok")
+	})
 }
 
-// A task is a section of a page, with what the test does around it.
-type task struct {
-	name          string // such as "servers.md/Add a server"
-	section       *manual.Page
-	before, after func(*testing.T)
-}
+// The client agents that join during the tasks.
+const (
+	namedClient = "10.0.0.12"
+	imageClient = "10.0.0.13"
+	newerClient = "10.0.0.14" // joins after the snapshot
+)
 
-// tasks returns every section that has commands, in the order of the pages.
-func tasks(t *testing.T, s *site, l *load) []task {
-	var all []task
-	for _, page := range manual.ProductionPages()[1:] {
-		for _, section := range readPage(t, page).Sections() {
-			if len(section.Commands()) > 0 {
-				all = append(all, task{name: path.Base(page) + "/" + section.Heading, section: section})
-			}
-		}
+// hostTasks runs servers.md. The server that dies, and the one that leaves, is the leader.
+func hostTasks(t *testing.T, s *site) tasks {
+	all := readTasks(t, "servers.md")
+	all.find(t, "Replace a server").before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
+	remove := all.find(t, "Remove a host")
+	remove.before = func(t *testing.T) { s.makeLeader(t, "10.0.0.2") }
+	remove.after = func(t *testing.T) { s.setDNS(t, "10.0.0.1", "10.0.0.4", "10.0.0.5") }
+	all.find(t, "Images and autoscaling").after = func(t *testing.T) {
+		s.checkAgents(t, "10.0.0.1", "10.0.0.4", "10.0.0.5", clientAddr, namedClient, imageClient)
+		s.admin(t, "curl -fsS --cacert $CONSUL_CACERT --resolve consul.service.consul:8501:10.0.0.5 https://consul.service.consul:8501/v1/status/leader")
 	}
-	index := func(name string) int {
-		i := slices.IndexFunc(all, func(task task) bool { return task.name == name })
-		if i < 0 {
-			t.Fatalf("the manual has no section %q with commands", name)
-		}
-		return i
-	}
-
-	// The server that dies, and the one that leaves, is the leader.
-	all[index("servers.md/Replace a server")].before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
-	all[index("servers.md/Remove a server")].before = func(t *testing.T) { s.makeLeader(t, "10.0.0.2") }
-
-	// The cluster starts with the current build, so the first upgrade changes no binary. The steps for older agents follow each rollback.
-	older := index("upgrade.md/Older agents")
-	upgrade := []task{all[index("upgrade.md/Check")], all[older], all[index("upgrade.md/Finalize")]}
-	all = slices.Delete(all, older, older+1)
-	rollback := index("upgrade.md/Roll back")
-	var cycles []task
-	for _, r := range releases {
-		cycles = append(cycles, r.tasks(s, all[rollback], upgrade)...)
-	}
-	all = slices.Replace(all, rollback, rollback+1, cycles...)
-	all[index("backup.md/Save a snapshot")].before = func(t *testing.T) {
-		s.checkBinary(t, proccluster.Binary())
-		l.checkWrites(t) // a restore discards writes
-	}
-
-	// A rebuild starts from the loss of all servers.
-	all[index("backup.md/Rebuild from a snapshot")].before = func(*testing.T) { l.stop() }
 	return all
 }
 
-// tasks returns the tasks that roll back to the release and upgrade from it.
-func (r release) tasks(s *site, rollback task, upgrade []task) []task {
-	rollback.before = func(t *testing.T) {
-		s.checkBinary(t, proccluster.Binary())
-		dir := filepath.Join(s.dir, "previous")
-		proccluster.Must(t, os.RemoveAll(dir))
-		buildPackage(t, proccluster.Bin(r.binary), dir)
+// rotationTasks runs rotation.md while a client agent is off.
+func rotationTasks(t *testing.T, s *site) tasks {
+	all := readTasks(t, "rotation.md")
+	var agents []string
+	var oldCA string
+	all.find(t, "Gossip key").before = func(t *testing.T) {
+		agents, oldCA = s.agents(t), s.admin(t, "cat $CONSUL_CACERT")
+		s.hosts[namedClient].run(t, "systemctl stop lictor")
 	}
-	rollback.after = func(t *testing.T) { s.checkBinary(t, proccluster.Bin(r.binary)) }
-	all := append([]task{rollback}, upgrade...)
-	for i := range all {
-		all[i].name = r.version + "/" + all[i].name
+	all.find(t, "Certificate authority").after = func(t *testing.T) {
+		if strings.Contains(s.admin(t, "cat $CONSUL_CACERT"), oldCA) {
+			t.Error("the old CA is still trusted")
+		}
+		s.hosts[namedClient].run(t, "systemctl start lictor")
+		s.checkAgents(t, agents...)
+		s.checkHostCLI(t)
 	}
 	return all
+}
+
+// backupTasks runs backup.md with a client agent that the snapshot lacks.
+func backupTasks(t *testing.T, s *site, l *load) tasks {
+	all := readTasks(t, "backup.md")
+	clients := []string{clientAddr, namedClient, imageClient, newerClient}
+	lost, rebuilt := []string{"10.0.0.1", "10.0.0.4", "10.0.0.5"}, []string{"10.0.0.6", "10.0.0.7", "10.0.0.8"}
+
+	restore := all.find(t, "Restore a backup")
+	restore.before = func(t *testing.T) {
+		s.joinClient(t, newerClient, serversName) // with a join token that is older than the CA
+		l.checkWrites(t)                          // a restore discards writes
+	}
+	restore.after = func(t *testing.T) { s.checkAgents(t, slices.Concat(lost, clients)...) }
+
+	rebuild := all.find(t, "Rebuild from a snapshot")
+	rebuild.before = func(t *testing.T) {
+		s.hosts[clientAddr].run(t, "lictor cluster join 10.0.0.1") // the page's agent that knows only an old address
+		l.stop()
+		for _, addr := range lost {
+			s.hosts[addr].agent().Kill()
+		}
+		s.setDNS(t, rebuilt...)
+	}
+	rebuild.after = func(t *testing.T) {
+		s.readCredentials(t)
+		s.checkAgents(t, slices.Concat(rebuilt, clients)...)
+		s.checkHostCLI(t)
+	}
+	return all
+}
+
+// joinClient installs the package on a host, and joins it as in the walkthrough.
+func (s *site) joinClient(t *testing.T, addr, server string) {
+	s.admin(t, fmt.Sprintf(`scp lictor_*_amd64.deb %[1]s:lictor.deb
+		ssh %[1]s sudo apt install -y ./lictor.deb
+		ssh %[1]s sudo lictor cluster join -token-file=- %[2]s <lictor-admin/client.token`, addr, server))
+}
+
+// checkHostCLI checks that an ordinary user of an enrolled host needs only a token.
+func (s *site) checkHostCLI(t *testing.T) {
+	members := s.admin(t, "ssh "+clientAddr+" CONSUL_HTTP_TOKEN=$(cat lictor-admin/ui.token) setpriv --reuid nobody --regid nogroup --clear-groups lictor members")
+	if !strings.Contains(members, "server-1") {
+		t.Errorf("lictor members printed:\n%s", members)
+	}
 }

@@ -24,39 +24,77 @@ const (
 
 const repo = "../../../.."
 
+// serversName is the DNS name of all servers.
+const serversName = "lictor.example.com"
+
 // A site is the hosts of the production walkthrough, and its administrator's shell. Only one can exist at a time.
 type site struct {
 	hosts  map[string]*host // by address
 	shell  *manual.Shell
-	dir    string // the shell's working directory, which has lictor-cluster
+	dir    string // the shell's working directory
 	token  string // the management token
 	caFile string
 
-	hostsDir string // tells the ssh stand-in about the hosts
+	cli       string // the administrator's lictor, a symbolic link
+	hostsDir  string // tells the ssh stand-in about the hosts
+	hostsFile string // /etc/hosts of the administrator and of every host
 }
 
 // startSite boots the hosts and runs the walkthrough.
 func startSite(t *testing.T) *site {
-	s := &site{hosts: map[string]*host{}, dir: t.TempDir(), hostsDir: t.TempDir()}
-	startNetwork(t)
-	for _, addr := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", clientAddr, prometheusAddr} {
-		s.addHost(t, addr)
-	}
-	buildPackage(t, proccluster.Binary(), s.dir)
+	s := bootSite(t, proccluster.Binary())
+	s.shell.RunPage(t, readPage(t, "production.md"))
+	s.readCredentials(t)
+	return s
+}
 
+// bootSite boots empty hosts, and gives the administrator binary and its package.
+func bootSite(t *testing.T, binary string) *site {
 	home := t.TempDir()
-	proccluster.Must(t, os.Symlink(proccluster.Binary(), filepath.Join(home, "lictor")))
+	s := &site{hosts: map[string]*host{}, dir: t.TempDir(), cli: filepath.Join(home, "lictor"), hostsDir: t.TempDir(), hostsFile: filepath.Join(home, "hosts")}
+	startNetwork(t)
+	servers := []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}
+	s.setDNS(t, servers...)
+	proccluster.Run(t, "mount", "--bind", s.hostsFile, "/etc/hosts") // in the mount namespace of TestMain
+	t.Cleanup(func() { proccluster.Run(t, "umount", "--lazy", "/etc/hosts") })
+	s.addHosts(t, append(servers, clientAddr, prometheusAddr)...)
+	s.download(t, binary)
+
 	standIns, err := filepath.Abs("testdata/admin")
 	proccluster.Must(t, err)
 	env := []string{"PATH=" + home + ":" + standIns + ":" + os.Getenv("PATH"), "HOME=" + home, "TMPDIR=" + home, "TZ=UTC", "SITE_HOSTS=" + s.hostsDir}
 	s.shell = manual.StartShell(t, proccluster.Command{Path: "bash", Dir: s.dir, Env: env}.Cmd(t.Context()), "")
-
-	s.shell.RunPage(t, readPage(t, manual.ProductionPages()[0]))
-	s.token, s.caFile = s.admin(t, "cat lictor-cluster/management.token"), filepath.Join(s.dir, "lictor-cluster/cli/ca.pem")
 	return s
 }
 
+// download replaces the administrator's lictor and package.
+func (s *site) download(t *testing.T, binary string) {
+	packages, _ := filepath.Glob(filepath.Join(s.dir, "*.deb")) // the pattern is valid
+	for _, file := range append(packages, s.cli) {
+		proccluster.Must(t, os.RemoveAll(file))
+	}
+	proccluster.Must(t, os.Symlink(binary, s.cli))
+	buildPackage(t, binary, s.dir)
+}
+
+// setDNS points serversName at the servers.
+func (s *site) setDNS(t *testing.T, servers ...string) {
+	records := "127.0.0.1 localhost\n10.0.0.12 client-2.hosts.example.com\n"
+	for _, addr := range servers {
+		records += addr + " " + serversName + "\n"
+	}
+	proccluster.Must(t, os.WriteFile(s.hostsFile, []byte(records), 0o644))
+	proccluster.Must(t, os.Chmod(s.hostsFile, 0o644))
+}
+
+// readCredentials takes the management token and the CA file from the administrator's shell. No load may be running.
+func (s *site) readCredentials(t *testing.T) {
+	s.token, s.caFile = s.admin(t, `echo "$CONSUL_HTTP_TOKEN"`), s.admin(t, `echo "$CONSUL_CACERT"`)
+}
+
+// readPage parses a page in docs/operations.
 func readPage(t *testing.T, name string) *manual.Page {
+	name = "docs/operations/" + name
 	text, err := os.ReadFile(filepath.Join(repo, name))
 	proccluster.Must(t, err)
 	page, err := manual.Parse(name, string(text))
@@ -69,12 +107,12 @@ func buildPackage(t *testing.T, binary, dir string) {
 	proccluster.Run(t, "testdata/package", repo+"/dist", binary, t.TempDir(), dir)
 }
 
-// addHost boots an empty host that the administrator can reach with ssh.
-func (s *site) addHost(t *testing.T, addr string) *host {
-	h := startHost(t, addr)
-	s.hosts[addr] = h
-	proccluster.Must(t, os.WriteFile(filepath.Join(s.hostsDir, addr), []byte(h.pid), 0o600))
-	return h
+// addHosts boots empty hosts that the administrator can reach with ssh.
+func (s *site) addHosts(t *testing.T, addrs ...string) {
+	for _, addr := range addrs {
+		s.hosts[addr] = startHost(t, addr, s.hostsFile)
+		proccluster.Must(t, os.WriteFile(filepath.Join(s.hostsDir, addr), []byte(s.hosts[addr].pid), 0o600))
+	}
 }
 
 // admin runs commands that must succeed in the administrator's shell, and returns their trimmed output.

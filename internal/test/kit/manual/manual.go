@@ -32,8 +32,8 @@
 // In the page, "..." stands for any text within a line, or for any number of lines if it is alone on its line.
 package manual
 
-// ProductionPages returns the pages that need the hosts of a production cluster, in the order in which the production suite runs
-// them. The guides suite leaves them out.
+// ProductionPages returns the pages that need the hosts of a production cluster. The production suite runs them,
+// and the guides suite leaves them out.
 func ProductionPages() []string {
 	return []string{
 		"docs/operations/production.md",
@@ -42,5 +42,6 @@ func ProductionPages() []string {
 		"docs/operations/upgrade.md",
 		"docs/operations/backup.md",
 		"docs/operations/encryption-at-rest.md",
+		"docs/operations/cluster-directory.md",
 	}
 }

@@ -1,0 +1,106 @@
+//go:build e2e && linux
+
+package production
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"lictor/internal/test/kit/proccluster"
+)
+
+const directoryPage = "cluster-directory.md"
+
+// A release is a version to which the upgrade page rolls back, and its file in bin.
+type release struct{ version, binary string }
+
+// The names of a release's tasks start with its version, so RUN='Directory/^([^0]|0\.5\.0)' leaves out the other releases.
+var releases = []release{{"0.5.0", "lictor-04431816"}, {"0.4.0", "lictor-86ab8eb5"}}
+
+// startDirectorySite builds a cluster with binary's lictor init.
+func startDirectorySite(t *testing.T, binary string) *site {
+	s := bootSite(t, binary)
+	s.shell.RunPage(t, readTasks(t, directoryPage).find(t, "Build the cluster").section)
+	s.readCredentials(t)
+	return s
+}
+
+// TestDirectory runs the pages for a cluster directory, with a rollback to each release and the upgrade from it.
+func TestDirectory(t *testing.T) {
+	s := startDirectorySite(t, proccluster.Binary())
+	t.Run("ScheduledBackup", s.checkScheduledBackup)
+	s.addHosts(t, "10.0.0.4", "10.0.0.5", "10.0.0.12")
+	l := startLoad(t, s)
+
+	all := readTasks(t, directoryPage).without("Build the cluster", "Adopt enrollment")
+	all.find(t, "Add an agent").after = func(t *testing.T) {
+		s.checkAgents(t, "10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", clientAddr, "10.0.0.12")
+	}
+	// The server that dies, and the one that leaves, is the leader.
+	all.find(t, "Replace a server").before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
+	all.find(t, "Remove an agent").before = func(t *testing.T) { s.makeLeader(t, "10.0.0.2") }
+	all.find(t, "Restore a backup").before = func(t *testing.T) {
+		s.checkBinary(t, proccluster.Binary())
+		l.checkWrites(t) // a restore discards writes
+	}
+	rebuild := all.find(t, "Rebuild from a snapshot")
+	rebuild.before = func(*testing.T) { l.stop() }
+	rebuild.after = func(t *testing.T) { s.checkAgents(t, "10.0.0.1", "10.0.0.4", "10.0.0.5", clientAddr) }
+
+	// The cluster starts with the current build, so the first upgrade changes no binary. The steps for older agents follow each rollback.
+	upgrades := readTasks(t, "upgrade.md").without("Older agents", "Roll back")
+	for _, r := range releases {
+		upgrades = append(upgrades, r.tasks(t, s)...)
+	}
+	restore := all.index(t, "Restore a backup")
+	slices.Concat(all[:restore], upgrades, readTasks(t, "backup.md").only(t, "Save a snapshot"), all[restore:]).run(t, s, l)
+	t.Run("Prometheus", func(t *testing.T) { s.checkPrometheus(t, "ok") })
+}
+
+// tasks returns the tasks that roll back to the release and upgrade from it.
+func (r release) tasks(t *testing.T, s *site) tasks {
+	all := readTasks(t, "upgrade.md").only(t, "Roll back", "Check", "Older agents", "Finalize")
+	all[0].before = func(t *testing.T) {
+		s.checkBinary(t, proccluster.Binary())
+		dir := filepath.Join(s.dir, "previous")
+		proccluster.Must(t, os.RemoveAll(dir))
+		buildPackage(t, proccluster.Bin(r.binary), dir)
+	}
+	all[0].after = func(t *testing.T) { s.checkBinary(t, proccluster.Bin(r.binary)) }
+	for i := range all {
+		all[i].name = r.version + "/" + all[i].name
+	}
+	return all
+}
+
+// TestAdoption upgrades a cluster that 0.5.0 built, and adopts enrollment while a lock is held on the client agent.
+// The rotations then show that no agent still uses the directory's certificate or gossip key.
+func TestAdoption(t *testing.T) {
+	s := startDirectorySite(t, proccluster.Bin("lictor-04431816"))
+	s.addHosts(t, newerClient)
+	s.download(t, proccluster.Binary())
+	l := startLoad(t, s)
+
+	adopt := readTasks(t, directoryPage).find(t, "Adopt enrollment")
+	adopt.inPlace = true
+	var session struct{ ID string }
+	adopt.before = func(t *testing.T) {
+		s.checkAgents(t, "10.0.0.1", "10.0.0.2", "10.0.0.3", clientAddr)
+		proccluster.Must(t, s.api(t, clientAddr).Call("PUT", "/v1/session/create", nil, &session))
+		s.admin(t, "lictor kv put -acquire -session="+session.ID+" lock held")
+	}
+	append(readTasks(t, "upgrade.md").only(t, "Check", "Prepare", "Older agents", "Finalize"), *adopt).run(t, s, l)
+	l.checkWrites(t)
+
+	s.admin(t, "rm -r lictor-cluster")
+	s.readCredentials(t)
+	readTasks(t, "rotation.md").run(t, s, startLoad(t, s))
+	s.admin(t, "lictor kv get -detailed lock | grep "+session.ID)
+	s.hosts[clientAddr].run(t, "systemctl restart lictor")
+	s.joinClient(t, newerClient, "10.0.0.1")
+	s.checkAgents(t, "10.0.0.1", "10.0.0.2", "10.0.0.3", clientAddr, newerClient)
+	s.checkHostCLI(t)
+	s.checkPrometheus(t, "ok", "unknown")
+}
