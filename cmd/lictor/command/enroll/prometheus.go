@@ -40,15 +40,17 @@ scrape_configs:
       format: [prometheus]
     scheme: https
     tls_config: {ca_file: lictor/ca.pem}
-    authorization: {credentials_file: lictor/token}
+    authorization: {type: Bearer, credentials_file: lictor/token}
     # Each URL lists all agents. Prometheus retains the last list of a URL that fails, so delete those of removed servers.
     http_sd_configs:
 `
 
+// discoveryConfig names the authorization type, because Prometheus 2.42 has no default for it in http_sd_configs.
+// discoveryConfig names the type of authorization, for which the Prometheus of Debian 12 has no default here.
 const discoveryConfig = `      - url: %q
         refresh_interval: 15s
         tls_config: {ca_file: lictor/ca.pem}
-        authorization: {credentials_file: lictor/token}
+        authorization: {type: Bearer, credentials_file: lictor/token}
 `
 
 // NewPrometheus implements "lictor cluster prometheus".
