@@ -174,7 +174,10 @@ func TestClusterPrometheusAndRebuild(t *testing.T) {
 	rebuilt := newEnrolledHost(t, "server-2")
 	rebuilt.create("-from-snapshot=" + s.path("backup.snap"))
 	rebuilt.await("kv get a", "saved")
-	rebuilt.lictor("catalog nodes -token-file="+rebuilt.path("out/ui.token"), 0)
+	rebuilt.lictor("catalog nodes -token-file="+s.path("out/ui.token"), 0)
+	if _, err := os.Stat(rebuilt.path("out/ui.token")); err == nil {
+		t.Error("the rebuild wrote a ui.token that the cluster does not have")
+	}
 	if second := readPrometheusArchive(t, rebuilt.lictor("cluster prometheus", 0)); second["token"] != first["token"] || second["ca.pem"] != first["ca.pem"] {
 		t.Error("Prometheus got another token or CA")
 	}

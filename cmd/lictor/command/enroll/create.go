@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -155,13 +156,16 @@ type output struct {
 }
 
 func outputs(f *enrollment.Founding) []output {
-	return []output{
+	files := []output{
 		{"management.token", f.ManagementToken + "\n", 0o600},
-		{"ui.token", f.UIToken + "\n", 0o600},
 		{"server.token", f.ServerToken + "\n", 0o600},
 		{"client.token", f.ClientToken + "\n", 0o600},
 		{"ca.pem", strings.Join(f.Authority.Roots(), ""), 0o644},
 	}
+	if f.Rebuild {
+		return files // the snapshot has the web UI's token
+	}
+	return slices.Insert(files, 1, output{"ui.token", f.UIToken + "\n", 0o600})
 }
 
 // checkOutputs protects existing files, which may have the only copy of another cluster's management token.
