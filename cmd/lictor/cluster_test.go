@@ -138,6 +138,7 @@ func TestClusterHosts(t *testing.T) {
 	s, web := newEnrolledHost(t, "server-1"), newEnrolledHost(t, "web")
 	s.create("")
 	s.lictor("cluster create", 0, "already belongs")
+	s.lictor("info -token="+s.lictor("cluster recovery-token -config-dir="+s.path("etc"), 0), 0)
 	s.write("web.token", s.lictor("cluster token create -role=client -max-uses=5", 0))
 	join := "cluster join -token-file=" + s.path("web.token") + " " + s.rpc
 	web.lictor(join, 0, "web is configured as a client agent of dc1")

@@ -308,6 +308,9 @@ func commands() []cli.Command {
 			"Extract it as root in /. It includes the CA, the alert rules and an ACL token, which the first run creates. " +
 			"Prometheus discovers the agents through each HOST. The default is the servers' DNS names, or else their addresses.",
 			Example: "lictor cluster prometheus lictor.example.com", New: enroll.NewPrometheus},
+		{Name: "cluster recovery-token", Args: "[flags]", About: "Print this host's agent recovery token. Run it as root. " +
+			"The token gives access to the agent's own endpoints while the servers cannot verify tokens.",
+			Example: "lictor cluster recovery-token", New: enroll.NewRecoveryToken},
 		{Name: "cluster remove", Args: "[flags] NODE", About: "Delete a host's ACL tokens and block its name. Stop its agent first, with lictor leave.",
 			Example: "lictor cluster remove web-7\nlictor cluster remove -free web-7", New: enroll.NewRemove},
 		{Name: "cluster rotate-ca", About: "Replace the agents' CA without an outage. Run trust, switch and finish. Each step is safe to repeat."},
