@@ -11,6 +11,7 @@ import (
 	"lictor/agent/config"
 	"lictor/internal/enrollment"
 	"lictor/internal/foundation/atrest"
+	"lictor/internal/rpc"
 )
 
 // snapshotName is the file in which a rebuild's snapshot waits for the agent.
@@ -23,7 +24,7 @@ func (h *Host) snapshotPath() string {
 // Founding returns the record of lictor cluster create, or nil once the cluster exists.
 func (h *Host) Founding() *enrollment.Founding {
 	f := new(enrollment.Founding)
-	if _, err := f.UnmarshalMsg(h.state.Load().Founding); err != nil {
+	if err := rpc.Decode(h.state.Load().Founding, f); err != nil {
 		return nil
 	}
 	return f

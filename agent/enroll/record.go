@@ -12,6 +12,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/enrollment"
 	"lictor/internal/foundation/tlsconfig"
+	"lictor/internal/rpc"
 )
 
 // A record is the content of the file at Path. It is copied, never modified, once it is shared.
@@ -82,7 +83,7 @@ func (r record) renewed(resp *enrollment.Response, key string) (*record, error) 
 // selfSigned returns a copy of r with a certificate from the server's own copy of the CA. The request to the leader stays due.
 func (r *record) selfSigned() (*record, error) {
 	var authority enrollment.Authority
-	if _, err := authority.UnmarshalMsg(r.Authority); err != nil {
+	if err := rpc.Decode(r.Authority, &authority); err != nil {
 		return nil, fmt.Errorf("decode the saved CA: %w", err)
 	}
 	key, csr, err := enrollment.NewKey()
