@@ -8439,7 +8439,7 @@ components:
         CAHash: {description: the CA that the token pins, type: string}
         CreateTime: {format: date-time, type: string}
         DNSNames:
-          description: additional certificate names; `*.example.com` stands for the node's name in that domain
+          description: additional certificate names; `*.example.com` becomes `NODE.example.com`
           items: {type: string}
           type: array
         Description: {type: string}
@@ -8601,7 +8601,7 @@ components:
         CAHash: {description: the CA that the token pins, type: string}
         CreateTime: {format: date-time, type: string}
         DNSNames:
-          description: additional certificate names; `*.example.com` stands for the node's name in that domain
+          description: additional certificate names; `*.example.com` becomes `NODE.example.com`
           items: {type: string}
           type: array
         Description: {type: string}
@@ -8618,7 +8618,7 @@ components:
     EnrollmentTokenRequest:
       properties:
         DNSNames:
-          description: additional certificate names; `*.example.com` stands for the node's name in that domain
+          description: additional certificate names; `*.example.com` becomes `NODE.example.com`
           items: {type: string}
           type: [array, "null"]
         Description: {type: string}

@@ -54,7 +54,7 @@ type Settings struct {
 	Domains     []string      // what the CA may sign besides Domain, localhost and ServerNames
 }
 
-// A CA is a PEM certificate and its private key. JSON omits the key: persist it with MarshalMsg.
+// A CA is a PEM certificate and its private key. JSON omits the key: persist it with rpc.Append.
 type CA struct {
 	Cert string
 	Key  string `json:"-"`
@@ -87,8 +87,8 @@ type Host struct {
 	Role          string        // `server` or `client`
 	Address       string        // the source address of its requests
 	HTTPSPort     int           `json:",omitempty"`
-	DNSNames      []string      `json:",omitempty"` // additional names from its join token
-	IPAddresses   []string      `json:",omitempty"` // additional addresses from its join token
+	DNSNames      []string      `json:",omitempty" msg:"DNSNames,allownil"`    // additional names from its join token
+	IPAddresses   []string      `json:",omitempty" msg:"IPAddresses,allownil"` // additional addresses from its join token
 	JoinTokenID   string        `json:",omitempty"`
 	AgentAccessor string        // accessor ID of its agent token
 	DNSAccessor   string        // accessor ID of its DNS token
@@ -105,9 +105,9 @@ type TokenRecord struct {
 	Description    string   `json:",omitempty"`
 	Hash           string   `json:"-"`
 	CAHash         string   // the CA that the token pins
-	DNSNames       []string `json:",omitempty"` // additional certificate names; `*.example.com` stands for the node's name in that domain
-	IPAddresses    []string `json:",omitempty"` // additional certificate addresses
-	MaxUses        int      `json:",omitempty"` // 0 means unlimited
+	DNSNames       []string `json:",omitempty" msg:"DNSNames,allownil"`    // additional certificate names; `*.example.com` becomes `NODE.example.com`
+	IPAddresses    []string `json:",omitempty" msg:"IPAddresses,allownil"` // additional certificate addresses
+	MaxUses        int      `json:",omitempty"`                            // 0 means unlimited
 	Uses           int
 	CreateTime     acl.Timestamp
 	ExpirationTime acl.Timestamp `json:",omitempty"`

@@ -399,15 +399,23 @@ func (z *Host) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendInt(o, z.HTTPSPort)
 	// string "DNSNames"
 	o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x4e, 0x61, 0x6d, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
-	for za0001 := range z.DNSNames {
-		o = msgp.AppendString(o, z.DNSNames[za0001])
+	if z.DNSNames == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
+		for za0001 := range z.DNSNames {
+			o = msgp.AppendString(o, z.DNSNames[za0001])
+		}
 	}
 	// string "IPAddresses"
 	o = append(o, 0xab, 0x49, 0x50, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
-	for za0002 := range z.IPAddresses {
-		o = msgp.AppendString(o, z.IPAddresses[za0002])
+	if z.IPAddresses == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
+		for za0002 := range z.IPAddresses {
+			o = msgp.AppendString(o, z.IPAddresses[za0002])
+		}
 	}
 	// string "JoinTokenID"
 	o = append(o, 0xab, 0x4a, 0x6f, 0x69, 0x6e, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x49, 0x44)
@@ -480,41 +488,51 @@ func (z *Host) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "DNSNames":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "DNSNames")
-				return
-			}
-			if cap(z.DNSNames) >= int(zb0002) {
-				z.DNSNames = (z.DNSNames)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.DNSNames = nil
 			} else {
-				z.DNSNames = make([]string, zb0002)
-			}
-			for za0001 := range z.DNSNames {
-				z.DNSNames[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "DNSNames", za0001)
+					err = msgp.WrapError(err, "DNSNames")
 					return
+				}
+				if z.DNSNames != nil && cap(z.DNSNames) >= int(zb0002) {
+					z.DNSNames = (z.DNSNames)[:zb0002]
+				} else {
+					z.DNSNames = make([]string, zb0002)
+				}
+				for za0001 := range z.DNSNames {
+					z.DNSNames[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "DNSNames", za0001)
+						return
+					}
 				}
 			}
 		case "IPAddresses":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "IPAddresses")
-				return
-			}
-			if cap(z.IPAddresses) >= int(zb0003) {
-				z.IPAddresses = (z.IPAddresses)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.IPAddresses = nil
 			} else {
-				z.IPAddresses = make([]string, zb0003)
-			}
-			for za0002 := range z.IPAddresses {
-				z.IPAddresses[za0002], bts, err = msgp.ReadStringBytes(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "IPAddresses", za0002)
+					err = msgp.WrapError(err, "IPAddresses")
 					return
+				}
+				if z.IPAddresses != nil && cap(z.IPAddresses) >= int(zb0003) {
+					z.IPAddresses = (z.IPAddresses)[:zb0003]
+				} else {
+					z.IPAddresses = make([]string, zb0003)
+				}
+				for za0002 := range z.IPAddresses {
+					z.IPAddresses[za0002], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "IPAddresses", za0002)
+						return
+					}
 				}
 			}
 		case "JoinTokenID":
@@ -816,15 +834,23 @@ func (z *TokenRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.CAHash)
 	// string "DNSNames"
 	o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x4e, 0x61, 0x6d, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
-	for za0001 := range z.DNSNames {
-		o = msgp.AppendString(o, z.DNSNames[za0001])
+	if z.DNSNames == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
+		for za0001 := range z.DNSNames {
+			o = msgp.AppendString(o, z.DNSNames[za0001])
+		}
 	}
 	// string "IPAddresses"
 	o = append(o, 0xab, 0x49, 0x50, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
-	for za0002 := range z.IPAddresses {
-		o = msgp.AppendString(o, z.IPAddresses[za0002])
+	if z.IPAddresses == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
+		for za0002 := range z.IPAddresses {
+			o = msgp.AppendString(o, z.IPAddresses[za0002])
+		}
 	}
 	// string "MaxUses"
 	o = append(o, 0xa7, 0x4d, 0x61, 0x78, 0x55, 0x73, 0x65, 0x73)
@@ -898,41 +924,51 @@ func (z *TokenRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "DNSNames":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "DNSNames")
-				return
-			}
-			if cap(z.DNSNames) >= int(zb0002) {
-				z.DNSNames = (z.DNSNames)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.DNSNames = nil
 			} else {
-				z.DNSNames = make([]string, zb0002)
-			}
-			for za0001 := range z.DNSNames {
-				z.DNSNames[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "DNSNames", za0001)
+					err = msgp.WrapError(err, "DNSNames")
 					return
+				}
+				if z.DNSNames != nil && cap(z.DNSNames) >= int(zb0002) {
+					z.DNSNames = (z.DNSNames)[:zb0002]
+				} else {
+					z.DNSNames = make([]string, zb0002)
+				}
+				for za0001 := range z.DNSNames {
+					z.DNSNames[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "DNSNames", za0001)
+						return
+					}
 				}
 			}
 		case "IPAddresses":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "IPAddresses")
-				return
-			}
-			if cap(z.IPAddresses) >= int(zb0003) {
-				z.IPAddresses = (z.IPAddresses)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.IPAddresses = nil
 			} else {
-				z.IPAddresses = make([]string, zb0003)
-			}
-			for za0002 := range z.IPAddresses {
-				z.IPAddresses[za0002], bts, err = msgp.ReadStringBytes(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "IPAddresses", za0002)
+					err = msgp.WrapError(err, "IPAddresses")
 					return
+				}
+				if z.IPAddresses != nil && cap(z.IPAddresses) >= int(zb0003) {
+					z.IPAddresses = (z.IPAddresses)[:zb0003]
+				} else {
+					z.IPAddresses = make([]string, zb0003)
+				}
+				for za0002 := range z.IPAddresses {
+					z.IPAddresses[za0002], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "IPAddresses", za0002)
+						return
+					}
 				}
 			}
 		case "MaxUses":

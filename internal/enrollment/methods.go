@@ -46,21 +46,21 @@ type Request struct {
 	AgentToken  string
 	JoinSecret  string // JoinToken.Secret
 	Certificate string // set by Prove
-	Proof       []byte
+	Proof       []byte `msg:"Proof,allownil"`
 }
 
 // A Response is what an agent needs to run. It never has the signing key, which servers receive through Raft.
 type Response struct {
 	Certificate string   // PEM
-	Roots       []string // PEM; the active root is first
+	Roots       []string `msg:"Roots,allownil"` // PEM; the active root is first
 	// Chain is set for servers. They present it after Certificate to unauthenticated agents: see VerifyServer.
-	Chain      []string
+	Chain      []string `msg:"Chain,allownil"`
 	Revision   string
-	GossipKeys []string // base64; the primary key is first
+	GossipKeys []string `msg:"GossipKeys,allownil"` // base64; the primary key is first
 	AgentToken string
 	DNSToken   string
 	ClusterID  string
-	Servers    []ServerAddress
+	Servers    []ServerAddress `msg:"Servers,allownil"`
 }
 
 // A ServerAddress holds the host:port addresses of a live server.
@@ -77,15 +77,15 @@ type Status struct {
 	Datacenter          string
 	Domain              string
 	CertificateLifetime string   // a duration
-	ServerNames         []string `json:",omitempty"` // DNS names in every server's certificate
-	Domains             []string `json:",omitempty"` // the active CA's name constraint
+	ServerNames         []string `json:",omitempty" msg:"ServerNames,allownil"` // DNS names in every server's certificate
+	Domains             []string `json:",omitempty" msg:"Domains,allownil"`     // the active CA's name constraint
 	CAHash              string   // SHA-256 of the active CA's public key
 	CANotAfter          acl.Timestamp
 	Rotation            string `json:",omitempty"` // the last step of an unfinished CA rotation: `trust` or `switch`
 	Voters              int
 	Hosts               []HostStatus `msg:"Hosts,allownil"`
-	Unenrolled          []string     `json:",omitempty"` // members that have not enrolled
-	Blocked             []string     `json:",omitempty"` // names of removed hosts
+	Unenrolled          []string     `json:",omitempty" msg:"Unenrolled,allownil"` // members that have not enrolled
+	Blocked             []string     `json:",omitempty" msg:"Blocked,allownil"`    // names of removed hosts
 }
 
 // A HostStatus is a host with its state in gossip.
@@ -97,8 +97,8 @@ type HostStatus struct {
 
 // A TargetGroup is an agent in the format of Prometheus's HTTP service discovery.
 type TargetGroup struct {
-	Targets []string          `json:"targets"`
-	Labels  map[string]string `json:"labels"`
+	Targets []string          `json:"targets" msg:"Targets,allownil"`
+	Labels  map[string]string `json:"labels" msg:"Labels,allownil"`
 }
 
 // A TokenRequest describes a new join token.
@@ -107,8 +107,8 @@ type TokenRequest struct {
 	Description string
 	TTL         string   // a duration, or `0` for no expiry; the default is `24h` for servers and no expiry for clients
 	MaxUses     int      // 0 means unlimited
-	DNSNames    []string // additional certificate names; `*.example.com` stands for the node's name in that domain
-	IPAddresses []string // additional certificate addresses
+	DNSNames    []string `msg:"DNSNames,allownil"`    // additional certificate names; `*.example.com` becomes `NODE.example.com`
+	IPAddresses []string `msg:"IPAddresses,allownil"` // additional certificate addresses
 }
 
 // A CreatedToken is a new join token.
@@ -135,14 +135,14 @@ type Removed struct {
 type RotateRequest struct {
 	Step        string   // `trust`, `switch` or `finish`
 	Force       bool     // skip the checks for agents that are behind, unenrolled or removed
-	ServerNames []string // with `trust`: DNS names to add to every server's certificate
-	Domains     []string // with `trust`: domains to add to the name constraint
+	ServerNames []string `msg:"ServerNames,allownil"` // with `trust`: DNS names to add to every server's certificate
+	Domains     []string `msg:"Domains,allownil"`     // with `trust`: domains to add to the name constraint
 }
 
 // Rotated is the result of a step.
 type Rotated struct {
-	Roots     []string      // PEM; the active root is first
-	OldTokens []TokenRecord `json:",omitempty"` // after `finish`: valid join tokens that pin a former CA
+	Roots     []string      `msg:"Roots,allownil"`                       // PEM; the active root is first
+	OldTokens []TokenRecord `json:",omitempty" msg:"OldTokens,allownil"` // after `finish`: valid join tokens that pin a former CA
 }
 
 // An AdoptRequest hands the CA of lictor init to the servers.
@@ -152,7 +152,7 @@ type AdoptRequest struct {
 	CertificateLifetime string // a duration; the default is `720h`
 }
 
-// A Founding is the record from which the first server creates or rebuilds a cluster. Persist it with MarshalMsg.
+// A Founding is the record from which the first server creates or rebuilds a cluster. Persist it with rpc.Append.
 type Founding struct {
 	Authority       Authority
 	Node            string

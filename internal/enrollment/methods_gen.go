@@ -575,7 +575,11 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.Certificate)
 	// string "Proof"
 	o = append(o, 0xa5, 0x50, 0x72, 0x6f, 0x6f, 0x66)
-	o = msgp.AppendBytes(o, z.Proof)
+	if z.Proof == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendBytes(o, z.Proof)
+	}
 	return
 }
 
@@ -652,10 +656,18 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Proof":
-			z.Proof, bts, err = msgp.ReadBytesBytes(bts, z.Proof)
-			if err != nil {
-				err = msgp.WrapError(err, "Proof")
-				return
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Proof = nil
+			} else {
+				z.Proof, bts, err = msgp.ReadBytesBytes(bts, z.Proof)
+				if err != nil {
+					err = msgp.WrapError(err, "Proof")
+					return
+				}
+				if z.Proof == nil {
+					z.Proof = make([]byte, 0)
+				}
 			}
 		default:
 			bts, err = msgp.Skip(bts)
@@ -684,24 +696,36 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.Certificate)
 	// string "Roots"
 	o = append(o, 0xa5, 0x52, 0x6f, 0x6f, 0x74, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Roots)))
-	for za0001 := range z.Roots {
-		o = msgp.AppendString(o, z.Roots[za0001])
+	if z.Roots == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Roots)))
+		for za0001 := range z.Roots {
+			o = msgp.AppendString(o, z.Roots[za0001])
+		}
 	}
 	// string "Chain"
 	o = append(o, 0xa5, 0x43, 0x68, 0x61, 0x69, 0x6e)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Chain)))
-	for za0002 := range z.Chain {
-		o = msgp.AppendString(o, z.Chain[za0002])
+	if z.Chain == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Chain)))
+		for za0002 := range z.Chain {
+			o = msgp.AppendString(o, z.Chain[za0002])
+		}
 	}
 	// string "Revision"
 	o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
 	o = msgp.AppendString(o, z.Revision)
 	// string "GossipKeys"
 	o = append(o, 0xaa, 0x47, 0x6f, 0x73, 0x73, 0x69, 0x70, 0x4b, 0x65, 0x79, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.GossipKeys)))
-	for za0003 := range z.GossipKeys {
-		o = msgp.AppendString(o, z.GossipKeys[za0003])
+	if z.GossipKeys == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.GossipKeys)))
+		for za0003 := range z.GossipKeys {
+			o = msgp.AppendString(o, z.GossipKeys[za0003])
+		}
 	}
 	// string "AgentToken"
 	o = append(o, 0xaa, 0x41, 0x67, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
@@ -714,15 +738,19 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.ClusterID)
 	// string "Servers"
 	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
-	for za0004 := range z.Servers {
-		// map header, size 2
-		// string "RPC"
-		o = append(o, 0x82, 0xa3, 0x52, 0x50, 0x43)
-		o = msgp.AppendString(o, z.Servers[za0004].RPC)
-		// string "Gossip"
-		o = append(o, 0xa6, 0x47, 0x6f, 0x73, 0x73, 0x69, 0x70)
-		o = msgp.AppendString(o, z.Servers[za0004].Gossip)
+	if z.Servers == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
+		for za0004 := range z.Servers {
+			// map header, size 2
+			// string "RPC"
+			o = append(o, 0x82, 0xa3, 0x52, 0x50, 0x43)
+			o = msgp.AppendString(o, z.Servers[za0004].RPC)
+			// string "Gossip"
+			o = append(o, 0xa6, 0x47, 0x6f, 0x73, 0x73, 0x69, 0x70)
+			o = msgp.AppendString(o, z.Servers[za0004].Gossip)
+		}
 	}
 	return
 }
@@ -752,41 +780,51 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Roots":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Roots")
-				return
-			}
-			if cap(z.Roots) >= int(zb0002) {
-				z.Roots = (z.Roots)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Roots = nil
 			} else {
-				z.Roots = make([]string, zb0002)
-			}
-			for za0001 := range z.Roots {
-				z.Roots[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Roots", za0001)
+					err = msgp.WrapError(err, "Roots")
 					return
+				}
+				if z.Roots != nil && cap(z.Roots) >= int(zb0002) {
+					z.Roots = (z.Roots)[:zb0002]
+				} else {
+					z.Roots = make([]string, zb0002)
+				}
+				for za0001 := range z.Roots {
+					z.Roots[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Roots", za0001)
+						return
+					}
 				}
 			}
 		case "Chain":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Chain")
-				return
-			}
-			if cap(z.Chain) >= int(zb0003) {
-				z.Chain = (z.Chain)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Chain = nil
 			} else {
-				z.Chain = make([]string, zb0003)
-			}
-			for za0002 := range z.Chain {
-				z.Chain[za0002], bts, err = msgp.ReadStringBytes(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Chain", za0002)
+					err = msgp.WrapError(err, "Chain")
 					return
+				}
+				if z.Chain != nil && cap(z.Chain) >= int(zb0003) {
+					z.Chain = (z.Chain)[:zb0003]
+				} else {
+					z.Chain = make([]string, zb0003)
+				}
+				for za0002 := range z.Chain {
+					z.Chain[za0002], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Chain", za0002)
+						return
+					}
 				}
 			}
 		case "Revision":
@@ -796,22 +834,27 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "GossipKeys":
-			var zb0004 uint32
-			zb0004, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "GossipKeys")
-				return
-			}
-			if cap(z.GossipKeys) >= int(zb0004) {
-				z.GossipKeys = (z.GossipKeys)[:zb0004]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.GossipKeys = nil
 			} else {
-				z.GossipKeys = make([]string, zb0004)
-			}
-			for za0003 := range z.GossipKeys {
-				z.GossipKeys[za0003], bts, err = msgp.ReadStringBytes(bts)
+				var zb0004 uint32
+				zb0004, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "GossipKeys", za0003)
+					err = msgp.WrapError(err, "GossipKeys")
 					return
+				}
+				if z.GossipKeys != nil && cap(z.GossipKeys) >= int(zb0004) {
+					z.GossipKeys = (z.GossipKeys)[:zb0004]
+				} else {
+					z.GossipKeys = make([]string, zb0004)
+				}
+				for za0003 := range z.GossipKeys {
+					z.GossipKeys[za0003], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "GossipKeys", za0003)
+						return
+					}
 				}
 			}
 		case "AgentToken":
@@ -833,49 +876,54 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Servers":
-			var zb0005 uint32
-			zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Servers")
-				return
-			}
-			if cap(z.Servers) >= int(zb0005) {
-				z.Servers = (z.Servers)[:zb0005]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Servers = nil
 			} else {
-				z.Servers = make([]ServerAddress, zb0005)
-			}
-			for za0004 := range z.Servers {
-				var zb0006 uint32
-				zb0006, bts, err = msgp.ReadMapHeaderBytes(bts)
+				var zb0005 uint32
+				zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Servers", za0004)
+					err = msgp.WrapError(err, "Servers")
 					return
 				}
-				for zb0006 > 0 {
-					zb0006--
-					field, bts, err = msgp.ReadMapKeyZC(bts)
+				if z.Servers != nil && cap(z.Servers) >= int(zb0005) {
+					z.Servers = (z.Servers)[:zb0005]
+				} else {
+					z.Servers = make([]ServerAddress, zb0005)
+				}
+				for za0004 := range z.Servers {
+					var zb0006 uint32
+					zb0006, bts, err = msgp.ReadMapHeaderBytes(bts)
 					if err != nil {
 						err = msgp.WrapError(err, "Servers", za0004)
 						return
 					}
-					switch msgp.UnsafeString(field) {
-					case "RPC":
-						z.Servers[za0004].RPC, bts, err = msgp.ReadStringBytes(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Servers", za0004, "RPC")
-							return
-						}
-					case "Gossip":
-						z.Servers[za0004].Gossip, bts, err = msgp.ReadStringBytes(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Servers", za0004, "Gossip")
-							return
-						}
-					default:
-						bts, err = msgp.Skip(bts)
+					for zb0006 > 0 {
+						zb0006--
+						field, bts, err = msgp.ReadMapKeyZC(bts)
 						if err != nil {
 							err = msgp.WrapError(err, "Servers", za0004)
 							return
+						}
+						switch msgp.UnsafeString(field) {
+						case "RPC":
+							z.Servers[za0004].RPC, bts, err = msgp.ReadStringBytes(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Servers", za0004, "RPC")
+								return
+							}
+						case "Gossip":
+							z.Servers[za0004].Gossip, bts, err = msgp.ReadStringBytes(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Servers", za0004, "Gossip")
+								return
+							}
+						default:
+							bts, err = msgp.Skip(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Servers", za0004)
+								return
+							}
 						}
 					}
 				}
@@ -1015,15 +1063,23 @@ func (z *RotateRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendBool(o, z.Force)
 	// string "ServerNames"
 	o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.ServerNames)))
-	for za0001 := range z.ServerNames {
-		o = msgp.AppendString(o, z.ServerNames[za0001])
+	if z.ServerNames == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.ServerNames)))
+		for za0001 := range z.ServerNames {
+			o = msgp.AppendString(o, z.ServerNames[za0001])
+		}
 	}
 	// string "Domains"
 	o = append(o, 0xa7, 0x44, 0x6f, 0x6d, 0x61, 0x69, 0x6e, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Domains)))
-	for za0002 := range z.Domains {
-		o = msgp.AppendString(o, z.Domains[za0002])
+	if z.Domains == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Domains)))
+		for za0002 := range z.Domains {
+			o = msgp.AppendString(o, z.Domains[za0002])
+		}
 	}
 	return
 }
@@ -1059,41 +1115,51 @@ func (z *RotateRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "ServerNames":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "ServerNames")
-				return
-			}
-			if cap(z.ServerNames) >= int(zb0002) {
-				z.ServerNames = (z.ServerNames)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.ServerNames = nil
 			} else {
-				z.ServerNames = make([]string, zb0002)
-			}
-			for za0001 := range z.ServerNames {
-				z.ServerNames[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "ServerNames", za0001)
+					err = msgp.WrapError(err, "ServerNames")
 					return
+				}
+				if z.ServerNames != nil && cap(z.ServerNames) >= int(zb0002) {
+					z.ServerNames = (z.ServerNames)[:zb0002]
+				} else {
+					z.ServerNames = make([]string, zb0002)
+				}
+				for za0001 := range z.ServerNames {
+					z.ServerNames[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "ServerNames", za0001)
+						return
+					}
 				}
 			}
 		case "Domains":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Domains")
-				return
-			}
-			if cap(z.Domains) >= int(zb0003) {
-				z.Domains = (z.Domains)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Domains = nil
 			} else {
-				z.Domains = make([]string, zb0003)
-			}
-			for za0002 := range z.Domains {
-				z.Domains[za0002], bts, err = msgp.ReadStringBytes(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Domains", za0002)
+					err = msgp.WrapError(err, "Domains")
 					return
+				}
+				if z.Domains != nil && cap(z.Domains) >= int(zb0003) {
+					z.Domains = (z.Domains)[:zb0003]
+				} else {
+					z.Domains = make([]string, zb0003)
+				}
+				for za0002 := range z.Domains {
+					z.Domains[za0002], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Domains", za0002)
+						return
+					}
 				}
 			}
 		default:
@@ -1127,18 +1193,26 @@ func (z *Rotated) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 2
 	// string "Roots"
 	o = append(o, 0x82, 0xa5, 0x52, 0x6f, 0x6f, 0x74, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Roots)))
-	for za0001 := range z.Roots {
-		o = msgp.AppendString(o, z.Roots[za0001])
+	if z.Roots == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Roots)))
+		for za0001 := range z.Roots {
+			o = msgp.AppendString(o, z.Roots[za0001])
+		}
 	}
 	// string "OldTokens"
 	o = append(o, 0xa9, 0x4f, 0x6c, 0x64, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.OldTokens)))
-	for za0002 := range z.OldTokens {
-		o, err = z.OldTokens[za0002].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "OldTokens", za0002)
-			return
+	if z.OldTokens == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.OldTokens)))
+		for za0002 := range z.OldTokens {
+			o, err = z.OldTokens[za0002].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "OldTokens", za0002)
+				return
+			}
 		}
 	}
 	return
@@ -1163,41 +1237,51 @@ func (z *Rotated) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		switch msgp.UnsafeString(field) {
 		case "Roots":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Roots")
-				return
-			}
-			if cap(z.Roots) >= int(zb0002) {
-				z.Roots = (z.Roots)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Roots = nil
 			} else {
-				z.Roots = make([]string, zb0002)
-			}
-			for za0001 := range z.Roots {
-				z.Roots[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Roots", za0001)
+					err = msgp.WrapError(err, "Roots")
 					return
+				}
+				if z.Roots != nil && cap(z.Roots) >= int(zb0002) {
+					z.Roots = (z.Roots)[:zb0002]
+				} else {
+					z.Roots = make([]string, zb0002)
+				}
+				for za0001 := range z.Roots {
+					z.Roots[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Roots", za0001)
+						return
+					}
 				}
 			}
 		case "OldTokens":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "OldTokens")
-				return
-			}
-			if cap(z.OldTokens) >= int(zb0003) {
-				z.OldTokens = (z.OldTokens)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.OldTokens = nil
 			} else {
-				z.OldTokens = make([]TokenRecord, zb0003)
-			}
-			for za0002 := range z.OldTokens {
-				bts, err = z.OldTokens[za0002].UnmarshalMsg(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "OldTokens", za0002)
+					err = msgp.WrapError(err, "OldTokens")
 					return
+				}
+				if z.OldTokens != nil && cap(z.OldTokens) >= int(zb0003) {
+					z.OldTokens = (z.OldTokens)[:zb0003]
+				} else {
+					z.OldTokens = make([]TokenRecord, zb0003)
+				}
+				for za0002 := range z.OldTokens {
+					bts, err = z.OldTokens[za0002].UnmarshalMsg(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "OldTokens", za0002)
+						return
+					}
 				}
 			}
 		default:
@@ -1301,15 +1385,23 @@ func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.CertificateLifetime)
 	// string "ServerNames"
 	o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.ServerNames)))
-	for za0001 := range z.ServerNames {
-		o = msgp.AppendString(o, z.ServerNames[za0001])
+	if z.ServerNames == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.ServerNames)))
+		for za0001 := range z.ServerNames {
+			o = msgp.AppendString(o, z.ServerNames[za0001])
+		}
 	}
 	// string "Domains"
 	o = append(o, 0xa7, 0x44, 0x6f, 0x6d, 0x61, 0x69, 0x6e, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Domains)))
-	for za0002 := range z.Domains {
-		o = msgp.AppendString(o, z.Domains[za0002])
+	if z.Domains == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Domains)))
+		for za0002 := range z.Domains {
+			o = msgp.AppendString(o, z.Domains[za0002])
+		}
 	}
 	// string "CAHash"
 	o = append(o, 0xa6, 0x43, 0x41, 0x48, 0x61, 0x73, 0x68)
@@ -1352,15 +1444,23 @@ func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 	}
 	// string "Unenrolled"
 	o = append(o, 0xaa, 0x55, 0x6e, 0x65, 0x6e, 0x72, 0x6f, 0x6c, 0x6c, 0x65, 0x64)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Unenrolled)))
-	for za0004 := range z.Unenrolled {
-		o = msgp.AppendString(o, z.Unenrolled[za0004])
+	if z.Unenrolled == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Unenrolled)))
+		for za0004 := range z.Unenrolled {
+			o = msgp.AppendString(o, z.Unenrolled[za0004])
+		}
 	}
 	// string "Blocked"
 	o = append(o, 0xa7, 0x42, 0x6c, 0x6f, 0x63, 0x6b, 0x65, 0x64)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Blocked)))
-	for za0005 := range z.Blocked {
-		o = msgp.AppendString(o, z.Blocked[za0005])
+	if z.Blocked == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Blocked)))
+		for za0005 := range z.Blocked {
+			o = msgp.AppendString(o, z.Blocked[za0005])
+		}
 	}
 	return
 }
@@ -1402,41 +1502,51 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "ServerNames":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "ServerNames")
-				return
-			}
-			if cap(z.ServerNames) >= int(zb0002) {
-				z.ServerNames = (z.ServerNames)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.ServerNames = nil
 			} else {
-				z.ServerNames = make([]string, zb0002)
-			}
-			for za0001 := range z.ServerNames {
-				z.ServerNames[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "ServerNames", za0001)
+					err = msgp.WrapError(err, "ServerNames")
 					return
+				}
+				if z.ServerNames != nil && cap(z.ServerNames) >= int(zb0002) {
+					z.ServerNames = (z.ServerNames)[:zb0002]
+				} else {
+					z.ServerNames = make([]string, zb0002)
+				}
+				for za0001 := range z.ServerNames {
+					z.ServerNames[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "ServerNames", za0001)
+						return
+					}
 				}
 			}
 		case "Domains":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Domains")
-				return
-			}
-			if cap(z.Domains) >= int(zb0003) {
-				z.Domains = (z.Domains)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Domains = nil
 			} else {
-				z.Domains = make([]string, zb0003)
-			}
-			for za0002 := range z.Domains {
-				z.Domains[za0002], bts, err = msgp.ReadStringBytes(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Domains", za0002)
+					err = msgp.WrapError(err, "Domains")
 					return
+				}
+				if z.Domains != nil && cap(z.Domains) >= int(zb0003) {
+					z.Domains = (z.Domains)[:zb0003]
+				} else {
+					z.Domains = make([]string, zb0003)
+				}
+				for za0002 := range z.Domains {
+					z.Domains[za0002], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Domains", za0002)
+						return
+					}
 				}
 			}
 		case "CAHash":
@@ -1523,41 +1633,51 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				}
 			}
 		case "Unenrolled":
-			var zb0006 uint32
-			zb0006, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Unenrolled")
-				return
-			}
-			if cap(z.Unenrolled) >= int(zb0006) {
-				z.Unenrolled = (z.Unenrolled)[:zb0006]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Unenrolled = nil
 			} else {
-				z.Unenrolled = make([]string, zb0006)
-			}
-			for za0004 := range z.Unenrolled {
-				z.Unenrolled[za0004], bts, err = msgp.ReadStringBytes(bts)
+				var zb0006 uint32
+				zb0006, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Unenrolled", za0004)
+					err = msgp.WrapError(err, "Unenrolled")
 					return
+				}
+				if z.Unenrolled != nil && cap(z.Unenrolled) >= int(zb0006) {
+					z.Unenrolled = (z.Unenrolled)[:zb0006]
+				} else {
+					z.Unenrolled = make([]string, zb0006)
+				}
+				for za0004 := range z.Unenrolled {
+					z.Unenrolled[za0004], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Unenrolled", za0004)
+						return
+					}
 				}
 			}
 		case "Blocked":
-			var zb0007 uint32
-			zb0007, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Blocked")
-				return
-			}
-			if cap(z.Blocked) >= int(zb0007) {
-				z.Blocked = (z.Blocked)[:zb0007]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Blocked = nil
 			} else {
-				z.Blocked = make([]string, zb0007)
-			}
-			for za0005 := range z.Blocked {
-				z.Blocked[za0005], bts, err = msgp.ReadStringBytes(bts)
+				var zb0007 uint32
+				zb0007, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Blocked", za0005)
+					err = msgp.WrapError(err, "Blocked")
 					return
+				}
+				if z.Blocked != nil && cap(z.Blocked) >= int(zb0007) {
+					z.Blocked = (z.Blocked)[:zb0007]
+				} else {
+					z.Blocked = make([]string, zb0007)
+				}
+				for za0005 := range z.Blocked {
+					z.Blocked[za0005], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Blocked", za0005)
+						return
+					}
 				}
 			}
 		default:
@@ -1603,16 +1723,24 @@ func (z *TargetGroup) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 2
 	// string "Targets"
 	o = append(o, 0x82, 0xa7, 0x54, 0x61, 0x72, 0x67, 0x65, 0x74, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Targets)))
-	for za0001 := range z.Targets {
-		o = msgp.AppendString(o, z.Targets[za0001])
+	if z.Targets == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Targets)))
+		for za0001 := range z.Targets {
+			o = msgp.AppendString(o, z.Targets[za0001])
+		}
 	}
 	// string "Labels"
 	o = append(o, 0xa6, 0x4c, 0x61, 0x62, 0x65, 0x6c, 0x73)
-	o = msgp.AppendMapHeader(o, uint32(len(z.Labels)))
-	for za0002, za0003 := range z.Labels {
-		o = msgp.AppendString(o, za0002)
-		o = msgp.AppendString(o, za0003)
+	if z.Labels == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendMapHeader(o, uint32(len(z.Labels)))
+		for za0002, za0003 := range z.Labels {
+			o = msgp.AppendString(o, za0002)
+			o = msgp.AppendString(o, za0003)
+		}
 	}
 	return
 }
@@ -1636,51 +1764,61 @@ func (z *TargetGroup) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		switch msgp.UnsafeString(field) {
 		case "Targets":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Targets")
-				return
-			}
-			if cap(z.Targets) >= int(zb0002) {
-				z.Targets = (z.Targets)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Targets = nil
 			} else {
-				z.Targets = make([]string, zb0002)
-			}
-			for za0001 := range z.Targets {
-				z.Targets[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Targets", za0001)
+					err = msgp.WrapError(err, "Targets")
 					return
+				}
+				if z.Targets != nil && cap(z.Targets) >= int(zb0002) {
+					z.Targets = (z.Targets)[:zb0002]
+				} else {
+					z.Targets = make([]string, zb0002)
+				}
+				for za0001 := range z.Targets {
+					z.Targets[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Targets", za0001)
+						return
+					}
 				}
 			}
 		case "Labels":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Labels")
-				return
-			}
-			if z.Labels == nil {
-				z.Labels = make(map[string]string, zb0003)
-			} else if len(z.Labels) > 0 {
-				clear(z.Labels)
-			}
-			for zb0003 > 0 {
-				var za0003 string
-				zb0003--
-				var za0002 string
-				za0002, bts, err = msgp.ReadStringBytes(bts)
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Labels = nil
+			} else {
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Labels")
 					return
 				}
-				za0003, bts, err = msgp.ReadStringBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Labels", za0002)
-					return
+				if z.Labels == nil {
+					z.Labels = make(map[string]string, zb0003)
+				} else if len(z.Labels) > 0 {
+					clear(z.Labels)
 				}
-				z.Labels[za0002] = za0003
+				for zb0003 > 0 {
+					var za0003 string
+					zb0003--
+					var za0002 string
+					za0002, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Labels")
+						return
+					}
+					za0003, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Labels", za0002)
+						return
+					}
+					z.Labels[za0002] = za0003
+				}
 			}
 		default:
 			bts, err = msgp.Skip(bts)
@@ -1728,15 +1866,23 @@ func (z *TokenRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendInt(o, z.MaxUses)
 	// string "DNSNames"
 	o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x4e, 0x61, 0x6d, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
-	for za0001 := range z.DNSNames {
-		o = msgp.AppendString(o, z.DNSNames[za0001])
+	if z.DNSNames == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
+		for za0001 := range z.DNSNames {
+			o = msgp.AppendString(o, z.DNSNames[za0001])
+		}
 	}
 	// string "IPAddresses"
 	o = append(o, 0xab, 0x49, 0x50, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
-	for za0002 := range z.IPAddresses {
-		o = msgp.AppendString(o, z.IPAddresses[za0002])
+	if z.IPAddresses == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
+		for za0002 := range z.IPAddresses {
+			o = msgp.AppendString(o, z.IPAddresses[za0002])
+		}
 	}
 	return
 }
@@ -1784,41 +1930,51 @@ func (z *TokenRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "DNSNames":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "DNSNames")
-				return
-			}
-			if cap(z.DNSNames) >= int(zb0002) {
-				z.DNSNames = (z.DNSNames)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.DNSNames = nil
 			} else {
-				z.DNSNames = make([]string, zb0002)
-			}
-			for za0001 := range z.DNSNames {
-				z.DNSNames[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "DNSNames", za0001)
+					err = msgp.WrapError(err, "DNSNames")
 					return
+				}
+				if z.DNSNames != nil && cap(z.DNSNames) >= int(zb0002) {
+					z.DNSNames = (z.DNSNames)[:zb0002]
+				} else {
+					z.DNSNames = make([]string, zb0002)
+				}
+				for za0001 := range z.DNSNames {
+					z.DNSNames[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "DNSNames", za0001)
+						return
+					}
 				}
 			}
 		case "IPAddresses":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "IPAddresses")
-				return
-			}
-			if cap(z.IPAddresses) >= int(zb0003) {
-				z.IPAddresses = (z.IPAddresses)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.IPAddresses = nil
 			} else {
-				z.IPAddresses = make([]string, zb0003)
-			}
-			for za0002 := range z.IPAddresses {
-				z.IPAddresses[za0002], bts, err = msgp.ReadStringBytes(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "IPAddresses", za0002)
+					err = msgp.WrapError(err, "IPAddresses")
 					return
+				}
+				if z.IPAddresses != nil && cap(z.IPAddresses) >= int(zb0003) {
+					z.IPAddresses = (z.IPAddresses)[:zb0003]
+				} else {
+					z.IPAddresses = make([]string, zb0003)
+				}
+				for za0002 := range z.IPAddresses {
+					z.IPAddresses[za0002], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "IPAddresses", za0002)
+						return
+					}
 				}
 			}
 		default:
