@@ -388,4 +388,7 @@ func (s *simulation) replaceServer(n *node) {
 		s.Fatal(err)
 	}
 	s.history.end(wipe, succeeded)
+	if s.has(enrolled.name) {
+		s.prepareReplacement(n)
+	}
 }

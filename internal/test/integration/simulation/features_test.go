@@ -93,6 +93,9 @@ func newPlan(seed uint64, all bool) *plan {
 		}
 	}
 	slices.Reverse(p.features)
+	if seed%groupSize == enrolledSeed && !p.has(federation) {
+		p.features = append(p.features, enrolled)
+	}
 	for _, f := range p.features {
 		if f.settings != nil {
 			p.settings = append(p.settings, f.settings(rng))
@@ -134,7 +137,7 @@ func (p *plan) String() string {
 
 // command returns the command that repeats the seed.
 func (p *plan) command() string {
-	if len(p.features) == len(features) {
+	if len(p.features) == len(features) && p.has(federation) {
 		return fmt.Sprintf("make simulate SEED=%d ALL_FEATURES=1", p.seed)
 	}
 	return fmt.Sprintf("make simulate SEED=%d", p.seed)

@@ -88,11 +88,16 @@ func runSeed(t *testing.T, p *plan, total *tally) {
 		}
 	})
 	clear(total.invalid)
-	testcluster.FederateWith(t, len(p.datacenters()), 3, 1, p.config, func(f *testcluster.Federation) {
+	scenario := func(f *testcluster.Federation) {
 		s := newSimulation(f, p, h, total, logs)
 		defer s.stop()
 		s.run()
-	})
+	}
+	if p.has(enrolled.name) {
+		testcluster.FederateEnrolled(t, managementToken, p.config, scenario)
+	} else {
+		testcluster.FederateWith(t, len(p.datacenters()), 3, 1, p.config, scenario)
+	}
 }
 
 // run goes through the phases of one seed.

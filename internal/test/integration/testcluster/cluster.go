@@ -34,6 +34,8 @@ type Cluster struct {
 	extra string   // HCL for every agent
 	site  int      // third octet of the agents' addresses
 	wan   []string // addresses of servers of other datacenters
+
+	prepare func(*Node) // unless nil, Add calls it before it starts an agent
 }
 
 // A Node is one agent, running or not.
@@ -87,6 +89,9 @@ func Run(t *testing.T, servers, clients int, extra string, scenario func(c *Clus
 func (c *Cluster) Add(name string, server bool, hcl ...string) *Node {
 	c.Helper()
 	n := c.newNode(name, server, hcl...)
+	if c.prepare != nil {
+		c.prepare(n)
+	}
 	n.Start()
 	return n
 }

@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,92 +12,71 @@ import (
 	"lictor/internal/enrollment"
 )
 
-// CertLifetime is the certificate lifetime of an EnrolledCluster.
-const CertLifetime = 3 * time.Minute
+// certLifetime is the certificate lifetime of an enrolledCluster.
+const certLifetime = 3 * time.Minute
 
-// An EnrolledCluster is a Cluster whose agents use enrollment, and no retry_join. Their default token is the management token.
-type EnrolledCluster struct {
+// An enrolledCluster is a Cluster whose agents use enrollment.
+type enrolledCluster struct {
 	*Cluster
 	Founding *enrollment.Founding
 }
 
-// RunEnrolled is Run for a cluster that s1 creates, and that the other agents join from their configuration.
-func RunEnrolled(t *testing.T, servers, clients int, extra string, scenario func(c *EnrolledCluster)) {
+// FederateEnrolled is FederateWith for one enrolled datacenter with three servers and a client agent. Add enrolls further agents.
+func FederateEnrolled(t *testing.T, managementToken string, hcl func(name string) []string, scenario func(f *Federation)) {
 	t.Helper()
-	Run(t, 0, 0, extra, func(plain *Cluster) {
-		c := &EnrolledCluster{Cluster: plain}
-		authority, err := enrollment.NewAuthority(enrollment.Settings{Datacenter: "dc1", Domain: "consul", Lifetime: CertLifetime})
+	Run(t, 0, 0, "", func(plain *Cluster) {
+		c := &enrolledCluster{Cluster: plain}
+		founding, err := enrollment.NewFounding(c.newAuthority(), "dc1-s1")
 		c.check(err)
-		c.found(c.newEnrolled("s1", true), authority, nil)
-		for i := 2; i <= servers; i++ {
-			c.joining(fmt.Sprintf("s%d", i), true).Start()
+		founding.ManagementToken = managementToken
+		c.Founding, c.site = founding, 1
+		c.prepare = func(n *Node) {
+			n.hcl = append(n.hcl, c.enrollmentConfig(n.Name), c.joinConfig(n, c.all[0].Addr))
+			if n.Name == founding.Node {
+				c.check(c.host(n).Found(founding))
+			}
 		}
-		for i := 1; i <= clients; i++ {
-			c.joining(fmt.Sprintf("c%d", i), false).Start()
+		for i, name := range []string{"dc1-s1", "dc1-s2", "dc1-s3", "dc1-c1"} {
+			c.Add(name, i < 3, hcl(name)...)
 		}
-		c.WaitStable()
-		c.Eventually("all servers vote", func() bool { return len(c.Voters()) == servers })
-		scenario(c)
+		c.Eventually("all servers vote", func() bool { return len(c.Voters()) == 3 })
+		scenario(&Federation{TB: c.TB, Net: c.Net, All: []*Cluster{plain}})
 		c.Net.HealAll()
 		c.WaitStable()
 		c.checkReplicas()
 	})
 }
 
-func (c *EnrolledCluster) check(err error) {
+func (c *enrolledCluster) newAuthority() *enrollment.Authority {
+	authority, err := enrollment.NewAuthority(enrollment.Settings{Datacenter: "dc1", Domain: "consul", Lifetime: certLifetime})
+	c.check(err)
+	return authority
+}
+
+// joinConfig writes an agent's join token to a file, and returns the HCL that uses it.
+func (c *enrolledCluster) joinConfig(n *Node, address string) string {
+	token, file := c.Founding.ClientToken, filepath.Join(c.dir, n.Name+".token")
+	if n.Server {
+		token = c.Founding.ServerToken
+	}
+	c.check(os.WriteFile(file, []byte(token), 0o600))
+	return fmt.Sprintf("enrollment { server_addresses = [%q] token_file = %q }", address, file)
+}
+
+func (c *enrolledCluster) check(err error) {
 	c.Helper()
 	if err != nil {
 		c.Fatal(err)
 	}
 }
 
-// newEnrolled adds an agent with an enrollment block, without starting it.
-func (c *EnrolledCluster) newEnrolled(name string, server bool) *Node {
-	n := c.newNode(name, server, c.enrollmentConfig(name))
-	n.RetryJoin = []string{}
-	return n
-}
-
-func (c *EnrolledCluster) enrollmentConfig(name string) string {
+func (c *enrolledCluster) enrollmentConfig(name string) string {
 	return fmt.Sprintf(`enrollment { enabled = true public_dir = %q } ports { https = -1 } snapshot_agent { local_storage { path = "" } }`,
 		filepath.Join(c.dir, name+".public"))
 }
 
-func (c *EnrolledCluster) defaultToken() string {
-	return fmt.Sprintf("acl { tokens { default = %q } }", c.Founding.ManagementToken)
-}
-
-// found starts n as the first server of a cluster, from a snapshot unless that is nil.
-func (c *EnrolledCluster) found(n *Node, authority *enrollment.Authority, snapshot []byte) {
-	c.Helper()
-	f, err := enrollment.NewFounding(authority, n.Name)
-	c.check(err)
-	c.Founding = f
-	n.hcl = append(n.hcl, c.defaultToken())
-	if snapshot == nil {
-		c.check(c.host(n).Found(f))
-	} else {
-		c.check(c.host(n).Rebuild(f, bytes.NewReader(snapshot)))
-	}
-	n.Start()
-	c.Eventually("the founding record is consumed", func() bool { return c.host(n).Founding() == nil })
-}
-
-// joining adds an agent that has a join token and the leader's address, without starting it.
-func (c *EnrolledCluster) joining(name string, server bool) *Node {
-	c.Helper()
-	token, file := c.Founding.ClientToken, filepath.Join(c.dir, name+".token")
-	if server {
-		token = c.Founding.ServerToken
-	}
-	c.check(os.WriteFile(file, []byte(token), 0o600))
-	n := c.newEnrolled(name, server)
-	n.hcl = append(n.hcl, c.defaultToken(), fmt.Sprintf("enrollment { server_addresses = [%q] token_file = %q }", c.Leader().Addr, file))
-	return n
-}
-
 // host opens an agent's enrollment files, as the CLI does.
-func (c *EnrolledCluster) host(n *Node) *enroll.Host {
+func (c *enrolledCluster) host(n *Node) *enroll.Host {
 	c.Helper()
 	loaded, err := n.load()
 	c.check(err)

@@ -17,21 +17,77 @@ import (
 	"lictor/internal/foundation/tlsconfig"
 )
 
-func (c *EnrolledCluster) operate(method, path, body string) {
+// runEnrolled is Run for a cluster that s1 creates, and that the other agents join from their configuration.
+func runEnrolled(t *testing.T, servers, clients int, extra string, scenario func(c *enrolledCluster)) {
+	t.Helper()
+	Run(t, 0, 0, extra, func(plain *Cluster) {
+		c := &enrolledCluster{Cluster: plain}
+		c.found(c.newEnrolled("s1", true), c.newAuthority(), nil)
+		for i := 2; i <= servers; i++ {
+			c.joining(fmt.Sprintf("s%d", i), true).Start()
+		}
+		for i := 1; i <= clients; i++ {
+			c.joining(fmt.Sprintf("c%d", i), false).Start()
+		}
+		c.WaitStable()
+		c.Eventually("all servers vote", func() bool { return len(c.Voters()) == servers })
+		scenario(c)
+		c.Net.HealAll()
+		c.WaitStable()
+		c.checkReplicas()
+	})
+}
+
+// newEnrolled adds an agent with an enrollment block, without starting it.
+func (c *enrolledCluster) newEnrolled(name string, server bool) *Node {
+	n := c.newNode(name, server, c.enrollmentConfig(name))
+	n.RetryJoin = []string{}
+	return n
+}
+
+func (c *enrolledCluster) defaultToken() string {
+	return fmt.Sprintf("acl { tokens { default = %q } }", c.Founding.ManagementToken)
+}
+
+// found starts n as the first server of a cluster, from a snapshot unless that is nil.
+func (c *enrolledCluster) found(n *Node, authority *enrollment.Authority, snapshot []byte) {
+	c.Helper()
+	f, err := enrollment.NewFounding(authority, n.Name)
+	c.check(err)
+	c.Founding = f
+	n.hcl = append(n.hcl, c.defaultToken())
+	if snapshot == nil {
+		c.check(c.host(n).Found(f))
+	} else {
+		c.check(c.host(n).Rebuild(f, bytes.NewReader(snapshot)))
+	}
+	n.Start()
+	c.Eventually("the founding record is consumed", func() bool { return c.host(n).Founding() == nil })
+}
+
+// joining adds an agent that has a join token and the leader's address, without starting it.
+func (c *enrolledCluster) joining(name string, server bool) *Node {
+	c.Helper()
+	n := c.newEnrolled(name, server)
+	n.hcl = append(n.hcl, c.defaultToken(), c.joinConfig(n, c.Leader().Addr))
+	return n
+}
+
+func (c *enrolledCluster) operate(method, path, body string) {
 	c.Helper()
 	if r := c.Leader().requestWithin(5*time.Minute, method, "/v1/operator/cluster"+path, body); !r.OK() {
 		c.Fatalf("%s %s %s: %d %s", method, path, body, r.Status, r.Body)
 	}
 }
 
-func (c *EnrolledCluster) rotateCA(steps ...string) {
+func (c *enrolledCluster) rotateCA(steps ...string) {
 	c.Helper()
 	for _, step := range steps {
 		c.operate("PUT", "/rotate-ca", fmt.Sprintf(`{"Step": %q}`, step))
 	}
 }
 
-func (c *EnrolledCluster) gauge(n *Node, name string) float64 {
+func (c *enrolledCluster) gauge(n *Node, name string) float64 {
 	c.Helper()
 	for line := range strings.Lines(n.Get("/v1/agent/metrics?format=prometheus&token=" + c.host(n).RecoveryToken())) {
 		var value float64
@@ -44,7 +100,7 @@ func (c *EnrolledCluster) gauge(n *Node, name string) float64 {
 }
 
 // awaitWorking waits until each running agent has current credentials that the servers accept.
-func (c *EnrolledCluster) awaitWorking() {
+func (c *enrolledCluster) awaitWorking() {
 	c.Helper()
 	c.WaitStable()
 	for _, n := range c.Running() {
@@ -65,44 +121,44 @@ func (c *EnrolledCluster) awaitWorking() {
 
 // Security rule 8: failed renewals leave the credentials alone, and the metric reports them before the certificate expires.
 func TestEnrolledAgentsRenew(t *testing.T) {
-	RunEnrolled(t, 1, 1, "", func(c *EnrolledCluster) {
+	runEnrolled(t, 1, 1, "", func(c *enrolledCluster) {
 		s1, c1 := c.Node("s1"), c.Node("c1")
 		c.check(s1.Reload())
 		if strings.Contains(s1.log.String(), "requires a restart") {
 			c.Error("the founder's reload asks for a restart")
 		}
-		c.Sleep(CertLifetime)
+		c.Sleep(certLifetime)
 		c.awaitWorking()
 		token := c1.Tokens.Agent()
 		c.Cut(c1)
 		c.Eventually("the renewal is overdue", func() bool { return c.gauge(c1, "renewal_overdue") > 0 })
-		if left := c.gauge(c1, "cert_expiry"); left < CertLifetime.Seconds()/2-2 || c1.Tokens.Agent() != token {
+		if left := c.gauge(c1, "cert_expiry"); left < certLifetime.Seconds()/2-2 || c1.Tokens.Agent() != token {
 			c.Errorf("%gs are left at the first report, or the token has changed", left)
 		}
-		c.Sleep(CertLifetime)
+		c.Sleep(certLifetime)
 		c.Heal()
 		c.awaitWorking()
 	})
 }
 
 func TestEnrolledClusterReturnsAfterItsCertificatesExpired(t *testing.T) {
-	RunEnrolled(t, 3, 1, "", func(c *EnrolledCluster) {
+	runEnrolled(t, 3, 1, "", func(c *enrolledCluster) {
 		c.rotateCA("trust", "switch", "finish")
 		c.awaitWorking()
 		for _, n := range c.Running() {
 			n.Kill()
 		}
-		c.Sleep(48 * time.Hour)
+		c.Sleep(2 * certLifetime)
 		c.Node("c1").Start()
 		c.Node("s2").Start()
-		c.Sleep(CertLifetime + time.Minute) // s2 signs again, without a quorum
+		c.Sleep(certLifetime + time.Minute) // s2 signs again, without a quorum
 		c.Node("s3").Start()
 		c.awaitWorking()
 	})
 }
 
 func TestEnrolledAgentsCatchUpWithRotations(t *testing.T) {
-	RunEnrolled(t, 3, 2, "", func(c *EnrolledCluster) {
+	runEnrolled(t, 3, 2, "", func(c *enrolledCluster) {
 		s3, c1, c2 := c.Node("s3"), c.Node("c1"), c.Node("c2")
 		before := c.host(c1)
 		s3.Kill()
@@ -123,7 +179,7 @@ func TestEnrolledAgentsCatchUpWithRotations(t *testing.T) {
 }
 
 func TestServerThatMissedTheCASwitchRestoresTheQuorum(t *testing.T) {
-	RunEnrolled(t, 3, 0, "autopilot { cleanup_dead_servers = false }", func(c *EnrolledCluster) {
+	runEnrolled(t, 3, 0, "autopilot { cleanup_dead_servers = false }", func(c *enrolledCluster) {
 		c.Node("s3").Kill()
 		c.WaitStable()
 		c.operate("PUT", "/rotate-gossip-key", "")
@@ -136,7 +192,7 @@ func TestServerThatMissedTheCASwitchRestoresTheQuorum(t *testing.T) {
 }
 
 func TestEnrolledClientFollowsReplacedServers(t *testing.T) {
-	RunEnrolled(t, 1, 1, "", func(c *EnrolledCluster) {
+	runEnrolled(t, 1, 1, "", func(c *enrolledCluster) {
 		c.joining("s2", true).Start()
 		c.joining("s3", true).Start()
 		c.Eventually("all servers vote", func() bool { return len(c.Voters()) == 3 })
@@ -149,7 +205,7 @@ func TestEnrolledClientFollowsReplacedServers(t *testing.T) {
 }
 
 func TestFounderBootstrapsOnce(t *testing.T) {
-	RunEnrolled(t, 1, 0, "", func(c *EnrolledCluster) {
+	runEnrolled(t, 1, 0, "", func(c *enrolledCluster) {
 		s1 := c.Node("s1")
 		s1.Put("a", "1")
 		s1.Shutdown()
@@ -176,7 +232,7 @@ func TestFounderBootstrapsOnce(t *testing.T) {
 
 // Security rule 6: a removed agent does not enroll again by itself, although its name is free and it has a join token.
 func TestRemovedAgentNeedsAnOperator(t *testing.T) {
-	RunEnrolled(t, 1, 1, "", func(c *EnrolledCluster) {
+	runEnrolled(t, 1, 1, "", func(c *enrolledCluster) {
 		c1 := c.Node("c1")
 		token := c1.Tokens.Agent()
 		c1.Quit()
@@ -192,7 +248,7 @@ func TestRemovedAgentNeedsAnOperator(t *testing.T) {
 }
 
 func TestEnrolledClientsFindRebuiltCluster(t *testing.T) {
-	RunEnrolled(t, 1, 1, "", func(c *EnrolledCluster) {
+	runEnrolled(t, 1, 1, "", func(c *enrolledCluster) {
 		s1, c1 := c.Node("s1"), c.Node("c1")
 		s1.Put("a", "1")
 		backup := s1.Get("/v1/snapshot")
@@ -227,7 +283,7 @@ func TestEnrollmentSecretsAreProtected(t *testing.T) {
 	if err := os.WriteFile(keyFile, []byte(key(1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	RunEnrolled(t, 1, 1, fmt.Sprintf("encryption_at_rest { key_file = %q }", keyFile), func(c *EnrolledCluster) {
+	runEnrolled(t, 1, 1, fmt.Sprintf("encryption_at_rest { key_file = %q }", keyFile), func(c *enrolledCluster) {
 		c.awaitWorking()
 		c.check(os.WriteFile(keyFile, []byte(key(2)+key(1)), 0o600))
 		for _, n := range slices.Backward(c.Running()) {
@@ -254,7 +310,7 @@ func TestEnrollmentSecretsAreProtected(t *testing.T) {
 }
 
 // addWithFiles starts an agent that has its certificate in files, as from lictor init.
-func (c *EnrolledCluster) addWithFiles(name, role string, ca tlsconfig.Pair) *Node {
+func (c *enrolledCluster) addWithFiles(name, role string, ca tlsconfig.Pair) *Node {
 	leaf := tlsconfig.AgentLeaf(role, "dc1", "consul")
 	leaf.Valid = enrollment.MaxLifetime
 	pair, err := tlsconfig.Issue(ca, leaf)
@@ -273,7 +329,7 @@ func (c *EnrolledCluster) addWithFiles(name, role string, ca tlsconfig.Pair) *No
 
 func TestAgentsAdoptEnrollment(t *testing.T) {
 	Run(t, 0, 0, "", func(plain *Cluster) {
-		c := &EnrolledCluster{plain, &enrollment.Founding{ManagementToken: "3fa85f64-5717-4562-b3fc-2c963f66afa6"}}
+		c := &enrolledCluster{plain, &enrollment.Founding{ManagementToken: "3fa85f64-5717-4562-b3fc-2c963f66afa6"}}
 		ca, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: 5 * enrollment.MaxLifetime, Names: []string{"consul", "localhost"}})
 		c.check(err)
 		s1, s2, c1 := c.addWithFiles("s1", "server", ca), c.addWithFiles("s2", "server", ca), c.addWithFiles("c1", "client", ca)

@@ -73,6 +73,9 @@ func (f *Federation) WaitStable() {
 		c.WaitStable()
 		want += len(c.servers())
 	}
+	if f.All[0].all[0].Cfg.Enrollment.Enabled { // there is no WAN pool
+		return
+	}
 	f.All[0].Eventually("the servers of all datacenters see each other", func() bool {
 		for _, c := range f.All {
 			for _, n := range c.servers() {
