@@ -36,25 +36,33 @@ func denied(format string, args ...any) error {
 	return rpc.Errorf(rpc.PermissionDenied, "Permission denied: "+format, args...)
 }
 
-func newAdmission(tx *state.Tx, c *Cluster, r *Request, source string) *admission {
+func (s *Service) newAdmission(tx *state.Tx, r *Request, source string) *admission {
 	if r.Role == RoleServer { // a server can sign any address itself
 		source = cmp.Or(canonicalIP(r.Address), source)
 	}
-	return &admission{tx: tx, cluster: c, request: r, address: source, old: FindHost(tx, r.Node)}
+	return &admission{tx: tx, cluster: ClusterOf(tx), request: r, address: source, old: FindHost(tx, r.Node), member: s.member(r.Node)}
+}
+
+// isRenewal reports whether the request has the valid agent token of the host that it names.
+func (r *Request) isRenewal(tx *state.Tx) bool {
+	h := FindHost(tx, r.Node)
+	return h != nil && aclstore.FindSecret(tx, r.AgentToken) != nil && h.TokenHash == hash(r.AgentToken)
 }
 
 // admit returns the host's new record.
 func (a *admission) admit() (*Host, error) {
+	if a.cluster == nil {
+		return nil, errDisabled
+	}
 	r := a.request
 	if Removals.Get(a.tx, hash(r.AgentToken)) != nil {
 		return nil, denied("this host was removed from the cluster: run lictor cluster remove -free %s, and then lictor cluster join on the host", r.Node)
 	}
-	token := aclstore.FindSecret(a.tx, r.AgentToken)
-	if a.old != nil && token != nil && a.old.TokenHash == hash(r.AgentToken) {
+	if r.isRenewal(a.tx) {
 		a.credential = byAgentToken
 		return a.renew()
 	}
-	h, err := a.authenticate(token)
+	h, err := a.authenticate(aclstore.FindSecret(a.tx, r.AgentToken))
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ func (s *Service) Adopt(ctx context.Context, az acl.Authorizer, r *AdoptRequest)
 	if err != nil {
 		return false, err
 	}
-	err = s.write(ctx, func(tx *state.Tx) (*Change, error) {
+	err = s.write(ctx, exclusive, func(tx *state.Tx) (*Change, error) {
 		switch old := AuthorityOf(tx); {
 		case old == nil:
 			return &Change{Cluster: &Cluster{Authority: *a, Adopted: true}}, s.cfg.CheckAdoption(a.Active.Cert)

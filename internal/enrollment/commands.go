@@ -1,6 +1,8 @@
 package enrollment
 
 import (
+	"slices"
+
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/state"
 )
@@ -11,6 +13,7 @@ import (
 // writes them if the tables have not changed since. Deletions come first.
 type Change struct {
 	Version uint64 // see version
+	Renewal bool   // the command only updates Hosts; instead of Version, it requires that they still have the same tokens
 
 	DeleteHosts      []string // node names; their ACL tokens are deleted too
 	DeleteJoinTokens []string
@@ -31,9 +34,19 @@ func version(tx *state.Tx) (index uint64) {
 	return index
 }
 
-// Apply reports whether Version was current.
+func (c *Change) outdated(tx *state.Tx) bool {
+	if !c.Renewal {
+		return c.Version != version(tx)
+	}
+	return slices.ContainsFunc(c.Hosts, func(h Host) bool {
+		old := FindHost(tx, h.Node)
+		return old == nil || old.TokenHash != h.TokenHash || old.DNSAccessor != h.DNSAccessor
+	})
+}
+
+// Apply returns false, and writes nothing, if the command is outdated.
 func (c *Change) Apply(tx *state.Tx) (any, error) {
-	if c.Version != version(tx) {
+	if c.outdated(tx) {
 		return false, nil
 	}
 	for _, node := range c.DeleteHosts {

@@ -11,10 +11,13 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Change) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 9
+	// map header, size 10
 	// string "Version"
-	o = append(o, 0x89, 0xa7, 0x56, 0x65, 0x72, 0x73, 0x69, 0x6f, 0x6e)
+	o = append(o, 0x8a, 0xa7, 0x56, 0x65, 0x72, 0x73, 0x69, 0x6f, 0x6e)
 	o = msgp.AppendUint64(o, z.Version)
+	// string "Renewal"
+	o = append(o, 0xa7, 0x52, 0x65, 0x6e, 0x65, 0x77, 0x61, 0x6c)
+	o = msgp.AppendBool(o, z.Renewal)
 	// string "DeleteHosts"
 	o = append(o, 0xab, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x48, 0x6f, 0x73, 0x74, 0x73)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.DeleteHosts)))
@@ -109,6 +112,12 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			z.Version, bts, err = msgp.ReadUint64Bytes(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "Version")
+				return
+			}
+		case "Renewal":
+			z.Renewal, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Renewal")
 				return
 			}
 		case "DeleteHosts":
@@ -275,7 +284,7 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Change) Msgsize() (s int) {
-	s = 1 + 8 + msgp.Uint64Size + 12 + msgp.ArrayHeaderSize
+	s = 1 + 8 + msgp.Uint64Size + 8 + msgp.BoolSize + 12 + msgp.ArrayHeaderSize
 	for za0001 := range z.DeleteHosts {
 		s += msgp.StringPrefixSize + len(z.DeleteHosts[za0001])
 	}

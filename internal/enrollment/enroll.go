@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -19,14 +20,22 @@ import (
 	"lictor/raftstore"
 )
 
-const maxRequestBytes = 16 << 10
+const (
+	maxRequestBytes = 16 << 10
+	// maxJoinWait is well below an agent's timeout, so that an overloaded leader does not commit only joins that are about to be abandoned.
+	maxJoinWait = 3 * time.Second
+)
 
 var errRateLimited = rpc.Errorf(rpc.Limited, "too many enrollment requests: try again later")
 
 // Enroll serves EnrollMethod. The request's credentials authorize it; ACLs do not apply.
 func (s *Service) Enroll(ctx context.Context, _ acl.Authorizer, r *Request) (*Response, error) {
 	attempt := Attempt{Node: fmt.Sprintf("%.128s", r.Node), Source: canonicalIP(rpc.SourceOf(ctx))}
-	if !s.perSource.Allow(false, attempt.Source) {
+	limiter := s.joins
+	if r.isRenewal(s.cfg.Log.DB().Read().Unwatched()) {
+		limiter = s.renewals
+	}
+	if !limiter.Allow(false, attempt.Source) {
 		return nil, errRateLimited
 	}
 	resp, err := s.enroll(ctx, r, &attempt)
@@ -64,17 +73,18 @@ func (s *Service) enroll(ctx context.Context, r *Request, attempt *Attempt) (res
 	if err != nil {
 		return nil, err
 	}
-	err = s.update(ctx, func(tx *state.Tx, c *Cluster) (*Change, error) {
-		a := newAdmission(tx, c, r, attempt.Source)
-		a.member = s.member(r.Node)
+	mode, done, err := s.awaitTurn(ctx, r, attempt)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	err = s.write(ctx, mode, func(tx *state.Tx) (*Change, error) {
+		a := s.newAdmission(tx, r, attempt.Source)
 		h, err := a.admit()
 		if attempt.Credential = a.credential; err != nil {
 			return nil, err
 		}
-		if !s.issued.Allow(false, "") {
-			return nil, errRateLimited
-		}
-		signed, notAfter, err := c.Authority.issue(h, key, s.reservedFrom(tx, h))
+		signed, notAfter, err := a.cluster.Authority.issue(h, key, s.reservedFrom(tx, h))
 		if err != nil {
 			return nil, err
 		}
@@ -83,9 +93,32 @@ func (s *Service) enroll(ctx context.Context, r *Request, attempt *Attempt) (res
 		a.change.ACLTokens = h.ensureTokens(tx, s.cfg.Datacenter, resp)
 		h.Revision, h.NotAfter, h.HTTPSPort = resp.Revision, acl.TimestampOf(notAfter), max(r.HTTPSPort, 0)
 		a.change.Hosts, attempt.Accessor = []Host{*h}, h.AgentAccessor
+		a.change.Renewal = a.credential == byAgentToken && len(a.change.ACLTokens) == 0
 		return &a.change, s.describeCluster(tx, resp)
 	})
 	return resp, err
+}
+
+// awaitTurn refuses a request before it takes any lock, and makes a join wait for earlier joins. Call done after the write.
+func (s *Service) awaitTurn(ctx context.Context, r *Request, attempt *Attempt) (mode lockMode, done func(), err error) {
+	tx, _, err := s.read(ctx)
+	if err != nil {
+		return 0, nil, err
+	}
+	a := s.newAdmission(tx, r, attempt.Source)
+	h, err := a.admit()
+	if attempt.Credential = a.credential; err != nil {
+		return 0, nil, err
+	}
+	if a.credential == byAgentToken && aclstore.FindToken(tx, h.DNSAccessor) != nil {
+		return shared, func() {}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxJoinWait)
+	defer cancel()
+	if s.joining.Lock(ctx) != nil {
+		return 0, nil, errRateLimited
+	}
+	return exclusive, s.joining.Unlock, nil
 }
 
 // ensureTokens puts the secrets of the host's tokens into resp. It returns those that have to be created, with resp's secrets.

@@ -87,7 +87,7 @@ func (s *Service) Prune(ctx context.Context) {
 		if Hosts.Empty(s.cfg.Log.DB()) {
 			continue
 		}
-		if err := s.write(ctx, s.planPrune); err != nil && ctx.Err() == nil {
+		if err := s.write(ctx, exclusive, s.planPrune); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("failed to prune the records of departed hosts", "error", err)
 		}
 	}

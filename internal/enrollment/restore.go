@@ -19,10 +19,10 @@ func (Carrier) HasRows(tx *state.Tx) bool { return ClusterOf(tx) != nil }
 // IsRow returns false: a cluster without enrollment restores the snapshot's rows as they are.
 func (Carrier) IsRow(state.Row) bool { return false }
 
-// Pause waits for the change in flight, and holds back others until resume is called.
+// Pause waits for the changes in flight, and holds back others until resume is called.
 func (c Carrier) Pause() (resume func()) {
-	_ = c.Service.writing.Lock(context.Background()) // fails only if the context ends
-	return c.Service.writing.Unlock
+	_ = c.Service.writing.Acquire(context.Background(), exclusive) // fails only if the context ends
+	return func() { c.Service.writing.Release(exclusive) }
 }
 
 // Carry replaces the rows of the snapshot in tx with the current ones. In a rebuild, it replaces only the servers.

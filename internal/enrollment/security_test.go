@@ -181,14 +181,14 @@ func TestRequestsAreLimitedAndAudited(t *testing.T) {
 		f.refused(f.call(f.client("c1", "10.0.1.1"), func(r *Request) { r.Proof = make([]byte, maxRequestBytes) }), "larger than")
 		f.audited = nil
 		unknown := &agent{node: "c1", role: RoleClient}
-		for i := range issueRate {
+		for i := range renewalRate {
 			unknown.address = fmt.Sprint("10.0.2.", i/sourceRate)
 			f.refused(f.call(unknown), "not enrolled")
 		}
 		f.refused(f.call(unknown), "too many")
 		f.join(f.client("c1", "10.0.1.1"))
 		last := f.audited[len(f.audited)-1]
-		f.check(len(f.audited) == issueRate+1 && f.audited[0].Err != nil, "got %d audit records", len(f.audited))
+		f.check(len(f.audited) == renewalRate+1 && f.audited[0].Err != nil, "got %d audit records", len(f.audited))
 		f.check(last.Err == nil && last.Source == "10.0.1.1" && strings.HasPrefix(last.Credential, "join token "), "got %+v", last)
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"lictor/gossip"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/ctxmutex"
@@ -47,24 +49,34 @@ type Config struct {
 
 // A Service serves the enrollment RPCs on the leader.
 type Service struct {
-	cfg       Config
-	perSource *ratelimit.Limiter
-	issued    *ratelimit.Limiter // counts only authenticated requests, so that others cannot use it up
-	refusals  *ratelimit.Throttle
-	writing   ctxmutex.Mutex // held from reading the tables until the Change is applied, and during a restore
-	rotating  ctxmutex.Mutex // held during a gossip key rotation
+	cfg      Config
+	renewals *ratelimit.Limiter // counts requests with a host's agent token, so that others cannot use it up
+	joins    *ratelimit.Limiter // counts all other requests
+	refusals *ratelimit.Throttle
+	writing  *semaphore.Weighted // held from reading the tables until the Change is applied, and during a restore
+	joining  ctxmutex.Mutex      // held during a join, so that other writes wait behind at most one
+	rotating ctxmutex.Mutex      // held during a gossip key rotation
 }
 
 // Enrollment requests per second.
 const (
-	sourceRate = 20
-	issueRate  = 200
+	sourceRate  = 20
+	renewalRate = 200
+)
+
+// A lockMode is a weight of Service.writing. Renewals share the lock, so that Raft commits them in batches.
+type lockMode = int64
+
+const (
+	shared    lockMode = 1
+	exclusive lockMode = 256
 )
 
 // New returns a Service.
 func New(c Config) *Service {
-	return &Service{cfg: c, perSource: ratelimit.New(ratelimit.Rates{SourceWrite: sourceRate}), issued: ratelimit.New(ratelimit.Rates{Write: issueRate}),
-		refusals: ratelimit.NewThrottle(time.Minute)}
+	return &Service{cfg: c, refusals: ratelimit.NewThrottle(time.Minute), writing: semaphore.NewWeighted(exclusive),
+		renewals: ratelimit.New(ratelimit.Rates{Write: renewalRate, SourceWrite: sourceRate}),
+		joins:    ratelimit.New(ratelimit.Rates{SourceWrite: sourceRate})}
 }
 
 var errDisabled = rpc.Errorf(rpc.Invalid, "this cluster does not use enrollment: see lictor cluster create and lictor cluster adopt")
@@ -86,12 +98,12 @@ func (s *Service) read(ctx context.Context) (*state.Tx, *Cluster, error) {
 	return nil, nil, errDisabled
 }
 
-// write applies the Change that plan returns, if any. It calls plan again if an abandoned write was applied meanwhile.
-func (s *Service) write(ctx context.Context, plan func(*state.Tx) (*Change, error)) error {
-	if err := s.writing.Lock(ctx); err != nil {
+// write applies the Change that plan returns, if any. It calls plan again if the Change was outdated.
+func (s *Service) write(ctx context.Context, mode lockMode, plan func(*state.Tx) (*Change, error)) error {
+	if err := s.writing.Acquire(ctx, mode); err != nil {
 		return err
 	}
-	defer s.writing.Unlock()
+	defer s.writing.Release(mode)
 	for range 3 {
 		if _, err := s.cfg.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 			return err
@@ -113,9 +125,9 @@ func (s *Service) write(ctx context.Context, plan func(*state.Tx) (*Change, erro
 	return rpc.Errorf(rpc.Limited, "the enrollment records changed during the request: try again")
 }
 
-// update is write for an enrolled cluster. plan gets a shallow copy of its row.
+// update is an exclusive write for an enrolled cluster. plan gets a shallow copy of its row.
 func (s *Service) update(ctx context.Context, plan func(*state.Tx, *Cluster) (*Change, error)) error {
-	return s.write(ctx, func(tx *state.Tx) (*Change, error) {
+	return s.write(ctx, exclusive, func(tx *state.Tx) (*Change, error) {
 		c := ClusterOf(tx)
 		if c == nil {
 			return nil, errDisabled
