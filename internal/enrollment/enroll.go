@@ -142,9 +142,9 @@ func (s *Service) reservedFrom(tx *state.Tx, h *Host) (reserved []string) {
 	if h.Role == RoleServer {
 		return nil
 	}
+	reserved = namesFor("consul.service", h.DNSNames) // the domain may be alt_domain
 	for server := range Hosts.Each(tx, "role", state.Key(RoleServer)) {
-		reserved = slices.Concat(reserved, []string{server.Address}, server.IPAddresses, server.DNSNames)
-		reserved = append(reserved, expandNames(patternsOf(h.DNSNames), server.Node)...)
+		reserved = slices.Concat(reserved, []string{server.Address}, server.IPAddresses, server.DNSNames, namesFor(server.Node, h.DNSNames))
 	}
 	for _, m := range s.cfg.LAN.Servers() {
 		if m.Status != gossip.StatusLeft {

@@ -18,8 +18,9 @@ var (
 
 // ValidateNode returns an error unless a host can enroll under this name.
 func ValidateNode(name string) error {
-	if !nodePattern.MatchString(name) {
-		return rpc.Errorf(rpc.Invalid, "a node name must begin with a letter or digit, and have at most 128 letters, digits, dots, dashes and underscores")
+	if !nodePattern.MatchString(name) || strings.HasSuffix(name, ".") { // "a." and "a" are the same name in DNS
+		return rpc.Errorf(rpc.Invalid, "a node name must begin with a letter or digit, must not end with a dot, "+
+			"and can have at most 128 letters, digits, dots, dashes and underscores")
 	}
 	return nil
 }
@@ -125,12 +126,7 @@ func addressesOf(h *Host, reserved []string) (ips []net.IP) {
 	return ips
 }
 
-// patternsOf replaces the first label of each name with "*".
-func patternsOf(names []string) (patterns []string) {
-	for _, name := range names {
-		if _, domain, ok := strings.Cut(name, "."); ok {
-			patterns = append(patterns, "*."+domain)
-		}
-	}
-	return patterns
+// namesFor returns those of the names that are node, alone or followed by a domain.
+func namesFor(node string, names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasPrefix(name+".", foldName(node)+".") })
 }
