@@ -71,7 +71,7 @@ func (a *admission) admit() (*Host, error) {
 	}
 	if a.old != nil {
 		a.change.DeleteHosts = []string{a.old.Node}
-	} else if count(Hosts.All(a.tx)) >= maxHosts {
+	} else if r.Role == RoleClient && count(Hosts.All(a.tx)) >= maxHosts {
 		return nil, rpc.Errorf(rpc.Conflict, "the cluster has %d hosts: delete records with lictor cluster remove -free", maxHosts)
 	}
 	h.Node, h.Role, h.Address = r.Node, r.Role, a.address

@@ -37,8 +37,9 @@ const (
 	MaxLifetime           = 366 * 24 * time.Hour
 	DefaultServerTokenTTL = 24 * time.Hour
 
-	maxHosts      = 50000
-	maxDeparted   = 1000 // client agents that are gone and whose certificate has expired
+	maxHosts      = 50000 // beyond which only servers can join
+	crowdedHosts  = 40000 // beyond which pruning does not wait for a certificate to expire
+	maxDeparted   = 1000  // client agents that are gone and whose certificate has expired
 	maxRemovals   = 10000
 	maxJoinTokens = 1000
 	maxNames      = 16 // in each list of DNS names or IP addresses

@@ -95,8 +95,9 @@ func (s *Service) Prune(ctx context.Context) {
 
 func (s *Service) planPrune(tx *state.Tx) (*Change, error) {
 	var departed []*Host
+	crowded := count(Hosts.All(tx)) > crowdedHosts
 	for h := range Hosts.Each(tx, "role", state.Key(RoleClient)) {
-		if isPast(h.NotAfter) && hasDeparted(s.member(h.Node)) {
+		if (crowded || isPast(h.NotAfter)) && hasDeparted(s.member(h.Node)) {
 			departed = append(departed, h)
 		}
 	}
