@@ -1491,25 +1491,29 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceHealth'}
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: 'Success. Other forms: With `format=text`.'
         "404":
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceHealth'}
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: There is no such instance.
         "429":
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceHealth'}
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: The status is warning.
         "503":
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceHealth'}
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: The status is critical or maintenance.
         default: {$ref: '#/components/responses/Error'}
       summary: Report the worst status of an instance's checks and its node's checks, for load balancers
@@ -1538,7 +1542,8 @@ paths:
               schema:
                 items: {$ref: '#/components/schemas/ServiceHealth'}
                 type: array
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: 'Success. Other forms: With `format=text`.'
         "404":
           content:
@@ -1546,7 +1551,8 @@ paths:
               schema:
                 items: {$ref: '#/components/schemas/ServiceHealth'}
                 type: array
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: There is no such instance.
         "429":
           content:
@@ -1554,7 +1560,8 @@ paths:
               schema:
                 items: {$ref: '#/components/schemas/ServiceHealth'}
                 type: array
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: The status is warning.
         "503":
           content:
@@ -1562,7 +1569,8 @@ paths:
               schema:
                 items: {$ref: '#/components/schemas/ServiceHealth'}
                 type: array
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: The status is critical or maintenance.
         default: {$ref: '#/components/responses/Error'}
       summary: Report the worst status of this agent's instances of a service, for load balancers
@@ -1695,7 +1703,8 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/MetricsSummary'}
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: 'Success. Other forms: In the Prometheus format.'
         default: {$ref: '#/components/responses/Error'}
       summary: Read this agent's metrics
@@ -1738,7 +1747,8 @@ paths:
       responses:
         "200":
           content:
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: Success.
         default: {$ref: '#/components/responses/Error'}
       summary: Stream this agent's log
@@ -4631,7 +4641,8 @@ paths:
                     type: array
                   - {$ref: '#/components/schemas/KVHistoryKey'}
                   - {$ref: '#/components/schemas/KVRevision'}
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: 'Success. Other forms: With `keys`. With `raw`. With `history`. With `revision`.'
           headers:
             X-Consul-Index: {$ref: '#/components/headers/Index'}
@@ -4754,7 +4765,8 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClusterHealth'}
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: A server is unhealthy.
         default: {$ref: '#/components/responses/Error'}
       summary: Read the health of each server, and how many may fail
@@ -6111,7 +6123,8 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TxnReadResponse'}
-            text/plain: {}
+            text/plain:
+              schema: {type: string}
           description: An operation failed, and none was applied.
         default: {$ref: '#/components/responses/Error'}
       summary: Run KV, node, service, check and session operations atomically
@@ -6268,7 +6281,8 @@ components:
   responses:
     Error:
       content:
-        text/plain: {}
+        text/plain:
+          schema: {type: string}
       description: The request failed. The body, if there is one, is the message.
       headers:
         X-Lictor-Error-Reason:

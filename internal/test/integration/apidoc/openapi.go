@@ -216,9 +216,12 @@ func (set *schemaSet) content(bodies ...any) object {
 	out := object{}
 	var forms []*schema
 	for _, body := range bodies {
-		if media, ok := body.(spec.Media); ok {
+		switch media, ok := body.(spec.Media); {
+		case media == spec.Text:
+			out[string(media)] = object{"schema": &schema{kind: "string"}}
+		case ok:
 			out[string(media)] = object{}
-		} else {
+		default:
 			forms = append(forms, set.body(body))
 		}
 	}

@@ -53,6 +53,19 @@ func TestOpenAPIFileIsValid(t *testing.T) {
 	}
 }
 
+// A generator merges a response's content types, so one without a schema makes the whole result untyped.
+func TestTextResponsesAreStrings(t *testing.T) {
+	for path, item := range loadOpenAPI(t).Paths.Map() {
+		for method, operation := range item.Operations() {
+			for status, response := range operation.Responses.Map() {
+				if text := response.Value.Content["text/plain"]; text != nil && (text.Schema == nil || !text.Schema.Value.Type.Is("string")) {
+					t.Errorf("%s %s: the text of response %s is not declared as a string", method, path, status)
+				}
+			}
+		}
+	}
+}
+
 func TestEveryRouteIsDescribed(t *testing.T) {
 	for _, e := range httpapi.Endpoints() {
 		for _, method := range e.Methods {
