@@ -119,9 +119,17 @@ func backupTasks(t *testing.T, s *site, l *load) tasks {
 
 // joinClient installs the package on a host, and joins it as in the walkthrough.
 func (s *site) joinClient(t *testing.T, addr, server string) {
-	s.admin(t, fmt.Sprintf(`scp lictor_*_amd64.deb %[1]s:lictor.deb
-		ssh %[1]s sudo apt install -y ./lictor.deb
-		ssh %[1]s sudo lictor cluster join -token-file=- %[2]s <lictor-admin/client.token`, addr, server))
+	s.install(t, addr)
+	s.join(t, addr, "client", server)
+}
+
+func (s *site) install(t *testing.T, addr string) {
+	s.admin(t, fmt.Sprintf("scp lictor_*_amd64.deb %[1]s:lictor.deb && ssh %[1]s sudo apt install -y ./lictor.deb", addr))
+}
+
+// join enrolls a host with the administrator's join token for role.
+func (s *site) join(t *testing.T, addr, role, server string) {
+	s.admin(t, fmt.Sprintf("ssh %s sudo lictor cluster join -token-file=- %s <lictor-admin/%s.token", addr, server, role))
 }
 
 // checkHostCLI checks that an ordinary user of an enrolled host needs only a token.
