@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -35,8 +36,9 @@ func ParseKey(text string) ([]byte, error) {
 // keyStore holds a pool's keyring and persists it. A configured key is written only after another member is seen to use it or
 // SaveKeyring is called, so that a mistyped key does not outlive the corrected configuration.
 type keyStore struct {
-	ring *memberlist.Keyring // nil if gossip is not encrypted
-	path string
+	ring    *memberlist.Keyring // nil if gossip is not encrypted
+	path    string
+	watcher atomic.Pointer[keyWatcher] // see WatchKeys
 
 	mu     sync.Mutex // guards the fields below and the file
 	saved  bool

@@ -46,6 +46,7 @@ type netTransport struct {
 	tls       *TLSTransport  // nil if TLS is not configured
 	validator *validate.Validator
 	admission *admission
+	keys      *keyStore
 	joinCheck *joinCheck // nil on client agents
 	senders   *packetSenders
 	inbound   *connLimiter // nil in a LAN pool, which receives packets only over UDP
@@ -85,6 +86,7 @@ func (p *Pool) openTransport() (*netTransport, error) {
 		packets:    make(chan *memberlist.Packet, packetBacklog),
 		streams:    make(chan net.Conn),
 		cloneCheck: make(chan struct{}, 1),
+		keys:       p.keys,
 		slots:      make(chan struct{}, maxStreams),
 		conns:      map[*trackedConn]struct{}{},
 	}
@@ -198,6 +200,9 @@ func (t *netTransport) WriteToAddress(b []byte, a memberlist.Address) (time.Time
 	to, err := netip.ParseAddrPort(a.Addr)
 	if err != nil {
 		return time.Time{}, err
+	}
+	if w := t.keys.watcher.Load(); w != nil {
+		<-w.saved()
 	}
 	now := time.Now()
 	if t.admission.isIsolated(to) || t.admission.failed.isForeign(to) {

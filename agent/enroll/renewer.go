@@ -113,8 +113,15 @@ func (r *Renewer) Run(ctx context.Context, c Cluster) {
 	var tasks sync.WaitGroup
 	tasks.Go(func() { r.requestLoop(ctx) })
 	tasks.Go(func() { r.watchRoots(ctx) })
-	for retry.Sleep(ctx, pollInterval) == nil {
-		r.maintain()
+	for keyChanges := c.LAN.WatchKeys(ctx); ctx.Err() == nil; {
+		select {
+		case acknowledge := <-keyChanges:
+			r.maintain()
+			acknowledge()
+		case <-time.After(pollInterval):
+			r.maintain()
+		case <-ctx.Done():
+		}
 	}
 	tasks.Wait()
 	r.maintain()

@@ -178,6 +178,26 @@ func TestEnrolledAgentsCatchUpWithRotations(t *testing.T) {
 	})
 }
 
+// A crash right after a keyring operation must not bring back the former keys.
+func TestEnrolledAgentsSaveKeysBeforeTheyAcknowledge(t *testing.T) {
+	runEnrolled(t, 1, 2, "", func(c *enrolledCluster) {
+		old, key := c.Founding.GossipKey, base64.StdEncoding.EncodeToString(make([]byte, 32))
+		for _, step := range []struct {
+			method, key string
+			want        []string
+		}{{"POST", key, []string{old, key}}, {"PUT", key, []string{key, old}}, {"DELETE", old, []string{key}}} {
+			if r := c.Leader().Request(step.method, "/v1/operator/keyring", fmt.Sprintf(`{"Key": %q}`, step.key)); !r.OK() {
+				c.Fatalf("%s: %d %s", step.method, r.Status, r.Body)
+			}
+			for _, n := range c.Running() {
+				if got := c.host(n).GossipKeys(); !slices.Equal(got, step.want) {
+					c.Errorf("after %s, %s has saved %v, want %v", step.method, n.Name, got, step.want)
+				}
+			}
+		}
+	})
+}
+
 func TestServerThatMissedTheCASwitchRestoresTheQuorum(t *testing.T) {
 	runEnrolled(t, 3, 0, "autopilot { cleanup_dead_servers = false }", func(c *enrolledCluster) {
 		c.Node("s3").Kill()
