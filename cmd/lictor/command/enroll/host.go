@@ -87,6 +87,9 @@ func (h *host) update(change func(*enroll.Host) error) error {
 		return err
 	}
 	user := h.agentUser()
+	if err := user.ownData(dir); err != nil { // or the files of a killed command would look like those of an agent that runs as root
+		return err
+	}
 	state, err := agent.OpenEnrollment(h.config, nil)
 	if err == nil {
 		err = change(state)
