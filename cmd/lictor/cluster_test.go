@@ -113,6 +113,25 @@ func TestClusterCreateIsRepeatable(t *testing.T) {
 	}
 }
 
+func TestRepeatedCreateRefusesOtherCertificateSettings(t *testing.T) {
+	h := newEnrolledHost(t, "server-1")
+	const create = "cluster create -cert-lifetime=1h -dns-name=A.example.com. -dns-domain=example.org"
+	h.lictor(create, 0)
+	h.lictor(create, 0, "Continuing")
+	for _, flag := range []string{"-cert-lifetime=2h", "-dns-name=b.example.com", "-dns-domain=example.net"} {
+		h.lictor("cluster create "+flag, 1, "other certificate settings")
+	}
+}
+
+func TestCreateOnAnErasedServerWarns(t *testing.T) {
+	h := newEnrolledHost(t, "server-1")
+	if output := h.lictor("cluster create", 0) + h.lictor("cluster create", 0); strings.Contains(output, "separate cluster") {
+		t.Errorf("a new host got the warning:\n%s", output)
+	}
+	proccluster.Must(t, os.RemoveAll(h.path("data")))
+	h.lictor("cluster create -output-dir="+h.path("again"), 0, "separate cluster")
+}
+
 func TestClusterRefusalWritesNoConfiguration(t *testing.T) {
 	h := newEnrolledHost(t, "server-1")
 	proccluster.Must(t, os.MkdirAll(h.path("data/raft"), 0o700))
@@ -167,12 +186,15 @@ func TestClusterPrometheusAndRebuild(t *testing.T) {
 	}
 	s.lictor("info -token="+first["token"], 0)
 	s.lictor("kv put -token="+first["token"]+" a b", 1, "403")
+	s.lictor("snapshot save "+s.path("older.snap"), 0)
 	s.lictor("kv put a saved", 0)
 	s.lictor("snapshot save "+s.path("backup.snap"), 0)
 	s.lictor("cluster create -from-snapshot="+s.path("backup.snap"), 1, "nothing was restored")
 	proccluster.Must(t, lost.Stop())
 
 	rebuilt := newEnrolledHost(t, "server-2")
+	rebuilt.lictor("cluster create -from-snapshot="+s.path("backup.snap"), 0)
+	rebuilt.lictor("cluster create -from-snapshot="+s.path("older.snap"), 1, "another snapshot")
 	rebuilt.create("-from-snapshot=" + s.path("backup.snap"))
 	rebuilt.await("kv get a", "saved")
 	rebuilt.lictor("catalog nodes -token-file="+s.path("out/ui.token"), 0)

@@ -1,9 +1,13 @@
 package enroll
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -89,6 +93,9 @@ func (cmd *createCommand) readSnapshot() error {
 func (cmd *createCommand) prepare(state *enroll.Host) error {
 	switch pending := state.Founding(); {
 	case pending != nil && pending.Rebuild == (cmd.snapshot != ""):
+		if err := cmd.checkPending(state, pending); err != nil {
+			return err
+		}
 		cmd.console.Printf("==> Continuing with the cluster that an earlier run prepared in %s\n", cmd.config.DataDir())
 		return cmd.writeOutputs(pending)
 	case pending == nil && !state.Enrolled():
@@ -99,6 +106,44 @@ func (cmd *createCommand) prepare(state *enroll.Host) error {
 	}
 	cmd.console.Printf("==> This host already belongs to a cluster. Its CA, certificate settings and tokens are unchanged\n")
 	return nil
+}
+
+// checkPending fails if continuing with an earlier run's record would ignore a flag.
+func (cmd *createCommand) checkPending(state *enroll.Host, pending *enrollment.Founding) error {
+	const differs = "an earlier run prepared %s with %s: repeat that command, or stop the agent, and erase that directory and the run's output files"
+	if pending.Rebuild {
+		if same, err := hasSnapshot(state, cmd.snapshot); same || err != nil {
+			return err
+		}
+		return fmt.Errorf(differs, cmd.config.DataDir(), "another snapshot")
+	}
+	s := pending.Authority.Settings
+	if cmp.Or(cmd.lifetime, s.Lifetime) != s.Lifetime || addsName(cmd.names.servers, s.ServerNames) || addsName(cmd.names.domains, s.Domains) {
+		return fmt.Errorf(differs, cmd.config.DataDir(), "other certificate settings")
+	}
+	return nil
+}
+
+func addsName(requested, saved []string) bool {
+	return slices.ContainsFunc(requested, func(name string) bool { return !slices.Contains(saved, strings.ToLower(strings.TrimSuffix(name, "."))) })
+}
+
+// hasSnapshot reports whether the pending rebuild will restore the content of this file.
+func hasSnapshot(state *enroll.Host, path string) (bool, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer file.Close()
+	requested, saved := sha256.New(), sha256.New()
+	if _, err := io.Copy(requested, file); err != nil {
+		return false, err
+	}
+	err = state.ReadSnapshot(func(r io.Reader) error {
+		_, err := io.Copy(saved, r)
+		return err
+	})
+	return bytes.Equal(requested.Sum(nil), saved.Sum(nil)), err
 }
 
 func (cmd *createCommand) found(state *enroll.Host) error {
@@ -116,6 +161,10 @@ func (cmd *createCommand) found(state *enroll.Host) error {
 	}
 	if err != nil {
 		return err
+	}
+	if !founding.Rebuild && exists(cmd.settingsPath()) {
+		cmd.console.Warnf("Warning: this host was enrolled before, and now has a new, separate cluster. "+
+			"To return to the former one, stop the agent, erase %s and run lictor cluster join.\n", cmd.config.DataDir())
 	}
 	return cmd.writeOutputs(founding)
 }
