@@ -18,28 +18,62 @@ import (
 // An autoscaling group starts scalingWaves times scalingGroupSize hosts.
 const scalingWaves, scalingGroupSize = 4, 5
 
-// stopSpare adds a client agent without applications, and turns it off.
-func stopSpare(s *scenario) {
-	s.spare = s.add(client)[0]
-	s.drop(s.spare)
-	proccluster.Must(s.t, s.spare.Stop())
-	s.spareExpiry = time.Now().Add(certificateLifetime)
+// turnoverOperations run in order. The second rotations show that the new servers can rotate, and that departed hosts block no step.
+var turnoverOperations = []operation{
+	{"the shutdown of the spare client agents", stopSpares},
+	{"a gossip key rotation", rotateGossipKey},
+	{"a CA rotation", rotateCA},
+	{"autoscaling", autoscale},
+	{"the return of the spare client agents", startSpares},
+	{"the replacement of all servers", replaceServers},
+	{"a reboot of the spare client agents", rebootSpares},
+	{"a second gossip key rotation", rotateGossipKey},
+	{"a second CA rotation", rotateCA},
+	{"a rolling restart of the client agents", restartClients},
+	{"a deploy", deploy},
 }
 
-// startSpare requires that the stopped agent catches up by itself, with an expired certificate, a retired CA and a retired gossip key.
-func startSpare(s *scenario) {
+// stopSpares adds two client agents without applications. One leaves, and the other is killed and remains a failed member.
+func stopSpares(s *scenario) {
+	s.spares = s.add(client, client)
+	left, failed := s.spares[0], s.spares[1]
+	s.drop(left)
+	s.drop(failed)
+	failed.Kill()
+	proccluster.Must(s.t, left.Stop())
+	s.spareExpiry = time.Now().Add(certificateLifetime)
+	for _, a := range s.servers {
+		proccluster.Eventually(s.t, a.Name+" detects the failure of "+failed.Name, func() error {
+			const statusFailed = 4
+			type member struct {
+				Name   string
+				Status int
+			}
+			var members []member
+			err := a.Call("GET", "/v1/agent/members", nil, &members)
+			return cmp.Or(err, expect(slices.Contains(members, member{failed.Name, statusFailed}), "its members are %v", members))
+		})
+	}
+}
+
+// startSpares requires that the stopped agents catch up by themselves, with an expired certificate, a retired CA and a retired gossip key.
+func startSpares(s *scenario) {
 	time.Sleep(time.Until(s.spareExpiry))
-	proccluster.Must(s.t, s.spare.Start())
-	s.awaitDiscovery(s.spare)
-	proccluster.Must(s.t, expect(s.read(s.spare.caFile) == s.read(s.servers[0].caFile), "%s trusts other roots than the servers", s.spare.Name))
+	for _, a := range s.spares {
+		proccluster.Must(s.t, a.Start())
+		s.awaitDiscovery(a)
+		proccluster.Must(s.t, expect(s.read(a.caFile) == s.read(s.servers[0].caFile), "%s trusts other roots than the servers", a.Name))
+	}
 	s.gossipKey()
 }
 
-// rebootSpare requires that an agent rejoins after leaving, although the only server in its configuration is gone.
-func rebootSpare(s *scenario) {
-	proccluster.Must(s.t, s.spare.Stop())
-	proccluster.Must(s.t, s.spare.Start())
-	s.awaitDiscovery(s.spare)
+// rebootSpares requires that agents rejoin after leaving, although the only server in their configuration is gone.
+func rebootSpares(s *scenario) {
+	for _, a := range s.spares {
+		proccluster.Must(s.t, a.Stop())
+		proccluster.Must(s.t, a.Start())
+		s.awaitDiscovery(a)
+	}
 }
 
 // awaitDiscovery waits until a started agent serves HTTPS, is alive in the catalog and resolves a service.
@@ -112,6 +146,8 @@ func (c *cluster) expectRenewals() (wait func()) {
 // autoscale replaces a group of hosts several times. They join from an image's configuration file, without a command.
 // The join token is older than both rotations.
 func autoscale(s *scenario) {
+	before, err := s.catalogNodes()
+	proccluster.Must(s.t, err)
 	var stopping []*agent
 	for range scalingWaves {
 		var group []*agent
@@ -129,10 +165,14 @@ func autoscale(s *scenario) {
 		proccluster.Must(s.t, err)
 	}
 	proccluster.Eventually(s.t, "the stopped hosts leave the catalog", func() error {
-		var nodes []struct{ Node string }
-		err := s.servers[0].Call("GET", "/v1/catalog/nodes", nil, &nodes)
-		return cmp.Or(err, expect(len(nodes) == len(s.agents()), "it has %v", nodes))
+		nodes, err := s.catalogNodes()
+		return cmp.Or(err, expect(slices.Equal(nodes, before), "it has %v, want %v", nodes, before))
 	})
+}
+
+func (c *cluster) catalogNodes() (nodes []struct{ Node string }, err error) {
+	err = c.servers[0].Call("GET", "/v1/catalog/nodes", nil, &nodes)
+	return nodes, err
 }
 
 func (c *cluster) bootImage() *agent {
@@ -146,13 +186,11 @@ func (c *cluster) bootImage() *agent {
 	return a
 }
 
-// replaceServers adds three servers with a new join token, and then removes the old ones, beginning with the leader.
+// replaceServers replaces one server at a time, each with a new join token, as docs/operations/servers.md describes.
 func replaceServers(s *scenario) {
-	s.write(s.joinTokenFile(server), s.run(s.servers[0].CLI("cluster", "token", "create", "-role=server")))
-	leader := s.awaitHealthy()
-	followers := slices.DeleteFunc(slices.Clone(s.servers), func(a *agent) bool { return a == leader })
-	s.add(server, server, server)
-	for _, a := range append([]*agent{leader}, followers...) {
-		s.remove(a)
+	for _, old := range slices.Clone(s.servers) {
+		s.write(s.joinTokenFile(server), s.run(old.CLI("cluster", "token", "create", "-role=server", "-max-uses=1")))
+		s.add(server)
+		s.remove(old)
 	}
 }

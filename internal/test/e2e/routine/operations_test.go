@@ -12,23 +12,21 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-// operations run in order. The restarts make every application reconnect under the new CA.
-// The last deploy shows that watchers and proxies still follow changes.
-var operations = []struct {
+type operation struct {
 	name string
 	run  func(*scenario)
-}{
-	{"the shutdown of a spare client agent", stopSpare},
+}
+
+// routineOperations run in order. The restarts make every application reconnect under the new CA.
+// The last deploy shows that watchers and proxies still follow changes.
+var routineOperations = []operation{
 	{"a deploy", deploy},
 	{"a reload of all agents", reloadAgents},
 	{"a gossip key rotation", rotateGossipKey},
 	{"a CA rotation", rotateCA},
 	{"a rolling restart of the servers", restartServers},
 	{"a rolling restart of the client agents", restartClients},
-	{"autoscaling", autoscale},
-	{"the return of the spare client agent", startSpare},
-	{"the replacement of all servers", replaceServers},
-	{"a reboot of the spare client agent", rebootSpare},
+	{"the replacement of the leader", replaceLeader},
 	{"a backup", backUp},
 	{"a second deploy", deploy},
 	{"a drain beside a busy application", drainBesideBusyApplication},
@@ -85,6 +83,11 @@ func restart(s *scenario, a *agent) {
 	proccluster.Eventually(s.t, a.Name+" logs its start", proccluster.Contains(func() string { return a.Log()[logged:] }, "HTTP API"))
 	proccluster.Must(s.t, a.WaitReady())
 	s.awaitHealthy()
+}
+
+func replaceLeader(s *scenario) {
+	s.add(server)
+	s.remove(s.awaitHealthy())
 }
 
 // backUp saves a snapshot through an agent that applications use. The command verifies the snapshot.

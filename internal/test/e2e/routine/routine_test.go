@@ -27,7 +27,13 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestRoutine(t *testing.T) {
+func TestRoutine(t *testing.T) { runOperations(t, routineOperations) }
+
+// TestHostTurnover has the operations that take too long for the gate.
+func TestHostTurnover(t *testing.T) { runOperations(t, turnoverOperations) }
+
+// runOperations requires that no application notices the operations, and that every agent renews its certificate afterwards.
+func runOperations(t *testing.T, operations []operation) {
 	s := startScenario(t, withACLs)
 	defer s.stop()
 	s.expectUndisturbed("the start")
@@ -78,8 +84,8 @@ type scenario struct {
 	api       *deployment
 	observers map[string]*observer // by application
 
-	spare       *agent    // a client agent that misses the rotations
-	spareExpiry time.Time // by when its certificate has expired
+	spares      []*agent  // client agents that miss the rotations
+	spareExpiry time.Time // by when their certificates have expired
 }
 
 func startScenario(t *testing.T, acls aclMode) *scenario {
