@@ -218,8 +218,8 @@ func (r *Renewer) request(ctx context.Context, saved *record) (*request, *enroll
 	if r.cluster.Connected() && time.Now().Before(*r.notAfter.Load()) {
 		call, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
-		if resp, err := enrollment.EnrollMethod.Call(call, r.cluster.Caller, rpc.Header{}, new(q.args)); err == nil {
-			return q, resp, nil
+		if resp, err := enrollment.EnrollMethod.Call(call, r.cluster.Caller, rpc.Header{}, new(q.args)); err == nil || isLimited(err) {
+			return q, resp, err
 		}
 	}
 	joinToken, _ := h.cfg.Settings().Enrollment.JoinToken() // an enrolled host may have deleted or replaced the file

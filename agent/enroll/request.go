@@ -71,10 +71,13 @@ func isRefusal(err error) bool {
 	return err != nil && slices.Contains([]rpc.Code{rpc.PermissionDenied, rpc.Conflict, rpc.Invalid}, rpc.CodeOf(err))
 }
 
+// isLimited reports whether to back off instead of trying another server, which would forward the request to the same leader.
+func isLimited(err error) bool { return rpc.CodeOf(err) == rpc.Limited }
+
 // An addressSource lists RPC addresses. On error it also returns the partial result.
 type addressSource func(context.Context) ([]string, error)
 
-// send tries each address once, until one gives a response or a refusal. It evaluates a source only if the earlier ones fail.
+// send tries each address once, until one gives a response, a refusal or a rate limit. It evaluates a source only if the earlier ones fail.
 func (h *Host) send(ctx context.Context, q *request, sources ...addressSource) (*enrollment.Response, error) {
 	var errs error
 	tried := map[string]bool{}
@@ -88,7 +91,7 @@ func (h *Host) send(ctx context.Context, q *request, sources ...addressSource) (
 			}
 			tried[address] = true
 			resp, err := h.sendTo(ctx, q, address)
-			if err == nil || isRefusal(err) {
+			if err == nil || isRefusal(err) || isLimited(err) {
 				return resp, err
 			}
 			if errs = errors.Join(errs, fmt.Errorf("%s: %w", address, err)); ctx.Err() != nil {
