@@ -18,6 +18,7 @@ import (
 	"github.com/google/uuid"
 
 	"lictor/agent/config"
+	"lictor/internal/enrollment"
 	"lictor/internal/foundation/atrest"
 	"lictor/internal/foundation/sys/atomicfile"
 )
@@ -70,8 +71,8 @@ func (h *Host) GossipKeys() []string { return h.state.Load().Response.GossipKeys
 // OnlyServer reports whether this host was the cluster's only server when it last ran.
 func (h *Host) OnlyServer() bool { return h.state.Load().OnlyServer }
 
-func (h *Host) savedGossipAddresses() (addresses []string) {
-	for _, s := range h.state.Load().Response.Servers {
+func gossipAddresses(resp *enrollment.Response) (addresses []string) {
+	for _, s := range resp.Servers {
 		addresses = append(addresses, s.Gossip)
 	}
 	return addresses
@@ -79,7 +80,7 @@ func (h *Host) savedGossipAddresses() (addresses []string) {
 
 // GossipAddresses returns the last known servers, followed by the configured addresses that name no RPC port.
 func (h *Host) GossipAddresses() []string {
-	addresses := h.savedGossipAddresses()
+	addresses := gossipAddresses(&h.state.Load().Response)
 	for _, address := range h.cfg.Settings().Enrollment.Servers {
 		if _, _, err := net.SplitHostPort(address); err != nil || config.IsCloudAutoJoin(address) {
 			addresses = append(addresses, address)

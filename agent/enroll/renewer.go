@@ -148,9 +148,6 @@ func (r *Renewer) requestLoop(ctx context.Context) {
 		}
 		r.requested = time.Now()
 		err := r.renew(ctx)
-		if err == nil && !r.cluster.Connected() {
-			_ = r.cluster.Rejoin(ctx, r.host.savedGossipAddresses()) // the agent's join loop retries, and logs failures
-		}
 		if ctx.Err() != nil || (err == nil && r.cluster.Connected()) {
 			backoff.Reset()
 			continue
@@ -178,7 +175,7 @@ func (r *Renewer) isDue() bool {
 	return r.wanted.Swap(false) || rotated || time.Now().After(saved.RenewAt) || !r.cluster.Connected()
 }
 
-// renew requests, saves and installs new credentials.
+// renew gets new credentials, and joins the gossip pool again if necessary.
 func (r *Renewer) renew(ctx context.Context) error {
 	saved, keys := r.host.state.Load(), r.cluster.LAN.Keys()
 	q, resp, err := r.request(ctx, saved)
@@ -188,6 +185,18 @@ func (r *Renewer) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := r.accept(resp, q, saved, keys); err != nil {
+		return err
+	}
+	// With outdated keys, the agent may have joined only servers that missed the same rotation.
+	if !r.cluster.Connected() || !sameKeyring(keys, r.cluster.LAN.Keys()) {
+		_ = r.cluster.Rejoin(ctx, gossipAddresses(resp)) // the agent's join loop retries, and logs failures
+	}
+	return nil
+}
+
+// accept saves and installs a response. saved and keys are the record and the keyring from before its request.
+func (r *Renewer) accept(resp *enrollment.Response, q *request, saved *record, keys []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.host.state.Load().Response.AgentToken != saved.Response.AgentToken {

@@ -198,6 +198,32 @@ func TestEnrolledAgentsSaveKeysBeforeTheyAcknowledge(t *testing.T) {
 	})
 }
 
+// A client and a server that missed a rotation can gossip with each other, so the client does not look isolated.
+func TestEnrolledClientRejoinsWithItsNewKey(t *testing.T) {
+	runEnrolled(t, 3, 1, "", func(c *enrolledCluster) {
+		s3, c1 := c.Node("s3"), c.Node("c1")
+		s3.Kill()
+		c1.Quit()
+		c.WaitStable()
+		c.operate("PUT", "/rotate-gossip-key", "")
+		for _, n := range c.Running() {
+			c.Net.Cut(n.Addr, s3.Addr)
+			c.Net.Cut(n.Addr, c1.Addr)
+		}
+		s3.Start()
+		c1.Start()
+		joined := func(name string) bool {
+			return strings.Contains(c1.Get("/v1/agent/members?token="+c.host(c1).RecoveryToken()), `"`+name+`"`)
+		}
+		c.Eventually("c1 joins s3", func() bool { return joined("s3") })
+		c.Heal()
+		c.Eventually("c1 has the new key", func() bool { return c.host(c1).GossipKeys()[0] != c.Founding.GossipKey })
+		if c.Sleep(time.Second); !joined("s2") {
+			c.Error("c1 has not joined the other servers")
+		}
+	})
+}
+
 func TestServerThatMissedTheCASwitchRestoresTheQuorum(t *testing.T) {
 	runEnrolled(t, 3, 0, "autopilot { cleanup_dead_servers = false }", func(c *enrolledCluster) {
 		c.Node("s3").Kill()
