@@ -39,7 +39,7 @@ type Tombstone struct {
 
 // The KV tables.
 var (
-	Entries = state.NewTable("kvs", func(e *Entry) string { return e.Key },
+	Entries = state.Packed(state.NewTable("kvs", func(e *Entry) string { return e.Key },
 		state.Index[Entry]{Name: "session", Keys: state.One(func(e *Entry) string {
 			if e.Session == "" {
 				return ""
@@ -52,8 +52,8 @@ var (
 			}
 			return hasTTLKey
 		})},
-	).Track("id").Packed(entryPacking)
-	Tombstones = state.NewTable("tombstones", func(t *Tombstone) string { return t.Key }).Packed(tombstonePacking)
+	).Track("id"), entryPacking)
+	Tombstones = state.Packed(state.NewTable("tombstones", func(t *Tombstone) string { return t.Key }), tombstonePacking)
 	reapMarks  = state.NewTable("forgotten-tombstones", func(*ReapMark) string { return state.Key("kv") })
 )
 

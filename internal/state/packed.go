@@ -26,8 +26,9 @@ type Packing[T any] struct {
 	Unpack func(key string, fields, payload []byte) *T
 }
 
-// Packed turns a table into a PackedTable. Call it in the table's declaration.
-func (t *Table[T]) Packed(p Packing[T]) *PackedTable[T] { return &PackedTable[T]{t, t, p} }
+// Packed turns a table into a PackedTable. Call it in the table's declaration. As a method of Table, it would add a copy of
+// PackedTable to the binary for every row type.
+func Packed[T any](t *Table[T], p Packing[T]) *PackedTable[T] { return &PackedTable[T]{t, t, p} }
 
 // cover returns the leaf whose bucket holds key if the key exists, or nil. It also returns the deepest node on the path, and how many
 // bytes of key the path matches.

@@ -32,7 +32,7 @@ func newPetsByName() *state.Table[pet] {
 
 // newPackedPets gives pets of kind "0" no payload, so that some buckets have none.
 func newPackedPets() *state.PackedTable[pet] {
-	return newPetsByName().Packed(state.Packing[pet]{
+	return state.Packed(newPetsByName(), state.Packing[pet]{
 		Pack: func(fields []byte, p *pet) (_, payload []byte) {
 			if p.Kind != "0" {
 				payload = []byte(p.Kind)
