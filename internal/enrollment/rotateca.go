@@ -92,13 +92,14 @@ func (s *Service) checkHosts(tx *state.Tx, c *Cluster, r *RotateRequest) (behind
 	}
 	revision := c.Authority.Revision()
 	for h := range Hosts.All(tx) {
-		if h.Revision != revision && isAlive(s.member(h.Node)) {
+		// A failed server can still be a voter, and it cannot catch up while the others need it for a quorum.
+		if m := s.member(h.Node); h.Revision != revision && (isAlive(m) || (h.Role == RoleServer && !hasDeparted(m))) {
 			behind = append(behind, h.Node)
 		}
 	}
 	if len(behind) > 0 {
-		err = rpc.Errorf(rpc.Conflict, "these agents have not received the %s step: %s. Check their logs and try again, or use -force",
-			c.Authority.step(), listNames(behind))
+		err = rpc.Errorf(rpc.Conflict, "these agents have not received the %s step: %s. "+
+			"Check that they run, read their logs and try again, or use -force", c.Authority.step(), listNames(behind))
 	}
 	return behind, err
 }

@@ -183,3 +183,16 @@ func TestTargetsOmitClientsThatLeft(t *testing.T) {
 		f.check(slices.Equal(got, []string{"10.0.1.1:8501", "10.0.1.2:8501", "10.0.0.1:8501"}), "got %v", got)
 	})
 }
+
+// A failed server is still a voter. The others would reject its certificate, so it could not restore a quorum.
+func TestRotationWaitsForAFailedServer(t *testing.T) {
+	inCluster(t, func(f *fixture) {
+		s := f.join(f.server("s2", "10.0.0.2"))
+		f.setStatus(s, gossip.StatusFailed)
+		f.setStatus(f.join(f.client("c1", "10.0.1.1")), gossip.StatusFailed)
+		f.ok(f.rotate(RotateRequest{Step: StepTrust}))
+		f.refused(f.rotate(RotateRequest{Step: StepSwitch}), "step: s2.")
+		f.setStatus(s, gossip.StatusLeft)
+		f.ok(f.rotate(RotateRequest{Step: StepSwitch}))
+	})
+}
