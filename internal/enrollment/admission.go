@@ -63,6 +63,9 @@ func (a *admission) admit() (*Host, error) {
 		return a.renew()
 	}
 	h, err := a.authenticate(aclstore.FindSecret(a.tx, r.AgentToken))
+	if err != nil && a.old != nil && a.old.TokenHash == hash(r.AgentToken) && r.JoinSecret == "" {
+		return nil, denied("the host's agent token was deleted: stop the agent, run lictor cluster remove -free %s, and join again", r.Node)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +196,7 @@ func (a *admission) checkName() error {
 	}
 	// The agent token could write to an external node, or to that of a stopped agent that has not enrolled.
 	if n := catalog.FindNode(a.tx, node); client && n != nil && n.Address != a.address {
-		return conflict("is in the catalog with another address", "deregister that node")
+		return conflict("is in the catalog with another address", "deregister that node. For a stopped agent, run lictor force-leave "+node)
 	}
 	return nil
 }

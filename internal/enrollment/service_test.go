@@ -24,7 +24,7 @@ func TestRenewalAfterExpiryReplacesOnlyADeletedDNSToken(t *testing.T) {
 		f.check(c.AgentToken == before.AgentToken && c.DNSToken != before.DNSToken && f.hasToken(c.DNSToken), "wrong tokens")
 		f.check(time.Until(c.leaf().NotAfter) == DefaultLifetime, "the certificate expires at %v", c.leaf().NotAfter)
 		must(f.cfg.Log.Apply(f.t.Context(), &aclstore.DeleteTokens{AccessorIDs: []string{FindHost(f.tx(), "c1").AgentAccessor}}))
-		f.refused(f.call(c), "not enrolled")
+		f.refused(f.call(c), "agent token was deleted")
 	})
 }
 
