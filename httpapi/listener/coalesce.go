@@ -2,6 +2,7 @@ package listener
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
@@ -44,11 +45,21 @@ func ConnContext(ctx context.Context, conn net.Conn) context.Context {
 
 // WriteBody writes a complete response body, and sends it with the header in one system call if possible.
 func WriteBody(w http.ResponseWriter, r *http.Request, body []byte) error {
-	c, ok := r.Context().Value(connKey{}).(*coalescingConn)
-	if !ok || len(body) <= httpBufferSize {
-		_, err := w.Write(body)
-		return err
+	if len(body) > httpBufferSize && r.ProtoMajor == 1 {
+		switch c := r.Context().Value(connKey{}).(type) {
+		case *coalescingConn:
+			return c.writeBody(w, body)
+		case *tls.Conn:
+			if records, ok := c.NetConn().(*recordConn); ok && len(body) <= maxHeldRecords {
+				return records.writeBody(w, body)
+			}
+		}
 	}
+	_, err := w.Write(body)
+	return err
+}
+
+func (c *coalescingConn) writeBody(w http.ResponseWriter, body []byte) error {
 	c.holdNext = true
 	_, err := w.Write(body)
 	_ = http.NewResponseController(w).Flush() // net/http flushes again after the handler, and closes the connection on failure
