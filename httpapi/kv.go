@@ -53,7 +53,7 @@ func (h kvHandler) get(w http.ResponseWriter, r *http.Request) (any, error) {
 		if result.Len() == 0 {
 			return notFound(w)
 		}
-		return writeResult(h.Server, w, r, result)
+		return written, writeEntries(w, r, result.Result)
 	case key == "":
 		return nil, kv.ErrMissingKey
 	}
@@ -67,7 +67,7 @@ func (h kvHandler) get(w http.ResponseWriter, r *http.Request) (any, error) {
 	if q.Has("raw") {
 		return writeRaw(w, r, result.Value()[0].Value)
 	}
-	return writeResult(h.Server, w, r, result)
+	return written, writeEntries(w, r, result.Result)
 }
 
 // writeRaw writes a value unencoded. The value is untrusted, so the headers stop browsers from rendering it as a page of this

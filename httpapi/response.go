@@ -23,6 +23,8 @@ type query[A comparable, R any] = rpc.Query[A, R]
 // Header values that all responses share. They must not be modified.
 var (
 	jsonType             = []string{"application/json"}
+	encodingGzip         = []string{"gzip"}
+	varyEncoding         = []string{"Accept-Encoding"}
 	headerTrue           = []string{"true"}
 	headerFalse          = []string{"false"}
 	headerZero           = []string{"0"}
@@ -93,8 +95,8 @@ func setBodyHeaders(h http.Header, first rowset.Part) {
 		h["Content-Length"] = []string{strconv.Itoa(len(first.Data))}
 	}
 	if first.Gzip {
-		h["Content-Encoding"] = []string{"gzip"}
-		h["Vary"] = []string{"Accept-Encoding"}
+		h["Content-Encoding"] = encodingGzip
+		h["Vary"] = varyEncoding
 	}
 }
 
@@ -173,6 +175,10 @@ func compressed(r *http.Request, body []byte) rowset.Part {
 
 // sendBody writes a body, compressed if that is worthwhile.
 func sendBody(w http.ResponseWriter, r *http.Request, body []byte) {
+	if len(body) >= gzipchunk.Threshold && len(body) <= maxStoredSize && prefersStored(r) {
+		sendStored(w, r, body)
+		return
+	}
 	sendPart(w, r, compressed(r, body))
 }
 

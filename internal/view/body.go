@@ -18,6 +18,7 @@ type bodies struct {
 	json, gzipped body
 	rpc           body         // for Response.Body
 	size          atomic.Int64 // caches EncodedSize
+	uncached      atomic.Int32 // calls of EncodeJSON
 }
 
 // A body is one encoding of a result.

@@ -12,6 +12,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/crc32"
+	"math"
 	"sync"
 
 	"github.com/klauspost/compress/flate"
@@ -48,6 +49,24 @@ func Compress(text []byte) *Chunk {
 func Encode(text []byte) []byte {
 	var m Member
 	return m.AppendTrailer(m.AppendChunk(AppendHeader(nil), Compress(text)))
+}
+
+// AppendStored appends text as a complete gzip member of stored blocks, which are not compressed (RFC 1951, 3.2.4).
+//
+//	+------------+--------+---------+------+
+//	| 1 if final | length | ^length | text |
+//	+------------+--------+---------+------+
+func AppendStored(b, text []byte) []byte {
+	b = AppendHeader(b)
+	for rest, final := text, byte(0); final == 0; {
+		n := min(len(rest), math.MaxUint16)
+		if n == len(rest) {
+			final = 1
+		}
+		b = append(b, final, byte(n), byte(n>>8), ^byte(n), ^byte(n>>8))
+		b, rest = append(b, rest[:n]...), rest[n:]
+	}
+	return binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(text)), uint32(len(text)))
 }
 
 // A Member tracks the checksum and size of the gzip member being written.

@@ -25,13 +25,13 @@ type Part struct {
 	Last bool
 }
 
-var writers = sync.Pool{New: func() any { return new(bodyWriter) }}
+var writers = sync.Pool{New: func() any { return &bodyWriter{scratch: new(bytes.Buffer)} }}
 
 // A bodyWriter assembles one JSON body from chunks.
 type bodyWriter struct {
 	format  *Format
 	out     []byte
-	scratch bytes.Buffer
+	scratch *bytes.Buffer
 	gzip    bool
 	member  gzipchunk.Member
 	cached  int // bytes of the body that are cached in chunks
@@ -49,10 +49,7 @@ func (s *Set) WriteJSON(acceptGzip bool, write func(Part) error) error {
 	if w.gzip = acceptGzip && w.worthCompressing(s); w.gzip {
 		w.out = gzipchunk.AppendHeader(w.out)
 	}
-	brackets := "[]"
-	if s.format.Member != nil {
-		brackets = "{}"
-	}
+	brackets := s.format.brackets()
 	w.literal(brackets[0])
 	remaining, onePart := s.length, true
 	for _, c := range s.chunks {
@@ -78,6 +75,29 @@ func (s *Set) WriteJSON(acceptGzip bool, write func(Part) error) error {
 		s.body.store(bytes.Clone(w.out))
 	}
 	return write(Part{Data: w.out, Gzip: w.gzip, Last: true})
+}
+
+// EncodeJSON adds the set's JSON to out, and caches nothing.
+func (s *Set) EncodeJSON(out *bytes.Buffer) error {
+	w := bodyWriter{format: s.format, scratch: out}
+	encoder, brackets := json.NewEncoder(out), s.format.brackets()
+	out.WriteByte(brackets[0])
+	for r := range s.All() {
+		if err := w.row(encoder, r); err != nil {
+			return err
+		}
+	}
+	if s.length > 0 {
+		out.Truncate(out.Len() - 1) // the last comma
+	}
+	return out.WriteByte(brackets[1])
+}
+
+func (f *Format) brackets() string {
+	if f.Member != nil {
+		return "{}"
+	}
+	return "[]"
 }
 
 // unprepared returns the chunks within PreparedSize whose encoding is not cached.
@@ -191,7 +211,7 @@ func (w *bodyWriter) text(c *chunk, cache bool) ([]byte, error) {
 		return *text, nil
 	}
 	w.scratch.Reset()
-	encoder, ends := json.NewEncoder(&w.scratch), make([]int, len(c.rows))
+	encoder, ends := json.NewEncoder(w.scratch), make([]int, len(c.rows))
 	for i, r := range c.rows {
 		if err := w.row(encoder, r); err != nil {
 			return nil, err
