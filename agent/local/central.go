@@ -80,8 +80,8 @@ func (w centralWatcher) watch(ctx context.Context, e *service) {
 
 // apply merges central configuration into a registration. Unless overwrite is set, an earlier result stays in effect.
 func (w centralWatcher) apply(e *service, resolved *serviceconfig.Resolved, overwrite bool) {
-	w.registerMu.Lock()
-	defer w.registerMu.Unlock()
+	w.runnerMu.Lock()
+	defer w.runnerMu.Unlock()
 	w.mu.Lock()
 	if overwrite || e.central == nil {
 		e.central = resolved

@@ -124,7 +124,7 @@ func (p *checkpointer) save() error {
 	saved := p.collect()
 	if len(saved.Checks)+len(saved.SidecarPorts) > 0 {
 		saved.Time, p.absent = p.state.HostTime(), false
-		return p.state.disk.write(p.path(), &saved, false)
+		return p.state.disk.write(p.path(), &saved)
 	}
 	if p.absent {
 		return nil

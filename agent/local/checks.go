@@ -2,6 +2,7 @@ package local
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -13,13 +14,11 @@ import (
 // RegisterCheck adds or replaces a service or node check from the HTTP API. The definition must be valid. token is the request's
 // token, used if the definition has none. The check is persisted before RegisterCheck returns.
 func (s *State) RegisterCheck(ctx context.Context, d *catalog.CheckDefinition, token string) error {
-	defer s.waitForSync(ctx)
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
-	return s.addCheck(normalizeCheck(d), token, API)
+	d = normalizeCheck(d)
+	return s.changeAndSync(ctx, checkScope(d.ID, d.ServiceID), func() error { return s.addCheck(d, token, API) })
 }
 
-// addCheck persists a check, adds it to the table and starts it. The caller holds registerMu.
+// addCheck persists a check, adds it to the table and starts it. The caller holds the ID locks.
 func (s *State) addCheck(d *catalog.CheckDefinition, token string, source Source) error {
 	svc, _ := s.Service(d.ServiceID)
 	if d.ServiceID != "" && svc == nil {
@@ -31,7 +30,7 @@ func (s *State) addCheck(d *catalog.CheckDefinition, token string, source Source
 	c := &check{def: d, row: checkOf(d, s.Node.Node, svc, true), standalone: true}
 	c.source, c.token = source, firstOf(d.Token, token)
 	if source == File {
-		if err := s.disk.remove(s.disk.checkPath(d.ID)); err != nil {
+		if err := s.persister.write(d.ServiceID, fileUpdate{key: key{checkKind, d.ID}}); err != nil {
 			return err
 		}
 	} else if err := s.persistCheck(d, c.row, c.token); err != nil {
@@ -45,44 +44,44 @@ func missingService(id string) error {
 	return rpc.Errorf(rpc.NotFound, "ServiceID %q does not exist", id)
 }
 
-// installCheck adds an already persisted check to the table and starts it. The caller holds registerMu.
+// installCheck adds an already persisted check to the table and starts it. The caller holds the ID locks.
 func (s *State) installCheck(c *check) error {
-	s.mu.Lock()
-	r := s.putCheck(c)
-	s.table.checksChanged(c.row.ServiceID)
-	s.mu.Unlock()
-	signal(s.syncer.wake)
-	return s.startChecks([]*check{r})
+	return s.updateTable(func(fx *effects) error {
+		fx.start = append(fx.start, s.putCheck(c))
+		s.table.checksChanged(c.row.ServiceID)
+		return nil
+	})
 }
 
 // DeregisterCheck removes a check.
 func (s *State) DeregisterCheck(ctx context.Context, id string) error {
-	defer s.waitForSync(ctx)
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
-	return s.removeCheck(id)
+	affected := func() []key {
+		if c := s.table.check(id); c != nil {
+			return checkScope(id, c.row.ServiceID)() // a later change of the service must not be acknowledged before the file is gone
+		}
+		return checkScope(id, "")()
+	}
+	return s.changeAndSync(ctx, affected, func() error { return s.removeCheck(id) })
 }
 
-// removeCheck removes a check. The caller holds registerMu.
+// removeCheck removes a check. The caller holds the ID locks.
 func (s *State) removeCheck(id string) error {
-	s.mu.Lock()
-	c := s.table.check(id)
-	if c == nil {
-		s.mu.Unlock()
-		return UnknownCheck(id)
-	}
-	s.dropCheck(c)
-	s.table.checksChanged(c.row.ServiceID)
-	s.mu.Unlock()
-	signal(s.syncer.wake)
-	s.exposer.reconcile()
-	return s.purgeCheck(id)
+	return s.updateTable(func(fx *effects) error {
+		c := s.table.check(id)
+		if c == nil {
+			return UnknownCheck(id)
+		}
+		s.dropCheck(c, fx)
+		return nil
+	})
 }
 
 // dropCheck marks a check as deregistered. The caller holds mu.
-func (s *State) dropCheck(c *check) {
+func (s *State) dropCheck(c *check, fx *effects) {
 	stopTimer(&c.outputTimer)
 	s.table.dropCheck(c)
+	s.table.checksChanged(c.row.ServiceID)
+	fx.removed[key{checkKind, c.row.CheckID}] = c.row.ServiceID
 }
 
 func stopTimer(t **time.Timer) {
@@ -171,23 +170,24 @@ func (s *State) Reap(serviceID, checkID string) {
 			"service", serviceID, "check", checkID)
 		return
 	}
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
-	s.mu.Lock()
-	c := s.table.check(checkID)
-	due := c != nil && c.row.ServiceID == serviceID && c.row.Status == catalog.Critical
-	if due { // the check may have been registered again while this call waited for registerMu
-		due = time.Since(c.registered) >= checkrule.DeregisterDelay(c.def.DeregisterCriticalServiceAfter, s.Health.DeregisterMin)
+	dropIfDue := func(fx *effects) error {
+		c := s.table.check(checkID)
+		if c == nil || c.row.ServiceID != serviceID || c.row.Status != catalog.Critical {
+			return nil
+		}
+		if time.Since(c.registered) < checkrule.DeregisterDelay(c.def.DeregisterCriticalServiceAfter, s.Health.DeregisterMin) {
+			return nil // registered again while this call waited for the locks
+		}
+		s.Log.Info("deregistering service: check exceeded deregister_critical_service_after",
+			"service", serviceID, "check", checkID, "after", c.def.DeregisterCriticalServiceAfter.String())
+		return s.dropService(serviceID, fx)
 	}
-	s.mu.Unlock()
-	if !due {
-		return
-	}
-	s.Log.Info("deregistering service: check exceeded deregister_critical_service_after",
-		"service", serviceID, "check", checkID, "after", c.def.DeregisterCriticalServiceAfter.String())
-	if err := s.removeService(serviceID); err != nil {
-		s.Log.Error("failed to deregister a critical service", "service", serviceID, "error", err)
-	}
+	runUntil(s.lifetime, func() { // Stop waits for Reap
+		_, err := s.change(s.lifetime, func() []key { return s.serviceKeys(serviceID) }, func() error { return s.updateTable(dropIfDue) })
+		if err != nil && !errors.Is(err, context.Canceled) {
+			s.Log.Error("failed to deregister a critical service", "service", serviceID, "error", err)
+		}
+	})
 }
 
 // mayHaveMissedHeartbeats reports whether the agent may have refused a heartbeat that would have kept a TTL check's service

@@ -47,7 +47,8 @@ func (x *exposer) track(row *catalog.Instance) {
 	}
 }
 
-// reconcile assigns and releases ports, and restarts the checks whose target changed. The caller holds registerMu, not mu.
+// reconcile assigns and releases ports, and restarts the checks whose target changed. The caller does not hold mu. After
+// startup, it holds runnerMu.
 func (x *exposer) reconcile() {
 	s := x.state
 	s.mu.Lock()

@@ -28,6 +28,10 @@ type serviceFile struct {
 	SidecarOf                  string `json:",omitempty"` // ef655cd only
 }
 
+func newServiceFile(d *catalog.ServiceDefinition, token, parent string) *serviceFile {
+	return &serviceFile{Token: token, Service: &storedService{*d}, Source: API, LocallyRegisteredAsSidecar: parent != ""}
+}
+
 func (f serviceFile) id() string {
 	if f.Service == nil || f.Service.Name == "" {
 		return ""

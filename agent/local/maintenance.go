@@ -41,14 +41,16 @@ func (s *State) changeMaintenance(ctx context.Context, m *catalog.SetMaintenance
 	if err := s.replacePending(ctx, m, token); err != nil {
 		return err
 	}
-	defer s.waitForSync(ctx)
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
+	c := catalog.MaintenanceCheck(m.ServiceID, m.Reason)
+	return s.changeAndSync(ctx, checkScope(c.CheckID, m.ServiceID), func() error { return s.applyMaintenance(m, c, token) })
+}
+
+// applyMaintenance applies a local request, whose check is c. The caller holds the ID locks.
+func (s *State) applyMaintenance(m *catalog.SetMaintenance, c *catalog.Check, token string) error {
 	s.maintenanceChanges.Add(1)
 	if row, _ := s.Service(m.ServiceID); row == nil && m.ServiceID != "" {
 		return UnknownService(m.ServiceID)
 	}
-	c := catalog.MaintenanceCheck(m.ServiceID, m.Reason)
 	if err := s.replaceMaintenanceToken(c.CheckID, token); err != nil {
 		return err
 	}
@@ -59,7 +61,7 @@ func (s *State) changeMaintenance(ctx context.Context, m *catalog.SetMaintenance
 }
 
 // replaceMaintenanceToken gives an existing maintenance check the token of the latest request, because its own may have been
-// deleted. The caller holds registerMu.
+// deleted. The caller holds the ID locks.
 func (s *State) replaceMaintenanceToken(checkID, token string) error {
 	s.mu.Lock()
 	c := s.table.check(checkID)
@@ -72,9 +74,9 @@ func (s *State) replaceMaintenanceToken(checkID, token string) error {
 		s.table.markDirty(key{checkKind, checkID}, &c.entry)
 		signal(s.syncer.wake)
 	}
-	def, row := c.def, c.row
+	files := fileSet{{checkKind, checkID}: c.row.ServiceID}
 	s.mu.Unlock()
-	return s.persistCheck(def, row, token)
+	return s.persister.flush(files)
 }
 
 // replacePending sends a local change to the servers if they hold an earlier request for the same target, which would
@@ -102,7 +104,7 @@ func (s *State) replacePending(ctx context.Context, m *catalog.SetMaintenance, t
 	return err
 }
 
-// setMaintenance adds, replaces or removes a maintenance check. The caller holds registerMu.
+// setMaintenance adds, replaces or removes a maintenance check. The caller holds the ID locks.
 func (s *State) setMaintenance(on bool, token string, want *catalog.Check) error {
 	old := s.CheckRow(want.CheckID)
 	switch {
@@ -115,9 +117,6 @@ func (s *State) setMaintenance(on bool, token string, want *catalog.Check) error
 	c := s.newMaintenanceCheck(d, token)
 	if err := s.persistCheck(d, c.row, token); err != nil {
 		return err
-	}
-	if old != nil {
-		s.Runner.Remove(d.ID) // an ordinary check may have had the ID
 	}
 	return s.installCheck(c)
 }
@@ -163,7 +162,11 @@ func (s *syncer) adoptWith(ctx context.Context, token string) (filtered bool, er
 		if err != nil || len(pending.Requests) == 0 {
 			return pending.Filtered, err
 		}
-		indexes, err := s.applyRequests(pending.Requests, changes)
+		var indexes []uint64
+		_, err = s.change(ctx, maintenanceScope(pending.Requests), func() (err error) {
+			indexes, err = s.applyRequests(pending.Requests, changes)
+			return err
+		})
 		if err == nil {
 			err = s.Maintenance.AckMaintenance(ctx, token, indexes)
 		}
@@ -173,11 +176,19 @@ func (s *syncer) adoptWith(ctx context.Context, token string) (filtered bool, er
 	}
 }
 
+func maintenanceScope(requests []*catalog.MaintenanceRequest) scope {
+	return func() (keys []key) {
+		for _, r := range requests {
+			keys = append(keys, checkScope(catalog.MaintenanceCheck(r.ServiceID, "").CheckID, r.ServiceID)()...)
+		}
+		return keys
+	}
+}
+
 // applyRequests persists requests and returns their indexes. It skips those for a service that is not registered here, or
-// for an earlier agent with this name. changes is the value of maintenanceChanges before the requests were read.
+// for an earlier agent with this name. changes is the value of maintenanceChanges before the requests were read. The caller
+// holds the ID locks.
 func (s *syncer) applyRequests(requests []*catalog.MaintenanceRequest, changes uint64) (indexes []uint64, err error) {
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
 	if s.maintenanceChanges.Load() != changes {
 		return nil, errMaintenanceChanged
 	}

@@ -1,7 +1,6 @@
 package local
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -27,29 +26,44 @@ type registration struct {
 // replaceChecks is set. The definition must be valid. token is the request's token, used if the definition has none. The service is
 // persisted before RegisterService returns. It stays registered even if the error is a refusal by the servers.
 func (s *State) RegisterService(ctx context.Context, d *catalog.ServiceDefinition, token string, replaceChecks bool) error {
-	ids, err := s.registerService(d, token, replaceChecks)
-	s.waitForSync(ctx)
+	r := registration{def: d.Normalized(), token: token, source: API, replace: replaceChecks}
+	all, err := s.expand(r, nil) // the sidecar's port is provisional, but no ID depends on it
 	if err != nil {
+		return err
+	}
+	var ids []string
+	var checks []key
+	for _, r := range all {
+		ids = append(ids, r.def.ID)
+		for _, c := range r.def.Checks {
+			checks = append(checks, key{checkKind, c.ID})
+		}
+	}
+	affected := func() (keys []key) {
+		for _, id := range ids {
+			keys = append(keys, s.serviceKeys(id)...)
+		}
+		return append(keys, checks...)
+	}
+	if err := s.changeAndSync(ctx, affected, func() error { return s.registerService(r) }); err != nil {
 		return err
 	}
 	return s.syncRefusal(ids)
 }
 
-// registerService returns the IDs of the service and its sidecar.
-func (s *State) registerService(d *catalog.ServiceDefinition, token string, replaceChecks bool) (ids []string, err error) {
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
-	all, err := s.expand(registration{def: d.Normalized(), token: token, source: API, replace: replaceChecks}, nil)
+// registerService adds a service and its sidecar. The caller holds the ID locks.
+func (s *State) registerService(r registration) error {
+	all, err := s.reservePorts(r)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	defer s.releasePorts(all)
 	for _, r := range all {
 		if err := s.addService(r); err != nil {
-			return nil, err
+			return err
 		}
-		ids = append(ids, r.def.ID)
 	}
-	return ids, nil
+	return nil
 }
 
 // AffectedServices returns the names of the services that a registration needs permission for: the service and its sidecar (unless
@@ -128,74 +142,65 @@ func (s *State) admitCheck(d *catalog.CheckDefinition, source Source) error {
 	return nil
 }
 
-// addService persists a registration, adds it to the table and starts its checks. The caller holds registerMu.
+// addService persists a registration, adds it to the table and starts its checks. The caller holds the ID locks.
 func (s *State) addService(r registration) error {
 	if err := s.persistService(r); err != nil {
 		return err
 	}
-	s.mu.Lock()
+	return s.updateTable(func(fx *effects) error {
+		s.putService(r, fx)
+		return nil
+	})
+}
+
+// putService adds a service and its checks to the table. The caller holds mu.
+func (s *State) putService(r registration, fx *effects) {
 	e := &service{def: r.def, row: instanceOf(r.def, s.Node.Node), parent: r.parent}
 	e.source, e.token = r.source, firstOf(r.def.Token, r.token)
 	centralWatcher{s}.replace(s.table.service(e.row.ID), e)
 	s.table.putService(e)
 	s.exposer.track(e.row)
-	var runs []*check
 	named := map[string]bool{}
 	for _, d := range r.def.Checks {
 		named[d.ID] = true
 		c := &check{def: d, row: checkOf(d, s.Node.Node, e.row, false)}
 		c.source, c.token = r.source, firstOf(d.Token, r.token)
-		runs = append(runs, s.putCheck(c))
+		fx.start = append(fx.start, s.putCheck(c))
 	}
-	var dropped []string
 	for id, c := range e.checks {
 		retain := c.row.Type == maintenanceType || r.source == File && (c.source == API || c.standalone)
 		if r.replace && !named[id] && !retain {
-			dropped = append(dropped, id)
+			s.dropCheck(c, fx)
 		}
-	}
-	for _, id := range dropped {
-		s.dropCheck(e.checks[id])
 	}
 	s.table.checksChanged(e.row.ID)
-	s.mu.Unlock()
-	signal(s.syncer.wake)
-	for _, id := range dropped {
-		if err := s.purgeCheck(id); err != nil {
-			return err
-		}
-	}
-	return s.startChecks(runs)
 }
 
 // persistService writes an API registration to disk. For a file registration, it removes the files of any API registration with the
 // same IDs.
 func (s *State) persistService(r registration) error {
-	if r.source == File {
-		err := s.disk.remove(s.disk.servicePath(r.def.ID))
-		for _, d := range r.def.Checks {
-			err = cmp.Or(err, s.disk.remove(s.disk.checkPath(d.ID)))
-		}
-		return err
-	}
 	if r.restored {
 		return nil
 	}
-	file := serviceFile{Token: firstOf(r.def.Token, r.token), Service: &storedService{*r.def}, Source: r.source, LocallyRegisteredAsSidecar: r.parent != ""}
-	if err := s.disk.write(s.disk.servicePath(r.def.ID), &file, true); err != nil {
-		return fmt.Errorf("persist service %q: %w", r.def.ID, err)
-	}
+	updates := []fileUpdate{{key: key{serviceKind, r.def.ID}}}
 	for _, d := range r.def.Checks {
-		row := checkOf(d, s.Node.Node, instanceOf(r.def, s.Node.Node), false)
-		if err := s.persistCheck(d, row, firstOf(d.Token, r.token)); err != nil {
-			return err
+		updates = append(updates, fileUpdate{key: key{checkKind, d.ID}})
+	}
+	if r.source == API {
+		updates[0].content = newServiceFile(r.def, firstOf(r.def.Token, r.token), r.parent)
+		instance := instanceOf(r.def, s.Node.Node)
+		for i, d := range r.def.Checks {
+			updates[i+1].content = newCheckFile(d, checkOf(d, s.Node.Node, instance, false), firstOf(d.Token, r.token))
 		}
+	}
+	if err := s.persister.write(r.def.ID, updates...); err != nil {
+		return fmt.Errorf("persist service %q: %w", r.def.ID, err)
 	}
 	return nil
 }
 
 func (s *State) persistCheck(d *catalog.CheckDefinition, row *catalog.Check, token string) error {
-	if err := s.disk.write(s.disk.checkPath(row.CheckID), newCheckFile(d, row, token), true); err != nil {
+	if err := s.persister.write(row.ServiceID, fileUpdate{key: key{checkKind, row.CheckID}, content: newCheckFile(d, row, token)}); err != nil {
 		return fmt.Errorf("persist check %q: %w", row.CheckID, err)
 	}
 	return nil
@@ -233,28 +238,6 @@ func (s *State) putCheck(c *check) *check {
 	return c
 }
 
-// startChecks starts checks, replacing those with the same IDs. A check that fails to start is deregistered. The caller holds
-// registerMu, not mu.
-func (s *State) startChecks(checks []*check) error {
-	if s.startup != nil {
-		return nil // finishStartup starts them
-	}
-	s.exposer.reconcile()
-	var firstErr error
-	for _, c := range checks {
-		if c == nil {
-			continue
-		}
-		if err := s.runCheck(c, 0); err != nil {
-			firstErr = cmp.Or(firstErr, rpc.Errorf(rpc.Invalid, "Invalid check: %v", err))
-			firstErr = cmp.Or(firstErr, s.removeCheck(c.def.ID))
-		} else {
-			s.persistInitialTTL(c)
-		}
-	}
-	return firstErr
-}
-
 // runCheck passes a check to the runner. remaining is the time left on a TTL check; 0 means its whole TTL.
 func (s *State) runCheck(c *check, remaining time.Duration) error {
 	s.mu.Lock()
@@ -265,6 +248,7 @@ func (s *State) runCheck(c *check, remaining time.Duration) error {
 	}
 	s.mu.Unlock()
 	if row.Type == maintenanceType {
+		s.Runner.Remove(row.CheckID) // an ordinary check may have had the ID
 		return nil
 	}
 	return s.Runner.Add(health.Check{
@@ -275,47 +259,33 @@ func (s *State) runCheck(c *check, remaining time.Duration) error {
 
 // DeregisterService removes a service with its checks and its sidecar.
 func (s *State) DeregisterService(ctx context.Context, id string) error {
-	defer s.waitForSync(ctx)
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
-	return s.removeService(id)
+	return s.changeAndSync(ctx, func() []key { return s.serviceKeys(id) }, func() error { return s.removeService(id) })
 }
 
-// removeService removes a service with its checks and its sidecar. The caller holds registerMu.
+// removeService removes a service with its checks and its sidecar. The caller holds the ID locks.
 func (s *State) removeService(id string) error {
-	s.mu.Lock()
+	return s.updateTable(func(fx *effects) error { return s.dropService(id, fx) })
+}
+
+// dropService marks a service, its checks and its sidecar as deregistered. The caller holds mu.
+func (s *State) dropService(id string, fx *effects) error {
 	e := s.table.service(id)
 	if e == nil {
-		s.mu.Unlock()
 		return UnknownService(id)
 	}
-	sidecar := s.table.service(sidecarID(id))
-	checks := sortedKeys(e.checks)
 	for _, c := range e.checks {
-		stopTimer(&c.outputTimer)
+		s.dropCheck(c, fx)
 	}
 	s.table.dropService(e)
+	fx.removed[key{serviceKind, id}] = id
 	if e.row.Kind != "" {
 		signal(s.proxiesChanged)
 	}
 	s.table.checksChanged(id)
-	s.mu.Unlock()
-	signal(s.syncer.wake)
-	s.exposer.reconcile()
-	err := cmp.Or(s.disk.remove(s.disk.servicePath(id)), s.disk.remove(s.disk.defaultsPath(id)))
-	for _, check := range checks {
-		err = cmp.Or(err, s.purgeCheck(check))
+	if sidecar := s.table.service(sidecarID(id)); sidecar != nil && sidecar.parent == id {
+		return s.dropService(sidecarID(id), fx)
 	}
-	if sidecar != nil && sidecar.parent == id {
-		err = cmp.Or(err, s.removeService(sidecarID(id)))
-	}
-	return err
-}
-
-// purgeCheck stops a check and deletes its files. The caller holds registerMu, not mu.
-func (s *State) purgeCheck(id string) error {
-	s.Runner.Remove(id)
-	return cmp.Or(s.disk.remove(s.disk.checkPath(id)), s.disk.remove(s.disk.statePath(id)))
+	return nil
 }
 
 func firstOf(a, b string) string {

@@ -9,14 +9,13 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A loader registers services and checks from the configuration and the data directory. Its caller holds registerMu.
+// A loader registers services and checks from the configuration and the data directory. Its caller has called lockAll.
 type loader struct{ *State }
 
 // Reload applies new settings and definitions. It removes services and checks that are no longer defined, leaves unchanged ones
 // alone, and preserves check states. If a definition is invalid, nothing changes.
 func (s *State) Reload(d Definitions, settings Settings) error {
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
+	defer s.locks.lockAll()()
 	l := loader{s}
 	p, err := l.planReload(d)
 	if err != nil {
@@ -34,8 +33,7 @@ func (s *State) Reload(d Definitions, settings Settings) error {
 
 // ValidateReload returns the error with which Reload would reject the definitions. It changes nothing.
 func (s *State) ValidateReload(d Definitions) error {
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
+	defer s.locks.lockAll()()
 	_, err := loader{s}.planReload(d)
 	return err
 }

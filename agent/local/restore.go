@@ -54,7 +54,8 @@ func (l loader) restoreCheck(f *checkFile) error {
 		return nil // the service was skipped, but Consul may accept it
 	}
 	if l.CheckRow(id) != nil || orphan {
-		return l.disk.remove(l.disk.checkPath(id))
+		_, err := l.disk.commit([]fileUpdate{{key: key{checkKind, id}}})
+		return err
 	}
 	c := &check{def: f.definition(), row: f.Check}
 	c.source, c.token = API, f.Token

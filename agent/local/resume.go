@@ -161,8 +161,8 @@ func (s *syncer) adoptResult(c *check, remote *catalog.Check) {
 
 // rerunCheck restarts a check, so that the runner continues from its adopted status.
 func (s *syncer) rerunCheck(c *check) {
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
+	s.runnerMu.Lock()
+	defer s.runnerMu.Unlock()
 	if s.definition(c.def.ID) != c.def {
 		return // replaced or removed
 	}

@@ -16,11 +16,8 @@ func (s *State) sidecar(r registration, used portSet) (*registration, error) {
 	d := sidecarDefinition(r.def)
 	if d.Port == 0 {
 		if used == nil {
-			used = portSet{}
+			used = s.usedPorts()
 			used.addDefinition(r.def)
-			for _, row := range s.Services() {
-				used.add(row.Port, row.Ports)
-			}
 		}
 		port, err := s.sidecarPort(d.ID, used)
 		if err != nil {
@@ -103,6 +100,47 @@ func (set portSet) addDefinition(d *catalog.ServiceDefinition) {
 	set.add(d.Port, d.Ports)
 	if d.Connect != nil && d.Connect.SidecarService != nil {
 		set.addDefinition(d.Connect.SidecarService)
+	}
+}
+
+// usedPorts returns the ports of the registered services and of the registrations in flight.
+func (s *State) usedPorts() portSet {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	used := portSet{}
+	for _, e := range s.table.services {
+		if !e.deleted {
+			used.add(e.row.Port, e.row.Ports)
+		}
+	}
+	for _, d := range s.reserved {
+		used.addDefinition(d)
+	}
+	return used
+}
+
+// reservePorts returns a registration and that of its sidecar, and reserves their ports until releasePorts is called. The caller
+// holds the ID locks.
+func (s *State) reservePorts(r registration) ([]registration, error) {
+	s.runnerMu.Lock() // makes choosing and reserving a port atomic
+	defer s.runnerMu.Unlock()
+	all, err := s.withSidecar(r, nil)
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range all {
+		s.reserved[r.def.ID] = r.def
+	}
+	return all, nil
+}
+
+func (s *State) releasePorts(all []registration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range all {
+		delete(s.reserved, r.def.ID)
 	}
 }
 

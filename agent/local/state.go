@@ -7,14 +7,18 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"lictor/catalog"
 	"lictor/health"
 	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/sys/atomicfile"
 	"lictor/internal/rpc"
 )
 
@@ -93,22 +97,28 @@ type State struct {
 	disk      store
 	scheduler *health.Scheduler // nil if Config.Runner was set
 
-	registerMu sync.Mutex // serializes registrations, so that disk, runner and table agree; taken before mu
+	locks    changeLocks
+	runnerMu sync.Mutex // makes a change of the table and the runner atomic; taken before mu, and never held during disk I/O
+
+	lifetime context.Context // ends at Stop
+	cancel   context.CancelFunc
 
 	startup *startup // nil once New has returned
 
-	maintenanceChanges atomic.Uint64 // counts local changes of maintenance mode; incremented under registerMu
+	maintenanceChanges atomic.Uint64 // counts local changes of maintenance mode; incremented under the check's ID lock
 
 	mu       sync.Mutex // guards the fields below and the table's entries
 	table    *table
 	settings Settings
 	stopped  bool
-	stop     context.CancelFunc // stops anti-entropy; nil unless it is running
+	reserved map[string]*catalog.ServiceDefinition // registrations in flight by ID, whose ports no sidecar may get
+	stop     context.CancelFunc                    // stops anti-entropy; nil unless it is running
 
 	proxiesChanged chan struct{} // wakes the centralWatcher
 
 	checkpointer *checkpointer
 	exposer      *exposer
+	persister    *persister
 	syncer       *syncer
 	running      sync.WaitGroup
 }
@@ -135,9 +145,13 @@ func New(c Config) (*State, error) {
 		c.MaxOutput = 4096
 	}
 	s := &State{
-		Config: c, disk: store{dir: c.DataDir, log: c.Log, atRest: c.AtRest}, table: newTable(c.Node, c.Server),
+		Config: c, table: newTable(c.Node, c.Server), reserved: map[string]*catalog.ServiceDefinition{},
+		disk:     store{dir: c.DataDir, log: c.Log, atRest: c.AtRest, syncFile: (*os.File).Sync, syncDir: atomicfile.SyncDir},
+		locks:    changeLocks{slots: semaphore.NewWeighted(maxConcurrentChanges)},
 		settings: c.Settings, proxiesChanged: make(chan struct{}, 1),
 	}
+	s.lifetime, s.cancel = context.WithCancel(context.Background())
+	s.persister = &persister{state: s, stale: fileSet{}}
 	s.exposer = &exposer{state: s, proxies: map[string]bool{}}
 	s.checkpointer = &checkpointer{state: s, changed: make(chan struct{}, 1), stop: func() {}}
 	s.syncer = newSyncer(s)
@@ -148,9 +162,9 @@ func New(c Config) (*State, error) {
 	if err := s.disk.open(); err != nil {
 		return nil, err
 	}
-	s.registerMu.Lock()
+	unlock := s.locks.lockAll()
 	err := loader{s}.load(c.Definitions)
-	s.registerMu.Unlock()
+	unlock()
 	if err != nil {
 		s.Stop()
 		return nil, err
@@ -169,11 +183,12 @@ func (s *State) Reencrypt() error {
 	if s.DataDir == "" {
 		return nil
 	}
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
+	defer s.locks.lockAll()()
 	files, err := s.disk.files()
 	for _, path := range files {
+		unlock := s.locks.ttlFiles.lock(path)
 		err = errors.Join(err, s.AtRest.Reencrypt(path))
+		unlock()
 	}
 	return errors.Join(err, s.checkpointer.save())
 }
@@ -183,8 +198,7 @@ func (s *State) Files() ([]string, error) {
 	if s.DataDir == "" {
 		return nil, nil
 	}
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
+	defer s.locks.lockAll()()
 	files, err := s.disk.files()
 	if path := s.checkpointer.path(); s.disk.has(path) {
 		files = append(files, path)

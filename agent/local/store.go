@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/coalesce"
 	"lictor/internal/foundation/sys/atomicfile"
 )
 
@@ -27,6 +28,10 @@ type store struct {
 	log    *slog.Logger
 	atRest *atrest.Keyring // encrypts the files
 
+	syncFile func(*os.File) error
+	syncDir  func(dir string) error
+	dirSyncs [checkKind + 1]coalesce.Group[struct{}] // by kind
+
 	md5Names bool // the hash is MD5 instead of SHA-256
 }
 
@@ -35,8 +40,14 @@ func (s *store) open() error {
 	if s.dir == "" {
 		return nil
 	}
+	existed := s.has(filepath.Join(s.dir, "services")) && s.has(filepath.Join(s.dir, "checks"))
 	for _, d := range []string{"services", "checks", filepath.Join("checks", "state")} {
 		if err := os.MkdirAll(filepath.Join(s.dir, d), 0o700); err != nil {
+			return err
+		}
+	}
+	if !existed {
+		if err := s.syncDir(s.dir); err != nil {
 			return err
 		}
 	}
@@ -51,18 +62,23 @@ func (s *store) has(path string) bool {
 	return s.dir != "" && err == nil
 }
 
-// write atomically replaces a file with value as JSON. If durable is set, it syncs the file so that it survives a power loss.
-func (s *store) write(path string, value any, durable bool) error {
+// encode returns the content of the file at path: value as JSON, encrypted if encryption is on.
+func (s *store) encode(path string, value any) ([]byte, error) {
+	content, err := json.Marshal(value)
+	if err != nil {
+		return nil, fmt.Errorf("encode %s: %w", path, err)
+	}
+	return s.atRest.Encrypt(path, content), nil
+}
+
+// write atomically replaces a file. Unlike commit, it does not sync, so the file may not survive a power loss.
+func (s *store) write(path string, value any) error {
 	if s.dir == "" {
 		return nil
 	}
-	content, err := json.Marshal(value)
+	content, err := s.encode(path, value)
 	if err != nil {
-		return fmt.Errorf("encode %s: %w", path, err)
-	}
-	content = s.atRest.Encrypt(path, content)
-	if durable {
-		return atomicfile.Replace(path, content, 0o600)
+		return err
 	}
 	next := path + atomicfile.Temporary
 	if err := os.WriteFile(next, content, 0o600); err != nil {
@@ -128,7 +144,7 @@ func loadAll[T record](s *store, dir string) ([]*T, error) {
 	return loadAll[T](s, dir)
 }
 
-// files returns the paths of all files, including quarantined ones.
+// files returns the paths of all files, including quarantined but not temporary ones.
 func (s *store) files() ([]string, error) {
 	var all []string
 	for _, dir := range []string{"services", "checks", filepath.Join("checks", "state")} {
@@ -137,7 +153,7 @@ func (s *store) files() ([]string, error) {
 			return nil, err
 		}
 		for _, e := range entries {
-			if !e.IsDir() {
+			if !e.IsDir() && !strings.HasSuffix(e.Name(), atomicfile.Temporary) {
 				all = append(all, filepath.Join(s.dir, dir, e.Name()))
 			}
 		}

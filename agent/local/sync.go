@@ -79,10 +79,12 @@ func (s *State) Stop() {
 		stopTimer(&c.outputTimer)
 	}
 	s.mu.Unlock()
+	s.cancel()
 	if s.scheduler != nil {
 		s.scheduler.Stop()
 	}
 	s.StopSync()
+	s.persister.stop()
 	s.checkpointer.stop()
 	s.running.Wait()
 }

@@ -11,30 +11,42 @@ import (
 // UpdateCheck sets the status and output of a TTL check and restarts its TTL.
 func (s *State) UpdateCheck(ctx context.Context, id, status, output string) error {
 	defer s.waitForSync(ctx)
-	s.registerMu.Lock()
-	defer s.registerMu.Unlock()
+	path := s.disk.statePath(id)
+	defer s.locks.ttlFiles.lock(path)()
+	file, err := s.setTTL(id, status, output)
+	if err != nil {
+		return err
+	}
+	return s.disk.write(path, file)
+}
+
+// setTTL passes a heartbeat to the runner and returns the state to persist.
+func (s *State) setTTL(id, status, output string) (*stateFile, error) {
+	s.runnerMu.Lock()
+	defer s.runnerMu.Unlock()
 	d := s.definition(id)
 	if d == nil {
-		return UnknownCheck(id)
+		return nil, UnknownCheck(id)
 	}
 	output = catalog.TruncateOutput(output, cmp.Or(d.OutputMaxSize, s.MaxOutput)) // unlike other checks, it may raise the limit
 	if err := s.Runner.SetTTL(id, status, output); err != nil {
-		return err
+		return nil, err
 	}
 	expires := time.Now().Add(time.Duration(d.TTL))
-	file := stateFile{CheckID: id, Status: status, Output: output, Expires: expires.Round(time.Second).Unix()}
-	return s.disk.write(s.disk.statePath(id), &file, false)
+	return &stateFile{CheckID: id, Status: status, Output: output, Expires: expires.Round(time.Second).Unix()}, nil
 }
 
 // persistInitialTTL saves the TTL that a registration through the API has started, as if it were a heartbeat. The caller holds
-// registerMu, not mu.
+// the ID lock, not mu.
 func (s *State) persistInitialTTL(c *check) {
+	path := s.disk.statePath(c.def.ID)
+	defer s.locks.ttlFiles.lock(path)()
 	row := s.CheckRow(c.def.ID)
-	if c.source != API || row.Type != catalog.TypeTTL || row.Status == catalog.Critical {
+	if row == nil || c.source != API || row.Type != catalog.TypeTTL || row.Status == catalog.Critical {
 		return
 	}
 	file := stateFile{CheckID: row.CheckID, Status: row.Status, Output: row.Output, Expires: c.registered.Add(time.Duration(c.def.TTL)).Unix()}
-	if err := s.disk.write(s.disk.statePath(row.CheckID), &file, false); err != nil {
+	if err := s.disk.write(path, &file); err != nil {
 		s.Log.Warn("failed to save the status of a TTL check; a restart may reset it", "check", row.CheckID, "error", err)
 	}
 }
