@@ -38,8 +38,8 @@ func (s *State) serviceKeys(id string) []key {
 
 // changeAndSync makes the change of an API request, even if the client disconnects, and waits for it to reach the catalog.
 func (s *State) changeAndSync(ctx context.Context, ids scope, fn func() error) error {
-	_, err := s.change(context.WithoutCancel(ctx), ids, fn)
-	s.waitForSync(ctx)
+	keys, err := s.change(context.WithoutCancel(ctx), ids, fn)
+	s.waitForSync(ctx, append(keys, s.exposer.checksOf(keys)...))
 	return err
 }
 

@@ -40,6 +40,18 @@ func (s *State) ExposedChecks(proxyID string) []catalog.ExposePath {
 	return paths
 }
 
+// checksOf returns the checks that the proxies among keys expose.
+func (x *exposer) checksOf(keys []key) (checks []key) {
+	x.state.mu.Lock()
+	defer x.state.mu.Unlock()
+	for id, e := range x.checks {
+		if slices.Contains(keys, key{serviceKind, e.proxyID}) {
+			checks = append(checks, key{checkKind, id})
+		}
+	}
+	return checks
+}
+
 // track records a new or changed service for reconcile. The caller holds mu.
 func (x *exposer) track(row *catalog.Instance) {
 	if row.Proxy.Expose.Checks {

@@ -50,7 +50,7 @@ type syncer struct {
 }
 
 func newSyncer(s *State) *syncer {
-	return &syncer{State: s, wake: make(chan struct{}, 1), resync: make(chan struct{}, 1), round: &round{done: make(chan struct{})}}
+	return &syncer{State: s, wake: make(chan struct{}, 1), resync: make(chan struct{}, 1), round: newRound(false)}
 }
 
 // Start starts anti-entropy. A full sync runs immediately, periodically and after ServersChanged. Changes are synced as they
@@ -338,6 +338,7 @@ func (s *syncer) record(ctx context.Context, w *write, token string, err error) 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.round.notify(w)
 	if err == nil {
 		s.table.markWritten(w)
 		s.Log.Log(ctx, w.logLevel(), w.logMessage(), "registrations", w.names())

@@ -10,7 +10,7 @@ import (
 
 // UpdateCheck sets the status and output of a TTL check and restarts its TTL.
 func (s *State) UpdateCheck(ctx context.Context, id, status, output string) error {
-	defer s.waitForSync(ctx)
+	defer s.waitForSync(ctx, []key{{checkKind, id}})
 	path := s.disk.statePath(id)
 	defer s.locks.ttlFiles.lock(path)()
 	file, err := s.setTTL(id, status, output)
