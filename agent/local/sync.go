@@ -34,7 +34,7 @@ const (
 	writeTimeout        = 30 * time.Second
 	lateWriteInterval   = 5 * time.Second // between full syncs while a write with an unknown outcome may still be applied
 	lateWriteWindow     = 2 * time.Minute // for how long that is assumed
-	maxConcurrentWrites = 8
+	maxConcurrentWrites = 32
 	smallCluster        = 128 // largest cluster that uses the configured interval unscaled
 )
 
