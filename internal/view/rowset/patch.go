@@ -1,8 +1,10 @@
 package rowset
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"sync"
 	"weak"
 
 	"github.com/klauspost/compress/s2"
@@ -27,6 +29,16 @@ const (
 	blockSize    = 256 << 10
 	maxExpansion = 32 // Snappy expands by a factor of less than 22
 )
+
+// blockBuffers holds temporary space for one block, compressed or not.
+var blockBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// borrowBlock returns an empty buffer with room for size bytes. The caller returns it to blockBuffers, still empty.
+func borrowBlock(size int) *bytes.Buffer {
+	b := blockBuffers.Get().(*bytes.Buffer)
+	b.Grow(size)
+	return b
+}
 
 type patchWriter struct {
 	patch         Patch
@@ -78,7 +90,9 @@ func (w *patchWriter) replace(s *Set, keys Range) {
 
 func (w *patchWriter) flush(atLeast int) {
 	if len(w.block) >= atLeast {
-		w.patch = append(w.patch, append([]byte(nil), s2.EncodeSnappy(nil, w.block)...))
+		space := borrowBlock(s2.MaxEncodedLen(len(w.block)))
+		w.patch = append(w.patch, bytes.Clone(s2.EncodeSnappy(space.AvailableBuffer(), w.block)))
+		blockBuffers.Put(space)
 		w.work.Count(len(w.block))
 		w.block = w.block[:0]
 	}
@@ -96,7 +110,9 @@ func (s *Set) Snapshot(work *fairqueue.Work) (Patch, error) {
 	if cached := s.snapshot.Load(); cached != nil {
 		return *cached, nil
 	}
-	w := patchWriter{block: make([]byte, 0, min(s.size, blockSize)), work: work}
+	space := borrowBlock(min(s.size, blockSize))
+	defer blockBuffers.Put(space)
+	w := patchWriter{block: space.AvailableBuffer(), work: work}
 	w.replace(s, Range{})
 	patch, err := w.finish()
 	if err == nil {
@@ -207,10 +223,13 @@ type patchReader struct {
 }
 
 func (r *patchReader) block(compressed []byte) error {
-	if n, err := s2.DecodedLen(compressed); err != nil || n > maxExpansion*len(compressed) {
+	n, err := s2.DecodedLen(compressed)
+	if err != nil || n > maxExpansion*len(compressed) {
 		return s2.ErrCorrupt
 	}
-	b, err := s2.Decode(nil, compressed)
+	space := borrowBlock(n) // decoded rows copy what they need
+	defer blockBuffers.Put(space)
+	b, err := s2.Decode(space.AvailableBuffer(), compressed)
 	for err == nil && len(b) > 0 {
 		var key string
 		if key, b, err = msgp.ReadStringBytes(b); err != nil {

@@ -207,3 +207,30 @@ func TestFieldDiffSendsOnlyChangedFields(t *testing.T) {
 		t.Error("applied a field diff to a missing row")
 	}
 }
+
+func TestPatchesAndRowsDoNotShareBuffers(t *testing.T) {
+	var sent, received []*rowset.Set
+	for _, text := range []string{"aaaa", "bbbb", "cccc"} {
+		set := empty.Update(put(&kv.Entry{Key: text, Value: []byte(text)}))
+		sent, received = append(sent, set), append(received, must(empty.Apply(must(set.Snapshot(nil)))))
+	}
+	for i, set := range sent {
+		if !set.Equal(received[i]) || !set.Equal(must(empty.Apply(must(set.Snapshot(nil))))) {
+			t.Errorf("a later patch changed the rows or the snapshot of set %d", i)
+		}
+	}
+}
+
+// BenchmarkTransfer measures sending and receiving a new result of 20 KB.
+func BenchmarkTransfer(b *testing.B) {
+	var edits []rowset.Edit
+	b.ReportAllocs()
+	value := make([]byte, 2000)
+	for b.Loop() {
+		edits = edits[:0]
+		for i := range 10 {
+			edits = append(edits, put(&kv.Entry{Key: fmt.Sprint(i), Value: value}))
+		}
+		must(empty.Apply(must(empty.Update(edits...).Snapshot(nil))))
+	}
+}
