@@ -53,7 +53,7 @@ func TestSRVHasTheAddressOfEveryTarget(t *testing.T) {
 }
 
 func TestSRVTargetOfImportedAddressHasNoDatacenter(t *testing.T) {
-	l := instanceList{seen: map[string]int{}, resolution: &resolution{Server: &Server{}, settings: &Settings{}, qtype: dns.TypeSRV,
+	l := instanceList{seen: map[recordKey]int{}, resolution: &resolution{Server: &Server{}, settings: &Settings{}, qtype: dns.TypeSRV,
 		owner: "web.service.west.peer.consul.", name: name{domain: "consul."}}}
 	l.Datacenter = "dc1"
 	l.add(&Instance{Node: &catalog.Node{Node: "n1", Datacenter: "dc2", PeerName: "west"}, Service: &catalog.Instance{Address: "10.0.0.2"}})

@@ -26,6 +26,7 @@ func (t *resolution) addAlias(target string, ttl uint32) {
 	if t.qtype != dns.TypeA && t.qtype != dns.TypeAAAA && t.qtype != dns.TypeANY {
 		return
 	}
+	t.aliased = true
 	r := t.chase(target, t.qtype)
 	t.reply.dependOn(r)
 	t.reply.shed = r.shed
@@ -129,6 +130,7 @@ func (t *resolution) resolveTarget(host string) *reply {
 func (r *reply) dependOn(other *reply) {
 	r.sources = append(r.sources, other.sources...)
 	r.noCache = r.noCache || other.noCache
+	r.sampled = r.sampled || other.sampled
 	r.scoped = r.scoped || other.scoped
 }
 

@@ -330,7 +330,7 @@ func TestInstanceOnTheWAN(t *testing.T) {
 	} {
 		res := &resolution{qtype: dns.TypeSRV, owner: "web.service.dc2.consul.", settings: &Settings{TranslateWANAddrs: wan}, name: name{domain: "consul.", datacenter: "dc2"}}
 		res.scope.Datacenter = "dc2"
-		list := instanceList{resolution: res, seen: map[string]int{}}
+		list := instanceList{resolution: res, seen: map[recordKey]int{}}
 		list.add(i)
 		got := fmt.Sprint(append(list.groups[0].answer, list.groups[0].extra...))
 		for _, w := range want {

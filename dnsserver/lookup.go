@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/view"
 )
 
 // A Lookup is the server's source of catalog data. It must be safe for concurrent use, omit results that the token may not read,
@@ -37,10 +39,14 @@ type Scope struct {
 type ServiceRequest struct {
 	Name, Tag        string
 	Connect, Ingress bool
+	LargeAbove       int // if positive, more instances than this may be returned in Result.Large
 }
 
 // A QueryRequest names a prepared query. IP is the client's address, which is needed only if the result has ByIP set.
-type QueryRequest struct{ Name, IP string }
+type QueryRequest struct {
+	Name, IP   string
+	LargeAbove int // see ServiceRequest
+}
 
 // A QueryResult is the result of a prepared query.
 type QueryResult struct {
@@ -51,6 +57,8 @@ type QueryResult struct {
 	Sorted     bool  // Instances are ordered nearest first
 	Ranks      []int // by position in Instances, or nil: see preparedquery.Response
 	ByIP       bool  // the result depends on the client's address
+
+	Origin preparedquery.Origin // sorts Result.Large, unless its Node is ""
 }
 
 // A Freshness reports whether a lookup result is still current.
@@ -62,6 +70,7 @@ type Result[T any] struct {
 	Value       T
 	Freshness   Freshness // nil if changes are not tracked, which prevents caching
 	LastContact time.Duration
+	Large       *view.Result // if set, a list that replaces the instances in Value: see entryOf
 }
 
 // An Instance is one instance of a service.

@@ -12,7 +12,7 @@ import (
 // the address.
 func (t *resolution) resolveQuery() {
 	t.reply.scoped = true
-	q := QueryRequest{Name: t.name.target}
+	q := QueryRequest{Name: t.name.target, LargeAbove: sampleAbove}
 	result, err := t.Lookup.Query(t.ctx, &t.scope, q)
 	executed, ok := useResult(t, result, err)
 	if ok && executed != nil && executed.ByIP {
@@ -24,6 +24,12 @@ func (t *resolution) resolveQuery() {
 	if !ok {
 		return
 	}
+	if result.Large != nil {
+		l := t.newQueryList(executed)
+		l.origin = executed.Origin
+		l.resolveSample(serviceKey{scope: t.scope, query: q.Name}, result.Large)
+		return
+	}
 	if executed == nil || len(executed.Instances) == 0 {
 		t.nameError()
 		return
@@ -31,7 +37,8 @@ func (t *resolution) resolveQuery() {
 	t.addQueryResult(executed)
 }
 
-func (t *resolution) addQueryResult(result *QueryResult) {
+// newQueryList returns an empty list with the datacenter and TTL of a query's result.
+func (t *resolution) newQueryList(result *QueryResult) *instanceList {
 	t.name.datacenter, t.scope.Datacenter = result.Datacenter, "" // may differ from the one queried
 	if result.Datacenter != t.Datacenter {
 		t.scope.Datacenter = result.Datacenter
@@ -40,7 +47,11 @@ func (t *resolution) addQueryResult(result *QueryResult) {
 	if d, err := time.ParseDuration(result.TTL); err == nil {
 		ttl = seconds(d)
 	}
-	l := t.newInstanceList(ttl)
+	return t.newInstanceList(ttl)
+}
+
+func (t *resolution) addQueryResult(result *QueryResult) {
+	l := t.newQueryList(result)
 	instances := slices.Clone(result.Instances)
 	preparedquery.ShuffleTies(instances, result.rank) // for host names, of which the reply holds only the first
 	for i := range instances {

@@ -64,6 +64,7 @@ func runQueryTest(t *testing.T, settings Settings, test func(b *queryFixture)) {
 }
 
 func (b *queryFixture) handleQueries() {
+	view.HandleList(b.views, catalog.ServiceHealthQuery, b.Catalog.ServiceHealth())
 	view.Handle(b.views, preparedquery.ExecuteQuery, b.Execute)
 	view.HandleList(b.views, preparedquery.InstancesQuery, b.Instances())
 	view.Handle(b.views, preparedquery.OriginQuery, b.Origin)

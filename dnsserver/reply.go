@@ -19,7 +19,7 @@ type recordGroup struct {
 	rank   int // groups of the same rank are shuffled even with keepOrder, unless it is 0
 }
 
-// A reply is the complete result of a query, before shuffling and truncation. It is immutable once built, so it can be encoded
+// A reply is the result of a query, before shuffling and truncation. It is immutable once built, so it can be encoded
 // repeatedly.
 type reply struct {
 	rcode      int
@@ -36,6 +36,7 @@ type reply struct {
 	sources    []Freshness
 	authorizer acl.Authorizer // permissions of the token; nil if unknown
 	noCache    bool           // must not be cached
+	sampled    bool           // holds a random sample of a large service
 	scoped     bool           // depends on the EDNS client subnet
 
 	localityFallback bool // the agent's zone, or its region if it has no zone, had too few instances

@@ -37,10 +37,11 @@ type resolution struct {
 	maxSize     int               // of the response, in bytes
 	scope       Scope
 	chain       []string // names whose aliases led to owner, in lower case
+	aliased     bool     // the records follow a CNAME record, so their weights do not apply
 	reply       *reply
 }
 
-// resolve builds the complete reply to a query.
+// resolve builds the reply to a query.
 func (s *Server) resolve(ctx context.Context, settings *Settings, q *query, token string) *reply {
 	t := &resolution{Server: s, ctx: ctx, recursorCtx: ctx, settings: settings, owner: q.name, qtype: q.qtype, reply: &reply{}, subnet: q.subnet, maxSize: q.limit()}
 	t.name = parse(q.name, s.domains)

@@ -7,13 +7,19 @@ import (
 	"github.com/miekg/dns"
 
 	"lictor/catalog"
+	"lictor/catalog/preparedquery"
 )
 
 // resolveService answers with the healthy instances of a service.
 func (t *resolution) resolveService(q ServiceRequest) {
+	q.LargeAbove = sampleAbove
 	result, err := t.Lookup.Service(t.ctx, &t.scope, q)
 	instances, ok := useResult(t, result, err)
 	if !ok {
+		return
+	}
+	if result.Large != nil {
+		t.newInstanceList(t.settings.serviceTTL(q.Name)).resolveSample(serviceKey{scope: t.scope, service: q}, result.Large)
 		return
 	}
 	healthy := make([]*Instance, 0, len(instances))
@@ -49,23 +55,30 @@ type instanceList struct {
 	*resolution
 	ttl    uint32
 	groups []recordGroup
-	seen   map[string]int // positions in groups, by address or SRV record
-	hosts  []string       // instance addresses that are host names
+	seen   map[recordKey]int // positions in groups
+	hosts  []string          // instance addresses that are host names
 
 	groupWeights []uint64 // by position in groups
 	hostWeights  []uint64 // by position in hosts; unused for SRV queries
 	weighted     bool     // an instance has another weight than the default of 1
+
+	origin preparedquery.Origin // sorts a sample, unless its Node is ""
 }
 
 func (t *resolution) newInstanceList(ttl uint32) *instanceList {
-	return &instanceList{resolution: t, ttl: ttl, seen: map[string]int{}}
+	return &instanceList{resolution: t, ttl: ttl, seen: map[recordKey]int{}}
+}
+
+// usesWeights reports whether weights decide the first answer.
+func (l *instanceList) usesWeights() bool {
+	weightedAddresses := l.settings.UseWeights && isAddressType(l.qtype)
+	weightedTargets := l.weighted && l.qtype == dns.TypeSRV
+	return !l.reply.keepOrder && (weightedAddresses || weightedTargets)
 }
 
 // lottery returns the lottery for the first answer, or nil if weights do not decide it.
 func (l *instanceList) lottery(weights []uint64) lottery {
-	weightedAddresses := l.settings.UseWeights && isAddressType(l.qtype)
-	weightedTargets := l.weighted && l.qtype == dns.TypeSRV
-	if l.reply.keepOrder || (!weightedAddresses && !weightedTargets) {
+	if !l.usesWeights() {
 		return nil
 	}
 	return newLottery(weights)
@@ -125,7 +138,7 @@ func (l *instanceList) add(i *Instance) {
 	if !e.ip.IsValid() || !matchesType(l.qtype, e.ip) {
 		return
 	}
-	address := e.ip.String()
+	address := recordKey{ip: e.ip}
 	if position, ok := l.seen[address]; ok {
 		l.groupWeights[position] += uint64(weight(i))
 		return
@@ -134,31 +147,39 @@ func (l *instanceList) add(i *Instance) {
 	l.groups = append(l.groups, recordGroup{answer: []dns.RR{addressRecord(l.owner, e.ip, l.ttl)}})
 }
 
-// addTarget adds an SRV record and its target's additional records.
-func (l *instanceList) addTarget(i *Instance) {
-	e := l.instanceEndpoint(i)
-	dc := cmp.Or(i.Node.Datacenter, l.datacenter())
-	node := nodeName(i.Node.Node, dc, l.name.domain)
+// srvRecord returns the fields of an instance's SRV record, which are zero if it has no valid target, and its node's DNS name.
+func (t *resolution) srvRecord(i *Instance, e endpoint) (record recordKey, node string) {
+	dc := cmp.Or(i.Node.Datacenter, t.datacenter())
+	node = nodeName(i.Node.Node, dc, t.name.domain)
 	if i.Node.PeerName != "" {
-		node, dc = nodeName(i.Node.Node, i.Node.PeerName+".peer", l.name.domain), ""
+		node, dc = nodeName(i.Node.Node, i.Node.PeerName+".peer", t.name.domain), ""
 	}
 	target := e.host
 	switch {
 	case e.host != "":
 	case !e.ip.IsValid():
-		return
+		return recordKey{}, node
 	case !e.nodePrimary:
-		target = hexName(e.ip, dc, l.name.domain)
+		target = hexName(e.ip, dc, t.name.domain)
 	default:
 		target = node
 	}
-	srv := &dns.SRV{Hdr: header(l.owner, dns.TypeSRV, l.ttl), Priority: 1, Weight: weight(i), Port: uint16(e.port), Target: target}
-	text := srv.String()
-	_, duplicate := l.seen[text]
-	if _, ok := dns.IsDomainName(target); !ok || duplicate {
+	if _, ok := dns.IsDomainName(target); !ok {
+		return recordKey{}, node
+	}
+	return recordKey{name: target, port: uint16(e.port), weight: weight(i)}, node
+}
+
+// addTarget adds an SRV record and its target's additional records.
+func (l *instanceList) addTarget(i *Instance) {
+	e := l.instanceEndpoint(i)
+	record, node := l.srvRecord(i, e)
+	target := record.name
+	if _, duplicate := l.seen[record]; duplicate || target == "" {
 		return
 	}
-	l.seen[text], l.groupWeights = len(l.groups), append(l.groupWeights, uint64(srv.Weight))
+	srv := &dns.SRV{Hdr: header(l.owner, dns.TypeSRV, l.ttl), Priority: 1, Weight: record.weight, Port: record.port, Target: target}
+	l.seen[record], l.groupWeights = len(l.groups), append(l.groupWeights, uint64(srv.Weight))
 	g := recordGroup{answer: []dns.RR{srv}}
 	if e.host == "" {
 		g.extra = append(g.extra, addressRecord(target, e.ip, l.ttl))

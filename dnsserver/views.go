@@ -68,15 +68,23 @@ func (v *viewLookup) Service(ctx context.Context, scope *Scope, q ServiceRequest
 		args.Tags = catalog.ListOf(q.Tag)
 	}
 	a, err := view.Read(ctx, v.views, catalog.ServiceHealthQuery, scope.options(), args)
+	if err == nil && q.LargeAbove > 0 && a.Len() > q.LargeAbove {
+		a.Retain(true)
+		return Result[[]Instance]{Large: a.Result, Freshness: viewFreshness{weak.Make(a.Result)}, LastContact: a.LastContact}, nil
+	}
 	return toResult(a, err, func(l catalog.Listing[*catalog.Entry]) ([]Instance, bool) { return instancesOf(l), len(l.Rows) > 0 })
 }
 
 func instancesOf(l catalog.Listing[*catalog.Entry]) []Instance {
 	out := make([]Instance, len(l.Rows))
 	for i, e := range l.Rows {
-		out[i] = Instance{Node: e.Node, Service: e.Service, Status: worstStatus(e.Checks)}
+		out[i] = instanceOf(e)
 	}
 	return out
+}
+
+func instanceOf(e *catalog.Entry) Instance {
+	return Instance{Node: e.Node, Service: e.Service, Status: worstStatus(e.Checks)}
 }
 
 // worstStatus returns the aggregate status of checks.
@@ -129,19 +137,24 @@ func ownersOf(h *catalog.AddressOwners) (o Owner, exists bool) {
 
 func (v *viewLookup) Query(ctx context.Context, scope *Scope, q QueryRequest) (Result[*QueryResult], error) {
 	opts, args := scope.options(), preparedquery.Execute{Name: q.Name, Agent: v.node, IP: q.IP}
-	a, err := v.queries.Execute(ctx, opts, args)
+	a, err := v.queries.ExecuteLarge(ctx, opts, args, q.LargeAbove)
 	if err != nil {
 		return Result[*QueryResult]{}, err
 	}
+	exists := a.Large != nil || (a.Response != nil && len(a.Response.Nodes) > 0)
 	for _, input := range a.Inputs {
-		input.Retain(a.Response != nil && len(a.Response.Nodes) > 0)
+		input.Retain(exists)
 	}
-	if r := a.Response; r == nil || len(r.Nodes) > 0 || !r.FailsOver {
+	if r := a.Response; r == nil || exists || !r.FailsOver {
 		var freshness allFresh
 		for _, input := range a.Inputs {
 			freshness = append(freshness, viewFreshness{weak.Make(input)})
 		}
-		return Result[*QueryResult]{Value: queryResultOf(r), Freshness: freshness, LastContact: a.LastContact}, nil
+		value := queryResultOf(r)
+		if a.Large != nil {
+			value.Origin = a.Origin
+		}
+		return Result[*QueryResult]{Value: value, Large: a.Large, Freshness: freshness, LastContact: a.LastContact}, nil
 	}
 	r, err := preparedquery.FailoverMethod.Call(ctx, v.servers, opts.Header, &preparedquery.FailoverRequest{Execute: args, Token: scope.Token})
 	if err != nil {

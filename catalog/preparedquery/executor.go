@@ -23,7 +23,7 @@ const (
 
 // An Executor runs prepared queries on an agent, without failover. A result that is streamed from servers comes from
 // InstancesQuery, which they evaluate once for all agents and send as deltas, and is sorted here. Any other result takes one read of
-// ExecuteQuery. An Executor is safe for concurrent use.
+// ExecuteQuery, except in ExecuteLarge. An Executor is safe for concurrent use.
 type Executor struct {
 	Views *view.Views
 
@@ -36,13 +36,21 @@ type Execution struct {
 	Response *Response // nil if the query does not exist; must not be modified
 	Index    uint64
 	Inputs   []*view.Result // Response is current as long as all of these are
+	Large    *view.Result   // replaces Response.Nodes: see ExecuteLarge
+	Origin   Origin         // the caller sorts Large by the distance from it, unless its Node is ""
 	state.ReadMeta
 }
 
 // Execute runs a query. opts must not block.
 func (x *Executor) Execute(ctx context.Context, opts *view.Options, e Execute) (Execution, error) {
-	if opts.Cached && isRemote(x.Views, opts) {
-		if found, ok, err := x.executeShared(ctx, opts, e); ok {
+	return x.ExecuteLarge(ctx, opts, e, 0)
+}
+
+// ExecuteLarge is Execute for a caller that follows changes row by row. If largeAbove is positive, a cached read of a
+// query with more instances than that returns them in Execution.Large, as a result of InstancesQuery.
+func (x *Executor) ExecuteLarge(ctx context.Context, opts *view.Options, e Execute, largeAbove int) (Execution, error) {
+	if opts.Cached && (largeAbove > 0 || isRemote(x.Views, opts)) {
+		if found, ok, err := x.executeShared(ctx, opts, e, largeAbove); ok {
 			return found, err
 		}
 	}
@@ -50,11 +58,11 @@ func (x *Executor) Execute(ctx context.Context, opts *view.Options, e Execute) (
 	if err != nil {
 		return Execution{}, err
 	}
-	return Execution{a.Value(), a.Index(), []*view.Result{a.Result}, a.ReadMeta}, nil
+	return Execution{Response: a.Value(), Index: a.Index(), Inputs: []*view.Result{a.Result}, ReadMeta: a.ReadMeta}, nil
 }
 
 // executeShared is Execute with InstancesQuery. ok is false if the caller has to read ExecuteQuery instead.
-func (x *Executor) executeShared(ctx context.Context, opts *view.Options, e Execute) (found Execution, ok bool, err error) {
+func (x *Executor) executeShared(ctx context.Context, opts *view.Options, e Execute, largeAbove int) (found Execution, ok bool, err error) {
 	old, probe := x.hasOldServers(opts.Datacenter)
 	if old && !probe {
 		return found, false, nil
@@ -64,7 +72,7 @@ func (x *Executor) executeShared(ctx context.Context, opts *view.Options, e Exec
 		ctx, cancel = context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 	}
-	found, ok, err = readShared(ctx, x.Views, opts, e)
+	found, ok, err = x.readShared(ctx, opts, e, largeAbove)
 	switch {
 	case isUnsupported(err):
 		x.setOldServers(opts.Datacenter, true)
@@ -78,14 +86,20 @@ func (x *Executor) executeShared(ctx context.Context, opts *view.Options, e Exec
 }
 
 // readShared combines InstancesQuery and OriginQuery. ok is false if the origin is hidden.
-func readShared(ctx context.Context, v *view.Views, opts *view.Options, e Execute) (found Execution, ok bool, err error) {
-	instances, err := view.Read(ctx, v, InstancesQuery, opts, Instances{Name: e.Name, Segment: e.Segment, Connect: e.Connect, Near: e.Near != ""})
+func (x *Executor) readShared(ctx context.Context, opts *view.Options, e Execute, largeAbove int) (found Execution, ok bool, err error) {
+	instances, err := view.Read(ctx, x.Views, InstancesQuery, opts, Instances{Name: e.Name, Segment: e.Segment, Connect: e.Connect, Near: e.Near != ""})
 	if err != nil {
 		return found, true, err
 	}
-	listing := instances.Value()
+	found = Execution{Index: instances.Index(), Inputs: []*view.Result{instances.Result}, ReadMeta: instances.ReadMeta}
+	var listing catalog.Listing[*Row]
+	if largeAbove > 0 && instances.Len()-1 > largeAbove {
+		listing, found.Large = headerOnly(instances.Result), instances.Result
+	} else {
+		listing = instances.Value()
+	}
 	r := assemble(listing)
-	found = Execution{r, instances.Index(), []*view.Result{instances.Result}, instances.ReadMeta}
+	found.Response = r
 	if r == nil {
 		return found, true, nil
 	}
@@ -93,18 +107,31 @@ func readShared(ctx context.Context, v *view.Views, opts *view.Options, e Execut
 	if !listing.Rows[0].Sort || (r.ByIP && e.IP == "") {
 		return found, true, nil
 	}
-	a, err := view.Read(ctx, v, OriginQuery, opts, e)
+	a, err := view.Read(ctx, x.Views, OriginQuery, opts, e)
 	if err != nil {
 		return Execution{}, true, err
 	}
 	origin := a.Value()
+	found.Origin = origin
 	if origin.Node != "" {
 		rows := listing.Rows[1:]
-		r.sortByDistance(func(i int) time.Duration { return origin.distance(rows[i].Entry.Node.Node, rows[i].Coord) })
+		r.sortByDistance(func(i int) time.Duration { return origin.DistanceTo(rows[i]) })
 	}
 	found.Inputs = append(found.Inputs, a.Result)
 	found.Hit, found.KnownLeader, found.LastContact = found.Hit && a.Hit, found.KnownLeader && a.KnownLeader, max(found.LastContact, a.LastContact)
 	return found, !origin.Hidden, nil
+}
+
+// headerOnly returns a result of InstancesQuery without its instances.
+func headerOnly(instances *view.Result) catalog.Listing[*Row] {
+	l := catalog.Listing[*Row]{Filtered: instances.Filtered()}
+	for row := range instances.Rows().All() {
+		if row.Key != headerKey {
+			break
+		}
+		l.Rows = append(l.Rows, row.Value.(*Row))
+	}
+	return l
 }
 
 // assemble returns the unsorted Response for a result of InstancesQuery, or nil if the query does not exist.

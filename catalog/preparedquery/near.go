@@ -68,6 +68,9 @@ func (o *Origin) distance(node string, at *coordinate.Coordinate) time.Duration 
 	return o.Coord.Distance(at)
 }
 
+// DistanceTo returns the sort key of a row that has an Entry.
+func (o *Origin) DistanceTo(r *Row) time.Duration { return o.distance(r.Entry.Node.Node, r.Coord) }
+
 // sortByDistance orders the instances by the distance of each position, and ranks them. If all are equally far, the result
 // counts as unsorted, so that agents that do not know Ranks shuffle it too.
 func (r *Response) sortByDistance(distance func(position int) time.Duration) {
