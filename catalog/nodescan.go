@@ -6,7 +6,9 @@ import (
 	"strings"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/state"
+	"lictor/internal/view/list"
 )
 
 // NodeRows is a node with everything that is registered on it.
@@ -83,11 +85,43 @@ func FailingChecks(tx *state.Tx) (failing []*Check, index uint64) {
 // WatchNodes watches all nodes, but not their instances and checks, and returns the index of their last change.
 func WatchNodes(tx *state.Tx) uint64 { return tx.Changed(nodes.Name()) }
 
+// ChangedNodes returns the sorted, lowercase names of the nodes whose own row, instances or checks have changed after a version.
+// If complete is false, any node may have changed.
+func ChangedNodes(tx *state.Tx, since state.Version) (names []string, complete bool) {
+	for _, journal := range []struct {
+		table           list.Table
+		index           string
+		parts, nodePart int // of a key
+	}{{nodes, "id", 1, 0}, {instances, "service", 3, 1}, {checks, "id", 2, 0}} {
+		keys, complete := journal.table.Changes(tx, journal.index, since)
+		if !complete {
+			return nil, false
+		}
+		for key := range keys {
+			tx.Work().Count(fairqueue.LookupCost)
+			parts := strings.Split(key, "\x00")
+			if len(parts) != journal.parts+1 { // a name contains the separator
+				return nil, false
+			}
+			names = append(names, parts[journal.nodePart])
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), true
+}
+
 // CountInstances counts the instances that a token may read, on the nodes that it may read. It watches nothing.
 func CountInstances(tx *state.Tx, az acl.Authorizer) (count int) {
-	readsAll := readsCatalog(az)
+	if readsAllNodes(az) {
+		for key, rows := range instances.Counts(tx, "names") {
+			if isTag := strings.Contains(key, "\x00="); !isTag && az.Allow(acl.Service, key[:len(key)-1], acl.Read) {
+				count += rows
+			}
+		}
+		return count
+	}
 	for i := range instances.All(tx.Unwatched()) {
-		if readsAll || (az.Allow(acl.Node, i.Node, acl.Read) && az.Allow(acl.Service, i.Service, acl.Read)) {
+		if az.Allow(acl.Node, i.Node, acl.Read) && az.Allow(acl.Service, i.Service, acl.Read) {
 			count++
 		}
 	}

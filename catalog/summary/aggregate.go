@@ -44,23 +44,33 @@ func (a *aggregate) addInstance(e *catalog.Entry) {
 	if !a.options.OmitNodes {
 		a.Nodes = append(a.Nodes, e.Node.Node)
 	}
-	a.ConnectNative = a.ConnectNative || e.Service.Connect.Native
-	for i, tag := range e.Service.Tags {
+	a.addLabels(e.Service.Tags, e.Service.Meta[ExternalSourceKey], e.Service.Connect.Native)
+	a.addChecks(e)
+}
+
+// addLabels adds the properties of an instance that are not counted. It is idempotent.
+func (a *aggregate) addLabels(tags []string, source string, native bool) {
+	a.ConnectNative = a.ConnectNative || native
+	for i, tag := range tags {
 		if known := i < len(a.Tags) && a.Tags[i] == tag; !known && !a.tags[tag] { // most instances repeat the tags of the first
 			a.tags[tag] = true
 			a.Tags = append(a.Tags, tag)
 		}
 	}
-	if source := e.Service.Meta[ExternalSourceKey]; source != "" && !slices.Contains(a.ExternalSources, source) {
+	if source != "" && !slices.Contains(a.ExternalSources, source) {
 		a.ExternalSources = append(a.ExternalSources, source)
 	}
-	a.addChecks(e)
 }
 
 func (a *aggregate) addProxy(e *catalog.Entry) {
-	a.TransparentProxy = e.Service.Proxy.Mode == "transparent" && (a.TransparentProxy || !a.ConnectedWithProxy)
-	a.ConnectedWithProxy = true
+	a.addProxyMode(e.Service.Proxy.Mode == "transparent")
 	a.addChecks(e)
+}
+
+// addProxyMode records that the service has a sidecar proxy. It is idempotent.
+func (a *aggregate) addProxyMode(transparent bool) {
+	a.TransparentProxy = transparent && (a.TransparentProxy || !a.ConnectedWithProxy)
+	a.ConnectedWithProxy = true
 }
 
 func (a *aggregate) addChecks(e *catalog.Entry) {

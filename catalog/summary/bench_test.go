@@ -55,9 +55,21 @@ func fleet(b *testing.B, nodes int) *state.DB {
 	return db
 }
 
-// BenchmarkPages evaluates and encodes, uncached, the queries of each web UI page that grow with the fleet.
+func changeInstance(b *testing.B, db *state.DB) {
+	index := db.Applied() + 1
+	tx := db.Write(index)
+	defer tx.Commit()
+	cmd := &catalog.Register{Node: fmt.Sprint("node-", index%1000), SkipNodeUpdate: true,
+		Service: &catalog.Instance{ID: "everywhere", Service: "everywhere", Port: int(index)}}
+	if _, err := (state.Cascades{}).Apply(tx, cmd); err != nil {
+		b.Fatal(err)
+	}
+}
+
+// BenchmarkPages evaluates and encodes, uncached, the queries of each web UI page that grow with the fleet. An instance
+// changes before each visit.
 func BenchmarkPages(b *testing.B) {
-	az := acl.AllowAll()
+	az, service := acl.AllowAll(), service
 	history := func(tx *state.Tx, q timeline.Request) any { return must(timeline.List(tx, az, &q)) }
 	details := func(tx *state.Tx, list string, q summary.PageRequest) any {
 		return must(service.Details(tx, az, &summary.DetailsRequest{Service: "everywhere", List: list, Page: q}))
@@ -78,6 +90,21 @@ func BenchmarkPages(b *testing.B) {
 			all := must(service.Services(tx, az, &summary.ServicesRequest{InstanceHealth: true, OmitNodes: true}))
 			page, err := summary.PageServices(nil, all.Rows, "", &summary.PageRequest{})
 			return must(page, 0, err)
+		}},
+		{"services-search", func(tx *state.Tx) any {
+			all := must(service.Services(tx, hiding{az}, &summary.ServicesRequest{InstanceHealth: true, OmitNodes: true}))
+			page, err := summary.PageServices(nil, all.Rows, "", &summary.PageRequest{Search: "17", Sort: "-instances"})
+			return must(page, 0, err)
+		}},
+		{"services-first", func(tx *state.Tx) any {
+			service.Compact = new(summary.CompactCatalog)
+			return len(must(service.Services(tx, az, &summary.ServicesRequest{InstanceHealth: true, OmitNodes: true})).Rows)
+		}},
+		{"overview-hidden-nodes", func(tx *state.Tx) any {
+			return must(service.Overview(tx, hiding{az}, &summary.OverviewRequest{Totals: true}))
+		}},
+		{"unpaged-services", func(tx *state.Tx) any {
+			return must(service.Services(tx, az, &summary.ServicesRequest{InstanceHealth: true}))
 		}},
 		{"service", func(tx *state.Tx) any {
 			return []any{details(tx, "instances", summary.PageRequest{}), history(tx, timeline.Request{Service: "everywhere", Limit: 1000}),
@@ -101,11 +128,14 @@ func BenchmarkPages(b *testing.B) {
 	for _, nodes := range []int{2000, 20_000} {
 		b.Run(fmt.Sprint("nodes=", nodes), func(b *testing.B) {
 			db := fleet(b, nodes)
+			service.Compact = new(summary.CompactCatalog)
 			for _, page := range pages {
 				b.Run(page.name, func(b *testing.B) {
 					b.ReportAllocs()
 					var size int
+					page.read(db.Read())
 					for b.Loop() {
+						changeInstance(b, db)
 						body, err := json.Marshal(page.read(db.Read()))
 						size = len(must(body, 0, err))
 					}

@@ -49,10 +49,14 @@ func (h *InstanceHealth) add(instance *catalog.Entry, sidecars []*catalog.Entry)
 			checks = slices.Concat(checks, sidecar.Checks)
 		}
 	}
-	switch healthOf(checks) {
+	h.count(verdictOf(checks))
+}
+
+func (h *InstanceHealth) count(v verdict) {
+	switch v.health {
 	case maintenance:
 		h.Maintenance++
-		h.MaintenanceReason = cmp.Or(h.MaintenanceReason, checks[slices.IndexFunc(checks, isMaintenance)].Notes)
+		h.MaintenanceReason = cmp.Or(h.MaintenanceReason, v.reason)
 	case critical:
 		h.Critical++
 	case warning:

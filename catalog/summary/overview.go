@@ -11,20 +11,20 @@ import (
 )
 
 // Overview serves OverviewQuery.
-func (Service) Overview(tx *state.Tx, az acl.Authorizer, q *OverviewRequest) (Overview, uint64, error) {
+func (s Service) Overview(tx *state.Tx, az acl.Authorizer, q *OverviewRequest) (Overview, uint64, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
 		return Overview{}, 0, err
 	}
 	index := catalog.WatchAll(tx)
 	tx = tx.Unwatched()
 	if q.Totals {
-		return totals(tx, az), index, nil
+		return s.totals(tx, az), index, nil
 	}
 	return overviewOf(tx, az, catalog.AllNodes(tx)), index, nil
 }
 
 // totals reads the checks only of the nodes on which one fails. Everything else is passing.
-func totals(tx *state.Tx, az acl.Authorizer) Overview {
+func (s Service) totals(tx *state.Tx, az acl.Authorizer) Overview {
 	failing, _ := catalog.FailingChecks(tx)
 	affected := map[*catalog.Node]bool{}
 	for _, c := range failing {
@@ -38,7 +38,15 @@ func totals(tx *state.Tx, az acl.Authorizer) Overview {
 		}
 	}
 	part := overviewOf(tx, az, maps.Keys(affected))
-	return Overview{Nodes: withTotal(part.Nodes, nodes), Services: withTotal(part.Services, catalog.CountInstances(tx, az)), Checks: []HealthCount{}}
+	return Overview{Nodes: withTotal(part.Nodes, nodes), Services: withTotal(part.Services, s.countInstances(tx, az)), Checks: []HealthCount{}}
+}
+
+// countInstances uses the compact catalog if hidden nodes would make catalog.CountInstances read every instance.
+func (s Service) countInstances(tx *state.Tx, az acl.Authorizer) int {
+	if s.Compact != nil && !az.Allow(acl.Node, "", acl.ReadAll) {
+		return s.Compact.countInstances(tx, az)
+	}
+	return catalog.CountInstances(tx, az)
 }
 
 // withTotal adds up counts that include everything that fails, and counts the rest of total as passing.

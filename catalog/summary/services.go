@@ -31,18 +31,22 @@ func (s Service) localServices(tx *state.Tx, az acl.Authorizer, q *ServicesReque
 	var result Listing[*ListedService]
 	index := max(catalog.WatchAll(tx), s.addGateways(tx, az, &dump))
 	all := newAggregates(q)
-	for rows := range catalog.ScanNodes(tx, catalog.AllNodes(tx.Unwatched())) {
-		entries, filtered := Readable(az, slices.DeleteFunc(rows.Entries, isImported))
-		if entries, err = filter.Rows(tx.Work(), entries); err != nil {
-			return Listing[*ListedService]{}, 0, err
+	if s.Compact != nil && q.OmitNodes && q.Filter == "" {
+		result.Filtered = s.Compact.aggregate(tx, az, all)
+	} else {
+		for rows := range catalog.ScanNodes(tx, catalog.AllNodes(tx.Unwatched())) {
+			entries, filtered := Readable(az, slices.DeleteFunc(rows.Entries, isImported))
+			if entries, err = filter.Rows(tx.Work(), entries); err != nil {
+				return Listing[*ListedService]{}, 0, err
+			}
+			all.add(entries)
+			result.revision.add(entries)
+			result.Filtered = result.Filtered || filtered
 		}
-		all.add(entries)
-		result.revision.add(entries)
-		dump.Filtered = dump.Filtered || filtered
 	}
 	all.link(dump.Gateways)
 	result.Rows = all.sorted()
-	result.Filtered = dump.Filtered
+	result.Filtered = result.Filtered || dump.Filtered
 	return result, index, nil
 }
 

@@ -21,5 +21,6 @@ type Gateways interface {
 type Service struct {
 	Gateways   Gateways
 	Datacenter string
-	Domain     string // DNS domain, for the default hosts of ingress gateways
+	Domain     string          // DNS domain, for the default hosts of ingress gateways
+	Compact    *CompactCatalog // if nil, each evaluation scans the catalog
 }

@@ -44,6 +44,22 @@ func addCount(tx *Tx, slot int, key string, rows int) {
 	tx.edit.insert(slot, key, &keyCount{key, rows})
 }
 
+// Counts returns the keys of a Distinct index in order, each with the number of times that rows have it. It watches nothing.
+func (t *Table[T]) Counts(tx *Tx, index string) iter.Seq2[string, int] {
+	slot, _ := t.indexSlot(tx, index)
+	return keyCounts(tx, slot)
+}
+
+func keyCounts(tx *Tx, slot int) iter.Seq2[string, int] {
+	root := tx.frozenRoot(slot)
+	return func(yield func(string, int) bool) {
+		root.walk(func(row any) bool {
+			c := counted[keyCount](tx.work, row)
+			return yield(c.key, c.rows)
+		})
+	}
+}
+
 // Distinct returns the keys of a Distinct index that start with prefix, in order. Its watch fires only when such a key appears or
 // disappears.
 func (t *Table[T]) Distinct(tx *Tx, index, prefix string) iter.Seq[string] {
