@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"slices"
+
 	"lictor/internal/quota"
 	"lictor/internal/state"
 	"lictor/kv/revision"
@@ -14,10 +16,21 @@ import (
 type Put struct {
 	Key   string
 	Flags uint64
-	Value []byte `msg:"Value,allownil"`
+	Value []byte `msg:"Value,allownil,zerocopy"` // see state.Borrower
 	CAS   bool
 	Index uint64
 	TTL   string `msg:"TTL,omitempty"` // the key expires this long after its last write; "" means never
+}
+
+// minValueToOverhead is how many times larger than the rest of its log entry a value must be to be stored without a copy.
+const minValueToOverhead = 16
+
+// Detach implements state.Borrower.
+func (p *Put) Detach(bufferSize int) {
+	if overhead := bufferSize - len(p.Value); overhead > len(p.Value)/minValueToOverhead {
+		p.Value = slices.Clone(p.Value)
+	}
+	p.Value = slices.Clip(p.Value)
 }
 
 // Apply returns a bool that reports whether the key was written. It fails without changes if a quota refuses the write.

@@ -164,13 +164,10 @@ func (z *Put) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				bts = bts[1:]
 				z.Value = nil
 			} else {
-				z.Value, bts, err = msgp.ReadBytesBytes(bts, z.Value)
+				z.Value, bts, err = msgp.ReadBytesZC(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Value")
 					return
-				}
-				if z.Value == nil {
-					z.Value = make([]byte, 0)
 				}
 			}
 		case "CAS":

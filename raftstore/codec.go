@@ -44,7 +44,7 @@ func (c *Codec) Encode(cmd state.Command) ([]byte, error) {
 	return cmd.MarshalMsg(append(make([]byte, 0, size), id))
 }
 
-// Decode returns the command in a log entry and its type.
+// Decode returns the command in a log entry and its type. The entry must not change afterwards: see state.Borrower.
 func (c *Codec) Decode(entry []byte) (*Command, state.Command, error) {
 	return c.decode(entry, new(state.Origin))
 }
@@ -84,6 +84,9 @@ func (c *Codec) decode(entry []byte, origin *state.Origin) (*Command, state.Comm
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("decode %s from the log: %w", kind.Name, err)
+	}
+	if b, ok := cmd.(state.Borrower); ok {
+		b.Detach(cap(entry))
 	}
 	return kind, cmd, nil
 }

@@ -9,7 +9,7 @@ import (
 	"lictor/internal/foundation/reason"
 )
 
-//msgp:ignore Command Isolated Log logError
+//msgp:ignore Command Isolated Borrower Log logError
 //go:generate go tool msgp -o log_gen.go -tests=false -io=false
 
 // A Command is one replicated change. Apply must be deterministic: IDs, timestamps and random values are chosen beforehand and
@@ -26,6 +26,13 @@ type Command interface {
 type Isolated interface {
 	Command
 	Isolated()
+}
+
+// A Borrower is a command whose UnmarshalMsg refers to its input instead of copying it. That input must never be modified or reused.
+type Borrower interface {
+	Command
+	// Detach is called before Apply. It copies the borrowed bytes, unless they are worth retaining a buffer of bufferSize bytes.
+	Detach(bufferSize int)
 }
 
 // Consistency is the consistency mode of a read.
