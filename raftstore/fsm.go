@@ -58,7 +58,7 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 			before := f.panics
 			for i := range n {
 				if entry := entries[start+i]; entry.Type == raft.LogCommand {
-					results[start+i] = f.applyIsolated(entry)
+					results[start+i] = f.applyIsolated(f.decode(entry))
 				}
 			}
 			if f.panics == before { // it panicked only as part of the batch
@@ -97,11 +97,10 @@ func (f *fsm) applyGroup(entries []*raft.Log, results []any) (n int, ok bool) {
 			n = i + 1
 			continue
 		}
-		var origin state.Origin
-		kind, cmd, err := f.decode(entry, &origin)
-		if _, isolated := cmd.(state.Isolated); isolated || err != nil || isCheckpoint(cmd) {
+		d := f.decode(entry)
+		if _, isolated := d.cmd.(state.Isolated); isolated || d.err != nil || isCheckpoint(d.cmd) {
 			if i == 0 {
-				results[0] = f.applyIsolated(entry)
+				results[0] = f.applyIsolated(d)
 				return 1, true
 			}
 			break
@@ -112,10 +111,10 @@ func (f *fsm) applyGroup(entries []*raft.Log, results []any) (n int, ok bool) {
 			clock.lap()
 		}
 		tx.Advance(entry.Index)
-		tx.SetOrigin(origin)
-		results[i] = f.run(tx, cmd)
+		tx.SetOrigin(d.origin)
+		results[i] = f.run(tx, d.cmd)
 		f.schema.Applied(tx)
-		f.timers.observeApply(kind.ID, cmd, clock.lap())
+		f.timers.observeApply(d.kind.ID, d.cmd, clock.lap())
 	}
 	if tx != nil {
 		tx.Commit()
@@ -123,17 +122,28 @@ func (f *fsm) applyGroup(entries []*raft.Log, results []any) (n int, ok bool) {
 	return n, true
 }
 
+// A decodedEntry is the command of a log entry, or the error from decoding it.
+type decodedEntry struct {
+	index  uint64
+	kind   *Command
+	cmd    state.Command
+	origin state.Origin
+	err    error
+}
+
 // decode returns the command of an entry. It never panics, and fails for every entry once f.failed is set.
-func (f *fsm) decode(entry *raft.Log, origin *state.Origin) (kind *Command, cmd state.Command, err error) {
-	if f.failed != nil {
-		return nil, nil, f.failed
+func (f *fsm) decode(entry *raft.Log) (d decodedEntry) {
+	d = decodedEntry{index: entry.Index, err: f.failed}
+	if d.err != nil {
+		return d
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("decode command: %v", p)
+			d.err = fmt.Errorf("decode command: %v", p)
 		}
 	}()
-	return f.codec.decode(entry.Data, origin)
+	d.kind, d.cmd, d.err = f.codec.decode(entry.Data, &d.origin)
+	return d
 }
 
 func (f *fsm) run(tx *state.Tx, cmd state.Command) applyResult {
@@ -142,12 +152,10 @@ func (f *fsm) run(tx *state.Tx, cmd state.Command) applyResult {
 }
 
 // applyIsolated applies one entry in its own transaction, which is rolled back if the command fails.
-func (f *fsm) applyIsolated(entry *raft.Log) (result applyResult) {
-	var origin state.Origin
-	kind, cmd, err := f.decode(entry, &origin)
-	if err != nil {
+func (f *fsm) applyIsolated(d decodedEntry) (result applyResult) {
+	if d.err != nil {
 		if f.failed == nil {
-			f.failed = fmt.Errorf("failed to apply Raft log entry %d; run the same version as the other servers: %w", entry.Index, err)
+			f.failed = fmt.Errorf("failed to apply Raft log entry %d; run the same version as the other servers: %w", d.index, d.err)
 		}
 		if f.halt != nil {
 			f.halt(f.failed)
@@ -155,27 +163,27 @@ func (f *fsm) applyIsolated(entry *raft.Log) (result applyResult) {
 		return applyResult{err: state.ErrOutcomeUnknown} // It is committed, and other servers may apply it.
 	}
 	start := time.Now()
-	defer func() { f.timers.observeApply(kind.ID, cmd, time.Since(start)) }()
-	tx := f.db.Write(entry.Index)
-	tx.SetOrigin(origin)
+	defer func() { f.timers.observeApply(d.kind.ID, d.cmd, time.Since(start)) }()
+	tx := f.db.Write(d.index)
+	tx.SetOrigin(d.origin)
 	defer func() {
 		if p := recover(); p != nil {
 			tx.Abort()
 			f.countPanic()
-			f.log.Error("command panicked and was rolled back", "index", entry.Index, "command", fmt.Sprintf("%T", cmd), "panic", p)
-			result = applyResult{err: fmt.Errorf("internal error in %T", cmd)}
+			f.log.Error("command panicked and was rolled back", "index", d.index, "command", fmt.Sprintf("%T", d.cmd), "panic", p)
+			result = applyResult{err: fmt.Errorf("internal error in %T", d.cmd)}
 		}
 	}()
-	result = f.run(tx, cmd)
+	result = f.run(tx, d.cmd)
 	if result.err != nil {
 		tx.Abort()
 		return result
 	}
 	f.schema.Applied(tx)
 	tx.Commit()
-	if isCheckpoint(cmd) {
-		f.checkpoints.capture(entry.Index, f.db)
-		result.value = entry.Index
+	if isCheckpoint(d.cmd) {
+		f.checkpoints.capture(d.index, f.db)
+		result.value = d.index
 	}
 	return result
 }

@@ -79,3 +79,28 @@ func TestCheckpointSplitsItsBatch(t *testing.T) {
 		t.Error("the checkpoint was retained after it was claimed")
 	}
 }
+
+type isolatedPut struct{ kv.Put }
+
+func (*isolatedPut) Isolated() {}
+
+func TestIsolatedCommandIsDecodedOnce(t *testing.T) {
+	schema := NewSchema(nil)
+	db, err := state.Open(schema.Tables...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &fsm{db: db, schema: schema, codec: NewCodec(schema.Commands), timers: newTimers(schema, nil)}
+	decoded := 0
+	f.codec.byID[1] = &Command{ID: 1, Name: "kvs", New: func() state.Command {
+		decoded++
+		return new(isolatedPut)
+	}}
+	data, err := f.codec.Encode(&kv.Put{Key: "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if result := f.Apply(&raft.Log{Index: 1, Data: data}).(applyResult); result.value != true || decoded != 1 {
+		t.Errorf("got %v after decoding %d times", result, decoded)
+	}
+}
