@@ -26,7 +26,8 @@ type change struct {
 
 // A journal lists the recently changed keys of one index. It holds no rows, so it keeps no deleted data alive.
 type journal struct {
-	changes []change // append-only, so readers may use a copy of the slice without a lock
+	changes []change
+	shared  bool // readers use a copy of the slice without a lock, so its elements must not change
 	bytes   int
 	floor   Version // all changes after this version are listed
 }
@@ -39,12 +40,16 @@ func (j *journal) add(c change, maxKeys int) {
 	if len(j.changes) <= maxKeys && j.bytes <= maxBytes {
 		return
 	}
-	for len(j.changes) > maxKeys/2 || j.bytes > maxBytes/2 {
-		j.floor = j.changes[0].version
-		j.bytes -= len(j.changes[0].key)
-		j.changes = j.changes[1:]
+	dropped := 0
+	for ; len(j.changes)-dropped > maxKeys/2 || j.bytes > maxBytes/2; dropped++ {
+		j.floor = j.changes[dropped].version
+		j.bytes -= len(j.changes[dropped].key)
 	}
-	j.changes = slices.Clone(j.changes)
+	if j.shared {
+		j.changes = append(make([]change, 0, len(j.changes)), j.changes[dropped:]...)
+	} else {
+		j.changes = slices.Delete(j.changes, 0, dropped)
+	}
 }
 
 // after returns the listed changes that are newer than a version.
@@ -89,7 +94,7 @@ func (db *DB) publish(changed []pendingKey) {
 func (db *DB) resetJournals() {
 	db.version++
 	for i := range db.journals {
-		db.journals[i] = journal{floor: db.version}
+		db.journals[i] = journal{floor: db.version, shared: true}
 	}
 }
 

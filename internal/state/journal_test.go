@@ -54,3 +54,26 @@ func TestJournalAndDistinctIndex(t *testing.T) {
 	expect(recent, write(&pet{Name: "d"}), "[d] [x]")
 	expect(db.Read(), write(slices.Repeat(many, 3)...), "incomplete")
 }
+
+func TestChangesSurviveTrimmingOfTheJournal(t *testing.T) {
+	table := state.NewTable("tracked", func(p *pet) string { return p.Name }).Track("id")
+	db, err := state.Open(table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write := func(name string, count int) {
+		tx := db.Write(1)
+		for range count {
+			table.Insert(tx, &pet{Name: name})
+		}
+		tx.Commit()
+	}
+	write("earlier", 8190) // almost fills the journal
+	since := db.Read().Version()
+	write("wanted", 1)
+	keys, _ := table.Changes(db.Read(), "id", since)
+	write("later", 10)
+	if got := slices.Collect(keys); !slices.Equal(got, []string{"wanted"}) {
+		t.Errorf("got %q", got)
+	}
+}
