@@ -34,6 +34,16 @@ func (tx *Tx) seek(slot int, root *node, prefix string) *node {
 	return subtree
 }
 
+// seekFrozen is seek for a subtree that later writes do not affect. An empty result leaves the tree mutable, which saves the next
+// write from copying its path again.
+func (tx *Tx) seekFrozen(slot int, prefix string) *node {
+	subtree := tx.seek(slot, tx.root(slot), prefix)
+	if subtree != nil && tx.edit != nil {
+		tx.edit.freeze(slot)
+	}
+	return subtree
+}
+
 // rowOf returns l's row, or nil if l is nil.
 func rowOf[T any](l *leaf) *T {
 	if l == nil {
@@ -75,7 +85,7 @@ func (t *Table[T]) Each(tx *Tx, index, key string) iter.Seq[*T] { return t.Prefi
 // so a write transaction may modify the table meanwhile.
 func (t *Table[T]) Prefix(tx *Tx, index, prefix string) iter.Seq[*T] {
 	slot, _ := t.indexSlot(tx, index)
-	subtree := tx.seek(slot, tx.frozenRoot(slot), prefix)
+	subtree := tx.seekFrozen(slot, prefix)
 	return func(yield func(*T) bool) {
 		subtree.walk(func(row any) bool { return yield(counted[T](tx.work, row)) })
 	}

@@ -91,15 +91,21 @@ func (db *DB) IsEmpty() bool {
 }
 
 // Read starts a read transaction on the current state. It does not block writers and need not be closed.
-func (db *DB) Read() *Tx { return db.ReadFor(nil) }
+func (db *DB) Read() *Tx { return db.startRead(new(Tx)) }
 
 // ReadFor is Read on behalf of a caller. Each lookup and row counts towards w, and so may wait for a turn or unwind: see
 // fairqueue.Queue.Do.
-func (db *DB) ReadFor(w *fairqueue.Work) *Tx {
+func (db *DB) ReadFor(w *fairqueue.Work) *Tx { return db.startRead(&Tx{work: w}) }
+
+// startRead points tx at the current state. Its callers are inlined, so a Tx that does not escape stays on the stack.
+func (db *DB) startRead(tx *Tx) *Tx {
 	db.publishMu.RLock()
 	defer db.publishMu.RUnlock()
 	g := db.live.Load()
-	return &Tx{db: db, roots: *g.roots.Load(), version: db.version, applied: db.applied, watch: &WatchSet{abandoned: g.abandoned}, work: w}
+	tx.db, tx.roots = db, *g.roots.Load()
+	tx.version, tx.applied = db.version, db.applied
+	tx.watch = &WatchSet{abandoned: g.abandoned}
+	return tx
 }
 
 // Applied returns the log index of the last commit. After Restore it is the highest index that the snapshot records.

@@ -78,11 +78,13 @@ func Key(parts ...string) string {
 	for _, p := range parts {
 		n += len(p) + 1
 	}
-	b := make([]byte, 0, n)
+	var b strings.Builder
+	b.Grow(n)
 	for _, p := range parts {
-		b = append(append(b, p...), 0)
+		b.WriteString(p)
+		b.WriteByte(0)
 	}
-	return string(b)
+	return b.String()
 }
 
 // FoldKey is Key for case-insensitive names. It lowercases names in place.
