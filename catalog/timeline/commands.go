@@ -44,6 +44,7 @@ type Prune struct {
 // Apply returns no result.
 func (c *Prune) Apply(tx *state.Tx) (any, error) {
 	w, left := newWriter(tx), c.Limit
+	before := w.Events
 	for r := range expired(tx, c.From, c.Before) {
 		if left <= 0 || (c.Through != 0 && r.Seq > c.Through) {
 			break
@@ -51,8 +52,10 @@ func (c *Prune) Apply(tx *state.Tx) (any, error) {
 		left--
 		if records.First(tx, bySeries, r.series()) == r { // an older one may have expired since the leader chose From
 			w.remove(r)
-			w.save()
 		}
+	}
+	if w.Events < before {
+		w.save()
 	}
 	return nil, nil
 }

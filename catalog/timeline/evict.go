@@ -93,7 +93,8 @@ func (w *writer) markGone(r *record) {
 	if catalog.HasService(w.tx, r.ServiceName) {
 		goneAt = 0
 	}
-	if g := *groups.Get(w.tx, r.group()); g.GoneAt != goneAt {
+	if old := groups.Get(w.tx, r.group()); old.GoneAt != goneAt {
+		g := *old
 		g.GoneAt = goneAt
 		groups.Insert(w.tx, &g)
 	}

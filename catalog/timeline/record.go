@@ -27,17 +27,17 @@ func Cascade(tx *state.Tx, event any) {
 	}
 }
 
-// A writer changes the history in one transaction. Its Status is stored by save.
+// A writer changes the history in one transaction. Its Status is stored by save, after which the writer must not be used.
 type writer struct {
 	tx *state.Tx
-	Status
+	*Status
 }
 
-func newWriter(tx *state.Tx) *writer { return &writer{tx, ReadStatus(tx)} }
+func newWriter(tx *state.Tx) *writer { return &writer{tx, new(ReadStatus(tx))} }
 
 func (w *writer) save() {
-	status := w.Status
-	statuses.Insert(w.tx, &status)
+	statuses.Insert(w.tx, w.Status)
+	w.Status = nil
 }
 
 func (w *writer) record(c *catalog.Change) {
@@ -53,7 +53,7 @@ func (w *writer) record(c *catalog.Change) {
 		w.setCurrent(previous, false)
 	}
 	records.Insert(w.tx, r)
-	w.account(r, 1)
+	w.account(r, series, 1)
 	if w.Marked {
 		w.markGone(r)
 	}
@@ -80,11 +80,11 @@ func shorten(output string) string {
 // remove deletes a record, which must be the oldest of its series.
 func (w *writer) remove(r *record) {
 	records.Delete(w.tx, r)
-	w.account(r, -1)
+	w.account(r, r.series(), -1)
 }
 
 // account updates the totals, the group and the series after a record was inserted (sign 1) or deleted (sign -1).
-func (w *writer) account(r *record, sign int64) {
+func (w *writer) account(r *record, series string, sign int64) {
 	w.Events += sign
 	w.Bytes += sign * r.size()
 	g := &group{Key: r.group()}
@@ -102,13 +102,13 @@ func (w *writer) account(r *record, sign int64) {
 		w.Bytes -= g.size()
 	}
 
-	s := &longSeries{Key: r.series(), Group: g.Key}
-	if oldest := records.First(w.tx, bySeries, s.Key); oldest != nil {
-		s.Events = records.LastOf(w.tx, bySeries, s.Key).Ordinal - oldest.Ordinal + 1
+	var events uint64
+	if oldest := records.First(w.tx, bySeries, series); oldest != nil {
+		events = records.LastOf(w.tx, bySeries, series).Ordinal - oldest.Ordinal + 1
 	}
-	if s.Events > guaranteedEvents {
-		longSeriesTable.Insert(w.tx, s)
-	} else {
+	if events > guaranteedEvents {
+		longSeriesTable.Insert(w.tx, &longSeries{Key: series, Group: g.Key, Events: events})
+	} else if s := longSeriesTable.Get(w.tx, series); s != nil {
 		longSeriesTable.Delete(w.tx, s)
 	}
 }
