@@ -15,9 +15,12 @@ const ThresholdsFeature = "thresh"
 func (n *Node) IsExternal() bool { return n.Meta["external-node"] == "true" }
 
 // CheckDefinition returns the definition that runs the check. It has no ID, name or status.
-func (t *CheckTarget) CheckDefinition() *CheckDefinition {
+func (t *CheckTarget) CheckDefinition() *CheckDefinition { return new(t.definition()) }
+
+// definition is separate so that CheckDefinition is inlined, and its result can stay on the stack.
+func (t *CheckTarget) definition() CheckDefinition {
 	useTLS := t.H2PingUseTLS
-	return &CheckDefinition{
+	return CheckDefinition{
 		HTTP: t.HTTP, Header: t.Header, Method: t.Method, Body: t.Body, DisableRedirects: t.DisableRedirects,
 		TCP: t.TCP, TCPUseTLS: t.TCPUseTLS, UDP: t.UDP, GRPC: t.GRPC, GRPCUseTLS: t.GRPCUseTLS, H2PING: t.H2PING, H2PingUseTLS: &useTLS,
 		ScriptArgs: t.ScriptArgs, DockerContainerID: t.DockerContainerID, Shell: t.Shell, OSService: t.OSService,

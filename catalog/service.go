@@ -84,7 +84,7 @@ func (s *Service) keepNodeSpelling(r *Register) {
 //
 // It does not validate the request; prepare does.
 func (s *Service) AuthorizeRegister(az acl.Authorizer, r *Register) error {
-	tx := s.Log.DB().Read()
+	tx := s.Log.DB().Read().Unwatched()
 	old := FindNode(tx, r.Node)
 	unchanged := old != nil && (r.SkipNodeUpdate || s.withDefaultDatacenter(r.node()).same(old))
 	if !unchanged {
@@ -185,7 +185,7 @@ func (s *Service) Deregister(ctx context.Context, az acl.Authorizer, d *Deregist
 
 // AuthorizeDeregister checks the permissions for Deregister.
 func (s *Service) AuthorizeDeregister(az acl.Authorizer, d *Deregister) error {
-	tx := s.Log.DB().Read()
+	tx := s.Log.DB().Read().Unwatched()
 	node := d.Node
 	if n := FindNode(tx, node); n != nil {
 		node = n.Node // ACL rules are case-sensitive, so use the stored name

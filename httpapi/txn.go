@@ -117,10 +117,11 @@ func (h txnHandler) decodeOps(r *http.Request) (txn.Ops, error) {
 		return nil, &statusError{http.StatusRequestEntityTooLarge,
 			fmt.Sprintf("Transaction contains too many operations (%d > %d)", len(ops), txn.MaxOps)}
 	}
-	if err := checkNoDroppedOps(b); err != nil {
+	array, err := checkNoDroppedOps(b)
+	if err != nil {
 		return nil, badRequest("Failed to parse body: " + err.Error())
 	}
-	if err := applyDurationAliases(b, ops); err != nil {
+	if err := applyDurationAliases(array, ops); err != nil {
 		return nil, badRequest("Failed to parse body: " + err.Error())
 	}
 	for i := range ops {
@@ -136,26 +137,26 @@ func (h txnHandler) decodeOps(r *http.Request) (txn.Ops, error) {
 }
 
 // checkNoDroppedOps rejects a body with operations that would not run: several in one array element, or more after the
-// array. The dropped operation could be the guard for the others.
-func checkNoDroppedOps(body []byte) error {
+// array. The dropped operation could be the guard for the others. It returns the array without any trailing data.
+func checkNoDroppedOps(body []byte) (array []byte, _ error) {
 	var elements []struct{ KV, Node, Service, Check, Session occurrences }
 	var trailing []byte
 	if json.Unmarshal(body, &elements) != nil { // a Decoder accepts trailing data, but copies the body
 		d := json.NewDecoder(bytes.NewReader(body))
 		if err := d.Decode(&elements); err != nil {
-			return err
+			return nil, err
 		}
 		trailing = body[d.InputOffset():]
 	}
 	for i, e := range elements {
 		if n := e.KV + e.Node + e.Service + e.Check + e.Session; n > 1 {
-			return fmt.Errorf("element %d holds %d operations; put each in its own array element", i, n)
+			return nil, fmt.Errorf("element %d holds %d operations; put each in its own array element", i, n)
 		}
 	}
 	if bytes.ContainsRune(trailing, '{') {
-		return errors.New("found more operations after the end of the array")
+		return nil, errors.New("found more operations after the end of the array")
 	}
-	return nil
+	return body[:len(body)-len(trailing)], nil
 }
 
 // occurrences counts how often a key appears in a JSON object.

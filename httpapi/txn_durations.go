@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"slices"
@@ -26,7 +25,7 @@ func applyDurationAliases(body []byte, ops txn.Ops) error {
 			Check struct{ Definition durationAliases }
 		}
 	}
-	if err := json.NewDecoder(bytes.NewReader(body)).Decode(&elements); err != nil {
+	if err := json.Unmarshal(body, &elements); err != nil {
 		return err
 	}
 	for i, op := range ops {

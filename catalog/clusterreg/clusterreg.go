@@ -56,3 +56,12 @@ func Cascade(tx *state.Tx, event any) {
 		}
 	}
 }
+
+// Handles reports whether Cascade reacts to events of this type.
+func Handles(event any) bool {
+	switch event.(type) {
+	case catalog.ServiceRemoved, catalog.CheckRemoved:
+		return true
+	}
+	return false
+}

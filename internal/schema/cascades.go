@@ -23,6 +23,9 @@ func cascades() state.Cascades {
 
 // cascadeClusterChecks is clusterreg.Cascade, except for transactions that release 0.3.0 may also apply: it keeps the definitions.
 func cascadeClusterChecks(tx *state.Tx, event any) {
+	if !clusterreg.Handles(event) {
+		return
+	}
 	_, inTxn := tx.Command().(*txn.Apply)
 	if inTxn && !raftstore.FinalizedFor(tx, txnCleanupRelease) {
 		return

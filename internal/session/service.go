@@ -54,7 +54,7 @@ func (s *Service) Create(ctx context.Context, az acl.Authorizer, request *Create
 	if c.Session.Node == "" {
 		return "", errNoNode
 	}
-	if n := catalog.FindNode(s.Log.DB().Read(), c.Session.Node); n != nil {
+	if n := catalog.FindNode(s.Log.DB().Read().Unwatched(), c.Session.Node); n != nil {
 		c.Session.Node = n.Node // ACL rules are case-sensitive, so use the stored name
 	}
 	if err := acl.Require(az, acl.Session, c.Session.Node, acl.Write); err != nil {

@@ -137,7 +137,7 @@ func SocketMode(text string) (uint32, error) {
 
 // CheckProxy returns the first invalid setting of a proxy, for a warning. A nil proxy is valid.
 func CheckProxy(p *catalog.Proxy) error {
-	if p == nil {
+	if p == nil || (len(p.Config) == 0 && len(p.Upstreams) == 0) {
 		return nil
 	}
 	if err := cmp.Or(checkListener(p.Config), checkKeyTypes(p.Config)); err != nil {
