@@ -23,8 +23,8 @@ type agent struct {
 }
 
 // start runs the binary with a config of Consul's keys. Overrides are merged
-// into it last.
-func start(bin, name string, overrides map[string]any, extra map[string]any) (*agent, error) {
+// into it last. ports names further ports to open, such as "https".
+func start(bin, name string, overrides map[string]any, extra map[string]any, ports ...string) (*agent, error) {
 	dir, err := os.MkdirTemp("", "lictor-bench-")
 	if err != nil {
 		return nil, err
@@ -48,7 +48,10 @@ func start(bin, name string, overrides map[string]any, extra map[string]any) (*a
 	if version, _ := a.CLI("version").Run(); strings.HasPrefix(version, "Consul v1.7.") { // it has no such port
 		delete(a.Ports, "grpc_tls")
 	}
-	if err := a.Start(); err != nil {
+	if err = a.ReservePorts(ports...); err == nil {
+		err = a.Start()
+	}
+	if err != nil {
 		a.stop()
 		return nil, err
 	}

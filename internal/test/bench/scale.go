@@ -150,9 +150,9 @@ func (c churn) measure(r *report, w, what string, d time.Duration) error {
 func flip(i int) string { return []string{"warning", "passing"}[i%2] }
 
 // joinClient starts a client agent of the server.
-func joinClient(server *agent, name string, o options) (*agent, error) {
+func joinClient(server *agent, name string, o options, ports ...string) (*agent, error) {
 	c, err := start(server.Path, name, map[string]any{"server": false,
-		"retry_join": []string{server.Addr("serf_lan")}, "retry_interval": "1s"}, o.extra)
+		"retry_join": []string{server.Addr("serf_lan")}, "retry_interval": "1s"}, o.extra, ports...)
 	if err != nil {
 		return nil, err
 	}

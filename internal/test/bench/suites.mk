@@ -18,6 +18,8 @@ bench-peers: build ## put one load on three servers of Lictor, and of CONSUL=PAT
 	$(GO) run -C internal/test/bench/peers . agent $(abspath $(BIN))
 	$(if $(CONSUL),$(GO) run -C internal/test/bench/peers . agent $(abspath $(CONSUL)))
 	$(if $(ETCD),$(GO) run -C internal/test/bench/peers . etcd $(abspath $(ETCD)))
+bench-production: build ## measure 200 applications on a cluster with TLS and ACLs; VS=PATH adds a second binary: 3 minutes each; Linux only
+	$(GO) run ./internal/test/bench -bin $(BIN) -run '^production$$' -vs '$(VS)' -rounds $(or $(ROUNDS),3) -seconds $(or $(SECONDS),3)
 bench-proxy: build ## compare the built-in proxy with HAProxy over mutual TLS: 2 minutes; RUN=Requests, HTTP2 or Throughput selects a part; needs Linux and haproxy
 	$(GO_TEST) -run '^$$' -tags $(TAGS),bench -bench '$(or $(value RUN),.)' -benchtime 1x ./internal/test/bench/proxybench
 bench-quota: build ## measure one token's p99 while another sends ten times its rate quota: one minute; Linux only

@@ -35,6 +35,7 @@ var workloads = []workload{
 	{"cluster-get", "KV reads through a follower by consistency mode", clusterGet},
 	{"failover", "kill -9 of the leader of three servers: time until a write is accepted", failover},
 	{"client", "reads, writes and DNS through a client agent in front of three servers", clientAgent},
+	{"production", "200 applications with TLS and ACLs: spread reads, DNS, writes, locks and registrations through a client agent", production},
 	{"churn", "one row changes in a result that four client agents watch: 200 and 2,000 instances, 10,000 keys", churnThroughClients},
 	{"fleet", "50,000 instances on 5,000 nodes: memory, spread reads with gzip, catalog-wide watches", fleet},
 	{"quota", "latency of one token on one server while another sends ten times its rate quota; Lictor only", quotaFlood},
