@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"regexp"
@@ -81,11 +80,10 @@ func (h connectHandler) caRemoveRoot(_ http.ResponseWriter, r *http.Request) (an
 	if request.ID == "" {
 		return nil, badRequest("Missing root ID")
 	}
-	if q := parameters(r); q.Has("force") {
-		var err error
-		if request.Force, err = strconv.ParseBool(cmp.Or(q.Get("force"), "true")); err != nil {
-			return nil, badRequest("Invalid value for force: must be true or false")
-		}
+	q := parameters(r)
+	var err error
+	if request.Force, err = boolParameter(q, "force"); err != nil {
+		return nil, err
 	}
 	return call(h.Server, r, ca.RemoveRootMethod, request)
 }

@@ -53,9 +53,16 @@ func (h enrollmentHandler) revokeToken(_ http.ResponseWriter, r *http.Request) (
 
 func (h enrollmentHandler) remove(_ http.ResponseWriter, r *http.Request) (any, error) {
 	q := parameters(r)
-	isSet := func(flag string) bool { return q.Has(flag) && q.Get(flag) != "false" }
+	free, err := boolParameter(q, "free")
+	if err != nil {
+		return nil, err
+	}
+	force, err := boolParameter(q, "force")
+	if err != nil {
+		return nil, err
+	}
 	node := strings.TrimPrefix(r.URL.Path, enrollmentPath+"/host/")
-	return call(h.Server, r, enrollment.RemoveMethod, &enrollment.RemoveRequest{Node: node, Free: isSet("free"), Force: isSet("force")})
+	return call(h.Server, r, enrollment.RemoveMethod, &enrollment.RemoveRequest{Node: node, Free: free, Force: force})
 }
 
 func (h enrollmentHandler) rotateCA(_ http.ResponseWriter, r *http.Request) (any, error) {

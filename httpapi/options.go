@@ -22,6 +22,15 @@ func parameters(r *http.Request) url.Values {
 	return r.Form
 }
 
+// boolParameter parses a parameter that is true without a value.
+func boolParameter(q url.Values, name string) (bool, error) {
+	value, err := strconv.ParseBool(cmp.Or(q.Get(name), "true"))
+	if err != nil {
+		return false, badRequest("Invalid value for " + name + ": must be true or false")
+	}
+	return value && q.Has(name), nil
+}
+
 // checkParameters rejects malformed query strings and Consul Enterprise parameters. It caches the parameters in r.Form.
 func checkParameters(r *http.Request) error {
 	q, err := url.ParseQuery(r.URL.RawQuery)

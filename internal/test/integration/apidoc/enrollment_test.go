@@ -37,4 +37,5 @@ func (c *contract) enrollment() {
 	c.do("PUT /v1/operator/cluster/rotate-ca", `{"Step": "trust"}`)
 	c.do("PUT /v1/operator/cluster/rotate-gossip-key")
 	c.expect(http.StatusNotFound, c.request("DELETE /v1/operator/cluster/host/unknown?free"))
+	c.expect(http.StatusBadRequest, c.request("DELETE /v1/operator/cluster/host/unknown?force=no"))
 }
