@@ -92,8 +92,9 @@ func (s *Service) checkHosts(tx *state.Tx, c *Cluster, r *RotateRequest) (behind
 	}
 	revision := c.Authority.Revision()
 	for h := range Hosts.All(tx) {
-		// A failed server can still be a voter, and it cannot catch up while the others need it for a quorum.
-		if m := s.member(h.Node); h.Revision != revision && (isAlive(m) || (h.Role == RoleServer && !hasDeparted(m))) {
+		// A failed server can still be a voter. After the last step it needs a leader to catch up, so it could not restore a quorum.
+		m := s.member(h.Node)
+		if h.Revision != revision && (isAlive(m) || (r.Step == StepFinish && h.Role == RoleServer && !hasDeparted(m))) {
 			behind = append(behind, h.Node)
 		}
 	}

@@ -191,8 +191,9 @@ func TestRotationWaitsForAFailedServer(t *testing.T) {
 		f.setStatus(s, gossip.StatusFailed)
 		f.setStatus(f.join(f.client("c1", "10.0.1.1")), gossip.StatusFailed)
 		f.ok(f.rotate(RotateRequest{Step: StepTrust}))
-		f.refused(f.rotate(RotateRequest{Step: StepSwitch}), "step: s2.")
-		f.setStatus(s, gossip.StatusLeft)
 		f.ok(f.rotate(RotateRequest{Step: StepSwitch}))
+		f.refused(f.rotate(RotateRequest{Step: StepFinish}), "step: s2.")
+		f.setStatus(s, gossip.StatusLeft)
+		f.ok(f.rotate(RotateRequest{Step: StepFinish}))
 	})
 }

@@ -166,7 +166,8 @@ func TestEnrolledAgentsCatchUpWithRotations(t *testing.T) {
 		c.Cut(c2)
 		c.Eventually("three agents are gone", func() bool { return c.Leader().seesAlive(c.Running()[:2]) })
 		c.operate("PUT", "/rotate-gossip-key", "")
-		c.rotateCA("trust", "switch", "finish")
+		c.rotateCA("trust", "switch")
+		c.operate("PUT", "/rotate-ca", `{"Step": "finish", "Force": true}`) // s3 is still a voter
 		c.Heal()
 		s3.Start()
 		c1.Start()
