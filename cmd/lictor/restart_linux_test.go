@@ -98,7 +98,7 @@ func TestRestartNeedsTheKeysInUse(t *testing.T) {
 	im.await("PUT", "/v1/kv/a", "value", "200 ")
 
 	setKeys(next)
-	im.restart(1, "still in use but missing", "-timeout=1s")
+	im.restart(1, "still in use but missing")
 	setKeys(next + old)
 	im.restart(0, "Agent restarted")
 	im.await("GET", "/v1/kv/a?raw", "", "200 value")
