@@ -133,15 +133,21 @@ func TestMonitoredMetricsExist(t *testing.T) {
 	t.Parallel()
 	missing := monitoredMetrics(t)
 	agents := startMonitoredCluster(t)
+	host := newEnrolledHost(t, "server")
+	enrolled := host.create("").Handler()
 	name := regexp.MustCompile(`(?m)^\w+`)
 	for deadline := time.Now().Add(time.Minute); len(missing) > 0; time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("no agent reports %v", slices.Sorted(maps.Keys(missing)))
 		}
+		const path = "/v1/agent/metrics?format=prometheus&token="
+		w := httptest.NewRecorder()
+		enrolled.ServeHTTP(w, httptest.NewRequest("GET", path+host.token, nil))
 		for _, im := range agents {
-			for _, metric := range name.FindAllString(im.request("GET", "/v1/agent/metrics?format=prometheus&token=secret", ""), -1) {
-				delete(missing, metric)
-			}
+			w.Body.WriteString(im.request("GET", path+"secret", ""))
+		}
+		for _, metric := range name.FindAllString(w.Body.String(), -1) {
+			delete(missing, metric)
 		}
 	}
 }
