@@ -31,7 +31,7 @@ func TestStrictResponseDoesNotSupersedeLaterResult(t *testing.T) {
 func TestJudge(t *testing.T) {
 	// result returns version seq of a server, with a value as of a Raft index.
 	result := func(server, seq, applied uint64, value string) *Result {
-		r := &Result{position: position{version: Version{server, seq}}, content: content{value: value}, remote: &remoteOrigin{}}
+		r := &Result{position: position{version: Version{server, seq}}, content: &content{value: value}, remote: &remoteOrigin{}}
 		r.applied.Store(applied)
 		r.size.Store(released) // it belongs to no cache
 		return r

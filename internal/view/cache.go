@@ -125,11 +125,13 @@ func (m *meter) countRows(n int) { m.count(n - int(m.rowBytes.Swap(int64(n)))) }
 
 const released = math.MinInt64
 
-// release removes the object from the cache size for good.
-func (m *meter) release() {
-	if n := m.size.Swap(released); n != released {
+// release removes the object from the cache size for good. It reports whether this was the first call.
+func (m *meter) release() bool {
+	n := m.size.Swap(released)
+	if n != released {
 		m.views.bytes.Add(-n)
 	}
+	return n != released
 }
 
 func (m *meter) bytes() int64 { return max(0, m.size.Load()) }

@@ -17,6 +17,7 @@ import (
 //
 //	caller                                         response
 //	has this version                               Unchanged
+//	holds equal content, under any token           Digest alone
 //	does not set Request.Deltas (an older agent)   Body, the whole result
 //	has a version that the server remembers        Delta with the changed rows, or their changed fields
 //	sends a Summary                                Delta with the key ranges that differ
@@ -80,8 +81,9 @@ type recipient struct {
 	hasRows bool // it holds its result as rows
 	summary *rowset.Summary
 
-	indexUpdates bool   // Request.IndexUpdates
-	digest       uint64 // of the body that it holds
+	indexUpdates bool     // Request.IndexUpdates
+	wantsDigest  bool     // with the next message
+	digests      []Digest // of the contents that it holds
 }
 
 func recipientOf(h rpc.Header, q *Request) *recipient {
@@ -93,7 +95,8 @@ func recipientOf(h rpc.Header, q *Request) *recipient {
 		hasRows:      q.CachedRows,
 		summary:      q.Summary,
 		indexUpdates: q.IndexUpdates,
-		digest:       q.CachedDigest,
+		wantsDigest:  q.WantsDigest,
+		digests:      q.CachedDigests,
 	}
 }
 
@@ -134,7 +137,7 @@ func newResponse(r *Result, meta state.ReadMeta, tokenTTL time.Duration) *Respon
 // updateSize estimates the uncompressed size of the message that brings the recipient to r.
 func (to *recipient) updateSize(r *Result) int {
 	switch {
-	case r.version == to.version, to.indexUpdates && to.digest != 0 && to.digest == r.digest.Load():
+	case r.version == to.version, to.wantsDigest && (r.list == nil || to.deltas) && to.holds(r.digest.Load()):
 		return 0
 	case r.list == nil || !to.deltas || !to.hasRows || r.EncodedSize() <= fairqueue.FreeCost:
 		return r.EncodedSize()
@@ -154,7 +157,12 @@ func (to *recipient) update(ctx context.Context, r *Result, p *Response, size in
 		expires := time.Now().Add(p.TokenTTL)
 		defer func() { p.TokenTTL = max(1, time.Until(expires)) }()
 	}
-	return r.views.Queue.Encode(ctx, to.caller, size, func(w *fairqueue.Work) error { return to.fill(w, r, p) })
+	return r.views.Queue.Encode(ctx, to.caller, size, func(w *fairqueue.Work) error {
+		if err := to.identify(w, r, p, size); err != nil {
+			return err
+		}
+		return to.fill(w, r, p)
+	})
 }
 
 // fill adds to p the content that brings the recipient to r, and records that.
@@ -162,9 +170,11 @@ func (to *recipient) fill(w *fairqueue.Work, r *Result, p *Response) (err error)
 	switch {
 	case r.version == to.version:
 		p.Unchanged = true
+	case to.holds(p.Digest):
+		to.hasRows = r.list != nil
+		r.history.sent.Store(to.hasRows)
 	case r.list == nil || !to.deltas:
 		p.Body, err = r.rpcBody()
-		to.omitKnownBody(p, r)
 		to.hasRows = false
 	default:
 		p.Delta, err = to.delta(w, r)
@@ -175,6 +185,7 @@ func (to *recipient) fill(w *fairqueue.Work, r *Result, p *Response) (err error)
 		r.history.sent.Store(true)
 		to.hasRows = true
 	}
+	to.keepDigest(r, p)
 	to.heldResult, to.summary = heldResult{r.version, r.list}, nil
 	return err
 }
@@ -228,13 +239,15 @@ func withResync(q *Request, base *Result, request func(*Request) error) error {
 }
 
 // receiveRows returns the rows that a message leads to from base. They are nil for a message with a Body.
-func (e *remoteEntry) receiveRows(p *Response, base *rowList) (*rowList, error) {
+func (e *remoteEntry) receiveRows(p *Response, base *rowList, sent basis) (*rowList, error) {
 	current, d := e.snapshot.Load().result, p.Delta
-	switch {
+	switch held := e.heldContent(p, sent); {
 	case p.Resync:
 		return nil, errResync
 	case p.Unchanged:
 		return base, nil
+	case held != nil:
+		return held.list, nil
 	case d == nil:
 		return nil, nil
 	case e.query.list == nil || (!d.Full && base == nil):

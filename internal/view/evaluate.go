@@ -101,7 +101,7 @@ func (e *localEntry) refresh(w *fairqueue.Work, after uint64) (*Result, error) {
 	if old != nil && old.version.Seq > after && old.Fresh() {
 		return old, nil
 	}
-	r := &Result{meter: meter{views: e.views}, query: e.query}
+	r := e.newResult()
 	var err error
 	if e.shared != nil {
 		err = e.evaluateList(w, r)
@@ -118,6 +118,18 @@ func (e *localEntry) refresh(w *fairqueue.Work, after uint64) (*Result, error) {
 	}
 	e.replace(old, r)
 	return r, nil
+}
+
+// newResult returns an empty result. A local one has its own content, so they take one allocation.
+func (e *localEntry) newResult() *Result {
+	both := new(struct {
+		result  Result
+		content content
+	})
+	r := &both.result
+	r.content, r.query = &both.content, e.query
+	r.views, r.own.views = e.views, e.views
+	return r
 }
 
 // evaluateWhole fills in r for a query that is not a list. A one-off result is never fresh, and leaves no watch channel in the state.

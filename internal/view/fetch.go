@@ -11,15 +11,15 @@ import (
 	"lictor/internal/state"
 )
 
-// newRequest returns the request of a caller that holds cached, which may be nil.
-func (e *remoteEntry) newRequest(opts state.ReadOptions, cached *Result) *Request {
+// newRequest returns the request of a caller that holds from.result, which may be nil. It sets from.offered.
+func (e *remoteEntry) newRequest(opts state.ReadOptions, from *basis) *Request {
 	req := e.request
 	req.ReadOptions, req.Header.Source = opts, *e.source.Load()
 	req.Subscribed = e.snapshot.Load().state != inactive || e.watchedUntil() > e.views.clock()
-	if cached != nil {
+	if cached := from.result; cached != nil {
 		req.CachedVersion, req.CachedRows = cached.version, cached.list != nil
-		req.CachedDigest = cached.digest.Load()
 	}
+	e.offerDigests(&req, from)
 	return &req
 }
 
@@ -51,13 +51,13 @@ func (e *remoteEntry) fetchOnce(ctx context.Context, plan fetchPlan) outcome {
 	from := e.basis(opts.Consistency != state.Stale)
 	var resp *Response
 	var rows *rowList
-	err := withResync(e.newRequest(opts, from.result), from.result, func(req *Request) (err error) {
+	err := withResync(e.newRequest(opts, &from), from.result, func(req *Request) (err error) {
 		req.MaxSize = plan.maxSize
 		if resp, err = e.views.Source.Fetch(ctx, req); err != nil {
 			return err
 		}
 		if err = e.admitResponse(resp, &plan); err == nil {
-			rows, err = e.receiveRows(resp, listOf(from.result))
+			rows, err = e.receiveRows(resp, listOf(from.result), from)
 		}
 		return err
 	})

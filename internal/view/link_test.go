@@ -23,6 +23,8 @@ type link struct {
 	latency time.Duration // in each direction
 
 	legacy                               atomic.Bool  // the server supports no deltas and sends no Raft index
+	noDigests                            atomic.Bool  // one side runs 0.5.0
+	contents                             atomic.Int64 // responses with a body or rows
 	materialized                         atomic.Bool  // set in every response
 	leaderless                           atomic.Bool  // only stale fetches succeed, as during an election
 	received, resyncs                    atomic.Int64 // bytes of results; requests for a summary
@@ -141,6 +143,9 @@ func (l *link) sendRequest(q *view.Request) *view.Request {
 		q.Deltas, q.CachedRows, q.Summary = false, false, nil
 		q.IndexUpdates = false
 	}
+	if l.legacy.Load() || l.noDigests.Load() {
+		q.WantsDigest, q.CachedDigests = false, nil
+	}
 	return q
 }
 
@@ -148,6 +153,9 @@ func (l *link) receiveResponse(p *view.Response) *view.Response {
 	l.received.Add(int64(p.Msgsize()))
 	if p.Resync {
 		l.resyncs.Add(1)
+	}
+	if p.Body != nil || p.Delta != nil {
+		l.contents.Add(1)
 	}
 	if !p.Unchanged {
 		l.bodies.Add(1)

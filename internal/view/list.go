@@ -33,7 +33,7 @@ type rowSource interface {
 
 // HandleList is Handle for a list query. Its result is maintained row by row, once for all tokens and filters, and sent as deltas.
 func HandleList[A comparable, T rowset.Value, R any](v *Views, q rpc.Query[A, R], definition list.Query[A, T, R]) {
-	Handle(v, q, nil)
+	HandleLookup(v, q, nil)
 	_, v.queries[q.Name].summary = any(*new(T)).(rowset.Revised)
 	v.queries[q.Name].list = &listQuery{
 		empty: definition.Empty(),
@@ -94,6 +94,42 @@ func (v *Views) acquireList(q *listQuery, az acl.Authorizer, k key) *sharedList 
 	}
 	s.refs.Add(1)
 	return s
+}
+
+// maxBorrowedRows limits the ACL checks that a read repeats because its result is not cached.
+const maxBorrowedRows = 128
+
+// borrowList returns the shared list for an entry's key if it exists, is small, and is the token's whole result: there is no filter, and all
+// rows are readable. An entry would then cache nothing but the ACL checks. Unless the list is nil, the caller must call its unref.
+func (v *Views) borrowList(q *listQuery, az acl.Authorizer, k key) *sharedList {
+	if !q.shared(az, k.args) {
+		return nil
+	}
+	k.reader = ""
+	v.listsMu.Lock()
+	s := v.lists[k] // no list has a filter in its key, unless its source applies it
+	if s != nil {
+		s.refs.Add(1)
+	}
+	v.listsMu.Unlock()
+	if s != nil && !s.isSmallAndReadable(az) {
+		s.unref()
+		return nil
+	}
+	return s
+}
+
+func (s *sharedList) isSmallAndReadable(az acl.Authorizer) bool {
+	rows := s.rows.Load()
+	if rows == nil || rows.Total() > maxBorrowedRows || rows.Size() >= resyncFrom {
+		return false
+	}
+	for row := range rows.All() {
+		if !s.source.Allow(az, row.Value) {
+			return false
+		}
+	}
+	return true
 }
 
 func (s *sharedList) unref() {

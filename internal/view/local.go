@@ -30,8 +30,9 @@ type localEntry struct {
 	owner   fairqueue.Caller       // the latest waiter, whose turns the watcher takes
 }
 
-// localEntryFor returns the entry of a query, and creates it if needed. plain means that the caller will not wait.
-func (v *Views) localEntryFor(def *query, az acl.Authorizer, args any, plain bool) *localEntry {
+// localEntryFor returns the entry of a query, and creates it if needed. With mayBeOneOff, the caller must not wait on it, and must
+// call returnList if the query is a list.
+func (v *Views) localEntryFor(def *query, az acl.Authorizer, args any, mayBeOneOff bool) *localEntry {
 	if def.personalize != nil {
 		args = def.personalize(args, az.Accessor())
 	}
@@ -42,9 +43,14 @@ func (v *Views) localEntryFor(def *query, az acl.Authorizer, args any, plain boo
 		return e
 	}
 	e := &localEntry{slot: slot{views: v, key: k, query: def}, az: az}
-	if plain && def.skipsCache(k) {
-		e.oneOff, e.evicted = true, true
-		return e
+	if mayBeOneOff && def.skipsCache(k) {
+		if def.list != nil {
+			e.shared = v.borrowList(def.list, az, k)
+		}
+		if def.list == nil || e.shared != nil {
+			e.oneOff, e.evicted = true, true
+			return e
+		}
 	}
 	e.key = k.detached()
 	e.keySize = localEntrySize + k.size()
@@ -56,6 +62,13 @@ func (v *Views) localEntryFor(def *query, az acl.Authorizer, args any, plain boo
 		e.shared.unref()
 	}
 	return winner
+}
+
+// returnList releases the shared list of a one-off entry.
+func (e *localEntry) returnList() {
+	if e.oneOff && e.shared != nil {
+		e.shared.unref()
+	}
 }
 
 // cachedResult returns the result that the entry holds for cached reads, which is nil for the first of them.

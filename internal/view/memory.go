@@ -13,7 +13,9 @@ import (
 const (
 	localEntrySize  = 670
 	remoteEntrySize = 1100
-	resultSize      = 620
+	resultSize      = 340
+	contentSize     = 380
+	variantSize     = 100 // of content in a contentTable
 	sharedListSize  = 740
 )
 
@@ -46,10 +48,17 @@ func (k key) size() int64 { return int64(len(k.reader) + len(k.datacenter) + hea
 
 // countContent adds a new result to the cache size. Its rows count in recount, and its encodings when they are made.
 func (r *Result) countContent() {
-	if r.size.Load() == released {
+	if r.own.size.Load() == released {
 		return
 	}
-	bytes := resultSize + r.historySize() + r.watch.Size()
+	r.own.count(resultSize + r.historySize() + r.watch.Size())
+	if r.counted.Swap(true) {
+		return
+	}
+	bytes := contentSize
+	if r.remote != nil && r.remote.shared {
+		bytes += variantSize
+	}
 	if r.list == nil {
 		bytes += heapsize.Of(r.value)
 	}

@@ -3,7 +3,6 @@ package view
 import (
 	"context"
 
-	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 )
 
@@ -17,6 +16,8 @@ type basis struct {
 	applied uint64  // of result, at that time
 	denial  *denial // may be nil
 	strict  bool    // the response passes a read barrier, so it is no older than the fields above
+
+	offered variants // the contents of Request.CachedDigests
 }
 
 // A denial is the error for which an entry dropped its result. It stands until a strict response arrives, because a
@@ -110,6 +111,11 @@ func (e *remoteEntry) accept(resp *Response, rows *rowList, from basis) (*Result
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	defer func(received *Result) {
+		if !received.remote.published {
+			received.release()
+		}
+	}(r)
 	now := e.snapshot.Load()
 	cached := now.result
 	switch from.judge(r, now) {
@@ -136,7 +142,7 @@ func (e *remoteEntry) accept(resp *Response, rows *rowList, from basis) (*Result
 }
 
 // resultOf returns the result that a response names, and decodes it only if it is new. rows is nil for a response with a Body.
-func (e *remoteEntry) resultOf(resp *Response, rows *rowList, from basis) (r *Result, err error) {
+func (e *remoteEntry) resultOf(resp *Response, rows *rowList, from basis) (*Result, error) {
 	switch cached := e.snapshot.Load().result; {
 	case resp.Unchanged && from.result == nil:
 		return nil, rpc.Errorf(rpc.Internal, "server reported %s as unchanged, but no result is cached", e.query.name)
@@ -145,20 +151,22 @@ func (e *remoteEntry) resultOf(resp *Response, rows *rowList, from basis) (r *Re
 	case cached != nil && cached.version == resp.Version:
 		return cached, nil
 	}
+	c, err := e.receiveContent(resp, rows, from)
+	if err != nil {
+		return nil, err
+	}
+	if resp.Digest != nil {
+		c = e.query.contents.acquire(e.argsHash, c)
+	}
 	index := max(resp.Index, 1)
-	r = &Result{
-		meter: meter{views: e.views}, query: e.query, changed: make(chan struct{}),
+	r := &Result{
+		own: meter{views: e.views}, query: e.query, changed: make(chan struct{}),
 		position: position{index: index, version: resp.Version},
-		content:  content{list: rows},
-		remote:   &remoteOrigin{entry: e, serverIndex: index, volatile: resp.Volatile},
+		content:  c,
+		remote:   &remoteOrigin{entry: e, serverIndex: index, volatile: resp.Volatile, shared: resp.Digest != nil},
 	}
 	r.applied.Store(resp.Applied)
-	if rows == nil {
-		err = e.views.Queue.Compute(e.views.ctx, e.caller(), len(resp.Body), func(*fairqueue.Work) error {
-			return r.receiveBody(resp, from.result, e.snapshot.Load().result)
-		})
-	}
-	return r, err
+	return r, nil
 }
 
 // store caches r in place of old, which may be nil, and lifts any denial. The caller holds e.mu.

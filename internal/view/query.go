@@ -33,7 +33,9 @@ type query struct {
 	// observe is set by Observe.
 	observe func(args any, rows int)
 	list    *listQuery  // set by HandleList
-	recent  *recentKeys // set by HandleLookup
+	recent  *recentKeys // set by HandleLookup and HandleList
+
+	contents contentTable // of remote results
 
 	throttled bool // set by HandleThrottled
 	summary   bool // see Revised

@@ -82,7 +82,7 @@ func (v *Views) readLocal(ctx context.Context, def *query, opts *Options, args a
 		if err != nil {
 			return outcome{err: err}
 		}
-		e := v.localEntryFor(def, az, args, !blocking)
+		e := v.localEntryFor(def, az, args, !blocking && def.list == nil)
 		by := reader{az, opts.Token, opts.caller()}
 		var cached, r *Result
 		if opts.Cached {

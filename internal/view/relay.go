@@ -57,7 +57,7 @@ func (e *remoteEntry) fetchForRelay(ctx context.Context, q *Request) outcome {
 	if out.err != nil || out.result.version.Server != q.CachedVersion.Server || out.result.version.Seq >= q.CachedVersion.Seq {
 		return out
 	}
-	req := e.newRequest(q.ReadOptions, nil)
+	req := e.newRequest(q.ReadOptions, &basis{})
 	req.CachedVersion = q.CachedVersion
 	if _, err := e.views.Source.Fetch(ctx, req); err != nil {
 		return outcome{err: err}

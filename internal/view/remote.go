@@ -1,6 +1,7 @@
 package view
 
 import (
+	"hash/maphash"
 	"sync/atomic"
 
 	"lictor/internal/foundation/coalesce"
@@ -13,9 +14,10 @@ import (
 // slot.mu guards all that changes. It is never held across an RPC or a wait. Readers that cannot afford it load the snapshot.
 type remoteEntry struct {
 	slot
-	request Request                    // without ReadOptions and the cached version
-	source  atomic.Pointer[string]     // Header.Source of the latest reader, on whose behalf the next request is sent
-	fetches [3]coalesce.Group[outcome] // by consistency mode
+	request  Request                    // without ReadOptions and the cached version
+	argsHash uint64                     // of the datacenter and arguments; the same for all tokens
+	source   atomic.Pointer[string]     // Header.Source of the latest reader, on whose behalf the next request is sent
+	fetches  [3]coalesce.Group[outcome] // by consistency mode
 
 	retained atomic.Bool  // see Result.Retain
 	pins     atomic.Int32 // readers that wait for a first result which they may retain; prevents eviction
@@ -86,6 +88,7 @@ func (v *Views) remoteEntryFor(def *query, h rpc.Header, args any) (*remoteEntry
 		slot:    slot{views: v, key: k, query: def, keySize: remoteEntrySize + k.size() + int64(cap(encoded))},
 		request: Request{Header: h, Query: def.name, Args: encoded, Deltas: def.list != nil, FieldDiffs: def.list != nil, IndexUpdates: def.summary},
 	}
+	e.argsHash = maphash.Bytes(v.seed, encoded) + maphash.String(v.seed, k.datacenter)
 	e.source.Store(&e.request.Header.Source)
 	spawn := v.spawn
 	for i := range e.fetches {

@@ -3,7 +3,6 @@ package view
 import (
 	"bytes"
 	"reflect"
-	"sync"
 	"sync/atomic"
 
 	"lictor/internal/state"
@@ -11,9 +10,9 @@ import (
 
 // A Result is one version of a query's result. It is shared by all its readers.
 type Result struct {
-	meter
 	position
-	content
+	*content
+	own     meter // counts all but the content
 	query   *query
 	changed chan struct{} // closed once there is a Result with a higher index
 
@@ -21,8 +20,6 @@ type Result struct {
 	watch  *state.WatchSet // if this agent evaluated it
 	remote *remoteOrigin   // if a server sent it
 
-	bodies  bodies
-	digest  atomic.Uint64 // of Response.Body, once a query that uses digests has sent or received it
 	history deltaHistory
 }
 
@@ -33,18 +30,12 @@ type position struct {
 	applied atomic.Uint64 // see appliedIndex; for a result from a server, changed under remoteEntry.mu
 }
 
-// content is what the query returned: a value, or the rows of a list.
-type content struct {
-	value  any       // for a list, set on first use
-	joined sync.Once // guards value for a list
-	list   *rowList  // nil for other queries, and for a list from a server without delta support
-}
-
 // A remoteOrigin is the part of a Result that exists only if a server sent it.
 type remoteOrigin struct {
 	entry       *remoteEntry
 	serverIndex uint64 // Response.Index
 	volatile    bool   // Response.Volatile
+	shared      bool   // the content is from query.contents
 	published   bool   // the result is or was the cached one; guarded by entry.mu
 }
 
@@ -120,6 +111,9 @@ func (r *Result) appliedIndex() uint64 {
 
 // same reports whether callers cannot tell the results apart, by body or by headers.
 func (r *Result) same(old *Result) bool {
+	if r.content == old.content {
+		return true
+	}
 	if r.Filtered() != old.Filtered() {
 		return false
 	}

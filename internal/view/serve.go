@@ -36,6 +36,7 @@ func (v *Views) answer(ctx context.Context, h rpc.Header, q *Request) (*Response
 	if err != nil {
 		return nil, err
 	}
+	defer e.returnList()
 	by := reader{az, h.Token, h.Origin().Caller()}
 	r, err := e.fresh(ctx, by)
 	if err == nil {
@@ -71,7 +72,8 @@ func (v *Views) entryForRequest(ctx context.Context, h rpc.Header, q *Request, p
 	if err != nil {
 		return nil, az, meta, err
 	}
-	return v.localEntryFor(def, az, args, plain), az, meta, nil
+	// Each one-off result has a new version, so without digests an agent would receive the same rows again.
+	return v.localEntryFor(def, az, args, plain && (def.list == nil || q.WantsDigest)), az, meta, nil
 }
 
 // Stream sends another agent the result of a query, and again whenever a blocking query for it would return. Changes while send

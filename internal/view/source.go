@@ -35,9 +35,12 @@ type Request struct {
 	FieldDiffs bool            `msg:"f,omitempty"` // it also understands changes to single fields of a row
 	CachedRows bool            `msg:"r,omitempty"` // the caller can apply a delta to its cached result
 	Summary    *rowset.Summary `msg:"s,omitempty"` // of that result, after a Resync
-	// IndexUpdates asks for the changes of only the index, which a summary has (see Revised). The caller understands Response.Digest.
-	IndexUpdates bool   `msg:"i,omitempty"`
-	CachedDigest uint64 `msg:"g,omitempty"` // of the Body of the cached result
+	// IndexUpdates asks for the changes of only the index, which a summary has (see Revised).
+	IndexUpdates bool `msg:"i,omitempty"`
+	// WantsDigest asks for Response.Digest. CachedDigests identifies the contents that the caller holds for this query, under any token.
+	// Servers up to 0.5.0 ignore both.
+	WantsDigest   bool     `msg:"w,omitempty"`
+	CachedDigests []Digest `msg:"c,omitempty"`
 	// BarrierOnly says that the caller discards the result. The server need not evaluate the query, and token quotas do not apply.
 	BarrierOnly bool `msg:"b,omitempty"`
 	// Subscribed tells the Source that the result is streamed. It should send such requests to one server, which then recognizes
@@ -61,7 +64,7 @@ type Response struct {
 	Unchanged   bool          `msg:"u"`           // the caller's cached result is current; there is no Body
 	Body        []byte        `msg:"b,omitempty"` // the result, as package rpc encodes it; shared, must not be changed
 	Delta       *Delta        `msg:"d,omitempty"` // replaces Body for a list
-	Digest      uint64        `msg:"g,omitempty"` // replaces a Body that the caller holds under another version
+	Digest      *Digest       `msg:"c,omitempty"` // of the content; replaces Body or Delta if the caller holds it
 	Resync      bool          `msg:"s,omitempty"` // there is no result: repeat the request with a Summary
 	Volatile    bool          `msg:"v,omitempty"` // the result can change without notice: streams poll it, and it must not be served from a cache
 	// Materialized is set in a stream that is built from the events of a Consul server. A fetch would transfer the whole result, so
@@ -70,6 +73,9 @@ type Response struct {
 	// Deferred is the estimated size of a result that exceeds Request.MaxSize. No other field is set.
 	Deferred int `msg:"x,omitempty"`
 }
+
+// A Digest is a SHA-256 hash of a result's content, including whether ACLs hid a part. Equal content may have different digests.
+type Digest [32]byte
 
 // A Delta carries the rows of a list result.
 type Delta struct {

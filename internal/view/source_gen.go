@@ -119,11 +119,35 @@ func (z *Delta) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
+func (z *Digest) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	o = msgp.AppendBytes(o, (z)[:])
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Digest) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	bts, err = msgp.ReadExactBytes(bts, (z)[:])
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Digest) Msgsize() (s int) {
+	s = msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
 func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(12)
-	var zb0001Mask uint16 /* 12 bits */
+	zb0001Len := uint32(13)
+	var zb0001Mask uint16 /* 13 bits */
 	_ = zb0001Mask
 	if z.Deltas == false {
 		zb0001Len--
@@ -145,17 +169,21 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 		zb0001Len--
 		zb0001Mask |= 0x100
 	}
-	if z.CachedDigest == 0 {
+	if z.WantsDigest == false {
 		zb0001Len--
 		zb0001Mask |= 0x200
 	}
-	if z.BarrierOnly == false {
+	if z.CachedDigests == nil {
 		zb0001Len--
 		zb0001Mask |= 0x400
 	}
-	if z.MaxSize == 0 {
+	if z.BarrierOnly == false {
 		zb0001Len--
 		zb0001Mask |= 0x800
+	}
+	if z.MaxSize == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x1000
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -215,16 +243,24 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 			o = msgp.AppendBool(o, z.IndexUpdates)
 		}
 		if (zb0001Mask & 0x200) == 0 { // if not omitted
-			// string "g"
-			o = append(o, 0xa1, 0x67)
-			o = msgp.AppendUint64(o, z.CachedDigest)
+			// string "w"
+			o = append(o, 0xa1, 0x77)
+			o = msgp.AppendBool(o, z.WantsDigest)
 		}
 		if (zb0001Mask & 0x400) == 0 { // if not omitted
+			// string "c"
+			o = append(o, 0xa1, 0x63)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.CachedDigests)))
+			for za0001 := range z.CachedDigests {
+				o = msgp.AppendBytes(o, (z.CachedDigests[za0001])[:])
+			}
+		}
+		if (zb0001Mask & 0x800) == 0 { // if not omitted
 			// string "b"
 			o = append(o, 0xa1, 0x62)
 			o = msgp.AppendBool(o, z.BarrierOnly)
 		}
-		if (zb0001Mask & 0x800) == 0 { // if not omitted
+		if (zb0001Mask & 0x1000) == 0 { // if not omitted
 			// string "x"
 			o = append(o, 0xa1, 0x78)
 			o = msgp.AppendInt(o, z.MaxSize)
@@ -331,11 +367,30 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "IndexUpdates")
 				return
 			}
-		case "g":
-			z.CachedDigest, bts, err = msgp.ReadUint64Bytes(bts)
+		case "w":
+			z.WantsDigest, bts, err = msgp.ReadBoolBytes(bts)
 			if err != nil {
-				err = msgp.WrapError(err, "CachedDigest")
+				err = msgp.WrapError(err, "WantsDigest")
 				return
+			}
+		case "c":
+			var zb0003 uint32
+			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "CachedDigests")
+				return
+			}
+			if cap(z.CachedDigests) >= int(zb0003) {
+				z.CachedDigests = (z.CachedDigests)[:zb0003]
+			} else {
+				z.CachedDigests = make([]Digest, zb0003)
+			}
+			for za0001 := range z.CachedDigests {
+				bts, err = msgp.ReadExactBytes(bts, (z.CachedDigests[za0001])[:])
+				if err != nil {
+					err = msgp.WrapError(err, "CachedDigests", za0001)
+					return
+				}
 			}
 		case "b":
 			z.BarrierOnly, bts, err = msgp.ReadBoolBytes(bts)
@@ -369,7 +424,7 @@ func (z *Request) Msgsize() (s int) {
 	} else {
 		s += z.Summary.Msgsize()
 	}
-	s += 2 + msgp.BoolSize + 2 + msgp.Uint64Size + 2 + msgp.BoolSize + 2 + msgp.IntSize
+	s += 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.ArrayHeaderSize + (len(z.CachedDigests) * (32 * (msgp.ByteSize))) + 2 + msgp.BoolSize + 2 + msgp.IntSize
 	return
 }
 
@@ -400,7 +455,7 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 		zb0001Len--
 		zb0001Mask |= 0x200
 	}
-	if z.Digest == 0 {
+	if z.Digest == nil {
 		zb0001Len--
 		zb0001Mask |= 0x400
 	}
@@ -477,9 +532,13 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 			}
 		}
 		if (zb0001Mask & 0x400) == 0 { // if not omitted
-			// string "g"
-			o = append(o, 0xa1, 0x67)
-			o = msgp.AppendUint64(o, z.Digest)
+			// string "c"
+			o = append(o, 0xa1, 0x63)
+			if z.Digest == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o = msgp.AppendBytes(o, (*z.Digest)[:])
+			}
 		}
 		if (zb0001Mask & 0x800) == 0 { // if not omitted
 			// string "s"
@@ -609,11 +668,22 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
-		case "g":
-			z.Digest, bts, err = msgp.ReadUint64Bytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Digest")
-				return
+		case "c":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Digest = nil
+			} else {
+				if z.Digest == nil {
+					z.Digest = new(Digest)
+				}
+				bts, err = msgp.ReadExactBytes(bts, (*z.Digest)[:])
+				if err != nil {
+					err = msgp.WrapError(err, "Digest")
+					return
+				}
 			}
 		case "s":
 			z.Resync, bts, err = msgp.ReadBoolBytes(bts)
@@ -659,7 +729,13 @@ func (z *Response) Msgsize() (s int) {
 	} else {
 		s += z.Delta.Msgsize()
 	}
-	s += 2 + msgp.Uint64Size + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.IntSize
+	s += 2
+	if z.Digest == nil {
+		s += msgp.NilSize
+	} else {
+		s += msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
+	}
+	s += 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.IntSize
 	return
 }
 

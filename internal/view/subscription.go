@@ -119,7 +119,7 @@ func (e *remoteEntry) runStream(ctx context.Context) (received bool, err error) 
 	base := from.result
 	rows := listOf(base) // the base of the stream's next delta; a fetch may have brought a newer result
 	deliver := func(resp *Response) error {
-		next, err := e.receiveRows(resp, rows)
+		next, err := e.receiveRows(resp, rows, from)
 		if err != nil {
 			return err
 		}
@@ -129,7 +129,7 @@ func (e *remoteEntry) runStream(ctx context.Context) (received bool, err error) 
 		from, rows, received = e.basis(false), next, true
 		return e.markLive(ctx, st, resp)
 	}
-	req := e.newRequest(state.ReadOptions{}, base)
+	req := e.newRequest(state.ReadOptions{}, &from)
 	req.Subscribed = true
 	err = withResync(req, base, func(req *Request) error {
 		if received { // the summary is outdated, so the next stream starts over

@@ -9,6 +9,7 @@ package view
 import (
 	"cmp"
 	"context"
+	"hash/maphash"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -98,6 +99,7 @@ type Views struct {
 	lists     map[key]*sharedList
 	versionMu sync.Mutex // see beginEvaluation
 
+	seed          maphash.Seed // for remoteEntry.argsHash
 	started       time.Time
 	server        uint64        // Version.Server of local results
 	seq           atomic.Uint64 // the last Version.Seq
@@ -135,6 +137,7 @@ func New(c Config) *Views {
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, 3*time.Minute)
 	v := &Views{Config: c, queries: map[string]*query{}, lists: map[key]*sharedList{}, server: rand.Uint64() | 1, started: time.Now()}
 	v.ctx, v.stop = context.WithCancel(context.Background())
+	v.seed = maphash.MakeSeed()
 	v.beginServing()
 	return v
 }

@@ -4,6 +4,7 @@
 package rowset
 
 import (
+	"crypto/sha256"
 	"errors"
 	"iter"
 	"reflect"
@@ -105,6 +106,7 @@ type chunk struct {
 
 	generation uint64 // of the first set with this chunk; 0 if a Selection made it
 
+	digest      atomic.Pointer[[sha256.Size]byte] // see Set.ChunkDigests
 	json        atomic.Pointer[[]byte]
 	compressed  atomic.Pointer[gzipchunk.Chunk]
 	compressing sync.Mutex // lets requests that wake together share one compression
@@ -127,7 +129,7 @@ func (c *chunk) last() string  { return c.rows[len(c.rows)-1].Key }
 
 // footprint estimates the chunk's memory with its cached encodings, but without its rows.
 func (c *chunk) footprint() int {
-	const overhead = 192
+	const overhead = 224
 	n := overhead + 8*cap(c.rows)
 	if text := c.json.Load(); text != nil {
 		n += cap(*text)

@@ -4,10 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
-	"github.com/tinylib/msgp/msgp"
-
 	"lictor/internal/rpc"
-	"lictor/internal/state"
 )
 
 //go:generate go tool msgp -o summary_gen.go -tests=false -io=false
@@ -79,14 +76,12 @@ func (s *Set) PatchFor(m *Summary) (Patch, error) {
 // Digest returns a hash of the rows in a range that is the same on every agent.
 func (s *Set) Digest(keys Range) (uint64, error) {
 	h := sha256.New()
-	var packed, canonical []byte
+	var encoder canonicalEncoder
+	var packed []byte
 	for r := range s.within(keys) {
 		if r.digest.Load() == 0 {
-			var err error
-			if packed, err = r.Value.MarshalMsg(packed[:0]); err != nil {
-				return 0, err
-			}
-			if canonical, err = state.AppendCanonical(msgp.AppendString(canonical[:0], r.Key), packed); err != nil {
+			canonical, err := encoder.encode(r)
+			if err != nil {
 				return 0, err
 			}
 			sum := sha256.Sum256(canonical)
