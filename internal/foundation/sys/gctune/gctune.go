@@ -26,6 +26,9 @@ const (
 	largePercent                  = 25 // memory limits the size of the state, so a large server trades CPU for it
 	minPercent                    = 10 // of the whole live heap, which every collection sweeps
 	conservePercent               = 12 // limits all tiers while a restore holds two states
+
+	// A client agent has lower tiers. With those of a server, its garbage would take more memory than its full result cache.
+	clientSmallHeadroom, clientMediumPercent = 20 << 20, 33
 )
 
 // global is the process-wide tuner. It is inactive until Enable is called.
@@ -137,7 +140,11 @@ func proxyPercentFor(h heap) int {
 func percentFor(h heap, minHeadroom uint64, conserve bool) int {
 	live := max(h.live, minHeapGoal)
 	size := min(live, h.scanned*3/2)
-	headroom := max(min(smallHeadroom, size*smallPercent/100), min(mediumHeadroom, size*mediumPercent/100), size*largePercent/100,
+	smallLimit, mediumShare := uint64(smallHeadroom), uint64(mediumPercent)
+	if minHeadroom == ClientHeadroom {
+		smallLimit, mediumShare = clientSmallHeadroom, clientMediumPercent
+	}
+	headroom := max(min(smallLimit, size*smallPercent/100), min(mediumHeadroom, size*mediumShare/100), size*largePercent/100,
 		live*minPercent/100)
 	if conserve {
 		headroom = min(headroom, live*conservePercent/100)
