@@ -63,6 +63,18 @@ var (
 	ConfigEntryFilter    = Feature{"a filter on config entries", v1(16, 0)}
 )
 
+// Features of snapshots and the data directory.
+var (
+	SHA256FileNames    = Feature{"naming registration files by SHA-256", v1(11, 0)}
+	AgentRecoveryToken = Feature{"the token name agent_recovery", v1(11, 0)}
+	VaultAuthMethod    = Feature{"AuthMethod of the Vault CA", v1(11, 0)}
+	GatewayVirtualIPs  = Feature{"a virtual IP behind a terminating gateway", v1(11, 2)}
+	RegistrationToken  = Feature{"the config_file_service_registration token", v1(15, 0)}
+	DNSToken           = Feature{"the dns token", v1(17, 0)}
+	// CAKeyIDWithType has the oldest recorded version with the feature. Older ones may have it too.
+	CAKeyIDWithType = Feature{"a CA key ID that depends on the key type", v1(16, 0)}
+)
+
 // kinds has the config entry kinds that Oldest lacks.
 var kinds = map[string]Version{
 	"ingress-gateway": v1(8, 0), "terminating-gateway": v1(8, 0), "service-intentions": v1(9, 0), "mesh": v1(10, 0), "exported-services": v1(11, 0),
