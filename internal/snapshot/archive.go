@@ -4,6 +4,7 @@ package snapshot
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"crypto/sha256"
 	"encoding/hex"
@@ -73,13 +74,18 @@ func Write(w io.Writer, meta any, size int64, content io.Reader) error {
 
 // Read reads a whole archive and verifies its checksums. It passes state.bin to consume, which may stop reading early.
 // The data is verified only once Read has returned without an error.
-func Read(r io.Reader, consume func(io.Reader) error) (meta Meta, err error) {
+func Read(r io.Reader, consume func(io.Reader) error) (Meta, error) {
+	return ReadExtended(r, &struct{}{}, consume)
+}
+
+// ReadExtended is Read, but also decodes meta.json into extended, for the fields that Meta lacks.
+func ReadExtended(r io.Reader, extended any, consume func(io.Reader) error) (meta Meta, err error) {
 	z, err := gzip.NewReader(r)
 	if err != nil {
 		return meta, fmt.Errorf("failed to decompress snapshot: %w", err)
 	}
 	defer z.Close()
-	if err = readFiles(tar.NewReader(z), &meta, consume); err == nil {
+	if err = readFiles(tar.NewReader(z), &meta, extended, consume); err == nil {
 		_, err = io.Copy(io.Discard, z) // The gzip checksum follows the tar file.
 	}
 	if err != nil {
@@ -123,7 +129,7 @@ func Stage(r io.Reader, dir string) (*Staged, error) {
 	return &Staged{meta, file}, nil
 }
 
-func readFiles(t *tar.Reader, meta *Meta, consume func(io.Reader) error) error {
+func readFiles(t *tar.Reader, meta *Meta, extended any, consume func(io.Reader) error) error {
 	found := map[string]hash.Hash{}
 	var sums []byte
 	for {
@@ -137,7 +143,7 @@ func readFiles(t *tar.Reader, meta *Meta, consume func(io.Reader) error) error {
 		sum := sha256.New()
 		switch h.Name {
 		case metaFile:
-			if err := readMeta(t, sum, meta); err != nil {
+			if err := readMeta(t, sum, meta, extended); err != nil {
 				return err
 			}
 		case stateFile:
@@ -167,13 +173,13 @@ func readFiles(t *tar.Reader, meta *Meta, consume func(io.Reader) error) error {
 	return nil
 }
 
-func readMeta(r io.Reader, sum hash.Hash, into *Meta) error {
+func readMeta(r io.Reader, sum hash.Hash, into *Meta, extended any) error {
 	b, err := io.ReadAll(io.LimitReader(r, maxMeta))
 	if err != nil {
 		return fmt.Errorf("failed to read snapshot metadata: %w", err)
 	}
 	sum.Write(b)
-	if err := json.Unmarshal(b, into); err != nil {
+	if err := cmp.Or(json.Unmarshal(b, into), json.Unmarshal(b, extended)); err != nil {
 		return fmt.Errorf("failed to decode snapshot metadata: %w", err)
 	}
 	return nil
