@@ -32,8 +32,12 @@ func statusRoutes(s *Server) []route {
 			Summary:    "Save a snapshot of the servers' state. `X-Consul-Index` is its index.",
 			Permission: "`acl:write`.",
 			Features:   spec.Datacenter | spec.Consistency,
-			Params:     []spec.Param{spec.String("format", "`lictor` (the default), or `consul` for a snapshot that Consul 1.21 can restore.")},
-			Response:   spec.Media("application/x-gzip"),
+			Params: []spec.Param{
+				spec.String("format", "`lictor` (the default), or `consul` for a snapshot that Consul 1.21 can restore."),
+				spec.String("consul-version", "With `format=consul`, the version to export for, such as `1.16.4`. "+
+					"Check that `X-Lictor-Snapshot-Consul-Version` is set: older agents ignore the parameter."),
+			},
+			Response: spec.Media("application/x-gzip"),
 		}), bind(put, snapshot.restore, spec.Operation{
 			Summary:    "Replace the servers' state with a snapshot of Lictor or Consul.",
 			Permission: "`acl:write`.",

@@ -36,6 +36,9 @@ type snapshotHandler struct{ *Server }
 func (h snapshotHandler) save(w http.ResponseWriter, r *http.Request) (any, error) {
 	switch format := r.URL.Query().Get("format"); format {
 	case "", "lictor":
+		if r.URL.Query().Has("consul-version") {
+			return nil, badRequest("consul-version requires format=consul")
+		}
 	case "consul":
 		return h.export(w, r)
 	default:

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -17,6 +18,12 @@ func (h snapshotHandler) export(w http.ResponseWriter, r *http.Request) (any, er
 	if err != nil {
 		return nil, err
 	}
+	target := consulexport.Target{Datacenter: cmp.Or(opts.Header.Datacenter, h.Datacenter)}
+	if query := r.URL.Query(); query.Has("consul-version") {
+		if target.Version, err = consulexport.ParseVersion(query.Get("consul-version")); err != nil {
+			return nil, badRequest(err.Error())
+		}
+	}
 	var index uint64
 	var meta state.ReadMeta
 	archive, pipe := io.Pipe()
@@ -26,7 +33,7 @@ func (h snapshotHandler) export(w http.ResponseWriter, r *http.Request) (any, er
 		pipe.CloseWithError(err)
 		saved <- err
 	}()
-	export, err := consulexport.Convert(archive, h.ScratchDir)
+	export, err := target.Convert(archive, h.ScratchDir)
 	archive.Close()
 	if saveErr := <-saved; saveErr != nil && errors.Is(err, saveErr) {
 		return nil, saveErr // the status and text of an ordinary save
@@ -43,6 +50,9 @@ func (h snapshotHandler) export(w http.ResponseWriter, r *http.Request) (any, er
 	w.Header().Set("Content-Type", "application/x-gzip")
 	w.Header().Set("X-Lictor-Snapshot-Format", "consul")
 	w.Header().Set(consulexport.OmittedHeader, string(omitted))
+	if !target.Version.IsZero() {
+		w.Header().Set(consulexport.VersionHeader, target.Version.String())
+	}
 	if err := export.WriteArchive(w); err != nil {
 		h.Log.Error("failed to send a snapshot", "error", err)
 		panic(http.ErrAbortHandler) // the client must not mistake a partial snapshot for a complete one

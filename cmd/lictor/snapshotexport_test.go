@@ -10,6 +10,23 @@ import (
 	"lictor/internal/snapshot/consulexport"
 )
 
+func TestSnapshotSaveRefusesAnUnconfirmedTarget(t *testing.T) {
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.ServeFile(w, r, "../../internal/snapshot/consulexport/testdata/consul-1.21.snap")
+	}))
+	defer agent.Close()
+	for _, tc := range [][3]string{
+		{"consul", "1.16", "ignored -consul-version"}, {"consul", "", "invalid Consul version"},
+		{"consul", "1.6", "oldest supported version"}, {"lictor", "1.16", "requires -format=consul"},
+	} {
+		file := t.TempDir() + "/x.snap"
+		code, _, stderr := invoke("snapshot", "save", "-http-addr="+agent.URL, "-format="+tc[0], "-consul-version="+tc[1], file)
+		if _, err := os.Stat(file); code == 0 || err == nil || !strings.Contains(stderr, tc[2]) {
+			t.Errorf("%q: exit code %d, output %q, file: %v", tc, code, stderr, err)
+		}
+	}
+}
+
 func TestSnapshotSaveFormat(t *testing.T) {
 	consul, err := os.ReadFile("../../internal/snapshot/consulexport/testdata/consul-1.21.snap")
 	if err != nil {

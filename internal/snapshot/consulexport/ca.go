@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/ca/vault"
 	"lictor/internal/snapshot/consulsnap"
@@ -43,6 +44,10 @@ func (s *source) writeCA(out *encoder) {
 		out.check(fmt.Errorf("CA configuration: %w", err))
 		return
 	}
+	if config["AuthMethod"] != nil && !out.version.Has(consulversion.VaultAuthMethod) {
+		out.omitted["AuthMethod of the Vault CA (the CA cannot sign without a Token)"]++
+		delete(config, "AuthMethod")
+	}
 	if settings.Provider != ca.VaultProvider {
 		s.writeBuiltinKey(out, active, config)
 	}
@@ -64,14 +69,24 @@ func (s *source) writeBuiltinKey(out *encoder, active *ca.Root, config fields) {
 	if keyType != "ec" || keyBits != 256 || config["PrivateKeyType"] != nil || config["PrivateKeyBits"] != nil {
 		config["PrivateKeyType"], config["PrivateKeyBits"] = keyType, float64(keyBits)
 	}
-	out.row(consulsnap.CAProviderState, fields{"ID": providerID(keyType, keyBits, intermediate == ""), "PrivateKey": s.authority.PrivateKey,
-		"RootCert": active.RootCert, "IntermediateCert": intermediate, "CreateIndex": s.authority.CreateIndex, "ModifyIndex": s.authority.ModifyIndex})
+	ids := []string{providerID(keyType, keyBits, intermediate == "")}
+	if !out.version.Has(consulversion.CAKeyIDWithType) { // The target uses one of the two.
+		ids = append(ids, hashedID(fmt.Sprintf(",,%t", intermediate == "")))
+	}
+	for _, id := range ids {
+		out.row(consulsnap.CAProviderState, fields{"ID": id, "PrivateKey": s.authority.PrivateKey,
+			"RootCert": active.RootCert, "IntermediateCert": intermediate, "CreateIndex": s.authority.CreateIndex, "ModifyIndex": s.authority.ModifyIndex})
+	}
 }
 
 // providerID returns the ID under which Consul stores the private key for a CA configuration without PrivateKey
 // and RootCert. It matches the recorded snapshots of primary datacenters. With any other ID, Consul would generate a new root.
 func providerID(keyType string, keyBits int, primary bool) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, ",,%s,%d,%t", keyType, keyBits, primary))
+	return hashedID(fmt.Sprintf(",,%s,%d,%t", keyType, keyBits, primary))
+}
+
+func hashedID(text string) string {
+	sum := sha256.Sum256([]byte(text))
 	return strings.ReplaceAll(fmt.Sprintf("% x", sum), " ", ":")
 }
 

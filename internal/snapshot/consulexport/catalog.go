@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/snapshot/consulsnap"
 )
@@ -38,11 +39,18 @@ func (s *source) writeCatalog(out *encoder) {
 			out.omitted["Status services of scheduled backups"]++
 			continue
 		}
+		if !out.version.Has(serviceKindFeatures[service.Kind]) {
+			out.omitted["Services of kind "+service.Kind]++
+			continue
+		}
 		exported[key(service.Node, service.ID)] = true
 		register(service.Node, "Service", withLinkedAddresses(service, linked))
 	}
 	for _, check := range s.checks {
 		if check.ServiceID == "" || exported[key(check.Node, check.ServiceID)] {
+			if check.Type == "session" && !out.version.Has(consulversion.SessionChecks) {
+				out.omitted["Updates of session checks (the checks keep their status)"]++
+			}
 			register(check.Node, "Check", withoutThresholds(check, out))
 		}
 	}
@@ -68,6 +76,9 @@ const linkedTag = "consul-virtual:"
 
 // linkedAddresses returns those tagged addresses for each terminating gateway, by its name in lower case.
 func (s *source) linkedAddresses(out *encoder) map[string]map[string]catalog.ServiceAddress {
+	if !out.version.Has(consulversion.GatewayVirtualIPs) {
+		return nil
+	}
 	virtualIPs := make(map[string]string, len(s.virtualIPs))
 	for _, v := range s.virtualIPs {
 		virtualIPs[strings.ToLower(v.Service)] = v.Address()
@@ -111,9 +122,19 @@ func withLinkedAddresses(service *catalog.Instance, linked map[string]map[string
 
 // writeVirtualIPs writes the assigned and the free virtual IPs, and the counter from which Consul allocates new ones.
 func (s *source) writeVirtualIPs(out *encoder) {
+	if !out.version.Has(consulversion.VirtualIPs) {
+		if len(s.virtualIPs) > 0 {
+			out.omitted["Virtual IPs"] = len(s.virtualIPs)
+		}
+		return
+	}
 	var highest uint32
 	for _, v := range s.virtualIPs {
 		highest = max(highest, v.Number)
+		if len(v.Manual) > 0 && !out.version.Has(consulversion.ManualVirtualIPs) {
+			out.omitted["Manual virtual IPs"] += len(v.Manual)
+			v.Manual = nil
+		}
 		out.row(consulsnap.VirtualIP, fields{"Service": fields{"ServiceName": fields{"Name": v.Service}},
 			"IP": ipOffset(v.Number), "ManualIPs": v.Manual, "CreateIndex": s.index, "ModifyIndex": s.index})
 	}

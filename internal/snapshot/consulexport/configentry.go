@@ -10,9 +10,11 @@ import (
 // writeConfigEntries writes each entry as a string of two MessagePack values: its kind, and a request that holds the entry.
 func (s *source) writeConfigEntries(out *encoder) {
 	for _, entry := range s.entries {
-		switch entry.Kind {
-		case configentry.BoundAPIGateway: // Consul derives it from the gateway and its routes.
-		case configentry.SamenessGroup:
+		switch kind := entry.Kind; {
+		case kind == configentry.ServiceIntentions && !out.version.HasKind(kind):
+			writeLegacyIntentions(out, entry)
+		case kind == configentry.BoundAPIGateway: // Consul derives it from the gateway and its routes.
+		case kind == configentry.SamenessGroup:
 			out.omitted["sameness-group config entries"]++
 		default:
 			out.row(consulsnap.ConfigEntry, append(out.pack(entry.Kind), out.pack(fields{"Entry": out.configEntry(entry)})...))

@@ -12,6 +12,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
 	"lictor/internal/snapshot/consulsnap"
@@ -38,6 +39,7 @@ var lictorOnly = map[reflect.Type]map[string]string{
 type encoder struct {
 	out     io.Writer
 	omitted map[string]int
+	version consulversion.Version // the target; zero for none
 	codec   *codec.Encoder
 	err     error
 }
@@ -77,6 +79,7 @@ func (e *encoder) fields(row any) fields { return e.structFields(reflect.ValueOf
 
 func (e *encoder) structFields(v reflect.Value) fields {
 	out, skip := fields{}, lictorOnly[v.Type()]
+	features := fieldFeatures[v.Type()]
 	for i := range v.NumField() {
 		field, value := v.Type().Field(i), v.Field(i)
 		description, skipped := skip[field.Name]
@@ -85,6 +88,10 @@ func (e *encoder) structFields(v reflect.Value) fields {
 		case description != "":
 			e.omitted[description]++
 		case skipped:
+		case !e.version.Has(features[field.Name]):
+			if isSet(value) {
+				e.omitted["Values of "+v.Type().Name()+"."+field.Name]++
+			}
 		case field.Anonymous:
 			maps.Copy(out, e.structFields(value))
 		default:

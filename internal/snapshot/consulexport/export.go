@@ -1,4 +1,4 @@
-// Package consulexport converts a Lictor snapshot into one that Consul 1.21 restores.
+// Package consulexport converts a Lictor snapshot into one that Consul restores: 1.21, or an older target version.
 //
 // A Consul server panics on a row that it cannot decode. Rows are built from Lictor's own types, whose fields have Consul's
 // names, so the tests compare every field with recorded snapshots. A field that Consul lacks belongs in lictorOnly.
@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 
+	"lictor/internal/rpc"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 )
@@ -23,15 +24,20 @@ type Export struct {
 	// Omitted counts the data that Consul cannot store, by description.
 	Omitted map[string]int
 
-	meta       snapshot.Meta
+	target     Target
+	meta       Meta
 	head, tail bytes.Buffer // the rows before and after the KV data
 	kv         *snapshot.ScratchFile
 }
 
 // Convert reads and verifies a Lictor snapshot archive and converts it. The temporary file goes in dir, or in the system's
 // temporary directory if dir is empty. The state in a Consul archive is copied to that file unchanged. The caller closes the result.
-func Convert(archive io.Reader, dir string) (*Export, error) {
-	e := &Export{Omitted: map[string]int{}}
+func Convert(archive io.Reader, dir string) (*Export, error) { return Target{}.Convert(archive, dir) }
+
+// Convert is like the function Convert, but leaves out or replaces what the target version lacks, without granting more access.
+// With a version, it refuses a Consul archive.
+func (t Target) Convert(archive io.Reader, dir string) (*Export, error) {
+	e := &Export{Omitted: map[string]int{}, target: t}
 	if err := e.convert(archive, dir); err != nil {
 		return nil, errors.Join(fmt.Errorf("convert snapshot to Consul's format: %w", err), e.Close())
 	}
@@ -41,7 +47,7 @@ func Convert(archive io.Reader, dir string) (*Export, error) {
 func (e *Export) convert(archive io.Reader, dir string) (err error) {
 	var src source
 	isConsul := false
-	e.meta, err = snapshot.Read(archive, func(content io.Reader) (err error) {
+	_, err = snapshot.ReadExtended(archive, &e.meta, func(content io.Reader) (err error) {
 		state := bufio.NewReader(content)
 		if e.kv, err = snapshot.NewScratchFile(dir); err != nil {
 			return err
@@ -61,20 +67,34 @@ func (e *Export) convert(archive io.Reader, dir string) (err error) {
 	if err != nil {
 		return err
 	}
+	if isConsul && !e.target.Version.IsZero() {
+		return rpc.Errorf(rpc.Invalid, "the servers run Consul: save their snapshot without a target version")
+	}
 	if isConsul {
 		e.meta.Size, err = e.kv.Seek(0, io.SeekCurrent)
 		return err
 	}
 	src.index = e.meta.Index
+	if !e.target.Version.IsZero() {
+		e.meta.ConsulVersion, e.meta.Datacenter = e.target.Version.String(), e.target.Datacenter
+		d := &downgrade{&src, e.target.Version, e.Omitted}
+		d.convertLogins()
+		if err := errors.Join(d.convertGrants(), d.convertEntries()); err != nil {
+			return err
+		}
+	}
+	return e.writeRows(&src)
+}
 
-	// Row kinds are in the order in which Consul saves them.
-	head := newEncoder(&e.head, e.Omitted)
+// writeRows writes the rows other than KV data, in the order in which Consul saves them.
+func (e *Export) writeRows(src *source) error {
+	head, tail := newEncoder(&e.head, e.Omitted), newEncoder(&e.tail, e.Omitted)
+	head.version, tail.version = e.target.Version, e.target.Version
 	head.write(fields{"LastIndex": src.index})
 	src.writeVirtualIPs(head)
 	src.writeCatalog(head)
 	src.writeSessions(head)
 	src.writeACLs(head)
-	tail := newEncoder(&e.tail, e.Omitted)
 	src.writeQueries(tail)
 	src.writeAutopilot(tail)
 	src.writeCA(tail)
@@ -92,7 +112,11 @@ func (e *Export) WriteArchive(w io.Writer) error {
 	if _, err := e.kv.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	return snapshot.Write(w, e.meta, e.meta.Size, io.MultiReader(bytes.NewReader(e.head.Bytes()), e.kv, bytes.NewReader(e.tail.Bytes())))
+	var meta any = e.meta
+	if e.target.Version.IsZero() {
+		meta = e.meta.Meta
+	}
+	return snapshot.Write(w, meta, e.meta.Size, io.MultiReader(bytes.NewReader(e.head.Bytes()), e.kv, bytes.NewReader(e.tail.Bytes())))
 }
 
 // Close frees the temporary file.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/snapshot/consulsnap"
 )
 
@@ -20,18 +21,29 @@ func (s *source) writeAutopilot(out *encoder) {
 
 // writeMetadata writes the flags that tell Consul that intentions are config entries and that virtual IPs are in use.
 func (s *source) writeMetadata(out *encoder) {
-	for _, flag := range [][2]string{{"intention-format", "config-entry"}, {"virtual-ips", "true"}, {"virtual-ips-term-gateway", "true"}} {
-		out.row(consulsnap.Metadata, fields{"Key": flag[0], "Value": flag[1], "CreateIndex": s.index, "ModifyIndex": s.index})
+	write := func(feature consulversion.Feature, key, value string) {
+		if out.version.Has(feature) {
+			out.row(consulsnap.Metadata, fields{"Key": key, "Value": value, "CreateIndex": s.index, "ModifyIndex": s.index})
+		}
 	}
+	write(consulversion.ConfigIntentions, "intention-format", "config-entry")
+	write(consulversion.VirtualIPs, "virtual-ips", "true")
+	write(consulversion.GatewayVirtualIPs, "virtual-ips-term-gateway", "true")
 }
 
 // writeIndexes sets Consul's query indexes to the snapshot's index, so that they do not go backwards for blocking queries.
 func (s *source) writeIndexes(out *encoder) {
-	const local = "peer.~:"
+	local := "peer.~:"
+	if !out.version.Has(consulversion.Peering) {
+		local = ""
+	}
 	keys := []string{
 		"acl-auth-methods", "acl-binding-rules", "acl-policies", "acl-roles", "acl-tokens", "checks", "config-entries",
 		"coordinates", "gateway-services", "kvs", "nodes", "prepared-queries", "services", "sessions", "tombstones",
 		local + "checks", local + "nodes", local + "services",
+	}
+	if !out.version.Has(consulversion.ConfigIntentions) {
+		keys = append(keys, "connect-intentions")
 	}
 	if s.authority != nil {
 		// The serial number counter must be above all serial numbers that Consul issued before a migration.

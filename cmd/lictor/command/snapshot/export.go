@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 
 	"lictor/cmd/lictor/cli"
@@ -13,6 +14,40 @@ import (
 	"lictor/internal/snapshot/consulexport"
 	"lictor/internal/snapshot/consulsnap"
 )
+
+// targetVersion is the flag -consul-version. It rejects an empty value, which would select a full export.
+type targetVersion string
+
+func (v *targetVersion) String() string { return string(*v) }
+
+func (v *targetVersion) Set(text string) error {
+	parsed, err := consulexport.ParseVersion(text)
+	*v = targetVersion(parsed.String())
+	return err
+}
+
+// confirm fails unless the response is an export for this version.
+func (v *targetVersion) confirm(header http.Header) error {
+	if header.Get(consulexport.VersionHeader) != v.String() {
+		return cli.Failf("The agent ignored -consul-version, so its snapshot could crash Consul %s: set -http-addr to an agent of Lictor 0.6.0 or later", v)
+	}
+	return nil
+}
+
+// formatQuery returns the query parameters for -format and -consul-version.
+func formatQuery(format string, version targetVersion) (url.Values, error) {
+	switch {
+	case format == "consul" && version != "":
+		return url.Values{"format": {format}, "consul-version": {string(version)}}, nil
+	case format == "consul":
+		return url.Values{"format": {format}}, nil
+	case format != "lictor":
+		return nil, cli.Failf("Invalid -format value %q: use lictor or consul", format)
+	case version != "":
+		return nil, cli.Failf("-consul-version requires -format=consul")
+	}
+	return nil, nil
+}
 
 // verifyFormat verifies a snapshot archive and, for -format=consul, that its state is in Consul's format.
 func verifyFormat(archive io.Reader, format string) (snapshot.Meta, error) {

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -49,6 +48,8 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var parts cli.List
 	fs.Var(&parts, "append-filename", "Comma-separated `parts` to append to the file name: version, dc, node or status.")
 	format := fs.String("format", "lictor", "Snapshot `format`: lictor, or consul for a snapshot that Consul 1.21 can restore.")
+	var version targetVersion
+	fs.Var(&version, "consul-version", "With -format=consul, export for this Consul `version`, such as 1.16.4, and leave out what it lacks.")
 	follow := fs.Bool("follow-symlink", false, "If FILE is a symbolic link to an existing backup, overwrite that backup instead of replacing the link.")
 	return func(ctx context.Context, args []string) error {
 		name, err := oneFile(args)
@@ -56,10 +57,8 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		request := apiclient.Request{Method: http.MethodGet, Path: "/v1/snapshot"}
-		if *format == "consul" {
-			request.Query = url.Values{"format": {*format}}
-		} else if *format != "lictor" {
-			return cli.Failf("Invalid -format value %q: use lictor or consul", *format)
+		if request.Query, err = formatQuery(*format, version); err != nil {
+			return err
 		}
 		cl, err := cn.Client()
 		if err != nil {
@@ -81,6 +80,9 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Error saving snapshot: %w", err)
 		}
 		defer res.Body.Close()
+		if err := version.confirm(res.Header); err != nil {
+			return err
+		}
 		progress.Begin(cli.Phase{Label: "Downloading snapshot", Unit: cli.Bytes, Total: res.ContentLength})
 		index, err := saveVerified(name, *format, progress.Reader(res.Body, cli.Phase{Label: "Verifying snapshot"}))
 		progress.Stop()

@@ -309,6 +309,7 @@ func (c *contract) operator() {
 		snapshot := c.do("GET /v1/snapshot?format=" + format)
 		c.expect(http.StatusOK, request{method: "PUT", target: "/v1/snapshot", body: snapshot.body})
 	}
+	c.do("GET /v1/snapshot?format=consul&consul-version=1.16.4")
 }
 
 func (c *contract) agentLifecycle() {
