@@ -277,6 +277,9 @@ func commands() []cli.Command {
 		{Name: "migrate cutover", Args: "[flags]", About: "Replace the Consul servers with Lictor servers while the clients keep running. " +
 			"Stops the Consul servers, restores their final snapshot and joins the clients. Run it again to resume after an interruption.",
 			Example: "lictor migrate cutover -from=old1:8500,old2:8500,old3:8500 -to=new1:8500,new2:8500,new3:8500 -stop-command=./stop-consul", New: migrate.NewCutover},
+		{Name: "migrate rollback", Args: "[flags]", About: "Write an export into a stopped server's Consul data directory, so that Consul starts with " +
+			"the current data. Run it on every server, with the same file, before you start any. It sets aside what it replaces, and is safe to repeat.",
+			Example: "lictor migrate rollback -snapshot=back.snap -config-dir=/etc/consul.d", New: migrate.NewRollback},
 		{Name: "migrate verify", Args: "[flags]", About: "Compare a Lictor cluster with a Consul snapshot or cluster. It needs a management token, prints no values or secrets, and exits with 2 if data is lost, or 3 if missing objects may have been deleted.",
 			Example: "lictor migrate verify -snapshot=final.snap", New: migrate.NewVerify},
 
