@@ -13,9 +13,6 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// RollbackFile marks a Raft directory that "lictor migrate rollback" has prepared. Consul creates its stores there at its first start.
-const RollbackFile = "lictor-rollback"
-
 // WrittenByConsul reports whether a Raft directory belongs to a Consul server. It changes nothing, and fails if another
 // process has the files open.
 //
@@ -25,9 +22,6 @@ func WrittenByConsul(dir string) (bool, error) {
 	keys, err := stableKeys(filepath.Join(dir, "raft.db"), "conf")
 	if err == nil && len(keys) == 0 {
 		keys, err = stableKeys(filepath.Join(dir, "wal", metadb.FileName), metadb.StableBucket)
-	}
-	if _, missing := os.Stat(filepath.Join(dir, RollbackFile)); missing == nil && len(keys) == 0 {
-		return true, err
 	}
 	ours := slices.ContainsFunc(keys, func(key string) bool {
 		return key != "CurrentTerm" && key != "LastVoteTerm" && key != "LastVoteCand"

@@ -16,7 +16,6 @@ import (
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/foundation/atrest"
 	"lictor/internal/foundation/sys/filelock"
-	"lictor/raftstore/storage"
 )
 
 // A rollback prepares one server's Consul data directory. DESIGN.md explains the order of its steps.
@@ -71,7 +70,7 @@ func (r *rollback) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer dir.close()
-	marker, _ := dir.root.ReadFile(filepath.Join("raft", storage.RollbackFile))
+	marker, _ := dir.root.ReadFile(fingerprintFile)
 	prepared := string(marker) == r.export.fingerprint()
 	consulRan := dir.has("raft/raft.db") || dir.has("raft/wal")
 	switch {
@@ -183,7 +182,7 @@ func (r *rollback) checkConsulStopped() error {
 	if err == nil && !info.IsDir() {
 		return fmt.Errorf("%s is a link or a file: move the Raft directory there first", raftDir)
 	}
-	switch consul, err := storage.WrittenByConsul(raftDir); {
+	switch consul, err := datadir.IsConsulServer(r.dataDir); {
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: run the command as Consul's user or as root", err)
 	case err != nil:

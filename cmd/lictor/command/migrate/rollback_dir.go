@@ -16,9 +16,10 @@ import (
 
 // Paths in the data directory.
 const (
-	rollbackSubdir = "rollback"
-	rollbackLock   = rollbackSubdir + "/lock"
-	stagedDir      = rollbackSubdir + "/staged"
+	rollbackSubdir  = "rollback"
+	rollbackLock    = rollbackSubdir + "/lock"
+	stagedDir       = rollbackSubdir + "/staged"
+	fingerprintFile = "raft/lictor-rollback"
 )
 
 func replacedDir(run int) string { return fmt.Sprintf("%s/replaced-%d", rollbackSubdir, run) }

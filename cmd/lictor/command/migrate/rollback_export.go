@@ -21,7 +21,6 @@ import (
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulexport"
 	"lictor/internal/snapshot/consulsnap"
-	"lictor/raftstore/storage"
 )
 
 // A rollbackExport is a verified export, with the Raft configuration that Consul will start with.
@@ -120,5 +119,5 @@ func (e *rollbackExport) stage(dir *rollbackDir) error {
 	if err := dir.stage(filepath.Join(name, "meta.json"), bytes.NewReader(meta)); err != nil {
 		return err
 	}
-	return dir.stage(filepath.Join("raft", storage.RollbackFile), strings.NewReader(e.fingerprint()))
+	return dir.stage(fingerprintFile, strings.NewReader(e.fingerprint()))
 }
