@@ -58,10 +58,10 @@ func (ar *aclResolver) rejectToken(secret string) {
 // primary can verify that token, and the cutover needs it to restore the snapshot and to join the primary.
 func (ar *aclResolver) isCutoverToken(node *raftstore.Node, secret string) bool {
 	initial := ar.current.Load().ACL.Tokens.InitialManagement
-	if !ar.Cfg.Server.AwaitRestore || initial == "" || subtle.ConstantTimeCompare([]byte(initial), []byte(secret)) != 1 {
+	if !ar.Cfg.NeedsRestore() || initial == "" || subtle.ConstantTimeCompare([]byte(initial), []byte(secret)) != 1 {
 		return false
 	}
-	return !server.Populated(node) || !slices.Contains(ar.datacenters(), ar.Cfg.Primary())
+	return !server.Populated(node) || (ar.Cfg.Server.AwaitRestore && !slices.Contains(ar.datacenters(), ar.Cfg.Primary()))
 }
 
 // inTx returns a function that resolves a stored token within a query's transaction, or nil if ACLs are disabled.

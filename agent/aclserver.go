@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/agent/datadir"
 	"lictor/agent/server"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
@@ -24,6 +25,8 @@ type serverResolver struct {
 	took       *telemetry.Sample
 	replicated atomic.Bool // the first token replication has finished
 
+	consulTokens datadir.ManagementTokens // valid until the restore
+
 	provisional *aclstore.Resolver                // reads preview
 	preview     atomic.Pointer[raftstore.Preview] // nil once the server has caught up
 }
@@ -34,6 +37,9 @@ func newServerResolver(ar *aclResolver, node *raftstore.Node) *serverResolver {
 	stored.Hit, stored.Miss = ar.Metrics.Counter("acl.token.cache_hit").Inc, ar.Metrics.Counter("acl.token.cache_miss").Inc
 	r := &serverResolver{aclResolver: ar, node: node, stored: stored, took: ar.Metrics.Sample("acl.ResolveToken"), provisional: ar.newResolver()}
 	r.preview.Store(node.NewPreview(aclstore.CopyTables, schema.WritesACLs))
+	if ar.Cfg.Node.Adopted && !server.Populated(node) {
+		r.consulTokens = ar.readConsulTokens(stored.LocalOnly)
+	}
 	return r
 }
 
@@ -59,7 +65,7 @@ func (r *serverResolver) Resolve(ctx context.Context, token string) (acl.Authori
 
 // resolveUnknown resolves a token that the local state has refused with err.
 func (r *serverResolver) resolveUnknown(ctx context.Context, token string, err error) (az acl.Authorizer, _ error) {
-	if r.primary != nil && r.isCutoverToken(r.node, token) {
+	if (r.primary != nil && r.isCutoverToken(r.node, token)) || (r.consulTokens.Has(token) && !server.Populated(r.node)) {
 		return acl.AllowAll(), nil
 	}
 	if r.primary != nil && !r.Cfg.ACL.TokenReplication {
@@ -67,7 +73,7 @@ func (r *serverResolver) resolveUnknown(ctx context.Context, token string, err e
 			return cached, nil
 		}
 	}
-	awaiting := r.Cfg.Server.AwaitRestore && !server.Populated(r.node)
+	awaiting := r.Cfg.NeedsRestore() && !server.Populated(r.node)
 	current := server.CaughtUp(ctx, r.node)
 	if current { // another server may just have created the token
 		az, err = r.stored.Resolve(token)

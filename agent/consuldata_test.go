@@ -27,12 +27,18 @@ func extractDataDir(t *testing.T, archive string) string {
 }
 
 // wantUnchanged fails the test if any name, mode, modification time or content in dir differs at its end.
-func wantUnchanged(t *testing.T, dir string) {
+func wantUnchanged(t *testing.T, dir string) { wantUnchangedExcept(t, dir, "") }
+
+// wantUnchangedExcept is wantUnchanged for everything but one subdirectory.
+func wantUnchangedExcept(t *testing.T, dir, subdir string) {
 	list := func() map[string]string {
 		all := map[string]string{}
 		err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
-			if err != nil {
+			if err != nil || (subdir != "" && path == dir) {
 				return err
+			}
+			if subdir != "" && path == filepath.Join(dir, subdir) {
+				return filepath.SkipDir
 			}
 			var content []byte
 			if !info.IsDir() {
@@ -64,7 +70,7 @@ func TestConsulServerDirIsRefused(t *testing.T) {
 				}
 			}
 			wantUnchanged(t, dir)
-			for _, mode := range []string{"bootstrap = false", "server = false bootstrap = false"} {
+			for _, mode := range []string{"bootstrap = false", "server = false bootstrap = false await_restore = true"} {
 				s, err := newTestAgent(t, serverHCL(t, dir), mode)
 				if err != nil {
 					t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/shirou/gopsutil/v4/host"
 
+	"lictor/agent/datadir"
 	"lictor/internal/foundation/sys/atomicfile"
 	"lictor/internal/foundation/sys/filelock"
 	"lictor/internal/foundation/textfile"
@@ -26,10 +27,17 @@ type dataDirectory struct {
 
 // openData locks the data directory, loads the node ID and writes the PID file.
 func (d *dataDirectory) openData() error {
-	if dir := d.Cfg.DataDir(); dir != "" {
+	if d.Cfg.DataDir() != "" {
 		if err := storage.CheckPlatform(); err != nil && d.Cfg.Server.Server {
 			return err
 		}
+		if err := d.adoptConsulServer(); err != nil {
+			return err
+		}
+		if err := d.checkAdopted(); err != nil {
+			return err
+		}
+		dir := d.Cfg.DataDir()
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return fmt.Errorf("data_dir: %w", err)
 		}
@@ -58,7 +66,7 @@ var ErrInUse = errors.New("in use by another agent")
 // LockDir keeps other agents out of a data directory until unlock is called or the process ends. It refuses the directory
 // of a Consul server and leaves it unchanged.
 func LockDir(dir string) (unlock func() error, err error) {
-	path := filepath.Join(dir, "lock")
+	path := filepath.Join(dir, datadir.LockFile)
 	if _, err := os.Stat(path); err != nil { // check before creating the lock file
 		if err := refuseConsulServer(dir); err != nil {
 			return nil, err
@@ -76,13 +84,13 @@ func LockDir(dir string) (unlock func() error, err error) {
 
 // refuseConsulServer fails if dir holds the Raft data of a Consul server.
 func refuseConsulServer(dir string) error {
-	consul, err := storage.WrittenByConsul(filepath.Join(dir, "raft"))
+	consul, err := datadir.IsConsulServer(dir)
 	if err != nil {
 		return fmt.Errorf("data_dir: %w; if this directory belongs to a Consul server, see docs/operations/migrating.md", err)
 	}
 	if consul {
 		return fmt.Errorf("data_dir: %s belongs to a Consul server, whose Raft data Lictor cannot use. Nothing was changed. "+
-			"Keep it for a rollback, give Lictor an empty data_dir and move the data as described in docs/operations/migrating.md", dir)
+			"Replacing servers one at a time would lose the quorum: cut over all of them with await_restore, as described in docs/operations/migrating.md", dir)
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ func (p process) stats() map[string]map[string]string {
 		out["consul"]["leader_addr"] = address
 		out["consul"]["bootstrap"] = strconv.FormatBool(p.pools.tags().Bootstrap)
 		out["consul"]["known_datacenters"] = count(len(p.server.Federation.DatacenterNames()))
-		if p.Cfg.Server.AwaitRestore {
+		if p.Cfg.NeedsRestore() {
 			out["consul"]["awaiting_restore"] = strconv.FormatBool(!server.Populated(p.server.Raft))
 		}
 		if p.server.AwaitingRestore() { // for migrate cutover; keyring operations do not work yet

@@ -54,6 +54,9 @@ func (a *Agent) startJoining() {
 
 func (j *joiner) run() {
 	j.awaitClusterID()
+	if !j.awaitRestoreOfPrimary() {
+		return
+	}
 	if !j.awaitRejoin() && !j.joinAtStart() {
 		return
 	}

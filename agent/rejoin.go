@@ -30,8 +30,8 @@ func (d *dataDirectory) checkRejoinAge() error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("check server_rejoin_age_max: %w", err)
 	case err == nil && !d.Cfg.Server.Bootstrap && time.Since(info.ModTime()) > maxAge:
-		return fmt.Errorf("this server last ran at %s, more than %s ago (server_rejoin_age_max): remove %s if it still belongs to the cluster, otherwise clear data_dir",
-			info.ModTime().Format(time.RFC3339), maxAge, path)
+		return fmt.Errorf("this server last ran at %s, more than %s ago (server_rejoin_age_max): remove %s if it still belongs to the cluster, otherwise clear %s",
+			info.ModTime().Format(time.RFC3339), maxAge, path, d.Cfg.DataDir())
 	}
 	return nil
 }

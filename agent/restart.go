@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/agent/config"
+	"lictor/agent/datadir"
 	"lictor/internal/rpc"
 )
 
@@ -99,6 +100,11 @@ func (p process) checkStartup() error {
 	old, next := p.Cfg, loaded.Config
 	if _, err := p.keyRotator().newKeys(next); err != nil && next.DataDir() == old.DataDir() {
 		return err
+	}
+	if next.Node.Adopted {
+		if err := datadir.Verify(next.Node.DataDir); err != nil {
+			return err
+		}
 	}
 	if err := checkEnrolled(next); err != nil {
 		return err

@@ -150,7 +150,7 @@ func readableKeys(_ *Agent, c *config.Config) string {
 // readableData reports a data directory that other users can list. Its files have their own permissions.
 func readableData(_ *Agent, c *config.Config) string {
 	for _, name := range []string{"serf/local.keyring", "serf/remote.keyring", "raft/raft.db"} {
-		if f := filepath.Join(c.Node.DataDir, name); c.Node.DataDir != "" && readable(f, 0o007) && readable(filepath.Dir(f), 0o007) && readable(c.Node.DataDir, 0o007) {
+		if f := filepath.Join(c.DataDir(), name); c.DataDir() != "" && readable(f, 0o007) && readable(filepath.Dir(f), 0o007) && readable(c.DataDir(), 0o007) {
 			return "all users on this host can read " + f
 		}
 	}

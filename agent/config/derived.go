@@ -1,17 +1,27 @@
 package config
 
 import (
+	"path/filepath"
+
+	"lictor/agent/datadir"
 	"lictor/gossip"
 	"lictor/internal/acl"
 )
 
-// DataDir returns the data directory, or "" in dev mode, where nothing is persisted.
+// DataDir returns the directory of the agent's files: data_dir, or its subdirectory if it is adopted from Consul.
+// It returns "" in dev mode, where nothing is persisted.
 func (c *Config) DataDir() string {
 	if c.Node.DevMode {
 		return ""
 	}
+	if c.Node.Adopted {
+		return filepath.Join(c.Node.DataDir, datadir.Subdir)
+	}
 	return c.Node.DataDir
 }
+
+// NeedsRestore reports whether this server must not serve an empty state. On an adopted directory that outlasts await_restore.
+func (c *Config) NeedsRestore() bool { return c.Server.AwaitRestore || c.Node.Adopted }
 
 // Primary returns the primary datacenter, or "" if this datacenter is the primary.
 func (c *Config) Primary() string {

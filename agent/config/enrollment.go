@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -92,7 +93,7 @@ func (e *Enrollment) applyDefaults(r *report, c *Config) {
 	if !e.Enabled {
 		return
 	}
-	if id, source := e.identity(r, c.Node.DataDir); id != nil {
+	if id, source := e.identity(r, cmp.Or(c.DataDir(), c.Node.DataDir)); id != nil {
 		if id.Node != "" {
 			require(r, "node_name", &c.Node.Name, id.Node, source)
 		}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"lictor/agent/datadir"
 	"lictor/internal/foundation/textfile"
 )
 
@@ -315,6 +316,7 @@ func (l *Loaded) finish(r *report, o Options) {
 		}
 	}
 	c.Node.Name = strings.TrimSpace(c.Node.Name)
+	c.Node.Adopted = datadir.Adopted(c.DataDir())
 	c.Enrollment.applyDefaults(r, c)
 	c.check(r)
 	c.Network.complete(r, c.Server.Server)

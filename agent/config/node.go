@@ -24,6 +24,8 @@ type Node struct {
 	DisableRemoteExec bool              `config:"disable_remote_exec" debug:"DisableRemoteExec"`                 // refuse remote execution
 	Experiments       []string          `config:"experiments" debug:"Experiments"`                               // experimental features to turn on
 	DevMode           bool              `config:"-" debug:"DevMode"`                                             // set by -dev; nothing is persisted
+
+	Adopted bool `config:"-"` // data_dir is a Consul server's, and Lictor uses a subdirectory
 }
 
 func defaultNode() Node {

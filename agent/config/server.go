@@ -7,7 +7,7 @@ type Server struct {
 	Server          bool          `config:"server" debug:"ServerMode"`                        // run as a server
 	Bootstrap       bool          `config:"bootstrap" debug:"Bootstrap"`                      // bootstrap a cluster with this server alone; equivalent to bootstrap_expect = 1
 	BootstrapExpect int           `config:"bootstrap_expect" debug:"BootstrapExpect"`         // number of servers to wait for before the cluster starts
-	AwaitRestore    bool          `config:"await_restore" debug:"AwaitRestore"`               // for a new cluster: answer "No cluster leader" until a snapshot is restored; has no effect afterwards
+	AwaitRestore    bool          `config:"await_restore" debug:"AwaitRestore"`               // for a new cluster: answer "No cluster leader" until a snapshot is restored, and adopt a Consul server's data_dir; has no effect afterwards
 	ReadReplica     bool          `config:"read_replica" debug:"ReadReplica"`                 // run as a non-voting server
 	Name            string        `config:"server_name" debug:"ServerName"`                   // name in this server's certificate
 	Protocol        int           `config:"protocol" debug:"RPCProtocol"`                     // ignored; must be 2 or 3

@@ -157,8 +157,10 @@ func (s *Server) Open() error {
 	}
 	s.count, s.Departure = newCallCounts(s.Raft, s.Metrics), &Departure{s.Raft, s.Router, s.Settings, s.Log}
 	s.resolvers = s.NewResolver(s.Raft)
-	s.gate = &restoreGate{node: s.Raft, enabled: s.Settings.Server.AwaitRestore, ungated: s.resolvers.Resolve}
-	if s.gate.closed() {
+	s.gate = &restoreGate{node: s.Raft, enabled: s.Settings.NeedsRestore(), ungated: s.resolvers.Resolve}
+	if s.gate.closed() && s.Settings.Node.Adopted {
+		s.Log.Warn("requests fail until lictor migrate cutover restores Consul's snapshot (await_restore)")
+	} else if s.gate.closed() {
 		s.Log.Warn("await_restore is set: in a new cluster, requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
 	}
 	s.Quorum = &quorumStatus{ctx: s.Context, nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, lan: s.LAN, node: s.Raft, route: s.Router,

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"lictor/agent/config"
+	"lictor/agent/datadir"
 )
 
 // Image is the file system and environment of a container.
@@ -83,7 +84,7 @@ func (im Image) dataDir() string {
 
 // hasState reports whether an agent has used dir. An unreadable directory counts, so that the agent reports the error.
 func hasState(dir string) bool {
-	return slices.ContainsFunc([]string{"node-id", "raft", "serf"}, func(name string) bool {
+	return slices.ContainsFunc([]string{"node-id", "raft", "serf", datadir.Subdir}, func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
 		return !errors.Is(err, os.ErrNotExist)
 	})

@@ -91,7 +91,7 @@ func (s settings) checkEffective(loaded *config.Loaded) error {
 	if !c.Enrollment.Enabled {
 		return fmt.Errorf("%s sets enrollment.enabled to false", loaded.Origins["enrollment.enabled"].File)
 	}
-	effective := settings{Server: &id.Server, Node: id.Node, Datacenter: id.Datacenter, Domain: id.Domain, DataDir: c.DataDir(), Bind: c.Network.Bind}
+	effective := settings{Server: &id.Server, Node: id.Node, Datacenter: id.Datacenter, Domain: id.Domain, DataDir: c.Node.DataDir, Bind: c.Network.Bind}
 	for i, got := range effective.attributes() {
 		if want := s.attributes()[i].value; want != unset && want != got.value {
 			return fmt.Errorf("%s must be %s, but %s sets it to %s", got.key, want, loaded.Origins[got.key].File, got.value)

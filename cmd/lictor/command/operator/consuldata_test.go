@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"lictor/agent"
+	"lictor/agent/datadir"
 	"lictor/cmd/lictor/cli"
 )
 
@@ -26,6 +28,12 @@ func TestRecoverRefusesConsulServerDir(t *testing.T) {
 		}
 		if err := run(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "docs/operations/migrating.md") {
 			t.Errorf("%s: %v", version, err)
+		}
+		if err := datadir.Adopt(dir, agent.LockDir); err != nil {
+			t.Fatal(err)
+		}
+		if err := run(t.Context(), nil); err == nil || !strings.Contains(err.Error(), filepath.Join(dir, datadir.Subdir)) {
+			t.Errorf("%s, adopted but without Raft state: %v", version, err)
 		}
 		if _, err := os.Stat(filepath.Join(dir, "lock")); err == nil {
 			t.Errorf("%s: a lock file was created", version)

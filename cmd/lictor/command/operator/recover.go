@@ -14,6 +14,7 @@ import (
 
 	"lictor/agent"
 	"lictor/agent/audit"
+	"lictor/agent/datadir"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/foundation/atrest"
 	"lictor/internal/foundation/logging"
@@ -40,6 +41,7 @@ func NewRaftRecover(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if *dir == "" {
 			return cli.Failf("Error recovering: -data-dir is required")
 		}
+		*dir = datadir.Resolve(*dir)
 		nodeID, err := textfile.Read(filepath.Join(*dir, "node-id"))
 		if err != nil {
 			return cli.Failf("Error recovering: not a server data directory: %w", err)
@@ -54,7 +56,7 @@ func NewRaftRecover(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		defer unlock()
 		if _, err := os.Stat(filepath.Join(*dir, "raft", "peers.json")); err != nil && len(servers) == 0 {
-			return cli.Failf("Error recovering: list the servers of the recovered cluster with -server, or in raft/peers.json in the data directory")
+			return cli.Failf("Error recovering: list the servers of the recovered cluster with -server, or in raft/peers.json in the data directory %s", *dir)
 		}
 		ring := new(atrest.Keyring)
 		if *keyFile != "" {
