@@ -43,6 +43,7 @@ func (k *clusterCheck) run(ctx context.Context) error {
 		check   func(context.Context) error
 	}{
 		{"members", k.checkMembers}, {"Raft health", k.checkRaft}, {"WAN federation", k.checkFederation}, {"gossip keyring", k.checkKeyrings},
+		{"data directory", k.checkDataDir},
 		{"Enterprise features and peerings", k.checkFeatures}, {"CA provider", k.checkCA}, {"snapshot", k.checkSnapshot},
 	} {
 		if err := step.check(ctx); err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // checkKeyrings compares an agent's configured gossip key with the keyrings. After a key rotation, Consul ignores encrypt in favor
-// of the keyring files in its data directory, which a Lictor server does not inherit.
+// of the keyring files in its data directory, which a Lictor server inherits only if it adopts that directory.
 func (k *clusterCheck) checkKeyrings(ctx context.Context) error {
 	c := k.config
 	if c == nil || !k.encrypted {
@@ -35,6 +35,9 @@ func (k *clusterCheck) checkKeyrings(ctx context.Context) error {
 	files := slices.Concat(lanFile, wanFile)
 	switch err := rings.accept(lan, wan); {
 	case err == nil:
+	case wouldAdopt(c) && len(files) > 0:
+		k.block(fmt.Sprintf("A Lictor server with Consul's keyring files %q %v.", files, err),
+			"Finish the key rotation, so that \"consul keyring -list\" shows one key on every member.")
 	case c.Server.Server && len(files) > 0:
 		k.block(fmt.Sprintf("A Lictor server with the keyring files %q, which override encrypt, %v.", files, err),
 			"Before the cutover, stop that server and delete these files. Then "+keyringRemedy+".")
@@ -48,16 +51,17 @@ func (k *clusterCheck) checkKeyrings(ctx context.Context) error {
 }
 
 // startupKeys returns the fingerprints of the keys that a new server would start with, and the keyring file that holds them, if any.
-// A keyring file counts only with await_restore, because data_dir is otherwise Consul's.
+// A keyring file counts only in a directory that the server would adopt, or with await_restore.
 func startupKeys(c *config.Config, keyringFile string) (fingerprints, files []string, err error) {
 	var keys []string
-	if c.Server.AwaitRestore && !c.Node.DisableKeyring {
+	if (c.Server.AwaitRestore || wouldAdopt(c)) && !c.Node.DisableKeyring {
 		path := filepath.Join(c.Node.DataDir, "serf", keyringFile)
 		content, err := os.ReadFile(path)
 		if err == nil {
 			err = json.Unmarshal(content, &keys)
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		unreadable := errors.Is(err, fs.ErrPermission) && !c.Server.AwaitRestore // checkDataDir warns of it
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !unreadable {
 			return nil, nil, fmt.Errorf("read %s: %w", path, err)
 		}
 		if len(keys) > 0 {

@@ -33,6 +33,9 @@ type serverStatus struct {
 	DebugConfig struct {
 		LeaveOnTerm       bool
 		PrimaryDatacenter string
+		DataDir           string
+		BootstrapExpect   int
+		RetryJoinLAN      []string
 	}
 	Member struct{ Addr string }
 	Stats  struct {

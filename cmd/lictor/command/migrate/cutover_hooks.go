@@ -86,7 +86,7 @@ func startTargets(ctx context.Context, c *cutover) error {
 			continue
 		}
 		c.progress("Starting Lictor server %s", s.Name)
-		prompt := fmt.Sprintf("Start Lictor on %s (%s) with an empty data directory and -await-restore -node-id=%s", s.Name, s.IP, s.ID)
+		prompt := fmt.Sprintf("Start Lictor on %s (%s) with -await-restore, on Consul's data directory or on an empty one with -node-id=%s", s.Name, s.IP, s.ID)
 		if err := runHook(ctx, c, c.startCommand, prompt, s); err != nil {
 			return err
 		}

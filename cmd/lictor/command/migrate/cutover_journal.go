@@ -95,7 +95,8 @@ func (j *journal) advice() string {
 	case j.RestoreSent:
 		return "Run the same command again to resume. The Lictor servers may have accepted writes: read \"Going back to Consul\" in docs/operations/migrating.md before you restart a Consul server."
 	case j.begun():
-		return "Run the same command again to resume. To cancel without losing data, stop the Lictor servers, start all Consul servers and delete " + j.dir + "."
+		return "Run the same command again to resume. To cancel without losing data, stop the Lictor servers, " + discardLictorData +
+			", start all Consul servers and delete " + j.dir + "."
 	}
 	return "This run has not stopped any server."
 }

@@ -35,7 +35,7 @@ func checkTargetKeys(c *cutover, target *serverStatus) error {
 		wan = strings.Fields(target.Stats.WAN.KeyFingerprints)
 	}
 	if err := rings.accept(strings.Fields(lan), wan); err != nil {
-		return fmt.Errorf("server %s %w. Stop the Lictor servers and empty their data directories. Then %s", target.Config.NodeName, err, keyringRemedy)
+		return fmt.Errorf("server %s %w. Stop the Lictor servers and %s. Then %s", target.Config.NodeName, err, discardLictorData, keyringRemedy)
 	}
 	return nil
 }

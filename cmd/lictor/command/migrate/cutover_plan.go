@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/url"
 	"os"
 	"slices"
 
@@ -57,6 +59,27 @@ func planCutover(ctx context.Context, c *cutover) error {
 		return fmt.Errorf("save a backup from %s: %w", c.from[0].address, err)
 	}
 	c.progress("Found %d servers and %d clients; saved a backup to %s", len(j.Servers), len(j.Clients), j.path(backupSnapshot))
+	return nil
+}
+
+// snapshotEachServer has each running Consul server write a Raft snapshot to its data directory. A Lictor server that adopts the
+// directory finds the cutover's token there: see datadir.ReadManagementTokens.
+func snapshotEachServer(ctx context.Context, c *cutover) error {
+	if !c.inPlace || !c.journal.Settings.ACLs {
+		return nil
+	}
+	for _, api := range c.from {
+		status, err := api.status(ctx)
+		if err == nil && !status.isLictor() {
+			err = downloadSnapshot(ctx, api.Client, url.Values{"stale": {""}}, func(archive io.Reader) error {
+				_, _ = io.Copy(io.Discard, archive) // the server has stored the snapshot, even if the transfer fails
+				return nil
+			})
+		}
+		if err != nil && !c.journal.begun() {
+			return fmt.Errorf("take a snapshot on %s: %w", api.address, err)
+		}
+	}
 	return nil
 }
 

@@ -12,9 +12,13 @@ import (
 	"strings"
 	"time"
 
+	"lictor/agent/datadir"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
 )
+
+// discardLictorData is the advice for starting over. Emptying an adopted directory would destroy Consul's data.
+const discardLictorData = "delete Lictor's data (in Consul's data directory, only the subdirectory " + datadir.Subdir + ")"
 
 // probeTargets returns the status of each Lictor server, and rejects servers that must not receive the snapshot.
 func probeTargets(ctx context.Context, c *cutover) ([]*serverStatus, error) {
@@ -23,13 +27,14 @@ func probeTargets(ctx context.Context, c *cutover) ([]*serverStatus, error) {
 		status, err := api.status(ctx)
 		switch {
 		case apiclient.IsServerError(err):
-			return nil, fmt.Errorf("%w; the servers must have joined each other and have your token as acl.tokens.initial_management", err)
+			return nil, fmt.Errorf("%w; the servers must have joined each other and know your token: "+
+				"if they have a leader, set it as acl.tokens.initial_management", err)
 		case err != nil:
 			return nil, err
 		case status.Stats.Consul.AwaitingRestore == "":
 			err = fmt.Errorf("%s is not a Lictor server with await_restore", api.address)
 		case status.isRestored() && !c.journal.RestoreSent:
-			err = fmt.Errorf("%s already holds a restored snapshot or other data: start the Lictor servers with empty data directories", api.address)
+			err = fmt.Errorf("%s already holds a restored snapshot or other data: to discard it, stop the Lictor servers and %s", api.address, discardLictorData)
 		case sharedSettingsOf(status) != c.journal.Settings:
 			err = fmt.Errorf("%s has the settings %+v, but Consul has %+v", api.address, sharedSettingsOf(status), c.journal.Settings)
 		case len(c.journal.WANPeers) > 0 && status.primary() != c.journal.Primary:
@@ -53,7 +58,7 @@ func checkIdentity(c *cutover, target *serverStatus) error {
 	for _, s := range c.journal.Servers {
 		sameName, sameID := strings.EqualFold(s.Name, target.Config.NodeName), s.ID == target.Config.NodeID
 		if c.inPlace && sameName != sameID {
-			return fmt.Errorf("the Lictor server that replaces %s needs an empty data directory and -node=%s -node-id=%s", s.Name, s.Name, s.ID)
+			return fmt.Errorf("the Lictor server that replaces %s needs Consul's data directory, or an empty one and -node=%s -node-id=%s", s.Name, s.Name, s.ID)
 		}
 		if !c.inPlace && (sameName || sameID) {
 			return fmt.Errorf("a Lictor server has the name or node ID of Consul server %s: change it, or use -in-place", s.Name)
