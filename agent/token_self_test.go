@@ -127,3 +127,12 @@ func TestLongRequestsEndOnTokenDeletion(t *testing.T) {
 		}
 	}
 }
+
+func TestPolicyNameMayBeEscapedTwice(t *testing.T) {
+	r := newACLAgent(t)
+	for _, slash := range []string{"/", "%2F", "%252F"} {
+		if got := r.fields(r.must("GET", "/v1/acl/policy/name/builtin"+slash+"global-read-only", ""))["Name"]; got != "builtin/global-read-only" {
+			t.Errorf("%s: got the policy %v", slash, got)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"lictor/internal/acl"
@@ -145,6 +146,10 @@ func (h aclHandler) policyReadByName(w http.ResponseWriter, r *http.Request) (an
 	name, err := pathSuffix(r, "/v1/acl/policy/name/", "Missing policy Name")
 	if err != nil {
 		return nil, err
+	}
+	// Consul's Go client escapes the slash of builtin/global-read-only twice. No valid name contains a percent sign.
+	if unescaped, err := url.PathUnescape(name); err == nil {
+		name = unescaped
 	}
 	return readRow(h.Server, w, r, aclstore.PolicyQuery, aclstore.Named{Name: name}, "Requested policy does not exist: ACL not found")
 }
