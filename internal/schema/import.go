@@ -50,12 +50,17 @@ func newImporters(authority *ca.Importer, intentions *configentry.IntentionImpor
 		consulsnap.CAConfig:        authority.AddConfig,
 		consulsnap.Index:           indexes.addIndex,
 		consulsnap.Chunking:        nil,
+		consulsnap.FederationState: nil,
 		consulsnap.KindNames:       nil,
 	}
 }
 
 // importRegistration imports a node, service or check. Named ports and session checks require their server features.
 func importRegistration(tx *state.Tx, f consulsnap.Fields) error {
+	// Consul 1.16 stores a service with neither ID nor name. No lookup finds it, and no check can refer to it.
+	if s := f.Struct("Service"); s != nil && s.String("ID") == "" && s.String("Service") == "" {
+		return fmt.Errorf("%w node %q: dropped a service without a name (port %d)", consulsnap.ErrChanged, f.String("Node"), s.Uint("Port"))
+	}
 	if err := catalog.Import(tx, f); err != nil {
 		return err
 	}
@@ -101,7 +106,6 @@ func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Impo
 		switch importer, known := importers[row.Kind]; {
 		case row.Kind == consulsnap.Metadata:
 			report.indexes.intentionsAreEntries = true
-		case isEmptyFederationState(row):
 		case !known:
 			err = report.record(row.Kind, nil, unsupportedRow(row))
 		case importer != nil:
@@ -165,20 +169,11 @@ func checkTenancy(kind consulsnap.Kind, f consulsnap.Fields) error {
 	return nil
 }
 
-// isEmptyFederationState recognizes the row that Consul keeps for every datacenter, even one without mesh gateways.
-func isEmptyFederationState(row *consulsnap.Row) bool {
-	if row.Kind != consulsnap.FederationState {
-		return false
-	}
-	f, err := row.Fields()
-	return err == nil && len(f.Struct("State").Structs("MeshGateways")) == 0
-}
-
 // unsupportedRow names a row that has no importer. IDs are omitted because they may be secrets.
 func unsupportedRow(row *consulsnap.Row) error {
 	f, _ := row.Fields() // such a row need not be a struct
 	label := row.Kind.String()
-	if name := cmp.Or(f.String("Name"), f.String("PeerName"), f.Struct("State").String("Datacenter")); name != "" {
+	if name := cmp.Or(f.String("Name"), f.String("PeerName")); name != "" {
 		label += fmt.Sprintf(" %q", name)
 	}
 	return fmt.Errorf("%w %s: this record type is not supported", consulsnap.ErrNotSupported, label)

@@ -221,12 +221,12 @@ func TestImportTranslatesLegacyTokens(t *testing.T) {
 	}
 }
 
-func TestImportWarnsOnlyOfFederationStatesWithGateways(t *testing.T) {
+func TestImportDoesNotWarnOfFederationStates(t *testing.T) {
 	federation := func(datacenter string, gateways any) savedRow {
 		return savedRow{consulsnap.FederationState, savedFields{"State": savedFields{"Datacenter": datacenter, "MeshGateways": gateways}}}
 	}
 	_, warnings := importSaved(t, federation("dc1", nil), federation("dc2", []any{savedFields{}}))
-	if strings.Contains(warnings, "dc1") || !strings.Contains(warnings, "dc2") {
+	if warnings != "" {
 		t.Errorf("warnings %q", warnings)
 	}
 }

@@ -53,7 +53,7 @@ func (im *indexImporter) alter(kind consulsnap.Kind, f consulsnap.Fields) {
 		names = []string{"connect-ca-roots"}
 	case consulsnap.VirtualIP:
 		names = []string{"virtual-ips"}
-	case consulsnap.Register, consulsnap.Peering: // only the registrations of peers are skipped
+	case consulsnap.Register, consulsnap.Peering: // only the registrations of peers and services without a name are skipped
 		names = []string{"peerings", "peer-services"}
 	}
 	for _, name := range names {
