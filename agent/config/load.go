@@ -51,6 +51,7 @@ type parsedSource struct {
 type Loaded struct {
 	Config   *Config
 	Warnings []string   // settings that are accepted but probably unintended
+	Harmless []string   // those of Warnings that need no action: renamed and obsolete keys
 	NoEffect []NoEffect // keys that are set but have no effect
 	Sources  Sources
 	options  Options
@@ -281,9 +282,13 @@ func (l *Loaded) parseSource(d *decoder, text []byte, format string) {
 func (l *Loaded) queue(d *decoder, root *value) {
 	deprecated, warnings := extractDeprecated(root)
 	for _, w := range warnings {
-		w = d.file + ": " + w
-		if !slices.Contains(l.Warnings, w) {
-			l.Warnings = append(l.Warnings, w)
+		text := d.file + ": " + w.text
+		if slices.Contains(l.Warnings, text) {
+			continue
+		}
+		l.Warnings = append(l.Warnings, text)
+		if w.harmless {
+			l.Harmless = append(l.Harmless, text)
 		}
 	}
 	d.deprecated, d.current = append(d.deprecated, parsedSource{file: d.file, root: deprecated}), append(d.current, parsedSource{file: d.file, root: root})

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -75,12 +76,14 @@ func impliedKeys() map[string]string {
 	return map[string]string{"acl_datacenter": "acl.enabled", "acl_replication_token": "acl.enable_token_replication"}
 }
 
+// obsoleteKeys lists the keys that have no effect in Consul 1.21 either.
+func obsoleteKeys() []string {
+	return []string{"acl_enforce_version_8", "tls_prefer_server_cipher_suites", "telemetry.disable_compat_1.9", "tls.defaults.tls_prefer_server_cipher_suites"}
+}
+
 // removedKeys lists obsolete keys and those for HCP and Circonus, which are unsupported. They are accepted with a warning.
 func removedKeys() []string {
-	names := []string{
-		"acl_enforce_version_8", "cloud", "tls_prefer_server_cipher_suites", "telemetry.disable_compat_1.9",
-		"tls.defaults.tls_prefer_server_cipher_suites",
-	}
+	names := append(obsoleteKeys(), "cloud")
 	for _, circonus := range []string{
 		"api_app", "api_token", "api_url", "broker_id", "broker_select_tag", "check_display_name", "check_force_metric_activation", "check_id",
 		"check_instance_id", "check_search_tag", "check_tags", "submission_interval", "submission_url",
@@ -90,13 +93,19 @@ func removedKeys() []string {
 	return names
 }
 
+// A deprecation is the warning about a deprecated key.
+type deprecation struct {
+	text     string
+	harmless bool // no feature is lost if the key stays
+}
+
 // extractDeprecated removes deprecated and alternative keys from root and returns them under their current names, with deprecation
 // warnings.
-func extractDeprecated(root *value) (renamed *value, warnings []string) {
+func extractDeprecated(root *value) (renamed *value, warnings []deprecation) {
 	renamed = &value{kind: objectKind, line: root.line}
 	for _, name := range removedKeys() {
 		if len(root.extract(name)) > 0 {
-			warnings = append(warnings, fmt.Sprintf("'%s' is deprecated and has no effect: remove it", name))
+			warnings = append(warnings, deprecation{fmt.Sprintf("'%s' is deprecated and has no effect: remove it", name), slices.Contains(obsoleteKeys(), name)})
 		}
 	}
 	for i, f := range root.fields { // definitions stay in file order, because the last one with an ID wins
@@ -114,7 +123,7 @@ func extractDeprecated(root *value) (renamed *value, warnings []string) {
 			}
 		}
 		if len(found) > 0 && row.deprecated {
-			warnings = append(warnings, fmt.Sprintf("'%s' is deprecated: use '%s' instead", row.from, row.to))
+			warnings = append(warnings, deprecation{fmt.Sprintf("'%s' is deprecated: use '%s' instead", row.from, row.to), true})
 		}
 	}
 	return renamed, warnings

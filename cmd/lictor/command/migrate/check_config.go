@@ -40,7 +40,9 @@ func (r *checkReport) checkConfig(paths []string) *config.Config {
 		}
 	}
 	for _, warning := range loaded.Warnings {
-		r.warn("Configuration: "+warning, "Review the setting. Lictor starts with it.")
+		if !slices.Contains(loaded.Harmless, warning) {
+			r.warn("Configuration: "+warning, "Review the setting. Lictor starts with it.")
+		}
 	}
 	return loaded.Config
 }
