@@ -20,6 +20,7 @@ import (
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/grpcserver"
 	"lictor/internal/mesh/proxystate"
+	"lictor/internal/mesh/xds/resources"
 	"lictor/internal/rpc"
 )
 
@@ -30,10 +31,6 @@ const (
 	reservedWaiting     = 4096
 	maxNameBytes        = 4096
 	firstRequestTimeout = 30 * time.Second
-	minEnvoyMinor       = 31
-	// recommendedEnvoyMinor is the first series that keeps the endpoints of a changed cluster when it gets no new assignment, as
-	// happens while a datacenter is unreachable.
-	recommendedEnvoyMinor = 32
 )
 
 // EnvoyVersions lists a release of each Envoy series that both Consul 1.21 and Lictor accept, newest first. Nomad uses the first
@@ -134,15 +131,17 @@ func identify(node *corev3.Node, token string) (proxystate.Identity, error) {
 	if id.ID == "" || len(id.ID)+len(id.Node) > maxNameBytes {
 		return id, status.Error(codes.InvalidArgument, "the first request must set node.id to the proxy's service ID")
 	}
-	if envoyBefore(node, minEnvoyMinor) {
+	if seriesOf(node) < resources.Oldest {
 		v := node.GetUserAgentBuildVersion().GetVersion()
-		return id, status.Errorf(codes.InvalidArgument, "Envoy 1.%d.%d is too old: 1.%d.0 or later is required", v.GetMinorNumber(), v.GetPatch(), minEnvoyMinor)
+		return id, status.Errorf(codes.InvalidArgument, "Envoy 1.%d.%d is too old: %s.0 or later is required", v.GetMinorNumber(), v.GetPatch(), resources.Oldest)
 	}
 	return id, nil
 }
 
-// envoyBefore reports whether the node is an Envoy older than 1.minor.
-func envoyBefore(node *corev3.Node, minor uint32) bool {
-	v := node.GetUserAgentBuildVersion().GetVersion()
-	return node.GetUserAgentName() == "envoy" && v.GetMajorNumber() == 1 && v.GetMinorNumber() < minor
+// seriesOf returns the Envoy series that a node reports.
+func seriesOf(node *corev3.Node) resources.Series {
+	if v := node.GetUserAgentBuildVersion().GetVersion(); node.GetUserAgentName() == "envoy" && v.GetMajorNumber() == 1 {
+		return resources.Series(v.GetMinorNumber())
+	}
+	return resources.Latest
 }

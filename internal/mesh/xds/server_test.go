@@ -62,7 +62,7 @@ func TestAnonymousStreamsDoNotBlockValidTokens(t *testing.T) {
 }
 
 func TestOldEnvoyIsRefused(t *testing.T) {
-	for minor, want := range map[uint32]codes.Code{30: codes.InvalidArgument, 31: codes.OK, 32: codes.OK} {
+	for minor, want := range map[uint32]codes.Code{22: codes.InvalidArgument, 23: codes.OK, 26: codes.OK, 32: codes.OK} {
 		node := &corev3.Node{Id: "p", UserAgentName: "envoy", UserAgentVersionType: &corev3.Node_UserAgentBuildVersion{
 			UserAgentBuildVersion: &corev3.BuildVersion{Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: minor}}}}
 		if _, err := identify(node, ""); status.Code(err) != want {

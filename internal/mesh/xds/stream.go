@@ -27,7 +27,7 @@ type stream struct {
 	token     string
 	log       *slog.Logger
 	opened    time.Time
-	outdated  bool // the proxy is older than recommendedEnvoyMinor
+	envoy     resources.Series
 
 	watch    *proxystate.Watch
 	snapshot *proxystate.Snapshot // the last one published
@@ -49,7 +49,7 @@ func (s *stream) run() error {
 		if err != nil {
 			return err
 		}
-		s.outdated = envoyBefore(first.GetNode(), recommendedEnvoyMinor)
+		s.envoy = seriesOf(first.GetNode())
 		s.log, s.watch = s.log.With("proxy", id.ID), s.server.Proxies.Watch(id)
 		defer s.watch.Close()
 		if err := s.handle(first); err != nil {
@@ -134,8 +134,9 @@ func (s *stream) refresh(ctx context.Context) error {
 	if s.snapshot == nil {
 		s.server.waiting.Add(-1)
 		s.server.streamStart.Since(s.opened)
-		if s.outdated {
-			s.log.Warn("Envoy 1.31 loses the endpoints of an unreachable datacenter when a certificate changes: upgrade to 1.32 or later")
+		if s.envoy < resources.Recommended {
+			s.log.Warn("outdated Envoy loses the endpoints of an unreachable datacenter when a certificate changes: upgrade it",
+				"version", s.envoy.String(), "recommended", resources.Recommended.String())
 		}
 	}
 	previous := s.snapshot
@@ -178,7 +179,7 @@ func sameConfig(a, b *proxystate.Snapshot) bool {
 }
 
 func (s *stream) generate() error {
-	set, err := resources.Generate(s.snapshot)
+	set, err := resources.Generate(s.snapshot, s.envoy)
 	if err != nil {
 		return err
 	}

@@ -118,6 +118,9 @@ func (g apiGateway) listenerTLS(listeners ...*proxystate.APIListener) *corev3.Tr
 		return nil
 	}
 	l := listeners[0]
+	if len(certificates) > 1 && !g.require(sinceCertificateBySNI, fmt.Sprintf("any certificate but %q on port %d", certificates[0].Name, l.Port)) {
+		certificates = certificates[:1]
+	}
 	common := &tlsv3.CommonTlsContext{
 		TlsParams:     g.tlsParams(&configentry.TLSRange{TLSMinVersion: l.TLS.MinVersion, TLSMaxVersion: l.TLS.MaxVersion, CipherSuites: l.TLS.CipherSuites}),
 		AlpnProtocols: alpn(l.Protocol),

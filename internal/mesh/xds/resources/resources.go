@@ -30,25 +30,26 @@ type Set struct {
 
 	// The caller logs these.
 	Warnings []string // settings that were ignored or made a listener deny all traffic
-	Errors   []string // parts of the configuration that are left out because they are invalid
+	Errors   []string // parts of the configuration that are left out because they are invalid or need a later Envoy
 }
 
-// Generate returns all resources of a proxy. An invalid setting affects only the part that it configures; see Set.Errors.
-// It fails if the service is not a proxy.
-func Generate(snap *proxystate.Snapshot) (Set, error) {
-	return (&generator{snap: snap}).generate()
+// Generate returns all resources of a proxy that runs the given series. An invalid setting affects only the part that it configures;
+// see Set.Errors. It fails if the service is not a proxy.
+func Generate(snap *proxystate.Snapshot, envoy Series) (Set, error) {
+	return (&generator{snap: snap, envoy: envoy}).generate()
 }
 
 // Endpoints returns the same endpoints as Generate at a lower cost. It suffices when only Snapshot.Endpoints changed and
 // ClustersDependOnEndpoints is false for both the old and the new snapshot.
 func Endpoints(snap *proxystate.Snapshot) ([]*endpointv3.ClusterLoadAssignment, error) {
-	set, err := (&generator{snap: snap, endpointsOnly: true}).generate()
+	set, err := (&generator{snap: snap, envoy: Latest, endpointsOnly: true}).generate()
 	return set.Endpoints, err
 }
 
 // A generator collects the resources of one snapshot.
 type generator struct {
 	snap          *proxystate.Snapshot
+	envoy         Series
 	endpointsOnly bool // other resources may be skipped
 	config        configentry.ProxyConfig
 	mistyped      []configentry.KeyError // of config
@@ -80,7 +81,7 @@ func (g *generator) generate() (Set, error) {
 	g.set.Listeners = uniqueByName(g, "listener", g.set.Listeners, (*listenerv3.Listener).GetName)
 	g.set.Routes = uniqueByName(g, "route configuration", g.set.Routes, (*routev3.RouteConfiguration).GetName)
 	g.set.Secrets = uniqueByName(g, "certificate", g.set.Secrets, (*tlsv3.Secret).GetName)
-	return g.set, nil
+	return g.set, g.envoy.adaptSet(g.set)
 }
 
 func (g *generator) warnf(format string, args ...any) {

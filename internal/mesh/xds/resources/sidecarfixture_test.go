@@ -81,6 +81,7 @@ func instanceAt(address, status string) []*catalog.Entry {
 func renderLines[M proto.Message](t testing.TB, kind string, all []M) (text string) {
 	t.Helper()
 	for _, m := range all {
+		checkFieldsAreReviewed(t, m)
 		line, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(m)
 		if err != nil {
 			t.Fatal(err)

@@ -47,7 +47,7 @@ func (g *generator) addOutboundListener() {
 	}
 	port := cmp.Or(orZero(g.snap.Service.Proxy.TransparentProxy).OutboundListenerPort, defaultOutboundPort)
 	l := g.listener("outbound_listener", loopbackAddress, port, corev3.TrafficDirection_OUTBOUND)
-	if g.isIPv6() { // virtual IPs are IPv4 on IPv6 nodes too
+	if g.isIPv6() && g.require(sinceAdditionalAddresses, "the outbound listener on ::1") { // virtual IPs are IPv4 on IPv6 nodes too
 		l.AdditionalAddresses = []*listenerv3.AdditionalAddress{{Address: socketAddress("::1", port)}}
 	}
 	l.ListenerFilters, l.FilterChains = []*listenerv3.ListenerFilter{originalDstFilter()}, slices.Clone(g.redirects)
