@@ -12,8 +12,10 @@ import (
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/foundation/reason"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/snapshot/consulsnap"
 )
 
 // clusterCheck inspects a live Consul cluster with read-only requests.
@@ -23,6 +25,7 @@ type clusterCheck struct {
 	config  *config.Config              // nil if none was given
 	members map[string]apiclient.Member // by node name
 
+	envoyVersions        []string // that the agent supports
 	federated, encrypted bool
 }
 
@@ -30,6 +33,7 @@ type clusterCheck struct {
 func (k *clusterCheck) run(ctx context.Context) error {
 	var self struct {
 		Config struct{ Version string }
+		XDS    struct{ SupportedProxies struct{ Envoy []string } }
 		Stats  struct {
 			LAN poolStatus `json:"serf_lan"`
 		}
@@ -38,6 +42,8 @@ func (k *clusterCheck) run(ctx context.Context) error {
 		return err
 	}
 	k.encrypted = self.Stats.LAN.Encrypted == "true"
+	k.envoyVersions = self.XDS.SupportedProxies.Envoy
+	k.checkAutoCertGRPC(consulversion.Of(self.Config.Version))
 	for _, step := range []struct {
 		subject string
 		check   func(context.Context) error
@@ -62,7 +68,7 @@ func (k *clusterCheck) checkMembers(ctx context.Context) error {
 		return err
 	}
 	k.members = map[string]apiclient.Member{}
-	var failed, old, newer, legacyACLs, gatewayFederation []string
+	var failed, legacyACLs, gatewayFederation []string
 	for _, m := range members {
 		if m.State() == "left" {
 			continue
@@ -77,18 +83,10 @@ func (k *clusterCheck) checkMembers(ctx context.Context) error {
 		if m.IsServer() && m.Tags["acls"] == "2" {
 			legacyACLs = append(legacyACLs, m.Name)
 		}
-		var major, minor int
-		switch _, err := fmt.Sscanf(m.Tags["build"], "%d.%d", &major, &minor); {
-		case err != nil || major > 1 || minor > 21:
-			newer = append(newer, m.Name)
-		case major < 1 || minor < 7:
-			old = append(old, m.Name)
-		}
 	}
-	reportNames(k.block, old, "Agents run a Consul version before 1.7", "Upgrade them to a version from 1.7 to 1.21.")
+	k.checkVersions()
 	reportNames(k.block, legacyACLs, "Servers are in legacy ACL mode", "Finish the upgrade to the ACL system of Consul 1.4.")
 	reportNames(k.block, gatewayFederation, "Servers federate through mesh gateways", "Federate them directly, or follow \"Migrate with an outage\" in docs/operations/migrating.md.")
-	reportNames(k.warn, newer, "Agents run an unknown Consul version or one after 1.21", "Rehearse the migration on a copy of the cluster.")
 	reportNames(k.warn, failed, "Agents have failed", "Restart or force-leave them. Nodes that do not rejoin after the cutover are deregistered.")
 	return nil
 }
@@ -172,6 +170,10 @@ func (k *clusterCheck) checkFeatures(ctx context.Context) error {
 // checkSnapshot runs a trial import.
 func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 	inv, err := fetchInventory(ctx, k.client)
+	if errors.Is(err, consulsnap.ErrDamaged) {
+		k.block(fmt.Sprintf("Lictor cannot import the snapshot: %v", err), "If the error names a record, correct or delete it in Consul. Then run the check again.")
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -194,6 +196,9 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 			k.warn("The trial import "+warning, "Review the record after the cutover, or update it in Consul first.")
 		}
 		k.checkSigning(ctx, &inv.ca)
+	}
+	if len(inv.proxyNodes) > 0 {
+		k.checkEnvoyVersions(k.envoyVersions)
 	}
 	k.checkProxySettings(inv.unsupported)
 	k.checkDifferences(inv.differences)

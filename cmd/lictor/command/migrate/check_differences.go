@@ -13,6 +13,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/catalog"
+	"lictor/internal/acl"
 	"lictor/internal/mesh/configentry"
 )
 
@@ -21,6 +22,7 @@ type behaviorDifferences struct {
 	fastDeregistration []string // checks
 	inMaintenance      []string // service instances
 	withoutProtocol    []string // service-defaults
+	invalidPolicies    []string // each with the reason
 	defaultProtocol    string   // of proxy-defaults
 }
 
@@ -34,6 +36,12 @@ func (d *behaviorDifferences) addCheck(row stateRow) {
 	}
 	if strings.HasPrefix(row.join("", "CheckID"), "_service_maintenance:") {
 		d.inMaintenance = append(d.inMaintenance, row.join("/", "Node", "ServiceID"))
+	}
+}
+
+func (d *behaviorDifferences) addPolicy(row stateRow) {
+	if _, err := acl.ParseRules(row.join("", "Rules")); err != nil {
+		d.invalidPolicies = append(d.invalidPolicies, fmt.Sprintf("%q (%.200s)", row.join("", "Name"), err))
 	}
 }
 
@@ -58,6 +66,10 @@ func (d *behaviorDifferences) addConfigEntry(row stateRow) error {
 }
 
 func (r *checkReport) checkDifferences(d behaviorDifferences) {
+	for _, policy := range d.invalidPolicies {
+		r.warn("Tokens can lose access, because Lictor takes the most restrictive reading of the ACL policy "+policy+".",
+			"Correct its rules before the cutover. Of a repeated attribute, keep the last, which Consul 1.16 applies.")
+	}
 	r.warnOfFastDeregistration("in the catalog", d.fastDeregistration)
 	reportNames(r.warn, d.inMaintenance, "Services are in maintenance mode, which a Lictor agent keeps when they are registered with replace-existing-checks",
 		"If a deployment relies on that registration to end maintenance, make it call /v1/agent/service/maintenance too.")

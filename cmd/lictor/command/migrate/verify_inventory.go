@@ -182,6 +182,8 @@ func (inv *inventory) add(table string, row stateRow) error {
 		}
 	case "checks":
 		inv.differences.addCheck(row)
+	case "acl-policies":
+		inv.differences.addPolicy(row)
 	case "kvs":
 		if session := row.join("", "Session"); session != "" {
 			inv.lockHolders[session] = true
@@ -230,15 +232,13 @@ func (inv *inventory) addObject(table string, row stateRow) error {
 	return err
 }
 
-// importNotes splits the import warnings into dropped and changed records. It omits federation states, which list the mesh
-// gateways of the catalog.
+// importNotes splits the import warnings into dropped and changed records.
 func (inv *inventory) importNotes() (dropped, changed []string) {
 	for _, warning := range inv.imported.Warnings {
-		switch record, skipped := strings.CutPrefix(warning, consulsnap.ErrNotSupported.Error()+" "); {
-		case !skipped:
-			changed = append(changed, warning)
-		case !strings.HasPrefix(record, "FederationState"):
+		if record, skipped := strings.CutPrefix(warning, consulsnap.ErrNotSupported.Error()+" "); skipped {
 			dropped = append(dropped, record)
+		} else {
+			changed = append(changed, warning)
 		}
 	}
 	return dropped, changed
