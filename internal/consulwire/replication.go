@@ -12,6 +12,7 @@ import (
 
 	"lictor/catalog/coordinate"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
@@ -196,13 +197,14 @@ func configEntryListAll(ctx context.Context, a *Adapter, args *ConfigEntryListAl
 	return Encode(append(values, meta)...)
 }
 
-// kindsOfOldSecondaries returns the kinds of Consul 1.8 if that is the oldest version in the federation, and otherwise of 1.7.
+// kindsOfOldSecondaries returns the kinds for a caller that names none: those of the oldest version in the federation, or of the
+// oldest supported version if gossip lists no server that could be the caller.
 func (a *Adapter) kindsOfOldSecondaries() []string {
-	minor := 7
-	if versions := ConvertRows(a.Primary.ConsulVersions(), MinorVersion); len(versions) > 0 && slices.Min(versions) == 8 {
-		minor = 8
+	v := consulversion.OldestOf(a.Primary.ConsulVersions())
+	if v.Has(consulversion.ReplicationByKind) {
+		v = consulversion.Oldest
 	}
-	return slices.DeleteFunc(configentry.Kinds(), func(kind string) bool { return KindVersions[kind] > minor })
+	return slices.DeleteFunc(configentry.Kinds(), func(kind string) bool { return !v.HasKind(kind) })
 }
 
 // olderIntentionList serves agents before Consul 1.9, whose secondaries replicate this list by ID and hash. They know neither

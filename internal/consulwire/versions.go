@@ -1,25 +1,34 @@
 package consulwire
 
 import (
-	"fmt"
-	"math"
+	"encoding/json"
 
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/mesh/configentry"
 )
 
-// MinorVersion returns x for Consul 1.x. Any other version counts as newer than all of those.
-func MinorVersion(version string) int {
-	var minor int
-	if _, err := fmt.Sscanf(version, "1.%d", &minor); err != nil {
-		return math.MaxInt
+// MissingInEntry returns the kind of a config entry if the version lacks it, and otherwise the fields that it would ignore.
+func MissingInEntry(v consulversion.Version, e *configentry.Entry) ([]consulversion.Feature, error) {
+	if !v.HasKind(e.Kind) {
+		return []consulversion.Feature{consulversion.Kind(e.Kind)}, nil
 	}
-	return minor
+	var content any
+	if err := json.Unmarshal([]byte(e.Text), &content); err != nil {
+		return nil, err
+	}
+	return v.MissingFields(e.Kind, content), nil
 }
 
-// KindVersions has the minor version of Consul 1.x that introduced each kind. The other kinds are in 1.7.
-var KindVersions = map[string]int{
-	configentry.IngressGateway: 8, configentry.TerminatingGateway: 8, configentry.ServiceIntentions: 9, configentry.Mesh: 10,
-	configentry.ExportedServices: 11, configentry.APIGateway: 15, configentry.BoundAPIGateway: 15, configentry.HTTPRoute: 15,
-	configentry.TCPRoute: 15, configentry.InlineCertificate: 15, configentry.SamenessGroup: 16, configentry.JWTProvider: 16,
-	configentry.FileCertificate: 19,
+// MissingInGrants returns the grants of a token or role that the version would ignore.
+func MissingInGrants(v consulversion.Version, g *aclstore.Grants) (missing []consulversion.Feature) {
+	if len(g.NodeIdentities) > 0 && !v.Has(consulversion.NodeIdentities) {
+		missing = append(missing, consulversion.NodeIdentities)
+	}
+	for _, p := range g.TemplatedPolicies {
+		if f := consulversion.Template(p.TemplateName); !v.Has(f) {
+			missing = append(missing, f)
+		}
+	}
+	return missing
 }

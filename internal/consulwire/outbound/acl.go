@@ -1,7 +1,6 @@
 package outbound
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	wire "lictor/internal/consulwire"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/rpc"
 )
 
@@ -90,7 +90,10 @@ func (c *call) deleteACLObject(ctx context.Context, method string, args any) (ex
 
 // checkGrants fails if Consul would drop some of the grants.
 func (c *call) checkGrants(g *aclstore.Grants) error {
-	return cmp.Or(c.requireVersion(len(g.NodeIdentities) > 0, 8, "a node identity"), c.requireVersion(len(g.TemplatedPolicies) > 0, 17, "a templated policy"))
+	if missing := wire.MissingInGrants(c.version(), g); len(missing) > 0 {
+		return c.requireVersion(true, missing[0])
+	}
+	return nil
 }
 
 func writeToken(ctx context.Context, c *call, method string, args any) (*aclstore.Token, error) {
@@ -99,7 +102,7 @@ func writeToken(ctx context.Context, c *call, method string, args any) (*aclstor
 }
 
 func bootstrapACLs(ctx context.Context, c *call, b *aclstore.Bootstrap) (*aclstore.Token, error) {
-	if err := c.requireVersion(b.Secret != "", 15, "BootstrapSecret"); err != nil {
+	if err := c.requireVersion(b.Secret != "", consulversion.BootstrapSecret); err != nil {
 		return nil, err
 	}
 	return writeToken(ctx, c, "ACL.BootstrapTokens", wire.ACLBootstrapRequest{Datacenter: c.Datacenter, BootstrapSecret: b.Secret})
@@ -127,7 +130,7 @@ func setRole(ctx context.Context, c *call, r *aclstore.RoleChange) (*aclstore.Ro
 
 func setAuthMethod(ctx context.Context, c *call, change *aclstore.AuthMethodChange) (*aclstore.AuthMethod, error) {
 	m := &change.Method
-	if err := c.requireVersion(m.MaxTokenTTL != 0 || m.TokenLocality != "" || m.DisplayName != "", 8, "MaxTokenTTL, TokenLocality or DisplayName"); err != nil {
+	if err := c.requireVersion(m.MaxTokenTTL != 0 || m.TokenLocality != "" || m.DisplayName != "", consulversion.AuthMethodTokenOptions); err != nil {
 		return nil, err
 	}
 	method, err := wire.NewACLAuthMethod(m)
@@ -142,7 +145,7 @@ func setAuthMethod(ctx context.Context, c *call, change *aclstore.AuthMethodChan
 }
 
 func readToken(ctx context.Context, c *call, q *aclstore.OneToken) (*aclstore.ExpandedToken, wire.QueryMeta, error) {
-	if err := c.requireVersion(q.Expanded, 12, "an expanded token"); err != nil {
+	if err := c.requireVersion(q.Expanded, consulversion.ExpandedTokens); err != nil {
 		return nil, wire.QueryMeta{}, err
 	}
 	reply, err := findToken(ctx, c, wire.ACLTokenRequest{QueryRequest: c.QueryRequest, TokenID: q.AccessorID, TokenIDType: "accessor", Expanded: q.Expanded})
@@ -171,7 +174,7 @@ func findToken(ctx context.Context, c *call, args wire.ACLTokenRequest) (wire.AC
 }
 
 func listTokens(ctx context.Context, c *call, q *aclstore.ListTokens) ([]*aclstore.Token, wire.QueryMeta, error) {
-	if err := c.requireVersion(q.ServiceName != "", 17, "listing tokens by service name"); err != nil {
+	if err := c.requireVersion(q.ServiceName != "", consulversion.TokensByService); err != nil {
 		return nil, wire.QueryMeta{}, err
 	}
 	reply, err := invoke[wire.ACLTokenListReply](ctx, c, "ACL.TokenList",
@@ -180,7 +183,7 @@ func listTokens(ctx context.Context, c *call, q *aclstore.ListTokens) ([]*aclsto
 }
 
 func readPolicy(ctx context.Context, c *call, q *aclstore.Named) (*aclstore.Policy, wire.QueryMeta, error) {
-	if q.Name != "" && c.predates(8) { // such a server reads policies only by ID
+	if q.Name != "" && !c.has(consulversion.PolicyByName) { // such a server reads policies only by ID
 		all, meta, err := listPolicies(ctx, c, nil)
 		i := slices.IndexFunc(all, func(p *aclstore.PolicyStub) bool { return strings.EqualFold(p.Name, q.Name) })
 		if i < 0 {

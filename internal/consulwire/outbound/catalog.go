@@ -12,6 +12,7 @@ import (
 	"lictor/catalog/coordinate"
 	"lictor/internal/acl"
 	wire "lictor/internal/consulwire"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/rpc"
 )
 
@@ -59,9 +60,9 @@ func (c *call) checkInstance(i *catalog.Instance) error {
 	case i.Proxy.Expose.Port != 0:
 		return c.needsLictor("Proxy.Expose.Port")
 	}
-	return cmp.Or(c.requireVersion(i.SocketPath != "", 10, "a service with a socket path"),
-		c.requireVersion(i.Proxy.Mode == "transparent", 10, "a transparent proxy"),
-		c.requireVersion(i.Locality != nil, 17, "a service with a locality"))
+	return cmp.Or(c.requireVersion(i.SocketPath != "", consulversion.SocketPaths),
+		c.requireVersion(i.Proxy.Mode == "transparent", consulversion.TransparentProxy),
+		c.requireVersion(i.Locality != nil, consulversion.Locality))
 }
 
 // checkCheck fails if Consul would drop a part of the check.
@@ -72,7 +73,7 @@ func (c *call) checkCheck(check *catalog.Check) error {
 	case check.Definition.HasThresholds():
 		return c.needsLictor("a check definition with thresholds")
 	}
-	return c.requireVersion(check.Definition.SessionName != "", 21, "a session check")
+	return c.requireVersion(check.Definition.SessionName != "", consulversion.SessionChecks)
 }
 
 func register(ctx context.Context, c *call, r *catalog.Register) (bool, error) {
@@ -114,7 +115,7 @@ func setManualVirtualIPs(ctx context.Context, c *call, s *catalog.SetManual) (ca
 }
 
 func (c *call) requirePeering(peer string) error {
-	return c.requireVersion(peer != "", 13, "a request for a peer")
+	return c.requireVersion(peer != "", consulversion.Peering)
 }
 
 // A selection holds the arguments that Lictor's catalog queries share.
@@ -126,7 +127,7 @@ type selection struct {
 
 // readCatalog makes a catalog or health read. args builds its arguments around the shared ones.
 func readCatalog[R any](ctx context.Context, c *call, method string, s selection, args func(wire.CatalogRequest) any) (reply R, err error) {
-	if err := cmp.Or(c.requirePeering(s.peer), c.requireVersion(s.mergeCentralConfig, 13, "merge-central-config")); err != nil {
+	if err := cmp.Or(c.requirePeering(s.peer), c.requireVersion(s.mergeCentralConfig, consulversion.MergeCentralConfig)); err != nil {
 		return reply, err
 	}
 	return invoke[R](ctx, c, method, args(wire.CatalogRequest{QueryRequest: c.filtered(s.filter), NodeMetaFilters: s.nodeMeta.Map(), PeerName: s.peer,
@@ -193,7 +194,7 @@ func readNode(ctx context.Context, c *call, q *catalog.OnNode) (*catalog.NodeSer
 }
 
 func listServices(ctx context.Context, c *call, q *catalog.Services) (catalog.ServiceTags, wire.QueryMeta, error) {
-	if err := c.requireVersion(q.Filter != "", 14, "a filter on the service list"); err != nil {
+	if err := c.requireVersion(q.Filter != "", consulversion.ServiceListFilter); err != nil {
 		return catalog.ServiceTags{}, wire.QueryMeta{}, err
 	}
 	reply, err := readCatalog[wire.CatalogServicesReply[catalog.Lists]](ctx, c, "Catalog.ListServices",
@@ -224,7 +225,7 @@ func listServiceNodes(ctx context.Context, c *call, q *catalog.ServiceNodes) (ca
 }
 
 func listServiceHealth(ctx context.Context, c *call, q *catalog.ServiceHealth) (none catalog.Listing[*catalog.Entry], _ wire.QueryMeta, _ error) {
-	if err := c.requireVersion(q.Ingress, 8, "an ingress query"); err != nil || q.Imported && q.Peer == "" {
+	if err := c.requireVersion(q.Ingress, consulversion.IngressQueries); err != nil || q.Imported && q.Peer == "" {
 		return none, volatileMeta, err
 	}
 	reply, err := readCatalog[wire.HealthNodesReply](ctx, c, "Health.ServiceNodes", selection{q.Filter, q.Near, q.Peer, q.NodeMeta, q.MergeCentralConfig},
@@ -313,7 +314,7 @@ func findAddress(ctx context.Context, c *call, q *catalog.AtAddress) (*catalog.A
 }
 
 func readVirtualIP(ctx context.Context, c *call, q *catalog.VirtualAddress) (string, wire.QueryMeta, error) {
-	if c.predates(11) { // it assigns none
+	if !c.has(consulversion.VirtualIPs) { // it assigns none
 		return "", volatileMeta, nil
 	}
 	ip, err := invoke[string](ctx, c, "Catalog.VirtualIPForService", c.named(q.Service))

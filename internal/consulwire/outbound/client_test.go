@@ -108,6 +108,8 @@ func TestConfigEntryFieldsNeedTheirVersion(t *testing.T) {
 	for _, tc := range []struct{ version, kind, text, refused string }{
 		{"1.7.3", "service-resolver", `{"Redirect": {"Service": "web", "Peer": "other"}}`, "Redirect.Peer needs Consul 1.14"},
 		{"1.14.0", "service-resolver", `{"Redirect": {"Service": "web", "Peer": "other"}}`, ""},
+		{"1.16.4", "http-route", `{"Rules": [{"Filters": {"RetryFilter": {"NumRetries": 3}}}]}`, "Filters.RetryFilter needs Consul 1.17"},
+		{"1.16.4", "file-system-certificate", `{}`, "kind file-system-certificate needs Consul 1.19"},
 		{"1.7.3", "service-resolver", `{"RequestTimeout": "9s"}`, "service-resolver.RequestTimeout"},
 		{"1.7.3", "service-router", `{"Routes": [{"Destination": {"RequestTimeout": "9s"}}]}`, ""},
 		{"1.7.3", "service-router", `{"Routes": [{"Destination": {"RequestHeaders": {"Remove": ["a"]}}}]}`, "Destination.RequestHeaders"},
@@ -116,6 +118,21 @@ func TestConfigEntryFieldsNeedTheirVersion(t *testing.T) {
 		err := clientOf(tc.version, nil).newCall(rpc.Header{}, state.ReadOptions{}).checkConfigEntry(&configentry.Entry{Kind: tc.kind, Text: tc.text})
 		if (err != nil) != (tc.refused != "") || !strings.Contains(fmt.Sprint(err), tc.refused) {
 			t.Errorf("%s on %s: got %v, want %q", tc.text, tc.version, err, tc.refused)
+		}
+	}
+}
+
+func TestLocalityAndTokensByServiceReachConsul116(t *testing.T) {
+	for version, want := range map[string]string{"1.15.0": "[]", "1.16.4": "[Catalog.Register ACL.TokenList]"} {
+		var sent []string
+		c := clientOf(version, func(method string, _ fields) any {
+			sent = append(sent, method)
+			return fields{}
+		}).newCall(rpc.Header{}, state.ReadOptions{})
+		_, registerErr := register(t.Context(), c, &catalog.Register{Service: &catalog.Instance{Locality: &catalog.Locality{Region: "r"}}})
+		_, _, listErr := listTokens(t.Context(), c, &aclstore.ListTokens{ServiceName: "web"})
+		if fmt.Sprint(sent) != want {
+			t.Errorf("%s: sent %v, want %s: %v, %v", version, sent, want, registerErr, listErr)
 		}
 	}
 }

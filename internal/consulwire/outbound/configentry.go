@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
 	wire "lictor/internal/consulwire"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/serviceconfig"
@@ -32,6 +33,17 @@ var meshReads = []namedTranslation{
 	forQuery(configentry.ListQuery, listConfigEntries),
 	forQuery(serviceconfig.Query, readServiceConfig),
 	forQuery(discoverychain.Query, readDiscoveryChain),
+}
+
+func (c *call) knowsKind(kind string) bool { return c.version().HasKind(kind) }
+
+// checkConfigEntry fails if the server does not know the entry's kind, or would drop one of its fields.
+func (c *call) checkConfigEntry(e *configentry.Entry) error {
+	missing, err := wire.MissingInEntry(c.version(), e)
+	if len(missing) > 0 {
+		return c.requireVersion(true, missing[0])
+	}
+	return err
 }
 
 // writeConfigEntry sends a packed write.
@@ -68,7 +80,7 @@ func putConfigEntry(ctx context.Context, c *call, p *configentry.Put) (bool, err
 }
 
 func deleteConfigEntry(ctx context.Context, c *call, d *configentry.Delete) (bool, error) {
-	if err := c.requireVersion(d.CAS, 11, "deleting a config entry with check-and-set"); err != nil {
+	if err := c.requireVersion(d.CAS, consulversion.ConfigEntryDeleteCAS); err != nil {
 		return false, err
 	}
 	op := "delete"
@@ -151,7 +163,7 @@ func getConfigEntry(ctx context.Context, c *call, q *configentry.Get) (configent
 }
 
 func listConfigEntries(ctx context.Context, c *call, q *configentry.List) (configentry.Listing, wire.QueryMeta, error) {
-	if err := c.requireVersion(q.Filter != "", 16, "a filter on config entries"); err != nil || !c.knowsKind(q.Kind) {
+	if err := c.requireVersion(q.Filter != "", consulversion.ConfigEntryFilter); err != nil || !c.knowsKind(q.Kind) {
 		return configentry.Listing{}, volatileMeta, err
 	}
 	if q.Kind == "" && q.Filter == "" {

@@ -10,6 +10,7 @@ import (
 	"lictor/catalog/preparedquery"
 	"lictor/internal/acl"
 	wire "lictor/internal/consulwire"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -104,14 +105,15 @@ func (c *Client) needsLictor(feature string) error {
 	return reason.With(rpc.Errorf(rpc.NotImplemented, "%s needs Lictor servers: %s", feature, c.describeServer()), reason.NeedsLictor)
 }
 
-// predates reports whether the server is older than Consul 1.minor.
-func (c *Client) predates(minor int) bool { return wire.MinorVersion(c.Server.Version) < minor }
+func (c *Client) version() consulversion.Version { return consulversion.Of(c.Server.Version) }
 
-// requireVersion fails if a feature is used and the server is older than Consul 1.minor. Such a server would ignore the argument,
-// and answer another question.
-func (c *Client) requireVersion(used bool, minor int, feature string) error {
-	if used && c.predates(minor) {
-		return rpc.Errorf(rpc.NotImplemented, "%s needs Consul 1.%d or Lictor servers: %s", feature, minor, c.describeServer())
+// has reports whether the server has a feature.
+func (c *Client) has(f consulversion.Feature) bool { return c.version().Has(f) }
+
+// requireVersion fails if a feature is used and the server lacks it. Such a server would silently ignore the argument.
+func (c *Client) requireVersion(used bool, f consulversion.Feature) error {
+	if used && !c.has(f) {
+		return rpc.Errorf(rpc.NotImplemented, "%s needs Consul %s or Lictor servers: %s", f.Name, f.Since, c.describeServer())
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"lictor/catalog"
 	wire "lictor/internal/consulwire"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
@@ -17,8 +18,6 @@ import (
 )
 
 const (
-	// minStreamingVersion is the first Consul 1.x to which a subscription is sent.
-	minStreamingVersion = 15
 	// missedChangeDelay is how long a blocking query gets to report a change by itself.
 	missedChangeDelay = 250 * time.Millisecond
 	// resubscribeInterval paces attempts after a subscription has failed.
@@ -55,7 +54,7 @@ func (f *healthFollower) run(ctx context.Context) error {
 	case f.args.Imported && f.args.Peer == "": // always empty
 	case f.args.Ingress:
 		err = f.followWith(ctx, f.watchIngressEntries)
-	case f.Subscriber != nil && !f.predates(minStreamingVersion):
+	case f.Subscriber != nil && f.has(consulversion.Subscriptions):
 		err = f.followEvents(ctx)
 	}
 	if errors.Is(err, errInexact) {

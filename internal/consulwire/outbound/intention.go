@@ -7,6 +7,7 @@ import (
 
 	"lictor/catalog/summary"
 	wire "lictor/internal/consulwire"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/topology"
 	"lictor/internal/rpc"
@@ -27,9 +28,6 @@ var intentionReads = []namedTranslation{
 	forQuery(configentry.RulesQuery, readConnectionRules),
 }
 
-// configIntentionsVersion is the minor version of Consul 1.x from which intentions are config entries.
-const configIntentionsVersion = 9
-
 // fromIntentions is the inverse of completeIntentions. It never returns nil.
 func fromIntentions(all []*configentry.Intention) []*configentry.Intention {
 	omitZero := func(t *time.Time) *time.Time {
@@ -48,7 +46,7 @@ func changeIntention(ctx context.Context, c *call, change *configentry.ChangeInt
 	if change.Verb == configentry.CreateIntention { // only releases without CreateIntentionMethod send this
 		return false, c.needsLictor("creating an intention through an agent of Lictor 0.2.0 or older")
 	}
-	if change.ID == "" && c.predates(configIntentionsVersion) { // such a server changes intentions only by ID
+	if change.ID == "" && !c.has(consulversion.ConfigIntentions) { // such a server changes intentions only by ID
 		i, err := change.Intention()
 		if err != nil {
 			return false, rpc.Errorf(rpc.Invalid, "%v", err)
@@ -88,7 +86,7 @@ func applyIntention(ctx context.Context, c *call, change *configentry.ChangeInte
 	if err != nil {
 		return "", rpc.Errorf(rpc.Invalid, "%v", err)
 	}
-	if err := cmp.Or(c.requireVersion(len(i.Permissions) > 0, configIntentionsVersion, "an intention with L7 permissions"), c.requirePeering(i.SourcePeer)); err != nil {
+	if err := cmp.Or(c.requireVersion(len(i.Permissions) > 0, consulversion.L7Intentions), c.requirePeering(i.SourcePeer)); err != nil {
 		return "", err
 	}
 	if change.Verb == configentry.CreateIntention {
@@ -102,7 +100,7 @@ func applyIntention(ctx context.Context, c *call, change *configentry.ChangeInte
 }
 
 func listIntentions(ctx context.Context, c *call, filter string) ([]*configentry.Intention, wire.QueryMeta, error) {
-	if err := c.requireVersion(filter != "", 8, "a filter on intentions"); err != nil {
+	if err := c.requireVersion(filter != "", consulversion.IntentionFilter); err != nil {
 		return nil, wire.QueryMeta{}, err
 	}
 	reply, err := invoke[wire.IntentionsReply](ctx, c, "Intention.List", wire.IntentionListRequest{QueryRequest: c.filtered(filter), Legacy: new(false)})
@@ -126,7 +124,7 @@ func readIntention(ctx context.Context, c *call, q *configentry.OneIntention) (c
 	if err := c.requirePeering(q.Peer); err != nil {
 		return configentry.Document{}, wire.QueryMeta{}, err
 	}
-	if q.ID == "" && c.predates(configIntentionsVersion) {
+	if q.ID == "" && !c.has(consulversion.ConfigIntentions) {
 		i, meta, err := findIntention(ctx, c, q.Source, q.Destination)
 		if i == nil {
 			return configentry.Document{}, meta, err

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"lictor/catalog"
 	"lictor/catalog/preparedquery"
 	wire "lictor/internal/consulwire"
+	"lictor/internal/foundation/consulversion"
 )
 
 var preparedQueryCalls = []namedTranslation{
@@ -41,7 +43,10 @@ var preparedQueryReads = []namedTranslation{
 }
 
 func applyPreparedQuery(ctx context.Context, c *call, op string, q preparedquery.Query) (id string, err error) {
-	if err := cmp.Or(c.requirePeering(q.Service.Peer), c.requireVersion(len(q.Service.Failover.Targets) > 0, 13, "Failover.Targets")); err != nil {
+	targets := q.Service.Failover.Targets
+	toPeer := slices.ContainsFunc(targets, func(t preparedquery.Target) bool { return t.Peer != "" })
+	if err := cmp.Or(c.requirePeering(q.Service.Peer), c.requireVersion(toPeer, consulversion.FailoverToPeers),
+		c.requireVersion(len(targets) > 0, consulversion.FailoverTargets)); err != nil {
 		return "", err
 	}
 	return invoke[string](ctx, c, "PreparedQuery.Apply", wire.PreparedQueryApplyRequest{Request: c.Request, Op: op, Query: q})

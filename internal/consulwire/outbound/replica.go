@@ -11,6 +11,7 @@ import (
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	wire "lictor/internal/consulwire"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
@@ -48,7 +49,7 @@ func (c *call) replicatedKind(name string) (replicatedKind, error) {
 	case aclstore.Tokens.Name():
 		return replicatedKind{[]replicatedList{listTokenStubs}, fetchTokens}, nil
 	case configentry.Entries.Name():
-		if c.predates(configIntentionsVersion) {
+		if !c.has(consulversion.ConfigIntentions) {
 			return replicatedKind{lists: []replicatedList{listEntryRows, listIntentionRows}}, nil
 		}
 		return replicatedKind{lists: []replicatedList{listEntryRows}}, nil

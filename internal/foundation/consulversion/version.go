@@ -39,6 +39,16 @@ func Of(text string) Version {
 	return v
 }
 
+// OldestOf returns the oldest valid version in a list, or the zero Version.
+func OldestOf(texts []string) (oldest Version) {
+	for _, text := range texts {
+		if v := Of(text); oldest.IsZero() || v.Before(oldest) {
+			oldest = v
+		}
+	}
+	return oldest
+}
+
 // String omits a patch number of 0.
 func (v Version) String() string {
 	if v.Patch == 0 {
