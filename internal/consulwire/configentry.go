@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 
 	"lictor/internal/mesh/configentry"
-	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/rpc"
 	"lictor/internal/snapshot/consulexport"
 	"lictor/internal/snapshot/consulsnap"
@@ -17,7 +16,7 @@ var configEntryMethods = map[string]Method{
 	"ConfigEntry.Delete":               writeMethod(configEntryDelete),
 	"ConfigEntry.Get":                  readMethod(configEntryGet),
 	"ConfigEntry.List":                 readMethod(configEntryList),
-	"ConfigEntry.ResolveServiceConfig": readMethod(resolveServiceConfig),
+	"ConfigEntry.ResolveServiceConfig": {Serve: serveServiceConfig},
 }
 
 // A configEntryWrite has no datacenter, because config entries are written in the primary.
@@ -125,26 +124,6 @@ func configEntryList(ctx context.Context, a *Adapter, args *ConfigEntryQuery) ([
 		Entries []any
 		QueryMeta
 	}{args.Kind, entries, meta})
-}
-
-type ServiceConfigRequest struct {
-	QueryRequest
-	Name, Mode           string
-	MeshGateway          configentry.MeshMode
-	UpstreamServiceNames []serviceconfig.UpstreamID
-}
-
-func resolveServiceConfig(ctx context.Context, a *Adapter, args *ServiceConfigRequest) ([]byte, error) {
-	resolved, meta, err := queryMeshDocument[serviceconfig.Resolved](ctx, a, &args.QueryRequest, serviceconfig.Query, serviceconfig.Request{
-		Service: args.Name, Mode: args.Mode, MeshGateway: args.MeshGateway.Mode, Upstreams: serviceconfig.UpstreamList(args.UpstreamServiceNames),
-	})
-	if err != nil {
-		return nil, err
-	}
-	return Encode(struct {
-		serviceconfig.Resolved
-		QueryMeta
-	}{resolved, meta})
 }
 
 // queryMeshDocument runs a query whose result is JSON, and decodes it. An empty document gives the zero value.

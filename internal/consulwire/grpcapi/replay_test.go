@@ -20,7 +20,7 @@ import (
 	"lictor/internal/view/rowset"
 )
 
-// A recording is one call between Consul 1.21.4 agents.
+// A recording is one call between Consul agents.
 type recording struct {
 	Line                         int
 	Method                       string
@@ -29,8 +29,10 @@ type recording struct {
 	RequestHeaders, ReplyHeaders map[string]string
 }
 
-func recordings() []recording {
-	file := must(gzip.NewReader(bytes.NewReader(must(os.ReadFile("testdata/consul-1.21.4.json.gz")))))
+func recordings() []recording { return recordingsOf("1.21.4") }
+
+func recordingsOf(version string) []recording {
+	file := must(gzip.NewReader(bytes.NewReader(must(os.ReadFile("testdata/consul-" + version + ".json.gz")))))
 	all := new([]recording)
 	return *must(all, json.NewDecoder(file).Decode(all))
 }
@@ -40,7 +42,7 @@ func TestReplaySubscriptions(t *testing.T) {
 	notStored := cmpopts.IgnoreMapEntries(func(name string, _ any) bool {
 		return name == "OutputMaxSize"
 	})
-	for _, r := range recordings() {
+	for _, r := range append(recordings(), recordingsOf("1.16.4")...) {
 		if r.Method != subscribeMethod || len(r.Replies) == 0 {
 			continue
 		}
@@ -71,6 +73,15 @@ func TestReplaySubscriptions(t *testing.T) {
 				t.Errorf("events (-Consul +Lictor):\n%s", diff)
 			}
 		})
+	}
+}
+
+// The first request is from a 1.16.4 client. The second was constructed in the older form, and a 1.16.4 server served it.
+func TestBothFormsOfSubscription(t *testing.T) {
+	for _, r := range recordingsOf("1.16.4") {
+		if got, err := decodeSubscribeRequest(r.Request); err != nil || got.service != "db" || got.Datacenter != "dc1" {
+			t.Errorf("line %d: got %+v, %v", r.Line, got, err)
+		}
 	}
 }
 

@@ -203,38 +203,25 @@ func documentOf(value any, meta wire.QueryMeta) (configentry.Document, wire.Quer
 	return configentry.Document{Text: string(text), Filtered: meta.ResultsFilteredByACLs}, meta, err
 }
 
-// olderUpstreamID names an upstream in ConfigEntry.ResolveServiceConfig before Consul had peering.
-type olderUpstreamID struct{ ID string }
-
 func readServiceConfig(ctx context.Context, c *call, q *serviceconfig.Request) (configentry.Document, wire.QueryMeta, error) {
 	const method = "ConfigEntry.ResolveServiceConfig"
 	upstreams := serviceconfig.UpstreamIDs(q.Upstreams)
-	packed, err := invoke[[]byte](ctx, c, method, struct {
-		wire.ServiceConfigRequest
-		UpstreamIDs []olderUpstreamID
-	}{
-		wire.ServiceConfigRequest{QueryRequest: c.QueryRequest, Name: q.Service, Mode: q.Mode, MeshGateway: configentry.MeshMode{Mode: q.MeshGateway},
-			UpstreamServiceNames: upstreams},
-		wire.ConvertRows(upstreams, func(id serviceconfig.UpstreamID) olderUpstreamID { return olderUpstreamID{id.ServiceName.Name} }),
+	packed, err := invoke[[]byte](ctx, c, method, wire.ServiceConfigRequest{
+		QueryRequest: c.QueryRequest, Name: q.Service, Mode: q.Mode, MeshGateway: configentry.MeshMode{Mode: q.MeshGateway},
+		UpstreamServiceNames: upstreams,
+		UpstreamIDs: wire.ConvertRows(upstreams, func(id serviceconfig.UpstreamID) wire.OlderUpstreamID {
+			return wire.OlderUpstreamID{ID: id.ServiceName.Name}
+		}),
 	})
 	if err != nil {
 		return configentry.Document{}, wire.QueryMeta{}, err
 	}
-	var reply struct {
-		serviceconfig.Resolved
-		UpstreamIDConfigs []struct {
-			Upstream olderUpstreamID
-			Config   map[string]any
-		}
-		wire.QueryMeta
-	}
+	var reply wire.ServiceConfigReply
 	if err := wire.DecodeReply(packed, &reply); err != nil {
 		return configentry.Document{}, wire.QueryMeta{}, undecodable(method, err)
 	}
 	for _, older := range reply.UpstreamIDConfigs {
-		upstream := serviceconfig.UpstreamConfig{Config: older.Config}
-		upstream.Upstream.ServiceName.Name = older.Upstream.ID
-		reply.UpstreamConfigs = append(reply.UpstreamConfigs, upstream)
+		reply.UpstreamConfigs = append(reply.UpstreamConfigs, serviceconfig.UpstreamConfig{Upstream: older.Upstream.Current(), Config: older.Config})
 	}
 	slices.SortStableFunc(reply.UpstreamConfigs, func(a, b serviceconfig.UpstreamConfig) int { // Consul's order is random
 		return cmp.Or(cmp.Compare(a.Upstream.ServiceName.Name, b.Upstream.ServiceName.Name), cmp.Compare(a.Upstream.Peer, b.Upstream.Peer))
