@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"lictor/catalog"
+	"lictor/internal/rpc"
 )
 
 var healthMethods = map[string]Method{
@@ -13,6 +14,8 @@ var healthMethods = map[string]Method{
 	"Health.NodeChecks":    readMethod(healthNodeChecks),
 	"Health.ServiceChecks": readMethod(healthServiceChecks),
 	"Health.ServiceNodes":  readMethod(healthServiceNodes),
+
+	"Internal.ServiceGateways": readMethod(healthServiceGateways),
 }
 
 // Values of HealthFilterType. Zero includes all instances.
@@ -70,6 +73,18 @@ func healthServiceNodes(ctx context.Context, a *Adapter, args *CatalogServiceReq
 		nodes = slices.DeleteFunc(nodes, HealthEntry.critical)
 	}
 	return HealthNodesReply{nodes, meta}, cmp.Or(err, canceled)
+}
+
+// healthServiceGateways lists the gateway instances that route to a service. They are a transparent proxy's endpoints for a Destination.
+func healthServiceGateways(ctx context.Context, a *Adapter, args *topologyRequest) (HealthNodesReply, error) {
+	r := &CatalogServiceRequest{CatalogRequest: CatalogRequest{QueryRequest: args.QueryRequest}, ServiceName: args.ServiceName,
+		Connect: args.ServiceKind == catalog.TerminatingGateway, Ingress: args.ServiceKind == catalog.IngressGateway}
+	if !r.Connect && !r.Ingress {
+		return HealthNodesReply{}, rpc.Errorf(rpc.Invalid, "invalid gateway kind %q: use terminating-gateway or ingress-gateway", args.ServiceKind)
+	}
+	reply, err := healthServiceNodes(ctx, a, r)
+	reply.Nodes = slices.DeleteFunc(reply.Nodes, func(e HealthEntry) bool { return e.Service.Kind != args.ServiceKind })
+	return reply, err
 }
 
 func (e HealthEntry) critical() bool {

@@ -218,6 +218,7 @@ func (f *authzFixture) meshRows() []authzRow {
 		{methods: "ConfigEntry.Apply ConfigEntry.Delete", args: Map{"Entry": Map{"Kind": "service-defaults", "Name": "new"}}, needs: "service:write"},
 		{methods: "Catalog.GatewayServices Internal.GatewayServiceDump", args: Map{"ServiceName": "out"}, needs: "service:read"},
 		{methods: "Internal.GatewayServiceDump", args: Map{"ServiceName": "out"}, needs: authzDiscovery, shows: "10.6.6.6"},
+		{methods: "Internal.ServiceGateways", args: Map{"ServiceName": "billing", "ServiceKind": "terminating-gateway"}, needs: authzDiscovery, shows: "10.6.6.6"},
 		{methods: "Intention.Get Intention.List", args: Map{"IntentionID": id}, needs: "intention:read", shows: "shop"},
 		{methods: "Intention.Match", args: match("billing"), needs: "intention:read", shows: "shop"},
 		{methods: "Internal.GatewayIntentions", args: match("out"), needs: "intention:read", shows: "shop"},

@@ -2,6 +2,7 @@ package consulrpc
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 
 	"lictor/internal/consulwire"
@@ -35,4 +36,36 @@ func TestServiceConfigRepliesInTheFormOfTheRequest(t *testing.T) {
 			t.Errorf("%v: got %v, want %s", args, got, want)
 		}
 	}
+}
+
+// testdata/servicegateways.jsonl.gz has a first and a blocking query of a Consul 1.16.4 client.
+func TestServiceGateways(t *testing.T) {
+	s := Start(t, ACLs)
+	s.HTTP("PUT", "/v1/config", `{"Kind": "service-defaults", "Name": "pay", "Destination": {"Addresses": ["pay.example"], "Port": 443}}`)
+	s.HTTP("PUT", "/v1/config", `{"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "pay"}]}`)
+	s.HTTP("PUT", "/v1/catalog/register", `{"Node": "n", "Address": "127.0.9.2",
+		"Service": {"Service": "no-gateway", "Kind": "connect-proxy", "Port": 1, "Proxy": {"DestinationServiceName": "pay"}}}`)
+	register := func(status string) {
+		s.HTTP("PUT", "/v1/catalog/register", `{"Node": "outside", "Address": "127.0.9.1",
+			"Service": {"Service": "out", "Kind": "terminating-gateway", "Port": 8443}, "Check": {"Name": "alive", "ServiceID": "out", "Status": "`+status+`"}}`)
+	}
+	replay := func(r Recording, index any) Map {
+		args := r.Args().(Map)
+		args["MinQueryIndex"] = index
+		got, err := s.Call(r.Method, args)
+		want, _ := r.Reply()
+		want.(Map)["Nodes"].([]any)[0].(Map)["Service"].(Map)["Meta"] = Map{} // as in health queries
+		if diff := Diff(got, want); err != nil || diff != "" {
+			t.Errorf("after index %v: %v\n%s", index, err, diff)
+		}
+		reply, _ := got.(Map)
+		return reply
+	}
+	recorded := Load(t, "servicegateways")
+	register("passing")
+	first := replay(recorded[0], 0)
+	var blocked sync.WaitGroup
+	blocked.Go(func() { replay(recorded[1], first["Index"]) })
+	register("critical")
+	blocked.Wait()
 }
