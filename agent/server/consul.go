@@ -21,6 +21,8 @@ func (s *Server) serveConsul() {
 		Views:      s.Views,
 		Primary:    replicationSource{s},
 		Datacenter: s.Settings.Node.Datacenter,
+
+		ClientVersion: (&consulClients{lan: s.LAN, wan: s.WAN}).versionAt,
 	}
 	limits := &s.Settings.Limits
 	adapter.MaxValueSize, adapter.MaxTxnSize = int64(limits.KVMaxValueSize), int64(limits.TxnMaxReqLen)

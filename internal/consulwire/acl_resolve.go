@@ -67,7 +67,7 @@ func aclPolicyResolve(ctx context.Context, a *Adapter, args *ACLResolveRequest) 
 	if err != nil {
 		return nil, err
 	}
-	policies, err := aclLinkedRows(links.Policies, args.PolicyIDs)
+	policies, err := aclLinkedRows(resolvablePolicies(links), args.PolicyIDs)
 	return &ACLPoliciesReply{policies, meta}, err
 }
 
@@ -77,5 +77,9 @@ func aclRoleResolve(ctx context.Context, a *Adapter, args *ACLResolveRequest) (*
 		return nil, err
 	}
 	roles, err := aclLinkedRows(links.Roles, args.RoleIDs)
-	return &ACLRolesReply{newACLRoles(roles), meta}, err
+	reply := &ACLRolesReply{newACLRoles(roles), meta}
+	for i, role := range roles {
+		reply.Roles[i].Policies = a.policyLinksForCaller(ctx, &role.Grants)
+	}
+	return reply, err
 }

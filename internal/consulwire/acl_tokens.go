@@ -83,7 +83,9 @@ func aclTokenRead(ctx context.Context, a *Adapter, args *ACLTokenRequest) (*ACLT
 		if err != nil {
 			return nil, err
 		}
-		return &ACLTokenReply{Token: NewACLToken(links.Token), SourceDatacenter: source, QueryMeta: meta}, nil
+		token := NewACLToken(links.Token)
+		token.Policies = a.policyLinksForCaller(ctx, &token.Grants)
+		return &ACLTokenReply{Token: token, SourceDatacenter: source, QueryMeta: meta}, nil
 	}
 	t, meta, err := query(ctx, a, &args.QueryRequest, aclstore.TokenQuery, aclstore.OneToken{AccessorID: args.TokenID, Expanded: args.Expanded})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"context"
 	"maps"
 
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
@@ -21,6 +22,8 @@ type Adapter struct {
 	ACL        ACLSettings
 	TLS        *tlsconfig.Store
 	Primary    Primary
+	// ClientVersion returns the version of the Consul client agent that calls from an IP address, or the zero Version.
+	ClientVersion func(source string) consulversion.Version
 
 	MaxValueSize int64 // limits.kv_max_value_size; 0 is unlimited
 	MaxTxnSize   int64 // limits.txn_max_req_len; 0 is unlimited

@@ -2,10 +2,13 @@ package consulrpc
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
+	"lictor/gossip"
 	"lictor/internal/consulwire"
+	"lictor/internal/test/kit/testport"
 )
 
 func TestServiceConfigRepliesInTheFormOfTheRequest(t *testing.T) {
@@ -68,4 +71,70 @@ func TestServiceGateways(t *testing.T) {
 	blocked.Go(func() { replay(recorded[1], first["Index"]) })
 	register("critical")
 	blocked.Wait()
+}
+
+// joinAsConsul adds a member with the tags of a Consul agent to one of the server's gossip pools.
+func joinAsConsul(t *testing.T, s *Server, kind gossip.Kind, tags gossip.Tags) {
+	tags.ID = "11111111-0000-0000-0000-000000000002"
+	pool, err := gossip.New(gossip.Config{Kind: kind, NodeName: "consul", BindAddr: "127.0.0.1", BindPort: testport.ReserveN(t, 1)[0], Tags: tags})
+	must(t, err)
+	must(t, pool.Start())
+	t.Cleanup(func() { must(t, pool.Stop()) })
+	path := "/v1/agent/join/" + pool.Addr().String()
+	if kind == gossip.WAN {
+		path += "?wan=1"
+	}
+	s.HTTP("PUT", path, "")
+}
+
+// resolveLinkedPolicies resolves a token like a client that knows only roles and policies, and describes those policies.
+func resolveLinkedPolicies(t *testing.T, s *Server, secret string) (ids, described []string) {
+	var token consulwire.ACLTokenReply
+	var roles consulwire.ACLRolesReply
+	var policies consulwire.ACLPoliciesReply
+	must(t, s.CallInto("ACL.TokenRead", Map{"TokenID": secret, "TokenIDType": "secret"}, &token))
+	must(t, s.CallInto("ACL.RoleResolve", Map{"Token": secret, "RoleIDs": []string{token.Token.Roles[0].ID}}, &roles))
+	for _, link := range append(token.Token.Policies, roles.Roles[0].Policies...) {
+		ids = append(ids, link.ID)
+	}
+	must(t, s.CallInto("ACL.PolicyResolve", Map{"Token": secret, "PolicyIDs": ids}, &policies))
+	for _, p := range policies.Policies {
+		firstRule, _, _ := strings.Cut(strings.TrimSpace(p.Rules), "{")
+		described = append(described, fmt.Sprint(firstRule, p.Datacenters))
+	}
+	return ids, described
+}
+
+func TestOlderClientsGetPoliciesForNewerGrants(t *testing.T) {
+	for version, want := range map[string]string{
+		"1.7.3":  `[service "web" [] node "n1" [dc1] service "web" [dc2]]`,
+		"1.16.4": `[service "web" [] service "web" [dc2]]`,
+		"1.21.4": `[]`,
+	} {
+		t.Run(version, func(t *testing.T) {
+			const accessor, secret = "aaaaaaaa-0000-0000-0000-000000000001", "aaaaaaaa-0000-0000-0000-000000000002"
+			const web = `"TemplateName": "builtin/service", "TemplateVariables": {"Name": "web"}`
+			s := Start(t, ACLs)
+			joinAsConsul(t, s, gossip.LAN, gossip.Tags{Datacenter: "dc1", Build: version + ":abcdef12"})
+			s.HTTP("PUT", "/v1/acl/role", `{"Name": "r", "TemplatedPolicies": [{`+web+`, "Datacenters": ["dc2"]}]}`)
+			s.HTTP("PUT", "/v1/acl/token", fmt.Sprintf(`{"AccessorID": %q, "SecretID": %q, "Roles": [{"Name": "r"}], "TemplatedPolicies": [{%s}],
+				"NodeIdentities": [{"NodeName": "n1", "Datacenter": "dc1"}]}`, accessor, secret, web))
+			var ids []string
+			Eventually(t, "the client resolves "+want, func() bool {
+				var got []string
+				ids, got = resolveLinkedPolicies(t, s, secret)
+				return fmt.Sprint(got) == want
+			})
+			for _, id := range ids {
+				if _, err := s.Call("ACL.PolicyResolve", Map{"Token": "anonymous", "PolicyIDs": []string{id}}); err == nil {
+					t.Errorf("another token resolved %s", id)
+				}
+			}
+			var forUpdate consulwire.ACLTokenReply
+			must(t, s.CallInto("ACL.TokenRead", Map{"Token": ManagementToken, "TokenID": accessor, "TokenIDType": "accessor"}, &forUpdate))
+			if len(forUpdate.Token.Policies) > 0 {
+				t.Errorf("a read by accessor has the links %v", forUpdate.Token.Policies)
+			}
+		})
+	}
 }
