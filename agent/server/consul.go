@@ -8,6 +8,7 @@ import (
 	"lictor/internal/consulwire"
 	"lictor/internal/consulwire/grpcapi"
 	"lictor/internal/consulwire/transport"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
 )
@@ -23,11 +24,13 @@ func (s *Server) serveConsul() {
 		Datacenter: s.Settings.Node.Datacenter,
 
 		ClientVersion: (&consulClients{lan: s.LAN, wan: s.WAN}).versionAt,
+		Log:           s.Log.With("module", "agent.rpc"),
+		Warnings:      ratelimit.NewThrottle(time.Hour),
 	}
 	limits := &s.Settings.Limits
 	adapter.MaxValueSize, adapter.MaxTxnSize = int64(limits.KVMaxValueSize), int64(limits.TxnMaxReqLen)
 	s.consul = transport.New(s.Mux, transport.Config{
-		Adapter: adapter, Methods: consulwire.Methods, Snapshots: s, Log: s.Log.With("module", "agent.rpc"),
+		Adapter: adapter, Methods: consulwire.Methods, Snapshots: s, Log: adapter.Log,
 		RateLimit: s.receiveConsul, Observe: s.count.observeConsul, Meter: s.Meter, Queue: s.Views.Queue,
 		Handshake: limits.RPCHandshake, MaxArgs: maxArgs(limits), MaxPending: max(rpc.DefaultMaxPending, maxArgs(limits)), MaxCalls: rpc.DefaultMaxCalls,
 	})

@@ -6,9 +6,11 @@ package consulwire
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 
 	"lictor/internal/foundation/consulversion"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
@@ -24,6 +26,8 @@ type Adapter struct {
 	Primary    Primary
 	// ClientVersion returns the version of the Consul client agent that calls from an IP address, or the zero Version.
 	ClientVersion func(source string) consulversion.Version
+	Log           *slog.Logger
+	Warnings      *ratelimit.Throttle
 
 	MaxValueSize int64 // limits.kv_max_value_size; 0 is unlimited
 	MaxTxnSize   int64 // limits.txn_max_req_len; 0 is unlimited

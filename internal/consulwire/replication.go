@@ -78,6 +78,39 @@ func (a *Adapter) minModifyIndex(r *QueryRequest) uint64 {
 	return a.Views.Log.DB().Read().Floor()
 }
 
+// oldestSecondary returns the oldest Consul version that replicates from this datacenter, or the zero Version.
+func (a *Adapter) oldestSecondary() consulversion.Version {
+	if a.ACL.Primary != "" {
+		return consulversion.Version{}
+	}
+	return consulversion.OldestOf(a.Primary.ConsulVersions())
+}
+
+// warnIgnored logs the features of a replicated row that a secondary lacks. It is rate limited by feature.
+func (a *Adapter) warnIgnored(secondary consulversion.Version, missing []consulversion.Feature, kind, name string) {
+	for _, f := range missing {
+		if a.Warnings.Allow(f.Name) {
+			a.Log.Warn("a Consul secondary datacenter ignores replicated data that its version lacks",
+				"version", secondary.String(), "feature", f.Name, "needs", f.Since.String(), "example", kind+" "+name)
+		}
+	}
+}
+
+// warnIgnoredEntries is warnIgnored for the config entries that changed after an index.
+func (a *Adapter) warnIgnoredEntries(entries []*configentry.Entry, after uint64) {
+	secondary := a.oldestSecondary()
+	if !secondary.Before(consulversion.Newest) {
+		return
+	}
+	for _, e := range entries {
+		listedAsIntentions := e.Kind == configentry.ServiceIntentions && !secondary.Has(consulversion.ConfigIntentions)
+		if e.ModifyIndex > after && !listedAsIntentions {
+			missing, _ := MissingInEntry(secondary, e) // a stored entry is valid JSON
+			a.warnIgnored(secondary, missing, e.Kind, e.Name)
+		}
+	}
+}
+
 func replicatedPolicyList(ctx context.Context, a *Adapter, args *QueryRequest) (ACLPolicyListReply, error) {
 	if err := a.prepareIfFederated(ctx, args); err != nil {
 		return ACLPolicyListReply{}, err
@@ -115,7 +148,9 @@ func replicatedRoleList(ctx context.Context, a *Adapter, args *QueryRequest) (AC
 	}
 	roles, meta, err := query(ctx, a, args, aclstore.RolesQuery, aclstore.ListRoles{})
 	reply, floor := ACLRolesReply{newACLRoles(roles), meta}, a.minModifyIndex(args)
-	for _, r := range reply.Roles {
+	secondary := a.oldestSecondary()
+	for i, r := range reply.Roles {
+		a.warnIgnored(secondary, MissingInGrants(secondary, &roles[i].Grants), "role", r.Name)
 		r.TemplatedPolicies, r.ModifyIndex = consulexport.WithTemplateVariables(r.TemplatedPolicies), max(r.ModifyIndex, floor)
 	}
 	return reply, err
@@ -128,8 +163,10 @@ func replicatedTokenList(ctx context.Context, a *Adapter, args *QueryRequest) (A
 	}
 	tokens, meta, err := query(ctx, a, args, aclstore.TokensQuery, aclstore.ListTokens{})
 	reply, floor := ACLTokenListReply{[]*ACLToken{}, meta}, a.minModifyIndex(args)
+	secondary := a.oldestSecondary()
 	for _, stored := range tokens {
 		if !stored.Local {
+			a.warnIgnored(secondary, MissingInGrants(secondary, &stored.Grants), "token", stored.AccessorID)
 			t := NewACLToken(stored)
 			t.TemplatedPolicies, t.ModifyIndex = consulexport.WithTemplateVariables(t.TemplatedPolicies), max(t.ModifyIndex, floor)
 			reply.Tokens = append(reply.Tokens, t)
@@ -176,6 +213,7 @@ func configEntryListAll(ctx context.Context, a *Adapter, args *ConfigEntryListAl
 	if found.Filtered {
 		return nil, ErrPartialEntryList
 	}
+	a.warnIgnoredEntries(found.Rows, args.MinQueryIndex)
 	kinds := args.Kinds
 	if len(kinds) == 0 {
 		kinds = a.kindsOfOldSecondaries()

@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"lictor/gossip"
 	"lictor/internal/consulwire"
 	"lictor/internal/consulwire/outbound"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
+	"lictor/internal/test/kit/testport"
 )
 
 // testdata/federation.jsonl.gz has the RPCs between the servers of three datacenters.
@@ -208,5 +210,25 @@ func TestReplicationFromRecordedPrimary(t *testing.T) {
 	}
 	if len(matched) < 4 || len(kinds) < 15 {
 		t.Errorf("rows with the listed digest: %v; kinds of entries: %v", matched, kinds)
+	}
+}
+
+func TestPrimaryLogsWhatASecondaryIgnores(t *testing.T) {
+	s := Start(t, ACLs)
+	joinAsConsul(t, s, gossip.WAN, gossip.Tags{Server: true, Datacenter: "dc2", Build: "1.16.4:abcdef12", Ports: gossip.Ports{Server: testport.ReserveN(t, 1)[0]}})
+	s.HTTP("PUT", "/v1/config", `{"Kind": "mesh", "ValidateClusters": true, "AllowEnablingPermissiveMutualTLS": true}`)
+	s.HTTP("PUT", "/v1/acl/role", `{"Name": "r", "TemplatedPolicies": [{"TemplateName": "builtin/nomad-server"}]}`)
+	s.HTTP("PUT", "/v1/acl/token", `{"TemplatedPolicies": [{"TemplateName": "builtin/dns"}], "NodeIdentities": [{"NodeName": "n", "Datacenter": "dc2"}]}`)
+	replicate := func() (warnings int) {
+		for _, method := range []string{"ConfigEntry.ListAll", "ACL.RoleList", "ACL.TokenList"} {
+			s.MustCall(method, asSecondary(Map{"IncludeGlobal": true, "Kinds": []string{"mesh"}}))
+		}
+		return strings.Count(s.Log(), "ignores replicated data")
+	}
+	for _, feature := range []string{"field mesh.ValidateClusters", "policy builtin/nomad-server", "templated policy builtin/dns"} {
+		Eventually(t, "the log names the "+feature, func() bool { return replicate() >= 3 && strings.Contains(s.Log(), feature) })
+	}
+	if n := replicate(); n != 3 {
+		t.Errorf("got %d warnings, want 3:\n%s", n, s.Log())
 	}
 }
