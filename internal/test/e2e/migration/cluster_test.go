@@ -31,6 +31,7 @@ type cluster struct {
 	*testing.T
 	dir, consul, lictor string
 	gossipKey           string // for new agents
+	persistTokens       bool   // acl.enable_token_persistence of new agents
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -100,7 +101,7 @@ func (c *cluster) newAgent(name, role string) *agent {
 	}
 	a := &agent{c: c, process: proccluster.NewAgent(c, name, object{
 		"server": role == "server", "disable_update_check": true, "disable_remote_exec": false, "leave_on_terminate": false, "retry_interval": "1s",
-		"primary_datacenter": "dc1", "acl": object{"enabled": true, "default_policy": "deny", "tokens": tokens},
+		"primary_datacenter": "dc1", "acl": object{"enabled": true, "default_policy": "deny", "tokens": tokens, "enable_token_persistence": c.persistTokens},
 		"encrypt": c.gossipKey, "connect": object{"enabled": true},
 		"verify_incoming_rpc": role == "server", "verify_outgoing": true, "verify_server_hostname": true,
 		"ca_file": "consul-agent-ca.pem", "cert_file": "dc1-" + role + "-consul-0.pem", "key_file": "dc1-" + role + "-consul-0-key.pem",

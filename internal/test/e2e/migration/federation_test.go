@@ -169,7 +169,7 @@ func checkOutdatedKeyIsRefused(c *cluster, dc *datacenter) {
 	target.start(c.lictor, "-await-restore")
 	defer target.stop()
 	for _, args := range [][]string{
-		{"migrate", "check", "-http-addr=" + dc.servers[0].Addr("http"), "-config-file=" + dc.servers[0].configFile()},
+		{"migrate", "check", "-http-addr=" + dc.servers[0].Addr("http"), "-config-file=" + target.configFile()},
 		{"migrate", "cutover", "-from=" + httpAddrs(dc.servers), "-to=" + target.Addr("http"), "-stop-command=false", "-state-dir=refused"},
 	} {
 		out, err := c.command(c.lictor, args...).Run()

@@ -72,7 +72,7 @@ func TestNewHostsAndBack(t *testing.T) {
 	proccluster.Eventually(c, "DNS works on Consul", resolver(clients[0], len(clients)))
 }
 
-// TestInPlace follows the prompts, as an operator would.
+// TestInPlace gives the Lictor servers empty data directories.
 func TestInPlace(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -80,7 +80,20 @@ func TestInPlace(t *testing.T) {
 	failAndRollBack(c, servers, clients)
 	load := startLoad(c, clients)
 
-	ctx, cancel := context.WithTimeout(t.Context(), 4*proccluster.Timeout)
+	c.check(cutOverInPlace(c, servers, func(s *agent, prompt []string) bool {
+		s.Settings["data_dir"] = c.path(s.Name + "-lictor")
+		s.start(c.lictor, "-await-restore", prompt[len(prompt)-1]) // -node-id
+		return true
+	}))
+	t.Log("longest pauses in place:", load.awaitProgress())
+	load.verify(clients[0])
+	c.run(c.lictor, "migrate", "verify", "-http-addr="+servers[0].Addr("http"), "-snapshot=lictor-cutover/final.snap")
+}
+
+// cutOverInPlace follows the prompts, as an operator would. It calls start with the words of each prompt to start Lictor, and kills
+// the command if start returns false.
+func cutOverInPlace(c *cluster, servers []*agent, start func(s *agent, prompt []string) bool) error {
+	ctx, cancel := context.WithTimeout(c.Context(), 4*proccluster.Timeout)
 	defer cancel()
 	cmd := c.command(c.lictor, "migrate", "cutover", "-in-place", "-from="+httpAddrs(servers)).Cmd(ctx)
 	in, err := cmd.StdinPipe()
@@ -90,7 +103,7 @@ func TestInPlace(t *testing.T) {
 	cmd.Stderr = cmd.Stdout
 	c.check(cmd.Start())
 	for lines := bufio.NewScanner(out); lines.Scan(); {
-		t.Log(lines.Text())
+		c.Log(lines.Text())
 		prompt, ok := strings.CutSuffix(lines.Text(), ", then press Enter.")
 		if !ok {
 			continue
@@ -99,16 +112,13 @@ func TestInPlace(t *testing.T) {
 		s := servers[slices.IndexFunc(servers, func(s *agent) bool { return slices.Contains(words, s.Name) })]
 		if words[0] == "Stop" {
 			s.stop()
-		} else {
-			s.Settings["data_dir"] = c.path(s.Name + "-lictor")
-			s.start(c.lictor, words[len(words)-2:]...)
+		} else if !start(s, words) {
+			cancel()
+			break
 		}
 		c.ok(io.WriteString(in, "\n"))
 	}
-	c.check(cmd.Wait())
-	t.Log("longest pauses in place:", load.awaitProgress())
-	load.verify(clients[0])
-	c.run(c.lictor, "migrate", "verify", "-http-addr="+servers[0].Addr("http"), "-snapshot=lictor-cutover/final.snap")
+	return cmd.Wait()
 }
 
 // failAndRollBack lets a cutover fail after the final snapshot, and restarts the Consul servers. The state directory stays, so
@@ -218,7 +228,7 @@ func checkEventAndExec(c *cluster, program string, from, to *agent) {
 	})
 }
 
-// goBack follows "Going back to Consul" in docs/operations/migrating.md.
+// goBack follows "Going back to empty servers" in docs/operations/migrating-new-hosts.md.
 func goBack(c *cluster, servers, clients []*agent) {
 	c.run(c.lictor, "snapshot", "save", "-http-addr="+servers[0].Addr("http"), "-format=consul", "back.snap")
 	for _, a := range slices.Concat(clients, servers) {
