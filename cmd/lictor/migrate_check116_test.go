@@ -8,10 +8,10 @@ import (
 
 func TestMigrateCheckConsul116(t *testing.T) {
 	for name, warning := range map[string]string{
-		"cluster":          `ACL policy "dup" .*"operator" was already set`,
-		"nameless-service": `node "outside": dropped a service without a name`,
+		"../../agent/testdata/consul-1.16.4.snap":    `ACL policy "dup" .*"operator" was already set`,
+		"testdata/consul-1.16-nameless-service.snap": `node "outside": dropped a service without a name`,
 	} {
-		address := fakeConsulAPI(t, "testdata/consul-1.16-"+name+".snap", map[string]any{
+		address := fakeConsulAPI(t, name, map[string]any{
 			"agent/self": `{"xDS":{"SupportedProxies":{"envoy":["1.26.6","1.25.11","1.24.12","1.23.12"]}}}`,
 		})
 		_, out, _ := invoke("migrate", "check", "-http-addr="+address)
