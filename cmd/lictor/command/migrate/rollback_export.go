@@ -3,6 +3,7 @@ package migrate
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -100,9 +101,13 @@ func (e *rollbackExport) fingerprint() string {
 func (e *rollbackExport) stage(dir *rollbackDir) error {
 	id := fmt.Sprintf("1-%d-0", e.Index)
 	name := filepath.Join("raft", "snapshots", id)
-	crc, err := readExportState(e.path, new(consulexport.Meta), func(state io.Reader) error { return dir.stage(filepath.Join(name, "state.bin"), state) })
+	var stageErr error // The archive reader would report a full disk as a read error.
+	crc, err := readExportState(e.path, new(consulexport.Meta), func(state io.Reader) error {
+		stageErr = dir.stage(filepath.Join(name, "state.bin"), state)
+		return stageErr
+	})
 	if err != nil {
-		return err
+		return cmp.Or(stageErr, err)
 	}
 	if !bytes.Equal(crc, e.crc) {
 		return fmt.Errorf("%s changed while it was read", e.path)
