@@ -6009,6 +6009,10 @@ paths:
           in: query
           name: format
           schema: {type: string}
+        - description: 'With `format=consul`, the version to export for, such as `1.16.4`. Check that `X-Lictor-Snapshot-Consul-Version` is set: older agents ignore the parameter.'
+          in: query
+          name: consul-version
+          schema: {type: string}
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
