@@ -23,6 +23,7 @@ var unixTimeAllowed = map[string]string{
 	"kv/history/plan.go":                      "a KV rollback compares its target with the stored times of revisions",
 	"kv/revision/past.go":                     "a KV rollback compares its target with the stored times of revisions",
 	"kv/revision/hold.go":                     "the timestamp is only displayed",
+	"agent/datadir/tokens.go":                 "another process wrote the timestamp into a name",
 	"agent/info.go":                           "the timestamp is only displayed",
 	"agent/local/format.go":                   "the expiry is persisted across restarts, and capped at one TTL",
 	"agent/local/ttl.go":                      "the expiry is persisted across restarts",
