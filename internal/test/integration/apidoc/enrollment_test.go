@@ -37,5 +37,7 @@ func (c *contract) enrollment() {
 	c.do("PUT /v1/operator/cluster/rotate-ca", `{"Step": "trust"}`)
 	c.do("PUT /v1/operator/cluster/rotate-gossip-key")
 	c.expect(http.StatusNotFound, c.request("DELETE /v1/operator/cluster/host/unknown?free"))
-	c.expect(http.StatusBadRequest, c.request("DELETE /v1/operator/cluster/host/unknown?force=no"))
+	if got := c.send(c.request("DELETE /v1/operator/cluster/host/unknown?force=no")); got.status != http.StatusBadRequest {
+		c.t.Errorf("a flag that is no boolean: got %v", got)
+	}
 }
