@@ -20,7 +20,6 @@ func (s *store) path(dir, id string) string {
 
 func (s *store) servicePath(id string) string  { return s.path("services", id) }
 func (s *store) defaultsPath(id string) string { return s.path("services/configs", id) }
-func (s *store) checkPath(id string) string    { return s.path("checks", id) }
 func (s *store) statePath(id string) string    { return s.path("checks/state", id) }
 
 // onlyMD5Names reports whether files are named by MD5 and none by SHA-256, as in a directory of Consul 1.7. That version
