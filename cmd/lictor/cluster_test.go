@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -210,7 +211,7 @@ func readPrometheusArchive(t *testing.T, content string) map[string]string {
 	files := map[string]string{}
 	for archive := tar.NewReader(strings.NewReader(content)); ; {
 		header, err := archive.Next()
-		if err == io.EOF {
+		if errors.Is(err, io.EOF) {
 			return files
 		}
 		proccluster.Must(t, err)
