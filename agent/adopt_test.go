@@ -129,3 +129,31 @@ func TestAdoptionIsRefused(t *testing.T) {
 	refused("server = true", "Consul has run since")
 	refused("server = true await_restore = true", "Consul has run since")
 }
+
+// A secondary that reached an empty primary could delete its replicated data.
+func TestAdoptedPrimaryJoinsWANAfterRestore(t *testing.T) {
+	other := start(t, t.TempDir(), `datacenter = "dc2"`)
+	s, err := newTestAgent(t, serverHCL(t, extractDataDir(t, "testdata/consul-1.7.3-server.tar.gz")),
+		fmt.Sprintf(`await_restore = true retry_join_wan = ["127.0.0.1:%d"]`, other.Cfg.Network.Ports.SerfWAN))
+	if err == nil {
+		err = s.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Stop()
+	joined := func() bool {
+		members, _ := s.pools.wan.Live()
+		return members > 1
+	}
+	s.eventually("the server is the leader", func() bool {
+		_, body := s.callAs("", "GET", "/v1/agent/self", "")
+		return strings.Contains(body, `"leader":"true"`)
+	})
+	time.Sleep(200 * time.Millisecond) // time for a premature join
+	if joined() {
+		t.Fatal("joined the WAN before the restore")
+	}
+	s.mustCallAs("", "PUT", "/v1/snapshot?initial", read(t, "testdata", "consul-1.16.4.snap"))
+	s.eventually("the server has joined the WAN", joined)
+}
