@@ -85,6 +85,11 @@ func (c *cutover) run(ctx context.Context) error {
 		return err
 	}
 	if c.journal.Done {
+		for _, api := range c.from {
+			if status, err := api.status(ctx); err == nil && status.Config.Server && !status.isLictor() {
+				return fmt.Errorf("%s records a completed cutover, but a Consul server runs at %s", c.journal.dir, api.address)
+			}
+		}
 		c.progress("The cutover recorded in %s is already complete", c.journal.dir)
 		return nil
 	}

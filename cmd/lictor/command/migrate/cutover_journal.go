@@ -92,6 +92,8 @@ func (j *journal) begun() bool {
 // advice tells the operator how to continue after a failure.
 func (j *journal) advice() string {
 	switch {
+	case j.Done:
+		return "If you went back to Consul, cut over again with a new -state-dir. Otherwise keep the Consul servers stopped."
 	case j.RestoreSent:
 		return "Run the same command again to resume. The Lictor servers may have accepted writes: read \"Going back to Consul\" in docs/operations/migrating.md before you restart a Consul server."
 	case j.begun():
