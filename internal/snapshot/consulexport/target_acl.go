@@ -32,10 +32,18 @@ type policyLevels struct {
 	scoped         bool // applies only in some datacenters
 }
 
-// convertGrants converts all roles and tokens. A changed one gets a new hash and index, so that secondaries replicate it.
+// convertGrants converts all policies, roles and tokens. A changed one gets a new hash and index, so that secondaries replicate it.
 func (d *downgrade) convertGrants() error {
 	c := &grantConverter{d, map[string]policyLevels{}, map[string]*aclstore.Role{}, map[string]*aclstore.Policy{}}
 	for _, p := range d.policies {
+		rules, err := acl.StrictRules(p.Rules)
+		if err != nil {
+			return fmt.Errorf("correct or delete the invalid policy %q, which could grant more in Consul: %w", p.Name, err)
+		}
+		if rules != p.Rules {
+			d.omitted["Text of invalid policies (replaced with their most restrictive reading)"]++
+			p.Rules, p.Hash, p.ModifyIndex = rules, hashOf(p.Hash, rules), d.index
+		}
 		c.indexPolicy(p)
 	}
 	for _, role := range d.roles {
@@ -64,13 +72,7 @@ func hashOf(parts ...any) []byte {
 
 func (c *grantConverter) indexPolicy(p *aclstore.Policy) {
 	levels := policyLevels{scoped: len(p.Datacenters) > 0}
-	rules, err := acl.ParseRules(p.Rules)
-	if err != nil {
-		c.omitted["Strict reading of invalid policies (their text is exported unchanged)"]++
-		if strings.Contains(strings.ToLower(p.Rules), string(acl.Mesh)) {
-			levels.mesh = acl.LevelDeny
-		}
-	}
+	rules, _ := acl.ParseRules(p.Rules) // convertGrants has replaced invalid rules
 	for _, rule := range rules {
 		switch rule.Resource {
 		case acl.Mesh:

@@ -193,3 +193,22 @@ func TestLoginIsDeniedUnlessAllItsLimitsApply(t *testing.T) {
 		}
 	}
 }
+
+func TestInvalidPoliciesKeepTheirStrictReading(t *testing.T) {
+	for rules, want := range map[string]string{
+		`operator = "read" operator = "write"`:                                       `operator = "read"`,
+		`key_prefix "a\"b" { policy = "deny" policy = "write" }`:                     `key_prefix "a\"b" { policy = "deny" }`,
+		`service "web" { policy = "read" policy = "write" }`:                         `service "web" { policy = "read" }`,
+		`service "web" { policy = "read" intentions = "deny" intentions = "write" }`: `service "web" { policy = "read" intentions = "deny" }`,
+	} {
+		rows := rowsFor(t, "1.16.4", tableRow{"acl-policies", &aclstore.Policy{Rules: rules}})
+		if got := strings.TrimSpace(column(rows["ACLPolicy"], "Rules")); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	broken := archiveOf(stateOf(tableRow{"acl-policies", &aclstore.Policy{Name: "broken", Rules: `key "a" { policy = "deny`}}))
+	_, err := Target{Version: must(ParseVersion("1.16.4"))}.Convert(bytes.NewReader(broken), t.TempDir())
+	if err == nil || !strings.Contains(err.Error(), `"broken"`) {
+		t.Errorf("a policy that denies all access: got %v", err)
+	}
+}
