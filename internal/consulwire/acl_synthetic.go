@@ -18,20 +18,15 @@ import (
 // syntheticPolicies returns an equivalent policy for each templated policy and node identity that the version lacks. The ID
 // follows from the rules and datacenters, so all servers agree, and a client's cached copy is never outdated.
 func syntheticPolicies(v consulversion.Version, g *aclstore.Grants) (policies []*aclstore.Policy) {
-	add := func(t *aclstore.Template, variables *aclstore.TemplateVariables, datacenters []string) {
-		if p, err := t.Preview(variables, datacenters); err == nil {
+	_, lacking := g.SplitFor(v)
+	for _, grant := range lacking {
+		t := aclstore.FindTemplate(grant.TemplateName, grant.TemplateID)
+		if t == nil {
+			continue
+		}
+		if p, err := t.Preview(grant.TemplateVariables, grant.Datacenters); err == nil {
 			p.ID = uuid.NewSHA1(uuid.Nil, p.Hash).String()
 			policies = append(policies, p)
-		}
-	}
-	for _, p := range g.TemplatedPolicies {
-		if t := aclstore.FindTemplate(p.TemplateName, p.TemplateID); t != nil && !v.Has(consulversion.Template(t.TemplateName)) {
-			add(t, p.TemplateVariables, p.Datacenters)
-		}
-	}
-	if !v.Has(consulversion.NodeIdentities) {
-		for _, n := range g.NodeIdentities {
-			add(aclstore.FindTemplate("builtin/node", ""), &aclstore.TemplateVariables{Name: n.NodeName}, []string{n.Datacenter})
 		}
 	}
 	return policies

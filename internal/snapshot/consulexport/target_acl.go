@@ -88,24 +88,14 @@ func (c *grantConverter) indexPolicy(p *aclstore.Policy) {
 }
 
 func (c *grantConverter) convert(g *aclstore.Grants) (changed bool, err error) {
-	var kept, replaced []aclstore.TemplatedPolicy
-	for _, t := range g.TemplatedPolicies {
-		if c.version.Has(consulversion.Template(t.TemplateName)) {
-			kept = append(kept, t)
-			continue
-		}
-		c.omitted["Templated policies (replaced with equivalent policies or service identities)"]++
-		replaced = append(replaced, t)
+	known, replaced := g.SplitFor(c.version)
+	if n := len(g.TemplatedPolicies) - len(known.TemplatedPolicies); n > 0 {
+		c.omitted["Templated policies (replaced with equivalent policies or service identities)"] += n
 	}
-	g.TemplatedPolicies = kept
-	if !c.version.Has(consulversion.NodeIdentities) {
-		for _, n := range g.NodeIdentities {
-			c.omitted["Node identities (replaced with equivalent policies)"]++
-			replaced = append(replaced, aclstore.TemplatedPolicy{TemplateName: nodeTemplate,
-				TemplateVariables: &aclstore.TemplateVariables{Name: n.NodeName}, Datacenters: []string{n.Datacenter}})
-		}
-		g.NodeIdentities = nil
+	if n := len(g.NodeIdentities) - len(known.NodeIdentities); n > 0 {
+		c.omitted["Node identities (replaced with equivalent policies)"] += n
 	}
+	*g = known
 	for _, t := range replaced {
 		if err := c.replaceTemplate(g, t); err != nil {
 			return false, err
