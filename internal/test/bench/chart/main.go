@@ -1,4 +1,5 @@
-// Chart draws the CPU rows beside Consul in docs/reference/performance.md as docs/reference/performance.svg. Run it from the repository root.
+// Chart draws the production workload beside Consul in docs/reference/performance.md as docs/reference/performance.svg.
+// Run it from the repository root.
 package main
 
 import (
@@ -12,7 +13,7 @@ import (
 )
 
 // The products in the order of the tables' columns.
-var products = []struct{ name, color string }{{"Lictor 0.4.0", "#0b6bcb"}, {"Consul 1.21.4", "#8a8f98"}}
+var products = []struct{ name, color string }{{"Lictor 0.5.0", "#0b6bcb"}, {"Consul 1.16.4", "#8a8f98"}}
 
 const labelWidth, barWidth, barHeight = 330, 360, 14
 
@@ -21,7 +22,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	besideConsul, _, _ := strings.Cut(string(page), "\n## Beside etcd\n")
+	besideConsul, _, _ := strings.Cut(string(page), "\n### Single operations\n")
 	var body strings.Builder
 	for i, p := range products {
 		fmt.Fprintf(&body, `<rect x="%d" y="12" width="12" height="12" fill="%s"/><text x="%d" y="23">%s</text>`+"\n", labelWidth+i*120, p.color, labelWidth+i*120+17, p.name)
@@ -49,9 +50,9 @@ func cpuRow(line string) (label string, values []float64) {
 	}
 	cells := strings.Split(row, " | ")
 	for _, cell := range cells[1:] {
-		number, _, _ := strings.Cut(cell, " µs")
+		number, _, isCPU := strings.Cut(cell, " µs")
 		value, err := strconv.ParseFloat(strings.ReplaceAll(number, ",", ""), 64)
-		if err != nil {
+		if err != nil || !isCPU {
 			break
 		}
 		values = append(values, value)
