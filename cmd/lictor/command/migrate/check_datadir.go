@@ -35,12 +35,12 @@ func (k *clusterCheck) checkDataDir(ctx context.Context) error {
 	if err := k.client.Get(ctx, "/v1/agent/self", nil, &self); err != nil || self.isLictor() {
 		return err
 	}
-	if c.ACL.Enabled {
-		k.checkAgentTokens(&self)
-	}
 	if _, err := os.ReadDir(filepath.Join(c.Node.DataDir, "serf")); errors.Is(err, fs.ErrPermission) {
 		k.warn(fmt.Sprintf("Failed to check the data directory: %v.", err), "Run the check, and later Lictor, as Consul's user.")
 		return nil
+	}
+	if c.ACL.Enabled {
+		k.checkAgentTokens(&self)
 	}
 	if !wouldAdopt(c) {
 		return nil
@@ -124,7 +124,7 @@ func (k *clusterCheck) checkAgentTokens(self *serverStatus) {
 	var missing []string
 	if saved, err := savedTokens(self.DebugConfig.DataDir); err == nil && self.Config.Server && !wouldAdopt(c) {
 		for _, name := range slices.Sorted(maps.Keys(next)) {
-			if saved[name] != "" && next[name] == "" {
+			if saved[name] != "" && next[name] == "" && (name != token.Replication || c.Primary() != "") {
 				missing = append(missing, name)
 			}
 		}

@@ -49,7 +49,7 @@ func TestCheckDataDir(t *testing.T) {
 		base := fmt.Sprintf(`data_dir = %q bind_addr = "127.0.0.1" encrypt = %q server = true bootstrap = true await_restore = true
 			acl { enabled = true default_policy = "deny" enable_token_persistence = true }`, dir, textKey('a'))
 		for file, content := range map[string]string{"conf/a.hcl": base, "conf/b.hcl": tc.config, tc.file: "", "raft/raft.db": "",
-			"acl-tokens.json": `{"default": "s3cret"}`, "serf/local.keyring": fmt.Sprintf("[%q]", textKey('b'))} {
+			"acl-tokens.json": `{"default": "s3cret", "replication": "s3cret"}`, "serf/local.keyring": fmt.Sprintf("[%q]", textKey('b'))} {
 			if file != "" {
 				writeFile(t, filepath.Join(dir, file), content)
 			}
