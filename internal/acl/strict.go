@@ -23,8 +23,8 @@ func StrictRules(text string) (string, error) {
 				kind += "_prefix"
 			}
 			fmt.Fprintf(&b, "%s %q { policy = %q", kind, r.Name, r.Level)
-			// Each service rule is followed by its intention rule.
-			if r.Resource == Service && (r.Level == LevelDeny || p.rules[i+1].Level != LevelRead) {
+			// Each service rule of a valid block is followed by its intention rule. The comparison below rejects other orders.
+			if r.Resource == Service && i+1 < len(p.rules) && (r.Level == LevelDeny || p.rules[i+1].Level != LevelRead) {
 				fmt.Fprintf(&b, " intentions = %q", p.rules[i+1].Level)
 			}
 			b.WriteString(" }\n")
