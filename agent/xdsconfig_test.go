@@ -80,7 +80,7 @@ func TestEnvoy131IsServedWithAWarning(t *testing.T) {
 	for _, minor := range []uint32{32, 31} {
 		options := adsclient.Options{Target: s.grpc.plain.listeners[0].Addr().String(), ID: "web-proxy", EnvoyMinor: minor}
 		s.awaitXDS(adsclient.Dial(timeoutCtx(t), t, options), adsclient.Listeners, "public_listener", true)
-		if warned := strings.Contains(s.log.String(), "upgrade to 1.32"); warned != (minor == 31) {
+		if warned := strings.Contains(s.log.String(), "recommended=1.32"); warned != (minor == 31) {
 			t.Errorf("Envoy 1.%d: warned = %t", minor, warned)
 		}
 	}
