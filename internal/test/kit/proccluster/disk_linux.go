@@ -28,7 +28,8 @@ func SmallDisk(t SkipTB, size string) string {
 	}
 	dir := t.TempDir()
 	Run(t, "mount", "-t", "tmpfs", "-o", "mode=0700,size="+size, "lictor-test", dir)
-	t.Cleanup(func() { Run(t, "umount", dir) })
+	// The mount namespaces of another suite can inherit a FaultyDisk, which keeps its image on this disk open.
+	t.Cleanup(func() { Run(t, "umount", "--lazy", dir) })
 	return dir
 }
 
