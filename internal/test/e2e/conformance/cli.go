@@ -70,11 +70,14 @@ func (r *run) prepareCLI(s *Step) func() *result {
 				return &result{err: err}
 			}
 			go func() {
-				for {
+				for start := time.Now(); ; {
 					select {
 					case <-done:
 						return
 					case <-time.After(100 * time.Millisecond):
+					}
+					if so.String()+se.String() == "" && time.Since(start) < 2*time.Second { // it may not handle signals yet
+						continue
 					}
 					if re.MatchString(so.String()) || re.MatchString(se.String()) {
 						cmd.Process.Signal(os.Interrupt)
