@@ -110,7 +110,8 @@ func (k *clusterCheck) checkCutoverToken(ctx context.Context) error {
 // checkAgentTokens reports tokens from "consul acl set-agent-token" that would not carry over.
 func (k *clusterCheck) checkAgentTokens(self *serverStatus) {
 	c := k.config
-	if wouldAdopt(c) && c.ACL.Persistence {
+	unsaved := self.tokenPersistenceDisabled()
+	if wouldAdopt(c) && c.ACL.Persistence && !unsaved {
 		return
 	}
 	t := c.ACL.Tokens
@@ -118,11 +119,15 @@ func (k *clusterCheck) checkAgentTokens(self *serverStatus) {
 		token.DNS: t.DNS, token.ConfigFile: t.ConfigFile}
 	if copied, err := savedTokens(c.Node.DataDir); err == nil && c.ACL.Persistence {
 		maps.Copy(next, copied)
+		if wouldAdopt(c) {
+			reportNames(k.warn, slices.Sorted(maps.Keys(copied)), "Consul runs without token persistence, so these tokens in acl-tokens.json may be outdated",
+				"A Lictor server would prefer them to acl.tokens. Move the file out of the data directory, and set the current tokens in acl.tokens.")
+		}
 	}
-	const remedy = "Set them in acl.tokens, or let Lictor adopt Consul's data directory with acl.enable_token_persistence. " +
+	const remedy = "Set them in acl.tokens, or have Consul save them with acl.enable_token_persistence and let Lictor adopt its data directory. " +
 		"Otherwise DNS, registrations or replication can fail after the cutover."
 	var missing []string
-	if saved, err := savedTokens(self.DebugConfig.DataDir); err == nil && self.Config.Server && !wouldAdopt(c) {
+	if saved, err := savedTokens(self.DebugConfig.DataDir); err == nil && self.Config.Server && !wouldAdopt(c) && !unsaved {
 		for _, name := range slices.Sorted(maps.Keys(next)) {
 			if saved[name] != "" && next[name] == "" && (name != token.Replication || c.Primary() != "") {
 				missing = append(missing, name)
@@ -144,6 +149,12 @@ func (k *clusterCheck) checkAgentTokens(self *serverStatus) {
 		k.block("A Lictor server with this configuration would have no replication token, so ACL replication would stop.",
 			"Set acl.tokens.replication. A token from Consul's API carries over only in its data directory, with acl.enable_token_persistence.")
 	}
+}
+
+// tokenPersistenceDisabled reports whether a Consul server says that it does not use acl-tokens.json. DebugConfig has no stable format.
+func (s *serverStatus) tokenPersistenceDisabled() bool {
+	enabled := cmp.Or(s.DebugConfig.ACLTokens.EnablePersistence, s.DebugConfig.ACLEnableTokenPersistence)
+	return s.Config.Server && enabled != nil && !*enabled
 }
 
 // savedTokens returns the agent tokens in a data directory, by name.

@@ -17,9 +17,10 @@ func TestCheckDataDir(t *testing.T) {
 	const (
 		secondary   = `primary_datacenter = "dc0" `
 		unpersisted = `acl { enable_token_persistence = false } `
+		unsaved     = `, "ACLTokens": {"EnablePersistence": false}`
 	)
 	empty := fmt.Sprintf("data_dir = %q encrypt = %q ", t.TempDir(), textKey('b'))
-	for name, tc := range map[string]struct{ config, file, blocker, warning string }{
+	for name, tc := range map[string]struct{ config, debugConfig, file, removed, blocker, warning string }{
 		"ready, with an outdated encrypt": {},
 		"unchanged":                       {config: "await_restore = false", warning: "needs await_restore"},
 		"earlier cutover":                 {file: "lictor/adopted.json", blocker: "earlier cutover"},
@@ -31,14 +32,20 @@ func TestCheckDataDir(t *testing.T) {
 		"no persistence":                  {config: unpersisted, warning: "do not carry over"},
 		"no replication token": {config: secondary + unpersisted + `acl { tokens { default = "x" initial_management = "s3cret" } }`,
 			blocker: "no replication token"},
-		"empty directory":             {config: empty, blocker: `has saved: ["default"]`},
-		"empty directory with tokens": {config: empty + `acl { tokens { default = "x" } }`},
+		"empty directory":                  {config: empty, blocker: `has saved: ["default"]`},
+		"empty directory with tokens":      {config: empty + `acl { tokens { default = "x" } }`},
+		"empty directory, outdated tokens": {config: empty, debugConfig: unsaved, warning: "do not carry over"},
+		"persistence in both":              {debugConfig: `, "ACLEnableTokenPersistence": true`},
+		"persistence only in Lictor":       {debugConfig: unsaved, removed: "acl-tokens.json", warning: "do not carry over"},
+		"adopts outdated tokens":           {debugConfig: `, "ACLEnableTokenPersistence": false`, warning: "may be outdated"},
+		"replication token was not saved": {config: secondary + `acl { tokens { default = "x" initial_management = "s3cret" } }`,
+			debugConfig: unsaved, removed: "acl-tokens.json", blocker: "no replication token"},
 	} {
 		dir := t.TempDir()
 		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			switch r.URL.Path {
 			case "/v1/agent/self":
-				fmt.Fprintf(w, `{"Config": {"Server": true}, "DebugConfig": {"DataDir": %q}}`, dir)
+				fmt.Fprintf(w, `{"Config": {"Server": true}, "DebugConfig": {"DataDir": %q%s}}`, dir, tc.debugConfig)
 			case "/v1/acl/token/self":
 				fmt.Fprintf(w, `{"SecretID": "s3cret", "Policies": [{"ID": %q}]}`, datadir.ManagementPolicyID)
 			default:
@@ -50,7 +57,7 @@ func TestCheckDataDir(t *testing.T) {
 			acl { enabled = true default_policy = "deny" enable_token_persistence = true }`, dir, textKey('a'))
 		for file, content := range map[string]string{"conf/a.hcl": base, "conf/b.hcl": tc.config, tc.file: "", "raft/raft.db": "",
 			"acl-tokens.json": `{"default": "s3cret", "replication": "s3cret"}`, "serf/local.keyring": fmt.Sprintf("[%q]", textKey('b'))} {
-			if file != "" {
+			if file != "" && file != tc.removed {
 				writeFile(t, filepath.Join(dir, file), content)
 			}
 		}

@@ -36,6 +36,9 @@ type serverStatus struct {
 		DataDir           string
 		BootstrapExpect   int
 		RetryJoinLAN      []string
+
+		ACLEnableTokenPersistence *bool // Consul 1.7
+		ACLTokens                 struct{ EnablePersistence *bool }
 	}
 	Member struct{ Addr string }
 	Stats  struct {
