@@ -170,6 +170,11 @@ func (s *Source) canonicalize(i int, destination string) error {
 	return nil
 }
 
+// MatchesPaths reports whether p has a condition on the request path.
+func (p *Permission) MatchesPaths() bool {
+	return p.HTTP != nil && countSet(p.HTTP.PathExact, p.HTTP.PathPrefix, p.HTTP.PathRegex) > 0
+}
+
 func (h *HTTPPermission) canonicalize(i, j int) error {
 	if h == nil {
 		return nil

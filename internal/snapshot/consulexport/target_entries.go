@@ -20,6 +20,8 @@ type lostProtection struct {
 	services  map[string]string // with an Envoy extension that can reject requests, and their spelling; "*" for all
 	providers map[string]bool   // JWT providers whose key server would not be verified
 	gateways  map[string]bool   // API gateways with a route that requires a JWT
+
+	normalization configentry.Normalization // of the mesh entry
 }
 
 // essentialFields lists, by kind, the fields without which an entry would expose more than it does.
@@ -33,7 +35,11 @@ var essentialFields = map[string][]string{
 // convertEntries removes the kinds and fields that the target lacks. Intentions stay config entries until they are written.
 func (d *downgrade) convertEntries() error {
 	var decoded []decodedEntry
-	lost := lostProtection{map[string]string{}, map[string]bool{}, map[string]bool{}}
+	normalization, err := d.lostNormalization()
+	if err != nil {
+		return err
+	}
+	lost := lostProtection{map[string]string{}, map[string]bool{}, map[string]bool{}, normalization}
 	d.convertProxies(lost)
 	for _, entry := range d.entries {
 		if entry.Kind == configentry.BoundAPIGateway {

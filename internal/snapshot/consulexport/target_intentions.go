@@ -57,7 +57,8 @@ func (d *downgrade) convertIntentions(destination string, in *configentry.Intent
 	}
 	for _, s := range in.Sources {
 		unenforceable := slices.ContainsFunc(s.Permissions, func(p *configentry.Permission) bool {
-			return !d.version.Has(consulversion.L7Intentions) || unverifiable(p.JWT) || len(d.clearFields(kind, "Permissions", reflect.ValueOf(p))) > 0
+			return !d.version.Has(consulversion.L7Intentions) || unverifiable(p.JWT) || reliesOn(p, lost.normalization) ||
+				len(d.clearFields(kind, "Permissions", reflect.ValueOf(p))) > 0
 		})
 		if unenforceable {
 			d.omitted["L7 permissions of intentions (the source is denied)"]++
@@ -66,6 +67,30 @@ func (d *downgrade) convertIntentions(destination string, in *configentry.Intent
 			s.Action, s.Permissions = configentry.Deny, nil
 		}
 	}
+}
+
+// lostNormalization returns the mesh entry's request normalization if the target lacks it.
+func (d *downgrade) lostNormalization() (lost configentry.Normalization, err error) {
+	i := slices.IndexFunc(d.entries, func(e *configentry.Entry) bool { return e.Kind == configentry.Mesh })
+	if i < 0 || d.version.HasField(configentry.Mesh, "Incoming", "RequestNormalization") {
+		return lost, nil
+	}
+	content, err := d.entries[i].Content()
+	if err != nil {
+		return lost, err
+	}
+	if h := content.(*configentry.MeshSettings).HTTP; h != nil && h.Incoming != nil && h.Incoming.RequestNormalization != nil {
+		lost = *h.Incoming.RequestNormalization
+	}
+	return lost, nil
+}
+
+// reliesOn reports whether a request could evade p without n. The default path normalization does not count,
+// because an intention that is unchanged since the cutover must still work after a rollback.
+func reliesOn(p *configentry.Permission, n configentry.Normalization) bool {
+	paths := n.MergeSlashes || !slices.Contains([]string{"", "IMPLEMENTATION_SPECIFIC_DEFAULT", "KEEP_UNCHANGED"}, n.PathWithEscapedSlashesAction)
+	headers := !slices.Contains([]string{"", "ALLOW"}, n.HeadersWithUnderscoresAction)
+	return (paths && p.MatchesPaths()) || (headers && p.HTTP != nil && len(p.HTTP.Header) > 0)
 }
 
 // writeLegacyIntentions writes the sources of a converted service-intentions entry as the rows of Consul 1.8 and older.

@@ -212,3 +212,26 @@ func TestInvalidPoliciesKeepTheirStrictReading(t *testing.T) {
 		t.Errorf("a policy that denies all access: got %v", err)
 	}
 }
+
+func TestIntentionsThatNeedNormalizationDeny(t *testing.T) {
+	intentions := entryRow("service-intentions", "db", `{"Sources":[
+		{"Name":"path","Permissions":[{"Action":"allow","HTTP":{"PathPrefix":"/public"}}]},
+		{"Name":"header","Permissions":[{"Action":"deny","HTTP":{"Header":[{"Name":"x-admin","Present":true}]}}]},
+		{"Name":"method","Permissions":[{"Action":"allow","HTTP":{"Methods":["GET"]}}]}]}`)
+	for _, tc := range []struct{ version, settings, denied string }{
+		{"1.16.4", `"MergeSlashes":true`, "path"},
+		{"1.9", `"PathWithEscapedSlashesAction":"REJECT_REQUEST"`, "path"},
+		{"1.20.0", `"HeadersWithUnderscoresAction":"DROP_HEADER"`, "header"},
+		{"1.20.1", `"MergeSlashes":true,"HeadersWithUnderscoresAction":"DROP_HEADER"`, ""},
+		{"1.16.4", `"InsecureDisablePathNormalization":true,"PathWithEscapedSlashesAction":"KEEP_UNCHANGED","HeadersWithUnderscoresAction":"ALLOW"`, ""},
+		{"1.16.4", ``, ""},
+	} {
+		mesh := entryRow("mesh", "mesh", `{"HTTP":{"Incoming":{"RequestNormalization":{`+tc.settings+`}}}}`)
+		consul, _ := exportFor(t, tc.version, stateOf(intentions, mesh))
+		sources := rowsOf(consul)["service-intentions"][0].(fields)["Sources"].([]any)
+		denied := slices.DeleteFunc(sources, func(s any) bool { return s.(fields)["Action"] != "deny" })
+		if got := column(denied, "Name"); got != tc.denied {
+			t.Errorf("%s with {%s}: denied %q, want %q", tc.version, tc.settings, got, tc.denied)
+		}
+	}
+}

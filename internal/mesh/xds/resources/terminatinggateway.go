@@ -121,10 +121,7 @@ func (g terminatingGateway) filters(s *proxystate.LinkedService, cluster string)
 
 // matchesPaths reports whether an intention has criteria that a path such as /public/../admin would evade.
 func matchesPaths(i *configentry.Intention) bool {
-	return slices.ContainsFunc(i.Permissions, func(p *configentry.Permission) bool {
-		h := orZero(p.HTTP)
-		return h.PathExact != "" || h.PathPrefix != "" || h.PathRegex != ""
-	})
+	return slices.ContainsFunc(i.Permissions, (*configentry.Permission).MatchesPaths)
 }
 
 // originateTLS configures TLS to a linked service with files on the gateway's host. Without CAFile it returns nil.
