@@ -8,7 +8,8 @@ import (
 )
 
 // normalizeGrants resolves links and validates identities and templated policies. holder is "token" or "role", for errors.
-func normalizeGrants(tx *state.Tx, g *Grants, holder string) error {
+// The stored identities stay valid: enrollment and auto_config issue them for node names that the API rejects.
+func normalizeGrants(tx *state.Tx, g *Grants, holder string, stored ...NodeIdentity) error {
 	var err error
 	if g.Policies, err = resolveLinks(g.Policies, "policy", func(l Link) (Link, bool) {
 		p := policyByName(tx, l.Name)
@@ -37,7 +38,7 @@ func normalizeGrants(tx *state.Tx, g *Grants, holder string) error {
 	if err := normalizeServiceIdentities(g, holder); err != nil {
 		return err
 	}
-	if err := normalizeNodeIdentities(g, holder); err != nil {
+	if err := normalizeNodeIdentities(g, holder, stored...); err != nil {
 		return err
 	}
 	return normalizeTemplates(g)
@@ -101,9 +102,10 @@ func mergeServiceIdentities(all []ServiceIdentity) []ServiceIdentity {
 	return joined
 }
 
-func normalizeNodeIdentities(g *Grants, holder string) error {
+func normalizeNodeIdentities(g *Grants, holder string, stored ...NodeIdentity) error {
 	for _, n := range g.NodeIdentities {
 		switch {
+		case slices.Contains(stored, n):
 		case n.NodeName == "":
 			return errorf("Node identity is missing the node name field on this %s", holder)
 		case n.Datacenter == "":

@@ -78,12 +78,12 @@ const replicationWait = 3 * time.Second
 
 // normalizeTokenGrants calls normalizeGrants. In a secondary datacenter it waits for missing policies and roles to
 // replicate.
-func (s *Service) normalizeTokenGrants(ctx context.Context, g *Grants) error {
+func (s *Service) normalizeTokenGrants(ctx context.Context, g *Grants, stored []NodeIdentity) error {
 	ctx, cancel := context.WithTimeout(ctx, replicationWait)
 	defer cancel()
 	for {
 		tx, normalized := s.Log.DB().Read(), *g
-		err := normalizeGrants(tx, &normalized, "token")
+		err := normalizeGrants(tx, &normalized, "token", stored...)
 		if err == nil {
 			*g = normalized
 		}

@@ -30,13 +30,14 @@ func (s *Service) SetToken(ctx context.Context, az acl.Authorizer, c *TokenChang
 		return nil, err
 	}
 	t := c.Token
+	var stored []NodeIdentity
 	if c.Create {
 		err = prepareNewToken(&t)
-	} else {
-		err = prepareTokenUpdate(tx, &t)
+	} else if err = prepareTokenUpdate(tx, &t); err == nil {
+		stored = tokenByAccessor(tx, t.AccessorID).NodeIdentities
 	}
 	if err == nil {
-		err = s.normalizeTokenGrants(ctx, &t.Grants)
+		err = s.normalizeTokenGrants(ctx, &t.Grants, stored)
 	}
 	if err != nil {
 		return nil, err
