@@ -12,9 +12,8 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-// maxFailover limits the median time from killing the leader to the next accepted write. Each failover that takes longer than
-// slowFailover is logged.
-const maxFailover, slowFailover = 700 * time.Millisecond, 2 * time.Second
+// A failover that takes longer than slowFailover is logged. TestWritesResumePromptlyAfterCrash limits the time, with a fake clock.
+const slowFailover = 2 * time.Second
 
 // TestLeaderKillsLoseNoWrites kills and restarts the leader of three servers under load, CRASH_LEADERS times (default 200). Every
 // server must have every acknowledged write.
@@ -53,9 +52,6 @@ func TestLeaderKillsLoseNoWrites(t *testing.T) {
 	median := times[len(times)/2]
 	t.Logf("%d leaders killed, %d writes in %d keys; kill to next accepted write: median %s, p90 %s, longest %s", len(times), w.sent,
 		len(w.counters), median.Round(time.Millisecond), times[len(times)*9/10].Round(time.Millisecond), times[len(times)-1].Round(time.Millisecond))
-	if median > maxFailover {
-		t.Errorf("median failover time is %s, want at most %s", median, maxFailover)
-	}
 }
 
 // waitForFailover waits for the next accepted write and returns the time from the kill to its acknowledgment.

@@ -283,6 +283,32 @@ func TestNewClusterElectsLeaderPromptly(t *testing.T) {
 	})
 }
 
+// Neither a restarted single server nor the followers of a crashed leader wait for the heartbeat timeout.
+func TestWritesResumePromptlyAfterCrash(t *testing.T) {
+	t.Parallel()
+	for _, servers := range []int{1, 3} {
+		Run(t, servers, 0, "performance { raft_multiplier = 5 }", func(c *Cluster) {
+			n := c.Leader()
+			n.Put("key", "before")
+			var start time.Time
+			if servers == 1 {
+				n.Crash()
+				start = time.Now()
+				n.Start()
+			} else {
+				leader := n
+				n, start = c.Follower(), time.Now()
+				c.Net.Kill(leader.Addr) // Crash also waits for the agent to stop, which takes fake time.
+				defer leader.stop()
+			}
+			n.PutWithRetry("key", "after")
+			if took, limit := time.Since(start), 700*time.Millisecond; took > limit {
+				t.Errorf("%d servers: the next write succeeded after %s, want at most %s", servers, took, limit)
+			}
+		})
+	}
+}
+
 // With more servers than bootstrap_expect, exactly one bootstraps and all become voters.
 func TestMoreServersThanExpected(t *testing.T) {
 	t.Parallel()
