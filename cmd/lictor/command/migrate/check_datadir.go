@@ -110,8 +110,8 @@ func (k *clusterCheck) checkCutoverToken(ctx context.Context) error {
 // checkAgentTokens reports tokens from "consul acl set-agent-token" that would not carry over.
 func (k *clusterCheck) checkAgentTokens(self *serverStatus) {
 	c := k.config
-	unsaved := self.tokenPersistenceDisabled()
-	if wouldAdopt(c) && c.ACL.Persistence && !unsaved {
+	consulSaves := self.savesTokens(c.ACL.Persistence || !wouldAdopt(c))
+	if wouldAdopt(c) && c.ACL.Persistence && consulSaves {
 		return
 	}
 	t := c.ACL.Tokens
@@ -119,15 +119,15 @@ func (k *clusterCheck) checkAgentTokens(self *serverStatus) {
 		token.DNS: t.DNS, token.ConfigFile: t.ConfigFile}
 	if copied, err := savedTokens(c.Node.DataDir); err == nil && c.ACL.Persistence {
 		maps.Copy(next, copied)
-		if wouldAdopt(c) {
+		if !consulSaves {
 			reportNames(k.warn, slices.Sorted(maps.Keys(copied)), "Consul runs without token persistence, so these tokens in acl-tokens.json may be outdated",
 				"A Lictor server would prefer them to acl.tokens. Move the file out of the data directory, and set the current tokens in acl.tokens.")
 		}
 	}
-	const remedy = "Set them in acl.tokens, or have Consul save them with acl.enable_token_persistence and let Lictor adopt its data directory. " +
-		"Otherwise DNS, registrations or replication can fail after the cutover."
+	const remedy = "Set them in acl.tokens, or DNS, registrations or replication can fail after the cutover. An adopted data directory keeps them " +
+		"only if Consul ran with acl.enable_token_persistence when you set them, and Lictor has that setting too."
 	var missing []string
-	if saved, err := savedTokens(self.DebugConfig.DataDir); err == nil && self.Config.Server && !wouldAdopt(c) && !unsaved {
+	if saved, err := savedTokens(self.DebugConfig.DataDir); err == nil && self.Config.Server && consulSaves {
 		for _, name := range slices.Sorted(maps.Keys(next)) {
 			if saved[name] != "" && next[name] == "" && (name != token.Replication || c.Primary() != "") {
 				missing = append(missing, name)
@@ -151,10 +151,12 @@ func (k *clusterCheck) checkAgentTokens(self *serverStatus) {
 	}
 }
 
-// tokenPersistenceDisabled reports whether a Consul server says that it does not use acl-tokens.json. DebugConfig has no stable format.
-func (s *serverStatus) tokenPersistenceDisabled() bool {
-	enabled := cmp.Or(s.DebugConfig.ACLTokens.EnablePersistence, s.DebugConfig.ACLEnableTokenPersistence)
-	return s.Config.Server && enabled != nil && !*enabled
+// savesTokens reports whether a Consul server uses acl-tokens.json, or fallback if that is unknown: DebugConfig has no stable format.
+func (s *serverStatus) savesTokens(fallback bool) bool {
+	if !s.Config.Server {
+		return fallback
+	}
+	return *cmp.Or(s.DebugConfig.ACLTokens.EnablePersistence, s.DebugConfig.ACLEnableTokenPersistence, &fallback)
 }
 
 // savedTokens returns the agent tokens in a data directory, by name.

@@ -20,6 +20,8 @@ func TestCheckDataDir(t *testing.T) {
 		unsaved     = `, "ACLTokens": {"EnablePersistence": false}`
 	)
 	empty := fmt.Sprintf("data_dir = %q encrypt = %q ", t.TempDir(), textKey('b'))
+	copied := t.TempDir()
+	writeFile(t, filepath.Join(copied, "acl-tokens.json"), `{"default": "s3cret"}`)
 	for name, tc := range map[string]struct{ config, debugConfig, file, removed, blocker, warning string }{
 		"ready, with an outdated encrypt": {},
 		"unchanged":                       {config: "await_restore = false", warning: "needs await_restore"},
@@ -35,9 +37,12 @@ func TestCheckDataDir(t *testing.T) {
 		"empty directory":                  {config: empty, blocker: `has saved: ["default"]`},
 		"empty directory with tokens":      {config: empty + `acl { tokens { default = "x" } }`},
 		"empty directory, outdated tokens": {config: empty, debugConfig: unsaved, warning: "do not carry over"},
-		"persistence in both":              {debugConfig: `, "ACLEnableTokenPersistence": true`},
-		"persistence only in Lictor":       {debugConfig: unsaved, removed: "acl-tokens.json", warning: "do not carry over"},
-		"adopts outdated tokens":           {debugConfig: `, "ACLEnableTokenPersistence": false`, warning: "may be outdated"},
+		"persistence only in Consul":       {config: unpersisted, debugConfig: `, "ACLEnableTokenPersistence": true`, blocker: `has saved: ["default"]`},
+		"copied outdated tokens": {config: fmt.Sprintf("data_dir = %q encrypt = %q", copied, textKey('b')),
+			debugConfig: unsaved, warning: "may be outdated"},
+		"persistence in both":        {debugConfig: `, "ACLEnableTokenPersistence": true`},
+		"persistence only in Lictor": {debugConfig: unsaved, removed: "acl-tokens.json", warning: "do not carry over"},
+		"adopts outdated tokens":     {debugConfig: `, "ACLEnableTokenPersistence": false`, warning: "may be outdated"},
 		"replication token was not saved": {config: secondary + `acl { tokens { default = "x" initial_management = "s3cret" } }`,
 			debugConfig: unsaved, removed: "acl-tokens.json", blocker: "no replication token"},
 	} {
