@@ -57,13 +57,15 @@ func (d *downgrade) convertIntentions(destination string, in *configentry.Intent
 	}
 	for _, s := range in.Sources {
 		unenforceable := slices.ContainsFunc(s.Permissions, func(p *configentry.Permission) bool {
-			return !d.version.Has(consulversion.L7Intentions) || unverifiable(p.JWT) || reliesOn(p, lost.normalization) ||
-				len(d.clearFields(kind, "Permissions", reflect.ValueOf(p))) > 0
+			return !d.version.Has(consulversion.L7Intentions) || unverifiable(p.JWT) || len(d.clearFields(kind, "Permissions", reflect.ValueOf(p))) > 0
 		})
+		evadable := slices.ContainsFunc(s.Permissions, func(p *configentry.Permission) bool { return reliesOn(p, lost.normalization) })
 		if unenforceable {
 			d.omitted["L7 permissions of intentions (the source is denied)"]++
+		} else if evadable {
+			d.omitted["L7 permissions that rely on RequestNormalization (the source is denied; to keep them, remove that mesh setting and export again)"]++
 		}
-		if unenforceable || denyAll {
+		if unenforceable || evadable || denyAll {
 			s.Action, s.Permissions = configentry.Deny, nil
 		}
 	}
@@ -90,7 +92,7 @@ func (d *downgrade) lostNormalization() (lost configentry.Normalization, err err
 func reliesOn(p *configentry.Permission, n configentry.Normalization) bool {
 	paths := n.MergeSlashes || !slices.Contains([]string{"", "IMPLEMENTATION_SPECIFIC_DEFAULT", "KEEP_UNCHANGED"}, n.PathWithEscapedSlashesAction)
 	headers := !slices.Contains([]string{"", "ALLOW"}, n.HeadersWithUnderscoresAction)
-	return (paths && p.MatchesPaths()) || (headers && p.HTTP != nil && len(p.HTTP.Header) > 0)
+	return (paths && p.MatchesPaths() && p.HTTP.PathPrefix != "/") || (headers && p.HTTP != nil && len(p.HTTP.Header) > 0)
 }
 
 // writeLegacyIntentions writes the sources of a converted service-intentions entry as the rows of Consul 1.8 and older.

@@ -217,6 +217,7 @@ func TestIntentionsThatNeedNormalizationDeny(t *testing.T) {
 	intentions := entryRow("service-intentions", "db", `{"Sources":[
 		{"Name":"path","Permissions":[{"Action":"allow","HTTP":{"PathPrefix":"/public"}}]},
 		{"Name":"header","Permissions":[{"Action":"deny","HTTP":{"Header":[{"Name":"x-admin","Present":true}]}}]},
+		{"Name":"any path","Permissions":[{"Action":"allow","HTTP":{"PathPrefix":"/"}}]},
 		{"Name":"method","Permissions":[{"Action":"allow","HTTP":{"Methods":["GET"]}}]}]}`)
 	for _, tc := range []struct{ version, settings, denied string }{
 		{"1.16.4", `"MergeSlashes":true`, "path"},
@@ -227,7 +228,10 @@ func TestIntentionsThatNeedNormalizationDeny(t *testing.T) {
 		{"1.16.4", ``, ""},
 	} {
 		mesh := entryRow("mesh", "mesh", `{"HTTP":{"Incoming":{"RequestNormalization":{`+tc.settings+`}}}}`)
-		consul, _ := exportFor(t, tc.version, stateOf(intentions, mesh))
+		consul, omitted := exportFor(t, tc.version, stateOf(intentions, mesh))
+		if strings.Contains(fmt.Sprint(omitted), "rely on RequestNormalization") != (tc.denied != "") {
+			t.Errorf("%s with {%s}: the report is %v", tc.version, tc.settings, omitted)
+		}
 		sources := rowsOf(consul)["service-intentions"][0].(fields)["Sources"].([]any)
 		denied := slices.DeleteFunc(sources, func(s any) bool { return s.(fields)["Action"] != "deny" })
 		if got := column(denied, "Name"); got != tc.denied {
