@@ -34,6 +34,7 @@ func TestFeaturesOfPublishedReleasesNeverChange(t *testing.T) {
 			"query-conditions", "vault-ca", "history-clock", "kv-bounds", "registrations", "txn-cleanup", "history-eviction", "ca-root-removal", "v0.4.0",
 		}},
 		{"0.4.0", "0.5.0", nil},
+		{"0.5.0", "0.6.0", []string{"enrollment"}},
 	}
 	for i, want := range published {
 		for _, name := range want.features {
