@@ -46,7 +46,7 @@ func New(cfg Config) *Client {
 		return rpc.Target{}, false
 	})
 	c.Views = view.New(view.Config{Source: c, Metrics: view.NewMetrics(cfg.Routing.Metrics, false), Datacenter: cfg.Routing.Datacenter,
-		HoldTimeout: cfg.Routing.HoldTimeout, DefaultWait: cfg.DefaultWait, MaxWait: cfg.MaxWait})
+		HoldTimeout: cfg.Routing.HoldTimeout, DefaultWait: cfg.DefaultWait, MaxWait: cfg.MaxWait, Unreachable: c.Router.Servers.AllUnreachable})
 	return c
 }
 
@@ -97,9 +97,12 @@ func (c *Client) Fetch(ctx context.Context, q *view.Request) (*view.Response, er
 	if err != nil {
 		return nil, err
 	}
-	route := c.Router
+	route, choose := c.Router, c.chooseFor(q)
+	if q.Header.Agent && q.Consistency == state.Stale { // DNS cannot wait until the connection to a frozen server times out
+		choose = func() (rpc.Target, bool) { return route.Servers.FirstResponding(ctx, route.Ping) }
+	}
 	p := new(view.Response)
-	err = route.Do(ctx, c.chooseFor(q), true, func(ctx context.Context, t rpc.Target) error {
+	err = route.Do(ctx, choose, true, func(ctx context.Context, t rpc.Target) error {
 		reply, err := route.Pool.Call(ctx, t, c.headerFor(q, t), router.FetchMethod, args)
 		if err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -89,11 +90,11 @@ func (r *ServerList) AnyAlive() bool {
 			return true
 		}
 	}
-	return !r.allUnreachable()
+	return !r.AllUnreachable()
 }
 
-// allUnreachable reports whether every server is marked unreachable.
-func (r *ServerList) allUnreachable() bool {
+// AllUnreachable reports whether every server is marked unreachable.
+func (r *ServerList) AllUnreachable() bool {
 	for _, t := range r.All() {
 		if !r.isUnreachable(t.ID) {
 			return false
@@ -105,6 +106,45 @@ func (r *ServerList) allUnreachable() bool {
 // Probe reports whether t is alive, using a result newer than age or else calling check. ran reports whether it called check.
 func (r *ServerList) Probe(t rpc.Target, age time.Duration, check func(rpc.Target) bool) (alive, ran bool) {
 	return r.probes.find(t, age, check)
+}
+
+// nextProbeDelay is how long FirstResponding waits for a server before it also probes the next one.
+const nextProbeDelay = 100 * time.Millisecond
+
+// FirstResponding probes the servers in the order of Best, and returns the first that responds. It returns Best if none does within
+// SuspectAfter. Unlike sending the request itself to several servers, this adds no work to slow servers and counts towards no limit.
+func (r *ServerList) FirstResponding(ctx context.Context, check func(rpc.Target) bool) (rpc.Target, bool) {
+	list := slices.Clone(r.All())
+	r.mu.Lock()
+	slices.SortStableFunc(list, r.compareFailures)
+	r.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, SuspectAfter)
+	defer cancel()
+	responded := make(chan *rpc.Target, len(list)) // nil for a failed probe
+	for next, failed := 0, 0; failed < len(list) && ctx.Err() == nil; next++ {
+		if next < len(list) {
+			go func(t *rpc.Target) {
+				var age time.Duration
+				if r.isUnreachable(t.ID) { // limits the dials during an outage
+					age = MaxBackoff
+				}
+				if alive, _ := r.Probe(*t, age, check); !alive {
+					t = nil
+				}
+				responded <- t
+			}(&list[next])
+		}
+		select {
+		case t := <-responded:
+			if t != nil {
+				return *t, true
+			}
+			failed++
+		case <-time.After(nextProbeDelay):
+		case <-ctx.Done():
+		}
+	}
+	return r.Best()
 }
 
 // alive pings a server, unless a result newer than age exists.

@@ -314,7 +314,12 @@ func (r *ServerList) Best() (rpc.Target, bool) {
 	if len(r.unreachable)+len(r.leaderless)+len(r.stalled) == 0 {
 		return list[0], true
 	}
-	return slices.MinFunc(list, func(a, b rpc.Target) int { return r.lastFailure(a.ID).Compare(r.lastFailure(b.ID)) }), true
+	return slices.MinFunc(list, r.compareFailures), true
+}
+
+// compareFailures orders healthy servers first, and then those whose failure is oldest. The caller holds mu.
+func (r *ServerList) compareFailures(a, b rpc.Target) int {
+	return r.lastFailure(a.ID).Compare(r.lastFailure(b.ID))
 }
 
 // lastFailure returns the zero time for a healthy server. The caller holds mu.

@@ -6,6 +6,8 @@ import "time"
 type freshness struct {
 	confirmed   time.Duration // when the result was last known to be current
 	tokenExpiry time.Duration // 0 if the token never expires
+	refresh     *refresh      // nil unless one is in flight
+	nextRefresh time.Duration // see refreshInterval
 }
 
 // confirm records a response that carried or confirmed the cached result. A strict response, in default or consistent mode, is
@@ -37,11 +39,12 @@ func (e *remoteEntry) fallback(maxAge time.Duration) (r *Result, age time.Durati
 	return e.snapshot.Load().result, age
 }
 
-// predatesSubscription reports whether there is a cached result that nothing has confirmed since the subscription started.
-func (e *remoteEntry) predatesSubscription() bool {
+// refreshDue reports whether there is a cached result without a recent refresh, and whether nothing has confirmed it since the
+// subscription started.
+func (e *remoteEntry) refreshDue() (due, predatesSubscription bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.snapshot.Load().result != nil && e.freshness.confirmed < e.sub.started
+	return e.snapshot.Load().result != nil && e.views.clock() >= e.freshness.nextRefresh, e.freshness.confirmed < e.sub.started
 }
 
 // tokenTTL returns the time until the token expires, which is at least 1 ns, or 0 if it never does.

@@ -53,13 +53,7 @@ func (e *remoteEntry) readCached(ctx context.Context, opts state.ReadOptions) ou
 		case live:
 			return outcome{result: s.result, meta: state.ReadMeta{KnownLeader: true, Hit: first}}
 		case reconnecting:
-			if e.predatesSubscription() { // only one server may have failed, and the result may be minutes old
-				e.verify(ctx, state.ReadOptions{Consistency: state.Stale})
-			}
-			if r, age := e.fallback(opts.MaxStale); r != nil && !e.datacenterLeft(s.stateErr, age) {
-				return outcome{result: r, meta: state.ReadMeta{LastContact: age, Hit: true}}
-			}
-			return e.fetchUnlessDone(ctx, opts)
+			return e.readReconnecting(ctx, opts, s.stateErr)
 		case inactive:
 			if !first && quota.IsTokenRefusal(s.stateErr) { // a plain read needs no stream
 				return e.fetchOrRetained(ctx, opts)

@@ -27,6 +27,8 @@ import (
 type Config struct {
 	Log    state.Log
 	Source Source
+	// Unreachable reports whether the Source is known to reach no server, and may be nil.
+	Unreachable func() bool
 	// Resolve returns the permissions of a token; nil allows everything.
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
 	// Admit may refuse a read of local state, and may be nil. It runs once per request, before the read barrier and before the request

@@ -1,0 +1,89 @@
+package testcluster
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+)
+
+var retainedNames = []string{"web.service.consul.", "web.node.consul.", "all.query.consul.", "near.query.consul."}
+
+// retainNames registers retainedNames and resolves them at each client agent.
+func retainNames(c *Cluster) {
+	for _, r := range [][3]string{
+		{"PUT", "/v1/catalog/register", `{"Node": "web", "Address": "192.0.2.1", "Service": {"Service": "web"}}`},
+		{"POST", "/v1/query", `{"Name": "all", "Service": {"Service": "web"}}`},
+		{"POST", "/v1/query", `{"Name": "near", "Service": {"Service": "web", "Near": "_agent"}}`},
+	} {
+		if got := c.Leader().Request(r[0], r[1], r[2]); got.Status != http.StatusOK {
+			c.Fatalf("%s: %s", r[1], got.Body)
+		}
+	}
+	requireNames(c, true, time.Second)
+}
+
+// requireNames looks up retainedNames at all client agents at once.
+func requireNames(c *Cluster, exist bool, within time.Duration) {
+	var lookups sync.WaitGroup
+	for _, n := range slices.DeleteFunc(c.Running(), func(n *Node) bool { return n.Server }) {
+		for _, name := range retainedNames {
+			lookups.Go(func() {
+				start := time.Now()
+				if got := resolves(n, name); got != exist || time.Since(start) > within {
+					c.Errorf("%s at %s: has an address: %t after %s, want %t within %s", name, n.Name, got, time.Since(start), exist, within)
+				}
+			})
+		}
+	}
+	lookups.Wait()
+}
+
+func runningServers(c *Cluster) []*Node {
+	return slices.DeleteFunc(c.Running(), func(n *Node) bool { return !n.Server })
+}
+
+func TestDNSPrefersOtherServersToRetainedAnswers(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ servers, leaders, followers int }{{3, 0, 1}, {3, 1, 0}, {5, 1, 1}} {
+		t.Run(fmt.Sprintf("%+v", tc), func(t *testing.T) {
+			Run(t, tc.servers, 5, "", func(c *Cluster) {
+				defer c.Heal()
+				retainNames(c)
+				c.Sleep(7 * time.Minute) // the streams end
+				c.Leader().Request("PUT", "/v1/catalog/deregister", `{"Node": "web"}`)
+				c.Sleep(time.Second)
+				for _, n := range slices.Concat([]*Node{c.Leader()}[:tc.leaders], []*Node{c.Follower()}[:tc.followers]) {
+					c.Cut(n)
+				}
+				for range 10 {
+					requireNames(c, false, time.Second)
+					c.Sleep(time.Second)
+				}
+			})
+		})
+	}
+}
+
+func TestDNSDoesNotWaitDuringTotalOutage(t *testing.T) {
+	t.Parallel()
+	Run(t, 3, 1, "", func(c *Cluster) {
+		defer c.Heal()
+		retainNames(c)
+		for _, n := range runningServers(c) {
+			c.Cut(n)
+		}
+		var waited time.Duration
+		for range 120 {
+			start := time.Now()
+			requireNames(c, true, time.Second)
+			waited += time.Since(start)
+			c.Sleep(250 * time.Millisecond)
+		}
+		if waited > 2*time.Second {
+			c.Errorf("lookups waited for %s in total", waited)
+		}
+	})
+}
