@@ -130,7 +130,6 @@ func (t *resolution) resolveTarget(host string) *reply {
 func (r *reply) dependOn(other *reply) {
 	r.sources = append(r.sources, other.sources...)
 	r.noCache = r.noCache || other.noCache
-	r.sampled = r.sampled || other.sampled
 	r.scoped = r.scoped || other.scoped
 }
 

@@ -15,8 +15,6 @@ const (
 	variants = 8
 	// variantUses is the number of cache hits after which one ordering is reshuffled.
 	variantUses = 32
-	// sampleUses is the number of cache hits after which a new sample of a large service is drawn.
-	sampleUses = variants * variantUses
 	// cacheTTL limits the age of an entry even if nothing changed. It advances the SOA serial, and makes a client agent, which is
 	// not notified when a token's permissions end, check them again.
 	cacheTTL = time.Second
@@ -38,9 +36,6 @@ type cacheEntry struct {
 
 // valid reports whether the entry may still be served.
 func (p *cacheEntry) valid(settings *Settings, token string, now time.Time) bool {
-	if p.reply.sampled && p.uses.Load() >= sampleUses {
-		return false
-	}
 	return p.settings == settings && now.Before(p.expires) && p.token == token && acl.Fresh(p.reply.authorizer) && p.reply.fresh()
 }
 

@@ -37,7 +37,7 @@ func (r ranking) fill(l *instanceList, n int) {
 				l.groups[added].rank = position + 1
 			}
 			if len(l.groups) == 0 || len(l.groups) == n {
-				l.reply.sampled = len(tied.candidates) > 1
+				l.reply.noCache = l.reply.noCache || (len(l.groups) > 0 && len(tied.candidates) > 1)
 				return
 			}
 		}

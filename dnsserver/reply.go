@@ -36,7 +36,6 @@ type reply struct {
 	sources    []Freshness
 	authorizer acl.Authorizer // permissions of the token; nil if unknown
 	noCache    bool           // must not be cached
-	sampled    bool           // holds a random sample of a large service
 	scoped     bool           // depends on the EDNS client subnet
 
 	localityFallback bool // the agent's zone, or its region if it has no zone, had too few instances

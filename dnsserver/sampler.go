@@ -15,6 +15,8 @@ const (
 	sampleAbove = 512
 	// minAnswerSize is the size of the smallest answer for an instance, an A record with a compressed name.
 	minAnswerSize = 16
+	// maxCachedRecords is the number of instances up to which a reply fits in a shard of the response cache.
+	maxCachedRecords = 4000
 )
 
 // A sampler indexes the instances of a large service for one query name and type. It is not safe for concurrent use.
@@ -23,6 +25,9 @@ type sampler struct {
 	healthy, weighted int        // instances, and those of them whose weight is not 1
 	direct            localPools // instances with an address or SRV record
 	aliases           localPools // instances that need a CNAME record
+
+	drawn      int // records sampled since drawnSince and the last change
+	drawnSince time.Time
 
 	origin    preparedquery.Origin
 	distances map[time.Duration]int // instances by distance; empty without an origin
@@ -84,6 +89,7 @@ func (s *sampler) update(row *rowset.Row, delta int) {
 		return
 	}
 	s.healthy += delta
+	s.drawn = 0
 	if weight(&i) != 1 {
 		s.weighted += delta
 	}
@@ -186,7 +192,7 @@ func (s *sampler) fill(l *instanceList) {
 		pools = &s.aliases
 	}
 	if len(s.distances) > 1 { // otherwise the query counts as unsorted
-		pools.ranked.fill(l, l.sampleSize())
+		pools.ranked.fill(l, s.drawSize(l, pools.all.instances))
 		return
 	}
 	p := s.nearest(l, pools)
@@ -201,22 +207,36 @@ func (s *sampler) fill(l *instanceList) {
 		return
 	}
 	byWeight := l.usesWeights() && !l.aliased
-	for position, c := range u.draw(l.sampleSize(), byWeight) {
+	for position, c := range u.draw(s.drawSize(l, len(u.candidates)), byWeight) {
 		l.add(new(instanceOf(c.members[0].entry)))
 		l.groupWeights[position] = uint64(c.weight)
 	}
 	if len(l.groups) < len(u.candidates) {
-		l.reply.sampled = true
-		// A heavy instance would get nearly all or none of the hits on a cached sample.
-		l.reply.noCache = l.reply.noCache || (byWeight && l.weighted)
+		l.reply.noCache = true // all hits would go to the few instances of this sample
 	}
+}
+
+// drawSize returns how many records to draw from total. It returns more than total once the samples within cacheTTL have cost as much
+// as a complete reply, which can be cached.
+func (s *sampler) drawSize(l *instanceList, total int) int {
+	if time.Since(s.drawnSince) > cacheTTL {
+		s.drawn, s.drawnSince = 0, time.Now()
+	}
+	if s.drawn += l.sampleSize(); s.drawn < total || total > maxCachedRecords {
+		return l.sampleSize()
+	}
+	s.drawn = 0
+	return total + 1
 }
 
 // sampleSize returns more records than the response can hold, so that it is truncated as it would be with all of them.
 func (l *instanceList) sampleSize() int {
 	fitting := l.maxSize / minAnswerSize
 	if limit := l.settings.ARecordLimit; limit > 0 && returnsAddresses(l.qtype) && !l.aliased {
-		fitting = min(fitting, max(limit, minSize/minAnswerSize)) // the cached orderings need some choice
+		fitting = min(fitting, limit)
+	}
+	if n := min(l.settings.UDPAnswerLimit, maxInstancesIn512); n > 0 && l.maxSize <= minSize && !l.aliased {
+		fitting = min(fitting, n)
 	}
 	return fitting + 1
 }

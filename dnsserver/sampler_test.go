@@ -145,11 +145,6 @@ func TestSamplesKeepShares(t *testing.T) {
 				b.Errorf("address %d was in %v answers, want about 30", n, got)
 			}
 		}
-		for hits := range sampleUses + 1 {
-			if _, hit := b.dns.respondCached(packet, false, nil); hit != (hits < sampleUses) {
-				b.Fatalf("cache hit after %d others: %v", hits, hit)
-			}
-		}
 		settings := Defaults()
 		settings.UseWeights = true
 		b.dns.Reload(settings)
@@ -215,23 +210,87 @@ func TestLargeServiceTruncationAndCost(t *testing.T) {
 	})
 }
 
-func TestSamplerCacheIsBounded(t *testing.T) {
+func TestBurstSpreadsOverLargeService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c samplerCache
-		for _, name := range []string{"a", "b", "a", "c"} {
-			key := serviceKey{query: name}
-			c.resize(key, c.get(key), maxSamplerBytes/2)
-			time.Sleep(time.Second)
+		a := newClientAgent(t, view.Config{}, 0)
+		for n := range 1000 {
+			applyCommand(t, a.server.Log, webOn(n))
 		}
-		c.mu.Lock()
-		if c.bytes != maxSamplerBytes || c.services[serviceKey{query: "b"}] != nil {
-			t.Errorf("%d bytes in %v, want a and c", c.bytes, c.services)
+		packet, _ := question("web.service.consul", "A").SetEdns0(1232, false).Pack()
+		for _, useWeights := range []bool{false, true} {
+			s := testServer(t, a.Lookup, func(s *Settings) { s.UseWeights = useWeights })
+			first, all, misses := map[string]bool{}, map[string]bool{}, 0
+			for range 600 {
+				response, hit := s.respondCached(packet, false, nil)
+				if !hit {
+					response = s.respond(t.Context(), packet, false)
+					misses++
+				}
+				var m dns.Msg
+				if err := m.Unpack(response); err != nil {
+					t.Fatal(err)
+				}
+				first[m.Answer[0].(*dns.A).A.String()] = true
+				for _, rr := range m.Answer {
+					all[rr.(*dns.A).A.String()] = true
+				}
+			}
+			// Independent draws give 451 first addresses on average.
+			if len(all) < 850 || (useWeights && len(first) < 390) || misses > 20 {
+				t.Errorf("use_weights %t: %d addresses, %d of them first, %d cache misses", useWeights, len(all), len(first), misses)
+			}
 		}
-		c.mu.Unlock()
-		time.Sleep(samplerIdleTime)
-		synctest.Wait()
-		if c.bytes != 0 || len(c.services) != 0 {
-			t.Errorf("%d bytes in %d idle services", c.bytes, len(c.services))
+	})
+}
+
+func liveHeap() int64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+func TestSamplersShareViewCacheLimit(t *testing.T) {
+	tier.Slow(t)
+	const limit, names = 9 << 20, 10
+	synctest.Test(t, func(t *testing.T) {
+		a := newClientAgent(t, view.Config{MaxBytes: limit}, 0)
+		for n := range 600 {
+			c := webOn(n)
+			for tag := range names {
+				c.Service.Tags = append(c.Service.Tags, fmt.Sprint(tag))
+			}
+			applyCommand(t, a.server.Log, c)
+		}
+		resolveAll := func() {
+			for tag := range names {
+				for _, qtype := range []uint16{dns.TypeA, dns.TypeSRV} {
+					q := &query{name: fmt.Sprint(tag, ".web.service.consul."), qtype: qtype}
+					if len(a.resolve(t.Context(), a.settings.Load(), q, "").groups) == 0 {
+						t.Fatalf("%+v does not resolve", q)
+					}
+				}
+			}
+		}
+		resolveAll()
+		resolveAll() // rebuilds the samplers that later results have evicted
+		heap := liveHeap()
+		_, counted := a.views.Size()
+		time.Sleep(2 * time.Minute)
+		entries, results := a.views.Size()
+		if freed := heap - liveHeap(); counted > limit || entries != names || counted == results || freed > (counted-results)*5/4 {
+			t.Errorf("%d bytes with samplers, %d bytes in %d entries without, %d bytes freed", counted, results, entries, freed)
+		}
+
+		resolveAll()
+		const others = 1000 // these fit only without the samplers
+		a.readOthers(t, others, view.Options{})
+		resolveAll()
+		_, counted = a.views.Size()
+		time.Sleep(2 * time.Minute)
+		if entries, _ := a.views.Size(); counted > limit || entries != names+others {
+			t.Errorf("%d bytes and %d results, want all %d results", counted, entries, names+others)
 		}
 	})
 }

@@ -62,7 +62,6 @@ type Server struct {
 	domains    []string
 	settings   atomic.Pointer[Settings]
 	cache      *responseCache
-	samplers   samplerCache
 	warnings   *ratelimit.Throttle
 	inFlight   chan struct{} // semaphore for uncached UDP queries
 	udpLookups chan struct{} // semaphore for UDP queries that may wait for a server
@@ -177,7 +176,6 @@ func (s *Server) Stop() {
 	}
 	s.mu.Unlock()
 	s.running.Wait()
-	s.samplers.clear()
 }
 
 // respondCached appends the cached response for packet to out, without blocking. On a cache miss it reports false, and the caller

@@ -55,16 +55,35 @@ func (v *Views) trimIfFull() {
 	}
 }
 
-// trim evicts unwatched results until the retained ones are within their limit, and the others take three quarters of the rest.
+// trim evicts derived values, and then unwatched results unless that has made room.
 func (v *Views) trim() {
 	if !v.trimMu.TryLock() {
 		return
 	}
 	defer v.trimMu.Unlock()
 	retained, others := v.pinWatched()
+	slices.SortFunc(others, evictionOrder)
+	freed := false
+	for _, c := range others {
+		if d, ok := c.entry.(*Derived); ok && v.unwatched().exceeds(v.limit().threeQuarters()) && d.evict() {
+			freed = true
+		}
+	}
+	if !freed || v.unwatched().exceeds(v.limit()) {
+		v.trimResults(retained, others)
+	}
+	if v.pinnedCount.Load() > 0 && v.ctx.Err() == nil && !v.trimScheduled.Swap(true) {
+		time.AfterFunc(watchGrace, func() { // the watchers may have left by then
+			v.trimScheduled.Store(false)
+			v.trim()
+		})
+	}
+}
+
+// trimResults evicts until the retained results are within their limit, and the others, which are sorted, take three quarters of the rest.
+func (v *Views) trimResults(retained, others []candidate) {
 	reserved := v.trimRetained(retained)
 	target := reserved.plus(v.limit().minus(reserved).threeQuarters())
-	slices.SortFunc(others, evictionOrder)
 	for _, c := range others {
 		if !v.unwatched().exceeds(target) {
 			break
@@ -72,12 +91,6 @@ func (v *Views) trim() {
 		if c.retained || !c.entry.priority().retained { // skip an entry that became retained during this trim
 			c.entry.evict()
 		}
-	}
-	if v.pinnedCount.Load() > 0 && v.ctx.Err() == nil && !v.trimScheduled.Swap(true) {
-		time.AfterFunc(watchGrace, func() { // the watchers may have left by then
-			v.trimScheduled.Store(false)
-			v.trim()
-		})
 	}
 }
 

@@ -17,6 +17,7 @@ const (
 	contentSize     = 380
 	variantSize     = 100 // of content in a contentTable
 	sharedListSize  = 740
+	derivedSize     = 500
 )
 
 // outdatedCheckInterval is the time between runs of countOutdated, unless Views.supersededBytes exceeds an eighth of the cache size.

@@ -52,7 +52,7 @@ func TestDNSPrefersOtherServersToRetainedAnswers(t *testing.T) {
 			Run(t, tc.servers, 5, "", func(c *Cluster) {
 				defer c.Heal()
 				retainNames(c)
-				c.Sleep(7 * time.Minute) // the streams end
+				c.Sleep(190 * time.Second) // the streams end
 				c.Leader().Request("PUT", "/v1/catalog/deregister", `{"Node": "web"}`)
 				c.Sleep(time.Second)
 				for _, n := range slices.Concat([]*Node{c.Leader()}[:tc.leaders], []*Node{c.Follower()}[:tc.followers]) {
