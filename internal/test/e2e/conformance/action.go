@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"lictor/internal/test/kit/proccluster"
 )
 
 func (r *run) action(s *Step) error {
@@ -28,6 +30,13 @@ func (r *run) action(s *Step) error {
 			text = encodeJSON(r.expandMap(s.Merge))
 		}
 		return os.WriteFile(p, []byte(text), 0o644)
+	case "extract": // arg: a .tar.gz file for the agent's data directory, relative to the scenario's file
+		if err := a.writeConfig(); err != nil {
+			return err
+		}
+		archive := filepath.Join(filepath.Dir(r.sc.path), s.Arg)
+		_, err := proccluster.Command{Path: "tar", Args: []string{"-xzof", archive, "-C", filepath.Join(a.dir, "data")}}.Run()
+		return err
 	case "start":
 		if err := a.start(); err != nil {
 			return err

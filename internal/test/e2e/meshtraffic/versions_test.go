@@ -25,6 +25,7 @@ const (
 	release030 = root + "/bin/lictor-835bec73" // the old proxy, which relays bytes without parsing HTTP
 	release040 = root + "/bin/lictor-86ab8eb5"
 	release050 = root + "/bin/lictor-04431816"
+	release060 = root + "/bin/lictor-134a1fa1"
 )
 
 func TestProxiesWorkWithRelease(t *testing.T) {
@@ -36,6 +37,9 @@ func TestProxiesWorkWithRelease(t *testing.T) {
 		"0.5.0-outbound": {protocol: "http", outbound: release050},
 		"0.5.0-inbound":  {protocol: "http", inbound: release050},
 		"0.5.0-agent":    {protocol: "http", agent: release050},
+		"0.6.0-outbound": {protocol: "http", outbound: release060},
+		"0.6.0-inbound":  {protocol: "http", inbound: release060},
+		"0.6.0-agent":    {protocol: "http", agent: release060},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -193,6 +197,7 @@ func TestFailuresAreUnchangedWithRelease(t *testing.T) {
 	t.Parallel()
 	t.Run("0.4.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release040, 4) })
 	t.Run("0.5.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release050, 3) })
+	t.Run("0.6.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release060, 3) })
 }
 
 func checkFailuresAreUnchanged(t *testing.T, release string, results int) {
@@ -221,9 +226,11 @@ func TestForgedFailureCausesNoSecondDelivery(t *testing.T) {
 			"0.3.0-inbound":  {inbound: release030},
 			"0.4.0-inbound":  {inbound: release040},
 			"0.5.0-inbound":  {inbound: release050},
+			"0.6.0-inbound":  {inbound: release060},
 			"0.3.0-outbound": {outbound: release030},
 			"0.4.0-outbound": {outbound: release040},
 			"0.5.0-outbound": {outbound: release050},
+			"0.6.0-outbound": {outbound: release060},
 		} {
 			t.Run(name, func(t *testing.T) {
 				o.protocol = protocol

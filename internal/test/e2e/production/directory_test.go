@@ -13,11 +13,15 @@ import (
 
 const directoryPage = "cluster-directory.md"
 
-// A release is a version to which the upgrade page rolls back, and its file in bin.
-type release struct{ version, binary string }
+// A release is a version to which the upgrade page rolls back, its file in bin, and the page's section that upgrades from it.
+type release struct{ version, binary, upgrade string }
 
-// The names of a release's tasks start with its version, so RUN='Directory/^([^0]|0\.5\.0)' leaves out the other releases.
-var releases = []release{{"0.5.0", "lictor-04431816"}, {"0.4.0", "lictor-86ab8eb5"}}
+// The names of a release's tasks start with its version, so RUN='Directory/^([^0]|0\.6\.0)' leaves out the other releases.
+var releases = []release{
+	{"0.6.0", "lictor-134a1fa1", "Upgrade"},
+	{"0.5.0", "lictor-04431816", "Older agents"},
+	{"0.4.0", "lictor-86ab8eb5", "Older agents"},
+}
 
 // startDirectorySite builds a cluster with binary's lictor init.
 func startDirectorySite(t *testing.T, binary string) *site {
@@ -49,7 +53,7 @@ func TestDirectory(t *testing.T) {
 	rebuild.before = func(*testing.T) { l.stop() }
 	rebuild.after = func(t *testing.T) { s.checkAgents(t, "10.0.0.1", "10.0.0.4", "10.0.0.5", clientAddr) }
 
-	// The cluster starts with the current build, so the first upgrade changes no binary. The steps for older agents follow each rollback.
+	// The cluster starts with the current build, so the first upgrade changes no binary. Another upgrade follows each rollback.
 	upgrades := readTasks(t, "upgrade.md").without("Older agents", "Roll back")
 	for _, r := range releases {
 		upgrades = append(upgrades, r.tasks(t, s)...)
@@ -61,7 +65,7 @@ func TestDirectory(t *testing.T) {
 
 // tasks returns the tasks that roll back to the release and upgrade from it.
 func (r release) tasks(t *testing.T, s *site) tasks {
-	all := readTasks(t, "upgrade.md").only(t, "Roll back", "Check", "Older agents", "Finalize")
+	all := readTasks(t, "upgrade.md").only(t, "Roll back", "Check", r.upgrade, "Finalize")
 	all[0].before = func(t *testing.T) {
 		s.checkBinary(t, proccluster.Binary())
 		dir := filepath.Join(s.dir, "previous")

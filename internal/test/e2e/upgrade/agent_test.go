@@ -32,6 +32,7 @@ var (
 	third  = release{"0.3.0", "835bec73"}
 	fourth = release{"0.4.0", "86ab8eb5"}
 	fifth  = release{"0.5.0", "04431816"}
+	sixth  = release{"0.6.0", "134a1fa1"}
 )
 
 func (r release) binary() string { return proccluster.Bin("lictor-" + r.commit) }
@@ -114,6 +115,25 @@ func (a *agent) must(request, body string) string {
 	r, err := a.try(rootToken, request, body)
 	proccluster.Must(a.t, err)
 	return r.Body
+}
+
+// run runs a command of the agent's binary, which must succeed.
+func (a *agent) run(args ...string) {
+	a.t.Helper()
+	_, err := a.CLI(args...).Run()
+	proccluster.Must(a.t, err)
+}
+
+// ensureRootToken creates rootToken with another management token, unless it exists.
+func (a *agent) ensureRootToken(management string) {
+	a.t.Helper()
+	proccluster.Eventually(a.t, "the test's management token exists", func() error {
+		r, err := a.try(management, "GET /v1/acl/tokens", "")
+		if err == nil && !strings.Contains(r.Body, rootToken) {
+			_, err = a.try(management, "PUT /v1/acl/token", `{"SecretID": "`+rootToken+`", "Policies": [{"Name": "global-management"}]}`)
+		}
+		return err
+	})
 }
 
 func (a *agent) get(path string, into any) {

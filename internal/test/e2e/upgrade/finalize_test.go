@@ -116,6 +116,8 @@ func TestFourthReleaseOpensNewCluster(t *testing.T) { openNewClusterWith(t, four
 
 func TestFifthReleaseOpensNewCluster(t *testing.T) { openNewClusterWith(t, fifth) }
 
+func TestSixthReleaseOpensNewCluster(t *testing.T) { openNewClusterWith(t, sixth) }
+
 func openNewClusterWith(t *testing.T, r release) {
 	t.Parallel()
 	a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})

@@ -33,6 +33,7 @@ var fixtures = []fixture{
 	{third, "wal", "wal", false}, {third, "encrypted", "wal", true},
 	{fourth, "wal", "wal", false}, {fourth, "encrypted", "wal", true},
 	{fifth, "wal", "wal", false}, {fifth, "encrypted", "wal", true},
+	{sixth, "wal", "wal", false}, {sixth, "encrypted", "wal", true},
 }
 
 func (f fixture) String() string { return f.release.commit + "/" + f.name }

@@ -90,7 +90,11 @@ func TestRollingUpgradeAndRollbackFromFifthRelease(t *testing.T) {
 	upgradeFinalizeAndRollBack(t, fifth)
 }
 
-// Nothing replicated has changed since 0.4.0, so a rollback works even after the finalize command.
+func TestRollingUpgradeAndRollbackFromSixthRelease(t *testing.T) {
+	upgradeFinalizeAndRollBack(t, sixth)
+}
+
+// Without enrollment, nothing replicated has changed since 0.4.0, so a rollback works even after the finalize command.
 func upgradeFinalizeAndRollBack(t *testing.T, from release) {
 	t.Parallel()
 	c := startReleasedCluster(t, from)

@@ -2,18 +2,20 @@
 //
 // The fixture tests open data directories and a snapshot written by a release and compare the state row by row. The rolling
 // upgrade tests replace the agents of two datacenters one at a time, with TLS and under writes and blocking queries. They start
-// from each release, and all but that of 0.1.0 also roll back.
+// from each release, and all but that of 0.1.0 also roll back. Enrolled clusters, whose certificates expire, and adopted Consul
+// data directories have no fixtures: the released binary creates them during the test.
 //
 // LICTOR names the binary under test (default bin/lictor). The Makefile builds each release from git history as bin/lictor-COMMIT.
-// RUN='FifthRelease|TestReleased/04431816' selects the cases of 0.5.0, and likewise for the other releases.
+// RUN='SixthRelease|TestReleased/134a1fa1' selects the cases of 0.6.0, and likewise for the other releases.
 //
 // # Fixtures
 //
 // Each archive in testdata/COMMIT holds the data directories of a killed server and client, and state.snap, a snapshot of the
-// state that the release reads from them. Every table has rows. Half of the test data is in a Raft snapshot and half in the log
-// after it. Those of 0.2.0 also have KV history, named ports and peerings. Those of 0.3.0 add quotas, health history,
+// state that the release reads from them. Every table has rows, except those of enrollment.
+// Half of the test data is in a Raft snapshot and half in the log after it.
+// Those of 0.2.0 also have KV history, named ports and peerings. Those of 0.3.0 add quotas, health history,
 // cluster registrations and held deletes. Those of 0.4.0 add query conditions, tag overrides and retired CA roots.
-// 0.5.0 has the stored format of 0.4.0. All keys and tokens in the fixtures are for this test only.
+// Those of 0.5.0 and 0.6.0 have the stored format of 0.4.0. All keys and tokens in the fixtures are for this test only.
 //
 // The fixtures do not expire: key and session TTLs restart with each leader, the CA root, check TTLs and both histories
 // last a century, and extraction resets the modification time that server_rejoin_age_max is compared with.
