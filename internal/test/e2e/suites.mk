@@ -50,8 +50,9 @@ e2e-production: build $(RELEASE_0_4) $(RELEASE_0_5) $(RELEASE_0_6) $(WEB_DEPS) #
 	$(E2E) -timeout 30m -skip TestPrograms ./internal/test/e2e/production
 e2e-programs: build ## run Nomad, Vault, Patroni, Traefik and Prometheus against the production cluster; needs Linux, root and what .ci/programs installs
 	$(E2E) -timeout 20m -run 'TestPrograms/$(value RUN)' ./internal/test/e2e/production
-e2e-release-compat: build $(COMPAT_RELEASES) ## fail if a request, exit code or configuration of a release stops working; COMPAT=0.6 selects releases; needs Linux and iproute2
+e2e-release-compat: build $(COMPAT_RELEASES) $(RELEASE_0_5) $(RELEASE_0_6) ## fail if a request, awkward client, exit code or configuration of a release stops working; COMPAT=0.6 selects releases; needs Linux, iproute2 and nginx
 	.ci/release-compat $(COMPAT_RELEASES)
+	$(E2E) -parallel 4 -exec 'unshare --map-root-user --net' ./internal/test/e2e/clientcompat
 e2e-routine: build ## deploy, reload, rotate keys, restart, autoscale, replace the servers and back up, unnoticed by applications; needs Linux, iproute2, and Patroni and PostgreSQL from .ci/programs
 	$(E2E) -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/routine
 e2e-soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK_TIME=10m for less
