@@ -3,9 +3,9 @@ package raftstore
 import (
 	"context"
 	"fmt"
+	"hash/maphash"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -28,10 +28,9 @@ type batcher struct {
 	busy     func() bool          // reports whether Raft's queue may be full
 	inFlight *fairqueue.Semaphore // bytes, up to maxWriteBytes
 	flushes  *sync.WaitGroup      // counts the batches' goroutines, which end when Raft has completed their writes
-	arrivals atomic.Uint64
 
 	mu      sync.Mutex // guards the fields below
-	orders  map[fairqueue.Caller]*writeOrder
+	order   writeOrder
 	pending []*submission
 }
 
@@ -49,8 +48,24 @@ type submission struct {
 
 // A writeOrder detects that one write of a caller has overtaken another.
 type writeOrder struct {
-	writes int    // in flight that had to wait
-	newest uint64 // the highest arrival number that has joined a batch
+	seed maphash.Seed
+	// The latest arrival of a write that has joined a batch, by the hash of its caller. A full current replaces previous.
+	current, previous map[uint64]time.Time
+}
+
+// maxOrderedCallers limits each table of a writeOrder.
+const maxOrderedCallers = 8192
+
+// overtaken records a write, and reports whether one that arrived later has preceded it.
+func (o *writeOrder) overtaken(caller fairqueue.Caller, arrival time.Time) bool {
+	key := maphash.Comparable(o.seed, caller)
+	if o.current[key].After(arrival) || o.previous[key].After(arrival) {
+		return true
+	}
+	if o.current[key] = arrival; len(o.current) == maxOrderedCallers {
+		o.previous, o.current = o.current, map[uint64]time.Time{}
+	}
+	return false
 }
 
 // errAbandoned means that a caller stopped waiting for a write that Raft may still commit.
@@ -58,7 +73,7 @@ var errAbandoned = fmt.Errorf("%w: a disk hangs, or too few servers can store th
 
 func newBatcher(enqueue func([]byte, time.Duration) raft.ApplyFuture, busy func() bool, flushes *sync.WaitGroup) *batcher {
 	return &batcher{enqueue: enqueue, busy: busy, inFlight: fairqueue.NewSemaphore(maxWriteBytes, 0), flushes: flushes,
-		orders: map[fairqueue.Caller]*writeOrder{}}
+		order: writeOrder{seed: maphash.MakeSeed(), current: map[uint64]time.Time{}}}
 }
 
 // WriteBacklogs returns the callers whose writes wait to enter Raft, in no order. Leader tasks have the zero Caller.
@@ -69,9 +84,8 @@ func (n *Node) WriteBacklogs() []fairqueue.Backlog { return n.batcher.inFlight.B
 func (b *batcher) apply(ctx, abandon context.Context, entry []byte, stamp func([]byte) []byte) (any, error) {
 	s := &submission{caller: rpc.OriginOf(ctx).Caller(), entry: entry, size: int64(len(entry)), abandon: abandon, done: make(chan struct{})}
 	s.deadline, _ = ctx.Deadline()
-	arrival := b.arrivals.Add(1)
+	arrival := rpc.ReceivedAt(ctx)
 	if !b.inFlight.TryAcquire(s.caller, s.size) {
-		defer b.trackOrder(s.caller)()
 		if err := b.reserve(s); err != nil {
 			return nil, err
 		}
@@ -94,35 +108,13 @@ func (b *batcher) apply(ctx, abandon context.Context, entry []byte, stamp func([
 	return s.future.Response(), nil
 }
 
-// trackOrder maintains a caller's writeOrder until stop is called.
-func (b *batcher) trackOrder(caller fairqueue.Caller) (stop func()) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	order := b.orders[caller]
-	if order == nil {
-		order = new(writeOrder)
-		b.orders[caller] = order
-	}
-	order.writes++
-	return func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		if order.writes--; order.writes == 0 {
-			delete(b.orders, caller)
-		}
-	}
-}
-
 // join adds a write to the next batch. It drops a canceled write that a later one of the same caller has overtaken: otherwise
 // a PUT that timed out could undo the DELETE that followed it.
-func (b *batcher) join(ctx context.Context, s *submission, arrival uint64) error {
+func (b *batcher) join(ctx context.Context, s *submission, arrival time.Time) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if order := b.orders[s.caller]; order != nil {
-		if order.newest > arrival && ctx.Err() != nil {
-			return ctx.Err()
-		}
-		order.newest = max(order.newest, arrival)
+	if b.order.overtaken(s.caller, arrival) && ctx.Err() != nil {
+		return ctx.Err()
 	}
 	if b.pending = append(b.pending, s); len(b.pending) == 1 {
 		b.flushes.Go(b.flush)

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
+	"time"
 )
 
 // A serverCall is a unary call or a stream on the server.
 type serverCall struct {
-	ctx     context.Context // the handler's context
+	ctx     callContext // the handler's context
 	cancel  context.CancelFunc
 	request Request
 	conn    *serverConn
@@ -23,15 +24,41 @@ type serverCall struct {
 	stopped   bool // the server canceled the call to shut down
 }
 
+// A callContext carries the time at which the connection's reader received the call.
+type callContext struct {
+	context.Context
+	received time.Time
+}
+
+type callKey struct{}
+
+// Value implements context.Context.
+func (c *callContext) Value(key any) any {
+	if key == (callKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+// ReceivedAt returns when ctx's call arrived, or the current time outside a call. It follows the order in which the calls of a
+// connection were sent, whereas their handlers run in any order.
+func ReceivedAt(ctx context.Context) time.Time {
+	if c, ok := ctx.Value(callKey{}).(*callContext); ok {
+		return c.received
+	}
+	return time.Now()
+}
+
 // newServerCall starts the call's timeout. serverConn.removeLocked releases it.
 func newServerCall(c *serverConn, id uint64, h *requestHeader) *serverCall {
 	h.Source = sourceOr(h.Source, c.peer.Address)
 	call := &serverCall{conn: c, id: id, request: Request{Header: h.Header, Method: h.method, Peer: c.peer}}
 	call.request.Peer.ClientName = c.clientName
+	call.ctx.received = time.Now()
 	if h.timeout > 0 {
-		call.ctx, call.cancel = context.WithTimeout(context.Background(), h.timeout)
+		call.ctx.Context, call.cancel = context.WithTimeout(context.Background(), h.timeout)
 	} else {
-		call.ctx, call.cancel = context.WithCancel(context.Background())
+		call.ctx.Context, call.cancel = context.WithCancel(context.Background())
 	}
 	return call
 }
@@ -68,9 +95,9 @@ func (call *serverCall) handle() (reply []byte, err error) {
 	}()
 	handler := call.conn.server.config.Handler
 	if call.stream != nil {
-		return nil, handler.Stream(call.ctx, &call.request, call.send)
+		return nil, handler.Stream(&call.ctx, &call.request, call.send)
 	}
-	return handler.Call(call.ctx, &call.request)
+	return handler.Call(&call.ctx, &call.request)
 }
 
 // respond sends the call's final frame. It blocks until the send queue has copied the response or is closed, so the limit on calls
@@ -90,10 +117,10 @@ func (call *serverCall) respond(reply []byte, err error, sequential bool) {
 
 // send sends one stream message, blocking for credit and for the send queue.
 func (call *serverCall) send(message []byte) error {
-	if err := call.stream.acquire(call.ctx, cost(message)); err != nil {
+	if err := call.stream.acquire(&call.ctx, cost(message)); err != nil {
 		return err
 	}
-	err := call.conn.link.queue.sendMessage(call.ctx, frame{kind: kindItem, call: call.id, payload: message}, false)
+	err := call.conn.link.queue.sendMessage(&call.ctx, frame{kind: kindItem, call: call.id, payload: message}, false)
 	if ctxErr := call.ctx.Err(); ctxErr != nil {
 		return ctxErr
 	}
