@@ -7,12 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"lictor/httpapi"
@@ -92,7 +95,12 @@ func routeRequests() (all []workRequest) {
 // The race detector changes allocations, so it excludes this file.
 func TestEveryRouteCountsItsWork(t *testing.T) {
 	s := newACLAgent(t)
-	s.http = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 32, DisableCompression: true}}
+	direct := httptest.NewServer(s.Handler()) // unlike the agent's listeners, it cancels a request as soon as its client closes
+	defer direct.Close()
+	dial := func(context.Context, string, string) (net.Conn, error) {
+		return net.Dial("tcp", direct.Listener.Addr().String())
+	}
+	s.http = &http.Client{Transport: &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 32, DisableCompression: true}}
 	defer s.http.CloseIdleConnections()
 	requests, baseline := routeRequests(), map[workRequest]allocations{}
 	for _, r := range requests {
@@ -107,16 +115,16 @@ func TestEveryRouteCountsItsWork(t *testing.T) {
 			t.Errorf("%v does not wait for its turn", r)
 		}
 	}
-	waited := 0
+	var waited []workRequest
 	for _, r := range requests {
 		waits := false
 		if used, grows := outgrows(baseline[r], func() bool { waits = s.waits(busy, r); return waits }); grows {
 			t.Errorf("%v allocates %+v outside the queue, and %+v in an empty state: use scan.Run or compute", r, used, baseline[r])
 		} else if waits {
-			waited++
+			waited = append(waited, r)
 		}
 	}
-	t.Logf("%d of %d requests waited", waited, len(requests))
+	t.Logf("%d of %d requests waited", len(waited), len(requests))
 	uncounted := func() bool { return len(slices.Collect(kv.Entries.All(s.server.Raft.DB().Read()))) == 0 }
 	if _, grows := outgrows(allocations{}, uncounted); !grows {
 		t.Error("the test does not notice a scan outside the queue")
@@ -134,6 +142,70 @@ func TestEveryRouteCountsItsWork(t *testing.T) {
 		s.must("GET", target, "")
 		if busy = busycaller.New(t, s.views.Queue, caller); !s.waits(busy, workRequest{"GET", target, ""}) {
 			t.Errorf("%s does not wait with a cached result", target)
+		}
+	}
+	busy.Release()
+	s.checkUnwinding(slices.Concat(expensiveRequests, waited))
+}
+
+// A countdown is a context that ends after a number of calls of Err, which each checkpoint of the fair queue makes.
+type countdown struct {
+	context.Context
+	cancel context.CancelFunc
+	left   atomic.Int64
+}
+
+func (c *countdown) Err() error {
+	if c.left.Add(-1) == 0 {
+		c.cancel()
+	}
+	return c.Context.Err()
+}
+
+// checkUnwinding cancels each read at several checkpoints. It must leave no lock held and no partial result behind.
+func (r *aclAgent) checkUnwinding(requests []workRequest) {
+	serve := func(w workRequest, checkpoint int64) *httptest.ResponseRecorder {
+		ctx := new(countdown)
+		ctx.Context, ctx.cancel = context.WithCancel(timeoutCtx(r.t))
+		defer ctx.cancel()
+		ctx.left.Store(checkpoint)
+		request, response := httptest.NewRequestWithContext(ctx, w.method, r.url(w.target), nil), httptest.NewRecorder()
+		request.URL.RawQuery += "&index=1&wait=1ms" // a plain read would finish for the cache
+		request.Header.Set("X-Consul-Token", management)
+		r.Handler().ServeHTTP(response, request)
+		return response
+	}
+	requests = slices.DeleteFunc(requests, func(w workRequest) bool { return w.method != "GET" || strings.HasPrefix(w.target, "/v1/watch") })
+	volatile := regexp.MustCompile(`"\d{4}-\d\d-\d\dT[^"]*"|Index":\d+`)
+	result := func(w workRequest) string {
+		fields := strings.FieldsFunc(volatile.ReplaceAllString(serve(w, 0).Body.String(), ""), func(c rune) bool { return strings.ContainsRune(",[]{}", c) })
+		slices.Sort(fields) // a prepared query shuffles its nodes
+		return strings.Join(fields, ",")
+	}
+	plan := workRequest{"GET", "/v1/kv-history/plan/big?to=1&", ""}
+	want := map[workRequest]string{plan: result(plan)} // it is not cached, and fails after a restore
+	snapshot := r.must("GET", "/v1/snapshot", "")
+	got, canceled := map[workRequest]string{}, 0
+	for _, checkpoint := range []int64{1, 2, 3, 5, 8, 13} {
+		for _, w := range requests {
+			if strings.Contains(serve(w, checkpoint).Body.String(), context.Canceled.Error()) {
+				canceled++
+			}
+		}
+	}
+	if canceled < len(requests) {
+		r.t.Errorf("only %d evaluations of %d reads were canceled", canceled, len(requests))
+	}
+	for _, w := range requests {
+		got[w] = result(w)
+	}
+	r.must("PUT", "/v1/snapshot", snapshot) // invalidates all cached results
+	for _, w := range requests {
+		if w != plan {
+			want[w] = result(w)
+		}
+		if got[w] != want[w] {
+			r.t.Errorf("%v after cancellations: %d bytes that differ from a new evaluation of %d", w, len(got[w]), len(want[w]))
 		}
 	}
 }

@@ -20,7 +20,6 @@ import (
 	"lictor/agent/config"
 	"lictor/httpapi"
 	"lictor/httpapi/listener"
-	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/logging"
 	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/foundation/tlsconfig"
@@ -31,13 +30,12 @@ func (a *Agent) startHTTP() error {
 	h := &a.Cfg.HTTP.Config
 	a.http = httpapi.New(a.httpConfig())
 	server := &http.Server{
-		Handler: a.http, MaxHeaderBytes: h.MaxHeaderBytes, ReadHeaderTimeout: cmp.Or(h.ReadHeaderTimeout, listener.HeaderTimeout),
+		Handler: http.HandlerFunc(a.http.ServeConn), MaxHeaderBytes: h.MaxHeaderBytes, ReadHeaderTimeout: cmp.Or(h.ReadHeaderTimeout, listener.HeaderTimeout),
 		ReadTimeout: h.ReadTimeout, WriteTimeout: h.WriteTimeout, IdleTimeout: h.IdleTimeout,
 		ErrorLog: logging.Standard(a.Log.With(logging.Module, "agent.http"), slog.LevelDebug),
 	}
 	a.conns = listener.NewConnLimiter(a.Cfg.Limits.HTTPMaxConns, a.Log.With(logging.Module, "agent.http"))
-	server.ConnState, server.ConnContext = a.conns.ConnState, listener.ConnContext
-	server.BaseContext = func(net.Listener) context.Context { return fairqueue.AllowHalfClose(context.Background()) }
+	server.ConnState, server.ConnContext = a.conns.ConnState, a.conns.ConnContext
 	server.TLSConfig = a.transport.certs.Incoming(tlsconfig.HTTPS) // enables HTTP/2
 	if len(a.Cfg.Network.Endpoints.HTTPS) > 0 && !a.transport.certs.HasCertificate(tlsconfig.HTTPS) && !a.Cfg.AutoCert() {
 		a.Log.Warn("ports.https is enabled without a certificate: set cert_file and key_file in tls.https or tls.defaults")

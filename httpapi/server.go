@@ -16,8 +16,10 @@ import (
 
 	"lictor/agent/registry"
 	"lictor/catalog/preparedquery"
+	"lictor/httpapi/listener"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/coalesce"
+	"lictor/internal/foundation/linger"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/reason"
 	"lictor/internal/foundation/telemetry"
@@ -257,6 +259,9 @@ func (s *Server) wrap(rt *route) http.HandlerFunc {
 		}
 		var value any
 		err := rt.validate(r)
+		if err == nil && r.Method != http.MethodGet {
+			err = listener.AwaitOrder(r.Context())
+		}
 		if err == nil {
 			value, err = s.handleWithinBudget(handle, w, r)
 		}
@@ -427,6 +432,7 @@ func (s *Server) authorizeStream(r *http.Request, resource acl.Resource, name st
 	if err != nil {
 		return nil, nil, err
 	}
+	linger.Block(r.Context())
 	ctx, cancel = context.WithCancel(r.Context())
 	go func() {
 		defer cancel()

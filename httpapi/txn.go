@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 
+	"lictor/httpapi/listener"
 	"lictor/internal/foundation/reason"
 	"lictor/internal/state"
 	"lictor/internal/txn"
@@ -37,6 +38,7 @@ func (h txnHandler) apply(w http.ResponseWriter, r *http.Request) (any, error) {
 		return nil, err
 	}
 	if ops.ReadOnly() {
+		listener.ReadOnly(r.Context())
 		return h.read(w, r, ops)
 	}
 	resp, err := call(h.Server, r, txn.WriteMethod, &ops)

@@ -10,6 +10,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/httpapi/eventstream"
+	"lictor/internal/foundation/linger"
 	"lictor/internal/rpc"
 	"lictor/internal/view/rowset"
 )
@@ -30,6 +31,7 @@ func (h watchHandler) stream(w http.ResponseWriter, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
+	linger.Block(r.Context())
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	go func() {

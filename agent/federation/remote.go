@@ -9,6 +9,7 @@ import (
 
 	"lictor/agent/router"
 	"lictor/catalog/coordinate"
+	"lictor/internal/foundation/linger"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
@@ -84,7 +85,11 @@ func (r *remoteDC) do(ctx context.Context, idempotent bool, try router.Attempt) 
 		return r.shed(&r.calls)
 	}
 	defer r.calls.release()
+	attempts := 0
 	return r.tryServers(idempotent, func(t rpc.Target) error {
+		if attempts++; attempts > 1 && !linger.MayRetry(ctx) {
+			return ctx.Err()
+		}
 		return r.route.Try(ctx, t, func(ctx context.Context, t rpc.Target) error {
 			probeTimer := time.AfterFunc(router.ProbeAfter, func() { r.probeWhilePending(ctx, t) })
 			defer probeTimer.Stop()

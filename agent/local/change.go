@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"lictor/internal/foundation/linger"
 	"lictor/internal/rpc"
 )
 
@@ -39,6 +40,7 @@ func (s *State) serviceKeys(id string) []key {
 // changeAndSync makes the change of an API request, even if the client disconnects, and waits for it to reach the catalog.
 func (s *State) changeAndSync(ctx context.Context, ids scope, fn func() error) error {
 	keys, err := s.change(context.WithoutCancel(ctx), ids, fn)
+	linger.Block(ctx)
 	s.waitForSync(ctx, append(keys, s.exposer.checksOf(keys)...))
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/consulwire/outbound"
 	"lictor/internal/consulwire/transport"
+	"lictor/internal/foundation/linger"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
@@ -80,7 +81,7 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idemp
 		}
 		if left := end.Sub(now); left <= 0 {
 			return r.countFailure(err)
-		} else if !retry.Wait(ctx, changed, min(left, backoff.Next())) {
+		} else if !retry.Wait(ctx, changed, min(left, backoff.Next())) || !linger.MayRetry(ctx) {
 			return notExecuted(ctx)
 		}
 	}
@@ -90,7 +91,9 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idemp
 func (r *Router) Try(ctx context.Context, t rpc.Target, try Attempt) error {
 	attemptCtx, free := context.WithTimeout(ctx, r.timeout)
 	defer free()
+	linger.Sending(ctx, func() bool { leader, known := r.leader(); return known && leader.ID == t.ID })
 	err := try(attemptCtx, t)
+	linger.Sending(ctx, nil)
 	var connErr *rpc.ConnError // dialing has its own, shorter timeout
 	if errors.Is(err, context.DeadlineExceeded) && !expired(ctx) && !errors.As(err, &connErr) {
 		return fmt.Errorf("RPC to server %s timed out after %s", t.Address, r.timeout) // uncoded, so views retain their results
@@ -155,6 +158,9 @@ func (r *Router) Call(ctx context.Context, h rpc.Header, method string, args []b
 		choose = r.Servers.Best
 	}
 	err := r.Do(ctx, choose, traits.Idempotent, func(ctx context.Context, t rpc.Target) error {
+		if r.IsRemote(h) {
+			linger.Sending(ctx, nil) // even the leader only forwards it
+		}
 		var err error
 		reply, err = r.Pool.Call(ctx, t, h, method, args)
 		return err

@@ -4,13 +4,12 @@ package listener
 import (
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"lictor/internal/foundation/linger"
 	"lictor/internal/foundation/ratelimit"
 )
 
@@ -19,9 +18,11 @@ type ConnLimiter struct {
 	max      atomic.Int64 // 0 means no limit
 	log      *slog.Logger
 	warnings *ratelimit.Throttle // by client address
+	closed   linger.Group
 
-	mu    sync.Mutex
-	count map[string]int // guarded by mu
+	mu        sync.Mutex // guards the fields below
+	addresses map[string]*address
+	conns     map[net.Conn]*connection
 }
 
 // A limitListener rejects excess connections with status 429.
@@ -72,26 +73,30 @@ func (c *ConnLimiter) acquire(conn net.Conn) bool {
 func (c *ConnLimiter) add(host string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if limit := c.max.Load(); limit > 0 && int64(c.count[host]) >= limit {
+	from := c.addresses[host]
+	if from == nil {
+		from = new(address)
+		c.addresses[host] = from
+	}
+	// Reads whose clients have closed have a limit of their own, so that they cannot lock out the retries.
+	if limit := int(c.max.Load()); limit > 0 && from.conns-c.closed.Reads(host) >= limit {
 		return false
 	}
-	c.count[host]++
+	from.conns++
 	return true
 }
 
-// ConnState releases finished connections. It must be set as http.Server.ConnState.
-func (c *ConnLimiter) ConnState(conn net.Conn, state http.ConnState) {
-	if state == http.StateClosed || state == http.StateHijacked {
-		c.release(conn)
-	}
-}
-
+// release uncounts a connection that was never served.
 func (c *ConnLimiter) release(conn net.Conn) {
-	host := hostOf(conn)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.count[host]--; c.count[host] <= 0 {
-		delete(c.count, host)
+	c.remove(hostOf(conn))
+}
+
+// remove uncounts a connection. The caller holds c.mu.
+func (c *ConnLimiter) remove(host string) {
+	if c.addresses[host].conns--; c.addresses[host].conns == 0 {
+		delete(c.addresses, host)
 	}
 }
 
@@ -105,7 +110,7 @@ func hostOf(conn net.Conn) string {
 
 // NewConnLimiter allows n connections per client address. Zero means no limit.
 func NewConnLimiter(n int, log *slog.Logger) *ConnLimiter {
-	c := &ConnLimiter{log: log, warnings: ratelimit.NewThrottle(time.Minute), count: map[string]int{}}
+	c := &ConnLimiter{log: log, warnings: ratelimit.NewThrottle(time.Minute), addresses: map[string]*address{}, conns: map[net.Conn]*connection{}}
 	c.SetLimit(n)
 	return c
 }
@@ -117,5 +122,9 @@ func (c *ConnLimiter) Wrap(l net.Listener) net.Listener { return &limitListener{
 func (c *ConnLimiter) Counts() map[string]int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return maps.Clone(c.count)
+	counts := map[string]int{}
+	for host, from := range c.addresses {
+		counts[host] = from.conns
+	}
+	return counts
 }

@@ -35,7 +35,7 @@ func (e *localEntry) fresh(ctx context.Context, by reader) (*Result, error) {
 	if r := e.current.Load(); r != nil && r.Fresh() {
 		return r, nil
 	}
-	r, err := e.refreshInTurn(ctx, by, 0)
+	r, err := e.refreshInTurn(ctx, by, 0, !e.oneOff)
 	if err == nil && e.oneOff {
 		// If the query was cached meanwhile, use that entry: its index may be lower, and the client's next read must not see the
 		// index go back.
@@ -52,12 +52,12 @@ func (e *localEntry) newerThan(ctx context.Context, by reader, clientVersion Ver
 	if clientVersion.Server != r.version.Server || clientVersion.Seq <= r.version.Seq {
 		return r, nil
 	}
-	return e.refreshInTurn(ctx, by, clientVersion.Seq)
+	return e.refreshInTurn(ctx, by, clientVersion.Seq, false)
 }
 
 // refreshInTurn calls refresh through the queue. It returns errTokenChanged if the token changed during a wait, because the result
-// may then be newer than a revocation.
-func (e *localEntry) refreshInTurn(ctx context.Context, by reader, after uint64) (r *Result, err error) {
+// may then be newer than a revocation. With finish, an evaluation that has started outlasts ctx, so that a retry finds its result.
+func (e *localEntry) refreshInTurn(ctx context.Context, by reader, after uint64, finish bool) (r *Result, err error) {
 	e.pins.Add(1)
 	defer e.pins.Add(-1)
 	if until := e.watchedUntil(); until > 0 && until > e.views.clock() {
@@ -66,6 +66,9 @@ func (e *localEntry) refreshInTurn(ctx context.Context, by reader, after uint64)
 	arrived := max(after, e.views.seq.Load())
 	var waited bool
 	err = e.views.Queue.Do(ctx, by.caller, func(w *fairqueue.Work) (err error) {
+		if finish {
+			w.FinishForCache()
+		}
 		if !e.oneOff {
 			e.evaluating.Lock(w)
 			defer e.evaluating.Unlock(w)

@@ -76,7 +76,7 @@ func TestQueuedReadDelaysNoOtherReader(t *testing.T) {
 	})
 }
 
-func TestCanceledEvaluationPublishesNothing(t *testing.T) {
+func TestCanceledEvaluationPublishesNoPartialResult(t *testing.T) {
 	withQueue(t, view.Config{}, func(t *testing.T, s queuedServer) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -89,11 +89,13 @@ func TestCanceledEvaluationPublishesNothing(t *testing.T) {
 			}
 			return all, 1, nil
 		})
-		if _, err := view.Read(ctx, s.views, count, &view.Options{}, kv.Get{}); !errors.Is(err, context.Canceled) || visited > 600 {
-			t.Errorf("the canceled read visited %d rows: %v", visited, err)
+		if _, err := view.Read(ctx, s.views, count, &view.Options{MinIndex: 1}, kv.Get{}); !errors.Is(err, context.Canceled) || visited > 600 {
+			t.Errorf("the canceled blocking query visited %d rows: %v", visited, err)
 		}
-		if rows := len(must(view.Read(t.Context(), s.views, count, &view.Options{}, kv.Get{})).Value()); rows != queuedRows {
-			t.Errorf("the next read got %d rows", rows)
+		must(view.Read(ctx, s.views, count, &view.Options{}, kv.Get{})) // a plain read finishes for the cache
+		visited = 0
+		if rows := len(must(view.Read(t.Context(), s.views, count, &view.Options{}, kv.Get{})).Value()); rows != queuedRows || visited > 0 {
+			t.Errorf("the next read got %d rows, and visited %d", rows, visited)
 		}
 	})
 }

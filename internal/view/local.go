@@ -107,7 +107,11 @@ func (e *localEntry) latest(ctx context.Context, by reader) (*Result, error) {
 func (e *localEntry) join(ctx context.Context, by reader) (*Result, error) {
 	e.pins.Add(1)
 	defer e.pins.Add(-1)
-	r, err := e.fresh(ctx, by)
+	r := e.current.Load()
+	var err error
+	if r == nil || !r.Fresh() {
+		r, err = e.refreshInTurn(ctx, by, 0, false)
+	}
 	if err != nil {
 		return nil, err
 	}

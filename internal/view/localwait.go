@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/linger"
 	"lictor/internal/state"
 )
 
@@ -77,6 +78,9 @@ func (e *localEntry) wait(ctx context.Context, by reader, minIndex uint64, timeo
 		return nil, err
 	}
 	defer e.leave()
+	if r.index <= minIndex {
+		linger.Block(ctx)
+	}
 	err = e.follow(ctx, &localWaiter{by: by, timeout: timeout}, r, func(next *Result) (done bool, err error) {
 		r = next
 		return r.index > minIndex, nil

@@ -103,25 +103,22 @@ func TestWorkEndsWithItsLastCaller(t *testing.T) {
 	}
 }
 
-func TestHalfClosedWork(t *testing.T) {
-	for name, c := range map[string]struct {
-		rival         Caller
-		length, limit time.Duration
-		want          error
-	}{
-		"completes":                 {other, time.Second, 2 * time.Second, nil},
-		"outlasts the grace period": {other, time.Minute, halfCloseGrace + turnLength, context.Canceled},
-		"delays its caller's work":  {busy, time.Second, 12 * turnLength, context.Canceled},
-	} {
+func TestCanceledWorkFinishesForCache(t *testing.T) {
+	for length, want := range map[time.Duration]int{5 * time.Second: 2, time.Minute: 0} {
 		synctest.Test(t, func(t *testing.T) {
-			q, start := New(1), time.Now()
-			defer time.Sleep(time.Second)
-			ctx, cancel := context.WithCancel(AllowHalfClose(t.Context()))
-			cancel()
-			time.AfterFunc(10*turnLength, func() { q.Do(t.Context(), c.rival, func(w *Work) error { return compute(w, turnLength) }) })
-			err := q.Do(ctx, busy, func(w *Work) error { return compute(w, c.length) })
-			if !errors.Is(err, c.want) || time.Since(start) > c.limit {
-				t.Errorf("%s: got %v after %v", name, err, time.Since(start))
+			q, errs, finished := New(2), make(chan error), 0
+			ctx, cancel := context.WithTimeout(t.Context(), 10*turnLength)
+			defer cancel()
+			for range 20 {
+				go func() { errs <- q.Do(ctx, busy, func(w *Work) error { w.FinishForCache(); return compute(w, length) }) }()
+			}
+			for range 20 {
+				if <-errs == nil {
+					finished++
+				}
+			}
+			if finished != want {
+				t.Errorf("%d pieces of work of %v finished, want %d", finished, length, want)
 			}
 		})
 	}

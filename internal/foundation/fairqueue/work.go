@@ -3,6 +3,8 @@ package fairqueue
 import (
 	"context"
 	"time"
+
+	"lictor/internal/foundation/linger"
 )
 
 // Costs for Work.Count, in bytes or their equivalent.
@@ -16,6 +18,9 @@ const (
 // turnLength is how long work keeps its seat.
 const turnLength = time.Millisecond
 
+// finishTimeout limits work that continues only for the cache.
+const finishTimeout = 30 * time.Second
+
 // Work is one call of Queue.Do. Only the goroutine of that call may use it. A nil Work counts nothing.
 type Work struct {
 	queue  *Queue
@@ -26,9 +31,9 @@ type Work struct {
 	held       *Mutex    // the one that was locked last
 	turnStart  time.Time // valid while seated
 	waitTime   time.Duration
-	canceledAt time.Time // when halfCloseGrace began
+	canceledAt time.Time // when finishTimeout began
 
-	started, seated, waited, finished bool
+	started, seated, waited, finished, forCache bool
 }
 
 // unwind is the panic value that ends an attempt. An iterator that merely stopped would make a truncated result look complete.
@@ -51,6 +56,21 @@ func (w *Work) Waited() (time.Duration, bool) {
 		return 0, false
 	}
 	return w.waitTime, w.waited
+}
+
+// FinishForCache lets the work continue after its context has ended, unless it has to wait to start or for a Mutex. The start permits
+// therefore limit such work.
+func (w *Work) FinishForCache() { w.forCache = true }
+
+// abandoned reports whether the work's own caller no longer keeps it running.
+func (w *Work) abandoned() bool {
+	if w.ctx.Err() == nil {
+		return false
+	}
+	if w.canceledAt.IsZero() {
+		w.canceledAt = time.Now()
+	}
+	return !w.forCache || time.Since(w.canceledAt) >= finishTimeout
 }
 
 func (w *Work) checkpoint() {
@@ -86,6 +106,7 @@ func (w *Work) attempt(fn func(*Work) error) (unwound bool, err error) {
 }
 
 func (w *Work) awaitStart() error {
+	linger.Queued(w.ctx)
 	defer w.recordWait(time.Now())
 	err := w.queue.starts[w.caller.Lane].Acquire(w.ctx, w.caller, 1)
 	if err != nil {

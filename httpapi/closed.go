@@ -1,0 +1,62 @@
+package httpapi
+
+import (
+	"net/http"
+	"strings"
+
+	"lictor/httpapi/listener"
+	"lictor/internal/foundation/linger"
+)
+
+// ServeConn is ServeHTTP for a request from a listener.ConnLimiter, which may continue after its client has closed the connection.
+func (s *Server) ServeConn(w http.ResponseWriter, r *http.Request) {
+	request := beginRequest(r)
+	defer request.Finish()
+	s.ServeHTTP(w, &request.HTTP)
+}
+
+func beginRequest(r *http.Request) *listener.Request {
+	switch query := r.URL.RawQuery; {
+	case r.Method == put || r.Method == del || r.Method == post:
+		return listener.Begin(r, linger.Write, writeScope(r))
+	case strings.Contains(query, "index=") || strings.Contains(query, "hash=") || strings.HasPrefix(r.URL.Path, "/debug/"):
+		return listener.Begin(r, linger.Blocking, listener.Scope{})
+	}
+	return listener.Begin(r, linger.Read, listener.Scope{})
+}
+
+// The areas of a listener.Scope.
+const (
+	areaKV = 1 << iota
+	areaCatalog
+	areaRegistry
+	areaHeartbeat
+	areaOther
+)
+
+// writeScope returns what a write may change, as far as its URL tells.
+func writeScope(r *http.Request) listener.Scope {
+	scope := listener.Scope{Token: requestToken(r)}
+	family, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v1/"), "/")
+	switch {
+	case family == "kv" && !strings.Contains(r.URL.RawQuery, "recurse"):
+		scope.Areas, scope.Key = areaKV, rest
+	case strings.HasPrefix(family, "kv"), family == "session" && strings.HasPrefix(rest, "destroy/"):
+		scope.Areas = areaKV
+	case family == "txn":
+		scope.Areas = areaKV | areaCatalog
+	case family == "catalog":
+		scope.Areas = areaCatalog
+	case family == "session" || r.Method == post: // these create, renew or check, and so undo nothing
+	case isRegistryPath(r.URL.Path):
+		scope.Areas, scope.Local = areaRegistry, true
+		if verb, id, _ := strings.Cut(strings.TrimPrefix(rest, "check/"), "/"); verb != "service" && !strings.HasSuffix(verb, "register") {
+			scope.Areas, scope.Key = areaHeartbeat, id // a check must not expire behind another one's registration
+		}
+	case family == "agent" || family == "operator": // a repair must not wait for another kind of operation
+		scope.Areas, scope.Key = areaOther, rest
+	default:
+		scope.Areas, scope.Key = areaOther, family
+	}
+	return scope
+}

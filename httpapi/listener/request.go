@@ -1,0 +1,93 @@
+package listener
+
+import (
+	"context"
+	"io"
+	"net/http"
+
+	"lictor/internal/foundation/linger"
+)
+
+// A Request is an HTTP request that continues after its client has closed the connection: see package linger.
+type Request struct {
+	linger.Context
+	HTTP http.Request // has the Request as its context
+
+	client  context.Context // ends when net/http notices the close
+	conn    *connection
+	body    trackedBody
+	isWrite bool
+	scope   Scope
+	earlier []*Request // the writes that this one must follow
+
+	// ConnLimiter.mu guards the fields below.
+	done      chan struct{} // closed when the write ends; nil unless another one waits for it
+	canceled  bool          // final once done is closed
+	overtaken bool          // a write of the same key has arrived during this one
+}
+
+type requestKey struct{}
+
+// Value implements context.Context.
+func (q *Request) Value(key any) any {
+	if key == (requestKey{}) {
+		return q
+	}
+	return q.Context.Value(key)
+}
+
+// Begin starts a request on a connection from ConnLimiter.ConnContext. The caller must serve its HTTP field, and then call Finish.
+func Begin(r *http.Request, kind linger.Kind, scope Scope) *Request {
+	conn := r.Context().Value(connectionKey{}).(*connection)
+	q := &Request{client: r.Context(), conn: conn, isWrite: kind == linger.Write, scope: scope}
+	q.Start(q.client, &conn.limiter.closed, conn.host, kind)
+	q.HTTP = *r.WithContext(q)
+	if r.ContentLength != 0 {
+		q.body = trackedBody{r.Body, q}
+		q.HTTP.Body = &q.body
+	}
+	if q.isWrite {
+		q.joinOrder()
+	} else if r.ProtoMajor > 1 { // HTTP/2 has no half-close
+		linger.Block(q)
+	}
+	conn.markStarted()
+	return q
+}
+
+// Finish ends the request and its context.
+func (q *Request) Finish() {
+	if q.isWrite {
+		q.leaveOrder()
+	}
+	q.End()
+}
+
+// ReadOnly reports that the body of ctx's request has proved it a read, so that no write waits for it.
+func ReadOnly(ctx context.Context) {
+	if q, ok := ctx.Value(requestKey{}).(*Request); ok && q.isWrite {
+		q.isWrite = false
+		q.leaveOrder()
+		linger.ReadOnly(q)
+		if q.HTTP.ProtoMajor > 1 {
+			linger.Block(q)
+		}
+	}
+}
+
+// A trackedBody notices when its request is complete.
+type trackedBody struct {
+	io.ReadCloser
+	request *Request
+}
+
+func (b *trackedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err == io.EOF {
+		if b.request.isLateUpload() {
+			return 0, errDropped
+		}
+		b.request.Renew()
+	}
+	return n, err
+}
