@@ -8,6 +8,9 @@ import (
 
 // An Evaluator computes a query's result for the permissions az, and the Raft index at which that result last changed, as narrowly
 // as the query allows. It must read all its inputs through tx.
+//
+// Any lookup in tx may wait for a turn, or panic to unwind a canceled evaluation, and the Evaluator may then run again (see
+// fairqueue.Queue.Do). So it must have no side effects, must not recover, and must not use tx under a sync.Mutex or in a sync.Once.
 type Evaluator[A comparable, R any] func(tx *state.Tx, az acl.Authorizer, args *A) (R, uint64, error)
 
 // Personal is implemented by the arguments of a query whose result depends on the token's identity, not only on its permissions.
