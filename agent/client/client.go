@@ -93,6 +93,9 @@ func (c *Client) headerFor(q *view.Request, t rpc.Target) rpc.Header {
 
 // Fetch implements view.Source.
 func (c *Client) Fetch(ctx context.Context, q *view.Request) (*view.Response, error) {
+	if err := c.Router.Admit(q.Header); err != nil {
+		return nil, err
+	}
 	args, err := q.MarshalMsg(nil)
 	if err != nil {
 		return nil, err

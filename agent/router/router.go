@@ -51,14 +51,20 @@ const (
 	MaxBackoff = 200 * time.Millisecond
 )
 
+// Admit applies limits.rpc_rate to a request of a client agent.
+func (r *Router) Admit(h rpc.Header) error {
+	if r.limit == nil || h.Repeat || r.limit.Allow() {
+		return nil
+	}
+	r.count.made.Add(1)
+	r.count.exceeded.Add(1)
+	return rpc.WithRetryAfter(errRateLimited, ratelimit.Delay(r.limit))
+}
+
 // Do tries the servers returned by choose until an attempt succeeds, fails permanently or the hold timeout expires. A
 // non-idempotent RPC is not retried after its connection breaks, because it may have been executed.
 func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idempotent bool, try Attempt) error {
 	r.count.made.Add(1)
-	if r.limit != nil && !r.limit.Allow() {
-		r.count.exceeded.Add(1)
-		return rpc.WithRetryAfter(errRateLimited, ratelimit.Delay(r.limit))
-	}
 	var end time.Time
 	backoff := retry.Backoff{Min: minBackoff, Max: MaxBackoff, Jitter: true}
 	for {
@@ -152,6 +158,9 @@ func (r *Router) Disconnect(removed []rpc.Target, eventType gossip.EventType) {
 
 // Call sends an encoded RPC to the leader, or to the preferred server if any server can handle it.
 func (r *Router) Call(ctx context.Context, h rpc.Header, method string, args []byte, traits rpc.Traits) ([]byte, error) {
+	if err := r.Admit(h); err != nil {
+		return nil, err
+	}
 	var reply []byte
 	choose := r.LeaderOrBest
 	if traits.AnyServer || h.Direct || r.IsRemote(h) {

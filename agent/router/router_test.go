@@ -172,7 +172,7 @@ func TestTimeoutsAndRateLimit(t *testing.T) {
 		}
 		r.limit = rate.NewLimiter(1, 1)
 		do := func() error {
-			return r.Do(t.Context(), r.LeaderOrBest, true, func(context.Context, rpc.Target) error { return nil })
+			return r.Admit(rpc.Header{})
 		}
 		if err := do(); err != nil {
 			t.Error(err)

@@ -18,7 +18,8 @@ func isTokenSecret(db *state.DB, id string) bool {
 // applyQuotas applies token quotas. Only the server that executes a request counts it, so a write counts once, at the leader.
 func (s *Server) applyQuotas(ctx context.Context, r *request) (*quota.Permit, error) {
 	limiter := s.services.quotas.Limiter
-	if quota.Exempt(r.traits) || !limiter.Active() {
+	counted := r.Repeat && r.traits.ReadOnly && !r.demand.Blocking
+	if counted || quota.Exempt(r.traits) || !limiter.Active() {
 		return nil, nil
 	}
 	az, err := s.authorizer(ctx, r)

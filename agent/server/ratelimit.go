@@ -22,6 +22,7 @@ type rateLimiter struct {
 type rateLimits struct {
 	active, enforce bool
 	limiter         *ratelimit.Limiter
+	repeats         *ratelimit.Limiter // bounds what a peer gains by marking all its reads as repeats
 	log             *ratelimit.Log
 }
 
@@ -39,7 +40,9 @@ func Rates(l *config.RequestLimits) (r ratelimit.Rates, enforce bool) {
 // set replaces the limits.
 func (p *rateLimiter) set(l *config.RequestLimits) {
 	r, enforce := Rates(l)
-	p.rules.Store(&rateLimits{r != ratelimit.Rates{}, enforce, ratelimit.New(r), ratelimit.NewLog()})
+	const maxRepeats = 4 // per read
+	repeats := ratelimit.New(ratelimit.Rates{Read: maxRepeats * r.Read, SourceRead: maxRepeats * r.SourceRead})
+	p.rules.Store(&rateLimits{r != ratelimit.Rates{}, enforce, ratelimit.New(r), repeats, ratelimit.NewLog()})
 }
 
 // limitRate counts and logs an RPC that exceeds the limits, and rejects it in enforcing mode.
@@ -53,7 +56,7 @@ func (p *rateLimiter) limitRate(r *request) error {
 		return nil
 	}
 	reads := r.traits.ReadOnly
-	if rules.limiter.Allow(reads, r.peer.Address) {
+	if (reads && r.Repeat && rules.repeats.Allow(reads, r.peer.Address)) || rules.limiter.Allow(reads, r.peer.Address) {
 		return nil
 	}
 	limitType, mode := "global/write", "permissive"

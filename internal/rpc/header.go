@@ -10,7 +10,8 @@ import (
 
 // The range of supported protocol versions. Both sides send theirs and use the newest that they share.
 const (
-	versionNewest uint16 = 3
+	versionNewest uint16 = 4
+	versionRepeat uint16 = 4 // the first whose request header has Header.Repeat
 	versionReason uint16 = 3 // the first whose error frame has a reason
 	versionAgent  uint16 = 3 // the first whose request header has Header.Agent and Header.Diagnosis
 	versionCaller uint16 = 2 // the first whose request header has a source and a note
@@ -64,7 +65,7 @@ func newestVersion(hello frame) uint16 { return binary.BigEndian.Uint16(hello.pa
 //
 // A timeout of 0 means no deadline. The window is a stream's initial credit in bytes. Flag bit 0 is Header.Direct, bits 1 and 2 are
 // Header.Hops. Bit 3 means that Header.Source and Header.Note follow, with lengths of one and two bytes. Bit 4 is
-// Header.Agent, and bit 5 is Header.Diagnosis. The other bits are 0.
+// Header.Agent, bit 5 Header.Diagnosis and bit 6 Header.Repeat. Bit 7 is 0.
 type requestHeader struct {
 	Header
 	method  string
@@ -80,7 +81,8 @@ const (
 	flagCaller      = 8
 	flagAgent       = 16
 	flagDiagnosis   = 32
-	knownFlags      = flagDirect | MaxHops<<shiftHops | flagCaller | flagAgent | flagDiagnosis
+	flagRepeat      = 64
+	knownFlags      = flagDirect | MaxHops<<shiftHops | flagCaller | flagAgent | flagDiagnosis | flagRepeat
 )
 
 // maxToken limits the length of a token, so that a header fits in one frame.
@@ -133,6 +135,9 @@ func (h *requestHeader) append(b []byte) []byte {
 	if h.Diagnosis && h.version >= versionAgent {
 		flags |= flagDiagnosis
 	}
+	if h.Repeat && h.version >= versionRepeat {
+		flags |= flagRepeat
+	}
 	b = append(append(b, flags, byte(len(h.method))), h.method...)
 	b = append(append(b, byte(len(h.Datacenter))), h.Datacenter...)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(h.Token)))
@@ -159,7 +164,7 @@ func parseRequestHeader(b []byte, n *interner) (h requestHeader, args []byte, er
 		return h, nil, errFrame
 	}
 	h.Direct, h.Hops = flags&flagDirect != 0, flags>>shiftHops&MaxHops
-	h.Agent, h.Diagnosis = flags&flagAgent != 0, flags&flagDiagnosis != 0
+	h.Agent, h.Diagnosis, h.Repeat = flags&flagAgent != 0, flags&flagDiagnosis != 0, flags&flagRepeat != 0
 	b = b[fixedHeaderSize:]
 	if h.method, b, err = n.cutString(b, 1); err != nil {
 		return h, nil, err

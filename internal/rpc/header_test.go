@@ -24,7 +24,9 @@ func TestHeaderFieldsReachOnlyPeersThatKnowThem(t *testing.T) {
 	sent := Header{Token: "t", Hops: MaxHops, Source: "192.0.2.9", Note: "why"}
 	second := sent
 	sent.Agent, sent.Diagnosis = true, true
-	for version, want := range map[uint16]Header{1: {Token: "t", Hops: MaxHops}, 2: second, 3: sent} {
+	third := sent
+	sent.Repeat = true
+	for version, want := range map[uint16]Header{1: {Token: "t", Hops: MaxHops}, 2: second, 3: third, 4: sent} {
 		h := requestHeader{Header: sent, method: "A.B", version: version}
 		encoded := h.append(nil)
 		got, args, err := parseRequestHeader(append(encoded, 7), new(interner))

@@ -31,6 +31,9 @@ type Header struct {
 	// Diagnosis asks for a read to count as ClassOperator. Any caller may set it, because that class depends on the token's
 	// permissions. It is sent from protocol version 3 on.
 	Diagnosis bool
+	// Repeat marks a read that an agent sends again for one request, which quotas and rate limits have already counted. No API may
+	// let its caller set it. It is sent from protocol version 4 on.
+	Repeat bool
 }
 
 // MaxHops is the largest value of Header.Hops.
