@@ -155,8 +155,7 @@ func readBody(r *http.Request, limit int64, setting string) ([]byte, error) {
 		return nil, nil
 	}
 	if n := r.ContentLength; n > 0 {
-		b := make([]byte, n)
-		_, err := io.ReadFull(r.Body, b)
+		b, err := readFull(r.Body, int(n))
 		return b, bodyReadError(err)
 	}
 	b, err := io.ReadAll(io.LimitReader(r.Body, limit+1))

@@ -72,7 +72,7 @@ func readOptions(r *http.Request) (*view.Options, error) {
 	if _, err := parseCacheControl(r.Header); err != nil {
 		return nil, err
 	}
-	opts := &view.Options{HoldsResult: true}
+	opts := new(view.Options)
 	opts.Token, opts.Source = requestToken(r), clientSource(r)
 	if r.URL.RawQuery == "" {
 		return opts, nil

@@ -56,33 +56,29 @@ func writeResult[R any](s *Server, w http.ResponseWriter, r *http.Request, resul
 			return written, nil
 		}
 	}
-	return written, streamResult(w, r, result.Result)
+	return written, streamResult(w, r, result.Result, false)
 }
 
-// streamResult writes a result from its cached encodings, in several parts if it is large. It returns an error only if nothing was
-// written.
-func streamResult(w http.ResponseWriter, r *http.Request, result *view.Result) error {
+// streamResult writes a result, in several parts if it is large. uncached is that of view.Format. It returns an error only if nothing
+// was written.
+func streamResult(w http.ResponseWriter, r *http.Request, result *view.Result, uncached bool) error {
 	started := false
-	write := func(part rowset.Part) error {
+	format := view.Format{Gzip: gzipchunk.Accepted(r.Header), Pretty: wantsPretty(r), Uncached: uncached}
+	err := result.Send(r.Context(), budgetCaller(r), format, func(part rowset.Part) error {
 		if !started {
 			started = true
 			w.Header()["Content-Type"] = jsonType
+			if uncached && part.Last && !part.Gzip {
+				sendBody(w, r, part.Data)
+				return nil
+			}
 			if setBodyHeaders(w.Header(), part); part.Last {
 				return listener.WriteBody(w, r, part.Data)
 			}
 		}
 		_, err := w.Write(part.Data)
 		return err
-	}
-	var err error
-	switch gzip := gzipchunk.Accepted(r.Header); {
-	case wantsPretty(r):
-		err = result.SendPretty(r.Context(), budgetCaller(r), gzip, write)
-	case result.EncodedSize() > fairqueue.FreeCost:
-		err = result.SendJSON(r.Context(), budgetCaller(r), gzip, write)
-	default:
-		err = result.WriteJSON(gzip, write)
-	}
+	})
 	if started { // a truncated body is not valid JSON, so the client notices
 		return nil
 	}
@@ -129,13 +125,13 @@ func (s *Server) writeValue(w http.ResponseWriter, r *http.Request, value any) e
 		size *= 2
 	}
 	var part rowset.Part
-	grant, err := s.Views.Queue.Encode(r.Context(), budgetCaller(r), size, func(work *fairqueue.Work) error {
+	grant, err := s.Views.Queue.Encode(r.Context(), budgetCaller(r), size, func(work *fairqueue.Work) (int, error) {
 		body, err := json.Marshal(value)
 		work.Count(len(body))
 		body = indented(r, body)
 		work.Count(len(body))
 		part = compressed(r, body)
-		return err
+		return size + cap(part.Data), err
 	})
 	if err != nil {
 		return err

@@ -53,18 +53,5 @@ func sendStored(w http.ResponseWriter, r *http.Request, body []byte) {
 // writeEntries is streamResult for KV entries. They are cheap to encode and expensive to compress, so a client on the same host gets
 // its own encoding until the result is hot.
 func writeEntries(w http.ResponseWriter, r *http.Request, result *view.Result) error {
-	if result.Hot() || !prefersStored(r) || wantsPretty(r) || result.EncodedSize() > maxStoredSize*3/4 { // base64 adds a third
-		return streamResult(w, r, result)
-	}
-	b := bodyBuffers.Get().(*bytes.Buffer)
-	defer releaseBuffer(b)
-	if err := result.EncodeJSON(b); err != nil {
-		return err
-	}
-	if b.Len() > maxStoredSize { // the estimate was too low
-		return streamResult(w, r, result)
-	}
-	w.Header()["Content-Type"] = jsonType
-	sendBody(w, r, b.Bytes())
-	return nil
+	return streamResult(w, r, result, prefersStored(r))
 }

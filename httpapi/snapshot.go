@@ -77,11 +77,11 @@ func (h snapshotHandler) restore(w http.ResponseWriter, r *http.Request) (any, e
 func (h snapshotHandler) restoreBody(r *http.Request, report io.Writer) error {
 	query := r.URL.Query()
 	if !query.Has("initial") {
-		return h.Snapshots.Restore(r.Context(), rpcHeader(r), r.Body, report)
+		return h.Snapshots.Restore(r.Context(), rpcHeader(r), streamedBody(r), report)
 	}
 	server, ok := h.Snapshots.(InitialRestorer)
 	if !ok || query.Has("dc") || query.Has("datacenter") {
 		return badRequest("An initial restore is not forwarded: send it to the leader, without the dc parameter")
 	}
-	return server.RestoreInitial(r.Context(), rpcHeader(r).Token, r.Body, report)
+	return server.RestoreInitial(r.Context(), rpcHeader(r).Token, streamedBody(r), report)
 }

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"time"
@@ -10,7 +11,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// budgetCaller returns whose share of the memory budgets a request uses.
+// budgetCaller returns whose share of the memory budget a request uses.
 func budgetCaller(r *http.Request) fairqueue.Caller {
 	return rpc.Origin{Token: requestToken(r), Source: clientSource(r)}.Caller()
 }
@@ -31,46 +32,69 @@ func (s *Server) uploadCaller(r *http.Request) fairqueue.Caller {
 	return caller
 }
 
-// handleWithinBudget runs a handler once there is memory for the request's body. Until then, the body stays in the socket.
+// handleWithinBudget runs a handler, and counts a large body as the handler reads it. HTTP/2 bodies must not wait, because they would
+// fill the window that all requests of the connection share.
 func (s *Server) handleWithinBudget(handle handler, w http.ResponseWriter, r *http.Request) (any, error) {
-	switch {
-	case r.ProtoMajor > 1: // unread bodies would fill the window that all requests of the connection share
-	case r.ContentLength < 0:
+	if r.ProtoMajor == 1 && (r.ContentLength < 0 || r.ContentLength > fairqueue.FreeBytes) {
 		r = r.WithContext(r.Context()) // net/http inspects the body of the original
-		r.Body = &chunkedBody{ReadCloser: r.Body, request: r, server: s}
-	case r.ContentLength > fairqueue.FreeBytes:
-		size := min(r.ContentLength, max(maxBody, s.MaxValueSize, s.MaxTxnSize)) // a larger body is refused or streamed
-		grant, err := s.Views.Queue.Uploads.Acquire(r.Context(), s.uploadCaller(r), int(size))
-		if err != nil {
-			return nil, err
-		}
-		defer grant.Release()
+		body := &countedBody{ReadCloser: r.Body, request: r, server: s}
+		defer func() { body.upload.Release() }()
+		r.Body = body
 	}
 	return handle(w, r)
 }
 
-// chunkedBodySize is the assumed size of a large body without a Content-Length.
-const chunkedBodySize = 1 << 20
-
-// A chunkedBody waits for a grant once it proves large, and holds it until the request ends.
-type chunkedBody struct {
-	io.ReadCloser
-	request *http.Request
-	server  *Server
-	read    int64
-	granted bool
+// streamedBody returns the body for a handler that does not hold it in memory.
+func streamedBody(r *http.Request) io.Reader {
+	if body, ok := r.Body.(*countedBody); ok {
+		return body.ReadCloser
+	}
+	return r.Body
 }
 
-func (b *chunkedBody) Read(p []byte) (int, error) {
-	if b.read > fairqueue.FreeBytes && !b.granted {
-		grant, err := b.server.Views.Queue.Uploads.Acquire(b.request.Context(), b.server.uploadCaller(b.request), chunkedBodySize)
-		if err != nil {
-			return 0, err
-		}
-		grant.ReleaseAfter(b.request.Context())
-		b.granted = true
-	}
+// maxUploadWait limits an upload's wait for memory, during which nothing notices that its client has disconnected.
+const maxUploadWait = 5 * time.Minute
+
+var errNoUploadMemory = errors.New("slow clients hold the agent's memory for large requests; try again later")
+
+// A countedBody counts the bytes received towards the memory budget. While it waits for memory, the rest stays in the socket.
+type countedBody struct {
+	io.ReadCloser
+	request  *http.Request
+	server   *Server
+	received int
+	upload   *fairqueue.Upload // nil until the body is known to be large
+}
+
+func (b *countedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	b.read += int64(n)
+	b.received += n
+	if expected := max(int(b.request.ContentLength), b.received); b.upload == nil && expected > fairqueue.FreeBytes {
+		b.upload = b.server.Views.Queue.Memory.Upload(b.server.uploadCaller(b.request), expected)
+	}
+	if b.upload != nil && !b.upload.TryGrow(b.received) {
+		ctx, cancel := context.WithTimeoutCause(b.request.Context(), maxUploadWait, errNoUploadMemory)
+		defer cancel()
+		if b.upload.Wait(ctx) != nil {
+			return 0, context.Cause(ctx)
+		}
+	}
 	return n, err
+}
+
+// readFull reads size bytes. The buffer for a large body grows as that arrives, so a stalled client holds little memory.
+func readFull(body io.Reader, size int) ([]byte, error) {
+	var b []byte
+	for len(b) < size {
+		length := size
+		if size > fairqueue.FreeBytes {
+			length = min(size, max(2*len(b), 64<<10))
+		}
+		next := make([]byte, length)
+		if _, err := io.ReadFull(body, next[copy(next, b):]); err != nil {
+			return nil, err
+		}
+		b = next
+	}
+	return b, nil
 }

@@ -25,20 +25,17 @@ func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args, re
 	if traits.Class == rpc.ClassCluster {
 		caller.Lane = fairqueue.Exempt
 	}
-	grant, fits := queue.Results.TryAcquire(caller, size)
+	grant, fits := queue.Memory.TryReceive(caller, size)
 	if !fits && traits.ReadOnly && traits.Idempotent { // drop the reply, and read again when there is memory for it
-		if grant, err = queue.Results.Acquire(ctx, caller, size); err != nil {
+		if grant, err = queue.Memory.Receive(ctx, caller, size); err != nil {
 			return err
 		}
+		h.Repeat = true
 		if encoded, err = c.Router.Call(ctx, h, method, body, traits); err != nil {
 			grant.Release()
 			return c.noteRefusal(h, err)
 		}
 	}
-	if h.Source != "" && !h.Agent { // an API request holds the reply until its response is written
-		grant.ReleaseAfter(ctx)
-	} else {
-		defer grant.Release()
-	}
+	defer grant.Release()
 	return queue.Compute(ctx, caller, len(encoded), func(*fairqueue.Work) error { return rpc.Decode(encoded, reply) })
 }

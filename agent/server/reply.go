@@ -21,9 +21,9 @@ func (s *Server) encodeReply(ctx context.Context, r *request, reply any) (encode
 	if size <= fairqueue.FreeCost || r.traits.Class == rpc.ClassCluster {
 		return rpc.Append(nil, reply)
 	}
-	r.call.Grant, err = s.Views.Queue.Encode(ctx, r.Origin().Caller(), size, func(*fairqueue.Work) (err error) {
+	r.call.Grant, err = s.Views.Queue.Encode(ctx, r.Origin().Caller(), size, func(*fairqueue.Work) (held int, err error) {
 		encoded, err = rpc.Append(nil, reply)
-		return err
+		return cap(encoded), err
 	})
 	return encoded, err
 }

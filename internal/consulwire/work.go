@@ -45,9 +45,10 @@ func EncodeReply(ctx context.Context, args []byte, values ...any) ([]byte, *fair
 	}
 	origin := rpc.OriginOf(ctx)
 	origin.Token = TokenOf(args)
-	grant, err := origin.Queue.Encode(ctx, origin.Caller(), fairqueue.FreeCost+heapsize.Of(values), func(w *fairqueue.Work) error {
+	grant, err := origin.Queue.Encode(ctx, origin.Caller(), fairqueue.FreeCost+heapsize.Of(values), func(w *fairqueue.Work) (int, error) {
 		b = replyBuffer{data: b.data[:0], queued: true, work: w}
-		return b.encode(values)
+		err := b.encode(values)
+		return cap(b.data), err
 	})
 	if err != nil {
 		return nil, nil, cmp.Or(ctx.Err(), err) // the codec turns the panic that unwinds canceled work into an error

@@ -1,13 +1,11 @@
 package view
 
 import (
-	"context"
+	"bytes"
 	"encoding/json"
 	"sync"
 	"sync/atomic"
-	"weak"
 
-	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/sys/heapsize"
 	"lictor/internal/view/gzipchunk"
 	"lictor/internal/view/rowset"
@@ -16,9 +14,10 @@ import (
 // bodies holds the encodings of a whole result. Each is made on first use.
 type bodies struct {
 	json, gzipped body
-	rpc           body         // for Response.Body
-	size          atomic.Int64 // caches EncodedSize
-	uncached      atomic.Int32 // calls of EncodeJSON
+	pretty        atomic.Pointer[prettyBodies] // nil until one is needed
+	rpc           body                         // for Response.Body
+	size          atomic.Int64                 // caches encodedSize
+	uncached      atomic.Int32                 // responses with Format.Uncached
 }
 
 // A body is one encoding of a result.
@@ -27,32 +26,16 @@ type body struct {
 	made atomic.Bool // a JSON body is complete
 	part rowset.Part
 	err  error
-
-	pretty atomic.Pointer[weak.Pointer[rowset.Part]] // the indented form of a JSON body
 }
 
-// JSON returns the encoded result. The bytes are shared and must not be changed. Prefer WriteJSON for lists.
+// JSON returns the encoded result. The bytes are shared and must not be changed. A response uses Send instead.
 func (r *Result) JSON() ([]byte, error) {
 	part, err := r.body(false)
 	return part.Data, err
 }
 
-// WriteJSON passes the encoded result to write, compressed if acceptGzip is set and that is worthwhile. A large list comes
-// in several parts.
-func (r *Result) WriteJSON(acceptGzip bool, write func(rowset.Part) error) error {
-	if r.inChunks() {
-		defer r.recount()
-		return r.list.set.WriteJSON(acceptGzip, write)
-	}
-	part, err := r.body(acceptGzip)
-	if err != nil {
-		return err
-	}
-	return write(part)
-}
-
-// EncodedSize estimates the size of the result in any uncompressed encoding.
-func (r *Result) EncodedSize() int {
+// encodedSize estimates the size of the result in any uncompressed encoding.
+func (r *Result) encodedSize() int {
 	switch l := r.list; {
 	case l == nil:
 		if r.bodies.size.Load() == 0 {
@@ -66,59 +49,19 @@ func (r *Result) EncodedSize() int {
 	}
 }
 
-// SendJSON is WriteJSON within the agent's limits on memory and CPU. Only the request that makes a large encoding holds a grant while it
-// writes. Those that share the encoding need none.
-func (r *Result) SendJSON(ctx context.Context, caller fairqueue.Caller, acceptGzip bool, write func(rowset.Part) error) error {
-	queue, shared := r.views.Queue, false
-	grant, err := queue.Encode(ctx, caller, r.unpreparedSize(acceptGzip), func(w *fairqueue.Work) error {
-		if shared = r.unpreparedSize(acceptGzip) == 0; shared {
-			return nil
-		}
-		if r.inChunks() {
-			defer r.recount()
-			return r.list.set.PrepareJSON(w, acceptGzip)
-		}
-		_, err := r.body(acceptGzip)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	defer grant.Release()
-	if shared {
-		grant.Release()
-	}
-	if !r.inChunks() {
-		return r.WriteJSON(acceptGzip, write)
-	}
-	return queue.Compute(ctx, caller, r.EncodedSize()-rowset.PreparedSize, func(w *fairqueue.Work) error {
-		return r.WriteJSON(acceptGzip, func(p rowset.Part) error { return w.Unseated(func() error { return write(p) }) })
-	})
-}
-
 // inChunks reports whether the result's JSON is cached in the chunks of its rows, instead of in bodies.
 func (r *Result) inChunks() bool { return r.list != nil && r.list.packed == nil }
 
-// unpreparedSize estimates the bytes that have to be encoded before the result can be written.
-func (r *Result) unpreparedSize(acceptGzip bool) int {
-	switch {
-	case r.inChunks():
-		return r.list.set.UnpreparedSize(acceptGzip)
-	case r.bodies.http(acceptGzip).made.Load():
-		return 0
-	}
-	return r.EncodedSize()
-}
-
-func (b *bodies) http(acceptGzip bool) *body {
+func (b *bodies) of(acceptGzip bool) *body {
 	if acceptGzip {
 		return &b.gzipped
 	}
 	return &b.json
 }
 
+// body returns the result's JSON in one part.
 func (r *Result) body(acceptGzip bool) (rowset.Part, error) {
-	b := r.bodies.http(acceptGzip)
+	b := r.bodies.of(acceptGzip)
 	b.once.Do(func() {
 		b.part, b.err = r.encode(acceptGzip)
 		b.part.Last = true
@@ -138,13 +81,31 @@ func (r *Result) encode(acceptGzip bool) (all rowset.Part, err error) {
 		})
 	case acceptGzip:
 		all.Data, err = r.JSON()
-		if len(all.Data) >= gzipchunk.Threshold {
-			all.Data, all.Gzip = gzipchunk.Encode(all.Data), true
-		}
+		all = compressed(all.Data)
 	default:
 		all.Data, err = json.Marshal(r.value)
 	}
 	return all, err
+}
+
+// compressed returns a whole body, compressed if that is worthwhile.
+func compressed(text []byte) rowset.Part {
+	if len(text) < gzipchunk.Threshold {
+		return rowset.Part{Data: text, Last: true}
+	}
+	return rowset.Part{Data: gzipchunk.Encode(text), Gzip: true, Last: true}
+}
+
+// encodeUncached adds the result's JSON to out.
+func (r *Result) encodeUncached(out *bytes.Buffer) error {
+	if r.list != nil {
+		return r.list.rows().EncodeJSON(out)
+	}
+	err := json.NewEncoder(out).Encode(r.value)
+	if err == nil {
+		out.Truncate(out.Len() - 1) // the encoder's newline
+	}
+	return err
 }
 
 // rpcBody returns the whole result in its RPC encoding, which is made once.

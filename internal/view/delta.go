@@ -139,8 +139,8 @@ func (to *recipient) updateSize(r *Result) int {
 	switch {
 	case r.version == to.version, to.wantsDigest && (r.list == nil || to.deltas) && to.holds(r.digest.Load()):
 		return 0
-	case r.list == nil || !to.deltas || !to.hasRows || r.EncodedSize() <= fairqueue.FreeCost:
-		return r.EncodedSize()
+	case r.list == nil || !to.deltas || !to.hasRows || r.encodedSize() <= fairqueue.FreeCost:
+		return r.encodedSize()
 	}
 	if base := to.base(r); base != nil {
 		return r.list.rows().ChangedSize(base.rows())
@@ -148,7 +148,7 @@ func (to *recipient) updateSize(r *Result) int {
 	if to.summary == nil { // it is asked for one, or the result is small
 		return 0
 	}
-	return r.EncodedSize()
+	return r.encodedSize()
 }
 
 // update calls fill through the queue. The caller must release the grant.
@@ -157,11 +157,11 @@ func (to *recipient) update(ctx context.Context, r *Result, p *Response, size in
 		expires := time.Now().Add(p.TokenTTL)
 		defer func() { p.TokenTTL = max(1, time.Until(expires)) }()
 	}
-	return r.views.Queue.Encode(ctx, to.caller, size, func(w *fairqueue.Work) error {
-		if err := to.identify(w, r, p, size); err != nil {
-			return err
+	return r.views.Queue.Encode(ctx, to.caller, size, func(w *fairqueue.Work) (held int, err error) {
+		if err = to.identify(w, r, p, size); err == nil {
+			err = to.fill(w, r, p)
 		}
-		return to.fill(w, r, p)
+		return p.Msgsize(), err
 	})
 }
 
@@ -232,6 +232,7 @@ func withResync(q *Request, base *Result, request func(*Request) error) error {
 		return err
 	}
 	withSummary := *q
+	withSummary.Header.Repeat = true
 	if withSummary.Summary, err = base.list.rows().Summary(); err != nil {
 		return err
 	}

@@ -23,46 +23,39 @@ func (e *remoteEntry) newRequest(opts state.ReadOptions, from *basis) *Request {
 	return &req
 }
 
-// fetch reads from a server.
+// caller returns on whose behalf the entry receives results.
+func (e *remoteEntry) caller() fairqueue.Caller {
+	h := e.request.Header
+	h.Source = *e.source.Load()
+	return h.Origin().Caller()
+}
+
+// fetch reads from a server, for a request that has not been charged yet.
 func (e *remoteEntry) fetch(ctx context.Context, opts state.ReadOptions) outcome {
-	return e.fetchPlanned(ctx, fetchPlan{ReadOptions: opts})
+	return e.fetcher.fetch(ctx, opts, false)
 }
 
-// fetchCoalesced coalesces concurrent fetches with the same consistency mode and no MaxStale. It may return a deferredError.
-func (e *remoteEntry) fetchCoalesced(ctx context.Context, plan fetchPlan) outcome {
-	if plan.MaxStale != 0 || int(plan.Consistency) >= len(e.fetches) {
-		return e.fetchUngranted(ctx, plan)
-	}
-	out, err := e.fetches[plan.Consistency].Do(ctx, func(ctx context.Context) (outcome, error) { return e.fetchUngranted(ctx, plan), nil })
-	if err != nil {
-		return outcome{err: err}
-	}
-	return out
-}
-
-// fetchOnce makes one request, which Views.Stop cancels, and applies the response or rejection to the cache. It takes over the
-// plan's grant. Without one, it may return a deferredError.
-func (e *remoteEntry) fetchOnce(ctx context.Context, plan fetchPlan) outcome {
-	defer func() { plan.grant.Release() }()
-	opts := plan.ReadOptions
+// fetchOnce makes one request, which Views.Stop cancels, and applies the response or rejection to the cache. It releases the
+// attempt's grant. Without one, it may set a.deferred instead.
+func (e *remoteEntry) fetchOnce(ctx context.Context, a *attempt) outcome {
+	defer a.release()
+	opts := a.ReadOptions
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(e.views.ctx, cancel)()
 	from := e.basis(opts.Consistency != state.Stale)
 	var resp *Response
 	var rows *rowList
-	err := withResync(e.newRequest(opts, &from), from.result, func(req *Request) (err error) {
-		req.MaxSize = plan.maxSize
-		if resp, err = e.views.Source.Fetch(ctx, req); err != nil {
-			return err
-		}
-		if err = e.admitResponse(resp, &plan); err == nil {
+	req := e.newRequest(opts, &from)
+	req.MaxSize, req.Header.Repeat = a.maxSize, a.repeat
+	err := withResync(req, from.result, func(req *Request) (err error) {
+		if resp, err = e.views.Source.Fetch(ctx, req); err == nil && e.fetcher.admit(resp, a) {
 			rows, err = e.receiveRows(resp, listOf(from.result), from)
 		}
 		return err
 	})
-	if _, deferred := errors.AsType[deferredError](err); deferred {
-		return outcome{err: err}
+	if a.deferred > 0 {
+		return outcome{}
 	}
 	if err != nil {
 		e.views.Metrics.Failed.Inc()
@@ -80,12 +73,8 @@ func (e *remoteEntry) fetchOnce(ctx context.Context, plan fetchPlan) outcome {
 	e.moveStreamTo(resp.Version.Server)
 	r, err := e.accept(resp, rows, from)
 	if errors.Is(err, errBehind) {
-		plan.grant.Release()
+		a.release()
 		return e.fetchBehind(ctx, opts, resp.KnownLeader)
-	}
-	if plan.holder != nil && resp.decodedSize() > fairqueue.FreeBytes {
-		plan.grant.ReleaseAfter(plan.holder)
-		plan.grant = nil
 	}
 	return outcome{result: r, meta: resp.meta(), err: err}
 }
@@ -101,7 +90,7 @@ func (e *remoteEntry) fetchBehind(ctx context.Context, opts state.ReadOptions, k
 	if r, age := e.fallback(opts.MaxStale); r != nil {
 		return outcome{result: r, meta: state.ReadMeta{LastContact: age, KnownLeader: knownLeader}}
 	}
-	out := e.fetch(ctx, state.ReadOptions{})
+	out := e.fetcher.fetch(ctx, state.ReadOptions{}, true)
 	out.meta.Refreshed = true
 	return out
 }

@@ -20,6 +20,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/test/kit/tier"
@@ -169,7 +170,8 @@ func (d *deployment) restore() {
 func httpBody(r *view.Result, acceptGzip bool) []byte {
 	var body bytes.Buffer
 	compressed := false
-	succeed(0, r.WriteJSON(acceptGzip, func(p rowset.Part) error { body.Write(p.Data); compressed = p.Gzip; return nil }))
+	write := func(p rowset.Part) error { body.Write(p.Data); compressed = p.Gzip; return nil }
+	succeed(0, r.Send(context.Background(), fairqueue.Caller{}, view.Format{Gzip: acceptGzip}, write))
 	if compressed {
 		return succeed(io.ReadAll(succeed(gzip.NewReader(&body))))
 	}

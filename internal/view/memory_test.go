@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/test/kit/tier"
@@ -67,7 +68,7 @@ func serve[A comparable, R any](f *memoryFixture, q rpc.Query[A, R], token strin
 	answer := succeed(view.Read(f.Context(), f.reader, q, &view.Options{Header: rpc.Header{Token: token}}, args))
 	if i%3 == 2 {
 		answer.Value()
-	} else if err := answer.WriteJSON(i%3 == 1, func(rowset.Part) error { return nil }); err != nil {
+	} else if err := answer.Send(f.Context(), fairqueue.Caller{}, view.Format{Gzip: i%3 == 1}, func(rowset.Part) error { return nil }); err != nil {
 		f.Fatal(err)
 	}
 }

@@ -23,8 +23,6 @@ type Options struct {
 	Cached bool
 	// Internal exempts a read of local state from token quotas and the queue, because the server makes it for itself.
 	Internal bool
-	// HoldsResult says that the context ends once the caller has sent the result on. A large fetched result counts as in flight until then.
-	HoldsResult bool
 }
 
 // An Answer is a Result with the freshness of this read.

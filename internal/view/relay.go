@@ -12,7 +12,7 @@ func (v *Views) relayOnce(ctx context.Context, h rpc.Header, q *Request) (*Respo
 	if err != nil {
 		return nil, err
 	}
-	out := e.fetchForRelay(ctx, q)
+	out := e.fetchForRelay(ctx, q, h.Repeat)
 	if out.err != nil {
 		return nil, out.err
 	}
@@ -25,7 +25,7 @@ func (v *Views) relay(ctx context.Context, h rpc.Header, q *Request, send func(*
 	if err != nil {
 		return err
 	}
-	out := e.fetchForRelay(ctx, q)
+	out := e.fetchForRelay(ctx, q, h.Repeat)
 	if out.err != nil {
 		return out.err
 	}
@@ -52,17 +52,17 @@ func (v *Views) relay(ctx context.Context, h rpc.Header, q *Request, send func(*
 // fetchForRelay is fetch for a client that may hold a later version, obtained through another relay from the same remote server
 // under the token's previous permissions. The client would prefer that version, so the remote server is made to evaluate a newer
 // one (see localEntry.newerThan).
-func (e *remoteEntry) fetchForRelay(ctx context.Context, q *Request) outcome {
-	out := e.fetchFor(ctx, &Options{ReadOptions: q.ReadOptions, HoldsResult: q.Call != nil})
+func (e *remoteEntry) fetchForRelay(ctx context.Context, q *Request, repeat bool) outcome {
+	out := e.fetcher.fetch(ctx, q.ReadOptions, repeat)
 	if out.err != nil || out.result.version.Server != q.CachedVersion.Server || out.result.version.Seq >= q.CachedVersion.Seq {
 		return out
 	}
 	req := e.newRequest(q.ReadOptions, &basis{})
-	req.CachedVersion = q.CachedVersion
+	req.CachedVersion, req.Header.Repeat = q.CachedVersion, true
 	if _, err := e.views.Source.Fetch(ctx, req); err != nil {
 		return outcome{err: err}
 	}
-	return e.fetch(ctx, q.ReadOptions)
+	return e.fetcher.fetch(ctx, q.ReadOptions, true)
 }
 
 // relayedEntry returns the entry for another agent's request.

@@ -4,7 +4,6 @@ import (
 	"hash/maphash"
 	"sync/atomic"
 
-	"lictor/internal/foundation/coalesce"
 	"lictor/internal/rpc"
 )
 
@@ -14,15 +13,13 @@ import (
 // slot.mu guards all that changes. It is never held across an RPC or a wait. Readers that cannot afford it load the snapshot.
 type remoteEntry struct {
 	slot
-	request  Request                    // without ReadOptions and the cached version
-	argsHash uint64                     // of the datacenter and arguments; the same for all tokens
-	source   atomic.Pointer[string]     // Header.Source of the latest reader, on whose behalf the next request is sent
-	fetches  [3]coalesce.Group[outcome] // by consistency mode
+	request  Request                // without ReadOptions and the cached version
+	argsHash uint64                 // of the datacenter and arguments; the same for all tokens
+	source   atomic.Pointer[string] // Header.Source of the latest reader, on whose behalf the next request is sent
+	fetcher  fetcher
 
 	retained atomic.Bool  // see Result.Retain
 	pins     atomic.Int32 // readers that wait for a first result which they may retain; prevents eviction
-
-	transfers transfers
 
 	snapshot     atomic.Pointer[snapshot] // never nil; replaced only by publish
 	freshness    freshness
@@ -91,8 +88,9 @@ func (v *Views) remoteEntryFor(def *query, h rpc.Header, args any) (*remoteEntry
 	e.argsHash = maphash.Bytes(v.seed, encoded) + maphash.String(v.seed, k.datacenter)
 	e.source.Store(&e.request.Header.Source)
 	spawn := v.spawn
-	for i := range e.fetches {
-		e.fetches[i].Overlap, e.fetches[i].Spawn = true, spawn
+	e.fetcher.entry = e
+	for i := range e.fetcher.batches {
+		e.fetcher.batches[i].Overlap, e.fetcher.batches[i].Spawn = true, spawn
 	}
 	e.snapshot.Store(&snapshot{stateChanged: make(chan struct{})})
 	return v.add(k, e, e.keySize).(*remoteEntry), nil

@@ -102,7 +102,9 @@ func (e *remoteEntry) await(ctx context.Context, opts *Options, timeout <-chan t
 
 // readAtTimeout ends a blocking query that saw no change. After a transient error it falls back to the cached result.
 func (e *remoteEntry) readAtTimeout(ctx context.Context, opts *Options) outcome {
-	out := e.read(ctx, opts)
+	again := *opts
+	again.Repeat = true
+	out := e.read(ctx, &again)
 	if out.err != nil && isTransient(out.err) && ctx.Err() == nil {
 		if r, age := e.fallback(0); r != nil {
 			return outcome{result: r, meta: state.ReadMeta{LastContact: age}}

@@ -88,6 +88,14 @@ func (p *Response) meta() state.ReadMeta {
 	return state.ReadMeta{LastContact: p.LastContact, KnownLeader: p.KnownLeader, Refreshed: p.Refreshed}
 }
 
+// decodedSize returns the size of the response's content without compression.
+func (p *Response) decodedSize() int {
+	if p.Delta != nil {
+		return rowset.DecodedSize(p.Delta.Patch)
+	}
+	return len(p.Body)
+}
+
 // A Version identifies one Result of one server. Among the results of one query on one server, a higher Seq is newer.
 type Version struct {
 	Server uint64 // chosen at random by each process

@@ -2,172 +2,175 @@ package view
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/coalesce"
 	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/state"
-	"lictor/internal/view/rowset"
 )
 
 const (
 	// Beyond maxUnlimitedFetches in flight, an agent accepts only results up to busyMaxSize without a grant.
 	maxUnlimitedFetches = 4
 	busyMaxSize         = 1 << 20
-	// maxTransferWait is how long a read waits for another one's transfer, which may hang.
-	maxTransferWait = time.Second
+	// transferWait is how long reads wait for another one's transfer, which may hang. It is four times as long for each further one.
+	transferWait = time.Second
 )
 
-// A deferredError is the size of a result that must be fetched again with a grant. It never leaves the package.
-type deferredError int
+// A fetcher decides when the reads of one entry send a request, and how large a response they accept. DESIGN.md has the steps.
+type fetcher struct {
+	entry   *remoteEntry
+	batches [3]coalesce.Group[outcome] // by consistency mode
 
-func (deferredError) Error() string { return "result is too large to fetch without a grant" }
-
-// transfers tracks the fetches of one entry that may bring a large result.
-type transfers struct {
-	mu     sync.Mutex // guards the fields below
-	active int
-	ended  chan struct{} // closed when the next one ends; nil if nobody waits
+	mu        sync.Mutex    // guards the fields below
+	transfers int           // fetches that may bring a large result
+	overdue   time.Duration // by Views.clock: when another one may start beside them
+	ended     chan struct{} // closed when the next one ends; nil if nobody waits
 }
 
-// begin starts a transfer and reports true, if none is active or force is set. The caller must then call end.
-func (t *transfers) begin(force bool) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.active > 0 && !force {
-		return false
-	}
-	t.active++
-	return true
-}
-
-func (t *transfers) end() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.active--
-	if t.ended != nil {
-		close(t.ended)
-		t.ended = nil
-	}
-}
-
-// next returns a channel that is closed when a transfer ends, or nil if none is active.
-func (t *transfers) next() <-chan struct{} {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.active > 0 && t.ended == nil {
-		t.ended = make(chan struct{})
-	}
-	return t.ended
-}
-
-// caller returns on whose behalf the entry receives results.
-func (e *remoteEntry) caller() fairqueue.Caller {
-	h := e.request.Header
-	h.Source = *e.source.Load()
-	return h.Origin().Caller()
-}
-
-// A fetchPlan says how one fetch accounts for a large result.
-type fetchPlan struct {
+// An attempt is one request of a fetch.
+type attempt struct {
 	state.ReadOptions
-	holder  context.Context  // if set, the grant lasts until it ends; otherwise until the result is cached
-	grant   *fairqueue.Grant // if set, the fetch accepts any size
-	maxSize int              // Request.MaxSize
+	repeat   bool             // Header.Repeat
+	maxSize  int              // Request.MaxSize
+	grant    *fairqueue.Grant // for the response
+	deferred int              // the size of a result that has to be fetched again with a grant
 }
 
-// fetchFor is fetch for a read, which may hold the grant for its result.
-func (e *remoteEntry) fetchFor(ctx context.Context, opts *Options) outcome {
-	plan := fetchPlan{ReadOptions: opts.ReadOptions}
-	if opts.HoldsResult && opts.MinIndex == 0 {
-		plan.holder = ctx
+// fetch reads from a server. Concurrent fetches with the same consistency mode and no MaxStale are coalesced, except for repeats,
+// which must not share the refusal of a request that is charged.
+func (f *fetcher) fetch(ctx context.Context, opts state.ReadOptions, repeat bool) outcome {
+	if repeat || opts.MaxStale != 0 || int(opts.Consistency) >= len(f.batches) {
+		return f.run(ctx, attempt{ReadOptions: opts, repeat: repeat})
 	}
-	return e.fetchPlanned(ctx, plan)
-}
-
-// fetchPlanned repeats a fetch whose result was deferred. If another read transfers the result meanwhile, the server only confirms it.
-func (e *remoteEntry) fetchPlanned(ctx context.Context, plan fetchPlan) outcome {
-	before := e.cachedVersion()
-	out := e.fetchCoalesced(ctx, plan)
-	size, deferred := errors.AsType[deferredError](out.err)
-	if !deferred {
-		return out
-	}
-	if !e.awaitTransfer(ctx, before) {
-		out = e.fetchCoalesced(ctx, plan)
-		if size, deferred = errors.AsType[deferredError](out.err); !deferred {
-			return out
-		}
-		e.transfers.begin(true)
-	}
-	defer e.transfers.end()
-	grant, err := e.views.Queue.Results.Acquire(ctx, e.caller(), max(int(size), fairqueue.FreeBytes+1))
+	out, err := f.batches[opts.Consistency].Do(ctx, func(ctx context.Context) (outcome, error) {
+		return f.run(ctx, attempt{ReadOptions: opts}), nil
+	})
 	if err != nil {
 		return outcome{err: err}
 	}
-	plan.grant = grant
-	return e.fetchOnce(ctx, plan)
+	return out
 }
 
-// awaitTransfer blocks until the cached version is no longer before, or the caller has begun a transfer of its own.
-func (e *remoteEntry) awaitTransfer(ctx context.Context, before Version) (begun bool) {
-	ctx, cancel := context.WithTimeout(ctx, maxTransferWait)
-	defer cancel()
-	for e.cachedVersion() == before {
-		if e.transfers.begin(ctx.Err() != nil) {
+// run repeats a request while its result is deferred. If another read transfers the result meanwhile, the second request only has
+// it confirmed. If it has changed again, the third one transfers it.
+func (f *fetcher) run(ctx context.Context, a attempt) outcome {
+	before, transfer := f.cachedVersion(), f.begin(0)
+	for first := true; ; first = false {
+		out := f.send(ctx, &a, transfer)
+		if a.deferred == 0 {
+			return out
+		}
+		if a.repeat = true; first {
+			transfer = f.awaitTransfer(ctx, before)
+		} else {
+			transfer = f.begin(forever)
+		}
+		if err := ctx.Err(); err != nil && !transfer {
+			return outcome{err: err}
+		}
+	}
+}
+
+// send makes one request, and ends its transfer if it has one. Without a transfer it accepts only a small response.
+func (f *fetcher) send(ctx context.Context, a *attempt, transfer bool) outcome {
+	v, size := f.entry.views, a.deferred
+	a.deferred, a.maxSize = 0, fairqueue.FreeBytes
+	if transfer {
+		defer f.end()
+		a.maxSize = 0
+	}
+	switch caller := f.entry.caller(); {
+	case caller.Lane == fairqueue.Agents: // DNS never waits for another transfer
+		a.maxSize = 0
+	case transfer && size > 0:
+		var err error
+		if a.grant, err = v.Queue.Memory.Receive(ctx, caller, max(size, fairqueue.FreeBytes+1)); err != nil {
+			return outcome{err: err}
+		}
+	case transfer:
+		defer v.fetching.Add(-1)
+		if v.fetching.Add(1) > maxUnlimitedFetches {
+			a.maxSize = busyMaxSize
+		}
+	}
+	return f.entry.fetchOnce(ctx, a)
+}
+
+// admit reports whether a response may be decoded. Otherwise it sets a.deferred.
+func (f *fetcher) admit(p *Response, a *attempt) (ok bool) {
+	switch {
+	case p.Deferred > 0 && a.maxSize > 0:
+		a.deferred = p.Deferred
+	case a.grant == nil:
+		if a.grant, ok = f.entry.views.Queue.Memory.TryReceive(f.entry.caller(), p.decodedSize()); !ok {
+			a.deferred = p.decodedSize()
+		}
+	}
+	return a.deferred == 0
+}
+
+// release ends the attempt's grant, if it has one.
+func (a *attempt) release() {
+	a.grant.Release()
+	a.grant = nil
+}
+
+// awaitTransfer blocks until the cached version is no longer before, ctx ends, or the caller has begun a transfer of its own.
+func (f *fetcher) awaitTransfer(ctx context.Context, before Version) (begun bool) {
+	for ctx.Err() == nil {
+		ended, overdue := f.next()
+		now := f.entry.views.clock()
+		if f.cachedVersion() != before {
+			break
+		}
+		if f.begin(now) {
 			return true
 		}
-		if ended := e.transfers.next(); ended != nil {
-			select {
-			case <-ended:
-			case <-ctx.Done():
-			}
-		}
+		retry.Wait(ctx, ended, overdue-now)
 	}
 	return false
 }
 
-func (e *remoteEntry) cachedVersion() Version {
-	if r := e.snapshot.Load().result; r != nil {
+// begin starts a transfer and reports true, if there is none or they are overdue at this time. The caller must then call send.
+func (f *fetcher) begin(at time.Duration) bool {
+	const maxSteps = 2
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.transfers > 0 && at < f.overdue {
+		return false
+	}
+	f.overdue = f.entry.views.clock() + transferWait<<(2*min(f.transfers, maxSteps))
+	f.transfers++
+	return true
+}
+
+func (f *fetcher) end() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.transfers--
+	f.overdue = min(f.overdue, f.entry.views.clock()+transferWait)
+	if f.ended != nil {
+		close(f.ended)
+		f.ended = nil
+	}
+}
+
+// next returns a channel that is closed when a transfer ends, and when the transfers are overdue.
+func (f *fetcher) next() (ended <-chan struct{}, overdue time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.ended == nil {
+		f.ended = make(chan struct{})
+	}
+	return f.ended, f.overdue
+}
+
+func (f *fetcher) cachedVersion() Version {
+	if r := f.entry.snapshot.Load().result; r != nil {
 		return r.version
 	}
 	return Version{}
-}
-
-// fetchUngranted is fetchOnce with a size limit that depends on the other fetches in flight. An idle agent sets none.
-func (e *remoteEntry) fetchUngranted(ctx context.Context, plan fetchPlan) outcome {
-	if !e.transfers.begin(false) {
-		plan.maxSize = fairqueue.FreeBytes
-		return e.fetchOnce(ctx, plan)
-	}
-	defer e.transfers.end()
-	defer e.views.fetching.Add(-1)
-	if e.views.fetching.Add(1) > maxUnlimitedFetches {
-		plan.maxSize = busyMaxSize
-	}
-	return e.fetchOnce(ctx, plan)
-}
-
-// admitResponse returns a deferredError unless the plan has, or now gets, the grant that decoding p needs.
-func (e *remoteEntry) admitResponse(p *Response, plan *fetchPlan) error {
-	if p.Deferred > 0 && plan.maxSize > 0 {
-		return deferredError(p.Deferred)
-	}
-	size := p.decodedSize()
-	if plan.grant == nil {
-		var ok bool
-		if plan.grant, ok = e.views.Queue.Results.TryAcquire(e.caller(), size); !ok {
-			return deferredError(size)
-		}
-	}
-	return nil
-}
-
-// decodedSize returns the size of the response's content without compression.
-func (p *Response) decodedSize() int {
-	if p.Delta != nil {
-		return rowset.DecodedSize(p.Delta.Patch)
-	}
-	return len(p.Body)
 }

@@ -1,7 +1,6 @@
 package view_test
 
 import (
-	"context"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 
 	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/inputlimit"
+	"lictor/internal/rpc"
 	"lictor/internal/view"
 	"lictor/internal/view/rowset"
 	"lictor/kv"
@@ -57,32 +57,44 @@ func TestLargeReadSeesWriteDuringTransfer(t *testing.T) {
 	})
 }
 
-func TestFetchedResultsInFlightAreBounded(t *testing.T) {
+func TestHundredSlowReadersOfDifferentResults(t *testing.T) {
 	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
-		large := strings.Repeat("x", 2<<20)
+		large := strings.Repeat("x", 1<<20)
+		download := func(key string, h rpc.Header, write func(rowset.Part) error) {
+			a, err := s.agentRead(t.Context(), key, view.Options{Header: h})
+			if err == nil {
+				err = a.Send(t.Context(), h.Origin().Caller(), view.Format{}, write)
+			}
+			if err != nil {
+				t.Errorf("%s: %v", key, err)
+			}
+		}
 		var readers sync.WaitGroup
-		var held atomic.Int32
-		for i := range 10 {
+		var writing atomic.Int32
+		for i := range 100 {
 			s.put(t, strconv.Itoa(i), large)
 			readers.Go(func() {
-				ctx, cancel := context.WithCancel(t.Context())
-				defer cancel()
-				if a, err := s.agentRead(ctx, strconv.Itoa(i), view.Options{HoldsResult: true}); err != nil || value(a) != large {
-					t.Errorf("%d bytes, %v", len(value(a)), err)
-				}
-				defer held.Add(-1)
-				if n := held.Add(1); n > 4 {
-					t.Errorf("%d results are in flight", n)
-				}
-				time.Sleep(100 * time.Millisecond)
+				download(strconv.Itoa(i), rpc.Header{}, func(rowset.Part) error { writing.Add(1); time.Sleep(time.Hour); return nil })
 			})
 		}
-		synctest.Wait()
-		start := time.Now()
-		if _, err := s.agentRead(t.Context(), "a", view.Options{}); err != nil || time.Since(start) > 0 {
-			t.Errorf("a small read took %v, %v", time.Since(start), err)
+		time.Sleep(time.Minute)
+		if n := writing.Load(); n < 48 || n > 64 { // each holds 2 MiB; the ceiling is 96 MiB, and the reserve 32
+			t.Errorf("%d responses have started", n)
 		}
-		readers.Wait()
+		s.put(t, "settings", large[:300_000])
+		s.put(t, "export", strings.Repeat(large, 5))
+		for _, c := range []struct {
+			key string
+			rpc.Header
+		}{{"settings", rpc.Header{}}, {"export", rpc.Header{Source: "another"}}, {"99", rpc.Header{Agent: true}}} {
+			start := time.Now()
+			if download(c.key, c.Header, func(rowset.Part) error { return nil }); time.Since(start) > 0 {
+				t.Errorf("%+v waited for %v", c, time.Since(start))
+			}
+		}
+		if readers.Wait(); writing.Load() != 100 {
+			t.Errorf("%d responses were written", writing.Load())
+		}
 	})
 }
 
@@ -92,13 +104,13 @@ func TestStalledReadersShareOneGrant(t *testing.T) {
 		a := must(s.agentRead(t.Context(), "a", view.Options{}))
 		var writing atomic.Int32
 		stall := func(rowset.Part) error { writing.Add(1); <-t.Context().Done(); return nil }
-		for range 20 {
-			go a.SendJSON(t.Context(), fairqueue.Caller{}, false, stall)
-			go a.SendPretty(t.Context(), fairqueue.Caller{}, false, stall)
+		for range 100 {
+			go a.Send(t.Context(), fairqueue.Caller{}, view.Format{}, stall)
+			go a.Send(t.Context(), fairqueue.Caller{}, view.Format{Pretty: true}, stall)
 			synctest.Wait()
 		}
-		if n := writing.Load(); n != 40 {
-			t.Errorf("%d of 40 responses have started", n)
+		if n := writing.Load(); n != 200 {
+			t.Errorf("%d of 200 responses have started", n)
 		}
 	})
 }
@@ -109,7 +121,7 @@ func TestPrettyListEqualsIndentedJSON(t *testing.T) {
 			s.put(t, strconv.Itoa(i), strings.Repeat("x", 100<<10))
 			a := must(view.Read(t.Context(), s.views, kv.ListQuery, &view.Options{}, kv.List{}))
 			var got string
-			err := a.SendPretty(t.Context(), fairqueue.Caller{}, false, func(p rowset.Part) error { got = string(p.Data); return nil })
+			err := a.Send(t.Context(), fairqueue.Caller{}, view.Format{Pretty: true}, func(p rowset.Part) error { got = string(p.Data); return nil })
 			if want := string(inputlimit.Indent(must(a.JSON()))) + "\n"; err != nil || got != want {
 				t.Fatalf("got %d bytes, want %d; %v", len(got), len(want), err)
 			}

@@ -95,7 +95,7 @@ type Views struct {
 	useClock atomic.Uint64 // orders lookups for eviction; only a new entry advances it, so that cache hits need not write
 
 	leaderCheck leaderCheck
-	fetching    atomic.Int64 // see fetchUngranted
+	fetching    atomic.Int64 // transfers without a grant; see fetcher.send
 
 	listsMu   sync.Mutex // guards lists
 	lists     map[key]*sharedList
@@ -128,7 +128,7 @@ func New(c Config) *Views {
 		c.Resolve = func(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }
 	}
 	if c.Queue == nil {
-		c.Queue = fairqueue.NewWithBudget(0, c.MaxBytes/2)
+		c.Queue = fairqueue.NewWithBudget(0, 3*c.MaxBytes)
 	}
 	c.MaxBytes = cmp.Or(c.MaxBytes, 32<<20)
 	c.MaxEntries = cmp.Or(c.MaxEntries, max(16384, c.MaxBytes>>11))

@@ -2,129 +2,220 @@ package fairqueue
 
 import (
 	"context"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 const (
 	// FreeBytes is the size up to which a message needs no Grant.
 	FreeBytes = 256 << 10
-	// minBudget is the capacity of each Budget of a Queue, unless the agent has memory for more.
-	minBudget = 16 << 20
-	// A lease lasts minLease, and four times as long for each capacity of overdue bytes, up to maxLeaseSteps times.
-	minLease      = time.Second
-	maxLeaseSteps = 2
+	// minCeiling is the ceiling of a Budget, unless the agent has memory for more.
+	minCeiling = 96 << 20
+	// copies is how often a message counts until its memory is known: once encoded and once decoded.
+	copies = 2
+	// Any caller's message may use the reserve if the rest of that has room for this many of its size.
+	reserveMessages = 8
 )
 
-// A Budget limits the bytes of the large messages in flight. One caller gets half of it, and a larger message counts as that half.
+// A Budget limits the memory of the large messages in flight. Below its ceiling, no message waits for another one's client. Above it,
+// a reserve admits light callers and smaller messages. DESIGN.md has the rules.
 //
-// A Grant is a lease, because its holder may wait for a peer that has stalled. When it is overdue, others may use its bytes. Leases get
-// longer as overdue bytes add up, so that an agent that is merely slow does not admit more and more.
+// Its tables have at most one item for each open request. No method that blocks may be called within Queue.Do or Queue.Compute.
 type Budget struct {
-	bytes   *Semaphore
-	overdue atomic.Int64
+	ceiling, reserve int64
+	maxPreparing     int64 // per caller
+	maxCharge        int64 // per message, so that one stalled client cannot reach the ceiling
+
+	mu       sync.Mutex // guards the fields below, and all accounts and grants
+	used     usage      // without the reserve
+	reserved int64
+	accounts map[Caller]*account
+	shared   map[any]*Grant
+	waiting  []*Grant // in order of arrival
 }
 
-func newBudget(capacity int64) *Budget { return &Budget{bytes: NewSemaphore(capacity, capacity/2)} }
+// A purpose is what a Grant allows.
+type purpose uint8
 
-// A Grant is the right to hold a large message in memory. A nil Grant is valid, and holds nothing.
-type Grant struct {
-	budget *Budget
-	caller Caller
-	size   int64
-	since  time.Time
+const (
+	sending    purpose = iota // a result that is already in memory
+	receiving                 // an upload or a server's response
+	evaluating                // holds no bytes
+)
 
-	mu                sync.Mutex // guards the fields below
-	timer             *time.Timer
-	overdue, released bool
-}
+// A usage is bytes by purpose.
+type usage [evaluating + 1]int64
 
-func isFree(c Caller, size int) bool { return size <= FreeBytes || c.Lane == Exempt }
-
-func (b *Budget) charge(size int64) int64 { return min(size, b.bytes.perCaller) }
-
-// Acquire blocks until a message of this size fits, or ctx ends. It must not be called within Queue.Do or Queue.Compute.
-func (b *Budget) Acquire(ctx context.Context, c Caller, size int) (*Grant, error) {
-	if isFree(c, size) {
-		return nil, nil
+// against returns the bytes that can delay a purpose. Sending never waits for receiving, so waits form no cycle, even between agents.
+func (u *usage) against(p purpose) int64 {
+	if p == sending {
+		return u[sending]
 	}
-	if err := b.bytes.Acquire(ctx, c, b.charge(int64(size))); err != nil {
-		return nil, err
-	}
-	return b.newGrant(c, size), nil
+	return u[sending] + u[receiving]
 }
 
-// TryAcquire is Acquire for a message that is already in memory. It reports false instead of waiting.
-func (b *Budget) TryAcquire(c Caller, size int) (*Grant, bool) {
-	if isFree(c, size) {
+// An account sums up the grants of one caller.
+type account struct {
+	grants             int
+	held               int64
+	waiting, preparing usage
+}
+
+func newBudget(ceiling int64) *Budget {
+	return &Budget{ceiling: ceiling, reserve: ceiling / 3, maxPreparing: ceiling / 6, maxCharge: (ceiling + 1) / 2,
+		accounts: map[Caller]*account{}, shared: map[any]*Grant{}}
+}
+
+// Send blocks until a message of this size may be encoded and sent, or ctx ends. Requests with the same key, unless it is nil, share
+// their memory and count once. The caller must call Grant.Settle before it waits for the client.
+func (b *Budget) Send(ctx context.Context, c Caller, size int, key any) (*Grant, error) {
+	return b.await(ctx, b.newGrant(c, sending, size, key))
+}
+
+// Receive blocks until a message of this size may be received and decoded, or ctx ends.
+func (b *Budget) Receive(ctx context.Context, c Caller, size int) (*Grant, error) {
+	return b.await(ctx, b.newGrant(c, receiving, size, nil))
+}
+
+// TryReceive is Receive for a message that has already arrived. It reports false instead of waiting.
+func (b *Budget) TryReceive(c Caller, size int) (*Grant, bool) {
+	g := b.newGrant(c, receiving, size, nil)
+	if g == nil {
 		return nil, true
 	}
-	if !b.bytes.TryAcquire(c, b.charge(int64(size))) {
+	select {
+	case <-b.enqueue(g).ready:
+		return g, true
+	default:
+		g.Release()
 		return nil, false
 	}
-	return b.newGrant(c, size), true
 }
 
-func (b *Budget) newGrant(c Caller, size int) *Grant {
-	g := &Grant{budget: b, caller: c, size: int64(size), since: time.Now()}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.timer = time.AfterFunc(minLease, g.checkLease)
+func (b *Budget) await(ctx context.Context, g *Grant) (*Grant, error) {
+	if g == nil {
+		return nil, nil
+	}
+	g = b.enqueue(g)
+	select {
+	case <-g.ready: // also if ctx has ended
+		return g, nil
+	default:
+	}
+	select {
+	case <-g.ready:
+		return g, nil
+	case <-ctx.Done():
+		g.Release()
+		return nil, ctx.Err()
+	}
+}
+
+// enqueue adds g, and returns it or the grant that it shares. A shared grant waits as its lightest caller.
+func (b *Budget) enqueue(g *Grant) *Grant {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if other := b.shared[g.key]; other != nil {
+		other.holders++
+		if a := b.accounts[g.caller]; other.stage == waiting && (a == nil || a.held < other.account.held) {
+			other.update(func() { other.caller = g.caller })
+			b.dispatch()
+		}
+		return other
+	}
+	if g.key != nil {
+		b.shared[g.key] = g
+	}
+	g.ready, g.since = make(chan struct{}), time.Now()
+	if g.count(1); b.admits(g) {
+		b.admit(g)
+	} else {
+		b.waiting = append(b.waiting, g)
+	}
 	return g
 }
 
-// hasBacklog reports whether a request of c waits for a grant.
-func (b *Budget) hasBacklog(c Caller) bool { return b.bytes.hasBacklog(c) }
-
-// awaitBacklog blocks until the requests of c that wait now have their grants, or ctx ends.
-func (b *Budget) awaitBacklog(ctx context.Context, c Caller) error {
-	if !b.hasBacklog(c) {
-		return nil
+// admits reports whether a waiting grant may proceed. The caller holds b.mu.
+func (b *Budget) admits(g *Grant) bool {
+	a, rest := g.account, b.reserve-b.reserved
+	switch {
+	case g.caller.Lane == Agents:
+		return true
+	case g.purpose != sending && b.isBacklogged(a):
+		return false
+	case g.purpose == evaluating, g.size*reserveMessages <= rest:
+		return true
 	}
-	g, err := b.Acquire(ctx, c, int(b.bytes.perCaller)) // the largest request overtakes none
+	return b.fits(g) || (a.held < rest && !b.isBusy(a, g.purpose))
+}
+
+// fits reports whether g can proceed without the reserve.
+func (b *Budget) fits(g *Grant) bool {
+	return b.used.against(g.purpose) < b.ceiling && !b.isBusy(g.account, g.purpose)
+}
+
+// isBusy reports whether a caller prepares so many messages that another would only add memory.
+func (b *Budget) isBusy(a *account, p purpose) bool { return a.preparing.against(p) >= b.maxPreparing }
+
+// isBacklogged reports whether a caller must get no more results, because they pile up faster than they are sent.
+func (b *Budget) isBacklogged(a *account) bool {
+	return a.waiting[sending] > b.maxCharge || (a.waiting[sending] > 0 && b.isBusy(a, sending))
+}
+
+func (b *Budget) admit(g *Grant) {
+	inReserve := !b.fits(g) && g.caller.Lane != Agents
+	g.update(func() { g.stage, g.inReserve = preparing, inReserve })
+	close(g.ready)
+}
+
+// dispatch admits waiting grants: the lightest caller's first, and of those the results that are already in memory. The caller holds b.mu.
+func (b *Budget) dispatch() {
+	for {
+		var next *Grant
+		for _, g := range b.waiting {
+			if (next == nil || g.precedes(next)) && b.admits(g) {
+				next = g
+			}
+		}
+		if next == nil {
+			return
+		}
+		b.dequeue(next)
+		b.admit(next)
+	}
+}
+
+func (b *Budget) dequeue(g *Grant) {
+	i := slices.Index(b.waiting, g)
+	b.waiting = slices.Delete(b.waiting, i, i+1)
+}
+
+// hasBacklog reports whether an evaluation for c has to wait. That of a watched result never does, because others may watch it too.
+func (b *Budget) hasBacklog(c Caller) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	a := b.accounts[c]
+	return c.Lane == Requests && a != nil && b.isBacklogged(a)
+}
+
+// awaitBacklog blocks until the backlog of c is over, or ctx ends.
+func (b *Budget) awaitBacklog(ctx context.Context, c Caller) error {
+	g, err := b.await(ctx, &Grant{budget: b, caller: c, purpose: evaluating, holders: 1})
 	g.Release()
 	return err
 }
 
-func (g *Grant) checkLease() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.released {
-		return
+func (b *Budget) backlogs() (all []Backlog) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	index := map[Caller]int{}
+	for _, g := range b.waiting {
+		if _, ok := index[g.caller]; !ok {
+			index[g.caller] = len(all)
+			all = append(all, Backlog{Caller: g.caller, Longest: time.Since(g.since)})
+		}
+		all[index[g.caller]].Requests += g.holders
 	}
-	b := g.budget
-	steps := min(b.overdue.Load()/b.bytes.capacity, maxLeaseSteps)
-	if time.Since(g.since) < minLease<<(2*steps) {
-		g.timer.Reset(minLease)
-		return
-	}
-	g.overdue = true
-	b.overdue.Add(g.size)
-	b.bytes.Release(g.caller, b.charge(g.size))
-}
-
-// Release ends the grant. Further calls do nothing.
-func (g *Grant) Release() {
-	if g == nil {
-		return
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	switch {
-	case g.released:
-	case g.overdue:
-		g.budget.overdue.Add(-g.size)
-	default:
-		g.timer.Stop()
-		g.budget.bytes.Release(g.caller, g.budget.charge(g.size))
-	}
-	g.released = true
-}
-
-// ReleaseAfter ends the grant when ctx ends.
-func (g *Grant) ReleaseAfter(ctx context.Context) {
-	if g != nil {
-		context.AfterFunc(ctx, g.Release)
-	}
+	return all
 }

@@ -17,15 +17,21 @@ func (q *Queue) Compute(ctx context.Context, caller Caller, size int, fn func(*W
 	return ctx.Err()
 }
 
-// Encode waits for a grant from Replies, and then is Compute. Unless it fails, the caller must release the grant once the reply is sent.
-func (q *Queue) Encode(ctx context.Context, caller Caller, size int, fn func(*Work) error) (*Grant, error) {
-	grant, err := q.Replies.Acquire(ctx, caller, size)
+// Encode waits for memory, and then is Compute. fn returns the bytes that the reply holds. Unless Encode fails, the caller must release
+// the grant once the reply is sent.
+func (q *Queue) Encode(ctx context.Context, caller Caller, size int, fn func(*Work) (held int, err error)) (*Grant, error) {
+	grant, err := q.Memory.Send(ctx, caller, size, nil)
 	if err != nil {
 		return nil, err
 	}
 	failed := grant // also if fn panics
 	defer func() { failed.Release() }()
-	if err := q.Compute(ctx, caller, size, fn); err != nil {
+	err = q.Compute(ctx, caller, size, func(w *Work) error {
+		held, err := fn(w)
+		grant.Settle(held)
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	failed = nil

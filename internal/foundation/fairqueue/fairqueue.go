@@ -1,7 +1,7 @@
 // Package fairqueue makes expensive work take turns by caller, so that it delays neither small requests nor Raft and gossip.
 //
 // Work starts at once, and reports its progress with Work.Count. Once it proves expensive it needs a start permit, which limits the
-// partial results in memory, and a seat, which limits the processors in use. A Semaphore grants both, and also grants bytes.
+// partial results in memory, and a seat, which limits the processors in use. A Semaphore grants both, and a Budget grants memory.
 // Nothing here refuses a request. DESIGN.md has the reasons.
 package fairqueue
 
@@ -30,10 +30,7 @@ type Caller struct {
 
 // A Queue shares the processors and the memory of one agent. It is safe for concurrent use.
 type Queue struct {
-	// A request takes grants in this order, so that no wait forms a cycle.
-	Uploads *Budget // HTTP request bodies
-	Results *Budget // results from servers, until the response is written
-	Replies *Budget // encodings, until they are sent
+	Memory *Budget
 
 	starts  [Exempt]*Semaphore // by lane
 	seats   *Semaphore
@@ -43,16 +40,15 @@ type Queue struct {
 // New returns a queue that runs at most this many pieces of expensive work at a time. 0 means three quarters of GOMAXPROCS, rounded up.
 func New(seats int) *Queue { return NewWithBudget(seats, 0) }
 
-// NewWithBudget is New with the capacity of each Budget in bytes. It is at least 16 MiB.
-func NewWithBudget(seats int, budget int64) *Queue {
+// NewWithBudget is New with the ceiling of its Budget in bytes. That is at least 96 MiB.
+func NewWithBudget(seats int, ceiling int64) *Queue {
 	if seats == 0 {
 		procs := runtime.GOMAXPROCS(0)
 		seats = procs - procs/4
 	}
 	const spareStarts = 6 // for other callers, beside two that use all their permits
 	q := &Queue{seats: NewSemaphore(int64(seats), 0)}
-	budget = max(budget, minBudget)
-	q.Uploads, q.Results, q.Replies = newBudget(budget), newBudget(budget), newBudget(budget)
+	q.Memory = newBudget(max(ceiling, minCeiling))
 	for lane := range q.starts {
 		q.starts[lane] = NewSemaphore(int64(2*seats+spareStarts), int64(seats))
 	}
@@ -85,8 +81,5 @@ func (q *Queue) Backlogs() (all []Backlog) {
 	for _, s := range q.starts {
 		all = append(all, s.Backlogs()...)
 	}
-	for _, b := range []*Budget{q.Uploads, q.Results, q.Replies} {
-		all = append(all, b.bytes.Backlogs()...)
-	}
-	return all
+	return append(all, q.Memory.backlogs()...)
 }

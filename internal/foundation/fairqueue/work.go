@@ -81,7 +81,7 @@ func (w *Work) checkpoint() {
 	if w.abandoned() && !w.held.hasWaiters() {
 		panic(unwind{})
 	}
-	w.started = w.started || (!w.queue.Replies.hasBacklog(w.caller) && w.queue.starts[w.caller.Lane].TryAcquire(w.caller, 1))
+	w.started = w.started || (!w.queue.Memory.hasBacklog(w.caller) && w.queue.starts[w.caller.Lane].TryAcquire(w.caller, 1))
 	if !w.started && (w.held != nil || w.awaitStart() != nil) {
 		panic(unwind{})
 	}
@@ -108,12 +108,18 @@ func (w *Work) attempt(fn func(*Work) error) (unwound bool, err error) {
 func (w *Work) awaitStart() error {
 	linger.Queued(w.ctx)
 	defer w.recordWait(time.Now())
-	err := w.queue.starts[w.caller.Lane].Acquire(w.ctx, w.caller, 1)
-	if err != nil {
-		return err
+	for starts, memory := w.queue.starts[w.caller.Lane], w.queue.Memory; ; {
+		if err := starts.Acquire(w.ctx, w.caller, 1); err != nil {
+			return err
+		}
+		if w.started = !memory.hasBacklog(w.caller); w.started {
+			return nil
+		}
+		starts.Release(w.caller, 1) // the backlog may wait for a stalled client
+		if err := memory.awaitBacklog(w.ctx, w.caller); err != nil {
+			return err
+		}
 	}
-	w.started = true
-	return w.queue.Replies.awaitBacklog(w.ctx, w.caller) // or results would pile up faster than they are sent
 }
 
 // takeSeat starts a turn. The wait needs no cancellation, because only started work competes for the seats.

@@ -16,6 +16,8 @@ const (
 	cacheLimit = 32 << 20
 	// PreparedSize is how much of Set.Size PrepareJSON covers. The JSON of that many bytes normally fits in cacheLimit.
 	PreparedSize = cacheLimit / 2
+	// WriterSize estimates the buffers of one call of WriteJSON.
+	WriterSize = 2 * partSize
 )
 
 // A Part is a piece of an HTTP body. Data is valid only during the call that receives it.
