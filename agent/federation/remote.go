@@ -246,8 +246,16 @@ func (r *remoteDC) ping(ctx context.Context, t rpc.Target) bool {
 func (r *remoteDC) call(ctx context.Context, h rpc.Header, method string, args []byte, traits rpc.Traits) ([]byte, error) {
 	var reply []byte
 	err := r.do(ctx, traits.Idempotent, func(ctx context.Context, t rpc.Target) error {
+		if h.Agent && method == router.FetchMethod {
+			var stop func()
+			ctx, stop = r.cancelIfOutpaced(ctx, t)
+			defer stop()
+		}
 		var err error
-		reply, err = r.route.Pool.Call(ctx, t, h, method, args)
+		if reply, err = r.route.Pool.Call(ctx, t, h, method, args); err != nil && errors.Is(context.Cause(ctx), errOutpaced) {
+			h.Repeat = true
+			return errOutpaced
+		}
 		return err
 	})
 	return reply, err

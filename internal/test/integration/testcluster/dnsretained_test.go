@@ -67,6 +67,34 @@ func TestDNSPrefersOtherServersToRetainedAnswers(t *testing.T) {
 	}
 }
 
+func TestDNSPrefersOtherServersOfRemoteDatacenter(t *testing.T) {
+	t.Parallel()
+	Federate(t, 2, 3, 1, "", func(f *Federation) {
+		local, remote := f.DC(1), f.DC(2)
+		expect := func(i int, want bool) {
+			for _, n := range local.Running() {
+				if got := resolves(n, fmt.Sprintf("web%d.node.dc2.consul.", i)); got != want {
+					t.Errorf("web%d at %s has an address: %t", i, n.Name, got)
+				}
+			}
+		}
+		for i := range 3 {
+			remote.Leader().putOK("/v1/catalog/register", fmt.Sprintf(`{"Node": "web%d", "Address": "192.0.2.1"}`, i))
+			local.Sleep(time.Second)
+			expect(i, true)
+		}
+		local.Sleep(13 * time.Minute) // the streams end, also those of the relays
+		for i, frozen := range runningServers(remote) {
+			remote.Leader().putOK("/v1/catalog/deregister", fmt.Sprintf(`{"Node": "web%d"}`, i))
+			local.Sleep(time.Second)
+			remote.Cut(frozen)
+			expect(i, false)
+			remote.Heal()
+			local.Sleep(time.Minute)
+		}
+	})
+}
+
 func TestDNSDoesNotWaitDuringTotalOutage(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
