@@ -24,6 +24,20 @@ const fullPacketSpace = 750
 type hookedTransport struct {
 	*netTransport
 	hook func()
+	// created is closed when serf.Create returns. Memberlist listens earlier, but serf would crash on a query until then.
+	created <-chan struct{}
+}
+
+// PacketCh implements memberlist.Transport. It blocks memberlist's listener until serf is created.
+func (t hookedTransport) PacketCh() <-chan *memberlist.Packet {
+	<-t.created
+	return t.netTransport.PacketCh()
+}
+
+// StreamCh implements memberlist.Transport, and blocks like PacketCh.
+func (t hookedTransport) StreamCh() <-chan net.Conn {
+	<-t.created
+	return t.netTransport.StreamCh()
 }
 
 // FinalAdvertiseAddr implements memberlist.Transport.

@@ -59,11 +59,13 @@ func (in *instance) createSerf(p *Pool) (err error) {
 	// The member table gets serf's events first, because serf's snapshot writer drops events that it cannot forward at once.
 	events := make(chan serf.Event, serfBacklog)
 	var serfHandlers chan<- serf.Event
+	created := make(chan struct{})
+	defer close(created)
 	in.conf.MemberlistConfig.Transport = hookedTransport{in.transport, sync.OnceFunc(func() {
 		serfHandlers = in.conf.EventCh
 		in.conf.EventCh = events
 		in.conf.MemberlistConfig.Delegate = serfDelegate{in.conf.MemberlistConfig.Delegate, p, &in.queues}
-	})}
+	}), created}
 	if in.serf, err = serf.Create(in.conf); err != nil {
 		return err
 	}
