@@ -7,7 +7,10 @@ import (
 	"net/http"
 	"time"
 
+	"lictor/httpapi/listener"
 	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/foundation/linger"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
 
@@ -52,8 +55,12 @@ func streamedBody(r *http.Request) io.Reader {
 	return r.Body
 }
 
-// maxUploadWait limits an upload's wait for memory, during which nothing notices that its client has disconnected.
-const maxUploadWait = 5 * time.Minute
+const (
+	// maxUploadWait limits an upload's wait for memory, because the unread body may hide that its client has disconnected.
+	maxUploadWait = 5 * time.Minute
+	// maxUncounted is how many bytes of a body are read before they are counted.
+	maxUncounted = 64 << 10
+)
 
 var errNoUploadMemory = errors.New("slow clients hold the agent's memory for large requests; try again later")
 
@@ -63,23 +70,39 @@ type countedBody struct {
 	request  *http.Request
 	server   *Server
 	received int
+	mustWait bool
 	upload   *fairqueue.Upload // nil until the body is known to be large
 }
 
+// Read waits before it reads, never after: the end of the body decides the write's place among its client's other writes.
 func (b *countedBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	b.received += n
+	if b.mustWait {
+		if err := b.wait(); err != nil {
+			return 0, err
+		}
+	}
 	if expected := max(int(b.request.ContentLength), b.received); b.upload == nil && expected > fairqueue.FreeBytes {
 		b.upload = b.server.Views.Queue.Memory.Upload(b.server.uploadCaller(b.request), expected)
 	}
-	if b.upload != nil && !b.upload.TryGrow(b.received) {
-		ctx, cancel := context.WithTimeoutCause(b.request.Context(), maxUploadWait, errNoUploadMemory)
-		defer cancel()
-		if b.upload.Wait(ctx) != nil {
-			return 0, context.Cause(ctx)
-		}
-	}
+	n, err := b.ReadCloser.Read(p[:min(len(p), maxUncounted)])
+	b.received += n
+	b.mustWait = b.upload != nil && !b.upload.TryGrow(b.received) && err == nil
 	return n, err
+}
+
+// wait blocks until there is memory for the body. It fails if the client has closed, because its later writes wait for this one.
+func (b *countedBody) wait() error {
+	ctx, cancel := context.WithTimeout(b.request.Context(), maxUploadWait)
+	defer cancel()
+	go func() {
+		defer cancel()
+		for retry.Sleep(ctx, linger.Grace) == nil && !listener.ClientClosed(ctx) {
+		}
+	}()
+	if b.upload.Wait(ctx) != nil {
+		return errNoUploadMemory
+	}
+	return nil
 }
 
 // readFull reads size bytes. The buffer for a large body grows as that arrives, so a stalled client holds little memory.
@@ -88,7 +111,7 @@ func readFull(body io.Reader, size int) ([]byte, error) {
 	for len(b) < size {
 		length := size
 		if size > fairqueue.FreeBytes {
-			length = min(size, max(2*len(b), 64<<10))
+			length = min(size, max(2*len(b), maxUncounted))
 		}
 		next := make([]byte, length)
 		if _, err := io.ReadFull(body, next[copy(next, b):]); err != nil {

@@ -110,6 +110,12 @@ func AwaitOrder(ctx context.Context) error {
 	return nil
 }
 
+// ClientClosed reports whether the client of ctx's request has closed the connection, even if the body is still unread.
+func ClientClosed(ctx context.Context) bool {
+	q, ok := ctx.Value(requestKey{}).(*Request)
+	return ok && q.clientClosed()
+}
+
 func (q *Request) clientClosed() bool {
 	return q.client.Err() != nil || len(socket.PeerClosed([]int{q.conn.descriptor})) > 0
 }
