@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"lictor/httpapi/listener"
 	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/inputlimit"
 	"lictor/internal/foundation/sys/heapsize"
@@ -72,9 +71,7 @@ func streamResult(w http.ResponseWriter, r *http.Request, result *view.Result, u
 				sendBody(w, r, part.Data)
 				return nil
 			}
-			if setBodyHeaders(w.Header(), part); part.Last {
-				return listener.WriteBody(w, r, part.Data)
-			}
+			setBodyHeaders(w.Header(), part)
 		}
 		_, err := w.Write(part.Data)
 		return err
@@ -138,7 +135,7 @@ func (s *Server) writeValue(w http.ResponseWriter, r *http.Request, value any) e
 	}
 	defer grant.Release()
 	w.Header()["Content-Type"] = jsonType
-	sendPart(w, r, part)
+	sendPart(w, part)
 	return nil
 }
 
@@ -172,13 +169,13 @@ func compressed(r *http.Request, body []byte) rowset.Part {
 // sendBody writes a body, compressed if that is worthwhile.
 func sendBody(w http.ResponseWriter, r *http.Request, body []byte) {
 	if len(body) >= gzipchunk.Threshold && len(body) <= maxStoredSize && prefersStored(r) {
-		sendStored(w, r, body)
+		sendStored(w, body)
 		return
 	}
-	sendPart(w, r, compressed(r, body))
+	sendPart(w, compressed(r, body))
 }
 
-func sendPart(w http.ResponseWriter, r *http.Request, whole rowset.Part) {
+func sendPart(w http.ResponseWriter, whole rowset.Part) {
 	setBodyHeaders(w.Header(), whole)
-	_ = listener.WriteBody(w, r, whole.Data) // the client has gone
+	_, _ = w.Write(whole.Data) // the client has gone
 }

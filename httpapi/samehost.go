@@ -42,12 +42,12 @@ func prefersStored(r *http.Request) bool {
 }
 
 // sendStored writes a body as gzip without compressing it.
-func sendStored(w http.ResponseWriter, r *http.Request, body []byte) {
+func sendStored(w http.ResponseWriter, body []byte) {
 	const framing = 32 // of up to two blocks
 	b := bodyBuffers.Get().(*bytes.Buffer)
 	defer releaseBuffer(b)
 	b.Grow(len(body) + framing)
-	sendPart(w, r, rowset.Part{Data: gzipchunk.AppendStored(b.AvailableBuffer(), body), Gzip: true, Last: true})
+	sendPart(w, rowset.Part{Data: gzipchunk.AppendStored(b.AvailableBuffer(), body), Gzip: true, Last: true})
 }
 
 // writeEntries is streamResult for KV entries. They are cheap to encode and expensive to compress, so a client on the same host gets

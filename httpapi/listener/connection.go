@@ -42,7 +42,7 @@ func (c *ConnLimiter) ConnContext(ctx context.Context, conn net.Conn) context.Co
 	defer c.mu.Unlock()
 	tracked.from, c.conns[conn] = c.addresses[tracked.host], tracked
 	tracked.from.unstarted = append(tracked.from.unstarted, tracked)
-	return context.WithValue(ConnContext(ctx, conn), connectionKey{}, tracked)
+	return context.WithValue(ctx, connectionKey{}, tracked)
 }
 
 // ConnState releases finished connections. It must be set as http.Server.ConnState.
@@ -98,8 +98,6 @@ func (c *connection) awaitEarlier() {
 func descriptorOf(conn net.Conn) int {
 	descriptor := -1
 	switch conn := conn.(type) {
-	case *recordConn:
-		return descriptorOf(conn.Conn)
 	case interface{ NetConn() net.Conn }:
 		return descriptorOf(conn.NetConn())
 	case syscall.Conn:

@@ -45,9 +45,6 @@ func tooManyResponse() []byte {
 func (l *limitListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
-		if tcp, ok := conn.(*net.TCPConn); ok {
-			conn = &coalescingConn{TCPConn: tcp}
-		}
 		if err != nil || l.limiter.acquire(conn) {
 			return conn, err
 		}

@@ -83,7 +83,7 @@ func (s *tlsListener) handshake(conn net.Conn) {
 		case <-stop:
 		}
 	}()
-	tlsConn := tls.Server(&recordConn{Conn: conn}, s.config)
+	tlsConn := tls.Server(conn, s.config)
 	err := tlsConn.HandshakeContext(ctx)
 	switch {
 	case err != nil:
