@@ -80,9 +80,8 @@ func (w centralWatcher) watch(ctx context.Context, e *service) {
 
 // apply merges central configuration into a registration. Unless overwrite is set, an earlier result stays in effect.
 func (w centralWatcher) apply(e *service, resolved *serviceconfig.Resolved, overwrite bool) {
-	w.runnerMu.Lock()
-	defer w.runnerMu.Unlock()
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	if overwrite || e.central == nil {
 		e.central = resolved
 	}
@@ -92,7 +91,6 @@ func (w centralWatcher) apply(e *service, resolved *serviceconfig.Resolved, over
 		w.exposer.track(e.row)
 		signal(w.syncer.wake)
 	}
-	w.mu.Unlock()
 	w.exposer.reconcile()
 }
 

@@ -86,15 +86,13 @@ type effects struct {
 // fails must change nothing. The caller holds the ID locks.
 func (s *State) updateTable(update func(*effects) error) error {
 	fx := &effects{removed: fileSet{}}
-	s.runnerMu.Lock()
 	s.mu.Lock()
 	err := update(fx)
-	s.mu.Unlock()
 	var started []*check
 	if err == nil && s.startup == nil { // finishStartup starts the loaded checks
 		started, err = s.updateRunner(fx)
 	}
-	s.runnerMu.Unlock()
+	s.mu.Unlock()
 	signal(s.syncer.wake)
 	for _, c := range started {
 		s.persistInitialTTL(c)
@@ -102,11 +100,11 @@ func (s *State) updateTable(update func(*effects) error) error {
 	return cmp.Or(err, s.persister.flush(fx.removed))
 }
 
-// updateRunner starts and stops checks. A check that fails to start is deregistered. The caller holds runnerMu, not mu.
+// updateRunner starts and stops checks. A check that fails to start is deregistered. The caller holds mu.
 func (s *State) updateRunner(fx *effects) (started []*check, failure error) {
 	s.exposer.reconcile()
 	for _, c := range fx.start {
-		if c == nil || s.definition(c.def.ID) == nil {
+		if c == nil || s.table.check(c.def.ID) == nil {
 			continue
 		}
 		err := s.runCheck(c, 0)
@@ -115,9 +113,7 @@ func (s *State) updateRunner(fx *effects) (started []*check, failure error) {
 			continue
 		}
 		failure = cmp.Or(failure, rpc.Errorf(rpc.Invalid, "Invalid check: %v", err))
-		s.mu.Lock()
 		s.dropCheck(s.table.check(c.def.ID), fx)
-		s.mu.Unlock()
 		s.exposer.reconcile()
 	}
 	for k := range fx.removed {

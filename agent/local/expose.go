@@ -59,11 +59,9 @@ func (x *exposer) track(row *catalog.Instance) {
 	}
 }
 
-// reconcile assigns and releases ports, and restarts the checks whose target changed. The caller does not hold mu. After
-// startup, it holds runnerMu.
+// reconcile assigns and releases ports, and restarts the checks whose target changed. The caller holds mu.
 func (x *exposer) reconcile() {
 	s := x.state
-	s.mu.Lock()
 	old := x.checks
 	x.checks = x.plan()
 	var rerouted []*check
@@ -77,7 +75,6 @@ func (x *exposer) reconcile() {
 			rerouted = append(rerouted, x.update(id, old[id]))
 		}
 	}
-	s.mu.Unlock()
 	for _, c := range rerouted {
 		if c == nil {
 			continue

@@ -70,7 +70,7 @@ func (s *State) registerService(r registration) error {
 // that has its own token), their proxy destinations, the services they replace, and those whose checks they take over. "" stands
 // for the node.
 func (s *State) AffectedServices(d *catalog.ServiceDefinition) ([]string, error) {
-	all, err := s.withSidecar(registration{def: d.Normalized()}, nil)
+	all, err := s.preview(registration{def: d.Normalized()}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -103,18 +103,17 @@ func (s *State) DefinedInFile(id string) bool {
 	return e != nil && e.source == File
 }
 
-func (s *State) withSidecar(r registration, used portSet) ([]registration, error) {
-	sidecar, err := s.sidecar(r, used)
-	if err != nil || sidecar == nil {
-		return []registration{r}, err
-	}
-	return []registration{r, *sidecar}, nil
+// preview returns a registration and that of its sidecar, without reserving their ports.
+func (s *State) preview(r registration, used portSet) ([]registration, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.withSidecar(r, used)
 }
 
 // expand returns a registration and that of its sidecar, after verifying that all their checks may run. The sidecar is not assigned
 // a port in used; nil means the ports of the registered services.
 func (s *State) expand(r registration, used portSet) ([]registration, error) {
-	all, err := s.withSidecar(r, used)
+	all, err := s.preview(r, used)
 	if err != nil {
 		return nil, err
 	}
@@ -238,15 +237,13 @@ func (s *State) putCheck(c *check) *check {
 	return c
 }
 
-// runCheck passes a check to the runner. remaining is the time left on a TTL check; 0 means its whole TTL.
+// runCheck passes a check to the runner. remaining is the time left on a TTL check; 0 means its whole TTL. The caller holds mu.
 func (s *State) runCheck(c *check, remaining time.Duration) error {
-	s.mu.Lock()
 	row, def := c.row, s.exposer.checks[c.row.CheckID].reroute(c.def)
 	resume, output, generation := c.resumed.Resume, row.Output, c.generation
 	if row.Type == catalog.TypeAlias {
 		output = "" // an alias check reports only changes, and its first result must arrive
 	}
-	s.mu.Unlock()
 	if row.Type == maintenanceType {
 		s.Runner.Remove(row.CheckID) // an ordinary check may have had the ID
 		return nil

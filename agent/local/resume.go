@@ -89,12 +89,14 @@ func (l loader) resumeChecks() {
 func (l loader) finishStartup() error {
 	remaining := l.startup.remaining
 	l.startup = nil
+	l.mu.Lock()
 	l.exposer.reconcile()
+	l.mu.Unlock()
 	for _, id := range sortedKeys(l.Checks()) {
 		l.mu.Lock()
 		c := l.table.check(id)
-		l.mu.Unlock()
 		err := l.runCheck(c, remaining[id])
+		l.mu.Unlock()
 		if err != nil && c.source == API {
 			l.Log.Warn("skipping persisted check that can no longer run", "check", id, "error", err)
 			err = l.removeCheck(id)
@@ -115,14 +117,12 @@ func (s *syncer) resumeFromCatalog(ctx context.Context, remote *Remote) {
 			s.TrackBuiltinProxy(row.ID)() // starts the grace period
 		}
 	}
-	for _, c := range s.adoptResults(remote.Checks) {
-		s.rerunCheck(c)
-	}
+	s.adoptResults(remote.Checks)
 }
 
 // adoptResults copies the catalog's output to checks that have had no result yet. It also copies a status that is worse than a
-// retained one, because a crash or a failing disk can leave the checkpoint behind the catalog. It returns the checks to restart.
-func (s *syncer) adoptResults(remote []*catalog.Check) (changed []*check) {
+// retained one, because a crash or a failing disk can leave the checkpoint behind the catalog.
+func (s *syncer) adoptResults(remote []*catalog.Check) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, row := range remote {
@@ -133,12 +133,13 @@ func (s *syncer) adoptResults(remote []*catalog.Check) (changed []*check) {
 			c.generation++
 			c.resumed.WasHealthy = false
 			s.adoptResult(c, row)
-			changed = append(changed, c)
+			if err := s.runCheck(c, 0); err != nil { // the runner must continue from the adopted status
+				s.Log.Error("failed to restart check", "check", c.def.ID, "error", err)
+			}
 		case c.resumed.pending && row.Status == c.row.Status:
 			s.adoptResult(c, row)
 		}
 	}
-	return changed
 }
 
 // isBehind reports whether the catalog may know of a failure that a check does not. A local alias always has a result, but that
@@ -157,18 +158,6 @@ func (s *syncer) adoptResult(c *check, remote *catalog.Check) {
 	c.row = &row
 	s.table.checksChanged(row.ServiceID)
 	signal(s.checkpointer.changed)
-}
-
-// rerunCheck restarts a check, so that the runner continues from its adopted status.
-func (s *syncer) rerunCheck(c *check) {
-	s.runnerMu.Lock()
-	defer s.runnerMu.Unlock()
-	if s.definition(c.def.ID) != c.def {
-		return // replaced or removed
-	}
-	if err := s.runCheck(c, 0); err != nil {
-		s.Log.Error("failed to restart check", "check", c.def.ID, "error", err)
-	}
 }
 
 func severity(status string) int {

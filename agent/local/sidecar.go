@@ -8,10 +8,10 @@ import (
 	"lictor/internal/rpc"
 )
 
-// sidecar returns the registration of a service's sidecar proxy, or nil if it defines none.
-func (s *State) sidecar(r registration, used portSet) (*registration, error) {
+// withSidecar returns a registration, followed by that of its sidecar proxy if it defines one. The caller holds mu.
+func (s *State) withSidecar(r registration, used portSet) ([]registration, error) {
 	if r.def.Connect == nil || r.def.Connect.SidecarService == nil {
-		return nil, nil
+		return []registration{r}, nil
 	}
 	d := sidecarDefinition(r.def)
 	if d.Port == 0 {
@@ -32,7 +32,7 @@ func (s *State) sidecar(r registration, used portSet) (*registration, error) {
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
-	return &registration{def: d.Normalized(), token: r.token, source: r.source, parent: r.def.ID, replace: r.replace}, nil
+	return []registration{r, {def: d.Normalized(), token: r.token, source: r.source, parent: r.def.ID, replace: r.replace}}, nil
 }
 
 func sidecarID(serviceID string) string { return serviceID + "-sidecar-proxy" }
@@ -103,10 +103,8 @@ func (set portSet) addDefinition(d *catalog.ServiceDefinition) {
 	}
 }
 
-// usedPorts returns the ports of the registered services and of the registrations in flight.
+// usedPorts returns the ports of the registered services and of the registrations in flight. The caller holds mu.
 func (s *State) usedPorts() portSet {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	used := portSet{}
 	for _, e := range s.table.services {
 		if !e.deleted {
@@ -122,14 +120,12 @@ func (s *State) usedPorts() portSet {
 // reservePorts returns a registration and that of its sidecar, and reserves their ports until releasePorts is called. The caller
 // holds the ID locks.
 func (s *State) reservePorts(r registration) ([]registration, error) {
-	s.runnerMu.Lock() // makes choosing and reserving a port atomic
-	defer s.runnerMu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	all, err := s.withSidecar(r, nil)
 	if err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	for _, r := range all {
 		s.reserved[r.def.ID] = r.def
 	}
@@ -145,10 +141,10 @@ func (s *State) releasePorts(all []registration) {
 }
 
 // sidecarPort returns the port that a sidecar already has, or had before a restart. Otherwise it adds the lowest free port of the
-// range to used and returns that.
+// range to used and returns that. The caller holds mu.
 func (s *State) sidecarPort(id string, used portSet) (int, error) {
-	if row, _ := s.Service(id); row != nil && row.Port >= s.SidecarPorts.Min && row.Port <= s.SidecarPorts.Max {
-		return row.Port, nil
+	if e := s.table.service(id); e != nil && e.row.Port >= s.SidecarPorts.Min && e.row.Port <= s.SidecarPorts.Max {
+		return e.row.Port, nil
 	}
 	if port := s.startup.sidecarPort(id); port != 0 && port >= s.SidecarPorts.Min && port <= s.SidecarPorts.Max && !used[port] {
 		used[port] = true

@@ -70,7 +70,8 @@ type Settings struct {
 // A PortRange is an inclusive range of ports.
 type PortRange struct{ Min, Max int }
 
-// A Runner runs checks, as health.Scheduler does.
+// A Runner runs checks, as health.Scheduler does. Only SetTTL may report a result or wait for a report: the other methods are called
+// with the table locked.
 type Runner interface {
 	Validator
 	// Add starts a check, replacing any with the same ID.
@@ -97,8 +98,7 @@ type State struct {
 	disk      store
 	scheduler *health.Scheduler // nil if Config.Runner was set
 
-	locks    changeLocks
-	runnerMu sync.Mutex // makes a change of the table and the runner atomic; taken before mu, and never held during disk I/O
+	locks changeLocks
 
 	lifetime context.Context // ends at Stop
 	cancel   context.CancelFunc

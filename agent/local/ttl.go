@@ -20,20 +20,25 @@ func (s *State) UpdateCheck(ctx context.Context, id, status, output string) erro
 	return s.disk.write(path, file)
 }
 
-// setTTL passes a heartbeat to the runner and returns the state to persist.
+// setTTL passes a heartbeat to the runner and returns the state to persist. It repeats the heartbeat if the check was replaced
+// meanwhile, because the result of a replaced check is discarded.
 func (s *State) setTTL(id, status, output string) (*stateFile, error) {
-	s.runnerMu.Lock()
-	defer s.runnerMu.Unlock()
-	d := s.definition(id)
-	if d == nil {
-		return nil, UnknownCheck(id)
+	for {
+		d := s.definition(id)
+		if d == nil {
+			return nil, UnknownCheck(id)
+		}
+		truncated := catalog.TruncateOutput(output, cmp.Or(d.OutputMaxSize, s.MaxOutput)) // unlike other checks, it may raise the limit
+		err := s.Runner.SetTTL(id, status, truncated)
+		if s.definition(id) != d {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		expires := time.Now().Add(time.Duration(d.TTL))
+		return &stateFile{CheckID: id, Status: status, Output: truncated, Expires: expires.Round(time.Second).Unix()}, nil
 	}
-	output = catalog.TruncateOutput(output, cmp.Or(d.OutputMaxSize, s.MaxOutput)) // unlike other checks, it may raise the limit
-	if err := s.Runner.SetTTL(id, status, output); err != nil {
-		return nil, err
-	}
-	expires := time.Now().Add(time.Duration(d.TTL))
-	return &stateFile{CheckID: id, Status: status, Output: output, Expires: expires.Round(time.Second).Unix()}, nil
 }
 
 // persistInitialTTL saves the TTL that a registration through the API has started, as if it were a heartbeat. The caller holds
