@@ -10,19 +10,22 @@ import (
 // builtinProxyGrace is how long a sidecar stays marked after its proxy's last query. It covers retries and restarts.
 const builtinProxyGrace = 10 * time.Second
 
-// A builtinProxy tracks whether a built-in proxy runs a sidecar. It is not persisted. State.mu guards it.
+// A builtinProxy tracks whether a built-in proxy runs a sidecar. It is not persisted. inventory.mu guards it.
 type builtinProxy struct {
 	running bool
 	queries int         // in flight
 	expiry  *time.Timer // set during the grace period
 }
 
+// A proxyTracker marks the sidecars that a built-in proxy runs.
+type proxyTracker struct{ *inventory }
+
 // TrackBuiltinProxy records that a built-in proxy watches the registration of a sidecar, until done is called. The catalog entry
 // then has catalog.BuiltinProxyMeta. The registration itself does not change.
 //
 // A change of the mark requests a full sync instead of a write. A write alone could revert overridden tags, or restore an
 // instance that the catalog has lost without its checks.
-func (s *State) TrackBuiltinProxy(id string) (done func()) {
+func (s proxyTracker) TrackBuiltinProxy(id string) (done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.table.service(id)
@@ -37,12 +40,12 @@ func (s *State) TrackBuiltinProxy(id string) (done func()) {
 	stopTimer(&p.expiry)
 	if !p.running {
 		p.running = true
-		signal(s.syncer.resync)
+		signal(s.resync)
 	}
 	return func() { s.endProxyQuery(p) }
 }
 
-func (s *State) endProxyQuery(p *builtinProxy) {
+func (s proxyTracker) endProxyQuery(p *builtinProxy) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.queries--
@@ -55,7 +58,7 @@ func (s *State) endProxyQuery(p *builtinProxy) {
 		defer s.mu.Unlock()
 		if p.expiry == expiry { // otherwise a query arrived while this function waited for the lock
 			p.running, p.expiry = false, nil
-			signal(s.syncer.resync)
+			signal(s.resync)
 		}
 	})
 	p.expiry = expiry

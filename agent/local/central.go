@@ -17,7 +17,10 @@ type CentralConfig interface {
 }
 
 // A centralWatcher merges central configuration into the agent's proxies and gateways.
-type centralWatcher struct{ *State }
+type centralWatcher struct {
+	*inventory
+	supervisor *supervisor
+}
 
 // run maintains one watch per registration until ctx ends, and then waits for the watches to stop.
 func (w centralWatcher) run(ctx context.Context) {
@@ -88,10 +91,10 @@ func (w centralWatcher) apply(e *service, resolved *serviceconfig.Resolved, over
 	proxy := e.central.Merge(instanceOf(e.def, w.Node.Node).Proxy)
 	if w.table.service(e.row.ID) == e && !sameProxy(&proxy, &e.row.Proxy) {
 		w.table.setProxy(e, proxy)
-		w.exposer.track(e.row)
-		signal(w.syncer.wake)
+		w.supervisor.exposer.track(e.row)
+		signal(w.wake)
 	}
-	w.exposer.reconcile()
+	w.supervisor.reroute()
 }
 
 // resolveTimeout limits how long resolveMissing delays the first sync.

@@ -33,11 +33,11 @@ func onDisk(t *testing.T, test func(*testing.T, *diskFixture)) {
 	dir := t.TempDir()
 	running(t, func(c *Config) { c.DataDir, c.AtRest = dir, &atrest.Keyring{} }, func(b *fixture) {
 		d := &diskFixture{fixture: b, synced: map[string]bool{}, durable: map[string]map[string]string{}}
-		b.disk.syncFile = func(f *os.File) error {
+		b.persister.disk.syncFile = func(f *os.File) error {
 			content, err := os.ReadFile(f.Name())
 			return errors.Join(err, d.fsync(f.Name(), func() { d.synced[string(content)] = true }))
 		}
-		b.disk.syncDir = func(dir string) error {
+		b.persister.disk.syncDir = func(dir string) error {
 			names := readFiles(dir) // an fsync need not cover what changes while it runs
 			return d.fsync(dir, func() { d.durable[filepath.Base(dir)] = names })
 		}
@@ -161,7 +161,7 @@ func (d *diskFixture) wantConsistent() {
 	if got := sortedKeys(d.runner.checks); !slices.Equal(got, checks) {
 		d.t.Errorf("running checks are %v, want %v", got, checks)
 	}
-	if n := len(d.locks.ids.locks) + len(d.locks.ttlFiles.locks) + len(d.reserved) + len(d.persister.stale); n != 0 {
+	if n := len(d.persister.locks.ids.locks) + len(d.persister.locks.ttlFiles.locks) + len(d.sidecars.reserved) + len(d.persister.stale); n != 0 {
 		d.t.Errorf("%d locks, port reservations or stale files remain", n)
 	}
 }
@@ -223,7 +223,7 @@ func TestScopeGrowsWhileWaiting(t *testing.T) {
 		moved := begin(d.put(withCheck("db", 3, "new")))
 		released := make(chan struct{})
 		d.beforeSync(func(path string) error {
-			if strings.HasPrefix(path, d.disk.servicePath("db")) {
+			if strings.HasPrefix(path, d.persister.disk.servicePath("db")) {
 				<-released
 			}
 			return nil

@@ -48,11 +48,11 @@ func definitionHash(c *check) []byte {
 
 // A checkpointer writes the checkpoint in the background, so that checks and anti-entropy never wait for the disk.
 type checkpointer struct {
-	state   *State
-	changed chan struct{} // signaled when a status changes
-	stop    func()        // writes a last checkpoint, if start was called
+	state *inventory
+	disk  *store
+	stop  func() // writes a last checkpoint, if start was called
 
-	mu     sync.Mutex // serializes writes and guards absent; taken before State.mu
+	mu     sync.Mutex // serializes writes and guards absent; taken before inventory.mu
 	absent bool       // the file is known not to exist
 }
 
@@ -99,7 +99,7 @@ func (p *checkpointer) run(stopping <-chan struct{}) {
 	failing := false
 	for last := false; !last; {
 		select {
-		case <-p.changed:
+		case <-p.state.checkpointDue:
 		case <-time.After(checkpointInterval - checkpointMinGap):
 		case <-stopping:
 			last = true
@@ -124,12 +124,12 @@ func (p *checkpointer) save() error {
 	saved := p.collect()
 	if len(saved.Checks)+len(saved.SidecarPorts) > 0 {
 		saved.Time, p.absent = p.state.HostTime(), false
-		return p.state.disk.write(p.path(), &saved)
+		return p.disk.write(p.path(), &saved)
 	}
 	if p.absent {
 		return nil
 	}
-	err := p.state.disk.remove(p.path())
+	err := p.disk.remove(p.path())
 	p.absent = err == nil
 	return err
 }

@@ -18,20 +18,20 @@ type exposure struct {
 	path          catalog.ExposePath // ListenerPort is 0 if no port was free
 }
 
-// An exposer implements Proxy.Expose.Checks. State.mu guards its maps.
+// An exposer implements Proxy.Expose.Checks. inventory.mu guards its maps.
 type exposer struct {
-	state   *State
+	*inventory
 	proxies map[string]bool     // IDs of services that may have Expose.Checks set
 	checks  map[string]exposure // by check ID
 }
 
 // ExposedChecks returns the listeners that a proxy must open for the checks of its service, sorted by port. The channel that
 // Service returns for the proxy is closed when they change.
-func (s *State) ExposedChecks(proxyID string) []catalog.ExposePath {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (x *exposer) ExposedChecks(proxyID string) []catalog.ExposePath {
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	var paths []catalog.ExposePath
-	for _, e := range s.exposer.checks {
+	for _, e := range x.checks {
 		if e.proxyID == proxyID && e.path.ListenerPort != 0 {
 			paths = append(paths, e.path)
 		}
@@ -42,8 +42,8 @@ func (s *State) ExposedChecks(proxyID string) []catalog.ExposePath {
 
 // checksOf returns the checks that the proxies among keys expose.
 func (x *exposer) checksOf(keys []key) (checks []key) {
-	x.state.mu.Lock()
-	defer x.state.mu.Unlock()
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	for id, e := range x.checks {
 		if slices.Contains(keys, key{serviceKind, e.proxyID}) {
 			checks = append(checks, key{checkKind, id})
@@ -59,9 +59,8 @@ func (x *exposer) track(row *catalog.Instance) {
 	}
 }
 
-// reconcile assigns and releases ports, and restarts the checks whose target changed. The caller holds mu.
-func (x *exposer) reconcile() {
-	s := x.state
+// reconcile assigns and releases ports, and returns the checks whose target changed. The caller holds mu.
+func (x *exposer) reconcile() []*check {
 	old := x.checks
 	x.checks = x.plan()
 	var rerouted []*check
@@ -75,34 +74,27 @@ func (x *exposer) reconcile() {
 			rerouted = append(rerouted, x.update(id, old[id]))
 		}
 	}
-	for _, c := range rerouted {
-		if c == nil {
-			continue
-		}
-		if err := s.runCheck(c, 0); err != nil {
-			s.Log.Error("failed to reroute an exposed check", "check", c.def.ID, "error", err)
-		}
-	}
+	return slices.DeleteFunc(rerouted, func(c *check) bool { return c == nil })
 }
 
 // update publishes a changed exposure and returns its check, or nil if that was deregistered.
 func (x *exposer) update(id string, old exposure) *check {
-	s, next := x.state, x.checks[id]
+	next := x.checks[id]
 	for _, proxyID := range []string{old.proxyID, next.proxyID} {
-		if p := s.table.service(proxyID); p != nil {
+		if p := x.table.service(proxyID); p != nil {
 			close(p.changed)
 			p.changed = make(chan struct{})
 		}
 	}
 	if next.proxyID != "" && next.path.ListenerPort == 0 {
-		s.Log.Error("cannot expose check: no free port between ports.expose_min_port and ports.expose_max_port", "check", id)
+		x.Log.Error("cannot expose check: no free port between ports.expose_min_port and ports.expose_max_port", "check", id)
 	}
-	c := s.table.check(id)
+	c := x.table.check(id)
 	if c != nil {
 		row := *c.row
 		row.ExposedPort = next.path.ListenerPort
 		c.row = &row
-		s.markCheckDirty(c)
+		x.markCheckDirty(c)
 	}
 	return c
 }
@@ -113,7 +105,7 @@ func (x *exposer) plan() map[string]exposure {
 	if len(x.proxies) == 0 {
 		return nil
 	}
-	t, planned := x.state.table, map[string]exposure{}
+	t, planned := x.table, map[string]exposure{}
 	for _, proxyID := range sortedKeys(x.proxies) {
 		p := t.service(proxyID)
 		if p == nil || !p.row.Proxy.Expose.Checks {
@@ -138,7 +130,7 @@ func (x *exposer) plan() map[string]exposure {
 // assignPorts sets the listener ports, avoiding those of explicitly exposed paths.
 func (x *exposer) assignPorts(planned map[string]exposure) {
 	explicit := map[int]bool{}
-	for _, s := range x.state.table.services {
+	for _, s := range x.table.services {
 		for _, p := range s.row.Proxy.Expose.Paths {
 			explicit[p.ListenerPort] = explicit[p.ListenerPort] || !s.deleted
 		}
@@ -149,12 +141,12 @@ func (x *exposer) assignPorts(planned map[string]exposure) {
 	}
 	previous := map[string]int{} // ports from before a restart, on which the proxy still listens
 	for id := range planned {
-		port := x.state.table.checks[id].resumed.exposedPort
-		if port != 0 && port >= x.state.ExposePorts.Min && port <= x.state.ExposePorts.Max && !used[port] {
+		port := x.table.checks[id].resumed.exposedPort
+		if port != 0 && port >= x.ExposePorts.Min && port <= x.ExposePorts.Max && !used[port] {
 			previous[id], used[port] = port, true
 		}
 	}
-	free := x.state.ExposePorts.Min
+	free := x.ExposePorts.Min
 	for _, id := range sortedKeys(planned) {
 		for used[free] {
 			free++
@@ -162,7 +154,7 @@ func (x *exposer) assignPorts(planned map[string]exposure) {
 		e := planned[id]
 		if port := cmp.Or(x.checks[id].path.ListenerPort, previous[id]); port != 0 && !explicit[port] {
 			e.path.ListenerPort = port
-		} else if free <= x.state.ExposePorts.Max {
+		} else if free <= x.ExposePorts.Max {
 			e.path.ListenerPort, used[free] = free, true
 		}
 		planned[id] = e

@@ -109,7 +109,7 @@ func (b *fixture) wantRecordedRows() {
 		if c.Type != catalog.TypeTTL { // has not run yet
 			c.Status, c.Output = catalog.Critical, ""
 		}
-		if b.disk.md5Names { // not in Consul 1.7
+		if b.persister.disk.md5Names { // not in Consul 1.7
 			c.Interval, c.Timeout = "", ""
 		}
 	}
@@ -183,10 +183,10 @@ func TestMixedFileNames(t *testing.T) {
 	for wantPort, modified := range map[int]int64{1: 1000, 2: 3000} {
 		b := open(t, func(c *Config) { c.DataDir = t.TempDir() })
 		b.register(&catalog.ServiceDefinition{Name: "web", Port: 1})
-		b.must(os.Chtimes(b.disk.servicePath("web"), time.Time{}, time.Unix(2000, 0)))
-		b.disk.md5Names = true
+		b.must(os.Chtimes(b.persister.disk.servicePath("web"), time.Time{}, time.Unix(2000, 0)))
+		b.persister.disk.md5Names = true
 		b.register(&catalog.ServiceDefinition{Name: "web", Port: 2, Check: ttl(time.Hour)})
-		b.must(os.Chtimes(b.disk.servicePath("web"), time.Time{}, time.Unix(modified, 0)))
+		b.must(os.Chtimes(b.persister.disk.servicePath("web"), time.Time{}, time.Unix(modified, 0)))
 		b.Stop()
 
 		c := open(t, func(c *Config) { c.DataDir = b.DataDir })

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"lictor/catalog"
 	"lictor/internal/rpc"
@@ -23,9 +24,17 @@ type MaintenanceRequests interface {
 	SetMaintenance(ctx context.Context, token string, m *catalog.SetMaintenance) error
 }
 
+// A maintainer changes maintenance mode, for local requests and for those made through the catalog.
+type maintainer struct {
+	*inventory
+	registrar          *registrar
+	persister          *persister
+	maintenanceChanges atomic.Uint64 // counts local changes; incremented under the check's ID lock
+}
+
 // SetServiceMaintenance enables or disables maintenance mode for a service. An empty reason selects a default text. Enabling it
 // again does not change the reason.
-func (s *State) SetServiceMaintenance(ctx context.Context, id string, on bool, reason, token string) error {
+func (s *maintainer) SetServiceMaintenance(ctx context.Context, id string, on bool, reason, token string) error {
 	if row, _ := s.Service(id); row == nil {
 		return UnknownService(id)
 	}
@@ -33,20 +42,20 @@ func (s *State) SetServiceMaintenance(ctx context.Context, id string, on bool, r
 }
 
 // SetNodeMaintenance is SetServiceMaintenance for the whole node.
-func (s *State) SetNodeMaintenance(ctx context.Context, on bool, reason, token string) error {
+func (s *maintainer) SetNodeMaintenance(ctx context.Context, on bool, reason, token string) error {
 	return s.changeMaintenance(ctx, &catalog.SetMaintenance{Enable: on, Reason: reason}, token)
 }
 
-func (s *State) changeMaintenance(ctx context.Context, m *catalog.SetMaintenance, token string) error {
+func (s *maintainer) changeMaintenance(ctx context.Context, m *catalog.SetMaintenance, token string) error {
 	if err := s.replacePending(ctx, m, token); err != nil {
 		return err
 	}
 	c := catalog.MaintenanceCheck(m.ServiceID, m.Reason)
-	return s.changeAndSync(ctx, checkScope(c.CheckID, m.ServiceID), func() error { return s.applyMaintenance(m, c, token) })
+	return s.registrar.changeAndSync(ctx, checkScope(c.CheckID, m.ServiceID), func() error { return s.applyMaintenance(m, c, token) })
 }
 
 // applyMaintenance applies a local request, whose check is c. The caller holds the ID locks.
-func (s *State) applyMaintenance(m *catalog.SetMaintenance, c *catalog.Check, token string) error {
+func (s *maintainer) applyMaintenance(m *catalog.SetMaintenance, c *catalog.Check, token string) error {
 	s.maintenanceChanges.Add(1)
 	if row, _ := s.Service(m.ServiceID); row == nil && m.ServiceID != "" {
 		return UnknownService(m.ServiceID)
@@ -62,7 +71,7 @@ func (s *State) applyMaintenance(m *catalog.SetMaintenance, c *catalog.Check, to
 
 // replaceMaintenanceToken gives an existing maintenance check the token of the latest request, because its own may have been
 // deleted. The caller holds the ID locks.
-func (s *State) replaceMaintenanceToken(checkID, token string) error {
+func (s *maintainer) replaceMaintenanceToken(checkID, token string) error {
 	s.mu.Lock()
 	c := s.table.check(checkID)
 	if c == nil || c.row.Type != maintenanceType || token == "" || token == c.token {
@@ -72,7 +81,7 @@ func (s *State) replaceMaintenanceToken(checkID, token string) error {
 	c.token = token
 	if c.rejected {
 		s.table.markDirty(key{checkKind, checkID}, &c.entry)
-		signal(s.syncer.wake)
+		signal(s.wake)
 	}
 	files := fileSet{{checkKind, checkID}: c.row.ServiceID}
 	s.mu.Unlock()
@@ -81,7 +90,7 @@ func (s *State) replaceMaintenanceToken(checkID, token string) error {
 
 // replacePending sends a local change to the servers if they hold an earlier request for the same target, which would
 // otherwise override it. Local changes must work without servers, so a failure to read the requests is not an error.
-func (s *State) replacePending(ctx context.Context, m *catalog.SetMaintenance, token string) error {
+func (s *maintainer) replacePending(ctx context.Context, m *catalog.SetMaintenance, token string) error {
 	if s.Maintenance == nil {
 		return nil
 	}
@@ -105,23 +114,23 @@ func (s *State) replacePending(ctx context.Context, m *catalog.SetMaintenance, t
 }
 
 // setMaintenance adds, replaces or removes a maintenance check. The caller holds the ID locks.
-func (s *State) setMaintenance(on bool, token string, want *catalog.Check) error {
+func (s *maintainer) setMaintenance(on bool, token string, want *catalog.Check) error {
 	old := s.CheckRow(want.CheckID)
 	switch {
 	case !on && old != nil:
-		return s.removeCheck(want.CheckID)
+		return s.registrar.removeCheck(want.CheckID)
 	case !on || old != nil && old.Notes == want.Notes:
 		return nil
 	}
 	d := &catalog.CheckDefinition{ID: want.CheckID, Name: want.Name, ServiceID: want.ServiceID, Notes: want.Notes, Status: want.Status}
 	c := s.newMaintenanceCheck(d, token)
-	if err := s.persistCheck(d, c.row, token); err != nil {
+	if err := s.persister.persistCheck(d, c.row, token); err != nil {
 		return err
 	}
-	return s.installCheck(c)
+	return s.registrar.installCheck(c)
 }
 
-func (s *State) newMaintenanceCheck(d *catalog.CheckDefinition, token string) *check {
+func (s *maintainer) newMaintenanceCheck(d *catalog.CheckDefinition, token string) *check {
 	svc, _ := s.Service(d.ServiceID)
 	c := &check{def: d, row: checkOf(d, s.Node.Node, svc, false)}
 	c.row.Type = maintenanceType
@@ -131,7 +140,7 @@ func (s *State) newMaintenanceCheck(d *catalog.CheckDefinition, token string) *c
 
 // adoptMaintenance applies the servers' pending requests to the State and acknowledges them. It uses the agent token, and
 // the tokens of the services for requests that the agent token cannot read.
-func (s *syncer) adoptMaintenance(ctx context.Context) error {
+func (s *maintainer) adoptMaintenance(ctx context.Context) error {
 	if s.Maintenance == nil {
 		return nil
 	}
@@ -155,7 +164,7 @@ func (s *syncer) adoptMaintenance(ctx context.Context) error {
 var errMaintenanceChanged = errors.New("maintenance mode was changed concurrently")
 
 // adoptWith adopts the requests that a token can read, and reports whether there are others.
-func (s *syncer) adoptWith(ctx context.Context, token string) (filtered bool, err error) {
+func (s *maintainer) adoptWith(ctx context.Context, token string) (filtered bool, err error) {
 	for {
 		changes := s.maintenanceChanges.Load()
 		pending, err := s.Maintenance.PendingMaintenance(ctx, token)
@@ -163,7 +172,7 @@ func (s *syncer) adoptWith(ctx context.Context, token string) (filtered bool, er
 			return pending.Filtered, err
 		}
 		var indexes []uint64
-		_, err = s.change(ctx, maintenanceScope(pending.Requests), func() (err error) {
+		_, err = s.persister.change(ctx, maintenanceScope(pending.Requests), func() (err error) {
 			indexes, err = s.applyRequests(pending.Requests, changes)
 			return err
 		})
@@ -188,7 +197,7 @@ func maintenanceScope(requests []*catalog.MaintenanceRequest) scope {
 // applyRequests persists requests and returns their indexes. It skips those for a service that is not registered here, or
 // for an earlier agent with this name. changes is the value of maintenanceChanges before the requests were read. The caller
 // holds the ID locks.
-func (s *syncer) applyRequests(requests []*catalog.MaintenanceRequest, changes uint64) (indexes []uint64, err error) {
+func (s *maintainer) applyRequests(requests []*catalog.MaintenanceRequest, changes uint64) (indexes []uint64, err error) {
 	if s.maintenanceChanges.Load() != changes {
 		return nil, errMaintenanceChanged
 	}
@@ -206,7 +215,7 @@ func (s *syncer) applyRequests(requests []*catalog.MaintenanceRequest, changes u
 }
 
 // serviceTokens returns the distinct tokens that sync the services.
-func (s *syncer) serviceTokens() []string {
+func (s *maintainer) serviceTokens() []string {
 	tokens := s.Tokens()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 
 // Movable returns the definition of a service that is to move to the cluster, with all its checks except the maintenance check.
 // The checks are sorted by ID. It fails if removing the service would break something else on this agent.
-func (s *State) Movable(id string) (*catalog.ServiceDefinition, error) {
+func (s *inventory) Movable(id string) (*catalog.ServiceDefinition, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.table.service(id)

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"lictor/catalog"
 )
 
 const (
@@ -18,23 +20,25 @@ const (
 // A fileSet maps services and checks to the ID of their service, which is "" for a node check.
 type fileSet map[key]string
 
-// A persister keeps the registration files equal to the table. State.mu guards its fields.
+// A persister keeps the registration files equal to the table. It also orders their changes. mu guards the fields after locks.
 type persister struct {
-	state *State
+	*inventory
+	disk  store
+	locks changeLocks
+
 	stale fileSet     // files that may differ from the table after a disk error
 	retry *time.Timer // set while a repair is scheduled or running
 }
 
 // write commits the files of a registration before it enters the table, and rolls them back on error. The caller holds the ID locks.
 func (p *persister) write(serviceID string, updates ...fileUpdate) error {
-	s := p.state
-	s.mu.Lock()
+	p.mu.Lock()
 	stale := len(p.stale)
-	s.mu.Unlock()
+	p.mu.Unlock()
 	if stale >= maxStaleFiles {
-		return fmt.Errorf("%d registration files await repair after disk errors: check the disk of %s", stale, s.DataDir)
+		return fmt.Errorf("%d registration files await repair after disk errors: check the disk of %s", stale, p.DataDir)
 	}
-	modified, err := s.disk.commit(updates)
+	modified, err := p.disk.commit(updates)
 	if err != nil && modified {
 		files := fileSet{}
 		for _, u := range updates {
@@ -51,29 +55,28 @@ func (p *persister) flush(files fileSet) error {
 	if len(files) == 0 {
 		return nil
 	}
-	s := p.state
 	var updates []fileUpdate
 	var removed []key
-	s.mu.Lock()
+	p.mu.Lock()
 	for k := range files {
 		_, stale := p.stale[k]
 		updates = append(updates, fileUpdate{key: k, content: p.content(k), resync: stale})
-		if e := s.table.entryOf(k); e == nil || e.deleted {
+		if e := p.table.entryOf(k); e == nil || e.deleted {
 			removed = append(removed, k)
 		}
 	}
-	s.mu.Unlock()
+	p.mu.Unlock()
 	var err error
 	for _, k := range removed {
 		err = cmp.Or(err, p.removeAuxiliary(k))
 	}
-	_, commitErr := s.disk.commit(updates)
+	_, commitErr := p.disk.commit(updates)
 	if err = cmp.Or(commitErr, err); err != nil {
 		p.markStale(files)
 		return err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for k := range files {
 		delete(p.stale, k)
 	}
@@ -83,10 +86,10 @@ func (p *persister) flush(files fileSet) error {
 // content returns the file that an entry should have, or nil. The caller holds mu.
 func (p *persister) content(k key) record {
 	if k.kind == serviceKind {
-		if e := p.state.table.service(k.id); e != nil && e.source == API {
+		if e := p.table.service(k.id); e != nil && e.source == API {
 			return newServiceFile(e.def, e.token, e.parent)
 		}
-	} else if c := p.state.table.check(k.id); c != nil && c.source == API {
+	} else if c := p.table.check(k.id); c != nil && c.source == API {
 		return newCheckFile(c.def, c.row, c.token)
 	}
 	return nil
@@ -94,32 +97,31 @@ func (p *persister) content(k key) record {
 
 // removeAuxiliary deletes a service's cached defaults or a check's TTL state.
 func (p *persister) removeAuxiliary(k key) error {
-	disk := &p.state.disk
+	disk := &p.disk
 	if k.kind == serviceKind {
 		return disk.remove(disk.defaultsPath(k.id))
 	}
 	path := disk.statePath(k.id)
-	defer p.state.locks.ttlFiles.lock(path)()
+	defer p.locks.ttlFiles.lock(path)()
 	return disk.remove(path)
 }
 
 func (p *persister) markStale(files fileSet) {
-	p.state.mu.Lock()
-	defer p.state.mu.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	maps.Copy(p.stale, files)
 	p.scheduleRepair()
 }
 
 // scheduleRepair starts the retry timer if files are stale. The caller holds mu.
 func (p *persister) scheduleRepair() {
-	s := p.state
-	if p.retry != nil || len(p.stale) == 0 || s.stopped {
+	if p.retry != nil || len(p.stale) == 0 || p.lifetime.Err() != nil {
 		return
 	}
 	p.retry = time.AfterFunc(repairInterval, func() {
-		p.repairAll(s.lifetime)
-		s.mu.Lock()
-		defer s.mu.Unlock()
+		p.repairAll(p.lifetime)
+		p.mu.Lock()
+		defer p.mu.Unlock()
 		p.retry = nil
 		p.scheduleRepair()
 	})
@@ -138,46 +140,44 @@ func (p *persister) staleKeys(serviceID string) (keys []key) {
 // repair flushes the stale files among keys. The caller holds the ID locks.
 func (p *persister) repair(keys []key) error {
 	files := fileSet{}
-	p.state.mu.Lock()
+	p.mu.Lock()
 	for _, k := range keys {
 		if owner, stale := p.stale[k]; stale {
 			files[k] = owner
 		}
 	}
-	p.state.mu.Unlock()
+	p.mu.Unlock()
 	return p.flush(files)
 }
 
 // repairAll repairs the stale files, one service at a time.
 func (p *persister) repairAll(ctx context.Context) {
-	s := p.state
-	s.mu.Lock()
+	p.mu.Lock()
 	services := slices.Compact(slices.Sorted(maps.Values(p.stale)))
-	s.mu.Unlock()
+	p.mu.Unlock()
 	var failure error
 	for _, id := range services {
-		_, err := s.change(ctx, func() []key { return p.staleKeys(id) }, func() error { return nil }) // every change repairs its scope
+		_, err := p.change(ctx, func() []key { return p.staleKeys(id) }, func() error { return nil }) // every change repairs its scope
 		failure = cmp.Or(failure, err)
 	}
 	if failure != nil && ctx.Err() == nil {
-		s.Log.Error("failed to repair registration files; a restart may restore outdated registrations, so check the disk", "error", failure)
+		p.Log.Error("failed to repair registration files; a restart may restore outdated registrations, so check the disk", "error", failure)
 	}
 }
 
 // stop waits for the changes in flight and attempts a last repair. After a timeout, its goroutine ends when the disk responds.
 func (p *persister) stop() {
-	s := p.state
-	s.mu.Lock()
+	p.mu.Lock()
 	stopTimer(&p.retry)
-	s.mu.Unlock()
+	p.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), persistStopWait)
 	defer cancel()
 	finished := runUntil(ctx, func() {
-		s.locks.lockAll()()
+		p.locks.lockAll()()
 		p.repairAll(ctx)
 	})
 	if !finished {
-		s.Log.Warn("timed out saving registrations; check the disk", "dir", s.DataDir)
+		p.Log.Warn("timed out saving registrations; check the disk", "dir", p.DataDir)
 	}
 }
 
@@ -194,4 +194,34 @@ func runUntil(ctx context.Context, fn func()) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// persistService writes an API registration to disk. For a file registration, it removes the files of any API registration with the
+// same IDs.
+func (p *persister) persistService(r registration) error {
+	if r.restored {
+		return nil
+	}
+	updates := []fileUpdate{{key: key{serviceKind, r.def.ID}}}
+	for _, d := range r.def.Checks {
+		updates = append(updates, fileUpdate{key: key{checkKind, d.ID}})
+	}
+	if r.source == API {
+		updates[0].content = newServiceFile(r.def, firstOf(r.def.Token, r.token), r.parent)
+		instance := instanceOf(r.def, p.Node.Node)
+		for i, d := range r.def.Checks {
+			updates[i+1].content = newCheckFile(d, checkOf(d, p.Node.Node, instance, false), firstOf(d.Token, r.token))
+		}
+	}
+	if err := p.write(r.def.ID, updates...); err != nil {
+		return fmt.Errorf("persist service %q: %w", r.def.ID, err)
+	}
+	return nil
+}
+
+func (p *persister) persistCheck(d *catalog.CheckDefinition, row *catalog.Check, token string) error {
+	if err := p.write(row.ServiceID, fileUpdate{key: key{checkKind, row.CheckID}, content: newCheckFile(d, row, token)}); err != nil {
+		return fmt.Errorf("persist check %q: %w", row.CheckID, err)
+	}
+	return nil
 }

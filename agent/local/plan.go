@@ -58,7 +58,7 @@ func (l loader) planCheck(p *plan, def *catalog.CheckDefinition) error {
 	if err := p.claim(key{checkKind, c.ID}); err != nil {
 		return err
 	}
-	return l.admitCheck(c, File)
+	return l.supervisor.admitCheck(c, File)
 }
 
 func (p *plan) claim(k key) error {
@@ -81,7 +81,7 @@ func (l loader) resolve(p *plan) error {
 	}
 	var expanded []registration
 	for _, r := range p.services {
-		all, err := l.expand(r, used)
+		all, err := l.registrar.expand(r, used)
 		if err != nil {
 			return fmt.Errorf("service %q: %w", r.def.ID, err)
 		}

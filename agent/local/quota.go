@@ -13,7 +13,7 @@ func isQuotaRefusal(err error) bool { return quota.IsSizeRefusal(err) || quota.I
 
 // syncRefusal returns an error if the last sync of one of the services was refused by a service quota, or by servers that lack a
 // feature that it uses.
-func (s *State) syncRefusal(ids []string) error {
+func (s *syncProgress) syncRefusal(ids []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, id := range ids {

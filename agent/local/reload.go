@@ -9,19 +9,23 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A loader registers services and checks from the configuration and the data directory. Its caller has called lockAll.
-type loader struct{ *State }
+// A loader registers services and checks from the configuration and the data directory. Its unexported methods need lockAll.
+type loader struct {
+	*inventory
+	registrar  *registrar
+	supervisor *supervisor
+	persister  *persister
+}
 
 // Reload applies new settings and definitions. It removes services and checks that are no longer defined, leaves unchanged ones
 // alone, and preserves check states. If a definition is invalid, nothing changes.
-func (s *State) Reload(d Definitions, settings Settings) error {
-	defer s.locks.lockAll()()
-	l := loader{s}
+func (l loader) Reload(d Definitions, settings Settings) error {
+	defer l.persister.locks.lockAll()()
 	p, err := l.planReload(d)
 	if err != nil {
 		return err
 	}
-	s.applySettings(settings)
+	l.applySettings(settings)
 	if err := l.removeUndefined(p); err != nil {
 		return err
 	}
@@ -32,9 +36,9 @@ func (s *State) Reload(d Definitions, settings Settings) error {
 }
 
 // ValidateReload returns the error with which Reload would reject the definitions. It changes nothing.
-func (s *State) ValidateReload(d Definitions) error {
-	defer s.locks.lockAll()()
-	_, err := loader{s}.planReload(d)
+func (l loader) ValidateReload(d Definitions) error {
+	defer l.persister.locks.lockAll()()
+	_, err := l.planReload(d)
 	return err
 }
 
@@ -46,21 +50,10 @@ func (l loader) planReload(d Definitions) (*plan, error) {
 	return p, l.resolve(p)
 }
 
-// SetNode updates the node that is synced to the catalog. Its name and ID must not change.
-func (s *State) SetNode(node *catalog.Node) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if sameNode(s.table.node, node) {
-		return
-	}
-	s.table.node, s.table.nodeSynced = node, false
-	signal(s.syncer.wake)
-}
-
 // load registers the initial definitions and the persisted registrations. Persisted services come first: their sidecars keep their
 // ports, and checks in the configuration may refer to them.
-func (l loader) load(d Definitions) error {
-	l.startup = &startup{saved: l.checkpointer.load(), now: l.HostTime(), remaining: map[string]time.Duration{}}
+func (l loader) load(d Definitions, saved checkpoint) error {
+	l.startup = &startup{saved: saved, now: l.HostTime(), remaining: map[string]time.Duration{}}
 	p, err := l.plan(d)
 	if err != nil {
 		return err
@@ -85,14 +78,14 @@ func (l loader) removeUndefined(p *plan) error {
 	services, checks := l.fileDefinedIDs()
 	for _, id := range services {
 		if !p.ids[key{serviceKind, id}] {
-			if err := l.removeService(id); err != nil && rpc.CodeOf(err) != rpc.NotFound { // a sidecar may have been removed with its parent
+			if err := l.registrar.removeService(id); err != nil && rpc.CodeOf(err) != rpc.NotFound { // a sidecar may have been removed with its parent
 				return err
 			}
 		}
 	}
 	for _, id := range checks {
 		if !p.ids[key{checkKind, id}] && l.CheckRow(id) != nil {
-			if err := l.removeCheck(id); err != nil {
+			if err := l.registrar.removeCheck(id); err != nil {
 				return err
 			}
 		}
@@ -122,7 +115,7 @@ func (l loader) addServices(p *plan) error {
 		if l.serviceUnchanged(p, r.def) {
 			continue
 		}
-		if err := l.addService(r); err != nil {
+		if err := l.registrar.addService(r); err != nil {
 			return fmt.Errorf("service %q: %w", r.def.ID, err)
 		}
 	}
@@ -134,7 +127,7 @@ func (l loader) addChecks(p *plan) error {
 		if l.checkUnchanged(d) {
 			continue
 		}
-		if err := l.addCheck(d, "", File); err != nil {
+		if err := l.registrar.addCheck(d, "", File); err != nil {
 			return fmt.Errorf("check %q: %w", d.ID, err)
 		}
 	}
@@ -161,16 +154,4 @@ func (l loader) checkUnchanged(d *catalog.CheckDefinition) bool {
 	defer l.mu.Unlock()
 	c := l.table.check(d.ID)
 	return c != nil && c.source == File && reflect.DeepEqual(c.def, d)
-}
-
-// applySettings replaces the settings, and clears existing output if DiscardCheckOutput is set.
-func (s *State) applySettings(settings Settings) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.settings = settings
-	for _, c := range s.table.checks {
-		if settings.DiscardCheckOutput && !c.deleted && c.row.Output != "" {
-			s.setCheckState(c, c.row.Status, "")
-		}
-	}
 }

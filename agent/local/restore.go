@@ -8,7 +8,7 @@ import (
 
 // restoreServices registers the persisted services, except those that the configuration defines.
 func (l loader) restoreServices(p *plan) error {
-	services, err := loadAll[serviceFile](&l.disk, "services")
+	services, err := loadAll[serviceFile](&l.persister.disk, "services")
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func (l loader) restoreServices(p *plan) error {
 
 // restoreChecks registers the persisted checks.
 func (l loader) restoreChecks() error {
-	checks, err := loadAll[checkFile](&l.disk, "checks")
+	checks, err := loadAll[checkFile](&l.persister.disk, "checks")
 	if err != nil {
 		return err
 	}
@@ -43,18 +43,18 @@ func (l loader) restoreService(f *serviceFile) error {
 		l.Log.Warn("skipping invalid persisted service; register it again", "service", d.ID, "error", err)
 		return nil
 	}
-	return l.addService(registration{def: d, token: f.Token, source: API, parent: f.parent(), restored: true})
+	return l.registrar.addService(registration{def: d, token: f.Token, source: API, parent: f.parent(), restored: true})
 }
 
 func (l loader) restoreCheck(f *checkFile) error {
 	id := f.Check.CheckID
 	svc, _ := l.Service(f.Check.ServiceID)
 	orphan := f.Check.ServiceID != "" && svc == nil
-	if orphan && l.disk.has(l.disk.servicePath(f.Check.ServiceID)) {
+	if orphan && l.persister.disk.has(l.persister.disk.servicePath(f.Check.ServiceID)) {
 		return nil // the service was skipped, but Consul may accept it
 	}
 	if l.CheckRow(id) != nil || orphan {
-		_, err := l.disk.commit([]fileUpdate{{key: key{checkKind, id}}})
+		_, err := l.persister.disk.commit([]fileUpdate{{key: key{checkKind, id}}})
 		return err
 	}
 	c := &check{def: f.definition(), row: f.Check}
@@ -63,15 +63,15 @@ func (l loader) restoreCheck(f *checkFile) error {
 	c.row.Node = l.Node.Node
 	c.row.Output = ""
 	if c.row.Type == maintenanceType {
-		return l.installCheck(c)
+		return l.registrar.installCheck(c)
 	}
 	c.row.Status = catalog.Critical // the file has only the initial status
 	err := c.def.Validate()
 	if err == nil {
-		err = l.admitCheck(c.def, API)
+		err = l.supervisor.admitCheck(c.def, API)
 	}
 	if err == nil {
-		err = l.installCheck(c)
+		err = l.registrar.installCheck(c)
 	}
 	if err != nil {
 		l.Log.Warn("skipping persisted check that can no longer run", "check", id, "error", err)
@@ -81,14 +81,14 @@ func (l loader) restoreCheck(f *checkFile) error {
 
 // restoreStates restores the unexpired states of TTL checks and deletes the other state files.
 func (l loader) restoreStates() error {
-	states, err := loadAll[stateFile](&l.disk, "checks/state")
+	states, err := loadAll[stateFile](&l.persister.disk, "checks/state")
 	if err != nil {
 		return err
 	}
 	for _, f := range states {
 		if c, remaining := l.restoreState(f); c != nil {
 			l.startup.remaining[f.CheckID] = remaining
-		} else if err := l.disk.remove(l.disk.statePath(f.CheckID)); err != nil {
+		} else if err := l.persister.disk.remove(l.persister.disk.statePath(f.CheckID)); err != nil {
 			return err
 		}
 	}

@@ -90,16 +90,16 @@ func (l loader) finishStartup() error {
 	remaining := l.startup.remaining
 	l.startup = nil
 	l.mu.Lock()
-	l.exposer.reconcile()
+	l.supervisor.reroute()
 	l.mu.Unlock()
 	for _, id := range sortedKeys(l.Checks()) {
 		l.mu.Lock()
 		c := l.table.check(id)
-		err := l.runCheck(c, remaining[id])
+		err := l.supervisor.runCheck(c, remaining[id])
 		l.mu.Unlock()
 		if err != nil && c.source == API {
 			l.Log.Warn("skipping persisted check that can no longer run", "check", id, "error", err)
-			err = l.removeCheck(id)
+			err = l.registrar.removeCheck(id)
 		}
 		if err != nil {
 			return fmt.Errorf("check %q: %w", id, err)
@@ -111,10 +111,10 @@ func (l loader) finishStartup() error {
 // resumeFromCatalog completes the restored state before the first sync, which would otherwise remove check output, proxy defaults
 // and built-in proxy marks from the catalog for a moment.
 func (s *syncer) resumeFromCatalog(ctx context.Context, remote *Remote) {
-	centralWatcher{s.State}.resolveMissing(ctx, remote.Services)
+	centralWatcher{s.inventory, s.supervisor}.resolveMissing(ctx, remote.Services)
 	for _, row := range remote.Services {
 		if row.Meta[catalog.BuiltinProxyMeta] == catalog.BuiltinSidecar {
-			s.TrackBuiltinProxy(row.ID)() // starts the grace period
+			proxyTracker{s.inventory}.TrackBuiltinProxy(row.ID)() // starts the grace period
 		}
 	}
 	s.adoptResults(remote.Checks)
@@ -133,7 +133,7 @@ func (s *syncer) adoptResults(remote []*catalog.Check) {
 			c.generation++
 			c.resumed.WasHealthy = false
 			s.adoptResult(c, row)
-			if err := s.runCheck(c, 0); err != nil { // the runner must continue from the adopted status
+			if err := s.supervisor.runCheck(c, 0); err != nil { // the runner must continue from the adopted status
 				s.Log.Error("failed to restart check", "check", c.def.ID, "error", err)
 			}
 		case c.resumed.pending && row.Status == c.row.Status:
@@ -157,7 +157,7 @@ func (s *syncer) adoptResult(c *check, remote *catalog.Check) {
 	row.Status, row.Output = remote.Status, checkrule.StoredOutput(remote.Output, s.settings.DiscardCheckOutput)
 	c.row = &row
 	s.table.checksChanged(row.ServiceID)
-	signal(s.checkpointer.changed)
+	signal(s.checkpointDue)
 }
 
 func severity(status string) int {

@@ -8,8 +8,14 @@ import (
 	"lictor/internal/rpc"
 )
 
+// A sidecarPlanner derives the registrations of sidecars and assigns their ports.
+type sidecarPlanner struct {
+	*inventory
+	reserved map[string]*catalog.ServiceDefinition // registrations in flight by ID, whose ports no sidecar may get; guarded by mu
+}
+
 // withSidecar returns a registration, followed by that of its sidecar proxy if it defines one. The caller holds mu.
-func (s *State) withSidecar(r registration, used portSet) ([]registration, error) {
+func (s *sidecarPlanner) withSidecar(r registration, used portSet) ([]registration, error) {
 	if r.def.Connect == nil || r.def.Connect.SidecarService == nil {
 		return []registration{r}, nil
 	}
@@ -104,7 +110,7 @@ func (set portSet) addDefinition(d *catalog.ServiceDefinition) {
 }
 
 // usedPorts returns the ports of the registered services and of the registrations in flight. The caller holds mu.
-func (s *State) usedPorts() portSet {
+func (s *sidecarPlanner) usedPorts() portSet {
 	used := portSet{}
 	for _, e := range s.table.services {
 		if !e.deleted {
@@ -119,7 +125,7 @@ func (s *State) usedPorts() portSet {
 
 // reservePorts returns a registration and that of its sidecar, and reserves their ports until releasePorts is called. The caller
 // holds the ID locks.
-func (s *State) reservePorts(r registration) ([]registration, error) {
+func (s *sidecarPlanner) reservePorts(r registration) ([]registration, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all, err := s.withSidecar(r, nil)
@@ -132,7 +138,7 @@ func (s *State) reservePorts(r registration) ([]registration, error) {
 	return all, nil
 }
 
-func (s *State) releasePorts(all []registration) {
+func (s *sidecarPlanner) releasePorts(all []registration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range all {
@@ -142,7 +148,7 @@ func (s *State) releasePorts(all []registration) {
 
 // sidecarPort returns the port that a sidecar already has, or had before a restart. Otherwise it adds the lowest free port of the
 // range to used and returns that. The caller holds mu.
-func (s *State) sidecarPort(id string, used portSet) (int, error) {
+func (s *sidecarPlanner) sidecarPort(id string, used portSet) (int, error) {
 	if e := s.table.service(id); e != nil && e.row.Port >= s.SidecarPorts.Min && e.row.Port <= s.SidecarPorts.Max {
 		return e.row.Port, nil
 	}
@@ -158,4 +164,11 @@ func (s *State) sidecarPort(id string, used portSet) (int, error) {
 	}
 	return 0, rpc.Errorf(rpc.Invalid, "Failed to assign a port to sidecar service %q: all from %d to %d are taken",
 		id, s.SidecarPorts.Min, s.SidecarPorts.Max)
+}
+
+// preview returns a registration and that of its sidecar, without reserving their ports.
+func (s *sidecarPlanner) preview(r registration, used portSet) ([]registration, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.withSidecar(r, used)
 }

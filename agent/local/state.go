@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -92,35 +91,27 @@ type Validator interface {
 	Supports(d *catalog.CheckDefinition) error
 }
 
-// A State holds one agent's services and checks. It is safe for concurrent use.
+// A State holds one agent's services and checks. It is safe for concurrent use. It wires, starts and stops the
+// parts that DESIGN.md lists, and embeds those that have exported methods.
 type State struct {
-	Config
-	disk      store
-	scheduler *health.Scheduler // nil if Config.Runner was set
+	*inventory
+	*registrar
+	*maintainer
+	*ttlUpdater
+	*reaper
+	*exposer
+	*syncProgress
+	loader
+	aliasSource
+	proxyTracker
 
-	locks changeLocks
-
-	lifetime context.Context // ends at Stop
-	cancel   context.CancelFunc
-
-	startup *startup // nil once New has returned
-
-	maintenanceChanges atomic.Uint64 // counts local changes of maintenance mode; incremented under the check's ID lock
-
-	mu       sync.Mutex // guards the fields below and the table's entries
-	table    *table
-	settings Settings
-	stopped  bool
-	reserved map[string]*catalog.ServiceDefinition // registrations in flight by ID, whose ports no sidecar may get
-	stop     context.CancelFunc                    // stops anti-entropy; nil unless it is running
-
-	proxiesChanged chan struct{} // wakes the centralWatcher
-
-	checkpointer *checkpointer
-	exposer      *exposer
 	persister    *persister
+	checkpointer *checkpointer
 	syncer       *syncer
-	running      sync.WaitGroup
+	scheduler    *health.Scheduler // nil if Config.Runner was set
+
+	cancel  context.CancelFunc // ends the inventory's lifetime
+	running sync.WaitGroup
 }
 
 // New returns a State with the configured and persisted registrations. It fails if the data directory is unreadable or a definition
@@ -144,26 +135,12 @@ func New(c Config) (*State, error) {
 	if c.MaxOutput == 0 {
 		c.MaxOutput = 4096
 	}
-	s := &State{
-		Config: c, table: newTable(c.Node, c.Server), reserved: map[string]*catalog.ServiceDefinition{},
-		disk:     store{dir: c.DataDir, log: c.Log, atRest: c.AtRest, syncFile: (*os.File).Sync, syncDir: atomicfile.SyncDir},
-		locks:    changeLocks{slots: semaphore.NewWeighted(maxConcurrentChanges)},
-		settings: c.Settings, proxiesChanged: make(chan struct{}, 1),
-	}
-	s.lifetime, s.cancel = context.WithCancel(context.Background())
-	s.persister = &persister{state: s, stale: fileSet{}}
-	s.exposer = &exposer{state: s, proxies: map[string]bool{}}
-	s.checkpointer = &checkpointer{state: s, changed: make(chan struct{}, 1), stop: func() {}}
-	s.syncer = newSyncer(s)
-	if s.Runner == nil {
-		s.scheduler = s.newScheduler()
-		s.Runner = s.scheduler
-	}
-	if err := s.disk.open(); err != nil {
+	s := newState(c)
+	if err := s.persister.disk.open(); err != nil {
 		return nil, err
 	}
-	unlock := s.locks.lockAll()
-	err := loader{s}.load(c.Definitions)
+	unlock := s.persister.locks.lockAll()
+	err := s.load(c.Definitions, s.checkpointer.load())
 	unlock()
 	if err != nil {
 		s.Stop()
@@ -172,10 +149,68 @@ func New(c Config) (*State, error) {
 	return s, nil
 }
 
-func (s *State) newScheduler() *health.Scheduler {
-	c := s.Health
-	c.Alias, c.Reap = s, s.Reap
-	return health.New(c)
+// newState wires the parts. Each depends only on earlier ones, except for the scheduler's callbacks.
+func newState(c Config) *State {
+	lifetime, cancel := context.WithCancel(context.Background())
+	inv := newInventory(lifetime, c)
+	s := &State{inventory: inv, cancel: cancel, aliasSource: aliasSource{inv}, proxyTracker: proxyTracker{inv}}
+	s.syncProgress = &syncProgress{inventory: inv, round: newRound(false)}
+	s.exposer = &exposer{inventory: inv, proxies: map[string]bool{}}
+	checks := &supervisor{inventory: inv, exposer: s.exposer}
+	sidecars := &sidecarPlanner{inventory: inv, reserved: map[string]*catalog.ServiceDefinition{}}
+	s.persister = &persister{
+		inventory: inv, stale: fileSet{},
+		disk:  store{dir: c.DataDir, log: c.Log, atRest: c.AtRest, syncFile: (*os.File).Sync, syncDir: atomicfile.SyncDir},
+		locks: changeLocks{slots: semaphore.NewWeighted(maxConcurrentChanges)},
+	}
+	s.checkpointer = &checkpointer{state: inv, disk: &s.persister.disk, stop: func() {}}
+	s.ttlUpdater = &ttlUpdater{inventory: inv, persister: s.persister, progress: s.syncProgress}
+	s.registrar = &registrar{inventory: inv, supervisor: checks, persister: s.persister, sidecars: sidecars, progress: s.syncProgress}
+	s.maintainer = &maintainer{inventory: inv, registrar: s.registrar, persister: s.persister}
+	s.reaper = &reaper{inventory: inv, registrar: s.registrar, persister: s.persister}
+	s.loader = loader{inventory: inv, registrar: s.registrar, supervisor: checks, persister: s.persister}
+	s.syncer = &syncer{inventory: inv, supervisor: checks, maintainer: s.maintainer, progress: s.syncProgress}
+	if c.Runner == nil {
+		c.Health.Alias, c.Health.Reap = s.aliasSource, s.Reap
+		s.scheduler = health.New(c.Health)
+		inv.Runner = s.scheduler
+	}
+	return s
+}
+
+// Start starts anti-entropy. A full sync runs immediately, periodically and after ServersChanged. Changes are synced as they
+// happen.
+func (s *State) Start() {
+	ctx, stop := context.WithCancel(context.Background())
+	s.mu.Lock()
+	s.stop = stop
+	s.mu.Unlock()
+	s.checkpointer.start()
+	if s.Central != nil {
+		s.running.Go(func() { centralWatcher{s.inventory, s.syncer.supervisor}.run(ctx) })
+	}
+	s.running.Add(1)
+	go func() {
+		defer s.running.Done()
+		s.syncer.loop(ctx)
+	}()
+}
+
+// Stop stops checks and anti-entropy and waits for them. Registrations remain readable. It may be called twice, and without Start.
+func (s *State) Stop() {
+	s.mu.Lock()
+	for _, c := range s.table.checks {
+		stopTimer(&c.outputTimer)
+	}
+	s.mu.Unlock()
+	s.cancel()
+	if s.scheduler != nil {
+		s.scheduler.Stop()
+	}
+	s.StopSync()
+	s.persister.stop()
+	s.checkpointer.stop()
+	s.running.Wait()
 }
 
 // Reencrypt rewrites all registration files and the checkpoint with the active key.
@@ -183,10 +218,10 @@ func (s *State) Reencrypt() error {
 	if s.DataDir == "" {
 		return nil
 	}
-	defer s.locks.lockAll()()
-	files, err := s.disk.files()
+	defer s.persister.locks.lockAll()()
+	files, err := s.persister.disk.files()
 	for _, path := range files {
-		unlock := s.locks.ttlFiles.lock(path)
+		unlock := s.persister.locks.ttlFiles.lock(path)
 		err = errors.Join(err, s.AtRest.Reencrypt(path))
 		unlock()
 	}
@@ -198,58 +233,12 @@ func (s *State) Files() ([]string, error) {
 	if s.DataDir == "" {
 		return nil, nil
 	}
-	defer s.locks.lockAll()()
-	files, err := s.disk.files()
-	if path := s.checkpointer.path(); s.disk.has(path) {
+	defer s.persister.locks.lockAll()()
+	files, err := s.persister.disk.files()
+	if path := s.checkpointer.path(); s.persister.disk.has(path) {
 		files = append(files, path)
 	}
 	return files, err
-}
-
-// Services returns the registered services by ID. The rows are shared and must not be modified.
-func (s *State) Services() map[string]*catalog.Instance {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	rows := make(map[string]*catalog.Instance, len(s.table.services))
-	for id, e := range s.table.services {
-		if !e.deleted {
-			rows[id] = e.row
-		}
-	}
-	return rows
-}
-
-// Service returns a service and a channel that is closed when it changes or is deregistered. Both are nil if it is not registered.
-func (s *State) Service(id string) (row *catalog.Instance, changed <-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e := s.table.service(id); e != nil {
-		return e.row, e.changed
-	}
-	return nil, nil
-}
-
-// Checks returns the registered checks by ID. The rows are shared and must not be modified.
-func (s *State) Checks() map[string]*catalog.Check {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	rows := make(map[string]*catalog.Check, len(s.table.checks))
-	for id, e := range s.table.checks {
-		if !e.deleted {
-			rows[id] = e.row
-		}
-	}
-	return rows
-}
-
-// CheckRow returns a check, or nil if it is not registered. The row is shared and must not be modified.
-func (s *State) CheckRow(id string) *catalog.Check {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e := s.table.check(id); e != nil {
-		return e.row
-	}
-	return nil
 }
 
 // UnknownService returns the error for a service that is not registered here.

@@ -40,68 +40,14 @@ const (
 
 // A syncer runs anti-entropy. Only its loop writes the State to the catalog.
 type syncer struct {
-	*State
-	wake      chan struct{} // signaled when an entry becomes dirty
-	resync    chan struct{} // signaled to request a full sync
-	round     *round        // current or next round; guarded by State.mu
-	failure   error         // error of the last round; guarded by State.mu
-	resumed   bool          // the catalog has been read once; used only by the loop
-	lateUntil time.Time     // until when a write with an unknown outcome may be applied; guarded by State.mu
-}
+	*inventory
+	supervisor *supervisor
+	maintainer *maintainer
+	progress   *syncProgress
 
-func newSyncer(s *State) *syncer {
-	return &syncer{State: s, wake: make(chan struct{}, 1), resync: make(chan struct{}, 1), round: newRound(false)}
+	resumed   bool      // the catalog has been read once; used only by the loop
+	lateUntil time.Time // until when a write with an unknown outcome may be applied; guarded by inventory.mu
 }
-
-// Start starts anti-entropy. A full sync runs immediately, periodically and after ServersChanged. Changes are synced as they
-// happen.
-func (s *State) Start() {
-	ctx, stop := context.WithCancel(context.Background())
-	s.mu.Lock()
-	s.stop = stop
-	s.mu.Unlock()
-	s.checkpointer.start()
-	if s.Central != nil {
-		s.running.Go(func() { centralWatcher{s}.run(ctx) })
-	}
-	s.running.Add(1)
-	go func() {
-		defer s.running.Done()
-		s.syncer.loop(ctx)
-	}()
-}
-
-// Stop stops checks and anti-entropy and waits for them. Registrations remain readable. It may be called twice, and without Start.
-func (s *State) Stop() {
-	s.mu.Lock()
-	s.stopped = true
-	for _, c := range s.table.checks {
-		stopTimer(&c.outputTimer)
-	}
-	s.mu.Unlock()
-	s.cancel()
-	if s.scheduler != nil {
-		s.scheduler.Stop()
-	}
-	s.StopSync()
-	s.persister.stop()
-	s.checkpointer.stop()
-	s.running.Wait()
-}
-
-// StopSync ends anti-entropy, so that an agent that leaves does not register its node again. Checks keep running, and
-// registrations are still accepted and persisted for the next start.
-func (s *State) StopSync() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.stop != nil {
-		s.stop()
-		s.stop = nil
-	}
-}
-
-// ServersChanged requests a full sync soon. Call it when there is a new leader or an agent token has changed.
-func (s *State) ServersChanged() { signal(s.syncer.resync) }
 
 // loop runs sync rounds until ctx is done.
 func (s *syncer) loop(ctx context.Context) {
@@ -111,7 +57,7 @@ func (s *syncer) loop(ctx context.Context) {
 	for ctx.Err() == nil {
 		full := !time.Now().Before(due)
 		err := s.run(ctx, full)
-		s.finish(err)
+		s.progress.finish(err)
 		if err == nil || isUnavailable(err) {
 			failingSince = time.Time{}
 		} else if failingSince.IsZero() {
@@ -168,7 +114,7 @@ func (s *syncer) run(ctx context.Context, full bool) error {
 func (s *syncer) compareAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if err := s.adoptMaintenance(ctx); isTransient(err) {
+	if err := s.maintainer.adoptMaintenance(ctx); isTransient(err) {
 		return err
 	} else if err != nil && rpc.CodeOf(err) != rpc.NotImplemented { // old servers have no requests
 		s.Log.Warn("failed to adopt maintenance requests; they remain in effect in the catalog", "error", err)
@@ -338,7 +284,7 @@ func (s *syncer) record(ctx context.Context, w *write, token string, err error) 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.round.notify(w)
+	s.progress.round.notify(w)
 	if err == nil {
 		s.table.markWritten(w)
 		s.Log.Log(ctx, w.logLevel(), w.logMessage(), "registrations", w.names())
@@ -384,12 +330,6 @@ func (s *syncer) tokenFor(w *write) string {
 		return s.agentToken()
 	}
 	return firstOf(w.token, s.Tokens().Default)
-}
-
-// agentToken returns the agent token, or the default token if none is set.
-func (s *syncer) agentToken() string {
-	t := s.Tokens()
-	return firstOf(t.Agent, t.Default)
 }
 
 // isRejection reports whether repeating the same write would fail again.

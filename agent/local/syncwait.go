@@ -9,13 +9,21 @@ import (
 // syncWaitTimeout limits how long an API request waits for its change to reach the catalog.
 const syncWaitTimeout = 2 * time.Second
 
+// A syncProgress tells requests whether their changes have reached the catalog. mu guards its fields.
+type syncProgress struct {
+	*inventory
+	round   *round             // current or next round
+	failure error              // error of the last round
+	stop    context.CancelFunc // stops anti-entropy; nil unless it is running
+}
+
 // waitForSync blocks until the given entries are synced, so that a client finds its registration in the catalog. It returns early
 // if syncing is failing or stopped. It modifies pending.
-func (s *State) waitForSync(ctx context.Context, pending []key) {
+func (s *syncProgress) waitForSync(ctx context.Context, pending []key) {
 	var timeout <-chan time.Time
 	for {
 		s.mu.Lock()
-		round := s.syncer.round
+		round := s.round
 		pending = slices.DeleteFunc(pending, func(k key) bool { _, dirty := s.table.dirty[k]; return !dirty })
 		if len(pending) == 0 || s.stop == nil || round.afterFailure {
 			s.mu.Unlock()
@@ -45,7 +53,7 @@ type round struct {
 	afterFailure bool // the previous round failed, so this one is delayed
 	done         chan struct{}
 	err          error
-	written      map[key]chan struct{} // see watch; guarded by State.mu
+	written      map[key]chan struct{} // see watch; guarded by inventory.mu
 }
 
 func newRound(afterFailure bool) *round {
@@ -71,10 +79,21 @@ func (r *round) notify(w *write) {
 }
 
 // finish completes the current round and creates the next one.
-func (s *syncer) finish(err error) {
+func (s *syncProgress) finish(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.round.err, s.failure = err, err
 	close(s.round.done)
 	s.round = newRound(err != nil)
+}
+
+// StopSync ends anti-entropy, so that an agent that leaves does not register its node again. Checks keep running, and
+// registrations are still accepted and persisted for the next start.
+func (s *syncProgress) StopSync() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stop != nil {
+		s.stop()
+		s.stop = nil
+	}
 }

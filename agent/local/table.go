@@ -8,7 +8,7 @@ import (
 	"lictor/catalog"
 )
 
-// A table holds the registered services and checks and their sync state. It does no I/O and reads no clock. State.mu guards it.
+// A table holds the registered services and checks and their sync state. It does no I/O and reads no clock. inventory.mu guards it.
 type table struct {
 	node       *catalog.Node
 	nodeSynced bool

@@ -57,12 +57,8 @@ func (s *syncer) maintenanceTokens(w *write, denied string) []string {
 	return slices.DeleteFunc(others, func(token string) bool { return token == "" || token == denied })
 }
 
-// aliasToken returns the token that an alias check or its service was registered with, or "" for the default token.
-func (s *State) aliasToken(checkID string) string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if c := s.table.check(checkID); c != nil {
-		return s.table.checkToken(c, Tokens{})
-	}
-	return ""
+// agentToken returns the agent token, or the default token if none is set.
+func (s *inventory) agentToken() string {
+	t := s.Tokens()
+	return firstOf(t.Agent, t.Default)
 }

@@ -8,21 +8,28 @@ import (
 	"lictor/catalog"
 )
 
+// A ttlUpdater applies and saves heartbeats.
+type ttlUpdater struct {
+	*inventory
+	persister *persister
+	progress  *syncProgress
+}
+
 // UpdateCheck sets the status and output of a TTL check and restarts its TTL.
-func (s *State) UpdateCheck(ctx context.Context, id, status, output string) error {
-	defer s.waitForSync(ctx, []key{{checkKind, id}})
-	path := s.disk.statePath(id)
-	defer s.locks.ttlFiles.lock(path)()
+func (s *ttlUpdater) UpdateCheck(ctx context.Context, id, status, output string) error {
+	defer s.progress.waitForSync(ctx, []key{{checkKind, id}})
+	path := s.persister.disk.statePath(id)
+	defer s.persister.locks.ttlFiles.lock(path)()
 	file, err := s.setTTL(id, status, output)
 	if err != nil {
 		return err
 	}
-	return s.disk.write(path, file)
+	return s.persister.disk.write(path, file)
 }
 
 // setTTL passes a heartbeat to the runner and returns the state to persist. It repeats the heartbeat if the check was replaced
 // meanwhile, because the result of a replaced check is discarded.
-func (s *State) setTTL(id, status, output string) (*stateFile, error) {
+func (s *ttlUpdater) setTTL(id, status, output string) (*stateFile, error) {
 	for {
 		d := s.definition(id)
 		if d == nil {
@@ -43,25 +50,15 @@ func (s *State) setTTL(id, status, output string) (*stateFile, error) {
 
 // persistInitialTTL saves the TTL that a registration through the API has started, as if it were a heartbeat. The caller holds
 // the ID lock, not mu.
-func (s *State) persistInitialTTL(c *check) {
-	path := s.disk.statePath(c.def.ID)
-	defer s.locks.ttlFiles.lock(path)()
-	row := s.CheckRow(c.def.ID)
+func (p *persister) persistInitialTTL(c *check) {
+	path := p.disk.statePath(c.def.ID)
+	defer p.locks.ttlFiles.lock(path)()
+	row := p.CheckRow(c.def.ID)
 	if row == nil || c.source != API || row.Type != catalog.TypeTTL || row.Status == catalog.Critical {
 		return
 	}
 	file := stateFile{CheckID: row.CheckID, Status: row.Status, Output: row.Output, Expires: c.registered.Add(time.Duration(c.def.TTL)).Unix()}
-	if err := s.disk.write(path, &file); err != nil {
-		s.Log.Warn("failed to save the status of a TTL check; a restart may reset it", "check", row.CheckID, "error", err)
+	if err := p.disk.write(path, &file); err != nil {
+		p.Log.Warn("failed to save the status of a TTL check; a restart may reset it", "check", row.CheckID, "error", err)
 	}
-}
-
-// definition returns a check's definition, or nil if it is not registered.
-func (s *State) definition(id string) *catalog.CheckDefinition {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if c := s.table.check(id); c != nil {
-		return c.def
-	}
-	return nil
 }

@@ -1,0 +1,77 @@
+package local
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"lictor/catalog/checkrule"
+)
+
+// handleResult records a result from the runner, unless the check has been replaced, restarted or removed.
+func (s *inventory) handleResult(c *check, generation uint64, status, output string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.table.check(c.row.CheckID) == c && c.generation == generation {
+		if c.resumed.pending {
+			c.resumed = resumption{}
+			signal(s.checkpointDue)
+		}
+		s.setCheckState(c, status, output)
+	}
+}
+
+// setCheckState updates a check and schedules its sync: immediately if the status changed, deferred if only the output did. The
+// caller holds mu.
+func (s *inventory) setCheckState(c *check, status, output string) {
+	output = checkrule.StoredOutput(output, s.settings.DiscardCheckOutput)
+	action := checkrule.ActionFor(c.row, status, output, s.settings.CheckUpdateInterval)
+	if action == checkrule.Skip {
+		return
+	}
+	if status != c.row.Status {
+		signal(s.checkpointDue)
+	}
+	row := *c.row
+	row.Status, row.Output = status, output
+	c.row = &row
+	if action == checkrule.Defer {
+		s.deferOutput(c)
+	} else {
+		stopTimer(&c.outputTimer)
+		s.markCheckDirty(c)
+	}
+	s.table.checksChanged(row.ServiceID)
+}
+
+func (s *inventory) markCheckDirty(c *check) {
+	s.table.markDirty(key{checkKind, c.row.CheckID}, &c.entry)
+	signal(s.wake)
+}
+
+// deferOutput schedules the sync of an output change after a jittered CheckUpdateInterval.
+func (s *inventory) deferOutput(c *check) {
+	if _, dirty := s.table.dirty[key{checkKind, c.row.CheckID}]; dirty || c.outputTimer != nil {
+		return // a sync is already pending
+	}
+	d := s.settings.CheckUpdateInterval
+	c.outputTimer = time.AfterFunc(d/2+rand.N(d), func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if c.outputTimer != nil && s.table.check(c.row.CheckID) == c {
+			c.outputTimer = nil
+			s.markCheckDirty(c)
+		}
+	})
+}
+
+// applySettings replaces the settings, and clears existing output if DiscardCheckOutput is set.
+func (s *inventory) applySettings(settings Settings) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.settings = settings
+	for _, c := range s.table.checks {
+		if settings.DiscardCheckOutput && !c.deleted && c.row.Output != "" {
+			s.setCheckState(c, c.row.Status, "")
+		}
+	}
+}

@@ -1,0 +1,128 @@
+package local
+
+import (
+	"cmp"
+	"reflect"
+	"time"
+
+	"lictor/catalog"
+	"lictor/catalog/checkrule"
+	"lictor/health"
+	"lictor/internal/rpc"
+)
+
+// A supervisor keeps the runner's checks equal to those of the table.
+type supervisor struct {
+	*inventory
+	exposer *exposer
+}
+
+// reroute updates the exposed checks, and restarts those whose target changed. The caller holds mu.
+func (s *supervisor) reroute() {
+	for _, c := range s.exposer.reconcile() {
+		if err := s.runCheck(c, 0); err != nil {
+			s.Log.Error("failed to reroute an exposed check", "check", c.def.ID, "error", err)
+		}
+	}
+}
+
+// consulDeregisterMin is the value to which Consul raises a shorter deregister_critical_service_after.
+const consulDeregisterMin = time.Minute
+
+// admitCheck returns an error if a check is invalid, not allowed or not supported on this agent.
+func (s *supervisor) admitCheck(d *catalog.CheckDefinition, source Source) error {
+	if !catalog.ValidStatus(d.Status) {
+		return rpc.Errorf(rpc.Invalid, "Status for checks must 'passing', 'warning', 'critical'")
+	}
+	if err := s.Runner.Allowed(d, source == API); err != nil {
+		return err
+	}
+	if err := s.Runner.Supports(d); err != nil {
+		return rpc.Errorf(rpc.Invalid, "Invalid check: check %q: %v", d.ID, err)
+	}
+	return nil
+}
+
+// putCheck adds a check to the table. It returns the check if it must be started, or nil if an identical one is already running. A
+// check inherits the status and output of a replaced check of the same type, but never its deregistration countdown.
+// The caller holds mu.
+func (s *supervisor) putCheck(c *check) *check {
+	inSync := false
+	c.registered, c.hash = time.Now(), definitionHash(c)
+	c.row.ExposedPort = s.exposer.checks[c.row.CheckID].path.ListenerPort
+	old := s.table.check(c.row.CheckID)
+	if old == nil || old.def.DeregisterCriticalServiceAfter != c.def.DeregisterCriticalServiceAfter {
+		s.warnEarlyDeregistration(c)
+	}
+	if old != nil {
+		same := old.row.Type == c.row.Type
+		if same {
+			c.row.Status, c.row.Output = old.row.Status, old.row.Output
+			c.resumed = old.resumed
+		}
+		inSync = s.table.inCatalog(key{checkKind, c.row.CheckID}) && old.outputTimer == nil && reflect.DeepEqual(old.row, c.row)
+		if same && c.row.Type != catalog.TypeTTL && reflect.DeepEqual(old.def, c.def) { // leave it running
+			old.row, old.token, old.source, old.standalone = c.row, c.token, c.source, c.standalone
+			old.registered = c.registered
+			s.Runner.ResetCountdown(c.row.CheckID)
+			s.table.putCheck(old, inSync)
+			return nil
+		}
+		stopTimer(&old.outputTimer)
+	}
+	s.table.putCheck(c, inSync)
+	signal(s.checkpointDue)
+	return c
+}
+
+// warnEarlyDeregistration warns about a check that can deregister its service sooner than it would in Consul.
+func (s *supervisor) warnEarlyDeregistration(c *check) {
+	delay := checkrule.DeregisterDelay(c.def.DeregisterCriticalServiceAfter, s.Health.DeregisterMin)
+	if delay == 0 || c.row.ServiceID == "" || delay >= consulDeregisterMin {
+		return
+	}
+	s.Log.Warn("deregister_critical_service_after is below one minute and applies as given, whereas Consul raises it to one minute; "+
+		"raise it, or set check_deregister_interval_min to 1m",
+		"check", c.row.CheckID, "service", c.row.ServiceID, "after", c.def.DeregisterCriticalServiceAfter.String())
+}
+
+// updateRunner starts and stops checks. A check that fails to start is deregistered. The caller holds mu.
+func (s *supervisor) updateRunner(fx *effects) (started []*check, failure error) {
+	s.reroute()
+	for _, c := range fx.start {
+		if c == nil || s.table.check(c.def.ID) == nil {
+			continue
+		}
+		err := s.runCheck(c, 0)
+		if err == nil {
+			started = append(started, c)
+			continue
+		}
+		failure = cmp.Or(failure, rpc.Errorf(rpc.Invalid, "Invalid check: %v", err))
+		s.dropCheck(s.table.check(c.def.ID), fx)
+		s.reroute()
+	}
+	for k := range fx.removed {
+		if k.kind == checkKind {
+			s.Runner.Remove(k.id)
+		}
+	}
+	return started, failure
+}
+
+// runCheck passes a check to the runner. remaining is the time left on a TTL check; 0 means its whole TTL. The caller holds mu.
+func (s *supervisor) runCheck(c *check, remaining time.Duration) error {
+	row, def := c.row, s.exposer.checks[c.row.CheckID].reroute(c.def)
+	resume, output, generation := c.resumed.Resume, row.Output, c.generation
+	if row.Type == catalog.TypeAlias {
+		output = "" // an alias check reports only changes, and its first result must arrive
+	}
+	if row.Type == maintenanceType {
+		s.Runner.Remove(row.CheckID) // an ordinary check may have had the ID
+		return nil
+	}
+	return s.Runner.Add(health.Check{
+		ID: row.CheckID, ServiceID: row.ServiceID, Definition: def, Status: row.Status, Output: output, Resume: resume,
+		Remaining: remaining, Report: func(status, output string) { s.handleResult(c, generation, status, output) },
+	})
+}
