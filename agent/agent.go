@@ -217,9 +217,12 @@ func (a *Agent) Stop() error {
 	return a.stopComponents()
 }
 
-// transferWork passes singleton watches, leadership and RPCs to other agents.
+// transferWork passes singleton watches, leadership and RPCs to other agents. It stops the probes before their targets can notice.
 func (a *Agent) transferWork() {
 	a.watches.stopSingletons()
+	if a.local != nil {
+		a.local.StopProbes()
+	}
 	if a.server != nil && a.server.Departure != nil {
 		a.server.Departure.TransferLeadership(context.Background())
 		a.server.Drain()
@@ -292,13 +295,17 @@ func (a *Agent) openLocal() error {
 		Definitions:  definitionsOf(a.Cfg),
 		Log:          a.Log.With("module", "agent"),
 	})
-	if a.server != nil && err == nil {
+	if err != nil {
+		return err
+	}
+	a.onStop(func() error { a.local.Stop(); return nil }) // in case the start fails before startLocal
+	if a.server != nil {
 		a.server.EnableLeaderLoop()
 	}
-	return err
+	return nil
 }
 
-// startLocal starts anti-entropy sync.
+// startLocal starts probes and anti-entropy sync. It follows the listeners, because the target of a probe may use them.
 func (a *Agent) startLocal() error {
 	declareSyncMetric(a.local, a.Metrics)
 	a.local.Start()

@@ -24,6 +24,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 		defer cancel()
 		a.Log.Info("leaving the cluster")
 		a.watches.stopSingletons() // leaving would invalidate their sessions before they record their last run
+		a.local.StopProbes()
 		hasOtherVoters := a.server != nil && a.server.Departure.TransferLeadership(ctx)
 		a.local.StopSync()
 		a.leaveErr = a.pools.leavePools(ctx)

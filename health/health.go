@@ -42,6 +42,8 @@ type Config struct {
 	// Dial opens every connection of a network check, including those of redirects. Setting it disables the proxy environment
 	// variables. Nil means a plain net.Dialer.
 	Dial DialFunc
+	// HoldProbes delays all periodic checks until StartProbes is called. TTL and alias checks are not affected.
+	HoldProbes bool
 	// MaxFirstDelay limits the time until a check first runs. 0 means the check's interval.
 	MaxFirstDelay time.Duration
 	// EnableScriptChecks allows script checks from any source. EnableLocalScriptChecks allows only those that are not registered

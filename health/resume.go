@@ -24,7 +24,7 @@ func (r Resume) firstDelay(limit time.Duration) time.Duration {
 		return rand.N(limit)
 	}
 	limit = min(limit, r.Within)
-	earliest := limit / 5 // the check may depend on a listener that the agent has yet to open
+	earliest := limit / 5 // the check may depend on the agent, which has yet to find its servers
 	return earliest + rand.N(limit-earliest)
 }
 

@@ -25,6 +25,7 @@ type Scheduler struct {
 	checks  map[string]*entry
 	queue   []*entry // due checks waiting for a worker slot
 	workers int      // worker slots in use
+	held    bool     // periodic checks get no timer
 	stopped bool
 
 	running sync.WaitGroup // goroutines that Stop waits for
@@ -36,7 +37,7 @@ type entry struct {
 	ctx    context.Context // done when the check is removed
 	cancel context.CancelFunc
 	prober prober      // nil for TTL and alias checks
-	timer  *time.Timer // next run or TTL expiry; nil for an alias; guarded by Scheduler.mu
+	timer  *time.Timer // next run or TTL expiry; nil for an alias or a held probe; guarded by Scheduler.mu
 
 	reportMu sync.Mutex // serializes reports and guards the fields up to deadline
 	handler  StatusHandler
@@ -59,7 +60,7 @@ func New(conf Config) *Scheduler {
 	if conf.MaxConcurrent <= 0 {
 		conf.MaxConcurrent = DefaultMaxConcurrent
 	}
-	s := &Scheduler{environment: newEnvironment(conf), checks: map[string]*entry{}}
+	s := &Scheduler{environment: newEnvironment(conf), checks: map[string]*entry{}, held: conf.HoldProbes}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -160,8 +161,36 @@ func (s *Scheduler) Stop() {
 	s.drainer.Close()
 }
 
-// scheduleFirst schedules an entry's first run. The caller holds mu.
+// StartProbes schedules the periodic checks that Config.HoldProbes has delayed.
+func (s *Scheduler) StartProbes() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held = false
+	for _, e := range s.checks {
+		if e.prober != nil && e.timer == nil {
+			s.scheduleFirst(e)
+		}
+	}
+}
+
+// StopProbes removes the periodic checks, and holds those that are added later. It does not wait for runs in flight, whose results
+// are discarded. TTL and alias checks continue.
+func (s *Scheduler) StopProbes() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held = true
+	for id, e := range s.checks {
+		if e.prober != nil {
+			s.removeLocked(id)
+		}
+	}
+}
+
+// scheduleFirst schedules an entry's first run, unless probes are held. The caller holds mu.
 func (s *Scheduler) scheduleFirst(e *entry) {
+	if s.held {
+		return
+	}
 	within := interval(e.Definition)
 	if s.conf.MaxFirstDelay > 0 {
 		within = min(within, s.conf.MaxFirstDelay)
@@ -241,7 +270,7 @@ func (s *Scheduler) RunNow(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.checks[id]
-	if e == nil || e.prober == nil {
+	if e == nil || e.prober == nil || s.held {
 		return
 	}
 	if idle := e.timer.Stop(); idle {

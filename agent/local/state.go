@@ -33,7 +33,7 @@ type Config struct {
 	Maintenance MaintenanceRequests
 	// SyncRequests starts a full sync without delay. It may be nil.
 	SyncRequests <-chan struct{}
-	// Health configures the check scheduler. Alias is used only for other nodes, and Reap is overridden.
+	// Health configures the check scheduler. Alias is used only for other nodes, and Reap and HoldProbes are overridden.
 	Health   health.Config
 	Runner   Runner        // replaces the scheduler in tests
 	Settings Settings      // initial settings; see Reload
@@ -110,8 +110,9 @@ type State struct {
 	syncer       *syncer
 	scheduler    *health.Scheduler // nil if Config.Runner was set
 
-	cancel  context.CancelFunc // ends the inventory's lifetime
-	running sync.WaitGroup
+	cancel   context.CancelFunc // ends the inventory's lifetime
+	running  sync.WaitGroup
+	stopOnce sync.Once
 }
 
 // New returns a State with the configured and persisted registrations. It fails if the data directory is unreadable or a definition
@@ -171,14 +172,14 @@ func newState(c Config) *State {
 	s.loader = loader{inventory: inv, registrar: s.registrar, supervisor: checks, persister: s.persister}
 	s.syncer = &syncer{inventory: inv, supervisor: checks, maintainer: s.maintainer, progress: s.syncProgress}
 	if c.Runner == nil {
-		c.Health.Alias, c.Health.Reap = s.aliasSource, s.Reap
+		c.Health.Alias, c.Health.Reap, c.Health.HoldProbes = s.aliasSource, s.Reap, true
 		s.scheduler = health.New(c.Health)
 		inv.Runner = s.scheduler
 	}
 	return s
 }
 
-// Start starts anti-entropy. A full sync runs immediately, periodically and after ServersChanged. Changes are synced as they
+// Start starts probes and anti-entropy. A full sync runs immediately, periodically and after ServersChanged. Changes are synced as they
 // happen.
 func (s *State) Start() {
 	ctx, stop := context.WithCancel(context.Background())
@@ -186,6 +187,9 @@ func (s *State) Start() {
 	s.stop = stop
 	s.mu.Unlock()
 	s.checkpointer.start()
+	if s.scheduler != nil {
+		s.scheduler.StartProbes()
+	}
 	if s.Central != nil {
 		s.running.Go(func() { centralWatcher{s.inventory, s.syncer.supervisor}.run(ctx) })
 	}
@@ -196,8 +200,18 @@ func (s *State) Start() {
 	}()
 }
 
+// StopProbes stops the checks that run at intervals, and discards their runs in flight. Their targets may depend on the agent, so
+// call it before the agent stops serving. The checks retain their statuses.
+func (s *State) StopProbes() {
+	if s.scheduler != nil {
+		s.scheduler.StopProbes()
+	}
+}
+
 // Stop stops checks and anti-entropy and waits for them. Registrations remain readable. It may be called twice, and without Start.
-func (s *State) Stop() {
+func (s *State) Stop() { s.stopOnce.Do(s.stopParts) }
+
+func (s *State) stopParts() {
 	s.mu.Lock()
 	for _, c := range s.table.checks {
 		stopTimer(&c.outputTimer)
