@@ -26,7 +26,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 		a.watches.stopSingletons() // leaving would invalidate their sessions before they record their last run
 		a.local.StopProbes()
 		hasOtherVoters := a.server != nil && a.server.Departure.TransferLeadership(ctx)
-		a.local.StopSync()
+		a.local.Leave()
 		a.leaveErr = a.pools.leavePools(ctx)
 		if hasOtherVoters {
 			a.server.Departure.AwaitRemoval(ctx)

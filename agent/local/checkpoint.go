@@ -1,12 +1,14 @@
 package local
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"io/fs"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"lictor/catalog"
@@ -30,7 +32,7 @@ type checkpoint struct {
 // A savedCheck is the state of one check in a checkpoint.
 type savedCheck struct {
 	Definition []byte // see definitionHash
-	Status     string
+	Status     string // "" if a leave has discarded it
 	// AsOf is the uptime at which Status was last current, if the check has had no result since a restart. It keeps a crash loop
 	// from renewing the status.
 	AsOf        time.Duration `json:",omitempty"`
@@ -50,7 +52,8 @@ func definitionHash(c *check) []byte {
 type checkpointer struct {
 	state *inventory
 	disk  *store
-	stop  func() // writes a last checkpoint, if start was called
+	stop  func()      // writes a last checkpoint, if start was called
+	left  atomic.Bool // the agent has left the cluster
 
 	mu     sync.Mutex // serializes writes and guards absent; taken before inventory.mu
 	absent bool       // the file is known not to exist
@@ -116,6 +119,15 @@ func (p *checkpointer) run(stopping <-chan struct{}) {
 	}
 }
 
+// discardHealthy omits healthy results from all further checkpoints. It saves one at once, because the agent may be killed while
+// it leaves. TTL states have their own files.
+func (p *checkpointer) discardHealthy() {
+	p.left.Store(true)
+	ctx, cancel := context.WithTimeout(context.Background(), checkpointStopWait)
+	defer cancel()
+	runUntil(ctx, func() { _ = p.save() }) // run retries, and logs a failure
+}
+
 // save writes a checkpoint, or removes the file if there is nothing to save. It needs no fsync, because a reboot retains no
 // healthy status.
 func (p *checkpointer) save() error {
@@ -124,7 +136,11 @@ func (p *checkpointer) save() error {
 	saved := p.collect()
 	if len(saved.Checks)+len(saved.SidecarPorts) > 0 {
 		saved.Time, p.absent = p.state.HostTime(), false
-		return p.disk.write(p.path(), &saved)
+		err := p.disk.write(p.path(), &saved)
+		if err != nil && p.left.Load() {
+			return errors.Join(err, p.disk.remove(p.path())) // the old file may have healthy results
+		}
+		return err
 	}
 	if p.absent {
 		return nil
@@ -143,9 +159,16 @@ func (p *checkpointer) collect() checkpoint {
 		if c.deleted || c.row.Type == maintenanceType || (c.row.Type == catalog.TypeTTL && c.source == API) {
 			continue // their own files restore them
 		}
-		saved.Checks[id] = savedCheck{
+		result := savedCheck{
 			Definition: c.hash, Status: c.row.Status, AsOf: c.resumed.asOf, WasHealthy: c.resumed.WasHealthy, ExposedPort: c.row.ExposedPort,
 		}
+		if p.left.Load() {
+			result.WasHealthy = false
+			if result.Status != catalog.Critical {
+				result.Status = ""
+			}
+		}
+		saved.Checks[id] = result
 	}
 	for id, e := range s.table.services {
 		if !e.deleted && e.source == File && e.parent != "" {

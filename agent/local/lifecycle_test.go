@@ -42,3 +42,33 @@ func TestProbesRunOnlyBetweenStartAndStopProbes(t *testing.T) {
 		}
 	})
 }
+
+func TestLeaveDiscardsOnlyHealthyProbeResults(t *testing.T) {
+	for name, stop := range map[string]func(*machine){"stop": (*machine).Stop, "kill": (*machine).kill} {
+		t.Run(name, func(t *testing.T) {
+			onMachine(t, func(t *testing.T, m *machine) {
+				m.configure = func(c *Config) {
+					c.Definitions.Checks = []*catalog.CheckDefinition{
+						slowCheck(), {Name: "ttl", TTL: 3600e9},
+						{Name: "configured", TCP: "127.0.0.1:1", Interval: 60e9, Status: catalog.Passing},
+						{Name: "failed", HTTP: "http://127.0.0.1:1", Interval: 60e9, Status: catalog.Passing},
+					}
+				}
+				m.start()
+				m.must(m.UpdateCheck(t.Context(), "ttl", catalog.Passing, ""))
+				time.Sleep(3 * time.Minute)
+				m.expect("tcp", catalog.Passing)
+				m.Leave()
+				stop(m)
+				m.start()
+				m.expect("ttl", catalog.Passing)
+				m.expect("configured", catalog.Passing)
+				m.expect("failed", catalog.Critical)
+				time.Sleep(2 * time.Minute) // two of three successes
+				m.expect("tcp", catalog.Critical)
+				time.Sleep(time.Minute)
+				m.expect("tcp", catalog.Passing)
+			})
+		})
+	}
+}

@@ -44,11 +44,14 @@ func (u *startup) sidecarPort(id string) int {
 // resume applies the checkpoint to a check whose row is not shared yet.
 func (u *startup) resume(c *check) {
 	saved := u.saved.Checks[c.row.CheckID]
+	asOf := cmp.Or(saved.AsOf, u.saved.Time.Uptime)
+	retain := u.isRecent(asOf) && bytes.Equal(saved.Definition, c.hash)
+	if retain {
+		c.resumed.exposedPort = saved.ExposedPort
+	}
 	if saved.Status == "" || !catalog.ValidStatus(saved.Status) {
 		return
 	}
-	asOf := cmp.Or(saved.AsOf, u.saved.Time.Uptime)
-	retain := u.isRecent(asOf) && bytes.Equal(saved.Definition, c.hash)
 	failed := saved.Status == catalog.Critical
 	if c.row.Type == catalog.TypeTTL {
 		if retain && failed { // the definition's initial status must not revive it
@@ -61,7 +64,7 @@ func (u *startup) resume(c *check) {
 		c.row.Status = saved.Status
 	}
 	if retain {
-		c.resumed.Retained, c.resumed.asOf, c.resumed.exposedPort = true, asOf, saved.ExposedPort
+		c.resumed.Retained, c.resumed.asOf = true, asOf
 	}
 }
 

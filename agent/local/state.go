@@ -208,6 +208,13 @@ func (s *State) StopProbes() {
 	}
 }
 
+// Leave ends anti-entropy, so that an agent that leaves does not register its node again, and discards the saved healthy results.
+// Registrations are still accepted and persisted for the next start.
+func (s *State) Leave() {
+	s.stopSync()
+	s.checkpointer.discardHealthy()
+}
+
 // Stop stops checks and anti-entropy and waits for them. Registrations remain readable. It may be called twice, and without Start.
 func (s *State) Stop() { s.stopOnce.Do(s.stopParts) }
 
@@ -221,7 +228,7 @@ func (s *State) stopParts() {
 	if s.scheduler != nil {
 		s.scheduler.Stop()
 	}
-	s.StopSync()
+	s.stopSync()
 	s.persister.stop()
 	s.checkpointer.stop()
 	s.running.Wait()

@@ -637,9 +637,9 @@ func TestScale(t *testing.T) {
 	}
 }
 
-func TestStopSync(t *testing.T) {
+func TestLeaveStopsSync(t *testing.T) {
 	running(t, nil, func(b *fixture) {
-		b.StopSync()
+		b.Leave()
 		writes, start := b.mem.count(), time.Now()
 		b.register(&catalog.ServiceDefinition{Name: "web"})
 		if waited := time.Since(start); waited > 0 {

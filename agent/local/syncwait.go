@@ -87,9 +87,8 @@ func (s *syncProgress) finish(err error) {
 	s.round = newRound(err != nil)
 }
 
-// StopSync ends anti-entropy, so that an agent that leaves does not register its node again. Checks keep running, and
-// registrations are still accepted and persisted for the next start.
-func (s *syncProgress) StopSync() {
+// stopSync ends anti-entropy.
+func (s *syncProgress) stopSync() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stop != nil {
