@@ -57,6 +57,7 @@ type check struct {
 	hash        []byte    // see definitionHash
 	resumed     resumption
 	generation  uint64      // increases when a status is adopted, to discard the results in flight
+	hadOutput   bool        // this definition has had a result with output
 	outputTimer *time.Timer // set while the sync of an output change is deferred
 }
 

@@ -21,10 +21,14 @@ func (s *inventory) handleResult(c *check, generation uint64, status, output str
 }
 
 // setCheckState updates a check and schedules its sync: immediately if the status changed, deferred if only the output did. The
-// caller holds mu.
+// first output is not deferred. The caller holds mu.
 func (s *inventory) setCheckState(c *check, status, output string) {
 	output = checkrule.StoredOutput(output, s.settings.DiscardCheckOutput)
-	action := checkrule.ActionFor(c.row, status, output, s.settings.CheckUpdateInterval)
+	interval := s.settings.CheckUpdateInterval
+	if output != "" && !c.hadOutput {
+		c.hadOutput, interval = true, 0
+	}
+	action := checkrule.ActionFor(c.row, status, output, interval)
 	if action == checkrule.Skip {
 		return
 	}

@@ -158,7 +158,7 @@ func (s *syncer) isBehind(c *check, remote *catalog.Check) bool {
 func (s *syncer) adoptResult(c *check, remote *catalog.Check) {
 	row := *c.row
 	row.Status, row.Output = remote.Status, checkrule.StoredOutput(remote.Output, s.settings.DiscardCheckOutput)
-	c.row = &row
+	c.row, c.hadOutput = &row, row.Output != ""
 	s.table.checksChanged(row.ServiceID)
 	signal(s.checkpointDue)
 }

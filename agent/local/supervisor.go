@@ -1,6 +1,7 @@
 package local
 
 import (
+	"bytes"
 	"cmp"
 	"reflect"
 	"time"
@@ -59,6 +60,7 @@ func (s *supervisor) putCheck(c *check) *check {
 		if same {
 			c.row.Status, c.row.Output = old.row.Status, old.row.Output
 			c.resumed = old.resumed
+			c.hadOutput = old.hadOutput && bytes.Equal(old.hash, c.hash)
 		}
 		inSync = s.table.inCatalog(key{checkKind, c.row.CheckID}) && old.outputTimer == nil && reflect.DeepEqual(old.row, c.row)
 		if same && c.row.Type != catalog.TypeTTL && reflect.DeepEqual(old.def, c.def) { // leave it running

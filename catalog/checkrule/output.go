@@ -68,8 +68,12 @@ type Deferral struct {
 }
 
 // Observe returns ActionFor a result. A deferred output is due one interval after the first unwritten change; later changes
-// replace the output without postponing it. Any other action clears the Deferral.
+// replace the output without postponing it. Any other action clears the Deferral. Nothing is deferred while the catalog's check has
+// no output.
 func (d *Deferral) Observe(stored *catalog.Check, status, output string, interval time.Duration, now time.Time) Action {
+	if stored.Output == "" {
+		interval = 0
+	}
 	action := ActionFor(stored, status, output, interval)
 	if action != Defer {
 		d.Clear()

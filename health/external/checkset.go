@@ -198,7 +198,6 @@ func (s *checkSet) collect(tx *state.Tx, holdRefusals bool) batch {
 // outputDue reports whether a deferred output must be sent. The first output of a check is not deferred, because the stored one may
 // describe another target.
 func (c *runningCheck) outputDue(row *catalog.Check, now time.Time) bool {
-	first := !c.compared || row.Output == ""
 	unwritten := c.sentFor == row.ModifyIndex
-	return first || unwritten || c.deferral.Due(now)
+	return !c.compared || unwritten || c.deferral.Due(now)
 }

@@ -177,3 +177,19 @@ func TestCheckRulesHoldInEveryHome(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstOutputIsWrittenInEveryHome(t *testing.T) {
+	t.Parallel()
+	for _, home := range checkHomes {
+		t.Run(home.name, func(t *testing.T) {
+			Run(t, 1, 0, home.config, func(c *Cluster) {
+				s := &ruleSubject{Cluster: c, checkHome: home, target: c.startCheckTarget()}
+				defer s.target.Close()
+				s.target.setResponse(http.StatusInternalServerError, "down")
+				s.register("")
+				s.report(catalog.Critical, "down", 8)
+				s.expect(catalog.Critical, "down")
+			})
+		})
+	}
+}

@@ -172,7 +172,7 @@ func TestHeartbeatsWriteOnlyChanges(t *testing.T) {
 	Run(t, 1, 0, clusterRegistrationConfig+`check_update_interval = "1m"`, func(c *Cluster) {
 		n := c.Leader()
 		n.putOK("/v1/agent/service/register", webInstance(`"TTL": "10s", "DeregisterCriticalServiceAfter": "30s"`))
-		n.putOK("/v1/agent/check/pass/service:web-1", "")
+		n.putOK("/v1/agent/check/pass/service:web-1?note=first", "")
 		applied := func() string {
 			return decodeJSON[struct{ Stats map[string]map[string]string }](c, n.Get("/v1/agent/self")).Stats["raft"]["last_log_index"]
 		}
