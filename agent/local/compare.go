@@ -82,6 +82,9 @@ func (t *table) compareService(s *service, remote *catalog.Instance) {
 	k := key{serviceKind, s.row.ID}
 	onBothSides := !s.deleted && remote != nil
 	switch {
+	case onBothSides && s.newTags && !slices.Equal(s.row.Tags, remote.Tags):
+		s.markOnly, t.dirty[k] = false, struct{}{}
+		return
 	case s.deleted && remote == nil, onBothSides && sameInstance(s.catalogRow(), remote):
 		t.markSynced(k, s.revision)
 	default:

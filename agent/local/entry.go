@@ -41,6 +41,7 @@ type service struct {
 	checks  map[string]*check
 	parent  string        // ID of the service that defined this sidecar
 	changed chan struct{} // closed when the service changes or is deregistered
+	newTags bool          // the tags of def have yet to reach the catalog, so EnableTagOverride does not apply
 
 	central *serviceconfig.Resolved // merged into row; nil until the servers have responded
 	builtin *builtinProxy           // nil until a built-in proxy has watched the registration

@@ -131,7 +131,14 @@ func (s *registrar) addService(r registration) error {
 func (s *registrar) putService(r registration, fx *effects) {
 	e := &service{def: r.def, row: instanceOf(r.def, s.Node.Node), parent: r.parent}
 	e.source, e.token = r.source, firstOf(r.def.Token, r.token)
-	centralWatcher{s.inventory, s.supervisor}.replace(s.table.service(e.row.ID), e)
+	old := s.table.service(e.row.ID)
+	if s.startup != nil {
+		e.newTags = s.startup.tagsChanged(r.def)
+	} else {
+		e.newTags = old == nil || old.newTags || !slices.Equal(old.def.Tags, r.def.Tags)
+	}
+	s.tagsUpdated(e)
+	centralWatcher{s.inventory, s.supervisor}.replace(old, e)
 	s.table.putService(e)
 	s.supervisor.exposer.track(e.row)
 	named := map[string]bool{}

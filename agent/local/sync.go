@@ -286,6 +286,9 @@ func (s *syncer) record(ctx context.Context, w *write, token string, err error) 
 	defer s.mu.Unlock()
 	s.progress.round.notify(w)
 	if err == nil {
+		if w.register != nil && w.register.Service != nil {
+			s.tagsUpdated(s.table.service(w.register.Service.ID))
+		}
 		s.table.markWritten(w)
 		s.Log.Log(ctx, w.logLevel(), w.logMessage(), "registrations", w.names())
 		return nil

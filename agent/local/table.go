@@ -59,7 +59,7 @@ func (t *table) putService(s *service) {
 		if !old.deleted {
 			s.builtin = old.builtin
 		}
-		inSync = t.inCatalog(k) && reflect.DeepEqual(old.row, s.row)
+		inSync = !s.newTags && t.inCatalog(k) && reflect.DeepEqual(old.row, s.row)
 		close(old.changed)
 	}
 	s.changed = make(chan struct{})
@@ -190,6 +190,9 @@ func (t *table) markSynced(k key, revision uint64) {
 	delete(t.dirty, k)
 	delete(t.denied, k)
 	e.rejected, e.failure = false, nil
+	if k.kind == serviceKind {
+		t.services[k.id].newTags = false
+	}
 	if !e.deleted {
 		return
 	}

@@ -1,0 +1,44 @@
+package local
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+
+	"lictor/catalog"
+)
+
+// tagsHash identifies the tags of a definition. It is never empty.
+func tagsHash(d *catalog.ServiceDefinition) []byte {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", d.Tags))
+	return sum[:12]
+}
+
+// syncedTags returns the value of checkpoint.SyncedTags. It covers every service from a configuration file, because an edit
+// can change its tags and set EnableTagOverride at once.
+func syncedTags(t *table) map[string][]byte {
+	hashes := map[string][]byte{}
+	for id, e := range t.services {
+		switch {
+		case e.deleted || (e.source == API && !e.row.EnableTagOverride):
+		case e.newTags:
+			hashes[id] = nil
+		default:
+			hashes[id] = tagsHash(e.def)
+		}
+	}
+	return hashes
+}
+
+// tagsChanged reports whether a definition's tags are known not to have been synced before the restart.
+func (u *startup) tagsChanged(d *catalog.ServiceDefinition) bool {
+	hash, known := u.saved.SyncedTags[d.ID]
+	return known && !bytes.Equal(hash, tagsHash(d))
+}
+
+// tagsUpdated requests a checkpoint for a service whose new tags are being registered or synced. e may be nil. The caller holds mu.
+func (s *inventory) tagsUpdated(e *service) {
+	if e != nil && e.newTags && e.row.EnableTagOverride {
+		signal(s.checkpointDue)
+	}
+}
