@@ -42,11 +42,13 @@ func TestConfigFileTokenRotation(t *testing.T) {
 
 			s.call("DELETE", "/v1/acl/token/"+accessor, "")
 			s.put("/v1/agent/check/fail/shop-ttl", "")
+			has("/v1/health/checks/shop", `"Status":"critical"`) // the default token syncs a failure, but no recovery
+			s.put("/v1/agent/check/pass/shop-ttl", "")
 			has("/v1/agent/metrics?format=prometheus", "\nconsul_agent_sync_failures 1\n")
 			has("/v1/agent/self", `"sync_error":"check \"shop-ttl\": ACL not found`)
 
 			rotate(s)
-			has("/v1/health/checks/shop", `"Status":"critical"`)
+			has("/v1/health/checks/shop", `"Status":"passing"`)
 			has("/v1/agent/metrics?format=prometheus", "\nconsul_agent_sync_failures 0\n")
 		})
 	}

@@ -81,6 +81,7 @@ func (t *table) markRemoteOnlyCheck(row *catalog.Check) {
 func (t *table) compareService(s *service, remote *catalog.Instance) {
 	k := key{serviceKind, s.row.ID}
 	onBothSides := !s.deleted && remote != nil
+	s.withdrawn = s.withdrawn && remote == nil
 	switch {
 	case onBothSides && s.newTags && !slices.Equal(s.row.Tags, remote.Tags):
 		s.markOnly, t.dirty[k] = false, struct{}{}
@@ -110,6 +111,9 @@ func (t *table) adoptTags(s *service, tags []string) {
 
 func (t *table) compareCheck(c *check, remote *catalog.Check) {
 	k := key{checkKind, c.row.CheckID}
+	if remote != nil {
+		c.seenCritical = remote.Status == catalog.Critical
+	}
 	same := remote != nil && sameCheck(c.row, remote) && (c.outputTimer != nil || c.row.Output == remote.Output)
 	if c.deleted && remote == nil || !c.deleted && same {
 		t.markSynced(k, c.revision)

@@ -36,12 +36,13 @@ type entry struct {
 // A service is a registered service. Its row is copy-on-write, so readers may retain it.
 type service struct {
 	entry
-	def     *catalog.ServiceDefinition
-	row     *catalog.Instance
-	checks  map[string]*check
-	parent  string        // ID of the service that defined this sidecar
-	changed chan struct{} // closed when the service changes or is deregistered
-	newTags bool          // the tags of def have yet to reach the catalog, so EnableTagOverride does not apply
+	def       *catalog.ServiceDefinition
+	row       *catalog.Instance
+	checks    map[string]*check
+	parent    string        // ID of the service that defined this sidecar
+	changed   chan struct{} // closed when the service changes or is deregistered
+	newTags   bool          // the tags of def have yet to reach the catalog, so EnableTagOverride does not apply
+	withdrawn bool          // removed from the catalog by reportFailure, and not written since
 
 	central *serviceconfig.Resolved // merged into row; nil until the servers have responded
 	builtin *builtinProxy           // nil until a built-in proxy has watched the registration
@@ -50,16 +51,18 @@ type service struct {
 // A check is a registered check. Its row is copy-on-write, so readers may retain it.
 type check struct {
 	entry
-	def         *catalog.CheckDefinition
-	row         *catalog.Check
-	standalone  bool      // not part of its service's definition
-	moved       bool      // the catalog has it under another service or the node, and it must be removed there first
-	registered  time.Time // when it was last registered
-	hash        []byte    // see definitionHash
-	resumed     resumption
-	generation  uint64      // increases when a status is adopted, to discard the results in flight
-	hadOutput   bool        // this definition has had a result with output
-	outputTimer *time.Timer // set while the sync of an output change is deferred
+	def          *catalog.CheckDefinition
+	row          *catalog.Check
+	standalone   bool      // not part of its service's definition
+	moved        bool      // the catalog has it under another service or the node, and it must be removed there first
+	registered   time.Time // when it was last registered
+	hash         []byte    // see definitionHash
+	resumed      resumption
+	generation   uint64      // increases when a status is adopted, to discard the results in flight
+	hadOutput    bool        // this definition has had a result with output
+	failed       bool        // the last result was critical; an initial or inherited status is not a result
+	seenCritical bool        // the catalog is known to have the check as critical
+	outputTimer  *time.Timer // set while the sync of an output change is deferred
 }
 
 // A kind is the type of an entry.

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"lictor/catalog"
 	"lictor/catalog/checkrule"
 )
 
@@ -16,6 +17,10 @@ func (s *inventory) handleResult(c *check, generation uint64, status, output str
 			c.resumed = resumption{}
 			signal(s.checkpointDue)
 		}
+		if status == catalog.Critical && !c.failed && c.rejected {
+			s.markCheckDirty(c) // unlike the initial status, a failure does not depend on the check's token
+		}
+		c.failed = status == catalog.Critical
 		s.setCheckState(c, status, output)
 	}
 }

@@ -59,7 +59,7 @@ func (s *supervisor) putCheck(c *check) *check {
 		same := old.row.Type == c.row.Type
 		if same {
 			c.row.Status, c.row.Output = old.row.Status, old.row.Output
-			c.resumed = old.resumed
+			c.resumed, c.seenCritical = old.resumed, old.seenCritical && old.row.ServiceID == c.row.ServiceID
 			c.hadOutput = old.hadOutput && bytes.Equal(old.hash, c.hash)
 		}
 		inSync = s.table.inCatalog(key{checkKind, c.row.CheckID}) && old.outputTimer == nil && reflect.DeepEqual(old.row, c.row)

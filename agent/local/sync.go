@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/acl"
 	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -258,11 +259,6 @@ func (s *syncer) applyWrite(ctx context.Context, w *write) error {
 			}
 		}
 	}
-	if isOutcomeUnknown(err) || errors.Is(err, context.DeadlineExceeded) {
-		s.mu.Lock()
-		s.lateUntil = time.Now().Add(lateWriteWindow)
-		s.mu.Unlock()
-	}
 	if isTransient(err) || ctx.Err() != nil {
 		return err
 	}
@@ -273,6 +269,9 @@ func (s *syncer) applyWrite(ctx context.Context, w *write) error {
 		}
 	} else if parts := s.table.splitChecks(w); err != nil && parts != nil {
 		return s.applyAll(ctx, parts)
+	}
+	if errors.Is(err, acl.ErrNotFound) {
+		return cmp.Or(s.record(ctx, w, token, err), s.reportFailures(ctx, w, token))
 	}
 	return s.record(ctx, w, token, err)
 }
@@ -305,7 +304,7 @@ func (s *syncer) record(ctx context.Context, w *write, token string, err error) 
 	return err
 }
 
-func (s *syncer) send(ctx context.Context, w *write, token string) error {
+func (s *syncer) send(ctx context.Context, w *write, token string) (err error) {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -314,10 +313,11 @@ func (s *syncer) send(ctx context.Context, w *write, token string) error {
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(rpc.WithOrigin(ctx, rpc.Origin{Agent: own}), writeTimeout)
 	defer cancel()
+	defer func() { s.noteOutcome(w, err) }()
 	if w.register != nil {
 		return s.Catalog.Register(ctx, token, w.register)
 	}
-	err := s.Catalog.Deregister(ctx, token, w.deregister)
+	err = s.Catalog.Deregister(ctx, token, w.deregister)
 	if rpc.CodeOf(err) == rpc.PermissionDenied && !w.byAgent { // the token may have been revoked since
 		err = s.Catalog.Deregister(ctx, s.agentToken(), w.deregister)
 	}
@@ -325,6 +325,23 @@ func (s *syncer) send(ctx context.Context, w *write, token string) error {
 		return nil // already removed
 	}
 	return err
+}
+
+// noteOutcome records what a write has, or may have, put in the catalog.
+func (s *syncer) noteOutcome(w *write, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if isOutcomeUnknown(err) || errors.Is(err, context.DeadlineExceeded) {
+		s.lateUntil = time.Now().Add(lateWriteWindow)
+	}
+	if w.register == nil || isRejection(err) {
+		return
+	}
+	for _, row := range w.register.Checks {
+		if c := s.table.check(row.CheckID); c != nil {
+			c.seenCritical = row.Status == catalog.Critical && (err == nil || c.seenCritical)
+		}
+	}
 }
 
 // tokenFor returns the secret that a write is sent with.

@@ -57,7 +57,7 @@ func (t *table) putService(s *service) {
 	if old := t.services[s.row.ID]; old != nil {
 		s.checks = old.checks
 		if !old.deleted {
-			s.builtin = old.builtin
+			s.builtin, s.withdrawn = old.builtin, old.withdrawn
 		}
 		inSync = !s.newTags && t.inCatalog(k) && reflect.DeepEqual(old.row, s.row)
 		close(old.changed)
@@ -191,7 +191,7 @@ func (t *table) markSynced(k key, revision uint64) {
 	delete(t.denied, k)
 	e.rejected, e.failure = false, nil
 	if k.kind == serviceKind {
-		t.services[k.id].newTags = false
+		t.services[k.id].newTags, t.services[k.id].withdrawn = false, false
 	}
 	if !e.deleted {
 		return

@@ -50,8 +50,13 @@ func (s *syncer) maintenanceTokens(w *write, denied string) []string {
 	if c == nil || c.remoteOnly || c.row.Type != maintenanceType {
 		return nil
 	}
+	return s.table.otherTokens(c, tokens, denied)
+}
+
+// otherTokens returns the tokens of a check's service and of the agent, except for one that was denied.
+func (t *table) otherTokens(c *check, tokens Tokens, denied string) []string {
 	others := []string{tokens.Agent, tokens.Default}
-	if owner := s.table.services[c.row.ServiceID]; owner != nil {
+	if owner := t.services[c.row.ServiceID]; owner != nil {
 		others = slices.Insert(others, 0, tokens.forEntry(&owner.entry))
 	}
 	return slices.DeleteFunc(others, func(token string) bool { return token == "" || token == denied })

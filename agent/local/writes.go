@@ -125,7 +125,7 @@ func (t *table) nodeWrite() *write {
 }
 
 // serviceWrite returns the write for a service, including its dirty checks that use the same token. Its maintenance check is
-// included whatever its token, so that the instance never appears healthy.
+// included whatever its token, so that the instance never appears healthy. So are the critical checks of a withdrawn instance.
 func (t *table) serviceWrite(s *service, tokens Tokens) *write {
 	w := &write{token: tokens.forEntry(&s.entry), byAgent: s.remoteOnly, entries: []entryRevision{{key{serviceKind, s.row.ID}, s.revision}}}
 	if s.deleted {
@@ -141,7 +141,7 @@ func (t *table) serviceWrite(s *service, tokens Tokens) *write {
 		c := s.checks[id]
 		k := key{checkKind, id}
 		_, dirty := t.dirty[k]
-		missingDrain := c.row.Type == maintenanceType && !t.inCatalog(k)
+		missingDrain := (c.row.Type == maintenanceType || (s.withdrawn && c.row.Status == catalog.Critical)) && !t.inCatalog(k)
 		if missingDrain || (dirty && t.checkToken(c, tokens) == w.token) {
 			w.register.Checks = append(w.register.Checks, copyCheck(c.row))
 			w.entries = append(w.entries, entryRevision{k, c.revision})
