@@ -51,7 +51,12 @@ func (s *maintainer) changeMaintenance(ctx context.Context, m *catalog.SetMainte
 		return err
 	}
 	c := catalog.MaintenanceCheck(m.ServiceID, m.Reason)
-	return s.registrar.changeAndSync(ctx, checkScope(c.CheckID, m.ServiceID), func() error { return s.applyMaintenance(m, c, token) })
+	err := s.registrar.changeAndSync(ctx, checkScope(c.CheckID, m.ServiceID), func() error { return s.applyMaintenance(m, c, token) })
+	if errors.As(err, &unsavedError{}) {
+		s.Log.Warn("failed to save a change of maintenance mode, which is in effect; retrying, so check the disk", "check", c.CheckID, "error", err)
+		return nil
+	}
+	return err
 }
 
 // applyMaintenance applies a local request, whose check is c. The caller holds the ID locks.
@@ -85,7 +90,7 @@ func (s *maintainer) replaceMaintenanceToken(checkID, token string) error {
 	}
 	files := fileSet{{checkKind, checkID}: c.row.ServiceID}
 	s.mu.Unlock()
-	return s.persister.flush(files)
+	return ignoreUnsaved(s.persister.flush(files))
 }
 
 // replacePending sends a local change to the servers if they hold an earlier request for the same target, which would
@@ -113,21 +118,22 @@ func (s *maintainer) replacePending(ctx context.Context, m *catalog.SetMaintenan
 	return err
 }
 
-// setMaintenance adds, replaces or removes a maintenance check. The caller holds the ID locks.
+// setMaintenance adds, replaces or removes a maintenance check. A disk error only leaves its file stale, which
+// persister.change then reports. The caller holds the ID locks.
 func (s *maintainer) setMaintenance(on bool, token string, want *catalog.Check) error {
 	old := s.CheckRow(want.CheckID)
 	switch {
 	case !on && old != nil:
-		return s.registrar.removeCheck(want.CheckID)
+		return ignoreUnsaved(s.registrar.removeCheck(want.CheckID))
 	case !on || old != nil && old.Notes == want.Notes:
 		return nil
 	}
 	d := &catalog.CheckDefinition{ID: want.CheckID, Name: want.Name, ServiceID: want.ServiceID, Notes: want.Notes, Status: want.Status}
 	c := s.newMaintenanceCheck(d, token)
-	if err := s.persister.persistCheck(d, c.row, token); err != nil {
+	if err := s.registrar.installCheck(c); err != nil {
 		return err
 	}
-	return s.registrar.installCheck(c)
+	return ignoreUnsaved(s.persister.flush(fileSet{{checkKind, d.ID}: d.ServiceID}))
 }
 
 func (s *maintainer) newMaintenanceCheck(d *catalog.CheckDefinition, token string) *check {

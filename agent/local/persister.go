@@ -26,8 +26,9 @@ type persister struct {
 	disk  store
 	locks changeLocks
 
-	stale fileSet     // files that may differ from the table after a disk error
-	retry *time.Timer // set while a repair is scheduled or running
+	stale       fileSet               // files that may differ from the table after a disk error
+	unsavedTTLs map[string]*stateFile // by the ID of a registered check
+	retry       *time.Timer           // set while a repair is scheduled or running
 }
 
 // write commits the files of a registration before it enters the table, and rolls them back on error. The caller holds the ID locks.
@@ -71,9 +72,9 @@ func (p *persister) flush(files fileSet) error {
 		err = cmp.Or(err, p.removeAuxiliary(k))
 	}
 	_, commitErr := p.disk.commit(updates)
-	if err = cmp.Or(commitErr, err); err != nil {
+	if err = cmp.Or(commitErr, err, p.disk.updateMarkers(updates, commitErr == nil)); err != nil {
 		p.markStale(files)
-		return err
+		return unsavedError{err}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,6 +104,9 @@ func (p *persister) removeAuxiliary(k key) error {
 	}
 	path := disk.statePath(k.id)
 	defer p.locks.ttlFiles.lock(path)()
+	p.mu.Lock()
+	delete(p.unsavedTTLs, k.id)
+	p.mu.Unlock()
 	return disk.remove(path)
 }
 
@@ -115,7 +119,7 @@ func (p *persister) markStale(files fileSet) {
 
 // scheduleRepair starts the retry timer if files are stale. The caller holds mu.
 func (p *persister) scheduleRepair() {
-	if p.retry != nil || len(p.stale) == 0 || p.lifetime.Err() != nil {
+	if p.retry != nil || len(p.stale)+len(p.unsavedTTLs) == 0 || p.lifetime.Err() != nil {
 		return
 	}
 	p.retry = time.AfterFunc(repairInterval, func() {
@@ -155,7 +159,7 @@ func (p *persister) repairAll(ctx context.Context) {
 	p.mu.Lock()
 	services := slices.Compact(slices.Sorted(maps.Values(p.stale)))
 	p.mu.Unlock()
-	var failure error
+	failure := p.repairTTLs()
 	for _, id := range services {
 		_, err := p.change(ctx, func() []key { return p.staleKeys(id) }, func() error { return nil }) // every change repairs its scope
 		failure = cmp.Or(failure, err)

@@ -12,6 +12,7 @@ import (
 // A loader registers services and checks from the configuration and the data directory. Its unexported methods need lockAll.
 type loader struct {
 	*inventory
+	maintainer *maintainer
 	registrar  *registrar
 	supervisor *supervisor
 	persister  *persister

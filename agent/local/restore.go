@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"time"
 
 	"lictor/catalog"
@@ -25,6 +26,7 @@ func (l loader) restoreServices(p *plan) error {
 
 // restoreChecks registers the persisted checks.
 func (l loader) restoreChecks() error {
+	marked := l.markedMaintenance() // loadAll deletes the markers
 	checks, err := loadAll[checkFile](&l.persister.disk, "checks")
 	if err != nil {
 		return err
@@ -34,7 +36,13 @@ func (l loader) restoreChecks() error {
 			return err
 		}
 	}
-	return nil
+	for _, c := range marked {
+		if l.CheckRow(c.CheckID) == nil {
+			l.Log.Warn("restoring maintenance mode without its reason, which a disk error kept from being saved", "check", c.CheckID)
+			err = cmp.Or(err, l.maintainer.setMaintenance(true, "", c))
+		}
+	}
+	return err
 }
 
 func (l loader) restoreService(f *serviceFile) error {

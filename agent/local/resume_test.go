@@ -190,10 +190,11 @@ func TestCatalogOverridesStaleCheckpoint(t *testing.T) {
 		m.register(meshService("web", d))
 		time.Sleep(20 * time.Second)
 		synctest.Wait()
-		m.must(os.Mkdir(filepath.Join(m.dir, checkpointName+".tmp"), 0o700)) // writes fail from now on
+		stale, err := os.ReadFile(m.checkpointer.path())
+		m.must(err)
 		m.down.Store(true)
 		time.Sleep(20 * time.Second)
-		m.restartWithoutWrites(m.Stop)
+		m.restartWithoutWrites(func() { m.Stop(); m.must(os.WriteFile(m.checkpointer.path(), stale, 0o600)) })
 		m.expect("service:web", catalog.Critical)
 	})
 }

@@ -160,7 +160,7 @@ func newState(c Config) *State {
 	checks := &supervisor{inventory: inv, exposer: s.exposer}
 	sidecars := &sidecarPlanner{inventory: inv, reserved: map[string]*catalog.ServiceDefinition{}}
 	s.persister = &persister{
-		inventory: inv, stale: fileSet{},
+		inventory: inv, stale: fileSet{}, unsavedTTLs: map[string]*stateFile{},
 		disk:  store{dir: c.DataDir, log: c.Log, atRest: c.AtRest, syncFile: (*os.File).Sync, syncDir: atomicfile.SyncDir},
 		locks: changeLocks{slots: semaphore.NewWeighted(maxConcurrentChanges)},
 	}
@@ -169,7 +169,7 @@ func newState(c Config) *State {
 	s.registrar = &registrar{inventory: inv, supervisor: checks, persister: s.persister, sidecars: sidecars, progress: s.syncProgress}
 	s.maintainer = &maintainer{inventory: inv, registrar: s.registrar, persister: s.persister}
 	s.reaper = &reaper{inventory: inv, registrar: s.registrar, persister: s.persister}
-	s.loader = loader{inventory: inv, registrar: s.registrar, supervisor: checks, persister: s.persister}
+	s.loader = loader{inventory: inv, maintainer: s.maintainer, registrar: s.registrar, supervisor: checks, persister: s.persister}
 	s.syncer = &syncer{inventory: inv, supervisor: checks, maintainer: s.maintainer, progress: s.syncProgress}
 	if c.Runner == nil {
 		c.Health.Alias, c.Health.Reap, c.Health.HoldProbes = s.aliasSource, s.Reap, true

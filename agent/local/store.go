@@ -71,7 +71,8 @@ func (s *store) encode(path string, value any) ([]byte, error) {
 	return s.atRest.Encrypt(path, content), nil
 }
 
-// write atomically replaces a file. Unlike commit, it does not sync, so the file may not survive a power loss.
+// write atomically replaces a file. Unlike commit, it does not sync, so the file may not survive a power loss. If there is no
+// room for a second file, it overwrites the existing one, so readers must tolerate a torn file.
 func (s *store) write(path string, value any) error {
 	if s.dir == "" {
 		return nil
@@ -82,9 +83,35 @@ func (s *store) write(path string, value any) error {
 	}
 	next := path + atomicfile.Temporary
 	if err := os.WriteFile(next, content, 0o600); err != nil {
+		os.Remove(next)
+		if overwrite(path, content) == nil {
+			return nil
+		}
 		return err
 	}
 	return atomicfile.Rename(next, path)
+}
+
+// overwrite replaces the content of an existing file in its own blocks. It grows the file first, so that a full disk changes nothing.
+func overwrite(path string, content []byte) (err error) {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if size := info.Size(); size < int64(len(content)) {
+		if _, err := f.WriteAt(content[size:], size); err != nil {
+			return errors.Join(err, f.Truncate(size))
+		}
+	}
+	if _, err := f.WriteAt(content, 0); err != nil {
+		return err
+	}
+	return f.Truncate(int64(len(content)))
 }
 
 // remove deletes a file if it exists.

@@ -24,7 +24,7 @@ func (s *ttlUpdater) UpdateCheck(ctx context.Context, id, status, output string)
 	if err != nil {
 		return err
 	}
-	return s.persister.disk.write(path, file)
+	return s.persister.saveTTL(file)
 }
 
 // setTTL passes a heartbeat to the runner and returns the state to persist. It repeats the heartbeat if the check was replaced
@@ -58,7 +58,7 @@ func (p *persister) persistInitialTTL(c *check) {
 		return
 	}
 	file := stateFile{CheckID: row.CheckID, Status: row.Status, Output: row.Output, Expires: c.registered.Add(time.Duration(c.def.TTL)).Unix()}
-	if err := p.disk.write(path, &file); err != nil {
+	if err := p.saveTTL(&file); err != nil {
 		p.Log.Warn("failed to save the status of a TTL check; a restart may reset it", "check", row.CheckID, "error", err)
 	}
 }
