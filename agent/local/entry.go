@@ -43,6 +43,7 @@ type service struct {
 	changed   chan struct{} // closed when the service changes or is deregistered
 	newTags   bool          // the tags of def have yet to reach the catalog, so EnableTagOverride does not apply
 	withdrawn bool          // removed from the catalog by reportFailure, and not written since
+	lateTags  []lateTags    // of the latest writes with an unknown outcome
 
 	central *serviceconfig.Resolved // merged into row; nil until the servers have responded
 	builtin *builtinProxy           // nil until a built-in proxy has watched the registration

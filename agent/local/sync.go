@@ -131,6 +131,7 @@ func (s *syncer) compareAll(ctx context.Context) error {
 		s.table.retryRejected()
 		return err
 	}
+	rejectLateTags(s.table, remote, time.Now())
 	s.table.compare(remote)
 	return nil
 }
@@ -333,6 +334,7 @@ func (s *syncer) noteOutcome(w *write, err error) {
 	defer s.mu.Unlock()
 	if isOutcomeUnknown(err) || errors.Is(err, context.DeadlineExceeded) {
 		s.lateUntil = time.Now().Add(lateWriteWindow)
+		noteLateTags(s.table, w, s.lateUntil)
 	}
 	if w.register == nil || isRejection(err) {
 		return

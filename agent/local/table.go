@@ -55,7 +55,7 @@ func (t *table) putService(s *service) {
 	k := key{serviceKind, s.row.ID}
 	inSync := false
 	if old := t.services[s.row.ID]; old != nil {
-		s.checks = old.checks
+		s.checks, s.lateTags = old.checks, old.lateTags
 		if !old.deleted {
 			s.builtin, s.withdrawn = old.builtin, old.withdrawn
 		}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"slices"
+	"time"
 
 	"lictor/catalog"
 )
@@ -40,5 +42,35 @@ func (u *startup) tagsChanged(d *catalog.ServiceDefinition) bool {
 func (s *inventory) tagsUpdated(e *service) {
 	if e != nil && e.newTags && e.row.EnableTagOverride {
 		signal(s.checkpointDue)
+	}
+}
+
+const maxLateTags = 8 // per service
+
+// lateTags are tags that a frozen server may still write over newer ones.
+type lateTags struct {
+	tags  []string
+	until time.Time
+}
+
+// noteLateTags records the tags of a write with an unknown outcome.
+func noteLateTags(t *table, w *write, until time.Time) {
+	if w.register == nil || w.register.Service == nil {
+		return
+	}
+	row := w.register.Service
+	if e := t.services[row.ID]; e != nil {
+		others := slices.DeleteFunc(e.lateTags, func(l lateTags) bool { return slices.Equal(l.tags, row.Tags) })
+		e.lateTags = append(others[max(0, len(others)+1-maxLateTags):], lateTags{row.Tags, until})
+	}
+}
+
+// rejectLateTags keeps the agent's own late write of an earlier definition from counting as an override.
+func rejectLateTags(t *table, r *Remote, now time.Time) {
+	for _, row := range r.Services {
+		isLate := func(l lateTags) bool { return now.Before(l.until) && slices.Equal(l.tags, row.Tags) }
+		if e := t.service(row.ID); e != nil && slices.ContainsFunc(e.lateTags, isLate) && !slices.Equal(e.def.Tags, row.Tags) {
+			e.newTags = true
+		}
 	}
 }

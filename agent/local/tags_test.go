@@ -7,6 +7,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 func overridable(tag string) *catalog.ServiceDefinition {
@@ -60,5 +61,22 @@ func TestOnlyChangedTagsReplaceAnOverride(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestLateWriteIsNoOverride(t *testing.T) {
+	for arrives, want := range map[string]string{"late": "new", "other": "other"} {
+		onMachine(t, func(t *testing.T, m *machine) {
+			m.start()
+			m.catalog.failWith(func(string, *catalog.Register, *catalog.Deregister) error { return state.ErrOutcomeUnknown })
+			m.register(overridable("late"))
+			m.register(overridable("new"))
+			m.catalog.failWith(nil)
+			time.Sleep(10 * time.Second)
+			m.overrideTag(arrives)
+			m.expectTag(want)
+			m.overrideTag("late") // after lateWriteWindow
+			m.expectTag("late")
+		})
 	}
 }
