@@ -4,14 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
 	"lictor/agent/config"
-	"lictor/agent/datadir"
 	"lictor/internal/rpc"
 )
 
@@ -101,15 +97,10 @@ func (p process) checkStartup() error {
 	if _, err := p.keyRotator().newKeys(next); err != nil && next.DataDir() == old.DataDir() {
 		return err
 	}
-	if next.Node.Adopted {
-		if err := datadir.Verify(next.Node.DataDir); err != nil {
-			return err
-		}
-	}
 	if err := checkEnrolled(next); err != nil {
 		return err
 	}
-	if err := checkNewPorts(&old.Network.Endpoints, &next.Network.Endpoints); err != nil {
+	if err := p.tryResources(next); err != nil {
 		return err
 	}
 	if old.Checks.Scripts != next.Checks.Scripts || old.Checks.LocalScripts != next.Checks.LocalScripts || old.Network.Ports != next.Network.Ports {
@@ -128,31 +119,6 @@ func checkEnrolled(c *config.Config) error {
 		return errors.New("enrollment is enabled, but this host has no saved credentials: run lictor cluster join first")
 	}
 	return err
-}
-
-// checkNewPorts fails if the agent cannot bind a TCP port that it does not use yet.
-func checkNewPorts(current, next *config.Endpoints) error {
-	own := tcpAddresses(current, current.GRPC, current.GRPCTLS) // a gRPC port that is taken does not stop the start
-	for _, address := range tcpAddresses(next) {
-		if !address.IsValid() || slices.ContainsFunc(own, func(a netip.AddrPort) bool { return a.Port() == address.Port() }) {
-			continue
-		}
-		l, err := net.Listen("tcp", address.String())
-		if err != nil {
-			return portError("ports", err)
-		}
-		l.Close()
-	}
-	return nil
-}
-
-func tcpAddresses(e *config.Endpoints, more ...[]config.Listen) []netip.AddrPort {
-	addresses := []netip.AddrPort{e.SerfBindLAN, e.SerfBindWAN, e.RPCBind}
-	for _, l := range slices.Concat(append(more, e.HTTP, e.HTTPS, e.DNS)...) {
-		address, _ := netip.ParseAddrPort(l.Address) // invalid for a Unix socket
-		addresses = append(addresses, address)
-	}
-	return addresses
 }
 
 // StopForRestart stops the agent without leaving, and returns the Config.Handoff of its successor. HTTP and DNS close first, so
