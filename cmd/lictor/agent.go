@@ -63,7 +63,10 @@ func runAgent(c *cli.Console, flags []config.FlagValue, load func() (*config.Loa
 		c.Warnf("Warning: failed to read the state from before the restart: %v\n", err)
 	}
 	checkRestart := func(ctx context.Context, loaded *config.Loaded, h *agent.Handoff) error {
-		return binary.Check(ctx, flags, loaded, h)
+		if err := binary.Check(ctx, flags, loaded, h); err != nil {
+			return err
+		}
+		return binary.CheckDataDir(load)
 	}
 	a, err := agent.New(agent.Config{Load: load, Output: c.Out, ResultCacheBytes: container.ResultCacheBytes(), CheckRestart: checkRestart, Handoff: handoff,
 		Build: agent.Build{Version: consulVersion, Revision: revision, Date: date, LictorVersion: lictorVersion}})

@@ -77,6 +77,18 @@ func (b *Binary) Check(ctx context.Context, flags []config.FlagValue, loaded *co
 	return b.checkConfig(ctx, loaded, filepath.Join(h.DataDir, "restart-flags"))
 }
 
+// CheckDataDir fails, after a successful Check, if the binary would not find the agent's data. Releases without a handoff also
+// predate adopted directories: they would refuse Consul's files or, without those, start empty.
+func (b *Binary) CheckDataDir(load func() (*config.Loaded, error)) error {
+	if b.readsHandoff {
+		return nil
+	}
+	if next, err := load(); err == nil && next.Config.Node.Adopted {
+		return fmt.Errorf("%s predates 0.6.0 and cannot use a directory that was adopted from Consul: set data_dir to %s first", b.path, next.Config.DataDir())
+	}
+	return nil
+}
+
 // hasEntry reports whether a help text has an entry for a command or flag.
 func hasEntry(help, name string) bool {
 	return regexp.MustCompile(`(?m)^\s+` + regexp.QuoteMeta(name) + `([\s=]|$)`).MatchString(help)
