@@ -51,6 +51,7 @@ type serfDelegate struct {
 	memberlist.Delegate
 	pool   *Pool
 	queues *atomic.Pointer[broadcast.Queues] // set once serf runs
+	clock  *eventClock
 }
 
 // NotifyMsg implements memberlist.Delegate.
@@ -67,7 +68,11 @@ func (d serfDelegate) NotifyMsg(msg []byte) {
 
 // MergeRemoteState implements memberlist.Delegate.
 func (d serfDelegate) MergeRemoteState(state []byte, join bool) {
-	d.Delegate.MergeRemoteState(state, join)
+	if join && len(d.pool.joining) > 0 { // only an outbound join skips events
+		d.clock.mergeJoin(d.pool.cfg.memberName(), state, d.Delegate.MergeRemoteState)
+	} else {
+		d.Delegate.MergeRemoteState(state, join)
+	}
 	d.pool.table.NotePushPull()
 }
 

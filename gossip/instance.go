@@ -59,17 +59,20 @@ func (in *instance) createSerf(p *Pool) (err error) {
 	// The member table gets serf's events first, because serf's snapshot writer drops events that it cannot forward at once.
 	events := make(chan serf.Event, serfBacklog)
 	var serfHandlers chan<- serf.Event
+	clock := &eventClock{events: make(chan serf.Event), done: make(chan struct{})}
 	created := make(chan struct{})
 	defer close(created)
 	in.conf.MemberlistConfig.Transport = hookedTransport{in.transport, sync.OnceFunc(func() {
 		serfHandlers = in.conf.EventCh
 		in.conf.EventCh = events
-		in.conf.MemberlistConfig.Delegate = serfDelegate{in.conf.MemberlistConfig.Delegate, p, &in.queues}
+		in.conf.MemberlistConfig.Delegate = serfDelegate{in.conf.MemberlistConfig.Delegate, p, &in.queues, clock}
 	}), created}
 	if in.serf, err = serf.Create(in.conf); err != nil {
 		return err
 	}
-	p.table.Start(in.serf, events, serfHandlers, p.serfEvents)
+	in.tasks.Go(func() { clock.run(serfHandlers, in.serf.ShutdownCh()) })
+	p.table.Start(in.serf, events, clock.events, p.serfEvents)
+	clock.restored.Store(in.serf.Stats()["event_time"] != "1")
 	return nil
 }
 

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"context"
+	"os"
 	"testing"
 	"time"
 
@@ -64,6 +65,83 @@ func TestUserEventsAreFilteredAndDeliveredOnce(t *testing.T) {
 			t.Errorf("after its restart it received %q", got)
 		}
 	})
+}
+
+func TestRestartReplaysNoUserEvent(t *testing.T) {
+	for _, c := range []struct {
+		crash     bool
+		join      bool // as retry_join does
+		delivered []string
+	}{{}, {join: true}, {crash: true}, {crash: true, delivered: []string{"some", "tagged"}}} {
+		dir, crashed := t.TempDir(), t.TempDir()
+		simulate(t, func(s *sim) {
+			service := &userevent.Service{Broadcast: s.start(1, nil).UserEvent}
+			fire := func(names ...string) {
+				for _, name := range names {
+					if _, err := service.Fire(context.Background(), acl.AllowAll(), &userevent.Event{Name: name}); err != nil {
+						t.Error(err)
+					}
+				}
+				time.Sleep(10 * time.Second)
+			}
+			persist := func(c *Config) { c.DataDir = dir }
+			fire("all")
+			p := s.start(2, persist)
+			s.join(p, 1)
+			fire(c.delivered...)
+			if c.crash { // without the flush in Stop
+				if err := os.CopyFS(crashed, os.DirFS(dir)); err != nil {
+					t.Error(err)
+				}
+				dir = crashed
+			}
+			s.net.Kill(simHost(2))
+			p.Stop()
+			fire("meanwhile")
+			p = s.start(2, persist)
+			again := inbox(t, p)
+			if c.join {
+				s.join(p, 1)
+			}
+			time.Sleep(time.Minute)
+			if got := received(again); got != "meanwhile" {
+				t.Errorf("%+v: received %q after the restart", c, got)
+			}
+		})
+	}
+}
+
+func TestJoinSkipsUserEventsOfAnotherPoolOrLife(t *testing.T) {
+	for _, wiped := range []bool{false, true} {
+		dir, empty := t.TempDir(), t.TempDir()
+		simulate(t, func(s *sim) {
+			for _, host := range []int{1, 3} {
+				service := &userevent.Service{Broadcast: s.start(host, nil).UserEvent}
+				for range host { // the other pool's clock is ahead
+					if _, err := service.Fire(context.Background(), acl.AllowAll(), &userevent.Event{Name: "all"}); err != nil {
+						t.Error(err)
+					}
+				}
+			}
+			persist := func(c *Config) { c.DataDir = dir }
+			p, target := s.start(2, persist), 3
+			s.join(p, 1)
+			time.Sleep(10 * time.Second)
+			p.Stop()
+			if wiped {
+				dir, target = empty, 1
+			} else {
+				s.net.Kill(simHost(1))
+			}
+			p = s.start(2, persist)
+			again := inbox(t, p)
+			s.join(p, target)
+			time.Sleep(time.Minute)
+			if got := received(again); got != "" {
+				t.Errorf("wiped %t: received %q", wiped, got)
+			}
+		})
+	}
 }
 
 func received(b *userevent.Inbox) string {
