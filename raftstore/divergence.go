@@ -72,7 +72,7 @@ func (t *transport) handleInstallSnapshot(call raft.RPC, args *raft.InstallSnaps
 	case diverged:
 		err = t.requestResync(args.LastLogTerm, args.LastLogIndex)
 	case t.node.raft.AppliedIndex() < args.LastLogIndex && !t.logContains(args):
-		if err = t.node.store.CheckSpace(args.Size); err == nil {
+		if err = t.node.store.EnsureSpace(args.Size); err == nil {
 			t.dispatch(call, 0)
 			return
 		}

@@ -36,7 +36,7 @@ type fsm struct {
 	failed error
 	halt   func(error) // may be nil
 
-	checkSpace func(measure func() (int64, error)) error // see storage.Store.CheckSpaceFor; may be nil
+	checkSpace func(measure func() (int64, error)) error // see storage.Store.EnsureSpaceFor; may be nil
 }
 
 // An applyResult is the result of one command, as returned through a Raft future.

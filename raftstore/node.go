@@ -194,7 +194,7 @@ func (n *Node) start() error {
 	conf.NotifyCh = leaderCh
 	n.checkpoints = &checkpoints{stable: n.store.Stable, build: n.Build, server: n.ID, log: n.Log, lineage: logLineage}
 	machine := &fsm{db: n.db, codec: n.codec, log: n.Log, schema: n.Schema, timers: n.timers, applied: &n.applied, observer: n.store.Observer, halt: n.halt,
-		checkpoints: n.checkpoints, checkSpace: n.store.CheckSpaceFor}
+		checkpoints: n.checkpoints, checkSpace: n.store.EnsureSpaceFor}
 	n.store.Logs.Halt = n.halt
 	stable := selfVoteGuard{n.store.Stable, n.store, n.trans.EncodePeer(conf.LocalID, n.trans.LocalAddr())}
 	logs := retainingLog{deferringLog{n.store.Logs, &n.applied}, n.retainer}

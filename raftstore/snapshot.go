@@ -130,7 +130,7 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if err := s.keepFinalized(staged, content.features); err != nil {
 		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
 	}
-	if err := s.Node.store.CheckSpace(staged.Meta.Size); err != nil {
+	if err := s.Node.store.EnsureSpace(staged.Meta.Size); err != nil {
 		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
 	}
 	if !s.Node.IsLeader() {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash"
 	"hash/crc64"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -20,10 +21,11 @@ import (
 	"lictor/internal/foundation/sys/atomicfile"
 )
 
-// fileSnapshots is Raft's file snapshot store with two changes:
+// fileSnapshots is Raft's file snapshot store with three changes:
 //
 //   - A failed snapshot is closed and deleted. Raft's sink leaves it open and on disk if a write has failed.
 //   - The list of snapshots is in memory. The log needs it for appends, which must work without a free file descriptor.
+//   - It counts readers, so that a snapshot in use is not deleted for space.
 //
 // The files have Raft's format:
 //
@@ -40,6 +42,7 @@ type fileSnapshots struct {
 	mu     sync.Mutex          // guards the fields below
 	cached bool                // see cacheList
 	list   []raft.SnapshotMeta // newest first
+	open   []string            // the snapshot ID of each reader
 }
 
 // cacheList reads the list of snapshots for the last time. Afterwards only this store may add or remove snapshots.
@@ -84,6 +87,57 @@ func (f *fileSnapshots) add(meta raft.SnapshotMeta) {
 		return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.Index, a.Index), cmp.Compare(b.ID, a.ID))
 	})
 	f.list = f.list[:min(len(f.list), retainedSnapshots)]
+}
+
+// Open checks a snapshot's CRC and opens it. The caller must close it.
+func (f *fileSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	f.mu.Lock()
+	f.open = append(f.open, id)
+	f.mu.Unlock()
+	release := sync.OnceFunc(func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		i := slices.Index(f.open, id)
+		f.open = slices.Delete(f.open, i, i+1)
+	})
+	meta, r, err := f.FileSnapshotStore.Open(id)
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+	return meta, countedReader{r, release}, nil
+}
+
+type countedReader struct {
+	io.ReadCloser
+	release func()
+}
+
+// Close implements io.Closer.
+func (r countedReader) Close() error {
+	defer r.release()
+	return r.ReadCloser.Close()
+}
+
+// removeOlder deletes the older snapshot, unless it is open or the two are no longer the retained ones.
+func (f *fileSnapshots) removeOlder(newer, older string) (err error) {
+	dir := filepath.Join(f.dir, older)
+	f.mu.Lock()
+	switch {
+	case len(f.list) != 2 || f.list[0].ID != newer || f.list[1].ID != older:
+		err = errors.New("the snapshots have changed")
+	case slices.Contains(f.open, older):
+		err = errors.New("it is in use")
+	default:
+		if err = os.Rename(dir, dir+unfinishedSuffix); err == nil { // after a crash, the next start deletes the rest
+			f.list = f.list[:1]
+		}
+	}
+	f.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return os.RemoveAll(dir + unfinishedSuffix)
 }
 
 // Create starts a snapshot. The caller must close or cancel it.

@@ -99,10 +99,10 @@ func TestSnapshotIsMeasuredAndRefusedWithoutSpace(t *testing.T) {
 	s := openTestStore(t, t.TempDir())
 	const huge = 1 << 60
 	s.files.expectedSize.Store(huge) // as after a failed attempt that filled the disk
-	if err := s.CheckSpaceFor(func() (int64, error) { return huge, nil }); err == nil || !strings.Contains(err.Error(), "not enough disk space") {
+	if err := s.EnsureSpaceFor(func() (int64, error) { return huge, nil }); err == nil || !strings.Contains(err.Error(), "not enough disk space") {
 		t.Errorf("a snapshot that cannot fit: %v", err)
 	}
-	if err := s.CheckSpaceFor(func() (int64, error) { return 1000, nil }); err != nil {
+	if err := s.EnsureSpaceFor(func() (int64, error) { return 1000, nil }); err != nil {
 		t.Errorf("a snapshot of a state that has shrunk: %v", err)
 	}
 }
