@@ -58,7 +58,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 		}
 		return d.unregistered(ctx, self, name)
 	}
-	served := 0
+	served, hasIP := 0, false
 	for _, i := range instances {
 		for n, c := range i.Checks {
 			if o, ok := agentChecks[c.CheckID]; ok && i.Node.Node == self.Config.NodeName && o.Status == c.Status {
@@ -68,6 +68,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 		d.disputedID(agentChecks, i.Node.Node, i.Service.ID)
 		if d.instance(i, self.DebugConfig.DNSOnlyPassing) {
 			served++
+			hasIP = hasIP || net.ParseIP(i.address()) != nil
 		}
 	}
 	if served > 0 {
@@ -75,7 +76,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	} else {
 		d.report(finding{fmt.Sprintf("none of the %d instances of %s is healthy", len(instances), name), "Fix the failing checks listed above."})
 	}
-	d.dns(ctx, self, name, served)
+	d.dns(ctx, self, name, served, missingRecordAdvice(self.DebugConfig.ACLsEnabled, hasIP))
 	return nil
 }
 
@@ -150,8 +151,21 @@ const dnsTimeout = 5 * time.Second
 
 var dnsName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
 
-// dns resolves the service through the agent's DNS server. served is the number of healthy instances.
-func (d *diagnosis) dns(ctx context.Context, self agentSelf, name string, served int) {
+// missingRecordAdvice names the possible causes if DNS has no address for healthy instances.
+func missingRecordAdvice(acls, hasIP bool) (advice string) {
+	if acls {
+		advice = "DNS uses the agent's DNS token, or else its default or the anonymous token. " +
+			"That token needs service:read on the service and node:read on its nodes.\n" +
+			"Create a token with -templated-policy=builtin/dns, and set it with: lictor acl set-agent-token dns\n"
+	}
+	if !hasIP {
+		advice += "The instances are registered with host names instead of IP addresses, which needs recursors.\n"
+	}
+	return advice
+}
+
+// dns resolves the service through the agent's DNS server. served is the number of healthy instances, and advice is for an empty answer.
+func (d *diagnosis) dns(ctx context.Context, self agentSelf, name string, served int, advice string) {
 	if !dnsName.MatchString(name) {
 		d.report(finding{fmt.Sprintf("%q is not a valid DNS label", name), "Use at most 63 letters, digits and hyphens. Some resolvers reject other names."})
 	}
@@ -184,7 +198,7 @@ func (d *diagnosis) dns(ctx context.Context, self agentSelf, name string, served
 	case served == 0: // No records are expected.
 	case errors.As(err, &failed) && failed.IsNotFound:
 		d.report(finding{fmt.Sprintf("DNS at %s has no address for %s", at, dnsName),
-			"If the instances are registered with host names instead of IP addresses, set recursors. To see the SRV records: dig @" + host + " -p " + port + " " + dnsName + " SRV"})
+			advice + "To see the SRV records: dig @" + host + " -p " + port + " " + dnsName + " SRV"})
 	default:
 		d.report(finding{fmt.Sprintf("DNS query to %s failed: %s", at, err), "Check that this address is reachable from the host where you ran this command."})
 	}
