@@ -122,7 +122,7 @@ func parseOptions(args []string, help io.Writer) (*options, error) {
 	if o.deny == nil {
 		o.deny = []string{"kube-system", "kube-public"}
 	}
-	o.agent.Token = os.Getenv("CONSUL_HTTP_TOKEN")
+	o.agent.Token = strings.TrimSpace(os.Getenv("CONSUL_HTTP_TOKEN"))
 	if value := os.Getenv("CONSUL_HTTP_SSL"); value != "" {
 		o.agent.Secure, err = strconv.ParseBool(value)
 		if err != nil {

@@ -101,7 +101,7 @@ func (c *Console) warnRateLimited(status *apiclient.Status) {
 // Token returns the ACL token. Flags override the environment; within each, a non-empty token file overrides a literal
 // token.
 func (cn *Connection) Token() (string, error) {
-	file, token := cn.TokenFile(), cmp.Or(cn.token, cn.Console.Getenv("CONSUL_HTTP_TOKEN"))
+	file, token := cn.TokenFile(), strings.TrimSpace(cmp.Or(cn.token, cn.Console.Getenv("CONSUL_HTTP_TOKEN")))
 	if file == "" {
 		return token, nil
 	}
