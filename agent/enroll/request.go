@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -140,7 +141,9 @@ func (h *Host) sendTo(ctx context.Context, q *request, address string) (resp *en
 func (h *Host) connect(ctx context.Context, q *request, address string) (_ net.Conn, pinned bool, err error) {
 	id := h.cfg.Settings().Identity()
 	name := enrollment.ServerName(id.Datacenter, id.Domain)
+	responded := false
 	verify := func(s tls.ConnectionState) error {
+		responded = true
 		err := enrollment.VerifyServer(s.PeerCertificates, name, enrollment.Trust{CAHash: q.pin})
 		if pinned = err == nil; len(q.roots) == 0 {
 			return err
@@ -161,9 +164,26 @@ func (h *Host) connect(ctx context.Context, q *request, address string) (_ net.C
 	secure, err := rpc.Encrypt(ctx, conn, c, q.client == nil)
 	if err != nil {
 		conn.Close()
+		if !responded {
+			err = h.explainPort(address, err)
+		}
 		return nil, false, err
 	}
 	return secure, pinned, nil
+}
+
+// explainPort adds advice to the error of a port that did not complete the handshake. A load balancer without a backend fails in
+// the same way, so it stays a network error, which callers retry, except on this host's HTTPS port.
+func (h *Host) explainPort(address string, err error) error {
+	const advice = "the address needs the server's RPC port (ports.server, default 8300)"
+	ports := h.cfg.Settings().Network.Ports
+	switch _, port, _ := net.SplitHostPort(address); port {
+	case strconv.Itoa(ports.Server):
+		return err
+	case strconv.Itoa(ports.HTTPS):
+		return fmt.Errorf("%s; %s, not the HTTPS port", err.Error(), advice)
+	}
+	return fmt.Errorf("%w; %s", err, advice)
 }
 
 // savedServers is the addressSource of the last known servers.
@@ -184,6 +204,11 @@ func (h *Host) configuredServers(ctx context.Context) (addresses []string, _ err
 		if err != nil {
 			host, port = strings.Trim(entry, "[]"), strconv.Itoa(c.Network.Ports.Server)
 		}
+		if n, _ := net.LookupPort("tcp", port); n == 0 || !isHost(host) {
+			errs = errors.Join(errs, fmt.Errorf("invalid server address %q: use HOST or HOST:PORT with the RPC port (ports.server, default 8300), "+
+				"and give each address separately", entry))
+			continue
+		}
 		lookup, cancel := context.WithTimeout(ctx, lookupTimeout)
 		ips, err := net.DefaultResolver.LookupHost(lookup, host)
 		cancel()
@@ -193,4 +218,10 @@ func (h *Host) configuredServers(ctx context.Context) (addresses []string, _ err
 		}
 	}
 	return addresses, errs
+}
+
+// isHost reports whether text is an IP address or may be a host name.
+func isHost(text string) bool {
+	_, err := netip.ParseAddr(text)
+	return err == nil || (text != "" && !strings.ContainsAny(text, ":/, \t\r\n"))
 }
