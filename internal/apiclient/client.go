@@ -66,8 +66,7 @@ const socketHost = "unix-socket"
 func New(config Config) (*Client, error) {
 	c := &Client{config: config, http: &http.Client{}, retryNotices: ratelimit.NewThrottle(retryNoticeInterval)}
 	c.SetToken(config.Token)
-	dialer := &net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
-	transport := &http.Transport{DialContext: dialer.DialContext, Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
+	transport := &http.Transport{DialContext: dial, Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
 	c.http.Transport = cmp.Or[http.RoundTripper](config.Transport, newReloadingTransport(transport, config.TLS))
 
 	scheme, rest, found := strings.Cut(config.Address, "://")
@@ -81,7 +80,7 @@ func New(config Config) (*Client, error) {
 		socket := rest
 		transport.Proxy = nil
 		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return dialer.DialContext(ctx, "unix", socket)
+			return dial(ctx, "unix", socket)
 		}
 		scheme, rest = "http", socketHost
 	case scheme != "http" && scheme != "https":
@@ -151,7 +150,7 @@ func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 
 // send sends a request once.
 func (c *Client) send(req *http.Request) (*http.Response, error) {
-	res, err := c.http.Do(req)
+	res, err := c.http.Do(req.WithContext(holdAfterHandshake(req.Context())))
 	if err != nil {
 		return nil, c.addHint(err)
 	}
