@@ -1,6 +1,7 @@
 package view
 
 import (
+	"slices"
 	"time"
 	"weak"
 
@@ -10,8 +11,8 @@ import (
 // derivedIdleTime is how long a Derived stays without use. It also limits how long one holds rows that its query has replaced.
 const derivedIdleTime = time.Minute
 
-// A Derived is a cache entry for a value that a reader builds from the rows of a list and can build again, such as an index. It takes
-// only free space, and is evicted before any result.
+// A Derived is a cache entry for a value that a reader builds from the rows of a list and can build again, such as an index. It is
+// evicted before any result.
 type Derived struct {
 	Value any // never replaced; its users synchronize access to it
 
@@ -41,7 +42,7 @@ func (d *Derived) Resize(bytes int, r *Result, rows *rowset.Set) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	growth := int64(bytes) - d.memory.bytes()
-	if d.evicted || (growth > 0 && d.views.unwatched().bytes+growth > d.views.MaxBytes) {
+	if d.evicted || (growth > 0 && !d.views.makeRoom(growth)) {
 		d.drop()
 		return false
 	}
@@ -56,6 +57,33 @@ func (d *Derived) Resize(bytes int, r *Result, rows *rowset.Set) bool {
 	}
 	d.idle.Reset(derivedIdleTime)
 	return true
+}
+
+// makeRoom reports whether derived values may grow by this many bytes. They take only free space, or the quarter of the cache that
+// the next trim would free anyway. Otherwise a cache that is almost full of idle results would never hold one again.
+func (v *Views) makeRoom(bytes int64) bool {
+	fits := func() bool { return v.unwatched().bytes+bytes <= v.MaxBytes }
+	if fits() || !v.trimMu.TryLock() {
+		return fits()
+	}
+	defer v.trimMu.Unlock()
+	if v.clock() < v.nextDerivedTrim {
+		return false
+	}
+	v.nextDerivedTrim = v.clock() + time.Second
+	retained, others := v.pinWatched()
+	total := bytes
+	for _, c := range others {
+		if _, ok := c.entry.(*Derived); ok {
+			total += c.size.bytes
+		}
+	}
+	if total <= v.MaxBytes/4 {
+		slices.SortFunc(others, evictionOrder)
+		v.trimResults(retained, others)
+	}
+	v.scheduleTrim()
+	return fits()
 }
 
 // drop is evict for a caller that holds d.mu.

@@ -72,6 +72,11 @@ func (v *Views) trim() {
 	if !freed || v.unwatched().exceeds(v.limit()) {
 		v.trimResults(retained, others)
 	}
+	v.scheduleTrim()
+}
+
+// scheduleTrim must follow pinWatched.
+func (v *Views) scheduleTrim() {
 	if v.pinnedCount.Load() > 0 && v.ctx.Err() == nil && !v.trimScheduled.Swap(true) {
 		time.AfterFunc(watchGrace, func() { // the watchers may have left by then
 			v.trimScheduled.Store(false)

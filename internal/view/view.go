@@ -92,6 +92,8 @@ type Views struct {
 	running                  sync.WaitGroup
 	queries                  map[string]*query // by name; filled before the first read
 
+	nextDerivedTrim time.Duration // by clock; guarded by trimMu
+
 	useClock atomic.Uint64 // orders lookups for eviction; only a new entry advances it, so that cache hits need not write
 
 	leaderCheck leaderCheck
