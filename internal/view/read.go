@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"lictor/internal/acl"
-	"lictor/internal/foundation/linger"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -57,9 +56,6 @@ func (v *Views) read(ctx context.Context, name string, opts *Options, args any) 
 		v.Tracer.Read(ctx, name, opts.Token, args, opts.MinIndex > 0)
 	}
 	if v.Log == nil || v.isRemoteDatacenter(opts.Datacenter) {
-		if opts.MinIndex > 0 {
-			linger.Block(ctx)
-		}
 		return v.readRemote(ctx, def, opts, args)
 	}
 	if v.shouldForward(opts) {

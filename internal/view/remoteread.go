@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"lictor/internal/foundation/linger"
 	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -106,6 +107,7 @@ func (e *remoteEntry) readBlocking(ctx context.Context, opts *Options) outcome {
 	if out.err != nil || out.result.index > opts.MinIndex {
 		return out
 	}
+	linger.Block(ctx)
 	if err := e.join(); err != nil {
 		return outcome{err: err}
 	}
