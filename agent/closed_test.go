@@ -59,3 +59,15 @@ func TestClosedWritesKeepTheirOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreadResponseDelaysNoWrite(t *testing.T) {
+	s := newACLAgent(t)
+	for i := range 16 {
+		s.must("PUT", fmt.Sprint("/v1/kv/tree/", i), strings.Repeat("x", 500_000))
+	}
+	response := s.halfClose("PUT", "/v1/txn", `[{"KV": {"Verb": "set", "Key": "key"}}, {"KV": {"Verb": "get-tree", "Key": "tree"}}]`)
+	s.must("PUT", "/v1/kv/key", "later")
+	if status, text := response(); status != http.StatusOK {
+		t.Errorf("%d %.200s", status, text)
+	}
+}

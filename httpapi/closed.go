@@ -6,6 +6,7 @@ import (
 
 	"lictor/httpapi/listener"
 	"lictor/internal/foundation/linger"
+	"lictor/internal/txn"
 )
 
 // ServeConn is ServeHTTP for a request from a listener.ConnLimiter, which may continue after its client has closed the connection.
@@ -44,7 +45,7 @@ func writeScope(r *http.Request) listener.Scope {
 	case strings.HasPrefix(family, "kv"), family == "session" && strings.HasPrefix(rest, "destroy/"):
 		scope.Areas = areaKV
 	case family == "txn":
-		scope.Areas = areaKV | areaCatalog
+		scope.Areas, scope.Pending = areaKV|areaCatalog, true
 	case family == "catalog":
 		scope.Areas = areaCatalog
 	case family == "session" || r.Method == post: // these create, renew or check, and so undo nothing
@@ -59,4 +60,16 @@ func writeScope(r *http.Request) listener.Scope {
 		scope.Areas, scope.Key = areaOther, family
 	}
 	return scope
+}
+
+// awaitTxnOrder blocks until the writes that a transaction must follow have ended.
+func awaitTxnOrder(r *http.Request, ops txn.Ops) error {
+	keys := make([]string, len(ops))
+	for i, op := range ops {
+		if op.KV == nil || op.KV.Verb == txn.DeleteTree {
+			return listener.Narrow(r.Context(), areaKV|areaCatalog, nil)
+		}
+		keys[i] = op.KV.Key
+	}
+	return listener.Narrow(r.Context(), areaKV, keys)
 }

@@ -265,6 +265,7 @@ func (s *Server) wrap(rt *route) http.HandlerFunc {
 		if err == nil {
 			value, err = s.handleWithinBudget(handle, w, r)
 		}
+		listener.ReadOnly(r.Context())
 		if err != nil {
 			s.fail(w, r, err)
 		} else if value != written {

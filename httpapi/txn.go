@@ -41,7 +41,11 @@ func (h txnHandler) apply(w http.ResponseWriter, r *http.Request) (any, error) {
 		listener.ReadOnly(r.Context())
 		return h.read(w, r, ops)
 	}
+	if err := awaitTxnOrder(r, ops); err != nil {
+		return nil, err
+	}
 	resp, err := call(h.Server, r, txn.WriteMethod, &ops)
+	listener.ReadOnly(r.Context())
 	if err != nil {
 		return nil, err
 	}

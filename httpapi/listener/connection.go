@@ -76,7 +76,7 @@ func (c *connection) markStarted() {
 	})
 }
 
-// awaitEarlier blocks until the earlier connections that the client has already closed have begun their requests, because their
+// awaitEarlier blocks until the earlier connections that the client may have closed have begun their requests, because their
 // goroutines run in any order. They need nothing more from the network, unless they are writing an error that nobody reads.
 func (c *connection) awaitEarlier() {
 	c.limiter.mu.Lock()
@@ -84,7 +84,7 @@ func (c *connection) awaitEarlier() {
 	if i := slices.Index(earlier, c); i >= 0 {
 		earlier = earlier[:i]
 	}
-	earlier = closedOf(earlier, func(other *connection) int { return other.descriptor })
+	earlier = closedOf(earlier, func(other *connection) int { return other.descriptor }, bufferedBody/2)
 	c.limiter.mu.Unlock()
 	for _, other := range earlier {
 		select {

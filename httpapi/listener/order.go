@@ -19,6 +19,8 @@ const (
 	maxPolled = 256
 	// bufferedBody is the size up to which a body fits in the socket's receive buffer. The close behind a larger one may arrive late.
 	bufferedBody = 32 << 10
+	// maxOvertakers limits the scopes that an upload remembers. Any more count as a conflict.
+	maxOvertakers = 256
 )
 
 var errDropped = errors.New("write not applied: the client closed the connection, and the write could not be ordered with its other writes")
@@ -27,23 +29,43 @@ var errDropped = errors.New("write not applied: the client closed the connection
 type Scope struct {
 	Token string
 	Areas uint8  // one bit for each kind of data
-	Key   string // "" means anything in the areas
-	Local bool   // the agent may apply the write without a server
+	Key   string // without Key and Keys, it is anything in the areas
+	Keys  []string
+	Local bool // the agent may apply the write without a server
+	// Pending means that only the body tells whether and what the request writes. Its handler must call Narrow or ReadOnly.
+	Pending bool
 }
 
 func (s Scope) conflicts(other Scope) bool {
-	return s.Areas&other.Areas != 0 && (s.Key == other.Key || s.Key == "" || other.Key == "") && s.Token == other.Token
+	if s.Areas&other.Areas == 0 || s.Token != other.Token {
+		return false
+	}
+	return s.isWhole() || other.isWhole() || other.has(s.Key) || slices.ContainsFunc(s.Keys, other.has)
 }
 
-// joinOrder records a write, and finds the writes that it must follow.
+func (s Scope) isWhole() bool { return s.Key == "" && s.Keys == nil }
+
+func (s Scope) has(key string) bool {
+	return key != "" && (key == s.Key || slices.Contains(s.Keys, key))
+}
+
+// joinOrder records a write.
 func (q *Request) joinOrder() {
 	q.conn.awaitEarlier()
 	c, from := q.conn.limiter, q.conn.from
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	q.conn.writes++
+	if from.writes = append(from.writes, q); !q.scope.Pending {
+		q.findEarlier()
+	}
+}
+
+// findEarlier finds the writes that q must follow, and marks the uploads that it overtakes. The caller holds ConnLimiter.mu.
+func (q *Request) findEarlier() {
 	var open []*Request
-	for _, w := range from.writes {
+	writes := q.conn.from.writes
+	for _, w := range writes[:slices.Index(writes, q)] {
 		switch {
 		case !w.scope.conflicts(q.scope):
 		case w.client.Err() != nil:
@@ -52,13 +74,32 @@ func (q *Request) joinOrder() {
 			open = append(open, w)
 		}
 	}
-	for _, w := range closedOf(open, func(w *Request) int { return w.conn.descriptor }) {
+	for _, w := range closedOf(open, func(w *Request) int { return w.conn.descriptor }, 0) {
 		q.follow(w)
 	}
 	for _, w := range open {
-		w.overtaken = w.overtaken || (w.done == nil && w.scope.Key != "")
+		if size := w.HTTP.ContentLength; (size < 0 || size > bufferedBody) && w.done == nil && len(w.overtakers) < maxOvertakers {
+			scope := q.scope
+			scope.Keys = nil // they may be as large as a body
+			w.overtakers = append(w.overtakers, scope)
+		}
 	}
-	from.writes = append(from.writes, q)
+}
+
+// Narrow completes a Pending scope, and then is AwaitOrder. Without keys, the request may change anything in the areas.
+func Narrow(ctx context.Context, areas uint8, keys []string) error {
+	q, _ := ctx.Value(requestKey{}).(*Request)
+	if q == nil {
+		return nil
+	}
+	q.conn.limiter.mu.Lock()
+	q.scope.Areas, q.scope.Keys, q.scope.Pending = areas, keys, false
+	q.findEarlier()
+	q.conn.limiter.mu.Unlock()
+	if q.isLateUpload() {
+		return errDropped
+	}
+	return AwaitOrder(ctx)
 }
 
 func (q *Request) follow(w *Request) {
@@ -117,27 +158,27 @@ func ClientClosed(ctx context.Context) bool {
 }
 
 func (q *Request) clientClosed() bool {
-	return q.client.Err() != nil || len(socket.PeerClosed([]int{q.conn.descriptor})) > 0
+	return q.client.Err() != nil || len(socket.PeerClosed([]int{q.conn.descriptor}, 0)) > 0
 }
 
 // isLateUpload reports whether the client may have closed, and sent its next write, while this body was still in the network.
 func (q *Request) isLateUpload() bool {
-	if size := q.HTTP.ContentLength; size >= 0 && size <= bufferedBody {
+	if q.body.received <= bufferedBody || q.scope.Pending {
 		return false
 	}
 	q.conn.limiter.mu.Lock()
 	defer q.conn.limiter.mu.Unlock()
-	return q.overtaken && q.clientClosed()
+	return (len(q.overtakers) == maxOvertakers || slices.ContainsFunc(q.overtakers, q.scope.conflicts)) && q.clientClosed()
 }
 
-// closedOf returns the items whose client has closed.
-func closedOf[T any](items []T, descriptor func(T) int) (closed []T) {
+// closedOf returns the items whose client has closed. unread is that of socket.PeerClosed.
+func closedOf[T any](items []T, descriptor func(T) int, unread int) (closed []T) {
 	items = items[max(0, len(items)-maxPolled):]
 	descriptors := make([]int, len(items))
 	for i, item := range items {
 		descriptors[i] = descriptor(item)
 	}
-	for _, i := range socket.PeerClosed(descriptors) {
+	for _, i := range socket.PeerClosed(descriptors, unread) {
 		closed = append(closed, items[i])
 	}
 	return closed

@@ -99,3 +99,30 @@ func TestOnlyClosedWritesUseUpConnections(t *testing.T) {
 		}
 	})
 }
+
+func TestTransactionIsOrderedByItsKeys(t *testing.T) {
+	pending, put := Scope{Areas: 3, Pending: true}, Scope{Areas: 1, Key: "a"}
+	for key, want := range map[string]error{"a": errDropped, "b": nil} {
+		limiter := NewConnLimiter(0, slog.New(slog.DiscardHandler))
+		txn, closeTxn := beginOn(limiter, linger.Write, pending)
+		beginOn(limiter, linger.Write, put)
+		closeTxn()
+		if _, err := io.ReadAll(txn.HTTP.Body); err != nil || !errors.Is(Narrow(txn, 1, []string{key}), want) {
+			t.Errorf("an overtaken transaction on %s did not get %v; reading it got %v", key, want, err)
+		}
+
+		limiter = NewConnLimiter(0, slog.New(slog.DiscardHandler))
+		upload, closeUpload := beginOn(limiter, linger.Write, put)
+		txn, _ = beginOn(limiter, linger.Write, pending)
+		if err := Narrow(txn, 1, []string{key}); err != nil {
+			t.Fatal(err)
+		}
+		closeUpload()
+		if _, err := io.ReadAll(upload.HTTP.Body); !errors.Is(err, want) {
+			t.Errorf("an upload beside a transaction on %s got %v", key, err)
+		}
+		if read, _ := beginOn(limiter, linger.Write, pending); len(read.earlier) > 0 {
+			t.Error("a transaction that may only read waits for a write")
+		}
+	}
+}

@@ -21,9 +21,9 @@ type Request struct {
 	earlier []*Request // the writes that this one must follow
 
 	// ConnLimiter.mu guards the fields below.
-	done      chan struct{} // closed when the write ends; nil unless another one waits for it
-	canceled  bool          // final once done is closed
-	overtaken bool          // a write of the same key has arrived during this one
+	done       chan struct{} // closed when the write ends; nil unless another one waits for it
+	canceled   bool          // final once done is closed
+	overtakers []Scope       // of the writes that did not wait for this upload
 }
 
 type requestKey struct{}
@@ -43,7 +43,7 @@ func Begin(r *http.Request, kind linger.Kind, scope Scope) *Request {
 	q.Start(q.client, &conn.limiter.closed, conn.host, kind)
 	q.HTTP = *r.WithContext(q)
 	if r.ContentLength != 0 {
-		q.body = trackedBody{r.Body, q}
+		q.body = trackedBody{ReadCloser: r.Body, request: q}
 		q.HTTP.Body = &q.body
 	}
 	if q.isWrite {
@@ -63,7 +63,7 @@ func (q *Request) Finish() {
 	q.End()
 }
 
-// ReadOnly reports that the body of ctx's request has proved it a read, so that no write waits for it.
+// ReadOnly reports that ctx's request writes nothing more, so that no write waits for its response.
 func ReadOnly(ctx context.Context) {
 	if q, ok := ctx.Value(requestKey{}).(*Request); ok && q.isWrite {
 		q.isWrite = false
@@ -78,12 +78,13 @@ func ReadOnly(ctx context.Context) {
 // A trackedBody notices when its request is complete.
 type trackedBody struct {
 	io.ReadCloser
-	request *Request
+	request  *Request
+	received int
 }
 
 func (b *trackedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if err == io.EOF {
+	if b.received += n; err == io.EOF {
 		if b.request.isLateUpload() {
 			return 0, errDropped
 		}

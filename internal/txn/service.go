@@ -9,6 +9,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/foundation/linger"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
@@ -76,7 +77,9 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 		if errs != nil {
 			return Response{Errors: errs}, nil
 		}
+		linger.Sending(ctx, func() bool { return true }) // a client that has half-closed needs ctx for the results
 		result, err := s.Log.Apply(ctx, &Apply{Ops: *ops, Seen: seen})
+		linger.Sending(ctx, nil)
 		if errors.Is(err, errRetry) {
 			continue
 		}
@@ -105,6 +108,7 @@ var ErrResultsDropped = rpc.Errorf(rpc.Internal, "the transaction was committed,
 // response reads the results of a committed transaction in the fair queue. It does not check the token again, because the
 // transaction must not run twice, and its results are from before the wait. With ErrResultsDropped, it still returns the removals.
 func (o output) response(ctx context.Context, az acl.Authorizer) (Response, error) {
+	linger.ReadOnly(ctx)
 	var results []Result
 	expand := func(w *fairqueue.Work) error {
 		results, _ = o.expand(w, az)
