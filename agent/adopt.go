@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"lictor/agent/datadir"
 	"lictor/raftstore/storage"
@@ -61,9 +62,9 @@ func (ar *aclResolver) readConsulTokens(localOnly bool) datadir.ManagementTokens
 
 // awaitRestoreOfPrimary delays retry_join_wan, which an adopted server inherits from Consul, until the restore. A secondary joins at
 // once, because it may need the primary to verify the cutover's token. It returns false if the agent leaves or stops first.
-func (j *joiner) awaitRestoreOfPrimary() bool {
-	for j.pool == j.wan && j.Cfg.Node.Adopted && j.Cfg.Primary() == "" && j.awaiting() {
-		if !j.sleep(joinCheckInterval) {
+func (gp *gossipPools) awaitRestoreOfPrimary() bool {
+	for gp.Cfg.Node.Adopted && gp.Cfg.Primary() == "" && gp.awaiting() {
+		if !gp.sleep(time.Second) {
 			return false
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/agent/enroll"
+	"lictor/agent/join"
 	"lictor/gossip"
 	"lictor/internal/enrollment"
 	"lictor/internal/foundation/retry"
@@ -35,7 +36,7 @@ func OpenEnrollment(c *config.Config, network gossip.Network) (*enroll.Host, err
 }
 
 func (tr *transport) openHost() (*enroll.Host, error) {
-	return enroll.Open(enroll.Config{Settings: tr.current.Load, Keyring: &tr.keyring, Dial: tr.lan().Dial, Discover: discover})
+	return enroll.Open(enroll.Config{Settings: tr.current.Load, Keyring: &tr.keyring, Dial: tr.lan().Dial, Discover: join.Discover})
 }
 
 // openEnrollment loads the saved credentials, or waits for the first ones.
@@ -95,11 +96,11 @@ func (a *Agent) startRenewal() {
 	if a.renewer == nil {
 		return
 	}
-	goal := lanGoal{a.pools.lan, a.server}
+	goal := a.lanGoal()
 	c := enroll.Cluster{LAN: a.pools.lan, Caller: a.caller, Views: a.views, TokenChanged: a.local.ServersChanged,
-		Connected: func() bool { return a.pools.leaving.Load() || goal.unmet() == "" },
+		Connected: func() bool { return a.pools.leaving.Load() || goal.Unmet() == "" },
 		Rejoin: func(ctx context.Context, addresses []string) error {
-			return a.pools.lan.Reconnect(ctx, addresses, goal.check)
+			return a.pools.lanJoin.Supply(ctx, join.Enrollment, addresses)
 		},
 	}
 	if a.server != nil {

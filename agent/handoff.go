@@ -49,8 +49,7 @@ func sampleServers(pool *gossip.Pool) (addresses []string) {
 // connections meanwhile. Holding requests instead would hide from a lock holder that its agent is cut off.
 func (a *Agent) resume() error {
 	h := &a.Handoff
-	a.pools.reconnect(a.pools.lan, h.LAN)
-	a.pools.reconnect(a.pools.wan, h.WAN)
+	a.startJoinLoops()
 	wanDeadline := time.Now().Add(resumeWANTimeout)
 	ctx, cancel := context.WithTimeout(a.ctx, resumeTimeout)
 	defer cancel()
@@ -70,16 +69,4 @@ func (a *Agent) resume() error {
 		}
 	}
 	return nil
-}
-
-// reconnect contacts servers in the background. Serf also rejoins, but tries one member at a time, and waits for a dead one.
-func (gp *gossipPools) reconnect(pool *gossip.Pool, servers []string) {
-	if pool == nil || len(servers) == 0 {
-		return
-	}
-	gp.tasks.Go(func() {
-		if err := pool.Reconnect(gp.ctx, servers, func([]gossip.Member) error { return nil }); err != nil && gp.active() {
-			gp.Log.Warn("failed to reach a server after the restart", "error", err)
-		}
-	})
 }

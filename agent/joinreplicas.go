@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"lictor/agent/join"
 	"lictor/gossip"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/foundation/retry"
@@ -15,13 +16,13 @@ import (
 
 const sourcesInterval = 5 * time.Second
 
-// advertiseSources updates the WAN tag that other servers' wanGoal checks, until the agent leaves or stops. It omits a source that is
+// advertiseSources updates the WAN tag that other servers' join.WANGoal checks, until the agent leaves or stops. It omits a source that is
 // not alive and has no replicas here, so that a new federation forms in any order.
 func (a *Agent) advertiseSources() {
 	gp := a.pools
 	for retry.Sleep(a.ctx, sourcesInterval) == nil && !gp.leaving.Load() {
-		sources := gossip.SourcesOf(slices.DeleteFunc(replicationSources(a.current.Load()), func(dc string) bool {
-			return clusterIdentities(gp.wan.Servers())[dc] == nil && !a.mayHaveReplicas(dc)
+		sources := gossip.SourcesOf(slices.DeleteFunc(join.ReplicationSources(a.current.Load()), func(dc string) bool {
+			return join.ClusterIdentities(gp.wan.Servers())[dc] == nil && !a.mayHaveReplicas(dc)
 		}))
 		if sources != gp.tagsOf(true).Sources {
 			gp.sources.Store(&sources)

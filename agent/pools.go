@@ -10,6 +10,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/agent/federation"
+	"lictor/agent/join"
 	"lictor/agent/router"
 	"lictor/gossip"
 	"lictor/httpapi"
@@ -36,6 +37,8 @@ type gossipPools struct {
 	leaving      atomic.Bool            // a graceful leave has started
 
 	sources atomic.Pointer[gossip.Sources] // set by advertiseSources
+
+	lanJoin, wanJoin *join.Loop
 }
 
 // openPools creates the LAN pool, and on servers the WAN pool, without starting them.
@@ -145,7 +148,7 @@ func (gp *gossipPools) tagsOf(wan bool) gossip.Tags {
 	if sources := gp.sources.Load(); wan && sources != nil {
 		t.Sources = *sources
 	} else if wan {
-		t.Sources = gossip.SourcesOf(replicationSources(gp.Cfg))
+		t.Sources = gossip.SourcesOf(join.ReplicationSources(gp.Cfg))
 	}
 	return t
 }

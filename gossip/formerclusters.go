@@ -115,7 +115,7 @@ func (f FormerClusters) restartAlone(ctx context.Context) error {
 	case p.serfEvents <- p.table.Clear():
 	case <-p.done:
 	}
-	p.rejoinList.giveUp()
+	p.ForgetMissing()
 	if path := p.cfg.snapshotPath(); path != "" {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			p.log.Warn("failed to remove serf snapshot", "error", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/serf/serf"
 
 	"lictor/gossip/broadcast"
+	"lictor/internal/foundation/ctxmutex"
 )
 
 // An instance is one run of serf, with its sockets and goroutines. Serf cannot join after a leave, so a pool then needs a new one.
@@ -19,8 +20,13 @@ type instance struct {
 	conf      *serf.Config
 	transport *netTransport
 	queues    atomic.Pointer[broadcast.Queues]
+	ctx       context.Context
 	cancel    context.CancelFunc // ends tasks
 	tasks     sync.WaitGroup
+
+	hasPrevious bool           // there are members to rejoin
+	rejoining   ctxmutex.Mutex // held during Rejoin; guards announced
+	announced   bool
 }
 
 // startInstance binds the port and starts serf and the member table. The caller holds mu.
@@ -29,7 +35,7 @@ func (p *Pool) startInstance(rejoin bool) error {
 	if err != nil {
 		return err
 	}
-	in := &instance{transport: transport, conf: p.serfConfig(transport)}
+	in := &instance{transport: transport, conf: p.serfConfig(transport), hasPrevious: rejoin}
 	if p.cfg.ClusterID != nil { // before serf rejoins its previous members, which may be in another cluster by now
 		tags := p.cfg.Tags
 		tags.ClusterID = p.cfg.ClusterID()
@@ -43,7 +49,7 @@ func (p *Pool) startInstance(rejoin bool) error {
 	p.addr = netip.AddrPortFrom(addrOf(local.Addr), local.Port)
 	p.admission.observe(Event{Type: MemberJoin, Member: memberOf(local)})
 	p.instance.Store(in)
-	in.startTasks(p, rejoin)
+	in.startTasks(p)
 	return nil
 }
 
@@ -76,9 +82,9 @@ func (in *instance) createSerf(p *Pool) (err error) {
 	return nil
 }
 
-func (in *instance) startTasks(p *Pool, rejoin bool) {
+func (in *instance) startTasks(p *Pool) {
 	ctx, cancel := context.WithCancel(context.Background())
-	in.cancel = cancel
+	in.ctx, in.cancel = ctx, cancel
 	if queues, ok := broadcast.QueuesOf(in.serf); ok {
 		in.queues.Store(&queues)
 		broadcast.AddSentinel(queues.Members, in.conf.MemberlistConfig.UDPBufferSize)
@@ -91,16 +97,16 @@ func (in *instance) startTasks(p *Pool, rejoin bool) {
 			p.rejoinList.run(ctx, in.serf.Members, func(err error) { p.log.Error("failed to persist rejoin list", "error", err) })
 		})
 	}
-	if rejoin {
-		in.tasks.Go(func() { p.rejoin(ctx, in.serf) })
-	}
 }
 
-// stop closes the sockets and waits for the tasks. It may be called repeatedly.
+// stop closes the sockets and waits for the tasks and Rejoin. It may be called repeatedly.
 func (in *instance) stop() error {
 	in.cancel()
 	err := in.serf.Shutdown()
 	in.tasks.Wait()
+	if in.rejoining.Lock(context.Background()) == nil {
+		in.rejoining.Unlock()
+	}
 	return err
 }
 

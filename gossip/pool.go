@@ -110,7 +110,7 @@ func New(cfg Config) (*Pool, error) {
 	return p, nil
 }
 
-// Start binds the pool's port and forms a pool of one. Previously known members are rejoined in the background. A pool can be
+// Start binds the pool's port and forms a pool of one. Serf rejoins one previous member, and Rejoin the rest. A pool can be
 // started only once.
 func (p *Pool) Start() error {
 	p.mu.Lock()

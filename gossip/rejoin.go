@@ -102,8 +102,9 @@ func (p *Pool) Missing() map[string]bool {
 	return missing
 }
 
-// giveUp drops the missing members from the list.
-func (r *rejoinList) giveUp() {
+// ForgetMissing drops the missing members from the rejoin list.
+func (p *Pool) ForgetMissing() {
+	r := p.rejoinList
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.pending)
@@ -170,10 +171,6 @@ func (c *Config) previousMembers() (map[string]string, error) {
 // thousand members are gone.
 const rejoinSample = 10
 
-// rejoinDelays are the delays before each round. The last repeats while this agent is alone. The long delays allow for hosts that
-// boot slowly.
-var rejoinDelays = []time.Duration{2 * time.Second, 5 * time.Second, 15 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute}
-
 // readMembers reads member addresses by name from serf's snapshot or from a rejoin list, which has the same format. A missing file
 // counts as empty.
 func readMembers(path string, rejoinAfterLeave bool) (map[string]string, error) {
@@ -210,36 +207,27 @@ func readMembers(path string, rejoinAfterLeave bool) (map[string]string, error) 
 	}
 }
 
-// rejoin contacts previous members that have not been seen since startup. Serf stops at the first member that responds, so a
-// simultaneous restart, as after a power loss, can leave separate groups. It returns when no member is missing, when rejoinDelays
-// is exhausted and this agent is not alone, or when ctx ends.
-func (p *Pool) rejoin(ctx context.Context, s *serf.Serf) {
-	announced := false
-	for attempt := 0; ; attempt++ {
-		if attempt >= len(rejoinDelays) && s.Memberlist().NumMembers() > 1 {
-			p.rejoinList.giveUp()
-			return
+// Rejoin contacts a sample of the previous members that have not been seen since startup, and reports whether nothing is left to
+// do. Serf stops at the first member that responds, so a simultaneous restart, as after a power loss, can leave separate groups.
+// The pool must have started. Stop interrupts the call.
+func (p *Pool) Rejoin() (done bool) {
+	in := p.instance.Load()
+	if !in.hasPrevious || in.rejoining.Lock(in.ctx) != nil {
+		return true
+	}
+	defer in.rejoining.Unlock()
+	in.announced = in.announced || (in.ctx.Err() == nil && p.announceJoin(in.ctx, in.serf))
+	missing := p.missingAddresses() // excludes failed members, which serf retries, and left ones
+	tried := 0
+	for name, addr := range missing { // map order gives a random sample
+		if tried++; tried > rejoinSample || in.ctx.Err() != nil {
+			break
 		}
-		select {
-		case <-time.After(rejoinDelays[min(attempt, len(rejoinDelays)-1)]):
-		case <-ctx.Done():
-			return
-		}
-		announced = announced || p.announceJoin(ctx, s)
-		missing := p.missingAddresses() // excludes failed members, which serf retries, and left ones
-		if len(missing) == 0 && announced {
-			return
-		}
-		tried := 0
-		for name, addr := range missing { // map order gives a random sample
-			if tried++; tried > rejoinSample || ctx.Err() != nil {
-				break
-			}
-			if _, err := s.Memberlist().Join([]string{name + "/" + addr}); err != nil {
-				p.log.Debug("failed to rejoin previously known member", "member", name, "address", addr, "error", err)
-			}
+		if _, err := in.serf.Memberlist().Join([]string{name + "/" + addr}); err != nil {
+			p.log.Debug("failed to rejoin previously known member", "member", name, "address", addr, "error", err)
 		}
 	}
+	return in.ctx.Err() != nil || (len(missing) == 0 && in.announced)
 }
 
 // announceJoin broadcasts a join intent and reports whether it reached a member. Serf's automatic rejoin sends none, so an agent
@@ -247,7 +235,7 @@ func (p *Pool) rejoin(ctx context.Context, s *serf.Serf) {
 func (p *Pool) announceJoin(ctx context.Context, s *serf.Serf) bool {
 	for _, m := range s.Members() {
 		if m.Status == serf.StatusAlive && m.Name != p.cfg.memberName() {
-			n, _ := p.Join(ctx, []string{m.Name + "/" + memberOf(m).AddrPort().String()}) // rejoin retries on failure
+			n, _ := p.Join(ctx, []string{m.Name + "/" + memberOf(m).AddrPort().String()}) // the next Rejoin retries
 			return n > 0
 		}
 	}

@@ -72,6 +72,12 @@ func (s *sim) start(i int, change func(*Config)) *Pool {
 		s.t.Fatal(err)
 	}
 	s.pools = append(s.pools, p)
+	go func() { // as an agent's join loop does
+		time.Sleep(2 * time.Second)
+		for delay := 5 * time.Second; !p.Rejoin(); delay = min(2*delay, time.Minute) {
+			time.Sleep(delay)
+		}
+	}()
 	return p
 }
 

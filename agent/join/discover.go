@@ -1,4 +1,4 @@
-package agent
+package join
 
 import (
 	"cmp"
@@ -21,8 +21,8 @@ const (
 	maxDiscoverOutput = 64 << 10
 )
 
-// discover replaces cloud auto-join entries with addresses. On error it also returns the partial result.
-func discover(ctx context.Context, addresses []string) ([]string, error) {
+// Discover replaces cloud auto-join entries with addresses. On error it also returns the partial result.
+func Discover(ctx context.Context, addresses []string) ([]string, error) {
 	var found []string
 	var errs error
 	for _, address := range addresses {

@@ -1,4 +1,4 @@
-package agent
+package join
 
 import (
 	"cmp"
@@ -8,55 +8,54 @@ import (
 	"strings"
 
 	"lictor/agent/config"
-	"lictor/agent/server"
 	"lictor/gossip"
 	"lictor/raftstore"
 )
 
-// A joinGoal is the membership that a joiner maintains.
-type joinGoal interface {
-	// unmet returns the reason to join again, or "".
-	unmet() string
+// A Goal is the membership that a Loop maintains.
+type Goal interface {
+	// Unmet returns the reason to join again, or "".
+	Unmet() string
 	// check returns an error if only an operator may join a pool with these live members. Calls may overlap each other, but
-	// not unmet.
+	// not Unmet.
 	check(remote []gossip.Member) error
 }
 
-// lanGoal is to see a server. A server needs a leader, or a group without a quorum would stop looking for the rest. It needs
+// LANGoal is to see a server. A server needs a leader, or a group without a quorum would stop looking for the rest. It needs
 // another server only if it has Raft peers.
-type lanGoal struct {
-	pool   *gossip.Pool
-	server *server.Server // nil on client agents
+type LANGoal struct {
+	Pool *gossip.Pool
+	Raft *raftstore.Node // nil on client agents
 }
 
-func (g lanGoal) unmet() string {
-	if _, servers := g.pool.Live(); servers == 0 && !g.isSingleServer() {
+func (g LANGoal) Unmet() string {
+	if _, servers := g.Pool.Live(); servers == 0 && !g.isSingleServer() {
 		return "no other server is alive"
 	}
-	if g.server != nil {
-		if address, _ := g.server.Raft.Leader(); address == "" {
+	if g.Raft != nil {
+		if address, _ := g.Raft.Leader(); address == "" {
 			return "no cluster leader"
 		}
 	}
 	return ""
 }
 
-func (g lanGoal) isSingleServer() bool {
-	if g.server == nil {
+func (g LANGoal) isSingleServer() bool {
+	if g.Raft == nil {
 		return false
 	}
-	peers, _, err := g.server.Raft.Servers()
-	return err == nil && len(peers) == 1 && peers[0].ID == g.server.Raft.ID
+	peers, _, err := g.Raft.Servers()
+	return err == nil && len(peers) == 1 && peers[0].ID == g.Raft.ID
 }
 
 // check keeps a server that has a cluster away from unknown servers that have none yet, because its leader would make them voters.
 // Member admission refuses those of another cluster.
-func (g lanGoal) check(remote []gossip.Member) error {
+func (g LANGoal) check(remote []gossip.Member) error {
 	i := slices.IndexFunc(remote, gossip.Member.IsServer)
-	if g.server == nil || i < 0 {
+	if g.Raft == nil || i < 0 {
 		return nil
 	}
-	peers, _, err := g.server.Raft.Servers()
+	peers, _, err := g.Raft.Servers()
 	if err != nil || len(peers) == 0 {
 		return err
 	}
@@ -68,19 +67,19 @@ func (g lanGoal) check(remote []gossip.Member) error {
 	return fmt.Errorf("server %q is not a Raft peer of this cluster: to add it, set its retry_join or run lictor join", remote[i].Name)
 }
 
-// wanGoal is to see a server of another datacenter, of each replication source, and of each datacenter with failed servers.
-type wanGoal struct {
-	pool   *gossip.Pool
-	config func() *config.Config // with reloads applied
-	// hasReplicas reports whether replication from a datacenter could delete local data.
-	hasReplicas func(source string) bool
+// WANGoal is to see a server of another datacenter, of each replication source, and of each datacenter with failed servers.
+type WANGoal struct {
+	Pool   *gossip.Pool
+	Config func() *config.Config // with reloads applied
+	// HasReplicas reports whether replication from a datacenter could delete local data.
+	HasReplicas func(source string) bool
 	// known has the identities of each datacenter when it was last alive. An entry ends when its members are reaped.
 	known     map[string][]string
 	federated federatedDatacenters
 }
 
-// replicationSources returns the primary datacenter and the sources of KV replication.
-func replicationSources(c *config.Config) (datacenters []string) {
+// ReplicationSources returns the primary datacenter and the sources of KV replication.
+func ReplicationSources(c *config.Config) (datacenters []string) {
 	if primary := c.Primary(); primary != "" {
 		datacenters = append(datacenters, primary)
 	}
@@ -90,13 +89,13 @@ func replicationSources(c *config.Config) (datacenters []string) {
 	return datacenters
 }
 
-// unmet also records the identities of the datacenters.
-func (g *wanGoal) unmet() string {
-	members := g.pool.Servers()
-	live := clusterIdentities(members)
-	g.federated.update(members, g.config().Node.Datacenter, g.pool.HasLeft)
+// Unmet also records the identities of the datacenters.
+func (g *WANGoal) Unmet() string {
+	members := g.Pool.Servers()
+	live := ClusterIdentities(members)
+	g.federated.update(members, g.Config().Node.Datacenter, g.Pool.HasLeft)
 	var missing []string
-	for _, dc := range replicationSources(g.config()) {
+	for _, dc := range ReplicationSources(g.Config()) {
 		if live[dc] == nil {
 			missing = append(missing, dc)
 		}
@@ -114,7 +113,7 @@ func (g *wanGoal) unmet() string {
 	if len(missing) > 0 {
 		return "no server is alive in datacenter " + slices.Min(missing)
 	}
-	if delete(live, g.config().Node.Datacenter); len(live) == 0 {
+	if delete(live, g.Config().Node.Datacenter); len(live) == 0 {
 		return "no server of another datacenter is alive"
 	}
 	return ""
@@ -122,17 +121,17 @@ func (g *wanGoal) unmet() string {
 
 // check refuses to connect a datacenter on either side to a replication source that may have been rebuilt. Replicating from it before
 // a restore would delete the replicas. It also refuses an unrelated federation.
-func (g *wanGoal) check(remote []gossip.Member) error {
-	local, own := g.pool.Servers(), g.config().Node.Datacenter
-	here, there := clusterIdentities(local), clusterIdentities(remote)
-	for name := range g.pool.Missing() { // members from before a restart, whose sources are unknown
+func (g *WANGoal) check(remote []gossip.Member) error {
+	local, own := g.Pool.Servers(), g.Config().Node.Datacenter
+	here, there := ClusterIdentities(local), ClusterIdentities(remote)
+	for name := range g.Pool.Missing() { // members from before a restart, whose sources are unknown
 		local = append(local, gossip.Member{Meta: gossip.Tags{Datacenter: name[strings.LastIndexByte(name, '.')+1:]}})
 	}
 	for source, identities := range there {
 		if here[source] != nil || slices.ContainsFunc(identities, func(id string) bool { return slices.Contains(g.known[source], id) }) {
 			continue
 		}
-		if there[own] == nil && slices.Contains(replicationSources(g.config()), source) && (g.known[source] != nil || g.hasReplicas(source)) {
+		if there[own] == nil && slices.Contains(ReplicationSources(g.Config()), source) && (g.known[source] != nil || g.HasReplicas(source)) {
 			return unconfirmedSource(source, own)
 		}
 		for _, m := range local {
@@ -150,7 +149,7 @@ func (g *wanGoal) check(remote []gossip.Member) error {
 			}
 		}
 	}
-	return g.federated.check(there, append(replicationSources(g.config()), own))
+	return g.federated.check(there, append(ReplicationSources(g.Config()), own))
 }
 
 func unconfirmedSource(source, replica string) error {
@@ -158,9 +157,9 @@ func unconfirmedSource(source, replica string) error {
 		"check its data or restore its snapshot, then run lictor join -wan", source, replica)
 }
 
-// clusterIdentities returns the cluster IDs of the live servers by datacenter. A server without one, such as a Consul server, is
+// ClusterIdentities returns the cluster IDs of the live servers by datacenter. A server without one, such as a Consul server, is
 // identified by its node ID.
-func clusterIdentities(members []gossip.Member) map[string][]string {
+func ClusterIdentities(members []gossip.Member) map[string][]string {
 	identities := map[string][]string{}
 	for _, m := range members {
 		if m.Status == gossip.StatusAlive && m.Meta.Server {

@@ -1,4 +1,4 @@
-package agent
+package join
 
 import (
 	"os"
@@ -29,7 +29,7 @@ func TestDiscover(t *testing.T) {
 		if c.script != "" {
 			installScript(c.script)
 		}
-		got, err := discover(t.Context(), []string{entry, "10.0.0.9"})
+		got, err := Discover(t.Context(), []string{entry, "10.0.0.9"})
 		if !slices.Equal(got, strings.Fields(c.want)) || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%s: %q, %v", c.script, got, err)
 		}
@@ -58,7 +58,7 @@ func TestDiscoverHelper(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		got, err := discover(t.Context(), []string{entry})
+		got, err := Discover(t.Context(), []string{entry})
 		if strings.Join(got, " ") != c.want || (err == nil) != (c.err == "") || (err != nil && !strings.Contains(err.Error(), c.err)) {
 			t.Errorf("%+v: %q, %v", c, got, err)
 		}
