@@ -395,6 +395,7 @@ func addMaintenanceRequest(t *testing.T, s *testAgent) *catalog.MaintenanceReque
 
 // publicMethods need no permission.
 var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.Probe", "Raft.ReadIndex",
+	"Status.Origin",
 	"Quota.Local", "ClusterRegistration.Report", "Operator.ServerSettings",
 	"Enrollment.Enroll", "Enrollment.Roots",
 	"Raft.Digest", "Raft.PublishVerifyReport", "ServerChecks.Renew", "ServerChecks.Report", // only servers can call them
@@ -515,6 +516,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(ca.AgentTokenMethod, ca.AutoConfigRequest{}))
 	add(method(ca.SignCSRMethod, foreignServiceCSR()))
 	add(query(aclstore.LinksQuery, aclstore.Self{}))
+	add(method(raftstore.OriginMethod, struct{}{}))
 	add(method(raftstore.PeersMethod, struct{}{}))
 	add(method(raftstore.ConfigurationMethod, struct{}{}))
 	add(method(raftstore.RemovePeerMethod, raftstore.Peer{ID: "x"}))

@@ -251,6 +251,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, raftstore.ProbeMethod, raftstore.ProbeRequest{}, serversOnly)
 	addMethod(d, raftstore.ReadIndexMethod, raftstore.ReadIndex{}, serversOnly)
 	addMethod(d, raftstore.LeaderMethod, struct{}{}, requirement{open: "as in Consul"})
+	addMethod(d, raftstore.OriginMethod, struct{}{}, requirement{open: "gossip shows cluster IDs"})
 	addMethod(d, raftstore.PeersMethod, struct{}{}, requirement{open: "as in Consul"})
 	addMethod(d, raftstore.ConfigurationMethod, struct{}{}, operator("read", ""))
 	addMethod(d, autopilot.StateMethod, struct{}{}, operator("read", ""))

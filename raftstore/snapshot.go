@@ -153,6 +153,7 @@ type stagedContent struct {
 	imported *Imported // nil for a Lictor snapshot
 	features []string  // the server features that it requires
 	carried  bool      // it has rows of the Carrier
+	origin   stagedOrigin
 }
 
 // inspect verifies a staged state, and converts it if it is in Consul's format.
@@ -173,6 +174,7 @@ func (s *Service) inspect(staged *snapshot.Staged) (content stagedContent, err e
 		if f, ok := row.(*RequireFeature); ok {
 			content.features = append(content.features, f.Name)
 		}
+		content.origin.observe(row)
 		content.carried = content.carried || (s.Carrier != nil && s.Carrier.IsRow(row))
 	}, s.Node.Schema.Tables...)
 	return content, err
@@ -183,10 +185,13 @@ func (s *Service) restoreIndex(staged *snapshot.Staged) uint64 {
 	return max(s.Node.raft.LastIndex(), staged.Meta.Index) + 1
 }
 
-// stamp adds the restore index and this cluster's preserved rows to a staged state.
+// stamp adds the restore index, the origin record and this cluster's preserved rows to a staged state.
 func (s *Service) stamp(staged *snapshot.Staged, content stagedContent) (err error) {
 	index := s.restoreIndex(staged)
 	staged.Meta.Size, err = state.Stamp(staged.State, index, s.Node.DB().Read().Unwatched(), s.Node.Schema.Preserved...)
+	if name := content.origin.newRecord(s.Node.DB().Read().Unwatched(), s.Node.ID); err == nil && name != "" {
+		staged.Meta.Size, err = state.StampIndex(staged.State, name, index)
+	}
 	if err == nil && content.imported != nil && s.AwaitingRestore != nil && s.AwaitingRestore() {
 		staged.Meta.Size, err = state.StampContinued(staged.State, index)
 	}

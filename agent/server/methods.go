@@ -159,6 +159,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, manager.ListMethod, s.quotas.List)
 	rpc.Handle(r, manager.LocalMethod, s.quotas.Local)
 	rpc.Handle(r, raftstore.LeaderMethod, s.raft.Leader)
+	rpc.Handle(r, raftstore.OriginMethod, s.raft.Origin)
 	rpc.Handle(r, raftstore.PeersMethod, s.raft.Peers)
 	rpc.Handle(r, raftstore.ConfigurationMethod, s.raft.Configuration)
 	rpc.Handle(r, raftstore.RemovePeerMethod, s.raft.RemovePeer)

@@ -4,8 +4,6 @@ import (
 	"io"
 	"iter"
 	"maps"
-
-	"github.com/tinylib/msgp/msgp"
 )
 
 // A restore normally raises the index of every result to Floor, because clients may have seen a state that it replaced.
@@ -28,17 +26,7 @@ func (tx *Tx) Touched() iter.Seq[string] { return maps.Keys(tx.writing().touched
 
 // StampContinued marks the restore that Stamp has recorded at index as a continued one. It returns the snapshot's new size.
 func StampContinued(snapshot io.WriteSeeker, index uint64) (int64, error) {
-	if _, err := snapshot.Seek(-1, io.SeekEnd); err != nil { // overwrite the end marker
-		return 0, err
-	}
-	row, err := (&indexRow{continuedIndex, index}).MarshalMsg(msgp.AppendString(nil, indexes.Name()))
-	if err != nil {
-		return 0, err
-	}
-	if _, err := snapshot.Write(msgp.AppendString(row, "")); err != nil {
-		return 0, err
-	}
-	return snapshot.Seek(0, io.SeekCurrent)
+	return StampIndex(snapshot, continuedIndex, index)
 }
 
 // PrecedesImport reports whether the last restore was a continued one, and index is one of the imported cluster.
