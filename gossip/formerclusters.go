@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"math/rand/v2"
 	"net/netip"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/serf/serf"
 
@@ -21,6 +23,27 @@ type FormerClusters struct{ Pool *Pool }
 
 // Exist reports whether there is a cluster to return to.
 func (f FormerClusters) Exist() bool { return len(f.Pool.rejoinList.history.former()) > 0 }
+
+// Moved reports whether the agent was in another cluster before, even in one that has been replaced.
+func (f FormerClusters) Moved() bool { return len(f.Pool.rejoinList.history.earlier()) > 0 }
+
+// LastContacts yields the ID of each former cluster, oldest first, and when the agent last heard from its servers. It omits a
+// cluster whose servers failed while the agent was not running.
+func (f FormerClusters) LastContacts() iter.Seq2[string, time.Time] {
+	return func(yield func(string, time.Time) bool) {
+		for _, c := range f.Pool.rejoinList.history.former() {
+			if !c.lastContact.IsZero() && !yield(c.id, c.lastContact) {
+				return
+			}
+		}
+	}
+}
+
+// Replace gives the current cluster the place of a former one. It reports false if the agent is no longer in current.
+func (f FormerClusters) Replace(former, current string) bool {
+	defer f.Pool.SaveRejoinList()
+	return f.Pool.rejoinList.history.replace(former, current)
+}
 
 // Forget makes the current cluster, if any, the agent's own.
 func (f FormerClusters) Forget() {

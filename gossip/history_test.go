@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestClusterHistory(t *testing.T) {
@@ -28,5 +30,28 @@ func TestClusterHistory(t *testing.T) {
 		if got := loaded.encode(); got != want {
 			t.Errorf("with retry_join %q, loaded %q, want %q", retryJoin, got, want)
 		}
+	}
+}
+
+func TestLastContactWithFormerCluster(t *testing.T) {
+	for quiet, want := range map[time.Duration]time.Duration{5 * time.Second: 5 * time.Second, time.Hour: maxFailureDetection} {
+		synctest.Test(t, func(t *testing.T) {
+			var h, loaded clusterHistory
+			h.load(&Config{}, "cluster-lost: damaged\n")
+			h.observe("old", []string{simAddr(1).String()})
+			time.Sleep(time.Hour)
+			h.notePacket(simAddr(1), time.Now())
+			time.Sleep(quiet)
+			h.notePacket(simAddr(2), time.Now()) // not a server
+			h.observe("", nil)
+			h.observe("new", []string{simAddr(3).String()})
+			loaded.load(&Config{}, h.encode())
+			if got := time.Since(loaded.former()[0].lastContact); got != want {
+				t.Errorf("the last contact was %s ago, want %s", got, want)
+			}
+			if h.replace("old", "another") || len(h.former()) != 1 {
+				t.Error("a cluster that the agent is not in replaced its former one")
+			}
+		})
 	}
 }

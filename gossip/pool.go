@@ -167,7 +167,7 @@ func (p *Pool) observe(e Event) {
 	p.admission.observe(e)
 	p.departures.observe(e)
 	if e.Member.Meta.Server && !p.cfg.Tags.Server {
-		p.rejoinList.history.record(p.admission.clusterServers())
+		p.rejoinList.history.observe(p.admission.clusterServers())
 	}
 	p.rejoinList.notify()
 	p.broadcasts.Wake()

@@ -47,6 +47,7 @@ type netTransport struct {
 	validator *validate.Validator
 	admission *admission
 	keys      *keyStore
+	history   *clusterHistory
 	joinCheck *joinCheck // nil on client agents
 	senders   *packetSenders
 	inbound   *connLimiter // nil in a LAN pool, which receives packets only over UDP
@@ -87,6 +88,7 @@ func (p *Pool) openTransport() (*netTransport, error) {
 		streams:    make(chan net.Conn),
 		cloneCheck: make(chan struct{}, 1),
 		keys:       p.keys,
+		history:    &p.rejoinList.history,
 		slots:      make(chan struct{}, maxStreams),
 		conns:      map[*trackedConn]struct{}{},
 	}
@@ -292,6 +294,7 @@ func (t *netTransport) receive() {
 		if !t.validator.Packet(buf[:n]) {
 			continue
 		}
+		t.history.notePacket(addrPortOf(from), now)
 		packet := &memberlist.Packet{
 			Buf:       append([]byte(nil), buf[:n]...),
 			From:      net.UDPAddrFromAddrPort(addrPortOf(from)),

@@ -14,6 +14,9 @@ func TestDecide(t *testing.T) {
 		retrying  = progress{joined: true, scheduled: true}
 		exhausted = progress{attempts: len(previousDelays)}
 	)
+	copied := func(age, silence time.Duration) situation {
+		return situation{away: true, progress: progress{found: true, asked: true, copies: []clusterCopy{{age: age, silence: silence}}}}
+	}
 	for _, c := range []struct {
 		name string
 		from Source
@@ -30,10 +33,10 @@ func TestDecide(t *testing.T) {
 		{"a planned attempt is made", Previous, situation{progress: progress{attempts: 99, scheduled: true}, members: 2}, joinAny},
 
 		{"startup joins any cluster", RetryJoin, situation{unmet: lost}, joinAny},
-		{"a restarted client keeps two pools apart", RetryJoin, situation{unmet: lost, away: true}, wait},
-		{"it has found its current cluster", RetryJoin, situation{away: true}, rest},
-		{"its current cluster is down", RetryJoin, situation{unmet: lost, away: true, overdue: previousHeadStart}, joinAny},
-		{"it waits only once", RetryJoin, situation{progress: progress{attempts: 1}, unmet: lost, away: true}, joinAny},
+		{"a restarted client keeps two pools apart", RetryJoin, situation{unmet: lost, moved: true}, wait},
+		{"it has found its current cluster", RetryJoin, situation{moved: true}, rest},
+		{"its current cluster is down", RetryJoin, situation{unmet: lost, moved: true, overdue: previousHeadStart}, joinAny},
+		{"it waits only once", RetryJoin, situation{progress: progress{attempts: 1}, unmet: lost, moved: true}, joinAny},
 		{"a healthy server repeats no discovery", RetryJoin, situation{progress: joined, server: true}, rest},
 		{"a join with itself does not count", RetryJoin, situation{progress: joined, server: true, unmet: lost}, schedule},
 		{"retries back off", RetryJoin, situation{progress: retrying, server: true, unmet: lost, overdue: -time.Second}, wait},
@@ -43,8 +46,17 @@ func TestDecide(t *testing.T) {
 		{"the servers are back", RetryJoin, situation{progress: retrying}, rest},
 
 		{"a client is in its own cluster", Former, situation{}, rest},
-		{"it has joined another", Former, situation{away: true}, schedule},
-		{"it returns", Former, situation{progress: planned, away: true}, goBack},
+		{"it has joined another", Former, situation{away: true}, askOrigin},
+		{"so has a large pool", Former, situation{away: true, members: 5000, draw: 0.5}, schedule},
+		{"the cluster is unrelated", Former, situation{progress: progress{asked: true}, away: true}, schedule},
+		{"it searches", Former, situation{progress: planned, away: true}, findFormer},
+		{"a restore may have finished meanwhile", Former, situation{progress: progress{attempts: 1, found: true}, away: true, members: 5000, draw: 0.5}, askOrigin},
+		{"it returns", Former, situation{progress: progress{found: true, asked: true}, away: true}, goBack},
+		{"the cluster was rebuilt during the outage", Former, copied(time.Minute, time.Hour), stay},
+		{"a staging copy was made earlier", Former, copied(time.Hour, time.Minute), goBack},
+		{"the copy's age is unknown", Former, copied(-1, time.Hour), goBack},
+		{"the client's clock was set back", Former, copied(time.Minute, -time.Hour), goBack},
+		{"all clocks were set back", Former, copied(-time.Hour, -time.Minute), goBack},
 		{"an operator has joined it meanwhile", Former, situation{progress: planned}, rest},
 		{"a cutover to Consul is final", Former, situation{progress: planned, away: true, consul: true}, forget},
 	} {

@@ -99,9 +99,9 @@ func (l *Loop) Run(ctx context.Context) {
 
 func (l *Loop) observe(from Source) situation {
 	s := situation{progress: l.sources[from].progress, overdue: time.Since(l.sources[from].due), server: l.cfg.Server, leaving: l.cfg.Leaving(),
-		draw: rand.Float64(), unmet: "starting", away: l.former().Exist(), consul: from == Former && l.cfg.Router.Servers.RunsConsul()}
+		draw: rand.Float64(), unmet: "starting", moved: l.former().Moved(), away: l.former().Exist(), consul: from == Former && l.cfg.Router.Servers.RunsConsul()}
 	s.members, _ = l.cfg.Pool.Live()
-	if from == RetryJoin && (s.joined || (s.away && s.attempts == 0)) {
+	if from == RetryJoin && (s.joined || (s.moved && s.attempts == 0)) {
 		s.unmet = l.cfg.Goal.Unmet()
 	}
 	return s
