@@ -42,8 +42,14 @@ func tryLog(c *config.Config) error {
 
 func (p process) tryDataDir(c *config.Config) error {
 	next, dir := dataDirectory{&env{lifecycle: lifecycle{Log: p.Log}, Cfg: c}}, c.DataDir()
-	if err := next.checkAdopted(); err != nil || isSameFile(dir, p.Cfg.DataDir()) {
+	if err := next.checkAdopted(); err != nil {
 		return err
+	}
+	if isSameFile(dir, p.Cfg.DataDir()) { // it may have become read-only
+		if err := closeOpened(os.OpenFile(filepath.Join(dir, datadir.LockFile), os.O_RDWR, 0)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("data_dir: %w", err)
+		}
+		return nil
 	}
 	if consul, _ := datadir.IsConsulServer(dir); consul && c.Server.AwaitRestore { // LockDir reports the error
 		dir = filepath.Join(dir, datadir.Subdir)

@@ -71,4 +71,11 @@ func TestRestartTriesAddressesAndPaths(t *testing.T) {
 	if !socketInUse("http.sock") || !socketInUse("other.sock") || read(t, "pid") != fmt.Sprint(os.Getpid()) {
 		t.Error("the checks changed a socket or the PID file")
 	}
+	s.configure(running)
+	if err := errors.Join(os.Remove("data/lock"), os.Mkdir("data/lock", 0o700)); err != nil { // not even root can open that for writing
+		t.Fatal(err)
+	}
+	if err := (process{s.Agent}).checkStartup(); !strings.Contains(fmt.Sprint(err), "data_dir") {
+		t.Errorf("an unchanged data_dir that is not writable: %v", err)
+	}
 }
