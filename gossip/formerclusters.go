@@ -39,6 +39,12 @@ func (f FormerClusters) LastContacts() iter.Seq2[string, time.Time] {
 	}
 }
 
+// DoubtPacketsWhile keeps packets from counting as contact while rpcFails reports true. A server that was rebuilt at an old server's
+// address responds to its gossip probes, but refuses RPCs for its node ID. rpcFails must not block.
+func (f FormerClusters) DoubtPacketsWhile(rpcFails func() bool) {
+	f.Pool.rejoinList.history.rpcFails.Store(&rpcFails)
+}
+
 // Replace gives the current cluster the place of a former one. It reports false if the agent is no longer in current.
 func (f FormerClusters) Replace(former, current string) bool {
 	defer f.Pool.SaveRejoinList()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,6 +30,8 @@ const lostLine = "cluster-lost: %s %d %t\n"
 //	cluster: <hash of datacenter and retry_join> <cluster ID> <gossip address>...
 //	cluster-lost: <cluster ID> <last contact in Unix milliseconds> <replaced>
 type clusterHistory struct {
+	rpcFails atomic.Pointer[func() bool] // see FormerClusters.DoubtPacketsWhile
+
 	mu       sync.Mutex // guards the fields below
 	prefix   string     // of the lines for this configuration
 	clusters []knownCluster
@@ -105,6 +108,9 @@ func (h *clusterHistory) observe(id string, servers []string) {
 
 // notePacket runs for every packet. A rebuild can finish before the failure of the old servers is detected.
 func (h *clusterHistory) notePacket(from netip.AddrPort, now time.Time) {
+	if fails := h.rpcFails.Load(); fails != nil && (*fails)() {
+		return
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.live) > 0 && slices.Contains(h.live, from.String()) {

@@ -43,6 +43,8 @@ func TestLastContactWithFormerCluster(t *testing.T) {
 			h.notePacket(simAddr(1), time.Now())
 			time.Sleep(quiet)
 			h.notePacket(simAddr(2), time.Now()) // not a server
+			h.rpcFails.Store(new(func() bool { return true }))
+			h.notePacket(simAddr(1), time.Now()) // a new server at that address
 			h.observe("", nil)
 			h.observe("new", []string{simAddr(3).String()})
 			loaded.load(&Config{}, h.encode())

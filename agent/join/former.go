@@ -76,7 +76,7 @@ func (l *Loop) find(ctx context.Context, s *search) (found bool) {
 func (l *Loop) tryReturn(ctx context.Context, server gossip.Member, copies []clusterCopy) time.Duration {
 	reason := "the current cluster is not known to be rebuilt from it"
 	if slices.ContainsFunc(copies, func(c clusterCopy) bool { return c.former == server.Meta.ClusterID && c.age >= 0 }) {
-		reason = "the current cluster is a copy from before the outage"
+		reason = "the current cluster was restored before the last contact with its servers"
 	}
 	l.cfg.Log.Info("returning to the former cluster", "cluster", server.Meta.ClusterID, "server", server.Name, "reason", reason)
 	if err := l.former().Return(ctx, server); err != nil && l.active(ctx) {

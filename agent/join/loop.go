@@ -60,6 +60,9 @@ func New(c Config) *Loop { return &Loop{cfg: c, ready: make(chan Source, Former+
 
 // Enable starts to use Previous, RetryJoin or Former. Call it at most once for each.
 func (l *Loop) Enable(from Source) {
+	if from == Former {
+		l.former().DoubtPacketsWhile(l.cfg.Router.Servers.AllUnreachable)
+	}
 	l.sources[from] = source{due: time.Now(), backoff: retry.Backoff{Min: minBackoff, Max: l.cfg.Interval, Jitter: true}}
 	l.ready <- from
 }
