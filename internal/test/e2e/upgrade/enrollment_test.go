@@ -63,6 +63,7 @@ func startEnrolledCluster(t *testing.T, binary string) *enrolledCluster {
 	proccluster.Must(t, err)
 	a.ensureRootToken(strings.TrimSpace(string(token)))
 	a.waitReady()
+	a.waitFor("/v1/operator/cluster", `"HTTPSPort"`) // its first renewal completes the founding server's row
 	c.agents = []*agent{a}
 	return c
 }
