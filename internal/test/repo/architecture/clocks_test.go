@@ -14,6 +14,8 @@ var unixTimeAllowed = map[string]string{
 	"kv/revision/retention.go":                "converts the timestamp stored in a log entry",
 	"raftstore/carry.go":                      "a health event shows the wall-clock time of a restore",
 	"raftstore/node.go":                       "a KV revision shows the wall-clock time of its write",
+	"raftstore/origin.go":                     "the age of a restore must survive restarts and leader changes",
+	"gossip/history.go":                       "the last contact with a former cluster is persisted across restarts",
 	"raftstore/storage/store.go":              "the timestamp is hashed to identify a log entry",
 	"internal/acl/timestamp.go":               "the API defines token expiration as wall-clock time",
 	"internal/acl/store/types.go":             "the API defines token expiration as wall-clock time",
