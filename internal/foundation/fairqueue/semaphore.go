@@ -147,12 +147,6 @@ func (s *Semaphore) reposition(f *flow) {
 	}
 }
 
-func (s *Semaphore) hasBacklog(c Caller) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.waiting[c] != nil
-}
-
 // A Backlog describes the waiting requests of one caller.
 type Backlog struct {
 	Caller
