@@ -140,7 +140,7 @@ func writeToLeader(t testing.TB, all []*process, key, value string) *process {
 	return nil
 }
 
-// A killed leader is replaced quickly and no write is lost, with real processes, sockets and disks.
+// A killed leader is replaced and no write is lost, with real processes, sockets and disks. TestFastFailover limits the time.
 func TestKilledLeader(t *testing.T) {
 	tier.Slow(t)
 	all := startProcesses(t, "a", "b", "c")
@@ -165,9 +165,6 @@ func TestKilledLeader(t *testing.T) {
 	}
 	slices.Sort(times)
 	t.Log(times)
-	if median := times[len(times)/2]; median > 700*time.Millisecond {
-		t.Errorf("the median failover took %s", median)
-	}
 }
 
 var busy = flag.Duration("busy", 0, "duration of TestBusyCores; 0 skips it")
