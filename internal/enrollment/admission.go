@@ -117,12 +117,6 @@ func (a *admission) authenticate(token *aclstore.Token) (*Host, error) {
 	return a.useJoinToken()
 }
 
-// isAdoptable reports whether lictor init could have created the token for this node.
-func (a *admission) isAdoptable(t *aclstore.Token) bool {
-	identity := []aclstore.NodeIdentity{{NodeName: a.request.Node, Datacenter: a.cluster.Authority.Settings.Datacenter}}
-	return a.cluster.Adopted && a.old == nil && t != nil && t.ExpirationTime == 0 && slices.Equal(t.NodeIdentities, identity)
-}
-
 // isNewerThanBackup reports whether the lost cluster issued the certificate to this client agent.
 func (a *admission) isNewerThanBackup(cert *x509.Certificate) bool {
 	issued := acl.TimestampOf(cert.NotBefore.Add(backdate))

@@ -3,12 +3,23 @@ package enrollment
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
+
+//go:generate go tool msgp -o adoption_gen.go -tests=false -io=false
+
+// An AdoptRequest hands the CA of lictor init to the servers.
+type AdoptRequest struct {
+	CACert              string // PEM
+	CAKey               string // PEM
+	CertificateLifetime string // a duration; the default is `720h`
+}
 
 // Adopt serves AdoptMethod. It requires acl:write and operator:write, and can be repeated with the same CA.
 func (s *Service) Adopt(ctx context.Context, az acl.Authorizer, r *AdoptRequest) (bool, error) {
@@ -46,4 +57,10 @@ func (r *AdoptRequest) authority(s Settings) (*Authority, error) {
 		return nil, err
 	}
 	return &Authority{Settings: s, Active: ca, Chain: []string{ca.Cert}}, nil
+}
+
+// isAdoptable reports whether lictor init could have created the token for this node.
+func (a *admission) isAdoptable(t *aclstore.Token) bool {
+	identity := []aclstore.NodeIdentity{{NodeName: a.request.Node, Datacenter: a.cluster.Authority.Settings.Datacenter}}
+	return a.cluster.Adopted && a.old == nil && t != nil && t.ExpirationTime == 0 && slices.Equal(t.NodeIdentities, identity)
 }

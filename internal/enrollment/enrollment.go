@@ -114,14 +114,6 @@ type TokenRecord struct {
 	ExpirationTime acl.Timestamp `json:",omitempty"`
 }
 
-// A Removal records a removed host. It remains after the name is freed, so that the old agent cannot enroll again by itself.
-type Removal struct {
-	Node      string
-	TokenHash string `json:"-"`
-	Blocked   bool
-	Time      acl.Timestamp
-}
-
 const clusterKey = "cluster"
 
 // The tables.

@@ -1,7 +1,6 @@
 package enrollment
 
 import (
-	"lictor/internal/acl"
 	"lictor/internal/rpc"
 )
 
@@ -72,35 +71,6 @@ type Roots struct {
 	Revision string   // changes with each step of a rotation
 }
 
-// Status describes an enrolled cluster.
-type Status struct {
-	Datacenter          string
-	Domain              string
-	CertificateLifetime string   // a duration
-	ServerNames         []string `json:",omitempty" msg:"ServerNames,allownil"` // DNS names in every server's certificate
-	Domains             []string `json:",omitempty" msg:"Domains,allownil"`     // the active CA's name constraint
-	CAHash              string   // SHA-256 of the active CA's public key
-	CANotAfter          acl.Timestamp
-	Rotation            string `json:",omitempty"` // the last step of an unfinished CA rotation: `trust` or `switch`
-	Voters              int
-	Hosts               []HostStatus `msg:"Hosts,allownil"`
-	Unenrolled          []string     `json:",omitempty" msg:"Unenrolled,allownil"` // members that have not enrolled
-	Blocked             []string     `json:",omitempty" msg:"Blocked,allownil"`    // names of removed hosts
-}
-
-// A HostStatus is a host with its state in gossip.
-type HostStatus struct {
-	Host
-	Status  string // `alive`, `failed`, `left`, or `absent` if it is not a member
-	Current bool   // it has received the last step of the CA rotation
-}
-
-// A TargetGroup is an agent in the format of Prometheus's HTTP service discovery.
-type TargetGroup struct {
-	Targets []string          `json:"targets" msg:"Targets,allownil"`
-	Labels  map[string]string `json:"labels" msg:"Labels,allownil"`
-}
-
 // A TokenRequest describes a new join token.
 type TokenRequest struct {
 	Role        string // `server` or `client`
@@ -117,20 +87,6 @@ type CreatedToken struct {
 	Token string // the content of a join token file; it cannot be read again
 }
 
-// A RemoveRequest removes a host.
-type RemoveRequest struct {
-	Node  string
-	Free  bool // let another host take the name; also works after an earlier removal
-	Force bool // remove a server that is alive
-}
-
-// Removed is the result of a removal.
-type Removed struct {
-	Host      *Host        `json:",omitempty"` // absent if the host had been removed before
-	JoinToken *TokenRecord `json:",omitempty"` // the token that it joined with, if that is still valid
-	Blocked   bool         // no host can take the name
-}
-
 // A RotateRequest is a step of a CA rotation.
 type RotateRequest struct {
 	Step        string   // `trust`, `switch` or `finish`
@@ -143,13 +99,6 @@ type RotateRequest struct {
 type Rotated struct {
 	Roots     []string      `msg:"Roots,allownil"`                       // PEM; the active root is first
 	OldTokens []TokenRecord `json:",omitempty" msg:"OldTokens,allownil"` // after `finish`: valid join tokens that pin a former CA
-}
-
-// An AdoptRequest hands the CA of lictor init to the servers.
-type AdoptRequest struct {
-	CACert              string // PEM
-	CAKey               string // PEM
-	CertificateLifetime string // a duration; the default is `720h`
 }
 
 // A Founding is the record from which the first server creates or rebuilds a cluster. Persist it with rpc.Append.

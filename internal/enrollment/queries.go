@@ -12,6 +12,37 @@ import (
 	"lictor/internal/state/scan"
 )
 
+//go:generate go tool msgp -o queries_gen.go -tests=false -io=false
+
+// Status describes an enrolled cluster.
+type Status struct {
+	Datacenter          string
+	Domain              string
+	CertificateLifetime string   // a duration
+	ServerNames         []string `json:",omitempty" msg:"ServerNames,allownil"` // DNS names in every server's certificate
+	Domains             []string `json:",omitempty" msg:"Domains,allownil"`     // the active CA's name constraint
+	CAHash              string   // SHA-256 of the active CA's public key
+	CANotAfter          acl.Timestamp
+	Rotation            string `json:",omitempty"` // the last step of an unfinished CA rotation: `trust` or `switch`
+	Voters              int
+	Hosts               []HostStatus `msg:"Hosts,allownil"`
+	Unenrolled          []string     `json:",omitempty" msg:"Unenrolled,allownil"` // members that have not enrolled
+	Blocked             []string     `json:",omitempty" msg:"Blocked,allownil"`    // names of removed hosts
+}
+
+// A HostStatus is a host with its state in gossip.
+type HostStatus struct {
+	Host
+	Status  string // `alive`, `failed`, `left`, or `absent` if it is not a member
+	Current bool   // it has received the last step of the CA rotation
+}
+
+// A TargetGroup is an agent in the format of Prometheus's HTTP service discovery.
+type TargetGroup struct {
+	Targets []string          `json:"targets" msg:"Targets,allownil"`
+	Labels  map[string]string `json:"labels" msg:"Labels,allownil"`
+}
+
 // ReadRoots serves RootsQuery.
 func ReadRoots(tx *state.Tx, _ acl.Authorizer, _ *struct{}) (Roots, uint64, error) {
 	roots := Roots{Roots: []string{}}

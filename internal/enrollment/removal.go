@@ -13,6 +13,30 @@ import (
 	"lictor/internal/state"
 )
 
+//go:generate go tool msgp -o removal_gen.go -tests=false -io=false
+
+// A Removal records a removed host. It remains after the name is freed, so that the old agent cannot enroll again by itself.
+type Removal struct {
+	Node      string
+	TokenHash string `json:"-"`
+	Blocked   bool
+	Time      acl.Timestamp
+}
+
+// A RemoveRequest removes a host.
+type RemoveRequest struct {
+	Node  string
+	Free  bool // let another host take the name; also works after an earlier removal
+	Force bool // remove a server that is alive
+}
+
+// Removed is the result of a removal.
+type Removed struct {
+	Host      *Host        `json:",omitempty"` // absent if the host had been removed before
+	JoinToken *TokenRecord `json:",omitempty"` // the token that it joined with, if that is still valid
+	Blocked   bool         // no host can take the name
+}
+
 // Remove serves RemoveMethod. It requires acl:write and operator:write.
 func (s *Service) Remove(ctx context.Context, az acl.Authorizer, r *RemoveRequest) (result Removed, err error) {
 	if err := requireAdmin(az); err != nil {
