@@ -224,6 +224,8 @@ func (r *Renewer) request(ctx context.Context, saved *record) (*request, *enroll
 	if err != nil {
 		return nil, nil, err
 	}
+	self, _ := r.cluster.LAN.Local()
+	q.args.NodeID = self.Meta.ID
 	if r.cluster.Connected() && time.Now().Before(*r.notAfter.Load()) {
 		call, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
@@ -233,7 +235,7 @@ func (r *Renewer) request(ctx context.Context, saved *record) (*request, *enroll
 	}
 	joinToken, _ := h.cfg.Settings().Enrollment.JoinToken() // an enrolled host may have deleted or replaced the file
 	if withToken, err := h.newRequest(saved, joinToken); err == nil {
-		q = withToken
+		withToken.args.NodeID, q = q.args.NodeID, withToken
 	}
 	resp, err := h.send(ctx, q, h.savedServers, h.configuredServers)
 	return q, resp, err

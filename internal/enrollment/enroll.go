@@ -92,6 +92,9 @@ func (s *Service) enroll(ctx context.Context, r *Request, attempt *Attempt) (res
 		resp.AgentToken, resp.DNSToken = uuid.NewString(), uuid.NewString()
 		a.change.ACLTokens = h.ensureTokens(tx, s.cfg.Datacenter, resp)
 		h.Revision, h.NotAfter, h.HTTPSPort = resp.Revision, acl.TimestampOf(notAfter), max(r.HTTPSPort, 0)
+		if isFinalized(tx) && uuid.Validate(r.NodeID) == nil {
+			h.NodeID = strings.ToLower(r.NodeID)
+		}
 		a.change.Hosts, attempt.Accessor = []Host{*h}, h.AgentAccessor
 		a.change.Renewal = a.credential == byAgentToken && len(a.change.ACLTokens) == 0
 		return &a.change, s.describeCluster(tx, resp)

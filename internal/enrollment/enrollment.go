@@ -10,12 +10,16 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/state"
+	"lictor/raftstore"
 )
 
 //go:generate go tool msgp -o enrollment_gen.go -tests=false -io=false
 
 // Feature is the server feature that the tables and commands need.
 const Feature = "enrollment"
+
+// isFinalized reports whether rows may have the fields that 0.6.0 would drop.
+func isFinalized(tx *state.Tx) bool { return raftstore.FinalizedFor(tx, "0.7.0") }
 
 // The roles of hosts and join tokens.
 const (
@@ -96,7 +100,8 @@ type Host struct {
 	TokenHash     string        `json:"-"`
 	Revision      string        // of the CA when the host last received a certificate
 	NotAfter      acl.Timestamp // when that certificate expires
-	Renewed       bool          `json:"-"` // it has used its agent token, so it received the response to its join
+	Renewed       bool          `json:"-"`                        // it has used its agent token, so it received the response to its join
+	NodeID        string        `json:"-" msg:"NodeID,omitempty"` // as its agent last reported it; empty before 0.7.0 is finalized
 }
 
 // A TokenRecord is a join token without its secret.

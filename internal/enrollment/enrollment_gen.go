@@ -384,64 +384,82 @@ func (z *Cluster) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Host) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 13
-	// string "Node"
-	o = append(o, 0x8d, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.Node)
-	// string "Role"
-	o = append(o, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
-	o = msgp.AppendString(o, z.Role)
-	// string "Address"
-	o = append(o, 0xa7, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
-	o = msgp.AppendString(o, z.Address)
-	// string "HTTPSPort"
-	o = append(o, 0xa9, 0x48, 0x54, 0x54, 0x50, 0x53, 0x50, 0x6f, 0x72, 0x74)
-	o = msgp.AppendInt(o, z.HTTPSPort)
-	// string "DNSNames"
-	o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x4e, 0x61, 0x6d, 0x65, 0x73)
-	if z.DNSNames == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
-		for za0001 := range z.DNSNames {
-			o = msgp.AppendString(o, z.DNSNames[za0001])
+	// check for omitted fields
+	zb0001Len := uint32(14)
+	var zb0001Mask uint16 /* 14 bits */
+	_ = zb0001Mask
+	if z.NodeID == "" {
+		zb0001Len--
+		zb0001Mask |= 0x2000
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Node"
+		o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.Node)
+		// string "Role"
+		o = append(o, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
+		o = msgp.AppendString(o, z.Role)
+		// string "Address"
+		o = append(o, 0xa7, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
+		o = msgp.AppendString(o, z.Address)
+		// string "HTTPSPort"
+		o = append(o, 0xa9, 0x48, 0x54, 0x54, 0x50, 0x53, 0x50, 0x6f, 0x72, 0x74)
+		o = msgp.AppendInt(o, z.HTTPSPort)
+		// string "DNSNames"
+		o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x4e, 0x61, 0x6d, 0x65, 0x73)
+		if z.DNSNames == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
+			for za0001 := range z.DNSNames {
+				o = msgp.AppendString(o, z.DNSNames[za0001])
+			}
+		}
+		// string "IPAddresses"
+		o = append(o, 0xab, 0x49, 0x50, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		if z.IPAddresses == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
+			for za0002 := range z.IPAddresses {
+				o = msgp.AppendString(o, z.IPAddresses[za0002])
+			}
+		}
+		// string "JoinTokenID"
+		o = append(o, 0xab, 0x4a, 0x6f, 0x69, 0x6e, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x49, 0x44)
+		o = msgp.AppendString(o, z.JoinTokenID)
+		// string "AgentAccessor"
+		o = append(o, 0xad, 0x41, 0x67, 0x65, 0x6e, 0x74, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x6f, 0x72)
+		o = msgp.AppendString(o, z.AgentAccessor)
+		// string "DNSAccessor"
+		o = append(o, 0xab, 0x44, 0x4e, 0x53, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x6f, 0x72)
+		o = msgp.AppendString(o, z.DNSAccessor)
+		// string "TokenHash"
+		o = append(o, 0xa9, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x48, 0x61, 0x73, 0x68)
+		o = msgp.AppendString(o, z.TokenHash)
+		// string "Revision"
+		o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.Revision)
+		// string "NotAfter"
+		o = append(o, 0xa8, 0x4e, 0x6f, 0x74, 0x41, 0x66, 0x74, 0x65, 0x72)
+		o, err = z.NotAfter.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "NotAfter")
+			return
+		}
+		// string "Renewed"
+		o = append(o, 0xa7, 0x52, 0x65, 0x6e, 0x65, 0x77, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Renewed)
+		if (zb0001Mask & 0x2000) == 0 { // if not omitted
+			// string "NodeID"
+			o = append(o, 0xa6, 0x4e, 0x6f, 0x64, 0x65, 0x49, 0x44)
+			o = msgp.AppendString(o, z.NodeID)
 		}
 	}
-	// string "IPAddresses"
-	o = append(o, 0xab, 0x49, 0x50, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	if z.IPAddresses == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
-		for za0002 := range z.IPAddresses {
-			o = msgp.AppendString(o, z.IPAddresses[za0002])
-		}
-	}
-	// string "JoinTokenID"
-	o = append(o, 0xab, 0x4a, 0x6f, 0x69, 0x6e, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x49, 0x44)
-	o = msgp.AppendString(o, z.JoinTokenID)
-	// string "AgentAccessor"
-	o = append(o, 0xad, 0x41, 0x67, 0x65, 0x6e, 0x74, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x6f, 0x72)
-	o = msgp.AppendString(o, z.AgentAccessor)
-	// string "DNSAccessor"
-	o = append(o, 0xab, 0x44, 0x4e, 0x53, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x6f, 0x72)
-	o = msgp.AppendString(o, z.DNSAccessor)
-	// string "TokenHash"
-	o = append(o, 0xa9, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x48, 0x61, 0x73, 0x68)
-	o = msgp.AppendString(o, z.TokenHash)
-	// string "Revision"
-	o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.Revision)
-	// string "NotAfter"
-	o = append(o, 0xa8, 0x4e, 0x6f, 0x74, 0x41, 0x66, 0x74, 0x65, 0x72)
-	o, err = z.NotAfter.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "NotAfter")
-		return
-	}
-	// string "Renewed"
-	o = append(o, 0xa7, 0x52, 0x65, 0x6e, 0x65, 0x77, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Renewed)
 	return
 }
 
@@ -577,6 +595,12 @@ func (z *Host) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Renewed")
 				return
 			}
+		case "NodeID":
+			z.NodeID, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "NodeID")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -599,7 +623,7 @@ func (z *Host) Msgsize() (s int) {
 	for za0002 := range z.IPAddresses {
 		s += msgp.StringPrefixSize + len(z.IPAddresses[za0002])
 	}
-	s += 12 + msgp.StringPrefixSize + len(z.JoinTokenID) + 14 + msgp.StringPrefixSize + len(z.AgentAccessor) + 12 + msgp.StringPrefixSize + len(z.DNSAccessor) + 10 + msgp.StringPrefixSize + len(z.TokenHash) + 9 + msgp.StringPrefixSize + len(z.Revision) + 9 + z.NotAfter.Msgsize() + 8 + msgp.BoolSize
+	s += 12 + msgp.StringPrefixSize + len(z.JoinTokenID) + 14 + msgp.StringPrefixSize + len(z.AgentAccessor) + 12 + msgp.StringPrefixSize + len(z.DNSAccessor) + 10 + msgp.StringPrefixSize + len(z.TokenHash) + 9 + msgp.StringPrefixSize + len(z.Revision) + 9 + z.NotAfter.Msgsize() + 8 + msgp.BoolSize + 7 + msgp.StringPrefixSize + len(z.NodeID)
 	return
 }
 

@@ -41,6 +41,7 @@ type Request struct {
 	Address    string // the advertised IP address, if it is known
 	HTTPSPort  int    // for Prometheus; 0 or less if HTTPS is off
 	CSR        string // see NewKey; only its public key is used
+	NodeID     string `msg:"NodeID,omitempty"` // empty before the agent has started, and from 0.6.0
 
 	AgentToken  string
 	JoinSecret  string // JoinToken.Secret

@@ -211,40 +211,58 @@ func (z *Founding) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 10
-	// string "Node"
-	o = append(o, 0x8a, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.Node)
-	// string "Datacenter"
-	o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Datacenter)
-	// string "Role"
-	o = append(o, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
-	o = msgp.AppendString(o, z.Role)
-	// string "Address"
-	o = append(o, 0xa7, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
-	o = msgp.AppendString(o, z.Address)
-	// string "HTTPSPort"
-	o = append(o, 0xa9, 0x48, 0x54, 0x54, 0x50, 0x53, 0x50, 0x6f, 0x72, 0x74)
-	o = msgp.AppendInt(o, z.HTTPSPort)
-	// string "CSR"
-	o = append(o, 0xa3, 0x43, 0x53, 0x52)
-	o = msgp.AppendString(o, z.CSR)
-	// string "AgentToken"
-	o = append(o, 0xaa, 0x41, 0x67, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	o = msgp.AppendString(o, z.AgentToken)
-	// string "JoinSecret"
-	o = append(o, 0xaa, 0x4a, 0x6f, 0x69, 0x6e, 0x53, 0x65, 0x63, 0x72, 0x65, 0x74)
-	o = msgp.AppendString(o, z.JoinSecret)
-	// string "Certificate"
-	o = append(o, 0xab, 0x43, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65)
-	o = msgp.AppendString(o, z.Certificate)
-	// string "Proof"
-	o = append(o, 0xa5, 0x50, 0x72, 0x6f, 0x6f, 0x66)
-	if z.Proof == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendBytes(o, z.Proof)
+	// check for omitted fields
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
+	_ = zb0001Mask
+	if z.NodeID == "" {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Node"
+		o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.Node)
+		// string "Datacenter"
+		o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Datacenter)
+		// string "Role"
+		o = append(o, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
+		o = msgp.AppendString(o, z.Role)
+		// string "Address"
+		o = append(o, 0xa7, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
+		o = msgp.AppendString(o, z.Address)
+		// string "HTTPSPort"
+		o = append(o, 0xa9, 0x48, 0x54, 0x54, 0x50, 0x53, 0x50, 0x6f, 0x72, 0x74)
+		o = msgp.AppendInt(o, z.HTTPSPort)
+		// string "CSR"
+		o = append(o, 0xa3, 0x43, 0x53, 0x52)
+		o = msgp.AppendString(o, z.CSR)
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "NodeID"
+			o = append(o, 0xa6, 0x4e, 0x6f, 0x64, 0x65, 0x49, 0x44)
+			o = msgp.AppendString(o, z.NodeID)
+		}
+		// string "AgentToken"
+		o = append(o, 0xaa, 0x41, 0x67, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+		o = msgp.AppendString(o, z.AgentToken)
+		// string "JoinSecret"
+		o = append(o, 0xaa, 0x4a, 0x6f, 0x69, 0x6e, 0x53, 0x65, 0x63, 0x72, 0x65, 0x74)
+		o = msgp.AppendString(o, z.JoinSecret)
+		// string "Certificate"
+		o = append(o, 0xab, 0x43, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65)
+		o = msgp.AppendString(o, z.Certificate)
+		// string "Proof"
+		o = append(o, 0xa5, 0x50, 0x72, 0x6f, 0x6f, 0x66)
+		if z.Proof == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendBytes(o, z.Proof)
+		}
 	}
 	return
 }
@@ -303,6 +321,12 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "CSR")
 				return
 			}
+		case "NodeID":
+			z.NodeID, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "NodeID")
+				return
+			}
 		case "AgentToken":
 			z.AgentToken, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -349,7 +373,7 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Request) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 5 + msgp.StringPrefixSize + len(z.Role) + 8 + msgp.StringPrefixSize + len(z.Address) + 10 + msgp.IntSize + 4 + msgp.StringPrefixSize + len(z.CSR) + 11 + msgp.StringPrefixSize + len(z.AgentToken) + 11 + msgp.StringPrefixSize + len(z.JoinSecret) + 12 + msgp.StringPrefixSize + len(z.Certificate) + 6 + msgp.BytesPrefixSize + len(z.Proof)
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 5 + msgp.StringPrefixSize + len(z.Role) + 8 + msgp.StringPrefixSize + len(z.Address) + 10 + msgp.IntSize + 4 + msgp.StringPrefixSize + len(z.CSR) + 7 + msgp.StringPrefixSize + len(z.NodeID) + 11 + msgp.StringPrefixSize + len(z.AgentToken) + 11 + msgp.StringPrefixSize + len(z.JoinSecret) + 12 + msgp.StringPrefixSize + len(z.Certificate) + 6 + msgp.BytesPrefixSize + len(z.Proof)
 	return
 }
 
