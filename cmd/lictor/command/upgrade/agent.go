@@ -110,5 +110,8 @@ func awaitsFinalization(k *cluster) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if release.AtLeast(status.Release, "0.7.0") { // Finalized is about that release
+		status.Finalized = len(status.Pending) == 0
+	}
 	return foundIf(!status.Finalized || !release.AtLeast(status.Release, "0.4.0"), "the datacenter is not finalized for 0.4.0"), nil
 }

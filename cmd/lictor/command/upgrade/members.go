@@ -72,6 +72,7 @@ func (k *cluster) releaseOfBuild(build string) string {
 type upgradeStatus struct {
 	Release   string
 	Finalized bool
+	Pending   []string // features of 0.3.0 and 0.4.0
 	Servers   []struct{ Name, Release string }
 }
 

@@ -181,6 +181,8 @@ func noteCases() []noteCase {
 		{"settings-must-agree", "snapshot_agent", files(`server = true snapshot_agent { local_storage { path = "/backups" } }`), files(`server = true`)},
 		{"finalize-0.4.0", "not finalized", route("/v1/operator/upgrade", `{"Release":"0.3.0","Finalized":true}`), none},
 		{"finalize-0.4.0", "not finalized", route("/v1/operator/upgrade", `{"Release":"0.5.0"}`), none},
+		{"finalize-0.4.0", "not finalized", route("/v1/operator/upgrade", `{"Release":"0.7.0","Pending":["txn-cleanup"]}`),
+			route("/v1/operator/upgrade", `{"Release":"0.7.0"}`)},
 		{"h2ping-tls", "n1/c", checkWith(mayBeH2PING, `"Definition":{"H2PING":"a:1"}`), checkWith(mayBeH2PING, `"Definition":{"H2PING":"a:1","H2PingUseTLS":true}`)},
 		{"external-check-timeout external-check-cidrs", "s2", route("/v1/operator/server-checks", `{"Servers":[{"Name":"s2"}]}`), none},
 		{"check-url-credentials", "n1/c", checkWith(mayShowURLSecret, `"Output":"HTTP GET http://a/?token=x: 200 OK"`),

@@ -16,7 +16,7 @@ const directoryPage = "cluster-directory.md"
 // A release is a version to which the upgrade page rolls back, its file in bin, and the page's section that upgrades from it.
 type release struct{ version, binary, upgrade string }
 
-// The names of a release's tasks start with its version, so RUN='Directory/^([^0]|0\.6\.0)' leaves out the other releases.
+// The names of a release's tasks start with its version, so RUN='Rollbacks/^([^0]|0\.6\.0)' leaves out the other releases.
 var releases = []release{
 	{"0.6.0", "lictor-134a1fa1", "Upgrade"},
 	{"0.5.0", "lictor-04431816", "Older agents"},
@@ -31,7 +31,7 @@ func startDirectorySite(t *testing.T, binary string) *site {
 	return s
 }
 
-// TestDirectory runs the pages for a cluster directory, with a rollback to each release and the upgrade from it.
+// TestDirectory runs the pages for a cluster directory.
 func TestDirectory(t *testing.T) {
 	s := startDirectorySite(t, proccluster.Binary())
 	t.Run("ScheduledBackup", s.checkScheduledBackup)
@@ -53,19 +53,29 @@ func TestDirectory(t *testing.T) {
 	rebuild.before = func(*testing.T) { l.stop() }
 	rebuild.after = func(t *testing.T) { s.checkAgents(t, "10.0.0.1", "10.0.0.4", "10.0.0.5", clientAddr) }
 
-	// The cluster starts with the current build, so the first upgrade changes no binary. Another upgrade follows each rollback.
+	// The cluster starts with the current build, so the upgrade changes no binary.
 	upgrades := readTasks(t, "upgrade.md").without("Older agents", "Roll back")
-	for _, r := range releases {
-		upgrades = append(upgrades, r.tasks(t, s)...)
-	}
 	restore := all.index(t, "Restore a backup")
 	slices.Concat(all[:restore], upgrades, readTasks(t, "backup.md").only(t, "Save a snapshot"), all[restore:]).run(t, s, l)
 	t.Run("Prometheus", func(t *testing.T) { s.checkPrometheus(t, "ok") })
 }
 
+// TestRollbacks upgrades a cluster that 0.5.0 built, rolls back to each release and upgrades from it, and then finalizes.
+func TestRollbacks(t *testing.T) {
+	s := startDirectorySite(t, proccluster.Bin("lictor-04431816"))
+	s.download(t, proccluster.Binary())
+	l, page := startLoad(t, s), readTasks(t, "upgrade.md")
+	all := page.only(t, "Check", "Prepare", "Older agents")
+	for _, r := range releases {
+		all = append(all, r.tasks(t, s)...)
+	}
+	append(all, page.only(t, "Finalize")...).run(t, s, l)
+	l.checkWrites(t)
+}
+
 // tasks returns the tasks that roll back to the release and upgrade from it.
 func (r release) tasks(t *testing.T, s *site) tasks {
-	all := readTasks(t, "upgrade.md").only(t, "Roll back", "Check", r.upgrade, "Finalize")
+	all := readTasks(t, "upgrade.md").only(t, "Roll back", "Check", r.upgrade)
 	all[0].before = func(t *testing.T) {
 		s.checkBinary(t, proccluster.Binary())
 		dir := filepath.Join(s.dir, "previous")

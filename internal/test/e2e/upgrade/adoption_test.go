@@ -19,16 +19,9 @@ const (
 	consulGossipKey  = "AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyA="
 )
 
+// 0.6.0 adopts a Consul server's data directory, is upgraded and is rolled back.
 func TestConsulDirectoryAdoptedBySixthRelease(t *testing.T) {
-	alternateOnConsulDirectory(t, sixth.binary(), proccluster.Binary())
-}
-
-func TestSixthReleaseOpensAdoptedConsulDirectory(t *testing.T) {
-	alternateOnConsulDirectory(t, proccluster.Binary(), sixth.binary())
-}
-
-// alternateOnConsulDirectory adopts a Consul server's data directory with one binary, changes to the other and goes back.
-func alternateOnConsulDirectory(t *testing.T, adopter, other string) {
+	adopter, other := sixth.binary(), proccluster.Binary()
 	t.Parallel()
 	dir := t.TempDir()
 	proccluster.Run(t, "tar", "-xzof", consulRecording+"-server.tar.gz", "-C", dir)
@@ -48,7 +41,7 @@ func alternateOnConsulDirectory(t *testing.T, adopter, other string) {
 		a.waitFor("/v1/catalog/node/s1", `"ID":"`+string(original["node-id"])+`"`)
 		a.waitFor("/v1/agent/service/backup", `"Port":9101`)
 		a.waitFor("/v1/operator/keyring", consulGossipKey)
-		a.waitFor(upgradeStatus, finalized)
+		a.waitFor(upgradeStatus, `"OldestRelease":"0.4.0"`)
 	}
 	a.stop()
 	files := readTree(t, dir)

@@ -28,7 +28,6 @@ func TestEnrolledClusterFromSixthRelease(t *testing.T) {
 	server.run("cluster", "rotate-ca", "trust")
 
 	c.replaceAll(proccluster.Binary(), versions.Current)
-	server.must(finalizeUpgrade, "")
 	c.join("late-client", "client", sixth.binary())
 	c.write("during")
 	server.run("cluster", "rotate-gossip-key")
@@ -39,12 +38,15 @@ func TestEnrolledClusterFromSixthRelease(t *testing.T) {
 	c.join("last-client", "client", sixth.binary())
 }
 
-func TestSixthReleaseOpensNewEnrolledCluster(t *testing.T) {
+func TestSixthReleaseJoinsNewEnrolledCluster(t *testing.T) {
 	t.Parallel()
 	c := startEnrolledCluster(t, proccluster.Binary())
 	c.write("before")
-	c.replaceAll(sixth.binary(), sixth.version)
 	c.join("client", "client", sixth.binary())
+	for _, step := range []string{"trust", "switch", "finish"} {
+		c.agents[0].run("cluster", "rotate-ca", step)
+	}
+	c.datasets[0].verify(c.agents[1])
 }
 
 // An enrolledCluster is a datacenter from lictor cluster create. Its agents also serve plain HTTP.
@@ -128,7 +130,7 @@ func (c *enrolledCluster) replaceAll(binary, version string) {
 		for _, d := range c.datasets {
 			d.verify(a)
 		}
-		server.waitFor(upgradeStatus, `"Finalized":true,"OldestRelease":"0.6.0"`)
+		server.waitFor(upgradeStatus, `"OldestRelease":"0.6.0"`)
 	}
 	server.waitFor(upgradeStatus, `{"Name":"enrollment","Release":"0.6.0"}`)
 	proccluster.Must(c.t, compare(c.enrollmentTables(), want))

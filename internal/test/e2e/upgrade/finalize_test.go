@@ -14,7 +14,7 @@ import (
 const (
 	upgradeStatus   = "/v1/operator/upgrade"
 	finalizeUpgrade = "POST /v1/operator/upgrade/finalize"
-	finalized       = `"Finalized":true,"OldestRelease":"0.4.0"`
+	finalized       = `"Finalized":true,"OldestRelease":"0.7.0"`
 )
 
 // finalize retries because gossip takes a moment to spread a restarted server's tags.
@@ -112,21 +112,22 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	}
 }
 
-func TestFourthReleaseOpensNewCluster(t *testing.T) { openNewClusterWith(t, fourth) }
-
-func TestFifthReleaseOpensNewCluster(t *testing.T) { openNewClusterWith(t, fifth) }
-
-func TestSixthReleaseOpensNewCluster(t *testing.T) { openNewClusterWith(t, sixth) }
-
-func openNewClusterWith(t *testing.T, r release) {
+func TestSixthReleaseStopsOnFinalizedData(t *testing.T) {
 	t.Parallel()
 	a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
+	a.start(sixth.binary())
+	a.waitReady()
+	a.restart(proccluster.Binary())
+	a.finalize()
+	load.write(a)
+	a.stop()
+	a.start(sixth.binary())
+	proccluster.Must(t, a.WaitLog("0.7.0"))
+	if code, err := a.Wait(proccluster.Timeout); err != nil || code == 0 {
+		t.Errorf("0.6.0 did not exit with an error: code %d, %v", code, err)
+	}
 	a.start(proccluster.Binary())
 	a.waitReady()
-	a.waitFor(upgradeStatus, finalized)
-	load.write(a)
-	a.restart(r.binary())
-	a.waitFor(upgradeStatus, finalized)
 	load.verify(a)
 }
 

@@ -3,7 +3,6 @@
 package upgrade
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -83,7 +82,7 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 			server, client := f.agents(t, files.extract(t), "127.0.0.1")
 			server.start(proccluster.Binary())
 			f.verifyServer(server, want)
-			server.waitFor(upgradeStatus, fmt.Sprintf(`"Finalized":%t`, f.release.atLeast(fourth)))
+			server.waitFor(upgradeStatus, `"Finalized":false`)
 
 			// The client has to sync its service again, with the token that it persisted.
 			server.must("PUT /v1/catalog/deregister", `{"Node": "client"}`)
@@ -118,6 +117,7 @@ func TestReleasedSnapshotRestores(t *testing.T) {
 			delete(want, "backup")
 			delete(want, "server-features")
 			delete(want, "finalized-releases")
+			delete(want, "required-releases")
 			want.markRestored()
 			f.verifyServer(server, want)
 			server.waitFor(upgradeStatus, `"Finalized":true`)

@@ -83,19 +83,18 @@ func TestRollingUpgradeAndRollbackFromThirdRelease(t *testing.T) {
 }
 
 func TestRollingUpgradeAndRollbackFromFourthRelease(t *testing.T) {
-	upgradeFinalizeAndRollBack(t, fourth)
+	upgradeAndRollBack(t, fourth)
 }
 
 func TestRollingUpgradeAndRollbackFromFifthRelease(t *testing.T) {
-	upgradeFinalizeAndRollBack(t, fifth)
+	upgradeAndRollBack(t, fifth)
 }
 
 func TestRollingUpgradeAndRollbackFromSixthRelease(t *testing.T) {
-	upgradeFinalizeAndRollBack(t, sixth)
+	upgradeAndRollBack(t, sixth)
 }
 
-// Without enrollment, nothing replicated has changed since 0.4.0, so a rollback works even after the finalize command.
-func upgradeFinalizeAndRollBack(t *testing.T, from release) {
+func upgradeAndRollBack(t *testing.T, from release) {
 	t.Parallel()
 	c := startReleasedCluster(t, from)
 	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
@@ -104,8 +103,7 @@ func upgradeFinalizeAndRollBack(t *testing.T, from release) {
 	during.writeThirdFeatures(c.servers[0])
 	during.writeFourthFeatures(c.servers[0])
 	for _, s := range []*agent{c.servers[0], c.secondary} {
-		s.waitFor(upgradeStatus, finalized)
-		s.finalize()
+		s.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.4.0"`)
 		s.snapshot() // the rollback opens a Raft snapshot of the new binary on these servers, and only its log on the others
 	}
 
@@ -128,9 +126,7 @@ func (c *cluster) upgradeAll() {
 	c.servers[0].waitFor(upgradeStatus, fmt.Sprintf(`"Status":"alive","Release":%q`, c.from.version))
 	c.setLeader(c.servers[0])
 	c.verify("new leader, old followers")
-	if !c.from.atLeast(fourth) {
-		c.servers[0].expectFinalizeToFail()
-	}
+	c.servers[0].expectFinalizeToFail()
 	c.upgrade(c.servers[1])
 	c.verify("new leader, one old follower")
 	c.setLeader(c.servers[2])

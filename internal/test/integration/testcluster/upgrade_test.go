@@ -74,7 +74,7 @@ const (
 	allPending = "pending=[shared-ca session-checks timeline thresh kv-undo " +
 		"history-clock kv-bounds registrations txn-cleanup history-eviction ca-root-removal]"
 	untouchedUpgrade = "finalized=false oldest=0.1.0 used=[] " + allPending
-	finalizedUpgrade = "finalized=true oldest=0.4.0 used=[{timeline 0.3.0}] pending=[]"
+	finalizedUpgrade = "finalized=true oldest=0.7.0 used=[{timeline 0.3.0}] pending=[]"
 )
 
 func TestNewClusterStartsFinalized(t *testing.T) {
@@ -122,7 +122,7 @@ func TestSharedCAWaitsForBothDatacenters(t *testing.T) {
 			servers[1-first].finalizeUpgrade()
 			f.DC(2).Eventually("the CA moves", func() bool { return servers[1].leafVerifies("web", shared) })
 			for _, n := range servers {
-				n.expectUpgradeStatus("finalized=true oldest=0.4.0 used=[{shared-ca 0.2.0} {timeline 0.3.0}] pending=[]")
+				n.expectUpgradeStatus("finalized=true oldest=0.7.0 used=[{shared-ca 0.2.0} {timeline 0.3.0}] pending=[]")
 			}
 		})
 	}
