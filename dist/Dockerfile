@@ -18,8 +18,8 @@ FROM docker.io/library/alpine:3.22
 RUN apk add --no-cache ca-certificates curl iptables jq tini \
  && echo 'lictor:x:65532:65532::/data:/sbin/nologin' >> /etc/passwd \
  && echo 'lictor:x:65532:' >> /etc/group \
- && mkdir -p /data /etc/lictor.d /consul/data /consul/config \
- && chown -R 65532:65532 /data /etc/lictor.d /consul \
+ && mkdir -p /data /etc/lictor.d /consul/data /consul/config /run/lictor /var/backups/lictor \
+ && chown -R 65532:65532 /data /etc/lictor.d /consul /run/lictor /var/backups/lictor \
  && ln -s /lictor /bin/lictor \
  && ln -s /lictor /bin/consul \
  && ln -s /lictor /usr/local/bin/docker-entrypoint.sh \

@@ -45,6 +45,7 @@ func TestPackageLifecycle(t *testing.T) {
 			s.run(c.install)
 			s.expect(`chroot root /bin/stat -c '%U:%G %a' /var/lib/lictor /etc/lictor.d /etc/lictor.d/0-defaults.hcl /usr/bin/lictor`,
 				"lictor:lictor 700\nroot:lictor 750\nroot:lictor 640\nroot:root 755")
+			s.expect(`chroot root /bin/stat -c '%U:%G %a' /var/backups/lictor`, "lictor:lictor 700")
 			s.checkStamp("root/usr/bin/lictor")
 			s.checkAutoJoinHelper("root/usr/bin")
 
