@@ -176,13 +176,19 @@ func (c *cluster) catalogNodes() (nodes []struct{ Node string }, err error) {
 }
 
 func (c *cluster) bootImage() *agent {
-	a := c.newAgent(client)
+	a := c.newImage()
 	c.drop(a)
+	proccluster.Must(c.t, a.Start())
+	return a
+}
+
+// newImage adds a client agent that enrolls from its configuration when it starts.
+func (c *cluster) newImage() *agent {
+	a := c.newAgent(client)
 	c.relocate(a)
 	c.write(filepath.Join(a.configDir, "image.hcl"),
 		fmt.Sprintf("enrollment { enabled = true server_addresses = [%q] token_file = %q }", c.servers[0].addr, c.joinTokenFile(client)))
 	a.Flags = append(a.Flags, "-node="+a.Name, "-bind="+a.addr, "-data-dir="+a.dataDir())
-	proccluster.Must(c.t, a.Start())
 	return a
 }
 

@@ -9,7 +9,7 @@
 //   - operations_test.go lists the operations, which run in order. After each, no application may have reported anything.
 //     enrollment_test.go has those that change hosts, keys and certificates, and the list for TestHostTurnover, which the gate skips.
 //
-// busy_test.go runs the same applications beside one that saturates a server.
+// busy_test.go runs the same applications beside one that saturates a server. fleet_test.go rotates with 100 client agents.
 //
 // The suite's own clients have no retry loops. The only tolerated error is a failed connection to an agent while that agent
 // restarts. An HTTP error status, SERVFAIL or a wrong response fails the test even then.
