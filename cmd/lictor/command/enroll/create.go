@@ -241,6 +241,10 @@ func (cmd *createCommand) writeOutputs(f *enrollment.Founding) error {
 		paths = append(paths, path)
 	}
 	cmd.console.Printf("==> Wrote %s\n", strings.Join(paths, ", "))
+	if cmd.config.Network.Endpoints.Advertise.IsLoopback() && cmd.settings.Bind == "" {
+		cmd.console.Printf("==> Other hosts cannot join a server on loopback. Repeat this command with -bind, which IPv6 always needs, and restart the agent\n")
+		return nil
+	}
 	address := strings.TrimSuffix(cmd.config.Network.Endpoints.RPCAdvertise.String(), fmt.Sprint(":", config.Default().Network.Ports.Server))
 	cmd.console.Printf("==> Add hosts with: lictor cluster join -token-file=FILE %s. The servers' join token expires in %.0f hours\n",
 		address, enrollment.DefaultServerTokenTTL.Hours())
