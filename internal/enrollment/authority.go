@@ -3,7 +3,6 @@ package enrollment
 import (
 	"cmp"
 	"crypto"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"lictor/internal/foundation/pki"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
 )
@@ -103,7 +103,7 @@ func (a *Authority) issue(h *Host, key crypto.PublicKey, reserved []string) (*Re
 		t.NotAfter = ca.Leaf.NotAfter
 	}
 	resp := &Response{Roots: a.Roots(), Revision: a.Revision()}
-	if resp.Certificate, err = sign(ca, t, key); err != nil {
+	if resp.Certificate, err = pki.Sign(t, ca.Leaf, key, ca.PrivateKey); err != nil {
 		return nil, time.Time{}, err
 	}
 	if h.Role == RoleServer {
@@ -131,13 +131,5 @@ func (c CA) crossSign(root string) (string, error) {
 		return "", err
 	}
 	t.SerialNumber, t.SignatureAlgorithm = nil, x509.UnknownSignatureAlgorithm
-	return sign(ca, t, t.PublicKey)
-}
-
-func sign(ca *tls.Certificate, template *x509.Certificate, key crypto.PublicKey) (string, error) {
-	der, err := x509.CreateCertificate(rand.Reader, template, ca.Leaf, key, ca.PrivateKey)
-	if err != nil {
-		return "", fmt.Errorf("sign a certificate: %w", err)
-	}
-	return encodePEM("CERTIFICATE", der), nil
+	return pki.Sign(t, ca.Leaf, t.PublicKey, ca.PrivateKey)
 }

@@ -12,25 +12,12 @@ import (
 	"errors"
 	"fmt"
 
+	"lictor/internal/foundation/pki"
 	"lictor/internal/rpc"
 )
 
 // NewKey generates a host's private key and a certificate signing request, both in PEM.
-func NewKey() (key, csr string, err error) {
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return "", "", fmt.Errorf("generate a key: %w", err)
-	}
-	keyDER, err := x509.MarshalECPrivateKey(private)
-	if err != nil {
-		return "", "", fmt.Errorf("encode a key: %w", err)
-	}
-	csrDER, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, private)
-	if err != nil {
-		return "", "", fmt.Errorf("create a certificate signing request: %w", err)
-	}
-	return encodePEM("EC PRIVATE KEY", keyDER), encodePEM("CERTIFICATE REQUEST", csrDER), nil
-}
+func NewKey() (key, csr string, err error) { return pki.NewRequest(&x509.CertificateRequest{}) }
 
 var errCSR = rpc.Errorf(rpc.Invalid, "the certificate signing request must be PEM, and signed by its ECDSA P-256 key")
 
@@ -85,14 +72,6 @@ func (r *Request) provenCertificate(a *Authority) *x509.Certificate {
 	return cert
 }
 
-func encodePEM(kind string, der []byte) string {
-	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
-}
+func encodePEM(kind string, der []byte) string { return pki.EncodePEM(kind, der) }
 
-func parseCertificate(text string) (*x509.Certificate, error) {
-	block, _ := pem.Decode([]byte(text))
-	if block == nil {
-		return nil, errors.New("certificate is not PEM")
-	}
-	return x509.ParseCertificate(block.Bytes)
-}
+func parseCertificate(text string) (*x509.Certificate, error) { return pki.ParseCertificate(text) }

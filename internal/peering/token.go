@@ -2,14 +2,10 @@ package peering
 
 import (
 	"cmp"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -18,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"lictor/internal/foundation/pki"
 )
 
 // Protocol names the stream protocol, in tokens and in TLS ALPN.
@@ -98,7 +96,7 @@ func ValidateAddresses(addresses []string) error {
 
 // newIdentity creates a self-signed certificate. It is pinned, so its validity does not depend on the peers' clocks.
 func newIdentity(datacenter string) (Identity, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, keyPEM, err := pki.NewPKCS8Key()
 	if err != nil {
 		return Identity{}, err
 	}
@@ -108,13 +106,6 @@ func newIdentity(datacenter string) (Identity, error) {
 		NotBefore: time.Date(1970, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		return Identity{}, err
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	encode := func(kind string, der []byte) string {
-		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
-	}
-	return Identity{name, encode("CERTIFICATE", certificate), encode("PRIVATE KEY", private)}, err
+	certificate, err := pki.Sign(template, template, key.Public(), key)
+	return Identity{name, certificate, keyPEM}, err
 }

@@ -2,19 +2,17 @@ package controller
 
 import (
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"net"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"lictor/internal/foundation/pki"
 )
 
 const (
@@ -45,7 +43,9 @@ func renewCA(credentials secretData, now time.Time) error {
 	var key crypto.Signer
 	var err error
 	if len(credentials[caCertKey]) == 0 && len(credentials[caKeyKey]) == 0 {
-		key, credentials[caKeyKey], err = generateKey()
+		var keyPEM string
+		key, keyPEM, err = pki.NewPKCS8Key()
+		credentials[caKeyKey] = []byte(keyPEM)
 	} else {
 		var ca *x509.Certificate
 		ca, key, err = parsePair(credentials[caCertKey], credentials[caKeyKey])
@@ -56,7 +56,8 @@ func renewCA(credentials secretData, now time.Time) error {
 	if err != nil {
 		return fmt.Errorf("load the CA: %w", err)
 	}
-	credentials[caCertKey], err = sign(template, template, key.Public(), key)
+	cert, err := pki.Sign(template, template, key.Public(), key)
+	credentials[caCertKey] = []byte(cert)
 	return err
 }
 
@@ -73,7 +74,7 @@ func (c certificate) renew(data, credentials secretData, now time.Time) error {
 		slices.EqualFunc(old.IPAddresses, addresses, net.IP.Equal) && old.CheckSignatureFrom(ca) == nil {
 		return nil
 	}
-	key, keyPEM, err := generateKey()
+	key, keyPEM, err := pki.NewPKCS8Key()
 	if err != nil {
 		return err
 	}
@@ -85,8 +86,8 @@ func (c certificate) renew(data, credentials secretData, now time.Time) error {
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	data[corev1.TLSPrivateKeyKey] = keyPEM
-	data[corev1.TLSCertKey], err = sign(template, ca, key.Public(), caKey)
+	cert, err := pki.Sign(template, ca, key.Public(), caKey)
+	data[corev1.TLSCertKey], data[corev1.TLSPrivateKeyKey] = []byte(cert), []byte(keyPEM)
 	return err
 }
 
@@ -101,18 +102,4 @@ func parsePair(certPEM, keyPEM []byte) (*x509.Certificate, crypto.Signer, error)
 		return nil, nil, err
 	}
 	return pair.Leaf, pair.PrivateKey.(crypto.Signer), nil
-}
-
-func generateKey() (crypto.Signer, []byte, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, nil, err
-	}
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	return key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
-}
-
-func sign(template, issuer *x509.Certificate, public crypto.PublicKey, issuerKey crypto.Signer) ([]byte, error) {
-	der, err := x509.CreateCertificate(rand.Reader, template, issuer, public, issuerKey)
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), err
 }

@@ -3,7 +3,6 @@ package tlsconfig
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"lictor/internal/foundation/pki"
 	"lictor/internal/foundation/textfile"
 )
 
@@ -150,21 +150,11 @@ func readCertificates(path string) ([]*x509.Certificate, error) {
 
 // Parse returns the certificates in PEM text. It fails if there are none.
 func Parse(text []byte) ([]*x509.Certificate, error) {
-	var all []*x509.Certificate
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, c)
-	}
-	if len(all) == 0 {
+	all, err := pki.ParseChain(string(text))
+	if err == nil && len(all) == 0 {
 		return nil, errors.New("contains no certificate in PEM format")
 	}
-	return all, nil
+	return all, err
 }
 
 // pool returns a pool of the given certificates. With none, the pool is empty and trusts nothing. It is never nil, because nil

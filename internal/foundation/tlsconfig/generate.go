@@ -1,21 +1,16 @@
 package tlsconfig
 
 import (
-	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"net/url"
 	"time"
+
+	"lictor/internal/foundation/pki"
 )
 
 // A Pair is a PEM-encoded certificate and private key.
@@ -32,21 +27,13 @@ type CAOptions struct {
 
 // NewCA generates a self-signed CA certificate and its key.
 func NewCA(o CAOptions) (Pair, error) {
-	key, serial, err := newKeyAndSerial()
-	if err != nil {
-		return Pair{}, err
-	}
-	id, err := keyID(key.Public())
-	if err != nil {
-		return Pair{}, err
-	}
+	serial := pki.NewSerial()
 	if o.CommonName == "" {
 		o.CommonName = fmt.Sprintf("Consul Agent CA %d", serial)
 	}
 	t := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: o.CommonName}, NotBefore: time.Now().Add(-backdate), NotAfter: time.Now().Add(o.Valid),
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign | x509.KeyUsageDigitalSignature, BasicConstraintsValid: true, IsCA: true,
-		SubjectKeyId: id, AuthorityKeyId: id,
 	}
 	if o.URI != nil {
 		t.URIs = []*url.URL{o.URI}
@@ -54,7 +41,7 @@ func NewCA(o CAOptions) (Pair, error) {
 	if len(o.Names) > 0 {
 		t.PermittedDNSDomainsCritical, t.PermittedDNSDomains = true, o.Names
 	}
-	return sign(t, t, key, key)
+	return sign(t, nil)
 }
 
 // backdate is subtracted from NotBefore to allow for clock skew.
@@ -79,29 +66,15 @@ func Issue(ca Pair, o LeafOptions) (Pair, error) {
 	if err != nil {
 		return Pair{}, fmt.Errorf("CA private key: %w", err)
 	}
-	parent := parents[0]
-	if !parent.IsCA {
+	if !parents[0].IsCA {
 		return Pair{}, errors.New("signing certificate is not a CA certificate")
 	}
-	caKey, ok := caPair.PrivateKey.(crypto.Signer)
-	if !ok {
-		return Pair{}, errors.New("CA private key does not support signing")
-	}
-	key, serial, err := newKeyAndSerial()
-	if err != nil {
-		return Pair{}, err
-	}
-	id, err := keyID(key.Public())
-	if err != nil {
-		return Pair{}, err
-	}
 	t := &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: o.CommonName}, DNSNames: o.Names, IPAddresses: o.Addresses,
+		SerialNumber: pki.NewSerial(), Subject: pkix.Name{CommonName: o.CommonName}, DNSNames: o.Names, IPAddresses: o.Addresses,
 		NotBefore: time.Now().Add(-backdate), NotAfter: time.Now().Add(o.Valid), BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment, ExtKeyUsage: o.Usages,
-		SubjectKeyId: id, AuthorityKeyId: parent.SubjectKeyId,
 	}
-	pair, err := sign(t, parent, key, caKey)
+	pair, err := sign(t, &caPair)
 	if err != nil {
 		return Pair{}, err
 	}
@@ -115,41 +88,21 @@ func Issue(ca Pair, o LeafOptions) (Pair, error) {
 	return pair, nil
 }
 
-func newKeyAndSerial() (*ecdsa.PrivateKey, *big.Int, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+// sign generates a key and its certificate. A nil ca makes it self-signed.
+func sign(t *x509.Certificate, ca *tls.Certificate) (Pair, error) {
+	key, keyPEM, err := pki.NewKey()
 	if err != nil {
-		return nil, nil, fmt.Errorf("generate a key: %w", err)
+		return Pair{}, err
 	}
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, nil, fmt.Errorf("choose a serial number: %w", err)
+	if t.SubjectKeyId, err = pki.KeyID(key.Public()); err != nil {
+		return Pair{}, err
 	}
-	return key, serial, nil
-}
-
-// keyID returns the subject key identifier: the SHA-256 hash of the public key.
-func keyID(key crypto.PublicKey) ([]byte, error) {
-	der, err := x509.MarshalPKIXPublicKey(key)
-	if err != nil {
-		return nil, fmt.Errorf("encode a public key: %w", err)
+	if ca == nil {
+		ca = &tls.Certificate{Leaf: t, PrivateKey: key}
 	}
-	sum := sha256.Sum256(der)
-	return sum[:], nil
-}
-
-func sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey, signer crypto.Signer) (Pair, error) {
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
-	if err != nil {
-		return Pair{}, fmt.Errorf("sign a certificate: %w", err)
-	}
-	keyDER, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		return Pair{}, fmt.Errorf("encode a key: %w", err)
-	}
-	var p Pair
-	p.Cert = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	p.Key = pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER})
-	return p, nil
+	t.AuthorityKeyId = ca.Leaf.SubjectKeyId
+	cert, err := pki.Sign(t, ca.Leaf, key.Public(), ca.PrivateKey)
+	return Pair{[]byte(cert), []byte(keyPEM)}, err
 }
 
 // AgentLeaf returns the certificate options for a "server", "client" or "cli" in a datacenter. The caller must set Valid.

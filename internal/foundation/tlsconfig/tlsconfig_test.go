@@ -1,7 +1,6 @@
 package tlsconfig
 
 import (
-	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -12,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"lictor/internal/foundation/pki"
 )
 
 func must[T any](v T, err error) T {
@@ -187,16 +188,12 @@ func TestIntermediates(t *testing.T) {
 
 // newIntermediate returns an intermediate CA signed by root.
 func newIntermediate(root Pair) (Pair, error) {
-	key, serial, err := newKeyAndSerial()
-	if err != nil {
-		return Pair{}, err
-	}
 	parent := must(Parse(root.Cert))[0]
 	signer := must(tls.X509KeyPair(root.Cert, root.Key))
-	t := &x509.Certificate{SerialNumber: serial, NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour), IsCA: true,
-		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign, SubjectKeyId: must(keyID(key.Public()))}
+	t := &x509.Certificate{SerialNumber: pki.NewSerial(), NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour), IsCA: true,
+		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 	t.Subject.CommonName = "intermediate"
-	return sign(t, parent, key, signer.PrivateKey.(crypto.Signer))
+	return sign(t, &tls.Certificate{Leaf: parent, PrivateKey: signer.PrivateKey})
 }
 
 // A certificate from the mesh CA never identifies a server, whatever names it has.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"lictor/internal/foundation/pki"
 	"lictor/internal/mesh/ca/vault"
 	"lictor/internal/state"
 )
@@ -136,7 +137,7 @@ func ParseBootstrap(config map[string]any) (*Bootstrap, error) {
 
 // clusterIDOf returns the cluster ID in a root certificate's URI SAN, or "".
 func clusterIDOf(rootCert string) string {
-	if cert, err := parseCert(rootCert); err == nil && len(cert.URIs) == 1 {
+	if cert, err := pki.ParseCertificate(rootCert); err == nil && len(cert.URIs) == 1 {
 		if id := strings.TrimSuffix(cert.URIs[0].Host, ".consul"); uuid.Validate(id) == nil {
 			return id
 		}

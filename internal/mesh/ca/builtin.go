@@ -2,12 +2,11 @@ package ca
 
 import (
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
 	"crypto/x509"
-	"fmt"
 	"net/url"
 	"time"
+
+	"lictor/internal/foundation/pki"
 )
 
 // builtinCA is the provider whose keys are stored in Raft.
@@ -22,18 +21,14 @@ func (b builtinCA) request(_ context.Context, r *keyRequest) (string, string, er
 	if err != nil {
 		return "", "", err
 	}
-	public, err := x509.MarshalPKIXPublicKey(key.Public())
+	keyID, err := pki.KeyID(key.Public())
 	if err != nil {
-		return "", "", fmt.Errorf("encode a public key: %w", err)
+		return "", "", err
 	}
-	keyID := sha256.Sum256(public)
 	// A Consul primary copies the subject, which a CA certificate must have.
-	t := &x509.CertificateRequest{Subject: caName(r.role, keyID[:], r.clusterID), URIs: []*url.URL{{Scheme: "spiffe", Host: TrustDomain(r.clusterID)}}}
-	csr, err := x509.CreateCertificateRequest(rand.Reader, t, key)
-	if err != nil {
-		return "", "", fmt.Errorf("create CSR: %w", err)
-	}
-	return encodePEM("CERTIFICATE REQUEST", csr), keyPEM, nil
+	t := &x509.CertificateRequest{Subject: caName(r.role, keyID, r.clusterID), URIs: []*url.URL{{Scheme: "spiffe", Host: TrustDomain(r.clusterID)}}}
+	csr, err := pki.SignRequest(t, key)
+	return csr, keyPEM, err
 }
 
 func (builtinCA) install(context.Context, string) error { return nil }

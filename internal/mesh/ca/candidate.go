@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"lictor/internal/foundation/pki"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -75,7 +76,7 @@ func (s *Service) Try(ctx context.Context, c *Candidate) error {
 	if err != nil {
 		return err
 	}
-	cert, err := parseCert(text)
+	cert, err := pki.ParseCertificate(text)
 	if err != nil {
 		return fmt.Errorf("parse the intermediate certificate in Vault: %w", err)
 	}

@@ -3,16 +3,16 @@ package ca
 import (
 	"bytes"
 	"crypto"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"time"
+
+	"lictor/internal/foundation/pki"
 )
 
 // maxChain limits the certificates in a supplied RootCert, which every proxy receives.
@@ -25,7 +25,7 @@ func suppliedRoot(certPEM, keyPEM, clusterID string, now time.Time) (*Initialize
 	if err != nil {
 		return nil, fmt.Errorf("PrivateKey and RootCert: %w (the key's certificate must come first)", err)
 	}
-	chain, err := parseChain(certPEM)
+	chain, err := pki.ParseChain(certPEM)
 	if err == nil {
 		err = checkChain(chain, now)
 	}
@@ -45,26 +45,10 @@ func suppliedRoot(certPEM, keyPEM, clusterID string, now time.Time) (*Initialize
 		return nil, fmt.Errorf("RootCert cannot sign valid service certificates: %w", err)
 	}
 	for _, cert := range chain[1:] {
-		supplied.Root.RootCert += encodePEM("CERTIFICATE", cert.Raw)
+		supplied.Root.RootCert += pki.EncodeCertificate(cert.Raw)
 	}
 	supplied.Root.NotAfter = supplied.Root.Expiry()
 	return supplied, nil
-}
-
-// parseChain parses all certificates in a PEM text.
-func parseChain(text string) ([]*x509.Certificate, error) {
-	var chain []*x509.Certificate
-	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
-		cert, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, fmt.Errorf("certificate %d: %w", len(chain)+1, err)
-		}
-		chain = append(chain, cert)
-	}
-	return chain, nil
 }
 
 // checkChain requires valid CA certificates, each signed by the next.
@@ -96,11 +80,11 @@ func checkSignsLeaves(chain []*x509.Certificate, key crypto.PrivateKey, clusterI
 	if err != nil {
 		return err
 	}
-	der, err := x509.CreateCertificate(rand.Reader, t, chain[0], chain[0].PublicKey, key)
+	signed, err := pki.Sign(t, chain[0], chain[0].PublicKey, key)
 	if err != nil {
 		return err
 	}
-	leaf, err := x509.ParseCertificate(der)
+	leaf, err := pki.ParseCertificate(signed)
 	if err != nil {
 		return err
 	}
@@ -130,14 +114,14 @@ func spareDepth(chain []*x509.Certificate) int {
 
 // allowsCAs reports whether the root may sign an intermediate, or cross-sign another root.
 func (r *Root) allowsCAs() bool {
-	chain, _ := parseChain(r.RootCert)
+	chain, _ := pki.ParseChain(r.RootCert)
 	return spareDepth(chain) > 0
 }
 
 // Expiry returns the earliest expiry of the root and the chain above it.
 func (r *Root) Expiry() time.Time {
 	earliest := r.NotAfter
-	chain, _ := parseChain(r.RootCert)
+	chain, _ := pki.ParseChain(r.RootCert)
 	for _, cert := range chain {
 		if cert.NotAfter.Before(earliest) {
 			earliest = cert.NotAfter

@@ -2,7 +2,6 @@ package ca
 
 import (
 	"crypto"
-	"crypto/rand"
 	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/x509"
@@ -13,6 +12,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"lictor/internal/foundation/pki"
 )
 
 // rootTTL is the default lifetime of a root: ten years, as in Consul.
@@ -37,22 +38,21 @@ func (f *providerConfig) root(clusterID string, now time.Time) (*Initialize, err
 	if err != nil {
 		return nil, err
 	}
-	public, err := x509.MarshalPKIXPublicKey(key.Public())
+	keyID, err := pki.KeyID(key.Public())
 	if err != nil {
-		return nil, fmt.Errorf("encode root CA public key: %w", err)
+		return nil, err
 	}
-	keyID := sha256.Sum256(public)
 	t := &x509.Certificate{
-		SerialNumber: big.NewInt(firstSerial), Subject: caName("pri", keyID[:], clusterID),
+		SerialNumber: big.NewInt(firstSerial), Subject: caName("pri", keyID, clusterID),
 		URIs:      []*url.URL{{Scheme: "spiffe", Host: TrustDomain(clusterID)}},
 		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(f.RootTTL),
-		KeyUsage: caKeyUsage, BasicConstraintsValid: true, IsCA: true, SubjectKeyId: keyID[:], AuthorityKeyId: keyID[:],
+		KeyUsage: caKeyUsage, BasicConstraintsValid: true, IsCA: true, SubjectKeyId: keyID, AuthorityKeyId: keyID,
 	}
-	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
+	signed, err := pki.Sign(t, t, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("sign root certificate: %w", err)
+		return nil, err
 	}
-	cert, err := x509.ParseCertificate(der)
+	cert, err := pki.ParseCertificate(signed)
 	if err != nil {
 		return nil, fmt.Errorf("parse root certificate: %w", err)
 	}
@@ -83,7 +83,7 @@ func describeRoot(cert *x509.Certificate, keyPEM, clusterID string) (*Initialize
 		Root: Root{
 			ID: colonHex(id[:]), Name: "Consul CA Primary Cert", SerialNumber: cert.SerialNumber.Uint64(), SigningKeyID: colonHex(keyID[:]),
 			ExternalTrustDomain: clusterID, NotBefore: cert.NotBefore, NotAfter: cert.NotAfter,
-			RootCert: encodePEM("CERTIFICATE", cert.Raw), Active: true, PrivateKeyType: kind, PrivateKeyBits: bits,
+			RootCert: pki.EncodeCertificate(cert.Raw), Active: true, PrivateKeyType: kind, PrivateKeyBits: bits,
 		},
 		Authority: Authority{ClusterID: clusterID, Provider: "consul", PrivateKey: keyPEM},
 	}, nil

@@ -5,7 +5,6 @@ import (
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
@@ -15,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"lictor/internal/foundation/pki"
 	"lictor/internal/state"
 )
 
@@ -41,19 +41,10 @@ func (k keySpec) excludes(key crypto.PublicKey) bool {
 // generate returns a new private key and its PEM encoding.
 func (k keySpec) generate() (crypto.Signer, string, error) {
 	if k = k.effective(); k.kind == "rsa" {
-		key, err := rsa.GenerateKey(rand.Reader, k.bits)
-		if err != nil {
-			return nil, "", fmt.Errorf("generate CA key: %w", err)
-		}
-		return key, encodePEM("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(key)), nil
+		return pki.NewRSAKey(k.bits)
 	}
 	curves := map[int]elliptic.Curve{256: elliptic.P256(), 384: elliptic.P384(), 521: elliptic.P521()}
-	key, err := ecdsa.GenerateKey(curves[k.bits], rand.Reader)
-	if err != nil {
-		return nil, "", fmt.Errorf("generate CA key: %w", err)
-	}
-	der, err := x509.MarshalECPrivateKey(key)
-	return key, encodePEM("EC PRIVATE KEY", der), err
+	return pki.NewECKey(curves[k.bits])
 }
 
 // keySpec returns the configured key type. Stored settings were validated when they were written.
@@ -73,18 +64,6 @@ func KeyType(key crypto.PublicKey) (string, int) {
 		return "rsa", k.N.BitLen()
 	}
 	return "", 0
-}
-
-func encodePEM(kind string, der []byte) string {
-	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
-}
-
-func parseCert(text string) (*x509.Certificate, error) {
-	block, _ := pem.Decode([]byte(text))
-	if block == nil {
-		return nil, errors.New("no PEM-encoded certificate found")
-	}
-	return x509.ParseCertificate(block.Bytes)
 }
 
 func parseKey(text string) (crypto.Signer, error) {
@@ -132,13 +111,13 @@ func (r *Root) Issuer(key string) (*Issuer, error) {
 
 // externalIssuer returns the intermediate that SigningKeyID names, or else the newest one.
 func (r *Root) externalIssuer() (*Issuer, error) {
-	root, err := parseCert(r.RootCert)
+	root, err := pki.ParseCertificate(r.RootCert)
 	if err != nil {
 		return nil, fmt.Errorf("parse the CA root: %w", err)
 	}
 	var newest *Issuer
 	for _, text := range slices.Backward(r.IntermediateCerts) {
-		cert, err := parseCert(text)
+		cert, err := pki.ParseCertificate(text)
 		if err != nil || sameKey(cert, root) {
 			continue
 		}
@@ -178,7 +157,7 @@ func withNewline(text string) string {
 
 // rootIssuer returns the issuer of intermediates and cross-signed roots for a provider that holds the root's key.
 func (r *Root) rootIssuer() (*Issuer, error) {
-	cert, err := parseCert(r.RootCert)
+	cert, err := pki.ParseCertificate(r.RootCert)
 	if err != nil {
 		return nil, fmt.Errorf("parse the CA root: %w", err)
 	}
@@ -196,9 +175,5 @@ func ActiveIssuer(tx *state.Tx) (*Issuer, error) {
 
 // sign returns a PEM-encoded certificate.
 func (i *Issuer) sign(template *x509.Certificate, key crypto.PublicKey) (string, error) {
-	der, err := x509.CreateCertificate(rand.Reader, template, i.Cert, key, i.key)
-	if err != nil {
-		return "", fmt.Errorf("sign a certificate: %w", err)
-	}
-	return encodePEM("CERTIFICATE", der), nil
+	return pki.Sign(template, i.Cert, key, i.key)
 }

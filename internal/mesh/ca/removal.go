@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/pki"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -258,9 +259,9 @@ func checkRevokes(tx *state.Tx, root *Root) error {
 // revocationWarnings names the remaining roots through which the certificates of a removed root are still valid.
 func revocationWarnings(tx *state.Tx, root *Root) []string {
 	warnings := []string{}
-	removed, _ := parseChain(root.RootCert)
+	removed, _ := pki.ParseChain(root.RootCert)
 	for _, other := range rootsByAge(tx) {
-		chain, _ := parseChain(other.RootCert)
+		chain, _ := pki.ParseChain(other.RootCert)
 		switch {
 		case other.ID == root.ID:
 		case samePEMKey(other.RootCert, root.RootCert):
@@ -277,20 +278,20 @@ func revocationWarnings(tx *state.Tx, root *Root) []string {
 
 // crossSignedBy returns the copies of a root's certificate that another root has signed.
 func crossSignedBy(root, by *Root) []string {
-	signer, err := parseCert(by.RootCert)
+	signer, err := pki.ParseCertificate(by.RootCert)
 	if err != nil || samePEMKey(root.RootCert, by.RootCert) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(root.IntermediateCerts), func(text string) bool {
-		cert, err := parseCert(text)
+		cert, err := pki.ParseCertificate(text)
 		return err != nil || !samePEMKey(text, root.RootCert) || cert.CheckSignatureFrom(signer) != nil
 	})
 }
 
 // samePEMKey reports whether the first certificates of two PEM texts have the same public key.
 func samePEMKey(a, b string) bool {
-	certA, errA := parseCert(a)
-	certB, errB := parseCert(b)
+	certA, errA := pki.ParseCertificate(a)
+	certB, errB := pki.ParseCertificate(b)
 	return errA == nil && errB == nil && sameKey(certA, certB)
 }
 

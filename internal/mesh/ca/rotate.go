@@ -9,6 +9,8 @@ import (
 	"math/big"
 	"slices"
 	"time"
+
+	"lictor/internal/foundation/pki"
 )
 
 // nextRoot returns the root and key that a configuration rotates to, or nil if the active root stays.
@@ -57,8 +59,8 @@ func (s *Service) nextRoot(f *providerConfig, crossSign bool) (*Initialize, erro
 // renewedBy reports whether peers that trust only r accept the certificates that next issues through depth intermediates, so that
 // no cross-signature is needed. OpenSSL finds an issuer by its subject and key ID.
 func (r *Root) renewedBy(next *Root, depth int) bool {
-	chain, _ := parseChain(r.RootCert)
-	cert, err := parseCert(next.RootCert)
+	chain, _ := pki.ParseChain(r.RootCert)
+	cert, err := pki.ParseCertificate(next.RootCert)
 	if err != nil || len(chain) == 0 || spareDepth(chain) < depth {
 		return false
 	}
@@ -74,7 +76,7 @@ func (i *Issuer) crossSign(next *Root) ([]string, error) {
 	if !i.root.allowsCAs() {
 		return nil, errors.New("a path length constraint forbids the active root to cross-sign another: set ForceWithoutCrossSigning")
 	}
-	t, err := parseCert(next.RootCert)
+	t, err := pki.ParseCertificate(next.RootCert)
 	if err != nil {
 		return nil, fmt.Errorf("parse the new root: %w", err)
 	}

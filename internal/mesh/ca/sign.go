@@ -6,14 +6,11 @@ import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/rsa"
-	"crypto/sha256"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"net/url"
 	"slices"
@@ -21,6 +18,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/pki"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -89,20 +87,8 @@ func NewRequest(domain, datacenter, node string, names []string, addresses []net
 }
 
 func newRequest(t *x509.CertificateRequest) (csr, key []byte, err error) {
-	privateKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, nil, fmt.Errorf("generate a key: %w", err)
-	}
-	der, err := x509.CreateCertificateRequest(rand.Reader, t, privateKey)
-	if err != nil {
-		return nil, nil, fmt.Errorf("create CSR: %w", err)
-	}
-	encoded, err := x509.MarshalECPrivateKey(privateKey)
-	if err != nil {
-		return nil, nil, fmt.Errorf("encode a key: %w", err)
-	}
-	csr = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der})
-	return csr, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: encoded}), nil
+	keyPEM, csrPEM, err := pki.NewRequest(t)
+	return []byte(csrPEM), []byte(keyPEM), err
 }
 
 // A Signer signs certificates for client agents and services.
@@ -279,7 +265,7 @@ func (s *Signer) issueWith(ctx context.Context, tx *state.Tx, current *caState, 
 		return nil, err
 	}
 	signed := &issued{chain: leaf + current.issuer.chain(), root: current.root.ID}
-	if signed.Certificate, err = parseCert(leaf); err != nil {
+	if signed.Certificate, err = pki.ParseCertificate(leaf); err != nil {
 		return nil, fmt.Errorf("parse the signed certificate: %w", err)
 	}
 	for r := range RootTable.All(tx) {
@@ -291,15 +277,10 @@ func (s *Signer) issueWith(ctx context.Context, tx *state.Tx, current *caState, 
 // template builds the certificate to sign, copying only the key and the DNS and IP SANs from the CSR. Serial numbers are random, so
 // that servers need not coordinate them.
 func template(csr *x509.CertificateRequest, id *url.URL, parent *x509.Certificate, ttl time.Duration) (*x509.Certificate, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
+	keyID, err := pki.KeyID(csr.PublicKey)
 	if err != nil {
-		return nil, fmt.Errorf("generate serial number: %w", err)
+		return nil, err
 	}
-	der, err := x509.MarshalPKIXPublicKey(csr.PublicKey)
-	if err != nil {
-		return nil, fmt.Errorf("encode a public key: %w", err)
-	}
-	keyID := sha256.Sum256(der)
 	now := time.Now().UTC().Truncate(time.Second)
 	if now.After(parent.NotAfter) {
 		return nil, fmt.Errorf("the CA's signing certificate expired at %s", parent.NotAfter.Format(time.RFC3339))
@@ -309,9 +290,9 @@ func template(csr *x509.CertificateRequest, id *url.URL, parent *x509.Certificat
 		end = parent.NotAfter
 	}
 	return &x509.Certificate{
-		SerialNumber: serial, URIs: []*url.URL{id}, DNSNames: csr.DNSNames, IPAddresses: csr.IPAddresses,
+		SerialNumber: pki.NewSerial(), URIs: []*url.URL{id}, DNSNames: csr.DNSNames, IPAddresses: csr.IPAddresses,
 		NotBefore: now.Add(-clockSkew), NotAfter: end, BasicConstraintsValid: true,
 		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment | x509.KeyUsageKeyAgreement | x509.KeyUsageDataEncipherment,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}, SubjectKeyId: keyID[:], AuthorityKeyId: parent.SubjectKeyId,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}, SubjectKeyId: keyID, AuthorityKeyId: parent.SubjectKeyId,
 	}, nil
 }

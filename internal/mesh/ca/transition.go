@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"lictor/internal/foundation/pki"
 	"lictor/internal/foundation/tlsconfig"
 )
 
@@ -270,23 +271,23 @@ func (in *Intermediate) replacing(current *caState, publicKey []byte) (*SetIssue
 // crossSigned returns the valid cross-signed copies of the root. Leaves carry the intermediate that signed them, so replaced
 // intermediates need not be listed.
 func (r *Root) crossSigned() []string {
-	root, err := parseCert(r.RootCert)
+	root, err := pki.ParseCertificate(r.RootCert)
 	if err != nil {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(r.IntermediateCerts), func(text string) bool {
-		cert, err := parseCert(text)
+		cert, err := pki.ParseCertificate(text)
 		return err != nil || time.Now().After(cert.NotAfter) || !sameKey(cert, root)
 	})
 }
 
 // appendIntermediate checks that the root has signed a CA certificate for a public key, and makes it the signing certificate.
 func (r *Root) appendIntermediate(text string, publicKey []byte) error {
-	root, err := parseCert(r.RootCert)
+	root, err := pki.ParseCertificate(r.RootCert)
 	if err != nil {
 		return err
 	}
-	cert, err := parseCert(text)
+	cert, err := pki.ParseCertificate(text)
 	if err != nil {
 		return err
 	}

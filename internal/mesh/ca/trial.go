@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"lictor/internal/foundation/pki"
 	"lictor/internal/foundation/tlsconfig"
 )
 
@@ -74,11 +75,11 @@ func (s *Service) signTrial(ctx context.Context, c *caState, names *x509.Certifi
 	if err != nil {
 		return err
 	}
-	presented, err := parseChain(signed.chain)
+	presented, err := pki.ParseChain(signed.chain)
 	if err != nil {
 		return err
 	}
-	trusted, err := parseChain(c.root.RootCert)
+	trusted, err := pki.ParseChain(c.root.RootCert)
 	if err == nil {
 		err = verifyAsPeer(presented, trusted)
 	}

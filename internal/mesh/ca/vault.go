@@ -2,8 +2,6 @@ package ca
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/x509"
@@ -11,6 +9,7 @@ import (
 	"fmt"
 	"time"
 
+	"lictor/internal/foundation/pki"
 	"lictor/internal/mesh/ca/vault"
 	"lictor/internal/rpc"
 )
@@ -98,7 +97,7 @@ func (v *vaultCA) root(ctx context.Context, current *caState, next *transition) 
 	if err != nil {
 		return nil, err
 	}
-	cert, err := parseCert(bundle)
+	cert, err := pki.ParseCertificate(bundle)
 	if err != nil {
 		return nil, fmt.Errorf("parse the root certificate in Vault: %w", err)
 	}
@@ -147,7 +146,7 @@ func (v *vaultCA) sign(ctx context.Context, issuer *Issuer, t *x509.Certificate,
 	if ttl < time.Second {
 		return "", fmt.Errorf("the CA's signing certificate in Vault expires at %s", issuer.Cert.NotAfter.Format(time.RFC3339))
 	}
-	text, responded := encodePEM("CERTIFICATE REQUEST", csr.Raw), false
+	text, responded := pki.EncodePEM("CERTIFICATE REQUEST", csr.Raw), false
 	err = v.call(ctx, func(c *vaultClient) (err error) {
 		if t.IsCA {
 			names := vault.Key{CommonName: t.Subject.CommonName, URI: t.URIs[0].String(), Root: issuer.root.RootCert}
@@ -174,7 +173,7 @@ func (v *vaultCA) crossSign(ctx context.Context, issuer *Issuer, next *Root) ([]
 	if v.config.vault.RootPKIPath == "" { // a former secondary datacenter
 		return nil, nil
 	}
-	root, err := parseCert(next.RootCert)
+	root, err := pki.ParseCertificate(next.RootCert)
 	if err != nil {
 		return nil, fmt.Errorf("parse the new root: %w", err)
 	}
@@ -189,28 +188,24 @@ func (v *vaultCA) crossSign(ctx context.Context, issuer *Issuer, next *Root) ([]
 	if err != nil {
 		return nil, err
 	}
-	cert, err := parseCert(text)
+	cert, err := pki.ParseCertificate(text)
 	if err != nil || !cert.IsCA || !sameKey(cert, root) || cert.CheckSignatureFrom(issuer.Cert) != nil {
 		return nil, fmt.Errorf("Vault did not sign it with the active root in %q", v.config.vault.RootPKIPath)
 	}
-	return []string{encodePEM("CERTIFICATE", cert.Raw)}, nil
+	return []string{pki.EncodeCertificate(cert.Raw)}, nil
 }
 
 // selfIssued returns a root in the form that Vault cross-signs: with itself as the issuer. A root that a company's CA has signed
 // is copied and signed with a temporary key, whose signature Vault replaces.
 func selfIssued(root *x509.Certificate) (string, error) {
 	if string(root.RawIssuer) == string(root.RawSubject) {
-		return encodePEM("CERTIFICATE", root.Raw), nil
+		return pki.EncodeCertificate(root.Raw), nil
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, _, err := pki.NewKey()
 	if err != nil {
-		return "", fmt.Errorf("generate a key: %w", err)
+		return "", err
 	}
 	t := *root
 	t.SignatureAlgorithm, t.AuthorityKeyId = x509.UnknownSignatureAlgorithm, nil
-	der, err := x509.CreateCertificate(rand.Reader, &t, &x509.Certificate{RawSubject: root.RawSubject}, root.PublicKey, key)
-	if err != nil {
-		return "", fmt.Errorf("copy the new root: %w", err)
-	}
-	return encodePEM("CERTIFICATE", der), nil
+	return pki.Sign(&t, &x509.Certificate{RawSubject: root.RawSubject}, root.PublicKey, key)
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"lictor/internal/foundation/pki"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -111,7 +112,7 @@ func checkSANTypes(der []byte) error {
 
 // checkIssued returns the first certificate in text if it has the issuer's signature, the CSR's key, and exactly the template's names.
 func checkIssued(text string, issuer, t *x509.Certificate, csr *x509.CertificateRequest) (string, error) {
-	cert, err := parseCert(text)
+	cert, err := pki.ParseCertificate(text)
 	if err != nil {
 		return "", err
 	}
@@ -133,7 +134,7 @@ func checkIssued(text string, issuer, t *x509.Certificate, csr *x509.Certificate
 	case slices.ContainsFunc(t.ExtKeyUsage, missesUsage):
 		return "", errors.New("it is not valid for both TLS clients and servers")
 	}
-	return encodePEM("CERTIFICATE", cert.Raw), nil
+	return pki.EncodeCertificate(cert.Raw), nil
 }
 
 // namesOf returns a certificate's common name and SANs as a sorted set.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/pki"
 	"lictor/internal/mesh/ca/vault"
 )
 
@@ -111,7 +112,7 @@ type pendingIntermediate struct {
 func (s *Service) obtainIntermediate(ctx context.Context, f *providerConfig, publicKey []byte, rootID string,
 	sign func() (*Intermediate, error)) (*Intermediate, error) {
 	if p := s.pending.Load(); p != nil && f.vault != nil && p.publicKey == string(publicKey) && p.ttl == f.IntermediateTTL && p.signed.Root.ID == rootID {
-		cert, err := parseCert(p.signed.Cert)
+		cert, err := pki.ParseCertificate(p.signed.Cert)
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"lictor/internal/foundation/pki"
 )
 
 var errNoRootPath = fmt.Errorf("%w: RootPKIPath is not set", ErrRefused)
@@ -112,7 +114,7 @@ func (c *Client) FindIssuer(ctx context.Context, certPEM string) (issuerID strin
 		if err != nil {
 			return "", err
 		}
-		if found.KeyID != "" && slices.Contains(certificates(found.Certificate), encodeCertificate(cert.Raw)) {
+		if found.KeyID != "" && slices.Contains(certificates(found.Certificate), pki.EncodeCertificate(cert.Raw)) {
 			if found.disabled() {
 				return "", fmt.Errorf("%w: %s/issuer/%s is revoked or may not issue certificates", ErrGone, m.path, id)
 			}
@@ -159,12 +161,8 @@ func certificates(bundle string) []string {
 	var certs []string
 	for block, rest := pem.Decode([]byte(bundle)); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
-			certs = append(certs, encodeCertificate(block.Bytes))
+			certs = append(certs, pki.EncodeCertificate(block.Bytes))
 		}
 	}
 	return certs
-}
-
-func encodeCertificate(der []byte) string {
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/hex"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"lictor/internal/foundation/pki"
 )
 
 // SameRootMount reports whether both configurations have the same root path and namespace.
@@ -98,7 +99,7 @@ func (c *Client) FindRoot(ctx context.Context, rootPEM string) (issuerID string,
 		if err != nil {
 			return "", err
 		}
-		if strings.HasPrefix(chain, encodeCertificate(want.Raw)) {
+		if strings.HasPrefix(chain, pki.EncodeCertificate(want.Raw)) {
 			return id, nil
 		}
 	}
@@ -135,11 +136,7 @@ func (c *Client) signAtRoot(ctx context.Context, rootPEM, operation string, body
 }
 
 func firstCertificate(text string) (*x509.Certificate, error) {
-	block, _ := pem.Decode([]byte(text))
-	if block == nil {
-		return nil, fmt.Errorf("%w: the CA certificate is not PEM", ErrRefused)
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
+	cert, err := pki.ParseCertificate(text)
 	if err != nil {
 		return nil, fmt.Errorf("%w: parse the CA certificate: %w", ErrRefused, err)
 	}
