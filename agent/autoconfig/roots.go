@@ -51,12 +51,12 @@ func (ac *Client) ObserveRoots(current tlsconfig.MeshCA) {
 // install starts to use a certificate. An agent that is disconnected while its root is removed cannot read the roots any more, and
 // learns of the removal from the TLS handshake.
 func (ac *Client) install(cert *tlsconfig.AutoCert) {
-	cert.Refused = func() {
+	ac.cfg.Certs.OnRefused(func() {
 		select {
 		case ac.refused <- struct{}{}:
 		default:
 		}
-	}
+	})
 	ac.cfg.Certs.SetAutoCert(cert)
 	select {
 	case <-ac.refused: // about the previous certificate

@@ -226,11 +226,8 @@ func (st *state) clientConfig(m *loadedSettings, name string) *tls.Config {
 		MinVersion: m.version, CipherSuites: m.suites, InsecureSkipVerify: true,
 		GetClientCertificate: func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			if pair := st.pair(RPC); pair != nil {
-				if auto := st.autoCert; auto != nil && auto.Pair == pair && auto.Refused != nil && request.SupportsCertificate(pair) != nil {
-					auto.Refused()
-				}
-				if e := st.enrolled; e.RPCPair == pair && e.Distrusted != nil && request.SupportsCertificate(pair) != nil {
-					e.Distrusted()
+				if st.refused != nil && pair != st.fromFiles[RPC].pair && request.SupportsCertificate(pair) != nil {
+					st.refused()
 				}
 				return pair, nil
 			}

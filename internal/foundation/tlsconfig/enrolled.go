@@ -20,6 +20,9 @@ type Enrolled struct {
 func (s *Store) SetEnrolled(e Enrolled) {
 	s.update(func(next *state) {
 		next.enrolled = e
+		if e.Distrusted != nil {
+			next.refused = e.Distrusted
+		}
 		next.merge()
 	})
 }

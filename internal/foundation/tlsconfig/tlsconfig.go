@@ -63,6 +63,7 @@ type state struct {
 	byProtocol [numProtocols]loadedSettings // see merge
 	autoCert   *AutoCert
 	meshCA     MeshCA // set on servers that issue client agent certificates
+	refused    func() // see OnRefused
 }
 
 // A MeshCA is the service mesh CA, which signs certificates for client agents as well as for services.
@@ -76,8 +77,6 @@ type MeshCA struct {
 type AutoCert struct {
 	Pair   *tls.Certificate
 	MeshCA // its agent certificates are trusted in addition to ca_file and ca_path
-	// Refused, unless nil, is called during a handshake with a server that does not trust Pair's CA. It must not block.
-	Refused func()
 }
 
 // Open loads the configured files. Errors name the configuration key.
@@ -98,7 +97,7 @@ func (s *Store) load(c Config) error {
 	next := &state{Config: c}
 	s.watched = statFiles(c.files()) // before reading, so that Refresh detects a concurrent change
 	if prev := s.current.Load(); prev != nil {
-		next.autoCert, next.meshCA, next.enrolled = prev.autoCert, prev.meshCA, prev.enrolled
+		next.autoCert, next.meshCA, next.enrolled, next.refused = prev.autoCert, prev.meshCA, prev.enrolled, prev.refused
 	}
 	var errs []error
 	for p := range numProtocols {
@@ -133,6 +132,10 @@ func (s *Store) Refresh() (changed bool, err error) {
 
 // SetAutoCert installs a certificate issued by the servers.
 func (s *Store) SetAutoCert(g *AutoCert) { s.update(func(next *state) { next.autoCert = g }) }
+
+// OnRefused sets a function to call during a handshake with a server that does not trust the CA of the certificate from SetAutoCert
+// or SetEnrolled. It must not block.
+func (s *Store) OnRefused(f func()) { s.update(func(next *state) { next.refused = f }) }
 
 // TrustMeshCA accepts the mesh CA's agent certificates on incoming connections. They never identify a server.
 func (s *Store) TrustMeshCA(a MeshCA) { s.update(func(next *state) { next.meshCA = a }) }
