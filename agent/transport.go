@@ -11,6 +11,7 @@ import (
 	"lictor/agent/config"
 	"lictor/agent/server"
 	"lictor/gossip"
+	"lictor/internal/enrollment"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
@@ -103,7 +104,7 @@ func (tr *transport) logCertProblems() {
 			log.Error("certificate has expired; peers will reject this agent until it is replaced")
 		case now.Before(c.NotBefore):
 			log.Error("certificate is not valid yet; check the system clock")
-		case left < c.NotAfter.Sub(c.NotBefore)/5:
+		case left < enrollment.LifetimeOf(c)/5:
 			log.Warn("certificate expires soon", "left", left.Round(time.Minute))
 		}
 	}

@@ -1,12 +1,15 @@
 package enrollment
 
 import (
+	"bytes"
 	"cmp"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/binary"
 	"fmt"
+	"math/big"
 	"slices"
 	"strings"
 	"time"
@@ -18,7 +21,7 @@ import (
 
 const (
 	caLifetime = 3650 * 24 * time.Hour
-	backdate   = time.Minute // allows for clock skew
+	backdate   = 24 * time.Hour // allows for clock skew, and for a hardware clock in local time
 )
 
 // NewAuthority generates the CA of a new cluster.
@@ -52,7 +55,7 @@ func (s Settings) normalized() (_ Settings, err error) {
 // newCA generates a CA with a name constraint, because browsers import it.
 func (s Settings) newCA() (CA, error) {
 	names := distinct([]string{s.Domain, "localhost"}, s.Domains, s.ServerNames)
-	pair, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: caLifetime, Names: names})
+	pair, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: caLifetime, Backdate: backdate, Names: names})
 	return CA{Cert: string(pair.Cert), Key: string(pair.Key)}, err
 }
 
@@ -96,7 +99,7 @@ func (a *Authority) issue(h *Host, key crypto.PublicKey, reserved []string) (*Re
 	t := &x509.Certificate{
 		Subject:  pkix.Name{CommonName: leaf.CommonName, OrganizationalUnit: []string{h.Node}},
 		DNSNames: distinct(leaf.Names, names), IPAddresses: addressesOf(h, reserved),
-		NotBefore: now.Add(-backdate), NotAfter: now.Add(a.Settings.Lifetime),
+		SerialNumber: serialAt(now), NotBefore: now.Add(-backdate), NotAfter: now.Add(a.Settings.Lifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: leaf.Usages, BasicConstraintsValid: true,
 	}
 	if t.NotAfter.After(ca.Leaf.NotAfter) { // so that expiry alerts also cover the CA
@@ -111,6 +114,27 @@ func (a *Authority) issue(h *Host, key crypto.PublicKey, reserved []string) (*Re
 	}
 	return resp, t.NotAfter.Truncate(time.Second), nil
 }
+
+// serialAt returns a serial number that records the time of issue:
+//
+//	| 95 random bits | 64 bits of Unix seconds |
+func serialAt(issued time.Time) *big.Int {
+	random := pki.NewSerial().FillBytes(make([]byte, 16))[:12]
+	return new(big.Int).SetBytes(binary.BigEndian.AppendUint64(random, uint64(issued.Unix())))
+}
+
+// issueTime returns the second in which enrollment signed a certificate. Those of 0.6.0 are backdated by one minute, and have a
+// random serial number.
+func issueTime(cert *x509.Certificate) time.Time {
+	issued := cert.NotBefore.Add(backdate)
+	if bytes.HasSuffix(cert.SerialNumber.Bytes(), binary.BigEndian.AppendUint64(nil, uint64(issued.Unix()))) {
+		return issued
+	}
+	return cert.NotBefore.Add(time.Minute)
+}
+
+// LifetimeOf returns a certificate's validity period without the allowance for clock skew.
+func LifetimeOf(cert *x509.Certificate) time.Duration { return cert.NotAfter.Sub(issueTime(cert)) }
 
 func (c CA) parse() (*tls.Certificate, error) {
 	pair, err := tls.X509KeyPair([]byte(c.Cert), []byte(c.Key))

@@ -1,6 +1,7 @@
 package tlsconfig
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -20,6 +21,7 @@ type Pair struct{ Cert, Key []byte }
 type CAOptions struct {
 	CommonName string        // "" means "Consul Agent CA" and the serial number
 	Valid      time.Duration // validity period, from now
+	Backdate   time.Duration // validity before now; 0 means one minute
 	URI        *url.URL      // optional URI SAN
 	// Names are the permitted DNS domains (a name constraint). Empty permits all.
 	Names []string
@@ -32,7 +34,8 @@ func NewCA(o CAOptions) (Pair, error) {
 		o.CommonName = fmt.Sprintf("Consul Agent CA %d", serial)
 	}
 	t := &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: o.CommonName}, NotBefore: time.Now().Add(-backdate), NotAfter: time.Now().Add(o.Valid),
+		SerialNumber: serial, Subject: pkix.Name{CommonName: o.CommonName},
+		NotBefore: time.Now().Add(-cmp.Or(o.Backdate, backdate)), NotAfter: time.Now().Add(o.Valid),
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign | x509.KeyUsageDigitalSignature, BasicConstraintsValid: true, IsCA: true,
 	}
 	if o.URI != nil {
