@@ -154,6 +154,6 @@ func (c CA) crossSign(root string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	t.SerialNumber, t.SignatureAlgorithm = nil, x509.UnknownSignatureAlgorithm
+	t.SerialNumber, t.AuthorityKeyId, t.SignatureAlgorithm = nil, nil, x509.UnknownSignatureAlgorithm
 	return pki.Sign(t, ca.Leaf, t.PublicKey, ca.PrivateKey)
 }

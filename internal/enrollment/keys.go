@@ -5,11 +5,9 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"fmt"
 
 	"lictor/internal/foundation/pki"
@@ -42,18 +40,24 @@ func (r *Request) Prove(cert, key string) error {
 	if err != nil {
 		return fmt.Errorf("load the agent's certificate: %w", err)
 	}
-	private, ok := pair.PrivateKey.(*ecdsa.PrivateKey)
-	if !ok {
-		return errors.New("the agent's certificate does not have an ECDSA key")
-	}
-	r.Certificate = encodePEM("CERTIFICATE", pair.Certificate[0])
-	r.Proof, err = ecdsa.SignASN1(rand.Reader, private, r.digest())
+	_, digest := proofAlgorithm(pair.Leaf)
+	r.Certificate = pki.EncodeCertificate(pair.Certificate[0])
+	r.Proof, err = crypto.SignMessage(pair.PrivateKey.(crypto.Signer), rand.Reader, r.proofMessage(), digest)
 	return err
 }
 
-func (r *Request) digest() []byte {
-	sum := sha256.Sum256([]byte("lictor enrollment\x00" + r.Node + "\x00" + r.CSR))
-	return sum[:]
+func (r *Request) proofMessage() []byte {
+	return []byte("lictor enrollment\x00" + r.Node + "\x00" + r.CSR)
+}
+
+func proofAlgorithm(cert *x509.Certificate) (x509.SignatureAlgorithm, crypto.Hash) {
+	switch cert.PublicKeyAlgorithm {
+	case x509.RSA:
+		return x509.SHA256WithRSA, crypto.SHA256
+	case x509.Ed25519:
+		return x509.PureEd25519, 0
+	}
+	return x509.ECDSAWithSHA256, crypto.SHA256
 }
 
 // provenCertificate returns the request's certificate if it is valid for the requested role and the caller has its key, or else nil.
@@ -66,7 +70,7 @@ func (r *Request) provenCertificate(a *Authority) *x509.Certificate {
 	if verify([]*x509.Certificate{cert}, name, Trust{Roots: a.Roots()}) != nil {
 		return nil
 	}
-	if key, ok := cert.PublicKey.(*ecdsa.PublicKey); !ok || !ecdsa.VerifyASN1(key, r.digest(), r.Proof) {
+	if algorithm, _ := proofAlgorithm(cert); cert.CheckSignature(algorithm, r.proofMessage(), r.Proof) != nil {
 		return nil
 	}
 	return cert
