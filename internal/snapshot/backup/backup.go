@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"lictor/internal/state"
+	"lictor/raftstore"
 )
 
 //msgp:ignore Job Archive
@@ -61,11 +62,12 @@ type Note struct {
 	Error string // may be set along with a verified snapshot
 }
 
-// Apply updates the status and returns no result. It ignores a snapshot that is not newer than the recorded one.
+// Apply updates the status and returns no result. Until 0.7.0 is finalized, it ignores a snapshot whose time is not after the
+// recorded one, as older servers do.
 func (n *Note) Apply(tx *state.Tx) (any, error) {
 	status := Status(tx)
 	failures := status.Failures
-	if n.Last.Name != "" && n.Last.Time > status.Time {
+	if n.Last.Name != "" && (n.Last.Time > status.Time || raftstore.FinalizedFor(tx, "0.7.0")) {
 		status = n.Last
 	}
 	status.Failures, status.Error = 0, n.Error
@@ -76,14 +78,10 @@ func (n *Note) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// Due returns the time of the next backup. A last snapshot in the future, which another leader's clock can cause, counts as taken
-// now.
+// Due returns the time of the next backup. A last snapshot from the future has an unknown age, so a backup is due now.
 func Due(last *Last, interval time.Duration, now time.Time) time.Time {
-	switch {
-	case last == nil:
+	if last == nil || last.When().After(now) {
 		return now
-	case last.When().After(now):
-		return now.Add(interval)
 	}
 	return last.When().Add(interval)
 }
@@ -231,8 +229,8 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// prune removes the oldest snapshots with the prefix until retain are left. It never removes current, even if a wrong clock gave
-// others later names.
+// prune removes the oldest snapshots with the prefix until retain are left. Names after current come from a wrong clock, then or
+// now. They are counted separately, so that neither group displaces the other.
 func (j *Job) prune(ctx context.Context, prefix, current string, retain int) error {
 	all, err := j.Store.List(ctx, prefix)
 	if err != nil {
@@ -240,11 +238,13 @@ func (j *Job) prune(ctx context.Context, prefix, current string, retain int) err
 	}
 	names := slices.DeleteFunc(all, func(name string) bool { return name == current || !isSnapshotName(prefix, name) })
 	slices.Sort(names)
-	for len(names) > retain-1 {
-		if err := j.Store.Remove(ctx, names[0]); err != nil {
-			return fmt.Errorf("remove old snapshots: %w", err)
+	earlier, _ := slices.BinarySearch(names, current)
+	for _, group := range [][]string{names[:earlier], names[earlier:]} {
+		for ; len(group) > retain-1; group = group[1:] {
+			if err := j.Store.Remove(ctx, group[0]); err != nil {
+				return fmt.Errorf("remove old snapshots: %w", err)
+			}
 		}
-		names = names[1:]
 	}
 	return nil
 }

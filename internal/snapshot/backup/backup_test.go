@@ -13,6 +13,7 @@ import (
 
 	"lictor/internal/snapshot/backup"
 	"lictor/internal/state"
+	"lictor/raftstore"
 )
 
 // forEachStore runs a test against a directory and a bucket.
@@ -54,11 +55,12 @@ func put(t *testing.T, store backup.Store, name string) {
 	}
 }
 
-// Retention removes only this cluster's snapshots, oldest first, and never the new one, even if others have future timestamps.
+// Retention removes only this cluster's snapshots, oldest first, and counts those with future timestamps separately.
 func TestRetention(t *testing.T) {
 	forEachStore(t, func(t *testing.T, store backup.Store) {
 		unrelated := []string{"consul-c2-20200101T000000.000Z.snap", "consul-c1-notes.snap", "consul-c1-20200101T000000.000Z.txt", "mine"}
-		own := []string{"consul-c1-20200101T000000.000Z.snap", "consul-c1-20210101T000000.000Z.snap", "consul-c1-29990101T000000.000Z.snap"}
+		own := []string{"consul-c1-20200101T000000.000Z.snap", "consul-c1-29980101T000000.000Z.snap",
+			"consul-c1-20210101T000000.000Z.snap", "consul-c1-29990101T000000.000Z.snap"}
 		for _, name := range append(unrelated, own...) {
 			put(t, store, name)
 		}
@@ -67,7 +69,7 @@ func TestRetention(t *testing.T) {
 			t.Fatalf("%+v, %v", last, err)
 		}
 		got := listNames(t, store)
-		for _, name := range append(unrelated, last.Name, own[2]) {
+		for _, name := range append(unrelated, last.Name, own[2], own[3]) {
 			if !strings.Contains(got, name) {
 				t.Errorf("%s is gone: %s", name, got)
 			}
@@ -194,7 +196,7 @@ func TestDue(t *testing.T) {
 		for _, c := range []struct {
 			last *backup.Last
 			want time.Duration
-		}{{nil, 0}, {at(-2 * time.Hour), -time.Hour}, {at(-time.Minute), 59 * time.Minute}, {at(24 * time.Hour), time.Hour}} {
+		}{{nil, 0}, {at(-2 * time.Hour), -time.Hour}, {at(-time.Minute), 59 * time.Minute}, {at(24 * time.Hour), 0}} {
 			if got := backup.Due(c.last, time.Hour, now).Sub(now); got != c.want {
 				t.Errorf("%+v: due in %s, want %s", c.last, got, c.want)
 			}
@@ -202,8 +204,8 @@ func TestDue(t *testing.T) {
 	})
 }
 
-func TestNoteIgnoresOlderSnapshot(t *testing.T) {
-	log, err := state.NewLocal(1, backup.Tables()...)
+func TestNoteIgnoresOlderSnapshotUntilFinalized(t *testing.T) {
+	log, err := state.NewLocal(1, append(backup.Tables(), raftstore.FinalizedReleases)...)
 	if err != nil {
 		t.Fatal(err)
 	}
