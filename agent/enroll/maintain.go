@@ -52,6 +52,7 @@ func (r *Renewer) install() {
 	r.report("failed to write to enrollment.public_dir; the CLI needs -http-addr and -ca-file", publish(r.host.cfg.Settings(), saved.Response.Roots))
 	e.Distrusted = func() { r.distrusted.Store(true) }
 	r.cfg.Certs.SetEnrolled(e)
+	r.notBefore.Store(&e.Pair.Leaf.NotBefore)
 	r.notAfter.Store(&e.Pair.Leaf.NotAfter)
 	r.cfg.Tokens.SetEnrolled(map[string]string{
 		token.Agent: saved.Response.AgentToken, token.DNS: saved.Response.DNSToken, token.Recovery: saved.RecoveryToken,
@@ -94,10 +95,11 @@ func sameKeyring(a, b []string) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))) && (len(a) == 0 || a[0] == b[0])
 }
 
-// signIfDue lets a server renew its own certificate, so that servers can elect a leader after an outage of any length.
+// signIfDue lets a server renew its own certificate, so that servers can elect a leader after an outage of any length, or
+// after their clocks were set back.
 func (r *Renewer) signIfDue() {
 	saved := r.host.state.Load()
-	if saved.Authority == nil || saved.Host == nil || time.Now().Before(saved.SignAt) {
+	if saved.Authority == nil || saved.Host == nil || (time.Now().Before(saved.SignAt) && !r.notValidYet()) {
 		return
 	}
 	next, err := saved.selfSigned()

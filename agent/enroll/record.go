@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +23,7 @@ type record struct {
 	RecoveryToken string
 	RenewAt       time.Time // when the next request to the leader is due
 	SignAt        time.Time // when a server that has no response signs its own certificate
+	ScheduledAt   time.Time // when RenewAt and SignAt were computed
 
 	// Superseded holds the tokens from before an adoption, by name. The API may have persisted them.
 	Superseded map[string]string `json:",omitempty"`
@@ -73,14 +75,19 @@ func (r record) renewed(resp *enrollment.Response, key string) (*record, error) 
 	if _, err := e.Pair.Leaf.Verify(options); err != nil {
 		return nil, fmt.Errorf("the new certificate is unusable (check the clocks): %w", err)
 	}
-	// Between a third and half of the lifetime. Counting back from NotAfter uses the wall clock, which also runs during a suspend.
-	left := max(time.Until(e.Pair.Leaf.NotAfter), time.Second)
-	r.RenewAt = e.Pair.Leaf.NotAfter.Add(-left/2 - rand.N(left/6))
-	r.SignAt = e.Pair.Leaf.NotAfter.Add(-left * 2 / 5)
+	// Between a third and half of the lifetime. Round selects the wall clock, which also runs during a suspend.
+	r.ScheduledAt = time.Now().Round(0)
+	left := e.Pair.Leaf.NotAfter.Sub(r.ScheduledAt)
+	if resp.Lifetime > 0 { // a slow clock overestimates how long the servers accept the certificate
+		left = min(left, resp.Lifetime)
+	}
+	left = max(left, time.Second)
+	r.RenewAt = r.ScheduledAt.Add(left/2 - rand.N(left/6))
+	r.SignAt = r.ScheduledAt.Add(left * 3 / 5)
 	return &r, nil
 }
 
-// selfSigned returns a copy of r with a certificate from the server's own copy of the CA. The request to the leader stays due.
+// selfSigned returns a copy of r with a certificate from the server's own copy of the CA. A request to the leader is then due.
 func (r *record) selfSigned() (*record, error) {
 	var authority enrollment.Authority
 	if err := rpc.Decode(r.Authority, &authority); err != nil {
@@ -98,7 +105,7 @@ func (r *record) selfSigned() (*record, error) {
 	resp.Certificate, resp.Chain = issued.Certificate, issued.Chain
 	next, err := r.renewed(&resp, key)
 	if err == nil {
-		next.RenewAt = r.RenewAt
+		next.RenewAt = slices.MinFunc([]time.Time{r.RenewAt, next.ScheduledAt}, time.Time.Compare)
 	}
 	return next, err
 }

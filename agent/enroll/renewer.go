@@ -23,6 +23,8 @@ const (
 	pollInterval = time.Second
 	minBackoff   = time.Second
 	maxBackoff   = 30 * time.Second
+	// maxClockStep is how far the clock can be set back before the saved renewal time counts as wrong.
+	maxClockStep = time.Minute
 	// delayPerMember limits the retries of a whole pool to about 100 a second.
 	delayPerMember = 20 * time.Millisecond
 )
@@ -61,8 +63,9 @@ type Renewer struct {
 	wanted     atomic.Bool               // a request is due regardless of the certificate's age
 	distrusted atomic.Bool               // a TLS handshake suggests that the agent has missed a step of a CA rotation
 	revision   atomic.Pointer[string]    // of the servers' roots, if it has changed since the last request
+	notBefore  atomic.Pointer[time.Time] // of the installed certificate
 	notAfter   atomic.Pointer[time.Time] // of the installed certificate
-	failing    atomic.Pointer[time.Time] // when the leader began to refuse this agent
+	failing    atomic.Pointer[time.Time] // when the leader began to refuse this agent, or its certificates to be unusable
 	unsaved    atomic.Pointer[time.Time] // when the record began to differ from the file
 
 	mu       sync.Mutex      // serializes changes of the host's record, and guards the fields below; never held during a request
@@ -172,20 +175,24 @@ func (r *Renewer) isDue() bool {
 	revision := r.revision.Swap(nil)
 	rotated := revision != nil && *revision != saved.Response.Revision
 	rotated = rotated || (time.Since(r.requested) > maxBackoff && r.distrusted.Swap(false))
-	return r.wanted.Swap(false) || rotated || time.Now().After(saved.RenewAt) || !r.cluster.Connected()
+	setBack := r.notValidYet() || time.Until(saved.ScheduledAt) > maxClockStep
+	return r.wanted.Swap(false) || rotated || setBack || time.Now().After(saved.RenewAt) || !r.cluster.Connected()
 }
+
+func (r *Renewer) notValidYet() bool { return time.Now().Before(*r.notBefore.Load()) }
 
 // renew gets new credentials, and joins the gossip pool again if necessary.
 func (r *Renewer) renew(ctx context.Context) error {
 	saved, keys := r.host.state.Load(), r.cluster.LAN.Keys()
 	q, resp, err := r.request(ctx, saved)
-	if isRefusal(err) {
+	if isRefusal(err) || r.notValidYet() {
 		r.failing.CompareAndSwap(nil, new(time.Now()))
 	}
 	if err != nil {
 		return err
 	}
 	if err := r.accept(resp, q, saved, keys); err != nil {
+		r.failing.CompareAndSwap(nil, new(time.Now()))
 		return err
 	}
 	// With outdated keys, the agent may have joined only servers that missed the same rotation.

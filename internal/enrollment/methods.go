@@ -1,6 +1,8 @@
 package enrollment
 
 import (
+	"time"
+
 	"lictor/internal/rpc"
 )
 
@@ -61,6 +63,8 @@ type Response struct {
 	DNSToken   string
 	ClusterID  string
 	Servers    []ServerAddress `msg:"Servers,allownil"`
+
+	Lifetime time.Duration `json:"-" msg:"Lifetime,omitempty"` // what is left of Certificate by the leader's clock; 0 from 0.6.0
 }
 
 // A ServerAddress holds the host:port addresses of a live server.

@@ -380,66 +380,84 @@ func (z *Request) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 9
-	// string "Certificate"
-	o = append(o, 0x89, 0xab, 0x43, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65)
-	o = msgp.AppendString(o, z.Certificate)
-	// string "Roots"
-	o = append(o, 0xa5, 0x52, 0x6f, 0x6f, 0x74, 0x73)
-	if z.Roots == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Roots)))
-		for za0001 := range z.Roots {
-			o = msgp.AppendString(o, z.Roots[za0001])
-		}
+	// check for omitted fields
+	zb0001Len := uint32(10)
+	var zb0001Mask uint16 /* 10 bits */
+	_ = zb0001Mask
+	if z.Lifetime == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x200
 	}
-	// string "Chain"
-	o = append(o, 0xa5, 0x43, 0x68, 0x61, 0x69, 0x6e)
-	if z.Chain == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Chain)))
-		for za0002 := range z.Chain {
-			o = msgp.AppendString(o, z.Chain[za0002])
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Certificate"
+		o = append(o, 0xab, 0x43, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65)
+		o = msgp.AppendString(o, z.Certificate)
+		// string "Roots"
+		o = append(o, 0xa5, 0x52, 0x6f, 0x6f, 0x74, 0x73)
+		if z.Roots == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Roots)))
+			for za0001 := range z.Roots {
+				o = msgp.AppendString(o, z.Roots[za0001])
+			}
 		}
-	}
-	// string "Revision"
-	o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.Revision)
-	// string "GossipKeys"
-	o = append(o, 0xaa, 0x47, 0x6f, 0x73, 0x73, 0x69, 0x70, 0x4b, 0x65, 0x79, 0x73)
-	if z.GossipKeys == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.GossipKeys)))
-		for za0003 := range z.GossipKeys {
-			o = msgp.AppendString(o, z.GossipKeys[za0003])
+		// string "Chain"
+		o = append(o, 0xa5, 0x43, 0x68, 0x61, 0x69, 0x6e)
+		if z.Chain == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Chain)))
+			for za0002 := range z.Chain {
+				o = msgp.AppendString(o, z.Chain[za0002])
+			}
 		}
-	}
-	// string "AgentToken"
-	o = append(o, 0xaa, 0x41, 0x67, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	o = msgp.AppendString(o, z.AgentToken)
-	// string "DNSToken"
-	o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	o = msgp.AppendString(o, z.DNSToken)
-	// string "ClusterID"
-	o = append(o, 0xa9, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ClusterID)
-	// string "Servers"
-	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
-	if z.Servers == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
-		for za0004 := range z.Servers {
-			// map header, size 2
-			// string "RPC"
-			o = append(o, 0x82, 0xa3, 0x52, 0x50, 0x43)
-			o = msgp.AppendString(o, z.Servers[za0004].RPC)
-			// string "Gossip"
-			o = append(o, 0xa6, 0x47, 0x6f, 0x73, 0x73, 0x69, 0x70)
-			o = msgp.AppendString(o, z.Servers[za0004].Gossip)
+		// string "Revision"
+		o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.Revision)
+		// string "GossipKeys"
+		o = append(o, 0xaa, 0x47, 0x6f, 0x73, 0x73, 0x69, 0x70, 0x4b, 0x65, 0x79, 0x73)
+		if z.GossipKeys == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.GossipKeys)))
+			for za0003 := range z.GossipKeys {
+				o = msgp.AppendString(o, z.GossipKeys[za0003])
+			}
+		}
+		// string "AgentToken"
+		o = append(o, 0xaa, 0x41, 0x67, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+		o = msgp.AppendString(o, z.AgentToken)
+		// string "DNSToken"
+		o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+		o = msgp.AppendString(o, z.DNSToken)
+		// string "ClusterID"
+		o = append(o, 0xa9, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ClusterID)
+		// string "Servers"
+		o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
+		if z.Servers == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
+			for za0004 := range z.Servers {
+				// map header, size 2
+				// string "RPC"
+				o = append(o, 0x82, 0xa3, 0x52, 0x50, 0x43)
+				o = msgp.AppendString(o, z.Servers[za0004].RPC)
+				// string "Gossip"
+				o = append(o, 0xa6, 0x47, 0x6f, 0x73, 0x73, 0x69, 0x70)
+				o = msgp.AppendString(o, z.Servers[za0004].Gossip)
+			}
+		}
+		if (zb0001Mask & 0x200) == 0 { // if not omitted
+			// string "Lifetime"
+			o = append(o, 0xa8, 0x4c, 0x69, 0x66, 0x65, 0x74, 0x69, 0x6d, 0x65)
+			o = msgp.AppendDuration(o, z.Lifetime)
 		}
 	}
 	return
@@ -618,6 +636,12 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "Lifetime":
+			z.Lifetime, bts, err = msgp.ReadDurationBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Lifetime")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -648,6 +672,7 @@ func (z *Response) Msgsize() (s int) {
 	for za0004 := range z.Servers {
 		s += 1 + 4 + msgp.StringPrefixSize + len(z.Servers[za0004].RPC) + 7 + msgp.StringPrefixSize + len(z.Servers[za0004].Gossip)
 	}
+	s += 9 + msgp.DurationSize
 	return
 }
 
