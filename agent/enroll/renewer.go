@@ -59,6 +59,7 @@ type Renewer struct {
 	cluster   Cluster
 	wake      chan struct{} // ends a backoff
 	requested time.Time     // start of the last request; used only by requestLoop
+	confirmAt time.Time     // when confirm is due, or zero; used only by requestLoop
 
 	wanted     atomic.Bool               // a request is due regardless of the certificate's age
 	distrusted atomic.Bool               // a TLS handshake suggests that the agent has missed a step of a CA rotation
@@ -147,16 +148,17 @@ func (r *Renewer) requestLoop(ctx context.Context) {
 	for ; ctx.Err() == nil; retry.Wait(ctx, nil, pollInterval/2+rand.N(pollInterval)) {
 		if !r.isDue() {
 			backoff.Reset()
+			r.confirmIfDue(ctx)
 			continue
 		}
 		r.requested = time.Now()
 		err := r.renew(ctx)
 		if ctx.Err() != nil || (err == nil && r.cluster.Connected()) {
 			backoff.Reset()
+			r.confirmIfDue(ctx)
 			continue
 		}
-		members, _ := r.cluster.LAN.Live()
-		delay := backoff.Next() + rand.N(time.Duration(members+1)*delayPerMember)
+		delay := backoff.Next() + r.jitter()
 		if err != nil {
 			r.wanted.Store(true)
 			r.cfg.Log.Warn("failed to renew the agent's credentials; keeping the current ones", "error", err,
@@ -164,6 +166,12 @@ func (r *Renewer) requestLoop(ctx context.Context) {
 		}
 		retry.Wait(ctx, r.wake, delay)
 	}
+}
+
+// jitter returns a random delay that grows with the pool.
+func (r *Renewer) jitter() time.Duration {
+	members, _ := r.cluster.LAN.Live()
+	return rand.N(time.Duration(members+1) * delayPerMember)
 }
 
 // isDue reports whether to send a request now, and clears the reasons that are events.
@@ -194,6 +202,9 @@ func (r *Renewer) renew(ctx context.Context) error {
 	if err := r.accept(resp, q, saved, keys); err != nil {
 		r.failing.CompareAndSwap(nil, new(time.Now()))
 		return err
+	}
+	if resp.Confirm {
+		r.confirmAt = time.Now()
 	}
 	// With outdated keys, the agent may have joined only servers that missed the same rotation.
 	if !r.cluster.Connected() || !sameKeyring(keys, r.cluster.LAN.Keys()) {

@@ -45,7 +45,7 @@ func (h *Host) newRequest(r *record, joinToken string) (*request, error) {
 		return nil, err
 	}
 	q := &request{key: key, roots: r.Response.Roots, args: enrollment.Request{
-		Node: c.Node.Name, Datacenter: c.Node.Datacenter, Role: enrollment.RoleClient, CSR: csr,
+		Node: c.Node.Name, Datacenter: c.Node.Datacenter, Role: enrollment.RoleClient, CSR: csr, Revision: r.Response.Revision,
 		Address: c.Network.Endpoints.Advertise.String(), HTTPSPort: c.Network.Ports.HTTPS, AgentToken: r.Response.AgentToken,
 	}}
 	if c.Server.Server {

@@ -49,6 +49,11 @@ func (r *Request) isRenewal(tx *state.Tx) bool {
 	return h != nil && aclstore.FindSecret(tx, r.AgentToken) != nil && h.TokenHash == hash(r.AgentToken)
 }
 
+// reportsUse reports whether the request is a renewal that says which certificate the agent uses. Those of 0.6.0 do not.
+func (a *admission) reportsUse() bool {
+	return a.credential == byAgentToken && a.request.Revision != ""
+}
+
 // admit returns the host's new record.
 func (a *admission) admit() (*Host, error) {
 	if a.cluster == nil {

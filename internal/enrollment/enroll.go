@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	maxRequestBytes = 16 << 10
+	maxRequestBytes  = 16 << 10
+	maxRevisionBytes = 64
 	// maxJoinWait is well below an agent's timeout, so that an overloaded leader does not commit only joins that are about to be abandoned.
 	maxJoinWait = 3 * time.Second
 )
@@ -59,6 +60,8 @@ func (r *Request) validate(datacenter string) error {
 		return rpc.Errorf(rpc.Invalid, "the enrollment request is larger than %d bytes", maxRequestBytes)
 	case !strings.EqualFold(r.Datacenter, datacenter):
 		return rpc.Errorf(rpc.Invalid, "this server is in datacenter %q, not %.64q: enrollment does not support WAN federation", datacenter, r.Datacenter)
+	case len(r.Revision) > maxRevisionBytes:
+		return rpc.Errorf(rpc.Invalid, "the CA revision is longer than %d bytes", maxRevisionBytes)
 	case r.HTTPSPort > math.MaxUint16:
 		return rpc.Errorf(rpc.Invalid, "the HTTPS port %d is out of range", r.HTTPSPort)
 	}
@@ -89,10 +92,13 @@ func (s *Service) enroll(ctx context.Context, r *Request, attempt *Attempt) (res
 			return nil, err
 		}
 		resp = signed
-		resp.Lifetime = time.Until(notAfter)
+		resp.Lifetime, resp.Confirm = time.Until(notAfter), true
 		resp.AgentToken, resp.DNSToken = uuid.NewString(), uuid.NewString()
 		a.change.ACLTokens = h.ensureTokens(tx, s.cfg.Datacenter, resp)
 		h.Revision, h.NotAfter, h.HTTPSPort = resp.Revision, acl.TimestampOf(notAfter), max(r.HTTPSPort, 0)
+		if cert, err := parseCertificate(r.Certificate); err == nil && a.reportsUse() { // the response may be lost or rejected
+			h.Revision, h.NotAfter = r.Revision, min(h.NotAfter, acl.TimestampOf(cert.NotAfter))
+		}
 		if isFinalized(tx) && uuid.Validate(r.NodeID) == nil {
 			h.NodeID = strings.ToLower(r.NodeID)
 		}

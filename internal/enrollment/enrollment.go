@@ -98,7 +98,7 @@ type Host struct {
 	AgentAccessor string        // accessor ID of its agent token
 	DNSAccessor   string        // accessor ID of its DNS token
 	TokenHash     string        `json:"-"`
-	Revision      string        // of the CA when the host last received a certificate
+	Revision      string        // of the CA when it issued the certificate that the host uses; for 0.6.0, the last one issued
 	NotAfter      acl.Timestamp // when that certificate expires
 	Renewed       bool          `json:"-"`                        // it has used its agent token, so it received the response to its join
 	NodeID        string        `json:"-" msg:"NodeID,omitempty"` // as its agent last reported it; empty before 0.7.0 is finalized

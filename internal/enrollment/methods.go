@@ -43,7 +43,8 @@ type Request struct {
 	Address    string // the advertised IP address, if it is known
 	HTTPSPort  int    // for Prometheus; 0 or less if HTTPS is off
 	CSR        string // see NewKey; only its public key is used
-	NodeID     string `msg:"NodeID,omitempty"` // empty before the agent has started, and from 0.6.0
+	NodeID     string `msg:"NodeID,omitempty"`   // empty before the agent has started, and from 0.6.0
+	Revision   string `msg:"Revision,omitempty"` // of the response that the agent uses; empty before it has one, and from 0.6.0
 
 	AgentToken  string
 	JoinSecret  string // JoinToken.Secret
@@ -65,6 +66,8 @@ type Response struct {
 	Servers    []ServerAddress `msg:"Servers,allownil"`
 
 	Lifetime time.Duration `json:"-" msg:"Lifetime,omitempty"` // what is left of Certificate by the leader's clock; 0 from 0.6.0
+	// Confirm is set if the leader records only what an agent reports. The agent sends another request once it uses this response.
+	Confirm bool `json:"-" msg:"Confirm,omitempty"`
 }
 
 // A ServerAddress holds the host:port addresses of a live server.

@@ -212,12 +212,16 @@ func (z *Founding) Msgsize() (s int) {
 func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(11)
-	var zb0001Mask uint16 /* 11 bits */
+	zb0001Len := uint32(12)
+	var zb0001Mask uint16 /* 12 bits */
 	_ = zb0001Mask
 	if z.NodeID == "" {
 		zb0001Len--
 		zb0001Mask |= 0x40
+	}
+	if z.Revision == "" {
+		zb0001Len--
+		zb0001Mask |= 0x80
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -246,6 +250,11 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "NodeID"
 			o = append(o, 0xa6, 0x4e, 0x6f, 0x64, 0x65, 0x49, 0x44)
 			o = msgp.AppendString(o, z.NodeID)
+		}
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "Revision"
+			o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
+			o = msgp.AppendString(o, z.Revision)
 		}
 		// string "AgentToken"
 		o = append(o, 0xaa, 0x41, 0x67, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
@@ -327,6 +336,12 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "NodeID")
 				return
 			}
+		case "Revision":
+			z.Revision, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Revision")
+				return
+			}
 		case "AgentToken":
 			z.AgentToken, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -373,7 +388,7 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Request) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 5 + msgp.StringPrefixSize + len(z.Role) + 8 + msgp.StringPrefixSize + len(z.Address) + 10 + msgp.IntSize + 4 + msgp.StringPrefixSize + len(z.CSR) + 7 + msgp.StringPrefixSize + len(z.NodeID) + 11 + msgp.StringPrefixSize + len(z.AgentToken) + 11 + msgp.StringPrefixSize + len(z.JoinSecret) + 12 + msgp.StringPrefixSize + len(z.Certificate) + 6 + msgp.BytesPrefixSize + len(z.Proof)
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 5 + msgp.StringPrefixSize + len(z.Role) + 8 + msgp.StringPrefixSize + len(z.Address) + 10 + msgp.IntSize + 4 + msgp.StringPrefixSize + len(z.CSR) + 7 + msgp.StringPrefixSize + len(z.NodeID) + 9 + msgp.StringPrefixSize + len(z.Revision) + 11 + msgp.StringPrefixSize + len(z.AgentToken) + 11 + msgp.StringPrefixSize + len(z.JoinSecret) + 12 + msgp.StringPrefixSize + len(z.Certificate) + 6 + msgp.BytesPrefixSize + len(z.Proof)
 	return
 }
 
@@ -381,12 +396,16 @@ func (z *Request) Msgsize() (s int) {
 func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(10)
-	var zb0001Mask uint16 /* 10 bits */
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
 	_ = zb0001Mask
 	if z.Lifetime == 0 {
 		zb0001Len--
 		zb0001Mask |= 0x200
+	}
+	if z.Confirm == false {
+		zb0001Len--
+		zb0001Mask |= 0x400
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -458,6 +477,11 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "Lifetime"
 			o = append(o, 0xa8, 0x4c, 0x69, 0x66, 0x65, 0x74, 0x69, 0x6d, 0x65)
 			o = msgp.AppendDuration(o, z.Lifetime)
+		}
+		if (zb0001Mask & 0x400) == 0 { // if not omitted
+			// string "Confirm"
+			o = append(o, 0xa7, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x72, 0x6d)
+			o = msgp.AppendBool(o, z.Confirm)
 		}
 	}
 	return
@@ -642,6 +666,12 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Lifetime")
 				return
 			}
+		case "Confirm":
+			z.Confirm, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Confirm")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -672,7 +702,7 @@ func (z *Response) Msgsize() (s int) {
 	for za0004 := range z.Servers {
 		s += 1 + 4 + msgp.StringPrefixSize + len(z.Servers[za0004].RPC) + 7 + msgp.StringPrefixSize + len(z.Servers[za0004].Gossip)
 	}
-	s += 9 + msgp.DurationSize
+	s += 9 + msgp.DurationSize + 8 + msgp.BoolSize
 	return
 }
 
