@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"sync"
@@ -36,7 +38,10 @@ func OpenEnrollment(c *config.Config, network gossip.Network) (*enroll.Host, err
 }
 
 func (tr *transport) openHost() (*enroll.Host, error) {
-	return enroll.Open(enroll.Config{Settings: tr.current.Load, Keyring: &tr.keyring, Dial: tr.lan().Dial, Discover: join.Discover})
+	return enroll.Open(enroll.Config{Settings: tr.current.Load, Keyring: &tr.keyring, Dial: tr.lan().Dial, Discover: join.Discover,
+		DialFrom: func(ctx context.Context, source netip.Addr, address string) (net.Conn, error) {
+			return tr.from(source).Dial(ctx, address)
+		}})
 }
 
 // openEnrollment loads the saved credentials, or waits for the first ones.

@@ -2,11 +2,17 @@ package enroll
 
 import (
 	"context"
+	"errors"
+	"syscall"
 	"time"
 
 	"lictor/internal/enrollment"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
 )
+
+// verifyInterval separates the attempts to reach a server from the advertised address, which a firewall may never allow.
+const verifyInterval = 10 * time.Minute
 
 // confirmIfDue tells the leader which certificate the agent uses, which lictor cluster status and rotate-ca go by.
 func (r *Renewer) confirmIfDue(ctx context.Context) {
@@ -34,6 +40,35 @@ func (r *Renewer) confirm(ctx context.Context) error {
 	q.args.NodeID, q.args.Proof = self.Meta.ID, nil
 	call, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	_, err = enrollment.EnrollMethod.Call(call, r.cluster.Caller, rpc.Header{}, new(q.args))
-	return err
+	if _, err := enrollment.EnrollMethod.Call(call, r.cluster.Caller, rpc.Header{}, new(q.args)); err != nil || covers(&saved.Response, q.args.Address) {
+		return err
+	}
+	return r.verifyAdvertised(ctx, q)
+}
+
+// verifyAdvertised sends q from the advertised address, which the leader then records. The next renewal also has the default source.
+func (r *Renewer) verifyAdvertised(ctx context.Context, q *request) error {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	switch resp, err := r.host.send(ctx, r.host.fromAdvertised(*q), r.host.savedServers); {
+	case err == nil:
+		if covers(resp, q.args.Address) {
+			r.wanted.Store(true)
+		}
+	case isLimited(err):
+		return err
+	case !errors.Is(err, syscall.EADDRNOTAVAIL): // behind NAT, no retry can succeed
+		r.confirmAt = time.Now().Add(verifyInterval)
+		r.cfg.Log.Debug("failed to reach a server from the advertised address, which the certificate lacks", "address", q.args.Address, "error", err)
+	}
+	return nil
+}
+
+// covers reports whether the certificate of a response is valid for an IP address.
+func covers(resp *enrollment.Response, address string) bool {
+	if resp == nil {
+		return false
+	}
+	certs, err := tlsconfig.Parse([]byte(resp.Certificate))
+	return err == nil && len(certs) > 0 && certs[0].VerifyHostname(address) == nil
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync"
@@ -29,6 +30,8 @@ type Config struct {
 	Keyring  *atrest.Keyring
 	// Dial opens a TCP connection from the agent's bind address.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// DialFrom is Dial from another address. It fails if the host does not have that address.
+	DialFrom func(ctx context.Context, source netip.Addr, address string) (net.Conn, error)
 	// Discover replaces cloud auto-join queries with addresses. On error it also returns the partial result.
 	Discover func(ctx context.Context, addresses []string) ([]string, error)
 }

@@ -30,9 +30,10 @@ const (
 type request struct {
 	args     enrollment.Request
 	key      string
-	roots    []string // empty on a host that is not enrolled
-	pin      string   // the join token's CA hash
-	needsPin bool     // fail, instead of omitting the join token, at a server that pin does not verify
+	roots    []string   // empty on a host that is not enrolled
+	pin      string     // the join token's CA hash
+	needsPin bool       // fail, instead of omitting the join token, at a server that pin does not verify
+	source   netip.Addr // if valid, replaces the bind address as the source of connections
 	// client is set in an adoption, because servers that have not enrolled yet accept only agents with a certificate.
 	client []tls.Certificate
 }
@@ -111,12 +112,13 @@ func (h *Host) sendTo(ctx context.Context, q *request, address string) (resp *en
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	args := q.args
-	conn, pinned, err := h.connect(ctx, q, address)
+	conn, err := h.connectDirectly(ctx, q, address)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	if !pinned {
+	args.Proxied = conn.proxied
+	if !conn.pinned {
 		if q.needsPin {
 			return nil, errors.New("the join token belongs to another cluster than this host and that server")
 		}
@@ -127,49 +129,53 @@ func (h *Host) sendTo(ctx context.Context, q *request, address string) (resp *en
 		return nil, err
 	}
 	pool := rpc.NewPool(rpc.PoolConfig{Sentinels: router.Sentinels, MaxReply: maxResponseBytes,
-		Dial: func(context.Context, rpc.Target) (net.Conn, error) { return conn, nil }})
+		Dial: func(context.Context, rpc.Target) (net.Conn, error) { return conn.Conn, nil }})
 	defer pool.Stop()
 	reply, err := pool.Call(ctx, rpc.Target{Address: address}, rpc.Header{}, enrollment.EnrollMethod.Name, encoded)
 	if err == nil {
 		err = rpc.Decode(reply, &resp)
 	}
+	if err != nil && rpc.CodeOf(err) == rpc.Conflict && h.hasOtherSource(q, conn) { // the name may be recorded at the advertised address
+		if resp, err := h.sendTo(ctx, h.fromAdvertised(*q), address); err == nil || isLimited(err) {
+			return resp, err
+		}
+	}
 	return resp, err
 }
 
-// connect opens a TLS connection to a server that the request's roots verify, or without roots the join token. pinned reports
-// whether the join token verifies it.
-func (h *Host) connect(ctx context.Context, q *request, address string) (_ net.Conn, pinned bool, err error) {
+// connect opens a TLS connection to a server that the request's roots verify, or without roots the join token.
+func (h *Host) connect(ctx context.Context, q *request, address string) (*serverConn, error) {
 	id := h.cfg.Settings().Identity()
 	name := enrollment.ServerName(id.Datacenter, id.Domain)
-	responded := false
+	server, responded := new(serverConn), false
 	verify := func(s tls.ConnectionState) error {
-		responded = true
+		responded, server.leaf = true, s.PeerCertificates[0]
 		err := enrollment.VerifyServer(s.PeerCertificates, name, enrollment.Trust{CAHash: q.pin})
-		if pinned = err == nil; len(q.roots) == 0 {
+		if server.pinned = err == nil; len(q.roots) == 0 {
 			return err
 		}
 		err = enrollment.VerifyServer(s.PeerCertificates, name, enrollment.Trust{Roots: q.roots})
-		if err != nil && pinned {
+		if err != nil && server.pinned {
 			return fmt.Errorf("this host is enrolled in another cluster, or under a CA that the servers do not have; to join anyway, erase %s", h.dataDir())
 		}
 		return err
 	}
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := h.cfg.Dial(dialing, address)
+	conn, err := h.dial(dialing, q, address)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, VerifyConnection: verify, Certificates: q.client}
-	secure, err := rpc.Encrypt(ctx, conn, c, q.client == nil)
+	server.Conn, err = rpc.Encrypt(ctx, conn, c, q.client == nil)
 	if err != nil {
 		conn.Close()
 		if !responded {
 			err = h.explainPort(address, err)
 		}
-		return nil, false, err
+		return nil, err
 	}
-	return secure, pinned, nil
+	return server, nil
 }
 
 // explainPort adds advice to the error of a port that did not complete the handshake. A load balancer without a backend fails in

@@ -19,11 +19,12 @@ type admission struct {
 	tx      *state.Tx
 	cluster *Cluster
 	request *Request
-	address string
+	address string         // at which the requester is verified, or ""
 	old     *Host          // the record with the requested name, or nil
 	member  *gossip.Member // the member with that name, or nil
 
 	credential string
+	joinToken  *TokenRecord // if that is the credential
 	change     Change
 }
 
@@ -39,6 +40,8 @@ func denied(format string, args ...any) error {
 func (s *Service) newAdmission(tx *state.Tx, r *Request, source string) *admission {
 	if r.Role == RoleServer { // a server can sign any address itself
 		source = cmp.Or(canonicalIP(r.Address), source)
+	} else if r.Proxied && source != canonicalIP(r.Address) {
+		source = ""
 	}
 	return &admission{tx: tx, cluster: ClusterOf(tx), request: r, address: source, old: FindHost(tx, r.Node), member: s.member(r.Node)}
 }
@@ -92,16 +95,31 @@ func (a *admission) renew() (*Host, error) {
 		return nil, denied("this host is enrolled as the %s %s: to change that, run lictor cluster remove -free %[2]s and join again", h.Role, h.Node)
 	}
 	h.Renewed = true
+	advertised := canonicalIP(a.request.Address)
+	elsewhere := isAlive(a.member) && a.member.Addr.String() != a.address
 	switch {
-	case a.address == "" || a.address == h.Address:
-	case !isAlive(a.member) || a.member.Addr.String() == a.address:
-		h.Address = a.address
-	case a.member.Addr.String() == canonicalIP(a.request.Address): // behind NAT; the recorded address stays
+	case a.isAt(h.Address):
+	case elsewhere && a.member.Addr.String() != advertised:
+		return nil, rpc.Errorf(rpc.Conflict, "%s is alive at %s with the same identity, so either that host or this one is a copy: "+
+			"stop the copy, delete its data directory and join it under another name", h.Node, a.member.Addr)
+	case a.address == "":
+	case a.reportsUse() && h.Address == advertised: // it has several addresses
+	case !a.reportsUse() && elsewhere: // behind NAT, or a load balancer that 0.6.0 does not report
 	default:
-		return nil, rpc.Errorf(rpc.Conflict, "%s is alive at %s: if this host is a copy, delete its data directory and join under another name",
-			h.Node, a.member.Addr)
+		h.Address = a.address
 	}
 	return &h, nil
+}
+
+// isAt reports whether the requester is verified at an address.
+func (a *admission) isAt(address string) bool { return address != "" && address == a.address }
+
+// subject returns what the host's certificate covers: its record, and the source address of a host that has several.
+func (a *admission) subject(h Host) *Host {
+	if a.reportsUse() && a.address != "" {
+		h.IPAddresses = distinct(h.IPAddresses, []string{a.address})
+	}
+	return &h
 }
 
 // authenticate checks the credentials of a host without a valid record. token is its agent token, or nil.
@@ -155,8 +173,8 @@ func (a *admission) useJoinToken() (*Host, error) {
 		return nil, errCredentials
 	}
 	t := *stored
-	a.credential = "join token " + t.ID
-	repeated := a.old != nil && a.old.JoinTokenID == t.ID && !a.old.Renewed // the response may have been lost
+	a.credential, a.joinToken = "join token "+t.ID, stored
+	repeated := a.isRepeated()
 	switch {
 	case t.Role != a.request.Role:
 		return nil, denied("the join token is for the role %s, not %s", t.Role, a.request.Role)
@@ -171,10 +189,21 @@ func (a *admission) useJoinToken() (*Host, error) {
 	return &Host{JoinTokenID: t.ID, DNSNames: expandNames(t.DNSNames, a.request.Node), IPAddresses: t.IPAddresses}, nil
 }
 
+// hasSameToken reports whether the request's join token enrolled the recorded host.
+func (a *admission) hasSameToken() bool {
+	return a.old != nil && a.joinToken != nil && a.old.JoinTokenID == a.joinToken.ID
+}
+
+// isRepeated reports whether the request may repeat a join whose response was lost.
+func (a *admission) isRepeated() bool { return a.hasSameToken() && !a.old.Renewed }
+
 // checkName returns an error if the name belongs to another host.
 func (a *admission) checkName() error {
 	node, client := a.request.Node, a.request.Role == RoleClient
 	conflict := func(reason, remedy string) error {
+		if a.address == "" {
+			reason += " (this host reached no server's RPC port directly, so its address is unverified)"
+		}
 		return rpc.Errorf(rpc.Conflict, "the node name %s %s: choose another name, or %s", node, reason, remedy)
 	}
 	free := "run lictor cluster remove -free " + node
@@ -186,15 +215,17 @@ func (a *admission) checkName() error {
 	switch {
 	case a.old != nil && isAlive(a.member):
 		return conflict("belongs to a live agent", "stop that agent and "+free)
-	case a.old != nil && (a.old.Address != a.address || a.old.Role != a.request.Role):
-		return conflict("belongs to the "+a.old.Role+" at "+a.old.Address, free)
+	case a.isRepeated() && a.old.Address == "":
+		return nil
+	case a.old != nil && (!a.isAt(a.old.Address) || a.old.Role != a.request.Role):
+		return conflict("belongs to the "+a.old.Role+" at "+cmp.Or(a.old.Address, "an unknown address"), free)
 	case a.old != nil:
 		return nil
 	case isAlive(a.member) && (a.member.Addr.String() != a.address || (client && a.member.IsServer())):
 		return conflict("belongs to a live agent", "stop that agent")
 	}
 	// The agent token could write to an external node, or to that of a stopped agent that has not enrolled.
-	if n := catalog.FindNode(a.tx, node); client && n != nil && n.Address != a.address {
+	if n := catalog.FindNode(a.tx, node); client && n != nil && !a.isAt(n.Address) {
 		return conflict("is in the catalog with another address", "deregister that node. For a stopped agent, run lictor force-leave "+node)
 	}
 	return nil

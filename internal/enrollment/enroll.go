@@ -87,7 +87,7 @@ func (s *Service) enroll(ctx context.Context, r *Request, attempt *Attempt) (res
 		if attempt.Credential = a.credential; err != nil {
 			return nil, err
 		}
-		signed, notAfter, err := a.cluster.Authority.issue(h, key, s.reservedFrom(tx, h))
+		signed, notAfter, err := a.cluster.Authority.issue(a.subject(*h), key, s.reservedFrom(tx, h))
 		if err != nil {
 			return nil, err
 		}

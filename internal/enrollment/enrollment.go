@@ -90,7 +90,7 @@ type Cluster struct {
 type Host struct {
 	Node          string
 	Role          string        // `server` or `client`
-	Address       string        // the source address of its requests
+	Address       string        // from which it has reached a server, preferably the advertised one; empty if only through a load balancer
 	HTTPSPort     int           `json:",omitempty"`
 	DNSNames      []string      `json:",omitempty" msg:"DNSNames,allownil"`    // additional names from its join token
 	IPAddresses   []string      `json:",omitempty" msg:"IPAddresses,allownil"` // additional addresses from its join token

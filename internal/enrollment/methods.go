@@ -45,6 +45,7 @@ type Request struct {
 	CSR        string // see NewKey; only its public key is used
 	NodeID     string `msg:"NodeID,omitempty"`   // empty before the agent has started, and from 0.6.0
 	Revision   string `msg:"Revision,omitempty"` // of the response that the agent uses; empty before it has one, and from 0.6.0
+	Proxied    bool   `msg:"Proxied,omitempty"`  // not sent to a server's own address, so the source may be a load balancer
 
 	AgentToken  string
 	JoinSecret  string // JoinToken.Secret

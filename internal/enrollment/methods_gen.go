@@ -212,8 +212,8 @@ func (z *Founding) Msgsize() (s int) {
 func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(12)
-	var zb0001Mask uint16 /* 12 bits */
+	zb0001Len := uint32(13)
+	var zb0001Mask uint16 /* 13 bits */
 	_ = zb0001Mask
 	if z.NodeID == "" {
 		zb0001Len--
@@ -222,6 +222,10 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.Revision == "" {
 		zb0001Len--
 		zb0001Mask |= 0x80
+	}
+	if z.Proxied == false {
+		zb0001Len--
+		zb0001Mask |= 0x100
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -255,6 +259,11 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "Revision"
 			o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
 			o = msgp.AppendString(o, z.Revision)
+		}
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "Proxied"
+			o = append(o, 0xa7, 0x50, 0x72, 0x6f, 0x78, 0x69, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.Proxied)
 		}
 		// string "AgentToken"
 		o = append(o, 0xaa, 0x41, 0x67, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
@@ -342,6 +351,12 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Revision")
 				return
 			}
+		case "Proxied":
+			z.Proxied, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Proxied")
+				return
+			}
 		case "AgentToken":
 			z.AgentToken, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -388,7 +403,7 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Request) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 5 + msgp.StringPrefixSize + len(z.Role) + 8 + msgp.StringPrefixSize + len(z.Address) + 10 + msgp.IntSize + 4 + msgp.StringPrefixSize + len(z.CSR) + 7 + msgp.StringPrefixSize + len(z.NodeID) + 9 + msgp.StringPrefixSize + len(z.Revision) + 11 + msgp.StringPrefixSize + len(z.AgentToken) + 11 + msgp.StringPrefixSize + len(z.JoinSecret) + 12 + msgp.StringPrefixSize + len(z.Certificate) + 6 + msgp.BytesPrefixSize + len(z.Proof)
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 5 + msgp.StringPrefixSize + len(z.Role) + 8 + msgp.StringPrefixSize + len(z.Address) + 10 + msgp.IntSize + 4 + msgp.StringPrefixSize + len(z.CSR) + 7 + msgp.StringPrefixSize + len(z.NodeID) + 9 + msgp.StringPrefixSize + len(z.Revision) + 8 + msgp.BoolSize + 11 + msgp.StringPrefixSize + len(z.AgentToken) + 11 + msgp.StringPrefixSize + len(z.JoinSecret) + 12 + msgp.StringPrefixSize + len(z.Certificate) + 6 + msgp.BytesPrefixSize + len(z.Proof)
 	return
 }
 
