@@ -67,6 +67,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"assign external checks", l.services.external.Run},
 		{"remove expired tokens", l.services.acl.Reap},
 		{"prune departed hosts", l.services.enrollment.Prune},
+		{"record hosts that have left", l.services.enrollment.RecordLeaves},
 		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.log) }},
 		{"lint config entries for Consul secondaries", l.services.entry.LintForConsul},
 		{"log mass deregistrations", l.services.destructive.run},

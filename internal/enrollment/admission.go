@@ -94,7 +94,7 @@ func (a *admission) renew() (*Host, error) {
 	if h.Role != a.request.Role || h.Node != a.request.Node {
 		return nil, denied("this host is enrolled as the %s %s: to change that, run lictor cluster remove -free %[2]s and join again", h.Role, h.Node)
 	}
-	h.Renewed = true
+	h.Renewed, h.Left = true, false
 	advertised := canonicalIP(a.request.Address)
 	elsewhere := isAlive(a.member) && a.member.Addr.String() != a.address
 	switch {
@@ -215,7 +215,7 @@ func (a *admission) checkName() error {
 	switch {
 	case a.old != nil && isAlive(a.member):
 		return conflict("belongs to a live agent", "stop that agent and "+free)
-	case a.isRepeated() && a.old.Address == "":
+	case a.isRepeated() && a.old.Address == "", a.mayReuseName():
 		return nil
 	case a.old != nil && (!a.isAt(a.old.Address) || a.old.Role != a.request.Role):
 		return conflict("belongs to the "+a.old.Role+" at "+cmp.Or(a.old.Address, "an unknown address"), free)

@@ -102,6 +102,7 @@ type Host struct {
 	NotAfter      acl.Timestamp // when that certificate expires
 	Renewed       bool          `json:"-"`                        // it has used its agent token, so it received the response to its join
 	NodeID        string        `json:"-" msg:"NodeID,omitempty"` // as its agent last reported it; empty before 0.7.0 is finalized
+	Left          bool          `json:"-" msg:"Left,omitempty"`   // see RecordLeaves
 }
 
 // A TokenRecord is a join token without its secret.
@@ -117,6 +118,7 @@ type TokenRecord struct {
 	Uses           int
 	CreateTime     acl.Timestamp
 	ExpirationTime acl.Timestamp `json:",omitempty"`
+	ReuseNames     bool          `json:",omitempty" msg:"ReuseNames,omitempty"` // a client may take the name of one that the token enrolled and that has left
 }
 
 const clusterKey = "cluster"

@@ -385,12 +385,16 @@ func (z *Cluster) Msgsize() (s int) {
 func (z *Host) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(14)
-	var zb0001Mask uint16 /* 14 bits */
+	zb0001Len := uint32(15)
+	var zb0001Mask uint16 /* 15 bits */
 	_ = zb0001Mask
 	if z.NodeID == "" {
 		zb0001Len--
 		zb0001Mask |= 0x2000
+	}
+	if z.Left == false {
+		zb0001Len--
+		zb0001Mask |= 0x4000
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -458,6 +462,11 @@ func (z *Host) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "NodeID"
 			o = append(o, 0xa6, 0x4e, 0x6f, 0x64, 0x65, 0x49, 0x44)
 			o = msgp.AppendString(o, z.NodeID)
+		}
+		if (zb0001Mask & 0x4000) == 0 { // if not omitted
+			// string "Left"
+			o = append(o, 0xa4, 0x4c, 0x65, 0x66, 0x74)
+			o = msgp.AppendBool(o, z.Left)
 		}
 	}
 	return
@@ -601,6 +610,12 @@ func (z *Host) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "NodeID")
 				return
 			}
+		case "Left":
+			z.Left, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Left")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -623,7 +638,7 @@ func (z *Host) Msgsize() (s int) {
 	for za0002 := range z.IPAddresses {
 		s += msgp.StringPrefixSize + len(z.IPAddresses[za0002])
 	}
-	s += 12 + msgp.StringPrefixSize + len(z.JoinTokenID) + 14 + msgp.StringPrefixSize + len(z.AgentAccessor) + 12 + msgp.StringPrefixSize + len(z.DNSAccessor) + 10 + msgp.StringPrefixSize + len(z.TokenHash) + 9 + msgp.StringPrefixSize + len(z.Revision) + 9 + z.NotAfter.Msgsize() + 8 + msgp.BoolSize + 7 + msgp.StringPrefixSize + len(z.NodeID)
+	s += 12 + msgp.StringPrefixSize + len(z.JoinTokenID) + 14 + msgp.StringPrefixSize + len(z.AgentAccessor) + 12 + msgp.StringPrefixSize + len(z.DNSAccessor) + 10 + msgp.StringPrefixSize + len(z.TokenHash) + 9 + msgp.StringPrefixSize + len(z.Revision) + 9 + z.NotAfter.Msgsize() + 8 + msgp.BoolSize + 7 + msgp.StringPrefixSize + len(z.NodeID) + 5 + msgp.BoolSize
 	return
 }
 
@@ -757,61 +772,79 @@ func (z *Settings) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *TokenRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 11
-	// string "ID"
-	o = append(o, 0x8b, 0xa2, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ID)
-	// string "Role"
-	o = append(o, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
-	o = msgp.AppendString(o, z.Role)
-	// string "Description"
-	o = append(o, 0xab, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x70, 0x74, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.Description)
-	// string "Hash"
-	o = append(o, 0xa4, 0x48, 0x61, 0x73, 0x68)
-	o = msgp.AppendString(o, z.Hash)
-	// string "CAHash"
-	o = append(o, 0xa6, 0x43, 0x41, 0x48, 0x61, 0x73, 0x68)
-	o = msgp.AppendString(o, z.CAHash)
-	// string "DNSNames"
-	o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x4e, 0x61, 0x6d, 0x65, 0x73)
-	if z.DNSNames == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
-		for za0001 := range z.DNSNames {
-			o = msgp.AppendString(o, z.DNSNames[za0001])
+	// check for omitted fields
+	zb0001Len := uint32(12)
+	var zb0001Mask uint16 /* 12 bits */
+	_ = zb0001Mask
+	if z.ReuseNames == false {
+		zb0001Len--
+		zb0001Mask |= 0x800
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "ID"
+		o = append(o, 0xa2, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ID)
+		// string "Role"
+		o = append(o, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
+		o = msgp.AppendString(o, z.Role)
+		// string "Description"
+		o = append(o, 0xab, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x70, 0x74, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.Description)
+		// string "Hash"
+		o = append(o, 0xa4, 0x48, 0x61, 0x73, 0x68)
+		o = msgp.AppendString(o, z.Hash)
+		// string "CAHash"
+		o = append(o, 0xa6, 0x43, 0x41, 0x48, 0x61, 0x73, 0x68)
+		o = msgp.AppendString(o, z.CAHash)
+		// string "DNSNames"
+		o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x4e, 0x61, 0x6d, 0x65, 0x73)
+		if z.DNSNames == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
+			for za0001 := range z.DNSNames {
+				o = msgp.AppendString(o, z.DNSNames[za0001])
+			}
 		}
-	}
-	// string "IPAddresses"
-	o = append(o, 0xab, 0x49, 0x50, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	if z.IPAddresses == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
-		for za0002 := range z.IPAddresses {
-			o = msgp.AppendString(o, z.IPAddresses[za0002])
+		// string "IPAddresses"
+		o = append(o, 0xab, 0x49, 0x50, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		if z.IPAddresses == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
+			for za0002 := range z.IPAddresses {
+				o = msgp.AppendString(o, z.IPAddresses[za0002])
+			}
 		}
-	}
-	// string "MaxUses"
-	o = append(o, 0xa7, 0x4d, 0x61, 0x78, 0x55, 0x73, 0x65, 0x73)
-	o = msgp.AppendInt(o, z.MaxUses)
-	// string "Uses"
-	o = append(o, 0xa4, 0x55, 0x73, 0x65, 0x73)
-	o = msgp.AppendInt(o, z.Uses)
-	// string "CreateTime"
-	o = append(o, 0xaa, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x54, 0x69, 0x6d, 0x65)
-	o, err = z.CreateTime.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "CreateTime")
-		return
-	}
-	// string "ExpirationTime"
-	o = append(o, 0xae, 0x45, 0x78, 0x70, 0x69, 0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x54, 0x69, 0x6d, 0x65)
-	o, err = z.ExpirationTime.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "ExpirationTime")
-		return
+		// string "MaxUses"
+		o = append(o, 0xa7, 0x4d, 0x61, 0x78, 0x55, 0x73, 0x65, 0x73)
+		o = msgp.AppendInt(o, z.MaxUses)
+		// string "Uses"
+		o = append(o, 0xa4, 0x55, 0x73, 0x65, 0x73)
+		o = msgp.AppendInt(o, z.Uses)
+		// string "CreateTime"
+		o = append(o, 0xaa, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x54, 0x69, 0x6d, 0x65)
+		o, err = z.CreateTime.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "CreateTime")
+			return
+		}
+		// string "ExpirationTime"
+		o = append(o, 0xae, 0x45, 0x78, 0x70, 0x69, 0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x54, 0x69, 0x6d, 0x65)
+		o, err = z.ExpirationTime.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "ExpirationTime")
+			return
+		}
+		if (zb0001Mask & 0x800) == 0 { // if not omitted
+			// string "ReuseNames"
+			o = append(o, 0xaa, 0x52, 0x65, 0x75, 0x73, 0x65, 0x4e, 0x61, 0x6d, 0x65, 0x73)
+			o = msgp.AppendBool(o, z.ReuseNames)
+		}
 	}
 	return
 }
@@ -936,6 +969,12 @@ func (z *TokenRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "ExpirationTime")
 				return
 			}
+		case "ReuseNames":
+			z.ReuseNames, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "ReuseNames")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -958,6 +997,6 @@ func (z *TokenRecord) Msgsize() (s int) {
 	for za0002 := range z.IPAddresses {
 		s += msgp.StringPrefixSize + len(z.IPAddresses[za0002])
 	}
-	s += 8 + msgp.IntSize + 5 + msgp.IntSize + 11 + z.CreateTime.Msgsize() + 15 + z.ExpirationTime.Msgsize()
+	s += 8 + msgp.IntSize + 5 + msgp.IntSize + 11 + z.CreateTime.Msgsize() + 15 + z.ExpirationTime.Msgsize() + 11 + msgp.BoolSize
 	return
 }

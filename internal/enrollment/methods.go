@@ -86,8 +86,9 @@ type TokenRequest struct {
 	Description string
 	TTL         string   // a duration, or `0` for no expiry; the default is `24h` for servers and no expiry for clients
 	MaxUses     int      // 0 means unlimited
-	DNSNames    []string `msg:"DNSNames,allownil"`    // additional certificate names; `*.example.com` becomes `NODE.example.com`
-	IPAddresses []string `msg:"IPAddresses,allownil"` // additional certificate addresses
+	DNSNames    []string `msg:"DNSNames,allownil"`                      // additional certificate names; `*.example.com` becomes `NODE.example.com`
+	IPAddresses []string `msg:"IPAddresses,allownil"`                   // additional certificate addresses
+	ReuseNames  bool     `json:",omitempty" msg:"ReuseNames,omitempty"` // a client may take the name of one that the token enrolled and that has left
 }
 
 // A CreatedToken is a new join token.

@@ -1133,37 +1133,55 @@ func (z ServerAddress) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *TokenRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 6
-	// string "Role"
-	o = append(o, 0x86, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
-	o = msgp.AppendString(o, z.Role)
-	// string "Description"
-	o = append(o, 0xab, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x70, 0x74, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.Description)
-	// string "TTL"
-	o = append(o, 0xa3, 0x54, 0x54, 0x4c)
-	o = msgp.AppendString(o, z.TTL)
-	// string "MaxUses"
-	o = append(o, 0xa7, 0x4d, 0x61, 0x78, 0x55, 0x73, 0x65, 0x73)
-	o = msgp.AppendInt(o, z.MaxUses)
-	// string "DNSNames"
-	o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x4e, 0x61, 0x6d, 0x65, 0x73)
-	if z.DNSNames == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
-		for za0001 := range z.DNSNames {
-			o = msgp.AppendString(o, z.DNSNames[za0001])
-		}
+	// check for omitted fields
+	zb0001Len := uint32(7)
+	var zb0001Mask uint8 /* 7 bits */
+	_ = zb0001Mask
+	if z.ReuseNames == false {
+		zb0001Len--
+		zb0001Mask |= 0x40
 	}
-	// string "IPAddresses"
-	o = append(o, 0xab, 0x49, 0x50, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	if z.IPAddresses == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
-		for za0002 := range z.IPAddresses {
-			o = msgp.AppendString(o, z.IPAddresses[za0002])
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Role"
+		o = append(o, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
+		o = msgp.AppendString(o, z.Role)
+		// string "Description"
+		o = append(o, 0xab, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x70, 0x74, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.Description)
+		// string "TTL"
+		o = append(o, 0xa3, 0x54, 0x54, 0x4c)
+		o = msgp.AppendString(o, z.TTL)
+		// string "MaxUses"
+		o = append(o, 0xa7, 0x4d, 0x61, 0x78, 0x55, 0x73, 0x65, 0x73)
+		o = msgp.AppendInt(o, z.MaxUses)
+		// string "DNSNames"
+		o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x4e, 0x61, 0x6d, 0x65, 0x73)
+		if z.DNSNames == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.DNSNames)))
+			for za0001 := range z.DNSNames {
+				o = msgp.AppendString(o, z.DNSNames[za0001])
+			}
+		}
+		// string "IPAddresses"
+		o = append(o, 0xab, 0x49, 0x50, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		if z.IPAddresses == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.IPAddresses)))
+			for za0002 := range z.IPAddresses {
+				o = msgp.AppendString(o, z.IPAddresses[za0002])
+			}
+		}
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "ReuseNames"
+			o = append(o, 0xaa, 0x52, 0x65, 0x75, 0x73, 0x65, 0x4e, 0x61, 0x6d, 0x65, 0x73)
+			o = msgp.AppendBool(o, z.ReuseNames)
 		}
 	}
 	return
@@ -1259,6 +1277,12 @@ func (z *TokenRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "ReuseNames":
+			z.ReuseNames, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "ReuseNames")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1281,5 +1305,6 @@ func (z *TokenRequest) Msgsize() (s int) {
 	for za0002 := range z.IPAddresses {
 		s += msgp.StringPrefixSize + len(z.IPAddresses[za0002])
 	}
+	s += 11 + msgp.BoolSize
 	return
 }

@@ -27,12 +27,15 @@ func (s *Service) CreateToken(ctx context.Context, az acl.Authorizer, r *TokenRe
 		if err := c.Authority.checkNames(r); err != nil {
 			return nil, err
 		}
+		if r.ReuseNames && !isFinalized(tx) {
+			return nil, rpc.Errorf(rpc.Invalid, "reusing names needs a finalized upgrade to 0.7.0: run lictor operator upgrade finalize")
+		}
 		token, err := c.Authority.newJoinToken(r.Role)
 		if err != nil {
 			return nil, err
 		}
 		record := token.record(r.Description, ttl)
-		record.MaxUses, record.DNSNames, record.IPAddresses = r.MaxUses, r.DNSNames, r.IPAddresses
+		record.MaxUses, record.DNSNames, record.IPAddresses, record.ReuseNames = r.MaxUses, r.DNSNames, r.IPAddresses, r.ReuseNames
 		created = CreatedToken{TokenRecord: record.redacted(), Token: token.Encode()}
 		evicted, err := evictJoinToken(tx)
 		return &Change{DeleteJoinTokens: evicted, JoinTokens: []TokenRecord{record}}, err
@@ -46,6 +49,8 @@ func (r *TokenRequest) normalize() (ttl time.Duration, err error) {
 		return 0, rpc.Errorf(rpc.Invalid, "TTL must be a duration such as 24h, or 0 for no expiry")
 	}
 	switch {
+	case r.ReuseNames && r.Role == RoleServer:
+		return 0, rpc.Errorf(rpc.Invalid, "only a join token for clients can reuse names")
 	case r.MaxUses < 0:
 		return 0, rpc.Errorf(rpc.Invalid, "MaxUses must not be negative")
 	case len(r.Description) > maxDescription:

@@ -24,6 +24,7 @@ func NewTokenCreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.Var((*cli.List)(&request.DNSNames), "dns-name", "Add a DNS `name` to each host's certificate. "+
 		"*.example.com stands for the node's name in that domain. May be repeated.")
 	fs.Var((*cli.List)(&request.IPAddresses), "ip-address", "Add an IP `address` to each host's certificate. May be repeated.")
+	fs.BoolVar(&request.ReuseNames, "reuse-names", false, "Let a client at any address take the name of one that joined with this token and left gracefully.")
 	return func(ctx context.Context, args []string) error {
 		if request.Role != enrollment.RoleServer && request.Role != enrollment.RoleClient {
 			return cli.Failf("-role must be server or client")
@@ -35,6 +36,9 @@ func NewTokenCreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		var created enrollment.CreatedToken
 		if err := cli.Send(ctx, api, http.MethodPut, clusterPath+"/token", request, &created); err != nil {
 			return cli.Failf("Error creating the join token: %w", err)
+		}
+		if request.ReuseNames && !created.ReuseNames {
+			return cli.Failf("-reuse-names needs 0.7.0 on this agent and the servers. Revoke the token %s, which was created without it", created.ID)
 		}
 		return report.Print(created, func() { c.Printf("%s\n", created.Token) })
 	}
@@ -64,6 +68,9 @@ func printTokens(c *cli.Console, tokens []enrollment.TokenRecord) {
 			uses += fmt.Sprint("/", t.MaxUses)
 		}
 		names := strings.Join(slices.Concat(t.DNSNames, t.IPAddresses), ",")
+		if t.ReuseNames {
+			names = strings.TrimSpace(names + " (reuses node names)")
+		}
 		rows = append(rows, []string{t.ID, t.Role, uses, formatTime(t.ExpirationTime, "never"), cli.Printable(t.Description), names})
 	}
 	c.Columns(rows)
