@@ -18,7 +18,7 @@ import (
 const startupTimeout = time.Minute
 
 // Join requests credentials on an operator's command, and saves them. An enrolled host needs no join token, unless the cluster
-// refuses its identity: the token then gives it a new one.
+// refuses its identity: the token then gives it a new one. Otherwise a token only adds its names to the certificate.
 func (h *Host) Join(ctx context.Context, joinToken string) error {
 	if err := h.checkJoin(joinToken); err != nil {
 		return err
@@ -28,13 +28,13 @@ func (h *Host) Join(ctx context.Context, joinToken string) error {
 	if err != nil {
 		return err
 	}
-	q.needsPin = joinToken != ""
+	q.needsPin, q.args.AddNames = joinToken != "", joinToken != ""
 	source := h.configuredServers
 	if len(h.cfg.Settings().Enrollment.Servers) == 0 {
 		source = h.savedServers
 	}
 	resp, err := h.send(ctx, q, source)
-	if isRefusal(err) && h.Enrolled() && joinToken != "" {
+	if isRefusal(err) && rpc.CodeOf(err) != rpc.Invalid && h.Enrolled() && joinToken != "" {
 		q.args.AgentToken, q.args.Certificate, q.args.Proof = "", "", nil
 		resp, err = h.send(ctx, q, source)
 	}

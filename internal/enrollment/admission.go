@@ -108,7 +108,28 @@ func (a *admission) renew() (*Host, error) {
 	default:
 		h.Address = a.address
 	}
-	return &h, nil
+	return &h, a.addNames(&h)
+}
+
+// addNames gives an enrolled host the names and addresses of a join token. One that adds none is not used, so a join can be repeated.
+func (a *admission) addNames(h *Host) error {
+	if !a.request.AddNames {
+		return nil
+	}
+	t := a.findJoinToken()
+	if t == nil {
+		return nil
+	}
+	names, addresses := distinct(h.DNSNames, expandNames(t.DNSNames, h.Node)), distinct(h.IPAddresses, t.IPAddresses)
+	switch {
+	case len(names) == len(distinct(h.DNSNames)) && len(addresses) == len(distinct(h.IPAddresses)):
+		return nil
+	case max(len(names), len(addresses)) > maxNames:
+		return rpc.Errorf(rpc.Invalid, "a host can have at most %d additional DNS names, and as many addresses: "+
+			"run lictor cluster remove -free %s and join again", maxNames, h.Node)
+	}
+	h.DNSNames, h.IPAddresses = names, addresses
+	return a.spend(*t, false)
 }
 
 // isAt reports whether the requester is verified at an address.
@@ -167,26 +188,40 @@ func (a *admission) hostFrom(cert *x509.Certificate) *Host {
 	return h
 }
 
+// findJoinToken returns the record of the request's join token, or nil.
+func (a *admission) findJoinToken() *TokenRecord {
+	if t := JoinTokens.Get(a.tx, tokenID(a.request.JoinSecret)); t != nil && t.Hash == hash(a.request.JoinSecret) {
+		return t
+	}
+	return nil
+}
+
 func (a *admission) useJoinToken() (*Host, error) {
-	stored := JoinTokens.Get(a.tx, tokenID(a.request.JoinSecret))
-	if stored == nil || stored.Hash != hash(a.request.JoinSecret) {
+	t := a.findJoinToken()
+	if t == nil {
 		return nil, errCredentials
 	}
-	t := *stored
-	a.credential, a.joinToken = "join token "+t.ID, stored
-	repeated := a.isRepeated()
+	a.credential, a.joinToken = "join token "+t.ID, t
+	if err := a.spend(*t, a.isRepeated()); err != nil {
+		return nil, err
+	}
+	return &Host{JoinTokenID: t.ID, DNSNames: expandNames(t.DNSNames, a.request.Node), IPAddresses: t.IPAddresses}, nil
+}
+
+// spend checks that a join token is valid for the request, and counts the use unless it is repeated.
+func (a *admission) spend(t TokenRecord, repeated bool) error {
 	switch {
 	case t.Role != a.request.Role:
-		return nil, denied("the join token is for the role %s, not %s", t.Role, a.request.Role)
+		return denied("the join token is for the role %s, not %s", t.Role, a.request.Role)
 	case t.expired():
-		return nil, denied("the join token has expired: get another from lictor cluster token create")
+		return denied("the join token has expired: get another from lictor cluster token create")
 	case t.usedUp() && !repeated:
-		return nil, denied("the join token has no uses left: get another from lictor cluster token create")
+		return denied("the join token has no uses left: get another from lictor cluster token create")
 	case !repeated:
 		t.Uses++
 		a.change.JoinTokens = []TokenRecord{t}
 	}
-	return &Host{JoinTokenID: t.ID, DNSNames: expandNames(t.DNSNames, a.request.Node), IPAddresses: t.IPAddresses}, nil
+	return nil
 }
 
 // hasSameToken reports whether the request's join token enrolled the recorded host.

@@ -103,7 +103,7 @@ func (s *Service) enroll(ctx context.Context, r *Request, attempt *Attempt) (res
 			h.NodeID = strings.ToLower(r.NodeID)
 		}
 		a.change.Hosts, attempt.Accessor = []Host{*h}, h.AgentAccessor
-		a.change.Renewal = a.credential == byAgentToken && len(a.change.ACLTokens) == 0
+		a.change.Renewal = a.credential == byAgentToken && len(a.change.ACLTokens) == 0 && len(a.change.JoinTokens) == 0
 		return &a.change, s.describeCluster(tx, resp)
 	})
 	return resp, err
@@ -120,7 +120,7 @@ func (s *Service) awaitTurn(ctx context.Context, r *Request, attempt *Attempt) (
 	if attempt.Credential = a.credential; err != nil {
 		return 0, nil, err
 	}
-	if a.credential == byAgentToken && aclstore.FindToken(tx, h.DNSAccessor) != nil {
+	if a.credential == byAgentToken && aclstore.FindToken(tx, h.DNSAccessor) != nil && len(a.change.JoinTokens) == 0 {
 		return shared, func() {}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxJoinWait)

@@ -51,6 +51,8 @@ type Request struct {
 	JoinSecret  string // JoinToken.Secret
 	Certificate string // set by Prove
 	Proof       []byte `msg:"Proof,allownil"`
+
+	AddNames bool `msg:"AddNames,omitempty"` // an operator gave the join token, so an enrolled host gets its names and addresses too
 }
 
 // A Response is what an agent needs to run. It never has the signing key, which servers receive through Raft.

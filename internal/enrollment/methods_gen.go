@@ -212,8 +212,8 @@ func (z *Founding) Msgsize() (s int) {
 func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(13)
-	var zb0001Mask uint16 /* 13 bits */
+	zb0001Len := uint32(14)
+	var zb0001Mask uint16 /* 14 bits */
 	_ = zb0001Mask
 	if z.NodeID == "" {
 		zb0001Len--
@@ -226,6 +226,10 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.Proxied == false {
 		zb0001Len--
 		zb0001Mask |= 0x100
+	}
+	if z.AddNames == false {
+		zb0001Len--
+		zb0001Mask |= 0x2000
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -280,6 +284,11 @@ func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 			o = msgp.AppendNil(o)
 		} else {
 			o = msgp.AppendBytes(o, z.Proof)
+		}
+		if (zb0001Mask & 0x2000) == 0 { // if not omitted
+			// string "AddNames"
+			o = append(o, 0xa8, 0x41, 0x64, 0x64, 0x4e, 0x61, 0x6d, 0x65, 0x73)
+			o = msgp.AppendBool(o, z.AddNames)
 		}
 	}
 	return
@@ -389,6 +398,12 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					z.Proof = make([]byte, 0)
 				}
 			}
+		case "AddNames":
+			z.AddNames, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "AddNames")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -403,7 +418,7 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Request) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 5 + msgp.StringPrefixSize + len(z.Role) + 8 + msgp.StringPrefixSize + len(z.Address) + 10 + msgp.IntSize + 4 + msgp.StringPrefixSize + len(z.CSR) + 7 + msgp.StringPrefixSize + len(z.NodeID) + 9 + msgp.StringPrefixSize + len(z.Revision) + 8 + msgp.BoolSize + 11 + msgp.StringPrefixSize + len(z.AgentToken) + 11 + msgp.StringPrefixSize + len(z.JoinSecret) + 12 + msgp.StringPrefixSize + len(z.Certificate) + 6 + msgp.BytesPrefixSize + len(z.Proof)
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 5 + msgp.StringPrefixSize + len(z.Role) + 8 + msgp.StringPrefixSize + len(z.Address) + 10 + msgp.IntSize + 4 + msgp.StringPrefixSize + len(z.CSR) + 7 + msgp.StringPrefixSize + len(z.NodeID) + 9 + msgp.StringPrefixSize + len(z.Revision) + 8 + msgp.BoolSize + 11 + msgp.StringPrefixSize + len(z.AgentToken) + 11 + msgp.StringPrefixSize + len(z.JoinSecret) + 12 + msgp.StringPrefixSize + len(z.Certificate) + 6 + msgp.BytesPrefixSize + len(z.Proof) + 9 + msgp.BoolSize
 	return
 }
 
