@@ -163,7 +163,7 @@ func (a *admission) authenticate(token *aclstore.Token) (*Host, error) {
 
 // isNewerThanBackup reports whether the lost cluster issued the certificate to this client agent.
 func (a *admission) isNewerThanBackup(cert *x509.Certificate) bool {
-	issued := acl.TimestampOf(cert.NotBefore.Add(backdate))
+	issued := acl.TimestampOf(issueTime(cert))
 	for removal := range removalsOf(a.tx, a.request.Node) {
 		if removal.Time >= issued {
 			return false
