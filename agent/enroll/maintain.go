@@ -50,7 +50,7 @@ func (r *Renewer) install() {
 		return
 	}
 	r.report("failed to write to enrollment.public_dir; the CLI needs -http-addr and -ca-file", publish(r.host.cfg.Settings(), saved.Response.Roots))
-	e.Distrusted = func() { r.distrusted.Store(true) }
+	r.cfg.Certs.OnRefused(func() { r.distrusted.Store(true) })
 	r.cfg.Certs.SetEnrolled(e)
 	r.notBefore.Store(&e.Pair.Leaf.NotBefore)
 	r.notAfter.Store(&e.Pair.Leaf.NotAfter)
