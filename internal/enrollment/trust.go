@@ -47,8 +47,9 @@ func verify(chain []*x509.Certificate, name string, t Trust) error {
 }
 
 // unconstrained drops a CA's name constraint. A later CA may have added domains, and only the name of the role matters here.
+// It also drops the path length, because an adopted CA with a limit must verify the roots that it cross-signs.
 func unconstrained(ca *x509.Certificate) *x509.Certificate {
 	c := *ca
-	c.PermittedDNSDomains = nil
+	c.PermittedDNSDomains, c.MaxPathLen, c.MaxPathLenZero = nil, -1, false
 	return &c
 }
