@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"lictor/internal/enrollment"
-	"lictor/internal/foundation/tlsconfig"
+	"lictor/internal/foundation/pki"
 	"lictor/internal/rpc"
 )
 
@@ -69,6 +69,6 @@ func covers(resp *enrollment.Response, address string) bool {
 	if resp == nil {
 		return false
 	}
-	certs, err := tlsconfig.Parse([]byte(resp.Certificate))
-	return err == nil && len(certs) > 0 && certs[0].VerifyHostname(address) == nil
+	cert, err := pki.ParseCertificate(resp.Certificate)
+	return err == nil && cert.VerifyHostname(address) == nil
 }

@@ -77,10 +77,7 @@ func (r record) renewed(resp *enrollment.Response, key string) (*record, error) 
 	}
 	// Between a third and half of the lifetime. Round selects the wall clock, which also runs during a suspend.
 	r.ScheduledAt = time.Now().Round(0)
-	left := e.Pair.Leaf.NotAfter.Sub(r.ScheduledAt)
-	if resp.Lifetime > 0 { // a slow clock overestimates how long the servers accept the certificate
-		left = min(left, resp.Lifetime)
-	}
+	left := min(e.Pair.Leaf.NotAfter.Sub(r.ScheduledAt), enrollment.LifetimeOf(e.Pair.Leaf)) // a slow clock overestimates the first
 	left = max(left, time.Second)
 	r.RenewAt = r.ScheduledAt.Add(left/2 - rand.N(left/6))
 	r.SignAt = r.ScheduledAt.Add(left * 3 / 5)

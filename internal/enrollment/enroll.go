@@ -92,7 +92,7 @@ func (s *Service) enroll(ctx context.Context, r *Request, attempt *Attempt) (res
 			return nil, err
 		}
 		resp = signed
-		resp.Lifetime, resp.Confirm = time.Until(notAfter), true
+		resp.Confirm = true
 		resp.AgentToken, resp.DNSToken = uuid.NewString(), uuid.NewString()
 		a.change.ACLTokens = h.ensureTokens(tx, s.cfg.Datacenter, resp)
 		h.Revision, h.NotAfter, h.HTTPSPort = resp.Revision, acl.TimestampOf(notAfter), max(r.HTTPSPort, 0)

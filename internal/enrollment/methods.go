@@ -1,8 +1,6 @@
 package enrollment
 
 import (
-	"time"
-
 	"lictor/internal/rpc"
 )
 
@@ -68,7 +66,6 @@ type Response struct {
 	ClusterID  string
 	Servers    []ServerAddress `msg:"Servers,allownil"`
 
-	Lifetime time.Duration `json:"-" msg:"Lifetime,omitempty"` // what is left of Certificate by the leader's clock; 0 from 0.6.0
 	// Confirm is set if the leader records only what an agent reports. The agent sends another request once it uses this response.
 	Confirm bool `json:"-" msg:"Confirm,omitempty"`
 }

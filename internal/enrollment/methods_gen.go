@@ -426,16 +426,12 @@ func (z *Request) Msgsize() (s int) {
 func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(11)
-	var zb0001Mask uint16 /* 11 bits */
+	zb0001Len := uint32(10)
+	var zb0001Mask uint16 /* 10 bits */
 	_ = zb0001Mask
-	if z.Lifetime == 0 {
-		zb0001Len--
-		zb0001Mask |= 0x200
-	}
 	if z.Confirm == false {
 		zb0001Len--
-		zb0001Mask |= 0x400
+		zb0001Mask |= 0x200
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -504,11 +500,6 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 			}
 		}
 		if (zb0001Mask & 0x200) == 0 { // if not omitted
-			// string "Lifetime"
-			o = append(o, 0xa8, 0x4c, 0x69, 0x66, 0x65, 0x74, 0x69, 0x6d, 0x65)
-			o = msgp.AppendDuration(o, z.Lifetime)
-		}
-		if (zb0001Mask & 0x400) == 0 { // if not omitted
 			// string "Confirm"
 			o = append(o, 0xa7, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x72, 0x6d)
 			o = msgp.AppendBool(o, z.Confirm)
@@ -690,12 +681,6 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
-		case "Lifetime":
-			z.Lifetime, bts, err = msgp.ReadDurationBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Lifetime")
-				return
-			}
 		case "Confirm":
 			z.Confirm, bts, err = msgp.ReadBoolBytes(bts)
 			if err != nil {
@@ -732,7 +717,7 @@ func (z *Response) Msgsize() (s int) {
 	for za0004 := range z.Servers {
 		s += 1 + 4 + msgp.StringPrefixSize + len(z.Servers[za0004].RPC) + 7 + msgp.StringPrefixSize + len(z.Servers[za0004].Gossip)
 	}
-	s += 9 + msgp.DurationSize + 8 + msgp.BoolSize
+	s += 8 + msgp.BoolSize
 	return
 }
 
