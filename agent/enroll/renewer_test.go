@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"lictor/gossip"
 	"lictor/internal/rpc"
 )
 
@@ -21,7 +22,7 @@ func TestRateLimitedRenewalDialsNoOtherServer(t *testing.T) {
 		t.Errorf("dialed %s", address)
 		return nil, net.ErrClosed
 	}
-	r := &Renewer{host: h, cluster: Cluster{Caller: limitedCaller{}, Connected: func() bool { return true }}}
+	r := &Renewer{host: h, cluster: Cluster{LAN: new(gossip.Pool), Caller: limitedCaller{}, Connected: func() bool { return true }}}
 	r.notAfter.Store(new(time.Now().Add(time.Hour)))
 	if _, _, err := r.request(t.Context(), h.state.Load()); rpc.CodeOf(err) != rpc.Limited {
 		t.Errorf("got %v", err)

@@ -81,7 +81,8 @@ func testAuthority() *Authority {
 }
 
 func newLog() *state.Local {
-	return must(state.NewLocal(1, slices.Concat(Tables(), aclstore.Tables(), catalog.Tables(), raftstore.Tables())...))
+	upgrade := []state.AnyTable{raftstore.RequiredFeatures, raftstore.FinalizedReleases}
+	return must(state.NewLocal(1, slices.Concat(Tables(), aclstore.Tables(), catalog.Tables(), raftstore.Tables(), upgrade)...))
 }
 
 // newFixture returns a cluster without enrollment if founding is nil.
