@@ -54,6 +54,9 @@ func (r *rollback) run(ctx context.Context) (err error) {
 	if err := r.loadConfig(); err != nil {
 		return err
 	}
+	if _, err := os.Stat(config.IdentityPath(cmp.Or(r.lictorDir, r.dataDir))); err == nil {
+		return errors.New("this server uses enrollment, so Consul would lack its certificate, gossip key and tokens: restore the export into a new Consul cluster")
+	}
 	if r.export, err = readRollbackExport(r.file, r.servers); err != nil {
 		return fmt.Errorf("%s: %w", r.file, err)
 	}
