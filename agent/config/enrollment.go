@@ -20,6 +20,7 @@ type Enrollment struct {
 	Servers   []string `config:"server_addresses"` // IP addresses, DNS names or cloud auto-join queries of servers; the port defaults to ports.server
 	TokenFile string   `config:"token_file"`       // file with a join token; needed only while the cluster does not know this agent
 	PublicDir string   `config:"public_dir"`       // where the agent writes ca.pem and endpoint for the CLI and applications; "" for nowhere
+	InPlace   bool     `config:"in_place"`         // keep the usual listener and ACL defaults, and ignore the settings that enrollment replaces
 }
 
 // EnrollmentPublicDir is the default of enrollment.public_dir.
@@ -106,14 +107,38 @@ func (e *Enrollment) applyDefaults(r *report, c *Config) {
 	}
 	require(r, "acl.enabled", &c.ACL.Enabled, true, "enrollment")
 	require(r, "acl.disable_initial_bootstrap", &c.ACL.NoInitialBootstrap, true, "enrollment")
+	if c.Server.Server && !c.Backup.Enabled() && filepath.IsAbs(EnrollmentBackupDir) {
+		setIfUnset(r, "snapshot_agent.local_storage.path", &c.Backup.Local.Path, EnrollmentBackupDir)
+	}
+	if e.InPlace {
+		ignoreReplaced(c)
+		return
+	}
 	setIfUnset(r, "acl.default_policy", &c.ACL.DefaultPolicy, "deny")
 	setIfUnset(r, "acl.enable_strict_permissions", &c.ACL.StrictPermissions, true)
 	setIfUnset(r, "acl.enable_token_persistence", &c.ACL.Persistence, true)
 	setIfUnset(r, "ports.http", &c.Network.Ports.HTTP, -1)
 	setIfUnset(r, "ports.https", &c.Network.Ports.HTTPS, 8501)
 	setIfUnset(r, "ui_config.enabled", &c.UI.Enabled, c.Server.Server)
-	if c.Server.Server && !c.Backup.Enabled() && filepath.IsAbs(EnrollmentBackupDir) {
-		setIfUnset(r, "snapshot_agent.local_storage.path", &c.Backup.Local.Path, EnrollmentBackupDir)
+}
+
+// ignoreReplaced clears the settings that enrollment replaces, whichever file or flag has set them. For TLS, see ignoreRPCFiles.
+func ignoreReplaced(c *Config) {
+	c.Server.Bootstrap, c.Server.BootstrapExpect = false, 0
+	c.Auto.Encrypt.TLS, c.Auto.Config.Enabled = false, false
+	c.Gossip.EncryptKey, c.ACL.Tokens.Agent = "", ""
+}
+
+// ignoreRPCFiles clears the certificate and CA of RPC, also in the protocols that share them.
+func (t *TLS) ignoreRPCFiles() {
+	rpc := t.InternalRPC
+	for _, p := range []*TLSProtocol{&t.Defaults, &t.InternalRPC, &t.HTTPS, &t.GRPC} {
+		if p.CertFile == rpc.CertFile {
+			p.CertFile, p.KeyFile = "", ""
+		}
+		if p.CAFile == rpc.CAFile && p.CAPath == rpc.CAPath {
+			p.CAFile, p.CAPath = "", ""
+		}
 	}
 }
 
@@ -126,7 +151,12 @@ func (e *Enrollment) check(r *report, c *Config) {
 		return
 	}
 	e.Servers = joinAddresses(r, "enrollment.server_addresses", e.Servers)
-	setIfUnset(r, "ports.grpc_tls", &c.Network.Ports.GRPCTLS, -1)
+	if e.InPlace {
+		c.TLS.ignoreRPCFiles()
+		c.TLS.InternalRPC.VerifyIncoming = true // often false on client agents, which have no RPC listener
+	} else {
+		setIfUnset(r, "ports.grpc_tls", &c.Network.Ports.GRPCTLS, -1)
+	}
 	rpc := &c.TLS.InternalRPC // without these, a client agent could replicate the signing key
 	require(r, "tls.internal_rpc.verify_incoming", &rpc.VerifyIncoming, true, "enrollment")
 	require(r, "tls.internal_rpc.verify_outgoing", &rpc.VerifyOutgoing, true, "enrollment")

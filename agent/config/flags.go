@@ -1,7 +1,9 @@
 package config
 
 import (
+	"flag"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -104,6 +106,29 @@ func AgentFlags() []Flag {
 		{"ui-content-path", StringFlag, "ui_config.content_path", "URL path of the web UI."},
 		{"ui-dir", StringFlag, "ui_config.dir", "Directory containing a custom web UI."},
 	}
+}
+
+// ParseFlags parses command-line words that must all be flags of the agent.
+func ParseFlags(words []string) (flags []FlagValue, err error) {
+	fs := flag.NewFlagSet("agent", flag.ContinueOnError)
+	fs.SetOutput(io.Discard)
+	for _, f := range AgentFlags() {
+		define := fs.Func
+		if f.Kind == BoolFlag {
+			define = fs.BoolFunc
+		}
+		define(f.Name, "", func(value string) error {
+			flags = append(flags, FlagValue{Name: f.Name, Value: value})
+			return nil
+		})
+	}
+	if err := fs.Parse(words); err != nil {
+		return nil, err
+	}
+	if fs.NArg() > 0 {
+		return nil, fmt.Errorf("%q is not a flag", fs.Arg(0))
+	}
+	return flags, nil
 }
 
 // FromFlags converts command-line flags, in order, to Options. An unknown flag or a value of the wrong type is an error.

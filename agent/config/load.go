@@ -327,6 +327,7 @@ func (l *Loaded) finish(r *report, o Options) {
 	c.Network.complete(r, c.Server.Server)
 	c.Enrollment.check(r, c)
 	d := newDetector(r, c, o)
-	(&resolver{report: r, detector: d, serveAdvertised: c.Enrollment.Enabled && !r.isSet("client_addr")}).resolve(&c.Network, c.Server.Server)
+	serveAdvertised := c.Enrollment.Enabled && !c.Enrollment.InPlace && !r.isSet("client_addr")
+	(&resolver{report: r, detector: d, serveAdvertised: serveAdvertised}).resolve(&c.Network, c.Server.Server)
 	l.Detection = d.result
 }

@@ -31,6 +31,9 @@ func publish(c *config.Config, roots []string) error {
 	if err := replaceIfChanged(filepath.Join(dir, "ca.pem"), bundle.String()); err != nil {
 		return err
 	}
+	if c.Enrollment.InPlace { // the CLI keeps the address and the CA that it has used
+		return nil
+	}
 	return replaceIfChanged(filepath.Join(dir, "endpoint"), endpoint(&c.Network.Endpoints)+"\n")
 }
 

@@ -3,6 +3,7 @@ package enroll
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -36,6 +37,7 @@ type request struct {
 	source   netip.Addr // if valid, replaces the bind address as the source of connections
 	// client is set in an adoption, because servers that have not enrolled yet accept only agents with a certificate.
 	client []tls.Certificate
+	known  []*x509.Certificate // also for those servers, which do not present the CA that pin names
 }
 
 // newRequest returns a request with every credential in r, and with the join token unless that is empty.
@@ -150,7 +152,7 @@ func (h *Host) connect(ctx context.Context, q *request, address string) (*server
 	server, responded := new(serverConn), false
 	verify := func(s tls.ConnectionState) error {
 		responded, server.leaf = true, s.PeerCertificates[0]
-		err := enrollment.VerifyServer(s.PeerCertificates, name, enrollment.Trust{CAHash: q.pin})
+		err := enrollment.VerifyServer(slices.Concat(s.PeerCertificates, q.known), name, enrollment.Trust{CAHash: q.pin})
 		if server.pinned = err == nil; len(q.roots) == 0 {
 			return err
 		}

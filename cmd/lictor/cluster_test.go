@@ -144,8 +144,8 @@ func TestClusterRefusalWritesNoConfiguration(t *testing.T) {
 	h.lictor("cluster join "+h.rpc, 1, "not enrolled yet")
 	h.lictor("cluster join "+h.rpc+" -no-start", 1, "Flags must come before")
 	h.lictor("cluster join -token-file="+h.path("garbage")+" "+h.rpc, 1, "join token")
-	h.lictor("cluster join -adopt", 1, "lictor.hcl")
-	h.lictor("cluster adopt", 1, "ends rollback", "-yes")
+	h.lictor("cluster join -adopt", 1, "does not match the data")
+	h.lictor("cluster adopt", 1, "ends rollback", "Consul", "-yes")
 	for _, name := range []string{"etc/0-enrollment.hcl", "out/management.token"} {
 		if _, err := os.Stat(h.path(name)); err == nil {
 			t.Errorf("%s was written", name)

@@ -295,9 +295,9 @@ func commands() []cli.Command {
 		{Name: "snapshot save", Args: "[flags] FILE", About: "Save a snapshot of the cluster state to a file.", Example: "lictor snapshot save backup.snap", New: snapshot.NewSave, Files: true},
 
 		{Name: "cluster", About: "Create and maintain a cluster with enrollment. Its servers give each agent its certificate, gossip keys and ACL tokens."},
-		{Name: "cluster adopt", Args: "[flags]", About: "Turn on enrollment in a cluster from lictor init, by giving its CA to the servers. " +
-			"This ends rollback to 0.5.0. Then run lictor cluster join -adopt on each host.",
-			Example: "lictor cluster adopt -yes", New: enroll.NewAdopt},
+		{Name: "cluster adopt", Args: "[flags]", About: "Turn on enrollment in a cluster with TLS, a gossip key and ACLs, by giving its CA to the servers. " +
+			"This ends rollback to 0.5.0 and to Consul. Then run lictor cluster join -adopt on each host.",
+			Example: "lictor cluster adopt -yes\nlictor cluster adopt -ca=consul-agent-ca.pem -key=consul-agent-ca-key.pem -yes", New: enroll.NewAdopt},
 		{Name: "cluster ca", Args: "[flags]", About: "Print the CA certificates that verify the agents. During a rotation there are two.",
 			Example: "lictor cluster ca", New: enroll.NewCA},
 		{Name: "cluster create", Args: "[flags]", About: "Create a cluster with this host as its first server, and start the service. " +

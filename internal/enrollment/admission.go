@@ -77,7 +77,7 @@ func (a *admission) admit() (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := a.checkName(); err != nil {
+	if err := cmp.Or(a.checkName(), a.checkNodeID()); err != nil {
 		return nil, err
 	}
 	if a.old != nil {
@@ -248,7 +248,7 @@ func (a *admission) checkName() error {
 		}
 	}
 	switch {
-	case a.old != nil && isAlive(a.member):
+	case a.old != nil && isAlive(a.member) && !a.repeatsAdoption():
 		return conflict("belongs to a live agent", "stop that agent and "+free)
 	case a.isRepeated() && a.old.Address == "", a.mayReuseName():
 		return nil

@@ -3,9 +3,12 @@ package enrollment
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"slices"
+	"strings"
 	"time"
 
+	"lictor/catalog"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
@@ -14,7 +17,7 @@ import (
 
 //go:generate go tool msgp -o adoption_gen.go -tests=false -io=false
 
-// An AdoptRequest hands the CA of lictor init to the servers.
+// An AdoptRequest hands the CA that the agents trust to the servers.
 type AdoptRequest struct {
 	CACert              string // PEM
 	CAKey               string // PEM
@@ -33,7 +36,7 @@ func (s *Service) Adopt(ctx context.Context, az acl.Authorizer, r *AdoptRequest)
 	err = s.write(ctx, exclusive, func(tx *state.Tx) (*Change, error) {
 		switch old := AuthorityOf(tx); {
 		case old == nil:
-			return &Change{Cluster: &Cluster{Authority: *a, Adopted: true}}, s.cfg.CheckAdoption(a.Active.Cert)
+			return &Change{Cluster: &Cluster{Authority: *a, Adopted: true}}, cmp.Or(s.cfg.CheckAdoption(a.Active.Cert), a.checkIssuing())
 		case old.Active.Cert != a.Active.Cert:
 			return nil, rpc.Errorf(rpc.Conflict, "this cluster already uses enrollment, with another CA")
 		}
@@ -59,8 +62,49 @@ func (r *AdoptRequest) authority(s Settings) (*Authority, error) {
 	return &Authority{Settings: s, Active: ca, Chain: []string{ca.Cert}}, nil
 }
 
-// isAdoptable reports whether lictor init could have created the token for this node.
+// checkIssuing fails if agents would reject the CA's certificates, because of its validity, key usage or constraints.
+func (a *Authority) checkIssuing() error {
+	_, csr, err := NewKey()
+	if err != nil {
+		return err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(a.Active.Cert))
+	for role, usage := range map[string]x509.ExtKeyUsage{RoleServer: x509.ExtKeyUsageServerAuth, RoleClient: x509.ExtKeyUsageClientAuth} {
+		var leaf *x509.Certificate
+		resp, err := a.Issue(&Host{Node: "trial", Role: role}, csr)
+		if err == nil {
+			leaf, err = parseCertificate(resp.Certificate)
+		}
+		if err == nil {
+			_, err = leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{usage}})
+		}
+		if err != nil {
+			return rpc.Errorf(rpc.Invalid, "this CA cannot issue agent certificates (%v): first change to one from lictor tls ca create", err)
+		}
+	}
+	return nil
+}
+
+// isAdoptable reports whether the token is this node's alone. With further grants it may be shared, unless lictor init created it.
 func (a *admission) isAdoptable(t *aclstore.Token) bool {
 	identity := []aclstore.NodeIdentity{{NodeName: a.request.Node, Datacenter: a.cluster.Authority.Settings.Datacenter}}
-	return a.cluster.Adopted && a.old == nil && t != nil && t.ExpirationTime == 0 && slices.Equal(t.NodeIdentities, identity)
+	if !a.cluster.Adopted || a.old != nil || t == nil || t.ExpirationTime != 0 || !slices.Equal(t.NodeIdentities, identity) {
+		return false
+	}
+	return len(t.Policies)+len(t.Roles)+len(t.ServiceIdentities)+len(t.TemplatedPolicies) == 0 || strings.HasPrefix(t.Description, "lictor init: ")
+}
+
+// repeatsAdoption reports whether a running agent repeats a request whose response it has never used. The caller compares the address.
+func (a *admission) repeatsAdoption() bool {
+	return a.cluster.Adopted && a.isRepeated() && a.old.Address != "" && a.request.provenCertificate(&a.cluster.Authority) != nil
+}
+
+// checkNodeID refuses to enroll an existing agent under another name, with which it could not start.
+func (a *admission) checkNodeID() error {
+	n := catalog.FindNodeByID(a.tx, a.request.NodeID)
+	if a.cluster.Adopted && a.request.Certificate != "" && n != nil && !strings.EqualFold(n.Node, a.request.Node) {
+		return rpc.Errorf(rpc.Conflict, "this agent is named %s, not %s: pass its command-line flags with -agent-flags", n.Node, a.request.Node)
+	}
+	return nil
 }

@@ -2,9 +2,7 @@ package container
 
 import (
 	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 
@@ -17,7 +15,7 @@ func (im Image) addressFlags() (flags []config.FlagValue, warnings []string, err
 	for _, v := range []struct{ variable, flag string }{{"CONSUL_BIND", "bind"}, {"CONSUL_CLIENT", "client"}} {
 		text := strings.TrimSpace(im.Getenv(v.variable))
 		if strings.HasPrefix(text, "-") {
-			given, err := parseAgentFlags(strings.Fields(text))
+			given, err := config.ParseFlags(strings.Fields(text))
 			if err != nil {
 				return nil, nil, fmt.Errorf("%s=%q: %w", v.variable, text, err)
 			}
@@ -36,29 +34,6 @@ func (im Image) addressFlags() (flags []config.FlagValue, warnings []string, err
 		}
 	}
 	return flags, warnings, nil
-}
-
-// parseAgentFlags parses command-line words that must all be flags of the agent.
-func parseAgentFlags(words []string) (flags []config.FlagValue, err error) {
-	fs := flag.NewFlagSet("agent", flag.ContinueOnError)
-	fs.SetOutput(io.Discard)
-	for _, f := range config.AgentFlags() {
-		define := fs.Func
-		if f.Kind == config.BoolFlag {
-			define = fs.BoolFunc
-		}
-		define(f.Name, "", func(value string) error {
-			flags = append(flags, config.FlagValue{Name: f.Name, Value: value})
-			return nil
-		})
-	}
-	if err := fs.Parse(words); err != nil {
-		return nil, err
-	}
-	if fs.NArg() > 0 {
-		return nil, fmt.Errorf("%q is not a flag", fs.Arg(0))
-	}
-	return flags, nil
 }
 
 // interfaceIP returns an interface's first IPv4 address, or else its first IPv6 address that is not link-local.

@@ -1,19 +1,13 @@
 package enroll
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
-	"fmt"
-	"net"
 	"net/http"
-	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
-	"lictor/agent/config"
-	"lictor/agent/enroll"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
 	"lictor/internal/enrollment"
@@ -24,20 +18,25 @@ import (
 func NewAdopt(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var request enrollment.AdoptRequest
 	dir := fs.String("dir", "lictor-cluster", "The cluster `directory` of lictor init.")
+	certFile := fs.String("ca", "", "The certificate `file` of the agents' CA, for a cluster without that directory. Use a CA that signs nothing else.")
+	keyFile := fs.String("key", "", "The private key `file` of that CA.")
 	confirmed := fs.Bool("yes", false, "Confirm the adoption. Without it, the command only prints the consequences.")
 	fs.StringVar(&request.CertificateLifetime, "cert-lifetime", "", lifetimeHelp)
 	return withClient(c.ClientFlags(fs), func(ctx context.Context, api *apiclient.Client) error {
-		c.Warnf("Warning: adoption ends rollback to 0.5.0, and puts the CA's private key on every server and in every backup.\n")
+		c.Warnf("Warning: adoption ends rollback to 0.5.0 and the way back to Consul, and puts the CA's private key on every server and in every backup.\n")
 		if !*confirmed {
 			return cli.Failf("Nothing was changed. To continue, add -yes")
 		}
-		if exists(filepath.Join(*dir, "ca-next")) || exists(filepath.Join(*dir, "ca-previous")) {
+		if (*certFile == "") != (*keyFile == "") {
+			return cli.Usagef("Specify both -ca and -key")
+		}
+		if *certFile == "" && (exists(filepath.Join(*dir, "ca-next")) || exists(filepath.Join(*dir, "ca-previous"))) {
 			return cli.Failf("A CA rotation is in progress in %s: first complete it with lictor init rotate-ca", *dir)
 		}
-		cert, certErr := textfile.Read(filepath.Join(*dir, "ca", "ca.pem"))
-		key, keyErr := textfile.Read(filepath.Join(*dir, "ca", "ca-key.pem"))
+		cert, certErr := textfile.Read(cmp.Or(*certFile, filepath.Join(*dir, "ca", "ca.pem")))
+		key, keyErr := textfile.Read(cmp.Or(*keyFile, filepath.Join(*dir, "ca", "ca-key.pem")))
 		if err := errors.Join(certErr, keyErr); err != nil {
-			return cli.Failf("Error reading the CA: %w", err)
+			return cli.Failf("Error reading the CA: %w\nName its files with -ca and -key, or the directory of lictor init with -dir.", err)
 		}
 		request.CACert, request.CAKey = string(cert), string(key)
 		if err := api.Put(ctx, clusterPath+"/adopt", nil, request); err != nil {
@@ -48,9 +47,9 @@ func NewAdopt(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	})
 }
 
-// adopt enrolls an agent from lictor init. It changes no configuration file until the servers have accepted the agent.
-func (h *host) adopt(ctx context.Context) error {
-	roots, err := h.convert(ctx)
+// adopt enrolls an existing agent. It changes no configuration file until the servers have accepted the agent.
+func (h *host) adopt(ctx context.Context, joinToken string) error {
+	roots, err := h.convert(ctx, joinToken)
 	if err != nil {
 		return hostError("adopting this host", err)
 	}
@@ -59,7 +58,8 @@ func (h *host) adopt(ctx context.Context) error {
 			"Set tls.https.verify_incoming = false before they expire or you rotate the CA.\n")
 	}
 	api, err := localClient(h.config, roots)
-	if h.noStart || errors.Is(err, errCustomHTTPS) {
+	// With a join token, the running agent's certificate may be from the mesh CA, which roots lacks.
+	if h.noStart || joinToken != "" || h.config.ACL.Tokens.AgentRecovery == "" || errors.Is(err, errCustomHTTPS) {
 		h.console.Printf("==> %s is configured as %s. Apply that with lictor restart\n", h.config.Node.Name, h.role())
 		return nil
 	}
@@ -74,45 +74,4 @@ func (h *host) adopt(ctx context.Context) error {
 		return cli.Failf("The host is enrolled, but its agent did not restart: %w\nRestart it with lictor restart.", err)
 	}
 	return h.awaitReady(ctx)
-}
-
-// convert exchanges the credentials of lictor init for those of enrollment, and returns the cluster's roots.
-func (h *host) convert(ctx context.Context) (roots []string, err error) {
-	if _, err := os.Stat(filepath.Join(h.configDir, initConfigFile)); err != nil {
-		return nil, fmt.Errorf("read the configuration from lictor init: %w", err)
-	}
-	files := config.Sources{Paths: []string{h.configDir}}.Files()
-	files = slices.DeleteFunc(files, func(file string) bool { return filepath.Base(file) == settingsFile })
-	old, oldErr := config.Load(config.Options{Paths: files}) // fails once an earlier run has retired the certificate
-	if oldErr == nil && len(h.requested.Enrollment.Servers) == 0 {
-		h.requested.Enrollment.Servers = withoutPorts(old.Config.Join.RetryJoin)
-	}
-	if err := previewRetirement(files, h.load); err != nil {
-		return nil, err
-	}
-	err = h.update(func(state *enroll.Host) (err error) {
-		if !state.Enrolled() {
-			if oldErr != nil {
-				return oldErr
-			}
-			err = h.callServers(ctx, func(ctx context.Context) error { return state.Adopt(ctx, old.Config) })
-		}
-		roots = state.Roots()
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return roots, retireFiles(h.console, files)
-}
-
-// withoutPorts removes the gossip ports from join addresses.
-func withoutPorts(addresses []string) (hosts []string) {
-	for _, address := range addresses {
-		if host, _, err := net.SplitHostPort(address); err == nil && !strings.Contains(address, "provider=") {
-			address = host
-		}
-		hosts = append(hosts, address)
-	}
-	return hosts
 }

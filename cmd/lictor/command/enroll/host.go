@@ -30,6 +30,8 @@ type host struct {
 	wait      time.Duration
 	requested settings // by the flags, the join token or the snapshot
 
+	agentFlags string // the agent's own command line
+
 	// Set by load.
 	settings settings // requested, on top of those from an earlier run
 	config   *config.Config
@@ -61,7 +63,8 @@ func (h *host) load(dir string) (err error) {
 		return err
 	}
 	h.settings = h.requested.over(earlier)
-	loaded, err := h.settings.load(dir)
+	h.settings.Enrollment.Enabled = true
+	loaded, err := h.loadWith(h.settings, dir)
 	if err != nil {
 		return err
 	}

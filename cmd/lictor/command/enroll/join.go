@@ -20,8 +20,9 @@ import (
 func NewJoin(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	h := newHost(fs, c)
 	tokenFile := fs.String("token-file", "", "Read the join token from this `file`, or from standard input if it is -.")
-	adopt := fs.Bool("adopt", false, "Enroll an agent from lictor init with its token and certificate, retire those settings, and restart it in place. "+
-		"ADDRESS defaults to retry_join.")
+	adopt := fs.Bool("adopt", false, "Enroll an existing agent, after lictor cluster adopt. "+
+		"It needs a join token, unless it has a certificate file and an agent token of its own. ADDRESS defaults to retry_join.")
+	fs.StringVar(&h.agentFlags, "agent-flags", "", "The `flags` of the agent's command line, separated by spaces, if it gets settings from there.")
 	return func(ctx context.Context, args []string) error {
 		h.requested.Enrollment.Servers = args
 		switch {
@@ -29,16 +30,15 @@ func NewJoin(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Flags must come before the addresses")
 		case slices.ContainsFunc(args, isJoinToken): // it would be sent to a DNS resolver
 			return cli.Failf("An argument is a join token. Pass it with -token-file")
-		case *adopt && *tokenFile != "":
-			return cli.Failf("-adopt uses the agent's own token: omit -token-file")
-		case *adopt:
-			return h.adopt(ctx)
-		case len(args) == 0:
+		case len(args) == 0 && !*adopt:
 			return cli.Usagef("Expected the address of a server")
 		}
 		token, err := h.readJoinToken(*tokenFile)
 		if err != nil {
 			return cli.Failf("Error reading the join token: %w", err)
+		}
+		if *adopt {
+			return h.adopt(ctx, token)
 		}
 		if err := h.join(ctx, token); err != nil {
 			return hostError("joining the cluster", err)

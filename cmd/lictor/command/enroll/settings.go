@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,14 +22,16 @@ const settingsFile = "0-enrollment.hcl"
 
 // settings are the content of settingsFile. Zero values are unset.
 type settings struct {
-	Server     *bool  `hcl:"server" json:"server,omitempty"`
-	Node       string `hcl:"node_name" json:"node_name,omitempty"`
-	Datacenter string `hcl:"datacenter" json:"datacenter,omitempty"`
-	Domain     string `hcl:"domain" json:"domain,omitempty"`
-	DataDir    string `hcl:"data_dir" json:"data_dir,omitempty"`
-	Bind       string `hcl:"bind_addr" json:"bind_addr,omitempty"`
+	Server     *bool             `hcl:"server" json:"server,omitempty"`
+	Node       string            `hcl:"node_name" json:"node_name,omitempty"`
+	Datacenter string            `hcl:"datacenter" json:"datacenter,omitempty"`
+	Domain     string            `hcl:"domain" json:"domain,omitempty"`
+	DataDir    string            `hcl:"data_dir" json:"data_dir,omitempty"`
+	Bind       string            `hcl:"bind_addr" json:"bind_addr,omitempty"`
+	ACL        map[string]string `hcl:"acl" json:"acl,omitempty"` // the values that auto_config used to supply
 	Enrollment struct {
 		Enabled bool     `hcl:"enabled" json:"enabled"`
+		InPlace bool     `hcl:"in_place" json:"in_place,omitempty"`
 		Servers []string `hcl:"server_addresses" json:"server_addresses,omitempty"`
 	} `hcl:"enrollment" json:"enrollment"`
 }
@@ -54,18 +58,46 @@ func (s settings) over(earlier settings) settings {
 	if len(s.Enrollment.Servers) == 0 {
 		s.Enrollment.Servers = earlier.Enrollment.Servers
 	}
+	s.Enrollment.InPlace = s.Enrollment.InPlace || earlier.Enrollment.InPlace
+	if s.ACL == nil {
+		s.ACL = earlier.ACL
+	}
 	return s
 }
 
-// load loads a configuration directory as if its settingsFile had these settings.
-func (s settings) load(dir string) (*config.Loaded, error) {
-	s.Enrollment.Enabled = true
+// loadWith loads a configuration directory as if its settingsFile had these settings.
+func (h *host) loadWith(s settings, dir string) (*config.Loaded, error) {
+	o, err := h.agentOptions(dir)
+	if err != nil {
+		return nil, fmt.Errorf("-agent-flags: %w", err)
+	}
 	text, err := json.Marshal(s)
 	if err != nil {
 		return nil, err
 	}
-	inline := &config.InlineFile{Name: "this command", Path: filepath.Join(dir, settingsFile), JSON: string(text)}
-	return config.Load(config.Options{Paths: []string{filepath.Clean(dir)}, Inline: inline, DataDir: defaultDataDir})
+	o.Inline = &config.InlineFile{Name: "this command", Path: filepath.Join(dir, settingsFile), JSON: string(text)}
+	o.DataDir = defaultDataDir
+	return config.Load(o)
+}
+
+// agentOptions returns the agent's sources of configuration, with dir in place of its configuration directory.
+func (h *host) agentOptions(dir string) (o config.Options, err error) {
+	flags, err := config.ParseFlags(strings.Fields(h.agentFlags))
+	if err == nil {
+		o, err = config.FromFlags(flags)
+	}
+	if err != nil {
+		return o, err
+	}
+	if len(o.Paths) == 0 {
+		o.Paths = []string{h.configDir}
+	}
+	i := slices.IndexFunc(o.Paths, func(path string) bool { return filepath.Clean(path) == filepath.Clean(h.configDir) })
+	if i < 0 || o.Format == "json" {
+		return o, fmt.Errorf("the agent would not load %s: it needs -config-dir=%s, and no -config-format=json", settingsFile, h.configDir)
+	}
+	o.Paths[i] = filepath.Clean(dir)
+	return o, nil
 }
 
 // An attribute is a top-level key with its value in HCL.
@@ -111,5 +143,16 @@ func (s settings) hcl() []byte {
 	for _, address := range s.Enrollment.Servers {
 		servers = append(servers, strconv.Quote(address))
 	}
-	return fmt.Appendf(text, "\nenrollment {\n  enabled          = true\n  server_addresses = [%s]\n}\n", strings.Join(servers, ", "))
+	if len(s.ACL) > 0 {
+		text = append(text, "\nacl {\n"...)
+		for _, key := range slices.Sorted(maps.Keys(s.ACL)) {
+			text = fmt.Appendf(text, "  %-14s = %q\n", key, s.ACL[key])
+		}
+		text = append(text, "}\n"...)
+	}
+	text = fmt.Appendf(text, "\nenrollment {\n  enabled          = true\n  server_addresses = [%s]\n", strings.Join(servers, ", "))
+	if s.Enrollment.InPlace {
+		text = append(text, "\n  # Ignores "+replacedSettings+".\n  in_place = true\n"...)
+	}
+	return append(text, "}\n"...)
 }

@@ -16,12 +16,12 @@ func trustedCA(t *testing.T) (tlsconfig.Pair, string) {
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	ca, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour})
 	if err == nil {
-		err = os.WriteFile(file, ca.Cert, 0o600)
+		err = os.WriteFile(file, append(ca.Cert, ca.Key...), 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	return ca, fmt.Sprintf("\ntls { internal_rpc { ca_file = %q } }", file)
+	return ca, fmt.Sprintf("\ntls { internal_rpc { ca_file = %q cert_file = %[1]q key_file = %[1]q verify_incoming = true verify_server_hostname = true } }", file)
 }
 
 func (c *contract) enrollment() {

@@ -390,7 +390,7 @@ func TestAgentsAdoptEnrollment(t *testing.T) {
 			c.check(json.Unmarshal([]byte(created.Body), &token))
 			c.check(n.Tokens.Set("agent", token.SecretID))
 			n.hcl = []string{c.enrollmentConfig(n.Name), c.defaultToken(), fmt.Sprintf("enrollment { server_addresses = [%q] }", s1.Addr)}
-			c.check(c.host(n).Adopt(c.Context(), n.Cfg))
+			c.check(c.host(n).Adopt(c.Context(), n.Cfg, ""))
 			n.Shutdown()
 			n.Start()
 			c.WaitStable()
