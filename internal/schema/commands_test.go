@@ -15,6 +15,7 @@ import (
 	"lictor/catalog/clusterreg"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
+	"lictor/internal/enrollment"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
@@ -42,6 +43,8 @@ func clearAddedFields(cmd state.Command) bool {
 		c.Settings.Provider = ""
 	case *ca.SetIssuer:
 		c.Settings.Provider = ""
+	case *enrollment.Change:
+		c.Hosts[0].NodeID, c.Hosts[0].Left, c.JoinTokens[0].ReuseNames = "", false, false
 	case *timeline.Prune:
 		c.Through = 0
 	case *preparedquery.Set:
