@@ -47,7 +47,7 @@ func enrollmentRoutes(s *Server) []route {
 			Response:   true,
 		})),
 		on("/v1/operator/cluster/host/", bind(del, h.remove, spec.Operation{
-			Summary:    "Delete a host's record and ACL tokens, and block its name. A failed member is also forced to leave.",
+			Summary:    "Evict a host from Raft, gossip and the catalog, delete its ACL tokens and block its name.",
 			Permission: admin,
 			Features:   spec.Datacenter,
 			Path:       "{node}",

@@ -314,7 +314,8 @@ func commands() []cli.Command {
 		{Name: "cluster recovery-token", Args: "[flags]", About: "Print this host's agent recovery token. Run it as root. " +
 			"The token gives access to the agent's own endpoints while the servers cannot verify tokens.",
 			Example: "lictor cluster recovery-token", New: enroll.NewRecoveryToken},
-		{Name: "cluster remove", Args: "[flags] NODE", About: "Delete a host's ACL tokens and block its name. Stop its agent first, with lictor leave.",
+		{Name: "cluster remove", Args: "[flags] NODE", About: "Evict a host from Raft, gossip and the catalog, delete its ACL tokens and block its name. " +
+			"Stop its agent first, with lictor leave.",
 			Example: "lictor cluster remove web-7\nlictor cluster remove -free web-7", New: enroll.NewRemove},
 		{Name: "cluster rotate-ca", About: "Replace the agents' CA without an outage. Run trust, switch and finish. Each step is safe to repeat."},
 		{Name: "cluster rotate-ca trust", Args: "[flags]", About: "Create a new CA, and trust it beside the current one.",
