@@ -32,6 +32,7 @@ import (
 //   - Requests are matched against the latest snapshot, and a server whose snapshot has diverged resyncs (see matchSnapshot).
 //   - A resyncing server votes as if it still had its log (see storage.Store.Behind).
 //   - Only Raft's main loop changes the term or the role on a heartbeat (see heartbeats).
+//   - A removed server gets no entries from after its removal (see checkRecipient).
 //   - Election RPCs are retried if a pooled connection predates the peer's restart (see retryOnClosedConn).
 type transport struct {
 	*raft.NetworkTransport
@@ -77,6 +78,9 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	if !t.node.sleep(t.fence.replicationDelay(args.Term)) {
 		return raft.ErrRaftShutdown
 	}
+	if _, member := t.node.store.Membership().Find(id); !member {
+		return errRemovedPeer
+	}
 	return t.clones.replicate(id, args.Term, func() error { return t.sendSnapshot(id, target, args, response, data) })
 }
 
@@ -84,6 +88,9 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
 	if !isHeartbeat(args) && !t.node.sleep(t.fence.replicationDelay(args.Term)) {
 		return raft.ErrRaftShutdown
+	}
+	if err := t.checkRecipient(id, args.Entries); err != nil {
+		return err
 	}
 	*leaderField(args) = extension()
 	sent := time.Now()
@@ -96,6 +103,22 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		heartbeat: isHeartbeat(args), extended: extended,
 	}, t.node.store.Membership())
 	return err
+}
+
+var errRemovedPeer = errors.New("the server was removed from the Raft configuration")
+
+// checkRecipient lets a removed server have only entries that end with its removal. Raft's replication to a server that was
+// unreachable outlasts the removal by its backoff, and may then send the whole log.
+func (t *transport) checkRecipient(id raft.ServerID, entries []*raft.Log) error {
+	members := t.node.store.Membership()
+	if _, member := members.Find(id); member || len(entries) == 0 {
+		return nil
+	}
+	i := slices.IndexFunc(entries, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration })
+	if i != len(entries)-1 || entries[i].Index != members.Index {
+		return errRemovedPeer
+	}
+	return nil
 }
 
 // RequestPreVote requests a pre-vote, unless this server is resyncing or its disk is failing.
