@@ -88,6 +88,7 @@ type admission struct {
 	// isolated holds the addresses of live members of another cluster. Nothing is sent to them.
 	isolated atomic.Pointer[map[netip.AddrPort]bool]
 	failed   failedServers
+	excluded exclusions
 }
 
 func newAdmission(cfg *Config, log *slog.Logger) *admission {
@@ -95,8 +96,9 @@ func newAdmission(cfg *Config, log *slog.Logger) *admission {
 		kind: cfg.Kind, name: cfg.memberName(), transport: cfg.Transport, serverTimeout: cfg.ReconnectTimeoutServers, log: log, tags: cfg.Tags,
 		moved: make(chan struct{}, 1),
 		alive: map[string]peer{}, nameByID: map[string]string{}, conflictLog: ratelimit.NewThrottle(conflictLogInterval),
-		members: map[string]Member{},
-		failed:  failedServers{byName: map[string]peer{}},
+		members:  map[string]Member{},
+		failed:   failedServers{byName: map[string]peer{}},
+		excluded: exclusions{changed: make(chan struct{}, 1)},
 	}
 	a.updateClusters()
 	return a
@@ -216,6 +218,9 @@ func (a *admission) NotifyAlive(n *memberlist.Node) error {
 	claim, err := a.admit(n)
 	if err != nil {
 		a.isolateIfForeign(n.Name, claim)
+		return err
+	}
+	if err := a.excluded.check(n.Name, claim, a.alive); err != nil {
 		return err
 	}
 	if current, ok := a.alive[n.Name]; ok && current.addr != claim.addr {

@@ -21,7 +21,8 @@ const (
 	MemberLeave
 	// MemberReap means that the member was removed from the member list.
 	MemberReap
-	// EventsLost means that events were dropped for a slow reader, which must call Members. Event.Member is empty.
+	// EventsLost means that events were dropped for a slow reader, or that the excluded members have changed. The reader must
+	// list the members again. Event.Member is empty.
 	EventsLost
 )
 
@@ -63,6 +64,7 @@ type eventPump struct {
 	members chan Event
 	users   chan UserEvent
 	syncs   chan struct{}
+	resync  <-chan struct{} // the excluded members have changed
 	observe func(Event)
 	log     *slog.Logger
 
@@ -87,6 +89,10 @@ func (p *eventPump) run() {
 		case c := <-p.confirmed:
 			if p.confirm(c) {
 				p.enqueueMember(Event{Type: MemberJoin, Member: c.member})
+			}
+		case <-p.resync:
+			if len(p.queue) == 0 || p.queue[len(p.queue)-1].Type != EventsLost {
+				p.queue = append(p.queue, Event{Type: EventsLost})
 			}
 		case memberOut <- member:
 			p.queue = pop(p.queue)

@@ -158,7 +158,11 @@ func (p *Pool) runEventPump(ctx context.Context) {
 	defer close(p.done)
 	q := &eventPump{in: p.serfEvents, stopped: ctx.Done(), members: p.events, users: p.users, syncs: p.syncs, observe: p.observe, log: p.log}
 	q.confirmed, q.confirm = p.products.confirmed, p.products.confirm
-	q.classify = func(e Event) Event { return p.products.observe(ctx, e) }
+	q.resync = p.admission.excluded.changed
+	q.classify = func(e Event) Event {
+		e.Member = p.admission.failIfExcluded(e.Member)
+		return p.products.observe(ctx, e)
+	}
 	q.run()
 }
 

@@ -88,7 +88,7 @@ func (p *Pool) Servers() []Member {
 	}
 	servers := slices.Clone(c.servers)
 	for i, m := range servers {
-		servers[i] = p.products.classify(m)
+		servers[i] = p.admission.failIfExcluded(p.products.classify(m))
 	}
 	return servers
 }

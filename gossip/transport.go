@@ -207,7 +207,7 @@ func (t *netTransport) WriteToAddress(b []byte, a memberlist.Address) (time.Time
 		<-w.saved()
 	}
 	now := time.Now()
-	if t.admission.isIsolated(to) || t.admission.failed.isForeign(to) {
+	if t.admission.isIsolated(to) || t.admission.failed.isForeign(to) || t.admission.excluded.blocks(to) {
 		return now, nil
 	}
 	if r := t.admission.routeTo(to, a.Name); r.transport != OverUDP {
@@ -231,6 +231,9 @@ func (t *netTransport) DialAddressTimeout(a memberlist.Address, timeout time.Dur
 	}
 	if t.admission.isIsolated(to) {
 		return nil, fmt.Errorf("dial %s: %w", a.Addr, errForeignCluster)
+	}
+	if t.admission.excluded.blocks(to) {
+		return nil, fmt.Errorf("dial %s: %w", a.Addr, errExcluded)
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
@@ -291,7 +294,7 @@ func (t *netTransport) receive() {
 		}
 		t.countUDP(n)
 		t.echo.Load().recordReceived(buf[:n])
-		if !t.validator.Packet(buf[:n]) {
+		if t.admission.excluded.suspended.Load() || !t.validator.Packet(buf[:n]) {
 			continue
 		}
 		t.history.notePacket(addrPortOf(from), now)
@@ -322,6 +325,10 @@ func (t *netTransport) accept(l net.Listener) {
 		if err != nil { // out of file descriptors, most likely
 			t.log.Warn("failed to accept gossip connection", "error", err)
 			t.pause()
+			continue
+		}
+		if t.admission.excluded.suspended.Load() {
+			conn.Close()
 			continue
 		}
 		t.admit(conn)
