@@ -138,6 +138,7 @@ func (r *Renewer) watchRoots(ctx context.Context) {
 		// The RPC layer logs the outage that ends a subscription.
 		_ = view.Subscribe(ctx, r.cluster.Views, enrollment.RootsQuery, options, struct{}{}, func(roots view.Answer[enrollment.Roots]) {
 			r.revision.Store(new(roots.Value().Revision))
+			r.exclude(roots.Value().Evicted)
 		})
 		retry.Wait(ctx, nil, backoff.Next())
 	}
@@ -193,6 +194,7 @@ func (r *Renewer) notValidYet() bool { return time.Now().Before(*r.notBefore.Loa
 func (r *Renewer) renew(ctx context.Context) error {
 	saved, keys := r.host.state.Load(), r.cluster.LAN.Keys()
 	q, resp, err := r.request(ctx, saved)
+	r.followRemoval(resp, err)
 	if isRefusal(err) || r.notValidYet() {
 		r.failing.CompareAndSwap(nil, new(time.Now()))
 	}

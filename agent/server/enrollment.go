@@ -18,6 +18,10 @@ func (s *Server) newEnrollment(features *raftstore.FeatureGate, keyring *gossip.
 	return enrollment.New(enrollment.Config{Log: s.Raft, Logger: s.Log.With("module", "agent.enrollment"),
 		Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain, LAN: s.LAN, Keyring: keyring.Keyring,
 		RequireFeature: features.Require, CheckAdoption: s.checkAdoption, Voters: voters, Audit: s.OnEnroll,
+		PrepareEviction: s.prepareEviction,
+		Evict: func(ctx context.Context) error {
+			return s.leaderLoop.members.evictAll(ctx, s.Raft.DB().Read().Unwatched())
+		},
 		BootstrapACLs: func(ctx context.Context, secret string) error { return s.services.acl.Initialize(ctx, secret) }})
 }
 

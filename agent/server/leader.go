@@ -55,6 +55,7 @@ type leaderTask struct {
 func (l *leaderLoop) tasks() []leaderTask {
 	return []leaderTask{
 		{"reconcile members", l.members.run},
+		{"evict removed hosts", l.members.runEvictions},
 		{"announce the leader", l.announce},
 		{"run autopilot", l.runAutopilot},
 		{"compare the servers' settings", l.services.autopilot.LogDifferences},

@@ -103,7 +103,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, ca.SignMethod, s.signer.Sign)
 	rpc.Handle(r, ca.SignLeafMethod, s.signer.SignLeaf)
 	rpc.Handle(r, ca.SignCSRMethod, s.signer.SignCSR)
-	rpc.Handle(r, catalog.RegisterMethod, s.catalog.Register)
+	rpc.Handle(r, catalog.RegisterMethod, s.register)
 	rpc.Handle(r, catalog.DeregisterMethod, s.destructive.deregister)
 	rpc.Handle(r, catalog.SetManualMethod, s.catalog.SetManual)
 	rpc.Handle(r, catalog.SetMaintenanceMethod, s.catalog.SetMaintenance)

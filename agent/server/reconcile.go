@@ -39,8 +39,11 @@ type reconciler struct {
 	node        raftNode
 	route       *router.Router
 	federation  *federation.Federation
+	removePeer  func(ctx context.Context, id string) error
+	forceLeave  func(raftstore.Member)
 	events      chan gossip.Event
 	grace       rejoinGrace     // used only by run
+	returned    map[string]bool // see awaitsReturn; used only by run
 	disputed    map[string]bool // members that gossip reports as failed, without confirmation; used only by run
 	steppedDown time.Time       // the last attempt; used only by run
 }
@@ -48,7 +51,8 @@ type reconciler struct {
 func (s *Server) newReconciler() *reconciler {
 	return &reconciler{nodeName: s.Settings.Node.Name, datacenter: s.Settings.Node.Datacenter, advertise: s.Settings.Network.Endpoints.Advertise,
 		started: s.Started, catalogNode: s.CatalogNode, tags: s.Tags, lan: s.LAN, log: s.Log, metrics: s.Metrics,
-		node: s.Raft, route: s.Router, federation: s.Federation, events: make(chan gossip.Event, 1024)}
+		node: s.Raft, route: s.Router, federation: s.Federation, events: make(chan gossip.Event, 1024),
+		removePeer: s.Raft.Remove, forceLeave: s.forceLeaveServer}
 }
 
 // raftNode is the part of raftstore.Node that the reconciler uses.
@@ -126,11 +130,13 @@ func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, al
 			holders[m.Meta.ID] = m.Name
 		}
 	}
-	var newlyFailed []gossip.Member
+	var newlyFailed, awaited []gossip.Member
 	for _, m := range members {
 		name, held := holders[m.Meta.ID]
 		switch renamed := held && name != m.Name; {
-		case renamed:
+		case renamed, rc.evictMember(ctx, m):
+		case m.Status != gossip.StatusLeft && rc.awaitsReturn(m.Name):
+			awaited = append(awaited, m)
 		case m.Status == gossip.StatusFailed && rc.isPassing(m.Name):
 			newlyFailed = append(newlyFailed, m)
 		default:
@@ -138,6 +144,7 @@ func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, al
 		}
 	}
 	rc.confirmFailures(ctx, newlyFailed)
+	rc.confirmReturns(awaited)
 	missing := rc.lan.Missing()
 	isMember := func(name string) bool {
 		if !known[name] {
@@ -151,7 +158,9 @@ func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, al
 	}
 	for n := range nodesToReconcile(tx, changed, all) {
 		switch check := catalog.FindCheck(tx, n.Node, serfCheckID); {
-		case check == nil || check.ServiceID != "" || rc.grace.waiting[n.Node] || isMember(n.Node):
+		case check == nil || check.ServiceID != "" || isMember(n.Node) || (missing[n.Node] && rc.awaitsReturn(n.Node)):
+		case rc.grace.waiting[n.Node]:
+			rc.dropLostServer(ctx, n)
 		case time.Since(rc.started) < reconcileEvery && (missing[n.Node] || !changed[n.Node]): // it may not have found this server yet
 		case !missing[n.Node]:
 			rc.deregister(ctx, n.Node)
@@ -262,7 +271,7 @@ func (rc *reconciler) deregisterConsulService(ctx context.Context, m gossip.Memb
 		return
 	}
 	if _, err := rc.node.Apply(ctx, &catalog.Deregister{Node: m.Name, ServiceID: consulService}); err != nil && ctx.Err() == nil {
-		rc.log.Warn("failed to remove Consul server from the consul service", "node", m.Name, "error", err)
+		rc.log.Warn("failed to remove a former server from the consul service", "node", m.Name, "error", err)
 	}
 }
 

@@ -56,7 +56,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	quotas := manager.New(manager.Config{Log: node, Logger: s.Log.With("module", "agent.server"), Metrics: s.Metrics,
 		RequireFeature: features.Require, IsLeader: node.IsLeader, Peers: reports.peerQuotas, IsSecret: func(id string) bool { return isTokenSecret(node.DB(), id) }})
 	peerings, peerStreams := s.newPeering(features)
-	pilot := &autopilot.Service{Node: node, Features: features, Members: s.directory.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
+	pilot := &autopilot.Service{Node: node, Features: features, Members: s.autopilotMembers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
 	}, ForceLeave: s.forceLeaveServer, CallServer: s.Router.CallServer, Settings: func() map[string]string { return sharedSettings(s.Current()) },
 		SigningError: func() string { return signingError(caService) }}

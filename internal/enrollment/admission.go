@@ -64,7 +64,7 @@ func (a *admission) admit() (*Host, error) {
 	}
 	r := a.request
 	if Removals.Get(a.tx, hash(r.AgentToken)) != nil {
-		return nil, denied("this host was removed from the cluster: run lictor cluster remove -free %s, and then lictor cluster join on the host", r.Node)
+		return nil, r.removedError(a.tx)
 	}
 	if r.isRenewal(a.tx) {
 		a.credential = byAgentToken

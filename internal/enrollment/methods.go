@@ -77,6 +77,7 @@ type ServerAddress struct{ RPC, Gossip string }
 type Roots struct {
 	Roots    []string `msg:"Roots,allownil"` // PEM; the active root is first
 	Revision string   // changes with each step of a rotation
+	Evicted  []uint64 `json:"-" msg:"Evicted,omitempty"` // the gossip.Fingerprint of each removed host
 }
 
 // A TokenRequest describes a new join token.

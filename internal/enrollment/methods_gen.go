@@ -724,20 +724,41 @@ func (z *Response) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Roots) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "Roots"
-	o = append(o, 0x82, 0xa5, 0x52, 0x6f, 0x6f, 0x74, 0x73)
-	if z.Roots == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Roots)))
-		for za0001 := range z.Roots {
-			o = msgp.AppendString(o, z.Roots[za0001])
+	// check for omitted fields
+	zb0001Len := uint32(3)
+	var zb0001Mask uint8 /* 3 bits */
+	_ = zb0001Mask
+	if z.Evicted == nil {
+		zb0001Len--
+		zb0001Mask |= 0x4
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Roots"
+		o = append(o, 0xa5, 0x52, 0x6f, 0x6f, 0x74, 0x73)
+		if z.Roots == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Roots)))
+			for za0001 := range z.Roots {
+				o = msgp.AppendString(o, z.Roots[za0001])
+			}
+		}
+		// string "Revision"
+		o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.Revision)
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "Evicted"
+			o = append(o, 0xa7, 0x45, 0x76, 0x69, 0x63, 0x74, 0x65, 0x64)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Evicted)))
+			for za0002 := range z.Evicted {
+				o = msgp.AppendUint64(o, z.Evicted[za0002])
+			}
 		}
 	}
-	// string "Revision"
-	o = append(o, 0xa8, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.Revision)
 	return
 }
 
@@ -789,6 +810,25 @@ func (z *Roots) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Revision")
 				return
 			}
+		case "Evicted":
+			var zb0003 uint32
+			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Evicted")
+				return
+			}
+			if cap(z.Evicted) >= int(zb0003) {
+				z.Evicted = (z.Evicted)[:zb0003]
+			} else {
+				z.Evicted = make([]uint64, zb0003)
+			}
+			for za0002 := range z.Evicted {
+				z.Evicted[za0002], bts, err = msgp.ReadUint64Bytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Evicted", za0002)
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -807,7 +847,7 @@ func (z *Roots) Msgsize() (s int) {
 	for za0001 := range z.Roots {
 		s += msgp.StringPrefixSize + len(z.Roots[za0001])
 	}
-	s += 9 + msgp.StringPrefixSize + len(z.Revision)
+	s += 9 + msgp.StringPrefixSize + len(z.Revision) + 8 + msgp.ArrayHeaderSize + (len(z.Evicted) * (msgp.Uint64Size))
 	return
 }
 

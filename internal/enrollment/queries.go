@@ -26,8 +26,9 @@ type Status struct {
 	Rotation            string `json:",omitempty"` // the last step of an unfinished CA rotation: `trust` or `switch`
 	Voters              int
 	Hosts               []HostStatus `msg:"Hosts,allownil"`
-	Unenrolled          []string     `json:",omitempty" msg:"Unenrolled,allownil"` // members that have not enrolled
-	Blocked             []string     `json:",omitempty" msg:"Blocked,allownil"`    // names of removed hosts
+	Unenrolled          []string     `json:",omitempty" msg:"Unenrolled,allownil"`          // members that have not enrolled
+	Blocked             []string     `json:",omitempty" msg:"Blocked,allownil"`             // names of removed hosts
+	IncompleteRemovals  []string     `json:",omitempty" msg:"IncompleteRemovals,omitempty"` // members whose removal has to be repeated
 }
 
 // A HostStatus is a host with its state in gossip.
@@ -35,6 +36,8 @@ type HostStatus struct {
 	Host
 	Status  string // `alive`, `failed`, `left`, or `absent` if it is not a member
 	Current bool   // it has received the last step of the CA rotation
+
+	UnverifiedAddress string `json:",omitempty" msg:"UnverifiedAddress,omitempty"` // its advertised address, if its certificate lacks that
 }
 
 // A TargetGroup is an agent in the format of Prometheus's HTTP service discovery.
@@ -49,7 +52,9 @@ func ReadRoots(tx *state.Tx, _ acl.Authorizer, _ *struct{}) (Roots, uint64, erro
 	if a := AuthorityOf(tx); a != nil {
 		roots = Roots{Roots: a.Roots(), Revision: a.Revision()}
 	}
-	return roots, tx.Unwatched().Changed(Clusters.Name()), nil
+	evicted, index := evictedFingerprints(tx)
+	roots.Evicted = evicted
+	return roots, max(index, tx.Unwatched().Changed(Clusters.Name())), nil
 }
 
 // Status serves StatusMethod. It requires operator:read, and lists the nodes for which the token has node:read.
@@ -78,6 +83,7 @@ func (s *Service) Status(ctx context.Context, az acl.Authorizer, _ *struct{}) (S
 			}
 		}
 		status.Unenrolled, status.Blocked = slices.DeleteFunc(s.unenrolled(tx), hidden), slices.DeleteFunc(blockedNames(tx), hidden)
+		status.IncompleteRemovals = slices.DeleteFunc(s.incompleteRemovals(tx), hidden)
 		return status, nil
 	})
 }
@@ -86,6 +92,9 @@ func (s *Service) hostStatus(h *Host, revision string) HostStatus {
 	status := HostStatus{Host: h.redacted(), Status: "absent", Current: h.Revision == revision}
 	if m := s.member(h.Node); m != nil {
 		status.Status = m.Status.String()
+		if isAlive(m) && h.HTTPSPort != 0 && !slices.ContainsFunc(addressesOf(h, nil), net.IP(m.Addr.AsSlice()).Equal) {
+			status.UnverifiedAddress = m.Addr.String()
+		}
 	}
 	return status
 }
@@ -108,7 +117,7 @@ func blockedNames(tx *state.Tx) (names []string) {
 // unenrolled returns the members that have neither enrolled, nor left, nor been removed.
 func (s *Service) unenrolled(tx *state.Tx) (names []string) {
 	for _, m := range s.cfg.LAN.Members() {
-		if !hasDeparted(&m) && FindHost(tx, m.Name) == nil && count(removalsOf(tx, m.Name)) == 0 {
+		if !hasDeparted(&m) && FindHost(tx, m.Name) == nil && !mayBeRemoved(tx, &m) {
 			names = append(names, m.Name)
 		}
 	}

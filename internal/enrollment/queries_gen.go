@@ -9,20 +9,38 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *HostStatus) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
-	// string "Host"
-	o = append(o, 0x83, 0xa4, 0x48, 0x6f, 0x73, 0x74)
-	o, err = z.Host.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "Host")
-		return
+	// check for omitted fields
+	zb0001Len := uint32(4)
+	var zb0001Mask uint8 /* 4 bits */
+	_ = zb0001Mask
+	if z.UnverifiedAddress == "" {
+		zb0001Len--
+		zb0001Mask |= 0x8
 	}
-	// string "Status"
-	o = append(o, 0xa6, 0x53, 0x74, 0x61, 0x74, 0x75, 0x73)
-	o = msgp.AppendString(o, z.Status)
-	// string "Current"
-	o = append(o, 0xa7, 0x43, 0x75, 0x72, 0x72, 0x65, 0x6e, 0x74)
-	o = msgp.AppendBool(o, z.Current)
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Host"
+		o = append(o, 0xa4, 0x48, 0x6f, 0x73, 0x74)
+		o, err = z.Host.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Host")
+			return
+		}
+		// string "Status"
+		o = append(o, 0xa6, 0x53, 0x74, 0x61, 0x74, 0x75, 0x73)
+		o = msgp.AppendString(o, z.Status)
+		// string "Current"
+		o = append(o, 0xa7, 0x43, 0x75, 0x72, 0x72, 0x65, 0x6e, 0x74)
+		o = msgp.AppendBool(o, z.Current)
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "UnverifiedAddress"
+			o = append(o, 0xb1, 0x55, 0x6e, 0x76, 0x65, 0x72, 0x69, 0x66, 0x69, 0x65, 0x64, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
+			o = msgp.AppendString(o, z.UnverifiedAddress)
+		}
+	}
 	return
 }
 
@@ -62,6 +80,12 @@ func (z *HostStatus) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Current")
 				return
 			}
+		case "UnverifiedAddress":
+			z.UnverifiedAddress, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "UnverifiedAddress")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -76,100 +100,112 @@ func (z *HostStatus) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *HostStatus) Msgsize() (s int) {
-	s = 1 + 5 + z.Host.Msgsize() + 7 + msgp.StringPrefixSize + len(z.Status) + 8 + msgp.BoolSize
+	s = 1 + 5 + z.Host.Msgsize() + 7 + msgp.StringPrefixSize + len(z.Status) + 8 + msgp.BoolSize + 18 + msgp.StringPrefixSize + len(z.UnverifiedAddress)
 	return
 }
 
 // MarshalMsg implements msgp.Marshaler
 func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 12
-	// string "Datacenter"
-	o = append(o, 0x8c, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Datacenter)
-	// string "Domain"
-	o = append(o, 0xa6, 0x44, 0x6f, 0x6d, 0x61, 0x69, 0x6e)
-	o = msgp.AppendString(o, z.Domain)
-	// string "CertificateLifetime"
-	o = append(o, 0xb3, 0x43, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65, 0x4c, 0x69, 0x66, 0x65, 0x74, 0x69, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.CertificateLifetime)
-	// string "ServerNames"
-	o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65, 0x73)
-	if z.ServerNames == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.ServerNames)))
-		for za0001 := range z.ServerNames {
-			o = msgp.AppendString(o, z.ServerNames[za0001])
-		}
+	// check for omitted fields
+	zb0001Len := uint32(13)
+	var zb0001Mask uint16 /* 13 bits */
+	_ = zb0001Mask
+	if z.IncompleteRemovals == nil {
+		zb0001Len--
+		zb0001Mask |= 0x1000
 	}
-	// string "Domains"
-	o = append(o, 0xa7, 0x44, 0x6f, 0x6d, 0x61, 0x69, 0x6e, 0x73)
-	if z.Domains == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Domains)))
-		for za0002 := range z.Domains {
-			o = msgp.AppendString(o, z.Domains[za0002])
-		}
-	}
-	// string "CAHash"
-	o = append(o, 0xa6, 0x43, 0x41, 0x48, 0x61, 0x73, 0x68)
-	o = msgp.AppendString(o, z.CAHash)
-	// string "CANotAfter"
-	o = append(o, 0xaa, 0x43, 0x41, 0x4e, 0x6f, 0x74, 0x41, 0x66, 0x74, 0x65, 0x72)
-	o, err = z.CANotAfter.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "CANotAfter")
-		return
-	}
-	// string "Rotation"
-	o = append(o, 0xa8, 0x52, 0x6f, 0x74, 0x61, 0x74, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.Rotation)
-	// string "Voters"
-	o = append(o, 0xa6, 0x56, 0x6f, 0x74, 0x65, 0x72, 0x73)
-	o = msgp.AppendInt(o, z.Voters)
-	// string "Hosts"
-	o = append(o, 0xa5, 0x48, 0x6f, 0x73, 0x74, 0x73)
-	if z.Hosts == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Hosts)))
-		for za0003 := range z.Hosts {
-			// map header, size 3
-			// string "Host"
-			o = append(o, 0x83, 0xa4, 0x48, 0x6f, 0x73, 0x74)
-			o, err = z.Hosts[za0003].Host.MarshalMsg(o)
-			if err != nil {
-				err = msgp.WrapError(err, "Hosts", za0003, "Host")
-				return
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Datacenter"
+		o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Datacenter)
+		// string "Domain"
+		o = append(o, 0xa6, 0x44, 0x6f, 0x6d, 0x61, 0x69, 0x6e)
+		o = msgp.AppendString(o, z.Domain)
+		// string "CertificateLifetime"
+		o = append(o, 0xb3, 0x43, 0x65, 0x72, 0x74, 0x69, 0x66, 0x69, 0x63, 0x61, 0x74, 0x65, 0x4c, 0x69, 0x66, 0x65, 0x74, 0x69, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.CertificateLifetime)
+		// string "ServerNames"
+		o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65, 0x73)
+		if z.ServerNames == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.ServerNames)))
+			for za0001 := range z.ServerNames {
+				o = msgp.AppendString(o, z.ServerNames[za0001])
 			}
-			// string "Status"
-			o = append(o, 0xa6, 0x53, 0x74, 0x61, 0x74, 0x75, 0x73)
-			o = msgp.AppendString(o, z.Hosts[za0003].Status)
-			// string "Current"
-			o = append(o, 0xa7, 0x43, 0x75, 0x72, 0x72, 0x65, 0x6e, 0x74)
-			o = msgp.AppendBool(o, z.Hosts[za0003].Current)
 		}
-	}
-	// string "Unenrolled"
-	o = append(o, 0xaa, 0x55, 0x6e, 0x65, 0x6e, 0x72, 0x6f, 0x6c, 0x6c, 0x65, 0x64)
-	if z.Unenrolled == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Unenrolled)))
-		for za0004 := range z.Unenrolled {
-			o = msgp.AppendString(o, z.Unenrolled[za0004])
+		// string "Domains"
+		o = append(o, 0xa7, 0x44, 0x6f, 0x6d, 0x61, 0x69, 0x6e, 0x73)
+		if z.Domains == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Domains)))
+			for za0002 := range z.Domains {
+				o = msgp.AppendString(o, z.Domains[za0002])
+			}
 		}
-	}
-	// string "Blocked"
-	o = append(o, 0xa7, 0x42, 0x6c, 0x6f, 0x63, 0x6b, 0x65, 0x64)
-	if z.Blocked == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Blocked)))
-		for za0005 := range z.Blocked {
-			o = msgp.AppendString(o, z.Blocked[za0005])
+		// string "CAHash"
+		o = append(o, 0xa6, 0x43, 0x41, 0x48, 0x61, 0x73, 0x68)
+		o = msgp.AppendString(o, z.CAHash)
+		// string "CANotAfter"
+		o = append(o, 0xaa, 0x43, 0x41, 0x4e, 0x6f, 0x74, 0x41, 0x66, 0x74, 0x65, 0x72)
+		o, err = z.CANotAfter.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "CANotAfter")
+			return
+		}
+		// string "Rotation"
+		o = append(o, 0xa8, 0x52, 0x6f, 0x74, 0x61, 0x74, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.Rotation)
+		// string "Voters"
+		o = append(o, 0xa6, 0x56, 0x6f, 0x74, 0x65, 0x72, 0x73)
+		o = msgp.AppendInt(o, z.Voters)
+		// string "Hosts"
+		o = append(o, 0xa5, 0x48, 0x6f, 0x73, 0x74, 0x73)
+		if z.Hosts == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Hosts)))
+			for za0003 := range z.Hosts {
+				o, err = z.Hosts[za0003].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Hosts", za0003)
+					return
+				}
+			}
+		}
+		// string "Unenrolled"
+		o = append(o, 0xaa, 0x55, 0x6e, 0x65, 0x6e, 0x72, 0x6f, 0x6c, 0x6c, 0x65, 0x64)
+		if z.Unenrolled == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Unenrolled)))
+			for za0004 := range z.Unenrolled {
+				o = msgp.AppendString(o, z.Unenrolled[za0004])
+			}
+		}
+		// string "Blocked"
+		o = append(o, 0xa7, 0x42, 0x6c, 0x6f, 0x63, 0x6b, 0x65, 0x64)
+		if z.Blocked == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Blocked)))
+			for za0005 := range z.Blocked {
+				o = msgp.AppendString(o, z.Blocked[za0005])
+			}
+		}
+		if (zb0001Mask & 0x1000) == 0 { // if not omitted
+			// string "IncompleteRemovals"
+			o = append(o, 0xb2, 0x49, 0x6e, 0x63, 0x6f, 0x6d, 0x70, 0x6c, 0x65, 0x74, 0x65, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x61, 0x6c, 0x73)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.IncompleteRemovals)))
+			for za0006 := range z.IncompleteRemovals {
+				o = msgp.AppendString(o, z.IncompleteRemovals[za0006])
+			}
 		}
 	}
 	return
@@ -300,45 +336,10 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					z.Hosts = make([]HostStatus, zb0004)
 				}
 				for za0003 := range z.Hosts {
-					var zb0005 uint32
-					zb0005, bts, err = msgp.ReadMapHeaderBytes(bts)
+					bts, err = z.Hosts[za0003].UnmarshalMsg(bts)
 					if err != nil {
 						err = msgp.WrapError(err, "Hosts", za0003)
 						return
-					}
-					for zb0005 > 0 {
-						zb0005--
-						field, bts, err = msgp.ReadMapKeyZC(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Hosts", za0003)
-							return
-						}
-						switch msgp.UnsafeString(field) {
-						case "Host":
-							bts, err = z.Hosts[za0003].Host.UnmarshalMsg(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Hosts", za0003, "Host")
-								return
-							}
-						case "Status":
-							z.Hosts[za0003].Status, bts, err = msgp.ReadStringBytes(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Hosts", za0003, "Status")
-								return
-							}
-						case "Current":
-							z.Hosts[za0003].Current, bts, err = msgp.ReadBoolBytes(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Hosts", za0003, "Current")
-								return
-							}
-						default:
-							bts, err = msgp.Skip(bts)
-							if err != nil {
-								err = msgp.WrapError(err, "Hosts", za0003)
-								return
-							}
-						}
 					}
 				}
 			}
@@ -347,16 +348,16 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				bts = bts[1:]
 				z.Unenrolled = nil
 			} else {
-				var zb0006 uint32
-				zb0006, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				var zb0005 uint32
+				zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Unenrolled")
 					return
 				}
-				if z.Unenrolled != nil && cap(z.Unenrolled) >= int(zb0006) {
-					z.Unenrolled = (z.Unenrolled)[:zb0006]
+				if z.Unenrolled != nil && cap(z.Unenrolled) >= int(zb0005) {
+					z.Unenrolled = (z.Unenrolled)[:zb0005]
 				} else {
-					z.Unenrolled = make([]string, zb0006)
+					z.Unenrolled = make([]string, zb0005)
 				}
 				for za0004 := range z.Unenrolled {
 					z.Unenrolled[za0004], bts, err = msgp.ReadStringBytes(bts)
@@ -371,16 +372,16 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				bts = bts[1:]
 				z.Blocked = nil
 			} else {
-				var zb0007 uint32
-				zb0007, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				var zb0006 uint32
+				zb0006, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Blocked")
 					return
 				}
-				if z.Blocked != nil && cap(z.Blocked) >= int(zb0007) {
-					z.Blocked = (z.Blocked)[:zb0007]
+				if z.Blocked != nil && cap(z.Blocked) >= int(zb0006) {
+					z.Blocked = (z.Blocked)[:zb0006]
 				} else {
-					z.Blocked = make([]string, zb0007)
+					z.Blocked = make([]string, zb0006)
 				}
 				for za0005 := range z.Blocked {
 					z.Blocked[za0005], bts, err = msgp.ReadStringBytes(bts)
@@ -388,6 +389,25 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 						err = msgp.WrapError(err, "Blocked", za0005)
 						return
 					}
+				}
+			}
+		case "IncompleteRemovals":
+			var zb0007 uint32
+			zb0007, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "IncompleteRemovals")
+				return
+			}
+			if cap(z.IncompleteRemovals) >= int(zb0007) {
+				z.IncompleteRemovals = (z.IncompleteRemovals)[:zb0007]
+			} else {
+				z.IncompleteRemovals = make([]string, zb0007)
+			}
+			for za0006 := range z.IncompleteRemovals {
+				z.IncompleteRemovals[za0006], bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "IncompleteRemovals", za0006)
+					return
 				}
 			}
 		default:
@@ -414,7 +434,7 @@ func (z *Status) Msgsize() (s int) {
 	}
 	s += 7 + msgp.StringPrefixSize + len(z.CAHash) + 11 + z.CANotAfter.Msgsize() + 9 + msgp.StringPrefixSize + len(z.Rotation) + 7 + msgp.IntSize + 6 + msgp.ArrayHeaderSize
 	for za0003 := range z.Hosts {
-		s += 1 + 5 + z.Hosts[za0003].Host.Msgsize() + 7 + msgp.StringPrefixSize + len(z.Hosts[za0003].Status) + 8 + msgp.BoolSize
+		s += z.Hosts[za0003].Msgsize()
 	}
 	s += 11 + msgp.ArrayHeaderSize
 	for za0004 := range z.Unenrolled {
@@ -423,6 +443,10 @@ func (z *Status) Msgsize() (s int) {
 	s += 8 + msgp.ArrayHeaderSize
 	for za0005 := range z.Blocked {
 		s += msgp.StringPrefixSize + len(z.Blocked[za0005])
+	}
+	s += 19 + msgp.ArrayHeaderSize
+	for za0006 := range z.IncompleteRemovals {
+		s += msgp.StringPrefixSize + len(z.IncompleteRemovals[za0006])
 	}
 	return
 }

@@ -3,6 +3,7 @@ package enrollment
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 // A Removal records a removed host. It remains after the name is freed, so that the old agent cannot enroll again by itself.
 type Removal struct {
 	Node      string
-	TokenHash string `json:"-"`
+	TokenHash string `json:"-"` // or the key of an eviction
 	Blocked   bool
 	Time      acl.Timestamp
 }
@@ -42,11 +43,12 @@ func (s *Service) Remove(ctx context.Context, az acl.Authorizer, r *RemoveReques
 	if err := requireAdmin(az); err != nil {
 		return result, err
 	}
+	var id string
 	err = s.update(ctx, func(tx *state.Tx, _ *Cluster) (*Change, error) {
 		result = Removed{Blocked: !r.Free}
 		h := FindHost(tx, r.Node)
 		if h == nil {
-			return setBlocked(tx, r)
+			return s.planRepeat(ctx, tx, r)
 		}
 		if h.Role == RoleServer && isAlive(s.member(h.Node)) && !r.Force {
 			return nil, rpc.Errorf(rpc.Conflict, "the server %s is alive: run lictor leave on it first, or use -force", h.Node)
@@ -55,14 +57,17 @@ func (s *Service) Remove(ctx context.Context, az acl.Authorizer, r *RemoveReques
 		if t := JoinTokens.Get(tx, h.JoinTokenID); t != nil && t.valid() {
 			result.JoinToken = new(t.redacted())
 		}
-		evicted, err := evictRemoval(tx)
-		return &Change{DeleteHosts: []string{h.Node}, DeleteRemovals: evicted, Removals: []Removal{h.removal(!r.Free)}}, err
+		id = s.nodeIDOf(tx, h)
+		return s.planRemoval(ctx, tx, h.removal(!r.Free), id)
 	})
 	if err != nil {
 		return Removed{}, err
 	}
 	s.cfg.Logger.Info("removed host", "node", r.Node, "blocked", result.Blocked, "accessor", az.Accessor())
-	if m := s.member(r.Node); m != nil && m.Status == gossip.StatusFailed {
+	if err := s.cfg.Evict(ctx); err != nil {
+		return Removed{}, fmt.Errorf("the removal is recorded, and the leader will complete it: %w", err)
+	}
+	if m := s.member(r.Node); m != nil && m.Status == gossip.StatusFailed && (id == "" || id == m.Meta.ID) {
 		if err := s.cfg.LAN.ForceLeave(ctx, m.Name, false); err != nil {
 			s.cfg.Logger.Warn("failed to force-leave a removed host; run lictor force-leave", "node", m.Name, "error", err)
 		}
@@ -74,8 +79,19 @@ func (h *Host) removal(blocked bool) Removal {
 	return Removal{Node: h.Node, TokenHash: h.TokenHash, Blocked: blocked, Time: acl.TimestampOf(time.Now())}
 }
 
-// setBlocked frees or blocks the name of a host that was removed before.
-func setBlocked(tx *state.Tx, r *RemoveRequest) (*Change, error) {
+// planRemoval removes a host, and evicts it unless its node ID is unknown.
+func (s *Service) planRemoval(ctx context.Context, tx *state.Tx, r Removal, id string) (*Change, error) {
+	oldest, err := oldestRemoval(tx)
+	change := &Change{DeleteHosts: []string{r.Node}, DeleteRemovals: oldest, Removals: []Removal{r}}
+	if err != nil || id == "" {
+		return change, err
+	}
+	change.Removals = append(change.Removals, r.eviction(id))
+	return change, s.cfg.PrepareEviction(ctx, r.Node, id)
+}
+
+// planRepeat frees or blocks the name of a host that was removed before. Blocking also completes a removal without an eviction.
+func (s *Service) planRepeat(ctx context.Context, tx *state.Tx, r *RemoveRequest) (*Change, error) {
 	change := new(Change)
 	for old := range removalsOf(tx, r.Node) {
 		removal := *old
@@ -85,19 +101,34 @@ func setBlocked(tx *state.Tx, r *RemoveRequest) (*Change, error) {
 	if len(change.Removals) == 0 {
 		return nil, rpc.Errorf(rpc.NotFound, "no host is enrolled as %.128q: see lictor cluster status", r.Node)
 	}
-	return change, nil
+	m := s.member(r.Node)
+	last := incompleteRemoval(tx, m)
+	if last == nil || r.Free || m.Meta.ID == "" {
+		return change, nil
+	}
+	eviction := last.eviction(m.Meta.ID)
+	eviction.Blocked = true
+	change.Removals = append(change.Removals, eviction)
+	return change, s.cfg.PrepareEviction(ctx, m.Name, m.Meta.ID)
 }
 
-// evictRemoval returns the key of the oldest freed removal if the table is full.
-func evictRemoval(tx *state.Tx) ([]string, error) {
-	all := slices.Collect(Removals.All(tx))
+// oldestRemoval returns the keys of the oldest freed removal if the table is full.
+func oldestRemoval(tx *state.Tx) ([]string, error) {
+	all := slices.DeleteFunc(slices.Collect(Removals.All(tx)), func(r *Removal) bool { return r.NodeID() != "" })
 	if len(all) < maxRemovals {
 		return nil, nil
 	}
 	if all = slices.DeleteFunc(all, func(r *Removal) bool { return r.Blocked }); len(all) == 0 {
 		return nil, rpc.Errorf(rpc.Conflict, "%d names are blocked: free one with lictor cluster remove -free", maxRemovals)
 	}
-	return []string{slices.MinFunc(all, func(a, b *Removal) int { return cmp.Compare(a.Time, b.Time) }).TokenHash}, nil
+	oldest := slices.MinFunc(all, func(a, b *Removal) int { return cmp.Compare(a.Time, b.Time) })
+	var keys []string
+	for r := range removalsOf(tx, oldest.Node) {
+		if r.Time <= oldest.Time {
+			keys = append(keys, r.TokenHash)
+		}
+	}
+	return keys, nil
 }
 
 const (

@@ -34,6 +34,9 @@ func (s *Service) RotateCA(ctx context.Context, az acl.Authorizer, r *RotateRequ
 			if behind, err = s.checkHosts(tx, c, r); err != nil {
 				return nil, err
 			}
+			if err := s.cfg.Evict(ctx); err != nil { // a removal may have been interrupted
+				return nil, err
+			}
 			c.Authority, c.AuthorityIndex = *next, 0
 			c.Adopted = c.Adopted && r.Step != StepFinish
 			return &Change{Cluster: c}, nil
@@ -108,8 +111,8 @@ func (s *Service) checkHosts(tx *state.Tx, c *Cluster, r *RotateRequest) (behind
 // checkRemovedServers returns an error if Raft could replicate a new signing key to a removed server.
 func (s *Service) checkRemovedServers(tx *state.Tx) error {
 	for _, m := range s.cfg.LAN.Servers() {
-		if !hasDeparted(&m) && FindHost(tx, m.Name) == nil && count(removalsOf(tx, m.Name)) > 0 {
-			return rpc.Errorf(rpc.Invalid, "the removed server %s would receive the new CA: stop it, and run lictor force-leave %[1]s", m.Name)
+		if !hasDeparted(&m) && incompleteRemoval(tx, &m) != nil {
+			return rpc.Errorf(rpc.Invalid, "the removed server %s would receive the new CA: repeat lictor cluster remove %[1]s", m.Name)
 		}
 	}
 	return nil

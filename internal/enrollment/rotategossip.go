@@ -35,6 +35,9 @@ func (s *Service) RotateGossipKey(ctx context.Context, az acl.Authorizer, _ *str
 	if _, _, err := s.read(ctx); err != nil {
 		return false, err
 	}
+	if err := s.awaitEvictions(ctx); err != nil {
+		return false, err
+	}
 	old, key := s.cfg.LAN.Keys(), newGossipKey()
 	if err := s.changeKeyring(ctx, az, gossip.InstallKey, key); err != nil {
 		return false, err

@@ -45,6 +45,10 @@ type Config struct {
 	CheckAdoption      func(root string) error // returns why this cluster cannot adopt enrollment with that CA
 	Voters             func() int
 	Audit              func(Attempt)
+
+	// PrepareEviction returns an error if Raft cannot spare an agent. Evict applies the stored evictions to Raft and the catalog.
+	PrepareEviction func(ctx context.Context, node, id string) error
+	Evict           func(context.Context) error
 }
 
 // A Service serves the enrollment RPCs on the leader.

@@ -15,7 +15,7 @@ import (
 func NewRemove(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
 	free := fs.Bool("free", false, "Let another host take the name. Also works after an earlier removal.")
-	force := fs.Bool("force", false, "Remove a server although it is alive.")
+	force := fs.Bool("force", false, "Remove a server although it is alive. A healthy quorum must still remain.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) != 1 {
 			return cli.Usagef("Expected one argument, a node name, got %d", len(args))
@@ -54,7 +54,7 @@ func printRemoval(c *cli.Console, node string, r enrollment.Removed) {
 	}
 	c.Printf("==> Unless you erase the host's disk, replace what it still has:\n")
 	rows := [][]string{
-		{"Its certificate, until " + formatTime(r.Host.NotAfter, "it expires"), "lictor cluster rotate-ca"},
+		{"Its certificate, until it expires", "lictor cluster rotate-ca"},
 		{"The gossip key", "lictor cluster rotate-gossip-key"},
 	}
 	if r.JoinToken != nil {

@@ -67,7 +67,7 @@ func (r statusReport) print(c *cli.Console) {
 }
 
 func statusWarnings(s enrollment.Status, now time.Time) []string {
-	var overdue, behind []string
+	var overdue, behind, unverified []string
 	lifetime, _ := time.ParseDuration(s.CertificateLifetime)
 	for _, h := range s.Hosts {
 		if h.Status != "alive" || h.NotAfter == 0 {
@@ -75,6 +75,9 @@ func statusWarnings(s enrollment.Status, now time.Time) []string {
 		}
 		if h.NotAfter.Time().Sub(now) < lifetime/3 { // agents renew with at least half left
 			overdue = append(overdue, h.Node)
+		}
+		if h.UnverifiedAddress != "" {
+			unverified = append(unverified, h.Node)
 		}
 		if !h.Current && s.Rotation != "" {
 			behind = append(behind, h.Node)
@@ -90,6 +93,10 @@ func statusWarnings(s enrollment.Status, now time.Time) []string {
 	warn(s.Voters < minVoters, "the cluster needs three voters to survive the loss of a server, and has %d", s.Voters)
 	warn(len(overdue) > 0, "certificate renewal is overdue on %s: check their logs", cli.QuoteNames(overdue))
 	warn(len(s.Unenrolled) > 0, "the members %s are not enrolled: run lictor cluster join -adopt on their hosts", cli.QuoteNames(s.Unenrolled))
+	warn(len(s.IncompleteRemovals) > 0, "the removed hosts %s are still members: repeat lictor cluster remove for each, without -free",
+		cli.QuoteNames(s.IncompleteRemovals))
+	warn(len(unverified) > 0, "the certificates of %s lack their advertised address, so Prometheus cannot verify them: "+
+		"run lictor cluster join there with a token from lictor cluster token create -ip-address", cli.QuoteNames(unverified))
 	warn(next != "", "a CA rotation is in progress: the next step is lictor cluster rotate-ca %s", next)
 	warn(len(behind) > 0, "the rotation's last step has not reached %s", cli.QuoteNames(behind))
 	warn(s.CANotAfter.Time().Sub(now) < caExpiryNotice, "the CA expires at %s: replace it with lictor cluster rotate-ca", formatTime(s.CANotAfter, "-"))

@@ -116,6 +116,9 @@ func (s *simulation) run() {
 		s.awaitConvergence()
 		s.checkInvariants()
 	}
+	if s.has(enrolled.name) && !s.Failed() {
+		s.checkRemoval()
+	}
 	s.Logf("%d events in %s", len(s.history.all()), time.Since(s.history.start).Round(time.Second))
 	if s.Failed() {
 		s.FailNow()
