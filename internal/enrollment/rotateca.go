@@ -90,6 +90,10 @@ func (s *Service) checkHosts(tx *state.Tx, c *Cluster, r *RotateRequest) (behind
 	if r.Step == StepTrust {
 		return nil, s.checkRemovedServers(tx)
 	}
+	if next, err := parseCertificate(c.Authority.Next.Cert); err == nil && time.Now().Before(next.NotBefore) {
+		return nil, rpc.Errorf(rpc.Invalid, "the new CA is not valid before %s, so no agent could renew: check the servers' clocks, or wait",
+			next.NotBefore.Format(time.RFC3339))
+	}
 	if names := s.unenrolled(tx); len(names) > 0 {
 		return nil, rpc.Errorf(rpc.Invalid, "these agents have not enrolled, and would be cut off: %s. Run lictor cluster join on them", listNames(names))
 	}
