@@ -14,9 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/agent/autoconfig"
 	"lictor/agent/config"
-	"lictor/agent/enroll"
 	"lictor/agent/local"
 	"lictor/agent/remoteexec"
 	"lictor/agent/router"
@@ -80,8 +78,6 @@ type Agent struct {
 	transport *transport
 	pools     *gossipPools
 	acls      *aclResolver
-	auto      *autoconfig.Client
-	renewer   *enroll.Renewer // nil without enrollment
 	founder   founderMode
 	audit     *auditTrail
 	readiness *readiness
@@ -184,8 +180,8 @@ func (a *Agent) Start() error {
 	dir := &dataDirectory{a.env}
 	for _, step := range []func() error{
 		func() error { return a.AwaitAddress(a.ctx) },
-		dir.openData, a.openEnrollment, dir.checkRejoinAge, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
-		a.transport.openTLS, a.installCredentials, a.transport.openMux, a.openGRPC, a.pools.openPools, a.openMode,
+		dir.openData, a.openCredentials, dir.checkRejoinAge, a.openTokens, a.startTelemetry, a.audit.openAudit,
+		a.transport.openTLS, func() error { return a.credentials.install() }, a.transport.openMux, a.openGRPC, a.pools.openPools, a.openMode,
 		a.openLocal, a.startPools, a.startAddressMonitor, a.startRemoteExec, a.startEvents, a.resume, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
 		func() error { return a.watches.startWatches(a.http, a.Metrics, a.Cfg.Watches.Definitions()) }, dir.trackLastRun,
 	} {
@@ -195,8 +191,7 @@ func (a *Agent) Start() error {
 	}
 	a.advertiseClusterID()
 	a.startJoining()
-	a.startCerts()
-	a.startRenewal()
+	a.startCredentials()
 	if a.server != nil {
 		a.server.StartBootstrap()
 	}

@@ -28,8 +28,7 @@ type keyRotator struct {
 	keyring *atrest.Keyring
 	tokens  *token.Store
 	local   *local.State
-	auto    *autoconfig.Client
-	host    *enroll.Host   // nil without enrollment
+	source  credentialSource
 	server  *server.Server // nil on client agents
 }
 
@@ -207,13 +206,8 @@ func (k *keyRotator) reencrypt(ctx context.Context) error {
 	if err := k.tokens.Reencrypt(); err != nil {
 		return err
 	}
-	if err := k.auto.Reencrypt(); err != nil {
+	if err := k.source.reencrypt(); err != nil {
 		return err
-	}
-	if k.host != nil {
-		if err := k.host.Reencrypt(); err != nil {
-			return err
-		}
 	}
 	if k.server == nil {
 		return nil
@@ -225,5 +219,5 @@ func (k *keyRotator) reencrypt(ctx context.Context) error {
 }
 
 func (a *Agent) keyRotator() *keyRotator {
-	return &keyRotator{dataDir: a.Cfg.DataDir(), keyring: &a.keyring, tokens: a.Tokens, local: a.local, auto: a.auto, host: a.enrolled, server: a.server}
+	return &keyRotator{dataDir: a.Cfg.DataDir(), keyring: &a.keyring, tokens: a.Tokens, local: a.local, source: a.credentials, server: a.server}
 }

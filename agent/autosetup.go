@@ -15,17 +15,33 @@ func (a *Agent) newAutoClient() *autoconfig.Client {
 		DataDir: c.DataDir(), Keyring: &a.keyring, Certs: a.transport.certs, Log: a.Log, Dial: a.transport.dialUnauthenticated, DialConsul: a.transport.dialConsul})
 }
 
+// autoSource gets a client agent's certificate through auto_encrypt or auto_config.
+type autoSource struct {
+	fileSource
+	client *autoconfig.Client
+}
+
+func openAutoSource(a *Agent) (_ credentialSource, err error) {
+	if a.Cfg.Auto.Config.Enabled {
+		err = a.autoConfigure()
+	}
+	return autoSource{fileSource{a}, a.newAutoClient()}, err // renewals use the merged configuration
+}
+
+func (a autoSource) start() {
+	a.tasks.Go(func() { a.client.Run(a.ctx, a.route, a.applyAutoSettings) })
+	a.tasks.Go(func() { autoconfig.WatchRoots(a.ctx, a.views, a.Log, a.client.ObserveRoots) })
+}
+
+func (a autoSource) reencrypt() error { return a.client.Reencrypt() }
+
 // autoConfigure loads the auto_config settings from disk or from a server, before other components start.
 func (a *Agent) autoConfigure() error {
-	a.auto = a.newAutoClient()
-	if !a.Cfg.Auto.Config.Enabled {
-		return nil
-	}
 	err := a.transport.certs.Load(certsConfig(a.Cfg))
 	if err != nil {
 		return err
 	}
-	if a.autoSettings, err = a.auto.Load(a.ctx); err != nil {
+	if a.autoSettings, err = a.newAutoClient().Load(a.ctx); err != nil {
 		return err
 	}
 	loaded, err := a.load()
@@ -36,7 +52,6 @@ func (a *Agent) autoConfigure() error {
 		loaded.Config.Network = a.Cfg.Network // keep the address that was chosen without the servers' join targets
 	}
 	a.setStartupConfig(loaded.Config)
-	a.auto = a.newAutoClient() // renewals use the merged configuration
 	return nil
 }
 
@@ -50,17 +65,6 @@ func (a *Agent) load() (*config.Loaded, error) {
 		return loaded, err
 	}
 	return loaded.WithDefaults(a.autoSettings)
-}
-
-// startCerts starts certificate renewal on client agents, and makes servers trust the agent certificates that they sign.
-func (a *Agent) startCerts() {
-	switch {
-	case a.server != nil && a.Cfg.SignsAgentCerts():
-		a.tasks.Go(func() { autoconfig.WatchRoots(a.ctx, a.views, a.Log, a.transport.certs.TrustMeshCA) })
-	case a.Cfg.AutoCert():
-		a.tasks.Go(func() { a.auto.Run(a.ctx, a.route, a.applyAutoSettings) })
-		a.tasks.Go(func() { autoconfig.WatchRoots(a.ctx, a.views, a.Log, a.auto.ObserveRoots) })
-	}
 }
 
 // applyAutoSettings reloads the configuration with renewed auto_config settings.

@@ -44,22 +44,37 @@ func (tr *transport) openHost() (*enroll.Host, error) {
 		}})
 }
 
-// openEnrollment loads the saved credentials, or waits for the first ones.
-func (a *Agent) openEnrollment() (err error) {
-	if !a.Cfg.Enrollment.Enabled {
-		return refuseEnrolledData(a.Cfg)
-	}
+// enrolledSource gets the certificate, gossip keys and tokens through enrollment.
+type enrolledSource struct {
+	fileSource
+	renewer *enroll.Renewer
+}
+
+// openEnrolledSource loads the saved credentials, or waits for the first ones.
+func openEnrolledSource(a *Agent) (_ credentialSource, err error) {
 	if a.enrolled, err = a.transport.openHost(); err == nil {
 		err = extendingStartTimeout(func() error { return a.enrolled.JoinAtStart(a.ctx, a.Log) })
 	}
 	if err != nil {
-		return fmt.Errorf("enrollment: %w", err)
+		return nil, fmt.Errorf("enrollment: %w", err)
 	}
 	if f := a.enrolled.Founding(); f != nil {
 		a.founder = founderMode{bootstrap: true, awaitRestore: f.Rebuild}
 		a.founder.apply(a.Cfg)
 	}
-	return nil
+	return &enrolledSource{fileSource: fileSource{a}}, nil
+}
+
+// checkEnrolled fails if the new agent could not start from saved credentials.
+func checkEnrolled(c *config.Config) error {
+	if !c.Enrollment.Enabled {
+		return refuseEnrolledData(c)
+	}
+	host, err := OpenEnrollment(c, nil)
+	if err == nil && !host.Enrolled() {
+		return errors.New("enrollment is enabled, but this host has no saved credentials: run lictor cluster join first")
+	}
+	return err
 }
 
 // refuseEnrolledData keeps a server whose enrollment block is lost from serving the cluster's data and signing key without ACLs.
@@ -87,20 +102,20 @@ func (e *env) founding() *enrollment.Founding {
 	return e.enrolled.Founding()
 }
 
-// installCredentials runs before the agent accepts or opens a connection.
-func (a *Agent) installCredentials() (err error) {
-	if a.enrolled != nil {
-		a.renewer, err = enroll.NewRenewer(a.enrolled, enroll.RenewerConfig{Certs: a.transport.certs, Tokens: a.Tokens, Metrics: a.Metrics,
-			Log: a.Log.With("module", "agent.enrollment")})
-	}
+func (a *enrolledSource) install() (err error) {
+	a.renewer, err = enroll.NewRenewer(a.enrolled, enroll.RenewerConfig{Certs: a.transport.certs, Tokens: a.Tokens, Metrics: a.Metrics,
+		Log: a.Log.With("module", "agent.enrollment")})
 	return err
 }
 
-// startRenewal runs the renewer. It stops first, while the agent still has the lock of the data directory.
-func (a *Agent) startRenewal() {
-	if a.renewer == nil {
-		return
-	}
+func (a *enrolledSource) renew() { a.renewer.Renew() }
+
+func (a *enrolledSource) reencrypt() error {
+	return errors.Join(a.fileSource.reencrypt(), a.enrolled.Reencrypt())
+}
+
+// start runs the renewer. It stops first, while the agent still has the lock of the data directory.
+func (a *enrolledSource) start() {
 	goal := a.lanGoal()
 	c := enroll.Cluster{LAN: a.pools.lan, Caller: a.caller, Views: a.views, TokenChanged: a.local.ServersChanged,
 		Connected: func() bool { return a.pools.leaving.Load() || goal.Unmet() == "" },
@@ -120,7 +135,7 @@ func (a *Agent) startRenewal() {
 }
 
 // restoreRebuild restores the snapshot of lictor cluster create -from-snapshot.
-func (a *Agent) restoreRebuild() {
+func (a *enrolledSource) restoreRebuild() {
 	backoff := retry.Backoff{Min: time.Second, Max: time.Minute}
 	for f := a.founding(); f != nil && a.server.AwaitingRestore() && a.pools.sleep(joinPoll); {
 		if !a.IsLeader() || enrollment.ClusterOf(a.server.Raft.DB().Read().Unwatched()) == nil {

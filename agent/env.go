@@ -57,5 +57,6 @@ type env struct {
 	Tokens  *token.Store
 	keyring atrest.Keyring // keys for encryption at rest
 
-	enrolled *enroll.Host // nil without enrollment
+	credentials credentialSource
+	enrolled    *enroll.Host // nil without enrollment
 }

@@ -82,9 +82,7 @@ func (a *Agent) applyReload() error {
 			return err
 		}
 	}
-	if a.renewer != nil {
-		a.renewer.Renew()
-	}
+	a.credentials.renew()
 	a.Log.Info("configuration reloaded")
 	return nil
 }

@@ -109,18 +109,6 @@ func (p process) checkStartup() error {
 	return p.local.ValidateReload(definitionsOf(next))
 }
 
-// checkEnrolled fails if the new agent could not start from saved credentials.
-func checkEnrolled(c *config.Config) error {
-	if !c.Enrollment.Enabled {
-		return refuseEnrolledData(c)
-	}
-	host, err := OpenEnrollment(c, nil)
-	if err == nil && !host.Enrolled() {
-		return errors.New("enrollment is enabled, but this host has no saved credentials: run lictor cluster join first")
-	}
-	return err
-}
-
 // StopForRestart stops the agent without leaving, and returns the Config.Handoff of its successor. HTTP and DNS close first, so
 // that clients get no errors from stopped components. Some components may still be stopping when it returns.
 func (a *Agent) StopForRestart() (*Handoff, error) {
