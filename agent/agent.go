@@ -28,6 +28,7 @@ import (
 	"lictor/httpapi"
 	"lictor/httpapi/listener"
 	"lictor/internal/foundation/logging"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
@@ -136,7 +137,7 @@ func New(c Config) (*Agent, error) {
 	}
 	a.transport = &transport{env: e, network: c.Network, certs: new(tlsconfig.Store)}
 	a.pools = &gossipPools{env: e, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, probeConsul: a.probeConsul, awaiting: a.awaitingRestore, clusterIDSet: make(chan struct{})}
-	a.acls = &aclResolver{env: e}
+	a.acls = &aclResolver{env: e, dnsToken: dnsTokenState{renewals: ratelimit.NewThrottle(dnsTokenRenewInterval)}}
 	a.audit = &auditTrail{env: e, acls: a.acls}
 	a.readiness = &readiness{lifecycle: &e.lifecycle, pools: a.pools}
 	a.watches = &watches{lifecycle: &e.lifecycle}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/agent/token"
 	"lictor/httpapi"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/ratelimit"
@@ -12,8 +13,7 @@ import (
 )
 
 const (
-	dnsTokenFix = "run lictor init tokens, or create a token with -templated-policy=builtin/dns and set it with lictor acl set-agent-token dns"
-
+	dnsTokenRenewInterval = 30 * time.Second
 	dnsTokenCheckInterval = time.Minute
 	dnsTokenLogInterval   = 10 * time.Minute
 	dnsTokenCheckTimeout  = 2 * time.Second // check-security must also work without servers
@@ -31,8 +31,30 @@ func (ar *aclResolver) dnsTokenProblem(secret string, az acl.Authorizer, err err
 	return ""
 }
 
+// dnsTokenFix returns the advice for a dnsTokenProblem.
+func (ar *aclResolver) dnsTokenFix() string {
+	switch {
+	case ar.Tokens.IsEnrolled(token.DNS):
+		return "the agent requests a new token by itself; if this persists, look for a failed renewal in its log and run lictor cluster status"
+	case ar.Cfg.Enrollment.Enabled:
+		return `replace the token, or return to the one from enrollment: remove acl.tokens.dns, reload, and run lictor acl set-agent-token dns ""`
+	}
+	return "run lictor init tokens, or create a token with -templated-policy=builtin/dns and set it with lictor acl set-agent-token dns"
+}
+
+// recordDNSToken updates dnsToken, and requests a renewal if that would replace a deleted token.
+func (ar *aclResolver) recordDNSToken(problem string, err error) {
+	ar.dnsToken.record(problem, err)
+	if problem != "" && ar.dnsToken.renewals.Allow(token.DNS) && ar.Tokens.IsEnrolled(token.DNS) {
+		ar.credentials.renew()
+	}
+}
+
 // dnsTokenState is the last conclusive result of resolving the DNS token.
-type dnsTokenState struct{ missing atomic.Bool }
+type dnsTokenState struct {
+	missing  atomic.Bool
+	renewals *ratelimit.Throttle
+}
 
 // record takes the result of dnsTokenProblem and the resolver's error. It writes only a change, because each query calls it.
 func (s *dnsTokenState) record(problem string, err error) {
@@ -53,7 +75,7 @@ func (s *dnsTokenState) gauge() float64 {
 func (ar *aclResolver) watchDNSToken(ctx context.Context) {
 	for retry.Wait(ctx, nil, dnsTokenCheckInterval) {
 		if ar.Tokens.DNS() != "" || ar.dnsToken.missing.Load() {
-			ar.dnsToken.record(ar.checkDNSToken(ctx))
+			ar.recordDNSToken(ar.checkDNSToken(ctx))
 		}
 	}
 }
@@ -76,9 +98,9 @@ func (ar *aclResolver) forDNS() func(context.Context, string) (acl.Authorizer, e
 	return func(ctx context.Context, secret string) (acl.Authorizer, error) {
 		az, err := ar.resolve(ctx, secret)
 		problem := ar.dnsTokenProblem(secret, az, err)
-		ar.dnsToken.record(problem, err)
+		ar.recordDNSToken(problem, err)
 		if problem != "" && throttle.Allow(problem) {
-			ar.Log.Warn(problem, "fix", dnsTokenFix)
+			ar.Log.Warn(problem, "fix", ar.dnsTokenFix())
 		}
 		return az, err
 	}
@@ -90,7 +112,7 @@ func (p process) dnsTokenWarnings(ctx context.Context) []httpapi.SecurityFinding
 		return nil
 	}
 	if problem, _ := p.acls.checkDNSToken(ctx); problem != "" {
-		return []httpapi.SecurityFinding{{Key: "acl.tokens.dns", Text: problem, Close: dnsTokenFix, Warning: true}}
+		return []httpapi.SecurityFinding{{Key: "acl.tokens.dns", Text: problem, Close: p.acls.dnsTokenFix(), Warning: true}}
 	}
 	return nil
 }

@@ -122,6 +122,13 @@ func (s *Store) SetEnrolled(tokens map[string]string) {
 	s.publish()
 }
 
+// IsEnrolled reports whether the named token in use came from enrollment.
+func (s *Store) IsEnrolled(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.enrolled[name] != "" && s.enrolled[name] == s.Get(name)
+}
+
 // publish merges all sources into current. The caller holds s.mu.
 func (s *Store) publish() {
 	all := map[string]string{}
