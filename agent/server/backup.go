@@ -42,7 +42,8 @@ type backupScheduler struct {
 	mostToRetain func(context.Context) int
 
 	conf       config.Backup
-	since      time.Time // start of leadership or last configuration change
+	since      time.Time    // start of leadership or last configuration change
+	saved      *backup.Last // the last snapshot of this leader; see lastBackup
 	job        *backup.Job
 	close      func() // closes the job's store
 	forced     bool   // back up now, regardless of the schedule
@@ -123,15 +124,25 @@ func (k *backupScheduler) due(now time.Time) time.Time {
 // next returns the time of the next scheduled snapshot.
 func (k *backupScheduler) next(now time.Time) time.Time {
 	tx := k.node.DB().Read().Unwatched()
-	last := backup.Newest(tx)
-	if c := enrollment.ClusterOf(tx); c != nil && last != nil && last.Index < c.AuthorityIndex { // a rebuild needs the current agent CA
+	last := k.lastBackup()
+	if last.Name == "" {
 		return now
 	}
-	return backup.Due(last, k.conf.Snapshot.Interval, now)
+	if c := enrollment.ClusterOf(tx); c != nil && last.Index < c.AuthorityIndex { // a rebuild needs the current agent CA
+		return now
+	}
+	return backup.Due(&last, k.conf.Snapshot.Interval, now)
 }
 
+// lastBackup returns the replicated status, with this leader's snapshot if backup.Note has ignored it because of its time.
 func (k *backupScheduler) lastBackup() backup.Last {
-	return backup.Status(k.node.DB().Read().Unwatched())
+	status := backup.Status(k.node.DB().Read().Unwatched())
+	if k.saved == nil || k.saved.Time >= status.Time {
+		return status
+	}
+	last := *k.saved
+	last.Failures, last.Error = status.Failures, status.Error
+	return last
 }
 
 // upToDate reports whether no backup is needed, provided that the last snapshot still exists.
@@ -216,6 +227,7 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 		k.forced = true
 		r.err = errors.Join(r.err, fmt.Errorf("record backup result: %w", err))
 	} else if r.last != nil {
+		k.saved = r.last
 		k.log.Info("backup saved and verified", "name", r.last.Name, "destination", r.last.Place, "index", r.last.Index, "bytes", r.last.Size)
 	}
 	if r.err == nil {
@@ -264,6 +276,10 @@ func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
 	if late {
 		output += fmt.Sprintf(" It is older than %s.", limit)
 	}
+	future := since.After(now)
+	if future {
+		output += " That time is in the future, so its age is unknown: check the servers' clocks."
+	}
 	atDestination := k.atDestination(&last)
 	if last.Name != "" && !atDestination {
 		output += fmt.Sprintf(" No snapshot exists yet in %s, the current destination.", k.conf.Destination())
@@ -272,9 +288,9 @@ func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
 		output += fmt.Sprintf(" Consecutive failures: %d, last error: %s", last.Failures, last.Error)
 	}
 	switch {
-	case late || last.Failures >= k.conf.Snapshot.MaxFailures:
+	case late || since.Sub(now) > limit || last.Failures >= k.conf.Snapshot.MaxFailures:
 		return catalog.Critical, output
-	case last.Failures > 0 || !atDestination:
+	case future || last.Failures > 0 || !atDestination:
 		return catalog.Warning, output
 	}
 	return catalog.Passing, output
@@ -339,7 +355,7 @@ func (s *Server) startBackupMetrics(r *telemetry.Registry) {
 		if last == nil {
 			return
 		}
-		emit("snapshot_agent.age", max(0, time.Since(last.When()).Seconds()))
+		emit("snapshot_agent.age", time.Since(last.When()).Abs().Seconds()) // a time in the future must not look recent
 		emit("snapshot_agent.index", float64(last.Index))
 		emit("snapshot_agent.size", float64(last.Size))
 	})
