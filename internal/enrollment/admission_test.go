@@ -10,6 +10,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/pki"
 )
 
 // Security rules 3 and 4 also protect members without a record, as during an adoption.
@@ -31,7 +32,7 @@ func TestRequestMustMatchItsKeyDatacenterAndName(t *testing.T) {
 		f.refused(f.call(c, func(r *Request) {
 			block, _ := pem.Decode([]byte(r.CSR))
 			block.Bytes[len(block.Bytes)-1] ^= 1
-			r.CSR = encodePEM(block.Type, block.Bytes)
+			r.CSR = pki.EncodePEM(block.Type, block.Bytes)
 		}), "signed by its")
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/pki"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -51,7 +52,7 @@ func (r *AdoptRequest) authority(s Settings) (*Authority, error) {
 	if err != nil || !pair.Leaf.IsCA || r.Msgsize() > maxRequestBytes {
 		return nil, rpc.Errorf(rpc.Invalid, "CACert and CAKey must be a CA certificate and its private key in PEM, of at most %d bytes", maxRequestBytes)
 	}
-	ca.Cert = encodePEM("CERTIFICATE", pair.Leaf.Raw) // the text is published, and may also hold the key
+	ca.Cert = pki.EncodeCertificate(pair.Leaf.Raw) // the text is published, and may also hold the key
 	if s.Lifetime, err = time.ParseDuration(cmp.Or(r.CertificateLifetime, "0")); err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "CertificateLifetime must be a duration such as 720h")
 	}
@@ -74,7 +75,7 @@ func (a *Authority) checkIssuing() error {
 		var leaf *x509.Certificate
 		resp, err := a.Issue(&Host{Node: "trial", Role: role}, csr)
 		if err == nil {
-			leaf, err = parseCertificate(resp.Certificate)
+			leaf, err = pki.ParseCertificate(resp.Certificate)
 		}
 		if err == nil {
 			_, err = leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{usage}})

@@ -150,7 +150,7 @@ func (c CA) crossSign(root string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	t, err := parseCertificate(root)
+	t, err := pki.ParseCertificate(root)
 	if err != nil {
 		return "", err
 	}

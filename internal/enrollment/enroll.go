@@ -15,6 +15,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/pki"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/raftstore"
@@ -96,7 +97,7 @@ func (s *Service) enroll(ctx context.Context, r *Request, attempt *Attempt) (res
 		resp.AgentToken, resp.DNSToken = uuid.NewString(), uuid.NewString()
 		a.change.ACLTokens = h.ensureTokens(tx, s.cfg.Datacenter, resp)
 		h.Revision, h.NotAfter, h.HTTPSPort = resp.Revision, acl.TimestampOf(notAfter), max(r.HTTPSPort, 0)
-		if cert, err := parseCertificate(r.Certificate); err == nil && a.reportsUse() { // the response may be lost or rejected
+		if cert, err := pki.ParseCertificate(r.Certificate); err == nil && a.reportsUse() { // the response may be lost or rejected
 			h.Revision, h.NotAfter = r.Revision, min(h.NotAfter, acl.TimestampOf(cert.NotAfter))
 		}
 		if isFinalized(tx) && uuid.Validate(r.NodeID) == nil {

@@ -17,6 +17,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/pki"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/raftstore"
@@ -155,14 +156,14 @@ func (f *fixture) setStatus(a *agent, status gossip.Status) {
 		Meta: gossip.Tags{Server: a.role == RoleServer}}
 }
 
-func (a *agent) leaf() *x509.Certificate { return must(parseCertificate(a.Certificate)) }
+func (a *agent) leaf() *x509.Certificate { return must(pki.ParseCertificate(a.Certificate)) }
 
 func (a *agent) has(name string) bool { return a.leaf().VerifyHostname(name) == nil }
 
 func (a *agent) verifiedBy(t Trust) bool {
 	chain := []*x509.Certificate{a.leaf()}
 	for _, text := range a.Chain {
-		chain = append(chain, must(parseCertificate(text)))
+		chain = append(chain, must(pki.ParseCertificate(text)))
 	}
 	return VerifyServer(chain, "server.dc1.consul", t) == nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/pki"
 )
 
 // A JoinToken lets a host verify the servers and enroll. Its encoding is one line:
@@ -41,7 +42,7 @@ func (t JoinToken) Encode() string {
 
 // newJoinToken returns a token that pins the active CA.
 func (a *Authority) newJoinToken(role string) (JoinToken, error) {
-	root, err := parseCertificate(a.Active.Cert)
+	root, err := pki.ParseCertificate(a.Active.Cert)
 	if err != nil {
 		return JoinToken{}, err
 	}

@@ -62,7 +62,7 @@ func proofAlgorithm(cert *x509.Certificate) (x509.SignatureAlgorithm, crypto.Has
 
 // provenCertificate returns the request's certificate if it is valid for the requested role and the caller has its key, or else nil.
 func (r *Request) provenCertificate(a *Authority) *x509.Certificate {
-	cert, err := parseCertificate(r.Certificate)
+	cert, err := pki.ParseCertificate(r.Certificate)
 	if err != nil {
 		return nil
 	}
@@ -75,7 +75,3 @@ func (r *Request) provenCertificate(a *Authority) *x509.Certificate {
 	}
 	return cert
 }
-
-func encodePEM(kind string, der []byte) string { return pki.EncodePEM(kind, der) }
-
-func parseCertificate(text string) (*x509.Certificate, error) { return pki.ParseCertificate(text) }

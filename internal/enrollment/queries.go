@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/pki"
 	"lictor/internal/state"
 	"lictor/internal/state/scan"
 )
@@ -67,7 +68,7 @@ func (s *Service) Status(ctx context.Context, az acl.Authorizer, _ *struct{}) (S
 		return Status{}, err
 	}
 	a := &c.Authority
-	root, err := parseCertificate(a.Active.Cert)
+	root, err := pki.ParseCertificate(a.Active.Cert)
 	if err != nil {
 		return Status{}, err
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/pki"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -90,7 +91,7 @@ func (s *Service) checkHosts(tx *state.Tx, c *Cluster, r *RotateRequest) (behind
 	if r.Step == StepTrust {
 		return nil, s.checkRemovedServers(tx)
 	}
-	if next, err := parseCertificate(c.Authority.Next.Cert); err == nil && time.Now().Before(next.NotBefore) {
+	if next, err := pki.ParseCertificate(c.Authority.Next.Cert); err == nil && time.Now().Before(next.NotBefore) {
 		return nil, rpc.Errorf(rpc.Invalid, "the new CA is not valid before %s, so no agent could renew: check the servers' clocks, or wait",
 			next.NotBefore.Format(time.RFC3339))
 	}
@@ -133,7 +134,7 @@ func listNames(names []string) string {
 func rotated(tx *state.Tx) (Rotated, error) {
 	a := AuthorityOf(tx)
 	result := Rotated{Roots: a.Roots()}
-	root, err := parseCertificate(a.Active.Cert)
+	root, err := pki.ParseCertificate(a.Active.Cert)
 	if err == nil && a.step() == "" {
 		result.OldTokens = slices.DeleteFunc(joinTokens(tx), func(t TokenRecord) bool { return !t.valid() || t.CAHash == CAHash(root) })
 	}

@@ -10,6 +10,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/pki"
 	"lictor/internal/foundation/tlsconfig"
 )
 
@@ -67,7 +68,7 @@ func TestStoppedAgentAndOldTokenVerifyAfterRotations(t *testing.T) {
 			f.rotateFully(name)
 			s := f.join(f.founder())
 			f.check(s.has(name) && s.verifiedBy(pin) && s.verifiedBy(Trust{Roots: old.Roots}), "rotation %d: the server does not verify", i)
-			f.check(!permits(must(parseCertificate(s.Roots[0])), "example.org"), "rotation %d lost the name constraint", i)
+			f.check(!permits(must(pki.ParseCertificate(s.Roots[0])), "example.org"), "rotation %d lost the name constraint", i)
 			old.Chain = s.Chain
 			f.check(!old.verifiedBy(Trust{Roots: s.Roots}), "rotation %d: the former CA is still trusted", i)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/pki"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/state/scan"
@@ -69,7 +70,7 @@ func (r *TokenRequest) normalize() (ttl time.Duration, err error) {
 
 // checkNames refuses DNS names that certificates would lack.
 func (a *Authority) checkNames(r *TokenRequest) error {
-	root, err := parseCertificate(a.Active.Cert)
+	root, err := pki.ParseCertificate(a.Active.Cert)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+
+	"lictor/internal/foundation/pki"
 )
 
 // Trust is what an agent knows of its cluster's CA. Either field is sufficient, and the zero value trusts nothing.
@@ -29,7 +31,7 @@ func VerifyServer(chain []*x509.Certificate, serverName string, t Trust) error {
 func verify(chain []*x509.Certificate, name string, t Trust) error {
 	opts := x509.VerifyOptions{DNSName: name, Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
 	for _, text := range t.Roots {
-		root, err := parseCertificate(text)
+		root, err := pki.ParseCertificate(text)
 		if err != nil {
 			return err
 		}

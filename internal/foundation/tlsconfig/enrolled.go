@@ -12,17 +12,12 @@ type Enrolled struct {
 	Pair    *tls.Certificate
 	RPCPair *tls.Certificate // Pair with the cross-signed roots by which an agent that missed a CA rotation verifies it
 	Roots   []*x509.Certificate
-	// Distrusted, unless nil, is called during a handshake with a server that does not trust Pair's CA. It must not block.
-	Distrusted func()
 }
 
 // SetEnrolled installs the credentials from enrollment. They survive Load, which must have been called before.
 func (s *Store) SetEnrolled(e Enrolled) {
 	s.update(func(next *state) {
 		next.enrolled = e
-		if e.Distrusted != nil {
-			next.refused = e.Distrusted
-		}
 		next.merge()
 	})
 }
