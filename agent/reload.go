@@ -33,6 +33,9 @@ func (a *Agent) applyReload() error {
 	}
 	a.logWarnings(loaded)
 	fresh := loaded.Config
+	if fresh.Enrollment.Enabled && !a.Cfg.Enrollment.Enabled { // the new configuration lacks the certificate and tokens in use
+		return errors.New("enrollment was enabled: apply it with lictor restart")
+	}
 	for _, key := range config.Diff(a.Cfg, fresh) {
 		a.Log.Warn("configuration change requires a restart", "key", key)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -66,6 +67,9 @@ func TestAutoClientsWorkWithServersThatEnrolledInPlace(t *testing.T) {
 		c.check(s1.Tokens.Set("agent", token.SecretID))
 		s1.hcl = []string{c.enrollmentConfig("s1"), c.defaultToken(), signing, fmt.Sprintf("enrollment { server_addresses = [%q] }", s1.Addr)}
 		c.check(c.host(s1).Adopt(c.Context(), s1.Cfg, ""))
+		if err := s1.Agent.Reload(); err == nil || !strings.Contains(err.Error(), "lictor restart") {
+			c.Errorf("a reload before the restart: %v", err)
+		}
 		restartAndWrite(s1)
 		restartAndWrite(clients...)
 
