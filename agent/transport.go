@@ -97,14 +97,17 @@ func (tr *transport) logCertProblems() {
 	now := time.Now()
 	for _, l := range tr.certs.Leaves() {
 		c := l.Certificate
-		left := c.NotAfter.Sub(now)
+		left, lifetime := c.NotAfter.Sub(now), c.NotAfter.Sub(c.NotBefore)
+		if l.Key == "enrollment" {
+			lifetime = enrollment.LifetimeOf(c)
+		}
 		log := tr.Log.With("key", l.Key, "subject", c.Subject.String(), "serial", fmt.Sprintf("%x", c.SerialNumber), "not_after", c.NotAfter.Format(time.RFC3339))
 		switch {
 		case left <= 0:
 			log.Error("certificate has expired; peers will reject this agent until it is replaced")
 		case now.Before(c.NotBefore):
 			log.Error("certificate is not valid yet; check the system clock")
-		case left < enrollment.LifetimeOf(c)/5:
+		case left < lifetime/5:
 			log.Warn("certificate expires soon", "left", left.Round(time.Minute))
 		}
 	}
