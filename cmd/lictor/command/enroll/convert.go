@@ -65,9 +65,11 @@ func (h *host) convert(ctx context.Context, joinToken string) (roots []string, e
 	return roots, retireFiles(h.console, files)
 }
 
+// isFromInit also reads the tokens file, because operators may edit the comments of the other.
 func (h *host) isFromInit() bool {
-	text, _ := textfile.Read(filepath.Join(h.configDir, initConfigFile)) // loadFormer reports an unreadable file
-	return bytes.Contains(text, []byte("# Written by lictor init"))
+	text, err := textfile.Read(filepath.Join(h.configDir, initConfigFile)) // loadFormer reports an unreadable file
+	tokens, _ := textfile.Read(filepath.Join(h.configDir, initTokensFile))
+	return err == nil && bytes.Contains(append(text, tokens...), []byte("# Written by lictor init"))
 }
 
 // loadFormer returns the agent's configuration without enrollment, and requests the values that must outlast it.
