@@ -27,6 +27,7 @@ func (r *Renewer) maintain() {
 		r.apply(previous, r.cluster.LAN.Keys())
 		r.Renew()
 	}
+	r.reportNodeID()
 	r.signIfDue()
 	r.persist()
 }

@@ -15,6 +15,15 @@ func (r *Renewer) exclude(evicted []uint64) {
 	}
 }
 
+// reportNodeID renews once at the finalization, if this server has taken the name of a removed one. It needs r.mu.
+func (r *Renewer) reportNodeID() {
+	needed := r.cluster.State != nil && enrollment.NeedsNodeID(r.cluster.State(), r.host.cfg.Settings().Node.Name)
+	if needed && !r.needsID {
+		r.Renew()
+	}
+	r.needsID = needed
+}
+
 // followRemoval withdraws a removed agent from the cluster, until the leader accepts one of its requests again.
 func (r *Renewer) followRemoval(resp *enrollment.Response, err error) {
 	lan := r.cluster.LAN

@@ -72,6 +72,7 @@ type Renewer struct {
 	mu       sync.Mutex      // serializes changes of the host's record, and guards the fields below; never held during a request
 	disputed []string        // see applyKeys
 	problems map[string]bool // see report
+	needsID  bool            // see reportNodeID
 }
 
 // NewRenewer installs the saved credentials, even if they have expired. A server first signs a new certificate if it needs one.

@@ -54,6 +54,12 @@ func IsEvicted(tx *state.Tx, node, id string) bool {
 	return h == nil || (h.NodeID != "" && !strings.EqualFold(h.NodeID, id))
 }
 
+// NeedsNodeID reports whether a host should renew, because a removal of its name has no effect until its node ID is recorded.
+func NeedsNodeID(tx *state.Tx, node string) bool {
+	h := FindHost(tx, node)
+	return h != nil && h.NodeID == "" && isFinalized(tx) && count(removalsOf(tx, node)) > 0
+}
+
 // Evictions returns the evictions that are in effect, newest first.
 func Evictions(tx *state.Tx) (all []*Removal) {
 	for r := range Removals.Prefix(tx, "id", evictionPrefix) {
