@@ -87,6 +87,35 @@ func (a *Authority) checkIssuing() error {
 	return nil
 }
 
+// checkNamesKept fails if the trust step that led to a would drop names from certificates. An adopted CA may have no name constraint,
+// and no later step can add a domain.
+func (a *Authority) checkNamesKept(tx *state.Tx, r *RotateRequest) error {
+	if r.Step != StepTrust || r.Force {
+		return nil
+	}
+	active, activeErr := pki.ParseCertificate(a.Active.Cert)
+	next, nextErr := pki.ParseCertificate(a.Next.Cert)
+	if err := cmp.Or(activeErr, nextErr); err != nil {
+		return err
+	}
+	var names []string
+	for h := range Hosts.All(tx) {
+		names = append(names, h.DNSNames...)
+	}
+	for t := range JoinTokens.All(tx) {
+		if t.valid() {
+			names = append(names, t.DNSNames...)
+		}
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !permits(active, name) || permits(next, name) })
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	return rpc.Errorf(rpc.Invalid, "the new CA's name constraint would drop %s from certificates: add their domains with -dns-domain",
+		listNames(slices.Compact(names)))
+}
+
 // isAdoptable reports whether the token is this node's alone. With further grants it may be shared, unless lictor init created it.
 func (a *admission) isAdoptable(t *aclstore.Token) bool {
 	identity := []aclstore.NodeIdentity{{NodeName: a.request.Node, Datacenter: a.cluster.Authority.Settings.Datacenter}}

@@ -57,3 +57,16 @@ func TestAdoptionAfterALostResponse(t *testing.T) {
 	f.join(f.join(c))
 	f.refused(f.call(&late), "live agent")
 }
+
+func TestRotationKeepsTheNamesOfAnAdoptedCA(t *testing.T) {
+	f := newFixture(t, nil)
+	ca := must(tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour})) // without a name constraint
+	must(f.Adopt(t.Context(), acl.AllowAll(), &AdoptRequest{CACert: string(ca.Cert), CAKey: string(ca.Key)}))
+	token := f.token(TokenRequest{Role: RoleClient, DNSNames: []string{"api.example.com"}, MaxUses: 1})
+	c := f.join(&agent{node: "c1", role: RoleClient, address: "10.0.1.1", joinToken: token.Token})
+	f.token(TokenRequest{Role: RoleClient, DNSNames: []string{"*.example.org"}})
+	f.refused(f.rotate(RotateRequest{Step: StepTrust}), "*.example.org, api.example.com")
+	f.ok(f.rotate(RotateRequest{Step: StepTrust, Domains: []string{"example.com", "example.org"}}))
+	f.ok(f.rotate(RotateRequest{Step: StepSwitch, Force: true}))
+	f.check(f.join(c).has("api.example.com"), "the certificate has only %v", c.leaf().DNSNames)
+}

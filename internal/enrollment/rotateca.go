@@ -32,6 +32,9 @@ func (s *Service) RotateCA(ctx context.Context, az acl.Authorizer, r *RotateRequ
 			if err != nil || next == nil {
 				return nil, err
 			}
+			if err := next.checkNamesKept(tx, r); err != nil {
+				return nil, err
+			}
 			if behind, err = s.checkHosts(tx, c, r); err != nil {
 				return nil, err
 			}
