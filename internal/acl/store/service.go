@@ -2,7 +2,9 @@
 package store
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -137,7 +139,7 @@ func apply[R any](ctx context.Context, s *Service, cmd state.Command) (R, error)
 }
 
 // Initialize runs on the leader and creates the built-in policies and the anonymous token. In the primary datacenter, a
-// non-empty secret becomes the initial management token.
+// non-empty secret becomes the initial management token, and existing tokens count as a bootstrap.
 func (s *Service) Initialize(ctx context.Context, secret string) error {
 	tx := s.Log.DB().Read().Unwatched()
 	cmd := newInitialize(tx)
@@ -151,11 +153,40 @@ func (s *Service) Initialize(ctx context.Context, secret string) error {
 			cmd.Token = managementToken(secret, initialText)
 		}
 	}
-	if initialized {
+	if !initialized {
+		if _, err := s.Log.Apply(ctx, cmd); err != nil {
+			return err
+		}
+	}
+	return s.recordImpliedBootstrap(ctx)
+}
+
+// recordImpliedBootstrap marks a primary datacenter as bootstrapped if it has tokens that a bootstrap elsewhere has led to, as after
+// the promotion of a secondary. The marker is not replicated between datacenters.
+func (s *Service) recordImpliedBootstrap(ctx context.Context) error {
+	tx := s.Log.DB().Read().Unwatched()
+	if s.Primary != "" || BootstrapIndex(tx) > 0 || !impliesBootstrap(tx) {
 		return nil
 	}
+	cmd := newInitialize(tx)
+	// Given a token that exists, every release writes only the marker. The anonymous token cannot be deleted meanwhile.
+	cmd.Token = cmp.Or(Tokens.Get(tx, AnonymousID), cmd.Anonymous)
 	_, err := s.Log.Apply(ctx, cmd)
 	return err
+}
+
+// impliesBootstrap reports whether there is a replicated token or a management token. Other local tokens do not count, because
+// auto_config creates them before the bootstrap.
+func impliesBootstrap(tx *state.Tx) bool {
+	if HasReplicatedTokens(tx) {
+		return true
+	}
+	for t := range Tokens.All(tx) {
+		if slices.ContainsFunc(effectivePolicies(tx, &t.Grants, ""), func(p *Policy) bool { return p.ID == globalManagementID }) {
+			return true
+		}
+	}
+	return false
 }
 
 // newInitialize builds the command for missing or outdated built-in rows. Renamed built-in policies keep their names.
@@ -211,10 +242,13 @@ func (s *Service) Bootstrap(ctx context.Context, _ acl.Authorizer, b *Bootstrap)
 	if s.NoBootstrap {
 		return nil, rpc.Errorf(rpc.PermissionDenied, "Permission denied: acl.msp_disable_bootstrap is set")
 	}
-	tx, err := s.read(ctx)
-	if err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
+	if err := s.recordImpliedBootstrap(ctx); err != nil { // a restore may have added tokens since Initialize
+		return nil, err
+	}
+	tx := s.Log.DB().Read().Unwatched()
 	cmd := newInitialize(tx)
 	cmd.Once = true
 	if s.ResetIndex != nil {
