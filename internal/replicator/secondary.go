@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
@@ -67,6 +68,7 @@ const (
 	roundBurst       = 10
 	retryMin         = 1500 * time.Millisecond
 	retryMax         = 45 * time.Second
+	retryUnavailable = 6 * time.Second // replaces retryMax while the primary is unreachable or has no leader: those attempts are cheap
 	batchRows        = 128
 	batchBytes       = 256 << 10
 	batchesPerSecond = 10
@@ -96,7 +98,7 @@ func (r *Replicator[Z]) Run(ctx context.Context) {
 		r.healthy = nil
 		*s = Status{LastSuccess: s.LastSuccess, LastError: s.LastError, LastErrorMessage: s.LastErrorMessage}
 	})
-	backoff := retry.Backoff{Min: retryMin, Max: retryMax, Jitter: true}
+	backoff, warnings := retry.Backoff{Min: retryMin, Jitter: true}, ratelimit.NewThrottle(retryMax)
 	for ctx.Err() == nil {
 		token := r.Header().Token
 		err := r.round(ctx)
@@ -105,14 +107,25 @@ func (r *Replicator[Z]) Run(ctx context.Context) {
 		}
 		pause := r.rounds.Reserve().Delay()
 		if err != nil {
-			r.Logger.Warn("failed to replicate from the primary datacenter", "datacenter", r.Header().Datacenter, "type", r.name(), "error", err)
+			if warnings.Allow(err.Error()) {
+				r.Logger.Warn("failed to replicate from the primary datacenter", "datacenter", r.Header().Datacenter, "type", r.name(), "error", err)
+			}
+			backoff.Max = maxRetryDelay(err)
 			pause = backoff.Next()
 		} else {
 			backoff.Reset()
+			warnings.Reset()
 		}
 		r.recordRound(err)
 		r.sleep(ctx, token, pause)
 	}
+}
+
+func maxRetryDelay(err error) time.Duration {
+	if code := rpc.CodeOf(err); code == rpc.NoDatacenter || code == rpc.NoLeader {
+		return retryUnavailable
+	}
+	return retryMax
 }
 
 // sleep waits for pause, but returns within roundInterval if the replication token changes.

@@ -8,11 +8,13 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"lictor/internal/foundation/telemetry"
+	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
@@ -167,4 +169,21 @@ func TestGaugesAreReportedOnlyWhileLeading(t *testing.T) {
 			expect("", false)
 		}
 	})
+}
+
+// A revoked token stays valid until the next attempt, so a partition must not build up a long delay.
+func TestReplicationResumesSoonAfterAnOutage(t *testing.T) {
+	for _, outage := range []error{rpc.ErrNoDatacenter, state.ErrNoLeader} {
+		withPair(t, func(p *pair) {
+			p.start()
+			for i := range 10 {
+				p.locked(func() { p.beforeCall = func(string) error { return outage } })
+				p.set(p.primary, tokens, "token", strconv.Itoa(i))
+				advance(3 * time.Minute)
+				p.locked(func() { p.beforeCall = func(string) error { return nil } })
+				advance(6 * time.Second)
+				p.wantConverged()
+			}
+		})
+	}
 }
