@@ -101,7 +101,7 @@ func (p *pair) newLog() *state.Local {
 
 func (p *pair) kind(table *state.Table[record]) Kind[string] {
 	return &Table[string, record]{
-		Name: table.Name(), Rows: table, Key: recordKey, Authorize: authorize,
+		Name: table.Name(), Rows: table, Key: recordKey, Label: recordKey, Authorize: authorize,
 		Replicates: func(r *record) bool { return !strings.HasPrefix(r.Key, "local") },
 		Expired:    func(r *record) bool { return r.Key == "expired" },
 		Normalize:  func(r record) record { r.Digest = nil; return r },

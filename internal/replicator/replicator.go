@@ -90,6 +90,7 @@ type Kind[Z any] interface {
 	stubs(tx *state.Tx) []Stub
 	fetch(tx *state.Tx, az Z, keys []string) ([]Row, error)
 	digests(tx *state.Tx) map[string]string
+	labels(tx *state.Tx, keys []string) []string
 	changed(tx *state.Tx, rows []Row) ([]Row, error)
 	command(rows []Row, deleted []string) (state.Command, error)
 }
@@ -99,6 +100,8 @@ type Table[Z, T any] struct {
 	Name string // name of the kind in RPCs and metrics
 	Rows *state.Table[T]
 	Key  func(row *T) string // primary key in the table
+	// Label names a row in logs. It returns "" for a row that every datacenter creates by itself.
+	Label func(row *T) string
 	// Replicates reports whether a row is subject to replication. Nil selects all rows.
 	Replicates func(row *T) bool
 	// Expired reports whether a row has expired by this server's clock, which may be hours off the primary's. Expired rows are
@@ -196,6 +199,16 @@ func (t *Table[Z, T]) digests(tx *state.Tx) map[string]string {
 		digests[t.Key(r)] = string(digest(t.encode(r)))
 	}
 	return digests
+}
+
+// labels returns the labels of the local rows with these keys, without empty ones.
+func (t *Table[Z, T]) labels(tx *state.Tx, keys []string) (labels []string) {
+	for _, key := range keys {
+		if r := t.Rows.Get(tx, key); r != nil && t.replicates(r) && t.Label(r) != "" {
+			labels = append(labels, t.Label(r))
+		}
+	}
+	return labels
 }
 
 // changed returns the fetched rows that must be written. It omits rows that have expired locally, and rows that equal the local

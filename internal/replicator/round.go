@@ -53,8 +53,27 @@ func (r *Replicator[Z]) compare(ctx context.Context, list *Listing) ([]*diff[Z],
 			d.synced = nil
 			return diffs[:i], fmt.Errorf("%s: %w", k.name(), err)
 		}
+		if d.syncedIndex == 0 {
+			r.logLosses(tx, d)
+		}
 	}
 	return diffs, nil
+}
+
+// maxLoggedRows limits the names in one log message.
+const maxLoggedRows = 20
+
+// logLosses warns of the local rows that a leader's first round removes. If the datacenter has just become a secondary, they are its own.
+func (r *Replicator[Z]) logLosses(tx *state.Tx, d *diff[Z]) {
+	var changed []string
+	for _, row := range d.changed {
+		changed = append(changed, row.Key)
+	}
+	deleted, overwritten := d.kind.labels(tx, d.deleted), d.kind.labels(tx, changed)
+	if names := slices.Concat(deleted, overwritten); len(names) > 0 {
+		r.Logger.Warn("replacing local data with that of the primary datacenter", "datacenter", r.Header().Datacenter, "type", d.kind.name(),
+			"deleted", len(deleted), "overwritten", len(overwritten), "names", strings.Join(names[:min(len(names), maxLoggedRows)], ", "))
+	}
 }
 
 // computeDiff compares the stubs with the local digests and fetches the rows that differ.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -186,4 +187,29 @@ func TestReplicationResumesSoonAfterAnOutage(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLossOfLocalRowsIsLogged(t *testing.T) {
+	withPair(t, func(p *pair) {
+		var log bytes.Buffer
+		p.replicator.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		for _, key := range []string{"equal", "differs", "new"} {
+			p.set(p.primary, policies, key, "primary")
+		}
+		p.set(p.secondary, policies, "equal", "primary")
+		p.set(p.secondary, policies, "differs", "own")
+		p.set(p.secondary, policies, "own", "own")
+		for i := range maxLoggedRows + 5 {
+			p.set(p.secondary, tokens, fmt.Sprintf("t%02d", i), "own")
+		}
+		p.start()
+		p.set(p.primary, policies, "new", "") // ordinary replication is not logged
+		advance(time.Minute)
+		p.wantConverged()
+		got := log.String()
+		if !strings.Contains(got, `type=policies deleted=1 overwritten=1 names="own, differs"`) || !strings.Contains(got, "type=tokens deleted=25 overwritten=0") ||
+			strings.Contains(got, "t20") || strings.Count(got, "\n") != 2 {
+			t.Errorf("the log is:\n%s", got)
+		}
+	})
 }

@@ -18,12 +18,14 @@ func (s *Service) Replicated(tokens bool) []replicator.Kind[acl.Authorizer] {
 	readers := func(az acl.Authorizer) error { return s.require(az, acl.Read) }
 	kinds := []replicator.Kind[acl.Authorizer]{
 		&replicator.Table[acl.Authorizer, Policy]{Name: "acl-policies", Rows: Policies, Key: func(p *Policy) string { return p.ID },
+			Label:     policyLabel,
 			Normalize: func(p Policy) Policy { p.CreateIndex, p.ModifyIndex = 0, 0; return p },
 			Authorize: func(az acl.Authorizer, _ *Policy, _ bool) error { return readers(az) },
 			Command: func(rows []*Policy, deleted []string) (state.Command, error) {
 				return &ReplicatePolicies{rows, deleted}, nil
 			}},
 		&replicator.Table[acl.Authorizer, Role]{Name: "acl-roles", Rows: Roles, Key: func(r *Role) string { return r.ID },
+			Label:     func(r *Role) string { return r.Name },
 			Normalize: func(r Role) Role { r.CreateIndex, r.ModifyIndex = 0, 0; return r },
 			Authorize: func(az acl.Authorizer, _ *Role, _ bool) error { return readers(az) },
 			Command: func(rows []*Role, deleted []string) (state.Command, error) {
@@ -34,6 +36,7 @@ func (s *Service) Replicated(tokens bool) []replicator.Kind[acl.Authorizer] {
 		return kinds
 	}
 	return append(kinds, &replicator.Table[acl.Authorizer, Token]{Name: "acl-tokens", Rows: Tokens, Key: (*Token).key,
+		Label:      tokenLabel,
 		Replicates: func(t *Token) bool { return !t.Local },
 		Expired:    func(t *Token) bool { return t.Expired(time.Now()) }, // each datacenter reaps expired tokens itself
 		Normalize:  func(t Token) Token { t.CreateIndex, t.ModifyIndex = 0, 0; return t },
@@ -44,6 +47,20 @@ func (s *Service) Replicated(tokens bool) []replicator.Kind[acl.Authorizer] {
 			return readers(az)
 		},
 		Command: newReplicateTokens})
+}
+
+func policyLabel(p *Policy) string {
+	if IsBuiltinPolicy(p.ID) {
+		return ""
+	}
+	return p.Name
+}
+
+func tokenLabel(t *Token) string {
+	if t.AccessorID == AnonymousID && len(t.Policies)+len(t.Roles) == 0 {
+		return ""
+	}
+	return t.AccessorID
 }
 
 // HasReplicatedTokens reports whether any global token other than the anonymous one exists. Every datacenter creates its

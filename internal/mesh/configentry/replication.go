@@ -15,6 +15,7 @@ import (
 func (s *Service) ReplicatedTables() []replicator.Kind[acl.Authorizer] {
 	return []replicator.Kind[acl.Authorizer]{&replicator.Table[acl.Authorizer, Entry]{Name: "config-entries", Rows: Entries,
 		Key:       (*Entry).Key,
+		Label:     func(e *Entry) string { return e.Kind + "/" + e.Name },
 		Normalize: func(e Entry) Entry { e.CreateIndex, e.ModifyIndex = 0, 0; return e },
 		Authorize: func(az acl.Authorizer, e *Entry, _ bool) error {
 			if e == nil {
