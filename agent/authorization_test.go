@@ -228,6 +228,7 @@ func validRequests(session, query string) map[string]struct{ path, body string }
 		"POST /v1/operator/upgrade/finalize":       {"", ""},
 		"GET /v1/operator/autopilot/state":         {"", ""},
 		"DELETE /v1/operator/raft/peer":            {"?id=x", ""},
+		"POST /v1/operator/accept-source":          {"?source=dc2", ""},
 		"POST /v1/operator/keyring":                {"", `{"Key": "MDEyMzQ1Njc4OWFiY2RlZg=="}`},
 		"PUT /v1/operator/quota/":                  {"q", `{"MaxKeys": 1000000}`},
 		"DELETE /v1/operator/quota/":               {"q", ""},
@@ -502,6 +503,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(coordinate.NamesMethod, struct{}{}))
 	add(method(coordinate.DatacentersMethod, struct{}{}))
 	add(method(userevent.FireMethod, userevent.Event{Name: "secret-event"}))
+	add(method(replicator.AcceptMethod, replicator.AcceptRequest{Source: "dc2"}))
 	add(method(replication.StatusMethod, struct{}{}))
 	add(method(kv.PutMethod, kv.Put{Key: "secret/key"}))
 	add(method(kv.DeleteMethod, kv.Delete{Key: "secret/key"}))

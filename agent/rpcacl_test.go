@@ -259,6 +259,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, raftstore.FinalizeUpgradeMethod, struct{}{}, operator("write", ""))
 	addMethod(d, autopilot.GetConfigMethod, state.ReadOptions{}, operator("read", ""))
 	addMethod(d, autopilot.SetConfigMethod, autopilot.SetConfig{Config: autopilot.DefaultConfig()}, operator("write", ""))
+	addMethod(d, replicator.AcceptMethod, replicator.AcceptRequest{Source: "dc2"}, operator("write", "no replication from"))
 	addMethod(d, replication.StatusMethod, struct{}{}, operator("read", ""))
 	addMethod(d, replicator.ListMethod, replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-tokens"}}}, aclRead)
 	addMethod(d, replicator.FetchMethod, replicator.FetchRequest{Kind: "acl-tokens", Keys: []string{aclstore.AnonymousID}}, aclWrite(""))

@@ -5,6 +5,7 @@ import (
 	"lictor/health/external"
 	"lictor/httpapi/spec"
 	"lictor/internal/quota"
+	"lictor/internal/replicator"
 	"lictor/internal/top"
 	"lictor/kv/replication"
 	"lictor/raftstore"
@@ -202,6 +203,14 @@ func operatorRoutes(s *Server) []route {
 			Permission: "`operator:read`.",
 			Features:   spec.Datacenter,
 			Response:   replication.Statuses{},
+		})),
+		on("/v1/operator/accept-source", bind(post, h.acceptSource, spec.Operation{
+			Summary: "Resume [stopped replication](../operations/runbook.md#a-replication-source-was-replaced) from a datacenter whose data has another " +
+				"origin than before. Its data replaces the replicas. Returns 400 if none is stopped.",
+			Permission: "`operator:write`.",
+			Features:   spec.Datacenter,
+			Params:     []spec.Param{spec.String("source", "The datacenter to replicate from. Required.")},
+			Response:   replicator.Accepted{},
 		})),
 		on("/v1/operator/upgrade", bind(get, h.upgradeStatus, spec.Operation{
 			Summary:    "Read the [upgrade status](../operations/upgrade.md): each server's release, the features in use and those that await finalization.",

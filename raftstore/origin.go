@@ -49,6 +49,14 @@ func originRecords(tx *state.Tx) (records []originRecord) {
 	return records
 }
 
+// FirstAncestor returns the ID of the oldest cluster in a state's origin records, or "" if it has none.
+func FirstAncestor(tx *state.Tx) string {
+	if records := originRecords(tx); len(records) > 0 {
+		return records[0].from
+	}
+	return ""
+}
+
 // A stagedOrigin is what a snapshot says about its origin.
 type stagedOrigin struct {
 	cluster string   // "" in a Consul snapshot

@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"lictor/internal/acl"
@@ -89,7 +91,7 @@ func (l *leaderLoop) renewCA(ctx context.Context) {
 	}
 }
 
-// primaryCA implements ca.PrimaryClient with the replication token.
+// primaryCA implements ca.PrimaryClient with the replication token. It refuses the responses of a primary whose origin has changed.
 type primaryCA struct{ server *Server }
 
 func (p primaryCA) header() rpc.Header {
@@ -103,9 +105,23 @@ func (p primaryCA) Roots(ctx context.Context, minIndex uint64) (*ca.Roots, uint6
 	if err != nil {
 		return nil, 0, err
 	}
+	if err := p.server.checkPrimaryOrigin(ctx, roots.Value().Origin); err != nil {
+		return nil, 0, err
+	}
 	return roots.Value(), roots.Index(), nil
 }
 
 func (p primaryCA) SignIntermediate(ctx context.Context, r *ca.CSRRequest) (*ca.Intermediate, error) {
-	return ca.SignIntermediateMethod.Call(ctx, p.server, p.header(), r)
+	signed, err := ca.SignIntermediateMethod.Call(ctx, p.server, p.header(), r)
+	if err != nil {
+		return nil, err
+	}
+	roots, _, err := p.Roots(ctx, 0) // another cluster may have responded than to the caller's query
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(roots.Roots, func(root *ca.Root) bool { return root.ID == signed.Root.ID }) {
+		return nil, fmt.Errorf("the primary datacenter no longer lists root %s, which signed the certificate", signed.Root.ID)
+	}
+	return signed, nil
 }

@@ -7,15 +7,17 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/foundation/telemetry"
+	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/kv/replication"
 	"lictor/raftstore"
 )
 
 // newKVReplication builds the manager that replicates keys from other datacenters.
-func (s *Server) newKVReplication(node *raftstore.Node) *replication.Manager {
+func (s *Server) newKVReplication(node *raftstore.Node, origins *replicator.Guard) *replication.Manager {
 	m := replication.NewManager(replication.Config{
 		Log: node, Datacenter: s.Settings.Node.Datacenter, Resolve: s.gate.resolve, Logger: s.Log.With("module", "agent.server.kv-replication"),
+		CheckOrigin: origins.Check,
 		Stream: func(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error {
 			return s.Federation.Stream(ctx, h, replication.FollowMethod, args, deliver)
 		},
@@ -37,7 +39,7 @@ func (rh *handler) streamKV(ctx context.Context, r *rpc.Request, send func([]byt
 	}
 	rh.server.Views.Metrics.Blocking.Add(1)
 	defer rh.server.Views.Metrics.Blocking.Add(-1)
-	source := &replication.Source{Log: rh.server.replica, Cluster: raftstore.ClusterID}
+	source := &replication.Source{Log: rh.server.replica, Cluster: raftstore.ClusterID, Origin: dataOrigin}
 	authorize := func(ctx context.Context) (acl.Authorizer, error) { return rh.server.gate.resolve(ctx, r.Token) }
 	return source.Follow(ctx, authorize, q, func(p *replication.Page) error {
 		body, err := p.MarshalMsg(nil)

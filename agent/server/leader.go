@@ -80,6 +80,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"record retired CA roots", l.services.caRoots.Run},
 		{"replicate ACLs", l.whenPrimaryAgreed(l.acls.Run)},
 		{"replicate config entries", l.whenPrimaryAgreed(l.entries.Run)},
+		{"delete the origins of former replication sources", l.services.origins.Run},
 		{"bind API gateway routes", l.bindRoutes},
 		{"replicate with cluster peers", l.runPeering},
 		{"replicate keys", l.gate.whenOpen(l.services.kvReplication.Run)},

@@ -22,6 +22,7 @@ import (
 	"lictor/internal/peering"
 	"lictor/internal/peering/stream"
 	"lictor/internal/quota/manager"
+	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/top"
@@ -56,6 +57,7 @@ type services struct {
 	destructive   *destructiveLog
 	kvHistory     *history.Service
 	kvReplication *replication.Manager
+	origins       *replicator.Guard
 	peering       *peering.Service
 	peerStreams   *stream.Manager
 	query         *preparedquery.Manager
@@ -146,6 +148,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, history.PlanMethod, s.kvHistory.Plan)
 	rpc.Handle(r, history.RestoreMethod, s.destructive.restoreKeys)
 	rpc.Handle(r, replication.StatusMethod, s.kvReplication.Status)
+	rpc.Handle(r, replicator.AcceptMethod, s.origins.Accept)
 	rpc.Handle(r, peering.TokenMethod, s.peering.GenerateToken)
 	rpc.Handle(r, peering.EstablishMethod, s.peering.Establish)
 	rpc.Handle(r, peering.DeleteMethod, s.peering.Delete)
@@ -200,7 +203,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, aclstore.AuthMethodsQuery, s.acl.Queries().AuthMethods)
 	view.Handle(v, aclstore.BindingRuleQuery, s.acl.Queries().BindingRule)
 	view.Handle(v, aclstore.BindingRulesQuery, s.acl.Queries().BindingRules)
-	view.Handle(v, ca.RootsQuery, s.ca.Roots)
+	view.Handle(v, ca.RootsQuery, s.caRootsWithOrigin)
 	view.Handle(v, ca.TermsQuery, s.signer.Terms)
 	view.HandleList(v, catalog.NodesQuery, s.catalog.Nodes())
 	view.HandleList(v, catalog.PeerQuery(catalog.NodesQuery), s.catalog.Nodes())

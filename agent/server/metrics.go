@@ -32,6 +32,11 @@ func (s *Server) startMetrics() {
 	s.Metrics.Collect(s.services.top.Queues.Gauges)
 	s.Metrics.Collect(s.services.verify.Gauges)
 	s.Metrics.Collect(s.services.kvReplicationGauges)
+	s.Metrics.Collect(func(emit telemetry.Emit) {
+		if s.Raft.IsLeader() {
+			s.services.origins.Gauges(emit)
+		}
+	})
 	s.startBackupMetrics(s.Metrics)
 	s.Metrics.Collect(gauges.healthHistory)
 	s.Metrics.Collect(gauges.kvHistory)

@@ -95,7 +95,7 @@ type primaryReplicator = *replicator.Replicator[acl.Authorizer]
 // newReplicator returns a replicator for the given kinds of rows.
 func (s *Server) newReplicator(kinds []replicator.Kind[acl.Authorizer]) primaryReplicator {
 	return &replicator.Replicator[acl.Authorizer]{Log: s.Raft, Kinds: kinds, Caller: s, Logger: s.Log.With("module", "agent.server.replication"), Metrics: s.Metrics,
-		Wait: min(replicationWait, s.Settings.Limits.RPCClientTimeout/2),
+		CheckOrigin: s.checkPrimaryOrigin, Wait: min(replicationWait, s.Settings.Limits.RPCClientTimeout/2),
 		Header: func() rpc.Header {
 			return rpc.Header{Datacenter: s.Settings.Primary(), Token: s.ReplicationToken()}
 		}}
@@ -107,7 +107,7 @@ const replicationWait = 30 * time.Second
 // registerReplication registers the replication RPCs and, in a secondary datacenter, the writes that belong to the primary.
 func (s *Server) registerReplication() {
 	kinds := append(s.services.acl.Replicated(true), s.services.entry.ReplicatedTables()...)
-	owner := &replicator.Primary[acl.Authorizer]{Log: s.Raft, Kinds: kinds, CheckAuthorizer: acl.Current}
+	owner := &replicator.Primary[acl.Authorizer]{Log: s.Raft, Kinds: kinds, Origin: dataOrigin, CheckAuthorizer: acl.Current}
 	rpc.Handle(&s.Registry, replicator.ListMethod, owner.List)
 	rpc.Handle(&s.Registry, replicator.FetchMethod, owner.Fetch)
 	if s.Settings.Primary() != "" {

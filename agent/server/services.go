@@ -64,6 +64,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	registrations := s.newClusterRegistration(entries)
 	keyring := &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Settings.Node.Datacenter}
 	hosts := s.newEnrollment(features, keyring)
+	origins := s.newOriginGuard(node)
 	all := new(services) // the log of destructive operations wraps several of the others
 	*all = services{
 		destructive:   newDestructiveLog(all, node.DB(), s.Log.With("module", "agent.server")),
@@ -87,7 +88,8 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		kv:            &kv.Service{Log: node, Expiry: keys},
 		kvSearch:      kv.NewSearcher(log),
 		kvHistory:     &history.Service{Log: node, Logger: s.Log.With("module", "agent.server"), RequireFeature: features.Require},
-		kvReplication: s.newKVReplication(node),
+		kvReplication: s.newKVReplication(node, origins),
+		origins:       origins,
 		query: &preparedquery.Manager{Log: node, Catalog: entries, Datacenter: s.Settings.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
 			RequireFeature: features.Require, Timers: preparedquery.NewTimers(s.Metrics)},
 		raft: &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: s.directory.nameOf,

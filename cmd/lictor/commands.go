@@ -205,6 +205,9 @@ func commands() []cli.Command {
 			Example: "lictor intention match db", New: mesh.NewIntentionMatch},
 
 		{Name: "operator", About: "Manage Raft, autopilot and other cluster operations."},
+		{Name: "operator accept-source", Args: "[flags] DATACENTER", About: "Resume replication from a datacenter whose data has another origin than before, " +
+			"as after a rebuild without a snapshot. Its data replaces this datacenter's replicas.",
+			Example: "lictor operator accept-source dc1", New: operator.NewAcceptSource},
 		{Name: "operator at-rest", About: "Manage an agent's keys for encryption at rest."},
 		{Name: "operator at-rest rotate", Args: "[flags]", About: "Reload the key file and re-encrypt the agent's data with its first key. " +
 			"Lists the keys that can be removed. The exit code is 1 if rotation is incomplete.", Example: "lictor operator at-rest rotate", New: operator.NewAtRestRotate},

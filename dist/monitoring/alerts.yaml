@@ -239,6 +239,13 @@ groups:
         annotations:
           summary: "ACL or config entry replication fails on {{ $labels.instance }}"
           description: Check the replication token and the primary datacenter.
+      - alert: LictorReplicationSourceReplaced
+        expr: consul_leader_replication_origin_changed{job="lictor"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Replication from {{ $labels.datacenter }} to {{ $labels.dc }} is stopped, because the source has other data than before"
+          description: Restore the source's snapshot. To replace the replicas instead, run lictor operator accept-source.
       - alert: LictorKVReplicationFailing
         expr: rate(consul_kv_replication_failures{job="lictor"}[5m]) > 0
         for: 10m

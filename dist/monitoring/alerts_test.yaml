@@ -490,6 +490,20 @@ tests:
             exp_annotations:
               summary: ACL or config entry replication fails on a
               description: Check the replication token and the primary datacenter.
+  - name: ReplicationSourceReplaced
+    interval: 1m
+    input_series:
+      - {series: 'consul_leader_replication_origin_changed{job="lictor", dc="bad", instance="a", datacenter="dc1", role="primary"}', values: 1x60}
+      - {series: 'consul_leader_replication_origin_changed{job="lictor", dc="good", instance="a", datacenter="dc1", role="primary"}', values: 0x60}
+    alert_rule_test:
+      - {alertname: LictorReplicationSourceReplaced, eval_time: 0m}
+      - alertname: LictorReplicationSourceReplaced
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad, job: lictor, instance: a, datacenter: dc1, role: primary}
+            exp_annotations:
+              summary: Replication from dc1 to bad is stopped, because the source has other data than before
+              description: Restore the source's snapshot. To replace the replicas instead, run lictor operator accept-source.
   - name: KVReplicationFailing
     interval: 1m
     input_series:

@@ -4699,6 +4699,28 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: Write a key
       tags: [Key/value store]
+  /v1/operator/accept-source:
+    post:
+      description: |-
+        Resume [stopped replication](../operations/runbook.md#a-replication-source-was-replaced) from a datacenter whose data has another origin than before. Its data replaces the replicas. Returns 400 if none is stopped.
+
+        Permission: `operator:write`.
+      operationId: postOperatorAcceptSource
+      parameters:
+        - description: The datacenter to replicate from. Required.
+          in: query
+          name: source
+          schema: {type: string}
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ReplicationAccepted'}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Resume stopped replication from a datacenter whose data has another origin than before
+      tags: [Operator]
   /v1/operator/autopilot/configuration:
     get:
       description: |-
@@ -4875,7 +4897,7 @@ paths:
   /v1/operator/cluster/adopt:
     put:
       description: |-
-        Turn on enrollment with the CA that the agents already trust. This ends rollback to 0.5.0.
+        Turn on enrollment with the CA that the agents already trust. This ends rollback to 0.5.0 and to Consul.
 
         Permission: `acl:write` and `operator:write`.
       operationId: putOperatorClusterAdopt
@@ -4923,7 +4945,7 @@ paths:
   /v1/operator/cluster/host/{node}:
     delete:
       description: |-
-        Delete a host's record and ACL tokens, and block its name. A failed member is also forced to leave.
+        Evict a host from Raft, gossip and the catalog, delete its ACL tokens and block its name.
 
         Permission: `acl:write` and `operator:write`.
       operationId: deleteOperatorClusterHostByNode
@@ -4955,7 +4977,7 @@ paths:
               schema: {$ref: '#/components/schemas/EnrollmentRemoved'}
           description: Success.
         default: {$ref: '#/components/responses/Error'}
-      summary: Delete a host's record and ACL tokens, and block its name
+      summary: Evict a host from Raft, gossip and the catalog, delete its ACL tokens and block its name
       tags: [Enrollment]
   /v1/operator/cluster/rotate-ca:
     put:
@@ -8468,6 +8490,9 @@ components:
           items: {type: string}
           type: array
         MaxUses: {description: 0 means unlimited, format: int64, type: integer}
+        ReuseNames:
+          description: a client may take the name of one that the token enrolled and that has left
+          type: boolean
         Role: {description: '`server` or `client`', type: string}
         Token:
           description: the content of a join token file; it cannot be read again
@@ -8476,7 +8501,9 @@ components:
       type: object
     EnrollmentHost:
       properties:
-        Address: {description: the source address of its requests, type: string}
+        Address:
+          description: from which it has reached a server, preferably the advertised one; empty if only through a load balancer
+          type: string
         AgentAccessor: {description: accessor ID of its agent token, type: string}
         DNSAccessor: {description: accessor ID of its DNS token, type: string}
         DNSNames:
@@ -8495,13 +8522,15 @@ components:
           format: date-time
           type: string
         Revision:
-          description: of the CA when the host last received a certificate
+          description: of the CA when it issued the certificate that the host uses; for 0.6.0, the last one issued
           type: string
         Role: {description: '`server` or `client`', type: string}
       type: object
     EnrollmentHostStatus:
       properties:
-        Address: {description: the source address of its requests, type: string}
+        Address:
+          description: from which it has reached a server, preferably the advertised one; empty if only through a load balancer
+          type: string
         AgentAccessor: {description: accessor ID of its agent token, type: string}
         Current:
           description: it has received the last step of the CA rotation
@@ -8523,11 +8552,14 @@ components:
           format: date-time
           type: string
         Revision:
-          description: of the CA when the host last received a certificate
+          description: of the CA when it issued the certificate that the host uses; for 0.6.0, the last one issued
           type: string
         Role: {description: '`server` or `client`', type: string}
         Status:
           description: '`alive`, `failed`, `left`, or `absent` if it is not a member'
+          type: string
+        UnverifiedAddress:
+          description: its advertised address, if its certificate lacks that
           type: string
       type: object
     EnrollmentRemoved:
@@ -8592,6 +8624,10 @@ components:
         Hosts:
           items: {$ref: '#/components/schemas/EnrollmentHostStatus'}
           type: [array, "null"]
+        IncompleteRemovals:
+          description: members whose removal has to be repeated
+          items: {type: string}
+          type: array
         Rotation:
           description: 'the last step of an unfinished CA rotation: `trust` or `switch`'
           type: string
@@ -8630,6 +8666,9 @@ components:
           items: {type: string}
           type: array
         MaxUses: {description: 0 means unlimited, format: int64, type: integer}
+        ReuseNames:
+          description: a client may take the name of one that the token enrolled and that has left
+          type: boolean
         Role: {description: '`server` or `client`', type: string}
         Uses: {format: int64, type: integer}
       type: object
@@ -8645,6 +8684,9 @@ components:
           items: {type: string}
           type: [array, "null"]
         MaxUses: {description: 0 means unlimited, format: int64, type: integer}
+        ReuseNames:
+          description: a client may take the name of one that the token enrolled and that has left
+          type: boolean
         Role: {description: '`server` or `client`', type: string}
         TTL:
           description: a duration, or `0` for no expiry; the default is `24h` for servers and no expiry for clients
@@ -9534,6 +9576,24 @@ components:
       properties:
         Name: {type: string}
         Release: {type: string}
+      type: object
+    ReplicationAccepted:
+      properties:
+        Sources:
+          items: {$ref: '#/components/schemas/ReplicationAcceptedSource'}
+          type: [array, "null"]
+      type: object
+    ReplicationAcceptedSource:
+      properties:
+        Origin:
+          description: ID of the cluster in which the source's data began
+          type: string
+        PreviousOrigin:
+          description: the same for the replicas that it replaces
+          type: string
+        Role:
+          description: '`primary` for ACLs, config entries and the mesh CA, or `kv`'
+          type: string
       type: object
     SamenessGroupEntry:
       properties:

@@ -54,15 +54,19 @@ func authorize(token string, r *record, whole bool) error {
 	return rpc.Errorf(rpc.PermissionDenied, "Permission denied")
 }
 
+var primarySource = Source{RolePrimary, "dc1"}
+
 // A pair is a primary and a secondary datacenter.
 type pair struct {
 	*testing.T
 	primary, secondary *state.Local
 	server             *Primary[string]
 	replicator         *Replicator[string]
+	guard              *Guard
 
 	mu         sync.Mutex // guards the following fields
 	token      string
+	origin     *Origin // of the primary
 	beforeCall func(method string) error
 	commands   []string // applied in the secondary, as "table+written-deleted"
 }
@@ -74,8 +78,11 @@ func withPair(t *testing.T, test func(p *pair)) {
 		p.primary, p.secondary = p.newLog(), p.newLog()
 		kinds := []Kind[string]{p.kind(policies), p.kind(tokens)}
 		p.server = &Primary[string]{Log: p.primary, Kinds: kinds, CheckAuthorizer: func(string) error { return nil }}
+		p.server.Origin = func(*state.Tx) (o *Origin) { p.locked(func() { o = p.origin }); return o }
+		p.guard = &Guard{Log: p.secondary, Logger: slog.New(slog.DiscardHandler), Enabled: func(*state.Tx) bool { return true }}
 		p.replicator = &Replicator[string]{Log: p.secondary, Kinds: kinds, Caller: p, Logger: slog.New(slog.DiscardHandler),
 			Header: func() (h rpc.Header) { p.locked(func() { h.Token = p.token }); return h }}
+		p.replicator.CheckOrigin = func(ctx context.Context, o *Origin) error { return p.guard.Check(ctx, primarySource, o) }
 		test(p)
 	})
 }
@@ -94,7 +101,7 @@ func (p *pair) locked(f func()) {
 }
 
 func (p *pair) newLog() *state.Local {
-	log, err := state.NewLocal(10, policies, tokens)
+	log, err := state.NewLocal(10, policies, tokens, origins)
 	p.check(err)
 	return log
 }

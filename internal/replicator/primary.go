@@ -10,8 +10,9 @@ import (
 
 // A Primary serves the replication RPCs in the primary datacenter.
 type Primary[Z any] struct {
-	Log   state.Log
-	Kinds []Kind[Z]
+	Log    state.Log
+	Kinds  []Kind[Z]
+	Origin func(tx *state.Tx) *Origin
 	// CheckAuthorizer returns an error if the permissions of az's token have changed since az was resolved. A blocking List then
 	// returns.
 	CheckAuthorizer func(az Z) error
@@ -49,9 +50,8 @@ func (p *Primary[Z]) readBarrier(ctx context.Context, az Z) error {
 
 // list builds a listing from tx and reports whether the index of any kind differs from the caller's.
 func (p *Primary[Z]) list(tx *state.Tx, az Z, q *ListRequest) (*Listing, bool, error) {
-	var list Listing
-	changed := false
 	unwatched := tx.Unwatched()
+	list, changed := Listing{Origin: p.Origin(unwatched)}, false
 	for _, seen := range q.Kinds {
 		kind, err := p.kind(seen.Kind)
 		if err != nil {

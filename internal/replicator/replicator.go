@@ -2,6 +2,8 @@
 //
 // Each round starts with a blocking query for a consistent list of keys and digests (primary.go). The replicator then fetches the
 // rows whose digests differ and applies updates and deletions in batches (round.go). A round without differences writes nothing.
+//
+// A Guard (guard.go) stops this and all other replication between datacenters if the source has been replaced.
 package replicator
 
 import (
@@ -40,7 +42,8 @@ type KindIndex struct {
 
 // A Listing is the response to a ListRequest: one entry per requested kind, all from the same state.
 type Listing struct {
-	Kinds []Stubs `msg:"Kinds,allownil"`
+	Kinds  []Stubs `msg:"Kinds,allownil"`
+	Origin *Origin `msg:"Origin,omitempty"`
 }
 
 // Stubs lists the keys and digests of one kind. If Same is set, the index equals the caller's and the list is omitted.

@@ -284,18 +284,44 @@ func (z *ListRequest) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Listing) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 1
-	// string "Kinds"
-	o = append(o, 0x81, 0xa5, 0x4b, 0x69, 0x6e, 0x64, 0x73)
-	if z.Kinds == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Kinds)))
-		for za0001 := range z.Kinds {
-			o, err = z.Kinds[za0001].MarshalMsg(o)
-			if err != nil {
-				err = msgp.WrapError(err, "Kinds", za0001)
-				return
+	// check for omitted fields
+	zb0001Len := uint32(2)
+	var zb0001Mask uint8 /* 2 bits */
+	_ = zb0001Mask
+	if z.Origin == nil {
+		zb0001Len--
+		zb0001Mask |= 0x2
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Kinds"
+		o = append(o, 0xa5, 0x4b, 0x69, 0x6e, 0x64, 0x73)
+		if z.Kinds == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Kinds)))
+			for za0001 := range z.Kinds {
+				o, err = z.Kinds[za0001].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Kinds", za0001)
+					return
+				}
+			}
+		}
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "Origin"
+			o = append(o, 0xa6, 0x4f, 0x72, 0x69, 0x67, 0x69, 0x6e)
+			if z.Origin == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Origin.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Origin")
+					return
+				}
 			}
 		}
 	}
@@ -344,6 +370,23 @@ func (z *Listing) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "Origin":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Origin = nil
+			} else {
+				if z.Origin == nil {
+					z.Origin = new(Origin)
+				}
+				bts, err = z.Origin.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Origin")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -361,6 +404,12 @@ func (z *Listing) Msgsize() (s int) {
 	s = 1 + 6 + msgp.ArrayHeaderSize
 	for za0001 := range z.Kinds {
 		s += z.Kinds[za0001].Msgsize()
+	}
+	s += 7
+	if z.Origin == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Origin.Msgsize()
 	}
 	return
 }

@@ -26,6 +26,8 @@ type Replicator[Z any] struct {
 	Caller rpc.Caller
 	// Header returns the primary datacenter and the current replication token.
 	Header func() rpc.Header
+	// CheckOrigin returns an error if a listing must not be replicated. Fetched rows need no check, because they must match it.
+	CheckOrigin func(ctx context.Context, origin *Origin) error
 	// Wait is the timeout of the blocking query on the primary. The default is 30 seconds.
 	Wait    time.Duration
 	Logger  *slog.Logger
@@ -225,6 +227,9 @@ func (r *Replicator[Z]) round(ctx context.Context) error {
 	}
 	if err == nil && len(list.Kinds) != len(r.Kinds) {
 		err = errors.New("response from the primary datacenter does not match the request")
+	}
+	if err == nil {
+		err = r.CheckOrigin(ctx, list.Origin)
 	}
 	if err != nil {
 		r.invalidate() // the primary may return as a rebuilt cluster

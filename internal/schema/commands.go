@@ -12,6 +12,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
 	"lictor/internal/quota/manager"
+	"lictor/internal/replicator"
 	"lictor/internal/session"
 	"lictor/internal/snapshot/backup"
 	"lictor/internal/state"
@@ -73,6 +74,7 @@ var commands = []raftstore.Command{
 	command[backup.Note](22, "backup"),
 	command[replication.Configure](26, "kv-replication"),
 	command[replication.Batch](27, "kvs"),
+	command[replicator.SetOrigins](110, "replication-origin"),
 	command[peering.Initialize](90, "peering"),
 	command[peering.Offer](91, "peering"),
 	command[peering.Redeem](92, "peering"),

@@ -17,6 +17,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
 	"lictor/internal/quota"
+	"lictor/internal/replicator"
 	"lictor/internal/session"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/backup"
@@ -59,6 +60,7 @@ func Tables() []state.AnyTable {
 		backup.Tables(),
 		preparedquery.Tables(),
 		replication.Tables(),
+		replicator.Tables(),
 		autopilot.Tables(),
 		raftstore.Tables(),
 		[]state.AnyTable{raftstore.RequiredFeatures},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/kv"
@@ -100,7 +101,8 @@ func newFederation(t testing.TB, names string) *federation {
 func (s *datacenter) replicate(feeds ...Feed) {
 	s.stop()
 	m := NewManager(Config{Log: s.log, Datacenter: s.name, Logger: slog.New(slog.DiscardHandler), Stream: s.stream,
-		Resolve: func(context.Context, string) (acl.Authorizer, error) { return fakeAuthorizer{acl.AllowAll(), s}, nil }})
+		CheckOrigin: func(context.Context, replicator.Source, *replicator.Origin) error { return nil },
+		Resolve:     func(context.Context, string) (acl.Authorizer, error) { return fakeAuthorizer{acl.AllowAll(), s}, nil }})
 	m.Configure(feeds)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -137,7 +139,7 @@ func (s *datacenter) stream(ctx context.Context, h rpc.Header, args []byte, deli
 	if _, err := q.UnmarshalMsg(args); err != nil {
 		return err
 	}
-	source := &Source{Log: remote.log, Cluster: func(*state.Tx) string {
+	source := &Source{Log: remote.log, Origin: func(*state.Tx) *replicator.Origin { return nil }, Cluster: func(*state.Tx) string {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return remote.cluster

@@ -11,6 +11,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
+	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -38,6 +39,8 @@ type Config struct {
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
 	Logger  *slog.Logger
 	Counts  Counts
+	// CheckOrigin returns an error if a page must not be replicated: see replicator.Guard.
+	CheckOrigin func(ctx context.Context, s replicator.Source, origin *replicator.Origin) error
 	// Agreed reports whether most servers are configured with this server's rules. If it is nil, they are.
 	Agreed func(ctx context.Context) bool
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/kv"
@@ -33,6 +34,8 @@ type Follow struct {
 
 // A Page is one message of a Follow stream. Its keys are sorted and omit the prefix.
 type Page struct {
+	Origin *replicator.Origin `msg:"Origin,omitempty"`
+
 	Epoch    string
 	Index    uint64   // index of the source state that the page describes
 	Upstream []Hop    `msg:"Upstream,allownil"` // where the source's keys are replicated from, if anywhere
@@ -74,6 +77,7 @@ type Source struct {
 	Log state.Log
 	// Cluster returns the ID of the cluster to which the state belongs.
 	Cluster func(tx *state.Tx) string
+	Origin  func(tx *state.Tx) *replicator.Origin
 }
 
 // A stream is the source's state for one Follow request.
@@ -161,6 +165,7 @@ func (st *stream) advance() error {
 	idle := old != nil && !old.Watch().Fired() // checked after tx was opened, so tx has no newer changes under the prefix
 	index := max(tx.Unwatched().Changed(kv.Entries.Name(), kv.Tombstones.Name()), 1)
 	page := &Page{Epoch: st.source.epoch(tx), Index: index, Upstream: upstream(tx.Unwatched(), keyRange{st.Prefix, st.Exclude})}
+	page.Origin = st.source.Origin(tx.Unwatched())
 	_ = kv.Entries.Prefix(tx, "id", st.Prefix) // watches the prefix without reading it
 	prevEpoch, since := st.epoch, st.since
 	st.tx, st.epoch, st.since = tx, page.Epoch, index

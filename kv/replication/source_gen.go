@@ -3,6 +3,8 @@
 package replication
 
 import (
+	"lictor/internal/replicator"
+
 	"github.com/tinylib/msgp/msgp"
 )
 
@@ -217,73 +219,99 @@ func (z *Item) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Page) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 10
-	// string "Epoch"
-	o = append(o, 0x8a, 0xa5, 0x45, 0x70, 0x6f, 0x63, 0x68)
-	o = msgp.AppendString(o, z.Epoch)
-	// string "Index"
-	o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.Index)
-	// string "Upstream"
-	o = append(o, 0xa8, 0x55, 0x70, 0x73, 0x74, 0x72, 0x65, 0x61, 0x6d)
-	if z.Upstream == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Upstream)))
-		for za0001 := range z.Upstream {
-			o, err = z.Upstream[za0001].MarshalMsg(o)
-			if err != nil {
-				err = msgp.WrapError(err, "Upstream", za0001)
-				return
-			}
-		}
+	// check for omitted fields
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
+	_ = zb0001Mask
+	if z.Origin == nil {
+		zb0001Len--
+		zb0001Mask |= 0x1
 	}
-	// string "Full"
-	o = append(o, 0xa4, 0x46, 0x75, 0x6c, 0x6c)
-	o = msgp.AppendBool(o, z.Full)
-	// string "First"
-	o = append(o, 0xa5, 0x46, 0x69, 0x72, 0x73, 0x74)
-	o = msgp.AppendBool(o, z.First)
-	// string "From"
-	o = append(o, 0xa4, 0x46, 0x72, 0x6f, 0x6d)
-	o = msgp.AppendString(o, z.From)
-	// string "Last"
-	o = append(o, 0xa4, 0x4c, 0x61, 0x73, 0x74)
-	o = msgp.AppendString(o, z.Last)
-	// string "End"
-	o = append(o, 0xa3, 0x45, 0x6e, 0x64)
-	o = msgp.AppendBool(o, z.End)
-	// string "Items"
-	o = append(o, 0xa5, 0x49, 0x74, 0x65, 0x6d, 0x73)
-	if z.Items == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Items)))
-		for za0002 := range z.Items {
-			// map header, size 3
-			// string "Key"
-			o = append(o, 0x83, 0xa3, 0x4b, 0x65, 0x79)
-			o = msgp.AppendString(o, z.Items[za0002].Key)
-			// string "Flags"
-			o = append(o, 0xa5, 0x46, 0x6c, 0x61, 0x67, 0x73)
-			o = msgp.AppendUint64(o, z.Items[za0002].Flags)
-			// string "Value"
-			o = append(o, 0xa5, 0x56, 0x61, 0x6c, 0x75, 0x65)
-			if z.Items[za0002].Value == nil { // allownil: if nil
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		if (zb0001Mask & 0x1) == 0 { // if not omitted
+			// string "Origin"
+			o = append(o, 0xa6, 0x4f, 0x72, 0x69, 0x67, 0x69, 0x6e)
+			if z.Origin == nil {
 				o = msgp.AppendNil(o)
 			} else {
-				o = msgp.AppendBytes(o, z.Items[za0002].Value)
+				o, err = z.Origin.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Origin")
+					return
+				}
 			}
 		}
-	}
-	// string "Deleted"
-	o = append(o, 0xa7, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x64)
-	if z.Deleted == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Deleted)))
-		for za0003 := range z.Deleted {
-			o = msgp.AppendString(o, z.Deleted[za0003])
+		// string "Epoch"
+		o = append(o, 0xa5, 0x45, 0x70, 0x6f, 0x63, 0x68)
+		o = msgp.AppendString(o, z.Epoch)
+		// string "Index"
+		o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.Index)
+		// string "Upstream"
+		o = append(o, 0xa8, 0x55, 0x70, 0x73, 0x74, 0x72, 0x65, 0x61, 0x6d)
+		if z.Upstream == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Upstream)))
+			for za0001 := range z.Upstream {
+				o, err = z.Upstream[za0001].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Upstream", za0001)
+					return
+				}
+			}
+		}
+		// string "Full"
+		o = append(o, 0xa4, 0x46, 0x75, 0x6c, 0x6c)
+		o = msgp.AppendBool(o, z.Full)
+		// string "First"
+		o = append(o, 0xa5, 0x46, 0x69, 0x72, 0x73, 0x74)
+		o = msgp.AppendBool(o, z.First)
+		// string "From"
+		o = append(o, 0xa4, 0x46, 0x72, 0x6f, 0x6d)
+		o = msgp.AppendString(o, z.From)
+		// string "Last"
+		o = append(o, 0xa4, 0x4c, 0x61, 0x73, 0x74)
+		o = msgp.AppendString(o, z.Last)
+		// string "End"
+		o = append(o, 0xa3, 0x45, 0x6e, 0x64)
+		o = msgp.AppendBool(o, z.End)
+		// string "Items"
+		o = append(o, 0xa5, 0x49, 0x74, 0x65, 0x6d, 0x73)
+		if z.Items == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Items)))
+			for za0002 := range z.Items {
+				// map header, size 3
+				// string "Key"
+				o = append(o, 0x83, 0xa3, 0x4b, 0x65, 0x79)
+				o = msgp.AppendString(o, z.Items[za0002].Key)
+				// string "Flags"
+				o = append(o, 0xa5, 0x46, 0x6c, 0x61, 0x67, 0x73)
+				o = msgp.AppendUint64(o, z.Items[za0002].Flags)
+				// string "Value"
+				o = append(o, 0xa5, 0x56, 0x61, 0x6c, 0x75, 0x65)
+				if z.Items[za0002].Value == nil { // allownil: if nil
+					o = msgp.AppendNil(o)
+				} else {
+					o = msgp.AppendBytes(o, z.Items[za0002].Value)
+				}
+			}
+		}
+		// string "Deleted"
+		o = append(o, 0xa7, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x64)
+		if z.Deleted == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Deleted)))
+			for za0003 := range z.Deleted {
+				o = msgp.AppendString(o, z.Deleted[za0003])
+			}
 		}
 	}
 	return
@@ -307,6 +335,23 @@ func (z *Page) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 		switch msgp.UnsafeString(field) {
+		case "Origin":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Origin = nil
+			} else {
+				if z.Origin == nil {
+					z.Origin = new(replicator.Origin)
+				}
+				bts, err = z.Origin.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Origin")
+					return
+				}
+			}
 		case "Epoch":
 			z.Epoch, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -478,7 +523,13 @@ func (z *Page) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Page) Msgsize() (s int) {
-	s = 1 + 6 + msgp.StringPrefixSize + len(z.Epoch) + 6 + msgp.Uint64Size + 9 + msgp.ArrayHeaderSize
+	s = 1 + 7
+	if z.Origin == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Origin.Msgsize()
+	}
+	s += 6 + msgp.StringPrefixSize + len(z.Epoch) + 6 + msgp.Uint64Size + 9 + msgp.ArrayHeaderSize
 	for za0001 := range z.Upstream {
 		s += z.Upstream[za0001].Msgsize()
 	}

@@ -14,6 +14,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/foundation/retry"
+	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/kv"
@@ -159,8 +160,11 @@ func (w *worker) fullSyncDue() bool {
 	return w.feed.Compare > 0 && !time.Now().Before(w.nextFullSync)
 }
 
-// handlePage checks that a page continues the stream and forms no replication cycle, and applies it.
+// handlePage checks that a page has the right origin, continues the stream and forms no replication cycle, and applies it.
 func (w *worker) handlePage(ctx context.Context, p *Page) error {
+	if err := w.CheckOrigin(ctx, replicator.Source{Role: replicator.RoleKV, Datacenter: w.rule.Datacenter}, p.Origin); err != nil {
+		return err
+	}
 	w.status.setSourceIndex(p.Index)
 	next := w.progress
 	if !slices.Equal(next.Upstream, p.Upstream) {

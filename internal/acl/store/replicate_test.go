@@ -96,10 +96,12 @@ func (w *replica) Call(ctx context.Context, h rpc.Header, method string, args, r
 	return nil
 }
 
+func noOrigin(*state.Tx) *replicator.Origin { return nil }
+
 func newReplica(t *testing.T) *replica {
 	t.Helper()
 	w := &replica{fixture: newSecondary(t), primary: newFixture(t), token: rootSecret}
-	primary := &replicator.Primary[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), CheckAuthorizer: acl.Current}
+	primary := &replicator.Primary[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), CheckAuthorizer: acl.Current, Origin: noOrigin}
 	rpc.Handle(&w.registry, replicator.ListMethod, primary.List)
 	rpc.Handle(&w.registry, replicator.FetchMethod, primary.Fetch)
 	return w
@@ -130,7 +132,7 @@ func (w *replica) replicate(do func()) replicator.Status {
 	kinds := w.Replicated(true)
 	kinds[len(kinds)-1].(*replicator.Table[acl.Authorizer, Token]).Expired = func(t *Token) bool { return t.Expired(time.Now().Add(time.Duration(w.skew.Load()))) }
 	c := &replicator.Replicator[acl.Authorizer]{Log: w, Kinds: kinds, Caller: w, Logger: slog.New(slog.DiscardHandler), Metrics: metrics,
-		Header: func() rpc.Header { return rpc.Header{Token: w.token} }}
+		Header: func() rpc.Header { return rpc.Header{Token: w.token} }, CheckOrigin: func(context.Context, *replicator.Origin) error { return nil }}
 	ctx, cancel := context.WithCancel(w.Context())
 	done := make(chan struct{})
 	go func() { c.Run(ctx); close(done) }()
@@ -387,7 +389,7 @@ func TestWithheldSecrets(t *testing.T) {
 	if rpc.CodeOf(err) != rpc.PermissionDenied {
 		t.Errorf("fetching tokens with only acl:read: %v", err)
 	}
-	primary := &replicator.Primary[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), CheckAuthorizer: acl.Current}
+	primary := &replicator.Primary[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), CheckAuthorizer: acl.Current, Origin: noOrigin}
 	list, err := primary.List(t.Context(), acl.AllowAll(), &replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-policies"}}})
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/foundation/reason"
+	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -21,6 +22,8 @@ type Roots struct {
 	ActiveRootID string
 	TrustDomain  string
 	Roots        []*Root `msg:"Roots,allownil"`
+
+	Origin *replicator.Origin `json:"-" msg:"Origin,omitempty"` // for secondary datacenters
 }
 
 // csrDomain returns the trust domain to expect in a CSR that names host. A former one is accepted, because the agent's cached

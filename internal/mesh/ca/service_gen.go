@@ -3,32 +3,60 @@
 package ca
 
 import (
+	"lictor/internal/replicator"
+
 	"github.com/tinylib/msgp/msgp"
 )
 
 // MarshalMsg implements msgp.Marshaler
 func (z *Roots) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
-	// string "ActiveRootID"
-	o = append(o, 0x83, 0xac, 0x41, 0x63, 0x74, 0x69, 0x76, 0x65, 0x52, 0x6f, 0x6f, 0x74, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ActiveRootID)
-	// string "TrustDomain"
-	o = append(o, 0xab, 0x54, 0x72, 0x75, 0x73, 0x74, 0x44, 0x6f, 0x6d, 0x61, 0x69, 0x6e)
-	o = msgp.AppendString(o, z.TrustDomain)
-	// string "Roots"
-	o = append(o, 0xa5, 0x52, 0x6f, 0x6f, 0x74, 0x73)
-	if z.Roots == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Roots)))
-		for za0001 := range z.Roots {
-			if z.Roots[za0001] == nil {
+	// check for omitted fields
+	zb0001Len := uint32(4)
+	var zb0001Mask uint8 /* 4 bits */
+	_ = zb0001Mask
+	if z.Origin == nil {
+		zb0001Len--
+		zb0001Mask |= 0x8
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "ActiveRootID"
+		o = append(o, 0xac, 0x41, 0x63, 0x74, 0x69, 0x76, 0x65, 0x52, 0x6f, 0x6f, 0x74, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ActiveRootID)
+		// string "TrustDomain"
+		o = append(o, 0xab, 0x54, 0x72, 0x75, 0x73, 0x74, 0x44, 0x6f, 0x6d, 0x61, 0x69, 0x6e)
+		o = msgp.AppendString(o, z.TrustDomain)
+		// string "Roots"
+		o = append(o, 0xa5, 0x52, 0x6f, 0x6f, 0x74, 0x73)
+		if z.Roots == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Roots)))
+			for za0001 := range z.Roots {
+				if z.Roots[za0001] == nil {
+					o = msgp.AppendNil(o)
+				} else {
+					o, err = z.Roots[za0001].MarshalMsg(o)
+					if err != nil {
+						err = msgp.WrapError(err, "Roots", za0001)
+						return
+					}
+				}
+			}
+		}
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "Origin"
+			o = append(o, 0xa6, 0x4f, 0x72, 0x69, 0x67, 0x69, 0x6e)
+			if z.Origin == nil {
 				o = msgp.AppendNil(o)
 			} else {
-				o, err = z.Roots[za0001].MarshalMsg(o)
+				o, err = z.Origin.MarshalMsg(o)
 				if err != nil {
-					err = msgp.WrapError(err, "Roots", za0001)
+					err = msgp.WrapError(err, "Origin")
 					return
 				}
 			}
@@ -102,6 +130,23 @@ func (z *Roots) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "Origin":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Origin = nil
+			} else {
+				if z.Origin == nil {
+					z.Origin = new(replicator.Origin)
+				}
+				bts, err = z.Origin.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Origin")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -123,6 +168,12 @@ func (z *Roots) Msgsize() (s int) {
 		} else {
 			s += z.Roots[za0001].Msgsize()
 		}
+	}
+	s += 7
+	if z.Origin == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Origin.Msgsize()
 	}
 	return
 }

@@ -88,6 +88,7 @@ func (s *source) handlers(out *encoder) map[string]rowHandler {
 		"cluster-checks":       func([]byte) error { out.omitted["Check definitions of cluster registrations"]++; return nil },
 		"quotas":               func([]byte) error { out.omitted["Quotas"]++; return nil },
 		"connect-ca-root-use":  internal,
+		"replication-origins":  internal,
 		"quota-keys":           internal,
 		"quota-instances":      internal,
 		"peering-secrets":      internal,

@@ -20,7 +20,7 @@ import (
 func TestEveryTableIsComparedOrExempt(t *testing.T) {
 	exempt := []string{"tombstones", "forgotten-tombstones", "coordinates", "free-virtual-ips", "acl-begun", "backup", "kv-replication", "cluster", "maintenance-requests",
 		"connect-ca-root-use", "kv-history", "kv-history-settings", "kv-history-usage", "server-features", "finalized-releases", "required-releases",
-		"health-history", "health-history-status", "health-history-groups", "health-history-series",
+		"health-history", "health-history-status", "health-history-groups", "health-history-series", "replication-origins",
 		"enrollment", "enrollment-hosts", "enrollment-tokens", "enrollment-removals",
 		"peerings", "peering-secrets", "peering-identity", "peer-services", "cluster-checks", "cluster-digests", "quotas", "quota-keys", "quota-instances"}
 	for _, table := range schema.Tables() {

@@ -22,6 +22,7 @@ var unexercised = map[string]string{
 	"POST /v1/operator/raft/transfer-leader": "needs a second server; only its permission and its error are checked",
 
 	"DELETE /v1/operator/cluster/host/{node}": "needs an enrolled host; only its permission and its error are checked",
+	"POST /v1/operator/accept-source":         "needs a rebuilt datacenter; only its permission and its error are checked",
 }
 
 // Every operation behaves as the route table declares, and its requests and responses match the OpenAPI file.

@@ -165,7 +165,7 @@ func (set *schemaSet) share(name string, t reflect.Type, build func() *schema) *
 var packagePrefixes = map[string]string{
 	"httpapi": "", "store": "ACL", "acl": "ACL", "kv": "KV", "ca": "CA", "configentry": "Config", "discoverychain": "Discovery",
 	"preparedquery": "Prepared", "history": "KVHistory", "revision": "KV", "replication": "KVReplication", "raftstore": "Raft",
-	"timeline": "Health", "userevent": "User", "telemetry": "Metrics",
+	"timeline": "Health", "userevent": "User", "telemetry": "Metrics", "replicator": "Replication",
 }
 
 func schemaName(t reflect.Type) string {
