@@ -21,6 +21,7 @@ import (
 var (
 	errBadName       = errors.New("member name is empty or too long")
 	errNotServer     = errors.New("not a server")
+	errRetired       = errors.New("its datacenter or this one is retired")
 	errPossibleClone = errors.New("another agent may be using this agent's node name and ID")
 )
 
@@ -71,6 +72,8 @@ type admission struct {
 	// the check.
 	hasClone func(addr netip.AddrPort) (bool, error)
 
+	refusesDatacenter func(name string) bool // see Config
+
 	// mu guards the fields below, except the atomic ones.
 	mu       sync.Mutex
 	tags     Tags
@@ -94,7 +97,7 @@ type admission struct {
 func newAdmission(cfg *Config, log *slog.Logger) *admission {
 	a := &admission{
 		kind: cfg.Kind, name: cfg.memberName(), transport: cfg.Transport, serverTimeout: cfg.ReconnectTimeoutServers, log: log, tags: cfg.Tags,
-		moved: make(chan struct{}, 1),
+		moved: make(chan struct{}, 1), refusesDatacenter: cfg.RefusesDatacenter,
 		alive: map[string]peer{}, nameByID: map[string]string{}, conflictLog: ratelimit.NewThrottle(conflictLogInterval),
 		members:  map[string]Member{},
 		failed:   failedServers{byName: map[string]peer{}},
@@ -219,6 +222,9 @@ func (a *admission) NotifyAlive(n *memberlist.Node) error {
 	if err != nil {
 		a.isolateIfForeign(n.Name, claim)
 		return err
+	}
+	if a.refusesDatacenter != nil && a.refusesDatacenter(claim.datacenter) { // not in admit: it must not fail the join of a third datacenter
+		return errRetired
 	}
 	if err := a.excluded.check(n.Name, claim, a.alive); err != nil {
 		return err

@@ -80,6 +80,9 @@ func (p *Pool) Suspend(suspended bool) (changed bool) {
 	return changed
 }
 
+// Suspended reports whether Suspend has stopped this agent's gossip.
+func (p *Pool) Suspended() bool { return p.admission.excluded.suspended.Load() }
+
 // failIfExcluded anticipates the failure of an excluded member.
 func (a *admission) failIfExcluded(m Member) Member {
 	x := &a.excluded

@@ -10,8 +10,8 @@ import (
 	"lictor/internal/rpc"
 )
 
-// BroadcastKeyring runs a keyring operation in h.Datacenter, which must be set, and, unless it is local-only, in the LAN pools
-// of all other datacenters. The error covers every remote datacenter that failed.
+// BroadcastKeyring runs a keyring operation in h.Datacenter, which must be set, and, unless it is local-only or the keys are separate,
+// in the LAN pools of all other datacenters. The error covers every remote datacenter that failed.
 func BroadcastKeyring(ctx context.Context, c rpc.Caller, h rpc.Header, args *KeyringRequest) ([]KeyringResponse, error) {
 	switch {
 	case args.RelayFactor > MaxRelayFactor:
@@ -24,7 +24,7 @@ func BroadcastKeyring(ctx context.Context, c rpc.Caller, h rpc.Header, args *Key
 		}
 	}
 	all, err := KeyringMethod.Call(ctx, c, h, args)
-	if err != nil || args.LocalOnly {
+	if err != nil || args.LocalOnly || slices.ContainsFunc(all, func(r KeyringResponse) bool { return r.Separate }) {
 		return all, err
 	}
 	names, err := coordinate.NamesMethod.Call(ctx, c, h, &struct{}{})

@@ -51,6 +51,7 @@ type KeyringResponse struct {
 	Keys        map[string]int    `msg:"Keys,allownil"`                       // member count by installed key
 	PrimaryKeys map[string]int    `msg:"PrimaryKeys,allownil"`                // member count by primary key
 	NumNodes    int
+	Separate    bool `json:"-" msg:"Separate,omitempty"` // see Service
 }
 
 // PoolName names the pool in an error.
@@ -65,6 +66,8 @@ func (r *KeyringResponse) PoolName() string {
 type Service struct {
 	LAN, WAN   *Pool // WAN may be nil
 	Datacenter string
+	// Separate says that this datacenter has LAN keys of its own, so operations do not extend to other datacenters.
+	Separate bool
 }
 
 // PingServers serves PingServersMethod. It requires no ACL permission.
@@ -96,7 +99,7 @@ func (s *Service) Keyring(ctx context.Context, az acl.Authorizer, r *KeyringRequ
 			failures = append(failures, s.describeFailures(p, report, err)...)
 		}
 		responses = append(responses, KeyringResponse{WAN: p.cfg.Kind == WAN, Datacenter: s.Datacenter, Messages: report.Messages,
-			Keys: report.Keys, PrimaryKeys: report.PrimaryKeys, NumNodes: report.NumNodes})
+			Keys: report.Keys, PrimaryKeys: report.PrimaryKeys, NumNodes: report.NumNodes, Separate: s.Separate})
 	}
 	if len(failures) > 0 {
 		return nil, KeyringError(failures)

@@ -120,52 +120,70 @@ func (z *KeyringRequest) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *KeyringResponse) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 7
-	// string "WAN"
-	o = append(o, 0x87, 0xa3, 0x57, 0x41, 0x4e)
-	o = msgp.AppendBool(o, z.WAN)
-	// string "Datacenter"
-	o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Datacenter)
-	// string "Segment"
-	o = append(o, 0xa7, 0x53, 0x65, 0x67, 0x6d, 0x65, 0x6e, 0x74)
-	o = msgp.AppendString(o, z.Segment)
-	// string "Messages"
-	o = append(o, 0xa8, 0x4d, 0x65, 0x73, 0x73, 0x61, 0x67, 0x65, 0x73)
-	if z.Messages == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.Messages)))
-		for za0001, za0002 := range z.Messages {
-			o = msgp.AppendString(o, za0001)
-			o = msgp.AppendString(o, za0002)
+	// check for omitted fields
+	zb0001Len := uint32(8)
+	var zb0001Mask uint8 /* 8 bits */
+	_ = zb0001Mask
+	if z.Separate == false {
+		zb0001Len--
+		zb0001Mask |= 0x80
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "WAN"
+		o = append(o, 0xa3, 0x57, 0x41, 0x4e)
+		o = msgp.AppendBool(o, z.WAN)
+		// string "Datacenter"
+		o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Datacenter)
+		// string "Segment"
+		o = append(o, 0xa7, 0x53, 0x65, 0x67, 0x6d, 0x65, 0x6e, 0x74)
+		o = msgp.AppendString(o, z.Segment)
+		// string "Messages"
+		o = append(o, 0xa8, 0x4d, 0x65, 0x73, 0x73, 0x61, 0x67, 0x65, 0x73)
+		if z.Messages == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.Messages)))
+			for za0001, za0002 := range z.Messages {
+				o = msgp.AppendString(o, za0001)
+				o = msgp.AppendString(o, za0002)
+			}
+		}
+		// string "Keys"
+		o = append(o, 0xa4, 0x4b, 0x65, 0x79, 0x73)
+		if z.Keys == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.Keys)))
+			for za0003, za0004 := range z.Keys {
+				o = msgp.AppendString(o, za0003)
+				o = msgp.AppendInt(o, za0004)
+			}
+		}
+		// string "PrimaryKeys"
+		o = append(o, 0xab, 0x50, 0x72, 0x69, 0x6d, 0x61, 0x72, 0x79, 0x4b, 0x65, 0x79, 0x73)
+		if z.PrimaryKeys == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.PrimaryKeys)))
+			for za0005, za0006 := range z.PrimaryKeys {
+				o = msgp.AppendString(o, za0005)
+				o = msgp.AppendInt(o, za0006)
+			}
+		}
+		// string "NumNodes"
+		o = append(o, 0xa8, 0x4e, 0x75, 0x6d, 0x4e, 0x6f, 0x64, 0x65, 0x73)
+		o = msgp.AppendInt(o, z.NumNodes)
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "Separate"
+			o = append(o, 0xa8, 0x53, 0x65, 0x70, 0x61, 0x72, 0x61, 0x74, 0x65)
+			o = msgp.AppendBool(o, z.Separate)
 		}
 	}
-	// string "Keys"
-	o = append(o, 0xa4, 0x4b, 0x65, 0x79, 0x73)
-	if z.Keys == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.Keys)))
-		for za0003, za0004 := range z.Keys {
-			o = msgp.AppendString(o, za0003)
-			o = msgp.AppendInt(o, za0004)
-		}
-	}
-	// string "PrimaryKeys"
-	o = append(o, 0xab, 0x50, 0x72, 0x69, 0x6d, 0x61, 0x72, 0x79, 0x4b, 0x65, 0x79, 0x73)
-	if z.PrimaryKeys == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.PrimaryKeys)))
-		for za0005, za0006 := range z.PrimaryKeys {
-			o = msgp.AppendString(o, za0005)
-			o = msgp.AppendInt(o, za0006)
-		}
-	}
-	// string "NumNodes"
-	o = append(o, 0xa8, 0x4e, 0x75, 0x6d, 0x4e, 0x6f, 0x64, 0x65, 0x73)
-	o = msgp.AppendInt(o, z.NumNodes)
 	return
 }
 
@@ -310,6 +328,12 @@ func (z *KeyringResponse) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "NumNodes")
 				return
 			}
+		case "Separate":
+			z.Separate, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Separate")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -345,6 +369,6 @@ func (z *KeyringResponse) Msgsize() (s int) {
 			s += msgp.StringPrefixSize + len(za0005) + msgp.IntSize
 		}
 	}
-	s += 9 + msgp.IntSize
+	s += 9 + msgp.IntSize + 9 + msgp.BoolSize
 	return
 }
