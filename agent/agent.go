@@ -79,7 +79,7 @@ type Agent struct {
 	transport *transport
 	pools     *gossipPools
 	acls      *aclResolver
-	founder   founderMode
+	implied   impliedSettings
 	audit     *auditTrail
 	readiness *readiness
 	address   *addressMonitor
@@ -137,6 +137,7 @@ func New(c Config) (*Agent, error) {
 	}
 	a.transport = &transport{env: e, network: c.Network, certs: new(tlsconfig.Store)}
 	a.pools = &gossipPools{env: e, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, probeConsul: a.probeConsul, awaiting: a.awaitingRestore, clusterIDSet: make(chan struct{})}
+	a.pools.separated = enrolledWAN{a}.separatedFrom
 	a.acls = &aclResolver{env: e, dnsToken: dnsTokenState{renewals: ratelimit.NewThrottle(dnsTokenRenewInterval)}}
 	a.audit = &auditTrail{env: e, acls: a.acls}
 	a.readiness = &readiness{lifecycle: &e.lifecycle, pools: a.pools}

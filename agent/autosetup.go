@@ -59,7 +59,7 @@ func (a *Agent) autoConfigure() error {
 func (a *Agent) load() (*config.Loaded, error) {
 	loaded, err := a.Load()
 	if err == nil {
-		a.founder.apply(loaded.Config)
+		a.implied.apply(loaded.Config)
 	}
 	if err != nil || a.autoSettings == "" {
 		return loaded, err

@@ -19,6 +19,7 @@ import (
 	"lictor/internal/enrollment"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/state"
+	"lictor/raftstore"
 )
 
 // OpenEnrollment opens the enrollment files of a configuration without starting an agent. A nil network means the operating system's.
@@ -58,10 +59,11 @@ func openEnrolledSource(a *Agent) (_ credentialSource, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("enrollment: %w", err)
 	}
+	a.implied.primary = a.enrolled.Primary()
 	if f := a.enrolled.Founding(); f != nil {
-		a.founder = founderMode{bootstrap: true, awaitRestore: f.Rebuild}
-		a.founder.apply(a.Cfg)
+		a.implied.bootstrap, a.implied.awaitRestore = true, f.Rebuild
 	}
+	a.implied.apply(a.Cfg)
 	return &enrolledSource{fileSource: fileSource{a}}, nil
 }
 
@@ -85,10 +87,16 @@ func refuseEnrolledData(c *config.Config) error {
 	return nil
 }
 
-// founderMode holds the settings that a founding record implies until the agent stops.
-type founderMode struct{ bootstrap, awaitRestore bool }
+// impliedSettings are those that an enrolled agent's record implies at its start. They last until it stops.
+type impliedSettings struct {
+	bootstrap, awaitRestore bool
+	primary                 string // empty unless the cluster is federated
+}
 
-func (m founderMode) apply(c *config.Config) {
+func (m impliedSettings) apply(c *config.Config) {
+	if m.primary != "" && m.primary != c.Node.Datacenter {
+		c.Federate.Primary, c.ACL.TokenReplication = m.primary, true
+	}
 	if m.bootstrap {
 		c.Server.Bootstrap, c.Server.AwaitRestore = true, m.awaitRestore
 	}
@@ -125,11 +133,12 @@ func (a *enrolledSource) start() {
 	}
 	if a.server != nil {
 		c.State = func() *state.Tx { return a.server.Raft.DB().Read().Unwatched() }
+		c.Replayed = func() bool { return a.server.Raft.Decide(raftstore.UseToken) == raftstore.Serve }
 	}
 	var running sync.WaitGroup
 	running.Go(func() { a.renewer.Run(a.ctx, c) })
 	a.onStop(func() error { running.Wait(); return nil })
-	if a.founder.awaitRestore {
+	if a.implied.awaitRestore {
 		a.tasks.Go(a.restoreRebuild)
 	}
 }

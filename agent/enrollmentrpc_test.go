@@ -72,13 +72,13 @@ func TestOnlyServersReportTheSourceOfAnEnrollment(t *testing.T) {
 func TestRestoreKeepsTheAgentCA(t *testing.T) {
 	r := newACLAgent(t)
 	before := r.must("GET", "/v1/snapshot", "")
-	if _, err := schema.ReadAuthority(strings.NewReader(before)); err == nil {
+	if _, err := schema.ReadCluster(strings.NewReader(before)); err == nil {
 		t.Error("a snapshot without enrollment has a CA")
 	}
 	want := r.storeAgentCA()
 	r.must("PUT", "/v1/snapshot", before)
 	r.must("PUT", "/v1/operator/cluster/token", `{"Role": "client"}`)
-	if got, err := schema.ReadAuthority(strings.NewReader(r.must("GET", "/v1/snapshot", ""))); err != nil || got.Active != want.Active {
+	if got, err := schema.ReadCluster(strings.NewReader(r.must("GET", "/v1/snapshot", ""))); err != nil || got.Authority.Active != want.Active {
 		t.Errorf("the CA was lost: %v", err)
 	}
 }

@@ -75,7 +75,7 @@ func (p process) stats() map[string]map[string]string {
 	if p.Cfg.ACL.Enabled {
 		out["consul"]["acl"] = "enabled"
 	}
-	if p.pools.wan != nil {
+	if p.pools.runningWAN() != nil {
 		out["serf_wan"] = p.pools.wan.Stats()
 	}
 	if p.server != nil {
@@ -90,7 +90,7 @@ func (p process) stats() map[string]map[string]string {
 		}
 		if p.server.AwaitingRestore() { // for migrate cutover; keyring operations do not work yet
 			out["serf_lan"]["key_fingerprints"] = strings.Join(p.pools.lan.KeyFingerprints(), " ")
-			if p.pools.wan != nil {
+			if out["serf_wan"] != nil {
 				out["serf_wan"]["key_fingerprints"] = strings.Join(p.pools.wan.KeyFingerprints(), " ")
 			}
 		}

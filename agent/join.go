@@ -12,7 +12,9 @@ func (a *Agent) startJoinLoops() {
 	gp, lan, wan := a.pools, &a.Cfg.Join, &a.Cfg.Federate
 	gp.lanJoin = a.startJoinLoop(a.Handoff.LAN, join.Config{Pool: gp.lan, Goal: a.lanGoal(), Key: "retry_join", Addresses: a.lanJoinAddresses,
 		Interval: lan.RetryInterval, MaxAttempts: lan.RetryMax})
-	if gp.wan != nil {
+	if gp.wan != nil && a.enrolled != nil {
+		a.tasks.Go(enrolledWAN{a}.run)
+	} else if gp.wan != nil {
 		goal := &join.WANGoal{Pool: gp.wan, Config: a.current.Load, HasReplicas: a.mayHaveReplicas}
 		gp.wanJoin = a.startJoinLoop(a.Handoff.WAN, join.Config{Pool: gp.wan, Goal: goal, Key: "retry_join_wan",
 			Addresses: func() []string { return wan.RetryJoin }, Interval: wan.RetryInterval, MaxAttempts: wan.RetryMax})
@@ -49,7 +51,7 @@ func (a *Agent) lanGoal() join.LANGoal {
 // startJoining enables retry_join, retry_join_wan and a client agent's search for its former cluster.
 func (a *Agent) startJoining() {
 	gp := a.pools
-	if gp.wan != nil {
+	if gp.wan != nil && a.enrolled == nil {
 		a.tasks.Go(a.advertiseSources)
 	}
 	if a.server == nil && a.enrolled == nil { // an enrolled agent has the gossip key of one cluster only

@@ -38,7 +38,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 
 // leavePools leaves both gossip pools concurrently.
 func (gp *gossipPools) leavePools(ctx context.Context) error {
-	pools := []*gossip.Pool{gp.wan, gp.lan}
+	pools := []*gossip.Pool{gp.runningWAN(), gp.lan}
 	errs := make([]error, len(pools))
 	var wg sync.WaitGroup
 	for i, p := range pools {

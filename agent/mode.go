@@ -6,9 +6,9 @@ import (
 	"lictor/agent/client"
 	"lictor/agent/router"
 	"lictor/agent/server"
-	"lictor/agent/token"
 	"lictor/internal/acl"
 	"lictor/internal/consulwire/outbound"
+	"lictor/internal/enrollment"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/top"
@@ -37,6 +37,10 @@ func (a *Agent) openMode() error {
 		return nil
 	}
 	a.meter = top.NewMeter(a.Cfg.Node.Name, a.acls.forTop(func() *state.DB { return a.server.Raft.DB() }))
+	var callDatacenter enrollment.CallFunc
+	if a.enrolled != nil {
+		callDatacenter = a.enrolled.CallDatacenter
+	}
 	s := server.New(server.Config{
 		Context: a.ctx, Go: a.tasks.Go, Fail: a.fail, Settings: a.Cfg, Current: a.current.Load, NodeID: a.NodeID, Started: a.started, Build: a.Build.id(),
 		Log: a.Log, Metrics: a.Metrics, Keyring: &a.keyring, DiskFault: a.Disk, DialCheck: a.DialCheck, CheckTLS: a.transport.checkTLS(),
@@ -44,9 +48,10 @@ func (a *Agent) openMode() error {
 		CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
 		OnEnroll:         a.audit.auditEnrollment,
 		Founding:         a.founding,
+		CallDatacenter:   callDatacenter,
 		Meter:            a.meter,
 		ResultCacheBytes: a.ResultCacheBytes,
-		ReplicationToken: func() string { return a.Tokens.Get(token.Replication) },
+		ReplicationToken: a.replicationToken,
 		NewResolver: func(node *raftstore.Node) server.Resolvers {
 			a.acls.datacenters = func() []string { return a.server.Federation.DatacenterNames() }
 			return a.acls.open(a.caller, func() *view.Views { return a.server.Views }, node)

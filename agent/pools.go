@@ -28,13 +28,14 @@ type gossipPools struct {
 	build        Build
 	probe        func(context.Context, gossip.Member) bool
 	probeConsul  func(context.Context, gossip.Member) bool
-	awaiting     func() bool            // reports whether await_restore still applies
-	lan, wan     *gossip.Pool           // wan is nil on client agents
-	cluster      atomic.Pointer[string] // cluster ID, nil until known
-	clusterIDSet chan struct{}          // closed once the cluster ID has been advertised
-	advertised   atomic.Bool            // setClusterID has been called
-	joined       atomic.Bool            // retry_join has succeeded, possibly with this agent as the only member
-	leaving      atomic.Bool            // a graceful leave has started
+	awaiting     func() bool                  // reports whether await_restore still applies
+	separated    func(datacenter string) bool // see enrolledWAN
+	lan, wan     *gossip.Pool                 // wan is nil on client agents; see also runningWAN
+	cluster      atomic.Pointer[string]       // cluster ID, nil until known
+	clusterIDSet chan struct{}                // closed once the cluster ID has been advertised
+	advertised   atomic.Bool                  // setClusterID has been called
+	joined       atomic.Bool                  // retry_join has succeeded, possibly with this agent as the only member
+	leaving      atomic.Bool                  // a graceful leave has started
 
 	sources atomic.Pointer[gossip.Sources] // set by advertiseSources
 
@@ -48,20 +49,37 @@ func (gp *gossipPools) openPools() error {
 	if gp.lan, err = gossip.New(gp.poolConfig(gossip.LAN, endpoints.SerfBindLAN, endpoints.SerfAdvertiseLAN)); err != nil {
 		return fmt.Errorf("LAN gossip: %w", err)
 	}
-	if gp.enrolled != nil { // it has no WAN pool
-		return gp.lan.ReplaceKeys(gp.enrolled.GossipKeys())
+	if gp.enrolled != nil {
+		if err := gp.lan.ReplaceKeys(gp.enrolled.GossipKeys()); err != nil {
+			return err
+		}
 	}
-	if !gp.Cfg.Server.Server || !endpoints.SerfBindWAN.IsValid() {
+	if !gp.Cfg.Server.Server || (gp.enrolled == nil && !endpoints.SerfBindWAN.IsValid()) {
 		return nil
 	}
 	bind, advertise := endpoints.SerfBindWAN, endpoints.SerfAdvertiseWAN
-	if gp.Cfg.WANTransport() == gossip.OverTLS {
-		bind, advertise = endpoints.RPCBind, netip.AddrPortFrom(advertise.Addr(), endpoints.RPCAdvertise.Port())
+	if gp.wanTransport() == gossip.OverTLS {
+		bind, advertise = endpoints.RPCBind, netip.AddrPortFrom(endpoints.AdvertiseWAN, endpoints.RPCAdvertise.Port())
 	}
 	if gp.wan, err = gossip.New(gp.poolConfig(gossip.WAN, bind, advertise)); err != nil {
 		return fmt.Errorf("WAN gossip: %w", err)
 	}
 	return nil
+}
+
+func (gp *gossipPools) wanTransport() gossip.Transport {
+	if gp.enrolled != nil {
+		return gossip.OverTLS
+	}
+	return gp.Cfg.WANTransport()
+}
+
+// runningWAN returns the WAN pool, or nil if there is none or an enrolled server has not started it.
+func (gp *gossipPools) runningWAN() *gossip.Pool {
+	if gp.wan != nil && gp.enrolled != nil && gp.wan.NumMembers() == 0 {
+		return nil
+	}
+	return gp.wan
 }
 
 func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPort) gossip.Config {
@@ -89,8 +107,11 @@ func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPo
 	}
 	if kind == gossip.WAN {
 		c.AllowedCIDRs, c.Tuning, c.ReconnectTimeout = prefixes(g.AllowedWAN), tuning(g.WAN.Tuning), gp.Cfg.Federate.ReconnectTimeout
-		c.Transport, c.TLS = gp.Cfg.WANTransport(), &gossip.TLSTransport{Listener: gp.transport.mux.Protocol(rpc.ProtocolGossip), Dial: gp.transport.dialGossip}
+		c.Transport, c.TLS = gp.wanTransport(), &gossip.TLSTransport{Listener: gp.transport.mux.Protocol(rpc.ProtocolGossip), Dial: gp.transport.dialGossip}
 		c.Logger = gp.Log.With("module", "agent.gossip.wan")
+	}
+	if kind == gossip.WAN && gp.enrolled != nil { // the replicated state has the members, and replaces the key before the start
+		c.DataDir, c.RefusesDatacenter = "", gp.separated
 	}
 	return c
 }
@@ -145,7 +166,9 @@ func (gp *gossipPools) tags() gossip.Tags {
 // tagsOf returns the agent's tags in the LAN or WAN pool.
 func (gp *gossipPools) tagsOf(wan bool) gossip.Tags {
 	t := gp.tags()
-	if sources := gp.sources.Load(); wan && sources != nil {
+	if wan && gp.enrolled != nil {
+		t.Transport = gossip.OverTLS
+	} else if sources := gp.sources.Load(); wan && sources != nil {
 		t.Sources = *sources
 	} else if wan {
 		t.Sources = gossip.SourcesOf(join.ReplicationSources(gp.Cfg))
@@ -203,11 +226,18 @@ func (a *Agent) startPools() error {
 	if a.server != nil {
 		a.Metrics.Collect(a.pools.countMembers)
 	}
-	if a.pools.wan != nil {
-		a.tasks.Go(func() { a.server.Federation.WatchWAN(a.pools.wan.Events()) })
-		a.tasks.Go(func() { drain(a.pools.wan.UserEvents()) })
+	if a.pools.runningWAN() != nil {
+		a.watchWAN()
+	} else if a.pools.wan != nil {
+		a.onStop(a.pools.wan.Stop)
 	}
 	return nil
+}
+
+// watchWAN consumes the events of the WAN pool, once it runs.
+func (a *Agent) watchWAN() {
+	a.tasks.Go(func() { a.server.Federation.WatchWAN(a.pools.wan.Events()) })
+	a.tasks.Go(func() { drain(a.pools.wan.UserEvents()) })
 }
 
 // countMembers reports the number of live servers and client agents.
@@ -226,7 +256,7 @@ func (gp *gossipPools) countMembers(emit telemetry.Emit) {
 // poolsByPort yields each pool with the configuration key of its port.
 func (gp *gossipPools) poolsByPort() iter.Seq2[string, *gossip.Pool] {
 	return func(yield func(string, *gossip.Pool) bool) {
-		if yield("ports.serf_lan", gp.lan) && gp.wan != nil {
+		if yield("ports.serf_lan", gp.lan) && gp.runningWAN() != nil {
 			yield("ports.serf_wan", gp.wan)
 		}
 	}
@@ -288,10 +318,10 @@ func (gp *gossipPools) Members(wan bool) []httpapi.Member {
 func (gp *gossipPools) Join(ctx context.Context, address string, wan bool) error {
 	pool := gp.lan
 	if wan {
-		pool = gp.wan
+		pool = gp.runningWAN()
 	}
 	if pool == nil && gp.enrolled != nil {
-		return rpc.Errorf(rpc.Invalid, "a cluster with enrollment does not support WAN federation: use cluster peering")
+		return rpc.Errorf(rpc.Invalid, "this enrolled agent is not in a WAN pool: for WAN federation, see lictor cluster datacenter token")
 	}
 	if pool == nil {
 		return fmt.Errorf("this agent is not in the WAN pool: only servers are")
@@ -306,17 +336,18 @@ func (gp *gossipPools) Join(ctx context.Context, address string, wan bool) error
 // ForceLeave implements httpapi.Pools. It removes a server from both pools unless only the WAN pool is requested. A name
 // unknown in the LAN pool is also looked up in the WAN pool, where names end in the datacenter.
 func (gp *gossipPools) ForceLeave(ctx context.Context, node string, wan, prune bool) error {
-	if wan && gp.wan == nil {
+	wanPool := gp.runningWAN()
+	if wan && wanPool == nil {
 		return fmt.Errorf("this agent is not in the WAN pool: only servers are")
 	}
 	err := gossip.ErrNoMember
 	if !wan {
 		if err = federation.ForceLeave(ctx, gp.lan, node, prune); err == nil {
-			return federation.ForceLeaveWAN(ctx, gp.wan, gp.Cfg.Node.Datacenter, node, prune)
+			return federation.ForceLeaveWAN(ctx, wanPool, gp.Cfg.Node.Datacenter, node, prune)
 		}
 	}
-	if errors.Is(err, gossip.ErrNoMember) && gp.wan != nil {
-		err = federation.ForceLeave(ctx, gp.wan, node, prune)
+	if errors.Is(err, gossip.ErrNoMember) && wanPool != nil {
+		err = federation.ForceLeave(ctx, wanPool, node, prune)
 	}
 	if errors.Is(err, gossip.ErrNoMember) {
 		return fmt.Errorf("agent: No node found with name '%s'", node)
@@ -326,7 +357,7 @@ func (gp *gossipPools) ForceLeave(ctx context.Context, node string, wan, prune b
 
 // AnnounceLeft implements httpapi.Pools. A server announces it in both pools.
 func (gp *gossipPools) AnnounceLeft(ctx context.Context, node string) error {
-	if err := gp.lan.AnnounceLeft(ctx, node); err != nil || gp.wan == nil {
+	if err := gp.lan.AnnounceLeft(ctx, node); err != nil || gp.runningWAN() == nil {
 		return err
 	}
 	return gp.wan.AnnounceLeft(ctx, node+"."+gp.Cfg.Node.Datacenter)

@@ -73,6 +73,26 @@ func (h enrollmentHandler) rotateGossipKey(_ http.ResponseWriter, r *http.Reques
 	return call(h.Server, r, enrollment.RotateGossipMethod, &struct{}{})
 }
 
+func (h enrollmentHandler) rotateWANKey(_ http.ResponseWriter, r *http.Request) (any, error) {
+	force, err := boolParameter(parameters(r), "force")
+	if err != nil {
+		return nil, err
+	}
+	return call(h.Server, r, enrollment.RotateWANMethod, &force)
+}
+
+func (h enrollmentHandler) retire(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return callWithBody(h.Server, r, enrollment.RetireMethod)
+}
+
+func (h enrollmentHandler) promote(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return callWithBody(h.Server, r, enrollment.PromoteMethod)
+}
+
+func (h enrollmentHandler) rejoin(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return callWithBody(h.Server, r, enrollment.RejoinMethod)
+}
+
 func (h enrollmentHandler) adopt(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return callWithBody(h.Server, r, enrollment.AdoptMethod)
 }

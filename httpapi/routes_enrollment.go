@@ -58,7 +58,7 @@ func enrollmentRoutes(s *Server) []route {
 			Response: enrollment.Removed{},
 		})),
 		on("/v1/operator/cluster/rotate-ca", bind(put, h.rotateCA, spec.Operation{
-			Summary:    "Run a step of the agent CA's rotation. Returns 409 if live agents still lack the previous step after 20 seconds.",
+			Summary:    "Run a step of the agent CA's rotation. Returns 409 if live agents or datacenters still lack the previous step after 20 seconds.",
 			Permission: admin,
 			Features:   spec.Datacenter,
 			Request:    enrollment.RotateRequest{},
@@ -68,6 +68,34 @@ func enrollmentRoutes(s *Server) []route {
 			Summary:    "Install a new gossip key, make it the primary key, and remove all others.",
 			Permission: "`keyring:write`.",
 			Features:   spec.Datacenter,
+			Response:   true,
+		})),
+		on("/v1/operator/cluster/rotate-wan-key", bind(put, h.rotateWANKey, spec.Operation{
+			Summary:    "Replace the WAN gossip key of an enrolled federation, in its primary. Returns 409 if a datacenter lags for 20 seconds.",
+			Permission: "`keyring:write`.",
+			Features:   spec.Datacenter,
+			Params:     []spec.Param{spec.Flag("force", "Continue although a datacenter lags.")},
+			Response:   true,
+		})),
+		on("/v1/operator/cluster/datacenter/retire", bind(put, h.retire, spec.Operation{
+			Summary:    "Retire a secondary datacenter, and revoke its credential and its replication token.",
+			Permission: admin,
+			Features:   spec.Datacenter,
+			Request:    enrollment.RetireRequest{},
+			Response:   true,
+		})),
+		on("/v1/operator/cluster/datacenter/promote", bind(put, h.promote, spec.Operation{
+			Summary:    "Make this datacenter the primary, and retire the former one. Every datacenter's servers then need a restart.",
+			Permission: admin,
+			Features:   spec.Datacenter,
+			Request:    enrollment.PromoteRequest{},
+			Response:   true,
+		})),
+		on("/v1/operator/cluster/datacenter/join", bind(put, h.rejoin, spec.Operation{
+			Summary:    "Connect a datacenter that was federated to the primary again.",
+			Permission: admin,
+			Features:   spec.Datacenter,
+			Request:    enrollment.RejoinRequest{},
 			Response:   true,
 		})),
 		on("/v1/operator/cluster/adopt", bind(put, h.adopt, spec.Operation{

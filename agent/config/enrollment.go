@@ -163,7 +163,7 @@ func (e *Enrollment) check(r *report, c *Config) {
 	require(r, "tls.internal_rpc.verify_server_hostname", &rpc.VerifyName, true, "enrollment")
 	const (
 		founds    = "only lictor cluster create starts a cluster"
-		federates = "WAN federation is not supported; use cluster peering"
+		federates = "lictor cluster datacenter sets up WAN federation"
 	)
 	refuse := func(set bool, key, reason string) {
 		if set {

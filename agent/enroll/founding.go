@@ -36,7 +36,14 @@ func (h *Host) Found(f *enrollment.Founding) error {
 	if err != nil {
 		return err
 	}
-	return h.create(r)
+	return h.createFounded(r)
+}
+
+func (h *Host) createFounded(r *record) error {
+	if err := h.create(r); err != nil {
+		return err
+	}
+	return os.RemoveAll(h.credentialPath())
 }
 
 // Rebuild is Found for a cluster that starts from a snapshot archive. It copies the archive, which the agent restores and deletes.
@@ -60,7 +67,7 @@ func (h *Host) Rebuild(f *enrollment.Founding, archive io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("copy the snapshot: %w", errors.Join(err, os.Remove(file.Name())))
 	}
-	return h.create(r)
+	return h.createFounded(r)
 }
 
 func (h *Host) copyEncrypted(to io.Writer, from io.Reader) error {
@@ -114,6 +121,9 @@ func (h *Host) foundingRecord(f *enrollment.Founding) (*record, error) {
 	}
 	endpoints := &c.Network.Endpoints
 	r := record{OnlyServer: true, Host: &enrollment.Host{Node: f.Node, Role: enrollment.RoleServer, Address: endpoints.Advertise.String()}}
+	if f.Federation != nil {
+		r.DatacenterToken = f.Federation.JoinTokenID
+	}
 	resp, err := f.Response(r.Host.Address, csr)
 	if err != nil {
 		return nil, err

@@ -124,6 +124,9 @@ func (r *Renewer) persist() {
 	}
 	if r.cluster.State != nil {
 		r.report("failed to encode the CA", next.copyState(r.cluster.State(), r.host.cfg.Settings().Node.Name))
+		if r.cluster.Replayed() && next.Founding == nil { // the next start must not wait for a renewal to learn of a promotion
+			next.Response.Primary = enrollment.FederationOf(r.cluster.State()).Primary()
+		}
 	}
 	if saved.Founding != nil && next.Founding == nil {
 		r.report("failed to delete the snapshot of the rebuild", os.RemoveAll(r.host.snapshotPath()))

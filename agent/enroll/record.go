@@ -33,6 +33,8 @@ type record struct {
 	Host       *enrollment.Host `json:",omitempty"`
 	Founding   []byte           `json:",omitempty"`
 	OnlyServer bool             `json:",omitempty"`
+
+	DatacenterToken string `json:",omitempty"` // ID of the join token with which this host created a secondary datacenter
 }
 
 // credentials parses the certificates, and checks that the record is complete. It accepts an expired certificate.

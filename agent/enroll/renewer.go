@@ -50,6 +50,8 @@ type Cluster struct {
 	TokenChanged func()
 	// State reads the replicated state. It is nil on client agents.
 	State func() *state.Tx
+	// Replayed reports whether State has caught up since the start. It is nil on client agents.
+	Replayed func() bool
 }
 
 // A Renewer keeps the credentials of a running agent current.

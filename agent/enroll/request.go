@@ -81,8 +81,12 @@ func isLimited(err error) bool { return rpc.CodeOf(err) == rpc.Limited }
 // An addressSource lists RPC addresses. On error it also returns the partial result.
 type addressSource func(context.Context) ([]string, error)
 
-// send tries each address once, until one gives a response, a refusal or a rate limit. It evaluates a source only if the earlier ones fail.
 func (h *Host) send(ctx context.Context, q *request, sources ...addressSource) (*enrollment.Response, error) {
+	return tryEach(ctx, sources, func(address string) (*enrollment.Response, error) { return h.sendTo(ctx, q, address) })
+}
+
+// tryEach tries each address once, until one gives a response, a refusal or a rate limit. It evaluates a source only if the earlier ones fail.
+func tryEach[R any](ctx context.Context, sources []addressSource, send func(address string) (*R, error)) (*R, error) {
 	var errs error
 	tried := map[string]bool{}
 	for _, source := range sources {
@@ -94,7 +98,7 @@ func (h *Host) send(ctx context.Context, q *request, sources ...addressSource) (
 				continue
 			}
 			tried[address] = true
-			resp, err := h.sendTo(ctx, q, address)
+			resp, err := send(address)
 			if err == nil || isRefusal(err) || isLimited(err) {
 				return resp, err
 			}
@@ -126,21 +130,30 @@ func (h *Host) sendTo(ctx context.Context, q *request, address string) (resp *en
 		}
 		args.JoinSecret = ""
 	}
-	encoded, err := rpc.Append(nil, &args)
-	if err != nil {
-		return nil, err
-	}
-	pool := rpc.NewPool(rpc.PoolConfig{Sentinels: router.Sentinels, MaxReply: maxResponseBytes,
-		Dial: func(context.Context, rpc.Target) (net.Conn, error) { return conn.Conn, nil }})
-	defer pool.Stop()
-	reply, err := pool.Call(ctx, rpc.Target{Address: address}, rpc.Header{}, enrollment.EnrollMethod.Name, encoded)
-	if err == nil {
-		err = rpc.Decode(reply, &resp)
-	}
+	resp, err = callOnce(ctx, conn.Conn, address, enrollment.EnrollMethod, &args)
 	if err != nil && rpc.CodeOf(err) == rpc.Conflict && h.hasOtherSource(q, conn) { // the name may be recorded at the advertised address
 		if resp, err := h.sendTo(ctx, h.fromAdvertised(*q), address); err == nil || isLimited(err) {
 			return resp, err
 		}
+	}
+	return resp, err
+}
+
+// callOnce sends one RPC on a new connection.
+func callOnce[A, R any](ctx context.Context, conn net.Conn, address string, method rpc.Method[A, *R], args *A) (resp *R, err error) {
+	encoded, err := rpc.Append(nil, args)
+	if err != nil {
+		return nil, err
+	}
+	pool := rpc.NewPool(rpc.PoolConfig{Sentinels: router.Sentinels, MaxReply: maxResponseBytes,
+		Dial: func(context.Context, rpc.Target) (net.Conn, error) { return conn, nil }})
+	defer pool.Stop()
+	reply, err := pool.Call(ctx, rpc.Target{Address: address}, rpc.Header{}, method.Name, encoded)
+	if err == nil {
+		err = rpc.Decode(reply, &resp)
+	}
+	if err == nil && resp == nil {
+		err = errors.New("the response is empty")
 	}
 	return resp, err
 }
@@ -202,11 +215,16 @@ func (h *Host) savedServers(context.Context) (addresses []string, _ error) {
 	return addresses, nil
 }
 
-// configuredServers is the addressSource of enrollment.server_addresses. It resolves names, because a dial would always end at
-// the first host that accepts connections, which may have no leader.
-func (h *Host) configuredServers(ctx context.Context) (addresses []string, _ error) {
+// configuredServers is the addressSource of enrollment.server_addresses.
+func (h *Host) configuredServers(ctx context.Context) ([]string, error) {
+	return h.resolve(ctx, h.cfg.Settings().Enrollment.Servers)
+}
+
+// resolve returns the RPC addresses of servers. A dial by name would always end at the first host that accepts connections, which may
+// have no leader. On error it also returns the partial result.
+func (h *Host) resolve(ctx context.Context, servers []string) (addresses []string, _ error) {
 	c := h.cfg.Settings()
-	entries, errs := h.cfg.Discover(ctx, c.Enrollment.Servers)
+	entries, errs := h.cfg.Discover(ctx, servers)
 	for _, entry := range entries {
 		host, port, err := net.SplitHostPort(entry)
 		if err != nil {

@@ -35,6 +35,8 @@ type Config struct {
 	OutboundToken func(ctx context.Context, token string) string
 	// InCutover reports whether the server is replacing a Consul server, and may have yet to join the other datacenters.
 	InCutover func() bool
+	// IsEnrolled reports whether the replicated state lists a datacenter as a member, so that it exists even if gossip lacks it. It may be nil.
+	IsEnrolled func(datacenter string) bool
 }
 
 // Federation routes a server's cross-datacenter RPCs. It tracks remote servers through WAN gossip, and local servers as
@@ -147,10 +149,12 @@ func (f *Federation) find(ctx context.Context, h *rpc.Header) (*remoteDC, error)
 	f.mu.Lock()
 	r := f.remotes[h.Datacenter]
 	f.mu.Unlock()
-	if r == nil && h.Hops != hopFinal && f.awaitsJoin(h.Datacenter) {
+	unlisted := r == nil || (len(r.servers.All()) == 0 && f.left(h.Datacenter))
+	enrolled := unlisted && f.cfg.IsEnrolled != nil && f.cfg.IsEnrolled(h.Datacenter)
+	if h.Hops != hopFinal && (enrolled || (r == nil && f.awaitsJoin(h.Datacenter))) {
 		return nil, &unreachableError{h.Datacenter, errNotJoined} // DNS would turn ErrNoDatacenter into NXDOMAIN
 	}
-	if r == nil || h.Hops == hopFinal || len(r.servers.All()) == 0 && f.left(h.Datacenter) {
+	if unlisted || h.Hops == hopFinal {
 		return nil, rpc.ErrNoDatacenter
 	}
 	if h.Hops != HopPrimary {

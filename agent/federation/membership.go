@@ -60,13 +60,13 @@ func (f *Federation) RemoveLeftServer(m gossip.Member) {
 	})
 }
 
-// ForceLeaveWAN force-leaves a server from the WAN pool. A nil pool or an unknown server is not an error.
+// ForceLeaveWAN force-leaves a server from the WAN pool. A nil or stopped pool, or an unknown server, is not an error.
 func ForceLeaveWAN(ctx context.Context, wan *gossip.Pool, datacenter, server string, prune bool) error {
 	if wan == nil {
 		return nil
 	}
 	err := ForceLeave(ctx, wan, server+"."+datacenter, prune)
-	if errors.Is(err, gossip.ErrNoMember) {
+	if errors.Is(err, gossip.ErrNoMember) || errors.Is(err, gossip.ErrNotRunning) {
 		return nil
 	}
 	return err

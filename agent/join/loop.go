@@ -29,10 +29,11 @@ type Config struct {
 	Pool        *gossip.Pool
 	Goal        Goal
 	Server      bool
-	Key         string          // retry_join or retry_join_wan
+	Key         string          // where Addresses come from, such as retry_join
 	Addresses   func() []string // of RetryJoin
 	Interval    time.Duration
-	MaxAttempts int // counted in full intervals; 0 means unlimited
+	MaxAttempts int  // counted in full intervals; 0 means unlimited
+	NoStartup   bool // RetryJoin skips the join at startup, which waits for one address at a time
 	Router      *router.Router
 	Log         *slog.Logger
 	Leaving     func() bool
@@ -64,6 +65,7 @@ func (l *Loop) Enable(from Source) {
 		l.former().DoubtPacketsWhile(l.cfg.Router.Servers.AllUnreachable)
 	}
 	l.sources[from] = source{due: time.Now(), backoff: retry.Backoff{Min: minBackoff, Max: l.cfg.Interval, Jitter: true}}
+	l.sources[from].joined = l.cfg.NoStartup
 	l.ready <- from
 }
 

@@ -27,7 +27,7 @@ func (s *Server) receive(ctx context.Context, r *request) error {
 	if err := checkCertificate(r); err != nil {
 		return err
 	}
-	if err := restrictUnauthenticated(r); err != nil {
+	if err := s.restrictUnauthenticated(r); err != nil {
 		return err
 	}
 	return s.limiter.limitRate(r)
@@ -133,13 +133,16 @@ func checkCertificate(r *request) error {
 const maxUnauthenticatedArgs = 1 << 20
 
 // restrictUnauthenticated guards the methods that issue an agent's credentials. They decide by the source address, so only a
-// server may report one.
-func restrictUnauthenticated(r *request) error {
+// server may report one, and an enrolled server forwards none to another datacenter, which would see the server's address.
+func (s *Server) restrictUnauthenticated(r *request) error {
 	if !r.traits.Unauthenticated || r.peer == nil || r.peer.Server {
 		return nil
 	}
 	if len(r.encoded) > maxUnauthenticatedArgs {
 		return rpc.Errorf(rpc.Invalid, "the request is larger than %d bytes", maxUnauthenticatedArgs)
+	}
+	if s.Settings.Enrollment.Enabled && s.Router.IsRemote(r.Header) {
+		return rpc.Errorf(rpc.Invalid, "%s is not forwarded to other datacenters", r.traits.Name)
 	}
 	r.Source = r.peer.Address
 	return nil

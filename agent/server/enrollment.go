@@ -18,11 +18,39 @@ func (s *Server) newEnrollment(features *raftstore.FeatureGate, keyring *gossip.
 	return enrollment.New(enrollment.Config{Log: s.Raft, Logger: s.Log.With("module", "agent.enrollment"),
 		Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain, LAN: s.LAN, Keyring: keyring.Keyring,
 		RequireFeature: features.Require, CheckAdoption: s.checkAdoption, Voters: voters, Audit: s.OnEnroll,
-		PrepareEviction: s.prepareEviction,
+		PrepareEviction: s.prepareEviction, Primary: s.Settings.Federate.Primary, WANServers: s.wanServers, CallDatacenter: s.CallDatacenter,
 		Evict: func(ctx context.Context) error {
 			return s.leaderLoop.members.evictAll(ctx, s.Raft.DB().Read().Unwatched())
 		},
 		BootstrapACLs: func(ctx context.Context, secret string) error { return s.services.acl.Initialize(ctx, secret) }})
+}
+
+func (s *Server) wanServers() []gossip.Member {
+	if s.WAN == nil {
+		return nil
+	}
+	return s.WAN.Servers()
+}
+
+// newKeyring builds the service behind lictor keyring. With enrollment, only the primary datacenter changes the WAN keys.
+func (s *Server) newKeyring() *gossip.Service {
+	if s.Settings.Enrollment.Enabled {
+		return &gossip.Service{LAN: s.LAN, Datacenter: s.Settings.Node.Datacenter, Separate: true}
+	}
+	return &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Settings.Node.Datacenter}
+}
+
+// enrolledFederation returns nil unless this server is enrolled and its cluster is federated.
+func (s *Server) enrolledFederation() *enrollment.Federation {
+	if !s.Settings.Enrollment.Enabled {
+		return nil
+	}
+	return enrollment.FederationOf(s.Raft.DB().Read().Unwatched())
+}
+
+// isEnrolledDatacenter implements federation.Config.IsEnrolled.
+func (s *Server) isEnrolledDatacenter(name string) bool {
+	return slices.ContainsFunc(s.enrolledFederation().Others(s.Settings.Node.Datacenter), func(d enrollment.Datacenter) bool { return d.Name == name })
 }
 
 // found applies the record of lictor cluster create, if this server has one.

@@ -69,6 +69,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"remove expired tokens", l.services.acl.Reap},
 		{"prune departed hosts", l.services.enrollment.Prune},
 		{"record hosts that have left", l.services.enrollment.RecordLeaves},
+		{"maintain the enrolled federation", l.services.federator.Run},
 		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.log) }},
 		{"lint config entries for Consul secondaries", l.services.entry.LintForConsul},
 		{"log mass deregistrations", l.services.destructive.run},

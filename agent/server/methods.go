@@ -47,6 +47,7 @@ type services struct {
 	external      *external.Coordinator
 	coordinate    *coordinate.Service
 	enrollment    *enrollment.Service
+	federator     enrollment.Federator
 	entry         *configentry.Service
 	routeBinder   *routebinding.Binder
 	chain         discoverychain.Service
@@ -135,6 +136,11 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, enrollment.RotateCAMethod, s.enrollment.RotateCA)
 	rpc.Handle(r, enrollment.RotateGossipMethod, s.enrollment.RotateGossipKey)
 	rpc.Handle(r, enrollment.AdoptMethod, s.enrollment.Adopt)
+	rpc.Handle(r, enrollment.SyncMethod, s.federator.Sync)
+	rpc.Handle(r, enrollment.RetireMethod, s.federator.Retire)
+	rpc.Handle(r, enrollment.PromoteMethod, s.federator.Promote)
+	rpc.Handle(r, enrollment.RejoinMethod, s.federator.Rejoin)
+	rpc.Handle(r, enrollment.RotateWANMethod, s.federator.RotateWANKey)
 	rpc.Handle(r, userevent.FireMethod, s.event.Fire)
 	rpc.Handle(r, gossip.KeyringMethod, s.gossip.Keyring)
 	rpc.Handle(r, gossip.PingServersMethod, s.gossip.PingServers)

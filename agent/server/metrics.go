@@ -45,6 +45,11 @@ func (s *Server) startMetrics() {
 			emit("catalog.maintenance.pending", float64(catalog.PendingMaintenanceCount(tx)))
 		}
 	})
+	s.Metrics.Collect(func(emit telemetry.Emit) {
+		if s.enrolledFederation() != nil {
+			emit("agent.enrollment.primary_overdue", s.services.federator.SyncOverdue().Seconds())
+		}
+	})
 	s.Go(func() { s.leaderLoop.reportHealthAsFollower(s.Context) })
 }
 

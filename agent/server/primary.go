@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"lictor/agent/federation"
 	"lictor/agent/router"
 	"lictor/internal/acl"
+	"lictor/internal/enrollment"
 	"lictor/internal/foundation/reason"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/replicator"
@@ -24,6 +26,7 @@ type remoteForwarder struct {
 	settings   *config.Config
 	route      *router.Router
 	federation *federation.Federation
+	enrolled   func() *enrollment.Federation
 }
 
 // forwardRemote forwards a method call that targets another datacenter or belongs to the primary, and reports whether it did.
@@ -47,7 +50,12 @@ func (f *remoteForwarder) forwardRemote(ctx context.Context, r *request) (reply 
 // Direct: no server sends that, and executing it here would make the replicas diverge.
 func (f *remoteForwarder) toPrimary(ctx context.Context, r *request) (bool, error) {
 	h := &r.Header
-	if r.endpoint.ToPrimary == nil || f.route.IsRemote(*h) { // only a secondary datacenter sets it
+	if r.endpoint.ToPrimary == nil || f.route.IsRemote(*h) { // only a secondary datacenter or an enrolled one sets it
+		return false, nil
+	}
+	current := cmp.Or(f.enrolled().Primary(), f.settings.Federate.Primary)
+	changed := current != f.settings.Federate.Primary
+	if f.settings.Primary() == "" && !changed {
 		return false, nil
 	}
 	args, err := r.arguments()
@@ -55,6 +63,9 @@ func (f *remoteForwarder) toPrimary(ctx context.Context, r *request) (bool, erro
 		return false, err
 	}
 	method, primary := r.traits.Name, f.settings.Primary()
+	if changed { // a former primary must not accept a write that nobody replicates
+		return false, rpc.Errorf(rpc.NoDatacenter, "the primary datacenter is now %q: run lictor restart on each server of %q", current, f.settings.Node.Datacenter)
+	}
 	if h.Direct {
 		return false, rpc.Errorf(rpc.NoDatacenter, "%s must run in the primary datacenter %q, not in %q", method, primary, f.settings.Node.Datacenter)
 	}
@@ -110,7 +121,7 @@ func (s *Server) registerReplication() {
 	owner := &replicator.Primary[acl.Authorizer]{Log: s.Raft, Kinds: kinds, Origin: dataOrigin, CheckAuthorizer: acl.Current}
 	rpc.Handle(&s.Registry, replicator.ListMethod, owner.List)
 	rpc.Handle(&s.Registry, replicator.FetchMethod, owner.Fetch)
-	if s.Settings.Primary() != "" {
+	if s.Settings.Primary() != "" || s.Settings.Enrollment.Enabled { // a promotion can replace an enrolled primary
 		s.services.acl.Own(&s.Registry)
 		configentry.ForwardWritesToPrimary(&s.Registry)
 	}

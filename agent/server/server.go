@@ -111,8 +111,9 @@ type Config struct {
 	TriggerSync      func()            // requests an anti-entropy sync
 	OnBootstrapReset func(path string) // called when an ACL bootstrap reset file is used
 
-	OnEnroll func(enrollment.Attempt)    // audits an enrollment request
-	Founding func() *enrollment.Founding // the record of lictor cluster create; the function and its result may be nil
+	OnEnroll       func(enrollment.Attempt)    // audits an enrollment request
+	Founding       func() *enrollment.Founding // the record of lictor cluster create; the function and its result may be nil
+	CallDatacenter enrollment.CallFunc         // nil unless the agent is enrolled
 }
 
 // New returns a server that is ready to Open. The caller must call Stop, even if Open fails.
@@ -123,9 +124,9 @@ func New(c Config) *Server {
 	s.Router = router.New(c.Routing, s.leader)
 	s.Federation = federation.New(federation.Config{Context: c.Context, Go: c.Go, NodeID: c.NodeID, NodeName: c.Settings.Node.Name,
 		Datacenter: c.Settings.Node.Datacenter, Router: s.Router, LAN: c.LAN, WAN: c.WAN, Transport: c.Settings.WANTransport(),
-		Log: c.Log, Metrics: c.Metrics, OutboundToken: s.outboundToken, InCutover: s.inCutover})
+		Log: c.Log, Metrics: c.Metrics, OutboundToken: s.outboundToken, InCutover: s.inCutover, IsEnrolled: s.isEnrolledDatacenter})
 	s.Handler = &handler{server: s}
-	s.remote = &remoteForwarder{c.Settings, s.Router, s.Federation}
+	s.remote = &remoteForwarder{c.Settings, s.Router, s.Federation, s.enrolledFederation}
 	s.limiter = &rateLimiter{route: s.Router, log: c.Log, metrics: c.Metrics}
 	s.limiter.set(&c.Settings.Limits.Requests)
 	return s

@@ -14,7 +14,6 @@ import (
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/summary"
 	"lictor/catalog/timeline"
-	"lictor/gossip"
 	"lictor/gossip/userevent"
 	"lictor/health/external"
 	aclstore "lictor/internal/acl/store"
@@ -62,7 +61,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		SigningError: func() string { return signingError(caService) }}
 	binder := routebinding.New(node, s.Log.With("module", "agent.server"))
 	registrations := s.newClusterRegistration(entries)
-	keyring := &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Settings.Node.Datacenter}
+	keyring := s.newKeyring()
 	hosts := s.newEnrollment(features, keyring)
 	origins := s.newOriginGuard(node)
 	all := new(services) // the log of destructive operations wraps several of the others
@@ -85,6 +84,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
 		gossip:        keyring,
 		enrollment:    hosts,
+		federator:     enrollment.Federator{Service: hosts},
 		kv:            &kv.Service{Log: node, Expiry: keys},
 		kvSearch:      kv.NewSearcher(log),
 		kvHistory:     &history.Service{Log: node, Logger: s.Log.With("module", "agent.server"), RequireFeature: features.Require},

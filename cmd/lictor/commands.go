@@ -303,9 +303,22 @@ func commands() []cli.Command {
 			Example: "lictor cluster adopt -yes\nlictor cluster adopt -ca=consul-agent-ca.pem -key=consul-agent-ca-key.pem -yes", New: enroll.NewAdopt},
 		{Name: "cluster ca", Args: "[flags]", About: "Print the CA certificates that verify the agents. During a rotation there are two.",
 			Example: "lictor cluster ca", New: enroll.NewCA},
-		{Name: "cluster create", Args: "[flags]", About: "Create a cluster with this host as its first server, and start the service. " +
+		{Name: "cluster create", Args: "[flags] [ADDRESS...]", About: "Create a cluster or a secondary datacenter with this host as its first server, and start the service. " +
 			"Writes the management token, a read-only token for the web UI, two join tokens and the CA certificate to files. It is safe to repeat.",
-			Example: "lictor cluster create -dns-name=lictor.example.com\nlictor cluster create -from-snapshot=backup.snap", New: enroll.NewCreate},
+			Example: "lictor cluster create -dns-name=lictor.example.com\nlictor cluster create -from-snapshot=backup.snap\n" +
+				"lictor cluster create -token-file=dc2.token lictor.example.com", New: enroll.NewCreate},
+		{Name: "cluster datacenter", About: "Add, retire and promote the datacenters of an enrolled federation."},
+		{Name: "cluster datacenter join", Args: "[flags] ADDRESS...", About: "Connect this running datacenter to the primary again. " +
+			"It needs a token if it was retired or was the primary, and none if only the primary's addresses have changed.",
+			Example: "lictor cluster datacenter join -join-token-file=dc1.token 10.1.0.1", New: enroll.NewDatacenterJoin},
+		{Name: "cluster datacenter promote", Args: "[flags] NAME", About: "Make this datacenter the primary, and retire the former one. " +
+			"It works without the former primary. Then restart the servers of every datacenter.",
+			Example: "lictor cluster datacenter promote dc2", New: enroll.NewDatacenterPromote},
+		{Name: "cluster datacenter retire", Args: "[flags] NAME", About: "Remove a secondary datacenter from the federation, and revoke its credentials. " +
+			"Run it in the primary.", Example: "lictor cluster datacenter retire dc3", New: enroll.NewDatacenterRetire},
+		{Name: "cluster datacenter token", Args: "[flags] NAME", About: "Print a single-use token with which lictor cluster create adds a secondary datacenter. " +
+			"The first one makes this cluster a primary, and starts WAN gossip on its RPC port.",
+			Example: "lictor cluster datacenter token dc2", New: enroll.NewDatacenterToken},
 		{Name: "cluster join", Args: "[flags] ADDRESS...", About: "Enroll this host in a cluster, and start the service. " +
 			"The join token decides whether it is a server or a client agent. ADDRESS is a server's IP address, DNS name or cloud auto-join query. " +
 			"On an enrolled host, the command replaces the addresses and needs no token.",
@@ -329,7 +342,7 @@ func commands() []cli.Command {
 			Example: "lictor cluster rotate-ca finish", New: enroll.NewRotateCAFinish},
 		{Name: "cluster rotate-gossip-key", Args: "[flags]", About: "Replace the gossip key. A stopped agent gets the new key when it starts.",
 			Example: "lictor cluster rotate-gossip-key", New: enroll.NewRotateGossipKey},
-		{Name: "cluster status", Args: "[flags]", About: "List the enrolled hosts and their certificates. " +
+		{Name: "cluster status", Args: "[flags]", About: "List the enrolled hosts, their certificates and the federation's datacenters. " +
 			"Warns of fewer than three voters, differing server settings, overdue renewals and an unfinished CA rotation. Warnings leave the exit code at 0.",
 			Example: "lictor cluster status", New: enroll.NewStatus},
 		{Name: "cluster token", About: "Manage join tokens."},

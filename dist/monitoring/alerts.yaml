@@ -142,6 +142,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} fails to renew its certificate"
           description: Read the agent's log, and run lictor cluster status.
+      - alert: LictorPrimaryNotFollowed
+        expr: consul_agent_enrollment_primary_overdue{job="lictor"} > 600
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.dc }} fails to fetch the CA and the WAN keys from the primary datacenter"
+          description: Run lictor cluster status there.
       # The last clause of the next two rules exempts a short-lived certificate that enrollment renews on time.
       - alert: LictorCertificateExpiring
         expr: >-

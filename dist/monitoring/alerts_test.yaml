@@ -317,6 +317,20 @@ tests:
             exp_annotations:
               summary: a fails to renew its certificate
               description: Read the agent's log, and run lictor cluster status.
+  - name: PrimaryNotFollowed
+    interval: 1m
+    input_series:
+      - {series: 'consul_agent_enrollment_primary_overdue{job="lictor", dc="bad", instance="a"}', values: 0+60x30}
+      - {series: 'consul_agent_enrollment_primary_overdue{job="lictor", dc="good", instance="a"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: LictorPrimaryNotFollowed, eval_time: 9m}
+      - alertname: LictorPrimaryNotFollowed
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: bad fails to fetch the CA and the WAN keys from the primary datacenter
+              description: Run lictor cluster status there.
   - name: CertificateExpiring
     interval: 1m
     input_series:

@@ -4942,6 +4942,75 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: Read the CA certificates that agents trust
       tags: [Enrollment]
+  /v1/operator/cluster/datacenter/join:
+    put:
+      description: |-
+        Connect a datacenter that was federated to the primary again.
+
+        Permission: `acl:write` and `operator:write`.
+      operationId: putOperatorClusterDatacenterJoin
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/EnrollmentRejoinRequest'}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {type: boolean}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Connect a datacenter that was federated to the primary again
+      tags: [Enrollment]
+  /v1/operator/cluster/datacenter/promote:
+    put:
+      description: |-
+        Make this datacenter the primary, and retire the former one. Every datacenter's servers then need a restart.
+
+        Permission: `acl:write` and `operator:write`.
+      operationId: putOperatorClusterDatacenterPromote
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/EnrollmentPromoteRequest'}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {type: boolean}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Make this datacenter the primary, and retire the former one
+      tags: [Enrollment]
+  /v1/operator/cluster/datacenter/retire:
+    put:
+      description: |-
+        Retire a secondary datacenter, and revoke its credential and its replication token.
+
+        Permission: `acl:write` and `operator:write`.
+      operationId: putOperatorClusterDatacenterRetire
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/EnrollmentRetireRequest'}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {type: boolean}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Retire a secondary datacenter, and revoke its credential and its replication token
+      tags: [Enrollment]
   /v1/operator/cluster/host/{node}:
     delete:
       description: |-
@@ -4982,7 +5051,7 @@ paths:
   /v1/operator/cluster/rotate-ca:
     put:
       description: |-
-        Run a step of the agent CA's rotation. Returns 409 if live agents still lack the previous step after 20 seconds.
+        Run a step of the agent CA's rotation. Returns 409 if live agents or datacenters still lack the previous step after 20 seconds.
 
         Permission: `acl:write` and `operator:write`.
       operationId: putOperatorClusterRotateCa
@@ -5019,6 +5088,31 @@ paths:
           description: Success.
         default: {$ref: '#/components/responses/Error'}
       summary: Install a new gossip key, make it the primary key, and remove all others
+      tags: [Enrollment]
+  /v1/operator/cluster/rotate-wan-key:
+    put:
+      description: |-
+        Replace the WAN gossip key of an enrolled federation, in its primary. Returns 409 if a datacenter lags for 20 seconds.
+
+        Permission: `keyring:write`.
+      operationId: putOperatorClusterRotateWanKey
+      parameters:
+        - allowEmptyValue: true
+          description: Continue although a datacenter lags.
+          in: query
+          name: force
+          schema:
+            enum: ["", "true"]
+            type: string
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {type: boolean}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Replace the WAN gossip key of an enrolled federation, in its primary
       tags: [Enrollment]
   /v1/operator/cluster/targets:
     get:
@@ -8482,6 +8576,9 @@ components:
           description: additional certificate names; `*.example.com` becomes `NODE.example.com`
           items: {type: string}
           type: array
+        Datacenter:
+          description: the one that a token with the role `datacenter` admits
+          type: string
         Description: {type: string}
         ExpirationTime: {format: date-time, type: string}
         ID: {type: string}
@@ -8493,11 +8590,20 @@ components:
         ReuseNames:
           description: a client may take the name of one that the token enrolled and that has left
           type: boolean
-        Role: {description: '`server` or `client`', type: string}
+        Role: {description: '`server`, `client` or `datacenter`', type: string}
         Token:
           description: the content of a join token file; it cannot be read again
           type: string
         Uses: {format: int64, type: integer}
+      type: object
+    EnrollmentDatacenterStatus:
+      properties:
+        Lagging:
+          description: 'only the primary reports it: the secondary is silent, or lacks the last step of a rotation'
+          type: boolean
+        LiveServers: {description: in WAN gossip, format: int64, type: integer}
+        Name: {type: string}
+        Role: {description: '`primary`, `secondary` or `retired`', type: string}
       type: object
     EnrollmentHost:
       properties:
@@ -8562,15 +8668,39 @@ components:
           description: its advertised address, if its certificate lacks that
           type: string
       type: object
+    EnrollmentPromoteRequest:
+      properties:
+        Force:
+          description: although a server of the primary is alive; in the primary, overrule another promotion
+          type: boolean
+      type: object
+    EnrollmentRejoinRequest:
+      properties:
+        Addresses:
+          description: of the primary's servers
+          items: {type: string}
+          type: [array, "null"]
+        Token:
+          description: a join token for this datacenter; not needed if only the addresses have changed
+          type: string
+      type: object
     EnrollmentRemoved:
       properties:
         Blocked: {description: no host can take the name, type: boolean}
+        Federated:
+          description: a server also had the WAN gossip key and its datacenter's credentials
+          type: boolean
         Host:
           $ref: '#/components/schemas/EnrollmentHost'
           description: absent if the host had been removed before
         JoinToken:
           $ref: '#/components/schemas/EnrollmentTokenRecord'
           description: the token that it joined with, if that is still valid
+      type: object
+    EnrollmentRetireRequest:
+      properties:
+        Force: {description: although one of its servers is alive, type: boolean}
+        Name: {type: string}
       type: object
     EnrollmentRoots:
       properties:
@@ -8587,7 +8717,7 @@ components:
           items: {type: string}
           type: [array, "null"]
         Force:
-          description: skip the checks for agents that are behind, unenrolled or removed
+          description: skip the checks for datacenters that lag, and for agents that are behind, unenrolled or removed
           type: boolean
         ServerNames:
           description: 'with `trust`: DNS names to add to every server''s certificate'
@@ -8616,6 +8746,9 @@ components:
         CANotAfter: {format: date-time, type: string}
         CertificateLifetime: {description: a duration, type: string}
         Datacenter: {type: string}
+        Datacenters:
+          items: {$ref: '#/components/schemas/EnrollmentDatacenterStatus'}
+          type: array
         Domain: {type: string}
         Domains:
           description: the active CA's name constraint
@@ -8628,6 +8761,12 @@ components:
           description: members whose removal has to be repeated
           items: {type: string}
           type: array
+        NeedsRestart:
+          description: the leader started before the primary changed
+          type: boolean
+        Primary:
+          description: the primary datacenter; this and the following fields need a federation
+          type: string
         Rotation:
           description: 'the last step of an unfinished CA rotation: `trust` or `switch`'
           type: string
@@ -8635,6 +8774,9 @@ components:
           description: DNS names in every server's certificate
           items: {type: string}
           type: array
+        SyncError:
+          description: why this secondary fails to fetch the CA and the WAN keys
+          type: string
         Unenrolled:
           description: members that have not enrolled
           items: {type: string}
@@ -8658,6 +8800,9 @@ components:
           description: additional certificate names; `*.example.com` becomes `NODE.example.com`
           items: {type: string}
           type: array
+        Datacenter:
+          description: the one that a token with the role `datacenter` admits
+          type: string
         Description: {type: string}
         ExpirationTime: {format: date-time, type: string}
         ID: {type: string}
@@ -8669,7 +8814,7 @@ components:
         ReuseNames:
           description: a client may take the name of one that the token enrolled and that has left
           type: boolean
-        Role: {description: '`server` or `client`', type: string}
+        Role: {description: '`server`, `client` or `datacenter`', type: string}
         Uses: {format: int64, type: integer}
       type: object
     EnrollmentTokenRequest:
@@ -8678,6 +8823,9 @@ components:
           description: additional certificate names; `*.example.com` becomes `NODE.example.com`
           items: {type: string}
           type: [array, "null"]
+        Datacenter:
+          description: 'with the role `datacenter`: its name. The first such token starts WAN gossip'
+          type: string
         Description: {type: string}
         IPAddresses:
           description: additional certificate addresses
@@ -8687,9 +8835,9 @@ components:
         ReuseNames:
           description: a client may take the name of one that the token enrolled and that has left
           type: boolean
-        Role: {description: '`server` or `client`', type: string}
+        Role: {description: '`server`, `client` or `datacenter`', type: string}
         TTL:
-          description: a duration, or `0` for no expiry; the default is `24h` for servers and no expiry for clients
+          description: a duration, or `0` for no expiry; the default is no expiry for clients, and otherwise `24h`
           type: string
       type: object
     ExpandedToken:

@@ -116,7 +116,7 @@ func (a *admission) addNames(h *Host) error {
 	if !a.request.AddNames {
 		return nil
 	}
-	t := a.findJoinToken()
+	t := findJoinToken(a.tx, a.request.JoinSecret)
 	if t == nil {
 		return nil
 	}
@@ -188,16 +188,8 @@ func (a *admission) hostFrom(cert *x509.Certificate) *Host {
 	return h
 }
 
-// findJoinToken returns the record of the request's join token, or nil.
-func (a *admission) findJoinToken() *TokenRecord {
-	if t := JoinTokens.Get(a.tx, tokenID(a.request.JoinSecret)); t != nil && t.Hash == hash(a.request.JoinSecret) {
-		return t
-	}
-	return nil
-}
-
 func (a *admission) useJoinToken() (*Host, error) {
-	t := a.findJoinToken()
+	t := findJoinToken(a.tx, a.request.JoinSecret)
 	if t == nil {
 		return nil, errCredentials
 	}
@@ -209,19 +201,9 @@ func (a *admission) useJoinToken() (*Host, error) {
 }
 
 // spend checks that a join token is valid for the request, and counts the use unless it is repeated.
-func (a *admission) spend(t TokenRecord, repeated bool) error {
-	switch {
-	case t.Role != a.request.Role:
-		return denied("the join token is for the role %s, not %s", t.Role, a.request.Role)
-	case t.expired():
-		return denied("the join token has expired: get another from lictor cluster token create")
-	case t.usedUp() && !repeated:
-		return denied("the join token has no uses left: get another from lictor cluster token create")
-	case !repeated:
-		t.Uses++
-		a.change.JoinTokens = []TokenRecord{t}
-	}
-	return nil
+func (a *admission) spend(t TokenRecord, repeated bool) (err error) {
+	a.change.JoinTokens, err = t.spend(a.request.Role, repeated)
+	return err
 }
 
 // hasSameToken reports whether the request's join token enrolled the recorded host.

@@ -27,7 +27,7 @@ func TestUnenrolledMembersKeepTheirNamesAndAddresses(t *testing.T) {
 func TestRequestMustMatchItsKeyDatacenterAndName(t *testing.T) {
 	inCluster(t, func(f *fixture) {
 		c := f.join(f.client("c1", "10.0.1.1"))
-		f.refused(f.call(c, func(r *Request) { r.Datacenter = "dc2" }), "WAN federation")
+		f.refused(f.call(c, func(r *Request) { r.Datacenter = "dc2" }), `not "dc2"`)
 		f.refused(f.call(c, func(r *Request) { r.Node = "C1" }), "enrolled as the client c1")
 		f.refused(f.call(c, func(r *Request) {
 			block, _ := pem.Decode([]byte(r.CSR))

@@ -18,6 +18,7 @@ type Change struct {
 	DeleteHosts      []string // node names; their ACL tokens are deleted too
 	DeleteJoinTokens []string
 	DeleteRemovals   []string
+	DeleteACLTokens  []string `msg:"DeleteACLTokens,omitempty"` // accessor IDs; only in a federation
 
 	Cluster    *Cluster // an AuthorityIndex of 0 becomes the command's index
 	Hosts      []Host
@@ -59,6 +60,11 @@ func (c *Change) Apply(tx *state.Tx) (any, error) {
 	}
 	for _, key := range c.DeleteRemovals {
 		Removals.Delete(tx, &Removal{TokenHash: key})
+	}
+	for _, accessor := range c.DeleteACLTokens {
+		if t := aclstore.FindToken(tx, accessor); t != nil {
+			aclstore.Tokens.Delete(tx, t)
+		}
 	}
 	if c.Cluster != nil {
 		row := *c.Cluster

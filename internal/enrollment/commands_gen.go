@@ -11,80 +11,101 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Change) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 10
-	// string "Version"
-	o = append(o, 0x8a, 0xa7, 0x56, 0x65, 0x72, 0x73, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendUint64(o, z.Version)
-	// string "Renewal"
-	o = append(o, 0xa7, 0x52, 0x65, 0x6e, 0x65, 0x77, 0x61, 0x6c)
-	o = msgp.AppendBool(o, z.Renewal)
-	// string "DeleteHosts"
-	o = append(o, 0xab, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x48, 0x6f, 0x73, 0x74, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.DeleteHosts)))
-	for za0001 := range z.DeleteHosts {
-		o = msgp.AppendString(o, z.DeleteHosts[za0001])
+	// check for omitted fields
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
+	_ = zb0001Mask
+	if z.DeleteACLTokens == nil {
+		zb0001Len--
+		zb0001Mask |= 0x20
 	}
-	// string "DeleteJoinTokens"
-	o = append(o, 0xb0, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x4a, 0x6f, 0x69, 0x6e, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.DeleteJoinTokens)))
-	for za0002 := range z.DeleteJoinTokens {
-		o = msgp.AppendString(o, z.DeleteJoinTokens[za0002])
-	}
-	// string "DeleteRemovals"
-	o = append(o, 0xae, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x61, 0x6c, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.DeleteRemovals)))
-	for za0003 := range z.DeleteRemovals {
-		o = msgp.AppendString(o, z.DeleteRemovals[za0003])
-	}
-	// string "Cluster"
-	o = append(o, 0xa7, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72)
-	if z.Cluster == nil {
-		o = msgp.AppendNil(o)
-	} else {
-		o, err = z.Cluster.MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Cluster")
-			return
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Version"
+		o = append(o, 0xa7, 0x56, 0x65, 0x72, 0x73, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendUint64(o, z.Version)
+		// string "Renewal"
+		o = append(o, 0xa7, 0x52, 0x65, 0x6e, 0x65, 0x77, 0x61, 0x6c)
+		o = msgp.AppendBool(o, z.Renewal)
+		// string "DeleteHosts"
+		o = append(o, 0xab, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x48, 0x6f, 0x73, 0x74, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.DeleteHosts)))
+		for za0001 := range z.DeleteHosts {
+			o = msgp.AppendString(o, z.DeleteHosts[za0001])
 		}
-	}
-	// string "Hosts"
-	o = append(o, 0xa5, 0x48, 0x6f, 0x73, 0x74, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Hosts)))
-	for za0004 := range z.Hosts {
-		o, err = z.Hosts[za0004].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Hosts", za0004)
-			return
+		// string "DeleteJoinTokens"
+		o = append(o, 0xb0, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x4a, 0x6f, 0x69, 0x6e, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.DeleteJoinTokens)))
+		for za0002 := range z.DeleteJoinTokens {
+			o = msgp.AppendString(o, z.DeleteJoinTokens[za0002])
 		}
-	}
-	// string "JoinTokens"
-	o = append(o, 0xaa, 0x4a, 0x6f, 0x69, 0x6e, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.JoinTokens)))
-	for za0005 := range z.JoinTokens {
-		o, err = z.JoinTokens[za0005].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "JoinTokens", za0005)
-			return
+		// string "DeleteRemovals"
+		o = append(o, 0xae, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x61, 0x6c, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.DeleteRemovals)))
+		for za0003 := range z.DeleteRemovals {
+			o = msgp.AppendString(o, z.DeleteRemovals[za0003])
 		}
-	}
-	// string "Removals"
-	o = append(o, 0xa8, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x61, 0x6c, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Removals)))
-	for za0006 := range z.Removals {
-		o, err = z.Removals[za0006].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Removals", za0006)
-			return
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
+			// string "DeleteACLTokens"
+			o = append(o, 0xaf, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65, 0x41, 0x43, 0x4c, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x73)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.DeleteACLTokens)))
+			for za0004 := range z.DeleteACLTokens {
+				o = msgp.AppendString(o, z.DeleteACLTokens[za0004])
+			}
 		}
-	}
-	// string "ACLTokens"
-	o = append(o, 0xa9, 0x41, 0x43, 0x4c, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.ACLTokens)))
-	for za0007 := range z.ACLTokens {
-		o, err = z.ACLTokens[za0007].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "ACLTokens", za0007)
-			return
+		// string "Cluster"
+		o = append(o, 0xa7, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72)
+		if z.Cluster == nil {
+			o = msgp.AppendNil(o)
+		} else {
+			o, err = z.Cluster.MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Cluster")
+				return
+			}
+		}
+		// string "Hosts"
+		o = append(o, 0xa5, 0x48, 0x6f, 0x73, 0x74, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Hosts)))
+		for za0005 := range z.Hosts {
+			o, err = z.Hosts[za0005].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Hosts", za0005)
+				return
+			}
+		}
+		// string "JoinTokens"
+		o = append(o, 0xaa, 0x4a, 0x6f, 0x69, 0x6e, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.JoinTokens)))
+		for za0006 := range z.JoinTokens {
+			o, err = z.JoinTokens[za0006].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "JoinTokens", za0006)
+				return
+			}
+		}
+		// string "Removals"
+		o = append(o, 0xa8, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x61, 0x6c, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Removals)))
+		for za0007 := range z.Removals {
+			o, err = z.Removals[za0007].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Removals", za0007)
+				return
+			}
+		}
+		// string "ACLTokens"
+		o = append(o, 0xa9, 0x41, 0x43, 0x4c, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.ACLTokens)))
+		for za0008 := range z.ACLTokens {
+			o, err = z.ACLTokens[za0008].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "ACLTokens", za0008)
+				return
+			}
 		}
 	}
 	return
@@ -177,6 +198,25 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "DeleteACLTokens":
+			var zb0005 uint32
+			zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "DeleteACLTokens")
+				return
+			}
+			if cap(z.DeleteACLTokens) >= int(zb0005) {
+				z.DeleteACLTokens = (z.DeleteACLTokens)[:zb0005]
+			} else {
+				z.DeleteACLTokens = make([]string, zb0005)
+			}
+			for za0004 := range z.DeleteACLTokens {
+				z.DeleteACLTokens[za0004], bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "DeleteACLTokens", za0004)
+					return
+				}
+			}
 		case "Cluster":
 			if msgp.IsNil(bts) {
 				bts, err = msgp.ReadNilBytes(bts)
@@ -195,78 +235,78 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				}
 			}
 		case "Hosts":
-			var zb0005 uint32
-			zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			var zb0006 uint32
+			zb0006, bts, err = msgp.ReadArrayHeaderBytes(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "Hosts")
 				return
 			}
-			if cap(z.Hosts) >= int(zb0005) {
-				z.Hosts = (z.Hosts)[:zb0005]
+			if cap(z.Hosts) >= int(zb0006) {
+				z.Hosts = (z.Hosts)[:zb0006]
 			} else {
-				z.Hosts = make([]Host, zb0005)
+				z.Hosts = make([]Host, zb0006)
 			}
-			for za0004 := range z.Hosts {
-				bts, err = z.Hosts[za0004].UnmarshalMsg(bts)
+			for za0005 := range z.Hosts {
+				bts, err = z.Hosts[za0005].UnmarshalMsg(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Hosts", za0004)
+					err = msgp.WrapError(err, "Hosts", za0005)
 					return
 				}
 			}
 		case "JoinTokens":
-			var zb0006 uint32
-			zb0006, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			var zb0007 uint32
+			zb0007, bts, err = msgp.ReadArrayHeaderBytes(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "JoinTokens")
 				return
 			}
-			if cap(z.JoinTokens) >= int(zb0006) {
-				z.JoinTokens = (z.JoinTokens)[:zb0006]
+			if cap(z.JoinTokens) >= int(zb0007) {
+				z.JoinTokens = (z.JoinTokens)[:zb0007]
 			} else {
-				z.JoinTokens = make([]TokenRecord, zb0006)
+				z.JoinTokens = make([]TokenRecord, zb0007)
 			}
-			for za0005 := range z.JoinTokens {
-				bts, err = z.JoinTokens[za0005].UnmarshalMsg(bts)
+			for za0006 := range z.JoinTokens {
+				bts, err = z.JoinTokens[za0006].UnmarshalMsg(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "JoinTokens", za0005)
+					err = msgp.WrapError(err, "JoinTokens", za0006)
 					return
 				}
 			}
 		case "Removals":
-			var zb0007 uint32
-			zb0007, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			var zb0008 uint32
+			zb0008, bts, err = msgp.ReadArrayHeaderBytes(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "Removals")
 				return
 			}
-			if cap(z.Removals) >= int(zb0007) {
-				z.Removals = (z.Removals)[:zb0007]
+			if cap(z.Removals) >= int(zb0008) {
+				z.Removals = (z.Removals)[:zb0008]
 			} else {
-				z.Removals = make([]Removal, zb0007)
+				z.Removals = make([]Removal, zb0008)
 			}
-			for za0006 := range z.Removals {
-				bts, err = z.Removals[za0006].UnmarshalMsg(bts)
+			for za0007 := range z.Removals {
+				bts, err = z.Removals[za0007].UnmarshalMsg(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Removals", za0006)
+					err = msgp.WrapError(err, "Removals", za0007)
 					return
 				}
 			}
 		case "ACLTokens":
-			var zb0008 uint32
-			zb0008, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			var zb0009 uint32
+			zb0009, bts, err = msgp.ReadArrayHeaderBytes(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "ACLTokens")
 				return
 			}
-			if cap(z.ACLTokens) >= int(zb0008) {
-				z.ACLTokens = (z.ACLTokens)[:zb0008]
+			if cap(z.ACLTokens) >= int(zb0009) {
+				z.ACLTokens = (z.ACLTokens)[:zb0009]
 			} else {
-				z.ACLTokens = make([]aclstore.Token, zb0008)
+				z.ACLTokens = make([]aclstore.Token, zb0009)
 			}
-			for za0007 := range z.ACLTokens {
-				bts, err = z.ACLTokens[za0007].UnmarshalMsg(bts)
+			for za0008 := range z.ACLTokens {
+				bts, err = z.ACLTokens[za0008].UnmarshalMsg(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "ACLTokens", za0007)
+					err = msgp.WrapError(err, "ACLTokens", za0008)
 					return
 				}
 			}
@@ -296,6 +336,10 @@ func (z *Change) Msgsize() (s int) {
 	for za0003 := range z.DeleteRemovals {
 		s += msgp.StringPrefixSize + len(z.DeleteRemovals[za0003])
 	}
+	s += 16 + msgp.ArrayHeaderSize
+	for za0004 := range z.DeleteACLTokens {
+		s += msgp.StringPrefixSize + len(z.DeleteACLTokens[za0004])
+	}
 	s += 8
 	if z.Cluster == nil {
 		s += msgp.NilSize
@@ -303,20 +347,20 @@ func (z *Change) Msgsize() (s int) {
 		s += z.Cluster.Msgsize()
 	}
 	s += 6 + msgp.ArrayHeaderSize
-	for za0004 := range z.Hosts {
-		s += z.Hosts[za0004].Msgsize()
+	for za0005 := range z.Hosts {
+		s += z.Hosts[za0005].Msgsize()
 	}
 	s += 11 + msgp.ArrayHeaderSize
-	for za0005 := range z.JoinTokens {
-		s += z.JoinTokens[za0005].Msgsize()
+	for za0006 := range z.JoinTokens {
+		s += z.JoinTokens[za0006].Msgsize()
 	}
 	s += 9 + msgp.ArrayHeaderSize
-	for za0006 := range z.Removals {
-		s += z.Removals[za0006].Msgsize()
+	for za0007 := range z.Removals {
+		s += z.Removals[za0007].Msgsize()
 	}
 	s += 10 + msgp.ArrayHeaderSize
-	for za0007 := range z.ACLTokens {
-		s += z.ACLTokens[za0007].Msgsize()
+	for za0008 := range z.ACLTokens {
+		s += z.ACLTokens[za0008].Msgsize()
 	}
 	return
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -60,7 +61,7 @@ func (r *Request) validate(datacenter string) error {
 	case r.Msgsize() > maxRequestBytes:
 		return rpc.Errorf(rpc.Invalid, "the enrollment request is larger than %d bytes", maxRequestBytes)
 	case !strings.EqualFold(r.Datacenter, datacenter):
-		return rpc.Errorf(rpc.Invalid, "this server is in datacenter %q, not %.64q: enrollment does not support WAN federation", datacenter, r.Datacenter)
+		return rpc.Errorf(rpc.Invalid, "this server is in datacenter %q, not %.64q: join a server of the token's datacenter", datacenter, r.Datacenter)
 	case len(r.Revision) > maxRevisionBytes:
 		return rpc.Errorf(rpc.Invalid, "the CA revision is longer than %d bytes", maxRevisionBytes)
 	case r.HTTPSPort > math.MaxUint16:
@@ -148,7 +149,7 @@ func (h *Host) ensureTokens(tx *state.Tx, datacenter string, resp *Response) (cr
 	return created
 }
 
-// reservedFrom returns the servers' DNS names and addresses, unless the host is a server itself.
+// reservedFrom returns the DNS names and addresses of every datacenter's servers, unless the host is a server itself.
 func (s *Service) reservedFrom(tx *state.Tx, h *Host) (reserved []string) {
 	if h.Role == RoleServer {
 		return nil
@@ -156,6 +157,15 @@ func (s *Service) reservedFrom(tx *state.Tx, h *Host) (reserved []string) {
 	reserved = namesFor("consul.service", h.DNSNames) // the domain may be alt_domain
 	for server := range Hosts.Each(tx, "role", state.Key(RoleServer)) {
 		reserved = slices.Concat(reserved, []string{server.Address}, server.IPAddresses, server.DNSNames, namesFor(server.Node, h.DNSNames))
+	}
+	for _, other := range FederationOf(tx).Others(s.cfg.Datacenter) {
+		for _, name := range other.Reserved {
+			reserved = slices.Concat(reserved, []string{name}, namesFor(name, h.DNSNames))
+		}
+		for _, address := range other.Servers {
+			host, _, _ := net.SplitHostPort(address)
+			reserved = append(reserved, host)
+		}
 	}
 	for _, m := range s.cfg.LAN.Servers() {
 		if m.Status != gossip.StatusLeft {
@@ -167,7 +177,7 @@ func (s *Service) reservedFrom(tx *state.Tx, h *Host) (reserved []string) {
 
 // describeCluster adds what an agent needs to join gossip.
 func (s *Service) describeCluster(tx *state.Tx, resp *Response) error {
-	resp.ClusterID, resp.GossipKeys = raftstore.ClusterID(tx), s.cfg.LAN.Keys()
+	resp.ClusterID, resp.GossipKeys, resp.Primary = raftstore.ClusterID(tx), s.cfg.LAN.Keys(), ClusterOf(tx).Federation.Primary()
 	// Raft works without gossip, so a server that missed a rotation can be elected before it has caught up.
 	if len(resp.GossipKeys) > 0 && slices.Contains(ClusterOf(tx).RetiredGossipKeys, hash(resp.GossipKeys[0])) {
 		return rpc.Errorf(rpc.Internal, "the leader uses a retired gossip key: if this persists, run lictor cluster rotate-gossip-key")

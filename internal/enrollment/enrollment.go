@@ -25,6 +25,8 @@ func isFinalized(tx *state.Tx) bool { return raftstore.FinalizedFor(tx, "0.7.0")
 const (
 	RoleServer = "server"
 	RoleClient = "client"
+	// RoleDatacenter is only for join tokens: see SyncRequest.
+	RoleDatacenter = "datacenter"
 )
 
 // The steps of a CA rotation.
@@ -78,12 +80,14 @@ type Authority struct {
 // Cluster is the one row that says that a cluster uses enrollment.
 type Cluster struct {
 	Authority          Authority
-	AuthorityIndex     uint64 // Raft index at which Authority was last set
+	AuthorityIndex     uint64 // Raft index at which Authority or Federation was last set
 	ManagementAccessor string // of the token that lictor cluster create wrote
 	Adopted            bool   // agents may have certificates from lictor init
 	Rebuilding         bool   // the snapshot of a rebuild has not been restored yet
 	RebuildTime        acl.Timestamp
 	RetiredGossipKeys  []string // hashes of the keys that the last rotations removed
+
+	Federation *Federation `msg:"Federation,omitempty"` // nil until an operator federates
 }
 
 // A Host is an enrolled agent.
@@ -108,7 +112,8 @@ type Host struct {
 // A TokenRecord is a join token without its secret.
 type TokenRecord struct {
 	ID             string
-	Role           string   // `server` or `client`
+	Role           string   // `server`, `client` or `datacenter`
+	Datacenter     string   `json:",omitempty" msg:"Datacenter,omitempty"` // the one that a token with the role `datacenter` admits
 	Description    string   `json:",omitempty"`
 	Hash           string   `json:"-"`
 	CAHash         string   // the CA that the token pins

@@ -251,38 +251,64 @@ func (z CA) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Cluster) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 7
-	// string "Authority"
-	o = append(o, 0x87, 0xa9, 0x41, 0x75, 0x74, 0x68, 0x6f, 0x72, 0x69, 0x74, 0x79)
-	o, err = z.Authority.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "Authority")
-		return
+	// check for omitted fields
+	zb0001Len := uint32(8)
+	var zb0001Mask uint8 /* 8 bits */
+	_ = zb0001Mask
+	if z.Federation == nil {
+		zb0001Len--
+		zb0001Mask |= 0x80
 	}
-	// string "AuthorityIndex"
-	o = append(o, 0xae, 0x41, 0x75, 0x74, 0x68, 0x6f, 0x72, 0x69, 0x74, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.AuthorityIndex)
-	// string "ManagementAccessor"
-	o = append(o, 0xb2, 0x4d, 0x61, 0x6e, 0x61, 0x67, 0x65, 0x6d, 0x65, 0x6e, 0x74, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x6f, 0x72)
-	o = msgp.AppendString(o, z.ManagementAccessor)
-	// string "Adopted"
-	o = append(o, 0xa7, 0x41, 0x64, 0x6f, 0x70, 0x74, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Adopted)
-	// string "Rebuilding"
-	o = append(o, 0xaa, 0x52, 0x65, 0x62, 0x75, 0x69, 0x6c, 0x64, 0x69, 0x6e, 0x67)
-	o = msgp.AppendBool(o, z.Rebuilding)
-	// string "RebuildTime"
-	o = append(o, 0xab, 0x52, 0x65, 0x62, 0x75, 0x69, 0x6c, 0x64, 0x54, 0x69, 0x6d, 0x65)
-	o, err = z.RebuildTime.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "RebuildTime")
-		return
-	}
-	// string "RetiredGossipKeys"
-	o = append(o, 0xb1, 0x52, 0x65, 0x74, 0x69, 0x72, 0x65, 0x64, 0x47, 0x6f, 0x73, 0x73, 0x69, 0x70, 0x4b, 0x65, 0x79, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.RetiredGossipKeys)))
-	for za0001 := range z.RetiredGossipKeys {
-		o = msgp.AppendString(o, z.RetiredGossipKeys[za0001])
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Authority"
+		o = append(o, 0xa9, 0x41, 0x75, 0x74, 0x68, 0x6f, 0x72, 0x69, 0x74, 0x79)
+		o, err = z.Authority.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Authority")
+			return
+		}
+		// string "AuthorityIndex"
+		o = append(o, 0xae, 0x41, 0x75, 0x74, 0x68, 0x6f, 0x72, 0x69, 0x74, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.AuthorityIndex)
+		// string "ManagementAccessor"
+		o = append(o, 0xb2, 0x4d, 0x61, 0x6e, 0x61, 0x67, 0x65, 0x6d, 0x65, 0x6e, 0x74, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x6f, 0x72)
+		o = msgp.AppendString(o, z.ManagementAccessor)
+		// string "Adopted"
+		o = append(o, 0xa7, 0x41, 0x64, 0x6f, 0x70, 0x74, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Adopted)
+		// string "Rebuilding"
+		o = append(o, 0xaa, 0x52, 0x65, 0x62, 0x75, 0x69, 0x6c, 0x64, 0x69, 0x6e, 0x67)
+		o = msgp.AppendBool(o, z.Rebuilding)
+		// string "RebuildTime"
+		o = append(o, 0xab, 0x52, 0x65, 0x62, 0x75, 0x69, 0x6c, 0x64, 0x54, 0x69, 0x6d, 0x65)
+		o, err = z.RebuildTime.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "RebuildTime")
+			return
+		}
+		// string "RetiredGossipKeys"
+		o = append(o, 0xb1, 0x52, 0x65, 0x74, 0x69, 0x72, 0x65, 0x64, 0x47, 0x6f, 0x73, 0x73, 0x69, 0x70, 0x4b, 0x65, 0x79, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.RetiredGossipKeys)))
+		for za0001 := range z.RetiredGossipKeys {
+			o = msgp.AppendString(o, z.RetiredGossipKeys[za0001])
+		}
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "Federation"
+			o = append(o, 0xaa, 0x46, 0x65, 0x64, 0x65, 0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e)
+			if z.Federation == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Federation.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Federation")
+					return
+				}
+			}
+		}
 	}
 	return
 }
@@ -360,6 +386,23 @@ func (z *Cluster) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "Federation":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Federation = nil
+			} else {
+				if z.Federation == nil {
+					z.Federation = new(Federation)
+				}
+				bts, err = z.Federation.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Federation")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -377,6 +420,12 @@ func (z *Cluster) Msgsize() (s int) {
 	s = 1 + 10 + z.Authority.Msgsize() + 15 + msgp.Uint64Size + 19 + msgp.StringPrefixSize + len(z.ManagementAccessor) + 8 + msgp.BoolSize + 11 + msgp.BoolSize + 12 + z.RebuildTime.Msgsize() + 18 + msgp.ArrayHeaderSize
 	for za0001 := range z.RetiredGossipKeys {
 		s += msgp.StringPrefixSize + len(z.RetiredGossipKeys[za0001])
+	}
+	s += 11
+	if z.Federation == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Federation.Msgsize()
 	}
 	return
 }
@@ -773,12 +822,16 @@ func (z *Settings) Msgsize() (s int) {
 func (z *TokenRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(12)
-	var zb0001Mask uint16 /* 12 bits */
+	zb0001Len := uint32(13)
+	var zb0001Mask uint16 /* 13 bits */
 	_ = zb0001Mask
+	if z.Datacenter == "" {
+		zb0001Len--
+		zb0001Mask |= 0x4
+	}
 	if z.ReuseNames == false {
 		zb0001Len--
-		zb0001Mask |= 0x800
+		zb0001Mask |= 0x1000
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -791,6 +844,11 @@ func (z *TokenRecord) MarshalMsg(b []byte) (o []byte, err error) {
 		// string "Role"
 		o = append(o, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
 		o = msgp.AppendString(o, z.Role)
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "Datacenter"
+			o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Datacenter)
+		}
 		// string "Description"
 		o = append(o, 0xab, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x70, 0x74, 0x69, 0x6f, 0x6e)
 		o = msgp.AppendString(o, z.Description)
@@ -840,7 +898,7 @@ func (z *TokenRecord) MarshalMsg(b []byte) (o []byte, err error) {
 			err = msgp.WrapError(err, "ExpirationTime")
 			return
 		}
-		if (zb0001Mask & 0x800) == 0 { // if not omitted
+		if (zb0001Mask & 0x1000) == 0 { // if not omitted
 			// string "ReuseNames"
 			o = append(o, 0xaa, 0x52, 0x65, 0x75, 0x73, 0x65, 0x4e, 0x61, 0x6d, 0x65, 0x73)
 			o = msgp.AppendBool(o, z.ReuseNames)
@@ -877,6 +935,12 @@ func (z *TokenRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			z.Role, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "Role")
+				return
+			}
+		case "Datacenter":
+			z.Datacenter, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Datacenter")
 				return
 			}
 		case "Description":
@@ -989,7 +1053,7 @@ func (z *TokenRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *TokenRecord) Msgsize() (s int) {
-	s = 1 + 3 + msgp.StringPrefixSize + len(z.ID) + 5 + msgp.StringPrefixSize + len(z.Role) + 12 + msgp.StringPrefixSize + len(z.Description) + 5 + msgp.StringPrefixSize + len(z.Hash) + 7 + msgp.StringPrefixSize + len(z.CAHash) + 9 + msgp.ArrayHeaderSize
+	s = 1 + 3 + msgp.StringPrefixSize + len(z.ID) + 5 + msgp.StringPrefixSize + len(z.Role) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 12 + msgp.StringPrefixSize + len(z.Description) + 5 + msgp.StringPrefixSize + len(z.Hash) + 7 + msgp.StringPrefixSize + len(z.CAHash) + 9 + msgp.ArrayHeaderSize
 	for za0001 := range z.DNSNames {
 		s += msgp.StringPrefixSize + len(z.DNSNames[za0001])
 	}

@@ -30,13 +30,21 @@ func NewFounding(a *Authority, node string) (*Founding, error) {
 		UIToken: uuid.NewString(), GossipKey: newGossipKey(), ServerToken: server.Encode(), ClientToken: client.Encode()}, nil
 }
 
+// IsSecondary reports whether the record creates or rebuilds a secondary datacenter.
+func (f *Founding) IsSecondary() bool {
+	return f.Federation.IsSecondary(f.Authority.Settings.Datacenter)
+}
+
+// HasUIToken reports whether UIToken is created. A rebuild's snapshot has one, and a secondary datacenter cannot create its policy.
+func (f *Founding) HasUIToken() bool { return !f.Rebuild && !f.IsSecondary() }
+
 // Response returns what the first server starts from.
 func (f *Founding) Response(address, csr string) (*Response, error) {
 	resp, err := f.Authority.Issue(&Host{Node: f.Node, Role: RoleServer, Address: address}, csr)
 	if err != nil {
 		return nil, err
 	}
-	resp.GossipKeys, resp.AgentToken, resp.DNSToken = []string{f.GossipKey}, f.AgentToken, f.DNSToken
+	resp.GossipKeys, resp.AgentToken, resp.DNSToken, resp.Primary = []string{f.GossipKey}, f.AgentToken, f.DNSToken, f.Federation.Primary()
 	return resp, nil
 }
 
@@ -50,8 +58,10 @@ func (s *Service) Found(ctx context.Context, f *Founding) error {
 		return err
 	}
 	policy := aclstore.NewPolicy(db.Read().Unwatched(), "lictor-ui", createdBy, UIRules)
-	if _, err := s.cfg.Log.Apply(ctx, policy); err != nil {
-		return err
+	if !f.IsSecondary() {
+		if _, err := s.cfg.Log.Apply(ctx, policy); err != nil {
+			return err
+		}
 	}
 	if err := s.cfg.RequireFeature(ctx, Feature); err != nil {
 		return err
@@ -65,16 +75,19 @@ func (s *Service) Found(ctx context.Context, f *Founding) error {
 
 func (f *Founding) change(tx *state.Tx, uiPolicy aclstore.Link) (*Change, error) {
 	management := aclstore.FindSecret(tx, f.ManagementToken)
-	if management == nil {
-		return nil, errors.New("the management token was not created")
-	}
 	h := Host{Node: f.Node, Role: RoleServer, Revision: f.Authority.Revision()}
 	tokens := h.ensureTokens(tx, f.Authority.Settings.Datacenter, &Response{AgentToken: f.AgentToken, DNSToken: f.DNSToken})
-	if !f.Rebuild { // the snapshot has its own
+	if f.IsSecondary() { // it works before the first replication, and replication does not delete it
+		management = new(aclstore.NewLocalToken(f.ManagementToken, "Enrollment: local management token", aclstore.ManagementGrants()))
+		tokens = append(tokens, *management)
+	} else if management == nil {
+		return nil, errors.New("the management token was not created")
+	}
+	if f.HasUIToken() {
 		tokens = append(tokens, aclstore.NewLocalToken(f.UIToken, "Enrollment: web UI token", aclstore.Grants{Policies: []aclstore.Link{uiPolicy}}))
 	}
 	change := &Change{Version: version(tx), Hosts: []Host{h}, ACLTokens: tokens,
-		Cluster: &Cluster{Authority: f.Authority, ManagementAccessor: management.AccessorID, Rebuilding: f.Rebuild}}
+		Cluster: &Cluster{Authority: f.Authority, Federation: f.Federation, ManagementAccessor: management.AccessorID, Rebuilding: f.Rebuild}}
 	for _, text := range []string{f.ServerToken, f.ClientToken} {
 		t, err := ParseJoinToken(text)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/foundation/pki"
+	"lictor/internal/state"
 )
 
 // A JoinToken lets a host verify the servers and enroll. Its encoding is one line:
@@ -24,7 +25,7 @@ type JoinToken struct {
 
 const tokenPrefix = "lictor1"
 
-var tokenPattern = regexp.MustCompile(`^` + tokenPrefix + `:(server|client):([\w-]{1,64}):([\w.-]{1,253}):([0-9a-f]{64}):([A-Z2-7]{26,64})$`)
+var tokenPattern = regexp.MustCompile(`^` + tokenPrefix + `:(server|client|datacenter):([\w-]{1,64}):([\w.-]{1,253}):([0-9a-f]{64}):([A-Z2-7]{26,64})$`)
 
 // ParseJoinToken decodes a token, ignoring surrounding white space. Its error never quotes the text.
 func ParseJoinToken(text string) (JoinToken, error) {
@@ -49,10 +50,13 @@ func (a *Authority) newJoinToken(role string) (JoinToken, error) {
 	return JoinToken{Role: role, Datacenter: a.Settings.Datacenter, Domain: a.Settings.Domain, CAHash: CAHash(root), Secret: rand.Text()}, nil
 }
 
+// ID returns the ID of the token's record. It is not secret.
+func (t JoinToken) ID() string { return tokenID(t.Secret) }
+
 func tokenID(secret string) string { return hash(secret)[:16] }
 
 func defaultTTL(role string) time.Duration {
-	if role == RoleServer {
+	if role != RoleClient {
 		return DefaultServerTokenTTL
 	}
 	return 0
@@ -66,6 +70,34 @@ func (t JoinToken) record(description string, ttl time.Duration) TokenRecord {
 		r.ExpirationTime = acl.TimestampOf(now.Add(ttl))
 	}
 	return r
+}
+
+// findJoinToken returns the record of a join token's secret, or nil.
+func findJoinToken(tx *state.Tx, secret string) *TokenRecord {
+	if t := JoinTokens.Get(tx, tokenID(secret)); t != nil && t.Hash == hash(secret) {
+		return t
+	}
+	return nil
+}
+
+// spend checks that the token is valid for a role. Unless the use is repeated, it returns the record that counts it.
+func (t TokenRecord) spend(role string, repeated bool) ([]TokenRecord, error) {
+	command := "lictor cluster token create"
+	if role == RoleDatacenter {
+		command = "lictor cluster datacenter token"
+	}
+	switch {
+	case t.Role != role:
+		return nil, denied("the join token is for the role %s, not %s", t.Role, role)
+	case t.expired():
+		return nil, denied("the join token has expired: get another from %s", command)
+	case repeated:
+		return nil, nil
+	case t.usedUp():
+		return nil, denied("the join token has no uses left: get another from %s", command)
+	}
+	t.Uses++
+	return []TokenRecord{t}, nil
 }
 
 func (t *TokenRecord) expired() bool { return t.ExpirationTime != 0 && isPast(t.ExpirationTime) }

@@ -35,15 +35,20 @@ func parseCSR(text string) (crypto.PublicKey, error) {
 }
 
 // Prove adds the agent's current certificate to a request whose Node and CSR are set, with proof that the agent has its key.
-func (r *Request) Prove(cert, key string) error {
-	pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
+func (r *Request) Prove(cert, key string) (err error) {
+	r.Certificate, r.Proof, err = prove(cert, key, r.proofMessage())
+	return err
+}
+
+// prove returns the first certificate of a PEM chain, and its key's signature of a message.
+func prove(chain, key string, message []byte) (leaf string, proof []byte, err error) {
+	pair, err := tls.X509KeyPair([]byte(chain), []byte(key))
 	if err != nil {
-		return fmt.Errorf("load the agent's certificate: %w", err)
+		return "", nil, fmt.Errorf("load the agent's certificate: %w", err)
 	}
 	_, digest := proofAlgorithm(pair.Leaf)
-	r.Certificate = pki.EncodeCertificate(pair.Certificate[0])
-	r.Proof, err = crypto.SignMessage(pair.PrivateKey.(crypto.Signer), rand.Reader, r.proofMessage(), digest)
-	return err
+	proof, err = crypto.SignMessage(pair.PrivateKey.(crypto.Signer), rand.Reader, message, digest)
+	return pki.EncodeCertificate(pair.Certificate[0]), proof, err
 }
 
 func (r *Request) proofMessage() []byte {
@@ -62,15 +67,17 @@ func proofAlgorithm(cert *x509.Certificate) (x509.SignatureAlgorithm, crypto.Has
 
 // provenCertificate returns the request's certificate if it is valid for the requested role and the caller has its key, or else nil.
 func (r *Request) provenCertificate(a *Authority) *x509.Certificate {
-	cert, err := pki.ParseCertificate(r.Certificate)
-	if err != nil {
-		return nil
-	}
 	name := r.Role + "." + a.Settings.Datacenter + "." + a.Settings.Domain
-	if verify([]*x509.Certificate{cert}, name, Trust{Roots: a.Roots()}) != nil {
+	return proven(r.Certificate, name, Trust{Roots: a.Roots()}, r.proofMessage(), r.Proof)
+}
+
+// proven returns the certificate if it is valid for a name and its key has signed the message, or else nil.
+func proven(text, name string, t Trust, message, proof []byte) *x509.Certificate {
+	cert, err := pki.ParseCertificate(text)
+	if err != nil || verify([]*x509.Certificate{cert}, name, t) != nil {
 		return nil
 	}
-	if algorithm, _ := proofAlgorithm(cert); cert.CheckSignature(algorithm, r.proofMessage(), r.Proof) != nil {
+	if algorithm, _ := proofAlgorithm(cert); cert.CheckSignature(algorithm, message, proof) != nil {
 		return nil
 	}
 	return cert

@@ -65,6 +65,7 @@ type Response struct {
 	DNSToken   string
 	ClusterID  string
 	Servers    []ServerAddress `msg:"Servers,allownil"`
+	Primary    string          `json:",omitempty" msg:"Primary,omitempty"` // the primary datacenter; empty unless the cluster is federated
 
 	// Confirm is set if the leader records only what an agent reports. The agent sends another request once it uses this response.
 	Confirm bool `json:"-" msg:"Confirm,omitempty"`
@@ -82,9 +83,10 @@ type Roots struct {
 
 // A TokenRequest describes a new join token.
 type TokenRequest struct {
-	Role        string // `server` or `client`
+	Role        string // `server`, `client` or `datacenter`
+	Datacenter  string `json:",omitempty" msg:"Datacenter,omitempty"` // with the role `datacenter`: its name. The first such token starts WAN gossip
 	Description string
-	TTL         string   // a duration, or `0` for no expiry; the default is `24h` for servers and no expiry for clients
+	TTL         string   // a duration, or `0` for no expiry; the default is no expiry for clients, and otherwise `24h`
 	MaxUses     int      // 0 means unlimited
 	DNSNames    []string `msg:"DNSNames,allownil"`                      // additional certificate names; `*.example.com` becomes `NODE.example.com`
 	IPAddresses []string `msg:"IPAddresses,allownil"`                   // additional certificate addresses
@@ -100,7 +102,7 @@ type CreatedToken struct {
 // A RotateRequest is a step of a CA rotation.
 type RotateRequest struct {
 	Step        string   // `trust`, `switch` or `finish`
-	Force       bool     // skip the checks for agents that are behind, unenrolled or removed
+	Force       bool     // skip the checks for datacenters that lag, and for agents that are behind, unenrolled or removed
 	ServerNames []string `msg:"ServerNames,allownil"` // with `trust`: DNS names to add to every server's certificate
 	Domains     []string `msg:"Domains,allownil"`     // with `trust`: domains to add to the name constraint
 }
@@ -114,12 +116,13 @@ type Rotated struct {
 // A Founding is the record from which the first server creates or rebuilds a cluster. Persist it with rpc.Append.
 type Founding struct {
 	Authority       Authority
+	Federation      *Federation `msg:"Federation,omitempty"` // from the primary datacenter, or from the snapshot of a rebuild
 	Node            string
 	Rebuild         bool
-	ManagementToken string
+	ManagementToken string // local in a secondary datacenter
 	AgentToken      string
 	DNSToken        string
-	UIToken         string // not created in a rebuild, whose snapshot has one
+	UIToken         string // see HasUIToken
 	GossipKey       string
 	ServerToken     string // join tokens, as in their files
 	ClientToken     string

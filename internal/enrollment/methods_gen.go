@@ -74,41 +74,67 @@ func (z *CreatedToken) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Founding) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 10
-	// string "Authority"
-	o = append(o, 0x8a, 0xa9, 0x41, 0x75, 0x74, 0x68, 0x6f, 0x72, 0x69, 0x74, 0x79)
-	o, err = z.Authority.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "Authority")
-		return
+	// check for omitted fields
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
+	_ = zb0001Mask
+	if z.Federation == nil {
+		zb0001Len--
+		zb0001Mask |= 0x2
 	}
-	// string "Node"
-	o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.Node)
-	// string "Rebuild"
-	o = append(o, 0xa7, 0x52, 0x65, 0x62, 0x75, 0x69, 0x6c, 0x64)
-	o = msgp.AppendBool(o, z.Rebuild)
-	// string "ManagementToken"
-	o = append(o, 0xaf, 0x4d, 0x61, 0x6e, 0x61, 0x67, 0x65, 0x6d, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	o = msgp.AppendString(o, z.ManagementToken)
-	// string "AgentToken"
-	o = append(o, 0xaa, 0x41, 0x67, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	o = msgp.AppendString(o, z.AgentToken)
-	// string "DNSToken"
-	o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	o = msgp.AppendString(o, z.DNSToken)
-	// string "UIToken"
-	o = append(o, 0xa7, 0x55, 0x49, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	o = msgp.AppendString(o, z.UIToken)
-	// string "GossipKey"
-	o = append(o, 0xa9, 0x47, 0x6f, 0x73, 0x73, 0x69, 0x70, 0x4b, 0x65, 0x79)
-	o = msgp.AppendString(o, z.GossipKey)
-	// string "ServerToken"
-	o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	o = msgp.AppendString(o, z.ServerToken)
-	// string "ClientToken"
-	o = append(o, 0xab, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	o = msgp.AppendString(o, z.ClientToken)
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Authority"
+		o = append(o, 0xa9, 0x41, 0x75, 0x74, 0x68, 0x6f, 0x72, 0x69, 0x74, 0x79)
+		o, err = z.Authority.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Authority")
+			return
+		}
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "Federation"
+			o = append(o, 0xaa, 0x46, 0x65, 0x64, 0x65, 0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e)
+			if z.Federation == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Federation.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Federation")
+					return
+				}
+			}
+		}
+		// string "Node"
+		o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.Node)
+		// string "Rebuild"
+		o = append(o, 0xa7, 0x52, 0x65, 0x62, 0x75, 0x69, 0x6c, 0x64)
+		o = msgp.AppendBool(o, z.Rebuild)
+		// string "ManagementToken"
+		o = append(o, 0xaf, 0x4d, 0x61, 0x6e, 0x61, 0x67, 0x65, 0x6d, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+		o = msgp.AppendString(o, z.ManagementToken)
+		// string "AgentToken"
+		o = append(o, 0xaa, 0x41, 0x67, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+		o = msgp.AppendString(o, z.AgentToken)
+		// string "DNSToken"
+		o = append(o, 0xa8, 0x44, 0x4e, 0x53, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+		o = msgp.AppendString(o, z.DNSToken)
+		// string "UIToken"
+		o = append(o, 0xa7, 0x55, 0x49, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+		o = msgp.AppendString(o, z.UIToken)
+		// string "GossipKey"
+		o = append(o, 0xa9, 0x47, 0x6f, 0x73, 0x73, 0x69, 0x70, 0x4b, 0x65, 0x79)
+		o = msgp.AppendString(o, z.GossipKey)
+		// string "ServerToken"
+		o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+		o = msgp.AppendString(o, z.ServerToken)
+		// string "ClientToken"
+		o = append(o, 0xab, 0x43, 0x6c, 0x69, 0x65, 0x6e, 0x74, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+		o = msgp.AppendString(o, z.ClientToken)
+	}
 	return
 }
 
@@ -135,6 +161,23 @@ func (z *Founding) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			if err != nil {
 				err = msgp.WrapError(err, "Authority")
 				return
+			}
+		case "Federation":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Federation = nil
+			} else {
+				if z.Federation == nil {
+					z.Federation = new(Federation)
+				}
+				bts, err = z.Federation.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Federation")
+					return
+				}
 			}
 		case "Node":
 			z.Node, bts, err = msgp.ReadStringBytes(bts)
@@ -204,7 +247,13 @@ func (z *Founding) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Founding) Msgsize() (s int) {
-	s = 1 + 10 + z.Authority.Msgsize() + 5 + msgp.StringPrefixSize + len(z.Node) + 8 + msgp.BoolSize + 16 + msgp.StringPrefixSize + len(z.ManagementToken) + 11 + msgp.StringPrefixSize + len(z.AgentToken) + 9 + msgp.StringPrefixSize + len(z.DNSToken) + 8 + msgp.StringPrefixSize + len(z.UIToken) + 10 + msgp.StringPrefixSize + len(z.GossipKey) + 12 + msgp.StringPrefixSize + len(z.ServerToken) + 12 + msgp.StringPrefixSize + len(z.ClientToken)
+	s = 1 + 10 + z.Authority.Msgsize() + 11
+	if z.Federation == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Federation.Msgsize()
+	}
+	s += 5 + msgp.StringPrefixSize + len(z.Node) + 8 + msgp.BoolSize + 16 + msgp.StringPrefixSize + len(z.ManagementToken) + 11 + msgp.StringPrefixSize + len(z.AgentToken) + 9 + msgp.StringPrefixSize + len(z.DNSToken) + 8 + msgp.StringPrefixSize + len(z.UIToken) + 10 + msgp.StringPrefixSize + len(z.GossipKey) + 12 + msgp.StringPrefixSize + len(z.ServerToken) + 12 + msgp.StringPrefixSize + len(z.ClientToken)
 	return
 }
 
@@ -426,12 +475,16 @@ func (z *Request) Msgsize() (s int) {
 func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(10)
-	var zb0001Mask uint16 /* 10 bits */
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
 	_ = zb0001Mask
-	if z.Confirm == false {
+	if z.Primary == "" {
 		zb0001Len--
 		zb0001Mask |= 0x200
+	}
+	if z.Confirm == false {
+		zb0001Len--
+		zb0001Mask |= 0x400
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -500,6 +553,11 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 			}
 		}
 		if (zb0001Mask & 0x200) == 0 { // if not omitted
+			// string "Primary"
+			o = append(o, 0xa7, 0x50, 0x72, 0x69, 0x6d, 0x61, 0x72, 0x79)
+			o = msgp.AppendString(o, z.Primary)
+		}
+		if (zb0001Mask & 0x400) == 0 { // if not omitted
 			// string "Confirm"
 			o = append(o, 0xa7, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x72, 0x6d)
 			o = msgp.AppendBool(o, z.Confirm)
@@ -681,6 +739,12 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "Primary":
+			z.Primary, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Primary")
+				return
+			}
 		case "Confirm":
 			z.Confirm, bts, err = msgp.ReadBoolBytes(bts)
 			if err != nil {
@@ -717,7 +781,7 @@ func (z *Response) Msgsize() (s int) {
 	for za0004 := range z.Servers {
 		s += 1 + 4 + msgp.StringPrefixSize + len(z.Servers[za0004].RPC) + 7 + msgp.StringPrefixSize + len(z.Servers[za0004].Gossip)
 	}
-	s += 8 + msgp.BoolSize
+	s += 8 + msgp.StringPrefixSize + len(z.Primary) + 8 + msgp.BoolSize
 	return
 }
 
@@ -1174,12 +1238,16 @@ func (z ServerAddress) Msgsize() (s int) {
 func (z *TokenRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(7)
-	var zb0001Mask uint8 /* 7 bits */
+	zb0001Len := uint32(8)
+	var zb0001Mask uint8 /* 8 bits */
 	_ = zb0001Mask
+	if z.Datacenter == "" {
+		zb0001Len--
+		zb0001Mask |= 0x2
+	}
 	if z.ReuseNames == false {
 		zb0001Len--
-		zb0001Mask |= 0x40
+		zb0001Mask |= 0x80
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1189,6 +1257,11 @@ func (z *TokenRequest) MarshalMsg(b []byte) (o []byte, err error) {
 		// string "Role"
 		o = append(o, 0xa4, 0x52, 0x6f, 0x6c, 0x65)
 		o = msgp.AppendString(o, z.Role)
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "Datacenter"
+			o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Datacenter)
+		}
 		// string "Description"
 		o = append(o, 0xab, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x70, 0x74, 0x69, 0x6f, 0x6e)
 		o = msgp.AppendString(o, z.Description)
@@ -1218,7 +1291,7 @@ func (z *TokenRequest) MarshalMsg(b []byte) (o []byte, err error) {
 				o = msgp.AppendString(o, z.IPAddresses[za0002])
 			}
 		}
-		if (zb0001Mask & 0x40) == 0 { // if not omitted
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
 			// string "ReuseNames"
 			o = append(o, 0xaa, 0x52, 0x65, 0x75, 0x73, 0x65, 0x4e, 0x61, 0x6d, 0x65, 0x73)
 			o = msgp.AppendBool(o, z.ReuseNames)
@@ -1249,6 +1322,12 @@ func (z *TokenRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			z.Role, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "Role")
+				return
+			}
+		case "Datacenter":
+			z.Datacenter, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Datacenter")
 				return
 			}
 		case "Description":
@@ -1337,7 +1416,7 @@ func (z *TokenRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *TokenRequest) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Role) + 12 + msgp.StringPrefixSize + len(z.Description) + 4 + msgp.StringPrefixSize + len(z.TTL) + 8 + msgp.IntSize + 9 + msgp.ArrayHeaderSize
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Role) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 12 + msgp.StringPrefixSize + len(z.Description) + 4 + msgp.StringPrefixSize + len(z.TTL) + 8 + msgp.IntSize + 9 + msgp.ArrayHeaderSize
 	for za0001 := range z.DNSNames {
 		s += msgp.StringPrefixSize + len(z.DNSNames[za0001])
 	}

@@ -30,6 +30,11 @@ type Status struct {
 	Unenrolled          []string     `json:",omitempty" msg:"Unenrolled,allownil"`          // members that have not enrolled
 	Blocked             []string     `json:",omitempty" msg:"Blocked,allownil"`             // names of removed hosts
 	IncompleteRemovals  []string     `json:",omitempty" msg:"IncompleteRemovals,omitempty"` // members whose removal has to be repeated
+
+	Primary      string             `json:",omitempty" msg:"Primary,omitempty"` // the primary datacenter; this and the following fields need a federation
+	Datacenters  []DatacenterStatus `json:",omitempty" msg:"Datacenters,omitempty"`
+	SyncError    string             `json:",omitempty" msg:"SyncError,omitempty"`    // why this secondary fails to fetch the CA and the WAN keys
+	NeedsRestart bool               `json:",omitempty" msg:"NeedsRestart,omitempty"` // the leader started before the primary changed
 }
 
 // A HostStatus is a host with its state in gossip.
@@ -74,7 +79,7 @@ func (s *Service) Status(ctx context.Context, az acl.Authorizer, _ *struct{}) (S
 	}
 	hidden := func(node string) bool { return !az.Allow(acl.Node, node, acl.Read) }
 	revision, voters := a.Revision(), s.cfg.Voters()
-	return scan.Value(ctx, s.cfg.Log.DB(), az, func(tx *state.Tx) (Status, error) {
+	status, err := scan.Value(ctx, s.cfg.Log.DB(), az, func(tx *state.Tx) (Status, error) {
 		status := Status{Datacenter: a.Settings.Datacenter, Domain: a.Settings.Domain, CertificateLifetime: a.Settings.Lifetime.String(),
 			ServerNames: a.Settings.ServerNames, Domains: root.PermittedDNSDomains, CAHash: CAHash(root), CANotAfter: acl.TimestampOf(root.NotAfter),
 			Rotation: a.step(), Voters: voters, Hosts: []HostStatus{}}
@@ -87,6 +92,8 @@ func (s *Service) Status(ctx context.Context, az acl.Authorizer, _ *struct{}) (S
 		status.IncompleteRemovals = slices.DeleteFunc(s.incompleteRemovals(tx), hidden)
 		return status, nil
 	})
+	s.describeFederation(c, &status)
+	return status, err
 }
 
 func (s *Service) hostStatus(h *Host, revision string) HostStatus {

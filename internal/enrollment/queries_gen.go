@@ -108,15 +108,31 @@ func (z *HostStatus) Msgsize() (s int) {
 func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(13)
-	var zb0001Mask uint16 /* 13 bits */
+	zb0001Len := uint32(17)
+	var zb0001Mask uint32 /* 17 bits */
 	_ = zb0001Mask
 	if z.IncompleteRemovals == nil {
 		zb0001Len--
 		zb0001Mask |= 0x1000
 	}
+	if z.Primary == "" {
+		zb0001Len--
+		zb0001Mask |= 0x2000
+	}
+	if z.Datacenters == nil {
+		zb0001Len--
+		zb0001Mask |= 0x4000
+	}
+	if z.SyncError == "" {
+		zb0001Len--
+		zb0001Mask |= 0x8000
+	}
+	if z.NeedsRestart == false {
+		zb0001Len--
+		zb0001Mask |= 0x10000
+	}
 	// variable map header, size zb0001Len
-	o = append(o, 0x80|uint8(zb0001Len))
+	o = msgp.AppendMapHeader(o, zb0001Len)
 
 	// skip if no fields are to be emitted
 	if zb0001Len != 0 {
@@ -206,6 +222,33 @@ func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 			for za0006 := range z.IncompleteRemovals {
 				o = msgp.AppendString(o, z.IncompleteRemovals[za0006])
 			}
+		}
+		if (zb0001Mask & 0x2000) == 0 { // if not omitted
+			// string "Primary"
+			o = append(o, 0xa7, 0x50, 0x72, 0x69, 0x6d, 0x61, 0x72, 0x79)
+			o = msgp.AppendString(o, z.Primary)
+		}
+		if (zb0001Mask & 0x4000) == 0 { // if not omitted
+			// string "Datacenters"
+			o = append(o, 0xab, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72, 0x73)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Datacenters)))
+			for za0007 := range z.Datacenters {
+				o, err = z.Datacenters[za0007].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Datacenters", za0007)
+					return
+				}
+			}
+		}
+		if (zb0001Mask & 0x8000) == 0 { // if not omitted
+			// string "SyncError"
+			o = append(o, 0xa9, 0x53, 0x79, 0x6e, 0x63, 0x45, 0x72, 0x72, 0x6f, 0x72)
+			o = msgp.AppendString(o, z.SyncError)
+		}
+		if (zb0001Mask & 0x10000) == 0 { // if not omitted
+			// string "NeedsRestart"
+			o = append(o, 0xac, 0x4e, 0x65, 0x65, 0x64, 0x73, 0x52, 0x65, 0x73, 0x74, 0x61, 0x72, 0x74)
+			o = msgp.AppendBool(o, z.NeedsRestart)
 		}
 	}
 	return
@@ -410,6 +453,43 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "Primary":
+			z.Primary, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Primary")
+				return
+			}
+		case "Datacenters":
+			var zb0008 uint32
+			zb0008, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Datacenters")
+				return
+			}
+			if cap(z.Datacenters) >= int(zb0008) {
+				z.Datacenters = (z.Datacenters)[:zb0008]
+			} else {
+				z.Datacenters = make([]DatacenterStatus, zb0008)
+			}
+			for za0007 := range z.Datacenters {
+				bts, err = z.Datacenters[za0007].UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Datacenters", za0007)
+					return
+				}
+			}
+		case "SyncError":
+			z.SyncError, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "SyncError")
+				return
+			}
+		case "NeedsRestart":
+			z.NeedsRestart, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "NeedsRestart")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -424,7 +504,7 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Status) Msgsize() (s int) {
-	s = 1 + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 7 + msgp.StringPrefixSize + len(z.Domain) + 20 + msgp.StringPrefixSize + len(z.CertificateLifetime) + 12 + msgp.ArrayHeaderSize
+	s = 3 + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 7 + msgp.StringPrefixSize + len(z.Domain) + 20 + msgp.StringPrefixSize + len(z.CertificateLifetime) + 12 + msgp.ArrayHeaderSize
 	for za0001 := range z.ServerNames {
 		s += msgp.StringPrefixSize + len(z.ServerNames[za0001])
 	}
@@ -448,6 +528,11 @@ func (z *Status) Msgsize() (s int) {
 	for za0006 := range z.IncompleteRemovals {
 		s += msgp.StringPrefixSize + len(z.IncompleteRemovals[za0006])
 	}
+	s += 8 + msgp.StringPrefixSize + len(z.Primary) + 12 + msgp.ArrayHeaderSize
+	for za0007 := range z.Datacenters {
+		s += z.Datacenters[za0007].Msgsize()
+	}
+	s += 10 + msgp.StringPrefixSize + len(z.SyncError) + 13 + msgp.BoolSize
 	return
 }
 

@@ -36,6 +36,7 @@ type Removed struct {
 	Host      *Host        `json:",omitempty"` // absent if the host had been removed before
 	JoinToken *TokenRecord `json:",omitempty"` // the token that it joined with, if that is still valid
 	Blocked   bool         // no host can take the name
+	Federated bool         `json:",omitempty" msg:"Federated,omitempty"` // a server also had the WAN gossip key and its datacenter's credentials
 }
 
 // Remove serves RemoveMethod. It requires acl:write and operator:write.
@@ -44,8 +45,8 @@ func (s *Service) Remove(ctx context.Context, az acl.Authorizer, r *RemoveReques
 		return result, err
 	}
 	var id string
-	err = s.update(ctx, func(tx *state.Tx, _ *Cluster) (*Change, error) {
-		result = Removed{Blocked: !r.Free}
+	err = s.update(ctx, func(tx *state.Tx, c *Cluster) (*Change, error) {
+		result = Removed{Blocked: !r.Free, Federated: c.Federation != nil}
 		h := FindHost(tx, r.Node)
 		if h == nil {
 			return s.planRepeat(ctx, tx, r)

@@ -162,32 +162,50 @@ func (z RemoveRequest) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Removed) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
-	// string "Host"
-	o = append(o, 0x83, 0xa4, 0x48, 0x6f, 0x73, 0x74)
-	if z.Host == nil {
-		o = msgp.AppendNil(o)
-	} else {
-		o, err = z.Host.MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Host")
-			return
+	// check for omitted fields
+	zb0001Len := uint32(4)
+	var zb0001Mask uint8 /* 4 bits */
+	_ = zb0001Mask
+	if z.Federated == false {
+		zb0001Len--
+		zb0001Mask |= 0x8
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Host"
+		o = append(o, 0xa4, 0x48, 0x6f, 0x73, 0x74)
+		if z.Host == nil {
+			o = msgp.AppendNil(o)
+		} else {
+			o, err = z.Host.MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Host")
+				return
+			}
+		}
+		// string "JoinToken"
+		o = append(o, 0xa9, 0x4a, 0x6f, 0x69, 0x6e, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+		if z.JoinToken == nil {
+			o = msgp.AppendNil(o)
+		} else {
+			o, err = z.JoinToken.MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "JoinToken")
+				return
+			}
+		}
+		// string "Blocked"
+		o = append(o, 0xa7, 0x42, 0x6c, 0x6f, 0x63, 0x6b, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Blocked)
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "Federated"
+			o = append(o, 0xa9, 0x46, 0x65, 0x64, 0x65, 0x72, 0x61, 0x74, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.Federated)
 		}
 	}
-	// string "JoinToken"
-	o = append(o, 0xa9, 0x4a, 0x6f, 0x69, 0x6e, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	if z.JoinToken == nil {
-		o = msgp.AppendNil(o)
-	} else {
-		o, err = z.JoinToken.MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "JoinToken")
-			return
-		}
-	}
-	// string "Blocked"
-	o = append(o, 0xa7, 0x42, 0x6c, 0x6f, 0x63, 0x6b, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Blocked)
 	return
 }
 
@@ -249,6 +267,12 @@ func (z *Removed) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Blocked")
 				return
 			}
+		case "Federated":
+			z.Federated, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Federated")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -275,6 +299,6 @@ func (z *Removed) Msgsize() (s int) {
 	} else {
 		s += z.JoinToken.Msgsize()
 	}
-	s += 8 + msgp.BoolSize
+	s += 8 + msgp.BoolSize + 10 + msgp.BoolSize
 	return
 }

@@ -9,8 +9,8 @@ import (
 	"lictor/internal/state"
 )
 
-// A Carrier keeps the CA, the hosts with their ACL tokens, the join tokens and the removals across a snapshot restore.
-// It implements raftstore.Carrier.
+// A Carrier keeps the CA, the federation, the hosts, their ACL tokens, the join tokens and the removals across a snapshot
+// restore. It implements raftstore.Carrier.
 type Carrier struct{ Service *Service }
 
 // HasRows reports whether the cluster uses enrollment.
@@ -31,6 +31,12 @@ func (Carrier) Carry(tx, current *state.Tx) (features []string) {
 		return nil
 	}
 	c := *ClusterOf(current)
+	for _, t := range FederationOf(tx).replicationTokens(tx) {
+		aclstore.Tokens.Delete(tx, t)
+	}
+	for _, t := range c.Federation.replicationTokens(current) {
+		aclstore.ReplaceToken(tx, *t)
+	}
 	if c.Rebuilding {
 		c.Rebuilding, c.RebuildTime = false, acl.TimestampOf(time.Now())
 		c.Adopted = ClusterOf(tx) != nil && ClusterOf(tx).Adopted
@@ -51,6 +57,9 @@ func (Carrier) Carry(tx, current *state.Tx) (features []string) {
 		aclstore.ReplaceToken(tx, *t)
 	}
 	aclstore.KeepBootstrapped(tx, current)
+	if c.Federation != nil { // 0.6.0 would drop it
+		return []string{Feature, "v0.7.0"}
+	}
 	return []string{Feature}
 }
 

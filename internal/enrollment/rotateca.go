@@ -28,6 +28,9 @@ func (s *Service) RotateCA(ctx context.Context, az acl.Authorizer, r *RotateRequ
 	for start := time.Now(); ; {
 		var behind []string
 		err := s.update(ctx, func(tx *state.Tx, c *Cluster) (*Change, error) {
+			if err := requirePrimary(c.Federation, s.cfg.Datacenter); err != nil {
+				return nil, err
+			}
 			next, err := c.Authority.rotate(r)
 			if err != nil || next == nil {
 				return nil, err
@@ -36,6 +39,9 @@ func (s *Service) RotateCA(ctx context.Context, az acl.Authorizer, r *RotateRequ
 				return nil, err
 			}
 			if behind, err = s.checkHosts(tx, c, r); err != nil {
+				return nil, err
+			}
+			if behind, err = s.checkDatacenters(c, r); err != nil {
 				return nil, err
 			}
 			if err := s.cfg.Evict(ctx); err != nil { // a removal may have been interrupted
@@ -80,10 +86,25 @@ func (a Authority) rotate(r *RotateRequest) (_ *Authority, err error) {
 	case r.Step == StepFinish && last == StepSwitch:
 		a.Previous = ""
 	default:
-		due := map[string]string{"": StepTrust, StepTrust: StepSwitch, StepSwitch: StepFinish}[last]
-		return nil, rpc.Errorf(rpc.Invalid, "run lictor cluster rotate-ca %s first", due)
+		return nil, rpc.Errorf(rpc.Invalid, "run lictor cluster rotate-ca %s first", nextStep(last))
 	}
 	return &a, err
+}
+
+func nextStep(last string) string {
+	return map[string]string{"": StepTrust, StepTrust: StepSwitch, StepSwitch: StepFinish}[last]
+}
+
+// checkDatacenters is checkHosts for the hosts of the secondary datacenters.
+func (s *Service) checkDatacenters(c *Cluster, r *RotateRequest) (lagging []string, err error) {
+	if r.Force || r.Step == StepTrust {
+		return nil, nil
+	}
+	if lagging = s.lagging(c.Federation, func(p Progress) bool { return p.Revision == c.Authority.Revision() }); len(lagging) > 0 {
+		err = rpc.Errorf(rpc.Conflict, "these datacenters have not completed the %s step: %s. "+
+			"Run lictor cluster status there and try again, or use -force", c.Authority.step(), listNames(lagging))
+	}
+	return lagging, err
 }
 
 // checkHosts returns an error if the step would cut off agents, and those of them that will catch up by themselves.

@@ -49,7 +49,14 @@ type Config struct {
 	// PrepareEviction returns an error if Raft cannot spare an agent. Evict applies the stored evictions to Raft and the catalog.
 	PrepareEviction func(ctx context.Context, node, id string) error
 	Evict           func(context.Context) error
+
+	Primary        string                 // the primary datacenter with which this server started
+	WANServers     func() []gossip.Member // empty until the cluster is federated
+	CallDatacenter CallFunc               // nil unless this server is enrolled
 }
+
+// A CallFunc sends SyncMethod to another datacenter, with proof of this server's certificate.
+type CallFunc func(context.Context, Peer, *SyncRequest) (*SyncResponse, error)
 
 // A Service serves the enrollment RPCs on the leader.
 type Service struct {
@@ -60,6 +67,7 @@ type Service struct {
 	writing  *semaphore.Weighted // held from reading the tables until the Change is applied, and during a restore
 	joining  ctxmutex.Mutex      // held during a join, so that other writes wait behind at most one
 	rotating ctxmutex.Mutex      // held during a gossip key rotation
+	contacts contacts
 }
 
 // Enrollment requests per second.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"lictor/internal/acl"
@@ -35,11 +36,20 @@ func (s *Service) CreateToken(ctx context.Context, az acl.Authorizer, r *TokenRe
 		if err != nil {
 			return nil, err
 		}
+		change := new(Change)
+		if r.Role == RoleDatacenter {
+			token.Datacenter = r.Datacenter
+			if change.Cluster, err = s.planFederation(tx, c, r.Datacenter); err != nil {
+				return nil, err
+			}
+		}
 		record := token.record(r.Description, ttl)
+		record.Datacenter = r.Datacenter
 		record.MaxUses, record.DNSNames, record.IPAddresses, record.ReuseNames = r.MaxUses, r.DNSNames, r.IPAddresses, r.ReuseNames
 		created = CreatedToken{TokenRecord: record.redacted(), Token: token.Encode()}
-		evicted, err := evictJoinToken(tx)
-		return &Change{DeleteJoinTokens: evicted, JoinTokens: []TokenRecord{record}}, err
+		change.JoinTokens = []TokenRecord{record}
+		change.DeleteJoinTokens, err = evictJoinToken(tx)
+		return change, err
 	})
 	return created, err
 }
@@ -50,7 +60,7 @@ func (r *TokenRequest) normalize() (ttl time.Duration, err error) {
 		return 0, rpc.Errorf(rpc.Invalid, "TTL must be a duration such as 24h, or 0 for no expiry")
 	}
 	switch {
-	case r.ReuseNames && r.Role == RoleServer:
+	case r.ReuseNames && r.Role != RoleClient:
 		return 0, rpc.Errorf(rpc.Invalid, "only a join token for clients can reuse names")
 	case r.MaxUses < 0:
 		return 0, rpc.Errorf(rpc.Invalid, "MaxUses must not be negative")
@@ -64,8 +74,23 @@ func (r *TokenRequest) normalize() (ttl time.Duration, err error) {
 			return 0, rpc.Errorf(rpc.Invalid, "%.64q is not an IP address", text)
 		}
 	}
+	if r.Role == RoleDatacenter || r.Datacenter != "" {
+		return ttl, r.normalizeDatacenter()
+	}
 	r.DNSNames, err = normalizeNames(r.DNSNames, true)
 	return ttl, cmp.Or(validateRole(r.Role), err)
+}
+
+func (r *TokenRequest) normalizeDatacenter() error {
+	r.Datacenter = strings.ToLower(r.Datacenter)
+	if strings.Contains(r.Datacenter, ".") || !dnsPattern.MatchString(r.Datacenter) {
+		return rpc.Errorf(rpc.Invalid, "a datacenter's name must have 1 to 63 letters, digits, dashes and underscores, and not begin with a dash")
+	}
+	if r.Role != RoleDatacenter || r.MaxUses > 1 || len(r.DNSNames)+len(r.IPAddresses) > 0 {
+		return rpc.Errorf(rpc.Invalid, "a join token for a datacenter has the role %q, a single use, and no DNS names or IP addresses", RoleDatacenter)
+	}
+	r.MaxUses = 1
+	return nil
 }
 
 // checkNames refuses DNS names that certificates would lack.

@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"strings"
 
 	"lictor/internal/foundation/pki"
 )
@@ -26,6 +27,21 @@ func VerifyServer(chain []*x509.Certificate, serverName string, t Trust) error {
 		return fmt.Errorf("verify the server against the cluster's CA: %w", err)
 	}
 	return nil
+}
+
+// Verify checks that the certificates from a TLS handshake are those of one of the peer's servers.
+func (p Peer) Verify(chain []*x509.Certificate, domain string) error {
+	datacenter := p.Datacenter
+	if datacenter == "" && len(chain) > 0 {
+		datacenter, _, _ = strings.Cut(strings.TrimPrefix(chain[0].Subject.CommonName, RoleServer+"."), ".")
+	}
+	name := ServerName(datacenter, domain)
+	if p.CAHash != "" {
+		if err := VerifyServer(chain, name, Trust{CAHash: p.CAHash}); err != nil || len(p.Roots) == 0 {
+			return err
+		}
+	}
+	return VerifyServer(chain, name, Trust{Roots: p.Roots})
 }
 
 func verify(chain []*x509.Certificate, name string, t Trust) error {

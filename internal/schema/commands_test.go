@@ -137,6 +137,12 @@ func TestEncodingOfCommands(t *testing.T) {
 				p.MutualTLSMode, p.AccessLogs, p.EnvoyExtensions, p.Upstreams[0].CentrallyConfigured = "", nil, nil, false
 			}
 		}
+		if change, ok := extended.(*enrollment.Change); ok {
+			checkGolden(t, fmt.Sprintf("testdata/federation-%03d-", kind.ID), extended)
+			for _, c := range []*enrollment.Change{change, original.(*enrollment.Change)} {
+				c.DeleteACLTokens, c.Cluster.Federation, c.JoinTokens[0].Datacenter = nil, nil, ""
+			}
+		}
 		if rollback, ok := extended.(*history.Rollback); ok {
 			checkGolden(t, fmt.Sprintf("testdata/no-quota-%03d-", kind.ID), extended)
 			original.(*history.Rollback).NoQuota, rollback.NoQuota = false, false

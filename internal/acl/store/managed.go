@@ -24,6 +24,11 @@ func DNSGrants() Grants {
 	return Grants{TemplatedPolicies: []TemplatedPolicy{{TemplateID: t.id, TemplateName: t.TemplateName}}}
 }
 
+// ManagementGrants returns all permissions.
+func ManagementGrants() Grants {
+	return Grants{Policies: []Link{{ID: globalManagementID, Name: globalManagement}}}
+}
+
 // NewPolicy returns the command that creates a policy, or replaces the one with this name. It does not validate the rules.
 func NewPolicy(tx *state.Tx, name, description, rules string) *SetPolicy {
 	p := Policy{ID: uuid.NewString(), Name: name, Description: description, Rules: rules}

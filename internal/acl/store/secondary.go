@@ -15,9 +15,6 @@ import (
 
 // Own registers the RPCs that a secondary datacenter forwards to the primary.
 func (s *Service) Own(r *rpc.Registry[acl.Authorizer]) {
-	if s.Primary == "" {
-		return
-	}
 	rpc.RouteToPrimary(r, SetPolicyMethod, func(context.Context, rpc.Header, *PolicyChange) bool { return true })
 	rpc.RouteToPrimary(r, DeletePolicyMethod, func(context.Context, rpc.Header, *ByID) bool { return true })
 	rpc.RouteToPrimary(r, SetRoleMethod, func(context.Context, rpc.Header, *RoleChange) bool { return true })

@@ -27,7 +27,11 @@ type createCommand struct {
 	lifetime  time.Duration
 	outputDir string
 	snapshot  string
-	authority *enrollment.Authority // from the snapshot, or nil
+	source    *enrollment.Cluster // the CA and the federation, from the snapshot or the primary datacenter; nil for a new CA
+
+	tokenFile string
+	token     enrollment.JoinToken
+	primary   []string // addresses
 }
 
 // nameFlags add DNS names to a new CA.
@@ -49,18 +53,20 @@ func NewCreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.DurationVar(&cmd.lifetime, "cert-lifetime", 0, lifetimeHelp)
 	fs.StringVar(&cmd.outputDir, "output-dir", ".", "The `directory` for the tokens and the CA certificate. No file is overwritten.")
 	fs.StringVar(&cmd.snapshot, "from-snapshot", "", "Rebuild a lost cluster from this snapshot `file`, with its CA, hosts and data.")
+	fs.StringVar(&cmd.tokenFile, "token-file", "", "Create a secondary datacenter with the token in this `file`, from lictor cluster datacenter token. "+
+		"ADDRESS is a server of the primary.")
 	return func(ctx context.Context, args []string) error {
-		if err := cli.NoArguments(args); err != nil {
+		if err := cmd.readSnapshot(); err != nil {
 			return err
 		}
-		if err := cmd.readSnapshot(); err != nil {
+		if err := cmd.readToken(args); err != nil {
 			return err
 		}
 		r := &cmd.requested
 		r.Server, r.Datacenter, r.Domain = new(true), strings.ToLower(r.Datacenter), strings.ToLower(strings.Trim(r.Domain, "."))
 		err := cmd.load(cmd.configDir)
 		if err == nil {
-			err = cmd.update(cmd.prepare)
+			err = cmd.update(func(state *enroll.Host) error { return cmd.prepare(ctx, state) })
 		}
 		if err != nil {
 			return hostError("creating the cluster", err)
@@ -74,7 +80,7 @@ func (cmd *createCommand) readSnapshot() error {
 	if cmd.snapshot == "" {
 		return nil
 	}
-	if cmd.requested.Datacenter != "" || cmd.requested.Domain != "" || cmd.lifetime != 0 || len(cmd.names.servers)+len(cmd.names.domains) > 0 {
+	if cmd.requested.Datacenter != "" || cmd.requested.Domain != "" || cmd.hasCertificateFlags() {
 		return cli.Failf("-from-snapshot cannot be combined with -datacenter, -domain, -dns-name, -dns-domain or -cert-lifetime: the snapshot sets them")
 	}
 	file, err := os.Open(cmd.snapshot)
@@ -82,16 +88,23 @@ func (cmd *createCommand) readSnapshot() error {
 		return cli.Failf("Error opening snapshot file: %w", err)
 	}
 	defer file.Close()
-	if cmd.authority, err = schema.ReadAuthority(file); err != nil {
+	if cmd.source, err = schema.ReadCluster(file); err != nil {
 		return cli.Failf("Error reading %s: %w", cmd.snapshot, err)
 	}
-	cmd.requested.Datacenter, cmd.requested.Domain = cmd.authority.Settings.Datacenter, cmd.authority.Settings.Domain
+	cmd.requested.Datacenter, cmd.requested.Domain = cmd.source.Authority.Settings.Datacenter, cmd.source.Authority.Settings.Domain
 	return nil
 }
 
+func (cmd *createCommand) hasCertificateFlags() bool {
+	return cmd.lifetime != 0 || len(cmd.names.servers)+len(cmd.names.domains) > 0
+}
+
 // prepare saves a founding record, or continues with that of an earlier run.
-func (cmd *createCommand) prepare(state *enroll.Host) error {
+func (cmd *createCommand) prepare(ctx context.Context, state *enroll.Host) error {
 	switch pending := state.Founding(); {
+	case cmd.tokenFile != "" && state.Enrolled() && !state.CreatedWith(cmd.token):
+		return fmt.Errorf("%s already belongs to a cluster: use an empty data directory. A former member returns with lictor cluster datacenter join",
+			cmd.config.DataDir())
 	case pending != nil && pending.Rebuild == (cmd.snapshot != ""):
 		if err := cmd.checkPending(state, pending); err != nil {
 			return err
@@ -99,7 +112,7 @@ func (cmd *createCommand) prepare(state *enroll.Host) error {
 		cmd.console.Printf("==> Continuing with the cluster that an earlier run prepared in %s\n", cmd.config.DataDir())
 		return cmd.writeOutputs(pending)
 	case pending == nil && !state.Enrolled():
-		return cmd.enrollFirst(cmd.found)
+		return cmd.enrollFirst(func(state *enroll.Host) error { return cmd.found(ctx, state) })
 	case cmd.snapshot != "":
 		return fmt.Errorf("%s already belongs to a cluster, so nothing was restored. Use lictor snapshot restore, or an empty data directory",
 			cmd.config.DataDir())
@@ -146,7 +159,10 @@ func hasSnapshot(state *enroll.Host, path string) (bool, error) {
 	return bytes.Equal(requested.Sum(nil), saved.Sum(nil)), err
 }
 
-func (cmd *createCommand) found(state *enroll.Host) error {
+func (cmd *createCommand) found(ctx context.Context, state *enroll.Host) error {
+	if err := cmd.joinFederation(ctx, state); err != nil {
+		return err
+	}
 	founding, err := cmd.newFounding()
 	if err != nil {
 		return err
@@ -170,17 +186,18 @@ func (cmd *createCommand) found(state *enroll.Host) error {
 }
 
 func (cmd *createCommand) newFounding() (founding *enrollment.Founding, err error) {
-	id, authority := cmd.config.Identity(), cmd.authority
-	if authority == nil {
-		authority, err = enrollment.NewAuthority(enrollment.Settings{
+	id, source := cmd.config.Identity(), cmd.source
+	if source == nil {
+		authority, err := enrollment.NewAuthority(enrollment.Settings{
 			Datacenter: id.Datacenter, Domain: id.Domain, Lifetime: cmd.lifetime, ServerNames: cmd.names.servers, Domains: cmd.names.domains,
 		})
 		if err != nil {
 			return nil, err
 		}
+		source = &enrollment.Cluster{Authority: *authority}
 	}
-	if founding, err = enrollment.NewFounding(authority, id.Node); err == nil {
-		founding.Rebuild = cmd.snapshot != ""
+	if founding, err = enrollment.NewFounding(&source.Authority, id.Node); err == nil {
+		founding.Rebuild, founding.Federation = cmd.snapshot != "", source.Federation
 	}
 	return founding, err
 }
@@ -195,6 +212,9 @@ func (cmd *createCommand) rebuild(state *enroll.Host, founding *enrollment.Found
 		return err
 	}
 	cmd.console.Warnf("Warning: hosts that were removed and tokens that were revoked after the snapshot are valid again. Remove and revoke them again.\n")
+	if founding.Federation != nil && !founding.IsSecondary() {
+		cmd.console.Warnf("Warning: this cluster will join its federation as the primary. Repeat any later retirement and WAN key rotation.\n")
+	}
 	return nil
 }
 
@@ -211,8 +231,8 @@ func outputs(f *enrollment.Founding) []output {
 		{"client.token", f.ClientToken + "\n", 0o600},
 		{"ca.pem", strings.Join(f.Authority.Roots(), ""), 0o644},
 	}
-	if f.Rebuild {
-		return files // the snapshot has the web UI's token
+	if !f.HasUIToken() {
+		return files
 	}
 	return slices.Insert(files, 1, output{"ui.token", f.UIToken + "\n", 0o600})
 }
@@ -241,6 +261,10 @@ func (cmd *createCommand) writeOutputs(f *enrollment.Founding) error {
 		paths = append(paths, path)
 	}
 	cmd.console.Printf("==> Wrote %s\n", strings.Join(paths, ", "))
+	if f.IsSecondary() {
+		cmd.console.Printf("==> %s is a secondary of %s. This management token works only here, and the primary's works everywhere\n",
+			cmd.config.Node.Datacenter, f.Federation.Primary())
+	}
 	if cmd.config.Network.Endpoints.Advertise.IsLoopback() && cmd.settings.Bind == "" {
 		cmd.console.Printf("==> Other hosts cannot join a server on loopback. Repeat this command with -bind, which IPv6 always needs, and restart the agent\n")
 		return nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"net"
-	"slices"
 	"strings"
 	"time"
 
@@ -25,12 +24,10 @@ func NewJoin(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.StringVar(&h.agentFlags, "agent-flags", "", "The `flags` of the agent's command line, separated by spaces, if it gets settings from there.")
 	return func(ctx context.Context, args []string) error {
 		h.requested.Enrollment.Servers = args
-		switch {
-		case slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }):
-			return cli.Failf("Flags must come before the addresses")
-		case slices.ContainsFunc(args, isJoinToken): // it would be sent to a DNS resolver
-			return cli.Failf("An argument is a join token. Pass it with -token-file")
-		case len(args) == 0 && !*adopt:
+		if err := checkAddresses(args); err != nil {
+			return err
+		}
+		if len(args) == 0 && !*adopt {
 			return cli.Usagef("Expected the address of a server")
 		}
 		token, err := h.readJoinToken(*tokenFile)
@@ -52,22 +49,32 @@ func isJoinToken(text string) bool {
 	return err == nil
 }
 
-// readJoinToken returns the token in a file, if one is named, and requests its role, datacenter and domain.
-func (h *host) readJoinToken(file string) (string, error) {
+// readJoinToken returns the token in a file, if one is named.
+func readJoinToken(c *cli.Console, file string) (text string, token enrollment.JoinToken, err error) {
 	if file == "" {
-		return "", nil
+		return "", token, nil
 	}
 	if isJoinToken(file) {
-		return "", errors.New("-token-file takes the name of a file, not the token")
+		return "", token, errors.New("-token-file takes the name of a file, not the token")
 	}
-	text, err := h.console.ReadText(file)
-	if err != nil {
+	if text, err = c.ReadText(file); err != nil {
+		return "", token, err
+	}
+	token, err = enrollment.ParseJoinToken(text)
+	return strings.TrimSpace(text), token, err
+}
+
+// readJoinToken also requests the token's role, datacenter and domain.
+func (h *host) readJoinToken(file string) (string, error) {
+	text, token, err := readJoinToken(h.console, file)
+	if err != nil || file == "" {
 		return "", err
 	}
-	text = strings.TrimSpace(text)
-	token, err := enrollment.ParseJoinToken(text)
+	if token.Role == enrollment.RoleDatacenter {
+		return "", errors.New("it creates a datacenter: give it to lictor cluster create")
+	}
 	h.requested.Server, h.requested.Datacenter, h.requested.Domain = new(token.Role == enrollment.RoleServer), token.Datacenter, token.Domain
-	return text, err
+	return text, nil
 }
 
 func (h *host) join(ctx context.Context, token string) error {

@@ -65,5 +65,10 @@ func printRemoval(c *cli.Console, node string, r enrollment.Removed) {
 			[]string{"The CA's signing key", "lictor cluster rotate-ca"},
 			[]string{"Every ACL token, including management tokens", "lictor acl token clone, then lictor acl token delete"})
 	}
+	if r.Host.Role == enrollment.RoleServer && r.Federated {
+		rows = append(rows,
+			[]string{"In a secondary, its datacenter's credentials", "lictor cluster datacenter retire, then token and join"},
+			[]string{"The WAN gossip key", "lictor cluster rotate-gossip-key -wan"})
+	}
 	cli.WriteColumns(c.Out, rows, "    ")
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"flag"
 	"net/http"
+	"net/url"
+	"strconv"
 	"strings"
 
 	"lictor/cmd/lictor/cli"
@@ -13,11 +15,19 @@ import (
 
 // NewRotateGossipKey implements "lictor cluster rotate-gossip-key".
 func NewRotateGossipKey(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	wan := fs.Bool("wan", false, "Replace the WAN key of all datacenters instead of this one's LAN key. Run it in the primary.")
+	force := fs.Bool("force", false, "With -wan: continue although a datacenter lags. It leaves WAN gossip until it reaches the primary.")
 	return withClient(c.ClientFlags(fs), func(ctx context.Context, api *apiclient.Client) error {
-		if err := api.Put(ctx, clusterPath+"/rotate-gossip-key", nil, nil); err != nil {
-			return cli.Failf("Error rotating the gossip key: %w", err)
+		request, key := apiclient.Request{Method: http.MethodPut, Path: clusterPath + "/rotate-gossip-key"}, "gossip key"
+		if *wan { // a route of its own, because an older agent would ignore a parameter
+			request.Path, request.Query, key = clusterPath+"/rotate-wan-key", url.Values{"force": {strconv.FormatBool(*force)}}, "WAN gossip key"
+		} else if *force {
+			return cli.Failf("-force needs -wan")
 		}
-		c.Printf("==> Replaced the gossip key\n")
+		if err := api.Call(ctx, request, nil); err != nil {
+			return cli.Failf("Error rotating the %s: %w", key, err)
+		}
+		c.Printf("==> Replaced the %s\n", key)
 		return nil
 	})
 }
@@ -62,7 +72,7 @@ func newCAStep(fs *flag.FlagSet, c *cli.Console, step, done string) cli.RunFunc 
 	if step == enrollment.StepTrust {
 		names.declare(fs)
 	} else {
-		fs.BoolVar(&force, "force", false, "Continue although live agents have not received the previous step.")
+		fs.BoolVar(&force, "force", false, "Continue although live agents or datacenters have not received the previous step.")
 	}
 	return withClient(c.ClientFlags(fs), func(ctx context.Context, api *apiclient.Client) error {
 		request := enrollment.RotateRequest{Step: step, Force: force, ServerNames: names.servers, Domains: names.domains}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"lictor/cmd/lictor/cli"
@@ -36,7 +37,8 @@ func NewStatus(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		r := statusReport{status, append(statusWarnings(status, time.Now()), settingWarnings(ctx, api)...)}
+		r := statusReport{status, statusWarnings(status, time.Now())}
+		r.Warnings = append(append(r.Warnings, federationWarnings(status)...), settingWarnings(ctx, api)...)
 		return report.Print(r, func() { r.print(c) })
 	}
 }
@@ -58,6 +60,14 @@ func (r statusReport) print(c *cli.Console) {
 		rows = append(rows, []string{h.Node, cmp.Or(h.Address, "-"), h.Role, h.Status, formatTime(h.NotAfter, "-")})
 	}
 	c.Columns(rows)
+	if len(r.Datacenters) > 0 {
+		rows = [][]string{{"Datacenter", "Role", "Live servers"}}
+		for _, d := range r.Datacenters {
+			rows = append(rows, []string{d.Name, d.Role, strconv.Itoa(d.LiveServers)})
+		}
+		c.Printf("\n")
+		c.Columns(rows)
+	}
 	if len(r.Blocked) > 0 {
 		c.Printf("Blocked names: %s\n", cli.QuoteNames(r.Blocked))
 	}
@@ -100,6 +110,21 @@ func statusWarnings(s enrollment.Status, now time.Time) []string {
 	warn(next != "", "a CA rotation is in progress: the next step is lictor cluster rotate-ca %s", next)
 	warn(len(behind) > 0, "the rotation's last step has not reached %s", cli.QuoteNames(behind))
 	warn(s.CANotAfter.Time().Sub(now) < caExpiryNotice, "the CA expires at %s: replace it with lictor cluster rotate-ca", formatTime(s.CANotAfter, "-"))
+	return warnings
+}
+
+func federationWarnings(s enrollment.Status) (warnings []string) {
+	if s.NeedsRestart {
+		warnings = append(warnings, fmt.Sprintf("the primary datacenter is now %s: %s", s.Primary, restartAdvice))
+	}
+	if s.SyncError != "" {
+		warnings = append(warnings, "this datacenter fails to follow the primary: "+s.SyncError)
+	}
+	for _, d := range s.Datacenters {
+		if d.Lagging {
+			warnings = append(warnings, fmt.Sprintf("datacenter %s is silent or lags behind a rotation: run lictor cluster status there", d.Name))
+		}
+	}
 	return warnings
 }
 

@@ -21,8 +21,12 @@ var unexercised = map[string]string{
 	"DELETE /v1/operator/raft/peer":          "needs a second server; only its permission and its error are checked",
 	"POST /v1/operator/raft/transfer-leader": "needs a second server; only its permission and its error are checked",
 
-	"DELETE /v1/operator/cluster/host/{node}": "needs an enrolled host; only its permission and its error are checked",
-	"POST /v1/operator/accept-source":         "needs a rebuilt datacenter; only its permission and its error are checked",
+	"DELETE /v1/operator/cluster/host/{node}":     "needs an enrolled host; only its permission and its error are checked",
+	"PUT /v1/operator/cluster/datacenter/join":    "needs a second datacenter; only its permission and its error are checked",
+	"PUT /v1/operator/cluster/datacenter/retire":  "needs a second datacenter; only its permission and its error are checked",
+	"PUT /v1/operator/cluster/datacenter/promote": "needs a federation; only its permission and its error are checked",
+	"PUT /v1/operator/cluster/rotate-wan-key":     "needs a federation; only its permission and its error are checked",
+	"POST /v1/operator/accept-source":             "needs a rebuilt datacenter; only its permission and its error are checked",
 }
 
 // Every operation behaves as the route table declares, and its requests and responses match the OpenAPI file.

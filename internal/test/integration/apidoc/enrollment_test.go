@@ -36,6 +36,10 @@ func (c *contract) enrollment() {
 	c.do("DELETE /v1/operator/cluster/token/$joinToken")
 	c.do("PUT /v1/operator/cluster/rotate-ca", `{"Step": "trust"}`)
 	c.do("PUT /v1/operator/cluster/rotate-gossip-key")
+	for _, path := range []string{"datacenter/join", "datacenter/retire", "datacenter/promote"} {
+		c.expect(http.StatusBadRequest, c.request("PUT /v1/operator/cluster/"+path, "{}"))
+	}
+	c.expect(http.StatusBadRequest, c.request("PUT /v1/operator/cluster/rotate-wan-key?force"))
 	c.expect(http.StatusNotFound, c.request("DELETE /v1/operator/cluster/host/unknown?free"))
 	if got := c.send(c.request("DELETE /v1/operator/cluster/host/unknown?force=no")); got.status != http.StatusBadRequest {
 		c.t.Errorf("a flag that is no boolean: got %v", got)
