@@ -64,7 +64,7 @@ func (s *simulation) healthy() error {
 		if err := n.seesAlive("/v1/agent/members", len(n.cluster.Running())); err != nil {
 			return err
 		}
-		if err := n.seesAlive("/v1/agent/members?wan=1", 3*len(s.datacenters())); n.Server && !s.has(enrolled.name) && err != nil {
+		if err := n.seesAlive("/v1/agent/members?wan=1", 3*len(s.datacenters())); n.Server && (s.has(federation) || !s.has(enrolled.name)) && err != nil {
 			return err
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// enrolled is not among the drawn features, because it excludes federation. Its seeds check the usual guarantees while
-// certificates are renewed and the CA is rotated.
+// enrolled is not among the drawn features, because it replaces the setup. Its seeds check the usual guarantees while certificates
+// are renewed and the CA is rotated. In every other group, they have a secondary datacenter.
 var enrolled = feature{name: "enrollment", clients: []func(*client){(*client).rotateAgentCA}}
 
 // enrolledSeed is the position of the enrolled seed in each group.
@@ -21,7 +21,7 @@ func (c *client) rotateAgentCA() {
 		if step == "finish" && c.outages.anyOpen() {
 			continue
 		}
-		if c.anyAgent().request("PUT", "/v1/operator/cluster/rotate-ca", fmt.Sprintf(`{"Step": %q}`, step)).ok() {
+		if c.anyAgent().request("PUT", "/v1/operator/cluster/rotate-ca?dc="+primary, fmt.Sprintf(`{"Step": %q}`, step)).ok() {
 			c.history.remark("agent CA rotation: %s", step)
 			done++
 		}

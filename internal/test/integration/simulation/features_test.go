@@ -86,6 +86,7 @@ func newPlan(seed uint64, all bool) *plan {
 	for _, f := range share {
 		wanted[f.needs] = true
 	}
+	wanted[federation] = wanted[federation] || seed%(2*groupSize) == enrolledSeed
 	for _, f := range slices.Backward(features) {
 		if rng.IntN(100) < f.percent || wanted[f.name] || seed%groupSize == 0 || all {
 			p.features = append(p.features, f)
@@ -93,7 +94,7 @@ func newPlan(seed uint64, all bool) *plan {
 		}
 	}
 	slices.Reverse(p.features)
-	if seed%groupSize == enrolledSeed && !p.has(federation) {
+	if seed%groupSize == enrolledSeed && !all {
 		p.features = append(p.features, enrolled)
 	}
 	for _, f := range p.features {
@@ -123,6 +124,9 @@ func (p *plan) config(agent string) []string {
 	var fragments []string
 	for _, settings := range p.settings {
 		fragments = append(fragments, settings(agent))
+	}
+	if p.has(enrolled.name) { // enrollment supplies both
+		fragments = append(fragments, fmt.Sprintf(`primary_datacenter = %q acl { tokens { replication = "" } }`, agent[:len(primary)]))
 	}
 	return fragments
 }

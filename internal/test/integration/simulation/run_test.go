@@ -94,7 +94,7 @@ func runSeed(t *testing.T, p *plan, total *tally) {
 		s.run()
 	}
 	if p.has(enrolled.name) {
-		testcluster.FederateEnrolled(t, managementToken, p.config, scenario)
+		testcluster.FederateEnrolled(t, len(p.datacenters()), managementToken, p.config, scenario)
 	} else {
 		testcluster.FederateWith(t, len(p.datacenters()), 3, 1, p.config, scenario)
 	}

@@ -30,20 +30,11 @@ func Federate(t *testing.T, datacenters, servers, clients int, extra string, sce
 // FederateWith is like Federate, but takes the HCL for each agent from a function of its name.
 func FederateWith(t *testing.T, datacenters, servers, clients int, hcl func(name string) []string, scenario func(f *Federation)) {
 	t.Helper()
-	tier.Slow(t)
-	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
-		f := &Federation{TB: t, Net: fakenet.New(uint64(len(t.Name())))}
+	inFederation(t, func(f *Federation, dir string) {
 		var wanSeeds []string
-		defer func() { // stop all datacenters before draining, because probes cross datacenters
-			for _, c := range f.All {
-				c.stopAgents()
-			}
-			time.Sleep(probeDrainTime)
-		}()
 		for i := range datacenters {
 			name := fmt.Sprintf("dc%d", i+1)
-			c := &Cluster{TB: t, Net: f.Net, dir: dir, extra: fmt.Sprintf("datacenter = %q", name), site: i + 1, wan: slices.Clone(wanSeeds)}
+			c := &Cluster{TB: f.TB, Net: f.Net, dir: dir, extra: fmt.Sprintf("datacenter = %q", name), site: i + 1, wan: slices.Clone(wanSeeds)}
 			f.All = append(f.All, c)
 			for k := range servers {
 				server := fmt.Sprintf("%s-s%d", name, k+1)
@@ -57,29 +48,51 @@ func FederateWith(t *testing.T, datacenters, servers, clients int, hcl func(name
 		}
 		f.WaitStable()
 		scenario(f)
+	})
+}
+
+// inFederation calls run in fake time, with a Federation to fill and a directory for it. It then checks the datacenters that still run.
+func inFederation(t *testing.T, run func(f *Federation, dir string)) {
+	t.Helper()
+	tier.Slow(t)
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		f := &Federation{TB: t, Net: fakenet.New(uint64(len(t.Name())))}
+		defer func() { // stop all datacenters before draining, because probes cross datacenters
+			for _, c := range f.All {
+				c.stopAgents()
+			}
+			time.Sleep(probeDrainTime)
+		}()
+		run(f, dir)
 		f.Net.HealAll()
 		f.WaitStable()
-		for _, c := range f.All {
+		for _, c := range f.running() {
 			c.checkReplicas()
 		}
 	})
 }
 
-// WaitStable waits until each datacenter is stable and all servers see each other in the WAN pool.
+// running returns the datacenters that have a running server.
+func (f *Federation) running() []*Cluster {
+	return slices.DeleteFunc(slices.Clone(f.All), func(c *Cluster) bool { return len(c.servers()) == 0 })
+}
+
+// WaitStable waits until each running datacenter is stable and all servers see each other in the WAN pool.
 func (f *Federation) WaitStable() {
 	f.Helper()
-	want := 0
-	for _, c := range f.All {
+	want, running := 0, f.running()
+	for _, c := range running {
 		c.WaitStable()
 		want += len(c.servers())
 	}
-	if f.All[0].all[0].Cfg.Enrollment.Enabled { // there is no WAN pool
+	if len(f.All) == 1 && f.All[0].all[0].Cfg.Enrollment.Enabled { // there is no WAN pool
 		return
 	}
 	f.All[0].Eventually("the servers of all datacenters see each other", func() bool {
-		for _, c := range f.All {
+		for _, c := range running {
 			for _, n := range c.servers() {
-				if n.countAlive("/v1/agent/members?wan=1") != want || len(n.Datacenters()) != len(f.All) {
+				if n.countAlive("/v1/agent/members?wan=1") != want || len(n.Datacenters()) != len(running) {
 					return false
 				}
 			}
