@@ -216,17 +216,21 @@ func (p *Pool) Rejoin() (done bool) {
 		return true
 	}
 	defer in.rejoining.Unlock()
-	in.announced = in.announced || (in.ctx.Err() == nil && p.announceJoin(in.ctx, in.serf))
 	missing := p.missingAddresses() // excludes failed members, which serf retries, and left ones
+	var attempts sync.WaitGroup     // in parallel, because a silent member takes up to the TCP timeout
 	tried := 0
 	for name, addr := range missing { // map order gives a random sample
 		if tried++; tried > rejoinSample || in.ctx.Err() != nil {
 			break
 		}
-		if _, err := in.serf.Memberlist().Join([]string{name + "/" + addr}); err != nil {
-			p.log.Debug("failed to rejoin previously known member", "member", name, "address", addr, "error", err)
-		}
+		attempts.Go(func() {
+			if _, err := in.serf.Memberlist().Join([]string{name + "/" + addr}); err != nil {
+				p.log.Debug("failed to rejoin previously known member", "member", name, "address", addr, "error", err)
+			}
+		})
 	}
+	in.announced = in.announced || (in.ctx.Err() == nil && p.announceJoin(in.ctx, in.serf))
+	attempts.Wait()
 	return in.ctx.Err() != nil || (len(missing) == 0 && in.announced)
 }
 

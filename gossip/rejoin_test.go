@@ -164,3 +164,31 @@ func TestRejoinAfterPrune(t *testing.T) {
 		s.until(time.Minute, "the member has failed", func() bool { return statusOf(a, "node3") == StatusFailed })
 	})
 }
+
+// Previous members that do not respond must not delay the rejoin of one that does.
+func TestRejoinDoesNotWaitForSilentMembers(t *testing.T) {
+	const members = 8
+	dir := t.TempDir()
+	simulate(t, func(s *sim) {
+		start := func() *Pool { return s.start(0, func(c *Config) { c.DataDir = dir }) }
+		p := start()
+		for i := 1; i <= members; i++ {
+			s.join(s.start(i, nil), 0)
+		}
+		s.until(time.Minute, "the pool has converged", func() bool { return alive(p) == members+1 })
+		time.Sleep(2 * rejoinWriteDelay)
+		for i := 2; i <= members; i++ {
+			s.kill(i)
+		}
+		for range 5 { // the order of the attempts is random
+			s.kill(0)
+			s.kill(1)
+			s.start(1, nil) // it knows nobody, so it cannot be the one that reconnects
+			if err := os.Remove(filepath.Join(dir, "serf", "local.snapshot")); err != nil {
+				t.Fatal(err)
+			}
+			p = start()
+			s.until(3*time.Second, "the agent has rejoined", func() bool { return statusOf(p, "node1") == StatusAlive })
+		}
+	})
+}
