@@ -26,7 +26,9 @@ type sockets struct{}
 
 // Listen listens for TCP. 0.0.0.0 and :: both cover every address family that the host has.
 func (sockets) Listen(addr netip.AddrPort) (net.Listener, error) {
-	l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr))
+	var c net.ListenConfig
+	c.SetMultipathTCP(false) // it can disable socket.LimitUnsent, and no agent dials with it
+	l, err := c.Listen(context.Background(), "tcp", net.TCPAddrFromAddrPort(addr).String())
 	if err != nil {
 		return nil, err
 	}

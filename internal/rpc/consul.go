@@ -47,7 +47,7 @@ func OpenConsul(ctx context.Context, conn net.Conn, c *tls.Config, protocol byte
 	case ProtocolConsulGRPC:
 		inner = consulGRPC
 	default:
-		discardOnClose(conn)
+		configureSocket(conn)
 	}
 	if c != nil {
 		if conn, err = startTLS(ctx, conn, c, consulTLS); err != nil {

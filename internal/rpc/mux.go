@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/sys/socket"
 )
 
 // Limits restricts the resources that unauthenticated clients can hold in a Mux. Zero values select the defaults.
@@ -128,6 +129,9 @@ func (m *Mux) route(conn net.Conn) {
 		return
 	}
 	conn.SetDeadline(time.Time{})
+	if a.protocol == ProtocolCalls || a.protocol >= ProtocolConsulRPC { // requests share these connections
+		socket.LimitUnsent(conn, maxUnsent)
+	}
 	conn = a.conn
 	// The per-client limit covers RPCs, transfers and Consul's protocols, which are numbered last, but not Raft or WAN gossip.
 	if a.protocol == ProtocolCalls || a.protocol == ProtocolBulk || a.protocol >= ProtocolConsulRPC {

@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"lictor/internal/foundation/sys/socket"
 )
 
 // A Target identifies a node to call.
@@ -201,7 +203,7 @@ func (p *Pool) connect(ctx context.Context, entry *poolEntry) {
 	defer entry.cancel()
 	conn, frames, err := p.dial(ctx, entry.target, ProtocolCalls)
 	if err == nil {
-		discardOnClose(conn)
+		configureSocket(conn)
 		entry.conn = newClientConn(p, entry, conn, frames)
 	}
 	if entry.err = err; !p.publish(entry) {
@@ -221,12 +223,13 @@ func (p *Pool) connect(ctx context.Context, entry *poolEntry) {
 	p.remove(entry)
 }
 
-// discardOnClose makes the kernel discard unsent data when conn is closed. Otherwise a request abandoned during a partition could
-// be delivered and executed when the partition heals.
-func discardOnClose(conn net.Conn) {
+// configureSocket limits the kernel's unsent data, and makes it discard that when conn is closed. Otherwise a request abandoned
+// during a partition could be delivered and executed when the partition heals.
+func configureSocket(conn net.Conn) {
 	if c, ok := conn.(*tls.Conn); ok {
 		conn = c.NetConn()
 	}
+	socket.LimitUnsent(conn, maxUnsent)
 	if c, ok := conn.(interface{ SetLinger(seconds int) error }); ok {
 		_ = c.SetLinger(0) // best effort
 	}

@@ -12,6 +12,7 @@ const (
 	queueSoftLimit  = 256 << 10 // queued bytes at which requests and messages wait for space
 	queueHardLimit  = 4 << 20   // queued bytes beyond which control frames fail, because the peer has stopped reading
 	maxInlineBytes  = 4 << 10   // inline writes stop once this many bytes were written since the last read
+	maxUnsent       = 64 << 10  // bytes that may wait in the kernel, where a small message cannot overtake them
 	maxPooledBuffer = 2*maxFrameSize + queueSoftLimit
 
 	// At most maxPartialHuge messages above hugeMessage bytes are partly sent, because the receiver buffers them until they are complete.
