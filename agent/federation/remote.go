@@ -107,30 +107,40 @@ func (r *remoteDC) transfer(do func(choose func() (rpc.Target, bool)) error) err
 	return r.tryServers(false, func(t rpc.Target) error { return do(func() (rpc.Target, bool) { return t, true }) })
 }
 
-// tryServers is the retry loop of do and transfer. The caller holds a limiter slot.
+// tryServers is the retry loop of do, stream and transfer. It tries each server at most once, and opens the circuit only if none
+// responds. The caller holds a limiter slot.
 func (r *remoteDC) tryServers(idempotent bool, try func(t rpc.Target) error) error {
 	unreachable := &unreachableError{r.name, r.servers.ExplainEmpty()}
-	for left := len(r.servers.All()); left > 0; left-- {
-		t, ok := r.servers.Best()
-		if !ok || r.circuitOpen.Load() {
+	var refusal error // of the last server that responded
+	for tried := make([]rpc.Target, 0, 1); !r.circuitOpen.Load(); {
+		t, ok := r.servers.BestUntried(tried)
+		if !ok {
 			break
 		}
-		err := decodeError(try(t))
-		if router.IsRetryElsewhere(err) && left > 1 && idempotent { // a transfer may have consumed its body
-			r.servers.MarkLeaderless(t.ID)
-			continue
+		tried = append(tried, t)
+		err := try(t)
+		if ended, ok := errors.AsType[streamEndedError](err); ok {
+			return r.finalError(decodeError(ended.error))
 		}
+		err = decodeError(err)
 		var connErr *rpc.ConnError
-		if !errors.As(err, &connErr) {
-			if r.recordResult(t, err) && left > 1 && idempotent {
-				continue
+		switch {
+		case errors.As(err, &connErr):
+			if !r.route.ShouldRetry(err, t, idempotent) {
+				return router.OutcomeUnknown(err, idempotent)
 			}
+			unreachable.cause = err
+		case router.IsRetryElsewhere(err) && idempotent: // a transfer may have consumed its body
+			r.servers.MarkLeaderless(t.ID)
+			refusal = err
+		case r.recordResult(t, err) && idempotent:
+			refusal = err
+		default:
 			return r.finalError(err)
 		}
-		if !r.route.ShouldRetry(err, t, idempotent) {
-			return router.OutcomeUnknown(err, idempotent)
-		}
-		unreachable.cause = err
+	}
+	if refusal != nil {
+		return r.finalError(refusal)
 	}
 	r.openCircuit()
 	return unreachable
@@ -261,18 +271,27 @@ func (r *remoteDC) call(ctx context.Context, h rpc.Header, method string, args [
 	return reply, err
 }
 
-// stream delivers a stream from the preferred server.
+// streamEndedError is the result, possibly nil, of a stream that must not be opened again on another server.
+type streamEndedError struct{ error }
+
+// stream delivers a stream. It tries servers in turn until one sends a message. After that only the subscriber can resume it.
 func (r *remoteDC) stream(ctx context.Context, h rpc.Header, method string, args []byte, deliver func([]byte) error) error {
 	if !r.acquire(&r.streams) {
 		return r.shed(&r.streams)
 	}
 	defer r.streams.release()
-	t, ok := r.servers.Best()
-	if !ok || r.circuitOpen.Load() {
-		return &unreachableError{r.name, r.servers.ExplainEmpty()}
-	}
-	defer r.monitorStream(t)()
-	return r.finalError(decodeError(r.route.Stream(ctx, t, h, method, args, deliver)))
+	return r.tryServers(true, func(t rpc.Target) error {
+		defer r.monitorStream(t)()
+		started := false
+		err := r.route.Stream(ctx, t, h, method, args, func(body []byte) error {
+			started = true
+			return deliver(body)
+		})
+		if started || ctx.Err() != nil {
+			return streamEndedError{err}
+		}
+		return err
+	})
 }
 
 // shed counts a rejected request and returns its error.

@@ -317,6 +317,23 @@ func (r *ServerList) Best() (rpc.Target, bool) {
 	return slices.MinFunc(list, r.compareFailures), true
 }
 
+// BestUntried is Best for a request that tries each server once. It prefers a server without a leader to an unreachable one, because
+// that serves stale reads.
+func (r *ServerList) BestUntried(tried []rpc.Target) (best rpc.Target, found bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, t := range r.All() {
+		if slices.Contains(tried, t) {
+			continue
+		}
+		down, bestDown := r.unreachable[t.ID] != nil, r.unreachable[best.ID] != nil
+		if !found || (bestDown && !down) || (bestDown == down && r.compareFailures(t, best) < 0) {
+			best, found = t, true
+		}
+	}
+	return best, found
+}
+
 // compareFailures orders healthy servers first, and then those whose failure is oldest. The caller holds mu.
 func (r *ServerList) compareFailures(a, b rpc.Target) int {
 	return r.lastFailure(a.ID).Compare(r.lastFailure(b.ID))

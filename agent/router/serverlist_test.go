@@ -139,3 +139,22 @@ func TestServerListReprobes(t *testing.T) {
 		}
 	})
 }
+
+func TestBestUntriedPutsUnreachableServersLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newServerList("me", noDistance)
+		r.probeAlive, r.probeLeader = func(rpc.Target) bool { return true }, func(rpc.Target) bool { return true }
+		r.Set([]gossip.Member{serverMember(1), serverMember(2), serverMember(3)})
+		r.markUnreachable("id-1")
+		time.Sleep(time.Millisecond)
+		r.MarkLeaderless("id-2")
+		var tried []rpc.Target
+		for _, want := range []string{"id-3", "id-2", "id-1", ""} {
+			next, found := r.BestUntried(tried)
+			if next.ID != want || found != (want != "") {
+				t.Errorf("after %v: got %v, %t, want %q", tried, next, found, want)
+			}
+			tried = append(tried, next)
+		}
+	})
+}
