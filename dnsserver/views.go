@@ -156,9 +156,13 @@ func (v *viewLookup) Query(ctx context.Context, scope *Scope, q QueryRequest) (R
 		}
 		return Result[*QueryResult]{Value: value, Large: a.Large, Freshness: freshness, LastContact: a.LastContact}, nil
 	}
-	r, err := preparedquery.FailoverMethod.Call(ctx, v.servers, opts.Header, &preparedquery.FailoverRequest{Execute: args, Token: scope.Token})
+	failover := &preparedquery.FailoverRequest{Execute: args, Token: scope.Token, ReadOptions: opts.ReadOptions}
+	r, err := preparedquery.FailoverMethod.Call(ctx, v.servers, opts.Header, failover)
 	if err != nil {
 		return Result[*QueryResult]{}, err
+	}
+	if r != nil && r.Outage != "" {
+		return Result[*QueryResult]{}, rpc.Errorf(rpc.NoDatacenter, "no failover target of the prepared query is available: %s", r.Outage)
 	}
 	return Result[*QueryResult]{Value: queryResultOf(r)}, nil // no Freshness: remote changes are not tracked
 }

@@ -161,7 +161,8 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 	found := result.Response
 	if found.FailsOver && len(found.Nodes) == 0 {
 		reportCache(w.Header(), false)
-		found, err = call(h.Server, r, preparedquery.FailoverMethod, &preparedquery.FailoverRequest{Execute: args, Token: requestToken(r), Limit: limit})
+		failover := &preparedquery.FailoverRequest{Execute: args, Token: requestToken(r), Limit: limit, ReadOptions: opts.ReadOptions}
+		found, err = call(h.Server, r, preparedquery.FailoverMethod, failover)
 		if err == nil && found == nil {
 			err = preparedquery.ErrNotFound
 		}

@@ -2,6 +2,7 @@ package preparedquery
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -30,6 +31,8 @@ type FailoverRequest struct {
 	Execute Execute
 	Token   string
 	Limit   int // maximum number of instances; 0 or less means all
+	// ReadOptions apply to the failover datacenters. Releases up to 0.6.0 neither send nor read them, which means the default mode.
+	state.ReadOptions
 }
 
 // A Search requests the matching instances from a remote datacenter. Its template is already rendered.
@@ -37,6 +40,7 @@ type Search struct {
 	Service Service
 	DNS     DNS
 	Limit   int
+	state.ReadOptions
 }
 
 // Remotes provides access to other datacenters.
@@ -53,8 +57,8 @@ func (f *Failover) enabled() bool {
 }
 
 // ExecuteFailover serves FailoverMethod. It returns the local instances if there are any by now, and otherwise the first non-empty
-// result from a failover target. Unknown and failing targets are skipped. Failover runs on servers, so that a query's token never
-// reaches a client agent.
+// result from a failover target. Unknown and failing targets are skipped; see Response.Outage. Failover runs on servers, so that a
+// query's token never reaches a client agent.
 func (m *Manager) ExecuteFailover(ctx context.Context, az acl.Authorizer, e *FailoverRequest) (*Response, error) {
 	var q *Query // set only if the query must fail over
 	r, err := scan.Value(ctx, m.Log.DB(), az, func(tx *state.Tx) (*Response, error) {
@@ -74,8 +78,8 @@ func (m *Manager) ExecuteFailover(ctx context.Context, az acl.Authorizer, e *Fai
 	targets := slices.DeleteFunc(q.Service.Failover.order(m.Remotes.Nearest()), func(t Target) bool { return t.Datacenter == m.Datacenter })
 	service := q.Service
 	service.Peer, service.Failover = "", Failover{} // a failover datacenter searches only its own catalog
-	found, tried := searchEach(ctx, targets, func(ctx context.Context, t Target) (*Response, error) {
-		s := &Search{service, q.DNS, e.Limit}
+	found, tried, outage := searchEach(ctx, targets, func(ctx context.Context, t Target) (*Response, error) {
+		s := &Search{service, q.DNS, e.Limit, e.ReadOptions}
 		if s.Service.Peer = t.Peer; t.Peer != "" {
 			// No authorizer, because a failed target is skipped. The token is checked again below.
 			return scan.Value(ctx, m.Log.DB(), nil, func(tx *state.Tx) (*Response, error) { return m.searchPeer(tx, az, q.Token, s) })
@@ -90,6 +94,9 @@ func (m *Manager) ExecuteFailover(ctx context.Context, az acl.Authorizer, e *Fai
 	}
 	if found != nil {
 		r = found
+	}
+	if outage != nil {
+		r.Outage = outage.Error()
 	}
 	r.Failovers = tried
 	return r, nil
@@ -112,10 +119,12 @@ func (m *Manager) searchPeer(tx *state.Tx, az acl.Authorizer, token string, s *S
 const hedgeDelay = time.Second
 
 // searchEach tries the targets in order and returns the first non-empty response and the number of targets tried. If none has
-// instances, it returns the response of the last target that did not fail, or nil.
-func searchEach[T any](ctx context.Context, targets []T, search func(context.Context, T) (*Response, error)) (found *Response, tried int) {
+// instances, it returns the response of the last target that did not fail, or nil. If all known targets were unavailable, outage is
+// the error of one.
+func searchEach[T any](ctx context.Context, targets []T, search func(context.Context, T) (*Response, error)) (found *Response, tried int, outage error) {
 	type result struct {
-		*Response // nil if the search failed
+		*Response // invalid if the search failed
+		err       error
 		target    int
 	}
 	var searching sync.WaitGroup
@@ -123,6 +132,7 @@ func searchEach[T any](ctx context.Context, targets []T, search func(context.Con
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results, last := make(chan result, len(targets)), -1
+	denied := false
 	next := time.NewTimer(0)
 	defer next.Stop()
 	for finished := 0; finished < len(targets); {
@@ -134,29 +144,35 @@ func searchEach[T any](ctx context.Context, targets []T, search func(context.Con
 			target := tried
 			searching.Go(func() {
 				r, err := search(ctx, targets[target])
-				if err != nil {
-					r = nil
-				}
-				results <- result{r, target}
+				results <- result{r, err, target}
 			})
 			tried++
 			next.Reset(hedgeDelay)
 		case a := <-results:
 			finished++
-			if a.Response != nil && len(a.Nodes) > 0 {
-				return a.Response, tried
-			}
-			if a.Response != nil && a.target > last {
+			switch {
+			case errors.Is(a.err, rpc.ErrNoDatacenter):
+			case rpc.CodeOf(a.err) == rpc.PermissionDenied:
+				denied = true
+			case a.err != nil:
+				outage = a.err
+			case a.Response == nil:
+			case len(a.Nodes) > 0:
+				return a.Response, tried, nil
+			case a.target > last:
 				found, last = a.Response, a.target
 			}
 			if a.target == tried-1 {
 				next.Reset(0)
 			}
 		case <-ctx.Done():
-			return nil, tried
+			return nil, tried, ctx.Err()
 		}
 	}
-	return found, tried
+	if found != nil || denied {
+		outage = nil
+	}
+	return found, tried, outage
 }
 
 // Search serves SearchMethod.
@@ -165,7 +181,7 @@ func (m *Manager) Search(ctx context.Context, az acl.Authorizer, s *Search) (*Re
 	if err := s.Service.validate(); err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "Invalid prepared query: %v", err)
 	}
-	if _, err := m.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
+	if _, err := m.Log.ReadBarrier(ctx, s.ReadOptions); err != nil {
 		return nil, err
 	}
 	if err := acl.Current(az); err != nil {

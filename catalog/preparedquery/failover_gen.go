@@ -9,9 +9,9 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *FailoverRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
+	// map header, size 4
 	// string "Execute"
-	o = append(o, 0x83, 0xa7, 0x45, 0x78, 0x65, 0x63, 0x75, 0x74, 0x65)
+	o = append(o, 0x84, 0xa7, 0x45, 0x78, 0x65, 0x63, 0x75, 0x74, 0x65)
 	o, err = z.Execute.MarshalMsg(o)
 	if err != nil {
 		err = msgp.WrapError(err, "Execute")
@@ -23,6 +23,13 @@ func (z *FailoverRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "Limit"
 	o = append(o, 0xa5, 0x4c, 0x69, 0x6d, 0x69, 0x74)
 	o = msgp.AppendInt(o, z.Limit)
+	// string "ReadOptions"
+	o = append(o, 0xab, 0x52, 0x65, 0x61, 0x64, 0x4f, 0x70, 0x74, 0x69, 0x6f, 0x6e, 0x73)
+	o, err = z.ReadOptions.MarshalMsg(o)
+	if err != nil {
+		err = msgp.WrapError(err, "ReadOptions")
+		return
+	}
 	return
 }
 
@@ -62,6 +69,12 @@ func (z *FailoverRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Limit")
 				return
 			}
+		case "ReadOptions":
+			bts, err = z.ReadOptions.UnmarshalMsg(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "ReadOptions")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -76,16 +89,16 @@ func (z *FailoverRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *FailoverRequest) Msgsize() (s int) {
-	s = 1 + 8 + z.Execute.Msgsize() + 6 + msgp.StringPrefixSize + len(z.Token) + 6 + msgp.IntSize
+	s = 1 + 8 + z.Execute.Msgsize() + 6 + msgp.StringPrefixSize + len(z.Token) + 6 + msgp.IntSize + 12 + z.ReadOptions.Msgsize()
 	return
 }
 
 // MarshalMsg implements msgp.Marshaler
 func (z *Search) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
+	// map header, size 4
 	// string "Service"
-	o = append(o, 0x83, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
+	o = append(o, 0x84, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
 	o, err = z.Service.MarshalMsg(o)
 	if err != nil {
 		err = msgp.WrapError(err, "Service")
@@ -101,6 +114,13 @@ func (z *Search) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "Limit"
 	o = append(o, 0xa5, 0x4c, 0x69, 0x6d, 0x69, 0x74)
 	o = msgp.AppendInt(o, z.Limit)
+	// string "ReadOptions"
+	o = append(o, 0xab, 0x52, 0x65, 0x61, 0x64, 0x4f, 0x70, 0x74, 0x69, 0x6f, 0x6e, 0x73)
+	o, err = z.ReadOptions.MarshalMsg(o)
+	if err != nil {
+		err = msgp.WrapError(err, "ReadOptions")
+		return
+	}
 	return
 }
 
@@ -140,6 +160,12 @@ func (z *Search) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Limit")
 				return
 			}
+		case "ReadOptions":
+			bts, err = z.ReadOptions.UnmarshalMsg(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "ReadOptions")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -154,6 +180,6 @@ func (z *Search) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Search) Msgsize() (s int) {
-	s = 1 + 8 + z.Service.Msgsize() + 4 + z.DNS.Msgsize() + 6 + msgp.IntSize
+	s = 1 + 8 + z.Service.Msgsize() + 4 + z.DNS.Msgsize() + 6 + msgp.IntSize + 12 + z.ReadOptions.Msgsize()
 	return
 }

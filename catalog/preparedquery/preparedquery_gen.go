@@ -424,8 +424,8 @@ func (z *Query) Msgsize() (s int) {
 func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(11)
-	var zb0001Mask uint16 /* 11 bits */
+	zb0001Len := uint32(12)
+	var zb0001Mask uint16 /* 12 bits */
 	_ = zb0001Mask
 	if z.PeerName == "" {
 		zb0001Len--
@@ -434,6 +434,10 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.Ranks == nil {
 		zb0001Len--
 		zb0001Mask |= 0x400
+	}
+	if z.Outage == "" {
+		zb0001Len--
+		zb0001Mask |= 0x800
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -497,6 +501,11 @@ func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 			for za0002 := range z.Ranks {
 				o = msgp.AppendInt(o, z.Ranks[za0002])
 			}
+		}
+		if (zb0001Mask & 0x800) == 0 { // if not omitted
+			// string "Outage"
+			o = append(o, 0xa6, 0x4f, 0x75, 0x74, 0x61, 0x67, 0x65)
+			o = msgp.AppendString(o, z.Outage)
 		}
 	}
 	return
@@ -651,6 +660,12 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "Outage":
+			z.Outage, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Outage")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -673,7 +688,7 @@ func (z *Response) Msgsize() (s int) {
 			s += z.Nodes[za0001].Msgsize()
 		}
 	}
-	s += 4 + 1 + 4 + msgp.StringPrefixSize + len(z.DNS.TTL) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 10 + msgp.IntSize + 9 + msgp.BoolSize + 7 + msgp.BoolSize + 5 + msgp.BoolSize + 10 + msgp.BoolSize + 9 + msgp.StringPrefixSize + len(z.PeerName) + 6 + msgp.ArrayHeaderSize + (len(z.Ranks) * (msgp.IntSize))
+	s += 4 + 1 + 4 + msgp.StringPrefixSize + len(z.DNS.TTL) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 10 + msgp.IntSize + 9 + msgp.BoolSize + 7 + msgp.BoolSize + 5 + msgp.BoolSize + 10 + msgp.BoolSize + 9 + msgp.StringPrefixSize + len(z.PeerName) + 6 + msgp.ArrayHeaderSize + (len(z.Ranks) * (msgp.IntSize)) + 7 + msgp.StringPrefixSize + len(z.Outage)
 	return
 }
 

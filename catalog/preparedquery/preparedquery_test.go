@@ -12,6 +12,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/internal/acl"
+	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
 	"lictor/kv"
@@ -171,6 +172,26 @@ func TestFailover(t *testing.T) {
 	}
 }
 
+func TestFailoverOutage(t *testing.T) {
+	unreachable, limited := rpc.Errorf(rpc.NoDatacenter, "unreachable"), rpc.Errorf(rpc.Limited, "overloaded")
+	for name, c := range map[string]struct {
+		targets []error // nil responds without instances
+		outage  bool
+	}{
+		"no targets":           {nil, false},
+		"all are unavailable":  {[]error{unreachable, limited, state.ErrNoLeader}, true},
+		"one has left":         {[]error{unreachable, rpc.ErrNoDatacenter}, true},
+		"all have left":        {[]error{rpc.ErrNoDatacenter}, false},
+		"one has no instances": {[]error{unreachable, nil, unreachable}, false},
+		"one denies access":    {[]error{acl.ErrNotFound, unreachable}, false},
+	} {
+		_, _, outage := searchEach(t.Context(), c.targets, func(_ context.Context, err error) (*Response, error) { return &Response{}, err })
+		if (outage != nil) != c.outage {
+			t.Errorf("%s: the outage is %v", name, outage)
+		}
+	}
+}
+
 // An unresponsive datacenter delays the next one by a second, and does not delay a later result.
 func TestUnresponsiveDatacenters(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -191,7 +212,7 @@ func TestUnresponsiveDatacenters(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				start := time.Now()
-				r, tried := searchEach(t.Context(), []string{"a", "b", "c"}, func(ctx context.Context, dc string) (*Response, error) {
+				r, tried, _ := searchEach(t.Context(), []string{"a", "b", "c"}, func(ctx context.Context, dc string) (*Response, error) {
 					select {
 					case <-time.After(c.after[dc]):
 					case <-ctx.Done():

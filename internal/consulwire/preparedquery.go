@@ -109,7 +109,8 @@ func preparedQueryExecute(ctx context.Context, a *Adapter, args *PreparedQueryEx
 		found, meta, err = resolvePreparedQuery(ctx, a, args.QueryRequest, preparedquery.ExecuteQuery, execute)
 	}
 	if err == nil && found.FailsOver && len(found.Nodes) == 0 {
-		found, err = preparedquery.FailoverMethod.Call(ctx, a.Caller, args.header(), &preparedquery.FailoverRequest{Execute: execute, Token: args.Token, Limit: args.Limit})
+		failover := &preparedquery.FailoverRequest{Execute: execute, Token: args.Token, Limit: args.Limit, ReadOptions: args.options().ReadOptions}
+		found, err = preparedquery.FailoverMethod.Call(ctx, a.Caller, args.header(), failover)
 		if err == nil && found == nil {
 			err = preparedquery.ErrNotFound
 		}
@@ -131,7 +132,7 @@ type PreparedQueryRemoteRequest struct {
 
 // preparedQueryExecuteRemote serves another datacenter's failover.
 func preparedQueryExecuteRemote(ctx context.Context, a *Adapter, args *PreparedQueryRemoteRequest) (PreparedQueryExecuteReply, error) {
-	search := &preparedquery.Search{Service: args.Query.Service, DNS: args.Query.DNS, Limit: args.Limit}
+	search := &preparedquery.Search{Service: args.Query.Service, DNS: args.Query.DNS, Limit: args.Limit, ReadOptions: args.options().ReadOptions}
 	search.Service.Connect, search.Service.Failover = search.Service.Connect || args.Connect, preparedquery.Failover{}
 	args.Token = cmp.Or(args.Query.Token, args.Token)
 	found, err := preparedquery.SearchMethod.Call(ctx, a.Caller, args.header(), search)

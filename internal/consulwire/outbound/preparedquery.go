@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"lictor/catalog"
 	"lictor/catalog/preparedquery"
@@ -25,7 +26,10 @@ var preparedQueryCalls = []namedTranslation{
 		return true, err
 	}),
 	forMethod(preparedquery.FailoverMethod, func(ctx context.Context, c *call, r *preparedquery.FailoverRequest) (*preparedquery.Response, error) {
-		found, _, err := executePreparedQuery(ctx, c, &r.Execute)
+		found, _, err := readInMode(c, r.ReadOptions, func(c *call) (*preparedquery.Response, time.Duration, error) {
+			found, meta, err := executePreparedQuery(ctx, c, &r.Execute)
+			return found, meta.LastContact, err
+		})
 		return found, err
 	}),
 	forMethod(preparedquery.SearchMethod, searchDatacenter),
@@ -86,10 +90,13 @@ func executePreparedQuery(ctx context.Context, c *call, q *preparedquery.Execute
 }
 
 func searchDatacenter(ctx context.Context, c *call, s *preparedquery.Search) (*preparedquery.Response, error) {
-	reply, err := invoke[wire.PreparedQueryExecuteReply](ctx, c, "PreparedQuery.ExecuteRemote",
-		wire.PreparedQueryRemoteRequest{QueryRequest: c.QueryRequest, Query: preparedquery.Query{Service: s.Service, DNS: s.DNS}, Limit: s.Limit,
-			Connect: s.Service.Connect})
-	return executeResponse(&reply), err
+	found, _, err := readInMode(c, s.ReadOptions, func(c *call) (*preparedquery.Response, time.Duration, error) {
+		reply, err := invoke[wire.PreparedQueryExecuteReply](ctx, c, "PreparedQuery.ExecuteRemote",
+			wire.PreparedQueryRemoteRequest{QueryRequest: c.QueryRequest, Query: preparedquery.Query{Service: s.Service, DNS: s.DNS}, Limit: s.Limit,
+				Connect: s.Service.Connect})
+		return executeResponse(&reply), reply.LastContact, err
+	})
+	return found, err
 }
 
 func executeResponse(r *wire.PreparedQueryExecuteReply) *preparedquery.Response {

@@ -40,15 +40,28 @@ func asVolatile(m wire.QueryMeta) wire.QueryMeta {
 
 // Fetch runs a query once, as view.Source does.
 func (c *Client) Fetch(ctx context.Context, h rpc.Header, q *view.Request) (*view.Response, error) {
-	call := c.newCall(h, q.ReadOptions)
-	response, err := call.read(ctx, q, q.CachedVersion)
-	if err != nil || !call.AllowStale || q.MaxStale == 0 || response.LastContact <= q.MaxStale {
-		return response, err
-	}
-	if response, err = call.withOptions(state.ReadOptions{}).read(ctx, q, q.CachedVersion); err == nil {
+	response, refreshed, err := readInMode(c.newCall(h, q.ReadOptions), q.ReadOptions, func(c *call) (*view.Response, time.Duration, error) {
+		response, err := c.read(ctx, q, q.CachedVersion)
+		if err != nil {
+			return nil, 0, err
+		}
+		return response, response.LastContact, nil
+	})
+	if err == nil && refreshed {
 		response.Refreshed = true
 	}
 	return response, err
+}
+
+// readInMode runs a read in a consistency mode. Consul's servers leave MaxStale to their callers, so a result that exceeds it is
+// read again from the leader.
+func readInMode[R any](c *call, opts state.ReadOptions, read func(*call) (_ R, lastContact time.Duration, _ error)) (_ R, refreshed bool, _ error) {
+	result, lastContact, err := read(c.withOptions(opts))
+	if err != nil || opts.Consistency != state.Stale || opts.MaxStale == 0 || lastContact <= opts.MaxStale {
+		return result, false, err
+	}
+	result, _, err = read(c.withOptions(state.ReadOptions{}))
+	return result, true, err
 }
 
 // Follow delivers a query's result and its changes, as view.Source does.

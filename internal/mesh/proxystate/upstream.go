@@ -13,6 +13,7 @@ import (
 	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
 
@@ -75,21 +76,30 @@ func (b *builder) preparedQuery(key EndpointKey) {
 		b.setEndpoints(key, result[[]*catalog.Entry]{b, queryInstances(r.value), r.ok, r.err})
 		return
 	}
-	method := preparedquery.FailoverMethod
-	failover := read[[]*catalog.Entry](b, sourceKey{method.Name, key.Datacenter, b.token, args}, func(ctx context.Context, publish func(any)) error {
+	failover := read[[]*catalog.Entry](b, sourceKey{preparedquery.FailoverMethod.Name, key.Datacenter, b.token, args}, failoverFeed(m.Caller, header, args))
+	if failover.ok {
+		b.Endpoints[key] = failover.value
+	}
+}
+
+// failoverFeed polls the instances of a prepared query that fails over. Like any other upstream, it retains them while their
+// datacenter is unavailable.
+func failoverFeed(servers rpc.Caller, header rpc.Header, args preparedquery.Execute) feed {
+	published := false
+	return func(ctx context.Context, publish func(any)) error {
 		for {
-			found, err := method.Call(ctx, m.Caller, header, &preparedquery.FailoverRequest{Execute: args, Token: header.Token})
+			found, err := preparedquery.FailoverMethod.Call(ctx, servers, header, &preparedquery.FailoverRequest{Execute: args, Token: header.Token})
 			if err != nil {
 				return err
 			}
-			publish(queryInstances(found))
+			if !published || found == nil || found.Outage == "" {
+				publish(queryInstances(found))
+				published = true
+			}
 			if err := retry.Sleep(ctx, failoverPollInterval); err != nil {
 				return err
 			}
 		}
-	})
-	if failover.ok {
-		b.Endpoints[key] = failover.value
 	}
 }
 

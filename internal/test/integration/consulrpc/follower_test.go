@@ -92,3 +92,22 @@ func TestFollowerForwards(t *testing.T) {
 
 	assertSnapshotRoundTrip(t, leader, func(request, archive []byte) (Map, []byte) { return transferSnapshot(t, s, request, archive) })
 }
+
+// A Consul datacenter can fail over to one that has lost its leader, if its caller accepts a stale read.
+func TestFailoverSearchWithoutLeader(t *testing.T) {
+	leader := launchWith(t, false, fmt.Sprintf(`server = true bootstrap = true performance { raft_multiplier = 1 } data_dir = %q`, t.TempDir()))
+	var members []struct{ Port int }
+	must(t, json.Unmarshal([]byte(leader.HTTP("GET", "/v1/agent/members", "")), &members))
+	s := launchUnjoined(t, fmt.Sprintf(`retry_join = ["127.0.0.1:%d"] performance { rpc_hold_timeout = "10ms" }`, members[0].Port))
+	search := func(stale bool) error {
+		reply, err := s.Call("PreparedQuery.ExecuteRemote", Map{"AllowStale": stale, "Query": Map{"Service": Map{"Service": "consul"}}})
+		if err == nil && !strings.Contains(fmt.Sprint(reply), "ServiceID") {
+			return fmt.Errorf("no instances in %v", reply)
+		}
+		return err
+	}
+	Eventually(t, "the follower has caught up", func() bool { return search(false) == nil })
+	must(t, leader.Agent.Stop())
+	Eventually(t, "a default read fails", func() bool { return search(false) != nil })
+	must(t, search(true))
+}
