@@ -1,6 +1,7 @@
 package enrollment
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/x509"
 	"fmt"
@@ -150,7 +151,7 @@ func TestSecondaryFollowsOnlyForwards(t *testing.T) {
 					t.Fatalf("from %d to %d: a step cuts off the hosts that lack it", from, to)
 				}
 				for _, root := range next.Roots() {
-					if !slices.Contains(a.Roots(), root) && generation(root) < generation(a.Active.Cert) {
+					if !slices.Contains(a.Roots(), root) && generation(root) < generation(cmp.Or(a.Previous, a.Active.Cert)) {
 						t.Fatalf("from %d to %d: trusts a former CA again (%v)", from, to, err)
 					}
 				}

@@ -172,13 +172,15 @@ var errOlderCA = errors.New("the primary datacenter has an older CA, to which th
 
 // towards returns the authority after one step of a rotation that leads to the primary's. It never trusts a former CA again.
 func (a Authority) towards(primary Authority) (Authority, error) {
-	if !primary.descendsFrom(a.Active.Cert) {
+	if primary.generationsSince(a.Active.Cert) < 0 {
 		return a, errOlderCA
 	}
 	primary.Settings.Datacenter = a.Settings.Datacenter
 	switch {
-	case a.Active.Cert == primary.Active.Cert && (a.Previous == "" || a.Previous == primary.Previous):
-		primary.Previous = a.Previous
+	case a.Active.Cert == primary.Active.Cert:
+		if a.Previous == "" || (primary.Previous != a.Previous && primary.generationsSince(primary.Previous) != 1) {
+			primary.Previous = ""
+		}
 		return primary, nil
 	case a.Previous != "":
 		a.Previous = ""
@@ -191,10 +193,13 @@ func (a Authority) towards(primary Authority) (Authority, error) {
 	return primary, nil
 }
 
-// descendsFrom reports whether root is the active CA or one of its predecessors.
-func (a *Authority) descendsFrom(root string) bool {
+// generationsSince returns 0 for the active CA, 1 for its predecessor and so on, or -1 for any other root.
+func (a *Authority) generationsSince(root string) int {
 	wanted, err := pki.ParseCertificate(root)
-	return err == nil && slices.ContainsFunc(a.Chain, func(text string) bool {
+	if err != nil {
+		return -1
+	}
+	return slices.IndexFunc(a.Chain, func(text string) bool {
 		link, err := pki.ParseCertificate(text)
 		return err == nil && CAHash(link) == CAHash(wanted)
 	})
