@@ -45,11 +45,9 @@ func (s *Server) startMetrics() {
 			emit("catalog.maintenance.pending", float64(catalog.PendingMaintenanceCount(tx)))
 		}
 	})
-	s.Metrics.Collect(func(emit telemetry.Emit) {
-		if s.enrolledFederation() != nil {
-			emit("agent.enrollment.primary_overdue", s.services.federator.SyncOverdue().Seconds())
-		}
-	})
+	if s.Settings.Enrollment.Enabled {
+		s.Metrics.GaugeFunc("agent.enrollment.primary_overdue", func() float64 { return s.services.federator.SyncOverdue().Seconds() })
+	}
 	s.Go(func() { s.leaderLoop.reportHealthAsFollower(s.Context) })
 }
 
