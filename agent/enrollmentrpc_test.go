@@ -40,6 +40,11 @@ func (r *aclAgent) addEnrollmentRequirements(d *callTable) {
 	addMethod(d, enrollment.RemoveMethod, enrollment.RemoveRequest{Node: "none"}, admin(operator, "no host"))
 	addMethod(d, enrollment.RotateCAMethod, enrollment.RotateRequest{Step: enrollment.StepTrust}, admin(acls, ""))
 	addMethod(d, enrollment.AdoptMethod, enrollment.AdoptRequest{}, admin(operator, "CACert"))
+	addMethod(d, enrollment.SyncMethod, enrollment.SyncRequest{}, requirement{open: "authorized by the request's credentials"})
+	addMethod(d, enrollment.RetireMethod, enrollment.RetireRequest{}, admin(operator, "not federated"))
+	addMethod(d, enrollment.PromoteMethod, enrollment.PromoteRequest{}, admin(acls, "not federated"))
+	addMethod(d, enrollment.RejoinMethod, enrollment.RejoinRequest{}, admin(operator, "addresses"))
+	addMethod(d, enrollment.RotateWANMethod, false, requirement{rules: `keyring = "write"`, insufficient: `keyring = "read"`, fails: "not federated"})
 	addMethod(d, enrollment.RotateGossipMethod, struct{}{}, requirement{rules: `keyring = "write"`, insufficient: `keyring = "read"`, fails: "install step"})
 }
 

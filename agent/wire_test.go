@@ -14,6 +14,7 @@ import (
 	"lictor/agent/server"
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/enrollment"
 	"lictor/internal/rpc"
 	"lictor/internal/test/kit/tier"
 	"lictor/internal/view"
@@ -187,8 +188,9 @@ func (f filler) fillMap(v reflect.Value, depth int) {
 	}
 }
 
-// fillStruct fills the encoded fields. Empty omitempty slices decode as nil.
+// fillStruct fills the encoded fields. Empty omitempty slices decode as nil, and so do those of the agent CA, whose encoding is stored.
 func (f filler) fillStruct(v reflect.Value, depth int) {
+	stored := v.Type() == reflect.TypeFor[enrollment.Authority]() || v.Type() == reflect.TypeFor[enrollment.Settings]()
 	for i := range v.NumField() {
 		field := v.Type().Field(i)
 		tag := field.Tag.Get("msg")
@@ -196,7 +198,7 @@ func (f filler) fillStruct(v reflect.Value, depth int) {
 			continue
 		}
 		f.fill(v.Field(i), depth+1)
-		if k := field.Type.Kind(); k == reflect.Slice && strings.HasSuffix(tag, ",omitempty") && v.Field(i).Len() == 0 {
+		if k := field.Type.Kind(); k == reflect.Slice && (stored || strings.HasSuffix(tag, ",omitempty")) && v.Field(i).Len() == 0 {
 			v.Field(i).SetZero()
 		}
 	}

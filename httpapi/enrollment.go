@@ -74,7 +74,8 @@ func (h enrollmentHandler) rotateGossipKey(_ http.ResponseWriter, r *http.Reques
 }
 
 func (h enrollmentHandler) rotateWANKey(_ http.ResponseWriter, r *http.Request) (any, error) {
-	force, err := boolParameter(parameters(r), "force")
+	q := parameters(r)
+	force, err := boolParameter(q, "force")
 	if err != nil {
 		return nil, err
 	}

@@ -18,8 +18,8 @@ const maxDatacenters = 50
 type Members struct {
 	Primary     string
 	Term        uint64       // counts promotions
-	WANKeys     []string     // base64; the primary key is first
-	Datacenters []Datacenter // oldest first
+	WANKeys     []string     `msg:"WANKeys,allownil"`     // base64; the primary key is first
+	Datacenters []Datacenter `msg:"Datacenters,allownil"` // oldest first
 }
 
 // A Datacenter is a member of a federation, or a former one.
@@ -29,8 +29,8 @@ type Datacenter struct {
 	CredentialHash string   // every datacenter has it, so that any can be promoted
 	JoinTokenID    string   // set while that token can repeat its request
 	Accessor       string   // of its replication token, which is local to the primary
-	Servers        []string // WAN gossip addresses, which also serve RPC
-	Reserved       []string // its servers' node names, DNS names and addresses, which no client agent gets
+	Servers        []string `msg:"Servers,allownil"`  // WAN gossip addresses, which also serve RPC
+	Reserved       []string `msg:"Reserved,allownil"` // its servers' node names, DNS names and addresses, which no client agent gets
 }
 
 // A Federation is a datacenter's record of its federation. It must not be modified once it is shared: see clone.
@@ -42,7 +42,7 @@ type Federation struct {
 	PendingCredential string // stored before a join token is spent on it
 	JoinTokenID       string // that Credential came from
 	ReplicationToken  string
-	Addresses         []string // of the primary, besides its Servers; may be DNS names
+	Addresses         []string `msg:"Addresses,allownil"` // of the primary, besides its Servers; may be DNS names
 }
 
 // FederationOf returns the datacenter's record, or nil if it is not federated or awaits the snapshot of a rebuild.
@@ -100,7 +100,6 @@ func (f Federation) clone() *Federation {
 	return &f
 }
 
-// equal compares the encodings, in which an empty list equals nil.
 func (f *Federation) equal(other *Federation) bool {
 	a, _ := f.MarshalMsg(nil) // strings and numbers always encode
 	b, _ := other.MarshalMsg(nil)

@@ -27,15 +27,23 @@ func (z *Datacenter) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.Accessor)
 	// string "Servers"
 	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
-	for za0001 := range z.Servers {
-		o = msgp.AppendString(o, z.Servers[za0001])
+	if z.Servers == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
+		for za0001 := range z.Servers {
+			o = msgp.AppendString(o, z.Servers[za0001])
+		}
 	}
 	// string "Reserved"
 	o = append(o, 0xa8, 0x52, 0x65, 0x73, 0x65, 0x72, 0x76, 0x65, 0x64)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Reserved)))
-	for za0002 := range z.Reserved {
-		o = msgp.AppendString(o, z.Reserved[za0002])
+	if z.Reserved == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Reserved)))
+		for za0002 := range z.Reserved {
+			o = msgp.AppendString(o, z.Reserved[za0002])
+		}
 	}
 	return
 }
@@ -89,41 +97,51 @@ func (z *Datacenter) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Servers":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Servers")
-				return
-			}
-			if cap(z.Servers) >= int(zb0002) {
-				z.Servers = (z.Servers)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Servers = nil
 			} else {
-				z.Servers = make([]string, zb0002)
-			}
-			for za0001 := range z.Servers {
-				z.Servers[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Servers", za0001)
+					err = msgp.WrapError(err, "Servers")
 					return
+				}
+				if z.Servers != nil && cap(z.Servers) >= int(zb0002) {
+					z.Servers = (z.Servers)[:zb0002]
+				} else {
+					z.Servers = make([]string, zb0002)
+				}
+				for za0001 := range z.Servers {
+					z.Servers[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Servers", za0001)
+						return
+					}
 				}
 			}
 		case "Reserved":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Reserved")
-				return
-			}
-			if cap(z.Reserved) >= int(zb0003) {
-				z.Reserved = (z.Reserved)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Reserved = nil
 			} else {
-				z.Reserved = make([]string, zb0003)
-			}
-			for za0002 := range z.Reserved {
-				z.Reserved[za0002], bts, err = msgp.ReadStringBytes(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Reserved", za0002)
+					err = msgp.WrapError(err, "Reserved")
 					return
+				}
+				if z.Reserved != nil && cap(z.Reserved) >= int(zb0003) {
+					z.Reserved = (z.Reserved)[:zb0003]
+				} else {
+					z.Reserved = make([]string, zb0003)
+				}
+				for za0002 := range z.Reserved {
+					z.Reserved[za0002], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Reserved", za0002)
+						return
+					}
 				}
 			}
 		default:
@@ -176,9 +194,13 @@ func (z *Federation) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.ReplicationToken)
 	// string "Addresses"
 	o = append(o, 0xa9, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Addresses)))
-	for za0001 := range z.Addresses {
-		o = msgp.AppendString(o, z.Addresses[za0001])
+	if z.Addresses == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Addresses)))
+		for za0001 := range z.Addresses {
+			o = msgp.AppendString(o, z.Addresses[za0001])
+		}
 	}
 	return
 }
@@ -232,22 +254,27 @@ func (z *Federation) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Addresses":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Addresses")
-				return
-			}
-			if cap(z.Addresses) >= int(zb0002) {
-				z.Addresses = (z.Addresses)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Addresses = nil
 			} else {
-				z.Addresses = make([]string, zb0002)
-			}
-			for za0001 := range z.Addresses {
-				z.Addresses[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Addresses", za0001)
+					err = msgp.WrapError(err, "Addresses")
 					return
+				}
+				if z.Addresses != nil && cap(z.Addresses) >= int(zb0002) {
+					z.Addresses = (z.Addresses)[:zb0002]
+				} else {
+					z.Addresses = make([]string, zb0002)
+				}
+				for za0001 := range z.Addresses {
+					z.Addresses[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Addresses", za0001)
+						return
+					}
 				}
 			}
 		default:
@@ -283,18 +310,26 @@ func (z *Members) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint64(o, z.Term)
 	// string "WANKeys"
 	o = append(o, 0xa7, 0x57, 0x41, 0x4e, 0x4b, 0x65, 0x79, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.WANKeys)))
-	for za0001 := range z.WANKeys {
-		o = msgp.AppendString(o, z.WANKeys[za0001])
+	if z.WANKeys == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.WANKeys)))
+		for za0001 := range z.WANKeys {
+			o = msgp.AppendString(o, z.WANKeys[za0001])
+		}
 	}
 	// string "Datacenters"
 	o = append(o, 0xab, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Datacenters)))
-	for za0002 := range z.Datacenters {
-		o, err = z.Datacenters[za0002].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Datacenters", za0002)
-			return
+	if z.Datacenters == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Datacenters)))
+		for za0002 := range z.Datacenters {
+			o, err = z.Datacenters[za0002].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Datacenters", za0002)
+				return
+			}
 		}
 	}
 	return
@@ -331,41 +366,51 @@ func (z *Members) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "WANKeys":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "WANKeys")
-				return
-			}
-			if cap(z.WANKeys) >= int(zb0002) {
-				z.WANKeys = (z.WANKeys)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.WANKeys = nil
 			} else {
-				z.WANKeys = make([]string, zb0002)
-			}
-			for za0001 := range z.WANKeys {
-				z.WANKeys[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "WANKeys", za0001)
+					err = msgp.WrapError(err, "WANKeys")
 					return
+				}
+				if z.WANKeys != nil && cap(z.WANKeys) >= int(zb0002) {
+					z.WANKeys = (z.WANKeys)[:zb0002]
+				} else {
+					z.WANKeys = make([]string, zb0002)
+				}
+				for za0001 := range z.WANKeys {
+					z.WANKeys[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "WANKeys", za0001)
+						return
+					}
 				}
 			}
 		case "Datacenters":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Datacenters")
-				return
-			}
-			if cap(z.Datacenters) >= int(zb0003) {
-				z.Datacenters = (z.Datacenters)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Datacenters = nil
 			} else {
-				z.Datacenters = make([]Datacenter, zb0003)
-			}
-			for za0002 := range z.Datacenters {
-				bts, err = z.Datacenters[za0002].UnmarshalMsg(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Datacenters", za0002)
+					err = msgp.WrapError(err, "Datacenters")
 					return
+				}
+				if z.Datacenters != nil && cap(z.Datacenters) >= int(zb0003) {
+					z.Datacenters = (z.Datacenters)[:zb0003]
+				} else {
+					z.Datacenters = make([]Datacenter, zb0003)
+				}
+				for za0002 := range z.Datacenters {
+					bts, err = z.Datacenters[za0002].UnmarshalMsg(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Datacenters", za0002)
+						return
+					}
 				}
 			}
 		default:

@@ -32,11 +32,11 @@ type SyncRequest struct {
 	Credential  string
 	JoinSecret  string // makes Credential the datacenter's
 	Certificate string // set by Prove
-	Proof       []byte
+	Proof       []byte `msg:"Proof,allownil"`
 
 	ClusterID string
 	Progress  Progress
-	Reserved  []string // see Datacenter
+	Reserved  []string `msg:"Reserved,allownil"` // see Datacenter
 }
 
 // Progress says how far a secondary datacenter has followed the rotations.
@@ -49,7 +49,7 @@ type Progress struct {
 type SyncResponse struct {
 	Primary string
 	Term    uint64
-	Servers []string // of Primary
+	Servers []string `msg:"Servers,allownil"` // of Primary
 	Retired bool     // the caller is
 	Update  *Update  // only from the primary, and only for a valid credential
 }
@@ -109,7 +109,7 @@ func (d Federator) sync(ctx context.Context, r *SyncRequest) (resp *SyncResponse
 	}
 	plan := func(tx *state.Tx, c *Cluster) (change *Change, err error) {
 		if FederationOf(tx) == nil {
-			return nil, denied("datacenter %q is not federated: run lictor cluster datacenter token there", d.cfg.Datacenter)
+			return nil, rpc.Errorf(rpc.Invalid, "datacenter %q is not federated: run lictor cluster datacenter token there", d.cfg.Datacenter)
 		}
 		p := &syncPlan{tx: tx, cluster: c, federation: c.Federation.clone(), request: r, wan: d.cfg.WANServers()}
 		resp, change, err = p.run(d.cfg.Datacenter)

@@ -85,7 +85,11 @@ func (z *SyncRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.Certificate)
 	// string "Proof"
 	o = append(o, 0xa5, 0x50, 0x72, 0x6f, 0x6f, 0x66)
-	o = msgp.AppendBytes(o, z.Proof)
+	if z.Proof == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendBytes(o, z.Proof)
+	}
 	// string "ClusterID"
 	o = append(o, 0xa9, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x49, 0x44)
 	o = msgp.AppendString(o, z.ClusterID)
@@ -100,9 +104,13 @@ func (z *SyncRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.Progress.WANKeys)
 	// string "Reserved"
 	o = append(o, 0xa8, 0x52, 0x65, 0x73, 0x65, 0x72, 0x76, 0x65, 0x64)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Reserved)))
-	for za0001 := range z.Reserved {
-		o = msgp.AppendString(o, z.Reserved[za0001])
+	if z.Reserved == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Reserved)))
+		for za0001 := range z.Reserved {
+			o = msgp.AppendString(o, z.Reserved[za0001])
+		}
 	}
 	return
 }
@@ -150,10 +158,18 @@ func (z *SyncRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Proof":
-			z.Proof, bts, err = msgp.ReadBytesBytes(bts, z.Proof)
-			if err != nil {
-				err = msgp.WrapError(err, "Proof")
-				return
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Proof = nil
+			} else {
+				z.Proof, bts, err = msgp.ReadBytesBytes(bts, z.Proof)
+				if err != nil {
+					err = msgp.WrapError(err, "Proof")
+					return
+				}
+				if z.Proof == nil {
+					z.Proof = make([]byte, 0)
+				}
 			}
 		case "ClusterID":
 			z.ClusterID, bts, err = msgp.ReadStringBytes(bts)
@@ -197,22 +213,27 @@ func (z *SyncRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				}
 			}
 		case "Reserved":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Reserved")
-				return
-			}
-			if cap(z.Reserved) >= int(zb0003) {
-				z.Reserved = (z.Reserved)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Reserved = nil
 			} else {
-				z.Reserved = make([]string, zb0003)
-			}
-			for za0001 := range z.Reserved {
-				z.Reserved[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Reserved", za0001)
+					err = msgp.WrapError(err, "Reserved")
 					return
+				}
+				if z.Reserved != nil && cap(z.Reserved) >= int(zb0003) {
+					z.Reserved = (z.Reserved)[:zb0003]
+				} else {
+					z.Reserved = make([]string, zb0003)
+				}
+				for za0001 := range z.Reserved {
+					z.Reserved[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Reserved", za0001)
+						return
+					}
 				}
 			}
 		default:
@@ -248,9 +269,13 @@ func (z *SyncResponse) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint64(o, z.Term)
 	// string "Servers"
 	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
-	for za0001 := range z.Servers {
-		o = msgp.AppendString(o, z.Servers[za0001])
+	if z.Servers == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
+		for za0001 := range z.Servers {
+			o = msgp.AppendString(o, z.Servers[za0001])
+		}
 	}
 	// string "Retired"
 	o = append(o, 0xa7, 0x52, 0x65, 0x74, 0x69, 0x72, 0x65, 0x64)
@@ -313,22 +338,27 @@ func (z *SyncResponse) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Servers":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Servers")
-				return
-			}
-			if cap(z.Servers) >= int(zb0002) {
-				z.Servers = (z.Servers)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Servers = nil
 			} else {
-				z.Servers = make([]string, zb0002)
-			}
-			for za0001 := range z.Servers {
-				z.Servers[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Servers", za0001)
+					err = msgp.WrapError(err, "Servers")
 					return
+				}
+				if z.Servers != nil && cap(z.Servers) >= int(zb0002) {
+					z.Servers = (z.Servers)[:zb0002]
+				} else {
+					z.Servers = make([]string, zb0002)
+				}
+				for za0001 := range z.Servers {
+					z.Servers[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Servers", za0001)
+						return
+					}
 				}
 			}
 		case "Retired":

@@ -30,7 +30,7 @@ func (c *client) rotateAgentCA() {
 
 // prepareReplacement frees an erased server's name, and gives it the address of another server.
 func (s *simulation) prepareReplacement(n *node) {
-	other := s.nodesWhere(func(other *node) bool { return other.Server && other != n })[0]
+	other := s.nodesWhere(func(other *node) bool { return other.Server && other != n && other.dc == n.dc })[0]
 	s.mustRequest(other, "DELETE", "/v1/operator/cluster/host/"+n.Name+"?free", "")
 	n.Settings += fmt.Sprintf("\nenrollment { server_addresses = [%q] }", other.Addr)
 }

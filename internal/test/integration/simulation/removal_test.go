@@ -10,7 +10,7 @@ import (
 // It comes last, because the other checks expect every agent to be a member.
 func (s *simulation) checkRemoval() {
 	removed := pick(s.rng, s.nodes)
-	others := s.nodesWhere(func(n *node) bool { return n != removed })
+	others := s.nodesWhere(func(n *node) bool { return n != removed && n.dc == removed.dc })
 	if s.rng.IntN(2) == 0 {
 		removed.stop(removed.Kill)
 	}

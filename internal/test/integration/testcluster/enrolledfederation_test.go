@@ -21,8 +21,24 @@ func runEnrolledFederation(t *testing.T, datacenters, servers int, scenario func
 	}
 	federateEnrolled(t, datacenters, servers, globalManagement, hcl, func(f *enrolledFederation) {
 		f.awaitReplication(f.enrolled[0], f.enrolled[1:]...)
+		f.awaitAddresses(f.enrolled...)
 		scenario(f)
 	})
+}
+
+// awaitAddresses waits until each of the datacenters has stored an address of each, which takes a few requests to the primary.
+func (f *enrolledFederation) awaitAddresses(all ...*enrolledCluster) {
+	f.Helper()
+	for _, c := range all {
+		for _, other := range all {
+			has := func(d enrollment.Datacenter) bool { return slices.Contains(d.Servers, other.all[0].Addr+":8300") }
+			for start := time.Now(); !slices.ContainsFunc(c.federation().Members.Datacenters, has); c.Sleep(time.Second) {
+				if time.Since(start) > waitTimeout {
+					f.Fatalf("%s lacks the address of %s", c.all[0].Name, other.all[0].Name)
+				}
+			}
+		}
+	}
 }
 
 // awaitReplication creates a global token in the primary, and waits until the secondaries store it.
@@ -45,9 +61,14 @@ func (c *enrolledCluster) clusterStatus() (s enrollment.Status) {
 
 func (c *enrolledCluster) federation() *enrollment.Federation {
 	c.Helper()
-	saved, err := schema.ReadCluster(strings.NewReader(c.Leader().Get("/v1/snapshot")))
+	saved, err := schema.ReadCluster(strings.NewReader(c.snapshot()))
 	c.check(err)
 	return saved.Federation
+}
+
+func (c *enrolledCluster) snapshot() string {
+	c.Sleep(time.Millisecond) // Raft names a snapshot by its index and time
+	return c.Leader().Get("/v1/snapshot")
 }
 
 func (c *enrolledCluster) refuses(path, body, text string) {
@@ -157,7 +178,7 @@ func TestSecondaryWorksAloneAndCatchesUp(t *testing.T) {
 func TestRetirementSurvivesARestore(t *testing.T) {
 	runEnrolledFederation(t, 3, 1, func(f *enrolledFederation) {
 		dc1, dc2, dc3 := f.enrolled[0], f.enrolled[1], f.enrolled[2]
-		snapshot, replication := dc1.Leader().Get("/v1/snapshot"), dc3.federation().ReplicationToken
+		snapshot, replication := dc1.snapshot(), dc3.federation().ReplicationToken
 		dc1.refuses("/datacenter/retire", `{"Name": "dc3"}`, "live servers")
 		dc2.refuses("/datacenter/retire", `{"Name": "dc3", "Force": true}`, "not the primary")
 		dc1.operate("PUT", "/datacenter/retire", `{"Name": "dc3", "Force": true}`)
@@ -240,7 +261,7 @@ func TestRebuiltDatacentersRejoin(t *testing.T) {
 	runEnrolledFederation(t, 2, 1, func(f *enrolledFederation) {
 		dc1, dc2 := f.enrolled[0], f.enrolled[1]
 		dc2.Leader().Put("k", "v")
-		outdated, secondary := dc1.Leader().Get("/v1/snapshot"), dc2.Leader().Get("/v1/snapshot")
+		outdated, secondary := dc1.snapshot(), dc2.snapshot()
 		dc1.rotateCA("trust", "switch", "finish")
 		dc1.operate("PUT", "/rotate-wan-key", "")
 		dc2.killAll()
@@ -248,7 +269,8 @@ func TestRebuiltDatacentersRejoin(t *testing.T) {
 		f.awaitSameRoots()
 		f.awaitReplication(dc1, dc2)
 
-		current := dc1.Leader().Get("/v1/snapshot")
+		f.awaitAddresses(dc1, dc2)
+		current := dc1.snapshot()
 		dc1.killAll()
 		dc1 = f.rebuild("dc1", current, nil)
 		f.awaitReplication(dc1, dc2)
