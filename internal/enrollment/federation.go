@@ -171,8 +171,8 @@ func liveAddresses(wan []gossip.Member, datacenter string) (addresses []string) 
 	return addresses
 }
 
-// federationChange returns the Change that stores f in c, or nil if that changes nothing. It deletes the replication tokens that f no
-// longer needs, and requests a backup, from which a rebuild can rejoin.
+// federationChange returns the Change that stores f in c, or nil if that changes nothing. It deletes the replication tokens and join
+// tokens that f no longer needs, and requests a backup, from which a rebuild can rejoin.
 func federationChange(tx *state.Tx, c *Cluster, f *Federation) *Change {
 	old := c.Federation
 	if old != nil && old.equal(f) {
@@ -184,6 +184,11 @@ func federationChange(tx *state.Tx, c *Cluster, f *Federation) *Change {
 	for _, t := range old.replicationTokens(tx) {
 		if !slices.Contains(needed, t) || f.IsSecondary(c.Authority.Settings.Datacenter) {
 			change.DeleteACLTokens = append(change.DeleteACLTokens, t.AccessorID)
+		}
+	}
+	for t := range JoinTokens.All(tx) {
+		if f.IsRetired(t.Datacenter) && !old.IsRetired(t.Datacenter) { // an unused one would create the datacenter again
+			change.DeleteJoinTokens = append(change.DeleteJoinTokens, t.ID)
 		}
 	}
 	return change

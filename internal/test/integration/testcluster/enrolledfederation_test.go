@@ -291,3 +291,18 @@ func TestRebuiltDatacentersRejoin(t *testing.T) {
 		f.awaitReplication(dc2, f.rebuild("dc1", outdated, dc2))
 	})
 }
+
+func TestRetirementRevokesUnusedTokens(t *testing.T) {
+	runEnrolledFederation(t, 2, 1, func(f *enrolledFederation) {
+		dc1 := f.enrolled[0]
+		spare, err := enrollment.ParseJoinToken(dc1.datacenterToken("dc3"))
+		dc1.check(err)
+		dc3 := f.newCluster()
+		f.start(dc3, "dc3", 1, func(n *Node) {
+			dc3.newFounding(n, dc3.redeem(n, dc1.datacenterToken("dc3"), dc1.Leader().Addr))
+			dc3.check(dc3.host(n).Found(dc3.Founding))
+		})
+		dc1.operate("PUT", "/datacenter/retire", `{"Name": "dc3", "Force": true}`)
+		dc3.refuses("/datacenter/join", fmt.Sprintf(`{"Addresses": [%q], "Token": %q}`, dc1.Leader().Addr, spare.Encode()), "revoked")
+	})
+}
