@@ -92,10 +92,10 @@ func WrapPrimaryError(primary string, err error) error {
 	return reason.With(fmt.Errorf("primary datacenter %q: %w", primary, err), reason.Other)
 }
 
-// outboundToken returns the token to send to another datacenter. Local tokens are never sent.
+// outboundToken returns the token to send to another datacenter. Local tokens are never sent: see enrollment.RemoteToken.
 func (s *Server) outboundToken(ctx context.Context, token string) string {
 	if token != "" && s.Settings.ACL.Enabled && s.services.acl.LocalSecret(ctx, token) {
-		return ""
+		return enrollment.RemoteToken(s.Raft.DB().Read().Unwatched(), token)
 	}
 	return token
 }

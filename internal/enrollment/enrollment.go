@@ -132,7 +132,8 @@ const clusterKey = "cluster"
 var (
 	Clusters = state.NewTable("enrollment", func(*Cluster) string { return clusterKey })
 	Hosts    = state.NewTable("enrollment-hosts", func(h *Host) string { return strings.ToLower(h.Node) },
-		state.Index[Host]{Name: "role", Keys: state.One(func(h *Host) string { return state.Key(h.Role) })})
+		state.Index[Host]{Name: "role", Keys: state.One(func(h *Host) string { return state.Key(h.Role) })},
+		state.Index[Host]{Name: "dns", Keys: state.One(func(h *Host) string { return state.Key(h.DNSAccessor) })})
 	JoinTokens = state.NewTable("enrollment-tokens", func(t *TokenRecord) string { return t.ID })
 	Removals   = state.NewTable("enrollment-removals", func(r *Removal) string { return r.TokenHash },
 		state.Index[Removal]{Name: "node", Keys: state.One(func(r *Removal) string { return state.FoldKey(r.Node) })})

@@ -165,7 +165,8 @@ func (p *syncPlan) run(own string) (*SyncResponse, *Change, error) {
 	f.recordServers(p.wan)
 	resp.Update = &Update{Members: f.Members, Authority: p.cluster.Authority, ReplicationToken: token}
 	change := federationChange(p.tx, p.cluster, f)
-	if change != nil {
+	if created = append(created, missingDNSToken(p.tx)...); change != nil || len(created) > 0 {
+		change = cmp.Or(change, new(Change))
 		change.JoinTokens, change.ACLTokens = p.spent, created
 	}
 	return resp, change, nil

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -11,11 +12,29 @@ import (
 
 // This file serves domains whose commands create and delete tokens together with their own rows.
 
+// FederationDNSAccessor identifies the global token with which enrolled servers forward DNS lookups to other datacenters, where the
+// hosts' own DNS tokens are not valid. It is constant, so that the token outlasts promotions and restores without a record.
+const FederationDNSAccessor = "5b0f3c52-7d1e-4a86-9c34-d5e1c7a0f053"
+
 // NewLocalToken returns a token for ReplaceToken. It does not validate the grants.
 func NewLocalToken(secret, description string, grants Grants) Token {
 	t := Token{AccessorID: uuid.NewString(), SecretID: secret, Description: description, Local: true, Grants: grants, CreateTime: acl.TimestampOf(time.Now())}
 	t.setHash()
 	return t
+}
+
+// NewGlobalToken is NewLocalToken for a token of the primary datacenter that is replicated.
+func NewGlobalToken(accessor, secret, description string, grants Grants) Token {
+	t := NewLocalToken(secret, description, grants)
+	t.AccessorID, t.Local = accessor, false
+	t.setHash()
+	return t
+}
+
+// GrantsDNS reports whether g includes DNSGrants, without a limit to certain datacenters.
+func (g *Grants) GrantsDNS() bool {
+	dns := DNSGrants().TemplatedPolicies[0].TemplateName
+	return slices.ContainsFunc(g.TemplatedPolicies, func(p TemplatedPolicy) bool { return p.TemplateName == dns && len(p.Datacenters) == 0 })
 }
 
 // DNSGrants returns the permissions of a DNS token.

@@ -44,7 +44,12 @@ type OneToken struct {
 type Self struct{ accessor string }
 
 // By implements view.Personal.
-func (Self) By(accessor string) Self { return Self{accessor} }
+func (Self) By(accessor string) Self {
+	if accessor == FederationDNSAccessor { // the caller has only a local token, and must not get a secret that outlasts it
+		return Self{}
+	}
+	return Self{accessor}
+}
 
 // Named selects a row by Name if set, and otherwise by ID.
 type Named struct{ ID, Name string }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/enrollment"
 	"lictor/internal/schema"
 )
@@ -289,6 +290,46 @@ func TestRebuiltDatacentersRejoin(t *testing.T) {
 		dc2.operate("PUT", "/datacenter/promote", "{}")
 		dc2.restartServers()
 		f.awaitReplication(dc2, f.rebuild("dc1", outdated, dc2))
+	})
+}
+
+func TestEnrolledDNSReachesOtherDatacenters(t *testing.T) {
+	runEnrolledFederation(t, 2, 1, func(f *enrolledFederation) {
+		dc1, dc2 := f.enrolled[0], f.enrolled[1]
+		offerService(dc2.Cluster, "db")
+		offerService(dc1.Cluster, "web")
+		defineFailover(dc1.Cluster, "db", "dc2")
+		awaitAnswers := func() {
+			for name, c := range map[string]*enrolledCluster{"db.service.dc2": dc1, "db.query": dc1, "web.service.dc1": dc2} {
+				for _, n := range c.Running() {
+					c.Eventually(n.Name+" resolves "+name, func() bool { return lookup(n, name) == "192.0.2.1" })
+				}
+			}
+		}
+		awaitAnswers()
+		var host struct{ SecretID string }
+		dc1.check(json.Unmarshal([]byte(dc1.Leader().Get("/v1/acl/token/"+dc1.clusterStatus().Hosts[0].DNSAccessor)), &host))
+		if r := dc1.Leader().Request("GET", "/v1/acl/token/self?dc=dc2&token="+host.SecretID, ""); r.OK() {
+			f.Errorf("a host reads a token that outlasts its removal: %s", r.Body)
+		}
+		if r := dc1.Leader().Request("DELETE", "/v1/acl/token/"+aclstore.FederationDNSAccessor, ""); !r.OK() {
+			f.Fatalf("delete the federation's DNS token: %d %s", r.Status, r.Body)
+		}
+		dc1.Sleep(time.Minute)
+		awaitAnswers()
+
+		// No other local token gains a permission, nor a host's DNS token that an operator has narrowed.
+		var own struct{ SecretID string }
+		dc1.check(json.Unmarshal([]byte(dc1.Leader().Request("PUT", "/v1/acl/token",
+			`{"Local": true, "TemplatedPolicies": [{"TemplateName": "builtin/dns"}]}`).Body), &own))
+		var narrowed struct{ SecretID string }
+		dc1.check(json.Unmarshal([]byte(dc1.Leader().Request("PUT", "/v1/acl/token/"+dc1.clusterStatus().Hosts[0].DNSAccessor,
+			`{"Local": true, "ServiceIdentities": [{"ServiceName": "web"}]}`).Body), &narrowed))
+		for _, secret := range []string{own.SecretID, narrowed.SecretID} {
+			if got := dc1.Leader().Get("/v1/catalog/service/db?dc=dc2&token=" + secret); got != "[]" {
+				f.Errorf("a local token reads %s", got)
+			}
+		}
 	})
 }
 
