@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"lictor/internal/test/kit/proccluster"
+	"lictor/internal/test/kit/wansim"
 )
 
 // TestNetworkCapture checks that a cluster configured by `lictor init` sends no data, tokens or node names in plaintext.
@@ -108,7 +109,7 @@ func newSecureCluster(t *testing.T) *secureCluster {
 func (c *secureCluster) capture(t *testing.T) (stop func() []byte) {
 	t.Helper()
 	var socket *os.File
-	err := inNamespace(c.bridge, func() error {
+	err := wansim.InNamespace(c.bridge, func() error {
 		allProtocols := int(uint16(unix.ETH_P_ALL)<<8 | unix.ETH_P_ALL>>8) // network byte order
 		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, allProtocols)
 		if err != nil {

@@ -16,12 +16,13 @@ import (
 	"time"
 
 	"lictor/internal/test/kit/proccluster"
+	"lictor/internal/test/kit/wansim"
 )
 
 // A federation is a set of datacenters joined by a simulated WAN. Each has one server and one client agent.
 type federation struct {
 	*cluster // all agents
-	*wan
+	*wansim.WAN
 	sites     []site
 	startedAt time.Time // when the last agent was started
 }
@@ -33,7 +34,7 @@ type site struct {
 }
 
 // newFederation starts count datacenters joined by identical links, and waits until every agent accepts a local write.
-func newFederation(t *testing.T, count int, l link) *federation {
+func newFederation(t *testing.T, count int, l wansim.Link) *federation {
 	t.Helper()
 	n, dir := newNetwork(t), workDir(t, "federation")
 	f := &federation{cluster: &cluster{network: n, dir: dir, http: n.http(30 * time.Second)}}
@@ -41,11 +42,11 @@ func newFederation(t *testing.T, count int, l link) *federation {
 	for i := range count {
 		hosts = append(hosts, []*host{n.addHost(t, fmt.Sprintf("s%d", i+1)), n.addHost(t, fmt.Sprintf("c%d", i+1))})
 	}
-	f.wan = newWAN(t, hosts...)
+	f.WAN = newWAN(t, hosts...)
 	var wanAddrs []string
 	for i, h := range hosts {
 		for j := range i {
-			f.setLink(i+1, j+1, l)
+			f.SetLink(i+1, j+1, l)
 		}
 		s := site{name: fmt.Sprintf("dc%d", i+1)}
 		ports := func(wan int) map[string]any {
@@ -72,7 +73,7 @@ func newFederation(t *testing.T, count int, l link) *federation {
 func TestFederation(t *testing.T) {
 	for count := 2; count <= 3; count++ {
 		t.Run(fmt.Sprintf("%d datacenters", count), func(t *testing.T) {
-			f := newFederation(t, count, link{delay: 40 * time.Millisecond, loss: 0.02})
+			f := newFederation(t, count, wansim.Link{Delay: 40 * time.Millisecond, Loss: 0.02})
 			f.converge(t)
 			f.checkLatency(t)
 			f.checkFailover(t)
@@ -126,7 +127,7 @@ func (f *federation) checkLatency(t *testing.T) {
 	for _, s := range f.sites[1:] {
 		proccluster.Must(t, s.server.Put("far", "v"))
 	}
-	link := f.roundTrips(t, f.sites[0].server.host, f.sites[1].server.host, 100)
+	link := roundTrips(t, f.sites[0].server.host, f.sites[1].server.host, 100)
 	t.Logf("%-34s %s", "round trip of the link", percentiles(link))
 	for _, a := range []*agent{f.sites[0].server, f.sites[0].client} {
 		samples := f.latencies(t, a, "/v1/kv/far?dc=dc2", 100)
@@ -173,7 +174,7 @@ func (f *federation) checkFailover(t *testing.T) {
 	isolateDC2 := func(cut bool) {
 		for i := range f.sites {
 			if i != 1 {
-				f.setCut(i+1, 2, cut)
+				f.SetCut(i+1, 2, cut)
 			}
 		}
 	}
@@ -231,7 +232,7 @@ func (f *federation) lookup(a *agent, name string) ([]string, error) {
 func (f *federation) checkLinkCut(t *testing.T) {
 	t.Helper()
 	local := f.sites[0]
-	f.setCut(1, 2, true)
+	f.SetCut(1, 2, true)
 	if len(f.sites) == 2 {
 		within(t, "a cut link is noticed", 2*probeInterval, func() error {
 			start := time.Now()
@@ -246,7 +247,7 @@ func (f *federation) checkLinkCut(t *testing.T) {
 		})
 	} else {
 		within(t, "a request is relayed around the cut link", 2*probeInterval, func() error { return local.client.get("/v1/kv/far?dc=dc2", new([]any)) })
-		direct, relayed := f.roundTrips(t, local.server.host, f.sites[2].server.host, 50), f.latencies(t, local.client, "/v1/kv/far?dc=dc2", 50)
+		direct, relayed := roundTrips(t, local.server.host, f.sites[2].server.host, 50), f.latencies(t, local.client, "/v1/kv/far?dc=dc2", 50)
 		t.Logf("%-34s %s", "relayed read", percentiles(relayed))
 		if over := quantile(relayed, comparedQuantile) - 2*quantile(direct, comparedQuantile); over > 5*time.Millisecond {
 			t.Errorf("a relayed read costs %s more than two round trips", over)
@@ -254,7 +255,7 @@ func (f *federation) checkLinkCut(t *testing.T) {
 	}
 	localTimes := f.latencies(t, local.client, "/v1/kv/near", 50)
 	t.Logf("%-34s %s", "local read during the cut", percentiles(localTimes))
-	f.setCut(1, 2, false)
+	f.SetCut(1, 2, false)
 	within(t, "the link is used again", 2*probeInterval, func() error {
 		start := time.Now()
 		if err := local.client.get("/v1/kv/far?dc=dc2", new([]any)); err != nil {
@@ -285,7 +286,7 @@ func (f *federation) checkHang(t *testing.T) {
 	localTimes := f.latencies(t, local.client, "/v1/kv/near", 50)
 	t.Logf("%-34s %s", "local read while dc2 hangs", percentiles(localTimes))
 	if len(f.sites) > 2 {
-		link := f.roundTrips(t, local.server.host, f.sites[2].server.host, 50)
+		link := roundTrips(t, local.server.host, f.sites[2].server.host, 50)
 		third := f.latencies(t, local.client, "/v1/kv/far?dc=dc3", 50)
 		t.Logf("%-34s %s", "read of a third datacenter", percentiles(third))
 		if over := quantile(third, comparedQuantile) - quantile(link, comparedQuantile); over > 5*time.Millisecond {
@@ -318,14 +319,14 @@ func (f *federation) checkSnapshots(t *testing.T) {
 		_, _ = rand.Read(value)
 		proccluster.Must(t, remote.server.Put(fmt.Sprint("big", i), string(value)))
 	}
-	f.setCut(1, 2, true)
-	defer f.setCut(1, 2, false)
+	f.SetCut(1, 2, true)
+	defer f.SetCut(1, 2, false)
 	complete, partial := filepath.Join(f.dir, "whole.snap"), filepath.Join(f.dir, "half.snap")
 	within(t, "a snapshot is saved around the cut link", time.Minute, func() error { return f.cli(local.client, "snapshot", "save", "-datacenter=dc2", complete) })
 	proccluster.Must(t, remote.server.Put("since", "v"))
 	for _, args := range [][]string{{"save", "-datacenter=dc2", partial}, {"restore", "-datacenter=dc2", complete}} {
 		within(t, "dc2 is reachable", time.Minute, func() error { return local.client.get("/v1/kv/since?dc=dc2", new([]any)) })
-		cut := time.AfterFunc(1500*time.Millisecond, func() { f.setCut(2, 3, true) }) // 10 MB takes much longer over these links
+		cut := time.AfterFunc(1500*time.Millisecond, func() { f.SetCut(2, 3, true) }) // 10 MB takes much longer over these links
 		start := time.Now()
 		err := f.cli(local.client, append([]string{"snapshot"}, args...)...)
 		if took := time.Since(start); cut.Stop() {
@@ -334,7 +335,7 @@ func (f *federation) checkSnapshots(t *testing.T) {
 			t.Errorf("snapshot %s should fail within 30s when the link is cut: got %v after %s", args[0], err, took)
 		}
 		t.Logf("link cut during snapshot %s: after %s: %v", args[0], time.Since(start).Round(time.Millisecond), err)
-		f.setCut(2, 3, false)
+		f.SetCut(2, 3, false)
 	}
 	if left, err := filepath.Glob(partial + "*"); err != nil || len(left) > 0 {
 		t.Errorf("partial snapshot files remain: %v %v", left, err)

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"syscall"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"lictor/internal/test/kit/proccluster"
+	"lictor/internal/test/kit/wansim"
 )
 
 // A network is a set of hosts connected by a bridge. Each host is a network namespace, and so is the bridge, from which the test
@@ -114,32 +114,11 @@ func (n *network) dial(ctx context.Context, proto, address string) (net.Conn, er
 
 // dialFrom connects to address from the given network namespace.
 func dialFrom(ctx context.Context, namespace *os.File, proto, address string) (conn net.Conn, err error) {
-	err = inNamespace(namespace, func() error {
+	err = wansim.InNamespace(namespace, func() error {
 		conn, err = new(net.Dialer).DialContext(ctx, proto, address)
 		return err
 	})
 	return conn, err
-}
-
-// inNamespace calls fn on a thread that has entered the given network namespace.
-func inNamespace(namespace *os.File, fn func() error) error {
-	runtime.LockOSThread()
-	original, err := os.Open("/proc/thread-self/ns/net")
-	if err != nil {
-		runtime.UnlockOSThread()
-		return err
-	}
-	defer original.Close()
-	if err := unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err != nil {
-		runtime.UnlockOSThread()
-		return err
-	}
-	err = fn()
-	if restoreErr := unix.Setns(int(original.Fd()), unix.CLONE_NEWNET); restoreErr != nil {
-		panic(restoreErr) // the thread must not run other goroutines in the wrong namespace
-	}
-	runtime.UnlockOSThread()
-	return err
 }
 
 // http returns an HTTP client that connects from the bridge's namespace.

@@ -9,6 +9,8 @@ import (
 	"os"
 	"sync"
 	"testing"
+
+	"lictor/internal/test/kit/wansim"
 )
 
 // A proxy forwards a server's advertised RPC port to the address that the server binds.
@@ -33,7 +35,7 @@ func newProxy(t *testing.T, h *host, config map[string]any) *proxy {
 
 func (p *proxy) start() error {
 	var listener net.Listener
-	err := inNamespace(p.namespace, func() (err error) {
+	err := wansim.InNamespace(p.namespace, func() (err error) {
 		listener, err = net.Listen("tcp", p.front)
 		return err
 	})
