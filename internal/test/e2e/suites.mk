@@ -22,6 +22,8 @@ e2e-container: ## build the container image on stand-in bases and run it; needs 
 	.ci/container
 e2e-crash: build ## kill -9 under load: 50 server kills, 200 leader kills, 30 kills in an encrypted cluster; full-disk tests
 	$(E2E) -timeout 30m ./internal/test/e2e/crash
+e2e-datacenters: build ## add, retire, promote and rebuild enrolled datacenters, and cut the WAN between them; needs what production needs, and TUN devices
+	$(E2E) -parallel 4 -timeout 20m -run 'TestDatacenters$(value RUN)' ./internal/test/e2e/production
 e2e-deploy: build ## validate the monitoring, Compose and Kubernetes files in dist; needs promtool, docker-compose, helm, python3 and tini
 	.ci/deploy
 	dist/helm/manifest | diff dist/kubernetes.yaml - || { echo "run: dist/helm/manifest >dist/kubernetes.yaml"; exit 1; }
@@ -47,7 +49,7 @@ e2e-mesh: build $(RELEASE_0_3) $(RELEASE_0_4) $(RELEASE_0_5) $(RELEASE_0_6) ## s
 e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path
 	$(E2E) -timeout 20m ./internal/test/e2e/migration
 e2e-production: build $(RELEASE_0_4) $(RELEASE_0_5) $(RELEASE_0_6) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
-	$(E2E) -timeout 30m -skip TestPrograms ./internal/test/e2e/production
+	$(E2E) -timeout 30m -skip 'TestPrograms|TestDatacenters' ./internal/test/e2e/production
 e2e-programs: build ## run Nomad, Vault, Patroni, Traefik and Prometheus against the production cluster; needs Linux, root and what .ci/programs installs
 	$(E2E) -timeout 20m -run 'TestPrograms/$(value RUN)' ./internal/test/e2e/production
 e2e-release-compat: build $(COMPAT_RELEASES) $(RELEASE_0_5) $(RELEASE_0_6) ## fail if a request, awkward client, exit code or configuration of a release stops working; COMPAT=0.6 selects releases; needs Linux, iproute2 and nginx

@@ -28,7 +28,7 @@ func startNetwork(t *testing.T) {
 	// A bridge without an address of its own takes that of a port, and changes it when hosts come and go.
 	ip(t, "link add "+bridge+" address 02:00:00:00:00:01 type bridge")
 	t.Cleanup(func() { ip(t, "link delete "+bridge) })
-	ip(t, "address add "+adminAddr+"/24 dev "+bridge)
+	ip(t, "address add "+adminAddr+"/8 dev "+bridge)
 	ip(t, "link set "+bridge+" up")
 }
 
@@ -59,7 +59,7 @@ func startHost(t *testing.T, addr, hostsFile string) *host {
 	proccluster.Must(t, boot.WaitLog("booted"))
 	h := &host{addr: addr, pid: strconv.Itoa(boot.PID())}
 	ip(t, fmt.Sprintf("link add veth%s up master %s type veth peer name eth0 netns %[1]s", h.pid, bridge))
-	h.run(t, "ip address add "+addr+"/24 dev eth0 && ip link set eth0 up")
+	h.run(t, "ip address add "+addr+"/8 dev eth0 && ip link set eth0 up")
 	h.systemd = startSystemd(t, h)
 	return h
 }

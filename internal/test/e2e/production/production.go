@@ -9,4 +9,8 @@
 // The agents are installed by dpkg, from a package that has the scripts, the configuration and the unit of dist. The scripts in
 // testdata replace ssh, scp, sudo, apt and systemctl. The systemctl stand-in applies a unit's user, directories, umask, writable paths
 // and readiness notification, but not the rest of its sandbox. It restarts nothing, so an agent that crashes fails the test.
+//
+// The tests named TestDatacenters are a suite of their own, make e2e SUITE=datacenters, which also needs TUN devices.
+// The hosts of dc2 are in 10.1.0.0/24 and those of dc3 in 10.2.0.0/24. Datacenters reach each other through package wansim,
+// and the administrator reaches every host over the bridge.
 package production

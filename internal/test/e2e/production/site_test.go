@@ -133,11 +133,13 @@ func (s *site) api(t *testing.T, addr string) *proccluster.API {
 	return api
 }
 
-func (s *site) openAPI(addr string) (*proccluster.API, error) {
-	pem, err := os.ReadFile(s.caFile)
+func (s *site) openAPI(addr string) (*proccluster.API, error) { return newAPI(addr, s.caFile, s.token) }
+
+func newAPI(addr, caFile, token string) (*proccluster.API, error) {
+	pem, err := os.ReadFile(caFile)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(pem)
-	return proccluster.NewAPI("https://"+addr+":8501", &tls.Config{RootCAs: roots}).WithToken(s.token), err
+	return proccluster.NewAPI("https://"+addr+":8501", &tls.Config{RootCAs: roots}).WithToken(token), err
 }
 
 // leader waits until the client agent knows a leader that is running, and returns its host. To crash it, call agent().Kill().
