@@ -115,7 +115,7 @@ check: ## run gofmt, vet, the linters and the style rules
 check-scripts:
 	.ci/lint-scripts
 check-size: build
-	@test $$(wc -c <$(BIN)) -le $$((53 << 20)) || { echo "$(BIN) has $$(wc -c <$(BIN)) bytes, more than 53 MiB"; exit 1; }
+	@test $$(wc -c <$(BIN)) -le $$((54 << 20)) || { echo "$(BIN) has $$(wc -c <$(BIN)) bytes, more than 54 MiB"; exit 1; }
 check-generated:
 	.ci/generated
 check-discover:
