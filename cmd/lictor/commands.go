@@ -303,7 +303,8 @@ func commands() []cli.Command {
 			Example: "lictor cluster adopt -yes\nlictor cluster adopt -ca=consul-agent-ca.pem -key=consul-agent-ca-key.pem -yes", New: enroll.NewAdopt},
 		{Name: "cluster ca", Args: "[flags]", About: "Print the CA certificates that verify the agents. During a rotation there are two.",
 			Example: "lictor cluster ca", New: enroll.NewCA},
-		{Name: "cluster create", Args: "[flags] [ADDRESS...]", About: "Create a cluster or a secondary datacenter with this host as its first server, and start the service. " +
+		{Name: "cluster create", Args: "[flags] [ADDRESS...]", About: "Create a cluster or a secondary datacenter with this host as its first server, " +
+			"and start the service. " +
 			"Writes the management token, a read-only token for the web UI, two join tokens and the CA certificate to files. It is safe to repeat.",
 			Example: "lictor cluster create -dns-name=lictor.example.com\nlictor cluster create -from-snapshot=backup.snap\n" +
 				"lictor cluster create -token-file=dc2.token lictor.example.com", New: enroll.NewCreate},
