@@ -184,8 +184,8 @@ func (f *federation) checkFailover(t *testing.T) {
 	f.awaitQueryResult(t, "the query uses the datacenter again", 2*probeInterval, lost.client)
 }
 
-// awaitQueryResult waits until the prepared query "near" returns the instance on want, or nothing if want is nil, over HTTP and DNS
-// at both agents of dc1.
+// awaitQueryResult waits until the prepared query "near" returns the instance on want, over HTTP and DNS at both agents of dc1.
+// If want is nil, no target is available: HTTP must return nothing, and DNS SERVFAIL.
 func (f *federation) awaitQueryResult(t *testing.T, desc string, timeout time.Duration, want *agent) {
 	t.Helper()
 	var addresses []string
@@ -205,7 +205,9 @@ func (f *federation) awaitQueryResult(t *testing.T, desc string, timeout time.Du
 				httpAddrs = append(httpAddrs, n.Node.Address)
 			}
 			dnsAddrs, err := f.lookup(a, "near.query.consul.")
-			if err != nil || !slices.Equal(httpAddrs, addresses) || !slices.Equal(dnsAddrs, addresses) {
+			dnsErr, _ := errors.AsType[*net.DNSError](err)
+			servfail := dnsErr != nil && dnsErr.IsTemporary && !dnsErr.IsTimeout
+			if servfail != (want == nil) || !slices.Equal(httpAddrs, addresses) || !slices.Equal(dnsAddrs, addresses) {
 				return fmt.Errorf("%s returned %v over HTTP, and %v over DNS (%w)", a.name, httpAddrs, dnsAddrs, err)
 			}
 		}
