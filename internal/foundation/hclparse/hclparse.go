@@ -2,14 +2,15 @@
 package hclparse
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
 
 	"github.com/hashicorp/hcl"
 	"github.com/hashicorp/hcl/hcl/ast"
-	"github.com/hashicorp/hcl/hcl/parser"
 	"github.com/hashicorp/hcl/hcl/token"
+	"original.invalid/hcl/hcl/parser"
 )
 
 // ParseLenient parses text and checks that every literal has a valid value. It converts parser panics into errors.
@@ -20,7 +21,11 @@ func ParseLenient(text []byte) (file *ast.File, err error) {
 			file, err = nil, fmt.Errorf("failed to parse HCL: %v", r)
 		}
 	}()
-	if file, err = hcl.ParseBytes(text); err != nil {
+	parse := parser.Parse
+	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+		parse = hcl.ParseBytes
+	}
+	if file, err = parse(text); err != nil {
 		return nil, err
 	}
 	ast.Walk(file.Node, func(n ast.Node) (ast.Node, bool) {

@@ -1,6 +1,9 @@
 package hclparse
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestTextsThatBreakTheParserAreRefused(t *testing.T) {
 	for _, text := range []string{`{"\a\0`, `{"\x`, "{\"\\u", "a = <<", `key "" { A = "\7000" }`, `"\7000" = 1`, `a = 99999999999999999999`, `a = "${`, "\x00"} {
@@ -28,4 +31,21 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("%v, %v", file, err)
 		}
 	})
+}
+
+// Later versions of the HCL library refuse these texts, which configuration files and stored ACL policies may hold.
+func TestTextsThatReleasesAcceptedStillParse(t *testing.T) {
+	for _, text := range []string{`a = 1 a = 2`, `service = {name = "a"} service = {name = "b"}`, `b { a = 1 a = 2 }`} {
+		if _, err := Parse([]byte(text)); err != nil {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+	for _, text := range []string{`key "a" { policy = "read" intentions = } }`, `key "a" { policy = "read" b = [1, } }`} {
+		file, err := ParseLenient([]byte(text))
+		if err != nil {
+			t.Errorf("%q: %v", text, err)
+		} else if skipped := Skipped([]byte(text), file); len(skipped) == 0 || slices.Contains(skipped, `"read"`) {
+			t.Errorf("%q: skipped %q, want only the unfinished attribute", text, skipped)
+		}
+	}
 }
