@@ -266,6 +266,7 @@ func (x *Exchange) finish() {
 	x.unwatch()
 	x.cancel(nil)
 	x.timers.stop()
+	x.endUpload()
 	x.Record.BytesReceived = int64(len(x.smallBody))
 	if x.stream != nil {
 		x.Record.BytesReceived = x.stream.close()

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"lictor/internal/test/kit/tier"
 )
@@ -235,6 +236,27 @@ func TestEarlyResponseAndContinue(t *testing.T) {
 	c.send("POST / HTTP/1.1\nHost: h\nExpect: 100-continue\nContent-Length: 100\n\n")
 	expect(t, "first response", c.head(), "HTTP/1.1 100 Continue\n")
 	expect(t, "second response", c.head(), "HTTP/1.1 413 Request Entity Too Large\nConnection: close\nContent-Length: 0\n")
+}
+
+func TestStalledUploadAfterContinueTimesOut(t *testing.T) {
+	for response, status := range map[string]int{"": http.StatusGatewayTimeout, "HTTP/1.1 200 OK\nContent-Length: 10\n\npart": http.StatusOK} {
+		p := newTestProxy(t, Route{Protocol: "http", IdleTimeout: 300 * time.Millisecond}, listen(t, func(conn net.Conn) {
+			c := newRawConn(conn)
+			c.head()
+			c.send(response)
+			io.Copy(io.Discard, c)
+			c.Close()
+		}))
+		c := p.connect(t)
+		c.send("POST / HTTP/1.1\nHost: h\nExpect: 100-continue\nTransfer-Encoding: chunked\n\n")
+		expect(t, "first response", c.head(), "HTTP/1.1 100 Continue\n")
+		head, record := c.head(), receive(t, p.records)
+		expect(t, "failure", record.Failure, timedOut.reason)
+		if record.Status != http.StatusGatewayTimeout { // under load, the timeout can precede the response
+			expect(t, "recorded status", record.Status, status)
+		}
+		expect(t, "second response", strings.HasPrefix(head, fmt.Sprint("HTTP/1.1 ", record.Status)), true)
+	}
 }
 
 func TestClientThatLeavesCancelsItsRequest(t *testing.T) {

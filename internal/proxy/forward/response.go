@@ -54,6 +54,9 @@ func (x *Exchange) copyResponse(res *http.Response, change func(http.Header)) er
 	if res.ContentLength < 0 || res.ContentLength > bufferedResponseBytes {
 		defer x.onAbort(func() { control.SetWriteDeadline(time.Now().Add(abortWriteTimeout)) })()
 	}
+	if x.unread {
+		defer x.onAbort(x.endUpload)()
+	}
 	// The headers go out with the first data if that is already here. An empty gRPC response must be a single frame.
 	if x.Method != http.MethodHead && res.ContentLength != 0 && !res.Body.(responseBody).ready() {
 		control.Flush()

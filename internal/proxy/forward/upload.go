@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"net/http"
 	"syscall"
 	"time"
 
@@ -26,5 +27,13 @@ func (x *Exchange) watchUpload() {
 			x.cancel(nil)
 		}
 		before = received
+	}
+}
+
+// endUpload interrupts a read of a body that is no longer needed. After "Expect: 100-continue", Go 1.27 sends the response's
+// headers only between two reads. The connection closes after this response, so the deadline affects no other request.
+func (x *Exchange) endUpload() {
+	if x.unread && x.stream.expectsContinue {
+		http.NewResponseController(x.w).SetReadDeadline(time.Now())
 	}
 }
