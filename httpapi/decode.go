@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -45,24 +46,25 @@ func bodyTooLarge() error {
 	return &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("Request body too large, max size: %d bytes", maxBody)}
 }
 
-// decodeErrorText returns the text of a JSON decoding error, with Consul's type names.
+// selfDecodedFields names the fields whose UnmarshalJSON method decodes into these types. Go 1.27 reports no field for their errors.
+var selfDecodedFields = map[string]string{
+	"catalog.checkTarget": "Definition", "catalog.ServiceDefinition": "SidecarService", "int64": "ExpirationTTL or MaxTokenTTL",
+}
+
+// decodeErrorText returns the text of a JSON decoding error, with Consul's type names. The rest depends on the version of Go.
 func decodeErrorText(err error, typeNames map[string]string) string {
-	var typeErr *json.UnmarshalTypeError
-	if !errors.As(err, &typeErr) {
+	typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if !ok {
 		return err.Error()
 	}
-	typ := typeErr.Type.String()
+	goType := typeErr.Type.String()
+	typ := goType
 	if i := strings.LastIndexByte(typ, '.'); i >= 0 {
 		if name, ok := typeNames[typ[i+1:]]; ok {
 			typ = typ[:strings.LastIndexAny(typ[:i], "*[]")+1] + "structs." + name
 		}
 	}
-	if typeErr.Struct == "" && typeErr.Field == "" {
-		return "json: cannot unmarshal " + typeErr.Value + " into Go value of type " + typ
-	}
-	structName := typeErr.Struct
-	if name, ok := typeNames[structName]; ok {
-		structName = name
-	}
-	return "json: cannot unmarshal " + typeErr.Value + " into Go struct field " + structName + "." + typeErr.Field + " of type " + typ
+	named := *typeErr
+	named.Struct, named.Field = cmp.Or(typeNames[named.Struct], named.Struct), cmp.Or(named.Field, selfDecodedFields[goType])
+	return strings.Replace(named.Error(), " of type "+goType, " of type "+typ, 1)
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -34,6 +35,37 @@ func TestBodiesThatExpandAreRefused(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) || aclErr == nil || !strings.Contains(aclErr.Error(), want) {
 			t.Errorf("agent service: %v; ACL object: %v; want %q", err, aclErr, want)
 		}
+	}
+}
+
+// sameResponse reports whether a response has the wanted text. Where that is Go's own description of a field with a wrong value,
+// which differs between its versions, the response needs only the same prefix and the field's name or the cause.
+func sameResponse(got, want string) bool {
+	m := regexp.MustCompile(`^(.*: )(?:json: cannot unmarshal \w+ into Go struct field \S*(\.\w+)( of type \S+)|(illegal base64.*))$`).FindStringSubmatch(want)
+	if m == nil {
+		return got == want
+	}
+	return strings.HasPrefix(got, m[1]) && strings.Contains(got, m[2]) && strings.HasSuffix(got, m[3]+m[4])
+}
+
+func TestDecodingErrorsNameTheField(t *testing.T) {
+	s := New(Config{Views: view.New(view.Config{}), Log: slog.New(slog.DiscardHandler), MaxTxnSize: 1 << 20})
+	for _, c := range []struct{ path, body, field string }{
+		{"/v1/catalog/register", `{"Check": {"Definition": 1}}`, "Definition"},
+		{"/v1/catalog/register", `{"Checks": [{"Definition": {"HTTP": 1}}]}`, "HTTP"},
+		{"/v1/catalog/register", `{"Service": {"Connect": {"SidecarService": true}}}`, "SidecarService"},
+		{"/v1/catalog/register", `{"Service": {"Connect": {"SidecarService": {"Port": "1"}}}}`, "Port"},
+		{"/v1/txn", `[{"Check": {"Check": {"Definition": []}}}]`, "Definition"},
+	} {
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, httptest.NewRequest("PUT", c.path, strings.NewReader(c.body)))
+		if w.Code != 400 || !strings.Contains(w.Body.String(), "."+c.field+" of type") {
+			t.Errorf("%s: %d %s", c.body, w.Code, w.Body)
+		}
+	}
+	_, err := decodeAuthMethod(httptest.NewRequest("PUT", "/", strings.NewReader(`{"MaxTokenTTL": true}`)))
+	if err == nil || !strings.Contains(err.Error(), "MaxTokenTTL") {
+		t.Errorf("auth method: %v", err)
 	}
 }
 

@@ -127,7 +127,7 @@ func TestSessionResponses(t *testing.T) {
 		{"PUT", "/v1/session/destroy/" + id, ``, 200, "true"},
 		{"GET", "/v1/session/list", ``, 200, "[]"},
 	} {
-		if w := s.do(x.method, x.path, x.body); w.Code != x.status || w.Body.String() != x.want {
+		if w := s.do(x.method, x.path, x.body); w.Code != x.status || !sameResponse(w.Body.String(), x.want) {
 			t.Errorf("%s %s %s: %d %q, want %d %q", x.method, x.path, x.body, w.Code, w.Body, x.status, x.want)
 		}
 	}
@@ -155,7 +155,7 @@ func TestTransactionResponses(t *testing.T) {
 		{`[{"KV":{}}]`, 409, `{"Backend":0,"ConsistencyLevel":"","Errors":[{"OpIndex":0,"What":"Must provide key"}],"Index":0,"KnownLeader":false,"LastContact":0,` +
 			`"NotModified":false,"Results":null,"ResultsFilteredByACLs":false}`},
 	} {
-		if w := s.do("PUT", "/v1/txn", x.body); w.Code != x.status || w.Body.String() != x.want {
+		if w := s.do("PUT", "/v1/txn", x.body); w.Code != x.status || !sameResponse(w.Body.String(), x.want) {
 			t.Errorf("%.80s: %d %s\nwant %d %s", x.body, w.Code, w.Body, x.status, x.want)
 		}
 	}

@@ -49,6 +49,9 @@ func (r *jsonReader) problem(err error) *Problem {
 		p.summary = err.Error() // json.Unmarshal's wording, which differs from the tokenizer's
 		p.Line = cmp.Or(textfile.SyntaxErrorLine(r.text, err), p.Line)
 	}
+	if errors.As(err, new(*json.SyntaxError)) { // Go 1.27's tokenizer also returns that at the end of the text
+		err = json.NewDecoder(bytes.NewReader(r.text)).Decode(&discard)
+	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		p.Text = "the JSON text ends too early"
 	}
