@@ -91,6 +91,8 @@ test: build ## run unit, property and smoke tests
 test-all: build ## run unit, property and integration tests, also the slow ones
 	$(GO_TEST) $(PACKAGES_AT_ONCE) -timeout 30m $(ALL_PACKAGES)
 	$(K8S_TEST) -count=1 ./...
+test-proxy:
+	$(GO_TEST) ./internal/proxy/...
 e2e: $(SUITE:%=e2e-%) ## run the end-to-end suite SUITE=NAME, or list the suites
 	@$(if $(SUITE),:,$(call list,e2e-) internal/test/e2e/suites.mk)
 bench: $(SUITE:%=bench-%) ## run the benchmark SUITE=NAME, or list the benchmarks
@@ -112,6 +114,8 @@ fuzz: ## run each fuzz test for ten seconds
 	.ci/fuzz 10s
 check: ## run gofmt, vet, the linters and the style rules
 	.ci/lint
+check-go:
+	dist/check-go "$$($(GO) env GOVERSION)"
 check-scripts:
 	.ci/lint-scripts
 check-size: build

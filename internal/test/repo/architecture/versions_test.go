@@ -1,9 +1,9 @@
 package architecture
 
 import (
-	"go/version"
+	"cmp"
 	"os/exec"
-	"runtime"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -28,12 +28,21 @@ func TestRaftAndGossipLibrariesHaveReviewedVersions(t *testing.T) {
 	}
 }
 
-// The built-in proxy relies on how net/http frames and encodes HTTP/2, which depends on the toolchain and not on go.mod.
-func TestGoHasReviewedMinorVersion(t *testing.T) {
-	const reviewed = "go1.26"
-	toolchain, _, _ := strings.Cut(runtime.Version(), " ") // experiments may follow the version
-	if version.Lang(toolchain) != reviewed {
-		t.Errorf("Go is %s, but %s was reviewed: work through %q in docs/internals/architecture.md, then update this test",
-			runtime.Version(), reviewed, "Code underneath libraries")
+func TestCheckGo(t *testing.T) {
+	for _, c := range []struct {
+		version, says string
+		fails         bool
+	}{
+		{version: "go1.26.12"}, {version: "go1.26.100 X:boringcrypto"}, {version: "go1.27.5-X:nojsonv2"},
+		{version: "go1.26.8", says: "warning: .* go1.26.12 or later"},
+		{version: "go1.27.0", says: "warning: .* go1.27.5 or later"},
+		{version: "go1.27rc2", says: "warning: .* go1.27.5 or later"},
+		{version: "go1.28.1", says: "not been reviewed", fails: true},
+		{version: "go1.270.9", says: "not been reviewed", fails: true},
+	} {
+		out, err := exec.Command("../../../../dist/check-go", c.version).CombinedOutput()
+		if (err != nil) != c.fails || !regexp.MustCompile(cmp.Or(c.says, "^$")).Match(out) {
+			t.Errorf("%s: %v: %s", c.version, err, out)
+		}
 	}
 }
