@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"context"
 	"flag"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"lictor/cmd/lictor/cli"
 )
+
+var unreadableDefault = regexp.MustCompile(`Default: (0s|\S*[./*])\.$`)
 
 // Every command has a description, help for its flags and an example that parses.
 func TestCommandsAreDescribed(t *testing.T) {
@@ -39,6 +42,9 @@ func TestCommandsAreDescribed(t *testing.T) {
 		row.Flags().VisitAll(func(f *flag.Flag) {
 			if f.Usage == "" {
 				t.Errorf("%s -%s has no help", row.Name, f.Name)
+			}
+			if _, usage := cli.DescribeFlag(f); strings.Count(usage, "Default:") > 1 || unreadableDefault.MatchString(usage) {
+				t.Errorf("%s -%s must show at most one default, apart from the period: %s", row.Name, f.Name, usage)
 			}
 		})
 	}

@@ -4,7 +4,9 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 )
@@ -87,17 +89,21 @@ func writeSection(w io.Writer, title string, flags []*flag.Flag) {
 	}
 }
 
-// DescribeFlag returns a flag's syntax and its description, including any default.
+// DescribeFlag returns a flag's syntax and its description, including any default. A zero value means unset, so it is not shown.
 func DescribeFlag(f *flag.Flag) (syntax, usage string) {
 	name, usage := flag.UnquoteUsage(f)
 	syntax = "-" + f.Name
 	if name != "" {
 		syntax += "=<" + name + ">"
 	}
-	if f.DefValue != "" && f.DefValue != "false" && f.DefValue != "0" {
-		usage += " Default: " + f.DefValue + "."
+	value := f.DefValue
+	if slices.Contains([]string{"", "false", "0", "0s"}, value) {
+		return syntax, usage
 	}
-	return syntax, usage
+	if last := rune(value[len(value)-1]); !unicode.IsLetter(last) && !unicode.IsDigit(last) { // it would run into the period
+		value = `"` + value + `"`
+	}
+	return syntax, usage + " Default: " + value + "."
 }
 
 // wrap breaks text into lines of at most width characters, each of which begins with indent.
