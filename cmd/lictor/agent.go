@@ -21,13 +21,20 @@ import (
 
 // newAgentCommand implements "lictor agent".
 func newAgentCommand(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	return agentCommand(fs, c, func(flags []config.FlagValue) (*config.Loaded, error) {
+	run := agentCommand(fs, c, func(flags []config.FlagValue) (*config.Loaded, error) {
 		options, err := config.FromFlags(flags)
 		if err != nil {
 			return nil, err
 		}
 		return config.Load(options)
 	})
+	return func(ctx context.Context, args []string) error {
+		err := run(ctx, args)
+		if err != nil && fs.NFlag()+len(args) == 0 { // there is no default configuration
+			return fmt.Errorf("%w\nPass a configuration with -config-dir, or try Lictor without one: lictor agent -dev", err)
+		}
+		return err
+	}
 }
 
 // agentCommand declares the agent's flags. The agent calls loadFlags at startup and on each reload.

@@ -18,57 +18,68 @@ import (
 	"lictor/cmd/lictor/command/upgrade"
 )
 
-// commands returns the command table. Each group must precede its subcommands.
+// commands returns the command table. Each group must precede its subcommands, and each top-level command needs a Topic.
 func commands() []cli.Command {
 	return []cli.Command{
 		{Name: "", About: "Lictor provides service discovery, health checks and a key/value store. " +
-			"It accepts the commands, flags and environment variables of Consul 1.21."},
-		{Name: "agent", Args: "[flags]", About: "Run a server or client agent.",
+			"It accepts the commands, flags and environment variables of Consul 1.21.",
+			Example: "lictor agent -dev       # try it: one server that stores nothing\n" +
+				"lictor cluster create   # start a production cluster with TLS and ACLs, as root on its first server\n" +
+				"lictor migrate check    # see whether a Consul cluster can move to Lictor"},
+		{Name: "agent", Topic: cli.Setup, Args: "[flags]", About: "Run a server or client agent.",
 			Example: "lictor agent -dev", New: newAgentCommand, Daemon: true},
-		{Name: "version", Args: "[flags]", About: "Print the version.", Example: "lictor version -format=json", New: newVersion},
-		{Name: "man-pages", Args: "DIRECTORY", About: "Write a man page for each command to a directory.",
+		{Name: "version", Topic: cli.Program, Args: "[flags]", About: "Print the version.", Example: "lictor version -format=json", New: newVersion},
+		{Name: "man-pages", Topic: cli.Program, Args: "DIRECTORY", About: "Write a man page for each command to a directory.",
 			Example: "lictor man-pages /usr/local/share/man/man1", New: newManPages, Files: true},
-		{Name: "validate", Args: "[flags] FILE-OR-DIRECTORY...", About: "Validate configuration files without starting an agent. Also loads the certificates and keys they refer to.",
+		{Name: "validate", Topic: cli.Setup, Args: "[flags] FILE-OR-DIRECTORY...",
+			About:   "Validate configuration files without starting an agent. Also loads the certificates and keys they refer to.",
 			Example: "lictor validate /etc/lictor.d", New: newValidate, Files: true},
-		{Name: "info", Args: "[flags]", About: "Print the agent's runtime statistics.", Example: "lictor info", New: cluster.NewInfo},
+		{Name: "info", Topic: cli.Diagnosis, Args: "[flags]", About: "Print the agent's runtime statistics.", Example: "lictor info", New: cluster.NewInfo},
 
-		{Name: "members", Args: "[flags]", About: "List cluster members. The exit code is 2 if none matches.",
+		{Name: "members", Topic: cli.Operations, Args: "[flags]", About: "List cluster members. The exit code is 2 if none matches.",
 			Example: "lictor members -status=alive", New: cluster.NewMembers},
-		{Name: "join", Args: "[flags] ADDRESS...", About: "Join the agent to a cluster through one or more existing members.",
+		{Name: "join", Topic: cli.Operations, Args: "[flags] ADDRESS...", About: "Join the agent to a cluster through one or more existing members. " +
+			"To add a new host to a cluster from cluster create, use cluster join instead.",
 			Example: "lictor join 10.0.0.2", New: cluster.NewJoin},
-		{Name: "force-leave", Args: "[flags] NODE", About: "Mark a failed member as left. A member that is still running rejoins.",
+		{Name: "force-leave", Topic: cli.Operations, Args: "[flags] NODE", About: "Mark a failed member as left. A member that is still running rejoins.",
 			Example: "lictor force-leave -prune node2", New: cluster.NewForceLeave},
-		{Name: "leave", Args: "[flags]", About: "Gracefully leave the cluster and stop the agent.", Example: "lictor leave", New: cluster.NewLeave},
-		{Name: "reload", Args: "[flags]", About: "Reload the agent's configuration files.", Example: "lictor reload", New: cluster.NewReload},
-		{Name: "restart", Args: "[flags]", About: "Restart the agent with the installed binary, without leaving the cluster. " +
+		{Name: "leave", Topic: cli.Operations, Args: "[flags]",
+			About: "Gracefully leave the cluster and stop the agent.", Example: "lictor leave", New: cluster.NewLeave},
+		{Name: "reload", Topic: cli.Operations, Args: "[flags]", About: "Reload the agent's configuration files.", Example: "lictor reload", New: cluster.NewReload},
+		{Name: "restart", Topic: cli.Operations, Args: "[flags]", About: "Restart the agent with the installed binary, without leaving the cluster. " +
 			"The agent keeps running if that binary rejects its configuration. The command waits until the new agent is ready.",
 			Example: "lictor restart", New: cluster.NewRestart},
-		{Name: "maint", Args: "[flags]", About: "Show, enable or disable maintenance mode for a node or service. Instances in maintenance are excluded from DNS results.",
+		{Name: "maint", Topic: cli.Discovery, Args: "[flags]",
+			About:   "Show, enable or disable maintenance mode for a node or service. Instances in maintenance are excluded from DNS results.",
 			Example: "lictor maint -enable -service=web1 -reason='new disk'\nlictor maint -node=n2 -disable", New: catalog.NewMaint},
-		{Name: "monitor", Args: "[flags]", About: "Stream the agent's log until interrupted.",
+		{Name: "monitor", Topic: cli.Diagnosis, Args: "[flags]", About: "Stream the agent's log until interrupted.",
 			Example: "lictor monitor -log-level=debug", New: diagnose.NewMonitor},
-		{Name: "top", Args: "[flags]", About: "Show the heaviest tokens, sources, agents, operations, key prefixes and services of the last minute. " +
-			"In a terminal the view is live: r, w, b and o sort by requests, writes, bytes and open blocking queries, and q quits.",
+		{Name: "top", Topic: cli.Diagnosis, Args: "[flags]",
+			About: "Show the heaviest tokens, sources, agents, operations, key prefixes and services of the last minute. " +
+				"In a terminal the view is live: r, w, b and o sort by requests, writes, bytes and open blocking queries, and q quits.",
 			Example: "lictor top\nlictor top -once -sort=writes -limit=3", New: top.New},
-		{Name: "debug", Args: "[flags]", About: "Capture a debug archive of agent state, metrics, logs and profiles. " +
+		{Name: "debug", Topic: cli.Diagnosis, Args: "[flags]", About: "Capture a debug archive of agent state, metrics, logs and profiles. " +
 			"Profiles require enable_debug on the agent or a token with operator:read.", Example: "lictor debug -duration=1m -capture=agent -capture=logs", New: diagnose.NewDebug},
-		{Name: "event", Args: "[flags] -name=NAME [PAYLOAD]", About: "Send a user event to the members of the datacenter.",
+		{Name: "event", Topic: cli.Discovery, Args: "[flags] -name=NAME [PAYLOAD]", About: "Send a user event to the members of the datacenter.",
 			Example: "lictor event -name=deploy -service=web 1.2.3", New: cluster.NewEvent},
-		{Name: "exec", Args: "[flags] COMMAND...", About: "Run a command on cluster nodes and print its output. " +
+		{Name: "exec", Topic: cli.Operations, Args: "[flags] COMMAND...", About: "Run a command on cluster nodes and print its output. " +
 			"Use - as the command to read a script from standard input. Only agents with disable_remote_exec = false run it. The exit code is 2 if it fails on any node.",
 			Example: "lictor exec -service=web uptime\nlictor exec -node='^db' - < script.sh", New: cluster.NewExec},
-		{Name: "rtt", Args: "[flags] NODE [NODE]", About: "Estimate the round-trip time between two nodes. The second node defaults to the local agent.",
+		{Name: "rtt", Topic: cli.Diagnosis, Args: "[flags] NODE [NODE]",
+			About:   "Estimate the round-trip time between two nodes. The second node defaults to the local agent.",
 			Example: "lictor rtt node1 node2", New: cluster.NewRTT},
 
-		{Name: "lock", Args: "[flags] PREFIX COMMAND...", About: "Run a command while holding a lock or semaphore on a KV prefix. The command is terminated if the lock is lost.", Example: "lictor lock service/backup ./backup.sh\nlictor lock -n=3 -try=10s service/work ./work.sh", New: kv.NewLock, Daemon: true},
-		{Name: "watch", Args: "[flags] -type=TYPE [COMMAND...]", About: "Watch for changes and run a handler for each one. " +
+		{Name: "lock", Topic: cli.KV, Args: "[flags] PREFIX COMMAND...",
+			About:   "Run a command while holding a lock or semaphore on a KV prefix. The command is terminated if the lock is lost.",
+			Example: "lictor lock service/backup ./backup.sh\nlictor lock -n=3 -try=10s service/work ./work.sh", New: kv.NewLock, Daemon: true},
+		{Name: "watch", Topic: cli.Discovery, Args: "[flags] -type=TYPE [COMMAND...]", About: "Watch for changes and run a handler for each one. " +
 			"The handler receives the result as JSON on standard input. Without a handler, the current result is printed once.", Example: "lictor watch -type=key -key=app/color cat\nlictor watch -type=service -service=web -passingonly\nlictor watch -stream -prefix=app/ -service=web", New: cluster.NewWatch},
 
-		{Name: "keygen", About: "Generate a gossip encryption key.", Example: "lictor keygen", New: cluster.NewKeygen},
-		{Name: "keyring", Args: "[flags]", About: "Manage gossip encryption keys across the cluster.",
+		{Name: "keygen", Topic: cli.Setup, About: "Generate a gossip encryption key.", Example: "lictor keygen", New: cluster.NewKeygen},
+		{Name: "keyring", Topic: cli.Security, Args: "[flags]", About: "Manage gossip encryption keys across the cluster.",
 			Example: "lictor keyring -list", New: cluster.NewKeyring},
 
-		{Name: "kv", About: "Read and write the key/value store."},
+		{Name: "kv", Topic: cli.KV, About: "Read and write the key/value store."},
 		{Name: "kv delete", Args: "[flags] KEY-OR-PREFIX", About: "Delete a key, or all keys under a prefix.", Example: "lictor kv delete -recurse app/", New: kv.NewDelete},
 		{Name: "kv diff", Args: "[flags] KEY [FROM [TO]] | -recurse PREFIX [PREFIX]", About: "Compare two revisions of a key. FROM defaults to the previous value and TO to the newest revision. " +
 			"With -recurse, compare the keys under two prefixes, which may be in different datacenters.",
@@ -100,7 +111,7 @@ func commands() []cli.Command {
 		{Name: "kv search", Args: "[flags] TEXT [PREFIX]", About: "Find the keys whose name or value contains a text, ignoring letter case. The exit code is 2 if none does.",
 			Example: "lictor kv search db.example.com app/", New: kv.NewSearch},
 
-		{Name: "acl", About: "Manage ACL tokens, policies, roles and auth methods."},
+		{Name: "acl", Topic: cli.Security, About: "Manage ACL tokens, policies, roles and auth methods."},
 		{Name: "acl bootstrap", Args: "[flags] [FILE]", About: "Create the initial management token, once per cluster. FILE optionally supplies its secret ID; use - for standard input.",
 			Example: "lictor acl bootstrap", New: acl.NewBootstrap, Files: true},
 		{Name: "acl explain", Args: "[flags] RESOURCE ACCESS [NAME]", About: "Explain why a token is allowed or denied access. Shows the deciding rule and policy, and a rule that would grant access.",
@@ -142,20 +153,22 @@ func commands() []cli.Command {
 		{Name: "acl token list", Args: "[flags]", About: "List the tokens.", Example: "lictor acl token list", New: acl.NewTokenList},
 		{Name: "acl token read", Args: "[flags]", About: "Print a token.", Example: "lictor acl token read -self", New: acl.NewTokenRead},
 		{Name: "acl token update", Args: "[flags]", About: "Update a token. The -append-* flags add policies, roles and identities; the other flags replace them.", Example: "lictor acl token update -accessor-id=59f86a9b -append-policy-name=db", New: acl.NewTokenUpdate},
-		{Name: "login", Args: "[flags]", About: "Log in with an auth method and write the ACL token to a file.",
+		{Name: "login", Topic: cli.Security, Args: "[flags]", About: "Log in with an auth method and write the ACL token to a file.",
 			Example: "lictor login -method=ci -bearer-token-file=bearer.jwt -token-sink-file=token\nlictor login -type=oidc -method=people -token-sink-file=token", New: acl.NewLogin},
-		{Name: "logout", Args: "[flags]", About: "Destroy a token created by login.", Example: "lictor logout -token-file=token", New: acl.NewLogout},
+		{Name: "logout", Topic: cli.Security, Args: "[flags]",
+			About: "Destroy a token created by login.", Example: "lictor logout -token-file=token", New: acl.NewLogout},
 
-		{Name: "catalog", About: "Query the catalog of nodes and services."},
+		{Name: "catalog", Topic: cli.Discovery, About: "Query the catalog of nodes and services."},
 		{Name: "catalog datacenters", Args: "[flags]", About: "List known datacenters.", Example: "lictor catalog datacenters", New: catalog.NewDatacenters},
 		{Name: "catalog instances", Args: "[flags] SERVICE", About: "List the instances of a service with their health, current DNS weight and locality.",
 			Example: "lictor catalog instances web", New: catalog.NewInstances},
 		{Name: "catalog nodes", Args: "[flags]", About: "List nodes.", Example: "lictor catalog nodes -service=web -near=_agent", New: catalog.NewNodes},
 		{Name: "catalog services", Args: "[flags]", About: "List services.", Example: "lictor catalog services -tags", New: catalog.NewServices},
-		{Name: "health", About: "Query the health of nodes and services."},
+		{Name: "health", Topic: cli.Discovery,
+			About: "Show the health history of nodes and services. For their current health, use troubleshoot service or watch -type=checks."},
 		{Name: "health history", Args: "[flags]", About: "List check transitions, registrations and deregistrations, newest first.",
 			Example: "lictor health history -service=web -since=12h\nlictor health history -node=db1 -latest", New: catalog.NewHealthHistory},
-		{Name: "services", About: "Register, deregister and export services."},
+		{Name: "services", Topic: cli.Discovery, About: "Register, deregister and export services."},
 		{Name: "services deregister", Args: "[flags] [FILE...]", About: "Deregister services from the agent, by ID or from service definition files.",
 			Example: "lictor services deregister -id=web1", New: catalog.NewServicesDeregister, Files: true},
 		{Name: "services export", Args: "[flags] -name=SERVICE -consumer-peers=PEER[,PEER...]", About: "Add a service to the exported-services config entry.",
@@ -164,7 +177,7 @@ func commands() []cli.Command {
 		{Name: "services register", Args: "[flags] [FILE...]", About: "Register services with the agent, from flags or from configuration files.",
 			Example: "lictor services register web.hcl\nlictor services register -name=web -port=80 -tag=v1", New: catalog.NewServicesRegister, Files: true},
 
-		{Name: "config", About: "Manage config entries for services, gateways, intentions and the mesh."},
+		{Name: "config", Topic: cli.Mesh, About: "Manage config entries for services, gateways, intentions and the mesh."},
 		{Name: "config delete", Args: "[flags]", About: "Delete a config entry, identified by -kind and -name or by -filename.",
 			Example: "lictor config delete -kind=service-defaults -name=web", New: mesh.NewConfigDelete, Files: true},
 		{Name: "config list", Args: "[flags]", About: "List the config entries of one kind.",
@@ -174,7 +187,7 @@ func commands() []cli.Command {
 		{Name: "config write", Args: "[flags] FILE", About: "Create or update a config entry from an HCL or JSON file. Use - for standard input.",
 			Example: "lictor config write web.hcl", New: mesh.NewConfigWrite, Files: true},
 
-		{Name: "connect", About: "Manage the service mesh."},
+		{Name: "connect", Topic: cli.Mesh, About: "Manage the service mesh."},
 		{Name: "connect ca", About: "Manage the service mesh certificate authority (CA)."},
 		{Name: "connect ca get-config", Args: "[flags]", About: "Print the CA configuration.", Example: "lictor connect ca get-config", New: mesh.NewConnectCAGetConfig},
 		{Name: "connect ca list-roots", Args: "[flags]", About: "List the CA roots, and when each can be removed.",
@@ -193,7 +206,7 @@ func commands() []cli.Command {
 		{Name: "connect redirect-traffic", Args: "[flags] -proxy-uid=UID", About: "Redirect TCP traffic through a transparent proxy. Requires Linux, iptables and CAP_NET_ADMIN.",
 			Example: "lictor connect redirect-traffic -proxy-uid=1234 -proxy-id=web-sidecar-proxy -netns=/var/run/netns/web", New: envoy.NewRedirectTraffic},
 
-		{Name: "intention", About: "Manage intentions, which allow or deny connections between services."},
+		{Name: "intention", Topic: cli.Mesh, About: "Manage intentions, which allow or deny connections between services."},
 		{Name: "intention check", Args: "[flags] SOURCE DESTINATION", About: "Check whether one service may connect to another. The exit code is 0 if allowed, 1 if denied and 2 if the query fails.",
 			Example: "lictor intention check web db", New: mesh.NewIntentionCheck},
 		{Name: "intention create", Args: "[flags] SOURCE DESTINATION", About: "Create an intention. Use * to match all services.",
@@ -204,7 +217,7 @@ func commands() []cli.Command {
 		{Name: "intention match", Args: "[flags] SERVICE", About: "List the intentions that match a destination or source service.",
 			Example: "lictor intention match db", New: mesh.NewIntentionMatch},
 
-		{Name: "operator", About: "Manage Raft, autopilot and other cluster operations."},
+		{Name: "operator", Topic: cli.Operations, About: "Manage Raft, autopilot and other cluster operations."},
 		{Name: "operator accept-source", Args: "[flags] DATACENTER", About: "Resume replication from a datacenter whose data has another origin than before, " +
 			"as after a rebuild without a snapshot. Its data replaces this datacenter's replicas.",
 			Example: "lictor operator accept-source dc1", New: operator.NewAcceptSource},
@@ -247,7 +260,7 @@ func commands() []cli.Command {
 		{Name: "operator verify", Args: "[flags]", About: "Compare the servers' replicated state at one log index. The exit code is 1 if a server differs. " +
 			"A server that differs from a majority of the voters stops, and resyncs at its next start.", Example: "lictor operator verify", New: operator.NewVerify},
 
-		{Name: "peering", About: "Manage peerings with other Lictor clusters."},
+		{Name: "peering", Topic: cli.Mesh, About: "Manage peerings with other Lictor clusters."},
 		{Name: "peering delete", Args: "[flags] -name=PEER", About: "Delete a peering.", Example: "lictor peering delete -name=east", New: mesh.NewPeeringDelete},
 		{Name: "peering establish", Args: "[flags] -name=PEER -peering-token=TOKEN", About: "Establish a peering with a peering token.",
 			Example: "lictor peering establish -name=east -peering-token=TOKEN", New: mesh.NewPeeringEstablish},
@@ -257,14 +270,14 @@ func commands() []cli.Command {
 		{Name: "peering list", Args: "[flags]", About: "List peerings.", Example: "lictor peering list", New: mesh.NewPeeringList},
 		{Name: "peering read", Args: "[flags] -name=PEER", About: "Print a peering.", Example: "lictor peering read -name=east", New: mesh.NewPeeringRead},
 
-		{Name: "quota", About: "Limit the size of KV prefixes and services, and the requests of tokens."},
+		{Name: "quota", Topic: cli.Security, About: "Limit the size of KV prefixes and services, and the requests of tokens."},
 		{Name: "quota delete", Args: "[flags] NAME", About: "Delete a quota.", Example: "lictor quota delete team-a", New: operator.NewQuotaDelete},
 		{Name: "quota list", Args: "[flags]", About: "List quotas with their usage, and mark those at 80% or more.", Example: "lictor quota list", New: operator.NewQuotaList},
 		{Name: "quota read", Args: "[flags] NAME", About: "Print a quota and its usage.", Example: "lictor quota read team-a", New: operator.NewQuotaRead},
 		{Name: "quota set", Args: "[flags] NAME", About: "Create or update a quota for keys, service instances or tokens. Omitted settings keep their values, and 0 removes a limit.",
 			Example: "lictor quota set -key-prefix=team-a/ -max-keys=10000 -max-bytes=64MiB team-a", New: operator.NewQuotaSet},
 
-		{Name: "troubleshoot", About: "Diagnose common problems and suggest fixes. The exit code is 1 if a problem is found."},
+		{Name: "troubleshoot", Topic: cli.Diagnosis, About: "Diagnose common problems and suggest fixes. The exit code is 1 if a problem is found."},
 		{Name: "troubleshoot check", Args: "[flags] CHECK-ID", About: "Diagnose a failing health check.",
 			Example: "lictor troubleshoot check service:web1", New: diagnose.NewTroubleshootCheck},
 		{Name: "troubleshoot leader", Args: "[flags]", About: "Diagnose a missing leader or unhealthy servers.",
@@ -274,7 +287,7 @@ func commands() []cli.Command {
 		{Name: "troubleshoot service", Args: "[flags] SERVICE", About: "Diagnose why instances are missing from DNS, and what a built-in proxy cannot enforce.",
 			Example: "lictor troubleshoot service web", New: diagnose.NewTroubleshootService},
 
-		{Name: "migrate", About: "Move a running Consul cluster to Lictor."},
+		{Name: "migrate", Topic: cli.Setup, About: "Move a running Consul cluster to Lictor."},
 		{Name: "migrate check", Args: "[flags]", About: "List what blocks the migration of a Consul cluster. It changes nothing, needs a management token, and exits with 2 if there are blockers.",
 			Example: "lictor migrate check -config-dir=/etc/consul.d", New: migrate.NewCheck},
 		{Name: "migrate cutover", Args: "[flags]", About: "Replace the Consul servers with Lictor servers while the clients keep running. " +
@@ -286,7 +299,7 @@ func commands() []cli.Command {
 		{Name: "migrate verify", Args: "[flags]", About: "Compare a Lictor cluster with a Consul snapshot or cluster. It needs a management token, prints no values or secrets, and exits with 2 if data is lost, or 3 if missing objects may have been deleted.",
 			Example: "lictor migrate verify -snapshot=final.snap", New: migrate.NewVerify},
 
-		{Name: "snapshot", About: "Save, restore and inspect snapshots of cluster state."},
+		{Name: "snapshot", Topic: cli.Operations, About: "Save, restore and inspect snapshots of cluster state."},
 		{Name: "snapshot agent", Args: "[flags]", About: "Explain how to configure automatic snapshots. " +
 			"The leader takes them according to its snapshot_agent block; no separate process is needed.",
 			Example: "lictor snapshot agent", New: snapshot.NewAgent, Files: true},
@@ -297,7 +310,8 @@ func commands() []cli.Command {
 			Example: "lictor snapshot restore backup.snap", New: snapshot.NewRestore, Files: true},
 		{Name: "snapshot save", Args: "[flags] FILE", About: "Save a snapshot of the cluster state to a file.", Example: "lictor snapshot save backup.snap", New: snapshot.NewSave, Files: true},
 
-		{Name: "cluster", About: "Create and maintain a cluster with enrollment. Its servers give each agent its certificate, gossip keys and ACL tokens."},
+		{Name: "cluster", Topic: cli.Setup, About: "Create a secure cluster, and add hosts with one command. " +
+			"This is enrollment: the servers give each agent its certificate, gossip keys and ACL tokens. Start with cluster create."},
 		{Name: "cluster adopt", Args: "[flags]", About: "Turn on enrollment in a cluster with TLS, a gossip key and ACLs, by giving its CA to the servers. " +
 			"This ends rollback to 0.5.0 and to Consul. Then run lictor cluster join -adopt on each host.",
 			Example: "lictor cluster adopt -yes\nlictor cluster adopt -ca=consul-agent-ca.pem -key=consul-agent-ca-key.pem -yes", New: enroll.NewAdopt},
@@ -353,9 +367,10 @@ func commands() []cli.Command {
 		{Name: "cluster token revoke", Args: "[flags] ID", About: "Revoke a join token. Hosts that joined with it stay enrolled.",
 			Example: "lictor cluster token revoke 3f9c1b2a7d40", New: enroll.NewTokenRevoke},
 
-		{Name: "init", Args: "[flags]", About: "Generate the configuration for a secure cluster. " +
-			"Writes a CA, certificates, a gossip key and a configuration for each agent, with TLS and default-deny ACLs enabled. " +
-			"The subcommands maintain that cluster directory.",
+		{Name: "init", Topic: cli.Setup, Args: "[flags]",
+			About: "Generate a cluster's files, to keep its CA key offline. Most clusters should use cluster create instead. " +
+				"Writes a CA, certificates, a gossip key and a configuration for each agent, with TLS and default-deny ACLs enabled. " +
+				"The subcommands maintain that cluster directory.",
 			Example: "lictor init -production -address=10.0.0.1 -address=10.0.0.2 -address=10.0.0.3 -client-address=10.0.0.11\n" +
 				"lictor init -servers=3 -clients=2 -address=10.0.0.1 -address=10.0.0.2 -address=10.0.0.3", New: setup.NewInit},
 		{Name: "init add", Args: "[flags] -server|-client -address=IP", About: "Write the directory of a new agent. " +
@@ -394,10 +409,11 @@ func commands() []cli.Command {
 			"It reports a token that has been deleted, and creates it again only with -recreate. " +
 			"After a snapshot restore, it creates the newer tokens with their secrets, and deletes the removed and replaced ones again.",
 			Example: "lictor init tokens\nlictor init tokens -recreate=metrics", New: setup.NewTokens},
-		{Name: "check-security", Args: "[flags]", About: "Report insecure agent settings and how to fix them. The exit code is 1 if any are found. " +
-			"It also warns if ACLs keep DNS from resolving services.",
+		{Name: "check-security", Topic: cli.Security, Args: "[flags]",
+			About: "Report insecure agent settings and how to fix them. The exit code is 1 if any are found. " +
+				"It also warns if ACLs keep DNS from resolving services.",
 			Example: "lictor check-security", New: diagnose.NewCheckSecurity},
-		{Name: "tls", About: "Create a CA and TLS certificates for agents and the CLI."},
+		{Name: "tls", Topic: cli.Setup, About: "Create a CA and TLS certificates for agents and the CLI."},
 		{Name: "tls ca", About: "Create a certificate authority (CA)."},
 		{Name: "tls ca create", Args: "[flags]", About: "Create a CA certificate and key in the current directory. Do not store the key on agent hosts.",
 			Example: "lictor tls ca create -domain=consul", New: setup.NewTLSCACreate},

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"lictor/cmd/lictor/cli"
 )
 
@@ -24,6 +26,9 @@ func TestCommandsAreDescribed(t *testing.T) {
 		}
 		if seen[row.Name] = true; row.About == "" || !strings.HasSuffix(row.About, ".") {
 			t.Errorf("%q: about is %q: it must be of whole sentences", row.Name, row.About)
+		}
+		if isTopLevel := row.Name != "" && group == ""; isTopLevel != slices.Contains(cli.Topics(), row.Topic) {
+			t.Errorf("%q has the topic %q: top-level commands need one of cli.Topics, and others none", row.Name, row.Topic)
 		}
 		if row.New == nil {
 			continue
@@ -73,6 +78,43 @@ func TestHelp(t *testing.T) {
 		if code, out, _ := invoke(strings.Fields(line)...); code != 0 || !strings.Contains(out, "Subcommands:") {
 			t.Errorf("%s: exit %d\n%s", line, code, out)
 		}
+	}
+}
+
+// Scripts, and running agents before a restart, read the indented lines after "Subcommands:".
+func TestRootHelpListsEachCommandUnderItsTopic(t *testing.T) {
+	want := map[string]cli.Topic{"completion": cli.Program, "help": cli.Program}
+	for _, row := range commands() {
+		if row.Name != "" && !strings.Contains(row.Name, " ") {
+			want[row.Name] = row.Topic
+		}
+	}
+	_, out, _ := invoke("--help")
+	_, list, _ := strings.Cut(out, "\nSubcommands:\n")
+	got := map[string]cli.Topic{}
+	var topic cli.Topic
+	for line := range strings.Lines(list) {
+		if strings.HasPrefix(line, "  ") {
+			got[strings.Fields(line)[0]] = topic
+		} else {
+			topic = cli.Topic(strings.TrimSuffix(line, ":\n"))
+		}
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestRootHelpSaysWhereToStart(t *testing.T) {
+	_, out, _ := invoke("--help")
+	start, _, _ := strings.Cut(out, "Subcommands:")
+	for _, command := range []string{"agent -dev", "cluster create", "migrate check"} {
+		if code, _, stderr := invoke(strings.Fields(command + " -h")...); code != 0 || !strings.Contains(start, "$ lictor "+command) {
+			t.Errorf("%s: exit %d, %s\n%s", command, code, stderr, start)
+		}
+	}
+	if code, _, stderr := invoke("agent"); code != 1 || !strings.HasPrefix(stderr, "data_dir cannot be empty") || !strings.Contains(stderr, "lictor agent -dev") {
+		t.Errorf("an agent without a configuration: exit %d, %s", code, stderr)
 	}
 }
 

@@ -130,7 +130,8 @@ func (cn *Connection) hint() string {
 	case local.address != "":
 		return fmt.Sprintf("The address %s is from %s. Check that this host's agent is running, or override it with -http-addr.", local.address, local.source)
 	default:
-		return "Is an agent running at " + apiclient.DefaultAddress + "? Start one with 'lictor agent', or set another address with -http-addr or CONSUL_HTTP_ADDR."
+		return "Is an agent running at " + apiclient.DefaultAddress + "? To try Lictor, start one with 'lictor agent -dev'. " +
+			"Or set another address with -http-addr or CONSUL_HTTP_ADDR."
 	}
 }
 

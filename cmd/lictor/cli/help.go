@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"io"
@@ -12,6 +13,29 @@ import (
 )
 
 const helpWidth = 100
+
+// A Topic is a heading in the root's list of commands.
+type Topic string
+
+// The topics. Program also has cobra's built-in commands.
+const (
+	Setup      Topic = "Setting up agents and clusters"
+	Discovery  Topic = "Services and health"
+	KV         Topic = "Key/value store"
+	Mesh       Topic = "Service mesh and peering"
+	Security   Topic = "Access control and encryption"
+	Operations Topic = "Operating a cluster"
+	Diagnosis  Topic = "Diagnosing problems"
+	Program    Topic = "About this program"
+)
+
+// Topics returns all topics in the order of the help.
+func Topics() []Topic {
+	return []Topic{Setup, Discovery, KV, Mesh, Security, Operations, Diagnosis, Program}
+}
+
+// topicKey is the cobra annotation that holds a command's topic.
+const topicKey = "topic"
 
 // program returns the program name for help output. Consul's container entrypoint searches the help for "consul COMMAND".
 func (c *Console) program() string {
@@ -30,7 +54,11 @@ func writeHelp(w io.Writer, program string, cmd Command, children []*cobra.Comma
 	fmt.Fprintf(w, "Usage: %s\n\n", strings.TrimSpace(usage+" "+cmd.Args))
 	fmt.Fprintln(w, wrap(cmd.About, "  ", helpWidth))
 	if cmd.Example != "" {
-		fmt.Fprintf(w, "\nExample:\n\n")
+		title := "Example"
+		if cmd.Name == "" {
+			title = "Start here"
+		}
+		fmt.Fprintf(w, "\n%s:\n\n", title)
 		for line := range strings.SplitSeq(cmd.Example, "\n") {
 			fmt.Fprintf(w, "  $ %s\n", program+strings.TrimPrefix(line, "lictor"))
 		}
@@ -38,17 +66,37 @@ func writeHelp(w io.Writer, program string, cmd Command, children []*cobra.Comma
 	if cmd.New != nil {
 		writeFlags(w, cmd)
 	}
+	children = slices.DeleteFunc(slices.Clone(children), func(child *cobra.Command) bool { return child.Hidden })
 	if len(children) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "\nSubcommands:\n\n")
-	var rows [][]string
+	fmt.Fprintf(w, "\nSubcommands:\n")
+	width := 0
 	for _, child := range children {
-		if !child.Hidden {
-			rows = append(rows, []string{child.Name(), child.Short})
-		}
+		width = max(width, len(child.Name()))
 	}
-	WriteColumns(w, rows, "  ")
+	if cmd.Name != "" {
+		fmt.Fprintln(w)
+		writeCommands(w, children, width)
+		return
+	}
+	byTopic := map[Topic][]*cobra.Command{}
+	for _, child := range children {
+		topic := cmp.Or(Topic(child.Annotations[topicKey]), Program)
+		byTopic[topic] = append(byTopic[topic], child)
+	}
+	for _, topic := range Topics() {
+		fmt.Fprintf(w, "\n%s:\n", topic)
+		writeCommands(w, byTopic[topic], width)
+	}
+}
+
+// writeCommands prints one indented line per command. Running agents, also those of 0.6.0, look for the lines of "agent" and
+// "restart" before they restart into this binary.
+func writeCommands(w io.Writer, commands []*cobra.Command, nameWidth int) {
+	for _, command := range commands {
+		fmt.Fprintf(w, "  %-*s  %s\n", nameWidth, command.Name(), command.Short)
+	}
 }
 
 // writeFlags prints a command's own flags, then the shared client flags.

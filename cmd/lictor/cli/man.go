@@ -48,6 +48,8 @@ func writeManBody(w io.Writer, table []Command, cmd Command) {
 		commandFlags, client := SplitFlags(cmd.Flags())
 		writeManFlags(w, "OPTIONS", commandFlags)
 		writeManFlags(w, "CLIENT OPTIONS", client)
+	}
+	if cmd.Example != "" {
 		fmt.Fprintf(w, ".SH EXAMPLES\n.nf\n%s\n.fi\n", roff(cmd.Example))
 	}
 	if parent, _, _ := CutLast(cmd.Name); cmd.Name != "" {

@@ -19,6 +19,7 @@ type RunFunc func(ctx context.Context, args []string) error
 // Command is an entry in the command table.
 type Command struct {
 	Name    string // full name, such as "kv get"; "" for the root
+	Topic   Topic  // where the root's help lists a top-level command
 	Args    string // argument synopsis
 	About   string // description; command lists show its first sentence
 	Example string // valid command lines, one per line
@@ -109,7 +110,7 @@ func build(c *Console, cmd Command, code *int) *cobra.Command {
 		word = "lictor"
 	}
 	node := &cobra.Command{
-		Use: word, Short: cmd.Summary(),
+		Use: word, Short: cmd.Summary(), Annotations: map[string]string{topicKey: string(cmd.Topic)},
 		DisableFlagParsing: true, SilenceErrors: true, SilenceUsage: true, DisableSuggestions: true,
 		Args: cobra.ArbitraryArgs, ValidArgsFunction: cmd.complete,
 	}
