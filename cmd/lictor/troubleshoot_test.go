@@ -89,6 +89,27 @@ func TestTroubleshootServicesAndChecks(t *testing.T) {
 	s.expectOutput(1, "troubleshoot check _service_maintenance:web", `critical: "why"`)
 }
 
+func TestTroubleshootServiceNamesTheCauseOfAMissingRecord(t *testing.T) {
+	const management, other = "5c1e2a3b-1111-4222-8333-444455556666", "5c1e2a3b-1111-4222-8333-777788889999"
+	s := newRealAgent(t, oneServer+`acl { enabled = true default_policy = "deny" tokens { initial_management = "`+management+`" } }`)
+	token := " -token=" + management + " "
+	s.expectOutput(0, "services register"+token+"-name=web")
+	s.expectOutput(0, "services register"+token+"-name=named -address=web.example.com")
+	s.expectOutput(1, "troubleshoot service"+token+"web", "has no address for web.service.consul: DNS has no token")
+
+	s.expectOutput(0, "acl set-agent-token"+token+"dns "+other)
+	s.expectOutput(1, "troubleshoot service"+token+"web", "the token for DNS queries does not exist")
+
+	const narrow = "5c1e2a3b-1111-4222-8333-000011112222"
+	s.expectOutput(0, "acl token create"+token+"-node-identity=elsewhere:dc1 -secret="+narrow)
+	s.expectOutput(0, "acl set-agent-token"+token+"dns "+narrow)
+	s.expectOutput(1, "troubleshoot service"+token+"web", "the token for DNS queries cannot read its instances", "-templated-policy=builtin/dns")
+
+	s.expectOutput(0, "acl set-agent-token"+token+"dns "+management)
+	s.expectOutput(0, "troubleshoot service"+token+"web", "resolves web.service.consul")
+	s.expectOutput(1, "troubleshoot service"+token+"named", "it lists the instances, but without an IP address", "recursors")
+}
+
 // A diagnosis of a remote datacenter must not use the agent's local state.
 func TestTroubleshootAnotherDatacenter(t *testing.T) {
 	near := newRealAgent(t, oneServer+` services = [{ name = "near", check = { id = "same", ttl = "1h" } }]`).waitForLeader()

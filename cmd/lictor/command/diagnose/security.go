@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
 )
 
 // securityFinding is an insecure setting, from /v1/agent/security.
@@ -23,8 +24,8 @@ func NewCheckSecurity(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var all []securityFinding
-		if err := cl.Get(ctx, "/v1/agent/security", url.Values{"warnings": {""}}, &all); err != nil {
+		all, err := securityFindings(ctx, cl)
+		if err != nil {
 			return cli.Failf("Error querying agent: %w", err)
 		}
 		for _, f := range all {
@@ -41,6 +42,12 @@ func NewCheckSecurity(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		return nil
 	}
+}
+
+// securityFindings returns the agent's findings, including warnings.
+func securityFindings(ctx context.Context, cl *apiclient.Client) (all []securityFinding, err error) {
+	err = cl.Get(ctx, "/v1/agent/security", url.Values{"warnings": {""}}, &all)
+	return all, err
 }
 
 func printFindings(c *cli.Console, all []securityFinding) {

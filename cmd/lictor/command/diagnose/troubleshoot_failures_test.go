@@ -145,12 +145,3 @@ func TestServersThatCannotSignAreNamed(t *testing.T) {
 		t.Errorf("got:\n%s", got)
 	}
 }
-
-func TestMissingRecordAdvice(t *testing.T) {
-	for _, c := range []struct{ acls, hasIP bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
-		got := missingRecordAdvice(c.acls, c.hasIP)
-		if strings.Contains(got, "DNS token") != c.acls || strings.Contains(got, "recursors") == c.hasIP {
-			t.Errorf("%+v: %q", c, got)
-		}
-	}
-}

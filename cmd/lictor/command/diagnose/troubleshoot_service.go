@@ -2,14 +2,9 @@ package diagnose
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"net"
-	"regexp"
-	"slices"
-	"strings"
-	"time"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/proxy/proxycheck"
@@ -58,7 +53,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 		}
 		return d.unregistered(ctx, self, name)
 	}
-	served, hasIP := 0, false
+	served := 0
 	for _, i := range instances {
 		for n, c := range i.Checks {
 			if o, ok := agentChecks[c.CheckID]; ok && i.Node.Node == self.Config.NodeName && o.Status == c.Status {
@@ -68,7 +63,6 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 		d.disputedID(agentChecks, i.Node.Node, i.Service.ID)
 		if d.instance(i, self.DebugConfig.DNSOnlyPassing) {
 			served++
-			hasIP = hasIP || net.ParseIP(i.address()) != nil
 		}
 	}
 	if served > 0 {
@@ -76,7 +70,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	} else {
 		d.report(finding{fmt.Sprintf("none of the %d instances of %s is healthy", len(instances), name), "Fix the failing checks listed above."})
 	}
-	d.dns(ctx, self, name, served, missingRecordAdvice(self.DebugConfig.ACLsEnabled, hasIP))
+	d.dns(ctx, self, name, served)
 	return nil
 }
 
@@ -144,64 +138,6 @@ func (d *diagnosis) instance(i serviceInstance, onlyPassing bool) bool {
 			"Register it with a reachable address, or omit the address to use the node's."})
 	}
 	return inDNS
-}
-
-// dnsTimeout is the timeout for a DNS query.
-const dnsTimeout = 5 * time.Second
-
-var dnsName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
-
-// missingRecordAdvice names the possible causes if DNS has no address for healthy instances.
-func missingRecordAdvice(acls, hasIP bool) (advice string) {
-	if acls {
-		advice = "DNS uses the agent's DNS token, or else its default or the anonymous token. " +
-			"That token needs service:read on the service and node:read on its nodes.\n" +
-			"Create a token with -templated-policy=builtin/dns, and set it with: lictor acl set-agent-token dns\n"
-	}
-	if !hasIP {
-		advice += "The instances are registered with host names instead of IP addresses, which needs recursors.\n"
-	}
-	return advice
-}
-
-// dns resolves the service through the agent's DNS server. served is the number of healthy instances, and advice is for an empty answer.
-func (d *diagnosis) dns(ctx context.Context, self agentSelf, name string, served int, advice string) {
-	if !dnsName.MatchString(name) {
-		d.report(finding{fmt.Sprintf("%q is not a valid DNS label", name), "Use at most 63 letters, digits and hyphens. Some resolvers reject other names."})
-	}
-	if len(self.DebugConfig.DNSAddrs) == 0 {
-		d.report(finding{"DNS is disabled on this agent", "Set ports.dns on this agent, for example to 8600."})
-		return
-	}
-	at := dnsAddress(self.DebugConfig.DNSAddrs, d.client.Host(), isLocalHost(ctx, d.client.Host()))
-	if at == "" {
-		d.note("DNS was not checked, because it listens only on the agent's loopback address: run this command on its host")
-		return
-	}
-	host, port, _ := net.SplitHostPort(at)
-	resolver := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, network, at)
-	}}
-	ctx, cancel := context.WithTimeout(ctx, dnsTimeout)
-	defer cancel()
-	dnsName := name + ".service."
-	if d.datacenter != "" {
-		dnsName += d.datacenter + "."
-	}
-	dnsName += strings.TrimSuffix(self.DebugConfig.DNSDomain, ".")
-	addresses, err := resolver.LookupHost(ctx, dnsName+".")
-	var failed *net.DNSError
-	switch {
-	case err == nil:
-		slices.Sort(addresses)
-		d.ok("DNS at %s resolves %s to %s", at, dnsName, strings.Join(addresses, ", "))
-	case served == 0: // No records are expected.
-	case errors.As(err, &failed) && failed.IsNotFound:
-		d.report(finding{fmt.Sprintf("DNS at %s has no address for %s", at, dnsName),
-			advice + "To see the SRV records: dig @" + host + " -p " + port + " " + dnsName + " SRV"})
-	default:
-		d.report(finding{fmt.Sprintf("DNS query to %s failed: %s", at, err), "Check that this address is reachable from the host where you ran this command."})
-	}
 }
 
 // NewTroubleshootService implements "lictor troubleshoot service".
