@@ -16,7 +16,8 @@ import (
 
 // ErrNotReplayed is returned by a server that cannot verify a token yet. Consul's clients retry on the text of state.ErrNoLeader.
 var ErrNotReplayed = rpc.Errorf(rpc.NoLeader, "%s (this server has not caught up since it started and cannot verify this ACL token; "+
-	"start the other servers, or run lictor troubleshoot leader and lictor join on a server with a valid token or with its acl.tokens.agent_recovery)",
+	"start the other servers, or run lictor troubleshoot leader and lictor join on a server with a valid token or with its recovery token, "+
+	"which is acl.tokens.agent_recovery or the output of lictor cluster recovery-token)",
 	state.ErrNoLeader)
 
 // barrier runs the rpc.Barrier that a request declares.

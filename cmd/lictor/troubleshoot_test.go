@@ -50,7 +50,7 @@ func TestTroubleshootLeader(t *testing.T) {
 func TestTroubleshootLeaderWithACLs(t *testing.T) {
 	const recovery = "5c1e2a3b-1111-4222-8333-444455556666"
 	a := newRealAgent(t, `node_name = "lost" acl { enabled = true default_policy = "deny" tokens { agent_recovery = "`+recovery+`" } } performance { rpc_hold_timeout = "100ms" }`)
-	a.expectOutput(1, "troubleshoot leader", "No known Consul servers", "acl.tokens.agent_recovery")
+	a.expectOutput(1, "troubleshoot leader", "No known Consul servers", "acl.tokens.agent_recovery", "lictor cluster recovery-token")
 	a.expectOutput(1, "troubleshoot leader -token="+recovery, "FOUND  no leader: this agent has no known servers")
 }
 

@@ -158,7 +158,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The TLS certificate of {{ $labels.instance }} expires within 6 hours"
-          description: Renew the certificate and reload the agent.
+          description: Renew the certificate and reload the agent. An enrolled agent renews its own, and logs why that fails.
       - alert: LictorServerCertificateExpiring
         expr: >-
           consul_agent_tls_cert_expiry{job="lictor"} < 14 * 86400 and on (dc, instance) consul_server_isLeader{job="lictor"}
@@ -168,7 +168,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The TLS certificate of server {{ $labels.instance }} expires within 14 days"
-          description: Renew the certificate and reload the agent.
+          description: Renew the certificate and reload the agent. An enrolled agent renews its own, and logs why that fails.
       - alert: LictorRootCAExpiring
         expr: min by (dc) (consul_mesh_active_root_ca_expiry{job="lictor"}) < 30 * 86400
         for: 5m

@@ -344,7 +344,7 @@ tests:
           - exp_labels: {severity: critical, dc: bad, job: lictor, instance: a}
             exp_annotations:
               summary: The TLS certificate of a expires within 6 hours
-              description: Renew the certificate and reload the agent.
+              description: Renew the certificate and reload the agent. An enrolled agent renews its own, and logs why that fails.
   - name: ServerCertificateExpiring
     interval: 1m
     input_series:
@@ -359,7 +359,7 @@ tests:
           - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
             exp_annotations:
               summary: The TLS certificate of server a expires within 14 days
-              description: Renew the certificate and reload the agent.
+              description: Renew the certificate and reload the agent. An enrolled agent renews its own, and logs why that fails.
   - name: RootCAExpiring
     interval: 1m
     input_series:

@@ -91,7 +91,8 @@ func (d *diagnosis) self(ctx context.Context) (agentSelf, error) {
 	switch {
 	case errors.As(err, &status) && status.Code == http.StatusInternalServerError:
 		return self, cli.Failf("Error querying agent: %w\nThe agent is running but cannot resolve the ACL token. "+
-			"Pass its recovery token (acl.tokens.agent_recovery) with -token: that token works without servers.", err)
+			"Pass its recovery token with -token: that token works without servers.\n"+
+			"On an enrolled host, sudo lictor cluster recovery-token prints it. Elsewhere, it is acl.tokens.agent_recovery.", err)
 	case err != nil:
 		return self, cli.Failf("Error querying agent: %w", err)
 	}

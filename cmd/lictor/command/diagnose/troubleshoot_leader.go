@@ -119,6 +119,8 @@ func serversOf(members []apiclient.Member) []apiclient.Member {
 	return out
 }
 
+const enrolledJoinAdvice = "With enrollment, start the servers or, if they have moved, run on this host: sudo lictor cluster join ADDRESS"
+
 // noServers reports unknown, failed or unbootstrapped servers, and returns whether it found a problem.
 func (d *diagnosis) noServers(self agentSelf, servers []apiclient.Member) bool {
 	alive, expect := 0, self.DebugConfig.BootstrapExpect
@@ -137,6 +139,7 @@ func (d *diagnosis) noServers(self agentSelf, servers []apiclient.Member) bool {
 	case len(servers) == 0:
 		d.report(finding{"no leader: this agent has no known servers",
 			"The agent has not joined a cluster. Set retry_join to the server addresses, or join now: lictor join ADDRESS\n" +
+				enrolledJoinAdvice + "\n" +
 				"The gossip port (default 8301) must be open between all agents for TCP and UDP."})
 	case alive == 0:
 		d.report(finding{fmt.Sprintf("no leader: none of the %d known servers is alive", len(servers)),
@@ -150,7 +153,8 @@ func (d *diagnosis) noServers(self agentSelf, servers []apiclient.Member) bool {
 		d.report(finding{fmt.Sprintf("no leader: bootstrap_expect is %d, but only %d joined: %s", expect, alive, formatMembers(servers)), advice})
 	case !bootstrapped && expect == 0 && self.DebugConfig.ServerMode && alive == 1:
 		d.report(finding{"no leader: this server has not joined a cluster and is not configured to bootstrap one",
-			"For a new cluster, set bootstrap_expect to the number of servers. For an existing cluster, set retry_join to a server address."})
+			"For a new cluster, set bootstrap_expect to the number of servers. For an existing cluster, set retry_join to a server address.\n" +
+				enrolledJoinAdvice})
 	default:
 		return false
 	}
@@ -224,7 +228,8 @@ func (d *diagnosis) autopilot(ctx context.Context) {
 				contact = "no contact with the leader"
 			}
 			d.report(finding{fmt.Sprintf("server %s at %s is unhealthy: gossip status %s, %s", s.Name, s.Address, s.SerfStatus, contact),
-				"Check its process, its disk latency and its link to the leader. If it is permanently lost: lictor operator raft remove-peer -id=ID"})
+				"Check its process, its disk latency and its link to the leader. If it is permanently lost: lictor operator raft remove-peer -id=ID\n" +
+					"With enrollment, use this instead, which also deletes its tokens: lictor cluster remove " + s.Name})
 		}
 	}
 	if health.Healthy {
