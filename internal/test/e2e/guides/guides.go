@@ -6,5 +6,8 @@
 // The binary is also in PATH, and make does not rebuild it.
 //
 // Package manual describes the code blocks, the directives and the comparison. In a condition, "ready [PORT]" succeeds once the
-// agent on that HTTP port has a leader and a server is in the catalog.
+// agent on that HTTP port has a leader and a server is in the catalog, and "opens URL" once that address serves a web page.
+// A page needs such a condition for each address of the web UI that it names.
+//
+// The suite also starts the Makefile's demonstrations, and tries the addresses and commands that they print.
 package guides

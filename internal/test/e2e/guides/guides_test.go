@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -15,6 +16,8 @@ import (
 
 	"lictor/internal/test/kit/manual"
 )
+
+var uiAddress = regexp.MustCompile(`http://(127\.0\.0\.1|localhost):\d+/ui/`)
 
 func TestPages(t *testing.T) {
 	repo, err := filepath.Abs("../../../..")
@@ -41,6 +44,11 @@ func TestPages(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			for _, address := range uiAddress.FindAllString(string(text), -1) {
+				if !strings.Contains(string(text), " opens "+address) {
+					t.Errorf("no condition opens %s", address)
+				}
+			}
 			startShell(t, repo).RunPage(t, parsed)
 		})
 	}
@@ -49,6 +57,7 @@ func TestPages(t *testing.T) {
 const prelude = `
 ip link set lo up || exit
 make() { command make --old-file=build "$@"; }
+opens() { curl -fsS "$1" | grep -i '<!doctype html>'; }
 ready() {
   curl -fsS "localhost:${1:-8500}/v1/agent/ready" || return
   # With ACLs, the catalog looks empty without a token.
