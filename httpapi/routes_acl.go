@@ -218,7 +218,7 @@ func authRoutes(s *Server) []route {
 			Response:   []*aclstore.AuthMethodStub{},
 		})),
 		on("/v1/acl/auth-method", bind(put, h.methodCreate, spec.Operation{
-			Summary:    "Create an auth method. The keys of `Config` depend on `Type`: see [Security](../operations/security.md).",
+			Summary:    "Create an auth method. The keys of `Config` depend on `Type`: see [Auth methods](../operations/login.md).",
 			Permission: "`acl:write`.",
 			Features:   spec.Datacenter,
 			Request:    aclstore.AuthMethod{},

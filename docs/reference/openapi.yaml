@@ -35,7 +35,7 @@ paths:
   /v1/acl/auth-method:
     put:
       description: |-
-        Create an auth method. The keys of `Config` depend on `Type`: see [Security](../operations/security.md).
+        Create an auth method. The keys of `Config` depend on `Type`: see [Auth methods](../operations/login.md).
 
         Permission: `acl:write`.
       operationId: putAclAuthMethod
