@@ -1,6 +1,6 @@
 # docker build -f dist/Dockerfile -t lictor .
 # docker run --rm -p 127.0.0.1:8500:8500 -p 127.0.0.1:8600:8600/udp -p 127.0.0.1:8600:8600/tcp lictor
-# docs/operations/deployment.md lists the variables and paths.
+# docs/operations/containers.md lists the variables and paths.
 FROM docker.io/library/golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -1,4 +1,4 @@
-# Three servers on one host, with ACLs and gossip encryption but no TLS. See docs/operations/deployment.md.
+# Three servers on one host, with ACLs and gossip encryption but no TLS. See docs/operations/containers.md.
 name: lictor
 
 x-server: &server

@@ -20,7 +20,7 @@ type Detection struct {
 	Loopback bool
 }
 
-// A detector chooses the advertise address. docs/operations/deployment.md lists its rules.
+// A detector chooses the advertise address. agent/DESIGN.md lists its rules.
 type detector struct {
 	report     *report
 	interfaces func() ([]HostAddr, error)

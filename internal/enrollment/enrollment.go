@@ -1,5 +1,5 @@
 // Package enrollment makes the servers the source of each agent's certificate, gossip keys and ACL tokens. It stores the agent CA,
-// the enrolled hosts, join tokens and removals. docs/operations/security.md has the threat model.
+// the enrolled hosts, join tokens and removals. docs/operations/threat-model.md has the threat model.
 package enrollment
 
 import (

@@ -9,7 +9,7 @@ func notesOf020() []area {
 				"Servers open [port 8503](docs/mesh/envoy.md#ports) on `client_addr`, and all agents open their configured `ports.grpc` and `ports.grpc_tls`. " +
 					"Review firewall rules, and set unwanted or conflicting ports to `-1`. Nomad schedules mesh jobs on agents with a gRPC port."},
 			{"container-variables", before, nil,
-				"In [containers](docs/operations/deployment.md#containers), review `CONSUL_LOCAL_CONFIG`, `CONSUL_BIND_INTERFACE`, `CONSUL_CLIENT_INTERFACE` and " +
+				"In [containers](docs/operations/containers.md), review `CONSUL_LOCAL_CONFIG`, `CONSUL_BIND_INTERFACE`, `CONSUL_CLIENT_INTERFACE` and " +
 					"`/consul/config`. 0.1.0 ignored them."},
 			{"metric-labels", before, nil,
 				"Update dashboards for the [`path` label](docs/reference/metrics.md#names), and alerts that match log messages."},
