@@ -41,6 +41,11 @@ func (i *Instance) NormalizePorts() {
 	}
 }
 
+// NormalizePorts copies the default named port to ServicePort.
+func (n *ServiceNode) NormalizePorts() {
+	n.ServicePort = cmp.Or(n.ServicePort, defaultPort(n.ServicePorts))
+}
+
 // FindPort returns the first port with this name, ignoring case.
 func (i *Instance) FindPort(name string) (NamedPort, bool) {
 	for _, p := range i.Ports {

@@ -135,15 +135,17 @@ func FromCatalogProxy(p catalog.Proxy) catalog.Proxy {
 	return p
 }
 
-// FromCatalogService converts a service of Consul. It returns nil for nil.
+// FromCatalogService converts a service of Consul, whose Port is 0 if it has named ports. It returns nil for nil.
 func FromCatalogService(s *CatalogService) *catalog.Instance {
 	if s == nil {
 		return nil
 	}
-	return &catalog.Instance{
+	i := &catalog.Instance{
 		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: s.Tags, Address: s.Address, TaggedAddresses: s.TaggedAddresses,
 		Meta: s.Meta, Port: s.Port, Ports: s.Ports, SocketPath: s.SocketPath, Weights: s.Weights, EnableTagOverride: s.EnableTagOverride,
 		Proxy: FromCatalogProxy(s.Proxy), Connect: catalog.Connect{Native: s.Connect.Native}, PeerName: s.PeerName, Locality: s.Locality,
 		CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
 	}
+	i.NormalizePorts()
+	return i
 }

@@ -55,14 +55,22 @@ func (c *call) checkInstance(i *catalog.Instance) error {
 	switch {
 	case i == nil:
 		return nil
-	case len(i.Ports) > 0:
-		return c.needsLictor("a service with named ports")
 	case i.Proxy.Expose.Port != 0:
 		return c.needsLictor("Proxy.Expose.Port")
 	}
 	return cmp.Or(c.requireVersion(i.SocketPath != "", consulversion.SocketPaths),
+		c.requireVersion(len(i.Ports) > 0, consulversion.NamedPorts),
 		c.requireVersion(i.Proxy.Mode == "transparent", consulversion.TransparentProxy),
 		c.requireVersion(i.Locality != nil, consulversion.Locality))
+}
+
+// toRegisteredService converts an instance for a write. Consul does not allow Port together with Ports.
+func toRegisteredService(i *catalog.Instance) *wire.CatalogService {
+	s := wire.ToCatalogService(i)
+	if s != nil && len(s.Ports) > 0 {
+		s.Port = 0
+	}
+	return s
 }
 
 // checkCheck fails if Consul would drop a part of the check.
@@ -88,7 +96,7 @@ func register(ctx context.Context, c *call, r *catalog.Register) (bool, error) {
 		return false, err
 	}
 	return true, c.send(ctx, "Catalog.Register", wire.CatalogRegisterRequest{Request: c.Request, ID: r.ID, Node: r.Node, Address: r.Address,
-		TaggedAddresses: r.TaggedAddresses, NodeMeta: r.NodeMeta, Locality: r.Locality, Service: wire.ToCatalogService(r.Service),
+		TaggedAddresses: r.TaggedAddresses, NodeMeta: r.NodeMeta, Locality: r.Locality, Service: toRegisteredService(r.Service),
 		Check: r.Check, Checks: r.Checks, SkipNodeUpdate: r.SkipNodeUpdate, PeerName: r.PeerName})
 }
 
@@ -302,7 +310,7 @@ func findAddress(ctx context.Context, c *call, q *catalog.AtAddress) (*catalog.A
 	args.ServiceAddress = q.Address
 	reply, err := invoke[wire.CatalogServiceNodesReply](ctx, c, "Catalog.ServiceNodes", args)
 	owners := &catalog.AddressOwners{Nodes: nodes.Rows}
-	for _, row := range reply.ServiceNodes {
+	for _, row := range wire.ConvertRows(reply.ServiceNodes, fromCatalogServiceNode) {
 		if row.ServiceAddress == q.Address {
 			owners.Instances = append(owners.Instances, &catalog.Entry{
 				Node:    &catalog.Node{ID: row.ID, Node: row.Node, Address: row.Address, Datacenter: row.Datacenter},

@@ -113,7 +113,8 @@ func (c *Client) has(f consulversion.Feature) bool { return c.version().Has(f) }
 // requireVersion fails if a feature is used and the server lacks it. Such a server would silently ignore the argument.
 func (c *Client) requireVersion(used bool, f consulversion.Feature) error {
 	if used && !c.has(f) {
-		return rpc.Errorf(rpc.NotImplemented, "%s needs Consul %s or Lictor servers: %s", f.Name, f.Since, c.describeServer())
+		err := rpc.Errorf(rpc.NotImplemented, "%s needs Consul %s or Lictor servers: %s", f.Name, f.Since, c.describeServer())
+		return reason.With(err, reason.NeedsLictor)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"lictor/catalog"
 	wire "lictor/internal/consulwire"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/view"
 )
 
@@ -34,7 +35,7 @@ func (f *healthFollower) followEvents(ctx context.Context) error {
 	if err != nil || q.Near != "" || q.MergeCentralConfig || q.Peer != "" || (q.Connect && q.Tags != "") {
 		return errInexact
 	}
-	set := &instanceSet{matches: matches, connect: q.Connect, instances: map[instanceKey]HealthUpdate{}}
+	set := &instanceSet{matches: matches, connect: q.Connect, namedPorts: f.has(consulversion.NamedPorts), instances: map[instanceKey]HealthUpdate{}}
 	events, err := f.subscribe(ctx, set.apply)
 	if err != nil {
 		return err
@@ -148,6 +149,8 @@ type instanceSet struct {
 	matches  func(*catalog.Entry) bool
 	connect  bool
 	filtered bool // by ACLs
+	// namedPorts says that an instance without a port may have named ports. Their field in an event is not documented.
+	namedPorts bool
 
 	instances map[instanceKey]HealthUpdate
 	size      int    // of instances, encoded
@@ -165,6 +168,9 @@ func (s *instanceSet) apply(event *HealthEvent) error {
 	}
 	s.index = event.Index
 	for _, u := range event.Updates {
+		if i := u.Entry.Service; s.namedPorts && !u.Deregister && i.Port == 0 && i.SocketPath == "" {
+			return errInexact
+		}
 		key := keyOf(u.Entry)
 		if old, ok := s.instances[key]; ok {
 			if u.Deregister && (old.Entry.Node.Node != u.Entry.Node.Node || old.Entry.Service.ID != u.Entry.Service.ID) {

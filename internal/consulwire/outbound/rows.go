@@ -45,6 +45,7 @@ func fromHealthEntry(e wire.HealthEntry) *catalog.Entry {
 
 func fromCatalogServiceNode(n *wire.CatalogServiceNode) *catalog.ServiceNode {
 	row := &n.ServiceNode
+	row.NormalizePorts()
 	row.ServiceTags, row.ServiceProxy, row.ServiceConnect = nonNil(row.ServiceTags), wire.FromCatalogProxy(row.ServiceProxy), catalog.Connect{Native: n.ServiceConnect.Native}
 	return row
 }

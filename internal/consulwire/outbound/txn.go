@@ -46,7 +46,7 @@ func (c *call) toTxnOp(op txn.Op) (wire.TxnOp, error) {
 		return wire.TxnOp{Node: op.Node}, nil
 	case op.Service != nil:
 		s := op.Service
-		return wire.TxnOp{Service: &wire.TxnServiceOp{Verb: s.Verb, Node: s.Node, Service: *wire.ToCatalogService(&s.Service)}}, c.checkInstance(&s.Service)
+		return wire.TxnOp{Service: &wire.TxnServiceOp{Verb: s.Verb, Node: s.Node, Service: *toRegisteredService(&s.Service)}}, c.checkInstance(&s.Service)
 	case op.Check != nil:
 		return wire.TxnOp{Check: op.Check}, c.checkCheck(&op.Check.Check)
 	case op.Session != nil:

@@ -4,13 +4,19 @@ package consulversion
 // To date a field, find the first release of Consul's api module that has it, and take the Consul release of that time.
 
 // Oldest and Newest are the first and the last series that Lictor works with.
-var Oldest, Newest = v1(7, 0), v1(21, 0)
+var Oldest, Newest = v1(7, 0), v2(1, 0)
+
+// baseline is the series that Lictor behaves as.
+var baseline = v1(21, 0)
 
 // RunVersions lists the releases that Lictor was run with.
 func RunVersions() []string { return []string{"1.7.3", "1.16.4", "1.21.4"} }
 
 // v1 returns Consul 1.minor.patch.
 func v1(minor, patch int) Version { return Version{1, minor, patch} }
+
+// v2 returns Consul 2.minor.patch.
+func v2(minor, patch int) Version { return Version{2, minor, patch} }
 
 // ACL features.
 var (
@@ -27,6 +33,7 @@ var (
 	TokensByService        = Feature{"listing tokens by service name", v1(16, 2)}
 	TemplatedPolicies      = Feature{"a templated policy", v1(17, 0)}
 	PolicyBindingRules     = Feature{"a binding rule of type policy", v1(18, 0)}
+	StrictPermissions      = Feature{"the checks of acl.enable_strict_permissions", v2(0, 4)}
 )
 
 // templates has the templated policies that came after TemplatedPolicies.
@@ -49,6 +56,7 @@ var (
 	ManualVirtualIPs   = Feature{"a manual virtual IP", v1(16, 0)}
 	Locality           = Feature{"a service with a locality", v1(16, 0)}
 	SessionChecks      = Feature{"a session check", v1(21, 0)}
+	NamedPorts         = Feature{"a service with named ports", v1(22, 0)}
 )
 
 // Features of the service mesh and the agent.
@@ -61,6 +69,7 @@ var (
 	ConfigEntryDeleteCAS = Feature{"deleting a config entry with check-and-set", v1(11, 0)}
 	GRPCTLSPort          = Feature{"ports.grpc_tls", v1(14, 0)}
 	ConfigEntryFilter    = Feature{"a filter on config entries", v1(16, 0)}
+	RequestHeaderLimit   = Feature{"MaxRequestHeadersKB", v2(0, 0)}
 )
 
 // Features of snapshots and the data directory.
@@ -106,6 +115,8 @@ var fields = byField(map[Version][]string{
 	v1(19, 2): {"ValidateClusters"},
 	v1(20, 1): {"RequestNormalization", "Header.Contains", "IgnoreCase"},
 	v1(21, 0): {"UseSNI"},
+
+	RequestHeaderLimit.Since: {"MaxRequestHeadersKB"},
 })
 
 func byField(added map[Version][]string) map[string]Version {

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// A Version is a release of Consul. The zero value stands for an unknown or unspecified version, and has every feature.
+// A Version is a release of Consul. The zero value stands for an unknown or unspecified version, and has the features of 1.21.
 type Version struct{ Major, Minor, Patch int }
 
 // Parse reads a version such as "1.16.4", "v1.16.4+ent" or the gossip tag "1.16.4:abcdef12". "1.16" means 1.16.0.
@@ -85,7 +85,7 @@ type Feature struct {
 }
 
 // Has reports whether v has the feature.
-func (v Version) Has(f Feature) bool { return !v.Before(f.Since) }
+func (v Version) Has(f Feature) bool { return !cmp.Or(v, baseline).Before(f.Since) }
 
 // Template returns the feature of one templated policy, such as "builtin/dns".
 func Template(name string) Feature {

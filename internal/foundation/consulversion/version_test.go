@@ -20,14 +20,15 @@ func TestParse(t *testing.T) {
 }
 
 func TestComparisons(t *testing.T) {
-	type facts struct{ tooOld, tooNew, wasRun, tokensByService bool }
+	type facts struct{ tooOld, tooNew, wasRun, tokensByService, namedPorts bool }
 	for text, want := range map[string]facts{
 		"0.9.3": {tooOld: true}, "1.6.10": {tooOld: true}, "1.7.0": {wasRun: true}, "1.15.9": {}, "1.16.0": {wasRun: true},
 		"1.16.4": {wasRun: true, tokensByService: true}, "1.21.9": {wasRun: true, tokensByService: true},
-		"1.22.0": {tooNew: true, tokensByService: true}, "2.0.0": {tooNew: true, tokensByService: true}, "unknown": {tokensByService: true},
+		"1.22.0": {tokensByService: true, namedPorts: true}, "2.1.9": {tokensByService: true, namedPorts: true},
+		"2.2.0": {tooNew: true, tokensByService: true, namedPorts: true}, "unknown": {tokensByService: true},
 	} {
 		v := Of(text)
-		if got := (facts{v.TooOld(), v.TooNew(), v.WasRun(), v.Has(TokensByService)}); got != want {
+		if got := (facts{v.TooOld(), v.TooNew(), v.WasRun(), v.Has(TokensByService), v.Has(NamedPorts)}); got != want {
 			t.Errorf("%s: got %+v, want %+v", text, got, want)
 		}
 	}

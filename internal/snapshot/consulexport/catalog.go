@@ -44,6 +44,9 @@ func (s *source) writeCatalog(out *encoder) {
 			continue
 		}
 		exported[key(service.Node, service.ID)] = true
+		if len(service.Ports) > 0 && out.version.Has(consulversion.NamedPorts) {
+			service.Port = 0 // Consul does not allow both
+		}
 		register(service.Node, "Service", withLinkedAddresses(service, linked))
 	}
 	for _, check := range s.checks {

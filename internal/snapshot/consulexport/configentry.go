@@ -3,6 +3,7 @@ package consulexport
 import (
 	"io"
 
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/snapshot/consulsnap"
 )
@@ -22,10 +23,11 @@ func (s *source) writeConfigEntries(out *encoder) {
 	}
 }
 
-// ConfigEntry converts an entry to the value that Consul encodes in snapshots and RPCs. omitted counts the settings that Consul
-// lacks, as Export.Omitted does.
+// ConfigEntry converts an entry to the value that the newest Consul encodes in RPCs. Older ones ignore the fields that they lack.
+// omitted counts the settings that no version has, as Export.Omitted does.
 func ConfigEntry(entry *configentry.Entry) (value any, omitted map[string]int, err error) {
 	e := newEncoder(io.Discard, map[string]int{})
+	e.version = consulversion.Newest
 	value = e.configEntry(entry)
 	return value, e.omitted, e.err
 }

@@ -23,7 +23,7 @@ import (
 type fields = map[string]any
 
 // lictorOnly lists the fields that Consul 1.21 does not store, each with its description in Export.Omitted. Fields without a
-// description hold no user data and are not reported.
+// description hold no user data and are not reported. A target version that has a field's feature in fieldFeatures gets the field.
 var lictorOnly = map[reflect.Type]map[string]string{
 	reflect.TypeFor[kv.Entry]():                    {"TTL": "KV TTLs (the keys are exported and no longer expire)"},
 	reflect.TypeFor[catalog.Instance]():            {"Node": "", "Ports": "Named ports of services (the default port is exported)"},
@@ -83,12 +83,15 @@ func (e *encoder) structFields(v reflect.Value) fields {
 	for i := range v.NumField() {
 		field, value := v.Type().Field(i), v.Field(i)
 		description, skipped := skip[field.Name]
+		feature, dated := features[field.Name]
 		switch {
 		case !field.IsExported() || value.IsZero():
+		case dated && e.version.Has(feature):
+			out[field.Name] = e.value(value)
 		case description != "":
 			e.omitted[description]++
 		case skipped:
-		case !e.version.Has(features[field.Name]):
+		case dated:
 			if isSet(value) {
 				e.omitted["Values of "+v.Type().Name()+"."+field.Name]++
 			}

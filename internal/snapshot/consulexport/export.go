@@ -1,4 +1,4 @@
-// Package consulexport converts a Lictor snapshot into one that Consul restores: 1.21, or an older target version.
+// Package consulexport converts a Lictor snapshot into one that Consul restores: 1.21, or another target version.
 //
 // A Consul server panics on a row that it cannot decode. Rows are built from Lictor's own types, whose fields have Consul's
 // names, so the tests compare every field with recorded snapshots. A field that Consul lacks belongs in lictorOnly.

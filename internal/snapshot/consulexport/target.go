@@ -8,13 +8,14 @@ import (
 	"lictor/catalog/preparedquery"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/foundation/consulversion"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/snapshot"
 )
 
 // VersionHeader is the HTTP response header that confirms the target version of an export.
 const VersionHeader = "X-Lictor-Snapshot-Consul-Version"
 
-// A Target is the Consul cluster that an export is for. Without a version, the export holds all that the newest Consul stores.
+// A Target is the Consul cluster that an export is for. Without a version, the export is for Consul 1.21.
 type Target struct {
 	Version    consulversion.Version
 	Datacenter string
@@ -47,10 +48,12 @@ type RaftServer struct {
 	Address  string
 }
 
-// fieldFeatures names the feature that a field belongs to. Config entries are dated by field name instead.
+// fieldFeatures names the feature that a field belongs to. Config entries are dated by field name instead, and need a row
+// only for a field in lictorOnly.
 var fieldFeatures = map[reflect.Type]map[string]consulversion.Feature{
-	reflect.TypeFor[catalog.Node]():           {"Locality": consulversion.Locality},
-	reflect.TypeFor[catalog.Instance]():       {"Locality": consulversion.Locality, "SocketPath": consulversion.SocketPaths},
+	reflect.TypeFor[catalog.Node](): {"Locality": consulversion.Locality},
+	reflect.TypeFor[catalog.Instance](): {"Locality": consulversion.Locality, "SocketPath": consulversion.SocketPaths,
+		"Ports": consulversion.NamedPorts},
 	reflect.TypeFor[catalog.Proxy]():          {"LocalServiceSocketPath": consulversion.SocketPaths},
 	reflect.TypeFor[catalog.Upstream]():       {"LocalBindSocketPath": consulversion.SocketPaths, "DestinationPeer": consulversion.Peering},
 	reflect.TypeFor[preparedquery.Service]():  {"Peer": consulversion.Peering},
@@ -58,6 +61,8 @@ var fieldFeatures = map[reflect.Type]map[string]consulversion.Feature{
 	reflect.TypeFor[preparedquery.Target]():   {"Peer": consulversion.FailoverToPeers},
 	reflect.TypeFor[aclstore.AuthMethod](): {"MaxTokenTTL": consulversion.AuthMethodTokenOptions,
 		"TokenLocality": consulversion.AuthMethodTokenOptions, "DisplayName": consulversion.AuthMethodTokenOptions},
+	reflect.TypeFor[configentry.ServiceSettings](): {"MaxRequestHeadersKB": consulversion.RequestHeaderLimit},
+	reflect.TypeFor[configentry.APIListener]():     {"MaxRequestHeadersKB": consulversion.RequestHeaderLimit},
 }
 
 // serviceKindFeatures has the kinds of services that the oldest version lacks.

@@ -12,7 +12,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"lictor/catalog"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/consulversion"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/snapshot"
 )
@@ -236,6 +238,29 @@ func TestIntentionsThatNeedNormalizationDeny(t *testing.T) {
 		denied := slices.DeleteFunc(sources, func(s any) bool { return s.(fields)["Action"] != "deny" })
 		if got := column(denied, "Name"); got != tc.denied {
 			t.Errorf("%s with {%s}: denied %q, want %q", tc.version, tc.settings, got, tc.denied)
+		}
+	}
+}
+
+func TestFieldsAfterConsul121NeedTheirTarget(t *testing.T) {
+	lictor := stateOf(tableRow{"nodes", &catalog.Node{Node: "n"}},
+		tableRow{"services", &catalog.Instance{Node: "n", ID: "web", Port: 80, Ports: []catalog.NamedPort{{Name: "http", Port: 80, Default: true}}}},
+		entryRow("service-defaults", "web", `{"MaxRequestHeadersKB": 96}`),
+		entryRow("api-gateway", "edge", `{"Listeners": [{"Name": "l", "MaxRequestHeadersKB": 96}]}`))
+	for version, want := range map[string]struct {
+		ports                 string
+		headerLimits, omitted int
+	}{
+		"":       {"80 <nil>", 0, 3},
+		"1.21.4": {"80 <nil>", 0, 3},
+		"1.22":   {"<nil> [map[Default:true Name:http Port:80]]", 0, 2},
+		"2.1.1":  {"<nil> [map[Default:true Name:http Port:80]]", 2, 0},
+	} {
+		archive, omitted := archiveFor(t, Target{Version: consulversion.Of(version)}, archiveOf(lictor))
+		consul := stateIn(archive)
+		ports := column([]any{rowsOf(consul)["Register"][1].(fields)["Service"]}, "Port", "Ports")
+		if limits := bytes.Count(consul, []byte("MaxRequestHeadersKB")); ports != want.ports || limits != want.headerLimits || len(omitted) != want.omitted {
+			t.Errorf("%q: got the ports %s and %d header limits, and omitted %v", version, ports, limits, omitted)
 		}
 	}
 }

@@ -21,7 +21,8 @@ func wantOnlyWarning(t *testing.T, r *checkReport, want string) {
 
 func TestCheckWarnsOfVersionsThatWereNeverRun(t *testing.T) {
 	for build, want := range map[string]string{
-		"1.7.3:": "", "1.16.4:abcdef": "", "1.21.4:": "", "1.12.9:": "Consul 1.12.9, which was never run", "1.22.0:": "after 1.21", "": "unknown",
+		"1.7.3:": "", "1.16.4:abcdef": "", "1.21.4:": "", "1.12.9:": "Consul 1.12.9, which was never run", "": "unknown",
+		"2.1.1:": "Consul 2.1.1, which was never run", "2.2.0:": "after 2.1",
 	} {
 		k := clusterCheck{checkReport: &checkReport{}, members: map[string]apiclient.Member{"a": {Tags: map[string]string{"build": build}}}}
 		k.checkVersions()
