@@ -26,3 +26,39 @@ func TestNewerFieldsAreAcceptedOnlyWhenUnset(t *testing.T) {
 		}
 	}
 }
+
+func TestNewerPassiveHealthFieldsAreAcceptedOnlyAsZero(t *testing.T) {
+	s := newService(t)
+	for _, entry := range []string{
+		`{"Kind":"service-defaults","Name":"web","UpstreamConfig":{"Defaults":{"PassiveHealthCheck":{"MaxFailures":3,FIELD}}}}`,
+		`{"Kind":"ingress-gateway","Name":"in","Defaults":{"PassiveHealthCheck":{FIELD}}}`,
+	} {
+		for _, name := range []string{"Consecutive5xx", "consecutive_5xx", "ConsecutiveGatewayFailure", "EnforcingConsecutiveGatewayFailure"} {
+			for value, accepted := range map[string]bool{"0": true, "null": true, "5": false} {
+				got := s.write(t, strings.Replace(entry, "FIELD", `"`+name+`":`+value, 1))
+				if (accepted && got != "") || (!accepted && !strings.Contains(got, name)) {
+					t.Errorf("%s = %s: %q", name, value, got)
+				}
+			}
+		}
+	}
+}
+
+func TestGatewayFeaturesOfConsul2AreRefused(t *testing.T) {
+	s := newService(t)
+	const gateway = `{"Kind":"api-gateway","Name":"gw","Listeners":[{"Name":"l","Port":1,"Protocol":`
+	for named, entry := range map[string]string{
+		"Defaults":   gateway + `"http"}],"Defaults":{"MaxConnections":1}}`,
+		"SDS":        gateway + `"http","TLS":{"SDS":{"ClusterName":"sds"}}}]}`,
+		"grpc":       gateway + `"grpc"}]}`,
+		"http2":      gateway + `"http2"}]}`,
+		"Invert":     `{"Kind":"http-route","Name":"r","Rules":[{"Matches":[{"Headers":[{"Name":"h","Invert":true}]}]}]}`,
+		"Limits":     `{"Kind":"http-route","Name":"r","Rules":[{"Services":[{"Name":"web","Limits":{"MaxConnections":1}}]}]}`,
+		"TLS":        `{"Kind":"tcp-route","Name":"r","Services":[{"Name":"web","TLS":{"SDS":{"CertResource":"c"}}}]}`,
+		"ECDHCurves": `{"Kind":"mesh","TLS":{"Incoming":{"ECDHCurves":["X25519"]}}}`,
+	} {
+		if got := s.write(t, entry); !strings.Contains(got, named) {
+			t.Errorf("%s: %q", entry, got)
+		}
+	}
+}
