@@ -52,6 +52,9 @@ func newImporters(authority *ca.Importer, intentions *configentry.IntentionImpor
 		consulsnap.Chunking:        nil,
 		consulsnap.FederationState: nil,
 		consulsnap.KindNames:       nil,
+
+		consulsnap.FeatureGates:                        nil,
+		consulsnap.FeatureGates + consulsnap.Ignorable: nil,
 	}
 }
 
@@ -70,7 +73,17 @@ func importRegistration(tx *state.Tx, f consulsnap.Fields) error {
 	if f.Struct("Check").Struct("Definition").String("SessionName") != "" {
 		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: catalog.SessionChecksFeature})
 	}
+	if s := f.Struct("Service"); routesByPortName(s.Struct("Proxy")) {
+		return fmt.Errorf("%w proxy %q on node %q: dropped LocalServicePorts or an upstream's DestinationPort",
+			consulsnap.ErrChangedTraffic, s.String("ID"), f.String("Node"))
+	}
 	return nil
+}
+
+// routesByPortName reports whether a proxy of Consul Enterprise uses named ports.
+func routesByPortName(proxy consulsnap.Fields) bool {
+	return len(proxy.Structs("LocalServicePorts")) > 0 ||
+		slices.ContainsFunc(proxy.Structs("Upstreams"), func(u consulsnap.Fields) bool { return u.String("DestinationPort") != "" })
 }
 
 // importPreparedQuery imports a prepared query. A template with conditions requires its server feature.
@@ -89,7 +102,7 @@ func importPreparedQuery(tx *state.Tx, f consulsnap.Fields) error {
 func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Imported, error) {
 	report := &importReport{
 		Imported: raftstore.Imported{Index: tx.Index(), TakenOver: map[string]int{}, NotSupported: map[string]int{}},
-		warnings: map[consulsnap.Kind]int{},
+		warnings: map[warningGroup]int{},
 		indexes:  indexImporter{saved: consulsnap.Indexes{}, altered: map[string]bool{}},
 	}
 	var authority ca.Importer
@@ -179,13 +192,18 @@ func unsupportedRow(row *consulsnap.Row) error {
 	return fmt.Errorf("%w %s: this record type is not supported", consulsnap.ErrNotSupported, label)
 }
 
-// maxWarnings limits the warnings per row type, so that a frequent one cannot hide the others.
+// maxWarnings limits the warnings per group, so that a frequent one cannot hide the others.
 const maxWarnings = 200
+
+type warningGroup struct {
+	kind           consulsnap.Kind
+	changesTraffic bool
+}
 
 // An importReport collects the results of importers.
 type importReport struct {
 	raftstore.Imported
-	warnings map[consulsnap.Kind]int
+	warnings map[warningGroup]int
 	indexes  indexImporter
 }
 
@@ -208,12 +226,12 @@ func (r *importReport) warn(kind consulsnap.Kind, f consulsnap.Fields, result er
 		return fmt.Errorf("%s: %w", kind, result)
 	}
 	r.indexes.alter(kind, f)
-	text := fmt.Sprintf("%.500s", result)
-	if r.warnings[kind] >= maxWarnings {
+	text, group := fmt.Sprintf("%.500s", result), warningGroup{kind, errors.Is(result, consulsnap.ErrChangedTraffic)}
+	if r.warnings[group] >= maxWarnings {
 		text = fmt.Sprintf("further warnings about %s records are omitted", kind)
 	}
 	if !slices.Contains(r.Warnings, text) {
-		r.warnings[kind]++
+		r.warnings[group]++
 		r.Warnings = append(r.Warnings, text)
 	}
 	return nil

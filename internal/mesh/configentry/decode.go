@@ -21,7 +21,10 @@ import (
 // convert to each other, a single value counts as a list of one, and null leaves a field unset. With strict, unknown keys are
 // errors.
 func decode(src map[string]any, dst any, strict bool) error {
-	d := &decoder{}
+	return new(decoder).decode(src, dst, strict)
+}
+
+func (d *decoder) decode(src map[string]any, dst any, strict bool) error {
 	d.fields(src, reflect.ValueOf(dst).Elem(), "")
 	slices.Sort(d.typeErrors)
 	slices.Sort(d.unknown)
@@ -37,7 +40,17 @@ func decode(src map[string]any, dst any, strict bool) error {
 }
 
 // A decoder stops once typeErrors is full. Unknown keys do not stop it, because they may be ignored.
-type decoder struct{ typeErrors, unknown errorList }
+type decoder struct {
+	typeErrors, unknown errorList
+	onUnknown           func(path string) // optional; also gets the keys beyond the limit of unknown
+}
+
+func (d *decoder) unknownKey(path, detail string) {
+	d.unknown.addf("invalid config key %q%s", path, detail)
+	if d.onUnknown != nil {
+		d.onUnknown(path)
+	}
+}
 
 // pathPart shortens a key for use in the path of a value, which is copied for every value below it.
 func pathPart(key string) string {
@@ -81,14 +94,14 @@ func (d *decoder) fields(src map[string]any, dst reflect.Value, at string) {
 			d.value(v, f, path)
 		case fold(name) == "namespace" || fold(name) == "partition":
 			if tenancy, _ := v.(string); !consulsnap.IncludesDefault(tenancy) {
-				d.unknown.addf("invalid config key %q: %s", path, onlyDefault)
+				d.unknownKey(path, ": "+onlyDefault)
 			}
 		case newerField(dst.Type(), name) != nil:
 			if isUnset := newerField(dst.Type(), name); !isUnset(v) {
-				d.unknown.addf("invalid config key %q: this setting of newer Consul versions is not supported", path)
+				d.unknownKey(path, ": this setting of newer Consul versions is not supported")
 			}
 		default:
-			d.unknown.addf("invalid config key %q", path)
+			d.unknownKey(path, "")
 		}
 	}
 }

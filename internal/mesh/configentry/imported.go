@@ -12,7 +12,7 @@ import (
 	"lictor/internal/state"
 )
 
-// Import imports a config entry from a Consul snapshot. It reports unknown kinds, and unknown fields that are set.
+// Import imports a config entry from a Consul snapshot. It reports unknown kinds and listener protocols, and unknown fields that are set.
 func Import(tx *state.Tx, f consulsnap.Fields) error {
 	name := fmt.Sprintf("config entry %q", f.String("Kind")+"/"+f.String("Name"))
 	if !KnownKind(f.String("Kind")) {
@@ -31,15 +31,15 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	}
 	e.CreateIndex, e.ModifyIndex = f.Uint("CreateIndex"), f.Uint("ModifyIndex")
 	store(tx, e, CommandVersion)
-	var changes []string
+	traffic, other := importChanges(f)
 	if dropped > 0 {
-		changes = append(changes, fmt.Sprintf("dropped %d services of other namespaces or partitions", dropped))
+		other = append(other, fmt.Sprintf("dropped %d services of other namespaces or partitions", dropped))
 	}
-	if err := checkUnknownFields(f); err != nil {
-		changes = append(changes, "dropped unknown fields: "+strings.Join(strings.Fields(err.Error()), " "))
-	}
-	if len(changes) > 0 {
-		return fmt.Errorf("%w %s: %s", consulsnap.ErrChanged, name, strings.Join(changes, "; "))
+	switch changes := strings.Join(slices.Concat(traffic, other), "; "); {
+	case len(traffic) > 0:
+		return fmt.Errorf("%w %s: %s", consulsnap.ErrChangedTraffic, name, changes)
+	case len(other) > 0:
+		return fmt.Errorf("%w %s: %s", consulsnap.ErrChanged, name, changes)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func ParseConsul(f consulsnap.Fields) (*Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e, checkUnknownFields(f)
+	return e, checkUnknownFields(f, nil)
 }
 
 func parseKnownFields(f consulsnap.Fields) (*Entry, error) {
@@ -76,12 +76,13 @@ func parseKnownFields(f consulsnap.Fields) (*Entry, error) {
 	if f.String("Kind") == ProxyDefaults {
 		delete(f, "Protocol") // derived from Config
 	}
-	return parse(Form(f), false)
+	return new(decoder).parse(Form(f), false)
 }
 
-func checkUnknownFields(f consulsnap.Fields) error {
+// checkUnknownFields fails if an unknown field is set, and passes the path of each to onUnknown, which may be nil.
+func checkUnknownFields(f consulsnap.Fields, onUnknown func(path string)) error {
 	pruneZeroFields(map[string]any(f))
-	_, err := Parse(Form(f))
+	_, err := (&decoder{onUnknown: onUnknown}).parse(Form(f), true)
 	return err
 }
 

@@ -83,10 +83,10 @@ const (
 type Form map[string]any
 
 // Parse decodes a raw entry. It reports only decoding errors; Service.Put validates the content.
-func Parse(f Form) (*Entry, error) { return parse(f, true) }
+func Parse(f Form) (*Entry, error) { return new(decoder).parse(f, true) }
 
 // parse ignores unknown fields unless strict is set.
-func parse(f Form, strict bool) (*Entry, error) {
+func (d *decoder) parse(f Form, strict bool) (*Entry, error) {
 	kind, ok := f["Kind"]
 	if !ok {
 		kind, ok = f["kind"]
@@ -122,7 +122,7 @@ func parse(f Form, strict bool) (*Entry, error) {
 	if e.Kind == ProxyDefaults && e.Name == "" {
 		e.Name = globalName
 	}
-	if err := decode(rest, c, strict); err != nil {
+	if err := d.decode(rest, c, strict); err != nil {
 		return nil, err
 	}
 	return e, e.setContent(c)

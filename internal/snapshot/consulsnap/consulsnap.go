@@ -1,4 +1,4 @@
-// Package consulsnap decodes the rows of a snapshot saved by Consul 1.7 to 1.21. Each data domain interprets its own rows.
+// Package consulsnap decodes the rows of a snapshot saved by Consul 1.7 to 2.1. Each data domain interprets its own rows.
 package consulsnap
 
 import (
@@ -49,7 +49,11 @@ const (
 	FreeVirtualIP   Kind = 33
 	KindNames       Kind = 34
 	Peering         Kind = 35
+	FeatureGates    Kind = 45 // the type of the Raft message; no snapshot with such a row was recorded
 )
+
+// Ignorable is added to a kind that older Consul servers may skip.
+const Ignorable Kind = 128
 
 // kindNames are the names that Consul's tools print.
 var kindNames = map[Kind]string{
@@ -80,6 +84,8 @@ var ErrDamaged = errors.New("the snapshot is damaged")
 var (
 	ErrNotSupported = errors.New("skipped")
 	ErrChanged      = errors.New("changed") // the record was imported, but not exactly as saved
+	// ErrChangedTraffic is an ErrChanged that blocks a migration, but not a restore.
+	ErrChangedTraffic = fmt.Errorf("%w the TLS, routing or authorization of", ErrChanged)
 )
 
 const (

@@ -190,6 +190,10 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 				k.block("Legacy tokens are not replicated between Consul and Lictor. The trial import "+warning, "Replace the token's rules with a policy in Consul.")
 				continue
 			}
+			if strings.HasPrefix(warning, consulsnap.ErrChangedTraffic.Error()) {
+				k.block("The trial import "+warning, "Stop using these settings in Consul. See docs/reference/migration.md#consul-122-to-21.")
+				continue
+			}
 			if strings.Contains(warning, ca.ErrVaultUnusable.Error()) {
 				k.block("The trial import "+warning, "Correct the configuration with consul connect ca set-config.")
 				continue
