@@ -87,12 +87,18 @@ func (j *joinCheck) isRemote(m Member) bool {
 }
 
 // filter returns the targets that may be joined and the reasons against the others. Unreachable targets pass, so that the join
-// reports them.
+// reports them. A server that awaits a restore reports them here, because Serf runs one join at a time: the retired addresses in
+// Consul's retry_join would delay the cutover's joins by a TCP timeout each.
 func (j *joinCheck) filter(targets []string) (allowed []string, err error) {
 	errs := make([]error, len(targets))
 	var checks sync.WaitGroup
 	for i, target := range targets {
-		checks.Go(func() { errs[i] = j.check(j.list(target)) })
+		checks.Go(func() {
+			members, err := j.pool.listMembers(j.transport, target, listTimeout)
+			if errs[i] = j.check(members); errors.As(err, new(dialError)) && j.pool.cfg.Kind == LAN && j.refusesClients() {
+				errs[i] = err
+			}
+		})
 	}
 	checks.Wait()
 	for i, target := range targets {
@@ -186,6 +192,9 @@ func (p *Pool) listMembers(transport *netTransport, target string, timeout time.
 	}
 	_, err = m.Join([]string{target}) // always fails: lister refuses the merge
 	_ = m.Shutdown()
+	if lister.dialFailed {
+		return nil, dialError{err}
+	}
 	if lister.members == nil {
 		return nil, err
 	}
@@ -195,7 +204,17 @@ func (p *Pool) listMembers(transport *netTransport, target string, timeout time.
 // memberLister is the dial-only transport and the delegate of a temporary memberlist.
 type memberLister struct {
 	*netTransport
-	members []Member
+	members    []Member
+	dialFailed bool // memberlist does not wrap the error
+}
+
+// A dialError means that a member list request could not connect.
+type dialError struct{ error }
+
+func (l *memberLister) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+	conn, err := l.netTransport.DialAddressTimeout(a, timeout)
+	l.dialFailed = err != nil
+	return conn, err
 }
 
 func (*memberLister) PacketCh() <-chan *memberlist.Packet { return nil }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -189,6 +190,30 @@ func TestAwaitingServerJoinsRestoredCluster(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Serf runs one join at a time, so the join of a cutover would wait for each retired address in retry_join.
+func TestSilentAddressesDoNotDelayAnAwaitingServer(t *testing.T) {
+	simulate(t, func(s *sim) {
+		awaiting := func(c *Config) { lictorServer(c); c.AwaitingRestore = func() bool { return true } }
+		first, _ := s.start(1, awaiting), s.start(2, awaiting)
+		s.start(3, nil)
+		s.kill(3)
+		failed := make(chan error)
+		go func() {
+			_, err := first.Join(context.Background(), []string{simAddr(3).String()})
+			failed <- err
+		}()
+		time.Sleep(2 * listTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+		defer cancel()
+		if _, err := first.Join(ctx, []string{simAddr(2).String()}); err != nil {
+			s.t.Errorf("join of a running server: %v", err)
+		}
+		if err := <-failed; err == nil || !strings.Contains(err.Error(), simAddr(3).String()) {
+			s.t.Errorf("join of the silent address: %v", err)
+		}
+	})
 }
 
 func TestAnnounceLeftReachesMembersThatKnowTheNode(t *testing.T) {
