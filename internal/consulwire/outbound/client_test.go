@@ -87,7 +87,7 @@ func TestNothingIsDroppedSilently(t *testing.T) {
 		kv.PutMethod.Name:           &kv.Put{Key: "k", TTL: "1h"},
 		session.LockMethod.Name:     &session.Lock{Key: "k", TTL: "1h"},
 		txn.WriteMethod.Name:        &txn.Ops{{Check: &txn.CheckOp{Check: catalog.Check{Definition: catalog.CheckTarget{SuccessBeforePassing: 2}}}}},
-		catalog.RegisterMethod.Name: &catalog.Register{Service: &catalog.Instance{Proxy: catalog.Proxy{Expose: catalog.Expose{Port: 1}}}},
+		catalog.RegisterMethod.Name: &catalog.Register{Service: &catalog.Instance{Ports: []catalog.NamedPort{{Name: "a"}}}},
 		kv.SearchMethod.Name:        &kv.Search{},
 	} {
 		if _, err := c.Call(t.Context(), rpc.Header{}, method, encoded(t, args)); rpc.CodeOf(err) != rpc.NotImplemented || !strings.Contains(err.Error(), "needs Lictor servers") {

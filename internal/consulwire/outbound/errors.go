@@ -112,11 +112,13 @@ func (c *Client) has(f consulversion.Feature) bool { return c.version().Has(f) }
 
 // requireVersion fails if a feature is used and the server lacks it. Such a server would silently ignore the argument.
 func (c *Client) requireVersion(used bool, f consulversion.Feature) error {
-	if used && !c.has(f) {
-		err := rpc.Errorf(rpc.NotImplemented, "%s needs Consul %s or Lictor servers: %s", f.Name, f.Since, c.describeServer())
-		return reason.With(err, reason.NeedsLictor)
+	switch {
+	case !used || c.has(f):
+		return nil
+	case !new(consulversion.Version).Has(f): // clients know this text and reason for all that Consul 1.21 lacks
+		return c.needsLictor("before Consul " + f.Since.String() + ", " + f.Name)
 	}
-	return nil
+	return rpc.Errorf(rpc.NotImplemented, "%s needs Consul %s or Lictor servers: %s", f.Name, f.Since, c.describeServer())
 }
 
 // Unsupported returns the error for a method, query or stream that has no translation.

@@ -78,7 +78,7 @@ func TestNamedPortsAreSentWithoutPort(t *testing.T) {
 			if supported && (err != nil || !strings.Contains(sent, " Port:0 Ports:[map[Default:false Name:metrics Port:9090] map[")) {
 				t.Errorf("%s on %s: sent %s, %v", method, version, sent, err)
 			}
-			if !supported && (sent != "" || !reason.Is(err, reason.NeedsLictor) || !strings.Contains(err.Error(), "needs Consul 1.22")) {
+			if !supported && (sent != "" || !reason.Is(err, reason.NeedsLictor) || !strings.Contains(err.Error(), "before Consul 1.22")) {
 				t.Errorf("%s on %s: sent %s, %v", method, version, sent, err)
 			}
 		}
