@@ -3,18 +3,25 @@ package agent
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
+	"time"
 
 	"lictor/agent/config"
 	"lictor/internal/foundation/logging"
+	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/grpcserver"
 )
 
 // grpcPorts holds the listeners of ports.grpc and ports.grpc_tls.
-type grpcPorts struct{ plain, secure grpcPort }
+type grpcPorts struct {
+	plain, secure grpcPort
+	conns         *socket.ConnCounter // of both ports
+}
 
 type grpcPort struct {
 	number    int // -1 unless a listener is open
@@ -24,6 +31,7 @@ type grpcPort struct {
 // openGRPC binds the gRPC ports before gossip advertises them.
 func (a *Agent) openGRPC() error {
 	n := &a.Cfg.Network
+	a.grpc.conns = socket.NewConnCounter(a.Cfg.Limits.GRPCMaxConns)
 	a.grpc.plain = a.openGRPCPort("ports.grpc", n.Ports.GRPC, n.Endpoints.GRPC)
 	a.grpc.secure = a.openGRPCPort("ports.grpc_tls", n.Ports.GRPCTLS, n.Endpoints.GRPCTLS)
 	return nil
@@ -72,16 +80,31 @@ func (a *Agent) startGRPC() error {
 	ads := a.newXDS()
 	ads.Register(plain)
 	ads.Register(secure)
-	a.serveGRPC(plain, a.grpc.plain)
-	a.serveGRPC(secure, a.grpc.secure)
+	refused := logRefusedGRPC(c.Log)
+	a.serveGRPC(plain, a.grpc.plain, refused)
+	a.serveGRPC(secure, a.grpc.secure, refused)
 	return nil
 }
 
-func (a *Agent) serveGRPC(server *grpcserver.Server, port grpcPort) {
+// logRefusedGRPC returns a function that logs a refused connection, at most once a minute for each address.
+func logRefusedGRPC(log *slog.Logger) func(host string, atLimit bool) {
+	warnings := ratelimit.NewThrottle(time.Minute)
+	return func(host string, atLimit bool) {
+		switch {
+		case !warnings.Allow(host):
+		case atLimit:
+			log.Warn("refused a gRPC connection because its address has too many: raise limits.grpc_max_conns_per_client if it runs more proxies", "from", host)
+		default:
+			log.Warn("refused a gRPC connection because file descriptors are low and its address holds many: check for a leak, or raise ulimit -n", "from", host)
+		}
+	}
+}
+
+func (a *Agent) serveGRPC(server *grpcserver.Server, port grpcPort, refused func(host string, atLimit bool)) {
 	a.onStop(func() error { server.Stop(); return nil })
 	for _, l := range port.listeners {
 		a.tasks.Go(func() {
-			if err := server.Serve(l); err != nil {
+			if err := server.Serve(a.grpc.conns.Listener(l, refused)); err != nil {
 				a.fail(fmt.Errorf("gRPC at %s: %w", l.Addr(), err))
 			}
 		})

@@ -75,6 +75,7 @@ func (a *Agent) applyReload() error {
 	a.logs.SetLevel(level)
 	a.http.Reload(httpRules(a.audit, fresh))
 	a.conns.SetLimit(fresh.Limits.HTTPMaxConns)
+	a.grpc.conns.SetLimit(fresh.Limits.GRPCMaxConns)
 	a.route.SetLimits(&fresh.Limits)
 	if err := a.Metrics.SetFilter(fresh.Telemetry.FilterDefault, fresh.Telemetry.PrefixFilter); err != nil {
 		return fmt.Errorf("telemetry.prefix_filter: %w", err)

@@ -143,6 +143,46 @@ func TestReloadRPCConnectionLimit(t *testing.T) {
 	}
 }
 
+func TestReloadGRPCConnectionLimit(t *testing.T) {
+	plain, secure := freePort(t), freePort(t)
+	ports := fmt.Sprintf("ports { grpc = %d grpc_tls = %d }", plain, secure)
+	s := start(t, t.TempDir(), ports)
+	dial := func(port int) net.Conn {
+		conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		return conn
+	}
+	admitted := func() net.Conn { // nil unless the server sends its HTTP/2 settings
+		conn := dial(plain)
+		if _, err := conn.Read(make([]byte, 1)); err != nil {
+			return nil
+		}
+		_, _ = conn.Write([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00")) // ends the handshake
+		return conn
+	}
+	var last net.Conn
+	for i := range 120 { // Consul's default is 100
+		if last = admitted(); last == nil {
+			t.Fatalf("connection %d is refused without a limit", i+1)
+		}
+	}
+	s.mustReload(ports, "limits { grpc_max_conns_per_client = 120 }")
+	_, _ = dial(secure).Read(make([]byte, 1)) // returns when the agent closes it
+	s.eventually("the TLS port logs a refusal", func() bool { return strings.Contains(s.log.String(), "raise limits.grpc_max_conns_per_client") })
+	if admitted() != nil {
+		t.Error("a connection beyond the limit was accepted")
+	}
+	last.Close()
+	s.eventually("a closed connection makes room", func() bool { return admitted() != nil })
+	s.mustReload(ports)
+	if admitted() == nil {
+		t.Error("a connection was refused after the limit was removed")
+	}
+}
+
 func TestReloadInvalidConfig(t *testing.T) {
 	for name, bad := range map[string]string{
 		"an unknown key":         `services = [{ name = "new" }] datacentre = "x"`,

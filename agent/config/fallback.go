@@ -28,7 +28,7 @@ const (
 	// A negative value means the same as zero: no limit, no caching or no delay.
 	zeroIfNegative = `acl.policy_ttl acl.role_ttl acl.token_ttl advertise_reconnect_timeout check_update_interval
 		connect.test_ca_leaf_root_change_spread discovery_max_stale dns_config.cache_max_age dns_config.max_stale
-		dns_config.node_ttl http_config.max_header_bytes limits.http_max_conns_per_client
+		dns_config.node_ttl http_config.max_header_bytes limits.grpc_max_conns_per_client limits.http_max_conns_per_client
 		limits.rpc_max_conns_per_client log_rotate_bytes performance.leave_drain_time performance.rpc_hold_timeout
 		retry_max retry_max_wan telemetry.prometheus_retention_time`
 )

@@ -17,6 +17,7 @@ func TestToleratedValues(t *testing.T) {
 		{`gossip_lan { gossip_interval = "0s" }`, "gossip_lan.gossip_interval", "200ms"},
 		{`gossip_wan { probe_interval = "0s" }`, "gossip_wan.probe_interval", "5s"},
 		{`performance { raft_multiplier = 0 }`, "performance.raft_multiplier", "5"},
+		{`limits { grpc_max_conns_per_client = -1 }`, "limits.grpc_max_conns_per_client", "0"},
 		{`limits { http_max_conns_per_client = -1 }`, "limits.http_max_conns_per_client", "0"},
 		{`limits { rpc_client_timeout = "0s" }`, "limits.rpc_client_timeout", "1m0s"},
 		{`raft_trailing_logs = -1`, "raft_trailing_logs", "10240"},

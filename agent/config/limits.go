@@ -15,6 +15,8 @@ type Limits struct {
 	KVMaxValueSize   uint64        `config:"kv_max_value_size" debug:"KVMaxValueSize"`              // maximum KV value size, in bytes
 	TxnMaxReqLen     uint64        `config:"txn_max_req_len" debug:"TxnMaxReqLen"`                  // maximum transaction size, in bytes; at least kv_max_value_size
 
+	GRPCMaxConns int `config:"grpc_max_conns_per_client"` // maximum connections per client IP to both gRPC ports together; 0 means no limit
+
 	HTTPMaxBodySize   int64 `config:"http_max_request_body_size"` // maximum size of an HTTP request body, in bytes
 	RPCMaxHeaderBytes int   `config:"rpc_max_header_bytes"`       // maximum size of an RPC header, in bytes
 }

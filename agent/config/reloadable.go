@@ -22,6 +22,7 @@ func reloadable() []string {
 		"http_config.allow_write_http_from",
 		"http_config.block_endpoints",
 		"kv_replication",
+		"limits.grpc_max_conns_per_client",
 		"limits.http_max_conns_per_client",
 		"limits.request_limits",
 		"limits.rpc_max_burst",

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+
+	"lictor/internal/foundation/sys/socket"
 )
 
 // Arguments of Mux.Protocol for connections from Consul agents. These values never appear on the wire.
@@ -82,7 +84,7 @@ func (m *Mux) negotiateConsul(ctx context.Context, first byte, conn net.Conn) (*
 	if m.listeners[ProtocolConsulRPC] == nil {
 		return nil, errConsulDisabled
 	}
-	a := &acceptedConn{conn: conn, protocol: first, peer: Peer{Address: hostOf(conn.RemoteAddr())}}
+	a := &acceptedConn{conn: conn, protocol: first, peer: Peer{Address: socket.HostOf(conn.RemoteAddr())}}
 	switch {
 	case first == consulBootstrap:
 		if s.Unauthenticated == nil || m.listeners[ProtocolConsulBootstrap] == nil {

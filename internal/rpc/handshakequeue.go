@@ -7,6 +7,7 @@ import (
 	"runtime"
 
 	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/foundation/sys/socket"
 )
 
 // lateHandshake is the wait after which a handshake is unlikely to finish before its client gives up.
@@ -48,7 +49,7 @@ func queueAfterHello(c *tls.Config) *tls.Config {
 
 // handshake performs the server's TLS handshake. ctx limits its wait to start. If q is nil, it does not wait.
 func (q *handshakeQueue) handshake(ctx context.Context, conn net.Conn, c *tls.Config) (*tls.Conn, error) {
-	if q != nil && !q.isServer(hostOf(conn.RemoteAddr())) {
+	if q != nil && !q.isServer(socket.HostOf(conn.RemoteAddr())) {
 		queued := &queuedConn{Conn: conn, queue: q, ctx: ctx}
 		defer queued.finish()
 		conn = queued
@@ -83,7 +84,7 @@ type queuedConn struct {
 }
 
 func (c *queuedConn) start() error {
-	caller, err := c.queue.awaitStart(c.ctx, hostOf(c.RemoteAddr()))
+	caller, err := c.queue.awaitStart(c.ctx, socket.HostOf(c.RemoteAddr()))
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ type Mux struct {
 	log        *slog.Logger
 	limits     Limits
 	listeners  map[byte]*protocolListener
-	clients    connCounter
+	clients    *socket.ConnCounter
 	handshakes *handshakeQueue // nil without QueueHandshakes
 	warnings   *ratelimit.Throttle
 	mu         sync.Mutex // guards pending
@@ -51,12 +51,12 @@ func NewMux(l net.Listener, id string, log *slog.Logger, limits Limits) *Mux {
 	setDefault(&limits.MaxPendingHandshakes, defaultMaxPendingHandshakes)
 	return &Mux{
 		listener: l, id: id, log: log, limits: limits, listeners: map[byte]*protocolListener{}, pending: pendingConns{limit: limits.MaxPendingHandshakes},
-		clients: connCounter{maxConns: limits.MaxConnsPerClient}, warnings: ratelimit.NewThrottle(time.Second), closed: make(chan struct{}),
+		clients: socket.NewConnCounter(limits.MaxConnsPerClient), warnings: ratelimit.NewThrottle(time.Second), closed: make(chan struct{}),
 	}
 }
 
 // SetMaxConnsPerClient changes Limits.MaxConnsPerClient. It does not close open connections.
-func (m *Mux) SetMaxConnsPerClient(connsPerClient int) { m.clients.setLimit(connsPerClient) }
+func (m *Mux) SetMaxConnsPerClient(connsPerClient int) { m.clients.SetLimit(connsPerClient) }
 
 // Protocol returns a listener for protocol b. Its Accept returns connections whose preamble has been read.
 func (m *Mux) Protocol(b byte) net.Listener {
@@ -135,7 +135,7 @@ func (m *Mux) route(conn net.Conn) {
 	conn = a.conn
 	// The per-client limit covers RPCs, transfers and Consul's protocols, which are numbered last, but not Raft or WAN gossip.
 	if a.protocol == ProtocolCalls || a.protocol == ProtocolBulk || a.protocol >= ProtocolConsulRPC {
-		admitted := m.clients.admit(conn)
+		admitted := m.clients.Admit(conn)
 		if admitted == nil {
 			m.warnRefused(conn.RemoteAddr(), errTooManyConns)
 			return

@@ -1,6 +1,10 @@
 package rpc
 
-import "net"
+import (
+	"net"
+
+	"lictor/internal/foundation/sys/socket"
+)
 
 // pendingConns holds the connections whose preamble has not arrived, oldest first for each host. At the limit the oldest is closed,
 // so silent connections cannot lock out other clients on the same host. Mux.mu guards it.
@@ -13,7 +17,7 @@ func (p *pendingConns) add(conn net.Conn) {
 	if p.byHost == nil {
 		p.byHost = map[string][]net.Conn{}
 	}
-	host := hostOf(conn.RemoteAddr())
+	host := socket.HostOf(conn.RemoteAddr())
 	conns := append(p.byHost[host], conn)
 	if len(conns) > p.limit {
 		conns[0].Close()
@@ -24,7 +28,7 @@ func (p *pendingConns) add(conn net.Conn) {
 }
 
 func (p *pendingConns) remove(conn net.Conn) {
-	host := hostOf(conn.RemoteAddr())
+	host := socket.HostOf(conn.RemoteAddr())
 	conns := p.byHost[host]
 	for i, c := range conns {
 		if c == conn {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"lictor/internal/foundation/sys/socket"
 )
 
 // Security is the TLS policy of a Mux. The zero value accepts plaintext and trusts every peer.
@@ -85,7 +87,7 @@ func (m *Mux) negotiate(ctx context.Context, conn net.Conn) (*acceptedConn, erro
 	if s.Server != nil {
 		serverErr = s.Server(state)
 	}
-	a.peer.Address, a.peer.Encrypted = hostOf(conn.RemoteAddr()), state != nil
+	a.peer.Address, a.peer.Encrypted = socket.HostOf(conn.RemoteAddr()), state != nil
 	a.peer.Server = serverErr == nil && !a.peer.Unauthenticated
 	if a.protocol == ProtocolRaft && !a.peer.Server {
 		return nil, fmt.Errorf("%w: %w", errNotServer, serverErr)

@@ -24,22 +24,31 @@ type reservingListener struct {
 	priority Priority
 }
 
-// Accept implements net.Listener. A new descriptor has the lowest free number, so the reserve is the highest numbers and nothing
-// needs to be counted.
+// Accept implements net.Listener.
 func (l reservingListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
-		descriptor, limit, known := descriptorOf(conn)
-		reserve := min(limit/8, maxReserve)
-		if l.priority == Cluster {
-			reserve /= 2
-		}
-		if !known || descriptor < limit-reserve {
+		if freeDescriptors(conn, l.priority) > 0 {
 			return conn, nil
 		}
 		_ = conn.Close() // it was never used
 	}
+}
+
+// freeDescriptors returns the number of descriptors from that of a new connection up to the reserve. A new descriptor has the lowest
+// free number, so the reserve is the highest numbers and nothing needs to be counted.
+func freeDescriptors(conn net.Conn, p Priority) int {
+	const plenty = 1 << 24
+	descriptor, limit, known := descriptorOf(conn)
+	if !known {
+		return plenty
+	}
+	reserve := min(limit/8, maxReserve)
+	if p == Cluster {
+		reserve /= 2
+	}
+	return int(min(max(limit-reserve, descriptor)-descriptor, plenty))
 }
