@@ -12,7 +12,8 @@ import (
 func decodeAuthMethod(r *http.Request) (aclstore.AuthMethod, error) {
 	type plain aclstore.AuthMethod
 	var body struct {
-		MaxTokenTTL jsonDuration
+		MaxTokenTTL     jsonDuration
+		TokenNameFormat string // ignored, like the Name of a token
 		plain
 	}
 	err := decodeACL(r, "Auth Method decoding failed", &body)

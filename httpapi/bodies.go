@@ -16,6 +16,7 @@ type (
 
 	tokenRequest = struct {
 		ExpirationTTL jsonDuration
+		Name          string // ignored; a label of Consul 2.0
 		aclstore.Token
 	}
 	caConfiguration = struct {

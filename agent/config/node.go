@@ -25,7 +25,14 @@ type Node struct {
 	Experiments       []string          `config:"experiments" debug:"Experiments"`                               // experimental features to turn on
 	DevMode           bool              `config:"-" debug:"DevMode"`                                             // set by -dev; nothing is persisted
 
+	FeatureGates FeatureGates `config:"feature_gates"`
+
 	Adopted bool `config:"-"` // data_dir is a Consul server's, and Lictor uses a subdirectory
+}
+
+// FeatureGates holds the experimental features of Consul 2.1, none of which Lictor has.
+type FeatureGates struct {
+	Bootstrap map[string]bool `config:"bootstrap"` // initial state of Consul's feature gates, by name
 }
 
 func defaultNode() Node {

@@ -19,6 +19,7 @@ func noEffectKeys() []NoEffect {
 		{"dns_config.cache_max_age", "agent cache"},
 		{"dns_config.use_cache", "agent cache"},
 		{"experiments", "experiments"},
+		{"feature_gates", "feature gates"},
 		{"federation_state_anti_entropy_sync_interval", "WAN federation through mesh gateways"},
 		{"http_config.use_cache", "agent cache"},
 		{"limits.http_max_request_body_size", "a configurable limit on HTTP request bodies"},

@@ -1,11 +1,15 @@
 package config
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestIgnoredKeysWarn(t *testing.T) {
 	for key, text := range map[string]string{
 		"dns_config.use_cache":                        `dns_config { use_cache = true }`,
 		"dns_config.cache_max_age":                    `dns_config { cache_max_age = "10s" }`,
+		"feature_gates":                               `feature_gates { bootstrap { "localized-dns" = true consul-ai = false } }`,
 		"http_config.use_cache":                       `http_config { use_cache = false }`,
 		"limits.http_max_request_body_size":           `limits { http_max_request_body_size = 1048576 }`,
 		"limits.rpc_max_header_bytes":                 `limits { rpc_max_header_bytes = 1024 }`,
@@ -15,6 +19,16 @@ func TestIgnoredKeysWarn(t *testing.T) {
 	} {
 		if got := mustLoad(t, Options{Dev: true, Fragments: []string{text}}).NoEffect; len(got) != 1 || got[0].Key != key {
 			t.Errorf("%s: reported %v", text, got)
+		}
+	}
+}
+
+// Ignoring a restriction would allow what the operator has ruled out.
+func TestCurveRestrictionIsRefused(t *testing.T) {
+	for _, block := range []string{"defaults", "grpc", "https", "internal_rpc"} {
+		_, err := Load(Options{Dev: true, Fragments: []string{"tls { " + block + ` { tls_ecdh_curves = "X25519" } }`}})
+		if err == nil || !strings.Contains(err.Error(), "tls_ecdh_curves") {
+			t.Errorf("%s: got %v", block, err)
 		}
 	}
 }

@@ -867,6 +867,7 @@ paths:
                   type: [string, "null"]
                 Local: {type: boolean}
                 ModifyIndex: {format: uint64, type: integer}
+                Name: {type: string}
                 NodeIdentities:
                   items: {$ref: '#/components/schemas/ACLNodeIdentity'}
                   type: array
@@ -1016,6 +1017,7 @@ paths:
                   type: [string, "null"]
                 Local: {type: boolean}
                 ModifyIndex: {format: uint64, type: integer}
+                Name: {type: string}
                 NodeIdentities:
                   items: {$ref: '#/components/schemas/ACLNodeIdentity'}
                   type: array
@@ -1079,6 +1081,7 @@ paths:
                   type: [string, "null"]
                 Local: {type: boolean}
                 ModifyIndex: {format: uint64, type: integer}
+                Name: {type: string}
                 NodeIdentities:
                   items: {$ref: '#/components/schemas/ACLNodeIdentity'}
                   type: array

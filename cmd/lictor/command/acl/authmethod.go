@@ -24,6 +24,7 @@ func (f *methodFlags) add(fs *flag.FlagSet) {
 	fs.Var(cli.StringValue(&f.locality), "token-locality", "The `scope` of the tokens it creates: local or global.")
 	fs.Var(cli.StringValue(&f.config), "config", "Auth method `configuration` in JSON. Use @FILE to read a file, or - for standard input.")
 	fs.Var(cli.DurationValue(&f.ttl), "max-token-ttl", "Lifetime of the tokens it creates, as a `duration`.")
+	fs.String("token-name-format", "", "Ignored, because tokens have no name. Consul 2.0 takes a `template`.")
 	fs.StringVar(&f.host, "kubernetes-host", "", "Kubernetes API server `address`.")
 	fs.StringVar(&f.cert, "kubernetes-ca-cert", "", "PEM CA `certificates` of the Kubernetes API server. Use @FILE to read a file, or - for standard input.")
 	fs.StringVar(&f.jwt, "kubernetes-service-account-jwt", "", "Service account `token` with access to the TokenReview API.")
