@@ -43,6 +43,7 @@ type ProxyConfig struct {
 	EnvoyGatewayRemoteTCPKeepaliveTime     int
 	EnvoyGatewayRemoteTCPKeepaliveInterval int
 	EnvoyGatewayRemoteTCPKeepaliveProbes   int
+	EnvoyAPIGatewayNormalizeRequests       bool
 }
 
 // LaunchConfig holds the keys of the same Config that `connect envoy` and `connect proxy` read.

@@ -91,6 +91,9 @@ func (g apiGateway) addHTTPListener(listeners []*proxystate.APIListener) {
 	g.addRoutes(name, g.virtualHosts(listeners)...)
 	m := g.httpManager(apiStatPrefix(first, "ingress_upstream_"+name), first.Protocol)
 	m.MaxRequestHeadersKb = cmp.Or(g.atMost("MaxRequestHeadersKB", positiveUint32(orZero(first.MaxRequestHeadersKB)), maxRequestHeadersKB), m.MaxRequestHeadersKb)
+	if g.config.EnvoyAPIGatewayNormalizeRequests {
+		g.normalizeRequests(m)
+	}
 	g.useRDS(m, name)
 	chain := filterChain(nil, managerFilter(m))
 	chain.TransportSocket = g.listenerTLS(listeners...)

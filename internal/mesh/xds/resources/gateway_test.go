@@ -213,6 +213,7 @@ func TestAPIGateway(t *testing.T) {
 	const jwt, toWeb = `{"JWT":{"Providers":[{"Name":"idp"}]}}`, `"Services":[{"Name":"web"}]`
 	const certificate = `,"TLS":{"Certificates":[{"Kind":"file-system-certificate","Name":"c"}]}`
 	const files = `{"Kind":"file-system-certificate","Name":"c","Certificate":"c.pem","PrivateKey":"k.pem"}`
+	const mergeSlashes = `{"Kind":"mesh","HTTP":{"Incoming":{"RequestNormalization":{"MergeSlashes":true}}}}`
 	listener := func(fields string) string {
 		return `"Listeners":[{"Name":"l","Port":80,"Protocol":"http"` + fields + `}]`
 	}
@@ -231,6 +232,13 @@ func TestAPIGateway(t *testing.T) {
 			entries: route(toWeb + `},{"Matches":[{"Path":{"Match":"prefix","Value":"/admin"}}],"Filters":` + jwt + `,` + toWeb +
 				`},{"Matches":[{"Path":{"Match":"exact","Value":"/a"},"Query":[{"Match":"exact","Name":"q","Value":"1"}]}],"Filters":{"RetryFilter":{"NumRetries":2}},` + toWeb),
 			want: []string{"path:/a,...exact:1...num_retries:2...{prefix:/admin},direct_response:{status:403}...{prefix:/},route:", "JWT filters are not supported"},
+		},
+		"no normalization by default": {
+			spec: listener(""), entries: route(toWeb, mergeSlashes), want: []string{"listener{"}, absent: []string{"normalize_path", "merge_slashes"},
+		},
+		"normalization": {
+			spec: listener(""), config: `"envoy_api_gateway_normalize_requests":true`, entries: route(toWeb, mergeSlashes),
+			want: []string{"normalize_path:true...merge_slashes:true"},
 		},
 		"nested split": {
 			spec: listener(""),
