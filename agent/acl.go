@@ -54,14 +54,15 @@ func (ar *aclResolver) rejectToken(secret string) {
 	}
 }
 
-// isCutoverToken reports whether a secondary datacenter with await_restore must accept its initial_management token. Only the
-// primary can verify that token, and the cutover needs it to restore the snapshot and to join the primary.
+// isCutoverToken reports whether a server with await_restore must accept its initial_management token, although it is not stored.
+// The cutover needs it before there is a leader to store it, and in a secondary datacenter until it has joined the primary.
 func (ar *aclResolver) isCutoverToken(node *raftstore.Node, secret string) bool {
 	initial := ar.current.Load().ACL.Tokens.InitialManagement
 	if !ar.Cfg.NeedsRestore() || initial == "" || subtle.ConstantTimeCompare([]byte(initial), []byte(secret)) != 1 {
 		return false
 	}
-	return !server.Populated(node) || (ar.Cfg.Server.AwaitRestore && !slices.Contains(ar.datacenters(), ar.Cfg.Primary()))
+	primary := ar.Cfg.Primary()
+	return !server.Populated(node) || (ar.Cfg.Server.AwaitRestore && primary != "" && !slices.Contains(ar.datacenters(), primary))
 }
 
 // inTx returns a function that resolves a stored token within a query's transaction, or nil if ACLs are disabled.

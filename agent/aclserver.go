@@ -65,7 +65,7 @@ func (r *serverResolver) Resolve(ctx context.Context, token string) (acl.Authori
 
 // resolveUnknown resolves a token that the local state has refused with err.
 func (r *serverResolver) resolveUnknown(ctx context.Context, token string, err error) (az acl.Authorizer, _ error) {
-	if (r.primary != nil && r.isCutoverToken(r.node, token)) || (r.consulTokens.Has(token) && !server.Populated(r.node)) {
+	if r.isCutoverToken(r.node, token) || (r.consulTokens.Has(token) && !server.Populated(r.node)) {
 		return acl.AllowAll(), nil
 	}
 	if r.primary != nil && !r.Cfg.ACL.TokenReplication {

@@ -188,6 +188,9 @@ func (a *Agent) httpConfig() httpapi.Config {
 	c.Leaves = leafcert.New(leafcert.Config{Caller: a.caller, Views: a.views, Log: a.Log.With("module", "agent.leaf-certs"), Spread: a.Cfg.Mesh.Connect.TestSpread})
 	c.ClusterRegistration = a.Cfg.ServerChecks.Registration.Enabled
 	c.Meter = a.meter
+	if a.server != nil {
+		c.ExpectServers = a.server.ExpectServers
+	}
 	c.ScratchDir = a.Cfg.DataDir()
 	c.ACLDefaults = a.Cfg.ACLDefaults()
 	c.UI, c.UIPath = uiHandler(a.Cfg)

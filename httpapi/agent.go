@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"strconv"
 
 	"lictor/internal/acl"
 )
@@ -86,6 +87,21 @@ func (h agentHandler) restart(w http.ResponseWriter, r *http.Request) (any, erro
 		return nil, err
 	}
 	return emptyResponse(w, h.Process.Restart(r.Context()))
+}
+
+// bootstrap handles PUT /v1/agent/bootstrap.
+func (h agentHandler) bootstrap(w http.ResponseWriter, r *http.Request) (any, error) {
+	if err := h.require(r, acl.Operator, "", acl.Write); err != nil {
+		return nil, err
+	}
+	n, err := strconv.Atoi(parameters(r).Get("expect"))
+	if err != nil || n < 1 {
+		return nil, badRequest("Invalid expect: use the number of voting servers, which is 1 or more")
+	}
+	if h.ExpectServers == nil {
+		return nil, badRequest("Only a server can bootstrap a cluster")
+	}
+	return emptyResponse(w, h.ExpectServers(n))
 }
 
 // atRest handles GET /v1/agent/at-rest.

@@ -183,6 +183,12 @@ func agentRoutes(s *Server) []route {
 				" A 409 gives the reason for a refusal, such as an invalid configuration, and the agent keeps running.",
 			Permission: "`agent:write`.",
 		})),
+		on("/v1/agent/bootstrap", bind(put, h.bootstrap, spec.Operation{
+			Summary: "Override `bootstrap_expect` until the next restart, as `migrate cutover -in-place` does." +
+				" A 409 means that the server already belongs to a cluster, or runs without `await_restore`.",
+			Permission: "`operator:write`.",
+			Params:     []spec.Param{spec.Int("expect", "The number of voting servers that form the cluster.").Required()},
+		})),
 		on("/v1/agent/leave", bind(put, h.leave, spec.Operation{
 			Summary:    "Leave the cluster gracefully, then shut down.",
 			Permission: "`agent:write`.",

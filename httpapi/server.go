@@ -60,6 +60,8 @@ type Config struct {
 	Log                *slog.Logger
 	Shutdown           <-chan struct{} // closed when the agent stops, which ends streaming responses; may be nil
 
+	ExpectServers func(n int) error // overrides bootstrap_expect on a new server with await_restore; nil on client agents
+
 	ClusterRegistration bool // sessions may name the checks of cluster registrations
 
 	MaxValueSize int64 // limit for a KV value, in bytes; 0 means 512 KiB

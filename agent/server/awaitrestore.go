@@ -87,6 +87,21 @@ func (s *Server) inCutover() bool {
 	return s.gate.waited.Load() && time.Since(*s.gate.opened.Load()) < rejoinGracePeriod
 }
 
+// ExpectServers implements httpapi.Config.ExpectServers.
+func (s *Server) ExpectServers(n int) error {
+	hasState, err := s.Raft.HasState()
+	if err != nil {
+		return err
+	}
+	if hasState || !s.AwaitingRestore() {
+		return rpc.Errorf(rpc.Conflict, "bootstrap refused: this server already belongs to a cluster, or await_restore is not set")
+	}
+	if s.bootstrapper.override.Swap(int64(n)) != int64(n) && n != s.bootstrapper.configured {
+		s.Log.Info("overriding bootstrap_expect until the agent restarts", "servers", n, "configured", s.bootstrapper.configured)
+	}
+	return nil
+}
+
 // RestoreInitial implements httpapi.InitialRestorer.
 func (s *Server) RestoreInitial(ctx context.Context, token string, r io.Reader, report io.Writer) error {
 	az, err := s.gate.ungated(ctx, token)

@@ -1,12 +1,14 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"lictor/agent/router"
@@ -20,7 +22,8 @@ import (
 // bootstrapper implements bootstrap_expect.
 type bootstrapper struct {
 	nodeID      string
-	expect      int // bootstrap_expect
+	configured  int          // bootstrap_expect
+	override    atomic.Int64 // replaces configured unless it is 0; see Server.ExpectServers
 	readReplica bool
 	lan         *gossip.Pool
 	log         *slog.Logger
@@ -29,6 +32,9 @@ type bootstrapper struct {
 	promise     promise
 	allKnownAt  time.Time // when all expected servers were first known
 }
+
+// expect returns the number of servers that form the cluster, or 0 if this server only joins one.
+func (b *bootstrapper) expect() int { return cmp.Or(int(b.override.Load()), b.configured) }
 
 // With bootstrap_expect = n, exactly one of the first n servers must bootstrap Raft, or the logs would diverge. The initiator
 // proceeds only if every other server promises to follow it. Until its promise expires, a server neither bootstraps nor
@@ -80,8 +86,8 @@ func (b *bootstrapper) handleInvite(_ context.Context, _ acl.Authorizer, ids *[]
 	switch {
 	case has:
 		return "already belongs to a cluster", nil
-	case len(*ids) < b.expect || !slices.Contains(*ids, b.nodeID):
-		return fmt.Sprintf("expects %d servers", b.expect), nil
+	case len(*ids) < b.expect() || !slices.Contains(*ids, b.nodeID):
+		return fmt.Sprintf("expects %d servers", b.expect()), nil
 	case !b.promise.give((*ids)[0]):
 		return "is bootstrapping with another server", nil
 	}
@@ -90,7 +96,7 @@ func (b *bootstrapper) handleInvite(_ context.Context, _ acl.Authorizer, ids *[]
 
 // run retries bootstrap until this server has Raft state or ctx is done.
 func (b *bootstrapper) run(ctx context.Context) {
-	if b.expect < 2 || b.readReplica {
+	if b.readReplica {
 		return
 	}
 	logged := ""
@@ -114,22 +120,26 @@ func (b *bootstrapper) run(ctx context.Context) {
 
 // bootstrap bootstraps Raft if all expected servers are known and agree. It returns a failure reason to log, or "".
 func (b *bootstrapper) bootstrap(ctx context.Context) string {
+	expect := b.expect()
+	if expect == 0 {
+		return ""
+	}
 	var ids []string
 	var first []raftstore.Server
 	for _, m := range bootstrapServers(b.lan) {
 		switch {
 		case m.Meta.Bootstrap:
 			return fmt.Sprintf("server %s is in bootstrap mode; waiting to join its cluster", m.Name)
-		case m.Meta.Expect != 0 && m.Meta.Expect != b.expect:
-			return fmt.Sprintf("server %s has bootstrap_expect = %d, but this server has %d; set the same value on all servers", m.Name, m.Meta.Expect, b.expect)
+		case m.Meta.Expect != 0 && m.Meta.Expect != expect && b.override.Load() == 0:
+			return fmt.Sprintf("server %s has bootstrap_expect = %d, but this server has %d; set the same value on all servers", m.Name, m.Meta.Expect, expect)
 		}
 		ids = append(ids, m.Meta.ID)
 		first = append(first, raftstore.Server{ID: m.Meta.ID, Name: m.Name, Address: router.TargetOf(m).Address, Voter: true})
 	}
-	if len(ids) < b.expect || !b.isOwnTurn(ids) {
+	own := slices.Index(ids, b.nodeID)
+	if own < 0 || len(ids) < expect || !b.isOwnTurn(ids) {
 		return ""
 	}
-	own := slices.Index(ids, b.nodeID)
 	ids[0], ids[own] = ids[own], ids[0]
 	start := time.Now()
 	if !b.promise.give(b.nodeID) {

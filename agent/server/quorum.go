@@ -22,7 +22,7 @@ const quorumStatusTTL = time.Second
 type quorumStatus struct {
 	ctx    context.Context // canceled when the agent stops
 	nodeID string
-	expect int // bootstrap_expect
+	expect func() int // bootstrap_expect
 	lan    *gossip.Pool
 	node   *raftstore.Node
 	route  *router.Router
@@ -60,8 +60,8 @@ func (q *quorumStatus) pollVoters() string {
 	}
 	voters := slices.DeleteFunc(servers, func(v raftstore.Server) bool { return !v.Voter })
 	if len(voters) == 0 {
-		if q.expect > 1 {
-			return fmt.Sprintf("no voters yet: %d of bootstrap_expect = %d servers are known", len(bootstrapServers(q.lan)), q.expect)
+		if expect := q.expect(); expect > 1 {
+			return fmt.Sprintf("no voters yet: %d of bootstrap_expect = %d servers are known", len(bootstrapServers(q.lan)), expect)
 		}
 		return "no voters yet: this server has not joined a cluster"
 	}

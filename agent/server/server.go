@@ -164,13 +164,13 @@ func (s *Server) Open() error {
 	} else if s.gate.closed() {
 		s.Log.Warn("await_restore is set: in a new cluster, requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
 	}
-	s.Quorum = &quorumStatus{ctx: s.Context, nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, lan: s.LAN, node: s.Raft, route: s.Router,
+	s.bootstrapper = &bootstrapper{nodeID: s.NodeID, configured: s.Settings.Server.BootstrapExpect, readReplica: s.Settings.Server.ReadReplica,
+		lan: s.LAN, node: s.Raft, route: s.Router, log: s.Log}
+	s.Quorum = &quorumStatus{ctx: s.Context, nodeID: s.NodeID, expect: s.bootstrapper.expect, lan: s.LAN, node: s.Raft, route: s.Router,
 		nameOf: s.directory.nameOf, sem: make(chan struct{}, 1)}
 	s.replica = &replica{Node: s.Raft, settings: s.Settings, route: s.Router, gate: s.gate, quorum: s.Quorum}
 	s.services = s.newServices(s.Raft)
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
-	s.bootstrapper = &bootstrapper{nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, readReplica: s.Settings.Server.ReadReplica,
-		lan: s.LAN, node: s.Raft, route: s.Router, log: s.Log}
 	s.leaderLoop = s.newLeaderLoop()
 	s.services.registerMethods(&s.Registry)
 	rpc.Handle(&s.Registry, InviteMethod, s.bootstrapper.handleInvite)
@@ -258,7 +258,11 @@ func (s *Server) Reload(fresh *config.Config) error {
 func (s *Server) EnableLeaderLoop() { close(s.opened) }
 
 // StartBootstrap forms a cluster in the background once bootstrap_expect servers are known.
-func (s *Server) StartBootstrap() { s.Go(func() { s.bootstrapper.run(s.Context) }) }
+func (s *Server) StartBootstrap() {
+	if s.bootstrapper.expect() > 0 || s.AwaitingRestore() { // the latter may get its number from ExpectServers
+		s.Go(func() { s.bootstrapper.run(s.Context) })
+	}
+}
 
 // HandleLANEvent notifies autopilot, the reconciler and the federation. If the reconciler's queue is full, its next full pass
 // picks up the change.

@@ -56,28 +56,24 @@ func (k *clusterCheck) checkDataDir(ctx context.Context) error {
 	} else if err := datadir.CheckUnused(c.Node.DataDir); err != nil {
 		k.warn(fmt.Sprintf("A Lictor server cannot adopt the data directory: %v.", err), "Move that subdirectory away.")
 	}
-	k.checkBootstrap(&self)
+	k.checkBootstrap()
 	return k.checkCutoverToken(ctx)
 }
 
-// checkBootstrap reports settings that an established cluster can do without, but that form a new one.
-func (k *clusterCheck) checkBootstrap(self *serverStatus) {
-	c, servers, bootstrap := k.config, 0, 0
-	for _, m := range k.members {
-		if m.IsServer() {
-			servers++
-		}
-		if m.IsServer() && m.Tags["bootstrap"] == "1" {
-			bootstrap++
+// checkBootstrap reports the one setting with which an in-place cutover cannot form the new cluster.
+func (k *clusterCheck) checkBootstrap() {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(k.members)) {
+		if m := k.members[name]; m.IsServer() && m.Tags["bootstrap"] == "1" {
+			names = append(names, name)
 		}
 	}
-	expect := cmp.Or(c.Server.BootstrapExpect, self.DebugConfig.BootstrapExpect) // Consul may get it from a flag
-	if bootstrap > 1 || (bootstrap == 0 && !c.Server.Bootstrap && (expect == 0 || expect > servers)) {
-		k.warn("With Consul's bootstrap settings, the Lictor servers would not form one new Raft cluster.",
-			fmt.Sprintf("Give every Lictor server bootstrap_expect = %d, and none bootstrap.", servers))
+	report := k.warn // the operator may have corrected Lictor's configuration already
+	if k.config.Server.Bootstrap {
+		report = k.block
 	}
-	if servers > 1 && len(c.Join.RetryJoin)+len(self.DebugConfig.RetryJoinLAN) == 0 {
-		k.warn("This server has no retry_join, and Lictor does not rejoin the members that Consul remembers.", "List the servers in retry_join.")
+	if len(names) > 1 {
+		reportNames(report, names, "A cutover with -in-place will refuse, because "+severalBootstrap, severalBootstrapRemedy+".")
 	}
 }
 

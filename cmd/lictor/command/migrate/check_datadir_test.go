@@ -27,7 +27,7 @@ func TestCheckDataDir(t *testing.T) {
 		"unchanged":                       {config: "await_restore = false", warning: "needs await_restore"},
 		"earlier cutover":                 {file: "lictor/adopted.json", blocker: "earlier cutover"},
 		"other data":                      {file: "lictor/node-id", warning: "already holds data"},
-		"no bootstrap":                    {config: "bootstrap = false", warning: "bootstrap_expect"},
+		"no bootstrap":                    {config: "bootstrap = false"},
 		"secondary":                       {config: secondary, warning: "retry_join_wan"},
 		"secondary that joins":            {config: secondary + `retry_join_wan = ["127.0.0.1"]`},
 		"secondary with all tokens":       {config: secondary + `acl { enable_token_replication = true }`},

@@ -24,6 +24,7 @@ type cutover struct {
 	inPlace, writesStopped    bool
 	skipKeyringCheck          bool
 	skipCACheck               bool
+	skipBootstrapCheck        bool
 	timeout                   time.Duration
 
 	from, to []*serverAPI
@@ -49,6 +50,8 @@ func NewCutover(fs *flag.FlagSet, console *cli.Console) cli.RunFunc {
 	fs.BoolVar(&c.writesStopped, "writes-stopped", false, "Confirm that you have blocked all writes. Required for a single Consul server, which cannot be fenced.")
 	fs.BoolVar(&c.skipKeyringCheck, "skip-keyring-check", false, "Do not compare the Lictor servers' gossip keys with Consul's keyrings.")
 	fs.BoolVar(&c.skipCACheck, "skip-ca-check", false, "Do not sign trial certificates with the mesh CA before stopping Consul.")
+	fs.BoolVar(&c.skipBootstrapCheck, "skip-bootstrap-check", false, "For -in-place, confirm that at most one Lictor server gets bootstrap = true, "+
+		"although several Consul servers have it.")
 	fs.DurationVar(&c.timeout, "timeout", 2*time.Minute, "How long to wait for servers to stop, start or elect a leader.")
 	return func(ctx context.Context, args []string) (err error) {
 		if err := cli.NoArguments(args); err != nil {

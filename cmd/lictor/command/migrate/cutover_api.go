@@ -34,17 +34,18 @@ type serverStatus struct {
 		LeaveOnTerm       bool
 		PrimaryDatacenter string
 		DataDir           string
-		BootstrapExpect   int
-		RetryJoinLAN      []string
+		Bootstrap         bool
+		ReadReplica       bool
 
 		ACLEnableTokenPersistence *bool // Consul 1.7
 		ACLTokens                 struct{ EnablePersistence *bool }
 	}
-	Member struct{ Addr string }
+	Member apiclient.Member
 	Stats  struct {
 		Build  struct{ Lictor *string }
 		Consul struct {
 			ACL             string
+			Leader          string `json:"leader_addr"`
 			AwaitingRestore string `json:"awaiting_restore"` // "" without await_restore
 		}
 		LAN  poolStatus  `json:"serf_lan"`
@@ -62,6 +63,7 @@ type serverStatus struct {
 
 // poolStatus describes a server's membership in a gossip pool.
 type poolStatus struct {
+	Members         int `json:"members,string"`
 	Encrypted       string
 	KeyFingerprints string `json:"key_fingerprints"` // separated by spaces; only while a Lictor server awaits the restore
 }
@@ -95,6 +97,15 @@ func (s *serverAPI) status(ctx context.Context) (*serverStatus, error) {
 func (s *serverAPI) wanMembers(ctx context.Context) (members []apiclient.Member, err error) {
 	err = s.call(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/agent/members", Query: url.Values{"wan": {"1"}}}, &members)
 	return members, err
+}
+
+// lanJoinTimeout limits one attempt to join a member of the LAN pool.
+const lanJoinTimeout = 3 * time.Second
+
+func (s *serverAPI) join(ctx context.Context, member string, query url.Values, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return s.call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/join/" + member, Query: query}, nil)
 }
 
 // isDown reports whether a request failed to connect. A timeout does not count: a slow server can still vote.

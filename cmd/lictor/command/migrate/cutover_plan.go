@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 
+	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
 )
 
@@ -21,6 +22,7 @@ func planCutover(ctx context.Context, c *cutover) error {
 	}
 	c.progress("Checking the Consul servers")
 	*j = journal{dir: j.dir}
+	var bootstrapping []string
 	for _, api := range c.from {
 		status, err := api.status(ctx)
 		switch {
@@ -31,11 +33,17 @@ func planCutover(ctx context.Context, c *cutover) error {
 		case status.DebugConfig.LeaveOnTerm && len(c.from) > 1:
 			c.console.Warnf("Warning: %s has leave_on_terminate set. Stop it with SIGKILL, or the leader keeps its quorum.\n", status.Config.NodeName)
 		}
+		if status.DebugConfig.Bootstrap {
+			bootstrapping = append(bootstrapping, status.Config.NodeName)
+		}
 		j.Settings, j.Primary = sharedSettingsOf(status), status.primary()
 		j.Servers = append(j.Servers, &oldServer{Name: status.Config.NodeName, IP: status.Member.Addr, ID: status.Config.NodeID, HTTP: api.address, api: api})
 	}
 	if err := checkRaftPeers(ctx, c); err != nil {
 		return err
+	}
+	if c.inPlace && len(bootstrapping) > 1 && !c.skipBootstrapCheck {
+		return fmt.Errorf("%s: %s. %s", severalBootstrap, cli.QuoteNames(bootstrapping), severalBootstrapRemedy)
 	}
 	var members []apiclient.Member
 	if err := c.from[0].read(ctx, "/v1/agent/members", &members); err != nil {

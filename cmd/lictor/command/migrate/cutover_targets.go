@@ -107,12 +107,13 @@ func restoreTargets(ctx context.Context, c *cutover) error {
 		if done = waiting < 0; done {
 			return nil
 		}
+		formErr := formCluster(ctx, c, targets) // it matters only if the servers do not find each other by themselves
 		leader, err := targetLeader(c, targets)
 		if err != nil {
-			return err
+			return cmp.Or(formErr, err)
 		}
 		if targets[slices.Index(c.to, leader)].isRestored() {
-			return fmt.Errorf("the snapshot has not been replicated to %s", c.to[waiting].address)
+			return cmp.Or(formErr, fmt.Errorf("the snapshot has not been replicated to %s", c.to[waiting].address))
 		}
 		return sendFinalSnapshot(ctx, c, leader)
 	}
@@ -157,7 +158,7 @@ func joinWAN(ctx context.Context, c *cutover) error {
 }
 
 func joinClients(ctx context.Context, c *cutover) error {
-	return joinEach(ctx, c, "the clients", c.journal.Clients, nil, 3*time.Second)
+	return joinEach(ctx, c, "the clients", c.journal.Clients, nil, lanJoinTimeout)
 }
 
 // joinEach joins each Lictor server to one member of a gossip pool. Gossip tells the other members.
@@ -169,10 +170,8 @@ func joinEach(ctx context.Context, c *cutover, what string, members []string, qu
 	next := 0
 	for _, api := range c.to {
 		err := c.wait(ctx, what+" to accept the join (check the gossip key and firewalls)", func() error {
-			ctx, cancel := context.WithTimeout(ctx, timeout)
-			defer cancel()
 			next++
-			return api.call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/join/" + members[next%len(members)], Query: query}, nil)
+			return api.join(ctx, members[next%len(members)], query, timeout)
 		})
 		if err != nil {
 			return err

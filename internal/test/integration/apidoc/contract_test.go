@@ -18,6 +18,7 @@ import (
 var unexercised = map[string]string{
 	"GET /v1/agent/metrics/stream":           "the first object takes ten seconds; GET /v1/agent/metrics returns the same type",
 	"PUT /v1/agent/restart":                  "replaces the process; only its permission and its error are checked",
+	"PUT /v1/agent/bootstrap":                "needs a server without a cluster; only its permission and its error are checked",
 	"DELETE /v1/operator/raft/peer":          "needs a second server; only its permission and its error are checked",
 	"POST /v1/operator/raft/transfer-leader": "needs a second server; only its permission and its error are checked",
 

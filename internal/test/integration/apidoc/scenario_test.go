@@ -319,6 +319,7 @@ func (c *contract) agentLifecycle() {
 	c.do("PUT /v1/agent/at-rest/rotate")
 	c.do("PUT /v1/agent/reload")
 	c.expect(http.StatusConflict, c.request("PUT /v1/agent/restart"))
+	c.expect(http.StatusConflict, c.request("PUT /v1/agent/bootstrap?expect=3"))
 	c.do("PUT /v1/agent/join/" + c.gossip)
 	c.do("PUT /v1/agent/force-leave/gone?announce")
 	c.do("PUT /v1/agent/leave")

@@ -93,3 +93,36 @@ func TestAwaitRestore(t *testing.T) {
 		})
 	}
 }
+
+// Servers with await_restore form a cluster of the requested size, whatever their configuration. Other servers refuse.
+func TestBootstrapOverride(t *testing.T) {
+	t.Parallel()
+	const root = "11111111-1111-4111-8111-111111111111"
+	const acls = `acl { enabled = true default_policy = "deny" tokens { initial_management = "` + root + `" } }`
+	Run(t, 0, 0, acls, func(c *Cluster) {
+		servers := []*Node{c.Add("s1", true, "bootstrap_expect = 0 await_restore = true"), c.Add("s2", true, "bootstrap_expect = 4 await_restore = true"),
+			c.Add("s3", true, "bootstrap_expect = 5 await_restore = true")}
+		want := func(n *Node, query string, status int) {
+			if a := n.Request(http.MethodPut, "/v1/agent/bootstrap?"+query, ""); a.Status != status {
+				c.Errorf("%s with %s: got %d %s, want %d", n.Name, query, a.Status, a.Body, status)
+			}
+		}
+		want(servers[0], "expect=3", http.StatusForbidden)
+		want(servers[0], "expect=0&token="+root, http.StatusBadRequest)
+		for _, n := range servers {
+			want(n, "expect=3&token="+root, http.StatusOK)
+		}
+		for _, n := range servers {
+			c.Eventually("a leader on "+n.Name, func() bool { return !strings.Contains(n.Get("/v1/agent/self?token="+root), `"leader_addr":""`) })
+			want(n, "expect=1&token="+root, http.StatusConflict)
+		}
+		if peers := servers[0].Get("/v1/operator/raft/configuration?token=" + root); strings.Count(peers, `"Voter":true`) != 3 {
+			c.Errorf("want three voters: %s", peers)
+		}
+	})
+	Run(t, 0, 0, "", func(c *Cluster) {
+		if a := c.Add("s1", true, "bootstrap_expect = 3").Request(http.MethodPut, "/v1/agent/bootstrap?expect=1", ""); a.Status != http.StatusConflict {
+			c.Errorf("without await_restore: %d %s", a.Status, a.Body)
+		}
+	})
+}
