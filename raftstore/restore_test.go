@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/rpc"
 	"lictor/internal/snapshot"
 	"lictor/internal/state"
 	"lictor/kv"
@@ -219,6 +220,34 @@ func testSupersededSnapshot(t *testing.T, change func(*Config), wantSnapshots in
 		}
 		if err := l.Snapshot(); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// readerFunc runs a function when a stream reaches it.
+type readerFunc func()
+
+func (f readerFunc) Read([]byte) (int, error) { f(); return 0, io.EOF }
+
+func TestOvertakenFirstRestoreIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		c := newCluster(t, nil, "a")
+		l := c.awaitLeader()
+		c.put("key", "saved")
+		var archive bytes.Buffer
+		if err := l.service.Save(t.Context(), acl.AllowAll(), state.ReadOptions{}, &archive, func(uint64, state.ReadMeta) {}); err != nil {
+			t.Fatal(err)
+		}
+		awaiting := true
+		l.Dir, l.service.AwaitingRestore = dir, func() bool { return awaiting }
+		overtake := readerFunc(func() {
+			awaiting = false
+			c.put("key", "acknowledged")
+		})
+		_, err := l.service.Restore(t.Context(), acl.AllowAll(), io.MultiReader(overtake, &archive))
+		if got := value(l.Node, "key"); rpc.CodeOf(err) != rpc.Conflict || got != "acknowledged" {
+			t.Errorf("got %v, and the key is %q", err, got)
 		}
 	})
 }

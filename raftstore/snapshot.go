@@ -12,6 +12,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/foundation/sys/gctune"
+	"lictor/internal/rpc"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
@@ -105,6 +106,7 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if err := acl.Require(az, acl.ACL, "", acl.Write); err != nil {
 		return nil, err
 	}
+	first := s.AwaitingRestore != nil && s.AwaitingRestore()
 	staged, err := snapshot.Stage(r, s.Node.Dir)
 	if err != nil {
 		return nil, err
@@ -137,6 +139,9 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 		return nil, state.ErrNoLeader
 	}
 	err = s.Features.ifSupported(content.features, func() error {
+		if first && !s.AwaitingRestore() { // as when another leader took a retry while this server was staging
+			return rpc.Errorf(rpc.Conflict, "restore refused: another snapshot was restored meanwhile, and the cluster may have accepted writes")
+		}
 		if err := s.Node.raft.Restore(raftMeta(staged.Meta), staged.State, 0); err != nil {
 			return translateError(err)
 		}

@@ -15,6 +15,7 @@ import (
 	"lictor/agent/datadir"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
+	"lictor/internal/foundation/retry"
 )
 
 // discardLictorData is the advice for starting over. Emptying an adopted directory would destroy Consul's data.
@@ -98,6 +99,7 @@ func checkTargets(ctx context.Context, c *cutover) error {
 // restoreTargets restores the final snapshot unless that has happened, and waits until every Lictor server has it.
 func restoreTargets(ctx context.Context, c *cutover) error {
 	var done bool
+	pause := retry.Backoff{Min: 100 * time.Millisecond, Max: 5 * time.Second} // each attempt uploads and converts the whole snapshot
 	restore := func() error {
 		targets, err := probeTargets(ctx, c)
 		if err != nil {
@@ -115,7 +117,10 @@ func restoreTargets(ctx context.Context, c *cutover) error {
 		if targets[slices.Index(c.to, leader)].isRestored() {
 			return cmp.Or(formErr, fmt.Errorf("the snapshot has not been replicated to %s", c.to[waiting].address))
 		}
-		return sendFinalSnapshot(ctx, c, leader)
+		if err = sendFinalSnapshot(ctx, c, leader); err != nil && !errors.As(err, new(permanentError)) {
+			_ = pause.Sleep(ctx) // wait reports an interrupt
+		}
+		return err
 	}
 	for !done {
 		if err := c.wait(ctx, "the Lictor servers", restore); err != nil {
@@ -126,7 +131,8 @@ func restoreTargets(ctx context.Context, c *cutover) error {
 	return nil
 }
 
-// sendFinalSnapshot is safe to repeat: the leader accepts only one initial restore.
+// sendFinalSnapshot is safe to repeat: the leader accepts only one initial restore. So only a rejection of the request itself is
+// permanent. A server error can end by itself, as after a membership change or an election.
 func sendFinalSnapshot(ctx context.Context, c *cutover, leader *serverAPI) error {
 	file, err := os.Open(c.journal.path(finalSnapshot))
 	if err != nil {
@@ -143,7 +149,8 @@ func sendFinalSnapshot(ctx context.Context, c *cutover, leader *serverAPI) error
 	res, err := leader.Do(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/snapshot", Query: url.Values{"initial": {""}}, Body: file})
 	if err != nil {
 		err = fmt.Errorf("restore the snapshot on %s: %w", leader.address, err)
-		if status := new(apiclient.Status); errors.As(err, &status) && status.Code != http.StatusConflict {
+		status := new(apiclient.Status)
+		if errors.As(err, &status) && status.Code/100 == 4 && status.Code != http.StatusConflict && status.Code != http.StatusTooManyRequests {
 			return permanentError{err}
 		}
 		return err

@@ -38,8 +38,9 @@ type cutoverModel struct {
 	committed    uint64
 	restored     []uint64 // the index of each restored snapshot
 	joined       bool
-	blocked      bool // the operator has stopped all writes
-	diskFull     bool // restores fail
+	blocked      bool  // the operator has stopped all writes
+	diskFull     bool  // restores fail
+	failures     []int // statuses of the next restores
 	federated    bool
 	wanLeaves    int    // force-leaves of s0; it leaves the WAN pool after the second
 	lictorKey    string // a fingerprint; "" without gossip encryption
@@ -130,9 +131,15 @@ func (m *cutoverModel) serve(i int, w http.ResponseWriter, r *http.Request) {
 	case "GET /v1/snapshot":
 		_ = snapshot.Write(w, snapshot.Meta{Index: index, Size: 1, Version: 1}, 1, bytes.NewReader([]byte{0}))
 	case "PUT /v1/snapshot":
+		if !r.URL.Query().Has("initial") {
+			m.t.Error("a restore without ?initial")
+		}
 		if m.diskFull {
 			w.WriteHeader(http.StatusInternalServerError)
-		} else if len(m.restored) > 0 && r.URL.Query().Has("initial") {
+		} else if len(m.failures) > 0 {
+			w.WriteHeader(m.failures[0])
+			m.failures = m.failures[1:]
+		} else if len(m.restored) > 0 {
 			w.WriteHeader(http.StatusConflict)
 		} else if meta, err := snapshot.Read(r.Body, func(io.Reader) error { return nil }); err == nil {
 			m.restored = append(m.restored, meta.Index)
@@ -283,6 +290,15 @@ func TestCutoverRepeatsTheForceLeaveOnTheWAN(t *testing.T) {
 	})
 }
 
+func TestCutoverRetriesTheRestore(t *testing.T) {
+	m := newCutoverModel(t)
+	m.locked(func() {
+		m.failures = []int{http.StatusBadRequest, http.StatusInternalServerError, http.StatusTooManyRequests}
+	})
+	m.wantFailure(m.run(nil), "restore the snapshot", 0)
+	m.finish()
+}
+
 func TestCutoverOfFiveServers(t *testing.T) {
 	for _, electionAt := range []string{"never", "stop 1", "stop 2"} {
 		m := newCutoverModelOf(t, 5)
@@ -300,7 +316,7 @@ func TestCutoverOfOneServerSavesAgainOnResume(t *testing.T) {
 	m := newCutoverModelOf(t, 1)
 	m.wantFailure(m.run(nil), "-writes-stopped", 0)
 	m.locked(func() { m.blocked, m.diskFull = true, true })
-	m.wantFailure(m.run(nil, "-writes-stopped"), "restore the snapshot", 0)
+	m.wantFailure(m.run(nil, "-writes-stopped", "-timeout=300ms"), "restore the snapshot", 0)
 	m.locked(func() { m.diskFull, m.committed = false, m.committed+5 }) // the operator allowed writes during the repair
 	m.wantFailure(m.run(nil, "-writes-stopped", "-stop-command=false"), "false failed", 1)
 	m.finish("-writes-stopped")
