@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 
 	"lictor/agent/config"
@@ -356,9 +357,17 @@ func (gp *gossipPools) ForceLeave(ctx context.Context, node string, wan, prune b
 }
 
 // AnnounceLeft implements httpapi.Pools. A server announces it in both pools.
-func (gp *gossipPools) AnnounceLeft(ctx context.Context, node string) error {
+func (gp *gossipPools) AnnounceLeft(ctx context.Context, node string, confirm bool) error {
 	if err := gp.lan.AnnounceLeft(ctx, node); err != nil || gp.runningWAN() == nil {
 		return err
 	}
-	return gp.wan.AnnounceLeft(ctx, node+"."+gp.Cfg.Node.Datacenter)
+	name := node + "." + gp.Cfg.Node.Datacenter
+	var behind []string
+	if confirm { // first, so that the announcement follows the failure on every member that was asked
+		behind = gp.wan.ListedAliveBy(name)
+	}
+	if err := gp.wan.AnnounceLeft(ctx, name); err != nil || len(behind) == 0 {
+		return err
+	}
+	return rpc.Errorf(rpc.Conflict, "%s is still a live member on %s", name, strings.Join(behind, ", "))
 }

@@ -4,9 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/serf/serf"
+
+	"lictor/internal/foundation/fanout"
 )
 
 // Leave broadcasts a graceful leave and blocks until it has had time to propagate or ctx ends. It returns immediately if no other
@@ -99,4 +104,29 @@ func (p *Pool) AnnounceLeft(ctx context.Context, name string) error {
 		return err
 	}
 	return p.await(ctx, func() error { return p.instance.Load().serf.RemoveFailedNode(name) })
+}
+
+// The members that ListedAliveBy asks. A failure spreads by gossip, so a few stand for all.
+const (
+	listedAliveSample  = 8
+	listedAliveTimeout = 5 * time.Second
+)
+
+// ListedAliveBy asks live members of other datacenters for their member lists, and returns those that list a node as alive or
+// suspect. This pool's own list cannot tell, because a joining agent does not learn of suspects. A member that does not respond is
+// left out.
+func (p *Pool) ListedAliveBy(name string) (names []string) {
+	peers := slices.DeleteFunc(p.Members(), func(m Member) bool { return m.Status != StatusAlive || m.Meta.Datacenter == p.cfg.Tags.Datacenter })
+	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+	peers = peers[:min(len(peers), listedAliveSample)]
+	lists, _ := fanout.Call(peers, func(m Member) ([]Member, error) {
+		return p.listMembers(p.instance.Load().transport, m.Name+"/"+m.AddrPort().String(), listedAliveTimeout)
+	})
+	for i, list := range lists {
+		if slices.ContainsFunc(list, func(m Member) bool { return strings.EqualFold(m.Name, name) }) {
+			names = append(names, peers[i].Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }

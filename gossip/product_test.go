@@ -216,6 +216,27 @@ func TestSilentAddressesDoNotDelayAnAwaitingServer(t *testing.T) {
 	})
 }
 
+func TestListedAliveByFindsASuspectThatAJoinOmits(t *testing.T) {
+	simulate(t, func(s *sim) {
+		primary := s.wan(1, OverUDP)
+		s.join(s.wan(2, OverUDP), 1)
+		s.kill(2)
+		s.until(time.Minute, "the stopped server is suspected", func() bool { return primary.instance.Load().serf.Memberlist().GetHealthScore() > 0 })
+		lictor := s.wan(3, OverUDP)
+		s.join(lictor, 1)
+		if _, known := lictor.Member("node2.dc2"); known {
+			s.t.Fatal("the join has learned of the suspect")
+		}
+		if got := lictor.ListedAliveBy("node2.dc2"); len(got) != 1 || got[0] != "node1.dc1" {
+			s.t.Errorf("the suspect is listed by %v", got)
+		}
+		s.until(5*time.Minute, "the stopped server fails", func() bool { return statusOf(primary, "node2.dc2") == StatusFailed })
+		if got := lictor.ListedAliveBy("node2.dc2"); len(got) != 0 {
+			s.t.Errorf("the failed server is listed by %v", got)
+		}
+	})
+}
+
 func TestAnnounceLeftReachesMembersThatKnowTheNode(t *testing.T) {
 	simulate(t, func(s *sim) {
 		old, client := s.start(1, consulServer), s.start(2, nil)

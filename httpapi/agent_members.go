@@ -36,7 +36,8 @@ type Pools interface {
 	// ForceLeave marks a failed member as left. With prune, it also removes the member from the list.
 	ForceLeave(ctx context.Context, node string, wan, prune bool) error
 	// AnnounceLeft broadcasts to the LAN pool that a node has left, even if this agent does not know the node.
-	AnnounceLeft(ctx context.Context, node string) error
+	// With confirm, it then fails if a server of another datacenter had not yet noticed that the node is gone.
+	AnnounceLeft(ctx context.Context, node string, confirm bool) error
 }
 
 // members handles GET /v1/agent/members, with ?wan, ?segment and ?filter.
@@ -104,7 +105,7 @@ func (h agentHandler) forceLeave(w http.ResponseWriter, r *http.Request) (any, e
 		if node == "" || q.Has("wan") || q.Has("prune") {
 			return nil, badRequest("?announce requires a node name and cannot be combined with ?wan or ?prune")
 		}
-		return emptyResponse(w, h.Pools.AnnounceLeft(r.Context(), node))
+		return emptyResponse(w, h.Pools.AnnounceLeft(r.Context(), node, q.Has("confirm")))
 	}
 	return emptyResponse(w, h.Pools.ForceLeave(r.Context(), node, q.Has("wan"), q.Has("prune")))
 }

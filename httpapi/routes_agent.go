@@ -219,6 +219,7 @@ func agentRoutes(s *Server) []route {
 				spec.Flag("wan", "Use the WAN pool."),
 				spec.Flag("announce", "Tell the LAN pool that the node has left even if this agent does not know it, because it failed before this agent joined. "+
 					"Excludes `prune` and `wan`."),
+				spec.Flag("confirm", "With `announce` on a server, return 409 while servers of other datacenters list the node as a live WAN member."),
 			},
 		})),
 		on("/v1/agent/metrics", bind(get, h.metrics, spec.Operation{

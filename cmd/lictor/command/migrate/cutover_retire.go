@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -22,7 +23,7 @@ func retireOldServers(ctx context.Context, c *cutover) error {
 	}
 	c.progress("Removing the Consul servers from gossip and the catalog")
 	for _, s := range c.journal.Servers {
-		if err := announceLeft(ctx, c, s); err != nil {
+		if err := announceLeft(ctx, c, s, false); err != nil {
 			if ctx.Err() != nil {
 				return err
 			}
@@ -41,8 +42,12 @@ func retireOldServers(ctx context.Context, c *cutover) error {
 
 // announceLeft broadcasts a force-leave in the LAN and WAN pools. A plain force-leave would fail for a server that the Lictor
 // servers never learned of, because it was already suspected when they joined.
-func announceLeft(ctx context.Context, c *cutover, s *oldServer) error {
-	return c.to[0].call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/force-leave/" + s.Name, Query: url.Values{"announce": {""}}}, nil)
+func announceLeft(ctx context.Context, c *cutover, s *oldServer, confirm bool) error {
+	query := url.Values{"announce": {""}}
+	if confirm {
+		query.Set("confirm", "")
+	}
+	return c.to[0].call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/force-leave/" + s.Name, Query: query}, nil)
 }
 
 // wanLeaveInterval is the time between rounds of force-leaves in the WAN pool.
@@ -50,12 +55,13 @@ const wanLeaveInterval = time.Second
 
 // retireFromWAN repeats the force-leave until WAN gossip lists the Consul servers as left. Consul datacenters send requests to a
 // server until then, even to a failed one. One broadcast is not enough: it can be used up on the stopped servers, and a member
-// that has missed it lists the server as failed once it stops responding.
+// that has missed it lists the server as failed once it stops responding. The other datacenters must confirm the result, because
+// the Lictor servers may not know every Consul server.
 func retireFromWAN(ctx context.Context, c *cutover) error {
 	if c.inPlace || len(c.journal.WANPeers) == 0 {
 		return nil
 	}
-	c.progress("Lictor is serving requests. Removing the Consul servers from WAN gossip, which can take a minute")
+	c.progress("Lictor is serving requests. Removing the Consul servers from WAN gossip, which can take minutes")
 	err := c.wait(ctx, "the Consul servers to leave the WAN pool", func() error {
 		if err := retry.Sleep(ctx, wanLeaveInterval); err != nil {
 			return err
@@ -64,15 +70,14 @@ func retireFromWAN(ctx context.Context, c *cutover) error {
 		if err != nil {
 			return err
 		}
-		for _, s := range c.journal.Servers { // also in the last round, for the members that are behind
-			if err := announceLeft(ctx, c, s); err != nil {
-				return err
-			}
-		}
+		var first error
 		if len(remaining) > 0 {
-			return fmt.Errorf("not left yet: %s", strings.Join(remaining, ", "))
+			first = fmt.Errorf("not left yet: %s", strings.Join(remaining, ", "))
 		}
-		return nil
+		for _, s := range c.journal.Servers { // also in the last round, for the members that are behind
+			first = cmp.Or(first, announceLeft(ctx, c, s, first == nil))
+		}
+		return first
 	})
 	if err != nil && ctx.Err() == nil {
 		c.console.Warnf("Warning: %v. Repeat \"lictor force-leave -wan NAME.%s\" until \"members -wan\" lists each as left in all datacenters.\n",

@@ -43,6 +43,7 @@ type cutoverModel struct {
 	failures     []int // statuses of the next restores
 	federated    bool
 	wanLeaves    int    // force-leaves of s0; it leaves the WAN pool after the second
+	wanSuspect   int    // for this many confirmations, s1 is a suspect that only the other datacenter knows
 	lictorKey    string // a fingerprint; "" without gossip encryption
 	keyrings     []gossip.KeyringResponse
 	output       string
@@ -126,6 +127,11 @@ func (m *cutoverModel) serve(i int, w http.ResponseWriter, r *http.Request) {
 			min(1+m.wanLeaves, 3))
 	case "PUT /v1/agent/force-leave/s0":
 		m.wanLeaves++
+	case "PUT /v1/agent/force-leave/s1":
+		if m.wanSuspect > 0 && r.URL.Query().Has("confirm") {
+			m.wanSuspect--
+			w.WriteHeader(http.StatusConflict)
+		}
 	case "GET /v1/operator/keyring":
 		serveKeyrings(w, r, m.keyrings)
 	case "GET /v1/snapshot":
@@ -281,11 +287,11 @@ func TestCutoverChecksBeforeStopping(t *testing.T) {
 func TestCutoverRepeatsTheForceLeaveOnTheWAN(t *testing.T) {
 	tier.Slow(t)
 	m := newCutoverModel(t)
-	m.locked(func() { m.federated = true })
+	m.locked(func() { m.federated, m.wanSuspect = true, 2 })
 	m.finish()
 	m.locked(func() {
-		if m.wanLeaves < 2 || strings.Contains(m.output, "Warning") {
-			t.Errorf("%d force-leaves\n%s", m.wanLeaves, m.output)
+		if m.wanLeaves < 2 || m.wanSuspect > 0 || strings.Contains(m.output, "Warning") {
+			t.Errorf("%d force-leaves, %d confirmations missing\n%s", m.wanLeaves, m.wanSuspect, m.output)
 		}
 	})
 }
