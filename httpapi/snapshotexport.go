@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/netip"
+	"strings"
 
 	"lictor/internal/snapshot/consulexport"
 	"lictor/internal/state"
@@ -42,6 +44,9 @@ func (h snapshotHandler) export(w http.ResponseWriter, r *http.Request) (any, er
 		return nil, err
 	}
 	defer export.Close()
+	if !target.Version.IsZero() && strings.EqualFold(target.Datacenter, h.Datacenter) {
+		export.SetClients(h.liveClients())
+	}
 	omitted, err := json.Marshal(export.Omitted)
 	if err != nil {
 		return nil, err
@@ -58,4 +63,14 @@ func (h snapshotHandler) export(w http.ResponseWriter, r *http.Request) (any, er
 		panic(http.ErrAbortHandler) // the client must not mistake a partial snapshot for a complete one
 	}
 	return written, nil
+}
+
+func (h snapshotHandler) liveClients() (clients []consulexport.Client) {
+	const alive = 1
+	for _, m := range h.Pools.Members(false) {
+		if ip, err := netip.ParseAddr(m.Addr); err == nil && m.Status == alive && m.Tags["role"] == "node" {
+			clients = append(clients, consulexport.Client{Name: m.Name, Address: netip.AddrPortFrom(ip, m.Port)})
+		}
+	}
+	return clients
 }

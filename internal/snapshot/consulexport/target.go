@@ -2,6 +2,8 @@ package consulexport
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"net/netip"
 	"reflect"
 
 	"lictor/catalog"
@@ -36,6 +38,22 @@ type Meta struct {
 	Configuration RaftConfiguration // of the Lictor servers
 	ConsulVersion string
 	Datacenter    string
+	Clients       []Client `json:",omitempty"` // see Export.SetClients
+}
+
+// A Client is a client agent, with its LAN gossip address.
+type Client struct {
+	Name    string
+	Address netip.AddrPort
+}
+
+// maxClients limits Meta.Clients. Consul needs to reach only one, and learns of the others from it.
+const maxClients = 64
+
+// SetClients records a random sample of the datacenter's live clients, for Consul to rejoin after a rollback. It reorders clients.
+func (e *Export) SetClients(clients []Client) {
+	rand.Shuffle(len(clients), func(i, j int) { clients[i], clients[j] = clients[j], clients[i] })
+	e.meta.Clients = clients[:min(len(clients), maxClients)]
 }
 
 // A RaftConfiguration lists the servers of a Raft cluster, as a snapshot's metadata does.

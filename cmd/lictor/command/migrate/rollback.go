@@ -90,13 +90,17 @@ func (r *rollback) run(ctx context.Context) (err error) {
 // install stages all files, and then replaces Consul's.
 func (r *rollback) install(ctx context.Context, dir *rollbackDir) error {
 	names, err := r.stageAgentFiles(dir)
+	var rejoinList []string
+	if err == nil {
+		rejoinList, err = r.stageRejoinList(ctx, dir)
+	}
 	if err == nil {
 		err = r.export.stage(dir)
 	}
 	if err = cmp.Or(err, ctx.Err(), r.checkConsulStopped()); err != nil {
 		return fmt.Errorf("%w. Nothing was replaced", err)
 	}
-	names = append(names, "server_metadata.json", "raft")
+	names = append(append(names, rejoinList...), "server_metadata.json", "raft")
 	if r.adopted {
 		names = append(names, datadir.Subdir)
 	}

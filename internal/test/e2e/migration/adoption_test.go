@@ -182,6 +182,11 @@ func adopt(c *cluster, servers []*agent) dataDigests {
 
 // rollBack follows "Going back to Consul" in docs/operations/migrating.md.
 func rollBack(c *cluster, servers []*agent) {
+	prepareRollback(c, servers)
+	restartConsul(c, servers)
+}
+
+func prepareRollback(c *cluster, servers []*agent) {
 	c.Log(c.run(c.lictor, "snapshot", "save", "-http-addr="+servers[0].Addr("http"), "-format=consul", "-consul-version=1.7.3", "back.snap"))
 	for _, s := range servers {
 		s.stop()
@@ -189,7 +194,6 @@ func rollBack(c *cluster, servers []*agent) {
 	for _, s := range servers {
 		c.Log(c.run(c.lictor, "migrate", "rollback", "-snapshot=back.snap", "-config-file="+s.configFile()))
 	}
-	restartConsul(c, servers)
 }
 
 func restartConsul(c *cluster, servers []*agent) {
