@@ -37,6 +37,7 @@ func NewCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := check.run(ctx); err != nil {
 			return cli.Failf("Error querying the Consul agent: %w", err)
 		}
+		check.checkSandbox(paths)
 		if err := r.Print(report, func() { report.print(c) }); err != nil || len(report.Blockers) == 0 {
 			return err
 		}

@@ -40,6 +40,7 @@ func (k *clusterCheck) checkVault(shown map[string]any) {
 			"Run again with a server's configuration.")
 		return
 	}
+	k.vaultFiles = config.Files()
 	mesh := k.config.Mesh
 	own, _ := ca.ParseConfigured(mesh.Connect.CAProvider, mesh.Connect.CAConfig) // checkConfig has reported the error
 	reportNames(k.block, ca.ForbiddenVaultFiles(config, own, mesh.TokenDirs), "The Vault CA provider would not be allowed to read these files",

@@ -26,6 +26,7 @@ type clusterCheck struct {
 	members map[string]apiclient.Member // by node name
 
 	envoyVersions        []string // that the agent supports
+	vaultFiles           []string // that a server with this configuration reads for its CA
 	federated, encrypted bool
 }
 

@@ -96,7 +96,7 @@ func (c *cutover) run(ctx context.Context) error {
 		c.progress("The cutover recorded in %s is already complete", c.journal.dir)
 		return nil
 	}
-	steps := []func(context.Context, *cutover) error{checkHooks, planCutover, checkTargets, checkTargetCA, snapshotEachServer, fenceAndSave}
+	steps := []func(context.Context, *cutover) error{checkHooks, planCutover, warnOfSandbox, checkTargets, checkTargetCA, snapshotEachServer, fenceAndSave}
 	if c.inPlace {
 		steps = append(steps, stopLastServer, startTargets, restoreTargets)
 	} else { // the last Consul server answers stale reads, such as DNS lookups, during the restore
