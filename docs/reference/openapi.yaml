@@ -1185,6 +1185,24 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: Reload the key file and re-encrypt this agent's data with the active key
       tags: [Agent]
+  /v1/agent/bootstrap:
+    put:
+      description: |-
+        Override `bootstrap_expect` until the next restart, as `migrate cutover -in-place` does. A 409 means that the server already belongs to a cluster, or runs without `await_restore`.
+
+        Permission: `operator:write`.
+      operationId: putAgentBootstrap
+      parameters:
+        - description: The number of voting servers that form the cluster.
+          in: query
+          name: expect
+          required: true
+          schema: {format: uint64, type: integer}
+      responses:
+        "200": {description: Success.}
+        default: {$ref: '#/components/responses/Error'}
+      summary: Override `bootstrap_expect` until the next restart, as `migrate cutover -in-place` does
+      tags: [Agent]
   /v1/agent/check/deregister/{id}:
     put:
       description: |-
@@ -1464,6 +1482,13 @@ paths:
           description: Tell the LAN pool that the node has left even if this agent does not know it, because it failed before this agent joined. Excludes `prune` and `wan`.
           in: query
           name: announce
+          schema:
+            enum: ["", "true"]
+            type: string
+        - allowEmptyValue: true
+          description: With `announce` on a server, return 409 while servers of other datacenters list the node as a live WAN member.
+          in: query
+          name: confirm
           schema:
             enum: ["", "true"]
             type: string
