@@ -17,6 +17,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"lictor/internal/foundation/sys/socket"
 )
 
 const (
@@ -70,10 +72,26 @@ func New(c Config) *Server {
 
 // Serve accepts connections until Stop, and then returns nil.
 func (s *Server) Serve(l net.Listener) error {
-	if err := s.Server.Serve(l); !errors.Is(err, grpc.ErrServerStopped) {
+	if err := s.Server.Serve(userTimeoutListener{l, s.config.KeepaliveTimeout}); !errors.Is(err, grpc.ErrServerStopped) {
 		return err
 	}
 	return nil
+}
+
+// userTimeoutListener sets TCP_USER_TIMEOUT, so that a dead peer is noticed before the next keepalive. gRPC sets it only on a bare
+// TCP connection, and not on one that a socket.ConnCounter wraps.
+type userTimeoutListener struct {
+	net.Listener
+	timeout time.Duration
+}
+
+// Accept implements net.Listener.
+func (l userTimeoutListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err == nil {
+		socket.SetUserTimeout(conn, l.timeout)
+	}
+	return conn, err
 }
 
 func (s *Server) tlsConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {

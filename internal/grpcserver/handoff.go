@@ -5,6 +5,8 @@ import (
 	"net"
 
 	"google.golang.org/grpc/credentials"
+
+	"lictor/internal/foundation/sys/socket"
 )
 
 // A Handoff shares the TLS port with another protocol, selected by ALPN. Its connections are exempt from verify_incoming and
@@ -33,6 +35,7 @@ func (c serverCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 	}
 	state := conn.ConnectionState()
 	if c.handoff != nil && state.NegotiatedProtocol == c.handoff.Protocol {
+		socket.SetUserTimeout(raw, 0) // gRPC's keepalive timeout is not for this protocol
 		c.handoff.Accept(conn)
 		return nil, nil, credentials.ErrConnDispatched
 	}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/proxy/relay"
 )
 
@@ -34,7 +35,7 @@ func detectDeadPeer(conn net.Conn) {
 
 // limitUnacknowledged sets how long data may wait for the peer. An HTTP/1.1 upload sets 0, for no limit, because its receiver may pause it.
 func limitUnacknowledged(conn net.Conn, timeout time.Duration) {
-	if socket := meshSocket(conn); socket != nil {
-		_ = setUserTimeout(socket, timeout)
+	if tcp := meshSocket(conn); tcp != nil {
+		socket.SetUserTimeout(tcp, timeout)
 	}
 }
