@@ -99,13 +99,13 @@ func (s *serverAPI) wanMembers(ctx context.Context) (members []apiclient.Member,
 	return members, err
 }
 
-// lanJoinTimeout limits one attempt to join a member of the LAN pool.
-const lanJoinTimeout = 3 * time.Second
-
 func (s *serverAPI) join(ctx context.Context, member string, query url.Values, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return s.call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/join/" + member, Query: query}, nil)
+	if err := s.Call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/join/" + member, Query: query}, nil); err != nil {
+		return fmt.Errorf("%s: %w", s.address, err)
+	}
+	return nil
 }
 
 // isDown reports whether a request failed to connect. A timeout does not count: a slow server can still vote.

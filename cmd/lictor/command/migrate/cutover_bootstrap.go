@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"lictor/internal/apiclient"
 )
@@ -16,6 +17,9 @@ const (
 	severalBootstrapRemedy = "Remove the setting from their files and flags. Then restart those Consul servers one at a time, " +
 		"or pass -skip-bootstrap-check to the cutover"
 )
+
+// ringJoinTimeout is short, because the servers may find each other meanwhile.
+const ringJoinTimeout = 3 * time.Second
 
 // formCluster helps the servers of an in-place cutover that have no leader. They have Consul's bootstrap_expect and retry_join,
 // which an established cluster no longer needs, so both may be outdated. It is safe to repeat.
@@ -46,7 +50,7 @@ func formCluster(ctx context.Context, c *cutover, targets []*serverStatus) error
 		if targets[i].Stats.LAN.Members >= len(targets) {
 			continue
 		}
-		if err := c.to[i].join(ctx, targets[(i+1)%len(targets)].Member.Address(), nil, lanJoinTimeout); err != nil {
+		if err := c.to[i].join(ctx, targets[(i+1)%len(targets)].Member.Address(), nil, ringJoinTimeout); err != nil {
 			return fmt.Errorf("join the servers to each other: %w", err)
 		}
 	}

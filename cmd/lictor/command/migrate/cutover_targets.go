@@ -161,15 +161,19 @@ func sendFinalSnapshot(ctx context.Context, c *cutover, leader *serverAPI) error
 
 // joinWAN joins the other datacenters. It precedes joinClients, because a secondary may need the primary to resolve tokens.
 func joinWAN(ctx context.Context, c *cutover) error {
-	return joinEach(ctx, c, "the other datacenters", c.journal.WANPeers, url.Values{"wan": {"1"}}, 10*time.Second)
+	return joinEach(ctx, c, "the other datacenters", c.journal.WANPeers, url.Values{"wan": {"1"}})
 }
 
 func joinClients(ctx context.Context, c *cutover) error {
-	return joinEach(ctx, c, "the clients", c.journal.Clients, nil, lanJoinTimeout)
+	return joinEach(ctx, c, "the clients", c.journal.Clients, nil)
 }
 
+// joinTimeout exceeds the TCP timeouts of both gossip pools. A server runs one join at a time and cannot cancel one, so giving up
+// on a frozen member sooner would only make the attempts at the next members time out too.
+const joinTimeout = 45 * time.Second
+
 // joinEach joins each Lictor server to one member of a gossip pool. Gossip tells the other members.
-func joinEach(ctx context.Context, c *cutover, what string, members []string, query url.Values, timeout time.Duration) error {
+func joinEach(ctx context.Context, c *cutover, what string, members []string, query url.Values) error {
 	if len(members) == 0 {
 		return nil
 	}
@@ -177,8 +181,11 @@ func joinEach(ctx context.Context, c *cutover, what string, members []string, qu
 	next := 0
 	for _, api := range c.to {
 		err := c.wait(ctx, what+" to accept the join (check the gossip key and firewalls)", func() error {
-			next++
-			return api.join(ctx, members[next%len(members)], query, timeout)
+			err := api.join(ctx, members[next%len(members)], query, joinTimeout)
+			if err != nil {
+				next++
+			}
+			return err
 		})
 		if err != nil {
 			return err
