@@ -110,6 +110,9 @@ func (r *rollback) install(ctx context.Context, dir *rollbackDir) error {
 	}
 	r.console.Printf("Prepared %s with the data of datacenter %s at index %d.\n", r.dataDir, r.export.Datacenter, r.export.Index)
 	r.console.Printf("The replaced files are in %s.\n", filepath.Join(r.dataDir, aside))
+	if len(rejoinList) > 0 {
+		r.console.Printf("Keep the clients running: the Consul servers find each other only through them or through retry_join.\n")
+	}
 	r.printNextStep()
 	return nil
 }

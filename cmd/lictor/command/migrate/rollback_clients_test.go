@@ -5,6 +5,7 @@ package migrate
 import (
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"lictor/internal/snapshot/consulexport"
@@ -35,6 +36,9 @@ func TestRollbackRejoinsOnlyRunningClients(t *testing.T) {
 			h.prepare()
 			if got := h.files()[serfSnapshot]; got != tc.want {
 				t.Errorf("got %q, want %q", got, tc.want)
+			}
+			if told := strings.Contains(h.output.String(), "retry_join"); told != (tc.want != old) {
+				t.Errorf("the servers need a client to find each other: %t, but the output is:\n%s", !told, &h.output)
 			}
 		})
 	}

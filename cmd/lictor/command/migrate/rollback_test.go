@@ -37,13 +37,14 @@ const (
 // A rollbackHost is a stopped server with an adopted data directory, "data" in the working directory.
 type rollbackHost struct {
 	*testing.T
-	meta  consulexport.Meta
-	state string
+	meta   consulexport.Meta
+	state  string
+	output bytes.Buffer
 }
 
 func newRollbackHost(t *testing.T) *rollbackHost {
 	t.Chdir(t.TempDir())
-	h := &rollbackHost{t, consulexport.Meta{Meta: snapshot.Meta{Index: 42, Term: 7}, ConsulVersion: "1.7.3", Datacenter: "dc1"}, rollbackState}
+	h := &rollbackHost{t, consulexport.Meta{Meta: snapshot.Meta{Index: 42, Term: 7}, ConsulVersion: "1.7.3", Datacenter: "dc1"}, rollbackState, bytes.Buffer{}}
 	h.meta.Configuration.Servers = []consulexport.RaftServer{{ID: rollbackPeer, Address: "127.0.0.2:8300"}, {ID: rollbackNode, Address: "127.0.0.1:8300"}}
 	for name, text := range map[string]string{
 		"node-id": rollbackNode, "raft/peers.info": "info", "server_metadata.json": "last seen", "serf/local.keyring": "old key", "services/old": "deregistered",
@@ -77,7 +78,7 @@ func (h *rollbackHost) run(args ...string) error {
 	h.check(snapshot.Write(&archive, h.meta, h.meta.Size, strings.NewReader(h.state)))
 	writeFile(h.T, "back.snap", archive.String())
 	flags := flag.NewFlagSet("", flag.ContinueOnError)
-	run := NewRollback(flags, &cli.Console{Out: io.Discard, Err: io.Discard})
+	run := NewRollback(flags, &cli.Console{Out: &h.output, Err: io.Discard})
 	h.check(flags.Parse(append(args, "-snapshot=back.snap", "-config-dir=config")))
 	return run(h.Context(), nil)
 }
