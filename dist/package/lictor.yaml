@@ -29,4 +29,7 @@ contents:
   - {src: LICENSE, dst: /usr/share/doc/lictor/copyright, file_info: {mode: 0644}}
   - {src: THIRD_PARTY_LICENSES, dst: /usr/share/doc/lictor/THIRD_PARTY_LICENSES}
   - {dst: /etc/lictor.d, type: dir, file_info: {mode: 0750, group: lictor}}
-  - {src: 0-defaults.hcl, dst: /etc/lictor.d/0-defaults.hcl, type: config|noreplace, file_info: {mode: 0640, group: lictor}}
+  # postinstall copies this file to /etc/lictor.d once. As a configuration file of the package, it would make upgrades prompt or replace it.
+  - {src: 0-defaults.hcl, dst: /usr/share/lictor/0-defaults.hcl, file_info: {mode: 0644}}
+  # The packages up to 0.6.0 own the copy. Without this entry, rpm would erase it with them. dpkg keeps it as an obsolete conffile.
+  - {dst: /etc/lictor.d/0-defaults.hcl, type: ghost, file_info: {mode: 0640, group: lictor}}

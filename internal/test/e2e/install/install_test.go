@@ -139,7 +139,7 @@ func TestUnpackedDeb(t *testing.T) {
 	s.run(`zgrep recurse usr/share/man/man1/lictor-kv-get.1.gz; test -s usr/share/man/man1/consul.1.gz`)
 	s.run(`for name in lictor consul; do . usr/share/bash-completion/completions/$name; complete -p $name; done`)
 	s.expect(`grep -o '/usr[a-z/]*lictor' usr/lib/systemd/system/lictor.service | uniq`, "/usr/bin/lictor")
-	s.run(`sed -i 's/^#\([a-z]\)/\1/' etc/lictor.d/0-defaults.hcl`) // Enable the single-server example.
+	s.run(`sed 's/^#\([a-z]\)/\1/' usr/share/lictor/0-defaults.hcl >etc/lictor.d/0-defaults.hcl`) // Enable the single-server example.
 	s.checkDiscovery("usr/bin/lictor", "-config-dir=etc/lictor.d")
 }
 

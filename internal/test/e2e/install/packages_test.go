@@ -12,7 +12,7 @@ import (
 // chroot into it to run the maintainer scripts, so the host's users and services do not change.
 const makeRoot = `
 mkdir -p root/{etc,dev,tmp,bin,usr/bin,run/systemd/system,var/tmp,var/lib/dpkg}
-for tool in sh getent groupadd useradd install chgrp stat; do
+for tool in sh getent groupadd useradd install chgrp stat cat mv rm; do
 	cp "$(type -P $tool)" root/bin/
 	ldd root/bin/$tool | grep -o '/[^ ]*' | xargs cp --parents -t root
 done
@@ -22,10 +22,20 @@ touch root/dev/null
 printf '#!/bin/sh\necho "$*" >>/systemctl.log\n' >root/bin/systemctl
 chmod +x root/bin/systemctl`
 
+// The package managers get no input, so a prompt fails the test. The host's dpkg.cfg must not answer one either.
+const (
+	dpkg = `dpkg --root="$PWD/root" --log=dpkg.log --force-depends --force-unsafe-io --refuse-confold,confnew,confdef `
+	rpm  = `rpm --root="$PWD/root" --nodeps --noplugins `
+)
+
+func needsRootAnd(t *testing.T, tool string) {
+	if _, err := exec.LookPath(tool); err != nil || os.Geteuid() != 0 {
+		t.Skipf("needs root and %s", tool)
+	}
+}
+
 func TestPackageLifecycle(t *testing.T) {
 	const (
-		dpkg = `dpkg --root="$PWD/root" --log=dpkg.log --force-depends `
-		rpm  = `rpm --root="$PWD/root" --nodeps --noplugins `
 		deb  = dpkg + `-i "$DIST"/lictor_*_$ARCH.deb`
 		file = ` --nosignature "$DIST"/lictor_*_$ARCH.rpm`
 		// The calls that change the state of a service.
@@ -37,9 +47,7 @@ func TestPackageLifecycle(t *testing.T) {
 		{"rpm", rpm + "-i" + file, rpm + "--reinstall" + file, rpm + "-e lictor"},
 	} {
 		t.Run(c.tool, func(t *testing.T) {
-			if _, err := exec.LookPath(c.tool); err != nil || os.Geteuid() != 0 {
-				t.Skipf("needs root and %s", c.tool)
-			}
+			needsRootAnd(t, c.tool)
 			s := newShell(t)
 			s.run(makeRoot)
 			s.run(c.install)
