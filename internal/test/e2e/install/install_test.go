@@ -139,6 +139,9 @@ func TestUnpackedDeb(t *testing.T) {
 	s.run(`zgrep recurse usr/share/man/man1/lictor-kv-get.1.gz; test -s usr/share/man/man1/consul.1.gz`)
 	s.run(`for name in lictor consul; do . usr/share/bash-completion/completions/$name; complete -p $name; done`)
 	s.expect(`grep -o '/usr[a-z/]*lictor' usr/lib/systemd/system/lictor.service | uniq`, "/usr/bin/lictor")
+	// dpkg prompts if an edited conffile differs between two packages, so this one must stay the only one, and never change.
+	s.expect(`dpkg-deb -I "$DIST"/lictor_*_$ARCH.deb conffiles | sed 's,^/,,' | xargs md5sum`,
+		"660c1960f0c3a3710ac5d1162a033c0a  etc/needrestart/conf.d/50-lictor-package.conf")
 	s.run(`sed 's/^#\([a-z]\)/\1/' usr/share/lictor/0-defaults.hcl >etc/lictor.d/0-defaults.hcl`) // Enable the single-server example.
 	s.checkDiscovery("usr/bin/lictor", "-config-dir=etc/lictor.d")
 }
