@@ -59,6 +59,9 @@ e2e-routine: build ## deploy, reload, rotate keys, restart, autoscale, replace t
 	$(E2E) -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/routine
 e2e-soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK_TIME=10m for less
 	$(E2E) -timeout 25h -run TestSoak ./internal/test/e2e/soak
+e2e-systemd: PLATFORMS = linux/amd64
+e2e-systemd: dist $(RELEASE_0_6) ## install, upgrade, reboot and cut the power in a QEMU guest with systemd; needs root on Debian amd64, iproute2 and TUN devices
+	image=$$(.ci/guest-image) && $(E2E) -timeout 40m -exec 'unshare --net' ./internal/test/e2e/systemd -image $$image
 e2e-ui: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or CHROMIUM=/path/to/browser
 	cd $(WEB) && npm test
 e2e-upgrade: build $(RELEASES) ## open data written by the releases, upgrade clusters from them and roll back
