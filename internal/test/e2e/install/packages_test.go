@@ -12,7 +12,7 @@ import (
 // chroot into it to run the maintainer scripts, so the host's users and services do not change.
 const makeRoot = `
 mkdir -p root/{etc,dev,tmp,bin,usr/bin,run/systemd/system,var/tmp,var/lib/dpkg}
-for tool in sh getent groupadd useradd install chgrp stat cat mv rm; do
+for tool in sh getent groupadd useradd install chgrp stat cat mv rm sync; do
 	cp "$(type -P $tool)" root/bin/
 	ldd root/bin/$tool | grep -o '/[^ ]*' | xargs cp --parents -t root
 done
