@@ -105,11 +105,23 @@ func (h *host) update(change func(*enroll.Host) error) error {
 			h.console.Warnf("Warning: backups will fail until you create their directory or configure snapshot_agent: %v\n", err)
 		}
 	}
+	syncConfigFiles(h.configDir)
 	if err := user.shareWithGroup().replace(h.settingsPath(), h.settings.hcl(), 0o640); err != nil { // a cloud query may have credentials
 		return err
 	}
 	h.console.Printf("==> Wrote %s\n", h.settingsPath())
 	return nil
+}
+
+// syncConfigFiles flushes the files that the settings build on. They are often seconds old, so a power cut would leave them empty,
+// and the enrolled agent without its data_dir. It ignores errors, because not every system can sync a file that is open for reading.
+func syncConfigFiles(dir string) {
+	for _, path := range (config.Sources{Paths: []string{dir}}).Files() {
+		if file, err := os.Open(path); err == nil {
+			_ = file.Sync()
+			file.Close()
+		}
+	}
 }
 
 // enrollFirst runs a host's first enrollment. It excludes a running agent and a concurrent command.

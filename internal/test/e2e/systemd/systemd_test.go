@@ -161,16 +161,19 @@ func (s *scenario) failToStart(t *testing.T) {
 	if err == nil || !strings.Contains(output, "did not take the steps required by its unit configuration") {
 		t.Errorf("systemctl restart: %v: %s", err, output)
 	}
-	s.run(t, "sudo systemctl stop lictor; sudo journalctl --unit=lictor --grep=no_such_key")
+	s.run(t, "sudo journalctl --unit=lictor --grep=no_such_key")
 }
 
 func (s *scenario) create(t *testing.T) {
-	s.run(t, "sudo find /etc/lictor.d /var/lib/lictor /run/lictor -mindepth 1 ! -name 0-defaults.hcl -delete")
+	s.run(t, "sudo systemctl stop lictor; sudo find /etc/lictor.d /var/lib/lictor /run/lictor -mindepth 1 ! -name 0-defaults.hcl -delete")
+	// From here on, only data that a program syncs reaches the disk.
+	s.run(t, "echo 0 | sudo tee /proc/sys/vm/dirty_writeback_centisecs")
+	s.run(t, "sudo tee /etc/lictor.d/site.hcl", siteConfig)
 	s.run(t, "sudo lictor cluster create -wait=10m -output-dir=admin")
 	s.cluster = openCluster(t, guestAddr, func(name string) string { return s.run(t, "cat admin/"+name) })
 }
 
-// cutPower kills the guest right after a write. The test never syncs the disk, so the enrollment must be durable too.
+// cutPower kills the guest right after a write. The enrollment, and the configuration that it relies on, must be durable too.
 func (s *scenario) cutPower(t *testing.T) {
 	var acknowledged []string
 	for i := range 50 {
@@ -181,6 +184,7 @@ func (s *scenario) cutPower(t *testing.T) {
 	s.qemu.Kill()
 	s.server.HTTP.CloseIdleConnections()
 	s.boot(t)
+	s.expect(t, "sudo cat /etc/lictor.d/site.hcl", strings.TrimSpace(siteConfig))
 	s.await(t, "the server accepts a write", func() error { return s.server.Put("after-power-cut", "") })
 	var stored []string
 	proccluster.Must(t, s.server.Call("GET", "/v1/kv/writes/?keys", nil, &stored))
