@@ -18,6 +18,8 @@ const (
 	// cacheTTL limits the age of an entry even if nothing changed. It advances the SOA serial, and makes a client agent, which is
 	// not notified when a token's permissions end, check them again.
 	cacheTTL = time.Second
+	// sweepDelay is how long after a new entry the expired ones are removed.
+	sweepDelay = 2 * cacheTTL
 )
 
 // A cacheEntry holds the encoded response for one cache key, in several record orderings.
@@ -78,8 +80,9 @@ const shards = 16
 // A responseCache holds encoded responses, limited in number and bytes. Negative responses have a separate quota, so queries for
 // nonexistent names cannot evict positive ones.
 type responseCache struct {
-	seed   maphash.Seed
-	shards [shards]shard
+	seed           maphash.Seed
+	shards         [shards]shard
+	sweepScheduled atomic.Bool
 }
 
 type shard struct {
@@ -130,12 +133,39 @@ func (c *responseCache) put(key []byte, p *cacheEntry) {
 	s := c.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	c.scheduleSweep()
 	s.positive.drop(string(key))
 	s.negative.drop(string(key))
 	if p.negative {
 		s.negative.add(string(key), p)
 	} else {
 		s.positive.add(string(key), p)
+	}
+}
+
+func (c *responseCache) scheduleSweep() {
+	if !c.sweepScheduled.Load() && !c.sweepScheduled.Swap(true) {
+		time.AfterFunc(sweepDelay, c.sweep)
+	}
+}
+
+// sweep removes the entries that can no longer be served, and repeats while others remain.
+func (c *responseCache) sweep() {
+	c.sweepScheduled.Store(false)
+	now := time.Now()
+	for i := range c.shards {
+		s := &c.shards[i]
+		s.mu.Lock()
+		for _, l := range []*partition{&s.positive, &s.negative} {
+			for key, p := range l.entries {
+				if now.After(p.expires) {
+					l.drop(key)
+				} else {
+					c.scheduleSweep()
+				}
+			}
+		}
+		s.mu.Unlock()
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/miekg/dns"
@@ -352,4 +353,32 @@ func (c *responseCache) size() (n, negative, bytes int) {
 		s.mu.Unlock()
 	}
 	return n, negative, bytes
+}
+
+func TestExpiredEntriesAreRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{Lookup: largeService(5, 0, false), Datacenter: "dc1", Settings: Defaults()})
+		held := func() (bytes int) {
+			for i := range s.cache.shards {
+				shard := &s.cache.shards[i]
+				shard.mu.Lock()
+				bytes += shard.positive.bytes + shard.negative.bytes
+				shard.mu.Unlock()
+			}
+			return bytes
+		}
+		for _, name := range []string{"missing.service.consul", "big.service.consul"} { // the second outlasts the first sweep
+			packet, err := question(name, "A").Pack()
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.respond(t.Context(), packet, false)
+			if time.Sleep(sweepDelay - cacheTTL/2); held() == 0 {
+				t.Fatalf("%s was not cached", name)
+			}
+		}
+		if time.Sleep(sweepDelay); held() != 0 {
+			t.Errorf("expired entries hold %d bytes", held())
+		}
+	})
 }
