@@ -95,7 +95,7 @@ func (r *serverResolver) resolveUnknown(ctx context.Context, token string, err e
 // awaitsReplication reports whether the first token replication is pending. Until then tokens are resolved in the primary
 // datacenter, so that an operator can use one to set the replication token.
 func (r *serverResolver) awaitsReplication() bool {
-	if !r.replicated.Load() && aclstore.HasReplicatedTokens(r.node.DB().Read().Unwatched()) {
+	if !r.replicated.Load() && aclstore.HasReplicatedTokens(r.node.DB().ReadUnwatched()) {
 		r.replicated.Store(true)
 	}
 	return !r.replicated.Load()

@@ -23,7 +23,7 @@ const wanCheckInterval = time.Second
 type enrolledWAN struct{ *Agent }
 
 func (w enrolledWAN) federation() *enrollment.Federation {
-	return enrollment.FederationOf(w.server.Raft.DB().Read().Unwatched())
+	return enrollment.FederationOf(w.server.Raft.DB().ReadUnwatched())
 }
 
 // run blocks until the agent leaves or stops.

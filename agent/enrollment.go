@@ -132,7 +132,7 @@ func (a *enrolledSource) start() {
 		},
 	}
 	if a.server != nil {
-		c.State = func() *state.Tx { return a.server.Raft.DB().Read().Unwatched() }
+		c.State = func() *state.Tx { return a.server.Raft.DB().ReadUnwatched() }
 		c.Replayed = func() bool { return a.server.Raft.Decide(raftstore.UseToken) == raftstore.Serve }
 	}
 	var running sync.WaitGroup
@@ -147,7 +147,7 @@ func (a *enrolledSource) start() {
 func (a *enrolledSource) restoreRebuild() {
 	backoff := retry.Backoff{Min: time.Second, Max: time.Minute}
 	for f := a.founding(); f != nil && a.server.AwaitingRestore() && a.pools.sleep(joinPoll); {
-		if !a.IsLeader() || enrollment.ClusterOf(a.server.Raft.DB().Read().Unwatched()) == nil {
+		if !a.IsLeader() || enrollment.ClusterOf(a.server.Raft.DB().ReadUnwatched()) == nil {
 			continue
 		}
 		err := a.enrolled.ReadSnapshot(func(r io.Reader) error { return a.server.RestoreInitial(a.ctx, f.ManagementToken, r, io.Discard) })

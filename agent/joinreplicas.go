@@ -41,7 +41,7 @@ func (a *Agent) mayHaveReplicas(source string) bool {
 	cfg, db := a.current.Load(), a.server.Raft.DB()
 	for _, rule := range cfg.Replicate.KV {
 		if rule.Datacenter == source {
-			for range kv.Entries.All(db.Read().Unwatched()) {
+			for range kv.Entries.All(db.ReadUnwatched()) {
 				return true
 			}
 		}
@@ -51,7 +51,7 @@ func (a *Agent) mayHaveReplicas(source string) bool {
 
 // hasACLData reports whether there is a role, policy or token besides the built-in ones.
 func hasACLData(db *state.DB) bool {
-	tx := db.Read().Unwatched()
+	tx := db.ReadUnwatched()
 	for p := range aclstore.Policies.All(tx) {
 		if !aclstore.IsBuiltinPolicy(p.ID) {
 			return true

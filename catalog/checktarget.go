@@ -65,7 +65,7 @@ func (t *CheckTarget) DropThresholds() {
 // keepExternalStatus gives each check that has no status the current one, if the servers run it and its definition is unchanged.
 // Otherwise registering a healthy external service again would make it critical until its next check.
 func (s *Service) keepExternalStatus(r *Register) {
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	if n := FindNode(tx, r.Node); n == nil || !n.IsExternal() || s.RunsExternalChecks == nil || !s.RunsExternalChecks() {
 		return
 	}

@@ -43,7 +43,7 @@ type Agents interface {
 
 // SetMaintenance serves SetMaintenanceMethod. It requires service:write for an instance and node:write for a node.
 func (s *Service) SetMaintenance(ctx context.Context, az acl.Authorizer, m *SetMaintenance) (bool, error) {
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	node, agent := FindNode(tx, m.Node), s.findAgent(tx, m.Node)
 	if node != nil {
 		m.Node = node.Node // ACL rules are case-sensitive, so use the stored name
@@ -147,7 +147,7 @@ func (s *Service) PendingMaintenance(tx *state.Tx, az acl.Authorizer, node *stri
 
 // AckMaintenance serves AckMaintenanceMethod. The token must be able to read each request.
 func (s *Service) AckMaintenance(ctx context.Context, az acl.Authorizer, a *AckMaintenance) (bool, error) {
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	requests := a.requests(tx)
 	if slices.ContainsFunc(requests, func(r *MaintenanceRequest) bool { return !r.adoptable(tx, az) }) {
 		return false, rpc.Errorf(rpc.PermissionDenied, "Permission denied: the token cannot acknowledge the maintenance requests of node %q", a.Node)

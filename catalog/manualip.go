@@ -53,7 +53,7 @@ func (s *Service) SetManual(ctx context.Context, az acl.Authorizer, m *SetManual
 	slices.Sort(m.Addresses)
 	m.Addresses = slices.Compact(m.Addresses)
 	m.Checked, m.From = true, nil
-	for _, v := range m.previousOwners(s.Log.DB().Read().Unwatched()) {
+	for _, v := range m.previousOwners(s.Log.DB().ReadUnwatched()) {
 		if err := acl.Require(az, acl.Service, v.Service, acl.Write); err != nil {
 			return SetManualResult{}, err
 		}

@@ -65,7 +65,7 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) 
 // keepNodeSpelling uses the stored node name if the registration would change only its letter case. It rewrites the
 // request rather than the result of Apply, so that servers of all versions store the same row.
 func (s *Service) keepNodeSpelling(r *Register) {
-	old := FindNode(s.Log.DB().Read().Unwatched(), r.Node)
+	old := FindNode(s.Log.DB().ReadUnwatched(), r.Node)
 	if old == nil || old.Node == r.Node {
 		return
 	}
@@ -84,7 +84,7 @@ func (s *Service) keepNodeSpelling(r *Register) {
 //
 // It does not validate the request; prepare does.
 func (s *Service) AuthorizeRegister(az acl.Authorizer, r *Register) error {
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	old := FindNode(tx, r.Node)
 	unchanged := old != nil && (r.SkipNodeUpdate || s.withDefaultDatacenter(r.node()).same(old))
 	if !unchanged {
@@ -185,7 +185,7 @@ func (s *Service) Deregister(ctx context.Context, az acl.Authorizer, d *Deregist
 
 // AuthorizeDeregister checks the permissions for Deregister.
 func (s *Service) AuthorizeDeregister(az acl.Authorizer, d *Deregister) error {
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	node := d.Node
 	if n := FindNode(tx, node); n != nil {
 		node = n.Node // ACL rules are case-sensitive, so use the stored name

@@ -90,7 +90,7 @@ func (e *Expiry) Run(ctx context.Context) { e.queue.Run(ctx) }
 
 // load schedules the entries that have no deadline for their current ModifyIndex.
 func (e *Expiry) load() {
-	for row := range Entries.Each(e.log.DB().Read().Unwatched(), "ttl", hasTTLKey) {
+	for row := range Entries.Each(e.log.DB().ReadUnwatched(), "ttl", hasTTLKey) {
 		e.queue.Add(expiry.Item{Name: row.Key, Version: row.ModifyIndex}, row.ttl())
 	}
 }
@@ -100,14 +100,14 @@ func (e *Expiry) Reset(key string) {
 	if e == nil {
 		return
 	}
-	if row := Entries.Get(e.log.DB().Read().Unwatched(), key); row != nil && row.TTL != "" {
+	if row := Entries.Get(e.log.DB().ReadUnwatched(), key); row != nil && row.TTL != "" {
 		e.queue.Set(expiry.Item{Name: key, Version: row.ModifyIndex}, row.ttl())
 	}
 }
 
 // due reports whether a key is unchanged since its deadline was set. It reschedules a key that has changed.
 func (e *Expiry) due(i expiry.Item) bool {
-	row := Entries.Get(e.log.DB().Read().Unwatched(), i.Name)
+	row := Entries.Get(e.log.DB().ReadUnwatched(), i.Name)
 	if row == nil || row.TTL == "" {
 		return false
 	}

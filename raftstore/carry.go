@@ -56,7 +56,7 @@ func (s *Service) carry(staged *snapshot.Staged) (resume func(), err error) {
 }
 
 func (s *Service) carryInto(db *state.DB, index uint64) {
-	current, tx := s.Node.DB().Read().Unwatched(), db.Write(index)
+	current, tx := s.Node.DB().ReadUnwatched(), db.Write(index)
 	tx.SetOrigin(state.Origin{Time: time.Now().UnixNano()})
 	edit := &carryCommand{carrier: s.Carrier, current: current}
 	_, _ = s.Node.Schema.Cascades.Apply(tx, edit) // it cannot fail

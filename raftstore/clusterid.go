@@ -44,7 +44,7 @@ func (c *NameCluster) Apply(tx *state.Tx) (any, error) {
 
 // EnsureCluster returns the cluster ID, after assigning one from newID if there is none. Only the leader calls it.
 func (s *Service) EnsureCluster(ctx context.Context, newID func() string) (string, error) {
-	if id := ClusterID(s.Node.DB().Read().Unwatched()); id != "" {
+	if id := ClusterID(s.Node.DB().ReadUnwatched()); id != "" {
 		return id, nil
 	}
 	id, err := s.Node.Apply(ctx, &NameCluster{ID: newID()})

@@ -56,7 +56,7 @@ func (g *FeatureGate) PeersSupport(feature string) bool {
 
 // Supported returns the error that Require would. It writes nothing.
 func (g *FeatureGate) Supported(name string) error {
-	if err := g.Releases.allow(g.Node.DB().Read().Unwatched(), name); err != nil {
+	if err := g.Releases.allow(g.Node.DB().ReadUnwatched(), name); err != nil {
 		return err
 	}
 	return g.ifSupported([]string{name}, func() error { return nil })
@@ -65,7 +65,7 @@ func (g *FeatureGate) Supported(name string) error {
 // Require fails unless every Raft peer supports the feature, and then keeps servers without it out of Raft. An automatic
 // feature also needs a finalized upgrade. Call Require before writing the feature's first command.
 func (g *FeatureGate) Require(ctx context.Context, name string) error {
-	tx := g.Node.DB().Read().Unwatched()
+	tx := g.Node.DB().ReadUnwatched()
 	if RequiredFeatures.Get(tx, name) != nil {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (g *FeatureGate) ifSupported(names []string, write func() error) error {
 	if g == nil {
 		return write()
 	}
-	before := g.Node.DB().Read().Unwatched()
+	before := g.Node.DB().ReadUnwatched()
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return RequiredFeatures.Get(before, name) != nil })
 	if len(names) == 0 {
 		return write()
@@ -110,7 +110,7 @@ func (g *FeatureGate) ifSupported(names []string, write func() error) error {
 
 // logEndOfRollback warns if features that were not required before have raised the oldest release that can read the data.
 func (g *FeatureGate) logEndOfRollback(before *state.Tx, names []string) {
-	previous, current := g.Releases.oldest(requiredNames(before)), g.Releases.oldest(requiredNames(g.Node.DB().Read().Unwatched()))
+	previous, current := g.Releases.oldest(requiredNames(before)), g.Releases.oldest(requiredNames(g.Node.DB().ReadUnwatched()))
 	if current > previous && ClusterID(before) != "" {
 		g.Node.Log.Warn("rollback to older releases is no longer possible", "features", strings.Join(names, ","),
 			"oldest_release", g.Releases[current].Version)
@@ -130,7 +130,7 @@ func (g *FeatureGate) Check(id string) error {
 	if g == nil {
 		return nil
 	}
-	for f := range RequiredFeatures.All(g.Node.DB().Read().Unwatched()) {
+	for f := range RequiredFeatures.All(g.Node.DB().ReadUnwatched()) {
 		if !g.supports(id, f.Name) {
 			return fmt.Errorf("the server does not support %s, which this cluster has used", f.Name)
 		}

@@ -109,7 +109,7 @@ var OriginMethod = rpc.Method[struct{}, Origin]{Name: "Status.Origin", AnyServer
 // Origin serves OriginMethod. It requires no ACL permission, because a client agent's token may be unknown in a cluster that it
 // has just joined, and gossip shows cluster IDs to every member.
 func (s *Service) Origin(context.Context, acl.Authorizer, *struct{}) (Origin, error) {
-	return originOf(s.Node.DB().Read().Unwatched(), s.Node.ID), nil
+	return originOf(s.Node.DB().ReadUnwatched(), s.Node.ID), nil
 }
 
 func originOf(tx *state.Tx, server string) Origin {

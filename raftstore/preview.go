@@ -58,7 +58,7 @@ func (p *Preview) Read(ctx context.Context) (*state.Tx, error) {
 			return nil, fmt.Errorf("preview Raft log entry %d: %w", p.last.Index+1, err)
 		}
 	}
-	return p.db.Read().Unwatched(), nil
+	return p.db.ReadUnwatched(), nil
 }
 
 // resetIfOutdated starts again from the FSM's state, unless the preview is ahead of it and its last entry is still in the log.
@@ -73,7 +73,7 @@ func (p *Preview) resetIfOutdated() error {
 			return err
 		}
 	}
-	tx := n.db.Read().Unwatched()
+	tx := n.db.ReadUnwatched()
 	db, err := p.clone(tx)
 	if err != nil {
 		return err

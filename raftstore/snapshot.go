@@ -119,7 +119,7 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if err != nil {
 		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
 	}
-	if s.Carrier != nil && (content.carried || s.Carrier.HasRows(s.Node.DB().Read().Unwatched())) {
+	if s.Carrier != nil && (content.carried || s.Carrier.HasRows(s.Node.DB().ReadUnwatched())) {
 		resume, err := s.carry(staged)
 		if err != nil {
 			return nil, fmt.Errorf("failed to restore snapshot: %w", err)
@@ -193,8 +193,8 @@ func (s *Service) restoreIndex(staged *snapshot.Staged) uint64 {
 // stamp adds the restore index, the origin record and this cluster's preserved rows to a staged state.
 func (s *Service) stamp(staged *snapshot.Staged, content stagedContent) (err error) {
 	index := s.restoreIndex(staged)
-	staged.Meta.Size, err = state.Stamp(staged.State, index, s.Node.DB().Read().Unwatched(), s.Node.Schema.Preserved...)
-	if name := content.origin.newRecord(s.Node.DB().Read().Unwatched(), s.Node.ID); err == nil && name != "" {
+	staged.Meta.Size, err = state.Stamp(staged.State, index, s.Node.DB().ReadUnwatched(), s.Node.Schema.Preserved...)
+	if name := content.origin.newRecord(s.Node.DB().ReadUnwatched(), s.Node.ID); err == nil && name != "" {
 		staged.Meta.Size, err = state.StampIndex(staged.State, name, index)
 	}
 	if err == nil && content.imported != nil && s.AwaitingRestore != nil && s.AwaitingRestore() {
@@ -211,7 +211,7 @@ func (s *Service) stamp(staged *snapshot.Staged, content stagedContent) (err err
 // finalization. required lists the features that the staged state requires.
 func (s *Service) keepFinalized(staged *snapshot.Staged, required []string) error {
 	var rows []byte
-	tx := s.Node.DB().Read().Unwatched()
+	tx := s.Node.DB().ReadUnwatched()
 	for f := range FinalizedReleases.All(tx) {
 		if slices.Contains(required, f.requirement().Name) {
 			continue
@@ -259,7 +259,7 @@ func (s *Service) convert(staged *snapshot.Staged) (content stagedContent, err e
 	schema := s.Node.Schema
 	builder := state.Builder{Tables: schema.Tables, Streamed: schema.Streamed, Index: max(reader.LastIndex, staged.Meta.Index, 1)}
 	size, err := builder.Build(file, func(tx *state.Tx) (err error) {
-		content.imported, err = schema.Import(tx, s.Node.DB().Read().Unwatched(), reader)
+		content.imported, err = schema.Import(tx, s.Node.DB().ReadUnwatched(), reader)
 		content.features = requiredNames(tx)
 		content.carried = s.Carrier != nil && s.Carrier.HasRows(tx)
 		return err

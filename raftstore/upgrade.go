@@ -126,13 +126,13 @@ func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *str
 	if s.AfterFinalize != nil {
 		s.AfterFinalize(ctx)
 	}
-	return s.status(s.Unrecorded(s.Gate.Node.DB().Read().Unwatched()))
+	return s.status(s.Unrecorded(s.Gate.Node.DB().ReadUnwatched()))
 }
 
 // FinalizeNewCluster finalizes a new cluster for the newest finalizable release that all its servers support, if there is one.
 // A new leader calls it before it gives the cluster an ID.
 func (s *UpgradeService) FinalizeNewCluster(ctx context.Context) error {
-	tx, log := s.Gate.Node.DB().Read().Unwatched(), s.Gate.Node.Log
+	tx, log := s.Gate.Node.DB().ReadUnwatched(), s.Gate.Node.Log
 	if ClusterID(tx) != "" {
 		if !isFinalized(tx, s.Gate.Releases.finalizationTarget()) {
 			log.Info("the upgrade is not finalized; once a rollback is no longer needed, run lictor operator upgrade finalize")
@@ -153,7 +153,7 @@ func isFinalized(tx *state.Tx, r Release) bool { return FinalizedReleases.Get(tx
 
 // finalize requires that every server has the target release. Except in a new cluster, which has no ID yet, all must also be running.
 func (s *UpgradeService) finalize(ctx context.Context, target Release) error {
-	tx := s.Gate.Node.DB().Read().Unwatched()
+	tx := s.Gate.Node.DB().ReadUnwatched()
 	if isFinalized(tx, target) {
 		return nil
 	}
@@ -198,7 +198,7 @@ func (s *UpgradeService) checkRunning(ctx context.Context, server ServerRelease)
 }
 
 func (s *UpgradeService) status(unrecorded []string) (UpgradeStatus, error) {
-	tx, releases := s.Gate.Node.DB().Read().Unwatched(), s.Gate.Releases
+	tx, releases := s.Gate.Node.DB().ReadUnwatched(), s.Gate.Releases
 	servers, err := s.servers()
 	if err != nil {
 		return UpgradeStatus{}, err

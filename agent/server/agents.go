@@ -43,7 +43,7 @@ func (rc *reconciler) dropUnadoptable(ctx context.Context, m gossip.Member) {
 		return
 	}
 	ack := &catalog.AckMaintenance{Node: m.Name}
-	for _, r := range catalog.MaintenanceRequestsOf(rc.node.DB().Read().Unwatched(), m.Name) {
+	for _, r := range catalog.MaintenanceRequestsOf(rc.node.DB().ReadUnwatched(), m.Name) {
 		ack.Indexes = append(ack.Indexes, r.Index)
 	}
 	if len(ack.Indexes) == 0 {

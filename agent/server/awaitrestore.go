@@ -20,7 +20,7 @@ var ErrAwaitingRestore = rpc.Errorf(rpc.NoLeader, "%s (await_restore is set and 
 // Populated reports whether the state descends from a restored snapshot, or has keys or services. A cluster that awaits a
 // restore can write neither, so they mean that await_restore was added to a cluster in use.
 func Populated(node *raftstore.Node) bool {
-	tx := node.DB().Read().Unwatched()
+	tx := node.DB().ReadUnwatched()
 	if tx.Restored() > 0 || tx.Changed(kv.Entries.Name()) > 0 {
 		return true
 	}

@@ -123,7 +123,7 @@ func (k *backupScheduler) due(now time.Time) time.Time {
 
 // next returns the time of the next scheduled snapshot.
 func (k *backupScheduler) next(now time.Time) time.Time {
-	tx := k.node.DB().Read().Unwatched()
+	tx := k.node.DB().ReadUnwatched()
 	last := k.lastBackup()
 	if last.Name == "" {
 		return now
@@ -136,7 +136,7 @@ func (k *backupScheduler) next(now time.Time) time.Time {
 
 // lastBackup returns the replicated status, with this leader's snapshot if backup.Note has ignored it because of its time.
 func (k *backupScheduler) lastBackup() backup.Last {
-	status := backup.Status(k.node.DB().Read().Unwatched())
+	status := backup.Status(k.node.DB().ReadUnwatched())
 	if k.saved == nil || k.saved.Time >= status.Time {
 		return status
 	}
@@ -198,7 +198,7 @@ func (k *backupScheduler) open() (*backup.Job, error) {
 		return k.job, nil
 	}
 	job := &backup.Job{Store: backup.Directory(k.conf.Local.Path), Place: k.conf.Destination(), Verify: schema.VerifySnapshot,
-		Cluster: raftstore.ClusterID(k.node.DB().Read().Unwatched()),
+		Cluster: raftstore.ClusterID(k.node.DB().ReadUnwatched()),
 		Save: func(ctx context.Context, w io.Writer) (index uint64, err error) {
 			err = k.raft.Save(ctx, acl.AllowAll(), state.ReadOptions{}, w, func(at uint64, _ state.ReadMeta) { index = at })
 			return index, err
@@ -305,7 +305,7 @@ func (k *backupScheduler) updateCatalog(ctx context.Context, now time.Time) {
 	if !k.conf.Enabled() || name == "" {
 		return
 	}
-	node, tx := k.nodeName, k.node.DB().Read().Unwatched()
+	node, tx := k.nodeName, k.node.DB().ReadUnwatched()
 	existing := catalog.FindInstance(tx, node, name)
 	if existing != nil && existing.Meta[catalog.LeaderTaskMeta] != backupDuty {
 		return // a user's service has this name
@@ -328,7 +328,7 @@ func (k *backupScheduler) updateCatalog(ctx context.Context, now time.Time) {
 // deregister removes the service from every node that does not run backups, and reports whether it succeeded.
 func (k *backupScheduler) deregister(ctx context.Context, service string) bool {
 	done := true
-	tx := k.node.DB().Read().Unwatched()
+	tx := k.node.DB().ReadUnwatched()
 	for n := range catalog.AllNodes(tx) {
 		i := catalog.FindInstance(tx, n.Node, service)
 		stays := n.Node == k.nodeName && k.conf.Enabled() && k.conf.Snapshot.Service == service
@@ -351,7 +351,7 @@ func (s *Server) startBackupMetrics(r *telemetry.Registry) {
 		if !s.Current().Backup.Enabled() {
 			return
 		}
-		last := backup.Newest(s.Raft.DB().Read().Unwatched())
+		last := backup.Newest(s.Raft.DB().ReadUnwatched())
 		if last == nil {
 			return
 		}

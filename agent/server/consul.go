@@ -43,7 +43,7 @@ func (s *Server) serveConsul() {
 type replicationSource struct{ server *Server }
 
 func (r replicationSource) IsEmpty() bool {
-	tx := r.server.Raft.DB().Read().Unwatched()
+	tx := r.server.Raft.DB().ReadUnwatched()
 	return tx.Changed(configentry.Entries.Name()) == 0 && !aclstore.HasOwnRows(tx) && !Populated(r.server.Raft)
 }
 

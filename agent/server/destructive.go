@@ -97,7 +97,7 @@ func (d *destructiveLog) recordTree(by caller, r kv.Removal) {
 
 // purgeHistory serves history.PurgeMethod.
 func (d *destructiveLog) purgeHistory(ctx context.Context, az acl.Authorizer, p *history.Purge) (bool, error) {
-	before := d.db.Read().Unwatched()
+	before := d.db.ReadUnwatched()
 	done, err := d.services.kvHistory.Purge(ctx, az, p)
 	switch {
 	case err != nil:
@@ -111,7 +111,7 @@ func (d *destructiveLog) purgeHistory(ctx context.Context, az acl.Authorizer, p 
 
 // disableHistory serves history.DisableMethod.
 func (d *destructiveLog) disableHistory(ctx context.Context, az acl.Authorizer, c *history.Disable) (bool, error) {
-	before := d.db.Read().Unwatched()
+	before := d.db.ReadUnwatched()
 	done, err := d.services.kvHistory.Disable(ctx, az, c)
 	if err == nil { // also without revisions, because later writes can no longer be undone
 		by := callerOf(ctx, az)
@@ -122,7 +122,7 @@ func (d *destructiveLog) disableHistory(ctx context.Context, az acl.Authorizer, 
 
 // enableHistory serves history.EnableMethod, which evicts revisions if it lowers a limit.
 func (d *destructiveLog) enableHistory(ctx context.Context, az acl.Authorizer, s *revision.Setting) (bool, error) {
-	before := d.db.Read().Unwatched()
+	before := d.db.ReadUnwatched()
 	done, err := d.services.kvHistory.Enable(ctx, az, s)
 	if err == nil {
 		d.record(callerOf(ctx, az), "lowered the limits of KV history", d.lostRevisions(before, s.Prefix), "prefix", s.Prefix)
@@ -132,7 +132,7 @@ func (d *destructiveLog) enableHistory(ctx context.Context, az acl.Authorizer, s
 
 // lostRevisions returns by how much the number of revisions under a prefix has fallen.
 func (d *destructiveLog) lostRevisions(before *state.Tx, prefix string) int {
-	return max(0, revision.Count(before, prefix)-revision.Count(d.db.Read().Unwatched(), prefix))
+	return max(0, revision.Count(before, prefix)-revision.Count(d.db.ReadUnwatched(), prefix))
 }
 
 // restoreKeys serves history.RestoreMethod.
@@ -146,7 +146,7 @@ func (d *destructiveLog) restoreKeys(ctx context.Context, az acl.Authorizer, r *
 
 // deregister serves catalog.DeregisterMethod.
 func (d *destructiveLog) deregister(ctx context.Context, az acl.Authorizer, dereg *catalog.Deregister) (bool, error) {
-	before := d.db.Read().Unwatched()
+	before := d.db.ReadUnwatched()
 	done, err := d.services.catalog.Deregister(ctx, az, dereg)
 	switch {
 	case err != nil:
@@ -160,7 +160,7 @@ func (d *destructiveLog) deregister(ctx context.Context, az acl.Authorizer, dere
 
 // deregisterFromCluster serves clusterreg.DeregisterMethod.
 func (d *destructiveLog) deregisterFromCluster(ctx context.Context, az acl.Authorizer, dereg *clusterreg.Deregister) (bool, error) {
-	before := d.db.Read().Unwatched()
+	before := d.db.ReadUnwatched()
 	done, err := d.services.clusterReg.Deregister(ctx, az, dereg)
 	if err == nil {
 		d.recordInstance(callerOf(ctx, az), before, clusterreg.Node, dereg.ServiceID)
@@ -170,7 +170,7 @@ func (d *destructiveLog) deregisterFromCluster(ctx context.Context, az acl.Autho
 
 // transact serves txn.WriteMethod.
 func (d *destructiveLog) transact(ctx context.Context, az acl.Authorizer, ops *txn.Ops) (txn.Response, error) {
-	before := d.db.Read().Unwatched()
+	before := d.db.ReadUnwatched()
 	response, err := d.services.txn.Write(ctx, az, ops)
 	if committed := err == nil || errors.Is(err, txn.ErrResultsDropped); !committed || len(response.Errors) > 0 {
 		return response, err
@@ -241,7 +241,7 @@ func (d *destructiveLog) sizeFor(az acl.Authorizer) stateSize {
 	if !az.Allow(acl.ACL, "", acl.Write) {
 		return stateSize{}
 	}
-	tx := d.db.Read().Unwatched()
+	tx := d.db.ReadUnwatched()
 	return stateSize{kv.Entries.Count(tx, ""), count(catalog.AllNodes(tx))}
 }
 

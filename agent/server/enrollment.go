@@ -20,7 +20,7 @@ func (s *Server) newEnrollment(features *raftstore.FeatureGate, keyring *gossip.
 		RequireFeature: features.Require, CheckAdoption: s.checkAdoption, Voters: voters, Audit: s.OnEnroll,
 		PrepareEviction: s.prepareEviction, Primary: s.Settings.Federate.Primary, WANServers: s.wanServers, CallDatacenter: s.CallDatacenter,
 		Evict: func(ctx context.Context) error {
-			return s.leaderLoop.members.evictAll(ctx, s.Raft.DB().Read().Unwatched())
+			return s.leaderLoop.members.evictAll(ctx, s.Raft.DB().ReadUnwatched())
 		},
 		BootstrapACLs: func(ctx context.Context, secret string) error { return s.services.acl.Initialize(ctx, secret) }})
 }
@@ -45,7 +45,7 @@ func (s *Server) enrolledFederation() *enrollment.Federation {
 	if !s.Settings.Enrollment.Enabled {
 		return nil
 	}
-	return enrollment.FederationOf(s.Raft.DB().Read().Unwatched())
+	return enrollment.FederationOf(s.Raft.DB().ReadUnwatched())
 }
 
 // isEnrolledDatacenter implements federation.Config.IsEnrolled.

@@ -24,7 +24,7 @@ const (
 
 // runEvictions completes the removals that a leader change interrupted, or that a restore undid in the catalog.
 func (rc *reconciler) runEvictions(ctx context.Context) {
-	restored := rc.node.DB().Read().Unwatched().Restored()
+	restored := rc.node.DB().ReadUnwatched().Restored()
 	for ctx.Err() == nil {
 		tx := rc.node.DB().Read()
 		if enrollment.ClusterOf(tx) != nil && tx.Restored() != restored {
@@ -62,7 +62,7 @@ func (rc *reconciler) evict(ctx context.Context, node, id string) error {
 			return err
 		}
 	}
-	if n := catalog.FindNode(rc.node.DB().Read().Unwatched(), node); n != nil && strings.EqualFold(n.ID, id) {
+	if n := catalog.FindNode(rc.node.DB().ReadUnwatched(), node); n != nil && strings.EqualFold(n.ID, id) {
 		_, err := rc.node.Apply(ctx, &catalog.Deregister{Node: n.Node})
 		return err
 	}
@@ -74,7 +74,7 @@ func (rc *reconciler) isPeerNamed(node, id string) bool {
 	if !rc.isPeer(id) {
 		return false
 	}
-	if n := catalog.FindNodeByID(rc.node.DB().Read().Unwatched(), id); n != nil && !strings.EqualFold(n.Node, node) {
+	if n := catalog.FindNodeByID(rc.node.DB().ReadUnwatched(), id); n != nil && !strings.EqualFold(n.Node, node) {
 		return false
 	}
 	return !slices.ContainsFunc(rc.lan.MembersWithID(id), func(m gossip.Member) bool {
@@ -89,7 +89,7 @@ func (rc *reconciler) isPeer(id string) bool {
 
 // evictMember reports whether a member is a removed host, and if so evicts it. Once it has failed, it is forced to leave.
 func (rc *reconciler) evictMember(ctx context.Context, m gossip.Member) bool {
-	if !enrollment.IsEvicted(rc.node.DB().Read().Unwatched(), m.Name, m.Meta.ID) {
+	if !enrollment.IsEvicted(rc.node.DB().ReadUnwatched(), m.Name, m.Meta.ID) {
 		return false
 	}
 	if err := rc.evict(ctx, m.Name, m.Meta.ID); err != nil && ctx.Err() == nil {
@@ -103,7 +103,7 @@ func (rc *reconciler) evictMember(ctx context.Context, m gossip.Member) bool {
 
 // autopilotMembers lists removed servers as left, whatever gossip says.
 func (s *Server) autopilotMembers() []raftstore.Member {
-	tx, all := s.Raft.DB().Read().Unwatched(), s.directory.servers()
+	tx, all := s.Raft.DB().ReadUnwatched(), s.directory.servers()
 	var evicted, others []raftstore.Member
 	for _, m := range all {
 		if enrollment.IsEvicted(tx, m.Name, m.ID) {
@@ -126,7 +126,7 @@ func (s *Server) prepareEviction(ctx context.Context, node, id string) error {
 
 // register serves catalog.RegisterMethod. A removed agent may still have the tokens of its services.
 func (s *services) register(ctx context.Context, az acl.Authorizer, r *catalog.Register) (bool, error) {
-	if db := s.catalog.Log.DB(); enrollment.Removals.Empty(db) || !enrollment.IsEvicted(db.Read().Unwatched(), r.Node, r.ID) {
+	if db := s.catalog.Log.DB(); enrollment.Removals.Empty(db) || !enrollment.IsEvicted(db.ReadUnwatched(), r.Node, r.ID) {
 		return s.catalog.Register(ctx, az, r)
 	}
 	if err := s.catalog.AuthorizeRegister(az, r); err != nil {

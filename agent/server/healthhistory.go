@@ -23,7 +23,7 @@ func (s *services) syncHealthHistory(ctx context.Context) {
 }
 
 func (g featureGauges) healthHistory(emit telemetry.Emit) {
-	status := timeline.ReadStatus(g.node.DB().Read().Unwatched())
+	status := timeline.ReadStatus(g.node.DB().ReadUnwatched())
 	emit("health.history.events", float64(status.Events))
 	emit("health.history.bytes", float64(status.Bytes))
 	emit("health.history.recorded", float64(status.Recorded))

@@ -25,7 +25,7 @@ func attributed(ctx context.Context, s *Server, az acl.Authorizer, h rpc.Header)
 		return ctx
 	}
 	origin := state.Origin{Accessor: az.Accessor()}
-	if raftstore.RequiredFeatures.Get(db.Read().Unwatched(), history.UndoFeature) != nil { // older servers would not store them
+	if raftstore.RequiredFeatures.Get(db.ReadUnwatched(), history.UndoFeature) != nil { // older servers would not store them
 		origin.Author, origin.Note = revision.Shorten(acl.Describe(az).Description), revision.Shorten(h.Note)
 	}
 	return state.WithOrigin(ctx, origin)
@@ -33,7 +33,7 @@ func attributed(ctx context.Context, s *Server, az acl.Authorizer, h rpc.Header)
 
 // kvHistory emits the usage of each prefix with KV history.
 func (g featureGauges) kvHistory(emit telemetry.Emit) {
-	tx := g.node.DB().Read().Unwatched()
+	tx := g.node.DB().ReadUnwatched()
 	for _, setting := range revision.Settings(tx) {
 		usage, prefix := setting.WithUsage(tx).Usage, telemetry.Label{Name: "prefix", Value: "/" + setting.Prefix}
 		emit("kv_history.bytes", float64(usage.Bytes), prefix)
@@ -44,7 +44,7 @@ func (g featureGauges) kvHistory(emit telemetry.Emit) {
 
 // enableDevHistory enables KV history for all keys when a -dev agent first becomes the leader.
 func (l *leaderLoop) enableDevHistory(ctx context.Context) {
-	if !l.settings.Node.DevMode || raftstore.RequiredFeatures.Get(l.node.DB().Read().Unwatched(), history.Feature) != nil {
+	if !l.settings.Node.DevMode || raftstore.RequiredFeatures.Get(l.node.DB().ReadUnwatched(), history.Feature) != nil {
 		return
 	}
 	if _, err := l.services.kvHistory.Enable(ctx, acl.AllowAll(), &revision.Setting{}); err != nil {

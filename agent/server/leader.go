@@ -199,7 +199,7 @@ func (l *leaderLoop) reapTombstones(ctx context.Context) {
 // newestTombstone returns the highest tombstone index, or 0.
 func (l *leaderLoop) newestTombstone() uint64 {
 	var newest uint64
-	for t := range kv.Tombstones.All(l.node.DB().Read().Unwatched()) {
+	for t := range kv.Tombstones.All(l.node.DB().ReadUnwatched()) {
 		newest = max(newest, t.Index)
 	}
 	return newest

@@ -41,7 +41,7 @@ func (s *Server) startMetrics() {
 	s.Metrics.Collect(gauges.healthHistory)
 	s.Metrics.Collect(gauges.kvHistory)
 	s.Metrics.Collect(func(emit telemetry.Emit) {
-		if tx := s.Raft.DB().Read().Unwatched(); raftstore.RequiredFeatures.Get(tx, catalog.MaintenanceFeature) != nil {
+		if tx := s.Raft.DB().ReadUnwatched(); raftstore.RequiredFeatures.Get(tx, catalog.MaintenanceFeature) != nil {
 			emit("catalog.maintenance.pending", float64(catalog.PendingMaintenanceCount(tx)))
 		}
 	})
@@ -56,7 +56,7 @@ type featureGauges struct{ node *raftstore.Node }
 
 // caExpiry emits the seconds until the active CA root, or its chain, and the certificate that signs leaves expire.
 func (g featureGauges) caExpiry(emit telemetry.Emit) {
-	tx := g.node.DB().Read().Unwatched()
+	tx := g.node.DB().ReadUnwatched()
 	for root := range ca.RootTable.All(tx) {
 		if root.Active {
 			emit("mesh.active-root-ca.expiry", time.Until(root.Expiry()).Seconds())
@@ -166,7 +166,7 @@ func (g *stateGauges) collect(emit telemetry.Emit) {
 
 // count refreshes the counts if due. The caller holds mu.
 func (g *stateGauges) count(now time.Time) {
-	tx := g.db.Read().Unwatched()
+	tx := g.db.ReadUnwatched()
 	index := max(tx.Changed(kv.Entries.Name(), configentry.Entries.Name()), catalog.Changed(tx), 1)
 	if index == g.index || now.Before(g.nextCount) {
 		return

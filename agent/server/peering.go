@@ -37,7 +37,7 @@ func (l *leaderLoop) runPeering(ctx context.Context) {
 
 // peering emits, on the leader, the health and number of exported services of each established peering.
 func (g featureGauges) peering(emit telemetry.Emit) {
-	tx := g.node.DB().Read().Unwatched()
+	tx := g.node.DB().ReadUnwatched()
 	for p := range peering.Peerings.All(tx) {
 		healthy, established := map[string]float64{peering.Active: 1, peering.Failing: 0}[p.State]
 		if !established || !g.node.IsLeader() {

@@ -12,7 +12,7 @@ import (
 
 // isTokenSecret reports whether this datacenter stores a token with this secret.
 func isTokenSecret(db *state.DB, id string) bool {
-	return aclstore.Tokens.First(db.Read().Unwatched(), "secret", state.Key(id)) != nil
+	return aclstore.Tokens.First(db.ReadUnwatched(), "secret", state.Key(id)) != nil
 }
 
 // applyQuotas applies token quotas. Only the server that executes a request counts it, so a write counts once, at the leader.

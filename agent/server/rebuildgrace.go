@@ -12,7 +12,7 @@ import (
 // awaitsReturn reports whether a node is a client agent that may still have the gossip key from before a rebuild. The first agent
 // that returns reports the others as alive, and gossip then declares them failed. So only a response to a ping ends their grace period.
 func (rc *reconciler) awaitsReturn(node string) bool {
-	tx := rc.node.DB().Read().Unwatched()
+	tx := rc.node.DB().ReadUnwatched()
 	c := enrollment.ClusterOf(tx)
 	if c == nil || c.RebuildTime == 0 || time.Since(c.RebuildTime.Time()).Abs() >= rejoinGracePeriod {
 		rc.returned = nil

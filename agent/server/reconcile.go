@@ -152,7 +152,7 @@ func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, al
 		}
 		return known[name]
 	}
-	tx := rc.node.DB().Read().Unwatched()
+	tx := rc.node.DB().ReadUnwatched()
 	if rc.grace.update(tx, func(name string) bool { return missing[name] || isMember(name) }) {
 		rc.log.Info("waiting for restored nodes to rejoin", "nodes", len(rc.grace.waiting), "grace_period", rejoinGracePeriod)
 	}
@@ -208,7 +208,7 @@ func nodesToReconcile(tx *state.Tx, changed map[string]bool, all bool) iter.Seq[
 }
 
 func (rc *reconciler) isPassing(node string) bool {
-	check := catalog.FindCheck(rc.node.DB().Read().Unwatched(), node, serfCheckID)
+	check := catalog.FindCheck(rc.node.DB().ReadUnwatched(), node, serfCheckID)
 	return check != nil && check.Status == catalog.Passing
 }
 
@@ -267,7 +267,7 @@ func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
 func (rc *reconciler) deregisterConsulService(ctx context.Context, m gossip.Member) {
 	peers, _, err := rc.node.Servers()
 	if err != nil || slices.ContainsFunc(peers, func(p raftstore.Server) bool { return p.ID == m.Meta.ID }) ||
-		catalog.FindInstance(rc.node.DB().Read().Unwatched(), m.Name, consulService) == nil {
+		catalog.FindInstance(rc.node.DB().ReadUnwatched(), m.Name, consulService) == nil {
 		return
 	}
 	if _, err := rc.node.Apply(ctx, &catalog.Deregister{Node: m.Name, ServiceID: consulService}); err != nil && ctx.Err() == nil {
@@ -276,7 +276,7 @@ func (rc *reconciler) deregisterConsulService(ctx context.Context, m gossip.Memb
 }
 
 func (rc *reconciler) deregister(ctx context.Context, node string) {
-	if catalog.FindNode(rc.node.DB().Read().Unwatched(), node) == nil {
+	if catalog.FindNode(rc.node.DB().ReadUnwatched(), node) == nil {
 		return
 	}
 	rc.log.Info("member left, deregistering it from the catalog", "node", node)
@@ -297,7 +297,7 @@ func (rc *reconciler) registerSelf(ctx context.Context) error {
 
 // register writes a member's node, serfHealth check and, for a server, consul service, if they changed.
 func (rc *reconciler) register(ctx context.Context, m gossip.Member, status, output string) error {
-	tx := rc.node.DB().Read().Unwatched()
+	tx := rc.node.DB().ReadUnwatched()
 	node := catalog.FindNode(tx, m.Name)
 	r := &catalog.Register{Node: m.Name, ID: m.Meta.ID, Address: m.Addr.String(), Datacenter: m.Meta.Datacenter,
 		Checks: []*catalog.Check{serfCheck(m.Name, status, output)}}
@@ -323,7 +323,7 @@ func (rc *reconciler) register(ctx context.Context, m gossip.Member, status, out
 // writeMember registers a live member. Gossip decides who owns a name, so a catalog node with that name and another ID is stale
 // even if it is passing, as after restoring another cluster's snapshot.
 func (rc *reconciler) writeMember(ctx context.Context, r *catalog.Register) error {
-	tx := rc.node.DB().Read().Unwatched()
+	tx := rc.node.DB().ReadUnwatched()
 	n := catalog.FindNode(tx, r.Node)
 	if n != nil && n.ID != "" && !strings.EqualFold(n.ID, r.ID) && catalog.FindCheck(tx, n.Node, serfCheckID) != nil {
 		rc.log.Warn("replacing stale catalog node: a live member has the same name and a different ID", "node", n.Node, "id", r.ID, "old_id", n.ID)
@@ -347,7 +347,7 @@ func (rc *reconciler) writeNode(ctx context.Context, r *catalog.Register) error 
 // updateNode sets an existing node's name, ID, address and datacenter with check-and-set. For this server's own node it also
 // sets the fields that belong to the agent.
 func (rc *reconciler) updateNode(ctx context.Context, r *catalog.Register) error {
-	find := func() *catalog.Node { return catalog.FindNode(rc.node.DB().Read().Unwatched(), r.Node) }
+	find := func() *catalog.Node { return catalog.FindNode(rc.node.DB().ReadUnwatched(), r.Node) }
 	for {
 		old := find()
 		if old == nil {

@@ -61,7 +61,7 @@ func (d *Duplicates) reset(checks map[string]*heartbeatHistory) {
 func (d *Duplicates) sweep() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	tx := d.DB.Read().Unwatched()
+	tx := d.DB.ReadUnwatched()
 	maps.DeleteFunc(d.checks, func(k string, _ *heartbeatHistory) bool { return definitions.Get(tx, k) == nil })
 }
 
@@ -80,7 +80,7 @@ func (d *Duplicates) history(checkID string) *heartbeatHistory {
 // registered records an accepted registration. A check that is registered by itself may come from a duplicate, so it changes
 // nothing about a dispute over its instance.
 func (d *Duplicates) registered(r *Register, from sender) {
-	i := catalog.FindInstance(d.DB.Read().Unwatched(), Node, r.Instance.ID)
+	i := catalog.FindInstance(d.DB.ReadUnwatched(), Node, r.Instance.ID)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, c := range r.Checks {

@@ -38,7 +38,7 @@ func (t *TTLs) reset(timers map[string]*timer) {
 // It locks mu for one check at a time, so that heartbeats need not wait.
 func (t *TTLs) load() {
 	count := 0
-	for d := range definitions.All(t.Log.DB().Read().Unwatched()) {
+	for d := range definitions.All(t.Log.DB().ReadUnwatched()) {
 		if d.IsTTL() {
 			t.loadCheck(key(d.CheckID))
 			count++
@@ -58,7 +58,7 @@ func (t *TTLs) load() {
 func (t *TTLs) loadCheck(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.current(t.Log.DB().Read().Unwatched(), id)
+	t.current(t.Log.DB().ReadUnwatched(), id)
 }
 
 // current returns a check's timer, or nil if the check has no TTL any more. It restarts a timer that is new, outdated, or was dropped
@@ -165,7 +165,7 @@ func (t *TTLs) beginWrites(items []expiry.Item) []write {
 
 // dueResult brings a check's timer up to date, and returns the result to write if ok. The caller holds mu.
 func (t *TTLs) dueResult(id string) (e *timer, result catalog.CheckResult, ok bool) {
-	tx := t.Log.DB().Read().Unwatched()
+	tx := t.Log.DB().ReadUnwatched()
 	e = t.current(tx, id)
 	row := catalog.FindCheck(tx, Node, id)
 	if e == nil || row == nil || e.writing != nil {

@@ -115,7 +115,7 @@ func markRestored(tx *state.Tx, i *catalog.Instance) {
 // clearRestored removes the check that markRestored added, for an instance that was just registered.
 func (s *Service) clearRestored(ctx context.Context, serviceID string) error {
 	id := restoredPrefix + serviceID
-	if catalog.FindCheck(s.Log.DB().Read().Unwatched(), Node, id) == nil {
+	if catalog.FindCheck(s.Log.DB().ReadUnwatched(), Node, id) == nil {
 		return nil
 	}
 	_, err := s.Log.Apply(ctx, &catalog.Deregister{Node: Node, CheckID: id})

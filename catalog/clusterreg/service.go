@@ -202,7 +202,7 @@ func (s *Service) read(ctx context.Context) (*state.Tx, error) {
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
-	return s.Log.DB().Read().Unwatched(), nil
+	return s.Log.DB().ReadUnwatched(), nil
 }
 
 func authorizeInstance(tx *state.Tx, az acl.Authorizer, id string) error {

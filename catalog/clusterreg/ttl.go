@@ -107,7 +107,7 @@ func (t *TTLs) remove(id string) {
 func (t *TTLs) registered(checkID string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	d := definitions.Get(t.Log.DB().Read().Unwatched(), key(checkID))
+	d := definitions.Get(t.Log.DB().ReadUnwatched(), key(checkID))
 	if t.timers == nil || d == nil || !d.IsTTL() {
 		t.remove(key(checkID))
 		return
@@ -156,7 +156,7 @@ func (t *TTLs) record(h *Heartbeat, source string) (heartbeatStep, error) {
 	if t.timers == nil { // leadership was just won or lost; the caller retries
 		return heartbeatStep{}, state.ErrNoLeader
 	}
-	tx := t.Log.DB().Read().Unwatched()
+	tx := t.Log.DB().ReadUnwatched()
 	row, d := catalog.FindCheck(tx, Node, h.CheckID), definitions.Get(tx, key(h.CheckID))
 	if row == nil {
 		return heartbeatStep{}, errUnknownCheck(h.CheckID)

@@ -118,7 +118,7 @@ func (m *Manager) authorizeChange(ctx context.Context, az acl.Authorizer, id str
 	if err := checkID(id); err != nil {
 		return rpc.Errorf(rpc.Internal, "Prepared Query lookup failed: %v", err)
 	}
-	old := Queries.Get(m.Log.DB().Read().Unwatched(), id)
+	old := Queries.Get(m.Log.DB().ReadUnwatched(), id)
 	if old == nil {
 		return errMissing(id)
 	}

@@ -64,7 +64,7 @@ func (w *writer) startMarking() {
 	for r := range records.All(w.tx) {
 		if records.LastOf(w.tx, bySeries, r.series()).Seq == r.Seq {
 			w.setCurrent(r, r.setsStatus())
-			w.markGone(r)
+			w.markGone(r, r.group())
 		}
 	}
 }
@@ -85,7 +85,7 @@ func (w *writer) setCurrent(r *record, current bool) {
 }
 
 // markGone notes whether the service of a stored record still has instances.
-func (w *writer) markGone(r *record) {
+func (w *writer) markGone(r *record, groupKey string) {
 	if r.ServiceName == "" || r.Type == catalog.Transition {
 		return
 	}
@@ -93,7 +93,7 @@ func (w *writer) markGone(r *record) {
 	if catalog.HasService(w.tx, r.ServiceName) {
 		goneAt = 0
 	}
-	if old := groups.Get(w.tx, r.group()); old.GoneAt != goneAt {
+	if old := groups.Get(w.tx, groupKey); old.GoneAt != goneAt {
 		g := *old
 		g.GoneAt = goneAt
 		groups.Insert(w.tx, &g)

@@ -12,7 +12,7 @@ const pruneBatch = 1000
 
 // prune removes the events that are older than the stored MaxAge. It writes nothing if there are none.
 func (s *Service) prune(ctx context.Context, now time.Time) error {
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	for _, cmd := range planPruning(tx, now, ReadStatus(tx).Settings.MaxAge) {
 		if _, err := s.Log.Apply(ctx, cmd); err != nil {
 			return err

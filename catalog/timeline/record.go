@@ -47,15 +47,15 @@ func (w *writer) record(c *catalog.Change) {
 	r := &record{Seq: w.Recorded, Index: w.tx.Index(), Time: w.Time, Type: c.Type, Node: c.Node, ServiceID: c.ServiceID,
 		ServiceName: c.ServiceName, CheckID: c.CheckID, CheckName: c.CheckName, From: c.From, To: c.To, Output: shorten(c.Output)}
 	r.Current = w.Marked && r.setsStatus()
-	series := r.series()
+	series, groupKey := r.series(), r.group()
 	if previous := records.LastOf(w.tx, bySeries, series); previous != nil {
 		r.Ordinal = previous.Ordinal + 1
 		w.setCurrent(previous, false)
 	}
 	records.Insert(w.tx, r)
-	w.account(r, series, 1)
+	w.account(r, series, groupKey, 1)
 	if w.Marked {
-		w.markGone(r)
+		w.markGone(r, groupKey)
 	}
 	// A flapping check replaces its own events.
 	for w.Bytes > w.Settings.MaxBytes && longSeriesTable.Get(w.tx, series) != nil {
@@ -80,14 +80,14 @@ func shorten(output string) string {
 // remove deletes a record, which must be the oldest of its series.
 func (w *writer) remove(r *record) {
 	records.Delete(w.tx, r)
-	w.account(r, r.series(), -1)
+	w.account(r, r.series(), r.group(), -1)
 }
 
 // account updates the totals, the group and the series after a record was inserted (sign 1) or deleted (sign -1).
-func (w *writer) account(r *record, series string, sign int64) {
+func (w *writer) account(r *record, series, groupKey string, sign int64) {
 	w.Events += sign
 	w.Bytes += sign * r.size()
-	g := &group{Key: r.group()}
+	g := &group{Key: groupKey}
 	if old := groups.Get(w.tx, g.Key); old != nil {
 		*g = *old
 	} else {

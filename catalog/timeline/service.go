@@ -69,7 +69,7 @@ func (s *Service) configure(ctx context.Context, change func(stored Settings) Se
 		return err
 	}
 	defer s.syncLock.Unlock()
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	stored := ReadStatus(tx).Settings
 	next := change(stored)
 	if !finalized(tx) || next == stored {
@@ -84,7 +84,7 @@ func (s *Service) configure(ctx context.Context, change func(stored Settings) Se
 
 // exceedsOwn reports whether the stored settings retain more than this server's.
 func (s *Service) exceedsOwn() bool {
-	return s.Settings.widest(ReadStatus(s.Log.DB().Read().Unwatched()).Settings) != s.Settings
+	return s.Settings.widest(ReadStatus(s.Log.DB().ReadUnwatched()).Settings) != s.Settings
 }
 
 // Run maintains the stored settings and removes expired events, until ctx is done. The leader runs it.

@@ -116,7 +116,7 @@ func NewCoordinator(c CoordinatorConfig) *Coordinator {
 
 // Run grants leases and warns about checks that nothing runs, until ctx is done. Only the leader calls it.
 func (c *Coordinator) Run(ctx context.Context) {
-	c.countdowns.restart(slices.Collect(checksToRun(c.Log.DB().Read().Unwatched())))
+	c.countdowns.restart(slices.Collect(checksToRun(c.Log.DB().ReadUnwatched())))
 	defer c.countdowns.clear()
 	c.reset(time.Now())
 	defer c.reset(time.Time{})
@@ -127,7 +127,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 			continue
 		}
 		c.countdowns.prune(c.Log.DB())
-		s := newSurvey(c.Log.DB().Read().Unwatched(), c.assignment(), func(string, string) bool { return true })
+		s := newSurvey(c.Log.DB().ReadUnwatched(), c.assignment(), func(string, string) bool { return true })
 		c.unassigned.Set(float64(s.unassigned))
 		for _, f := range s.findings {
 			if !slices.ContainsFunc(logged, func(old finding) bool { return old.warning == f.warning && old.count >= f.count }) {
@@ -161,7 +161,7 @@ func (c *Coordinator) Renew(ctx context.Context, _ acl.Authorizer, l *Lease) (As
 	}
 	c.mu.Unlock()
 	a := c.assignment()
-	a.Index = lastChange(c.Log.DB().Read().Unwatched())
+	a.Index = lastChange(c.Log.DB().ReadUnwatched())
 	return *a, nil
 }
 

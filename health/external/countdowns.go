@@ -60,7 +60,7 @@ func (c *countdowns) tooEarly(r catalog.CheckResult) bool {
 func (c *countdowns) prune(db *state.DB) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	tx, now := db.Read().Unwatched(), time.Now() // under mu, so that tx has the check of every entry
+	tx, now := db.ReadUnwatched(), time.Now() // under mu, so that tx has the check of every entry
 	maps.DeleteFunc(c.notBefore, func(key string, at time.Time) bool {
 		node, id := splitKey(key)
 		return at.Before(now) || catalog.FindCheck(tx, node, id) == nil

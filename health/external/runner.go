@@ -98,7 +98,7 @@ func (r *Runner) Run(ctx context.Context) {
 // The order matters. A server that is cut off sees its targets fail too, so results are collected first and sent only if the
 // renewal after them succeeds. If it fails, the checks are stopped and their results discarded.
 func (r *Runner) round(ctx context.Context) (backlog bool) {
-	tx := r.DB.Read().Unwatched()
+	tx := r.DB.ReadUnwatched()
 	if !r.FollowsLog() || r.lag.exceeded(lastChange(tx)) {
 		r.withdraw(ctx)
 		return false
@@ -210,7 +210,7 @@ func (r *Runner) awaitChange(ctx context.Context, result catalog.CheckResult) {
 
 // assign makes this server run its share of the checks.
 func (r *Runner) assign(a Assignment) {
-	tx := r.DB.Read().Unwatched()
+	tx := r.DB.ReadUnwatched()
 	index := lastChange(tx)
 	a.Index = 0
 	if index == r.index && reflect.DeepEqual(a, r.assignment) {

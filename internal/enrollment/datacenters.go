@@ -168,7 +168,7 @@ func (d Federator) Rejoin(ctx context.Context, az acl.Authorizer, r *RejoinReque
 	if err := d.edit(ctx, func(f *Federation) error { return d.prepareRejoin(f, token, request) }); err != nil {
 		return false, err
 	}
-	peer := Peer{Addresses: r.Addresses, Roots: AuthorityOf(d.cfg.Log.DB().Read().Unwatched()).Roots(), CAHash: token.CAHash}
+	peer := Peer{Addresses: r.Addresses, Roots: AuthorityOf(d.cfg.Log.DB().ReadUnwatched()).Roots(), CAHash: token.CAHash}
 	resp, err := d.cfg.CallDatacenter(ctx, peer, request)
 	switch {
 	case err != nil:

@@ -35,7 +35,7 @@ var errRateLimited = rpc.Errorf(rpc.Limited, "too many enrollment requests: try 
 func (s *Service) Enroll(ctx context.Context, _ acl.Authorizer, r *Request) (*Response, error) {
 	attempt := Attempt{Node: fmt.Sprintf("%.128s", r.Node), Source: canonicalIP(rpc.SourceOf(ctx))}
 	limiter := s.joins
-	if r.isRenewal(s.cfg.Log.DB().Read().Unwatched()) {
+	if r.isRenewal(s.cfg.Log.DB().ReadUnwatched()) {
 		limiter = s.renewals
 	}
 	if !limiter.Allow(false, attempt.Source) {

@@ -134,7 +134,7 @@ func (s *Service) incompleteRemovals(tx *state.Tx) (names []string) {
 func (s *Service) awaitEvictions(ctx context.Context) error {
 	for start := time.Now(); ; {
 		var alive []string
-		for _, r := range Evictions(s.cfg.Log.DB().Read().Unwatched()) {
+		for _, r := range Evictions(s.cfg.Log.DB().ReadUnwatched()) {
 			if m := s.member(r.Node); isAlive(m) && strings.EqualFold(m.Meta.ID, r.NodeID()) {
 				alive = append(alive, m.Name)
 			}

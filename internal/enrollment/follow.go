@@ -147,7 +147,7 @@ func (d Federator) followPromotion(ctx context.Context, resp *SyncResponse) bool
 		// Only an operator makes a datacenter the primary, and a primary does not yield to one that it has retired.
 		return resp.Term > f.Members.Term && resp.Primary != own && resp.Primary != f.Primary() && (f.IsSecondary(own) || !f.IsRetired(resp.Primary))
 	}
-	if resp == nil || !isLater(FederationOf(d.cfg.Log.DB().Read().Unwatched())) {
+	if resp == nil || !isLater(FederationOf(d.cfg.Log.DB().ReadUnwatched())) {
 		return false
 	}
 	err := d.update(ctx, func(tx *state.Tx, c *Cluster) (*Change, error) {

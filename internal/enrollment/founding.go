@@ -57,7 +57,7 @@ func (s *Service) Found(ctx context.Context, f *Founding) error {
 	if err := s.cfg.BootstrapACLs(ctx, f.ManagementToken); err != nil {
 		return err
 	}
-	policy := aclstore.NewPolicy(db.Read().Unwatched(), "lictor-ui", createdBy, UIRules)
+	policy := aclstore.NewPolicy(db.ReadUnwatched(), "lictor-ui", createdBy, UIRules)
 	if !f.IsSecondary() {
 		if _, err := s.cfg.Log.Apply(ctx, policy); err != nil {
 			return err
@@ -66,7 +66,7 @@ func (s *Service) Found(ctx context.Context, f *Founding) error {
 	if err := s.cfg.RequireFeature(ctx, Feature); err != nil {
 		return err
 	}
-	change, err := f.change(db.Read().Unwatched(), aclstore.Link{ID: policy.Policy.ID, Name: policy.Policy.Name})
+	change, err := f.change(db.ReadUnwatched(), aclstore.Link{ID: policy.Policy.ID, Name: policy.Policy.Name})
 	if err == nil {
 		_, err = s.cfg.Log.Apply(ctx, change)
 	}

@@ -39,7 +39,7 @@ func (s *Service) RecordLeaves(ctx context.Context) {
 }
 
 func (s *Service) recordLeaves(ctx context.Context) error {
-	if s.planLeaves(s.cfg.Log.DB().Read().Unwatched()) == nil { // usually, so it takes no lock
+	if s.planLeaves(s.cfg.Log.DB().ReadUnwatched()) == nil { // usually, so it takes no lock
 		return nil
 	}
 	return s.write(ctx, exclusive, func(tx *state.Tx) (*Change, error) { return s.planLeaves(tx), nil })

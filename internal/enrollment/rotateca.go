@@ -53,7 +53,7 @@ func (s *Service) RotateCA(ctx context.Context, az acl.Authorizer, r *RotateRequ
 		})
 		if err == nil {
 			s.cfg.Logger.Info("completed a step of the agent CA rotation", "step", r.Step, "accessor", az.Accessor())
-			return rotated(s.cfg.Log.DB().Read().Unwatched())
+			return rotated(s.cfg.Log.DB().ReadUnwatched())
 		}
 		if len(behind) == 0 || time.Since(start) >= hostsWait || retry.Sleep(ctx, hostsPoll) != nil {
 			return Rotated{}, err

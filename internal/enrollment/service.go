@@ -103,7 +103,7 @@ func (s *Service) read(ctx context.Context) (*state.Tx, *Cluster, error) {
 	if _, err := s.cfg.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, nil, err
 	}
-	tx := s.cfg.Log.DB().Read().Unwatched()
+	tx := s.cfg.Log.DB().ReadUnwatched()
 	if c := ClusterOf(tx); c != nil {
 		return tx, c, nil
 	}
@@ -120,7 +120,7 @@ func (s *Service) write(ctx context.Context, mode lockMode, plan func(*state.Tx)
 		if _, err := s.cfg.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 			return err
 		}
-		tx := s.cfg.Log.DB().Read().Unwatched()
+		tx := s.cfg.Log.DB().ReadUnwatched()
 		change, err := plan(tx)
 		if err != nil || change == nil {
 			return err

@@ -85,7 +85,7 @@ func (s *Service) identity(ctx context.Context) (*Identity, error) {
 	if err := s.RequireFeature(ctx, Feature); err != nil {
 		return nil, err
 	}
-	if id := FindIdentity(s.Log.DB().Read().Unwatched()); id != nil {
+	if id := FindIdentity(s.Log.DB().ReadUnwatched()); id != nil {
 		return id, nil
 	}
 	id, err := newIdentity(s.Datacenter)
@@ -159,7 +159,7 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, name *string) (
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return none, err
 	}
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	p := Peerings.Get(tx, *name)
 	if p == nil {
 		return none, nil

@@ -151,7 +151,7 @@ type allowanceKey struct {
 func (l *Limiter) claimOf(r *Request, accessor string) claim {
 	class, subject := r.Traits.Class, ""
 	if c, ok := r.Args.(Classifier); ok {
-		class, subject = c.Classify(l.db.Read().Unwatched())
+		class, subject = c.Classify(l.db.ReadUnwatched())
 	}
 	switch {
 	case class == rpc.ClassOperator:

@@ -92,7 +92,7 @@ func NewLimiter(db *state.DB, tally *Tally) *Limiter {
 
 // Active reports whether any token quota exists. Without any quota, it neither locks nor allocates.
 func (l *Limiter) Active() bool {
-	return !Table.Empty(l.db) && Table.Last(l.db.Read().Unwatched(), "token") != nil
+	return !Table.Empty(l.db) && Table.Last(l.db.ReadUnwatched(), "token") != nil
 }
 
 // A Permit holds the slots of an admitted blocking query. Nil holds none.
@@ -123,7 +123,7 @@ type tokenQuotas struct {
 // tokenQuotas finds a token's quotas. The accessor "" is the anonymous token.
 func (l *Limiter) tokenQuotas(accessor string) tokenQuotas {
 	accessor = strings.ToLower(cmp.Or(accessor, anonymousID))
-	tx := l.db.Read().Unwatched()
+	tx := l.db.ReadUnwatched()
 	if own := slices.Collect(Table.Each(tx, "token", state.Key(accessor))); len(own) > 0 {
 		return tokenQuotas{accessor, own, true}
 	}
@@ -237,7 +237,7 @@ func (l *Limiter) usage() map[string]Usage {
 
 // Statuses returns every quota, sorted by name, with its replicated usage and the requests that this server has counted.
 func (l *Limiter) Statuses() []Status {
-	tx, usage, all := l.db.Read().Unwatched(), l.usage(), []Status{}
+	tx, usage, all := l.db.ReadUnwatched(), l.usage(), []Status{}
 	for q := range Table.All(tx) {
 		s := Status{Quota: *q}
 		if a := Keys.Accounts.Get(tx, q.Name); a != nil {

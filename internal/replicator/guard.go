@@ -37,7 +37,7 @@ func (g *Guard) Check(ctx context.Context, s Source, origin *Origin) error {
 	if origin != nil && origin.Cluster == "" {
 		return rpc.Errorf(rpc.NoLeader, "datacenter %q is a new cluster that has no ID yet", s.Datacenter)
 	}
-	tx := g.Log.DB().Read().Unwatched()
+	tx := g.Log.DB().ReadUnwatched()
 	before := origins.Get(tx, s.key())
 	if before != nil && origin != nil && origin.replaces(before.Origin) {
 		return g.stop(s, before.Origin, *origin)
@@ -89,7 +89,7 @@ func (g *Guard) Accept(ctx context.Context, az acl.Authorizer, q *AcceptRequest)
 	}
 	var cmd SetOrigins
 	var accepted Accepted
-	for row := range origins.All(g.Log.DB().Read().Unwatched()) {
+	for row := range origins.All(g.Log.DB().ReadUnwatched()) {
 		if origin, ok := g.stopped(row); ok && row.Source.Datacenter == q.Source {
 			cmd.Set = append(cmd.Set, SourceOrigin{row.Source, origin})
 			accepted.Sources = append(accepted.Sources, AcceptedSource{row.Source.Role, origin.Cluster, row.Origin.Cluster})
@@ -118,7 +118,7 @@ func (g *Guard) Run(ctx context.Context) {
 	clear(g.refused) // an earlier leadership's view of the sources must not be accepted
 	g.mu.Unlock()
 	for ctx.Err() == nil {
-		for row := range origins.All(g.Log.DB().Read().Unwatched()) {
+		for row := range origins.All(g.Log.DB().ReadUnwatched()) {
 			if !g.Retired(ctx, row.Source) {
 				continue
 			}
@@ -133,7 +133,7 @@ func (g *Guard) Run(ctx context.Context) {
 
 // Gauges reports which of the recorded sources are stopped. Only the leader calls it.
 func (g *Guard) Gauges(emit telemetry.Emit) {
-	for row := range origins.All(g.Log.DB().Read().Unwatched()) {
+	for row := range origins.All(g.Log.DB().ReadUnwatched()) {
 		_, stopped := g.stopped(row)
 		emit("leader.replication.origin_changed", map[bool]float64{true: 1}[stopped],
 			telemetry.Label{Name: "datacenter", Value: row.Source.Datacenter}, telemetry.Label{Name: "role", Value: row.Source.Role})

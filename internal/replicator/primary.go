@@ -79,7 +79,7 @@ func (p *Primary[Z]) Fetch(ctx context.Context, az Z, q *FetchRequest) (*Rows, e
 	if err := p.readBarrier(ctx, az); err != nil {
 		return nil, err
 	}
-	rows, err := kind.fetch(p.Log.DB().Read().Unwatched(), az, q.Keys)
+	rows, err := kind.fetch(p.Log.DB().ReadUnwatched(), az, q.Keys)
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ func (r *Replicator[Z]) sync(ctx context.Context, list *Listing) error {
 
 // compare returns the diff of each kind, up to the first kind that fails.
 func (r *Replicator[Z]) compare(ctx context.Context, list *Listing) ([]*diff[Z], error) {
-	tx := r.Log.DB().Read().Unwatched()
+	tx := r.Log.DB().ReadUnwatched()
 	var diffs []*diff[Z]
 	for i, k := range r.Kinds {
 		d := &diff[Z]{kind: k, cursor: r.cursors[i], index: list.Kinds[i].Index, digests: map[string]string{}}

@@ -64,5 +64,5 @@ func (d *Delays) Active(key string) bool {
 
 // DelayIndex returns a Raft index up to which all lock delays have been recorded. Call it before Delays.Active; see Acquire.
 func DelayIndex(db *state.DB) uint64 {
-	return db.Read().Unwatched().Changed(kv.Entries.Name(), kv.Tombstones.Name())
+	return db.ReadUnwatched().Changed(kv.Entries.Name(), kv.Tombstones.Name())
 }

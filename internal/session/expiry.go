@@ -35,7 +35,7 @@ func (e *Expiry) Run(ctx context.Context) { e.queue.Run(ctx) }
 
 // load schedules the sessions that have no deadline yet.
 func (e *Expiry) load() {
-	for s := range Sessions.All(e.log.DB().Read().Unwatched()) {
+	for s := range Sessions.All(e.log.DB().ReadUnwatched()) {
 		if ttl := s.ttl(); ttl > 0 {
 			e.queue.Add(expiry.Item{Name: s.ID}, graceFactor*ttl)
 		}
@@ -53,7 +53,7 @@ func (e *Expiry) Reset(s *Session) bool {
 
 // due reports whether the session still exists.
 func (e *Expiry) due(i expiry.Item) bool {
-	return Find(e.log.DB().Read().Unwatched(), i.Name) != nil
+	return Find(e.log.DB().ReadUnwatched(), i.Name) != nil
 }
 
 func (e *Expiry) expire(ctx context.Context, items []expiry.Item) error {

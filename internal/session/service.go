@@ -54,7 +54,7 @@ func (s *Service) Create(ctx context.Context, az acl.Authorizer, request *Create
 	if c.Session.Node == "" {
 		return "", errNoNode
 	}
-	if n := catalog.FindNode(s.Log.DB().Read().Unwatched(), c.Session.Node); n != nil {
+	if n := catalog.FindNode(s.Log.DB().ReadUnwatched(), c.Session.Node); n != nil {
 		c.Session.Node = n.Node // ACL rules are case-sensitive, so use the stored name
 	}
 	if err := acl.Require(az, acl.Session, c.Session.Node, acl.Write); err != nil {
@@ -67,7 +67,7 @@ func (s *Service) Create(ctx context.Context, az acl.Authorizer, request *Create
 		if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 			return "", err
 		}
-		if err := s.Cluster.place(ctx, s.Log.DB().Read().Unwatched(), az, &c.Session); err != nil {
+		if err := s.Cluster.place(ctx, s.Log.DB().ReadUnwatched(), az, &c.Session); err != nil {
 			return "", err
 		}
 	}
@@ -113,7 +113,7 @@ func (s *Service) Destroy(ctx context.Context, az acl.Authorizer, d *Destroy) (b
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	anyExists := false
 	for i, id := range d.IDs {
 		d.IDs[i] = NormalizeID(id)
@@ -139,7 +139,7 @@ func (s *Service) Renew(ctx context.Context, az acl.Authorizer, r *Renew) (*Sess
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
-	found := Find(s.Log.DB().Read().Unwatched(), NormalizeID(r.ID))
+	found := Find(s.Log.DB().ReadUnwatched(), NormalizeID(r.ID))
 	if found == nil {
 		return nil, errNotFound(r.ID)
 	}
@@ -187,7 +187,7 @@ func (s *Service) Lock(ctx context.Context, az acl.Authorizer, l *Lock) (bool, e
 
 // alreadyHolds reports whether l would succeed and change nothing, so that it needs no Raft entry.
 func (s *Service) alreadyHolds(ctx context.Context, l *Lock) (bool, error) {
-	repeats := func() bool { return l.repeats(kv.Entries.Get(s.Log.DB().Read().Unwatched(), l.Key)) }
+	repeats := func() bool { return l.repeats(kv.Entries.Get(s.Log.DB().ReadUnwatched(), l.Key)) }
 	if l.TTL != "" || !repeats() {
 		return false, nil
 	}

@@ -91,20 +91,25 @@ func (db *DB) IsEmpty() bool {
 }
 
 // Read starts a read transaction on the current state. It does not block writers and need not be closed.
-func (db *DB) Read() *Tx { return db.startRead(new(Tx)) }
+func (db *DB) Read() *Tx { return db.startRead(new(Tx), true) }
+
+// ReadUnwatched is Read for a transaction that adds no watches.
+func (db *DB) ReadUnwatched() *Tx { return db.startRead(new(Tx), false) }
 
 // ReadFor is Read on behalf of a caller. Each lookup and row counts towards w, and so may wait for a turn or unwind: see
 // fairqueue.Queue.Do.
-func (db *DB) ReadFor(w *fairqueue.Work) *Tx { return db.startRead(&Tx{work: w}) }
+func (db *DB) ReadFor(w *fairqueue.Work) *Tx { return db.startRead(&Tx{work: w}, true) }
 
 // startRead points tx at the current state. Its callers are inlined, so a Tx that does not escape stays on the stack.
-func (db *DB) startRead(tx *Tx) *Tx {
+func (db *DB) startRead(tx *Tx, watched bool) *Tx {
 	db.publishMu.RLock()
 	defer db.publishMu.RUnlock()
 	g := db.live.Load()
 	tx.db, tx.roots = db, *g.roots.Load()
 	tx.version, tx.applied = db.version, db.applied
-	tx.watch = &WatchSet{abandoned: g.abandoned}
+	if watched {
+		tx.watch = &WatchSet{abandoned: g.abandoned}
+	}
 	return tx
 }
 

@@ -70,7 +70,7 @@ func (tx *Tx) Watch() *WatchSet { return tx.watch }
 
 // Unwatched returns a Tx on the same state that adds no watches. Use it when one watched index covers all further reads.
 func (tx *Tx) Unwatched() *Tx {
-	if tx.edit != nil {
+	if tx.watch == nil {
 		return tx
 	}
 	return &Tx{db: tx.db, roots: tx.roots, version: tx.version, applied: tx.applied, index: tx.index, work: tx.work}

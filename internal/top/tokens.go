@@ -18,7 +18,7 @@ func StoredToken(db *state.DB, secret string) (accessor, description string) {
 	if secret == "" {
 		return aclstore.AnonymousID, "Anonymous Token"
 	}
-	if t := aclstore.Tokens.First(db.Read().Unwatched(), "secret", state.Key(secret)); t != nil {
+	if t := aclstore.Tokens.First(db.ReadUnwatched(), "secret", state.Key(secret)); t != nil {
 		return t.AccessorID, t.Description
 	}
 	return "", ""

@@ -78,7 +78,7 @@ func validateCatalogVerb(kind, verb string) error {
 // nodeNameAfter returns the name of the node that has this ID once ops have run, or "". The ID is resolved before the
 // transaction is logged because ACLs and Apply both work on names.
 func (s *Service) nodeNameAfter(ops Ops, id string) (name string) {
-	if stored := catalog.FindNodeByID(s.Log.DB().Read().Unwatched(), id); stored != nil {
+	if stored := catalog.FindNodeByID(s.Log.DB().ReadUnwatched(), id); stored != nil {
 		name = stored.Node
 	}
 	for i := range ops {
@@ -202,7 +202,7 @@ func (s *Service) authorize(az acl.Authorizer, op *Op, written map[instanceName]
 	case op.Check != nil:
 		return s.authorizeCheck(az, op.Check, written)
 	case op.Session != nil:
-		if old := session.Find(s.Log.DB().Read().Unwatched(), op.Session.Session.ID); old != nil {
+		if old := session.Find(s.Log.DB().ReadUnwatched(), op.Session.Session.ID); old != nil {
 			return old.RequireWrite(az)
 		}
 	}
@@ -239,7 +239,7 @@ func (s *Service) authorizeNode(az acl.Authorizer, op *NodeOp) error {
 func (s *Service) authorizeService(az acl.Authorizer, op *ServiceOp) error {
 	switch op.Verb {
 	case Get:
-		old := catalog.FindInstance(s.Log.DB().Read().Unwatched(), op.Node, op.Service.ID)
+		old := catalog.FindInstance(s.Log.DB().ReadUnwatched(), op.Node, op.Service.ID)
 		if old == nil {
 			return authorizeMissingRow(az, op.Node, cmp.Or(op.Service.Service, op.Service.ID))
 		}
@@ -262,7 +262,7 @@ func (s *Service) authorizeCheck(az acl.Authorizer, op *CheckOp, written map[ins
 	c := &op.Check
 	switch op.Verb {
 	case Get:
-		old := catalog.FindCheck(s.Log.DB().Read().Unwatched(), c.Node, c.CheckID)
+		old := catalog.FindCheck(s.Log.DB().ReadUnwatched(), c.Node, c.CheckID)
 		if old == nil {
 			return authorizeMissingRow(az, c.Node, c.ServiceName)
 		}

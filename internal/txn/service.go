@@ -47,7 +47,7 @@ type Service struct {
 // registration returns a request that registers an instance without changing its node.
 func (s *Service) registration(node string, i *catalog.Instance) *catalog.Register {
 	r := &catalog.Register{Node: node, SkipNodeUpdate: true, Service: i}
-	if n := catalog.FindNode(s.Log.DB().Read().Unwatched(), node); n != nil {
+	if n := catalog.FindNode(s.Log.DB().ReadUnwatched(), node); n != nil {
 		r.Node = n.Node
 	}
 	return r

@@ -44,7 +44,7 @@ func (s *Service) skipFinishedDeletes(az acl.Authorizer, ops Ops) {
 // deletesMissing reports whether op deletes an instance or check that is neither stored nor written by an earlier operation,
 // and returns the service that op names.
 func (s *Service) deletesMissing(op *Op, earlier Ops) (service string, missing bool) {
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	switch {
 	case op.KV != nil || op.Node != nil:
 	case op.Service != nil:

@@ -80,7 +80,7 @@ func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Se
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	current := currentLimits(tx, in.Prefix)
 	setting := revision.Setting{Prefix: in.Prefix, MaxRevisions: cmp.Or(in.MaxRevisions, current.MaxRevisions),
 		MaxAge: cmp.Or(in.MaxAge, current.MaxAge), MaxBytes: cmp.Or(in.MaxBytes, current.MaxBytes)}
@@ -107,7 +107,7 @@ func (s *Service) hasFeature(ctx context.Context, name string) (bool, error) {
 
 // startFeatures starts the automatic features that a setting or a KV quota needs, if they are available.
 func (s *Service) startFeatures(ctx context.Context) error {
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	if revision.AwaitsUndo(tx) {
 		if err := s.start(ctx, UndoFeature, &StartUndo{time.Now().UnixNano()}); err != nil {
 			return err
@@ -181,7 +181,7 @@ func (s *Service) Disable(ctx context.Context, az acl.Authorizer, c *Disable) (b
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
-	if revision.SettingAt(s.Log.DB().Read().Unwatched(), c.Prefix) == nil {
+	if revision.SettingAt(s.Log.DB().ReadUnwatched(), c.Prefix) == nil {
 		return false, rpc.Errorf(rpc.NotFound, "prefix %q has no KV history setting", c.Prefix)
 	}
 	return s.apply(ctx, c)
@@ -237,10 +237,10 @@ func (s *Service) apply(ctx context.Context, cmd state.Command) (bool, error) {
 
 // Run removes revisions that exceed their maximum age, and warns of evictions, until ctx is done. The leader runs it.
 func (s *Service) Run(ctx context.Context) {
-	evictions := newEvictionLog(s.Logger, s.Log.DB().Read().Unwatched())
+	evictions := newEvictionLog(s.Logger, s.Log.DB().ReadUnwatched())
 	for retry.Sleep(ctx, pruneInterval) == nil {
 		s.Upgrade(ctx)
-		evictions.check(s.Log.DB().Read().Unwatched())
+		evictions.check(s.Log.DB().ReadUnwatched())
 		if err := s.prune(ctx, time.Now().UnixNano()); err != nil && ctx.Err() == nil {
 			s.Logger.Warn("failed to remove expired KV revisions", "error", err)
 		}
@@ -249,7 +249,7 @@ func (s *Service) Run(ctx context.Context) {
 
 func (s *Service) prune(ctx context.Context, now int64) error {
 	for {
-		tx := s.Log.DB().Read().Unwatched()
+		tx := s.Log.DB().ReadUnwatched()
 		if !slices.ContainsFunc(revision.Settings(tx), func(s *revision.Setting) bool { return s.HasExpired(tx, now) || s.HasEndedHold(tx, now) }) {
 			return nil
 		}

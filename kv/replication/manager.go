@@ -85,7 +85,7 @@ func (m *Manager) Run(ctx context.Context) {
 		m.mu.Unlock()
 		restored := m.Log.DB().Read().Watch() // fires on a snapshot restore, which may remove both rules and replicated keys
 		c := configureFor(feeds)
-		if !c.applied(m.Log.DB().Read().Unwatched()) {
+		if !c.applied(m.Log.DB().ReadUnwatched()) {
 			if m.Agreed != nil && !m.Agreed(ctx) {
 				m.awaitAgreement(ctx, feeds, restored)
 				continue
@@ -116,7 +116,7 @@ const agreementInterval = time.Second
 // local keys, so the election of one misconfigured server must not start it.
 func (m *Manager) awaitAgreement(ctx context.Context, feeds []Feed, restored *state.WatchSet) {
 	m.Logger.Warn("not changing the active kv_replication rules until most servers have the same rules as the leader")
-	tx, active := m.Log.DB().Read().Unwatched(), slices.Clone(feeds)
+	tx, active := m.Log.DB().ReadUnwatched(), slices.Clone(feeds)
 	for i := range active {
 		active[i].Rules = slices.DeleteFunc(slices.Clone(active[i].Rules), func(r Rule) bool { return !r.active(tx) })
 	}

@@ -117,7 +117,7 @@ var (
 
 // follow opens a stream from the source datacenter and applies its pages until an error occurs.
 func (w *worker) follow(ctx context.Context) error {
-	row := rules.Get(w.Log.DB().Read().Unwatched(), w.rule.key())
+	row := rules.Get(w.Log.DB().ReadUnwatched(), w.rule.key())
 	if row == nil || !row.Rule.same(w.rule) {
 		return errSuperseded
 	}
@@ -235,7 +235,7 @@ func (e *LoopError) Error() string {
 
 // applyPage writes the changes of a page in batches. next is the progress before the page.
 func (w *worker) applyPage(ctx context.Context, p *Page, next Progress) error {
-	tx := w.Log.DB().Read().Unwatched()
+	tx := w.Log.DB().ReadUnwatched()
 	var ops []Op
 	size := 0
 	for op := range w.ops(tx, p) {

@@ -144,7 +144,7 @@ func (s *Service) poll(ctx context.Context) (State, Config, error) {
 	if err != nil {
 		return State{}, Config{}, err
 	}
-	tx := s.Node.DB().Read().Unwatched()
+	tx := s.Node.DB().ReadUnwatched()
 	config := storedConfig(tx)
 	if config == nil {
 		defaults := DefaultConfig()
@@ -281,7 +281,7 @@ func (s *Service) ObservedHealth(ctx context.Context) State {
 	if err != nil || leader < 0 {
 		return State{}
 	}
-	config := storedConfig(s.Node.DB().Read().Unwatched())
+	config := storedConfig(s.Node.DB().ReadUnwatched())
 	if config == nil {
 		config = new(DefaultConfig())
 	}

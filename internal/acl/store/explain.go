@@ -55,7 +55,7 @@ func (s *Service) Explain(_ context.Context, az acl.Authorizer, req *ExplainRequ
 	if !uuidPattern.MatchString(id) {
 		return nil, errLookup("token")
 	}
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	t := tokenByAccessor(tx, id)
 	if t == nil || t.Expired(time.Now()) {
 		return nil, acl.ErrNoToken

@@ -59,12 +59,12 @@ const barrierTimeout = time.Second
 // find looks up a possibly local token. On a miss it retries after a read barrier, as the leader may have just created it.
 // Without a leader, an unknown token counts as not local.
 func (s *Service) find(ctx context.Context, by func(tx *state.Tx) *Token) *Token {
-	t := by(s.Log.DB().Read().Unwatched())
+	t := by(s.Log.DB().ReadUnwatched())
 	if t == nil && s.allowsLocalTokens() {
 		ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
 		defer cancel()
 		if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err == nil {
-			t = by(s.Log.DB().Read().Unwatched())
+			t = by(s.Log.DB().ReadUnwatched())
 		}
 	}
 	return t

@@ -125,7 +125,7 @@ func (s *Service) read(ctx context.Context) (*state.Tx, error) {
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
-	return s.Log.DB().Read().Unwatched(), nil
+	return s.Log.DB().ReadUnwatched(), nil
 }
 
 // apply commits a command and returns its typed result.
@@ -141,7 +141,7 @@ func apply[R any](ctx context.Context, s *Service, cmd state.Command) (R, error)
 // Initialize runs on the leader and creates the built-in policies and the anonymous token. In the primary datacenter, a
 // non-empty secret becomes the initial management token, and existing tokens count as a bootstrap.
 func (s *Service) Initialize(ctx context.Context, secret string) error {
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	cmd := newInitialize(tx)
 	if s.Primary != "" {
 		secret = ""
@@ -164,7 +164,7 @@ func (s *Service) Initialize(ctx context.Context, secret string) error {
 // recordImpliedBootstrap marks a primary datacenter as bootstrapped if it has tokens that a bootstrap elsewhere has led to, as after
 // the promotion of a secondary. The marker is not replicated between datacenters.
 func (s *Service) recordImpliedBootstrap(ctx context.Context) error {
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	if s.Primary != "" || BootstrapIndex(tx) > 0 || !impliesBootstrap(tx) {
 		return nil
 	}
@@ -248,7 +248,7 @@ func (s *Service) Bootstrap(ctx context.Context, _ acl.Authorizer, b *Bootstrap)
 	if err := s.recordImpliedBootstrap(ctx); err != nil { // a restore may have added tokens since Initialize
 		return nil, err
 	}
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	cmd := newInitialize(tx)
 	cmd.Once = true
 	if s.ResetIndex != nil {
@@ -278,7 +278,7 @@ func (s *Service) Bootstrap(ctx context.Context, _ acl.Authorizer, b *Bootstrap)
 	if cmd.Reset != 0 && s.ClearResetIndex != nil {
 		s.ClearResetIndex()
 	}
-	return tokenResponse(s.Log.DB().Read().Unwatched(), t), nil
+	return tokenResponse(s.Log.DB().ReadUnwatched(), t), nil
 }
 
 // tokenResponse returns a copy of a token with current link names and without dangling links.
@@ -423,7 +423,7 @@ func (s *Service) SetRole(ctx context.Context, az acl.Authorizer, c *RoleChange)
 	if err != nil {
 		return nil, err
 	}
-	return roleResponse(s.Log.DB().Read().Unwatched(), stored), nil
+	return roleResponse(s.Log.DB().ReadUnwatched(), stored), nil
 }
 
 func roleResponse(tx *state.Tx, r *Role) *Role {

@@ -59,7 +59,7 @@ func (s *Service) putToken(ctx context.Context, cmd *SetToken) (*Token, error) {
 	if err != nil {
 		return nil, err
 	}
-	return tokenResponse(s.Log.DB().Read().Unwatched(), stored), nil
+	return tokenResponse(s.Log.DB().ReadUnwatched(), stored), nil
 }
 
 // prepareNewToken validates a new token and fills in its IDs and timestamps.
@@ -247,7 +247,7 @@ func (s *Service) resolution(az acl.Authorizer, datacenter string) (*Resolution,
 	if !s.Enabled {
 		return nil, acl.ErrDisabled
 	}
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	id := az.Accessor()
 	if id == "" {
 		id = AnonymousID

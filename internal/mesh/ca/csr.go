@@ -105,7 +105,7 @@ func (s *Signer) authorizeID(az acl.Authorizer, requested *url.URL) (func(domain
 // validateWorkloadCSR checks the CSR of a service or gateway. Ingress gateways need DNS SANs, including wildcards, but no SAN
 // may match a server's name: Consul clients with auto_encrypt trust this CA when they verify servers.
 func (s *Signer) validateWorkloadCSR(csr *x509.CertificateRequest, id func(domain string) *url.URL) error {
-	expected := csrDomain(s.Log.DB().Read().Unwatched(), csr.URIs[0].Host)
+	expected := csrDomain(s.Log.DB().ReadUnwatched(), csr.URIs[0].Host)
 	if expected == "" {
 		return s.notInitialized()
 	}

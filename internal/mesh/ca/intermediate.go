@@ -48,12 +48,12 @@ func (s *Service) SignIntermediate(ctx context.Context, az acl.Authorizer, r *CS
 	if err := s.RequireFeature(ctx, Feature); err != nil {
 		return nil, err
 	}
-	if issuer, err := ActiveIssuer(s.Log.DB().Read().Unwatched()); err == nil && issuer.Intermediate != "" && issuer.key != nil {
+	if issuer, err := ActiveIssuer(s.Log.DB().ReadUnwatched()); err == nil && issuer.Intermediate != "" && issuer.key != nil {
 		if err := s.promote(ctx, issuer); err != nil {
 			return nil, err
 		}
 	}
-	return s.signForSecondary(ctx, s.Log.DB().Read().Unwatched(), csr)
+	return s.signForSecondary(ctx, s.Log.DB().ReadUnwatched(), csr)
 }
 
 func (s *Service) signForSecondary(ctx context.Context, tx *state.Tx, csr *x509.CertificateRequest) (*Intermediate, error) {

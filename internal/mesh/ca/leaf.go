@@ -111,7 +111,7 @@ func (s *Signer) SignLeaf(ctx context.Context, az acl.Authorizer, r *LeafRequest
 	if err != nil {
 		return nil, err
 	}
-	expected := csrDomain(s.Log.DB().Read().Unwatched(), csr.URIs[0].Host)
+	expected := csrDomain(s.Log.DB().ReadUnwatched(), csr.URIs[0].Host)
 	if expected == "" {
 		return nil, s.notInitialized()
 	}

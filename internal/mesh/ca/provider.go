@@ -79,7 +79,7 @@ func newState(root *Root, authority *Authority, stored *Settings) (*caState, err
 	return current, nil
 }
 
-func (s *Service) state() (*caState, error) { return loadState(s.Log.DB().Read().Unwatched()) }
+func (s *Service) state() (*caState, error) { return loadState(s.Log.DB().ReadUnwatched()) }
 
 // signingKeyID returns the SigningKeyID of the active root, or "".
 func (c *caState) signingKeyID() string {

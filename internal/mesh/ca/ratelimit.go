@@ -48,7 +48,7 @@ func (l *signLimiter) update(s *Settings) (*rate.Limiter, chan struct{}) {
 // admit fails at once if the signing rate is exceeded, and blocks while the concurrency limit is reached. The caller must call
 // release after signing.
 func (s *Signer) admit(ctx context.Context) (release func(), err error) {
-	limit, slots := s.limiter.update(settings(s.Log.DB().Read().Unwatched()))
+	limit, slots := s.limiter.update(settings(s.Log.DB().ReadUnwatched()))
 	if !limit.Allow() {
 		return nil, rpc.WithRetryAfter(errSignRate, ratelimit.Delay(limit))
 	}

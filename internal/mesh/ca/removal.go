@@ -105,7 +105,7 @@ type RootPruner struct {
 // Run is the leader task that records the final limits of retired roots. It blocks until ctx ends.
 func (p *RootPruner) Run(ctx context.Context) {
 	for ctx.Err() == nil {
-		tx := p.CA.Log.DB().Read().Unwatched()
+		tx := p.CA.Log.DB().ReadUnwatched()
 		if slices.ContainsFunc(rootsByAge(tx), func(r *Root) bool { return !r.Active && finalUse(tx, r) == nil }) {
 			if err := p.record(ctx); err != nil && ctx.Err() == nil {
 				p.Logger.Warn("failed to record the retirement of a CA root", "error", err)
@@ -123,7 +123,7 @@ func (p *RootPruner) record(ctx context.Context) error {
 	if _, err := p.CA.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return err
 	}
-	tx, command := p.CA.Log.DB().Read().Unwatched(), &RecordRootUse{}
+	tx, command := p.CA.Log.DB().ReadUnwatched(), &RecordRootUse{}
 	for root := range RootTable.All(tx) {
 		if finalUse(tx, root) != nil {
 			continue
@@ -153,7 +153,7 @@ func (p *RootPruner) SetSettings(ctx context.Context, az acl.Authorizer, c *Chan
 	if err := p.record(ctx); err != nil {
 		return false, err
 	}
-	tx := p.CA.Log.DB().Read().Unwatched()
+	tx := p.CA.Log.DB().ReadUnwatched()
 	if roots := rootsByAge(tx); len(roots) >= maxRoots && p.Supported(RemovalFeature) == nil {
 		expired := slices.DeleteFunc(roots, func(r *Root) bool { return !p.status(tx, r).Removable })
 		if err := p.CA.removeRoots(ctx, p.Logger, expired, "its certificates have expired"); err != nil {
@@ -181,7 +181,7 @@ func (p *RootPruner) Status(ctx context.Context, az acl.Authorizer, _ *struct{})
 	if _, err := p.CA.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
-	tx, all := p.CA.Log.DB().Read().Unwatched(), &RootStatuses{Roots: []RootStatus{}}
+	tx, all := p.CA.Log.DB().ReadUnwatched(), &RootStatuses{Roots: []RootStatus{}}
 	for _, root := range rootsByAge(tx) {
 		all.Roots = append(all.Roots, p.status(tx, root))
 	}
@@ -213,7 +213,7 @@ func (p *RootPruner) Remove(ctx context.Context, az acl.Authorizer, r *RemoveRoo
 	if _, err := p.CA.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
-	tx := p.CA.Log.DB().Read().Unwatched()
+	tx := p.CA.Log.DB().ReadUnwatched()
 	root := RootTable.Get(tx, state.Key(strings.ToLower(r.ID)))
 	if root == nil {
 		return nil, rpc.Errorf(rpc.NotFound, "CA root %q not found", r.ID)
@@ -309,7 +309,7 @@ func (s *Service) removeRoots(ctx context.Context, log *slog.Logger, roots []*Ro
 	command := &RemoveRoots{}
 	for _, root := range roots {
 		command.IDs = append(command.IDs, root.ID)
-		for other := range RootTable.All(s.Log.DB().Read().Unwatched()) {
+		for other := range RootTable.All(s.Log.DB().ReadUnwatched()) {
 			command.CrossSigned = append(command.CrossSigned, crossSignedBy(other, root)...)
 		}
 	}
@@ -334,7 +334,7 @@ func (s *Service) fromPrimary(tx *state.Tx, root *Root) bool {
 // they cross-signed one, because certificates under it would stay valid through them. It reports whether the active root is no
 // longer listed either, and so must be removed once it is replaced. primary must be newer than the datacenter's last intermediate.
 func (s *Service) followRemovals(ctx context.Context, log *slog.Logger, primary *Roots) (pending bool, err error) {
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	if primary.TrustDomain != TrustDomainOf(tx) {
 		return false, nil
 	}

@@ -132,7 +132,7 @@ func (r *Renewer) maintainPrimary(ctx context.Context) error {
 
 // issuer returns nil if the datacenter cannot sign.
 func (r *Renewer) issuer() *Issuer {
-	issuer, _ := ActiveIssuer(r.CA.Log.DB().Read().Unwatched())
+	issuer, _ := ActiveIssuer(r.CA.Log.DB().ReadUnwatched())
 	return issuer
 }
 

@@ -16,7 +16,7 @@ import (
 // nextRoot returns the root and key that a configuration rotates to, or nil if the active root stays.
 func (s *Service) nextRoot(f *providerConfig, crossSign bool) (*Initialize, error) {
 	supplied := f.key != "" || f.cert != ""
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	// The API never returns a supplied key, so writing back an unchanged key type must not replace that root.
 	if !supplied && f.spec == settings(tx).keySpec() {
 		return nil, nil
@@ -97,7 +97,7 @@ func (i *Issuer) crossSign(next *Root) ([]string, error) {
 
 // promote gives a former secondary datacenter its own root in the same trust domain, since nobody can renew its intermediate.
 func (s *Service) promote(ctx context.Context, old *Issuer) error {
-	current := settings(s.Log.DB().Read().Unwatched())
+	current := settings(s.Log.DB().ReadUnwatched())
 	next, err := (&providerConfig{Settings: *current, spec: current.keySpec()}).root(old.root.ExternalTrustDomain, time.Now())
 	if err != nil {
 		return err

@@ -149,7 +149,7 @@ func (s *Service) Settings(ctx context.Context, az acl.Authorizer, _ *struct{}) 
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	if err := s.notStarted(tx); err != nil {
 		return nil, err
 	}

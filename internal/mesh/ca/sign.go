@@ -240,7 +240,7 @@ func (s *Signer) issue(ctx context.Context, csr *x509.CertificateRequest, id fun
 			s.OnFailure()
 		}
 	}()
-	tx := s.Log.DB().Read().Unwatched()
+	tx := s.Log.DB().ReadUnwatched()
 	current, err := s.signingState(tx)
 	if err != nil {
 		return nil, err

@@ -26,7 +26,7 @@ func (s *Service) notStarted(tx *state.Tx) error {
 
 // notInitialized returns the error for a request that needs a root while there is none.
 func (s *Service) notInitialized() error {
-	if err := s.notStarted(s.Log.DB().Read().Unwatched()); err != nil {
+	if err := s.notStarted(s.Log.DB().ReadUnwatched()); err != nil {
 		return err
 	}
 	return errNotInitialized
@@ -34,7 +34,7 @@ func (s *Service) notInitialized() error {
 
 // failedToStart reports whether err has left the configured provider without a root, and retains it for the CA's endpoints.
 func (s *Service) failedToStart(err error) bool {
-	if s.notStarted(s.Log.DB().Read().Unwatched()) == nil {
+	if s.notStarted(s.Log.DB().ReadUnwatched()) == nil {
 		return false
 	}
 	s.startError.Store(&err)

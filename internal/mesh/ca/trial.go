@@ -71,7 +71,7 @@ func (s *Service) signTrial(ctx context.Context, c *caState, names *x509.Certifi
 	if err != nil {
 		return err
 	}
-	signed, err := (&Signer{Service: s}).issueWith(ctx, s.Log.DB().Read().Unwatched(), c, csr, id)
+	signed, err := (&Signer{Service: s}).issueWith(ctx, s.Log.DB().ReadUnwatched(), c, csr, id)
 	if err != nil {
 		return err
 	}

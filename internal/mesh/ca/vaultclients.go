@@ -183,7 +183,7 @@ func (s *Service) Run(ctx context.Context) {
 
 // vaultConfig returns the stored configuration, or nil unless Vault is the provider.
 func (s *Service) vaultConfig() *providerConfig {
-	if !s.Enabled || settings(s.Log.DB().Read().Unwatched()).Provider != VaultProvider {
+	if !s.Enabled || settings(s.Log.DB().ReadUnwatched()).Provider != VaultProvider {
 		return nil
 	}
 	current, err := s.state()

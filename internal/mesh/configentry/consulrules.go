@@ -103,7 +103,7 @@ func (s *Service) LintForConsul(ctx context.Context) {
 			linted = 0
 			continue
 		}
-		tx := s.Log.DB().Read().Unwatched()
+		tx := s.Log.DB().ReadUnwatched()
 		if index := max(tx.Changed(Entries.Name()), tx.Restored()); index != linted {
 			linted = index
 			s.logRejectedByConsul(ctx, tx)

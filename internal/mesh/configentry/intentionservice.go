@@ -94,7 +94,7 @@ const uuidLength = 36
 // ChangeIntention serves ChangeIntentionMethod.
 func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *ChangeIntention) (bool, error) {
 	if c.Verb != CreateIntention {
-		c.ID = storedID(s.Log.DB().Read().Unwatched(), c.ID)
+		c.ID = storedID(s.Log.DB().ReadUnwatched(), c.ID)
 	}
 	if c.ID == "" { // Apply would match an empty ID to any intention without one
 		switch {
@@ -106,7 +106,7 @@ func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *Cha
 			return false, invalidf(noSuchToDelete, "")
 		}
 	} else {
-		e, _, err := byID(s.Log.DB().Read().Unwatched(), c.ID)
+		e, _, err := byID(s.Log.DB().ReadUnwatched(), c.ID)
 		switch {
 		case err != nil:
 			return false, err
@@ -138,10 +138,10 @@ func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *Cha
 		return false, err
 	}
 	if c.Verb != DeleteIntention {
-		if err := c.admit(s.Log.DB().Read().Unwatched(), &source); err != nil {
+		if err := c.admit(s.Log.DB().ReadUnwatched(), &source); err != nil {
 			return false, err
 		}
-		if err := s.admitSourceForConsul(s.Log.DB().Read().Unwatched(), c.Destination, &source); err != nil {
+		if err := s.admitSourceForConsul(s.Log.DB().ReadUnwatched(), c.Destination, &source); err != nil {
 			return false, err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 // this check: the other kinds that can hold overrides always require mesh:write.
 func (s *Service) authorizeOverrides(az acl.Authorizer, name string, requested *ServiceSettings) error {
 	var existing []catalog.Override
-	if old := Find(s.Log.DB().Read().Unwatched(), ServiceDefaults, name); old != nil {
+	if old := Find(s.Log.DB().ReadUnwatched(), ServiceDefaults, name); old != nil {
 		content, err := old.Content()
 		if err != nil {
 			return err

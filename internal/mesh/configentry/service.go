@@ -75,11 +75,11 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 		}
 	}
 	if !p.Missing { // bootstrap entries may come in any order
-		if err := (&entryView{tx: s.Log.DB().Read().Unwatched()}).checkDependencies(&p.Entry, c); err != nil {
+		if err := (&entryView{tx: s.Log.DB().ReadUnwatched()}).checkDependencies(&p.Entry, c); err != nil {
 			return false, err
 		}
 	}
-	inheritStatus(s.Log.DB().Read().Unwatched(), &p.Entry, c)
+	inheritStatus(s.Log.DB().ReadUnwatched(), &p.Entry, c)
 	if err := p.Entry.setContent(c); err != nil {
 		return false, err
 	}
@@ -143,7 +143,7 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (boo
 		return false, err
 	}
 	// Apply reports a failed check-and-set for a missing entry, which to the client is as good as deleted.
-	return result.(bool) || Find(s.Log.DB().Read().Unwatched(), d.Kind, d.Name) == nil, nil
+	return result.(bool) || Find(s.Log.DB().ReadUnwatched(), d.Kind, d.Name) == nil, nil
 }
 
 func (s *Service) apply(ctx context.Context, kind string, cmd state.Command) (any, error) {
@@ -197,7 +197,7 @@ func (s *Service) Ensure(ctx context.Context, forms []map[string]any) error {
 		if err != nil {
 			return err
 		}
-		if Find(s.Log.DB().Read().Unwatched(), e.Kind, e.Name) != nil {
+		if Find(s.Log.DB().ReadUnwatched(), e.Kind, e.Name) != nil {
 			continue
 		}
 		if _, err := s.Put(ctx, acl.AllowAll(), &Put{Entry: *e, Missing: true}); err != nil {

@@ -59,7 +59,7 @@ func (b *Binder) reconcile(ctx context.Context) error {
 		return err
 	}
 	defer b.busy.Unlock()
-	tx := b.log.DB().Read().Unwatched()
+	tx := b.log.DB().ReadUnwatched()
 	var errs []error
 	for _, r := range bind(tx, time.Now().UTC()) {
 		if err := b.store(ctx, tx, r); err != nil {

@@ -46,7 +46,7 @@ type importedRow struct {
 
 func newImporter(log state.Log, p *peering.Peering) *importer {
 	in := &importer{log: log, peer: p, rows: map[string]importedRow{}, status: p.StreamStatus, addresses: p.PeerServerAddresses}
-	for e := range catalog.PeerEntries(log.DB().Read().Unwatched(), p.Name) {
+	for e := range catalog.PeerEntries(log.DB().ReadUnwatched(), p.Name) {
 		in.track(peering.InstanceOf(e), true)
 	}
 	return in
@@ -164,7 +164,7 @@ func (in *importer) untrack(keys []string) (removed []string) {
 }
 
 func (in *importer) unchanged(i *peering.Instance) bool {
-	e := catalog.FindPeerEntry(in.log.DB().Read().Unwatched(), in.peer.Name, i.Key())
+	e := catalog.FindPeerEntry(in.log.DB().ReadUnwatched(), in.peer.Name, i.Key())
 	return e != nil && e.Node.Datacenter == in.peer.Remote.Datacenter && reflect.DeepEqual(peering.InstanceOf(e), i)
 }
 

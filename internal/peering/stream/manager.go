@@ -98,7 +98,7 @@ func (m *Manager) spawn(task func(context.Context)) bool {
 	return ctx != nil
 }
 
-func (m *Manager) read() *state.Tx { return m.Log.DB().Read().Unwatched() }
+func (m *Manager) read() *state.Tx { return m.Log.DB().ReadUnwatched() }
 
 func (m *Manager) disconnect(ctx context.Context, p *peering.Peering) {
 	if current := peering.Find(m.read(), p.ID); ctx.Err() != nil || current == nil || current.Stream != p.Stream {

@@ -38,7 +38,7 @@ func (m *Manager) Monitor(ctx context.Context) {
 func (m *Manager) collect() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	tx, reported := m.Log.DB().Read().Unwatched(), map[string]int64{}
+	tx, reported := m.Log.DB().ReadUnwatched(), map[string]int64{}
 	for _, meter := range []*quota.Meter{quota.Keys, quota.Instances} {
 		for a := range meter.Accounts.All(tx) {
 			reported[a.Quota] = a.Reported

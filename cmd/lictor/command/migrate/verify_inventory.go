@@ -149,7 +149,7 @@ func (inv *inventory) importConsul(content io.Reader) error {
 		read <- err
 	}()
 	_, err = state.Builder{Tables: s.Tables, Streamed: s.Streamed, Index: importIndex}.Build(w, func(tx *state.Tx) (err error) {
-		inv.imported, err = s.Import(tx, empty.Read().Unwatched(), in)
+		inv.imported, err = s.Import(tx, empty.ReadUnwatched(), in)
 		return err
 	})
 	w.Close()

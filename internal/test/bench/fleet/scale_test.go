@@ -38,7 +38,9 @@ func BenchmarkScale(b *testing.B) {
 			servers := startCluster(b, 2, scaleConfig) // some costs arise only with a second server; a third would slow the loading
 			r := &scaleRun{b: b, smallest: smallest, meter: &costMeter{b: b, server: servers[0]},
 				data: &datacenter{b: b, leader: servers[0], nodes: nodes, mesh: setting(b, "SCALE_MESH", 1000, 2*meshUpstreams)}}
-			r.load()
+			if r.load(); os.Getenv("SCALE_LOAD") != "" {
+				return
+			}
 			if !writesOnly {
 				r.measureReads(r.data.reads())
 				r.measureWatchedLists()
@@ -108,9 +110,11 @@ func (r *scaleRun) report(row row) {
 
 func (r *scaleRun) load() {
 	before := r.meter.cpuMillis()
+	wait := r.data.leader.startProfile(r.b)
 	r.data.loadCatalog()
 	r.meter.settle()
 	r.report(row{name: "load: CPU", unit: "s", value: (r.meter.cpuMillis() - before) / 1000})
+	wait()
 	r.reportMemory("load: resident memory")
 }
 
