@@ -56,7 +56,7 @@ func appendMap(dst, b []byte) (out, rest []byte, err error) {
 		return dst, b, err
 	}
 	type pair struct{ key, value []byte }
-	pairs := make([]pair, n)
+	pairs := slices.Grow(make([]pair, 0, 32), int(n))[:n] // on the stack, except for a large map
 	for i := range pairs {
 		value, err := msgp.Skip(b)
 		if err != nil {
