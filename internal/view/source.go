@@ -60,13 +60,13 @@ type Response struct {
 	LastContact time.Duration `msg:"l"`
 	KnownLeader bool          `msg:"k"`
 	Refreshed   bool          `msg:"r,omitempty"`
-	TokenTTL    time.Duration `msg:"e,omitempty"` // until the caller's token expires; 0 if it never does
-	Unchanged   bool          `msg:"u"`           // the caller's cached result is current; there is no Body
-	Body        []byte        `msg:"b,omitempty"` // the result, as package rpc encodes it; shared, must not be changed
-	Delta       *Delta        `msg:"d,omitempty"` // replaces Body for a list
-	Digest      *Digest       `msg:"c,omitempty"` // of the content; replaces Body or Delta if the caller holds it
-	Resync      bool          `msg:"s,omitempty"` // there is no result: repeat the request with a Summary
-	Volatile    bool          `msg:"v,omitempty"` // the result can change without notice: streams poll it, and it must not be served from a cache
+	TokenTTL    time.Duration `msg:"e,omitempty"`          // until the caller's token expires; 0 if it never does
+	Unchanged   bool          `msg:"u"`                    // the caller's cached result is current; there is no Body
+	Body        []byte        `msg:"b,omitempty,zerocopy"` // the result, as package rpc encodes it; shared, must not be changed
+	Delta       *Delta        `msg:"d,omitempty"`          // replaces Body for a list
+	Digest      *Digest       `msg:"c,omitempty"`          // of the content; replaces Body or Delta if the caller holds it
+	Resync      bool          `msg:"s,omitempty"`          // there is no result: repeat the request with a Summary
+	Volatile    bool          `msg:"v,omitempty"`          // the result can change without notice: streams poll it, and it must not be served from a cache
 	// Materialized is set in a stream that is built from the events of a Consul server. A fetch would transfer the whole result, so
 	// blocking queries start from the stream's.
 	Materialized bool `msg:"m,omitempty"`
