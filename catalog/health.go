@@ -12,7 +12,8 @@ import (
 // ServiceHealth defines ServiceHealthQuery. A connect or ingress query is refused, not filtered, for a token that may not
 // read the service, unless FilterDenied is set.
 func (s *Service) ServiceHealth() ListQuery[ServiceHealth, *Entry] {
-	query := s.healthQuery()
+	query, nodes := s.healthQuery(), new(sharedNodes)
+	query.Share = func(e *Entry) { e.Node = nodes.share(e.Node) }
 	query.Authorize = func(az acl.Authorizer, q *ServiceHealth) error {
 		if q.Connect && !q.FilterDenied || q.Ingress {
 			return acl.Require(az, acl.Service, q.Service, acl.Read)

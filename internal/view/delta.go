@@ -26,12 +26,9 @@ import (
 //
 // An older server ignores Request.Deltas and sends Body.
 
-const (
-	// historyLength is how many earlier versions a result remembers. A blocking query starts with a fetch, which may
-	// overtake the stream by a version or two.
-	historyLength = 4
-	resyncFrom    = 128 << 10 // a smaller result is cheaper to send than to compare
-)
+// historyLength is how many earlier versions a result remembers. A blocking query starts with a fetch, which may
+// overtake the stream by a version or two.
+const historyLength = 4
 
 // A heldResult is a result that another agent may hold. list is nil if its rows are unknown.
 type heldResult struct {
@@ -199,7 +196,7 @@ func (to *recipient) delta(w *fairqueue.Work, r *Result) (d *Delta, err error) {
 		d.Patch, err = rows.PatchFrom(base.rows(), to.fields)
 	case to.summary != nil:
 		d.Patch, err = rows.PatchFor(to.summary)
-	case to.hasRows && rows.Size() >= resyncFrom:
+	case to.hasRows && rows.Size() >= rowset.LargeSize:
 		return nil, nil
 	default:
 		d.Full = true

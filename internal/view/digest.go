@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/view/rowset"
 )
 
 // The first byte that a Digest covers. It keeps a body from matching rows, and rows from matching with another Delta.Filtered.
@@ -47,7 +48,7 @@ func (to *recipient) identify(w *fairqueue.Work, r *Result, p *Response, size in
 	if !to.wantsDigest || r.version == to.version || (r.list != nil && !to.deltas) {
 		return nil
 	}
-	if r.list == nil || r.digest.Load() != nil || r.list.rows().UndigestedSize() <= max(2*size, resyncFrom) {
+	if r.list == nil || r.digest.Load() != nil || r.list.rows().UndigestedSize() <= max(2*size, rowset.LargeSize) {
 		p.Digest, err = r.contentDigest(w)
 	}
 	return err

@@ -120,6 +120,7 @@ func (v *Views) trimRetained(retained []candidate) (total usage) {
 // the rest as eviction candidates, but evicts one above MaxBytes at once, so that it does not push out all others.
 func (v *Views) pinWatched() (retained, others []candidate) {
 	var pinned, grace usage
+	others = make([]candidate, 0, max(0, v.count.Load()))
 	now, graceLimit := v.clock(), usage{v.MaxEntries, v.graceBytes()}
 	for _, value := range v.entries.Range {
 		entry := value.(evictable)

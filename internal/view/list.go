@@ -70,6 +70,8 @@ type sharedList struct {
 	refs atomic.Int64 // changed under Views.listsMu
 
 	outdated atomic.Bool // countOutdated found the rows to be older than the state
+	costly   atomic.Bool // an evaluation has cost as much as a large result
+	borrowed readMark    // by a read without an entry of its own
 
 	mu     fairqueue.Mutex // guards changes of the fields below
 	source rowSource
@@ -110,6 +112,7 @@ func (v *Views) borrowList(q *listQuery, az acl.Authorizer, k key) *sharedList {
 	s := v.lists[k] // no list has a filter in its key, unless its source applies it
 	if s != nil {
 		s.refs.Add(1)
+		s.borrowed.set(v)
 	}
 	v.listsMu.Unlock()
 	if s != nil && !s.isSmallAndReadable(az) {
@@ -121,7 +124,7 @@ func (v *Views) borrowList(q *listQuery, az acl.Authorizer, k key) *sharedList {
 
 func (s *sharedList) isSmallAndReadable(az acl.Authorizer) bool {
 	rows := s.rows.Load()
-	if rows == nil || rows.Total() > maxBorrowedRows || rows.Size() >= resyncFrom {
+	if rows == nil || rows.Total() > maxBorrowedRows || rows.Size() >= rowset.LargeSize {
 		return false
 	}
 	for row := range rows.All() {
@@ -154,9 +157,13 @@ func (s *sharedList) refresh(w *fairqueue.Work, r *Result, az acl.Authorizer) (*
 	}
 	tx, version := s.views.beginEvaluation(w) // before the watch is checked, so that the rows are those of tx either way
 	if watch := s.watch.Load(); watch == nil || watch.Fired() {
+		before := w.Total()
 		next, err := s.source.Update(tx, s.last)
 		if err != nil {
 			return nil, err
+		}
+		if max(w.Total()-before, next.Rows.Size()) >= rowset.LargeSize {
+			s.costly.Store(true)
 		}
 		if s.refs.Load() > 1 {
 			s.views.supersededBytes.Add(int64(s.last.Rows.SizeNotIn(next.Rows)))

@@ -18,6 +18,7 @@ type localEntry struct {
 	shared     *sharedList    // nil unless the query is a list
 	oneOff     bool           // the entry serves one read and is never cached
 	cachedRead atomic.Bool    // a cached read has used the entry; affects only Answer.Hit
+	read       readMark
 
 	evaluating fairqueue.Mutex  // held during an evaluation; guards visible
 	visible    rowset.Selection // the rows of shared that az may read and that match the filter
@@ -40,6 +41,7 @@ func (v *Views) localEntryFor(def *query, az acl.Authorizer, args any, mayBeOneO
 	if found, ok := v.entries.Load(k); ok {
 		e := found.(*localEntry)
 		e.markUsed()
+		e.read.set(v)
 		return e
 	}
 	e := &localEntry{slot: slot{views: v, key: k, query: def}, az: az}
@@ -57,7 +59,9 @@ func (v *Views) localEntryFor(def *query, az acl.Authorizer, args any, mayBeOneO
 	if def.list != nil {
 		e.shared = v.acquireList(def.list, az, e.key)
 	}
+	e.read.set(v)
 	winner := v.add(e.key, e, e.keySize).(*localEntry)
+	v.scheduleSweep()
 	if winner != e && e.shared != nil {
 		e.shared.unref()
 	}

@@ -114,7 +114,7 @@ func TestCacheCountsWhatItHolds(t *testing.T) {
 			serve(f, kv.GetQuery, fmt.Sprint(i), kv.Get{Key: fmt.Sprint(i)}, i)
 		},
 		"outdated lists": func(f *memoryFixture, i int) {
-			f.register(0, strings.Repeat(fmt.Sprint(i%10), 30_000))
+			f.register(0, strings.Repeat(fmt.Sprint(i%10), rowset.LargeSize)) // a small list would be released
 			time.Sleep(time.Minute)
 			health(f, notID(i), i)
 		},

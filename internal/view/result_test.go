@@ -67,7 +67,7 @@ func TestHit(t *testing.T) {
 		check("plain read again", view.Options{}, false, false)
 		s.put(t, "a", "2")
 		check("after a write", cached, false, true)
-		time.Sleep(time.Hour)
+		time.Sleep(5 * time.Minute)
 		check("after the subscription has ended", cached, true, false)
 		s.link.disconnect()
 		check("during an outage", cached, true, true)

@@ -111,6 +111,9 @@ type Views struct {
 	forwardedUpTo atomic.Uint64 // the highest Raft index of a result that forward has returned
 	lastIdleSweep atomic.Int64  // when closeIdleStreams last ran, by clock
 
+	sweeps         atomic.Int64 // how often sweep has run
+	sweepScheduled atomic.Bool
+
 	lastOutdatedCheck atomic.Int64 // when countOutdated last ran, by clock
 	supersededBytes   atomic.Int64 // dropped by shared lists since that check; other entries may still hold them
 }

@@ -28,6 +28,7 @@ type Work struct {
 	caller Caller
 
 	cost       int       // since the last checkpoint
+	earlier    int       // the cost before that
 	held       *Mutex    // the one that was locked last
 	turnStart  time.Time // valid while seated
 	waitTime   time.Duration
@@ -49,6 +50,9 @@ func (w *Work) Count(cost int) {
 		w.checkpoint()
 	}
 }
+
+// Total returns the sum of the costs that Count has received.
+func (w *Work) Total() int { return w.earlier + w.cost }
 
 // Waited returns how long the work has waited for turns and mutexes, and whether it has waited at all.
 func (w *Work) Waited() (time.Duration, bool) {
@@ -74,7 +78,7 @@ func (w *Work) abandoned() bool {
 }
 
 func (w *Work) checkpoint() {
-	w.cost = 0
+	w.earlier, w.cost = w.earlier+w.cost, 0
 	if w.caller.Lane == Exempt || w.finished {
 		return
 	}

@@ -67,6 +67,8 @@ type Shape[T rowset.Value, R any] struct {
 	Key func(T) string
 	// Member is set if the result is a JSON object instead of an array. It returns a row's name and content.
 	Member func(T) (name string, content any)
+	// Share is rowset.Format.Share, and may be nil.
+	Share func(T)
 }
 
 // Listing returns the shape of an acl.Listing.
@@ -83,6 +85,9 @@ func (s Shape[T, R]) Empty() *rowset.Set {
 	f := &rowset.Format{New: func() rowset.Value { return reflect.New(reflect.TypeFor[T]().Elem()).Interface().(T) }}
 	if s.Member != nil {
 		f.Member = func(v rowset.Value) (string, any) { return s.Member(v.(T)) }
+	}
+	if s.Share != nil {
+		f.Share = func(v rowset.Value) { s.Share(v.(T)) }
 	}
 	return rowset.Empty(f)
 }

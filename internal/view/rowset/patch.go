@@ -103,19 +103,27 @@ func (w *patchWriter) finish() (Patch, error) {
 	return w.patch, w.err
 }
 
-// Snapshot returns a patch that turns any set into s. It is encoded once and shared. work may be nil.
+// Snapshot returns a patch that turns any set into s. It is encoded once and shared, that of a small set only until the next
+// garbage collection. work may be nil.
 func (s *Set) Snapshot(work *fairqueue.Work) (Patch, error) {
 	s.encoding.Lock(work)
 	defer s.encoding.Unlock(work)
 	if cached := s.snapshot.Load(); cached != nil {
 		return *cached, nil
 	}
+	if block := s.block.load(); block != nil {
+		return Patch{block}, nil
+	}
 	space := borrowBlock(min(s.size, blockSize))
 	defer blockBuffers.Put(space)
 	w := patchWriter{block: space.AvailableBuffer(), work: work}
 	w.replace(s, Range{})
 	patch, err := w.finish()
-	if err == nil {
+	switch {
+	case err != nil:
+	case s.size < LargeSize && len(patch) == 1:
+		s.block.store(patch[0])
+	default:
 		s.snapshot.Store(&patch)
 	}
 	return patch, err
@@ -304,5 +312,9 @@ func (r *patchReader) addRow(key string, packed []byte) error {
 	}
 	row := &Row{Key: key, Value: r.base.format.New()}
 	e.Rows = append(e.Rows, row)
-	return rpc.Decode(packed, row.Value)
+	err := rpc.Decode(packed, row.Value)
+	if share := r.base.format.Share; share != nil && err == nil {
+		share(row.Value)
+	}
+	return err
 }

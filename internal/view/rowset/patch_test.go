@@ -11,7 +11,7 @@ import (
 
 type slowValue struct{ encodings atomic.Int64 }
 
-func (v *slowValue) Msgsize() int { return 1 }
+func (v *slowValue) Msgsize() int { return rowset.LargeSize }
 
 func (v *slowValue) MarshalMsg(b []byte) ([]byte, error) {
 	v.encodings.Add(1)
@@ -33,5 +33,15 @@ func TestConcurrentSubscribersShareOneSnapshot(t *testing.T) {
 	subscribers.Wait()
 	if n := value.encodings.Load(); n != 1 {
 		t.Errorf("the row was encoded %d times", n)
+	}
+}
+
+func TestOnlyLargeSetsKeepTheirSnapshot(t *testing.T) {
+	for _, set := range []*rowset.Set{filled(10), filled(5000)} {
+		before := set.Footprint()
+		must(set.Snapshot(nil))
+		if kept, large := set.Footprint() > before, set.Size() >= rowset.LargeSize; kept != large {
+			t.Errorf("a set of %d bytes keeps its snapshot: %t", set.Size(), kept)
+		}
 	}
 }

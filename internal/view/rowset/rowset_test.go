@@ -171,7 +171,7 @@ func BenchmarkChangeAndCompress(b *testing.B) {
 }
 
 func TestSupersededSetDropsItsSnapshot(t *testing.T) {
-	old := filled(100)
+	old := filled(5000)
 	bare := old.Footprint()
 	must(old.Snapshot(nil))
 	old.Update(put(&kv.Entry{Key: "new"}))

@@ -90,6 +90,8 @@ func (r *Row) equal(other *Row) bool {
 type Format struct {
 	// New returns an empty value to decode into.
 	New func() Value
+	// Share, if set, may replace parts of a decoded value with equal ones that other rows have.
+	Share func(Value)
 	// Member is set if the result is a JSON object instead of an array. It returns a row's name and content.
 	Member func(Value) (name string, content any)
 }
@@ -140,6 +142,9 @@ func (c *chunk) footprint() int {
 	return n
 }
 
+// LargeSize is the encoded size from which a result is worth keeping and comparing. A smaller one is cheaper to build and send again.
+const LargeSize = 128 << 10
+
 // A Set is one version of a list result. It is safe for concurrent use.
 type Set struct {
 	format *Format
@@ -152,8 +157,9 @@ type Set struct {
 
 	generation uint64 // how many updates led to this version
 
-	body     weakBytes // the uncompressed JSON, if it fits in one Part
-	snapshot atomic.Pointer[Patch]
+	body     weakBytes                   // the uncompressed JSON, if it fits in one Part
+	snapshot atomic.Pointer[Patch]       // of a large set
+	block    weakBytes                   // the snapshot of a small set
 	delta    atomic.Pointer[cachedPatch] // the last small result of PatchFrom
 	encoding fairqueue.Mutex             // lets agents that subscribe together share one snapshot
 }
