@@ -97,6 +97,7 @@ type Views struct {
 	useClock atomic.Uint64 // orders lookups for eviction; only a new entry advances it, so that cache hits need not write
 
 	leaderCheck leaderCheck
+	sweeper     sweeper
 	fetching    atomic.Int64 // transfers without a grant; see fetcher.send
 
 	listsMu   sync.Mutex // guards lists
@@ -110,9 +111,6 @@ type Views struct {
 	idleStreams   atomic.Int64  // subscriptions without waiters
 	forwardedUpTo atomic.Uint64 // the highest Raft index of a result that forward has returned
 	lastIdleSweep atomic.Int64  // when closeIdleStreams last ran, by clock
-
-	sweeps         atomic.Int64 // how often sweep has run
-	sweepScheduled atomic.Bool
 
 	lastOutdatedCheck atomic.Int64 // when countOutdated last ran, by clock
 	supersededBytes   atomic.Int64 // dropped by shared lists since that check; other entries may still hold them
