@@ -17,8 +17,8 @@ import (
 // handler turns the RPCs of other agents into requests for the chain, and counts them when they end.
 type handler struct{ server *Server }
 
-func incoming(in *rpc.Request, k kind, traits *rpc.Traits) request {
-	return request{Header: in.Header, kind: k, traits: traits, peer: &in.Peer, call: in, encoded: in.Args}
+func incoming(in *rpc.Request, k kind, traits *rpc.Traits) *request {
+	return &request{Header: in.Header, kind: k, traits: traits, peer: &in.Peer, call: in, encoded: in.Args}
 }
 
 // Call implements rpc.Handler.
@@ -31,7 +31,7 @@ func (rh *handler) Call(ctx context.Context, in *rpc.Request) (reply []byte, err
 	} else if e, err := s.Registry.Find(in.Method); err == nil {
 		r.endpoint, r.traits, r.types = e, &e.Traits, e.Types
 	}
-	err = s.receive(ctx, &r)
+	err = s.receive(ctx, r)
 	switch {
 	case err != nil:
 	case r.kind == kindQuery:
@@ -39,7 +39,7 @@ func (rh *handler) Call(ctx context.Context, in *rpc.Request) (reply []byte, err
 	case r.endpoint == nil:
 		err = rpc.Unknown("method", in.Method)
 	default:
-		reply, err = s.route(ctx, &r)
+		reply, err = s.route(ctx, r)
 	}
 	r.countCall(s.Meter, len(in.Args)+len(reply))
 	s.count.finished(ctx, err)
@@ -77,11 +77,11 @@ func (rh *handler) fetch(ctx context.Context, in *rpc.Request, q *view.Request) 
 	return p.MarshalMsg(in.Reply.Space())
 }
 
-// Stream implements rpc.Handler.
-func (rh *handler) Stream(ctx context.Context, in *rpc.Request, send func([]byte) error) error {
-	s := rh.server
-	r := incoming(in, kindStream, &unknownTraits)
-	serve := func(context.Context, *rpc.Request, func([]byte) error) error { return rpc.Unknown("stream", in.Method) }
+// findStream returns the request and the function that serves it. As a separate function it keeps the request off the stack, which lets
+// the stack of a waiting stream shrink to 8 KiB.
+func (rh *handler) findStream(in *rpc.Request) (r *request, serve func(context.Context, *rpc.Request, func([]byte) error) error) {
+	r = incoming(in, kindStream, &unknownTraits)
+	serve = func(context.Context, *rpc.Request, func([]byte) error) error { return rpc.Unknown("stream", in.Method) }
 	switch in.Method {
 	case followTraits.Name:
 		r.kind, r.traits, serve = kindQuery, &followTraits, rh.streamQuery
@@ -90,7 +90,14 @@ func (rh *handler) Stream(ctx context.Context, in *rpc.Request, send func([]byte
 	case followKVTraits.Name:
 		r.traits, serve = &followKVTraits, rh.streamKV
 	}
-	err := s.receive(ctx, &r)
+	return r, serve
+}
+
+// Stream implements rpc.Handler.
+func (rh *handler) Stream(ctx context.Context, in *rpc.Request, send func([]byte) error) error {
+	s := rh.server
+	r, serve := rh.findStream(in)
+	err := s.receive(ctx, r)
 	if t := r.startTrace(ctx, s.Meter); t != nil {
 		defer t.End()
 		t.Block()
@@ -103,7 +110,7 @@ func (rh *handler) Stream(ctx context.Context, in *rpc.Request, send func([]byte
 	case r.kind == kindQuery:
 		err = serve(ctx, in, send)
 	default:
-		err = s.runStream(ctx, &r, send, func(send func([]byte) error) error { return serve(ctx, in, send) })
+		err = s.runStream(ctx, r, send, func(send func([]byte) error) error { return serve(ctx, in, send) })
 	}
 	s.count.finished(ctx, err)
 	return err
@@ -158,11 +165,11 @@ func (rh *handler) Transfer(ctx context.Context, in *rpc.Request, body io.Reader
 	serve := func() error { return rpc.Unknown("transfer", in.Method) }
 	switch in.Method {
 	case saveTraits.Name:
-		r.traits, serve = &saveTraits, func() error { return rh.serveSave(ctx, &r, reply) }
+		r.traits, serve = &saveTraits, func() error { return rh.serveSave(ctx, r, reply) }
 	case restoreTraits.Name:
-		r.traits, serve = &restoreTraits, func() error { return s.restore(ctx, &r, body, reply) }
+		r.traits, serve = &restoreTraits, func() error { return s.restore(ctx, r, body, reply) }
 	}
-	err := s.receive(ctx, &r)
+	err := s.receive(ctx, r)
 	if t := r.startTrace(ctx, s.Meter); t != nil {
 		defer t.End()
 		body, reply = io.TeeReader(body, t), io.MultiWriter(reply, t)
