@@ -117,6 +117,9 @@ func (h *host) update(change func(*enroll.Host) error) error {
 // and the enrolled agent without its data_dir. It ignores errors, because not every system can sync a file that is open for reading.
 func syncConfigFiles(dir string) {
 	for _, path := range (config.Sources{Paths: []string{dir}}).Files() {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // opening a named pipe would wait for a writer
+			continue
+		}
 		if file, err := os.Open(path); err == nil {
 			_ = file.Sync()
 			file.Close()
