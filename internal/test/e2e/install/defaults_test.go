@@ -155,10 +155,11 @@ func testUpgradeAfterPrompt(h packageHost) {
 	h.expect("cat "+defaults, edited)
 }
 
-// On a host that never had 0.6.0, its package prompts for an edited file. The manual gives the option that keeps the file.
+// On a host that never had 0.6.0, its package prompts for an edited file. The manual's rollback must have the option that keeps the file.
 func testDowngradeOfNewHost(h packageHost) {
 	h.run(h.install("9.0.0") + editDefaults)
-	h.keepsConfig(dpkg + "--force-confold -i " + h.deb("0.6.0") + "; rm " + defaults + ".dpkg-dist")
+	const option = `$(sed -n 's/.*apt install .*Dpkg::Options::=\([^ ]*\).*/\1/p' "$REPO/docs/operations/upgrade.md")`
+	h.keepsConfig(dpkg + option + " -i " + h.deb("0.6.0") + "; rm " + defaults + ".dpkg-dist")
 	h.keepsConfig(h.install("9.0.0"))
 }
 
