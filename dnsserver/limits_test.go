@@ -221,43 +221,47 @@ func TestLoadIsSpreadOverInstances(t *testing.T) {
 
 // A million nonexistent names neither exceed the cache limits nor evict a positive entry.
 func TestNegativeCacheIsBounded(t *testing.T) {
-	s := testServer(t, largeService(5, 0, false), nil)
-	known, _ := question("big.service.consul", "A").Pack()
-	s.respond(context.Background(), known, false)
-	names := 1_000_000
-	if testing.Short() {
-		names = 50_000
-	}
-	packet, _ := question("aaaaaaaa.service.consul", "A").Pack()
-	for i := range names {
-		copy(packet[13:21], fmt.Sprintf("%08x", i))
-		w, _ := inspect(packet)
-		r := &reply{rcode: dns.RcodeNameError, sources: []Freshness{&generation{}}}
-		if i%100 == 0 {
-			s.respond(context.Background(), packet, false)
-			continue
+	synctest.Test(t, func(t *testing.T) { // no entry expires
+		s := testServer(t, largeService(5, 0, false), nil)
+		known, _ := question("big.service.consul", "A").Pack()
+		s.respond(context.Background(), known, false)
+		names := 1_000_000
+		if testing.Short() {
+			names = 50_000
 		}
-		s.cacheResponse(&w, false, &cacheEntry{reply: r, settings: s.settings.Load()}, packet)
-	}
-	n, negative, bytes := s.cache.size()
-	if n != 1 || negative == 0 || negative > s.MaxCacheEntries/4 || bytes > s.MaxCacheBytes {
-		t.Errorf("%d answers, %d negative ones, %d bytes", n, negative, bytes)
-	}
+		packet, _ := question("aaaaaaaa.service.consul", "A").Pack()
+		for i := range names {
+			copy(packet[13:21], fmt.Sprintf("%08x", i))
+			w, _ := inspect(packet)
+			r := &reply{rcode: dns.RcodeNameError, sources: []Freshness{&generation{}}}
+			if i%100 == 0 {
+				s.respond(context.Background(), packet, false)
+				continue
+			}
+			s.cacheResponse(&w, false, &cacheEntry{reply: r, settings: s.settings.Load()}, packet)
+		}
+		n, negative, bytes := s.cache.size()
+		if n != 1 || negative == 0 || negative > s.MaxCacheEntries/4 || bytes > s.MaxCacheBytes {
+			t.Errorf("%d answers, %d negative ones, %d bytes", n, negative, bytes)
+		}
+	})
 }
 
 func TestPositiveCacheIsBounded(t *testing.T) {
 	tier.Slow(t)
-	s := New(Config{Lookup: largeService(200, 0, false), Datacenter: "dc1", Settings: Defaults(), MaxCacheEntries: 256, MaxCacheBytes: 1 << 20})
-	for size := range uint16(2000) {
-		q := question("big.service.consul", "A")
-		q.SetEdns0(512+size, false)
-		packet, _ := q.Pack()
-		s.respond(context.Background(), packet, false)
-	}
-	n, _, bytes := s.cache.size()
-	if n == 0 || n > 256 || bytes > 1<<20 {
-		t.Errorf("%d answers, %d bytes", n, bytes)
-	}
+	synctest.Test(t, func(t *testing.T) { // no entry expires
+		s := New(Config{Lookup: largeService(200, 0, false), Datacenter: "dc1", Settings: Defaults(), MaxCacheEntries: 256, MaxCacheBytes: 1 << 20})
+		for size := range uint16(2000) {
+			q := question("big.service.consul", "A")
+			q.SetEdns0(512+size, false)
+			packet, _ := q.Pack()
+			s.respond(context.Background(), packet, false)
+		}
+		n, _, bytes := s.cache.size()
+		if n == 0 || n > 256 || bytes > 1<<20 {
+			t.Errorf("%d answers, %d bytes", n, bytes)
+		}
+	})
 }
 
 func TestCacheEntryExpires(t *testing.T) {
