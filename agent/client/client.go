@@ -104,7 +104,12 @@ func (c *Client) Fetch(ctx context.Context, q *view.Request) (*view.Response, er
 	}
 	route, choose := c.Router, c.chooseFor(q)
 	if q.Header.Agent && q.Consistency == state.Stale { // DNS cannot wait until the connection to a frozen server times out
-		choose = func() (rpc.Target, bool) { return route.Servers.FirstResponding(ctx, route.Ping) }
+		choose = func() (rpc.Target, bool) {
+			if t, ok := route.Servers.FirstResponding(ctx, route.Ping); ok {
+				return t, true
+			}
+			return route.Servers.Best()
+		}
 	}
 	p := new(view.Response)
 	err = route.Do(ctx, choose, true, func(ctx context.Context, t rpc.Target) error {

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"lictor/internal/rpc"
@@ -10,11 +11,10 @@ import (
 // outpaceAfter is how long an agent's own request, such as a DNS lookup, waits for one server before the others are probed.
 const outpaceAfter = 200 * time.Millisecond
 
-// errOutpaced has the code that makes tryServers prefer the next server.
-var errOutpaced = rpc.Errorf(rpc.NoLeader, "server does not respond")
+var errOutpaced = errors.New("server does not respond")
 
-// cancelIfOutpaced returns a context that ends with errOutpaced if a healthy server responds to a probe before t does. A probe before
-// each request would cost a round trip over the WAN.
+// cancelIfOutpaced returns a context that ends with errOutpaced if another server responds to a probe before t does. That server may
+// be marked as leaderless, because marks outlast an election by minutes. A probe before each request would cost a round trip over the WAN.
 func (r *remoteDC) cancelIfOutpaced(ctx context.Context, t rpc.Target) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(outpaceAfter, func() {
@@ -25,7 +25,7 @@ func (r *remoteDC) cancelIfOutpaced(ctx context.Context, t rpc.Target) (_ contex
 			}
 			return alive
 		})
-		if ok && first != t && r.servers.IsHealthy(first.ID) {
+		if ok && first != t {
 			cancel(errOutpaced)
 		}
 	})

@@ -264,7 +264,7 @@ func (r *remoteDC) call(ctx context.Context, h rpc.Header, method string, args [
 		var err error
 		if reply, err = r.route.Pool.Call(ctx, t, h, method, args); err != nil && errors.Is(context.Cause(ctx), errOutpaced) {
 			h.Repeat = true
-			return errOutpaced
+			return &rpc.ConnError{Target: t, Sent: true, Err: errOutpaced} // marks t as unreachable until its probe succeeds
 		}
 		return err
 	})

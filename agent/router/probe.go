@@ -111,8 +111,8 @@ func (r *ServerList) Probe(t rpc.Target, age time.Duration, check func(rpc.Targe
 // nextProbeDelay is how long FirstResponding waits for a server before it also probes the next one.
 const nextProbeDelay = 100 * time.Millisecond
 
-// FirstResponding probes the servers in the order of Best, and returns the first that responds. It returns Best if none does within
-// SuspectAfter. Unlike sending the request itself to several servers, this adds no work to slow servers and counts towards no limit.
+// FirstResponding probes the servers in the order of Best, and returns the first that responds within SuspectAfter.
+// Unlike sending the request itself to several servers, this adds no work to slow servers and counts towards no limit.
 func (r *ServerList) FirstResponding(ctx context.Context, check func(rpc.Target) bool) (rpc.Target, bool) {
 	list := slices.Clone(r.All())
 	r.mu.Lock()
@@ -144,7 +144,7 @@ func (r *ServerList) FirstResponding(ctx context.Context, check func(rpc.Target)
 		case <-ctx.Done():
 		}
 	}
-	return r.Best()
+	return rpc.Target{}, false
 }
 
 // alive pings a server, unless a result newer than age exists.

@@ -24,7 +24,7 @@ func TestFirstResponding(t *testing.T) {
 		"all slow":   {[3]time.Duration{slow, slow, slow}, false, 0, 3, slow},
 		"two frozen": {[3]time.Duration{frozen, frozen, fast}, false, 2, 3, 2*nextProbeDelay + fast},
 		"leaderless": {[3]time.Duration{frozen, fast, fast}, true, 2, 2, nextProbeDelay + fast},
-		"all frozen": {[3]time.Duration{frozen, frozen, frozen}, false, 0, 3, SuspectAfter},
+		"all frozen": {[3]time.Duration{frozen, frozen, frozen}, false, -1, 3, SuspectAfter},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newTestRouter(t).Servers
@@ -43,7 +43,7 @@ func TestFirstResponding(t *testing.T) {
 			for range 10 {
 				callers.Go(func() {
 					start := time.Now()
-					if got, _ := r.FirstResponding(t.Context(), check); got != r.All()[tc.want] || time.Since(start) != tc.after {
+					if got, ok := r.FirstResponding(t.Context(), check); slices.Index(r.All(), got) != tc.want || ok != (tc.want >= 0) || time.Since(start) != tc.after {
 						t.Errorf("%s: server %d after %s", name, slices.Index(r.All(), got), time.Since(start))
 					}
 				})

@@ -78,19 +78,20 @@ func TestDNSPrefersOtherServersOfRemoteDatacenter(t *testing.T) {
 				}
 			}
 		}
-		for i := range 3 {
+		const names = 9 // after three rounds, each server has been frozen while the others were still marked as failed
+		for i := range names {
 			remote.Leader().putOK("/v1/catalog/register", fmt.Sprintf(`{"Node": "web%d", "Address": "192.0.2.1"}`, i))
 			local.Sleep(time.Second)
 			expect(i, true)
 		}
 		local.Sleep(13 * time.Minute) // the streams end, also those of the relays
-		for i, frozen := range runningServers(remote) {
+		for i := range names {
 			remote.Leader().putOK("/v1/catalog/deregister", fmt.Sprintf(`{"Node": "web%d"}`, i))
 			local.Sleep(time.Second)
-			remote.Cut(frozen)
+			remote.Cut(runningServers(remote)[i%3])
 			expect(i, false)
 			remote.Heal()
-			local.Sleep(time.Minute)
+			local.Sleep(10 * time.Second)
 		}
 	})
 }
