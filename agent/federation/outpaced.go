@@ -13,9 +13,10 @@ const outpaceAfter = 200 * time.Millisecond
 
 var errOutpaced = errors.New("server does not respond")
 
-// cancelIfOutpaced returns a context that ends with errOutpaced if another server responds to a probe before t does. That server may
-// be marked as leaderless, because marks outlast an election by minutes. A probe before each request would cost a round trip over the WAN.
-func (r *remoteDC) cancelIfOutpaced(ctx context.Context, t rpc.Target) (_ context.Context, stop func()) {
+// cancelIfOutpaced returns a context that ends with errOutpaced if a server that the request has not tried responds to a probe before
+// t does. That server may be marked as leaderless, because marks outlast an election by minutes. A probe before each request would cost a
+// round trip over the WAN.
+func (r *remoteDC) cancelIfOutpaced(ctx context.Context, t rpc.Target, tried []rpc.Target) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(outpaceAfter, func() {
 		first, ok := r.servers.FirstResponding(ctx, func(t rpc.Target) bool {
@@ -24,7 +25,7 @@ func (r *remoteDC) cancelIfOutpaced(ctx context.Context, t rpc.Target) (_ contex
 				go r.disconnect(t) // it waits for this probe
 			}
 			return alive
-		})
+		}, tried...)
 		if ok && first != t {
 			cancel(errOutpaced)
 		}

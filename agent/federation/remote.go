@@ -255,11 +255,13 @@ func (r *remoteDC) ping(ctx context.Context, t rpc.Target) bool {
 // call sends an encoded RPC to the datacenter.
 func (r *remoteDC) call(ctx context.Context, h rpc.Header, method string, args []byte, traits rpc.Traits) ([]byte, error) {
 	var reply []byte
+	var tried []rpc.Target
 	err := r.do(ctx, traits.Idempotent, func(ctx context.Context, t rpc.Target) error {
-		if h.Agent && method == router.FetchMethod {
+		if h.Agent && method == router.FetchMethod && h.Hops != hopRelay { // another relay may have no route
 			var stop func()
-			ctx, stop = r.cancelIfOutpaced(ctx, t)
+			ctx, stop = r.cancelIfOutpaced(ctx, t, tried)
 			defer stop()
+			tried = append(tried, t)
 		}
 		var err error
 		if reply, err = r.route.Pool.Call(ctx, t, h, method, args); err != nil && errors.Is(context.Cause(ctx), errOutpaced) {

@@ -111,10 +111,10 @@ func (r *ServerList) Probe(t rpc.Target, age time.Duration, check func(rpc.Targe
 // nextProbeDelay is how long FirstResponding waits for a server before it also probes the next one.
 const nextProbeDelay = 100 * time.Millisecond
 
-// FirstResponding probes the servers in the order of Best, and returns the first that responds within SuspectAfter.
+// FirstResponding probes the servers other than skip in the order of Best, and returns the first that responds within SuspectAfter.
 // Unlike sending the request itself to several servers, this adds no work to slow servers and counts towards no limit.
-func (r *ServerList) FirstResponding(ctx context.Context, check func(rpc.Target) bool) (rpc.Target, bool) {
-	list := slices.Clone(r.All())
+func (r *ServerList) FirstResponding(ctx context.Context, check func(rpc.Target) bool, skip ...rpc.Target) (rpc.Target, bool) {
+	list := slices.DeleteFunc(slices.Clone(r.All()), func(t rpc.Target) bool { return slices.Contains(skip, t) })
 	r.mu.Lock()
 	slices.SortStableFunc(list, r.compareFailures)
 	r.mu.Unlock()

@@ -96,6 +96,55 @@ func TestDNSPrefersOtherServersOfRemoteDatacenter(t *testing.T) {
 	})
 }
 
+// The other local servers respond sooner, but have no route.
+func TestDNSWaitsForTheOnlyRelay(t *testing.T) {
+	t.Parallel()
+	Federate(t, 2, 3, 0, "", func(f *Federation) {
+		local, remote := f.DC(1), f.DC(2)
+		remote.Leader().putOK("/v1/catalog/register", `{"Node": "web", "Address": "192.0.2.1"}`)
+		remote.Leader().Put("k", "v")
+		relay := local.Follower()
+		callers := slices.DeleteFunc(local.Running(), func(n *Node) bool { return n == relay })
+		for _, n := range callers {
+			for _, server := range remote.Running() {
+				f.Net.Cut(n.Addr, server.Addr)
+			}
+		}
+		local.Sleep(30 * time.Second)
+		for _, n := range callers {
+			local.Eventually("a relay is found", func() bool { return n.remoteValue(2, "k") == "v" })
+			f.Net.Pause(relay.Addr)
+			time.AfterFunc(700*time.Millisecond, func() { f.Net.Resume(relay.Addr) })
+			if !resolves(n, "web.node.dc2.consul.") {
+				t.Errorf("web at %s has no address", n.Name)
+			}
+			local.Sleep(time.Second)
+		}
+	})
+}
+
+// A strict read is slow on every server while they cannot reach each other. A server that the fetch has left must not draw it from the others.
+func TestDNSDoesNotAbandonEveryRemoteServer(t *testing.T) {
+	t.Parallel()
+	Federate(t, 2, 1, 0, `dns_config { allow_stale = false } autopilot { server_stabilization_time = "1s" }`, func(f *Federation) {
+		local, remote := f.DC(1).Leader(), f.DC(2)
+		remote.Add("dc2-s2", true)
+		remote.Eventually("there are two voters", func() bool { return len(remote.Voters()) == 2 })
+		remote.Leader().putOK("/v1/catalog/register", `{"Node": "web", "Address": "192.0.2.1"}`)
+		for _, paused := range remote.Running() {
+			remote.Sleep(3 * time.Minute) // all marks expire
+			f.Net.Cut(remote.Leader().Addr, remote.Follower().Addr)
+			remote.Sleep(200 * time.Millisecond) // the read lease lapses
+			f.Net.Pause(paused.Addr)
+			time.AfterFunc(400*time.Millisecond, func() { f.Net.Resume(paused.Addr) })
+			time.AfterFunc(700*time.Millisecond, f.Net.HealAll)
+			if !resolves(local, "web.node.dc2.consul.") {
+				t.Errorf("web has no address while %s pauses", paused.Name)
+			}
+		}
+	})
+}
+
 func TestDNSDoesNotWaitDuringTotalOutage(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
