@@ -104,7 +104,7 @@ func (l *link) Fetch(ctx context.Context, q *view.Request) (*view.Response, erro
 		return nil, err
 	}
 	p, err := server.Answer(ctx, q.Header, l.sendRequest(q))
-	if err == nil {
+	if err == nil || ctx.Err() != nil { // a closed connection does not carry the server's error
 		err = l.wait(ctx)
 	}
 	if err != nil {
