@@ -42,6 +42,11 @@ func (p *Pool) Leave(ctx context.Context) error {
 		}
 		return err
 	})
+	if err == nil && s.LocalMember().Status == serf.StatusFailed { // a join that was in flight has canceled the leave intent
+		if err := p.ForceLeave(ctx, p.cfg.memberName(), false); err != nil {
+			p.log.Warn("failed to repeat the leave: other agents may list this one as failed", "error", err)
+		}
+	}
 	if err == nil && s.Memberlist().NumMembers() == 1 {
 		p.confirmLeave(ctx, s)
 	}
