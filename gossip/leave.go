@@ -42,8 +42,8 @@ func (p *Pool) Leave(ctx context.Context) error {
 		}
 		return err
 	})
-	if err == nil && s.LocalMember().Status == serf.StatusFailed { // a join that was in flight has canceled the leave intent
-		if err := p.ForceLeave(ctx, p.cfg.memberName(), false); err != nil {
+	if self, _ := p.Local(); err == nil && self.Status == StatusFailed { // a join that was in flight has canceled the leave intent
+		if err := p.ForceLeave(ctx, self.Name, false); err != nil {
 			p.log.Warn("failed to repeat the leave: other agents may list this one as failed", "error", err)
 		}
 	}

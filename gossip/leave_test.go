@@ -64,3 +64,22 @@ func TestLeaveSurvivesJoinInFlight(t *testing.T) {
 		}
 	}
 }
+
+// Serf refutes no intent during a leave, so a prune erases the agent from its own member list.
+func TestLeaveSurvivesPrune(t *testing.T) {
+	simulate(t, func(s *sim) {
+		leaving := s.start(0, nil)
+		s.join(s.start(1, nil), 0)
+		time.Sleep(10 * time.Second)
+		left := make(chan error)
+		go func() { left <- leaving.Leave(s.t.Context()) }()
+		// To prune a member that is still leaving, serf sleeps with a lock held, which stops fake time.
+		s.until(time.Minute, "both list it as left", all(s.pools, func(p *Pool) bool { return statusOf(p, "node0") == StatusLeft }))
+		if err := errors.Join(leaving.ForceLeave(s.t.Context(), "node0", true), <-left); err != nil {
+			s.t.Fatal(err)
+		}
+		if m, ok := leaving.Local(); ok {
+			s.t.Errorf("the pruned agent is %s", m.Status)
+		}
+	})
+}

@@ -277,13 +277,21 @@ func (p *Pool) NumMembers() int {
 	return s.NumNodes()
 }
 
-// Local returns this agent as a member. It reports false while the pool is not running.
+// Local returns this agent as a member. It reports false while the pool is not running, and if the agent was pruned during its leave.
 func (p *Pool) Local() (Member, bool) {
 	s, err := p.running()
 	if err != nil {
 		return Member{}, false
 	}
-	return memberOf(s.LocalMember()), true
+	if s.State() == serf.SerfAlive { // LocalMember panics after a prune
+		return memberOf(s.LocalMember()), true
+	}
+	for _, m := range s.Members() {
+		if m.Name == p.cfg.memberName() {
+			return memberOf(m), true
+		}
+	}
+	return Member{}, false
 }
 
 // Stats returns counters for `info`, by name.
