@@ -3,6 +3,7 @@ package federation
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -107,8 +108,8 @@ func (r *remoteDC) transfer(do func(choose func() (rpc.Target, bool)) error) err
 	return r.tryServers(false, func(t rpc.Target) error { return do(func() (rpc.Target, bool) { return t, true }) })
 }
 
-// tryServers is the retry loop of do, stream and transfer. It tries each server at most once, and opens the circuit only if none
-// responds. The caller holds a limiter slot.
+// tryServers is the retry loop of do, stream and transfer. It tries each server once, or twice if it was outpaced, and opens the
+// circuit only if none responds. The caller holds a limiter slot.
 func (r *remoteDC) tryServers(idempotent bool, try func(t rpc.Target) error) error {
 	unreachable := &unreachableError{r.name, r.servers.ExplainEmpty()}
 	var refusal error // of the last server that responded
@@ -129,7 +130,9 @@ func (r *remoteDC) tryServers(idempotent bool, try func(t rpc.Target) error) err
 			if !r.route.ShouldRetry(err, t, idempotent) {
 				return router.OutcomeUnknown(err, idempotent)
 			}
-			unreachable.cause = err
+			if unreachable.cause = err; errors.Is(err, errOutpaced) { // it may still respond if the others fail
+				tried = tried[:len(tried)-1]
+			}
 		case router.IsRetryElsewhere(err) && idempotent: // a transfer may have consumed its body
 			r.servers.MarkLeaderless(t.ID)
 			refusal = err
@@ -257,7 +260,7 @@ func (r *remoteDC) call(ctx context.Context, h rpc.Header, method string, args [
 	var reply []byte
 	var tried []rpc.Target
 	err := r.do(ctx, traits.Idempotent, func(ctx context.Context, t rpc.Target) error {
-		if h.Agent && method == router.FetchMethod && h.Hops != hopRelay { // another relay may have no route
+		if h.Agent && method == router.FetchMethod && h.Hops != hopRelay && !slices.Contains(tried, t) { // another relay may have no route
 			var stop func()
 			ctx, stop = r.cancelIfOutpaced(ctx, t, tried)
 			defer stop()

@@ -145,6 +145,27 @@ func TestDNSDoesNotAbandonEveryRemoteServer(t *testing.T) {
 	})
 }
 
+// The connection to the server that took over the fetch breaks, at any moment.
+func TestDNSReturnsToSlowRemoteServer(t *testing.T) {
+	t.Parallel()
+	Federate(t, 2, 1, 0, `dns_config { allow_stale = false } autopilot { server_stabilization_time = "1s" }`, func(f *Federation) {
+		local, remote := f.DC(1).Leader(), f.DC(2)
+		slow, distant := remote.Leader(), remote.Add("dc2-s2", true)
+		slow.putOK("/v1/catalog/register", `{"Node": "web", "Address": "192.0.2.1"}`)
+		f.Net.Delay(distant.Addr, 25*time.Millisecond)
+		remote.Sleep(5 * time.Minute) // the coordinates converge
+		for at := 300 * time.Millisecond; at < 600*time.Millisecond; at += 40 * time.Millisecond {
+			f.Net.Cut(local.Addr, slow.Addr)
+			time.AfterFunc(at, func() { f.Net.Reset(distant.Addr) })
+			time.AfterFunc(800*time.Millisecond, f.Net.HealAll)
+			if !resolves(local, "web.node.dc2.consul.") {
+				t.Errorf("web has no address after a reset at %s", at)
+			}
+			remote.Sleep(30 * time.Second)
+		}
+	})
+}
+
 func TestDNSDoesNotWaitDuringTotalOutage(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
