@@ -57,45 +57,63 @@ func TestLargeReadSeesWriteDuringTransfer(t *testing.T) {
 	})
 }
 
+// Whether a reader waits before or after its fetch decides if its caller has a backlog, so the test sets that order.
 func TestHundredSlowReadersOfDifferentResults(t *testing.T) {
-	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
-		large := strings.Repeat("x", 1<<20)
-		download := func(key string, h rpc.Header, write func(rowset.Part) error) {
-			a, err := s.agentRead(t.Context(), key, view.Options{Header: h})
-			if err == nil {
-				err = a.Send(t.Context(), h.Origin().Caller(), view.Format{}, write)
-			}
-			if err != nil {
-				t.Errorf("%s: %v", key, err)
-			}
-		}
-		var readers sync.WaitGroup
-		var writing atomic.Int32
-		for i := range 100 {
-			s.put(t, strconv.Itoa(i), large)
-			readers.Go(func() {
-				download(strconv.Itoa(i), rpc.Header{}, func(rowset.Part) error { writing.Add(1); time.Sleep(time.Hour); return nil })
+	for name, backlog := range map[string]bool{"readers wait to fetch": false, "readers wait with their results": true} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
+				large := strings.Repeat("x", 1<<20)
+				download := func(key string, h rpc.Header, fetched, writing func()) {
+					a, err := s.agentRead(t.Context(), key, view.Options{Header: h})
+					if fetched(); err == nil {
+						err = a.Send(t.Context(), h.Origin().Caller(), view.Format{}, func(rowset.Part) error { writing(); return nil })
+					}
+					if err != nil {
+						t.Errorf("%s: %v", key, err)
+					}
+				}
+				var readers sync.WaitGroup
+				var started atomic.Int32
+				fetched := func() {
+					if backlog {
+						time.Sleep(time.Second) // until all readers have fetched
+					}
+				}
+				for i := range 100 {
+					s.put(t, strconv.Itoa(i), large)
+					readers.Go(func() {
+						download(strconv.Itoa(i), rpc.Header{}, fetched, func() { started.Add(1); time.Sleep(time.Hour) })
+					})
+					synctest.Wait()
+				}
+				time.Sleep(time.Minute)
+				if n := started.Load(); n < 48 || n > 64 { // each holds about 2 MiB; the ceiling is 96 MiB, and the reserve 32
+					t.Errorf("%d responses have started", n)
+				}
+				s.put(t, "small", large[:fairqueue.FreeBytes/2])
+				s.put(t, "export", strings.Repeat(large, 5))
+				s.put(t, "settings", large[:300_000])
+				for _, c := range []struct {
+					key    string
+					header rpc.Header
+					waits  bool
+				}{
+					{"small", rpc.Header{}, false},
+					{"export", rpc.Header{Source: "another"}, false},
+					{"99", rpc.Header{Agent: true}, false},
+					{"settings", rpc.Header{}, backlog},
+				} {
+					start := time.Now()
+					if download(c.key, c.header, func() {}, func() {}); (time.Since(start) > 0) != c.waits {
+						t.Errorf("%+v waited for %v", c, time.Since(start))
+					}
+				}
+				if readers.Wait(); started.Load() != 100 {
+					t.Errorf("%d responses were written", started.Load())
+				}
 			})
-		}
-		time.Sleep(time.Minute)
-		if n := writing.Load(); n < 48 || n > 64 { // each holds 2 MiB; the ceiling is 96 MiB, and the reserve 32
-			t.Errorf("%d responses have started", n)
-		}
-		s.put(t, "settings", large[:300_000])
-		s.put(t, "export", strings.Repeat(large, 5))
-		for _, c := range []struct {
-			key string
-			rpc.Header
-		}{{"settings", rpc.Header{}}, {"export", rpc.Header{Source: "another"}}, {"99", rpc.Header{Agent: true}}} {
-			start := time.Now()
-			if download(c.key, c.Header, func(rowset.Part) error { return nil }); time.Since(start) > 0 {
-				t.Errorf("%+v waited for %v", c, time.Since(start))
-			}
-		}
-		if readers.Wait(); writing.Load() != 100 {
-			t.Errorf("%d responses were written", writing.Load())
-		}
-	})
+		})
+	}
 }
 
 func TestStalledReadersShareOneGrant(t *testing.T) {
