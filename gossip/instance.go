@@ -27,6 +27,8 @@ type instance struct {
 	hasPrevious bool           // there are members to rejoin
 	rejoining   ctxmutex.Mutex // held during Rejoin; guards announced
 	announced   bool
+
+	joinedDuringLeave atomic.Bool // serf has then broadcast a join intent that is newer than the leave intent
 }
 
 // startInstance binds the port and starts serf and the member table. The caller holds mu.

@@ -42,7 +42,8 @@ func (p *Pool) Leave(ctx context.Context) error {
 		}
 		return err
 	})
-	if self, _ := p.Local(); err == nil && self.Status == StatusFailed { // a join that was in flight has canceled the leave intent
+	// A join or a refutation may have canceled the leave intent.
+	if self, ok := p.Local(); err == nil && ok && (self.Status == StatusFailed || p.instance.Load().joinedDuringLeave.Load()) {
 		if err := p.ForceLeave(ctx, self.Name, false); err != nil {
 			p.log.Warn("failed to repeat the leave: other agents may list this one as failed", "error", err)
 		}

@@ -40,7 +40,14 @@ func TestLeaveSurvivesConcurrentStateSync(t *testing.T) {
 
 // A join ends by broadcasting a join intent, which cancels an earlier leave intent.
 func TestLeaveSurvivesJoinInFlight(t *testing.T) {
+	var delays []time.Duration
 	for delay := time.Millisecond; delay < 2*time.Second; delay *= 3 {
+		delays = append(delays, delay)
+	}
+	for delay := 205 * time.Millisecond; delay < 245*time.Millisecond; delay += time.Millisecond {
+		delays = append(delays, delay) // the join may end when only the agent itself lists it as left
+	}
+	for _, delay := range delays {
 		for _, size := range []int{2, 4} {
 			simulate(t, func(s *sim) {
 				leaving := s.start(0, nil)

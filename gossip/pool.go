@@ -356,7 +356,11 @@ func (p *Pool) join(ctx context.Context, addrs []string, skipEvents bool) (int, 
 			return ctx.Err()
 		}
 		defer func() { <-p.joining }()
-		n, err := p.instance.Load().serf.Join(targets, skipEvents)
+		in := p.instance.Load()
+		n, err := in.serf.Join(targets, skipEvents)
+		if n > 0 && in.serf.State() != serf.SerfAlive {
+			in.joinedDuringLeave.Store(true)
+		}
 		joined <- n
 		if n > 0 && refused != nil {
 			p.log.Warn("skipped join addresses", "error", refused)
