@@ -71,6 +71,7 @@ func serve[A comparable, R any](f *memoryFixture, q rpc.Query[A, R], token strin
 	} else if err := answer.Send(f.Context(), fairqueue.Caller{}, view.Format{Gzip: i%3 == 1}, func(rowset.Part) error { return nil }); err != nil {
 		f.Fatal(err)
 	}
+	synctest.Wait() // for the link's goroutine. If they pile up, the runtime keeps their descriptors on the heap
 }
 
 // usage returns the bytes that both caches count, and the live heap.
