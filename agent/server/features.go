@@ -75,6 +75,7 @@ func releases() raftstore.Releases {
 		{Version: "0.5.0"},
 		{Version: "0.6.0", Explicit: []raftstore.Feature{{Name: enrollment.Feature, Title: "enrollment"}}},
 		{Version: "0.7.0", Finalizable: true},
+		{Version: "0.7.1"},
 	}
 }
 

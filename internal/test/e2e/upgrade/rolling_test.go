@@ -65,7 +65,7 @@ func TestRollingUpgradeAndRollbackFromThirdRelease(t *testing.T) {
 	}
 	c.setLeader(c.servers[2])
 	c.verify("rollback: old leader, new followers")
-	c.servers[2].waitFor(upgradeStatus, `"Status":"alive","Release":"0.7.0"`)
+	c.servers[2].waitFor(upgradeStatus, `"Status":"alive","Release":"0.7.1"`)
 	if body := c.servers[0].must(finalizeUpgrade, ""); !strings.Contains(body, `"OldestRelease":"0.3.0"`) {
 		t.Fatalf("the old leader finalized more than its own release: %s", body)
 	}
