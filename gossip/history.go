@@ -118,7 +118,7 @@ func (h *clusterHistory) notePacket(from netip.AddrPort, now time.Time) {
 	}
 }
 
-// record makes a cluster the current one. A return to a former cluster drops those that followed it, unless they have replaced it.
+// record makes a cluster the current one. A return to a former cluster drops those that followed it.
 func (h *clusterHistory) record(id string, servers []string) {
 	if id == "" {
 		return
@@ -131,11 +131,7 @@ func (h *clusterHistory) record(id string, servers []string) {
 				servers = append(servers, address)
 			}
 		}
-		if h.clusters[i].replaced {
-			h.clusters = slices.Delete(h.clusters, i, i+1)
-		} else {
-			h.clusters = h.clusters[:i]
-		}
+		h.clusters = h.clusters[:i]
 	}
 	h.clusters = append(h.clusters, knownCluster{id: id, servers: servers[:min(len(servers), maxHistoryServers)]})
 	h.clusters = h.clusters[max(0, len(h.clusters)-maxHistoryClusters):]

@@ -92,13 +92,6 @@ func TestClientStaysInRebuiltCluster(t *testing.T) {
 			r.client.Start()
 			r.awaitClientIn("new")
 		},
-		"outage of the rebuilt cluster": func(r *rebuild) {
-			r.failOver()
-			r.next.Kill()
-			r.old.Start()
-			r.awaitClientIn("old")
-			r.next.Start()
-		},
 	})
 }
 
@@ -126,6 +119,13 @@ func TestClientReturnsFromCopy(t *testing.T) {
 			r.old.Kill()
 			r.client.Start()
 			r.awaitClientIn("new")
+		},
+		"the copy starts again after a failback": func(r *rebuild) {
+			r.failOver()
+			r.next.Kill()
+			r.old.Start()
+			r.awaitClientIn("old")
+			r.next.Start()
 		},
 		"the operator goes back": func(r *rebuild) {
 			r.failOver()
