@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/serf/serf"
+
 	"lictor/internal/foundation/retry"
 )
 
@@ -54,6 +56,17 @@ func (p *Pool) Reconnect(ctx context.Context, addrs []string, check func([]Membe
 		attempts.Wait()
 		return errors.Join(errs...)
 	}))
+}
+
+// Announce joins members of this agent's own pool, which may list it as failed or left. Unlike Reconnect, it also joins those that
+// this agent lists as alive. It does nothing after a leave.
+func (p *Pool) Announce(ctx context.Context, addrs []string) error {
+	s, err := p.running()
+	if err != nil || s.State() != serf.SerfAlive {
+		return err
+	}
+	_, err = p.join(ctx, slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool { return addr == p.Addr().String() }), false)
+	return err
 }
 
 func (p *Pool) reconnectTo(ctx context.Context, target string, check func([]Member) error) error {

@@ -25,6 +25,9 @@ func (r *Renewer) maintain() {
 	}
 	if loaded {
 		r.apply(previous, r.cluster.LAN.Keys())
+		if r.host.state.Load().Response.AgentToken != previous.Response.AgentToken {
+			r.readmitted.Store(true) // the join can come before the agent learns of its removal
+		}
 		r.Renew()
 	}
 	r.reportNodeID()

@@ -33,7 +33,9 @@ func (r *Renewer) followRemoval(resp *enrollment.Response, err error) {
 	if err != nil || resp == nil {
 		return
 	}
-	lan.Suspend(false)
+	if lan.Suspend(false) {
+		r.readmitted.Store(true)
+	}
 	if !r.cluster.Connected() { // the only servers may be removed hosts that have joined again
 		for _, s := range resp.Servers {
 			lan.Readmit(s.Gossip)

@@ -65,6 +65,7 @@ type Renewer struct {
 
 	wanted     atomic.Bool               // a request is due regardless of the certificate's age
 	distrusted atomic.Bool               // a TLS handshake suggests that the agent has missed a step of a CA rotation
+	readmitted atomic.Bool               // the host has joined again after a removal, and has yet to rejoin gossip
 	revision   atomic.Pointer[string]    // of the servers' roots, if it has changed since the last request
 	notBefore  atomic.Pointer[time.Time] // of the installed certificate
 	notAfter   atomic.Pointer[time.Time] // of the installed certificate
@@ -214,6 +215,11 @@ func (r *Renewer) renew(ctx context.Context) error {
 	// With outdated keys, the agent may have joined only servers that missed the same rotation.
 	if !r.cluster.Connected() || !sameKeyring(keys, r.cluster.LAN.Keys()) {
 		_ = r.cluster.Rejoin(ctx, gossipAddresses(resp)) // the agent's join loop retries, and logs failures
+	}
+	if r.readmitted.Swap(false) {
+		if err := r.cluster.LAN.Announce(ctx, gossipAddresses(resp)); err != nil && ctx.Err() == nil {
+			r.cfg.Log.Warn("failed to rejoin gossip; the servers may list this agent as left until its next push/pull", "error", err)
+		}
 	}
 	return nil
 }
