@@ -16,7 +16,7 @@ func (s *Server) newEnrollment(features *raftstore.FeatureGate, keyring *gossip.
 		return len(slices.DeleteFunc(peers, func(p raftstore.Server) bool { return !p.Voter }))
 	}
 	return enrollment.New(enrollment.Config{Log: s.Raft, Logger: s.Log.With("module", "agent.enrollment"),
-		Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain, LAN: s.LAN, Keyring: keyring.Keyring,
+		Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain, Node: s.Settings.Node.Name, LAN: s.LAN, Keyring: keyring.Keyring,
 		RequireFeature: features.Require, CheckAdoption: s.checkAdoption, Voters: voters, Audit: s.OnEnroll,
 		PrepareEviction: s.prepareEviction, Primary: s.Settings.Federate.Primary, WANServers: s.wanServers, CallDatacenter: s.CallDatacenter,
 		Evict: func(ctx context.Context) error {

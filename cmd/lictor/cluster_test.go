@@ -175,6 +175,8 @@ func TestClusterHosts(t *testing.T) {
 	newEnrolledHost(t, "db").lictor(join, 1, "join token")
 	newEnrolledHost(t, "server-2").lictor("cluster join -token-file="+s.path("out/server.token")+" "+s.rpc, 0, "a server of dc1")
 	s.lictor("cluster remove server-2", 0, "signing key", "Every ACL token")
+	s.lictor("cluster remove -force -free server-1", 0, "only voter, so it was not evicted")
+	s.lictor("cluster join -token-file="+s.path("out/server.token")+" "+s.rpc, 0, "a server of dc1")
 }
 
 func TestClusterPrometheusAndRebuild(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"lictor/gossip"
@@ -59,6 +60,9 @@ func (s *Service) Remove(ctx context.Context, az acl.Authorizer, r *RemoveReques
 			result.JoinToken = new(t.redacted())
 		}
 		id = s.nodeIDOf(tx, h)
+		if r.Force && r.Free && strings.EqualFold(h.Node, s.cfg.Node) && s.cfg.Voters() == 1 { // the only voter is the leader
+			return s.planWithoutEviction(ctx, tx, h, id)
+		}
 		return s.planRemoval(ctx, tx, h.removal(!r.Free), id)
 	})
 	if err != nil {
@@ -89,6 +93,15 @@ func (s *Service) planRemoval(ctx context.Context, tx *state.Tx, r Removal, id s
 	}
 	change.Removals = append(change.Removals, r.eviction(id))
 	return change, s.cfg.PrepareEviction(ctx, r.Node, id)
+}
+
+// planWithoutEviction deletes only a host's record and tokens, so that it can join again for new ones.
+func (s *Service) planWithoutEviction(ctx context.Context, tx *state.Tx, h *Host, id string) (*Change, error) {
+	change, err := s.planRemoval(ctx, tx, h.removal(false), "")
+	if earlier := Removals.Get(tx, evictionKey(h.Node, id)); earlier != nil { // it would apply again without the record
+		change.DeleteRemovals = append(change.DeleteRemovals, earlier.TokenHash)
+	}
+	return change, err
 }
 
 // planRepeat frees or blocks the name of a host that was removed before. Blocking also completes a removal without an eviction.

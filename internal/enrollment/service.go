@@ -38,6 +38,7 @@ type Config struct {
 	Log                state.Log
 	Logger             *slog.Logger
 	Datacenter, Domain string
+	Node               string // this server's name
 	LAN                Pool
 	Keyring            func(context.Context, acl.Authorizer, *gossip.KeyringRequest) ([]gossip.KeyringResponse, error)
 	RequireFeature     func(ctx context.Context, name string) error

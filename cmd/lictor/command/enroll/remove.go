@@ -5,6 +5,8 @@ import (
 	"flag"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
@@ -15,7 +17,8 @@ import (
 func NewRemove(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
 	free := fs.Bool("free", false, "Let another host take the name. Also works after an earlier removal.")
-	force := fs.Bool("force", false, "Remove a server although it is alive. A healthy quorum must still remain.")
+	force := fs.Bool("force", false, "Remove a server although it is alive. A healthy quorum must still remain. "+
+		"With -free, the only voter loses its tokens but is not evicted.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) != 1 {
 			return cli.Usagef("Expected one argument, a node name, got %d", len(args))
@@ -36,8 +39,23 @@ func NewRemove(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Error removing %s: %w", args[0], err)
 		}
 		printRemoval(c, args[0], removed)
+		if *force && *free && isOnlyVoter(ctx, api, args[0]) {
+			c.Printf("==> %s is the only voter, so it was not evicted. Run lictor cluster join on it now, with a server's join token\n", args[0])
+		}
 		return nil
 	}
+}
+
+// isOnlyVoter reports false if the Raft configuration cannot be read.
+func isOnlyVoter(ctx context.Context, api *apiclient.Client, node string) bool {
+	type peer struct {
+		Node  string
+		Voter bool
+	}
+	var raft struct{ Servers []peer }
+	err := api.Get(ctx, "/v1/operator/raft/configuration", nil, &raft)
+	voters := slices.DeleteFunc(raft.Servers, func(p peer) bool { return !p.Voter })
+	return err == nil && len(voters) == 1 && strings.EqualFold(voters[0].Node, node)
 }
 
 func printRemoval(c *cli.Console, node string, r enrollment.Removed) {

@@ -103,7 +103,7 @@ func statusWarnings(s enrollment.Status, now time.Time) []string {
 	warn(s.Voters < minVoters, "the cluster needs three voters to survive the loss of a server, and has %d", s.Voters)
 	warn(len(overdue) > 0, "certificate renewal is overdue on %s: check their logs", cli.QuoteNames(overdue))
 	warn(len(s.Unenrolled) > 0, "the members %s are not enrolled: run lictor cluster join -adopt on their hosts", cli.QuoteNames(s.Unenrolled))
-	warn(len(s.IncompleteRemovals) > 0, "the removed hosts %s are still members: repeat lictor cluster remove for each, without -free",
+	warn(len(s.IncompleteRemovals) > 0, "the removed hosts %s are still members: repeat lictor cluster remove for each, without -free, or join it again",
 		cli.QuoteNames(s.IncompleteRemovals))
 	warn(len(unverified) > 0, "the certificates of %s lack their advertised address, so Prometheus cannot verify them: "+
 		"run lictor cluster join there with a token from lictor cluster token create -ip-address", cli.QuoteNames(unverified))
