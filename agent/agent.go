@@ -46,6 +46,8 @@ type Config struct {
 	Build Build
 	// ResultCacheBytes limits the query results that a server caches while nobody watches them; 0 means 32 MiB, as on a client agent.
 	ResultCacheBytes int64
+	// SpareMemory returns how many more bytes the process can use for large messages above their ceiling; nil means none.
+	SpareMemory func() int64
 	// Network carries the traffic between agents; nil means the operating system's. HTTP and DNS are not part of it.
 	Network gossip.Network
 	// Disk is called before a server's Raft log operations, so that tests can delay or fail them. It may be nil.

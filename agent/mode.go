@@ -27,7 +27,7 @@ func (a *Agent) openMode() error {
 		registry := new(rpc.Registry[acl.Authorizer])
 		server.DeclareMethods(registry)
 		c := client.New(client.Config{Routing: routing, Registry: registry, DefaultWait: a.Cfg.Queries.DefaultTime, MaxWait: a.Cfg.Queries.MaxTime,
-			OnLeader: triggerSync, OnUnknownToken: a.acls.rejectToken})
+			OnLeader: triggerSync, OnUnknownToken: a.acls.rejectToken, SpareMemory: a.SpareMemory})
 		a.onStop(func() error { c.Stop(); return nil })
 		a.tasks.Go(func() { c.WatchLeader(a.ctx) })
 		server.DeclareQueries(c.Views)
@@ -51,6 +51,7 @@ func (a *Agent) openMode() error {
 		CallDatacenter:   callDatacenter,
 		Meter:            a.meter,
 		ResultCacheBytes: a.ResultCacheBytes,
+		SpareMemory:      a.SpareMemory,
 		ReplicationToken: a.replicationToken,
 		NewResolver: func(node *raftstore.Node) server.Resolvers {
 			a.acls.datacenters = func() []string { return a.server.Federation.DatacenterNames() }

@@ -22,6 +22,7 @@ type Config struct {
 	Registry    *rpc.Registry[acl.Authorizer] // the servers' RPC methods; only their traits are used
 	DefaultWait time.Duration                 // default_query_time
 	MaxWait     time.Duration                 // max_query_time
+	SpareMemory func() int64                  // see agent.Config
 	OnLeader    func()                        // called after each leader change
 	// OnUnknownToken is called when this datacenter's servers refuse a token as unknown, before the caller gets the error.
 	OnUnknownToken func(secret string)
@@ -46,7 +47,8 @@ func New(cfg Config) *Client {
 		return rpc.Target{}, false
 	})
 	c.Views = view.New(view.Config{Source: c, Metrics: view.NewMetrics(cfg.Routing.Metrics, false), Datacenter: cfg.Routing.Datacenter,
-		HoldTimeout: cfg.Routing.HoldTimeout, DefaultWait: cfg.DefaultWait, MaxWait: cfg.MaxWait, Unreachable: c.Router.Servers.AllUnreachable})
+		HoldTimeout: cfg.Routing.HoldTimeout, DefaultWait: cfg.DefaultWait, MaxWait: cfg.MaxWait, Unreachable: c.Router.Servers.AllUnreachable,
+		SpareMemory: cfg.SpareMemory})
 	return c
 }
 

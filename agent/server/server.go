@@ -87,7 +87,8 @@ type Config struct {
 	Metrics  *telemetry.Registry
 	Meter    *top.Meter
 
-	ResultCacheBytes int64 // see agent.Config
+	ResultCacheBytes int64        // see agent.Config
+	SpareMemory      func() int64 // see agent.Config
 
 	Keyring   *atrest.Keyring         // keys for encryption at rest
 	DiskFault func(step string) error // nil outside tests; see agent.Config
@@ -177,7 +178,7 @@ func (s *Server) Open() error {
 	rpc.Handle(&s.Registry, ca.AutoConfigMethod, autoConfig.Handle)
 	rpc.Handle(&s.Registry, ca.AgentTokenMethod, autoConfig.AgentToken)
 	s.registerReplication()
-	s.Views = view.New(view.Config{Log: s.replica, Source: viewSource{s.Federation, s.replica}, MaxBytes: s.ResultCacheBytes,
+	s.Views = view.New(view.Config{Log: s.replica, Source: viewSource{s.Federation, s.replica}, MaxBytes: s.ResultCacheBytes, SpareMemory: s.SpareMemory,
 		Metrics: view.NewMetrics(s.Metrics, true), Resolve: s.gate.resolve, Datacenter: s.Settings.Node.Datacenter,
 		Tracer: top.QueryTracer{}, Admit: s.admitQuery, DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
 	s.services.registerQueries(s.Views)

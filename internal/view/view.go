@@ -36,6 +36,8 @@ type Config struct {
 	Admit func(ctx context.Context, a Admission) (*quota.Permit, error)
 	// Queue is where the agent's expensive work takes turns; nil means a new one.
 	Queue *fairqueue.Queue
+	// SpareMemory is for a new Queue, and may be nil: see fairqueue.NewWithBudget.
+	SpareMemory func() int64
 	// Datacenter is this agent's own.
 	Datacenter string
 	// MaxBytes and MaxEntries limit the cached results that nobody watches; 0 means 32 MiB, and one entry per 2 KiB but at least 16,384.
@@ -131,7 +133,7 @@ func New(c Config) *Views {
 		c.Resolve = func(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }
 	}
 	if c.Queue == nil {
-		c.Queue = fairqueue.NewWithBudget(0, 3*c.MaxBytes)
+		c.Queue = fairqueue.NewWithBudget(0, 3*c.MaxBytes, c.SpareMemory)
 	}
 	c.MaxBytes = cmp.Or(c.MaxBytes, 32<<20)
 	c.MaxEntries = cmp.Or(c.MaxEntries, max(16384, c.MaxBytes>>11))

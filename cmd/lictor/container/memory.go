@@ -3,6 +3,7 @@ package container
 import (
 	"math"
 	"runtime/debug"
+	"runtime/metrics"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -42,4 +43,32 @@ func resultCacheBytes(limit int64, hostMemory func() (uint64, error)) int64 {
 		limit = int64(min(host, maxAssumedLimit))
 	}
 	return min(max(limit/cacheShare, minCache), maxCache)
+}
+
+// SpareMemory returns a function that reports how far the memory in use is below three quarters of the soft limit. Call LimitMemory first.
+func SpareMemory() func() int64 {
+	threshold := spareThreshold(debug.SetMemoryLimit(-1), memlimit.FromSystem, memlimit.FromCgroup)
+	return func() int64 { return threshold - memoryInUse() }
+}
+
+// spareThreshold assumes a limit of a quarter of the host if there is none. A cgroup counts as the host, because GOMEMLIMIT may ignore it.
+func spareThreshold(limit int64, hostMemory, cgroupLimit func() (uint64, error)) int64 {
+	host, err := hostMemory()
+	if err != nil {
+		host = maxAssumedLimit
+	}
+	if cgroup, err := cgroupLimit(); err == nil && cgroup > 0 {
+		host = min(host, cgroup)
+	}
+	if limit == math.MaxInt64 {
+		limit = int64(host / 4)
+	}
+	return min(limit, int64(host)) / 4 * 3
+}
+
+// memoryInUse returns the runtime's memory without the free heap. It includes garbage, because the live size is as old as the last collection.
+func memoryInUse() int64 {
+	s := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}, {Name: "/memory/classes/heap/free:bytes"}}
+	metrics.Read(s)
+	return int64(s[0].Value.Uint64() - s[1].Value.Uint64() - s[2].Value.Uint64())
 }

@@ -16,10 +16,12 @@ const (
 	copies = 2
 	// Any caller's message may use the reserve if the rest of that has room for this many of its size.
 	reserveMessages = 8
+	// A grant that has waited for spareWait may use the process's spare memory, which is read every sparePoll.
+	spareWait, sparePoll = time.Second, 100 * time.Millisecond
 )
 
 // A Budget limits the memory of the large messages in flight. Below its ceiling, no message waits for another one's client. Above it,
-// a reserve admits light callers and smaller messages. DESIGN.md has the rules.
+// a reserve admits light callers and smaller messages, and spare memory those that have waited. DESIGN.md has the rules.
 //
 // Its tables have at most one item for each open request. No method that blocks may be called within Queue.Do or Queue.Compute.
 type Budget struct {
@@ -27,9 +29,13 @@ type Budget struct {
 	maxPreparing     int64 // per caller
 	maxCharge        int64 // per message, so that one stalled client cannot reach the ceiling
 
+	spareMemory func() int64 // see NewWithBudget
+
 	mu       sync.Mutex // guards the fields below, and all accounts and grants
 	used     usage      // without the reserve
 	reserved int64
+	promised int64 // the sum of Grant.needs of the admitted grants
+	polling  bool  // a call of poll is scheduled
 	accounts map[Caller]*account
 	shared   map[any]*Grant
 	waiting  []*Grant // in order of arrival
@@ -129,9 +135,10 @@ func (b *Budget) enqueue(g *Grant) *Grant {
 	}
 	g.ready, g.since = make(chan struct{}), time.Now()
 	if g.count(1); b.admits(g) {
-		b.admit(g)
+		b.admit(g, b.needsReserve(g))
 	} else {
 		b.waiting = append(b.waiting, g)
+		b.schedulePoll()
 	}
 	return g
 }
@@ -163,27 +170,53 @@ func (b *Budget) isBacklogged(a *account) bool {
 	return a.waiting[sending] > b.maxCharge || (a.waiting[sending] > 0 && b.isBusy(a, sending))
 }
 
-func (b *Budget) admit(g *Grant) {
-	inReserve := !b.fits(g) && g.caller.Lane != Agents
+func (b *Budget) needsReserve(g *Grant) bool { return !b.fits(g) && g.caller.Lane != Agents }
+
+func (b *Budget) admit(g *Grant, inReserve bool) {
 	g.update(func() { g.stage, g.inReserve = preparing, inReserve })
 	close(g.ready)
 }
 
 // dispatch admits waiting grants: the lightest caller's first, and of those the results that are already in memory. The caller holds b.mu.
 func (b *Budget) dispatch() {
-	for {
-		var next *Grant
-		for _, g := range b.waiting {
-			if (next == nil || g.precedes(next)) && b.admits(g) {
-				next = g
-			}
-		}
-		if next == nil {
-			return
-		}
-		b.dequeue(next)
-		b.admit(next)
+	for g := b.takeNext(b.admits); g != nil; g = b.takeNext(b.admits) {
+		b.admit(g, b.needsReserve(g))
 	}
+}
+
+// takeNext dequeues the eligible grant that precedes the others. It returns nil if there is none.
+func (b *Budget) takeNext(eligible func(*Grant) bool) (next *Grant) {
+	for _, g := range b.waiting {
+		if (next == nil || g.precedes(next)) && eligible(g) {
+			next = g
+		}
+	}
+	if next != nil {
+		b.dequeue(next)
+	}
+	return next
+}
+
+// schedulePoll keeps one timer running while grants wait. The caller holds b.mu.
+func (b *Budget) schedulePoll() {
+	if !b.polling && len(b.waiting) > 0 && b.spareMemory != nil {
+		b.polling = true
+		time.AfterFunc(sparePoll, b.poll)
+	}
+}
+
+// poll admits the overdue grants that fit into the spare memory. They leave the reserve to others.
+func (b *Budget) poll() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	spare, now := b.spareMemory(), time.Now() // under the lock, so that each message is in this reading or in b.promised
+	fits := func(g *Grant) bool { return now.Sub(g.since) >= spareWait && b.promised+g.needs < spare }
+	for g := b.takeNext(fits); g != nil; g = b.takeNext(fits) {
+		b.admit(g, false)
+	}
+	b.dispatch()
+	b.polling = false
+	b.schedulePoll()
 }
 
 func (b *Budget) dequeue(g *Grant) {
@@ -192,16 +225,20 @@ func (b *Budget) dequeue(g *Grant) {
 }
 
 // hasBacklog reports whether an evaluation for c has to wait. That of a watched result never does, because others may watch it too.
-func (b *Budget) hasBacklog(c Caller) bool {
+// Nor does an overdue one while there is spare memory for a result of maxCharge.
+func (b *Budget) hasBacklog(c Caller, waited time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	a := b.accounts[c]
-	return c.Lane == Requests && a != nil && b.isBacklogged(a)
+	if c.Lane != Requests || a == nil || !b.isBacklogged(a) {
+		return false
+	}
+	return waited < spareWait || b.spareMemory == nil || b.promised+b.maxCharge >= b.spareMemory()
 }
 
-// awaitBacklog blocks until the backlog of c is over, or ctx ends.
+// awaitBacklog blocks until the backlog of c is over, spare memory admits the evaluation, or ctx ends.
 func (b *Budget) awaitBacklog(ctx context.Context, c Caller) error {
-	g, err := b.await(ctx, &Grant{budget: b, caller: c, purpose: evaluating, holders: 1})
+	g, err := b.await(ctx, &Grant{budget: b, caller: c, purpose: evaluating, needs: b.maxCharge, holders: 1})
 	g.Release()
 	return err
 }

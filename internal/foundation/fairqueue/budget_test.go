@@ -128,7 +128,7 @@ func TestBudgetIsBoundedAndEveryRequestEnds(t *testing.T) {
 					pause()
 				})
 			}
-			if requests.Wait(); b.used != (usage{}) || b.reserved != 0 || len(b.accounts)+len(b.shared)+len(b.waiting) != 0 {
+			if requests.Wait(); b.used != (usage{}) || b.reserved != 0 || b.promised != 0 || len(b.accounts)+len(b.shared)+len(b.waiting) != 0 {
 				t.Errorf("seed %d: the idle budget is %+v", seed, b)
 			}
 		})

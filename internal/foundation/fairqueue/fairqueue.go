@@ -38,10 +38,11 @@ type Queue struct {
 }
 
 // New returns a queue that runs at most this many pieces of expensive work at a time. 0 means three quarters of GOMAXPROCS, rounded up.
-func New(seats int) *Queue { return NewWithBudget(seats, 0) }
+func New(seats int) *Queue { return NewWithBudget(seats, 0, nil) }
 
-// NewWithBudget is New with the ceiling of its Budget in bytes. That is at least 96 MiB.
-func NewWithBudget(seats int, ceiling int64) *Queue {
+// NewWithBudget is New with the ceiling of its Budget in bytes. That is at least 96 MiB. spareMemory returns how many more bytes
+// the process can safely use, and must not block. If it is nil, there are none.
+func NewWithBudget(seats int, ceiling int64, spareMemory func() int64) *Queue {
 	if seats == 0 {
 		procs := runtime.GOMAXPROCS(0)
 		seats = procs - procs/4
@@ -49,6 +50,7 @@ func NewWithBudget(seats int, ceiling int64) *Queue {
 	const spareStarts = 6 // for other callers, beside two that use all their permits
 	q := &Queue{seats: NewSemaphore(int64(seats), 0)}
 	q.Memory = newBudget(max(ceiling, minCeiling))
+	q.Memory.spareMemory = spareMemory
 	for lane := range q.starts {
 		q.starts[lane] = NewSemaphore(int64(2*seats+spareStarts), int64(seats))
 	}

@@ -17,6 +17,7 @@ type Grant struct {
 	caller    Caller
 	account   *account
 	size      int64
+	needs     int64 // the bytes that it may still allocate, not limited to maxCharge
 	holders   int
 	stage     stage
 	inReserve bool
@@ -35,7 +36,8 @@ func (b *Budget) newGrant(c Caller, p purpose, size int, key any) *Grant {
 	if size <= FreeBytes || c.Lane == Exempt {
 		return nil
 	}
-	return &Grant{budget: b, purpose: p, key: key, caller: c, size: min(copies*int64(size), b.maxCharge), holders: 1}
+	needs := copies * int64(size)
+	return &Grant{budget: b, purpose: p, key: key, caller: c, size: min(needs, b.maxCharge), needs: needs, holders: 1}
 }
 
 // Settle records that the message is ready for its client, and how many bytes it holds until Release.
@@ -46,7 +48,12 @@ func (g *Grant) Settle(bytes int) {
 	b := g.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	g.update(func() { g.stage, g.size = settled, min(int64(bytes), b.maxCharge) })
+	g.update(func() {
+		g.stage, g.size = settled, min(int64(bytes), b.maxCharge)
+		if g.purpose == sending { // an upload's bytes have yet to arrive
+			g.needs = 0
+		}
+	})
 	b.dispatch()
 }
 
@@ -98,6 +105,7 @@ func (g *Grant) count(sign int) {
 	case preparing:
 		a.preparing[g.purpose] += bytes
 	}
+	b.promised += int64(sign) * g.needs
 	if a.held += bytes; g.inReserve {
 		b.reserved += bytes
 	} else {

@@ -85,7 +85,7 @@ func (w *Work) checkpoint() {
 	if w.abandoned() && !w.held.hasWaiters() {
 		panic(unwind{})
 	}
-	w.started = w.started || (!w.queue.Memory.hasBacklog(w.caller) && w.queue.starts[w.caller.Lane].TryAcquire(w.caller, 1))
+	w.started = w.started || (!w.queue.Memory.hasBacklog(w.caller, 0) && w.queue.starts[w.caller.Lane].TryAcquire(w.caller, 1))
 	if !w.started && (w.held != nil || w.awaitStart() != nil) {
 		panic(unwind{})
 	}
@@ -111,12 +111,13 @@ func (w *Work) attempt(fn func(*Work) error) (unwound bool, err error) {
 
 func (w *Work) awaitStart() error {
 	linger.Queued(w.ctx)
-	defer w.recordWait(time.Now())
+	start := time.Now()
+	defer w.recordWait(start)
 	for starts, memory := w.queue.starts[w.caller.Lane], w.queue.Memory; ; {
 		if err := starts.Acquire(w.ctx, w.caller, 1); err != nil {
 			return err
 		}
-		if w.started = !memory.hasBacklog(w.caller); w.started {
+		if w.started = !memory.hasBacklog(w.caller, time.Since(start)); w.started {
 			return nil
 		}
 		starts.Release(w.caller, 1) // the backlog may wait for a stalled client
