@@ -132,7 +132,7 @@ func searchEach[T any](ctx context.Context, targets []T, search func(context.Con
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results, last := make(chan result, len(targets)), -1
-	denied := false
+	refused := false // by a target that is available
 	next := time.NewTimer(0)
 	defer next.Stop()
 	for finished := 0; finished < len(targets); {
@@ -152,8 +152,8 @@ func searchEach[T any](ctx context.Context, targets []T, search func(context.Con
 			finished++
 			switch {
 			case errors.Is(a.err, rpc.ErrNoDatacenter):
-			case rpc.CodeOf(a.err) == rpc.PermissionDenied:
-				denied = true
+			case rpc.CodeOf(a.err) == rpc.PermissionDenied, rpc.CodeOf(a.err) == rpc.Invalid:
+				refused = true
 			case a.err != nil:
 				outage = a.err
 			case a.Response == nil:
@@ -169,7 +169,7 @@ func searchEach[T any](ctx context.Context, targets []T, search func(context.Con
 			return nil, tried, ctx.Err()
 		}
 	}
-	if found != nil || denied {
+	if found != nil || refused {
 		outage = nil
 	}
 	return found, tried, outage

@@ -183,6 +183,7 @@ func TestFailoverOutage(t *testing.T) {
 		"one has left":         {[]error{unreachable, rpc.ErrNoDatacenter}, true},
 		"all have left":        {[]error{rpc.ErrNoDatacenter}, false},
 		"one has no instances": {[]error{unreachable, nil, unreachable}, false},
+		"one finds it invalid": {[]error{unreachable, rpc.Errorf(rpc.Invalid, "no service name")}, false},
 		"one denies access":    {[]error{acl.ErrNotFound, unreachable}, false},
 	} {
 		_, _, outage := searchEach(t.Context(), c.targets, func(_ context.Context, err error) (*Response, error) { return &Response{}, err })
