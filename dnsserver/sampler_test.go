@@ -279,7 +279,7 @@ func TestSamplersShareViewCacheLimit(t *testing.T) {
 		_, counted := a.views.Size()
 		time.Sleep(2 * time.Minute)
 		entries, results := a.views.Size()
-		if freed := heap - liveHeap(); counted > limit || entries != names || counted == results || freed > (counted-results)*5/4 {
+		if freed := heap - liveHeap(); counted > limit*5/4 || entries != names || counted == results || freed > (counted-results)*5/4 {
 			t.Errorf("%d bytes with samplers, %d bytes in %d entries without, %d bytes freed", counted, results, entries, freed)
 		}
 
@@ -289,7 +289,7 @@ func TestSamplersShareViewCacheLimit(t *testing.T) {
 		resolveAll()
 		_, counted = a.views.Size()
 		time.Sleep(2 * time.Minute)
-		if entries, _ := a.views.Size(); counted > limit || entries != names+others {
+		if entries, _ := a.views.Size(); counted > limit*5/4 || entries != names+others {
 			t.Errorf("%d bytes and %d results, want all %d results", counted, entries, names+others)
 		}
 	})

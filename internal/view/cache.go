@@ -19,7 +19,7 @@ type key struct {
 // quotaMarks are the fields of rpc.Header that change how quotas treat a request. A request without them must not share the fetch.
 type quotaMarks struct{ agent, diagnosis bool }
 
-// An evictable is a localEntry, a remoteEntry or a Derived.
+// An evictable is a localEntry or a remoteEntry.
 type evictable interface {
 	priority() priority
 	markUsed()

@@ -11,25 +11,25 @@ import (
 // derivedIdleTime is how long a Derived stays without use. It also limits how long one holds rows that its query has replaced.
 const derivedIdleTime = time.Minute
 
-// A Derived is a cache entry for a value that a reader builds from the rows of a list and can build again, such as an index. It is
-// evicted before any result.
+// A Derived is a cache entry for a value that a reader builds from the rows of a list and can build again, such as an index. It does
+// not count towards the limits for results, so it never displaces one.
 type Derived struct {
 	Value any // never replaced; its users synchronize access to it
 
 	slot
-	memory meter
-	idle   *time.Timer // guarded by mu; nil before the first Resize
+	bytes int64       // guarded by mu; its part of Views.derivedBytes
+	idle  *time.Timer // guarded by mu; nil before the first Resize
 }
 
 // Derived returns the entry with a comparable ID from r's cache, or adds one with the value from create. The entry outlasts r.
 // The caller must call Resize after each use.
 func (r *Result) Derived(id any, create func() any) *Derived {
 	v, k := r.views, key{args: id}
-	if found, ok := v.entries.Load(k); ok {
-		return found.(*Derived)
+	found, ok := v.derived.Load(k)
+	if !ok {
+		found, _ = v.derived.LoadOrStore(k, &Derived{Value: create(), slot: slot{views: v, key: k, keySize: derivedSize + k.size()}})
 	}
-	d := &Derived{Value: create(), slot: slot{views: v, key: k, keySize: derivedSize + k.size()}, memory: meter{views: v}}
-	return v.add(k, d, d.keySize).(*Derived)
+	return found.(*Derived)
 }
 
 // Resize records that the value takes bytes and refers to rows, which are those of r. It evicts the entry if the cache has no room
@@ -41,12 +41,13 @@ func (d *Derived) Resize(bytes int, r *Result, rows *rowset.Set) bool {
 	d.markUsed()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	growth := int64(bytes) - d.memory.bytes()
-	if d.evicted || (growth > 0 && !d.views.makeRoom(growth)) {
+	growth := d.keySize + int64(bytes) - d.bytes
+	if d.evicted || (growth > 0 && !d.views.admitDerived(growth)) {
 		d.drop()
 		return false
 	}
-	d.memory.count(int(growth))
+	d.bytes += growth
+	d.views.derivedBytes.Add(growth)
 	if d.idle == nil {
 		entry := weak.Make(d) // the runtime may retain a stopped timer until it is due
 		d.idle = time.AfterFunc(derivedIdleTime, func() {
@@ -59,31 +60,37 @@ func (d *Derived) Resize(bytes int, r *Result, rows *rowset.Set) bool {
 	return true
 }
 
-// makeRoom reports whether derived values may grow by this many bytes. They take only free space, or the quarter of the cache that
-// the next trim would free anyway. Otherwise a cache that is almost full of idle results would never hold one again.
-func (v *Views) makeRoom(bytes int64) bool {
-	fits := func() bool { return v.unwatched().bytes+bytes <= v.MaxBytes }
-	if fits() || !v.trimMu.TryLock() {
-		return fits()
+// derivedSpace returns by how many bytes derived values may grow. They have the cache's free space, and a quarter of its size on top.
+func (v *Views) derivedSpace() int64 {
+	free := min(max(v.MaxBytes-v.unwatched().bytes, 0), v.MaxBytes)
+	return free + v.MaxBytes/4 - v.derivedBytes.Load()
+}
+
+// admitDerived reports whether derived values may grow by this many bytes.
+func (v *Views) admitDerived(bytes int64) bool {
+	last, now := v.lastDerivedRecount.Load(), int64(v.clock())
+	if bytes > v.derivedSpace() && now-last >= int64(time.Second) && v.lastDerivedRecount.CompareAndSwap(last, now) {
+		v.recountWatched() // results that have gained a watcher since the last trim take no space
 	}
-	defer v.trimMu.Unlock()
-	if v.clock() < v.nextDerivedTrim {
-		return false
+	return bytes <= v.derivedSpace()
+}
+
+// trimDerived evicts the least recently used derived values while results have taken their space.
+func (v *Views) trimDerived() {
+	if v.derivedSpace() >= 0 {
+		return
 	}
-	v.nextDerivedTrim = v.clock() + time.Second
-	retained, others := v.pinWatched()
-	total := bytes
-	for _, c := range others {
-		if _, ok := c.entry.(*Derived); ok {
-			total += c.size.bytes
+	var all []candidate
+	for _, value := range v.derived.Range {
+		d := value.(*Derived)
+		all = append(all, candidate{priority: d.priority(), entry: d})
+	}
+	slices.SortFunc(all, evictionOrder)
+	for _, c := range all {
+		if v.derivedSpace() < 0 {
+			c.entry.evict()
 		}
 	}
-	if total <= v.MaxBytes/4 {
-		slices.SortFunc(others, evictionOrder)
-		v.trimResults(retained, others)
-	}
-	v.scheduleTrim()
-	return fits()
 }
 
 // drop is evict for a caller that holds d.mu.
@@ -91,8 +98,9 @@ func (d *Derived) drop() bool {
 	if d.idle != nil {
 		d.idle.Stop()
 	}
-	d.memory.release()
-	return d.remove(nil)
+	d.views.derivedBytes.Add(-d.bytes)
+	d.bytes, d.evicted = 0, true
+	return d.views.derived.CompareAndDelete(d.key, d)
 }
 
 func (d *Derived) evict() bool {
@@ -102,5 +110,3 @@ func (d *Derived) evict() bool {
 	defer d.mu.Unlock()
 	return d.drop()
 }
-
-func (d *Derived) footprint() int64 { return d.keySize + d.memory.bytes() }

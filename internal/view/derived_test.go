@@ -10,24 +10,32 @@ import (
 	"lictor/kv"
 )
 
-func TestIdleResultsDoNotLockOutDerivedValues(t *testing.T) {
+func TestDerivedValuesNeverEvictResults(t *testing.T) {
 	const limit = 1 << 20
 	withCluster(t, view.Config{MaxBytes: limit}, func(t *testing.T, s *cluster) {
-		size := func() int64 { _, bytes := s.agent.Size(); return bytes }
-		for i := 0; size() < limit*9/10; i++ {
-			s.put(t, strconv.Itoa(i), strings.Repeat("x", limit/50))
-			must(s.agentRead(t.Context(), strconv.Itoa(i), view.Options{}))
-		}
 		list := must(view.Read(t.Context(), s.agent, kv.ListQuery, &view.Options{}, kv.List{Prefix: "none"}))
 		derive := func(bytes int) bool {
 			time.Sleep(time.Second)
 			return list.Derived(bytes, func() any { return nil }).Resize(bytes, list.Result, list.Rows())
 		}
-		if before := size(); derive(limit/2) || size() != before {
-			t.Error("a value above a quarter of the cache displaced results")
+		if derive(limit*13/10) || !derive(limit*12/10) {
+			t.Error("an empty cache must hold its size and a quarter, and no more")
 		}
-		if !derive(limit/5) || size() > limit {
-			t.Errorf("a smaller value was refused, or the cache has %d bytes", size())
+		var results, bytes int64
+		for i := int64(0); i < 5 || bytes < limit*9/10; i++ {
+			key := strconv.FormatInt(i, 10)
+			s.put(t, key, strings.Repeat("x", limit/50))
+			must(s.agentRead(t.Context(), key, view.Options{}))
+			if results, bytes = s.agent.Size(); results != i+2 || bytes > limit*5/4 {
+				t.Fatalf("%d results in %d bytes, want %d results", results, bytes, i+2)
+			}
+		}
+		if derive(limit/2) || !derive(limit/4) || derive(limit/5) || !derive(limit/4) {
+			t.Error("a full cache must hold a quarter of its size on top, and no more")
+		}
+		time.Sleep(90 * time.Second)
+		if n, size := s.agent.Size(); n != results || size != bytes {
+			t.Errorf("%d results in %d bytes remain, want %d in %d", n, size, results, bytes)
 		}
 	})
 }

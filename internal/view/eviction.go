@@ -34,8 +34,11 @@ type priority struct {
 // A candidate is an entry that trim may evict, with the priority and size that it had when trim started.
 type candidate struct {
 	priority
-	entry evictable
-	size  usage
+	entry interface {
+		priority() priority
+		evict() bool
+	}
+	size usage
 }
 
 // evictionOrder puts entries without a subscription first, and then the least recently used.
@@ -53,9 +56,10 @@ func (v *Views) trimIfFull() {
 	if v.unwatched().exceeds(v.limit()) {
 		v.trim()
 	}
+	v.trimDerived()
 }
 
-// trim evicts derived values, and then unwatched results unless that has made room.
+// trim evicts unwatched results.
 func (v *Views) trim() {
 	if !v.trimMu.TryLock() {
 		return
@@ -63,16 +67,17 @@ func (v *Views) trim() {
 	defer v.trimMu.Unlock()
 	retained, others := v.pinWatched()
 	slices.SortFunc(others, evictionOrder)
-	freed := false
-	for _, c := range others {
-		if d, ok := c.entry.(*Derived); ok && v.unwatched().exceeds(v.limit().threeQuarters()) && d.evict() {
-			freed = true
-		}
-	}
-	if !freed || v.unwatched().exceeds(v.limit()) {
-		v.trimResults(retained, others)
-	}
+	v.trimResults(retained, others)
 	v.scheduleTrim()
+}
+
+// recountWatched updates which entries are exempt from the limits, unless a trim is doing that.
+func (v *Views) recountWatched() {
+	if v.trimMu.TryLock() {
+		defer v.trimMu.Unlock()
+		v.pinWatched()
+		v.scheduleTrim()
+	}
 }
 
 // scheduleTrim must follow pinWatched.
@@ -80,7 +85,8 @@ func (v *Views) scheduleTrim() {
 	if v.pinnedCount.Load() > 0 && v.ctx.Err() == nil && !v.trimScheduled.Swap(true) {
 		time.AfterFunc(watchGrace, func() { // the watchers may have left by then
 			v.trimScheduled.Store(false)
-			v.trim()
+			v.recountWatched()
+			v.trimIfFull()
 		})
 	}
 }

@@ -94,7 +94,9 @@ type Views struct {
 	running                  sync.WaitGroup
 	queries                  map[string]*query // by name; filled before the first read
 
-	nextDerivedTrim time.Duration // by clock; guarded by trimMu
+	derived            sync.Map     // key -> *Derived
+	derivedBytes       atomic.Int64 // not part of bytes
+	lastDerivedRecount atomic.Int64 // when admitDerived last called recountWatched, by clock
 
 	useClock atomic.Uint64 // orders lookups for eviction; only a new entry advances it, so that cache hits need not write
 
@@ -176,5 +178,7 @@ func (v *Views) isRemoteDatacenter(datacenter string) bool {
 	return v.Source != nil && datacenter != "" && datacenter != v.Datacenter
 }
 
-// Size returns the number of cache entries and their estimated bytes.
-func (v *Views) Size() (results, bytes int64) { return v.count.Load(), v.bytes.Load() }
+// Size returns the number of cached results, and the estimated bytes of these and of the derived values.
+func (v *Views) Size() (results, bytes int64) {
+	return v.count.Load(), v.bytes.Load() + v.derivedBytes.Load()
+}
