@@ -20,6 +20,7 @@ const (
 
 // probe is one liveness check, shared by concurrent callers.
 type probe struct {
+	start time.Time
 	done  chan struct{} // closed when the fields below are set
 	alive bool
 	at    time.Time
@@ -53,7 +54,7 @@ func (p *probeCache) find(t rpc.Target, age time.Duration, check func(rpc.Target
 		if len(p.servers) >= maxProbes {
 			maps.DeleteFunc(p.servers, func(_ string, p *probe) bool { return p.ended() })
 		}
-		last = &probe{done: make(chan struct{})}
+		last = &probe{start: time.Now(), done: make(chan struct{})}
 		p.servers[t.ID] = last
 	}
 	p.mu.Unlock()
@@ -64,6 +65,14 @@ func (p *probeCache) find(t rpc.Target, age time.Duration, check func(rpc.Target
 	last.alive, last.at = check(t), time.Now()
 	close(last.done)
 	return last.alive, true
+}
+
+// isSilent reports whether a server's latest probe is pending, or has failed for lack of a response.
+func (p *probeCache) isSilent(id string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	last := p.servers[id]
+	return last != nil && (!last.ended() || (!last.alive && last.at.Sub(last.start) >= SuspectAfter))
 }
 
 // AnyAlive reports whether any server may be alive. Unless one is known to be, it waits for pending probes.

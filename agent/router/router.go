@@ -71,7 +71,7 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idemp
 		changed := r.Servers.Changed()
 		err := ErrNoServers
 		if t, ok := choose(); ok {
-			if err = r.Try(ctx, t, try); !r.ShouldRetry(err, t, idempotent) {
+			if err = r.tryAndProbe(ctx, t, try); !r.ShouldRetry(err, t, idempotent) {
 				if IsCanceled(err) {
 					go r.alive(t, ProbeAfter)
 				}
@@ -93,11 +93,20 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idemp
 	}
 }
 
+// tryAndProbe is Try, and probes t if the client closes, so that its retry avoids a silent server. The probe never ends the RPC.
+func (r *Router) tryAndProbe(ctx context.Context, t rpc.Target, try Attempt) error {
+	if t.ID != r.Servers.self {
+		stop := linger.AfterClose(ctx, func() { r.alive(t, ProbeAfter) })
+		defer stop()
+	}
+	return r.Try(ctx, t, try)
+}
+
 // Try makes one attempt with the per-attempt timeout.
 func (r *Router) Try(ctx context.Context, t rpc.Target, try Attempt) error {
 	attemptCtx, free := context.WithTimeout(ctx, r.timeout)
 	defer free()
-	linger.Sending(ctx, func() bool { leader, known := r.leader(); return known && leader.ID == t.ID })
+	linger.Sending(ctx, r.atLeader(t))
 	err := try(attemptCtx, t)
 	linger.Sending(ctx, nil)
 	var connErr *rpc.ConnError // dialing has its own, shorter timeout
@@ -105,6 +114,22 @@ func (r *Router) Try(ctx context.Context, t rpc.Target, try Attempt) error {
 		return fmt.Errorf("RPC to server %s timed out after %s", t.Address, r.timeout) // uncoded, so views retain their results
 	}
 	return err
+}
+
+// atLeader returns the condition for linger.Sending. A silent leader may only be paused, so a write that t forwards to it continues
+// as if it had been sent directly. If the leader refuses connections, t would hold the write until the election instead.
+func (r *Router) atLeader(t rpc.Target) func() bool {
+	if t.ID != r.Servers.self && t.Datacenter == "" {
+		if leader, known := r.leader(); known && leader.ID != t.ID && r.Servers.probes.isSilent(leader.ID) {
+			return func() bool { return r.isLeader(t.ID) || r.isLeader(leader.ID) }
+		}
+	}
+	return func() bool { return r.isLeader(t.ID) }
+}
+
+func (r *Router) isLeader(id string) bool {
+	leader, known := r.leader()
+	return known && leader.ID == id
 }
 
 // expired reports whether ctx is done or past its deadline, which a connection can notice first.

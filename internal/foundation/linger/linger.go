@@ -222,6 +222,14 @@ func Sending(ctx context.Context, atLeader func() bool) {
 	}
 }
 
+// AfterClose is context.AfterFunc for the client's connection, which may close long before ctx ends.
+func AfterClose(ctx context.Context, f func()) (stop func() bool) {
+	if c, ok := ctx.Value(contextKey{}).(*Context); ok {
+		return context.AfterFunc(c.conn, f)
+	}
+	return func() bool { return true }
+}
+
 // MayRetry cancels a Write whose client has closed, and reports whether ctx is still active.
 func MayRetry(ctx context.Context) bool {
 	update(ctx, func(c *Context) {
