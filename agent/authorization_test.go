@@ -458,6 +458,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(catalog.RegisterMethod, catalog.Register{Node: "secret-node", Address: "10.0.0.1"}))
 	pending := addMaintenanceRequest(t, s)
 	add(method(catalog.SetMaintenanceMethod, catalog.SetMaintenance{Node: "secret-node", Enable: true}))
+	add(method(catalog.SetCheckStatusMethod, catalog.SetCheckStatus{Node: "secret-node", Status: catalog.Passing}))
 	add(method(catalog.AckMaintenanceMethod, catalog.AckMaintenance{Node: pending.Node, Indexes: []uint64{pending.Index}}))
 	add(query(catalog.PendingMaintenanceQuery, pending.Node))
 	add(method(catalog.DeregisterMethod, catalog.Deregister{Node: "secret-node"}))

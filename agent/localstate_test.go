@@ -36,19 +36,22 @@ func TestConfigFileTokenRotation(t *testing.T) {
 				t.Helper()
 				s.eventually(path+" has "+text, func() bool { return strings.Contains(s.get(path), text) })
 			}
-			s.mustReload(acls(old), shop)
+			s.mustReload(acls(old), strings.Replace(shop, "check", "port = 80 check", 1))
 			s.put("/v1/agent/check/pass/shop-ttl", "")
 			has("/v1/health/checks/shop", `"Status":"passing"`)
 
 			s.call("DELETE", "/v1/acl/token/"+accessor, "")
 			s.put("/v1/agent/check/fail/shop-ttl", "")
-			has("/v1/health/checks/shop", `"Status":"critical"`) // the default token syncs a failure, but no recovery
+			has("/v1/health/checks/shop", `"Status":"critical"`)
+			s.put("/v1/agent/check/pass/shop-ttl", "")
+			has("/v1/health/checks/shop", `"Status":"passing"`)
+			s.mustReload(acls(old), shop) // no other token syncs the service
 			s.put("/v1/agent/check/pass/shop-ttl", "")
 			has("/v1/agent/metrics?format=prometheus", "\nconsul_agent_sync_failures 1\n")
-			has("/v1/agent/self", `"sync_error":"check \"shop-ttl\": ACL not found`)
+			has("/v1/agent/self", `"sync_error":"service \"shop\": ACL not found`)
 
 			rotate(s)
-			has("/v1/health/checks/shop", `"Status":"passing"`)
+			has("/v1/catalog/service/shop", `"ServicePort":0`)
 			has("/v1/agent/metrics?format=prometheus", "\nconsul_agent_sync_failures 0\n")
 		})
 	}

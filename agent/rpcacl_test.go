@@ -277,6 +277,8 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	pending := addMaintenanceRequest(t, r.testAgent)
 	leftNode := requirement{rules: `node "secret-left" { policy = "write" }`, insufficient: `node "secret-left" { policy = "read" }`}
 	addMethod(d, catalog.SetMaintenanceMethod, catalog.SetMaintenance{Node: "secret-node"}, nodeWrite)
+	addMethod(d, catalog.SetCheckStatusMethod, catalog.SetCheckStatus{Node: "secret-node", Status: catalog.Passing},
+		requirement{rules: nodeWrite.rules, insufficient: nodeWrite.insufficient, fails: "has no check"})
 	addMethod(d, catalog.AckMaintenanceMethod, catalog.AckMaintenance{Node: pending.Node, Indexes: []uint64{pending.Index}}, leftNode)
 	if _, err := r.server.Raft.Apply(t.Context(), &catalog.SetMaintenance{Node: "secret-away", AgentID: unknownID, Enable: true}); err != nil {
 		t.Fatal(err)

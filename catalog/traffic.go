@@ -141,3 +141,11 @@ func (m *SetMaintenance) Classify(tx *state.Tx) (rpc.Class, string) {
 	}
 	return rpc.ClassTenant, ""
 }
+
+// Classify implements quota.Classifier.
+func (r *SetCheckStatus) Classify(tx *state.Tx) (rpc.Class, string) {
+	if c := (&Check{CheckID: r.CheckID, ServiceID: r.ServiceID, Status: r.Status}); c.Withdraws(tx, r.Node) {
+		return rpc.ClassWithdrawal, c.quotaSubject(tx, r.Node)
+	}
+	return rpc.ClassTenant, ""
+}

@@ -42,7 +42,7 @@ type service struct {
 	parent    string        // ID of the service that defined this sidecar
 	changed   chan struct{} // closed when the service changes or is deregistered
 	newTags   bool          // the tags of def have yet to reach the catalog, so EnableTagOverride does not apply
-	withdrawn bool          // removed from the catalog by reportFailure, and not written since
+	withdrawn bool          // removed from the catalog by withdraw, and not written since
 	lateTags  []lateTags    // of the latest writes with an unknown outcome
 
 	central *serviceconfig.Resolved // merged into row; nil until the servers have responded
@@ -61,7 +61,8 @@ type check struct {
 	resumed      resumption
 	generation   uint64      // increases when a status is adopted, to discard the results in flight
 	hadOutput    bool        // this definition has had a result with output
-	failed       bool        // the last result was critical; an initial or inherited status is not a result
+	hasResult    bool        // an initial or inherited status is not a result
+	failed       bool        // the last result was critical
 	seenCritical bool        // the catalog is known to have the check as critical
 	outputTimer  *time.Timer // set while the sync of an output change is deferred
 }

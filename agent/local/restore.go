@@ -113,7 +113,7 @@ func (l loader) restoreState(f *stateFile) (*check, time.Duration) {
 	if c == nil || c.row.Type != catalog.TypeTTL || remaining <= 0 || f.Status == "" || !catalog.ValidStatus(f.Status) {
 		return nil, 0
 	}
-	c.resumed, c.failed = resumption{}, f.Status == catalog.Critical
+	c.resumed, c.hasResult, c.failed = resumption{}, true, f.Status == catalog.Critical
 	l.setCheckState(c, f.Status, f.Output)
 	return c, remaining
 }

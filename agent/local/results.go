@@ -17,10 +17,10 @@ func (s *inventory) handleResult(c *check, generation uint64, status, output str
 			c.resumed = resumption{}
 			signal(s.checkpointDue)
 		}
-		if status == catalog.Critical && !c.failed && c.rejected {
-			s.markCheckDirty(c) // unlike the initial status, a failure does not depend on the check's token
+		if c.rejected && (!c.hasResult || (status == catalog.Critical && !c.failed)) {
+			s.markCheckDirty(c) // unlike the initial status, a result does not depend on the check's token
 		}
-		c.failed = status == catalog.Critical
+		c.hasResult, c.failed = true, status == catalog.Critical
 		s.setCheckState(c, status, output)
 	}
 }

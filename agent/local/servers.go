@@ -40,6 +40,12 @@ func (s *Servers) Deregister(ctx context.Context, token string, d *catalog.Dereg
 	return err
 }
 
+// SetCheckStatus implements Catalog.
+func (s *Servers) SetCheckStatus(ctx context.Context, token string, r *catalog.SetCheckStatus) error {
+	_, err := catalog.SetCheckStatusMethod.Call(ctx, s.Caller, writeHeader(ctx, token), r)
+	return err
+}
+
 // Registered implements Catalog.
 func (s *Servers) Registered(ctx context.Context, token string) (*Remote, error) {
 	opts := &view.Options{Header: rpc.Header{Token: token, Agent: true}}

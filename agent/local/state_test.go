@@ -32,6 +32,8 @@ type fakeCatalog struct {
 	reads    int
 	tokens   []string
 	fail     func(token string, r *catalog.Register, d *catalog.Deregister) error
+
+	statusErr error // the response to SetCheckStatus
 }
 
 func newFakeCatalog() *fakeCatalog {

@@ -19,9 +19,10 @@ import (
 
 // Catalog is the part of the servers' catalog API that anti-entropy uses.
 type Catalog interface {
-	// Register and Deregister send one write with the given token.
+	// Register, Deregister and SetCheckStatus send one write with the given token.
 	Register(ctx context.Context, token string, r *catalog.Register) error
 	Deregister(ctx context.Context, token string, d *catalog.Deregister) error
+	SetCheckStatus(ctx context.Context, token string, r *catalog.SetCheckStatus) error
 	// Registered reads this node's catalog entries from the leader.
 	Registered(ctx context.Context, token string) (*Remote, error)
 }
@@ -272,7 +273,7 @@ func (s *syncer) applyWrite(ctx context.Context, w *write) error {
 		return s.applyAll(ctx, parts)
 	}
 	if errors.Is(err, acl.ErrNotFound) {
-		return cmp.Or(s.record(ctx, w, token, err), s.reportFailures(ctx, w, token))
+		return cmp.Or(s.record(ctx, w, token, err), s.reportResults(ctx, w, token))
 	}
 	return s.record(ctx, w, token, err)
 }
@@ -315,6 +316,12 @@ func (s *syncer) send(ctx context.Context, w *write, token string) (err error) {
 	ctx, cancel := context.WithTimeout(rpc.WithOrigin(ctx, rpc.Origin{Agent: own}), writeTimeout)
 	defer cancel()
 	defer func() { s.noteOutcome(w, err) }()
+	if w.statusOnly {
+		c := w.register.Checks[0]
+		return s.Catalog.SetCheckStatus(ctx, token, &catalog.SetCheckStatus{
+			Node: w.register.Node, NodeID: w.register.ID, ServiceID: c.ServiceID, CheckID: c.CheckID, Status: c.Status, Output: c.Output,
+		})
+	}
 	if w.register != nil {
 		return s.Catalog.Register(ctx, token, w.register)
 	}
@@ -336,7 +343,7 @@ func (s *syncer) noteOutcome(w *write, err error) {
 		s.lateUntil = time.Now().Add(lateWriteWindow)
 		noteLateTags(s.table, w, s.lateUntil)
 	}
-	if w.register == nil || isRejection(err) {
+	if w.register == nil || isRejection(err) || rpc.CodeOf(err) == rpc.NotImplemented {
 		return
 	}
 	for _, row := range w.register.Checks {

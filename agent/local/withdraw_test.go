@@ -14,9 +14,11 @@ import (
 var errNoServiceWrite = &acl.Denial{Resource: acl.Service, Name: "web", Access: acl.Write}
 
 // withJob registers passing checks with the token "job": c and remote on the service web, those of its sidecar, and node.
+// The servers lack SetCheckStatus.
 func withJob(t *testing.T, test func(*fixture)) {
 	running(t, func(c *Config) { c.Tokens = func() Tokens { return Tokens{Agent: "agent"} } }, func(b *fixture) {
 		ctx := b.t.Context()
+		b.mem.refuseStatus(errOldServer)
 		b.must(b.RegisterService(ctx, meshService("web", &catalog.CheckDefinition{ID: "c", TTL: 3600e9}), "job", false))
 		b.must(b.RegisterCheck(ctx, &catalog.CheckDefinition{Name: "remote", ServiceID: "web", AliasNode: "other"}, "job"))
 		b.must(b.RegisterCheck(ctx, httpNamed("node"), "job"))
@@ -58,16 +60,6 @@ func TestFailedInstanceWithDeletedTokenIsWithdrawn(t *testing.T) {
 	})
 }
 
-func TestAnotherTokenSyncsOnlyTheFailure(t *testing.T) {
-	withJob(t, func(b *fixture) {
-		b.refuseRegistrations(acl.ErrNotFound, nil)
-		for _, status := range []string{catalog.Critical, catalog.Passing} {
-			b.runner.report("c", status, "")
-			b.wantInCatalog(catalog.Critical, "c")
-		}
-	})
-}
-
 func TestInstanceIsNotWithdrawn(t *testing.T) {
 	report := func(id, status string) func(*fixture) {
 		return func(b *fixture) { b.runner.report(id, status, "output") }
@@ -94,6 +86,10 @@ func TestInstanceIsNotWithdrawn(t *testing.T) {
 		"already critical": {nil, nil, func(b *fixture) {
 			b.must(b.UpdateCheck(b.t.Context(), "c", catalog.Critical, ""))
 			b.refuseRegistrations(acl.ErrNotFound, errNoServiceWrite)
+			fail(b)
+			synctest.Wait()
+			report("c", catalog.Passing)(b)
+			synctest.Wait()
 			fail(b)
 		}},
 	} {

@@ -13,6 +13,7 @@ import (
 type write struct {
 	token      string // "" means the default token
 	byAgent    bool   // sent with the agent token
+	statusOnly bool   // sets only the status and output of the one check in register
 	register   *catalog.Register
 	deregister *catalog.Deregister
 	entries    []entryRevision

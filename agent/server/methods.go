@@ -108,6 +108,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, ca.SignCSRMethod, s.signer.SignCSR)
 	rpc.Handle(r, catalog.RegisterMethod, s.register)
 	rpc.Handle(r, catalog.DeregisterMethod, s.destructive.deregister)
+	rpc.Handle(r, catalog.SetCheckStatusMethod, s.setCheckStatus)
 	rpc.Handle(r, catalog.SetManualMethod, s.catalog.SetManual)
 	rpc.Handle(r, catalog.SetMaintenanceMethod, s.catalog.SetMaintenance)
 	rpc.Handle(r, catalog.AckMaintenanceMethod, s.catalog.AckMaintenance)

@@ -1,0 +1,66 @@
+package local
+
+import (
+	"context"
+
+	"lictor/catalog"
+	"lictor/internal/rpc"
+)
+
+// reportResults syncs the service checks of a write, after the servers have responded that its token does not exist. Other denials
+// do not count, because acl.down_policy causes them in an outage. It returns only transient errors: a check that is not synced
+// stays rejected, and is retried like any denied write.
+func (s *syncer) reportResults(ctx context.Context, w *write, deleted string) error {
+	for _, e := range w.entries {
+		if err := s.reportResult(ctx, e.key, deleted); isTransient(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// reportResult sets a check's status with the agent token, or else registers the check with another token. In the opposite order,
+// the denied registration could use up the agent token's rate quota at each attempt.
+func (s *syncer) reportResult(ctx context.Context, k key, deleted string) error {
+	tokens := s.Tokens()
+	s.mu.Lock()
+	c := s.unreportedResult(k)
+	if c == nil {
+		s.mu.Unlock()
+		return nil
+	}
+	w, others, failed := s.table.checkWrites([]*check{c}, tokens)[0], s.table.otherTokens(c, tokens, deleted), c.failed
+	s.mu.Unlock()
+
+	err := s.send(ctx, &write{register: w.register, entries: w.entries, statusOnly: true}, s.agentToken())
+	code := rpc.CodeOf(err)
+	refused := code == rpc.NotImplemented || code == rpc.PermissionDenied || (code == rpc.NotFound && failed)
+	for i := 0; refused && i < len(others); i++ {
+		err = s.send(ctx, w, others[i])
+		refused = rpc.CodeOf(err) == rpc.PermissionDenied
+	}
+	switch {
+	case err == nil:
+		s.Log.Warn("synced a check with another ACL token, because its own no longer exists; register it again with a valid token", "check", k.id)
+		return s.record(ctx, w, deleted, nil)
+	case refused && code == rpc.NotImplemented:
+		return s.withdraw(ctx, k)
+	}
+	s.Log.Debug("failed to sync a check with another ACL token", "check", k.id, "error", err)
+	return err
+}
+
+// unreportedResult returns the service check k if its result was rejected. The caller holds mu.
+func (s *syncer) unreportedResult(k key) *check {
+	c := s.table.check(k.id)
+	if k.kind != checkKind || c == nil || !c.hasResult || !c.rejected {
+		return nil
+	}
+	if e := s.table.service(c.row.ServiceID); e == nil || e.withdrawn {
+		return nil
+	}
+	if c.failed && c.row.Type == catalog.TypeAlias && !s.isLocalNode(c.def.AliasNode) { // the deleted token fails its lookup too
+		return nil
+	}
+	return c
+}

@@ -1,0 +1,110 @@
+package local
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/foundation/reason"
+	"lictor/internal/rpc"
+)
+
+var errOldServer = rpc.Unknown("method", catalog.SetCheckStatusMethod.Name)
+
+func (m *fakeCatalog) SetCheckStatus(_ context.Context, token string, r *catalog.SetCheckStatus) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if token == "" {
+		return &acl.Denial{Resource: acl.Node, Name: r.Node, Access: acl.Write}
+	}
+	if m.statusErr != nil {
+		return m.statusErr
+	}
+	if m.checks[r.CheckID] == nil {
+		return rpc.Errorf(rpc.NotFound, "no such check")
+	}
+	row := *m.checks[r.CheckID]
+	row.Status, row.Output = r.Status, r.Output
+	m.checks[r.CheckID] = &row
+	m.writes++
+	return nil
+}
+
+func (m *fakeCatalog) refuseStatus(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.statusErr = err
+}
+
+func TestCatalogFollowsCheckWithDeletedToken(t *testing.T) {
+	const alias = "service:web-sidecar-proxy:2"
+	for name, tt := range map[string]struct{ status, register error }{
+		"node:write":    {nil, errNoServiceWrite},
+		"service:write": {&acl.Denial{Resource: acl.Node, Name: "node1", Access: acl.Write}, nil},
+		"old servers":   {errOldServer, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withJob(t, func(b *fixture) {
+				b.mem.refuseStatus(tt.status)
+				b.refuseRegistrations(acl.ErrNotFound, tt.register)
+				for _, status := range []string{catalog.Critical, catalog.Passing, catalog.Warning, catalog.Critical, catalog.Passing} {
+					b.runner.report("c", status, status)
+					b.runner.report(alias, status, status)
+					b.wantInCatalog(status, "c", alias)
+				}
+				before := b.mem.count()
+				time.Sleep(10 * time.Minute)
+				if writes := b.mem.count() - before; writes != 0 {
+					b.t.Errorf("%d writes without a change", writes)
+				}
+			})
+		})
+	}
+}
+
+func TestRefusedStatusIsRetriedWithoutWithdrawal(t *testing.T) {
+	for _, refusal := range []error{
+		reason.With(rpc.Errorf(rpc.Limited, "quota"), reason.Quota), rpc.Errorf(rpc.NoLeader, "no leader"),
+		rpc.Errorf(rpc.Conflict, "index is stale"), rpc.Errorf(rpc.NotFound, "no such check"), acl.ErrNotFound,
+	} {
+		withJob(t, func(b *fixture) {
+			b.mem.refuseStatus(refusal)
+			b.refuseRegistrations(acl.ErrNotFound, errNoServiceWrite)
+			b.runner.report("c", catalog.Critical, "")
+			b.wantInCatalog(catalog.Passing, "c")
+			b.mem.refuseStatus(nil)
+			time.Sleep(3 * time.Second)
+			b.wantInCatalog(catalog.Critical, "c")
+		})
+	}
+}
+
+func TestOtherTokensAreNotUsed(t *testing.T) {
+	for id, denial := range map[string]error{"c": errNoServiceWrite, "node": acl.ErrNotFound, "remote": acl.ErrNotFound} {
+		withJob(t, func(b *fixture) {
+			b.mem.refuseStatus(nil)
+			b.refuseRegistrations(denial, nil)
+			b.runner.report(id, catalog.Critical, "")
+			time.Sleep(10 * time.Minute)
+			b.wantInCatalog(catalog.Passing, id)
+		})
+	}
+}
+
+func TestOtherTokensAddOnlyAFailedCheck(t *testing.T) {
+	withJob(t, func(b *fixture) {
+		b.mem.refuseStatus(nil)
+		b.refuseRegistrations(acl.ErrNotFound, nil)
+		b.must(b.RegisterCheck(b.t.Context(), &catalog.CheckDefinition{Name: "new", ServiceID: "web", TTL: 3600e9}, "job"))
+		for _, status := range []string{catalog.Passing, catalog.Critical} {
+			time.Sleep(5 * time.Minute)
+			if c := b.mem.check("new"); c != nil {
+				b.t.Errorf("the catalog has %+v", c)
+			}
+			b.runner.report("new", status, "")
+		}
+		b.wantInCatalog(catalog.Critical, "new")
+	})
+}
