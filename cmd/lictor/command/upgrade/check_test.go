@@ -110,6 +110,10 @@ func TestStartsAtTheOldestMember(t *testing.T) {
 		agent, member, from string
 		assumed             bool
 	}{
+		{"0.7.1", `"Release":"0.7.1"`, "0.7.1", false},
+		{"0.7.1", `"Release":"0.7.0"`, "0.7.0", false},
+		{"0.7.0-dev", `"Release":"0.7.1"`, "0.7.0", false},
+		{"0.3.0-dev", `"Tags":{"build":"1.21.4:c60bc282"}`, "0.3.0", false},
 		{"0.4.0-dev", `"Release":"0.3.0"`, "0.3.0", false},
 		{"0.4.0-dev", `"Release":"0.2.0","Status":3`, "0.4.0", false},
 		{"0.4.0-dev", `"Release":"0.2.0","Status":4`, "0.2.0", false},
