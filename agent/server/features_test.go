@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"testing"
 
 	"lictor/gossip"
@@ -22,6 +23,15 @@ func TestNewReleasesNameOnlyExplicitFeatures(t *testing.T) {
 	}
 }
 
+// A feature or a finalization would end the rollback to the release that the patch corrects.
+func TestPatchReleasesHaveNoFeatures(t *testing.T) {
+	for _, r := range releases() {
+		if !strings.HasSuffix(r.Version, ".0") && (r.Finalizable || len(r.Explicit) > 0) {
+			t.Errorf("%s is a patch release, but changes replicated data", r.Version)
+		}
+	}
+}
+
 // A feature that moved to another release would be sent to servers that lack it, or withheld from a cluster that uses it.
 func TestFeaturesOfPublishedReleasesNeverChange(t *testing.T) {
 	published := []struct {
@@ -35,6 +45,7 @@ func TestFeaturesOfPublishedReleasesNeverChange(t *testing.T) {
 		}},
 		{"0.4.0", "0.5.0", nil},
 		{"0.5.0", "0.6.0", []string{"enrollment"}},
+		{"0.6.0", "0.7.0", []string{"v0.7.0"}},
 	}
 	for i, want := range published {
 		for _, name := range want.features {
