@@ -30,7 +30,10 @@ RELEASE_0_5_CHART := bin/chart-04431816.tgz
 RELEASE_0_6 := bin/lictor-134a1fa1
 RELEASE_0_6_K8S := bin/lictor-k8s-134a1fa1
 RELEASE_0_6_CHART := bin/chart-134a1fa1.tgz
-RELEASES := $(RELEASE_0_1) $(RELEASE_0_2) $(RELEASE_0_3) $(RELEASE_0_4) $(RELEASE_0_5) $(RELEASE_0_6)
+RELEASE_0_7 := bin/lictor-c60bc282
+RELEASE_0_7_K8S := bin/lictor-k8s-c60bc282
+RELEASE_0_7_CHART := bin/chart-c60bc282.tgz
+RELEASES := $(RELEASE_0_1) $(RELEASE_0_2) $(RELEASE_0_3) $(RELEASE_0_4) $(RELEASE_0_5) $(RELEASE_0_6) $(RELEASE_0_7)
 GO_TEST = $(GO) test -vet=off
 # $(call list,PREFIX) FILE prints the targets that start with PREFIX and have a comment.
 list = awk -F ':.* \#\# ' '/^\#\#@/ { print substr($$0, 5) } NF > 1 && /^[a-z0-9-]+:/ { sub(/^$(1)/, "", $$1); printf "  %-15s %s\n", $$1, $$2 }'
@@ -139,7 +142,7 @@ $(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
 $(RELEASES):
 	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(@:bin/lictor-%=%) $@
-$(RELEASE_0_4_K8S) $(RELEASE_0_5_K8S) $(RELEASE_0_6_K8S):
+$(RELEASE_0_4_K8S) $(RELEASE_0_5_K8S) $(RELEASE_0_6_K8S) $(RELEASE_0_7_K8S):
 	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(@:bin/lictor-k8s-%=%) $@ cmd/lictor-k8s
-$(RELEASE_0_4_CHART) $(RELEASE_0_5_CHART) $(RELEASE_0_6_CHART):
+$(RELEASE_0_4_CHART) $(RELEASE_0_5_CHART) $(RELEASE_0_6_CHART) $(RELEASE_0_7_CHART):
 	mkdir -p bin && git archive --prefix=lictor/ -o $@ $(@:bin/chart-%.tgz=%):dist/helm/lictor

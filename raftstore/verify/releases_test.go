@@ -60,7 +60,7 @@ func openFixture(t *testing.T, archive string) *storage.Store {
 // Two replicas load a release's snapshot and apply its log. One also restarts from a snapshot of its own after every entry.
 func TestSnapshotRoundTripsKeepTheHashOfReleasedData(t *testing.T) {
 	tier.Slow(t)
-	for _, release := range []string{"ef655cd", "8fc11c4e", "835bec73", "86ab8eb5", "04431816", "134a1fa1"} {
+	for _, release := range []string{"ef655cd", "8fc11c4e", "835bec73", "86ab8eb5", "04431816", "134a1fa1", "c60bc282"} {
 		t.Run(release, func(t *testing.T) {
 			store := openFixture(t, filepath.Join("../../internal/test/e2e/upgrade/testdata", release, "wal.tar.gz"))
 			snapshots, err := store.Snapshots.List()

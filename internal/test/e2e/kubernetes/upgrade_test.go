@@ -13,7 +13,7 @@ import (
 )
 
 // releasedCommits maps releases to commits. The Makefile builds their charts and binaries, and pods run those if the commit is their image's tag.
-var releasedCommits = map[string]string{"0.4.0": "86ab8eb5", "0.5.0": "04431816", "0.6.0": "134a1fa1"}
+var releasedCommits = map[string]string{"0.4.0": "86ab8eb5", "0.5.0": "04431816", "0.6.0": "134a1fa1", "0.7.0": "c60bc282"}
 
 // imageSuffix returns what follows the names of an image's binaries in bin/.
 func imageSuffix(image string) string {

@@ -26,6 +26,7 @@ const (
 	release040 = root + "/bin/lictor-86ab8eb5"
 	release050 = root + "/bin/lictor-04431816"
 	release060 = root + "/bin/lictor-134a1fa1"
+	release070 = root + "/bin/lictor-c60bc282"
 )
 
 func TestProxiesWorkWithRelease(t *testing.T) {
@@ -40,6 +41,9 @@ func TestProxiesWorkWithRelease(t *testing.T) {
 		"0.6.0-outbound": {protocol: "http", outbound: release060},
 		"0.6.0-inbound":  {protocol: "http", inbound: release060},
 		"0.6.0-agent":    {protocol: "http", agent: release060},
+		"0.7.0-outbound": {protocol: "http", outbound: release070},
+		"0.7.0-inbound":  {protocol: "http", inbound: release070},
+		"0.7.0-agent":    {protocol: "http", agent: release070},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -198,6 +202,7 @@ func TestFailuresAreUnchangedWithRelease(t *testing.T) {
 	t.Run("0.4.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release040, 4) })
 	t.Run("0.5.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release050, 3) })
 	t.Run("0.6.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release060, 3) })
+	t.Run("0.7.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release070, 3) })
 }
 
 func checkFailuresAreUnchanged(t *testing.T, release string, results int) {
@@ -227,10 +232,12 @@ func TestForgedFailureCausesNoSecondDelivery(t *testing.T) {
 			"0.4.0-inbound":  {inbound: release040},
 			"0.5.0-inbound":  {inbound: release050},
 			"0.6.0-inbound":  {inbound: release060},
+			"0.7.0-inbound":  {inbound: release070},
 			"0.3.0-outbound": {outbound: release030},
 			"0.4.0-outbound": {outbound: release040},
 			"0.5.0-outbound": {outbound: release050},
 			"0.6.0-outbound": {outbound: release060},
+			"0.7.0-outbound": {outbound: release070},
 		} {
 			t.Run(name, func(t *testing.T) {
 				o.protocol = protocol

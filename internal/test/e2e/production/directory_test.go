@@ -16,8 +16,9 @@ const directoryPage = "cluster-directory.md"
 // A release is a version to which the upgrade page rolls back, its file in bin, and the page's section that upgrades from it.
 type release struct{ version, binary, upgrade string }
 
-// The names of a release's tasks start with its version, so RUN='Rollbacks/^([^0]|0\.6\.0)' leaves out the other releases.
+// The names of a release's tasks start with its version, so RUN='Rollbacks/^([^0]|0\.7\.0)' leaves out the other releases.
 var releases = []release{
+	{"0.7.0", "lictor-c60bc282", "Upgrade"},
 	{"0.6.0", "lictor-134a1fa1", "Upgrade"},
 	{"0.5.0", "lictor-04431816", "Older agents"},
 	{"0.4.0", "lictor-86ab8eb5", "Older agents"},

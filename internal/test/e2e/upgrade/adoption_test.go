@@ -19,9 +19,17 @@ const (
 	consulGossipKey  = "AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyA="
 )
 
-// 0.6.0 adopts a Consul server's data directory, is upgraded and is rolled back.
 func TestConsulDirectoryAdoptedBySixthRelease(t *testing.T) {
-	adopter, other := sixth.binary(), proccluster.Binary()
+	adoptUpgradeAndRollBack(t, sixth, fourth)
+}
+
+func TestConsulDirectoryAdoptedBySeventhRelease(t *testing.T) {
+	adoptUpgradeAndRollBack(t, seventh, seventh)
+}
+
+// The release from adopts a Consul server's data directory, is upgraded and is rolled back. The data keeps the format of oldest.
+func adoptUpgradeAndRollBack(t *testing.T, from, oldest release) {
+	adopter, other := from.binary(), proccluster.Binary()
 	t.Parallel()
 	dir := t.TempDir()
 	proccluster.Run(t, "tar", "-xzof", consulRecording+"-server.tar.gz", "-C", dir)
@@ -41,7 +49,7 @@ func TestConsulDirectoryAdoptedBySixthRelease(t *testing.T) {
 		a.waitFor("/v1/catalog/node/s1", `"ID":"`+string(original["node-id"])+`"`)
 		a.waitFor("/v1/agent/service/backup", `"Port":9101`)
 		a.waitFor("/v1/operator/keyring", consulGossipKey)
-		a.waitFor(upgradeStatus, `"OldestRelease":"0.4.0"`)
+		a.waitFor(upgradeStatus, `"OldestRelease":"`+oldest.version+`"`)
 	}
 	a.stop()
 	files := readTree(t, dir)

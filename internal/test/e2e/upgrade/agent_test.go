@@ -27,17 +27,26 @@ type object = map[string]any
 type release struct{ version, commit string }
 
 var (
-	first  = release{"0.1.0", "ef655cd"}
-	second = release{"0.2.0", "8fc11c4e"}
-	third  = release{"0.3.0", "835bec73"}
-	fourth = release{"0.4.0", "86ab8eb5"}
-	fifth  = release{"0.5.0", "04431816"}
-	sixth  = release{"0.6.0", "134a1fa1"}
+	first   = release{"0.1.0", "ef655cd"}
+	second  = release{"0.2.0", "8fc11c4e"}
+	third   = release{"0.3.0", "835bec73"}
+	fourth  = release{"0.4.0", "86ab8eb5"}
+	fifth   = release{"0.5.0", "04431816"}
+	sixth   = release{"0.6.0", "134a1fa1"}
+	seventh = release{"0.7.0", "c60bc282"}
 )
 
 func (r release) binary() string { return proccluster.Bin("lictor-" + r.commit) }
 
 func (r release) atLeast(other release) bool { return versions.AtLeast(r.version, other.version) }
+
+// upgradedStatus returns a part of the upgrade status of a datacenter without enrollment that r created. r is 0.4.0 or later.
+func (r release) upgradedStatus() string {
+	if r.atLeast(seventh) {
+		return finalized
+	}
+	return `"Finalized":false,"OldestRelease":"0.4.0"`
+}
 
 // An agent is a server or client with ACLs and gossip encryption.
 type agent struct {

@@ -49,16 +49,47 @@ func TestSixthReleaseJoinsNewEnrolledCluster(t *testing.T) {
 	c.datasets[0].verify(c.agents[1])
 }
 
+// Only a cluster from an earlier release can run 0.7.0 without being finalized.
+func TestRollbackToSeventhReleaseBeforeAndAfterFinalization(t *testing.T) {
+	t.Parallel()
+	for leader, name := range []string{"new leader finalizes", "old leader finalizes"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startEnrolledCluster(t, sixth.binary())
+			server := c.agents[0]
+			c.replace(server, proccluster.Binary(), versions.Current)
+			c.write("before")
+			c.replaceAll(seventh.binary(), seventh.version)
+			server.waitFor(upgradeStatus, `"Finalized":false`)
+
+			c.replaceAll(proccluster.Binary(), versions.Current)
+			c.join("server-2", "server", seventh.binary())
+			setLeader(c.agents[leader])
+			server.finalize()
+			c.oldest = seventh
+			c.write("after")
+			c.replace(server, seventh.binary(), seventh.version)
+			for _, a := range c.agents {
+				a.waitFor(upgradeStatus, finalized)
+			}
+		})
+	}
+}
+
 // An enrolledCluster is a datacenter from lictor cluster create. Its agents also serve plain HTTP.
 type enrolledCluster struct {
 	t        *testing.T
 	dir      string   // has the token files
 	agents   []*agent // the first is a server
 	datasets []dataset
+	oldest   release // that can open the data, according to the upgrade status
 }
 
 func startEnrolledCluster(t *testing.T, binary string) *enrolledCluster {
-	c := &enrolledCluster{t: t, dir: t.TempDir()}
+	c := &enrolledCluster{t: t, dir: t.TempDir(), oldest: seventh}
+	if binary == sixth.binary() {
+		c.oldest = sixth
+	}
 	a := c.enroll("server-1", binary, "create", "-output-dir="+c.dir)
 	a.start(a.Path)
 	token, err := os.ReadFile(filepath.Join(c.dir, "management.token"))
@@ -121,19 +152,24 @@ func (c *enrolledCluster) replaceAll(binary, version string) {
 	server := c.agents[0]
 	want := c.enrollmentTables()
 	for _, a := range c.agents {
-		proccluster.Must(c.t, errors.Join(os.Remove(a.Path), os.Symlink(binary, a.Path)))
-		a.run("restart")
-		a.waitFor("/v1/agent/self", `"lictor":"`+version)
-		for _, other := range c.agents {
-			other.waitReady()
-		}
-		for _, d := range c.datasets {
-			d.verify(a)
-		}
-		server.waitFor(upgradeStatus, `"OldestRelease":"0.6.0"`)
+		c.replace(a, binary, version)
 	}
 	server.waitFor(upgradeStatus, `{"Name":"enrollment","Release":"0.6.0"}`)
 	proccluster.Must(c.t, compare(c.enrollmentTables(), want))
+}
+
+// replace restarts one agent in place with another binary.
+func (c *enrolledCluster) replace(a *agent, binary, version string) {
+	proccluster.Must(c.t, errors.Join(os.Remove(a.Path), os.Symlink(binary, a.Path)))
+	a.run("restart")
+	a.waitFor("/v1/agent/self", `"lictor":"`+version)
+	for _, other := range c.agents {
+		other.waitReady()
+	}
+	for _, d := range c.datasets {
+		d.verify(a)
+	}
+	c.agents[0].waitFor(upgradeStatus, `"OldestRelease":"`+c.oldest.version+`"`)
 }
 
 // enrollmentTables returns the rows of enrollment, without the fields that a renewal changes.

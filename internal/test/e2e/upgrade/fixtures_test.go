@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,6 +34,7 @@ var fixtures = []fixture{
 	{fourth, "wal", "wal", false}, {fourth, "encrypted", "wal", true},
 	{fifth, "wal", "wal", false}, {fifth, "encrypted", "wal", true},
 	{sixth, "wal", "wal", false}, {sixth, "encrypted", "wal", true},
+	{seventh, "wal", "wal", false}, {seventh, "encrypted", "wal", true},
 }
 
 func (f fixture) String() string { return f.release.commit + "/" + f.name }
@@ -82,7 +84,7 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 			server, client := f.agents(t, files.extract(t), "127.0.0.1")
 			server.start(proccluster.Binary())
 			f.verifyServer(server, want)
-			server.waitFor(upgradeStatus, `"Finalized":false`)
+			server.waitFor(upgradeStatus, fmt.Sprintf(`"Finalized":%t`, f.release.atLeast(seventh)))
 
 			// The client has to sync its service again, with the token that it persisted.
 			server.must("PUT /v1/catalog/deregister", `{"Node": "client"}`)

@@ -96,6 +96,9 @@ func (f fixture) writeRaftSnapshot(server, peer *agent) {
 	if f.release.atLeast(third) {
 		extendHolds(server)
 	}
+	if f.release.atLeast(seventh) {
+		defer f.startSource(server).stop()
+	}
 	proccluster.Eventually(server.t, "every table has rows", func() error { return server.tables().complete(f.release) })
 	_, last := server.raftIndexes()
 	proccluster.Eventually(server.t, "a Raft snapshot is taken", func() error {
@@ -105,6 +108,17 @@ func (f fixture) writeRaftSnapshot(server, peer *agent) {
 		return nil
 	})
 	server.stop()
+}
+
+// startSource starts the datacenter from which server replicates keys, so that server records its origin.
+func (f fixture) startSource(server *agent) *agent {
+	source := newAgent(server.t, server.t.TempDir(), "source", object{
+		"server": true, "bootstrap": true, "datacenter": "dc2", "bind_addr": server.Settings["bind_addr"],
+		"retry_join_wan": []string{server.Addr("serf_wan")}, "acl": object{"enabled": false},
+	})
+	source.start(f.release.binary())
+	source.waitReady()
+	return source
 }
 
 func (a *agent) raftIndexes() (snapshot, last int) {

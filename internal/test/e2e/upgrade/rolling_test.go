@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	versions "lictor/internal/foundation/release"
 	"lictor/internal/test/kit/proccluster"
 )
 
@@ -32,7 +33,7 @@ func TestRollingUpgradeAndRollbackFromSecondRelease(t *testing.T) {
 	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2]} {
 		c.restart(a, second.binary())
 	}
-	c.setLeader(c.servers[2])
+	setLeader(c.servers[2])
 	c.verify("rollback: old leader, new followers")
 	c.servers[0].expectFinalizeToFail()
 	for _, a := range []*agent{c.servers[1], c.servers[0], c.clients[1]} {
@@ -63,9 +64,9 @@ func TestRollingUpgradeAndRollbackFromThirdRelease(t *testing.T) {
 	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2]} {
 		c.restart(a, third.binary())
 	}
-	c.setLeader(c.servers[2])
+	setLeader(c.servers[2])
 	c.verify("rollback: old leader, new followers")
-	c.servers[2].waitFor(upgradeStatus, `"Status":"alive","Release":"0.7.1"`)
+	c.servers[2].waitFor(upgradeStatus, `"Status":"alive","Release":"`+versions.Current+`"`)
 	if body := c.servers[0].must(finalizeUpgrade, ""); !strings.Contains(body, `"OldestRelease":"0.3.0"`) {
 		t.Fatalf("the old leader finalized more than its own release: %s", body)
 	}
@@ -94,6 +95,10 @@ func TestRollingUpgradeAndRollbackFromSixthRelease(t *testing.T) {
 	upgradeAndRollBack(t, sixth)
 }
 
+func TestRollingUpgradeAndRollbackFromSeventhRelease(t *testing.T) {
+	upgradeAndRollBack(t, seventh)
+}
+
 func upgradeAndRollBack(t *testing.T, from release) {
 	t.Parallel()
 	c := startReleasedCluster(t, from)
@@ -103,7 +108,7 @@ func upgradeAndRollBack(t *testing.T, from release) {
 	during.writeThirdFeatures(c.servers[0])
 	during.writeFourthFeatures(c.servers[0])
 	for _, s := range []*agent{c.servers[0], c.secondary} {
-		s.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.4.0"`)
+		s.waitFor(upgradeStatus, from.upgradedStatus())
 		s.snapshot() // the rollback opens a Raft snapshot of the new binary on these servers, and only its log on the others
 	}
 
@@ -118,18 +123,22 @@ func upgradeAndRollBack(t *testing.T, from release) {
 
 // upgradeAll upgrades one agent at a time, and checks each mix of versions.
 func (c *cluster) upgradeAll() {
-	c.setLeader(c.servers[2])
+	setLeader(c.servers[2])
 	c.upgrade(c.clients[0])
 	c.verify("new client, old servers")
 	c.upgrade(c.servers[0])
 	c.verify("new follower, old leader")
 	c.servers[0].waitFor(upgradeStatus, fmt.Sprintf(`"Status":"alive","Release":%q`, c.from.version))
-	c.setLeader(c.servers[0])
+	setLeader(c.servers[0])
 	c.verify("new leader, old followers")
-	c.servers[0].expectFinalizeToFail()
+	if c.from.atLeast(seventh) {
+		c.servers[0].finalize() // must not end the rollback
+	} else {
+		c.servers[0].expectFinalizeToFail()
+	}
 	c.upgrade(c.servers[1])
 	c.verify("new leader, one old follower")
-	c.setLeader(c.servers[2])
+	setLeader(c.servers[2])
 	c.verify("old leader, new followers")
 	c.upgrade(c.servers[2])
 	c.verify("old client, new servers")
@@ -232,10 +241,10 @@ func (c *cluster) restart(a *agent, binary string) {
 }
 
 // setLeader transfers leadership. A transfer can time out or elect another server, so it is requested until it takes effect.
-func (c *cluster) setLeader(s *agent) {
-	c.t.Helper()
+func setLeader(s *agent) {
+	s.t.Helper()
 	id := s.nodeID()
-	proccluster.Eventually(c.t, "leadership is transferred", func() error {
+	proccluster.Eventually(s.t, "leadership is transferred", func() error {
 		if r, _ := s.try(rootToken, "GET /v1/agent/self", ""); strings.Contains(r.Body, `"leader":"true"`) {
 			return nil
 		}

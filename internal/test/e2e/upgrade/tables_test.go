@@ -90,6 +90,9 @@ func (all tables) complete(r release) error {
 	if r.atLeast(fourth) {
 		names = slices.Concat(names, fourthTables)
 	}
+	if r.atLeast(seventh) {
+		names = append(names, "replication-origins")
+	}
 	for _, name := range names {
 		if len(all[name]) == 0 {
 			return fmt.Errorf("table %s is empty", name)

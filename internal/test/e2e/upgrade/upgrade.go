@@ -6,7 +6,7 @@
 // data directories have no fixtures: the released binary creates them during the test.
 //
 // LICTOR names the binary under test (default bin/lictor). The Makefile builds each release from git history as bin/lictor-COMMIT.
-// RUN='SixthRelease|TestReleased/134a1fa1' selects the cases of 0.6.0, and likewise for the other releases.
+// RUN='SeventhRelease|TestReleased/c60bc282' selects the cases of 0.7.0, and likewise for the other releases.
 //
 // # Fixtures
 //
@@ -15,7 +15,8 @@
 // Half of the test data is in a Raft snapshot and half in the log after it.
 // Those of 0.2.0 also have KV history, named ports and peerings. Those of 0.3.0 add quotas, health history,
 // cluster registrations and held deletes. Those of 0.4.0 add query conditions, tag overrides and retired CA roots.
-// Those of 0.5.0 and 0.6.0 have the stored format of 0.4.0. All keys and tokens in the fixtures are for this test only.
+// Those of 0.5.0 and 0.6.0 have the stored format of 0.4.0. Those of 0.7.0 add the origin of a replication source.
+// All keys and tokens in the fixtures are for this test only.
 //
 // The fixtures do not expire: key and session TTLs restart with each leader, the CA root, check TTLs and both histories
 // last a century, and extraction resets the modification time that server_rejoin_age_max is compared with.
