@@ -59,8 +59,21 @@ func (s *syncer) unreportedResult(k key) *check {
 	if e := s.table.service(c.row.ServiceID); e == nil || e.withdrawn {
 		return nil
 	}
-	if c.failed && c.row.Type == catalog.TypeAlias && !s.isLocalNode(c.def.AliasNode) { // the deleted token fails its lookup too
+	if c.failed && c.row.Type == catalog.TypeAlias && s.dependsOnLookup(c) { // the deleted token fails the lookup too
 		return nil
 	}
 	return c
+}
+
+// dependsOnLookup reports whether a failed alias check mirrors another node, directly or through a local service that has no failure
+// of its own. The caller holds mu.
+func (s *syncer) dependsOnLookup(alias *check) bool {
+	if target := s.table.service(alias.def.AliasService); target != nil && !s.aliasesFailedService(alias) {
+		for _, c := range target.checks {
+			if c.failed && c.row.Type == catalog.TypeAlias && !s.isLocalNode(c.def.AliasNode) {
+				return true
+			}
+		}
+	}
+	return !s.isLocalNode(alias.def.AliasNode)
 }

@@ -108,3 +108,15 @@ func TestOtherTokensAddOnlyAFailedCheck(t *testing.T) {
 		b.wantInCatalog(catalog.Critical, "new")
 	})
 }
+
+func TestSidecarIgnoresLookupWithDeletedToken(t *testing.T) {
+	const alias = "service:web-sidecar-proxy:2"
+	withJob(t, func(b *fixture) {
+		b.mem.refuseStatus(nil)
+		b.refuseRegistrations(acl.ErrNotFound, errNoServiceWrite)
+		b.runner.report("remote", catalog.Critical, "ACL not found")
+		b.runner.report(alias, catalog.Critical, "ACL not found")
+		time.Sleep(10 * time.Minute)
+		b.wantInCatalog(catalog.Passing, "remote", alias)
+	})
+}
