@@ -81,6 +81,7 @@ func (t *table) markRemoteOnlyCheck(row *catalog.Check) {
 func (t *table) compareService(s *service, remote *catalog.Instance) {
 	k := key{serviceKind, s.row.ID}
 	onBothSides := !s.deleted && remote != nil
+	s.remote = remote
 	s.withdrawn = s.withdrawn && remote == nil
 	switch {
 	case onBothSides && s.newTags && !slices.Equal(s.row.Tags, remote.Tags):

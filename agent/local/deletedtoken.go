@@ -56,7 +56,7 @@ func (s *syncer) unreportedResult(k key) *check {
 	if k.kind != checkKind || c == nil || !c.hasResult || !c.rejected {
 		return nil
 	}
-	if e := s.table.service(c.row.ServiceID); e == nil || e.withdrawn {
+	if e := s.table.service(c.row.ServiceID); e == nil || e.withdrawn || (!c.failed && e.hasMoved()) {
 		return nil
 	}
 	if c.failed && c.row.Type == catalog.TypeAlias && s.dependsOnLookup(c) { // the deleted token fails the lookup too
@@ -76,4 +76,9 @@ func (s *syncer) dependsOnLookup(alias *check) bool {
 		}
 	}
 	return !s.isLocalNode(alias.def.AliasNode)
+}
+
+// hasMoved reports whether the catalog is known to have another address or port, about which a passing check says nothing.
+func (s *service) hasMoved() bool {
+	return s.remote != nil && (s.remote.Address != s.row.Address || s.remote.Port != s.row.Port)
 }

@@ -120,3 +120,23 @@ func TestSidecarIgnoresLookupWithDeletedToken(t *testing.T) {
 		b.wantInCatalog(catalog.Passing, "remote", alias)
 	})
 }
+
+func TestRecoveryAppliesOnlyToTheAddressInTheCatalog(t *testing.T) {
+	withJob(t, func(b *fixture) {
+		b.mem.refuseStatus(nil)
+		b.refuseRegistrations(acl.ErrNotFound, errNoServiceWrite)
+		for _, step := range []struct {
+			address string
+			port    int
+			want    string
+		}{{"", 81, catalog.Critical}, {"10.0.0.9", 80, catalog.Critical}, {"", 80, catalog.Passing}} {
+			b.runner.report("c", catalog.Critical, "")
+			b.wantInCatalog(catalog.Critical, "c")
+			b.register(&catalog.ServiceDefinition{Name: "web", Address: step.address, Port: step.port, Tags: []string{"new"}, Token: "job"})
+			b.runner.report("c", catalog.Passing, "")
+			b.wantInCatalog(step.want, "c")
+			time.Sleep(10 * time.Minute)
+			b.wantInCatalog(step.want, "c")
+		}
+	})
+}

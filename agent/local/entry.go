@@ -45,6 +45,7 @@ type service struct {
 	withdrawn bool          // removed from the catalog by withdraw, and not written since
 	lateTags  []lateTags    // of the latest writes with an unknown outcome
 
+	remote  *catalog.Instance       // as last read from or written to the catalog; nil if unknown
 	central *serviceconfig.Resolved // merged into row; nil until the servers have responded
 	builtin *builtinProxy           // nil until a built-in proxy has watched the registration
 }

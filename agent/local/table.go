@@ -55,7 +55,7 @@ func (t *table) putService(s *service) {
 	k := key{serviceKind, s.row.ID}
 	inSync := false
 	if old := t.services[s.row.ID]; old != nil {
-		s.checks, s.lateTags = old.checks, old.lateTags
+		s.checks, s.lateTags, s.remote = old.checks, old.lateTags, old.remote
 		if !old.deleted {
 			s.builtin, s.withdrawn = old.builtin, old.withdrawn
 		}
@@ -192,6 +192,7 @@ func (t *table) markSynced(k key, revision uint64) {
 	e.rejected, e.failure = false, nil
 	if k.kind == serviceKind {
 		t.services[k.id].newTags, t.services[k.id].withdrawn = false, false
+		t.services[k.id].remote = t.services[k.id].row
 	}
 	if !e.deleted {
 		return
