@@ -19,6 +19,8 @@ type Derived struct {
 	slot
 	bytes int64       // guarded by mu; its part of Views.derivedBytes
 	idle  *time.Timer // guarded by mu; nil before the first Resize
+
+	rowsOwner weak.Pointer[Result] // guarded by mu; the result that counts the rows, or zero if bytes includes them
 }
 
 // Derived returns the entry with a comparable ID from r's cache, or adds one with the value from create. The entry outlasts r.
@@ -35,7 +37,8 @@ func (r *Result) Derived(id any, create func() any) *Derived {
 // Resize records that the value takes bytes and refers to rows, which are those of r. It evicts the entry if the cache has no room
 // for that, and reports whether the entry is still cached.
 func (d *Derived) Resize(bytes int, r *Result, rows *rowset.Set) bool {
-	if r.list == nil || r.list.set != rows || r.own.size.Load() == released { // r does not count them
+	counted := r.list != nil && r.list.set == rows && r.own.size.Load() != released
+	if !counted {
 		bytes += rows.Memory().Total + rows.Footprint()
 	}
 	d.markUsed()
@@ -48,6 +51,11 @@ func (d *Derived) Resize(bytes int, r *Result, rows *rowset.Set) bool {
 	}
 	d.bytes += growth
 	d.views.derivedBytes.Add(growth)
+	if !counted {
+		d.rowsOwner = weak.Pointer[Result]{}
+	} else if d.rowsOwner.Value() != r {
+		d.rowsOwner = weak.Make(r)
+	}
 	if d.idle == nil {
 		entry := weak.Make(d) // the runtime may retain a stopped timer until it is due
 		d.idle = time.AfterFunc(derivedIdleTime, func() {
@@ -89,6 +97,18 @@ func (v *Views) trimDerived() {
 	for _, c := range all {
 		if v.derivedSpace() < 0 {
 			c.entry.evict()
+		}
+	}
+}
+
+// dropUncountedDerived evicts the derived values that hold rows which their result no longer counts.
+func (v *Views) dropUncountedDerived() {
+	for _, value := range v.derived.Range {
+		if d := value.(*Derived); d.mu.TryLock() {
+			if r := d.rowsOwner.Value(); d.rowsOwner != (weak.Pointer[Result]{}) && (r == nil || r.own.size.Load() == released) {
+				d.drop()
+			}
+			d.mu.Unlock()
 		}
 	}
 }

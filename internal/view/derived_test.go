@@ -39,3 +39,25 @@ func TestDerivedValuesNeverEvictResults(t *testing.T) {
 		}
 	})
 }
+
+func TestDerivedValueDoesNotKeepRowsOfEvictedResult(t *testing.T) {
+	const limit, lists = 4 << 20, 20
+	withCluster(t, view.Config{MaxBytes: limit}, func(t *testing.T, s *cluster) {
+		var last *view.Result
+		for i := range lists {
+			key := strconv.Itoa(i) + "/"
+			s.put(t, key, strings.Repeat("x", 300<<10)) // too large to stay compressed
+			last = must(view.Read(t.Context(), s.agent, kv.ListQuery, &view.Options{}, kv.List{Prefix: key})).Result
+			last.Derived(i, func() any { return true }).Resize(100, last, last.Rows())
+		}
+		var kept int64
+		for i := range lists {
+			if last.Derived(i, func() any { return false }).Value.(bool) {
+				kept++
+			}
+		}
+		if results, _ := s.agent.Size(); results == lists || kept != results {
+			t.Errorf("%d derived values remain for %d of %d results", kept, results, lists)
+		}
+	})
+}

@@ -59,7 +59,7 @@ func (v *Views) trimIfFull() {
 	v.trimDerived()
 }
 
-// trim evicts unwatched results.
+// trim evicts unwatched results, and the derived values that would keep their rows in memory.
 func (v *Views) trim() {
 	if !v.trimMu.TryLock() {
 		return
@@ -68,6 +68,7 @@ func (v *Views) trim() {
 	retained, others := v.pinWatched()
 	slices.SortFunc(others, evictionOrder)
 	v.trimResults(retained, others)
+	v.dropUncountedDerived()
 	v.scheduleTrim()
 }
 
