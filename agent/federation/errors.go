@@ -35,6 +35,11 @@ func (*unreachableError) ErrorReason() (reason.Kind, string) { return reason.NoR
 // errNotJoined is the cause of an unreachableError during a cutover.
 var errNotJoined = errors.New("this server has not joined the WAN yet")
 
+// missingDNSToken has the code of an outage, so that streams retry, and DNS gives its last answer or SERVFAIL instead of NXDOMAIN.
+func missingDNSToken(datacenter string) error {
+	return rpc.Errorf(rpc.NoDatacenter, "the federation's DNS token is missing in datacenter %q: if this lasts, check ACL replication", datacenter)
+}
+
 // noRouteError is another server's response that it has no route to the target datacenter.
 type noRouteError struct{ error }
 

@@ -12,6 +12,7 @@ import (
 
 	"lictor/agent/router"
 	"lictor/gossip"
+	"lictor/internal/acl"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -31,8 +32,9 @@ type Config struct {
 	Log        *slog.Logger
 	Metrics    *telemetry.Registry
 
-	// OutboundToken maps a request's token to the one that may leave the datacenter.
-	OutboundToken func(ctx context.Context, token string) string
+	// OutboundToken maps a request's token to the one that may leave the datacenter. It reports false if that is the federation's
+	// DNS token, which is missing.
+	OutboundToken func(ctx context.Context, token string) (outbound string, ok bool)
 	// InCutover reports whether the server is replacing a Consul server, and may have yet to join the other datacenters.
 	InCutover func() bool
 	// IsEnrolled reports whether the replicated state lists a datacenter as a member, so that it exists even if gossip lacks it. It may be nil.
@@ -160,7 +162,10 @@ func (f *Federation) find(ctx context.Context, h *rpc.Header) (*remoteDC, error)
 	if h.Hops != HopPrimary {
 		h.Hops = hopFinal
 	}
-	h.Token = f.cfg.OutboundToken(ctx, h.Token)
+	var ok bool
+	if h.Token, ok = f.cfg.OutboundToken(ctx, h.Token); !ok {
+		return nil, missingDNSToken(f.cfg.Datacenter)
+	}
 	return r, nil
 }
 
@@ -216,6 +221,9 @@ func (f *Federation) Call(ctx context.Context, h rpc.Header, method string, args
 func (f *Federation) explainDenial(err error, original string, sent rpc.Header) error {
 	if sent.Token == original || rpc.CodeOf(err) != rpc.PermissionDenied {
 		return err
+	}
+	if sent.Token != "" && errors.Is(err, acl.ErrNotFound) { // the caller's own token is valid
+		return missingDNSToken(sent.Datacenter)
 	}
 	return rpc.Errorf(rpc.PermissionDenied, "%s (the token is local to datacenter %q and was not forwarded)", err, f.cfg.Datacenter)
 }

@@ -17,11 +17,15 @@ func missingDNSToken(tx *state.Tx) []aclstore.Token {
 }
 
 // RemoteToken returns the secret that replaces a local token's in another datacenter. That is the federation's DNS token for a host's
-// DNS token that an operator has not narrowed, and otherwise "".
-func RemoteToken(tx *state.Tx, secret string) string {
+// DNS token that an operator has not narrowed, and otherwise "". It reports false if the federation's token is needed but missing:
+// a stream that opened as anonymous instead would stay so.
+func RemoteToken(tx *state.Tx, secret string) (remote string, ok bool) {
 	local, global := aclstore.FindSecret(tx, secret), aclstore.FindToken(tx, aclstore.FederationDNSAccessor)
-	if local == nil || global == nil || !local.GrantsDNS() || Hosts.First(tx, "dns", state.Key(local.AccessorID)) == nil {
-		return ""
+	if local == nil || !local.GrantsDNS() || Hosts.First(tx, "dns", state.Key(local.AccessorID)) == nil {
+		return "", true
 	}
-	return global.SecretID
+	if global == nil {
+		return "", FederationOf(tx) == nil // only an enrolled federation creates it
+	}
+	return global.SecretID, true
 }

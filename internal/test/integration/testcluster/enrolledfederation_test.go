@@ -299,12 +299,17 @@ func TestEnrolledDNSReachesOtherDatacenters(t *testing.T) {
 		offerService(dc2.Cluster, "db")
 		offerService(dc1.Cluster, "web")
 		defineFailover(dc1.Cluster, "db", "dc2")
-		awaitAnswers := func() {
+		eachLookup := func(do func(n *Node, name string)) {
 			for name, c := range map[string]*enrolledCluster{"db.service.dc2": dc1, "db.query": dc1, "web.service.dc1": dc2} {
 				for _, n := range c.Running() {
-					c.Eventually(n.Name+" resolves "+name, func() bool { return lookup(n, name) == "192.0.2.1" })
+					do(n, name)
 				}
 			}
+		}
+		awaitAnswers := func() {
+			eachLookup(func(n *Node, name string) {
+				n.cluster.Eventually(n.Name+" resolves "+name, func() bool { return lookup(n, name) == "192.0.2.1" })
+			})
 		}
 		awaitAnswers()
 		var host struct{ SecretID string }
@@ -312,11 +317,23 @@ func TestEnrolledDNSReachesOtherDatacenters(t *testing.T) {
 		if r := dc1.Leader().Request("GET", "/v1/acl/token/self?dc=dc2&token="+host.SecretID, ""); r.OK() {
 			f.Errorf("a host reads a token that outlasts its removal: %s", r.Body)
 		}
-		if r := dc1.Leader().Request("DELETE", "/v1/acl/token/"+aclstore.FederationDNSAccessor, ""); !r.OK() {
-			f.Fatalf("delete the federation's DNS token: %d %s", r.Status, r.Body)
+		for range 3 { // at different times before the primary creates the token again
+			if r := dc1.Leader().Request("DELETE", "/v1/acl/token/"+aclstore.FederationDNSAccessor, ""); !r.OK() {
+				f.Fatalf("delete the federation's DNS token: %d %s", r.Status, r.Body)
+			}
+			for start := time.Now(); time.Since(start) < 12*time.Second; dc1.Sleep(200 * time.Millisecond) {
+				eachLookup(func(n *Node, name string) {
+					if got := lookup(n, name); got != "192.0.2.1" && got != "SERVFAIL" {
+						f.Fatalf("%s answers %s for %s, %v after the deletion", n.Name, got, name, time.Since(start))
+					}
+				})
+			}
+			awaitAnswers()
 		}
-		dc1.Sleep(time.Minute)
-		awaitAnswers()
+		dc1.Leader().putEventually("/v1/catalog/register", `{"Node": "app", "Address": "192.0.2.2"}`)
+		for _, n := range dc2.Running() {
+			dc2.Eventually(n.Name+" gets updates again", func() bool { return lookup(n, "web.service.dc1") == "192.0.2.2" })
+		}
 
 		// No other local token gains a permission, nor a host's DNS token that an operator has narrowed.
 		var own struct{ SecretID string }
