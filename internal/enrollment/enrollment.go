@@ -80,7 +80,7 @@ type Authority struct {
 // Cluster is the one row that says that a cluster uses enrollment.
 type Cluster struct {
 	Authority          Authority
-	AuthorityIndex     uint64 // Raft index at which Authority or Federation was last set
+	AuthorityIndex     uint64 // Raft index of the last change of Authority or Federation that needs a backup
 	ManagementAccessor string // of the token that lictor cluster create wrote
 	Adopted            bool   // agents may have certificates from lictor init
 	Rebuilding         bool   // the snapshot of a rebuild has not been restored yet

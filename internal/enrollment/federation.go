@@ -106,6 +106,16 @@ func (f *Federation) equal(other *Federation) bool {
 	return slices.Equal(a, b)
 }
 
+// neededForRebuild returns a copy without the fields that each datacenter's next SyncRequest sets again.
+func (f *Federation) neededForRebuild() *Federation {
+	f = f.clone()
+	for i := range f.Members.Datacenters {
+		d := &f.Members.Datacenters[i]
+		d.JoinTokenID, d.Reserved = "", nil
+	}
+	return f
+}
+
 // put adds or replaces a datacenter. The oldest retired one makes room.
 func (f *Federation) put(d Datacenter) error {
 	all := slices.DeleteFunc(f.Members.Datacenters, func(old Datacenter) bool { return old.Name == d.Name })
@@ -172,14 +182,17 @@ func liveAddresses(wan []gossip.Member, datacenter string) (addresses []string) 
 }
 
 // federationChange returns the Change that stores f in c, or nil if that changes nothing. It deletes the replication tokens and join
-// tokens that f no longer needs, and requests a backup, from which a rebuild can rejoin.
+// tokens that f no longer needs, and requests a backup if a rebuild needs the change to rejoin.
 func federationChange(tx *state.Tx, c *Cluster, f *Federation) *Change {
 	old := c.Federation
 	if old != nil && old.equal(f) {
 		return nil
 	}
 	change := &Change{Cluster: new(*c)}
-	change.Cluster.Federation, change.Cluster.AuthorityIndex = f, 0
+	change.Cluster.Federation = f
+	if old == nil || !old.neededForRebuild().equal(f.neededForRebuild()) {
+		change.Cluster.AuthorityIndex = 0
+	}
 	needed := f.replicationTokens(tx)
 	for _, t := range old.replicationTokens(tx) {
 		if !slices.Contains(needed, t) || f.IsSecondary(c.Authority.Settings.Datacenter) {

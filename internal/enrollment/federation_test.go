@@ -166,3 +166,24 @@ func TestSecondaryFollowsOnlyForwards(t *testing.T) {
 		t.Error("follows an unrelated CA")
 	}
 }
+
+func TestOnlyChangesThatARebuildNeedsRequestABackup(t *testing.T) {
+	inPrimary(t, func(p *primary) {
+		cluster := func() *Cluster { return ClusterOf(p.cfg.Log.DB().ReadUnwatched()) }
+		dc2 := p.joinRequest("dc2")
+		before := cluster().AuthorityIndex
+		r := provenAs(dc2, must(p.sync(dc2)).Update.Authority, RoleServer, "dc2")
+		joined := cluster().AuthorityIndex
+		p.check(joined > before, "a new datacenter requests no backup")
+
+		r.Reserved = []string{"remote-1"}
+		must(p.sync(r))
+		d := cluster().Federation.find("dc2")
+		p.check(d.JoinTokenID == "" && slices.Equal(d.Reserved, r.Reserved), "the record of dc2 is %+v", d)
+		p.check(cluster().AuthorityIndex == joined, "Reserved or JoinTokenID requests a backup")
+
+		p.wan = []gossip.Member{{Name: "s1.dc2", Addr: netip.MustParseAddr("10.1.0.1"), Status: gossip.StatusAlive, Meta: gossip.Tags{Datacenter: "dc2"}}}
+		must(p.sync(r))
+		p.check(cluster().AuthorityIndex > joined, "a new address requests no backup")
+	})
+}
