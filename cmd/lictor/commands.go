@@ -340,7 +340,8 @@ func commands() []cli.Command {
 			Example: "lictor cluster join -token-file=client.token lictor.example.com\nlictor cluster join -adopt", New: enroll.NewJoin},
 		{Name: "cluster prometheus", Args: "[flags] [HOST[:PORT]...]", About: "Write a Prometheus configuration to standard output, as a tar archive. " +
 			"Extract it as root in /. It includes the CA, the alert rules and an ACL token, which the first run creates. " +
-			"Prometheus discovers the agents through each HOST. The default is the servers' DNS names, or else their addresses.",
+			"Prometheus discovers the agents through each HOST. The default is the servers' DNS names. " +
+			"Without those, or in a secondary datacenter, it is their addresses.",
 			Example: "lictor cluster prometheus lictor.example.com", New: enroll.NewPrometheus},
 		{Name: "cluster recovery-token", Args: "[flags]", About: "Print this host's agent recovery token. Run it as root. " +
 			"The token gives access to the agent's own endpoints while the servers cannot verify tokens.",

@@ -100,7 +100,7 @@ func discoverySources(status enrollment.Status, hosts []string) (sources []strin
 			port, servers = h.HTTPSPort, append(servers, net.JoinHostPort(h.Address, strconv.Itoa(h.HTTPSPort)))
 		}
 	}
-	if len(hosts) == 0 {
+	if len(hosts) == 0 && (status.Primary == "" || status.Primary == status.Datacenter) { // a secondary has the primary's names
 		hosts = status.ServerNames
 	}
 	if len(hosts) == 0 {
