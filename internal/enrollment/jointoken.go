@@ -31,7 +31,8 @@ var tokenPattern = regexp.MustCompile(`^` + tokenPrefix + `:(server|client|datac
 func ParseJoinToken(text string) (JoinToken, error) {
 	m := tokenPattern.FindStringSubmatch(strings.TrimSpace(text))
 	if m == nil {
-		return JoinToken{}, errors.New("malformed join token: use the whole line from lictor cluster create or lictor cluster token create")
+		return JoinToken{}, errors.New("malformed join token: use the whole line from lictor cluster create, " +
+			"lictor cluster token create or lictor cluster datacenter token")
 	}
 	return JoinToken{Role: m[1], Datacenter: m[2], Domain: m[3], CAHash: m[4], Secret: m[5]}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"lictor/cmd/lictor/cli"
@@ -118,11 +119,11 @@ func federationWarnings(s enrollment.Status) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("the primary datacenter is now %s: %s", s.Primary, restartAdvice))
 	}
 	if s.SyncError != "" {
-		warnings = append(warnings, "this datacenter fails to follow the primary: "+s.SyncError)
+		warnings = append(warnings, "this datacenter fails to follow the primary: "+strings.ReplaceAll(s.SyncError, "\n", "; "))
 	}
 	for _, d := range s.Datacenters {
 		if d.Lagging {
-			warnings = append(warnings, fmt.Sprintf("datacenter %s is silent or lags behind a rotation: run lictor cluster status there", d.Name))
+			warnings = append(warnings, fmt.Sprintf("datacenter %s is silent, lags behind a rotation or was also promoted: run lictor cluster status there", d.Name))
 		}
 	}
 	return warnings

@@ -29,3 +29,10 @@ func TestStatusWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestSyncErrorsShareOneLine(t *testing.T) {
+	got := federationWarnings(enrollment.Status{SyncError: "a: refused\nb: refused"})
+	if len(got) != 1 || !strings.HasSuffix(got[0], "a: refused; b: refused") {
+		t.Errorf("got %q", got)
+	}
+}
