@@ -111,7 +111,10 @@ func (x xdsServer) cluster() object {
 	cluster := staticCluster(agentCluster, x.address, "1s", "http2")
 	if x.caPEM != "" {
 		cluster["transport_socket"] = extension("tls", "envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext", object{
-			"common_tls_context": object{"validation_context": object{"trusted_ca": object{"inline_string": x.caPEM}}},
+			"common_tls_context": object{
+				"tls_params":         object{"tls_maximum_protocol_version": "TLSv1_3"}, // as a client, Envoy stops at 1.2 by default
+				"validation_context": object{"trusted_ca": object{"inline_string": x.caPEM}},
+			},
 		})
 	}
 	return cluster
