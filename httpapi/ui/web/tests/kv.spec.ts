@@ -46,6 +46,35 @@ test('browse, search, create and delete keys', async ({ page, open, agent }) => 
   expect(await stored(agent, 'shop/dbx')).toBeDefined();
 });
 
+test('a proxy that merges slashes cannot make a delete or move reach outside the folder', async ({ page, open, agent }) => {
+  await putKeys(agent, { 'merged//db': '', 'merged/db': '', 'merged/x/y': '' });
+  await open('/ui/dc1/kv/merged/');
+  await page.route('**/v1/kv/**', (route) =>
+    route.continue({
+      url: route
+        .request()
+        .url()
+        .replace(/(%2F)+/g, '/'),
+    }),
+  );
+  await button(page, 'Delete merged//').click();
+  await expect(page.getByRole('alert')).toContainText('The request for merged// returned merged/db');
+  await expect(page.getByRole('dialog')).toHaveCount(0);
+
+  await page.getByRole('table').getByRole('link').first().click();
+  await expect(button(page, 'Delete merged/x/')).toHaveCount(0);
+  await button(page, 'Move').click();
+  await page.getByRole('dialog').getByRole('textbox').fill('elsewhere/');
+  await page.keyboard.press('Enter');
+  await expect(page.getByRole('dialog').getByRole('alert')).toContainText('The request for merged// returned merged/db');
+
+  await page.unrouteAll();
+  await open('/ui/dc1/kv/merged/');
+  await button(page, 'Delete merged//').click();
+  await confirm(page, 'Delete');
+  await expect.poll(() => listKeys(agent, 'merged/')).toEqual(['merged/db', 'merged/x/y']);
+});
+
 test('every key name and URL form reaches its own key', async ({ page, open, agent }) => {
   const names = ['odd/a b+%2F?#é日', 'odd//x', 'odd/../odd/x', '/odd/x', 'odd/edit', 'odd/create', '..'];
   await putKeys(agent, Object.fromEntries([...names, 'odd/x', 'odd/'].map((name) => [name, `in ${name}`])));

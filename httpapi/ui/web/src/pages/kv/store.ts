@@ -47,14 +47,15 @@ export function kvPath(key: string, endpoint = '/v1/kv/') {
   return endpoint + encodeURIComponent(key);
 }
 
-/** Reads a list from /v1/kv. A 404 is an empty list. */
-export async function readList<T>(key: string, params?: Params, options?: RequestOptions) {
+/** Reads a list from /v1/kv. A 404 is an empty list. It refuses keys outside the prefix, which a delete or move would erase. */
+export async function readList<T extends string | Entry>(key: string, params?: Params, options?: RequestOptions) {
   const response = await send(kvPath(key), { ...options, params, accept: [404] });
   const text = await response.text();
-  return {
-    rows: (response.ok && parseWithFlags<T[] | null>(text)) || [],
-    filtered: response.headers.has('X-Consul-Results-Filtered-By-ACLs'),
-  };
+  const rows = (response.ok && parseWithFlags<T[] | null>(text)) || [];
+  const outside = rows.map((row) => (typeof row === 'string' ? row : row.Key)).find((name) => !name.startsWith(key));
+  if (outside)
+    throw new APIError(400, `The request for ${key} returned ${outside}. Configure the reverse proxy to pass paths unchanged.`);
+  return { rows, filtered: response.headers.has('X-Consul-Results-Filtered-By-ACLs') };
 }
 
 export async function readTree(folder: string, params?: Params) {
