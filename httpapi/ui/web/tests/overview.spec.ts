@@ -12,6 +12,7 @@ test('servers, charts, findings and live failing checks', async ({ page, open, a
   const leader = await agent.api<string>('GET', '/v1/status/leader');
   await expect(card('Servers').getByRole('row', { name: leader })).toContainText('leader');
   await expect(card('Servers').getByRole('cell', { name: /\d+ entr/ })).toHaveCount(2);
+  await expect(card('Servers')).not.toContainText('1.21.4');
   await expect(card('Failure tolerance')).toContainText('1 server');
   await expect(card('Raft entries')).toContainText(/\d\/s/);
   await expect(card('HTTP requests')).toContainText(/peak [\d.]*[1-9]/, { timeout: 30_000 });

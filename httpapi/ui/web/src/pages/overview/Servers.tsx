@@ -68,7 +68,6 @@ export function Servers({ autopilot }: { autopilot: Query<AutopilotState> }) {
                 s.Healthy ? <Badge tone="passing">healthy</Badge> : <Badge tone="critical">unhealthy ({s.NodeStatus})</Badge>,
             },
             { title: 'Address', class: 'wide-only', cell: (s) => <code>{s.Address}</code> },
-            { title: 'Version', class: 'wide-only', cell: (s) => s.Version },
             {
               title: 'Last contact',
               class: 'wide-only end',

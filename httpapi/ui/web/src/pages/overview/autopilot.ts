@@ -4,7 +4,6 @@ export interface Server {
   Address: string;
   Status: string;
   NodeStatus: string;
-  Version: string;
   Healthy: boolean;
   LastIndex: number;
   LastContact: string;
