@@ -32,7 +32,7 @@ function Fields({ draft, update, readOnly }: FieldsProps<Policy>) {
         <small>
           {builtIn
             ? 'The rules of a built-in policy cannot be changed.'
-            : 'HCL or JSON, for example: key_prefix "app/" { policy = "read" }'}
+            : 'HCL or JSON, for example: key_prefix "app/" { policy = "read" }. Misspelled rules are ignored: "lictor acl policy read" warns of them.'}
         </small>
       </div>
     </>
