@@ -3,7 +3,7 @@ package telemetry
 import (
 	"context"
 	"fmt"
-	"math"
+	"slices"
 	"strings"
 	"time"
 )
@@ -13,6 +13,8 @@ const (
 	pushPeriod = time.Second
 	// gaugeEvery is the number of pushes after which all gauges are sent, even unchanged ones.
 	gaugeEvery = 10
+	// maxTimerLines limits the lines of one timer in a push to statsd, whose socket must hold the burst.
+	maxTimerLines = 200
 )
 
 // pusher sends changed metrics to statsd, statsite and DogStatsD. Its run goroutine owns all fields.
@@ -126,7 +128,7 @@ func (p *pusher) pushGauge(id seriesID, value float64) {
 	p.write(id, p.r.nameWithHost(id.name), point{value: value, kind: "g"})
 }
 
-// pushSample sends one line per bucket with new values. It scales the bucket midpoints, by at most 10%, so that the sum sent
+// pushSample sends one point per bucket with new values. It scales the bucket midpoints, by at most 10%, so that the sum sent
 // matches the sum observed.
 func (p *pusher) pushSample(s *Sample) {
 	now := s.read()
@@ -139,10 +141,34 @@ func (p *pusher) pushSample(s *Sample) {
 	if estimate := delta.estimatedSum(); estimate > 0 && delta.sum > 0 {
 		scale = min(max(delta.sum/estimate, 0.9), 1.1)
 	}
-	name := p.r.fullName(s.name)
-	for _, b := range delta.buckets {
-		p.write(s.seriesID, name, point{value: delta.value(b) * scale, kind: "ms", count: b.count})
+	points := make([]point, len(delta.buckets))
+	for i, b := range delta.buckets {
+		points[i] = point{value: delta.value(b) * scale, kind: "ms", count: b.count}
 	}
+	p.write(s.seriesID, p.r.fullName(s.name), points...)
+}
+
+// equalGroups divides a timer's ascending values into at most maxTimerLines groups of one size, and returns their means.
+// The last group has the remainder, which keeps the count exact. It takes the lowest values, which distort the mean least.
+func equalGroups(points []point) (groups []point) {
+	var left uint64
+	for _, pt := range points {
+		left += pt.count
+	}
+	size := (left + maxTimerLines - 1) / maxTimerLines
+	sum, count := 0.0, uint64(0)
+	for _, pt := range slices.Backward(points) {
+		for pt.count > 0 {
+			n := min(pt.count, size-count)
+			sum, count = sum+pt.value*float64(n), count+n
+			pt.count, left = pt.count-n, left-n
+			if count == size || left == 0 {
+				groups = append(groups, point{value: sum / float64(count), kind: pt.kind, count: count})
+				sum, count = 0, 0
+			}
+		}
+	}
+	return groups
 }
 
 // estimatedSum returns the sum of the values as estimated from the buckets.
@@ -154,18 +180,22 @@ func (r histogram) estimatedSum() float64 {
 	return sum
 }
 
-func (p *pusher) write(id seriesID, name string, pt point) {
-	if math.IsNaN(pt.value) || math.IsInf(pt.value, 0) {
-		return
-	}
+// write buffers one or more points of a series for each collector.
+func (p *pusher) write(id seriesID, name string, points ...point) {
+	alias, hasAlias := aliasLabels(id)
 	for _, s := range p.sinks {
-		sinkName := name
+		sinkName, sinkPoints := name, points
 		if s.protocol.tags {
 			sinkName = p.r.fullName(id.name) // DogStatsD identifies the host itself
 		}
-		s.write(sinkName, id.labels, pt)
-		if alias, ok := aliasLabels(id); ok && !s.protocol.tags {
-			s.write(sinkName, alias, pt)
+		if s.protocol.unweighted && points[0].kind == "ms" {
+			sinkPoints = equalGroups(points)
+		}
+		for _, pt := range sinkPoints {
+			s.write(sinkName, id.labels, pt)
+			if hasAlias && !s.protocol.tags {
+				s.write(sinkName, alias, pt)
+			}
 		}
 	}
 }

@@ -2,12 +2,15 @@ package telemetry_test
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -95,8 +98,54 @@ func TestStatsd(t *testing.T) {
 	conn := listenPacket(t, "udp", "127.0.0.1:0")
 	start(t, func(c *telemetry.Config) { c.StatsdAddress = conn.LocalAddr().String() })
 	receive(t, lines(conn), "consul.rpc.query.GET:3.000000|c", "consul.host1.raft.peers:5.000000|g",
-		"consul.api.http.GET:1.500000|ms", "consul.fsm.kvs:4.000000|ms|@0.166666666",
+		"consul.api.http.GET:1.500000|ms", "consul.fsm.kvs:4.000000|ms",
 		"consul.filler."+strings.Repeat("x", 99)+":1.000000|c")
+}
+
+// statsd stores each line's value once, and applies the rate only to the count. Other collectors also truncate 1/rate.
+func TestStatsdTimerStatistics(t *testing.T) {
+	for _, count := range []int{20, 200, 201, 399, 2000, 100_003} {
+		conn := listenPacket(t, "udp", "127.0.0.1:0")
+		r := newRegistry(t, func(c *telemetry.Config) { c.StatsdAddress = conn.LocalAddr().String() })
+		timer, observed := r.Sample("timer"), 0.0
+		for i := range count {
+			value := 1.0
+			if i%20 == 0 {
+				value = 1 + 1000/float64(i+1) // a long tail
+			}
+			timer.Observe(value)
+			observed += value
+		}
+		if err := r.Start(); err != nil {
+			t.Fatal(err)
+		}
+		r.Stop()
+		var values []float64
+		counted, sum := 0, 0.0
+		for next := lines(conn); counted < count; {
+			line, err := next()
+			if err != nil {
+				t.Fatalf("counted %d of %d values: %v", counted, count, err)
+			}
+			if rest, ok := strings.CutPrefix(line, "consul.timer:"); ok {
+				number, suffix, _ := strings.Cut(rest, "|ms")
+				value, valueErr := strconv.ParseFloat(number, 64)
+				rate, rateErr := strconv.ParseFloat(cmp.Or(strings.TrimPrefix(suffix, "|@"), "1"), 64)
+				if err := errors.Join(valueErr, rateErr); err != nil {
+					t.Fatal(err)
+				}
+				values, counted, sum = append(values, value), counted+int(1/rate), sum+value
+			}
+		}
+		if counted != count || len(values) > 200 || (count <= 200 && len(values) != count) {
+			t.Errorf("%d values: %d lines stand for %d", count, len(values), counted)
+		}
+		slices.Sort(values)
+		mean, want, p90 := sum/float64(len(values)), observed/float64(count), values[len(values)*9/10]
+		if math.Abs(mean/want-1) > 0.01 || math.Abs(p90-1) > 0.05 {
+			t.Errorf("%d values: mean %f, want %f; 90th percentile %f, want 1", count, mean, want, p90)
+		}
+	}
 }
 
 func TestDogstatsd(t *testing.T) {

@@ -33,10 +33,12 @@ type protocol struct {
 	tags bool
 	// rates means that one line with |@rate can represent 1/rate occurrences.
 	rates bool
+	// unweighted means that the collector applies a rate only to a timer's count, and not to its mean or percentiles.
+	unweighted bool
 }
 
 var (
-	statsd    = protocol{name: "statsd", network: "udp", rates: true}
+	statsd    = protocol{name: "statsd", network: "udp", rates: true, unweighted: true}
 	statsite  = protocol{name: "statsite", network: "tcp"}
 	dogstatsd = protocol{name: "dogstatsd", network: "udp", tags: true, rates: true}
 )
@@ -84,6 +86,9 @@ func (s *sink) close() {
 
 // write buffers a point, repeating the line if the protocol has no sample rates.
 func (s *sink) write(name string, labels []Label, p point) {
+	if math.IsNaN(p.value) || math.IsInf(p.value, 0) {
+		return
+	}
 	lines := uint64(1)
 	if !s.protocol.rates {
 		lines = max(p.count, 1)
