@@ -24,6 +24,8 @@ func NewAdopt(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.StringVar(&request.CertificateLifetime, "cert-lifetime", "", lifetimeHelp)
 	return withClient(c.ClientFlags(fs), func(ctx context.Context, api *apiclient.Client) error {
 		c.Warnf("Warning: adoption ends rollback to 0.5.0 and the way back to Consul, and puts the CA's private key on every server and in every backup.\n")
+		c.Warnf("Warning: enrollment issues no certificates to programs. An agent with verify_incoming for HTTPS or gRPC " +
+			"needs their CA in tls.https.ca_file or tls.grpc.ca_file before you rotate the agents' CA.\n")
 		if !*confirmed {
 			return cli.Failf("Nothing was changed. To continue, add -yes")
 		}
@@ -53,9 +55,9 @@ func (h *host) adopt(ctx context.Context, joinToken string) error {
 	if err != nil {
 		return hostError("adopting this host", err)
 	}
-	if h.config.TLS.HTTPS.VerifyIncoming {
-		h.console.Warnf("Warning: HTTPS requires client certificates, which enrollment does not issue. " +
-			"Set tls.https.verify_incoming = false before they expire or you rotate the CA.\n")
+	listeners := &h.config.Network.Endpoints
+	if err := checkClientCAs(h.config.TLS, len(listeners.HTTPS) > 0, len(listeners.GRPCTLS) > 0); err != nil {
+		h.console.Warnf("Warning: %v\n", err)
 	}
 	api, err := localClient(h.config, roots)
 	// With a join token, the running agent's certificate may be from the mesh CA, which roots lacks.

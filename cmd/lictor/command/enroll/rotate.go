@@ -69,12 +69,21 @@ func NewRotateCAFinish(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 func newCAStep(fs *flag.FlagSet, c *cli.Console, step, done string) cli.RunFunc {
 	var names nameFlags
 	var force bool
-	if step == enrollment.StepTrust {
+	const forceHelp = "Continue although live agents or datacenters have not received the previous step"
+	switch step {
+	case enrollment.StepTrust:
 		names.declare(fs)
-	} else {
-		fs.BoolVar(&force, "force", false, "Continue although live agents or datacenters have not received the previous step.")
+	case enrollment.StepSwitch:
+		fs.BoolVar(&force, "force", false, forceHelp+".")
+	case enrollment.StepFinish:
+		fs.BoolVar(&force, "force", false, forceHelp+", or this agent verifies HTTPS or gRPC clients with the old CA.")
 	}
 	return withClient(c.ClientFlags(fs), func(ctx context.Context, api *apiclient.Client) error {
+		if step == enrollment.StepFinish && !force {
+			if err := checkFinish(ctx, c, api); err != nil {
+				return cli.Failf("Error rotating the CA: %w", err)
+			}
+		}
 		request := enrollment.RotateRequest{Step: step, Force: force, ServerNames: names.servers, Domains: names.domains}
 		var rotated enrollment.Rotated
 		if err := cli.Send(ctx, api, http.MethodPut, clusterPath+"/rotate-ca", request, &rotated); err != nil {
