@@ -62,7 +62,9 @@ func (h enrollmentHandler) remove(_ http.ResponseWriter, r *http.Request) (any, 
 		return nil, err
 	}
 	node := strings.TrimPrefix(r.URL.Path, enrollmentPath+"/host/")
-	return call(h.Server, r, enrollment.RemoveMethod, &enrollment.RemoveRequest{Node: node, Free: free, Force: force})
+	removed, err := call(h.Server, r, enrollment.RemoveMethod, &enrollment.RemoveRequest{Node: node, Free: free, Force: force})
+	removed.NodeIDUnknown = removed.Host != nil && removed.Host.NodeID == ""
+	return removed, err
 }
 
 func (h enrollmentHandler) rotateCA(_ http.ResponseWriter, r *http.Request) (any, error) {

@@ -174,8 +174,10 @@ func TestClusterHosts(t *testing.T) {
 	s.lictor("cluster token revoke "+id, 0)
 	newEnrolledHost(t, "db").lictor(join, 1, "join token")
 	newEnrolledHost(t, "server-2").lictor("cluster join -token-file="+s.path("out/server.token")+" "+s.rpc, 0, "a server of dc1")
-	s.lictor("cluster remove server-2", 0, "signing key", "Every ACL token")
-	s.lictor("cluster remove -force -free server-1", 0, "only voter, so it was not evicted")
+	s.lictor("cluster remove server-2", 0, "signing key", "Every ACL token", "repeat lictor cluster remove server-2") // it never started
+	if output := s.lictor("cluster remove -force -free server-1", 0, "only voter, so it was not evicted"); strings.Contains(output, "repeat") {
+		t.Errorf("a host with a node ID got the warning:\n%s", output)
+	}
 	s.lictor("cluster join -token-file="+s.path("out/server.token")+" "+s.rpc, 0, "a server of dc1")
 }
 

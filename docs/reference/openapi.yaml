@@ -8724,6 +8724,9 @@ components:
         JoinToken:
           $ref: '#/components/schemas/EnrollmentTokenRecord'
           description: the token that it joined with, if that is still valid
+        NodeIDUnknown:
+          description: repeat the removal if the host returns
+          type: boolean
       type: object
     EnrollmentRetireRequest:
       properties:

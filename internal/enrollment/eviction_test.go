@@ -68,3 +68,14 @@ func TestStatusNamesUnverifiedAddress(t *testing.T) {
 		}
 	})
 }
+
+func TestRemovalReturnsTheEvictedNodeID(t *testing.T) {
+	inCluster(t, func(f *fixture) {
+		f.runAs(f.join(f.client("c1", "10.0.1.1")), "id")
+		f.join(f.client("c2", "10.0.1.2"))
+		for node, want := range map[string]string{"c1": "id", "c2": ""} {
+			got := must(f.Remove(f.t.Context(), acl.AllowAll(), &RemoveRequest{Node: node})).Host.NodeID
+			f.check(got == want, "%s: got %q, want %q", node, got, want)
+		}
+	})
+}

@@ -38,6 +38,9 @@ type Removed struct {
 	JoinToken *TokenRecord `json:",omitempty"` // the token that it joined with, if that is still valid
 	Blocked   bool         // no host can take the name
 	Federated bool         `json:",omitempty" msg:"Federated,omitempty"` // a server also had the WAN gossip key and its datacenter's credentials
+
+	// The HTTP handler derives NodeIDUnknown from Host.NodeID, which JSON omits.
+	NodeIDUnknown bool `json:",omitempty" msg:"-"` // repeat the removal if the host returns
 }
 
 // Remove serves RemoveMethod. It requires acl:write and operator:write.
@@ -60,6 +63,7 @@ func (s *Service) Remove(ctx context.Context, az acl.Authorizer, r *RemoveReques
 			result.JoinToken = new(t.redacted())
 		}
 		id = s.nodeIDOf(tx, h)
+		result.Host.NodeID = id
 		if r.Force && r.Free && strings.EqualFold(h.Node, s.cfg.Node) && s.cfg.Voters() == 1 { // the only voter is the leader
 			return s.planWithoutEviction(ctx, tx, h, id)
 		}

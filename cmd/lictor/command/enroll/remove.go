@@ -70,6 +70,9 @@ func printRemoval(c *cli.Console, node string, r enrollment.Removed) {
 	if r.Host == nil {
 		return
 	}
+	if r.NodeIDUnknown {
+		c.Warnf("Warning: the node ID of %s is unknown, so it can return without a join token. If it does, repeat lictor cluster remove %[1]s\n", node)
+	}
 	c.Printf("==> Unless you erase the host's disk, replace what it still has:\n")
 	rows := [][]string{
 		{"Its certificate, until it expires", "lictor cluster rotate-ca"},
