@@ -162,7 +162,9 @@ func (e *Enrollment) check(r *report, c *Config) {
 	require(r, "tls.internal_rpc.verify_outgoing", &rpc.VerifyOutgoing, true, "enrollment")
 	require(r, "tls.internal_rpc.verify_server_hostname", &rpc.VerifyName, true, "enrollment")
 	const (
-		founds    = "only lictor cluster create starts a cluster"
+		inPlace   = "; if the other agents have enrollment.in_place, as after a migration, set it here too"
+		founds    = "only lictor cluster create starts a cluster" + inPlace
+		issues    = "both issue the agent's certificate" + inPlace
 		federates = "lictor cluster datacenter sets up WAN federation"
 	)
 	refuse := func(set bool, key, reason string) {
@@ -173,16 +175,16 @@ func (e *Enrollment) check(r *report, c *Config) {
 	refuse(c.Node.DevMode, "-dev", "credentials need a data directory")
 	refuse(c.Server.Bootstrap && r.isSet("bootstrap"), "bootstrap", founds)
 	refuse((c.Server.Bootstrap || c.Server.BootstrapExpect > 0) && r.isSet("bootstrap_expect"), "bootstrap_expect", founds)
-	refuse(c.Auto.Config.Enabled, "auto_config.enabled", "both issue the agent's certificate")
-	refuse(c.Auto.Encrypt.TLS, "auto_encrypt.tls", "both issue the agent's certificate")
+	refuse(c.Auto.Config.Enabled, "auto_config.enabled", issues)
+	refuse(c.Auto.Encrypt.TLS, "auto_encrypt.tls", issues)
 	refuse(len(c.Federate.RetryJoin) > 0, "retry_join_wan", federates)
 	refuse(c.Primary() != "", "primary_datacenter", federates)
 	c.Network.Ports.SerfWAN = -1
 	if c.Gossip.EncryptKey != "" {
-		r.warnKey("encrypt", "is ignored: an enrolled agent gets its gossip keys from the servers")
+		r.warnKey("encrypt", "is ignored: an enrolled agent gets its gossip keys from the servers"+inPlace)
 	}
 	if rpc.CertFile != "" {
-		r.warn("%s replaces the certificate from enrollment for RPC, and is not renewed", rpc.CertFile)
+		r.warn("%s replaces the certificate from enrollment for RPC, and is not renewed"+inPlace, rpc.CertFile)
 	}
 }
 

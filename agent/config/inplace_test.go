@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -42,5 +43,25 @@ func TestEnrollmentInPlace(t *testing.T) {
 				t.Errorf("got %+v", got.TLS)
 			}
 		})
+	}
+}
+
+func TestReplacedSettingsNameInPlace(t *testing.T) {
+	for _, text := range []string{
+		`cert_file = "cert" key_file = "key"`, `encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="`,
+		`server = true bootstrap = true`, `server = true bootstrap_expect = 3`, `auto_encrypt { tls = true }`,
+		`auto_config { enabled = true intro_token = "jwt" server_addresses = ["10.0.0.2"] }`,
+	} {
+		for _, inPlace := range []bool{false, true} {
+			enrolled := fmt.Sprintf(`bind_addr = "10.0.0.1" enrollment { enabled = true in_place = %t }`, inPlace)
+			loaded, err := Load(Options{DataDir: t.TempDir(), Fragments: []string{text, enrolled}})
+			output := fmt.Sprint(err)
+			if err == nil {
+				output = fmt.Sprint(loaded.Warnings)
+			}
+			if strings.Contains(output, "enrollment.in_place") == inPlace {
+				t.Errorf("%s with in_place = %t: %s", text, inPlace, output)
+			}
+		}
 	}
 }
