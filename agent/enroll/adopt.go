@@ -40,7 +40,7 @@ func (h *Host) Adopt(ctx context.Context, former *config.Config, joinToken strin
 	}
 	resp, err := h.send(ctx, q, h.configuredServers)
 	if err != nil {
-		return err
+		return q.explainUntrusted(err)
 	}
 	next, err := h.accept(resp, q)
 	if err != nil {
@@ -81,6 +81,24 @@ func (h *Host) adoptionRequest(former *config.Config, joinToken string) (*reques
 	q.args.NodeID = cmp.Or(former.Node.ID, strings.TrimSpace(string(id)))
 	q.client, q.known, q.needsPin = []tls.Certificate{pair}, known, joinToken != ""
 	return q, nil
+}
+
+// certificate selects the client certificate as crypto/tls does, and records a mismatch: the server's refusal may arrive as a broken pipe.
+func (q *request) certificate(server *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+	if q.client != nil {
+		if q.untrusted = server.SupportsCertificate(&q.client[0]) != nil; !q.untrusted {
+			return &q.client[0], nil
+		}
+	}
+	return new(tls.Certificate), nil
+}
+
+func (q *request) explainUntrusted(err error) error {
+	if !q.untrusted {
+		return err
+	}
+	return fmt.Errorf("%w; the server does not trust this agent's certificate: "+
+		"if the host has missed a CA rotation, join it with an empty data directory and without -adopt", err)
 }
 
 // formerCertificate returns the agent's certificate for RPC and its key, in PEM.

@@ -185,8 +185,8 @@ func (h *Host) has(name string) bool {
 func (h *Host) refuseUsed() error {
 	for _, name := range []string{"raft", "serf/local.keyring", "acl-tokens.json"} {
 		if h.has(name) {
-			return fmt.Errorf("%s has the data of another cluster (%s): use an empty data directory, or adopt that cluster with lictor cluster adopt",
-				h.dataDir(), name)
+			return fmt.Errorf("%s has the data of another cluster, or of an agent that has not enrolled (%s): "+
+				"use an empty data directory, or keep the data with lictor cluster adopt and join -adopt", h.dataDir(), name)
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ func (h *Host) Losses(ctx context.Context, former *config.Config) ([]string, err
 		}
 		errs = errors.Join(errs, fmt.Errorf("read the agent token's permissions from %s: %w", address, err))
 	}
-	return nil, errs
+	return nil, q.explainUntrusted(errs)
 }
 
 func (h *Host) resolveToken(ctx context.Context, q *request, address, secret string) (resolved aclstore.Resolution, err error) {

@@ -38,6 +38,8 @@ type request struct {
 	// client is set in an adoption, because servers that have not enrolled yet accept only agents with a certificate.
 	client []tls.Certificate
 	known  []*x509.Certificate // also for those servers, which do not present the CA that pin names
+
+	untrusted bool // the last server did not accept the CA of client
 }
 
 // newRequest returns a request with every credential in r, and with the join token unless that is empty.
@@ -181,7 +183,7 @@ func (h *Host) connect(ctx context.Context, q *request, address string) (*server
 	if err != nil {
 		return nil, err
 	}
-	c := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, VerifyConnection: verify, Certificates: q.client}
+	c := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, VerifyConnection: verify, GetClientCertificate: q.certificate}
 	server.Conn, err = rpc.Encrypt(ctx, conn, c, q.client == nil)
 	if err != nil {
 		conn.Close()
