@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -67,6 +68,41 @@ func TestRedirectToCanonicalPath(t *testing.T) {
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodPut, from, nil))
 		if got := w.Header().Get("Location"); got != to || (w.Code == http.StatusTemporaryRedirect) != (to != "") {
 			t.Errorf("%s: %d to %q, want %q", from, w.Code, got, to)
+		}
+	}
+}
+
+func TestRecursiveDeleteWithEmptyLastSegment(t *testing.T) {
+	metrics, err := telemetry.New(telemetry.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for request, want := range map[string]int{
+		"DELETE /v1/kv/app//?recurse&token=secret":      301,
+		"DELETE /v1/kv/app///?recurse=":                 301,
+		"DELETE /v1/kv//?recurse":                       301,
+		"DELETE //v1/kv/app//?recurse":                  301,
+		"DELETE /v1/kv-history/revisions/app//?recurse": 301,
+		"DELETE /v1/kv/app//":                           307,
+		"DELETE /v1/kv/app//a/?recurse":                 307,
+		"DELETE /v1/kv//app%2F%2F?recurse":              307,
+		"DELETE /v1/kv?recurse":                         307,
+		"DELETE /v1/query/a//?recurse":                  307,
+		"GET /v1/kv/app//?recurse":                      307,
+		"PUT /v1/kv/app//?recurse":                      307,
+	} {
+		var log strings.Builder
+		s := New(Config{Metrics: metrics, Log: slog.New(slog.NewTextHandler(&log, nil))})
+		method, target, _ := strings.Cut(request, " ")
+		for range 2 {
+			w := httptest.NewRecorder()
+			s.ServeHTTP(w, httptest.NewRequest(method, target, nil))
+			if w.Code != want {
+				t.Errorf("%s: status %d, want %d", request, w.Code, want)
+			}
+		}
+		if got := log.String(); (strings.Count(got, "level=WARN") == 1) != (want == 301) || strings.Contains(got, "secret") {
+			t.Errorf("%s: logged %q", request, got)
 		}
 	}
 }
