@@ -11,5 +11,16 @@ func notesOf071() []area {
 					"They still remember it, and move there if it starts again. " +
 					"To clear that, run `lictor join ADDRESS` on each of them, with the address of a current server."},
 		}},
+		{"KV", []note{
+			{"recursive-delete-double-slash", before, nil,
+				"If a program deletes a KV prefix through a path that ends in `//`, remove the extra slash. " +
+					"Such a recursive delete now gets 301 instead of 307, so that `app/$ID/` with an empty variable does not erase `app/`. " +
+					"Go clients follow it with GET, so they delete nothing and may report success. The agent logs a warning."},
+		}},
+		{"Services", []note{
+			{"deleted-token-removed-instance", after, nil,
+				"If 0.7.0 removed an instance from the catalog after its token was deleted, register it again with a valid token. " +
+					"The upgrade does not restore it."},
+		}},
 	}
 }
