@@ -22,6 +22,7 @@ type decoder struct {
 	schemas  map[reflect.Type]*schema
 	origins  map[string]Origin // by dotted key
 	problems Problems
+	warnings []string
 
 	deprecated, current []parsedSource // queued sources; deprecated keys are decoded first
 }
@@ -249,6 +250,10 @@ func (d *decoder) object(to reflect.Value, key string, v *value) {
 	}
 	s := d.schemaOf(to.Type())
 	for _, object := range v.objects() {
+		if to.Type() == reflect.TypeFor[catalog.CheckDefinition]() && !to.IsZero() && len(object.fields) > 0 {
+			const text = "is merged with the check before it, so only one check runs; use checks to define several"
+			d.warnings = append(d.warnings, Problem{File: d.file, Line: object.line, Key: key, Text: text}.String())
+		}
 		for _, f := range object.fields {
 			dotted := f.name
 			if key != "" {
