@@ -380,3 +380,17 @@ func BenchmarkLoad(b *testing.B) {
 		}
 	}
 }
+
+func TestDottedKeyHint(t *testing.T) {
+	for text, want := range map[string]string{
+		`tls.defaults.verify_incoming = false`:     "in HCL: tls { defaults { verify_incoming = ... } }",
+		`tls { defaults.verify_incoming = false }`: "in HCL: defaults { verify_incoming = ... }",
+		`server.name = "a"`:                        "did you mean server_name?",
+		`nonsense.key = 1`:                         "for all keys",
+	} {
+		_, err := loadText(t, "a.hcl", text)
+		if problems, _ := errors.AsType[Problems](err); !strings.HasSuffix(problems.Explain(), want) {
+			t.Errorf("%s: got %q, want %q", text, problems.Explain(), want)
+		}
+	}
+}

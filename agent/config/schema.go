@@ -89,6 +89,12 @@ func (s *schema) hint(name string) string {
 	if best != "" {
 		return "did you mean " + best + "?"
 	}
+	if block, _, dotted := strings.Cut(name, "."); dotted {
+		if _, ok := s.find(block); ok {
+			return "dots stand for nested blocks or JSON objects, in HCL: " +
+				strings.ReplaceAll(name, ".", " { ") + " = ..." + strings.Repeat(" }", strings.Count(name, "."))
+		}
+	}
 	if parts := s.containing(name); len(parts) > 0 && len(parts) < 5 {
 		return "did you mean " + strings.Join(parts, ", or ") + "?"
 	}
