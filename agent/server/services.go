@@ -138,7 +138,7 @@ func (s *Server) newACLService(log state.Log) *aclstore.Service {
 			}
 			index, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 			if err != nil {
-				s.Log.Warn("invalid ACL bootstrap reset file; it must contain the reset index from the bootstrap error", "file", path)
+				s.Log.Warn("invalid ACL bootstrap reset file; it must contain only one number, the reset index from the bootstrap error", "file", path)
 			}
 			return index
 		}
