@@ -24,7 +24,8 @@ func writeMarkdown(w io.Writer, table []cli.Command) {
 	_, shared := cli.SplitFlags(cli.ClientFlagSet())
 	writeFlagTable(w, shared)
 	fmt.Fprint(w, "\nThree settings have no flag: `CONSUL_HTTP_SSL=true` selects HTTPS, `CONSUL_HTTP_SSL_VERIFY=false` disables certificate\n"+
-		"verification, and `CONSUL_HTTP_AUTH=user:password` sets basic authentication.\n")
+		"verification, and `CONSUL_HTTP_AUTH=user:password` sets basic authentication.\n"+
+		"A `unix://` address always uses plain HTTP, so it must name a socket of `addresses.http`.\n")
 	for _, cmd := range table {
 		if cmd.Name != "" {
 			writeCommandSection(w, cmd)
