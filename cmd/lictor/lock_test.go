@@ -157,13 +157,25 @@ func TestLockExcludesGoClient(t *testing.T) {
 	expectNoKeysOrSessions(t, cl)
 }
 
+func TestShortTimeoutTakesFreeLock(t *testing.T) {
+	addr, cl := startAgent(t)
+	for _, limit := range []string{"-n=1", "-n=2"} {
+		if got := lockBriefly(addr, limit, "-timeout=1ns"); got != "0 quick\n" {
+			t.Errorf("%s: %s", limit, got)
+		}
+	}
+	expectNoKeysOrSessions(t, cl)
+}
+
 // A timeout before the session exists is not reported as contention for the lock.
 func TestLockTimeoutNamesItsCause(t *testing.T) {
 	tier.Slow(t)
+	var commands sync.WaitGroup
+	defer commands.Wait()
 	for leader, want := range map[string]string{
 		`""`:               "The cluster has no leader",
-		`"10.0.0.1:8300"`:  "Could not create a session within 50ms",
-		`no servers known`: "The agent or the servers did not respond within 50ms: ",
+		`"10.0.0.1:8300"`:  "Could not create a session within 15s",
+		`no servers known`: "The agent or the servers did not respond within 15s: ",
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/v1/status/leader" {
@@ -173,10 +185,13 @@ func TestLockTimeoutNamesItsCause(t *testing.T) {
 			}
 			io.WriteString(w, leader)
 		}))
-		if got := lockBriefly(s.Listener.Addr().String(), "-try=50ms"); !strings.HasPrefix(got, "1 Shutdown triggered or timeout during lock acquisition\n"+want) {
-			t.Errorf("leader %s: %s", leader, got)
-		}
-		s.Close()
+		commands.Go(func() {
+			defer s.Close()
+			got := lockBriefly(s.Listener.Addr().String(), "-try=50ms")
+			if !strings.HasPrefix(got, "1 Shutdown triggered or timeout during lock acquisition\n"+want) {
+				t.Errorf("leader %s: %s", leader, got)
+			}
+		})
 	}
 }
 

@@ -40,6 +40,9 @@ type Config struct {
 	Node string
 	// Retries is how often a failed read is retried, one second apart, while acquiring or monitoring the lock.
 	Retries int
+	// WaitUntil, unless it is zero, ends the wait for another holder or a lock delay with context.DeadlineExceeded.
+	// It limits neither the session's creation nor the first attempt.
+	WaitUntil time.Time
 }
 
 // A Held lock is held until Release, or until Lost is closed.
@@ -54,8 +57,8 @@ type Held struct {
 
 // A scheme is a lock's representation in the KV store: a mutex or a semaphore.
 type scheme interface {
-	// acquire blocks until the session holds the lock.
-	acquire(ctx context.Context, session string) error
+	// acquire blocks until the session holds the lock. Once it has found the lock unavailable, it uses wait instead of ctx.
+	acquire(ctx, wait context.Context, session string) error
 	// check returns the read that reports whether the session still holds the lock.
 	check(session string) kvlock.Check
 	// release releases the lock and deletes the keys that are no longer needed.
@@ -80,7 +83,7 @@ func Acquire(ctx context.Context, c Config) (*Held, error) {
 	h.session = session
 	h.ctx, h.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	h.running.Go(func() { keepAlive(h.ctx, session, h.cancel) })
-	if err := h.acquire(ctx); err != nil {
+	if err := h.acquire(ctx, c.WaitUntil); err != nil {
 		return nil, errors.Join(err, h.close(ctx))
 	}
 	h.running.Go(func() {
@@ -90,12 +93,17 @@ func Acquire(ctx context.Context, c Config) (*Held, error) {
 	return h, nil
 }
 
-// acquire waits for the lock until ctx ends or the session is invalidated.
-func (h *Held) acquire(ctx context.Context) error {
+// acquire waits for the lock until ctx ends, waitUntil passes or the session is invalidated.
+func (h *Held) acquire(ctx context.Context, waitUntil time.Time) error {
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(h.ctx, cancel)()
-	err := h.scheme.acquire(attempt, h.session.ID)
+	wait := attempt
+	if !waitUntil.IsZero() {
+		wait, cancel = context.WithDeadline(attempt, waitUntil)
+		defer cancel()
+	}
+	err := h.scheme.acquire(attempt, wait, h.session.ID)
 	if err != nil && ctx.Err() == nil && h.ctx.Err() != nil {
 		return ErrSession
 	}

@@ -316,3 +316,35 @@ func (a limitedAgent) Do(ctx context.Context, r apiclient.Request) (*http.Respon
 	}
 	return a.fakeAgent.Do(ctx, r)
 }
+
+func TestWaitUntilLimitsOnlyTheWait(t *testing.T) {
+	forEachScheme(t, func(t *testing.T, c Config) {
+		c.WaitUntil = time.Now().Add(-time.Second)
+		for range c.Limit {
+			defer mustRelease(t, mustAcquire(t, c))
+		}
+		expectWaitToEnd(t, c)
+		if a := c.Agent.(*fakeAgent); len(a.sessions) != c.Limit {
+			t.Errorf("sessions: %v", a.sessions)
+		}
+	})
+}
+
+func TestWaitUntilDuringLockDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newFakeAgent()
+		a.delays["p/.lock"] = time.Now().Add(time.Hour)
+		expectWaitToEnd(t, Config{Agent: a, Prefix: "p", Limit: 1})
+	})
+}
+
+func expectWaitToEnd(t *testing.T, c Config) {
+	t.Helper()
+	for _, wait := range []time.Duration{0, 2500 * time.Millisecond} {
+		start := time.Now()
+		c.WaitUntil = start.Add(wait)
+		if _, err := Acquire(t.Context(), c); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != wait {
+			t.Errorf("got %v after %s, want a timeout after %s", err, time.Since(start), wait)
+		}
+	}
+}

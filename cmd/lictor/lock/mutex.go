@@ -27,7 +27,7 @@ func (m mutex) get(ctx context.Context, consistent bool, index uint64) (pair, ui
 	return all[0], next, nil
 }
 
-func (m mutex) acquire(ctx context.Context, session string) error {
+func (m mutex) acquire(ctx, wait context.Context, session string) error {
 	var index uint64
 	for {
 		p, next, err := m.get(ctx, false, index)
@@ -39,6 +39,7 @@ func (m mutex) acquire(ctx context.Context, session string) error {
 		case p.Session == session:
 			return nil
 		case p.Session != "":
+			ctx = wait
 			if index, err = nextIndex(ctx, next); err != nil {
 				return err
 			}
@@ -51,6 +52,7 @@ func (m mutex) acquire(ctx context.Context, session string) error {
 		if acquired {
 			return nil
 		}
+		ctx = wait
 		if index, err = m.afterFailedAcquire(ctx); err != nil {
 			return err
 		}

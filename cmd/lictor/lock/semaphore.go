@@ -67,7 +67,7 @@ func (s semaphore) keyPrefix() string { return path.Clean(s.prefix) + "/" }
 // contender returns a session's contender key.
 func (s semaphore) contender(session string) string { return path.Join(s.prefix, session) }
 
-func (s semaphore) acquire(ctx context.Context, session string) error {
+func (s semaphore) acquire(ctx, wait context.Context, session string) error {
 	created, err := s.write(ctx, change{key: s.contender(session), verb: "acquire", value: session, flags: semaphoreFlags})
 	if err == nil && !created {
 		err = errors.New("the key is locked")
@@ -86,6 +86,7 @@ func (s semaphore) acquire(ctx context.Context, session string) error {
 		case r.Holders[session]:
 			return nil
 		case len(r.Holders) >= r.Limit:
+			ctx = wait
 			if index, err = nextIndex(ctx, next); err != nil {
 				return err
 			}

@@ -37,7 +37,7 @@ func NewLock(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var o lockOptions
 	fs.IntVar(&o.limit, "n", 1, "Maximum `number` of holders. Above 1 the lock is a semaphore. All contenders must use the same value.")
 	fs.StringVar(&o.name, "name", "", "Session `name`. Default: derived from the command.")
-	fs.DurationVar(&o.try, "try", 0, "Give up if the lock is not acquired within this `duration`. 0 waits indefinitely.")
+	fs.DurationVar(&o.try, "try", 0, "Give up if the lock is still held after this `duration`. The first attempt gets at least 15s. 0 waits indefinitely.")
 	fs.DurationVar(&o.timeout, "timeout", 0, "Alias for -try.")
 	fs.IntVar(&o.retries, "monitor-retry", 3, "Treat the lock as lost after this `number` of consecutive agent errors, retried once a second.")
 	fs.BoolVar(&o.childCode, "child-exit-code", false, "Exit with code 2 if the child command fails.")
@@ -147,13 +147,17 @@ func (l *lockRunner) run(ctx context.Context) error {
 // acquireAborted is Consul's message for an interrupted or timed-out acquisition.
 const acquireAborted = "Shutdown triggered or timeout during lock acquisition"
 
+// attemptTimeout limits the session's creation and the first attempt. Its minimum lets a short -try take a free lock.
+func (o *lockOptions) attemptTimeout() time.Duration { return max(o.try, 15*time.Second) }
+
 // acquire waits for the lock until a signal arrives or -try elapses.
 func (l *lockRunner) acquire(ctx context.Context) (*lock.Held, error) {
 	ctx, stop := cli.UntilSignal(ctx, l.console.Signals)
 	defer stop()
 	attempt, cancel := ctx, context.CancelFunc(func() {})
 	if l.options.try > 0 {
-		attempt, cancel = context.WithTimeout(ctx, l.options.try)
+		l.config.WaitUntil = time.Now().Add(l.options.try)
+		attempt, cancel = context.WithTimeout(ctx, l.options.attemptTimeout())
 	}
 	defer cancel()
 	if l.config.Limit > 1 {
@@ -163,12 +167,13 @@ func (l *lockRunner) acquire(ctx context.Context) (*lock.Held, error) {
 	}
 	l.verbose("Attempting lock acquisition")
 	held, err := lock.Acquire(attempt, l.config)
+	waitEnded := l.options.try > 0 && !time.Now().Before(l.config.WaitUntil) && errors.Is(err, context.DeadlineExceeded)
 	switch {
 	case err == nil:
 		return held, nil
 	case ctx.Err() != nil:
 		return nil, cli.Failf(acquireAborted)
-	case errors.Is(attempt.Err(), context.DeadlineExceeded):
+	case waitEnded || errors.Is(attempt.Err(), context.DeadlineExceeded):
 		return nil, cli.Failf(acquireAborted+"\n%s", l.timeoutReason(ctx, err))
 	case errors.Is(err, lock.ErrConflict):
 		return nil, cli.Failf("Lock acquisition failed: %w\nAnother program uses this key, or other contenders use a different -n", err)
@@ -191,11 +196,11 @@ func (l *lockRunner) timeoutReason(ctx context.Context, err error) string {
 	probeErr := l.client.Get(ctx, "/v1/status/leader", url.Values{"stale": {""}}, &leader)
 	switch {
 	case probeErr != nil:
-		return fmt.Sprintf("The agent or the servers did not respond within %s: %v", l.options.try, probeErr)
+		return fmt.Sprintf("The agent or the servers did not respond within %s: %v", l.options.attemptTimeout(), probeErr)
 	case leader == "":
-		return fmt.Sprintf("The cluster has no leader, and none was elected within %s", l.options.try)
+		return fmt.Sprintf("The cluster has no leader, and none was elected within %s", l.options.attemptTimeout())
 	}
-	return fmt.Sprintf("Could not create a session within %s, so the lock was not attempted", l.options.try)
+	return fmt.Sprintf("Could not create a session within %s, so the lock was not attempted", l.options.attemptTimeout())
 }
 
 // runChild runs the command. Losing the lock is always an error; a failed command is one only with -child-exit-code.
