@@ -138,7 +138,7 @@ func (p process) Version() any {
 }
 
 // Reload implements httpapi.Process.
-func (p process) Reload() error { return p.Agent.Reload() }
+func (p process) Reload() ([]string, error) { return p.reloadConfig() }
 
 // Leave implements httpapi.Process.
 func (p process) Leave(ctx context.Context) error { return p.Agent.Leave(ctx) }

@@ -10,53 +10,60 @@ import (
 
 // Reload rereads the configuration and applies the reloadable settings. An invalid configuration changes nothing.
 func (a *Agent) Reload() error {
-	a.reload.Lock()
-	defer a.reload.Unlock()
-	err := a.applyReload()
-	if err != nil {
-		a.Log.Error("failed to reload configuration", "error", err)
-	}
+	_, err := a.reloadConfig()
 	return err
 }
 
-// applyReload performs a reload. Reload serializes calls and logs errors.
-func (a *Agent) applyReload() error {
+// reloadConfig is Reload, and also returns the changed keys that only a restart applies.
+func (a *Agent) reloadConfig() (needRestart []string, err error) {
+	a.reload.Lock()
+	defer a.reload.Unlock()
+	needRestart, err = a.applyReload()
+	if err != nil {
+		a.Log.Error("failed to reload configuration", "error", err)
+	}
+	return needRestart, err
+}
+
+// applyReload performs a reload. reloadConfig serializes calls and logs errors.
+func (a *Agent) applyReload() (needRestart []string, err error) {
 	a.readiness.notifyReload("RELOADING=1")
 	defer a.readiness.notifyReload("READY=1")
 	loaded, err := a.load()
 	if err != nil {
 		var problems config.Problems
 		if errors.As(err, &problems) {
-			return errors.New(problems.Explain()) // includes file, line and allowed values
+			return nil, errors.New(problems.Explain()) // includes file, line and allowed values
 		}
-		return fmt.Errorf("reload the configuration: %w", err)
+		return nil, fmt.Errorf("reload the configuration: %w", err)
 	}
 	a.logWarnings(loaded)
 	fresh := loaded.Config
 	if fresh.Enrollment.Enabled && !a.Cfg.Enrollment.Enabled { // the new configuration lacks the certificate and tokens in use
-		return errors.New("enrollment was enabled: apply it with lictor restart")
+		return nil, errors.New("enrollment was enabled: apply it with lictor restart")
 	}
-	for _, key := range config.Diff(a.Cfg, fresh) {
+	needRestart = config.Diff(a.Cfg, fresh)
+	for _, key := range needRestart {
 		a.Log.Warn("configuration change requires a restart", "key", key)
 	}
 	level, err := logging.ParseLevel(fresh.Log.Level)
 	if err != nil {
-		return fmt.Errorf("log_level: %w", err)
+		return nil, fmt.Errorf("log_level: %w", err)
 	}
 	if err := a.local.ValidateReload(definitionsOf(fresh)); err != nil {
-		return fmt.Errorf("reload services and checks: %w", err)
+		return nil, fmt.Errorf("reload services and checks: %w", err)
 	}
 	keys, err := a.keyRotator().newKeys(fresh)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := a.audit.sinks.Reload(auditSinks(fresh)); err != nil { // before there are requests to audit
-		return err
+		return nil, err
 	}
 	before := a.transport.tlsRequirements()
 	if err := a.transport.certs.Load(certsConfig(fresh)); err != nil {
 		a.restoreAuditSinks()
-		return fmt.Errorf("certificates: %w", err)
+		return nil, fmt.Errorf("certificates: %w", err)
 	}
 	a.enforceTLS(before)
 	a.keyring.SetKeys(keys)
@@ -64,7 +71,7 @@ func (a *Agent) applyReload() error {
 	a.Tokens.Configure(&fresh.ACL.Tokens) // before the services, which may need the new tokens
 	if err := a.local.Reload(definitionsOf(fresh), localSettings(fresh)); err != nil {
 		a.restoreAuditSinks()
-		return fmt.Errorf("reload services and checks: %w", err)
+		return nil, fmt.Errorf("reload services and checks: %w", err)
 	}
 	a.local.ServersChanged() // retries registrations that the old tokens could not sync
 	current := a.Cfg.Reloaded(fresh)
@@ -78,17 +85,17 @@ func (a *Agent) applyReload() error {
 	a.grpc.conns.SetLimit(fresh.Limits.GRPCMaxConns)
 	a.route.SetLimits(&fresh.Limits)
 	if err := a.Metrics.SetFilter(fresh.Telemetry.FilterDefault, fresh.Telemetry.PrefixFilter); err != nil {
-		return fmt.Errorf("telemetry.prefix_filter: %w", err)
+		return nil, fmt.Errorf("telemetry.prefix_filter: %w", err)
 	}
 	a.watches.replaceWatches(fresh.Watches.Definitions())
 	if a.server != nil {
 		if err := a.server.Reload(fresh); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	a.credentials.renew()
 	a.Log.Info("configuration reloaded")
-	return nil
+	return needRestart, nil
 }
 
 // restoreAuditSinks returns to the audit sinks of the current configuration after a failed reload.

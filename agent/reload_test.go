@@ -224,6 +224,19 @@ func TestReloadLogsKeysThatNeedRestart(t *testing.T) {
 	}
 }
 
+func TestReloadReportsKeysThatNeedRestart(t *testing.T) {
+	s := start(t, t.TempDir())
+	for hcl, want := range map[string]string{`enable_script_checks = true`: "enable_script_checks", `node_meta { a = "b" }`: ""} {
+		s.configure(hcl)
+		for range 2 {
+			got := s.request("PUT", "/v1/agent/reload", "")
+			if got.status != http.StatusOK || got.body != "" || got.header.Get("X-Lictor-Restart-Required") != want {
+				t.Errorf("%s: %+v, want the keys %q", hcl, got, want)
+			}
+		}
+	}
+}
+
 func TestReloadUpdatesAgentSelf(t *testing.T) {
 	s := start(t, t.TempDir())
 	s.mustReload(`node_meta { a = "b" } domain = "elsewhere."`)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"lictor/internal/acl"
 )
@@ -19,8 +20,8 @@ type Process interface {
 	// Ready returns an error if the agent cannot serve current data. With voter, the agent must also be a voting server.
 	// With leaderless, a server that has been ready before also passes without a leader, if it can answer DNS from stale data.
 	Ready(ctx context.Context, voter, leaderless bool) error
-	// Reload reloads the configuration.
-	Reload() error
+	// Reload reloads the configuration, and returns the changed keys that only a restart applies.
+	Reload() (needRestart []string, err error)
 	// Restart validates a restart in place. If it succeeds, the agent is no longer ready, and is about to be replaced.
 	Restart(ctx context.Context) error
 	// AtRest reports which encryption keys protect the stored data.
@@ -77,7 +78,11 @@ func (h agentHandler) reload(w http.ResponseWriter, r *http.Request) (any, error
 	if err := h.require(r, acl.Agent, h.Node, acl.Write); err != nil {
 		return nil, err
 	}
-	return emptyResponse(w, h.Process.Reload())
+	needRestart, err := h.Process.Reload()
+	if len(needRestart) > 0 {
+		w.Header().Set("X-Lictor-Restart-Required", strings.Join(needRestart, ", "))
+	}
+	return emptyResponse(w, err)
 }
 
 // restart handles PUT /v1/agent/restart. The caller chooses neither the binary nor its arguments, so the permission for a reload

@@ -175,7 +175,7 @@ func agentRoutes(s *Server) []route {
 			Response:   AtRestReport{},
 		})),
 		on("/v1/agent/reload", bind(put, h.reload, spec.Operation{
-			Summary:    "Reload the configuration.",
+			Summary:    "Reload the configuration. The header `X-Lictor-Restart-Required` lists any changed keys that only a restart applies.",
 			Permission: "`agent:write`.",
 		})),
 		on("/v1/agent/restart", bind(put, h.restart, spec.Operation{

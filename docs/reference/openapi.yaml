@@ -1815,7 +1815,7 @@ paths:
   /v1/agent/reload:
     put:
       description: |-
-        Reload the configuration.
+        Reload the configuration. The header `X-Lictor-Restart-Required` lists any changed keys that only a restart applies.
 
         Permission: `agent:write`.
       operationId: putAgentReload

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
@@ -204,10 +205,15 @@ func NewReload(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		if err := cl.Put(ctx, "/v1/agent/reload", nil, nil); err != nil {
+		res, err := cl.Do(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/reload"})
+		if err != nil {
 			return cli.Failf("Error reloading: %w", err)
 		}
+		defer res.Body.Close()
 		c.Printf("Configuration reload triggered\n")
+		if keys := res.Header.Get("X-Lictor-Restart-Required"); keys != "" {
+			c.Warnf("Warning: these changed keys are not applied until the agent restarts: %s\n", cli.Printable(keys))
+		}
 		return nil
 	}
 }
