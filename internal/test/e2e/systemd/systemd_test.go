@@ -118,7 +118,7 @@ func (s *scenario) exhaustMemory(t *testing.T) {
 	s.expectSameAgent(t)
 }
 
-// checkSandbox checks the limits and the remedies in troubleshooting.md.
+// checkSandbox checks the limits and the remedies in deployment.md.
 func (s *scenario) checkSandbox(t *testing.T) {
 	s.run(t, "sudo tee /etc/sudoers.d/lictor", "lictor ALL=(ALL) NOPASSWD: /usr/bin/true\n")
 	s.runCheck(t, "sudo true", "warning", "no new privileges")
