@@ -180,7 +180,7 @@ func adopt(c *cluster, servers []*agent) dataDigests {
 	return files
 }
 
-// rollBack follows "Going back to Consul" in docs/operations/migrating.md.
+// rollBack follows "Servers" in docs/operations/migrating-back.md.
 func rollBack(c *cluster, servers []*agent) {
 	prepareRollback(c, servers)
 	restartConsul(c, servers)

@@ -228,7 +228,7 @@ func checkEventAndExec(c *cluster, program string, from, to *agent) {
 	})
 }
 
-// goBack follows "Going back to empty servers" in docs/operations/migrating-new-hosts.md.
+// goBack follows "Empty servers" in docs/operations/migrating-back.md.
 func goBack(c *cluster, servers, clients []*agent) {
 	c.run(c.lictor, "snapshot", "save", "-http-addr="+servers[0].Addr("http"), "-format=consul", "back.snap")
 	for _, a := range slices.Concat(clients, servers) {
