@@ -41,7 +41,7 @@ func TestManual(t *testing.T) {
 		l := startLoad(t, s)
 		// An enrolled cluster cannot run releases before 0.6.0. TestDirectory runs the rest of the upgrade page.
 		upgrade := readTasks(t, "upgrade.md").only(t, "Check", "Prepare", "Upgrade")
-		slices.Concat(hostTasks(t, s), readTasks(t, "encryption-at-rest.md"), rotationTasks(t, s), upgrade, backupTasks(t, s, l)).run(t, s, l)
+		slices.Concat(hostTasks(t, s), readTasks(t, "security.md"), rotationTasks(t, s), upgrade, backupTasks(t, s, l)).run(t, s, l)
 		s.checkPrometheus(t, "ok")
 	})
 }

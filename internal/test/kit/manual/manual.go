@@ -41,7 +41,7 @@ func ProductionPages() []string {
 		"docs/operations/rotation.md",
 		"docs/operations/upgrade.md",
 		"docs/operations/backup.md",
-		"docs/operations/encryption-at-rest.md",
+		"docs/operations/security.md",
 		"docs/operations/cluster-directory.md",
 	}
 }
