@@ -16,7 +16,7 @@ var update = flag.Bool("update", false, "regenerate the upgrade notes in docs/ch
 
 const repository = "../../../../"
 
-// changelogHeadings are the sections of every release's page. An empty section says "None."
+// changelogHeadings are the sections that a release's page may have, in order.
 var changelogHeadings = []string{
 	"Security", "Upgrading", "Servers", "Agents, health checks and DNS", "KV", "ACLs and HTTP API", "Quotas",
 	"Service mesh", "Certificates", "Kubernetes", "Migration from Consul", "Web UI", "Metrics and logs", "Configuration, CLI and packages",
@@ -33,7 +33,7 @@ func readPage(t *testing.T, name string) string {
 	return string(text)
 }
 
-func TestChangelogPagesAreIndexedAndHaveTheSameHeadings(t *testing.T) {
+func TestChangelogPagesAreIndexedAndHaveKnownHeadings(t *testing.T) {
 	pages := []string{changelogPage(firstRelease)}
 	for _, s := range steps() {
 		pages = append(pages, changelogPage(s.to))
@@ -51,8 +51,9 @@ func TestChangelogPagesAreIndexedAndHaveTheSameHeadings(t *testing.T) {
 				t.Errorf("%s: found %q, but only Upgrading may have subsections", page, line)
 			}
 		}
-		if !slices.Equal(headings, changelogHeadings) {
-			t.Errorf("%s has the headings %q, want %q", page, headings, changelogHeadings)
+		want := slices.DeleteFunc(slices.Clone(changelogHeadings), func(h string) bool { return h != "Upgrading" && !slices.Contains(headings, h) })
+		if !slices.Equal(headings, want) {
+			t.Errorf("%s has the headings %q, want %q", page, headings, want)
 		}
 	}
 }

@@ -11,6 +11,14 @@ func notesOf071() []area {
 					"They still remember it, and move there if it starts again. " +
 					"To clear that, run `lictor join ADDRESS` on each of them, with the address of a current server."},
 		}},
+		{"Enrollment", []note{
+			{"rotate-ca-client-certificates", after, nil,
+				"If HTTPS or gRPC requires client certificates, give that listener its own `ca_file` before you rotate the agents' CA. " +
+					"`lictor cluster rotate-ca finish` now refuses to [lock out its clients](docs/operations/rotation.md#client-certificates)."},
+			{"prometheus-in-secondary", after, nil,
+				"If you ran `lictor cluster prometheus` in a secondary datacenter without an address, run it again. " +
+					"The configuration from 0.7.0 may monitor the primary instead."},
+		}},
 		{"KV", []note{
 			{"recursive-delete-double-slash", before, nil,
 				"If a program deletes a KV prefix through a path that ends in `//`, remove the extra slash. " +
