@@ -1,0 +1,71 @@
+package architecture
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// releasedLinks are the pages and anchors under docs that releases name in messages, upgrade notes, charts and deployment files.
+// Installed copies keep naming them, so add to this list and never remove from it. If the text moves, leave its heading with a link.
+var releasedLinks = []string{
+	"guides/cluster-registration.md",
+	"guides/cluster-registration.md#switch-existing-services-over",
+	"mesh/ca.md#moving-to-the-primarys-root",
+	"mesh/ca.md#root-rotation",
+	"mesh/ca.md#use-vault",
+	"mesh/envoy.md#invalid-settings",
+	"mesh/envoy.md#ports",
+	"mesh/envoy.md#versions",
+	"mesh/proxy.md",
+	"operations/cluster-directory.md",
+	"operations/containers.md",
+	"operations/datacenters.md#config-entries-that-consul-rejects",
+	"operations/deployment.md",
+	"operations/deployment.md#advertise-address",
+	"operations/deployment.md#containers",
+	"operations/deployment.md#result-cache",
+	"operations/deployment.md#settings-that-must-agree",
+	"operations/install.md",
+	"operations/kubernetes.md",
+	"operations/kubernetes.md#take-over-from-consul-k8s",
+	"operations/kubernetes.md#without-helm",
+	"operations/migrating.md",
+	"operations/migrating.md#replace-a-client-agent",
+	"operations/migrating.md#the-units-sandbox",
+	"operations/production.md",
+	"operations/rotation.md#client-certificates",
+	"operations/runbook.md",
+	"operations/security.md#strict-permissions",
+	"operations/troubleshooting.md#a-server-has-stalled",
+	"operations/upgrade.md",
+	"operations/upgrade.md#finalize",
+	"operations/upgrade.md#roll-back",
+	"operations/windows.md#run-as-a-service",
+	"reference/ca.md#settings",
+	"reference/cluster-registration.md#snapshot-restores",
+	"reference/config.md",
+	"reference/health.md#thresholds-and-deregistration",
+	"reference/kubernetes-sync.md",
+	"reference/kv-history.md#how-long-a-delete-can-be-undone",
+	"reference/kv-history.md#keys-of-live-processes",
+	"reference/metrics.md",
+	"reference/metrics.md#names",
+	"reference/migration.md#consul-122-to-21",
+	"reference/performance.md#large-changing-state",
+	"reference/quotas.md#size-quotas",
+	"reference/quotas.md#token-quotas",
+}
+
+func TestLinksInReleasesResolve(t *testing.T) {
+	pages := markdownPages(t, os.DirFS("../../../../docs"))
+	for _, link := range releasedLinks {
+		name, anchor, _ := strings.Cut(link, "#")
+		if page, ok := pages[name]; !ok {
+			t.Errorf("a release names docs/%s, but the page is missing", link)
+		} else if anchor != "" && !slices.Contains(page.anchors, anchor) {
+			t.Errorf("a release names docs/%s, but the page has no such heading", link)
+		}
+	}
+}
