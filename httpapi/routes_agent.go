@@ -95,7 +95,7 @@ func agentServiceRoutes(s *Server) []route {
 			Response:   map[string]*catalog.Check{},
 		})),
 		on("/v1/agent/check/register", bind(put, checks.register, spec.Operation{
-			Summary:    "Register or replace a [health check](../guides/health-checks.md). Keys may also be in snake_case, as in configuration files.",
+			Summary:    "Register or replace a [health check](health.md). Keys may also be in snake_case, as in configuration files.",
 			Permission: checkACL,
 			Request:    catalog.CheckDefinition{},
 		})),

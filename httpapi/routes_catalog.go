@@ -44,7 +44,7 @@ func catalogRoutes(s *Server) []route {
 		})),
 		on("/v1/catalog/maintenance/", bind(put, h.maintenance, spec.Operation{
 			Path:       "{node}",
-			Summary:    "Put a node or an instance into [maintenance](../guides/maintenance.md), or take it out, through any agent.",
+			Summary:    "Put a node or an instance into [maintenance](health.md#maintenance-mode), or take it out, through any agent.",
 			Permission: "`node:write` for a node, or `service:write` for an instance.",
 			Features:   spec.Datacenter,
 			Params: []spec.Param{
@@ -167,7 +167,7 @@ func healthRoutes(s *Server) []route {
 			Response:   []*catalog.Check{},
 		})),
 		on("/v1/health/history", bind(get, h.history, spec.Operation{
-			Summary:    "List the [health history](../guides/health-checks.md#see-when-a-check-changed), newest event first. Returns 400 if the history is off.",
+			Summary:    "List the [health history](health.md#see-when-a-check-changed), newest event first. Returns 400 if the history is off.",
 			Permission: discoveryACL,
 			Features:   spec.Read | spec.Filter,
 			Params: []spec.Param{

@@ -118,7 +118,7 @@ func kvRoutes(s *Server) []route {
 			},
 		})),
 		on("/v1/kv-history/settings", bind(get, revisions.settings, spec.Operation{
-			Summary:    "List the prefixes that have [history](../guides/kv-history.md), with their limits and usage.",
+			Summary:    "List the prefixes that have [history](kv-history.md), with their limits and usage.",
 			Permission: "Filtered by `key:read` on each prefix. With `operator:read`, all are listed.",
 			Features:   spec.Read,
 			Response:   []*revision.Setting{},
@@ -166,7 +166,7 @@ func kvRoutes(s *Server) []route {
 		})),
 		on("/v1/kv-history/plan/", bind(get, revisions.plan, spec.Operation{
 			Path:       "{prefix}",
-			Summary:    "List the changes that would [roll a prefix back](../guides/kv-history.md#roll-back-a-prefix). Changes nothing.",
+			Summary:    "List the changes that would [roll a prefix back](kv-history.md#roll-back-a-prefix). Changes nothing.",
 			Permission: kvListACL,
 			Features:   spec.Datacenter,
 			Params: []spec.Param{

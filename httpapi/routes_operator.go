@@ -161,7 +161,7 @@ func operatorRoutes(s *Server) []route {
 			Response:   external.Status{},
 		})),
 		on("/v1/operator/quota", bind(get, h.quotaGet, spec.Operation{
-			Summary:    "List the [quotas](../operations/quotas.md) with their usage.",
+			Summary:    "List the [quotas](quotas.md) with their usage.",
 			Permission: "`operator:read`.",
 			Features:   spec.Datacenter,
 			Response:   []quota.Status{},

@@ -1268,7 +1268,7 @@ paths:
   /v1/agent/check/register:
     put:
       description: |-
-        Register or replace a [health check](../guides/health-checks.md). Keys may also be in snake_case, as in configuration files.
+        Register or replace a [health check](health.md). Keys may also be in snake_case, as in configuration files.
 
         Permission: `service:write` for a service check, or `node:write` for a node check.
       operationId: putAgentCheckRegister
@@ -2198,7 +2198,7 @@ paths:
   /v1/catalog/maintenance/{node}:
     put:
       description: |-
-        Put a node or an instance into [maintenance](../guides/maintenance.md), or take it out, through any agent.
+        Put a node or an instance into [maintenance](health.md#maintenance-mode), or take it out, through any agent.
 
         Permission: `node:write` for a node, or `service:write` for an instance.
       operationId: putCatalogMaintenanceByNode
@@ -3387,7 +3387,7 @@ paths:
   /v1/health/history:
     get:
       description: |-
-        List the [health history](../guides/health-checks.md#see-when-a-check-changed), newest event first. Returns 400 if the history is off.
+        List the [health history](health.md#see-when-a-check-changed), newest event first. Returns 400 if the history is off.
 
         Permission: Filtered by `node:read` and `service:read`.
       operationId: getHealthHistory
@@ -4305,7 +4305,7 @@ paths:
   /v1/kv-history/plan/{prefix}:
     get:
       description: |-
-        List the changes that would [roll a prefix back](../guides/kv-history.md#roll-back-a-prefix). Changes nothing.
+        List the changes that would [roll a prefix back](kv-history.md#roll-back-a-prefix). Changes nothing.
 
         Permission: Filtered by `key:read`. Needs `key:list` on the prefix if `acl.enable_key_list_policy` is set.
       operationId: getKvHistoryPlanByPrefix
@@ -4412,7 +4412,7 @@ paths:
   /v1/kv-history/settings:
     get:
       description: |-
-        List the prefixes that have [history](../guides/kv-history.md), with their limits and usage.
+        List the prefixes that have [history](kv-history.md), with their limits and usage.
 
         Permission: Filtered by `key:read` on each prefix. With `operator:read`, all are listed.
       operationId: getKvHistorySettings
@@ -5343,7 +5343,7 @@ paths:
   /v1/operator/quota:
     get:
       description: |-
-        List the [quotas](../operations/quotas.md) with their usage.
+        List the [quotas](quotas.md) with their usage.
 
         Permission: `operator:read`.
       operationId: getOperatorQuota

@@ -1,4 +1,4 @@
-// Package eventstream sends the changes of row sets as server-sent events. docs/reference/watch.md describes the protocol.
+// Package eventstream sends the changes of row sets as server-sent events. docs/guides/watch.md describes the protocol.
 //
 // A stream has no event queue. It holds the version of each set that the client has and the latest one, and writes their
 // difference, so its memory does not depend on how far the client is behind.
