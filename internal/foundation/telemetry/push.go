@@ -13,8 +13,10 @@ const (
 	pushPeriod = time.Second
 	// gaugeEvery is the number of pushes after which all gauges are sent, even unchanged ones.
 	gaugeEvery = 10
-	// maxTimerLines limits the lines of one timer in a push to statsd, whose socket must hold the burst.
-	maxTimerLines = 200
+	// timerLineBudget is the number of lines that all timers share in a push to statsd, whose socket must hold the burst.
+	timerLineBudget = 800
+	// minTimerLines and maxTimerLines are the range of the limit for one timer.
+	minTimerLines, maxTimerLines = 25, 200
 )
 
 // pusher sends changed metrics to statsd, statsite and DogStatsD. Its run goroutine owns all fields.
@@ -25,6 +27,8 @@ type pusher struct {
 	samples  map[*Sample]histogram
 	gauges   map[string]float64
 	pushes   int
+
+	timerLines uint64 // the limit for one timer in this push to statsd
 }
 
 // newPusher returns nil if no collector is configured.
@@ -100,9 +104,7 @@ func (p *pusher) push(ctx context.Context) {
 		}
 		p.counters[c] = now
 	}
-	for _, s := range p.r.samples.list() {
-		p.pushSample(s)
-	}
+	p.pushSamples()
 	for _, s := range p.sinks {
 		s.flush(ctx)
 	}
@@ -128,15 +130,39 @@ func (p *pusher) pushGauge(id seriesID, value float64) {
 	p.write(id, p.r.nameWithHost(id.name), point{value: value, kind: "g"})
 }
 
+// pushSamples sends the timers that have new values.
+func (p *pusher) pushSamples() {
+	var changed []*Sample
+	var deltas []histogram
+	for _, s := range p.r.samples.list() {
+		now := s.read()
+		if delta := now.since(p.samples[s]); delta.count > 0 && p.r.allows(s.seriesID, false) {
+			changed, deltas = append(changed, s), append(deltas, delta)
+		}
+		p.samples[s] = now
+	}
+	p.timerLines = linesPerTimer(deltas)
+	for i, s := range changed {
+		p.pushSample(s, deltas[i])
+	}
+}
+
+// linesPerTimer halves the limit for one timer until all timers fit timerLineBudget, or it reaches minTimerLines.
+func linesPerTimer(timers []histogram) uint64 {
+	for limit := uint64(maxTimerLines); ; limit /= 2 {
+		var total uint64
+		for _, h := range timers {
+			total += min(h.count, limit)
+		}
+		if total <= timerLineBudget || limit <= minTimerLines {
+			return limit
+		}
+	}
+}
+
 // pushSample sends one point per bucket with new values. It scales the bucket midpoints, by at most 10%, so that the sum sent
 // matches the sum observed.
-func (p *pusher) pushSample(s *Sample) {
-	now := s.read()
-	delta := now.since(p.samples[s])
-	p.samples[s] = now
-	if delta.count == 0 || !p.r.allows(s.seriesID, false) {
-		return
-	}
+func (p *pusher) pushSample(s *Sample, delta histogram) {
 	scale := 1.0
 	if estimate := delta.estimatedSum(); estimate > 0 && delta.sum > 0 {
 		scale = min(max(delta.sum/estimate, 0.9), 1.1)
@@ -148,14 +174,14 @@ func (p *pusher) pushSample(s *Sample) {
 	p.write(s.seriesID, p.r.fullName(s.name), points...)
 }
 
-// equalGroups divides a timer's ascending values into at most maxTimerLines groups of one size, and returns their means.
+// equalGroups divides a timer's ascending values into at most limit groups of one size, and returns their means.
 // The last group has the remainder, which keeps the count exact. It takes the lowest values, which distort the mean least.
-func equalGroups(points []point) (groups []point) {
+func equalGroups(points []point, limit uint64) (groups []point) {
 	var left uint64
 	for _, pt := range points {
 		left += pt.count
 	}
-	size := (left + maxTimerLines - 1) / maxTimerLines
+	size := (left + limit - 1) / limit
 	sum, count := 0.0, uint64(0)
 	for _, pt := range slices.Backward(points) {
 		for pt.count > 0 {
@@ -189,7 +215,7 @@ func (p *pusher) write(id seriesID, name string, points ...point) {
 			sinkName = p.r.fullName(id.name) // DogStatsD identifies the host itself
 		}
 		if s.protocol.unweighted && points[0].kind == "ms" {
-			sinkPoints = equalGroups(points)
+			sinkPoints = equalGroups(points, p.timerLines)
 		}
 		for _, pt := range sinkPoints {
 			s.write(sinkName, id.labels, pt)

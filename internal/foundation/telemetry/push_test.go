@@ -148,6 +148,35 @@ func TestStatsdTimerStatistics(t *testing.T) {
 	}
 }
 
+// The collector reads nothing until the push has ended, so its socket must hold all of it.
+func TestStatsdBusyTimersFitTheSocket(t *testing.T) {
+	const timers, values = 30, 200
+	conn := listenPacket(t, "udp", "127.0.0.1:0")
+	r := newRegistry(t, func(c *telemetry.Config) { c.StatsdAddress = conn.LocalAddr().String() })
+	for i := range timers * values {
+		r.Sample("busy.timer" + strconv.Itoa(i%timers)).Observe(1)
+	}
+	if err := r.Start(); err != nil {
+		t.Fatal(err)
+	}
+	r.Stop()
+	next := lines(conn)
+	for counted, received := 0, 0; counted < timers*values; {
+		line, err := next()
+		if err != nil || received > 800 {
+			t.Fatalf("%d lines stand for %d of %d values: %v", received, counted, timers*values, err)
+		}
+		if strings.HasPrefix(line, "consul.busy.") {
+			_, suffix, _ := strings.Cut(line, "|@")
+			rate, err := strconv.ParseFloat(cmp.Or(suffix, "1"), 64)
+			if err != nil {
+				t.Fatal(err)
+			}
+			counted, received = counted+int(1/rate), received+1
+		}
+	}
+}
+
 func TestDogstatsd(t *testing.T) {
 	tier.Slow(t)
 	want := []string{"consul.rpc.query:3.000000|c|#env:test,a:b,method:GET", "consul.raft.peers:5.000000|g|#env:test,a:b",
