@@ -115,7 +115,7 @@ simulate: ## run the simulation with new seeds, or with SEED=N
 	$(GO_TEST) -v -count=1 -timeout 0 -run NewSeeds ./internal/test/integration/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0) -from $(or $(FIRST_SEED),0) $(if $(ALL_FEATURES),-all-features)
 fuzz: ## run each fuzz test for ten seconds
 	.ci/fuzz 10s
-check: ## run gofmt, vet, the linters and the style rules
+check: ## run gofmt, vet and the linters
 	.ci/lint
 check-go:
 	dist/check-go "$$($(GO) env GOVERSION)"
