@@ -52,7 +52,7 @@ e2e-production: build $(RELEASE_0_4) $(RELEASE_0_5) $(RELEASE_0_6) $(RELEASE_0_7
 	$(E2E) -timeout 30m -skip 'TestPrograms|TestDatacenters' ./internal/test/e2e/production
 e2e-programs: build ## run Nomad, Vault, Patroni, Traefik and Prometheus against the production cluster; needs Linux, root and what .ci/programs installs
 	$(E2E) -timeout 20m -run 'TestPrograms/$(value RUN)' ./internal/test/e2e/production
-e2e-release-compat: build $(COMPAT_RELEASES) $(RELEASE_0_5) $(RELEASE_0_6) ## fail if a request, awkward client, exit code or configuration of a release stops working; COMPAT=0.7 selects releases; needs Linux, iproute2 and nginx
+e2e-release-compat: build $(COMPAT_RELEASES) $(RELEASE_0_6) $(RELEASE_0_7) ## fail if a request, awkward client, exit code or configuration of a release stops working; COMPAT=0.7 selects releases; needs Linux, iproute2, iptables and nginx
 	.ci/release-compat $(COMPAT_RELEASES)
 	$(E2E) -parallel 4 -exec 'unshare --map-root-user --net' ./internal/test/e2e/clientcompat
 e2e-routine: build ## deploy, reload, rotate keys, restart, autoscale, replace the servers and back up, unnoticed by applications; needs Linux, iproute2, and Patroni and PostgreSQL from .ci/programs

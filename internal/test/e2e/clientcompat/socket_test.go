@@ -47,6 +47,15 @@ func (s socket) awaitHeader() (io.Reader, error) {
 	return response.Body, nil
 }
 
+// awaitHeaderWithin is awaitHeader with its own timeout, after which the body gets the default one.
+func (s socket) awaitHeaderWithin(timeout time.Duration) (io.Reader, error) {
+	if err := s.SetDeadline(time.Now().Add(timeout)); err != nil {
+		return nil, err
+	}
+	body, err := s.awaitHeader()
+	return body, cmp.Or(err, s.SetDeadline(time.Now().Add(proccluster.Timeout)))
+}
+
 // receive returns the body of a response with status 200.
 func (s socket) receive() (string, error) {
 	body, err := s.awaitHeader()
