@@ -39,6 +39,7 @@ func TestClosedWritesKeepTheirOrder(t *testing.T) {
 		t.Skip("only Linux reports a close before the request has been read")
 	}
 	s := newACLAgent(t)
+	var writes, registrations int // that came last and succeeded; a stalled agent may drop some
 	for range 20 {
 		var responses []func() (int, string)
 		for i := range 10 {
@@ -57,6 +58,15 @@ func TestClosedWritesKeepTheirOrder(t *testing.T) {
 		if got := s.must("GET", "/v1/agent/service/web", ""); registered == http.StatusOK && !strings.Contains(got, `"Port":2`) {
 			t.Fatalf("an earlier registration replaced the last one: %s", got)
 		}
+		if status == http.StatusOK {
+			writes++
+		}
+		if registered == http.StatusOK {
+			registrations++
+		}
+	}
+	if min(writes, registrations) < 10 {
+		t.Errorf("the last write succeeded in %d of 20 rounds and the last registration in %d, want at least 10 each", writes, registrations)
 	}
 }
 
