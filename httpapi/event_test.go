@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"lictor/gossip/userevent"
 	"lictor/internal/acl"
@@ -105,19 +107,29 @@ func TestEventsAreFiredAndListed(t *testing.T) {
 }
 
 func TestEventListBlocks(t *testing.T) {
-	s := newEventServer()
-	doRequest(s, "PUT", "/v1/event/fire/deploy", "")
-	_, index := decodeEventList(t, doRequest(s, "GET", "/v1/event/list", ""))
-	if _, again := decodeEventList(t, doRequest(s, "GET", "/v1/event/list?wait=1ms&index="+index, "")); again != index {
-		t.Errorf("index changed from %s to %s without an event", index, again)
-	}
-	responses := make(chan *httptest.ResponseRecorder, 1)
-	go func() { responses <- doRequest(s, "GET", "/v1/event/list?name=deploy&index="+index, "") }()
-	doRequest(s, "PUT", "/v1/event/fire/other", "")
-	doRequest(s, "PUT", "/v1/event/fire/deploy", "")
-	if names, after := decodeEventList(t, <-responses); len(names) != 2 || after == index {
-		t.Errorf("woken with %v at %s", names, after)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newEventServer()
+		doRequest(s, "PUT", "/v1/event/fire/deploy", "")
+		_, index := decodeEventList(t, doRequest(s, "GET", "/v1/event/list", ""))
+		start := time.Now()
+		if _, again := decodeEventList(t, doRequest(s, "GET", "/v1/event/list?wait=1s&index="+index, "")); again != index || time.Since(start) < time.Second {
+			t.Errorf("got index %s after %s without an event, want %s after the wait time", again, time.Since(start), index)
+		}
+		responses := make(chan *httptest.ResponseRecorder, 1)
+		go func() { responses <- doRequest(s, "GET", "/v1/event/list?name=deploy&index="+index, "") }()
+		for _, name := range []string{"other", "deploy"} {
+			if synctest.Wait(); len(responses) > 0 {
+				t.Fatalf("the query returned before the event %q", name)
+			}
+			doRequest(s, "PUT", "/v1/event/fire/"+name, "")
+		}
+		if synctest.Wait(); len(responses) == 0 {
+			t.Error("the event did not wake the query")
+		}
+		if names, after := decodeEventList(t, <-responses); len(names) != 2 || after == index {
+			t.Errorf("woken with %v at %s", names, after)
+		}
+	})
 }
 
 func TestEventErrors(t *testing.T) {
