@@ -26,13 +26,11 @@ require (
 	github.com/hashicorp/go-metrics v0.6.1
 	github.com/hashicorp/go-msgpack/v2 v2.1.5
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hashicorp/hcl v1.0.1-vault-7
 	github.com/hashicorp/memberlist v0.6.0
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
 	github.com/hashicorp/raft-wal v0.4.2
 	github.com/hashicorp/serf v0.10.4
-	github.com/hashicorp/vault/api v1.23.0
 	github.com/hashicorp/yamux v0.1.2
 	github.com/klauspost/compress v1.20.5
 	github.com/miekg/dns v1.1.73
@@ -130,8 +128,9 @@ tool (
 	honnef.co/go/tools/cmd/staticcheck
 )
 
-// vault/api needs a fork of HCL 1 whose parser refuses repeated attributes and some typos. Configuration files and stored ACL
-// policies with those must keep their meaning, so Lictor keeps the original parser under another name.
-replace original.invalid/hcl => github.com/hashicorp/hcl v1.0.0
-
-require original.invalid/hcl v1.0.0
+// Do not update these two. Later versions of vault/api need a fork of HCL 1 whose parser refuses repeated attributes and some typos.
+// Configuration files and stored ACL policies with those must keep their meaning.
+require (
+	github.com/hashicorp/hcl v1.0.0
+	github.com/hashicorp/vault/api v1.16.0
+)

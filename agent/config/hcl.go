@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/hcl/hcl/ast"
+	"github.com/hashicorp/hcl/hcl/parser"
 	"github.com/hashicorp/hcl/hcl/token"
-	"original.invalid/hcl/hcl/parser"
 
 	"lictor/internal/foundation/hclparse"
 )

@@ -2,15 +2,14 @@
 package hclparse
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
 
 	"github.com/hashicorp/hcl"
 	"github.com/hashicorp/hcl/hcl/ast"
+	"github.com/hashicorp/hcl/hcl/parser"
 	"github.com/hashicorp/hcl/hcl/token"
-	"original.invalid/hcl/hcl/parser"
 )
 
 // ParseLenient parses text and checks that every literal has a valid value. It converts parser panics into errors.
@@ -21,11 +20,7 @@ func ParseLenient(text []byte) (file *ast.File, err error) {
 			file, err = nil, fmt.Errorf("failed to parse HCL: %v", r)
 		}
 	}()
-	parse := parser.Parse
-	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
-		parse = hcl.ParseBytes
-	}
-	if file, err = parse(text); err != nil {
+	if file, err = hcl.ParseBytes(text); err != nil {
 		return nil, err
 	}
 	ast.Walk(file.Node, func(n ast.Node) (ast.Node, bool) {
@@ -56,7 +51,7 @@ func evaluate(t token.Token) (err error) {
 
 // Decode decodes HCL or JSON into the given pointer. JSON may have comments and trailing commas. It never goes through the
 // HCL library, which would split a list's objects into one object per key.
-func Decode(into any, text string) error {
+func Decode(into any, text string) (err error) {
 	if isJSON([]byte(text)) || json.Valid([]byte(text)) {
 		return decodeJSON([]byte(text), into)
 	}
@@ -64,5 +59,10 @@ func Decode(into any, text string) error {
 	if err != nil {
 		return err
 	}
+	defer func() {
+		if r := recover(); r != nil { // the decoder panics when it reports the position of an empty block
+			err = fmt.Errorf("failed to decode HCL; check for an empty block in place of a value: %v", r)
+		}
+	}()
 	return hcl.DecodeObject(into, file)
 }

@@ -2,6 +2,7 @@ package hclparse
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -46,6 +47,18 @@ func TestTextsThatReleasesAcceptedStillParse(t *testing.T) {
 			t.Errorf("%q: %v", text, err)
 		} else if skipped := Skipped([]byte(text), file); len(skipped) == 0 || slices.Contains(skipped, `"read"`) {
 			t.Errorf("%q: skipped %q, want only the unfinished attribute", text, skipped)
+		}
+	}
+}
+
+func TestEmptyBlockInPlaceOfValueIsRefused(t *testing.T) {
+	for _, text := range []string{`Name {}`, `Name = {}`, `Force {}`} {
+		var into struct {
+			Name  string
+			Force *bool
+		}
+		if err := Decode(&into, text); err == nil || !strings.Contains(err.Error(), "empty block") {
+			t.Errorf("%q: %v", text, err)
 		}
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"errors"
 
 	"github.com/hashicorp/hcl/hcl/ast"
+	"github.com/hashicorp/hcl/hcl/parser"
 	"github.com/hashicorp/hcl/hcl/scanner"
 	"github.com/hashicorp/hcl/hcl/token"
-	"original.invalid/hcl/hcl/parser"
 
 	"lictor/internal/foundation/textfile"
 )

@@ -58,7 +58,7 @@ func TestSBOMDescribesTheArchive(t *testing.T) {
 		}
 	}
 	want := strings.Split(s.run(`cd lictor_*; sha256sum lictor lictor-k8s | awk '{ print $2, $1 }'
-		go version -m . | awk '$1 == "dep" { n++ } $1 == "dep" || $1 == "=>" { m[n] = $2 " " $3 } END { for (i in m) if (m[i] !~ /devel/) print m[i] }'`), "\n")
+		go version -m . | awk '$1 == "dep" && $2 != "lictor" { print $2, $3 }'`), "\n")
 	for _, component := range append(want, "preact", "stdlib "+strings.TrimPrefix(runtime.Version(), "go")) {
 		if !slices.Contains(listed, component) {
 			t.Errorf("the SBOM lacks %s", component)

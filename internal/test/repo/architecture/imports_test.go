@@ -29,8 +29,6 @@ var owners = map[string]struct {
 	"golang.org/x/oauth2":         {[]string{"internal/auth/jwt"}, "other packages use claims"},
 	"github.com/spf13/cobra":      {[]string{"cmd/lictor/cli"}, "only the command line has commands"},
 	"github.com/hashicorp/consul": {[]string{"docs/examples/go"}, "its modules are for tests and examples only"},
-
-	"github.com/hashicorp/hcl/hcl/parser": {nil, "it refuses text that releases accepted: use hclparse"},
 }
 
 type listedPackage struct {
