@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/agent/config"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
 
@@ -32,14 +33,7 @@ type restartState struct {
 	closeHTTP func()         // set by startHTTP
 }
 
-func (r *restartState) isAccepted() bool {
-	select {
-	case <-r.accepted:
-		return true
-	default:
-		return false
-	}
-}
+func (r *restartState) isAccepted() bool { return retry.Closed(r.accepted) }
 
 // Restarting is closed when the agent has accepted a restart. The caller must call StopForRestart and replace the process.
 func (a *Agent) Restarting() <-chan struct{} { return a.restart.accepted }

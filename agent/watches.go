@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"lictor/agent/watch"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/sys/subprocess"
 	"lictor/internal/foundation/telemetry"
 )
@@ -68,14 +69,7 @@ func (h *runningWatch) setBusy(busy bool) bool {
 	return !h.stopped
 }
 
-func (h *runningWatch) ended() bool {
-	select {
-	case <-h.done:
-		return true
-	default:
-		return false
-	}
-}
+func (h *runningWatch) ended() bool { return retry.Closed(h.done) }
 
 // startWatches starts the configured watches.
 func (w *watches) startWatches(api http.Handler, metrics *telemetry.Registry, definitions []watch.Definition) error {

@@ -15,6 +15,7 @@ import (
 
 	"lictor/gossip/validate"
 	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/retry"
 )
 
 // Reasons for rejecting a member.
@@ -287,10 +288,7 @@ func (a *admission) checkMoved(n *memberlist.Node) {
 	if addr := netip.AddrPortFrom(addrOf(n.Addr), n.Port); addr == a.self.addr {
 		return
 	}
-	select {
-	case a.moved <- struct{}{}:
-	default:
-	}
+	retry.Wake(a.moved)
 }
 
 // logConflict logs that two addresses claim one name, at most once per conflictLogInterval.

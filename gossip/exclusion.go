@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"lictor/internal/foundation/retry"
 )
 
 var errExcluded = errors.New("the host was removed from the cluster")
@@ -125,12 +127,7 @@ func (x *exclusions) blocks(addr netip.AddrPort) bool {
 	return x.suspended.Load() || (blocked != nil && (*blocked)[addr])
 }
 
-func (x *exclusions) notify() {
-	select {
-	case x.changed <- struct{}{}:
-	default:
-	}
-}
+func (x *exclusions) notify() { retry.Wake(x.changed) }
 
 // contains needs x.mu, like the methods below.
 func (x *exclusions) contains(name, id string) (found bool) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/serf/serf"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/sys/atomicfile"
 )
 
@@ -42,12 +43,7 @@ func newRejoinList(path string) *rejoinList {
 }
 
 // notify schedules a write. It does not block.
-func (r *rejoinList) notify() {
-	select {
-	case r.changed <- struct{}{}:
-	default:
-	}
-}
+func (r *rejoinList) notify() { retry.Wake(r.changed) }
 
 // run writes the file after member changes until ctx ends. A failed write goes to onError and is retried at the next change.
 func (r *rejoinList) run(ctx context.Context, members func() []serf.Member, onError func(error)) {
@@ -57,9 +53,7 @@ func (r *rejoinList) run(ctx context.Context, members func() []serf.Member, onEr
 		case <-ctx.Done():
 			return
 		}
-		select {
-		case <-time.After(rejoinWriteDelay):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, rejoinWriteDelay) != nil {
 			return
 		}
 		if err := r.write(members()); err != nil {

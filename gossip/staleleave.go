@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
+
+	"lictor/internal/foundation/retry"
 )
 
 // staleLeaveInterval is the time between checks for stale leave intents. A graceful leave normally takes less.
@@ -21,9 +23,7 @@ const staleLeaveInterval = 10 * time.Second
 func (p *Pool) repairStaleLeaves(ctx context.Context, s *serf.Serf) {
 	var previous map[string]bool
 	for {
-		select {
-		case <-time.After(staleLeaveInterval):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, staleLeaveInterval) != nil {
 			return
 		}
 		if !p.table.TakeLeaveSeen() && len(previous) == 0 {

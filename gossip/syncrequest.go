@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/serf/serf"
+
+	"lictor/internal/foundation/retry"
 )
 
 // syncQuery names the serf query behind RequestSync. Other members only relay it, whichever product they run.
@@ -39,8 +41,5 @@ func (p *eventPump) handleQuery(q *serf.Query) {
 	if q.Name != syncQuery {
 		return
 	}
-	select {
-	case p.syncs <- struct{}{}:
-	default:
-	}
+	retry.Wake(p.syncs)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"lictor/gossip/validate"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/sys/socket"
 )
 
@@ -336,10 +337,7 @@ func (t *netTransport) accept(l net.Listener) {
 }
 
 func (t *netTransport) pause() {
-	select {
-	case <-time.After(errorPause):
-	case <-t.ctx.Done():
-	}
+	retry.Wait(t.ctx, nil, errorPause)
 }
 
 // admit starts serving conn, or closes it if no stream slot is free.

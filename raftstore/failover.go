@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"lictor/internal/foundation/retry"
 )
 
 // A failover starts an election as soon as the leader's process exits. Raft would wait for the heartbeat timeout, one to two
@@ -51,12 +53,7 @@ func newFailover(n *Node) *failover {
 }
 
 // suspect signals that the leader's process may have exited, or that the leader is degraded. It does not block.
-func (f *failover) suspect() {
-	select {
-	case f.hints <- struct{}{}:
-	default:
-	}
-}
+func (f *failover) suspect() { retry.Wake(f.hints) }
 
 // run starts an election whenever it confirms that the leader has failed, until Stop.
 func (f *failover) run() {
@@ -296,16 +293,4 @@ func (n *Node) lastEntry() (index, term uint64) {
 }
 
 // sleep waits for d. It returns false if the node stops first.
-func (n *Node) sleep(d time.Duration) bool {
-	if d <= 0 {
-		return true
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-n.ctx.Done():
-		return false
-	}
-}
+func (n *Node) sleep(d time.Duration) bool { return retry.Sleep(n.ctx, d) == nil }

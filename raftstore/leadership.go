@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/state"
 )
 
@@ -107,10 +108,7 @@ func (l *leadership) suspend() {
 	if l.node.peers.isSoleVoter() {
 		return
 	}
-	select {
-	case l.diskStalled <- struct{}{}:
-	default:
-	}
+	retry.Wake(l.diskStalled)
 }
 
 // runTerm catches up and then runs Config.Lead, until the leadership is lost or suspended. After a suspension the caller must call it

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"lictor/internal/foundation/retry"
 )
 
 // Retention controls snapshots and log compaction. Zero numbers keep their current values.
@@ -46,12 +48,7 @@ func newLogRetainer(n *Node) *logRetainer {
 	}
 }
 
-func (r *logRetainer) notify() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
+func (r *logRetainer) notify() { retry.Wake(r.wake) }
 
 // run expires catch-ups and compacts the log until Stop. It does not wait for the next snapshot, which may not fit on the disk.
 func (r *logRetainer) run() {

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"lictor/internal/foundation/retry"
 	"lictor/raftstore/storage"
 
 	"github.com/hashicorp/raft"
@@ -251,10 +252,7 @@ func (t *transport) appendOnFailingDisk(call raft.RPC, args *raft.AppendEntriesR
 // dispatch passes an RPC to Raft's main loop after a delay.
 func (t *transport) dispatch(call raft.RPC, delay time.Duration) {
 	if delay > 0 {
-		select {
-		case <-time.After(delay):
-		case <-t.node.ctx.Done():
-		}
+		retry.Wait(t.node.ctx, nil, delay)
 	}
 	select {
 	case t.consumer <- call:

@@ -52,10 +52,7 @@ func (ac *Client) ObserveRoots(current tlsconfig.MeshCA) {
 // learns of the removal from the TLS handshake.
 func (ac *Client) install(cert *tlsconfig.AutoCert) {
 	ac.cfg.Certs.OnRefused(func() {
-		select {
-		case ac.refused <- struct{}{}:
-		default:
-		}
+		retry.Wake(ac.refused)
 	})
 	ac.cfg.Certs.SetAutoCert(cert)
 	select {

@@ -109,10 +109,7 @@ func (r *Renewer) overdue() (longest time.Duration) {
 // Renew schedules a request to the servers.
 func (r *Renewer) Renew() {
 	r.wanted.Store(true)
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	retry.Wake(r.wake)
 }
 
 // Run blocks until ctx is done. Requests have their own goroutine, so that unreachable servers cannot delay the local work.

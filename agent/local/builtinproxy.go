@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/retry"
 )
 
 // builtinProxyGrace is how long a sidecar stays marked after its proxy's last query. It covers retries and restarts.
@@ -40,7 +41,7 @@ func (s proxyTracker) TrackBuiltinProxy(id string) (done func()) {
 	stopTimer(&p.expiry)
 	if !p.running {
 		p.running = true
-		signal(s.resync)
+		retry.Wake(s.resync)
 	}
 	return func() { s.endProxyQuery(p) }
 }
@@ -58,7 +59,7 @@ func (s proxyTracker) endProxyQuery(p *builtinProxy) {
 		defer s.mu.Unlock()
 		if p.expiry == expiry { // otherwise a query arrived while this function waited for the lock
 			p.running, p.expiry = false, nil
-			signal(s.resync)
+			retry.Wake(s.resync)
 		}
 	})
 	p.expiry = expiry

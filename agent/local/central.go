@@ -92,7 +92,7 @@ func (w centralWatcher) apply(e *service, resolved *serviceconfig.Resolved, over
 	if w.table.service(e.row.ID) == e && !sameProxy(&proxy, &e.row.Proxy) {
 		w.table.setProxy(e, proxy)
 		w.supervisor.exposer.track(e.row)
-		signal(w.wake)
+		retry.Wake(w.wake)
 	}
 	w.supervisor.reroute()
 }
@@ -132,6 +132,6 @@ func (w centralWatcher) replace(old, e *service) {
 		e.row.Proxy = e.central.Merge(e.row.Proxy)
 	}
 	if e.row.Kind != "" || old != nil && old.row.Kind != "" {
-		signal(w.proxiesChanged)
+		retry.Wake(w.proxiesChanged)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"lictor/internal/foundation/linger"
+	"lictor/internal/foundation/retry"
 )
 
 // A scope returns the IDs that a change may modify. It is called with inventory.mu held.
@@ -92,7 +93,7 @@ func (s *registrar) updateTable(update func(*effects) error) error {
 		started, err = s.supervisor.updateRunner(fx)
 	}
 	s.mu.Unlock()
-	signal(s.wake)
+	retry.Wake(s.wake)
 	for _, c := range started {
 		s.persister.persistInitialTTL(c)
 	}

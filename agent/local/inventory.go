@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/retry"
 )
 
 // An inventory is the table with its lock. It serves reads and records check results. The other parts of a State share it.
@@ -121,11 +122,11 @@ func (s *inventory) SetNode(node *catalog.Node) {
 		return
 	}
 	s.table.node, s.table.nodeSynced = node, false
-	signal(s.wake)
+	retry.Wake(s.wake)
 }
 
 // ServersChanged requests a full sync soon. Call it when there is a new leader or an agent token has changed.
-func (s *inventory) ServersChanged() { signal(s.resync) }
+func (s *inventory) ServersChanged() { retry.Wake(s.resync) }
 
 // dropService marks a service, its checks and its sidecar as deregistered. The caller holds mu.
 func (s *inventory) dropService(id string, fx *effects) error {
@@ -139,7 +140,7 @@ func (s *inventory) dropService(id string, fx *effects) error {
 	s.table.dropService(e)
 	fx.removed[key{serviceKind, id}] = id
 	if e.row.Kind != "" {
-		signal(s.proxiesChanged)
+		retry.Wake(s.proxiesChanged)
 	}
 	s.table.checksChanged(id)
 	if sidecar := s.table.service(sidecarID(id)); sidecar != nil && sidecar.parent == id {

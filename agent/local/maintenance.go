@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
 
@@ -86,7 +87,7 @@ func (s *maintainer) replaceMaintenanceToken(checkID, token string) error {
 	c.token = token
 	if c.rejected {
 		s.table.markDirty(key{checkKind, checkID}, &c.entry)
-		signal(s.wake)
+		retry.Wake(s.wake)
 	}
 	files := fileSet{{checkKind, checkID}: c.row.ServiceID}
 	s.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/checkrule"
+	"lictor/internal/foundation/retry"
 )
 
 // handleResult records a result from the runner, unless the check has been replaced, restarted or removed.
@@ -15,7 +16,7 @@ func (s *inventory) handleResult(c *check, generation uint64, status, output str
 	if s.table.check(c.row.CheckID) == c && c.generation == generation {
 		if c.resumed.pending {
 			c.resumed = resumption{}
-			signal(s.checkpointDue)
+			retry.Wake(s.checkpointDue)
 		}
 		if c.rejected && (!c.hasResult || (status == catalog.Critical && !c.failed)) {
 			s.markCheckDirty(c) // unlike the initial status, a result does not depend on the check's token
@@ -38,7 +39,7 @@ func (s *inventory) setCheckState(c *check, status, output string) {
 		return
 	}
 	if status != c.row.Status {
-		signal(s.checkpointDue)
+		retry.Wake(s.checkpointDue)
 	}
 	row := *c.row
 	row.Status, row.Output = status, output
@@ -54,7 +55,7 @@ func (s *inventory) setCheckState(c *check, status, output string) {
 
 func (s *inventory) markCheckDirty(c *check) {
 	s.table.markDirty(key{checkKind, c.row.CheckID}, &c.entry)
-	signal(s.wake)
+	retry.Wake(s.wake)
 }
 
 // deferOutput schedules the sync of an output change after a jittered CheckUpdateInterval.

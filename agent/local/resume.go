@@ -11,6 +11,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/checkrule"
 	"lictor/health"
+	"lictor/internal/foundation/retry"
 )
 
 // A resumption is the state of a check between the agent's start and the check's first result. It is zero otherwise.
@@ -160,7 +161,7 @@ func (s *syncer) adoptResult(c *check, remote *catalog.Check) {
 	row.Status, row.Output = remote.Status, checkrule.StoredOutput(remote.Output, s.settings.DiscardCheckOutput)
 	c.row, c.hadOutput = &row, row.Output != ""
 	s.table.checksChanged(row.ServiceID)
-	signal(s.checkpointDue)
+	retry.Wake(s.checkpointDue)
 }
 
 func severity(status string) int {

@@ -9,6 +9,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/checkrule"
 	"lictor/health"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
 
@@ -73,7 +74,7 @@ func (s *supervisor) putCheck(c *check) *check {
 		stopTimer(&old.outputTimer)
 	}
 	s.table.putCheck(c, inSync)
-	signal(s.checkpointDue)
+	retry.Wake(s.checkpointDue)
 	return c
 }
 

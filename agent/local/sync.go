@@ -12,6 +12,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -173,12 +174,7 @@ func (s *syncer) waitForWork(ctx context.Context, d time.Duration, failure error
 // stagger sleeps for a random time of up to three seconds, scaled by cluster size, so that agents do not all sync at once after a
 // leader change.
 func (s *syncer) stagger(ctx context.Context, members int) {
-	timer := time.NewTimer(rand.N(min(3*time.Second, time.Duration(members)*10*time.Millisecond)))
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
+	retry.Wait(ctx, nil, rand.N(min(3*time.Second, time.Duration(members)*10*time.Millisecond)))
 }
 
 // interval returns the jittered time until the next full sync. It is short after a write with an unknown outcome, because a frozen

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/retry"
 )
 
 // tagsHash identifies the tags of a definition. It is never empty.
@@ -41,7 +42,7 @@ func (u *startup) tagsChanged(d *catalog.ServiceDefinition) bool {
 // tagsUpdated requests a checkpoint for a service whose new tags are being registered or synced. e may be nil. The caller holds mu.
 func (s *inventory) tagsUpdated(e *service) {
 	if e != nil && e.newTags && e.row.EnableTagOverride {
-		signal(s.checkpointDue)
+		retry.Wake(s.checkpointDue)
 	}
 }
 

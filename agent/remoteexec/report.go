@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"lictor/internal/foundation/retry"
 )
 
 // Output limits.
@@ -111,12 +113,7 @@ func (c *outputBuffer) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-func (c *outputBuffer) wake() {
-	select {
-	case c.ready <- struct{}{}:
-	default:
-	}
-}
+func (c *outputBuffer) wake() { retry.Wake(c.ready) }
 
 // close marks the end of the output.
 func (c *outputBuffer) close() {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
 
@@ -27,14 +28,7 @@ type probe struct {
 }
 
 // ended reports whether the probe has finished.
-func (p *probe) ended() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
-}
+func (p *probe) ended() bool { return retry.Closed(p.done) }
 
 // maxProbes limits the cache size, because replacement servers have new IDs.
 const maxProbes = 64

@@ -205,10 +205,7 @@ func (d *destructiveLog) recordInstance(by caller, before *state.Tx, node, id st
 		by = caller{"others", "others"}
 	}
 	d.bursts[by]++
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	retry.Wake(d.wake)
 }
 
 // run logs the callers that deregister massCount instances within burstWindow, until ctx is done.

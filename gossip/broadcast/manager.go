@@ -67,12 +67,7 @@ func NewManager(cfg Config) *Manager {
 }
 
 // Wake makes Run check the pool's size and the queues. It does not block.
-func (m *Manager) Wake() {
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
-}
+func (m *Manager) Wake() { retry.Wake(m.wake) }
 
 // Run adapts the retransmit multiplier to the pool's size, and sends serf's messages in packets of their own while
 // a backlog fills the regular ones. A join causes such a backlog, with one broadcast per member. It runs until ctx ends.

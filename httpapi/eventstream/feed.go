@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/view/rowset"
 )
 
@@ -64,10 +65,7 @@ func (f *feed) set(i int, v Version) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.versions[i] = v
-	select {
-	case f.changed <- struct{}{}:
-	default:
-	}
+	retry.Wake(f.changed)
 }
 
 func (f *feed) latest() []Version {

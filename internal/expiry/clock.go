@@ -95,7 +95,7 @@ func (q *Queue) confirm() (gap time.Duration) {
 	gap = q.clock.confirm()
 	if gap > outageGap {
 		q.outageEnded = true
-		signal(q.wake)
+		retry.Wake(q.wake)
 	}
 	return gap
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/state"
 )
 
@@ -176,7 +177,7 @@ func (q *Queue) Len() int {
 func (q *Queue) set(i Item, left time.Duration) {
 	if q.clock.confirmed.IsZero() {
 		q.clock.confirm()
-		signal(q.filled)
+		retry.Wake(q.filled)
 	}
 	t := q.timers[i.Name]
 	if t == nil {
@@ -190,14 +191,7 @@ func (q *Queue) set(i Item, left time.Duration) {
 		heap.Fix(&q.pending, t.heapIndex)
 	}
 	if t.heapIndex == 0 {
-		signal(q.wake)
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		retry.Wake(q.wake)
 	}
 }
 

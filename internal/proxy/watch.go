@@ -107,10 +107,7 @@ func (s *watchSet) stopUnused() {
 
 func (s *watchSet) publish(w *watch, result watchResult) {
 	w.result.Store(&result)
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
+	retry.Wake(s.changed)
 }
 
 // latest returns the last successful result, and starts watching if necessary. It never blocks. Before the first

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/sys/socket"
 )
 
@@ -216,10 +217,7 @@ func (p *Pool) connect(ctx context.Context, entry *poolEntry) {
 		entry.conn.link.run()
 		return
 	}
-	select {
-	case <-time.After(dialErrorTTL):
-	case <-p.ctx.Done():
-	}
+	retry.Wait(p.ctx, nil, dialErrorTTL)
 	p.remove(entry)
 }
 

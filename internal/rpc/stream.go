@@ -8,6 +8,8 @@ import (
 	"io"
 	"net"
 	"sync"
+
+	"lictor/internal/foundation/retry"
 )
 
 // A Stream is the client end of a server stream. It buffers unread messages up to PoolConfig.Window, and then the server blocks.
@@ -141,12 +143,7 @@ func (s *Stream) connLost(err error) {
 	s.notify()
 }
 
-func (s *Stream) notify() {
-	select {
-	case s.arrived <- struct{}{}:
-	default:
-	}
-}
+func (s *Stream) notify() { retry.Wake(s.arrived) }
 
 // receive handles a frame of the stream on the reader goroutine.
 func (s *Stream) receive(f frame) error {

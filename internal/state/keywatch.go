@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"lictor/internal/foundation/retry"
 )
 
 // Some reads have no tree node of their own to watch: an absent key, an empty prefix, the keys of a Distinct index, and the rows of a
@@ -67,7 +69,7 @@ func (tx *Tx) watchKey(w keyWatch, near *trigger) {
 
 // poll reports whether one of the keys has been announced. It takes no lock unless a nearby key has changed.
 func (s *keySet) poll() bool {
-	if s.waits.Load() == 0 && slices.ContainsFunc(s.watches.items, func(w keyWatch) bool { return isClosed(w.near) }) {
+	if s.waits.Load() == 0 && slices.ContainsFunc(s.watches.items, func(w keyWatch) bool { return retry.Closed(w.near) }) {
 		s.db.publishMu.RLock()
 		defer s.db.publishMu.RUnlock()
 		s.catchUp()
@@ -79,7 +81,7 @@ func (s *keySet) poll() bool {
 func (s *keySet) catchUp() {
 	since := Version(s.checked.Load())
 	for _, w := range s.watches.items {
-		if isClosed(w.near) && s.db.announced[w.slot].mayList(w, since) {
+		if retry.Closed(w.near) && s.db.announced[w.slot].mayList(w, since) {
 			s.changed.fire()
 			break
 		}
@@ -196,7 +198,7 @@ func (t *waitingKeys) fire(key string) {
 func (t *waitingKeys) fireNear() {
 	for _, sets := range t.sets {
 		for s, near := range sets {
-			if isClosed(near) {
+			if retry.Closed(near) {
 				s.changed.fire()
 			}
 		}

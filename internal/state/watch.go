@@ -3,6 +3,8 @@ package state
 import (
 	"context"
 	"reflect"
+
+	"lictor/internal/foundation/retry"
 )
 
 // A WatchSet watches everything that a read transaction has read. Once it has fired, it stays fired.
@@ -25,7 +27,7 @@ func (w *WatchSet) Fired() bool {
 		return true
 	}
 	for _, ch := range w.channels.items {
-		if isClosed(ch) {
+		if retry.Closed(ch) {
 			return true
 		}
 	}
@@ -48,16 +50,7 @@ func (w *WatchSet) Size() int {
 }
 
 // Abandoned reports whether a snapshot restore has replaced the watched state.
-func (w *WatchSet) Abandoned() bool { return isClosed(w.abandoned) }
-
-func isClosed(ch <-chan struct{}) bool {
-	select {
-	case <-ch:
-		return true
-	default:
-		return false
-	}
-}
+func (w *WatchSet) Abandoned() bool { return retry.Closed(w.abandoned) }
 
 // Wait blocks until the set fires. It returns ctx.Err() if ctx ends first.
 func (w *WatchSet) Wait(ctx context.Context) error {

@@ -84,15 +84,6 @@ func (e *localEntry) cachedResult() *Result {
 	return e.current.Load()
 }
 
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
 // latest returns the current result, or the error of the evaluation that dropped it.
 func (e *localEntry) latest(ctx context.Context, by reader) (*Result, error) {
 	if r := e.current.Load(); r != nil {

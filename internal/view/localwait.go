@@ -7,6 +7,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/foundation/linger"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/state"
 )
 
@@ -65,7 +66,7 @@ func (e *localEntry) successor(ctx context.Context, w *localWaiter) (r *Result, 
 		}
 	}
 	r, err = e.latest(ctx, w.by)
-	if isClosed(acl.Ended(w.by.az)) || !acl.Fresh(w.by.az) { // checked last, because r may be newer than an ACL change
+	if retry.Closed(acl.Ended(w.by.az)) || !acl.Fresh(w.by.az) { // checked last, because r may be newer than an ACL change
 		return nil, errTokenChanged
 	}
 	return r, err

@@ -3,6 +3,7 @@ package view
 import (
 	"context"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/state"
 )
 
@@ -29,7 +30,7 @@ func (v *Views) SetStalled(stalled bool) {
 }
 
 // Stalled reports what was last passed to SetStalled. It is false after Stop.
-func (v *Views) Stalled() bool { return isClosed(v.interrupted()) && v.ctx.Err() == nil }
+func (v *Views) Stalled() bool { return retry.Closed(v.interrupted()) && v.ctx.Err() == nil }
 
 // interrupted returns a channel that is closed when waiting for local state must end with interruptError.
 func (v *Views) interrupted() <-chan struct{} { return v.serving.Load().ctx.Done() }

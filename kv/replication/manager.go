@@ -67,10 +67,7 @@ func (m *Manager) Configure(feeds []Feed) {
 	if same {
 		return
 	}
-	select {
-	case m.reconfigured <- struct{}{}:
-	default:
-	}
+	retry.Wake(m.reconfigured)
 }
 
 // Run replicates until ctx is done, and returns once all workers have stopped.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -141,12 +142,8 @@ func (q *Follow) validate() error {
 
 // wait sleeps for pause, and then blocks for up to a Heartbeat until a key under the prefix changes.
 func (st *stream) wait(ctx context.Context, pause time.Duration) error {
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := retry.Sleep(ctx, pause); err != nil {
+		return err
 	}
 	heartbeat, cancel := context.WithTimeout(ctx, Heartbeat)
 	defer cancel()

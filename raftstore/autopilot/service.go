@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/raftstore"
 )
@@ -43,12 +44,7 @@ type Service struct {
 func (s *Service) LastIndex(id string) uint64 { return s.stable.lastIndex(id) }
 
 // MembersChanged triggers a reconciliation. It does not block.
-func (s *Service) MembersChanged() {
-	select {
-	case s.wakeCh() <- struct{}{}:
-	default:
-	}
-}
+func (s *Service) MembersChanged() { retry.Wake(s.wakeCh()) }
 
 // wakeCh returns the channel that wakes Run.
 func (s *Service) wakeCh() chan struct{} {

@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"lictor/internal/foundation/retry"
 )
 
 // growthStep is how many appended bytes cause a signal on LogSizes.Grown.
@@ -79,12 +81,7 @@ func (s *LogSizes) StoreLogs(entries []*raft.Log) error {
 }
 
 // Signal wakes the reader of Grown. It does not block.
-func (s *LogSizes) Signal() {
-	select {
-	case s.Grown <- struct{}{}:
-	default:
-	}
-}
+func (s *LogSizes) Signal() { retry.Wake(s.Grown) }
 
 // DeleteRange compacts the head of the log or truncates its tail.
 func (s *LogSizes) DeleteRange(from, to uint64) error {

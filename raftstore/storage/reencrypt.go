@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/retry"
 )
 
 // KeyUsage counts stored items by encryption key ID, with "" for plaintext.
@@ -131,9 +132,7 @@ func (s *Store) rewrite(ctx context.Context, takeSnapshot func() (index uint64, 
 		if err == nil {
 			err = fmt.Errorf("entry %d of the log is not committed yet", index+1)
 		}
-		select {
-		case <-time.After(snapshotRetryInterval):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, snapshotRetryInterval) != nil {
 			return fmt.Errorf("take a snapshot that includes entry %d: %w", upTo, err)
 		}
 	}

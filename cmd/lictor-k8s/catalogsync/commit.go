@@ -27,7 +27,7 @@ func (r *reconciler) commit(ctx context.Context, b *batch) error {
 	if err == nil {
 		r.status.transactions.WithLabelValues("ok").Inc()
 		r.committed(b, number)
-		notify(r.catalog.changed)
+		retry.Wake(r.catalog.changed)
 		return nil
 	}
 	r.status.transactions.WithLabelValues("error").Inc()
@@ -137,6 +137,6 @@ func (r *reconciler) failed(err error) error {
 	}
 	r.log.Warn("failed to write to the catalog", "error", err)
 	r.throttle.pause(withdrawal, r.throttle.backoff.Next())
-	notify(r.catalog.changed)
+	retry.Wake(r.catalog.changed)
 	return nil
 }

@@ -164,7 +164,7 @@ func (r *reconciler) merge(l listing) {
 		if e := r.inventory.all[id]; e != nil {
 			l.inventory.put(e)
 		}
-		notify(r.catalog.changed)
+		retry.Wake(r.catalog.changed)
 	}
 	if l.filtered && !r.filtered {
 		r.log.Warn("ACLs hide instances on the node; the sync cannot update those", "node", r.node)

@@ -96,11 +96,3 @@ func (s *syncer) identifyCluster(ctx context.Context) {
 func newBackoff(limit time.Duration) *retry.Backoff {
 	return &retry.Backoff{Min: 100 * time.Millisecond, Max: limit, Jitter: true}
 }
-
-// notify sends on a channel with a buffer of one, unless a notification is already waiting.
-func notify(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

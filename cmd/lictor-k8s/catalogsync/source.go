@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"lictor/internal/foundation/retry"
 )
 
 // A source caches the Services, EndpointSlices and Nodes of the cluster, and knows whether the cache is current. It is safe for
@@ -62,7 +64,7 @@ func (s *source) setWatching(resource string, relist <-chan struct{}) {
 	defer s.mu.Unlock()
 	if relist == s.relist {
 		delete(s.failures, resource)
-		notify(s.wake)
+		retry.Wake(s.wake)
 	}
 }
 
@@ -108,7 +110,7 @@ func (s *source) markChanged(k key, live bool) {
 	if live && time.Now().Before(s.holdUntil) {
 		s.confirmed[k] = true
 	}
-	notify(s.wake)
+	retry.Wake(s.wake)
 }
 
 // subscribe starts to collect changes, and returns all Services.

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"lictor/internal/foundation/retry"
 )
 
 const maxRetries = 10
@@ -21,14 +23,12 @@ func (c *Client) send(r *http.Request) (*http.Response, error) {
 		if err != nil {
 			return nil, err
 		}
-		delay, retry := retryAfter(response)
-		if !retry || retries == maxRetries || delay >= time.Until(deadline) || r.Body != nil && r.GetBody == nil {
+		delay, again := retryAfter(response)
+		if !again || retries == maxRetries || delay >= time.Until(deadline) || (r.Body != nil && r.GetBody == nil) {
 			return response, nil
 		}
 		response.Body.Close()
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, delay) != nil {
 			return nil, fmt.Errorf("wait for Retry-After of %s: %w", r.URL.Host, ctx.Err())
 		}
 		if r = r.Clone(ctx); r.GetBody != nil {

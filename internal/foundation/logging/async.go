@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"lictor/internal/foundation/retry"
 )
 
 const (
@@ -55,12 +57,7 @@ func (w *AsyncWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func (w *AsyncWriter) notify() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
-}
+func (w *AsyncWriter) notify() { retry.Wake(w.wake) }
 
 func (w *AsyncWriter) run() {
 	defer close(w.done)

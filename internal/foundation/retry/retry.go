@@ -1,4 +1,4 @@
-// Package retry provides the backoff and the cancellable waits of retry loops.
+// Package retry provides the backoff, the cancellable waits and the wake-ups of retry loops.
 package retry
 
 import (
@@ -25,4 +25,22 @@ func Wait(ctx context.Context, wake <-chan struct{}, d time.Duration) bool {
 		return false
 	}
 	return true
+}
+
+// Wake signals a channel with a buffer of one, unless a signal is already pending. It does not block.
+func Wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Closed reports whether c is closed. Nothing may send on c. A nil channel is never closed.
+func Closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }

@@ -67,10 +67,7 @@ func (s *source) fail(err error) (first bool) {
 
 func (s *source) notify() {
 	for w := range s.readers {
-		select {
-		case w.changed <- struct{}{}:
-		default:
-		}
+		retry.Wake(w.changed)
 	}
 }
 

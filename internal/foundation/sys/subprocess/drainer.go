@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"lictor/internal/foundation/retry"
 )
 
 // maxDrained limits the pipes of a Drainer. Each costs a file descriptor and a goroutine.
@@ -80,14 +82,7 @@ func (p *outputPipe) finish(d *Drainer) {
 	}
 }
 
-func (p *outputPipe) ended() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
-}
+func (p *outputPipe) ended() bool { return retry.Closed(p.done) }
 
 func (p *outputPipe) close() {
 	p.readEnd.Close()
