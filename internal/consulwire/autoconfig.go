@@ -39,8 +39,8 @@ func autoConfigInitial(ctx context.Context, a *Adapter, args *[]byte) ([]byte, e
 			return nil, err
 		}
 	}
-	return protoMessage{}.message(1, settings.proto(token)).message(2, cert.ConnectCARoots.proto()).message(3, cert.IssuedCert.proto()).
-		text(4, cert.ManualCARoots...), nil
+	return Protobuf{}.Nested(1, settings.proto(token)).Nested(2, cert.ConnectCARoots.proto()).Nested(3, cert.IssuedCert.proto()).
+		String(4, cert.ManualCARoots...), nil
 }
 
 // autoConfigSettings is the agent configuration in a ca.AutoConfigResponse.
@@ -69,39 +69,39 @@ type autoConfigSettings struct {
 	}
 }
 
-func (s *autoConfigSettings) proto(agentToken string) protoMessage {
-	acls := protoMessage{}.flag(1, s.ACL.Enabled).text(2, s.ACL.PolicyTTL).text(3, s.ACL.RoleTTL).text(4, s.ACL.TokenTTL).
-		text(5, s.ACL.DownPolicy).text(6, s.ACL.DefaultPolicy)
+func (s *autoConfigSettings) proto(agentToken string) Protobuf {
+	acls := Protobuf{}.Bool(1, s.ACL.Enabled).String(2, s.ACL.PolicyTTL).String(3, s.ACL.RoleTTL).String(4, s.ACL.TokenTTL).
+		String(5, s.ACL.DownPolicy).String(6, s.ACL.DefaultPolicy)
 	if agentToken != "" {
-		acls = acls.message(8, protoMessage{}.text(5, agentToken))
+		acls = acls.Nested(8, Protobuf{}.String(5, agentToken))
 	}
-	var gossip protoMessage
+	var gossip Protobuf
 	if s.Encrypt != "" {
-		gossip = gossip.message(1, protoMessage{}.text(1, s.Encrypt).flag(2, s.VerifyIncoming).flag(3, s.VerifyOutgoing))
+		gossip = gossip.Nested(1, Protobuf{}.String(1, s.Encrypt).Bool(2, s.VerifyIncoming).Bool(3, s.VerifyOutgoing))
 	}
 	version := strings.Replace(s.TLS.RPC.MinVersion, "TLSv1_", "tls1", 1) // the protocol uses the older names
 	if !strings.HasPrefix(version, "tls1") {
 		version = "tls12"
 	}
-	return protoMessage{}.text(1, s.Datacenter).text(2, cmp.Or(s.Primary, s.Datacenter)).text(3, s.Node).
-		message(5, acls).message(7, gossip.text(2, s.RetryJoin...)).
-		message(8, protoMessage{}.flag(1, s.TLS.RPC.VerifyOutgoing).flag(2, s.TLS.RPC.VerifyHostname).text(4, version))
+	return Protobuf{}.String(1, s.Datacenter).String(2, cmp.Or(s.Primary, s.Datacenter)).String(3, s.Node).
+		Nested(5, acls).Nested(7, gossip.String(2, s.RetryJoin...)).
+		Nested(8, Protobuf{}.Bool(1, s.TLS.RPC.VerifyOutgoing).Bool(2, s.TLS.RPC.VerifyHostname).String(4, version))
 }
 
-func (r *CARootsReply) proto() protoMessage {
-	m := protoMessage{}.text(1, r.ActiveRootID).text(2, r.TrustDomain)
+func (r *CARootsReply) proto() Protobuf {
+	m := Protobuf{}.String(1, r.ActiveRootID).String(2, r.TrustDomain)
 	for _, root := range r.Roots {
-		m = m.message(3, protoMessage{}.text(1, root.ID).text(2, root.Name).number(3, root.SerialNumber).text(4, root.SigningKeyID).
-			text(5, root.ExternalTrustDomain).timestamp(6, root.NotBefore).timestamp(7, root.NotAfter).text(8, root.RootCert).
-			text(9, root.IntermediateCerts...).flag(12, root.Active).timestamp(13, time.Time{}).
-			text(14, root.PrivateKeyType).number(15, uint64(root.PrivateKeyBits)).
-			message(16, protoMessage{}.number(1, root.CreateIndex).number(2, root.ModifyIndex)))
+		m = m.Nested(3, Protobuf{}.String(1, root.ID).String(2, root.Name).Uint(3, root.SerialNumber).String(4, root.SigningKeyID).
+			String(5, root.ExternalTrustDomain).timestamp(6, root.NotBefore).timestamp(7, root.NotAfter).String(8, root.RootCert).
+			String(9, root.IntermediateCerts...).Bool(12, root.Active).timestamp(13, time.Time{}).
+			String(14, root.PrivateKeyType).Uint(15, uint64(root.PrivateKeyBits)).
+			Nested(16, Protobuf{}.Uint(1, root.CreateIndex).Uint(2, root.ModifyIndex)))
 	}
-	return m.message(4, protoMessage{}.number(1, r.Index).message(2, nil))
+	return m.Nested(4, Protobuf{}.Uint(1, r.Index).Nested(2, nil))
 }
 
-func (c *CAIssuedCert) proto() protoMessage {
-	return protoMessage{}.text(1, c.SerialNumber).text(2, c.CertPEM).text(6, c.Agent).text(7, c.AgentURI).
-		timestamp(8, c.ValidAfter).timestamp(9, c.ValidBefore).message(10, nil).
-		message(11, protoMessage{}.number(1, c.CreateIndex).number(2, c.ModifyIndex))
+func (c *CAIssuedCert) proto() Protobuf {
+	return Protobuf{}.String(1, c.SerialNumber).String(2, c.CertPEM).String(6, c.Agent).String(7, c.AgentURI).
+		timestamp(8, c.ValidAfter).timestamp(9, c.ValidBefore).Nested(10, nil).
+		Nested(11, Protobuf{}.Uint(1, c.CreateIndex).Uint(2, c.ModifyIndex))
 }

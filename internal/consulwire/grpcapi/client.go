@@ -106,7 +106,7 @@ func encodeSubscription(s outbound.Subscription) message {
 	if s.Connect {
 		topic = topicConnect
 	}
-	return message{}.int(1, topic).string(3, s.Token).string(5, s.Datacenter).nested(10, message{}.string(1, s.Service).string(4, s.Peer))
+	return message{}.Int(1, topic).String(3, s.Token).String(5, s.Datacenter).Nested(10, message{}.String(1, s.Service).String(4, s.Peer))
 }
 
 func receiveEvents(ctx context.Context, conn *grpc.ClientConn, request message, handle func(*outbound.HealthEvent) error) error {

@@ -56,8 +56,8 @@ func TestClientSendsAndDecodesRecordedMessages(t *testing.T) {
 }
 
 func TestUnknownFieldsAreReported(t *testing.T) {
-	for want, extra := range map[bool]message{true: message{}.string(99, "permissive"), false: message{}.nested(99, nil)} {
-		m := encodeEvent(5, message{}.nested(2, message{}.nested(2, message{}.nested(11, extra))))
+	for want, extra := range map[bool]message{true: message{}.String(99, "permissive"), false: message{}.Nested(99, nil)} {
+		m := encodeEvent(5, message{}.Nested(2, message{}.Nested(2, message{}.Nested(11, extra))))
 		if got := must(decodeEvent(m)).UnknownFields; got != want {
 			t.Errorf("a proxy with %x: got %t", extra, got)
 		}

@@ -51,7 +51,7 @@ func (u update) encode() (message, error) {
 		e = &catalog.Entry{Node: &catalog.Node{Node: e.Node.Node}, Service: e.Service}
 	}
 	entry, err := encodeEntry(e)
-	return message{}.bool(1, u.deregister).nested(2, entry), err
+	return message{}.Bool(1, u.deregister).Nested(2, entry), err
 }
 
 func (w *eventWriter) write(rows *rowset.Set, index uint64) error {
@@ -79,7 +79,7 @@ func (w *eventWriter) entry(row *rowset.Row) *catalog.Entry {
 
 func (w *eventWriter) writeSnapshot() error {
 	if w.resumed {
-		if err := w.send(message{}.bool(eventNewSnapshot, true)); err != nil {
+		if err := w.send(message{}.Bool(eventNewSnapshot, true)); err != nil {
 			return err
 		}
 	}
@@ -98,7 +98,7 @@ func (w *eventWriter) writeSnapshot() error {
 	if err := w.writeEach(chunk); err != nil {
 		return err
 	}
-	return w.send(message{}.uint(eventIndex, w.index).bool(eventEndOfSnapshot, true))
+	return w.send(message{}.Uint(eventIndex, w.index).Bool(eventEndOfSnapshot, true))
 }
 
 // writeEach sends each update of a snapshot as an event of its own.
@@ -181,13 +181,13 @@ func (w *eventWriter) writeUpdates(updates []update, index uint64) error {
 }
 
 func encodeEvent(index uint64, updates ...message) message {
-	event := message{}.uint(eventIndex, index)
+	event := message{}.Uint(eventIndex, index)
 	if len(updates) == 1 {
-		return event.nested(eventHealth, updates[0])
+		return event.Nested(eventHealth, updates[0])
 	}
 	var batch message
 	for _, u := range updates {
-		batch = batch.nested(1, encodeEvent(index, u))
+		batch = batch.Nested(1, encodeEvent(index, u))
 	}
-	return event.nested(eventBatch, batch)
+	return event.Nested(eventBatch, batch)
 }

@@ -81,7 +81,7 @@ func (f *fixture) register(node string, service *catalog.Instance, checks ...*ca
 }
 
 func webRequest(topic uint64) message {
-	return message{}.uint(1, topic).nested(10, message{}.string(1, "web"))
+	return message{}.Uint(1, topic).Nested(10, message{}.String(1, "web"))
 }
 
 type subscriber struct {
@@ -188,7 +188,7 @@ func TestLargeChangeIsSplitAndAdvancesIndexLast(t *testing.T) {
 func TestPeerSubscriptionHasNoLocalInstances(t *testing.T) {
 	f := start(t)
 	f.register("n", &catalog.Instance{Service: "web"})
-	if s := f.subscribe(webRequest(topicHealth).nested(10, message{}.string(4, "other"))); len(s.view) != 0 {
+	if s := f.subscribe(webRequest(topicHealth).Nested(10, message{}.String(4, "other"))); len(s.view) != 0 {
 		t.Errorf("got %v", s.view)
 	}
 }
@@ -198,7 +198,7 @@ func TestSubscribeWithoutLeader(t *testing.T) {
 	f.leaderless.Store(&state.ReadMeta{})
 	for _, index := range []uint64{0, 15} {
 		var first message
-		wantStatus(t, f.conn.Invoke(f.ctx, subscribeMethod, webRequest(topicHealth).uint(4, index), &first), codes.Unavailable, "No cluster leader")
+		wantStatus(t, f.conn.Invoke(f.ctx, subscribeMethod, webRequest(topicHealth).Uint(4, index), &first), codes.Unavailable, "No cluster leader")
 		if first != nil {
 			t.Errorf("a server without state sent %x", first)
 		}
@@ -214,9 +214,9 @@ func TestRejectedCalls(t *testing.T) {
 	f := start(t)
 	call := func(method string, request message) error { return f.conn.Invoke(f.ctx, method, request, new(message)) }
 	wantStatus(t, call(subscribeMethod, webRequest(9)), codes.InvalidArgument, "topic 9")
-	wantStatus(t, call(subscribeMethod, message{}.uint(1, 1)), codes.InvalidArgument, "no service name")
-	wantStatus(t, call(subscribeMethod, message{}.string(1, "x")), codes.InvalidArgument, "field 1")
-	wantStatus(t, call(subscribeMethod, webRequest(1).string(5, "nowhere")), codes.Unknown, "No path to datacenter")
+	wantStatus(t, call(subscribeMethod, message{}.Uint(1, 1)), codes.InvalidArgument, "no service name")
+	wantStatus(t, call(subscribeMethod, message{}.String(1, "x")), codes.InvalidArgument, "field 1")
+	wantStatus(t, call(subscribeMethod, webRequest(1).String(5, "nowhere")), codes.Unknown, "No path to datacenter")
 	wantStatus(t, call(subscribeMethod, make(message, maxRequestSize+1)), codes.ResourceExhausted, "larger than max")
 	wantStatus(t, call(unaryPrefix+"peering.PeeringService/Other", nil), codes.Unimplemented, "PeeringService/Other")
 	f.limited.Store(true)
@@ -234,7 +234,7 @@ func TestUnaryReadsBlock(t *testing.T) {
 			continue
 		}
 		began := time.Now()
-		if err := f.conn.Invoke(ctx, name, message{}.string(1, "web"), new(message)); err != nil || time.Since(began) < wait {
+		if err := f.conn.Invoke(ctx, name, message{}.String(1, "web"), new(message)); err != nil || time.Since(began) < wait {
 			t.Errorf("%s returned %v after %v", name, err, time.Since(began))
 		}
 	}

@@ -37,7 +37,7 @@ type subscribeRequest struct {
 
 func decodeSubscribeRequest(m message) (r subscribeRequest, err error) {
 	var key string // older clients name the service here
-	err = m.decode(fields{1: &r.topic, 2: &key, 3: &r.Token, 4: &r.index, 5: &r.Datacenter, 10: fields{1: &r.service, 4: &r.peer}})
+	err = decode(m, fields{1: &r.topic, 2: &key, 3: &r.Token, 4: &r.index, 5: &r.Datacenter, 10: fields{1: &r.service, 4: &r.peer}})
 	r.service = cmp.Or(r.service, key)
 	switch {
 	case err != nil:

@@ -85,7 +85,7 @@ func readPeerings(ctx context.Context, c *Config, opts *view.Options, _ message)
 func listTrustBundles(ctx context.Context, c *Config, opts *view.Options, body message) (message, error) {
 	const index = 1
 	var service, kind string
-	if err := body.decode(fields{1: &service, 4: &kind}); err != nil {
+	if err := decode(body, fields{1: &service, 4: &kind}); err != nil {
 		return nil, err
 	}
 	meta, err := c.Views.Log.ReadBarrier(ctx, opts.ReadOptions)
@@ -124,7 +124,7 @@ func listTrustBundles(ctx context.Context, c *Config, opts *view.Options, body m
 	}
 	var reply message
 	if kind != catalog.MeshGatewayKind { // Consul gives a mesh gateway the index in the headers only
-		reply = reply.uint(1, index)
+		reply = reply.Uint(1, index)
 	}
 	return reply, setQueryMeta(ctx, index, meta)
 }
@@ -136,7 +136,7 @@ func listExportedServices(ctx context.Context, c *Config, opts *view.Options, _ 
 	}
 	var reply message
 	for _, e := range result.Value() {
-		reply = reply.nested(1, message{}.string(1, e.Service).nested(3, message{}.strings(1, e.Consumers.Peers)))
+		reply = reply.Nested(1, message{}.String(1, e.Service).Nested(3, message{}.Strings(1, e.Consumers.Peers)))
 	}
 	return reply, setQueryMeta(ctx, consulwire.ContinueIndex(c.Views, "", result.Index(), opts.MinIndex), result.ReadMeta)
 }
@@ -145,9 +145,9 @@ func listExportedServices(ctx context.Context, c *Config, opts *view.Options, _ 
 // messages. The recordings contain neither.
 func transferLeader(ctx context.Context, c *Config, opts *view.Options, body message) (message, error) {
 	var to raftstore.Peer
-	if err := body.decode(fields{1: &to.ID}); err != nil {
+	if err := decode(body, fields{1: &to.ID}); err != nil {
 		return nil, err
 	}
 	_, err := raftstore.TransferLeaderMethod.Call(ctx, c.Caller, opts.Header, &to)
-	return message{}.bool(1, true), err
+	return message{}.Bool(1, true), err
 }
