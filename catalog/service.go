@@ -252,7 +252,7 @@ func (s *Service) prepare(r *Register) error {
 			return err
 		}
 	}
-	return rejectNUL(r.Node, r.ID)
+	return RejectNUL(r.Node, r.ID)
 }
 
 // Prepare validates an instance for registration on a node and sets its defaults.
@@ -283,7 +283,7 @@ func (i *Instance) Prepare(node string) error {
 		i.Weights = &Weights{Passing: 1, Warning: 1}
 	}
 	i.Proxy.dropEmptyFields()
-	return rejectNUL(i.ID, i.Service, i.Kind, i.Address, i.Proxy.DestinationServiceName)
+	return RejectNUL(i.ID, i.Service, i.Kind, i.Address, i.Proxy.DestinationServiceName)
 }
 
 // Prepare validates a check for registration on a node and sets its defaults.
@@ -312,11 +312,11 @@ func (c *Check) Prepare(node string) error {
 	if c.Type == "" {
 		c.Type = c.Definition.CheckDefinition().Type()
 	}
-	return rejectNUL(c.CheckID, c.ServiceID, c.Status)
+	return RejectNUL(c.CheckID, c.ServiceID, c.Status)
 }
 
-// rejectNUL returns an error if a name contains NUL, which separates the parts of table keys.
-func rejectNUL(names ...string) error {
+// RejectNUL returns an error if a name contains NUL, which separates the parts of table keys.
+func RejectNUL(names ...string) error {
 	for _, n := range names {
 		if strings.Contains(n, "\x00") {
 			return rpc.Errorf(rpc.Invalid, "A name may not contain a NUL character: %q", n)

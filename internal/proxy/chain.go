@@ -71,13 +71,13 @@ func (c *chain) compile(service string) error {
 		routes = []*discoverychain.Route{{NextNode: c.StartNode}}
 	}
 	for i, route := range routes {
-		definition := orZero(route.Definition)
-		match, err := httprule.CompileMatch(orZero(definition.Match).HTTP)
+		definition := configentry.OrZero(route.Definition)
+		match, err := httprule.CompileMatch(configentry.OrZero(definition.Match).HTTP)
 		if err != nil {
 			c.warnings = append(c.warnings, fmt.Sprintf("ignoring route %d of %s: %v", i, service, err))
 			continue
 		}
-		r := c.compileRule(match, orZero(definition.Destination), route.NextNode)
+		r := c.compileRule(match, configentry.OrZero(definition.Destination), route.NextNode)
 		if r.err != nil {
 			r.err = fmt.Errorf("route %d of %s is invalid: %w", i, service, r.err)
 			c.warnings = append(c.warnings, "failing requests: "+r.err.Error())
@@ -98,7 +98,7 @@ func (c *chain) compileRule(match *httprule.Match, d configentry.RouteDestinatio
 	r.err = cmp.Or(r.compile(d.RequestHeaders, d.ResponseHeaders), forward.CheckPath(cmp.Or(d.PrefixRewrite, "/")))
 	for _, s := range c.Nodes[next].Splits {
 		if s.Weight > 0 {
-			part, definition := c.splitTo(s.NextNode, float64(s.Weight)), orZero(s.Definition)
+			part, definition := c.splitTo(s.NextNode, float64(s.Weight)), configentry.OrZero(s.Definition)
 			r.err = cmp.Or(r.err, part.compile(definition.RequestHeaders, definition.ResponseHeaders))
 			r.splits = append(r.splits, part)
 		}
@@ -111,16 +111,9 @@ func (c *chain) compileRule(match *httprule.Match, d configentry.RouteDestinatio
 
 func (c *chain) splitTo(name string, weight float64) split {
 	node := c.Nodes[name]
-	return split{weight: weight, node: name, loadBalancer: node.LoadBalancer, requestTimeout: time.Duration(orZero(node.Resolver).RequestTimeout)}
+	return split{weight: weight, node: name, loadBalancer: node.LoadBalancer, requestTimeout: time.Duration(configentry.OrZero(node.Resolver).RequestTimeout)}
 }
 
 func (r *rule) pickSplit() *split {
 	return &r.splits[pickWeighted(r.splits, func(s split) float64 { return s.weight })]
-}
-
-func orZero[T any](p *T) (value T) {
-	if p != nil {
-		value = *p
-	}
-	return value
 }

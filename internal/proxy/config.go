@@ -43,9 +43,10 @@ func (c *upstreamConfig) UnmarshalJSON(text []byte) error {
 }
 
 func (c *upstreamConfig) limits() forward.Limits {
-	l := orZero(c.Limits)
+	l := configentry.OrZero(c.Limits)
 	return forward.Limits{
-		MaxConnections: orZero(l.MaxConnections), MaxPendingRequests: orZero(l.MaxPendingRequests), MaxConcurrentRequests: orZero(l.MaxConcurrentRequests),
+		MaxConnections: configentry.OrZero(l.MaxConnections), MaxPendingRequests: configentry.OrZero(l.MaxPendingRequests),
+		MaxConcurrentRequests: configentry.OrZero(l.MaxConcurrentRequests),
 	}
 }
 

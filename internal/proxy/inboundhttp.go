@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/proxy/forward"
 	"lictor/internal/proxy/httprule"
 	"lictor/internal/proxy/relay"
@@ -93,8 +94,8 @@ func (h *inboundHTTP) Serve(x *forward.Exchange) error {
 	defer h.proxy.inbound.remove(access)
 	return x.Forward(forward.Route{
 		Protocol:       config.Protocol,
-		RequestTimeout: milliseconds(orZero(config.LocalRequestTimeoutMs)),
-		IdleTimeout:    milliseconds(orZero(config.LocalIdleTimeoutMs)),
+		RequestTimeout: milliseconds(configentry.OrZero(config.LocalRequestTimeoutMs)),
+		IdleTimeout:    milliseconds(configentry.OrZero(config.LocalIdleTimeoutMs)),
 	}, forward.Only(s.local))
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/proxy/observe"
 )
 
@@ -21,5 +22,5 @@ func (p *proxy) observeSettings(s *Settings) (observe.Settings, error) {
 	if errors.Is(err, errLoading) {
 		return observe.Settings{}, err
 	}
-	return observe.Settings{PrometheusAddr: s.Config.EnvoyPrometheusBindAddr, AccessLogs: cmp.Or(s.AccessLogs, orZero(defaults).AccessLogs)}, nil
+	return observe.Settings{PrometheusAddr: s.Config.EnvoyPrometheusBindAddr, AccessLogs: cmp.Or(s.AccessLogs, configentry.OrZero(defaults).AccessLogs)}, nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/internal/apiclient"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/proxy/forward"
 	"lictor/internal/proxy/observe"
 )
@@ -66,7 +67,7 @@ func Run(ctx context.Context, config Config) error {
 		}
 		p.public.connections.Wait()
 		p.upstream.connections.Wait()
-		orZero(p.current.Load()).retained.retireUnused(retained{})
+		configentry.OrZero(p.current.Load()).retained.retireUnused(retained{})
 		p.watches.running.Wait()
 		background.Wait()
 	}()

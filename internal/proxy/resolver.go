@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+
+	"lictor/internal/mesh/configentry"
 )
 
 var errPeer = errors.New("mesh traffic to cluster peers is not supported")
@@ -97,8 +99,8 @@ func (r resolver) fromChain(into *route) error {
 
 // addNode resolves the primary and failover targets of a split.
 func (r resolver) addNode(into *route, s *split, c *chain) {
-	node := orZero(c.Nodes[s.node].Resolver)
-	for _, id := range append([]string{node.Target}, orZero(node.Failover).Targets...) {
+	node := configentry.OrZero(c.Nodes[s.node].Resolver)
+	for _, id := range append([]string{node.Target}, configentry.OrZero(node.Failover).Targets...) {
 		t := c.Targets[id]
 		t.endpoints, t.err = r.endpoints(&t)
 		r.addTarget(into, s, id, &t)

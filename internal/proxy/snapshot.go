@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/proxy/forward"
 	"lictor/internal/proxy/observe"
 )
@@ -59,7 +60,7 @@ func (p *proxy) buildSnapshot() *snapshot {
 	if err != nil || policyErr != nil || observeErr != nil {
 		return nil
 	}
-	retainer := retainer{orZero(p.current.Load()).retained, s.retained}
+	retainer := retainer{configentry.OrZero(p.current.Load()).retained, s.retained}
 	s.local = retainer.localPool(settings)
 	for _, u := range settings.Upstreams {
 		if addr, ok := u.bindAddress(); ok {

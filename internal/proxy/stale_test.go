@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"lictor/internal/apiclient"
+	"lictor/internal/mesh/configentry"
 )
 
 // A laggingCluster responds with an index: the leader's, or the follower's to a stale read. Leader index 0 means no leader.
@@ -54,8 +55,8 @@ func TestStaleReadsNeverGoBack(t *testing.T) {
 				q.latest(s)
 				time.Sleep(within)
 				got, _ := q.latest(s)
-				if outdated, _ := s.outdated.longest(); orZero(got) != want || (outdated > 0) != (leader == 0) {
-					t.Errorf("%s, -stale=%t: index %d, want %d; outdated for %s", step, staleFlag, orZero(got), want, outdated)
+				if outdated, _ := s.outdated.longest(); configentry.OrZero(got) != want || (outdated > 0) != (leader == 0) {
+					t.Errorf("%s, -stale=%t: index %d, want %d; outdated for %s", step, staleFlag, configentry.OrZero(got), want, outdated)
 				}
 			}
 			expect("start without a leader", "/a", 8*time.Second, 0, 5, 5)

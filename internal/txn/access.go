@@ -114,7 +114,7 @@ func (s *Service) prepareNode(op *NodeOp, earlier Ops) error {
 	if n.Datacenter == "" {
 		n.Datacenter = s.Catalog.Datacenter
 	}
-	if err := rejectNUL(n.Node, n.ID); err != nil {
+	if err := catalog.RejectNUL(n.Node, n.ID); err != nil {
 		return err
 	}
 	return validateCatalogVerb("node", op.Verb)
@@ -129,7 +129,7 @@ func (op *ServiceOp) prepare() error {
 			return err
 		}
 	}
-	return rejectNUL(op.Node, op.Service.ID)
+	return catalog.RejectNUL(op.Node, op.Service.ID)
 }
 
 func (op *CheckOp) prepare() error {
@@ -141,7 +141,7 @@ func (op *CheckOp) prepare() error {
 			return err
 		}
 	}
-	return rejectNUL(op.Check.Node, op.Check.CheckID)
+	return catalog.RejectNUL(op.Check.Node, op.Check.CheckID)
 }
 
 func (op *SessionOp) prepare() error {
@@ -152,16 +152,6 @@ func (op *SessionOp) prepare() error {
 		return errSessionMissing
 	}
 	op.Session.ID = session.NormalizeID(op.Session.ID)
-	return nil
-}
-
-// rejectNUL returns an error if a name contains NUL, which separates the parts of table keys.
-func rejectNUL(names ...string) error {
-	for _, n := range names {
-		if strings.Contains(n, "\x00") {
-			return rpc.Errorf(rpc.Invalid, "A name may not contain a NUL character: %q", n)
-		}
-	}
 	return nil
 }
 

@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"lictor/internal/grpcserver"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/top"
@@ -113,7 +113,7 @@ func (s *Server) serve(stream grpc.ServerStream) error {
 	}
 	trace := s.config.Meter.Start(rpc.WithSource(stream.Context(), from.Address), from.Address, from.Address)
 	defer trace.End()
-	defer trace.Describe(path.Base(name), tokenOf(stream.Context()), m.write, top.Subject{}) // unless an RPC or query has
+	defer trace.Describe(path.Base(name), grpcserver.Token(stream.Context()), m.write, top.Subject{}) // unless an RPC or query has
 	stream = tracedStream{stream, trace}
 	if err := s.config.RateLimit(from, name, m.write); err != nil {
 		return err
@@ -124,14 +124,6 @@ func (s *Server) serve(stream grpc.ServerStream) error {
 	}
 	trace.AddBytes(len(request))
 	return m.serve(&s.config, stream, request)
-}
-
-// tokenOf returns the token in the metadata of a unary call.
-func tokenOf(ctx context.Context) string {
-	if tokens := metadata.ValueFromIncomingContext(ctx, "x-consul-token"); len(tokens) > 0 {
-		return tokens[0]
-	}
-	return ""
 }
 
 // A tracedStream counts a call for lictor top.

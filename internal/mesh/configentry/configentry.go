@@ -124,3 +124,11 @@ func Tables() []state.AnyTable { return []state.AnyTable{Entries} }
 
 // Find returns an entry, or nil.
 func Find(tx *state.Tx, kind, name string) *Entry { return Entries.Get(tx, key(kind, name)) }
+
+// OrZero returns the value of an optional entry or field, or the zero value if p is nil.
+func OrZero[T any](p *T) (value T) {
+	if p != nil {
+		value = *p
+	}
+	return value
+}

@@ -134,7 +134,7 @@ func (g *gateway) attach(r *route, section string) error {
 			failure = fmt.Errorf("no hostname of the route matches %q of listener %q", l.Hostname, l.Name)
 		default:
 			attached = true
-			g.bound.Listeners[i].Routes = appendUnique(g.bound.Listeners[i].Routes, ref)
+			g.bound.Listeners[i].Routes = AppendUnique(g.bound.Listeners[i].Routes, ref)
 		}
 	}
 	if !attached {
@@ -142,7 +142,7 @@ func (g *gateway) attach(r *route, section string) error {
 	}
 	for _, service := range r.services {
 		refs, _ := g.bound.Services[service].([]configentry.Reference)
-		g.bound.Services[service] = appendUnique(refs, ref)
+		g.bound.Services[service] = AppendUnique(refs, ref)
 	}
 	return nil
 }
@@ -178,9 +178,9 @@ func Hostnames(listener string, route []string) (common []string) {
 	for _, host := range route {
 		switch host = strings.ToLower(host); {
 		case covers(listener, host):
-			common = appendUnique(common, host)
+			common = AppendUnique(common, host)
 		case covers(host, listener):
-			common = appendUnique(common, listener)
+			common = AppendUnique(common, listener)
 		}
 	}
 	return common
@@ -191,7 +191,8 @@ func covers(pattern, host string) bool {
 	return pattern == host || wildcard && strings.HasSuffix(host, suffix)
 }
 
-func appendUnique[T comparable](list []T, v T) []T {
+// AppendUnique appends v unless the list contains it.
+func AppendUnique[T comparable](list []T, v T) []T {
 	if slices.Contains(list, v) {
 		return list
 	}

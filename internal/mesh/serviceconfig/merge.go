@@ -24,7 +24,7 @@ func (r *Resolved) Merge(p catalog.Proxy) catalog.Proxy {
 		p.AccessLogs = &logs
 	}
 	if r.TransparentProxy != (configentry.TransparentProxy{}) {
-		registered := configentry.TransparentProxy(orZero(p.TransparentProxy))
+		registered := configentry.TransparentProxy(configentry.OrZero(p.TransparentProxy))
 		p.TransparentProxy = new(catalog.TransparentProxy(mergeTransparentProxy(r.TransparentProxy, registered)))
 	}
 	p.Expose.Checks = p.Expose.Checks || r.Expose.Checks

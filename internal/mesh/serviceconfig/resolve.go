@@ -87,7 +87,7 @@ func isService(u *catalog.Upstream) bool {
 
 // Resolve combines proxy-defaults with service-defaults, which take precedence. The result must not be modified.
 func Resolve(entries *configentry.Lookup, req Request) *Resolved {
-	global, service := orZero(entries.ProxyDefaults()), orZero(entries.ServiceDefaults(req.Service))
+	global, service := configentry.OrZero(entries.ProxyDefaults()), configentry.OrZero(entries.ServiceDefaults(req.Service))
 	config := map[string]any{}
 	maps.Copy(config, global.Config)
 	set(config, "protocol", service.Protocol)
@@ -101,9 +101,9 @@ func Resolve(entries *configentry.Lookup, req Request) *Resolved {
 		TransparentProxy: mergeTransparentProxy(global.TransparentProxy, service.TransparentProxy),
 		Mode:             cmp.Or(service.Mode, global.Mode),
 		MutualTLSMode:    cmp.Or(service.MutualTLSMode, global.MutualTLSMode),
-		Destination:      orZero(service.Destination),
+		Destination:      configentry.OrZero(service.Destination),
 		AccessLogs:       global.AccessLogs,
-		RateLimits:       orZero(service.RateLimits),
+		RateLimits:       configentry.OrZero(service.RateLimits),
 		Meta:             service.Meta,
 		EnvoyExtensions:  entries.EnvoyExtensions(req.Service),
 	}
@@ -114,7 +114,7 @@ func Resolve(entries *configentry.Lookup, req Request) *Resolved {
 		r.Expose.Paths = global.Expose.Paths
 	}
 	if req.Upstreams != "" || cmp.Or(req.Mode, r.Mode) == transparentMode {
-		r.resolveUpstreams(entries, req, orZero(service.UpstreamConfig))
+		r.resolveUpstreams(entries, req, configentry.OrZero(service.UpstreamConfig))
 	}
 	return r
 }
@@ -131,7 +131,7 @@ func (r *Resolved) resolveUpstreams(entries *configentry.Lookup, req Request, se
 			overrides[upstreamID(o.Name, o.Peer)] = o
 		}
 	}
-	defaults := orZero(settings.Defaults)
+	defaults := configentry.OrZero(settings.Defaults)
 	defaults.MeshGateway.Mode = cmp.Or(req.MeshGateway, defaults.MeshGateway.Mode, r.MeshGateway.Mode)
 	shared := upstreamSettings(defaults)
 	add := func(id UpstreamID, config map[string]any) {
@@ -140,16 +140,16 @@ func (r *Resolved) resolveUpstreams(entries *configentry.Lookup, req Request, se
 		}
 	}
 	add(upstreamID("*", ""), shared)
-	global := orZero(entries.ProxyDefaults())
+	global := configentry.OrZero(entries.ProxyDefaults())
 	protocol := global.DefaultProtocol()
 	for _, id := range slices.SortedFunc(maps.Keys(overrides), compareIDs) {
 		config := map[string]any{}
 		set(config, "protocol", protocol)
 		if id.Peer == "" {
-			set(config, "protocol", orZero(entries.ServiceDefaults(id.ServiceName.Name)).Protocol)
+			set(config, "protocol", configentry.OrZero(entries.ServiceDefaults(id.ServiceName.Name)).Protocol)
 		}
 		maps.Copy(config, shared)
-		maps.Copy(config, upstreamSettings(orZero(overrides[id])))
+		maps.Copy(config, upstreamSettings(configentry.OrZero(overrides[id])))
 		add(id, config)
 	}
 }
@@ -182,11 +182,4 @@ func set[T comparable](config map[string]any, key string, value T) {
 	text, _ := json.Marshal(value) // cannot fail: decoded from JSON
 	_ = json.Unmarshal(text, &plain)
 	config[key] = plain
-}
-
-func orZero[T any](p *T) (value T) {
-	if p != nil {
-		value = *p
-	}
-	return value
 }

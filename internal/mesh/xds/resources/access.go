@@ -49,7 +49,7 @@ func signsWithIntermediate(root *ca.Root) bool {
 // publicKey returns the encoded key of a PEM certificate, or "" if it is invalid.
 func publicKey(certPEM string) string {
 	block, _ := pem.Decode([]byte(certPEM))
-	cert, err := x509.ParseCertificate(orZero(block).Bytes)
+	cert, err := x509.ParseCertificate(configentry.OrZero(block).Bytes)
 	if err != nil {
 		return ""
 	}

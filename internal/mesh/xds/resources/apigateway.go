@@ -54,7 +54,7 @@ func checkAPIListener(l *proxystate.APIListener) error {
 		}
 	}
 	switch {
-	case hasProviders(orZero(l.Default).JWT) || hasProviders(orZero(l.Override).JWT):
+	case hasProviders(configentry.OrZero(l.Default).JWT) || hasProviders(configentry.OrZero(l.Override).JWT):
 		return errors.New("JWT policies are not supported on API gateways")
 	case len(l.Certificates) == 0 && (l.TLS.MinVersion != "" || l.TLS.MaxVersion != "" || len(l.TLS.CipherSuites) > 0):
 		return errors.New("it has TLS options but no certificate")
@@ -64,7 +64,9 @@ func checkAPIListener(l *proxystate.APIListener) error {
 	return nil
 }
 
-func hasProviders(jwt *configentry.JWTRequirement) bool { return len(orZero(jwt).Providers) > 0 }
+func hasProviders(jwt *configentry.JWTRequirement) bool {
+	return len(configentry.OrZero(jwt).Providers) > 0
+}
 
 func canSharePort(listeners []*proxystate.APIListener) bool {
 	a := listeners[0]
@@ -90,7 +92,8 @@ func (g apiGateway) addHTTPListener(listeners []*proxystate.APIListener) {
 	name := strconv.Itoa(first.Port)
 	g.addRoutes(name, g.virtualHosts(listeners)...)
 	m := g.httpManager(apiStatPrefix(first, "ingress_upstream_"+name), first.Protocol)
-	m.MaxRequestHeadersKb = cmp.Or(g.atMost("MaxRequestHeadersKB", positiveUint32(orZero(first.MaxRequestHeadersKB)), maxRequestHeadersKB), m.MaxRequestHeadersKb)
+	m.MaxRequestHeadersKb = cmp.Or(g.atMost("MaxRequestHeadersKB", positiveUint32(configentry.OrZero(first.MaxRequestHeadersKB)), maxRequestHeadersKB),
+		m.MaxRequestHeadersKb)
 	if g.config.EnvoyAPIGatewayNormalizeRequests {
 		g.normalizeRequests(m)
 	}

@@ -138,10 +138,10 @@ func (g apiGateway) ruleRoute(hostname string, rule *configentry.HTTPRule) *rout
 	default:
 		route = g.splitRoute(services)
 	}
-	retry := orZero(cmp.Or(only.Filters.RetryFilter, rule.Filters.RetryFilter))
-	timeout := orZero(cmp.Or(only.Filters.TimeoutFilter, rule.Filters.TimeoutFilter))
+	retry := configentry.OrZero(cmp.Or(only.Filters.RetryFilter, rule.Filters.RetryFilter))
+	timeout := configentry.OrZero(cmp.Or(only.Filters.TimeoutFilter, rule.Filters.TimeoutFilter))
 	applyDestination(route, &configentry.RouteDestination{
-		PrefixRewrite:         orZero(cmp.Or(only.Filters.URLRewrite, rule.Filters.URLRewrite)).Path,
+		PrefixRewrite:         configentry.OrZero(cmp.Or(only.Filters.URLRewrite, rule.Filters.URLRewrite)).Path,
 		RequestTimeout:        catalog.Duration(timeout.RequestTimeout),
 		IdleTimeout:           catalog.Duration(timeout.IdleTimeout),
 		NumRetries:            retry.NumRetries,

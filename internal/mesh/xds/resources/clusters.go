@@ -81,14 +81,14 @@ func (g *generator) useGatewayDNS(c *clusterv3.Cluster, endpoints []*endpointv3.
 }
 
 func (g *generator) setLoadBalancer(c *clusterv3.Cluster, lb *configentry.LoadBalancer) {
-	switch orZero(lb).Policy {
+	switch configentry.OrZero(lb).Policy {
 	case "random":
 		c.LbPolicy = clusterv3.Cluster_RANDOM
 	case "maglev":
 		c.LbPolicy = clusterv3.Cluster_MAGLEV
 	case "least_request":
 		c.LbPolicy = clusterv3.Cluster_LEAST_REQUEST
-		if count := orZero(lb.LeastRequestConfig).ChoiceCount; count >= 2 { // Envoy's minimum and default
+		if count := configentry.OrZero(lb.LeastRequestConfig).ChoiceCount; count >= 2 { // Envoy's minimum and default
 			c.LbConfig = &clusterv3.Cluster_LeastRequestLbConfig_{
 				LeastRequestLbConfig: &clusterv3.Cluster_LeastRequestLbConfig{ChoiceCount: wrapperspb.UInt32(count)},
 			}
@@ -113,7 +113,7 @@ func (g *generator) setLoadBalancer(c *clusterv3.Cluster, lb *configentry.LoadBa
 }
 
 func circuitBreakers(limits *configentry.Limits) *clusterv3.CircuitBreakers {
-	if orZero(limits) == (configentry.Limits{}) {
+	if configentry.OrZero(limits) == (configentry.Limits{}) {
 		return &clusterv3.CircuitBreakers{}
 	}
 	return &clusterv3.CircuitBreakers{Thresholds: []*clusterv3.CircuitBreakers_Thresholds{{
@@ -124,13 +124,13 @@ func circuitBreakers(limits *configentry.Limits) *clusterv3.CircuitBreakers {
 }
 
 func (g *generator) outlierDetection(check *configentry.PassiveHealth) *clusterv3.OutlierDetection {
-	p := orZero(check)
+	p := configentry.OrZero(check)
 	return &clusterv3.OutlierDetection{
 		Interval:                 optionalTimeout(max(p.Interval, 0)),
 		Consecutive_5Xx:          positiveUint32(p.MaxFailures),
 		EnforcingConsecutive_5Xx: g.atMost("enforcing_consecutive_5xx", optionalUint32(p.EnforcingConsecutive5xx), 100),
 		MaxEjectionPercent:       g.atMost("max_ejection_percent", optionalUint32(p.MaxEjectionPercent), 100),
-		BaseEjectionTime:         optionalTimeout(max(orZero(p.BaseEjectionTime), 0)),
+		BaseEjectionTime:         optionalTimeout(max(configentry.OrZero(p.BaseEjectionTime), 0)),
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 )
 
@@ -73,7 +74,7 @@ func instanceAddress(e *catalog.Entry, wan bool) (host string, port int) {
 
 // healthAndWeight reports an instance of weight zero as unhealthy, because Envoy's minimum weight is one.
 func healthAndWeight(e *catalog.Entry, onlyPassing bool) (corev3.HealthStatus, *wrapperspb.UInt32Value) {
-	weights := cmp.Or(orZero(e.Service.Weights), catalog.Weights{Passing: 1, Warning: 1})
+	weights := cmp.Or(configentry.OrZero(e.Service.Weights), catalog.Weights{Passing: 1, Warning: 1})
 	healthy, weight := true, weights.Passing
 	for _, check := range e.Checks {
 		switch check.Status {

@@ -15,6 +15,8 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"lictor/internal/mesh/configentry"
 )
 
 const maxRequestHeadersKB = 8192
@@ -68,7 +70,7 @@ func useRoutes(m *hcmv3.HttpConnectionManager, name, hostName string, routes ...
 
 // forwardClientCert enables the x-forwarded-client-cert header unless the mesh entry forbids it, and reports whether it did.
 func (g *generator) forwardClientCert(m *hcmv3.HttpConnectionManager) bool {
-	if orZero(g.snap.Mesh.HTTP).SanitizeXForwardedClientCert {
+	if configentry.OrZero(g.snap.Mesh.HTTP).SanitizeXForwardedClientCert {
 		return false
 	}
 	m.ForwardClientCertDetails = hcmv3.HttpConnectionManager_APPEND_FORWARD
@@ -98,7 +100,7 @@ func clientMetadataFilter() *hcmv3.HttpFilter {
 
 // normalizeRequests applies the mesh entry's request normalization, on which L7 intentions rely.
 func (g *generator) normalizeRequests(m *hcmv3.HttpConnectionManager) {
-	n := orZero(orZero(orZero(g.snap.Mesh.HTTP).Incoming).RequestNormalization)
+	n := configentry.OrZero(configentry.OrZero(configentry.OrZero(g.snap.Mesh.HTTP).Incoming).RequestNormalization)
 	if !n.InsecureDisablePathNormalization {
 		m.NormalizePath = wrapperspb.Bool(true)
 	}

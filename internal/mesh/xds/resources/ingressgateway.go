@@ -26,7 +26,7 @@ type ingressGateway struct{ *gateway }
 func (g ingressGateway) build() {
 	for _, l := range g.snap.Ingress.Listeners {
 		for _, s := range l.Services {
-			g.addChain(s.Upstream, ingressLimits(orZero(g.snap.Ingress.Defaults), &s.IngressService))
+			g.addChain(s.Upstream, ingressLimits(configentry.OrZero(g.snap.Ingress.Defaults), &s.IngressService))
 		}
 		if g.endpointsOnly {
 			continue
@@ -49,7 +49,7 @@ func ingressLimits(defaults configentry.IngressDefaults, s *configentry.IngressS
 		}
 		return nil
 	}
-	own, base := orZero(s.PassiveHealthCheck), orZero(defaults.PassiveHealthCheck)
+	own, base := configentry.OrZero(s.PassiveHealthCheck), configentry.OrZero(defaults.PassiveHealthCheck)
 	return upstreamConfig{
 		Limits: &configentry.Limits{
 			MaxConnections:        limit(s.MaxConnections, defaults.MaxConnections),
@@ -69,7 +69,7 @@ func ingressLimits(defaults configentry.IngressDefaults, s *configentry.IngressS
 func (g ingressGateway) addTCPListener(l *proxystate.IngressListener) (err error) {
 	s := l.Services[0]
 	chain := filterChain(nil, g.tcpProxy(chainStatPrefix(s.Upstream.Chain), g.chainCluster(s.Upstream.Chain)))
-	if chain.TransportSocket, err = g.listenerTLS(l, orZero(s.TLS).SDS); err != nil {
+	if chain.TransportSocket, err = g.listenerTLS(l, configentry.OrZero(s.TLS).SDS); err != nil {
 		return err
 	}
 	g.addEdgeListeners(s.Name, l.Port, false, chain)
@@ -82,7 +82,7 @@ func (g ingressGateway) addHTTPListener(l *proxystate.IngressListener) (err erro
 	var shared []proxystate.IngressService
 	claimed := nameSet{}
 	for _, s := range l.Services {
-		if orZero(s.TLS).SDS == nil {
+		if configentry.OrZero(s.TLS).SDS == nil {
 			shared = append(shared, s)
 			continue
 		}
@@ -132,7 +132,7 @@ func (g ingressGateway) hostRouter(l *proxystate.IngressListener, name string, s
 
 // listenerTLS merges the TLS settings of the gateway, a listener and a service. It returns nil for plaintext.
 func (g ingressGateway) listenerTLS(l *proxystate.IngressListener, service *configentry.SDS) (*corev3.TransportSocket, error) {
-	listener, base := orZero(l.TLS), g.snap.Ingress.TLS
+	listener, base := configentry.OrZero(l.TLS), g.snap.Ingress.TLS
 	params := &configentry.TLSRange{
 		TLSMinVersion: cmp.Or(listener.TLSMinVersion, base.TLSMinVersion),
 		TLSMaxVersion: cmp.Or(listener.TLSMaxVersion, base.TLSMaxVersion),
@@ -141,13 +141,13 @@ func (g ingressGateway) listenerTLS(l *proxystate.IngressListener, service *conf
 	if len(params.CipherSuites) == 0 && params.TLSMinVersion != "TLSv1_3" { // TLS 1.3 has fixed cipher suites
 		params.CipherSuites = base.CipherSuites
 	}
-	cluster := cmp.Or(orZero(service).ClusterName, orZero(listener.SDS).ClusterName, orZero(base.SDS).ClusterName)
-	resource := cmp.Or(orZero(service).CertResource, orZero(listener.SDS).CertResource, orZero(base.SDS).CertResource)
+	cluster := cmp.Or(configentry.OrZero(service).ClusterName, configentry.OrZero(listener.SDS).ClusterName, configentry.OrZero(base.SDS).ClusterName)
+	resource := cmp.Or(configentry.OrZero(service).CertResource, configentry.OrZero(listener.SDS).CertResource, configentry.OrZero(base.SDS).CertResource)
 	var common *tlsv3.CommonTlsContext
 	switch {
 	case cluster != "" && resource != "":
 		common = &tlsv3.CommonTlsContext{TlsParams: g.tlsParams(params), TlsCertificateSdsSecretConfigs: []*tlsv3.SdsSecretConfig{sdsSecret(cluster, resource)}}
-	case resource != "" || service != nil || orZero(listener.SDS).ClusterName != "":
+	case resource != "" || service != nil || configentry.OrZero(listener.SDS).ClusterName != "":
 		return nil, errors.New("TLS.SDS needs both ClusterName and CertResource")
 	case listener.Enabled || base.Enabled:
 		common = g.commonTLS(g.snap.Leaf, params)

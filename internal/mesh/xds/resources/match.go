@@ -13,7 +13,7 @@ import (
 
 // routeMatch converts the match criteria of a service-router route. Nil matches all requests.
 func routeMatch(criteria *configentry.HTTPMatch) *routev3.RouteMatch {
-	h, match := orZero(criteria), &routev3.RouteMatch{}
+	h, match := configentry.OrZero(criteria), &routev3.RouteMatch{}
 	switch {
 	case h.PathExact != "":
 		match.PathSpecifier = &routev3.RouteMatch_Path{Path: h.PathExact}

@@ -6,6 +6,7 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	sniclusterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/sni_cluster/v3"
 
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 )
 
@@ -17,7 +18,7 @@ func (g meshGateway) build() {
 	for _, s := range state.Services {
 		for _, subset := range s.Subsets {
 			c := g.subsetCluster(&s, subset.Name)
-			if policy := orZero(s.Resolver.LoadBalancer).Policy; policy != "ring_hash" && policy != "maglev" { // it cannot see requests
+			if policy := configentry.OrZero(s.Resolver.LoadBalancer).Policy; policy != "ring_hash" && policy != "maglev" { // it cannot see requests
 				g.setLoadBalancer(c, s.Resolver.LoadBalancer)
 			}
 			g.addLimitedCluster(c, subset.Instances, subset.OnlyPassing)

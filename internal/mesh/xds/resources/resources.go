@@ -4,7 +4,6 @@ package resources
 
 import (
 	"fmt"
-	"slices"
 
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -18,6 +17,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
+	"lictor/internal/mesh/routebinding"
 )
 
 // A Set is the Envoy configuration of one proxy. Each list is sorted by name. Resources may share nested messages.
@@ -85,16 +85,9 @@ func (g *generator) generate() (Set, error) {
 }
 
 func (g *generator) warnf(format string, args ...any) {
-	g.set.Warnings = appendNew(g.set.Warnings, fmt.Sprintf(format, args...))
+	g.set.Warnings = routebinding.AppendUnique(g.set.Warnings, fmt.Sprintf(format, args...))
 }
 
 func (g *generator) errorf(format string, args ...any) {
-	g.set.Errors = appendNew(g.set.Errors, fmt.Sprintf(format, args...))
-}
-
-func appendNew(all []string, text string) []string {
-	if slices.Contains(all, text) {
-		return all
-	}
-	return append(all, text)
+	g.set.Errors = routebinding.AppendUnique(g.set.Errors, fmt.Sprintf(format, args...))
 }

@@ -47,7 +47,7 @@ func (g *generator) chainRoutes(chain *discoverychain.Chain) []*routev3.Route {
 	var routes []*routev3.Route
 	for _, r := range start.Routes {
 		route := g.nodeRoute(chain, chain.Nodes[r.NextNode])
-		route.Match = routeMatch(orZero(r.Definition.Match).HTTP)
+		route.Match = routeMatch(configentry.OrZero(r.Definition.Match).HTTP)
 		applyDestination(route, r.Definition.Destination)
 		routes = append(routes, route)
 	}
@@ -68,8 +68,8 @@ func (g *generator) nodeRoute(chain *discoverychain.Chain, node *discoverychain.
 			Name:   g.resolverCluster(chain, chain.Nodes[split.NextNode]),
 			Weight: wrapperspb.UInt32(uint32(math.Round(float64(split.Weight) * 100))),
 		}
-		c.RequestHeadersToAdd, c.RequestHeadersToRemove = headerChanges(orZero(split.Definition).RequestHeaders)
-		c.ResponseHeadersToAdd, c.ResponseHeadersToRemove = headerChanges(orZero(split.Definition).ResponseHeaders)
+		c.RequestHeadersToAdd, c.RequestHeadersToRemove = headerChanges(configentry.OrZero(split.Definition).RequestHeaders)
+		c.ResponseHeadersToAdd, c.ResponseHeadersToRemove = headerChanges(configentry.OrZero(split.Definition).ResponseHeaders)
 		weighted.Clusters = append(weighted.Clusters, c)
 	}
 	action.ClusterSpecifier = &routev3.RouteAction_WeightedClusters{WeightedClusters: weighted}
@@ -119,7 +119,7 @@ func headerChanges(h *configentry.HeaderChanges) (add []*corev3.HeaderValueOptio
 }
 
 func hashPolicies(lb *configentry.LoadBalancer) (all []*routev3.RouteAction_HashPolicy) {
-	for _, h := range orZero(lb).HashPolicies {
+	for _, h := range configentry.OrZero(lb).HashPolicies {
 		policy := &routev3.RouteAction_HashPolicy{Terminal: h.Terminal}
 		switch {
 		case h.SourceIP:
@@ -133,7 +133,7 @@ func hashPolicies(lb *configentry.LoadBalancer) (all []*routev3.RouteAction_Hash
 				QueryParameter: &routev3.RouteAction_HashPolicy_QueryParameter{Name: h.FieldValue},
 			}
 		case h.Field == "cookie":
-			config := orZero(h.CookieConfig)
+			config := configentry.OrZero(h.CookieConfig)
 			cookie := &routev3.RouteAction_HashPolicy_Cookie{Name: h.FieldValue, Path: config.Path, Ttl: optionalTimeout(config.TTL)}
 			if config.Session {
 				cookie.Ttl = durationpb.New(0)

@@ -113,7 +113,7 @@ func (g terminatingGateway) filters(s *proxystate.LinkedService, cluster string)
 	m := g.httpManager(statPrefix, protocol, rbac...)
 	g.useRDS(m, cluster)
 	g.forwardClientCert(m)
-	if orZero(orZero(g.snap.Mesh.HTTP).Incoming).RequestNormalization != nil || slices.ContainsFunc(s.Intentions, matchesPaths) {
+	if configentry.OrZero(configentry.OrZero(g.snap.Mesh.HTTP).Incoming).RequestNormalization != nil || slices.ContainsFunc(s.Intentions, matchesPaths) {
 		g.normalizeRequests(m)
 	}
 	return []*listenerv3.Filter{managerFilter(m)}, nil

@@ -40,7 +40,9 @@ func (g *generator) tlsParams(r *configentry.TLSRange) *tlsv3.TlsParameters {
 	return params
 }
 
-func (g *generator) incomingTLS() *configentry.TLSRange { return orZero(g.snap.Mesh.TLS).Incoming }
+func (g *generator) incomingTLS() *configentry.TLSRange {
+	return configentry.OrZero(g.snap.Mesh.TLS).Incoming
+}
 
 // commonTLS presents a leaf certificate and trusts all CA roots of the mesh.
 func (g *generator) commonTLS(leaf *ca.Leaf, r *configentry.TLSRange) *tlsv3.CommonTlsContext {
@@ -64,7 +66,7 @@ func terminatedPEM(text string) string { return strings.TrimSuffix(text, "\n") +
 
 // upstreamTLS configures mutual TLS to a server that must present one of the SPIFFE IDs.
 func (g *generator) upstreamTLS(sni string, ids []string) *corev3.TransportSocket {
-	common := g.commonTLS(g.snap.Leaf, orZero(g.snap.Mesh.TLS).Outgoing)
+	common := g.commonTLS(g.snap.Leaf, configentry.OrZero(g.snap.Mesh.TLS).Outgoing)
 	validation := common.GetValidationContext()
 	for _, id := range ids {
 		validation.MatchTypedSubjectAltNames = append(validation.MatchTypedSubjectAltNames,

@@ -10,6 +10,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 )
 
@@ -45,7 +46,7 @@ func (g *generator) addOutboundListener() {
 			g.addPassthrough(u)
 		}
 	}
-	port := cmp.Or(orZero(g.snap.Service.Proxy.TransparentProxy).OutboundListenerPort, defaultOutboundPort)
+	port := cmp.Or(configentry.OrZero(g.snap.Service.Proxy.TransparentProxy).OutboundListenerPort, defaultOutboundPort)
 	l := g.listener("outbound_listener", loopbackAddress, port, corev3.TrafficDirection_OUTBOUND)
 	if g.isIPv6() && g.require(sinceAdditionalAddresses, "the outbound listener on ::1") { // virtual IPs are IPv4 on IPv6 nodes too
 		l.AdditionalAddresses = []*listenerv3.AdditionalAddress{{Address: socketAddress("::1", port)}}

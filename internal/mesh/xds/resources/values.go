@@ -111,10 +111,3 @@ func optionalTimeout[T ~int64](d T) *durationpb.Duration {
 	}
 	return durationpb.New(time.Duration(max(d, 0)))
 }
-
-func orZero[T any](p *T) (value T) {
-	if p != nil {
-		value = *p
-	}
-	return value
-}
