@@ -61,12 +61,11 @@ func (p peer) conflictsWith(q peer) bool {
 // memberlist calls NotifyAlive with its locks held, so admission cannot query memberlist and keeps its own member table, which the
 // event pump updates. NotifyMerge is called without locks and may therefore run hasClone.
 type admission struct {
-	kind          Kind
-	name          string
-	transport     Transport     // this agent's setting
-	serverTimeout time.Duration // reconnect timeout for servers
-	log           *slog.Logger
-	conflictLog   *ratelimit.Throttle
+	kind        Kind
+	name        string
+	transport   Transport // this agent's setting
+	log         *slog.Logger
+	conflictLog *ratelimit.Throttle
 	// moved signals that other members list this agent at another address.
 	moved chan struct{}
 	// hasClone reports whether another agent with this agent's name responds at addr. It is set before serf starts. Nil disables
@@ -97,7 +96,7 @@ type admission struct {
 
 func newAdmission(cfg *Config, log *slog.Logger) *admission {
 	a := &admission{
-		kind: cfg.Kind, name: cfg.memberName(), transport: cfg.Transport, serverTimeout: cfg.ReconnectTimeoutServers, log: log, tags: cfg.Tags,
+		kind: cfg.Kind, name: cfg.memberName(), transport: cfg.Transport, log: log, tags: cfg.Tags,
 		moved: make(chan struct{}, 1), refusesDatacenter: cfg.RefusesDatacenter,
 		alive: map[string]peer{}, nameByID: map[string]string{}, conflictLog: ratelimit.NewThrottle(conflictLogInterval),
 		members:  map[string]Member{},
@@ -305,18 +304,13 @@ func (a *admission) logConflict(name string, current, claim peer) {
 		"name", name, "self", name == a.name, "holder", current.String(), "claimant", claim.String())
 }
 
-// ReconnectTimeout implements serf.ReconnectTimeoutOverrider. A failed member's own timeout takes precedence over the timeout for
-// servers, and that over the default.
+// ReconnectTimeout implements serf.ReconnectTimeoutOverrider. A failed member's own timeout takes precedence over the default.
 func (a *admission) ReconnectTimeout(m *serf.Member, timeout time.Duration) time.Duration {
 	if m.Status != serf.StatusFailed {
 		return timeout
 	}
-	tags, _ := ParseTags(m.Tags)
-	switch {
-	case tags.ReconnectTimeout > 0:
+	if tags, _ := ParseTags(m.Tags); tags.ReconnectTimeout > 0 {
 		return tags.ReconnectTimeout
-	case tags.Server && a.serverTimeout > 0:
-		return a.serverTimeout
 	}
 	return timeout
 }

@@ -19,23 +19,6 @@ func TestMemberAdvertisesReconnectTimeout(t *testing.T) {
 	})
 }
 
-func TestServerReconnectTimeout(t *testing.T) {
-	simulate(t, func(s *sim) {
-		a := s.start(1, func(c *Config) { c.ReconnectTimeout, c.ReconnectTimeoutServers = 2*time.Minute, time.Hour })
-		client, server := s.start(2, nil), s.start(3, func(c *Config) { c.Tags = serverTags() })
-		s.join(client, 1)
-		s.join(server, 1)
-		client.Stop()
-		server.Stop()
-		s.until(5*time.Minute, "the client is reaped", func() bool { return statusOf(a, "node2") == StatusNone })
-		time.Sleep(50 * time.Minute)
-		if got := statusOf(a, "node3"); got != StatusFailed {
-			t.Errorf("the server is %v", got)
-		}
-		s.until(20*time.Minute, "the server is reaped", func() bool { return a.NumMembers() == 1 })
-	})
-}
-
 func TestLogsAreRateLimited(t *testing.T) {
 	var out lockedBuffer
 	l := newLogBridge(slog.New(slog.NewTextHandler(&out, nil)))

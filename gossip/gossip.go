@@ -85,10 +85,9 @@ type Config struct {
 	RetryJoin []string
 	// RejoinAfterLeave rejoins from the snapshot even after a graceful leave.
 	RejoinAfterLeave bool
-	// ReconnectTimeout is how long a failed member is retried before it is reaped; 0 means DefaultReconnectTimeout. A nonzero
-	// ReconnectTimeoutServers overrides it for servers. A member's own Tags.ReconnectTimeout overrides both.
-	ReconnectTimeout        time.Duration
-	ReconnectTimeoutServers time.Duration
+	// ReconnectTimeout is how long a failed member is retried before it is reaped; 0 means DefaultReconnectTimeout.
+	// A member's own Tags.ReconnectTimeout overrides it.
+	ReconnectTimeout time.Duration
 
 	Encryption         Encryption
 	Tuning             Tuning
@@ -193,14 +192,6 @@ func (c *Config) keyringPath() string {
 	return filepath.Join(c.DataDir, "serf", c.Kind.fileName()+".keyring")
 }
 
-// shortestReconnect returns the shortest locally configured reconnect timeout.
-func (c *Config) shortestReconnect() time.Duration {
-	if c.ReconnectTimeoutServers > 0 {
-		return min(c.ReconnectTimeout, c.ReconnectTimeoutServers)
-	}
-	return c.ReconnectTimeout
-}
-
 func (c *Config) validate() error {
 	if c.NodeName == "" {
 		return errors.New("node name must not be empty")
@@ -232,7 +223,7 @@ func (c *Config) validate() error {
 	}
 	t := c.Tuning
 	if t.GossipNodes < 0 || t.GossipInterval < 0 || t.ProbeInterval < 0 || t.ProbeTimeout < 0 ||
-		t.SuspicionMult < 0 || t.RetransmitMult < 0 || c.ReconnectTimeout < 0 || c.ReconnectTimeoutServers < 0 {
+		t.SuspicionMult < 0 || t.RetransmitMult < 0 || c.ReconnectTimeout < 0 {
 		return errors.New("gossip timing must not be negative")
 	}
 	return nil

@@ -86,7 +86,7 @@ func (p *Pool) missingAddresses() map[string]string {
 // members, they count only until the reconnect timeout, measured from startup, although a lone agent keeps trying after that.
 func (p *Pool) Missing() map[string]bool {
 	_, err := p.running()
-	if err != nil || time.Since(p.startTime) >= max(p.cfg.ReconnectTimeout, p.cfg.ReconnectTimeoutServers) {
+	if err != nil || time.Since(p.startTime) >= p.cfg.ReconnectTimeout {
 		return nil
 	}
 	missing := map[string]bool{}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
@@ -151,9 +152,9 @@ func TestGaugesAreReportedOnlyWhileLeading(t *testing.T) {
 		expect := func(series string, want bool) {
 			p.Helper()
 			advance(2 * defaultWait)
-			var text strings.Builder
-			p.check(metrics.WritePrometheus(&text))
-			if got := strings.Contains(text.String(), "consul_leader_replication_"+series); got != want {
+			response := httptest.NewRecorder()
+			metrics.Prometheus().ServeHTTP(response, httptest.NewRequest("GET", "/metrics", nil))
+			if got := strings.Contains(response.Body.String(), "consul_leader_replication_"+series); got != want {
 				p.Errorf("series %q reported: got %t, want %t", series, got, want)
 			}
 		}

@@ -196,8 +196,8 @@ func TestSlowSubscriberDropsLinesWithoutBlocking(t *testing.T) {
 		for i := range 600 {
 			l.Slog().Info("x", "n", i)
 		}
-		if s.Dropped() != 600-512 {
-			t.Errorf("dropped %d", s.Dropped())
+		if n := len(s.Lines()); n != 512 {
+			t.Fatalf("%d lines are buffered, want 512", n)
 		}
 		for range 512 {
 			<-s.Lines()

@@ -3,7 +3,6 @@ package logging
 import (
 	"log/slog"
 	"slices"
-	"sync/atomic"
 )
 
 // subscriptionBuffer is the number of lines buffered per subscriber.
@@ -11,11 +10,10 @@ const subscriptionBuffer = 512
 
 // Subscription is a live stream of log lines with its own level.
 type Subscription struct {
-	logger  *Logger
-	level   slog.Level
-	json    bool
-	lines   chan []byte
-	dropped atomic.Uint64
+	logger *Logger
+	level  slog.Level
+	json   bool
+	lines  chan []byte
 }
 
 // Subscribe streams lines at or above level as text or JSON, regardless of the configured level and format. A slow subscriber loses
@@ -33,9 +31,6 @@ func (l *Logger) Subscribe(level slog.Level, json bool) *Subscription {
 // Lines returns the channel of newline-terminated lines. It is never closed. The receiver must not modify the bytes.
 func (s *Subscription) Lines() <-chan []byte { return s.lines }
 
-// Dropped returns the number of lines dropped because the buffer was full.
-func (s *Subscription) Dropped() uint64 { return s.dropped.Load() }
-
 // Close ends the subscription. It is idempotent.
 func (s *Subscription) Close() {
 	l := s.logger
@@ -50,6 +45,5 @@ func (s *Subscription) offer(line []byte) {
 	select {
 	case s.lines <- line:
 	default:
-		s.dropped.Add(1)
 	}
 }

@@ -1,7 +1,7 @@
 package telemetry_test
 
 import (
-	"io"
+	"net/http/httptest"
 	"strconv"
 	"testing"
 
@@ -95,9 +95,7 @@ func busyRegistry(b *testing.B) *telemetry.Registry {
 func BenchmarkScrape(b *testing.B) {
 	r := busyRegistry(b)
 	for b.Loop() {
-		if err := r.WritePrometheus(io.Discard); err != nil {
-			b.Fatal(err)
-		}
+		r.Prometheus().ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/metrics", nil))
 	}
 }
 

@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -62,11 +63,9 @@ func TestInvalidDeclarations(t *testing.T) {
 // helpOf returns the HELP text of a Prometheus name as it is sent.
 func helpOf(t *testing.T, r *Registry, name string) string {
 	t.Helper()
-	var out strings.Builder
-	if err := r.WritePrometheus(&out); err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(out.String(), "# HELP "+name+" ")
+	response := httptest.NewRecorder()
+	r.Prometheus().ServeHTTP(response, httptest.NewRequest("GET", "/metrics", nil))
+	_, rest, _ := strings.Cut(response.Body.String(), "# HELP "+name+" ")
 	help, _, _ := strings.Cut(rest, "\n")
 	return help
 }

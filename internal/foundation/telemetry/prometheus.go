@@ -1,8 +1,6 @@
 package telemetry
 
 import (
-	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -10,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"github.com/prometheus/common/expfmt"
 )
 
 // exporter is a prometheus.Collector that reads the Registry on each scrape and stores no series itself.
@@ -40,20 +37,6 @@ func (r *Registry) Prometheus() http.Handler {
 		ErrorHandling:      promhttp.ContinueOnError,
 		DisableCompression: true,
 	})
-}
-
-// WritePrometheus writes the metrics in the Prometheus text format.
-func (r *Registry) WritePrometheus(w io.Writer) error {
-	families, err := r.exporter.registry.Gather()
-	if len(families) == 0 && err != nil {
-		return fmt.Errorf("gather metrics: %w", err)
-	}
-	for _, f := range families {
-		if _, err := expfmt.MetricFamilyToText(w, f); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Describe sends nothing, because metric names are not known in advance.

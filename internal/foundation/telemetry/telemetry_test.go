@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -40,11 +41,9 @@ func newRegistry(t *testing.T, change func(*telemetry.Config)) *telemetry.Regist
 
 func scrape(t *testing.T, r *telemetry.Registry) string {
 	t.Helper()
-	var out bytes.Buffer
-	if err := r.WritePrometheus(&out); err != nil {
-		t.Fatal(err)
-	}
-	return out.String()
+	response := httptest.NewRecorder()
+	r.Prometheus().ServeHTTP(response, httptest.NewRequest("GET", "/metrics", nil))
+	return response.Body.String()
 }
 
 func wantLines(t *testing.T, got string, lines ...string) {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -56,11 +57,9 @@ func canaryRequest() *Request {
 
 func scrape(t *testing.T, o *Observer) string {
 	t.Helper()
-	var text strings.Builder
-	if err := o.metrics.registry.WritePrometheus(&text); err != nil {
-		t.Fatal(err)
-	}
-	return text.String()
+	response := httptest.NewRecorder()
+	o.metrics.registry.Prometheus().ServeHTTP(response, httptest.NewRequest("GET", "/metrics", nil))
+	return response.Body.String()
 }
 
 func wantLines(t *testing.T, text string, lines ...string) {
