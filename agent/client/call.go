@@ -13,9 +13,7 @@ func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args, re
 	if !ok {
 		return rpc.Unknown("method", method)
 	}
-	buffer := rpc.BufferFor(args)
-	defer buffer.Release()
-	body, err := rpc.Append(buffer.Space(), args)
+	body, err := rpc.Append(nil, args)
 	if err != nil {
 		return err
 	}

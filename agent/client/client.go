@@ -98,9 +98,7 @@ func (c *Client) Fetch(ctx context.Context, q *view.Request) (*view.Response, er
 	if err := c.Router.Admit(q.Header); err != nil {
 		return nil, err
 	}
-	buffer := rpc.BufferFor(q)
-	defer buffer.Release()
-	args, err := q.MarshalMsg(buffer.Space())
+	args, err := q.MarshalMsg(nil)
 	if err != nil {
 		return nil, err
 	}

@@ -258,10 +258,7 @@ func (c *serverConn) addArgsLocked(call *serverCall, args []byte, more bool) err
 		call.parts.add(args)
 		return nil
 	}
-	if call.stream == nil { // a stream would hold the buffer for long
-		call.args = NewBuffer(call.size)
-	}
-	call.request.Args = call.parts.complete(call.args.Space(), args)
+	call.request.Args = call.parts.complete(args)
 	call.started = true
 	c.running.Add(1)
 	c.server.workers.serve(call)
