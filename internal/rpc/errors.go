@@ -102,22 +102,21 @@ func appendShortString(b []byte, s string) []byte {
 }
 
 func parseWireError(b []byte, version uint16) (e wireError, err error) {
-	var n interner
-	code, b, err := n.cutString(b, 1)
+	code, b, err := cutString(b, 1)
 	if err != nil {
 		return e, err
 	}
 	e.code = cmp.Or(Code(code), Internal)
 	if version < versionReason {
-		e.cause, b, err = n.cutString(b, 2)
+		e.cause, b, err = cutString(b, 2)
 		e.text = string(b)
 		return e, err
 	}
-	kind, b, err := n.cutString(b, 1)
+	kind, b, err := cutString(b, 1)
 	if err != nil {
 		return e, err
 	}
-	e.subject, b, err = n.cutString(b, 1)
+	e.subject, b, err = cutString(b, 1)
 	if err != nil {
 		return e, err
 	}

@@ -40,20 +40,3 @@ func TestFrameReader(t *testing.T) {
 		}
 	}
 }
-
-func TestInternerIsBounded(t *testing.T) {
-	var n interner
-	for i := range 10_000 {
-		b := []byte{2, byte(i), byte(i >> 8), 'x'}
-		s, rest, err := n.cutString(b, 1)
-		if err != nil || s != string(b[1:3]) || string(rest) != "x" {
-			t.Fatalf("%q, %q, %v", s, rest, err)
-		}
-	}
-	if len(n.cache) > maxInterned {
-		t.Errorf("%d strings are cached", len(n.cache))
-	}
-	if s, _, err := n.cutString(append([]byte{1, 0}, bytes.Repeat([]byte{'t'}, 256)...), 2); err != nil || len(s) != 256 {
-		t.Errorf("%d bytes, %v", len(s), err)
-	}
-}

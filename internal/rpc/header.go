@@ -150,7 +150,7 @@ func (h *requestHeader) append(b []byte) []byte {
 }
 
 // parseRequestHeader returns the header and the arguments that follow it.
-func parseRequestHeader(b []byte, n *interner) (h requestHeader, args []byte, err error) {
+func parseRequestHeader(b []byte) (h requestHeader, args []byte, err error) {
 	if len(b) < fixedHeaderSize {
 		return h, nil, errTruncatedHeader
 	}
@@ -166,32 +166,24 @@ func parseRequestHeader(b []byte, n *interner) (h requestHeader, args []byte, er
 	h.Direct, h.Hops = flags&flagDirect != 0, flags>>shiftHops&MaxHops
 	h.Agent, h.Diagnosis, h.Repeat = flags&flagAgent != 0, flags&flagDiagnosis != 0, flags&flagRepeat != 0
 	b = b[fixedHeaderSize:]
-	if h.method, b, err = n.cutString(b, 1); err != nil {
+	if h.method, b, err = cutString(b, 1); err != nil {
 		return h, nil, err
 	}
-	if h.Datacenter, b, err = n.cutString(b, 1); err != nil {
+	if h.Datacenter, b, err = cutString(b, 1); err != nil {
 		return h, nil, err
 	}
-	if h.Token, b, err = n.cutString(b, 2); err != nil || flags&flagCaller == 0 {
+	if h.Token, b, err = cutString(b, 2); err != nil || flags&flagCaller == 0 {
 		return h, b, err
 	}
-	if h.Source, b, err = n.cutString(b, 1); err != nil {
+	if h.Source, b, err = cutString(b, 1); err != nil {
 		return h, nil, err
 	}
-	h.Note, b, err = n.cutString(b, 2)
+	h.Note, b, err = cutString(b, 2)
 	return h, b, err
 }
 
-// An interner caches the strings of a connection's request headers, which rarely differ, to avoid allocating them for each call.
-type interner struct{ cache map[string]string }
-
-const (
-	maxInterned       = 256 // the cache is cleared at this size
-	maxInternedLength = 256 // longer strings are not cached
-)
-
 // cutString returns the string at the start of b, which has a length prefix of lengthBytes bytes, and the remaining bytes.
-func (n *interner) cutString(b []byte, lengthBytes int) (string, []byte, error) {
+func cutString(b []byte, lengthBytes int) (string, []byte, error) {
 	if len(b) < lengthBytes {
 		return "", nil, errTruncatedHeader
 	}
@@ -203,20 +195,5 @@ func (n *interner) cutString(b []byte, lengthBytes int) (string, []byte, error) 
 	if length > len(b) || length > maxToken {
 		return "", nil, errTruncatedHeader
 	}
-	return n.intern(b[:length]), b[length:], nil
-}
-
-func (n *interner) intern(b []byte) string {
-	if len(b) > maxInternedLength {
-		return string(b)
-	}
-	if s, ok := n.cache[string(b)]; ok {
-		return s
-	}
-	if n.cache == nil || len(n.cache) >= maxInterned {
-		n.cache = map[string]string{}
-	}
-	s := string(b)
-	n.cache[s] = s
-	return s
+	return string(b[:length]), b[length:], nil
 }

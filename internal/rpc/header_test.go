@@ -9,7 +9,7 @@ func TestHeaderFlagsRoundTripAndHopLimit(t *testing.T) {
 			if err := h.check(); err != nil {
 				t.Fatal(err)
 			}
-			got, args, err := parseRequestHeader(h.append(nil), new(interner))
+			got, args, err := parseRequestHeader(h.append(nil))
 			if err != nil || len(args) != 0 || got != h {
 				t.Errorf("%+v became %+v, %v", h, got, err)
 			}
@@ -29,7 +29,7 @@ func TestHeaderFieldsReachOnlyPeersThatKnowThem(t *testing.T) {
 	for version, want := range map[uint16]Header{1: {Token: "t", Hops: MaxHops}, 2: second, 3: third, 4: sent} {
 		h := requestHeader{Header: sent, method: "A.B", version: version}
 		encoded := h.append(nil)
-		got, args, err := parseRequestHeader(append(encoded, 7), new(interner))
+		got, args, err := parseRequestHeader(append(encoded, 7))
 		if err != nil || got.Header != want || len(args) != 1 || len(encoded) != h.size() {
 			t.Errorf("version %d: got %+v, %v, %v", version, got, args, err)
 		}

@@ -22,8 +22,7 @@ type serverConn struct {
 	conn       net.Conn
 	peer       Peer
 	link       *link
-	clientName string   // set by the handshake; apart from peer, which other goroutines read
-	interner   interner // used by the reader only
+	clientName string // set by the handshake; apart from peer, which other goroutines read
 
 	mu           sync.Mutex // guards the fields below
 	calls        map[uint64]*serverCall
@@ -194,7 +193,7 @@ func (c *serverConn) receive(f frame) error {
 
 // receiveRequest handles the first frame of a call.
 func (c *serverConn) receiveRequest(f frame) error {
-	h, args, err := parseRequestHeader(f.payload, &c.interner)
+	h, args, err := parseRequestHeader(f.payload)
 	if err != nil {
 		return err
 	}

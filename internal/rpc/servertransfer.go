@@ -92,7 +92,7 @@ func (c *serverTransfer) readRequest() (h requestHeader, args []byte, err error)
 	if f.kind != kindTransfer {
 		return h, nil, errFrame
 	}
-	h, fragment, err := parseRequestHeader(f.payload, new(interner))
+	h, fragment, err := parseRequestHeader(f.payload)
 	for err == nil {
 		if len(args)+len(fragment) > c.server.config.MaxArgs {
 			return h, nil, &Error{Limited, msgArgsTooLarge}
