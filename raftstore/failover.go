@@ -293,4 +293,4 @@ func (n *Node) lastEntry() (index, term uint64) {
 }
 
 // sleep waits for d. It returns false if the node stops first.
-func (n *Node) sleep(d time.Duration) bool { return retry.Sleep(n.ctx, d) == nil }
+func (n *Node) sleep(d time.Duration) bool { return d <= 0 || retry.Sleep(n.ctx, d) == nil }
