@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/hashicorp/hcl"
 	"github.com/hashicorp/hcl/hcl/ast"
@@ -61,8 +62,22 @@ func Decode(into any, text string) (err error) {
 	}
 	defer func() {
 		if r := recover(); r != nil { // the decoder panics when it reports the position of an empty block
-			err = fmt.Errorf("failed to decode HCL; check for an empty block in place of a value: %v", r)
+			err = fmt.Errorf("failed to decode HCL; check for an empty block in place of a value (%s): %v", emptyBlocks(file), r)
 		}
 	}()
 	return hcl.DecodeObject(into, file)
+}
+
+// emptyBlocks lists the keys and lines of the file's empty blocks.
+func emptyBlocks(file *ast.File) string {
+	var found []string
+	ast.Walk(file.Node, func(n ast.Node) (ast.Node, bool) {
+		if item, ok := n.(*ast.ObjectItem); ok && len(item.Keys) > 0 {
+			if block, ok := item.Val.(*ast.ObjectType); ok && len(block.List.Items) == 0 {
+				found = append(found, fmt.Sprintf("%s on line %d", item.Keys[0].Token.Text, item.Pos().Line))
+			}
+		}
+		return n, true
+	})
+	return strings.Join(found, ", ")
 }

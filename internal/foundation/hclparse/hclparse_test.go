@@ -57,7 +57,7 @@ func TestEmptyBlockInPlaceOfValueIsRefused(t *testing.T) {
 			Name  string
 			Force *bool
 		}
-		if err := Decode(&into, text); err == nil || !strings.Contains(err.Error(), "empty block") {
+		if err := Decode(&into, text); err == nil || !strings.Contains(err.Error(), strings.Fields(text)[0]+" on line 1") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
