@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 
 	"github.com/hashicorp/hcl/hcl/ast"
+	"github.com/hashicorp/hcl/hcl/scanner"
+	"github.com/hashicorp/hcl/hcl/token"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/foundation/hclparse"
@@ -38,16 +41,19 @@ func readRetired(file string) (before, after []byte, err error) {
 	if name := filepath.Base(file); err != nil || (name != initConfigFile && name != initTokensFile) {
 		return before, before, err
 	}
-	before = bytes.ReplaceAll(before, []byte("\r\n"), []byte("\n")) // as the parser does before it counts offsets
+	before = regexp.MustCompile(`\r+\n`).ReplaceAll(before, []byte("\n")) // the parser's offsets would omit a CR before each LF
 	parsed, err := hclparse.Parse(before)
 	if err != nil {
 		return nil, nil, fmt.Errorf("parse %s: %w", file, err)
 	}
-	return before, cutRetired(slices.Clone(before), parsed.Node.(*ast.ObjectList), ""), nil
+	if after, err = cutRetired(before, parsed.Node.(*ast.ObjectList), ""); err != nil {
+		return nil, nil, fmt.Errorf("edit %s: %w", file, err)
+	}
+	return before, after, nil
 }
 
 // cutRetired deletes settings from the end backwards, so that the remaining offsets stay valid.
-func cutRetired(text []byte, list *ast.ObjectList, prefix string) []byte {
+func cutRetired(text []byte, list *ast.ObjectList, prefix string) (_ []byte, err error) {
 	for _, item := range slices.Backward(list.Items) {
 		path, end := prefix, 0
 		for _, key := range item.Keys {
@@ -55,21 +61,41 @@ func cutRetired(text []byte, list *ast.ObjectList, prefix string) []byte {
 		}
 		switch value := item.Val.(type) {
 		case *ast.ObjectType:
-			text = cutRetired(text, value.List, path)
+			if text, err = cutRetired(text, value.List, path); err != nil {
+				return nil, err
+			}
 		case *ast.ListType:
 			end = value.Rbrack.Offset + 1
 		case *ast.LiteralType:
 			end = value.Token.Pos.Offset + len(value.Token.Text)
 		}
-		if end > 0 && isRetired(path[1:]) {
-			head, tail := bytes.TrimRight(text[:item.Pos().Offset], " \t"), bytes.TrimPrefix(text[end:], []byte(","))
-			if bytes.HasSuffix(head, []byte("\n")) {
-				tail = bytes.TrimPrefix(tail, []byte("\n"))
-			}
-			text = slices.Concat(head, tail)
+		if end == 0 || !isRetired(path[1:]) {
+			continue
 		}
+		if item.Pos().Line == 0 { // the parser records no positions in JSON
+			return nil, fmt.Errorf("cannot remove %s from JSON: rewrite the file as HCL", path[1:])
+		}
+		text = joinAroundSetting(text[:item.Pos().Offset], text[end:])
 	}
-	return text
+	return text, nil
+}
+
+// joinAroundSetting joins the text before and after a deleted setting, without the setting's comma or an emptied line.
+func joinAroundSetting(head, tail []byte) []byte {
+	s := scanner.New(tail)
+	next := s.Scan()
+	for next.Type == token.COMMENT {
+		next = s.Scan()
+	}
+	if next.Type == token.COMMA {
+		tail = slices.Concat(tail[:next.Pos.Offset], tail[next.Pos.Offset+1:])
+	}
+	if head = bytes.TrimRight(head, " \t"); bytes.HasSuffix(head, []byte("\n")) {
+		tail = bytes.TrimPrefix(tail, []byte("\n"))
+	} else if len(tail) > 0 && tail[0] > ' ' { // its first word must not merge with the value before it
+		return slices.Concat(head, []byte(" "), tail)
+	}
+	return slices.Concat(head, tail)
 }
 
 // previewRetirement calls use with a private, temporary directory that has the files as retireFiles would leave them.

@@ -15,6 +15,7 @@ func TestRetireFiles(t *testing.T) {
 		{initConfigFile, "server = true\r\nretry_join = [\r\n\"a\",\r\n]\r\nbootstrap_expect = 3\r\n", "server = true\n"},
 		{initConfigFile, `tls "defaults" { ca_file = "a", key_file = "b" } tls { https { key_file = "c" } }`, `tls "defaults" { } tls { https { key_file = "c" } }`},
 		{initTokensFile, `acl { tokens { agent = "a" agent_recovery = "r" dns = "d" } }`, `acl { tokens { agent_recovery = "r" } }`},
+		{initConfigFile, `{"server": true}`, `{"server": true}`},
 		{"mine.hcl", `retry_join = ["a"]`, `retry_join = ["a"]`},
 	} {
 		file := filepath.Join(t.TempDir(), c.name)
