@@ -75,3 +75,46 @@ func FuzzQueries(f *testing.F) {
 		}
 	})
 }
+
+// A watch has a limited number of distinct selectors, and none of them reads a blocked endpoint.
+func FuzzWatchSelectors(f *testing.F) {
+	for _, seed := range []string{
+		"key=a&key=a&prefix=", "service=web&tag=a&passing&filter=Service.Port==80", "services&nodes&node=n&stale&dc=dc2",
+		"checks=any&node-checks=n&service-checks=web&last-event-id=1", "key=private/a", "service=a%00b",
+	} {
+		f.Add(seed)
+	}
+	h := newWatchHandler(New(Config{Log: slog.New(slog.DiscardHandler), Rules: Rules{BlockEndpoints: []string{"/v1/kv/private"}}}))
+	f.Fuzz(func(t *testing.T, query string) {
+		r := fuzzRequest("GET", "/v1/watch", "")
+		r.URL.RawQuery = query
+		request, err := h.parse(r)
+		if err != nil {
+			return
+		}
+		names := map[string]bool{}
+		for _, s := range request.Selectors {
+			if names[s.Name] || strings.HasPrefix(s.Name, "key=private") {
+				t.Errorf("accepted the duplicate or blocked selector %q", s.Name)
+			}
+			names[s.Name] = true
+		}
+		if len(names) == 0 || len(names) > maxSelectors {
+			t.Errorf("accepted %d selectors", len(names))
+		}
+	})
+}
+
+// Neither the order of the directives nor their division into lines matters.
+func FuzzCacheControl(f *testing.F) {
+	f.Add("max-age=0", "Max-Age=30, stale-if-error=60")
+	f.Add("must-revalidate", "no-cache, max-age")
+	f.Add(`max-age="1"`, "stale-if-error=99999999999999999999")
+	f.Fuzz(func(t *testing.T, a, b string) {
+		split, splitErr := parseCacheControl(http.Header{"Cache-Control": {a, b}})
+		joined, joinedErr := parseCacheControl(http.Header{"Cache-Control": {b + ", " + a}})
+		if split != joined || (splitErr == nil) != (joinedErr == nil) {
+			t.Errorf("two lines: %t, %v; one line: %t, %v", split, splitErr, joined, joinedErr)
+		}
+	})
+}

@@ -189,3 +189,22 @@ func TestFullPipeBlocksNothing(t *testing.T) {
 		time.Sleep(time.Second) // lets the abandoned writer end
 	})
 }
+
+// Every text format compiles, and every JSON format that compiles logs one line of valid JSON.
+func FuzzFormat(f *testing.F) {
+	f.Add(`100%% %REQ(X-A?:path):2% %RESP(VARY)% %START_TIME(%s)% %DURATION:99999999999999999999%`)
+	f.Add(`{"a":"%RESPONSE_CODE%","\"":{"c":["%PROTOCOL:3%",1e3,true,null,"%%","\n%REQ(user-agent)%"]}}`)
+	f.Fuzz(func(t *testing.T, source string) {
+		text, _, err := compileFormat(catalog.AccessLogs{TextFormat: source})
+		if line := string(text.appendLine(nil, canaryRequest())); err != nil || strings.Count(line, "\n") > strings.Count(source, "\n")+1 {
+			t.Errorf("text line %q: %v", line, err)
+		}
+		object, _, err := compileFormat(catalog.AccessLogs{JSONFormat: source})
+		if err != nil {
+			return
+		}
+		if line := object.appendLine(nil, canaryRequest()); !json.Valid(line) || strings.Count(string(line), "\n") != 1 {
+			t.Errorf("invalid JSON line %q", line)
+		}
+	})
+}
