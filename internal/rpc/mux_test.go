@@ -148,6 +148,9 @@ func FuzzMux(f *testing.F) {
 	f.Fuzz(func(t *testing.T, bytes []byte) {
 		conn := dial(t, address)
 		_, _ = conn.Write(bytes)
+		if len(bytes) == 1 { // the Mux may need a second byte to recognize a Consul agent
+			_ = conn.(*net.TCPConn).CloseWrite()
+		}
 		if len(bytes) == 0 || bytes[0] == registered {
 			conn.Close()
 			return
