@@ -56,7 +56,7 @@ func (s *syncer) unreportedResult(k key) *check {
 	if k.kind != checkKind || c == nil || !c.hasResult || !c.rejected {
 		return nil
 	}
-	if e := s.table.service(c.row.ServiceID); e == nil || e.withdrawn || (!c.failed && e.hasMoved()) {
+	if e := s.table.service(c.row.ServiceID); e == nil || e.withdrawn || (e.hasMoved() && !s.isServiceFailure(c)) {
 		return nil
 	}
 	if c.failed && c.row.Type == catalog.TypeAlias && s.dependsOnLookup(c) { // the deleted token fails the lookup too

@@ -40,10 +40,16 @@ func (s *syncer) withdraw(ctx context.Context, k key) error {
 // The caller holds mu.
 func (s *syncer) unreportedFailure(k key) *check {
 	c := s.unreportedResult(k)
-	if c == nil || !c.failed || c.seenCritical || (c.row.Type == catalog.TypeAlias && !s.aliasesFailedService(c)) {
+	if c == nil || c.seenCritical || !s.isServiceFailure(c) {
 		return nil
 	}
 	return c
+}
+
+// isServiceFailure reports whether c shows that a local service itself has failed. Nothing else may take an instance out of discovery
+// if its recovery cannot be synced. The caller holds mu.
+func (s *syncer) isServiceFailure(c *check) bool {
+	return c.failed && (c.row.Type != catalog.TypeAlias || s.aliasesFailedService(c))
 }
 
 // aliasesFailedService reports whether an alias check, such as a sidecar's, mirrors a local service whose own check has failed.
