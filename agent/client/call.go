@@ -13,7 +13,9 @@ func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args, re
 	if !ok {
 		return rpc.Unknown("method", method)
 	}
-	body, err := rpc.Append(nil, args)
+	buffer := rpc.BufferFor(args)
+	defer buffer.Release()
+	body, err := rpc.Append(buffer.Space(), args)
 	if err != nil {
 		return err
 	}

@@ -98,7 +98,9 @@ func (c *Client) Fetch(ctx context.Context, q *view.Request) (*view.Response, er
 	if err := c.Router.Admit(q.Header); err != nil {
 		return nil, err
 	}
-	args, err := q.MarshalMsg(nil)
+	buffer := rpc.BufferFor(q)
+	defer buffer.Release()
+	args, err := q.MarshalMsg(buffer.Space())
 	if err != nil {
 		return nil, err
 	}

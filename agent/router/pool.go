@@ -1,6 +1,7 @@
 package router
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"io"
@@ -46,13 +47,13 @@ func (p *Pool) consulClient(t rpc.Target) *outbound.Client {
 		FeatureOf: p.featureOf}
 }
 
-// Call sends an encoded RPC to one server and returns its encoded reply.
+// Call sends an encoded RPC to one server and returns its encoded reply. The caller may reuse args afterwards.
 func (p *Pool) Call(ctx context.Context, t rpc.Target, h rpc.Header, method string, args []byte) ([]byte, error) {
 	switch {
 	case !t.IsConsul():
 		return p.lictor.Call(ctx, t, h, method, args)
 	case method != FetchMethod:
-		return p.consulClient(t).Call(ctx, h, method, args)
+		return p.consulClient(t).Call(ctx, h, method, bytes.Clone(args)) // its request can outlast a canceled call
 	}
 	q := new(view.Request)
 	if err := rpc.Decode(args, q); err != nil {

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"lictor/agent/router"
@@ -74,7 +73,8 @@ func (rh *handler) fetch(ctx context.Context, in *rpc.Request, q *view.Request) 
 	if err != nil {
 		return nil, err
 	}
-	return p.MarshalMsg(nil)
+	in.Reply = rpc.BufferFor(p)
+	return p.MarshalMsg(in.Reply.Space())
 }
 
 // findStream returns the request and the function that serves it. As a separate function it keeps the request off the stack, which lets
@@ -203,19 +203,13 @@ func (rh *handler) serveSave(ctx context.Context, r *request, reply io.Writer) e
 	return err
 }
 
-var resultBuffers = sync.Pool{New: func() any { return new([]byte) }}
-
 // sendResult encodes one message of a view stream. Streams are many and mostly idle, so they share their buffers.
 func sendResult(p *view.Response, send func([]byte) error) error {
-	const maxPooled = 64 << 10
-	buffer := resultBuffers.Get().(*[]byte)
-	defer resultBuffers.Put(buffer)
-	body, err := p.MarshalMsg((*buffer)[:0])
+	buffer := rpc.BufferFor(p)
+	defer buffer.Release()
+	body, err := p.MarshalMsg(buffer.Space())
 	if err != nil {
 		return err
-	}
-	if cap(body) <= maxPooled {
-		*buffer = body
 	}
 	return send(body)
 }

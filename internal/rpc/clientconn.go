@@ -280,7 +280,7 @@ func (c *clientConn) receiveReply(f frame, pending *pendingCall) error {
 		case f.more:
 			pending.parts.add(f.payload)
 		default:
-			pending.reply = pending.parts.complete(f.payload)
+			pending.reply = pending.parts.complete(nil, f.payload)
 			pending.finish(nil)
 		}
 		return nil

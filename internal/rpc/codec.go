@@ -27,7 +27,8 @@ func Append(b []byte, v any) ([]byte, error) {
 }
 
 // Decode decodes the output of Append into v, a pointer of the same type. It checks all declared lengths before allocating.
-// Malformed input returns an error with the code Invalid and may leave v partly filled. v may refer to b, which must not be reused.
+// Malformed input returns an error with the code Invalid and may leave v partly filled. v may refer to b, which must not be reused
+// while v is in use.
 func Decode(b []byte, v any) error {
 	rest, err := msgpackcheck.First(b)
 	if err != nil {

@@ -17,12 +17,12 @@ func (r *reassembly) add(fragment []byte) {
 	r.length += len(fragment)
 }
 
-// complete returns the whole message, given its last fragment, and resets the buffer.
-func (r *reassembly) complete(fragment []byte) []byte {
-	if len(r.fragments) == 0 {
-		return bytes.Clone(fragment)
+// complete returns the whole message, given its last fragment, and resets the buffer. It uses space, which may be nil, if that has room.
+func (r *reassembly) complete(space, fragment []byte) []byte {
+	message := slices.Grow(space, r.length+len(fragment))
+	for _, earlier := range r.fragments {
+		message = append(message, earlier...)
 	}
-	message := slices.Concat(append(r.fragments, fragment)...)
 	*r = reassembly{}
-	return message
+	return append(message, fragment...)
 }

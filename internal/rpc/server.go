@@ -15,16 +15,17 @@ import (
 type Request struct {
 	Header
 	Method string
-	Args   []byte // valid until the handler returns
+	Args   []byte // valid until the handler returns, as are the bytes that a decoded value borrows from it
 	Peer   Peer   // the caller
-	// Grant may be set by Handler.Call. It is released once the response is sent or dropped.
+	// Grant and Reply may be set by Handler.Call. They are released once the response is sent or dropped.
 	Grant *fairqueue.Grant
+	Reply *Buffer
 }
 
 // A Handler serves RPCs concurrently. The context ends at the caller's deadline, on cancellation and when the connection breaks,
 // and the handler must then return. The caller receives an error's code and text.
 type Handler interface {
-	// Call serves a unary RPC. The returned slice must never be modified afterwards, and may be shared between responses.
+	// Call serves a unary RPC. The returned slice may be shared between responses, and must never be modified unless it is in Request.Reply.
 	Call(ctx context.Context, r *Request) ([]byte, error)
 	// Stream serves a server stream. send blocks while the stream has no credit and fails once ctx is done. It must not be called
 	// concurrently. A message may be reused after send returns.

@@ -15,6 +15,7 @@ type serverCall struct {
 	conn    *serverConn
 	id      uint64
 	parts   reassembly  // the arguments, until they are complete
+	args    *Buffer     // holds Request.Args; may be nil
 	size    int         // argument bytes received
 	stream  *sendWindow // nil for a unary call
 
@@ -68,6 +69,8 @@ func (call *serverCall) serve() {
 	defer call.conn.running.Done()
 	reply, err := call.handle()
 	defer call.request.Grant.Release()
+	defer call.request.Reply.Release()
+	defer call.args.Release()
 	c := call.conn
 	c.mu.Lock()
 	wanted := !call.abandoned && !(call.stopped && errors.Is(err, context.Canceled))

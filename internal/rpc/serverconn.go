@@ -257,7 +257,10 @@ func (c *serverConn) addArgsLocked(call *serverCall, args []byte, more bool) err
 		call.parts.add(args)
 		return nil
 	}
-	call.request.Args = call.parts.complete(args)
+	if call.stream == nil { // a stream would hold the buffer for long
+		call.args = NewBuffer(call.size)
+	}
+	call.request.Args = call.parts.complete(call.args.Space(), args)
 	call.started = true
 	c.running.Add(1)
 	c.server.workers.serve(call)

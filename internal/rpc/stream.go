@@ -187,7 +187,7 @@ func (s *Stream) receiveItem(f frame) (tooLarge bool, err error) {
 		s.parts.add(f.payload)
 		return false, nil
 	}
-	message := s.parts.complete(f.payload)
+	message := s.parts.complete(nil, f.payload)
 	s.credit -= cost(message)
 	s.queue = append(s.queue, message)
 	s.notify()

@@ -28,7 +28,8 @@ type Isolated interface {
 	Isolated()
 }
 
-// A Borrower is a command whose UnmarshalMsg refers to its input instead of copying it. That input must never be modified or reused.
+// A Borrower is a command whose UnmarshalMsg refers to its input instead of copying it. A log entry must never be modified or
+// reused. The buffer of an RPC may be, because Log.Apply encodes the command before it returns.
 type Borrower interface {
 	Command
 	// Detach is called before Apply. It copies the borrowed bytes, unless they are worth retaining a buffer of bufferSize bytes.
