@@ -3,7 +3,6 @@ package local
 import (
 	"context"
 
-	"lictor/catalog"
 	"lictor/internal/rpc"
 )
 
@@ -56,26 +55,10 @@ func (s *syncer) unreportedResult(k key) *check {
 	if k.kind != checkKind || c == nil || !c.hasResult || !c.rejected {
 		return nil
 	}
-	if e := s.table.service(c.row.ServiceID); e == nil || e.withdrawn || (e.hasMoved() && !s.isServiceFailure(c)) {
-		return nil
-	}
-	if c.failed && c.row.Type == catalog.TypeAlias && s.dependsOnLookup(c) { // the deleted token fails the lookup too
+	if e := s.table.service(c.row.ServiceID); e == nil || e.withdrawn || ((c.failed || e.hasMoved()) && !s.isServiceFailure(c)) {
 		return nil
 	}
 	return c
-}
-
-// dependsOnLookup reports whether a failed alias check mirrors another node, directly or through a local service that has no failure
-// of its own. The caller holds mu.
-func (s *syncer) dependsOnLookup(alias *check) bool {
-	if target := s.table.service(alias.def.AliasService); target != nil && !s.aliasesFailedService(alias) {
-		for _, c := range target.checks {
-			if c.failed && c.row.Type == catalog.TypeAlias && !s.isLocalNode(c.def.AliasNode) {
-				return true
-			}
-		}
-	}
-	return !s.isLocalNode(alias.def.AliasNode)
 }
 
 // hasMoved reports whether the catalog is known to have another address or port, about which a passing check says nothing.

@@ -158,3 +158,17 @@ func TestMovedSidecarLeavesDiscoveryOnlyWhenItsServiceFails(t *testing.T) {
 		b.wantInCatalog(catalog.Critical, "c", alias)
 	})
 }
+
+func TestSidecarThatMovesDuringNodeMaintenanceStaysPassing(t *testing.T) {
+	const alias = "service:web-sidecar-proxy:2"
+	withJob(t, func(b *fixture) {
+		b.mem.refuseStatus(nil)
+		b.refuseRegistrations(acl.ErrNotFound, errNoServiceWrite)
+		b.runner.report(alias, catalog.Critical, "node maintenance")
+		time.Sleep(time.Minute)
+		b.register(&catalog.ServiceDefinition{ID: "web-sidecar-proxy", Name: "web-sidecar-proxy", Port: 22000, Token: "job"})
+		b.runner.report(alias, catalog.Passing, "")
+		time.Sleep(10 * time.Minute)
+		b.wantInCatalog(catalog.Passing, alias)
+	})
+}

@@ -46,8 +46,8 @@ func (s *syncer) unreportedFailure(k key) *check {
 	return c
 }
 
-// isServiceFailure reports whether c shows that a local service itself has failed. Nothing else may take an instance out of discovery
-// if its recovery cannot be synced. The caller holds mu.
+// isServiceFailure reports whether c shows that a local service itself has failed. Nothing else may take an instance out of discovery,
+// because its recovery may never be synced. The caller holds mu.
 func (s *syncer) isServiceFailure(c *check) bool {
 	return c.failed && (c.row.Type != catalog.TypeAlias || s.aliasesFailedService(c))
 }
