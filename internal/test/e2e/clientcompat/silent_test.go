@@ -39,7 +39,9 @@ func silentServer(t *testing.T, binary string) (*proccluster.Cluster, client) {
 			dropRule("-A")
 			if err := read(200 * time.Millisecond); !errors.Is(err, context.DeadlineExceeded) {
 				dropRule("-D")
-				return cmp.Or(err, errors.New("another server responded"))
+				// An agent that got the leader's ID before that server's gossip uses any server until the next election.
+				_, transferErr := c.Leader().Do(t.Context(), "POST", "/v1/operator/raft/transfer-leader", "")
+				return cmp.Or(err, transferErr, errors.New("another server responded"))
 			}
 			return nil
 		})
