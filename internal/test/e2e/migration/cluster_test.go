@@ -91,6 +91,7 @@ type agent struct {
 	*process
 	*api.Client             // with the management token
 	app         *api.Client // with the application's token
+	dnsAddr     string      // for goroutines: Addr reads Settings and Ports, which tests change under load
 	c           *cluster
 }
 
@@ -110,6 +111,7 @@ func (c *cluster) newAgent(name, role string) *agent {
 	})}
 	a.LogPath, a.Token, a.Ports["serf_wan"] = c.path(name+".log"), managementToken, -1
 	delete(a.Ports, "grpc_tls") // Consul 1.7 does not have this port
+	a.dnsAddr = a.Addr("dns")
 	var err error
 	a.Client, err = api.NewClient(&api.Config{Address: a.URL, Token: managementToken})
 	c.check(err)

@@ -124,7 +124,7 @@ func startFederation(c *cluster) (primary, secondary *datacenter, l *load) {
 
 func remoteResolver(a *agent, name string) func() error {
 	return func() error {
-		reply, err := dns.Exchange(new(dns.Msg).SetQuestion(name+".consul.", dns.TypeSRV), a.Addr("dns"))
+		reply, err := dns.Exchange(new(dns.Msg).SetQuestion(name+".consul.", dns.TypeSRV), a.dnsAddr)
 		switch {
 		case err != nil:
 			return err

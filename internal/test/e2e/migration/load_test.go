@@ -149,7 +149,7 @@ func (l *load) watcher(a *agent, instances int) func() error {
 }
 
 func lookUpWeb(a *agent) (*dns.Msg, error) {
-	return dns.Exchange(new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeSRV), a.Addr("dns"))
+	return dns.Exchange(new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeSRV), a.dnsAddr)
 }
 
 func resolver(a *agent, instances int) func() error {
