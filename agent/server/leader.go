@@ -127,15 +127,15 @@ func (l *leaderLoop) establish(ctx context.Context) error {
 		l.log.Error("failed to store the enrollment CA and tokens", "error", err)
 		return err
 	}
-	if _, err := l.services.raft.EnsureCluster(ctx, uuid.NewString); err != nil {
-		l.log.Error("failed to initialize the cluster ID", "error", err)
-		return err
-	}
 	if l.settings.ACL.Enabled {
-		if err := l.services.acl.Initialize(ctx, l.current().ACL.Tokens.InitialManagement); err != nil {
+		if err := l.services.acl.Initialize(ctx, l.services.acl.InitialSecret()); err != nil {
 			l.log.Error("failed to initialize ACLs", "error", err)
 			return err
 		}
+	}
+	if _, err := l.services.raft.EnsureCluster(ctx, uuid.NewString); err != nil {
+		l.log.Error("failed to initialize the cluster ID", "error", err)
+		return err
 	}
 	if err := l.members.registerSelf(ctx); err != nil {
 		l.log.Error("failed to register this server in the catalog", "error", err)

@@ -12,7 +12,7 @@ import (
 const newClusterWait = 2 * time.Second
 
 // awaitNewCluster holds a client's RPC until the leader has given the cluster an ID. By then the leader has finalized a new
-// cluster and started its health history, which thus misses no registration. state.ErrNoLeader makes the caller retry.
+// cluster, initialized ACLs and started its health history, which thus misses no registration. state.ErrNoLeader makes the caller retry.
 func (p *replica) awaitNewCluster(ctx context.Context, r *request) error {
 	if p.hasClusterID.Load() {
 		return nil

@@ -125,7 +125,8 @@ func (s *Server) newCoordinates(node *raftstore.Node) *coordinate.Service {
 // newACLService builds the ACL service.
 func (s *Server) newACLService(log state.Log) *aclstore.Service {
 	service := &aclstore.Service{Log: log, Datacenter: s.Settings.Node.Datacenter, Enabled: s.Settings.ACL.Enabled, Defaults: s.Settings.ACLDefaults(), NoBootstrap: s.Settings.ACL.MSPDisableBootstrap, Keys: jwt.SharedKeys().WithLog(s.Log),
-		Primary: s.Settings.Primary(), TokenReplication: s.Settings.ACL.TokenReplication, NoInitialBootstrap: s.Settings.ACL.NoInitialBootstrap}
+		Primary: s.Settings.Primary(), TokenReplication: s.Settings.ACL.TokenReplication, NoInitialBootstrap: s.Settings.ACL.NoInitialBootstrap,
+		InitialSecret: func() string { return s.Current().ACL.Tokens.InitialManagement }}
 	if s.Settings.Primary() != "" && s.Settings.ACL.Enabled {
 		service.ReplicationStatus = func() replicator.Status { return s.leaderLoop.acls.Status() }
 	}

@@ -8,6 +8,8 @@ import (
 	"lictor/internal/acl"
 )
 
+func noSecret() string { return "" }
+
 // withTokens returns a primary datacenter that holds tokens, but has never been bootstrapped.
 func withTokens(t *testing.T, tokens ...*Token) *fixture {
 	h := newSecondary(t)
@@ -67,6 +69,27 @@ func TestPromotedLeaderRecordsTheBootstrap(t *testing.T) {
 	}
 	if err := h.Initialize(t.Context(), rootSecret); err != nil || !h.resolve(rootSecret).Allow(acl.ACL, "", acl.Write) {
 		t.Errorf("initial_management does not work: %v", err)
+	}
+}
+
+func TestInitialSecretClosesTheBootstrap(t *testing.T) {
+	h := withTokens(t) // as after a restore of a snapshot without tokens
+	h.InitialSecret = func() string { return rootSecret }
+	if _, err := h.Bootstrap(t.Context(), acl.DenyAll(), &Bootstrap{}); err == nil {
+		t.Fatal("the bootstrap succeeded")
+	}
+	if !h.resolve(rootSecret).Allow(acl.ACL, "", acl.Write) {
+		t.Fatal("initial_management does not work")
+	}
+	initial := FindSecret(h.Log.DB().Read(), rootSecret)
+	if _, err := h.Log.Apply(t.Context(), &DeleteTokens{[]string{initial.AccessorID}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := h.Bootstrap(t.Context(), acl.DenyAll(), &Bootstrap{}); err == nil {
+		t.Error("deleting the token opened the bootstrap")
+	}
+	if FindSecret(h.Log.DB().Read(), rootSecret) != nil {
+		t.Error("a refused bootstrap recreated the deleted token")
 	}
 }
 

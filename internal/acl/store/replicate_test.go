@@ -114,7 +114,7 @@ func newSecondary(t *testing.T) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &fixture{T: t, Service: &Service{Log: log, Datacenter: "dc2", Primary: "dc1", TokenReplication: true, Enabled: true, Keys: jwt.SharedKeys()}}
+	h := &fixture{T: t, Service: &Service{Log: log, InitialSecret: noSecret, Datacenter: "dc2", Primary: "dc1", TokenReplication: true, Enabled: true, Keys: jwt.SharedKeys()}}
 	h.resolver = &Resolver{DB: log.DB, Datacenter: "dc2", Secondary: true, Context: t.Context()}
 	if err := h.Initialize(t.Context(), rootSecret); err != nil {
 		t.Fatal(err)

@@ -103,6 +103,8 @@ type Service struct {
 	TokenReplication bool
 	// ReplicationStatus reports indexes in the order of Replicated. It is nil if nothing is replicated.
 	ReplicationStatus func() replicator.Status
+	// InitialSecret returns the current acl.tokens.initial_management. Bootstrap requires it.
+	InitialSecret func() string
 	// ResetIndex returns the operator's bootstrap reset index, or 0. ClearResetIndex removes it after use.
 	ResetIndex      func() uint64
 	ClearResetIndex func()
@@ -245,8 +247,10 @@ func (s *Service) Bootstrap(ctx context.Context, _ acl.Authorizer, b *Bootstrap)
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
-	if err := s.recordImpliedBootstrap(ctx); err != nil { // a restore may have added tokens since Initialize
-		return nil, err
+	if BootstrapIndex(s.Log.DB().ReadUnwatched()) == 0 { // a new leader may not have called Initialize yet, and a restore may have undone it
+		if err := s.Initialize(ctx, s.InitialSecret()); err != nil {
+			return nil, err
+		}
 	}
 	tx := s.Log.DB().ReadUnwatched()
 	cmd := newInitialize(tx)

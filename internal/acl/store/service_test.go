@@ -44,7 +44,7 @@ func newFixture(t *testing.T) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &fixture{T: t, Service: &Service{Log: log, Datacenter: "dc1", Enabled: true, Keys: jwt.SharedKeys()}}
+	h := &fixture{T: t, Service: &Service{Log: log, InitialSecret: noSecret, Datacenter: "dc1", Enabled: true, Keys: jwt.SharedKeys()}}
 	h.resolver = &Resolver{DB: log.DB, Datacenter: "dc1", Context: t.Context()}
 	if err := h.Initialize(t.Context(), rootSecret); err != nil {
 		t.Fatal(err)
@@ -535,7 +535,7 @@ func BenchmarkResolve(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	a := &Service{Log: log, Datacenter: "dc1", Enabled: true}
+	a := &Service{Log: log, InitialSecret: noSecret, Datacenter: "dc1", Enabled: true}
 	if err := a.Initialize(b.Context(), rootSecret); err != nil {
 		b.Fatal(err)
 	}

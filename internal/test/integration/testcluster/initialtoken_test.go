@@ -3,7 +3,10 @@ package testcluster
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 )
 
 func TestDeletedInitialManagementTokenStaysDeletedAfterReload(t *testing.T) {
@@ -44,5 +47,60 @@ func TestSecondaryAwaitingRestoreRefusesReplacedInitialManagementToken(t *testin
 			t.Errorf("the old token is accepted: %t; the new one: %t", old, current)
 		}
 		s.Kill()
+	})
+}
+
+// expectDuringElection sends each server a PUT every 10 ms until there is a leader. Slow disks let some arrive between the leader's
+// first writes.
+func (c *Cluster) expectDuringElection(path, want string) {
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	for range 3000 {
+		for _, n := range c.Running() {
+			n.Disk.SetDelay(20 * time.Millisecond)
+			if strings.Contains(n.Get("/v1/status/leader"), n.Addr) {
+				return
+			}
+			requests.Go(func() {
+				if a := n.Request("PUT", path, ""); !strings.Contains(a.Body, want) {
+					c.Errorf("%s on %s: %d %s", path, n.Name, a.Status, a.Body)
+				}
+			})
+		}
+		c.Sleep(10 * time.Millisecond)
+	}
+	c.Error("no leader")
+}
+
+const (
+	holdThroughElection = `performance { rpc_hold_timeout = "30s" }`
+	bootstrapRefused    = "ACL bootstrap no longer allowed"
+)
+
+func TestInitialManagementTokenPrecedesFirstRequests(t *testing.T) {
+	t.Parallel()
+	for path, want := range map[string]string{"/v1/acl/bootstrap": bootstrapRefused, "/v1/kv/key": "true"} {
+		Run(t, 0, 0, aclDenyConfig, func(c *Cluster) {
+			for _, name := range []string{"s1", "s2", "s3"} {
+				c.Add(name, true, "bootstrap_expect = 3", holdThroughElection)
+			}
+			c.expectDuringElection(path, want)
+		})
+	}
+}
+
+func TestInitialManagementTokenPrecedesBootstrapWhenACLsAreEnabled(t *testing.T) {
+	t.Parallel()
+	Run(t, 3, 0, "connect { enabled = false }", func(c *Cluster) {
+		servers := c.Running()
+		for _, s := range servers {
+			s.Kill()
+		}
+		for _, s := range servers {
+			s.hcl = append(s.hcl, aclDenyConfig, holdThroughElection, "connect { enabled = true }") // the leader writes the CA first
+			s.Start()
+		}
+		c.expectDuringElection("/v1/acl/bootstrap", bootstrapRefused)
+		c.Leader().Put("key", "value")
 	})
 }
