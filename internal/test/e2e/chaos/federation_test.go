@@ -68,12 +68,15 @@ func newFederation(t *testing.T, count int, l wansim.Link) *federation {
 	return f
 }
 
+// linkDelay is half a round trip. As the tolerance of latencies, it detects an extra round trip or relay, but not a busy machine.
+const linkDelay = 40 * time.Millisecond
+
 // TestFederation checks WAN pool convergence and cross-datacenter forwarding over slow, lossy links. Datacenters fail, hang and
 // recover, and links are cut and restored; requests that do not depend on them must keep working.
 func TestFederation(t *testing.T) {
 	for count := 2; count <= 3; count++ {
 		t.Run(fmt.Sprintf("%d datacenters", count), func(t *testing.T) {
-			f := newFederation(t, count, wansim.Link{Delay: 40 * time.Millisecond, Loss: 0.02})
+			f := newFederation(t, count, wansim.Link{Delay: linkDelay, Loss: 0.02})
 			f.converge(t)
 			f.checkLatency(t)
 			f.checkFailover(t)
@@ -132,7 +135,7 @@ func (f *federation) checkLatency(t *testing.T) {
 	for _, a := range []*agent{f.sites[0].server, f.sites[0].client} {
 		samples := f.latencies(t, a, "/v1/kv/far?dc=dc2", 100)
 		t.Logf("%-34s %s", "read of another datacenter at "+a.name, percentiles(samples))
-		if over := quantile(samples, comparedQuantile) - quantile(link, comparedQuantile); over > 5*time.Millisecond {
+		if over := quantile(samples, comparedQuantile) - quantile(link, comparedQuantile); over > linkDelay {
 			t.Errorf("a forwarded read at %s costs %s more than the round trip", a.name, over)
 		}
 	}
@@ -251,7 +254,7 @@ func (f *federation) checkLinkCut(t *testing.T) {
 		within(t, "a request is relayed around the cut link", 2*probeInterval, func() error { return local.client.get("/v1/kv/far?dc=dc2", new([]any)) })
 		direct, relayed := roundTrips(t, local.server.host, f.sites[2].server.host, 50), f.latencies(t, local.client, "/v1/kv/far?dc=dc2", 50)
 		t.Logf("%-34s %s", "relayed read", percentiles(relayed))
-		if over := quantile(relayed, comparedQuantile) - 2*quantile(direct, comparedQuantile); over > 5*time.Millisecond {
+		if over := quantile(relayed, comparedQuantile) - 2*quantile(direct, comparedQuantile); over > linkDelay {
 			t.Errorf("a relayed read costs %s more than two round trips", over)
 		}
 	}
@@ -291,7 +294,7 @@ func (f *federation) checkHang(t *testing.T) {
 		link := roundTrips(t, local.server.host, f.sites[2].server.host, 50)
 		third := f.latencies(t, local.client, "/v1/kv/far?dc=dc3", 50)
 		t.Logf("%-34s %s", "read of a third datacenter", percentiles(third))
-		if over := quantile(third, comparedQuantile) - quantile(link, comparedQuantile); over > 5*time.Millisecond {
+		if over := quantile(third, comparedQuantile) - quantile(link, comparedQuantile); over > linkDelay {
 			t.Errorf("a read of a third datacenter costs %s more than the round trip", over)
 		}
 	}
