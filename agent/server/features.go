@@ -76,6 +76,7 @@ func releases() raftstore.Releases {
 		{Version: "0.6.0", Explicit: []raftstore.Feature{{Name: enrollment.Feature, Title: "enrollment"}}},
 		{Version: "0.7.0", Finalizable: true},
 		{Version: "0.7.1"},
+		{Version: "0.7.2"},
 	}
 }
 
