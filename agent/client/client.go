@@ -114,7 +114,7 @@ func (c *Client) Fetch(ctx context.Context, q *view.Request) (*view.Response, er
 		}
 	}
 	p := new(view.Response)
-	err = route.Do(ctx, choose, true, func(ctx context.Context, t rpc.Target) error {
+	err = route.Do(router.WithHoldFor(ctx, q.Header), choose, true, func(ctx context.Context, t rpc.Target) error {
 		reply, err := route.Pool.Call(ctx, t, c.headerFor(q, t), router.FetchMethod, args)
 		if err != nil {
 			return err

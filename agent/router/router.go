@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -63,20 +64,33 @@ func (r *Router) Admit(h rpc.Header) error {
 
 // Do tries the servers returned by choose until an attempt succeeds, fails permanently or the hold timeout expires. A
 // non-idempotent RPC is not retried after its connection breaks, because it may have been executed.
+// Once an outage has used up the hold timeout, it only tries each server once.
 func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idempotent bool, try Attempt) error {
 	r.count.made.Add(1)
 	var end time.Time
+	var tried []rpc.Target
+	next := choose
 	backoff := retry.Backoff{Min: minBackoff, Max: MaxBackoff, Jitter: true}
 	for {
 		changed := r.Servers.Changed()
 		err := ErrNoServers
-		if t, ok := choose(); ok {
+		if t, ok := next(); ok {
 			if err = r.tryAndProbe(ctx, t, try); !r.ShouldRetry(err, t, idempotent) {
 				if IsCanceled(err) {
 					go r.alive(t, ProbeAfter)
 				}
 				return OutcomeUnknown(r.countFailure(err), idempotent)
 			}
+			if !slices.Contains(tried, t) {
+				tried = append(tried, t)
+			}
+		}
+		if next = choose; r.holdSpent(ctx) {
+			t, ok := r.Servers.BestUntried(tried)
+			if !ok {
+				return r.countFailure(err)
+			}
+			next = func() (rpc.Target, bool) { return t, true }
 		}
 		if r.Removed.Load() && IsNoLeader(err) {
 			return rpc.NotExecuted(r.countFailure(err))
@@ -109,6 +123,7 @@ func (r *Router) Try(ctx context.Context, t rpc.Target, try Attempt) error {
 	linger.Sending(ctx, r.atLeader(t))
 	err := try(attemptCtx, t)
 	linger.Sending(ctx, nil)
+	r.Servers.outage.record(t, err, r.Servers.All())
 	var connErr *rpc.ConnError // dialing has its own, shorter timeout
 	if errors.Is(err, context.DeadlineExceeded) && !expired(ctx) && !errors.As(err, &connErr) {
 		return fmt.Errorf("RPC to server %s timed out after %s", t.Address, r.timeout) // uncoded, so views retain their results
@@ -191,7 +206,7 @@ func (r *Router) Call(ctx context.Context, h rpc.Header, method string, args []b
 	if traits.AnyServer || h.Direct || r.IsRemote(h) {
 		choose = r.Servers.Best
 	}
-	err := r.Do(ctx, choose, traits.Idempotent, func(ctx context.Context, t rpc.Target) error {
+	err := r.Do(WithHoldFor(ctx, h), choose, traits.Idempotent, func(ctx context.Context, t rpc.Target) error {
 		if r.IsRemote(h) {
 			linger.Sending(ctx, nil) // even the leader only forwards it
 		}
@@ -247,7 +262,9 @@ func New(c Config, leader func() (rpc.Target, bool)) *Router {
 	if c.RateLimited {
 		r.limit = rate.NewLimiter(callRate(c.Limits), c.Limits.RPCMaxBurst)
 	}
-	r.Servers.allowsConsul = c.ClientName != ""
+	if c.ClientName != "" {
+		r.Servers.allowsConsul, r.Servers.outage = true, new(outage)
+	}
 	r.Pool = &Pool{consul: transport.NewPool(c.DialConsul), datacenter: c.Datacenter, defaults: c.Defaults, featureOf: c.FeatureOf}
 	r.Pool.lictor = rpc.NewPool(rpc.PoolConfig{Log: c.Log.With("module", "agent.rpc"), Sentinels: Sentinels, ClientName: c.ClientName,
 		Dial: func(ctx context.Context, t rpc.Target) (net.Conn, error) {
@@ -271,10 +288,12 @@ func callRate(l *config.Limits) rate.Limit {
 func (r *Router) Stream(ctx context.Context, t rpc.Target, h rpc.Header, method string, args []byte, deliver func([]byte) error) error {
 	var deliverErr error
 	err := r.Pool.stream(ctx, t, h, method, args, func(body []byte) error {
+		r.Servers.outage.end()
 		deliverErr = deliver(body)
 		return deliverErr
 	})
 	if deliverErr == nil {
+		r.Servers.outage.record(t, err, r.Servers.All())
 		r.ShouldRetry(err, t, false)
 	}
 	return err

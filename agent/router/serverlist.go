@@ -31,6 +31,7 @@ type ServerList struct {
 	probeAlive   func(rpc.Target) bool // rechecks an unreachable server
 	probeLeader  func(rpc.Target) bool // rechecks a leaderless server
 	probes       probeCache
+	outage       *outage // nil on servers
 
 	mu          sync.Mutex               // guards the fields below and writes to list
 	alive       map[string]gossip.Member // by node name
@@ -146,6 +147,9 @@ func (r *ServerList) rank() (removed []rpc.Target) {
 	if slices.Equal(old, now) {
 		return nil
 	}
+	if !containsAll(old, now) {
+		r.outage.end()
+	}
 	r.emptied = time.Time{}
 	if len(now) == 0 {
 		r.emptied = time.Now()
@@ -248,8 +252,9 @@ func (r *ServerList) reprobe(all map[string]*failure, id string, f *failure, che
 	}
 }
 
-// MarkHealthy clears a server's unreachable mark.
+// MarkHealthy clears the unreachable mark of a server that has responded.
 func (r *ServerList) MarkHealthy(id string) {
+	r.outage.end()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clearFailure(r.unreachable, id)
