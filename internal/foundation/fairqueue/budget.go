@@ -210,7 +210,12 @@ func (b *Budget) poll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	spare, now := b.spareMemory(), time.Now() // under the lock, so that each message is in this reading or in b.promised
-	fits := func(g *Grant) bool { return now.Sub(g.since) >= spareWait && b.promised+g.needs < spare }
+	fits := func(g *Grant) bool {
+		if g.purpose == receiving && b.isBusy(g.account, receiving) { // parallel fetches would only use up their RPC timeouts
+			return false
+		}
+		return now.Sub(g.since) >= spareWait && b.promised+g.needs < spare
+	}
 	for g := b.takeNext(fits); g != nil; g = b.takeNext(fits) {
 		b.admit(g, false)
 	}

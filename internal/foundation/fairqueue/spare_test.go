@@ -1,6 +1,7 @@
 package fairqueue
 
 import (
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -59,16 +60,17 @@ func TestSpareMemoryIsPromisedOnce(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q, _ := stalledQueue(t, 50*mib)
+				<-stall(t, q.Memory, Caller{Token: "fills the reserve"}, 24*mib, nil)
 				admitted := make(chan interface{ Release() }, 100)
-				for range cap(admitted) {
+				for i := range cap(admitted) {
 					go func() {
 						var held interface{ Release() }
 						var err error
 						switch kind {
 						case "send":
 							held, err = q.Memory.Send(t.Context(), Caller{}, 8*mib, nil)
-						case "receive":
-							held, err = q.Memory.Receive(t.Context(), Caller{}, 8*mib)
+						case "receive": // one caller would be busy after its first
+							held, err = q.Memory.Receive(t.Context(), Caller{Token: strconv.Itoa(i)}, 8*mib)
 						default:
 							u := q.Memory.Upload(Caller{}, 8*mib)
 							held, err = u, u.Wait(t.Context())
@@ -102,5 +104,24 @@ func TestEvaluationsPassABacklogWhileMemoryIsSpare(t *testing.T) {
 		expectAdmitted(t, done, time.Minute, 1)
 		spare.Store(300 * mib)
 		expectAdmitted(t, done, spareWait, 2)
+	})
+}
+
+// A fetch that starts beside too many others would spend its RPC timeout waiting for the network.
+func TestSpareMemoryDoesNotStartABusyCallersFetches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewWithBudget(1, 0, func() int64 { return 1000 * mib })
+		admitted := make(chan *Grant, 10)
+		for range cap(admitted) {
+			go func() {
+				if g, err := q.Memory.Receive(t.Context(), Caller{}, 8*mib); err == nil {
+					admitted <- g
+				}
+			}()
+		}
+		for range cap(admitted) {
+			expectAdmitted(t, admitted, time.Minute, 1)
+			(<-admitted).Settle(24 * mib) // the later ones are above the ceiling, and need spare memory
+		}
 	})
 }
