@@ -14,7 +14,7 @@ import (
 type exporter struct {
 	r        *Registry
 	registry *prometheus.Registry
-	declared func() declarationIndex // parsed on the first scrape
+	declared func() declarationIndex // parsed on first use
 }
 
 func newExporter(r *Registry) *exporter {

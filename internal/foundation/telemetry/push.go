@@ -17,6 +17,8 @@ const (
 	timerLineBudget = 800
 	// minTimerLines and maxTimerLines are the range of the limit for one timer.
 	minTimerLines, maxTimerLines = 25, 200
+	// slowMillis is the duration above which statsd gets a timer's slowest value by itself.
+	slowMillis = 1000
 )
 
 // pusher sends changed metrics to statsd, statsite and DogStatsD. Its run goroutine owns all fields.
@@ -174,6 +176,22 @@ func (p *pusher) pushSample(s *Sample, delta histogram) {
 	p.write(s.seriesID, p.r.fullName(s.name), points...)
 }
 
+// unweighted returns the lines of a sample's ascending values for statsd, which gives each line the same weight. A group would hide
+// one slow request from alerts on the maximum, but a line of its own raises the mean, so only a value above slowMillis gets one.
+func (p *pusher) unweighted(name string, points []point) []point {
+	slowest := points[len(points)-1]
+	if slowest.value <= slowMillis {
+		return equalGroups(points, p.timerLines)
+	}
+	if d, _ := p.r.exporter.declared().find(name); d.Type == "sample" { // not in milliseconds
+		return equalGroups(points, p.timerLines)
+	}
+	rest := slices.Clone(points)
+	rest[len(rest)-1].count--
+	slowest.count = 1
+	return append(equalGroups(rest, p.timerLines-1), slowest)
+}
+
 // equalGroups divides a timer's ascending values into at most limit groups of one size, and returns their means.
 // The last group has the remainder, which keeps the count exact. It takes the lowest values, which distort the mean least.
 func equalGroups(points []point, limit uint64) (groups []point) {
@@ -215,7 +233,7 @@ func (p *pusher) write(id seriesID, name string, points ...point) {
 			sinkName = p.r.fullName(id.name) // DogStatsD identifies the host itself
 		}
 		if s.protocol.unweighted && points[0].kind == "ms" {
-			sinkPoints = equalGroups(points, p.timerLines)
+			sinkPoints = p.unweighted(id.name, points)
 		}
 		for _, pt := range sinkPoints {
 			s.write(sinkName, id.labels, pt)

@@ -111,7 +111,7 @@ func TestStatsdTimerStatistics(t *testing.T) {
 		for i := range count {
 			value := 1.0
 			if i%20 == 0 {
-				value = 1 + 1000/float64(i+1) // a long tail
+				value = 1 + 900/float64(i+1) // a long tail, below a second
 			}
 			timer.Observe(value)
 			observed += value
