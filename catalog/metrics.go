@@ -19,8 +19,8 @@ func NewLookupCounters(r *telemetry.Registry) *LookupCounters {
 }
 
 func newEndpointCounters(r *telemetry.Registry, prefix string) endpointCounters {
-	return endpointCounters{all: r.Counters(prefix+".query", "service"), tag: r.Counters(prefix+".query-tag", "service", "tag"),
-		tags: r.Counters(prefix+".query-tags", "service", "tags"), missing: r.Counters(prefix+".not-found", "service")}
+	return endpointCounters{all: r.ReplaceableCounters(prefix+".query", "service"), tag: r.ReplaceableCounters(prefix+".query-tag", "service", "tag"),
+		tags: r.ReplaceableCounters(prefix+".query-tags", "service", "tags"), missing: r.ReplaceableCounters(prefix+".not-found", "service")}
 }
 
 // Count counts one response to ServiceNodesQuery.

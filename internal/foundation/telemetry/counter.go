@@ -16,6 +16,8 @@ type Counter struct {
 	// Guarded by Registry.intervalMu: the totals at the start of the current interval, and the last finished interval.
 	baseline totals
 	last     totals
+
+	pushed float64 // the sum at the last push; only the pusher uses it
 }
 
 // bulk accumulates increments other than one.

@@ -23,12 +23,11 @@ const (
 
 // pusher sends changed metrics to statsd, statsite and DogStatsD. Its run goroutine owns all fields.
 type pusher struct {
-	r        *Registry
-	sinks    []*sink
-	counters map[*Counter]totals
-	samples  map[*Sample]histogram
-	gauges   map[string]float64
-	pushes   int
+	r       *Registry
+	sinks   []*sink
+	samples map[*Sample]histogram
+	gauges  map[string]float64
+	pushes  int
 
 	timerLines uint64 // the limit for one timer in this push to statsd
 }
@@ -36,10 +35,9 @@ type pusher struct {
 // newPusher returns nil if no collector is configured.
 func newPusher(ctx context.Context, r *Registry) (*pusher, error) {
 	p := &pusher{
-		r:        r,
-		counters: map[*Counter]totals{},
-		samples:  map[*Sample]histogram{},
-		gauges:   map[string]float64{},
+		r:       r,
+		samples: map[*Sample]histogram{},
+		gauges:  map[string]float64{},
 	}
 	p.add(statsd, r.cfg.StatsdAddress)
 	p.add(statsite, r.cfg.StatsiteAddress)
@@ -101,10 +99,10 @@ func (p *pusher) push(ctx context.Context) {
 	p.pushGauges()
 	for _, c := range p.r.counters.list() {
 		now := c.read(false)
-		if delta := now.sum - p.counters[c].sum; delta > 0 && p.r.allows(c.seriesID, false) {
+		if delta := now.sum - c.pushed; delta > 0 && p.r.allows(c.seriesID, false) {
 			p.write(c.seriesID, p.r.fullName(c.name), point{value: delta, kind: "c"})
 		}
-		p.counters[c] = now
+		c.pushed = now.sum
 	}
 	p.pushSamples()
 	for _, s := range p.sinks {

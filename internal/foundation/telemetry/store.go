@@ -59,6 +59,21 @@ func (s *store[T]) get(id seriesID) *T {
 	return series
 }
 
+// replace removes the series old, and creates one of the same name for id. It returns nil if old has no series of its own.
+func (s *store[T]) replace(old, id seriesID) *T {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.Index(s.all, s.byKey[old.key()])
+	if i < 0 {
+		return nil
+	}
+	series := s.newSeries(id)
+	delete(s.byKey, old.key())
+	s.byKey[id.key()] = series
+	s.all = slices.Concat(s.all[:i], s.all[i+1:], []*T{series}) // callers of list may still read the old slice
+	return series
+}
+
 // applyLimits returns id, or the ID of an overflow series if a cardinality limit is reached. The caller must hold mu.
 func (s *store[T]) applyLimits(id seriesID) seriesID {
 	if len(s.all) >= maxSeries && s.perName[id.name] == 0 {

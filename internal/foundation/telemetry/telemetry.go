@@ -56,6 +56,7 @@ type Config struct {
 
 	// PrometheusRetention (prometheus_retention_time) is how long a Raft leader gauge is exported after its last update; 0 is
 	// forever. The Prometheus format is always on. When this is set, it has Consul's gauge names and HTTP path labels.
+	// See also ReplaceableCounters.
 	PrometheusRetention time.Duration
 	// EnableHostMetrics (enable_host_metrics) adds gauges of the host's memory, CPU, disk and uptime.
 	EnableHostMetrics bool

@@ -1,6 +1,9 @@
 package telemetry
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // maxLabels is the maximum number of labels in a vector.
 const maxLabels = 5
@@ -12,10 +15,16 @@ type vector[T any] struct {
 	store  *store[T]
 	name   string
 	labels []string
+	retention
 
 	// mu guards cache, which holds at most maxSeriesPerName series plus the overflow series.
 	mu    sync.RWMutex
-	cache map[vectorKey]*T
+	cache map[vectorKey]*vectorEntry[T]
+}
+
+type vectorEntry[T any] struct {
+	series *T
+	used   atomic.Int64 // see vector.use
 }
 
 // Counters is a set of counters with one name and different label values.
@@ -60,37 +69,49 @@ func newVector[T any](series *store[T], name string, labels []string) vector[T] 
 	if len(labels) > maxLabels {
 		panic("telemetry: " + name + " has more labels than a vector takes")
 	}
-	return vector[T]{store: series, name: name, labels: labels, cache: map[vectorKey]*T{}}
+	return vector[T]{store: series, name: name, labels: labels, cache: map[vectorKey]*vectorEntry[T]{}}
 }
 
 func (v *vector[T]) with(labelValues []string) *T {
 	var key vectorKey
 	copy(key[:len(v.labels)], labelValues)
 	v.mu.RLock()
-	found, full := v.cache[key], len(v.cache) >= maxSeriesPerName
-	v.mu.RUnlock()
-	switch {
-	case found != nil:
-		return found
-	case full:
-		for i := range v.labels {
-			key[i] = Overflow
-		}
+	if e := v.cache[key]; e != nil {
+		defer v.mu.RUnlock()
+		return v.use(e)
 	}
+	v.mu.RUnlock()
 	return v.resolve(key)
 }
 
+// resolve returns the series of a key that was not cached, or the overflow series if there is no room for it.
 func (v *vector[T]) resolve(key vectorKey) *T {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if found := v.cache[key]; found != nil {
-		return found
+	if v.cache[key] == nil && len(v.cache) >= maxSeriesPerName {
+		if series := v.replaceIdle(key); series != nil {
+			v.cache[key] = &vectorEntry[T]{series: series}
+		} else {
+			key = v.overflowKey()
+		}
 	}
+	if v.cache[key] == nil {
+		v.cache[key] = &vectorEntry[T]{series: v.store.get(v.id(key))}
+	}
+	return v.use(v.cache[key])
+}
+
+func (v *vector[T]) overflowKey() (key vectorKey) {
+	for i := range v.labels {
+		key[i] = Overflow
+	}
+	return key
+}
+
+func (v *vector[T]) id(key vectorKey) seriesID {
 	labels := make([]Label, len(v.labels))
 	for i, name := range v.labels {
 		labels[i] = Label{name, key[i]}
 	}
-	series := v.store.get(seriesID{v.name, labels})
-	v.cache[key] = series
-	return series
+	return seriesID{v.name, labels}
 }
