@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 	"time"
+	"unique"
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
@@ -14,6 +15,7 @@ import (
 // A RemoteResolver resolves tokens by RPC and caches the results. Client agents use it to query servers; secondary servers
 // without token replication use it to query the primary datacenter.
 type RemoteResolver struct {
+	// Fetch returns a Resolution that the resolver may modify, except for the policies that it points to.
 	Fetch func(ctx context.Context, secret string) (*Resolution, error)
 	// Barrier waits until the server that Fetch uses has caught up with a leader, and fails if it rejects the token.
 	Barrier  func(ctx context.Context, secret string) error
@@ -28,6 +30,8 @@ type RemoteResolver struct {
 	pending map[string]*pendingFetch
 
 	rejected map[[sha256.Size]byte]bool // by hash, because callers choose the length of an unknown secret
+
+	sets policySets
 }
 
 // A failure caches the down-policy result after a failed RPC. For one TTL, requests use it without waiting while retries
@@ -59,6 +63,8 @@ type remoteToken struct {
 	*acl.Lease
 	resolution *Resolution
 	at         time.Time // local time of the resolution; used only for durations, so clock skew is harmless
+
+	texts []unique.Handle[string] // see internRules
 }
 
 var (
@@ -69,7 +75,7 @@ var (
 
 // extend returns a copy with a new short lease, for use after the TTL.
 func (h *remoteToken) extend() *remoteToken {
-	return &remoteToken{h.TokenAuthorizer, acl.NewLease(0), h.resolution, h.at}
+	return &remoteToken{h.TokenAuthorizer, acl.NewLease(0), h.resolution, h.at, h.texts}
 }
 
 func (h *remoteToken) unexpired() bool {
@@ -238,14 +244,16 @@ func (r *RemoteResolver) recordFailure(secret string, reply acl.Authorizer) acl.
 }
 
 func (r *RemoteResolver) compile(resolution *Resolution) *remoteToken {
-	policySet := acl.NewPolicySet(sources(resolution.Policies), r.Defaults)
+	policies, texts := internRules(resolution.Policies)
+	resolution.Policies = policies
+	policySet := r.sets.compile(policies, r.Defaults)
 	at := time.Now().Add(-resolution.Age)
 	ttl := r.TTL - resolution.Age
 	if resolution.Left != 0 {
 		ttl = min(ttl, resolution.Left-resolution.Age)
 	}
 	info := acl.TokenInfo{Description: resolution.Description, CreateTime: resolution.CreateTime}
-	return &remoteToken{acl.TokenAuthorizer{PolicySet: policySet, AccessorID: resolution.AccessorID, Info: info}, acl.NewLease(ttl), resolution, at}
+	return &remoteToken{acl.TokenAuthorizer{PolicySet: policySet, AccessorID: resolution.AccessorID, Info: info}, acl.NewLease(ttl), resolution, at, texts}
 }
 
 // Cached returns the Authorizer for a secret if it is cached and within its TTL. It performs no RPC.

@@ -24,11 +24,13 @@ type Resolver struct {
 	// Hit and Miss are optional cache metrics hooks.
 	Hit, Miss func()
 
-	cache          sync.Map     // secret -> *watchedToken
-	cacheSize      atomic.Int64 // tokens added since the last eviction
-	policySets     sync.Map     // ID -> *acl.PolicySet
-	policySetCount atomic.Int64
+	cache     sync.Map     // secret -> *watchedToken
+	cacheSize atomic.Int64 // tokens added since the cache was last full
+	sets      policySets
 }
+
+// sweepEvery is the number of tokens that a Resolver adds between two scans for outdated ones.
+const sweepEvery = 256
 
 // maxCacheEntries limits each resolver cache. A Resolver also retains valid tokens that a blocking query or stream has used.
 const maxCacheEntries = 8192
@@ -127,7 +129,9 @@ func (r *Resolver) Within(tx *state.Tx, secret string) (az acl.Authorizer, index
 	if t != nil {
 		index = t.linkedIndex(tx)
 	}
-	return new(r.authorizerOf(tx, t)), index, nil
+	a := r.authorizerOf(tx, t)
+	r.sets.pin(a.PolicySet)
+	return &a, index, nil
 }
 
 // authorizerOf returns the permissions of a token, or the defaults if t is nil. tx watches its policies and roles.
@@ -141,7 +145,7 @@ func (r *Resolver) authorizerOf(tx *state.Tx, t *Token) acl.TokenAuthorizer {
 			a.AccessorID = t.AccessorID
 		}
 	}
-	a.PolicySet = r.policySet(sources(policies))
+	a.PolicySet = r.sets.compile(policies, r.Defaults)
 	return a
 }
 
@@ -165,39 +169,29 @@ func (r *Resolver) token(tx *state.Tx, secret string) (*Token, error) {
 	return nil, acl.ErrNotFound
 }
 
-// policySet compiles policies, with caching.
-func (r *Resolver) policySet(policies []acl.PolicySource) *acl.PolicySet {
-	id := acl.PolicySetID(policies, r.Defaults)
-	if cached, ok := r.policySets.Load(id); ok {
-		return cached.(*acl.PolicySet)
-	}
-	fresh := acl.NewPolicySet(policies, r.Defaults)
-	if r.policySetCount.Add(1) > maxCacheEntries {
-		r.policySets.Clear()
-		r.policySetCount.Store(1)
-	}
-	r.policySets.Store(id, fresh)
-	return fresh
-}
-
-// cacheToken stores a resolved token. A full cache evicts all others except valid, watched ones: their streams would
-// resolve them again at once. The token table limits their number.
+// cacheToken stores a resolved token, and periodically evicts those that are not Fresh. A full cache also evicts valid ones, unless
+// they are watched: their streams would resolve them again at once. The token table limits their number.
 func (r *Resolver) cacheToken(secret string, fresh *watchedToken) {
 	if old, loaded := r.cache.Swap(secret, fresh); loaded {
 		old.(*watchedToken).cancel()
 		return
 	}
-	if r.cacheSize.Add(1) <= maxCacheEntries {
+	added := r.cacheSize.Add(1)
+	full := added > maxCacheEntries
+	if !full && added%sweepEvery != 0 {
 		return
 	}
 	r.cache.Range(func(k, v any) bool {
 		t := v.(*watchedToken)
-		if retain := t == fresh || t.watched.Load() && t.Fresh(); !retain && r.cache.CompareAndDelete(k, v) {
+		if retain := t == fresh || ((!full || t.watched.Load()) && t.Fresh()); !retain && r.cache.CompareAndDelete(k, v) {
 			t.cancel()
 		}
 		return true
 	})
-	r.cacheSize.Store(0)
+	r.sets.unpinAll()
+	if full {
+		r.cacheSize.Store(0)
+	}
 }
 
 // maxWatchedLinks limits the policies and roles that one token watches individually, because each request checks every watch.
