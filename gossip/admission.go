@@ -305,12 +305,17 @@ func (a *admission) logConflict(name string, current, claim peer) {
 }
 
 // ReconnectTimeout implements serf.ReconnectTimeoutOverrider. A failed member's own timeout takes precedence over the default.
+// It also shortens the time for which a client agent stays listed as left.
 func (a *admission) ReconnectTimeout(m *serf.Member, timeout time.Duration) time.Duration {
-	if m.Status != serf.StatusFailed {
+	if m.Tags[tagReconnectTimeout] == "" && m.Tags[tagLegacyReconnect] == "" { // avoids parsing under serf's member lock
 		return timeout
 	}
-	if tags, _ := ParseTags(m.Tags); tags.ReconnectTimeout > 0 {
+	switch tags, _ := ParseTags(m.Tags); {
+	case tags.ReconnectTimeout == 0:
+	case m.Status == serf.StatusFailed:
 		return tags.ReconnectTimeout
+	case m.Status == serf.StatusLeft && !tags.Server:
+		return min(timeout, max(tags.ReconnectTimeout, advertisedTombstoneMin))
 	}
 	return timeout
 }

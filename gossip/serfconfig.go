@@ -27,6 +27,8 @@ const (
 	reapIntervalMax = 15 * time.Second
 	// tombstoneMin is the minimum time that a left member stays listed, so that late gossip cannot revive it.
 	tombstoneMin = time.Hour
+	// advertisedTombstoneMin replaces tombstoneMin for a client agent with its own timeout. It spans two runs of enrollment's RecordLeaves.
+	advertisedTombstoneMin = 20 * time.Second
 
 	lanLeaveDelay = time.Second
 	wanLeaveDelay = 3 * time.Second
