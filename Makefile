@@ -17,23 +17,18 @@ export GOFLAGS := $(filter-out $(BUILD_FLAGS),$(shell $(GO) env GOFLAGS 2>/dev/n
 export CGO_ENABLED := 0
 WEB := httpapi/ui/web
 WEB_DEPS := $(WEB)/node_modules/.package-lock.json
-# The released binaries, which are built from git history. In a checkout without it, copy them to these paths.
-RELEASE_0_1 := bin/lictor-ef655cd
-RELEASE_0_2 := bin/lictor-8fc11c4e
-RELEASE_0_3 := bin/lictor-835bec73
-RELEASE_0_4 := bin/lictor-86ab8eb5
-RELEASE_0_4_K8S := bin/lictor-k8s-86ab8eb5
-RELEASE_0_4_CHART := bin/chart-86ab8eb5.tgz
-RELEASE_0_5 := bin/lictor-04431816
-RELEASE_0_5_K8S := bin/lictor-k8s-04431816
-RELEASE_0_5_CHART := bin/chart-04431816.tgz
-RELEASE_0_6 := bin/lictor-134a1fa1
-RELEASE_0_6_K8S := bin/lictor-k8s-134a1fa1
-RELEASE_0_6_CHART := bin/chart-134a1fa1.tgz
-RELEASE_0_7 := bin/lictor-c60bc282
-RELEASE_0_7_K8S := bin/lictor-k8s-c60bc282
-RELEASE_0_7_CHART := bin/chart-c60bc282.tgz
-RELEASES := $(RELEASE_0_1) $(RELEASE_0_2) $(RELEASE_0_3) $(RELEASE_0_4) $(RELEASE_0_5) $(RELEASE_0_6) $(RELEASE_0_7)
+RELEASE_TABLE := internal/test/kit/proccluster/releases.txt
+# $(call releases_from,VERSION) is that version and all later ones.
+releases_from = $(shell awk '$$1 == "$(1)" { found = 1 } found && /^[0-9]/ { print $$1 }' $(RELEASE_TABLE))
+RELEASE_ROWS := $(shell awk '/^[0-9]/ { print $$1 "=" $$2 }' $(RELEASE_TABLE))
+commit_of = $(or $(patsubst $(1)=%,%,$(filter $(1)=%,$(RELEASE_ROWS))),$(error $(RELEASE_TABLE) does not list $(1)))
+# $(call released,VERSIONS) names their binaries, which are built from git history. In a checkout without it, copy them to these paths.
+released = $(foreach v,$(1),bin/lictor-$(call commit_of,$v))
+RELEASES := $(call releases_from,0.1.0)
+# The gate empties this list, because it upgrades no Helm release.
+K8S_RELEASES := $(call releases_from,0.4.0)
+RELEASED_K8S := $(foreach v,$(K8S_RELEASES),bin/lictor-k8s-$(call commit_of,$v))
+RELEASED_CHARTS := $(foreach v,$(K8S_RELEASES),bin/chart-$(call commit_of,$v).tgz)
 GO_TEST = $(GO) test -vet=off
 # $(call list,PREFIX) FILE prints the targets that start with PREFIX and have a comment.
 list = awk -F ':.* \#\# ' '/^\#\#@/ { print substr($$0, 5) } NF > 1 && /^[a-z0-9-]+:/ { sub(/^$(1)/, "", $$1); printf "  %-15s %s\n", $$1, $$2 }'
@@ -64,7 +59,9 @@ ui-pictures: build $(WEB_DEPS)
 	cd $(WEB) && npx playwright test -c tests/pictures
 bench-chart:
 	$(GO) run ./internal/test/bench/chart
-upgrade-fixtures: $(RELEASES)
+last-release:
+	@echo $(lastword $(RELEASES))
+upgrade-fixtures: $(call released,$(RELEASES))
 	$(UPGRADE_TEST) -run 'TestGenerateFixtures/$(value RUN)' -generate
 clean: ## remove bin/
 	rm -rf bin
@@ -140,9 +137,9 @@ e2e-% bench-%:
 
 $(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
-$(RELEASES):
+$(call released,$(RELEASES)):
 	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(@:bin/lictor-%=%) $@
-$(RELEASE_0_4_K8S) $(RELEASE_0_5_K8S) $(RELEASE_0_6_K8S) $(RELEASE_0_7_K8S):
+$(RELEASED_K8S):
 	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(@:bin/lictor-k8s-%=%) $@ cmd/lictor-k8s
-$(RELEASE_0_4_CHART) $(RELEASE_0_5_CHART) $(RELEASE_0_6_CHART) $(RELEASE_0_7_CHART):
+$(RELEASED_CHARTS):
 	mkdir -p bin && git archive --prefix=lictor/ -o $@ $(@:bin/chart-%.tgz=%):dist/helm/lictor

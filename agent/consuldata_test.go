@@ -102,7 +102,7 @@ func TestRunningConsulServerDirIsRefused(t *testing.T) {
 // TestLictorDirIsNotConsul also covers incomplete directories, for which package storage has its own errors.
 func TestLictorDirIsNotConsul(t *testing.T) {
 	for _, kind := range []string{"wal", "boltdb", "encrypted"} {
-		root := extractDataDir(t, "../internal/test/e2e/upgrade/testdata/ef655cd/"+kind+".tar.gz")
+		root := extractDataDir(t, "../internal/test/e2e/upgrade/testdata/0.1.0/"+kind+".tar.gz")
 		found, err := filepath.Glob(filepath.Join(root, "*", "raft"))
 		if len(found) == 0 {
 			t.Fatalf("%s has no server directory: %v", kind, err)

@@ -19,6 +19,7 @@ import (
 	"lictor/internal/schema"
 	"lictor/internal/session"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/proccluster"
 	"lictor/internal/test/kit/tier"
 	"lictor/raftstore"
 	"lictor/raftstore/storage"
@@ -60,9 +61,9 @@ func openFixture(t *testing.T, archive string) *storage.Store {
 // Two replicas load a release's snapshot and apply its log. One also restarts from a snapshot of its own after every entry.
 func TestSnapshotRoundTripsKeepTheHashOfReleasedData(t *testing.T) {
 	tier.Slow(t)
-	for _, release := range []string{"ef655cd", "8fc11c4e", "835bec73", "86ab8eb5", "04431816", "134a1fa1", "c60bc282"} {
-		t.Run(release, func(t *testing.T) {
-			store := openFixture(t, filepath.Join("../../internal/test/e2e/upgrade/testdata", release, "wal.tar.gz"))
+	for _, release := range proccluster.Releases() {
+		t.Run(release.Version, func(t *testing.T) {
+			store := openFixture(t, filepath.Join("../../internal/test/e2e/upgrade/testdata", release.Version, "wal.tar.gz"))
 			snapshots, err := store.Snapshots.List()
 			check(t, err)
 			machine := schema.New(new(session.Delays))

@@ -1,11 +1,10 @@
 # The end-to-end suites. `make e2e SUITE=NAME` runs the target e2e-NAME. In most, RUN=REGEXP selects tests.
 E2E = $(GO_TEST) -v -count=1 -tags $(TAGS),e2e -run '$(value RUN)'
 UPGRADE_TEST = $(E2E) -parallel 5 -timeout 20m ./internal/test/e2e/upgrade
-COMPAT ?= 0.7 0.6 0.5 0.4 0.3
-COMPAT_RELEASES = $(foreach v,$(COMPAT),$(or $(RELEASE_$(subst .,_,$v)),$(error COMPAT: unknown release $v)))
+COMPAT ?= $(call releases_from,0.3.0)
 
 # Downloads and builds what the suites share, so that they can run at the same time and without a network.
-e2e-prepare: build build-k8s build-discover $(WEB_DEPS) $(RELEASES) $(RELEASE_0_4_K8S) $(RELEASE_0_5_K8S) $(RELEASE_0_6_K8S) $(RELEASE_0_7_K8S)
+e2e-prepare: build build-k8s build-discover $(WEB_DEPS) $(call released,$(RELEASES)) $(RELEASED_K8S)
 	for module in . cmd/lictor-k8s cmd/lictor-discover dist/tools internal/test/bench/peers; do $(GO) mod download -C $$module || exit; done
 	$(E2E) -run 'Client/./^$$' ./internal/test/e2e/apisuite
 
@@ -40,31 +39,31 @@ e2e-grpcxds: build ## run random intentions and discovery chains through grpc-go
 	$(E2E) -parallel 4 ./internal/test/e2e/grpcxds $(if $(SEEDS),-timeout 0 -seeds $(SEEDS))
 e2e-guides: build ## run the commands of the guides and compare their output; RUN=REGEXP selects pages; needs Linux, curl, dig, ip, jq and python3
 	$(E2E) -parallel 4 -run 'Shell|(Pages|Demonstrations)/($(or $(value RUN),.))' ./internal/test/e2e/guides
-e2e-kubernetes: build build-k8s $(RELEASE_0_4) $(RELEASE_0_4_K8S) $(RELEASE_0_4_CHART) $(RELEASE_0_5) $(RELEASE_0_5_K8S) $(RELEASE_0_5_CHART) $(RELEASE_0_6) $(RELEASE_0_6_K8S) $(RELEASE_0_6_CHART) $(RELEASE_0_7) $(RELEASE_0_7_K8S) $(RELEASE_0_7_CHART) ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/e2e/kubernetes
+e2e-kubernetes: build build-k8s $(call released,$(K8S_RELEASES)) $(RELEASED_K8S) $(RELEASED_CHARTS) ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/e2e/kubernetes
 	$(E2E) -parallel 8 -timeout $(if $(KEEP),0,20m) ./internal/test/e2e/kubernetes $(if $(KEEP),-keep)
 e2e-loadbalancer: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
 	$(E2E) -exec 'unshare --map-root-user --net' ./internal/test/e2e/loadbalancer
-e2e-mesh: build $(RELEASE_0_3) $(RELEASE_0_4) $(RELEASE_0_5) $(RELEASE_0_6) $(RELEASE_0_7) ## send real traffic through built-in proxies; takes RUN=REGEXP and SEED=N; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
+e2e-mesh: build $(call released,$(call releases_from,0.3.0)) ## send real traffic through built-in proxies; takes RUN=REGEXP and SEED=N; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
 	$(E2E) -parallel 12 -exec 'unshare --map-root-user --net' ./internal/test/e2e/meshtraffic -seed $(or $(SEED),0)
 e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path
 	$(E2E) -timeout 20m ./internal/test/e2e/migration
-e2e-production: build $(RELEASE_0_4) $(RELEASE_0_5) $(RELEASE_0_6) $(RELEASE_0_7) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
+e2e-production: build $(call released,$(call releases_from,0.4.0)) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
 	$(E2E) -timeout 30m -skip 'TestPrograms|TestDatacenters' ./internal/test/e2e/production
 e2e-programs: build ## run Nomad, Vault, Patroni, Traefik and Prometheus against the production cluster; needs Linux, root and what .ci/programs installs
 	$(E2E) -timeout 20m -run 'TestPrograms/$(value RUN)' ./internal/test/e2e/production
-e2e-release-compat: build $(COMPAT_RELEASES) $(RELEASE_0_6) $(RELEASE_0_7) ## fail if a request, awkward client, exit code or configuration of a release stops working; COMPAT=0.7 selects releases; needs Linux, iproute2, iptables and nginx
-	.ci/release-compat $(COMPAT_RELEASES)
+e2e-release-compat: build $(call released,$(COMPAT) 0.6.0 0.7.0) ## fail if a request, awkward client, exit code or configuration of a release stops working; COMPAT=VERSION selects releases; needs Linux, iproute2, iptables and nginx
+	.ci/release-compat $(call released,$(COMPAT))
 	$(E2E) -parallel 4 -exec 'unshare --map-root-user --net' ./internal/test/e2e/clientcompat
 e2e-routine: build ## deploy, reload, rotate keys, restart, autoscale, replace the servers and back up, unnoticed by applications; needs Linux, iproute2, and Patroni and PostgreSQL from .ci/programs
 	$(E2E) -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/routine
 e2e-soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK_TIME=10m for less
 	$(E2E) -timeout 25h -run TestSoak ./internal/test/e2e/soak
 e2e-systemd: PLATFORMS = linux/amd64
-e2e-systemd: dist $(RELEASE_0_6) ## install, upgrade, reboot and cut the power in a QEMU guest with systemd; needs root on Debian amd64, iproute2 and TUN devices
+e2e-systemd: dist $(call released,0.6.0) ## install, upgrade, reboot and cut the power in a QEMU guest with systemd; needs root on Debian amd64, iproute2 and TUN devices
 	image=$$(.ci/guest-image) && $(E2E) -timeout 40m -exec 'unshare --net' ./internal/test/e2e/systemd -image $$image
 e2e-ui: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or CHROMIUM=/path/to/browser
 	cd $(WEB) && npm test
-e2e-upgrade: build $(RELEASES) ## open data written by the releases, upgrade clusters from them and roll back
+e2e-upgrade: build $(call released,$(RELEASES)) ## open data written by the releases, upgrade clusters from them and roll back
 	$(UPGRADE_TEST)
 e2e-vault: build ## sign the mesh with a real Vault through outages and rotations, under traffic; needs Vault in PATH, or VAULT=/path/to/vault
 	$(E2E) -parallel 12 ./internal/test/e2e/vault

@@ -13,8 +13,6 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-const release060, release070 = "lictor-134a1fa1", "lictor-c60bc282"
-
 const fastElections = "performance { raft_multiplier = 1 }"
 
 // The roles of the agents at which each client runs.
@@ -88,21 +86,21 @@ func TestClients(t *testing.T) {
 // The scenarios must find each known bug of a release, by its symptom.
 func TestControl(t *testing.T) {
 	for _, known := range []struct{ release, scenario, role, symptom string }{
-		{release060, "slow-readers", atClient, "bystander's read: no response"},
-		{release060, "slow-uploaders", atClient, "bystander's write: no response"},
-		{release060, "reads-at-quota", atClient, "status 429"},
-		{release060, "short-timeouts", atClient, "no retry succeeded"},
-		{release060, "half-closed-lists", atServer, "status 500"},
-		{release060, "half-closed-reads", atClient, "status 500"},
-		{release060, "half-closed-writes", atClient, "status 500"},
-		{release070, "unread-responses", atClient, "bystander's list: no response"},
-		{release070, "headers-before-bodies", atClient, "i/o timeout"},
-		{release070, "silent-server", atClient, "no retry succeeded"},
+		{"0.6.0", "slow-readers", atClient, "bystander's read: no response"},
+		{"0.6.0", "slow-uploaders", atClient, "bystander's write: no response"},
+		{"0.6.0", "reads-at-quota", atClient, "status 429"},
+		{"0.6.0", "short-timeouts", atClient, "no retry succeeded"},
+		{"0.6.0", "half-closed-lists", atServer, "status 500"},
+		{"0.6.0", "half-closed-reads", atClient, "status 500"},
+		{"0.6.0", "half-closed-writes", atClient, "status 500"},
+		{"0.7.0", "unread-responses", atClient, "bystander's list: no response"},
+		{"0.7.0", "headers-before-bodies", atClient, "i/o timeout"},
+		{"0.7.0", "silent-server", atClient, "no retry succeeded"},
 	} {
 		t.Run(known.scenario, func(t *testing.T) {
 			t.Parallel()
 			s := scenarios[slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == known.scenario })]
-			err := s.setup.run(t, proccluster.Bin(known.release), known.role)
+			err := s.setup.run(t, proccluster.Released(known.release).Binary(), known.role)
 			if t.Logf("%s: %v", known.release, err); err == nil || !strings.Contains(err.Error(), known.symptom) {
 				t.Errorf("want an error with %q", known.symptom)
 			}

@@ -5,6 +5,8 @@ package install
 import (
 	"fmt"
 	"testing"
+
+	"lictor/internal/test/kit/proccluster"
 )
 
 const (
@@ -31,7 +33,9 @@ func buildPackages(t *testing.T) string {
 	s := newShell(t)
 	s.run(`printf '#!/bin/sh\n[ "$1" != man-pages ] || install -D -m 644 /dev/null "$2/lictor.1"\n' >lictor; chmod +x lictor
 		build() { "$REPO/.ci/build-package" $1 $2 lictor $2; }
-		build 04431816 0.5.0; build 134a1fa1 0.6.0; build . 9.0.0; build . 9.1.0`)
+		build ` + proccluster.Released("0.5.0").Commit + ` 0.5.0
+		build ` + proccluster.Released("0.6.0").Commit + ` 0.6.0
+		build . 9.0.0; build . 9.1.0`)
 	return s.dir
 }
 

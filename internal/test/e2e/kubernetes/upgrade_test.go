@@ -10,16 +10,18 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"lictor/internal/test/kit/proccluster"
 )
 
-// releasedCommits maps releases to commits. The Makefile builds their charts and binaries, and pods run those if the commit is their image's tag.
-var releasedCommits = map[string]string{"0.4.0": "86ab8eb5", "0.5.0": "04431816", "0.6.0": "134a1fa1", "0.7.0": "c60bc282"}
+// chartReleases have a Helm chart. The Makefile builds their charts and binaries, and pods run those if the commit is their image's tag.
+var chartReleases = proccluster.ReleasesFrom("0.4.0")
 
 // imageSuffix returns what follows the names of an image's binaries in bin/.
 func imageSuffix(image string) string {
-	for _, commit := range releasedCommits {
-		if strings.HasSuffix(image, ":"+commit) {
-			return "-" + commit
+	for _, r := range chartReleases {
+		if strings.HasSuffix(image, ":"+r.Commit) {
+			return "-" + r.Commit
 		}
 	}
 	return ""
@@ -27,8 +29,8 @@ func imageSuffix(image string) string {
 
 func TestUpgradeFromReleaseAndRollback(t *testing.T) {
 	t.Parallel()
-	for version, commit := range releasedCommits {
-		t.Run(version, func(t *testing.T) { upgradeAndRollBack(t, commit) })
+	for _, r := range chartReleases {
+		t.Run(r.Version, func(t *testing.T) { upgradeAndRollBack(t, r.Commit) })
 	}
 }
 

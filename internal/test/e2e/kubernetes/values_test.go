@@ -83,9 +83,9 @@ func TestNewValuesAreOptional(t *testing.T) {
 	chart := copyChart(t, t.TempDir())
 	want, err := kube.run("", "helm", "template", "lictor", chart, allComponents)
 	must(t, err)
-	for version := range releasedCommits {
-		t.Run(version, func(t *testing.T) {
-			old, err := os.ReadFile(filepath.Join(repository, "internal/test/e2e/kubernetes/testdata/values-"+version+".yaml"))
+	for _, r := range chartReleases {
+		t.Run(r.Version, func(t *testing.T) {
+			old, err := os.ReadFile(filepath.Join(repository, "internal/test/e2e/kubernetes/testdata/values-"+r.Version+".yaml"))
 			must(t, errors.Join(err, writeFile(filepath.Join(chart, "values.yaml"), old, 0o644)))
 			got, err := kube.run("", "helm", "template", "lictor", chart, allComponents)
 			must(t, errors.Join(err, expect("manifests", got, want)))

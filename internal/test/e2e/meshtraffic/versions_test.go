@@ -19,36 +19,26 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/proccluster"
 )
 
-const (
-	release030 = root + "/bin/lictor-835bec73" // the old proxy, which relays bytes without parsing HTTP
-	release040 = root + "/bin/lictor-86ab8eb5"
-	release050 = root + "/bin/lictor-04431816"
-	release060 = root + "/bin/lictor-134a1fa1"
-	release070 = root + "/bin/lictor-c60bc282"
-)
+// release030 is the old proxy, which relays bytes without parsing HTTP.
+var release030 = proccluster.Released("0.3.0").Binary()
 
 func TestProxiesWorkWithRelease(t *testing.T) {
 	t.Parallel()
-	for name, o := range map[string]options{
-		"0.4.0-outbound": {protocol: "http", outbound: release040},
-		"0.4.0-inbound":  {protocol: "http", inbound: release040},
-		"0.4.0-agent":    {protocol: "http", agent: release040},
-		"0.5.0-outbound": {protocol: "http", outbound: release050},
-		"0.5.0-inbound":  {protocol: "http", inbound: release050},
-		"0.5.0-agent":    {protocol: "http", agent: release050},
-		"0.6.0-outbound": {protocol: "http", outbound: release060},
-		"0.6.0-inbound":  {protocol: "http", inbound: release060},
-		"0.6.0-agent":    {protocol: "http", agent: release060},
-		"0.7.0-outbound": {protocol: "http", outbound: release070},
-		"0.7.0-inbound":  {protocol: "http", inbound: release070},
-		"0.7.0-agent":    {protocol: "http", agent: release070},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			checkIntentions(t, o)
-		})
+	for _, r := range proccluster.ReleasesFrom("0.4.0") {
+		for role, o := range map[string]options{
+			"outbound": {protocol: "http", outbound: r.Binary()},
+			"inbound":  {protocol: "http", inbound: r.Binary()},
+			"agent":    {protocol: "http", agent: r.Binary()},
+		} {
+			t.Run(r.Version+"-"+role, func(t *testing.T) {
+				t.Parallel()
+				checkIntentions(t, o)
+			})
+		}
 	}
 }
 
@@ -199,10 +189,10 @@ func failureResults(t *testing.T, o options) map[result]bool {
 // whereas later releases send that request to the other instance.
 func TestFailuresAreUnchangedWithRelease(t *testing.T) {
 	t.Parallel()
-	t.Run("0.4.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release040, 4) })
-	t.Run("0.5.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release050, 3) })
-	t.Run("0.6.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release060, 3) })
-	t.Run("0.7.0", func(t *testing.T) { checkFailuresAreUnchanged(t, release070, 3) })
+	t.Run("0.4.0", func(t *testing.T) { checkFailuresAreUnchanged(t, proccluster.Released("0.4.0").Binary(), 4) })
+	for _, r := range proccluster.ReleasesFrom("0.5.0") {
+		t.Run(r.Version, func(t *testing.T) { checkFailuresAreUnchanged(t, r.Binary(), 3) })
+	}
 }
 
 func checkFailuresAreUnchanged(t *testing.T, release string, results int) {
@@ -225,20 +215,13 @@ func checkFailuresAreUnchanged(t *testing.T, release string, results int) {
 }
 
 func TestForgedFailureCausesNoSecondDelivery(t *testing.T) {
+	pairs := map[string]options{"new": {}}
+	for _, r := range proccluster.ReleasesFrom("0.3.0") {
+		pairs[r.Version+"-inbound"] = options{inbound: r.Binary()}
+		pairs[r.Version+"-outbound"] = options{outbound: r.Binary()}
+	}
 	forEachProtocol(t, func(t *testing.T, protocol string) {
-		for name, o := range map[string]options{
-			"new":            {},
-			"0.3.0-inbound":  {inbound: release030},
-			"0.4.0-inbound":  {inbound: release040},
-			"0.5.0-inbound":  {inbound: release050},
-			"0.6.0-inbound":  {inbound: release060},
-			"0.7.0-inbound":  {inbound: release070},
-			"0.3.0-outbound": {outbound: release030},
-			"0.4.0-outbound": {outbound: release040},
-			"0.5.0-outbound": {outbound: release050},
-			"0.6.0-outbound": {outbound: release060},
-			"0.7.0-outbound": {outbound: release070},
-		} {
+		for name, o := range pairs {
 			t.Run(name, func(t *testing.T) {
 				o.protocol = protocol
 				s := startTwoInstances(t, o)

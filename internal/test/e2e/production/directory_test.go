@@ -13,17 +13,6 @@ import (
 
 const directoryPage = "cluster-directory.md"
 
-// A release is a version to which the upgrade page rolls back, its file in bin, and the page's section that upgrades from it.
-type release struct{ version, binary, upgrade string }
-
-// The names of a release's tasks start with its version, so RUN='Rollbacks/^([^0]|0\.7\.0)' leaves out the other releases.
-var releases = []release{
-	{"0.7.0", "lictor-c60bc282", "Upgrade"},
-	{"0.6.0", "lictor-134a1fa1", "Upgrade"},
-	{"0.5.0", "lictor-04431816", "Older agents"},
-	{"0.4.0", "lictor-86ab8eb5", "Older agents"},
-}
-
 // startDirectorySite builds a cluster with binary's lictor init.
 func startDirectorySite(t *testing.T, binary string) *site {
 	s := bootSite(t, binary)
@@ -62,30 +51,35 @@ func TestDirectory(t *testing.T) {
 }
 
 // TestRollbacks upgrades a cluster that 0.5.0 built, rolls back to each release and upgrades from it, and then finalizes.
+// The names of a release's tasks start with its version, so RUN='Rollbacks/^([^0]|0\.7\.0)' leaves out the other releases.
 func TestRollbacks(t *testing.T) {
-	s := startDirectorySite(t, proccluster.Bin("lictor-04431816"))
+	s := startDirectorySite(t, proccluster.Released("0.5.0").Binary())
 	s.download(t, proccluster.Binary())
 	l, page := startLoad(t, s), readTasks(t, "upgrade.md")
 	all := page.only(t, "Check", "Prepare", "Older agents")
-	for _, r := range releases {
-		all = append(all, r.tasks(t, s)...)
+	for _, r := range slices.Backward(proccluster.ReleasesFrom("0.4.0")) {
+		all = append(all, s.rollbackTasks(t, r)...)
 	}
 	append(all, page.only(t, "Finalize")...).run(t, s, l)
 	l.checkWrites(t)
 }
 
-// tasks returns the tasks that roll back to the release and upgrade from it.
-func (r release) tasks(t *testing.T, s *site) tasks {
-	all := readTasks(t, "upgrade.md").only(t, "Roll back", "Check", r.upgrade)
+// rollbackTasks returns the tasks that roll back to the release and upgrade from it.
+func (s *site) rollbackTasks(t *testing.T, r proccluster.Release) tasks {
+	upgrade := "Older agents"
+	if r.AtLeast("0.6.0") {
+		upgrade = "Upgrade"
+	}
+	all := readTasks(t, "upgrade.md").only(t, "Roll back", "Check", upgrade)
 	all[0].before = func(t *testing.T) {
 		s.checkBinary(t, proccluster.Binary())
 		dir := filepath.Join(s.dir, "previous")
 		proccluster.Must(t, os.RemoveAll(dir))
-		buildPackage(t, proccluster.Bin(r.binary), dir)
+		buildPackage(t, r.Binary(), dir)
 	}
-	all[0].after = func(t *testing.T) { s.checkBinary(t, proccluster.Bin(r.binary)) }
+	all[0].after = func(t *testing.T) { s.checkBinary(t, r.Binary()) }
 	for i := range all {
-		all[i].name = r.version + "/" + all[i].name
+		all[i].name = r.Version + "/" + all[i].name
 	}
 	return all
 }
@@ -93,7 +87,7 @@ func (r release) tasks(t *testing.T, s *site) tasks {
 // TestAdoption upgrades a cluster that 0.5.0 built, and adopts enrollment while a lock is held on the client agent.
 // The rotations then show that no agent still uses the directory's certificate or gossip key.
 func TestAdoption(t *testing.T) {
-	s := startDirectorySite(t, proccluster.Bin("lictor-04431816"))
+	s := startDirectorySite(t, proccluster.Released("0.5.0").Binary())
 	s.addHosts(t, newerClient)
 	s.download(t, proccluster.Binary())
 	l := startLoad(t, s)

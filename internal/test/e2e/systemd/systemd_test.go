@@ -68,8 +68,8 @@ func (s *scenario) expectSameAgent(t *testing.T) {
 }
 
 func (s *scenario) installRelease(t *testing.T) {
-	dir := t.TempDir()
-	proccluster.Run(t, "../../../../.ci/build-package", "134a1fa1", "0.6.0", proccluster.Bin("lictor-134a1fa1"), dir)
+	dir, release := t.TempDir(), proccluster.Released("0.6.0")
+	proccluster.Run(t, "../../../../.ci/build-package", release.Commit, release.Version, release.Binary(), dir)
 	s.run(t, "cat >release.deb; "+aptInstall+"./release.deb", readFile(t, filepath.Join(dir, "lictor.deb")))
 	s.run(t, "sudo tee -a /etc/lictor.d/0-defaults.hcl", `node_meta { edited = "yes" }`)
 	s.join(t)

@@ -19,18 +19,17 @@ const (
 	consulGossipKey  = "AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyA="
 )
 
-func TestConsulDirectoryAdoptedBySixthRelease(t *testing.T) {
-	adoptUpgradeAndRollBack(t, sixth, fourth)
+func TestReleaseAdoptsConsulDirectory(t *testing.T) {
+	forEachRelease(t, "0.6.0", adoptUpgradeAndRollBack)
 }
 
-func TestConsulDirectoryAdoptedBySeventhRelease(t *testing.T) {
-	adoptUpgradeAndRollBack(t, seventh, seventh)
-}
-
-// The release from adopts a Consul server's data directory, is upgraded and is rolled back. The data keeps the format of oldest.
-func adoptUpgradeAndRollBack(t *testing.T, from, oldest release) {
-	adopter, other := from.binary(), proccluster.Binary()
-	t.Parallel()
+// The release from adopts a Consul server's data directory, is upgraded and is rolled back. The data keeps its format.
+func adoptUpgradeAndRollBack(t *testing.T, from release) {
+	adopter, other := from.Binary(), proccluster.Binary()
+	oldest := "0.4.0"
+	if from.AtLeast("0.7.0") {
+		oldest = "0.7.0"
+	}
 	dir := t.TempDir()
 	proccluster.Run(t, "tar", "-xzof", consulRecording+"-server.tar.gz", "-C", dir)
 	original := readTree(t, dir)
@@ -49,7 +48,7 @@ func adoptUpgradeAndRollBack(t *testing.T, from, oldest release) {
 		a.waitFor("/v1/catalog/node/s1", `"ID":"`+string(original["node-id"])+`"`)
 		a.waitFor("/v1/agent/service/backup", `"Port":9101`)
 		a.waitFor("/v1/operator/keyring", consulGossipKey)
-		a.waitFor(upgradeStatus, `"OldestRelease":"`+oldest.version+`"`)
+		a.waitFor(upgradeStatus, `"OldestRelease":"`+oldest+`"`)
 	}
 	a.stop()
 	files := readTree(t, dir)

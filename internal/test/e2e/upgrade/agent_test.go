@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"testing"
 
-	versions "lictor/internal/foundation/release"
 	"lictor/internal/test/kit/proccluster"
 )
 
@@ -23,26 +22,25 @@ const (
 
 type object = map[string]any
 
-// A release is a version that the tests upgrade from.
-type release struct{ version, commit string }
+type release = proccluster.Release
 
-var (
-	first   = release{"0.1.0", "ef655cd"}
-	second  = release{"0.2.0", "8fc11c4e"}
-	third   = release{"0.3.0", "835bec73"}
-	fourth  = release{"0.4.0", "86ab8eb5"}
-	fifth   = release{"0.5.0", "04431816"}
-	sixth   = release{"0.6.0", "134a1fa1"}
-	seventh = release{"0.7.0", "c60bc282"}
-)
+func binaryOf(version string) string { return proccluster.Released(version).Binary() }
 
-func (r release) binary() string { return proccluster.Bin("lictor-" + r.commit) }
-
-func (r release) atLeast(other release) bool { return versions.AtLeast(r.version, other.version) }
+// forEachRelease runs a parallel subtest, named by version, for oldest and each later release.
+// The gate runs the last one if the name of t starts with TestRelease.
+func forEachRelease(t *testing.T, oldest string, test func(*testing.T, release)) {
+	t.Parallel()
+	for _, r := range proccluster.ReleasesFrom(oldest) {
+		t.Run(r.Version, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
+}
 
 // upgradedStatus returns a part of the upgrade status of a datacenter without enrollment that r created. r is 0.4.0 or later.
-func (r release) upgradedStatus() string {
-	if r.atLeast(seventh) {
+func upgradedStatus(r release) string {
+	if r.AtLeast("0.7.0") {
 		return finalized
 	}
 	return `"Finalized":false,"OldestRelease":"0.4.0"`
@@ -86,7 +84,7 @@ func (a *agent) restart(binary string) {
 // startUpgraded starts a single server whose upgrade from the first release is not finalized, so it admits older servers.
 func (a *agent) startUpgraded() {
 	a.t.Helper()
-	a.start(first.binary())
+	a.start(binaryOf("0.1.0"))
 	a.waitReady()
 	a.restart(proccluster.Binary())
 }

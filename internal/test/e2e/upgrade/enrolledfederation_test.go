@@ -11,13 +11,16 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
+func TestReleaseInEnrolledFederation(t *testing.T) {
+	forEachRelease(t, "0.7.0", rollBackEnrolledFederation)
+}
+
 // Each binary adds a datacenter of the other, and the release opens datacenters that the build created.
 // The rollback happens in the middle of a CA rotation.
-func TestEnrolledFederationRollsBackToSeventhRelease(t *testing.T) {
-	t.Parallel()
+func rollBackEnrolledFederation(t *testing.T, to release) {
 	primary := startEnrolledCluster(t, proccluster.Binary())
 	server := primary.agents[0]
-	dc2 := primary.addDatacenter("dc2", seventh.binary())
+	dc2 := primary.addDatacenter("dc2", to.Binary())
 	primary.verifyFederation("new-primary", dc2)
 
 	dc2.replace(dc2.agents[0], proccluster.Binary(), versions.Current)
@@ -26,7 +29,7 @@ func TestEnrolledFederationRollsBackToSeventhRelease(t *testing.T) {
 	server.run("cluster", "rotate-ca", "trust")
 
 	server.snapshot() // the rollback opens a Raft snapshot of the new binary here
-	primary.replace(server, seventh.binary(), seventh.version)
+	primary.replace(server, to.Binary(), to.Version)
 	dc3 := primary.addDatacenter("dc3", proccluster.Binary())
 	primary.verifyFederation("old-primary", dc2, dc3)
 
@@ -35,7 +38,7 @@ func TestEnrolledFederationRollsBackToSeventhRelease(t *testing.T) {
 		if len(origins) == 0 {
 			t.Fatalf("%s has not recorded the origin of the primary", c.agents[0].Name)
 		}
-		c.replace(c.agents[0], seventh.binary(), seventh.version)
+		c.replace(c.agents[0], to.Binary(), to.Version)
 		proccluster.Must(t, compare(c.agents[0].tables(), tables{"replication-origins": origins}))
 	}
 	server.run("cluster", "rotate-ca", "switch")
@@ -48,7 +51,7 @@ func TestEnrolledFederationRollsBackToSeventhRelease(t *testing.T) {
 func (c *enrolledCluster) addDatacenter(name, binary string) *enrolledCluster {
 	token, err := c.agents[0].CLI("cluster", "datacenter", "token", name).Run()
 	proccluster.Must(c.t, err)
-	added := &enrolledCluster{t: c.t, dir: archive{"datacenter.token": []byte(token)}.extract(c.t), oldest: seventh}
+	added := &enrolledCluster{t: c.t, dir: archive{"datacenter.token": []byte(token)}.extract(c.t), oldest: "0.7.0"}
 	a := added.enroll("server-"+name, binary, "create",
 		"-output-dir="+added.dir, "-token-file="+filepath.Join(added.dir, "datacenter.token"), c.agents[0].Addr("server"))
 	a.start(a.Path)

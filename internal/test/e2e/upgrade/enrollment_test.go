@@ -16,59 +16,62 @@ import (
 )
 
 // The upgrade and the rollback each happen in the middle of a CA rotation, which the other binary continues.
-func TestEnrolledClusterFromSixthRelease(t *testing.T) {
+func TestEnrolledClusterFrom060(t *testing.T) {
 	t.Parallel()
-	c := startEnrolledCluster(t, sixth.binary())
-	c.join("server-2", "server", sixth.binary())
-	c.join("server-3", "server", sixth.binary())
-	c.join("old-client", "client", sixth.binary())
+	c := startEnrolledCluster(t, binaryOf("0.6.0"))
+	c.join("server-2", "server", binaryOf("0.6.0"))
+	c.join("server-3", "server", binaryOf("0.6.0"))
+	c.join("old-client", "client", binaryOf("0.6.0"))
 	c.join("new-client", "client", proccluster.Binary())
 	server := c.agents[0]
 	c.write("before")
 	server.run("cluster", "rotate-ca", "trust")
 
 	c.replaceAll(proccluster.Binary(), versions.Current)
-	c.join("late-client", "client", sixth.binary())
+	c.join("late-client", "client", binaryOf("0.6.0"))
 	c.write("during")
 	server.run("cluster", "rotate-gossip-key")
 	server.run("cluster", "rotate-ca", "switch")
 
-	c.replaceAll(sixth.binary(), sixth.version)
+	c.replaceAll(binaryOf("0.6.0"), "0.6.0")
 	server.run("cluster", "rotate-ca", "finish")
-	c.join("last-client", "client", sixth.binary())
+	c.join("last-client", "client", binaryOf("0.6.0"))
 }
 
-func TestSixthReleaseJoinsNewEnrolledCluster(t *testing.T) {
+func TestClientOf060JoinsNewEnrolledCluster(t *testing.T) {
 	t.Parallel()
 	c := startEnrolledCluster(t, proccluster.Binary())
 	c.write("before")
-	c.join("client", "client", sixth.binary())
+	c.join("client", "client", binaryOf("0.6.0"))
 	for _, step := range []string{"trust", "switch", "finish"} {
 		c.agents[0].run("cluster", "rotate-ca", step)
 	}
 	c.datasets[0].verify(c.agents[1])
 }
 
-// Only a cluster from an earlier release can run 0.7.0 without being finalized.
-func TestRollbackToSeventhReleaseBeforeAndAfterFinalization(t *testing.T) {
-	t.Parallel()
+func TestReleaseRollbackBeforeAndAfterFinalization(t *testing.T) {
+	forEachRelease(t, "0.7.0", rollBackAroundFinalization)
+}
+
+// Only a cluster from before 0.7.0 can run the release without being finalized.
+func rollBackAroundFinalization(t *testing.T, to release) {
 	for leader, name := range []string{"new leader finalizes", "old leader finalizes"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startEnrolledCluster(t, sixth.binary())
+			c := startEnrolledCluster(t, binaryOf("0.6.0"))
 			server := c.agents[0]
 			c.replace(server, proccluster.Binary(), versions.Current)
 			c.write("before")
-			c.replaceAll(seventh.binary(), seventh.version)
+			c.replaceAll(to.Binary(), to.Version)
 			server.waitFor(upgradeStatus, `"Finalized":false`)
 
 			c.replaceAll(proccluster.Binary(), versions.Current)
-			c.join("server-2", "server", seventh.binary())
+			c.join("server-2", "server", to.Binary())
 			setLeader(c.agents[leader])
 			server.finalize()
-			c.oldest = seventh
+			c.oldest = "0.7.0"
 			c.write("after")
-			c.replace(server, seventh.binary(), seventh.version)
+			c.replace(server, to.Binary(), to.Version)
 			for _, a := range c.agents {
 				a.waitFor(upgradeStatus, finalized)
 			}
@@ -82,13 +85,13 @@ type enrolledCluster struct {
 	dir      string   // has the token files
 	agents   []*agent // the first is a server
 	datasets []dataset
-	oldest   release // that can open the data, according to the upgrade status
+	oldest   string // the oldest release that can open the data, according to the upgrade status
 }
 
 func startEnrolledCluster(t *testing.T, binary string) *enrolledCluster {
-	c := &enrolledCluster{t: t, dir: t.TempDir(), oldest: seventh}
-	if binary == sixth.binary() {
-		c.oldest = sixth
+	c := &enrolledCluster{t: t, dir: t.TempDir(), oldest: "0.7.0"}
+	if binary == binaryOf("0.6.0") {
+		c.oldest = "0.6.0"
 	}
 	a := c.enroll("server-1", binary, "create", "-output-dir="+c.dir)
 	a.start(a.Path)
@@ -169,7 +172,7 @@ func (c *enrolledCluster) replace(a *agent, binary, version string) {
 	for _, d := range c.datasets {
 		d.verify(a)
 	}
-	c.agents[0].waitFor(upgradeStatus, `"OldestRelease":"`+c.oldest.version+`"`)
+	c.agents[0].waitFor(upgradeStatus, `"OldestRelease":"`+c.oldest+`"`)
 }
 
 // enrollmentTables returns the rows of enrollment, without the fields that a renewal changes.

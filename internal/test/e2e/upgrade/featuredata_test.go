@@ -15,7 +15,7 @@ func startPeer(t *testing.T, r release) *agent {
 	const addr = "127.0.65.6"
 	peer := newAgent(t, t.TempDir(), "peer", object{"server": true, "bootstrap": true, "bind_addr": addr, "addresses": object{"grpc_tls": addr}})
 	proccluster.Must(t, peer.ReservePorts("grpc_tls"))
-	peer.start(r.binary())
+	peer.start(r.Binary())
 	peer.waitReady()
 	return peer
 }

@@ -17,7 +17,7 @@ func TestKVHistoryNeedsEveryServer(t *testing.T) {
 	mixed.startUpgraded()
 	joinOld := func(name string, leader *agent) *agent {
 		a := newAgent(t, dir, name, object{"server": true, "retry_join": []string{leader.Addr("serf_lan")}})
-		a.start(first.binary())
+		a.start(binaryOf("0.1.0"))
 		return a
 	}
 	const enable, peers, history = "PUT /v1/kv-history/settings/", "/v1/operator/raft/configuration", "/v1/kv/a?history&stale"

@@ -50,14 +50,14 @@ func (a *agent) expectSessionCheck(stored bool) {
 }
 
 // The new binary binds API gateway routes and tries to move the CA by itself. The first release must still open the data.
-func TestRollbackToFirstRelease(t *testing.T) {
+func TestRollbackTo010(t *testing.T) {
 	t.Parallel()
 	dir, authority := t.TempDir(), newAuthority(t)
 	primary := newAgent(t, dir, "primary", authority.config("server", "dc1"), object{"server": true, "bootstrap": true})
 	secondary := newSecondary(dir, authority, primary)
 	servers := []*agent{primary, secondary}
 	for _, s := range servers {
-		s.start(first.binary())
+		s.start(binaryOf("0.1.0"))
 		s.waitReady()
 	}
 	load.write(primary)
@@ -77,7 +77,7 @@ func TestRollbackToFirstRelease(t *testing.T) {
 	}
 	primary.snapshot() // the first release then opens a Raft snapshot here, and the log in dc2
 	for _, s := range servers {
-		s.restart(first.binary())
+		s.restart(binaryOf("0.1.0"))
 		s.must("PUT /v1/kv/after", "rollback")
 		s.waitFor("/v1/config/tcp-route", `"route"`)
 	}
@@ -92,7 +92,7 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	current, old := newAgent(t, dir, "a-current", config), newAgent(t, dir, "b-old", config)
 	old.Settings["retry_join"] = []string{current.Addr("serf_lan")}
 	current.start(proccluster.Binary())
-	old.start(second.binary())
+	old.start(binaryOf("0.2.0"))
 	current.waitReady()
 	old.waitReady()
 	current.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.1.0"`)
@@ -100,7 +100,7 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	current.finalize()
 
 	late := newAgent(t, dir, "c-late", object{"server": true, "retry_join": []string{current.Addr("serf_lan")}})
-	late.start(third.binary())
+	late.start(binaryOf("0.3.0"))
 	proccluster.Eventually(t, "the old server is refused", func() error {
 		if !strings.Contains(current.Log()+old.Log(), "which this cluster has used") {
 			return errors.New("the leader has not refused the old server")
@@ -112,16 +112,16 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	}
 }
 
-func TestSixthReleaseStopsOnFinalizedData(t *testing.T) {
+func TestServerOf060StopsOnFinalizedData(t *testing.T) {
 	t.Parallel()
 	a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
-	a.start(sixth.binary())
+	a.start(binaryOf("0.6.0"))
 	a.waitReady()
 	a.restart(proccluster.Binary())
 	a.finalize()
 	load.write(a)
 	a.stop()
-	a.start(sixth.binary())
+	a.start(binaryOf("0.6.0"))
 	proccluster.Must(t, a.WaitLog("0.7.0"))
 	if code, err := a.Wait(proccluster.Timeout); err != nil || code == 0 {
 		t.Errorf("0.6.0 did not exit with an error: code %d, %v", code, err)
@@ -136,26 +136,26 @@ func TestOlderReleasesStopOnFinalizedData(t *testing.T) {
 	t.Parallel()
 	const unknownCommand, unknownTable = "run the same version as the other servers", "required-releases"
 	for name, tc := range map[string]struct {
-		release release
+		version string
 		prepare func(a *agent, oldSnapshot []byte)
 		want    string
 	}{
-		"log of 0.2.0":            {second, func(*agent, []byte) {}, unknownCommand},
-		"log":                     {third, func(*agent, []byte) {}, unknownCommand},
-		"snapshot":                {third, func(a *agent, _ []byte) { a.snapshot() }, unknownTable},
-		"restored older snapshot": {third, func(a *agent, old []byte) { a.must("PUT /v1/snapshot", string(old)) }, unknownTable},
+		"log of 0.2.0":            {"0.2.0", func(*agent, []byte) {}, unknownCommand},
+		"log":                     {"0.3.0", func(*agent, []byte) {}, unknownCommand},
+		"snapshot":                {"0.3.0", func(a *agent, _ []byte) { a.snapshot() }, unknownTable},
+		"restored older snapshot": {"0.3.0", func(a *agent, old []byte) { a.must("PUT /v1/snapshot", string(old)) }, unknownTable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
-			a.start(tc.release.binary())
+			a.start(binaryOf(tc.version))
 			a.waitReady()
 			old := a.snapshot()
 			a.restart(proccluster.Binary())
 			a.finalize()
 			tc.prepare(a, old)
 			a.stop()
-			a.start(tc.release.binary())
+			a.start(binaryOf(tc.version))
 			proccluster.Must(t, a.WaitLog(tc.want))
 			if code, err := a.Wait(proccluster.Timeout); err != nil || code == 0 {
 				t.Errorf("the older release did not exit with an error: code %d, %v", code, err)

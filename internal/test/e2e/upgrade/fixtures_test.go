@@ -27,19 +27,22 @@ type fixture struct {
 	encrypted     bool
 }
 
-var fixtures = []fixture{
-	{first, "wal", "wal", false}, {first, "boltdb", "boltdb", false}, {first, "encrypted", "wal", true},
-	{second, "wal", "wal", false}, {second, "encrypted", "boltdb", true},
-	{third, "wal", "wal", false}, {third, "encrypted", "wal", true},
-	{fourth, "wal", "wal", false}, {fourth, "encrypted", "wal", true},
-	{fifth, "wal", "wal", false}, {fifth, "encrypted", "wal", true},
-	{sixth, "wal", "wal", false}, {sixth, "encrypted", "wal", true},
-	{seventh, "wal", "wal", false}, {seventh, "encrypted", "wal", true},
+// fixtures returns a plain and an encrypted fixture of each release. The first two releases also cover BoltDB.
+func fixtures() []fixture {
+	all := []fixture{{proccluster.Released("0.1.0"), "boltdb", "boltdb", false}}
+	for _, r := range proccluster.Releases() {
+		encrypted := fixture{r, "encrypted", "wal", true}
+		if r.Version == "0.2.0" {
+			encrypted.backend = "boltdb"
+		}
+		all = append(all, fixture{r, "wal", "wal", false}, encrypted)
+	}
+	return all
 }
 
-func (f fixture) String() string { return f.release.commit + "/" + f.name }
+func (f fixture) String() string { return f.release.Version + "/" + f.name }
 
-func (f fixture) path() string { return filepath.Join("testdata", f.release.commit, f.name+".tar.gz") }
+func (f fixture) path() string { return filepath.Join("testdata", f.release.Version, f.name+".tar.gz") }
 
 // load returns the fixture's files and the state that they hold.
 func (f fixture) load(t *testing.T) (archive, tables) {
@@ -49,7 +52,7 @@ func (f fixture) load(t *testing.T) (archive, tables) {
 	files := unpack(t, data)
 	state := decodeSnapshot(t, files["state.snap"])
 	proccluster.Must(t, state.complete(f.release))
-	if f.release.atLeast(fourth) { // also holds overwritten values
+	if f.release.AtLeast("0.4.0") { // also holds overwritten values
 		state = state.withoutHolds(inSnapshot.expand("@/history/")).withoutHolds(inLog.expand("@/history/"))
 	}
 	return files, state.stable("server", "client").withoutHolds(inLog.expand("@/held/"))
@@ -66,8 +69,8 @@ func (f fixture) agents(t *testing.T, dir, bindAddr string) (server, client *age
 		"raft_logstore":  object{"backend": f.backend, "wal": object{"segment_size_mb": 1}},
 		"kv_replication": []object{{"datacenter": "dc2", "write_token": rootToken, "prefix": []object{{"source": "remote/"}}}},
 	})
-	if f.release.atLeast(third) {
-		server.Set(thirdReleaseConfig)
+	if f.release.AtLeast("0.3.0") {
+		server.Set(configOf030)
 	}
 	client = newAgent(t, dir, "client", common, object{
 		"retry_join": []string{server.Addr("serf_lan")},
@@ -77,14 +80,14 @@ func (f fixture) agents(t *testing.T, dir, bindAddr string) (server, client *age
 }
 
 func TestReleasedDataDirectoriesOpen(t *testing.T) {
-	for _, f := range fixtures {
+	for _, f := range fixtures() {
 		t.Run(f.String(), func(t *testing.T) {
 			t.Parallel()
 			files, want := f.load(t)
 			server, client := f.agents(t, files.extract(t), "127.0.0.1")
 			server.start(proccluster.Binary())
 			f.verifyServer(server, want)
-			server.waitFor(upgradeStatus, fmt.Sprintf(`"Finalized":%t`, f.release.atLeast(seventh)))
+			server.waitFor(upgradeStatus, fmt.Sprintf(`"Finalized":%t`, f.release.AtLeast("0.7.0")))
 
 			// The client has to sync its service again, with the token that it persisted.
 			server.must("PUT /v1/catalog/deregister", `{"Node": "client"}`)
@@ -103,7 +106,7 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 }
 
 func TestReleasedSnapshotRestores(t *testing.T) {
-	for _, f := range fixtures {
+	for _, f := range fixtures() {
 		if f.name != "wal" {
 			continue
 		}
@@ -156,14 +159,14 @@ func (f fixture) verifyServer(server *agent, want tables) {
 	for _, d := range []dataset{inSnapshot, inLog} {
 		d.verify(server)
 		server.waitFor(d.expand("/v1/kv/@/?keys"), d.expand("@/a//b"))
-		if f.release != first {
+		if f.release.AtLeast("0.2.0") {
 			d.verifyFeatures(server)
 		}
-		if f.release.atLeast(third) {
-			d.verifyThirdFeatures(server)
+		if f.release.AtLeast("0.3.0") {
+			d.verifyFeaturesOf030(server)
 		}
-		if f.release.atLeast(fourth) {
-			d.verifyFourthFeatures(server)
+		if f.release.AtLeast("0.4.0") {
+			d.verifyFeaturesOf040(server)
 		}
 	}
 	server.waitFor("/v1/agent/connect/ca/leaf/app", "BEGIN CERTIFICATE")

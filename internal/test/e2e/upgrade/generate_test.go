@@ -32,7 +32,7 @@ func TestGenerateFixtures(t *testing.T) {
 	if !*generate {
 		t.Skip("run by make upgrade-fixtures")
 	}
-	for _, f := range fixtures {
+	for _, f := range fixtures() {
 		t.Run(f.String(), func(t *testing.T) {
 			t.Parallel()
 			f.generate(t)
@@ -45,17 +45,17 @@ func (f fixture) generate(t *testing.T) {
 	// Agents rejoin the addresses in their data directories, so use one that no other test listens on.
 	server, client := f.agents(t, dir, "127.0.65.5")
 	var peer *agent
-	if f.release != first {
+	if f.release.AtLeast("0.2.0") {
 		peer = startPeer(t, f.release)
 	}
 	f.writeRaftSnapshot(server, peer)
-	server.start(f.release.binary())
+	server.start(f.release.Binary())
 	server.waitReady()
 	f.writeServerData(server, peer, inLog)
-	if f.release.atLeast(fourth) {
+	if f.release.AtLeast("0.4.0") {
 		// A new leader records the retired CA root with the current time. Let that happen before the files are saved.
 		server.Kill()
-		server.start(f.release.binary())
+		server.start(f.release.Binary())
 		server.waitReady()
 	}
 	f.writeClientData(server, client)
@@ -66,7 +66,7 @@ func (f fixture) generate(t *testing.T) {
 	server.Kill()
 	files := readTree(t, dir)
 
-	server.start(f.release.binary())
+	server.start(f.release.Binary())
 	inLog.verify(server)
 	files["state.snap"] = server.snapshot()
 	proccluster.Must(t, decodeSnapshot(t, files["state.snap"]).complete(f.release))
@@ -88,15 +88,15 @@ func (f fixture) writeRaftSnapshot(server, peer *agent) {
 		// The backup table records this path, so it must not name a directory of the generating machine.
 		"snapshot_agent": object{"local_storage": object{"path": "/proc/self/cwd"}, "snapshot": object{"service": ""}},
 	})
-	server.start(f.release.binary())
+	server.start(f.release.Binary())
 	server.waitReady()
 	server.waitFor("/v1/connect/ca/roots", "BEGIN CERTIFICATE")
 	addReapedTombstone(server)
 	f.writeServerData(server, peer, inSnapshot)
-	if f.release.atLeast(third) {
+	if f.release.AtLeast("0.3.0") {
 		extendHolds(server)
 	}
-	if f.release.atLeast(seventh) {
+	if f.release.AtLeast("0.7.0") {
 		defer f.startSource(server).stop()
 	}
 	proccluster.Eventually(server.t, "every table has rows", func() error { return server.tables().complete(f.release) })
@@ -116,7 +116,7 @@ func (f fixture) startSource(server *agent) *agent {
 		"server": true, "bootstrap": true, "datacenter": "dc2", "bind_addr": server.Settings["bind_addr"],
 		"retry_join_wan": []string{server.Addr("serf_wan")}, "acl": object{"enabled": false},
 	})
-	source.start(f.release.binary())
+	source.start(f.release.Binary())
 	source.waitReady()
 	return source
 }
@@ -166,14 +166,14 @@ func editState(server *agent, edit func(state []byte) []byte) {
 // It also uses the server features of the release.
 func (f fixture) writeServerData(server, peer *agent, d dataset) {
 	d.write(server)
-	if f.release != first {
+	if f.release.AtLeast("0.2.0") {
 		d.writeFeatures(server, peer)
 	}
-	if f.release.atLeast(third) {
-		d.writeThirdFeatures(server)
+	if f.release.AtLeast("0.3.0") {
+		d.writeFeaturesOf030(server)
 	}
-	if f.release.atLeast(fourth) {
-		d.writeFourthFeatures(server)
+	if f.release.AtLeast("0.4.0") {
+		d.writeFeaturesOf040(server)
 	}
 	rotateCA(server)
 	for _, w := range [][2]string{
@@ -208,7 +208,7 @@ func rotateCA(server *agent) {
 }
 
 func (f fixture) writeClientData(server, client *agent) {
-	client.start(f.release.binary())
+	client.start(f.release.Binary())
 	client.waitReady()
 	client.must("PUT /v1/agent/token/agent", `{"Token": "`+rootToken+`"}`)
 	client.must("PUT /v1/agent/token/default", inSnapshot.expand(`{"Token": "$TOKEN"}`))

@@ -19,7 +19,7 @@ func TestPeeringNeedsEveryServer(t *testing.T) {
 		"performance": object{"raft_multiplier": 1}, "autopilot": object{"server_stabilization_time": "1h"}})
 	leader.startUpgraded()
 	old := newAgent(t, dir, "old", object{"server": true, "retry_join": []string{leader.Addr("serf_lan")}})
-	old.start(first.binary())
+	old.start(binaryOf("0.1.0"))
 	leader.waitFor("/v1/operator/raft/configuration", `"old"`)
 
 	authority, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour})

@@ -16,8 +16,8 @@ func TestNamedPortsNeedEveryServer(t *testing.T) {
 	leader.startUpgraded()
 	peer := newAgent(t, dir, "peer", object{"server": true, "retry_join": []string{leader.Addr("serf_lan")}})
 	client := newAgent(t, dir, "client", object{"retry_join": []string{leader.Addr("serf_lan")}})
-	peer.start(first.binary())
-	client.start(first.binary())
+	peer.start(binaryOf("0.1.0"))
+	client.start(binaryOf("0.1.0"))
 	leader.waitFor("/v1/operator/raft/configuration", `"peer"`)
 
 	const ports = `"Ports":[{"Name":"admin","Port":81,"Default":false},{"Name":"http","Port":80,"Default":true}]`

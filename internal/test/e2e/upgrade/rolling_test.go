@@ -12,16 +12,24 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-func TestRollingUpgradeFromFirstRelease(t *testing.T) {
-	t.Parallel()
-	c := startReleasedCluster(t, first)
-	c.upgradeAll()
-	c.finalize()
+func TestReleaseRollingUpgrade(t *testing.T) {
+	forEachRelease(t, "0.1.0", func(t *testing.T, from release) {
+		c := startReleasedCluster(t, from)
+		switch from.Version {
+		case "0.1.0":
+			c.upgradeAll()
+			c.finalize()
+		case "0.2.0":
+			c.upgradeAndRollBackTo020()
+		case "0.3.0":
+			c.upgradeAndRollBackTo030()
+		default:
+			c.upgradeAndRollBack()
+		}
+	})
 }
 
-func TestRollingUpgradeAndRollbackFromSecondRelease(t *testing.T) {
-	t.Parallel()
-	c := startReleasedCluster(t, second)
+func (c *cluster) upgradeAndRollBackTo020() {
 	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
 	c.upgradeAll()
 	for _, s := range []*agent{c.servers[0], c.secondary} {
@@ -31,13 +39,13 @@ func TestRollingUpgradeAndRollbackFromSecondRelease(t *testing.T) {
 	}
 
 	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2]} {
-		c.restart(a, second.binary())
+		c.restart(a, c.from.Binary())
 	}
 	setLeader(c.servers[2])
 	c.verify("rollback: old leader, new followers")
 	c.servers[0].expectFinalizeToFail()
 	for _, a := range []*agent{c.servers[1], c.servers[0], c.clients[1]} {
-		c.restart(a, second.binary())
+		c.restart(a, c.from.Binary())
 	}
 	c.verify("all agents rolled back")
 
@@ -47,14 +55,12 @@ func TestRollingUpgradeAndRollbackFromSecondRelease(t *testing.T) {
 	c.finalize()
 }
 
-func TestRollingUpgradeAndRollbackFromThirdRelease(t *testing.T) {
-	t.Parallel()
-	c := startReleasedCluster(t, third)
+func (c *cluster) upgradeAndRollBackTo030() {
 	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
 	const before, during dataset = "before", "during"
-	before.writeThirdFeatures(c.servers[0])
+	before.writeFeaturesOf030(c.servers[0])
 	c.upgradeAll()
-	during.writeThirdFeatures(c.servers[0]) // the features of the finalized release work meanwhile
+	during.writeFeaturesOf030(c.servers[0]) // the features of the finalized release work meanwhile
 	for _, s := range []*agent{c.servers[0], c.secondary} {
 		s.expectSessionCheck(true)
 		s.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.3.0"`)
@@ -62,62 +68,44 @@ func TestRollingUpgradeAndRollbackFromThirdRelease(t *testing.T) {
 	}
 
 	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2]} {
-		c.restart(a, third.binary())
+		c.restart(a, c.from.Binary())
 	}
 	setLeader(c.servers[2])
 	c.verify("rollback: old leader, new followers")
 	c.servers[2].waitFor(upgradeStatus, `"Status":"alive","Release":"`+versions.Current+`"`)
 	if body := c.servers[0].must(finalizeUpgrade, ""); !strings.Contains(body, `"OldestRelease":"0.3.0"`) {
-		t.Fatalf("the old leader finalized more than its own release: %s", body)
+		c.t.Fatalf("the old leader finalized more than its own release: %s", body)
 	}
 	for _, a := range []*agent{c.servers[1], c.servers[0], c.clients[1]} {
-		c.restart(a, third.binary())
+		c.restart(a, c.from.Binary())
 	}
 	c.verify("all agents rolled back")
-	during.verifyThirdFeatures(c.servers[0])
+	during.verifyFeaturesOf030(c.servers[0])
 
 	for _, s := range append(slices.Clone(c.servers), c.secondary) {
 		c.upgrade(s)
 	}
 	c.finalize()
-	before.verifyThirdFeatures(c.servers[0])
+	before.verifyFeaturesOf030(c.servers[0])
 }
 
-func TestRollingUpgradeAndRollbackFromFourthRelease(t *testing.T) {
-	upgradeAndRollBack(t, fourth)
-}
-
-func TestRollingUpgradeAndRollbackFromFifthRelease(t *testing.T) {
-	upgradeAndRollBack(t, fifth)
-}
-
-func TestRollingUpgradeAndRollbackFromSixthRelease(t *testing.T) {
-	upgradeAndRollBack(t, sixth)
-}
-
-func TestRollingUpgradeAndRollbackFromSeventhRelease(t *testing.T) {
-	upgradeAndRollBack(t, seventh)
-}
-
-func upgradeAndRollBack(t *testing.T, from release) {
-	t.Parallel()
-	c := startReleasedCluster(t, from)
+func (c *cluster) upgradeAndRollBack() {
 	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
 	c.upgradeAll()
 	const during dataset = "during"
-	during.writeThirdFeatures(c.servers[0])
-	during.writeFourthFeatures(c.servers[0])
+	during.writeFeaturesOf030(c.servers[0])
+	during.writeFeaturesOf040(c.servers[0])
 	for _, s := range []*agent{c.servers[0], c.secondary} {
-		s.waitFor(upgradeStatus, from.upgradedStatus())
+		s.waitFor(upgradeStatus, upgradedStatus(c.from))
 		s.snapshot() // the rollback opens a Raft snapshot of the new binary on these servers, and only its log on the others
 	}
 
 	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2], c.servers[1], c.servers[0], c.clients[1]} {
-		c.restart(a, from.binary())
+		c.restart(a, c.from.Binary())
 	}
 	c.verify("all agents rolled back")
-	during.verifyThirdFeatures(c.servers[0])
-	during.verifyFourthFeatures(c.servers[0])
+	during.verifyFeaturesOf030(c.servers[0])
+	during.verifyFeaturesOf040(c.servers[0])
 	c.verifyWrites()
 }
 
@@ -128,10 +116,10 @@ func (c *cluster) upgradeAll() {
 	c.verify("new client, old servers")
 	c.upgrade(c.servers[0])
 	c.verify("new follower, old leader")
-	c.servers[0].waitFor(upgradeStatus, fmt.Sprintf(`"Status":"alive","Release":%q`, c.from.version))
+	c.servers[0].waitFor(upgradeStatus, fmt.Sprintf(`"Status":"alive","Release":%q`, c.from.Version))
 	setLeader(c.servers[0])
 	c.verify("new leader, old followers")
-	if c.from.atLeast(seventh) {
+	if c.from.AtLeast("0.7.0") {
 		c.servers[0].finalize() // must not end the rollback
 	} else {
 		c.servers[0].expectFinalizeToFail()
@@ -200,8 +188,8 @@ func startReleasedCluster(t *testing.T, from release) *cluster {
 			"server": true, "bootstrap_expect": 3, "raft_logstore": object{"wal": object{"segment_size_mb": 1}},
 			"autopilot": object{"server_stabilization_time": "1s", "last_contact_threshold": "5s"},
 		})
-		if from.atLeast(third) {
-			s.Set(thirdReleaseConfig)
+		if from.AtLeast("0.3.0") {
+			s.Set(configOf030)
 		}
 		c.servers, join = append(c.servers, s), append(join, s.Addr("serf_lan"))
 	}
@@ -211,14 +199,14 @@ func startReleasedCluster(t *testing.T, from release) *cluster {
 	agents := slices.Concat(c.servers, c.clients)
 	for _, a := range agents {
 		a.Settings["retry_join"] = join
-		a.start(from.binary())
+		a.start(from.Binary())
 	}
 	for _, a := range agents {
 		a.waitReady()
 	}
 	load.write(c.servers[0])
 	c.secondary = newSecondary(dir, authority, c.servers...)
-	c.secondary.start(from.binary())
+	c.secondary.start(from.Binary())
 	c.secondary.waitReady()
 	c.secondaryLoad = startWorkload(c.secondary)
 	for _, a := range agents {

@@ -29,14 +29,14 @@ var featureTables = []string{
 	"kv-history", "kv-history-settings", "kv-history-usage", "peer-services", "peering-identity", "peering-secrets", "peerings", "server-features",
 }
 
-// thirdTables lists the tables that 0.3.0 added, except maintenance-requests, whose rows last only until an agent adopts them.
-var thirdTables = []string{
+// tablesOf030 lists the tables that 0.3.0 added, except maintenance-requests, whose rows last only until an agent adopts them.
+var tablesOf030 = []string{
 	"cluster-checks", "finalized-releases", "health-history", "health-history-groups", "health-history-series", "health-history-status",
 	"quota-instances", "quota-keys", "quotas",
 }
 
-// fourthTables lists the tables that 0.4.0 added.
-var fourthTables = []string{"cluster-digests", "connect-ca-root-use", "required-releases"}
+// tablesOf040 lists the tables that 0.4.0 added.
+var tablesOf040 = []string{"cluster-digests", "connect-ca-root-use", "required-releases"}
 
 // tables holds rows by table name. They are decoded without the product's types, so a renamed field shows as a difference.
 type tables map[string][]object
@@ -81,16 +81,16 @@ func (a *agent) snapshot() []byte {
 // complete checks that every table of the release has a row.
 func (all tables) complete(r release) error {
 	names := releasedTables
-	if r != first {
+	if r.AtLeast("0.2.0") {
 		names = slices.Concat(names, featureTables)
 	}
-	if r.atLeast(third) {
-		names = slices.Concat(names, thirdTables)
+	if r.AtLeast("0.3.0") {
+		names = slices.Concat(names, tablesOf030)
 	}
-	if r.atLeast(fourth) {
-		names = slices.Concat(names, fourthTables)
+	if r.AtLeast("0.4.0") {
+		names = slices.Concat(names, tablesOf040)
 	}
-	if r.atLeast(seventh) {
+	if r.AtLeast("0.7.0") {
 		names = append(names, "replication-origins")
 	}
 	for _, name := range names {

@@ -6,21 +6,22 @@
 // data directories have no fixtures: the released binary creates them during the test.
 //
 // LICTOR names the binary under test (default bin/lictor). The Makefile builds each release from git history as bin/lictor-COMMIT.
-// RUN='SeventhRelease|TestReleased/c60bc282' selects the cases of 0.7.0, and likewise for the other releases.
+// The tests named TestRelease... have a subtest for each release that they apply to, so RUN=TestRelease/0.7.0 selects those of 0.7.0.
 //
 // # Fixtures
 //
-// Each archive in testdata/COMMIT holds the data directories of a killed server and client, and state.snap, a snapshot of the
+// Each archive in testdata/VERSION holds the data directories of a killed server and client, and state.snap, a snapshot of the
 // state that the release reads from them. Every table has rows, except those of enrollment.
 // Half of the test data is in a Raft snapshot and half in the log after it.
 // Those of 0.2.0 also have KV history, named ports and peerings. Those of 0.3.0 add quotas, health history,
 // cluster registrations and held deletes. Those of 0.4.0 add query conditions, tag overrides and retired CA roots.
 // Those of 0.5.0 and 0.6.0 have the stored format of 0.4.0. Those of 0.7.0 add the origin of a replication source.
+// Those of a patch release have the stored format of its minor version.
 // All keys and tokens in the fixtures are for this test only.
 //
 // The fixtures do not expire: key and session TTLs restart with each leader, the CA root, check TTLs and both histories
 // last a century, and extraction resets the modification time that server_rejoin_age_max is compared with.
 //
-// `make upgrade-fixtures` regenerates them with the released binaries, on Linux. Do that only to add coverage: a fixture that
-// no longer opens is a bug in the binary under test.
+// `make upgrade-fixtures RUN=VERSION` generates them with the released binary, on Linux. Replace one only to add coverage:
+// a fixture that no longer opens is a bug in the binary under test.
 package upgrade

@@ -14,11 +14,11 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-// thirdReleaseConfig is the server configuration that writeThirdFeatures needs.
-var thirdReleaseConfig = object{"cluster_registration": object{"enabled": true}, "health_history": object{"max_age": century}}
+// configOf030 is the server configuration that writeFeaturesOf030 needs.
+var configOf030 = object{"cluster_registration": object{"enabled": true}, "health_history": object{"max_age": century}}
 
-// thirdFeatureWrites use the server features of 0.3.0.
-var thirdFeatureWrites = [][2]string{
+// featureWritesOf030 use the server features of 0.3.0.
+var featureWritesOf030 = [][2]string{
 	{"PUT /v1/operator/quota/@-keys", `{"KeyPrefix": "@/held/", "MaxKeys": 50, "MaxBytes": 5000}`},
 	{"PUT /v1/operator/quota/@-instances", `{"ServicePrefix": "@-cluster", "MaxInstances": 5, "Mode": "report"}`},
 	{"PUT /v1/operator/quota/@-deleted", `{"KeyPrefix": "@/other/", "MaxKeys": 1}`},
@@ -38,8 +38,8 @@ var thirdFeatureWrites = [][2]string{
 	{"PUT /v1/catalog/maintenance/@-drained?enable=true&reason=drained+by+@", ""},
 }
 
-// thirdFeatureReads pairs paths with a part of their response.
-var thirdFeatureReads = [][2]string{
+// featureReadsOf030 pairs paths with a part of their response.
+var featureReadsOf030 = [][2]string{
 	{"/v1/operator/quota/@-keys", `"Keys":1,`},
 	{"/v1/operator/quota/@-instances", `"Instances":1,`},
 	{"/v1/kv-history/deleted/@/held/", "@/held/tree/b"},
@@ -51,10 +51,10 @@ var thirdFeatureReads = [][2]string{
 	{"/v1/health/history?node=@-drained&check=flapping&type=register", `"To":"passing"`},
 }
 
-// writeThirdFeatures adds quotas, a held delete, a cluster registration, a drained node and health history to a dataset.
-func (d dataset) writeThirdFeatures(server *agent) {
+// writeFeaturesOf030 adds quotas, a held delete, a cluster registration, a drained node and health history to a dataset.
+func (d dataset) writeFeaturesOf030(server *agent) {
 	server.t.Helper()
-	for _, w := range thirdFeatureWrites {
+	for _, w := range featureWritesOf030 {
 		server.must(d.expand(w[0]), d.expand(w[1]))
 	}
 	const flaps = 22 // enough for a row in health-history-series
@@ -62,13 +62,13 @@ func (d dataset) writeThirdFeatures(server *agent) {
 		status := []string{"passing", "critical"}[i%2]
 		server.must("PUT /v1/catalog/register", d.expand(`{"Node": "@-drained", "SkipNodeUpdate": true, "Check": {"Name": "flapping", "Status": "`+status+`"}}`))
 	}
-	d.verifyThirdFeatures(server)
+	d.verifyFeaturesOf030(server)
 }
 
-// verifyThirdFeatures checks that a server serves what writeThirdFeatures wrote, and reports the features.
-func (d dataset) verifyThirdFeatures(server *agent) {
+// verifyFeaturesOf030 checks that a server serves what writeFeaturesOf030 wrote, and reports the features.
+func (d dataset) verifyFeaturesOf030(server *agent) {
 	server.t.Helper()
-	for _, r := range thirdFeatureReads {
+	for _, r := range featureReadsOf030 {
 		server.waitFor(d.expand(r[0]), d.expand(r[1]))
 	}
 	for _, feature := range []string{"checks", "drain", "kv-undo", "quota", "thresh", "timeline"} {
