@@ -74,6 +74,7 @@ func (c *Checks) check(r *report) {
 	if len(r.problems) == found {
 		c.validate(r)
 	}
+	warnMovedChecks(r, c.Services, c.Checks)
 	c.Services, c.Checks = lastByID(r, "services", c.Services), lastByID(r, "checks", c.Checks)
 	if scripts && !c.Scripts && !c.LocalScripts {
 		r.warn("script checks are defined but disabled, so the agent will not start: set enable_local_script_checks or enable_script_checks")

@@ -57,6 +57,7 @@ func (s *supervisor) putCheck(c *check) *check {
 		s.warnEarlyDeregistration(c)
 	}
 	if old != nil {
+		s.warnMovedCheck(old.row, c.row)
 		same := old.row.Type == c.row.Type
 		if same {
 			c.row.Status, c.row.Output = old.row.Status, old.row.Output
@@ -76,6 +77,14 @@ func (s *supervisor) putCheck(c *check) *check {
 	s.table.putCheck(c, inSync)
 	retry.Wake(s.checkpointDue)
 	return c
+}
+
+// warnMovedCheck warns if a service loses its check to another one, because it may then pass while it is down.
+func (s *supervisor) warnMovedCheck(from, to *catalog.Check) {
+	if from.ServiceID != to.ServiceID && from.ServiceID != "" && to.ServiceID != "" {
+		s.Log.Warn("check moved to another service that uses the same check ID; if both services need it, give each check its own ID",
+			"check", to.CheckID, "from_service", from.ServiceID, "to_service", to.ServiceID)
+	}
 }
 
 // warnEarlyDeregistration warns about a check that can deregister its service sooner than it would in Consul.
