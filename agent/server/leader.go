@@ -110,6 +110,7 @@ func (l *leaderLoop) run(ctx context.Context, ready func()) {
 const establishRetry = time.Second
 
 // establish creates the state that clients expect once there is a leader, such as the CA root and the leader's catalog node.
+// Reads can arrive before it ends: see awaitNewCluster.
 func (l *leaderLoop) establish(ctx context.Context) error {
 	if err := l.ensureCA(ctx); err != nil {
 		l.log.Error("failed to initialize the CA root", "error", err)

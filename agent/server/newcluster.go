@@ -13,6 +13,7 @@ const newClusterWait = 2 * time.Second
 
 // awaitNewCluster holds a client's RPC until the leader has given the cluster an ID. By then the leader has finalized a new
 // cluster, initialized ACLs and started its health history, which thus misses no registration. state.ErrNoLeader makes the caller retry.
+// A read that arrives before the election, or at a follower, is not held.
 func (p *replica) awaitNewCluster(ctx context.Context, r *request) error {
 	if p.hasClusterID.Load() {
 		return nil
