@@ -22,7 +22,7 @@ type ACL struct {
 
 // Tokens are the tokens that the agent uses for its own requests.
 type Tokens struct {
-	InitialManagement string                   `config:"initial_management" debug:"ACLInitialManagementToken,secret"`                    // management token that each new leader creates if it is missing
+	InitialManagement string                   `config:"initial_management" debug:"ACLInitialManagementToken,secret"`                    // management token that is created, if missing, after each election and snapshot restore
 	Replication       string                   `config:"replication" debug:"ACLReplicationToken,secret"`                                 // token for replicating ACLs and config entries from the primary datacenter
 	AgentRecovery     string                   `config:"agent_recovery" debug:"ACLAgentRecoveryToken,secret"`                            // token for accessing this agent while the servers are unreachable
 	Default           string                   `config:"default" debug:"ACLDefaultToken,secret"`                                         // token for requests that supply none

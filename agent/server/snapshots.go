@@ -7,6 +7,7 @@ import (
 
 	"lictor/gossip"
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/raftstore"
@@ -60,6 +61,7 @@ func (s *Server) restore(ctx context.Context, r *request, body io.Reader, report
 		return err
 	}
 	s.services.syncHealthHistory(ctx)
+	s.leaderLoop.initializeRestored(s.Context) // even if the caller has disconnected
 	s.HandleLANEvent(gossip.Event{Type: gossip.EventsLost})
 	s.TriggerSync()
 	if err := s.LAN.RequestSync(); err != nil { // the restored catalog may differ from every agent's state
@@ -73,4 +75,32 @@ func (s *Server) restore(ctx context.Context, r *request, body io.Reader, report
 		s.Log.Warn("Consul snapshot record was not imported as saved", "detail", warning)
 	}
 	return json.NewEncoder(report).Encode(imported)
+}
+
+// initializeRestored creates what the configuration defines and a restored snapshot lacks. It waits for neither Vault nor the primary
+// datacenter. Failures are only logged, because the restore has taken effect, and the next leader repeats these steps in establish.
+func (l *leaderLoop) initializeRestored(ctx context.Context) {
+	if l.settings.ACL.Enabled {
+		l.initializeRestoredACLs(ctx)
+	}
+	if err := l.ensureCA(ctx); err != nil {
+		l.log.Error("failed to initialize the CA root after a restore; the next leader tries again", "error", err)
+	}
+	l.ensureEntries(ctx)
+}
+
+// initializeRestoredACLs warns if it creates the initial management token, which may have been meant only for the restore.
+func (l *leaderLoop) initializeRestoredACLs(ctx context.Context) {
+	secret := l.services.acl.InitialSecret()
+	find := func() *aclstore.Token {
+		return aclstore.Tokens.First(l.node.DB().ReadUnwatched(), "secret", state.Key(secret))
+	}
+	missing := secret != "" && find() == nil
+	if err := l.services.acl.Initialize(ctx, secret); err != nil {
+		l.log.Error("failed to initialize ACLs after a restore; the next leader tries again", "error", err)
+	}
+	if token := find(); missing && token != nil {
+		l.log.Warn("created the acl.tokens.initial_management token, which the restored snapshot lacks; "+
+			"if it is temporary, remove that key from every server, reload them and delete the token", "accessor", token.AccessorID)
+	}
 }

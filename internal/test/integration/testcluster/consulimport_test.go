@@ -86,6 +86,7 @@ func TestConsulImportMatchesRecordedContents(t *testing.T) {
 	const upgraded = `|^/v1/discovery-chain/web\.Chain\.(Nodes|Targets|StartNode|Partition|AutoVirtualIPs)` + // 1.21 adds partitions
 		`|\.consul-virtual\.|^/v1/acl/tokens\.\d+\.SecretID$` + // and these fields
 		`|(\.Node|/nodes\.\d|^/v1/connect/intentions.*)\.(Create|Modify)Index$` + // not saved, or now shared by an entry
+		`|^/v1/acl/policies\.(6[1-9]|[7-9]\d)\.` + // the leader adds builtin/global-read-only, above the snapshot's index
 		`|^/v1/acl/tokens\.25\.(Legacy|Hash)$`
 	for version, want := range map[string]struct {
 		index           int
