@@ -16,7 +16,7 @@ type Join struct {
 	LeaveOnTerminate bool          `config:"leave_on_terminate" debug:"LeaveOnTerm"`                        // leave the cluster on SIGTERM; defaults to true on clients, false on servers
 	SkipLeaveOnInt   bool          `config:"skip_leave_on_interrupt" debug:"SkipLeaveOnInt"`                // do not leave on SIGINT; defaults to false on clients, true on servers
 	ReconnectTimeout time.Duration `config:"reconnect_timeout" debug:"ReconnectTimeoutLAN"`                 // time before a failed member is reaped
-	AdvertiseTimeout time.Duration `config:"advertise_reconnect_timeout" debug:"AdvertiseReconnectTimeout"` // time before other members reap this agent after it fails
+	AdvertiseTimeout time.Duration `config:"advertise_reconnect_timeout" debug:"AdvertiseReconnectTimeout"` // time before other members reap this agent after it fails; also shortens how long a client agent that left stays listed, down to 20s
 }
 
 func defaultJoin() Join {
