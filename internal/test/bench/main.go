@@ -17,6 +17,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -52,6 +53,7 @@ func main() {
 		rounds  = flag.Int("rounds", 3, "rounds; with -vs the binaries alternate, and medians are shown")
 		clients = flag.Int("clients", 64, "concurrent connections of closed-loop workloads")
 		asJSON  = flag.Bool("json", false, "print JSON instead of a table")
+		turns   = flag.Int("paired", 0, "run the production workload on -bin and -vs at once, in this many short turns; -run picks operations")
 		list    = flag.Bool("list", false, "list the workloads")
 		extra   = flag.String("config", "", "JSON object merged into every agent's config")
 	)
@@ -68,6 +70,16 @@ func main() {
 		if err := json.Unmarshal([]byte(*extra), &opts.extra); err != nil {
 			log.Fatalf("-config: %v", err)
 		}
+	}
+	if *turns > 0 {
+		if *vs == "" {
+			log.Fatal("-paired needs -vs")
+		}
+		c := comparison{options: opts, turns: *turns, match: match}
+		if err := errors.Join(c.run([2]string{*bin, *vs}, *rounds), c.print(*asJSON)); err != nil {
+			log.Fatal(err)
+		}
+		return
 	}
 
 	bins := []string{*bin}

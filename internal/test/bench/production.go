@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -28,6 +30,34 @@ const (
 // production measures what applications do on a secure cluster. Unlike the other workloads, it uses TLS, ACLs and
 // Go's HTTP client, which accepts gzip, and it spreads its requests over many keys, services and tokens.
 func production(bin string, o options, r *report) error {
+	return withDeployment(bin, o, func(d *deployment) error {
+		for _, op := range d.operations {
+			load := func() (stat, error) {
+				return closedLoop(o.clients, o.dur, func(client int) (func(int) error, func(), error) {
+					return func(int) error { return op.do(client, rand.IntN(applications)) }, func() {}, nil
+				})
+			}
+			if _, err := load(); err != nil { // opens the connections and fills the caches
+				return fmt.Errorf("%s: %w", op.name, err)
+			}
+			if err := measure(r, "production", op.name, d.agents, load); err != nil {
+				return err
+			}
+		}
+		r.add("production", "leader memory", d.leader.rss(), "MiB", "lower")
+		r.add("production", "client memory", d.client.rss(), "MiB", "lower")
+		return nil
+	})
+}
+
+// A deployment is a secure cluster that holds the applications' data.
+type deployment struct {
+	agents         []*agent
+	leader, client *agent
+	operations     []operation
+}
+
+func withDeployment(bin string, o options, do func(*deployment) error) error {
 	certs, err := os.MkdirTemp("", "lictor-bench-tls-")
 	if err != nil {
 		return err
@@ -40,9 +70,12 @@ func production(bin string, o options, r *report) error {
 			return fmt.Errorf("%s: %w: %s", args, err, out)
 		}
 	}
+	extra := o.extra
 	o.extra = secure(certs, "server")
+	maps.Copy(o.extra, extra)
 	return withCluster(bin, o, func(servers []*agent, lead, _ *agent) error {
 		o.extra = secure(certs, "client")
+		maps.Copy(o.extra, extra)
 		c, err := joinClient(lead, "c1", o, "https")
 		if err != nil {
 			return err
@@ -58,25 +91,10 @@ func production(bin string, o options, r *report) error {
 		}
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(ca)
-		api := apiClient{"https://" + c.Addr("https") + "/v1/", tokens, &http.Client{
+		api := apiClient{"https://" + c.Addr("https") + "/v1/", tokens, false, &http.Client{
 			Timeout: time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: o.clients, TLSClientConfig: &tls.Config{RootCAs: roots}}}}
 		defer api.http.CloseIdleConnections()
-		for _, op := range productionOperations(api, c.dns) {
-			load := func() (stat, error) {
-				return closedLoop(o.clients, o.dur, func(client int) (func(int) error, func(), error) {
-					return func(int) error { return op.do(client, rand.IntN(applications)) }, func() {}, nil
-				})
-			}
-			if _, err := load(); err != nil { // opens the connections and fills the caches
-				return fmt.Errorf("%s: %w", op.name, err)
-			}
-			if err := measure(r, "production", op.name, append([]*agent{c}, servers...), load); err != nil {
-				return err
-			}
-		}
-		r.add("production", "leader memory", lead.rss(), "MiB", "lower")
-		r.add("production", "client memory", c.rss(), "MiB", "lower")
-		return nil
+		return do(&deployment{append([]*agent{c}, servers...), lead, c, productionOperations(api, c.dns)})
 	})
 }
 
@@ -142,6 +160,7 @@ func loadApplications(a *agent) (tokens []string, err error) {
 type apiClient struct {
 	base   string
 	tokens []string
+	plain  bool // do not accept gzip
 	http   *http.Client
 }
 
@@ -152,6 +171,9 @@ func (c apiClient) call(app int, method, path, body, want string) (string, error
 		return "", err
 	}
 	req.Header.Set("X-Consul-Token", c.tokens[app])
+	if c.plain {
+		req.Header.Set("Accept-Encoding", "identity")
+	}
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return "", err
@@ -166,6 +188,7 @@ func (c apiClient) call(app int, method, path, body, want string) (string, error
 
 type operation struct {
 	name string
+	turn int // operations in one turn of a paired run
 	do   func(client, app int) error
 }
 
@@ -174,21 +197,26 @@ func productionOperations(api apiClient, dns string) []operation {
 		_, err := api.call(app, "GET", fmt.Sprintf(format, args...), "", want)
 		return err
 	}
-	value := settings()
+	value, plain := settings(), api
+	plain.plain = true
 	return []operation{
-		{"key", func(_, app int) error { return read(app, "Value", "kv/app%d/%d/%d", app, rand.IntN(10), rand.IntN(10)) }},
-		{"prefix", func(_, app int) error { return read(app, "Value", "kv/app%d/%d/?recurse", app, rand.IntN(10)) }},
-		{"health", func(_, app int) error {
+		{"key", 640, func(_, app int) error { return read(app, "Value", "kv/app%d/%d/%d", app, rand.IntN(10), rand.IntN(10)) }},
+		{"prefix", 320, func(_, app int) error { return read(app, "Value", "kv/app%d/%d/?recurse", app, rand.IntN(10)) }},
+		{"plain-prefix", 320, func(_, app int) error { // without the slash, so that it shares no cached result with "prefix"
+			_, err := plain.call(app, "GET", fmt.Sprintf("kv/app%d/%d?recurse", app, rand.IntN(10)), "", "Value")
+			return err
+		}},
+		{"health", 384, func(_, app int) error {
 			return read(app, "passing", "health/service/service%d?passing", rand.IntN(serviceCount))
 		}},
-		{"dns", func(_, _ int) error {
+		{"dns", 1280, func(_, _ int) error {
 			return lookup(dns, fmt.Sprintf("service%d.service.consul", rand.IntN(serviceCount)))
 		}},
-		{"put", func(_, app int) error {
+		{"put", 512, func(_, app int) error {
 			_, err := api.call(app, "PUT", fmt.Sprintf("kv/app%d/%d/%d", app, rand.IntN(10), rand.IntN(10)), fmt.Sprint(value, rand.Int()), "true")
 			return err
 		}},
-		{"lock", func(client, app int) error {
+		{"lock", 128, func(client, app int) error {
 			body, err := api.call(app, "PUT", "session/create", `{"TTL":"60s"}`, "ID")
 			var session struct{ ID string }
 			if err == nil {
@@ -202,7 +230,7 @@ func productionOperations(api apiClient, dns string) []operation {
 			}
 			return err
 		}},
-		{"register", func(client, app int) error {
+		{"register", 64, func(client, app int) error {
 			id := fmt.Sprint("app", app, "-", client)
 			_, err := api.call(app, "PUT", "agent/service/register", fmt.Sprintf(`{"ID":%q,"Name":"app%d","Port":80,"Check":{"TTL":"60s"}}`, id, app), "")
 			for _, path := range []string{"agent/check/pass/service:", "agent/service/deregister/"} {
@@ -212,6 +240,24 @@ func productionOperations(api apiClient, dns string) []operation {
 			}
 			return err
 		}},
+		{"heartbeat", 640, heartbeats(api)}, // last, because its checks stay registered
+	}
+}
+
+// heartbeats returns an operation that passes an application's TTL check, which it registers the first time.
+func heartbeats(api apiClient) func(client, app int) error {
+	var register [applications]func() (string, error)
+	for app := range register {
+		register[app] = sync.OnceValues(func() (string, error) {
+			return api.call(app, "PUT", "agent/service/register", fmt.Sprintf(`{"Name":"app%d","Port":80,"Check":{"TTL":"30s"}}`, app), "")
+		})
+	}
+	return func(_, app int) error {
+		_, err := register[app]()
+		if err == nil {
+			_, err = api.call(app, "PUT", fmt.Sprint("agent/check/pass/service:app", app), "", "")
+		}
+		return err
 	}
 }
 
