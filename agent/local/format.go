@@ -137,6 +137,8 @@ type stateFile struct {
 	Output  string
 	Status  string
 	Expires int64 // Unix time in seconds; ef655cd wrote milliseconds
+
+	ttl time.Duration // the check's; not stored
 }
 
 func (f stateFile) id() string { return f.CheckID }

@@ -26,9 +26,10 @@ type persister struct {
 	disk  store
 	locks changeLocks
 
-	stale       fileSet               // files that may differ from the table after a disk error
-	unsavedTTLs map[string]*stateFile // by the ID of a registered check
-	retry       *time.Timer           // set while a repair is scheduled or running
+	stale       fileSet                // files that may differ from the table after a disk error
+	unsavedTTLs map[string]*stateFile  // by the ID of a registered check
+	passingTTLs map[string]passingSave // likewise; the last save, if it succeeded and may be overwritten in place
+	retry       *time.Timer            // set while a repair is scheduled or running
 }
 
 // write commits the files of a registration before it enters the table, and rolls them back on error. The caller holds the ID locks.
@@ -106,6 +107,7 @@ func (p *persister) removeAuxiliary(k key) error {
 	defer p.locks.ttlFiles.lock(path)()
 	p.mu.Lock()
 	delete(p.unsavedTTLs, k.id)
+	delete(p.passingTTLs, k.id)
 	p.mu.Unlock()
 	return disk.remove(path)
 }

@@ -160,7 +160,7 @@ func newState(c Config) *State {
 	checks := &supervisor{inventory: inv, exposer: s.exposer}
 	sidecars := &sidecarPlanner{inventory: inv, reserved: map[string]*catalog.ServiceDefinition{}}
 	s.persister = &persister{
-		inventory: inv, stale: fileSet{}, unsavedTTLs: map[string]*stateFile{},
+		inventory: inv, stale: fileSet{}, unsavedTTLs: map[string]*stateFile{}, passingTTLs: map[string]passingSave{},
 		disk:  store{dir: c.DataDir, log: c.Log, atRest: c.AtRest, syncFile: (*os.File).Sync, syncDir: atomicfile.SyncDir},
 		locks: changeLocks{slots: semaphore.NewWeighted(maxConcurrentChanges)},
 	}

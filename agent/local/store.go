@@ -81,6 +81,11 @@ func (s *store) write(path string, value any) error {
 	if err != nil {
 		return err
 	}
+	return replace(path, content)
+}
+
+// replace is write for encoded content.
+func replace(path string, content []byte) error {
 	next := path + atomicfile.Temporary
 	if err := os.WriteFile(next, content, 0o600); err != nil {
 		os.Remove(next)

@@ -44,7 +44,7 @@ func (s *ttlUpdater) setTTL(id, status, output string) (*stateFile, error) {
 			return nil, err
 		}
 		expires := time.Now().Add(time.Duration(d.TTL))
-		return &stateFile{CheckID: id, Status: status, Output: truncated, Expires: expires.Round(time.Second).Unix()}, nil
+		return &stateFile{CheckID: id, Status: status, Output: truncated, Expires: expires.Round(time.Second).Unix(), ttl: time.Duration(d.TTL)}, nil
 	}
 }
 
@@ -57,7 +57,8 @@ func (p *persister) persistInitialTTL(c *check) {
 	if row == nil || c.source != API || row.Type != catalog.TypeTTL || row.Status == catalog.Critical {
 		return
 	}
-	file := stateFile{CheckID: row.CheckID, Status: row.Status, Output: row.Output, Expires: c.registered.Add(time.Duration(c.def.TTL)).Unix()}
+	ttl := time.Duration(c.def.TTL)
+	file := stateFile{CheckID: row.CheckID, Status: row.Status, Output: row.Output, Expires: c.registered.Add(ttl).Unix(), ttl: ttl}
 	if err := p.saveTTL(&file); err != nil {
 		p.Log.Warn("failed to save the status of a TTL check; a restart may reset it", "check", row.CheckID, "error", err)
 	}

@@ -55,7 +55,7 @@ func (l loader) markedMaintenance() (marked []*catalog.Check) {
 // holds the file's lock.
 func (p *persister) saveTTL(file *stateFile) error {
 	path := p.disk.statePath(file.CheckID)
-	err := p.disk.write(path, file)
+	err := p.writeTTL(path, file)
 	p.mu.Lock()
 	first := len(p.unsavedTTLs) == 0
 	if err == nil {
