@@ -76,6 +76,7 @@ type walFile struct {
 	types.WritableFile
 	fs       *walFS
 	unsynced atomic.Bool // a sync has failed
+	synced   atomic.Bool // the first sync, which includes a new file's directory, has been made
 }
 
 // errUnsynced makes reopeningWAL start a new segment.
@@ -98,7 +99,12 @@ func (f *walFile) Sync() error {
 	if f.unsynced.Load() {
 		return errUnsynced
 	}
-	err := f.WritableFile.Sync()
+	var err error
+	if f.synced.Swap(true) {
+		err = syncData(f.WritableFile)
+	} else {
+		err = f.WritableFile.Sync()
+	}
 	if err == nil && f.fs.fault != nil {
 		err = f.fs.fault("sync")
 	}
