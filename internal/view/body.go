@@ -98,6 +98,11 @@ func compressed(text []byte) rowset.Part {
 
 // encodeUncached adds the result's JSON to out.
 func (r *Result) encodeUncached(out *bytes.Buffer) error {
+	if r.Packed() {
+		if ok, err := r.list.packed.empty.Transcode(out, r.list.packed.patch); ok {
+			return err
+		}
+	}
 	if r.list != nil {
 		return r.list.rows().EncodeJSON(out)
 	}

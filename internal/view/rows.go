@@ -51,6 +51,9 @@ func (l *rowList) rows() *rowset.Set {
 	return set
 }
 
+// Packed reports whether the result is a list whose rows are cached in their compressed RPC encoding.
+func (r *Result) Packed() bool { return r.list != nil && r.list.packed != nil }
+
 // Rows returns the rows of a list query's result, and nil for other queries.
 func (r *Result) Rows() *rowset.Set {
 	switch {

@@ -228,6 +228,7 @@ var errOrder = errors.New("keys are out of order")
 type patchReader struct {
 	base  *Set
 	edits []Edit
+	visit func(packed []byte) error // if set, it receives the whole rows instead of edits
 }
 
 func (r *patchReader) block(compressed []byte) error {
@@ -239,17 +240,17 @@ func (r *patchReader) block(compressed []byte) error {
 	defer blockBuffers.Put(space)
 	b, err := s2.Decode(space.AvailableBuffer(), compressed)
 	for err == nil && len(b) > 0 {
-		var key string
-		if key, b, err = msgp.ReadStringBytes(b); err != nil {
+		var key []byte
+		if key, b, err = msgp.ReadStringZC(b); err != nil {
 			break
 		}
 		switch msgp.NextType(b) {
 		case msgp.BinType:
 			b, err = r.row(key, b)
 		case msgp.MapType:
-			b, err = r.fields(key, b)
+			b, err = r.fields(string(key), b)
 		default:
-			b, err = r.edit(key, b)
+			b, err = r.edit(string(key), b)
 		}
 	}
 	return err
@@ -271,12 +272,15 @@ func (r *patchReader) startEdit(keys Range) error {
 	return nil
 }
 
-func (r *patchReader) row(key string, b []byte) ([]byte, error) {
+func (r *patchReader) row(key, b []byte) ([]byte, error) {
 	packed, b, err := msgp.ReadBytesZC(b)
 	if err != nil {
 		return nil, err
 	}
-	return b, r.addRow(key, packed)
+	if r.visit != nil {
+		return b, r.visit(packed)
+	}
+	return b, r.addRow(string(key), packed)
 }
 
 func (r *patchReader) fields(key string, b []byte) ([]byte, error) {

@@ -16,6 +16,7 @@ var unmarshalMsgAllowed = map[string]string{
 	"catalog/listing.go":            "called by package rpc after validation",
 	"gossip/userevent/userevent.go": "an event contains no lists",
 	"internal/state/snapshot.go":    "the whole row has already been read, element by element",
+	"kv/json.go":                    "rpc.Decode accepted the same bytes when the list arrived",
 	"raftstore/codec.go":            "Raft log entries are encoded by servers",
 }
 
