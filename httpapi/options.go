@@ -115,6 +115,12 @@ func parseBlocking(opts *view.Options, q url.Values) error {
 	return nil
 }
 
+// isBlocking reports whether the request is a blocking query.
+func isBlocking(r *http.Request) bool {
+	var opts view.Options
+	return parseBlocking(&opts, parameters(r)) == nil && opts.MinIndex > 0
+}
+
 func parseConsistency(opts *view.Options, q url.Values) error {
 	if m := q.Get("max_stale"); m != "" {
 		d, err := time.ParseDuration(m)

@@ -19,7 +19,7 @@ import (
 // features that stand for them. The values of rowParameters count only where a handler uses them.
 var sharedParameters = map[string]bool{
 	"readOptions": true, "rpcHeader": true, "requestToken": true, "wantsPretty": true, "wantsCached": true, "writeResult": true,
-	"Server.registryRequest": true, "Server.rowParameters": true, "Server.fail": true,
+	"Server.registryRequest": true, "Server.rowParameters": true, "Server.fail": true, "isBlocking": true,
 }
 
 var rowParameterNames = map[string]string{"tags": "tag", "meta": "node-meta", "filter": "filter", "near": "near", "peer": "peer"}

@@ -51,7 +51,8 @@ func sendStored(w http.ResponseWriter, body []byte) {
 }
 
 // writeEntries is streamResult for KV entries. They are cheap to encode and expensive to compress, so a client on the same host gets
-// its own encoding until the result is hot.
+// its own encoding until the result is hot. So does a non-blocking read of a packed list without gzip.
 func writeEntries(w http.ResponseWriter, r *http.Request, result *view.Result) error {
-	return streamResult(w, r, result, prefersStored(r))
+	plainList := result.Packed() && !gzipchunk.Accepted(r.Header) && !isBlocking(r)
+	return streamResult(w, r, result, plainList || prefersStored(r))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -114,5 +115,63 @@ func TestKVResultsAreCompressedOnceHot(t *testing.T) {
 				t.Errorf("%s: the cache had %d bytes, and has %d with the encoding", target, coldSize, hotSize)
 			}
 		}
+	}
+}
+
+func TestKVEncodingsWithoutGzip(t *testing.T) {
+	for name, c := range map[string]struct {
+		target         string
+		size, uncached int // of the value; reads before the encoding is cached
+		server, delta  bool
+	}{
+		"packed list":    {target: "a?recurse", size: 2000, uncached: 16},
+		"index 0":        {target: "a?recurse&index=0", size: 2000, uncached: 16},
+		"blocking query": {target: "a?recurse&index=1", size: 2000},
+		"large list":     {target: "a?recurse", size: maxStoredSize},
+		"after a delta":  {target: "a?recurse", size: 2000, delta: true},
+		"on a server":    {target: "a?recurse", size: 2000, server: true},
+		"one key":        {target: "a", size: 2000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			log, err := state.NewLocal(10, kv.Tables()...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			server := view.New(view.Config{Log: log})
+			views := view.New(view.Config{Source: &remoteSource{Views: server}})
+			for _, v := range []*view.Views{server, views} {
+				t.Cleanup(v.Stop)
+				view.Handle(v, kv.GetQuery, (&kv.Service{}).Get)
+				view.HandleList(v, kv.ListQuery, (&kv.Service{}).List())
+			}
+			if c.server {
+				views = server
+			}
+			s := New(Config{Views: views, Log: slog.New(slog.DiscardHandler)})
+			put := func(flags uint64) {
+				if _, err := log.Apply(t.Context(), &kv.Put{Key: "a", Flags: flags, Value: make([]byte, c.size)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			read := func() (response string, cacheSize int64) {
+				w := httptest.NewRecorder()
+				s.ServeHTTP(w, httptest.NewRequest("GET", "/v1/kv/"+c.target, nil))
+				_, cacheSize = views.Size()
+				return fmt.Sprint(w.Code, w.Header(), w.Body), cacheSize
+			}
+			if put(1); c.delta {
+				read()
+				read() // the server now keeps this version
+				put(2)
+			}
+			first, size := read()
+			for i := 1; i < 20; i++ {
+				response, next := read()
+				if response != first || len(response) < c.size || (next > size) != (i == c.uncached) {
+					t.Fatalf("read %d: the cache went from %d to %d bytes\n got %.400s\nwant %.400s", i, size, next, response, first)
+				}
+				size = next
+			}
+		})
 	}
 }
