@@ -46,16 +46,6 @@ func (n *ServiceNode) NormalizePorts() {
 	n.ServicePort = cmp.Or(n.ServicePort, defaultPort(n.ServicePorts))
 }
 
-// FindPort returns the first port with this name, ignoring case.
-func (i *Instance) FindPort(name string) (NamedPort, bool) {
-	for _, p := range i.Ports {
-		if strings.EqualFold(p.Name, name) {
-			return p, true
-		}
-	}
-	return NamedPort{}, false
-}
-
 // ValidatePorts checks the named ports. Port may repeat the default port, so that a client can write back a service it has read.
 func (i *Instance) ValidatePorts() error {
 	if len(i.Ports) == 0 {

@@ -95,7 +95,7 @@ func (t *resolution) instanceEndpoint(i *Instance) endpoint {
 		e = t.nodeEndpoint(i.Node)
 	}
 	e.port = i.Service.Port
-	if p, ok := i.Service.FindPort(t.name.port); ok && !p.Default {
+	if p, ok := i.Service.findPort(t.name.port); ok && !p.Default {
 		e.port = p.Port // the WAN port translates only the default port
 	} else if t.useWAN() {
 		e.port = cmp.Or(tagged["wan"].Port, e.port)

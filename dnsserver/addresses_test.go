@@ -56,7 +56,7 @@ func TestSRVTargetOfImportedAddressHasNoDatacenter(t *testing.T) {
 	l := instanceList{seen: map[recordKey]int{}, resolution: &resolution{Server: &Server{}, settings: &Settings{}, qtype: dns.TypeSRV,
 		owner: "web.service.west.peer.consul.", name: name{domain: "consul."}}}
 	l.Datacenter = "dc1"
-	l.add(&Instance{Node: &catalog.Node{Node: "n1", Datacenter: "dc2", PeerName: "west"}, Service: &catalog.Instance{Address: "10.0.0.2"}})
+	l.add(&Instance{Node: &catalog.Node{Node: "n1", Datacenter: "dc2", PeerName: "west"}, Service: Service{Address: "10.0.0.2"}})
 	target := l.groups[0].answer[0].(*dns.SRV).Target
 	if target != "0a000002.addr.consul." {
 		t.Errorf("got target %s", target)

@@ -33,7 +33,7 @@ func largeService(n, nameLen int, serviceAddresses bool) *memory {
 			s.Address = fmt.Sprintf("10.2.%d.%d", i/250, i%250+1)
 		}
 		m.nodes[name] = node
-		m.services["big"] = append(m.services["big"], Instance{node, s, catalog.Passing})
+		m.services["big"] = append(m.services["big"], registered{node, s, catalog.Passing})
 	}
 	return m
 }
@@ -328,7 +328,7 @@ func TestAddressSelection(t *testing.T) {
 // WAN translation uses the instance's tagged WAN address and port, even if it has no LAN address of its own.
 func TestInstanceOnTheWAN(t *testing.T) {
 	i := &Instance{Node: &catalog.Node{Node: "n", Datacenter: "dc2", Address: "10.0.0.1", TaggedAddresses: map[string]string{"wan": "198.18.0.1"}},
-		Service: &catalog.Instance{Service: "web", Port: 80, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": {Address: "198.18.0.9", Port: 8080}}}}
+		Service: Service{Port: 80, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": {Address: "198.18.0.9", Port: 8080}}}}
 	for wan, want := range map[bool][]string{
 		true:  {"SRV 1 1 8080 c6120009.addr.dc2.consul.", "A 198.18.0.9"},
 		false: {"SRV 1 1 80 n.node.dc2.consul.", "A 10.0.0.1"},

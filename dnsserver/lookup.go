@@ -3,6 +3,7 @@ package dnsserver
 import (
 	"context"
 	"net/netip"
+	"strings"
 	"time"
 
 	"lictor/catalog"
@@ -76,8 +77,32 @@ type Result[T any] struct {
 // An Instance is one instance of a service.
 type Instance struct {
 	Node    *catalog.Node
-	Service *catalog.Instance
+	Service Service
 	Status  string // the worst status of the service and node checks
+}
+
+// A Service has the fields of a catalog.Instance that DNS records depend on.
+type Service struct {
+	Address         string
+	TaggedAddresses map[string]catalog.ServiceAddress
+	Port            int
+	Ports           []catalog.NamedPort
+	Weights         *catalog.Weights
+	Locality        *catalog.Locality
+}
+
+func serviceOf(i *catalog.Instance) Service {
+	return Service{i.Address, i.TaggedAddresses, i.Port, i.Ports, i.Weights, i.Locality}
+}
+
+// findPort returns the first port with this name, ignoring case.
+func (s *Service) findPort(name string) (catalog.NamedPort, bool) {
+	for _, p := range s.Ports {
+		if strings.EqualFold(p.Name, name) {
+			return p, true
+		}
+	}
+	return catalog.NamedPort{}, false
 }
 
 // An Owner lists the nodes that have an address and the services that registered it as their own. Names are unique.

@@ -18,18 +18,26 @@ type memory struct {
 	mu       sync.Mutex
 	current  *generation
 	nodes    map[string]*catalog.Node
-	services map[string][]Instance
+	services map[string][]registered
 	virtual  map[string]netip.Addr
 	lookups  atomic.Int64
 	fail     error
 }
+
+type registered struct {
+	Node    *catalog.Node
+	Service *catalog.Instance
+	Status  string
+}
+
+func (r registered) instance() Instance { return Instance{r.Node, serviceOf(r.Service), r.Status} }
 
 type generation struct{ stale atomic.Bool }
 
 func (m *generation) Fresh() bool { return !m.stale.Load() }
 
 func newMemory() *memory {
-	return &memory{current: &generation{}, nodes: map[string]*catalog.Node{}, services: map[string][]Instance{}, virtual: map[string]netip.Addr{}}
+	return &memory{current: &generation{}, nodes: map[string]*catalog.Node{}, services: map[string][]registered{}, virtual: map[string]netip.Addr{}}
 }
 
 // change runs do under the lock and invalidates earlier results.
@@ -49,7 +57,7 @@ func (m *memory) node(n *catalog.Node) *catalog.Node {
 
 func (m *memory) service(n *catalog.Node, s *catalog.Instance, status string) {
 	m.change(func() {
-		m.services[strings.ToLower(s.Service)] = append(m.services[strings.ToLower(s.Service)], Instance{n, s, status})
+		m.services[strings.ToLower(s.Service)] = append(m.services[strings.ToLower(s.Service)], registered{n, s, status})
 	})
 }
 
@@ -75,7 +83,7 @@ func (m *memory) Service(_ context.Context, scope *Scope, q ServiceRequest) (Res
 			for _, all := range m.services {
 				for _, i := range all {
 					if i.Service.Proxy.DestinationServiceName == q.Name {
-						out = append(out, i)
+						out = append(out, i.instance())
 					}
 				}
 			}
@@ -83,7 +91,7 @@ func (m *memory) Service(_ context.Context, scope *Scope, q ServiceRequest) (Res
 		}
 		for _, i := range m.services[q.Name] {
 			if q.Tag == "" || tagged(i.Service.Tags, q.Tag) {
-				out = append(out, i)
+				out = append(out, i.instance())
 			}
 		}
 		return out

@@ -272,7 +272,7 @@ func TestFailoverToLocalDatacenter(t *testing.T) {
 		name: name{domain: "consul.", datacenter: "dc2"}, scope: Scope{Datacenter: "dc2"}, reply: &reply{}}
 	defer res.Stop()
 	res.addQueryResult(&QueryResult{Datacenter: "dc1", Instances: []Instance{{Node: &catalog.Node{Node: "n", Datacenter: "dc1", Address: "10.0.0.1"},
-		Service: &catalog.Instance{Service: "web", Port: 80, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": {Address: "198.18.0.9", Port: 8080}}}}}})
+		Service: Service{Port: 80, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": {Address: "198.18.0.9", Port: 8080}}}}}})
 	got := strings.ReplaceAll(fmt.Sprint(append(res.reply.groups[0].answer, res.reply.groups[0].extra...)), "\t", " ")
 	if !strings.Contains(got, "SRV 1 1 80 n.node.dc1.consul.") || !strings.Contains(got, "A 10.0.0.1") {
 		t.Error(got)

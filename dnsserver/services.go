@@ -46,7 +46,7 @@ func (t *resolution) healthy(i *Instance) bool {
 
 // hasPort reports whether an instance has the port that the query names, if any.
 func (t *resolution) hasPort(i *Instance) bool {
-	_, ok := i.Service.FindPort(t.name.port)
+	_, ok := i.Service.findPort(t.name.port)
 	return ok || t.name.port == ""
 }
 

@@ -68,11 +68,17 @@ func (v *viewLookup) Service(ctx context.Context, scope *Scope, q ServiceRequest
 		args.Tags = catalog.ListOf(q.Tag)
 	}
 	a, err := view.Read(ctx, v.views, catalog.ServiceHealthQuery, scope.options(), args)
-	if err == nil && q.LargeAbove > 0 && a.Len() > q.LargeAbove {
-		a.Retain(true)
-		return Result[[]Instance]{Large: a.Result, Freshness: viewFreshness{weak.Make(a.Result)}, LastContact: a.LastContact}, nil
+	if err != nil {
+		return Result[[]Instance]{}, err
 	}
-	return toResult(a, err, func(l catalog.Listing[*catalog.Entry]) ([]Instance, bool) { return instancesOf(l), len(l.Rows) > 0 })
+	a.Retain(a.Len() > 0)
+	result := Result[[]Instance]{Freshness: viewFreshness{weak.Make(a.Result)}, LastContact: a.LastContact}
+	if q.LargeAbove > 0 && a.Len() > q.LargeAbove {
+		result.Large = a.Result
+	} else {
+		result.Value = view.Reduce(a, instancesOf)
+	}
+	return result, nil
 }
 
 func instancesOf(l catalog.Listing[*catalog.Entry]) []Instance {
@@ -84,7 +90,7 @@ func instancesOf(l catalog.Listing[*catalog.Entry]) []Instance {
 }
 
 func instanceOf(e *catalog.Entry) Instance {
-	return Instance{Node: e.Node, Service: e.Service, Status: worstStatus(e.Checks)}
+	return Instance{Node: e.Node, Service: serviceOf(e.Service), Status: worstStatus(e.Checks)}
 }
 
 // worstStatus returns the aggregate status of checks.

@@ -15,6 +15,8 @@ type content struct {
 	list   *rowList  // nil for other queries, and for a list from a server without delta support
 	bodies bodies
 
+	reduced atomic.Pointer[any] // see Reduce
+
 	digest  atomic.Pointer[Digest] // nil until one was sent or received
 	counted atomic.Bool            // countContent has run
 	refs    atomic.Int64           // results that acquired it from a contentTable; changed under that table's mutex

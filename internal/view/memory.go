@@ -14,7 +14,7 @@ const (
 	localEntrySize  = 670
 	remoteEntrySize = 1100
 	resultSize      = 340
-	contentSize     = 380
+	contentSize     = 390
 	variantSize     = 100 // of content in a contentTable
 	sharedListSize  = 740
 	derivedSize     = 500

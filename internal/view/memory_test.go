@@ -3,6 +3,7 @@ package view_test
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -104,6 +105,12 @@ func TestCacheCountsWhatItHolds(t *testing.T) {
 		},
 		"health filters":      func(f *memoryFixture, i int) { health(f, notID(i), i) },
 		"regular expressions": func(f *memoryFixture, i int) { health(f, fmt.Sprintf(`Service.ID matches "^[a-z]{1,200}%d"`, i), i) },
+		"reduced lists": func(f *memoryFixture, i int) {
+			args := catalog.ServiceHealth{Service: "web", Filter: notID(i)}
+			answer := succeed(view.Read(f.Context(), f.reader, catalog.ServiceHealthQuery, &view.Options{}, args))
+			view.Reduce(answer, func(l catalog.Listing[*catalog.Entry]) []*catalog.Entry { return slices.Clone(l.Rows[:5]) })
+			synctest.Wait()
+		},
 		"catalog filters": func(f *memoryFixture, i int) {
 			serve(f, catalog.ServiceNodesQuery, "", catalog.ServiceNodes{Service: "web", Filter: fmt.Sprintf(`ServiceID != "%d"`, i)}, i)
 		},

@@ -1,0 +1,91 @@
+package dnsserver
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"lictor/catalog"
+	"lictor/internal/state"
+	"lictor/internal/view"
+)
+
+// smallServices is a server, a client agent and services with ten instances each.
+type smallServices struct {
+	testing.TB
+	log            state.Log
+	server, client *view.Views
+}
+
+func newSmallServices(t testing.TB, services int) *smallServices {
+	log, err := state.NewLocal(10, catalog.Tables()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	source := &fakeServers{Views: view.New(view.Config{Log: log, Datacenter: "dc1"})}
+	source.connect()
+	s := &smallServices{t, log, source.Views, view.New(view.Config{Source: source, Datacenter: "dc1"})}
+	for _, v := range []*view.Views{s.server, s.client} {
+		t.Cleanup(v.Stop)
+		view.HandleList(v, catalog.ServiceHealthQuery, (&catalog.Service{Log: log, Datacenter: "dc1"}).ServiceHealth())
+	}
+	for i := range 10 * services {
+		s.register(i, 80)
+	}
+	return s
+}
+
+func (s *smallServices) register(instance, port int) {
+	r, name := webOn(instance%100), fmt.Sprint("web", instance/10)
+	r.Service = &catalog.Instance{ID: name, Service: name, Port: port, Tags: []string{"v1"}, Meta: map[string]string{"version": "1"}}
+	r.Checks = []*catalog.Check{{Node: r.Node, CheckID: name, ServiceID: name, Status: catalog.Passing, Output: "HTTP GET: 200 OK"}}
+	applyCommand(s, s.log, r)
+}
+
+// BenchmarkNameMemory reports the heap that a client agent's cache holds for a name with ten instances, without a stream.
+func BenchmarkNameMemory(b *testing.B) {
+	const names = 300
+	s := newSmallServices(b, names)
+	heap := func() float64 {
+		runtime.GC()
+		runtime.GC() // the second empties the pools
+		var m runtime.MemStats
+		runtime.ReadMemStats(&m)
+		return float64(m.HeapAlloc)
+	}
+	for range b.N { // b.Loop would keep the cache alive
+		client := view.New(view.Config{Source: s.client.Source, Datacenter: "dc1"})
+		view.HandleList(client, catalog.ServiceHealthQuery, (&catalog.Service{}).ServiceHealth())
+		for i := range names {
+			if _, err := FromViews(client, "n1", nil).Service(b.Context(), &Scope{}, ServiceRequest{Name: fmt.Sprint("web", i)}); err != nil {
+				b.Fatal(err)
+			}
+		}
+		full := heap()
+		_, counted := client.Size()
+		client.Stop()
+		b.ReportMetric((full-heap())/names, "heap-B/name")
+		b.ReportMetric(float64(counted)/names, "counted-B/name")
+	}
+}
+
+// BenchmarkChurn measures a change of a service with ten instances, and a lookup on a client agent.
+func BenchmarkChurn(b *testing.B) {
+	services := newSmallServices(b, 1)
+	s := New(Config{Lookup: FromViews(services.client, "n1", nil), Datacenter: "dc1", Settings: Defaults()})
+	defer s.Stop()
+	q, settings := &query{name: "web0.service.consul.", qtype: dns.TypeA}, s.settings.Load()
+	b.ReportAllocs()
+	for i := 0; b.Loop(); i++ {
+		r := s.resolve(b.Context(), settings, q, "")
+		if len(r.groups) != 10 {
+			b.Fatalf("%d records", len(r.groups))
+		}
+		services.register(i%10, 81+i%999)
+		for r.fresh() {
+			runtime.Gosched()
+		}
+	}
+}
