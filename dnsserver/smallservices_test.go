@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/miekg/dns"
 
 	"lictor/catalog"
@@ -42,6 +45,33 @@ func (s *smallServices) register(instance, port int) {
 	r.Service = &catalog.Instance{ID: name, Service: name, Port: port, Tags: []string{"v1"}, Meta: map[string]string{"version": "1"}}
 	r.Checks = []*catalog.Check{{Node: r.Node, CheckID: name, ServiceID: name, Status: catalog.Passing, Output: "HTTP GET: 200 OK"}}
 	applyCommand(s, s.log, r)
+}
+
+func TestQuietServiceStaysSmall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSmallServices(t, 1)
+		lookup := func(v *view.Views) []Instance {
+			r, err := FromViews(v, "n1", nil).Service(t.Context(), &Scope{AllowStale: true}, ServiceRequest{Name: "web0"})
+			if err != nil || len(r.Value) != 10 {
+				t.Fatalf("%d instances, %v", len(r.Value), err)
+			}
+			return r.Value
+		}
+		var sizes [3]int64
+		for i, pause := range []time.Duration{0, time.Second, 2 * time.Minute} {
+			time.Sleep(pause)
+			s.register(i, 81)
+			synctest.Wait()
+			runtime.GC() // drops the decoded form of packed rows
+			if diff := cmp.Diff(lookup(s.server), lookup(s.client)); diff != "" {
+				t.Error(diff)
+			}
+			_, sizes[i] = s.client.Size()
+		}
+		if first, decoded, repacked := sizes[0], sizes[1], sizes[2]; max(first, repacked) > decoded/2 {
+			t.Errorf("the cache had %d bytes at first, %d under churn and %d after a later change", first, decoded, repacked)
+		}
+	})
 }
 
 // BenchmarkNameMemory reports the heap that a client agent's cache holds for a name with ten instances, without a stream.

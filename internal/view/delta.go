@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
-	"weak"
 
 	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
@@ -265,9 +264,13 @@ func (e *remoteEntry) receiveRows(p *Response, base *rowList, sent basis) (*rowL
 	if err != nil {
 		return nil, err
 	}
-	l := &rowList{length: set.Len(), filtered: d.Filtered, set: set}
+	l := &rowList{length: set.Len(), filtered: d.Filtered, set: set, received: e.views.clock()}
 	if d.Full && set.Size() <= packedLimit {
-		l.set, l.packed = nil, &packedRows{empty: from, patch: d.Patch, decoded: weak.Make(set)}
+		l.pack(from, d.Patch)
+	} else if !d.Full && e.shouldRepack(base, set) {
+		if patch, err := set.Snapshot(nil); err == nil { // otherwise the rows stay decoded
+			l.pack(e.query.list.empty, patch)
+		}
 	}
 	return l, nil
 }

@@ -1,10 +1,24 @@
 package view
 
-import "lictor/internal/foundation/sys/heapsize"
+import (
+	"time"
+
+	"lictor/internal/foundation/sys/heapsize"
+	"lictor/internal/view/rowset"
+)
+
+// Packing rows again costs an encoding of all of them, and a decoding at the next delta. These limit that work.
+const (
+	repackLimit = 32 << 10    // of rowset.Set.Size
+	repackAfter = time.Minute // since the previous change
+)
 
 // Reduce returns reduce(a.Value()), which is shared and must not be changed. For packed rows the cache keeps that instead of the decoded
 // rows. All callers must pass the same function for one query, and heapsize.Of must be able to measure its result.
 func Reduce[R, T any](a Answer[R], reduce func(R) T) T {
+	if a.remote != nil && !a.remote.entry.reduces.Load() { // a store on each read would contend
+		a.remote.entry.reduces.Store(true)
+	}
 	if !a.Packed() {
 		return reduce(a.Value())
 	}
@@ -15,4 +29,11 @@ func Reduce[R, T any](a Answer[R], reduce func(R) T) T {
 		}
 	}
 	return (*a.reduced.Load()).(T)
+}
+
+// shouldRepack reports whether to pack the rows that a delta has made of base. Waiters and other agents need decoded rows.
+func (e *remoteEntry) shouldRepack(base *rowList, rows *rowset.Set) bool {
+	now, current := e.views.clock(), e.snapshot.Load().result
+	onlyReduced := e.reduces.Load() && e.watchedUntil() < now && current != nil && !current.history.sent.Load()
+	return onlyReduced && rows.Size() <= repackLimit && now-base.received > repackAfter
 }

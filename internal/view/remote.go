@@ -19,6 +19,7 @@ type remoteEntry struct {
 	fetcher  fetcher
 
 	retained atomic.Bool  // see Result.Retain
+	reduces  atomic.Bool  // a reader has called Reduce
 	pins     atomic.Int32 // readers that wait for a first result which they may retain; prevents eviction
 
 	snapshot     atomic.Pointer[snapshot] // never nil; replaced only by publish

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"sync"
 	"sync/atomic"
+	"time"
 	"weak"
 
 	"lictor/internal/view/rowset"
@@ -16,6 +17,8 @@ type rowList struct {
 
 	set    *rowset.Set // nil if packed is set
 	packed *packedRows
+
+	received time.Duration // by Views.clock, if a server sent the rows
 
 	// These are set on the server that evaluated the rows.
 	shared        *sharedList
@@ -36,6 +39,11 @@ type packedRows struct {
 	decoded weak.Pointer[rowset.Set]
 }
 
+// pack replaces the rows of a new list with the patch that makes them from the empty set.
+func (l *rowList) pack(empty *rowset.Set, patch rowset.Patch) {
+	l.set, l.packed = nil, &packedRows{empty: empty, patch: patch, decoded: weak.Make(l.set)}
+}
+
 func (l *rowList) rows() *rowset.Set {
 	p := l.packed
 	if p == nil {
@@ -45,7 +53,7 @@ func (l *rowList) rows() *rowset.Set {
 	defer p.mu.Unlock()
 	set := p.decoded.Value()
 	if set == nil {
-		set, _ = p.empty.Apply(p.patch) // it applied when it arrived
+		set, _ = p.empty.Apply(p.patch) // it applied when it arrived, or this agent encoded it
 		p.decoded = weak.Make(set)
 	}
 	return set
