@@ -40,6 +40,7 @@ list = awk -F ':.* \#\# ' '/^\#\#@/ { print substr($$0, 5) } NF > 1 && /^[a-z0-9
 
 build: ## build the agent, bin/lictor
 	$(GO) build -ldflags '$(GO_LDFLAGS)' -o $(BIN) ./cmd/lictor
+	@dist/check-go "$$($(GO) env GOVERSION)" || true
 build-k8s: ## build the Kubernetes sync and controller, bin/lictor-k8s
 	$(GO) build -C cmd/lictor-k8s -ldflags '$(GO_LDFLAGS)' -o $(abspath bin/lictor-k8s) .
 build-discover: ## build the cloud auto-join helper, bin/lictor-discover
