@@ -1,4 +1,4 @@
-// Chart draws the production workload beside Consul in docs/reference/performance.md as docs/reference/performance.svg.
+// Chart draws the paired production workload beside Consul in docs/reference/performance.md as docs/reference/performance.svg.
 // Run it from the repository root.
 package main
 
@@ -13,7 +13,7 @@ import (
 )
 
 // The products in the order of the tables' columns.
-var products = []struct{ name, color string }{{"Lictor 0.7.0", "#0b6bcb"}, {"Consul 1.16.4", "#8a8f98"}}
+var products = []struct{ name, color string }{{"Lictor 0.7.1", "#0b6bcb"}, {"Consul 1.16.4", "#8a8f98"}}
 
 const labelWidth, barWidth, barHeight = 330, 360, 14
 
@@ -22,7 +22,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	besideConsul, _, _ := strings.Cut(string(page), "\n## Single operations\n")
+	besideConsul, _, _ := strings.Cut(string(page), "\n### Sustained\n")
 	var body strings.Builder
 	for i, p := range products {
 		fmt.Fprintf(&body, `<rect x="%d" y="12" width="12" height="12" fill="%s"/><text x="%d" y="23">%s</text>`+"\n", labelWidth+i*120, p.color, labelWidth+i*120+17, p.name)
