@@ -117,6 +117,7 @@ func (c *Console) reportError(err error, help func(io.Writer)) int {
 	if errors.As(err, &unreachable) && unreachable.Hint != "" {
 		c.Warnf("%s\n", unreachable.Hint)
 	}
+	c.explainUnknownCA(err)
 	if f != nil && f.usage {
 		if f.Err != nil {
 			c.Warnf("\n")

@@ -62,6 +62,7 @@ func NewNodes(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		if len(nodes) == 0 {
 			c.Warnf("No nodes match the given query - try expanding your search.\n")
+			c.ExplainEmptyList(cl)
 			return nil
 		}
 		c.Columns(nodeTable(nodes, *detailed))
@@ -148,6 +149,7 @@ func NewServices(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		if len(services) == 0 {
 			c.Warnf("No services match the given query - try expanding your search.\n")
+			c.ExplainEmptyList(cl)
 			return nil
 		}
 		var table [][]string

@@ -35,6 +35,7 @@ func NewInstances(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		if len(entries) == 0 {
 			c.Warnf("No instances match the given query - try expanding your search.\n")
+			c.ExplainEmptyList(cl)
 			return nil
 		}
 		table := [][]string{{"Node", "ID", "Address", "Status", "Weight", "Region", "Zone"}}

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"lictor/cmd/lictor/cli"
+)
+
+func TestHintsAppearOnlyOnATerminal(t *testing.T) {
+	empty := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "null") })
+	plain, secure := httptest.NewServer(empty), httptest.NewUnstartedServer(empty)
+	defer plain.Close()
+	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
+	secure.StartTLS()
+	defer secure.Close()
+	const noToken, noCA = "No ACL token was sent", "CONSUL_CACERT or -ca-file"
+	for _, c := range []struct {
+		address, line, hint string
+		code                int
+		shown               bool
+	}{
+		{plain.URL, "members", noToken, 2, true},
+		{plain.URL, "members -token=a", noToken, 2, false},
+		{plain.URL, "catalog services", noToken, 0, true},
+		{plain.URL, "catalog nodes", noToken, 0, true},
+		{plain.URL, "catalog instances web", noToken, 0, true},
+		{secure.URL, "members", noCA, 1, true},
+		{secure.URL, "kv get a", noCA, 1, true},
+	} {
+		env := map[string]string{"CONSUL_HTTP_ADDR": c.address}
+		command := func(stderr io.Writer) {
+			var out strings.Builder
+			console := &cli.Console{Out: &out, Err: stderr, Getenv: func(name string) string { return env[name] }}
+			if code := run(t.Context(), console, strings.Fields(c.line)); code != c.code || out.Len() > 0 {
+				t.Errorf("%s: exit code %d, want %d; output %q", c.line, code, c.code, &out)
+			}
+		}
+		text := onTerminal(t, 80, "", func(_ context.Context, terminal *cli.Console) { command(terminal.Err) })
+		if strings.Contains(text, c.hint) != c.shown {
+			t.Errorf("%s on a terminal: %q", c.line, text)
+		}
+		var piped strings.Builder
+		if command(&piped); strings.Contains(piped.String(), c.hint) {
+			t.Errorf("%s in a script: %q", c.line, &piped)
+		}
+	}
+}
