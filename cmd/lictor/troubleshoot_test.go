@@ -64,6 +64,10 @@ func TestTroubleshootServicesAndChecks(t *testing.T) {
 
 	s.expectOutput(0, "troubleshoot service web", "ok     1 of 1 instances of web are healthy", "resolves web.service.consul to 127.0.0.1")
 	s.expectOutput(1, "troubleshoot service wep", `no service "wep" is registered`, "Did you mean: web?")
+	for _, name := range []string{"web.service.consul", "v1.web.service.dc1.consul.", "_web._tcp.service.consul"} {
+		s.expectOutput(1, "troubleshoot service "+name, "Did you mean: web?", "not its DNS name")
+	}
+	s.expectOutput(1, "troubleshoot service com.example.service.billing", "-name=com.example.service.billing")
 	s.expectOutput(1, "troubleshoot service shut", "check shut-tcp of node s1 for service shut is critical", "connection refused", "Nothing is listening on that address", "none of the 1 instances")
 	r, err := http.NewRequest("PUT", "http://"+s.HTTPAddrs()[0].String()+"/v1/catalog/register", strings.NewReader(`{"Node":"odd","Address":"0.0.0.0","Service":{"Service":"nowhere"}}`))
 	if err != nil {

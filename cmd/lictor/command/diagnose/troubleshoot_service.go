@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"strings"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/proxy/proxycheck"
@@ -109,6 +110,8 @@ func (d *diagnosis) unregistered(ctx context.Context, self agentSelf, name strin
 	do := "Register it with the agent on its node: lictor services register -name=" + name
 	if near := similar(name, candidates); near != "" {
 		do = "Did you mean: " + near + "?\n" + do
+	} else if near := similar(serviceInDNSName(name), candidates); near != "" {
+		do = "Did you mean: " + near + "?\nPass the name of the service, not its DNS name."
 	}
 	problem := fmt.Sprintf("no service %q is registered in %s", name, scope)
 	if self.DebugConfig.ACLsEnabled {
@@ -117,6 +120,19 @@ func (d *diagnosis) unregistered(ctx context.Context, self agentSelf, name strin
 	}
 	d.report(finding{problem, do})
 	return nil
+}
+
+// serviceInDNSName returns the service of a name such as v1.web.service.consul or _web._tcp.service.consul, and any other name as it is.
+func serviceInDNSName(name string) string {
+	prefix, _, ok := strings.Cut(name, ".service.")
+	if !ok {
+		return name
+	}
+	labels := strings.Split(prefix, ".")
+	if service, ok := strings.CutPrefix(labels[0], "_"); ok {
+		return service
+	}
+	return labels[len(labels)-1]
 }
 
 // instance diagnoses one instance and reports whether DNS includes it.
