@@ -50,7 +50,9 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	format := fs.String("format", "lictor", "Snapshot `format`: lictor, or consul for a snapshot that Consul 1.21 can restore.")
 	var version targetVersion
 	fs.Var(&version, "consul-version", "With -format=consul, export for this Consul `version`, such as 1.16.4, and leave out what it lacks.")
-	follow := fs.Bool("follow-symlink", false, "If FILE is a symbolic link to an existing backup, overwrite that backup instead of replacing the link.")
+	follow := fs.Bool("follow-symlink", false, "If FILE is a symbolic link to an existing backup, overwrite that backup instead of replacing the link. "+
+		"Without this flag, a link is followed only on Unix, if you or root own it and it leads directly to a file of the same name "+
+		"on another file system with hard links. The first backup that is overwritten in that way is kept as NAME.orig.")
 	return func(ctx context.Context, args []string) error {
 		name, err := oneFile(args)
 		if err != nil {
