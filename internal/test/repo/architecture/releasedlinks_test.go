@@ -19,6 +19,7 @@ var releasedLinks = []string{
 	"mesh/envoy.md#ports",
 	"mesh/envoy.md#versions",
 	"mesh/proxy.md",
+	"operations/backup.md#delete-a-temporary-management-token",
 	"operations/cluster-directory.md",
 	"operations/containers.md",
 	"operations/datacenters.md#config-entries-that-consul-rejects",
