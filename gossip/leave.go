@@ -86,6 +86,9 @@ func (p *Pool) ForceLeave(ctx context.Context, name string, prune bool) error {
 		return err
 	}
 	m, known := p.Member(name)
+	if left := p.RecentlyLeft(name); !known && left != nil { // older agents still list it
+		m, known = *left, true
+	}
 	if !known {
 		return fmt.Errorf("force leave %q: %w", name, ErrNoMember)
 	}

@@ -37,6 +37,7 @@ type Pool struct {
 	products   *serverProducts
 	rejoinList *rejoinList
 	departures departures
+	leaves     recentLeaves
 	serfEvents chan serf.Event // from the member table to the event pump
 	events     chan Event
 	users      chan UserEvent
@@ -170,6 +171,7 @@ func (p *Pool) runEventPump(ctx context.Context) {
 func (p *Pool) observe(e Event) {
 	p.admission.observe(e)
 	p.departures.observe(e)
+	p.leaves.observe(e)
 	if e.Member.Meta.Server && !p.cfg.Tags.Server {
 		p.rejoinList.history.observe(p.admission.clusterServers())
 	}

@@ -49,7 +49,7 @@ func (p *Pool) serfConfig(transport *netTransport) *serf.Config {
 	c.UserEventSizeLimit = MaxUserEvent + userEventEnvelope
 	c.EventBuffer *= 2 // an event may be sent in two formats
 	c.ReconnectTimeout = p.cfg.ReconnectTimeout
-	c.TombstoneTimeout = max(p.cfg.ReconnectTimeout, tombstoneMin)
+	c.TombstoneTimeout = p.tombstoneTimeout()
 	c.ReapInterval = min(max(p.cfg.ReconnectTimeout/4, reapIntervalMin), reapIntervalMax)
 	c.QueueCheckInterval = queueInterval
 	c.MetricLabels = p.metricLabels()

@@ -28,7 +28,7 @@ func isServer(m serf.Member) bool { return m.Tags[tagRole] == roleServer }
 // Member returns the member with exactly this name. Like all lookups, it is as current as Members, except that it reports a
 // leaving member as alive, and still finds members after Stop.
 func (p *Pool) Member(name string) (Member, bool) {
-	for _, m := range p.MembersNamed(name) {
+	for _, m := range p.products.membersOf(p.table.Named(name)) {
 		if m.Name == name {
 			return m, true
 		}
@@ -36,9 +36,15 @@ func (p *Pool) Member(name string) (Member, bool) {
 	return Member{}, false
 }
 
-// MembersNamed looks up the members with a name, ignoring case. They are sorted by name.
+// MembersNamed looks up the members with a name, ignoring case. They are sorted by name. If none is listed, it tries RecentlyLeft.
 func (p *Pool) MembersNamed(name string) []Member {
-	return p.products.membersOf(p.table.Named(name))
+	members := p.products.membersOf(p.table.Named(name))
+	if len(members) == 0 {
+		if left := p.RecentlyLeft(name); left != nil {
+			return []Member{*left}
+		}
+	}
+	return members
 }
 
 // MembersWithID looks up the members with a node ID, sorted by name. A renamed agent is listed under both names.

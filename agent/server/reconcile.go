@@ -153,12 +153,14 @@ func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, al
 		return known[name]
 	}
 	tx := rc.node.DB().ReadUnwatched()
-	if rc.grace.update(tx, func(name string) bool { return missing[name] || isMember(name) }) {
+	if rc.grace.update(tx, func(name string) bool { return missing[name] || isMember(name) || rc.hasLeft(name) }) {
 		rc.log.Info("waiting for restored nodes to rejoin", "nodes", len(rc.grace.waiting), "grace_period", rejoinGracePeriod)
 	}
 	for n := range nodesToReconcile(tx, changed, all) {
 		switch check := catalog.FindCheck(tx, n.Node, serfCheckID); {
 		case check == nil || check.ServiceID != "" || isMember(n.Node) || (missing[n.Node] && rc.awaitsReturn(n.Node)):
+		case rc.hasLeft(n.Node):
+			rc.deregister(ctx, n.Node)
 		case rc.grace.waiting[n.Node]:
 			rc.dropLostServer(ctx, n)
 		case time.Since(rc.started) < reconcileEvery && (missing[n.Node] || !changed[n.Node]): // it may not have found this server yet
@@ -170,6 +172,12 @@ func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, al
 			}
 		}
 	}
+}
+
+// hasLeft reports whether a node that is not a member has left and was reaped early.
+func (rc *reconciler) hasLeft(node string) bool {
+	m := rc.lan.RecentlyLeft(node)
+	return m != nil && m.Name == node
 }
 
 // membersToReconcile returns all members, or the changed and disputed ones and those that share their node IDs, sorted by name.
