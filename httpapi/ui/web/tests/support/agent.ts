@@ -12,7 +12,8 @@ export const rootToken = '6d1f0c52-7a44-4b0e-9c1d-2f6b8e3a5c70';
 
 // Stay below the ephemeral range, so that no outgoing connection takes a port before the agent binds it.
 // Also stay below 12000, where internal/test/kit/testport reserves ports for Go tests that may run at the same time.
-let nextPort = 10_000 + (process.pid % 15) * 100;
+// Start above 10080, to which fetch and browsers refuse to connect.
+let nextPort = 10_100 + (process.pid % 15) * 100;
 
 async function freePort(): Promise<number> {
   const port = nextPort++;
