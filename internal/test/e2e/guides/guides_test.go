@@ -80,6 +80,7 @@ func startShell(t *testing.T, repo string) *manual.Shell {
 	cmd := exec.Command("bash")
 	cmd.Dir = dir
 	cmd.Env = []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH") + ":/usr/sbin:/sbin", "HOME=" + home, "TMPDIR=" + home, "TZ=UTC"}
+	cmd.Env = append(cmd.Env, "LICTOR_PUBLIC_DIR="+home) // hides an enrolled agent of this host
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
 		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
