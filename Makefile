@@ -19,8 +19,8 @@ WEB := httpapi/ui/web
 WEB_DEPS := $(WEB)/node_modules/.package-lock.json
 RELEASE_TABLE := internal/test/kit/proccluster/releases.txt
 # $(call releases_from,VERSION) is that version and all later ones.
-releases_from = $(shell awk '$$1 == "$(1)" { found = 1 } found && /^[0-9]/ { print $$1 }' $(RELEASE_TABLE))
-RELEASE_ROWS := $(shell awk '/^[0-9]/ { print $$1 "=" $$2 }' $(RELEASE_TABLE))
+releases_from = $(shell sed -n '/^[0-9]/!d; /^$(1) /,$$s/ .*//p' $(RELEASE_TABLE))
+RELEASE_ROWS := $(shell sed -n '/^[0-9]/s/  */=/p' $(RELEASE_TABLE))
 commit_of = $(or $(patsubst $(1)=%,%,$(filter $(1)=%,$(RELEASE_ROWS))),$(error $(RELEASE_TABLE) does not list $(1)))
 # $(call released,VERSIONS) names their binaries, which are built from git history. In a checkout without it, copy them to these paths.
 released = $(foreach v,$(1),bin/lictor-$(call commit_of,$v))
