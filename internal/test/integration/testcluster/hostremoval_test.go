@@ -10,6 +10,16 @@ import (
 	"time"
 )
 
+// awaitSavedServers waits until n has saved the address of every server, which it does within a second of their joins.
+// A removed agent without a leader learns of its removal at those addresses.
+func (c *enrolledCluster) awaitSavedServers(n *Node) {
+	c.Helper()
+	c.Eventually(n.Name+" has saved the servers' addresses", func() bool {
+		saved := c.host(n).GossipAddresses()
+		return !slices.ContainsFunc(c.Running(), func(s *Node) bool { return s.Server && !slices.Contains(saved, s.Addr+":8301") })
+	})
+}
+
 // expectEvicted checks for a while that a removed agent that runs is in neither Raft nor the catalog, and gets no data or keys.
 func (c *enrolledCluster) expectEvicted(n *Node) {
 	c.Helper()
@@ -36,8 +46,11 @@ func (c *enrolledCluster) expectEvicted(n *Node) {
 	if slices.Contains(c.host(n).GossipKeys(), c.host(leader).GossipKeys()[0]) || len(c.host(n).Roots()) != 1 {
 		c.Errorf("%s has the new gossip key or CA", n.Name)
 	}
-	if c.gauge(n, "renewal_overdue") == 0 || c.Leader() != leader {
-		c.Errorf("%s does not report its removal, or has caused an election", n.Name)
+	if c.gauge(n, "renewal_overdue") == 0 {
+		c.Errorf("%s does not report its removal", n.Name)
+	}
+	if c.Leader() != leader {
+		c.Errorf("%s has caused an election", n.Name)
 	}
 }
 
@@ -48,6 +61,7 @@ func TestRemovedHostIsEvictedUntilItJoinsAgain(t *testing.T) {
 				runEnrolled(t, 3, 2, "", func(c *enrolledCluster) {
 					c.awaitWorking()
 					n := map[string]*Node{"leader": c.Leader(), "follower": c.Follower(), "client": c.Node("c1")}[role]
+					c.awaitSavedServers(n)
 					if returns {
 						n.Kill()
 						c.WaitStable()
@@ -72,6 +86,7 @@ func TestEvictionOutlastsRestoreAndElection(t *testing.T) {
 	runEnrolled(t, 3, 0, "", func(c *enrolledCluster) {
 		c.awaitWorking()
 		n, backup := c.Follower(), c.Leader().Get("/v1/snapshot")
+		c.awaitSavedServers(n)
 		n.Kill()
 		c.operate("DELETE", "/host/"+n.Name+"?force", "")
 		c.Leader().expectResponse("PUT /v1/snapshot", backup, http.StatusOK, "")
