@@ -98,7 +98,9 @@ func TestRestoredKubernetesPostponesRemovals(t *testing.T) {
 	}
 	r := w.start()
 	w.await("new-app", "10.0.1.1 passing")
+	r.awaitMetric("pending_services 0") // the first sync also has two pending Services
 	restore()
+	r.awaitMetric("removals_paused 1")
 	r.awaitMetric("pending_services 2")
 	r.awaitMetric("ready 1")
 	w.expect("web-app", bothPassing+", 10.0.0.3 passing")
