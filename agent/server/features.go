@@ -77,6 +77,7 @@ func releases() raftstore.Releases {
 		{Version: "0.7.0", Finalizable: true},
 		{Version: "0.7.1"},
 		{Version: "0.7.2"},
+		{Version: "0.8.0"},
 	}
 }
 
