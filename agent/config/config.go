@@ -88,6 +88,7 @@ func (c *Config) applyDevDefaults() {
 	c.Internal.Consul.HeartbeatTimeout = 50 * ms
 	c.Internal.Consul.ElectionTimeout = 50 * ms
 	c.Internal.Consul.LeaseTimeout = 25 * ms
+	c.Internal.Consul.UpdatePeriod = 100 * ms
 	for _, g := range []*Tuning{&c.Gossip.LAN, &c.Gossip.WAN.Tuning} {
 		g.SuspicionMult, g.GossipInterval, g.ProbeInterval, g.ProbeTimeout = 3, 100*ms, 100*ms, 100*ms
 	}

@@ -133,6 +133,7 @@ func TestDev(t *testing.T) {
 	checkEqual(t, "grpc", c.Network.Ports.GRPC, 8502)
 	checkEqual(t, "log", c.Log.Level, "DEBUG")
 	checkEqual(t, "ui", c.UI.Enabled, true)
+	checkEqual(t, "coordinates", c.Internal.Consul.UpdatePeriod, 100*ms)
 
 	c = mustLoad(t, Options{Dev: true, Fragments: []string{`server = true bootstrap_expect = 1 log_level = "warn"`}}).Config
 	checkEqual(t, "bootstrap", c.Server.Bootstrap, true)
