@@ -84,7 +84,22 @@ func (s *Service) List() list.Query[List, *Entry, Tree] {
 			readable := func(az acl.Authorizer, e *Entry) bool { return az.Allow(acl.Key, e.Key, acl.Read) }
 			return &list.Source[*Entry]{Scan: q.scan, Changed: q.changed, Index: q.index, Readable: readable}, nil
 		},
+		WakesWhileEmpty: func(q List) bool { return q.parent() != "" },
 	}
+}
+
+// parent returns the folder that contains the prefix, such as "config/" for "config/web/" and "config/web.yml". It is empty at the
+// top level.
+func (q *List) parent() string {
+	return q.Prefix[:strings.LastIndexByte(strings.TrimSuffix(q.Prefix, "/"), '/')+1]
+}
+
+// isEmpty reports whether no key has the prefix. It adds no watch.
+func (q *List) isEmpty(tx *state.Tx) bool {
+	for range Entries.Prefix(tx.Unwatched(), "id", q.Prefix) {
+		return false
+	}
+	return true
 }
 
 // scan yields one changed key, or the whole prefix.
@@ -108,7 +123,14 @@ func (q *List) changed(c *list.Changes) {
 
 // index watches the prefix and returns its query index. Given the previous index, it reads only the changed keys; given 0, it scans
 // the whole prefix.
+//
+// A prefix without keys watches its parent folder. Spring Cloud Consul blocks on its prefixes in turn, and would otherwise wait out
+// each empty one before it notices a change in the next. The index is the table's, because the folder's would take a scan.
 func (q *List) index(tx *state.Tx, changed []list.Span, index uint64) uint64 {
+	if parent := q.parent(); parent != "" && q.isEmpty(tx) {
+		Entries.Prefix(tx, "id", parent) // watches the folder without reading it
+		return tx.Unwatched().Changed(Entries.Name(), Tombstones.Name())
+	}
 	if index == 0 {
 		return walkPrefix(tx, q.Prefix, func(*Entry) {})
 	}

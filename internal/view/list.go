@@ -22,6 +22,8 @@ type listQuery struct {
 	join      func(rows *rowset.Set, filtered bool) any
 	split     func(result any) *rowset.Set
 	length    func(result any) int
+
+	wakesWhileEmpty func(args any) bool
 }
 
 // A rowSource is a list.Source.
@@ -60,6 +62,7 @@ func HandleList[A comparable, T rowset.Value, R any](v *Views, q rpc.Query[A, R]
 			rows, _ := definition.Split(result.(R))
 			return len(rows)
 		},
+		wakesWhileEmpty: func(args any) bool { return definition.WakesWhileEmpty != nil && definition.WakesWhileEmpty(args.(A)) },
 	}
 }
 

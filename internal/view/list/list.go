@@ -28,6 +28,9 @@ type Query[A any, T rowset.Value, R any] struct {
 	// which must ignore the expression. Compile compiles one that is not empty.
 	CutFilter func(args A) (rest A, expression string)
 	Compile   func(args A, expression string) (*rowset.Filter, error)
+	// WakesWhileEmpty, if set, reports whether Source.Index follows other data while the source has no rows. Blocking queries then
+	// return whenever that index rises, although the result stays the same. It cannot be combined with a filter.
+	WakesWhileEmpty func(args A) bool
 }
 
 // Filter returns the filter to apply to the source's readable rows, or nil.
