@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// minIdleTime lets the JSON format and the collectors report a series' last update before it is replaced.
-	minIdleTime = 2 * Interval
+	// minIdleTime must exceed the period of programs that poll. A series that is replaced between two of their lookups starts at 1
+	// each time, so its rate is 0.
+	minIdleTime = time.Hour
 	// idleScanPeriod is how often a full vector may look for idle series.
 	idleScanPeriod = time.Second
 )
@@ -24,7 +25,7 @@ type retention struct {
 }
 
 // ReplaceableCounters is Counters for label values that come and go. With Config.PrometheusRetention, new values in a full vector
-// replace a series that has been idle for that long. Create one vector per name, and call With for each update.
+// replace a series that has been idle for that long, and for at least minIdleTime. Create one vector per name, and call With for each update.
 func (r *Registry) ReplaceableCounters(name string, labels ...string) *Counters {
 	c := r.Counters(name, labels...)
 	if c != nil && r.cfg.PrometheusRetention > 0 {

@@ -35,9 +35,10 @@ func TestNewNameReplacesTheLongestIdleSeries(t *testing.T) {
 		retention, idle time.Duration
 		replaced        bool
 	}{
-		{time.Minute, time.Minute, true},
-		{time.Minute, time.Minute - time.Second, false},
-		{time.Second, Interval, false}, // the JSON format still reports it
+		{2 * time.Hour, 2 * time.Hour, true},
+		{2 * time.Hour, 2*time.Hour - time.Second, false},
+		{20 * time.Second, time.Hour, true},
+		{20 * time.Second, time.Hour - time.Second, false}, // a program may poll less often than the retention time
 		{0, time.Hour, false},
 		{-time.Minute, time.Hour, false},
 	} {
