@@ -31,7 +31,7 @@ func (c *Raft) recordExplicit(r *report) {
 type Performance struct {
 	Multiplier        int           `config:"raft_multiplier" debug:"PerformanceRaftMultiplier"`        // multiplier for Raft timeouts, 1 to 10
 	LeaveDrainTime    time.Duration `config:"leave_drain_time" debug:"LeaveDrainTime"`                  // how long a leaving agent continues to serve requests
-	RPCHoldTimeout    time.Duration `config:"rpc_hold_timeout" debug:"RPCHoldTimeout"`                  // how long an RPC is retried while there is no leader
+	RPCHoldTimeout    time.Duration `config:"rpc_hold_timeout" debug:"RPCHoldTimeout"`                  // how long an RPC is retried while there is no leader; keep it well below the lock delay, or a cut-off lock holder may stop too late
 	KeepaliveInterval time.Duration `config:"grpc_keepalive_interval" debug:"GRPCKeepaliveInterval"`    // interval between keepalives of gRPC connections
 	KeepaliveTimeout  time.Duration `config:"grpc_keepalive_timeout" debug:"GRPCKeepaliveTimeout"`      // gRPC keepalive timeout
 	BalanceXDS        bool          `config:"enable_xds_load_balancing" debug:"EnableXDSLoadBalancing"` // spread proxies evenly over servers
