@@ -31,7 +31,7 @@ func decodeCheck(r *http.Request) (*catalog.CheckDefinition, error) {
 }
 
 // decodeDefinition decodes a service or check definition of type t into body. Keys are case-insensitive and may be in snake_case,
-// as in configuration files. Keys that Consul does not know are rejected; those of unsupported features are dropped.
+// as in configuration files. Read-only keys and those of unsupported features are dropped, and other unknown keys are rejected.
 func decodeDefinition(r *http.Request, body any, t reflect.Type) error {
 	var raw json.RawMessage
 	if err := decode(r, &raw, nil); err != nil {
@@ -64,6 +64,8 @@ var keyAliases = map[reflect.Type]map[string]string{
 	reflect.TypeFor[catalog.Upstream]():          {"ingresshosts": ""},
 	reflect.TypeFor[catalog.ExposePath]():        {"parsedfromcheck": ""},
 	reflect.TypeFor[catalog.ConnectDefinition](): {"proxy": ""},
+	// The read-only fields of AgentService, so that a service that was read can be registered again.
+	reflect.TypeFor[catalog.ServiceDefinition](): {"service": "", "contenthash": "", "datacenter": "", "peername": "", "createindex": "", "modifyindex": ""},
 }
 
 // renameKeys renames the keys of decoded JSON to the field names of type t. It does not change the keys of Go maps.

@@ -225,6 +225,29 @@ func TestServiceBodies(t *testing.T) {
 	}
 }
 
+func TestServiceThatWasReadCanBeRegisteredAgain(t *testing.T) {
+	for _, body := range []string{
+		`{"ID":"a","Name":"web","Tags":["v1"],"Meta":{"k":"v"},"Address":"10.0.0.1","Ports":[{"Name":"http","Port":80,"Default":true}],
+		  "TaggedAddresses":{"wan":{"Address":"10.0.0.2","Port":81}},"Weights":{"Passing":3,"Warning":2},"Locality":{"Region":"r","Zone":"z"}}`,
+		`{"ID":"a","Name":"web","Kind":"connect-proxy","Port":80,"Proxy":{"DestinationServiceName":"db",
+		  "Upstreams":[{"DestinationName":"cache","Datacenter":"dc2","LocalBindPort":81}],
+		  "Expose":{"Paths":[{"Path":"/health","ListenerPort":82,"LocalPathPort":83}]}}}`,
+	} {
+		s := newAgentServer(newFakeRegistry())
+		registerAndRead := func(body string) string {
+			if w := doRequest(s, put, "/v1/agent/service/register", body); w.Code != http.StatusOK {
+				t.Fatalf("%s: %d %s", body, w.Code, w.Body)
+			}
+			return doRequest(s, get, "/v1/agent/service/a", "").Body.String()
+		}
+		read := registerAndRead(body)
+		// The health endpoints also return the indexes and PeerName.
+		if again := registerAndRead(`{"Name":"web","CreateIndex":5,"ModifyIndex":6,"PeerName":"",` + read[1:]); again != read {
+			t.Errorf("the service changed from %s to %s", read, again)
+		}
+	}
+}
+
 func TestInvalidServiceBodies(t *testing.T) {
 	s := newAgentServer(newFakeRegistry())
 	for body, want := range map[string]string{
@@ -232,6 +255,7 @@ func TestInvalidServiceBodies(t *testing.T) {
 		"null":                               "Missing service name",
 		"{bad":                               "Request decode failed: invalid character 'b' looking for beginning of object key string",
 		`{"Name":"x","Nonsense":1}`:          `Request decode failed: json: unknown field "Nonsense"`,
+		`{"Service":"x"}`:                    "Missing service name",
 		`{"Name":"x","Namespace":"a"}`:       `Request decode failed: json: unknown field "Namespace"`,
 		`{"Name":"x","Meta":{"a":1}}`:        "Request decode failed: json: cannot unmarshal number into Go struct field .Alias.Meta of type string",
 		`{"Name":"x","Check":{"TTL":"abc"}}`: `Request decode failed: time: invalid duration "abc"`,
