@@ -189,7 +189,6 @@ func TestAnswers(t *testing.T) {
 		{"6.6.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa", "PTR", []string{"NOERROR aa",
 			"A 6.6.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa. 0 IN PTR six.service.dc1.consul."}},
 		{"9.9.9.9.in-addr.arpa", "PTR", missing},
-		{"consul", "A ANY TXT", missing},
 		{"x.consul", "NS", []string{"NOERROR aa", "A consul. 0 IN NS node1.node.dc1.consul.", "X node1.node.dc1.consul. 0 IN A 127.0.0.1"}},
 		{"consul", "SOA", []string{"NOERROR aa", "A" + soa[1:], "N consul. 0 IN NS node1.node.dc1.consul.", "X node1.node.dc1.consul. 0 IN A 127.0.0.1"}},
 		{"NOPE.CONSUL", "A", missing},

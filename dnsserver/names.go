@@ -68,14 +68,19 @@ func parse(fqdn string, domains []string) name {
 	if domain == "" {
 		return name{kind: kindOutside}
 	}
+	n := parseLabels(labelsBefore(domain, fqdn))
+	n.domain = domain
+	return n
+}
+
+// labelsBefore returns the unescaped labels of a name, without those of the domain that contains it.
+func labelsBefore(domain, fqdn string) []string {
 	labels := dns.SplitDomainName(fqdn)
 	labels = labels[:len(labels)-dns.CountLabel(domain)]
 	for i, l := range labels {
 		labels[i] = unescape(l)
 	}
-	n := parseLabels(labels)
-	n.domain = domain
-	return n
+	return labels
 }
 
 // matchDomain returns the longest domain that contains the lowercase name, or "".

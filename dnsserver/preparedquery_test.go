@@ -152,7 +152,7 @@ func TestPreparedQueries(t *testing.T) {
 		b.expect("healthy.query.consul", "TXT", "NOERROR aa", "A healthy.query.consul. 3 IN A 10.0.0.1")
 		b.expect("sick.query.consul", "A", "NOERROR aa", "A sick.query.consul. 2 IN A 10.0.0.3")
 		b.expect("at.web.n2.query.consul", "A", "NOERROR aa", "A at.web.n2.query.consul. 3 IN A 10.0.0.2")
-		for _, name := range []string{"db.query.consul", "none.query.consul", "at.web.n3.query.consul", "at.web.query.consul", "q.query.dc9.consul", "query.consul"} {
+		for _, name := range []string{"db.query.consul", "none.query.consul", "at.web.n3.query.consul", "at.web.query.consul", "q.query.dc9.consul"} {
 			b.expect(name, "A", missing...)
 			b.expect(name, "SRV", missing...)
 		}

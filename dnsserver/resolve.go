@@ -134,9 +134,11 @@ func (t *resolution) resolveName() {
 	}
 }
 
-// nameError makes the reply NXDOMAIN.
+// nameError makes the reply NXDOMAIN, or an empty NOERROR for a fixed parent of valid names.
 func (t *resolution) nameError() {
-	t.reply.rcode = dns.RcodeNameError
+	if !t.isParent() {
+		t.reply.rcode = dns.RcodeNameError
+	}
 	t.reply.ns = []dns.RR{t.soa()}
 }
 
