@@ -64,7 +64,7 @@ const socketHost = "unix-socket"
 
 // New returns a Client. It loads the configured certificates but does not connect.
 func New(config Config) (*Client, error) {
-	c := &Client{config: config, http: &http.Client{}, retryNotices: ratelimit.NewThrottle(retryNoticeInterval)}
+	c := &Client{config: config, http: &http.Client{CheckRedirect: checkRedirect}, retryNotices: ratelimit.NewThrottle(retryNoticeInterval)}
 	c.SetToken(config.Token)
 	transport := &http.Transport{DialContext: dial, Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
 	c.http.Transport = cmp.Or[http.RoundTripper](config.Transport, newReloadingTransport(transport, config.TLS))
