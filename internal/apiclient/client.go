@@ -90,7 +90,7 @@ func New(config Config) (*Client, error) {
 		rest = DefaultAddress
 	}
 	host, prefix, _ := strings.Cut(rest, "/")
-	c.base = url.URL{Scheme: scheme, Host: host}
+	c.base = url.URL{Scheme: scheme, Host: BracketIPv6(host)}
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		c.base.Path = "/" + prefix
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"lictor/agent/config"
+	"lictor/internal/apiclient"
 )
 
 // healthTimeout is below the timeout of the image's HEALTHCHECK, so that a failure has a message.
@@ -68,7 +69,8 @@ func (im Image) target() healthTarget {
 		return healthTarget{Listen: config.Listen{Network: "unix", Address: path}, HTTP: true}
 	}
 	addr, https := strings.CutPrefix(strings.TrimPrefix(addr, "http://"), "https://")
-	return healthTarget{Listen: config.Listen{Network: "tcp", Address: strings.TrimSuffix(addr, "/")}, HTTP: !https, TLS: https}
+	addr = apiclient.BracketIPv6(strings.TrimSuffix(addr, "/"))
+	return healthTarget{Listen: config.Listen{Network: "tcp", Address: addr}, HTTP: !https, TLS: https}
 }
 
 // CheckHealth returns nil if the agent responds. It needs no token and no leader: a restart does not restore a quorum.

@@ -64,3 +64,10 @@ func TestHealthCheckUnderTLS(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthCheckAcceptsIPv6WithoutBrackets(t *testing.T) {
+	im := Image{Root: t.TempDir(), Getenv: func(string) string { return "http://fd00::5:8500/" }}
+	if got := im.target().Address; got != "[fd00::5]:8500" {
+		t.Errorf("target is %s", got)
+	}
+}

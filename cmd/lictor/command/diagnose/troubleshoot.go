@@ -185,7 +185,7 @@ func hostOf(address string) string {
 		address = rest
 	}
 	address, _, _ = strings.Cut(address, "/")
-	if host, _, err := net.SplitHostPort(address); err == nil {
+	if host, _, err := net.SplitHostPort(apiclient.BracketIPv6(address)); err == nil {
 		return host
 	}
 	return address

@@ -14,3 +14,11 @@ func TestDistance(t *testing.T) {
 		}
 	}
 }
+
+func TestHostOf(t *testing.T) {
+	for address, want := range map[string]string{"https://a:8501/x": "a", "a": "a", "[fd00::5]:8500": "fd00::5", "http://fd00::5:8500": "fd00::5"} {
+		if got := hostOf(address); got != want {
+			t.Errorf("%s: got %q, want %q", address, got, want)
+		}
+	}
+}

@@ -107,6 +107,7 @@ func TestBootstrap(t *testing.T) {
 		"catalog":          {"-proxy-id web-proxy -node-name n2 -omit-deprecated-tags", nil, fields{"node.metadata.node_name": "n2", "stats_config.stats_tags.20.fixed_value": "dc2"}},
 		"TLS":              {"-grpc-addr https://[::1]:8503 -grpc-ca-path .", nil, fields{trusted: certificate, clusters + "0" + endpoint + "socket_address.address": "::1"}},
 		"TLS 1.3":          {"-grpc-addr https://[::1]:8503 -grpc-ca-file ca.pem", nil, fields{maxTLS: "TLSv1_3"}},
+		"bare IPv6":        {"-grpc-addr http://::1:8502", nil, fields{clusters + "0" + endpoint + "socket_address.address": "::1"}},
 		"TLS on a socket":  {"-grpc-addr unix://a/b -grpc-ca-file ca.pem", nil, fields{trusted: certificate, clusters + "0" + endpoint + "pipe.path": "a/b"}},
 		"no central":       {"-no-central-config", object{"envoy_stats_flush_interval": "1s"}, fields{"stats_flush_interval": "<nil>"}},
 		"mistyped option":  {"", object{"envoy_stats_tags": 1, "envoy_stats_flush_interval": "1s"}, fields{"stats_flush_interval": "1s"}},

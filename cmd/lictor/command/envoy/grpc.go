@@ -44,7 +44,7 @@ func (g *grpcFlags) resolve(ctx context.Context, cn *cli.Connection, cl *apiclie
 	target, secure := strings.CutPrefix(target, "https://")
 	if socket, ok := strings.CutPrefix(target, "unix://"); ok && socket != "" {
 		server.address.socket, secure = socket, hasGRPCCA
-	} else if server.address, err = resolveAddress(ctx, strings.TrimPrefix(target, "http://")); err != nil {
+	} else if server.address, err = resolveAddress(ctx, apiclient.BracketIPv6(strings.TrimPrefix(target, "http://"))); err != nil {
 		return server, fmt.Errorf("invalid -grpc-addr: %w", err)
 	}
 	if !secure {
