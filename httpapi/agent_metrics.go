@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"encoding/json"
+	"mime"
 	"net/http"
 	"strings"
 
@@ -14,18 +15,24 @@ func (h agentHandler) metrics(w http.ResponseWriter, r *http.Request) (any, erro
 	if err := h.require(r, acl.Agent, h.Node, acl.Read); err != nil {
 		return nil, err
 	}
-	if parameters(r).Get("format") == "prometheus" || acceptsOpenMetrics(r) {
+	if parameters(r).Get("format") == "prometheus" || acceptsPrometheus(r) {
 		h.Metrics.Prometheus().ServeHTTP(w, r)
 		return written, nil
 	}
 	return h.Metrics.Summary(), nil
 }
 
-// acceptsOpenMetrics reports whether the Accept header lists OpenMetrics, which Prometheus requests since version 2.5.
-func acceptsOpenMetrics(r *http.Request) bool {
+// acceptsPrometheus reports whether the Accept header lists OpenMetrics or Prometheus's text format. Plain text/plain does not count,
+// because JSON clients list it too.
+func acceptsPrometheus(r *http.Request) bool {
 	for accepted := range strings.SplitSeq(r.Header.Get("Accept"), ",") {
-		if name, _, _ := strings.Cut(accepted, ";"); strings.TrimSpace(name) == "application/openmetrics-text" {
+		switch name, _, _ := strings.Cut(accepted, ";"); strings.TrimSpace(name) {
+		case "application/openmetrics-text":
 			return true
+		case "text/plain":
+			if _, params, err := mime.ParseMediaType(accepted); err == nil && params["version"] == "0.0.4" {
+				return true
+			}
 		}
 	}
 	return false

@@ -442,6 +442,8 @@ func TestAccept(t *testing.T) {
 		{metrics, "", json}, {metrics, "text/plain", json}, {metrics, "*/*", json},
 		{metrics, "application/openmetrics-text;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.2,*/*;q=0.1", text},
 		{metrics, "text/plain;version=0.0.4;q=0.5, application/openmetrics-text", text},
+		{metrics, "text/plain;version=0.0.4;q=1,*/*;q=0.1", text}, {metrics, "text/plain; charset=utf-8; version=0.0.4", text},
+		{metrics, "application/json, text/plain, */*", json}, {metrics, "application/json;version=0.0.4, text/plain", json},
 	} {
 		request := httptest.NewRequest(get, c.path, nil)
 		request.Header.Set("Accept", c.accept)

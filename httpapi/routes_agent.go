@@ -225,9 +225,10 @@ func agentRoutes(s *Server) []route {
 		on("/v1/agent/metrics", bind(get, h.metrics, spec.Operation{
 			Summary:    "Read this agent's metrics.",
 			Permission: "`agent:read`.",
-			Params:     []spec.Param{spec.String("format", "`prometheus` selects the Prometheus format, as does `Accept: application/openmetrics-text`.")},
-			Response:   telemetry.Summary{},
-			Variants:   []spec.Variant{{Status: 200, When: "In the Prometheus format", Body: spec.Text}},
+			Params: []spec.Param{spec.String("format",
+				"`prometheus` selects the Prometheus format, as does `Accept: application/openmetrics-text` or `text/plain;version=0.0.4`.")},
+			Response: telemetry.Summary{},
+			Variants: []spec.Variant{{Status: 200, When: "In the Prometheus format", Body: spec.Text}},
 		})),
 		on("/v1/agent/metrics/stream", bind(get, h.metricsStream, spec.Operation{
 			Summary:    "Stream this agent's metrics: one JSON object every ten seconds.",

@@ -1722,7 +1722,7 @@ paths:
         Permission: `agent:read`.
       operationId: getAgentMetrics
       parameters:
-        - description: '`prometheus` selects the Prometheus format, as does `Accept: application/openmetrics-text`.'
+        - description: '`prometheus` selects the Prometheus format, as does `Accept: application/openmetrics-text` or `text/plain;version=0.0.4`.'
           in: query
           name: format
           schema: {type: string}
