@@ -25,11 +25,12 @@ type Hosts struct {
 
 // Error texts for rejected browser requests.
 const (
-	crossSiteText = "Cross-origin write requests are not allowed; to allow an origin, set Access-Control-Allow-Origin in http_config.response_headers"
+	crossSiteText = "Cross-origin write requests are not allowed; to allow an origin, " + corsAdvice
 	hostText      = "Host header is not allowed for browser requests; if the host name belongs to this agent, add it to http_config.allowed_hosts"
 	proxyText     = "Cross-origin write requests are not allowed: the Origin and Host headers differ. " +
 		"Behind a reverse proxy, forward the Host header with its port (nginx: proxy_set_header Host $http_host;) and add the public name to http_config.allowed_hosts. " +
-		"To allow another site, set Access-Control-Allow-Origin in http_config.response_headers"
+		"To allow another site, " + corsAdvice
+	corsAdvice = "set Access-Control-Allow-Origin in http_config.response_headers. If that is *, send a token in the X-Consul-Token header"
 )
 
 // checkBrowser returns an error for a browser request with an unknown host name, or for a cross-site write.
@@ -98,6 +99,7 @@ func (s *Server) allowsOrigin(r *http.Request, origin string) bool {
 	}
 	for name, value := range s.ResponseHeaders {
 		if strings.EqualFold(name, "Access-Control-Allow-Origin") {
+			// Other tokens do not count: a login proxy can add a bearer token to another site's request, and any page can send ?token=.
 			return value == origin || value == "*" && r.Header.Get("X-Consul-Token") != ""
 		}
 	}

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -71,6 +72,17 @@ func TestConfiguredOrigins(t *testing.T) {
 			if got := s.checkBrowser(request(token)) == nil; got != want[i] {
 				t.Errorf("%s, token %q: allowed %v", allowed, token, got)
 			}
+		}
+	}
+}
+
+// A login proxy can add a bearer token to another site's request, so only X-Consul-Token counts.
+func TestWildcardOriginRefusalNamesTokenHeader(t *testing.T) {
+	s := &Server{Config: Config{ResponseHeaders: map[string]string{"Access-Control-Allow-Origin": "*"}}}
+	for _, site := range []string{"", "cross-site"} {
+		header := http.Header{"Origin": {"http://dash.example"}, "Sec-Fetch-Site": {site}, "Authorization": {"Bearer secret"}}
+		if err := s.checkBrowser(&http.Request{Method: "PUT", Host: "localhost", Header: header}); err == nil || !strings.Contains(err.Error(), "X-Consul-Token") {
+			t.Errorf("Sec-Fetch-Site %q: got %v", site, err)
 		}
 	}
 }
