@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"net/http"
@@ -111,12 +112,12 @@ func NewImport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		var entries []exportedEntry
 		if err := textfile.ParseJSON([]byte(data), &entries); err != nil {
-			return cli.Failf("Cannot unmarshal data: %w", err)
+			return explainImportError(args[0], err)
 		}
 		values := make([][]byte, len(entries))
 		for i, e := range entries {
 			if e.Key == "" {
-				return cli.Failf("Error! Entry %d of the data has no key: nothing was written", i+1)
+				return cli.Failf("Error! Entry %d of the data has no key: nothing was written\n%s", i+1, importLayout)
 			}
 			if err := e.checkTenancy(); err != nil {
 				return err
@@ -143,6 +144,23 @@ func NewImport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		return nil
 	}
+}
+
+const importLayout = `Expected the output of kv export, a JSON array such as [{"key": "app/port", "flags": 0, "value": "ODA="}], with values in base64`
+
+// explainImportError adds advice to an error from decoding the data that arg stands for. The first line of a syntax error is Consul's.
+func explainImportError(arg string, err error) error {
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its text names Go types
+		where := ""
+		if field := strings.TrimLeft(wrong.Field, "0123456789."); field != "" { // without the entry's index
+			where = fmt.Sprintf(" in %q", field)
+		}
+		return cli.Failf("Cannot unmarshal data: unexpected JSON %s%s\n%s", wrong.Value, where, importLayout)
+	}
+	if arg != "-" && !strings.HasPrefix(arg, "@") && !strings.ContainsAny(arg, "[{") {
+		return cli.Failf("Cannot unmarshal data: %w\nTo import a file, put @ before its name: lictor kv import @FILE", err)
+	}
+	return cli.Failf("Cannot unmarshal data: %w\n%s", err, importLayout)
 }
 
 // resolveImport replaces the key of each entry with the name to write, below prefix. A key is resolved as for kv put,
