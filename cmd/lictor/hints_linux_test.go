@@ -21,6 +21,7 @@ func TestHintsAppearOnlyOnATerminal(t *testing.T) {
 	secure.StartTLS()
 	defer secure.Close()
 	const noToken, noCA = "No ACL token was sent", "CONSUL_CACERT or -ca-file"
+	const lateFlag = "Flags must come before the arguments"
 	for _, c := range []struct {
 		address, line, hint string
 		code                int
@@ -33,6 +34,13 @@ func TestHintsAppearOnlyOnATerminal(t *testing.T) {
 		{plain.URL, "catalog instances web", noToken, 0, true},
 		{secure.URL, "members", noCA, 1, true},
 		{secure.URL, "kv get a", noCA, 1, true},
+		{plain.URL, "kv get app/ -recurse", lateFlag, 1, true},
+		{plain.URL, "snapshot save a.snap --stale", lateFlag, 1, true},
+		{plain.URL, "kv get a -help", lateFlag, 1, true},
+		{plain.URL, "kv get a -other", lateFlag, 1, false},
+		{plain.URL, "kv get a recurse", lateFlag, 1, false},
+		{plain.URL, "kv get -- a -recurse", lateFlag, 1, false},
+		{plain.URL, "kv get a -- -recurse", lateFlag, 1, false},
 	} {
 		env := map[string]string{"CONSUL_HTTP_ADDR": c.address}
 		command := func(stderr io.Writer) {
@@ -50,5 +58,26 @@ func TestHintsAppearOnlyOnATerminal(t *testing.T) {
 		if command(&piped); strings.Contains(piped.String(), c.hint) {
 			t.Errorf("%s in a script: %q", c.line, &piped)
 		}
+	}
+}
+
+func TestFlagAfterAnArgumentIsStillStored(t *testing.T) {
+	stored := make(chan string, 1)
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		stored <- string(body)
+		fmt.Fprint(w, "true")
+	}))
+	defer agent.Close()
+	text := onTerminal(t, 80, "", func(_ context.Context, terminal *cli.Console) {
+		console := &cli.Console{Out: io.Discard, Err: terminal.Err, Getenv: func(string) string { return "" }}
+		if code := run(t.Context(), console, []string{"kv", "put", "-http-addr", agent.URL, "app/db", "-token=SECRET"}); code != 0 {
+			t.Errorf("exit code %d", code)
+		} else if value := <-stored; value != "-token=SECRET" {
+			t.Errorf("stored %q", value)
+		}
+	})
+	if !strings.Contains(text, "-token is not read as a flag") || strings.Contains(text, "SECRET") {
+		t.Errorf("the hint must name the flag, but not its value: %q", text)
 	}
 }

@@ -3,7 +3,10 @@ package cli
 import (
 	"crypto/x509"
 	"errors"
+	"flag"
 	"net/url"
+	"slices"
+	"strings"
 
 	"lictor/internal/apiclient"
 )
@@ -26,5 +29,23 @@ func (c *Console) ExplainEmptyList(cl *apiclient.Client) {
 func (c *Console) explainUnknownCA(err error) {
 	if errors.As(err, new(*url.Error)) && errors.As(err, new(x509.UnknownAuthorityError)) {
 		c.hint("To trust the agent's certificate, name its CA's certificate file with CONSUL_CACERT or -ca-file.")
+	}
+}
+
+// explainLateFlag tells a user at a terminal if an argument names one of the command's flags, unless it follows "--". The arguments are
+// the last words of line.
+func (c *Console) explainLateFlag(fs *flag.FlagSet, line, args []string) {
+	if first := len(line) - len(args); first > 0 && line[first-1] == "--" {
+		return
+	}
+	if end := slices.Index(args, "--"); end >= 0 {
+		args = args[:end]
+	}
+	for _, arg := range args {
+		given, _, _ := strings.Cut(arg, "=") // the value may be a secret
+		if name := strings.TrimLeft(given, "-"); name != given && (fs.Lookup(name) != nil || name == "help") {
+			c.hint("Flags must come before the arguments: " + given + " is not read as a flag of '" + fs.Name() + "' here.")
+			return
+		}
 	}
 }

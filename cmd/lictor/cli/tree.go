@@ -135,16 +135,17 @@ func build(c *Console, cmd Command, code *int) *cobra.Command {
 }
 
 // dispatch parses flags and runs a command. For a group it reports the missing or unknown subcommand.
-func (c *Console) dispatch(node *cobra.Command, cmd Command, args []string) error {
+func (c *Console) dispatch(node *cobra.Command, cmd Command, line []string) error {
 	if cmd.New == nil {
-		return c.group(node, cmd, args)
+		return c.group(node, cmd, line)
 	}
 	fs := flag.NewFlagSet(cmd.Name, flag.ContinueOnError)
 	do := cmd.New(fs, c)
-	args, err := Parse(fs, args)
+	args, err := Parse(fs, line)
 	if err != nil {
 		return err
 	}
+	c.explainLateFlag(fs, line, args)
 	ctx := node.Context()
 	if !cmd.Daemon {
 		var stop func()
