@@ -4,6 +4,7 @@ package logging
 
 import (
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -26,5 +27,22 @@ func TestRotationKeepsLink(t *testing.T) {
 	}
 	if got, err := os.ReadFile(target); string(got) != "second\n" {
 		t.Errorf("the target holds %q: %v", got, err)
+	}
+}
+
+// Under systemd, /dev/stdout leads to a socket, which cannot be opened.
+func TestUnusablePathWithoutExtensionGetsOne(t *testing.T) {
+	t.Chdir(t.TempDir())
+	socket, err := net.Listen("unix", "stdout")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	r, err := openRotatingFile(Config{File: "stdout"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := r.close(); err != nil || r.path != "stdout.log" {
+		t.Errorf("opened %s: %v", r.path, err)
 	}
 }

@@ -58,6 +58,21 @@ func TestFileNames(t *testing.T) {
 	}
 }
 
+func TestExistingFileWithoutExtension(t *testing.T) {
+	for want, existing := range map[string][]string{"agent": {"agent"}, "agent.log": {"agent", "agent.log"}} {
+		dir := t.TempDir()
+		for _, name := range existing {
+			if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		open(t, logging.Config{File: filepath.Join(dir, "agent")}).Slog().Info("x")
+		if got := read(t, filepath.Join(dir, want)); !strings.HasSuffix(got, "agent: x\n") {
+			t.Errorf("with %v, %s contains %q", existing, want, got)
+		}
+	}
+}
+
 func TestFileIsAppendedToAfterRestart(t *testing.T) {
 	dir := t.TempDir() + "/"
 	for i := range 2 {

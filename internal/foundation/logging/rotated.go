@@ -39,18 +39,18 @@ type rotatingFile struct {
 	partial   int64 // bytes written by the last write, if it failed
 }
 
+// openRotatingFile opens the first usable path for cfg.File.
 func openRotatingFile(cfg Config) (*rotatingFile, error) {
-	r := &rotatingFile{
-		path:     filePath(cfg.File),
-		maxBytes: int64(cfg.RotateBytes),
-		maxAge:   cfg.RotateDuration,
-		maxFiles: cfg.RotateMaxFiles,
-		mode:     fileMode,
+	var errs []error
+	for _, path := range filePaths(cfg.File) {
+		r := &rotatingFile{path: path, maxBytes: int64(cfg.RotateBytes), maxAge: cfg.RotateDuration, maxFiles: cfg.RotateMaxFiles, mode: fileMode}
+		err := r.init(directoryMode)
+		if err == nil {
+			return r, nil
+		}
+		errs = append(errs, err)
 	}
-	if err := r.init(directoryMode); err != nil {
-		return nil, fmt.Errorf("log file: %w", err)
-	}
-	return r, nil
+	return nil, fmt.Errorf("log file: %w", errors.Join(errs...))
 }
 
 // init creates the directory, opens the file and prunes old files. On failure nothing is left open.
@@ -88,15 +88,21 @@ func (r *rotatingFile) isLink() bool {
 	return err == nil && info.Mode()&fs.ModeSymlink != 0
 }
 
-// filePath resolves the log_file setting to a file path.
-func filePath(setting string) string {
-	if info, err := os.Stat(setting); strings.HasSuffix(filepath.ToSlash(setting), "/") || (err == nil && info.IsDir()) {
-		return filepath.Join(setting, defaultFileName)
+// filePaths resolves the log_file setting to the paths to try. A name without an extension gets ".log", unless it exists only as
+// given, like /dev/stdout.
+func filePaths(setting string) []string {
+	info, err := os.Stat(setting)
+	if strings.HasSuffix(filepath.ToSlash(setting), "/") || (err == nil && info.IsDir()) {
+		return []string{filepath.Join(setting, defaultFileName)}
 	}
-	if filepath.Ext(setting) == "" {
-		return setting + ".log"
+	if filepath.Ext(setting) != "" {
+		return []string{setting}
 	}
-	return setting
+	extended := setting + ".log"
+	if _, missing := os.Lstat(extended); err == nil && missing != nil {
+		return []string{setting, extended}
+	}
+	return []string{extended}
 }
 
 // open opens the file for appending, creating it if needed.
