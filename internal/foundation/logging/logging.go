@@ -153,6 +153,9 @@ func (l *Logger) write(r *record) error {
 			s.offer(cache[formatIndex(s.json)].encode(r, s.json).bytes)
 		}
 	}
+	if failure, ok := errors.AsType[newRotationError](err); ok {
+		l.Slog().Error("failed to rotate the log file, so logs may fill the disk; check that its directory is writable", "error", failure)
+	}
 	return err
 }
 

@@ -37,7 +37,11 @@ type rotatingFile struct {
 	lastStamp int64 // timestamp in the name of the last rotated file
 	special   bool  // not a regular file, so never rotated
 	partial   int64 // bytes written by the last write, if it failed
+	failing   bool  // the last rotation failed
 }
+
+// A newRotationError is a failure to rotate that does not follow another one.
+type newRotationError struct{ error }
 
 // openRotatingFile opens the first usable path for cfg.File.
 func openRotatingFile(cfg Config) (*rotatingFile, error) {
@@ -127,6 +131,11 @@ func (r *rotatingFile) write(line []byte) error {
 	var rotateErr error
 	if r.needsRotation(len(line)) {
 		rotateErr = r.rotate()
+		failed := rotateErr != nil && !errors.Is(rotateErr, fs.ErrNotExist) // another program may have moved the file
+		if failed && !r.failing {
+			rotateErr = newRotationError{rotateErr}
+		}
+		r.failing = failed
 	}
 	if r.file == nil {
 		if err := r.open(); err != nil {
