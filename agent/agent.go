@@ -58,6 +58,8 @@ type Config struct {
 	CheckRestart func(ctx context.Context, atStartup *config.Loaded, h *Handoff) error
 	// Handoff is the result of the previous agent's StopForRestart, or zero.
 	Handoff Handoff
+	// Signals ends New's wait for syslog if it holds a signal. The agent never receives from it. It may be nil.
+	Signals <-chan os.Signal
 }
 
 // Build is a version of the program.
@@ -124,6 +126,9 @@ func New(c Config) (*Agent, error) {
 	}
 	if loaded.Detection.Err != nil {
 		return nil, loaded.Detection.Err
+	}
+	if err := c.awaitSyslog(loaded.Config); err != nil {
+		return nil, err
 	}
 	l := &loaded.Config.Log
 	logs, err := logging.New(logging.Config{Level: l.Level, JSON: l.JSON, Output: c.Output, File: l.File, RotateBytes: l.RotateBytes,

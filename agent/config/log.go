@@ -14,7 +14,7 @@ type Log struct {
 	RotateDuration time.Duration `config:"log_rotate_duration" debug:"LogRotateDuration"`  // age at which the file is rotated
 	RotateBytes    int           `config:"log_rotate_bytes" debug:"LogRotateBytes"`        // size at which the file is rotated; 0 means never
 	RotateMaxFiles int           `config:"log_rotate_max_files" debug:"LogRotateMaxFiles"` // rotated files to retain; 0 means all, -1 none
-	Syslog         bool          `config:"enable_syslog" debug:"EnableSyslog"`             // also log to syslog
+	Syslog         bool          `config:"enable_syslog" debug:"EnableSyslog"`             // also log to syslog; a starting agent waits up to a minute for it
 	Facility       string        `config:"syslog_facility" debug:"SyslogFacility"`         // facility of messages in syslog
 }
 

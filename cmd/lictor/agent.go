@@ -76,7 +76,8 @@ func runAgent(c *cli.Console, flags []config.FlagValue, load func() (*config.Loa
 		return binary.CheckDataDir(load)
 	}
 	a, err := agent.New(agent.Config{Load: load, Output: c.Out, ResultCacheBytes: container.ResultCacheBytes(), CheckRestart: checkRestart, Handoff: handoff,
-		SpareMemory: container.SpareMemory(), Build: agent.Build{Version: consulVersion, Revision: revision, Date: date, LictorVersion: lictorVersion}})
+		Signals: c.Signals, SpareMemory: container.SpareMemory(),
+		Build: agent.Build{Version: consulVersion, Revision: revision, Date: date, LictorVersion: lictorVersion}})
 	if err != nil {
 		return explainConfig(err)
 	}

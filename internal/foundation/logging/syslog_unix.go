@@ -18,7 +18,7 @@ func dialSyslog(facility string) (priorityWriter, error) {
 	}
 	w, err := syslog.New(syslog.Priority(code<<3)|syslog.LOG_INFO, syslogTag)
 	if err != nil {
-		return nil, fmt.Errorf("no syslog daemon is reachable on this host (check /dev/log): %w", err)
+		return nil, fmt.Errorf("%w: %w", errNoSyslog, err)
 	}
 	return syslogWriter{w}, nil
 }
