@@ -52,6 +52,10 @@ func (s *registrar) RegisterService(ctx context.Context, d *catalog.ServiceDefin
 	if err := s.changeAndSync(ctx, affected, func() error { return s.registerService(r) }); err != nil {
 		return err
 	}
+	if s.Server && slices.Contains(ids, consulService) { // package config warns about a file's service
+		s.Log.Warn("service ID is this server's own, so the two entries replace each other in the catalog; use another ID, such as consul-ui",
+			"service", consulService)
+	}
 	return s.progress.syncRefusal(ids)
 }
 

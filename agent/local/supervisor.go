@@ -55,6 +55,7 @@ func (s *supervisor) putCheck(c *check) *check {
 	old := s.table.check(c.row.CheckID)
 	if old == nil || old.def.DeregisterCriticalServiceAfter != c.def.DeregisterCriticalServiceAfter {
 		s.warnEarlyDeregistration(c)
+		s.warnReservedCheck(c)
 	}
 	if old != nil {
 		s.warnMovedCheck(old.row, c.row)
@@ -84,6 +85,13 @@ func (s *supervisor) warnMovedCheck(from, to *catalog.Check) {
 	if from.ServiceID != to.ServiceID && from.ServiceID != "" && to.ServiceID != "" {
 		s.Log.Warn("check moved to another service that uses the same check ID; if both services need it, give each check its own ID",
 			"check", to.CheckID, "from_service", from.ServiceID, "to_service", to.ServiceID)
+	}
+}
+
+// warnReservedCheck warns about a check that has the ID of the one that the leader maintains for each node.
+func (s *supervisor) warnReservedCheck(c *check) {
+	if c.row.CheckID == serfHealth {
+		s.Log.Warn("check ID is this node's own, so the two checks replace each other in the catalog; use another ID", "check", serfHealth)
 	}
 }
 
