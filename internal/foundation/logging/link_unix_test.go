@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -44,5 +46,37 @@ func TestUnusablePathWithoutExtensionGetsOne(t *testing.T) {
 	}
 	if err := r.close(); err != nil || r.path != "stdout.log" {
 		t.Errorf("opened %s: %v", r.path, err)
+	}
+}
+
+func TestProgramIsNotTakenForLogFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "consul")
+	if err := os.WriteFile(path, []byte("#!/bin/sh\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if got := filePaths(path); len(got) != 1 || got[0] != path+".log" {
+		t.Errorf("got the paths %v", got)
+	}
+}
+
+func TestLogFileThatIsTheOutputGetsEachLineOnce(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "stdout")
+	if err := syscall.Mkfifo(path, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	pipe, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pipe.Close()
+	l, err := New(Config{Output: pipe, File: path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	l.Slog().Info("only once")
+	got := make([]byte, 4096)
+	if n, err := pipe.Read(got); err != nil || strings.Count(string(got[:n]), "only once") != 1 {
+		t.Errorf("got %q, %v", got[:n], err)
 	}
 }

@@ -88,7 +88,7 @@ func New(cfg Config) (*Logger, error) {
 		}
 		l.syslog = newQueue(sys)
 	}
-	if cfg.File != "" {
+	if cfg.File != "" && !isStream(cfg.File, cfg.Output) {
 		file, err := openRotatingFile(cfg)
 		if err != nil {
 			return nil, errors.Join(err, l.Close())

@@ -3,6 +3,7 @@ package logging
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -93,7 +94,7 @@ func (r *rotatingFile) isLink() bool {
 }
 
 // filePaths resolves the log_file setting to the paths to try. A name without an extension gets ".log", unless it exists only as
-// given, like /dev/stdout.
+// given, like /dev/stdout, and is not a program.
 func filePaths(setting string) []string {
 	info, err := os.Stat(setting)
 	if strings.HasSuffix(filepath.ToSlash(setting), "/") || (err == nil && info.IsDir()) {
@@ -103,10 +104,23 @@ func filePaths(setting string) []string {
 		return []string{setting}
 	}
 	extended := setting + ".log"
-	if _, missing := os.Lstat(extended); err == nil && missing != nil {
+	if _, missing := os.Lstat(extended); err == nil && missing != nil && !isProgram(info) {
 		return []string{setting, extended}
 	}
 	return []string{extended}
+}
+
+func isProgram(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Mode()&0o111 != 0 }
+
+// isStream reports whether path is the pipe or terminal that out already writes to.
+func isStream(path string, out io.Writer) bool {
+	f, ok := out.(*os.File)
+	if !ok {
+		return false
+	}
+	stream, err := f.Stat()
+	named, pathErr := os.Stat(path)
+	return err == nil && pathErr == nil && !stream.Mode().IsRegular() && os.SameFile(stream, named)
 }
 
 // open opens the file for appending, creating it if needed.
