@@ -98,6 +98,9 @@ func renameFields(object map[string]any, t reflect.Type) map[string]any {
 	for k, item := range object {
 		normalized := strings.ToLower(strings.ReplaceAll(k, "_", ""))
 		name, isAlias := lookupKeyAlias(normalized, t)
+		if _, nested := item.(map[string]any); nested && normalized == "service" { // a definition, not the read-only name
+			isAlias = false
+		}
 		if isAlias && name == "" {
 			continue
 		}

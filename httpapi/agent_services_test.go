@@ -255,6 +255,7 @@ func TestInvalidServiceBodies(t *testing.T) {
 		"null":                               "Missing service name",
 		"{bad":                               "Request decode failed: invalid character 'b' looking for beginning of object key string",
 		`{"Name":"x","Nonsense":1}`:          `Request decode failed: json: unknown field "Nonsense"`,
+		`{"Name":"x","Service":{"Port":1}}`:  `Request decode failed: json: unknown field "Service"`,
 		`{"Service":"x"}`:                    "Missing service name",
 		`{"Name":"x","Namespace":"a"}`:       `Request decode failed: json: unknown field "Namespace"`,
 		`{"Name":"x","Meta":{"a":1}}`:        "Request decode failed: json: cannot unmarshal number into Go struct field .Alias.Meta of type string",
