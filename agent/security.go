@@ -28,7 +28,7 @@ type securityCheck struct {
 // securityChecks lists the checks of lictor check-security.
 func securityChecks() []securityCheck {
 	return []securityCheck{
-		{"addresses.http", plaintextHTTP, "ports { http = -1 https = 8501 }, or client_addr = \"127.0.0.1\""},
+		{"addresses.http", plaintextHTTP, "ports { http = -1 https = 8501 }, or addresses { http = \"127.0.0.1\" }"},
 		{"addresses.grpc", func(_ *Agent, c *config.Config) string {
 			address := reachableAddress(c.Network.Endpoints.GRPC)
 			return when(address != "", fmt.Sprintf("xDS is served in plaintext at %s, tokens and private keys included", address))

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"lictor/agent/config"
@@ -36,6 +37,20 @@ func TestSecurityFindingsOfInsecureAgent(t *testing.T) {
 		"tls.https.tls_min_version", "enable_script_checks", "enable_debug", "limits.http_max_conns_per_client", "limits.rpc_max_conns_per_client"}
 	if got := s.findingKeys(); !slices.Equal(got, want) {
 		t.Errorf("findings = %q, want %q", got, want)
+	}
+}
+
+// The remedy for plaintext HTTP must leave DNS and HTTPS where resolvers and Prometheus expect them.
+func TestRemedyForPlaintextHTTPMovesOnlyHTTP(t *testing.T) {
+	checks := securityChecks()
+	check := checks[slices.IndexFunc(checks, func(c securityCheck) bool { return c.key == "addresses.http" })]
+	_, remedy, _ := strings.Cut(check.fix, ", or ")
+	s := start(t, t.TempDir(), `client_addr = "0.0.0.0"`, remedy)
+	if open := s.findingKeys(); slices.Contains(open, check.key) {
+		t.Errorf("findings with %s = %q", remedy, open)
+	}
+	if dns := s.current.Load().Network.Endpoints.DNS; reachableAddress(dns) == "" {
+		t.Errorf("with %s, DNS listens only on %v", remedy, dns)
 	}
 }
 
