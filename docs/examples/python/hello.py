@@ -1,10 +1,12 @@
 #!/usr/bin/python3
 """Register a service, find its peer, follow a configuration key and hold a lock.
 
-Needs Debian's python3-consul2. docs/guides/applications.md explains it.
+Needs py-consul, or Debian's python3-consul2. docs/guides/applications.md explains it.
 """
 
+import inspect
 import logging
+import os
 import signal
 import threading
 import time
@@ -31,6 +33,14 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(f"{SERVICE}\n".encode())
 
 
+def connect(timeout: int) -> consul.Consul:
+    """Return a client. Both libraries read CONSUL_HTTP_ADDR and CONSUL_HTTP_TOKEN, but not CONSUL_CACERT."""
+    verify = os.environ.get("CONSUL_CACERT") or True
+    if "connections_timeout" in inspect.signature(consul.Consul).parameters:  # py-consul
+        return consul.Consul(verify=verify, connections_timeout=timeout)
+    return consul.Consul(verify=verify, timeout=timeout)
+
+
 def heartbeat(client: consul.Consul, service_id: str, port: int) -> None:
     """Pass the TTL check, or register the service if the agent does not know it."""
     if not client.agent.check.ttl_pass(f"service:{service_id}"):
@@ -40,7 +50,7 @@ def heartbeat(client: consul.Consul, service_id: str, port: int) -> None:
 
 def watch(name: str, read: Callable[[consul.Consul, int], tuple[int, str]]) -> None:
     """Repeat a blocking query and log each new result. During an outage the last result stays in effect."""
-    client = consul.Consul(timeout=70)  # one per thread; longer than the wait time and its jitter
+    client = connect(70)  # one per thread; longer than the wait time and its jitter
     index, last = 0, None
     while True:
         try:
@@ -116,7 +126,7 @@ def main() -> None:
     stop = threading.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stop.set())
-    client = consul.Consul(timeout=TIMEOUT)  # reads CONSUL_HTTP_ADDR and CONSUL_HTTP_TOKEN
+    client = connect(TIMEOUT)
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     service_id = f"{SERVICE}-{server.server_port}"
