@@ -16,7 +16,7 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-const programsPage = "../../../../docs/operations/programs.md"
+const programsPage = repo + "/docs/operations/programs.md"
 
 // A programHost is the client agent's host, as one program's subtest uses it.
 type programHost struct {
@@ -30,33 +30,38 @@ type programHost struct {
 	leaderChange func()
 }
 
-// documented returns the code block of the manual's page that starts with the comment "# file".
-func (h *programHost) documented(file string) string {
+// documented returns the code block of a page that starts with the comment "# file".
+func (h *programHost) documented(page, file string) string {
 	h.Helper()
-	return h.fromPage("(?s)```\\w+\n# " + regexp.QuoteMeta(file) + "\n(.*?)```")
+	return h.fromPage(page, "(?s)```\\w+\n# "+regexp.QuoteMeta(file)+"\n(.*?)```")
 }
 
-// fromPage returns the first group of a pattern's match in the manual's page.
-func (h *programHost) fromPage(pattern string) string {
+// fromPage returns the first group of a pattern's match in a page of the manual.
+func (h *programHost) fromPage(page, pattern string) string {
 	h.Helper()
-	page, err := os.ReadFile(programsPage)
+	text, err := os.ReadFile(page)
 	proccluster.Must(h, err)
-	match := regexp.MustCompile(pattern).FindSubmatch(page)
+	match := regexp.MustCompile(pattern).FindSubmatch(text)
 	if match == nil {
-		h.Fatalf("%s has no match for %q", programsPage, pattern)
+		h.Fatalf("%s has no match for %q", page, pattern)
 	}
 	return string(match[1])
 }
 
-// settings creates a token that has only the documented policy of a program, and returns the documented settings with that token.
-func (h *programHost) settings(file string) string {
+// token creates a token that has only the policy that a page shows as NAME-policy.hcl.
+func (h *programHost) token(page, name string) string {
 	h.Helper()
-	name := strings.TrimSuffix(file, filepath.Ext(file))
-	policy := map[string]string{"Name": name, "Rules": h.documented(name + "-policy.hcl")}
+	policy := map[string]string{"Name": name, "Rules": h.documented(page, name+"-policy.hcl")}
 	proccluster.Must(h, h.agent.Call("PUT", "/v1/acl/policy", policy, nil))
 	var token struct{ SecretID string }
 	proccluster.Must(h, h.agent.Call("PUT", "/v1/acl/token", map[string]any{"Policies": []any{map[string]string{"Name": name}}}, &token))
-	return strings.NewReplacer("TOKEN", token.SecretID, "/etc/ssl/lictor-ca.pem", h.caFile).Replace(h.documented(file))
+	return token.SecretID
+}
+
+// settings returns the documented settings of a program, with a token for its documented policy.
+func (h *programHost) settings(file string) string {
+	h.Helper()
+	return strings.ReplaceAll(h.documented(programsPage, file), "TOKEN", h.token(programsPage, strings.TrimSuffix(file, filepath.Ext(file))))
 }
 
 func (h *programHost) eventually(description string, condition func() error) {
@@ -115,12 +120,17 @@ func (h *programHost) startInstance(service string, port int, tags ...string) (i
 }
 
 // awaitPassing waits until the IDs of a service's passing instances with a tag match the patterns, in order.
+// The empty tag selects all instances.
 func (h *programHost) awaitPassing(service, tag string, patterns ...string) {
 	h.Helper()
+	path := "/v1/health/service/" + service + "?passing"
+	if tag != "" {
+		path += "&tag=" + tag
+	}
 	want := regexp.MustCompile("^" + strings.Join(patterns, " ") + "$")
 	h.eventually(fmt.Sprintf("the passing instances of %s.%s match %q", tag, service, patterns), func() error {
 		var entries []struct{ Service struct{ ID string } }
-		if err := h.agent.Call("GET", "/v1/health/service/"+service+"?passing&tag="+tag, nil, &entries); err != nil {
+		if err := h.agent.Call("GET", path, nil, &entries); err != nil {
 			return err
 		}
 		var ids []string

@@ -105,7 +105,7 @@ func testNomad(h *programHost) {
 		}
 		return nil
 	})
-	run(strings.Fields(h.fromPage(`(?m)^nomad (setup consul .*)$`))...)
+	run(strings.Fields(h.fromPage(programsPage, `(?m)^nomad (setup consul .*)$`))...)
 	runJob("early", 7001)
 	greet("early", 7001, "second")
 	var tokens []struct{ AccessorID string }
