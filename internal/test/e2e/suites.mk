@@ -49,7 +49,7 @@ e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs C
 	$(E2E) -timeout 20m ./internal/test/e2e/migration
 e2e-production: build $(call released,$(call releases_from,0.4.0)) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
 	$(E2E) -timeout 30m -skip 'TestPrograms|TestDatacenters' ./internal/test/e2e/production
-e2e-programs: build ## run Nomad, Vault, Patroni, Traefik and Prometheus against the production cluster; needs Linux, root and what .ci/programs installs
+e2e-programs: build ## run Nomad, Vault, Patroni, Traefik, Prometheus, Spring and py-consul against the production cluster; needs Linux, root and what .ci/programs and .ci/clients install
 	$(E2E) -timeout 20m -run 'TestPrograms/$(value RUN)' ./internal/test/e2e/production
 e2e-release-compat: build $(call released,$(COMPAT) 0.6.0 0.7.0) ## fail if a request, awkward client, exit code or configuration of a release stops working; COMPAT=VERSION selects releases; needs Linux, iproute2, iptables and nginx
 	.ci/release-compat $(call released,$(COMPAT))

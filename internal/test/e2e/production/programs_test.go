@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// TestPrograms runs programs that use Consul at the same time, with the policies and settings of docs/operations/programs.md.
-// Each subtest checks its program, waits for the leader change, and checks it again.
+// TestPrograms runs programs that use Consul at the same time, with the policies and settings of docs/operations/programs.md,
+// and client libraries with those of docs/guides/applications.md. Each subtest checks its program, waits for the leader change,
+// and checks it again.
 func TestPrograms(t *testing.T) {
 	for _, program := range []string{"nomad", "vault", "patroni", "postgres", "psql", "traefik", "prometheus", "python3"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -23,6 +24,7 @@ func TestPrograms(t *testing.T) {
 	changed := make(chan struct{})
 	for name, test := range map[string]func(*programHost){
 		"nomad": testNomad, "vault": testVault, "patroni": testPatroni, "traefik": testTraefik, "prometheus": testPrometheus,
+		"spring": testSpring, "py-consul": testPyConsul,
 	} {
 		ready.Add(1)
 		isReady := sync.OnceFunc(ready.Done)
