@@ -28,6 +28,8 @@ e2e-deploy: build ## validate the monitoring, Compose and Kubernetes files in di
 	dist/helm/manifest | diff dist/kubernetes.yaml - || { echo "run: dist/helm/manifest >dist/kubernetes.yaml"; exit 1; }
 e2e-dist: dist ## test the release files, and installing the last commit from source; needs dpkg, gpg and unzip, and root and rpm for all tests
 	PLATFORMS='$(PLATFORMS)' DISCOVER_PLATFORMS='$(DISCOVER_PLATFORMS)' $(E2E) -timeout 20m ./internal/test/e2e/install
+e2e-envoy-manual: build ## run the manual's Envoy examples and a Nomad job on the production cluster; RUN=REGEXP follows TestEnvoy; needs what programs needs, and Envoy in PATH or ENVOY=/path
+	$(E2E) -timeout 30m -run 'TestEnvoy$(value RUN)' ./internal/test/e2e/production
 e2e-examples: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
 	$(GO) build -o bin/hello-go ./docs/examples/go
 	$(E2E) ./internal/test/e2e/examples
@@ -48,7 +50,7 @@ e2e-mesh: build $(call released,$(call releases_from,0.3.0)) ## send real traffi
 e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path
 	$(E2E) -timeout 20m ./internal/test/e2e/migration
 e2e-production: build $(call released,$(call releases_from,0.4.0)) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
-	$(E2E) -timeout 30m -skip 'TestPrograms|TestDatacenters' ./internal/test/e2e/production
+	$(E2E) -timeout 30m -skip 'TestPrograms|TestDatacenters|TestEnvoy' ./internal/test/e2e/production
 e2e-programs: build ## run Nomad, Vault, Patroni, Traefik, Prometheus, Spring and py-consul against the production cluster; needs Linux, root and what .ci/programs and .ci/clients install
 	$(E2E) -timeout 20m -run 'TestPrograms/$(value RUN)' ./internal/test/e2e/production
 e2e-release-compat: build $(call released,$(COMPAT) 0.6.0 0.7.0) ## fail if a request, awkward client, exit code or configuration of a release stops working; COMPAT=VERSION selects releases; needs Linux, iproute2, iptables and nginx
