@@ -138,6 +138,18 @@ func TestBootstrap(t *testing.T) {
 	}
 }
 
+func TestEnvoyPingsItsAgent(t *testing.T) {
+	agent, _ := fakeAgent(t, nil)
+	out, err := run(t, NewConnectEnvoy, agent, "-bootstrap -sidecar-for web1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The key of the protocol options contains dots.
+	out = strings.ReplaceAll(out, `"envoy.extensions.upstreams.http.v3.HttpProtocolOptions"`, `"http"`)
+	const keepalive = "static_resources.clusters.0.typed_extension_protocol_options.http.explicit_http_config.http2_protocol_options.connection_keepalive."
+	fields{keepalive + "interval": "30s", keepalive + "timeout": "20s"}.check(t, out)
+}
+
 func TestInvalidFlags(t *testing.T) {
 	agent, registered := fakeAgent(t, nil)
 	for flags, want := range map[string]string{
