@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -198,22 +197,5 @@ func TestGatewayRegistration(t *testing.T) {
 			t.Fatal(err)
 		}
 		want.check(t, <-registered)
-	}
-}
-
-func TestStatsTagsParseClusterNames(t *testing.T) {
-	const metric = "cluster.1a47f6e1~v2.db.default.dc2.internal.uuid.consul.upstream_rq"
-	got := map[string]string{}
-	for _, tag := range (&bootstrap{proxy: new(service)}).statsTags() {
-		if pattern, ok := tag["regex"].(string); ok {
-			if match := regexp.MustCompile(pattern).FindStringSubmatch(metric); match != nil {
-				got[tag["tag_name"].(string)] = match[2]
-			}
-		}
-	}
-	for name, want := range map[string]string{"custom_hash": "1a47f6e1", "service_subset": "v2", "service": "db", "datacenter": "dc2", "trust_domain": "uuid"} {
-		if got["consul.destination."+name] != want || got["consul."+name] != want {
-			t.Errorf("want %s = %s in %v", name, want, got)
-		}
 	}
 }

@@ -87,31 +87,38 @@ func (b *bootstrap) statsTags() []object {
 }
 
 // Parts of tag patterns. Envoy removes a pattern's first group from the metric name and uses the second as the value.
+//
+// Envoy runs each pattern on each metric of each cluster with std::regex, which backtracks and copies its state for every character
+// at which a repetition could end. That is most of Envoy's start-up time, so the patterns try the shortest form of a name first.
 const (
-	label           = `[^.]+\.`
-	capture         = `([^.]+)\.`
-	optional        = `(?:` + label + `)?`
-	optionalCapture = `(?:` + capture + `)?`
-	hash            = `(?:[^.]+~)?`
-	internal        = `internal[^.]*\.`
-	upToDatacenter  = hash + optional + label + label + optional
+	label    = `[^.]+\.`
+	labels   = `(?:` + label + `)` // takes a count
+	capture  = `([^.]+)\.`
+	hash     = `(?:[^.]+~)?`
+	internal = `internal[^.]*\.`
+	// trustDomain matches any label. The first alternative only makes a UUID cheaper.
+	trustDomain = `(?:[^.]{36}|[^.]+)`
+	lastLabel   = trustDomain + `\.`
+	// afterNamespace is [partition.]datacenter.routing-type.trust-domain, without rescanning a label.
+	afterNamespace = label + label + `(?:[^.]{36}\.|` + label + labels + `??)`
 )
 
 type tagPattern struct{ name, pattern string }
 
-// clusterTags parse [hash~][subset.]service.namespace.[partition.]datacenter.routing-type.trust-domain.
+// clusterTags parse [hash~][subset.]service.namespace.[partition.]datacenter.routing-type.trust-domain. A name with one of the two
+// optional labels has a subset.
 var clusterTags = []tagPattern{
-	{"custom_hash", `(?:([^.]+)~)?` + optional + label + label + optional + label + label + label},
-	{"service_subset", hash + optionalCapture + label + label + optional + label + label + label},
-	{"service", hash + optional + capture + label + optional + label + label + label},
-	{"namespace", hash + optional + label + capture + optional + label + label + label},
-	{"partition", hash + optional + label + label + optionalCapture + label + internal + label},
-	{"datacenter", upToDatacenter + capture + internal + label},
-	{"peer", label + optional + capture + `external\.` + label},
-	{"routing_type", upToDatacenter + label + capture + label},
-	{"trust_domain", upToDatacenter + label + label + capture},
-	{"target", `(` + upToDatacenter + `[^.]+)\.` + label + label},
-	{"full_target", `(` + upToDatacenter + label + label + `[^.]+)\.`},
+	{"custom_hash", `(?:([^.]+)~)?` + labels + `{4,6}?` + lastLabel},
+	{"service_subset", `(?:` + labels + `{4}|` + hash + capture + labels + `{4,5}?)` + lastLabel},
+	{"service", hash + labels + `?` + capture + label + afterNamespace},
+	{"namespace", label + labels + `?` + capture + afterNamespace},
+	{"partition", labels + `{3}(?:` + label + `|` + capture + label + `)??` + internal + lastLabel},
+	{"datacenter", labels + `{2,4}?` + capture + internal + lastLabel},
+	{"peer", labels + `{1,2}` + capture + `external\.` + lastLabel},
+	{"routing_type", labels + `{3,5}?` + capture + lastLabel},
+	{"trust_domain", labels + `{4,6}?(` + trustDomain + `)\.`},
+	{"target", `(` + labels + `{2,4}?[^.]+)\.` + label + lastLabel},
+	{"full_target", `(` + labels + `{4,6}?` + trustDomain + `)\.`},
 }
 
 // upstreamTags parse the stat prefix of an upstream listener: service[.namespace][.partition].datacenter-or-peer.
