@@ -6,13 +6,17 @@ import (
 	"encoding/pem"
 	"flag"
 	"fmt"
+	"net"
 	"strings"
+	"time"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
 	"lictor/internal/foundation/textfile"
 	"lictor/internal/foundation/tlsconfig"
 )
+
+const defaultPlaintextPort, defaultTLSPort = 8502, 8503
 
 // xdsServer is the agent's gRPC listener.
 type xdsServer struct {
@@ -66,8 +70,9 @@ func discoverGRPC(ctx context.Context, c *cli.Console, cl *apiclient.Client, pre
 	}
 	if err := cl.Get(ctx, "/v1/agent/self", nil, &self); err != nil {
 		// A service identity lacks agent:read, so this is common.
-		c.Warnf("Warning: failed to read the agent's gRPC port, using localhost:8502; set -grpc-addr to override: %v\n", err)
-		return "localhost:8502", nil
+		target := guessGRPC(ctx, defaultPlaintextPort, defaultTLSPort, preferTLS)
+		c.Warnf("Warning: failed to read the agent's gRPC port, using %s; set -grpc-addr to override, with https:// for a TLS port: %v\n", target, err)
+		return target, nil
 	}
 	switch ports := self.XDS.Ports; {
 	case ports.TLS > 0 && (preferTLS || ports.Plaintext <= 0):
@@ -76,6 +81,21 @@ func discoverGRPC(ctx context.Context, c *cli.Console, cl *apiclient.Client, pre
 		return fmt.Sprintf("localhost:%d", ports.Plaintext), nil
 	}
 	return "", cli.Failf("The agent has no gRPC listener. Set ports.grpc or ports.grpc_tls in its configuration")
+}
+
+// guessGRPC chooses the TLS port only if it alone is open, because a bootstrap can be meant for another host or a later time.
+func guessGRPC(ctx context.Context, plaintextPort, tlsPort int, hasCA bool) string {
+	isOpen := func(port int) bool {
+		conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address{host: loopback, port: port}.String())
+		if err == nil {
+			conn.Close()
+		}
+		return err == nil
+	}
+	if hasCA && !isOpen(plaintextPort) && isOpen(tlsPort) {
+		return fmt.Sprintf("https://localhost:%d", tlsPort)
+	}
+	return fmt.Sprintf("localhost:%d", plaintextPort)
 }
 
 // readCertificates returns the certificates in a file, or else in a directory. It leaves out private keys.
