@@ -39,7 +39,8 @@ func (g *grpcFlags) resolve(ctx context.Context, cn *cli.Connection, cl *apiclie
 	if !hasGRPCCA {
 		caFile, caPath = cn.CA()
 	}
-	target := cmp.Or(g.address, env("CONSUL_GRPC_ADDR"))
+	given := cmp.Or(g.address, env("CONSUL_GRPC_ADDR"))
+	target := given
 	if target == "" {
 		if target, err = discoverGRPC(ctx, cn.Console, cl, caFile != "" || caPath != ""); err != nil {
 			return server, err
@@ -52,7 +53,7 @@ func (g *grpcFlags) resolve(ctx context.Context, cn *cli.Connection, cl *apiclie
 		return server, fmt.Errorf("invalid -grpc-addr: %w", err)
 	}
 	if !secure {
-		if hasGRPCCA {
+		if hasGRPCCA || (server.address.port == defaultTLSPort && given != "" && !strings.HasPrefix(given, "http://")) {
 			cn.Console.Warnf("Warning: Envoy will connect without TLS, because the gRPC address does not start with https://\n")
 		}
 		return server, nil

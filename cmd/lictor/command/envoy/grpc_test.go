@@ -1,10 +1,13 @@
 package envoy
 
 import (
+	"flag"
 	"fmt"
 	"net"
+	"strings"
 	"testing"
 
+	"lictor/cmd/lictor/cli"
 	"lictor/internal/test/kit/testport"
 )
 
@@ -31,6 +34,26 @@ func TestGuessTakesTLSOnlyIfThatPortAloneIsOpen(t *testing.T) {
 	} {
 		if got := guessGRPC(t.Context(), c.plaintext, c.tls, c.hasCA); got != c.want {
 			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+func TestWarningAboutPlaintextToTheTLSPort(t *testing.T) {
+	agent, _ := fakeAgent(t, nil)
+	for flags, want := range map[string]bool{
+		"-grpc-addr localhost:8503":                  true,
+		"-grpc-addr localhost:9503 -grpc-ca-file ca": true,
+		"-grpc-addr http://localhost:8503":           false,
+		"-grpc-addr localhost:8502":                  false,
+	} {
+		var warnings strings.Builder
+		command := func(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+			c.Err = &warnings
+			return NewConnectEnvoy(fs, c)
+		}
+		out, err := run(t, command, agent, "-bootstrap -sidecar-for web1 "+flags)
+		if err != nil || strings.Contains(out, "transport_socket") || strings.Contains(warnings.String(), "does not start with https://") != want {
+			t.Errorf("%s: got %v and %q, want plaintext and a warning: %t", flags, err, warnings.String(), want)
 		}
 	}
 }
