@@ -194,7 +194,7 @@ func TestInitRotateCA(t *testing.T) {
 	old := c.read("ca/ca.pem")
 	c.refuses("rotate-ca switch", "first run lictor init rotate-ca trust")
 	c.refuses("rotate-ca finish", "No rotation")
-	c.run("rotate-ca trust", 0, "both CAs")
+	c.run("rotate-ca trust", 0, "Restart each Envoy")
 	next := c.read("ca-next/ca.pem")
 	c.run("rotate-ca trust", 0, "both CAs")
 	c.refuses("rotate-ca finish", "first run lictor init rotate-ca switch")
