@@ -27,6 +27,20 @@ func TestAllCARootsAreTrusted(t *testing.T) {
 	requireLines(t, snap, "cluster{name:db..."+trusted, "listener{name:public_listener..."+trusted)
 }
 
+// Envoy drains a changed listener, and its open connections keep an inline route to the removed cluster.
+func TestResolverLeavesUpstreamListenerUnchanged(t *testing.T) {
+	const upstream = `{"Upstreams":[{"DestinationName":"db","LocalBindPort":9191}]}`
+	before := generateRepeatedly(t, sidecarSnapshot(t, upstream, httpDefaults))
+	after := generateRepeatedly(t, sidecarSnapshot(t, upstream, httpDefaults,
+		`{"Kind":"service-resolver","Name":"db","DefaultSubset":"v1","Subsets":{"v1":{}}}`))
+	if a, b := renderLines(t, "", before.Listeners), renderLines(t, "", after.Listeners); a != b {
+		t.Errorf("the listeners changed from\n%s\nto\n%s", a, b)
+	}
+	if !hasLine(renderSet(t, before), "routes{name:db,...cluster:db.") || !hasLine(renderSet(t, after), "routes{name:db,...cluster:v1.db.") {
+		t.Errorf("the routes changed from\n%s\nto\n%s", renderSet(t, before), renderSet(t, after))
+	}
+}
+
 func TestOnlyPassingExcludesWarningInstances(t *testing.T) {
 	for _, c := range []struct {
 		onlyPassing  bool
