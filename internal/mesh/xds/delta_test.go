@@ -74,9 +74,9 @@ func connected(t *testing.T) *exchange {
 	x := &exchange{newDeltaState(), t, time.Unix(1, 0)}
 	x.expect(x.setAll(routedTo("a")), "")
 	x.expect(x.subscribe(clusterType), "Cluster +a")
-	x.expect(x.subscribe(listenerType), "")
 	x.expect(x.subscribe(endpointType, "a"), "ClusterLoadAssignment +a")
-	x.expect(x.ack(x.clusters), "Listener +l")
+	x.expect(x.ack(x.clusters), "")
+	x.expect(x.subscribe(listenerType), "Listener +l")
 	x.expect(x.subscribe(routeType, "r"), "RouteConfiguration +r")
 	for _, s := range []*subscription{x.endpoints, x.listeners, x.routes} {
 		x.expect(x.ack(s), "")
@@ -103,13 +103,51 @@ func TestRejectedRouteRetainsItsCluster(t *testing.T) {
 	x.expect(x.ack(x.routes), "Cluster -a")
 }
 
-func TestWarmingClusterDelaysListenersBriefly(t *testing.T) {
+func TestOnlyResourcesThatNameANewClusterWait(t *testing.T) {
+	x := connected(t)
+	set := routedTo("stuck")
+	set.Endpoints = nil
+	set.Listeners = []*listenerv3.Listener{{Name: "l", StatPrefix: "deny"}, {Name: "tcp", StatPrefix: "stuck"}, {Name: "added"}}
+	set.Routes = append(set.Routes, routedTo("stuck").Routes[0], routedTo("not-stuck").Routes[0])
+	set.Routes[1].Name, set.Routes[2].Name = "first", "unrelated"
+	x.expect(x.setAll(set), "Cluster +stuck Listener +l")
+	x.expect(x.subscribe(routeType, "first", "unrelated"), "RouteConfiguration +unrelated")
+	start := x.now
+	for _, step := range []struct {
+		after time.Duration
+		want  string
+	}{{maxWait, "Listener +added +tcp RouteConfiguration +first"}, {maxRouteWait, "RouteConfiguration +r"}} {
+		x.expect(x.ack(x.listeners), "")
+		x.expect(x.ack(x.routes), "")
+		if x.now = x.deadline; x.now.Sub(start) != step.after {
+			t.Fatalf("woken after %s, want %s", x.now.Sub(start), step.after)
+		}
+		x.expect(nil, step.want)
+	}
+	x.expect(x.ack(x.routes), "Cluster -a")
+}
+
+// Envoy withholds the ACK of all clusters while one of them lacks endpoints.
+func TestRouteDoesNotWaitForAnotherCluster(t *testing.T) {
+	x := connected(t)
+	set := routedTo("b")
+	set.Clusters = append(set.Clusters, &clusterv3.Cluster{Name: "stuck"})
+	x.expect(x.setAll(set), "Cluster +b +stuck")
+	x.expect(x.subscribe(endpointType, "b", "stuck"), "ClusterLoadAssignment +b")
+	x.expect(x.ack(x.endpoints), "RouteConfiguration +r")
+}
+
+func TestFailoverIsAddedAndRemovedWithoutAGap(t *testing.T) {
 	x := connected(t)
 	set := routedTo("a")
-	set.Clusters[0].AltStatName, set.Listeners[0].Name, set.Endpoints = "changed", "m", nil
-	x.expect(x.setAll(set), "Cluster +a ClusterLoadAssignment +a")
-	x.now = x.now.Add(maxWarming)
-	x.expect(nil, "Listener +m -l")
+	set.Clusters = []*clusterv3.Cluster{{Name: "a", AltStatName: "member"}, {Name: "member"}}
+	set.Endpoints[0].ClusterName = "member"
+	x.expect(x.setAll(set), "Cluster +member")
+	x.expect(x.subscribe(endpointType, "member"), "ClusterLoadAssignment +member")
+	x.expect(x.ack(x.endpoints), "Cluster +a ClusterLoadAssignment +a")
+	x.expect(x.ack(x.clusters), "")
+	x.expect(x.setAll(routedTo("a")), "Cluster +a ClusterLoadAssignment +a")
+	x.expect(x.ack(x.clusters), "Cluster -member")
 }
 
 func TestResume(t *testing.T) {
@@ -139,10 +177,10 @@ func TestRejectedListenersAreRetriedAloneWithBackoff(t *testing.T) {
 	retryAfter := func(seconds time.Duration, want string) {
 		t.Helper()
 		x.expect(x.nack(x.listeners), "")
-		if pause := x.deadline().Sub(x.now); pause != seconds*time.Second {
+		if pause := x.deadline.Sub(x.now); pause != seconds*time.Second {
 			t.Fatalf("the retry is due in %s, want %d s", pause, seconds)
 		}
-		x.now = x.deadline()
+		x.now = x.deadline
 		x.expect(nil, want)
 	}
 	retryAfter(1, "Listener +l Listener +m")
@@ -151,7 +189,7 @@ func TestRejectedListenersAreRetriedAloneWithBackoff(t *testing.T) {
 		retryAfter(seconds, "Listener +m")
 	}
 	x.expect(x.ack(x.listeners), "")
-	if !x.deadline().IsZero() {
+	if !x.deadline.IsZero() {
 		t.Error("a retry is scheduled although everything was accepted")
 	}
 	set.Listeners[1].StatPrefix = "changed"
@@ -166,7 +204,7 @@ func TestSecrets(t *testing.T) {
 	x.expect(x.setAll(set), "")
 	x.expect(x.subscribe(secretType, "s"), "Secret +s")
 	x.expect(x.nack(x.secrets), "") // its files do not exist yet
-	x.now = x.deadline()
+	x.now = x.deadline
 	x.expect(nil, "Secret +s")
 }
 

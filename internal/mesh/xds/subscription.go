@@ -119,6 +119,25 @@ func (s *subscription) retry() {
 
 func (s *subscription) accepted() bool { return len(s.inFlight) == 0 && len(s.rejected) == 0 }
 
+// has reports whether the proxy has, or was sent, any version of a resource.
+func (s *subscription) has(name string) bool {
+	_, held := s.held[name]
+	return held
+}
+
+// isDue reports whether the proxy subscribes to r and was not sent this version.
+func (s *subscription) isDue(r *discoveryv3.Resource) bool {
+	return s.held[r.Name] != r.Version && (s.names[wildcard] || s.names[r.Name])
+}
+
+// awaitsAck reports whether a resource is in a response that the proxy has not answered.
+func (s *subscription) awaitsAck(name string) bool {
+	return slices.ContainsFunc(s.inFlight, func(r *response) bool {
+		_, found := slices.BinarySearchFunc(r.Resources, name, func(r *discoveryv3.Resource, name string) int { return cmp.Compare(r.Name, name) })
+		return found
+	})
+}
+
 // obsolete lists the resources that the proxy has and should not have.
 func (s *subscription) obsolete() (names []string) {
 	for name := range s.held {
@@ -132,12 +151,15 @@ func (s *subscription) obsolete() (names []string) {
 
 // respond returns the responses that are due: one with the changed resources and the given removals, then one for each retried
 // resource, so that it cannot fail the others again. A wildcard subscription always gets a first response, because Envoy waits
-// for it to finish starting.
-func (s *subscription) respond(removed []string) (all []*response) {
+// for it to finish starting. The resources for which waits, if not nil, is true stay due.
+func (s *subscription) respond(removed []string, waits func(*discoveryv3.Resource) bool) (all []*response) {
 	var changed, retried []*discoveryv3.Resource
+	first := s.nonce == 0 && s.names[wildcard]
 	for name, r := range s.desired {
 		switch {
-		case s.held[name] == r.Version || !s.names[wildcard] && !s.names[name]:
+		case !s.isDue(r):
+		case waits != nil && waits(r):
+			first = false
 		case s.retrying[name]:
 			retried = append(retried, r)
 		default:
@@ -147,7 +169,7 @@ func (s *subscription) respond(removed []string) (all []*response) {
 	byName := func(a, b *discoveryv3.Resource) int { return cmp.Compare(a.Name, b.Name) }
 	slices.SortFunc(changed, byName)
 	slices.SortFunc(retried, byName)
-	if len(changed)+len(removed) > 0 || s.nonce == 0 && s.names[wildcard] {
+	if len(changed)+len(removed) > 0 || first {
 		all = s.appendResponse(all, changed, removed)
 	}
 	for i := range retried {
