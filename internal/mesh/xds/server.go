@@ -143,5 +143,5 @@ func seriesOf(node *corev3.Node) resources.Series {
 	if v := node.GetUserAgentBuildVersion().GetVersion(); node.GetUserAgentName() == "envoy" && v.GetMajorNumber() == 1 {
 		return resources.Series(v.GetMinorNumber())
 	}
-	return resources.Latest
+	return resources.Unknown
 }

@@ -19,7 +19,7 @@ import (
 
 // A gatewayCase has the fields of the gateway's config entry and Proxy.Config, other entries, and patterns for hasLine.
 type gatewayCase struct {
-	envoy                 Series // Latest if zero
+	envoy                 Series // Unknown if zero
 	spec, config          string
 	entries, want, absent []string
 }
@@ -34,7 +34,7 @@ func runGatewayCases(t *testing.T, kind string, cases map[string]gatewayCase) {
 				}
 				s := newGatewayServer(t, entries...)
 				snap := s.watch(kind, c.config)()
-				set, err := Generate(snap, cmp.Or(c.envoy, Latest))
+				set, err := Generate(snap, cmp.Or(c.envoy, Unknown))
 				s.check(err)
 				text := renderSet(t, set)
 				for _, pattern := range c.want {
@@ -91,7 +91,7 @@ func TestDeletedIngressDefaultsEnd(t *testing.T) {
 		snapshot := s.watch(catalog.IngressGateway, "")
 		for _, defaults := range []string{`"Defaults":{"MaxConnections":5},`, ""} {
 			s.put(fmt.Sprintf(entry, defaults))
-			set, err := Generate(snapshot(), Latest)
+			set, err := Generate(snapshot(), Unknown)
 			s.check(err)
 			if text := renderSet(t, set); !hasLine(text, "cluster{name:db") || hasLine(text, "max_connections:5") != (defaults != "") {
 				t.Errorf("with %q, got\n%s", defaults, text)
@@ -151,7 +151,7 @@ func TestLinkedServiceKeyNeedsWriteOnStreamToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newGatewayServer(t, `{"Kind":"terminating-gateway","Name":"gw","Services":[{"Name":"db"},{"Name":"legacy"}]}`)
 		s.stream = withoutDB{acl.AllowAll()}
-		set, err := Generate(s.watch(catalog.TerminatingGateway, "")(), Latest)
+		set, err := Generate(s.watch(catalog.TerminatingGateway, "")(), Unknown)
 		s.check(err)
 		if text := renderSet(t, set); hasLine(text, "leaf-db") || !hasLine(text, "leaf-legacy") || !hasLine(text, `"db" is not served`) {
 			t.Errorf("want only the certificate of legacy, and a warning about db, in\n%s", text)

@@ -55,7 +55,7 @@ func TestInvalidValueAffectsOnlyItsPart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fields := func(list ...string) string { return strings.Join(slices.DeleteFunc(list, isEmpty), ",") }
 			upstreams := `"Upstreams":[{"DestinationName":"cache","LocalBindPort":2},{` + fields(`"DestinationName":"db","LocalBindPort":1`, c.upstream) + `}]`
-			set, err := Generate(sidecarSnapshot(t, "{"+fields(upstreams, c.proxy)+"}", slices.DeleteFunc([]string{httpDefaults, c.entry}, isEmpty)...), Latest)
+			set, err := Generate(sidecarSnapshot(t, "{"+fields(upstreams, c.proxy)+"}", slices.DeleteFunc([]string{httpDefaults, c.entry}, isEmpty)...), Unknown)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -164,12 +164,12 @@ func TestSidecar(t *testing.T) {
 // generateRepeatedly checks that Generate is deterministic, including the bytes of nested messages, and agrees with Endpoints.
 func generateRepeatedly(t *testing.T, snap *proxystate.Snapshot) Set {
 	t.Helper()
-	first, err := Generate(snap, Latest)
+	first, err := Generate(snap, Unknown)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for range 10 {
-		next, err := Generate(snap, Latest)
+		next, err := Generate(snap, Unknown)
 		if err != nil || !sameMessages(first.Clusters, next.Clusters) || !sameMessages(first.Listeners, next.Listeners) || !sameMessages(first.Routes, next.Routes) {
 			t.Fatalf("Generate is not deterministic (error: %v)", err)
 		}

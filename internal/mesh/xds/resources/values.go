@@ -27,10 +27,16 @@ func pack(m proto.Message) *anypb.Any {
 
 // adsSource refers to resources on the proxy's own stream.
 func (g *generator) adsSource() *corev3.ConfigSource {
+	source := sharedADSSource()
+	source.InitialFetchTimeout = optionalMillis(g.config.XDSFetchTimeoutMs)
+	return source
+}
+
+// sharedADSSource ignores xds_fetch_timeout_ms, because Envoy shares a secret or filter only among equal sources.
+func sharedADSSource() *corev3.ConfigSource {
 	return &corev3.ConfigSource{
 		ResourceApiVersion:    corev3.ApiVersion_V3,
 		ConfigSourceSpecifier: &corev3.ConfigSource_Ads{Ads: &corev3.AggregatedConfigSource{}},
-		InitialFetchTimeout:   optionalMillis(g.config.XDSFetchTimeoutMs),
 	}
 }
 

@@ -1,0 +1,70 @@
+package resources
+
+import (
+	"testing"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/proxystate"
+)
+
+const ownListener = `{"Config":{"envoy_public_listener_json":"{\"name\":\"own\",\"address\":{\"pipe\":{\"path\":\"/s\"}},\"filter_chains\":[{}]}"}}`
+
+func generateFor(t *testing.T, snap *proxystate.Snapshot, envoy Series) Set {
+	t.Helper()
+	set, err := Generate(snap, envoy)
+	if err != nil || len(set.Errors) > 0 {
+		t.Fatal(err, set.Errors)
+	}
+	return set
+}
+
+func TestRenewalAndRotationChangeOnlySecrets(t *testing.T) {
+	for _, proxy := range []string{dbUpstream, ownListener} {
+		snap := sidecarSnapshot(t, proxy)
+		before := generateFor(t, snap, sinceMeshSecrets)
+		snap.Leaf = &ca.Leaf{CertPEM: "renewed", PrivateKeyPEM: "key"}
+		snap.Roots.Roots = append(snap.Roots.Roots, &ca.Root{RootCert: "next"})
+		after := generateFor(t, snap, sinceMeshSecrets)
+		rest := func(set Set) string { return renderLines(t, "", set.Clusters) + renderLines(t, "", set.Listeners) }
+		if rest(before) != rest(after) {
+			t.Errorf("the clusters and listeners changed from\n%s\nto\n%s", rest(before), rest(after))
+		}
+		text := renderSet(t, after)
+		for _, pattern := range []string{
+			"secret{name:mesh/leaf,...renewed...key", `secret{name:mesh/roots,...root\nnext\n`,
+			"listener{...tls_certificate_sds_secret_configs:[{name:mesh/leaf,...{name:mesh/roots,...require_client_certificate:true",
+		} {
+			if !hasLine(text, pattern) {
+				t.Errorf("missing %s in\n%s", pattern, text)
+			}
+		}
+	}
+}
+
+func TestUpstreamIdentityIsCheckedWithSecrets(t *testing.T) {
+	text := renderSet(t, generateFor(t, sidecarSnapshot(t, dbUpstream), sinceMeshSecrets))
+	if !hasLine(text, "cluster{name:db...default_validation_context:{match_typed_subject_alt_names:...svc/db}...{name:mesh/roots,") {
+		t.Errorf("the identity of db is not checked in\n%s", text)
+	}
+}
+
+func TestOlderAndUnknownProxiesGetInlineCertificates(t *testing.T) {
+	for _, envoy := range []Series{Recommended, Unknown} {
+		set := generateFor(t, sidecarSnapshot(t, dbUpstream), envoy)
+		if len(set.Secrets) > 0 || !hasLine(renderSet(t, set), `listener{name:public_listener...inline_string:leaf`) {
+			t.Errorf("Envoy %s got:\n%s", envoy, renderSet(t, set))
+		}
+	}
+}
+
+func TestEachLinkedServiceHasItsOwnSecret(t *testing.T) {
+	runGatewayCases(t, catalog.TerminatingGateway, map[string]gatewayCase{"two": {
+		envoy: sinceMeshSecrets, spec: `"Services":[{"Name":"db"},{"Name":"legacy"}]`,
+		want: []string{
+			"secret{name:mesh/leaf/db,...leaf-db", "secret{name:mesh/leaf/legacy,...leaf-legacy",
+			"server_names:[db...{name:mesh/leaf/db,...server_names:[legacy...{name:mesh/leaf/legacy,",
+		},
+		absent: []string{"listener{...leaf-"},
+	}})
+}
