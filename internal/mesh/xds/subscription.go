@@ -75,9 +75,19 @@ func (s *subscription) subscribe(req *request) error {
 	return nil
 }
 
+// answeredBy returns the response in flight that a request accepts or rejects, or nil.
+func (s *subscription) answeredBy(req *request) *response {
+	for _, r := range s.inFlight {
+		if r.Nonce == req.GetResponseNonce() {
+			return r
+		}
+	}
+	return nil
+}
+
 // acknowledge handles an ACK or NACK, which also settles earlier responses, and reports whether it was a NACK.
 func (s *subscription) acknowledge(req *request) (rejected bool) {
-	at := slices.IndexFunc(s.inFlight, func(r *response) bool { return r.Nonce == req.GetResponseNonce() })
+	at := slices.Index(s.inFlight, s.answeredBy(req))
 	if at < 0 {
 		return false
 	}

@@ -93,7 +93,11 @@ func renderLines[M proto.Message](t testing.TB, kind string, all []M) (text stri
 
 func renderSet(t testing.TB, set Set) string {
 	t.Helper()
-	return renderLines(t, "cluster", set.Clusters) + renderLines(t, "endpoints", set.Endpoints) +
+	var filters string
+	for _, g := range set.Guards {
+		filters += renderLines(t, "filter", g.Filters)
+	}
+	return filters + renderLines(t, "cluster", set.Clusters) + renderLines(t, "endpoints", set.Endpoints) +
 		renderLines(t, "listener", set.Listeners) + renderLines(t, "routes", set.Routes) + renderLines(t, "secret", set.Secrets) +
 		strings.Join(slices.Concat(set.Warnings, set.Errors), "\n")
 }
