@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// warnings lists settings of a valid entry that are accepted for compatibility but are probably mistakes.
+// warnings lists settings of a valid entry that are accepted for compatibility but are probably mistakes, or have no effect.
 func warnings(name string, c Content) (w errorList) {
 	switch c := c.(type) {
 	case *ProxySettings:
@@ -35,12 +35,24 @@ func warnings(name string, c Content) (w errorList) {
 		if b := c.LoadBalancer; b != nil && slices.ContainsFunc(b.HashPolicies, func(h HashPolicy) bool { return !h.SourceIP && h.Field == "" }) {
 			w.addf("a hash policy sets neither Field nor SourceIP")
 		}
-	case *Provider:
-		if l := c.JSONWebKeySet.Local; l != nil && l.JWKS != "" {
-			if plain, err := base64.StdEncoding.DecodeString(l.JWKS); err != nil || !json.Valid(plain) {
-				w.addf("JWKS does not decode to JSON")
-			}
+	case *MeshSettings:
+		if OrZero(c.Peering).PeerThroughMeshGateways {
+			w.addf("PeerThroughMeshGateways is not supported: servers connect to peers directly")
 		}
+	case *Provider:
+		return c.JSONWebKeySet.warnings()
+	}
+	return w
+}
+
+func (k KeySet) warnings() (w errorList) {
+	if l := k.Local; l != nil && l.JWKS != "" {
+		if plain, err := base64.StdEncoding.DecodeString(l.JWKS); err != nil || !json.Valid(plain) {
+			w.addf("JWKS does not decode to JSON")
+		}
+	}
+	if cluster := OrZero(k.Remote).JWKSCluster; OrZero(OrZero(cluster).TLSCertificates).CaCertificateProviderInstance != nil {
+		w.addf("CaCertificateProviderInstance is ignored, so the system roots verify the JWKS server: set TrustedCA for a private CA")
 	}
 	return w
 }
