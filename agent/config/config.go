@@ -119,6 +119,7 @@ func (c *Config) check(r *report) {
 	c.checkPlaintextGRPC(r)
 	c.Auto.check(r, c.Server.Server)
 	c.Mesh.check(r)
+	c.checkDefaultDeny(r)
 	c.Watches.check(r)
 	c.Backup.check(r)
 	c.HealthHistory.check(r)
