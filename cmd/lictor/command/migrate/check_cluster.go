@@ -26,6 +26,7 @@ type clusterCheck struct {
 	members map[string]apiclient.Member // by node name
 
 	envoyVersions        []string // that the agent supports
+	defaults             agentDefaults
 	vaultFiles           []string // that a server with this configuration reads for its CA
 	federated, encrypted bool
 }
@@ -33,9 +34,10 @@ type clusterCheck struct {
 // run fails only if the agent cannot be queried at all. A check that cannot complete is a blocker.
 func (k *clusterCheck) run(ctx context.Context) error {
 	var self struct {
-		Config struct{ Version string }
-		XDS    struct{ SupportedProxies struct{ Envoy []string } }
-		Stats  struct {
+		Config      struct{ Version string }
+		DebugConfig agentDefaults
+		XDS         struct{ SupportedProxies struct{ Envoy []string } }
+		Stats       struct {
 			LAN poolStatus `json:"serf_lan"`
 		}
 	}
@@ -43,7 +45,7 @@ func (k *clusterCheck) run(ctx context.Context) error {
 		return err
 	}
 	k.encrypted = self.Stats.LAN.Encrypted == "true"
-	k.envoyVersions = self.XDS.SupportedProxies.Envoy
+	k.envoyVersions, k.defaults = self.XDS.SupportedProxies.Envoy, self.DebugConfig
 	k.checkAutoCertGRPC(consulversion.Of(self.Config.Version))
 	for _, step := range []struct {
 		subject string
@@ -206,6 +208,7 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 	if len(inv.proxyNodes) > 0 {
 		k.checkEnvoyVersions(k.envoyVersions)
 	}
+	k.checkDefaultDeny(inv)
 	k.checkProxySettings(inv.unsupported)
 	k.checkDifferences(inv.differences)
 	k.checkKubernetesSync(inv)
