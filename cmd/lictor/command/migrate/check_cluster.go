@@ -224,17 +224,15 @@ func (k *clusterCheck) checkKubernetesSync(inv *inventory) {
 		"After the cutover their services are not updated until you start lictor-k8s sync. See docs/operations/kubernetes.md#take-over-from-consul-k8s.")
 }
 
-// checkWorkloads reports proxies and sessions that depend on a Consul server or on xDS.
+// checkWorkloads reports proxies and sessions that depend on a Consul server.
 func (k *clusterCheck) checkWorkloads(inv *inventory) {
-	var agentless, servers, clients, sessions []string
+	var agentless, servers, sessions []string
 	for _, node := range inv.proxyNodes {
 		switch m, hasAgent := k.members[node]; {
 		case !hasAgent:
 			agentless = append(agentless, node)
 		case m.IsServer():
 			servers = append(servers, node)
-		default:
-			clients = append(clients, node)
 		}
 	}
 	for _, node := range inv.sessionNodes {
@@ -245,9 +243,7 @@ func (k *clusterCheck) checkWorkloads(inv *inventory) {
 	reportNames(k.block, agentless, "Proxies or gateways are registered on nodes without an agent, as with consul-dataplane",
 		"Lictor does not support consul-dataplane. Run these proxies against client agents, or deregister them if they are stale.")
 	reportNames(k.warn, servers, "Proxies or gateways are registered on servers",
-		"Lictor's xDS is not yet verified with Envoy. Test it in staging, or move them to Consul client agents.")
-	reportNames(k.warn, clients, "Proxies or gateways are registered on client agents",
-		"Lictor's xDS is not yet verified with Envoy. Test it in staging before you replace Consul on these clients.")
+		"They get no updates while those servers are stopped. Move them to client agents, unless you replace the servers in place.")
 	reportNames(k.warn, sessions, "Sessions belong to server nodes, and can lose their locks when those servers stop", "Connect the lock holders to client agents.")
 }
 
