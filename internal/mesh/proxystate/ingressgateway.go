@@ -33,7 +33,8 @@ type IngressListener struct {
 // An IngressService is a service of a listener, with its discovery chain.
 type IngressService struct {
 	configentry.IngressService
-	Upstream *Upstream
+	FromWildcard bool
+	Upstream     *Upstream
 }
 
 func buildIngressGateway(b *builder) {
@@ -45,8 +46,8 @@ func buildIngressGateway(b *builder) {
 	for _, l := range spec.Listeners {
 		listener := IngressListener{Port: l.Port, Protocol: l.Protocol, TLS: l.TLS}
 		for _, s := range b.expandWildcard(l) {
-			if u := b.upstream(catalog.Upstream{DestinationName: s.Name, Config: map[string]any{"protocol": l.Protocol}}); u != nil {
-				listener.Services = append(listener.Services, IngressService{s, u})
+			if s.Upstream = b.upstream(catalog.Upstream{DestinationName: s.Name, Config: map[string]any{"protocol": l.Protocol}}); s.Upstream != nil {
+				listener.Services = append(listener.Services, s)
 			}
 		}
 		if len(listener.Services) > 0 {
@@ -63,16 +64,16 @@ func (b *builder) gatewayServices() []*catalog.GatewayService {
 	return query(b, catalog.GatewayQuery, catalog.GatewayServices{Gateway: b.Service.Service}, rows).required()
 }
 
-func (b *builder) expandWildcard(l configentry.Listener) (services []configentry.IngressService) {
+func (b *builder) expandWildcard(l configentry.Listener) (services []IngressService) {
 	for _, s := range l.Services {
 		if s.Name != "*" {
-			services = append(services, s)
+			services = append(services, IngressService{IngressService: s})
 			continue
 		}
 		for _, row := range b.gatewayServices() {
 			if row.GatewayKind == catalog.IngressGateway && row.FromWildcard && row.Port == l.Port {
 				s.Name = row.Service.Name
-				services = append(services, s)
+				services = append(services, IngressService{IngressService: s, FromWildcard: true})
 			}
 		}
 	}

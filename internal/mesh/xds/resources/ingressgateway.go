@@ -24,13 +24,11 @@ const sdsTimeout = 5 * time.Second
 type ingressGateway struct{ *gateway }
 
 func (g ingressGateway) build() {
+	g.addServiceClusters()
+	if g.endpointsOnly {
+		return
+	}
 	for _, l := range g.snap.Ingress.Listeners {
-		for _, s := range l.Services {
-			g.addChain(s.Upstream, ingressLimits(configentry.OrZero(g.snap.Ingress.Defaults), &s.IngressService))
-		}
-		if g.endpointsOnly {
-			continue
-		}
 		add := g.addHTTPListener
 		if !isHTTP(l.Protocol) {
 			add = g.addTCPListener
@@ -38,6 +36,25 @@ func (g ingressGateway) build() {
 		if err := add(&l); err != nil {
 			g.errorf("listener on port %d is not served: %v", l.Port, err)
 		}
+	}
+}
+
+// addServiceClusters starts with the services that are named with limits of their own. Listeners share a service's cluster, and its
+// first definition stays.
+func (g ingressGateway) addServiceClusters() {
+	var limited, others []proxystate.IngressService
+	for _, l := range g.snap.Ingress.Listeners {
+		for _, s := range l.Services {
+			own := cmp.Or(s.MaxConnections, s.MaxPendingRequests, s.MaxConcurrentRequests) > 0 || s.PassiveHealthCheck != nil
+			if own && !s.FromWildcard {
+				limited = append(limited, s)
+			} else {
+				others = append(others, s)
+			}
+		}
+	}
+	for _, s := range append(limited, others...) {
+		g.addChain(s.Upstream, ingressLimits(configentry.OrZero(g.snap.Ingress.Defaults), &s.IngressService))
 	}
 }
 

@@ -1,0 +1,25 @@
+package resources
+
+import (
+	"fmt"
+	"testing"
+
+	"lictor/catalog"
+)
+
+func TestIngressPrefersTheLimitsOfANamedService(t *testing.T) {
+	spec := func(first, second string) string {
+		return fmt.Sprintf(`"Defaults":{"MaxConnections":2},"Listeners":[{"Port":80,"Protocol":"http","Services":[{%s}]},
+			{"Port":81,"Protocol":"http","Services":[{%s}]}]`, first, second)
+	}
+	const named = `"Name":"web","MaxConnections":50`
+	own := []string{"max_connections:50"}
+	runGatewayCases(t, catalog.IngressGateway, map[string]gatewayCase{
+		"after a wildcard":             {spec: spec(`"Name":"*"`, named), want: own},
+		"after a wildcard with limits": {spec: spec(`"Name":"*","MaxConnections":7`, named), want: own},
+		"after itself without limits":  {spec: spec(`"Name":"web"`, named), want: own},
+		"before other limits":          {spec: spec(named, `"Name":"web","MaxConnections":7`), want: own},
+		"no limits of its own":         {spec: spec(`"Name":"*","MaxConnections":7`, `"Name":"web"`), want: []string{"max_connections:7"}},
+		"passive health check":         {spec: spec(`"Name":"*"`, `"Name":"web","PassiveHealthCheck":{"MaxFailures":3}`), want: []string{"consecutive_5xx:3"}},
+	})
+}
