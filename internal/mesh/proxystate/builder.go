@@ -25,6 +25,7 @@ var builders = map[string]func(*builder){
 type builder struct {
 	*Snapshot
 	watch      *Watch
+	registered *catalog.Instance // Service without central configuration
 	token      string
 	stream     acl.Authorizer // of the token that the proxy presented, which can differ from token
 	incomplete bool           // the snapshot must not be published

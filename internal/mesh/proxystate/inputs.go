@@ -29,6 +29,7 @@ func (b *builder) common(reg Registration) bool {
 			return false
 		}
 	}
+	b.registered = reg.Service
 	merged := *reg.Service
 	merged.Proxy = b.Central.Merge(merged.Proxy)
 	b.Service, b.ExposedChecks, b.NodeAddress = &merged, reg.ExposedChecks, reg.NodeAddress

@@ -34,7 +34,7 @@ func (b *builder) upstream(u catalog.Upstream) *Upstream {
 	config, _ := configentry.DecodeConfig[configentry.UpstreamConfig](u.Config) // package resources reports mistyped keys
 	chain := query(b, discoverychain.Query, discoverychain.Request{
 		Service: u.DestinationName, Datacenter: datacenter, Protocol: strings.ToLower(config.Protocol),
-		MeshGateway:    cmp.Or(u.MeshGateway.Mode, b.Service.Proxy.MeshGateway.Mode),
+		MeshGateway:    cmp.Or(u.MeshGateway.Mode, b.meshGatewayOverride()),
 		ConnectTimeout: catalog.Duration(time.Duration(min(max(config.ConnectTimeoutMs, 0), math.MaxInt32)) * time.Millisecond),
 	}, fromJSON[struct{ Chain *discoverychain.Chain }]).optional().Chain
 	if chain == nil {
@@ -45,6 +45,16 @@ func (b *builder) upstream(u catalog.Upstream) *Upstream {
 		up.Targets[id] = b.target(t)
 	}
 	return up
+}
+
+// meshGatewayOverride returns the proxy's mesh gateway mode, which overrides those of its upstreams. A gateway's must come from its
+// registration or its own service-defaults. The discovery chain applies that of proxy-defaults to services without one.
+func (b *builder) meshGatewayOverride() string {
+	merged := b.Service.Proxy.MeshGateway.Mode
+	if b.Service.Kind == catalog.ConnectProxy || merged == b.registered.Proxy.MeshGateway.Mode {
+		return merged
+	}
+	return configentry.OrZero(entry[configentry.ServiceSettings](b, configentry.ServiceDefaults, b.Service.Service).optional()).MeshGateway.Mode
 }
 
 func (b *builder) target(t *discoverychain.Target) (target Target) {

@@ -36,6 +36,8 @@ type gatewayServer struct {
 	signer *ca.Signer
 	stream acl.Authorizer // the token of the xDS stream
 
+	registeredMode string // the mesh gateway mode in the gateway's registration
+
 	olderRelease atomic.Bool // the server lacks topology.MeshServicesQuery
 	listedNames  atomic.Bool // it has served that query
 }
@@ -129,6 +131,7 @@ func gatewayLeaf(ctx context.Context, opts *view.Options, service string) (*ca.L
 func (s *gatewayServer) watch(kind, proxyConfig string) func() *proxystate.Snapshot {
 	gateway := &catalog.Instance{Kind: kind, Service: "gw", Port: 8443, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": {Address: "192.0.2.9", Port: 443}}}
 	s.check(json.Unmarshal([]byte("{"+proxyConfig+"}"), &gateway.Proxy.Config))
+	gateway.Proxy.MeshGateway.Mode = s.registeredMode
 	manager := proxystate.NewManager(proxystate.Options{
 		Views: s.views, Caller: s, Log: slog.New(slog.DiscardHandler), Leaf: gatewayLeaf,
 		Local: func(string) (proxystate.Registration, <-chan struct{}) {

@@ -3,6 +3,7 @@ package resources
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"lictor/catalog"
 )
@@ -22,4 +23,26 @@ func TestIngressPrefersTheLimitsOfANamedService(t *testing.T) {
 		"no limits of its own":         {spec: spec(`"Name":"*","MaxConnections":7`, `"Name":"web"`), want: []string{"max_connections:7"}},
 		"passive health check":         {spec: spec(`"Name":"*"`, `"Name":"web","PassiveHealthCheck":{"MaxFailures":3}`), want: []string{"consecutive_5xx:3"}},
 	})
+}
+
+func TestGatewayDropsOnlyTheMeshGatewayModeOfProxyDefaults(t *testing.T) {
+	for _, c := range []struct{ registered, gateway, service, want string }{
+		{want: "local"},
+		{service: "remote", want: "remote"},
+		{service: "none", want: "none"},
+		{gateway: "local", service: "remote", want: "local"},
+		{registered: "local", gateway: "none", service: "remote", want: "local"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newGatewayServer(t, `{"Kind":"proxy-defaults","Name":"global","MeshGateway":{"Mode":"local"}}`,
+				fmt.Sprintf(`{"Kind":"service-defaults","Name":"gw","MeshGateway":{"Mode":%q}}`, c.gateway),
+				fmt.Sprintf(`{"Kind":"service-defaults","Name":"db","MeshGateway":{"Mode":%q}}`, c.service),
+				`{"Kind":"ingress-gateway","Name":"gw","Listeners":[{"Port":80,"Services":[{"Name":"db"}]}]}`)
+			s.registeredMode = c.registered
+			chain := s.watch(catalog.IngressGateway, "")().Ingress.Listeners[0].Services[0].Upstream.Chain
+			if got := chain.Targets["db.default.default.dc1"].MeshGateway.Mode; got != c.want {
+				t.Errorf("%+v: got mode %q", c, got)
+			}
+		})
+	}
 }
