@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
@@ -46,20 +47,33 @@ type Options struct {
 	DNSDomains []string // domain and alt_domain, for the certificates of ingress gateways
 }
 
-// A Manager shares subscriptions between the watches of an agent. It runs nothing while there is no watch.
+// A Manager shares subscriptions between the watches of an agent. It runs nothing without an open or retained watch.
 type Manager struct {
 	Options
-	running sync.WaitGroup
+	running       sync.WaitGroup
+	retainedBytes atomic.Int64
 
-	mu      sync.Mutex
-	sources map[sourceKey]*source
+	mu       sync.Mutex // guards the fields below
+	sources  map[sourceKey]*source
+	retained map[string]*retention // by service ID
+	stopped  bool
 }
 
 // NewManager returns a Manager without watches.
-func NewManager(o Options) *Manager { return &Manager{Options: o, sources: map[sourceKey]*source{}} }
+func NewManager(o Options) *Manager {
+	return &Manager{Options: o, sources: map[sourceKey]*source{}, retained: map[string]*retention{}}
+}
 
-// Wait blocks until all subscriptions have ended. Close all watches first.
-func (m *Manager) Wait() { m.running.Wait() }
+// Wait stops retaining watches, and blocks until all subscriptions have ended. Close all watches first.
+func (m *Manager) Wait() {
+	m.mu.Lock()
+	m.stopped = true
+	for _, r := range m.retained {
+		r.cancel()
+	}
+	m.mu.Unlock()
+	m.running.Wait()
+}
 
 // An Identity is what a proxy presents when it connects.
 type Identity struct {
@@ -75,6 +89,9 @@ type Watch struct {
 	changed chan struct{}
 	inputs  map[sourceKey]*input
 	build   uint64 // counts calls of Snapshot
+
+	served    acl.Authorizer // got the last snapshot; nil if there was none since the proxy was registered
+	instances int            // in that snapshot
 }
 
 type input struct {
@@ -107,6 +124,7 @@ func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 	b.Datacenter, b.Secondary, b.DefaultAllow = w.manager.Datacenter, w.manager.Secondary, w.manager.DefaultAllow
 	reg := b.registration()
 	if reg.Service == nil {
+		w.served = nil
 		w.releaseUnused()
 		return nil, nil
 	}
@@ -128,6 +146,10 @@ func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 		return nil, nil
 	}
 	w.releaseUnused()
+	w.served, w.instances = az, 0
+	for _, entries := range b.Endpoints {
+		w.instances += len(entries)
+	}
 	return b.Snapshot, nil
 }
 
@@ -140,8 +162,15 @@ func Authorize(az acl.Authorizer, proxy *catalog.Instance) error {
 	return acl.Require(az, acl.Service, name, acl.Write)
 }
 
-// Close ends the watch's subscriptions.
+// Close ends the use of the watch, and must be called once. The subscriptions of a proxy that is registered with this agent continue
+// for a while: see retention.
 func (w *Watch) Close() {
+	if !w.manager.retain(w) {
+		w.releaseAll()
+	}
+}
+
+func (w *Watch) releaseAll() {
 	w.build++
 	w.releaseUnused()
 }
