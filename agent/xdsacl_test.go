@@ -24,11 +24,19 @@ func (s *testAgent) createProxyToken(name, rules string) (accessor, secret strin
 	return fmt.Sprint(token["AccessorID"]), fmt.Sprint(token["SecretID"])
 }
 
-func TestXDSReconnectAfterRegistrationTokenWasDeleted(t *testing.T) {
+func TestXDSUsesPresentedTokenAfterRegistrationTokenWasDeleted(t *testing.T) {
 	s := startXDSDefaultDeny(t)
 	accessor, secret := s.createProxyToken("web", `service_prefix "web" { policy = "write" }`)
 	s.put("/v1/agent/service/register?token="+secret, sidecarJSON("web", ""))
 	s.call("DELETE", "/v1/acl/token/"+accessor+xdsAsRoot, "")
+	s.awaitXDS(s.dialXDS(xdsRootToken), adsclient.Listeners, "public_listener", true)
+}
+
+func TestXDSReconnectAfterRegistrationTokenLostItsPermissions(t *testing.T) {
+	s := startXDSDefaultDeny(t)
+	accessor, secret := s.createProxyToken("web", `service_prefix "web" { policy = "write" }`)
+	s.put("/v1/agent/service/register?token="+secret, sidecarJSON("web", ""))
+	s.put("/v1/acl/token/"+accessor+xdsAsRoot, `{"Policies": []}`)
 	c := adsclient.Dial(timeoutCtx(t), t, adsclient.Options{Target: s.grpc.plain.listeners[0].Addr().String(), ID: "web-proxy", Token: xdsRootToken,
 		Listeners: map[string]string{"public_listener:192.0.2.7:21000": "old intentions"}})
 	s.awaitXDS(c, adsclient.Listeners, "old intentions", false)

@@ -24,20 +24,22 @@ var builders = map[string]func(*builder){
 // block: a missing input yields a zero value, so a build function must tolerate those.
 type builder struct {
 	*Snapshot
-	watch      *Watch
-	registered *catalog.Instance // Service without central configuration
-	token      string
-	stream     acl.Authorizer // of the token that the proxy presented, which can differ from token
-	incomplete bool           // the snapshot must not be published
-	denial     error          // why the token cannot read a required input
+	watch        *Watch
+	registered   *catalog.Instance // Service without central configuration
+	token        string
+	stream       acl.Authorizer // of the token that the proxy presented, which can differ from token
+	incomplete   bool           // the snapshot must not be published
+	tokenUnknown bool           // some input was read with the proxy's own token instead
+	denial       error          // why the token cannot read a required input
 }
 
 // A result is the state of an input.
 type result[T any] struct {
-	b     *builder
-	value T // the last one received
-	ok    bool
-	err   error // may accompany an older value
+	b      *builder
+	value  T // the last one received
+	former T // the last one of the registration's token, if value was read with the proxy's own
+	ok     bool
+	err    error // may accompany an older value
 }
 
 // required holds the snapshot back until the input has a value.
@@ -66,7 +68,7 @@ func read[T any](b *builder, key sourceKey, run feed) result[T] {
 	in.lastBuild = w.build
 	value, err := in.get()
 	typed, ok := value.(T)
-	return result[T]{b, typed, ok, err}
+	return result[T]{b: b, value: typed, ok: ok, err: err}
 }
 
 // query reads a view of the local datacenter. decode runs once per change for all proxies. The same query, arguments and type T
@@ -80,12 +82,13 @@ type typedArgs[A comparable, T any] struct{ Args A }
 
 // queryIn is query for any datacenter.
 func queryIn[A comparable, R, T any](b *builder, datacenter string, q rpc.Query[A, R], args A, decode func(R) (T, error)) result[T] {
-	return read[T](b, sourceKey{q.Name, datacenter, b.token, typedArgs[A, T]{args}}, queryFeed(b, datacenter, q, args, decode))
+	return readWithToken[T](b, sourceKey{name: q.Name, datacenter: datacenter, args: typedArgs[A, T]{args}}, func(header rpc.Header) feed {
+		return queryFeed(b.watch.manager.Views, header, q, args, decode)
+	})
 }
 
 // queryFeed returns the feed that subscribes to a query.
-func queryFeed[A comparable, R, T any](b *builder, datacenter string, q rpc.Query[A, R], args A, decode func(R) (T, error)) feed {
-	views, header := b.watch.manager.Views, b.header(datacenter)
+func queryFeed[A comparable, R, T any](views *view.Views, header rpc.Header, q rpc.Query[A, R], args A, decode func(R) (T, error)) feed {
 	return func(ctx context.Context, publish func(any)) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		cancel(view.Subscribe(ctx, views, q, view.Options{Header: header}, args, func(a view.Answer[R]) {
@@ -107,11 +110,11 @@ func subscriptionError(views *view.Views, header rpc.Header, err error) error {
 	return err
 }
 
-func (b *builder) header(datacenter string) rpc.Header {
-	if datacenter == b.Datacenter {
-		datacenter = ""
+func (b *builder) header(key sourceKey) rpc.Header {
+	if key.datacenter == b.Datacenter {
+		key.datacenter = ""
 	}
-	return rpc.Header{Token: b.token, Datacenter: datacenter}
+	return rpc.Header{Token: key.token, Datacenter: key.datacenter}
 }
 
 func unchanged[T any](value T) (T, error) { return value, nil }

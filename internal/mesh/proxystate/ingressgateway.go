@@ -61,7 +61,11 @@ func buildIngressGateway(b *builder) {
 }
 
 func (b *builder) gatewayServices() []*catalog.GatewayService {
-	return query(b, catalog.GatewayQuery, catalog.GatewayServices{Gateway: b.Service.Service}, rows).required()
+	r := query(b, catalog.GatewayQuery, catalog.GatewayServices{Gateway: b.Service.Service}, rows)
+	readable := func(s *catalog.GatewayService) bool { return b.canReadService(s.Service.Name) }
+	return keepUnreadable(r, readable, func(a, b *catalog.GatewayService) int {
+		return cmp.Or(cmp.Compare(a.Service.Name, b.Service.Name), cmp.Compare(a.Port, b.Port), cmp.Compare(a.GatewayKind, b.GatewayKind))
+	}).required()
 }
 
 func (b *builder) expandWildcard(l configentry.Listener) (services []IngressService) {
@@ -116,9 +120,12 @@ func ServerNames(hosts []string) (names []string) {
 
 // leafWithNames reads a certificate with the identity of base and DNS SANs. It is renewed when due, and when base gets a new root.
 func (b *builder) leafWithNames(base *ca.Leaf, names []string) result[*ca.Leaf] {
-	caller, header := b.watch.manager.Caller, b.header(b.Datacenter)
-	key := sourceKey{"ingress certificate", b.Datacenter, b.token, fmt.Sprintf("%s %s %q", base.ServiceURI, base.Root, names)}
-	return read[*ca.Leaf](b, key, func(ctx context.Context, publish func(any)) error {
+	key := sourceKey{name: "ingress certificate", datacenter: b.Datacenter, args: fmt.Sprintf("%s %s %q", base.ServiceURI, base.Root, names)}
+	return readWithToken[*ca.Leaf](b, key, func(header rpc.Header) feed { return namedLeafFeed(b.watch.manager.Caller, header, base, names) })
+}
+
+func namedLeafFeed(caller rpc.Caller, header rpc.Header, base *ca.Leaf, names []string) feed {
+	return func(ctx context.Context, publish func(any)) error {
 		for {
 			csr, privateKey, err := ca.NewLeafRequest(base.ServiceURI, names...)
 			if err != nil {
@@ -137,5 +144,5 @@ func (b *builder) leafWithNames(base *ca.Leaf, names []string) result[*ca.Leaf] 
 				return err
 			}
 		}
-	})
+	}
 }

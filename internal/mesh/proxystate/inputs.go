@@ -10,6 +10,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/serviceconfig"
+	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
 
@@ -59,8 +60,13 @@ func entriesByName[T any](l configentry.Listing) (all map[string]*T, err error) 
 
 // leaf reads the certificate of a service, and renews it when it is due.
 func (b *builder) leaf(service string) result[*ca.Leaf] {
-	m, header := b.watch.manager, b.header(b.Datacenter)
-	return read[*ca.Leaf](b, sourceKey{"leaf certificate", b.Datacenter, b.token, service}, func(ctx context.Context, publish func(any)) error {
+	return readWithToken[*ca.Leaf](b, sourceKey{name: "leaf certificate", datacenter: b.Datacenter, args: service}, func(header rpc.Header) feed {
+		return b.watch.manager.leafFeed(header, service)
+	})
+}
+
+func (m *Manager) leafFeed(header rpc.Header, service string) feed {
+	return func(ctx context.Context, publish func(any)) error {
 		for opts := (view.Options{Header: header}); ctx.Err() == nil; {
 			leaf, err := m.Leaf(ctx, &opts, service)
 			if err != nil {
@@ -70,7 +76,7 @@ func (b *builder) leaf(service string) result[*ca.Leaf] {
 			opts.MinIndex = leaf.ModifyIndex
 		}
 		return ctx.Err()
-	})
+	}
 }
 
 // intentions reads the intentions to a service. The last result stays in effect during an outage. If the token may not read
@@ -112,6 +118,12 @@ func (b *builder) endpoints(key EndpointKey) []*catalog.Entry {
 
 // setEndpoints waits for the local datacenter only. A query that was rejected from the start has no endpoints.
 func (b *builder) setEndpoints(key EndpointKey, r result[[]*catalog.Entry]) []*catalog.Entry {
+	if key.PreparedQuery == "" {
+		readable := func(e *catalog.Entry) bool {
+			return b.canReadInstance(e) && (!key.Connect || b.canReadService(key.Service))
+		}
+		r = keepUnreadable(r, readable, compareInstances)
+	}
 	if key.Datacenter == b.Datacenter {
 		r.optional()
 	}

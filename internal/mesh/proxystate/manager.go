@@ -77,9 +77,10 @@ func (m *Manager) Wait() {
 
 // An Identity is what a proxy presents when it connects.
 type Identity struct {
-	ID    string // service ID
-	Node  string // "" is this agent
-	Token string
+	ID        string // service ID
+	Node      string // "" is this agent
+	Token     string
+	Presented bool // the proxy sent Token; otherwise that is the agent's default
 }
 
 // A Watch tracks the inputs of one proxy's snapshot. It is not safe for concurrent use.
@@ -90,8 +91,9 @@ type Watch struct {
 	inputs  map[sourceKey]*input
 	build   uint64 // counts calls of Snapshot
 
-	served    acl.Authorizer // got the last snapshot; nil if there was none since the proxy was registered
-	instances int            // in that snapshot
+	served       acl.Authorizer // got the last snapshot; nil if there was none since the proxy was registered
+	instances    int            // in that snapshot
+	usesOwnToken bool           // that snapshot did: see readWithToken
 }
 
 type input struct {
@@ -146,6 +148,7 @@ func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 		return nil, nil
 	}
 	w.releaseUnused()
+	w.logToken(b.tokenUnknown)
 	w.served, w.instances = az, 0
 	for _, entries := range b.Endpoints {
 		w.instances += len(entries)

@@ -1,6 +1,7 @@
 package proxystate
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -61,14 +62,19 @@ func buildMeshGateway(b *builder) {
 	}
 }
 
-// meshServices lists the services with a sidecar, a native instance or a terminating gateway. Consul servers and those up to 0.4.0
-// cannot list the names, and send all instances instead.
+// meshServices lists the services with a sidecar, a native instance or a terminating gateway.
 func (b *builder) meshServices() []string {
+	r := readWithToken[[]string](b, sourceKey{name: topology.MeshServicesQuery.Name}, b.watch.manager.meshServicesFeed)
+	return keepUnreadable(r, b.canReadService, cmp.Compare).required()
+}
+
+// meshServicesFeed also supports Consul servers and those up to 0.4.0, which cannot list the names, and send all instances instead.
+func (m *Manager) meshServicesFeed(header rpc.Header) feed {
 	req := summary.DumpRequest{}
 	req.Filter = `Service.Kind == "connect-proxy" or Service.Connect.Native == true`
-	names := queryFeed(b, b.Datacenter, topology.MeshServicesQuery, struct{}{}, rows)
-	dump := queryFeed(b, b.Datacenter, summary.ServiceDumpQuery, req, meshServiceNames)
-	return read[[]string](b, sourceKey{name: topology.MeshServicesQuery.Name, token: b.token}, func(ctx context.Context, publish func(any)) error {
+	names := queryFeed(m.Views, header, topology.MeshServicesQuery, struct{}{}, rows)
+	dump := queryFeed(m.Views, header, summary.ServiceDumpQuery, req, meshServiceNames)
+	return func(ctx context.Context, publish func(any)) error {
 		for {
 			if err := names(ctx, publish); rpc.CodeOf(err) != rpc.NotImplemented {
 				return err
@@ -81,7 +87,7 @@ func (b *builder) meshServices() []string {
 				return err
 			}
 		}
-	}).required()
+	}
 }
 
 // meshServiceNames reduces a dump to the result of topology.MeshServicesQuery.
@@ -101,8 +107,9 @@ func meshServiceNames(d summary.Dump) ([]string, error) {
 // gatewayService reads the resolver of a service and the instances of each subset.
 func (b *builder) gatewayService(key EndpointKey) GatewayService {
 	s := GatewayService{Name: key.Service}
-	resolvers := query(b, configentry.ListQuery, configentry.List{Kind: configentry.ServiceResolver}, entriesByName[configentry.Resolver]).required()
-	if r := resolvers[s.Name]; r != nil {
+	resolvers := query(b, configentry.ListQuery, configentry.List{Kind: configentry.ServiceResolver}, entriesByName[configentry.Resolver])
+	s.Resolver = configentry.OrZero(resolvers.required()[s.Name])
+	if r := resolvers.former[s.Name]; r != nil && !b.canReadService(s.Name) {
 		s.Resolver = *r
 	}
 	add := func(name string, subset configentry.Subset) {
@@ -118,10 +125,13 @@ func (b *builder) gatewayService(key EndpointKey) GatewayService {
 }
 
 func (b *builder) datacenters() []string {
-	caller, header := b.watch.manager.Caller, b.header(b.Datacenter)
-	return read[[]string](b, sourceKey{name: coordinate.NamesMethod.Name, token: b.token}, func(ctx context.Context, publish func(any)) error {
+	return readWithToken[[]string](b, sourceKey{name: coordinate.NamesMethod.Name}, b.watch.manager.datacentersFeed).optional()
+}
+
+func (m *Manager) datacentersFeed(header rpc.Header) feed {
+	return func(ctx context.Context, publish func(any)) error {
 		for {
-			names, err := coordinate.NamesMethod.Call(ctx, caller, header, &struct{}{})
+			names, err := coordinate.NamesMethod.Call(ctx, m.Caller, header, &struct{}{})
 			if err != nil {
 				return err
 			}
@@ -130,5 +140,5 @@ func (b *builder) datacenters() []string {
 				return err
 			}
 		}
-	}).optional()
+	}
 }

@@ -58,7 +58,7 @@ func (s *source) fail(err error) (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	first = s.err == nil || errors.Is(s.err, errLoading)
-	if !denied(s.err) {
+	if !denied(s.err) || denied(err) {
 		s.err = err
 	}
 	s.notify()

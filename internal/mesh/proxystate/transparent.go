@@ -14,7 +14,7 @@ import (
 // allowedUpstreams lists the services, or the external destinations, that intentions allow the sidecar's service to dial.
 func (b *builder) allowedUpstreams(destinations bool) []string {
 	req := topology.UpstreamsRequest{Service: b.Service.Proxy.DestinationServiceName, Destinations: destinations}
-	return query(b, topology.UpstreamsQuery, req, rows).optional()
+	return keepUnreadable(query(b, topology.UpstreamsQuery, req, rows), b.canReadService, cmp.Compare).optional()
 }
 
 // implicitUpstreams adds the allowed services that the registration does not list.

@@ -75,18 +75,22 @@ func (b *builder) target(t *discoverychain.Target) (target Target) {
 
 // preparedQuery adds the result of a prepared query to Snapshot.Endpoints. Local instances are streamed; failover is polled.
 func (b *builder) preparedQuery(key EndpointKey) {
-	m, header := b.watch.manager, b.header(key.Datacenter)
+	m := b.watch.manager
 	args := preparedquery.Execute{Name: key.PreparedQuery, Agent: m.Node, Connect: true}
-	local := sourceKey{preparedquery.ExecuteQuery.Name, key.Datacenter, b.token, args}
-	r := read[*preparedquery.Response](b, local, func(ctx context.Context, publish func(any)) error {
-		err := preparedquery.Subscribe(ctx, m.Views, view.Options{Header: header}, args, func(r *preparedquery.Response) { publish(r) })
-		return subscriptionError(m.Views, header, err)
+	source := sourceKey{name: preparedquery.ExecuteQuery.Name, datacenter: key.Datacenter, args: args}
+	r := readWithToken[*preparedquery.Response](b, source, func(header rpc.Header) feed {
+		return func(ctx context.Context, publish func(any)) error {
+			err := preparedquery.Subscribe(ctx, m.Views, view.Options{Header: header}, args, func(r *preparedquery.Response) { publish(r) })
+			return subscriptionError(m.Views, header, err)
+		}
 	})
-	if r.value == nil || !r.value.FailsOver || len(r.value.Nodes) > 0 {
-		b.setEndpoints(key, result[[]*catalog.Entry]{b, queryInstances(r.value), r.ok, r.err})
+	local := b.keepUnreadableIfEmpty(result[[]*catalog.Entry]{b, queryInstances(r.value), queryInstances(r.former), r.ok, r.err})
+	if r.value == nil || !r.value.FailsOver || len(local.value) > 0 {
+		b.setEndpoints(key, local)
 		return
 	}
-	failover := read[[]*catalog.Entry](b, sourceKey{preparedquery.FailoverMethod.Name, key.Datacenter, b.token, args}, failoverFeed(m.Caller, header, args))
+	source.name = preparedquery.FailoverMethod.Name
+	failover := b.keepUnreadableIfEmpty(readWithToken[[]*catalog.Entry](b, source, func(header rpc.Header) feed { return failoverFeed(m.Caller, header, args) }))
 	if failover.ok {
 		b.Endpoints[key] = failover.value
 	}
@@ -118,7 +122,5 @@ func queryInstances(r *preparedquery.Response) []*catalog.Entry {
 	if r == nil {
 		return nil
 	}
-	return slices.SortedFunc(slices.Values(r.Nodes), func(a, b *catalog.Entry) int {
-		return cmp.Or(cmp.Compare(a.Node.Node, b.Node.Node), cmp.Compare(a.Service.ID, b.Service.ID))
-	})
+	return slices.SortedFunc(slices.Values(r.Nodes), compareInstances)
 }
