@@ -10,6 +10,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	upstreamhttpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -51,6 +52,13 @@ func (g *generator) addCluster(c *clusterv3.Cluster, endpoints []*endpointv3.LbE
 	default:
 		useDNS(c, clusterv3.Cluster_STRICT_DNS, endpoints)
 	}
+}
+
+// limitPanicMode sets the lowest panic threshold above zero, unless the cluster has one. By default, Envoy uses critical instances
+// once half of all are critical. Zero would cut off an external service whose checks are all stale.
+func limitPanicMode(c *clusterv3.Cluster) {
+	c.CommonLbConfig = cmp.Or(c.CommonLbConfig, &clusterv3.Cluster_CommonLbConfig{})
+	c.CommonLbConfig.HealthyPanicThreshold = cmp.Or(c.CommonLbConfig.HealthyPanicThreshold, &typev3.Percent{Value: 1})
 }
 
 func useDNS(c *clusterv3.Cluster, discovery clusterv3.Cluster_DiscoveryType, endpoints []*endpointv3.LbEndpoint) {
