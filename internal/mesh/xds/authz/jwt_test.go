@@ -101,3 +101,12 @@ func TestClockSkewIsSentAsConfigured(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyFetchAlwaysHasATimeout(t *testing.T) {
+	for ms, want := range map[int]time.Duration{0: 5 * time.Second, 20000: 20 * time.Second} {
+		p := policyWithKeys(&configentry.KeySet{Remote: &configentry.RemoteKeys{URI: "http://idp.test/keys", RequestTimeoutMs: ms}})
+		if got := p.jwtAuthentication().Providers["idp"].GetRemoteJwks().HttpUri.Timeout.AsDuration(); got != want {
+			t.Errorf("RequestTimeoutMs %d: got %s, want %s", ms, got, want)
+		}
+	}
+}
