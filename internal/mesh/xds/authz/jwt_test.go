@@ -12,6 +12,7 @@ import (
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	"google.golang.org/protobuf/proto"
 
 	"lictor/internal/mesh/configentry"
 )
@@ -108,5 +109,27 @@ func TestKeyFetchAlwaysHasATimeout(t *testing.T) {
 		if got := p.jwtAuthentication().Providers["idp"].GetRemoteJwks().HttpUri.Timeout.AsDuration(); got != want {
 			t.Errorf("RequestTimeoutMs %d: got %s, want %s", ms, got, want)
 		}
+	}
+}
+
+// keyServerTLS returns the TLS settings for a JWKS server at https://idp.test.
+func keyServerTLS(t *testing.T, trust *configentry.KeyTLS) *tlsv3.UpstreamTlsContext {
+	t.Helper()
+	remote := &configentry.RemoteKeys{URI: "https://idp.test/keys", JWKSCluster: &configentry.KeyCluster{TLSCertificates: trust}}
+	clusters, err := JWKSClusters(policyWithKeys(&configentry.KeySet{Remote: remote}).Providers)
+	if err != nil {
+		t.Fatal(err)
+	}
+	tls := new(tlsv3.UpstreamTlsContext)
+	if err := clusters[0].TransportSocket.GetTypedConfig().UnmarshalTo(tls); err != nil {
+		t.Fatal(err)
+	}
+	return tls
+}
+
+func TestCertificateProviderInstanceDoesNotDisableVerification(t *testing.T) {
+	got := keyServerTLS(t, &configentry.KeyTLS{CaCertificateProviderInstance: &configentry.KeyTLSInstance{CertificateName: "ROOTCA"}})
+	if want := keyServerTLS(t, nil); !proto.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
