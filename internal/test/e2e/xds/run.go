@@ -31,6 +31,8 @@ type run struct {
 	bootstrap any      // what the current step's command has printed
 	variables []string // pairs of "${name}" and its value
 	norm      normalizer
+
+	defaultGatewayMode bool // proxy-defaults has had a mesh gateway mode
 }
 
 func runScenario(ctx context.Context, o options, s scenario) (err error) {
@@ -139,6 +141,7 @@ func (r *run) perform(ctx context.Context, st step) (err error) {
 		r.proxies[label].disconnect()
 	}
 	for _, q := range st.Requests {
+		r.defaultGatewayMode = r.defaultGatewayMode || setsDefaultGatewayMode(q)
 		method, path, _ := strings.Cut(q.Req, " ")
 		if _, err := r.agents[q.Agent].Do(ctx, method, path, r.expand(string(q.JSON))); err != nil {
 			return err
@@ -217,7 +220,10 @@ func (r *run) awaitMatch(ctx context.Context, want view, limit time.Duration) er
 		if err != nil {
 			return err
 		}
-		lines := diffViews(want, got, details)
+		lines, err := r.compare(want, got, details)
+		if err != nil {
+			return err
+		}
 		if len(lines) == 0 {
 			if time.Since(differed) > matchHolds {
 				return nil
@@ -231,6 +237,20 @@ func (r *run) awaitMatch(ctx context.Context, want view, limit time.Duration) er
 			return fmt.Errorf("no match after %s\n%s", limit, strings.Join(lines, "\n"))
 		}
 	}
+}
+
+// compare lists the differences that are not intended.
+func (r *run) compare(want, got view, details map[string]string) ([]string, error) {
+	if r.defaultGatewayMode {
+		var wantErr, gotErr error
+		want, wantErr = withoutGatewayHashes(want)
+		got, gotErr = withoutGatewayHashes(got)
+		if err := errors.Join(wantErr, gotErr); err != nil {
+			return nil, err
+		}
+	}
+	undoIntended(want, got)
+	return diffViews(want, got, details), nil
 }
 
 func (r *run) awaitQuiet(ctx context.Context, atLeast time.Duration) (view, error) {
