@@ -31,6 +31,7 @@ func undoIntended(want, got view) {
 			undoValues(path, recorded, sent)
 			undoRaisedLimits(recorded, sent)
 			undoTagPattern(recorded, sent)
+			undoDiscoveredJWT(recorded, sent)
 			if name := valueAt[string](sent, "rds", "route_config_name"); name != "" && recorded["route_config"] != nil {
 				inlineRoutes(sent, got[label+" routes "+name])
 			}
@@ -101,6 +102,19 @@ func inlineRoutes(manager map[string]any, routes any) {
 		manager["route_config"] = routes
 		delete(manager, "rds")
 	}
+}
+
+// undoDiscoveredJWT covers a JWT filter that came by ECDS, which has a name of its own and never waits for its keys.
+func undoDiscoveredJWT(want, got map[string]any) {
+	if name := valueAt[string](got, "name"); want["name"] != "envoy.filters.http.jwt_authn" || name != "envoy.filters.http.jwt_authn.intentions" {
+		return
+	}
+	restore(want, got, "name")
+	walkBoth("", want, got, func(_ string, recorded, sent map[string]any) {
+		if sent["fast_listener"] == true {
+			restore(recorded, sent, "fast_listener")
+		}
+	})
 }
 
 // undoTagPattern accepts another pattern for a metric tag if it has the same result for each form of a cluster's name.

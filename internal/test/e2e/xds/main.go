@@ -20,6 +20,7 @@ import (
 
 type options struct {
 	bin, scenarios, run string
+	envoy               string
 	record, keep        bool
 	jobs, lines         int
 	timeout             time.Duration
@@ -30,6 +31,7 @@ func main() {
 	flag.StringVar(&o.bin, "bin", "", "the binary under test")
 	flag.StringVar(&o.scenarios, "scenarios", "scenarios", "the directory of scenarios")
 	flag.StringVar(&o.run, "run", "", "only scenarios whose name matches this regular expression")
+	flag.StringVar(&o.envoy, "envoy", "1.33.2", "the version of Envoy that the proxies report")
 	flag.BoolVar(&o.record, "record", false, "replace the recordings with what the binary sends")
 	flag.BoolVar(&o.keep, "keep", false, "keep the agents' directories, with configuration and log")
 	flag.IntVar(&o.jobs, "j", 3, "scenarios run at once")

@@ -154,7 +154,7 @@ func (r *run) perform(ctx context.Context, st step) (err error) {
 		if r.proxies[label] == nil {
 			r.proxies[label] = newProxy()
 		}
-		id.ID = cmp.Or(id.ID, label)
+		id.ID, id.Version = cmp.Or(id.ID, label), cmp.Or(id.Version, r.envoy)
 		if err := r.proxies[label].connect(ctx, r.agents[id.Agent].Addr("grpc"), id); err != nil {
 			return fmt.Errorf("connect %s: %w", label, err)
 		}
