@@ -21,7 +21,10 @@ import (
 	"lictor/internal/mesh/xds/validation"
 )
 
-const dnsRefreshRate = 10 * time.Second
+const (
+	dnsRefreshRate    = 10 * time.Second
+	envoyDefaultLimit = 1024 // of a cluster's connections, pending requests and requests
+)
 
 func newCluster(name string, discovery clusterv3.Cluster_DiscoveryType, timeout time.Duration) *clusterv3.Cluster {
 	return &clusterv3.Cluster{
@@ -129,6 +132,13 @@ func circuitBreakers(limits *configentry.Limits) *clusterv3.CircuitBreakers {
 		MaxPendingRequests: optionalUint32(limits.MaxPendingRequests),
 		MaxRequests:        optionalUint32(limits.MaxConcurrentRequests),
 	}}}
+}
+
+// raiseLimits lets a cluster carry a number of connections that exceeds Envoy's default limits, each with a request.
+func raiseLimits(c *clusterv3.Cluster, connections int) {
+	if connections > envoyDefaultLimit {
+		c.CircuitBreakers = circuitBreakers(&configentry.Limits{MaxConnections: &connections, MaxPendingRequests: &connections, MaxConcurrentRequests: &connections})
+	}
 }
 
 func (g *generator) outlierDetection(check *configentry.PassiveHealth) *clusterv3.OutlierDetection {

@@ -71,6 +71,8 @@ func (g *generator) addPassthrough(u *proxystate.Upstream) {
 		}
 		c := originalDstCluster(g.clusterNames.distinct("passthrough~"+target.Name, target.Service), time.Duration(target.ConnectTimeout))
 		c.TransportSocket = g.upstreamTLS(target.SNI, g.spiffeIDs(target.Datacenter, target.Service))
+		config, _ := configentry.DecodeUpstreamConfig(u.Config) // addUpstream reports mistyped keys
+		raiseLimits(c, configentry.OrZero(configentry.OrZero(config.Limits).MaxConnections))
 		g.set.Clusters = append(g.set.Clusters, c)
 		g.redirect(addresses, g.tcpProxy("upstream."+qualifiedName(target.Service, target.Datacenter), c.Name))
 	}
