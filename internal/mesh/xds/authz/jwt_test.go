@@ -133,3 +133,9 @@ func TestCertificateProviderInstanceDoesNotDisableVerification(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestKeyServerMayRequireTLS13(t *testing.T) {
+	if params := keyServerTLS(t, nil).CommonTlsContext.TlsParams; params.GetTlsMaximumProtocolVersion() != tlsv3.TlsParameters_TLSv1_3 {
+		t.Errorf("got %v", params)
+	}
+}
