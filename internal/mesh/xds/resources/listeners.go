@@ -31,6 +31,12 @@ func (g *generator) isIPv6() bool {
 	return strings.Contains(cmp.Or(g.snap.Service.Address, g.snap.NodeAddress), ":")
 }
 
+// acceptDefaultCheck opens a listener on IPv4 too, if it is on :: only because an IPv6 node's proxy has no address. The default
+// check of such a proxy dials 127.0.0.1. A running Envoy keeps its socket, so this takes effect when it starts.
+func (g *generator) acceptDefaultCheck(l *listenerv3.Listener) {
+	l.Address.GetSocketAddress().Ipv4Compat = g.snap.Service.Address == "" && g.isIPv6()
+}
+
 func connectionBalance(mode string) *listenerv3.Listener_ConnectionBalanceConfig {
 	if mode != "exact_balance" {
 		return nil
