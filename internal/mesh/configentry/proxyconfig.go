@@ -64,6 +64,7 @@ type UpstreamConfig struct {
 	EnvoyClusterJSON           string
 	Protocol                   string
 	ConnectTimeoutMs           int
+	IdleTimeoutMs              *int // of a TCP connection; zero disables the timeout
 	Limits                     *Limits
 	PassiveHealthCheck         *PassiveHealth
 	BalanceOutboundConnections string

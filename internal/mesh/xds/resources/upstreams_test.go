@@ -65,3 +65,15 @@ func TestPassiveHealthCheckBecomesOutlierDetection(t *testing.T) {
 	requireLines(t, sidecarSnapshot(t, dbUpstream, `{"Kind":"service-defaults","Name":"web","UpstreamConfig":{"Defaults":{"PassiveHealthCheck":
 		{"Interval":"22s","MaxFailures":7,"EnforcingConsecutive5xx":80,"MaxEjectionPercent":30,"BaseEjectionTime":"44s"}}}}`), want)
 }
+
+func TestUpstreamIdleTimeout(t *testing.T) {
+	const tcpProxy = "listener{name:db...cluster:db.default.dc1.internal.td"
+	for config, want := range map[string]string{
+		`{}`:                        tcpProxy + "}",
+		`{"idle_timeout_ms":0}`:     tcpProxy + ",idle_timeout:0s}",
+		`{"idle_timeout_ms":90000}`: tcpProxy + ",idle_timeout:90s}",
+		`{"idle_timeout_ms":"90s"}`: `ignoring a key of the Config of upstream "db"...idle_timeout_ms`,
+	} {
+		requireLines(t, sidecarSnapshot(t, `{"Upstreams":[{"DestinationName":"db","LocalBindPort":9191,"Config":`+config+`}]}`), want)
+	}
+}
