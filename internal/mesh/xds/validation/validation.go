@@ -25,15 +25,15 @@ func Check(m proto.Message) error {
 		return Check(inner)
 	}
 	message := m.ProtoReflect()
-	fields, oneofs := message.Descriptor().Fields(), message.Descriptor().Oneofs()
-	for i := range oneofs.Len() {
-		if oneof := oneofs.Get(i); message.WhichOneof(oneof) == nil && proto.GetExtension(oneof.Options(), validate.E_Required).(bool) {
+	rules := rulesOf(message.Descriptor())
+	for _, oneof := range rules.requiredOneofs {
+		if message.WhichOneof(oneof) == nil {
 			return fmt.Errorf("%s: %w", oneof.Name(), errRequired)
 		}
 	}
-	for i := range fields.Len() {
-		if err := checkField(message, fields.Get(i)); err != nil {
-			return fmt.Errorf("%s: %w", fields.Get(i).Name(), err)
+	for _, f := range rules.fields {
+		if err := f.check(message); err != nil {
+			return fmt.Errorf("%s: %w", f.field.Name(), err)
 		}
 	}
 	return checkSemantics(m)
@@ -41,10 +41,10 @@ func Check(m proto.Message) error {
 
 var errRequired = errors.New("a value is required")
 
-func checkField(m protoreflect.Message, field protoreflect.FieldDescriptor) error {
-	rules, set := proto.GetExtension(field.Options(), validate.E_Rules).(*validate.FieldRules), m.Has(field)
+func (f fieldRules) check(m protoreflect.Message) error {
+	field, rules, set := f.field, f.rules, m.Has(f.field)
 	switch {
-	case !set && (rules == nil || field.ContainingOneof() != nil):
+	case !set && !f.checkUnset:
 		return nil
 	case field.IsList():
 		return checkList(field, m.Get(field).List(), rules.GetRepeated())
