@@ -53,7 +53,8 @@ func main() {
 		rounds  = flag.Int("rounds", 3, "rounds; with -vs the binaries alternate, and medians are shown")
 		clients = flag.Int("clients", 64, "concurrent connections of closed-loop workloads")
 		asJSON  = flag.Bool("json", false, "print JSON instead of a table")
-		turns   = flag.Int("paired", 0, "run the production workload on -bin and -vs at once, in this many short turns; -run picks operations")
+		turns   = flag.Int("paired", 0, "run a workload on -bin and -vs at once, in this many short turns; -run picks operations")
+		paired  = flag.String("workload", "production", "workload of -paired: production or envoy")
 		list    = flag.Bool("list", false, "list the workloads")
 		extra   = flag.String("config", "", "JSON object merged into every agent's config")
 	)
@@ -75,7 +76,7 @@ func main() {
 		if *vs == "" {
 			log.Fatal("-paired needs -vs")
 		}
-		c := comparison{options: opts, turns: *turns, match: match}
+		c := comparison{options: opts, workload: *paired, turns: *turns, match: match}
 		if err := errors.Join(c.run([2]string{*bin, *vs}, *rounds), c.print(*asJSON)); err != nil {
 			log.Fatal(err)
 		}

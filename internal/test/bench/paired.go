@@ -24,9 +24,10 @@ const warmTurns = 5
 // a second. A change in the machine's speed therefore affects both alike.
 type comparison struct {
 	options
-	turns   int
-	match   *regexp.Regexp
-	figures []*figure
+	workload string
+	turns    int
+	match    *regexp.Regexp
+	figures  []*figure
 }
 
 // A pair holds one value for each binary. Lower is better.
@@ -38,13 +39,24 @@ type figure struct {
 }
 
 func (c *comparison) run(bins [2]string, rounds int) error {
+	switch c.workload {
+	case "production":
+		return inPairs(bins, rounds, func(bin string, do func(*deployment) error) error { return withDeployment(bin, c.options, do) }, c.round)
+	case "envoy":
+		return inPairs(bins, rounds, func(bin string, do func(*mesh) error) error { return withMesh(bin, c.options, do) }, c.envoyRound)
+	}
+	return fmt.Errorf("unknown paired workload %q", c.workload)
+}
+
+// inPairs deploys both binaries for each round, and alternates which of them starts first.
+func inPairs[D any](bins [2]string, rounds int, deploy func(bin string, do func(D) error) error, measure func([2]D) error) error {
 	for round := range rounds {
 		first := round % 2
-		err := withDeployment(bins[first], c.options, func(a *deployment) error {
-			return withDeployment(bins[1-first], c.options, func(b *deployment) error {
-				var sides [2]*deployment
+		err := deploy(bins[first], func(a D) error {
+			return deploy(bins[1-first], func(b D) error {
+				var sides [2]D
 				sides[first], sides[1-first] = a, b
-				return c.round(sides)
+				return measure(sides)
 			})
 		})
 		if err != nil {
@@ -56,7 +68,7 @@ func (c *comparison) run(bins [2]string, rounds int) error {
 
 func (c *comparison) round(sides [2]*deployment) error {
 	each := func(value func(*deployment) float64) pair { return pair{value(sides[0]), value(sides[1])} }
-	idle := each((*deployment).idleCores)
+	idle := each(func(d *deployment) float64 { return idleCores(d.cpu) })
 	for i, op := range sides[0].operations {
 		if !c.match.MatchString(op.name) {
 			continue
@@ -95,25 +107,31 @@ func (c *comparison) round(sides [2]*deployment) error {
 	return nil
 }
 
-// cpu is the time in microseconds that all agents have spent so far. The 10 ms ticks of agent.cpu are too coarse for a turn.
-func (d *deployment) cpu() float64 {
-	var sum time.Duration
-	for _, a := range d.agents {
-		var t unix.Timespec
-		clock := int32(^a.PID()<<3 | 2)  // as clock_getcpuclockid(3) computes it
-		_ = unix.ClockGettime(clock, &t) // an agent that has exited is reported when it is stopped
-		sum += time.Duration(t.Nano())
+// cpu is the time in microseconds that all agents have spent so far.
+func (d *deployment) cpu() float64 { return agentsCPU(d.agents) }
+
+func agentsCPU(agents []*agent) (micros float64) {
+	for _, a := range agents {
+		micros += processCPU(a.PID())
 	}
-	return float64(sum.Microseconds())
+	return micros
 }
 
-// idleCores is the share of a core that the agents use without requests.
-func (d *deployment) idleCores() float64 {
+// processCPU is the time in microseconds that a process has spent so far. The 10 ms ticks of agent.cpu are too coarse for a turn.
+func processCPU(pid int) float64 {
+	var t unix.Timespec
+	clock := int32(^pid<<3 | 2)      // as clock_getcpuclockid(3) computes it
+	_ = unix.ClockGettime(clock, &t) // a process that has exited is reported when it is stopped
+	return float64(t.Nano() / 1000)
+}
+
+// idleCores is the share of a core that cpu grows by without requests.
+func idleCores(cpu func() float64) float64 {
 	var shares []float64
 	for range 5 {
-		begin, before := time.Now(), d.cpu()
+		begin, before := time.Now(), cpu()
 		time.Sleep(300 * time.Millisecond)
-		shares = append(shares, (d.cpu()-before)/float64(time.Since(begin).Microseconds()))
+		shares = append(shares, (cpu()-before)/float64(time.Since(begin).Microseconds()))
 	}
 	return median(shares)
 }
@@ -183,7 +201,7 @@ func (c *comparison) print(asJSON bool) error {
 	fmt.Fprintln(table, "figure\tA\tB\tunit\tA better by")
 	for _, f := range c.figures {
 		mean, ratio, margin := f.summary()
-		rows = append(rows, map[string]any{"workload": "production", "figure": f.name, "unit": f.unit,
+		rows = append(rows, map[string]any{"workload": c.workload, "figure": f.name, "unit": f.unit,
 			"value": mean[0], "vs": mean[1], "ratio": ratio, "margin": margin})
 		better := fmt.Sprintf("%.2fx", ratio)
 		if len(f.samples) > 1 {

@@ -57,7 +57,8 @@ type deployment struct {
 	operations     []operation
 }
 
-func withDeployment(bin string, o options, do func(*deployment) error) error {
+// withCertificates creates a CA and the agents' certificates in a temporary directory.
+func withCertificates(bin string, do func(certs string) error) error {
 	certs, err := os.MkdirTemp("", "lictor-bench-tls-")
 	if err != nil {
 		return err
@@ -70,13 +71,27 @@ func withDeployment(bin string, o options, do func(*deployment) error) error {
 			return fmt.Errorf("%s: %w: %s", args, err, out)
 		}
 	}
-	extra := o.extra
-	o.extra = secure(certs, "server")
-	maps.Copy(o.extra, extra)
-	return withCluster(bin, o, func(servers []*agent, lead, _ *agent) error {
-		o.extra = secure(certs, "client")
-		maps.Copy(o.extra, extra)
-		c, err := joinClient(lead, "c1", o, "https")
+	return do(certs)
+}
+
+// withSecureCluster starts three servers with TLS and ACLs. certs is the directory of the certificates.
+func withSecureCluster(bin string, o options, do func(servers []*agent, lead *agent, certs string) error) error {
+	return withCertificates(bin, func(certs string) error {
+		return withCluster(bin, o.secured(certs, "server"), func(servers []*agent, lead, _ *agent) error { return do(servers, lead, certs) })
+	})
+}
+
+// secured returns the options of an agent with TLS and ACLs. The settings of -config take precedence.
+func (o options) secured(certs, role string) options {
+	settings := secure(certs, role)
+	maps.Copy(settings, o.extra)
+	o.extra = settings
+	return o
+}
+
+func withDeployment(bin string, o options, do func(*deployment) error) error {
+	return withSecureCluster(bin, o, func(servers []*agent, lead *agent, certs string) error {
+		c, err := joinClient(lead, "c1", o.secured(certs, "client"), "https")
 		if err != nil {
 			return err
 		}
@@ -123,7 +138,6 @@ func settings() string {
 
 // loadApplications writes each application's policy, token, keys and instances, and returns the tokens.
 func loadApplications(a *agent) (tokens []string, err error) {
-	type object = map[string]any
 	put := func(path string, body any) {
 		if b, _ := json.Marshal(body); err == nil {
 			err = a.put("/v1/"+path, string(b))
