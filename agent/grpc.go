@@ -13,6 +13,7 @@ import (
 	"lictor/internal/foundation/logging"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/sys/socket"
+	"lictor/internal/foundation/telemetry"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/grpcserver"
 )
@@ -75,6 +76,7 @@ func (a *Agent) startGRPC() error {
 		c.Handoff = a.server.PeeringHandoff()
 	}
 	c.TLS = a.transport.certs.Incoming(tlsconfig.GRPC)
+	c.CertificateRejected = reportRejectedCertificate(c.Log, a.Metrics.Counter("xds.server.certificateRejected"))
 	secure := grpcserver.New(c)
 
 	ads := a.newXDS()
@@ -84,6 +86,17 @@ func (a *Agent) startGRPC() error {
 	a.serveGRPC(plain, a.grpc.plain, refused)
 	a.serveGRPC(secure, a.grpc.secure, refused)
 	return nil
+}
+
+// reportRejectedCertificate returns a function that counts a client's rejection, and logs at most one a minute.
+func reportRejectedCertificate(log *slog.Logger, rejections *telemetry.Counter) func(net.Addr, error) {
+	warnings := ratelimit.NewThrottle(time.Minute)
+	return func(client net.Addr, err error) {
+		rejections.Inc()
+		if warnings.Allow("") {
+			log.Warn("a gRPC client rejected this agent's certificate: if it is Envoy, restart it with the current CA", "from", client, "error", err)
+		}
+	}
 }
 
 // logRefusedGRPC returns a function that logs a refused connection, at most once a minute for each address.

@@ -334,3 +334,13 @@ groups:
         annotations:
           summary: "The built-in proxy {{ $labels.instance }} may enforce outdated intentions or routes"
           description: Search its log for "agent query failed". Check its ACL token, its agent and the leader.
+      # The second clause covers an agent that has restarted, and so does not know which proxies were connected.
+      - alert: LictorEnvoyDisconnected
+        expr: >-
+          consul_xds_server_proxyDisconnected{job="lictor"} > 0
+          or increase(consul_xds_server_certificateRejected{job="lictor"}[2m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ or $labels.proxy \"An Envoy\" }} is disconnected from {{ $labels.instance }} and gets no new intentions or instances"
+          description: Check that Envoy runs, and read its log and the agent's. After a rotation of the agents' CA, restart it with the current CA.

@@ -679,3 +679,23 @@ tests:
             exp_annotations:
               summary: The built-in proxy revoked may enforce outdated intentions or routes
               description: Search its log for "agent query failed". Check its ACL token, its agent and the leader.
+  - name: EnvoyDisconnected
+    interval: 1m
+    input_series:
+      - {series: 'consul_xds_server_proxyDisconnected{job="lictor", instance="a", proxy="gone"}', values: 1x10}
+      - {series: 'consul_xds_server_proxyDisconnected{job="lictor", instance="a", proxy="restarted"}', values: _x3 1 1 stale}
+      - {series: 'consul_xds_server_certificateRejected{job="lictor", instance="rotated"}', values: 0+4x10}
+      - {series: 'consul_xds_server_certificateRejected{job="lictor", instance="scanned"}', values: 0x3 9x7}
+    alert_rule_test:
+      - {alertname: LictorEnvoyDisconnected, eval_time: 4m}
+      - alertname: LictorEnvoyDisconnected
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lictor, instance: a, proxy: gone}
+            exp_annotations:
+              summary: gone is disconnected from a and gets no new intentions or instances
+              description: Check that Envoy runs, and read its log and the agent's. After a rotation of the agents' CA, restart it with the current CA.
+          - exp_labels: {severity: critical, job: lictor, instance: rotated}
+            exp_annotations:
+              summary: An Envoy is disconnected from rotated and gets no new intentions or instances
+              description: Check that Envoy runs, and read its log and the agent's. After a rotation of the agents' CA, restart it with the current CA.

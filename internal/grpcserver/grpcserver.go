@@ -32,6 +32,8 @@ const (
 type Config struct {
 	TLS     *tls.Config // nil for plaintext; otherwise GetConfigForClient must return a configuration
 	Handoff *Handoff    // optional, TLS only
+	// CertificateRejected, if set, is called when a gRPC client ends the TLS handshake because of the server's certificate.
+	CertificateRejected func(client net.Addr, err error)
 
 	KeepaliveInterval, KeepaliveTimeout time.Duration
 	Log                                 *slog.Logger
@@ -64,7 +66,7 @@ func New(c Config) *Server {
 	}
 	if c.TLS != nil {
 		secure := &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: s.tlsConfig}
-		options = append(options, grpc.Creds(serverCredentials{credentials.NewTLS(secure), secure, c.Handoff}))
+		options = append(options, grpc.Creds(serverCredentials{credentials.NewTLS(secure), secure, c.Handoff, c.CertificateRejected}))
 	}
 	s.Server = grpc.NewServer(options...)
 	return s

@@ -78,3 +78,29 @@ func TestTLSWithAndWithoutALPN(t *testing.T) {
 		conn.Close()
 	}
 }
+
+func TestRejectedCertificateIsReported(t *testing.T) {
+	authority := must(tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour}))
+	pair := must(tlsconfig.Issue(authority, tlsconfig.LeafOptions{Names: []string{"agent.test"}, Valid: time.Hour}))
+	cert, rejections := must(tls.X509KeyPair(pair.Cert, pair.Key)), make(chan string, 2)
+	s := New(Config{
+		TLS: &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			return &tls.Config{Certificates: []tls.Certificate{cert}}, nil
+		}},
+		CertificateRejected: func(client net.Addr, _ error) { rejections <- client.String() },
+	})
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	go s.Serve(l)
+	defer s.Stop()
+	plaintext, distrustful := must(net.Dial("tcp", l.Addr().String())), must(net.Dial("tcp", l.Addr().String()))
+	defer plaintext.Close()
+	defer distrustful.Close()
+	io.WriteString(plaintext, http2.ClientPreface)
+	io.Copy(io.Discard, plaintext) // until the server has closed it
+	if tls.Client(distrustful, &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "agent.test"}).Handshake() == nil {
+		t.Fatal("the client accepted the certificate")
+	}
+	if got, want := <-rejections, distrustful.LocalAddr().String(); got != want {
+		t.Errorf("reported %s, want %s", got, want)
+	}
+}

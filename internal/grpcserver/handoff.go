@@ -2,6 +2,7 @@ package grpcserver
 
 import (
 	"crypto/tls"
+	"errors"
 	"net"
 
 	"google.golang.org/grpc/credentials"
@@ -23,21 +24,34 @@ type Handoff struct {
 // may offer none.
 type serverCredentials struct {
 	credentials.TransportCredentials
-	config  *tls.Config
-	handoff *Handoff // may be nil
+	config   *tls.Config
+	handoff  *Handoff              // may be nil
+	rejected func(net.Addr, error) // may be nil
 }
 
 func (c serverCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn := tls.Server(raw, c.config)
-	if err := conn.Handshake(); err != nil {
+	err := conn.Handshake()
+	state := conn.ConnectionState()
+	handOff := c.handoff != nil && state.NegotiatedProtocol == c.handoff.Protocol
+	if err != nil {
+		if c.rejected != nil && !handOff && isAlertFromClient(err) {
+			c.rejected(raw.RemoteAddr(), err)
+		}
 		conn.Close()
 		return nil, nil, err
 	}
-	state := conn.ConnectionState()
-	if c.handoff != nil && state.NegotiatedProtocol == c.handoff.Protocol {
+	if handOff {
 		socket.SetUserTimeout(raw, 0) // gRPC's keepalive timeout is not for this protocol
 		c.handoff.Accept(conn)
 		return nil, nil, credentials.ErrConnDispatched
 	}
 	return conn, credentials.TLSInfo{State: state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, nil
+}
+
+// isAlertFromClient tells a client that refused the server's side of the handshake from a TCP check or a plaintext request.
+// Clients differ in the alert that they send for an unknown CA.
+func isAlertFromClient(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "remote error"
 }

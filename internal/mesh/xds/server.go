@@ -52,6 +52,7 @@ type Server struct {
 	streams, waiting atomic.Int64
 	streamStart      *telemetry.Sample
 	nacks, failures  *telemetry.Counter
+	presence         presence
 }
 
 // NewServer returns a Server and registers its metrics.
@@ -60,6 +61,11 @@ func NewServer(c Config) *Server {
 		nacks: c.Metrics.Counter("xds.server.nacks"), failures: c.Metrics.Counter("xds.server.generationErrors")}
 	c.Metrics.GaugeFunc("xds.server.streams", func() float64 { return float64(s.streams.Load()) }, telemetry.Label{Name: "version", Value: "v3"})
 	c.Metrics.GaugeFunc("xds.server.streamsWaiting", func() float64 { return float64(s.waiting.Load()) })
+	s.presence = presence{streams: map[string]int{}, isRegistered: func(id string) bool {
+		registration, _ := c.Proxies.Local(id)
+		return registration.Service != nil
+	}}
+	c.Metrics.Collect(s.presence.collect)
 	return s
 }
 
@@ -83,6 +89,8 @@ func (s *Server) DeltaAggregatedResources(t transport) error {
 		s.streams.Add(-1)
 		if st.snapshot == nil {
 			s.waiting.Add(-1)
+		} else {
+			s.presence.add(st.proxyID, -1)
 		}
 	}()
 	if n := s.waiting.Add(1); n > maxWaiting+reservedWaiting || n > maxWaiting && !s.authenticated(t.Context()) {

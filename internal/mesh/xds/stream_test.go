@@ -2,6 +2,7 @@ package xds
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -27,6 +28,7 @@ import (
 type fakeEnvoy struct {
 	transport
 	t         *testing.T
+	server    *Server
 	requests  chan *request
 	responses chan *response
 
@@ -38,7 +40,10 @@ func (e *fakeEnvoy) Context() context.Context { return e.t.Context() }
 func (e *fakeEnvoy) Send(r *response) error   { e.responses <- r; return nil }
 func (e *fakeEnvoy) Recv() (*request, error) {
 	select {
-	case r := <-e.requests:
+	case r, open := <-e.requests:
+		if !open {
+			return nil, io.EOF
+		}
 		return r, nil
 	case <-e.Context().Done():
 		return nil, e.Context().Err()
@@ -95,6 +100,7 @@ func connectEnvoy(t *testing.T, config map[string]any) *fakeEnvoy {
 	})
 	s := NewServer(Config{Proxies: proxies, Log: discard,
 		Resolve: func(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }})
+	e.server = s
 	ended := make(chan error)
 	go func() { ended <- s.DeltaAggregatedResources(e) }()
 	t.Cleanup(func() { <-ended; proxies.Wait(); views.Stop() })
