@@ -7,8 +7,6 @@ import (
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
-
-	"lictor/internal/mesh/xds/validation"
 )
 
 // Envoy keeps the previous version of a resource that it rejects, with its intentions and certificate, and one invalid cluster
@@ -36,7 +34,7 @@ func (g *generator) check(m proto.Message) error {
 	if g.endpointsOnly || g.valid[m] {
 		return nil
 	}
-	err := validation.Check(m)
+	err := g.validated.Check(m)
 	if g.valid == nil {
 		g.valid = map[proto.Message]bool{}
 	}

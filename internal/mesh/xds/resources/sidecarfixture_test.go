@@ -106,3 +106,8 @@ func renderSet(t testing.TB, set Set) string {
 func hasLine(text, pattern string) bool {
 	return regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(pattern), `\.\.\.`, ".*")).MatchString(text)
 }
+
+// Generate returns a proxy's first configuration.
+func Generate(snap *proxystate.Snapshot, envoy Series) (Set, error) {
+	return new(Proxy).Generate(snap, envoy)
+}
