@@ -3,70 +3,20 @@
 package meshtraffic
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	pb "google.golang.org/grpc/interop/grpc_testing"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/reflection"
-	"google.golang.org/grpc/status"
-
+	"lictor/internal/test/kit/meshapp"
 	"lictor/internal/test/kit/proccluster"
 )
 
 const grpcService = "grpc.testing.TestService/"
-
-type grpcBackend struct {
-	pb.UnimplementedTestServiceServer
-}
-
-func (grpcBackend) EmptyCall(context.Context, *pb.Empty) (*pb.Empty, error) { return &pb.Empty{}, nil }
-
-func (grpcBackend) UnaryCall(ctx context.Context, r *pb.SimpleRequest) (*pb.SimpleResponse, error) {
-	if r.ResponseStatus != nil { // a response that has only trailers
-		return nil, status.Error(codes.Code(r.ResponseStatus.Code), r.ResponseStatus.Message)
-	}
-	return &pb.SimpleResponse{Payload: r.Payload}, grpc.SetTrailer(ctx, metadata.Pairs("x-trailer", "kept"))
-}
-
-func (grpcBackend) FullDuplexCall(stream pb.TestService_FullDuplexCallServer) error {
-	for {
-		r, err := stream.Recv()
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
-			return err
-		case r.ResponseStatus != nil:
-			return status.Error(codes.Code(r.ResponseStatus.Code), r.ResponseStatus.Message)
-		}
-		err = stream.Send(&pb.StreamingOutputCallResponse{Payload: r.Payload})
-		if err != nil {
-			return err
-		}
-	}
-}
-
-func startGRPCBackend(t *testing.T) (port int) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	server := grpc.NewServer()
-	pb.RegisterTestServiceServer(server, grpcBackend{})
-	reflection.Register(server)
-	t.Cleanup(server.Stop)
-	go server.Serve(l)
-	return l.Addr().(*net.TCPAddr).Port
-}
 
 // grpcurl gets the schema by reflection, which is itself a bidirectional stream.
 func grpcurl(addr, method, request, want string) error {
@@ -106,7 +56,7 @@ func TestGRPC(t *testing.T) {
 		if enforced {
 			m.permit("web", denying("EmptyCall"))
 		}
-		m.startAPI("api", startGRPCBackend(t))
+		m.startAPI("api", meshapp.StartGRPC(t))
 		addr := m.startWeb().upstream
 		eventually(t, "a call succeeds", func() error { return grpcurl(addr, "UnaryCall", payload("AAAA"), `"body": "AAAA"`) })
 		const failure, reported = `{"response_status": {"code": 5, "message": "no such café"}}`, "Code: NotFound\n  Message: no such café"

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"testing"
 
+	"lictor/internal/test/kit/meshapp"
 	"lictor/internal/test/kit/proccluster"
 	"lictor/internal/test/kit/testport"
 )
@@ -119,14 +120,9 @@ func (m *mesh) startWeb() sidecar {
 	return s
 }
 
-// clientTLS returns the configuration of a client that has the current certificate of a service and trusts any server.
 func (m *mesh) clientTLS(service string) *tls.Config {
 	m.t.Helper()
-	var leaf struct{ CertPEM, PrivateKeyPEM string }
-	must(m.t, m.Call("GET", "/v1/agent/connect/ca/leaf/"+service, nil, &leaf))
-	certificate, err := tls.X509KeyPair([]byte(leaf.CertPEM), []byte(leaf.PrivateKeyPEM))
-	must(m.t, err)
-	return &tls.Config{Certificates: []tls.Certificate{certificate}, InsecureSkipVerify: true}
+	return meshapp.ClientTLS(m.t, m.API, service)
 }
 
 // expectStatus sends a GET request on a new connection.
