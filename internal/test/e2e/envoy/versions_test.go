@@ -1,0 +1,98 @@
+//go:build e2e && linux
+
+package envoy
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"lictor/internal/test/kit/proccluster"
+)
+
+// inlineRelease is the last release that puts certificates and intentions into listeners for every Envoy.
+func inlineRelease() string { return proccluster.Released("0.7.2").Binary() }
+
+// The proxies keep running. Their listeners change, so the test uses Envoy's long drain time.
+func TestUpgradeAndRollback(t *testing.T) {
+	forEach(t, destinations(), func(t *testing.T, d destination) {
+		s := startScene(t, options{binary: inlineRelease()}, d)
+		l := startRequests(t, s.web.dial)
+		other := s.native("other", s.services)
+		for _, binary := range []string{proccluster.Binary(), inlineRelease()} {
+			s.allow("web", "other")
+			awaitAllowed(t, other, allProtocols()...)
+			s.awaitRenewal(func() { s.replaceAgent(binary) }, anyRenewal)
+			awaitAllowed(t, other, allProtocols()...)
+			l.runFor(shortDrain)
+			s.allow("web")
+			awaitDenied(t, other, allProtocols()...)
+			l.runFor(0)
+		}
+	})
+}
+
+func (m *mesh) replaceAgent(binary string) {
+	m.t.Helper()
+	must(m.t, m.RestartWith(binary))
+	must(m.t, m.WaitReady())
+}
+
+// Dashboards and alerts must keep working, also after Envoy has restarted with this build's bootstrap.
+func TestMetricNamesStay(t *testing.T) {
+	forEach(t, destinations(), func(t *testing.T, d destination) {
+		s := startScene(t, options{binary: inlineRelease()}, d)
+		before := s.usedMetrics()
+		s.replaceAgent(proccluster.Binary())
+		for _, e := range s.proxies {
+			must(t, e.RestartWith(proccluster.Binary()))
+			must(t, e.WaitReady())
+		}
+		after := s.usedMetrics()
+		for _, name := range slices.Sorted(maps.Keys(before)) {
+			if value, ok := after[nameWithSDS(name)]; !ok {
+				t.Errorf("%s is gone", name)
+			} else if isRBACResult(name) && before[name] > 0 && value == 0 {
+				t.Errorf("%s no longer counts", name)
+			}
+		}
+	})
+}
+
+// nameWithSDS has the one exception: Envoy names the gauge of a certificate's expiry after its secret.
+func nameWithSDS(name string) string {
+	leaf := ".mesh/leaf."
+	if strings.HasPrefix(name, "Envoy terminating:") {
+		leaf = ".mesh/leaf/api."
+	}
+	return strings.NewReplacer(".unnamed_cert_e3b0c442.", leaf, ".unnamed_ca_cert_e3b0c442.", ".mesh/roots.").Replace(name)
+}
+
+func isRBACResult(name string) bool {
+	return strings.HasSuffix(name, "rbac.allowed") || strings.HasSuffix(name, "rbac.denied")
+}
+
+// usedMetrics sends allowed and denied traffic, and returns the listener, filter and cluster metrics of all proxies.
+func (s scene) usedMetrics() map[string]uint64 {
+	s.t.Helper()
+	awaitAllowed(s.t, s.web.dial, allProtocols()...)
+	awaitDenied(s.t, s.native("other", s.services), allProtocols()...)
+	// Envoy creates these when a status or failure first occurs, which depends on how soon the instances were healthy.
+	occasional := regexp.MustCompile(`\.upstream_rq_(5\d\d|5xx)$|\.(internal|external)\.upstream_rq_`)
+	all := map[string]uint64{}
+	for _, e := range s.proxies {
+		stats, err := e.Stats(`^(listener|cluster|http|tcp)\.|rbac\.`)
+		must(s.t, err)
+		for name, value := range stats {
+			if !occasional.MatchString(name) {
+				all[e.Name+": "+name] = value
+			}
+		}
+	}
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(all)), isRBACResult) {
+		s.t.Fatal("found no RBAC counter")
+	}
+	return all
+}
