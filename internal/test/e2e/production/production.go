@@ -13,4 +13,7 @@
 // The tests named TestDatacenters are a suite of their own, make e2e SUITE=datacenters, which also needs TUN devices.
 // The hosts of dc2 are in 10.1.0.0/24 and those of dc3 in 10.2.0.0/24. Datacenters reach each other through package wansim,
 // and the administrator reaches every host over the bridge.
+//
+// The tests named TestEnvoy are the suite envoy-manual. They run the examples of docs/mesh and a Nomad job with a real Envoy and ACLs,
+// and also need iptables, python3, Nomad and Debian's CNI plugins. They leave out the examples for the built-in proxy, peering and other CAs.
 package production

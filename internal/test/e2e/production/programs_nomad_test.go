@@ -69,9 +69,13 @@ job "%[1]s" {
 }
 `
 
-func testNomad(h *programHost) {
-	config := h.write("nomad.hcl", fmt.Sprintf(nomadAgent, h.dir+"/data", clientAddr)+h.settings("nomad.hcl"))
-	nomad := h.start("nomad", "nomad", "agent", "-config="+config)
+// nomadConfig returns the flag for Nomad's configuration, which includes the documented settings.
+func nomadConfig(h *programHost) string {
+	return "-config=" + h.write("nomad.hcl", fmt.Sprintf(nomadAgent, h.dir+"/data", clientAddr)+h.settings("nomad.hcl"))
+}
+
+// setUpNomad waits for Nomad and sets up workload identity. It returns a function that runs a command of Nomad's CLI.
+func setUpNomad(h *programHost, nomad proccluster.Daemon) func(args ...string) {
 	run := func(args ...string) {
 		h.Helper()
 		command := h.command("nomad", args...)
@@ -80,18 +84,6 @@ func testNomad(h *programHost) {
 		_, err := command.Run()
 		proccluster.Must(h, err)
 	}
-	greet := func(job string, port int, greeting string) {
-		h.Helper()
-		h.eventually("the key is written", func() error { return h.agent.Put(job+"/greeting", greeting) })
-		h.await(nomad, "the template has the key's value", func() error { return hasBody(h.api(port), "/greeting", greeting) })
-	}
-	runJob := func(job string, port int) {
-		h.Helper()
-		run("job", "run", "-detach", h.write(job+".nomad.hcl", fmt.Sprintf(nomadJob, job, port)))
-		greet(job, port, "first")
-		h.awaitPassing(job, "job", `_nomad-task-\S+`)
-	}
-
 	h.awaitPassing("nomad", "rpc", `_nomad-server-\S+`)
 	h.awaitPassing("nomad-client", "http", `_nomad-client-\S+`)
 	// Nomad's checks pass before it has a leader, which creates the key that signs workload identities.
@@ -106,6 +98,24 @@ func testNomad(h *programHost) {
 		return nil
 	})
 	run(strings.Fields(h.fromPage(programsPage, `(?m)^nomad (setup consul .*)$`))...)
+	return run
+}
+
+func testNomad(h *programHost) {
+	nomad := h.start("nomad", "nomad", "agent", nomadConfig(h))
+	run := setUpNomad(h, nomad)
+	greet := func(job string, port int, greeting string) {
+		h.Helper()
+		h.eventually("the key is written", func() error { return h.agent.Put(job+"/greeting", greeting) })
+		h.await(nomad, "the template has the key's value", func() error { return hasBody(h.api(port), "/greeting", greeting) })
+	}
+	runJob := func(job string, port int) {
+		h.Helper()
+		run("job", "run", "-detach", h.write(job+".nomad.hcl", fmt.Sprintf(nomadJob, job, port)))
+		greet(job, port, "first")
+		h.awaitPassing(job, "job", `_nomad-task-\S+`)
+	}
+
 	runJob("early", 7001)
 	greet("early", 7001, "second")
 	var tokens []struct{ AccessorID string }
