@@ -82,6 +82,7 @@ type settings struct {
 	ServerMode, ACLsEnabled, PeeringEnabled bool
 	Datacenter, PrimaryDatacenter, BindAddr string
 	ACLDefaultPolicy, ACLAgentRecoveryToken string
+	DefaultIntentionPolicy                  string
 	GRPCPort, GRPCTLSPort                   int
 	PidFile, LogFilePath                    string
 	RequestLimitsMode                       string

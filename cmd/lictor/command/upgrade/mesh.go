@@ -3,6 +3,7 @@ package upgrade
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"lictor/internal/mesh/configentry"
@@ -22,6 +23,30 @@ func entries(subject, kind string, matches func(configentry.Form) bool) predicat
 		}
 		return found(subject, names), err
 	}
+}
+
+// setsKey matches an entry that has a value for one of the keys, at any depth.
+func setsKey(keys ...string) func(configentry.Form) bool {
+	var matches func(value any) bool
+	matches = func(value any) bool {
+		switch v := value.(type) {
+		case []any:
+			return slices.ContainsFunc(v, matches)
+		case map[string]any:
+			for key, item := range v {
+				if (slices.Contains(keys, key) && item != nil && item != "") || matches(item) {
+					return true
+				}
+			}
+		}
+		return false
+	}
+	return func(entry configentry.Form) bool { return matches(map[string]any(entry)) }
+}
+
+func deniesByDefaultWithoutACLs(k *cluster) ([]string, error) {
+	s := k.settings
+	return foundIf(!s.ACLsEnabled && s.ACLDefaultPolicy == "deny" && s.DefaultIntentionPolicy == "", "acl.default_policy is deny without ACLs"), nil
 }
 
 // isRefusedByAPI reports whether this release would refuse to write the entry.

@@ -93,6 +93,10 @@ func policy(rules string) fixture {
 	return route("/v1/acl/policies", `[{"ID":"1"}]`).with("/v1/acl/policy/1", `{"Name":"app","Rules":`+string(text)+`}`)
 }
 
+func entry(kind, fields string) fixture {
+	return route("/v1/config/"+kind, `[{"Name":"web",`+fields+`}]`)
+}
+
 func quotaWith(fields string) fixture {
 	return route("/v1/operator/quota", `[{"Name":"team",`+fields+`}]`)
 }
@@ -214,6 +218,17 @@ func noteCases() []noteCase {
 		{"consul-secondaries", "r.dc2", remote("1.16.0:12345678"), remote("1.21.4:835bec73")},
 		{"agent-file-links", "/run/pid", setting(`"PidFile":"/run/pid"`), none},
 		{"agent-file-links", "/var/log/l", setting(`"LogFilePath":"/var/log/l"`), none},
+
+		{"denied-paths", "web", entry("service-intentions", `"Sources":[{"Permissions":[{"HTTP":{"PathPrefix":"/admin"}}]}]`),
+			entry("service-intentions", `"Sources":[{"Permissions":[{"HTTP":{"Methods":["GET"]}}]}]`)},
+		{"mesh-default-deny", "without ACLs", setting(`"ACLsEnabled":false`).withService(isSidecar), sidecars},
+		{"mesh-default-deny", "web", setting(`"ACLsEnabled":false`).withService(isSidecar),
+			setting(`"ACLsEnabled":false,"DefaultIntentionPolicy":"deny"`).withService(isSidecar)},
+		{"jwks-ca-provider jwks-timeout upstream-tls13", "web",
+			entry("jwt-provider", `"JSONWebKeySet":{"Remote":{"JWKSCluster":{"TLSCertificates":{"CaCertificateProviderInstance":{}}}}}`),
+			entry("jwt-provider", `"JSONWebKeySet":{"Local":{"Filename":"keys"}}`)},
+		{"upstream-tls13", "web", entry("terminating-gateway", `"Services":[{"CAFile":"ca.pem"}]`), entry("terminating-gateway", `"Services":[{"CAFile":""}]`)},
+		{"gateway-failover", "web", entry("service-resolver", `"Failover":{"*":{}}`), entry("service-resolver", `"Failover":null`)},
 
 		{"policy-syntax", "app", policy(`{"key": {"a": {"policy": "read"}} "operator": "read"}`), policy(`{"key": {"a": {"policy": "read"}}, "operator": "read"}`)},
 	}
