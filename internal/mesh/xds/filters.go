@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"cmp"
 	"crypto/rand"
 	"slices"
 	"strings"
@@ -32,20 +33,26 @@ func parseFilterVersion(text string) (v filterVersion) {
 }
 
 // A filter is the state of one desired filter.
+//
+// Envoy remembers a filter that it has rejected: it would acknowledge the same one again without applying it, and reject new listeners.
+// So a filter travels alone, one version at a time, and each rejection is followed by a substitute.
 type filter struct {
 	version   filterVersion
-	applied   string // the epoch of the version that the proxy has accepted last
 	fallbacks func() []*corev3.TypedExtensionConfig
-	tried     int // fallbacks that were sent for this version
+
+	accepted          *discoveryv3.Resource // what the proxy has, unless that is unknown or a fallback
+	rejected          string                // the last version that it rejected, other than a fallback
+	needsSubstitute   bool
+	sentFallback      bool // in the last response
+	rejectedFallbacks int  // of this version
 }
 
 // A filterState sends the filters that enforce intentions. See "Intentions by ECDS" in DESIGN.md.
 type filterState struct {
 	*subscription
-	epochs       map[string]epoch   // by guard
-	filters      map[string]*filter // by name
-	reported     map[string]string  // the versions with which the proxy resumed, until the next update
-	needFallback []string           // rejected filters whose old version may admit a revoked caller
+	epochs   map[string]epoch   // by guard
+	filters  map[string]*filter // by name
+	reported map[string]string  // the versions with which the proxy resumed, until the next update
 }
 
 // resume records the versions in the proxy's first request for filters, and reports whether there are any. The caller must then call
@@ -103,67 +110,81 @@ func (s *filterState) epochOf(g *resources.Guard, grants string) string {
 func newEpoch() string { return rand.Text()[:12] }
 
 func (s *filterState) nextFilter(name string, version filterVersion) *filter {
-	f := s.filters[name]
-	if f == nil {
-		f = new(filter)
-	}
+	f := cmp.Or(s.filters[name], new(filter))
 	if f.version != version {
-		f.version, f.tried = version, 0
+		f.version, f.rejectedFallbacks = version, 0
 	}
-	if reported, ok := s.reported[name]; ok {
-		f.applied = parseFilterVersion(reported).epoch
+	if reported := s.reported[name]; reported != "" { // the last stream may have ended just after a rejection
+		f.needsSubstitute = parseFilterVersion(reported).epoch != version.epoch
 	}
 	return f
 }
 
-// acknowledge is subscription.acknowledge. A rejected filter needs a fallback, unless the proxy has one of the same epoch, which admits
-// nobody whom the rejected one denies.
+// acknowledge is subscription.acknowledge.
 func (s *filterState) acknowledge(req *request) (rejected bool) {
 	answered := s.answeredBy(req).GetResources()
 	rejected = s.subscription.acknowledge(req)
-	if rejected && len(answered) > 1 {
-		s.retry() // at once and one by one, to find the cause
-		return true
+	if len(answered) == 0 || s.filters[answered[0].Name] == nil {
+		return rejected
 	}
-	for _, r := range answered {
-		switch f, v := s.filters[r.Name], parseFilterVersion(r.Version); {
-		case f == nil:
-		case !rejected:
-			f.applied = v.epoch
-		case v.grants == f.version.grants && v.epoch == f.version.epoch && f.applied != v.epoch:
-			s.needFallback = append(s.needFallback, r.Name)
-		}
+	r := answered[0]
+	f := s.filters[r.Name]
+	switch f.needsSubstitute = rejected; {
+	case f.sentFallback && rejected:
+		f.rejectedFallbacks++
+	case f.sentFallback:
+	case !rejected:
+		f.accepted = r
+	case r == f.accepted:
+		f.accepted = nil
+	default:
+		f.rejected = r.Version
+	}
+	if desired := s.desired[r.Name]; desired.Version == f.rejected && f.accepted.GetVersion() != f.rejected {
+		s.held[r.Name], s.rejected[r.Name] = desired.Version, true // it waits for its retry
 	}
 	return rejected
 }
 
-// responses returns the fallbacks and the filters that are due. A rejected filter is still retried after its fallback.
+// responses returns the substitutes and the filters that are due.
 func (s *filterState) responses() (all []*response) {
-	for _, name := range s.needFallback { // the NACK has made room among the responses in flight
-		if r := s.nextFallback(name); r != nil {
+	var due []string
+	for name, r := range s.desired {
+		if s.names[name] && (s.filters[name].needsSubstitute || s.isDue(r)) && !s.awaitsAck(name) {
+			due = append(due, name)
+		}
+	}
+	slices.Sort(due)
+	for _, name := range due[:min(len(due), maxInFlight-len(s.inFlight))] {
+		f := s.filters[name]
+		var r *discoveryv3.Resource
+		if f.sentFallback = false; f.needsSubstitute {
+			r, f.needsSubstitute = f.substitute(), false
+		}
+		if r == nil && s.isDue(s.desired[name]) {
+			r = s.desired[name]
+		}
+		if r != nil {
 			all = s.appendResponse(all, []*discoveryv3.Resource{r}, nil)
 		}
 	}
-	s.needFallback = nil
-	return append(all, s.respond(nil, nil)...)
+	return all
 }
 
-// nextFallback returns nil if all were tried.
-func (s *filterState) nextFallback(name string) *discoveryv3.Resource {
-	f := s.filters[name]
-	if f == nil {
-		return nil
+// substitute returns the accepted version if it is of the same epoch, and so admits nobody whom the desired one denies. Otherwise it
+// returns a fallback, or nil if the proxy has rejected all.
+func (f *filter) substitute() *discoveryv3.Resource {
+	if f.accepted != nil && parseFilterVersion(f.accepted.Version).epoch == f.version.epoch {
+		return f.accepted
 	}
-	fallbacks := f.fallbacks()
-	if f.tried >= len(fallbacks) {
-		return nil
+	for fallbacks := f.fallbacks(); f.rejectedFallbacks < len(fallbacks); f.rejectedFallbacks++ {
+		config := fallbacks[f.rejectedFallbacks]
+		encoded, err := encode([]*corev3.TypedExtensionConfig{config}, (*corev3.TypedExtensionConfig).GetName)
+		if r := encoded[config.Name]; err == nil && r.Version != parseFilterVersion(f.rejected).content {
+			r.Version = filterVersion{"fallback", f.version.grants, f.version.epoch}.String()
+			f.accepted, f.sentFallback = nil, true
+			return r
+		}
 	}
-	f.tried++
-	encoded, err := encode(fallbacks[f.tried-1:f.tried], (*corev3.TypedExtensionConfig).GetName)
-	if err != nil {
-		return nil
-	}
-	r := encoded[name]
-	r.Version = filterVersion{r.Version, f.version.grants, f.version.epoch}.String()
-	return r
+	return nil
 }

@@ -36,6 +36,7 @@ type guardedProxy struct {
 	rejects    string
 
 	versions map[string]map[string]string // by type and name
+	last     map[string]string            // like Envoy, it ignores a filter that equals the last one, even if it rejected that
 	rules    string                       // the encoded RBAC filter
 	listener string                       // encoded
 	drains   int
@@ -44,7 +45,7 @@ type guardedProxy struct {
 
 func newGuardedProxy(t *testing.T, intentions ...string) *guardedProxy {
 	p := &guardedProxy{t: t, now: time.Unix(1, 0), rejects: "/rejected", versions: map[string]map[string]string{listenerType: {}, filterType: {}}}
-	p.intentions = strings.Join(intentions, ",")
+	p.intentions, p.last = strings.Join(intentions, ","), map[string]string{}
 	p.connect()
 	return p
 }
@@ -102,11 +103,13 @@ func (p *guardedProxy) apply(r *response) *request {
 	reply := &request{TypeUrl: r.TypeUrl, ResponseNonce: r.Nonce}
 	for _, x := range r.Resources {
 		switch body := string(x.Resource.Value); {
+		case r.TypeUrl == filterType && body == p.last[x.Name]:
 		case r.TypeUrl == filterType && strings.Contains(body, p.rejects):
+			p.last[x.Name] = body
 			reply.ErrorDetail = status.New(codes.Internal, "no").Proto()
 			return reply
 		case x.Name == rbacFilter:
-			p.rules = body
+			p.rules, p.last[x.Name] = body, body
 		case r.TypeUrl == listenerType:
 			if p.listener != "" && p.listener != body {
 				p.drains++
@@ -209,4 +212,23 @@ func TestRejectedFilterFailsClosed(t *testing.T) {
 	p.rejects = "spiffe" // such as a low limit on regular expressions
 	p.set(allowWeb)
 	p.expect("", true)
+}
+
+func TestAllowArrivesBesideRejectedRule(t *testing.T) {
+	p := newGuardedProxy(t, allowWeb)
+	p.set(badRule)
+	p.set(badRule, allowDB) // before the first update is answered
+	p.expect("db", true)
+	p.set(badRule, allowDB, allowWeb)
+	p.expect("db web", false)
+}
+
+func TestStreamBreaksAfterRejection(t *testing.T) {
+	p := newGuardedProxy(t, allowWeb)
+	p.set(allowDB, badRule)
+	for _, r := range p.delta.responses(p.now) {
+		p.apply(r)
+	}
+	p.connect()
+	p.expect("db", true)
 }
