@@ -11,7 +11,7 @@ import (
 func TestUnreachableGatewaysStartFailover(t *testing.T) {
 	const (
 		resolver = `{"Kind":"service-resolver","Name":"db","Failover":{"*":{"Datacenters":["dc2","dc3"]}}}`
-		ejectAll = "outlier_detection:{max_ejection_percent:100,enforcing_consecutive_5xx:0,enforcing_success_rate:0," +
+		ejectAll = "outlier_detection:{interval:2s,base_ejection_time:4s,max_ejection_percent:100,enforcing_consecutive_5xx:0,enforcing_success_rate:0," +
 			"split_external_local_origin_errors:true,max_ejection_time:30s}"
 		unchanged = "outlier_detection:{}"
 	)

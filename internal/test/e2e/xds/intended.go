@@ -16,6 +16,7 @@ import (
 var intendedValues = []struct{ path, consul, lictor string }{
 	{"common_lb_config", `null`, `{"healthy_panic_threshold":{"value":1}}`},
 	{"outlier_detection", `{}`, `{"split_external_local_origin_errors":true,"max_ejection_percent":100,"max_ejection_time":"30s",
+		"interval":"2s","base_ejection_time":"4s",
 		"enforcing_consecutive_5xx":0,"enforcing_success_rate":0}`},
 	{"tls_params", `null`, `{"tls_maximum_protocol_version":"TLSv1_3"}`},
 	{"tls_params.tls_maximum_protocol_version", `null`, `"TLSv1_3"`},
