@@ -34,8 +34,8 @@ func meshNotesOf080() []note {
 			"Behind mesh and terminating gateways, make sure that the healthy instances can take all the load. " +
 				"Critical ones got a share once half had failed. The same applies to an `envoy_cluster_json` with EDS."},
 		{"gateway-failover", before, entries("service-resolver with failover", configentry.ServiceResolver, setsKey("Failover")),
-			"A failover target behind mesh gateways is now ejected for failed connections and timeouts, and no longer for status 5xx. " +
-				"Set `PassiveHealthCheck` to choose other rules."},
+			"A failover target behind mesh gateways is now ejected for 4 to 30 s after five failed connections, even if the next target is down, " +
+				"and no longer for status 5xx. Set `PassiveHealthCheck` to choose other rules."},
 		{"gateway-mode", before, nil,
 			"With ingress or API gateways, check services whose mesh gateway mode differs from that of `proxy-defaults`. " +
 				"Their own mode now applies, and the names of their clusters, also in metrics, lose the hash prefix."},
@@ -50,6 +50,9 @@ func meshNotesOf080() []note {
 		{"envoy-discovery", after, nil,
 			"Tools that read Envoy's configuration must look for routes, and from Envoy 1.36 for certificates and intentions, outside the listeners. " +
 				"Open connections now outlive a renewal and a removed CA root."},
+		{"envoy-certificate-metrics", after, nil,
+			"On terminating gateways with Envoy 1.36 or later, update alerts on the gauge `ssl.certificate.NAME.expiration_unix_time_seconds`. " +
+				"Each linked service now has its own, with `/SERVICE` after the name."},
 		{"envoy-rejected-intentions", after, nil,
 			"Alert on updates that Envoy rejects. If one may revoke access, sources that have `Permissions` or need a JWT are now denied until you fix it."},
 		{"envoy-alert", after, nil,

@@ -32,8 +32,8 @@ func TestRenewalAndRotationChangeOnlySecrets(t *testing.T) {
 		}
 		text := renderSet(t, after)
 		for _, pattern := range []string{
-			"secret{name:mesh/leaf,...renewed...key", `secret{name:mesh/roots,...root\nnext\n`,
-			"listener{...tls_certificate_sds_secret_configs:[{name:mesh/leaf,...{name:mesh/roots,...require_client_certificate:true",
+			"secret{name:unnamed_cert_e3b0c442,...renewed...key", `secret{name:unnamed_ca_cert_e3b0c442,...root\nnext\n`,
+			"listener{...tls_certificate_sds_secret_configs:[{name:unnamed_cert_e3b0c442,...{name:unnamed_ca_cert...require_client_certificate:true",
 		} {
 			if !hasLine(text, pattern) {
 				t.Errorf("missing %s in\n%s", pattern, text)
@@ -44,7 +44,7 @@ func TestRenewalAndRotationChangeOnlySecrets(t *testing.T) {
 
 func TestUpstreamIdentityIsCheckedWithSecrets(t *testing.T) {
 	text := renderSet(t, generateFor(t, sidecarSnapshot(t, dbUpstream), sinceMeshSecrets))
-	if !hasLine(text, "cluster{name:db...default_validation_context:{match_typed_subject_alt_names:...svc/db}...{name:mesh/roots,") {
+	if !hasLine(text, "cluster{name:db...default_validation_context:{match_typed_subject_alt_names:...svc/db}...{name:unnamed_ca_cert_e3b0c442,") {
 		t.Errorf("the identity of db is not checked in\n%s", text)
 	}
 }
@@ -62,8 +62,8 @@ func TestEachLinkedServiceHasItsOwnSecret(t *testing.T) {
 	runGatewayCases(t, catalog.TerminatingGateway, map[string]gatewayCase{"two": {
 		envoy: sinceMeshSecrets, spec: `"Services":[{"Name":"db"},{"Name":"legacy"}]`,
 		want: []string{
-			"secret{name:mesh/leaf/db,...leaf-db", "secret{name:mesh/leaf/legacy,...leaf-legacy",
-			"server_names:[db...{name:mesh/leaf/db,...server_names:[legacy...{name:mesh/leaf/legacy,",
+			"secret{name:unnamed_cert_e3b0c442/db,...leaf-db", "secret{name:unnamed_cert_e3b0c442/legacy,...leaf-legacy",
+			"server_names:[db...{name:unnamed_cert_e3b0c442/db,...server_names:[legacy...{name:unnamed_cert_e3b0c442/legacy,",
 		},
 		absent: []string{"listener{...leaf-"},
 	}})

@@ -61,13 +61,12 @@ func TestMetricNamesStay(t *testing.T) {
 	})
 }
 
-// nameWithSDS has the one exception: Envoy names the gauge of a certificate's expiry after its secret.
+// nameWithSDS has the one exception: a terminating gateway had one gauge for the expiry of all its leaf certificates.
 func nameWithSDS(name string) string {
-	leaf := ".mesh/leaf."
 	if strings.HasPrefix(name, "Envoy terminating:") {
-		leaf = ".mesh/leaf/api."
+		return strings.Replace(name, ".unnamed_cert_e3b0c442.", ".unnamed_cert_e3b0c442/api.", 1)
 	}
-	return strings.NewReplacer(".unnamed_cert_e3b0c442.", leaf, ".unnamed_ca_cert_e3b0c442.", ".mesh/roots.").Replace(name)
+	return name
 }
 
 func isRBACResult(name string) bool {
