@@ -14,6 +14,7 @@ import (
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"lictor/internal/mesh/xds/resources"
 )
@@ -217,5 +218,19 @@ func TestLimits(t *testing.T) {
 	x.expect(x.ack(x.routes), "RouteConfiguration +r")
 	if err := x.subscribe(routeType, strings.Repeat("x", maxSubscribedBytes)); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("oversized subscription: %v", err)
+	}
+}
+
+// Envoy would fetch the keys through the old cluster, and cache them.
+func TestListenerWaitsForMovedKeyServer(t *testing.T) {
+	x := connected(t)
+	set := routedTo("a")
+	set.Clusters = append(set.Clusters, &clusterv3.Cluster{Name: "jwks_cluster_idp"})
+	for _, server := range []string{"old", "new"} {
+		set.Clusters[1].AltStatName = server
+		set.Listeners[0].StatPrefix, set.Listeners[0].UseOriginalDst = "jwks_cluster_idp", wrapperspb.Bool(server == "new")
+		x.expect(x.setAll(set), "Cluster +jwks_cluster_idp")
+		x.expect(x.ack(x.clusters), "Listener +l")
+		x.expect(x.ack(x.listeners), "")
 	}
 }

@@ -146,11 +146,16 @@ func (s *filterState) acknowledge(req *request) (rejected bool) {
 	return rejected
 }
 
-// responses returns the substitutes and the filters that are due.
-func (s *filterState) responses() (all []*response) {
+// responses returns the substitutes and the filters that are due, and reports whether none of those waits.
+func (s *filterState) responses(waits func(*discoveryv3.Resource) bool) (all []*response, complete bool) {
 	var due []string
+	complete = true
 	for name, r := range s.desired {
-		if s.names[name] && (s.filters[name].needsSubstitute || s.isDue(r)) && !s.awaitsAck(name) {
+		switch needsSubstitute := s.filters[name].needsSubstitute; {
+		case !s.names[name] || (!needsSubstitute && !s.isDue(r)) || s.awaitsAck(name):
+		case !needsSubstitute && waits(r):
+			complete = false
+		default:
 			due = append(due, name)
 		}
 	}
@@ -168,7 +173,7 @@ func (s *filterState) responses() (all []*response) {
 			all = s.appendResponse(all, []*discoveryv3.Resource{r}, nil)
 		}
 	}
-	return all
+	return all, complete
 }
 
 // substitute returns the accepted version if it is of the same epoch, and so admits nobody whom the desired one denies. Otherwise it

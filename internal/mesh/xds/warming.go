@@ -6,6 +6,8 @@ import (
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"lictor/internal/mesh/xds/authz"
 )
 
 // A resource that names a new cluster waits until the proxy can use that cluster. The wait has a limit, because a cluster in an
@@ -17,10 +19,21 @@ const (
 	maxWait = 2 * time.Second
 )
 
-// A warmingCluster is new or changed, and the proxy may not use it yet. The proxy keeps using the old version of a changed one.
+// A warmingCluster is new or changed, and the proxy may not use it yet.
 type warmingCluster struct {
-	since time.Time // zero until the next call of responses
-	isNew bool
+	since   time.Time // zero until the next call of responses
+	awaited bool      // by the resources that name it
+}
+
+// markAwaited finds the clusters for which resources must wait. The proxy keeps using the old version of a changed cluster meanwhile.
+// That is harmless, except that it would fetch and cache JWT keys from the old server.
+func (d *deltaState) markAwaited(clusters map[string]*discoveryv3.Resource) {
+	for name, r := range clusters {
+		old := d.clusters.desired[name]
+		if (old == nil && !d.clusters.has(name)) || (authz.IsJWKSCluster(name) && old.GetVersion() != r.Version) {
+			d.warming[name] = &warmingCluster{awaited: true}
+		}
+	}
 }
 
 // trackWarming drops the clusters that need no more waiting.
@@ -52,11 +65,11 @@ func (d *deltaState) isWarm(name string) bool {
 	return sent && (!d.clusters.awaitsAck(name) || !d.endpoints.awaitsAck(name))
 }
 
-// awaitsCluster reports whether r names a new cluster that has been warming for less than limit. It searches the encoding, which also
+// awaitsCluster reports whether r names an awaited cluster that has been warming for less than limit. It searches the encoding, which also
 // covers nested and custom filters. An equal string with another meaning only causes a needless wait.
 func (d *deltaState) awaitsCluster(r *discoveryv3.Resource, now time.Time, limit time.Duration) bool {
 	for name, w := range d.warming {
-		if end := w.since.Add(limit); w.isNew && now.Before(end) && bytes.Contains(r.Resource.Value, protowire.AppendString(nil, name)) {
+		if end := w.since.Add(limit); w.awaited && now.Before(end) && bytes.Contains(r.Resource.Value, protowire.AppendString(nil, name)) {
 			d.wakeBy(end)
 			return true
 		}
@@ -68,7 +81,7 @@ func (d *deltaState) awaitsCluster(r *discoveryv3.Resource, now time.Time, limit
 func (d *deltaState) clusterResponses(now time.Time) []*response {
 	all := d.clusters.respond(nil, func(r *discoveryv3.Resource) bool {
 		w := d.warming[r.Name]
-		return (w == nil || !w.isNew) && d.awaitsCluster(r, now, maxWait)
+		return (w == nil || !w.awaited) && d.awaitsCluster(r, now, maxWait)
 	})
 	for _, r := range all {
 		for _, c := range r.Resources {
