@@ -63,8 +63,8 @@ func TestEachLinkedServiceHasItsOwnFilters(t *testing.T) {
 			envoy: sinceHTTPGuards, spec: spec,
 			entries: []string{`{"Kind":"service-intentions","Name":"legacy","Sources":[{"Name":"web","Permissions":[
 				{"Action":"allow","HTTP":{"PathPrefix":"/public/"}}]}]}`},
-			want:   []string{"filter{name:envoy.filters.http.rbac.normalized/legacy,.../public/", "normalize_path:true"},
-			absent: []string{"envoy.filters.http.rbac/legacy"},
+			want:   []string{"filter{name:envoy.filters.http.rbac.normalized/legacy,.../public/", "normalize_path:true", "filter{name:envoy.filters.http.rbac/legacy,"},
+			absent: []string{"filter{name:envoy.filters.http.rbac/legacy,...svc/web", "listener{...envoy.filters.http.rbac/legacy"},
 		},
 	})
 }

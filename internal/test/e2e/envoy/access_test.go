@@ -23,6 +23,26 @@ func TestIntentionReachesOpenConnections(t *testing.T) {
 	})
 }
 
+// A terminating gateway replaces the filter chain when the last rule for paths goes.
+func TestDenyReplacesPathRuleOnOpenConnections(t *testing.T) {
+	forEach(t, destinations(), func(t *testing.T, d destination) {
+		s := startScene(t, options{}, d)
+		direct := s.native("other", s.services)
+		s.write("service-intentions", "api", object{"Sources": append(allowed(),
+			object{"Name": "other", "Permissions": []object{{"Action": "allow", "HTTP": object{"PathPrefix": "/"}}}})})
+		awaitAllowed(t, direct, httpRequests())
+		open := connectAll(t, direct, httpRequests())
+		s.allow()
+		awaitDenied(t, direct, httpRequests())
+		if !s.filtersAreDiscovered() {
+			open[0].exchange() // may follow the old intentions
+		}
+		if open[0].exchange() == nil {
+			t.Fatal("the open connection still serves the denied caller")
+		}
+	})
+}
+
 // expectNext checks the result of the next requests. Before Envoy 1.40, one more on each connection may follow the old intentions.
 func (s scene) expectNext(open []*connection, want error) {
 	s.t.Helper()
