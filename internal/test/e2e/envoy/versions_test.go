@@ -4,6 +4,8 @@ package envoy
 
 import (
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -34,8 +36,13 @@ func TestUpgradeAndRollback(t *testing.T) {
 	})
 }
 
+// replaceAgent kills the agent. It first waits for the saved check statuses, without which the instances would start as critical.
 func (m *mesh) replaceAgent(binary string) {
 	m.t.Helper()
+	eventually(m.t, "the agent has saved that its checks pass", proccluster.True(func() bool {
+		saved, err := os.ReadFile(filepath.Join(m.WorkDir, "data", "check-status.json"))
+		return err == nil && strings.Contains(string(saved), `"passing"`) && !strings.Contains(string(saved), `"critical"`)
+	}))
 	must(m.t, m.RestartWith(binary))
 	must(m.t, m.WaitReady())
 }
@@ -79,7 +86,7 @@ func (s scene) usedMetrics() map[string]uint64 {
 	awaitAllowed(s.t, s.web.dial, allProtocols()...)
 	awaitDenied(s.t, s.native("other", s.services), allProtocols()...)
 	// Envoy creates these when a status or failure first occurs, which depends on how soon the instances were healthy.
-	occasional := regexp.MustCompile(`\.upstream_rq_(5\d\d|5xx)$|\.(internal|external)\.upstream_rq_`)
+	occasional := regexp.MustCompile(`\.upstream_rq_(5\d\d|5xx)$|\.(internal|external)\.upstream_rq_|\.grpc\..*\.(14|failure)$`)
 	all := map[string]uint64{}
 	for _, e := range s.proxies {
 		stats, err := e.Stats(`^(listener|cluster|http|tcp)\.|rbac\.`)
