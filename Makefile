@@ -120,7 +120,7 @@ check-go:
 check-scripts:
 	.ci/lint-scripts
 check-size: build
-	@test $$(wc -c <$(BIN)) -le $$((54 << 20)) || { echo "$(BIN) has $$(wc -c <$(BIN)) bytes, more than 54 MiB"; exit 1; }
+	@test $$(wc -c <$(BIN)) -le $$((55 << 20)) || { echo "$(BIN) has $$(wc -c <$(BIN)) bytes, more than 55 MiB"; exit 1; }
 check-generated:
 	.ci/generated
 check-discover:

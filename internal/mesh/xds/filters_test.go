@@ -58,7 +58,7 @@ func (p *guardedProxy) generate() {
 	if err := json.Unmarshal([]byte("["+p.intentions+"]"), &snap.Intentions); err != nil {
 		p.t.Fatal(err)
 	}
-	set, err := new(resources.Proxy).Generate(snap, 40)
+	set, err := new(resources.Proxy).Generate(snap, 40, nil)
 	if err == nil {
 		err = p.delta.setAll(set)
 	}

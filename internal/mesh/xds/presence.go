@@ -5,14 +5,26 @@ import (
 	"sync"
 
 	"lictor/internal/foundation/telemetry"
+	"lictor/internal/mesh/xds/resources"
 )
 
-// presence reports the proxies of this agent that had a configured stream and now have none. It never learns of a built-in proxy.
+// presence reports the proxies of this agent that had a configured stream and now have none, and those that are closed.
+// It never learns of a built-in proxy.
 type presence struct {
 	isRegistered func(id string) bool
 
-	mu      sync.Mutex
-	streams map[string]int // by service ID; an entry of 0 stays until the proxy is deregistered
+	mu       sync.Mutex
+	streams  map[string]int // by service ID; an entry of 0 stays until the proxy is deregistered
+	closures map[*stream][]resources.Closure
+}
+
+// setClosures records the traffic that a connected proxy denies because of its extensions.
+func (p *presence) setClosures(s *stream, closures []resources.Closure) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closures[s] = closures; len(closures) == 0 {
+		delete(p.closures, s)
+	}
 }
 
 func (p *presence) add(id string, streams int) {
@@ -31,6 +43,15 @@ func (p *presence) collect(emit telemetry.Emit) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.removeDeregistered()
+	closed := map[[3]telemetry.Label]bool{} // a proxy has two streams during a hot restart
+	for s, closures := range p.closures {
+		for _, c := range closures {
+			closed[[3]telemetry.Label{{Name: "proxy", Value: s.proxyID}, {Name: "direction", Value: c.Direction}, {Name: "extension", Value: c.Extension}}] = true
+		}
+	}
+	for labels := range closed {
+		emit("xds.server.proxyClosed", 1, labels[:]...)
+	}
 	for id, streams := range p.streams {
 		if streams == 0 {
 			emit("xds.server.proxyDisconnected", 1, telemetry.Label{Name: "proxy", Value: id})

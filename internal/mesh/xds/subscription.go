@@ -75,8 +75,11 @@ func (s *subscription) subscribe(req *request) error {
 	return nil
 }
 
-// answeredBy returns the response in flight that a request accepts or rejects, or nil.
+// answeredBy returns the response in flight that a request accepts or rejects, or nil. s may be nil.
 func (s *subscription) answeredBy(req *request) *response {
+	if s == nil {
+		return nil
+	}
 	for _, r := range s.inFlight {
 		if r.Nonce == req.GetResponseNonce() {
 			return r

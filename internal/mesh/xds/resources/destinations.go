@@ -38,11 +38,13 @@ func (g *generator) destinationSNIs(service string, addresses []string) (names [
 
 func (g *generator) addDestinationClusters() {
 	for _, d := range g.snap.Destinations {
+		before := g.set
 		for _, name := range g.destinationSNIs(d.Name, d.Defaults.Destination.Addresses) {
 			c := g.serviceCluster(name, defaultConnectTimeout, upstreamConfig{Protocol: d.Defaults.Protocol})
 			c.TransportSocket = g.upstreamTLS(c.Name, g.spiffeIDs(g.snap.Datacenter, d.Name))
 			g.addTargetCluster(c, proxystate.Target{Instances: d.Gateways}, false)
 		}
+		g.offerOutbound(before, d.Name)
 	}
 }
 

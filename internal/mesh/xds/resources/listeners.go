@@ -91,5 +91,5 @@ func denyAll() *listenerv3.Filter {
 // cluster that does not exist: a server that speaks first is never dialed.
 func (g *generator) closeListener(l *listenerv3.Listener) {
 	l.FilterChains = []*listenerv3.FilterChain{filterChain(nil, denyAll(), g.tcpProxy("unsupported_config", "unsupported_config"))}
-	l.DefaultFilterChain, l.FilterChainMatcher = nil, nil
+	l.DefaultFilterChain, l.FilterChainMatcher, g.closed = nil, nil, append(g.closed, l)
 }

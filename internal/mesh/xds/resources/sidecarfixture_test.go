@@ -109,5 +109,5 @@ func hasLine(text, pattern string) bool {
 
 // Generate returns a proxy's first configuration.
 func Generate(snap *proxystate.Snapshot, envoy Series) (Set, error) {
-	return new(Proxy).Generate(snap, envoy)
+	return new(Proxy).Generate(snap, envoy, nil)
 }

@@ -1,0 +1,111 @@
+package xds
+
+import (
+	"maps"
+
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/protobuf/proto"
+
+	"lictor/internal/mesh/xds/resources"
+)
+
+// A trial sends variants of one resource to learn which extensions the proxy accepts, and changes no other resource meanwhile. A
+// resource can also be rejected for a cause such as a port in use, which must not close other listeners.
+type trial struct {
+	candidates        []resources.Rejections // the first is being tried; the first that the proxy accepts takes effect
+	original, variant *discoveryv3.Resource  // original may be nil
+}
+
+// answered continues the trial of a response's resource, or starts one if the proxy has rejected an extended resource.
+func (s *stream) answered(r *response, req *request) error {
+	sub, rejected := s.delta.subscriptionOf(r.TypeUrl), req.GetErrorDetail() != nil
+	for _, resource := range r.Resources {
+		key := resources.Key{TypeURL: r.TypeUrl, Name: resource.Name}
+		switch t := s.trials[key]; {
+		case t != nil && resource == t.variant && !rejected:
+			return s.adopt(t.candidates[0])
+		case t != nil && resource == t.variant:
+			t.candidates = t.candidates[1:]
+			return s.try(key, t)
+		case t != nil || !rejected || len(s.extended[key]) == 0 || resource.Version != sub.desired[key.Name].GetVersion():
+		case len(r.Resources) > 1:
+			sub.retry() // at once and one by one, to find the resource
+		default:
+			cause := resources.Rejection{Resource: key, Message: nackMessage(req)}
+			return s.try(key, &trial{candidates: s.suspects(cause), original: resource})
+		}
+	}
+	return nil
+}
+
+// suspects returns the candidates that leave out ever more of a rejected resource's extensions.
+func (s *stream) suspects(cause resources.Rejection) (candidates []resources.Rejections) {
+	invalid := resources.Rejections{}
+	maps.Copy(invalid, s.rejections)
+	for _, id := range s.extended[cause.Resource] {
+		invalid[id] = cause
+		candidates = append(candidates, maps.Clone(invalid))
+	}
+	return candidates
+}
+
+// retryExtensions tries each rejected resource again with its extensions, in case the cause has gone.
+func (s *stream) retryExtensions() error {
+	for id, cause := range s.rejections {
+		key := cause.Resource
+		if _, stands := s.rejections[id]; !stands || s.trials[key] != nil { // an earlier iteration may have ended it
+			continue
+		}
+		rest := maps.Clone(s.rejections)
+		maps.DeleteFunc(rest, func(_ resources.ExtensionID, other resources.Rejection) bool { return other.Resource == key })
+		original := s.delta.subscriptionOf(key.TypeURL).desired[key.Name]
+		if err := s.try(key, &trial{candidates: []resources.Rejections{rest}, original: original}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// try makes the variant for the next candidate due. Without one, it restores the original, which is then retried as usual.
+func (s *stream) try(key resources.Key, t *trial) (err error) {
+	sub := s.delta.subscriptionOf(key.TypeURL)
+	for ; len(t.candidates) > 0; t.candidates = t.candidates[1:] {
+		if t.variant, err = s.variant(key, t.candidates[0]); err != nil {
+			return err
+		}
+		unchanged, blames := t.variant.GetVersion() == t.original.GetVersion(), len(t.candidates[0]) > len(s.rejections)
+		if t.variant == nil || (unchanged && !blames) {
+			return s.adopt(t.candidates[0])
+		}
+		if !unchanged {
+			s.trials[key], sub.desired[key.Name], sub.held[key.Name], sub.retrying[key.Name] = t, t.variant, "", true
+			delete(sub.rejected, key.Name)
+			return nil
+		}
+	}
+	delete(s.trials, key)
+	delete(sub.desired, key.Name)
+	if t.original != nil {
+		sub.desired[key.Name], sub.held[key.Name] = t.original, t.original.Version
+	}
+	return nil
+}
+
+// variant returns a resource as it is without some extensions, or nil if it does not exist then.
+func (s *stream) variant(key resources.Key, invalid resources.Rejections) (*discoveryv3.Resource, error) {
+	set, err := s.proxy.Generate(s.snapshot, s.envoy, invalid)
+	m := set.Find(key)
+	if err != nil || m == nil {
+		return nil, err
+	}
+	for _, g := range set.Guards {
+		g.SetEpoch(s.delta.filters.epochs[g.Name].id)
+	}
+	encoded, err := encode([]proto.Message{m}, func(proto.Message) string { return key.Name })
+	return encoded[key.Name], err
+}
+
+func (s *stream) adopt(invalid resources.Rejections) error {
+	s.rejections = invalid
+	return s.generate()
+}
