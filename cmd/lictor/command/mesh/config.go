@@ -158,6 +158,9 @@ func NewConfigWrite(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Config entry not updated: %s/%s", e.Kind, e.Name)
 		}
 		c.Printf("Config entry written: %s/%s\n", e.Kind, e.Name)
+		for _, warning := range proxycheck.Extensions(e) {
+			c.Warnf("Warning: %s\n", warning)
+		}
 		report := proxycheck.Entry(ctx, cl, e)
 		for _, finding := range report.Findings {
 			c.Warnf("Warning: %s\n", finding)
