@@ -26,6 +26,7 @@ import (
 	"lictor/internal/mesh/routebinding"
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/mesh/topology"
+	"lictor/internal/mesh/xds/extension"
 	"lictor/internal/quota/manager"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
@@ -98,7 +99,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DefaultDeny: s.Settings.DeniesIntentions(), AfterWrite: binder.EntryWritten,
 			ClusterVersion: func() int { return configEntryVersion(features) }, Logger: s.Log.With("module", "agent.server"),
 			StrictPermissions: s.Settings.ACL.StrictPermissions, HasConsulSecondary: s.remote.hasConsulSecondary,
-			Warnings: ratelimit.NewThrottle(time.Minute)},
+			Warnings: ratelimit.NewThrottle(time.Minute), CheckExtension: extension.Check},
 		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
 			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, RenewTime: s.Metrics.Sample("session.renew"),

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/inputlimit"
 	"lictor/internal/foundation/ratelimit"
@@ -38,6 +39,8 @@ type Service struct {
 	Logger *slog.Logger
 	// Warnings throttles repeated warnings. It must be set if Logger is.
 	Warnings *ratelimit.Throttle
+	// CheckExtension, if set, returns why proxies cannot apply an extension. Put only logs that.
+	CheckExtension func(catalog.EnvoyExtension) error
 	// AfterWrite, if set, runs after Put or Delete is applied and before it returns.
 	AfterWrite func(ctx context.Context, kind string)
 }
@@ -91,7 +94,7 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	if err != nil {
 		return false, err
 	}
-	if w := warnings(p.Entry.Name, c); len(w) > 0 && s.Logger != nil {
+	if w := append(s.extensionWarnings(c), warnings(p.Entry.Name, c)...); len(w) > 0 && s.Logger != nil {
 		key := sha256.Sum256(fmt.Appendln(nil, p.Entry.Kind, p.Entry.Name, w[0])) // clients control the length
 		if s.Warnings.Allow(string(key[:])) {
 			s.Logger.Warn("config entry has suspicious settings", "kind", p.Entry.Kind, "name", p.Entry.Name, "first", w[0], "more", len(w) > 1)
