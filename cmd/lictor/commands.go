@@ -284,7 +284,7 @@ func commands() []cli.Command {
 			Example: "lictor troubleshoot leader", New: diagnose.NewTroubleshootLeader},
 		{Name: "troubleshoot ports", Args: "[flags]", About: "Check which TCP ports are open on a host. Probes the standard agent ports by default.",
 			Example: "lictor troubleshoot ports -host=10.0.0.1 -ports=8300,8301", New: diagnose.NewTroubleshootPorts},
-		{Name: "troubleshoot service", Args: "[flags] SERVICE", About: "Diagnose why instances are missing from DNS, and what a built-in proxy cannot enforce.",
+		{Name: "troubleshoot service", Args: "[flags] SERVICE", About: "Diagnose why instances are missing from DNS, and what their proxies cannot enforce.",
 			Example: "lictor troubleshoot service web", New: diagnose.NewTroubleshootService},
 
 		{Name: "migrate", Topic: cli.Setup, About: "Move a running Consul cluster to Lictor."},

@@ -22,9 +22,9 @@ const (
 
 // A sidecar is a row of /v1/catalog/service or /v1/catalog/connect.
 type sidecar struct {
-	Node, Datacenter, ServiceKind string
-	ServiceMeta                   map[string]string
-	ServiceProxy                  catalog.Proxy
+	Node, Datacenter, ServiceKind, ServiceID string
+	ServiceMeta                              map[string]string
+	ServiceProxy                             catalog.Proxy
 }
 
 func (s sidecar) service() string { return s.ServiceProxy.DestinationServiceName }
@@ -41,8 +41,9 @@ func (s sidecar) effective(p catalog.Proxy) catalog.Proxy {
 
 // agents describes the agents in the datacenter of the agent that the command talks to.
 type agents struct {
-	datacenter string          // "" if their releases are unknown
-	notMarking map[string]bool // by node name, in lower case
+	datacenter string            // "" if their releases are unknown
+	notMarking map[string]bool   // by node name, in lower case
+	releases   map[string]string // likewise
 }
 
 // readAgents treats a failure like an agent that does not report releases: any sidecar may then be a built-in proxy.
@@ -50,7 +51,7 @@ func (c *checker) readAgents(ctx context.Context) *agents {
 	if c.agents != nil {
 		return c.agents
 	}
-	c.agents = &agents{notMarking: map[string]bool{}}
+	c.agents = &agents{notMarking: map[string]bool{}, releases: map[string]string{}}
 	var members []struct {
 		Name, Release string
 		Tags          map[string]string
@@ -62,6 +63,7 @@ func (c *checker) readAgents(ctx context.Context) *agents {
 		return c.agents
 	}
 	for _, m := range members {
+		c.agents.releases[strings.ToLower(m.Name)] = m.Release
 		if release.AtLeast(m.Release, markingRelease) {
 			c.agents.datacenter = m.Tags["dc"]
 		} else {
@@ -69,6 +71,14 @@ func (c *checker) readAgents(ctx context.Context) *agents {
 		}
 	}
 	return c.agents
+}
+
+// releaseOf returns the release of a sidecar's agent, or "" if it is unknown.
+func (a *agents) releaseOf(s sidecar) string {
+	if !strings.EqualFold(s.Datacenter, a.datacenter) {
+		return ""
+	}
+	return a.releases[strings.ToLower(s.Node)]
 }
 
 // wouldMark reports whether a sidecar would be marked if a built-in proxy ran it. A node without an agent can run none.

@@ -48,6 +48,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	d.compareChecks(self, instances, agentChecks)
 	d.syncFailures(self)
 	d.builtinProxies(ctx, name)
+	d.closedProxies(ctx, self, name)
 	if len(instances) == 0 {
 		if registered {
 			return nil
@@ -90,6 +91,26 @@ func (d *diagnosis) builtinProxies(ctx context.Context, name string) {
 	}
 	if report.Truncated {
 		d.note("the built-in proxy's log lists more settings that need Envoy")
+	}
+}
+
+// closedProxies reports the service's Envoy proxies that deny traffic because of an extension.
+func (d *diagnosis) closedProxies(ctx context.Context, self agentSelf, name string) {
+	localNode := self.Config.NodeName
+	if d.datacenter != "" {
+		localNode = ""
+	}
+	all, err := proxycheck.ClosedProxies(ctx, d.client, name, localNode)
+	if err != nil {
+		d.note("failed to check the Envoy extensions of %s: %s", name, err)
+	}
+	for _, c := range all {
+		if c.Certain {
+			d.report(finding{fmt.Sprintf("Envoy proxies %s: %s", cli.QuoteNames(c.Proxies), c.Cause),
+				"Correct or remove the extension in service-defaults, proxy-defaults or the proxy's registration."})
+		} else {
+			d.note("if Lictor configures the Envoy proxies %s: %s", cli.QuoteNames(c.Proxies), c.Cause)
+		}
 	}
 }
 
