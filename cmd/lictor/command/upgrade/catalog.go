@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 
+	"lictor/catalog"
 	"lictor/catalog/checkrule"
 )
 
@@ -40,7 +41,10 @@ func services(subject, filter string) predicate {
 type instance struct {
 	Node, Address, ServiceID, ServiceAddress string
 	ServiceTaggedAddresses                   map[string]struct{ Address string }
-	ServiceProxy                             struct{ Config map[string]any }
+	ServiceProxy                             struct {
+		Config          map[string]any
+		EnvoyExtensions []catalog.EnvoyExtension
+	}
 }
 
 // instances returns "NODE/ID" for the instances that match both the filter and the function. It reads one service at a time.

@@ -20,6 +20,10 @@ func meshNotesOf080() []note {
 		{"denied-paths", before, entries("service-intentions that match paths", configentry.ServiceIntentions, setsKey("PathPrefix", "PathExact", "PathRegex")),
 			"If intentions deny paths and Envoy enforces them, [normalize requests](docs/mesh/overview.md#deny-a-path) in the `mesh` entry. " +
 				"Otherwise `//admin` and `/%2Fadmin` pass a deny of `/admin`, as in all earlier releases."},
+		{"envoy-extensions", before, hasChangedExtensions,
+			"Review stored Lua, ext-authz and property-override extensions: Envoy now applies them. They closed its listeners, " +
+				"except an optional property-override, which was ignored. Where one is invalid or the proxy is built-in, " +
+				"ext-authz with `ListenerType = \"outbound\"` now closes inbound traffic, and a required property-override closes the directions of its patches."},
 		{"mesh-default-deny", before, allOf(deniesByDefaultWithoutACLs, services("services with a sidecar", isSidecar)),
 			"Set `default_intention_policy`. Without ACLs, `acl.default_policy = \"deny\"` does not deny mesh traffic, and the agent now warns of that."},
 		{"jwks-ca-provider", before, entries("jwt-provider", configentry.JWTProvider, setsKey("CaCertificateProviderInstance")),

@@ -97,6 +97,18 @@ func entry(kind, fields string) fixture {
 	return route("/v1/config/"+kind, `[{"Name":"web",`+fields+`}]`)
 }
 
+func extensionOf(name, arguments string) string {
+	return `"EnvoyExtensions":[{"Name":"builtin/` + name + `","Required":true,"Arguments":{` + arguments + `}}]`
+}
+
+func invalidPatch(direction string) string {
+	return extensionOf("property-override", `"Patches":[{"ResourceFilter":{"ResourceType":"cluster","TrafficDirection":"`+direction+`"}}]`)
+}
+
+func proxyWithExtension(field string) fixture {
+	return fixture{}.withService(hasExtensions).with("/v1/catalog/service/web "+hasExtensions, `[{"Node":"n1","ServiceID":"p","ServiceProxy":{`+field+`}}]`)
+}
+
 func quotaWith(fields string) fixture {
 	return route("/v1/operator/quota", `[{"Name":"team",`+fields+`}]`)
 }
@@ -125,6 +137,7 @@ type noteCase struct {
 }
 
 func noteCases() []noteCase {
+	lua := extensionOf("lua", `"Listener":"inbound","Script":"--"`)
 	const (
 		members  = "/v1/agent/members"
 		nodes    = "/v1/catalog/nodes"
@@ -228,6 +241,12 @@ func noteCases() []noteCase {
 			entry("jwt-provider", `"JSONWebKeySet":{"Remote":{"JWKSCluster":{"TLSCertificates":{"CaCertificateProviderInstance":{}}}}}`),
 			entry("jwt-provider", `"JSONWebKeySet":{"Local":{"Filename":"keys"}}`)},
 		{"upstream-tls13", "web", entry("terminating-gateway", `"Services":[{"CAFile":"ca.pem"}]`), entry("terminating-gateway", `"Services":[{"CAFile":""}]`)},
+		{"envoy-extensions", "web", entry("service-defaults", lua), entry("service-defaults", extensionOf("wasm", `"ListenerType":"outbound"`))},
+		{"envoy-extensions", "web", entry("proxy-defaults", lua), entry("proxy-defaults", extensionOf("lua", `"Listener":"outbound"`))},
+		{"envoy-extensions", "web", entry("service-defaults", extensionOf("ext-authz", `"ListenerType":"outbound"`)),
+			entry("service-defaults", extensionOf("ext-authz", `"ListenerType":"inbound"`))},
+		{"envoy-extensions", "web", entry("service-defaults", invalidPatch("outbound")), entry("service-defaults", invalidPatch("inbound"))},
+		{"envoy-extensions", "n1/p", proxyWithExtension(lua), proxyWithExtension(extensionOf("wasm", ""))},
 		{"gateway-failover", "web", entry("service-resolver", `"Failover":{"*":{}}`), entry("service-resolver", `"Failover":null`)},
 
 		{"policy-syntax", "app", policy(`{"key": {"a": {"policy": "read"}} "operator": "read"}`), policy(`{"key": {"a": {"policy": "read"}}, "operator": "read"}`)},
