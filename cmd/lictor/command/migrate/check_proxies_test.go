@@ -28,7 +28,10 @@ func TestCheckWarnsOfUnsupportedProxySettings(t *testing.T) {
 		{"config-entries", defaults(`{"EnvoyExtensions":[{"Name":"builtin/lua"}]}`), `extensions: ["service-defaults/web"]`},
 		{"config-entries", defaults(`{"RateLimits":{"InstanceLevel":{"RequestsPerSecond":5}}}`), `RateLimits: ["service-defaults/web"]`},
 		{"config-entries", defaults(`{"RateLimits":{"InstanceLevel":{"Routes":[{"PathExact":"/"}]}}}`), `RateLimits: ["service-defaults/web"]`},
+		{"config-entries", defaults(`{"EnvoyExtensions":[{"Name":"builtin/lua","Arguments":{"Listener":"inbound","Script":"--"}}]}`), ""},
+		{"config-entries", defaults(`{"EnvoyExtensions":[{"Name":"builtin/wasm","Arguments":{"PluginConfig":{}}}]}`), `extensions: ["service-defaults/web"]`},
 		{"services", sidecar(), ""},
+		{"services", sidecar(catalog.EnvoyExtension{Name: "builtin/lua", Arguments: map[string]any{"Listener": "inbound", "Script": "--"}}), ""},
 		{"services", sidecar(catalog.EnvoyExtension{Name: "builtin/ext-authz"}), `extensions: ["n1/web-proxy"]`},
 	} {
 		inv := inventoryOf(t, tableRow{tc.table, tc.row})
