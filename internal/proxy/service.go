@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
 )
 
 // Kind is the service kind of a proxy registration.
@@ -70,16 +72,38 @@ type extension struct {
 	Arguments map[string]any
 }
 
+// directions lists the traffic that an extension affects.
+func (x extension) directions() (all []string) {
+	var args struct {
+		Patches []struct {
+			ResourceFilter struct{ TrafficDirection string }
+		}
+	}
+	switch {
+	case x.Name == "builtin/ext-authz": // it guards the public listener, whatever ListenerType says
+		return []string{"inbound"}
+	case x.Name == "builtin/property-override" && x.Required && configentry.DecodeForm(x.Arguments, &args) == nil && len(args.Patches) > 0:
+		for _, p := range args.Patches {
+			if p.ResourceFilter.TrafficDirection == "outbound" {
+				all = append(all, "outbound")
+			} else {
+				all = append(all, "inbound")
+			}
+		}
+		return all
+	}
+	for key, value := range x.Arguments {
+		if strings.HasPrefix(strings.ToLower(key), "listener") && value == "outbound" {
+			return []string{"outbound"}
+		}
+	}
+	return []string{"inbound"}
+}
+
 // checkExtensions fails if an Envoy extension could restrict traffic in a direction, "inbound" or "outbound".
 func checkExtensions(extensions []extension, direction string) error {
 	for _, x := range extensions {
-		applies := "inbound"
-		for key, value := range x.Arguments {
-			if strings.HasPrefix(strings.ToLower(key), "listener") && value == "outbound" {
-				applies = "outbound"
-			}
-		}
-		if applies == direction && (x.Required || x.Name != "builtin/otel-access-logging") {
+		if slices.Contains(x.directions(), direction) && (x.Required || x.Name != "builtin/otel-access-logging") {
 			return needsEnvoy("the extension " + x.Name)
 		}
 	}
