@@ -44,7 +44,7 @@ func TestDirectory(t *testing.T) {
 	rebuild.after = func(t *testing.T) { s.checkAgents(t, "10.0.0.1", "10.0.0.4", "10.0.0.5", clientAddr) }
 
 	// The cluster starts with the current build, so the upgrade changes no binary.
-	upgrades := readTasks(t, "upgrade.md").without("Older agents", "Roll back")
+	upgrades := readTasks(t, "upgrade.md").without("Roll back")
 	restore := all.index(t, "Restore a backup")
 	slices.Concat(all[:restore], upgrades, readTasks(t, "backup.md").only(t, "Save a snapshot"), all[restore:]).run(t, s, l)
 	t.Run("Prometheus", func(t *testing.T) { s.checkPrometheus(t, "ok") })
@@ -55,7 +55,7 @@ func TestDirectory(t *testing.T) {
 func TestRollbacks(t *testing.T) {
 	s := startDirectorySite(t, proccluster.Released("0.5.0").Binary())
 	s.download(t, proccluster.Binary())
-	l, page := startLoad(t, s), readTasks(t, "upgrade.md")
+	l, page := startLoad(t, s), readUpgradeTasks(t)
 	all := page.only(t, "Check", "Prepare", "Older agents")
 	for _, r := range slices.Backward(proccluster.ReleasesFrom("0.4.0")) {
 		all = append(all, s.rollbackTasks(t, r)...)
@@ -70,7 +70,7 @@ func (s *site) rollbackTasks(t *testing.T, r proccluster.Release) tasks {
 	if r.AtLeast("0.6.0") {
 		upgrade = "Upgrade"
 	}
-	all := readTasks(t, "upgrade.md").only(t, "Roll back", "Check", upgrade)
+	all := readUpgradeTasks(t).only(t, "Roll back", "Check", upgrade)
 	all[0].before = func(t *testing.T) {
 		s.checkBinary(t, proccluster.Binary())
 		dir := filepath.Join(s.dir, "previous")
@@ -100,7 +100,7 @@ func TestAdoption(t *testing.T) {
 		proccluster.Must(t, s.api(t, clientAddr).Call("PUT", "/v1/session/create", nil, &session))
 		s.admin(t, "lictor kv put -acquire -session="+session.ID+" lock held")
 	}
-	append(readTasks(t, "upgrade.md").only(t, "Check", "Prepare", "Older agents", "Finalize"), *adopt).run(t, s, l)
+	append(readUpgradeTasks(t).only(t, "Check", "Prepare", "Older agents", "Finalize"), *adopt).run(t, s, l)
 	l.checkWrites(t)
 
 	s.admin(t, "rm -r lictor-cluster")
