@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -16,7 +17,7 @@ import (
 	"lictor/internal/test/kit/meshapp"
 )
 
-// An application echoes what it receives.
+// An application echoes what it receives. It returns a request header X-Name as Seen-X-Name.
 type application struct {
 	port   int
 	served atomic.Int64 // HTTP requests, unary gRPC calls or TCP connections
@@ -73,6 +74,11 @@ func (a *application) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
+	}
+	for name, values := range r.Header {
+		if strings.HasPrefix(name, "X-") {
+			w.Header()["Seen-"+name] = values
+		}
 	}
 	w.Write(body)
 }

@@ -10,4 +10,5 @@
 //   - A protocol opens connections (client_test.go), through a caller's sidecar or directly to the destination's proxy.
 //   - A load uses connections in the background, and fails the test on any error (load_test.go).
 //   - A relay cuts or filters the xDS stream (relay_test.go).
+//   - Envoy extensions are written with extension_test.go, and ext-authz calls an authorizer (authorizer_test.go).
 package envoy

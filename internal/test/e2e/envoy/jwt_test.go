@@ -23,11 +23,13 @@ func keySet() string {
 }
 
 // signedRequests returns HTTP requests with a token that keySet verifies.
-func signedRequests(t *testing.T) protocol {
+func signedRequests(t *testing.T) protocol { return httpRequestsWith(signedHeader(t)) }
+
+func signedHeader(t *testing.T) http.Header {
 	claims := jwt.MapClaims{"iss": "idp", "exp": time.Now().Add(time.Hour).Unix()}
 	signed, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(signingKey))
 	must(t, err)
-	return httpRequestsWith(http.Header{"Authorization": {"Bearer " + signed}})
+	return http.Header{"Authorization": {"Bearer " + signed}}
 }
 
 // requireJWT allows the callers to call api with a token of the provider idp.

@@ -20,7 +20,8 @@ import (
 type instance struct {
 	service, id string   // the default ID is the service's name
 	version     string   // metadata; the default is v1
-	upstreams   []object // without LocalBindPort
+	upstreams   []object // the default LocalBindPort is a free port
+	port        int      // of a program that the test runs instead of the application
 	config      object   // of the proxy
 	builtIn     bool     // runs the built-in proxy instead of Envoy
 	ownListener bool     // sets envoy_public_listener_json
@@ -59,16 +60,16 @@ func (m *mesh) launchSidecar(i instance) *proxy {
 	p := &proxy{app: startApplication(m.t, services()[i.service]), token: m.newToken(i.service), public: loopback(port), upstreams: map[string]string{}}
 	var upstreams []object
 	for _, u := range i.upstreams {
-		port := testport.Reserve(m.t)
-		p.upstreams[u["DestinationName"].(string)] = loopback(port)
-		upstreams = append(upstreams, with(u, object{"LocalBindPort": port}))
+		u = with(object{"LocalBindPort": testport.Reserve(m.t)}, u)
+		p.upstreams[u["DestinationName"].(string)] = loopback(u["LocalBindPort"].(int))
+		upstreams = append(upstreams, u)
 	}
 	if i.ownListener {
 		i.config = object{"envoy_public_listener_json": m.ownListener(services()[i.service], port)}
 	}
 	agent := m.as(p.token.SecretID)
 	must(m.t, agent.Call("PUT", "/v1/agent/service/register", object{
-		"Name": i.service, "ID": id, "Address": "127.0.0.1", "Port": p.app.port, "Meta": object{"version": cmp.Or(i.version, "v1")},
+		"Name": i.service, "ID": id, "Address": "127.0.0.1", "Port": cmp.Or(i.port, p.app.port), "Meta": object{"version": cmp.Or(i.version, "v1")},
 		"Connect": object{"SidecarService": object{"Port": port, "Proxy": object{"Upstreams": upstreams, "Config": i.config},
 			"Checks": []object{{"TCP": p.public, "Interval": "1s", "Timeout": "1m"}, {"AliasService": id}}}},
 	}, nil))

@@ -37,16 +37,18 @@ func (s scene) denyInRejectedUpdate(permission object) {
 	s.services["api"].ExpectRejection()
 	open := connectAll(t, direct, httpRequests(), webSocket())
 	s.write("service-intentions", "api", object{"Sources": append(allowed(), object{"Name": "other", "Permissions": []object{permission}})})
-	awaitNACKs := func(n int) {
-		eventually(t, "Envoy rejects the update", proccluster.True(func() bool { return len(envoyproc.NACKs(s.Log(), "")) >= n }))
-	}
-	awaitNACKs(1)
+	s.awaitRejections(1)
 	eventually(t, "new connections fail", proccluster.True(func() bool { return httpRequests().once(direct) != nil }))
 	awaitEnd(t, open...)
-	awaitNACKs(3) // the agent retries
+	s.awaitRejections(3) // the agent retries
 	if httpRequests().once(direct) == nil {
 		t.Fatal("the denied caller was admitted again")
 	}
 	s.allow("web")
 	awaitAllowed(t, direct, allProtocols()...)
+}
+
+func (m *mesh) awaitRejections(n int64) {
+	m.t.Helper()
+	eventually(m.t, "Envoy rejects an update", func() error { return atLeast(int64(len(envoyproc.NACKs(m.Log(), ""))), n) })
 }
