@@ -31,20 +31,29 @@ func (s *stream) answered(r *response, req *request) error {
 		case len(r.Resources) > 1:
 			sub.retry() // at once and one by one, to find the resource
 		default:
-			cause := resources.Rejection{Resource: key, Message: nackMessage(req)}
+			cause := resources.Rejection{Resource: key, Message: nackMessage(req), Suspected: true}
 			return s.try(key, &trial{candidates: s.suspects(cause), original: resource})
 		}
 	}
 	return nil
 }
 
-// suspects returns the candidates that leave out ever more of a rejected resource's extensions.
+// suspects returns the candidates that leave out each extension of a rejected resource, and last all of them.
 func (s *stream) suspects(cause resources.Rejection) (candidates []resources.Rejections) {
-	invalid := resources.Rejections{}
-	maps.Copy(invalid, s.rejections)
-	for _, id := range s.extended[cause.Resource] {
-		invalid[id] = cause
-		candidates = append(candidates, maps.Clone(invalid))
+	without := func(ids ...resources.ExtensionID) {
+		candidate := resources.Rejections{}
+		maps.Copy(candidate, s.rejections)
+		for _, id := range ids {
+			candidate[id] = cause
+		}
+		candidates = append(candidates, candidate)
+	}
+	all := s.extended[cause.Resource]
+	for _, id := range all {
+		without(id)
+	}
+	if len(all) > 1 {
+		without(all...)
 	}
 	return candidates
 }
@@ -106,6 +115,10 @@ func (s *stream) variant(key resources.Key, invalid resources.Rejections) (*disc
 }
 
 func (s *stream) adopt(invalid resources.Rejections) error {
+	for id, r := range invalid {
+		r.Suspected = false
+		invalid[id] = r
+	}
 	s.rejections = invalid
 	return s.generate()
 }

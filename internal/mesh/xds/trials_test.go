@@ -128,3 +128,24 @@ func TestOtherRejectionLeavesExtensionInForce(t *testing.T) {
 		e.expect(publicListener, "patched", "valid")
 	})
 }
+
+func TestOnlyTheRejectedExtensionIsLeftOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		valid := inboundPatch(true, "listener", "/stat_prefix", "valid")
+		e := connectExtended(t, "broken", inboundPatch(false, "cluster", "/alt_stat_name", "broken"), inboundPatch(false, "cluster", "/lb_policy", "RANDOM"),
+			inboundPatch(false, "cluster", "/load_assignment/cluster_name", "valid"), valid, inboundScript("broken"))
+		e.expect("local_app", "valid")
+		e.expect(publicListener, closed)
+		e.extend(valid)
+		e.expect(publicListener, "valid", "!"+closed)
+	})
+}
+
+// A closed listener lacks the setting, so its acceptance would not prove that the script was the cause.
+func TestRejectedSettingIsNotBlamedOnScript(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := connectExtended(t, "http_connection_manager", inboundScript("valid"))
+		e.run(2 * recheckInterval)
+		e.expect(publicListener, "!"+closed)
+	})
+}

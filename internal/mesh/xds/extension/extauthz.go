@@ -173,17 +173,26 @@ func (a *parsedExtAuthz) Apply(p *Proxy) error {
 		if isHTTP, err := insertHTTP(chain, a.InsertOptions, "envoy.filters.http.ext_authz", filter); isHTTP {
 			return true, err
 		}
-		if a.Config.HTTPService != nil {
-			return false, errHTTPAuthorizerOnTCP
+		if err = a.insertNetwork(chain, filter); err != nil && chain.TransportSocket == nil {
+			p.DenyPlaintext(chain, err)
+			return true, nil
 		}
-		config := pack(&networkauthzv3.ExtAuthz{
-			StatPrefix: filter.StatPrefix, GrpcService: filter.GetGrpcService(), TransportApiVersion: corev3.ApiVersion_V3, FailureModeAllow: !a.required,
-			IncludePeerCertificate: filter.IncludePeerCertificate, BootstrapMetadataLabelsKey: filter.BootstrapMetadataLabelsKey,
-		})
-		added := &listenerv3.Filter{Name: "envoy.filters.network.ext_authz", ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: config}}
-		chain.Filters, err = insert(chain.Filters, a.InsertOptions, added)
 		return true, err
 	})
+}
+
+// insertNetwork adds the counterpart of an HTTP filter to a TCP chain.
+func (a *parsedExtAuthz) insertNetwork(chain *listenerv3.FilterChain, filter *httpauthzv3.ExtAuthz) (err error) {
+	if a.Config.HTTPService != nil {
+		return errHTTPAuthorizerOnTCP
+	}
+	config := pack(&networkauthzv3.ExtAuthz{
+		StatPrefix: filter.StatPrefix, GrpcService: filter.GetGrpcService(), TransportApiVersion: corev3.ApiVersion_V3, FailureModeAllow: !a.required,
+		IncludePeerCertificate: filter.IncludePeerCertificate, BootstrapMetadataLabelsKey: filter.BootstrapMetadataLabelsKey,
+	})
+	added := &listenerv3.Filter{Name: "envoy.filters.network.ext_authz", ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: config}}
+	chain.Filters, err = insert(chain.Filters, a.InsertOptions, added)
+	return err
 }
 
 // localCluster tries both addresses of localhost, because the authorizer may listen on either.

@@ -80,6 +80,7 @@ func TestCheckNamesTheInvalidArgument(t *testing.T) {
 		{override, cluster("/transport_socket", ""), "mutual TLS"},
 		{override, cluster("/transport_socket/name", `"raw"`), "mutual TLS"},
 		{override, cluster("/name", `"other"`), "name"},
+		{override, patchOf("listener", "inbound", "/enable_reuse_port", "false"), "intentions"},
 		{override, patchOf("listener", "inbound", "/filter_chains", ""), "intentions"},
 		{override, patchOf("listener", "inbound", "/default_filter_chain/transport_socket", ""), "intentions"},
 	} {

@@ -77,7 +77,8 @@ func (p patch) resourceType() (empty proto.Message, protected []string) {
 		return &clusterv3.Cluster{}, append(protected, "name")
 	case "listener":
 		if p.isInbound() {
-			protected = []string{"filter_chains", "default_filter_chain", "filter_chain_matcher", "fcds_config", "api_listener"}
+			protected = []string{"filter_chains", "default_filter_chain", "filter_chain_matcher", "fcds_config", "api_listener",
+				"enable_reuse_port", "reuse_port"} // once such a patch is removed, Envoy would reject every update
 		}
 		return &listenerv3.Listener{}, append(protected, "name")
 	case endpointsType:
@@ -104,7 +105,7 @@ func (p patch) validate() error {
 	case (p.Op == "add") != (p.Value != nil):
 		return errors.New(`the Op "add" needs a Value, and "remove" takes none`)
 	case slices.Contains(protected, p.fields()[0]):
-		return fmt.Errorf("Path %q would change the resource's name, mutual TLS or intentions", p.Path)
+		return fmt.Errorf("Path %q is protected, because the resource's name, mutual TLS or intentions depend on it", p.Path)
 	}
 	if err := setField(empty.ProtoReflect(), p.fields(), p.Value); err != nil {
 		return fmt.Errorf("Path %q: %w", p.Path, err)

@@ -15,6 +15,8 @@ import (
 type Proxy struct {
 	Resources        []*Resource
 	UpstreamClusters map[string]string // the default cluster of each upstream service
+	// DenyPlaintext closes the chain of permissive mutual TLS, for an extension that controls access but cannot be inserted there.
+	DenyPlaintext func(chain *listenerv3.FilterChain, cause error)
 
 	// Apply adds to these.
 	Clusters []*clusterv3.Cluster // new ones

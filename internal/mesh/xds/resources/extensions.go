@@ -43,6 +43,9 @@ type Rejections map[ExtensionID]Rejection
 type Rejection struct {
 	Resource Key
 	Message  string
+	// Suspected only leaves the extension out. The listeners that it would close deny traffic but keep their settings, so Envoy still
+	// rejects them if the cause is another.
+	Suspected bool
 }
 
 // A Closure is traffic that a proxy denies because it cannot apply an extension.
@@ -63,7 +66,7 @@ func (g *generator) blockedByExtension(extensions []catalog.EnvoyExtension, dire
 		_, err := g.parseExtension(x)
 		inbound, outbound := extension.Closes(x, g.snap.Service.Kind)
 		switch {
-		case err == nil:
+		case err == nil || g.rejections[idOf(x)].Suspected:
 		case !inbound && !outbound:
 			g.warnf("ignoring Envoy extension %q: %v", x.Name, err)
 		case (inbound && direction == "inbound") || (outbound && direction == "outbound"):
@@ -139,7 +142,10 @@ func (g *generator) applyExtensions() error {
 	if !g.isExtended() {
 		return nil
 	}
-	p := &extension.Proxy{UpstreamClusters: g.upstreamClusters}
+	p := &extension.Proxy{UpstreamClusters: g.upstreamClusters, DenyPlaintext: func(chain *listenerv3.FilterChain, cause error) {
+		g.warnf("denying plaintext connections despite permissive MutualTLSMode: an Envoy extension cannot check them: %v", cause)
+		chain.Filters = g.closedFilters()
+	}}
 	for _, m := range g.set.extensible(Set{}) {
 		l, _ := m.(*listenerv3.Listener)
 		if r := g.offered[keyOf(m)]; r != nil && !slices.Contains(g.closed, l) {
@@ -154,8 +160,31 @@ func (g *generator) applyExtensions() error {
 			}
 		}
 	}
+	g.denyForSuspects(p.Resources)
 	g.set.Clusters = uniqueByName(g, "cluster", append(g.set.Clusters, p.Clusters...), (*clusterv3.Cluster).GetName)
 	return nil
+}
+
+func (g *generator) denyForSuspects(all []*extension.Resource) {
+	for _, x := range g.snap.Service.Proxy.EnvoyExtensions {
+		if !g.rejections[idOf(x)].Suspected {
+			continue
+		}
+		inbound, outbound := extension.Closes(x, g.snap.Service.Kind)
+		for _, r := range all {
+			if l, ok := r.Message.(*listenerv3.Listener); ok && ((inbound && r.Inbound) || (outbound && r.Outbound)) {
+				denyFirst(l)
+			}
+		}
+	}
+}
+
+func denyFirst(l *listenerv3.Listener) {
+	for _, chain := range append(slices.Clip(l.FilterChains), l.DefaultFilterChain) {
+		if chain != nil {
+			chain.Filters = slices.Concat([]*listenerv3.Filter{denyAll()}, chain.Filters)
+		}
+	}
 }
 
 func (g *generator) applyExtension(p *extension.Proxy, parsed extension.Extension, x catalog.EnvoyExtension) error {

@@ -101,3 +101,9 @@ func TestScriptRunsOnceOnEachAddressOfAPIGateway(t *testing.T) {
 		absent: []string{"inline_code...inline_code", "sidecars"},
 	}})
 }
+
+func TestHTTPAuthorizerClosesOnlyPlaintextOfPermissiveMode(t *testing.T) {
+	requireLines(t, sidecarSnapshot(t, `{"Mode":"transparent","MutualTLSMode":"permissive","EnvoyExtensions":[
+		{"Name":"builtin/ext-authz","Arguments":{"Config":{"HttpService":{"Target":{"URI":"127.0.0.1:9"}}}}}]}`, httpDefaults),
+		"listener{name:public_listener...http.ext_authz...destination_port:8080...unsupported_config", "denying plaintext")
+}

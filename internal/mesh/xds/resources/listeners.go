@@ -90,6 +90,10 @@ func denyAll() *listenerv3.Filter {
 // closeListener makes a listener deny all connections. RBAC acts only once the client sends data, so the TCP proxy names a
 // cluster that does not exist: a server that speaks first is never dialed.
 func (g *generator) closeListener(l *listenerv3.Listener) {
-	l.FilterChains = []*listenerv3.FilterChain{filterChain(nil, denyAll(), g.tcpProxy("unsupported_config", "unsupported_config"))}
+	l.FilterChains = []*listenerv3.FilterChain{filterChain(nil, g.closedFilters()...)}
 	l.DefaultFilterChain, l.FilterChainMatcher, g.closed = nil, nil, append(g.closed, l)
+}
+
+func (g *generator) closedFilters() []*listenerv3.Filter {
+	return []*listenerv3.Filter{denyAll(), g.tcpProxy("unsupported_config", "unsupported_config")}
 }
