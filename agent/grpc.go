@@ -70,7 +70,7 @@ func (a *Agent) listenGRPC(l config.Listen) (net.Listener, error) {
 // startGRPC registers the gRPC services and serves the open listeners.
 func (a *Agent) startGRPC() error {
 	c := grpcserver.Config{KeepaliveInterval: a.Cfg.Raft.Performance.KeepaliveInterval, KeepaliveTimeout: a.Cfg.Raft.Performance.KeepaliveTimeout,
-		Log: a.Log.With(logging.Module, "agent.grpc")}
+		Log: a.Log.With(logging.Module, "agent.grpc"), TrackConnections: a.servesDataplane()}
 	plain := grpcserver.New(c)
 	if a.server != nil {
 		c.Handoff = a.server.PeeringHandoff()
@@ -82,6 +82,7 @@ func (a *Agent) startGRPC() error {
 	ads := a.newXDS()
 	ads.Register(plain)
 	ads.Register(secure)
+	a.registerDataplane(plain, secure)
 	refused := logRefusedGRPC(c.Log)
 	a.serveGRPC(plain, a.grpc.plain, refused)
 	a.serveGRPC(secure, a.grpc.secure, refused)

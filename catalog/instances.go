@@ -130,3 +130,13 @@ func removeInstance(tx *state.Tx, i *Instance) {
 	i.emitChange(tx, Deregistration)
 	tx.Emit(ServiceRemoved{Node: i.Node, ServiceID: i.ID, Service: i.Service})
 }
+
+// CountProxiesWithoutAgent counts the sidecars and gateways on nodes that are not gossip members.
+func CountProxiesWithoutAgent(tx *state.Tx) (n int) {
+	for i := range instances.Prefix(tx, "kind", "") {
+		if FindCheck(tx, i.Node, SerfHealth) == nil {
+			n++
+		}
+	}
+	return n
+}

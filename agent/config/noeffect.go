@@ -26,7 +26,6 @@ func noEffectKeys() []NoEffect {
 		{"limits.rpc_max_header_bytes", "a configurable limit on RPC headers"},
 		{"partition", "admin partitions"},
 		{"peering.test_allow_peer_registrations", "registration on behalf of a peer"},
-		{"performance.enable_xds_load_balancing", "xDS load balancing"},
 		{"primary_gateways", "WAN federation through mesh gateways"},
 		{"primary_gateways_interval", "WAN federation through mesh gateways"},
 		{"raft_logstore.verification", "Raft log verification"},

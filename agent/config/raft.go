@@ -34,7 +34,7 @@ type Performance struct {
 	RPCHoldTimeout    time.Duration `config:"rpc_hold_timeout" debug:"RPCHoldTimeout"`                  // how long an RPC is retried while there is no leader; keep it well below the lock delay, or a cut-off lock holder may stop too late
 	KeepaliveInterval time.Duration `config:"grpc_keepalive_interval" debug:"GRPCKeepaliveInterval"`    // interval between keepalives of gRPC connections
 	KeepaliveTimeout  time.Duration `config:"grpc_keepalive_timeout" debug:"GRPCKeepaliveTimeout"`      // gRPC keepalive timeout
-	BalanceXDS        bool          `config:"enable_xds_load_balancing" debug:"EnableXDSLoadBalancing"` // spread proxies evenly over servers
+	BalanceXDS        bool          `config:"enable_xds_load_balancing" debug:"EnableXDSLoadBalancing"` // slowly spread consul-dataplane pods evenly over the servers
 }
 
 // LogStore configures Raft log storage.
@@ -66,7 +66,7 @@ func defaultRaft() Raft {
 	return Raft{
 		Performance: Performance{
 			Multiplier: 5, LeaveDrainTime: 5 * time.Second, RPCHoldTimeout: 7 * time.Second,
-			KeepaliveInterval: 30 * time.Second, KeepaliveTimeout: 20 * time.Second,
+			KeepaliveInterval: 30 * time.Second, KeepaliveTimeout: 20 * time.Second, BalanceXDS: true,
 		},
 		LogStore:          LogStore{Backend: "wal", Verification: Verification{Interval: time.Minute}, WAL: WAL{SegmentSizeMB: 64}},
 		Protocol:          3,

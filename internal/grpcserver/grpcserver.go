@@ -35,6 +35,7 @@ type Config struct {
 	// CertificateRejected, if set, is called when a gRPC client ends the TLS handshake because of the server's certificate.
 	CertificateRejected func(client net.Addr, err error)
 
+	TrackConnections                    bool // see ConnectionOf
 	KeepaliveInterval, KeepaliveTimeout time.Duration
 	Log                                 *slog.Logger
 }
@@ -63,6 +64,9 @@ func New(c Config) *Server {
 			})
 			return resp, err
 		}),
+	}
+	if c.TrackConnections {
+		options = append(options, grpc.StatsHandler(connectionTracker{}))
 	}
 	if c.TLS != nil {
 		secure := &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: s.tlsConfig}

@@ -101,7 +101,7 @@ func (s *Server) DeltaAggregatedResources(t transport) error {
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
-	if t.Context().Err() == nil {
+	if t.Context().Err() == nil && !errors.Is(err, errDismissed) {
 		st.log.Warn("closing xDS stream", "error", err)
 	}
 	return statusOf(err)

@@ -1,0 +1,86 @@
+package agent
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/consul/proto-public/pbacl"
+	"github.com/hashicorp/consul/proto-public/pbdataplane"
+	"github.com/hashicorp/consul/proto-public/pbdns"
+
+	"lictor/agent/dataplane"
+	"lictor/catalog"
+	"lictor/internal/foundation/logging"
+	"lictor/internal/grpcserver"
+	"lictor/internal/rpc"
+	"lictor/raftstore"
+)
+
+func (a *Agent) servesDataplane() bool { return a.server != nil && a.Cfg.Mesh.Connect.Dataplane }
+
+// registerDataplane adds the methods of consul-dataplane to the gRPC servers.
+func (a *Agent) registerDataplane(servers ...*grpcserver.Server) {
+	if !a.servesDataplane() {
+		for _, s := range servers {
+			dataplane.RegisterDisabled(s)
+		}
+		return
+	}
+	auth := dataplane.Authenticator{ACLsEnabled: a.Cfg.ACL.Enabled, Resolve: a.acls.resolveLocal}
+	discovery := dataplane.NewDiscovery(dataplane.DiscoveryConfig{
+		Authenticator: auth, Cluster: dataplaneCluster{a}, Balance: a.Cfg.Raft.Performance.BalanceXDS,
+		Log: a.Log.With(logging.Module, "agent.dataplane"), Metrics: a.Metrics,
+	})
+	a.tasks.Go(func() { discovery.Run(a.ctx) })
+	services := dataplane.Services{
+		Discovery: discovery,
+
+		Dataplane: pbdataplane.UnimplementedDataplaneServiceServer{},
+		ACL:       pbacl.UnimplementedACLServiceServer{},
+
+		DNS: pbdns.UnimplementedDNSServiceServer{},
+	}
+	for _, s := range servers {
+		services.Register(s)
+	}
+}
+
+// dataplaneCluster implements dataplane.Cluster.
+type dataplaneCluster struct{ a *Agent }
+
+func (c dataplaneCluster) others() []rpc.Target {
+	return slices.DeleteFunc(slices.Clone(c.a.route.Servers.All()), func(t rpc.Target) bool { return t.ID == c.a.local.Node.ID })
+}
+
+func (c dataplaneCluster) Servers() ([]dataplane.Server, <-chan struct{}) {
+	changed, self := c.a.route.Servers.Changed(), c.a.local.Node
+	servers := []dataplane.Server{{ID: self.ID, Address: self.Address}}
+	for _, t := range c.others() {
+		host, _, _ := net.SplitHostPort(t.Address)
+		servers = append(servers, dataplane.Server{ID: t.ID, Address: host})
+	}
+	slices.SortFunc(servers[1:], func(a, b dataplane.Server) int { return cmp.Compare(a.ID, b.ID) })
+	tx := c.a.server.Raft.DB().Read().Unwatched()
+	for i := range servers {
+		servers[i].Version = c.a.Build.Version
+		if node := catalog.FindNodeByID(tx, servers[i].ID); node != nil {
+			servers[i].WANAddress = node.TaggedAddresses["wan"]
+		}
+	}
+	return servers, changed
+}
+
+func (c dataplaneCluster) Status() (withoutLeader time.Duration, stalled, leaving bool) {
+	s := c.a.server.Raft.Status()
+	return s.Age, s.Phase == raftstore.Stalled, c.a.pools.leaving.Load()
+}
+
+func (c dataplaneCluster) Pods() int {
+	return catalog.CountProxiesWithoutAgent(c.a.server.Raft.DB().Read().Unwatched())
+}
+
+func (c dataplaneCluster) OthersReady() bool {
+	return !slices.ContainsFunc(c.others(), func(t rpc.Target) bool { return !c.a.route.KnowsLeader(t) })
+}

@@ -1,0 +1,89 @@
+// Package dataplane serves the gRPC methods that consul-dataplane needs beside xDS. Its statuses matter: the program ends on any error
+// of the bootstrap call, and changes its server when WatchServers ends or any call returns ResourceExhausted.
+package dataplane
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hashicorp/consul/proto-public/pbacl"
+	"github.com/hashicorp/consul/proto-public/pbdataplane"
+	"github.com/hashicorp/consul/proto-public/pbdns"
+	"github.com/hashicorp/consul/proto-public/pbserverdiscovery"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"lictor/internal/acl"
+	"lictor/internal/grpcserver"
+	"lictor/internal/rpc"
+)
+
+// Services implement the methods.
+type Services struct {
+	Discovery pbserverdiscovery.ServerDiscoveryServiceServer
+	Dataplane pbdataplane.DataplaneServiceServer
+	ACL       pbacl.ACLServiceServer
+	DNS       pbdns.DNSServiceServer
+}
+
+// Register adds the services to a gRPC server.
+func (s Services) Register(r grpc.ServiceRegistrar) {
+	pbserverdiscovery.RegisterServerDiscoveryServiceServer(r, s.Discovery)
+	pbdataplane.RegisterDataplaneServiceServer(r, s.Dataplane)
+	pbacl.RegisterACLServiceServer(r, s.ACL)
+	pbdns.RegisterDNSServiceServer(r, s.DNS)
+}
+
+// RegisterDisabled makes every method fail with an error that names the setting.
+func RegisterDisabled(r grpc.ServiceRegistrar) {
+	refuse := func(any, grpc.ServerStream) error {
+		return status.Error(codes.Unimplemented, "consul-dataplane needs a server with connect.enable_dataplane = true")
+	}
+	for _, service := range []grpc.ServiceDesc{
+		pbserverdiscovery.ServerDiscoveryService_ServiceDesc, pbdataplane.DataplaneService_ServiceDesc, pbacl.ACLService_ServiceDesc, pbdns.DNSService_ServiceDesc,
+	} {
+		disabled := &grpc.ServiceDesc{ServiceName: service.ServiceName}
+		for _, m := range service.Methods {
+			disabled.Streams = append(disabled.Streams, grpc.StreamDesc{StreamName: m.MethodName, Handler: refuse})
+		}
+		for _, s := range service.Streams {
+			disabled.Streams = append(disabled.Streams, grpc.StreamDesc{StreamName: s.StreamName, Handler: refuse})
+		}
+		r.RegisterService(disabled, nil)
+	}
+}
+
+// An Authenticator resolves the token of a call.
+type Authenticator struct {
+	ACLsEnabled bool
+	Resolve     func(ctx context.Context, token string) (acl.Authorizer, error)
+}
+
+// authenticate requires a real token, unless ACLs are disabled. The agent's default token never applies.
+func (a Authenticator) authenticate(ctx context.Context) (acl.Authorizer, error) {
+	az, err := a.Resolve(ctx, grpcserver.Token(ctx))
+	if err == nil && a.ACLsEnabled && az.Accessor() == "" {
+		return nil, status.Error(codes.Unauthenticated, "an ACL token is required")
+	}
+	return az, statusOf(err)
+}
+
+// statusOf never returns ResourceExhausted, which would move the pod.
+func statusOf(err error) error {
+	if _, ok := status.FromError(err); ok {
+		return err
+	}
+	code := codes.Unavailable
+	switch {
+	case acl.IsUnknownToken(err):
+		code = codes.Unauthenticated
+	case errors.Is(err, acl.ErrDisabled):
+		code = codes.FailedPrecondition
+	case rpc.CodeOf(err) == rpc.PermissionDenied:
+		code = codes.PermissionDenied
+	case rpc.CodeOf(err) == rpc.Invalid:
+		code = codes.InvalidArgument
+	}
+	return status.Error(code, err.Error())
+}
