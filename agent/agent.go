@@ -324,6 +324,8 @@ func (a *Agent) startDNS() error {
 
 		Lookup: dnsserver.FromViews(a.views, a.Cfg.Node.Name, a.caller), Datacenter: a.Cfg.Node.Datacenter,
 		Domain: a.Cfg.DNS.Domain, AltDomain: a.Cfg.DNS.AltDomain, Settings: dnsSettings(a.audit, a.Cfg),
+		Tenants: a.dnsTenants(),
+
 		Meter: a.meter, Token: a.Tokens.DNS, Resolve: a.acls.forDNS(), Log: a.Log.With("module", "agent.dns"), Metrics: dnsserver.NewMetrics(a.Metrics, a.Cfg.Node.Name),
 	})
 	var addresses []string

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hashicorp/consul/proto-public/pbacl"
 	"github.com/hashicorp/consul/proto-public/pbdataplane"
-	"github.com/hashicorp/consul/proto-public/pbdns"
 
 	"lictor/agent/dataplane"
 	"lictor/catalog"
@@ -40,7 +39,7 @@ func (a *Agent) registerDataplane(servers ...*grpcserver.Server) {
 		Dataplane: pbdataplane.UnimplementedDataplaneServiceServer{},
 		ACL:       pbacl.UnimplementedACLServiceServer{},
 
-		DNS: pbdns.UnimplementedDNSServiceServer{},
+		DNS: dataplane.DNS{Server: a.dns},
 	}
 	for _, s := range servers {
 		services.Register(s)

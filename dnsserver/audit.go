@@ -8,12 +8,12 @@ import (
 )
 
 // audit records an answered query if auditing is enabled and the query used an ACL token.
-func (s *Server) audit(packet, out []byte, from net.Addr) {
+func (s *Server) audit(packet, out []byte, from net.Addr, token func() string) {
 	audit := s.settings.Load().Audit
 	if audit == nil {
 		return
 	}
-	event := AuditEvent{Token: s.Token(), From: from.String(), Rcode: "none"}
+	event := AuditEvent{Token: token(), From: from.String(), Rcode: "none"}
 	if event.Token == "" {
 		return
 	}
@@ -30,6 +30,6 @@ func (s *Server) audit(packet, out []byte, from net.Addr) {
 // auditUDP is audit for a UDP client. It avoids an allocation when auditing is disabled.
 func (s *Server) auditUDP(packet, out []byte, from netip.AddrPort) {
 	if s.settings.Load().Audit != nil {
-		s.audit(packet, out, net.UDPAddrFromAddrPort(from))
+		s.audit(packet, out, net.UDPAddrFromAddrPort(from), s.Token)
 	}
 }

@@ -31,6 +31,7 @@ type Scope struct {
 	Token      string
 	Datacenter string // "" is the local datacenter
 	Peer       string // for nodes and services imported from a cluster peer
+	Tenant     bool   // the token is the client's own, so the default quota applies
 	AllowStale bool
 	MaxStale   time.Duration
 }

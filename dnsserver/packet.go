@@ -27,6 +27,9 @@ type wireQuery struct {
 	size   uint16
 }
 
+// isQuery reports whether packet has a whole header, without QR. Other packets get no response.
+func isQuery(packet []byte) bool { return len(packet) >= headerLen && packet[2]&0x80 == 0 }
+
 // inspect parses the header and question. It reports false unless there is exactly one question with an uncompressed name.
 func inspect(packet []byte) (wireQuery, bool) {
 	w := wireQuery{packet: packet}
@@ -66,7 +69,7 @@ func (w *wireQuery) parseAdditional() bool {
 	return false
 }
 
-// keyLen is the maximum length of a cache key.
+// keyLen is the maximum length of a cache key without a token.
 const keyLen = 4 + maxName + 4
 
 // key appends the query's cache key to k: the transport, EDNS parameters and lowercase question.
@@ -85,6 +88,15 @@ func (w *wireQuery) key(k []byte, tcp bool) []byte {
 		k = append(k, c)
 	}
 	return append(k, w.packet[w.end-4:w.end]...)
+}
+
+// key appends the cache key of a caller's query to k. A tenant's has another flag and ends with its token.
+func (c *caller) key(k []byte, w *wireQuery) []byte {
+	if k = w.key(k, c.tcp); c.tenant {
+		k[0] |= 0x80
+		k = append(k, c.token...)
+	}
+	return k
 }
 
 // patch copies this query's ID, echoed flags and name spelling into an encoded response.

@@ -24,7 +24,7 @@ type recordGroup struct {
 type reply struct {
 	rcode      int
 	external   bool // the server is not authoritative for the name
-	shed       bool // the answer needed a server, and no lookup slot was free
+	shed       bool // the answer needed a server, and no lookup slot was free; or a limit refused a tenant
 	groups     []recordGroup
 	cnames     int     // number of leading groups that form a CNAME chain; they are never shuffled
 	keepOrder  bool    // do not shuffle the groups
@@ -62,7 +62,8 @@ type query struct {
 	tcp    bool
 	edns   bool
 	do     bool
-	size   int // the client's EDNS UDP payload size
+	tenant bool // see Tenant
+	size   int  // the client's EDNS UDP payload size
 	subnet *dns.EDNS0_SUBNET
 }
 

@@ -45,13 +45,15 @@ type resolution struct {
 func (s *Server) resolve(ctx context.Context, settings *Settings, q *query, token string) *reply {
 	t := &resolution{Server: s, ctx: ctx, recursorCtx: ctx, settings: settings, owner: q.name, qtype: q.qtype, reply: &reply{}, subnet: q.subnet, maxSize: q.limit()}
 	t.name = parse(q.name, s.domains)
-	t.scope = Scope{Token: token, AllowStale: settings.AllowStale, MaxStale: settings.MaxStale}
+	t.scope = Scope{Token: token, AllowStale: settings.AllowStale, MaxStale: settings.MaxStale, Tenant: q.tenant}
 	if t.name.kind != kindOutside {
 		var cancel context.CancelFunc
 		t.ctx, cancel = t.lookupContext(ctx)
 		defer cancel()
-		slots := s.udpLookups
-		if q.tcp {
+		slots, resolve := s.udpLookups, s.Resolve
+		if q.tenant {
+			slots, resolve = s.tenantLookups, nil // ExchangeAs has resolved the token
+		} else if q.tcp {
 			slots = s.tcpLookups
 		}
 		select {
@@ -60,7 +62,7 @@ func (s *Server) resolve(ctx context.Context, settings *Settings, q *query, toke
 		default:
 			t.ctx = withoutSlot(t.ctx)
 		}
-		t.reply.authorizer = s.authorizer(t.ctx, token) // resolved first, so that the permissions are never newer than the records
+		t.reply.authorizer = authorizerOf(t.ctx, resolve, token) // resolved first, so that the permissions are never newer than the records
 	}
 	t.run()
 	return t.reply
@@ -148,6 +150,8 @@ func (t *resolution) fail(err error) {
 	switch code := rpc.CodeOf(err); {
 	case code == rpc.PermissionDenied, code == rpc.NotFound, errors.Is(err, rpc.ErrNoDatacenter):
 		t.nameError()
+	case code == rpc.Limited && t.scope.Tenant:
+		t.reply.rcode, t.reply.shed = dns.RcodeRefused, true
 	default:
 		t.warn(string(code), "failed to resolve DNS query", "name", t.owner, "error", cmp.Or(context.Cause(t.ctx), err))
 		t.reply.rcode = dns.RcodeServerFailure

@@ -30,6 +30,7 @@ type Config struct {
 	Token      func() string // returns the ACL token for each query; nil means anonymous
 	// Resolve returns a token's permissions, so that cached responses expire when they change. It is nil if ACLs are disabled.
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
+	Tenants Tenants
 	// HasServers reports whether the agent knows a server. Without one, lookups that are not cached fail immediately.
 	// Nil means that it always does.
 	HasServers func() bool
@@ -67,6 +68,10 @@ type Server struct {
 	udpLookups chan struct{} // semaphore for UDP queries that may wait for a server
 	tcpLookups chan struct{} // the same for TCP
 	recursing  chan struct{} // semaphore for recursor queries
+
+	withoutRecursors atomic.Pointer[Settings] // for tenants that may not recurse
+	tenantsInFlight  chan struct{}            // inFlight for tenants, which cannot crowd out the DNS ports
+	tenantLookups    chan struct{}            // udpLookups for tenants
 
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -110,6 +115,7 @@ func New(c Config) *Server {
 		Config: c, cache: newResponseCache(c.MaxCacheEntries, c.MaxCacheBytes), conns: map[net.Conn]bool{},
 		inFlight: make(chan struct{}, maxInFlight), recursing: make(chan struct{}, maxRecursing), warnings: ratelimit.NewThrottle(warningInterval),
 		udpLookups: make(chan struct{}, maxUDPLookups), tcpLookups: make(chan struct{}, maxTCPLookups),
+		tenantsInFlight: make(chan struct{}, maxInFlight), tenantLookups: make(chan struct{}, maxUDPLookups),
 	}
 	s.domains = []string{normalizeDomain(c.Domain, "consul.")}
 	if c.AltDomain != "" {
@@ -128,7 +134,12 @@ func normalizeDomain(name, fallback string) string {
 }
 
 // Reload applies settings to all later queries.
-func (s *Server) Reload(settings Settings) { s.settings.Store(&settings) }
+func (s *Server) Reload(settings Settings) {
+	restricted := settings
+	restricted.Recursors = nil
+	s.withoutRecursors.Store(&restricted)
+	s.settings.Store(&settings)
+}
 
 // Start serves UDP and TCP on each host:port address until Stop. If any address cannot be bound, it stops the server and returns
 // the error.
@@ -194,6 +205,11 @@ func (s *Server) respondCached(packet []byte, tcp bool, out []byte) ([]byte, boo
 	if !p.valid(s.settings.Load(), s.Token(), start) {
 		return out, false
 	}
+	return s.appendCached(out, &w, p, start), true
+}
+
+// appendCached appends a valid entry to out, as the response to w.
+func (s *Server) appendCached(out []byte, w *wireQuery, p *cacheEntry, start time.Time) []byte {
 	offset := len(out)
 	out = append(out, p.next()...)
 	w.patch(out[offset:])
@@ -201,15 +217,27 @@ func (s *Server) respondCached(packet []byte, tcp bool, out []byte) ([]byte, boo
 		p.reply.drawFirst(out[offset:], w.end)
 	}
 	s.recordMetrics(p.reply, p.query.qtype, start)
-	return out, true
+	return out
 }
 
 // respond resolves a query and returns the encoded response, or nil if the packet is to be ignored.
 func (s *Server) respond(ctx context.Context, packet []byte, tcp bool) []byte {
-	// Ignore short packets and responses (QR set).
-	if len(packet) < headerLen || packet[2]&0x80 != 0 {
+	if !isQuery(packet) {
 		return nil
 	}
+	return s.respondTo(ctx, packet, &caller{token: s.Token(), settings: s.settings.Load(), tcp: tcp})
+}
+
+// A caller holds what a response depends on, beside the query.
+type caller struct {
+	token       string
+	settings    *Settings
+	tcp, tenant bool
+	authorizer  acl.Authorizer // of a tenant
+}
+
+// respondTo is respond for any caller. The packet must be a query.
+func (s *Server) respondTo(ctx context.Context, packet []byte, c *caller) []byte {
 	// Only the QUERY opcode is supported.
 	if packet[2]&0x78 != 0 {
 		return errorResponse(packet, dns.RcodeNotImplemented)
@@ -220,35 +248,40 @@ func (s *Server) respond(ctx context.Context, packet []byte, tcp bool) []byte {
 		return errorResponse(packet, dns.RcodeFormatError)
 	}
 	start := time.Now()
-	settings := s.settings.Load()
-	q := readQuery(&m, tcp, settings)
+	settings := c.settings
+	q := readQuery(&m, c.tcp, settings)
+	q.tenant = c.tenant
 	if opt := m.IsEdns0(); opt != nil && opt.Version() != 0 {
 		return s.encode(&w, q, settings, &reply{rcode: dns.RcodeBadVers})
 	}
-	token := s.Token()
-	r := s.resolve(ctx, settings, q, token)
+	r := s.resolve(ctx, settings, q, c.token)
 	if r.external && len(settings.Recursors) > 0 {
 		return s.forward(ctx, settings, &m, q)
 	}
-	if r.shed && !tcp {
+	switch {
+	case r.shed && c.tenant:
+		r = &reply{rcode: dns.RcodeRefused, noCache: true}
+	case r.shed && !c.tcp:
 		return nil // the client retries
+	case c.tenant:
+		r.authorizer = c.authorizer
 	}
 	out := s.encode(&w, q, settings, r)
 	if w.plain && out != nil && r.cacheable() && settings.cacheEnabled() {
-		s.cacheResponse(&w, tcp, &cacheEntry{reply: r, query: *q, settings: settings, token: token}, out)
+		s.cacheResponse(&w, c, &cacheEntry{reply: r, query: *q, settings: settings, token: c.token}, out)
 	}
 	s.recordMetrics(r, q.qtype, start)
 	return out
 }
 
-// authorizer returns the token's permissions, or nil if ACLs are disabled or the token cannot be resolved.
-func (s *Server) authorizer(ctx context.Context, token string) acl.Authorizer {
-	if s.Resolve == nil {
+// authorizerOf returns the token's permissions, or nil if ACLs are disabled or the token cannot be resolved.
+func authorizerOf(ctx context.Context, resolve func(context.Context, string) (acl.Authorizer, error), token string) acl.Authorizer {
+	if resolve == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()
-	az, err := s.Resolve(ctx, token)
+	az, err := resolve(ctx, token)
 	if err != nil {
 		return nil // the lookup reports an invalid token
 	}
@@ -267,12 +300,12 @@ func (s *Server) encode(w *wireQuery, q *query, settings *Settings, r *reply) []
 }
 
 // cacheResponse stores p, with out as its first ordering.
-func (s *Server) cacheResponse(w *wireQuery, tcp bool, p *cacheEntry, out []byte) {
+func (s *Server) cacheResponse(w *wireQuery, c *caller, p *cacheEntry, out []byte) {
 	first := append([]byte(nil), out...)
 	p.orders[0].Store(&first)
 	p.expires = time.Now().Add(cacheTTL)
 	p.negative = len(p.reply.groups) == 0
-	s.cache.put(w.key(make([]byte, 0, keyLen), tcp), p)
+	s.cache.put(c.key(make([]byte, 0, keyLen), w), p)
 }
 
 // readQuery extracts the fields of m that affect the response. With compression enabled it uppercases the name, so that no other

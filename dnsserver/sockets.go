@@ -101,7 +101,7 @@ func (s *Server) readUDP(c *net.UDPConn) {
 		if b, ok := s.respondCached(packet[:n], false, out[:0]); ok {
 			c.WriteToUDPAddrPort(b, from)
 			s.auditUDP(packet[:n], b, from)
-			s.count(packet[:n], b, from.Addr())
+			s.count(packet[:n], b, from.Addr(), s.Token)
 			continue
 		}
 		s.respondAsync(packet[:n], from, func(b []byte) { c.WriteToUDPAddrPort(b, from) })
@@ -125,7 +125,7 @@ func (s *Server) readWildcardUDP(c *net.UDPConn) {
 		if b, ok := s.respondCached(packet[:n], false, out[:0]); ok {
 			c.WriteMsgUDPAddrPort(b, source, from)
 			s.auditUDP(packet[:n], b, from)
-			s.count(packet[:n], b, from.Addr())
+			s.count(packet[:n], b, from.Addr(), s.Token)
 			continue
 		}
 		s.respondAsync(packet[:n], from, func(b []byte) { c.WriteMsgUDPAddrPort(b, source, from) })
@@ -163,7 +163,7 @@ func (s *Server) respondAsync(packet []byte, from netip.AddrPort, send func([]by
 		if b := s.respond(withClient(s.ctx, net.UDPAddrFromAddrPort(from)), packet, false); b != nil {
 			send(b)
 			s.auditUDP(packet, b, from)
-			s.count(packet, b, from.Addr())
+			s.count(packet, b, from.Addr(), s.Token)
 		}
 	}()
 }
@@ -226,7 +226,7 @@ func (s *Server) serveTCP(ctx context.Context, c net.Conn) {
 		if out == nil {
 			return
 		}
-		s.audit(packet[:n], out[2:], c.RemoteAddr())
+		s.audit(packet[:n], out[2:], c.RemoteAddr(), s.Token)
 		c.SetWriteDeadline(time.Now().Add(tcpTimeout))
 		if _, err := c.Write(out); err != nil {
 			return
@@ -244,7 +244,7 @@ func (s *Server) respondTCP(ctx context.Context, packet []byte) []byte {
 		}
 		out = append(out, b...)
 	}
-	s.count(packet, out[2:], clientAddr(ctx))
+	s.count(packet, out[2:], clientAddr(ctx), s.Token)
 	binary.BigEndian.PutUint16(out, uint16(len(out)-2))
 	return out
 }

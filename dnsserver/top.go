@@ -9,11 +9,11 @@ import (
 )
 
 // count counts an answered query for lictor top.
-func (s *Server) count(packet, out []byte, from netip.Addr) {
+func (s *Server) count(packet, out []byte, from netip.Addr, token func() string) {
 	if s.Meter == nil {
 		return
 	}
-	r := top.Request{Token: s.Token(), Operation: "DNS"}
+	r := top.Request{Token: token(), Operation: "DNS"}
 	if from.IsValid() {
 		r.Source = from.Unmap().String()
 	}

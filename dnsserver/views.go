@@ -28,7 +28,7 @@ type viewLookup struct {
 
 // options returns the view options for a lookup in this scope.
 func (p *Scope) options() *view.Options {
-	o := &view.Options{Header: rpc.Header{Token: p.Token, Datacenter: p.Datacenter, Agent: true}}
+	o := &view.Options{Header: rpc.Header{Token: p.Token, Datacenter: p.Datacenter, Agent: !p.Tenant}}
 	if p.AllowStale {
 		o.Consistency, o.MaxStale, o.Cached = state.Stale, p.MaxStale, true
 	}
