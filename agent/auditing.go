@@ -18,7 +18,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// auditTrail writes HTTP requests, DNS queries and local operations to the audit log.
+// auditTrail writes HTTP requests, gRPC calls, DNS queries and local operations to the audit log.
 type auditTrail struct {
 	*env
 	acls  *aclResolver
@@ -87,6 +87,16 @@ func (t *auditTrail) dnsAuditor(c *config.Config) func(*dnsserver.AuditEvent) {
 		who, err := t.acls.resolve(ctx, q.Token)
 		t.sinks.Record(audit.DNS, t.auditAuth(who, err), audit.Request{Operation: q.Type, Endpoint: q.Name, RemoteAddr: q.From}, audit.Response{Status: q.Rcode})
 	}
+}
+
+// auditCall records the start of a gRPC call, and returns the function that records its outcome.
+func (t *auditTrail) auditCall(ctx context.Context, token string, r audit.Request) func(audit.Response) {
+	if !t.current.Load().Paid.Audit.Enabled {
+		return func(audit.Response) {}
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return t.sinks.Begin(audit.GRPC, t.auditAuth(t.acls.resolveLocal(ctx, token)), r).End
 }
 
 // auditAuth returns a token's identity for an audit record.

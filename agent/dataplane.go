@@ -6,9 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/consul/proto-public/pbacl"
-	"github.com/hashicorp/consul/proto-public/pbdataplane"
-
 	"lictor/agent/dataplane"
 	"lictor/catalog"
 	"lictor/internal/foundation/logging"
@@ -33,11 +30,14 @@ func (a *Agent) registerDataplane(servers ...*grpcserver.Server) {
 		Log: a.Log.With(logging.Module, "agent.dataplane"), Metrics: a.Metrics,
 	})
 	a.tasks.Go(func() { discovery.Run(a.ctx) })
+	gate := dataplane.NewGate(dataplane.GateConfig{
+		Authenticator: auth, Admit: a.http.AdmitCall, Audit: a.audit.auditCall, Views: a.views, Meter: a.meter, Metrics: a.Metrics,
+	})
 	services := dataplane.Services{
-		Discovery: discovery,
+		Discovery: dataplane.GatedDiscovery{Gate: gate, Discovery: discovery},
 
-		Dataplane: pbdataplane.UnimplementedDataplaneServiceServer{},
-		ACL:       pbacl.UnimplementedACLServiceServer{},
+		Dataplane: dataplane.Bootstrap{Gate: gate, Datacenter: a.Cfg.Node.Datacenter},
+		ACL:       dataplane.Logins{Gate: gate, Caller: a.caller},
 
 		DNS: dataplane.DNS{Server: a.dns},
 	}

@@ -120,6 +120,36 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 	return result, index, err
 }
 
+// Proxy serves ProxyQuery. It watches one instance and its node.
+func (s *Service) Proxy(tx *state.Tx, az acl.Authorizer, q *ProxyOnNode) (*NodeServiceList, uint64, error) {
+	central := s.central(q.MergeCentralConfig)
+	index := max(tx.Unwatched().Changed(nodes.Name(), instances.Name()), central.Index(tx))
+	n := FindNode(tx, q.Node)
+	if n == nil {
+		n = FindNodeByID(tx, q.Node)
+	}
+	var i *Instance
+	if n != nil && (!q.RequireNodeRead || n.Readable(az)) {
+		i = FindInstance(tx, n.Node, q.ID)
+	}
+	if i == nil || i.ID != q.ID || !az.Allow(acl.Service, i.Service, acl.Read) {
+		return &NodeServiceList{Filtered: !readsAllServices(az)}, index, nil
+	}
+	node := &Node{Node: n.Node}
+	if n.Readable(az) || az.Allow(acl.Service, i.ProxiedService(), acl.Write) {
+		node.Address = n.Address
+	}
+	return &NodeServiceList{Node: node, Services: []*Instance{central.Merger(tx)(i).withNonNilTags()}}, index, nil
+}
+
+// ProxiedService returns the service behind a sidecar, or the name of a gateway itself.
+func (i *Instance) ProxiedService() string {
+	if i.Kind == ConnectProxy {
+		return i.Proxy.DestinationServiceName
+	}
+	return i.Service
+}
+
 // withNonNilTags returns the instance, or a copy with empty Tags if they are nil.
 func (i *Instance) withNonNilTags() *Instance {
 	if i.Tags != nil {

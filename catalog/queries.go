@@ -17,6 +17,7 @@ var (
 	NodesQuery          = rpc.Query[Nodes, Listing[*Node]]{Name: "Catalog.Nodes"}
 	NodeQuery           = rpc.Query[OnNode, *NodeServices]{Name: "Catalog.Node"}
 	NodeServicesQuery   = rpc.Query[OnNode, *NodeServiceList]{Name: "Catalog.NodeServices"}
+	ProxyQuery          = rpc.Query[ProxyOnNode, *NodeServiceList]{Name: "Catalog.Proxy"}
 	ServicesQuery       = rpc.Query[Services, ServiceTags]{Name: "Catalog.Services"}
 	ServiceNodesQuery   = rpc.Query[ServiceNodes, Listing[*ServiceNode]]{Name: "Catalog.ServiceNodes"}
 	GatewayQuery        = rpc.Query[GatewayServices, Listing[*GatewayService]]{Name: "Catalog.GatewayServices"}
@@ -50,6 +51,15 @@ type OnNode struct {
 	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
 
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
+}
+
+// ProxyOnNode requests one instance by its ID, and its node by name or ID. It requires service:read on the instance. The result's node
+// has only a name, and an address if the token may read the node or act as the proxy. Filtered is set if the instance is hidden, and
+// also if it is missing but could have been hidden.
+type ProxyOnNode struct {
+	Node, ID           string
+	MergeCentralConfig bool // see CentralConfig
+	RequireNodeRead    bool
 }
 
 // NodeServices is a node with its instances, keyed by ID.

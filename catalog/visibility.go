@@ -11,9 +11,9 @@ import (
 
 func readsAllNodes(az acl.Authorizer) bool { return az.Allow(acl.Node, "", acl.ReadAll) }
 
-func readsCatalog(az acl.Authorizer) bool {
-	return readsAllNodes(az) && az.Allow(acl.Service, "", acl.ReadAll)
-}
+func readsAllServices(az acl.Authorizer) bool { return az.Allow(acl.Service, "", acl.ReadAll) }
+
+func readsCatalog(az acl.Authorizer) bool { return readsAllNodes(az) && readsAllServices(az) }
 
 // selectsHidden reports whether tags or node metadata could match a row that the token may not read.
 func selectsHidden(az acl.Authorizer, tags List, meta Pairs) bool {

@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -70,6 +71,19 @@ func (rs *ruleSet) checkAccess(r *http.Request) error {
 		return nil
 	}
 	return &statusError{http.StatusForbidden, restrictedText}
+}
+
+// AdmitCall applies the rules to a call in another protocol, which shares the rate limits with HTTP requests. A write is treated as a
+// POST to path, and so is subject to block_endpoints and allow_write_http_from. For a read, path only appears in the log.
+func (s *Server) AdmitCall(write bool, path, remoteAddr string) error {
+	rules, r := s.rules.Load(), &http.Request{Method: http.MethodGet, URL: &url.URL{Path: path}, RemoteAddr: remoteAddr}
+	if write {
+		r.Method = http.MethodPost
+		if err := rules.checkAccess(r); err != nil {
+			return rpc.Errorf(rpc.PermissionDenied, "%v", err)
+		}
+	}
+	return s.limitRate(rules, r)
 }
 
 func isRead(r *http.Request) bool {

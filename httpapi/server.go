@@ -222,6 +222,11 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) error {
 		s.commonHeaders()(w.Header())
 		return err
 	}
+	return s.limitRate(rules, r)
+}
+
+// limitRate counts and logs a request that exceeds a rate limit, and rejects it in enforcing mode.
+func (s *Server) limitRate(rules *ruleSet, r *http.Request) error {
 	err := rules.checkRate(r)
 	if err != nil {
 		s.recordRateLimited(rules, r)

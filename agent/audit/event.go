@@ -11,6 +11,7 @@ import (
 const (
 	HTTP  = "HTTPEvent"
 	DNS   = "DNSEvent"   // a DNS query that used the agent's DNS token
+	GRPC  = "GRPCEvent"  // a call of consul-dataplane
 	Local = "LocalEvent" // an action on the host, outside the API
 
 	Enrollment = "EnrollmentEvent" // a host's request to join or to renew its certificate
@@ -46,8 +47,8 @@ type Auth struct {
 
 // Request describes the audited request.
 type Request struct {
-	Operation  string              `json:"operation"` // HTTP method or DNS query type
-	Endpoint   string              `json:"endpoint"`  // normalized path or DNS name
+	Operation  string              `json:"operation"` // HTTP method, DNS query type or gRPC method
+	Endpoint   string              `json:"endpoint"`  // normalized path, DNS name or full gRPC method
 	Query      map[string][]string `json:"query,omitempty"`
 	Datacenter string              `json:"datacenter,omitempty"` // set for a request to a remote datacenter
 	RemoteAddr string              `json:"remote_addr,omitempty"`
@@ -57,7 +58,7 @@ type Request struct {
 
 // Response describes the outcome of a request.
 type Response struct {
-	Status string `json:"status"`          // HTTP status or DNS response code
+	Status string `json:"status"`          // HTTP status, DNS response code or gRPC status
 	Error  string `json:"error,omitempty"` // error class
 }
 

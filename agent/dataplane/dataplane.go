@@ -4,7 +4,6 @@ package dataplane
 
 import (
 	"context"
-	"errors"
 
 	"github.com/hashicorp/consul/proto-public/pbacl"
 	"github.com/hashicorp/consul/proto-public/pbdataplane"
@@ -78,10 +77,12 @@ func statusOf(err error) error {
 	switch {
 	case acl.IsUnknownToken(err):
 		code = codes.Unauthenticated
-	case errors.Is(err, acl.ErrDisabled):
+	case rpc.CodeOf(err) == acl.CodeDisabled:
 		code = codes.FailedPrecondition
 	case rpc.CodeOf(err) == rpc.PermissionDenied:
 		code = codes.PermissionDenied
+	case rpc.CodeOf(err) == rpc.NotFound:
+		code = codes.NotFound
 	case rpc.CodeOf(err) == rpc.Invalid:
 		code = codes.InvalidArgument
 	}

@@ -218,6 +218,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, catalog.PeerQuery(catalog.NodeQuery), s.catalog.Node)
 	view.Handle(v, catalog.NodeServicesQuery, s.catalog.NodeServices)
 	view.Handle(v, catalog.PeerQuery(catalog.NodeServicesQuery), s.catalog.NodeServices)
+	view.Handle(v, catalog.ProxyQuery, s.catalog.Proxy)
 	view.HandleList(v, catalog.ServicesQuery, s.catalog.Services())
 	view.HandleList(v, catalog.PeerQuery(catalog.ServicesQuery), s.catalog.Services())
 	view.HandleList(v, catalog.ServiceNodesQuery, s.catalog.ServiceNodes())

@@ -10,12 +10,19 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/auth"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
 // loginTimeout limits the requests to an identity provider for one login.
 const loginTimeout = 15 * time.Second
+
+// The subjects of a failed login's reason. Its code and kind, which HTTP clients see, do not tell these cases apart.
+const (
+	SubjectAuthMethod  = "auth-method"  // it does not exist
+	SubjectBearerToken = "bearer-token" // it could not be verified
+)
 
 // loginMethod returns the named auth method and its verifier.
 func (s *Service) loginMethod(ctx context.Context, name string) (*AuthMethod, auth.Verifier, error) {
@@ -31,7 +38,7 @@ func (s *Service) loginMethod(ctx context.Context, name string) (*AuthMethod, au
 	}
 	m := AuthMethods.Get(tx, strings.ToLower(name))
 	if m == nil {
-		return nil, nil, errNoMethod(name)
+		return nil, nil, reason.WithSubject(errNoMethod(name), reason.PermissionDenied, SubjectAuthMethod)
 	}
 	v, err := s.newVerifier(m)
 	return m, v, err
@@ -47,7 +54,7 @@ func (s *Service) Login(ctx context.Context, _ acl.Authorizer, l *Login) (*Token
 	defer cancel()
 	p, err := v.Verify(bounded, l.BearerToken)
 	if err != nil {
-		return nil, errorf("%s", err)
+		return nil, reason.WithSubject(errorf("%s", err), reason.Other, SubjectBearerToken)
 	}
 	return s.issueToken(ctx, m, p, l.Meta)
 }

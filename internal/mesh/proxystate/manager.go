@@ -39,6 +39,7 @@ type Options struct {
 
 	Node, Datacenter string
 	Server           bool // also serve proxies that are registered in the catalog on other nodes
+	Dataplane        bool // connect.enable_dataplane: those proxies need no node:read
 	Secondary        bool // primary_datacenter names another datacenter
 	CentralConfig    bool // enable_central_service_config
 	DefaultAllow     bool
@@ -158,11 +159,7 @@ func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 
 // Authorize requires service:write on the service behind a sidecar, or on a gateway itself.
 func Authorize(az acl.Authorizer, proxy *catalog.Instance) error {
-	name := proxy.Service
-	if proxy.Kind == catalog.ConnectProxy {
-		name = proxy.Proxy.DestinationServiceName
-	}
-	return acl.Require(az, acl.Service, name, acl.Write)
+	return acl.Require(az, acl.Service, proxy.ProxiedService(), acl.Write)
 }
 
 // Close ends the use of the watch, and must be called once. The subscriptions of a proxy that is registered with this agent continue
@@ -195,11 +192,11 @@ func (w *Watch) inCatalog() bool {
 func (b *builder) registration() Registration {
 	m, id := b.watch.manager, b.watch.id
 	if b.watch.inCatalog() {
-		node := query(b, catalog.NodeQuery, catalog.OnNode{Node: id.Node}, unchanged).value
-		if node == nil {
+		found := query(b, catalog.ProxyQuery, catalog.ProxyOnNode{Node: id.Node, ID: id.ID, RequireNodeRead: !m.Dataplane}, unchanged).value
+		if found == nil || found.Node == nil {
 			return Registration{}
 		}
-		return Registration{Service: node.Services[id.ID], Token: id.Token, NodeAddress: node.Node.Address}
+		return Registration{Service: found.Services[0], Token: id.Token, NodeAddress: found.Node.Address}
 	}
 	reg := read[Registration](b, sourceKey{name: "registration", args: id.ID}, func(ctx context.Context, publish func(any)) error {
 		for {

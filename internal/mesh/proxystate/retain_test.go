@@ -82,7 +82,7 @@ func TestStateIsNotRetained(t *testing.T) {
 		},
 		"only in the catalog": func(c *cluster) {
 			c.manager.Server = true
-			view.Handle(c.manager.Views, catalog.NodeQuery, c.catalog.Node)
+			view.Handle(c.manager.Views, catalog.ProxyQuery, c.catalog.Proxy)
 			view.Handle(c.manager.Views, serviceconfig.Query, serviceconfig.Get)
 			sidecar := sidecarOf("web")
 			sidecar.ID = "proxy"

@@ -95,7 +95,11 @@ func (s *Server) DeltaAggregatedResources(t transport) error {
 		}
 	}()
 	if n := s.waiting.Add(1); n > maxWaiting+reservedWaiting || n > maxWaiting && !s.authenticated(t.Context()) {
-		return status.Error(codes.ResourceExhausted, "too many xDS streams are waiting for their first configuration")
+		code := codes.ResourceExhausted
+		if grpcserver.ConnectionOf(t.Context()) != nil { // that code would make consul-dataplane change its server
+			code = codes.Unavailable
+		}
+		return status.Error(code, "too many xDS streams are waiting for their first configuration")
 	}
 	err := st.run()
 	if errors.Is(err, io.EOF) {
