@@ -589,7 +589,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(query(catalog.NodesQuery, catalog.Nodes{}))
 	add(query(catalog.NodeQuery, catalog.OnNode{Node: "secret-node"}))
 	add(query(catalog.NodeServicesQuery, catalog.OnNode{Node: "secret-node"}))
-	add(query(catalog.ProxyQuery, catalog.ProxyOnNode{Node: "secret-node", ID: "secret-service"}))
+	add(query(catalog.ProxyQuery, catalog.ProxyOnNode{Node: "secret-node", ID: "secret-id"}))
 	add(query(catalog.ServicesQuery, catalog.Services{}))
 	add(query(catalog.ServiceNodesQuery, catalog.ServiceNodes{Service: "secret-service"}))
 	add(query(catalog.GatewayQuery, catalog.GatewayServices{Gateway: "secret-service"}))

@@ -118,7 +118,7 @@ func (g *Gate) retry(ctx context.Context, c call, attempt func() error) error {
 		return status.Errorf(codes.Unavailable, "too many calls are waiting: %v", err)
 	}
 	for available := time.Now(); c.waitsFor(err, time.Since(available)); err = attempt() {
-		wait := min(rpc.RetryAfter(err), 10*time.Second) // an operator may lift the limit
+		wait := min(rpc.RetryAfter(err), 3*time.Second) // an operator may lift the limit
 		if retry.Sleep(ctx, wait/2+rand.N(wait)) != nil {
 			break
 		}
