@@ -82,6 +82,14 @@ type (
 
 // DeltaAggregatedResources serves one proxy until it disconnects or loses its authorization.
 func (s *Server) DeltaAggregatedResources(t transport) error {
+	err := s.serve(t)
+	if st := status.Convert(err); st.Code() == codes.ResourceExhausted && grpcserver.ConnectionOf(t.Context()) != nil {
+		return status.Error(codes.Unavailable, st.Message()) // consul-dataplane would change its server
+	}
+	return err
+}
+
+func (s *Server) serve(t transport) error {
 	st := &stream{server: s, transport: t, log: s.Log, opened: time.Now(), delta: newDeltaState(),
 		token: cmp.Or(grpcserver.Token(t.Context()), s.Proxies.DefaultToken())}
 	s.streams.Add(1)
@@ -95,11 +103,7 @@ func (s *Server) DeltaAggregatedResources(t transport) error {
 		}
 	}()
 	if n := s.waiting.Add(1); n > maxWaiting+reservedWaiting || n > maxWaiting && !s.authenticated(t.Context()) {
-		code := codes.ResourceExhausted
-		if grpcserver.ConnectionOf(t.Context()) != nil { // that code would make consul-dataplane change its server
-			code = codes.Unavailable
-		}
-		return status.Error(code, "too many xDS streams are waiting for their first configuration")
+		return status.Error(codes.ResourceExhausted, "too many xDS streams are waiting for their first configuration")
 	}
 	err := st.run()
 	if errors.Is(err, io.EOF) {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"lictor/internal/acl"
+	"lictor/internal/grpcserver"
 	"lictor/internal/mesh/proxystate"
 )
 
@@ -58,6 +59,9 @@ func TestAnonymousStreamsDoNotBlockValidTokens(t *testing.T) {
 		if status.Code(err) != c.want || s.waiting.Load() != c.waiting {
 			t.Errorf("%+v: got %v, with %d streams waiting afterwards", c, err, s.waiting.Load())
 		}
+	}
+	if err := s.DeltaAggregatedResources(emptyTransport{ctx: grpcserver.WithConnection(t.Context())}); status.Code(err) != codes.Unavailable {
+		t.Errorf("on a server for consul-dataplane: %v", err)
 	}
 }
 
