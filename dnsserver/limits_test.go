@@ -238,7 +238,7 @@ func TestNegativeCacheIsBounded(t *testing.T) {
 				s.respond(context.Background(), packet, false)
 				continue
 			}
-			s.cacheResponse(&w, false, &cacheEntry{reply: r, settings: s.settings.Load()}, packet)
+			s.cacheResponse(&w, &caller{}, &cacheEntry{reply: r, settings: s.settings.Load()}, packet)
 		}
 		n, negative, bytes := s.cache.size()
 		if n != 1 || negative == 0 || negative > s.MaxCacheEntries/4 || bytes > s.MaxCacheBytes {
