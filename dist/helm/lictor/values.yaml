@@ -147,6 +147,11 @@ dns:
   clusterIP: ""
   annotations: {}
 
+# Serves consul-dataplane over TLS, at RELEASE-server on port 8503: see docs/mesh/dataplane.md. Changing it replaces the servers.
+# Unless server.network is "pod", that is also a port of the node. consul-k8s needs the HTTP API there too, which "hostPort" does not open.
+dataplane:
+  enabled: false
+
 # Registers Kubernetes Services in the catalog. docs/reference/kubernetes-sync.md describes the settings.
 sync:
   enabled: false

@@ -34,6 +34,9 @@ skip_leave_on_interrupt: false
 bootstrap_expect: {{ .Values.server.replicas }}
 autopilot: {min_quorum: {{ .Values.server.replicas }}}
 ui_config: {enabled: {{ .Values.ui.enabled }}}
+{{- if (.Values.dataplane).enabled }}
+connect: {enable_dataplane: true}
+{{- end }}
 {{- end }}
 
 {{/* lictor.configFiles returns a ConfigMap's data. It takes the chart's configuration and the user's, which is loaded later. */}}

@@ -64,6 +64,9 @@ template:
           - {name: wan-udp, containerPort: 8302, protocol: UDP, hostPort: 8302}
           {{- end }}
           - {name: {{ include "lictor.scheme" . }}, containerPort: {{ include "lictor.port" . }}}
+          {{- if (.Values.dataplane).enabled }}
+          - {name: grpc, containerPort: 8503{{ include "lictor.hostPort" (list $server 8503) }}}
+          {{- end }}
           - {name: dns-tcp, containerPort: 8600}
           - {name: dns-udp, containerPort: 8600, protocol: UDP}
         lifecycle: {{- include "lictor.preStop" . | nindent 10 }}

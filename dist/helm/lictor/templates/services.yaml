@@ -16,6 +16,9 @@ spec:
     - {name: gossip-tcp, port: 8301}
     - {name: gossip-udp, port: 8301, protocol: UDP}
     - {name: {{ $scheme }}, port: {{ include "lictor.port" . }}}
+    {{- if (.Values.dataplane).enabled }}
+    - {name: grpc, port: 8503}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

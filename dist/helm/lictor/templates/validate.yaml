@@ -17,6 +17,9 @@
 {{- if and (not $v.tls.enabled) (or $v.tls.existingSecret $v.tls.existingClientSecret) }}
 {{- fail "tls.existingSecret and tls.existingClientSecret need tls.enabled" }}
 {{- end }}
+{{- if and ($v.dataplane).enabled (or (not $v.tls.enabled) (include "lictor.external" .)) }}
+{{- fail "dataplane.enabled needs the chart's servers and tls.enabled, because xDS carries private keys" }}
+{{- end }}
 {{- range list $v.server.extraConfig $v.client.extraConfig }}
 {{- if or (hasKey . "encrypt") (dig "acl" "tokens" dict .) }}
 {{- fail "extraConfig is stored in a ConfigMap: put encrypt and acl.tokens in secrets.existingSecret, server.extraConfigSecret or externalServers.clientSecret" }}

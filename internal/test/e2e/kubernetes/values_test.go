@@ -58,6 +58,22 @@ func TestPodValues(t *testing.T) {
 	}
 }
 
+func TestDataplaneValue(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]struct{ enabled, onHost int }{
+		"server.network=hostPort":                        {},
+		"dataplane.enabled=true,client.enabled=true":     {enabled: 1},
+		"dataplane.enabled=true,server.network=hostPort": {enabled: 1, onHost: 1},
+	} {
+		manifests, err := kube.run("", "helm", "template", "lictor", filepath.Join(repository, "dist/helm/lictor"), "--set="+values)
+		must(t, err)
+		for _, text := range []string{`"enable_dataplane": true`, "{name: grpc, port: 8503}", "containerPort: 8503"} {
+			expectCount(t, manifests, text, want.enabled)
+		}
+		expectCount(t, manifests, "hostPort: 8503", want.onHost)
+	}
+}
+
 func TestSubchart(t *testing.T) {
 	t.Parallel()
 	parent := t.TempDir()
@@ -110,6 +126,8 @@ func TestImpossibleValues(t *testing.T) {
 		{"userID=auto,client.enabled=true,client.dataHostPath=/data", "needs a fixed user"},
 		{"server.serviceAccount.annotations.a=b", "needs server.serviceAccount.create"},
 		{`server.podLabels.app\.kubernetes\.io/name=x`, "podLabels cannot set"},
+		{"dataplane.enabled=true,tls.enabled=false", "dataplane.enabled needs"},
+		{external + "sync.enabled=true,externalServers.host=vm,dataplane.enabled=true", "dataplane.enabled needs"},
 		{"ui.ingress.enabled=true", "ui.ingress.hosts"},
 	} {
 		_, err := kube.run("", "helm", "template", "lictor", filepath.Join(repository, "dist/helm/lictor"), "--set="+test.values)
