@@ -220,8 +220,8 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 
 // checkKubernetesSync only warns: the nodes must stay in the catalog for lictor-k8s to take them over without a gap.
 func (k *clusterCheck) checkKubernetesSync(inv *inventory) {
-	reportNames(k.warn, inv.kubernetesSyncNodes, "Nodes belong to the catalog sync of consul-k8s, which cannot connect to Lictor",
-		"After the cutover their services are not updated until you start lictor-k8s sync. See docs/operations/kubernetes.md#take-over-from-consul-k8s.")
+	reportNames(k.warn, inv.kubernetesSyncNodes, "Nodes belong to the catalog sync of consul-k8s, which needs connect.enable_dataplane and is untested",
+		"Without that setting their services are not updated until you start lictor-k8s sync. See docs/operations/kubernetes.md#take-over-from-consul-k8s.")
 }
 
 // checkWorkloads reports proxies and sessions that depend on a Consul server.
@@ -240,10 +240,14 @@ func (k *clusterCheck) checkWorkloads(inv *inventory) {
 			sessions = append(sessions, node)
 		}
 	}
-	reportNames(k.block, agentless, "Proxies or gateways are registered on nodes without an agent, as with consul-dataplane",
-		"Lictor does not support consul-dataplane. Run these proxies against client agents, or deregister them if they are stale.")
+	report, remedy := k.block, "Set connect.enable_dataplane = true on every Lictor server and in a file that you pass to this check, or deregister stale proxies."
+	if k.config != nil && k.config.Mesh.Connect.Dataplane {
+		report, remedy = k.warn, "Every Lictor server needs connect.enable_dataplane, and a gRPC port and certificate that the pods accept."
+	}
+	reportNames(report, agentless, "Proxies or gateways are registered on nodes without an agent, as with consul-dataplane", remedy+" See docs/mesh/dataplane.md.")
 	reportNames(k.warn, servers, "Proxies or gateways are registered on servers",
-		"They get no updates while those servers are stopped. Move them to client agents, unless you replace the servers in place.")
+		"They get no updates while those servers are stopped. Move them to client agents, unless you replace the servers in place. "+
+			"Those that use consul-dataplane need connect.enable_dataplane.")
 	reportNames(k.warn, sessions, "Sessions belong to server nodes, and can lose their locks when those servers stop", "Connect the lock holders to client agents.")
 }
 
