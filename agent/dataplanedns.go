@@ -1,9 +1,16 @@
 package agent
 
-import "lictor/dnsserver"
+import (
+	"github.com/hashicorp/consul/proto-public/pbdns"
+
+	"lictor/dnsserver"
+)
 
 // dnsTenants returns the rules for the DNS queries of consul-dataplane.
 func (a *Agent) dnsTenants() (t dnsserver.Tenants) {
+	t.Allow = func(source string) bool {
+		return a.http.AdmitCall(false, pbdns.DNSService_Query_FullMethodName, source) == nil
+	}
 	if a.Cfg.ACL.Enabled {
 		t.Resolve = a.acls.resolve
 	}
