@@ -15,8 +15,12 @@
 //	SCALE_MEMBERS  simulated gossip members (5000)
 //	SCALE_WRITES   if set, skips the reads and the web UI
 //
+// `make bench SUITE=dataplane` serves simulated consul-dataplane pods from three servers, and kills the leader.
+//
+//	FLEET_PODS     simulated pods (2000)
+//
 // All benchmarks read these variables:
 //
-//	FLEET_PROFILE  directory for CPU and heap profiles of the leader; scale-bench profiles each row that misses its target (none)
+//	FLEET_PROFILE  directory for CPU and heap profiles of the leader (dataplane: a survivor); scale-bench profiles each row that misses its target (none)
 //	LICTOR         server binary (bin/lictor)
 package fleet

@@ -165,7 +165,7 @@ func dialTLS(config *tls.Config, n int) dialFunc {
 	}
 }
 
-// createCertificates returns the HCL of servers that require mutual TLS, and the configuration of their clients.
+// createCertificates returns the HCL of servers that require mutual TLS for RPC and offer TLS for gRPC, and the configuration of their clients.
 func createCertificates(b *testing.B) (string, *tls.Config) {
 	dir := b.TempDir()
 	for _, args := range [][]string{{"tls", "ca", "create"}, {"tls", "cert", "create", "-server"}, {"tls", "cert", "create", "-client"}} {
@@ -180,7 +180,8 @@ func createCertificates(b *testing.B) (string, *tls.Config) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
 	hcl := fmt.Sprintf(`tls { internal_rpc { ca_file = %q cert_file = %q key_file = %q
-		verify_incoming = true verify_outgoing = true verify_server_hostname = true } }`,
+		verify_incoming = true verify_outgoing = true verify_server_hostname = true }
+		grpc { cert_file = %[2]q key_file = %[3]q } }`,
 		file("consul-agent-ca"), file("dc1-server-consul-0"), file("dc1-server-consul-0-key"))
 	return hcl, &tls.Config{Certificates: []tls.Certificate{certificate}, RootCAs: roots, ServerName: "server.dc1.consul"}
 }

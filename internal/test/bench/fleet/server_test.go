@@ -29,7 +29,8 @@ type server struct {
 }
 
 // startCluster starts servers with extra HCL configuration, and waits until each accepts a write. The leader comes first.
-func startCluster(b *testing.B, count int, extra string) (servers []*server) {
+// configure changes each server before it starts.
+func startCluster(b *testing.B, count int, extra string, configure ...func(*proccluster.Agent)) (servers []*server) {
 	tokens := object{"initial_management": managementToken, "agent": managementToken, "dns": managementToken}
 	c := proccluster.New(b, proccluster.Config{Servers: count, HCL: extra, Token: managementToken, Settings: object{
 		"log_level": "warn", "enable_debug": true,
@@ -41,6 +42,9 @@ func startCluster(b *testing.B, count int, extra string) (servers []*server) {
 		check(b, a.ReservePorts("grpc"))
 		a.Ports["serf_wan"] = -1
 		a.HTTP = &http.Client{Timeout: 5 * time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: workers}}
+		for _, change := range configure {
+			change(a)
+		}
 		servers = append(servers, &server{a, rpc.Target{Address: a.Addr("server")}})
 	}
 	c.Start()
