@@ -139,7 +139,9 @@ func (p *pod) bootstrap(ctx context.Context) error {
 	if conn == nil {
 		return errors.New("the connection was lost")
 	}
-	_, err := pbdataplane.NewDataplaneServiceClient(conn).GetEnvoyBootstrapParams(ctx, &pbdataplane.GetEnvoyBootstrapParamsRequest{
-		NodeSpec: &pbdataplane.GetEnvoyBootstrapParamsRequest_NodeName{NodeName: p.nodeName}, ServiceId: p.proxyID})
+	req := &pbdataplane.GetEnvoyBootstrapParamsRequest{NodeSpec: &pbdataplane.GetEnvoyBootstrapParamsRequest_NodeName{NodeName: p.nodeName}, ProxyId: p.proxyID}
+	//lint:ignore SA1019 consul-dataplane sends both
+	req.ServiceId = p.proxyID
+	_, err := pbdataplane.NewDataplaneServiceClient(conn).GetEnvoyBootstrapParams(ctx, req)
 	return err
 }
