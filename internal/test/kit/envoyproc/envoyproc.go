@@ -31,7 +31,7 @@ func Binary(t proccluster.TB) string {
 	return path
 }
 
-// An Envoy is a process that runs "lictor connect envoy". It keeps its admin port across restarts.
+// An Envoy is a process that runs Envoy. It keeps its admin port across restarts.
 type Envoy struct {
 	*proccluster.Process
 	Admin
@@ -50,8 +50,23 @@ func New(t proccluster.TB, agent *proccluster.Agent, proxyID string, flags ...st
 	if !slices.Contains(flags, "--") {
 		args = append(args, "--")
 	}
-	args = append(args, "--concurrency", "1", "--disable-hot-restart", "--log-level", "warn")
-	e := &Envoy{Process: proccluster.NewProcess(t, "Envoy "+proxyID, agent.CLI(args...)), Admin: Admin{proccluster.NewAPI("http://"+admin, nil)}}
+	return supervise(t, proxyID, agent.CLI(args...), admin, agent.Log)
+}
+
+// NewWithBootstrap is New for an Envoy that runs without "lictor connect envoy". bootstrap returns its file for an admin address.
+func NewWithBootstrap(t proccluster.TB, proxyID string, bootstrap func(admin string) ([]byte, error)) *Envoy {
+	t.Helper()
+	admin, path := testport.Addr(t), filepath.Join(t.TempDir(), "bootstrap.json")
+	text, err := bootstrap(admin)
+	proccluster.Must(t, err)
+	proccluster.Must(t, os.WriteFile(path, text, 0o600))
+	return supervise(t, proxyID, proccluster.Command{Path: Binary(t), Args: []string{"--config-path", path}}, admin, func() string { return "" })
+}
+
+func supervise(t proccluster.TB, proxyID string, command proccluster.Command, admin string, agentLog func() string) *Envoy {
+	t.Helper()
+	command.Args = append(command.Args, "--concurrency", "1", "--disable-hot-restart", "--log-level", "warn")
+	e := &Envoy{Process: proccluster.NewProcess(t, "Envoy "+proxyID, command), Admin: Admin{proccluster.NewAPI("http://"+admin, nil)}}
 	t.Cleanup(func() { // before the cleanup that kills Envoy
 		if e.rejectionExpected.Load() {
 			return
@@ -62,7 +77,7 @@ func New(t proccluster.TB, agent *proccluster.Agent, proxyID string, flags ...st
 			}
 		}
 		// The logs also cover earlier runs.
-		for _, line := range slices.Concat(linesWith(e.Log(), " config for ", " rejected: "), NACKs(agent.Log(), proxyID)) {
+		for _, line := range slices.Concat(linesWith(e.Log(), " config for ", " rejected: "), NACKs(agentLog(), proxyID)) {
 			t.Errorf("%s rejected an update: %s", e.Name, line)
 		}
 	})
