@@ -11,4 +11,5 @@
 //   - A load uses connections in the background, and fails the test on any error (load_test.go).
 //   - A relay cuts or filters the xDS stream (relay_test.go).
 //   - Envoy extensions are written with extension_test.go, and ext-authz calls an authorizer (authorizer_test.go).
+//   - A podCluster is three servers without client agents (cluster_test.go). Its pods use a stand-in for consul-dataplane (pod_test.go).
 package envoy
