@@ -5,7 +5,6 @@ package envoy
 import (
 	"crypto/rand"
 	"fmt"
-	"net/http"
 	"sync"
 	"testing"
 
@@ -16,31 +15,22 @@ import (
 
 const limitedRate = 3 // reads per second
 
-// A limit restricts the reads of a pod at its server. It returns a function that sends one read, and reports whether that was refused.
-type limit func(c *podCluster, server *proccluster.Agent, p *pod, t token) (refused func() bool)
+// A limit restricts the reads of a pod at its server.
+type limit func(c *podCluster, server *proccluster.Agent, t token)
 
 func TestDataplaneLimitsMoveNoPod(t *testing.T) {
 	forEach(t, map[string]limit{"rate_limit": limitServer, "quota": limitToken}, checkLimit)
 }
 
-// limitServer reads over HTTP, because limits.request_limits does not apply to DNS.
-func limitServer(c *podCluster, server *proccluster.Agent, _ *pod, _ token) func() bool {
+func limitServer(c *podCluster, server *proccluster.Agent, _ token) {
 	server.Set(object{"limits": object{"request_limits": object{"mode": "enforcing", "read_rate": limitedRate}}})
 	must(c.t, server.WriteConfig())
 	must(c.t, server.Call("PUT", "/v1/agent/reload", nil, nil))
-	return func() bool {
-		response, _ := server.Do(c.t.Context(), "GET", "/v1/catalog/services?stale", "")
-		return response.Status == http.StatusTooManyRequests
-	}
 }
 
-// limitToken reads over DNS. Each name is new, so that no cache answers it.
-func limitToken(c *podCluster, server *proccluster.Agent, p *pod, t token) func() bool {
+func limitToken(c *podCluster, server *proccluster.Agent, t token) {
 	_, err := server.CLI("quota", "set", "-accessor-id="+t.AccessorID, fmt.Sprint("-max-read-rate=", limitedRate), "web").Run()
 	must(c.t, err)
-	return func() bool {
-		return c.lookup(p, "udp", rand.Text()+".service.consul.", dns.TypeA).Rcode == dns.RcodeRefused
-	}
 }
 
 func checkLimit(t *testing.T, restrict limit) {
@@ -50,8 +40,11 @@ func checkLimit(t *testing.T, restrict limit) {
 	earlier := *web
 	c.connect(&earlier)
 	c.awaitAllServers(api, &earlier)
-	refused := restrict(c, server, &earlier, webToken)
-	exhaust := func() { proccluster.Eventually(t, "a read is refused", proccluster.True(refused)) }
+	restrict(c, server, webToken)
+	refused := func() bool { // each name is new, so that no cache answers it
+		return c.lookup(&earlier, "udp", rand.Text()+".service.consul.", dns.TypeA).Rcode == dns.RcodeRefused
+	}
+	exhaust := func() { proccluster.Eventually(t, "a DNS query is refused", proccluster.True(refused)) }
 
 	exhaust()
 	var calls sync.WaitGroup
