@@ -38,7 +38,7 @@ func (s *stream) answered(r *response, req *request) error {
 	return nil
 }
 
-// suspects returns the candidates that leave out each extension of a rejected resource, and last all of them.
+// suspects returns the candidates that leave out each extension of a rejected resource, and then more and more of them, harmless ones first.
 func (s *stream) suspects(cause resources.Rejection) (candidates []resources.Rejections) {
 	without := func(ids ...resources.ExtensionID) {
 		candidate := resources.Rejections{}
@@ -52,8 +52,8 @@ func (s *stream) suspects(cause resources.Rejection) (candidates []resources.Rej
 	for _, id := range all {
 		without(id)
 	}
-	if len(all) > 1 {
-		without(all...)
+	for n := 2; n <= len(all); n++ {
+		without(all[:n]...)
 	}
 	return candidates
 }

@@ -96,6 +96,14 @@ func TestRejectedOptionalPatchIsSkipped(t *testing.T) {
 	})
 }
 
+func TestTwoRejectedOptionalPatchesAreSkipped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := connectExtended(t, "broken", inboundScript("valid"), inboundPatch(false, "listener", "/stat_prefix", "broken"),
+			inboundPatch(false, "listener", "/address/socket_address/resolver_name", "broken"))
+		e.expect(publicListener, "valid", "!"+closed)
+	})
+}
+
 func TestRejectedRequiredPatchClosesListenerUntilCauseIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := connectExtended(t, "broken", inboundPatch(true, "cluster", "/alt_stat_name", "broken"))
