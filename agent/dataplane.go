@@ -56,9 +56,23 @@ func (c dataplaneCluster) others() []rpc.Target {
 func (c dataplaneCluster) Servers() ([]dataplane.Server, <-chan struct{}) {
 	changed, self := c.a.route.Servers.Changed(), c.a.local.Node
 	servers := []dataplane.Server{{ID: self.ID, Address: self.Address}}
+	add := func(id, address string) {
+		host, _, _ := net.SplitHostPort(address)
+		servers = append(servers, dataplane.Server{ID: id, Address: host})
+	}
 	for _, t := range c.others() {
-		host, _, _ := net.SplitHostPort(t.Address)
-		servers = append(servers, dataplane.Server{ID: t.ID, Address: host})
+		add(t.ID, t.Address)
+	}
+	// A server that sees no quorum may be the one that is cut off, and its pods must still know the others.
+	voters, _, _ := c.a.server.Raft.Servers() // empty after an error
+	voters = slices.DeleteFunc(voters, func(v raftstore.Server) bool { return !v.Voter })
+	unseen := slices.DeleteFunc(slices.Clone(voters), func(v raftstore.Server) bool {
+		return slices.ContainsFunc(servers, func(s dataplane.Server) bool { return s.ID == v.ID })
+	})
+	if 2*len(unseen) >= len(voters) {
+		for _, v := range unseen {
+			add(v.ID, v.Address)
+		}
 	}
 	slices.SortFunc(servers[1:], func(a, b dataplane.Server) int { return cmp.Compare(a.ID, b.ID) })
 	tx := c.a.server.Raft.DB().Read().Unwatched()

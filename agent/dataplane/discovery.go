@@ -27,6 +27,7 @@ type Server struct{ ID, Address, WANAddress, Version string }
 // A Cluster is what a server knows about itself and the other servers of its datacenter.
 type Cluster interface {
 	// Servers returns the live servers, this one first, and a channel that is closed when they may have changed.
+	// If they are no quorum, it adds the other voters.
 	Servers() ([]Server, <-chan struct{})
 	// Status returns for how long this server has been without a leader, and whether it is stalled or leaving.
 	Status() (withoutLeader time.Duration, stalled, leaving bool)
