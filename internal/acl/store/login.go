@@ -18,7 +18,7 @@ import (
 // loginTimeout limits the requests to an identity provider for one login.
 const loginTimeout = 15 * time.Second
 
-// The subjects of a failed login's reason. Its code and kind, which HTTP clients see, do not tell these cases apart.
+// The subjects of a failed login's reason. Its code and kind do not tell these cases apart.
 const (
 	SubjectAuthMethod  = "auth-method"  // it does not exist
 	SubjectBearerToken = "bearer-token" // it could not be verified
