@@ -102,7 +102,8 @@ func TestManualNamesDeclaredMetrics(t *testing.T) {
 	dottedName := regexp.MustCompile("`(?:consul\\.)?(([\\w-]+)\\.[a-z*][\\w.*-]*)`")
 	fileTypes := []string{".go", ".db", ".json", ".hcl", ".md", ".pem", ".bin", ".log"}
 	otherNames := []string{
-		"agent.segment", // a template variable of prepared queries
+		"agent.segment",      // a template variable of prepared queries
+		"api.virtual.consul", // a DNS name
 		// Values of the consul-k8s chart.
 		"server.serverCert", "server.exposeGossipAndRPCPorts", "client.join", "client.exposeGossipPorts", "client.dataDirectoryHostPath",
 	}
