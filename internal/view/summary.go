@@ -21,7 +21,7 @@ func (r *Result) isSummary() bool {
 	case r.query.list == nil || r.Len() > 0 || r.Filtered():
 		return false
 	case r.remote != nil:
-		return r.query.mayBeSummary(r.remote.entry.key.args)
+		return r.remote.entry.request.IndexUpdates
 	}
 	return r.query.mayBeSummary(r.list.shared.key.args)
 }
