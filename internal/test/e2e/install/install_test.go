@@ -108,7 +108,7 @@ func TestArchives(t *testing.T) {
 		if goos == "windows" {
 			unpack, binary = `unzip "$DIST"/*_%s_%s.zip`, "*/lictor.exe"
 		}
-		s.run(fmt.Sprintf(unpack, goos, arch) + "; test -s */LICENSE")
+		s.run(fmt.Sprintf(unpack, goos, arch) + "; test -s */LICENSE; test -s */docs/README.md; test -s */dist/monitoring/dashboard.json")
 		s.expect("go version -m "+binary+" | grep -oE 'GO(ARCH|OS)=.*'", "GOARCH="+arch+"\nGOOS="+goos)
 		s.run(`grep -q '^===== github.com/hashicorp/go-discover@' */THIRD_PARTY_LICENSES`)
 		if slices.Contains(strings.Fields(os.Getenv("DISCOVER_PLATFORMS")), platform) {

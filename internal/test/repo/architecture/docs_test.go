@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -100,6 +102,30 @@ func TestMarkdownLinksResolve(t *testing.T) {
 				t.Errorf("%s: link %s: %v", name, link, err)
 			} else if anchor != "" && path.Ext(target) == ".md" && !slices.Contains(pages[target].anchors, anchor) {
 				t.Errorf("%s: link %s: %s has no such heading", name, link, target)
+			}
+		}
+	}
+}
+
+func TestLinksResolveInReleaseArchive(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("releases are built on Linux")
+	}
+	out, err := exec.Command("../../../../dist/manual").Output()
+	if err != nil {
+		t.Fatalf("dist/manual: %v", err)
+	}
+	paths := strings.Fields(string(out))
+	shipped := func(name string) bool {
+		return slices.ContainsFunc(paths, func(p string) bool { return name == p || strings.HasPrefix(name, p+"/") })
+	}
+	if !shipped("README.md") || !shipped("docs/README.md") {
+		t.Fatalf("dist/manual omits the README or the index: %q", paths)
+	}
+	for name, page := range markdownPages(t, os.DirFS("../../../..")) {
+		for _, link := range page.links {
+			if target, _ := resolveLink(name, link); shipped(name) && !shipped(target) {
+				t.Errorf("%s: link %s is dead in a release archive: outside docs, link to a file instead of a directory", name, link)
 			}
 		}
 	}
