@@ -24,7 +24,7 @@ type Member struct {
 	DelegateMin uint8
 	DelegateMax uint8
 	DelegateCur uint8
-	Release     string `json:",omitempty" bexpr:"-"` // only with ?releases; omitted for Consul and Lictor 0.1.0
+	Release     string `json:",omitempty" bexpr:"-"` // only with ?releases; omitted if the member advertises none, as with Consul
 }
 
 // Pools are the gossip pools of this agent.

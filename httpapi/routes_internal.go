@@ -11,7 +11,7 @@ const notFederated = "Not implemented: returns 501. There is no WAN federation t
 
 var noMeshFederation = notImplemented("WAN federation through mesh gateways")
 
-const pagedByAgent = " With servers of Consul or up to 0.4.0, the agent builds the page, sends no index and does not block."
+const pagedByAgent = " With Consul servers, the agent builds the page, sends no index and does not block."
 
 // pageParams describes the parameters of a paged list, given the fields that it searches and its sort keys.
 func pageParams(searched, sortKeys string) []spec.Param {
@@ -83,7 +83,7 @@ func internalRoutes(s *Server) []route {
 			Permission: "`operator:read`. Only what the token may read is counted.",
 			Features:   spec.Datacenter | spec.Consistency,
 			Params: []spec.Param{
-				spec.Flag("totals", "Count all instances in one row and omit `Checks`, which is cheaper. Servers of Consul or up to 0.4.0 ignore it."),
+				spec.Flag("totals", "Count all instances in one row and omit `Checks`, which is cheaper. Consul servers ignore it."),
 			},
 			Response: summary.Overview{},
 		})),

@@ -3424,13 +3424,13 @@ paths:
             enum: ["", "true"]
             type: string
         - allowEmptyValue: true
-          description: 'With `latest`: only critical and warning checks. Servers up to 0.4.0 ignore it.'
+          description: 'With `latest`: only critical and warning checks.'
           in: query
           name: failing
           schema:
             enum: ["", "true"]
             type: string
-        - description: 'With `latest` and `service`: only the instances on this node. Servers up to 0.4.0 ignore it.'
+        - description: 'With `latest` and `service`: only the instances on this node.'
           in: query
           name: on
           schema:
@@ -3796,7 +3796,7 @@ paths:
       operationId: getInternalUiCatalogOverview
       parameters:
         - allowEmptyValue: true
-          description: Count all instances in one row and omit `Checks`, which is cheaper. Servers of Consul or up to 0.4.0 ignore it.
+          description: Count all instances in one row and omit `Checks`, which is cheaper. Consul servers ignore it.
           in: query
           name: totals
           schema:
@@ -4004,7 +4004,7 @@ paths:
   /v1/internal/ui/nodes/page:
     get:
       description: |-
-        Read one page of the local nodes with their failing checks, the unhealthiest first. With servers of Consul or up to 0.4.0, the agent builds the page, sends no index and does not block.
+        Read one page of the local nodes with their failing checks, the unhealthiest first. With Consul servers, the agent builds the page, sends no index and does not block.
 
         Permission: Filtered by `node:read` and `service:read`.
       operationId: getInternalUiNodesPage
@@ -4104,7 +4104,7 @@ paths:
   /v1/internal/ui/service/{service}:
     get:
       description: |-
-        Read the totals of a service, and one page of its instances, proxies, tags or upstreams. With servers of Consul or up to 0.4.0, the agent builds the page, sends no index and does not block.
+        Read the totals of a service, and one page of its instances, proxies, tags or upstreams. With Consul servers, the agent builds the page, sends no index and does not block.
 
         Permission: Filtered by `node:read` and `service:read`.
       operationId: getInternalUiServiceByService
@@ -4925,7 +4925,7 @@ paths:
   /v1/operator/cluster/adopt:
     put:
       description: |-
-        Turn on enrollment with the CA that the agents already trust. This ends rollback to 0.5.0 and to Consul.
+        Turn on enrollment with the CA that the agents already trust. This ends rollback to Consul and to releases without enrollment.
 
         Permission: `acl:write` and `operator:write`.
       operationId: putOperatorClusterAdopt
@@ -8656,7 +8656,7 @@ components:
           format: date-time
           type: string
         Revision:
-          description: of the CA when it issued the certificate that the host uses; for 0.6.0, the last one issued
+          description: of the CA when it issued the certificate that the host uses
           type: string
         Role: {description: '`server` or `client`', type: string}
       type: object
@@ -8686,7 +8686,7 @@ components:
           format: date-time
           type: string
         Revision:
-          description: of the CA when it issued the certificate that the host uses; for 0.6.0, the last one issued
+          description: of the CA when it issued the certificate that the host uses
           type: string
         Role: {description: '`server` or `client`', type: string}
         Status:
@@ -8972,7 +8972,7 @@ components:
           format: int64
           type: integer
         Warnings:
-          description: about targets that nothing checks; null from a 0.3.0 leader
+          description: about targets that nothing checks
           items: {type: string}
           type: [array, "null"]
       type: object
@@ -9194,7 +9194,7 @@ components:
           type: integer
         Next: {description: 'the After of the next page, or ""', type: string}
         Skipped:
-          description: null only from a server before 0.4.0
+          description: the keys that the rollback leaves alone
           items: {$ref: '#/components/schemas/KVHistorySkipped'}
           type: [array, "null"]
         UnknownTTL:
@@ -9365,7 +9365,7 @@ components:
         ProtocolMax: {format: int64, type: integer}
         ProtocolMin: {format: int64, type: integer}
         Release:
-          description: only with ?releases; omitted for Consul and Lictor 0.1.0
+          description: only with ?releases; omitted if the member advertises none, as with Consul
           type: string
         Status:
           description: 1 alive, 2 leaving, 3 left, 4 failed
@@ -10308,7 +10308,7 @@ components:
           items: {$ref: '#/components/schemas/TopRow'}
           type: [array, "null"]
         Queued:
-          description: the callers whose work waits now, most requests first; null from a server before 0.6.0
+          description: the callers whose work waits now, most requests first
           items: {$ref: '#/components/schemas/TopBacklog'}
           type: [array, "null"]
         Servers:

@@ -74,13 +74,14 @@ type Report struct {
 }
 
 // Status is the response of /v1/operator/server-checks.
+// Warnings is nil from a 0.3.0 leader.
 type Status struct {
 	Servers    []Lease  `msg:"Servers,allownil"`
 	Checks     int      // network checks that the servers are to run
 	Heartbeats int      // TTL checks of cluster registrations
 	ConsulESM  bool     // consul-esm is registered
 	Unassigned int      // network checks that no server can run
-	Warnings   []string `msg:"Warnings,allownil"` // about targets that nothing checks; nil from a 0.3.0 leader
+	Warnings   []string `msg:"Warnings,allownil"` // about targets that nothing checks
 }
 
 // CoordinatorConfig configures a Coordinator.

@@ -91,6 +91,7 @@ type Cluster struct {
 }
 
 // A Host is an enrolled agent.
+// For a host that runs 0.6.0, Revision is that of the last certificate issued.
 type Host struct {
 	Node          string
 	Role          string        // `server` or `client`
@@ -102,7 +103,7 @@ type Host struct {
 	AgentAccessor string        // accessor ID of its agent token
 	DNSAccessor   string        // accessor ID of its DNS token
 	TokenHash     string        `json:"-"`
-	Revision      string        // of the CA when it issued the certificate that the host uses; for 0.6.0, the last one issued
+	Revision      string        // of the CA when it issued the certificate that the host uses
 	NotAfter      acl.Timestamp // when that certificate expires
 	Renewed       bool          `json:"-"`                        // it has used its agent token, so it received the response to its join
 	NodeID        string        `json:"-" msg:"NodeID,omitempty"` // as its agent last reported it; empty before 0.7.0 is finalized

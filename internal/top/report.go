@@ -11,6 +11,7 @@ type Query struct {
 }
 
 // A Report lists the heaviest names of each dimension, heaviest first.
+// Queued is nil from a server before 0.6.0.
 type Report struct {
 	WindowSeconds int
 	Servers       []Server `msg:"Servers,allownil"`
@@ -21,7 +22,7 @@ type Report struct {
 	KeyPrefixes   []Row    `msg:"KeyPrefixes,allownil"`
 	Services      []Row    `msg:"Services,allownil"`
 	Total         Row
-	Queued        []Backlog `msg:"Queued,allownil"` // the callers whose work waits now, most requests first; null from a server before 0.6.0
+	Queued        []Backlog `msg:"Queued,allownil"` // the callers whose work waits now, most requests first
 	TotalQueued   int       // requests that wait now, including those beyond the limit of rows
 }
 

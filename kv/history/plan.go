@@ -37,10 +37,11 @@ type PlanRequest struct {
 }
 
 // A Plan is one page, in key order.
+// Skipped is nil only from a server before 0.4.0.
 type Plan struct {
 	Index       uint64    // the index that the request stands for
 	Changes     []Change  `msg:"Changes,allownil"`
-	Skipped     []Skipped `msg:"Skipped,allownil"`     // nil only from a server before 0.4.0
+	Skipped     []Skipped `msg:"Skipped,allownil"`     // the keys that the rollback leaves alone
 	Denied      []string  `msg:"Denied,allownil"`      // keys that differ, and that the token may not write
 	Unreachable []string  `msg:"Unreachable,allownil"` // keys whose state at the target is unknown
 	UnknownTTL  []string  `msg:"UnknownTTL,allownil"`  // keys that Changes recreate without a TTL, although they may have had one
