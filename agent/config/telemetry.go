@@ -18,7 +18,7 @@ type Telemetry struct {
 	FilterDefault    bool           `config:"filter_default" debug:"FilterDefault"`                                    // allow metrics that match no prefix_filter rule
 	PrefixFilter     []string       `config:"prefix_filter" debug:"PrefixFilter"`                                      // "+prefix" allows metrics, "-prefix" blocks them
 	Prefix           string         `config:"metrics_prefix" debug:"MetricsPrefix"`                                    // prefix for all metric names
-	PrometheusRetain time.Duration  `config:"prometheus_retention_time" debug:"PrometheusRetentionTime"`               // idle time after which a Raft leader gauge ends, and (at least 1h) a new name may replace a series of a full lookup metric; 0s means never
+	PrometheusRetain time.Duration  `config:"prometheus_retention_time" debug:"PrometheusRetentionTime"`               // idle time after which a Raft leader gauge ends, and (at least 1h) a new service or tag may replace a series of a metric that has 256; 0s means never
 	StatsdAddr       string         `config:"statsd_address" debug:"StatsdAddr"`                                       // host:port of a statsd agent
 	StatsiteAddr     string         `config:"statsite_address" debug:"StatsiteAddr"`                                   // host:port of a statsite agent
 	Certificate      map[string]any `config:"certificate"`                                                             // ignored; settings of Consul 2.0 for certificate expiry metrics
