@@ -19,6 +19,7 @@ import (
 type options struct {
 	dur     time.Duration
 	clients int
+	http2   bool
 	extra   map[string]any
 }
 

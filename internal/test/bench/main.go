@@ -52,6 +52,7 @@ func main() {
 		seconds = flag.Float64("seconds", 4, "length of each closed-loop measurement")
 		rounds  = flag.Int("rounds", 3, "rounds; with -vs the binaries alternate, and medians are shown")
 		clients = flag.Int("clients", 64, "concurrent connections of closed-loop workloads")
+		http2   = flag.Bool("http2", false, "use HTTP/2 in production, as Go's api package does over TLS")
 		asJSON  = flag.Bool("json", false, "print JSON instead of a table")
 		turns   = flag.Int("paired", 0, "run a workload on -bin and -vs at once, in this many short turns; -run picks operations")
 		paired  = flag.String("workload", "production", "workload of -paired: production or envoy")
@@ -66,7 +67,7 @@ func main() {
 		return
 	}
 	match := regexp.MustCompile(*run)
-	opts := options{dur: time.Duration(*seconds * float64(time.Second)), clients: *clients}
+	opts := options{dur: time.Duration(*seconds * float64(time.Second)), clients: *clients, http2: *http2}
 	if *extra != "" {
 		if err := json.Unmarshal([]byte(*extra), &opts.extra); err != nil {
 			log.Fatalf("-config: %v", err)

@@ -69,6 +69,7 @@ func inPairs[D any](bins [2]string, rounds int, deploy func(bin string, do func(
 func (c *comparison) round(sides [2]*deployment) error {
 	each := func(value func(*deployment) float64) pair { return pair{value(sides[0]), value(sides[1])} }
 	idle := each(func(d *deployment) float64 { return idleCores(d.cpu) })
+	clientIdle := each(func(d *deployment) float64 { return idleCores(d.clientCPU) })
 	for i, op := range sides[0].operations {
 		if !c.match.MatchString(op.name) {
 			continue
@@ -76,8 +77,8 @@ func (c *comparison) round(sides [2]*deployment) error {
 		count := max(op.turn*c.clients/64, op.turn/8)
 		var latencies [2][]time.Duration
 		for turn := -warmTurns; turn < c.turns; turn++ {
-			var elapsed, cpu pair
-			before := each((*deployment).cpu)
+			var elapsed pair
+			before, clientBefore := each((*deployment).cpu), each((*deployment).clientCPU)
 			for _, side := range rand.Perm(2) {
 				begin := time.Now()
 				took, err := sides[side].operations[i].repeat(count, c.clients)
@@ -90,11 +91,15 @@ func (c *comparison) round(sides [2]*deployment) error {
 				}
 			}
 			// Work that outlasts a turn, such as a collection, counts. Idling during the other's turn does not.
-			for side, after := range each((*deployment).cpu) {
-				cpu[side] = (after-before[side])/float64(count) - idle[side]*elapsed[1-side]
+			spent := func(before, after, idle pair) (cpu pair) {
+				for side := range cpu {
+					cpu[side] = (after[side]-before[side])/float64(count) - idle[side]*elapsed[1-side]
+				}
+				return cpu
 			}
 			if turn >= 0 {
-				c.add(op.name+" cpu", "us/op", cpu)
+				c.add(op.name+" cpu", "us/op", spent(before, each((*deployment).cpu), idle))
+				c.add(op.name+" client cpu", "us/op", spent(clientBefore, each((*deployment).clientCPU), clientIdle))
 				c.add(op.name+" time", "us/op", elapsed)
 			}
 		}
@@ -109,6 +114,8 @@ func (c *comparison) round(sides [2]*deployment) error {
 
 // cpu is the time in microseconds that all agents have spent so far.
 func (d *deployment) cpu() float64 { return agentsCPU(d.agents) }
+
+func (d *deployment) clientCPU() float64 { return processCPU(d.client.PID()) }
 
 func agentsCPU(agents []*agent) (micros float64) {
 	for _, a := range agents {

@@ -107,7 +107,8 @@ func withDeployment(bin string, o options, do func(*deployment) error) error {
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(ca)
 		api := apiClient{"https://" + c.Addr("https") + "/v1/", tokens, false, &http.Client{
-			Timeout: time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: o.clients, TLSClientConfig: &tls.Config{RootCAs: roots}}}}
+			Timeout:   time.Minute,
+			Transport: &http.Transport{MaxIdleConnsPerHost: o.clients, TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: o.http2}}}
 		defer api.http.CloseIdleConnections()
 		return do(&deployment{append([]*agent{c}, servers...), lead, c, productionOperations(api, c.dns)})
 	})

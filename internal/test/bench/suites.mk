@@ -18,8 +18,8 @@ bench-k8s: build build-k8s ## time the first sync of 1,000 Kubernetes Services w
 	LICTOR='$(abspath $(BIN))' LICTOR_K8S_BINARY='$(abspath bin/lictor-k8s)' $(GO) test -C cmd/lictor-k8s -run '^$$' -bench . -benchtime 1x ./catalogsync
 bench-memory: build ## check the peak memory of deletes, restores, restarts and a follower's catch-up; needs Linux, and 2 GiB of disk space
 	$(GO_TEST) -v -run '^$$' -tags $(TAGS),e2e -bench Memory -benchtime 1x -timeout 30m ./internal/test/e2e/crash
-bench-paired: build ## compare with the build VS=PATH on the production workload, in short turns; tune with RUN, CLIENTS, TURNS and ROUNDS; Linux only
-	$(GO) run ./internal/test/bench -bin $(BIN) -vs '$(VS)' -run '$(value RUN)' -paired $(or $(TURNS),60) -rounds $(or $(ROUNDS),3) -clients $(or $(CLIENTS),64)
+bench-paired: build ## compare with the build VS=PATH on the production workload, in short turns; tune with RUN, CLIENTS, TURNS, ROUNDS and HTTP2=1; Linux only
+	$(GO) run ./internal/test/bench -bin $(BIN) -vs '$(VS)' -run '$(value RUN)' $(if $(HTTP2),-http2) -paired $(or $(TURNS),60) -rounds $(or $(ROUNDS),3) -clients $(or $(CLIENTS),64)
 bench-peers: build ## put one load on three servers of Lictor, and of CONSUL=PATH and ETCD=PATH if set: two minutes each; Linux only
 	$(GO) run -C internal/test/bench/peers . agent $(abspath $(BIN))
 	$(if $(CONSUL),$(GO) run -C internal/test/bench/peers . agent $(abspath $(CONSUL)))
