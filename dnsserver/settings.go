@@ -7,7 +7,7 @@ import (
 	"lictor/catalog"
 )
 
-// Settings are the reloadable options. Start from Defaults. Consul's use_cache and cache_max_age have no equivalent, because
+// Settings are the reloadable options. Consul's use_cache and cache_max_age have no equivalent, because
 // lookups read views that are updated on every change.
 type Settings struct {
 	AllowStale bool          // any server may respond, not only the leader
@@ -48,18 +48,6 @@ type AuditEvent struct {
 
 // SOA holds the timers of the SOA record, in seconds.
 type SOA struct{ Refresh, Retry, Expire, MinTTL uint32 }
-
-// Defaults returns Consul's default settings.
-func Defaults() Settings {
-	return Settings{
-		AllowStale:      true,
-		MaxStale:        87600 * time.Hour,
-		UDPAnswerLimit:  3,
-		NodeMetaTXT:     true,
-		SOA:             SOA{Refresh: 3600, Retry: 600, Expire: 86400},
-		RecursorTimeout: 2 * time.Second,
-	}
-}
 
 // serviceTTL returns the TTL for an exact match of name, or else for the longest matching prefix pattern.
 func (s *Settings) serviceTTL(name string) uint32 {

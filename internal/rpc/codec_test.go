@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tinylib/msgp/msgp"
-
 	"lictor/internal/rpc"
 )
 
@@ -100,7 +98,7 @@ func TestDeclaredLengthsDoNotAllocate(t *testing.T) {
 	}
 }
 
-func TestDispatchEncoded(t *testing.T) {
+func TestDispatch(t *testing.T) {
 	var r rpc.Registry[bool]
 	twice := rpc.Method[string, []string]{Name: "Test.Twice"}
 	refused := errors.New("refused")
@@ -110,18 +108,18 @@ func TestDispatchEncoded(t *testing.T) {
 		}
 		return []string{*s, *s}, nil
 	})
-	b, err := r.DispatchEncoded(t.Context(), true, "Test.Twice", msgp.AppendString(nil, "x"))
 	var got []string
-	if err != nil || rpc.Decode(b, &got) != nil || !reflect.DeepEqual(got, []string{"x", "x"}) {
+	if err := r.Dispatch(t.Context(), true, "Test.Twice", new("x"), &got); err != nil || !reflect.DeepEqual(got, []string{"x", "x"}) {
 		t.Errorf("%q, %v", got, err)
 	}
-	if _, err := r.DispatchEncoded(t.Context(), false, "Test.Twice", msgp.AppendString(nil, "x")); !errors.Is(err, refused) {
+	if err := r.Dispatch(t.Context(), false, "Test.Twice", new("x"), &got); !errors.Is(err, refused) {
 		t.Errorf("refused with %v", err)
 	}
-	if _, err := r.DispatchEncoded(t.Context(), true, "Test.Twice", []byte{0xc0}); rpc.CodeOf(err) != rpc.Invalid {
+	endpoint, _ := r.Find("Test.Twice")
+	if _, err := endpoint.DecodeArgs([]byte{0xc0}); rpc.CodeOf(err) != rpc.Invalid {
 		t.Errorf("malformed: %v", err)
 	}
-	if _, err := r.DispatchEncoded(t.Context(), true, "Test.Thrice", nil); rpc.CodeOf(err) != rpc.NotImplemented {
+	if err := r.Dispatch(t.Context(), true, "Test.Thrice", nil, nil); rpc.CodeOf(err) != rpc.NotImplemented {
 		t.Errorf("unknown: %v", err)
 	}
 	if types := r.Types()["Test.Twice"]; types.Args != reflect.TypeFor[string]() || types.Reply != reflect.TypeFor[[]string]() {

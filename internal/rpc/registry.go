@@ -70,23 +70,6 @@ func (r *Registry[Z]) Dispatch(ctx context.Context, az Z, method string, args, r
 	return e.Run(ctx, az, args, reply)
 }
 
-// DispatchEncoded is Dispatch for arguments and a reply that are encoded as by Append.
-func (r *Registry[Z]) DispatchEncoded(ctx context.Context, az Z, method string, encoded []byte) ([]byte, error) {
-	e, err := r.Find(method)
-	if err != nil {
-		return nil, err
-	}
-	args, err := e.DecodeArgs(encoded)
-	if err != nil {
-		return nil, err
-	}
-	reply := e.NewReply()
-	if err := e.Run(ctx, az, args, reply); err != nil {
-		return nil, err
-	}
-	return Append(nil, reply)
-}
-
 // Traits returns the traits of a method, and false if it is not registered.
 func (r *Registry[Z]) Traits(method string) (Traits, bool) {
 	if e := r.methods[method]; e != nil {

@@ -63,7 +63,19 @@ func (w *replica) Call(ctx context.Context, h rpc.Header, method string, args, r
 	if err != nil {
 		return err
 	}
-	response, err := w.registry.DispatchEncoded(ctx, az, method, body)
+	endpoint, err := w.registry.Find(method)
+	if err != nil {
+		return err
+	}
+	decoded, err := endpoint.DecodeArgs(body)
+	if err != nil {
+		return err
+	}
+	result := endpoint.NewReply()
+	if err := endpoint.Run(ctx, az, decoded, result); err != nil {
+		return err
+	}
+	response, err := rpc.Append(nil, result)
 	if err != nil {
 		return err
 	}

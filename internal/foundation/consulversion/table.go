@@ -27,9 +27,7 @@ var (
 	MeshACLRule            = Feature{"a mesh rule", v1(11, 0)}
 	AWSIAMAuthMethod       = Feature{"an auth method of type aws-iam", v1(12, 0)}
 	ExpandedTokens         = Feature{"an expanded token", v1(12, 0)}
-	PeeringACLRule         = Feature{"a peering rule", v1(13, 0)}
 	BootstrapSecret        = Feature{"BootstrapSecret", v1(15, 0)}
-	ReadOnlyPolicy         = Feature{"the policy builtin/global-read-only", v1(16, 1)}
 	TokensByService        = Feature{"listing tokens by service name", v1(16, 2)}
 	TemplatedPolicies      = Feature{"a templated policy", v1(17, 0)}
 	PolicyBindingRules     = Feature{"a binding rule of type policy", v1(18, 0)}
@@ -64,7 +62,6 @@ var (
 	IntentionFilter      = Feature{"a filter on intentions", v1(8, 0)}
 	ConfigIntentions     = Feature{"storing intentions as config entries", v1(9, 0)}
 	L7Intentions         = Feature{"an intention with L7 permissions", v1(9, 0)}
-	SystemMetadata       = Feature{"system metadata", v1(9, 0)}
 	ReplicationByKind    = Feature{"replicating config entries by kind", v1(9, 0)}
 	ConfigEntryDeleteCAS = Feature{"deleting a config entry with check-and-set", v1(11, 0)}
 	GRPCTLSPort          = Feature{"ports.grpc_tls", v1(14, 0)}
