@@ -3,11 +3,16 @@
 package agent
 
 import (
+	"bytes"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
 	"runtime"
 	"testing"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
 )
 
 // A blocking query has two goroutines, with stacks of up to 8 and 4 KiB. A stack doubles when it is full, so the limit catches a
@@ -35,6 +40,39 @@ func TestBlockingQueriesHaveSmallStacks(t *testing.T) {
 	each := 0
 	for range 10 { // each collection halves oversized stacks
 		if each = (stacks() - before) / waiters; each <= 14<<10 {
+			return
+		}
+	}
+	t.Errorf("a blocking query uses %d bytes of stack", each)
+}
+
+// An HTTP/2 request has one goroutine, whose stack is grown in advance only if it will not wait.
+func TestBlockingQueriesOverHTTP2HaveSmallStacks(t *testing.T) {
+	const connections, streams = 4, 100
+	certs := newTestCerts(t)
+	s, address := startSecure(t, certs)
+	s.put("/v1/kv/a", "1")
+	c := certs.client("cli")
+	c.NextProtos = []string{"h2"}
+	var header bytes.Buffer
+	for _, field := range [][2]string{{":method", "GET"}, {":scheme", "https"}, {":authority", address}, {":path", "/v1/kv/a?index=99999"}} {
+		hpack.NewEncoder(&header).WriteField(hpack.HeaderField{Name: field[0], Value: field[1], Sensitive: true})
+	}
+	before := stacks()
+	for range connections { // raw frames, because a client's goroutines would be counted
+		conn := must(tls.Dial("tcp", address, c))
+		defer conn.Close()
+		conn.Write([]byte(http2.ClientPreface))
+		framer := http2.NewFramer(conn, conn)
+		framer.WriteSettings()
+		for i := range uint32(streams) {
+			framer.WriteHeaders(http2.HeadersFrameParam{StreamID: 2*i + 1, BlockFragment: header.Bytes(), EndStream: true, EndHeaders: true})
+		}
+	}
+	s.eventually("all queries are blocking", func() bool { return running("lictor/internal/view.(*localEntry).wait") >= connections*streams })
+	each := 0
+	for range 10 {
+		if each = (stacks() - before) / (connections * streams); each <= 12<<10 {
 			return
 		}
 	}
