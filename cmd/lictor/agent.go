@@ -85,11 +85,14 @@ func runAgent(c *cli.Console, flags []config.FlagValue, load func() (*config.Loa
 		_ = a.Stop() // Only the log is open.
 		return explainConfig(err)
 	}
-	room := uint64(gctune.ServerHeadroom)
-	if !a.IsServer() {
-		room = gctune.ClientHeadroom
+	switch endpoints := a.Cfg.Network.Endpoints; {
+	case a.IsServer():
+		gctune.Enable(gctune.Server)
+	case len(endpoints.GRPC)+len(endpoints.GRPCTLS) > 0:
+		gctune.Enable(gctune.MeshClient)
+	default:
+		gctune.Enable(gctune.Client)
 	}
-	gctune.Enable(room)
 	if err := a.Start(); err != nil {
 		return fmt.Errorf("failed to start the agent: %w", err)
 	}

@@ -113,7 +113,7 @@ func (o *builtinProxy) run(ctx context.Context, cn *cli.Connection) error {
 		}
 		defer server.Close()
 	}
-	gctune.EnableForProxy()
+	gctune.Enable(gctune.Proxy)
 	return proxy.Run(ctx, o.config)
 }
 
