@@ -82,7 +82,7 @@ func monitoredMetrics(t *testing.T) map[string]bool {
 			names[name] = true
 		}
 	}
-	delete(names, "up") // Prometheus generates it.
+	delete(names, "up")                                  // Prometheus generates it.
 	delete(names, "consul_xds_server_proxyDisconnected") // It needs an Envoy that has gone away; the tests of package xds cover it.
 	// These come from other programs.
 	delete(names, "consul_mesh_proxy_outdated")

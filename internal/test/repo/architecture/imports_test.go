@@ -26,9 +26,9 @@ var owners = map[string]struct {
 	"github.com/minio/minio-go": {[]string{"internal/snapshot/backup", "internal/auth/awsiam"}, "other packages use snapshots and verified identities"},
 	"google.golang.org/grpc": {[]string{"agent/dataplane", "health", "internal/consulwire/grpcapi", "internal/grpcserver", "internal/mesh/xds",
 		"internal/test/kit/adsclient", "internal/test/kit/dataplaneclient", "internal/test/kit/meshapp", "internal/test/e2e/xds"}, "other packages use Lictor's own RPC"},
-	"github.com/golang-jwt/jwt":   {[]string{"internal/auth/jwt", "internal/test/kit/fakeoidc"}, "other packages use claims"},
-	"golang.org/x/oauth2":         {[]string{"internal/auth/jwt"}, "other packages use claims"},
-	"github.com/spf13/cobra":      {[]string{"cmd/lictor/cli"}, "only the command line has commands"},
+	"github.com/golang-jwt/jwt": {[]string{"internal/auth/jwt", "internal/test/kit/fakeoidc"}, "other packages use claims"},
+	"golang.org/x/oauth2":       {[]string{"internal/auth/jwt"}, "other packages use claims"},
+	"github.com/spf13/cobra":    {[]string{"cmd/lictor/cli"}, "only the command line has commands"},
 	"github.com/hashicorp/consul": {[]string{"agent", "agent/dataplane", "docs/examples/go", "internal/test/kit/dataplaneclient"},
 		"its modules are for tests, examples and the protocol of consul-dataplane"},
 }
