@@ -33,7 +33,11 @@ func (p *proxy) inline(v any) any {
 	return v
 }
 
-func isMeshSecret(name string) bool { return strings.HasPrefix(name, "mesh/") }
+// isMeshSecret reports whether a secret is a leaf certificate or the roots. A terminating gateway appends the linked service.
+func isMeshSecret(name string) bool {
+	name, _, _ = strings.Cut(name, "/")
+	return name == "unnamed_cert_e3b0c442" || name == "unnamed_ca_cert_e3b0c442"
+}
 
 // meshSecret returns a field of the secret that an SdsSecretConfig names, or nil.
 func (p *proxy) meshSecret(config any, field string) map[string]any {
