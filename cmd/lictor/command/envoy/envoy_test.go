@@ -110,6 +110,7 @@ func TestBootstrap(t *testing.T) {
 		"TLS on a socket":  {"-grpc-addr unix://a/b -grpc-ca-file ca.pem", nil, fields{trusted: certificate, clusters + "0" + endpoint + "pipe.path": "a/b"}},
 		"no central":       {"-no-central-config", object{"envoy_stats_flush_interval": "1s"}, fields{"stats_flush_interval": "<nil>"}},
 		"mistyped option":  {"", object{"envoy_stats_tags": 1, "envoy_stats_flush_interval": "1s"}, fields{"stats_flush_interval": "1s"}},
+		"node once":        {"", nil, fields{"dynamic_resources.ads_config.set_node_on_first_message_only": "true"}},
 		"access logs":      {"", nil, fields{"admin.access_log.0.typed_config.path": "/log"}},
 		"TLS port":         {"-grpc-ca-file ca.pem", nil, fields{trusted: certificate, clusters + "0" + endpoint + "socket_address.port_value": "9503"}},
 		"unregistered":     {"-no-central-config -proxy-id later", nil, fields{"node.id": "later"}},

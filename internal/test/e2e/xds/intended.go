@@ -22,6 +22,7 @@ var intendedValues = []struct{ path, consul, lictor string }{
 	{"tls_params.tls_maximum_protocol_version", `null`, `"TLSv1_3"`},
 	{"remote_jwks.http_uri.timeout", `"0s"`, `"5s"`},
 	{"http2_protocol_options.connection_keepalive", `null`, `{"interval":"30s","timeout":"20s"}`},
+	{"ads_config.set_node_on_first_message_only", `null`, `true`},
 }
 
 // undoIntended rewrites got, which it may modify, where it differs from the recording as intended.
