@@ -24,7 +24,7 @@ func TestProxyRestartsDuringLongOutage(t *testing.T) {
 		c.update(func() { c.down = true })
 		time.Sleep(3 * retainFor)
 		c.runAndStop()
-		c.connect(Identity{Token: "stranger"}).expect("error")
+		c.connect(Identity{Token: "unknown"}).expect("error")
 	})
 }
 
@@ -76,7 +76,7 @@ func TestStateIsNotRetained(t *testing.T) {
 			c.runAndStop()
 		},
 		"not authorized": func(c *cluster) {
-			p := c.connect(Identity{Token: "stranger"})
+			p := c.connect(Identity{Token: "unknown"})
 			p.expect("error")
 			p.close()
 		},

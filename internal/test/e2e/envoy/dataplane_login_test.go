@@ -68,10 +68,10 @@ func TestDataplaneLoginAndLogout(t *testing.T) {
 	c.denialArrives(c.Leader(), web)
 	must(t, c.resolvesAPI(web))
 
-	stranger, _, err := pki.NewKey()
+	untrustedKey, _, err := pki.NewKey()
 	must(t, err)
 	forged := c.newPod("api", c.Follower())
-	forged.options.Login = c.login("api", stranger)
+	forged.options.Login = c.login("api", untrustedKey)
 	forged.Client = dataplaneclient.Start(t, forged.options)
 	c.awaitFailure("login failed: rpc error: code = Unauthenticated", forged)
 
