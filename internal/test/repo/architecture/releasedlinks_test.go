@@ -10,14 +10,17 @@ import (
 // releasedLinks are the pages and anchors under docs that releases name in messages, upgrade notes, charts and deployment files.
 // Installed copies keep naming them, so add to this list and never remove from it. If the text moves, leave its heading with a link.
 var releasedLinks = []string{
+	"guides/applications.md",
 	"guides/cluster-registration.md",
 	"guides/cluster-registration.md#switch-existing-services-over",
 	"mesh/ca.md#moving-to-the-primarys-root",
 	"mesh/ca.md#root-rotation",
 	"mesh/ca.md#use-vault",
+	"mesh/dataplane.md",
 	"mesh/envoy.md#invalid-settings",
 	"mesh/envoy.md#ports",
 	"mesh/envoy.md#versions",
+	"mesh/overview.md#deny-a-path",
 	"mesh/proxy.md",
 	"operations/backup.md#delete-a-temporary-management-token",
 	"operations/cluster-directory.md",
@@ -37,6 +40,7 @@ var releasedLinks = []string{
 	"operations/migrating.md#migrate-with-an-outage",
 	"operations/migrating.md#replace-a-client-agent",
 	"operations/migrating.md#the-units-sandbox",
+	"operations/monitoring.md#alerts",
 	"operations/production.md",
 	"operations/rotation.md#client-certificates",
 	"operations/runbook.md",
@@ -59,6 +63,7 @@ var releasedLinks = []string{
 	"reference/metrics.md#names",
 	"reference/migration.md#consul-122-to-21",
 	"reference/performance.md#large-changing-state",
+	"reference/quotas.md",
 	"reference/quotas.md#size-quotas",
 	"reference/quotas.md#token-quotas",
 }
