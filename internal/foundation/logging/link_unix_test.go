@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -46,6 +47,18 @@ func TestUnusablePathWithoutExtensionGetsOne(t *testing.T) {
 	}
 	if err := r.close(); err != nil || r.path != "stdout.log" {
 		t.Errorf("opened %s: %v", r.path, err)
+	}
+}
+
+func TestOrderOfPathsWithoutExtension(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := errors.Join(syscall.Mkfifo("pipe", 0o600), os.WriteFile("file", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for setting, want := range map[string][]string{"pipe": {"pipe", "pipe.log"}, "file": {"file.log", "file"}, "new": {"new.log"}} {
+		if got := filePaths(setting); !slices.Equal(got, want) {
+			t.Errorf("got the paths %v, want %v", got, want)
+		}
 	}
 }
 

@@ -58,18 +58,23 @@ func TestFileNames(t *testing.T) {
 	}
 }
 
-func TestExistingFileWithoutExtension(t *testing.T) {
-	for want, existing := range map[string][]string{"agent": {"agent"}, "agent.log": {"agent", "agent.log"}} {
-		dir := t.TempDir()
-		for _, name := range existing {
-			if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
-				t.Fatal(err)
-			}
+// Another program may write and rotate the file without the extension.
+func TestExistingFileWithoutExtensionIsLeftAlone(t *testing.T) {
+	dir := t.TempDir()
+	others := []string{"agent", "agent-20260101", "agent-20260102"}
+	for _, name := range others {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("other"), 0o600); err != nil {
+			t.Fatal(err)
 		}
-		open(t, logging.Config{File: filepath.Join(dir, "agent")}).Slog().Info("x")
-		if got := read(t, filepath.Join(dir, want)); !strings.HasSuffix(got, "agent: x\n") {
-			t.Errorf("with %v, %s contains %q", existing, want, got)
+	}
+	open(t, logging.Config{File: filepath.Join(dir, "agent"), RotateMaxFiles: 1}).Slog().Info("x")
+	for _, name := range others {
+		if got := read(t, filepath.Join(dir, name)); got != "other" {
+			t.Errorf("%s contains %q", name, got)
 		}
+	}
+	if got := read(t, filepath.Join(dir, "agent.log")); !strings.HasSuffix(got, "agent: x\n") {
+		t.Errorf("agent.log contains %q", got)
 	}
 }
 

@@ -94,7 +94,7 @@ func (r *rotatingFile) isLink() bool {
 }
 
 // filePaths resolves the log_file setting to the paths to try. A name without an extension gets ".log", unless it exists only as
-// given, like /dev/stdout, and is not a program.
+// a device or pipe, like /dev/stdout. A regular file of that name may have another writer, so it is the last resort.
 func filePaths(setting string) []string {
 	info, err := os.Stat(setting)
 	if strings.HasSuffix(filepath.ToSlash(setting), "/") || (err == nil && info.IsDir()) {
@@ -104,10 +104,13 @@ func filePaths(setting string) []string {
 		return []string{setting}
 	}
 	extended := setting + ".log"
-	if _, missing := os.Lstat(extended); err == nil && missing != nil && !isProgram(info) {
-		return []string{setting, extended}
+	if _, missing := os.Lstat(extended); err != nil || missing == nil || isProgram(info) {
+		return []string{extended}
 	}
-	return []string{extended}
+	if info.Mode().IsRegular() {
+		return []string{extended, setting}
+	}
+	return []string{setting, extended}
 }
 
 func isProgram(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Mode()&0o111 != 0 }
