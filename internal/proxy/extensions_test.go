@@ -18,8 +18,8 @@ func TestExtensionsCloseTheirDirections(t *testing.T) {
 		`"Name":"builtin/otel-access-logging"`:                                     {},
 		`"Name":"builtin/property-override","Arguments":{"Patches":[` + out + `]}`: {true, false},
 		patches + `[` + in + `]}`:                                                  {true, false},
-		patches + `[` + out + `]}`:                                                 {false, true},
-		patches + `[` + out + `,` + in + `]}`:                                      {true, true},
+		patches + `[` + out + `]}`:                                                 {true, false},
+		patches + `[` + out + `,` + in + `]}`:                                      {true, false},
 		patches + `[]}`:                                                            {true, false},
 		patches + `5}`:                                                             {true, false},
 	} {

@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/mesh/configentry"
 )
 
 // Kind is the service kind of a proxy registration.
@@ -72,38 +70,23 @@ type extension struct {
 	Arguments map[string]any
 }
 
-// directions lists the traffic that an extension affects.
-func (x extension) directions() (all []string) {
-	var args struct {
-		Patches []struct {
-			ResourceFilter struct{ TrafficDirection string }
-		}
-	}
-	switch {
-	case x.Name == "builtin/ext-authz": // it guards the public listener, whatever ListenerType says
-		return []string{"inbound"}
-	case x.Name == "builtin/property-override" && x.Required && configentry.DecodeForm(x.Arguments, &args) == nil && len(args.Patches) > 0:
-		for _, p := range args.Patches {
-			if p.ResourceFilter.TrafficDirection == "outbound" {
-				all = append(all, "outbound")
-			} else {
-				all = append(all, "inbound")
-			}
-		}
-		return all
+// direction returns the traffic that is denied because of an extension.
+func (x extension) direction() string {
+	if x.Name == "builtin/ext-authz" { // it guards the public listener, whatever ListenerType says
+		return "inbound"
 	}
 	for key, value := range x.Arguments {
 		if strings.HasPrefix(strings.ToLower(key), "listener") && value == "outbound" {
-			return []string{"outbound"}
+			return "outbound"
 		}
 	}
-	return []string{"inbound"}
+	return "inbound"
 }
 
 // checkExtensions fails if an Envoy extension could restrict traffic in a direction, "inbound" or "outbound".
 func checkExtensions(extensions []extension, direction string) error {
 	for _, x := range extensions {
-		if slices.Contains(x.directions(), direction) && (x.Required || x.Name != "builtin/otel-access-logging") {
+		if x.direction() == direction && (x.Required || x.Name != "builtin/otel-access-logging") {
 			return needsEnvoy("the extension " + x.Name)
 		}
 	}
