@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"lictor/agent/config"
+	"lictor/internal/mesh/configentry"
 )
 
 func TestCheckBlocksDefaultDenyWithoutACLs(t *testing.T) {
@@ -34,6 +35,31 @@ func TestCheckBlocksDefaultDenyWithoutACLs(t *testing.T) {
 			t.Errorf("%s: blocked without proxies", name)
 		}
 		if k.checkDefaultDeny(&inventory{proxyNodes: []string{"n1"}}); (len(k.Blockers) > 0) != c.blocks {
+			t.Errorf("%s: blockers %v", name, k.Blockers)
+		}
+	}
+}
+
+func TestCheckAcceptsDefaultDenyThatDecidesNothing(t *testing.T) {
+	intentions := func(destination, source string) tableRow {
+		return tableRow{"config-entries", &configentry.Entry{Kind: configentry.ServiceIntentions, Name: destination, Text: `{"Sources":[{` + source + `}]}`}}
+	}
+	const everyone = `"Name":"*","Action":"deny"`
+	for name, c := range map[string]struct {
+		rows   []tableRow
+		blocks bool
+	}{
+		"all traffic":     {[]tableRow{intentions("*", everyone), intentions("api", `"Name":"web","Action":"allow"`)}, false},
+		"one destination": {[]tableRow{intentions("api", everyone)}, true},
+		"one source":      {[]tableRow{intentions("*", `"Name":"web","Action":"deny"`)}, true},
+		"one peer":        {[]tableRow{intentions("*", everyone+`,"Peer":"east"`)}, true},
+		"permissions": {[]tableRow{intentions("*", everyone),
+			intentions("api", `"Name":"web","Permissions":[{"Action":"allow","HTTP":{"PathExact":"/"}}]`)}, true},
+	} {
+		inv := inventoryOf(t, c.rows...)
+		inv.proxyNodes = []string{"n1"}
+		k := clusterCheck{checkReport: &checkReport{}, defaults: agentDefaults{ACLDefaultPolicy: "deny"}}
+		if k.checkDefaultDeny(inv); (len(k.Blockers) > 0) != c.blocks {
 			t.Errorf("%s: blockers %v", name, k.Blockers)
 		}
 	}

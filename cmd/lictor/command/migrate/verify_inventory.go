@@ -98,6 +98,7 @@ type inventory struct {
 	kubernetesSyncNodes      []string
 	unsupported              unsupportedProxySettings
 	differences              behaviorDifferences
+	intentions               intentionCoverage
 }
 
 func newInventory() *inventory {
@@ -173,7 +174,7 @@ func (inv *inventory) readState(content io.Reader) error {
 func (inv *inventory) add(table string, row stateRow) error {
 	switch table {
 	case "config-entries":
-		if err := errors.Join(inv.unsupported.addConfigEntry(row), inv.differences.addConfigEntry(row)); err != nil {
+		if err := errors.Join(inv.unsupported.addConfigEntry(row), inv.differences.addConfigEntry(row), inv.intentions.addConfigEntry(row)); err != nil {
 			return err
 		}
 	case "nodes":
