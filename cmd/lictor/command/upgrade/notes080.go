@@ -9,7 +9,7 @@ func notesOf080() []area {
 				"If programs watch KV prefixes that have no keys, expect them to wake more often, up to as often as in Consul. " +
 					"A blocking `?recurse` query on such a prefix now also returns, with the same 404 and a higher index, " +
 					"when a key below its parent folder is written. Each repeated query counts against the `MaxReadRate` of a [quota](docs/reference/quotas.md), " +
-					"so raise that for such tokens."},
+					"so raise that for such tokens, or they may get status 429."},
 		}},
 		{"Service mesh", meshNotesOf080()},
 	}
@@ -21,9 +21,11 @@ func meshNotesOf080() []note {
 			"If intentions deny paths and Envoy enforces them, [normalize requests](docs/mesh/overview.md#deny-a-path) in the `mesh` entry. " +
 				"Otherwise `//admin` and `/%2Fadmin` pass a deny of `/admin`, as in all earlier releases."},
 		{"envoy-extensions", before, hasChangedExtensions,
-			"Review stored Lua, ext-authz and property-override extensions: Envoy now applies them. They closed its listeners, " +
-				"except an optional property-override, which was ignored. Where one is invalid or the proxy is built-in, " +
-				"ext-authz with `ListenerType = \"outbound\"` now closes inbound traffic, and a required property-override closes the directions of its patches."},
+			"Review stored Lua, ext-authz and property-override extensions: Envoy now applies them, whatever their `EnvoyVersion`. " +
+				"They closed its listeners, except an optional property-override, which was ignored. " +
+				"Lua checks neither TCP services nor plaintext in permissive mode, and ext-authz without `Required` admits traffic while its authorizer is down. " +
+				"ext-authz with `ListenerType = \"outbound\"` now guards inbound traffic, which the built-in proxy closes. " +
+				"With Envoy, an invalid required property-override closes the directions of its patches."},
 		{"mesh-default-deny", before, allOf(deniesByDefaultWithoutACLs, services("services with a sidecar", isSidecar)),
 			"Set `default_intention_policy`. Without ACLs, `acl.default_policy = \"deny\"` does not deny mesh traffic, and the agent now warns of that."},
 		{"jwks-ca-provider", before, entries("jwt-provider", configentry.JWTProvider, setsKey("CaCertificateProviderInstance")),
