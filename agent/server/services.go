@@ -80,6 +80,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		ca:            caService,
 		signer:        s.newSigner(caService),
 		catalog:       entries,
+		dataplane:     s.Settings.Mesh.Connect.Dataplane,
 		caRoots:       s.newRootPruner(caService, features),
 		coordinate:    s.newCoordinates(node),
 		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
