@@ -58,13 +58,11 @@ func TestOlderAndUnknownProxiesGetInlineCertificates(t *testing.T) {
 	}
 }
 
-func TestEachLinkedServiceHasItsOwnSecret(t *testing.T) {
+// A secret for each service would rename the gauge of the expiry, and leave gauges behind that alerts take for expired certificates.
+func TestLinkedServicesGetInlineCertificates(t *testing.T) {
 	runGatewayCases(t, catalog.TerminatingGateway, map[string]gatewayCase{"two": {
 		envoy: sinceMeshSecrets, spec: `"Services":[{"Name":"db"},{"Name":"legacy"}]`,
-		want: []string{
-			"secret{name:unnamed_cert_e3b0c442/db,...leaf-db", "secret{name:unnamed_cert_e3b0c442/legacy,...leaf-legacy",
-			"server_names:[db...{name:unnamed_cert_e3b0c442/db,...server_names:[legacy...{name:unnamed_cert_e3b0c442/legacy,",
-		},
-		absent: []string{"listener{...leaf-"},
+		want:   []string{"listener{...server_names:[db...leaf-db...server_names:[legacy...leaf-legacy"},
+		absent: []string{"secret{", "sds_secret_config"},
 	}})
 }

@@ -26,8 +26,11 @@ func startScene(t *testing.T, o options, d destination) scene {
 // TestRoutineWork checks guarantee 12 for sidecars: no request fails, and no connection closes.
 func TestRoutineWork(t *testing.T) { checkRoutineWork(t, destinations()["sidecar"], releaseCanary) }
 
-func TestRoutineChangesAtTerminatingGateway(t *testing.T) {
-	checkRoutineWork(t, destinations()["terminating_gateway"], nil)
+// A terminating gateway has its certificates inline, so a renewal drains its connections.
+func TestNewAllowAtTerminatingGateway(t *testing.T) {
+	forEach(t, map[string]func(scene){"new_allow": allowAnotherCaller}, func(t *testing.T, change func(scene)) {
+		change(startScene(t, options{drain: shortDrain}, destinations()["terminating_gateway"]))
+	})
 }
 
 func TestRoutineChangesAtOwnListener(t *testing.T) {

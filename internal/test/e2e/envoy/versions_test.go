@@ -59,21 +59,13 @@ func TestMetricNamesStay(t *testing.T) {
 		}
 		after := s.usedMetrics()
 		for _, name := range slices.Sorted(maps.Keys(before)) {
-			if value, ok := after[nameWithSDS(name)]; !ok {
+			if value, ok := after[name]; !ok {
 				t.Errorf("%s is gone", name)
 			} else if isRBACResult(name) && before[name] > 0 && value == 0 {
 				t.Errorf("%s no longer counts", name)
 			}
 		}
 	})
-}
-
-// nameWithSDS has the one exception: a terminating gateway had one gauge for the expiry of all its leaf certificates.
-func nameWithSDS(name string) string {
-	if strings.HasPrefix(name, "Envoy terminating:") {
-		return strings.Replace(name, ".unnamed_cert_e3b0c442.", ".unnamed_cert_e3b0c442/api.", 1)
-	}
-	return name
 }
 
 func isRBACResult(name string) bool {
