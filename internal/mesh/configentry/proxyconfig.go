@@ -43,6 +43,7 @@ type ProxyConfig struct {
 	EnvoyGatewayRemoteTCPKeepaliveTime     int
 	EnvoyGatewayRemoteTCPKeepaliveInterval int
 	EnvoyGatewayRemoteTCPKeepaliveProbes   int
+	EnvoyGatewaySecretPerService           bool
 	EnvoyAPIGatewayNormalizeRequests       bool
 }
 

@@ -56,9 +56,6 @@ func meshNotesOf080() []note {
 		{"envoy-discovery", after, nil,
 			"Tools that read Envoy's configuration must look for routes, and from Envoy 1.36 for certificates and intentions, outside the listeners. " +
 				"Open connections now outlive a renewal and a removed CA root."},
-		{"envoy-certificate-metrics", after, nil,
-			"On terminating gateways with Envoy 1.36 or later, update alerts on the gauge `ssl.certificate.NAME.expiration_unix_time_seconds`. " +
-				"Each linked service now has its own, with `/SERVICE` after the name."},
 		{"envoy-rejected-intentions", after, nil,
 			"Alert on updates that Envoy rejects. If one may revoke access, sources that have `Permissions` or need a JWT are now denied until you fix it."},
 		{"envoy-alert", after, nil,

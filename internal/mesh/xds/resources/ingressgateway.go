@@ -167,7 +167,7 @@ func (g ingressGateway) listenerTLS(l *proxystate.IngressListener, service *conf
 	case resource != "" || service != nil || configentry.OrZero(listener.SDS).ClusterName != "":
 		return nil, errors.New("TLS.SDS needs both ClusterName and CertResource")
 	case listener.Enabled || base.Enabled:
-		common = g.commonTLS(g.snap.Leaf, params)
+		common = g.commonTLS(leafSecret, g.snap.Leaf, params)
 	default:
 		return nil, nil
 	}

@@ -58,11 +58,27 @@ func TestOlderAndUnknownProxiesGetInlineCertificates(t *testing.T) {
 	}
 }
 
-// A secret for each service would rename the gauge of the expiry, and leave gauges behind that alerts take for expired certificates.
-func TestLinkedServicesGetInlineCertificates(t *testing.T) {
-	runGatewayCases(t, catalog.TerminatingGateway, map[string]gatewayCase{"two": {
-		envoy: sinceMeshSecrets, spec: `"Services":[{"Name":"db"},{"Name":"legacy"}]`,
-		want:   []string{"listener{...server_names:[db...leaf-db...server_names:[legacy...leaf-legacy"},
-		absent: []string{"secret{", "sds_secret_config"},
-	}})
+// A secret for each service renames the gauge of the expiry, and leaves gauges behind that alerts take for expired certificates.
+func TestSecretsOfLinkedServices(t *testing.T) {
+	const one, two = `"Services":[{"Name":"db"}]`, `"Services":[{"Name":"db"},{"Name":"legacy"}]`
+	runGatewayCases(t, catalog.TerminatingGateway, map[string]gatewayCase{
+		"one service keeps the name of the gauge": {
+			envoy: sinceMeshSecrets, spec: one,
+			want:   []string{"secret{name:unnamed_cert_e3b0c442,...leaf-db"},
+			absent: []string{"listener{...leaf-", "e3b0c442/"},
+		},
+		"several are inline": {
+			envoy: sinceMeshSecrets, spec: two,
+			want:   []string{"listener{...server_names:[db...leaf-db...server_names:[legacy...leaf-legacy"},
+			absent: []string{"secret{", "sds_secret_config"},
+		},
+		"each has its own on request": {
+			envoy: sinceMeshSecrets, spec: two, config: `"envoy_gateway_secret_per_service":true`,
+			want: []string{
+				"secret{name:unnamed_cert_e3b0c442/db,...leaf-db", "secret{name:unnamed_cert_e3b0c442/legacy,...leaf-legacy",
+				"server_names:[db...{name:unnamed_cert_e3b0c442/db,...server_names:[legacy...{name:unnamed_cert_e3b0c442/legacy,",
+			},
+			absent: []string{"listener{...leaf-"},
+		},
+	})
 }

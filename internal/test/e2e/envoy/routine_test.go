@@ -26,11 +26,32 @@ func startScene(t *testing.T, o options, d destination) scene {
 // TestRoutineWork checks guarantee 12 for sidecars: no request fails, and no connection closes.
 func TestRoutineWork(t *testing.T) { checkRoutineWork(t, destinations()["sidecar"], releaseCanary) }
 
-// A terminating gateway has its certificates inline, so a renewal drains its connections.
-func TestNewAllowAtTerminatingGateway(t *testing.T) {
-	forEach(t, map[string]func(scene){"new_allow": allowAnotherCaller}, func(t *testing.T, change func(scene)) {
-		change(startScene(t, options{drain: shortDrain}, destinations()["terminating_gateway"]))
-	})
+func TestRoutineChangesAtTerminatingGateway(t *testing.T) {
+	checkRoutineWork(t, func(m *mesh) map[string]*proxy {
+		m.write("proxy-defaults", "global", object{"Config": object{"envoy_gateway_secret_per_service": true}})
+		return m.startExternalServices()
+	}, nil)
+}
+
+// The certificate of a single linked service is a secret without any setting. It moves into the listener and back as links change.
+func TestTerminatingGatewayWithOneService(t *testing.T) {
+	t.Parallel()
+	m := startMesh(t, options{drain: shortDrain})
+	m.registerExternal("external", "db", startApplication(t, "tcp").port, "passing")
+	m.registerExternal("external", "api", startApplication(t, "http").port, "passing")
+	db, api := object{"Name": "db"}, object{"Name": "api"}
+	link := func(links ...object) { m.write("terminating-gateway", "terminating", object{"Services": links}) }
+	link(db)
+	gateway := m.startGateway("terminating")
+	s := scene{m, m.startWeb(), map[string]*proxy{"db": gateway}}
+	awaitAllowed(t, s.web.dial, tcpStream())
+
+	link(db, api)
+	awaitAllowed(t, s.web.dial, tcpStream(), httpRequests())
+	s.awaitIncrease(gateway.Envoy, func() { link(db) }, `^listener_manager\.lds\.update_success$`)
+	l := startLoad(t, s.web.dial, tcpStream())
+	s.awaitRenewal(func() { s.restart(s.Agent) }, anyRenewal)
+	l.outlastDrain(m)
 }
 
 func TestRoutineChangesAtOwnListener(t *testing.T) {
