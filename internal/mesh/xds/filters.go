@@ -115,7 +115,7 @@ func (s *filterState) nextFilter(name string, version filterVersion) *filter {
 		f.version, f.rejectedFallbacks = version, 0
 	}
 	if reported := s.reported[name]; reported != "" { // the last stream may have ended just after a rejection
-		f.needsSubstitute = parseFilterVersion(reported).epoch != version.epoch
+		f.needsSubstitute = parseFilterVersion(reported).content != version.content
 	}
 	return f
 }
@@ -138,7 +138,7 @@ func (s *filterState) acknowledge(req *request) (rejected bool) {
 	case r == f.accepted:
 		f.accepted = nil
 	default:
-		f.rejected = r.Version
+		f.rejected, f.rejectedFallbacks = r.Version, max(f.rejectedFallbacks, 1) // the first fallback is a copy of it
 	}
 	if desired := s.desired[r.Name]; desired.Version == f.rejected && f.accepted.GetVersion() != f.rejected {
 		s.held[r.Name], s.rejected[r.Name] = desired.Version, true // it waits for its retry

@@ -92,6 +92,13 @@ func (p *guardedProxy) connect() {
 	p.settle("")
 }
 
+// resubscribe opens a stream that asks only for filters, and answers nothing yet.
+func (p *guardedProxy) resubscribe() {
+	p.delta = newDeltaState()
+	p.generate()
+	p.request(&request{TypeUrl: filterType, ResourceNamesSubscribe: []string{jwtFilter, rbacFilter}, InitialResourceVersions: maps.Clone(p.versions[filterType])})
+}
+
 // settle answers responses until there are none, or until the stream breaks before one of the given type.
 func (p *guardedProxy) settle(breakBefore string) {
 	for queue := p.delta.responses(p.now); len(queue) > 0 && queue[0].TypeUrl != breakBefore; queue = append(queue[1:], p.delta.responses(p.now)...) {
@@ -226,9 +233,25 @@ func TestAllowArrivesBesideRejectedRule(t *testing.T) {
 func TestStreamBreaksAfterRejection(t *testing.T) {
 	p := newGuardedProxy(t, allowWeb)
 	p.set(allowDB, badRule)
-	for _, r := range p.delta.responses(p.now) {
-		p.apply(r)
+	for range 3 { // each stream ends before the proxy's first answer about a filter arrives
+		for _, r := range p.delta.responses(p.now) {
+			p.apply(r)
+		}
+		p.resubscribe()
 	}
 	p.connect()
 	p.expect("db", true)
+}
+
+func TestReconnectNeverDeniesAllowedSource(t *testing.T) {
+	goodRule := strings.Replace(badRule, "/rejected", "/", 1)
+	p := newGuardedProxy(t, goodRule)
+	p.set(goodRule, allowDB)
+	p.resubscribe()
+	for queue := p.delta.responses(p.now); len(queue) > 0; queue = append(queue[1:], p.delta.responses(p.now)...) {
+		if p.request(p.apply(queue[0])); !strings.Contains(p.rules, "/svc/ui$") {
+			t.Fatal("a filter after the reconnect denies an allowed source")
+		}
+	}
+	p.expect("db ui", false)
 }

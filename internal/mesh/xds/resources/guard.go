@@ -1,12 +1,15 @@
 package resources
 
 import (
+	"crypto/rand"
 	"slices"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
 	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"lictor/internal/mesh/xds/authz"
@@ -48,18 +51,35 @@ func (g *Guard) SetEpoch(epoch string) {
 	}
 }
 
-// Fallbacks returns a function that lists the replacements for Filters[i], in the order in which to try them if Envoy rejects it. The
-// function retains no other resource.
+// Fallbacks returns a function that lists the replacements for Filters[i], in the order in which to try them if Envoy may have
+// rejected it. The first is a copy with the same effect, and the others are ever stricter. The function retains no other resource.
 func (g *Guard) Fallbacks(i int) func() []*corev3.TypedExtensionConfig {
 	spec := g.spec
 	return func() (all []*corev3.TypedExtensionConfig) {
-		for _, policy := range spec.policy.Fallbacks() {
+		for _, policy := range append([]authz.Policy{spec.policy}, spec.policy.Fallbacks()...) {
 			if filters, err := spec.filters(policy); err == nil {
 				all = append(all, filters[i])
 			}
 		}
+		makeUnique(all[0]) // spec.policy has produced Filters, so it has not failed
 		return all
 	}
+}
+
+// makeUnique adds an entry with a random name and no effect, so that Envoy cannot skip the filter as one that it has seen.
+func makeUnique(filter *corev3.TypedExtensionConfig) {
+	config, _ := filter.TypedConfig.UnmarshalNew() // this package has packed it
+	switch c := config.(type) {
+	case *jwtv3.JwtAuthentication:
+		c.RequirementMap = map[string]*jwtv3.JwtRequirement{rand.Text(): {}}
+	case interface{ GetRules() *rbacv3.RBAC }:
+		anything := &rbacv3.Permission{Rule: &rbacv3.Permission_Any{Any: true}}
+		proto.Merge(c.GetRules(), &rbacv3.RBAC{Policies: map[string]*rbacv3.Policy{rand.Text(): {
+			Permissions: []*rbacv3.Permission{{Rule: &rbacv3.Permission_NotRule{NotRule: anything}}},
+			Principals:  []*rbacv3.Principal{{Identifier: &rbacv3.Principal_Any{Any: true}}},
+		}}})
+	}
+	filter.TypedConfig = pack(config)
 }
 
 // filters returns the same names for any policy. So an HTTP service always has a JWT filter, and open connections can verify tokens as

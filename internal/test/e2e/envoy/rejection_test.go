@@ -3,6 +3,7 @@
 package envoy
 
 import (
+	"encoding/base64"
 	"path/filepath"
 	"testing"
 
@@ -12,7 +13,7 @@ import (
 
 func TestDenyWithMissingKeyFile(t *testing.T) {
 	forEach(t, destinations(), func(t *testing.T, d destination) {
-		s := startScene(t, options{drain: shortDrain}, d)
+		s := startScene(t, options{drain: shortDrain, relay: true}, d)
 		if !s.filtersAreDiscovered() {
 			t.Skip("before 1.40, Envoy rejects the whole listener and keeps its intentions")
 		}
@@ -21,9 +22,34 @@ func TestDenyWithMissingKeyFile(t *testing.T) {
 	})
 }
 
+// After a reconnect the agent cannot know what Envoy has rejected. That must not deny a caller whose permissions Envoy accepts.
+func TestChangeWithoutAgentFailsNoRequest(t *testing.T) {
+	forEach(t, destinations(), func(t *testing.T, d destination) {
+		s := startScene(t, options{relay: true}, d)
+		s.writeProvider(object{"Local": object{"JWKS": base64.StdEncoding.EncodeToString([]byte(keySet()))}})
+		anyPath := object{"Action": "allow", "HTTP": object{"PathPrefix": "/"}}
+		signed := object{"Action": "allow", "HTTP": object{"PathPrefix": "/"}, "JWT": object{"Providers": []object{{"Name": "idp"}}}}
+		permitOther := func(permission object) {
+			s.write("service-intentions", "api", object{"Sources": append(allowed(),
+				object{"Name": "web", "Permissions": []object{anyPath}}, object{"Name": "other", "Permissions": []object{permission}})})
+		}
+		permitOther(anyPath)
+		other := s.native("other", s.services)
+		awaitAllowed(t, other, httpRequests())
+		l := startRequests(t, s.web.dial)
+		for range 3 {
+			s.withoutAgent(func() { permitOther(signed) })
+			awaitDenied(t, other, httpRequests())
+			s.withoutAgent(func() { permitOther(anyPath) })
+			awaitAllowed(t, other, httpRequests())
+		}
+		l.runFor(0)
+	})
+}
+
 func TestDenyWithRejectedExpression(t *testing.T) {
 	forEach(t, destinations(), func(t *testing.T, d destination) {
-		s := startScene(t, options{drain: shortDrain}, d)
+		s := startScene(t, options{drain: shortDrain, relay: true}, d)
 		if !s.filtersAreDiscovered() {
 			t.Skip("Envoy accepts the expression before 1.40")
 		}
@@ -36,7 +62,10 @@ func (s scene) denyInRejectedUpdate(permission object) {
 	t, direct := s.t, s.native("web", s.services)
 	s.services["api"].ExpectRejection()
 	open := connectAll(t, direct, httpRequests(), webSocket())
-	s.write("service-intentions", "api", object{"Sources": append(allowed(), object{"Name": "other", "Permissions": []object{permission}})})
+	deny := func() {
+		s.write("service-intentions", "api", object{"Sources": append(allowed(), object{"Name": "other", "Permissions": []object{permission}})})
+	}
+	deny()
 	s.awaitRejections(1)
 	eventually(t, "new connections fail", proccluster.True(func() bool { return httpRequests().once(direct) != nil }))
 	awaitEnd(t, open...)
@@ -46,6 +75,9 @@ func (s scene) denyInRejectedUpdate(permission object) {
 	}
 	s.allow("web")
 	awaitAllowed(t, direct, allProtocols()...)
+
+	s.withoutAgent(deny)
+	eventually(t, "new connections fail after a reconnect", proccluster.True(func() bool { return httpRequests().once(direct) != nil }))
 }
 
 func (m *mesh) awaitRejections(n int64) {
