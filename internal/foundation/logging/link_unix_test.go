@@ -62,6 +62,17 @@ func TestOrderOfPathsWithoutExtension(t *testing.T) {
 	}
 }
 
+// /dev/stdout is such a link if standard output goes to a file. Rotation would rename that file and delete its archives.
+func TestLinkToRegularFileIsNoLastResort(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := errors.Join(os.WriteFile("output", nil, 0o600), os.Symlink("output", "stdout")); err != nil {
+		t.Fatal(err)
+	}
+	if got := filePaths("stdout"); !slices.Equal(got, []string{"stdout.log"}) {
+		t.Errorf("got the paths %v", got)
+	}
+}
+
 func TestProgramIsNotTakenForLogFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "consul")
 	if err := os.WriteFile(path, []byte("#!/bin/sh\n"), 0o700); err != nil {

@@ -82,19 +82,20 @@ func (r *rotatingFile) followLink() error {
 		return err
 	}
 	target, _ := filepath.EvalSymlinks(r.path) // "" if the open file has no name, as with a link to /dev/stdout
-	if found, err := os.Lstat(target); err == nil && os.SameFile(opened, found) && r.isLink() {
+	if found, err := os.Lstat(target); err == nil && os.SameFile(opened, found) && isLink(r.path) {
 		r.path = target
 	}
 	return nil
 }
 
-func (r *rotatingFile) isLink() bool {
-	info, err := os.Lstat(r.path)
+func isLink(path string) bool {
+	info, err := os.Lstat(path)
 	return err == nil && info.Mode()&fs.ModeSymlink != 0
 }
 
 // filePaths resolves the log_file setting to the paths to try. A name without an extension gets ".log", unless it exists only as
-// a device or pipe, like /dev/stdout. A regular file of that name may have another writer, so it is the last resort.
+// a device or pipe, like /dev/stdout. A regular file of that name may have another writer, so it is the last resort. A link to one
+// is never used, because rotation would rename the target and delete its archives.
 func filePaths(setting string) []string {
 	info, err := os.Stat(setting)
 	if strings.HasSuffix(filepath.ToSlash(setting), "/") || (err == nil && info.IsDir()) {
@@ -107,10 +108,13 @@ func filePaths(setting string) []string {
 	if _, missing := os.Lstat(extended); err != nil || missing == nil || isProgram(info) {
 		return []string{extended}
 	}
-	if info.Mode().IsRegular() {
-		return []string{extended, setting}
+	if !info.Mode().IsRegular() {
+		return []string{setting, extended}
 	}
-	return []string{setting, extended}
+	if isLink(setting) {
+		return []string{extended}
+	}
+	return []string{extended, setting}
 }
 
 func isProgram(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Mode()&0o111 != 0 }
