@@ -55,7 +55,7 @@ func meshNotesOf080() []note {
 			"With Envoy, each agent's upgrade or rollback drains its proxies' inbound and HTTP connections once more."},
 		{"envoy-discovery", after, nil,
 			"Tools that read Envoy's configuration must look for routes, and from Envoy 1.36 for certificates and intentions, outside the listeners. " +
-				"Open connections now outlive a renewal and a removed CA root."},
+				"Where certificates arrive by SDS, open connections now outlive a renewal and a removed CA root."},
 		{"envoy-rejected-intentions", after, nil,
 			"Alert on updates that Envoy rejects. If one may revoke access, sources that have `Permissions` or need a JWT are now denied until you fix it."},
 		{"envoy-alert", after, nil,
