@@ -62,10 +62,10 @@ func TestOlderAndUnknownProxiesGetInlineCertificates(t *testing.T) {
 func TestSecretsOfLinkedServices(t *testing.T) {
 	const one, two = `"Services":[{"Name":"db"}]`, `"Services":[{"Name":"db"},{"Name":"legacy"}]`
 	runGatewayCases(t, catalog.TerminatingGateway, map[string]gatewayCase{
-		"one service keeps the name of the gauge": {
+		"one is inline, so that a second link does not drain it": {
 			envoy: sinceMeshSecrets, spec: one,
-			want:   []string{"secret{name:unnamed_cert_e3b0c442,...leaf-db"},
-			absent: []string{"listener{...leaf-", "e3b0c442/"},
+			want:   []string{"listener{...server_names:[db...leaf-db"},
+			absent: []string{"secret{", "sds_secret_config"},
 		},
 		"several are inline": {
 			envoy: sinceMeshSecrets, spec: two,

@@ -33,8 +33,7 @@ func TestRoutineChangesAtTerminatingGateway(t *testing.T) {
 	}, nil)
 }
 
-// The certificate of a single linked service is a secret without any setting. It moves into the listener and back as links change.
-func TestTerminatingGatewayWithOneService(t *testing.T) {
+func TestSecondLinkClosesNoConnection(t *testing.T) {
 	t.Parallel()
 	m := startMesh(t, options{drain: shortDrain})
 	m.registerExternal("external", "db", startApplication(t, "tcp").port, "passing")
@@ -46,11 +45,10 @@ func TestTerminatingGatewayWithOneService(t *testing.T) {
 	s := scene{m, m.startWeb(), map[string]*proxy{"db": gateway}}
 	awaitAllowed(t, s.web.dial, tcpStream())
 
-	link(db, api)
-	awaitAllowed(t, s.web.dial, tcpStream(), httpRequests())
-	s.awaitIncrease(gateway.Envoy, func() { link(db) }, `^listener_manager\.lds\.update_success$`)
 	l := startLoad(t, s.web.dial, tcpStream())
-	s.awaitRenewal(func() { s.restart(s.Agent) }, anyRenewal)
+	link(db, api)
+	awaitAllowed(t, s.web.dial, httpRequests())
+	s.awaitIncrease(gateway.Envoy, func() { link(db) }, `^listener_manager\.lds\.update_success$`)
 	l.outlastDrain(m)
 }
 
