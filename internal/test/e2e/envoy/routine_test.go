@@ -33,7 +33,8 @@ func TestRoutineChangesAtTerminatingGateway(t *testing.T) {
 	}, nil)
 }
 
-func TestSecondLinkClosesNoConnection(t *testing.T) {
+// A single linked service needs no setting, and other links come and go without disturbing it.
+func TestTerminatingGatewayWithOneService(t *testing.T) {
 	t.Parallel()
 	m := startMesh(t, options{drain: shortDrain})
 	m.registerExternal("external", "db", startApplication(t, "tcp").port, "passing")
@@ -49,6 +50,7 @@ func TestSecondLinkClosesNoConnection(t *testing.T) {
 	link(db, api)
 	awaitAllowed(t, s.web.dial, httpRequests())
 	s.awaitIncrease(gateway.Envoy, func() { link(db) }, `^listener_manager\.lds\.update_success$`)
+	s.awaitRenewal(func() { s.restart(s.Agent) }, anyRenewal)
 	l.outlastDrain(m)
 }
 
