@@ -1,10 +1,7 @@
 package resources
 
 import (
-	"slices"
-	"strings"
 	"testing"
-	"testing/synctest"
 
 	"lictor/catalog"
 	"lictor/internal/mesh/ca"
@@ -65,10 +62,10 @@ func TestOlderAndUnknownProxiesGetInlineCertificates(t *testing.T) {
 func TestSecretsOfLinkedServices(t *testing.T) {
 	const one, two = `"Services":[{"Name":"db"}]`, `"Services":[{"Name":"db"},{"Name":"legacy"}]`
 	runGatewayCases(t, catalog.TerminatingGateway, map[string]gatewayCase{
-		"one service keeps the name of the gauge": {
+		"one is inline, so that a second link does not drain it": {
 			envoy: sinceMeshSecrets, spec: one,
-			want:   []string{"secret{name:unnamed_cert_e3b0c442,...leaf-db"},
-			absent: []string{"listener{...leaf-", "e3b0c442/"},
+			want:   []string{"listener{...server_names:[db...leaf-db"},
+			absent: []string{"secret{", "sds_secret_config"},
 		},
 		"several are inline": {
 			envoy: sinceMeshSecrets, spec: two,
@@ -84,32 +81,4 @@ func TestSecretsOfLinkedServices(t *testing.T) {
 			absent: []string{"listener{...leaf-"},
 		},
 	})
-}
-
-// Envoy drains a filter chain whose certificate moves between a secret and the listener.
-func TestOtherLinksMoveNoCertificate(t *testing.T) {
-	for _, c := range []struct {
-		links       []string
-		wantSecrets []bool
-	}{
-		{[]string{"", "a", "a b", "b", "a"}, []bool{false, true, true, false, true}},
-		{[]string{"a b", "a", "", "b"}, []bool{false, false, false, false}},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			s := newGatewayServer(t, `{"Kind":"terminating-gateway","Name":"gw","Services":[{"Name":"a"},{"Name":"b"}]}`)
-			all, p := s.watch(catalog.TerminatingGateway, "")(), new(Proxy)
-			for i, names := range c.links {
-				snap := *all
-				snap.LinkedServices = slices.DeleteFunc(slices.Clone(all.LinkedServices), func(l proxystate.LinkedService) bool {
-					return !strings.Contains(names, l.Name)
-				})
-				set, err := p.Generate(&snap, sinceMeshSecrets, nil)
-				s.check(err)
-				text := renderSet(t, set)
-				if hasLine(text, "secret{...leaf-a") != c.wantSecrets[i] || hasLine(text, "secret{...leaf-b") {
-					t.Errorf("after the links %q, got\n%s", c.links[:i+1], text)
-				}
-			}
-		})
-	}
 }

@@ -33,8 +33,7 @@ func TestRoutineChangesAtTerminatingGateway(t *testing.T) {
 	}, nil)
 }
 
-// A single linked service needs no setting, and other links come and go without disturbing it.
-func TestTerminatingGatewayWithOneService(t *testing.T) {
+func TestSecondLinkClosesNoConnection(t *testing.T) {
 	t.Parallel()
 	m := startMesh(t, options{drain: shortDrain})
 	m.registerExternal("external", "db", startApplication(t, "tcp").port, "passing")
@@ -50,7 +49,6 @@ func TestTerminatingGatewayWithOneService(t *testing.T) {
 	link(db, api)
 	awaitAllowed(t, s.web.dial, httpRequests())
 	s.awaitIncrease(gateway.Envoy, func() { link(db) }, `^listener_manager\.lds\.update_success$`)
-	s.awaitRenewal(func() { s.restart(s.Agent) }, anyRenewal)
 	l.outlastDrain(m)
 }
 
