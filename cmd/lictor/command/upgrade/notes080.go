@@ -58,8 +58,8 @@ func meshNotesOf080() []note {
 				"Where certificates arrive by SDS, open connections now outlive a renewal and a removed CA root."},
 		{"gateway-secrets", after, nil,
 			"To keep a terminating gateway's connections through renewals and agent restarts, set `envoy_gateway_secret_per_service`, with Envoy 1.36 or later. " +
-				"First update alerts on `ssl.certificate.NAME.expiration_unix_time_seconds`: each linked service gets its own, with `/SERVICE` after the name, " +
-				"and Envoy keeps unused ones until it restarts."},
+				"Setting it drains them once. First update alerts on `ssl.certificate.NAME.expiration_unix_time_seconds`: each linked service gets its own, " +
+				"with `/SERVICE` after the name, and Envoy keeps unused ones until it restarts."},
 		{"envoy-rejected-intentions", after, nil,
 			"Alert on updates that Envoy rejects. If one may revoke access, sources that have `Permissions` or need a JWT are now denied until you fix it."},
 		{"envoy-alert", after, nil,
