@@ -72,6 +72,9 @@ func (c *serverTransfer) serve() error {
 		callErr = c.handle(&h, args, body)
 	}
 	body.CloseWithError(errClosed) // Discard the rest of the body.
+	if c.ctx.Err() != nil && errors.Is(callErr, context.Canceled) {
+		conn.Close() // An interrupted request gets no response, even if its handler returns before cancel has closed the connection.
+	}
 	if err := c.sendResult(callErr); err != nil {
 		conn.Close()
 		<-received
