@@ -270,6 +270,7 @@ func TestLimitedDataplaneCallsWait(t *testing.T) {
 		for range calls {
 			p.expect("limited call", <-done, codes.OK)
 		}
+		p.awaitWaitingCalls(0)
 	}
 	login := func() error { _, err := p.login("pods", bearer); return err }
 	p.reloadWith(`limits { request_limits { mode = "enforcing" read_rate = 0.001 write_rate = 0.001 } }`)

@@ -66,6 +66,8 @@ type call struct {
 	writes            string            // the path of the HTTP endpoint that does the same write; "" for a read
 	arguments         map[string]string // for the audit log; never secrets
 	waitsForLeader    bool
+	// stream, if set, runs once after the call has succeeded, and so no longer waits.
+	stream func(context.Context) error
 }
 
 // serve runs do, again after each error that the call waits out, and returns a gRPC status.
@@ -89,6 +91,9 @@ func (g *Gate) serve(ctx context.Context, c call, do func(context.Context, rpc.H
 		}
 		return do(ctx, header)
 	}))
+	if err == nil && c.stream != nil {
+		err = statusOf(c.stream(ctx))
+	}
 	code := status.Code(err).String()
 	finish(audit.Response{Status: code})
 	g.Metrics.Sample("dataplane.call", telemetry.Label{Name: "method", Value: r.Operation}, telemetry.Label{Name: "status", Value: code}).Since(start)
@@ -162,14 +167,13 @@ type GatedDiscovery struct {
 
 // WatchServers counts as one read. It takes none of the token's blocking queries, which the pod's xDS stream needs.
 func (d GatedDiscovery) WatchServers(req *pbserverdiscovery.WatchServersRequest, stream pbserverdiscovery.ServerDiscoveryService_WatchServersServer) error {
-	return d.Gate.serve(stream.Context(), call{token: grpcserver.Token(stream.Context())}, func(ctx context.Context, h rpc.Header) error {
-		if err := d.Gate.countRead(ctx, h); err != nil {
-			return err
-		}
+	token := grpcserver.Token(stream.Context())
+	watch := func(ctx context.Context) error {
 		if trace := top.TraceOf(ctx); trace != nil {
-			trace.Describe("gRPC WatchServers", h.Token, false, top.Subject{})
+			trace.Describe("gRPC WatchServers", token, false, top.Subject{})
 			trace.Block()
 		}
 		return d.Discovery.WatchServers(req, stream)
-	})
+	}
+	return d.Gate.serve(stream.Context(), call{token: token, stream: watch}, d.Gate.countRead)
 }

@@ -5,12 +5,18 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/hashicorp/consul/proto-public/pbserverdiscovery"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"lictor/agent/audit"
 	"lictor/internal/acl"
+	"lictor/internal/grpcserver"
+	"lictor/internal/quota"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 func TestWaitingIsBounded(t *testing.T) {
@@ -44,4 +50,25 @@ func TestWaitingIsBounded(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOpenStreamIsNoWaitingCall(t *testing.T) {
+	withCluster(t, false, func(c *fakeCluster) {
+		limit := rpc.Errorf(rpc.Limited, "rate limit exceeded")
+		g := NewGate(GateConfig{
+			Admit: func(bool, string, string) (err error) { c.set(func() { err = limit }); return err },
+			Audit: func(context.Context, string, audit.Request) func(audit.Response) { return func(audit.Response) {} },
+			Views: &view.Views{Config: view.Config{Admit: func(context.Context, view.Admission) (*quota.Permit, error) { return nil, nil }}},
+		})
+		ctx := metadata.NewIncomingContext(grpcserver.WithConnection(c.t.Context()), metadata.Pairs("x-consul-token", "pod"))
+		w := &watcher{ctx: ctx, lists: make(chan string, 10)}
+		go GatedDiscovery{g, c.discovery}.WatchServers(new(pbserverdiscovery.WatchServersRequest), w)
+		synctest.Wait()
+		limited := g.waiting.Load()
+		c.set(func() { limit = nil })
+		<-w.lists
+		if open := g.waiting.Load(); limited != 1 || open != 0 {
+			t.Errorf("%d calls wait during the limit and %d after it, want 1 and 0", limited, open)
+		}
+	})
 }
