@@ -10,7 +10,7 @@ import (
 type Log struct {
 	Level          string        `config:"log_level" debug:"LogLevel"`                     // trace, debug, info, warn or error
 	JSON           bool          `config:"log_json" debug:"LogJSON"`                       // write each message as a JSON object
-	File           string        `config:"log_file" debug:"LogFilePath"`                   // file to log to; a path that ends with a slash is a directory; a name without an extension gets .log, except a device or pipe
+	File           string        `config:"log_file" debug:"LogFilePath"`                   // file to log to; a path that ends with a slash is a directory; a name without an extension gets .log, except devices like /dev/stdout
 	RotateDuration time.Duration `config:"log_rotate_duration" debug:"LogRotateDuration"`  // age at which the file is rotated
 	RotateBytes    int           `config:"log_rotate_bytes" debug:"LogRotateBytes"`        // size at which the file is rotated; 0 means never
 	RotateMaxFiles int           `config:"log_rotate_max_files" debug:"LogRotateMaxFiles"` // rotated files to retain; 0 means all, -1 none

@@ -4,9 +4,12 @@ package logging
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -55,10 +58,45 @@ func TestOrderOfPathsWithoutExtension(t *testing.T) {
 	if err := errors.Join(syscall.Mkfifo("pipe", 0o600), os.WriteFile("file", nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	for setting, want := range map[string][]string{"pipe": {"pipe", "pipe.log"}, "file": {"file.log", "file"}, "new": {"new.log"}} {
+	if err := errors.Join(os.Symlink("pipe", "link"), os.Symlink(os.DevNull, "device")); err != nil {
+		t.Fatal(err)
+	}
+	for setting, want := range map[string][]string{
+		"pipe":   {"pipe.log", "pipe"}, // opening it would wait for a reader
+		"link":   {"link.log", "link"},
+		"device": {"device", "device.log"},
+		"file":   {"file.log", "file"},
+		"new":    {"new.log"},
+	} {
 		if got := filePaths(setting); !slices.Equal(got, want) {
 			t.Errorf("got the paths %v, want %v", got, want)
 		}
+	}
+}
+
+// In a container, /dev/stderr is such a link, and root could create /dev/stderr.log.
+func TestLinkToInheritedPipeIsUsedAsGiven(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs /proc")
+	}
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	link := filepath.Join(t.TempDir(), "stderr")
+	if err := os.Symlink(fmt.Sprintf("/proc/self/fd/%d", writer.Fd()), link); err != nil {
+		t.Fatal(err)
+	}
+	r, err := openRotatingFile(Config{File: link})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(r.write([]byte("line\n")), r.close(), writer.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(reader); err != nil || string(got) != "line\n" {
+		t.Errorf("got %q, %v", got, err)
 	}
 }
 

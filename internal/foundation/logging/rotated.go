@@ -94,8 +94,8 @@ func isLink(path string) bool {
 }
 
 // filePaths resolves the log_file setting to the paths to try. A name without an extension gets ".log", unless it exists only as
-// a device or pipe, like /dev/stdout. A regular file of that name may have another writer, so it is the last resort. A link to one
-// is never used, because rotation would rename the target and delete its archives.
+// a device or an anonymous pipe, like /dev/stdout. Anything else of that name is the last resort: a file may have another writer,
+// and a named pipe no reader. A link to a regular file is never used, because rotation would rename the target and delete its archives.
 func filePaths(setting string) []string {
 	info, err := os.Stat(setting)
 	if strings.HasSuffix(filepath.ToSlash(setting), "/") || (err == nil && info.IsDir()) {
@@ -105,16 +105,20 @@ func filePaths(setting string) []string {
 		return []string{setting}
 	}
 	extended := setting + ".log"
-	if _, missing := os.Lstat(extended); err != nil || missing == nil || isProgram(info) {
+	switch _, missing := os.Lstat(extended); {
+	case err != nil, missing == nil, isProgram(info), info.Mode().IsRegular() && isLink(setting):
 		return []string{extended}
-	}
-	if !info.Mode().IsRegular() {
+	case info.Mode()&fs.ModeDevice != 0, isAnonymousPipe(setting, info):
 		return []string{setting, extended}
+	default:
+		return []string{extended, setting}
 	}
-	if isLink(setting) {
-		return []string{extended}
-	}
-	return []string{extended, setting}
+}
+
+// isAnonymousPipe reports whether path leads to a pipe that is in no directory, as links in /proc/self/fd can.
+func isAnonymousPipe(path string, info fs.FileInfo) bool {
+	_, err := filepath.EvalSymlinks(path)
+	return info.Mode()&fs.ModeNamedPipe != 0 && errors.Is(err, fs.ErrNotExist)
 }
 
 func isProgram(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Mode()&0o111 != 0 }
