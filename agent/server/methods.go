@@ -25,7 +25,6 @@ import (
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
-	"lictor/internal/state"
 	"lictor/internal/top"
 	"lictor/internal/txn"
 	"lictor/internal/view"
@@ -74,8 +73,6 @@ type services struct {
 	topology      topology.Service
 	txn           *txn.Service
 	upgrade       *raftstore.UpgradeService
-
-	dataplane bool // connect.enable_dataplane
 }
 
 // registerMethods registers all domain RPC methods. Open registers the bootstrap, auto_config and replication methods.
@@ -221,7 +218,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, catalog.PeerQuery(catalog.NodeQuery), s.catalog.Node)
 	view.Handle(v, catalog.NodeServicesQuery, s.catalog.NodeServices)
 	view.Handle(v, catalog.PeerQuery(catalog.NodeServicesQuery), s.catalog.NodeServices)
-	view.Handle(v, catalog.ProxyQuery, s.proxy)
+	view.Handle(v, catalog.ProxyQuery, s.catalog.Proxy)
 	view.HandleList(v, catalog.ServicesQuery, s.catalog.Services())
 	view.HandleList(v, catalog.PeerQuery(catalog.ServicesQuery), s.catalog.Services())
 	view.HandleList(v, catalog.ServiceNodesQuery, s.catalog.ServiceNodes())
@@ -293,10 +290,3 @@ func DeclareMethods(r *rpc.Registry[acl.Authorizer]) { new(services).registerMet
 
 // DeclareQueries is DeclareMethods for queries.
 func DeclareQueries(v *view.Views) { new(services).registerQueries(v) }
-
-// proxy serves catalog.ProxyQuery. Any agent can send that, so the caller may waive node:read only with connect.enable_dataplane.
-func (s *services) proxy(tx *state.Tx, az acl.Authorizer, q *catalog.ProxyOnNode) (*catalog.NodeServiceList, uint64, error) {
-	args := *q
-	args.RequireNodeRead = q.RequireNodeRead || !s.dataplane
-	return s.catalog.Proxy(tx, az, &args)
-}

@@ -50,7 +50,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	entries := &catalog.Service{Log: checks.ObserveRegistrations(), Datacenter: s.Settings.Node.Datacenter,
 		Distance: coordinate.Distance, Gateways: configentry.Gateways{},
 		Agents: lanAgents{s.LAN, s.Log}, Central: serviceconfig.Central{}, StrictPermissions: s.Settings.ACL.StrictPermissions,
-		RequireFeature: features.Require, PeersSupport: features.PeersSupport,
+		RequireFeature: features.Require, PeersSupport: features.PeersSupport, Dataplane: s.Settings.Mesh.Connect.Dataplane,
 		RunsExternalChecks: func() bool { return s.Settings.ServerChecks.External.Enabled || len(checks.Leases()) > 0 }}
 	caService := s.newCAService(node, features)
 	quotas := manager.New(manager.Config{Log: node, Logger: s.Log.With("module", "agent.server"), Metrics: s.Metrics,
@@ -80,7 +80,6 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		ca:            caService,
 		signer:        s.newSigner(caService),
 		catalog:       entries,
-		dataplane:     s.Settings.Mesh.Connect.Dataplane,
 		caRoots:       s.newRootPruner(caService, features),
 		coordinate:    s.newCoordinates(node),
 		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
