@@ -62,8 +62,8 @@ func TestOrderOfPathsWithoutExtension(t *testing.T) {
 		t.Fatal(err)
 	}
 	for setting, want := range map[string][]string{
-		"pipe":   {"pipe.log", "pipe"}, // opening it would wait for a reader
-		"link":   {"link.log", "link"},
+		"pipe":   {"pipe.log"}, // opening it would wait for a reader
+		"link":   {"link.log"},
 		"device": {"device", "device.log"},
 		"file":   {"file.log", "file"},
 		"new":    {"new.log"},

@@ -94,8 +94,9 @@ func isLink(path string) bool {
 }
 
 // filePaths resolves the log_file setting to the paths to try. A name without an extension gets ".log", unless it exists only as
-// a device or an anonymous pipe, like /dev/stdout. Anything else of that name is the last resort: a file may have another writer,
-// and a named pipe no reader. A link to a regular file is never used, because rotation would rename the target and delete its archives.
+// a device or an anonymous pipe, like /dev/stdout. A regular file of that name may have another writer, so it is the last resort.
+// A link to one is never used, because rotation would rename the target and delete its archives. Nor is a named pipe, because
+// opening it waits for a reader.
 func filePaths(setting string) []string {
 	info, err := os.Stat(setting)
 	if strings.HasSuffix(filepath.ToSlash(setting), "/") || (err == nil && info.IsDir()) {
@@ -106,12 +107,14 @@ func filePaths(setting string) []string {
 	}
 	extended := setting + ".log"
 	switch _, missing := os.Lstat(extended); {
-	case err != nil, missing == nil, isProgram(info), info.Mode().IsRegular() && isLink(setting):
+	case err != nil, missing == nil:
 		return []string{extended}
 	case info.Mode()&fs.ModeDevice != 0, isAnonymousPipe(setting, info):
 		return []string{setting, extended}
-	default:
+	case info.Mode().IsRegular() && !isProgram(info) && !isLink(setting):
 		return []string{extended, setting}
+	default:
+		return []string{extended}
 	}
 }
 
@@ -121,7 +124,7 @@ func isAnonymousPipe(path string, info fs.FileInfo) bool {
 	return info.Mode()&fs.ModeNamedPipe != 0 && errors.Is(err, fs.ErrNotExist)
 }
 
-func isProgram(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Mode()&0o111 != 0 }
+func isProgram(info fs.FileInfo) bool { return info.Mode()&0o111 != 0 }
 
 // isStream reports whether path is the pipe or terminal that out already writes to.
 func isStream(path string, out io.Writer) bool {
