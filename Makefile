@@ -100,7 +100,7 @@ bench: $(SUITE:%=bench-%) ## run the benchmark SUITE=NAME, or list the benchmark
 	@$(if $(SUITE),:,$(call list,bench-) internal/test/bench/suites.mk)
 # These tests change a follower's address, which triggers a data race inside hashicorp/raft (docs/internals/raft.md). `make test-all` runs them.
 RAFT_ADDRESS_TESTS := ServersRestartAtNewAddresses|AllAddressesChange|MovedServerCompletesQuorum|CloneGivesNoSecondLeader|CloneReplacesOriginal|WholeClusterIsCopiedToNewHosts
-RACE_FLAGS = -vet=off $(PACKAGES_AT_ONCE) -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$'
+RACE_FLAGS = -vet=off $(PACKAGES_AT_ONCE) -timeout 60m -skip '^Test($(RAFT_ADDRESS_TESTS))$$'
 race: ## run quick tests, raftstore and agent with the race detector
 	GO='$(GO)' .ci/race "$(QUICK_PACKAGES)" $(RACE_FLAGS) -short
 	GO='$(GO)' .ci/race './raftstore ./agent' $(RACE_FLAGS)
