@@ -10,21 +10,26 @@ import (
 	"lictor/catalog"
 )
 
-// decodeService decodes the body of /v1/agent/service/register.
-func decodeService(r *http.Request) (*catalog.ServiceDefinition, error) {
+// decodeService decodes the body of /v1/agent/service/register. wasRead reports that it has read-only fields.
+func decodeService(r *http.Request) (d *catalog.ServiceDefinition, wasRead bool, err error) {
 	type Alias catalog.ServiceDefinition // Consul's error texts contain this type name
 	body := struct{ *Alias }{&Alias{}}
-	if err := decodeDefinition(r, &body, reflect.TypeFor[Alias]()); err != nil {
-		return nil, err
+	sent, err := decodeDefinition(r, &body, reflect.TypeFor[Alias]())
+	if err != nil {
+		return nil, false, err
 	}
-	return (*catalog.ServiceDefinition)(body.Alias), nil
+	for key := range sent {
+		name, isAlias := lookupKeyAlias(normalizeKey(key), reflect.TypeFor[Alias]())
+		wasRead = wasRead || (isAlias && name == "")
+	}
+	return (*catalog.ServiceDefinition)(body.Alias), wasRead, nil
 }
 
 // decodeCheck decodes the body of /v1/agent/check/register.
 func decodeCheck(r *http.Request) (*catalog.CheckDefinition, error) {
 	type Alias catalog.CheckDefinition // Consul's error texts contain this type name
 	body := struct{ *Alias }{&Alias{}}
-	if err := decodeDefinition(r, &body, reflect.TypeFor[Alias]()); err != nil {
+	if _, err := decodeDefinition(r, &body, reflect.TypeFor[Alias]()); err != nil {
 		return nil, err
 	}
 	return (*catalog.CheckDefinition)(body.Alias), nil
@@ -32,30 +37,32 @@ func decodeCheck(r *http.Request) (*catalog.CheckDefinition, error) {
 
 // decodeDefinition decodes a service or check definition of type t into body. Keys are case-insensitive and may be in snake_case,
 // as in configuration files. Read-only keys and those of unsupported features are dropped, and other unknown keys are rejected.
-func decodeDefinition(r *http.Request, body any, t reflect.Type) error {
+// It also returns the object with the keys that were sent.
+func decodeDefinition(r *http.Request, body any, t reflect.Type) (map[string]any, error) {
 	var raw json.RawMessage
 	if err := decode(r, &raw, nil); err != nil {
-		return err
+		return nil, err
 	}
 	tree := json.NewDecoder(bytes.NewReader(raw))
 	tree.UseNumber()
 	var value any
 	if err := tree.Decode(&value); err != nil {
-		return badRequest("Request decode failed: " + err.Error())
+		return nil, badRequest("Request decode failed: " + err.Error())
 	}
 	if value == nil {
-		return nil
+		return nil, nil
 	}
 	renamed, err := json.Marshal(renameKeys(value, t))
 	if err != nil {
-		return badRequest("Request decode failed: " + err.Error())
+		return nil, badRequest("Request decode failed: " + err.Error())
 	}
 	strict := json.NewDecoder(bytes.NewReader(renamed))
 	strict.DisallowUnknownFields()
 	if err := strict.Decode(body); err != nil {
-		return badRequest("Request decode failed: " + err.Error())
+		return nil, badRequest("Request decode failed: " + err.Error())
 	}
-	return nil
+	sent, _ := value.(map[string]any)
+	return sent, nil
 }
 
 // keyAliases maps lower-case JSON keys to field names, by type. An empty name means that the key is ignored.
@@ -96,7 +103,7 @@ func renameKeys(value any, t reflect.Type) any {
 func renameFields(object map[string]any, t reflect.Type) map[string]any {
 	renamed := make(map[string]any, len(object))
 	for k, item := range object {
-		normalized := strings.ToLower(strings.ReplaceAll(k, "_", ""))
+		normalized := normalizeKey(k)
 		name, isAlias := lookupKeyAlias(normalized, t)
 		if _, nested := item.(map[string]any); nested && normalized == "service" { // a definition, not the read-only name
 			isAlias = false
@@ -114,6 +121,8 @@ func renameFields(object map[string]any, t reflect.Type) map[string]any {
 	}
 	return renamed
 }
+
+func normalizeKey(key string) string { return strings.ToLower(strings.ReplaceAll(key, "_", "")) }
 
 // lookupKeyAlias looks key up in keyAliases. Type t may be an Alias type of a definition.
 func lookupKeyAlias(key string, t reflect.Type) (name string, ok bool) {

@@ -123,7 +123,7 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 	if err != nil {
 		return nil, err
 	}
-	d, err := decodeService(r)
+	d, wasRead, err := decodeService(r)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,13 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
-	if err := h.Registry.RegisterService(r.Context(), h.registryRequest(r).Resolved(az), d, parseReplaceChecks(parameters(r))); err != nil {
+	request := h.registryRequest(r).Resolved(az)
+	if wasRead {
+		if err := registry.DropDerivedAddresses(r.Context(), h.Registry, request, d); err != nil {
+			return nil, err
+		}
+	}
+	if err := h.Registry.RegisterService(r.Context(), request, d, parseReplaceChecks(parameters(r))); err != nil {
 		return nil, err
 	}
 	h.warnOfProxySettings(d.Name, d.Proxy)

@@ -216,7 +216,7 @@ func TestServiceBodies(t *testing.T) {
 				Upstreams:       []catalog.Upstream{{LocalBindPort: 5, Config: map[string]any{"a_b": true}}}},
 			Connect: &catalog.ConnectDefinition{SidecarService: &catalog.ServiceDefinition{Check: &catalog.CheckDefinition{TCPUseTLS: true}}}},
 	} {
-		got, err := decodeService(httptest.NewRequest(put, "/", strings.NewReader(body)))
+		got, _, err := decodeService(httptest.NewRequest(put, "/", strings.NewReader(body)))
 		if err != nil {
 			t.Errorf("%s: %v", body, err)
 		} else if diff := cmp.Diff(want, got); diff != "" {
@@ -244,6 +244,38 @@ func TestServiceThatWasReadCanBeRegisteredAgain(t *testing.T) {
 		// The health endpoints also return the indexes and PeerName.
 		if again := registerAndRead(`{"Name":"web","CreateIndex":5,"ModifyIndex":6,"PeerName":"",` + read[1:]); again != read {
 			t.Errorf("the service changed from %s to %s", read, again)
+		}
+	}
+}
+
+func TestServiceThatWasReadCanMove(t *testing.T) {
+	const tags = `"TaggedAddresses":{"lan_ipv4":{"Address":"10.0.0.1","Port":80},"wan_ipv4":{"Address":"192.0.2.1","Port":80},
+		"lan":{"Address":"10.0.0.1","Port":80}}`
+	for fields, want := range map[string]string{
+		`"Service":"web","Address":"10.0.0.2","Port":80`:          "lan_ipv4:{10.0.0.2 80} wan_ipv4:{192.0.2.1 80}",
+		`"content_hash":"1","Address":"10.0.0.1","Port":81`:       "lan_ipv4:{10.0.0.1 81} wan_ipv4:{192.0.2.1 80}",
+		`"Service":"web","Address":"fd00::2","Port":80`:           "lan_ipv6:{fd00::2 80} wan_ipv4:{192.0.2.1 80} wan_ipv6:{fd00::2 80}",
+		`"Service":"web","Address":"web.example.com","Port":80`:   "wan_ipv4:{192.0.2.1 80}",
+		`"Service":"web","Address":"10.0.0.1","Port":80`:          "lan_ipv4:{10.0.0.1 80} wan_ipv4:{192.0.2.1 80}",
+		`"Address":"10.0.0.2","Port":80`:                          "lan_ipv4:{10.0.0.1 80} wan_ipv4:{192.0.2.1 80}",
+		`"Service":"web","ID":"b","Address":"10.0.0.2","Port":80`: "lan_ipv4:{10.0.0.1 80} wan_ipv4:{192.0.2.1 80}",
+	} {
+		s := newAgentServer(newFakeRegistry())
+		for _, fields := range []string{`"Address":"10.0.0.1","Port":80`, fields} {
+			if w := doRequest(s, put, "/v1/agent/service/register", `{"Name":"web",`+fields+","+tags+"}"); w.Code != http.StatusOK {
+				t.Fatalf("%s: %d %s", fields, w.Code, w.Body)
+			}
+		}
+		var services map[string]*AgentService
+		if err := json.Unmarshal(doRequest(s, get, "/v1/agent/services", "").Body.Bytes(), &services); err != nil {
+			t.Fatal(err)
+		}
+		last := services["b"]
+		if last == nil {
+			last = services["web"]
+		}
+		if got := fmt.Sprint(last.TaggedAddresses); got != "map[lan:{10.0.0.1 80} "+want+"]" {
+			t.Errorf("%s: the tagged addresses are %s, want %s", fields, got, want)
 		}
 	}
 }

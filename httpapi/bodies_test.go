@@ -103,7 +103,7 @@ func TestEveryClientFieldIsAccepted(t *testing.T) {
 	request := func(value any) *http.Request {
 		return httptest.NewRequest("PUT", "/", strings.NewReader(full(value, "Namespace", "Partition")))
 	}
-	_, serviceErr := decodeService(request(new(api.AgentServiceRegistration)))
+	_, _, serviceErr := decodeService(request(new(api.AgentServiceRegistration)))
 	_, checkErr := decodeCheck(request(new(api.AgentCheckRegistration)))
 	for name, err := range map[string]error{
 		"register":   s.decodeRequest(request(new(api.CatalogRegistration)), new(catalog.Register), nil),

@@ -30,7 +30,7 @@ func TestBodiesThatExpandAreRefused(t *testing.T) {
 				t.Errorf("%s: %d %.200s, want %q", path, w.Code, w.Body, want)
 			}
 		}
-		_, err := decodeService(httptest.NewRequest("PUT", "/", strings.NewReader(`{"Proxy":{"Config":`+value+`}}`)))
+		_, _, err := decodeService(httptest.NewRequest("PUT", "/", strings.NewReader(`{"Proxy":{"Config":`+value+`}}`)))
 		aclErr := decodeACL(httptest.NewRequest("PUT", "/", strings.NewReader(value)), "AuthMethod decoding failed", new(any))
 		if err == nil || !strings.Contains(err.Error(), want) || aclErr == nil || !strings.Contains(aclErr.Error(), want) {
 			t.Errorf("agent service: %v; ACL object: %v; want %q", err, aclErr, want)

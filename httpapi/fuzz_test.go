@@ -30,7 +30,7 @@ func FuzzBodies(f *testing.F) {
 	}
 	s := &Server{Config: Config{MaxTxnSize: 1 << 20, MaxValueSize: 1 << 10, Log: slog.New(slog.DiscardHandler)}}
 	f.Fuzz(func(t *testing.T, body string) {
-		if d, err := decodeService(fuzzRequest("PUT", "/", body)); err == nil && d.Validate() == nil {
+		if d, _, err := decodeService(fuzzRequest("PUT", "/", body)); err == nil && d.Validate() == nil {
 			d.Instance("n")
 		}
 		if d, err := decodeCheck(fuzzRequest("PUT", "/", body)); err == nil {
