@@ -59,8 +59,8 @@ type Config struct {
 	// DeregisterMin is the shortest deregister_critical_service_after; see checkrule.DeregisterDelay.
 	DeregisterMin time.Duration
 	// Reap is called on its own goroutine when a service check has been critical for its deregister_critical_service_after,
-	// and again after each further period. It may call any Scheduler method except Stop. Nil disables
-	// deregistration.
+	// and again after each further period, but not while the check's latest probe has succeeded. It may call any Scheduler method
+	// except Stop. Nil disables deregistration.
 	Reap func(serviceID, checkID string)
 }
 
@@ -92,8 +92,9 @@ type Check struct {
 
 // A Run describes one run of a periodic check.
 type Run struct {
-	Started time.Time
-	Err     error // why there was no valid response, wrapping any error of Config.Dial; nil if there was one, even a critical one
+	Started   time.Time
+	Succeeded bool  // the result was passing or warning, before thresholds
+	Err       error // why there was no valid response, wrapping any error of Config.Dial; nil if there was one, even a critical one
 }
 
 // A result is the outcome of one run of a check.

@@ -7,12 +7,22 @@ import (
 	"lictor/catalog/checkrule"
 )
 
+// Both are added to the duration of the check's last successful probe.
+const (
+	probeMargin    = 100 * time.Millisecond // a probe that starts closer to the deregistration deadline would miss it
+	earlyProbeLead = time.Second            // how long before the deadline it runs instead
+)
+
 // A reaper tracks how long a check has been critical, for deregister_critical_service_after.
 type reaper struct {
 	mu        sync.Mutex // guards the fields below; never held during a callback
 	countdown checkrule.Countdown
 	timer     *time.Timer
 	stopped   bool
+
+	succeeded   bool          // the latest probe was not critical, whatever the thresholds made of it
+	probeTime   time.Duration // duration of the last successful probe
+	probedEarly bool          // this countdown has had its early probe
 }
 
 // updateReaper passes a result to the countdown, and keeps the deregistration timer in step with it.
@@ -27,9 +37,43 @@ func (s *Scheduler) updateReaper(e *entry, status string) {
 	if !started || r.stopped || e.ServiceID == "" || s.conf.Reap == nil {
 		return
 	}
-	if after := checkrule.DeregisterDelay(e.Definition.DeregisterCriticalServiceAfter, s.conf.DeregisterMin); after > 0 {
+	if after := s.deregisterDelay(e); after > 0 {
+		r.probedEarly = false
 		r.timer = time.AfterFunc(after, func() { s.reap(e, after) })
 	}
+}
+
+func (s *Scheduler) deregisterDelay(e *entry) time.Duration {
+	return checkrule.DeregisterDelay(e.Definition.DeregisterCriticalServiceAfter, s.conf.DeregisterMin)
+}
+
+// observeProbe suspends deregistration after a successful probe, and resumes it after a failed one. The deadline does not move.
+func (r *reaper) observeProbe(run Run, after time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if run.Succeeded {
+		r.probeTime = time.Since(run.Started)
+	} else if r.succeeded && r.timer != nil && r.countdown.Due(after, time.Now()) {
+		r.timer.Reset(0)
+	}
+	r.succeeded = run.Succeeded
+}
+
+// beforeDeadline returns the time until the probe that follows last. That is next, unless the probe would then miss the
+// deregistration deadline.
+func (r *reaper) beforeDeadline(last Run, next, after time.Duration) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.timer == nil || r.probedEarly {
+		return next
+	}
+	deadline := r.countdown.Deadline(after)
+	early := deadline.Add(-min(r.probeTime+earlyProbeLead, after/2))
+	if left := time.Until(deadline); left <= 0 || next <= left-r.probeTime-probeMargin || !last.Started.Before(early) {
+		return next
+	}
+	r.probedEarly = time.Until(early) < next
+	return min(next, time.Until(early))
 }
 
 // ResetCountdown ends a check's deregister_critical_service_after, so that its next critical result starts a full one. An unknown ID
@@ -55,11 +99,12 @@ func (s *Scheduler) reap(e *entry, after time.Duration) {
 	e.reaper.rearm(after)
 }
 
-// due reports whether the check has been critical for at least after. The timer can race with a status change.
+// due reports whether the check has been critical for at least after, and is not recovering. The timer can race with a
+// status change.
 func (r *reaper) due(after time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.stopped && r.countdown.Due(after, time.Now())
+	return !r.stopped && !r.succeeded && r.countdown.Due(after, time.Now())
 }
 
 func (r *reaper) rearm(after time.Duration) {

@@ -250,10 +250,12 @@ func (s *Scheduler) run(e *entry) {
 	next := interval(d)
 	defer func() { s.reschedule(e, next) }()
 	r := e.prober.probe(e.ctx)
-	if e.Admit != nil && !e.Admit(Run{started, r.err}) {
+	run := Run{Started: started, Succeeded: r.status != catalog.Critical, Err: r.err}
+	if e.Admit != nil && !e.Admit(run) {
 		e.reaper.reset()
 		return
 	}
+	e.reaper.observeProbe(run, s.deregisterDelay(e))
 	output := checkrule.RedactUserinfo(r.output, cmp.Or(d.TCP, d.UDP, d.GRPC, d.H2PING)) // a connection URL in place of an address
 	e.reportMu.Lock()
 	defer e.reportMu.Unlock()
@@ -262,7 +264,7 @@ func (s *Scheduler) run(e *entry) {
 	} else if e.Resume.Retained && r.status == e.status { // confirming a status needs no threshold
 		s.report(e, r.status, output)
 	}
-	next = e.nextDelay(r.status)
+	next = e.reaper.beforeDeadline(run, e.nextDelay(r.status), s.deregisterDelay(e))
 }
 
 // RunNow runs a periodic check without waiting for its interval. It does nothing if the check is unknown, running or queued.

@@ -33,6 +33,9 @@ func (s *checkSet) admit(key string, c *runningCheck, run health.Run) bool {
 		delete(s.pending, key)
 		c.status = ""
 	}
+	if run.Succeeded { // below success_before_passing, record does not see this result
+		c.deregister = false
+	}
 	switch {
 	case run.Err == nil:
 		delete(s.suspects, key)

@@ -1,0 +1,44 @@
+package external
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/catalog"
+)
+
+func TestRecoveringTargetIsNotDeregistered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var up atomic.Bool
+		s := newCheckSet(&Config{Log: slog.New(slog.DiscardHandler), DiscardOutput: func() bool { return false },
+			Dial: func(context.Context, string, string) (net.Conn, error) {
+				if !up.Load() {
+					return nil, net.ErrClosed
+				}
+				conn, _ := net.Pipe()
+				return conn, nil
+			}})
+		defer s.close()
+		s.mu.Lock()
+		s.start("db", check{serviceID: "db", target: &catalog.CheckTarget{TCP: "192.0.2.7:80", SuccessBeforePassing: 3,
+			DeregisterCriticalServiceAfter: catalog.Duration(15 * time.Second)}}, catalog.Passing)
+		s.checks["db"].verified = time.Now()
+		s.mu.Unlock()
+		s.scheduler.RunNow("db")
+		synctest.Wait()
+		for n, responds := range []bool{true, false, true} { // the last probe withdraws a deregistration that was not sent yet
+			up.Store(responds)
+			time.Sleep(29 * time.Second)
+			s.mu.Lock()
+			if c := s.checks["db"]; c.status != catalog.Critical || c.deregister == responds {
+				t.Errorf("step %d: status %q, deregister %t", n, c.status, c.deregister)
+			}
+			s.mu.Unlock()
+		}
+	})
+}
