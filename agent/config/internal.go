@@ -17,6 +17,8 @@ type Internal struct {
 	VersionPrerelease string        `config:"version_prerelease" debug:"VersionPrerelease"`                   // ignored; set at build time
 	VersionMetadata   string        `config:"version_metadata" debug:"VersionMetadata"`                       // ignored; set at build time
 	BuildDate         time.Time     `config:"build_date"`                                                     // ignored; set at build time
+
+	DeregisterMinSet bool `config:"-"` // check_deregister_interval_min is configured
 }
 
 // ConsulTiming holds coordinate batching, Raft and server health timing. -dev shortens the Raft timeouts.

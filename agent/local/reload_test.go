@@ -87,13 +87,15 @@ func TestEarlyDeregistrationWarning(t *testing.T) {
 	for _, tt := range []struct {
 		after, minimum time.Duration
 		want           int
-	}{{0, 0, 0}, {59 * time.Second, 0, 1}, {time.Minute, 0, 0}, {time.Second, time.Minute, 0}} {
+	}{{0, 0, 0}, {59 * time.Second, 0, 1}, {time.Minute, 0, 0}, {time.Second, time.Minute, 0}, {time.Second, time.Second, 0}} {
 		var log bytes.Buffer
-		b := open(t, func(c *Config) { c.Log, c.Health.DeregisterMin = slog.New(slog.NewTextHandler(&log, nil)), tt.minimum })
+		b := open(t, func(c *Config) {
+			c.Log, c.Health.DeregisterMin, c.DeregisterMinSet = slog.New(slog.NewTextHandler(&log, nil)), tt.minimum, tt.minimum > 0
+		})
 		check := ttl(time.Hour)
 		check.DeregisterCriticalServiceAfter = catalog.Duration(tt.after)
-		for range 2 { // registering the same check again does not repeat the warning
-			b.register(&catalog.ServiceDefinition{Name: "shop", Check: check})
+		for _, name := range []string{"shop", "shop", "cart"} {
+			b.register(&catalog.ServiceDefinition{Name: name, Check: check})
 		}
 		b.Stop()
 		if got := strings.Count(log.String(), "below one minute"); got != tt.want {

@@ -41,6 +41,8 @@ type Config struct {
 	// HeartbeatsRefused reports whether the agent cannot verify a token now, or could not verify some token within the given time.
 	// It may block for seconds. Nil means never.
 	HeartbeatsRefused func(token string, within time.Duration) bool
+	// DeregisterMinSet means that the operator chose Health.DeregisterMin, so short deregistration delays need no warning.
+	DeregisterMinSet bool
 	// HostTime reads the clocks that decide whether a restart retains check statuses. Nil means the operating system's.
 	HostTime func() HostTime
 	// ClusterSize returns the number of members, which scales the sync interval. Nil means 1.

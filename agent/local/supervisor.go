@@ -17,6 +17,8 @@ import (
 type supervisor struct {
 	*inventory
 	exposer *exposer
+
+	warnedEarlyDeregistration bool // guarded by mu
 }
 
 // reroute updates the exposed checks, and restarts those whose target changed. The caller holds mu.
@@ -95,14 +97,16 @@ func (s *supervisor) warnReservedCheck(c *check) {
 	}
 }
 
-// warnEarlyDeregistration warns about a check that can deregister its service sooner than it would in Consul.
+// warnEarlyDeregistration warns about the first check that can deregister its service sooner than it would in Consul.
+// The caller holds mu.
 func (s *supervisor) warnEarlyDeregistration(c *check) {
 	delay := checkrule.DeregisterDelay(c.def.DeregisterCriticalServiceAfter, s.Health.DeregisterMin)
-	if delay == 0 || c.row.ServiceID == "" || delay >= consulDeregisterMin {
+	if delay == 0 || c.row.ServiceID == "" || delay >= consulDeregisterMin || s.DeregisterMinSet || s.warnedEarlyDeregistration {
 		return
 	}
+	s.warnedEarlyDeregistration = true
 	s.Log.Warn("deregister_critical_service_after is below one minute and applies as given, whereas Consul raises it to one minute; "+
-		"raise it, or set check_deregister_interval_min to 1m",
+		"raise it, or set check_deregister_interval_min to 1m (further such checks are not logged)",
 		"check", c.row.CheckID, "service", c.row.ServiceID, "after", c.def.DeregisterCriticalServiceAfter.String())
 }
 
