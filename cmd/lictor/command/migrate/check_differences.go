@@ -81,11 +81,15 @@ func (r *checkReport) checkDifferences(d behaviorDifferences) {
 
 func (r *checkReport) warnOfFastDeregistration(location string, checks []string) {
 	reportNames(r.warn, checks, "Checks "+location+" have a deregister_critical_service_after below one minute",
-		"Consul waits at least a minute, but a Lictor agent deregisters the service on time. Raise the value to 1m to keep Consul's timing.")
+		"Consul waits at least a minute, but a Lictor agent deregisters the service on time. "+
+			`To keep Consul's timing, set check_deregister_interval_min = "1m" on the Lictor agents that run them.`)
 }
 
 // checkAgentChecks inspects the definitions of one agent's checks. The catalog need not have them.
 func (r *checkReport) checkAgentChecks(c *config.Config) {
+	if c.Internal.DeregisterMin >= time.Minute {
+		return
+	}
 	names := fastDeregistrations(&catalog.ServiceDefinition{Checks: c.Checks.Checks})
 	for _, service := range c.Checks.Services {
 		names = append(names, fastDeregistrations(service)...)

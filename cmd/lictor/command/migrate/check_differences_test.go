@@ -73,6 +73,7 @@ func TestCheckFindsFastDeregistrationOnTheAgent(t *testing.T) {
 		"checks/a":       `{"Check":{"CheckID":"api"},"ChkType":{"DeregisterCriticalServiceAfter":10000000000}}`,
 		"checks/b":       `{"Check":{"CheckID":"slow"},"ChkType":{"DeregisterCriticalServiceAfter":60000000000}}`,
 		"checks/c":       `{"Check":{"CheckID":"_node_maintenance"},"ChkType":null}`,
+		"minimum.hcl":    `check_deregister_interval_min = "1m"`,
 		"checks/state/a": `{}`,
 		"consul.hcl": fmt.Sprintf(`data_dir = %q bind_addr = "127.0.0.1"
 			check { name = "own" service_id = "web" ttl = "1m" deregister_critical_service_after = "5s" }
@@ -90,9 +91,14 @@ func TestCheckFindsFastDeregistrationOnTheAgent(t *testing.T) {
 	}
 	var report checkReport
 	report.checkConfig([]string{filepath.Join(dir, "consul.hcl")})
-	for _, want := range []string{`minute: ["own" "service:web" "service:web-sidecar-proxy"]`, `minute: ["api"]`} {
+	for _, want := range []string{`minute: ["own" "service:web" "service:web-sidecar-proxy"]`, `minute: ["api"]`, "check_deregister_interval_min"} {
 		if !strings.Contains(fmt.Sprint(report.Warnings), want) {
 			t.Errorf("want %s in %v", want, report)
 		}
+	}
+	report = checkReport{}
+	report.checkConfig([]string{filepath.Join(dir, "consul.hcl"), filepath.Join(dir, "minimum.hcl")})
+	if strings.Contains(fmt.Sprint(report), "deregister") {
+		t.Errorf("the remedy did not end the warning: %v", report)
 	}
 }
