@@ -71,8 +71,22 @@ func (e environment) tlsConfig(d *catalog.CheckDefinition) *tls.Config {
 	if d.TLSServerName != "" {
 		c.ServerName = d.TLSServerName
 	}
+	if c.CipherSuites == nil {
+		c.CipherSuites = defaultCipherSuites()
+	}
 	c.InsecureSkipVerify = d.TLSSkipVerify
 	return c
+}
+
+// defaultCipherSuites returns Go's secure suites, and RSA key exchange with AES for targets that have nothing else. crypto/tls
+// offers those last.
+func defaultCipherSuites() []uint16 {
+	var ids []uint16
+	for _, suite := range tls.CipherSuites() {
+		ids = append(ids, suite.ID)
+	}
+	return append(ids, tls.TLS_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_GCM_SHA384,
+		tls.TLS_RSA_WITH_AES_128_CBC_SHA, tls.TLS_RSA_WITH_AES_256_CBC_SHA)
 }
 
 // A tlsDialer dials with a fresh TLS configuration each time, which picks up rotated certificates.
