@@ -102,6 +102,14 @@ func (q *List) isEmpty(tx *state.Tx) bool {
 	return true
 }
 
+// hasTombstones reports whether a key with the prefix was deleted recently. It watches the tombstones, to notice when they are reaped.
+func (q *List) hasTombstones(tx *state.Tx) bool {
+	for range Tombstones.Prefix(tx, "id", q.Prefix) {
+		return true
+	}
+	return false
+}
+
 // scan yields one changed key, or the whole prefix.
 func (q *List) scan(tx *state.Tx, span list.Span, yield list.Yield[*Entry]) {
 	if !span.Exact {
@@ -126,8 +134,9 @@ func (q *List) changed(c *list.Changes) {
 //
 // A prefix without keys watches its parent folder. Spring Cloud Consul blocks on its prefixes in turn, and would otherwise wait out
 // each empty one before it notices a change in the next. The index is the table's, because the folder's would take a scan.
+// A prefix with tombstones watches only itself, so that a worker that has emptied its queue does not wake for the jobs of others.
 func (q *List) index(tx *state.Tx, changed []list.Span, index uint64) uint64 {
-	if parent := q.parent(); parent != "" && q.isEmpty(tx) {
+	if parent := q.parent(); parent != "" && q.isEmpty(tx) && !q.hasTombstones(tx) {
 		Entries.Prefix(tx, "id", parent) // watches the folder without reading it
 		return tx.Unwatched().Changed(Entries.Name(), Tombstones.Name())
 	}

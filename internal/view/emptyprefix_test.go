@@ -43,19 +43,24 @@ func TestEmptyPrefixFollowsParentFolder(t *testing.T) {
 			command state.Command
 			woken   string
 		}{
-			{"new sibling", keyWith("config/api/a", "1"), "folder file deleted"},
-			{"changed sibling", keyWith("config/api/a", "2"), "folder file deleted"},
+			{"new sibling", keyWith("config/api/a", "1"), "folder file"},
+			{"changed sibling", keyWith("config/api/a", "2"), "folder file"},
 			{"same value", keyWith("config/api/a", "2"), ""},
-			{"deleted sibling", &kv.Delete{Key: "config/api/a"}, "folder file deleted"},
-			{"hidden sibling", keyWith("config/vault/secret", "2"), "folder file deleted"},
-			{"key in a deeper parent", keyWith("config/db/a", "2"), "folder file deleted nested rows"},
+			{"deleted sibling", &kv.Delete{Key: "config/api/a"}, "folder file"},
+			{"hidden sibling", keyWith("config/vault/secret", "2"), "folder file"},
+			{"key in a deeper parent", keyWith("config/db/a", "2"), "folder file nested rows"},
 			{"other folder", keyWith("configs/a", "1"), ""},
 			{"top-level key", keyWith("config", "1"), ""},
-			{"tombstones reaped", &kv.ReapTombstones{UpTo: 1000}, ""},
+			{"tombstones reaped", &kv.ReapTombstones{UpTo: 1000}, "deleted"},
 			{"first key", keyWith("config/web/a", "1"), "folder file deleted"},
 			{"sibling of a list with rows", keyWith("config/api/a", "3"), "file deleted"},
 			{"last key deleted", &kv.Delete{Key: "config/web/a"}, "folder file deleted"},
-			{"sibling of an emptied list", keyWith("config/api/a", "4"), "folder file deleted"},
+			{"sibling of an emptied list", keyWith("config/api/a", "4"), "file deleted"},
+			{"no tombstone due", &kv.ReapTombstones{UpTo: 1}, ""},
+			{"key in an emptied list", keyWith("config/web/b", "1"), "folder file deleted"},
+			{"emptied again", &kv.Delete{Key: "config/web/b"}, "folder file deleted"},
+			{"its tombstones reaped", &kv.ReapTombstones{UpTo: 1000}, "folder"},
+			{"sibling after reaping", keyWith("config/api/a", "5"), "folder file deleted"},
 		} {
 			d.apply(step.command)
 			for name, expect := range watchers {
