@@ -15,6 +15,9 @@ const (
 	// server cannot tell an idle subscription from a used one, and shares its limit among all agents.
 	remoteIdleTimeout = 2 * time.Second
 	idleSweepInterval = time.Second // the least time between runs of closeIdleStreams
+	// emptyIdleTimeout replaces IdleTimeout while the result is an empty list that wakes (list.Query.WakesWhileEmpty), because its
+	// stream gets a message for each write to other rows.
+	emptyIdleTimeout = 3 * time.Second
 )
 
 // expectWaiter exempts the entry from eviction during the fetch with which a blocking query starts.
@@ -55,9 +58,28 @@ func (e *remoteEntry) leave() {
 	case e.evicted || len(e.request.Args)+len(e.key.reader) > maxIdleKey || v.idleStreams.Load() > v.MaxIdleStreams:
 		e.unsubscribe(nil)
 	case v.Log == nil && e.key.datacenter != "":
-		e.sub.idleTimer.Reset(remoteIdleTimeout)
+		e.scheduleIdleCheck(remoteIdleTimeout)
 	default:
-		e.sub.idleTimer.Reset(v.IdleTimeout)
+		e.scheduleIdleCheck(v.IdleTimeout)
+	}
+}
+
+// scheduleIdleCheck makes checkIdle run within timeout. The caller holds e.mu.
+func (e *remoteEntry) scheduleIdleCheck(timeout time.Duration) {
+	e.sub.idleDeadline = e.views.clock() + timeout
+	if e.sub.empty && e.waiters == 0 {
+		timeout = min(timeout, emptyIdleTimeout)
+	}
+	e.sub.idleTimer.Reset(timeout)
+}
+
+// trackEmpty moves the idle check when a stream's list becomes empty or gets rows. The deadline stays, so that writes cannot keep
+// an unused stream open. The caller holds e.mu.
+func (e *remoteEntry) trackEmpty() {
+	r := e.snapshot.Load().result
+	if empty := r != nil && !e.query.summary && r.isSummary(); empty != e.sub.empty {
+		e.sub.empty = empty
+		e.scheduleIdleCheck(e.sub.idleDeadline - e.views.clock())
 	}
 }
 
@@ -96,10 +118,10 @@ func (e *remoteEntry) checkIdle(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil:
 	case e.waiters > 0:
-		e.sub.idleTimer.Reset(e.views.IdleTimeout)
+		e.scheduleIdleCheck(e.views.IdleTimeout)
 	case e.snapshot.Load().recentlyRead:
 		e.publish(func(s *snapshot) { s.recentlyRead = false })
-		e.sub.idleTimer.Reset(e.views.IdleTimeout)
+		e.scheduleIdleCheck(e.views.IdleTimeout)
 	default:
 		e.unsubscribe(nil)
 	}

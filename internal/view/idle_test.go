@@ -3,6 +3,7 @@ package view_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -110,4 +111,44 @@ func TestFinishedCrossDatacenterQueriesFreeTheRelay(t *testing.T) {
 			t.Errorf("%d streams remain between the datacenters", n)
 		}
 	})
+}
+
+func TestIdleStreamOfEmptyPrefixCloses(t *testing.T) {
+	type step = func(*testing.T, *cluster, kv.List)
+	read := func(opts view.Options) step {
+		return func(t *testing.T, s *cluster, q kv.List) { go view.Read(t.Context(), s.agent, kv.ListQuery, &opts, q) }
+	}
+	finished, waiting := read(view.Options{MinIndex: 1000, Wait: time.Millisecond}), read(view.Options{MinIndex: 1000})
+	fill := func(t *testing.T, s *cluster, q kv.List) { s.put(t, q.Prefix+"a", "1") }
+	drain := func(t *testing.T, s *cluster, q kv.List) {
+		must(s.log.Apply(t.Context(), &kv.Delete{Key: q.Prefix + "a"}))
+	}
+	sibling := func(t *testing.T, s *cluster, _ kv.List) { s.put(t, "jobs/other", time.Now().String()) }
+	siblings := slices.Repeat([]step{sibling}, 7)
+	for name, row := range map[string]struct {
+		prefix      string
+		first, then []step // a second apart
+		open        int64
+	}{
+		"empty":             {"jobs/1/", []step{finished}, siblings, 0},
+		"emptied later":     {"jobs/1/", []step{fill, finished, drain}, siblings, 0},
+		"past cached reads": {"jobs/1/", []step{read(cached), read(cached)}, siblings, 0},
+		"only written":      {"jobs/1/", []step{finished}, slices.Repeat([]step{fill, drain}, 100), 0},
+		"has keys":          {"jobs/1/", []step{fill, finished}, siblings, 1},
+		"filled later":      {"jobs/1/", []step{finished, fill}, siblings, 1},
+		"top level":         {"other/", []step{finished}, siblings, 1},
+		"waiter":            {"jobs/1/", []step{finished, waiting}, siblings, 1},
+		"cached reader":     {"jobs/1/", nil, slices.Repeat([]step{read(cached)}, 20), 1},
+	} {
+		withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
+			for _, do := range slices.Concat(row.first, row.then) {
+				do(t, s, kv.List{Prefix: row.prefix})
+				time.Sleep(time.Second)
+				synctest.Wait()
+			}
+			if open, total := s.link.streams.Load(), s.link.subscribes.Load(); open != row.open || total != 1 {
+				t.Errorf("%s: %d of %d streams are open, want %d of 1", name, open, total, row.open)
+			}
+		})
+	}
 }

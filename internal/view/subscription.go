@@ -39,11 +39,13 @@ func (s subscriptionState) established() bool { return s == live || s == reconne
 
 // A subscription holds the resources of the goroutine that streams results into a remoteEntry.
 type subscription struct {
-	cancel      context.CancelFunc // stops the goroutine; valid unless inactive
-	idleTimer   *time.Timer        // runs checkIdle; valid unless inactive
-	started     time.Duration      // by Views.clock; valid unless inactive
-	stream      *stream            // nil unless live
-	countedIdle bool               // included in Views.idleStreams
+	cancel       context.CancelFunc // stops the goroutine; valid unless inactive
+	idleTimer    *time.Timer        // runs checkIdle; valid unless inactive
+	idleDeadline time.Duration      // the latest time for checkIdle, by Views.clock; valid unless inactive
+	started      time.Duration      // by Views.clock; valid unless inactive
+	stream       *stream            // nil unless live
+	countedIdle  bool               // included in Views.idleStreams
+	empty        bool               // emptyIdleTimeout applies
 }
 
 // A stream is one call of Source.Subscribe. remoteEntry.mu guards server and moving.
@@ -73,6 +75,7 @@ func (e *remoteEntry) startSubscription() error {
 	}
 	e.sub.cancel, e.sub.idleTimer = cancel, time.AfterFunc(e.views.IdleTimeout, func() { e.checkIdle(ctx) })
 	e.sub.started = e.views.clock()
+	e.sub.idleDeadline, e.sub.empty = e.sub.started+e.views.IdleTimeout, false
 	e.transition(connecting, nil)
 	return nil
 }
@@ -157,6 +160,7 @@ func (e *remoteEntry) markLive(ctx context.Context, st *stream, resp *Response) 
 		e.transition(live, nil)
 	}
 	e.sub.stream, st.server = st, resp.Version.Server
+	e.trackEmpty()
 	return nil
 }
 
