@@ -1,9 +1,11 @@
 package httpapi
 
 import (
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // X-Cache values that all responses share. They must not be modified.
@@ -38,28 +40,32 @@ func wantsCached(r *http.Request) bool {
 	return strings.Contains(r.URL.RawQuery, "cached") && parameters(r).Has("cached")
 }
 
-// mustRevalidate reports whether the Cache-Control header forbids a cached response.
-func mustRevalidate(r *http.Request) bool {
-	revalidate, _ := parseCacheControl(r.Header) // readOptions rejects an invalid header
-	return revalidate
+// cacheControl holds the directives of a request's Cache-Control header.
+type cacheControl struct {
+	revalidate   bool          // the read must go to the servers
+	staleIfError time.Duration // see view.Options
 }
 
-// parseCacheControl validates the Cache-Control header and reports whether it forbids a cached response. Unknown
-// directives are ignored.
-func parseCacheControl(h http.Header) (revalidate bool, err error) {
+// parseCacheControl parses the Cache-Control header. Unknown directives are ignored.
+func parseCacheControl(h http.Header) (cacheControl, error) {
+	var c cacheControl
 	for _, line := range h["Cache-Control"] {
 		for directive := range strings.SplitSeq(strings.ToLower(line), ",") {
 			switch name, value, hasValue := strings.Cut(strings.TrimSpace(directive), "="); {
 			case name == "must-revalidate":
-				revalidate = true
+				c.revalidate = true
 			case hasValue && (name == "max-age" || name == "stale-if-error"):
 				seconds, err := strconv.ParseInt(value, 10, 64)
 				if err != nil {
-					return false, badRequest("Invalid Cache-Control header.")
+					return cacheControl{}, badRequest("Invalid Cache-Control header.")
 				}
-				revalidate = revalidate || name == "max-age" && seconds == 0
+				if name == "max-age" {
+					c.revalidate = c.revalidate || seconds == 0
+				} else if seconds > 0 {
+					c.staleIfError = max(c.staleIfError, time.Duration(min(seconds, math.MaxInt32))*time.Second)
+				}
 			}
 		}
 	}
-	return revalidate, nil
+	return c, nil
 }

@@ -114,7 +114,7 @@ func FuzzCacheControl(f *testing.F) {
 		split, splitErr := parseCacheControl(http.Header{"Cache-Control": {a, b}})
 		joined, joinedErr := parseCacheControl(http.Header{"Cache-Control": {b + ", " + a}})
 		if split != joined || (splitErr == nil) != (joinedErr == nil) {
-			t.Errorf("two lines: %t, %v; one line: %t, %v", split, splitErr, joined, joinedErr)
+			t.Errorf("two lines: %+v, %v; one line: %+v, %v", split, splitErr, joined, joinedErr)
 		}
 	})
 }

@@ -2,10 +2,12 @@ package httpapi
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"lictor/catalog/coordinate"
 	"lictor/internal/acl"
@@ -27,15 +29,23 @@ func TestAcceptEncoding(t *testing.T) {
 }
 
 func TestCacheControl(t *testing.T) {
-	for value, want := range map[string]struct{ invalid, fresh bool }{
+	for value, want := range map[string]struct {
+		invalid, fresh bool
+		stale          time.Duration
+	}{
+		"max-age=0, stale-if-error=600": {fresh: true, stale: 10 * time.Minute},
+		"stale-if-error=9999999999999":  {stale: math.MaxInt32 * time.Second},
+		"stale-if-error=-9999999999":    {},
+
 		"max-age=05": {}, "max-age=-1": {}, "max-age": {}, "nonsense=x": {}, "stale-if-error=0": {},
 		"MAX-AGE=0": {fresh: true}, "max-age=5, must-revalidate": {fresh: true},
 		"max-age=": {invalid: true}, "max-age=1.5": {invalid: true}, "max-age=5, stale-if-error=x": {invalid: true},
 	} {
-		r := httptest.NewRequest("GET", "/", nil)
+		r := httptest.NewRequest("GET", "/?cached", nil)
 		r.Header.Set("Cache-Control", value)
-		if _, err := readOptions(r); (err != nil) != want.invalid || mustRevalidate(r) != want.fresh {
-			t.Errorf("%q: error %v, fresh %v", value, err, mustRevalidate(r))
+		opts, err := new(Server).discoveryOptions(r)
+		if (err != nil) != want.invalid || (err == nil && (opts.Cached == want.fresh || opts.StaleIfError != want.stale)) {
+			t.Errorf("%q: error %v, options %+v", value, err, opts)
 		}
 	}
 }

@@ -62,6 +62,9 @@ func (e *remoteEntry) fetchOnce(ctx context.Context, a *attempt) outcome {
 		if e.views.ctx.Err() != nil {
 			return outcome{err: state.ErrStopped}
 		}
+		if !isTransient(err) {
+			e.rejected.Store(true)
+		}
 		rejected := from.strict && !isTransient(err)
 		tokenGone := errors.Is(err, acl.ErrNotFound) // a lagging server never reports a token as unknown
 		if rejected || tokenGone {
