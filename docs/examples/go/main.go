@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log"
@@ -33,7 +34,8 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	address := cmp.Or(os.Getenv("HELLO_ADDRESS"), "127.0.0.1") // In a cluster, set an address that other hosts can reach.
+	listener, err := net.Listen("tcp", net.JoinHostPort(address, "0"))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -46,7 +48,7 @@ func main() {
 	go watch(ctx, client, "greeting", readGreeting)
 	leader := &lock{client: client, owner: id}
 	for ctx.Err() == nil {
-		if err := heartbeat(client, id, port); err != nil {
+		if err := heartbeat(client, id, address, port); err != nil {
 			log.Printf("heartbeat failed: %v", err)
 		}
 		if leader.poll() {
@@ -66,14 +68,14 @@ func main() {
 }
 
 // heartbeat passes the TTL check. If that fails, the agent may not know the service, so it registers it.
-func heartbeat(client *api.Client, id string, port int) error {
+func heartbeat(client *api.Client, id, address string, port int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	if client.Agent().UpdateTTLOpts("service:"+id, "", api.HealthPassing, new(api.QueryOptions).WithContext(ctx)) == nil {
 		return nil
 	}
 	return client.Agent().ServiceRegisterOpts(&api.AgentServiceRegistration{
-		Name: service, ID: id, Address: "127.0.0.1", Port: port,
+		Name: service, ID: id, Address: address, Port: port,
 		Check: &api.AgentServiceCheck{TTL: "10s", Status: api.HealthPassing, DeregisterCriticalServiceAfter: "1m"},
 	}, api.ServiceRegisterOpts{}.WithContext(ctx))
 }

@@ -17,6 +17,7 @@ import consul  # type: ignore  # The client has no type annotations.
 
 SERVICE = "hello-python"
 PEER = "hello-go"
+ADDRESS = os.environ.get("HELLO_ADDRESS") or "127.0.0.1"  # In a cluster, set an address that other hosts can reach.
 CONFIG_KEY = "hello/greeting"
 LOCK_KEY = "hello/leader"
 TIMEOUT = 2  # seconds, for requests other than blocking queries
@@ -45,7 +46,7 @@ def heartbeat(client: consul.Consul, service_id: str, port: int) -> None:
     """Pass the TTL check, or register the service if the agent does not know it."""
     if not client.agent.check.ttl_pass(f"service:{service_id}"):
         check = {"TTL": "10s", "Status": "passing", "DeregisterCriticalServiceAfter": "1m"}
-        client.agent.service.register(SERVICE, service_id, address="127.0.0.1", port=port, check=check)
+        client.agent.service.register(SERVICE, service_id, address=ADDRESS, port=port, check=check)
 
 
 def watch(name: str, read: Callable[[consul.Consul, int], tuple[int, str]]) -> None:
@@ -127,7 +128,7 @@ def main() -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stop.set())
     client = connect(TIMEOUT)
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    server = ThreadingHTTPServer((ADDRESS, 0), Handler)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     service_id = f"{SERVICE}-{server.server_port}"
 

@@ -4,6 +4,7 @@ package examples
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"testing"
 
@@ -14,12 +15,13 @@ import (
 
 type example struct {
 	service, path string
+	address       string // HELLO_ADDRESS
 }
 
 // Each example takes both roles: the first holder of the lock, and its successor.
 func TestExamples(t *testing.T) {
-	goExample := example{"hello-go", proccluster.Bin("hello-go")}
-	pythonExample := example{"hello-python", "../../../../docs/examples/python/hello.py"}
+	goExample := example{service: "hello-go", path: proccluster.Bin("hello-go")}
+	pythonExample := example{service: "hello-python", path: "../../../../docs/examples/python/hello.py"}
 	t.Run("GoFirst", func(t *testing.T) { runPair(t, goExample, pythonExample) })
 	t.Run("PythonFirst", func(t *testing.T) { runPair(t, pythonExample, goExample) })
 }
@@ -34,10 +36,14 @@ func runPair(t *testing.T, a, b example) {
 	t.Log("both register and find each other")
 	first := a.start(t, agent)
 	first.expect(t, "lock acquired", "working")
+	b.address = "127.0.0.2"
 	second := b.start(t, agent)
 	firstInstance, secondInstance := healthyInstance(t, client, a.service), healthyInstance(t, client, b.service)
-	first.expect(t, fmt.Sprintf("peers: [127.0.0.1:%d]", secondInstance.Port))
+	first.expect(t, fmt.Sprintf("peers: [%s:%d]", b.address, secondInstance.Port))
 	second.expect(t, fmt.Sprintf("peers: [127.0.0.1:%d]", firstInstance.Port))
+	conn, err := net.Dial("tcp", net.JoinHostPort(b.address, fmt.Sprint(secondInstance.Port)))
+	proccluster.Must(t, err)
+	conn.Close()
 
 	t.Log("both follow the key, and only one holds the lock")
 	first.expect(t, "greeting: hello")

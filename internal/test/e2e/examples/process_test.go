@@ -44,7 +44,7 @@ type process struct {
 
 func (e example) start(t *testing.T, agent *proccluster.Agent) *process {
 	t.Helper()
-	env := []string{"PATH=" + os.Getenv("PATH"), "CONSUL_HTTP_ADDR=" + agent.Addr("http"), "CONSUL_HTTP_TOKEN=" + exampleToken}
+	env := []string{"PATH=" + os.Getenv("PATH"), "CONSUL_HTTP_ADDR=" + agent.Addr("http"), "CONSUL_HTTP_TOKEN=" + exampleToken, "HELLO_ADDRESS=" + e.address}
 	return &process{Process: proccluster.StartProcess(t, e.service, proccluster.Command{Path: e.path, Env: env})}
 }
 

@@ -78,6 +78,11 @@ func testPyConsul(h *programHost) {
 	}
 	awaitLine("lock acquired")
 	h.awaitPassing("hello-python", "", `hello-python-\d+`)
+	var instances []struct{ ServiceAddress string }
+	proccluster.Must(h, h.agent.Call("GET", "/v1/catalog/service/hello-python", nil, &instances))
+	if len(instances) != 1 || instances[0].ServiceAddress != clientAddr {
+		h.Errorf("hello.py registered %v, want the address %s", instances, clientAddr)
+	}
 	first := h.startInstance("hello-go", 7401)
 	awaitLine(fmt.Sprintf("peers: [%s:7401]", clientAddr))
 	h.followChanges(key, application{hello, func(value string) error { return printed("greeting: " + value) }})
