@@ -17,6 +17,8 @@ func TestHintsAppearOnlyOnATerminal(t *testing.T) {
 	empty := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "null") })
 	plain, secure := httptest.NewServer(empty), httptest.NewUnstartedServer(empty)
 	defer plain.Close()
+	missing := httptest.NewServer(http.NotFoundHandler())
+	defer missing.Close()
 	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
 	secure.StartTLS()
 	defer secure.Close()
@@ -32,6 +34,12 @@ func TestHintsAppearOnlyOnATerminal(t *testing.T) {
 		{plain.URL, "catalog services", noToken, 0, true},
 		{plain.URL, "catalog nodes", noToken, 0, true},
 		{plain.URL, "catalog instances web", noToken, 0, true},
+		{plain.URL, "services list", "lictor catalog services", 1, true},
+		{plain.URL, "services regster", "lictor catalog services", 1, false},
+		{missing.URL, "services deregister -id=web", "another agent", 1, true},
+		{secure.URL, "services deregister -id=web", "another agent", 1, false},
+		{missing.URL, "maint -enable -service=web", "another agent", 1, true},
+		{missing.URL, "maint -enable -node=n -service=web", "another agent", 1, false},
 		{secure.URL, "members", noCA, 1, true},
 		{secure.URL, "kv get a", noCA, 1, true},
 		{plain.URL, "kv get app/ -recurse", lateFlag, 1, true},

@@ -77,7 +77,8 @@ const (
 type ExitError struct {
 	Code  int
 	Err   error
-	usage bool // whether the command's help follows the error
+	Hint  string // advice that follows the error on a terminal
+	usage bool   // whether the command's help follows the error
 }
 
 func (f *ExitError) Error() string {
@@ -118,6 +119,9 @@ func (c *Console) reportError(err error, help func(io.Writer)) int {
 		c.Warnf("%s\n", unreachable.Hint)
 	}
 	c.explainUnknownCA(err)
+	if f != nil && f.Hint != "" {
+		c.Hint(f.Hint)
+	}
 	if f != nil && f.usage {
 		if f.Err != nil {
 			c.Warnf("\n")

@@ -11,8 +11,8 @@ import (
 	"lictor/internal/apiclient"
 )
 
-// hint writes advice to standard error if that is a terminal, so that scripts never see it.
-func (c *Console) hint(text string) {
+// Hint writes advice to standard error if that is a terminal, so that scripts never see it.
+func (c *Console) Hint(text string) {
 	if asTerminal(c.Err) != nil {
 		c.Warnf("%s\n", text)
 	}
@@ -21,14 +21,14 @@ func (c *Console) hint(text string) {
 // ExplainEmptyList tells a user at a terminal if cl has no token, because ACLs filter lists without an error.
 func (c *Console) ExplainEmptyList(cl *apiclient.Client) {
 	if cl.Token() == "" {
-		c.hint("No ACL token was sent, so ACLs may hide the results. If they are enabled, set CONSUL_HTTP_TOKEN or pass -token-file.")
+		c.Hint("No ACL token was sent, so ACLs may hide the results. If they are enabled, set CONSUL_HTTP_TOKEN or pass -token-file.")
 	}
 }
 
 // explainUnknownCA tells a user at a terminal how to name the CA, if an HTTPS request has failed for lack of it.
 func (c *Console) explainUnknownCA(err error) {
 	if errors.As(err, new(*url.Error)) && errors.As(err, new(x509.UnknownAuthorityError)) {
-		c.hint("To trust the agent's certificate, name its CA's certificate file with CONSUL_CACERT or -ca-file.")
+		c.Hint("To trust the agent's certificate, name its CA's certificate file with CONSUL_CACERT or -ca-file.")
 	}
 }
 
@@ -44,7 +44,7 @@ func (c *Console) explainLateFlag(fs *flag.FlagSet, line, args []string) {
 	for _, arg := range args {
 		given, _, _ := strings.Cut(arg, "=") // the value may be a secret
 		if name := strings.TrimLeft(given, "-"); name != given && (fs.Lookup(name) != nil || name == "help") {
-			c.hint("Flags must come before the arguments: " + given + " is not read as a flag of '" + fs.Name() + "' here.")
+			c.Hint("Flags must come before the arguments: " + given + " is not read as a flag of '" + fs.Name() + "' here.")
 			return
 		}
 	}

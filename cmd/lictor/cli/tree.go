@@ -27,6 +27,8 @@ type Command struct {
 	New    func(*flag.FlagSet, *Console) RunFunc
 	Files  bool // complete arguments as file names
 	Daemon bool // the command reads Console.Signals itself
+	// Hints has advice for the subcommands that users expect in this group, but that it lacks.
+	Hints map[string]string
 }
 
 // Flags returns the command's flags. It must not be called on a group.
@@ -175,7 +177,7 @@ func (c *Console) group(node *cobra.Command, cmd Command, args []string) error {
 	if near := node.SuggestionsFor(args[0]); len(near) > 0 {
 		message += fmt.Sprintf(" Did you mean %q?", strings.TrimSpace(cmd.Name+" "+near[0]))
 	}
-	return &ExitError{Code: code, Err: fmt.Errorf("%s Run '%s -help' to list the commands", message, node.CommandPath())}
+	return &ExitError{Code: code, Err: fmt.Errorf("%s Run '%s -help' to list the commands", message, node.CommandPath()), Hint: cmd.Hints[args[0]]}
 }
 
 // UntilSignal returns a context that the first signal cancels. Calling stop cancels it and waits for its goroutine.

@@ -52,7 +52,11 @@ func NewMaint(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		case !*enable && !*disable:
 			return showMaintenance(ctx, c, cl)
 		}
-		return setMaintenance(ctx, cl, maintenance{console: c, node: *node, service: *service, enable: *enable, reason: *reason})
+		err = setMaintenance(ctx, cl, maintenance{console: c, node: *node, service: *service, enable: *enable, reason: *reason})
+		if *node == "" && *service != "" {
+			return explainUnknownService(err)
+		}
+		return err
 	}
 }
 

@@ -143,7 +143,16 @@ func NewServicesDeregister(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 // deregister removes a service by its id.
 func deregister(ctx context.Context, cl *apiclient.Client, s *catalog.ServiceDefinition) error {
 	if err := cl.Put(ctx, "/v1/agent/service/deregister/"+s.ID, nil, nil); err != nil {
-		return cli.Failf("Error deregistering service %q: %w", cmp.Or(s.Name, s.ID), err)
+		return explainUnknownService(cli.Failf("Error deregistering service %q: %w", cmp.Or(s.Name, s.ID), err))
 	}
 	return nil
+}
+
+// explainUnknownService adds a hint to the error of an agent that does not know a service ID.
+func explainUnknownService(err error) error {
+	if !apiclient.NotFound(err) {
+		return err
+	}
+	return &cli.ExitError{Code: cli.ExitFailure, Err: err,
+		Hint: "If another agent registered the service, pass that agent's address with -http-addr. 'lictor catalog instances NAME' lists the nodes and IDs."}
 }
