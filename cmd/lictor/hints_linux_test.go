@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"log"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
 )
 
 func TestHintsAppearOnlyOnATerminal(t *testing.T) {
@@ -88,4 +90,64 @@ func TestFlagAfterAnArgumentIsStillStored(t *testing.T) {
 	if !strings.Contains(text, "-token is not read as a flag") || strings.Contains(text, "SECRET") {
 		t.Errorf("the hint must name the flag, but not its value: %q", text)
 	}
+}
+
+// hints returns what a command adds to standard error if only that is a terminal. Its output and exit code must be as in a script.
+func (a *realAgent) hints(line string) string {
+	a.t.Helper()
+	wantCode, wantOut, piped := a.lictor(strings.Fields(line)...)
+	env := map[string]string{"CONSUL_HTTP_ADDR": a.HTTPAddrs()[0].String()}
+	raw := onTerminal(a.t, 80, "", func(ctx context.Context, terminal *cli.Console) {
+		var out strings.Builder
+		console := &cli.Console{Out: &out, Err: terminal.Err, Getenv: func(name string) string { return env[name] }}
+		if code := run(ctx, console, strings.Fields(line)); code != wantCode || out.String() != wantOut {
+			a.t.Errorf("%s: exit code %d and output %q, but in a script %d and %q", line, code, &out, wantCode, wantOut)
+		}
+	})
+	return strings.TrimSpace(strings.Replace(screenText(raw), piped, "", 1))
+}
+
+// putJSON sends a PUT request that must succeed.
+func (a *realAgent) putJSON(token, path, body string) {
+	a.t.Helper()
+	cl, err := apiclient.New(apiclient.Config{Address: a.HTTPAddrs()[0].String(), Token: token})
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	defer cl.Close()
+	if err := cl.Put(a.t.Context(), path, nil, json.RawMessage(body)); err != nil {
+		a.t.Fatalf("%s: %v", path, err)
+	}
+}
+
+func TestHintForLoopbackInstances(t *testing.T) {
+	a := newRealAgent(t, oneServer).waitForLeader()
+	register := func(node, service string) {
+		a.putJSON("", "/v1/catalog/register", fmt.Sprintf(`{"Node":%q,"Address":%[1]q,"Service":{"Port":80,%s}}`, node, service))
+	}
+	const host, other = "192.0.2.1", "192.0.2.2"
+	for _, c := range []struct {
+		name, node, address, proxyNode, proxiedID string
+		shown                                     bool
+	}{
+		{"ipv4", host, "127.0.0.1", "", "", true},
+		{"ipv6", host, "::1", "", "", true},
+		{"named", host, "localhost", "", "", true},
+		{"reachable", host, "", "", "", false},
+		{"dev", "127.0.0.1", "127.0.0.1", "", "", false},
+		{"sidecar", host, "127.0.0.1", host, "sidecar", false},
+		{"no-id", host, "127.0.0.1", host, "", false},
+		{"other-id", host, "127.0.0.1", host, "second", true},
+		{"other-node", host, "127.0.0.1", other, "other-node", true},
+	} {
+		register(c.node, fmt.Sprintf(`"Service":%q,"Address":%q`, c.name, c.address))
+		if c.proxyNode != "" {
+			register(c.proxyNode, fmt.Sprintf(`"Service":"%s-proxy","Kind":"connect-proxy",
+				"Proxy":{"DestinationServiceName":%[1]q,"DestinationServiceID":%q}`, c.name, c.proxiedID))
+		}
+		if text := a.hints("troubleshoot service " + c.name); strings.Contains(text, "loopback address") != c.shown {
+			t.Errorf("%s: %q", c.name, text)
+		}
+	}
+	a.expectOutput(0, "troubleshoot service ipv4", "1 of 1 instances")
 }

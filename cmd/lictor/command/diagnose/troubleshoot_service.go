@@ -73,6 +73,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 		d.report(finding{fmt.Sprintf("none of the %d instances of %s is healthy", len(instances), name), "Fix the failing checks listed above."})
 	}
 	d.dns(ctx, self, name, served)
+	d.explainLoopback(ctx, name, instances)
 	return nil
 }
 
