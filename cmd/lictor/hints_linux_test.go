@@ -151,3 +151,32 @@ func TestHintForLoopbackInstances(t *testing.T) {
 	}
 	a.expectOutput(0, "troubleshoot service ipv4", "1 of 1 instances")
 }
+
+func TestHintForListsThatACLsFilter(t *testing.T) {
+	const root, app = "5c1e2a3b-1111-4222-8333-444455550001", "5c1e2a3b-1111-4222-8333-444455550002"
+	a := newRealAgent(t, oneServer+fmt.Sprintf(` acl { enabled = true default_policy = "deny" tokens { initial_management = %q agent = %[1]q } }`, root))
+	a.expectOutput(0, "catalog nodes -token="+root, "127.0.0.1")
+	a.putJSON(root, "/v1/acl/policy", `{"Name":"app","Rules":"key \"app\" { policy = \"read\" } agent_prefix \"\" { policy = \"read\" }"}`)
+	a.putJSON(root, "/v1/acl/token", `{"SecretID":"`+app+`","Policies":[{"Name":"app"}]}`)
+	a.putJSON(root, "/v1/acl/token/00000000-0000-0000-0000-000000000002", `{"Policies":[{"Name":"app"}]}`) // the anonymous token
+	a.putJSON(root, "/v1/kv/app", "1")
+	a.putJSON(root, "/v1/kv/secret", "1")
+	a.putJSON(root, "/v1/config", `{"Kind":"service-intentions","Name":"db","Sources":[{"Name":"web","Action":"allow"}]}`)
+	a.putJSON(root, "/v1/agent/service/register", `{"Name":"web","Check":{"TTL":"1h"}}`)
+	a.expectOutput(0, "catalog instances -token="+root+" web", "critical")
+	for _, line := range []string{
+		"kv export %s", "kv export %s secret", "kv get %s -recurse", "kv get %s -keys", "kv list %s", "kv search %s 1",
+		"config list %s -kind=service-intentions", "intention list %s", "members %s", "maint %s", "watch %s -type=services",
+		"catalog nodes %s", "catalog services %s", "catalog instances %s web",
+	} {
+		for token, want := range map[string]string{"": "No ACL token was sent", app: "ACLs hid some results", root: ""} {
+			command := fmt.Sprintf(line, "-token="+token)
+			if text := a.hints(command); !strings.HasPrefix(text, want) || (want == "" && text != "") {
+				t.Errorf("%s: hint %q, want %q", command, text, want)
+			}
+		}
+	}
+	if text := a.hints("kv export -token=" + app + " app"); text != "" {
+		t.Errorf("a complete export has the hint %q", text)
+	}
+}

@@ -62,7 +62,7 @@ func TestProgressOfLongCommands(t *testing.T) {
 	for _, c := range []struct{ line, until, progress, screen string }{
 		{`kv import [{"key":"a"},{"key":"b"}]`, "", `Importing keys: 1 of 2 \(50%\)`, `Imported: a\nImported: b\n`},
 		{"kv export a", "", `Downloading keys: `, `\[\n(\t.*\n)+\]\n`},
-		{"kv export missing", "", `Downloading keys: `, `\[\]\n`},
+		{"kv export missing", "", `Downloading keys: `, `\[\]\nNo ACL token was sent.*\n`},
 		{"snapshot save s", "", `Creating snapshot.*Downloading snapshot.*Verifying snapshot`, `Saved and verified snapshot to index \d+\n`},
 		{"snapshot save missing/s", "", `Creating snapshot`, `Error writing .*directory\n`},
 		{"snapshot restore s", "", `Uploading snapshot: 0 B of .*Restoring snapshot`, `Restored snapshot\n`},

@@ -56,6 +56,8 @@ type Client struct {
 	http   *http.Client
 	token  atomic.Pointer[string]
 
+	filtered, defaultDeny atomic.Bool // see recordACLHeaders
+
 	retryNotices *ratelimit.Throttle
 }
 
@@ -154,6 +156,7 @@ func (c *Client) send(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, c.addHint(err)
 	}
+	c.recordACLHeaders(res)
 	if res.StatusCode == http.StatusOK {
 		return res, nil
 	}

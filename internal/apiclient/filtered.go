@@ -14,3 +14,18 @@ func Filtered(res *http.Response, err error) bool {
 	}
 	return err == nil && res.Header.Get(header) != ""
 }
+
+// SawFiltered reports whether any response so far said that ACLs removed results. Agents say so only if the request has a token.
+func (c *Client) SawFiltered() bool { return c.filtered.Load() }
+
+// SawDefaultDeny reports whether any response so far said that the default ACL policy is deny.
+func (c *Client) SawDefaultDeny() bool { return c.defaultDeny.Load() }
+
+func (c *Client) recordACLHeaders(res *http.Response) {
+	if Filtered(res, nil) {
+		c.filtered.Store(true)
+	}
+	if res.Header.Get("X-Consul-Default-ACL-Policy") == "deny" {
+		c.defaultDeny.Store(true)
+	}
+}

@@ -18,9 +18,16 @@ func (c *Console) Hint(text string) {
 	}
 }
 
-// ExplainEmptyList tells a user at a terminal if cl has no token, because ACLs filter lists without an error.
-func (c *Console) ExplainEmptyList(cl *apiclient.Client) {
-	if cl.Token() == "" {
+// ExplainList tells a user at a terminal if ACLs hid, or may have hidden, a part of the list that cl has read, because they filter
+// without an error. Defer the call, so that a long list does not scroll the hint away.
+func (c *Console) ExplainList(cl *apiclient.Client, empty bool) {
+	switch {
+	case cl.SawFiltered():
+		c.Hint("ACLs hid some results from this token. To get all of them, use a token that can read them.")
+	case cl.Token() != "":
+	case cl.SawDefaultDeny():
+		c.Hint("No ACL token was sent, so ACLs may hide results. Set CONSUL_HTTP_TOKEN or pass -token-file.")
+	case empty:
 		c.Hint("No ACL token was sent, so ACLs may hide the results. If they are enabled, set CONSUL_HTTP_TOKEN or pass -token-file.")
 	}
 }

@@ -60,9 +60,9 @@ func NewNodes(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return cli.Failf("Error listing nodes: %w", err)
 		}
+		defer c.ExplainList(cl, len(nodes) == 0)
 		if len(nodes) == 0 {
 			c.Warnf("No nodes match the given query - try expanding your search.\n")
-			c.ExplainEmptyList(cl)
 			return nil
 		}
 		c.Columns(nodeTable(nodes, *detailed))
@@ -147,9 +147,9 @@ func NewServices(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return cli.Failf("Error listing services: %w", err)
 		}
+		defer c.ExplainList(cl, len(services) == 0)
 		if len(services) == 0 {
 			c.Warnf("No services match the given query - try expanding your search.\n")
-			c.ExplainEmptyList(cl)
 			return nil
 		}
 		var table [][]string

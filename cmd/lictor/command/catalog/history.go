@@ -52,6 +52,7 @@ func NewHealthHistory(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		} else if err != nil {
 			return cli.Failf("Error reading health history: %w", err)
 		}
+		defer c.ExplainList(cl, len(events) == 0)
 		return report.Print(events, func() { printEvents(c, events) })
 	}
 }

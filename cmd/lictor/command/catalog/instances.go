@@ -33,9 +33,9 @@ func NewInstances(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, "/v1/health/service/"+args[0], params, &entries); err != nil {
 			return cli.Failf("Error listing instances: %w", err)
 		}
+		defer c.ExplainList(cl, len(entries) == 0)
 		if len(entries) == 0 {
 			c.Warnf("No instances match the given query - try expanding your search.\n")
-			c.ExplainEmptyList(cl)
 			return nil
 		}
 		table := [][]string{{"Node", "ID", "Address", "Status", "Weight", "Region", "Zone"}}

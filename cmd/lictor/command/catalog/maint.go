@@ -69,6 +69,7 @@ func showMaintenance(ctx context.Context, c *cli.Console, cl *apiclient.Client) 
 	if err := cl.Get(ctx, "/v1/agent/checks", nil, &checks); err != nil {
 		return cli.Failf("Error getting checks: %w", err)
 	}
+	defer c.ExplainList(cl, false)
 	for _, id := range slices.Sorted(maps.Keys(checks)) {
 		printMaintenance(c, id, checks[id])
 	}
@@ -88,6 +89,7 @@ func showNodeMaintenance(ctx context.Context, c *cli.Console, cl *apiclient.Clie
 	if err := cl.Get(ctx, "/v1/health/node/"+entry.Node.Node, nil, &checks); err != nil {
 		return cli.Failf("Error getting checks: %w", err)
 	}
+	defer c.ExplainList(cl, false)
 	for _, check := range checks {
 		printMaintenance(c, check.CheckID, check)
 	}

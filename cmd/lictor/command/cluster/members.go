@@ -45,9 +45,7 @@ func NewMembers(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, "/v1/agent/members", q, &members); err != nil {
 			return cli.Failf("Error retrieving members: %w", err)
 		}
-		if len(members) == 0 {
-			c.ExplainEmptyList(cl)
-		}
+		defer c.ExplainList(cl, len(members) == 0)
 		members = slices.DeleteFunc(members, func(m apiclient.Member) bool { return !state.MatchString(m.State()) })
 		if len(members) == 0 {
 			return &cli.ExitError{Code: cli.ExitNoMatch}

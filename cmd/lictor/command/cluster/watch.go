@@ -92,6 +92,7 @@ func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return runHandler(ctx, c, cli.ChildCommand{Args: args, Shell: *shell}, change)
 		}
 		if len(args) == 0 {
+			defer c.ExplainList(cl, false)
 			handle = func(change watch.Change) error { return printResult(c, change) }
 		}
 		if err := runWatch(ctx, c, watchPlan{watch: w, first: first, handle: handle}); !errors.Is(err, errShown) {

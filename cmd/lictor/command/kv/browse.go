@@ -53,6 +53,7 @@ func NewSearch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return browseError("searching keys", err)
 		}
+		defer c.ExplainList(cl, len(result.Matches) == 0)
 		if err := report.Print(result, func() { printMatches(c, result.Matches) }); err != nil {
 			return err
 		}
@@ -128,6 +129,7 @@ func NewList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, prefixPath("/v1/kv-list", strings.Join(args, "")), q, &rows); err != nil {
 			return browseError("listing keys", err)
 		}
+		defer c.ExplainList(cl, len(rows) == 0)
 		slices.SortStableFunc(rows, order)
 		return report.Print(rows, func() { printDetails(c, rows) })
 	}

@@ -136,6 +136,7 @@ func listDeleted(ctx context.Context, cl *apiclient.Client, report *cli.Report, 
 	if err := cl.Get(ctx, prefixPath("/v1/kv-history/deleted", strings.Join(args, "")), nil, &deletions); err != nil {
 		return historyError("listing deleted keys", err)
 	}
+	defer report.Console.ExplainList(cl, len(deletions) == 0)
 	return printRevisions(report, deletions)
 }
 

@@ -89,6 +89,7 @@ func NewHistoryList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, settingsPath, nil, &settings); err != nil {
 			return historyError("reading KV history settings", err)
 		}
+		defer c.ExplainList(cl, len(settings) == 0)
 		rows := [][]string{{"Prefix", "MaxRevisions", "MaxAge", "MaxBytes", "Bytes", "Held", "Evicted"}}
 		for _, s := range settings {
 			usage := []string{"-", "-", "-"} // an older server reports none

@@ -75,6 +75,7 @@ func (v *entryView) names(ctx context.Context, cl *apiclient.Client, prefix, sep
 	if err != nil && !apiclient.NotFound(err) {
 		return cli.Failf("Error querying Consul agent: %w", err)
 	}
+	defer v.console.ExplainList(cl, len(names) == 0)
 	for _, name := range names {
 		v.console.Printf("%s\n", name)
 	}
@@ -86,6 +87,7 @@ func (v *entryView) tree(ctx context.Context, cl *apiclient.Client, prefix strin
 	if err != nil {
 		return err
 	}
+	defer v.console.ExplainList(cl, len(entries) == 0)
 	for i, e := range entries {
 		switch {
 		case v.detailed:

@@ -62,6 +62,7 @@ func NewExport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil && !apiclient.NotFound(err) {
 			return cli.Failf("Error querying Consul agent: %w", err)
 		}
+		defer c.ExplainList(cl, len(entries) == 0)
 		exported := make([]exportedEntry, len(entries))
 		for i, e := range entries {
 			exported[i] = exportedEntry{Key: e.Key, Flags: e.Flags, Value: base64.StdEncoding.EncodeToString(e.Value), TTL: e.TTL}

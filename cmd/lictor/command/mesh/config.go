@@ -101,6 +101,7 @@ func NewConfigList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, "/v1/config/"+*kind, q, &entries); err != nil {
 			return cli.Failf("Error listing config entries for kind %q: %w", *kind, err)
 		}
+		defer c.ExplainList(cl, len(entries) == 0)
 		for _, e := range entries {
 			if e.Kind == configentry.Mesh {
 				e.Name = configentry.Mesh

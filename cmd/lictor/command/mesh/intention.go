@@ -240,6 +240,7 @@ func NewIntentionList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, "/v1/connect/intentions", nil, &all); err != nil {
 			return cli.Failf("Failed to retrieve the intentions list: %w", err)
 		}
+		defer c.ExplainList(cl, len(all) == 0)
 		if len(all) == 0 {
 			c.Warnf("There are no intentions.\n")
 			return nil
