@@ -232,3 +232,23 @@ test('the server pages, searches and sorts long lists', async ({ page, open }) =
     await agent.stop();
   }
 });
+
+test('an alias check is the cause only if no other check is as unhealthy', async ({ page, open, agent }) => {
+  const Node = 'aliased-1';
+  const ServiceID = 'aliased';
+  await agent.api('PUT', '/v1/catalog/register', {
+    Node,
+    Address: '192.0.2.10',
+    Service: { Service: ServiceID },
+    Check: { CheckID: 'alias', Name: 'Aliasing', Type: 'alias', ServiceID, Status: 'critical' },
+  });
+  const cause = page.locator('tbody tr').filter({ hasText: Node }).locator('.catalog-excerpt');
+  for (const path of ['/ui/dc1/services/aliased', '/ui/dc1/nodes']) {
+    await register(agent, Node, { Service: ServiceID }, 'critical');
+    await open(path);
+    await expect(cause).toContainText('Readiness');
+    await register(agent, Node, { Service: ServiceID }, 'warning');
+    await expect(cause).toHaveText('Aliasing');
+  }
+  await agent.api('PUT', '/v1/catalog/deregister', { Node });
+});

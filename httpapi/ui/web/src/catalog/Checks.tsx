@@ -13,9 +13,15 @@ const sorted = (checks: Check[]) =>
     (check) => check.Name,
   );
 
+/** Among equally unhealthy checks, an alias check comes last, because it only repeats the status of another. */
+function worstCheck(checks: Check[]) {
+  const all = sorted(checks);
+  return all.find((check) => check.status === all[0]?.status && check.Type !== 'alias') ?? all[0];
+}
+
 /** Explains a row's status with the maintenance reason or the worst check's output. */
 export function Cause({ checks }: { checks: Check[] }) {
-  const check = checks.find(isMaintenance) ?? sorted(checks)[0];
+  const check = checks.find(isMaintenance) ?? worstCheck(checks);
   if (!check || check.Status === 'passing') return null;
   return (
     <div class="catalog-excerpt">
