@@ -212,6 +212,10 @@ func (o *certOptions) create(c *cli.Console) error {
 	if err != nil {
 		return cli.Failf("%w", err)
 	}
+	if issuers, err := tlsconfig.Parse(ca.Cert); err == nil && time.Until(issuers[0].NotAfter) < leaf.Valid {
+		c.Warnf("Warning: the CA in %s expires at %s, before the new certificate. Replace the CA by then, or connections will fail.\n",
+			o.caFile, issuers[0].NotAfter.UTC().Format(time.RFC3339))
+	}
 	return writePair(c, cert, key, pair)
 }
 

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 
 	"lictor/cmd/lictor/cli"
@@ -26,5 +27,28 @@ func TestAdditionalNameConstraintAloneConstrainsTheCA(t *testing.T) {
 	}
 	if got := ca.Leaf.PermittedDNSDomains; !slices.Equal(got, []string{"example.com", "consul", "localhost"}) {
 		t.Errorf("the CA permits %q", got)
+	}
+}
+
+func TestCertCreateWarnsIfTheCAExpiresFirst(t *testing.T) {
+	t.Chdir(t.TempDir())
+	stderr := func(command func(*flag.FlagSet, *cli.Console) cli.RunFunc, args ...string) string {
+		var out strings.Builder
+		fs := flag.NewFlagSet("", flag.ContinueOnError)
+		run := command(fs, &cli.Console{Out: io.Discard, Err: &out})
+		if err := fs.Parse(args); err != nil {
+			t.Fatal(err)
+		}
+		if err := run(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		return out.String()
+	}
+	stderr(NewTLSCACreate, "-days=10")
+	if got := stderr(NewTLSCertCreate, "-client", "-days=9"); got != "" {
+		t.Errorf("within the CA's lifetime, got %q", got)
+	}
+	if got := stderr(NewTLSCertCreate, "-client", "-days=11"); !strings.Contains(got, "the CA in consul-agent-ca.pem expires at") {
+		t.Errorf("beyond the CA's lifetime, got %q", got)
 	}
 }
