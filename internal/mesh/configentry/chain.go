@@ -310,13 +310,16 @@ func (s *Splitter) canonicalize(name string) error {
 		if !(split.Weight >= 0 && split.Weight <= 100) {
 			return invalidf("split weight %f is not between 0 and 100", split.Weight)
 		}
+		sum += int(split.Weight*100 + 0.5)
+		if split.RequestHeaders != nil || split.ResponseHeaders != nil {
+			continue // may repeat a destination; as in Consul, empty settings count too
+		}
 		service := cmp.Or(split.Service, name)
 		id := service + "\x00" + split.ServiceSubset
 		if seen[id] {
 			return invalidf("split destination occurs more than once: service=%q, subset=%q", service, split.ServiceSubset)
 		}
 		seen[id] = true
-		sum += int(split.Weight*100 + 0.5)
 	}
 	if sum != 100*100 {
 		return invalidf("the sum of all split weights must be 100, not %f", float32(sum)/100)

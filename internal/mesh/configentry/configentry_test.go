@@ -284,6 +284,24 @@ func TestDocumentedRestrictions(t *testing.T) {
 	}
 }
 
+func TestSplitsWithHeadersMayShareADestination(t *testing.T) {
+	s := newService(t)
+	s.mustWrite(t, allHTTP)
+	const plain, request = `{"Weight":50}`, `{"Weight":50,"RequestHeaders":{"Set":{"a":"b"}}}`
+	entry := func(splits ...string) string {
+		return `{"Kind":"service-splitter","Name":"web","Splits":[` + strings.Join(splits, ",") + `]}`
+	}
+	s.mustWrite(t, entry(plain, request), entry(request, plain), entry(request, request), entry(plain, `{"Weight":50,"ResponseHeaders":{}}`))
+	for in, want := range map[string]string{
+		entry(plain, request, `{"Weight":0}`): "more than once",
+		entry(plain, request, request):        "must be 100",
+	} {
+		if got := s.write(t, in); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", in, got, want)
+		}
+	}
+}
+
 // An entry's dependencies must exist when it is written, and cannot be deleted while it references them.
 func TestEntryDependencies(t *testing.T) {
 	s := newService(t)

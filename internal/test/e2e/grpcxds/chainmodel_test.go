@@ -141,12 +141,12 @@ func (m *chainModel) addService(r *rand.Rand, service string) {
 	splitter, used := &configentry.Splitter{}, map[target]bool{}
 	for _, weight := range pick(r, []float32{100}, []float32{100, 0}, []float32{90, 10}, []float32{25, 75}, []float32{66.67, 0, 33.33}, []float32{10, 20, 70}) {
 		to := m.randomTarget(r)
-		if used[to] { // a splitter may name a target only once
-			splitter.Splits[0].Weight += weight
-			continue
+		split := configentry.Split{Weight: weight, Service: implicit(service, to.service), ServiceSubset: to.subset}
+		if used[to] { // only a split with header settings may repeat a target
+			split.RequestHeaders = &configentry.HeaderChanges{Set: map[string]string{"x-trial": "on"}}
 		}
 		used[to] = true
-		splitter.Splits = append(splitter.Splits, configentry.Split{Weight: weight, Service: implicit(service, to.service), ServiceSubset: to.subset})
+		splitter.Splits = append(splitter.Splits, split)
 	}
 	m.Splitters[service] = splitter
 }
