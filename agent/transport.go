@@ -51,6 +51,9 @@ func (tr *transport) openTLS() error {
 		if at, ok := tr.certs.Expires(); ok {
 			emit("agent.tls.cert.expiry", time.Until(at).Seconds())
 		}
+		if cas := tr.certs.LimitingCAs(); len(cas) > 0 {
+			emit("agent.tls.ca.expiry", time.Until(cas[0].Certificate.NotAfter).Seconds())
+		}
 	})
 	tr.tasks.Go(tr.watchCerts)
 	return nil
@@ -86,8 +89,8 @@ func (tr *transport) watchCerts() {
 	}
 }
 
-// logCertProblems warns about certificates with less than a fifth of their lifetime left, and about a server certificate without
-// the server name.
+// logCertProblems warns about certificates with less than a fifth of their lifetime left, about expiring CAs, and about a server
+// certificate without the server name.
 func (tr *transport) logCertProblems() {
 	if tr.Cfg.Server.Server {
 		if err := tr.certs.CheckOwnServerName(); err != nil {
@@ -109,6 +112,24 @@ func (tr *transport) logCertProblems() {
 			log.Error("certificate is not valid yet; check the system clock")
 		case left < lifetime/5:
 			log.Warn("certificate expires soon", "left", left.Round(time.Minute))
+		}
+	}
+	tr.logExpiringCAs()
+}
+
+// caExpiryNotice is also the threshold of the alert LictorAgentCAExpiring.
+const caExpiryNotice = 30 * 24 * time.Hour
+
+func (tr *transport) logExpiringCAs() {
+	for _, ca := range tr.certs.LimitingCAs() {
+		c := ca.Certificate
+		log := tr.Log.With("key", "tls."+ca.Protocol.String(), "subject", c.Subject.String(), "serial", fmt.Sprintf("%x", c.SerialNumber),
+			"not_after", c.NotAfter.Format(time.RFC3339))
+		switch left := time.Until(c.NotAfter); {
+		case left <= 0:
+			log.Error("TLS CA has expired; new connections fail until this root or intermediate certificate is replaced")
+		case left < caExpiryNotice:
+			log.Warn("TLS CA expires soon; replace this root or intermediate certificate", "left", left.Round(time.Minute))
 		}
 	}
 }

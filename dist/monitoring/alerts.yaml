@@ -169,6 +169,13 @@ groups:
         annotations:
           summary: "The TLS certificate of server {{ $labels.instance }} expires within 14 days"
           description: Renew the certificate and reload the agent. An enrolled agent renews its own, and logs why that fails.
+      - alert: LictorAgentCAExpiring
+        expr: min by (dc) (consul_agent_tls_ca_expiry{job="lictor"}) < 30 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A TLS CA of the agents in {{ $labels.dc }} expires within 30 days"
+          description: Find the agents with consul_agent_tls_ca_expiry. Their logs name the root or intermediate certificate to replace.
       - alert: LictorRootCAExpiring
         expr: min by (dc) (consul_mesh_active_root_ca_expiry{job="lictor"}) < 30 * 86400
         for: 5m

@@ -360,6 +360,21 @@ tests:
             exp_annotations:
               summary: The TLS certificate of server a expires within 14 days
               description: Renew the certificate and reload the agent. An enrolled agent renews its own, and logs why that fails.
+  - name: AgentCAExpiring
+    interval: 1m
+    input_series:
+      - {series: 'consul_agent_tls_ca_expiry{job="lictor", dc="bad", instance="a"}', values: 2500000x60}
+      - {series: 'consul_agent_tls_ca_expiry{job="lictor", dc="bad", instance="b"}', values: 2700000x60}
+      - {series: 'consul_agent_tls_ca_expiry{job="lictor", dc="good", instance="a"}', values: 2700000x60}
+    alert_rule_test:
+      - {alertname: LictorAgentCAExpiring, eval_time: 4m}
+      - alertname: LictorAgentCAExpiring
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad}
+            exp_annotations:
+              summary: A TLS CA of the agents in bad expires within 30 days
+              description: Find the agents with consul_agent_tls_ca_expiry. Their logs name the root or intermediate certificate to replace.
   - name: RootCAExpiring
     interval: 1m
     input_series:
