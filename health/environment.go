@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"time"
 
 	"lictor/catalog"
@@ -18,6 +19,8 @@ type environment struct {
 	transport *http.Transport     // for HTTP checks without their own TLS options
 	systemctl string              // the systemctl command; tests replace it
 	drainer   *subprocess.Drainer // discards the output of scripts' background jobs
+
+	cipherSuites []uint16 // used unless suites are configured; nil except in the second attempt of an rsaFallback
 }
 
 func newEnvironment(conf Config) environment {
@@ -72,21 +75,10 @@ func (e environment) tlsConfig(d *catalog.CheckDefinition) *tls.Config {
 		c.ServerName = d.TLSServerName
 	}
 	if c.CipherSuites == nil {
-		c.CipherSuites = defaultCipherSuites()
+		c.CipherSuites = e.cipherSuites
 	}
 	c.InsecureSkipVerify = d.TLSSkipVerify
 	return c
-}
-
-// defaultCipherSuites returns Go's secure suites, and RSA key exchange with AES for targets that have nothing else. crypto/tls
-// offers those last.
-func defaultCipherSuites() []uint16 {
-	var ids []uint16
-	for _, suite := range tls.CipherSuites() {
-		ids = append(ids, suite.ID)
-	}
-	return append(ids, tls.TLS_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_GCM_SHA384,
-		tls.TLS_RSA_WITH_AES_128_CBC_SHA, tls.TLS_RSA_WITH_AES_256_CBC_SHA)
 }
 
 // A tlsDialer dials with a fresh TLS configuration each time, which picks up rotated certificates.
@@ -117,6 +109,7 @@ func (d tlsDialer) DialContext(ctx context.Context, network, address string) (ne
 	conn := tls.Client(raw, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		raw.Close()
+		traceHandshake(httptrace.ContextClientTrace(ctx), err)
 		return nil, err
 	}
 	return conn, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http/httptrace"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -44,7 +45,7 @@ func (p *grpcProber) probe(ctx context.Context) result {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	options := []grpc.DialOption{
-		grpc.WithTransportCredentials(p.newCredentials()),
+		grpc.WithTransportCredentials(tracedCredentials{p.newCredentials(), httptrace.ContextClientTrace(ctx)}),
 		grpc.WithUserAgent(userAgent),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxGRPCResponse)),

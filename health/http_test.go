@@ -31,11 +31,8 @@ func check(t *testing.T, conf Config, d catalog.CheckDefinition) result {
 
 func checkIn(t *testing.T, env environment, d catalog.CheckDefinition) result {
 	t.Helper()
-	builders := map[string]func(environment, *catalog.CheckDefinition) (prober, error){
-		"http": newHTTP, "tcp": newTCP, "udp": newUDP, "grpc": newGRPC, "h2ping": newH2Ping,
-		"script": newScript, "docker": newDocker, "os_service": newOSService,
-	}
-	p, err := builders[d.Type()](env, &d)
+	typ, _ := typeOf(&d)
+	p, err := typ.build(env, &d)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,19 +13,22 @@ type checkType struct {
 	name  string                                   // as returned by catalog.CheckDefinition.Type
 	start func(s *Scheduler, e *entry) (err error) // must not block
 	// build replaces start for checks that run at intervals. It has no side effects.
-	build func(environment, *catalog.CheckDefinition) (prober, error)
+	build builder
 }
+
+// A builder creates the prober of a check.
+type builder func(environment, *catalog.CheckDefinition) (prober, error)
 
 // checkTypes lists the supported check types.
 func checkTypes() []checkType {
 	return []checkType{
 		{name: catalog.TypeTTL, start: startTTL},
 		{name: catalog.TypeAlias, start: startAlias},
-		{name: catalog.TypeHTTP, build: newHTTP},
-		{name: catalog.TypeTCP, build: newTCP},
+		{name: catalog.TypeHTTP, build: withRSAFallback(newHTTP)},
+		{name: catalog.TypeTCP, build: withRSAFallback(newTCP)},
 		{name: catalog.TypeUDP, build: newUDP},
-		{name: catalog.TypeGRPC, build: newGRPC},
-		{name: catalog.TypeH2PING, build: newH2Ping},
+		{name: catalog.TypeGRPC, build: withRSAFallback(newGRPC)},
+		{name: catalog.TypeH2PING, build: withRSAFallback(newH2Ping)},
 		{name: catalog.TypeScript, build: newScript},
 		{name: catalog.TypeDocker, build: newDocker},
 		{name: catalog.TypeOSService, build: newOSService},
@@ -44,7 +47,7 @@ func typeOf(d *catalog.CheckDefinition) (checkType, bool) {
 }
 
 // periodic returns the start function for a check that runs build's prober at intervals.
-func periodic(build func(environment, *catalog.CheckDefinition) (prober, error)) func(*Scheduler, *entry) error {
+func periodic(build builder) func(*Scheduler, *entry) error {
 	return func(s *Scheduler, e *entry) error {
 		p, err := build(s.environment, e.Definition)
 		if err != nil {
