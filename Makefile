@@ -22,11 +22,13 @@ RELEASE_TABLE := internal/test/kit/proccluster/releases.txt
 releases_from = $(shell sed -n '/^[0-9]/!d; /^$(1) /,$$s/ .*//p' $(RELEASE_TABLE))
 RELEASE_ROWS := $(shell sed -n '/^[0-9]/s/  */=/p' $(RELEASE_TABLE))
 commit_of = $(or $(patsubst $(1)=%,%,$(filter $(1)=%,$(RELEASE_ROWS))),$(error $(RELEASE_TABLE) does not list $(1)))
-# $(call released,VERSIONS) names their binaries, which are built from git history. In a checkout without it, copy them to these paths.
-released = $(foreach v,$(1),bin/lictor-$(call commit_of,$v))
 RELEASES := $(call releases_from,0.1.0)
-# The gate empties this list, because it upgrades no Helm release.
-K8S_RELEASES := $(call releases_from,0.4.0)
+# A run of some of a suite's tests can name the releases that they start, such as WITH_RELEASES='0.6.0 last'. No others are built.
+WITH_RELEASES := $(RELEASES)
+selected = $(filter $(WITH_RELEASES:last=$(lastword $(RELEASES))),$(1))
+# $(call released,VERSIONS) names their binaries, which are built from git history. In a checkout without it, copy them to these paths.
+released = $(foreach v,$(call selected,$(1)),bin/lictor-$(call commit_of,$v))
+K8S_RELEASES := $(call selected,$(call releases_from,0.4.0))
 RELEASED_K8S := $(foreach v,$(K8S_RELEASES),bin/lictor-k8s-$(call commit_of,$v))
 RELEASED_CHARTS := $(foreach v,$(K8S_RELEASES),bin/chart-$(call commit_of,$v).tgz)
 GO_TEST = $(GO) test -vet=off
@@ -82,16 +84,19 @@ mesh: build ## run a canary release through built-in proxies on loopback
 PACKAGES_AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 # Naming the slowest packages first lets the others run beside them.
 ALL_PACKAGES := ./internal/test/integration/testcluster ./raftstore ./internal/test/integration/simulation ./...
+UNIT_PACKAGES = $$($(GO) list ./... | grep -v /test/integration/ | xargs)
 # Each integration package links the whole agent, and only testcluster has smoke tests.
-QUICK_PACKAGES = $$($(GO) list ./... | grep -v /test/integration/ | xargs) ./internal/test/integration/testcluster
+QUICK_PACKAGES = $(UNIT_PACKAGES) ./internal/test/integration/testcluster
 K8S_TEST = cd cmd/lictor-k8s && LICTOR='$(abspath $(BIN))' $(GO_TEST) -parallel 8
+SMOKE_TEST = $(GO_TEST) -count=1 -tags $(TAGS),e2e ./internal/test/e2e/smoke
 test: build ## run unit, property and smoke tests
 	$(GO_TEST) $(PACKAGES_AT_ONCE) -short $(QUICK_PACKAGES)
 	$(K8S_TEST) -short ./...
-	$(GO_TEST) -count=1 -tags $(TAGS),e2e ./internal/test/e2e/smoke
+	$(SMOKE_TEST)
 test-all: build ## run unit, property and integration tests, also the slow ones
 	$(GO_TEST) $(PACKAGES_AT_ONCE) -timeout 30m $(ALL_PACKAGES)
 	$(K8S_TEST) -count=1 ./...
+	$(SMOKE_TEST)
 test-proxy:
 	$(GO_TEST) ./internal/proxy/...
 e2e: $(SUITE:%=e2e-%) ## run the end-to-end suite SUITE=NAME, or list the suites
@@ -105,9 +110,17 @@ race: ## run quick tests, raftstore and agent with the race detector
 	GO='$(GO)' .ci/race "$(QUICK_PACKAGES)" $(RACE_FLAGS) -short
 	GO='$(GO)' .ci/race './raftstore ./agent' $(RACE_FLAGS)
 	export CGO_ENABLED=1 && $(K8S_TEST) -race -short ./...
-race-all: build
-	GO='$(GO)' .ci/race '$(ALL_PACKAGES)' $(RACE_FLAGS)
+race-all: race-units race-integration race-cluster
+race-units: build
+	GO='$(GO)' .ci/race "./raftstore $(UNIT_PACKAGES)" $(RACE_FLAGS)
 	export CGO_ENABLED=1 && $(K8S_TEST) -race -count=1 ./...
+race-integration: build
+	GO='$(GO)' .ci/race "$$($(GO) list ./internal/test/integration/... | grep -v '/testcluster$$' | xargs)" $(RACE_FLAGS)
+# SHARD=1/4 runs the first of every four tests.
+SHARD := 1/1
+race-cluster: build
+	tests=$$(CGO_ENABLED=1 $(GO_TEST) -race -list . ./internal/test/integration/testcluster | .ci/shard $(SHARD)) && \
+	GO='$(GO)' .ci/race ./internal/test/integration/testcluster $(RACE_FLAGS) -v -run "$$tests"
 SIMULATE_TIME ?= 5m
 simulate: ## run the simulation with new seeds, or with SEED=N
 	$(GO_TEST) -v -count=1 -timeout 0 -run NewSeeds ./internal/test/integration/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0) -from $(or $(FIRST_SEED),0) $(if $(ALL_FEATURES),-all-features)
@@ -132,7 +145,7 @@ vulncheck:
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) ./cmd/lictor
 	$(GO) run -C cmd/lictor-discover golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) .
 
-include internal/test/e2e/suites.mk internal/test/bench/suites.mk
+include internal/test/e2e/suites.mk internal/test/e2e/setup.mk internal/test/bench/suites.mk
 e2e-% bench-%:
 	@echo "unknown suite $*: 'make $(firstword $(subst -, ,$@))' lists the suites" >&2; exit 2
 

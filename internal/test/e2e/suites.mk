@@ -3,11 +3,6 @@ E2E = $(GO_TEST) -v -count=1 -tags $(TAGS),e2e -run '$(value RUN)'
 UPGRADE_TEST = $(E2E) -parallel 5 -timeout 20m ./internal/test/e2e/upgrade
 COMPAT ?= $(call releases_from,0.3.0)
 
-# Downloads and builds what the suites share, so that they can run at the same time and without a network.
-e2e-prepare: build build-k8s build-discover $(WEB_DEPS) $(call released,$(RELEASES)) $(RELEASED_K8S)
-	for module in . cmd/lictor-k8s cmd/lictor-discover dist/tools internal/test/bench/peers; do $(GO) mod download -C $$module || exit; done
-	$(E2E) -run 'Client/./^$$' ./internal/test/e2e/apisuite
-
 e2e-api: build ## run the tests of Consul's Go client against the agent; RUN=REGEXP selects tests
 	$(E2E) -parallel 4 -timeout 20m -run 'Client/./$(value RUN)' ./internal/test/e2e/apisuite
 e2e-autojoin: build build-discover ## join agents through mocks of EC2 and the Kubernetes API; needs Linux and iproute2

@@ -2,7 +2,6 @@ package tiers
 
 import (
 	"os"
-	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -31,22 +30,13 @@ var (
 // commandsOf asks make which `go test` commands the steps of a tier would run.
 func commandsOf(t *testing.T, tier string) []command {
 	var commands []command
-	for line := range strings.Lines(readFile(t, ".ci/steps")) {
-		fields := strings.Fields(line)
-		_, arguments, usesMake := strings.Cut(line, " make ")
-		if !usesMake || fields[0] == "#" || fields[1] == "setup" || !strings.Contains(fields[2], tier) {
+	for _, s := range stepsOf(t, tier) {
+		if s.isSetup() {
 			continue
 		}
-		dryRun := exec.Command("sh", "-c", "make -n "+arguments)
-		dryRun.Dir = root
-		dryRun.Env = []string{"PATH=" + os.Getenv("PATH"), "SEED=1"}
-		out, err := dryRun.CombinedOutput()
-		if err != nil {
-			t.Fatalf("step %s: %v\n%s", fields[0], err, out)
-		}
-		for recipe := range strings.Lines(string(out)) {
-			if strings.Contains(recipe, "go test ") {
-				commands = append(commands, parseCommand(fields[0], recipe))
+		for recipe := range strings.Lines(dryRun(t, s.makeArguments)) {
+			if strings.Contains(recipe, "go test ") && !strings.Contains(recipe, " -list ") {
+				commands = append(commands, parseCommand(s.name, recipe))
 			}
 		}
 	}

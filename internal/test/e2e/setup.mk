@@ -1,0 +1,17 @@
+# What the steps in .ci/steps need. It is downloaded and built first, so that suites can run side by side and without a network.
+.PHONY: modules web-deps api-clients release-last k8s-releases
+
+modules:
+	for module in . cmd/lictor-k8s cmd/lictor-discover dist/tools internal/test/bench/peers; do $(GO) mod download -C $$module || exit; done
+web-deps: $(WEB_DEPS)
+api-clients: build
+	$(E2E) -run 'Client/./^$$' ./internal/test/e2e/apisuite
+
+$(foreach version,$(RELEASES),$(eval release-$(version): $(call released,$(version))))
+$(foreach version,$(RELEASES),$(eval releases-from-$(version): $(call released,$(call releases_from,$(version)))))
+release-last: release-$(lastword $(RELEASES))
+k8s-releases: $(RELEASED_K8S)
+
+# cross-OS-ARCH fills the build cache for a platform.
+cross-%:
+	GOOS=$(firstword $(subst -, ,$*)) GOARCH=$(lastword $(subst -, ,$*)) $(GO) build -ldflags '-s -w' -o /dev/null ./cmd/lictor
