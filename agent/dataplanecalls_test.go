@@ -199,10 +199,10 @@ func TestProxyQueryWatchesOneInstance(t *testing.T) {
 	if err != nil || first.Value().Node == nil {
 		t.Fatal(first, err)
 	}
-	if p.registerSidecar("db"); !first.Fresh() {
+	if p.registerSidecar("db"); !first.Result.Fresh() {
 		t.Error("another instance on the node outdated the result")
 	}
-	if p.manage("PUT", "/v1/catalog/deregister", `{"Node": "pods", "ServiceID": "web-proxy"}`); first.Fresh() {
+	if p.manage("PUT", "/v1/catalog/deregister", `{"Node": "pods", "ServiceID": "web-proxy"}`); first.Result.Fresh() {
 		t.Error("the result outlived its instance")
 	}
 }

@@ -71,7 +71,7 @@ func (s *tokenCluster) expect(opts view.Options, want string, transfers int64) v
 	for _, e := range a.Value().Entries {
 		got += string(e.Value)
 	}
-	if a.Filtered() {
+	if a.Result.Filtered() {
 		got += "!"
 	}
 	if n := s.link.contents.Swap(0); got != want || n != transfers {
@@ -86,7 +86,7 @@ func TestTokensShareEqualContent(t *testing.T) {
 			first := s.expect(asToken("first"), want, 1)
 			s.link.switchTo(server)
 			second := s.expect(asToken("second"), want, 0)
-			if first.Rows() != second.Rows() || &must(first.JSON())[0] != &must(second.JSON())[0] {
+			if first.Result.Rows() != second.Result.Rows() || &must(first.Result.JSON())[0] != &must(second.Result.JSON())[0] {
 				t.Errorf("%s was decoded or encoded for each token", want)
 			}
 			s.put(t, "app/c", "d")
@@ -147,8 +147,8 @@ func TestStreamContinuesFromSharedContent(t *testing.T) {
 		s.hide("second", "app/a")
 		synctest.Wait()
 		s.expect(streamed, "bc!", 1)
-		if after := s.expect(asToken("first"), "abc", 0); after.Index() != before.Index() {
-			t.Errorf("another token's change moved the index from %d to %d", before.Index(), after.Index())
+		if after := s.expect(asToken("first"), "abc", 0); after.Result.Index() != before.Result.Index() {
+			t.Errorf("another token's change moved the index from %d to %d", before.Result.Index(), after.Result.Index())
 		}
 		s.put(t, "app/c", "d")
 		synctest.Wait()
@@ -174,7 +174,7 @@ func TestSharedContentCountsOnce(t *testing.T) {
 		s.put(t, "app/a", strings.Repeat("x", size))
 		for i := range tokens {
 			s.hide(fmt.Sprint(i), "none")
-			must(succeed(s.list(asToken(fmt.Sprint(i)))).JSON())
+			must(succeed(s.list(asToken(fmt.Sprint(i)))).Result.JSON())
 		}
 		if entries, _ := s.views.Size(); entries != 1 {
 			t.Errorf("the server caches %d equal results", entries)

@@ -16,7 +16,7 @@ func TestDerivedValuesNeverEvictResults(t *testing.T) {
 		list := must(view.Read(t.Context(), s.agent, kv.ListQuery, &view.Options{}, kv.List{Prefix: "none"}))
 		derive := func(bytes int) bool {
 			time.Sleep(time.Second)
-			return list.Derived(bytes, func() any { return nil }).Resize(bytes, list.Result, list.Rows())
+			return list.Result.Derived(bytes, func() any { return nil }).Resize(bytes, list.Result, list.Result.Rows())
 		}
 		if derive(limit*13/10) || !derive(limit*12/10) {
 			t.Error("an empty cache must hold its size and a quarter, and no more")

@@ -168,7 +168,7 @@ func BenchmarkEmptyPrefix(b *testing.B) {
 			}
 			for i := 0; b.Loop(); i++ {
 				s.put(b, "config/app0/key", fmt.Sprint(i))
-				if a := succeed(view.Read(b.Context(), s.views, kv.ListQuery, &view.Options{}, kv.List{Prefix: "config/app0,default/"})); a.Len() > 0 {
+				if a := succeed(view.Read(b.Context(), s.views, kv.ListQuery, &view.Options{}, kv.List{Prefix: "config/app0,default/"})); a.Result.Len() > 0 {
 					b.Fatal("the prefix has keys")
 				}
 			}
@@ -192,7 +192,7 @@ func BenchmarkEmptyPrefixWatchers(b *testing.B) {
 				if err != nil {
 					return
 				}
-				opts.MinIndex = a.Index()
+				opts.MinIndex = a.Result.Index()
 				returned.Done()
 			}
 		}()

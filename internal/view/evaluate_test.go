@@ -52,7 +52,7 @@ func (s queuedServer) list(ctx context.Context, token string) (rows int, err err
 	if err != nil {
 		return 0, err
 	}
-	return answer.Len(), nil
+	return answer.Result.Len(), nil
 }
 
 func TestQueuedReadDelaysNoOtherReader(t *testing.T) {

@@ -80,7 +80,7 @@ func FuzzResponse(f *testing.F) {
 		view.Handle(agent, kv.GetQuery, nil)
 		for _, opts := range []view.Options{{}, {Cached: true}, {}, {Cached: true}} {
 			a, err := view.Read(t.Context(), agent, kv.GetQuery, &opts, kv.Get{Key: "a"})
-			if err == nil && a.Index() == 0 {
+			if err == nil && a.Result.Index() == 0 {
 				t.Error("the result has no index")
 			}
 		}

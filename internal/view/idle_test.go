@@ -35,7 +35,7 @@ func TestIdleSubscriptionsAreBounded(t *testing.T) {
 			time.Sleep(time.Second)
 			subscribes := s.link.subscribes.Load()
 			for _, key := range []string{"a", "new"} {
-				if a, err := s.agentRead(t.Context(), key, cached); err != nil || !a.Fresh() {
+				if a, err := s.agentRead(t.Context(), key, cached); err != nil || !a.Result.Fresh() {
 					t.Errorf("%s has no subscription: %v", key, err)
 				}
 			}
@@ -61,7 +61,7 @@ func TestWaitersLeaveRoomForCachedReads(t *testing.T) {
 			go s.agentRead(t.Context(), fmt.Sprint(i), blocking(time.Minute))
 		}
 		synctest.Wait()
-		if a, err := s.agentRead(t.Context(), "a", cached); err != nil || !a.Fresh() {
+		if a, err := s.agentRead(t.Context(), "a", cached); err != nil || !a.Result.Fresh() {
 			t.Errorf("no subscription: %v", err)
 		}
 	})

@@ -192,7 +192,7 @@ func compare[A comparable, T rowset.Value, R any](d *deployment, q rpc.Query[A, 
 			for _, i := range []int{4, localClient, d.random.IntN(2)} {
 				got := succeed(view.Read(d.t.Context(), d.agents[i], q, opts, args))
 				// A change of hidden rows alone wakes no stream, so a cached result may have an older flag.
-				if body := httpBody(got.Result, oneOf(d, true, false)); !bytes.Equal(body, want) || !opts.Cached && got.Filtered() != filtered {
+				if body := httpBody(got.Result, oneOf(d, true, false)); !bytes.Equal(body, want) || !opts.Cached && got.Result.Filtered() != filtered {
 					d.t.Fatalf("%s, agent %d, %s %+v, %+v:\n got %.2000s\nwant %.2000s", step, i, q.Name, args, opts, body, want)
 				}
 			}
@@ -343,7 +343,7 @@ func TestUncachedLookupDoesNotOvertakeCachedResult(t *testing.T) {
 	d := newDeployment(t, 0)
 	var index uint64
 	read := func() uint64 {
-		return succeed(view.Read(t.Context(), d.agents[0], kv.GetQuery, &view.Options{}, kv.Get{Key: "missing"})).Index()
+		return succeed(view.Read(t.Context(), d.agents[0], kv.GetQuery, &view.Options{}, kv.Get{Key: "missing"})).Result.Index()
 	}
 	// As for a missing key, the index rises without waking a watch. A second read caches its result during the first.
 	nested := false

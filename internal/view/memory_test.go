@@ -69,7 +69,7 @@ func serve[A comparable, R any](f *memoryFixture, q rpc.Query[A, R], token strin
 	answer := succeed(view.Read(f.Context(), f.reader, q, &view.Options{Header: rpc.Header{Token: token}}, args))
 	if i%3 == 2 {
 		answer.Value()
-	} else if err := answer.Send(f.Context(), fairqueue.Caller{}, view.Format{Gzip: i%3 == 1}, func(rowset.Part) error { return nil }); err != nil {
+	} else if err := answer.Result.Send(f.Context(), fairqueue.Caller{}, view.Format{Gzip: i%3 == 1}, func(rowset.Part) error { return nil }); err != nil {
 		f.Fatal(err)
 	}
 	synctest.Wait() // for the link's goroutine. If they pile up, the runtime keeps their descriptors on the heap

@@ -32,19 +32,19 @@ func TestRestoreWakes(t *testing.T) {
 		got := make(chan woken, 1)
 		started := time.Now()
 		go func() {
-			r, err := b.read(context.Background(), "a", now.Index(), time.Minute)
+			r, err := b.read(context.Background(), "a", now.Result.Index(), time.Minute)
 			if err != nil {
 				panic(err)
 			}
-			got <- woken{string(r.Value()[0].Value), r.Index(), time.Since(started)}
+			got <- woken{string(r.Value()[0].Value), r.Result.Index(), time.Since(started)}
 		}()
 		synctest.Wait()
 		if err := b.log.DB().Restore(&old); err != nil {
 			t.Fatal(err)
 		}
 		w := <-got
-		if w.after != 0 || w.index <= now.Index() {
-			t.Errorf("woken after %v with %q at index %d, want more than %d", w.after, w.value, w.index, now.Index())
+		if w.after != 0 || w.index <= now.Result.Index() {
+			t.Errorf("woken after %v with %q at index %d, want more than %d", w.after, w.value, w.index, now.Result.Index())
 		}
 	})
 }

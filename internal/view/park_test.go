@@ -21,7 +21,7 @@ func TestParkedResultOrdersStaleReads(t *testing.T) {
 		old.views.Log = restarted{old.log}
 		s.link.switchTo(n)
 		time.Sleep(time.Hour)
-		if a, err := s.agentRead(t.Context(), "a", opts); value(a) != "2" || a.Index() != 11 || a.LastContact < 59*time.Minute {
+		if a, err := s.agentRead(t.Context(), "a", opts); value(a) != "2" || a.Result.Index() != 11 || a.LastContact < 59*time.Minute {
 			t.Errorf("%q, %v", value(a), err)
 		}
 	})

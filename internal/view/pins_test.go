@@ -49,11 +49,11 @@ func TestAgentsEntryIsPinnedOnlyUntilItsFirstResult(t *testing.T) {
 		lookup.Agent = true
 		time.AfterFunc(time.Second/2, func() { overfill(t, s.agent, view.Options{}) })
 		first := must(s.agentRead(t.Context(), "a", lookup))
-		if !first.Fresh() {
+		if !first.Result.Fresh() {
 			t.Error("the entry was evicted while a lookup waited for it")
 		}
 		overfill(t, s.agent, lookup)
-		if first.Fresh() {
+		if first.Result.Fresh() {
 			t.Error("the entry stayed pinned after the lookup")
 		}
 		time.Sleep(time.Minute) // the other reads finish

@@ -40,8 +40,8 @@ func TestDeltaRepacksOnlyQuietReducedResults(t *testing.T) {
 					synctest.Wait()
 					runtime.GC() // drops the decoded form of packed rows
 					a := must(view.Read(t.Context(), s.agent, kv.ListQuery, new(cached), kv.List{}))
-					if a.Packed() != packed || (!c.whole && view.Reduce(a, joinValues) != value+padding) {
-						t.Fatalf("version %s: packed %t, values %.10s", value, a.Packed(), view.Reduce(a, joinValues))
+					if a.Result.Packed() != packed || (!c.whole && view.Reduce(a, joinValues) != value+padding) {
+						t.Fatalf("version %s: packed %t, values %.10s", value, a.Result.Packed(), view.Reduce(a, joinValues))
 					}
 				}
 				expect("1", true)

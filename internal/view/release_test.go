@@ -55,7 +55,7 @@ func TestUnchangedResponseCountsAsRead(t *testing.T) {
 		local, remote := f.list(f.server, "", "app/"), f.list(f.client, "", "app/")
 		for range 5 {
 			time.Sleep(9 * time.Minute)
-			if &succeed(f.list(f.client, "", "app/").JSON())[0] != &succeed(remote.JSON())[0] {
+			if &succeed(f.list(f.client, "", "app/").Result.JSON())[0] != &succeed(remote.Result.JSON())[0] {
 				t.Fatal("the client agent received a new version")
 			}
 		}

@@ -34,11 +34,11 @@ func TestRemoteRead(t *testing.T) {
 		var bodies [3][]byte
 		for i := range bodies {
 			a, err := s.agentRead(t.Context(), "a", []view.Options{{}, stale, {ReadOptions: state.ReadOptions{Consistency: state.Consistent}}}[i])
-			if err != nil || value(a) != "1" || a.Index() != 10 || !a.KnownLeader {
-				t.Fatalf("%q at %d, %v", value(a), a.Index(), err)
+			if err != nil || value(a) != "1" || a.Result.Index() != 10 || !a.KnownLeader {
+				t.Fatalf("%q at %d, %v", value(a), a.Result.Index(), err)
 			}
-			bodies[i], _ = a.JSON()
-			if a.Fresh() {
+			bodies[i], _ = a.Result.JSON()
+			if a.Result.Fresh() {
 				t.Error("the result of a plain read claims to be fresh")
 			}
 		}
@@ -49,15 +49,15 @@ func TestRemoteRead(t *testing.T) {
 			t.Errorf("%d fetches, %d responses with a body", fetches, n)
 		}
 		s.put(t, "a", "2")
-		if a, err := s.agentRead(t.Context(), "a", view.Options{}); value(a) != "2" || a.Index() != 11 {
+		if a, err := s.agentRead(t.Context(), "a", view.Options{}); value(a) != "2" || a.Result.Index() != 11 {
 			t.Errorf("after a write: %q, %v", value(a), err)
 		}
 		if want, err := s.testServer.read(t.Context(), "a", 0, 0); err != nil {
 			t.Error(err)
-		} else if got, _ := s.agentRead(t.Context(), "a", view.Options{}); string(must(got.JSON())) != string(must(want.JSON())) {
-			t.Errorf("got %s, want %s", must(got.JSON()), must(want.JSON()))
+		} else if got, _ := s.agentRead(t.Context(), "a", view.Options{}); string(must(got.Result.JSON())) != string(must(want.Result.JSON())) {
+			t.Errorf("got %s, want %s", must(got.Result.JSON()), must(want.Result.JSON()))
 		}
-		if a, err := s.agentRead(t.Context(), "none", view.Options{}); err != nil || string(must(a.JSON())) != "null" {
+		if a, err := s.agentRead(t.Context(), "none", view.Options{}); err != nil || string(must(a.Result.JSON())) != "null" {
 			t.Errorf("missing key: %v", err)
 		}
 	})
@@ -293,10 +293,10 @@ func TestRemoteTokenChanges(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		opts.MinIndex = now.Index()
+		opts.MinIndex = now.Result.Index()
 		then, err := view.Read(t.Context(), s.agent, query, &opts, kv.Get{Key: "a"})
-		if err != nil || then.Value() != "narrow" || then.Index() <= now.Index() || time.Since(started) > 10*time.Second {
-			t.Errorf("the blocking query got %s at %d after %s, and had %d: %v", then.Value(), then.Index(), time.Since(started), now.Index(), err)
+		if err != nil || then.Value() != "narrow" || then.Result.Index() <= now.Result.Index() || time.Since(started) > 10*time.Second {
+			t.Errorf("the blocking query got %s at %d after %s, and had %d: %v", then.Value(), then.Result.Index(), time.Since(started), now.Result.Index(), err)
 		}
 	})
 }
@@ -364,8 +364,8 @@ func TestSameAnswerOfAnotherServer(t *testing.T) {
 		a, _ := s.agentRead(t.Context(), "none", view.Options{})
 		for i := range 4 {
 			s.link.switchTo(i % 2)
-			if b, err := s.agentRead(t.Context(), "none", stale); err != nil || b.Index() != a.Index() {
-				t.Errorf("index %d, then %d, %v", a.Index(), b.Index(), err)
+			if b, err := s.agentRead(t.Context(), "none", stale); err != nil || b.Result.Index() != a.Result.Index() {
+				t.Errorf("index %d, then %d, %v", a.Result.Index(), b.Result.Index(), err)
 			}
 		}
 	})
@@ -380,7 +380,7 @@ func TestRemoteIsBounded(t *testing.T) {
 				if err != nil || len(a.Value().Entries) != 1 {
 					t.Fatal(err)
 				}
-				must(a.JSON())
+				must(a.Result.JSON())
 			}
 			if n, bytes := s.agent.Size(); n > 101 || bytes > 120<<10 {
 				t.Fatalf("%d results of %d bytes are cached", n, bytes)

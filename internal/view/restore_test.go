@@ -17,8 +17,8 @@ func TestIndexesAfterARestore(t *testing.T) {
 		s.put(t, "a", "2")
 		s.restore(t, old.Bytes(), 500)
 		for _, key := range []string{"a", "never"} {
-			if a, err := s.agentRead(t.Context(), key, view.Options{}); err != nil || a.Index() < 500 {
-				t.Errorf("%s: %d, %v", key, a.Index(), err)
+			if a, err := s.agentRead(t.Context(), key, view.Options{}); err != nil || a.Result.Index() < 500 {
+				t.Errorf("%s: %d, %v", key, a.Result.Index(), err)
 			}
 		}
 		if a, err := s.agentRead(t.Context(), "a", view.Options{MinIndex: 499}); value(a) != "1" || err != nil {

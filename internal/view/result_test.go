@@ -24,7 +24,7 @@ func TestCachedListLearnsOfAHiddenRow(t *testing.T) {
 	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
 		s.views.Resolve = func(context.Context, string) (acl.Authorizer, error) { return listOnly{acl.AllowAll()}, nil }
 		for _, want := range []bool{false, true} {
-			if got := must(view.Read(t.Context(), s.agent, kv.ListQuery, &cached, kv.List{Prefix: "b"})).Filtered(); got != want {
+			if got := must(view.Read(t.Context(), s.agent, kv.ListQuery, &cached, kv.List{Prefix: "b"})).Result.Filtered(); got != want {
 				t.Errorf("filtered is %t", got)
 			}
 			s.put(t, "b", "1")

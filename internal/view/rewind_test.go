@@ -81,8 +81,8 @@ func TestRestartedServerDoesNotRewind(t *testing.T) {
 		s.link.reconnect(n)
 		for range 20 {
 			time.Sleep(time.Minute)
-			if a, err := s.agentRead(t.Context(), "a", opts); value(a) != "2" || a.Index() != 11 || a.LastContact < 59*time.Second {
-				t.Fatalf("%q at %d, last contact %v, %v", value(a), a.Index(), a.LastContact, err)
+			if a, err := s.agentRead(t.Context(), "a", opts); value(a) != "2" || a.Result.Index() != 11 || a.LastContact < 59*time.Second {
+				t.Fatalf("%q at %d, last contact %v, %v", value(a), a.Result.Index(), a.LastContact, err)
 			}
 		}
 		opts.MaxStale = time.Second
@@ -102,8 +102,8 @@ func TestRebuiltClusterBecomesVisible(t *testing.T) {
 		s.link.reconnect(n)
 		for i, want := range []string{"new", "newer"} {
 			time.Sleep(time.Second)
-			if a, err := s.agentRead(t.Context(), "a", opts); value(a) != want || a.Index() != uint64(13+i) {
-				t.Errorf("%q at %d, %v; want %q", value(a), a.Index(), err, want)
+			if a, err := s.agentRead(t.Context(), "a", opts); value(a) != want || a.Result.Index() != uint64(13+i) {
+				t.Errorf("%q at %d, %v; want %q", value(a), a.Result.Index(), err, want)
 			}
 			rebuilt.put(t, "a", "newer")
 		}
@@ -142,7 +142,7 @@ func TestRemovedPermissionStaysRemoved(t *testing.T) {
 			s.link.disconnect()
 			s.link.reconnect(server)
 			time.Sleep(time.Minute)
-			if a, err := view.Read(t.Context(), s.agent, kv.ListQuery, &opts, kv.List{Prefix: "a"}); err != nil || a.Len() != 0 {
+			if a, err := view.Read(t.Context(), s.agent, kv.ListQuery, &opts, kv.List{Prefix: "a"}); err != nil || a.Result.Len() != 0 {
 				t.Fatalf("server %d reveals the key, or fails: %v", server, err)
 			}
 		}
@@ -175,8 +175,8 @@ func TestRestoreIsVisibleWithoutALeader(t *testing.T) {
 		s.restore(t, snapshot.Bytes(), 20)
 		s.second.Log = restarted{s.log}
 		s.link.switchTo(1)
-		if a, err := s.agentRead(t.Context(), "a", stale); value(a) != "1" || a.Index() != 20 {
-			t.Errorf("%q at %d, %v", value(a), a.Index(), err)
+		if a, err := s.agentRead(t.Context(), "a", stale); value(a) != "1" || a.Result.Index() != 20 {
+			t.Errorf("%q at %d, %v", value(a), a.Result.Index(), err)
 		}
 	})
 }

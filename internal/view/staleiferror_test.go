@@ -72,7 +72,7 @@ func TestStaleIfErrorAfterDenial(t *testing.T) {
 func TestStaleIfErrorKeepsBlocking(t *testing.T) {
 	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
 		opts := view.Options{StaleIfError: time.Hour}
-		opts.MinIndex = must(s.agentRead(t.Context(), "a", opts)).Index()
+		opts.MinIndex = must(s.agentRead(t.Context(), "a", opts)).Result.Index()
 		s.link.disconnect()
 		s.put(t, "a", "2")
 		later(time.Minute, func() { s.link.reconnect(0) })

@@ -39,8 +39,8 @@ func TestRemoteWaitersShareOneStream(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 1000 {
 			wg.Go(func() {
-				if a, err := s.agentRead(t.Context(), "a", blocking(time.Minute)); value(a) != "2" || a.Index() != 11 || !a.KnownLeader {
-					t.Errorf("woken with %q at %d, %v", value(a), a.Index(), err)
+				if a, err := s.agentRead(t.Context(), "a", blocking(time.Minute)); value(a) != "2" || a.Result.Index() != 11 || !a.KnownLeader {
+					t.Errorf("woken with %q at %d, %v", value(a), a.Result.Index(), err)
 				}
 			})
 		}
@@ -62,8 +62,8 @@ func TestRemoteWaitEnds(t *testing.T) {
 	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
 		started := time.Now()
 		a, err := s.agentRead(t.Context(), "a", blocking(16*time.Second))
-		if err != nil || value(a) != "1" || a.Index() != 10 {
-			t.Errorf("%q at %d, %v", value(a), a.Index(), err)
+		if err != nil || value(a) != "1" || a.Result.Index() != 10 {
+			t.Errorf("%q at %d, %v", value(a), a.Result.Index(), err)
 		}
 		checkElapsed(t, started, 16*time.Second, 17*time.Second)
 
@@ -88,8 +88,8 @@ func TestBlockingQuerySurvivesShortOutage(t *testing.T) {
 		later(12*time.Second, func() { s.put(t, "a", "2") })
 		later(15*time.Second, func() { s.link.reconnect(1) })
 		a, err := s.agentRead(t.Context(), "a", blocking(time.Minute))
-		if value(a) != "2" || a.Index() != 11 {
-			t.Errorf("%q at %d, %v", value(a), a.Index(), err)
+		if value(a) != "2" || a.Result.Index() != 11 {
+			t.Errorf("%q at %d, %v", value(a), a.Result.Index(), err)
 		}
 		checkElapsed(t, started, 15*time.Second, 18*time.Second)
 	})
@@ -247,7 +247,7 @@ func TestCached(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 100 {
 			wg.Go(func() {
-				if a, err := s.agentRead(t.Context(), "a", cached); value(a) != "1" || !a.Fresh() {
+				if a, err := s.agentRead(t.Context(), "a", cached); value(a) != "1" || !a.Result.Fresh() {
 					t.Errorf("%q, %v", value(a), err)
 				}
 			})
@@ -259,8 +259,8 @@ func TestCached(t *testing.T) {
 		s.put(t, "a", "2")
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if a, err := s.agentRead(t.Context(), "a", cached); value(a) != "2" || !a.Fresh() || old.Fresh() {
-			t.Errorf("%q, %v, fresh %v, before %v", value(a), err, a.Fresh(), old.Fresh())
+		if a, err := s.agentRead(t.Context(), "a", cached); value(a) != "2" || !a.Result.Fresh() || old.Result.Fresh() {
+			t.Errorf("%q, %v, fresh %v, before %v", value(a), err, a.Result.Fresh(), old.Result.Fresh())
 		}
 		if fetches, subscribes := s.link.fetches.Load(), s.link.subscribes.Load(); fetches != 0 || subscribes != 1 {
 			t.Errorf("%d fetches, %d subscribes", fetches, subscribes)
@@ -283,8 +283,8 @@ func TestCachedReadDuringOutage(t *testing.T) {
 		for range 100 {
 			time.Sleep(time.Minute)
 			a, err := s.agentRead(t.Context(), "a", cached)
-			if value(a) != "1" || !a.Fresh() || a.Result != held.Result {
-				t.Fatalf("%q, %v, fresh %v", value(a), err, a.Fresh())
+			if value(a) != "1" || !a.Result.Fresh() || a.Result != held.Result {
+				t.Fatalf("%q, %v, fresh %v", value(a), err, a.Result.Fresh())
 			}
 		}
 		started := time.Now()
@@ -303,7 +303,7 @@ func TestCachedReadDuringOutage(t *testing.T) {
 		checkElapsed(t, started, 0, 0)
 		s.link.reconnect(1)
 		time.Sleep(5 * time.Second)
-		if a, err := s.agentRead(t.Context(), "a", cached); value(a) != "2" || a.LastContact != 0 || held.Fresh() {
+		if a, err := s.agentRead(t.Context(), "a", cached); value(a) != "2" || a.LastContact != 0 || held.Result.Fresh() {
 			t.Errorf("afterwards: %q, %v, last contact %v", value(a), err, a.LastContact)
 		}
 	})
@@ -419,8 +419,8 @@ func TestOneOffKeysDoNotDisplaceSubscriptions(t *testing.T) {
 			}
 		}
 		s.link.reconnect(0)
-		if a, err := s.agentRead(t.Context(), "new", cached); err != nil || !a.Fresh() {
-			t.Errorf("%v, fresh %v", err, a.Fresh())
+		if a, err := s.agentRead(t.Context(), "new", cached); err != nil || !a.Result.Fresh() {
+			t.Errorf("%v, fresh %v", err, a.Result.Fresh())
 		}
 	})
 }
@@ -480,8 +480,8 @@ func TestRemoteRestore(t *testing.T) {
 		later(time.Second, func() { s.restore(t, old.Bytes(), 12) })
 		started := time.Now()
 		a, err := s.agentRead(t.Context(), "a", view.Options{MinIndex: 11})
-		if value(a) != "1" || a.Index() != 12 {
-			t.Errorf("%q at %d, %v", value(a), a.Index(), err)
+		if value(a) != "1" || a.Result.Index() != 12 {
+			t.Errorf("%q at %d, %v", value(a), a.Result.Index(), err)
 		}
 		checkElapsed(t, started, time.Second, time.Second)
 	})
@@ -589,13 +589,13 @@ func readUntilLast(ctx context.Context, t *testing.T, s *cluster, opts view.Opti
 			time.Sleep(time.Second)
 			continue
 		}
-		if a.Index() < opts.MinIndex || value(a) < seen {
-			t.Errorf("goes back from %q at %d to %q at %d", seen, opts.MinIndex, value(a), a.Index())
+		if a.Result.Index() < opts.MinIndex || value(a) < seen {
+			t.Errorf("goes back from %q at %d to %q at %d", seen, opts.MinIndex, value(a), a.Result.Index())
 			return
 		}
-		if a.Index() == opts.MinIndex && value(a) != seen {
+		if a.Result.Index() == opts.MinIndex && value(a) != seen {
 			t.Errorf("at %d is %q, and was %q", opts.MinIndex, value(a), seen)
 		}
-		seen, opts.MinIndex = value(a), a.Index()
+		seen, opts.MinIndex = value(a), a.Result.Index()
 	}
 }

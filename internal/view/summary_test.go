@@ -72,15 +72,15 @@ func blockEverywhere[A comparable, R any](d *deployment, q rpc.Query[A, R], toke
 	for i := range moved {
 		opts := inDC1(token)
 		opts.Cached = i%2 == 1
-		opts.MinIndex = succeed(view.Read(d.t.Context(), d.agents[i/2], q, &opts, args)).Index()
+		opts.MinIndex = succeed(view.Read(d.t.Context(), d.agents[i/2], q, &opts, args)).Result.Index()
 		go func() {
 			for d.t.Context().Err() == nil {
 				got, err := view.Read(d.t.Context(), d.agents[i/2], q, &opts, args)
 				if err != nil {
 					return
 				}
-				moved[i].Store(got.Index() > opts.MinIndex)
-				opts.MinIndex = got.Index()
+				moved[i].Store(got.Result.Index() > opts.MinIndex)
+				opts.MinIndex = got.Result.Index()
 			}
 		}()
 	}
@@ -328,7 +328,7 @@ func TestSummaryIndexFollowsServerWithLowerIndex(t *testing.T) {
 			if !consul {
 				source.Applied = index
 			}
-			got = append(got, succeed(view.Read(t.Context(), agent, kv.KeysQuery, &view.Options{}, kv.Keys{})).Index())
+			got = append(got, succeed(view.Read(t.Context(), agent, kv.KeysQuery, &view.Options{}, kv.Keys{})).Result.Index())
 		}
 		if want := []uint64{100, 100, 101, 101, 200}; !slices.Equal(got, want) {
 			t.Errorf("Consul %t: got the indexes %v, want %v", consul, got, want)

@@ -35,15 +35,15 @@ func TestThrottledQueryCoalescesChanges(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(started); last.Index() != 10+writes || took > 11*time.Second {
-			t.Errorf("got index %d after %s, want the last write within one pause", last.Index(), took)
+		if took := time.Since(started); last.Result.Index() != 10+writes || took > 11*time.Second {
+			t.Errorf("got index %d after %s, want the last write within one pause", last.Result.Index(), took)
 		}
 		if n := b.evals.Load(); n > 12 {
 			t.Errorf("%d evaluations in 10s, want one per second", n)
 		}
 
 		b.put(t, "a", "newest")
-		if got, err := view.Read(t.Context(), b.views, slow, &view.Options{}, key); err != nil || got.Index() != last.Index()+1 {
+		if got, err := view.Read(t.Context(), b.views, slow, &view.Options{}, key); err != nil || got.Result.Index() != last.Result.Index()+1 {
 			t.Errorf("a new request missed the latest write: %v", err)
 		}
 	})

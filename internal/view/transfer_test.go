@@ -66,7 +66,7 @@ func TestHundredSlowReadersOfDifferentResults(t *testing.T) {
 				download := func(key string, h rpc.Header, fetched, writing func()) {
 					a, err := s.agentRead(t.Context(), key, view.Options{Header: h})
 					if fetched(); err == nil {
-						err = a.Send(t.Context(), h.Origin().Caller(), view.Format{}, func(rowset.Part) error { writing(); return nil })
+						err = a.Result.Send(t.Context(), h.Origin().Caller(), view.Format{}, func(rowset.Part) error { writing(); return nil })
 					}
 					if err != nil {
 						t.Errorf("%s: %v", key, err)
@@ -123,8 +123,8 @@ func TestStalledReadersShareOneGrant(t *testing.T) {
 		var writing atomic.Int32
 		stall := func(rowset.Part) error { writing.Add(1); <-t.Context().Done(); return nil }
 		for range 100 {
-			go a.Send(t.Context(), fairqueue.Caller{}, view.Format{}, stall)
-			go a.Send(t.Context(), fairqueue.Caller{}, view.Format{Pretty: true}, stall)
+			go a.Result.Send(t.Context(), fairqueue.Caller{}, view.Format{}, stall)
+			go a.Result.Send(t.Context(), fairqueue.Caller{}, view.Format{Pretty: true}, stall)
 			synctest.Wait()
 		}
 		if n := writing.Load(); n != 200 {
@@ -139,8 +139,8 @@ func TestPrettyListEqualsIndentedJSON(t *testing.T) {
 			s.put(t, strconv.Itoa(i), strings.Repeat("x", 100<<10))
 			a := must(view.Read(t.Context(), s.views, kv.ListQuery, &view.Options{}, kv.List{}))
 			var got string
-			err := a.Send(t.Context(), fairqueue.Caller{}, view.Format{Pretty: true}, func(p rowset.Part) error { got = string(p.Data); return nil })
-			if want := string(inputlimit.Indent(must(a.JSON()))) + "\n"; err != nil || got != want {
+			err := a.Result.Send(t.Context(), fairqueue.Caller{}, view.Format{Pretty: true}, func(p rowset.Part) error { got = string(p.Data); return nil })
+			if want := string(inputlimit.Indent(must(a.Result.JSON()))) + "\n"; err != nil || got != want {
 				t.Fatalf("got %d bytes, want %d; %v", len(got), len(want), err)
 			}
 		}

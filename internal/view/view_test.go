@@ -83,8 +83,8 @@ func TestWaitersAreWokenTogether(t *testing.T) {
 		for range 1000 {
 			wg.Go(func() {
 				answer, err := b.read(t.Context(), "a", 10, time.Minute)
-				if err != nil || answer.Index() != 11 {
-					t.Errorf("woken with index %d, %v", answer.Index(), err)
+				if err != nil || answer.Result.Index() != 11 {
+					t.Errorf("woken with index %d, %v", answer.Result.Index(), err)
 				}
 			})
 		}
@@ -109,8 +109,8 @@ func TestBlockingQueryTimeout(t *testing.T) {
 		b.put(t, "a", "1")
 		started := time.Now()
 		answer, err := b.read(t.Context(), "a", 10, 16*time.Second)
-		if err != nil || answer.Index() != 10 {
-			t.Errorf("index %d, %v", answer.Index(), err)
+		if err != nil || answer.Result.Index() != 10 {
+			t.Errorf("index %d, %v", answer.Result.Index(), err)
 		}
 		if took := time.Since(started); took < 16*time.Second || took > 17*time.Second {
 			t.Errorf("waited %s, want 16s and at most a sixteenth more", took)
@@ -138,7 +138,7 @@ func TestTokenRefreshDoesNotExtendTimeout(t *testing.T) {
 		defer cancel()
 		started := time.Now()
 		answer, err := b.read(ctx, "a", 10, 16*time.Second)
-		if took := time.Since(started); err != nil || answer.Index() != 10 || took < 16*time.Second || took > 17*time.Second {
+		if took := time.Since(started); err != nil || answer.Result.Index() != 10 || took < 16*time.Second || took > 17*time.Second {
 			t.Errorf("waited %s, want 16s and at most a sixteenth more: %v", took, err)
 		}
 	})
@@ -251,7 +251,7 @@ func TestViewsAreBounded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := answer.JSON(); err != nil {
+		if _, err := answer.Result.JSON(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -266,7 +266,7 @@ func TestViewsAreBounded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := answer.JSON(); err != nil {
+		if _, err := answer.Result.JSON(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -307,7 +307,7 @@ func BenchmarkHit(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if _, err := answer.JSON(); err != nil {
+		if _, err := answer.Result.JSON(); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -52,8 +52,8 @@ func TestVolatileResultIsNotServedFromCache(t *testing.T) {
 					t.Fatalf("first read: %q, %v", value(first), err)
 				}
 				synctest.Wait()
-				if first.Fresh() == c.volatile {
-					t.Errorf("got Fresh=%t", first.Fresh())
+				if first.Result.Fresh() == c.volatile {
+					t.Errorf("got Fresh=%t", first.Result.Fresh())
 				}
 				s.put(t, "a", "2")
 				synctest.Wait()
