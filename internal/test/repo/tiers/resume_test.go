@@ -159,3 +159,13 @@ func TestResultOfAnotherStateIsNotValid(t *testing.T) {
 	p.shell(0, "rm uncommitted ../b")
 	p.run("--resume", 0, "first tool b all")
 }
+
+func TestNamedRunDoesNotReplaceTheWholeRun(t *testing.T) {
+	p := newProject(t)
+	p.write("../a", "false")
+	p.run("", 1, everyStep)
+	p.write("../a", "")
+	p.run("a", 0, "first a")
+	p.run("--resume a", 0, "")
+	p.run("--resume", 0, "first a", `a +FAILED`)
+}
