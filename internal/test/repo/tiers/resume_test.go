@@ -151,8 +151,10 @@ func TestChangesEndResults(t *testing.T) {
 
 func TestResultOfAnotherStateIsNotValid(t *testing.T) {
 	p := newProject(t)
-	p.shell(0, "RUN=TestOne .ci/run full")
-	p.run("--resume", 0, everyStep)
+	for _, variable := range []string{"RUN=TestOne", "COMPAT=0.8.0", "SEEDS=1", "LICTOR=/usr/bin/lictor"} {
+		p.shell(0, variable+" .ci/run full a")
+		p.run("--resume a", 0, "first a")
+	}
 
 	p.write("../b", "touch uncommitted")
 	p.run("", 0, everyStep)
