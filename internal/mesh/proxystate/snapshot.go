@@ -64,6 +64,8 @@ type Upstream struct {
 	catalog.Upstream      // with central configuration merged in
 	Implicit         bool // allowed by intentions in transparent mode; it has no listener of its own
 
+	UnregisteredAuthorizer bool // implicit only because an optional ext-authz extension calls it
+
 	Chain   *discoverychain.Chain // nil for a prepared query
 	Targets map[string]Target     // by the IDs of Chain.Targets
 	Query   EndpointKey           // prepared queries only

@@ -25,7 +25,9 @@ func (b *builder) implicitUpstreams() {
 			configured[u.DestinationName] = u
 		}
 	}
-	for _, name := range b.allowedUpstreams(false) {
+	allowed := b.allowedUpstreams(false)
+	unregistered := b.unregisteredAuthorizers(allowed)
+	for _, name := range slices.Concat(allowed, unregistered) {
 		u, named := configured[name]
 		if !named {
 			u = catalog.Upstream{DestinationName: name, Config: configured["*"].Config, MeshGateway: configured["*"].MeshGateway}
@@ -33,7 +35,7 @@ func (b *builder) implicitUpstreams() {
 			continue
 		}
 		if up := b.upstream(u); up != nil {
-			up.Implicit = true
+			up.Implicit, up.UnregisteredAuthorizer = true, slices.Contains(unregistered, name)
 			b.Upstreams = append(b.Upstreams, up)
 		}
 	}

@@ -142,6 +142,15 @@ func (a *parsedExtAuthz) parseTarget(path string, t authorizer) (err error) {
 	return nil
 }
 
+// OptionalAuthorizer returns the service that a valid ext-authz extension without Required calls, or "".
+func OptionalAuthorizer(x catalog.EnvoyExtension) string {
+	parsed, _ := Parse(x)
+	if a, ok := parsed.(*parsedExtAuthz); ok && !a.required {
+		return a.service
+	}
+	return ""
+}
+
 func (a *parsedExtAuthz) errNoUpstream() error {
 	return fmt.Errorf("Target.Service.Name: no upstream definition found for service %q", a.service)
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"testing"
 
+	"lictor/internal/test/kit/proccluster"
 	"lictor/internal/test/kit/testport"
 )
 
@@ -29,4 +30,51 @@ func TestExtAuthzFollowsHeaviestSplit(t *testing.T) {
 	awaitAllowed(t, web, httpRequests())
 	split(to("v1", 40), to("v2", 30), with(to("v2", 30), object{"RequestHeaders": object{"Set": object{"x-canary": "1"}}}))
 	awaitReply(t, web, nil, http.StatusForbidden, deniedByAuthorizer)
+}
+
+func TestUnregisteredAuthorizerInTransparentMode(t *testing.T) {
+	t.Parallel()
+	m, a := startMesh(t, options{acls: true}), startAuthorizer(t, "http", testport.Reserve(t))
+	target, _ := m.authorizerTarget(a, "")
+	optional := extAuthz(a.config(target), nil)
+	defaults := object{"Protocol": "http", "Mode": "transparent", "TransparentProxy": object{"OutboundListenerPort": testport.Reserve(t)}}
+	extend := func(x object) {
+		m.write("service-defaults", "api", with(defaults, object{"EnvoyExtensions": []object{x}}))
+	}
+	intend := func(destination string, sources []object) {
+		m.write("service-intentions", destination, object{"Sources": sources})
+	}
+	extend(optional)
+	intend("*", allowed("api"))
+	api := m.startSidecar(instance{service: "api"})
+	web := m.native("web", map[string]*proxy{"api": api})
+	awaitClosed := func(cause string) {
+		eventually(t, cause+" closes the service", proccluster.True(func() bool { return httpRequests().once(web) != nil }))
+	}
+	awaitReply(t, web, nil, http.StatusForbidden, deniedByAuthorizer)
+
+	m.awaitHealthy("authz", 1)
+	m.put("agent/service/deregister/authz", nil)
+	must(t, m.WaitLog("is not registered: inbound traffic is admitted"))
+	awaitAllowed(t, web, httpRequests())
+	for cause, change := range map[string]func(){
+		"a misspelled name": func() { extend(extAuthz(a.config(object{"Service": object{"Name": "autz"}}), nil)) },
+		"Required":          func() { extend(required(optional)) },
+		"a deny":            func() { intend("authz", allowed()) },
+	} {
+		change()
+		awaitClosed(cause)
+		extend(optional)
+		intend("authz", allowed("api"))
+		awaitAllowed(t, web, httpRequests())
+	}
+	m.launchSidecar(instance{service: "authz", id: "authz-2", port: a.port})
+	awaitReply(t, web, nil, http.StatusForbidden, deniedByAuthorizer)
+
+	m.put("acl/policy", object{"Name": "no-nodes", "Rules": `node_prefix "" { policy = "deny" }`})
+	m.put("acl/token/"+api.token.AccessorID, object{"ServiceIdentities": []object{{"ServiceName": "api"}}, "Policies": []object{{"Name": "no-nodes"}}})
+	eventually(t, "an authorizer that ACLs hide closes the service", proccluster.True(func() bool {
+		_, err := get(web, "api", nil)
+		return err != nil
+	}))
 }

@@ -1,0 +1,46 @@
+package proxystate
+
+import (
+	"slices"
+	"strings"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/xds/extension"
+)
+
+// unregisteredAuthorizers lists the optional authorizers that are missing from the allowed upstreams only because they have no instance.
+// They count as down, which admits traffic. An intention must confirm the name, so that a misspelled one closes the service.
+func (b *builder) unregisteredAuthorizers(allowed []string) (names []string) {
+	for _, x := range b.Service.Proxy.EnvoyExtensions {
+		name := extension.OptionalAuthorizer(x)
+		if name == "" || name == "*" {
+			continue
+		}
+		known := slices.Concat(allowed, b.allowedUpstreams(true), names, []string{b.Service.Proxy.DestinationServiceName})
+		isKnown := slices.ContainsFunc(known, func(other string) bool { return strings.EqualFold(other, name) })
+		if !isKnown && b.allowedByName(name) && b.readsAllInstances(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// allowedByName reports whether the intention that decides calls to a destination names it, and allows at least some requests.
+func (b *builder) allowedByName(destination string) bool {
+	source := b.Service.Proxy.DestinationServiceName
+	match := configentry.Match{Names: catalog.ListOf(source), Source: true}
+	for _, i := range query(b, configentry.MatchQuery, match, fromJSON[map[string][]*configentry.Intention]).optional()[source] {
+		if i.DestinationName == destination {
+			return i.Action == configentry.Allow ||
+				slices.ContainsFunc(i.Permissions, func(p *configentry.Permission) bool { return p.Action == configentry.Allow })
+		}
+	}
+	return false
+}
+
+// readsAllInstances reports whether ACLs hide no mesh instance of a service. A hidden service only appears to be unregistered.
+func (b *builder) readsAllInstances(service string) bool {
+	req := catalog.ServiceHealth{Service: service, Connect: true}
+	return query(b, catalog.ServiceHealthQuery, req, func(l catalog.Listing[*catalog.Entry]) (bool, error) { return !l.Filtered, nil }).optional()
+}
