@@ -59,12 +59,13 @@ func TestEachLinkedServiceHasItsOwnFilters(t *testing.T) {
 				"listener{...{name:envoy.filters.network.rbac/db,config_discovery...{name:envoy.filters.http.rbac/legacy,config_discovery"},
 			absent: []string{"filter{name:envoy.filters.http.rbac/legacy,...svc/web$"},
 		},
-		"rules for paths reach only chains that normalize them": {
+		"only chains that do not normalize check the form of paths": {
 			envoy: sinceHTTPGuards, spec: spec,
 			entries: []string{`{"Kind":"service-intentions","Name":"legacy","Sources":[{"Name":"web","Permissions":[
 				{"Action":"allow","HTTP":{"PathPrefix":"/public/"}}]}]}`},
-			want:   []string{"filter{name:envoy.filters.http.rbac.normalized/legacy,.../public/", "normalize_path:true", "filter{name:envoy.filters.http.rbac/legacy,"},
-			absent: []string{"filter{name:envoy.filters.http.rbac/legacy,...svc/web", "listener{...envoy.filters.http.rbac/legacy"},
+			want: []string{"filter{name:envoy.filters.http.rbac.normalized/legacy,.../public/", "normalize_path:true",
+				"filter{name:envoy.filters.http.rbac/legacy,.../public/...name::path"},
+			absent: []string{"filter{name:envoy.filters.http.rbac.normalized/legacy,...name::path", "listener{...envoy.filters.http.rbac/legacy"},
 		},
 	})
 }
