@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -45,4 +46,19 @@ func TestExtensionExamples(t *testing.T) {
 	awaitAllowed(t, web.dial, httpRequests())
 	a.stop()
 	awaitDenied(t, web.dial, httpRequests())
+}
+
+func TestLuaExampleDropsForgedHeader(t *testing.T) {
+	forEach(t, map[string]string{"with_metadata": "web", "sanitized": ""}, func(t *testing.T, want string) {
+		m := startMesh(t, options{})
+		m.write("mesh", "mesh", object{"HTTP": object{"SanitizeXForwardedClientCert": want == ""}})
+		m.writeExample("Lua")
+		web := m.native("web", map[string]*proxy{"api": m.startSidecar(instance{service: "api"})})
+		awaitAllowed(t, web, httpRequests())
+		r, err := get(web, "api", http.Header{"X-Caller": {"admin", "root"}})
+		must(t, err)
+		if got := strings.Join(r.header.Values("Seen-X-Caller"), " "); r.status != http.StatusOK || got != want {
+			t.Errorf("got status %d and caller %q, want 200 and %q", r.status, got, want)
+		}
+	})
 }
