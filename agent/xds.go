@@ -26,6 +26,8 @@ func (a *Agent) newXDS() *xds.Server {
 		NoIPv6:       proxystate.HostLacksIPv6(),
 		Secondary:    a.Cfg.Federate.Primary != a.Cfg.Node.Datacenter,
 		DefaultAllow: cmp.Or(a.Cfg.Mesh.Intentions, defaultPolicy(a.Cfg)) == "allow",
+
+		InlineIntentions: a.Cfg.Mesh.Connect.InlineIntentions,
 	})
 	a.onStop(func() error { proxies.Wait(); return nil })
 	return xds.NewServer(xds.Config{Proxies: proxies, Resolve: a.acls.resolveLocal, Log: log, Metrics: a.Metrics})

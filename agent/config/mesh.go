@@ -30,6 +30,8 @@ type Connect struct {
 	WANGateways  bool           `config:"enable_mesh_gateway_wan_federation" debug:"ConnectMeshGatewayWANFederationEnabled"` // reach other datacenters through gateways only
 	DeregisterIn time.Duration  `config:"default_deregister_critical_service_after"`                                         // time before critical gateways and proxies are deregistered
 	TestSpread   time.Duration  `config:"test_ca_leaf_root_change_spread"`                                                   // for tests: period over which leaf certificates are renewed after root rotation
+
+	InlineIntentions bool `config:"envoy_inline_intentions"` // put intentions into Envoy's listeners instead of using ECDS; open connections then miss a deny until they drain
 }
 
 // XDS configures the xDS server.

@@ -44,6 +44,7 @@ type Options struct {
 	CentralConfig    bool // enable_central_service_config
 	DefaultAllow     bool
 	NoIPv6           bool // see HostLacksIPv6
+	InlineIntentions bool // connect.envoy_inline_intentions
 
 	DNSDomains []string // domain and alt_domain, for the certificates of ingress gateways
 }
@@ -138,6 +139,7 @@ func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 	if build == nil {
 		return nil, rpc.Errorf(rpc.Invalid, "service %q is not a sidecar proxy or a gateway", w.id.ID)
 	}
+	b.InlineIntentions = w.manager.InlineIntentions
 	b.token, b.NoIPv6 = reg.Token, w.manager.NoIPv6 && !w.inCatalog()
 	if b.common(reg) {
 		build(b)

@@ -33,6 +33,8 @@ type Config struct {
 	NodeAddress string // of the proxy's node; selects the IP family and may call exposed checks
 	NoIPv6      bool   // the proxy shares a kernel without IPv6 with this agent
 
+	InlineIntentions bool // connect.envoy_inline_intentions
+
 	DefaultAllow bool                             // applies when no intention matches
 	Intentions   []*configentry.Intention         // to the service behind a sidecar, highest precedence first
 	JWTProviders map[string]*configentry.Provider // by name
