@@ -24,19 +24,24 @@ func changesEffect(x catalog.EnvoyExtension) bool {
 	return extension.Check(x) == nil || (wasOutbound && inbound) || (!wasOutbound && outbound)
 }
 
-func setsChangedExtension(entry configentry.Form) bool {
-	var fields struct{ EnvoyExtensions []catalog.EnvoyExtension }
-	return configentry.DecodeForm(entry, &fields) != nil || slices.ContainsFunc(fields.EnvoyExtensions, changesEffect)
-}
+func isLua(x catalog.EnvoyExtension) bool      { return x.Name == "builtin/lua" }
+func isExtAuthz(x catalog.EnvoyExtension) bool { return x.Name == "builtin/ext-authz" }
 
-func hasChangedExtensions(k *cluster) ([]string, error) {
-	triggers, entriesErr := anyOf(
-		entries("proxy-defaults with such an extension", configentry.ProxyDefaults, setsChangedExtension),
-		entries("service-defaults with such an extension", configentry.ServiceDefaults, setsChangedExtension),
-	)(k)
-	if !release.AtLeast(k.release, "0.2.0") { // registrations had no extensions, and the filter would fail
-		return triggers, entriesErr
+// usesExtension applies if a config entry or a proxy has a matching Envoy extension.
+func usesExtension(matches func(catalog.EnvoyExtension) bool) predicate {
+	sets := func(entry configentry.Form) bool {
+		var fields struct{ EnvoyExtensions []catalog.EnvoyExtension }
+		return configentry.DecodeForm(entry, &fields) != nil || slices.ContainsFunc(fields.EnvoyExtensions, matches)
 	}
-	ids, err := k.instances(hasExtensions, func(i instance) bool { return slices.ContainsFunc(i.ServiceProxy.EnvoyExtensions, changesEffect) })
-	return append(triggers, found("proxies with such an extension", ids)...), cmp.Or(entriesErr, err)
+	return func(k *cluster) ([]string, error) {
+		triggers, entriesErr := anyOf(
+			entries("proxy-defaults with such an extension", configentry.ProxyDefaults, sets),
+			entries("service-defaults with such an extension", configentry.ServiceDefaults, sets),
+		)(k)
+		if !release.AtLeast(k.release, "0.2.0") { // registrations had no extensions, and the filter would fail
+			return triggers, entriesErr
+		}
+		ids, err := k.instances(hasExtensions, func(i instance) bool { return slices.ContainsFunc(i.ServiceProxy.EnvoyExtensions, matches) })
+		return append(triggers, found("proxies with such an extension", ids)...), cmp.Or(entriesErr, err)
+	}
 }

@@ -20,7 +20,7 @@ func meshNotesOf080() []note {
 		{"denied-paths", before, entries("service-intentions that match paths", configentry.ServiceIntentions, setsKey("PathPrefix", "PathExact", "PathRegex")),
 			"If intentions deny paths and Envoy enforces them, [normalize requests](docs/mesh/overview.md#deny-a-path) in the `mesh` entry. " +
 				"Otherwise `//admin` and `/%2Fadmin` pass a deny of `/admin`, as in all earlier releases."},
-		{"envoy-extensions", before, hasChangedExtensions,
+		{"envoy-extensions", before, usesExtension(changesEffect),
 			"Review stored Lua, ext-authz and property-override extensions: Envoy now applies them, whatever their `EnvoyVersion`. " +
 				"They closed its listeners, except an optional property-override, which was ignored. " +
 				"Lua checks neither TCP services nor plaintext in permissive mode, and ext-authz without `Required` admits traffic while its authorizer is down. " +

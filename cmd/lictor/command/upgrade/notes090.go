@@ -2,6 +2,14 @@ package upgrade
 
 func notesOf090() []area {
 	return []area{
+		{"Service mesh", []note{
+			{"lua-forged-header", before, usesExtension(isLua),
+				"If you copied the manual's [Lua example](docs/mesh/extensions.md#lua), copy it again. The old script could pass a forged `x-caller` header on."},
+			{"authorizer-service", before, usesExtension(isExtAuthz),
+				"If an [ext-authz extension](docs/mesh/extensions.md#external-authorization) calls a service, review it. " +
+					"Checks now go to the split with the highest weight instead of the first. " +
+					"In transparent mode, set `Required` if traffic must stop while the authorizer is not registered."},
+		}},
 		{"Metrics and logs", []note{
 			{"agent-ca-alert", after, nil,
 				"If agents use TLS, install the new [alerts](docs/operations/monitoring.md#alerts). " +

@@ -247,6 +247,8 @@ func noteCases() []noteCase {
 			entry("service-defaults", extensionOf("ext-authz", `"ListenerType":"inbound"`))},
 		{"envoy-extensions", "web", entry("service-defaults", invalidPatch("outbound")), entry("service-defaults", invalidPatch("inbound"))},
 		{"envoy-extensions", "n1/p", proxyWithExtension(lua), proxyWithExtension(extensionOf("wasm", ""))},
+		{"lua-forged-header", "web", entry("service-defaults", lua), entry("service-defaults", extensionOf("ext-authz", ""))},
+		{"authorizer-service", "n1/p", proxyWithExtension(extensionOf("ext-authz", "")), proxyWithExtension(lua)},
 		{"gateway-failover", "web", entry("service-resolver", `"Failover":{"*":{}}`), entry("service-resolver", `"Failover":null`)},
 
 		{"policy-syntax", "app", policy(`{"key": {"a": {"policy": "read"}} "operator": "read"}`), policy(`{"key": {"a": {"policy": "read"}}, "operator": "read"}`)},
