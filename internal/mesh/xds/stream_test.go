@@ -3,9 +3,7 @@ package xds
 import (
 	"context"
 	"io"
-	"log/slog"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,25 +13,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	"lictor/catalog"
-	"lictor/internal/acl"
-	"lictor/internal/mesh/ca"
-	"lictor/internal/mesh/configentry"
-	"lictor/internal/mesh/proxystate"
-	"lictor/internal/state"
-	"lictor/internal/test/kit/testca"
-	"lictor/internal/view"
 )
 
 // A fakeEnvoy is the transport of a stream to a Server that has one sidecar. It needs a synctest bubble.
 type fakeEnvoy struct {
 	transport
-	t         *testing.T
-	server    *Server
+	*testAgent
 	requests  chan *request
 	responses chan *response
-
-	sidecar    atomic.Pointer[catalog.Instance]
-	registered chan struct{}
 }
 
 func (e *fakeEnvoy) Context() context.Context { return e.t.Context() }
@@ -51,8 +38,7 @@ func (e *fakeEnvoy) Recv() (*request, error) {
 }
 
 func (e *fakeEnvoy) register(config map[string]any) {
-	e.sidecar.Store(&catalog.Instance{Kind: catalog.ConnectProxy, Port: 21000, Proxy: catalog.Proxy{DestinationServiceName: "web", LocalServicePort: 80, Config: config}})
-	e.registered <- struct{}{}
+	e.setSidecar(webSidecar(catalog.Proxy{Config: config}))
 }
 
 // exchange accepts clusters, rejects listeners if asked to, and returns the responses that arrive without time passing.
@@ -71,39 +57,11 @@ func (e *fakeEnvoy) exchange(rejectListeners bool) string {
 }
 
 func connectEnvoy(t *testing.T, config map[string]any) *fakeEnvoy {
-	log, err := state.NewLocal(1, append(append(configentry.Tables(), catalog.Tables()...), ca.Tables()...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := testca.Ensure(t.Context(), log, "11111111-2222-3333-4444-555555555555", time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	views, entries := view.New(view.Config{Log: log, Datacenter: "dc1"}), &configentry.Service{Log: log}
-	view.Handle(views, ca.RootsQuery, (&ca.Service{Log: log, Enabled: true}).Roots)
-	view.Handle(views, configentry.GetQuery, entries.Get)
-	view.HandleList(views, configentry.ListQuery, entries.List())
-	view.Handle(views, configentry.MatchQuery, entries.Match)
-	e := &fakeEnvoy{t: t, requests: make(chan *request), responses: make(chan *response, 100), registered: make(chan struct{}, 1)}
+	e := &fakeEnvoy{testAgent: newTestAgent(t), requests: make(chan *request), responses: make(chan *response, 100)}
 	e.register(config)
-	discard := slog.New(slog.DiscardHandler)
-	proxies := proxystate.NewManager(proxystate.Options{
-		Views: views, Log: discard, Datacenter: "dc1", DefaultToken: func() string { return "" },
-		Local: func(string) (proxystate.Registration, <-chan struct{}) {
-			return proxystate.Registration{Service: e.sidecar.Load()}, e.registered
-		},
-		Leaf: func(ctx context.Context, opts *view.Options, _ string) (*ca.Leaf, error) {
-			if opts.MinIndex > 0 {
-				<-ctx.Done()
-			}
-			return &ca.Leaf{CertPEM: "leaf", ModifyIndex: 1}, ctx.Err()
-		},
-	})
-	s := NewServer(Config{Proxies: proxies, Log: discard,
-		Resolve: func(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }})
-	e.server = s
 	ended := make(chan error)
-	go func() { ended <- s.DeltaAggregatedResources(e) }()
-	t.Cleanup(func() { <-ended; proxies.Wait(); views.Stop() })
+	go func() { ended <- e.server.DeltaAggregatedResources(e) }()
+	t.Cleanup(func() { <-ended })
 	e.requests <- &request{TypeUrl: clusterType, Node: &corev3.Node{Id: "web-proxy"}}
 	e.requests <- &request{TypeUrl: listenerType}
 	return e

@@ -28,10 +28,9 @@ func connectExtended(t *testing.T, rejects string, extensions ...catalog.EnvoyEx
 }
 
 func (e *extendedEnvoy) extend(extensions ...catalog.EnvoyExtension) {
-	sidecar := *e.sidecar.Load()
+	sidecar := *e.sidecar
 	sidecar.Proxy.EnvoyExtensions = extensions
-	e.sidecar.Store(&sidecar)
-	e.registered <- struct{}{}
+	e.setSidecar(&sidecar)
 	e.run(0)
 }
 

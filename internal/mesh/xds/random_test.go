@@ -1,0 +1,203 @@
+package xds
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/catalog"
+)
+
+var seeds = flag.Uint64("seeds", 30, "how many seeds TestRandomChanges runs")
+
+// A randomRun changes the intentions and extensions of one sidecar, breaks its streams and lets it reject updates.
+type randomRun struct {
+	*testAgent
+	envoy  *modelEnvoy
+	random *rand.Rand
+	http   bool
+
+	access  map[string]string // by caller: allow, deny, or the path that it may request
+	invalid bool              // Envoy rejects one of the extensions
+	ports   map[string]int    // of the authorizers' instances
+}
+
+func TestRandomChanges(t *testing.T) {
+	for seed := range *seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := startRandomRun(t, seed)
+				for range 40 {
+					r.step()
+				}
+				r.envoy.refusesListeners = false
+				r.envoy.run(envoyDrainTime + 5*time.Minute)
+				r.checkDenials()
+				r.checkEnd()
+			})
+		})
+	}
+}
+
+func startRandomRun(t *testing.T, seed uint64) *randomRun {
+	r := &randomRun{testAgent: newTestAgent(t), random: rand.New(rand.NewPCG(seed, 0)), access: map[string]string{}, ports: map[string]int{}}
+	r.http = seed%3 > 0
+	r.envoy = newModelEnvoy(t, oneOf[uint32](r, 34, 36, 40, 40, 40))
+	t.Logf("Envoy 1.%d, HTTP: %t", r.envoy.series, r.http)
+	r.put(`{"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http"}}`)
+	for _, service := range []string{"authz", "policy"} {
+		r.moveInstance(service, "v1")
+		r.moveInstance(service, "v2")
+	}
+	r.changeAccess()
+	r.changeExtensions()
+	r.envoy.connect(r.server)
+	r.envoy.run(time.Minute)
+	return r
+}
+
+func oneOf[T any](r *randomRun, choices ...T) T { return choices[r.random.IntN(len(choices))] }
+
+func (r *randomRun) step() {
+	oneOf(r, r.changeAccess, r.changeAccess, r.changeAccess, r.changeExtensions, r.changeExtensions, r.changeResolver, r.breakStream,
+		r.breakStream, r.toggleRefusal, func() { r.moveInstance(oneOf(r, "authz", "policy"), oneOf(r, "v1", "v2")) })()
+	if r.random.IntN(2) == 0 {
+		r.envoy.answer(r.random.IntN(4))
+		return
+	}
+	d := oneOf(r, 15*time.Second, 15*time.Second, 15*time.Second, 4*time.Minute, envoyDrainTime-time.Second)
+	r.t.Log("wait for", d)
+	r.envoy.run(d)
+	r.checkDenials()
+}
+
+// hasDiscoveredRules reports whether intentions reach open HTTP connections.
+func (r *randomRun) hasDiscoveredRules() bool { return r.http && r.envoy.series >= 40 }
+
+func (r *randomRun) changeAccess() {
+	choices := []string{"allow", "deny"}
+	if r.hasDiscoveredRules() { // a rejected inline rule blocks every later one, as the manual says
+		choices = append(choices, "/public", "/rejected")
+	}
+	r.access[oneOf(r, modelCallers...)] = oneOf(r, choices...)
+	var sources []string
+	for _, caller := range modelCallers {
+		if access := r.access[caller]; strings.HasPrefix(access, "/") {
+			sources = append(sources, fmt.Sprintf(`{"Name": %q, "Permissions": [{"Action": "allow", "HTTP": {"PathPrefix": %q}}]}`, caller, access))
+		} else if access != "" {
+			sources = append(sources, fmt.Sprintf(`{"Name": %q, "Action": %q}`, caller, access))
+		}
+	}
+	r.t.Log("intentions:", r.access)
+	r.put(`{"Kind": "service-intentions", "Name": "web", "Sources": [` + strings.Join(sources, ",") + `]}`)
+}
+
+func (r *randomRun) isDenied(caller string) bool {
+	return r.access[caller] == "" || r.access[caller] == "deny"
+}
+
+func grpcAuthorizer(target map[string]any) catalog.EnvoyExtension {
+	return catalog.EnvoyExtension{Name: "builtin/ext-authz", Arguments: map[string]any{"Config": map[string]any{"GrpcService": map[string]any{"Target": target}}}}
+}
+
+func (r *randomRun) changeExtensions() {
+	proxy := catalog.Proxy{Config: map[string]any{"protocol": map[bool]string{true: "http", false: "tcp"}[r.http]}}
+	authorizer, script := oneOf(r, "", "authz", "authz", "policy", "127.0.0.1:9300"), oneOf(r, "", "", "", "valid", "/rejected")
+	if strings.Contains(authorizer, ":") {
+		proxy.EnvoyExtensions = append(proxy.EnvoyExtensions, grpcAuthorizer(map[string]any{"URI": authorizer}))
+	} else if authorizer != "" {
+		proxy.EnvoyExtensions = append(proxy.EnvoyExtensions, grpcAuthorizer(map[string]any{"Service": map[string]any{"Name": authorizer}}))
+		proxy.Upstreams = []catalog.Upstream{{DestinationName: authorizer}}
+	}
+	if r.invalid = r.http && script == "/rejected"; r.http && script != "" {
+		proxy.EnvoyExtensions = append(proxy.EnvoyExtensions, inboundScript(script))
+	}
+	r.t.Logf("authorizer %q, script %q", authorizer, script)
+	r.setSidecar(webSidecar(proxy))
+	synctest.Wait()
+}
+
+func (r *randomRun) changeResolver() {
+	settings := oneOf(r, `"DefaultSubset": ""`, `"DefaultSubset": "v1"`, `"DefaultSubset": "v2"`,
+		`"DefaultSubset": "v1", "Failover": {"v1": {"ServiceSubset": "v2"}}`)
+	r.t.Log("resolver:", settings)
+	r.put(`{"Kind": "service-resolver", "Name": "authz", ` + settings +
+		`, "Subsets": {"v1": {"Filter": "Service.Meta.version == v1"}, "v2": {"Filter": "Service.Meta.version == v2"}}}`)
+}
+
+func (r *randomRun) moveInstance(service, version string) {
+	r.ports[service+version] = 1 + r.random.IntN(65535)
+	r.t.Log("instances:", r.ports)
+	r.setInstance(service, version, r.ports[service+version])
+}
+
+func (r *randomRun) toggleRefusal() {
+	if e := r.envoy; e.refusesListeners {
+		r.t.Log("Envoy accepts listeners again")
+		e.refusesListeners = false
+		e.run(3 * time.Minute)
+	} else if r.random.IntN(2) == 0 {
+		r.t.Log("Envoy refuses listeners")
+		e.refusesListeners = true
+	}
+}
+
+// breakStream loses the responses in flight, and sometimes the answer to one that Envoy has applied.
+func (r *randomRun) breakStream() {
+	e, old := r.envoy, r.envoy.stream
+	if len(old.responses) > 0 && r.random.IntN(2) == 0 {
+		e.apply(<-old.responses)
+	}
+	how := oneOf(r, "closed", "closed", "half-open", "outage", "restart")
+	r.t.Log("broken stream:", how)
+	if how != "half-open" {
+		old.cancel()
+	}
+	if how == "outage" {
+		time.Sleep(time.Hour)
+	}
+	oneOf(r, r.changeAccess, r.changeExtensions, r.changeResolver, func() {})()
+	if how == "restart" {
+		r.restart()
+	}
+	e.connect(r.server)
+	old.cancel()
+}
+
+// checkDenials requires that a denied caller keeps access only on a draining chain, and only if that checks no further request.
+func (r *randomRun) checkDenials() {
+	e := r.envoy
+	for _, c := range e.openChains() {
+		for _, caller := range modelCallers {
+			switch {
+			case !r.isDenied(caller):
+			case r.hasDiscoveredRules() && e.admits(c, caller):
+				r.t.Fatalf("%s can still send requests on a chain that closes at %v", caller, c.closesAt)
+			case c == e.active() && (e.admits(c, caller) || c.callers[caller]) && !e.refusesListeners:
+				r.t.Fatalf("%s can connect, or its connections do not drain", caller)
+			}
+		}
+	}
+}
+
+// checkEnd requires that allowed callers are admitted, and that nothing unused is left, once Envoy has had time to drain.
+func (r *randomRun) checkEnd() {
+	e := r.envoy
+	for caller, access := range r.access {
+		if access == "allow" && !r.invalid && !e.admits(e.active(), caller) && !strings.Contains(fmt.Sprint(r.access), "/rejected") {
+			r.t.Errorf("%s is denied", caller)
+		}
+	}
+	fresh := newModelEnvoy(r.t, e.series)
+	fresh.connect(r.server)
+	fresh.run(time.Minute)
+	for name := range e.clusters {
+		if fresh.clusters[name] == nil {
+			r.t.Errorf("the cluster %s is never removed", name)
+		}
+	}
+}
