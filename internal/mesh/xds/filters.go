@@ -141,7 +141,7 @@ func (s *filterState) acknowledge(req *request) (rejected bool) {
 		f.rejected, f.rejectedFallbacks = r.Version, max(f.rejectedFallbacks, 1) // the first fallback is a copy of it
 	}
 	if desired := s.desired[r.Name]; desired.Version == f.rejected && f.accepted.GetVersion() != f.rejected {
-		s.held[r.Name], s.rejected[r.Name] = desired.Version, true // it waits for its retry
+		s.awaitRetry(r.Name)
 	}
 	return rejected
 }

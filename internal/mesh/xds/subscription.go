@@ -19,7 +19,7 @@ const (
 	nameOverhead       = 64
 )
 
-// A subscription compares the resources of one type that a proxy should have with those it has.
+// A subscription compares the resources of one type that a proxy should have with those it has. Only its methods change its fields.
 type subscription struct {
 	typeURL string
 	desired map[string]*discoveryv3.Resource
@@ -130,7 +130,36 @@ func (s *subscription) retry() {
 	clear(s.rejected)
 }
 
-func (s *subscription) accepted() bool { return len(s.inFlight) == 0 && len(s.rejected) == 0 }
+// sendAlone makes r desired and due in a response of its own, whatever the proxy has.
+func (s *subscription) sendAlone(r *discoveryv3.Resource) {
+	s.desired[r.Name], s.held[r.Name], s.retrying[r.Name] = r, "", true
+	delete(s.rejected, r.Name)
+}
+
+// restore undoes sendAlone without making the original due. original is nil if the resource was not desired.
+func (s *subscription) restore(name string, original *discoveryv3.Resource) {
+	delete(s.desired, name)
+	if original != nil {
+		s.desired[name], s.held[name] = original, original.Version
+	}
+}
+
+// awaitRetry holds the desired version of a resource back until the next retry.
+func (s *subscription) awaitRetry(name string) {
+	s.held[name], s.rejected[name] = s.desired[name].Version, true
+}
+
+// resend makes a resource due although it has not changed.
+func (s *subscription) resend(name string) { delete(s.held, name) }
+
+func (s *subscription) hasResponded() bool { return s.nonce > 0 }
+func (s *subscription) hasInFlight() bool  { return len(s.inFlight) > 0 }
+func (s *subscription) hasRejected() bool  { return len(s.rejected) > 0 }
+func (s *subscription) isRetrying() bool   { return len(s.retrying) > 0 }
+func (s *subscription) accepted() bool     { return !s.hasInFlight() && !s.hasRejected() }
+
+// wasSent reports whether r is the last version that was sent.
+func (s *subscription) wasSent(r *discoveryv3.Resource) bool { return s.held[r.Name] == r.Version }
 
 // has reports whether the proxy has, or was sent, any version of a resource.
 func (s *subscription) has(name string) bool {
@@ -140,7 +169,7 @@ func (s *subscription) has(name string) bool {
 
 // isDue reports whether the proxy subscribes to r and was not sent this version.
 func (s *subscription) isDue(r *discoveryv3.Resource) bool {
-	return s.held[r.Name] != r.Version && (s.names[wildcard] || s.names[r.Name])
+	return !s.wasSent(r) && (s.names[wildcard] || s.names[r.Name])
 }
 
 // awaitsAck reports whether a resource is in a response that the proxy has not answered.
@@ -167,7 +196,7 @@ func (s *subscription) obsolete() (names []string) {
 // for it to finish starting. The resources for which waits, if not nil, is true stay due.
 func (s *subscription) respond(removed []string, waits func(*discoveryv3.Resource) bool) (all []*response) {
 	var changed, retried []*discoveryv3.Resource
-	first := s.nonce == 0 && s.names[wildcard]
+	first := !s.hasResponded() && s.names[wildcard]
 	for name, r := range s.desired {
 		switch {
 		case !s.isDue(r):

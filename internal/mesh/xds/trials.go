@@ -87,16 +87,13 @@ func (s *stream) try(key resources.Key, t *trial) (err error) {
 			return s.adopt(t.candidates[0])
 		}
 		if !unchanged {
-			s.trials[key], sub.desired[key.Name], sub.held[key.Name], sub.retrying[key.Name] = t, t.variant, "", true
-			delete(sub.rejected, key.Name)
+			s.trials[key] = t
+			sub.sendAlone(t.variant)
 			return nil
 		}
 	}
 	delete(s.trials, key)
-	delete(sub.desired, key.Name)
-	if t.original != nil {
-		sub.desired[key.Name], sub.held[key.Name] = t.original, t.original.Version
-	}
+	sub.restore(key.Name, t.original)
 	return nil
 }
 

@@ -56,13 +56,12 @@ func (d *deltaState) isWarm(name string) bool {
 	switch cluster, endpoints := d.clusters.desired[name], d.endpoints.desired[name]; {
 	case cluster == nil:
 		return true
-	case d.clusters.held[name] != cluster.Version:
+	case !d.clusters.wasSent(cluster):
 		return false
 	case endpoints == nil:
 		return !d.clusters.awaitsAck(name)
 	}
-	_, sent := d.endpoints.held[name]
-	return sent && (!d.clusters.awaitsAck(name) || !d.endpoints.awaitsAck(name))
+	return d.endpoints.has(name) && (!d.clusters.awaitsAck(name) || !d.endpoints.awaitsAck(name))
 }
 
 // awaitsCluster reports whether r names an awaited cluster that has been warming for less than limit. It searches the encoding, which also
@@ -85,7 +84,7 @@ func (d *deltaState) clusterResponses(now time.Time) []*response {
 	})
 	for _, r := range all {
 		for _, c := range r.Resources {
-			delete(d.endpoints.held, c.Name) // a changed cluster keeps warming until its endpoints are sent again
+			d.endpoints.resend(c.Name) // a changed cluster keeps warming until its endpoints are sent again
 			if d.warming[c.Name] == nil {
 				d.warming[c.Name] = &warmingCluster{since: now}
 			}
