@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"slices"
-	"strings"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
@@ -17,34 +16,6 @@ import (
 type epoch struct {
 	id     string // random, so that it never returns
 	grants authz.Grants
-}
-
-// A filterVersion is the version of a filter in its three parts. Envoy reports it when it reconnects, and so carries the epoch over a
-// restart of the agent, together with the intentions that it has really applied.
-type filterVersion struct{ content, grants, epoch string }
-
-func (v filterVersion) String() string { return v.content + " " + v.grants + " " + v.epoch }
-
-func parseFilterVersion(text string) (v filterVersion) {
-	if parts := strings.Split(text, " "); len(parts) == 3 {
-		v = filterVersion{parts[0], parts[1], parts[2]}
-	}
-	return v
-}
-
-// A filter is the state of one desired filter.
-//
-// Envoy remembers a filter that it has rejected: it would acknowledge the same one again without applying it, and reject new listeners.
-// So a filter travels alone, one version at a time, and each rejection is followed by a substitute.
-type filter struct {
-	version   filterVersion
-	fallbacks func() []*corev3.TypedExtensionConfig
-
-	accepted          *discoveryv3.Resource // what the proxy has, unless that is unknown or a fallback
-	rejected          string                // the last version that it rejected, other than a fallback
-	needsSubstitute   bool
-	sentFallback      bool // in the last response
-	rejectedFallbacks int  // of this version
 }
 
 // A filterState sends the filters that enforce intentions. See "Intentions by ECDS" in DESIGN.md.
@@ -79,8 +50,12 @@ func (s *filterState) setGuards(guards []*resources.Guard) error {
 		epochs[g.Name] = e
 		for i, config := range g.Filters {
 			r := encoded[config.Name]
-			f := s.nextFilter(r.Name, filterVersion{r.Version, grants, e.id})
-			f.fallbacks, r.Version = g.Fallbacks(i), f.version.String()
+			f := cmp.Or(s.filters[r.Name], new(filter))
+			f.setDesired(filterVersion{r.Version, grants, e.id}, g.Substitutes(i))
+			if reported := s.reported[r.Name]; reported != "" {
+				f.resume(parseFilterVersion(reported))
+			}
+			r.Version = f.version.String()
 			filters[r.Name], desired[r.Name] = f, r
 		}
 	}
@@ -109,16 +84,8 @@ func (s *filterState) epochOf(g *resources.Guard, grants string) string {
 
 func newEpoch() string { return rand.Text()[:12] }
 
-func (s *filterState) nextFilter(name string, version filterVersion) *filter {
-	f := cmp.Or(s.filters[name], new(filter))
-	if f.version != version {
-		f.version, f.rejectedFallbacks = version, 0
-	}
-	if reported := s.reported[name]; reported != "" { // the last stream may have ended just after a rejection
-		f.needsSubstitute = parseFilterVersion(reported).content != version.content
-	}
-	return f
-}
+// epochID returns the current epoch of a guard.
+func (s *filterState) epochID(g *resources.Guard) string { return s.epochs[g.Name].id }
 
 // acknowledge is subscription.acknowledge.
 func (s *filterState) acknowledge(req *request) (rejected bool) {
@@ -127,21 +94,10 @@ func (s *filterState) acknowledge(req *request) (rejected bool) {
 	if len(answered) == 0 || s.filters[answered[0].Name] == nil {
 		return rejected
 	}
-	r := answered[0]
-	f := s.filters[r.Name]
-	switch f.needsSubstitute = rejected; {
-	case f.sentFallback && rejected:
-		f.rejectedFallbacks++
-	case f.sentFallback:
-	case !rejected:
-		f.accepted = r
-	case r == f.accepted:
-		f.accepted = nil
-	default:
-		f.rejected, f.rejectedFallbacks = r.Version, max(f.rejectedFallbacks, 1) // the first fallback is a copy of it
-	}
-	if desired := s.desired[r.Name]; desired.Version == f.rejected && f.accepted.GetVersion() != f.rejected {
-		s.awaitRetry(r.Name)
+	name := answered[0].Name
+	s.filters[name].answered(answered[0], rejected)
+	if s.filters[name].hasRejected(s.desired[name]) {
+		s.awaitRetry(name)
 	}
 	return rejected
 }
@@ -151,7 +107,7 @@ func (s *filterState) responses(waits func(*discoveryv3.Resource) bool) (all []*
 	var due []string
 	complete = true
 	for name, r := range s.desired {
-		switch needsSubstitute := s.filters[name].needsSubstitute; {
+		switch needsSubstitute := s.filters[name].phase == substituteDue; {
 		case !s.names[name] || (!needsSubstitute && !s.isDue(r)) || s.awaitsAck(name):
 		case !needsSubstitute && waits(r):
 			complete = false
@@ -161,11 +117,7 @@ func (s *filterState) responses(waits func(*discoveryv3.Resource) bool) (all []*
 	}
 	slices.Sort(due)
 	for _, name := range due[:min(len(due), maxInFlight-len(s.inFlight))] {
-		f := s.filters[name]
-		var r *discoveryv3.Resource
-		if f.sentFallback = false; f.needsSubstitute {
-			r, f.needsSubstitute = f.substitute(), false
-		}
+		r := s.filters[name].takeSubstitute()
 		if r == nil && s.isDue(s.desired[name]) {
 			r = s.desired[name]
 		}
@@ -174,22 +126,4 @@ func (s *filterState) responses(waits func(*discoveryv3.Resource) bool) (all []*
 		}
 	}
 	return all, complete
-}
-
-// substitute returns the accepted version if it is of the same epoch, and so admits nobody whom the desired one denies. Otherwise it
-// returns a fallback, or nil if the proxy has rejected all.
-func (f *filter) substitute() *discoveryv3.Resource {
-	if f.accepted != nil && parseFilterVersion(f.accepted.Version).epoch == f.version.epoch {
-		return f.accepted
-	}
-	for fallbacks := f.fallbacks(); f.rejectedFallbacks < len(fallbacks); f.rejectedFallbacks++ {
-		config := fallbacks[f.rejectedFallbacks]
-		encoded, err := encode([]*corev3.TypedExtensionConfig{config}, (*corev3.TypedExtensionConfig).GetName)
-		if r := encoded[config.Name]; err == nil && r.Version != parseFilterVersion(f.rejected).content {
-			r.Version = filterVersion{"fallback", f.version.grants, f.version.epoch}.String()
-			f.accepted, f.sentFallback = nil, true
-			return r
-		}
-	}
-	return nil
 }

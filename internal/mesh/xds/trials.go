@@ -105,7 +105,7 @@ func (s *stream) variant(key resources.Key, invalid resources.Rejections) (*disc
 		return nil, err
 	}
 	for _, g := range set.Guards {
-		g.SetEpoch(s.delta.filters.epochs[g.Name].id)
+		g.SetEpoch(s.delta.filters.epochID(g))
 	}
 	encoded, err := encode([]proto.Message{m}, func(proto.Message) string { return key.Name })
 	return encoded[key.Name], err

@@ -51,19 +51,30 @@ func (g *Guard) SetEpoch(epoch string) {
 	}
 }
 
-// Fallbacks returns a function that lists the replacements for Filters[i], in the order in which to try them if Envoy may have
-// rejected it. The first is a copy with the same effect, and the others are ever stricter. The function retains no other resource.
-func (g *Guard) Fallbacks(i int) func() []*corev3.TypedExtensionConfig {
-	spec := g.spec
-	return func() (all []*corev3.TypedExtensionConfig) {
-		for _, policy := range append([]authz.Policy{spec.policy}, spec.policy.Fallbacks()...) {
-			if filters, err := spec.filters(policy); err == nil {
-				all = append(all, filters[i])
-			}
+// Substitutes builds replacements for one filter of a guard. It retains no other resource.
+type Substitutes struct {
+	spec   guardSpec
+	filter int
+}
+
+// Substitutes returns the replacements for Filters[i].
+func (g *Guard) Substitutes(i int) Substitutes { return Substitutes{g.spec, i} }
+
+// Copy returns a filter with the same effect that Envoy has never seen.
+func (s Substitutes) Copy() *corev3.TypedExtensionConfig {
+	filters, _ := s.spec.filters(s.spec.policy) // it has produced Guard.Filters
+	makeUnique(filters[s.filter])
+	return filters[s.filter]
+}
+
+// Fallbacks returns ever stricter filters, in the order in which to try them.
+func (s Substitutes) Fallbacks() (all []*corev3.TypedExtensionConfig) {
+	for _, policy := range s.spec.policy.Fallbacks() {
+		if filters, err := s.spec.filters(policy); err == nil {
+			all = append(all, filters[s.filter])
 		}
-		makeUnique(all[0]) // spec.policy has produced Filters, so it has not failed
-		return all
 	}
+	return all
 }
 
 // makeUnique adds an entry with a random name and no effect, so that Envoy cannot skip the filter as one that it has seen.
