@@ -15,15 +15,15 @@ type presence struct {
 
 	mu       sync.Mutex
 	streams  map[string]int // by service ID; an entry of 0 stays until the proxy is deregistered
-	closures map[*stream][]resources.Closure
+	closures map[*configuration][]resources.Closure
 }
 
 // setClosures records the traffic that a connected proxy denies because of its extensions.
-func (p *presence) setClosures(s *stream, closures []resources.Closure) {
+func (p *presence) setClosures(c *configuration, closures []resources.Closure) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closures[s] = closures; len(closures) == 0 {
-		delete(p.closures, s)
+	if p.closures[c] = closures; len(closures) == 0 {
+		delete(p.closures, c)
 	}
 }
 
@@ -44,9 +44,9 @@ func (p *presence) collect(emit telemetry.Emit) {
 	defer p.mu.Unlock()
 	p.removeDeregistered()
 	closed := map[[3]telemetry.Label]bool{} // a proxy has two streams during a hot restart
-	for s, closures := range p.closures {
+	for config, closures := range p.closures {
 		for _, c := range closures {
-			closed[[3]telemetry.Label{{Name: "proxy", Value: s.proxyID}, {Name: "direction", Value: c.Direction}, {Name: "extension", Value: c.Extension}}] = true
+			closed[[3]telemetry.Label{{Name: "proxy", Value: config.proxyID}, {Name: "direction", Value: c.Direction}, {Name: "extension", Value: c.Extension}}] = true
 		}
 	}
 	for labels := range closed {

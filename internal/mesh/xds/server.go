@@ -61,7 +61,7 @@ func NewServer(c Config) *Server {
 		nacks: c.Metrics.Counter("xds.server.nacks"), failures: c.Metrics.Counter("xds.server.generationErrors")}
 	c.Metrics.GaugeFunc("xds.server.streams", func() float64 { return float64(s.streams.Load()) }, telemetry.Label{Name: "version", Value: "v3"})
 	c.Metrics.GaugeFunc("xds.server.streamsWaiting", func() float64 { return float64(s.waiting.Load()) })
-	s.presence = presence{streams: map[string]int{}, closures: map[*stream][]resources.Closure{}, isRegistered: func(id string) bool {
+	s.presence = presence{streams: map[string]int{}, closures: map[*configuration][]resources.Closure{}, isRegistered: func(id string) bool {
 		registration, _ := c.Proxies.Local(id)
 		return registration.Service != nil
 	}}
@@ -90,16 +90,15 @@ func (s *Server) DeltaAggregatedResources(t transport) error {
 }
 
 func (s *Server) serve(t transport) error {
-	st := &stream{server: s, transport: t, log: s.Log, opened: time.Now(), delta: newDeltaState(),
+	st := &stream{server: s, transport: t, log: s.Log, opened: time.Now(),
 		token: cmp.Or(grpcserver.Token(t.Context()), s.Proxies.DefaultToken())}
 	s.streams.Add(1)
 	defer func() {
 		s.streams.Add(-1)
-		if st.snapshot == nil {
+		if !st.configured {
 			s.waiting.Add(-1)
 		} else {
 			s.presence.add(st.proxyID, -1)
-			s.presence.setClosures(st, nil)
 		}
 	}()
 	if n := s.waiting.Add(1); n > maxWaiting+reservedWaiting || n > maxWaiting && !s.authenticated(t.Context()) {

@@ -1,0 +1,197 @@
+package xds
+
+import (
+	"errors"
+	"log/slog"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/proxystate"
+	"lictor/internal/mesh/xds/extension"
+	"lictor/internal/mesh/xds/resources"
+)
+
+type configPhase int
+
+// Envoy takes any first response as the end of its initialization, so it gets no resources before a generation has succeeded.
+const (
+	loading    configPhase = iota // nothing was generated yet
+	neverValid                    // every generation has failed; listeners from an earlier stream are removed
+	serving                       // the last generation succeeded
+	withdrawn                     // it failed after a success; the listeners are removed, and the other resources stay
+)
+
+// A configuration owns all state of one stream: what its proxy should have, has accepted and has rejected. It does no I/O, and is not
+// safe for concurrent use.
+type configuration struct {
+	server  *Server
+	proxyID string
+	envoy   resources.Series
+	log     *slog.Logger
+
+	phase     configPhase
+	snapshot  *proxystate.Snapshot // the last one published
+	generator resources.Proxy
+	delta     *deltaState
+	problems  []string // warnings and errors that were already logged
+	failure   string   // why the last generation failed
+
+	// See trials.go.
+	extended   map[resources.Key][]resources.ExtensionID
+	rejections resources.Rejections
+	trials     map[resources.Key]*trial
+}
+
+// newConfiguration returns a configuration that the caller must close.
+func newConfiguration(server *Server, proxyID string, envoy resources.Series, log *slog.Logger) *configuration {
+	return &configuration{server: server, proxyID: proxyID, envoy: envoy, log: log, delta: newDeltaState()}
+}
+
+func (c *configuration) close() { c.server.presence.setClosures(c, nil) }
+
+func (c *configuration) hasResources() bool { return c.phase == serving || c.phase == withdrawn }
+
+// deadline returns when responses must be called even if nothing happens, or zero.
+func (c *configuration) deadline() time.Time { return c.delta.deadline }
+
+// responses returns what to send now.
+func (c *configuration) responses(now time.Time) []*response {
+	if c.hasResources() {
+		return c.delta.responses(now)
+	}
+	if names := c.delta.listeners.obsolete(); c.phase == neverValid && len(names) > 0 {
+		return c.delta.listeners.respond(names, nil)
+	}
+	return nil
+}
+
+// receive applies a request of the proxy. An error must end the stream.
+func (c *configuration) receive(req *request) error {
+	if c.delta.filters.resume(req) {
+		c.update(c.generate)
+	}
+	answered := c.delta.subscriptionOf(req.GetTypeUrl()).answeredBy(req)
+	rejected, err := c.delta.receive(req)
+	if rejected {
+		c.server.nacks.Add(1)
+		c.log.Error("proxy rejected its configuration (NACK)", "type", req.GetTypeUrl(), "error", nackMessage(req))
+	}
+	if rejected && req.GetTypeUrl() == filterType {
+		c.log.Error("until the proxy accepts its intentions, sources that have Permissions or need a JWT may be denied")
+	}
+	if answered != nil {
+		c.update(func() error { return c.continueTrials(answered, req) })
+	}
+	return err
+}
+
+func nackMessage(req *request) string {
+	message := req.GetErrorDetail().GetMessage()
+	return message[:min(len(message), 2048)]
+}
+
+// setSnapshot regenerates the resources.
+func (c *configuration) setSnapshot(next *proxystate.Snapshot) {
+	previous := c.snapshot
+	c.snapshot = next
+	if len(c.rejections) > 0 && !reflect.DeepEqual(previous.Service.Proxy.EnvoyExtensions, next.Service.Proxy.EnvoyExtensions) {
+		c.rejections = nil // the operator may have removed the cause
+	}
+	var err error
+	if c.phase == serving && sameConfig(previous, next) {
+		err = c.generateEndpoints(previous)
+	} else {
+		err = c.generate()
+	}
+	if err != nil {
+		c.failClosed(err)
+		return
+	}
+	c.phase, c.failure = serving, ""
+}
+
+// update runs a change of the generated resources, if they are being served.
+func (c *configuration) update(change func() error) {
+	if c.phase != serving {
+		return
+	}
+	if err := change(); err != nil {
+		c.failClosed(err)
+	}
+}
+
+// failClosed withdraws the listeners. They enforce intentions, so leaving them in place would ignore every later deny.
+func (c *configuration) failClosed(err error) {
+	if c.hasResources() {
+		c.phase = withdrawn
+	} else {
+		c.phase = neverValid
+	}
+	if c.failure != err.Error() {
+		c.failure = err.Error()
+		c.delta.listeners.update(nil)
+		c.server.failures.Add(1)
+		c.log.Error("failed to generate Envoy configuration; the proxy's listeners are removed until this is fixed", "error", err)
+	}
+}
+
+// sameConfig reports whether two snapshots can differ only in their endpoint assignments. Unchanged inputs are the same pointers,
+// which makes the comparison cheap.
+func sameConfig(a, b *proxystate.Snapshot) bool {
+	return reflect.DeepEqual(&a.Config, &b.Config) && !resources.ClustersDependOnEndpoints(a) && !resources.ClustersDependOnEndpoints(b) &&
+		!slices.ContainsFunc(b.Service.Proxy.EnvoyExtensions, extension.PatchesEndpoints)
+}
+
+func (c *configuration) generate() error {
+	set, err := c.generator.Generate(c.snapshot, c.envoy, c.rejections)
+	if err != nil {
+		return err
+	}
+	c.extended, c.trials = set.Extended, map[resources.Key]*trial{}
+	c.server.presence.setClosures(c, set.Closures)
+	for _, warning := range set.Warnings {
+		if !slices.Contains(c.problems, warning) {
+			c.log.Warn("problem in proxy configuration", "problem", warning)
+		}
+	}
+	if len(set.Listeners) == 0 && len(set.Errors) > 0 {
+		c.problems = set.Warnings
+		return errors.New(strings.Join(set.Errors, "; "))
+	}
+	for _, problem := range set.Errors {
+		if !slices.Contains(c.problems, problem) {
+			c.server.failures.Add(1)
+			c.log.Error("failed to generate part of the Envoy configuration", "error", problem)
+		}
+	}
+	c.problems = slices.Concat(set.Warnings, set.Errors)
+	return c.delta.setAll(set)
+}
+
+// generateEndpoints updates the assignments. For a sidecar, it skips the upstreams whose instances are unchanged.
+func (c *configuration) generateEndpoints(previous *proxystate.Snapshot) error {
+	partial := *c.snapshot
+	if partial.Service.Kind == catalog.ConnectProxy {
+		unchanged := func(key proxystate.EndpointKey) bool {
+			old, existed := previous.Endpoints[key]
+			current, has := partial.Endpoints[key]
+			return existed == has && slices.Equal(old, current)
+		}
+		partial.Upstreams = slices.DeleteFunc(slices.Clone(partial.Upstreams), func(u *proxystate.Upstream) bool {
+			for _, t := range u.Targets {
+				if !unchanged(t.Instances) || !unchanged(t.Gateways) {
+					return false
+				}
+			}
+			return unchanged(u.Query)
+		})
+	}
+	endpoints, err := resources.Endpoints(&partial)
+	if err != nil {
+		return err
+	}
+	return c.delta.setEndpoints(endpoints)
+}
