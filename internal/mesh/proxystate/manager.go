@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -92,6 +94,7 @@ type Watch struct {
 	changed chan struct{}
 	inputs  map[sourceKey]*input
 	build   uint64 // counts calls of Snapshot
+	kept    []EndpointKey
 
 	served       acl.Authorizer // got the last snapshot; nil if there was none since the proxy was registered
 	instances    int            // in that snapshot
@@ -112,6 +115,14 @@ func (m *Manager) Watch(id Identity) *Watch {
 
 // Changed receives a value when Snapshot should be called.
 func (w *Watch) Changed() <-chan struct{} { return w.changed }
+
+// KeepEndpoints makes the snapshots of a sidecar have these endpoints, even if no upstream needs them. It replaces earlier keys.
+func (w *Watch) KeepEndpoints(keys []EndpointKey) {
+	if !slices.Equal(w.kept, keys) {
+		w.kept = keys
+		retry.Wake(w.changed)
+	}
+}
 
 // ErrRegistrationToken means that there is no snapshot because ACLs deny a required input. The watch continues to retry.
 var ErrRegistrationToken = errors.New("the token of the proxy's registration cannot read its configuration")

@@ -19,4 +19,7 @@ func buildSidecar(b *builder) {
 		b.passthroughAddresses()
 		b.destinations()
 	}
+	for _, key := range b.watch.kept {
+		b.endpoints(key)
+	}
 }

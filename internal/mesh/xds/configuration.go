@@ -27,17 +27,18 @@ const (
 // A configuration owns all state of one stream: what its proxy should have, has accepted and has rejected. It does no I/O, and is not
 // safe for concurrent use.
 type configuration struct {
-	server  *Server
-	proxyID string
-	envoy   resources.Series
-	log     *slog.Logger
+	server *Server
+	id     proxystate.Identity
+	envoy  resources.Series
+	log    *slog.Logger
 
-	phase     configPhase
-	snapshot  *proxystate.Snapshot // the last one published
-	generator resources.Proxy
-	delta     *deltaState
-	problems  []string // warnings and errors that were already logged
-	failure   string   // why the last generation failed
+	phase       configPhase
+	snapshot    *proxystate.Snapshot // the last one published
+	generator   resources.Proxy
+	delta       *deltaState
+	authorizers keptAuthorizers
+	problems    []string // warnings and errors that were already logged
+	failure     string   // why the last generation failed
 
 	// See trials.go.
 	extended   map[resources.Key][]resources.ExtensionID
@@ -46,11 +47,14 @@ type configuration struct {
 }
 
 // newConfiguration returns a configuration that the caller must close.
-func newConfiguration(server *Server, proxyID string, envoy resources.Series, log *slog.Logger) *configuration {
-	return &configuration{server: server, proxyID: proxyID, envoy: envoy, log: log, delta: newDeltaState()}
+func newConfiguration(server *Server, id proxystate.Identity, envoy resources.Series, log *slog.Logger) *configuration {
+	return &configuration{server: server, id: id, envoy: envoy, log: log, delta: newDeltaState()}
 }
 
-func (c *configuration) close() { c.server.presence.setClosures(c, nil) }
+func (c *configuration) close() {
+	c.server.presence.setClosures(c, nil)
+	c.authorizers.save()
+}
 
 func (c *configuration) hasResources() bool { return c.phase == serving || c.phase == withdrawn }
 
@@ -60,12 +64,28 @@ func (c *configuration) deadline() time.Time { return c.delta.deadline }
 // responses returns what to send now.
 func (c *configuration) responses(now time.Time) []*response {
 	if c.hasResources() {
-		return c.delta.responses(now)
+		return c.resourceResponses(now)
 	}
 	if names := c.delta.listeners.obsolete(); c.phase == neverValid && len(names) > 0 {
 		return c.delta.listeners.respond(names, nil)
 	}
 	return nil
+}
+
+func (c *configuration) resourceResponses(now time.Time) []*response {
+	if c.authorizers.expire(now) {
+		c.update(c.generate)
+	}
+	all := c.delta.responses(now)
+	if c.authorizers.has(replaced) && len(c.trials) == 0 && c.delta.listeners.isSettled() {
+		c.authorizers.startDrain(now)
+	}
+	for _, a := range c.authorizers.all {
+		if a.use == draining {
+			c.delta.wakeBy(a.until)
+		}
+	}
+	return all
 }
 
 // receive applies a request of the proxy. An error must end the stream.
@@ -97,11 +117,14 @@ func nackMessage(req *request) string {
 func (c *configuration) setSnapshot(next *proxystate.Snapshot) {
 	previous := c.snapshot
 	c.snapshot = next
+	if previous == nil {
+		c.authorizers = c.server.authorizers.inherit(proxyKey{c.id.Node, c.id.ID, next.Service.ProxiedService()}, c.delta.clusters.mayHave)
+	}
 	if len(c.rejections) > 0 && !reflect.DeepEqual(previous.Service.Proxy.EnvoyExtensions, next.Service.Proxy.EnvoyExtensions) {
 		c.rejections = nil // the operator may have removed the cause
 	}
 	var err error
-	if c.phase == serving && sameConfig(previous, next) {
+	if c.phase == serving && !c.authorizers.has(replaced) && !c.authorizers.has(draining) && sameConfig(previous, next) {
 		err = c.generateEndpoints(previous)
 	} else {
 		err = c.generate()
@@ -168,6 +191,9 @@ func (c *configuration) generate() error {
 		}
 	}
 	c.problems = slices.Concat(set.Warnings, set.Errors)
+	for _, name := range c.authorizers.update(&set, c.snapshot) {
+		c.log.Warn("too many authorizers were replaced within the drain time: open connections can no longer reach the oldest", "cluster", name)
+	}
 	return c.delta.setAll(set)
 }
 

@@ -46,7 +46,7 @@ func (p *presence) collect(emit telemetry.Emit) {
 	closed := map[[3]telemetry.Label]bool{} // a proxy has two streams during a hot restart
 	for config, closures := range p.closures {
 		for _, c := range closures {
-			closed[[3]telemetry.Label{{Name: "proxy", Value: config.proxyID}, {Name: "direction", Value: c.Direction}, {Name: "extension", Value: c.Extension}}] = true
+			closed[[3]telemetry.Label{{Name: "proxy", Value: config.id.ID}, {Name: "direction", Value: c.Direction}, {Name: "extension", Value: c.Extension}}] = true
 		}
 	}
 	for labels := range closed {

@@ -3,11 +3,15 @@ package xds
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 
 	"lictor/catalog"
 )
@@ -34,7 +38,7 @@ func TestRandomChanges(t *testing.T) {
 				for range 40 {
 					r.step()
 				}
-				r.envoy.refusesListeners = false
+				r.endRejections()
 				r.envoy.run(envoyDrainTime + 5*time.Minute)
 				r.checkDenials()
 				r.checkEnd()
@@ -55,6 +59,7 @@ func startRandomRun(t *testing.T, seed uint64) *randomRun {
 	}
 	r.changeAccess()
 	r.changeExtensions()
+	r.envoy.afterUpdate = func() { r.eachAuthorizer(func(string) {}) }
 	r.envoy.connect(r.server)
 	r.envoy.run(time.Minute)
 	return r
@@ -73,6 +78,7 @@ func (r *randomRun) step() {
 	r.t.Log("wait for", d)
 	r.envoy.run(d)
 	r.checkDenials()
+	r.eachAuthorizer(r.checkEndpoints)
 }
 
 // hasDiscoveredRules reports whether intentions reach open HTTP connections.
@@ -146,6 +152,16 @@ func (r *randomRun) toggleRefusal() {
 	}
 }
 
+func (r *randomRun) endRejections() {
+	r.envoy.refusesListeners = false
+	for r.invalid {
+		r.changeExtensions()
+	}
+	for slices.Contains(slices.Collect(maps.Values(r.access)), "/rejected") {
+		r.changeAccess()
+	}
+}
+
 // breakStream loses the responses in flight, and sometimes the answer to one that Envoy has applied.
 func (r *randomRun) breakStream() {
 	e, old := r.envoy, r.envoy.stream
@@ -163,6 +179,9 @@ func (r *randomRun) breakStream() {
 	oneOf(r, r.changeAccess, r.changeExtensions, r.changeResolver, func() {})()
 	if how == "restart" {
 		r.restart()
+		for _, c := range e.chains {
+			c.authorizers = nil // the manual says that a restart loses them
+		}
 	}
 	e.connect(r.server)
 	old.cancel()
@@ -184,11 +203,37 @@ func (r *randomRun) checkDenials() {
 	}
 }
 
+// eachAuthorizer visits the clusters that open connections ask, and requires that they exist.
+func (r *randomRun) eachAuthorizer(visit func(cluster string)) {
+	for _, c := range r.envoy.openChains() {
+		for _, name := range c.authorizers {
+			if r.envoy.clusters[name] == nil {
+				r.t.Fatalf("a chain that closes at %v lacks the authorizer %s", c.closesAt, name)
+			}
+			visit(name)
+		}
+	}
+}
+
+// checkEndpoints requires that a cluster has endpoints, and only current ones.
+func (r *randomRun) checkEndpoints(name string) {
+	e := r.envoy
+	if e.clusters[name].GetClusterType() != nil {
+		name = "failover-target~0~" + name
+	} else if e.clusters[name].GetType() != clusterv3.Cluster_EDS {
+		return
+	}
+	isGone := func(port uint32) bool { return !slices.Contains(slices.Collect(maps.Values(r.ports)), int(port)) }
+	if ports := e.ports[name]; len(ports) == 0 || slices.ContainsFunc(ports, isGone) {
+		r.t.Fatalf("the authorizer %s has the ports %v", name, ports)
+	}
+}
+
 // checkEnd requires that allowed callers are admitted, and that nothing unused is left, once Envoy has had time to drain.
 func (r *randomRun) checkEnd() {
 	e := r.envoy
-	for caller, access := range r.access {
-		if access == "allow" && !r.invalid && !e.admits(e.active(), caller) && !strings.Contains(fmt.Sprint(r.access), "/rejected") {
+	for _, caller := range modelCallers {
+		if !r.isDenied(caller) && !e.admits(e.active(), caller) {
 			r.t.Errorf("%s is denied", caller)
 		}
 	}

@@ -53,6 +53,7 @@ type Server struct {
 	streamStart      *telemetry.Sample
 	nacks, failures  *telemetry.Counter
 	presence         presence
+	authorizers      authorizerStore
 }
 
 // NewServer returns a Server and registers its metrics.

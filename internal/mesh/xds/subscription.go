@@ -158,6 +158,16 @@ func (s *subscription) hasRejected() bool  { return len(s.rejected) > 0 }
 func (s *subscription) isRetrying() bool   { return len(s.retrying) > 0 }
 func (s *subscription) accepted() bool     { return !s.hasInFlight() && !s.hasRejected() }
 
+// isSettled reports whether the proxy has accepted exactly the desired resources.
+func (s *subscription) isSettled() bool {
+	for _, r := range s.desired {
+		if !s.wasSent(r) {
+			return false
+		}
+	}
+	return s.accepted() && !s.isRetrying() && len(s.held) == len(s.desired)
+}
+
 // wasSent reports whether r is the last version that was sent.
 func (s *subscription) wasSent(r *discoveryv3.Resource) bool { return s.held[r.Name] == r.Version }
 
@@ -166,6 +176,9 @@ func (s *subscription) has(name string) bool {
 	_, held := s.held[name]
 	return held
 }
+
+// mayHave is has, but is also true before the proxy has said what it has.
+func (s *subscription) mayHave(name string) bool { return !s.started || s.has(name) }
 
 // isDue reports whether the proxy subscribes to r and was not sent this version.
 func (s *subscription) isDue(r *discoveryv3.Resource) bool {

@@ -174,6 +174,7 @@ func (a *parsedExtAuthz) Apply(p *Proxy) error {
 	} else if cluster = p.UpstreamClusters[a.service]; cluster == "" {
 		return a.errNoUpstream()
 	}
+	p.Authorizers = append(p.Authorizers, cluster)
 	filter, err := a.httpFilter(cluster)
 	if err != nil {
 		return err

@@ -19,8 +19,9 @@ type Proxy struct {
 	DenyPlaintext func(chain *listenerv3.FilterChain, cause error)
 
 	// Apply adds to these.
-	Clusters []*clusterv3.Cluster // new ones
-	Changed  []proto.Message      // resources and new clusters
+	Clusters    []*clusterv3.Cluster // new ones
+	Changed     []proto.Message      // resources and new clusters
+	Authorizers []string             // the clusters that ext-authz filters call
 }
 
 // A Resource is a listener, cluster, endpoint list or route configuration.

@@ -161,6 +161,7 @@ func (g *generator) applyExtensions() error {
 		}
 	}
 	g.denyForSuspects(p.Resources)
+	g.set.Authorizers = p.Authorizers
 	g.set.Clusters = uniqueByName(g, "cluster", append(g.set.Clusters, p.Clusters...), (*clusterv3.Cluster).GetName)
 	return nil
 }

@@ -4,7 +4,9 @@ package envoy
 
 import (
 	"net/http"
+	"slices"
 	"testing"
+	"time"
 
 	"lictor/internal/test/kit/proccluster"
 	"lictor/internal/test/kit/testport"
@@ -30,6 +32,54 @@ func TestExtAuthzFollowsHeaviestSplit(t *testing.T) {
 	awaitAllowed(t, web, httpRequests())
 	split(to("v1", 40), to("v2", 30), with(to("v2", 30), object{"RequestHeaders": object{"Set": object{"x-canary": "1"}}}))
 	awaitReply(t, web, nil, http.StatusForbidden, deniedByAuthorizer)
+}
+
+// expectOpenStatus requires a status on open connections, from the time that Envoy has applied a change until it would have removed
+// clusters. An older Envoy closes each connection after one request.
+func (m *mesh) expectOpenStatus(p *proxy, open []*connection, status int, change func()) {
+	m.t.Helper()
+	m.awaitIncrease(p.Envoy, change, `^listener_manager\.listener_modified$`)
+	for _, c := range open {
+		time.Sleep(300 * time.Millisecond)
+		if got := c.statusOf(m.t, "/"); got != status {
+			m.t.Errorf("an open connection got status %d, want %d", got, status)
+		}
+	}
+}
+
+func TestOpenConnectionsKeepTheirAuthorizer(t *testing.T) {
+	t.Parallel()
+	m, a := startMesh(t, options{relay: true}), startAuthorizer(t, "http", testport.Reserve(t))
+	target, ups := m.authorizerTarget(a, "")
+	m.extend("api", extAuthz(a.config(target), nil))
+	api := m.startSidecar(instance{service: "api", upstreams: ups})
+	web := m.native("web", map[string]*proxy{"api": api})
+	awaitReply(t, web, nil, http.StatusForbidden, deniedByAuthorizer)
+	a.allows.Store(true)
+	open := connectAll(t, web, slices.Repeat([]protocol{httpRequests()}, 6)...)
+	a.allows.Store(false)
+
+	m.expectOpenStatus(api, open[:3], http.StatusForbidden, func() {
+		m.write("service-resolver", "authz", object{"DefaultSubset": "v1", "Subsets": object{"v1": object{"Filter": "Service.Meta.version == v1"}}})
+	})
+	t.Log("the authorizer moves while the proxy is disconnected, and then the extension is removed")
+	m.xds.cut()
+	m.launchSidecar(instance{service: "authz", id: "authz-2", port: startAuthorizer(t, "http", testport.Reserve(t)).port})
+	m.put("agent/service/deregister/authz", nil)
+	a.stop()
+	m.xds.restore()
+	awaitReply(t, web, nil, http.StatusForbidden, deniedByAuthorizer)
+	m.expectOpenStatus(api, open[3:], http.StatusForbidden, func() { m.extend("api") })
+}
+
+func TestOpenConnectionsOutlastRemovedAuthorizer(t *testing.T) {
+	t.Parallel()
+	m, a := startMesh(t, options{}), startAuthorizer(t, "http", testport.Reserve(t))
+	a.allows.Store(true)
+	m.extend("api", required(extAuthz(a.config(object{"URI": loopback(a.port)}), nil)))
+	api := m.startSidecar(instance{service: "api"})
+	open := connectAll(t, m.native("web", map[string]*proxy{"api": api}), httpRequests(), httpRequests(), httpRequests())
+	m.expectOpenStatus(api, open, http.StatusOK, func() { m.extend("api") })
 }
 
 func TestUnregisteredAuthorizerInTransparentMode(t *testing.T) {
