@@ -39,6 +39,7 @@ type service struct {
 	def       *catalog.ServiceDefinition
 	row       *catalog.Instance
 	checks    map[string]*check
+	serial    uint64        // stays when the service is updated, and never returns after it is deregistered
 	parent    string        // ID of the service that defined this sidecar
 	changed   chan struct{} // closed when the service changes or is deregistered
 	newTags   bool          // the tags of def have yet to reach the catalog, so EnableTagOverride does not apply

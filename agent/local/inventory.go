@@ -109,6 +109,16 @@ func (s *inventory) Registration(id string) (row *catalog.Instance, token string
 	return instanceOf(e.def, s.Node.Node), e.token, e.changed
 }
 
+// Serial returns a number that identifies a service from its registration until its deregistration, or 0 if it is not registered.
+func (s *inventory) Serial(id string) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.table.service(id); e != nil {
+		return e.serial
+	}
+	return 0
+}
+
 // isLocalNode reports whether an AliasNode refers to this agent's node.
 func (s *inventory) isLocalNode(node string) bool {
 	return node == "" || strings.EqualFold(node, s.Node.Node) || node == s.Node.ID

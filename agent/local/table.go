@@ -54,10 +54,11 @@ func (t *table) putService(s *service) {
 	s.checks = map[string]*check{}
 	k := key{serviceKind, s.row.ID}
 	inSync := false
+	s.serial = t.revision + 1
 	if old := t.services[s.row.ID]; old != nil {
 		s.checks, s.lateTags, s.remote = old.checks, old.lateTags, old.remote
 		if !old.deleted {
-			s.builtin, s.withdrawn = old.builtin, old.withdrawn
+			s.builtin, s.withdrawn, s.serial = old.builtin, old.withdrawn, old.serial
 		}
 		inSync = !s.newTags && t.inCatalog(k) && reflect.DeepEqual(old.row, s.row)
 		close(old.changed)

@@ -70,7 +70,7 @@ func (a *testAgent) restart() {
 		},
 	})
 	a.t.Cleanup(proxies.Wait)
-	a.server = NewServer(Config{Proxies: proxies, Log: discard,
+	a.server = NewServer(Config{Proxies: proxies, Log: discard, Serial: func(string) uint64 { return 1 },
 		Resolve: func(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }})
 }
 

@@ -11,11 +11,16 @@ import (
 // presence reports the proxies of this agent that had a configured stream and now have none, and those that are closed.
 // It never learns of a built-in proxy.
 type presence struct {
-	isRegistered func(id string) bool
+	serial func(id string) uint64
 
 	mu       sync.Mutex
-	streams  map[string]int // by service ID; an entry of 0 stays until the proxy is deregistered
+	proxies  map[string]attendance // by service ID; an entry without streams stays until the proxy is deregistered
 	closures map[*configuration][]resources.Closure
+}
+
+type attendance struct {
+	streams int
+	serial  uint64 // of the registration when the last stream ended
 }
 
 // setClosures records the traffic that a connected proxy denies because of its extensions.
@@ -30,13 +35,16 @@ func (p *presence) setClosures(c *configuration, closures []resources.Closure) {
 func (p *presence) add(id string, streams int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.streams[id] += streams; p.streams[id] == 0 {
+	p.proxies[id] = attendance{p.proxies[id].streams + streams, p.serial(id)}
+	if p.proxies[id].streams == 0 {
 		p.removeDeregistered()
 	}
 }
 
 func (p *presence) removeDeregistered() {
-	maps.DeleteFunc(p.streams, func(id string, streams int) bool { return streams == 0 && !p.isRegistered(id) })
+	maps.DeleteFunc(p.proxies, func(id string, a attendance) bool {
+		return a.streams == 0 && (a.serial == 0 || a.serial != p.serial(id))
+	})
 }
 
 func (p *presence) collect(emit telemetry.Emit) {
@@ -52,8 +60,8 @@ func (p *presence) collect(emit telemetry.Emit) {
 	for labels := range closed {
 		emit("xds.server.proxyClosed", 1, labels[:]...)
 	}
-	for id, streams := range p.streams {
-		if streams == 0 {
+	for id, a := range p.proxies {
+		if a.streams == 0 {
 			emit("xds.server.proxyDisconnected", 1, telemetry.Label{Name: "proxy", Value: id})
 		}
 	}

@@ -18,21 +18,25 @@ func expectDisconnected(t *testing.T, p *presence, want ...string) {
 }
 
 func TestProxyIsDisconnectedUntilItReturnsOrIsDeregistered(t *testing.T) {
-	registered := map[string]bool{"envoy": true, "built-in": true}
-	p := &presence{streams: map[string]int{}, isRegistered: func(id string) bool { return registered[id] }}
+	registered := map[string]uint64{"envoy": 1, "built-in": 2}
+	p := &presence{proxies: map[string]attendance{}, serial: func(id string) uint64 { return registered[id] }}
 	p.add("envoy", 1)
 	p.add("envoy", 1) // a hot restart
 	p.add("envoy", -1)
 	p.add("of another node", 1)
 	p.add("of another node", -1)
-	if len(p.streams) != 1 {
-		t.Fatalf("retained %v", p.streams)
+	if len(p.proxies) != 1 {
+		t.Fatalf("retained %v", p.proxies)
 	}
 	expectDisconnected(t, p)
 	p.add("envoy", -1)
 	expectDisconnected(t, p, "envoy")
 	p.add("envoy", 1)
 	expectDisconnected(t, p)
+	p.add("envoy", -1)
+	registered["envoy"] = 3 // deregistered and registered again between two scrapes
+	expectDisconnected(t, p)
+	p.add("envoy", 1)
 	p.add("envoy", -1)
 	delete(registered, "envoy")
 	expectDisconnected(t, p)

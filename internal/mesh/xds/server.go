@@ -41,6 +41,8 @@ func EnvoyVersions() []string { return []string{"1.34.14", "1.33.2", "1.32.5", "
 type Config struct {
 	Proxies *proxystate.Manager
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
+	// Serial identifies a service of this agent from its registration until its deregistration. It is 0 for any other.
+	Serial  func(id string) uint64
 	Log     *slog.Logger
 	Metrics *telemetry.Registry
 }
@@ -62,10 +64,7 @@ func NewServer(c Config) *Server {
 		nacks: c.Metrics.Counter("xds.server.nacks"), failures: c.Metrics.Counter("xds.server.generationErrors")}
 	c.Metrics.GaugeFunc("xds.server.streams", func() float64 { return float64(s.streams.Load()) }, telemetry.Label{Name: "version", Value: "v3"})
 	c.Metrics.GaugeFunc("xds.server.streamsWaiting", func() float64 { return float64(s.waiting.Load()) })
-	s.presence = presence{streams: map[string]int{}, closures: map[*configuration][]resources.Closure{}, isRegistered: func(id string) bool {
-		registration, _ := c.Proxies.Local(id)
-		return registration.Service != nil
-	}}
+	s.presence = presence{serial: c.Serial, proxies: map[string]attendance{}, closures: map[*configuration][]resources.Closure{}}
 	c.Metrics.Collect(s.presence.collect)
 	return s
 }
