@@ -36,7 +36,7 @@ func (a *Agent) registerDataplane(servers ...*grpcserver.Server) {
 	services := dataplane.Services{
 		Discovery: dataplane.GatedDiscovery{Gate: gate, Discovery: discovery},
 
-		Dataplane: dataplane.Bootstrap{Gate: gate, Datacenter: a.Cfg.Node.Datacenter},
+		Dataplane: dataplane.Bootstrap{Gate: gate, Discovery: discovery, Datacenter: a.Cfg.Node.Datacenter},
 		ACL:       dataplane.Logins{Gate: gate, Caller: a.caller},
 
 		DNS: dataplane.DNS{Server: a.dns},

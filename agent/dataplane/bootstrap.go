@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"time"
 
 	"github.com/hashicorp/consul/proto-public/pbdataplane"
 	"google.golang.org/grpc/codes"
@@ -15,12 +16,14 @@ import (
 	"lictor/internal/grpcserver"
 	"lictor/internal/mesh/xds/accesslog"
 	"lictor/internal/rpc"
+	"lictor/internal/state"
 	"lictor/internal/view"
 )
 
 // Bootstrap serves the calls that a pod makes before it starts Envoy.
 type Bootstrap struct {
 	Gate       *Gate
+	Discovery  *Discovery
 	Datacenter string
 }
 
@@ -28,9 +31,11 @@ type Bootstrap struct {
 func (b Bootstrap) GetSupportedDataplaneFeatures(ctx context.Context, _ *pbdataplane.GetSupportedDataplaneFeaturesRequest) (
 	*pbdataplane.GetSupportedDataplaneFeaturesResponse, error) {
 	err := b.Gate.serve(ctx, call{token: grpcserver.Token(ctx)}, func(ctx context.Context, h rpc.Header) error {
-		if _, err := b.Gate.authenticate(ctx); err != nil {
+		az, err := b.Gate.authenticate(ctx)
+		if err != nil {
 			return err
 		}
+		b.Discovery.pods.update(ctx, func(p *pod) { p.client.accessor = az.Accessor() })
 		return b.Gate.countRead(ctx, h)
 	})
 	if err != nil {
@@ -49,11 +54,13 @@ func (b Bootstrap) GetEnvoyBootstrapParams(ctx context.Context, req *pbdataplane
 	id := cmp.Or(req.GetProxyId(), req.GetServiceId())
 	q := catalog.ProxyOnNode{Node: cmp.Or(req.GetNodeId(), req.GetNodeName()), ID: id, MergeCentralConfig: true}
 	c := call{token: grpcserver.Token(ctx), arguments: map[string]string{"node": q.Node, "proxy_id": q.ID}, waitsForLeader: true}
+	ctx, end := b.Discovery.pods.open(ctx, false, func(p *pod) { p.started = time.Now() })
+	defer end()
 	err = b.Gate.serve(ctx, c, func(ctx context.Context, h rpc.Header) error {
 		if q.Node == "" {
 			return status.Error(codes.InvalidArgument, "node_name or node_id is required")
 		}
-		answer, err := view.Read(ctx, b.Gate.Views, catalog.ProxyQuery, &view.Options{Header: h}, q)
+		answer, err := b.readProxy(ctx, h, q)
 		if err != nil {
 			return err
 		}
@@ -70,6 +77,22 @@ func (b Bootstrap) GetEnvoyBootstrapParams(ctx context.Context, req *pbdataplane
 		}
 	})
 	return params, err
+}
+
+// readProxy falls back to this server's state, so that a pod can start on a server that is cut off, and move later. That state does
+// not prove that a proxy or token is missing.
+func (b Bootstrap) readProxy(ctx context.Context, h rpc.Header, q catalog.ProxyOnNode) (view.Answer[*catalog.NodeServiceList], error) {
+	answer, err := view.Read(ctx, b.Gate.Views, catalog.ProxyQuery, &view.Options{Header: h}, q)
+	if status.Code(statusOf(err)) != codes.Unavailable || rpc.CodeOf(err) == rpc.Limited {
+		return answer, err
+	}
+	localCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second) // the pod may just have been sent away
+	defer cancel()
+	stale := &view.Options{Header: h, ReadOptions: state.ReadOptions{Consistency: state.Stale}}
+	if local, err := view.Read(localCtx, b.Gate.Views, catalog.ProxyQuery, stale, q); err == nil && local.Value().Node != nil && !local.Value().Filtered {
+		return local, nil
+	}
+	return answer, cmp.Or(context.Cause(ctx), err)
 }
 
 func (b Bootstrap) paramsOf(node string, proxy *catalog.Instance) (*pbdataplane.GetEnvoyBootstrapParamsResponse, error) {

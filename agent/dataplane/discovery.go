@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/consul/proto-public/pbserverdiscovery"
@@ -15,7 +14,6 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/foundation/telemetry"
-	"lictor/internal/grpcserver"
 )
 
 // recheckInterval is how often the token of a watch is checked without a known change.
@@ -46,62 +44,34 @@ type DiscoveryConfig struct {
 	Metrics *telemetry.Registry
 }
 
-// A Discovery serves WatchServers, and ends it to send pods to another server.
+// A Discovery serves WatchServers, and sends pods to other servers.
 type Discovery struct {
 	DiscoveryConfig
 	dismissals map[string]*telemetry.Counter // by reason
-
-	mu      sync.Mutex // guards watches
-	watches map[*watch]struct{}
+	pods       pods
 }
-
-// A watch is one call of WatchServers.
-type watch struct {
-	client     client
-	connection *grpcserver.Connection
-	end        context.CancelCauseFunc
-}
-
-// A client identifies a pod across its connections.
-type client struct{ host, accessor string }
 
 // NewDiscovery returns a Discovery and registers its metrics. The caller must run Run.
 func NewDiscovery(c DiscoveryConfig) *Discovery {
-	d := &Discovery{DiscoveryConfig: c, watches: map[*watch]struct{}{}, dismissals: map[string]*telemetry.Counter{}}
+	d := &Discovery{DiscoveryConfig: c, dismissals: map[string]*telemetry.Counter{}}
 	for _, reason := range []string{outdated, leaving, unbalanced} {
 		d.dismissals[reason] = c.Metrics.Counter("dataplane.sent_away", telemetry.Label{Name: "reason", Value: reason})
 	}
-	c.Metrics.GaugeFunc("dataplane.watches", func() float64 { return float64(len(d.all())) })
+	c.Metrics.GaugeFunc("dataplane.watches", func() float64 { return float64(len(d.pods.where((*pod).isWatching))) })
 	return d
-}
-
-func (d *Discovery) all() (watches []*watch) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for w := range d.watches {
-		watches = append(watches, w)
-	}
-	return watches
 }
 
 // WatchServers sends the whole list at each change, until the token is deleted or the client is sent away.
 func (d *Discovery) WatchServers(req *pbserverdiscovery.WatchServersRequest, stream pbserverdiscovery.ServerDiscoveryService_WatchServersServer) error {
-	ctx, end := context.WithCancelCause(stream.Context())
-	defer end(nil)
-	az, err := d.authenticate(ctx)
+	az, err := d.authenticate(stream.Context())
 	if err != nil {
 		return err
 	}
-	w := &watch{client: client{hostOf(ctx), az.Accessor()}, connection: grpcserver.ConnectionOf(ctx), end: end}
-	w.connection.SetDismissed(false)
-	d.mu.Lock()
-	d.watches[w] = struct{}{}
-	d.mu.Unlock()
-	defer func() {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		delete(d.watches, w)
-	}()
+	ctx, end := d.pods.open(stream.Context(), true, func(p *pod) {
+		p.client.accessor, p.client.watches = az.Accessor(), true
+		p.connection.Readmit()
+	})
+	defer end()
 	recheck := time.NewTicker(recheckInterval)
 	defer recheck.Stop()
 	for sent := []Server(nil); err == nil; {

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"lictor/internal/acl"
-	"lictor/internal/foundation/retry"
 	"lictor/internal/grpcserver"
 )
 
@@ -102,9 +101,20 @@ func (w *watcher) Send(r *pbserverdiscovery.WatchServersResponse) error {
 	return nil
 }
 
-func (c *fakeCluster) watch(token string, proxies int32, wan bool) *watcher {
-	ctx := metadata.NewIncomingContext(grpcserver.WithConnection(c.t.Context()), metadata.Pairs("x-consul-token", token))
+func (c *fakeCluster) watch(token string, proxies int, wan bool) *watcher {
+	return c.watchOn(c.connect(token, proxies), wan)
+}
+
+// connect returns the context of a connection that has made the features call. It ends when the connection is closed.
+func (c *fakeCluster) connect(token string, proxies int) context.Context {
+	ctx, closeConn := context.WithCancel(c.t.Context())
+	ctx = metadata.NewIncomingContext(grpcserver.WithConnection(ctx, closeConn), metadata.Pairs("x-consul-token", token))
+	c.discovery.pods.update(ctx, func(p *pod) { p.client.accessor = token })
 	grpcserver.ConnectionOf(ctx).AddProxies(proxies)
+	return ctx
+}
+
+func (c *fakeCluster) watchOn(ctx context.Context, wan bool) *watcher {
 	w := &watcher{ctx: ctx, lists: make(chan string, 10), ended: make(chan error, 1)}
 	go func() { w.ended <- c.discovery.WatchServers(&pbserverdiscovery.WatchServersRequest{Wan: wan}, w) }()
 	return w
@@ -160,7 +170,7 @@ func TestServerWithoutLeaderSendsPodsAwayAtDoublingIntervals(t *testing.T) {
 		late := c.returning("late")
 		time.Sleep(20 * time.Minute)
 		for _, pod := range pods {
-			if got := pod(); !slices.Equal(got, []int{15, 45, 105, 225, 465, 945, 1545, 2145}) {
+			if got := pod(); !slices.Equal(got, []int{15, 315, 915, 1515, 2115}) {
 				t.Errorf("sent away after %v s", got)
 			}
 		}
@@ -174,6 +184,47 @@ func TestServerWithoutLeaderSendsPodsAwayAtDoublingIntervals(t *testing.T) {
 		time.Sleep(leaderTimeout + checkInterval)
 		if got := late(); len(got) != before+1 {
 			t.Errorf("after a recovery and another outage: %v", got)
+		}
+	})
+}
+
+func TestPodWithoutWatchIsSentAwayIfItHasAProxy(t *testing.T) {
+	withCluster(t, true, func(c *fakeCluster) {
+		start, dnsProxy := time.Now(), c.connect("dns", 0)
+		c.set(func() { c.leaderLost = start })
+		for _, want := range []int{15, 45, 105, 225, 465, 945, 1545} {
+			ctx := c.connect("pod", 1)
+			connection := grpcserver.ConnectionOf(ctx)
+			<-connection.Dismissed().Done()
+			if err, got := context.Cause(connection.Dismissed()), int(time.Since(start).Seconds()); status.Code(err) != codes.ResourceExhausted || got != want {
+				t.Fatalf("got %v after %d s, want %d s", err, got, want)
+			}
+			connection.AddProxies(-1)
+			<-ctx.Done()
+		}
+		if synctest.Wait(); dnsProxy.Err() != nil || grpcserver.ConnectionOf(dnsProxy).Dismissed().Err() != nil || len(c.discovery.pods.all) != 1 {
+			t.Errorf("the client without xDS was sent away, or closed connections remain among %d", len(c.discovery.pods.all))
+		}
+	})
+}
+
+func TestPauseDoesNotDelayARestartedPod(t *testing.T) {
+	withCluster(t, false, func(c *fakeCluster) {
+		returning := c.returning("pod")
+		c.set(func() { c.leaderLost = time.Now() })
+		time.Sleep(time.Minute)
+		bootstrap := func(ctx context.Context) context.Context {
+			call, _ := c.discovery.pods.open(ctx, false, func(p *pod) { p.started = time.Now() })
+			return call
+		}
+		watching, polling := bootstrap(c.watch("pod", 0, false).ctx), bootstrap(c.connect("pod", 0))
+		if time.Sleep(leaderTimeout + 2*checkInterval); status.Code(context.Cause(watching)) != codes.Unavailable || polling.Err() == nil {
+			t.Errorf("the bootstrap calls got %v and %v", context.Cause(watching), context.Cause(polling))
+		}
+		c.set(func() { c.servers = c.servers[:1] })
+		alone := bootstrap(c.watch("pod", 0, false).ctx)
+		if time.Sleep(watcherPause); alone.Err() != nil || !slices.Equal(returning(), []int{15, 315}) {
+			t.Errorf("the only server ended a call with %v, or the other pod was sent away after %v s", context.Cause(alone), returning())
 		}
 	})
 }
@@ -197,12 +248,12 @@ func TestStalledOrLeavingServerEndsWatchAndProxyStream(t *testing.T) {
 			w := c.watch("pod", 1, false)
 			c.set(func() { c.leaving, c.stalled = leaves, !leaves })
 			connection := grpcserver.ConnectionOf(w.ctx)
-			if err := <-w.ended; status.Code(err) != codes.Unavailable || !retry.Closed(connection.Dismissed()) {
+			if err := <-w.ended; status.Code(err) != codes.Unavailable || connection.Dismissed().Err() == nil {
 				t.Errorf("leaving %t: got %v", leaves, err)
 			}
 			c.set(func() { c.leaving, c.stalled = false, false })
 			go c.discovery.WatchServers(nil, w)
-			if synctest.Wait(); retry.Closed(connection.Dismissed()) {
+			if synctest.Wait(); connection.Dismissed().Err() != nil {
 				t.Error("a pod that has returned is still dismissed")
 			}
 		})

@@ -23,6 +23,8 @@ const (
 	checkInterval = time.Second
 	// leaderTimeout is how long a server may lack a leader before its pods could miss a deny for too long.
 	leaderTimeout = 15 * time.Second
+	// watcherPause lets a pod that has returned reset its backoff, during which it has no DNS. That takes three minutes on one server.
+	watcherPause = 5 * time.Minute
 	// maxPause limits the doubling pauses after pods have returned.
 	maxPause = 10 * time.Minute
 	// maxOutageClients limits the clients whose pauses are remembered during an outage. Further ones share a pause.
@@ -41,7 +43,7 @@ func (d *Discovery) Run(ctx context.Context) {
 	for retry.Sleep(ctx, checkInterval) == nil {
 		switch withoutLeader, stalled, isLeaving := d.Cluster.Status(); {
 		case isLeaving:
-			d.dismiss(d.all(), leaving)
+			d.dismiss(d.pods.where((*pod).canMove), leaving)
 		case stalled || withoutLeader >= leaderTimeout:
 			outage, b = d.dismissOutdated(outage), balancer{}
 		case d.Balance:
@@ -53,15 +55,35 @@ func (d *Discovery) Run(ctx context.Context) {
 	}
 }
 
-// dismiss also ends the xDS streams of the watches' connections, which would otherwise stay on this server.
-func (d *Discovery) dismiss(watches []*watch, reason string) {
-	for _, w := range watches {
-		w.connection.SetDismissed(true)
-		w.end(status.Error(codes.Unavailable, "this server is "+reason+": use another one"))
+// dismiss also ends the pods' xDS streams, which would otherwise stay on this server.
+func (d *Discovery) dismiss(pods []*pod, reason string) {
+	if len(pods) == 0 {
+		return
 	}
-	if len(watches) > 0 {
-		d.dismissals[reason].Add(float64(len(watches)))
-		d.Log.Info("sent consul-dataplane clients to other servers", "count", len(watches), "reason", reason)
+	servers, _ := d.Cluster.Servers()
+	message := "this server is " + reason + ": use another one"
+	d.pods.mu.Lock()
+	for _, p := range pods {
+		p.sendAway(message, reason == outdated && len(servers) > 1)
+	}
+	d.pods.mu.Unlock()
+	d.dismissals[reason].Add(float64(len(pods)))
+	d.Log.Info("sent consul-dataplane clients to other servers", "count", len(pods), "reason", reason)
+}
+
+// sendAway can also end a bootstrap call. The program then exits, and may reach another server after its restart.
+func (p *pod) sendAway(message string, endBootstrap bool) {
+	p.started = time.Time{}
+	if p.client.watches {
+		p.connection.Dismiss(status.Error(codes.Unavailable, message))
+	} else if p.connection.HasProxy() {
+		p.connection.Dismiss(status.Error(codes.ResourceExhausted, message)) // no other status moves it
+		p.connection.CloseWithoutProxies()                                   // behind a load balancer, it would reuse the connection
+	}
+	for call := range p.calls {
+		if call.isWatch || endBootstrap {
+			call.end(status.Error(codes.Unavailable, message))
+		}
 	}
 }
 
@@ -77,34 +99,45 @@ func (p *pause) extend(first time.Duration) {
 }
 
 // dismissOutdated sends each client away at once, and again at doubling intervals if it returns, as it does when the quorum is lost.
-// One that arrives later starts with the shortest interval. pauses is nil at the start of an outage.
+// One that arrives or starts later stays for leaderTimeout. pauses is nil at the start of an outage.
 func (d *Discovery) dismissOutdated(pauses map[client]*pause) map[client]*pause {
-	begins := pauses == nil
-	if begins {
-		pauses = map[client]*pause{}
+	firstPause := leaderTimeout
+	if pauses == nil {
+		pauses, firstPause = map[client]*pause{}, 0
 	}
-	var due []*watch
-	ended := map[*pause]bool{}
-	for _, w := range d.all() {
-		key := w.client
+	ended := map[*pause]time.Duration{} // with the shortest next pause
+	due := d.pods.where(func(p *pod) bool {
+		if !p.canMove() && (p.started.IsZero() || len(p.calls) == 0) {
+			return false
+		}
+		key := p.client
 		if pauses[key] == nil && len(pauses) >= maxOutageClients {
-			key = client{}
+			key = client{watches: key.watches}
 		}
 		if pauses[key] == nil {
-			pauses[key] = &pause{length: leaderTimeout}
-			if !begins {
-				pauses[key].until = time.Now().Add(leaderTimeout)
-			}
+			pauses[key] = &pause{length: leaderTimeout, until: time.Now().Add(firstPause)}
 		}
-		if p := pauses[key]; !time.Now().Before(p.until) {
-			due, ended[p] = append(due, w), true
+		remaining := time.Until(pauses[key].until)
+		if remaining > 0 && (p.started.IsZero() || time.Since(p.started) < leaderTimeout) {
+			return false
 		}
-	}
-	for p := range ended {
-		p.extend(leaderTimeout)
+		if remaining <= leaderTimeout { // a pod that keeps restarting must not postpone the others of its pause
+			ended[pauses[key]] = key.shortestPause()
+		}
+		return true
+	})
+	for p, shortest := range ended {
+		p.extend(shortest)
 	}
 	d.dismiss(due, outdated)
 	return pauses
+}
+
+func (c client) shortestPause() time.Duration {
+	if c.watches {
+		return watcherPause
+	}
+	return leaderTimeout
 }
 
 // A balancer moves the pods that exceed this server's share of the registered ones. Each server decides alone.
@@ -115,7 +148,7 @@ type balancer struct {
 }
 
 // excess returns the pods to move now. Other clients, such as Kubernetes controllers, have no xDS stream and stay.
-func (b *balancer) excess(d *Discovery) []*watch {
+func (b *balancer) excess(d *Discovery) []*pod {
 	servers, _ := d.Cluster.Servers()
 	if !slices.Equal(servers, b.servers) {
 		*b = balancer{servers: servers, pause: pause{until: time.Now().Add(settleTime)}}
@@ -123,7 +156,7 @@ func (b *balancer) excess(d *Discovery) []*watch {
 	if time.Now().Before(b.pause.until) {
 		return nil
 	}
-	pods := slices.DeleteFunc(d.all(), func(w *watch) bool { return !w.connection.HasProxy() })
+	pods := d.pods.where(func(p *pod) bool { return p.isWatching() && p.connection.HasProxy() })
 	returned := b.lastPods > 0 && len(pods) >= b.lastPods // the other servers may not serve consul-dataplane
 	b.lastPods, b.pause.until = 0, time.Now().Add(max(balanceInterval, b.pause.length))
 	if returned {

@@ -125,6 +125,9 @@ func (g *Gate) retry(ctx context.Context, c call, attempt func() error) error {
 	for available := time.Now(); c.waitsFor(err, time.Since(available)); err = attempt() {
 		wait := min(rpc.RetryAfter(err), 3*time.Second) // an operator may lift the limit
 		if retry.Sleep(ctx, wait/2+rand.N(wait)) != nil {
+			if cause, ok := status.FromError(context.Cause(ctx)); ok { // the pod was sent away
+				return cause.Err()
+			}
 			break
 		}
 		if rpc.CodeOf(err) == rpc.Limited {

@@ -60,7 +60,7 @@ func TestOpenStreamIsNoWaitingCall(t *testing.T) {
 			Audit: func(context.Context, string, audit.Request) func(audit.Response) { return func(audit.Response) {} },
 			Views: &view.Views{Config: view.Config{Admit: func(context.Context, view.Admission) (*quota.Permit, error) { return nil, nil }}},
 		})
-		ctx := metadata.NewIncomingContext(grpcserver.WithConnection(c.t.Context()), metadata.Pairs("x-consul-token", "pod"))
+		ctx := metadata.NewIncomingContext(grpcserver.WithConnection(c.t.Context(), nil), metadata.Pairs("x-consul-token", "pod"))
 		w := &watcher{ctx: ctx, lists: make(chan string, 10)}
 		go GatedDiscovery{g, c.discovery}.WatchServers(new(pbserverdiscovery.WatchServersRequest), w)
 		synctest.Wait()

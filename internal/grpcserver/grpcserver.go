@@ -78,7 +78,7 @@ func New(c Config) *Server {
 
 // Serve accepts connections until Stop, and then returns nil.
 func (s *Server) Serve(l net.Listener) error {
-	if err := s.Server.Serve(userTimeoutListener{l, s.config.KeepaliveTimeout}); !errors.Is(err, grpc.ErrServerStopped) {
+	if err := s.Server.Serve(userTimeoutListener{l, s.config.KeepaliveTimeout, s.config.TrackConnections}); !errors.Is(err, grpc.ErrServerStopped) {
 		return err
 	}
 	return nil
@@ -89,15 +89,20 @@ func (s *Server) Serve(l net.Listener) error {
 type userTimeoutListener struct {
 	net.Listener
 	timeout time.Duration
+	track   bool
 }
 
 // Accept implements net.Listener.
 func (l userTimeoutListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	if err == nil {
-		socket.SetUserTimeout(conn, l.timeout)
+	if err != nil {
+		return nil, err
 	}
-	return conn, err
+	socket.SetUserTimeout(conn, l.timeout)
+	if l.track {
+		conn = trackedConn{conn}
+	}
+	return conn, nil
 }
 
 func (s *Server) tlsConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {

@@ -42,6 +42,9 @@ func (c serverCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 		return nil, nil, err
 	}
 	if handOff {
+		if tracked, ok := raw.(trackedConn); ok {
+			raw = tracked.Conn
+		}
 		socket.SetUserTimeout(raw, 0) // gRPC's keepalive timeout is not for this protocol
 		c.handoff.Accept(conn)
 		return nil, nil, credentials.ErrConnDispatched

@@ -83,6 +83,9 @@ type (
 // DeltaAggregatedResources serves one proxy until it disconnects or loses its authorization.
 func (s *Server) DeltaAggregatedResources(t transport) error {
 	err := s.serve(t)
+	if d, ok := errors.AsType[dismissal](err); ok {
+		return d.error
+	}
 	if st := status.Convert(err); st.Code() == codes.ResourceExhausted && grpcserver.ConnectionOf(t.Context()) != nil {
 		return status.Error(codes.Unavailable, st.Message()) // consul-dataplane would change its server
 	}
@@ -108,7 +111,10 @@ func (s *Server) serve(t transport) error {
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
-	if t.Context().Err() == nil && !errors.Is(err, errDismissed) {
+	if _, dismissed := errors.AsType[dismissal](err); dismissed {
+		return err
+	}
+	if t.Context().Err() == nil {
 		st.log.Warn("closing xDS stream", "error", err)
 	}
 	return statusOf(err)

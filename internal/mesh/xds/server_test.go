@@ -60,7 +60,7 @@ func TestAnonymousStreamsDoNotBlockValidTokens(t *testing.T) {
 			t.Errorf("%+v: got %v, with %d streams waiting afterwards", c, err, s.waiting.Load())
 		}
 	}
-	if err := s.DeltaAggregatedResources(emptyTransport{ctx: grpcserver.WithConnection(t.Context())}); status.Code(err) != codes.Unavailable {
+	if err := s.DeltaAggregatedResources(emptyTransport{ctx: grpcserver.WithConnection(t.Context(), nil)}); status.Code(err) != codes.Unavailable {
 		t.Errorf("on a server for consul-dataplane: %v", err)
 	}
 }

@@ -42,7 +42,7 @@ func (c *podCluster) leave(server *proccluster.Agent) {
 	must(c.t, err)
 }
 
-// The last server sends the pods away, and they return because no other server answers.
+// The last server sends the pods away, and they return because no other server answers. Then they keep their DNS.
 func TestDataplaneQuorumIsLost(t *testing.T) {
 	t.Parallel()
 	c := startPodCluster(t, nil)
@@ -59,7 +59,9 @@ func TestDataplaneQuorumIsLost(t *testing.T) {
 		}))
 		must(t, c.resolvesAPI(p))
 	}
-	requests.runFor(10 * pause)
+	for end := time.Now().Add(35 * time.Second); time.Now().Before(end); time.Sleep(10 * pause) { // a pod without a watch would leave again
+		must(t, c.resolvesAPI(web))
+	}
 	requests.stop()
 	must(t, httpRequests().once(web.dial))
 

@@ -1,5 +1,6 @@
 // Package dataplaneclient stands in for consul-dataplane in tests. It sends every call over one connection, logs in at most once, and
-// changes its server only when WatchServers ends, connecting fails or a call returns ResourceExhausted.
+// changes its server only when WatchServers ends, connecting or polling fails, or a call returns ResourceExhausted. Calls fail during
+// the backoff that follows.
 //
 // Its choice of the next server is its own: the one that it has not tried for the longest time.
 package dataplaneclient
@@ -21,13 +22,19 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-const minBackoff, maxBackoff = 500 * time.Millisecond, time.Minute
+const (
+	minBackoff, maxBackoff = 500 * time.Millisecond, time.Minute
+	backoffReset           = 3 * time.Minute // on one server
+	pollInterval           = time.Minute
+)
 
 // Options correspond to the flags of consul-dataplane.
 type Options struct {
 	Address string // the IP address of the first server
 	Port    int    // of every server
 	TLS     *tls.Config
+
+	NoWatch bool // -server-watch-disabled: it knows only Address
 
 	NodeName, NodeID string // one of them
 	ProxyID          string
@@ -38,7 +45,7 @@ type Options struct {
 
 // Status is what a Client has seen so far.
 type Status struct {
-	Server   string   // the address of the server that it watches, or ""
+	Server   string   // the address of the server that it uses, or ""
 	Known    []string // the last list of servers, sorted
 	Failures []error  // why it gave up each earlier server
 }
@@ -51,10 +58,11 @@ type Client struct {
 	tasks   sync.WaitGroup // Close waits for them
 	started chan struct{}  // closed when a server has first been accepted
 
-	mu     sync.Mutex // guards the fields below
-	link   *link
-	token  string
-	status Status
+	mu         sync.Mutex // guards the fields below
+	link       *link
+	backingOff bool
+	token      string
+	status     Status
 }
 
 // Start connects in the background, until Close or the end of the test. The end of the test does not log out.
@@ -119,9 +127,10 @@ func (c *Client) run() {
 			return
 		}
 		c.update(func() {
+			c.backingOff = true
 			c.status.Server, c.status.Failures = "", append(c.status.Failures, fmt.Errorf("%s: %w", address, err))
 		})
-		if time.Since(tried[address]) > maxBackoff {
+		if time.Since(tried[address]) > backoffReset {
 			backoff = minBackoff
 		}
 		select {
@@ -152,7 +161,23 @@ func (c *Client) use(address string) error {
 	default:
 		close(c.started)
 	}
+	if c.options.NoWatch {
+		return c.poll(ctx, address)
+	}
 	return c.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) error { return c.watch(ctx, conn, address) })
+}
+
+func (c *Client) poll(ctx context.Context, address string) (err error) {
+	c.update(func() { c.status.Server = address })
+	for err == nil {
+		select {
+		case <-time.After(pollInterval):
+			err = c.call(ctx, checkFeatures)
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
+	}
+	return err
 }
 
 func (c *Client) login(ctx context.Context, conn *grpc.ClientConn) error {

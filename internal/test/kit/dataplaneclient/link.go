@@ -27,6 +27,7 @@ type link struct {
 // connect directs new calls to a server. Like gRPC, it keeps a working connection to the same address.
 func (c *Client) connect(address string, giveUp func(error)) error {
 	reused := false
+	defer c.update(func() { c.backingOff = false })
 	c.update(func() {
 		if reused = c.link != nil && c.link.address == address && c.link.conn.GetState() == connectivity.Ready; reused {
 			c.link.giveUp = giveUp
@@ -59,12 +60,13 @@ func (c *Client) replaceLink(next *link) {
 func (c *Client) call(ctx context.Context, f func(context.Context, *grpc.ClientConn) error) error {
 	var l *link
 	c.update(func() {
-		if l = c.link; l != nil {
+		if c.link != nil && !c.backingOff {
+			l = c.link
 			l.calls.Add(1)
 		}
 	})
 	if l == nil {
-		return status.Error(codes.Unavailable, "the client has stopped")
+		return status.Error(codes.Unavailable, "the client has no server")
 	}
 	defer l.calls.Done()
 	ctx, cancel := context.WithCancel(ctx)
