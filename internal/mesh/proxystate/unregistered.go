@@ -14,7 +14,7 @@ import (
 func (b *builder) unregisteredAuthorizers(allowed []string) (names []string) {
 	for _, x := range b.Service.Proxy.EnvoyExtensions {
 		name := extension.OptionalAuthorizer(x)
-		if name == "" || name == "*" {
+		if name == "" || name == "*" || b.listsUpstream(name) {
 			continue
 		}
 		known := slices.Concat(allowed, b.allowedUpstreams(true), names, []string{b.Service.Proxy.DestinationServiceName})
@@ -24,6 +24,12 @@ func (b *builder) unregisteredAuthorizers(allowed []string) (names []string) {
 		}
 	}
 	return names
+}
+
+// listsUpstream reports whether the registration has an upstream with a name. That may be in a peer or another datacenter, so the lack of
+// local instances says nothing about it.
+func (b *builder) listsUpstream(name string) bool {
+	return slices.ContainsFunc(b.Service.Proxy.Upstreams, func(u catalog.Upstream) bool { return u.DestinationName == name && !u.CentrallyConfigured })
 }
 
 // allowedByName reports whether the intention that decides calls to a destination names it, and allows at least some requests.

@@ -15,6 +15,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/proxystate"
+	"lictor/internal/mesh/topology"
 	"lictor/internal/state"
 	"lictor/internal/test/kit/testca"
 	"lictor/internal/view"
@@ -45,6 +46,7 @@ func newTestAgent(t *testing.T) *testAgent {
 	view.Handle(a.views, configentry.MatchQuery, a.entries.Match)
 	view.Handle(a.views, discoverychain.Query, discoverychain.Service{Datacenter: "dc1"}.Get)
 	view.HandleList(a.views, catalog.ServiceHealthQuery, a.catalog.ServiceHealth())
+	view.Handle(a.views, topology.UpstreamsQuery, topology.Service{Datacenter: "dc1"}.Upstreams)
 	t.Cleanup(a.views.Stop)
 	a.restart()
 	return a
@@ -113,4 +115,18 @@ func (a *testAgent) setInstance(service, version string, port int) {
 		Proxy: catalog.Proxy{DestinationServiceName: service}}})
 	a.check(err)
 	synctest.Wait()
+}
+
+// snapshot waits for the sidecar's first snapshot.
+func (a *testAgent) snapshot() *proxystate.Snapshot {
+	a.t.Helper()
+	w := a.server.Proxies.Watch(proxystate.Identity{ID: "web-proxy"})
+	defer w.Close()
+	for {
+		<-w.Changed()
+		snap, err := w.Snapshot(acl.AllowAll())
+		if a.check(err); snap != nil {
+			return snap
+		}
+	}
 }

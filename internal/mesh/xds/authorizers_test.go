@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/proxystate"
 )
 
 func (a *testAgent) authorizeWith(service string) {
@@ -40,6 +41,30 @@ func TestOpenConnectionsFollowTheAuthorizersSubset(t *testing.T) {
 		a.authorizeWith("policy") // another identity
 		expectAfter("v2", 1)
 	})
+}
+
+func TestListedAuthorizerDoesNotCountAsUnregistered(t *testing.T) {
+	for name, c := range map[string]struct {
+		upstream catalog.Upstream
+		isDown   bool
+	}{
+		"not listed": {catalog.Upstream{DestinationName: "db"}, true},
+		"peer":       {catalog.Upstream{DestinationName: "authz", DestinationPeer: "other"}, false},
+		"datacenter": {catalog.Upstream{DestinationName: "authz", Datacenter: "dc1"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := newTestAgent(t)
+				a.put(`{"Kind": "service-intentions", "Name": "authz", "Sources": [{"Name": "web", "Action": "allow"}]}`)
+				a.setSidecar(webSidecar(catalog.Proxy{Mode: "transparent", Upstreams: []catalog.Upstream{c.upstream},
+					EnvoyExtensions: []catalog.EnvoyExtension{grpcAuthorizer(map[string]any{"Service": map[string]any{"Name": "authz"}})}}))
+				upstreams := a.snapshot().Upstreams
+				if got := slices.ContainsFunc(upstreams, func(u *proxystate.Upstream) bool { return u.UnregisteredAuthorizer }); got != c.isDown {
+					t.Errorf("the authorizer counts as down: %t, want %t", got, c.isDown)
+				}
+			})
+		})
+	}
 }
 
 func TestKeptAuthorizersAreBounded(t *testing.T) {
