@@ -30,7 +30,8 @@ func (a *Agent) newXDS() *xds.Server {
 		InlineIntentions: a.Cfg.Mesh.Connect.InlineIntentions,
 	})
 	a.onStop(func() error { proxies.Wait(); return nil })
-	return xds.NewServer(xds.Config{Proxies: proxies, Serial: a.local.Serial, Resolve: a.acls.resolveLocal, Log: log, Metrics: a.Metrics})
+	return xds.NewServer(xds.Config{Proxies: proxies, Serial: a.local.Serial, Resolve: a.acls.resolveLocal, Log: log, Metrics: a.Metrics,
+		KnowsLeader: func() bool { return a.server.Raft.Status().KnownLeader }})
 }
 
 // describe adds the ports that are really open to /v1/agent/self. Nomad schedules mesh jobs on any node that reports one.

@@ -24,7 +24,7 @@ func (b *builder) common(reg Registration) bool {
 	}).required()
 	b.Mesh = cmp.Or(entry[configentry.MeshSettings](b, configentry.Mesh, "mesh").required(), &configentry.MeshSettings{})
 	b.Central = &serviceconfig.Resolved{}
-	if b.watch.manager.CentralConfig || b.watch.inCatalog() {
+	if b.watch.manager.CentralConfig || b.watch.InCatalog() {
 		req, _ := serviceconfig.RequestFor(reg.Service)
 		if b.Central = query(b, serviceconfig.Query, req, fromJSON[*serviceconfig.Resolved]).required(); b.Central == nil {
 			return false
@@ -58,9 +58,11 @@ func entriesByName[T any](l configentry.Listing) (all map[string]*T, err error) 
 	return all, nil
 }
 
+const leafSource = "leaf certificate"
+
 // leaf reads the certificate of a service, and renews it when it is due.
 func (b *builder) leaf(service string) result[*ca.Leaf] {
-	return readWithToken[*ca.Leaf](b, sourceKey{name: "leaf certificate", datacenter: b.Datacenter, args: service}, func(header rpc.Header) feed {
+	return readWithToken[*ca.Leaf](b, sourceKey{name: leafSource, datacenter: b.Datacenter, args: service}, func(header rpc.Header) feed {
 		return b.watch.manager.leafFeed(header, service)
 	})
 }

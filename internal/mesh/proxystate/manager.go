@@ -131,7 +131,7 @@ var ErrRegistrationToken = errors.New("the token of the proxy's registration can
 // missing. It fails if az may not act as the proxy, if the service is not a proxy, or with ErrRegistrationToken. On a stalled server it
 // fails for a proxy from the catalog, which another server can serve.
 func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
-	if w.inCatalog() && w.manager.Views.Stalled() {
+	if w.InCatalog() && w.manager.Views.Stalled() {
 		return nil, state.ErrStalled
 	}
 	w.build++
@@ -151,7 +151,7 @@ func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 		return nil, rpc.Errorf(rpc.Invalid, "service %q is not a sidecar proxy or a gateway", w.id.ID)
 	}
 	b.InlineIntentions = w.manager.InlineIntentions
-	b.token, b.NoIPv6 = reg.Token, w.manager.NoIPv6 && !w.inCatalog()
+	b.token, b.NoIPv6 = reg.Token, w.manager.NoIPv6 && !w.InCatalog()
 	if b.common(reg) {
 		build(b)
 	}
@@ -168,6 +168,17 @@ func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 		w.instances += len(entries)
 	}
 	return b.Snapshot, nil
+}
+
+// IsEvaluating reports whether a local query of the last Snapshot has no outcome yet, or whether Snapshot should be called again.
+// Certificates, other datacenters and the retries after an error, such as a quota's, do not count.
+func (w *Watch) IsEvaluating() bool {
+	for key, in := range w.inputs {
+		if _, err := in.get(); errors.Is(err, errLoading) && key.datacenter == w.manager.Datacenter && key.name != leafSource {
+			return true
+		}
+	}
+	return len(w.changed) > 0
 }
 
 // Authorize requires service:write on the service behind a sidecar, or on a gateway itself.
@@ -197,14 +208,14 @@ func (w *Watch) releaseUnused() {
 	}
 }
 
-// inCatalog reports whether the registration comes from the catalog instead of this agent.
-func (w *Watch) inCatalog() bool {
+// InCatalog reports whether the registration comes from the catalog instead of this agent.
+func (w *Watch) InCatalog() bool {
 	return w.manager.Server && w.id.Node != "" && !strings.EqualFold(w.id.Node, w.manager.Node)
 }
 
 func (b *builder) registration() Registration {
 	m, id := b.watch.manager, b.watch.id
-	if b.watch.inCatalog() {
+	if b.watch.InCatalog() {
 		found := query(b, catalog.ProxyQuery, catalog.ProxyOnNode{Node: id.Node, ID: id.ID, RequireNodeRead: !m.Dataplane}, unchanged).value
 		if found == nil || found.Node == nil {
 			return Registration{}

@@ -26,7 +26,7 @@ type retention struct {
 
 // retain takes over a closed watch in place of the proxy's previous one, and reports whether it did.
 func (m *Manager) retain(w *Watch) bool {
-	if w.served == nil || w.inCatalog() { // a proxy from the catalog may never return, or return to another server
+	if w.served == nil || w.InCatalog() { // a proxy from the catalog may never return, or return to another server
 		return false
 	}
 	m.mu.Lock()

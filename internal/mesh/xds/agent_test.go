@@ -15,6 +15,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/proxystate"
+	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/mesh/topology"
 	"lictor/internal/state"
 	"lictor/internal/test/kit/testca"
@@ -47,6 +48,8 @@ func newTestAgent(t *testing.T) *testAgent {
 	view.Handle(a.views, discoverychain.Query, discoverychain.Service{Datacenter: "dc1"}.Get)
 	view.HandleList(a.views, catalog.ServiceHealthQuery, a.catalog.ServiceHealth())
 	view.Handle(a.views, topology.UpstreamsQuery, topology.Service{Datacenter: "dc1"}.Upstreams)
+	view.Handle(a.views, catalog.ProxyQuery, a.catalog.Proxy)
+	view.Handle(a.views, serviceconfig.Query, serviceconfig.Get)
 	t.Cleanup(a.views.Stop)
 	a.restart()
 	return a
@@ -63,16 +66,17 @@ func (a *testAgent) check(err error) {
 func (a *testAgent) restart() {
 	discard := slog.New(slog.DiscardHandler)
 	proxies := proxystate.NewManager(proxystate.Options{
-		Views: a.views, Log: discard, Datacenter: "dc1", DefaultToken: func() string { return "" }, Local: a.local,
-		Leaf: func(ctx context.Context, opts *view.Options, _ string) (*ca.Leaf, error) {
-			if opts.MinIndex > 0 {
+		Server: true, Dataplane: true, Views: a.views, Log: discard, Datacenter: "dc1", DefaultToken: func() string { return "" }, Local: a.local,
+		Leaf: func(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error) {
+			if opts.MinIndex > 0 || service == "unsigned" {
 				<-ctx.Done()
 			}
 			return &ca.Leaf{CertPEM: "leaf", ModifyIndex: 1}, ctx.Err()
 		},
 	})
 	a.t.Cleanup(proxies.Wait)
-	a.server = NewServer(Config{Proxies: proxies, Log: discard, Serial: func(string) uint64 { return 1 },
+	a.server = NewServer(Config{Proxies: proxies, Log: discard, KnowsLeader: func() bool { return true },
+		Serial:  func(string) uint64 { return 1 },
 		Resolve: func(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }})
 }
 

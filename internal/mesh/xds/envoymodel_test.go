@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/structpb"
 )
 
 const envoyDrainTime = 600 * time.Second
@@ -31,6 +32,7 @@ var modelCallers = []string{"billing", "db", "ui"}
 type modelEnvoy struct {
 	t                *testing.T
 	series           uint32
+	id, node         string
 	refusesListeners bool   // as for a mistake in the access log's format
 	afterUpdate      func() // checks what must hold at all times
 
@@ -74,21 +76,22 @@ func (s *modelStream) Recv() (*request, error) {
 }
 
 func newModelEnvoy(t *testing.T, series uint32) *modelEnvoy {
-	return &modelEnvoy{t: t, series: series, afterUpdate: func() {}, subscribed: map[string][]string{},
+	return &modelEnvoy{t: t, series: series, id: "web-proxy", afterUpdate: func() {}, subscribed: map[string][]string{},
 		versions: map[string]map[string]string{clusterType: {}, endpointType: {}, listenerType: {}, filterType: {}},
 		clusters: map[string]*clusterv3.Cluster{}, ports: map[string][]uint32{}, filters: map[string]string{}, lastFilter: map[string]string{}}
 }
 
 // connect opens a stream. It leaves the last one open, as after a network failure that only Envoy has noticed.
 func (e *modelEnvoy) connect(server *Server) {
-	s := &modelStream{requests: make(chan *request), responses: make(chan *response, 100)}
+	s := &modelStream{requests: make(chan *request, 10), responses: make(chan *response, 100)}
 	ctx, cancel := context.WithCancel(e.t.Context())
 	ended := make(chan struct{})
 	s.ctx, s.cancel = ctx, func() { cancel(); <-ended }
 	e.t.Cleanup(s.cancel)
 	go func() { server.DeltaAggregatedResources(s); close(ended) }()
 	e.stream = s
-	node := &corev3.Node{Id: "web-proxy", UserAgentName: "envoy", UserAgentVersionType: &corev3.Node_UserAgentBuildVersion{
+	metadata := &structpb.Struct{Fields: map[string]*structpb.Value{"node_name": structpb.NewStringValue(e.node)}}
+	node := &corev3.Node{Id: e.id, Metadata: metadata, UserAgentName: "envoy", UserAgentVersionType: &corev3.Node_UserAgentBuildVersion{
 		UserAgentBuildVersion: &corev3.BuildVersion{Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: e.series}}}}
 	for _, typeURL := range []string{clusterType, endpointType, listenerType, filterType} {
 		if names := e.subscribed[typeURL]; len(names) > 0 || typeURL == clusterType || typeURL == listenerType {

@@ -42,9 +42,11 @@ type Config struct {
 	Proxies *proxystate.Manager
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
 	// Serial identifies a service of this agent from its registration until its deregistration. It is 0 for any other.
-	Serial  func(id string) uint64
-	Log     *slog.Logger
-	Metrics *telemetry.Registry
+	Serial func(id string) uint64
+	// KnowsLeader is called only on a server.
+	KnowsLeader func() bool
+	Log         *slog.Logger
+	Metrics     *telemetry.Registry
 }
 
 // A Server implements incremental ADS. The state-of-the-world variant is not supported.
@@ -54,13 +56,14 @@ type Server struct {
 	streams, waiting atomic.Int64
 	streamStart      *telemetry.Sample
 	nacks, failures  *telemetry.Counter
+	starts           startQueue
 	presence         presence
 	authorizers      authorizerStore
 }
 
 // NewServer returns a Server and registers its metrics.
 func NewServer(c Config) *Server {
-	s := &Server{Config: c, streamStart: c.Metrics.Sample("xds.server.streamStart"),
+	s := &Server{Config: c, starts: newStartQueue(), streamStart: c.Metrics.Sample("xds.server.streamStart"),
 		nacks: c.Metrics.Counter("xds.server.nacks"), failures: c.Metrics.Counter("xds.server.generationErrors")}
 	c.Metrics.GaugeFunc("xds.server.streams", func() float64 { return float64(s.streams.Load()) }, telemetry.Label{Name: "version", Value: "v3"})
 	c.Metrics.GaugeFunc("xds.server.streamsWaiting", func() float64 { return float64(s.waiting.Load()) })

@@ -4,6 +4,7 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,12 +18,11 @@ import (
 
 const (
 	podsPerNode, podsPerService, podUpstreams = 50, 20, 5
-	startBatch                                = 100
 
 	heapPerPodTarget = 1024 // KiB
 	denyTarget       = time.Second
-	failoverTarget   = time.Minute
-	denyRounds       = 10 // before the kill, and as many after it
+	failoverTarget   = time.Minute // also of the start
+	denyRounds       = 10          // before the kill, and as many after it
 )
 
 // A podMesh is three servers and the pods that they serve. Pod n belongs to service n%services, which calls the next five services.
@@ -35,7 +35,7 @@ type podMesh struct {
 	denied   int // how many intentions were changed
 }
 
-// BenchmarkDataplane starts the pods in batches, denies callers of their services, kills the leader and denies again. It fails if a target is missed.
+// BenchmarkDataplane starts all pods at once, denies callers of their services, kills the leader and denies again. It fails if a target is missed.
 func BenchmarkDataplane(b *testing.B) {
 	count := setting(b, "FLEET_PODS", 2000, denyRounds*podsPerService)
 	ctx, fail := context.WithCancelCause(b.Context())
@@ -50,21 +50,51 @@ func BenchmarkDataplane(b *testing.B) {
 	}
 	m.register()
 
-	start, cpu := time.Now(), m.cpuSeconds(m.servers)
-	for batch := range slices.Chunk(m.pods, startBatch) {
-		for _, p := range batch {
-			network.running.Go(func() { p.run(ctx, network) })
-		}
-		m.await("are served", batch, func(p *pod) bool { return p.served() && p.count(adsclient.Endpoints) == podUpstreams })
-	}
-	b.ReportMetric(time.Since(start).Seconds(), "start-s")
-	b.ReportMetric(m.cpuSeconds(m.servers)-cpu, "start-cpu-s")
+	m.startPods(network)
 	m.reportMemory("", m.servers, empty)
 	m.reportDenies("", m.servers)
 	m.killLeader()
 	m.reportDenies("failover-", m.servers[1:])
 	m.reportMemory("failover-", m.servers[1:], empty[1:])
 	b.ReportMetric(0, "ns/op")
+}
+
+// startPods measures the time until every pod has its whole configuration, and the slowest write with its reads on all servers meanwhile.
+func (m *podMesh) startPods(network *podNetwork) {
+	start, cpu, term := time.Now(), m.cpuSeconds(m.servers), m.term()
+	for _, p := range m.pods {
+		network.running.Go(func() { p.run(m.ctx, network) })
+	}
+	var slowest time.Duration
+	check(m.b, proccluster.Poll(3*failoverTarget, proccluster.Every(200*time.Millisecond, func() error {
+		began := time.Now()
+		err := m.servers[0].Put("probe", began.String())
+		for _, s := range m.servers {
+			err = errors.Join(err, s.Call("GET", "/v1/kv/probe", nil, nil))
+		}
+		if slowest = max(slowest, time.Since(began)); err != nil || m.ctx.Err() != nil {
+			return proccluster.Permanent(errors.Join(err, context.Cause(m.ctx)))
+		}
+		if slices.ContainsFunc(m.pods, func(p *pod) bool { return !p.served() || p.count(adsclient.Endpoints) != podUpstreams }) {
+			return errors.New("not all pods are served")
+		}
+		return nil
+	})))
+	took := time.Since(start)
+	m.b.ReportMetric(took.Seconds(), "start-s")
+	m.b.ReportMetric(m.cpuSeconds(m.servers)-cpu, "start-cpu-s")
+	m.b.ReportMetric(float64(slowest.Milliseconds()), "start-write-max-ms")
+	if moves := network.moves.Load(); took > failoverTarget || moves > 0 || m.term() != term {
+		m.b.Errorf("the start took %s, with %d changes of server and the Raft terms %s to %s", took, moves, term, m.term())
+	}
+}
+
+func (m *podMesh) term() string {
+	var self struct {
+		Stats struct{ Raft struct{ Term string } }
+	}
+	check(m.b, m.servers[0].Call("GET", "/v1/agent/self", nil, &self))
+	return self.Stats.Raft.Term
 }
 
 // startServers gives each server an address of its own, because consul-dataplane uses one port for all.

@@ -46,6 +46,7 @@ type podNetwork struct {
 	port    string
 	tls     *tls.Config
 	fail    context.CancelCauseFunc // reports an error that ends consul-dataplane
+	moves   atomic.Int64            // how often a pod has given up a server
 	running sync.WaitGroup          // the pods' goroutines, which end with their context
 }
 
@@ -67,11 +68,15 @@ func (p *pod) run(ctx context.Context, n *podNetwork) {
 		if len(others) > 0 {
 			last = others[rand.N(len(others))]
 		}
+		connected := time.Now()
 		_ = p.watchServers(ctx, n, last, func(current []string) { // any error leads to the next server
 			servers = current
-			backoff.Reset()
 			start()
 		})
+		n.moves.Add(1)
+		if time.Since(connected) > 3*time.Minute {
+			backoff.Reset()
+		}
 		if pause := backoff.Next(); retry.Sleep(ctx, pause/2+rand.N(pause)) != nil {
 			return
 		}
