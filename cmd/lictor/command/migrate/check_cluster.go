@@ -220,8 +220,9 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 
 // checkKubernetesSync only warns: the nodes must stay in the catalog for lictor-k8s to take them over without a gap.
 func (k *clusterCheck) checkKubernetesSync(inv *inventory) {
-	reportNames(k.warn, inv.kubernetesSyncNodes, "Nodes belong to the catalog sync of consul-k8s, which needs connect.enable_dataplane and is untested",
-		"Without that setting their services are not updated until you start lictor-k8s sync. See docs/operations/kubernetes.md#take-over-from-consul-k8s.")
+	reportNames(k.warn, inv.kubernetesSyncNodes, "Nodes belong to the catalog sync of consul-k8s, which needs connect.enable_dataplane",
+		"Its version 1.7.13 was run with Lictor 0.8.0 outside the project's tests: see docs/operations/consul-k8s.md. "+
+			"Without that setting their services are not updated until you start lictor-k8s sync. See docs/operations/kubernetes.md#take-over-from-consul-k8s.")
 }
 
 // checkWorkloads reports proxies and sessions that depend on a Consul server.

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -24,5 +25,8 @@ func TestCheckPointsKubernetesSyncUsersToTheGuide(t *testing.T) {
 	k.checkKubernetesSync(inventoryOf(t, tableRow{"nodes", &catalog.Node{Node: "k8s-sync"}}))
 	if len(k.Blockers) != 0 || len(k.Warnings) != 1 || !strings.Contains(k.Warnings[0].Remedy, "docs/operations/kubernetes.md") {
 		t.Errorf("got %+v, want one warning that names the guide", k.checkReport)
+	}
+	if text := fmt.Sprint(k.Warnings); strings.Contains(text, "untested") || !strings.Contains(text, "docs/operations/consul-k8s.md") {
+		t.Errorf("got %s, want the page that says what was run", text)
 	}
 }
