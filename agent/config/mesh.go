@@ -24,7 +24,7 @@ type Mesh struct {
 // Connect configures the service mesh CA.
 type Connect struct {
 	Enabled      bool           `config:"enabled" debug:"ConnectEnabled"`                                                    // run the certificate authority
-	Dataplane    bool           `config:"enable_dataplane"`                                                                  // on a server: serve consul-dataplane on the gRPC ports, including its login and DNS
+	Dataplane    bool           `config:"enable_dataplane"`                                                                  // on a server: serve consul-dataplane on the gRPC ports, including its login and DNS; true in the chart of consul-k8s
 	CAProvider   string         `config:"ca_provider" debug:"ConnectCAProvider"`                                             // provider of a new CA: consul or vault
 	CAConfig     map[string]any `config:"ca_config" debug:"ConnectCAConfig,secret"`                                          // settings of a new CA; ignored once the CA exists
 	WANGateways  bool           `config:"enable_mesh_gateway_wan_federation" debug:"ConnectMeshGatewayWANFederationEnabled"` // reach other datacenters through gateways only

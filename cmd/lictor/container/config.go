@@ -54,14 +54,39 @@ func (im Image) Load(flags []config.FlagValue) (*config.Loaded, error) {
 		o.DataDir = im.dataDir()
 	}
 	loaded, err := config.Load(o)
-	if err == nil && loaded.Config.Server.Server && !loaded.Config.UI.Enabled {
-		// The flag -ui would override a configuration that disables the UI.
-		loaded, err = loaded.WithDefaults(`{"ui_config": {"enabled": true}}`)
+	if err == nil && loaded.Config.Server.Server {
+		loaded, err = im.withServerDefaults(loaded, flags)
 	}
 	if err == nil {
 		loaded.Warnings = append(loaded.Warnings, warnings...)
 	}
 	return loaded, err
+}
+
+// withServerDefaults turns on the UI, and in the chart of consul-k8s also consul-dataplane. Flags would override a configuration that
+// turns them off.
+func (im Image) withServerDefaults(loaded *config.Loaded, flags []config.FlagValue) (*config.Loaded, error) {
+	const ui = `"ui_config": {"enabled": true}`
+	if _, explicit := loaded.Origins["connect.enable_dataplane"]; explicit || !im.inConsulChart(flags) {
+		if loaded.Config.UI.Enabled {
+			return loaded, nil
+		}
+		return loaded.WithDefaults(`{` + ui + `}`)
+	}
+	loaded, err := loaded.WithDefaults(`{` + ui + `, "connect": {"enable_dataplane": true}}`)
+	if err != nil {
+		return nil, err
+	}
+	loaded.Notices = append(loaded.Notices, "connect.enable_dataplane defaults to true, because this server runs in the Helm chart of consul-k8s "+
+		"(a pod with -config-dir=/consul/extra-config), whose injector needs it; set it to false to turn it off")
+	return loaded, nil
+}
+
+// inConsulChart reports whether the agent runs in a pod with the extra configuration directory of consul-k8s's Helm chart.
+func (im Image) inConsulChart(flags []config.FlagValue) bool {
+	return im.Getenv("KUBERNETES_SERVICE_HOST") != "" && slices.ContainsFunc(flags, func(f config.FlagValue) bool {
+		return f.Name == "config-dir" && filepath.Clean(f.Value) == filepath.Join(im.Root, "consul/extra-config")
+	})
 }
 
 func sameFile(a, b string) bool {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -26,6 +27,38 @@ func TestServersEnableUIByDefault(t *testing.T) {
 		}
 		if got := loaded.Config.UI.Enabled; got != want {
 			t.Errorf("%s: UI enabled = %t, want %t", text, got, want)
+		}
+	}
+}
+
+func TestChartServersEnableDataplaneByDefault(t *testing.T) {
+	const pod, chartDir = "10.0.0.1", "consul/extra-config"
+	for name, c := range map[string]struct {
+		kubernetes, dir, settings string
+		enabled, logged, ui       bool
+	}{
+		"server":            {pod, chartDir, `{"server": true}`, true, true, true},
+		"trailing slash":    {pod, chartDir + "/", `{"server": true}`, true, true, true},
+		"UI on":             {pod, chartDir, `{"server": true, "ui_config": {"enabled": true}}`, true, true, true},
+		"UI off":            {pod, chartDir, `{"server": true, "ui": false}`, true, true, false},
+		"explicit false":    {pod, chartDir, `{"server": true, "connect": {"enable_dataplane": false}}`, false, false, true},
+		"explicit true":     {pod, chartDir, `{"server": true, "connect": {"enable_dataplane": true}}`, true, false, true},
+		"client":            {pod, chartDir, `{"server": false}`, false, false, false},
+		"another directory": {pod, "consul/other", `{"server": true}`, false, false, true},
+		"no pod":            {"", chartDir, `{"server": true}`, false, false, true},
+	} {
+		env := map[string]string{"CONSUL_LOCAL_CONFIG": c.settings, "CONSUL_CONFIG_DIR": t.TempDir(), "KUBERNETES_SERVICE_HOST": c.kubernetes}
+		im := Image{Root: t.TempDir(), Getenv: func(name string) string { return env[name] }}
+		if err := os.MkdirAll(filepath.Join(im.Root, c.dir), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		loaded, err := im.Load([]config.FlagValue{{Name: "bind", Value: "127.0.0.1"}, {Name: "config-dir", Value: im.Root + "/" + c.dir}})
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		enabled, ui := loaded.Config.Mesh.Connect.Dataplane, loaded.Config.UI.Enabled
+		if logged := strings.Contains(fmt.Sprint(loaded.Notices), "connect.enable_dataplane"); enabled != c.enabled || logged != c.logged || ui != c.ui {
+			t.Errorf("%s: enabled = %t, logged = %t, UI = %t, want %t, %t, %t", name, enabled, logged, ui, c.enabled, c.logged, c.ui)
 		}
 	}
 }

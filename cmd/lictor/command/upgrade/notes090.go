@@ -10,6 +10,11 @@ func notesOf090() []area {
 					"Checks now go to the split with the highest weight instead of the first. " +
 					"In transparent mode, set `Required` if traffic must stop while the authorizer is not registered."},
 		}},
+		{"Kubernetes", []note{
+			{"consul-k8s-dataplane", before, nil,
+				"If the [Helm chart of consul-k8s](docs/operations/consul-k8s.md) runs your servers, `connect.enable_dataplane` now defaults to true there. " +
+					"Port 8502 then also serves logins, DNS and the bootstrap configuration of proxies. To prevent that, set it to false."},
+		}},
 		{"Metrics and logs", []note{
 			{"agent-ca-alert", after, nil,
 				"If agents use TLS, install the new [alerts](docs/operations/monitoring.md#alerts). " +
