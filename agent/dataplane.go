@@ -19,9 +19,7 @@ func (a *Agent) servesDataplane() bool { return a.server != nil && a.Cfg.Mesh.Co
 // registerDataplane adds the methods of consul-dataplane to the gRPC servers.
 func (a *Agent) registerDataplane(servers ...*grpcserver.Server) {
 	if !a.servesDataplane() {
-		for _, s := range servers {
-			dataplane.RegisterDisabled(s)
-		}
+		dataplane.RegisterDisabled(a.Log.With(logging.Module, "agent.dataplane"), servers...)
 		return
 	}
 	auth := dataplane.Authenticator{ACLsEnabled: a.Cfg.ACL.Enabled, Resolve: a.acls.resolveLocal}

@@ -34,25 +34,6 @@ func (s Services) Register(r grpc.ServiceRegistrar) {
 	pbdns.RegisterDNSServiceServer(r, s.DNS)
 }
 
-// RegisterDisabled makes every method fail with an error that names the setting.
-func RegisterDisabled(r grpc.ServiceRegistrar) {
-	refuse := func(any, grpc.ServerStream) error {
-		return status.Error(codes.Unimplemented, "consul-dataplane needs a server with connect.enable_dataplane = true")
-	}
-	for _, service := range []grpc.ServiceDesc{
-		pbserverdiscovery.ServerDiscoveryService_ServiceDesc, pbdataplane.DataplaneService_ServiceDesc, pbacl.ACLService_ServiceDesc, pbdns.DNSService_ServiceDesc,
-	} {
-		disabled := &grpc.ServiceDesc{ServiceName: service.ServiceName}
-		for _, m := range service.Methods {
-			disabled.Streams = append(disabled.Streams, grpc.StreamDesc{StreamName: m.MethodName, Handler: refuse})
-		}
-		for _, s := range service.Streams {
-			disabled.Streams = append(disabled.Streams, grpc.StreamDesc{StreamName: s.StreamName, Handler: refuse})
-		}
-		r.RegisterService(disabled, nil)
-	}
-}
-
 // An Authenticator resolves the token of a call.
 type Authenticator struct {
 	ACLsEnabled bool

@@ -1,0 +1,46 @@
+package dataplane
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/hashicorp/consul/proto-public/pbacl"
+	"github.com/hashicorp/consul/proto-public/pbdataplane"
+	"github.com/hashicorp/consul/proto-public/pbdns"
+	"github.com/hashicorp/consul/proto-public/pbserverdiscovery"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"lictor/internal/foundation/ratelimit"
+)
+
+// RegisterDisabled makes every method fail with an error that names the setting. The servers together log one refusal a minute.
+func RegisterDisabled[R grpc.ServiceRegistrar](log *slog.Logger, servers ...R) {
+	warnings := ratelimit.NewThrottle(time.Minute)
+	refuse := func(_ any, stream grpc.ServerStream) error {
+		if warnings.Allow("") {
+			var from string
+			if p, ok := peer.FromContext(stream.Context()); ok && p.Addr != nil {
+				from = p.Addr.String()
+			}
+			log.Warn("refused a call from consul-dataplane or consul-k8s, which need a server with connect.enable_dataplane = true", "from", from)
+		}
+		return status.Error(codes.Unimplemented, "consul-dataplane needs a server with connect.enable_dataplane = true")
+	}
+	for _, service := range []grpc.ServiceDesc{
+		pbserverdiscovery.ServerDiscoveryService_ServiceDesc, pbdataplane.DataplaneService_ServiceDesc, pbacl.ACLService_ServiceDesc, pbdns.DNSService_ServiceDesc,
+	} {
+		disabled := &grpc.ServiceDesc{ServiceName: service.ServiceName}
+		for _, m := range service.Methods {
+			disabled.Streams = append(disabled.Streams, grpc.StreamDesc{StreamName: m.MethodName, Handler: refuse})
+		}
+		for _, s := range service.Streams {
+			disabled.Streams = append(disabled.Streams, grpc.StreamDesc{StreamName: s.StreamName, Handler: refuse})
+		}
+		for _, s := range servers {
+			s.RegisterService(disabled, nil)
+		}
+	}
+}
