@@ -73,3 +73,36 @@ func TestBindNamesFromClaims(t *testing.T) {
 		}
 	}
 }
+
+// consul-k8s deletes the token of a pod only if it has exactly one service identity.
+func TestLoginGrantsEachOnce(t *testing.T) {
+	h, i := newFixture(t), newIssuer(t)
+	h.method("m", "jwt", map[string]any{"JWTValidationPubKeys": i.pem()})
+	var rules []BindingRule
+	for _, name := range []string{"a", "b"} {
+		h.policy(name, "")
+		if _, err := h.SetRole(t.Context(), h.root, &RoleChange{Role{Name: name}}); err != nil {
+			t.Fatal(err)
+		}
+		for _, kind := range []string{"service", "node", "policy", "role"} {
+			rules = append(rules, BindingRule{BindType: kind, BindName: name})
+		}
+		for _, template := range []string{"builtin/node", "builtin/service"} {
+			rules = append(rules, BindingRule{BindType: "templated-policy", BindName: template, BindVars: &TemplateVariables{name}})
+		}
+	}
+	for _, rule := range slices.Concat(rules, rules) {
+		rule.AuthMethod = "m"
+		if _, err := h.SetBindingRule(t.Context(), h.root, &BindingRuleChange{rule}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	token, err := h.Login(t.Context(), nil, &Login{AuthMethod: "m", BearerToken: i.sign(jwt.MapClaims{"iat": time.Now().Unix()})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "builtin/node:a builtin/node:b builtin/service:a builtin/service:b node:a node:b policy:a policy:b service:a service:b"
+	if got := grantedNames(&token.Grants); got != want || len(token.Roles) != 2 {
+		t.Errorf("got %q and the roles %v, want %q and two roles", got, token.Roles, want)
+	}
+}

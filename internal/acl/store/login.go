@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -135,5 +136,31 @@ func evaluateBindingRules(tx *state.Tx, m *AuthMethod, p *auth.Identity, datacen
 	if len(all.Roles)+len(all.Policies)+len(all.NodeIdentities)+len(all.ServiceIdentities)+len(all.TemplatedPolicies) == 0 {
 		return all, rpc.Errorf(rpc.PermissionDenied, "Permission denied")
 	}
-	return all, nil
+	return distinctGrants(all), nil
+}
+
+// distinctGrants removes what several binding rules granted. A rule never limits a grant to datacenters, so there are none to merge.
+func distinctGrants(g Grants) Grants {
+	linkID := func(l Link) string { return l.ID }
+	g.Policies, g.Roles = distinct(g.Policies, linkID), distinct(g.Roles, linkID)
+	g.ServiceIdentities = distinct(g.ServiceIdentities, func(s ServiceIdentity) string { return s.ServiceName })
+	g.NodeIdentities = distinct(g.NodeIdentities, func(n NodeIdentity) string { return n.NodeName })
+	g.TemplatedPolicies = distinct(g.TemplatedPolicies, func(p TemplatedPolicy) string {
+		if p.TemplateVariables == nil {
+			return p.TemplateName
+		}
+		return p.TemplateName + " " + p.TemplateVariables.Name
+	})
+	return g
+}
+
+// distinct keeps the first element with each key, in place.
+func distinct[T any](all []T, key func(T) string) []T {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(all, func(element T) bool {
+		k := key(element)
+		repeated := seen[k]
+		seen[k] = true
+		return repeated
+	})
 }
