@@ -10,6 +10,7 @@ import (
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
+	"lictor/internal/view"
 )
 
 // A jsonDuration is decoded from a duration string or a number of nanoseconds.
@@ -78,20 +79,32 @@ func (h tokenHandler) read(w http.ResponseWriter, r *http.Request) (any, error) 
 // self handles GET /v1/acl/token/self. A valid token that is missing from this datacenter is read from the primary datacenter,
 // because token replication may be disabled or lagging.
 func (h tokenHandler) self(w http.ResponseWriter, r *http.Request) (any, error) {
-	missingText := acl.ErrNoToken.Error()
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
 	}
-	t, err := readRowWith(h.Server, w, r, aclstore.SelfQuery, opts, aclstore.Self{}, missingText)
+	t, err := h.readSelf(w, r, opts)
 	if h.Primary != "" && opts.Datacenter == "" && errors.Is(err, acl.ErrNoToken) && !h.tokenRejected(r) {
 		opts.Datacenter = h.Primary
-		t, err = readRowWith(h.Server, w, r, aclstore.SelfQuery, opts, aclstore.Self{}, missingText)
+		t, err = h.readSelf(w, r, opts)
 	}
 	if errors.Is(err, acl.ErrNotFound) {
-		err = &statusError{http.StatusForbidden, missingText}
+		err = &statusError{http.StatusForbidden, acl.ErrNoToken.Error()}
 	}
 	return t, err
+}
+
+// readSelf reads the request's token. SelfQuery cannot tell the anonymous token from none, so LinksQuery reads that one. A request
+// without a token must not get it, even if its secret is the agent's default token.
+func (h tokenHandler) readSelf(w http.ResponseWriter, r *http.Request, opts *view.Options) (*aclstore.Token, error) {
+	if opts.Token != aclstore.AnonymousSecret || (h.DefaultToken != nil && h.DefaultToken() == opts.Token) {
+		return readRowWith(h.Server, w, r, aclstore.SelfQuery, opts, aclstore.Self{}, acl.ErrNoToken.Error())
+	}
+	links, err := readRowWith(h.Server, w, r, aclstore.LinksQuery, opts, aclstore.Self{}, acl.ErrNoToken.Error())
+	if err != nil {
+		return nil, err
+	}
+	return links.Token, nil
 }
 
 // tokenRejected reports whether the request's token is known to be invalid.

@@ -18,7 +18,7 @@ import (
 func upgradeLegacyToken(tx *state.Tx, t *Token, tokenType, rules string) (string, error) {
 	switch {
 	case t.AccessorID != "":
-	case t.SecretID == anonymousSecret:
+	case t.SecretID == AnonymousSecret:
 		t.AccessorID = AnonymousID
 	case tokenType != "":
 		t.AccessorID = uuid.NewString() // random, because a legacy secret may be guessable from its hash

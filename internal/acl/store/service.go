@@ -193,7 +193,7 @@ func impliesBootstrap(tx *state.Tx) bool {
 
 // newInitialize builds the command for missing or outdated built-in rows. Renamed built-in policies keep their names.
 func newInitialize(tx *state.Tx) *Initialize {
-	b := &Initialize{Anonymous: &Token{AccessorID: AnonymousID, SecretID: anonymousSecret, Description: "Anonymous Token", CreateTime: acl.TimestampOf(time.Now())}}
+	b := &Initialize{Anonymous: &Token{AccessorID: AnonymousID, SecretID: AnonymousSecret, Description: "Anonymous Token", CreateTime: acl.TimestampOf(time.Now())}}
 	for _, p := range builtin() {
 		old := Policies.Get(tx, p.ID)
 		if old != nil && old.Rules == p.Rules {

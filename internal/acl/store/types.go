@@ -227,7 +227,7 @@ func Tables() []state.AnyTable {
 // Built-in tokens and policies.
 const (
 	AnonymousID         = "00000000-0000-0000-0000-000000000002"
-	anonymousSecret     = "anonymous"
+	AnonymousSecret     = "anonymous"
 	reservedIDs         = "00000000-0000-0000-0000-0000000000" // prefix that user-supplied IDs must not have
 	globalManagementID  = "00000000-0000-0000-0000-000000000001"
 	globalReadOnlyID    = "00000000-0000-0000-0000-000000000002"

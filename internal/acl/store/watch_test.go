@@ -35,7 +35,7 @@ func randomWrite(rng *rand.Rand) state.Command {
 		&SetPolicy{policy}, &DeletePolicy{id}, &ReplicatePolicies{Set: []*Policy{&policy}}, &ReplicatePolicies{Gone: []string{id}},
 		&SetRole{role}, &DeleteRole{id}, &ReplicateRoles{Set: []*Role{&role}}, &ReplicateRoles{Gone: []string{id}},
 		&SetToken{Token: *token}, &ReplicateTokens{Set: []*Token{token}}, &DeleteTokens{[]string{id}},
-		&SetToken{Token: Token{AccessorID: AnonymousID, SecretID: anonymousSecret, Grants: token.Grants}},
+		&SetToken{Token: Token{AccessorID: AnonymousID, SecretID: AnonymousSecret, Grants: token.Grants}},
 		&SetAuthMethod{AuthMethod{Name: name, Description: id}}, &DeleteAuthMethod{name},
 		&SetBindingRule{BindingRule{ID: id, AuthMethod: name}}, &DeleteBindingRule{id},
 	}
