@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"sync/atomic"
 	"time"
@@ -59,6 +61,14 @@ func (g *restoreGate) resolve(ctx context.Context, token string) (acl.Authorizer
 	return g.ungated(ctx, token)
 }
 
+// explainRestore adds the remedy if a restore failed because the empty cluster does not know its token. The code stays the same.
+func (g *restoreGate) explainRestore(err error) error {
+	if refused := errors.Is(err, ErrAwaitingRestore) || rpc.CodeOf(err) == rpc.PermissionDenied; !refused || !g.closed() {
+		return err
+	}
+	return fmt.Errorf("%w; to restore into this empty cluster, set acl.tokens.initial_management on every server, restart them and use that token", err)
+}
+
 // whenOpen delays a leader task that must not see the empty state.
 func (g *restoreGate) whenOpen(task func(context.Context)) func(context.Context) {
 	return func(ctx context.Context) {
@@ -105,11 +115,11 @@ func (s *Server) ExpectServers(n int) error {
 // RestoreInitial implements httpapi.InitialRestorer.
 func (s *Server) RestoreInitial(ctx context.Context, token string, r io.Reader, report io.Writer) error {
 	az, err := s.gate.ungated(ctx, token)
-	if err != nil {
-		return err
+	if err == nil {
+		err = acl.Require(az, acl.ACL, "", acl.Write)
 	}
-	if err := acl.Require(az, acl.ACL, "", acl.Write); err != nil {
-		return err
+	if err != nil {
+		return s.gate.explainRestore(err)
 	}
 	if !s.gate.initial.CompareAndSwap(false, true) {
 		return rpc.Errorf(rpc.Conflict, "initial restore refused: another one is in progress")

@@ -58,7 +58,7 @@ func (s *Server) restore(ctx context.Context, r *request, body io.Reader, report
 		return err
 	})
 	if err != nil {
-		return err
+		return s.gate.explainRestore(err)
 	}
 	s.services.syncHealthHistory(ctx)
 	s.leaderLoop.initializeRestored(s.Context) // even if the caller has disconnected

@@ -126,3 +126,23 @@ func TestBootstrapOverride(t *testing.T) {
 		}
 	})
 }
+
+func TestRefusedRestoreNamesInitialManagement(t *testing.T) {
+	t.Parallel()
+	const unknown = "22222222-2222-4222-8222-222222222222"
+	Run(t, 0, 0, `acl { enabled = true default_policy = "deny" }`, func(c *Cluster) {
+		var servers []*Node
+		for _, name := range []string{"s1", "s2", "s3"} {
+			servers = append(servers, c.Add(name, true, "bootstrap_expect = 3 await_restore = true"))
+		}
+		for _, n := range servers {
+			for query, text := range map[string]string{"token=" + unknown: "No cluster leader", "initial&token=" + unknown: "No cluster leader",
+				"token=": "Permission denied", "initial": "Permission denied"} {
+				c.Eventually(n.Name+" to name the setting for ?"+query, func() bool {
+					a := n.Request(http.MethodPut, "/v1/snapshot?"+query, "snapshot")
+					return !a.OK() && strings.Contains(a.Body, text) && strings.Count(a.Body, "acl.tokens.initial_management") == 1
+				})
+			}
+		}
+	})
+}
