@@ -84,6 +84,16 @@ func TestConsulServerDirIsRefused(t *testing.T) {
 	}
 }
 
+func TestConsulVolumeInPodNamesStatefulSetSteps(t *testing.T) {
+	dir := extractDataDir(t, "testdata/consul-1.21.4-server.tar.gz")
+	for host, want := range map[string]bool{"10.0.0.1": true, "": false} {
+		t.Setenv("KUBERNETES_SERVICE_HOST", host)
+		if _, err := LockDir(dir); err == nil || strings.Contains(err.Error(), "consul-k8s.md#migrate-a-running-statefulset") != want {
+			t.Errorf("KUBERNETES_SERVICE_HOST=%s: %v", host, err)
+		}
+	}
+}
+
 func TestRunningConsulServerDirIsRefused(t *testing.T) {
 	dir := extractDataDir(t, "testdata/consul-1.7.3-server.tar.gz")
 	db, err := bbolt.Open(filepath.Join(dir, "raft", "raft.db"), 0o600, nil)

@@ -86,11 +86,11 @@ func LockDir(dir string) (unlock func() error, err error) {
 func refuseConsulServer(dir string) error {
 	consul, err := datadir.IsConsulServer(dir)
 	if err != nil {
-		return fmt.Errorf("data_dir: %w; if this directory belongs to a Consul server, see docs/operations/migrating.md", err)
+		return fmt.Errorf("data_dir: %w; if this directory belongs to a Consul server, see %s", err, datadir.MigrationGuide())
 	}
 	if consul {
 		return fmt.Errorf("data_dir: %s belongs to a Consul server, whose Raft data Lictor cannot use. Nothing was changed. "+
-			"Replacing servers one at a time would lose the quorum: cut over all of them with await_restore, as described in docs/operations/migrating.md", dir)
+			"Replacing servers one at a time would lose the quorum: cut over all of them with await_restore, as described in %s", dir, datadir.MigrationGuide())
 	}
 	return nil
 }

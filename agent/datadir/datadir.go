@@ -157,9 +157,17 @@ func Verify(dataDir string) error {
 	for name, digest := range current {
 		if r.Raft[name] != digest {
 			return fmt.Errorf("%s has changed: Consul has run since Lictor adopted this directory. "+
-				"If Consul has the current data, delete %s on every server and cut over again. %s (see docs/operations/migrating.md)",
-				filepath.Join(dataDir, name), dir, keep)
+				"If Consul has the current data, delete %s on every server and cut over again. %s (see %s)",
+				filepath.Join(dataDir, name), dir, keep, MigrationGuide())
 		}
 	}
 	return nil
+}
+
+// MigrationGuide names the manual's steps for an error about a Consul server's directory. A pod needs other steps than a host.
+func MigrationGuide() string {
+	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+		return "docs/operations/consul-k8s.md#migrate-a-running-statefulset"
+	}
+	return "docs/operations/migrating.md"
 }

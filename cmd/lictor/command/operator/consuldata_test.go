@@ -26,7 +26,7 @@ func TestRecoverRefusesConsulServerDir(t *testing.T) {
 		if err := fs.Parse([]string{"-data-dir", dir, "-yes", "-server", "a=127.0.0.1:8300"}); err != nil {
 			t.Fatal(err)
 		}
-		if err := run(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "docs/operations/migrating.md") {
+		if err := run(t.Context(), nil); err == nil || !strings.Contains(err.Error(), datadir.MigrationGuide()) {
 			t.Errorf("%s: %v", version, err)
 		}
 		if err := datadir.Adopt(dir, agent.LockDir); err != nil {
